@@ -16,20 +16,20 @@ import (
 	"time"
 )
 
-// patience bounds every wait here but that for the base system.
-const patience = 90 * time.Second
+// waitTimeout limits every wait, except for the installation of the base system.
+const waitTimeout = 90 * time.Second
 
-// container is a fresh Debian with systemd, in memory, with a network of its own that reaches nothing.
+// container is a fresh Debian system with systemd, on a tmpfs and with an isolated network.
 type container struct {
 	t          *testing.T
 	name, root string
 	nspawn     *exec.Cmd
-	ended      chan struct{} // closed once nspawn ended
-	log        bytes.Buffer  // what the console showed, to be read once ended
-	init       string        // process id of its systemd
+	exited     chan struct{} // closed when nspawn has exited
+	log        bytes.Buffer  // console output; read it only after exited is closed
+	init       string        // pid of the container's systemd
 }
 
-// newContainer makes a container, not booted yet. It goes with the test.
+// newContainer creates a container without booting it. The container is removed when the test finishes.
 func newContainer(t *testing.T) *container {
 	t.Helper()
 	c := &container{t: t, name: fmt.Sprintf("floe-test-%d", os.Getpid()), root: filepath.Join(t.TempDir(), "root")}
@@ -44,13 +44,13 @@ func newContainer(t *testing.T) *container {
 			t.Errorf("unmount %s: %v", c.root, err)
 		}
 	})
-	// It makes what debootstrap makes, in less than half the time.
+	// mmdebstrap builds the same system as debootstrap in less than half the time.
 	run(t, "mmdebstrap", "--quiet", "--variant=essential", "--include=systemd-sysv,dbus", "--format=directory", "bookworm", c.root)
 	return c
 }
 
-// launch starts systemd-nspawn in a control group of its own, so that its systemd meets no other's. On a machine with
-// systemd, too, nspawn asks nobody for permission or a place.
+// launch starts systemd-nspawn in its own cgroup, so that the container's systemd does not conflict with another one.
+// With --register=no and --keep-unit, nspawn does not depend on the host's systemd, if there is one.
 const launch = `
 for d in /sys/fs/cgroup /sys/fs/cgroup/systemd /sys/fs/cgroup/unified; do
     [ -e "$d/cgroup.procs" ] || continue
@@ -58,23 +58,23 @@ for d in /sys/fs/cgroup /sys/fs/cgroup/systemd /sys/fs/cgroup/unified; do
 done
 exec systemd-nspawn --quiet --boot --directory="$2" --machine="$1" --private-network --register=no --keep-unit --console=read-only`
 
-// boot returns once systemd has started everything.
+// boot starts the container and waits until systemd has started all units.
 func (c *container) boot() {
 	c.t.Helper()
 	if c.nspawn == nil {
 		c.t.Cleanup(c.halt)
 	}
 	c.log.Reset()
-	c.nspawn, c.ended, c.init = exec.Command("sh", "-c", launch, "sh", c.name, c.root), make(chan struct{}), ""
+	c.nspawn, c.exited, c.init = exec.Command("sh", "-c", launch, "sh", c.name, c.root), make(chan struct{}), ""
 	c.nspawn.Stdout, c.nspawn.Stderr = &c.log, &c.log
 	c.nspawn.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM, Setsid: true}
 	if err := c.nspawn.Start(); err != nil {
 		c.t.Fatal(err)
 	}
-	go func(cmd *exec.Cmd, ended chan struct{}) {
-		_ = cmd.Wait() // how it ended is asked of cmd
-		close(ended)
-	}(c.nspawn, c.ended)
+	go func(cmd *exec.Cmd, exited chan struct{}) {
+		_ = cmd.Wait() // the exit code is read from cmd.ProcessState
+		close(exited)
+	}(c.nspawn, c.exited)
 	c.await("the container to be up", func() bool {
 		c.init = c.findInit()
 		out, _ := c.try("systemctl", "is-system-running")
@@ -82,7 +82,7 @@ func (c *container) boot() {
 	})
 }
 
-// findInit returns the process that is the container's first, "" where there is none yet.
+// findInit returns the pid of the container's init process, or "" if it has not started yet.
 func (c *container) findInit() string {
 	nspawn := fmt.Sprint(c.nspawn.Process.Pid)
 	b, _ := os.ReadFile(filepath.Join("/proc", nspawn, "task", nspawn, "children"))
@@ -94,23 +94,23 @@ func (c *container) findInit() string {
 	return ""
 }
 
-// reboot has the container reboot itself. Nspawn then ends with 133, for whoever started it to start it again.
+// reboot reboots the container from the inside. nspawn then exits with 133, which tells its parent to start it again.
 func (c *container) reboot() {
 	c.t.Helper()
 	c.must("systemctl", "reboot")
-	c.awaitEnd()
+	c.awaitExit()
 	if code := c.nspawn.ProcessState.ExitCode(); code != 133 {
-		c.t.Fatalf("the container ended with %d, want a reboot\n%s", code, &c.log)
+		c.t.Fatalf("nspawn exit code = %d, want 133 (reboot)\n%s", code, &c.log)
 	}
 	c.boot()
 }
 
-func (c *container) awaitEnd() {
+func (c *container) awaitExit() {
 	c.t.Helper()
 	select {
-	case <-c.ended:
-	case <-time.After(patience):
-		c.t.Fatalf("the container does not end")
+	case <-c.exited:
+	case <-time.After(waitTimeout):
+		c.t.Fatal("the container did not exit")
 	}
 }
 
@@ -118,18 +118,18 @@ func (c *container) awaitEnd() {
 func (c *container) halt() {
 	_ = c.nspawn.Process.Signal(syscall.SIGTERM) // an orderly shutdown
 	select {
-	case <-c.ended:
-	case <-time.After(patience):
+	case <-c.exited:
+	case <-time.After(waitTimeout):
 		c.t.Error("the container had to be killed")
 		_ = c.nspawn.Process.Kill()
-		<-c.ended
+		<-c.exited
 	}
 	for _, hierarchy := range []string{"", "systemd", "unified"} {
 		removeGroups(filepath.Join("/sys/fs/cgroup", hierarchy, c.name))
 	}
 }
 
-// removeGroups removes a control group with all below it; what is still in use stays.
+// removeGroups removes a cgroup and its descendants, except for those that are still in use.
 func removeGroups(dir string) {
 	var groups []string
 	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -148,7 +148,7 @@ func (c *container) try(args ...string) (string, error) {
 	if c.init == "" {
 		return "", errors.New("not booted")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	inside := []string{"--target", c.init, "--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--wd", "--", "env", "-i",
 		"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8", "DEBIAN_FRONTEND=noninteractive"}
@@ -156,7 +156,7 @@ func (c *container) try(args ...string) (string, error) {
 	return string(out), err
 }
 
-// must runs a command in the container that has to work.
+// must runs a command in the container, and fails the test if the command fails.
 func (c *container) must(args ...string) string {
 	c.t.Helper()
 	out, err := c.try(args...)
@@ -167,18 +167,18 @@ func (c *container) must(args ...string) string {
 	return out
 }
 
-// await waits until something is so.
-func (c *container) await(what string, so func() bool) {
+// await polls until done returns true.
+func (c *container) await(what string, done func() bool) {
 	c.t.Helper()
-	for end := time.Now().Add(patience); !so(); {
+	for end := time.Now().Add(waitTimeout); !done(); {
 		select {
-		case <-c.ended:
-			c.t.Fatalf("the container ended while the test waited for %s\n%s", what, &c.log)
+		case <-c.exited:
+			c.t.Fatalf("the container exited while the test waited for %s\n%s", what, &c.log)
 		case <-time.After(100 * time.Millisecond):
 		}
 		if time.Now().After(end) {
 			journal, _ := c.try("journalctl", "--no-pager", "--lines=50")
-			c.t.Fatalf("waited for %s\n%s", what, journal)
+			c.t.Fatalf("timed out waiting for %s\n%s", what, journal)
 		}
 	}
 }
@@ -189,13 +189,13 @@ func (c *container) put(file, to string) {
 	run(c.t, "install", "-m", "755", file, filepath.Join(c.root, to))
 }
 
-// has tells whether the container has a file.
+// has reports whether path exists in the container.
 func (c *container) has(path string) bool {
 	_, err := os.Lstat(filepath.Join(c.root, path))
 	return err == nil
 }
 
-// run runs a command on this machine.
+// run runs a command on the host, and fails the test if the command fails.
 func run(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput()

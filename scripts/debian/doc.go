@@ -1,3 +1,4 @@
-// Package debian holds what scripts/package puts into the Debian package beside the program (the systemd unit, the
-// settings, the scripts of the package), and the test that installs it in a container that boots systemd.
+// Package debian holds the files that scripts/package adds to the binary in the Debian package: the systemd unit, the
+// configuration and the maintainer scripts. The tests, starting at package_test.go, install the package in a container
+// that boots systemd.
 package debian

@@ -10,7 +10,7 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// build makes the package with a version and returns its path.
+// build builds the package with the given version and returns its path.
 func build(t *testing.T, version string) string {
 	t.Helper()
 	out := t.TempDir()
@@ -24,21 +24,22 @@ func TestPackage(t *testing.T) {
 		needs.Tool(t, tool)
 	}
 	deb := build(t, "1.2.3")
-	t.Run("is whole", func(t *testing.T) { isWhole(t, deb) })
-	t.Run("is a service", func(t *testing.T) { isService(t, deb) })
+	t.Run("contents", func(t *testing.T) { checkContents(t, deb) })
+	t.Run("service lifecycle", func(t *testing.T) { checkServiceLifecycle(t, deb) })
 }
 
-// The program needs no library and tells its version; the package has all that belongs to it.
-func isWhole(t *testing.T, deb string) {
-	program := filepath.Join(filepath.Dir(deb), "floe")
-	if out := run(t, program, "version"); !strings.HasPrefix(out, "floe 1.2.3,") {
-		t.Errorf("floe version says %q", out)
+// checkContents checks that the binary is static and reports its version, and that the package has the shell
+// completions and manual pages.
+func checkContents(t *testing.T, deb string) {
+	binary := filepath.Join(filepath.Dir(deb), "floe")
+	if out := run(t, binary, "version"); !strings.HasPrefix(out, "floe 1.2.3,") {
+		t.Errorf("floe version = %q, want 1.2.3", out)
 	}
-	if out := run(t, "file", "--brief", program); !strings.Contains(out, "statically linked") {
-		t.Errorf("the program is no static one: %s", out)
+	if out := run(t, "file", "--brief", binary); !strings.Contains(out, "statically linked") {
+		t.Errorf("the binary is not statically linked: %s", out)
 	}
 	if out := run(t, "dpkg-deb", "--field", deb, "Version", "Architecture"); out != "Version: 1.2.3\nArchitecture: "+runtime.GOARCH+"\n" {
-		t.Errorf("the package is %q", out)
+		t.Errorf("package fields = %q, want version 1.2.3 and this architecture", out)
 	}
 	files := t.TempDir()
 	run(t, "dpkg-deb", "--extract", deb, files)
@@ -46,22 +47,22 @@ func isWhole(t *testing.T, deb string) {
 		"bash": "bash-completion/completions/floe", "zsh": "zsh/vendor-completions/_floe", "fish": "fish/vendor_completions.d/floe.fish",
 	} {
 		got, err := os.ReadFile(filepath.Join(files, "usr/share", at))
-		if want := run(t, program, "completion", shell); err != nil || string(got) != want {
-			t.Errorf("completions for %s: %v, or not what floe completion says", shell, err)
+		if want := run(t, binary, "completion", shell); err != nil || string(got) != want {
+			t.Errorf("completions for %s differ from the output of floe completion; err = %v", shell, err)
 		}
 	}
 	pages, err := filepath.Glob(filepath.Join(files, "usr/share/man/man1/floe*.1.gz"))
 	if err != nil || len(pages) < 30 {
-		t.Fatalf("%d manual pages, %v", len(pages), err)
+		t.Fatalf("manual pages = %d, %v, want at least 30", len(pages), err)
 	}
 	out := run(t, "man", append([]string{"--local-file", "--warnings=w"}, pages...)...)
 	if n := strings.Count(out, "\nSYNOPSIS\n"); n != len(pages) || strings.Contains(out, "warning:") {
-		t.Errorf("man shows %d of %d pages well:\n%s", n, len(pages), out)
+		t.Errorf("man rendered %d of %d pages, want all and no warning:\n%s", n, len(pages), out)
 	}
 }
 
-// A person installs the package, starts the service, reboots, meets a crash, upgrades and purges.
-func isService(t *testing.T, deb string) {
+// checkServiceLifecycle installs the package, starts the service, reboots, kills the node, upgrades and purges.
+func checkServiceLifecycle(t *testing.T, deb string) {
 	needs.Root(t, "a container")
 	needs.Tool(t, "mmdebstrap")
 	needs.Tool(t, "systemd-nspawn")
@@ -76,7 +77,7 @@ func isService(t *testing.T, deb string) {
 		t.Errorf("installing started the node: %s", out)
 	}
 	c.must("systemd-analyze", "verify", "--man=no", "/usr/lib/systemd/system/floe.service")
-	c.must("systemd-analyze", "security", "--no-pager", "--threshold=25", "floe.service") // exposure, times ten
+	c.must("systemd-analyze", "security", "--no-pager", "--threshold=25", "floe.service") // the threshold is the exposure score times ten
 
 	c.must("systemctl", "enable", "--now", "--quiet", "floe")
 	c.awaitTopics("")
@@ -93,42 +94,42 @@ func isService(t *testing.T, deb string) {
 	first = c.pid()
 	c.must("dpkg", "--install", "/new.deb")
 	if c.pid() == first {
-		t.Error("the old program still runs after the upgrade")
+		t.Error("the old process still runs after the upgrade")
 	}
 	c.awaitTopics("Alarms\n")
 	if out := c.must("floe", "status", "--json"); !strings.Contains(out, `"1.10.0"`) {
 		t.Errorf("no version 1.10.0 after the upgrade in %s", out)
 	}
 	if out := c.must("cat", "/etc/floe/floe.toml"); !strings.Contains(out, "debug") {
-		t.Errorf("the upgrade took the settings: %s", out)
+		t.Errorf("the upgrade overwrote the configuration: %s", out)
 	}
 
 	c.must("systemctl", "stop", "floe")
 	if out := c.must("systemctl", "show", "floe"); !strings.Contains(out, "\nResult=success\n") || !strings.Contains(out, "\nExecMainStatus=0\n") {
-		t.Errorf("after a stop: %s", out)
+		t.Errorf("the service did not stop cleanly: %s", out)
 	}
 	c.must("systemctl", "start", "floe")
 	c.awaitTopics("Alarms\n")
 	c.must("dpkg", "--remove", "floe")
 	if !c.has("var/lib/floe") || !c.has("etc/floe/floe.toml") {
-		t.Error("a remove took data or settings; that is for a purge")
+		t.Error("dpkg --remove deleted data or configuration, which only --purge may do")
 	}
 	c.must("dpkg", "--purge", "floe")
 	for _, path := range []string{"usr/bin/floe", "usr/lib/systemd/system/floe.service", "etc/floe", "etc/systemd/system/multi-user.target.wants/floe.service", "var/lib/floe"} {
 		if c.has(path) {
-			t.Errorf("/%s is there after a purge", path)
+			t.Errorf("/%s still exists after a purge", path)
 		}
 	}
 
 	c.must("/provision", "--id", "n1", "--ip", "127.0.0.1", "--network", "127.0.0.0/8", "--deb", "/new.deb")
 	c.awaitTopics("")
-	c.must("/provision", "--id", "n1", "--ip", "127.0.0.1", "--network", "127.0.0.0/8", "--deb", "/new.deb") // once more does no harm
+	c.must("/provision", "--id", "n1", "--ip", "127.0.0.1", "--network", "127.0.0.0/8", "--deb", "/new.deb") // provisioning is idempotent
 	c.awaitTopics("")
 	c.reboot()
 	c.awaitTopics("")
 }
 
-// awaitTopics waits for the node to answer, with these topics.
+// awaitTopics waits until "floe topics" prints want.
 func (c *container) awaitTopics(want string) {
 	c.t.Helper()
 	c.await("the node to have the topics "+want, func() bool {
@@ -137,7 +138,7 @@ func (c *container) awaitTopics(want string) {
 	})
 }
 
-// pid is the process of the service, "0" where none runs.
+// pid returns the service's process id, or "0" if it is not running.
 func (c *container) pid() string {
 	c.t.Helper()
 	return strings.TrimSpace(c.must("systemctl", "show", "--property=MainPID", "--value", "floe"))

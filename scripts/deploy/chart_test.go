@@ -35,7 +35,7 @@ func TestChartRefusesBadValues(t *testing.T) {
 	}
 }
 
-func TestChartObjectsFitTogether(t *testing.T) {
+func TestChartSelectorsAndPortsMatchPods(t *testing.T) {
 	needs.Soak(t, "chart")
 	objects := render(t, everyOption...)
 	pod, monitor := objects["StatefulSet/floe"].Spec.Template, objects["ServiceMonitor/floe"]
@@ -46,7 +46,7 @@ func TestChartObjectsFitTogether(t *testing.T) {
 		}
 		for _, p := range o.Spec.Ports {
 			if target := pod.Spec.Containers[0].port(p.TargetPort); target.ContainerPort != p.Port || target.Protocol != p.Protocol {
-				t.Errorf("%s: %+v leads to %+v", name, p, target)
+				t.Errorf("%s: service port %+v does not match container port %+v", name, p, target)
 			}
 			if monitor.selects(o.Metadata.Labels) && p.Name == monitor.Spec.Endpoints[0].Port {
 				scraped = append(scraped, p.Port)
@@ -54,7 +54,7 @@ func TestChartObjectsFitTogether(t *testing.T) {
 		}
 	}
 	if !slices.Equal(scraped, []int{7481}) {
-		t.Errorf("the ServiceMonitor scrapes ports %v", scraped)
+		t.Errorf("the ServiceMonitor scrapes ports %v, want [7481]", scraped)
 	}
 	for name, want := range map[string][]port{
 		"service-ricplt-rtmgr-http": {{Name: "http", TargetPort: "http", Port: 3800}},

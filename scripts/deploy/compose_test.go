@@ -31,7 +31,7 @@ type serviceVolume struct {
 	ReadOnly       bool `yaml:"read_only"`
 }
 
-// UnmarshalYAML also reads SOURCE:TARGET:MODE, which Compose 1 prints.
+// UnmarshalYAML also accepts the short form SOURCE:TARGET:MODE, which Compose 1 prints.
 func (v *serviceVolume) UnmarshalYAML(node *yaml.Node) error {
 	if parts := strings.Split(node.Value, ":"); len(parts) == 3 {
 		*v = serviceVolume{parts[0], parts[1], parts[2] == "ro"}
@@ -41,7 +41,7 @@ func (v *serviceVolume) UnmarshalYAML(node *yaml.Node) error {
 	return node.Decode((*fields)(v))
 }
 
-// project stands in for docker compose.
+// project simulates "docker compose" for one set of compose files.
 type project struct {
 	*engine
 	services map[string]service
@@ -89,7 +89,7 @@ func (p *project) start(name string, s service) *container {
 		c.mounts = append(c.mounts, p.temporary(at))
 	}
 	for _, v := range s.Volumes {
-		if !filepath.IsAbs(v.Source) { // a new volume gets the content and owner that the image has there
+		if !filepath.IsAbs(v.Source) { // as in Docker, a new volume gets the content and owner of its target in the image
 			v.Source = p.volume(v.Source, func(dir string) { run(p.t, "cp", "-aT", filepath.Join(p.root, v.Target), dir) })
 		}
 		c.mounts = append(c.mounts, mount{v.Source, v.Target, v.ReadOnly})
@@ -107,7 +107,7 @@ func (p *project) down() {
 	p.names.Store(&zone{})
 }
 
-func TestCompose(t *testing.T) {
+func TestComposeClusterSurvivesRestartAndLostVolume(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
@@ -122,7 +122,7 @@ func TestCompose(t *testing.T) {
 	ice.flows(t)
 }
 
-func TestComposeReplacesTheSimulator(t *testing.T) {
+func TestComposeOverrideReplacesRtmgrSimulator(t *testing.T) {
 	if !isolated(t) {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 // zone maps names to IPv4 addresses.
 type zone map[string][]string
 
-// nameServer answers from a zone that the test replaces as containers come and go.
+// nameServer is a DNS server. The test replaces its zone whenever containers start or stop.
 type nameServer struct{ atomic.Pointer[zone] }
 
 func startNameServer(t *testing.T) *nameServer {
@@ -38,5 +38,5 @@ func (s *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 			reply.Answer = append(reply.Answer, &dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(ip)})
 		}
 	}
-	_ = w.WriteMsg(reply) // the client asks again
+	_ = w.WriteMsg(reply) // on failure the client retries
 }

@@ -23,7 +23,7 @@ const (
 	listenerIP = "10.0.2.10"
 )
 
-// engine stands in for a container engine in an isolated test.
+// engine simulates a container engine inside the namespaces of an isolated test.
 type engine struct {
 	t       *testing.T
 	image   image
@@ -43,7 +43,7 @@ func newEngine(t *testing.T, search string) *engine {
 	e.mount(write(t, scratch(t), "nsswitch.conf", "hosts: dns\n"), "/etc/nsswitch.conf", false) // bypasses systemd-resolved
 	must(t, os.MkdirAll("/run/netns", 0o755))
 	must(t, syscall.Mount("tmpfs", "/run/netns", "tmpfs", 0, ""))
-	// Without an address of its own, a bridge changes it as ports come and go.
+	// Fix the bridge's MAC address, which would otherwise change when ports are added or removed.
 	e.ip("link set lo up", "link add br0 address 02:00:00:00:00:01 type bridge", "link set br0 up",
 		"addr add "+hostIP+"/24 dev br0", "addr add "+listenerIP+"/24 dev br0")
 	e.names = startNameServer(t)
@@ -85,7 +85,7 @@ type mount struct {
 	readOnly bool
 }
 
-// container is one run of the image. Set the fields of the first group, then call start.
+// container is one run of the image. Set the fields from name to readOnly, then call start.
 type container struct {
 	name, ip, user string
 	args, env      []string
@@ -97,7 +97,7 @@ type container struct {
 	process     *exec.Cmd
 }
 
-// create returns a container with the image's settings and an IP that none has had.
+// create returns a container with the image's settings and a previously unused IP address.
 func (e *engine) create(name, image string) *container {
 	e.t.Helper()
 	if image != e.image.name {
@@ -114,7 +114,7 @@ func (c *container) start() {
 	e, t, in := c.engine, c.engine.t, "-n "+c.netns
 	t.Helper()
 	if !c.readOnly || c.user == "" || strings.HasPrefix(c.user, "0") {
-		t.Fatalf("%s: user %q, read-only root %t", c.name, c.user, c.readOnly)
+		t.Fatalf("%s: user = %q, read-only root = %t, want a non-root user and true", c.name, c.user, c.readOnly)
 	}
 	e.ip("netns add "+c.netns, "link add "+c.netns+" type veth peer name eth0 netns "+c.netns, "link set "+c.netns+" master br0 up",
 		in+" link set lo up", in+" addr add "+c.ip+"/24 dev eth0", in+" link set eth0 up")
@@ -159,7 +159,7 @@ func (c *container) must(args ...string) (stdout string) {
 	return stdout
 }
 
-// stop ends the container and takes its IP off the network.
+// stop signals the container, waits for it to exit, and removes it from the network.
 func (c *container) stop(signal syscall.Signal) {
 	t := c.engine.t
 	t.Helper()
@@ -177,8 +177,8 @@ func (c *container) status() (s api.Status) {
 	return s
 }
 
-// awaitCluster waits until the containers, and no others, are the voters of one cluster. Its ID must be id, unless
-// that is empty, and is returned.
+// awaitCluster waits until exactly these containers are the voters of one cluster, and returns the cluster's ID. If id
+// is not empty, the ID must equal it.
 func awaitCluster(t *testing.T, id string, containers ...*container) string {
 	t.Helper()
 	for _, c := range containers {

@@ -20,7 +20,8 @@ type image struct {
 	layers               []string
 }
 
-// loadImage follows the OCI index to this machine's image, and checks that Docker's manifest leads to the same.
+// loadImage follows the OCI index to the image for this architecture, and checks that Docker's manifest.json refers to
+// the same image.
 func loadImage(t *testing.T) image {
 	t.Helper()
 	dir := t.TempDir()
@@ -41,7 +42,7 @@ func loadImage(t *testing.T) image {
 	decode("index.json", &top)
 	decode(blob(top.Manifests[0]), &platforms)
 	if got := platforms.Manifests[0].Platform.Architecture; got != runtime.GOARCH {
-		t.Fatalf("the first image is for %s", got)
+		t.Fatalf("architecture of the first image = %s, want %s", got, runtime.GOARCH)
 	}
 	decode(blob(platforms.Manifests[0]), &manifest)
 	var file struct{ Config image }

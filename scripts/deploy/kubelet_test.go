@@ -18,8 +18,8 @@ import (
 
 const serviceDomain = "ricplt.svc.cluster.local"
 
-// kube stands in for the StatefulSet controller, the kubelet and cluster DNS. A Service has no IP of its own:
-// its name resolves to its pods. A pod that exits is not restarted, so a crash fails the test.
+// kube simulates the StatefulSet controller, the kubelet and cluster DNS. A Service has no cluster IP; its name
+// resolves to its pods. A pod that exits is not restarted, so a crash fails the test.
 type kube struct {
 	*engine
 	objects map[string]object
@@ -177,7 +177,7 @@ func (k *kube) probe(pod *container, p httpGet) error {
 	return succeeded(web.Get(fmt.Sprintf("%s://%s:%d%s", p.Scheme, pod.ip, k.spec().port(p.Port).ContainerPort, p.Path)))
 }
 
-// web does not verify certificates, like the kubelet.
+// web is an HTTP client that, like the kubelet, does not verify certificates.
 var web = &http.Client{
 	Timeout:   15 * time.Second,
 	Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}},

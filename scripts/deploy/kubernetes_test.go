@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// ricValues installs floe as rtmgr, with a configuration that gives the message LOAD_HINT a number.
+// ricValues returns Helm flags that install floe in place of rtmgr, with the message type LOAD_HINT set to loadHint.
 func ricValues(t *testing.T, replicas, loadHint int) []string {
 	config := write(t, t.TempDir(), "rtmgr-config.yaml", fmt.Sprintf(`
 PlatformComponents: [{name: E2MAN, fqdn: %s, port: 3801}]
@@ -21,7 +21,7 @@ PlatformRoutes:
 	return []string{"-f", chart + "/values-ric.yaml", "--set-file", "ric.config=" + config, "--set", fmt.Sprint("replicas=", replicas)}
 }
 
-func TestChartLifecycle(t *testing.T) {
+func TestChartSurvivesUpgradeCrashAndScaling(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
@@ -42,7 +42,7 @@ func TestChartLifecycle(t *testing.T) {
 	survived("install")
 
 	k.upgrade(ricValues(t, 3, 40001)...)
-	awaitRoute(t, rmr.asker, 40001)
+	awaitRoute(t, rmr.requester, 40001)
 	survived("rolling upgrade")
 
 	for i := range 3 {
@@ -51,7 +51,7 @@ func TestChartLifecycle(t *testing.T) {
 	k.start(0)
 	k.awaitProbes(k.pods[0])
 	if _, err := k.pods[0].floe("ready"); err == nil {
-		t.Error("one pod of three claims to have a leader")
+		t.Error("floe ready succeeded with one pod of three, want an error")
 	}
 	rmr.flows(t)
 	ice.flows(t)
@@ -63,7 +63,7 @@ func TestChartLifecycle(t *testing.T) {
 	k.reconcile()
 	survived("lost volume")
 	if got := k.pods[0].must("topics", "--stale"); got != "A\n" {
-		t.Errorf("the new volume has the topics %q", got)
+		t.Errorf("topics on the new volume = %q, want A", got)
 	}
 
 	k.upgrade(ricValues(t, 5, 40001)...)

@@ -25,8 +25,8 @@ var imageArchive = sync.OnceValues(func() (string, error) {
 	return strings.TrimSpace(archive), err
 })
 
-// isolated runs the calling test again in new network, mount and PID namespaces, and returns true only there.
-// No packet can leave them, and all mounts and processes end with the test.
+// isolated reruns the calling test in new network, mount and PID namespaces, and returns true only in that inner run.
+// No packet can leave the namespaces, and all their mounts and processes disappear when the test exits.
 func isolated(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv("ISOLATED_TEST") == t.Name() {
@@ -51,13 +51,13 @@ func isolated(t *testing.T) bool {
 	return false
 }
 
-// releaseLabDisks drops this namespace's copies of the failure labs' mounts. They would keep a disk in use
-// after a test in another package has unmounted it.
+// releaseLabDisks unmounts this namespace's copies of the disks that scripts/suite/lab has mounted. The copies would
+// keep a disk busy after a test in another package has unmounted it.
 func releaseLabDisks(t *testing.T) {
 	t.Helper()
 	for line := range strings.Lines(read(t, "/proc/self/mounts")) {
 		if at := strings.Fields(line)[1]; strings.Contains(at, "/floe-lab") {
-			_ = syscall.Unmount(at, syscall.MNT_DETACH) // it may have gone with its parent
+			_ = syscall.Unmount(at, syscall.MNT_DETACH) // may already be unmounted with its parent
 		}
 	}
 }

@@ -23,7 +23,7 @@ type iceTraffic struct {
 
 func startIce(t *testing.T, host string, nodes iter.Seq[*container]) iceTraffic {
 	t.Helper()
-	for node := range nodes { // the clients may reach any of them
+	for node := range nodes { // the clients may connect to any node
 		eventually(t, func() error {
 			_, err := node.floe("create", "A")
 			if node.must("topics", "--stale") != "A\n" {
@@ -41,7 +41,7 @@ func startIce(t *testing.T, host string, nodes iter.Seq[*container]) iceTraffic 
 	return iceTraffic{publisher, subscriber}
 }
 
-// flows waits for an event that has not been published yet.
+// flows waits until the subscriber receives an event that was published after the call began.
 func (i iceTraffic) flows(t *testing.T) {
 	t.Helper()
 	published := len(i.publisher.Lines())
@@ -54,11 +54,11 @@ func (i iceTraffic) flows(t *testing.T) {
 	})
 }
 
-// rmrTraffic is two simulated RIC components. One asks for tables, like the alarm manager, and keeps sending
-// messages through floe to the other, which only listens for tables, like e2mgr.
+// rmrTraffic is two simulated RIC components. The requester requests route tables, like the alarm manager, and keeps
+// sending messages through floe to the listener, which only listens for tables, like e2mgr.
 type rmrTraffic struct {
-	asker, listener *rmrapp.App
-	received        atomic.Int64
+	requester, listener *rmrapp.App
+	received            atomic.Int64
 }
 
 const (
@@ -69,7 +69,7 @@ const (
 func startRMR(t *testing.T) *rmrTraffic {
 	t.Helper()
 	r := &rmrTraffic{}
-	r.asker = startApp(t, rmrapp.Config{
+	r.requester = startApp(t, rmrapp.Config{
 		Listen: hostIP + ":4560", Control: hostIP + ":4561", RouteManager: "service-ricplt-rtmgr-rmr:4561", Every: time.Second,
 	})
 	r.listener = startApp(t, rmrapp.Config{
@@ -81,7 +81,7 @@ func startRMR(t *testing.T) *rmrTraffic {
 	sending.Go(func() {
 		for tick := time.Tick(50 * time.Millisecond); t.Context().Err() == nil; <-tick {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-			_ = r.asker.SendTo(ctx, "service-ricplt-rtmgr-rmr:4560", proto.Message{Type: setupRequest, SubID: proto.NoSubID}) // fails while pods are down
+			_ = r.requester.SendTo(ctx, "service-ricplt-rtmgr-rmr:4560", proto.Message{Type: setupRequest, SubID: proto.NoSubID}) // fails while pods are down
 			cancel()
 		}
 	})
@@ -107,12 +107,12 @@ func (r *rmrTraffic) flows(t *testing.T) {
 	})
 }
 
-// learnsRoute adds a route through rtmgr's REST Service and waits until both components have it.
+// learnsRoute adds a route through the Service of the rtmgr REST API, and waits until both components have it.
 func (r *rmrTraffic) learnsRoute(t *testing.T, mtype int32) {
 	t.Helper()
 	post(t, "http://service-ricplt-rtmgr-http:3800/ric/v1/handles/addrmrroute",
 		fmt.Sprintf(`[{"TargetEndPoint":"%s:4999","MessageType":%d,"SubscriptionID":-1}]`, hostIP, mtype))
-	awaitRoute(t, r.asker, mtype)
+	awaitRoute(t, r.requester, mtype)
 	awaitRoute(t, r.listener, mtype)
 }
 

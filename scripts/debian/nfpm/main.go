@@ -1,5 +1,5 @@
-// Command nfpm makes the Debian package that nfpm.yaml beside it describes. It is a module of its own: nfpm is no part of
-// floe, and its own command would also need the makers of all other kinds of packages.
+// Command nfpm builds the Debian package that nfpm.yaml describes. It is a separate module, so that floe does not
+// depend on nfpm. It replaces nfpm's own command, which would also pull in the packagers for all other formats.
 package main
 
 import (
@@ -12,7 +12,7 @@ import (
 
 func main() {
 	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "nfpm: the one argument is the package to write")
+		fmt.Fprintln(os.Stderr, "usage: nfpm OUTPUT.deb")
 		os.Exit(2)
 	}
 	if err := write(os.Args[1]); err != nil {
@@ -21,7 +21,7 @@ func main() {
 	}
 }
 
-// write makes the package from nfpm.yaml in the working directory; its variables are those of the environment.
+// write builds the package from nfpm.yaml in the working directory, expanding environment variables in that file.
 func write(path string) error {
 	config, err := nfpm.ParseFile("nfpm.yaml")
 	if err != nil {
@@ -31,8 +31,9 @@ func write(path string) error {
 	if err != nil {
 		return err
 	}
-	if info = nfpm.WithDefaults(info); nfpm.Validate(info) != nil {
-		return nfpm.Validate(info)
+	info = nfpm.WithDefaults(info)
+	if err := nfpm.Validate(info); err != nil {
+		return err
 	}
 	f, err := os.Create(path)
 	if err != nil {

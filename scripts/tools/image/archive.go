@@ -61,7 +61,7 @@ func addDockerManifest(dir layout.Path, tag string, image v1.Image) error {
 	return dir.WriteFile("manifest.json", text, 0o644)
 }
 
-// pack leaves out times and owners, so that the archive is reproducible.
+// pack writes dir as a tar file. It omits times and owners, so that the archive is reproducible.
 func pack(file, dir string) error {
 	var entries []entry
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {

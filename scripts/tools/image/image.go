@@ -15,10 +15,10 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// user is the conventional "nonroot" user and group of images without a distribution.
+// user is the conventional "nonroot" user and group id of distroless images.
 const user = 65532
 
-// release is what the images of all architectures share.
+// release holds the metadata that the images of all architectures share.
 type release struct {
 	version, license string
 	created          time.Time
@@ -35,7 +35,7 @@ func (r release) image(arch, binary string) (v1.Image, error) {
 		OS: "linux", Architecture: arch, Created: v1.Time{Time: r.created}, RootFS: v1.RootFS{Type: "layers"},
 		Config: v1.Config{
 			User:       fmt.Sprintf("%d:%d", user, user),
-			Env:        []string{"PATH=/bin", "FLOE_DATA=/data/floe"}, // a volume's root may hold lost+found
+			Env:        []string{"PATH=/bin", "FLOE_DATA=/data/floe"}, // not /data itself, because a volume's root may hold lost+found
 			Entrypoint: []string{"floe"},
 			Cmd:        []string{"start"},
 			Volumes:    map[string]struct{}{"/data": {}},
