@@ -63,7 +63,8 @@ func (m *Manager) commitAcks(ctx context.Context) {
 	})
 }
 
-// nextBatch returns up to ackBatch uncommitted acknowledgements. It drops those that are committed or obsolete.
+// nextBatch returns up to ackBatch uncommitted acknowledgements. It removes the committed and the obsolete ones from
+// the queue.
 func (a *ackQueue) nextBatch(v *fsm.View) []fsm.AppAck {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -81,9 +82,9 @@ func (a *ackQueue) nextBatch(v *fsm.View) []fsm.AppAck {
 	return batch
 }
 
-// handleAck passes an acknowledgement to the session that owns the connection. If the app opened a new connection for
-// it, the source address identifies the session. If another node serves the app, that node is asked to resend, because
-// the app may have applied a table that it does not know about.
+// handleAck passes an acknowledgement to the session that owns the connection. If the app opened a new connection to
+// acknowledge, the message's source address identifies the session. If another node serves the app, that node is asked
+// to resend, because the app may have applied a table that the serving node did not send.
 func (m *Manager) handleAck(c *conn, msg *proto.Message) {
 	c.mu.Lock()
 	d, app := c.owner, c.app
@@ -120,8 +121,8 @@ func appAt(v *fsm.View, sources ...string) string {
 // resendTimeout is how long requestResend keeps trying.
 const resendTimeout = time.Minute
 
-// requestResend asks, in the background, the node that serves app to send it the full table. If a request is already in
-// flight, one more follows it.
+// requestResend starts a background call that makes the node that serves app resend the full table. If a call for app
+// is already in flight, one more call is made when that call returns.
 func (m *Manager) requestResend(app string) {
 	m.mu.Lock()
 	_, inFlight := m.resending[app]

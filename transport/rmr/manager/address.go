@@ -30,8 +30,9 @@ func (b *addressBook) at(address string) *fsm.App {
 	return b.byAddress[address]
 }
 
-// alias returns the app that a dialed connection leads to: the registered app whose control addresses are the sources
-// of the last acknowledgement, or else the app at the connection's remote address.
+// alias returns the app at the other end of a dialed connection, or nil. It first looks for a registered app whose
+// control addresses include both source fields of the last acknowledgement. Failing that, it looks up the connection's
+// remote address.
 func (b *addressBook) alias(c *connState) *fsm.App {
 	if a := b.at(c.source.ip); a != nil && !a.Dialed && slices.Contains(a.Control, c.source.name) {
 		return a
@@ -62,7 +63,8 @@ func (m *Manager) Reachable(ctx context.Context, endpoint string) bool {
 	return reached.Load()
 }
 
-// dial connects to a control address. It refuses addresses at which a table would do harm.
+// dial connects to a control address. It refuses a node's own listener and an app's data port, where a table would do
+// harm.
 func (m *Manager) dial(ctx context.Context, address string) dialResult {
 	if m.isManagerAddress(address) {
 		return dialResult{address, nil, fmt.Errorf("%s is a listener of this cluster", address)}

@@ -15,11 +15,12 @@ import (
 const (
 	// maxBatch is the size at which a batch is full.
 	maxBatch = 5000
-	// pausePerApp spaces commands by several times what they cost to apply.
+	// pausePerApp, multiplied by the number of apps, is the pause between two commands. The pause is several times as
+	// long as it takes to apply a command.
 	pausePerApp = 20 * time.Microsecond
 	// fewNodes is the largest cluster in which each node proposes its own batches.
 	fewNodes = 7
-	// forwardTimeout limits one call, and forwardPause is the time between two.
+	// forwardTimeout limits one attempt to forward a batch to the leader. forwardPause is the delay between attempts.
 	forwardTimeout = 3 * time.Second
 	forwardPause   = 200 * time.Millisecond
 )
@@ -45,7 +46,7 @@ type batchRequest struct {
 // of apps into few commands. It also registers the handler for batches from other nodes, so call it once on every node.
 //
 // Each such command makes every node copy the list of apps. Without batching, a node's work would grow with the square
-// of their number, and with the number of nodes that report acknowledgements.
+// of the number of apps, and with the number of nodes that report acknowledgements.
 func BatchProposals(g Group) func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
 	b := &batcher{group: g, turn: make(chan struct{}, 1)}
 	g.Handle(batchMethod, b.handle)
@@ -105,7 +106,7 @@ func (b *batcher) withdraw(r *batchRequest) (queued bool) {
 	return i >= 0
 }
 
-// flush commits one batch. If ctx is done, all its requests fail, and the route manager repeats them.
+// flush commits one batch. If ctx is done, all requests in the batch fail, and the route manager retries them.
 func (b *batcher) flush(ctx context.Context, own *batchRequest) {
 	op, requests := b.take(own)
 	if len(requests) == 0 {
@@ -118,8 +119,8 @@ func (b *batcher) flush(ctx context.Context, own *batchRequest) {
 	}
 }
 
-// take removes the oldest requests from the queue and combines them. Without a leader
-// it takes only own, so that the other callers can still withdraw theirs.
+// take removes the oldest requests from the queue and combines them. Without a leader it takes only the caller's own
+// request, so that the other callers can still withdraw their requests.
 func (b *batcher) take(own *batchRequest) (op fsm.UpdateApps, requests []*batchRequest) {
 	if b.group.LeaderID() == "" {
 		queued := b.withdraw(own)
@@ -142,9 +143,9 @@ func (b *batcher) take(own *batchRequest) (op fsm.UpdateApps, requests []*batchR
 	return op, requests
 }
 
-// commit commits a batch. In a large cluster it goes through the leader's batcher, also
-// while the leader is busy or being elected: a command from every node would make that
-// worse. So a batch may be committed twice, like any request that the route manager repeats.
+// commit commits a batch. In a large cluster a follower forwards the batch to the leader's batcher. It keeps retrying
+// while the leader is busy or being elected, because a separate command from every node would add to the overload. A
+// retry may commit a batch twice, which can happen to any request that the route manager repeats.
 func (b *batcher) commit(ctx context.Context, op fsm.UpdateApps) (fsm.Result, error) {
 	for len(b.group.View().Servers) > fewNodes && !b.group.IsLeader() {
 		if leader := b.group.LeaderID(); leader != "" {
@@ -181,8 +182,8 @@ func (b *batcher) forward(ctx context.Context, leader string, op fsm.UpdateApps)
 	return fsm.Result{Index: binary.BigEndian.Uint64(reply), Serial: binary.BigEndian.Uint64(reply[8:])}, nil
 }
 
-// handle adds another node's batch to the leader's. The request is a command. The reply holds the result's index and
-// serial, or is empty after a refusal.
+// handle runs on the leader and queues a batch that another node forwarded. body is an encoded fsm.Command. The reply
+// holds the result's index and serial, or is empty if the state machine refused the batch.
 func (b *batcher) handle(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	if !b.group.IsLeader() {
 		return nil, errNotLeader

@@ -12,7 +12,7 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-// batchCluster is one state machine for all nodes. A commit takes 10 ms.
+// batchCluster is a fake cluster whose nodes all share one state machine. A commit takes 10 ms.
 type batchCluster struct {
 	*fakeNode
 	nodes       []func(context.Context, fsm.Op, string) (fsm.Result, error)
@@ -52,7 +52,7 @@ func newBatchCluster(t *testing.T, version uint32, nodes int) *batchCluster {
 		time.Sleep(max(0, time.Until(g.elected)) + 10*time.Millisecond)
 		return nil
 	})
-	for i := range nodes { // the last one leads, and its handler replaces the others
+	for i := range nodes { // the last node is the leader; its handler replaces the earlier ones
 		g.nodes = append(g.nodes, BatchProposals(batchNode{g, i == nodes-1}))
 	}
 	return g
@@ -65,7 +65,7 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 		nodes       int
 		unreachable bool
 		election    bool
-		most        uint64 // commands
+		most        uint64 // upper limit on committed commands
 	}{
 		"during an election":                 {fsm.Version4, 3, false, true, 30},
 		"a hundred nodes during an election": {fsm.Version4, 100, false, true, 30},
@@ -87,7 +87,7 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 					result, errRegister := propose(t.Context(), fsm.RegisterApp{Name: app}, "")
 					_, errAck := propose(t.Context(), fsm.AckApps{Acks: []fsm.AppAck{{Name: app, Serial: result.Serial, Version: 7}}}, "")
 					if got, _ := g.View().App(app); got.Acked != 7 || errRegister != nil || errAck != nil {
-						t.Errorf("%s: %+v, %v, %v", name, got, errRegister, errAck)
+						t.Errorf("%s: %+v, %v, %v, want acknowledged version 7 and no errors", name, got, errRegister, errAck)
 					}
 				})
 			}

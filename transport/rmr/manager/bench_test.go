@@ -43,7 +43,7 @@ func BenchmarkFullTable(b *testing.B) {
 			loadAll(b, g, lines)
 			m := New(Config{Group: g})
 			b.Cleanup(m.stop)
-			e := newEdition(nil, g.View(), "n1")
+			e := newSnapshot(nil, g.View(), "n1")
 			b.ReportAllocs()
 			for b.Loop() {
 				c := m.cache.encodeTable(e, audience{}, nil)
@@ -58,14 +58,14 @@ func BenchmarkOneMEID(b *testing.B) {
 	loadAll(b, g, meids(1_000_000))
 	m := New(Config{Group: g})
 	b.Cleanup(m.stop)
-	e := newEdition(nil, g.View(), "n1")
+	e := newSnapshot(nil, g.View(), "n1")
 	g.load(b, "updatert|start", "mme_ar|o:9|gnb_5")
-	next := newEdition(e, g.View(), "n1")
+	next := newSnapshot(e, g.View(), "n1")
 	b.ReportAllocs()
 	for b.Loop() {
-		d := diffEditions(e, next)
+		d := diffSnapshots(e, next)
 		if c := m.cache.encodeUpdate(e, next, &d, audience{}); len(c.texts) != 1 || c.size > 100 {
-			b.Fatalf("%d bytes", c.size)
+			b.Fatalf("update = %d bytes, want one message of at most 100", c.size)
 		}
 	}
 }

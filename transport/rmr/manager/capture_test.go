@@ -78,8 +78,8 @@ func (a *actor) begins(word string) (m proto.Message, id string) {
 	return m, id
 }
 
-// answer responds to a message with a captured frame, in which it replaces oldID with id. If oldID is empty,
-// the frame is sent unchanged.
+// answer responds to a message with a captured frame, after replacing the table id oldID in the frame with id. If oldID
+// is empty, the frame is sent unchanged.
 func (a *actor) answer(to proto.Message, frame []byte, oldID, id string) {
 	a.t.Helper()
 	var m proto.Message
@@ -120,7 +120,7 @@ func TestManagerHandlesCapturedLibraryMessages(t *testing.T) {
 		acked := func() {
 			t.Helper()
 			waitAckedWithoutError(t, g, m)
-			status() // checks the name
+			status() // fails unless the app is listed under its name
 		}
 		accepted := func(word, name, oldID string) {
 			t.Helper()
@@ -160,7 +160,8 @@ func TestManagerHandlesCapturedLibraryMessages(t *testing.T) {
 		g.load(t, "updatert|start", "mme_ar|o:1|meid002")
 		table, id = a.begins("meid_map")
 		table, id = refused(table, id, "meid-push-err", "mm-2", "MEID map update to")
-		// floe never sends two tables in one message, so it must ignore the second acknowledgement.
+		// This capture has two acknowledgements for one message. floe never sends two tables in one message, so it must
+		// ignore the second acknowledgement.
 		both := recording(t, "two-tables-one-message")
 		a.answer(table, both[0], "rt-3", id)
 		a.answer(table, both[1], "", "")
@@ -168,7 +169,7 @@ func TestManagerHandlesCapturedLibraryMessages(t *testing.T) {
 		g.load(t, "updatert|start", "mse|501|-1|a:1")
 		accepted("updatert", "delta-push-ok", "up-1")
 		if got := m.Stats(); got.Refusals != 3 || got.Unanswered != 0 || got.BadInput != 0 {
-			t.Errorf("unexpected stats: %+v", got)
+			t.Errorf("Stats() = %+v, want 3 refusals, and no timeouts or bad input", got)
 		}
 	})
 }
@@ -203,7 +204,7 @@ func TestRefusalOfIncompleteTableCountsOnlyForSameID(t *testing.T) {
 			a, answers := newActor(t, nc), recording(t, "table-push-chunked")
 			table, id := a.begins("newrt")
 			if (id == incomplete) != same {
-				t.Errorf("id %s after %s", id, incomplete)
+				t.Errorf("table id = %s after %s, want the same id: %t", id, incomplete, same)
 			}
 			a.answer(table, answers[0], "rt-4", incomplete)
 			for !strings.Contains(string(table.Payload), "newrt|end") {
@@ -212,7 +213,7 @@ func TestRefusalOfIncompleteTableCountsOnlyForSameID(t *testing.T) {
 			a.answer(table, answers[1], "rt-4", id)
 			waitAckedWithoutError(t, g, m)
 			if got := m.Stats(); got.Refusals != want || got.BadInput != 0 {
-				t.Errorf("unexpected stats: %+v", got)
+				t.Errorf("Stats() = %+v, want %d refusals and no bad input", got, want)
 			}
 		})
 	}

@@ -30,7 +30,7 @@ type Group interface {
 type Config struct {
 	Group Group
 	// Member reports whether this node belongs to a cluster; nil means always. A non-member refuses requests, because
-	// its table is no longer updated and an app that has a table never requests another.
+	// its table is no longer updated. An app that got the stale table would never request another.
 	Member func() bool
 	// Lease is how long a node may push unsolicited tables after it last renewed its lease: 1 s if zero, at least 500
 	// ms, and the same on all nodes. Two election timeouts are a good value: most leases then outlast a leader change,
@@ -107,8 +107,8 @@ func (c Config) withDefaults() Config {
 
 const minLease = 500 * time.Millisecond
 
-// ownLease is the duration of the lease that a leader grants itself. It is short because it need not outlast an
-// election, and the next leader has to wait for it to expire.
+// ownLease is the duration of the lease that a leader grants itself. Unlike a follower's lease, it need not outlast an
+// election. Keeping it short speeds up failover, because the next leader has to wait for it to expire.
 func (c *Config) ownLease() time.Duration { return max(c.Lease/2, minLease) }
 
 // withMargin returns how long the leader waits for a lease to expire. The margin allows for clock drift.

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxFrame limits incoming frames. Requests and acknowledgements have a few hundred bytes, some of which may be
-	// garbage.
+	// maxFrame limits the size of an incoming frame. It is far above the few hundred bytes of a request or an
+	// acknowledgement, even one that ends in garbage.
 	maxFrame = 1 << 20
 	// frameTimeout limits the time from a frame's first byte to its last.
 	frameTimeout = 30 * time.Second
@@ -57,8 +57,8 @@ func (c *conn) setOwner(d *driver) {
 	c.owner, c.hadOwner = d, true
 }
 
-// read handles messages until the connection closes. It must never block on anything else: an app that finds the socket
-// full when it acknowledges never acknowledges again.
+// read handles messages until the connection closes. It must never block on anything but the socket. Otherwise the
+// socket could fill up, and an app that once fails to write an acknowledgement never acknowledges again.
 func (c *conn) read() {
 	defer close(c.done)
 	defer c.m.removeConn(c)
@@ -118,9 +118,9 @@ func (t *deadlineReader) Read(b []byte) (int, error) {
 
 var errLeaseExpired = errors.New("this node's lease to push tables has expired")
 
-// write sends one message without copying text. It fails if the peer accepts nothing for limit, or once left, the
-// remaining lease time, is used up. After an error the connection is unusable, because part of a frame may have been
-// sent.
+// write sends one message without copying text. It fails if the peer accepts no bytes for the duration limit, or if the
+// lease expires; left returns the remaining lease time. After an error the connection is unusable, because part of a
+// frame may have been sent.
 func (c *conn) write(head, text []byte, limit time.Duration, left func() time.Duration) error {
 	parts := net.Buffers{head, text}
 	for progressAt := time.Now(); ; {
@@ -139,8 +139,8 @@ func (c *conn) write(head, text []byte, limit time.Duration, left func() time.Du
 	}
 }
 
-// setUserTimeout limits how long the kernel retransmits without progress, also after this process has exited. Where
-// that is unsupported, the kernel's own limit applies.
+// setUserTimeout limits how long the kernel retransmits without progress. The limit holds even after this process has
+// exited. On systems without TCP_USER_TIMEOUT, the kernel's default limit applies.
 func (c *conn) setUserTimeout(d time.Duration) {
 	if tcp := socket.TCP(c.nc); tcp != nil {
 		_ = tcpinfo.SetUserTimeout(tcp, d)
@@ -153,7 +153,8 @@ func (c *conn) queued() (queued bool, sinceAck time.Duration) {
 	return bytes > 0, sinceAck
 }
 
-// close closes the connection now or later. In the meantime an acknowledgement makes the app's current node resend.
+// close closes the connection, at once or after lingerTime, depending on mode. If an acknowledgement arrives while the
+// connection lingers, the node that now serves the app resends the full table.
 func (c *conn) close(mode closeMode) {
 	abort := func() { c.m.cfg.sendQueue.abort(c.nc) }
 	switch mode {
@@ -175,9 +176,10 @@ func (c *conn) close(mode closeMode) {
 
 // sendQueue gives access to the bytes that were written to a connection and that the peer's TCP has not acknowledged.
 type sendQueue interface {
-	// unacked returns their number, and the time since the peer's last acknowledgement.
+	// unacked returns the number of unacknowledged bytes, and the time since the peer's last TCP acknowledgement.
 	unacked(nc net.Conn) (bytes int, sinceAck time.Duration)
-	// abort discards them and closes the connection, so that nothing arrives after a newer connection's data.
+	// abort discards the unacknowledged bytes and closes the connection, so that they cannot arrive after the data of a
+	// newer connection.
 	abort(nc net.Conn)
 }
 

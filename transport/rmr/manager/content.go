@@ -15,11 +15,11 @@ import (
 
 // content is one encoded table or update, with one text per message. If texts is empty, there is nothing to send.
 type content struct {
-	id      string
-	edition *edition
-	full    bool
-	texts   [][]byte
-	size    int
+	id       string
+	snapshot *snapshot
+	full     bool
+	texts    [][]byte
+	size     int
 }
 
 // singleMessage reports whether the content is one message, which an app receives completely or not at all.
@@ -33,11 +33,11 @@ func (c *content) routeDelta() bool {
 func (c *content) describe() string {
 	switch {
 	case c.full:
-		return fmt.Sprintf("table of version %d", c.edition.version)
+		return fmt.Sprintf("table of version %d", c.snapshot.version)
 	case len(c.texts) > 0 && slices.Equal(c.texts[0][:4], []byte("meid")):
-		return fmt.Sprintf("MEID map update to version %d", c.edition.version)
+		return fmt.Sprintf("MEID map update to version %d", c.snapshot.version)
 	}
-	return fmt.Sprintf("update to version %d", c.edition.version)
+	return fmt.Sprintf("update to version %d", c.snapshot.version)
 }
 
 // contentCache encodes tables and updates. Most apps need the same text, so it is encoded on first use and cached.
@@ -48,7 +48,7 @@ type contentCache struct {
 	lastID   atomic.Uint64
 
 	mu      sync.Mutex
-	entries map[editionPair]*cacheEntry
+	entries map[snapshotPair]*cacheEntry
 }
 
 func newContentCache(node string, chunk int) *contentCache {
@@ -56,16 +56,19 @@ func newContentCache(node string, chunk int) *contentCache {
 		chunk = maxMessage
 	}
 	encoders := make(chan struct{}, runtime.GOMAXPROCS(0))
-	return &contentCache{node: node, chunk: chunk, encoders: encoders, entries: map[editionPair]*cacheEntry{}}
+	return &contentCache{node: node, chunk: chunk, encoders: encoders, entries: map[snapshotPair]*cacheEntry{}}
 }
 
-// editionPair identifies the update between two editions, or a full table if from is nil.
-type editionPair struct{ from, to *edition }
+// snapshotPair identifies the update from one snapshot to another. If the from field is nil, it identifies a full
+// table.
+type snapshotPair struct{ from, to *snapshot }
 
 type cacheEntry struct {
-	diffOnce           sync.Once
-	diff               difference
-	filtered, complete encoded // for registered apps, and for listen-only apps
+	diffOnce sync.Once
+	diff     difference
+	// filtered is the text for registered apps, which omits entries for other apps. complete is the text for
+	// listen-only apps.
+	filtered, complete encoded
 	used               time.Time
 }
 
@@ -77,25 +80,25 @@ type encoded struct {
 // audience selects which of the sender-restricted route entries an app gets.
 type audience struct {
 	own        []string // the sender names that refer to this app
-	allEntries bool     // the app's name is unknown, so it gets all entries and picks its own
+	allEntries bool     // the app's name is unknown, so it gets all entries and selects those for itself
 }
 
 // content returns the shared text for an audience, and encodes it on first use.
 func (entry *cacheEntry) content(to audience, encode func() *content) *content {
-	e := &entry.filtered
+	text := &entry.filtered
 	if to.allEntries {
-		e = &entry.complete
+		text = &entry.complete
 	}
-	e.once.Do(func() { e.content = encode() })
-	return e.content
+	text.once.Do(func() { text.content = encode() })
+	return text.content
 }
 
-func (entry *cacheEntry) difference(from, to *edition) *difference {
-	entry.diffOnce.Do(func() { entry.diff = diffEditions(from, to) })
+func (entry *cacheEntry) difference(from, to *snapshot) *difference {
+	entry.diffOnce.Do(func() { entry.diff = diffSnapshots(from, to) })
 	return &entry.diff
 }
 
-// difference lists the routes and MEIDs that may differ between two editions.
+// difference lists the routes and MEIDs that may differ between two snapshots.
 type difference struct {
 	routes     []routing.Key
 	meids      []string
@@ -105,7 +108,7 @@ type difference struct {
 // sweepEvery is how long unused cache entries are kept.
 const sweepEvery = 5 * time.Second
 
-func (cc *contentCache) get(s editionPair) *cacheEntry {
+func (cc *contentCache) get(s snapshotPair) *cacheEntry {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
 	entry := cc.entries[s]
@@ -117,8 +120,8 @@ func (cc *contentCache) get(s editionPair) *cacheEntry {
 	return entry
 }
 
-// sweep drops the entries for old editions and those not used recently. It reports whether any entry is left.
-func (cc *contentCache) sweep(current *edition, now time.Time) bool {
+// sweep drops the entries for old snapshots and those not used recently. It reports whether any entry is left.
+func (cc *contentCache) sweep(current *snapshot, now time.Time) bool {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
 	for s, entry := range cc.entries {
@@ -129,19 +132,19 @@ func (cc *contentCache) sweep(current *edition, now time.Time) bool {
 	return len(cc.entries) > 0
 }
 
-// table returns a full table. lost lists deleted MEIDs that the app may hold, in addition to the tombstones.
-func (cc *contentCache) table(e *edition, who audience, lost map[string]struct{}) *content {
-	if len(who.own) > 0 || len(lost) > 0 {
+// table returns a full table. The table deletes the MEIDs that have tombstones, and the obsolete MEIDs in alsoDelete.
+func (cc *contentCache) table(snap *snapshot, who audience, alsoDelete map[string]struct{}) *content {
+	if len(who.own) > 0 || len(alsoDelete) > 0 {
 		cc.encoders <- struct{}{}
 		defer func() { <-cc.encoders }()
-		return cc.encodeTable(e, who, lost)
+		return cc.encodeTable(snap, who, alsoDelete)
 	}
-	return cc.get(editionPair{nil, e}).content(who, func() *content { return cc.encodeTable(e, who, nil) })
+	return cc.get(snapshotPair{nil, snap}).content(who, func() *content { return cc.encodeTable(snap, who, nil) })
 }
 
-// update returns the changes between two editions.
-func (cc *contentCache) update(from, to *edition, who audience) *content {
-	entry := cc.get(editionPair{from, to})
+// update returns the changes between two snapshots.
+func (cc *contentCache) update(from, to *snapshot, who audience) *content {
+	entry := cc.get(snapshotPair{from, to})
 	d := entry.difference(from, to)
 	if d.restricted && len(who.own) > 0 {
 		cc.encoders <- struct{}{}
@@ -152,7 +155,7 @@ func (cc *contentCache) update(from, to *edition, who audience) *content {
 	return entry.content(who, func() *content { return cc.encodeUpdate(from, to, d, who) })
 }
 
-func diffEditions(from, to *edition) difference {
+func diffSnapshots(from, to *snapshot) difference {
 	d := difference{routes: to.changedKeys(from), meids: routing.DiffMEIDs(from.state.MEIDs, to.state.MEIDs)}
 	for _, s := range []*senders{from.senders, to.senders} {
 		d.restricted = d.restricted || slices.ContainsFunc(d.routes, s.restricts)
@@ -165,44 +168,45 @@ const maxMessage = proto.DefaultLimit - 4096
 
 // encoder returns an encoder with a new table id. The id starts with the version, for human readers. The counter and
 // the node make it unique.
-func (cc *contentCache) encoder(e *edition, who audience) *routing.Encoder {
-	enc := e.encoder(who, nil)
-	enc.ID = fmt.Sprintf("%d.%d.%s", e.version, cc.lastID.Add(1), cc.node)
+func (cc *contentCache) encoder(snap *snapshot, who audience) *routing.Encoder {
+	enc := snap.encoder(who, nil)
+	enc.ID = fmt.Sprintf("%d.%d.%s", snap.version, cc.lastID.Add(1), cc.node)
 	enc.Chunk = cc.chunk
 	return enc
 }
 
-func (cc *contentCache) encodeTable(e *edition, who audience, lost map[string]struct{}) *content {
-	enc := cc.encoder(e, who)
-	if e.mapOnly {
-		meids := deletedMEIDs(e, lost)
-		for meid := range e.state.MEIDs.All() {
+func (cc *contentCache) encodeTable(snap *snapshot, who audience, alsoDelete map[string]struct{}) *content {
+	enc := cc.encoder(snap, who)
+	if snap.mapOnly {
+		meids := deletedMEIDs(snap, alsoDelete)
+		for meid := range snap.state.MEIDs.All() {
 			meids = append(meids, meid)
 		}
-		return newContent(e, enc, false, enc.Delta(e.state, routing.Changes{MEIDs: meids}))
+		return newContent(snap, enc, false, enc.Delta(snap.state, routing.Changes{MEIDs: meids}))
 	}
-	return newContent(e, enc, true, enc.Full(e.state, deletedMEIDs(e, lost)))
+	return newContent(snap, enc, true, enc.Full(snap.state, deletedMEIDs(snap, alsoDelete)))
 }
 
-func (cc *contentCache) encodeUpdate(from, to *edition, d *difference, who audience) *content {
+func (cc *contentCache) encodeUpdate(from, to *snapshot, d *difference, who audience) *content {
 	enc := cc.encoder(to, who)
 	routes := enc.Differing(to.state.Table, from.encoder(who, to), from.state.Table, d.routes)
 	return newContent(to, enc, false, enc.Delta(to.state, routing.Changes{Routes: routes, MEIDs: d.meids}))
 }
 
-func newContent(e *edition, enc *routing.Encoder, full bool, texts [][]byte) *content {
-	c := &content{id: enc.ID, edition: e, full: full, texts: texts}
+func newContent(snap *snapshot, enc *routing.Encoder, full bool, texts [][]byte) *content {
+	c := &content{id: enc.ID, snapshot: snap, full: full, texts: texts}
 	for _, t := range texts {
 		c.size += len(t)
 	}
 	return c
 }
 
-// deletedMEIDs returns the MEIDs that an app must delete: all tombstones, and those in lost that do not exist in e.
-func deletedMEIDs(e *edition, lost map[string]struct{}) []string {
-	out := e.tombstones.Since(0)
-	for meid := range lost {
-		if _, exists := e.state.MEIDs.Owner(meid); !exists {
+// deletedMEIDs returns the MEIDs that an app must delete: all tombstones, and each MEID in alsoDelete that does not
+// exist in snap.
+func deletedMEIDs(snap *snapshot, alsoDelete map[string]struct{}) []string {
+	out := snap.tombstones.Since(0)
+	for meid := range alsoDelete {
+		if _, exists := snap.state.MEIDs.Owner(meid); !exists {
 			out = append(out, meid)
 		}
 	}
@@ -210,10 +214,11 @@ func deletedMEIDs(e *edition, lost map[string]struct{}) []string {
 	return slices.Compact(out)
 }
 
-// addLost adds to set the MEIDs that old has and that e has neither as entries nor as tombstones.
-func (cc *contentCache) addLost(set map[string]struct{}, old, e *edition) map[string]struct{} {
-	for _, meid := range cc.get(editionPair{old, e}).difference(old, e).meids {
-		if _, exists := e.state.MEIDs.Owner(meid); exists || e.tombstones.Has(meid) {
+// addDeleted adds to set the MEIDs that were deleted between old and snap, and whose tombstones have already been
+// dropped.
+func (cc *contentCache) addDeleted(set map[string]struct{}, old, snap *snapshot) map[string]struct{} {
+	for _, meid := range cc.get(snapshotPair{old, snap}).difference(old, snap).meids {
+		if _, exists := snap.state.MEIDs.Owner(meid); exists || snap.tombstones.Has(meid) {
 			continue
 		}
 		if set == nil {

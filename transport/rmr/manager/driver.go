@@ -8,8 +8,9 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// driver is the goroutine that runs one session. It turns its channels into events and performs the session's actions.
-// It blocks only on its own app's socket, so a slow app delays no other.
+// driver is the goroutine that runs one session. It passes what arrives on its channels to the session as events, and
+// performs the actions that the session returns. It blocks only on its own app's socket, so a slow app does not delay
+// other apps.
 type driver struct {
 	m       *Manager
 	session *session
@@ -40,7 +41,7 @@ func newDriver(m *Manager, name string) *driver {
 func (d *driver) run() {
 	defer close(d.done)
 	defer d.stop()
-	timer := time.NewTimer(never)
+	timer := time.NewTimer(idleWait)
 	defer timer.Stop()
 	for d.m.ctx.Err() == nil {
 		d.step(reconcile{})
@@ -51,14 +52,14 @@ func (d *driver) run() {
 		if d.session.state == stateAwaitingAck {
 			t.queued, t.sinceTCPAck = d.session.conn.queued()
 		}
-		d.wakeAt = time.Now().Add(never)
+		d.wakeAt = time.Now().Add(idleWait)
 		d.step(t)
 		timer.Reset(time.Until(d.wakeAt))
 		d.wait(timer.C)
 	}
 }
 
-// wait blocks until something happens, and passes it to the session if it is an event.
+// wait blocks until a channel or the timer is ready. If the channel delivers an event, wait passes it to the session.
 func (d *driver) wait(timer <-chan time.Time) {
 	var closed <-chan struct{}
 	if c := d.session.conn; c != nil {
@@ -123,13 +124,14 @@ func (d *driver) step(ev event) {
 
 func (d *driver) inputs() *inputs {
 	m, s := d.m, d.session
-	editionIndex := m.editionIndex.Load() // before the edition, which is then at least this new
+	// Load the index before the snapshot, so that the snapshot is at least as new as the index.
+	snapshotIndex := m.snapshotIndex.Load()
 	in := &inputs{
-		now: time.Now(), view: m.cfg.Group.View(), edition: m.edition.Load(), book: m.addresses.Load(),
+		now: time.Now(), view: m.cfg.Group.View(), snapshot: m.snapshot.Load(), book: m.addresses.Load(),
 		leaseLeft: m.lease.left(), lastStored: m.storedAt.Load(), connClosed: s.conn != nil && s.conn.closed(),
 	}
 	in.app, in.known = in.view.App(s.name)
-	in.covered = m.lease.covers(in.view.Index, editionIndex)
+	in.covered = m.lease.covers(in.view.Index, snapshotIndex)
 	return in
 }
 
@@ -189,7 +191,7 @@ func (d *driver) perform(a action) {
 }
 
 func (d *driver) write(w writeTable) writeResult {
-	left := func() time.Duration { return never }
+	left := func() time.Duration { return idleWait }
 	if w.stopAtExpiry {
 		left = d.m.lease.left
 	}

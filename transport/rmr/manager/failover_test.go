@@ -168,7 +168,8 @@ func checkNoOverlap(t *testing.T, a *rmrapp.App) {
 	}
 }
 
-// Other nodes take over its apps. After the partition it serves the apps that requested from it meanwhile.
+// The other nodes take over the isolated node's apps. After the partition heals, that node serves the apps that
+// requested a table from it while it was isolated.
 func TestIsolatedNodeRespondsButDoesNotPush(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, shortLease)
@@ -179,7 +180,7 @@ func TestIsolatedNodeRespondsButDoesNotPush(t *testing.T) {
 		routed(t, a, 100, "a:1")
 		c.servedBy(out, a.ID())
 		c.Network.Isolate(out.Name, c.Names()...)
-		// The others must not take over while it may still push.
+		// The other nodes must not take over while the isolated node may still push.
 		takenOver := func() bool { app, _ := c.Leader().View().App(a.ID()); return app.Node != out.Name }
 		c.Wait("the lease has expired", func() error {
 			if takenOver() && m.lease.valid() {

@@ -27,7 +27,7 @@ type leaseTracker struct {
 
 	lastLeader   string    // the leader at the last check
 	formerLeader string    // the leader just before this node, or "" if unknown
-	formerSince  time.Time // when it took over; any lease from an earlier leader began before that
+	formerSince  time.Time // when formerLeader took over; leases from earlier leaders began before then
 }
 
 func newLeaseTracker() *leaseTracker {
@@ -39,8 +39,9 @@ func newLeaseTracker() *leaseTracker {
 
 var errNotLeader = errors.New("this node is not the leader")
 
-// handleRenew grants a lease. It records the renewal before it verifies its leadership, so any later leader takes over
-// after the lease began, and therefore waits until after it expires.
+// handleRenew grants a lease. It first records the renewal, and then verifies that this node is still the leader. This
+// order guarantees that any later leader takes over after the lease began. A new leader waits one full lease period
+// before it reassigns apps, so this lease has expired by then.
 func (m *Manager) handleRenew(ctx context.Context, from string, _ []byte) ([]byte, error) {
 	if !m.cfg.Group.IsLeader() {
 		return nil, errNotLeader
@@ -100,7 +101,7 @@ func (m *Manager) watchLeases(ctx context.Context) {
 			m.warnings.Warn("cannot reassign the apps of dead nodes", "error", err)
 		}
 		if !isLeader && leader != m.node {
-			wake.After(ctx, never, changed)
+			wake.After(ctx, idleWait, changed)
 			continue
 		}
 		wake.After(ctx, m.cfg.Lease/12, changed)
@@ -139,7 +140,8 @@ func (t *leaseTracker) setLeading(isLeader bool, now time.Time) {
 	defer t.mu.Unlock()
 	switch {
 	case !isLeader:
-		if !t.leadingSince.IsZero() { // resigned nodes may return under the next leader
+		// Forget the resignations, because those nodes may resume serving under the next leader.
+		if !t.leadingSince.IsZero() {
 			clear(t.resigned)
 		}
 		t.leadingSince, t.nextExpiry = time.Time{}, time.Time{}
@@ -149,7 +151,8 @@ func (t *leaseTracker) setLeading(isLeader bool, now time.Time) {
 	}
 }
 
-// assign commits which nodes are out or back in, and new nodes for the apps of dead ones, if any of that changed.
+// assign commits the changes that plan finds: the nodes that have gone down ("out") or come back ("in"), and new nodes
+// for the apps of dead nodes.
 func (m *Manager) assign(ctx context.Context) error {
 	term := m.term()
 	if !m.cfg.Group.IsLeader() {
@@ -170,8 +173,9 @@ func (m *Manager) assign(ctx context.Context) error {
 	return nil
 }
 
-// plan returns the changes that are due. A lease expires after limit, or after own if a leader granted it to itself.
-func (t *leaseTracker) plan(v *fsm.View, now time.Time, limit, own time.Duration) fsm.SetServing {
+// plan returns the nodes to mark as down or as back, and the apps to move. A regular lease expires after the duration
+// regular. A lease that a leader granted to itself expires after leaderOwn.
+func (t *leaseTracker) plan(v *fsm.View, now time.Time, regular, leaderOwn time.Duration) fsm.SetServing {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var op fsm.SetServing
@@ -180,10 +184,10 @@ func (t *leaseTracker) plan(v *fsm.View, now time.Time, limit, own time.Duration
 	}
 	t.updateNodes(v, now)
 	t.updateExempt(v, now)
-	t.nextExpiry = now.Add(never)
+	t.nextExpiry = now.Add(idleWait)
 	alive := map[string]bool{}
 	for node := range t.firstSeen {
-		end := t.expiry(node, limit+extraWait(v, node), own)
+		end := t.expiry(node, regular+extraWait(v, node), leaderOwn)
 		alive[node] = !t.resigned[node] && (t.exempt[node] || !now.After(end))
 		if alive[node] && !t.exempt[node] && end.Before(t.nextExpiry) {
 			t.nextExpiry = end
@@ -196,27 +200,28 @@ func (t *leaseTracker) plan(v *fsm.View, now time.Time, limit, own time.Duration
 		}
 	}
 	for _, node := range v.Distribution.Out {
-		if t.firstSeen[node].IsZero() || !dead(node) && now.Sub(t.renewedAt[node]) <= limit {
+		if t.firstSeen[node].IsZero() || !dead(node) && now.Sub(t.renewedAt[node]) <= regular {
 			op.In = append(op.In, node)
 		}
 	}
 	op.Assign = assignments(v, dead)
 	if len(op.Out)+len(op.In)+len(op.Assign) > 0 {
-		t.nextExpiry = now // the commit may fail
+		t.nextExpiry = now // check again at once, because the commit may fail
 	}
 	return op
 }
 
 // expiry returns when a node's lease expires unless it is renewed.
-func (t *leaseTracker) expiry(node string, limit, own time.Duration) time.Time {
+func (t *leaseTracker) expiry(node string, regular, leaderOwn time.Duration) time.Time {
 	last := latest(t.renewedAt[node], t.neededSince[node])
 	if node == t.formerLeader {
-		return latest(t.leadingSince.Add(own), latest(t.formerSince, last).Add(limit))
+		return latest(t.leadingSince.Add(leaderOwn), latest(t.formerSince, last).Add(regular))
 	}
-	return latest(t.leadingSince, t.firstSeen[node], last).Add(limit)
+	return latest(t.leadingSince, t.firstSeen[node], last).Add(regular)
 }
 
-// updateExempt records which nodes need no lease. A node that needs one again gets a full period to request it.
+// updateExempt records which nodes need no lease. When a node starts to need a lease, it gets a full lease period to
+// request one.
 func (t *leaseTracker) updateExempt(v *fsm.View, now time.Time) {
 	holders := leaseholders(v)
 	for node := range t.firstSeen {
@@ -299,8 +304,9 @@ func candidates(v *fsm.View, dead func(string) bool) []string {
 
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
-// termProposer is a Group that can restrict a proposal to one Raft term. A leader knows only the renewals of its own
-// term. After a long pause it sees all leases as expired, and must not forward that decision to its successor.
+// termProposer is a Group that can restrict a proposal to one Raft term. A leader knows only the renewals that it
+// received in its own term. A leader that was paused for a long time therefore considers all leases expired. Its
+// proposal to reassign the apps must then fail, instead of being forwarded to the new leader.
 type termProposer interface {
 	Term() uint64
 	ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error)
@@ -321,8 +327,8 @@ func (m *Manager) proposeInTerm(ctx context.Context, term uint64, op fsm.Op) (fs
 	return m.cfg.Group.Propose(ctx, op, origin)
 }
 
-// enterTerm records the term in which this node leads. In a new term all leases count from now, because another leader
-// may have granted some in between.
+// enterTerm records the term in which this node leads. If the term has changed, all leases are treated as renewed now,
+// because another node may have been the leader in between and granted leases.
 func (t *leaseTracker) enterTerm(term uint64, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -12,8 +12,9 @@ import (
 	"floe/scripts/floetest/memnet"
 )
 
-// A removed node that rejoins replays the log. Its earlier lease must not let it push those old tables.
-func TestLeaseDoesNotCoverOlderState(t *testing.T) {
+// A removed node that rejoins replays the log, and so passes through old tables. Its earlier lease must not let it push
+// them.
+func TestLeaseDoesNotPermitPushingOlderState(t *testing.T) {
 	var l lease
 	soon := time.Now().Add(time.Hour)
 	if l.covers(9, 9) || !l.extend(soon, 10) || l.covers(9, 10) || l.covers(10, 9) || !l.covers(10, 10) {
@@ -85,7 +86,8 @@ func TestPlanMarksExpiredNodesOutAndMovesTheirApps(t *testing.T) {
 	}
 }
 
-// The new leader waits only for the previous leader's short lease, unless that node may also hold a regular one.
+// A leader grants itself a short lease, so its successor waits only that long. The wait is longer if the previous
+// leader may still hold a regular lease from its time as a follower.
 func TestFormerLeaderIsMarkedOutSooner(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const limit, own = 10 * time.Second, 5 * time.Second
@@ -113,7 +115,7 @@ func TestFormerLeaderIsMarkedOutSooner(t *testing.T) {
 			}
 			for _, d := range []time.Duration{0, test.after, test.after + 1} {
 				if out := r.plan(v, now.Add(d), limit, own).Out; slices.Contains(out, "n2") != (d > test.after) {
-					t.Errorf("%s: out after %v: %v", name, d, out)
+					t.Errorf("%s: nodes out after %v = %v, want n2 only after %v", name, d, out, test.after)
 				}
 			}
 		}

@@ -38,12 +38,13 @@ func (l *lease) left() time.Duration {
 	return time.Until(l.until)
 }
 
-// covers reports whether the lease is valid and both the local replica and the edition have caught up with it. They can
-// be behind on a node that was removed, has rejoined and is replaying the log.
-func (l *lease) covers(index, editionIndex uint64) bool {
+// covers reports whether the lease permits a push from the given state. The lease must be valid, the local replica must
+// have reached the index of the last renewal, and the snapshot must not be older than the lease. The last two
+// conditions fail on a node that was removed, has rejoined and is replaying the log.
+func (l *lease) covers(index, snapshotIndex uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Now().Before(l.until) && index >= l.renewedIndex && editionIndex >= l.startIndex
+	return time.Now().Before(l.until) && index >= l.renewedIndex && snapshotIndex >= l.startIndex
 }
 
 // drop invalidates the lease. The next renewal starts a new one.
@@ -76,7 +77,7 @@ func (l *lease) extend(until time.Time, index uint64) bool {
 	return !had && time.Now().Before(l.until)
 }
 
-// decline(true) invalidates the lease and ignores renewals until decline(false).
+// decline(true) invalidates the lease, and makes it ignore renewals until decline(false) is called.
 func (l *lease) decline(yes bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,7 +99,7 @@ var errNoLeader = errors.New("no leader is known")
 func (m *Manager) keepLease(ctx context.Context) {
 	for ctx.Err() == nil {
 		if !m.leased.Load() || !m.lease.wanted() {
-			wake.After(ctx, never, m.leaseWake)
+			wake.After(ctx, idleWait, m.leaseWake)
 			continue
 		}
 		requestedAt := time.Now()
@@ -114,7 +115,7 @@ func (m *Manager) keepLease(ctx context.Context) {
 	}
 }
 
-// leaseFrom returns the duration of a lease that leader grants to this node.
+// leaseFrom returns the duration of this node's lease if the given node is the leader.
 func (m *Manager) leaseFrom(leader string) time.Duration {
 	if leader == m.node {
 		return m.cfg.ownLease()
@@ -162,9 +163,12 @@ func waitForIndex(ctx context.Context, g Group, index uint64) error {
 	}
 }
 
-// In a large cluster, non-voters have longer leases. Otherwise their renewals would be most of the leader's work, and
-// under load it would move the apps of nodes that are merely slow. The leader already waits for such leases in a
-// cluster of half that size, to cover leases that began before nodes were removed.
+// In a cluster of more than largeCluster nodes, a non-voter's lease is extended by longerLease. Otherwise renewals
+// would be most of the leader's work, and under load the leader would move the apps of nodes that are merely slow.
+//
+//	A cluster can shrink while an extended lease is still running. So the leader allows for the extension as long as the
+//
+// cluster has more than largeCluster/2 nodes.
 const (
 	largeCluster = 32
 	longerLease  = 3 * time.Second
@@ -179,7 +183,7 @@ func extraLease(v *fsm.View, node string) time.Duration {
 	return 0
 }
 
-// extraWait returns how much longer than usual a node's current lease may last.
+// extraWait returns how much longer than usual the leader waits before it considers a node's lease expired.
 func extraWait(v *fsm.View, node string) time.Duration {
 	if len(v.Servers) > largeCluster/2 && !slices.Contains(v.Servers, fsm.Server{ID: node, Voter: true}) {
 		return withMargin(longerLease)

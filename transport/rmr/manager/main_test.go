@@ -148,7 +148,8 @@ func serve(t testing.TB, g Group, change ...func(*Config)) *testManager {
 
 func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *testManager {
 	t.Helper()
-	// The lease is long, so that a slow machine neither lets it expire nor marks a test's absent nodes as dead.
+	// The lease is long, so that it does not expire on a slow machine, and so that nodes which a test lists but does
+	// not run are not marked as dead.
 	cfg := Config{Group: g, Lease: time.Minute, DeltaTimeout: time.Minute, Dial: dialLoopback}
 	if n := memnet.Of(t); n != nil {
 		cfg.Dial, cfg.sendQueue = n.DialContext, memoryQueue{}
@@ -161,7 +162,7 @@ func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *te
 	s := &testManager{Manager: New(cfg), address: l.Addr().String(), stopRun: cancel, ran: make(chan struct{})}
 	go func() { defer close(s.ran); s.Run(ctx) }()
 	ended := make(chan error, 1)
-	var counts socket.Peers // as in a node
+	var counts socket.Peers // count the peers, as a real node does
 	go func() { ended <- s.Serve(counts.Listener(l)) }()
 	t.Cleanup(func() {
 		s.halt()
@@ -194,16 +195,16 @@ func dialLoopback(ctx context.Context, network, address string) (net.Conn, error
 		return nil, fmt.Errorf("%s is not a loopback address", address)
 	}
 	if address == fsm.ControlAddress("127.0.0.1") {
-		return nil, syscall.ECONNREFUSED // it may be a developer's own node
+		return nil, syscall.ECONNREFUSED // the address may belong to a node that the developer is running
 	}
 	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
-// caughtUp waits until the edition reflects the current state.
+// caughtUp waits until the snapshot reflects the current state.
 func (s *testManager) caughtUp(t testing.TB) {
 	t.Helper()
 	index := s.cfg.Group.View().Index
-	eventually(t, "the manager has caught up", func() bool { return s.editionIndex.Load() >= index })
+	eventually(t, "the manager has caught up", func() bool { return s.snapshotIndex.Load() >= index })
 }
 
 // sendQueuesEmpty reports whether TCP has acknowledged everything that was sent.
@@ -235,7 +236,8 @@ func testContext(t testing.TB) context.Context {
 // start starts a simulated app that requests its table from manager.
 func start(t testing.TB, manager string, change ...func(*rmrapp.Config)) *rmrapp.App {
 	t.Helper()
-	// Forgiving, because a node may be killed before it has read an acknowledgement.
+	// The app is Forgiving (it keeps acknowledging after a failed write), because a node may be killed before it has
+	// read an acknowledgement.
 	cfg := rmrapp.Config{RouteManager: manager, Every: 200 * time.Millisecond, Forgiving: true}
 	if n := memnet.Of(t); n != nil {
 		cfg.Network = n

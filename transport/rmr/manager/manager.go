@@ -35,19 +35,19 @@ import (
 
 // Manager is the route manager of one node. It is safe for concurrent use.
 type Manager struct {
-	cfg          Config
-	node         string
-	log          hclog.Logger
-	warnings     *listen.Log[string] // rate-limited per app
-	gate         *listen.Gate
-	limiters     *rateLimiters
-	lease        lease
-	tracker      *leaseTracker
-	acks         ackQueue
-	cache        *contentCache
-	edition      atomic.Pointer[edition] // nil until there is a table
-	editionIndex atomic.Uint64           // log index of the view that edition was built from
-	counters     counters
+	cfg           Config
+	node          string
+	log           hclog.Logger
+	warnings      *listen.Log[string] // rate-limited per app
+	gate          *listen.Gate
+	limiters      *rateLimiters
+	lease         lease
+	tracker       *leaseTracker
+	acks          ackQueue
+	cache         *contentCache
+	snapshot      atomic.Pointer[snapshot] // nil until there is a table
+	snapshotIndex atomic.Uint64            // log index of the view that snapshot was built from
+	counters      counters
 
 	leased      atomic.Bool // this node is one of the leaseholders
 	leaseWake   wake.Signal // wakes keepLease
@@ -94,8 +94,9 @@ func New(cfg Config) *Manager {
 	return m
 }
 
-// Run follows the state, renews the lease and, on the leader, watches the other nodes, until ctx is done. It must run
-// on every node, even without a listener, because the leader considers a node dead if it does not renew its lease.
+// Run tracks the replicated state and renews this node's lease until ctx is done. On the leader it also watches the
+// other nodes' leases. Run must be called on every node, even on one without a listener, because the leader considers a
+// node dead if that node does not renew its lease.
 func (m *Manager) Run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -113,9 +114,9 @@ func (m *Manager) Run(ctx context.Context) {
 // resignTimeout limits how long Shutdown waits for acknowledgements, and then for the leader.
 const resignTimeout = time.Second
 
-// Shutdown closes the listeners, stops all sessions and notifies the leader, which reassigns the apps at once. It waits
-// briefly for tables in flight, because an app that finds its connection closed never acknowledges again. Call it
-// before the cluster node stops. It returns at most a few seconds after ctx is done.
+// Shutdown closes the listeners, stops all sessions and notifies the leader, which reassigns the apps at once. Shutdown
+// waits briefly for tables in flight, because an app that finds its connection closed never acknowledges again. Call
+// Shutdown before the cluster node stops. It returns at most a few seconds after ctx is done.
 func (m *Manager) Shutdown(ctx context.Context) {
 	m.stop()
 	m.resign(ctx)
@@ -189,7 +190,7 @@ func (m *Manager) spawn(f func()) bool {
 	return true
 }
 
-// post starts the app's session if there is none, and passes it the request unless that is nil. It returns false if
+// post starts the app's session if there is none. If r is not nil, post passes it to the session. It returns false if
 // there are too many sessions or the manager has stopped.
 func (m *Manager) post(name string, r *tableRequest) bool {
 	m.mu.Lock()
@@ -210,7 +211,7 @@ func (m *Manager) post(name string, r *tableRequest) bool {
 		return true
 	}
 	select {
-	case <-d.requests: // the newer request replaces it
+	case <-d.requests: // discard the pending request in favour of the newer one
 	default:
 	}
 	d.requests <- r

@@ -9,7 +9,8 @@ import (
 	"floe/fsm"
 )
 
-// maxShared limits the nodes in one group of a table. The library ignores further endpoints.
+// maxShared limits how many node addresses a table lists in one endpoint group. The RMR library ignores further
+// endpoints.
 const maxShared = 32
 
 // nonVoter reports whether a node is in the Raft configuration without a vote.
@@ -24,7 +25,7 @@ func preferVoters(v *fsm.View, nodes []string) []string {
 	return nodes
 }
 
-// sharedNodes returns the nodes whose listener may appear in the tables that other nodes send.
+// sharedNodes returns the nodes whose address for the given listener may appear in tables that other nodes send.
 func sharedNodes(v *fsm.View, listener string) []string {
 	var nodes []string
 	for _, m := range v.Members {
@@ -36,8 +37,8 @@ func sharedNodes(v *fsm.View, listener string) []string {
 	return nodes[:min(len(nodes), maxShared)]
 }
 
-// leaseholders returns the nodes that must renew a lease: those whose failure would affect an app, and those that are
-// out, so that the leader notices their return.
+// leaseholders returns the nodes that must renew a lease. These are the nodes whose failure would affect an app. Nodes
+// that are marked as down ("out") are included too, because a renewal tells the leader that they are back.
 func leaseholders(v *fsm.View) map[string]bool {
 	nodes := holdersByRole(v)
 	for i := range v.Apps {
@@ -51,7 +52,7 @@ func holdersByRole(v *fsm.View) map[string]bool {
 	nodes := map[string]bool{}
 	inUse := v.Routes.Version > 0 || len(v.Apps) > 0
 	for _, s := range v.Servers {
-		// Before version 4 the leader may be one that expects a renewal from every node.
+		// Below cluster version 4, the leader may run an older release that expects a renewal from every node.
 		if v.Version < fsm.Version4 || inUse && s.Voter || v.Distribution.IsOut(s.ID) {
 			nodes[s.ID] = true
 		}
@@ -64,12 +65,13 @@ func holdersByRole(v *fsm.View) map[string]bool {
 	return nodes
 }
 
-// needsLease reports whether a node is one of the leaseholders, without hashing the node of each app.
+// needsLease is equivalent to leaseholders(v)[node], but avoids a map insertion for every app.
 func needsLease(v *fsm.View, node string) bool {
 	return slices.ContainsFunc(v.Apps, func(a fsm.App) bool { return a.Node == node }) || holdersByRole(v)[node]
 }
 
-// homes maps a host to the non-voter that should serve its apps. A host with a voter or with several nodes has none.
+// homes maps a host to its home node: the non-voter on that host, which should serve the host's apps. A host that runs
+// a voter, or several nodes, has no home node.
 type homes map[string]string
 
 func newHomes(v *fsm.View) homes {
@@ -88,7 +90,7 @@ func newHomes(v *fsm.View) homes {
 	return h
 }
 
-// of returns an app's home, or "".
+// of returns the home node of the app's host, or "" if there is none.
 func (h homes) of(a fsm.App) string {
 	for _, address := range a.Control {
 		if host, _, _ := net.SplitHostPort(address); h[host] != "" {
@@ -98,14 +100,15 @@ func (h homes) of(a fsm.App) string {
 	return ""
 }
 
-// handOver keeps proposing to move an app until its assignment has changed, even if to a third node.
+// handOver proposes to move an app to the given node. It retries until the app's assignment has changed, whichever node
+// the app ends up on.
 func (m *Manager) handOver(a fsm.App, to string) {
 	op := fsm.SetServing{Assign: []fsm.Assignment{{Name: a.Name, Serial: a.Serial, Node: to}}}
 	for ; m.ctx.Err() == nil; wake.After(m.ctx, m.cfg.Lease/4) {
 		if now, _ := m.cfg.Group.View().App(a.Name); now.Assigned != a.Assigned {
 			return
 		}
-		// Once the lease has ended, the leader may give the app to a third node.
+		// Propose only while the lease is valid. Afterwards the leader may have given the app to a third node.
 		if left := m.lease.left(); left > 0 {
 			if _, err := m.propose(m.ctx, min(left, 5*time.Second), op, origin); err != nil {
 				m.log.Debug("app not handed over, trying again", "app", a.Name, "to", to, "error", err)

@@ -50,7 +50,7 @@ func TestFirstPushIsAFullTableWhileRoutesChange(t *testing.T) {
 			routed(t, a, 100, "last:1")
 			for i, e := range a.History() {
 				if !e.Applied || (e.Kind == routing.FullTable) != (i == 0) || !e.Asked {
-					t.Errorf("event %d: %v", i, e)
+					t.Errorf("event %d = %v, want it applied on the request's connection, and only the first as a full table", i, e)
 				}
 			}
 		}
@@ -195,7 +195,7 @@ func TestRefusedMEIDMapIsResent(t *testing.T) {
 		for _, test := range []struct {
 			text, want string
 		}{{"newrt|start|1\n", "table of version 5"}, {"updatert|start|1\n", "update to version 5"}, {"meid_map|start|1\n", "MEID map update to version 5"}} {
-			c := content{edition: &edition{version: 5}, full: strings.HasPrefix(test.text, "newrt"), texts: [][]byte{[]byte(test.text)}}
+			c := content{snapshot: &snapshot{version: 5}, full: strings.HasPrefix(test.text, "newrt"), texts: [][]byte{[]byte(test.text)}}
 			if got := c.describe(); got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
@@ -213,7 +213,7 @@ func TestAppThatStopsAcknowledgingStillGetsChanges(t *testing.T) {
 		routed(t, a, 100, "a:1")
 		waitAcked(t, g, m, 1)
 		a.SetAnswer(rmrapp.Silent)
-		for i := range 12 { // more than maxUnacked
+		for i := range 12 { // more than maxPossiblyHeld
 			g.load(t, "updatert|start", fmt.Sprintf("mse|100|-1|b:%d", i+1), fmt.Sprintf("mme_ar|o:1|x%d", i), fmt.Sprintf("mme_del|x%d", i-1))
 			routed(t, a, 100, fmt.Sprintf("b:%d", i+1))
 		}
@@ -267,7 +267,7 @@ func TestLargeTableIsSplitAtRecordBoundaries(t *testing.T) {
 		a.DropConnections() // the manager dials it and resends the full table
 		wait(t, a, "has received the table again", func(a *rmrapp.App) bool { return len(a.History()) > before })
 		if e, _ := a.Last(); e.Asked || e.Kind != routing.FullTable || !e.Applied {
-			t.Errorf("unexpected table: %v", e)
+			t.Errorf("last table = %v, want a full table, applied on a dialed connection", e)
 		}
 		noFaults(t, a)
 	})
@@ -343,7 +343,8 @@ func TestVersionWithoutVisibleChangeIsNotPushed(t *testing.T) {
 	})
 }
 
-// An app that got its table without a quorum may hold MEIDs whose tombstones are gone by the time it is registered.
+// An app that got its table from a node without a quorum is registered late. By then some of its MEIDs may have been
+// deleted, and their tombstones dropped.
 func TestMEIDDeletedBeforeRegistrationIsRemovedFromApp(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
@@ -356,7 +357,7 @@ func TestMEIDDeletedBeforeRegistrationIsRemovedFromApp(t *testing.T) {
 		wait(t, a, "has both", func(a *rmrapp.App) bool { return len(a.MEIDs()) == 2 })
 		g.load(t, "updatert|start", "mme_del|m1")
 		g.Skip(20_000)
-		g.must(t, fsm.AckApps{}) // drops the tombstone, which is old and which no registered app needs
+		g.must(t, fsm.AckApps{}) // drops the tombstone: it is old, and no registered app needs it
 		if g.View().Routes.Gone.Len() != 0 {
 			t.Fatal("the tombstone was not dropped")
 		}
@@ -366,8 +367,8 @@ func TestMEIDDeletedBeforeRegistrationIsRemovedFromApp(t *testing.T) {
 	})
 }
 
-// muteApp returns a dialed app that has applied its table but never acknowledges.
-func muteApp(t *testing.T, change func(*Config)) (*fakeNode, *testManager, *rmrapp.App) {
+// nonAckingApp returns a dialed app that has applied its table but never acknowledges.
+func nonAckingApp(t *testing.T, change func(*Config)) (*fakeNode, *testManager, *rmrapp.App) {
 	g := newFakeNode(t)
 	m := serve(t, g, change)
 	g.load(t, "mse|100|-1|a:1", "mme_ar|o:1|m1 m2")
@@ -379,23 +380,23 @@ func muteApp(t *testing.T, change func(*Config)) (*fakeNode, *testManager, *rmra
 }
 
 // A change waits only until the app has had time to read the previous table, not for its acknowledgement.
-func TestMuteAppGetsChangesAfterOneSecond(t *testing.T) {
+func TestAppThatNeverAcksGetsChangesAfterOneSecond(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		began := time.Now()
-		g, _, a := muteApp(t, func(c *Config) { c.AckTimeout = time.Hour })
+		g, _, a := nonAckingApp(t, func(c *Config) { c.AckTimeout = time.Hour })
 		g.load(t, "updatert|start", "mse|100|-1|a:2", "mme_del|m1")
 		wait(t, a, "has a second table", func(a *rmrapp.App) bool { return len(a.History()) > 1 })
 		if took := time.Since(began); took < time.Second || took > 1100*time.Millisecond || kindOf(a) != routing.FullTable || routeOf(a, 100) != "a:2" || len(a.MEIDs()) != 1 {
-			t.Errorf("after %v: %v, MEIDs %v", took, a.History(), a.MEIDs())
+			t.Errorf("after %v: %v, MEIDs %v, want a full table with route a:2 and 1 MEID after 1 to 1.1 s", took, a.History(), a.MEIDs())
 		}
 		noFaults(t, a)
 	})
 }
 
-func TestMuteAppIsNotForgotten(t *testing.T) {
+func TestAppThatNeverAcksIsNotForgotten(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const expire = 2 * time.Second
-		g, m, a := muteApp(t, func(c *Config) { c.AckTimeout, c.Expire = 500*time.Millisecond, expire })
+		g, m, a := nonAckingApp(t, func(c *Config) { c.AckTimeout, c.Expire = 500*time.Millisecond, expire })
 		for i, began := 1, time.Now(); time.Since(began) < expire+expire/4; i++ {
 			to := fmt.Sprintf("b:%d", i)
 			g.load(t, "updatert|start", "mse|100|-1|"+to)

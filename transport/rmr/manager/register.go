@@ -20,7 +20,8 @@ import (
 	"floe/transport/internal/listen"
 )
 
-// registrationTask is a registration that is being stored and committed in the background. The zero value is none.
+// registrationTask is a registration that is being stored and committed in the background. The zero value means that
+// there is no such task.
 type registrationTask struct {
 	cancel    context.CancelFunc
 	stored    wake.Signal
@@ -34,7 +35,8 @@ func (t *registrationTask) stop() {
 	*t = registrationTask{}
 }
 
-// startRegistration stores p, and retries to commit it until it succeeds or is stopped. The request came in on c.
+// startRegistration stores p on disk and commits it, retrying until the commit succeeds or the task is stopped. c is
+// the connection on which the app's request arrived.
 func (m *Manager) startRegistration(p pending, c *conn) registrationTask {
 	ctx, cancel := context.WithCancel(m.ctx)
 	t := registrationTask{cancel, wake.NewSignal(), make(chan uint64, 1)}
@@ -44,7 +46,7 @@ func (m *Manager) startRegistration(p pending, c *conn) registrationTask {
 		if !m.cfg.Exempt(peer) {
 			wake.After(ctx, m.limiters.reserve(peer, time.Now()))
 		}
-		backoff := wake.Backoff{Min: time.Second, Max: maxRetry}
+		backoff := wake.Backoff{Min: time.Second, Max: maxRetryDelay}
 		for ctx.Err() == nil {
 			result, err := m.propose(ctx, 10*time.Second, p.op(m.node), "rtg "+c.remote)
 			if err == nil {
@@ -76,11 +78,13 @@ type rateLimiters struct {
 	byAddr map[netip.Addr]*rate.Limiter
 }
 
-// reserve returns how long the next registration from a must wait. It allows a burst of one second's worth.
+// reserve returns how long the next registration from the given address must wait. It allows a burst of b.rate
+// registrations.
 func (b *rateLimiters) reserve(a netip.Addr, now time.Time) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.byAddr) > 1000 { // a full limiter is the same as none
+	// A limiter whose bucket is full behaves like a new one, so it can be deleted.
+	if len(b.byAddr) > 1000 {
 		maps.DeleteFunc(b.byAddr, func(_ netip.Addr, l *rate.Limiter) bool { return l.TokensAt(now) >= float64(b.rate) })
 	}
 	if b.byAddr == nil {
@@ -95,8 +99,9 @@ func (b *rateLimiters) reserve(a netip.Addr, now time.Time) time.Duration {
 // An app that has a table never requests again, so its registration must be durable before the response: either
 // committed, or stored in Config.PendingDir.
 const (
-	commitWait   = 500 * time.Millisecond // for the commit, before the disk is used
-	responseWait = 2 * time.Second        // for either; a failed disk must not keep apps from starting
+	commitWait = 500 * time.Millisecond // wait for the commit before writing to disk
+	// responseWait limits the wait for the commit or the disk, because a failed disk must not keep apps from starting.
+	responseWait = 2 * time.Second
 )
 
 // pending is a registration on disk.
@@ -112,8 +117,8 @@ func (p pending) op(node string) fsm.RegisterApp {
 	return fsm.RegisterApp{Name: p.Name, Control: p.Control, Node: node, Time: p.Time}
 }
 
-// keepPending stores a registration on disk unless it is committed soon, and then calls stored. It deletes the file
-// when ctx is done, unless the node is stopping.
+// keepPending stores a registration on disk unless it is committed within commitWait. It calls stored once the response
+// may be sent. It deletes the file when ctx is done, unless the node is stopping.
 func (m *Manager) keepPending(ctx context.Context, p pending, stored func()) {
 	if m.cfg.Group.LeaderID() != "" {
 		wake.After(ctx, commitWait)
@@ -122,7 +127,7 @@ func (m *Manager) keepPending(ctx context.Context, p pending, stored func()) {
 		stored()
 		return
 	}
-	// One at a time: thousands of concurrent syncs would stall the Raft log on the same disk.
+	// Write one file at a time: thousands of concurrent fsyncs would stall the Raft log on the same disk.
 	select {
 	case m.storing <- struct{}{}:
 	case <-ctx.Done():
@@ -139,7 +144,7 @@ func (m *Manager) keepPending(ctx context.Context, p pending, stored func()) {
 	stored()
 	<-ctx.Done()
 	if m.ctx.Err() == nil {
-		_ = os.Remove(path) // a leftover is dropped at the next start
+		_ = os.Remove(path) // if this fails, the next start removes the file
 	}
 }
 
@@ -195,7 +200,7 @@ func (m *Manager) resumePending(ctx context.Context) {
 				return
 			}
 		}
-		_ = os.Remove(path) // committing it again is harmless
+		_ = os.Remove(path) // if this fails, the next start commits it again, which is harmless
 	}
 }
 

@@ -72,7 +72,7 @@ func TestListenOnlyAppIsServedWhileInTheInventory(t *testing.T) {
 		routed(t, a, 100, "a:2")
 		allCurrent(t, g, 1)
 		if st := m.AllApps(testContext(t))[0]; st.State != "current" || !m.Reachable(testContext(t), a.ID()) || len(Problems(g.View())) > 0 {
-			t.Errorf("%+v, problems %q", st, Problems(g.View()))
+			t.Errorf("status = %+v, problems = %q, want a current, reachable app and no problems", st, Problems(g.View()))
 		}
 		g.must(t, e2t(derive.DropE2T, a.ID()))
 		eventually(t, "its connection is closed", func() bool { return a.Connections() == 0 })
@@ -101,7 +101,8 @@ func TestAppKnownUnderTwoNamesIsServedOnce(t *testing.T) {
 		announced := newIP()
 		a := start(t, m.address, defaultPorts(), func(c *rmrapp.Config) { c.Address = announced })
 		allCurrent(t, g, 1)
-		// The manager recognizes its name at once, and its other address from its acknowledgement.
+		// The manager recognizes the app's name at once. It learns from the acknowledgement that the data address
+		// belongs to the same app.
 		g.must(t, e2t(derive.PutE2T, a.ID()), e2t(derive.PutE2T, a.DataAddress()))
 		allCurrent(t, g, 2)
 		before := len(a.History())
@@ -138,7 +139,7 @@ func TestLibraryThatDoesNotAckDeltasGetsFullTables(t *testing.T) {
 		allCurrent(t, g, 1)
 		for i, e := range a.History() {
 			if (e.Kind == routing.TableDelta) != (i == 1) {
-				t.Errorf("table %d: %v", i, e)
+				t.Errorf("table %d = %v, want a delta only as table 1", i, e)
 			}
 		}
 	})
@@ -176,7 +177,7 @@ func TestUncommittedRegistrationSurvivesARestart(t *testing.T) {
 	})
 }
 
-func TestReplicasAreAllServed(t *testing.T) {
+func TestAppsSharingOneNameAllGetTables(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, shortLease)
 		service := newIP()

@@ -111,14 +111,17 @@ func controlAddresses(c *conn, msg *proto.Message) []string {
 	return out
 }
 
-// Replicas are processes that request under one name from different addresses, like the pods of a Deployment. The
-// latest has the plain name, so an app that moves leaves no record behind. An earlier one that is still connected is
-// renamed to NAME@ADDRESS.
+// endpointOf returns an app's name without the "@ADDRESS" suffix of a replica.
+//
+//  Replicas are processes that request a table under one name from different addresses, like the pods of a Deployment.
+// The process that requested last has the plain name, so an app that moves leaves no stale record behind. An earlier
+// process that is still connected is renamed to NAME@ADDRESS.
 
 func endpointOf(name string) string { return fsm.App{Name: name}.Endpoint() }
 
-// asReplica returns the new name and control addresses of an app whose name a successor has taken. It omits the
-// addresses that both share, because those may lead to either process.
+// asReplica returns the new name and control addresses of an app whose name a newer process has taken. successor lists
+// the newer process's control addresses. Addresses that both processes share are omitted, because they may lead to
+// either one.
 func asReplica(name string, control, successor []string) (string, []string) {
 	own := slices.DeleteFunc(slices.Clone(control), func(a string) bool { return slices.Contains(successor, a) })
 	if len(own) == 0 {
@@ -127,7 +130,8 @@ func asReplica(name string, control, successor []string) (string, []string) {
 	return fsm.ReplicaName(endpointOf(name), first(own)), own
 }
 
-// sessionName returns the name under which a request is served.
+// sessionName returns the name of the session for a request: NAME@ADDRESS if the sender is a known replica, and
+// otherwise the plain name.
 func (m *Manager) sessionName(name string, control []string) string {
 	for _, address := range control {
 		replica := fsm.ReplicaName(name, address)

@@ -256,7 +256,7 @@ func testRestartedOrDisconnectedAppGetsFullTable(t *testing.T) {
 		t.Error("the app sent another request")
 	}
 	if e, _ := a.Last(); e.Asked || kindOf(a) == routing.TableDelta {
-		t.Errorf("unexpected table: %v", e)
+		t.Errorf("last table = %v, want a full table on a dialed connection", e)
 	}
 	noFaults(t, a)
 }
@@ -285,7 +285,7 @@ func TestIdleConnectedAppIsNotForgotten(t *testing.T) {
 			}
 			wait(t, a, "gets the full table after: "+what, func(a *rmrapp.App) bool { return len(a.History()) > had })
 			if _, known := g.View().App(a.ID()); !known {
-				t.Errorf("%s: forgotten", what)
+				t.Errorf("%s: the app was forgotten, want it kept", what)
 			}
 			a.Close()
 		}
@@ -411,7 +411,7 @@ func TestAppsAndConnectionsOverTheLimitAreRefused(t *testing.T) {
 			t.Error("the fourth connection was not closed")
 		}
 		if got := m.Stats(); got.RefusedConns != 1 || got.Connections != 3 || got.Sessions != 2 {
-			t.Errorf("unexpected stats: %+v", got)
+			t.Errorf("Stats() = %+v, want 1 refused connection, 3 open ones and 2 sessions", got)
 		}
 		if want := "connection refused"; !strings.Contains(log.String(), want) {
 			t.Errorf("no %q in:\n%s", want, log.String())
@@ -419,7 +419,7 @@ func TestAppsAndConnectionsOverTheLimitAreRefused(t *testing.T) {
 	})
 }
 
-// The second round restarts the manager.
+// The test runs two rounds, and restarts the manager in the second.
 func TestFirstTableContainsAllMEIDs(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)

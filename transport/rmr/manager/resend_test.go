@@ -63,7 +63,7 @@ func waitRepaired(t *testing.T, a *rmrapp.App) {
 	wait(t, a, "has both MEIDs", func(a *rmrapp.App) bool { return len(a.MEIDs()) == 2 })
 }
 
-// The new node must repair the damage although the routes do not change.
+// The app's new node must resend the full table, although the routes have not changed.
 func TestLateTableFromDeadNodeIsOverwritten(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		_, a, old := takenOver(t, 5*time.Second)
@@ -119,8 +119,8 @@ func testLeaseExpiryDiscardsUndeliveredTable(t *testing.T, size int) {
 	noFaults(t, a)
 }
 
-// ownAddress gives an app an IP address that no outgoing connection uses. Such a connection could take the app's port
-// during a restart.
+// ownAddress gives an app an IP address that no outgoing connection uses. On a shared address, an outgoing connection
+// could take the app's port while the app restarts.
 func ownAddress(cfg *rmrapp.Config) { cfg.Listen, cfg.Control = "127.0.0.2:0", "127.0.0.2:0" }
 
 // A restarted app requests from another node, while its old node still pushes to it. The new node must not assume that
@@ -163,8 +163,8 @@ func TestOldNodeTriggersResendAfterAppRequestsElsewhere(t *testing.T) {
 	})
 }
 
-// The old connection must stay open for the acknowledgement. The order of the two tables is then unknown, so the full
-// table is resent.
+// The app sends a request on a new connection while a push is in flight. The old connection must stay open for the
+// acknowledgement. The order of the two tables is then unknown, so the full table is resent.
 func TestRequestDuringPushKeepsOldConnectionAndResends(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)

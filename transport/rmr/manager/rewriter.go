@@ -14,11 +14,11 @@ const (
 	topicListener = "rmr-topics" // accepts messages for topics
 )
 
-// rewriter adapts the endpoint groups of route entries for apps: it substitutes node addresses for relayed types and
-// topics, and removes dead endpoints.
+// rewriter adapts the endpoint groups of route entries before they are sent to apps. It points relayed message types
+// and topics at floe's own listeners, and removes dead endpoints.
 type rewriter struct {
 	relay  fsm.Relay
-	relays []string // see addresses
+	relays []string // addresses of the relay listeners, preferred first
 	topics []string
 	dead   []string // sorted
 }
@@ -32,8 +32,8 @@ func newRewriter(v *fsm.View, node string) *rewriter {
 	}
 }
 
-// addresses returns the listener addresses to put in the tables that node sends, its own first. A non-voter lists only
-// itself, so that messages stay on its host.
+// addresses returns the addresses of the named listener for use in the tables that the given node sends. That node's
+// own address comes first. A non-voter lists only itself, so that messages stay on its host.
 func addresses(v *fsm.View, node, listener string) (all []string) {
 	if own, _ := v.Member(node); own.Address(listener) != "" && !v.Distribution.IsOut(node) {
 		if all = []string{own.Address(listener)}; nonVoter(v, node) {
@@ -53,8 +53,9 @@ func (w *rewriter) equal(other *rewriter) bool {
 		slices.Equal(w.topics, other.topics) && slices.Equal(w.dead, other.dead)
 }
 
-// groups returns the groups to encode for e. Relaying is ignored if no node has a relay listener. Several groups of
-// topics become one, because one message to the topic listener reaches all the topics.
+// groups returns the endpoint groups to encode for e. Relaying is ignored if no node has a relay listener. All groups
+// that consist only of topics are merged into one, because a single message to the topic listener reaches all the
+// topics.
 func (w *rewriter) groups(e *routing.Entry) (groups [][]string, byMEID bool) {
 	if w.relay.On(e.Key.MType) && len(w.relays) > 0 {
 		return [][]string{w.relays}, false

@@ -9,9 +9,9 @@ import (
 	"floe/routing"
 )
 
-// senders lists the sender names that route entries are restricted to, and which of them are registered apps. An entry
-// restricted to other registered apps can be omitted from an app's table. An unknown sender could be any app, because
-// apps have local addresses that floe does not know.
+// senders indexes the sender names that route entries are restricted to, and records which names belong to registered
+// apps. An entry that is restricted to other registered apps can be omitted from an app's table. An entry with an
+// unknown sender goes to every app, because any app may have that sender as a local address that floe does not know.
 type senders struct {
 	table *routing.Table
 	apps  []fsm.App
@@ -44,7 +44,7 @@ func (s *senders) matchApps(apps []fsm.App) {
 	}
 	for _, a := range apps {
 		if a.Dialed {
-			continue // it may be an alias of any app
+			continue // a listen-only app may be another app under a second name
 		}
 		for _, name := range s.matching(a.Name, a.Control) {
 			s.known[name] = true
@@ -68,7 +68,7 @@ func (s *senders) update(table *routing.Table, apps []fsm.App) *senders {
 	return next
 }
 
-// lostAny reports whether a sender that was a registered app in old no longer is one.
+// lostAny reports whether some sender belonged to a registered app in old, but does not in s.
 func (s *senders) lostAny(old *senders) bool {
 	for name := range old.known {
 		if !s.known[name] {
@@ -78,7 +78,8 @@ func (s *senders) lostAny(old *senders) bool {
 	return false
 }
 
-// matching returns the senders that refer to an app: its name, and its control hosts with the port of its name.
+// matching returns the sender names that refer to an app. A sender matches if it is the app's name, or if it combines
+// the host of a control address with the port in the app's name.
 func (s *senders) matching(name string, control []string) []string {
 	if len(s.all) == 0 {
 		return nil

@@ -28,11 +28,13 @@ type session struct {
 	reg        *registration // set while a registration is uncommitted
 	lastSeen   time.Time     // the last sign of life
 	forgetAt   time.Time     // the earliest time for another proposal to forget the app
-	released   uint64        // the fsm.App.Assigned value that this node has given up; see returnHome
+	// handedOver is the app's fsm.App.Assigned value at the time when this node began to hand the app over. The session
+	// does not push while that assignment is current. See returnHome.
+	handedOver uint64
 
-	// These record pushes that the app's next node may not know about. See onStop.
-	pushedUnowned bool // a table was sent without a committed registration or a valid lease
-	pushedByDial  bool // a table was sent on a connection that this node dialed
+	// These flags record pushes that may have overwritten a table from the app's next node. See onStop.
+	pushedWithoutLease bool // a table was sent without a committed registration or a valid lease
+	pushedOnDialedConn bool // a table was sent on a connection that this node dialed
 
 	status  status
 	actions []action // the output of the current step
@@ -41,17 +43,17 @@ type session struct {
 type sessionState int
 
 const (
-	// stateDisconnected has no connection. The session dials the app whenever it may push.
+	// In stateDisconnected there is no connection. The session dials the app if this node may push to it.
 	stateDisconnected sessionState = iota
-	// stateRequested owes the app a response to its request. Sending it needs no lease.
+	// In stateRequested the app has requested a table and is waiting for it. The response needs no lease.
 	stateRequested
-	// stateStale does not know what the app holds, so the next push is a full table.
+	// In stateStale the app's current table is unknown, so the next push is a full table.
 	stateStale
-	// stateSending waits for the result of a writeTable action, which is always the next event.
+	// In stateSending a writeTable action is running. Its writeResult is always the next event.
 	stateSending
-	// stateAwaitingAck has one table in flight.
+	// In stateAwaitingAck one table has been written, and the app has not acknowledged it yet.
 	stateAwaitingAck
-	// stateSynced knows that the app holds progress.base, so the next push is an update.
+	// In stateSynced the app is known to hold progress.base, so the next push is an update.
 	stateSynced
 )
 
@@ -80,24 +82,25 @@ func (s *session) becomeAwaitingAck(now time.Time) {
 	p.readBy = now.Add(min(p.timeout, scaledBySize(readTime, p.size)))
 }
 
-// becomeSynced records that the app holds e. A request stays open if e had nothing to send in response.
-func (s *session) becomeSynced(e *edition) {
+// becomeSynced records that the app holds snap. If the app is waiting for a response and snap produced no message, the
+// session stays in stateRequested.
+func (s *session) becomeSynced(snap *snapshot) {
 	if s.state != stateRequested {
 		s.state = stateSynced
 	}
-	s.inflight, s.progress.base = nil, e
+	s.inflight, s.progress.base = nil, snap
 }
 
-// inputs is the driver's snapshot of the world for one step.
+// inputs holds the time, the replicated state and the lease, as the driver saw them at the start of one step.
 type inputs struct {
 	now        time.Time
 	view       *fsm.View
 	app        fsm.App // the app's record in view, if known is set
 	known      bool
-	edition    *edition // nil until there is a table
+	snapshot   *snapshot // nil until there is a table
 	book       *addressBook
 	leaseLeft  time.Duration // zero or negative without a lease
-	covered    bool          // the lease covers view and edition
+	covered    bool          // the lease permits a push from this state; see lease.covers
 	lastStored *time.Time    // when any registration was last stored on disk, or nil
 	connClosed bool          // the session's connection has closed, and connLost will follow
 }
@@ -111,14 +114,16 @@ type (
 	// tick makes the session do whatever is due. In stateAwaitingAck it carries the state of the kernel's send queue.
 	tick struct {
 		queued      bool          // the app's host has not acknowledged all bytes
-		sinceTCPAck time.Duration // the time since it acknowledged any
+		sinceTCPAck time.Duration // the time since the host last acknowledged bytes
 	}
 	// ack is an app's acknowledgement or refusal of a table.
 	ack struct {
 		proto.Ack
-		conn          *conn
-		source        ackSource
-		carriedTables bool // conn belongs or belonged to a session, so the app did not open it just for this message
+		conn   *conn
+		source ackSource
+		// carriedTables is set if conn belongs or belonged to a session. If it is not set, the app opened conn only to
+		// send this acknowledgement.
+		carriedTables bool
 	}
 	// dialResult is the outcome of dialApp.
 	dialResult struct {
@@ -156,7 +161,8 @@ type (
 		conn *conn
 		mode closeMode
 	}
-	// yieldConn passes a connection to the session of a replica, or closes it if that session cannot be started.
+	// yieldConn passes a connection to the session of a replica (see endpointOf). If that session cannot be started,
+	// the connection is closed.
 	yieldConn struct {
 		closeConn
 		replica string
@@ -207,12 +213,13 @@ const (
 	closeAbortIfQueued           // closeAbort if the send queue has data, otherwise closeLater
 )
 
-// never is the delay for a session that has nothing to do until its next event.
-const never = time.Hour
+// idleWait is the timer delay of a goroutine that has nothing to do until its next event.
+const idleWait = time.Hour
 
 // step applies one event and returns the resulting actions.
 func (s *session) step(in *inputs, ev event) []action {
-	// An open connection is a sign of life. An unconfirmed one must last a while: a proxy may accept and then close it.
+	// An open connection shows that the app is alive. A dialed connection on which the peer has never responded counts
+	// only after it has stayed open for a while, because a proxy without a backend accepts and then closes.
 	if c := s.conn; c != nil && (!c.unconfirmed() || in.now.Sub(c.opened) >= min(s.cfg.AckTimeout, s.cfg.Expire)) {
 		s.lastSeen = in.now
 	}
@@ -238,7 +245,7 @@ func (s *session) step(in *inputs, ev event) []action {
 		s.reg.stored = true
 	case registrationCommitted:
 		s.endRegistration()
-		s.serial, s.pushedUnowned = ev.serial, false
+		s.serial, s.pushedWithoutLease = ev.serial, false
 		s.commitAck()
 	case stopping:
 		s.onStop(in)
@@ -251,7 +258,7 @@ func (s *session) emit(a action) { s.actions = append(s.actions, a) }
 // mayPush reports whether this node may send the app an unsolicited table.
 func (s *session) mayPush(in *inputs) bool {
 	return s.serial != 0 && in.covered && in.known &&
-		in.app.Serial == s.serial && in.app.Node == s.node && in.app.Assigned != s.released
+		in.app.Serial == s.serial && in.app.Node == s.node && in.app.Assigned != s.handedOver
 }
 
 func (s *session) onReconcile(in *inputs) {
@@ -265,15 +272,16 @@ func (s *session) onReconcile(in *inputs) {
 		}
 	case !ours:
 		s.emit(exit{})
-	case a.Serial == s.serial && s.released != 0 && s.released != a.Assigned: // handed over, and already back
-		s.released = 0
+	case a.Serial == s.serial && s.handedOver != 0 && s.handedOver != a.Assigned: // moved away and back again
+		s.handedOver = 0
 		s.invalidate()
 	case a.Serial == s.serial:
 		if a.Dialed && a.Acked == 0 {
-			s.commitAck() // a withdrawal may have been committed late
+			s.commitAck() // restore the acknowledgement, in case a late withdrawal has erased it
 		}
 	case s.conn != nil && s.conn.accepted:
-		// An earlier registration was committed after a later one. The connected process is still the app.
+		// The app's registrations were committed out of order, so the state has the serial of an earlier one. The
+		// connected process is still the right one, so adopt that serial.
 		s.serial = a.Serial
 		s.commitAck()
 		if !slices.Equal(a.Control, s.control) {
@@ -284,7 +292,7 @@ func (s *session) onReconcile(in *inputs) {
 	}
 }
 
-// takeOver starts to serve a process that has not sent its request to this session.
+// takeOver starts to serve an app that the state assigns to this node, but that sent no request to this session.
 func (s *session) takeOver(in *inputs) {
 	if s.conn != nil {
 		s.emit(closeConn{s.conn, closeAbort})
@@ -292,18 +300,19 @@ func (s *session) takeOver(in *inputs) {
 	a := in.app
 	s.becomeDisconnected()
 	s.serial, s.control, s.listenOnly, s.lastSeen = a.Serial, a.Control, a.Dialed, in.now
-	s.pushedUnowned, s.pushedByDial = false, false
+	s.pushedWithoutLease, s.pushedOnDialedConn = false, false
 	s.progress = progress{partialTablePossible: s.cfg.Chunk > 0, lateTablePossible: a.Before != ""}
 	s.retry = retryState{}
 	s.dialer = dialState{inFlight: s.dialer.inFlight, next: s.dialer.next}
 	s.status = status{address: first(a.Control), acked: a.Acked}
 }
 
-// onRequest handles a table request. One on a new connection may come from a new process, which holds nothing.
+// onRequest handles a table request. A request on a new connection may come from a restarted process, so the session
+// assumes that the app has no table.
 func (s *session) onRequest(in *inputs, r *tableRequest) {
 	s.lastSeen = in.now
 	if r.conn == s.conn {
-		return // the response is still due, or has crossed this request
+		return // a repeated request: the response is pending or already on its way
 	}
 	s.yieldOrRelease(in, r.control)
 	if in.known && !in.app.Dialed && !slices.Equal(in.app.Control, r.control) {
@@ -312,7 +321,7 @@ func (s *session) onRequest(in *inputs, r *tableRequest) {
 	s.becomeRequested(r.conn)
 	s.emit(attachConn{conn: r.conn})
 	s.serial, s.control, s.listenOnly = 0, r.control, false
-	s.pushedByDial, s.dialer.portClosed = false, false
+	s.pushedOnDialedConn, s.dialer.portClosed = false, false
 	s.progress, s.retry = progress{}, retryState{}
 	s.status = status{address: first(r.control), connected: true}
 	s.register(in)
@@ -326,11 +335,13 @@ func (s *session) onStop(in *inputs) {
 	} else {
 		s.release()
 	}
-	if s.listenOnly && s.pushedByDial && !in.known { // it may have registered under another name
+	// A listen-only app that has left the state may have registered under another name.
+	if s.listenOnly && s.pushedOnDialedConn && !in.known {
 		s.emit(requestResend{appAt(in.view, s.control...)})
 	}
-	// A restarted app that requested from another node can only have received our tables on a dialed connection.
-	if s.pushedUnowned || s.pushedByDial && replaced && in.app.Node != s.node {
+	// If the app restarted and requested from another node, this node's tables can have reached the new process only on
+	// a connection that this node dialed.
+	if s.pushedWithoutLease || s.pushedOnDialedConn && replaced && in.app.Node != s.node {
 		s.emit(requestResend{s.name})
 	}
 }
@@ -343,20 +354,22 @@ func (s *session) release() {
 	s.becomeDisconnected()
 }
 
-// releaseMode keeps a connection open if an acknowledgement may still arrive on it. But a table that is still in the
-// send queue would arrive after newer ones, so it is discarded if it is a single message.
+// releaseMode chooses how to close the connection. The connection stays open if an acknowledgement may still arrive on
+// it. The exception is a single-message table that is still in the send queue: it is discarded, because it could arrive
+// after newer tables.
 func (s *session) releaseMode() closeMode {
 	switch {
 	case s.state == stateAwaitingAck && s.inflight.singleMessage():
 		return closeAbortIfQueued
-	case s.state == stateAwaitingAck || s.conn.mute:
+	case s.state == stateAwaitingAck || s.conn.missedAck:
 		return closeLater
 	}
 	return closeNow
 }
 
-// yieldOrRelease gives up the connection because a process with the control addresses of successor has taken the app's
-// name. If the connection leads to a different process that is still alive, that one continues as a replica.
+// yieldOrRelease gives up the connection because another process has taken the app's name. successor lists the control
+// addresses of the new process. If the connection leads to an older process that is still alive, the older process
+// keeps the connection and is served as a replica.
 func (s *session) yieldOrRelease(in *inputs, successor []string) {
 	if s.conn == nil || in.connClosed || s.listenOnly || in.view.Version < fsm.Version4 ||
 		slices.Equal(s.control, successor) || slices.Contains(successor, s.conn.address) {
@@ -396,11 +409,12 @@ func (s *session) disconnect(in *inputs, mode closeMode, reason string) {
 // registration is a session's record of an uncommitted fsm.RegisterApp.
 type registration struct {
 	since     uint64    // a registration with a higher serial supersedes this one
-	stored    bool      // it is on disk, or need not be
+	stored    bool      // the registration is on disk, or does not have to be
 	respondBy time.Time // when the request gets its response even if the registration is not durable
 }
 
-// register starts to commit that this node serves the app. The response to the request does not need that commit.
+// register starts to commit the registration that assigns the app to this node. The app gets its response even if that
+// commit is delayed; see responseDelay.
 func (s *session) register(in *inputs) {
 	s.reg = &registration{since: in.view.Index + in.view.Shift, respondBy: in.now.Add(responseWait)}
 	p := pending{Cluster: in.view.ClusterID, Since: s.reg.since, Name: s.name, Control: s.control, Time: in.now.UnixNano()}
@@ -424,14 +438,15 @@ func (r *registration) responseDelay(in *inputs) time.Duration {
 	return r.respondBy.Sub(in.now)
 }
 
-// returnHome hands an app that has failed over to this node back to its home node. No table may be in flight. This node
-// stops pushing first, so no lease has to expire.
+// returnHome moves an app that failed over to this node back to its home node, the non-voter on the app's host. It must
+// not be called with a table in flight. This node stops pushing before it proposes the move, so the home node does not
+// have to wait for a lease to expire.
 func (s *session) returnHome(in *inputs) {
 	if in.app.Before == "" && !in.app.Dialed {
-		return // the app chose this node
+		return // the app requested from this node, so it stays here
 	}
 	if home := in.book.homes.of(in.app); home != "" && home != s.node && s.mayPush(in) {
-		s.released = in.app.Assigned
+		s.handedOver = in.app.Assigned
 		s.emit(handOver{in.app, home})
 	}
 }

@@ -13,9 +13,10 @@ import (
 const (
 	// firstRedial is the first delay between two rounds of dialing an app.
 	firstRedial = 100 * time.Millisecond
-	// listenOnlyRedial is the longest such delay for a listen-only app, which cannot start without a table.
+	// listenOnlyRedial is the longest delay between rounds for a listen-only app, which cannot start without a table.
 	listenOnlyRedial = 2 * time.Second
-	// replicaGrace is how long a replica may be unreachable, while another one is served, before it is forgotten.
+	// replicaGrace is how long a replica may be unreachable before it is forgotten, provided that another replica of
+	// the app is being served.
 	replicaGrace = 15 * time.Second
 )
 
@@ -37,7 +38,7 @@ type connState struct {
 	address  string // the address that was dialed, if any
 
 	confirmed bool      // the peer has acknowledged or refused a table
-	mute      bool      // an acknowledgement was overdue, and none has arrived since
+	missedAck bool      // an acknowledgement was overdue, and none has arrived since
 	ackDue    time.Time // the deadline of the oldest unacknowledged table, or zero
 	source    ackSource // from the last acknowledgement
 	deltas    deltaTrial
@@ -49,17 +50,18 @@ type ackSource struct{ name, ip string }
 // unconfirmed reports whether the peer might not be the app: it was dialed and has never responded.
 func (c *connState) unconfirmed() bool { return !c.accepted && !c.confirmed }
 
-// suspect reports whether an unconfirmed peer has also missed a deadline.
-func (c *connState) suspect() bool { return c.mute && c.unconfirmed() }
+// suspect reports whether the peer is probably not the app: it was dialed, has never responded, and has missed an
+// acknowledgement deadline.
+func (c *connState) suspect() bool { return c.missedAck && c.unconfirmed() }
 
-func (c *connState) confirm() { c.confirmed, c.mute, c.ackDue = true, false, time.Time{} }
+func (c *connState) confirm() { c.confirmed, c.missedAck, c.ackDue = true, false, time.Time{} }
 
 // dial tries the app's next address if an attempt is due. It returns the time until the next check.
 func (s *session) dial(in *inputs) time.Duration {
 	d := &s.dialer
 	switch {
 	case d.inFlight || !s.mayPush(in) || len(s.control) == 0:
-		return never
+		return idleWait
 	case in.now.Before(d.at):
 		return d.at.Sub(in.now)
 	}
@@ -71,10 +73,11 @@ func (s *session) dial(in *inputs) time.Duration {
 	}
 	d.inFlight = true
 	s.emit(dialApp{address})
-	return never
+	return idleWait
 }
 
-// onDialResult uses a new connection if there is none, or if the current one is suspect and leads to another peer.
+// onDialResult adopts the new connection if the session has none. It also replaces a suspect connection, if the new
+// connection leads to a different peer.
 func (s *session) onDialResult(in *inputs, r dialResult) {
 	s.dialer.inFlight = false
 	if r.err == nil || r.address == first(s.control) {
@@ -99,8 +102,9 @@ func (s *session) onDialResult(in *inputs, r dialResult) {
 	s.status.connected, s.status.address = true, r.address
 }
 
-// abandonSuspect releases a suspect connection. It may lead to the app after all, so the next table waits until the app
-// has had time to read the last one, and is repeated later in case the app was slower.
+// abandonSuspect releases a connection whose peer has never responded. That peer may be the app after all. So the next
+// table waits until the app has had time to read the previous table. A resend follows later, in case the app took
+// longer than that.
 func (s *session) abandonSuspect() {
 	if s.state == stateAwaitingAck {
 		s.retry.sendAt = s.inflight.readBy
@@ -111,7 +115,7 @@ func (s *session) abandonSuspect() {
 	s.progress.partialTablePossible = s.progress.partialTablePossible || s.cfg.Chunk > 0
 }
 
-// onUnreachable schedules the next address at once or, at the end of a round, after a backoff.
+// onUnreachable schedules the next dial: at once if this round has another address to try, otherwise after a backoff.
 func (s *session) onUnreachable(in *inputs, err error) {
 	s.status.connected, s.status.err = false, "unreachable: "+err.Error()
 	s.withdrawAck()
@@ -122,7 +126,8 @@ func (s *session) onUnreachable(in *inputs, err error) {
 	}
 }
 
-// backOff doubles the delay between rounds. The delay and the slowest possible round together stay within Redial.
+// backOff doubles the delay between dial rounds. The delay is capped so that the delay plus a round in which every dial
+// times out takes at most Config.Redial.
 func (s *session) backOff() {
 	limit := max(firstRedial, s.cfg.Redial-time.Duration(len(s.control))*s.cfg.DialTimeout)
 	if s.listenOnly {
@@ -150,7 +155,8 @@ func (s *session) forgetIfGone(in *inputs) {
 	s.emit(forgetApp{fsm.ForgetApps{Apps: []fsm.AppRef{{Name: s.name, Serial: s.serial}}, Reason: reason}})
 }
 
-// superseded reports whether the app is a replica that has gone while another replica remains.
+// superseded reports whether the app's process appears to be gone while another process of the same name is still
+// registered.
 func (s *session) superseded(in *inputs) bool {
 	if !s.dialer.portClosed && in.now.Sub(s.lastSeen) < replicaGrace {
 		return false

@@ -10,23 +10,25 @@ import (
 )
 
 const (
-	// readTime is how long an app that may never acknowledge gets to read a small table.
+	// readTime is the time that an app is given to read a small table, if no acknowledgement can be expected from it.
 	readTime = time.Second
 	// requestTime is how long a restarted app may take to send its request.
 	requestTime = time.Second
-	// orphanTime is how long a kernel keeps trying to deliver the data of a process that has exited.
-	orphanTime = 35 * time.Second
-	// probeTime is the shortest period in which a live host with a full receive window has acknowledged a TCP probe.
+	// retransmitTime is how long a kernel keeps retransmitting the data of a process that has exited.
+	retransmitTime = 35 * time.Second
+	// probeTime is the least time to wait for a TCP acknowledgement before a host counts as dead. A live host whose
+	// receive window is full acknowledges a zero-window probe within this time.
 	probeTime = 3 * time.Second
-	// delayedAck covers the 40 ms for which TCP may delay its acknowledgement of a table that has arrived. A reset in
-	// that time would stop the app from ever acknowledging again. It is less than the leader's margin on a lease.
+	// delayedAck is how long a connection is safe from being reset after a table was written. TCP may delay its ACK by
+	// 40 ms, so a table that has already arrived can still appear to be queued. A reset at that point would stop the
+	// app from ever acknowledging again. delayedAck is shorter than the leader's margin on a lease.
 	delayedAck = 60 * time.Millisecond
 
-	maxRetry   = 10 * time.Second // longest backoff after a refusal
-	maxRepeat  = 5 * time.Minute  // longest backoff after a timeout
-	maxUnacked = 8                // editions kept in progress.mayHold
+	maxRetryDelay   = 10 * time.Second // longest backoff after a refusal
+	maxResendDelay  = 5 * time.Minute  // longest backoff after a timeout
+	maxPossiblyHeld = 8                // limit on the length of progress.possiblyHeld
 
-	muteHint = "changes are still sent; an app that once failed to acknowledge applies them, " +
+	noAckHint = "changes are still sent; an app that once failed to acknowledge applies them, " +
 		"but acknowledges again only after its restart"
 )
 
@@ -34,18 +36,21 @@ var errNotAllowed = errors.New("another node may serve the app by now")
 
 // progress is what a session knows about the tables that its app holds.
 type progress struct {
-	// base is the edition that the app has acknowledged on this connection, if nothing was sent since. Otherwise nil.
-	base *edition
-	// lastSent is the last edition that this process was sent or did not need.
-	lastSent *edition
-	// mayHold lists the last acknowledged edition and those sent since. The app may hold MEIDs from any of them.
-	mayHold []*edition
-	// lost holds the deleted MEIDs of the editions that were dropped from mayHold.
-	lost map[string]struct{}
+	// base is the snapshot that the app has acknowledged on this connection. It is nil if there is none, or if anything
+	// has been sent since.
+	base *snapshot
+	// lastSent is the latest snapshot that was sent to this process, or skipped because no change affected the app.
+	lastSent *snapshot
+	// possiblyHeld lists the last acknowledged snapshot and all snapshots sent since. The app may hold MEIDs from any
+	// of them.
+	possiblyHeld []*snapshot
+	// staleMEIDs holds the since-deleted MEIDs of the snapshots that no longer fit in possiblyHeld. The next full table
+	// deletes these MEIDs too.
+	staleMEIDs map[string]struct{}
 	// partialTablePossible is set if the app may have received the start of a table, but not its end.
 	partialTablePossible bool
-	// lateTablePossible is set if an earlier connection may still deliver a table, which would overwrite ours. The next
-	// acknowledgement then fills resendAt.
+	// lateTablePossible is set if an earlier connection may still deliver a table, which would overwrite this session's
+	// table. The next acknowledgement then schedules resends in resendAt.
 	lateTablePossible bool
 	// resendAt lists the times at which the full table is sent again.
 	resendAt []time.Time
@@ -55,7 +60,7 @@ type progress struct {
 type retryState struct {
 	timeouts int       // consecutive tables that were not acknowledged
 	refusals int       // consecutive tables that were refused
-	repeatAt time.Time // the earliest time to send the same edition again
+	repeatAt time.Time // the earliest time to send the same snapshot again
 	sendAt   time.Time // the earliest time to send anything
 }
 
@@ -70,16 +75,18 @@ func retryDelay(n int, limit time.Duration) time.Duration {
 // push is a table in flight.
 type push struct {
 	*content
-	requested   bool          // it is the response to a request
-	overwritten bool          // another table may follow it, so its acknowledgement does not show what the app holds
-	timeout     time.Duration // doubles while the app is not reading
-	ackDue      time.Time     // when it counts as not acknowledged
-	readBy      time.Time     // when an app that cannot acknowledge is assumed to have read it
-	deliveredBy time.Time     // when a healthy host's TCP has acknowledged a small table
+	requested bool // it is the response to a request
+	// overwritten is set if a table from elsewhere may arrive after this one. An acknowledgement then does not prove
+	// that the app holds this table.
+	overwritten bool
+	timeout     time.Duration // wait for the acknowledgement; doubles while the app is not reading
+	ackDue      time.Time     // when the acknowledgement becomes overdue
+	readBy      time.Time     // when an app that cannot acknowledge is assumed to have read the table
+	deliveredBy time.Time     // when TCP should have acknowledged the table, if it is small
 }
 
-// deltaTrial finds out whether the app on a connection acknowledges route deltas. Before release 4.4.3 the library
-// applies them silently. Until the first delta is acknowledged, later route changes are sent as full tables.
+// deltaTrial detects whether the app on a connection acknowledges route deltas. RMR before release 4.4.3 applies deltas
+// without acknowledging them. Until the first delta is acknowledged, later route changes are sent as full tables.
 type deltaTrial struct {
 	id       string // table id of the first delta
 	deadline time.Time
@@ -90,7 +97,7 @@ type deltaTrial struct {
 func (t *deltaTrial) open() bool { return t.id != "" && !t.passed }
 
 func (s *session) onTick(in *inputs, t tick) {
-	next := never
+	next := idleWait
 	for p := &s.progress; len(p.resendAt) > 0; p.resendAt = p.resendAt[1:] {
 		if in.now.Before(p.resendAt[0]) {
 			next = p.resendAt[0].Sub(in.now)
@@ -126,19 +133,19 @@ func (s *session) invalidate() {
 // sendIfDue dials or pushes if the app needs a table and may get one. It returns the time until the next check.
 func (s *session) sendIfDue(in *inputs) time.Duration {
 	s.forgetIfGone(in)
-	e, requested := in.edition, s.state == stateRequested
+	snap, requested := in.snapshot, s.state == stateRequested
 	switch {
-	case e == nil, e.mapOnly && s.listenOnly: // no table yet; an app that requested keeps requesting
-		return never
+	case snap == nil, snap.mapOnly && s.listenOnly: // no table yet; an app that requested keeps requesting
+		return idleWait
 	case s.state == stateDisconnected:
 		return min(s.dial(in), s.cfg.Expire)
 	case in.connClosed, !requested && !s.mayPush(in):
-		return never
+		return idleWait
 	}
 	if s.listenOnly {
 		if other := in.book.alias(&s.conn.connState); other != nil && other.Name != s.name {
 			s.mirror(other)
-			return never
+			return idleWait
 		}
 	}
 	if requested {
@@ -146,27 +153,29 @@ func (s *session) sendIfDue(in *inputs) time.Duration {
 			return delay
 		}
 	}
-	repeat := s.progress.base == nil && e == s.progress.lastSent
+	repeat := s.progress.base == nil && snap == s.progress.lastSent
 	switch {
 	case in.now.Before(s.retry.sendAt):
 		return s.retry.sendAt.Sub(in.now)
 	case repeat && in.now.Before(s.retry.repeatAt):
 		return s.retry.repeatAt.Sub(in.now)
 	case repeat && s.conn.suspect() && s.dialer.inFlight:
-		return never // the table may be about to go to another address
-	case s.progress.base != e:
-		if c := s.content(e); len(c.texts) > 0 {
+		return idleWait // wait for the dial, which may find a better connection for the table
+	case s.progress.base != snap:
+		if c := s.content(snap); len(c.texts) > 0 {
 			return s.send(in, c)
 		}
-		s.markApplied(in, e) // no change affects this app
+		s.markApplied(in, snap) // no change affects this app
 	}
 	s.returnHome(in)
-	return never
+	return idleWait
 }
 
-// mirror reports the progress of other as this app's own, because both names lead to the same process.
+// mirror copies the acknowledged version of another app to this listen-only app, because both names refer to the same
+// process.
 func (s *session) mirror(other *fsm.App) {
-	if s.progress.lastSent != nil { // our table may have overwritten a newer one
+	// A table that this session has already sent may have overwritten a newer table from the other app's session.
+	if s.progress.lastSent != nil {
 		s.progress.lastSent = nil
 		s.becomeStale()
 		s.emit(requestResend{other.Name})
@@ -177,33 +186,33 @@ func (s *session) mirror(other *fsm.App) {
 	}
 }
 
-// content returns an update to e if the app's edition is known. Otherwise it returns a full table, which also deletes
-// every obsolete MEID that the app may hold.
-func (s *session) content(e *edition) *content {
+// content returns an update to snap if the session knows which snapshot the app holds. Otherwise it returns a full
+// table, which also deletes every obsolete MEID that the app may hold.
+func (s *session) content(snap *snapshot) *content {
 	p := &s.progress
-	if p.base != nil && p.base.mapOnly == e.mapOnly {
-		if c := s.cache.update(p.base, e, s.audience(p.base, e)); !c.routeDelta() || !s.conn.deltas.open() {
+	if p.base != nil && p.base.mapOnly == snap.mapOnly {
+		if c := s.cache.update(p.base, snap, s.audience(p.base, snap)); !c.routeDelta() || !s.conn.deltas.open() {
 			return c
 		}
 	}
-	for len(p.mayHold) > maxUnacked {
-		p.lost = s.cache.addLost(p.lost, p.mayHold[0], e)
-		p.mayHold = p.mayHold[1:]
+	for len(p.possiblyHeld) > maxPossiblyHeld {
+		p.staleMEIDs = s.cache.addDeleted(p.staleMEIDs, p.possiblyHeld[0], snap)
+		p.possiblyHeld = p.possiblyHeld[1:]
 	}
-	lost := maps.Clone(p.lost)
-	for _, old := range p.mayHold {
-		lost = s.cache.addLost(lost, old, e)
+	stale := maps.Clone(p.staleMEIDs)
+	for _, old := range p.possiblyHeld {
+		stale = s.cache.addDeleted(stale, old, snap)
 	}
-	return s.cache.table(e, s.audience(e), lost)
+	return s.cache.table(snap, s.audience(snap), stale)
 }
 
-func (s *session) audience(editions ...*edition) audience {
+func (s *session) audience(snapshots ...*snapshot) audience {
 	if s.listenOnly {
 		return audience{allEntries: true}
 	}
 	var to audience
-	for _, e := range editions {
-		to.own = append(to.own, e.senders.matching(s.name, s.control)...)
+	for _, snap := range snapshots {
+		to.own = append(to.own, snap.senders.matching(s.name, s.control)...)
 	}
 	return to
 }
@@ -212,32 +221,33 @@ func (s *session) audience(editions ...*edition) audience {
 func (s *session) send(in *inputs, c *content) time.Duration {
 	requested, texts := s.state == stateRequested, c.texts
 	if s.progress.partialTablePossible && c.singleMessage() {
-		// The app refuses its incomplete table when the next one starts, and can respond only once to each message. So
-		// the start record gets a message of its own.
+		// An app with an incomplete table sends a refusal for it when the next table starts. The app can respond only
+		// once per message, so the start record is sent separately, and the rest can then be acknowledged.
 		end := bytes.IndexByte(texts[0], '\n') + 1
 		texts = [][]byte{texts[0][:end], texts[0][end:]}
 	}
-	// A redialed app may have restarted and be about to request. The messages of two tables must not interleave.
+	// An app that was redialed may have restarted, and may be about to send a request. Wait for that request, because
+	// the messages of this table must not interleave with those of the response.
 	if len(texts) > 1 && !requested && !s.conn.accepted && s.progress.lastSent != nil {
 		if wait := requestTime - in.now.Sub(s.conn.opened); wait > 0 {
 			return wait
 		}
 	}
 	if !s.conn.unconfirmed() {
-		s.emit(setUserTimeout{s.conn, orphanTime - 5*time.Second}) // the app may be slow to read; see onTimeout
+		s.emit(setUserTimeout{s.conn, retransmitTime - 5*time.Second}) // the app may be slow to read; see onTimeout
 	}
 	s.becomeSending(c)
-	s.progress.lastSent, s.progress.mayHold = c.edition, append(s.progress.mayHold, c.edition)
-	s.pushedUnowned = s.pushedUnowned || s.serial == 0
-	s.pushedByDial = s.pushedByDial || !s.conn.accepted
+	s.progress.lastSent, s.progress.possiblyHeld = c.snapshot, append(s.progress.possiblyHeld, c.snapshot)
+	s.pushedWithoutLease = s.pushedWithoutLease || s.serial == 0
+	s.pushedOnDialedConn = s.pushedOnDialedConn || !s.conn.accepted
 	s.emit(writeTable{s.conn, c.id, texts, requested, !requested && c.singleMessage()})
-	return never
+	return idleWait
 }
 
 func (s *session) onWriteResult(in *inputs, r writeResult) {
 	p := s.inflight
 	if !p.requested && in.leaseLeft <= 0 {
-		s.pushedUnowned = true // it may have arrived after another node's table
+		s.pushedWithoutLease = true // the lease has expired, so the table may arrive after another node's table
 	}
 	switch {
 	case errors.Is(r.err, errNotAllowed):
@@ -256,27 +266,30 @@ func (s *session) onWriteResult(in *inputs, r writeResult) {
 		if s.conn.deltas.id == "" && p.routeDelta() {
 			s.conn.deltas = deltaTrial{id: p.id, deadline: in.now.Add(scaledBySize(s.cfg.DeltaTimeout, p.size))}
 		}
-		s.status.sent, s.status.sentAt = p.edition.version, in.now
+		s.status.sent, s.status.sentAt = p.snapshot.version, in.now
 		s.emit(setTimer{in.now.Add(min(p.timeout, s.cfg.DeltaTimeout, p.untilLeaseCheck(in)))})
 	}
 }
 
-// untilLeaseCheck returns when an unsolicited table must be checked, in case the lease is not renewed.
+// untilLeaseCheck returns the time until the lease expires, when the session must check whether this table is still in
+// the send queue. A table that the app requested needs no lease, and so no check.
 func (p *push) untilLeaseCheck(in *inputs) time.Duration {
 	if left := max(in.leaseLeft, p.deliveredBy.Sub(in.now)); left > 0 && !p.requested {
 		return left
 	}
-	return never
+	return idleWait
 }
 
-// checkInflight either leaves stateAwaitingAck, or returns the time until the next check.
+// checkInflight checks on the unacknowledged table. It either moves the session out of stateAwaitingAck, or returns the
+// time until the next check.
 func (s *session) checkInflight(in *inputs, t tick) time.Duration {
 	p, c := s.inflight, s.conn
-	blocksNewer := (c.mute || c.unconfirmed()) && (p.overwritten || p.edition != in.edition) && s.mayPush(in)
+	blocksNewer := (c.missedAck || c.unconfirmed()) && (p.overwritten || p.snapshot != in.snapshot) && s.mayPush(in)
 	switch {
 	case t.queued && in.leaseLeft <= 0 && !p.requested && p.singleMessage() && in.now.After(p.deliveredBy):
-		// The rest of the table could arrive after the next node's. A table of several messages is not discarded,
-		// because those that the app has not read yet would interleave with the table on a new connection.
+		// The lease has expired, and the rest of this table could arrive after a table from the app's next node. So
+		// discard it. This is safe only for a single message: with several, the messages that the app has not read yet
+		// would interleave with the table on a new connection.
 		s.disconnect(in, closeAbort, errLeaseExpired.Error())
 	case !in.now.Before(p.ackDue):
 		return s.onTimeout(in, t)
@@ -292,7 +305,7 @@ func (s *session) checkInflight(in *inputs, t tick) time.Duration {
 	case in.now.Before(c.ackDue):
 		s.becomeStale() // the acknowledgement may never come, so the newer table does not wait for it
 	default:
-		s.markMute(in)
+		s.markAckOverdue(in)
 	}
 	return 0
 }
@@ -302,7 +315,7 @@ func (s *session) onTimeout(in *inputs, t tick) time.Duration {
 	p := s.inflight
 	switch {
 	case !t.queued:
-		s.markMute(in)
+		s.markAckOverdue(in)
 	case s.conn.unconfirmed(): // the peer may not be the app
 		s.emit(reportTimeout{})
 		s.disconnect(in, closeAbort, "closed the unresponsive connection to "+s.conn.remote)
@@ -312,33 +325,34 @@ func (s *session) onTimeout(in *inputs, t tick) time.Duration {
 		// The host responds, but the app is not reading: a large table takes many seconds on a busy machine. More
 		// tables would only add to its backlog. The wait doubles, like the interval between TCP's probes.
 		s.status.err = p.describe() + " is not being read"
-		p.timeout = min(2*p.timeout, maxRepeat)
+		p.timeout = min(2*p.timeout, maxResendDelay)
 		p.ackDue = in.now.Add(p.timeout)
 		return p.timeout
 	}
 	return 0
 }
 
-// markMute stops waiting for the acknowledgement of a delivered table. The connection stays open, because an app that
-// finds it closed never acknowledges again. If it is unconfirmed, the other addresses are dialed meanwhile, for the
-// first two rounds without a delay.
-func (s *session) markMute(in *inputs) {
+// markAckOverdue stops waiting for the acknowledgement of a table that TCP has delivered. The connection stays open,
+// because an app that finds it closed never acknowledges again. If the peer has never responded, the session also dials
+// the app's other addresses. The first two rounds of dialing have no delay.
+func (s *session) markAckOverdue(in *inputs) {
 	p, c := s.inflight, s.conn
 	s.emit(reportTimeout{})
-	s.status.err = p.describe() + " was not acknowledged: " + muteHint
+	s.status.err = p.describe() + " was not acknowledged: " + noAckHint
 	s.becomeStale()
 	if !p.overwritten {
-		s.retry.repeatAt = in.now.Add(retryDelay(s.retry.timeouts, maxRepeat))
+		s.retry.repeatAt = in.now.Add(retryDelay(s.retry.timeouts, maxResendDelay))
 	}
-	if !c.mute && s.retry.timeouts >= 2*len(s.control) {
+	if !c.missedAck && s.retry.timeouts >= 2*len(s.control) {
 		s.dialer.at = in.now.Add(retryDelay(s.retry.timeouts, scaledBySize(s.cfg.Redial, p.size)))
 	}
 	s.retry.timeouts++
-	c.mute, c.ackDue = true, time.Time{}
+	c.missedAck, c.ackDue = true, time.Time{}
 }
 
-// onAck handles an acknowledgement or a refusal. One on an older connection only shows that some table arrived late: it
-// may come from another process, and apps that share a text also share its id.
+// onAck handles an acknowledgement or a refusal. A response on an older connection is not matched to the table in
+// flight: it may come from another process, and apps that get the same text also get the same table id. Such a response
+// only shows that some table arrived late, so it forces a full table.
 func (s *session) onAck(in *inputs, a ack) {
 	c, p := s.conn, s.inflight
 	if a.conn != c && a.carriedTables {
@@ -354,7 +368,7 @@ func (s *session) onAck(in *inputs, a ack) {
 		c.confirm()
 	}
 	if s.state != stateAwaitingAck || !a.For(p.id) {
-		return // it is for an older table
+		return // the response is for an older table
 	}
 	s.retry.timeouts, s.retry.repeatAt = 0, time.Time{}
 	s.emit(setUserTimeout{c, deadAfter})
@@ -363,7 +377,7 @@ func (s *session) onAck(in *inputs, a ack) {
 		s.becomeStale()
 		s.emit(reportRefusal{p.describe(), a.Text})
 		s.status.err = p.describe() + " refused: " + a.Text
-		s.retry.sendAt = in.now.Add(retryDelay(s.retry.refusals, maxRetry))
+		s.retry.sendAt = in.now.Add(retryDelay(s.retry.refusals, maxRetryDelay))
 		s.retry.refusals++
 		return
 	}
@@ -372,22 +386,23 @@ func (s *session) onAck(in *inputs, a ack) {
 	if p.overwritten {
 		s.becomeStale()
 	} else {
-		s.markApplied(in, p.edition)
+		s.markApplied(in, p.snapshot)
 	}
 }
 
-// markApplied records that the app holds e. If a late table is possible, it schedules two resends: one for a table
-// that the network delayed, and one for a table that the kernel of a killed process keeps retransmitting.
-func (s *session) markApplied(in *inputs, e *edition) {
-	s.becomeSynced(e)
+// markApplied records that the app holds snap. If a late table is possible, it schedules two resends. The first
+// overwrites a table that the network delayed. The second overwrites a table that the kernel of a killed node keeps
+// retransmitting.
+func (s *session) markApplied(in *inputs, snap *snapshot) {
+	s.becomeSynced(snap)
 	p := &s.progress
-	p.lastSent, p.mayHold, p.lost = e, []*edition{e}, nil
+	p.lastSent, p.possiblyHeld, p.staleMEIDs = snap, []*snapshot{snap}, nil
 	if p.lateTablePossible {
 		p.lateTablePossible = false
-		p.resendAt = []time.Time{in.now.Add(s.cfg.Late), in.now.Add(s.cfg.Late + orphanTime)}
+		p.resendAt = []time.Time{in.now.Add(s.cfg.Late), in.now.Add(s.cfg.Late + retransmitTime)}
 	}
-	s.pushedUnowned = s.pushedUnowned && !s.mayPush(in)
-	s.status.acked, s.status.ackedAt, s.status.err = e.version, in.now, ""
+	s.pushedWithoutLease = s.pushedWithoutLease && !s.mayPush(in)
+	s.status.acked, s.status.ackedAt, s.status.err = snap.version, in.now, ""
 	s.commitAck()
 }
 
@@ -397,7 +412,8 @@ func (s *session) commitAck() {
 	}
 }
 
-// withdrawAck resets the acknowledged version of a listen-only app, which would not announce a restart.
+// withdrawAck resets the acknowledged version of a listen-only app. Such an app sends no request after a restart, so
+// once it is disconnected it may have lost its table.
 func (s *session) withdrawAck() {
 	if s.listenOnly {
 		s.emit(withdrawAck{s.serial})

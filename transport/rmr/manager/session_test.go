@@ -18,12 +18,12 @@ type harness struct {
 }
 
 func (h *harness) expireLease() { h.in.leaseLeft, h.in.covered = 0, false }
-func (h *harness) newEdition()  { h.in.edition = new(*h.in.edition) } // a change that does not affect the app
+func (h *harness) newSnapshot() { h.in.snapshot = new(*h.in.snapshot) } // a change that does not affect the app
 func (h *harness) confirm()     { h.conn.confirm() }
 func (h *harness) overwrite()   { h.apply(overwritten{}) }
 func (h *harness) store()       { h.apply(registrationStored{}) }
 
-// verdict is an event that stands for the app's "OK" or "ERR" for the table in flight.
+// verdict is an event that makes the app respond with "OK" or "ERR" to the table in flight.
 type verdict string
 
 // apply steps the session, and returns the types of its actions other than timeouts and timers.
@@ -57,7 +57,7 @@ func sessionIn(t *testing.T, state sessionState) *harness {
 	h := &harness{
 		&session{name: "app:1", node: "n1", cfg: new(Config{}.withDefaults()), cache: newContentCache("n1", 0)},
 		inputs{
-			now: time.Unix(1, 0), view: v, app: v.Apps[0], known: true, edition: newEdition(nil, v, "n1"),
+			now: time.Unix(1, 0), view: v, app: v.Apps[0], known: true, snapshot: newSnapshot(nil, v, "n1"),
 			book: &addressBook{}, leaseLeft: time.Minute, covered: true,
 		},
 	}
@@ -74,7 +74,7 @@ func TestSessionTransitions(t *testing.T) {
 	type H = *harness
 	const overdue = time.Minute
 	failure, queued := errors.New("failure"), tick{queued: true}
-	timedOut := func(h H) { h.markMute(&h.in) }
+	timedOut := func(h H) { h.markAckOverdue(&h.in) }
 	moved := func(h H) { h.in.app.Node, h.in.app.Serial = "n2", 99 }
 	for from, tests := range map[sessionState][]struct {
 		name    string
@@ -123,13 +123,13 @@ func TestSessionTransitions(t *testing.T) {
 			{"unconfirmed peer is not reading", nil, overdue, queued, stateDisconnected, "reportTimeout closeConn dialApp"},
 			{"lease expires before delivery", H.expireLease, time.Second, queued, stateDisconnected, "closeConn"},
 			{"lease expires after delivery", H.expireLease, time.Second, tick{}, stateAwaitingAck, ""},
-			{"newer table waits for the read", H.newEdition, readTime / 2, tick{}, stateAwaitingAck, ""},
-			{"newer table does not wait for the ack", H.newEdition, readTime, tick{}, stateSending, "writeTable"},
+			{"newer table waits for the read", H.newSnapshot, readTime / 2, tick{}, stateAwaitingAck, ""},
+			{"newer table does not wait for the ack", H.newSnapshot, readTime, tick{}, stateSending, "writeTable"},
 			{"other address replaces a suspect", timedOut, 0, dialed("y:2"), stateStale, "closeConn attachConn"},
 		},
 		stateSynced: {
 			{"is idle", nil, overdue, tick{}, stateSynced, ""},
-			{"change does not affect the app", H.newEdition, 0, tick{}, stateSynced, "commitAck"},
+			{"change does not affect the app", H.newSnapshot, 0, tick{}, stateSynced, "commitAck"},
 			{"other node has pushed", nil, 0, overwritten{}, stateStale, ""},
 			{"ack on an old connection", nil, 0, ack{conn: &conn{}, carriedTables: true}, stateStale, ""},
 			{"second connection is surplus", nil, 0, dialed("y:2"), stateSynced, "closeConn"},

@@ -16,17 +16,17 @@ import (
 
 // AppStatus describes the table delivery to one app.
 type AppStatus struct {
-	Name    string `json:"name"`    // HOST:PORT at which it receives messages
-	Address string `json:"address"` // control address, at which it receives tables
-	Node    string `json:"node"`    // the node that serves it
+	Name    string `json:"name"`    // HOST:PORT at which the app receives messages
+	Address string `json:"address"` // control address, at which the app receives tables
+	Node    string `json:"node"`    // the node that serves the app
 	// VersionSent and VersionAcked are table versions, or 0 if there is none.
 	VersionSent  uint64 `json:"version_sent"`
 	VersionAcked uint64 `json:"version_acked"`
-	// AgeSeconds is the time since its last acknowledgement or, if there is none, since its request.
+	// AgeSeconds is the time since the app's last acknowledgement or, if there is none, since its request.
 	AgeSeconds float64 `json:"age_seconds"`
 	// Error is the last failure. The next acknowledgement clears it.
 	Error string `json:"error"`
-	// Connected reports whether the serving node has a connection to it.
+	// Connected reports whether the serving node has a connection to the app.
 	Connected bool `json:"connected"`
 	// State is "current", "behind", "no-table" or "unreachable". Only AllApps sets it.
 	State string `json:"state,omitempty"`
@@ -72,7 +72,9 @@ func replicatedStatus(a fsm.App, now time.Time) AppStatus {
 
 func (a *AppStatus) merge(s status, now time.Time) {
 	a.VersionAcked = max(a.VersionAcked, s.acked)
-	a.VersionSent = max(s.sent, a.VersionAcked) // a version that changes nothing for the app needs no message
+	// A version that does not affect the app is marked as acknowledged without being sent. Report it as sent too, so
+	// that VersionSent is never below VersionAcked.
+	a.VersionSent = max(s.sent, a.VersionAcked)
 	a.Connected, a.Error, a.SentAt, a.AckedAt = s.connected, s.err, s.sentAt, s.ackedAt
 	if s.address != "" {
 		a.Address = s.address
@@ -156,7 +158,6 @@ func (m *Manager) gather(ctx context.Context, v *fsm.View) (reported map[string]
 	return reported, failed
 }
 
-// counters backs Stats.
 type counters struct {
 	requests, pushes, acks, refusals, unanswered, badInput atomic.Uint64
 }

@@ -78,8 +78,8 @@ func within(t *testing.T, what string, began time.Time, limit time.Duration) {
 	}
 }
 
-// More tables would only add to the app's backlog, and an app that finds its connection closed never acknowledges
-// again.
+// While an app reads slowly, more tables would only add to its backlog. Closing the connection is no better, because an
+// app that finds its connection closed never acknowledges again.
 func TestSlowReaderKeepsConnectionAndGetsNoExtraTables(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
@@ -100,7 +100,7 @@ func TestSlowReaderKeepsConnectionAndGetsNoExtraTables(t *testing.T) {
 		}
 		for _, e := range a.History()[tables:] {
 			if !e.Asked || !e.Applied || e.Unsent != "" {
-				t.Errorf("unexpected table: %v", e)
+				t.Errorf("table = %v, want it applied and acknowledged on the request's connection", e)
 			}
 		}
 		noFaults(t, a)
@@ -113,7 +113,7 @@ func TestWriteFailsOnlyWithoutProgressOrLease(t *testing.T) {
 		t.Cleanup(func() { _ = there.Close() })
 		c := &conn{nc: here}
 		const pieces = 30
-		always := func() time.Duration { return never }
+		always := func() time.Duration { return idleWait }
 		read := make(chan int, 1)
 		go func() {
 			total, piece := 0, make([]byte, 100)
