@@ -58,8 +58,8 @@ func DiffMEIDs(a, b *MEIDMap) []string {
 	}
 	var differ []string
 	for i := range a.shards {
-		// A shared shard can be skipped. Neither map has modified it, so its owner ids have stayed in use and cannot
-		// have been reassigned to other owners.
+		// Skip a shard that both maps share. Its slots store owner ids, which mean the same in both maps: an id cannot
+		// be reassigned to another owner while a slot still uses it.
 		if x, y := a.shards[i], b.shards[i]; x != y {
 			differ = diffSlots(differ, a, x, b, y)
 		}

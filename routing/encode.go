@@ -16,8 +16,8 @@ type Encoder struct {
 	// Chunk is the size in bytes above which a table is split into several messages, or 0 for no limit. Splits occur
 	// only between records, so a message with a single record may be larger.
 	Chunk int
-	// Other reports whether sender is the registered name or address of a different application. An entry is omitted if
-	// that is true of all its senders. If Other is nil, no entry is omitted.
+	// Other reports whether sender is the registered name or address of an application other than the recipient. An
+	// entry is omitted if Other returns true for all its senders. If Other is nil, no entry is omitted.
 	Other func(sender string) bool
 	// Groups returns the groups to write for an entry, after substituting topics and relays and removing dead members.
 	// If it is nil, groups are written unchanged. Remaining topics are never written. An entry that is left without
@@ -25,8 +25,8 @@ type Encoder struct {
 	Groups func(e *Entry) (groups [][]string, byMEID bool)
 }
 
-// Full returns the messages that atomically install s in an application and delete the MEIDs in gone. They form one
-// table that includes the MEID records.
+// Full returns the messages that atomically install s in an application, and delete the MEIDs listed in the gone
+// parameter. Together the messages form one table, which includes the MEID records.
 func (c *Encoder) Full(s State, gone []string) [][]byte {
 	w := c.begin(FullTable)
 	for _, key := range s.Table.Keys() {
@@ -65,7 +65,8 @@ func (c *Encoder) Delta(s State, changes Changes) [][]byte {
 	return w.end(kind, w.routes)
 }
 
-// Differing returns the keys for which c's encoding of t differs from old's encoding of was, in the order given.
+// Differing returns those of keys whose encoded entries have changed, in the order given. It compares table t, as
+// encoded by c, with the previous table, as encoded by old.
 func (c *Encoder) Differing(t *Table, old *Encoder, was *Table, keys []Key) []Key {
 	var differ []Key
 	var now, before messages
@@ -90,8 +91,8 @@ func (c *Encoder) relevant(entries []*Entry) []*Entry {
 	})
 }
 
-// replaces reports whether the encoded entries overwrite whatever the application has for their key. They do if the
-// first one applies to every sender.
+// replaces reports whether the encoded entries overwrite everything that the application has for their key. That is the
+// case if the first entry applies to every sender.
 func (c *Encoder) replaces(entries []*Entry) bool {
 	entries = c.relevant(entries)
 	if len(entries) == 0 || !entries[0].General() {
@@ -120,7 +121,8 @@ func (c *Encoder) entries(w *messages, entries []*Entry) {
 		case ok:
 			w.route(appendRecord(w.text, e, byMEID, groups))
 		case w.routes > before:
-			// Without this del, the senders of the omitted entry would use an earlier entry that it overrides.
+			// This entry is omitted, so write a del record for its senders. Otherwise they would fall back to the
+			// earlier entry that this one overrides.
 			w.route(appendDel(w.text, e.Key, e.Senders))
 		}
 	}

@@ -106,7 +106,7 @@ func TestDifferingComparesEncodedEntries(t *testing.T) {
 	for name, want := range map[string]int{"x:1": 2, "y:1": 1} {
 		enc := &routing.Encoder{Other: func(s string) bool { return s != name && slices.Contains([]string{"x:1", "y:1"}, s) }}
 		if got := enc.Differing(next.Table, enc, s.Table, c.Routes); len(got) != want {
-			t.Errorf("%s: got %v", name, got)
+			t.Errorf("%s: Differing = %v, want %d keys", name, got, want)
 		}
 	}
 	relayed := &routing.Encoder{Groups: func(e *routing.Entry) ([][]string, bool) {
@@ -158,7 +158,7 @@ func TestExplain(t *testing.T) {
 		a := s.Explain(test.query)
 		why := strings.Join(a.Why, "\n")
 		if a.Reason != test.reason || a.Owner != test.owner || !strings.Contains(why, test.why) {
-			t.Errorf("%+v: got %q, owner %q\n%s", test.query, a.Reason, a.Owner, why)
+			t.Errorf("Explain(%+v) = %q, owner %q\n%s\nwant %q, owner %q and a step with %q", test.query, a.Reason, a.Owner, why, test.reason, test.owner, test.why)
 		}
 		if strings.Contains(why, "not this sender") && strings.Contains(why, "has entries for sub id") {
 			t.Errorf("%+v: the explanation blames the sub id although the sender is the cause\n%s", test.query, why)

@@ -37,8 +37,9 @@ func Topic(endpoint string) (name string, ok bool) {
 	return strings.CutPrefix(endpoint, TopicPrefix)
 }
 
-// CheckTopics returns an error if topics appear in several groups and one of those groups also has endpoints. An
-// application sends messages for topics to floe, which could then not determine which topics a message is for.
+// CheckTopics returns an error if topics appear in several groups and one of those groups also has ordinary endpoints.
+// An application sends all messages for topics to the same floe listener. With such groups, floe could not tell which
+// topics a message is meant for.
 func CheckTopics(groups [][]string) error {
 	with, mixed := 0, false
 	for _, g := range groups {

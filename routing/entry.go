@@ -61,8 +61,8 @@ func contains(a, b []string) bool {
 	return true
 }
 
-// with returns the entries of one key after adding e. As in RMR, the last entry that matches a sender wins. So e
-// replaces an earlier entry for the same senders, and if e applies to every sender, it also replaces all hidden
+// with adds e to the entries of one key, and returns the result. As in RMR, the last entry that matches a sender wins.
+// So e replaces an earlier entry for the same senders. If e applies to every sender, it also replaces all hidden
 // entries.
 func with(entries []*Entry, e *Entry) []*Entry {
 	next := make([]*Entry, 0, len(entries)+1)
@@ -75,8 +75,8 @@ func with(entries []*Entry, e *Entry) []*Entry {
 	return unhidden(append(next, e))
 }
 
-// without returns the entries of one key after a del record. The listed senders lose their route even if it came from
-// an entry for every sender, as in trash_entry in RMR's rt_generic_static.c.
+// without applies a del record to the entries of one key, and returns the result. The listed senders lose their route,
+// even a route that comes from an entry for every sender. This matches trash_entry in RMR's rt_generic_static.c.
 func without(entries []*Entry, key Key, senders []string) []*Entry {
 	if len(senders) == 0 {
 		return nil

@@ -87,7 +87,7 @@ func (a *Answer) step(t *Table, key Key, s Sender) {
 	}
 }
 
-// withPort returns a hint if s has no port but equals the host of one of the senders.
+// withPort returns a hint about a missing port, if s is a bare host name and one of senders is that host with a port.
 func withPort(senders []string, s Sender) string {
 	for _, one := range senders {
 		if colon := strings.LastIndexByte(one, ':'); colon > 0 && one[:colon] == s.Source {
@@ -97,8 +97,8 @@ func withPort(senders []string, s Sender) string {
 	return ""
 }
 
-// others lists the subscription ids for which the type has entries. It adds nothing if the message's own id has an
-// entry, because then the mismatch is in the sender.
+// others adds a line that lists the subscription ids for which the message type has entries. If the message's own
+// subscription id has an entry, it adds nothing, because the lookup then failed on the sender.
 func (a *Answer) others(t *Table, q Query) {
 	if len(t.Entries(Key{q.MType, q.SubID})) > 0 {
 		return

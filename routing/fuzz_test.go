@@ -78,7 +78,7 @@ func sameToProgram(t *testing.T, s routing.State, text string) {
 		t.Fatalf("%v\n%s", err, text)
 	}
 	if got := maps.Collect(s.MEIDs.All()); !maps.Equal(got, r.MEIDs()) {
-		t.Fatalf("program %v, state %v", r.MEIDs(), got)
+		t.Fatalf("MEIDs in Reader = %v, want %v as in the state", r.MEIDs(), got)
 	}
 	held := map[routing.Key]bool{}
 	me := routing.Sender{Source: r.Name}
@@ -86,7 +86,7 @@ func sameToProgram(t *testing.T, s routing.State, text string) {
 		held[e.Key] = true
 		ours := s.Table.Lookup(e.Key.MType, e.Key.SubID, me)
 		if ours == nil || ours.Key != e.Key || ours.ByMEID != e.ByMEID || !slices.EqualFunc(ours.Groups, e.Groups, slices.Equal[[]string]) {
-			t.Fatalf("program %+v, state %+v", e, ours)
+			t.Fatalf("entry in Reader = %+v, want %+v as in the state", e, ours)
 		}
 	}
 	for e := range s.Table.All() {

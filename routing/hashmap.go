@@ -121,16 +121,16 @@ func (m *hashed[V]) edit() *hashEdit[V] {
 	return &hashEdit[V]{now: &now}
 }
 
-// expect hints that the map will grow to n keys, so that shards reach their final size in two steps. That size holds
-// two standard deviations more keys than the mean at a load factor of 3/4.
+// expect hints that the map will grow to n keys, so that each shard grows only twice. The final shard size has capacity
+// for the mean number of keys per shard plus two standard deviations, at a load factor of 3/4.
 func (e *hashEdit[V]) expect(n int) {
 	mean := float64(n) / mapShards
 	e.wantSlots = int((mean+2*math.Sqrt(mean))*4/3) + 1
 }
 
-// nextSize returns the minimum new size of a full shard that has the given number of slots. The first step varies by
-// shard, so that shards take the second step at different times. Otherwise they would allocate 50 MB within a few log
-// entries.
+// nextSize returns the minimum new size of a full shard that has the given number of slots. The size after the first
+// growth differs between shards, so that they fill up again at different times. Otherwise all shards would grow to
+// their final size together, and allocate 50 MB within a few log entries.
 func (e *hashEdit[V]) nextSize(shard uint64, slots int) int {
 	if first := e.wantSlots * int(shard%16+1) / 64; slots < first {
 		return first

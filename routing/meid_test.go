@@ -39,7 +39,7 @@ func apply(t testing.TB, s routing.State, records ...routing.Record) routing.Sta
 func TestReassignedMEIDHasOnlyLatestOwner(t *testing.T) {
 	s := apply(t, routing.State{}, assign("e1:1", "g1"), assign("e2:1", "g1"))
 	if got, _ := s.MEIDs.Owner("g1"); got != "e2:1" {
-		t.Errorf("got %s", got)
+		t.Errorf("owner of g1 = %s, want e2:1", got)
 	}
 	if got := string((&routing.Encoder{ID: "1"}).Full(s, nil)[0]); strings.Count(got, "g1") != 1 {
 		t.Errorf("g1 appears more than once:\n%s", got)
@@ -54,7 +54,7 @@ func TestUnknownMEIDHasNoOwner(t *testing.T) {
 	s := load(t, state(t, table("mse|100|-1|%meid")), "meid_map|start\nmme_del|never\nmeid_map|end|1\n")
 	for _, meid := range []string{"never", "", strings.Repeat("x", 200)} {
 		if a := s.Explain(routing.Query{MType: 100, SubID: -1, MEID: meid}); a.Reason != routing.UnknownMEID {
-			t.Errorf("%q: %+v", meid, a)
+			t.Errorf("Explain for MEID %q = %+v, want reason UnknownMEID", meid, a)
 		}
 		if _, ok := s.MEIDs.Owner(meid); ok {
 			t.Errorf("%q has an owner", meid)
@@ -88,7 +88,7 @@ func TestParseRejectsMEIDOver31Bytes(t *testing.T) {
 		text := "meid_map|start\nmme_ar|o:1|" + strings.Repeat("m", n) + "\nmeid_map|end|1\n"
 		err := routing.Parse(text, routing.Options{}).Err()
 		if (err == nil) != fine || err != nil && !strings.Contains(err.Error(), "31") {
-			t.Errorf("%d bytes: %v", n, err)
+			t.Errorf("MEID of %d bytes: error = %v, want an error only above 31 bytes", n, err)
 		}
 	}
 }
@@ -244,7 +244,7 @@ func numberedMEIDs(t testing.TB, n int) *routing.MEIDMap {
 	return apply(t, routing.State{}, assign("a:1", names[:n/2]...), assign("b:1", names[n/2:]...)).MEIDs
 }
 
-func TestFirstAgreesWithSorted(t *testing.T) {
+func TestMEIDMapFirstUsesSortedOrder(t *testing.T) {
 	check := func(m *routing.MEIDMap, limit int, prefix string, owner *string) {
 		var got, want []string
 		for meid, o := range m.Sorted() {
@@ -316,7 +316,7 @@ func TestParseFindsDuplicateMEIDsInLargeBlock(t *testing.T) {
 	}
 }
 
-func TestExpectDoesNotChangeResult(t *testing.T) {
+func TestMEIDSizeHintDoesNotChangeResult(t *testing.T) {
 	const n = 20_000
 	update := routing.Parse(mapText(n), routing.Options{}).Update
 	was := state(t, mapText(100))

@@ -63,7 +63,7 @@ func drawText(t *rapid.T) string {
 type program struct {
 	*routing.Reader
 	acked routing.State
-	knows bool // the application has exactly acked, and nothing was sent since
+	knows bool // the application holds the state in acked, and nothing was sent since
 }
 
 // Random texts change a state, which is pushed to three applications at random times, with lost acknowledgements. Each
@@ -106,7 +106,7 @@ func TestPushedTablesConvergeToState(t *testing.T) {
 			for _, a := range apps {
 				answers, err := model[a].Push(text)
 				if err != nil || len(answers) != 1 || !strings.HasPrefix(answers[0], "OK ") {
-					t.Fatalf("%q, %v\n%s", answers, err, text)
+					t.Fatalf("Push = %q, %v, want one OK for\n%s", answers, err, text)
 				}
 			}
 			check(t)
@@ -161,7 +161,7 @@ func compare(t *rapid.T, s routing.State, name string, r *routing.Reader) {
 	}
 	held := maps.Collect(s.MEIDs.All())
 	if !maps.Equal(held, r.MEIDs()) {
-		t.Fatalf("%s holds %v, state %v", name, r.MEIDs(), held)
+		t.Fatalf("MEIDs of %s = %v, want %v", name, r.MEIDs(), held)
 	}
 	if s.MEIDs.Len() != len(held) {
 		t.Fatalf("%d MEIDs, counted %d", len(held), s.MEIDs.Len())

@@ -87,8 +87,8 @@ func isAlnum(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
 }
 
-// distance returns the number of insertions, deletions, substitutions and adjacent swaps that turn a into b. Above
-// maxDistance the result is inexact. One of the words must be at most maxSpelling bytes long.
+// distance returns the number of insertions, deletions, substitutions and adjacent swaps that turn a into b. A result
+// above maxDistance is inexact. At least one of the two words must be no longer than maxSpelling bytes.
 func distance(a, b string) int {
 	if len(a)-len(b) > maxDistance || len(b)-len(a) > maxDistance {
 		return maxDistance + 1
@@ -142,9 +142,9 @@ const (
 	typoLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./"
 )
 
-// NearCandidates returns the names that [Near] should compare with an unknown word, at a cost that does not grow with
-// the size of the set. For a small set these are all names. In a large one it looks up likely spellings of the word: in
-// lower or upper case, with one part padded differently, or with one typo.
+// NearCandidates returns the names that [Near] should compare with an unknown word. Its cost does not grow with the
+// size of the set. For a small set it returns all names. For a large set it generates likely spellings of the word, and
+// returns those that exist. It tries lower and upper case, different zero padding of one part, and single typos.
 func NearCandidates(word string, size int, all iter.Seq[string], has func(string) bool) iter.Seq[string] {
 	if size <= maxScan || len(word) > maxSpelling { // Near ignores such a word
 		return all

@@ -35,10 +35,10 @@ func TestNearIgnoresOverlongWords(t *testing.T) {
 	long := strings.Repeat("x", maxSpelling)
 	known := slices.Values([]string{long[:254] + "y", long + "yy", "a" + long[:252]})
 	if got := Near(long, known); len(got) != 2 {
-		t.Errorf("got %q", got)
+		t.Errorf("Near of the longest word = %q, want 2 suggestions", got)
 	}
 	if got := Near(long+"x", known); got != nil {
-		t.Errorf("got %q", got)
+		t.Errorf("Near of an overlong word = %q, want none", got)
 	}
 }
 
@@ -88,7 +88,7 @@ func TestNearCandidatesDoesNotScanLargeSets(t *testing.T) {
 	for _, word := range []string{"GNB_208_19B", "gnb_208_0000019", "gbn_208_0000019b", "xgnb_208_0000019b", "gnb-208_0000019b"} {
 		got := Near(word, NearCandidates(word, maxScan+1, all, func(name string) bool { return name == known }))
 		if !slices.Equal(got, []string{known}) {
-			t.Errorf("%s: got %q", word, got)
+			t.Errorf("suggestions for %s = %q, want only %q", word, got, known)
 		}
 	}
 }

@@ -295,8 +295,8 @@ func (p *parser) extra(n int) {
 // smallText is the size up to which a text cannot exceed the limits that oversize checks.
 const smallText = 2 * MaxMEIDs
 
-// oversize reports a block that adds or removes more than a table or a map can hold. It only counts, so that such a
-// text is refused before its records take memory.
+// oversize reports an error if a block adds or removes more than a table or a map can hold. It only counts records, so
+// an oversized text is refused before memory is allocated for them.
 func (p *parser) oversize(text string) bool {
 	if len(text) <= smallText {
 		return false

@@ -46,7 +46,7 @@ func TestParseReportsWrongCountInRMRExample(t *testing.T) {
 		}
 		s := state(t, seed(t, name))
 		if s.Table.Len() != 6 || s.MEIDs.Len() != 10 {
-			t.Errorf("%s: %d routes, %d MEIDs", name, s.Table.Len(), s.MEIDs.Len())
+			t.Errorf("%s: %d routes, %d MEIDs, want 6 and 10", name, s.Table.Len(), s.MEIDs.Len())
 		}
 		if p := routing.Parse(seed(t, name), routing.Options{RefuseReserved: true}); p.Err() == nil {
 			t.Errorf("%s: reserved types were accepted despite RefuseReserved", name)
@@ -182,7 +182,7 @@ func TestFindings(t *testing.T) {
 				}
 			}
 			if (p.Err() != nil) != failed {
-				t.Errorf("refused: %v", p.Err())
+				t.Errorf("Err() = %v, want an error: %t", p.Err(), failed)
 			}
 		})
 	}
@@ -254,7 +254,7 @@ func TestParseWarnsAboutAliasesAndUnknownTopics(t *testing.T) {
 	}
 }
 
-func TestLeaveOutSkipsInvalidRecordsOnly(t *testing.T) {
+func TestParseWithLeaveOutOptionSkipsOnlyInvalidRecords(t *testing.T) {
 	const text = "newrt|start\nrte|1100|a:1\nrte|1101|b:1\nmse|200|POLICY|c:1\nmse|201|-1|gnb:001-001\nmse|5|-1|d:1\n"
 	if routing.Parse(text+"newrt|end\n", routing.Options{}).Err() == nil {
 		t.Error("accepted by default")
@@ -266,7 +266,7 @@ func TestLeaveOutSkipsInvalidRecordsOnly(t *testing.T) {
 		lines = append(lines, f.Line)
 	}
 	if p.Err() != nil || len(p.Update.Blocks[0].Records) != 2 || fmt.Sprint(lines) != "[2 4 5 6]" {
-		t.Errorf("%+v", p)
+		t.Errorf("Parse = %+v, want 2 records, and warnings on lines 2, 4, 5 and 6", p)
 	}
 	for _, end := range []string{"", "newrt|end|2\n"} {
 		if routing.Parse(text+end, lenient).Err() == nil {

@@ -244,8 +244,8 @@ func missing(expected string, got int32) string {
 	return fmt.Sprintf("missing table records: expected %s got %d\n", expected, got)
 }
 
-// begin opens a table with a copy of the active MEIDs and, if all is set, of the active routes. A delta without an id
-// keeps the previous id.
+// begin opens a new table that starts with a copy of the active MEIDs. If the all parameter is set, the active routes
+// are copied too. A delta without an id keeps the previous id.
 func (r *Reader) begin(fields []field, all bool) {
 	if r.open != nil {
 		r.refuse("table not complete")

@@ -10,8 +10,9 @@ import (
 	"floe/routing"
 )
 
-// This case was found by comparing Reader with RMR 4.9.4 on random texts.
-func TestReaderClipsOwnerCommentsLikeRMR(t *testing.T) {
+// In the owner field of an mme_ar record, " # ..." after the owner is a comment. But a field that starts with # is kept
+// as the owner, including its trailing space. A comparison with RMR 4.9.4 on random texts found this case.
+func TestReaderTreatsHashInMEIDOwnerAsRMRDoes(t *testing.T) {
 	r := app0()
 	if _, err := r.Push("meid_map|start|m1\nmme_ar| #o:1 |a\nmme_ar|o:2 # x |b\nmeid_map|end\n"); err != nil {
 		t.Fatal(err)
@@ -32,7 +33,7 @@ func TestReaderAcceptsTableInSeveralMessages(t *testing.T) {
 	} {
 		answers, err := r.Push(m.text)
 		if err != nil || strings.Join(answers, "") != m.answer {
-			t.Errorf("%q: %q, %v", m.text, answers, err)
+			t.Errorf("Push(%q) = %q, %v, want %q", m.text, answers, err, m.answer)
 		}
 	}
 	if got := r.Lookup(100, -1).Groups[0][0]; got != "a:74" {
@@ -48,14 +49,14 @@ func TestReaderIgnoresDeltasAfterSeed(t *testing.T) {
 	}
 	delta := "updatert|start|u\nmse|100|-1|a:1\nupdatert|end|1\n"
 	if answers, err := r.Push(delta); len(answers) != 0 || err != nil {
-		t.Errorf("%q, %v", answers, err)
+		t.Errorf("Push of a delta after the seed = %q, %v, want no response", answers, err)
 	}
 	before := maps.Clone(r.MEIDs())
 	if _, err := r.Push("newrt|start|t\nnewrt|end|0\n"); err != nil {
 		t.Fatal(err)
 	}
 	if answers, err := r.Push(delta); len(answers) != 1 || err != nil {
-		t.Errorf("%q, %v", answers, err)
+		t.Errorf("Push of a delta after a full table = %q, %v, want one response", answers, err)
 	}
 	if diff := cmp.Diff(r.MEIDs(), before); diff != "" {
 		t.Error(diff)

@@ -7,10 +7,12 @@ import (
 
 // tableEdit is a copy-on-write edit of a table. It copies a shard on the first write.
 type tableEdit struct {
-	was      *Table
-	now      *Table // its digest excludes the fresh routes
-	owned    [tableShards]bool
-	touched  []uint64 // keys that were changed from their route in was or, if full, from nil
+	was   *Table
+	now   *Table // its digest excludes the fresh routes
+	owned [tableShards]bool
+	// touched lists the keys whose route was changed. Routes are compared with the original table or, if the table was
+	// cleared, with an empty one.
+	touched  []uint64
 	loose    bool     // touched may contain duplicates, or keys that were changed back
 	fresh    []*route // routes that need a digest; some may have been replaced since
 	full     bool     // the table was cleared, so touched omits the keys that were not added again
@@ -98,7 +100,8 @@ func (e *tableEdit) putAt(at place, r *route) {
 	s.set(at, now)
 }
 
-// start returns the route that a key had at the start of the edit: was, or nil if the table was cleared.
+// start returns the route that changes to a key are compared with. That is the key's original route, or nil if the edit
+// has cleared the table.
 func (e *tableEdit) start(was *route) *route {
 	if e.full {
 		return nil
@@ -117,8 +120,8 @@ func (e *tableEdit) leave(r *route) {
 	e.now.digest = e.now.digest.Sub(r.digest)
 }
 
-// enter adds r to the counts and returns it. If was, the route from before the edit, has equal entries, enter returns
-// was instead.
+// enter adds r to the counts and returns it. If the key's original route (the was parameter) has the same entries,
+// enter returns the original instead, so that the pointer stays the same.
 func (e *tableEdit) enter(was, r *route) *route {
 	e.now.keys++
 	e.now.entries += len(r.entries)
@@ -133,7 +136,7 @@ func (e *tableEdit) enter(was, r *route) *route {
 	return r
 }
 
-// adopt replaces *e with an equal entry of r, if there is one.
+// adopt replaces *e with an equal entry of r, if there is one, so that an unchanged entry keeps its pointer.
 func (r *route) adopt(e **Entry) {
 	if i := slices.IndexFunc(r.entries, (*e).Equal); i >= 0 {
 		*e = r.entries[i]

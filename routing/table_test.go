@@ -76,10 +76,10 @@ func TestDelWithSendersRemovesOnlyTheirRoutes(t *testing.T) {
 	}
 	app0 := routing.Sender{Source: "app0:1"}
 	if got := target(s, 100, -1, app0); got != "none" {
-		t.Errorf("got %s", got)
+		t.Errorf("route for app0 = %s, want none", got)
 	}
 	if got := target(s, 100, -1, anyone); got != "a:1" {
-		t.Errorf("got %s", got)
+		t.Errorf("route for other senders = %s, want a:1", got)
 	}
 	again := state(t, string(s.AppendText(nil)))
 	if again.Digest() != s.Digest() {
@@ -87,7 +87,7 @@ func TestDelWithSendersRemovesOnlyTheirRoutes(t *testing.T) {
 	}
 	s = load(t, s, "updatert|start\nmse|100|-1|b:1\nupdatert|end|1\n")
 	if got := target(s, 100, -1, app0); got != "b:1" {
-		t.Errorf("got %s", got)
+		t.Errorf("route for app0 = %s, want b:1", got)
 	}
 }
 
@@ -100,7 +100,7 @@ func TestTextIsCanonical(t *testing.T) {
 		t.Error(diff)
 	}
 	if got, want := string(routing.State{}.AppendText(nil)), "newrt|start\nnewrt|end|0\nmeid_map|start\nmeid_map|end|0\n"; got != want {
-		t.Errorf("empty: %q", got)
+		t.Errorf("text of the empty state = %q, want %q", got, want)
 	}
 }
 
@@ -278,7 +278,7 @@ func TestApplyEnforcesMaxPerKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := (routing.State{}).Apply(p.Update); err == nil || !strings.Contains(err.Error(), "100/-1") {
-		t.Errorf("got %v", err)
+		t.Errorf("Apply = %v, want an error that names the key 100/-1", err)
 	}
 }
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Tombstones is a set of deleted MEIDs, each with the index of its deletion. An RMR application keeps an MEID until it
-// receives an explicit deletion, so a tombstone is kept until every application that may have the MEID has received
-// one. The set is immutable and safe to share. A nil set is empty.
+// Tombstones is a set of deleted MEIDs, each with the log index of its deletion. An RMR application keeps an MEID until
+// it receives an explicit deletion. So a tombstone is kept until every application that may have the MEID has received
+// the deletion. The set is immutable and safe to share. A nil set is empty.
 type Tombstones struct {
 	hashed[uint64]
 	digest Digest
@@ -39,8 +39,9 @@ func (t *Tombstones) Digest() Digest {
 	return t.digest
 }
 
-// After returns the tombstones after a change at index that touched meids and produced the map now. Each of those MEIDs
-// gets a tombstone if it is missing from now, and loses its tombstone otherwise.
+// After returns the set updated for the change at the given log index. meids lists the MEIDs that the change touched,
+// and the now parameter is the resulting map. A touched MEID gets a tombstone if it is missing from that map, and
+// otherwise loses its tombstone.
 func (t *Tombstones) After(index uint64, meids []string, now *MEIDMap) *Tombstones {
 	e := t.edit()
 	for _, meid := range meids {
@@ -62,7 +63,8 @@ func (t *Tombstones) Restore(all iter.Seq2[string, uint64]) *Tombstones {
 	return e.commit()
 }
 
-// Prune returns t without the tombstones from index or earlier, which every application must have received.
+// Prune returns t without the tombstones at or before index. The caller must ensure that every application has received
+// those deletions.
 func (t *Tombstones) Prune(index uint64) *Tombstones {
 	e := t.edit()
 	for meid, deleted := range t.All() {

@@ -2,15 +2,16 @@ package routing
 
 import "slices"
 
-// Union returns the table that results from reading the records of first and then those of second. If both have an
-// entry for a key and sender, second wins.
+// Union overlays the second table on the first, as if their records were read in that order. If both have an entry for
+// the same key and sender, the second table wins.
 func Union(first, second *Table) *Table {
 	u, _ := (*Table)(nil).Merge(first, second, append(first.Keys(), second.Keys()...))
 	return u
 }
 
-// Merge incrementally updates s, the union of earlier versions of first and second. touched lists what has changed in
-// either since then. If second is empty, the union is first itself.
+// Merge returns the union of the states first and second. It works incrementally from s, which must be the union of
+// earlier versions of the two. touched lists what has changed in either state since then. If the second state is empty,
+// Merge returns the first state itself.
 func (s State) Merge(first, second State, touched Changes) State {
 	u := first
 	if second.Table.Len() > 0 {
@@ -22,8 +23,9 @@ func (s State) Merge(first, second State, touched Changes) State {
 	return u
 }
 
-// Merge incrementally updates t, the union of earlier versions of first and second. keys lists the keys that have
-// changed in either since then. Merge also returns the keys that changed in the union.
+// Merge returns the union of the tables first and second, and the keys that changed in the union. It works
+// incrementally from t, which must be the union of earlier versions of the two. keys lists the keys that have changed
+// in either table since then.
 func (t *Table) Merge(first, second *Table, keys []Key) (*Table, []Key) {
 	e := t.edit()
 	for _, key := range keys {
@@ -51,7 +53,8 @@ func (m *MEIDMap) merge(first, second *MEIDMap, meids []string) *MEIDMap {
 	return merged
 }
 
-// follow sets the owner of meid from second or, failing that, from first. If neither has it, the MEID is deleted.
+// follow sets the owner of meid to its owner in the second map or, failing that, in the first map. If neither map has
+// the MEID, it is deleted.
 func (e *mapEdit) follow(meid string, second, first func(string) (string, bool)) {
 	owner, ok := second(meid)
 	if !ok {
@@ -64,17 +67,19 @@ func (e *mapEdit) follow(meid string, second, first func(string) (string, bool))
 	e.assignAll([]string{meid}, e.owner(owner))
 }
 
-// UnionEdit updates the union of two states in step with an [Edit] of the first one, so that little work remains for
-// the commit. Apply each update to the Edit first and then to the UnionEdit. The two must not be used concurrently.
+// UnionEdit keeps the union of two states up to date while an [Edit] changes the first state. This leaves little work
+// for the commit. Apply each update to the Edit first, and then to the UnionEdit. The two must not be used
+// concurrently.
 type UnionEdit struct {
 	first  *Edit
 	second State
-	table  *tableEdit // nil if second has no routes, in which case the union uses those of first
-	meids  *mapEdit   // nil if second has no MEIDs
+	table  *tableEdit // nil if the second state has no routes; the union then shares the first state's table
+	meids  *mapEdit   // nil if the second state has no MEIDs
 	failed bool
 }
 
-// Union starts an edit of union, which must be the union of the state before e and of second.
+// Union starts a UnionEdit that follows e. The union parameter must be the union of two states: the one that e started
+// from, and second.
 func (e *Edit) Union(union, second State) *UnionEdit {
 	u := &UnionEdit{first: e, second: second}
 	if second.Table.Len() > 0 {
@@ -185,8 +190,8 @@ func (u *UnionEdit) meid(meid string) {
 	u.meids.follow(meid, u.second.MEIDs.Owner, u.first.meids.ownerOf)
 }
 
-// Commit returns the union of next, which is the result of the Edit, and the second state. If ok is false, the caller
-// must compute the union with [State.Merge].
+// Commit returns the union of the Edit's result, passed as next, and the second state. If ok is false, the caller must
+// compute the union with [State.Merge].
 func (u *UnionEdit) Commit(next State) (union State, ok bool) {
 	if u.failed {
 		return State{}, false

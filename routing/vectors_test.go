@@ -23,7 +23,7 @@ import (
 func vectors(t testing.TB) map[string]string {
 	files, err := filepath.Glob("testdata/*.rt")
 	if err != nil || len(files) < 60 {
-		t.Fatalf("%d vectors, %v", len(files), err)
+		t.Fatalf("found %d vectors, error %v, want at least 60", len(files), err)
 	}
 	texts := map[string]string{}
 	for _, f := range files {

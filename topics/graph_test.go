@@ -97,7 +97,7 @@ func TestLinkToItselfDeliversTwice(t *testing.T) {
 	}
 }
 
-func TestCycleWithCosts(t *testing.T) {
+func TestLinkCostsFilterEventsInACycle(t *testing.T) {
 	g := build(t).create("A", "B").link("A", "B", 2).link("B", "A", -1).subscribe("A", "a").subscribe("B", "b").g
 	for _, c := range []struct {
 		topic string
@@ -197,7 +197,8 @@ func TestDestroyRemovesIncomingAndOutgoingLinks(t *testing.T) {
 	}
 }
 
-// The leader tries each change on the graph that other goroutines are reading, so not even its digest may change.
+// The leader validates each change by applying it to the graph that other goroutines are reading. So a change must not
+// modify the original graph, not even its digest.
 func TestChangesDoNotModifyOriginalGraph(t *testing.T) {
 	b := build(t).create("A", "B", "C").link("A", "B", 0).subscribe("C", "s").subscribe("A", "s")
 	g, before := b.g, b.g.Digest()
@@ -268,7 +269,7 @@ func TestAllIsSortedBytewise(t *testing.T) {
 	}
 }
 
-func TestPlanCurrentDetectsRelevantChanges(t *testing.T) {
+func TestPlanIsInvalidatedOnlyByRelevantChanges(t *testing.T) {
 	b := build(t).create("A", "B", "C").link("A", "B", 0)
 	p := b.g.Plan(b.g.Topic("A").ID)
 	steps := map[string]struct {
@@ -288,7 +289,7 @@ func TestPlanCurrentDetectsRelevantChanges(t *testing.T) {
 	}
 }
 
-func TestAfterAgreesWithAll(t *testing.T) {
+func TestGraphAfterYieldsRemainingTopicsInOrder(t *testing.T) {
 	name := rapid.StringOfN(rapid.SampledFrom([]rune("\x00abé")), 0, 4, -1)
 	rapid.Check(t, func(t *rapid.T) {
 		g := topics.New("IceStorm")

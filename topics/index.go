@@ -7,13 +7,14 @@ import (
 	"github.com/google/btree"
 )
 
-// indexDegree keeps tree nodes small, because each change copies one per level.
+// indexDegree keeps B-tree nodes small, because each change copies one node per level.
 const indexDegree = 4
 
-// index is an immutable sorted map of topics. Its versions share their nodes.
+// index is an immutable sorted map of topics. Its versions share their B-tree nodes.
 //
-// It holds the tree by value: Clone writes to its receiver, which must not be
-// the copy that other goroutines read.
+//	It holds the tree by value, because the tree's Clone method writes to its receiver. Cloning a copy of the value
+//
+// leaves the original, which other goroutines read, untouched.
 type index[K cmp.Ordered] struct{ tree btree.BTreeG[indexed[K]] }
 
 type indexed[K cmp.Ordered] struct {

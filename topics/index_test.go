@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// The leader tries commands on a graph while Raft applies other commands to it.
+// Two goroutines can derive new versions from one index: the leader validates commands against a graph while Raft
+// applies other commands to the same graph.
 func TestVersionsOfAnIndexAreIndependent(t *testing.T) {
 	type version struct {
 		index[ID]

@@ -64,7 +64,7 @@ func TestGraphEnforcesLimits(t *testing.T) {
 		}
 		reduced, err := c.remove(g)
 		if err != nil || reduced == g {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: removal = %v, want no error and a new graph", name, err)
 		}
 		if again, err := c.add(reduced); err != nil || again == reduced {
 			t.Errorf("%s: error below the limit = %v, want nil", name, err)

@@ -19,7 +19,7 @@ func TestParseMessagesRoundTrip(t *testing.T) {
 			t.Errorf("%s: got %+v (%v), %v, want %+v", text, got, got, err, want)
 		}
 		if id := got.Identity(); id != (topics.Identity{Name: text, Category: "rmr"}) {
-			t.Errorf("%s: identity %+v", text, id)
+			t.Errorf("%s: Identity() = %+v, want that name in category rmr", text, id)
 		}
 	}
 	for _, text := range []string{"", "/", "-1", "1/", "/1", "1/-1", "1/2/3", " 1", "+1", "x", "2147483648", "1/2147483648"} {
@@ -56,7 +56,7 @@ func TestLinkToMessages(t *testing.T) {
 	}
 	p := b.g.Plan(b.g.Topic("A").ID)
 	if len(p.Hops) != 2 || p.Hops[0].Target != nil || *p.Hops[0].Link.Remote.Messages != (topics.Messages{MType: 7, SubID: -1}) || p.Hops[0].Link.Cost != -3 {
-		t.Errorf("plan %+v", p.Hops)
+		t.Errorf("hops = %+v, want 2, the first to RMR message type 7 at cost -3", p.Hops)
 	}
 	foreign, messages := topics.Remote{Identity: topics.Identity{Name: "7", Category: "rmr"}}, topics.ToMessages(topics.Messages{MType: 7, SubID: -1})
 	one, _, _ := build(t).create("A", "B").g.LinkRemote("A", foreign, 0, false)
@@ -74,13 +74,13 @@ func TestLinkToMessages(t *testing.T) {
 	}
 	g, err := b.g.Unlink("A", topics.Identity{Name: "7", Category: "rmr"})
 	if err != nil || len(g.Topic("A").Links) != 1 {
-		t.Errorf("unlink: %v, %+v", err, g.Topic("A").Links)
+		t.Errorf("Unlink = %v, links = %+v, want one link left", err, g.Topic("A").Links)
 	}
 	if g, err = b.g.Destroy("A"); err == nil {
 		g, err = g.Destroy("B")
 	}
 	if err != nil || g.Digest() != (topics.Digest{}) {
-		t.Errorf("destroyed: %v, digest %v", err, g.Digest())
+		t.Errorf("Destroy = %v, digest = %v, want a zero digest", err, g.Digest())
 	}
 }
 
@@ -99,7 +99,7 @@ func TestInconsistentMessagesTargetIsRefused(t *testing.T) {
 		}
 		bad := topics.Topic{ID: 1, Name: "A", Links: []topics.Link{{Remote: &r, Serial: 2}}}
 		if _, err := topics.Restore("IceStorm", 2, []topics.Topic{bad}); !errors.Is(err, topics.ErrTarget) {
-			t.Errorf("%s: restored: %v", name, err)
+			t.Errorf("%s: Restore = %v, want ErrTarget", name, err)
 		}
 	}
 }

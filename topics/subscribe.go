@@ -29,8 +29,8 @@ func (g *Graph) Subscribe(topic string, s Subscription) (*Graph, uint64, error) 
 }
 
 // Unsubscribe removes the subscription with that identity from a topic and reports whether it existed. If serial is not
-// 0, it must match as well, so that a late removal of a dead subscription cannot remove its successor. Error:
-// ErrNoTopic.
+// 0, it must match as well. This keeps a delayed removal of a dead subscriber from removing a newer subscription with
+// the same identity. Error: ErrNoTopic.
 func (g *Graph) Unsubscribe(topic string, id Identity, serial uint64) (*Graph, bool, error) {
 	t := g.Topic(topic)
 	if t == nil {

@@ -17,7 +17,8 @@ const (
 	Unsubscribe Kind = 4
 	// SetSubscription replaces the subscribers of SubID with Endpoints. An empty list deletes the subscription.
 	SetSubscription Kind = 5
-	// SetSubscriptions replaces all subscriptions with Subscriptions. If Base is set, it must match [Facts.Mark].
+	// SetSubscriptions replaces all subscriptions with Subscriptions. If Base is set, it must equal the current hash of
+	// the subscriptions; see [Facts.Mark].
 	SetSubscriptions Kind = 6
 	// PutE2T adds the E2 termination at address E2T, and assigns RANs to it.
 	PutE2T Kind = 7
@@ -80,8 +81,9 @@ type Change struct {
 	E2Ts          []E2T          `codec:"d,omitempty"`
 	Owners        []E2T          `codec:"o,omitempty"`
 	Route         *Route         `codec:"r,omitempty"`
-	// Base is the [Facts.Mark] of the set that the change was computed against. If it is empty, the change is
-	// unconditional.
+	// Base makes the change conditional. It is the hash ([Facts.Mark]) of the E2Ts or subscriptions as the caller read
+	// them, and the change fails with [ErrMoved] if they have changed since. If Base is empty, the change always
+	// applies.
 	Base string `codec:"b,omitempty"`
 }
 

@@ -55,8 +55,8 @@ func (f *Facts) derive(keys []routing.Key) (*Facts, error) {
 	return f, nil
 }
 
-// commit finishes an edit of f.state. The table and the map keep their pointers unless they changed, even if those are
-// nil.
+// commit finishes an edit of f.state. If the table or the MEID map did not change, f keeps its old pointer, even a nil
+// one.
 func (f *Facts) commit(e *routing.Edit) {
 	next, changes := e.Commit()
 	if len(changes.Routes) > 0 {

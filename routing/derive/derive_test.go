@@ -126,7 +126,7 @@ func TestEveryE2TGetsACopy(t *testing.T) {
 	wantState(t, f, table())
 }
 
-func TestE2TsWithoutE2Manager(t *testing.T) {
+func TestE2TRoutesAreOmittedWithoutE2Manager(t *testing.T) {
 	f := facts(t, derive.Change{Kind: derive.PutE2T, E2T: "e2t1:38000"})
 	if n := len(f.Omitted()); f.State().Table.Len() != 0 || n != 10 {
 		t.Errorf("%d records, %d left out, want none and 10", f.State().Table.Len(), n)
@@ -255,7 +255,7 @@ func TestRANBelongsToLatestE2T(t *testing.T) {
 	wantState(t, f, table())
 }
 
-func TestAssociationLeavesTheRoutesAlone(t *testing.T) {
+func TestRANAssociationDoesNotChangeRoutes(t *testing.T) {
 	f := facts(t, setConfig(), derive.Change{Kind: derive.PutE2T, E2T: "e1:1"})
 	g := after(t, f, derive.Change{Kind: derive.Associate, E2T: "e1:1", RANs: []string{"g1"}})
 	if f.State().Table != g.State().Table || f.State().MEIDs == g.State().MEIDs {
@@ -429,11 +429,11 @@ func TestApplyAllIsAtomic(t *testing.T) {
 	f := facts(t, setConfig())
 	put := derive.Change{Kind: derive.PutE2T, E2T: "e1:1", RANs: []string{"g1"}}
 	if g, _, err := f.ApplyAll([]derive.Change{put, {Kind: derive.Associate, E2T: "e1"}}); g != nil || err == nil || !strings.HasPrefix(err.Error(), "change 2: association: owner") {
-		t.Errorf("%v, %v", g, err)
+		t.Errorf("ApplyAll = %v, %v, want nil and an error about the owner in change 2", g, err)
 	}
 	g, touched, err := f.ApplyAll([]derive.Change{put, {Kind: derive.DropE2T, E2T: "e1:1"}})
 	if err != nil || g.State().MEIDs.Len() != 0 || len(touched.MEIDs) != 2 || len(touched.Routes) != 10 {
-		t.Errorf("%v, touched %v", err, touched)
+		t.Errorf("ApplyAll: error %v, touched %v, want no error, 2 MEIDs, 10 routes and an empty map", err, touched)
 	}
 }
 

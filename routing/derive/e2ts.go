@@ -187,8 +187,8 @@ func (f *Facts) E2Ts() []E2T {
 	return list
 }
 
-// Mark returns a hash of the set that a change of kind k replaces, for use as [Change.Base]. k must be SetE2Ts or
-// SetSubscriptions.
+// Mark returns a hash of the current E2Ts (if k is SetE2Ts) or subscriptions (if k is SetSubscriptions), for use as
+// [Change.Base]. No other kind is valid.
 func (f *Facts) Mark(k Kind) string {
 	f = f.orEmpty()
 	h := newHash()

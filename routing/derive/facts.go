@@ -18,8 +18,8 @@ import (
 	"floe/routing"
 )
 
-// ErrMoved means that [Change.Base] no longer matches, because the set changed after it was read. The caller should
-// read it again and retry.
+// ErrMoved means that [Change.Base] is out of date: the E2Ts or subscriptions changed after the caller read them. The
+// caller should read them again and retry.
 var ErrMoved = errors.New("changed in the meantime")
 
 // Facts holds the RIC inventory and the routes derived from it. It is immutable and safe to share. A nil Facts is
@@ -108,7 +108,7 @@ func changeError(list []Change, i int, err error) error {
 	return err
 }
 
-// apply returns nil if there is nothing to change.
+// apply returns the facts after one change, or nil if the change has no effect.
 func (f *Facts) apply(c *Change) (*Facts, error) {
 	switch c.Kind {
 	case SetConfig:

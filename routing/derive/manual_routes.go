@@ -7,8 +7,8 @@ import (
 	"floe/routing"
 )
 
-// changeManual adds or deletes a manual route. An added route goes last among those of its key, even if it already
-// existed.
+// changeManual adds or deletes a manual route. An added route becomes the last route of its key, and so takes
+// precedence. If the route already exists, it moves to that position.
 func (f *Facts) changeManual(c *Change) (*Facts, error) {
 	if c.Route == nil {
 		return nil, errors.New("no route given")

@@ -188,8 +188,9 @@ func (r *ruleBuilder) policies(instances []Instance) {
 	}
 }
 
-// between adds the records for messages between xApps. If a message has one receiver, its route is limited to the xApps
-// that declare that they send it, if there are any. If it has several receivers, each gets a copy, from any sender.
+// between adds the records for messages that xApps send to each other. If only one xApp receives a message type, the
+// route is restricted to the xApps that list the type in txMessages, if there are any. If several xApps receive it,
+// each gets a copy, and the route applies to every sender.
 func (r *ruleBuilder) between(instances []Instance) {
 	senders, receivers := map[string][]string{}, map[string][]string{}
 	for _, in := range instances {
@@ -217,9 +218,9 @@ func (r *ruleBuilder) between(instances []Instance) {
 // controlAnswers are the responses to RIC_CONTROL_REQ.
 var controlAnswers = []string{"RIC_CONTROL_ACK", "RIC_CONTROL_FAILURE"}
 
-// WithSharedAnswers returns facts under which every xApp that sends control requests or receives their responses gets a
-// copy of those responses. It also returns the routes that change as a result. This is a separate step because all
-// replicas must switch rules at the same log entry. An [Export] does not record it.
+// WithSharedAnswers switches to the newer rule for RIC_CONTROL_ACK and RIC_CONTROL_FAILURE: every xApp that sends
+// control requests, or receives these responses, gets a copy. It returns the new facts and the routes that changed. The
+// switch is a separate step because all replicas must make it at the same log entry. An [Export] does not record it.
 func (f *Facts) WithSharedAnswers() (*Facts, routing.Changes, error) {
 	next := *f.orEmpty()
 	next.sharedAnswers = true

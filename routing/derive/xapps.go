@@ -42,8 +42,8 @@ func (x XApp) equal(o XApp) bool {
 		slices.EqualFunc(x.Instances, o.Instances, Instance.equal)
 }
 
-// ownXApps returns a sorted deep copy of list. The application manager lists xApps in arbitrary order, and rules in
-// which the last record wins must be deterministic.
+// ownXApps returns a sorted deep copy of list. Sorting makes the routes deterministic: the application manager lists
+// xApps in arbitrary order, and in some rules the last xApp wins.
 func ownXApps(list []XApp) []XApp {
 	list = clone(list)
 	for i := range list {

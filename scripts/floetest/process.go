@@ -167,8 +167,8 @@ func (l *log) next() (string, <-chan struct{}) {
 	return string(l.text), l.changed
 }
 
-// Certs creates a CA for the named cluster, a gossip encryption key, and one certificate for each list of "floe cert"
-// arguments in signed. It returns the directory that holds them.
+// Certs creates a CA for the named cluster, a gossip encryption key, and certificates. Each element of signed is the
+// argument list for one run of "floe cert". Certs returns the directory that holds the files.
 func Certs(t testing.TB, cluster string, signed ...[]string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()

@@ -25,8 +25,9 @@ func Eventually(t testing.TB, limit time.Duration, ok func() error) {
 	}
 }
 
-// CheckTime logs how long something took. Only scripts/soak long, which assumes an idle machine, fails if that exceeds
-// the limit. Elsewhere the verdict must not depend on the machine's speed, and [Patience] catches a hang.
+// CheckTime logs how long something took. Exceeding the limit fails the test only under "scripts/soak long", which
+// assumes an idle machine. In other runs the result must not depend on the machine's speed, and [Patience] catches a
+// hang.
 func CheckTime(t testing.TB, what string, took, limit time.Duration) {
 	t.Helper()
 	t.Logf("%s took %v", what, took.Round(time.Millisecond))
@@ -69,8 +70,8 @@ func (n *Node) MustStatus() api.Status {
 	return s
 }
 
-// WaitStatus waits until ok accepts the node's status, and returns that status. what describes the awaited state in the
-// failure message.
+// WaitStatus waits until ok accepts the node's status, and returns that status. The what parameter describes the
+// awaited state in the failure message.
 func (n *Node) WaitStatus(what string, ok func(api.Status) bool) api.Status {
 	n.t.Helper()
 	var last api.Status

@@ -28,8 +28,8 @@ type Config struct {
 	Seed string
 	// Queue limits the messages that wait for Receive, 4095 if zero, as in the library. Further ones are dropped.
 	Queue int
-	// Handle, if set, gets each message instead of Receive. It runs on the connection's goroutine, and the message is
-	// valid until it returns.
+	// Handle, if set, is called for each message, which is then not queued for Receive. It runs on the connection's
+	// goroutine, and the message is valid only until Handle returns.
 	Handle func(*App, *Received)
 	// Keep limits the history to the latest Keep events and faults. If zero, all are kept.
 	Keep int

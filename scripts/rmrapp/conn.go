@@ -43,8 +43,8 @@ func (c *conn) closed() bool {
 	}
 }
 
-// hungUp reports whether the next read would return EOF. The library reads in a separate thread, so it notices that
-// before it acknowledges.
+// hungUp reports whether the next read would return EOF. The library reads in a separate thread, so it notices a closed
+// connection before it tries to acknowledge.
 func (c *conn) hungUp() (yes bool) {
 	if m, ok := c.nc.(memoryConn); ok {
 		return m.AtEOF()
@@ -121,8 +121,8 @@ const sendWait = 150 * time.Millisecond
 
 var errBlocked = errors.New("socket not writable")
 
-// send writes one message with the port's names as its source. It fails if the socket stays full for wait. Once the
-// write has begun, it blocks until the whole message is sent, as the library does.
+// send writes one message with the port's names as its source. It fails if the socket stays full for longer than the
+// wait parameter. Once the write has begun, send blocks until the complete message is sent, as the library does.
 func (c *conn) send(ctx context.Context, m *proto.Message, wait time.Duration) error {
 	out := *m
 	out.Src, out.SrcIP = c.port.src, c.port.srcIP
@@ -147,7 +147,7 @@ func (c *conn) send(ctx context.Context, m *proto.Message, wait time.Duration) e
 	return nil
 }
 
-// writable waits until the socket polls as writable, which is also the library's test.
+// writable waits until poll(2) reports the socket as writable. The library makes the same check.
 func (c *conn) writable(wait time.Duration) error {
 	if m, ok := c.nc.(memoryConn); ok {
 		if !m.WaitWritable(wait) {
@@ -166,7 +166,7 @@ func (c *conn) writable(wait time.Duration) error {
 		ready = n > 0
 		return ready
 	}
-	// The first poll has no deadline, which could pass before it on a busy machine.
+	// Poll once without a deadline. On a busy machine, a short deadline could pass before the first poll.
 	if err = raw.Control(func(fd uintptr) { pollOut(fd) }); err == nil && !ready && wait > 0 {
 		_ = c.nc.SetWriteDeadline(time.Now().Add(wait))
 		err = raw.Write(pollOut)

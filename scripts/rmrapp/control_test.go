@@ -70,7 +70,7 @@ func TestAppRequestsUntilATableMessageArrives(t *testing.T) {
 		first := next(t, m.requests)
 		request, err := proto.ParseTableRequest(first.Payload)
 		if err != nil || request.Name != "app0"+portOf(a.DataAddress()) || request.Name != a.ID() || request.Time == 0 {
-			t.Errorf("%+v, %v, id %s", request, err, a.ID())
+			t.Errorf("request = %+v, %v, want a time and the name %s", request, err, a.ID())
 		}
 		want := frames(t, "table-request", "A")[0]
 		expectFrame(t, first, want, a, "app0"+portOf(a.ControlAddress()), string(proto.TableRequest{Name: a.ID(), Time: request.Time}.Append(nil)))
@@ -135,7 +135,7 @@ func TestAcknowledgementsMatchTheCaptures(t *testing.T) {
 			}
 			expectFrame(t, got, out, a, "app0"+portOf(a.ControlAddress()), payload)
 			if e, _ := a.Last(); e.Answer != payload || e.Unsent != "" || e.Applied != strings.HasPrefix(payload, "OK ") {
-				t.Errorf("%s: %+v", name, e)
+				t.Errorf("%s: last event = %+v, want the sent acknowledgement %q", name, e, payload)
 			}
 			noFaults(t, a)
 		}
@@ -180,7 +180,7 @@ func TestAcknowledgesTwoTablesInOneMessage(t *testing.T) {
 			}
 		}
 		if a.MEIDs()["meid000"] != "127.0.0.1:7001" || kinds(a) != string(SecondAnswer) {
-			t.Errorf("%v, faults %s", a.MEIDs(), kinds(a))
+			t.Errorf("MEIDs = %v, faults = %s, want meid000 at 127.0.0.1:7001 and only a SecondAnswer fault", a.MEIDs(), kinds(a))
 		}
 	})
 }
@@ -219,7 +219,7 @@ func TestAcknowledgementReusesTheRequestConnection(t *testing.T) {
 		}
 		h := a.History()
 		if len(h) != 2 || h[0].Asked || !h[1].Asked || h[0].Conn == h[1].Conn {
-			t.Errorf("unexpected history: %v", h)
+			t.Errorf("history = %v, want a pushed table and then a requested one, on different connections", h)
 		}
 	})
 }
@@ -248,7 +248,7 @@ func testAppNeverAcknowledgesAfterOneFailure(t *testing.T) {
 		m.push(m.dial(a.ControlAddress()), "", table("t2"))
 		wait(t, a, "has the next table", func(a *App) bool { return len(a.History()) == 2 })
 		if e, _ := a.Last(); !e.Applied || (e.Unsent == "") != forgiving {
-			t.Errorf("forgiving %v: %v", forgiving, e)
+			t.Errorf("forgiving %v: last event = %v, want it applied, and acknowledged only if forgiving", forgiving, e)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func TestCrashFaultsMatchTheLibrary(t *testing.T) {
 			m.push(nc, "", table("last"))
 			waitTable(t, a, "last")
 			if crashed := hasFault(a, Crash); crashed != dies {
-				t.Errorf("%s: %v", name, a.Faults())
+				t.Errorf("%s: faults = %v, want a crash: %t", name, a.Faults(), dies)
 			}
 		}
 	})

@@ -58,9 +58,9 @@ const (
 	Ignored Kind = "ignored"
 	// EmptyMember is a group with an empty endpoint. The library crashes when it sends to that endpoint.
 	EmptyMember Kind = "empty member"
-	// SecondAnswer is a message that needs two acknowledgements: two tables end in it, or it drops one and ends
-	// another. The library sends the second without a transaction id. If the message has no source, the second and all
-	// later acknowledgements are lost.
+	// SecondAnswer is a message that needs two acknowledgements. Either two tables end in it, or it makes the App drop
+	// an incomplete table and also ends another. The library sends the second acknowledgement without a transaction id.
+	// If the message has no source, that acknowledgement and all later ones are lost.
 	SecondAnswer Kind = "second answer"
 	// DataPort is a table that was sent to the data port.
 	DataPort Kind = "table on the data port"

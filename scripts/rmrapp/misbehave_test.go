@@ -91,7 +91,7 @@ func TestSetAnswerChangesAcknowledgements(t *testing.T) {
 		for _, text := range []string{table("1", "mse|1|-1|a:1"), block("meid_map", "1", "mme_ar|o:1|m"), table("1")} {
 			m.push(nc, "", text)
 			if ack := proto.ParseAck(next(t, m.acks).Payload); ack.OK || !ack.For("1") {
-				t.Errorf("unexpected acknowledgement: %+v", ack)
+				t.Errorf("acknowledgement = %+v, want a refusal of table 1", ack)
 			}
 		}
 		if a.Ready() {
@@ -103,7 +103,7 @@ func TestSetAnswerChangesAcknowledgements(t *testing.T) {
 		a.SetAnswer(Honest)
 		m.push(nc, "", block("updatert", "3", "mse|1|-1|a:1"))
 		if ack := proto.ParseAck(next(t, m.acks).Payload); !ack.OK || !ack.For("3") {
-			t.Errorf("unexpected acknowledgement: %+v", ack)
+			t.Errorf("acknowledgement = %+v, want OK for table 3", ack)
 		}
 		if e, _ := LastAcked(a.History()[:4]); e.ID != "" {
 			t.Error("unexpected LastAcked:", e)
@@ -129,7 +129,7 @@ func TestRestartKeepsPortsAndDropsTheTable(t *testing.T) {
 		next(t, m.acks)
 		h := a.History()
 		if len(h) != 2 || h[0].Incarnation != 1 || h[1].Incarnation != 2 {
-			t.Errorf("unexpected history: %v", h)
+			t.Errorf("history = %v, want one event from each of two incarnations", h)
 		}
 		version := func(id string) (uint64, error) { return uint64(id[1]), nil }
 		if err := CheckRising(h, version); err != nil {

@@ -33,7 +33,8 @@ type port struct {
 	wg        sync.WaitGroup
 }
 
-// endpoint holds the connection for one endpoint string. The library does not merge strings that resolve alike.
+// endpoint holds the connection for one endpoint string. As in the library, two strings that resolve to the same
+// address get separate connections.
 type endpoint struct {
 	mu   sync.Mutex // held while dialing
 	conn *conn

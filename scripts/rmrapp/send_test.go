@@ -52,7 +52,7 @@ func TestSendBuildsTheLibrarysHeader(t *testing.T) {
 		m.Data1, m.Flags = []byte{7, 1, 1, 1}, proto.FlagCall
 		copy(m.XID[:], "xact")
 		if s := a.Send(testContext(t), m); s.State != OK {
-			t.Fatalf("%+v", s)
+			t.Fatalf("Send = %+v, want OK", s)
 		}
 		got := received(t, b)
 		m.Src, m.SrcIP = []byte("app0"+portOf(a.DataAddress())), []byte(a.DataAddress())
@@ -127,7 +127,7 @@ func TestReplyGoesToSourceOrSameConnection(t *testing.T) {
 		}
 		got := received(t, a)
 		if got.Type != 2 || got.SubID != 5 || string(got.Payload) != "re: hi" || got.XID != m.XID || string(got.Src) != b.ID() {
-			t.Errorf("unexpected reply: %+v", got.Message)
+			t.Errorf("reply = %+v, want \"re: hi\" of type 2 from b, with the request's ids", got.Message)
 		}
 		// Without a source, the response uses the same connection.
 		nc := memnet.Dial(t, b.DataAddress())
@@ -138,7 +138,7 @@ func TestReplyGoesToSourceOrSameConnection(t *testing.T) {
 		}
 		var answer proto.Message
 		if err := proto.Parse(frame, &answer); err != nil || string(answer.Payload) != "re: raw" {
-			t.Errorf("%+v, %v", answer, err)
+			t.Errorf("reply = %+v, %v, want the payload \"re: raw\"", answer, err)
 		}
 	})
 }
@@ -166,7 +166,7 @@ func TestCallAcceptsOnlyTheMatchingResponse(t *testing.T) {
 		for range 600 { // more than there are call ids
 			got, err := a.Call(testContext(t), message(1, -1, "hello"))
 			if err != nil || string(got.Payload) != "yes" || got.IsCall() {
-				t.Fatalf("%+v, %v", got, err)
+				t.Fatalf("Call = %+v, %v, want the response \"yes\"", got, err)
 			}
 		}
 		var failed *CallError

@@ -117,7 +117,7 @@ func (r *incarnation) push(text string) ([]string, error) {
 	return r.reader.Push(text)
 }
 
-// isOpen and id need r.ctl, which excludes all writers of r.reader.
+// The caller of isOpen and id must hold r.ctl, which excludes all writers of r.reader.
 func (r *incarnation) isOpen() bool { return r.reader.Open() }
 
 func (r *incarnation) id() string {

@@ -7,7 +7,8 @@ import (
 )
 
 // Wait returns once ok is true. It calls ok after each request, table message, fault, data message and closed
-// connection. If ctx is done first, the error includes what and the App's recent history.
+// connection. If ctx is done first, the error includes the description in the what parameter, and the App's recent
+// history.
 func (a *App) Wait(ctx context.Context, what string, ok func(*App) bool) error {
 	for {
 		change := a.change()

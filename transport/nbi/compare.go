@@ -54,10 +54,10 @@ func differences(ours, theirs items) map[string]difference {
 	return found
 }
 
-// reconcile returns the items that the state should have, and whether any difference is still unconfirmed. A manager
-// calls floe before it updates its own store, so its response may be older than the state. A difference is therefore
-// applied only after two consecutive responses show it. As an exception, the first response may add items immediately,
-// so that a new cluster does not have to wait.
+// reconcile returns the items that the state should have, and whether any difference is still unconfirmed. A RIC
+// manager (e2mgr or submgr) calls floe before it updates its own store, so its response to a poll may be older than
+// floe's state. A difference is therefore applied only after two consecutive responses show it. As an exception, the
+// first response may add items immediately, so that a new cluster does not have to wait.
 func (c *comparison) reconcile(ours items, found map[string]difference) (set items, again bool) {
 	set = maps.Clone(ours)
 	for key, d := range found {
@@ -73,7 +73,8 @@ func (c *comparison) reconcile(ours items, found map[string]difference) (set ite
 	return set, again
 }
 
-// reconciledSource returns a source for a part of the inventory that the manager also changes through REST calls.
+// reconciledSource returns a source that polls for E2Ts or subscriptions. The RIC's managers also change these through
+// REST calls, so each response goes through comparison.reconcile.
 func (s *Sources) reconciledSource(name, url string, set setCodec) source {
 	c := &comparison{first: true}
 	logged := ""

@@ -28,7 +28,8 @@ type Config struct {
 	// Ready returns nil once the node has caught up with a leader, and otherwise the reason. If Ready is nil, the node
 	// is always ready.
 	Ready func() error
-	// XApps fetches appmgr's complete list after each notification. If it is nil, notifications are applied alone.
+	// XApps fetches appmgr's complete list after each notification. If it is nil, only the content of the notification
+	// is applied.
 	XApps XApps
 	// CommitWithin limits how long a request waits for its commit. The default is 1.8 s, because submgr waits 2 s and
 	// does not retry.

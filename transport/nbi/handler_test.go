@@ -114,7 +114,7 @@ func testOversizedBodyGets413(t *testing.T) {
 	body := `{"E2TAddress":"e:1","x":"` + strings.Repeat("x", 16<<20) + `"}`
 	f.want(413, "POST", "/handles/e2t", body)
 	if got := f.server.Stats().BadInput; got != 1 || !strings.Contains(out.String(), "call refused, it is over a limit") {
-		t.Errorf("%d counted, logged %q", got, out.String())
+		t.Errorf("bad inputs = %d, log = %q, want 1 and a line about the limit", got, out.String())
 	}
 }
 
@@ -130,7 +130,7 @@ func testSuccessResponsesHaveNoBody(t *testing.T) {
 		f.want(200, "POST", "/handles/xapp-handle/", `{"xApps":"[]"}`),
 	} {
 		if a.body != "" {
-			t.Errorf("%d with %q", a.code, a.body)
+			t.Errorf("response = %d with body %q, want no body", a.code, a.body)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func testFailedCommitGets503(t *testing.T) {
 		t.Error(a.body)
 	}
 	if got := f.server.Stats(); got.Accepted != 0 || got.Failed != 4 {
-		t.Errorf("Stats() = %+v", got)
+		t.Errorf("Stats() = %+v, want 0 accepted and 4 failed", got)
 	}
 }
 
@@ -219,7 +219,7 @@ func testLargeBodiesDoNotHoldUpSmallOnes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Check the semaphore directly, because a probing request could take a slot from one of the eight.
+	// Check the semaphore directly. A request sent to test it could take a slot from one of the eight writers.
 	eventually(t, "all slots to be taken", func() bool { return f.server.LargeBodies() == len(writers) })
 	f.want(503, "POST", "/handles/e2t", large[:100<<10])
 	f.want(201, "POST", "/handles/e2t", `{"E2TAddress":"e:2"}`)
@@ -268,16 +268,16 @@ func testReadEndpointsReflectState(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.Version != 2 || len(got.Routes) != 3 || got.MEIDs != 1 || len(got.Omitted) != 4 || got.Routes[0].MType != 12041 || got.Routes[0].Groups[0][0] != "a:1" {
-		t.Errorf("%+v", got)
+		t.Errorf("GET /routes = %+v, want version 2 with 3 routes, 1 MEID and 4 omitted records", got)
 	}
 	if a.header.Get("ETag") != `"2"` {
-		t.Errorf("ETag %s", a.header.Get("ETag"))
+		t.Errorf("ETag = %s, want 2 in quotes", a.header.Get("ETag"))
 	}
 	if a := f.do("GET", "/routes", "", "If-None-Match", `"1", W/"2"`); a.code != 304 || a.body != "" {
-		t.Errorf("%d %s", a.code, a.body)
+		t.Errorf("GET with a current ETag = %d %s, want 304 without a body", a.code, a.body)
 	}
 	if a := f.do("GET", "/routes", "", "If-None-Match", `"1"`); a.code != 200 {
-		t.Errorf("%d", a.code)
+		t.Errorf("GET with an outdated ETag = %d, want 200", a.code)
 	}
 	if a := f.want(200, "GET", "/meids/g%2F1", ""); a.body != `{"meid":"g/1","owner":"e:1"}`+"\n" {
 		t.Error(a.body)
@@ -317,7 +317,7 @@ func testWaitUntilApplied(t *testing.T) {
 	}
 	// A new E2T counts as missing until it has acknowledged a table.
 	if r := read(f.want(202, "POST", wait+"&timeout=1ms", `{"E2TAddress":"x:1","ranNamelist":["a"]}`)); !slices.Equal(r.Missing, []string{"x:1"}) || r.Version != 2 {
-		t.Errorf("%+v", r)
+		t.Errorf("response = %+v, want version 2 with x:1 missing", r)
 	}
 	g.must(t, fsm.RegisterApp{Name: "x:1", Node: "n1"}, fsm.RegisterApp{Name: "y:1", Node: "n1"})
 	// The response waits until both applications have acknowledged.
@@ -338,11 +338,11 @@ func testWaitUntilApplied(t *testing.T) {
 	}
 	ack("y:1")
 	if a := <-done; a.code != 201 || !read(a).Applied {
-		t.Errorf("%d %s", a.code, a.body)
+		t.Errorf("response = %d %s, want 201 and applied", a.code, a.body)
 	}
 	a := f.want(202, "POST", wait+"&timeout=50ms", `{"E2TAddress":"e3:1","ranNamelist":["a"]}`)
 	if r := read(a); r.Applied || !slices.Equal(r.Missing, []string{"e3:1", "x:1", "y:1"}) {
-		t.Errorf("%+v", r)
+		t.Errorf("response = %+v, want e3:1, x:1 and y:1 missing", r)
 	}
 }
 
@@ -365,6 +365,6 @@ func testShutdownInterruptsWaitApplied(t *testing.T) {
 		t.Fatal(err)
 	}
 	if a := <-done; a.code != http.StatusAccepted {
-		t.Errorf("%d %s", a.code, a.body)
+		t.Errorf("response = %d %s, want 202", a.code, a.body)
 	}
 }

@@ -22,10 +22,11 @@ type Found struct {
 	Notes []string
 }
 
-// Read imports rtmgr's configuration file (see [ParseFile]), its response to getdebuginfo, or both. now is the
-// inventory to which the changes will be applied.
+// Read imports rtmgr's configuration file (see [ParseFile]), its response to getdebuginfo, or both. The now parameter
+// is the current inventory, to which the changes will be applied.
 //
-// The response lists xApps, E2Ts and components directly. Subscriptions are inferred from the RIC_SUB_RESP routes,
+//	The response lists xApps, E2Ts and components directly. Subscriptions are inferred from the RIC_SUB_RESP routes,
+//
 // which rtmgr creates only for subscriptions. Any route that cannot be derived from all this becomes a manual route, so
 // that no receiver loses messages.
 func Read(now *derive.Facts, texts []string) (Found, error) {

@@ -7,7 +7,8 @@ import (
 	"floe/routing/derive"
 )
 
-// keepUnexplained adds a manual route for each effective record that cannot be derived from the inventory.
+// keepUnexplained adds a manual route for each of rtmgr's records that is in effect but cannot be derived from the
+// inventory.
 func (f *Found) keepUnexplained(facts *derive.Facts, records []routing.Record) error {
 	manual := 0
 	for _, r := range effective(records) {
@@ -22,7 +23,8 @@ func (f *Found) keepUnexplained(facts *derive.Facts, records []routing.Record) e
 			MType: r.Key.MType, SubID: r.Key.SubID, Senders: senders, ByMEID: r.ByMEID, Groups: r.Groups,
 		}}
 		var err error
-		// Apply it now, because it may hide a derived entry that a later record needs.
+		// Apply the manual route now. It may hide a derived entry, and later records must be checked against the
+		// result.
 		if facts, err = facts.Apply(c); err != nil {
 			return err
 		}
@@ -60,7 +62,8 @@ func isRandomControlRoute(facts *derive.Facts, r *routing.Record) bool {
 	})
 }
 
-// effective returns the records in order, without the senders for which a later record overrides them.
+// effective returns the records in order. It removes a sender from a record if a later record overrides that sender's
+// route.
 func effective(records []routing.Record) []routing.Record {
 	type slot struct {
 		key    routing.Key

@@ -85,7 +85,7 @@ func TestReadImportsRtmgrState(t *testing.T) {
 }
 
 // Importing floe's own getdebuginfo response reproduces the same table.
-func TestReadImportsOwnDebugInfo(t *testing.T) {
+func TestImportOfFloesDebugInfoReproducesTable(t *testing.T) {
 	file, err := os.ReadFile("testdata/config.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -116,7 +116,7 @@ func TestReadSkipsInvalidRecords(t *testing.T) {
 	found, facts := mustRead(t, nil, rtmgrDump(t, table...))
 	left := slices.DeleteFunc(slices.Clone(found.Notes), func(n string) bool { return !strings.Contains(n, "left out") })
 	if len(left) != 1 || facts.State().Table.Len() == 0 {
-		t.Errorf("notes: %q", found.Notes)
+		t.Errorf("notes = %q, want one about a skipped record, and the other routes imported", found.Notes)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestReadRejectsInvalidInput(t *testing.T) {
 		"bad json": {`{"RouteTable":[],"RouteConfigs":"{"}`},
 	} {
 		if found, err := nbi.Read(nil, texts); err == nil {
-			t.Errorf("%s: got %+v", name, found)
+			t.Errorf("%s: Read = %+v, want an error", name, found)
 		}
 	}
 }
@@ -147,7 +147,7 @@ func TestReadReportsOmittedRoutes(t *testing.T) {
 	found, facts := mustRead(t, nil, "PlatformRoutes: [{messagetype: RIC_SUB_RESP, subscriptionid: -1, endpoint: Subman}]")
 	for _, lines := range [][]string{found.Notes, nbi.Problems(facts)} {
 		if len(lines) != 1 || !strings.Contains(lines[0], `RIC_SUB_RESP, subscription id -1: component "Subman" is not known`) {
-			t.Errorf("%q", lines)
+			t.Errorf("problems = %q, want one about the unknown component Subman", lines)
 		}
 	}
 }

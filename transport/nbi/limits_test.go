@@ -70,7 +70,7 @@ func testConnectionsOverLimitAreRefused(t *testing.T) {
 		}
 	}
 	if got := f.server.Stats(); got.Refused != 3 || got.Connections != nbi.MaxConns {
-		t.Errorf("%+v", got)
+		t.Errorf("Stats() = %+v, want 3 refused and MaxConns open connections", got)
 	}
 	if !strings.Contains(out.String(), "connection refused") {
 		t.Errorf("the refusals were not logged: %s", out.String())
@@ -140,7 +140,7 @@ func TestSlowOrOversizedRequestsAreRejected(t *testing.T) {
 				t.Errorf("%+v, want %+v", got, tt.stats)
 			}
 			if line := "bad input, connection closed"; strings.Contains(out.String(), line) != (tt.stats.BadConns > 0) {
-				t.Errorf("logged %q", out.String())
+				t.Errorf("log = %q, want a line about bad input only for a bad connection", out.String())
 			}
 			_ = near.Close()
 			if err := s.Shutdown(t.Context()); err != nil {

@@ -71,8 +71,9 @@ func (s *Sources) pollXApps(ctx context.Context,
 	return false, put(ctx, "appmgr", derive.Change{Kind: derive.SetXApps, XApps: s.withRunning(ctx, list)})
 }
 
-// hook is the request that registers a web hook with appmgr. Repeating it is safe, because appmgr recognizes a hook
-// with the same target and events. It must be repeated, because appmgr drops a hook that it could not reach.
+// hook is the request that registers a web hook with appmgr. It must be sent periodically, because appmgr drops a hook
+// that it could not reach. Repeating the request is safe, because appmgr recognizes a hook with the same target and
+// events.
 type hook struct {
 	Data hookData `json:"data"`
 }

@@ -171,8 +171,8 @@ func (f File) SubmgrURL(namespace string) string {
 	return f.URLs.Subscriptions
 }
 
-// messageType parses NAME=number. It tolerates the doubled equals sign in one entry of the RIC's stock file, which
-// rtmgr treats as having no number.
+// messageType parses NAME=number. It also accepts NAME==number, a typo in one entry of the RIC's stock file. rtmgr
+// treats that entry as having no number.
 func messageType(text string) (derive.MessageType, error) {
 	name, number, _ := strings.Cut(text, "=")
 	number = strings.TrimSpace(strings.TrimLeft(number, "="))

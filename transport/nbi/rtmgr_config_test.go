@@ -56,7 +56,7 @@ func TestParseFileAcceptsYAMLJSONAndConfigMap(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.Config.Components[0].Endpoint() != "submgr:4560" || got.URLs.Subscriptions != wantFile.URLs.Subscriptions || got.URLs.XApps != wantFile.URLs.XApps || got.URLs.Target != "" {
-		t.Errorf("JSON: %+v", got)
+		t.Errorf("parsed JSON = %+v, want SUBMAN at submgr:4560, the URLs of wantFile and no Target", got)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestSubmgrURL(t *testing.T) {
 	} {
 		f, err := nbi.ParseFile([]byte("PlatformComponents: [{name: SUBMAN, port: 4560, fqdn: " + c.fqdn + "}]\n" + c.more))
 		if got := f.SubmgrURL(c.namespace); err != nil || got != c.want {
-			t.Errorf("%+v: %q, %v", c, got, err)
+			t.Errorf("%+v: SubmgrURL = %q, %v, want %q", c, got, err, c.want)
 		}
 	}
 }

@@ -228,7 +228,7 @@ func testManagerCallsProduceExpectedRoutes(t *testing.T) {
 		f := serve(t, c)
 		runScenario(t, g.View, appmgr, func() *testServer { return f }, func(string) {})
 		if got := f.server.Stats(); got.BadInput+got.Failed != 0 || got.Accepted == 0 {
-			t.Errorf("Stats() = %+v", got)
+			t.Errorf("Stats() = %+v, want only accepted calls", got)
 		}
 		if asked != (appmgr.requests() > 0) {
 			t.Errorf("appmgr got %d requests", appmgr.requests())
@@ -277,7 +277,7 @@ func testDebugInfo(t *testing.T) {
 	}
 	e := configs.E2Ts["e2t1:38000"]
 	if len(configs.XApps) != 1 || configs.XApps[0].Name != "kpimon" || e.Fqdn != "e2t1:38000" || e.Name != "E2TERMINST" || len(configs.Pcs) != 3 {
-		t.Errorf("%+v", configs)
+		t.Errorf("RouteConfigs = %+v, want xApp kpimon, E2T e2t1:38000 and 3 components", configs)
 	}
 	if d := cmp.Diff([]string{"mme_ar|e2t1:38000|gnb1 gnb2"}, configs.MeidMap); d != "" {
 		t.Error(d)

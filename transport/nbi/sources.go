@@ -83,7 +83,7 @@ func (s *Sources) run(ctx context.Context, src source) {
 		if !s.config.Leads() {
 			src.forget()
 			failures = 0
-			wake.After(ctx, s.config.Retry, changed) // the notification may precede the change in Leads
+			wake.After(ctx, s.config.Retry, changed) // the signal may arrive before Leads reports the change
 			continue
 		}
 		again, err := s.pollOnce(ctx, src)

@@ -160,15 +160,15 @@ func testSingleEmptyListRemovesNoXApps(t *testing.T) {
 	m, url := newManager(t, "[]")
 	s := nbi.NewSources(nbi.SourcesConfig{Group: g, URLs: nbi.URLs{XApps: url}, Client: client(t)})
 	if err := s.PullXApps(t.Context()); err == nil || !strings.Contains(err.Error(), "unexpectedly lists no xApps") {
-		t.Errorf("%v", err)
+		t.Errorf("PullXApps = %v, want an error about the empty list", err)
 	}
 	m.respondWith(200, "["+hw+"]")
 	if err := s.PullXApps(t.Context()); err != nil || len(g.View().Routes.Facts.XApps()) != 1 {
-		t.Errorf("%v", err)
+		t.Errorf("PullXApps = %v, want success and one xApp", err)
 	}
 	m.respondWith(200, "[]")
 	if err := s.PullXApps(t.Context()); err == nil || g.View().Routes.Facts.XApps()[0].Name != "hw" || want == nil {
-		t.Errorf("%v", err)
+		t.Errorf("PullXApps = %v, want an error and hw kept", err)
 	}
 	if err := s.PullXApps(t.Context()); err != nil || len(g.View().Routes.Facts.XApps()) != 0 {
 		t.Errorf("second empty list: %v", err)
@@ -176,11 +176,11 @@ func testSingleEmptyListRemovesNoXApps(t *testing.T) {
 }
 
 // A stale response from a manager does not undo a REST call.
-func TestDifferenceNeedsTwoResponses(t *testing.T) {
-	memnet.Test(t, testDifferenceNeedsTwoResponses)
+func TestPolledDifferenceAppliesOnlyAfterTwoResponses(t *testing.T) {
+	memnet.Test(t, testPolledDifferenceAppliesOnlyAfterTwoResponses)
 }
 
-func testDifferenceNeedsTwoResponses(t *testing.T) {
+func testPolledDifferenceAppliesOnlyAfterTwoResponses(t *testing.T) {
 	g := newGroup(t)
 	g.facts(t, derive.Change{Kind: derive.PutE2T, E2T: "e1:1", RANs: []string{"a"}}, derive.Change{Kind: derive.PutE2T, E2T: "e2:1"})
 	m, url := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["b"]},{"e2tAddress":"e2:1","ranNames":["a"]}]`)
@@ -207,9 +207,11 @@ func testDifferenceNeedsTwoResponses(t *testing.T) {
 }
 
 // A REST call that commits between the comparison and its proposal takes precedence.
-func TestConcurrentCallWinsOverPoll(t *testing.T) { memnet.Test(t, testConcurrentCallWinsOverPoll) }
+func TestConcurrentRESTCallWinsOverPoll(t *testing.T) {
+	memnet.Test(t, testConcurrentRESTCallWinsOverPoll)
+}
 
-func testConcurrentCallWinsOverPoll(t *testing.T) {
+func testConcurrentRESTCallWinsOverPoll(t *testing.T) {
 	g := newGroup(t)
 	m, url := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["a"]}]`)
 	hold := make(chan struct{})
@@ -325,7 +327,7 @@ func testInvalidItemsInResponseAreSkipped(t *testing.T) {
 		}) && len(g.View().Routes.Facts.Subscriptions()) == 1
 	})
 	if got := g.View().Routes.Facts.Subscriptions()[0].Endpoints; !slices.Equal(got, []string{"a:1"}) {
-		t.Errorf("%q", got)
+		t.Errorf("endpoints = %q, want a:1", got)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 var removalEvents = map[string]bool{"undeployed": true, "deleted": true}
 
 // xappHandle serves appmgr's web hook. A notification lists only the xApps that changed, so the handler fetches
-// appmgr's complete list. If that fails, it applies the notification alone.
+// appmgr's complete list. If the fetch fails, the handler applies only the content of the notification.
 func (s *Server) xappHandle(w http.ResponseWriter, r *http.Request) error {
 	var b callback
 	if err := s.readBody(w, r, &b); err != nil {

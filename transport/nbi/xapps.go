@@ -75,8 +75,8 @@ func (s *Sources) withRunning(ctx context.Context, list []derive.XApp) []derive.
 	return list
 }
 
-// unreachable probes the instances for half of the remaining time, and returns the endpoints that are certainly down. A
-// probe that times out does not count as down.
+// unreachable probes the instances, and returns the endpoints that are certainly down. It uses at most half of the time
+// until ctx's deadline. A probe that times out does not count as down.
 func (s *Sources) unreachable(ctx context.Context, list []derive.XApp) map[string]bool {
 	limit := s.config.Timeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -135,8 +135,9 @@ func deployment(known, announced []derive.XApp) derive.Change {
 	return derive.Change{Kind: derive.PutXApps, XApps: list}
 }
 
-// undeployment returns the changes that remove the announced instances, or all instances of an xApp announced by name.
-// If appmgr's list was just read, the instances on it stay, because they have registered again since the notification.
+// undeployment returns the changes for an undeployment notification. They remove the announced instances, or all
+// instances of an xApp that is announced by name. If appmgr's list was just read (listRead), the instances on that list
+// stay, because they have registered again since the notification.
 func undeployment(known, announced []derive.XApp, listRead bool) []derive.Change {
 	leaving := withNames(known, announced)
 	var staying []derive.XApp

@@ -46,7 +46,7 @@ func testRunningXAppsOutliveARestartOfAppmgr(t *testing.T) {
 		t.Errorf("problems %q, version %d after %d", problems, g.View().TableVersion(), version)
 	}
 	if problems := pull("[" + hw + "]"); strings.Contains(problems, "hw") {
-		t.Errorf("problems %q", problems)
+		t.Errorf("problems = %q, want none about hw", problems)
 	}
 	f.want(200, "POST", "/handles/xapp-handle/", announce("deployed", hw))
 	wantPrograms(t, g, "hw:4560", "kpimon:4560")
@@ -57,9 +57,11 @@ func testRunningXAppsOutliveARestartOfAppmgr(t *testing.T) {
 	wantPrograms(t, g)
 }
 
-func TestHookWithoutXAppName(t *testing.T) { memnet.Test(t, testHookWithoutXAppName) }
+func TestWebHookWithoutXAppNameUpdatesSingleInstance(t *testing.T) {
+	memnet.Test(t, testWebHookWithoutXAppNameUpdatesSingleInstance)
+}
 
-func testHookWithoutXAppName(t *testing.T) {
+func testWebHookWithoutXAppNameUpdatesSingleInstance(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g, CommitWithin: deadline})
 	hook := func(event, xapp string) { f.want(200, "POST", "/handles/xapp-handle/", announce(event, xapp)) }

@@ -24,10 +24,10 @@ func TestMessagesArriveInOrder(t *testing.T) {
 	for i := range 200 {
 		r := receive(t, b)
 		if string(r.Payload) != strconv.Itoa(i) || r.Type != 100 || r.SubID != 7 || string(r.MEID) != "gnb_1" || string(r.Trace) != "trace" {
-			t.Fatalf("message %d: %+v", i, r.Message)
+			t.Fatalf("message %d: %+v, want the fields that were sent", i, r.Message)
 		}
 		if string(r.Src) != from || string(r.SrcIP) != from || r.IsCall() || r.CallID() != 0 {
-			t.Fatalf("message %d from %q, %q", i, r.Src, r.SrcIP)
+			t.Fatalf("message %d from %q, %q, want a plain message from the sender's address", i, r.Src, r.SrcIP)
 		}
 	}
 	// The last message is counted shortly after it is queued.
@@ -95,7 +95,7 @@ func TestCallGetsItsResponseWithOrWithoutListener(t *testing.T) {
 					want := strconv.Itoa(i)
 					r, err := caller.Call(timeoutContext(t, 10*time.Second), to, text(100, want))
 					if err != nil || r.Type != 101 || string(r.Payload) != want+want || r.IsCall() {
-						t.Errorf("call %d: %v, %v", i, r, err)
+						t.Errorf("call %d: %v, %v, want a reply of type 101 with the payload doubled", i, r, err)
 					}
 				})
 			}
@@ -121,7 +121,7 @@ func TestCallReturnsOnTimeoutOrClose(t *testing.T) {
 		}
 		r := receive(t, b)
 		if !r.IsCall() || r.CallID() != 2 {
-			t.Errorf("request: %+v", r.Message)
+			t.Errorf("request: %+v, want a call with id 2", r.Message)
 		}
 		if err := b.Reply(t.Context(), r, 101, []byte("late")); err != nil {
 			t.Fatal(err)
@@ -155,7 +155,7 @@ func TestReplyKeepsIDsAndReplacesSource(t *testing.T) {
 		}
 		got := receive(t, a)
 		if got.Type != 101 || got.SubID != 9 || string(got.MEID) != "gnb_1" || got.XID != m.XID || string(got.Src) != "app1:4560" || string(got.SrcIP) != to {
-			t.Errorf("unexpected reply: %+v", got.Message)
+			t.Errorf("reply = %+v, want type 101, the request's ids and the replier's source", got.Message)
 		}
 	})
 }
@@ -203,7 +203,7 @@ func TestSendRedialsRestartedEndpoint(t *testing.T) {
 		again := newApp(t, Config{Listener: l})
 		send(t, a, to, text(1, "two"))
 		if r := receive(t, again); string(r.Payload) != "two" {
-			t.Errorf("unexpected payload %q", r.Payload)
+			t.Errorf("payload = %q, want \"two\"", r.Payload)
 		}
 	})
 }

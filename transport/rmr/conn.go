@@ -24,8 +24,8 @@ func (c *conn) keepAlive() {
 	}
 }
 
-// read handles messages until the connection closes. It never waits for Receive, which would block the sender's
-// threads.
+// read handles messages until the connection closes. It drops messages instead of waiting for a call to Receive,
+// because waiting would block the sending application's threads.
 func (a *App) read(c *conn) {
 	defer a.removeConn(c)
 	in := &deadlineReader{nc: c.nc, limit: a.cfg.FrameTimeout}

@@ -84,7 +84,7 @@ func TestMalformedFrameClosesOnlyItsConnection(t *testing.T) {
 			}
 			send(t, a, to, text(7, "still there"))
 			if r := receive(t, b); string(r.Payload) != "still there" {
-				t.Errorf("unexpected payload %q", r.Payload)
+				t.Errorf("payload = %q, want \"still there\"", r.Payload)
 			}
 			if got := b.Stats().Refused; got != refused {
 				t.Errorf("%d refused, want %d", got, refused)
@@ -135,7 +135,7 @@ func TestSlowPeerDoesNotDelayOthers(t *testing.T) {
 		write(t, slow, frame(t, text(100, "slow"))[:20])
 		send(t, a, to, text(1, "fast"))
 		if r := receive(t, b); string(r.Payload) != "fast" {
-			t.Errorf("unexpected payload %q", r.Payload)
+			t.Errorf("payload = %q, want \"fast\"", r.Payload)
 		}
 	})
 }
@@ -200,7 +200,7 @@ func TestReplyFallsBackToSourceAddress(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := receive(t, third); string(got.Payload) != "!" {
-			t.Errorf("unexpected payload %q", got.Payload)
+			t.Errorf("payload = %q, want \"!\"", got.Payload)
 		}
 		r.SrcIP = nil
 		var out *Unreachable

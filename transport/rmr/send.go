@@ -11,7 +11,7 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// callID is used for all calls, which differ in their transaction ids. The library's plain call uses 1.
+// callID is the call id of all calls, which are told apart by their transaction ids. The library's plain call uses 1.
 const callID = 2
 
 // Send sends m to an endpoint, HOST:PORT. It sets the source and clears the call flag and call id. It returns once the

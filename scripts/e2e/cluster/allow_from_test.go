@@ -60,7 +60,7 @@ func TestAllowFromRejectsOtherAddresses(t *testing.T) {
 	text := n.Must("status")
 	for name, counted := range plainListeners {
 		at := st.Listeners[name]
-		// The loopback connection comes first, so a wrong refusal of it would already show in the count below.
+		// Connect from loopback first. If the node wrongly refused this connection, the count below would be too high.
 		defer harness.DialFrom(t, "127.0.0.1", "tcp", at).Close()
 		conn := harness.DialFrom(t, outside, "tcp", at)
 		defer conn.Close()
@@ -68,7 +68,7 @@ func TestAllowFromRejectsOtherAddresses(t *testing.T) {
 			t.Errorf("%s, from outside: %v, want a closed connection", name, err)
 		}
 		if got, err := harness.Metric(n, "floe_connections_not_allowed_total", fmt.Sprintf("listener=%q", counted)); err != nil || got != 1 {
-			t.Errorf("%s: %v were counted, %v", name, got, err)
+			t.Errorf("%s: refused connections = %v, %v, want 1", name, got, err)
 		}
 		n.WaitLog(fmt.Sprintf("[WARN]  floe.access: connection refused by --allow-from: listener=%s peer=%s ", at, conn.LocalAddr()))
 		may := at + "  plain, loopback and 198.51.100.0/24, 203.0.113.7/32"

@@ -157,7 +157,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	}
 	tokens, err := c.Nodes[0].Client(floetest.Patience).Tokens(t.Context())
 	if err != nil || len(tokens) != 1 {
-		t.Fatalf("tokens %v, %v", tokens, err)
+		t.Fatalf("tokens = %v, %v, want one", tokens, err)
 	}
 	c.Nodes[2].Must("token", "remove", tokens[0].Name)
 	c.Nodes[0].Must("routes", "listeners", "add", c.Nodes[0].IP+":9")
@@ -327,7 +327,7 @@ func TestSecretsStayInTheirFiles(t *testing.T) {
 		holds := secretsIn(t, node.Dir, secrets)
 		for path, names := range holds {
 			if filepath.Base(path) != "gossip-keys.json" || strings.Contains(strings.Join(names, " "), "root") {
-				t.Errorf("%s holds %v", path, names)
+				t.Errorf("%s holds the secrets %v, want secrets only in gossip-keys.json, and never the root token", path, names)
 			}
 		}
 		if len(holds) != 1 {
@@ -369,7 +369,7 @@ func secretsIn(t *testing.T, dir string, secrets map[string]string) map[string][
 		}
 		info, err := d.Info()
 		if err == nil && len(out[path]) > 0 && info.Mode().Perm() != 0o600 {
-			t.Errorf("%s has mode %v", path, info.Mode())
+			t.Errorf("%s has mode %v, want 0600", path, info.Mode())
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil

@@ -52,7 +52,7 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r.Digest != header.Digest || r.ClusterID != ownID || r.From != header.ClusterID || ownID == header.ClusterID {
-		t.Errorf("restored %+v", r)
+		t.Errorf("restore result = %+v, want the backup's digest and origin, and the cluster's own id", r)
 	}
 	fresh.Kill()
 	fresh.Restart()
@@ -60,7 +60,7 @@ func TestBackupAndRestore(t *testing.T) {
 	for _, n := range fresh.Nodes {
 		s := n.WaitStatus("with the content of the backup", func(s api.Status) bool { return s.Digest == header.Digest })
 		if s.ClusterID != ownID || len(s.Members) != 3 {
-			t.Errorf("%s: %+v", n.ID, s)
+			t.Errorf("status of %s = %+v, want the cluster's own id and 3 members", n.ID, s)
 		}
 	}
 	if got := topicsJSON(t, queried); got != topics {
@@ -195,7 +195,7 @@ func TestBackupOnFullDisk(t *testing.T) {
 	}
 	left, err := os.ReadDir(dir)
 	if err != nil || len(left) != 2 {
-		t.Errorf("left behind: %v, %v", left, err)
+		t.Errorf("files after the failed backup = %v, %v, want 2", left, err)
 	}
 	f, err := os.Open(file)
 	if err != nil {
@@ -224,6 +224,6 @@ func TestBackupWithoutQuorumNeedsStaleFlag(t *testing.T) {
 	n := floetest.StartNode(t, "other")
 	n.Must("restore", file)
 	if got := topicNames(t, n); len(got) != 1 || got[0] != "A" {
-		t.Errorf("topics %v", got)
+		t.Errorf("topics = %v, want A", got)
 	}
 }

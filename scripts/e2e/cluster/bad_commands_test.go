@@ -44,7 +44,7 @@ func TestBadCostsAndNames(t *testing.T) {
 	n.Must("create", "A", "B")
 	for _, cost := range []string{"2147483648", "-2147483649", "1x", "0x10", "1.5", "99999999999999999999", "1e3"} {
 		if o := n.Floe("link", "A", "B", cost); o.Exit != 1 && o.Exit != 2 || !strings.Contains(o.Stderr, cost) {
-			t.Errorf("cost %q: %v", cost, o)
+			t.Errorf("link with cost %q: %v, want exit 1 or 2 and an error that names the cost", cost, o)
 		}
 	}
 	if links := n.Must("links"); links != "" {
@@ -66,6 +66,6 @@ func TestBadCostsAndNames(t *testing.T) {
 		n.Must("destroy", "--", good)
 	}
 	if got := topicNames(t, n); !slices.Equal(got, []string{"A", "B"}) {
-		t.Errorf("topics %q", got)
+		t.Errorf("topics = %q, want A and B", got)
 	}
 }

@@ -22,19 +22,20 @@ import (
 	rmr "floe/transport/rmr/proto"
 )
 
-// bystander is a well-behaved Ice client on a node with topic T. Bad input from other clients must not affect it.
-type bystander struct {
+// healthyClient is a well-behaved Ice client, connected to a node that has topic T. Tests use it to check that bad
+// input from other clients does not affect it.
+type healthyClient struct {
 	n    *floetest.Node
 	conn *ice.Conn
 	rss  int64
 }
 
-func newBystander(t *testing.T, flags ...string) *bystander {
+func startNodeWithClient(t *testing.T, flags ...string) *healthyClient {
 	t.Helper()
 	n := floetest.StartNode(t, "n1", append([]string{"--nbi", ":3800", "--ice-read-timeout", "5s"}, flags...)...)
 	n.Must("create", "T")
 	conn := harness.DialIce(t, n)
-	b := &bystander{n: n, conn: conn}
+	b := &healthyClient{n: n, conn: conn}
 	b.publish(t)
 	b.rss = n.RSS()
 	return b
@@ -49,24 +50,25 @@ func listeners(n *floetest.Node) map[string]string {
 	return at
 }
 
-// publish looks up the publisher of T over the bystander's existing connection.
-func (b *bystander) publish(t *testing.T) {
+// publish looks up the publisher of T over the healthyClient's existing connection.
+func (b *healthyClient) publish(t *testing.T) {
 	t.Helper()
 	proxy, err := b.conn.TopicProxy("T", floetest.Patience)
 	if err == nil {
 		_, err = b.conn.Publisher(proxy.Identity, floetest.Patience)
 	}
 	if err != nil {
-		t.Fatalf("the bystander's connection: %v", err)
+		t.Fatalf("the healthyClient's connection: %v", err)
 	}
 }
 
-// checkHealthy checks that the node still serves clients, and that its memory grew by at most grown bytes.
-func (b *bystander) checkHealthy(t *testing.T, grown int64) {
+// checkHealthy checks that the node still serves clients, and that its memory grew by no more than the given number of
+// bytes.
+func (b *healthyClient) checkHealthy(t *testing.T, grown int64) {
 	t.Helper()
 	b.publish(t)
 	if got := topicNames(t, b.n); len(got) != 1 || got[0] != "T" {
-		t.Errorf("topics %v", got)
+		t.Errorf("topics = %v, want T", got)
 	}
 	b.n.Must("pub", "T", "x")
 	t.Logf("memory %.1f MB before, %.1f MB after", float64(b.rss)/mb, float64(b.n.RSS())/mb)
@@ -157,7 +159,7 @@ func putSize(b []byte, n uint32) {
 
 func TestBadBytesOnEveryPort(t *testing.T) {
 	t.Parallel()
-	b := newBystander(t)
+	b := startNodeWithClient(t)
 	at := listeners(b.n)
 	var all sync.WaitGroup
 	problems := make(chan string, 200)
@@ -229,9 +231,10 @@ func checkBadInputReported(t *testing.T, n *floetest.Node) {
 	t.Helper()
 	code, metrics := floetest.Get(n.HTTP(), "/metrics")
 	if code != 200 {
-		t.Fatalf("/metrics: %d %s", code, metrics)
+		t.Fatalf("GET /metrics = %d %s, want 200", code, metrics)
 	}
-	// lines counts log lines by logger and listener. reported counts each logger's listeners that have a line.
+	// lines counts the log lines of each logger and listener. reported counts, for each logger, the listeners that
+	// logged at least one line.
 	lines, reported := map[string]int{}, map[string]int{}
 	for line := range strings.Lines(n.Log()) {
 		m := badInputLine.FindStringSubmatch(line)
@@ -267,7 +270,7 @@ func checkBadInputReported(t *testing.T, n *floetest.Node) {
 // Thousands of idle connections on every listener block no other client, and their memory is released afterwards.
 func TestIdleConnectionsBlockNoClients(t *testing.T) {
 	t.Parallel()
-	b := newBystander(t)
+	b := startNodeWithClient(t)
 	const each = 2000
 	var conns []net.Conn
 	for _, address := range listeners(b.n) {
@@ -296,9 +299,9 @@ func TestIdleConnectionsBlockNoClients(t *testing.T) {
 	b.checkHealthy(t, 40*mb)
 }
 
-// waitMemoryReleased waits until the node's memory is within grown bytes of its initial size. It keeps sending requests
-// meanwhile.
-func (b *bystander) waitMemoryReleased(t *testing.T, grown int64) {
+// waitMemoryReleased waits until the node's memory exceeds its initial size by no more than the given number of bytes.
+// It keeps sending requests meanwhile.
+func (b *healthyClient) waitMemoryReleased(t *testing.T, grown int64) {
 	t.Helper()
 	calls := &http.Client{Timeout: floetest.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 	body := strings.Repeat("x", 900_000) // invalid JSON
@@ -337,7 +340,7 @@ func descriptors(t *testing.T, n *floetest.Node) int {
 }
 
 // call sends a request with raw parameters and returns its error.
-func (b *bystander) call(id proto.Identity, operation string, parameters []byte) error {
+func (b *healthyClient) call(id proto.Identity, operation string, parameters []byte) error {
 	encaps, start := proto.BeginEncapsulation(nil, proto.Encoding11)
 	encaps = proto.EndEncapsulation(append(encaps, parameters...), start)
 	_, err := b.conn.Call(ice.Request{Identity: id, Operation: operation, Mode: proto.ModeNormal, Encaps: encaps}, floetest.Patience)
@@ -347,7 +350,7 @@ func (b *bystander) call(id proto.Identity, operation string, parameters []byte)
 // A forward request claims 2^30 or more events. A stock IceStorm allocates 3.5 GB for it.
 func TestForwardWithInflatedEventCountIsRefused(t *testing.T) {
 	t.Parallel()
-	b := newBystander(t)
+	b := startNodeWithClient(t)
 	link := proto.Identity{Category: "IceStorm", Name: "T.link"}
 	for _, count := range []uint32{1 << 30, 1<<31 - 1, 1 << 31, 1<<32 - 1, 1 << 20, 1 << 24} {
 		for _, rest := range []string{"", garbage, strings.Repeat("\x00", 500_000)} {
@@ -366,7 +369,7 @@ func TestForwardWithInflatedEventCountIsRefused(t *testing.T) {
 
 func TestMalformedProxiesDoNotHarmNode(t *testing.T) {
 	t.Parallel()
-	b := newBystander(t)
+	b := startNodeWithClient(t)
 	topic, err := b.conn.TopicProxy("T", floetest.Patience)
 	if err != nil {
 		t.Fatal(err)

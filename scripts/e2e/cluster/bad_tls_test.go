@@ -107,7 +107,7 @@ func TestBadBytesOnEverySecuredPort(t *testing.T) {
 	}
 
 	if got := topicNames(t, n, with...); len(got) != 1 || got[0] != "T" {
-		t.Errorf("topics %v", got)
+		t.Errorf("topics = %v, want T", got)
 	}
 	code, metrics := floetest.Get(at("7481"), "/metrics")
 	for _, listener := range []string{"peer", "http", "ssl", "ws", "wss"} {

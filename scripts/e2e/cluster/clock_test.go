@@ -69,7 +69,7 @@ func listen(t *testing.T, h *hostClient, topic string) <-chan string {
 	}
 	t.Cleanup(func() { _ = answer.Body.Close() })
 	if answer.StatusCode != http.StatusOK {
-		t.Fatalf("subscribe: %s", answer.Status)
+		t.Fatalf("subscribe = %s, want 200", answer.Status)
 	}
 	lines := make(chan string, 1000)
 	go func() {

@@ -77,7 +77,7 @@ func TestReadYourWritesWithStockIceClients(t *testing.T) {
 		admin(round, "create "+name)
 		admin(round+1, "link "+name+" sink 3")
 		if got := peers.Publish(t, harness.Service(c.Nodes[(round+2)%3]), peers.CPP, name, "--count", "2"); got.Acked != 2 {
-			t.Fatalf("round %d: %+v", round, got)
+			t.Fatalf("round %d: publish = %+v, want 2 acknowledged events", round, got)
 		}
 	}
 }

@@ -84,7 +84,7 @@ func TestCertificateReloadFailsNoCalls(t *testing.T) {
 	}
 	for _, n := range c.Nodes {
 		if log := n.Log(); !n.Running() || strings.Contains(log, "can't be used") {
-			t.Errorf("%s: %s", n.ID, n.Tail())
+			t.Errorf("%s has exited or rejected its certificate: %s", n.ID, n.Tail())
 		}
 	}
 }

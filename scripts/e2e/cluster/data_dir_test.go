@@ -43,8 +43,9 @@ func contents(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// checkUnchanged fails the test if dir differs from before. It skips the lock file, which holds the pid of its last
-// holder, and raft.db, whose pages bbolt rewrites on opening. The next start verifies the contents of raft.db.
+// checkUnchanged fails the test if the files in dir differ from the earlier contents. It skips the lock file, which
+// holds the pid of the last process to lock it. It also skips raft.db, because bbolt rewrites pages on opening; the
+// next start of the node verifies that file.
 func checkUnchanged(t *testing.T, dir string, before map[string]string) {
 	t.Helper()
 	now := contents(t, dir)
@@ -91,7 +92,7 @@ func TestUnusableDataDirectoryIsRefused(t *testing.T) {
 		harness.WriteFile(t, n.Dir, "precious")
 		wantExit(t, n.StartRefused(), 1, n.Dir, "not a directory")
 		if b, err := os.ReadFile(n.Dir); string(b) != "precious" {
-			t.Errorf("file now %q, %v", b, err)
+			t.Errorf("file content = %q, %v, want it unchanged", b, err)
 		}
 	})
 	t.Run("below a file", func(t *testing.T) {
@@ -127,7 +128,7 @@ func TestUnusableDataDirectoryIsRefused(t *testing.T) {
 }
 
 // foreignDataDir returns a binary, a data directory that belongs to root, and an unprivileged user to run the binary
-// as. That is "nobody" if the test runs as root, and otherwise nil for the current user.
+// as. If the test runs as root, the user is "nobody". Otherwise it is nil, which means the current user.
 func foreignDataDir(t *testing.T) (program, dir string, user *syscall.Credential) {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -207,7 +208,7 @@ func TestDataDirectoryOfAnotherCluster(t *testing.T) {
 	o := n.StartRefused("--join", c.Peers())
 	wantExit(t, o, 1, `node "stranger"`, n.Dir, ours, "nothing was changed", "empty data directory")
 	if s := c.Nodes[0].WaitAnswering(); len(s.Members) != 1 {
-		t.Errorf("members %v", s.Members)
+		t.Errorf("members = %v, want 1", s.Members)
 	}
 	n.Start()
 	n.WaitReady()
@@ -320,7 +321,7 @@ func TestCopyOfLiveDataDirectoryIsRefused(t *testing.T) {
 	}
 	c.WaitVoters(3)
 	if s := c.Nodes[0].WaitStatus("healthy", func(s api.Status) bool { return len(s.Problems) == 0 }); len(s.Members) != 3 {
-		t.Errorf("members %v", s.Members)
+		t.Errorf("members = %v, want 3", s.Members)
 	}
 }
 

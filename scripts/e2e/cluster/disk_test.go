@@ -13,9 +13,9 @@ import (
 	"floe/transport/http/api"
 )
 
-// The leader's disk, a tmpfs, fills up completely or to below the reserve. Its errors name the cause and the path. The
-// other nodes keep accepting changes, the node keeps forwarding events, and it recovers without a restart once there is
-// space.
+// The leader's disk, a tmpfs, fills up: either completely, or until the free space is below the reserve. The leader's
+// errors name the cause and the path. The other nodes keep accepting changes. The full node keeps forwarding events,
+// and recovers without a restart once there is space.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	needs.Root(t, "a small file system")
@@ -59,7 +59,7 @@ func diskFull(t *testing.T, left int) {
 		t.Errorf("a change on the full node: exit %d, %s", r.Exit, r.Stderr)
 	}
 	if _, text := floetest.Get(full.HTTP(), "/metrics"); left > 0 && (!strings.Contains(text, "floe_disk_full 1") || !strings.Contains(text, "floe_store_failed 0")) {
-		t.Errorf("metrics:\n%s", text)
+		t.Errorf("want floe_disk_full 1 and floe_store_failed 0 in the metrics:\n%s", text)
 	}
 	if err := os.Remove(filepath.Join(full.Dir, "filler")); err != nil {
 		t.Fatal(err)
@@ -88,7 +88,8 @@ func mountSmall(t *testing.T, dir string) {
 	})
 }
 
-// fillLeaving fills the file system except for left bytes, which it reserves first and frees afterwards.
+// fillLeaving fills the file system until only the given number of bytes is free. It reserves that space first, and
+// releases it after filling the rest.
 func fillLeaving(t *testing.T, dir string, left int) {
 	t.Helper()
 	spare := filepath.Join(dir, "spare")

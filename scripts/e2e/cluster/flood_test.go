@@ -20,7 +20,7 @@ import (
 // flat, and the log stays short.
 func TestGarbageFloodDoesNotAffectClients(t *testing.T) {
 	t.Parallel()
-	b := newBystander(t)
+	b := startNodeWithClient(t)
 	var flood sync.WaitGroup
 	var made atomic.Int64
 	at := listeners(b.n)
@@ -77,7 +77,8 @@ func sendGarbage(address string) bool {
 }
 
 // BenchmarkBesideFlood measures a client's call latency with and without 2000 slow connections, which are spread over
-// the ports. Half of them are idle, and half send a byte now and then. The guarantee is a p99-ratio of at most 2.
+// the ports. Half of them are idle, and half send a byte now and then. floe guarantees that they at most double the
+// 99th percentile (the metric p99-ratio).
 func BenchmarkBesideFlood(b *testing.B) {
 	n := floetest.StartNode(b, "n1")
 	conn, err := ice.Dial(n.Ice(), 5*time.Second)
@@ -150,7 +151,8 @@ func trickle(b *testing.B, messages map[string]string, count int) (end func()) {
 	}
 }
 
-// drip keeps a connection open. It returns true if the connection breaks, and false once over is closed.
+// drip keeps a connection open, and sends message one byte at a time if talks is set. It returns true if the connection
+// breaks, and false once the over channel is closed.
 func drip(c net.Conn, message string, talks bool, over <-chan struct{}) bool {
 	defer c.Close()
 	tick := time.NewTicker(2 * time.Second)

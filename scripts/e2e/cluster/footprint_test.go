@@ -44,8 +44,8 @@ func TestMemoryFootprintStaysWithinLimits(t *testing.T) {
 	if idle > 30*mb {
 		t.Errorf("an idle node takes %.1f MB", float64(idle)/mb)
 	}
-	// Listing the topics leaves up to 16 MiB of garbage, depending on when the
-	// collector last ran. scripts/bench holds the target without this allowance.
+	// Listing the topics leaves up to 16 MiB of garbage, depending on when the collector last ran, so the limit allows
+	// for that. scripts/bench checks the 60 MB target without this allowance.
 	if settled > (60+16)*mb {
 		t.Errorf("10 000 topics take %.1f MB", float64(settled)/mb)
 	}

@@ -40,7 +40,7 @@ func roundTrip(t *testing.T, address string, r *http.Request) string {
 	return fmt.Sprintf("%d %s", answer.StatusCode, text)
 }
 
-func TestLoopbackListenersCheckTheHost(t *testing.T) {
+func TestLoopbackListenersRefuseForeignHostHeader(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1", "--nbi", ":3800", "--metrics", ":7481", "--allow-host", "a.test, b.test", "--rtg-published", "rtg.test:1", "--ice-published", "tcp -h ice.test -p 1")
 	get := func(host, port, path string) string {
@@ -51,11 +51,11 @@ func TestLoopbackListenersCheckTheHost(t *testing.T) {
 	for port, path := range map[string]string{floetest.HTTPPort: "/v1/backup", "3800": "/ric/v1/getdebuginfo", "7481": "/metrics"} {
 		for _, host := range []string{n.IP, "localhost", own, "b.test", "rtg.test", "ice.test"} {
 			if got := get(host, port, path); got[:3] != "200" {
-				t.Errorf("%s%s: %s", host, path, got)
+				t.Errorf("GET %s%s = %s, want 200", host, path, got)
 			}
 		}
 		if got := get("other.test", port, path); got[:3] != "403" || !strings.Contains(got, "--allow-host") {
-			t.Errorf("other.test%s: %.100q", path, got)
+			t.Errorf("GET other.test%s = %.100q, want 403 with a hint at --allow-host", path, got)
 		}
 	}
 	n.Must("token", "add", "root", "--role", "cluster")

@@ -13,7 +13,8 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-// Thirty C++ clients subscribe through a proxy that names all three nodes, from the moment at which one of them breaks.
+// One of three nodes is impaired. Immediately afterwards, thirty C++ clients subscribe through a proxy that lists all
+// three nodes.
 func TestIceClientsSurviveAnImpairedNode(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

@@ -14,7 +14,8 @@ import (
 	"floe/transport/http/client"
 )
 
-// A large table and a large MEID map load beside other changes, and survive a crash. Times and memory are only logged.
+// A large table and a large MEID map are loaded while other changes are being made, and survive a crash. Times and
+// memory are only logged.
 func TestLargeRouteTablesLoadAndSurviveCrash(t *testing.T) {
 	t.Parallel()
 	entries := 20_000

@@ -22,10 +22,10 @@ func TestNodeThatLeftCanRejoin(t *testing.T) {
 	leader := c.WaitLeader()
 	gone := c.Followers()[0]
 	if out := gone.Must("leave"); !strings.Contains(out, "left") {
-		t.Errorf("leave says %q", out)
+		t.Errorf("output of leave = %q, want it to contain \"left\"", out)
 	}
 	if o := gone.AwaitEnd(); o.Exit != 0 {
-		t.Errorf("after leave: %v", o)
+		t.Errorf("after leave: %v, want exit 0", o)
 	}
 	c.WaitVoters(2)
 	term := leader.WaitAnswering().Term
@@ -36,7 +36,7 @@ func TestNodeThatLeftCanRejoin(t *testing.T) {
 		t.Errorf("problems of a node that left: %v", s.Problems)
 	}
 	if code, body := floetest.Get(gone.HTTP(), "/readyz"); code != 503 || !strings.Contains(body, "left") {
-		t.Errorf("/readyz %d %q", code, body)
+		t.Errorf("GET /readyz = %d %q, want 503 and \"left\"", code, body)
 	}
 	wantExit(t, gone.Floe("leave"), 4, "left")
 	wantExit(t, gone.Floe("create", "x"), 4, "left")
@@ -99,7 +99,7 @@ func TestLastNodeCannotLeave(t *testing.T) {
 	c.WaitVoters(3)
 	for _, n := range c.Nodes {
 		if got := topicNames(t, n); !slices.Equal(got, []string{"kept"}) {
-			t.Errorf("%s: topics %v", n.ID, got)
+			t.Errorf("%s: topics = %v, want kept", n.ID, got)
 		}
 	}
 }
@@ -130,7 +130,8 @@ func TestChangesContinueWhileNodesLeave(t *testing.T) {
 	}
 }
 
-// This removes nodes that are unknown, offline, not seen since a restart, and online. Without quorum, removal fails.
+// The test removes an unknown node, an offline node, a node that has not been seen since a restart, and an online node.
+// Without quorum, removal fails.
 func TestRemoveHandlesOnlineOfflineAndUnknownNodes(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 5, "--timing", "wan") // so that a slow machine causes no election
@@ -168,7 +169,7 @@ func TestRemoveHandlesOnlineOfflineAndUnknownNodes(t *testing.T) {
 	// Two voters are left. Once one is down, changes and removals fail for lack of quorum.
 	other := slices.DeleteFunc(c.Followers(), func(n *floetest.Node) bool { return n == online || n == offline || n == leader })
 	if len(other) != 1 {
-		t.Fatalf("%d followers left", len(other))
+		t.Fatalf("%d followers left, want 1", len(other))
 	}
 	other[0].Kill()
 	leader.WaitStatus("without leader", func(s api.Status) bool { return s.Leader == "" })
@@ -194,7 +195,7 @@ func TestRemoveThatWouldLoseQuorum(t *testing.T) {
 	leader.Must("create", "fine")
 }
 
-// Every leadership transfer finishes in time, with either the target or the old leader in charge.
+// Every leadership transfer finishes in time. Afterwards either the target or the old leader is the leader.
 func TestTransferMovesLeadershipOrFailsInTime(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3, "--timing", "wan") // so that a slow machine causes no election
@@ -320,7 +321,7 @@ func TestNewNodeCanReuseDeadNodesAddress(t *testing.T) {
 		return r[old.ID] == "unreachable" && (r["renamed"] == "follower" || r["renamed"] == "leader")
 	})
 	if len(s.Members) != 4 {
-		t.Errorf("members %v", s.Members)
+		t.Errorf("members = %v, want 4", s.Members)
 	}
 	leader.Must("remove", old.ID)
 	c.WaitVoters(3)

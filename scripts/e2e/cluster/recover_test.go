@@ -12,8 +12,9 @@ import (
 	"floe/transport/http/api"
 )
 
-// Only one of three nodes survives. An invalid or unconfirmed "floe recover" changes nothing. A valid one makes the
-// survivor leader with all its data. The lost nodes learn that they were removed, and can join again once emptied.
+// Only one of three nodes survives. An invalid or unconfirmed "floe recover" changes nothing. A valid command makes the
+// survivor the leader, with all its data. The lost nodes learn that they were removed, and can join again after their
+// data is deleted.
 func TestRecoverAfterLostMajority(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
@@ -41,16 +42,16 @@ func TestRecoverAfterLostMajority(t *testing.T) {
 		}
 	}
 	if o := floetest.Floe(t, "recover", "--data", n.Dir, "--members", "n1="+n.Peer(), "--yes"); o.Exit != 0 || !strings.Contains(o.Stdout, "backup-before-recover-") {
-		t.Fatalf("recover: %v", o)
+		t.Fatalf("recover: %v, want exit 0 and the name of the backup", o)
 	}
 	n.Start("--join", c.Peers()) // the flags from its unit file are unchanged
 	n.WaitReady()
 	checkHasTopics(t, n, made.acked)
 	if got := n.Must("links"); !strings.Contains(got, "with cost -3") {
-		t.Errorf("links: %s", got)
+		t.Errorf("links = %s, want a link with cost -3", got)
 	}
 	if s := n.MustStatus(); s.Leader != "n1" || len(s.Members) != 1 {
-		t.Errorf("status %+v", s)
+		t.Errorf("status = %+v, want n1 as the leader and only member", s)
 	}
 	n.Must("create", "after")
 
@@ -123,7 +124,7 @@ func listing(t *testing.T, dir string) map[string]string {
 }
 
 // "floe recover" needs --data, and exactly one of --members and --skip.
-func TestRecoverUsage(t *testing.T) {
+func TestRecoverRejectsInvalidFlags(t *testing.T) {
 	t.Parallel()
 	wantExit(t, floetest.Floe(t, "recover", "--members", "n1=h:1"), 2, "needs --data")
 	wantExit(t, floetest.Floe(t, "recover", "--data", "d"), 2, "either --members or --skip")

@@ -35,7 +35,8 @@ func spoolNodes(t *testing.T) (west, east *floetest.Node) {
 	return west, east
 }
 
-// writeSpool saves the backlogs of an unreachable subscriber and of a link to a stopped cluster, by a clean stop.
+// writeSpool creates the spool fixture. It builds up two backlogs, for an unreachable subscriber and for a link to a
+// stopped cluster. It then stops the node cleanly, which saves them to disk.
 func (r release) writeSpool(t *testing.T) {
 	west, east := spoolNodes(t)
 	for n, topic := range map[*floetest.Node]string{west: "A", east: "B"} {
@@ -53,7 +54,7 @@ func (r release) writeSpool(t *testing.T) {
 	pack(t, r.spool(), fmt.Sprintf("%d events for subscriber A, and for the link to east/B\n", spoolEvents), west, east)
 }
 
-// publishNumbered publishes the events from to to-1 on topic A.
+// publishNumbered publishes the events with numbers in the range [from, to) on topic A.
 func publishNumbered(t *testing.T, n *floetest.Node, from, to int) {
 	t.Helper()
 	conn := harness.DialIce(t, n)

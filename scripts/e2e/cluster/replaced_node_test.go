@@ -11,7 +11,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// A volume is mounted late: the node has rejoined without it, and then starts with it.
+// A node's data volume is mounted late. The node first rejoins with an empty data directory, and is then restarted with
+// its old data.
 func TestReplacedDataDirectoryExitsAndLosesNoChange(t *testing.T) {
 	t.Parallel()
 	c := floetest.NewCluster(t, 3, "--rejoin", "--bootstrap-expect", "3")
@@ -43,7 +44,7 @@ func TestReplacedDataDirectoryExitsAndLosesNoChange(t *testing.T) {
 	replaced.WaitStatus("a voter again", func(s api.Status) bool { return floetest.Voters(s) == 3 && s.AppliedIndex > 0 && len(s.Problems) == 0 })
 }
 
-func TestDepartedMembersLeaveNoDescriptors(t *testing.T) {
+func TestDepartedMembersLeakNoFileDescriptors(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 1)
 	leader := c.Nodes[0]

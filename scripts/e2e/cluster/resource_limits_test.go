@@ -122,7 +122,7 @@ func TestStalledStreamsStayWithinCgroupMemoryLimit(t *testing.T) {
 	t.Parallel()
 	group := newCgroup(t, "memory")
 	const queues = 24 // each holds up to 2 MiB
-	b := newBystander(t, "--queue-bytes", "2MiB")
+	b := startNodeWithClient(t, "--queue-bytes", "2MiB")
 	limit := b.rss + 64*mb
 	group.limitMemory(t, limit)
 	group.add(t, b.n)

@@ -28,7 +28,7 @@ func TestNodeRestartsAtNewAddress(t *testing.T) {
 			return addressOf(s, moved.ID) == moved.Peer() && floetest.Roles(s)[moved.ID] == "follower"
 		})
 		if len(s.Members) != 3 {
-			t.Errorf("%s sees %v", n.ID, s.Members)
+			t.Errorf("members at %s = %v, want 3", n.ID, s.Members)
 		}
 		if out := n.Must("members", "--json"); strings.Contains(out, old) {
 			t.Errorf("%s still names %s: %s", n.ID, old, out)
@@ -71,7 +71,7 @@ func TestAllNodesRestartAtNewAddresses(t *testing.T) {
 				t.Errorf("%s: topics now %s, before %s", n.ID, got, before)
 			}
 			if got := n.Must("links"); got != "A to B with cost -3\n" {
-				t.Errorf("%s: links %q", n.ID, got)
+				t.Errorf("%s: links = %q, want A to B with cost -3", n.ID, got)
 			}
 		}
 	}
@@ -84,7 +84,7 @@ func topicsJSON(t *testing.T, n *floetest.Node) string {
 	return n.Must("topics", "--json")
 }
 
-func TestMajorityRestarts(t *testing.T) {
+func TestTopicsSurviveRestartOfMajority(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	c.Nodes[0].Must("create", "kept")
@@ -97,7 +97,7 @@ func TestMajorityRestarts(t *testing.T) {
 	c.WaitVoters(3)
 	for _, n := range c.Nodes {
 		if got := topicNames(t, n); !slices.Equal(got, []string{"kept"}) {
-			t.Errorf("%s: topics %v", n.ID, got)
+			t.Errorf("%s: topics = %v, want kept", n.ID, got)
 		}
 	}
 }
@@ -124,7 +124,7 @@ func TestCutOffNodeServesItsLastState(t *testing.T) {
 	floetest.CheckTime(t, "create without quorum", o.Took, 20*time.Second)
 	o = survivor.Floe("topics", "--stale")
 	if o.Exit != 0 || o.Stdout != "first\nlast\n" || !strings.Contains(o.Stderr, survivor.ID) {
-		t.Errorf("topics --stale: %v", o)
+		t.Errorf("topics --stale: %v, want both topics and a note that names the node", o)
 	}
 	if code, body := floetest.Get(survivor.HTTP(), "/readyz"); code != 503 || !strings.Contains(body, "leader") {
 		t.Errorf("/readyz %d %q, want 503 and the reason", code, body)

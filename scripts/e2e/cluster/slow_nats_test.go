@@ -90,7 +90,7 @@ func TestStopCountsEventsUndeliveredOverSlowLink(t *testing.T) {
 	s.publish(count)
 	s.publisher.Close()
 	if exited, err := s.near.Stop(floetest.Patience); !exited || err != nil {
-		t.Fatalf("exited: %v, %v", exited, err)
+		t.Fatalf("Stop = %v, %v, want true, nil", exited, err)
 	}
 	log, err := os.ReadFile(s.near.Log())
 	s.must(err)

@@ -53,8 +53,8 @@ func (s *slowLab) must(errs ...error) {
 	}
 }
 
-// slowDown lets 2 Mbit/s leave each node, and delays packets to and from the
-// far node by 100 ms each way.
+// slowDown limits each node's outgoing traffic to 2 Mbit/s. It also delays packets to and from one node, s.far, by 100
+// ms each way.
 func (s *slowLab) slowDown() {
 	far, delay := []string{s.far.Name}, lab.Quality{Delay: 100 * time.Millisecond}
 	s.must(s.Spoil("to", s.Names(), far, delay), s.Spoil("from", far, s.Names(), delay))
@@ -130,7 +130,7 @@ func (s *slowLab) measure(work func()) {
 	}
 }
 
-func TestSlowLineCatchUp(t *testing.T) {
+func TestFollowerCatchesUpOverSlowLine(t *testing.T) {
 	for name, meids := range map[string]int{"entries": 100_000, "snapshot": 300_000} {
 		t.Run(name, func(t *testing.T) {
 			s := newSlowLab(t)
@@ -143,8 +143,9 @@ func TestSlowLineCatchUp(t *testing.T) {
 	}
 }
 
-// One entry of 3 MB goes to the leader and back, and the majority depends on it.
-func TestSlowLineForwardedChange(t *testing.T) {
+// A follower forwards a 3 MB entry to the leader, which replicates it back. The entry cannot commit without that
+// follower.
+func TestLargeForwardedChangeCommitsOverSlowLine(t *testing.T) {
 	s := newSlowLab(t)
 	script := s.file("", 12_000, func(i int) string { return fmt.Sprintf("create t%0239d", i) }, "")
 	s.slowDown()
@@ -153,7 +154,7 @@ func TestSlowLineForwardedChange(t *testing.T) {
 	s.measure(func() { s.floe(s.far, "apply", script) })
 }
 
-func TestSlowLineRestore(t *testing.T) {
+func TestBackupRestoresOverSlowLine(t *testing.T) {
 	source, backup := newSlowLab(t), filepath.Join(t.TempDir(), "backup")
 	source.loadMEIDs(source.leader, 100_000)
 	source.floe(source.leader, "backup", backup)

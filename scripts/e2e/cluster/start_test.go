@@ -39,7 +39,7 @@ func TestJoinThroughAnyNode(t *testing.T) {
 }
 
 // Three nodes start in every possible order. The last one starts only after the first two have found each other.
-func TestBootstrapExpectInAnyOrder(t *testing.T) {
+func TestBootstrapExpectFormsClusterInAnyStartOrder(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
@@ -168,7 +168,7 @@ func TestHealthAndReadinessProbesFollowNodeState(t *testing.T) {
 			t.Errorf("node %s: /readyz %d %q, want %d %q", n.ID, code, body, want, reason)
 		}
 		if code, body := floetest.Get(n.HTTP(), "/healthz"); code != 200 {
-			t.Errorf("node %s: /healthz %d %q", n.ID, code, body)
+			t.Errorf("node %s: GET /healthz = %d %q, want 200", n.ID, code, body)
 		}
 	}
 	first, second := c.Nodes[0], c.Nodes[1]
@@ -203,10 +203,10 @@ func TestJoinListMayNameSelfOrUnreachableNodes(t *testing.T) {
 		return strings.Contains(strings.Join(s.Problems, "\n"), "no answer from "+nowhere)
 	})
 	if s.Node != "lost" || s.ClusterID != "" {
-		t.Errorf("status %+v", s)
+		t.Errorf("status = %+v, want node lost without a cluster id", s)
 	}
 	if code, body := floetest.Get(lost.HTTP(), "/healthz"); code != 200 {
-		t.Errorf("/healthz %d %s", code, body)
+		t.Errorf("GET /healthz = %d %s, want 200", code, body)
 	}
 	if code, body := floetest.Get(lost.HTTP(), "/readyz"); code != 503 || body == "" {
 		t.Errorf("/readyz %d %q, want 503 and a reason", code, body)
@@ -217,7 +217,7 @@ func TestJoinListMayNameSelfOrUnreachableNodes(t *testing.T) {
 	late.IP = host
 	late.Start("--join", c.Peers())
 	c.Nodes = append(c.Nodes, late, lost)
-	c.WaitVoters(5) // lost kept retrying until a node appeared at that address
+	c.WaitVoters(5) // the node "lost" kept retrying until a node appeared at its --join address
 }
 
 func TestMalformedStartFlags(t *testing.T) {
@@ -310,7 +310,7 @@ func checkNoWildcardAdvertised(t *testing.T, n *floetest.Node) {
 	})
 }
 
-func TestTrafficReadiness(t *testing.T) {
+func TestReadyCommandWithTrafficFlagFollowsNodeState(t *testing.T) {
 	t.Parallel()
 	c := floetest.NewCluster(t, 3)
 	n := c.Nodes[0]

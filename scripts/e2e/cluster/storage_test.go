@@ -38,7 +38,7 @@ func TestProbesAreAnsweredWhileDataIsLoaded(t *testing.T) {
 		topics <- body
 	}()
 	if code, body := floetest.Get(n.HTTP(), "/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "loading") {
-		t.Errorf("/readyz: %d %s", code, body)
+		t.Errorf("GET /readyz = %d %s, want 503 and \"loading\"", code, body)
 	}
 	if err := os.WriteFile(path, identity, 0o600); err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func TestProbesAreAnsweredWhileDataIsLoaded(t *testing.T) {
 	}
 }
 
-func TestThousandReloads(t *testing.T) {
+func TestThousandReloadsUseBoundedDiskSpace(t *testing.T) {
 	needs.Soak(t, "long")
 	const routes = 20_000
 	var tables [2]string

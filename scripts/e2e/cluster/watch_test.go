@@ -214,7 +214,7 @@ func TestStatusFromAnyNode(t *testing.T) {
 	st := c.Nodes[2].WaitStatus("without a leader", func(s api.Status) bool { return s.Leader == "" && len(s.Problems) >= 2 })
 	for _, r := range st.Nodes {
 		if r.Answers != (r.ID == c.Nodes[2].ID) {
-			t.Errorf("node %s answers: %t", r.ID, r.Answers)
+			t.Errorf("node %s: Answers = %t, want true only for the third node", r.ID, r.Answers)
 		}
 	}
 	out := c.Nodes[2].Must("status")
@@ -360,7 +360,8 @@ func reportOf(s api.Status, of *floetest.Node) api.NodeReport {
 	return s.Nodes[i]
 }
 
-// statusRow runs "floe status" on queried, and returns the lag and the queued and dropped counts in the row of a node.
+// statusRow runs "floe status" on one node, and finds the row for the node given as of. It returns that row's lag, and
+// its queued and dropped counts.
 func statusRow(t *testing.T, queried, of *floetest.Node) (lag string, counts []string) {
 	t.Helper()
 	out := queried.Must("status")

@@ -57,12 +57,12 @@ func TestIceAccessByCertificate(t *testing.T) {
 		t.Errorf("over ssl without a certificate: exit %d, %q", exit, stderr)
 	}
 	if got := n.Must("topics"); got != "A\nB\n" {
-		t.Errorf("topics: %q", got)
+		t.Errorf("topics = %q, want A and B", got)
 	}
 
 	// The history names the client. Refusals appear in the log and the metrics.
 	if h := n.Must("history"); !strings.Contains(h, "cert:alice") {
-		t.Errorf("history: %s", h)
+		t.Errorf("history = %s, want it to name cert:alice", h)
 	}
 	n.WaitLog("request refused by --ice-allow")
 	if _, text := floetest.Get(n.HTTP(), "/metrics"); !strings.Contains(text, `floe_ice_requests_refused_total{what="change"} 3`) {
@@ -87,7 +87,7 @@ func TestIceSSLReloadsCertificates(t *testing.T) {
 	n.WaitReady()
 	before, after := sslProperties(dir+"/alice.crt", dir+"/alice.key", dir+"/ca.crt"), sslProperties(successor+"/alice.crt", successor+"/alice.key", successor+"/ca.crt")
 	if _, stderr, exit := peers.Admin(t, ssl, append(before, "create A")...); exit != 0 {
-		t.Fatalf("exit %d, %s", exit, stderr)
+		t.Fatalf("create over SSL: exit %d, %s, want exit 0", exit, stderr)
 	}
 	if _, _, exit := peers.Admin(t, ssl, append(after, "create B")...); exit != 1 {
 		t.Fatal("the new CA is trusted before the files were replaced")
@@ -108,6 +108,6 @@ func TestIceSSLReloadsCertificates(t *testing.T) {
 		return nil
 	})
 	if got := n.Must("topics"); got != "A\nB\n" {
-		t.Errorf("topics: %q", got)
+		t.Errorf("topics = %q, want A and B", got)
 	}
 }

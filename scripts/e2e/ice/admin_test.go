@@ -15,7 +15,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// icestormadmin accepts some of its keywords as topic names only in quotes. floe accepts any word unquoted.
+// icestormadmin requires quotes around topic names that equal some of its keywords. floe accepts any word without
+// quotes.
 func TestTopicsMayBeNamedLikeKeywords(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
@@ -49,13 +50,13 @@ func TestCommandsTimeOutOnUnresponsiveHosts(t *testing.T) {
 	for _, address := range []string{unresponsive, closed} {
 		o := floetest.Floe(t, "topics", "--addr", address)
 		if o.Exit != api.ExitUnreachable || !strings.Contains(o.Stderr, address) {
-			t.Errorf("%v", o)
+			t.Errorf("%v, want exit code ExitUnreachable and an error that names the address", o)
 		}
 		floetest.CheckTime(t, "giving up on "+address, o.Took, limit)
 	}
 	o := floetest.Floe(t, "create", "A", "--addr", unresponsive+","+closed+","+n.HTTP())
 	if o.Exit != 0 {
-		t.Errorf("%v", o)
+		t.Errorf("%v, want exit 0", o)
 	}
 	floetest.CheckTime(t, "reaching the third address", o.Took, limit)
 }
@@ -77,11 +78,11 @@ func TestIcestormadminReplicaCommandListsNodes(t *testing.T) {
 		}
 	}
 	if !strings.Contains(out, "replica count: 3\n") || len(coordinators) != 1 || strings.Count(out, "state:      normal\n") != 3 {
-		t.Errorf("replica:\n%s", out)
+		t.Errorf("want 3 replicas in state normal with one coordinator, got:\n%s", out)
 	}
 	leader := c.WaitLeader()
 	c.Followers()[0].Kill()
-	// The leader's group shrinks from two other nodes to one.
+	// The leader now reports one other replica in its group, instead of two.
 	floetest.Eventually(t, floetest.Patience, func() error {
 		out := admin(t, harness.Service(leader), "replica")
 		if !regexp.MustCompile(`(?m)^\d: group:      \d$`).MatchString(out) {
@@ -99,12 +100,12 @@ func TestSeparatorsAndCommentsInScripts(t *testing.T) {
 	stock := floetest.StartNode(t, "n1")
 	_, stderr, exit := peers.AdminScript(t, harness.Service(stock).Manager, script)
 	if exit != 1 || !strings.Contains(stderr, "unknown command `#'") {
-		t.Errorf("stock: exit %d, %q", exit, stderr)
+		t.Errorf("icestormadmin: exit %d, %q, want exit 1 and an unknown command", exit, stderr)
 	}
 	native := floetest.StartNode(t, "n1")
 	o := floetest.FloeInput(t, script, "admin", "--addr", native.HTTP())
 	if o.Exit != 1 || !strings.Contains(o.Stderr, "#") || o.Stdout != "" {
-		t.Errorf("%v", o)
+		t.Errorf("%v, want exit 1, an error about #, and no output", o)
 	}
 	for command, text := range want {
 		for _, n := range []*floetest.Node{stock, native} {
@@ -122,10 +123,10 @@ func TestCreateReportsExistingTopics(t *testing.T) {
 	s := harness.Service(n)
 	admin(t, s, "create A")
 	if _, stderr, exit := peers.Admin(t, s.Manager, "create A"); exit != 1 || stderr != "error: topic `A' exists\n" {
-		t.Errorf("exit %d, %q", exit, stderr)
+		t.Errorf("create A: exit %d, %q, want exit 1 and an error that A exists", exit, stderr)
 	}
 	if _, stderr, exit := peers.Admin(t, s.Manager, "create D A E"); exit != 0 || stderr != "warning: topic `A' exists\n" {
-		t.Errorf("exit %d, %q", exit, stderr)
+		t.Errorf("create D A E: exit %d, %q, want exit 0 and a warning that A exists", exit, stderr)
 	}
 	if got, want := n.Must("topics"), "A\nD\nE\n"; got != want {
 		t.Errorf("topics: got %q, want %q", got, want)
@@ -139,13 +140,13 @@ func TestPipedAdminPrintsNoPrompts(t *testing.T) {
 	n.Must("create", "A", "B")
 	stdout, _, _ := peers.AdminScript(t, harness.Service(n).Manager, "topics\n")
 	if !strings.HasPrefix(stdout, "Ice ") || peers.Unprompted(stdout) != "A\nB\n" {
-		t.Errorf("stock: %q", stdout)
+		t.Errorf("output of icestormadmin = %q, want the banner, prompts, A and B", stdout)
 	}
 	if o := floetest.FloeInput(t, "topics\n", "admin", "--addr", n.HTTP()); o.Stdout != "A\nB\n" || o.Stderr != "" || o.Exit != 0 {
-		t.Errorf("%v", o)
+		t.Errorf("%v, want exit 0 and only A and B as output", o)
 	}
 	if got := harness.List[api.Topic](n, t, "topics"); len(got) != 2 || got[1].Name != "B" {
-		t.Errorf("json: %+v", got)
+		t.Errorf("topics as JSON = %+v, want A and B", got)
 	}
 }
 
@@ -164,11 +165,11 @@ func TestSubscriberListMarksLinks(t *testing.T) {
 		got[sub.Identity] = sub.Link
 	}
 	if len(got) != 2 || !got["IceStorm/topic.B"] || got["s1"] {
-		t.Errorf("links: %v", got)
+		t.Errorf("link flags of the subscribers = %v, want true for topic B and false for s1", got)
 	}
 	text := strings.Split(strings.TrimSpace(n.Must("subscribers", "A")), "\n")
 	if !slices.ContainsFunc(text, func(l string) bool { return strings.Contains(l, "IceStorm/topic.B") && strings.Contains(l, "link") }) {
-		t.Errorf("floe subscribers: %q", text)
+		t.Errorf("floe subscribers: %q, want topic B marked as a link", text)
 	}
 }
 
@@ -199,6 +200,6 @@ func TestIcestormadminWorksOverSSL(t *testing.T) {
 		t.Errorf("plain TCP to the SSL port: exit %d, %q, %q", exit, stdout, stderr)
 	}
 	if got := n.Must("topics"); got != "A\n" {
-		t.Errorf("topics %q", got)
+		t.Errorf("topics = %q, want A", got)
 	}
 }

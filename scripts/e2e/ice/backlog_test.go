@@ -27,7 +27,7 @@ func checkComplete(t *testing.T, sub *peers.Subscriber, topic string, events int
 	}
 }
 
-// publishKiB publishes events of 1 KiB with the numbers from to to-1, and waits until the node has them.
+// publishKiB publishes 1 KiB events with numbers in the range [from, to), and waits until the node has them.
 func publishKiB(t *testing.T, n *floetest.Node, from, to int) {
 	t.Helper()
 	want := harness.MustMetric(t, n, "floe_topic_published_total") + float64(to-from)
@@ -58,7 +58,7 @@ func TestPausedSubscribersGetEverythingAcrossARestart(t *testing.T) {
 		}
 	}
 	if out := n.Floe("subscribers"); !strings.Contains(out.Stderr, "backlog of ordered: 9899 queued") || strings.Contains(out.Stdout, "backlog") {
-		t.Errorf("subscribers: %v", out)
+		t.Errorf("subscribers: %v, want a backlog of 9899 events, reported only on stderr", out)
 	}
 
 	n.Stop()
@@ -116,7 +116,7 @@ func TestStalledSubscribersStayWithinTheMemoryBudget(t *testing.T) {
 }
 
 // The spool shares a small file system with the Raft log.
-func TestFullSpoolLeavesRaftItsDiskSpace(t *testing.T) {
+func TestFullSpoolLeavesDiskSpaceForRaftLog(t *testing.T) {
 	needs.Root(t, "a small file system")
 	t.Parallel()
 	const disk, events = 32 << 20, 40_000

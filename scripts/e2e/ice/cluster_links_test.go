@@ -64,7 +64,7 @@ func checkExactlyOnce(t *testing.T, west *floetest.Node, events *collector, p pe
 	harness.WaitMetricEqual(t, west, 0, "floe_events_queued", `face="ice"`)
 	for _, reason := range []string{"queue_full", "doubtful", "refused"} {
 		if v := harness.MustMetric(t, west, "floe_events_dropped_total", `reason="`+reason+`"`); v != 0 {
-			t.Errorf("%v events dropped: %s", v, reason)
+			t.Errorf("%v events dropped for reason %s, want 0", v, reason)
 		}
 	}
 	if got, duplicates := events.count(); got != p.Acked || duplicates != 0 {
@@ -148,7 +148,7 @@ func TestAddingMovedClusterAgainKeepsLinks(t *testing.T) {
 	w := west.Nodes[0]
 	w.Must("clusters", "add", "east", east.Peers())
 	if got := w.Must("clusters", "list"); !strings.Contains(got, east.Nodes[0].Peer()) {
-		t.Errorf("clusters: %q", got)
+		t.Errorf("clusters = %q, want the new address of east", got)
 	}
 	peers.Publish(t, harness.Service(w), peers.CPP, "A", "--cost", "3")
 	if got, want := costs(sub.WaitEvents(1)), []string{"3"}; !slices.Equal(got, want) {

@@ -33,11 +33,11 @@ func TestPublisherFailsOverWhenItsNodeIsKilled(t *testing.T) {
 	// At most the call in flight may fail. Events that the node had acknowledged but not yet delivered are lost:
 	// normally a millisecond's worth, and up to 100 ms (20 events) on a busy machine.
 	if got.Errors > 1 {
-		t.Errorf("%d calls failed", got.Errors)
+		t.Errorf("%d calls failed, want at most 1", got.Errors)
 	}
 	events.waitFor(t, got.Acked-20)
 	if _, duplicates := events.count(); duplicates > 0 {
-		t.Errorf("%d duplicates", duplicates)
+		t.Errorf("%d duplicates, want 0", duplicates)
 	}
 }
 

@@ -147,7 +147,7 @@ func TestFilteredEventsDoNotDelayStop(t *testing.T) {
 		t.Errorf("at the IceStorm: got %v, want %v", got, want)
 	}
 	if got := here.Events(); len(got) > 0 {
-		t.Errorf("at floe: %v", costs(got))
+		t.Errorf("costs of the events at floe = %v, want no events", costs(got))
 	}
 }
 
@@ -159,7 +159,8 @@ func TestGraphChangeAppliesToNextEventOnAnyNode(t *testing.T) {
 		if len(wrong) == 0 {
 			return
 		}
-		// A node that the machine starves for a second is not healthy, and the leader stops waiting for it.
+		// If a busy machine stalls a node for a second, the leader treats that node as unhealthy and stops waiting for
+		// it. So retry after a slow run.
 		if slowest < 500*time.Millisecond || tries == 3 {
 			t.Fatalf("with a slowest change of %v: %q", slowest, wrong)
 		}

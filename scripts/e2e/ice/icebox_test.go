@@ -124,8 +124,8 @@ func TestTransientKeepsPersistentState(t *testing.T) {
 	awaitTopics(t, harness.Service(n), "kept")
 }
 
-// sslIdentities returns the IceSSL arguments for certificates of one CA, none of
-// which names the address at which it is used.
+// sslIdentities creates certificates from one CA, and returns a function that gives the IceSSL arguments for each name.
+// No certificate contains the IP address at which it is used.
 func sslIdentities(t *testing.T, names ...string) func(name string) []string {
 	dir := t.TempDir()
 	at := func(file string) string { return filepath.Join(dir, file) }
@@ -180,7 +180,8 @@ func TestIceBoxAdminObject(t *testing.T) {
 			"subscribers IceStorm-A current=1 delivered=3\nsubscribers IceStorm-B current=1 delivered=3"
 		for _, encoding := range []string{"1.0", "1.1"} {
 			floetest.Eventually(t, floetest.Patience, func() error {
-				// IceStorm counts a batch that crosses a link as one, so only its first line is certain.
+				// IceStorm counts a batch of events that crosses a link as one event, so only the first line of the
+				// metrics is predictable.
 				got := peers.Metrics(t, facet("IceBox.Service.IceStorm.Metrics -e "+encoding), "All")
 				if first, _, _ := strings.Cut(want, "\n"); got != want && (program != "icebox" || !strings.HasPrefix(got, first)) {
 					return fmt.Errorf("encoding %s:\n%s", encoding, got)
@@ -191,7 +192,7 @@ func TestIceBoxAdminObject(t *testing.T) {
 		failsWith(t, "FacetNotExist", s, "call", facet("Process"), "shutdown")
 		peers.Run(t, "iceboxadmin", "--IceBoxAdmin.ServiceManager.Proxy="+facet("IceBox.ServiceManager"), "shutdown")
 		if exit := box.Wait(); exit != 0 {
-			t.Errorf("exit code %d", exit)
+			t.Errorf("exit code %d, want 0", exit)
 		}
 	})
 }
@@ -225,7 +226,8 @@ func TestReplicaFilesFormOneCluster(t *testing.T) {
 	})
 }
 
-// A publisher proxy from before the adapters were separate names the topic manager's port.
+// A publisher proxy that was issued while both adapters shared one port points to the topic manager's port. It must
+// keep working.
 func TestOldPublisherProxiesWorkAfterAdaptersAreSeparated(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")

@@ -87,13 +87,13 @@ func TestLinkToATopicWithoutALinkProxyIsRefused(t *testing.T) {
 		_, proxy := peers.ForeignTopic(t, answer)
 		lines, exit := peers.Call(t, s, "link", "A", proxy, "0")
 		if exit != 1 || !strings.HasPrefix(lines[len(lines)-1], "error ") {
-			t.Errorf("%s: exit %d, %q", answer, exit, lines)
+			t.Errorf("%s: exit %d, %q, want exit 1 and an error", answer, exit, lines)
 		}
 		if got := n.Must("links"); got != "" {
 			t.Errorf("%s: a link was made: %q", answer, got)
 		}
 		if got := call(t, s, "subscribers", "A"); !slices.Equal(got, []string{"done"}) {
-			t.Errorf("%s: subscribers: %q", answer, got)
+			t.Errorf("%s: subscribers = %q, want none", answer, got)
 		}
 	}
 	foreign, proxy := peers.ForeignTopic(t, "self")

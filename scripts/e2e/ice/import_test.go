@@ -157,13 +157,13 @@ func TestImportOfIceStormDatabaseKeepsGraphAndSubscribers(t *testing.T) {
 	n := c.Nodes[0]
 	database := filepath.Join(dir, "0")
 	if got := n.Must("import", "icestorm", "--check", database); !strings.HasSuffix(got, "it would make 1011 topics, 1021 links, 1026 subscribers\n") {
-		t.Fatalf("check: ...%s", got[max(0, len(got)-200):])
+		t.Fatalf("check: ...%s, want 1011 topics, 1021 links, 1026 subscribers", got[max(0, len(got)-200):])
 	}
 	if got := n.Must("topics"); got != "" {
 		t.Fatalf("--check made topics: %.100q", got)
 	}
 	if got := n.Must("import", "icestorm", database); got != "imported: 1011 topics, 1021 links, 1026 subscribers\n" {
-		t.Fatalf("import: %s", got)
+		t.Fatalf("import: %s, want 1011 topics, 1021 links, 1026 subscribers", got)
 	}
 	c.WaitSame()
 	s := harness.Service(n)
@@ -181,7 +181,7 @@ func TestImportOfIceStormDatabaseKeepsGraphAndSubscribers(t *testing.T) {
 			slices.Sort(got)
 		}
 		if !slices.Equal(got, []int{0, 1, 2}) {
-			t.Errorf("%s: got events %v", topic, got)
+			t.Errorf("%s: got events %v, want [0 1 2]", topic, got)
 		}
 	}
 	if o := n.Floe("import", "icestorm", database); o.Exit != 0 || o.Stdout != "no change\n" || o.Stderr != "" {
@@ -220,10 +220,10 @@ func TestImportFromRunningIceStormOmitsSubscribers(t *testing.T) {
 		t.Errorf("with a subscriber: %v", o)
 	}
 	if got := n.Must("import", "icestorm", "--from", storm.Manager, "--leave-out"); got != "imported: 2 topics, 1 link, 0 subscribers\n" {
-		t.Errorf("import: %s", got)
+		t.Errorf("import: %s, want 2 topics, 1 link, 0 subscribers", got)
 	}
 	if got := n.Must("links"); got != "A to B with cost -3\n" {
-		t.Errorf("links: %s", got)
+		t.Errorf("links: %s, want A to B with cost -3", got)
 	}
 }
 
@@ -243,7 +243,7 @@ func TestMigrationWithRunningPublishersLosesNoEvents(t *testing.T) {
 
 	n := floetest.StartNode(t, "n1")
 	if got := n.Must("import", "icestorm", filepath.Join(dir, "0")); got != "imported: 2 topics, 1 link, 2 subscribers\n" {
-		t.Fatalf("import: %s", got)
+		t.Fatalf("import: %s, want 2 topics, 1 link, 2 subscribers", got)
 	}
 	s := harness.Service(n)
 	moves.Stop()
@@ -278,7 +278,7 @@ func checkAllEvents(t *testing.T, name string, sub *peers.Subscriber, publisher 
 		return nil
 	})
 	if p.Errors > 0 || len(got) != p.Count {
-		t.Errorf("%s: publisher %d: %+v, %d events", name, publisher, p, len(got))
+		t.Errorf("%s: publisher %d: %+v, %d events, want all events and no errors", name, publisher, p, len(got))
 	}
 	for i, seq := range got {
 		if seq != i {
@@ -305,10 +305,10 @@ func TestNodeReplacesIceStormUsingItsPropertiesFile(t *testing.T) {
 	harness.WriteFile(t, config, text)
 	n := floetest.StartNode(t, "n1", "--ice-config", config)
 	if got := n.Must("import", "icestorm", config); got != "imported: 2 topics, 1 link, 1 subscriber\n" {
-		t.Fatalf("import: %s", got)
+		t.Fatalf("import: %s, want 2 topics, 1 link, 1 subscriber", got)
 	}
 	if got := admin(t, storm.Service, "links"); got != "A to B with cost 5\n" {
-		t.Errorf("links: %q", got)
+		t.Errorf("links: %q, want A to B with cost 5", got)
 	}
 	peers.Publish(t, storm.Service, peers.CPP, "A", "--cost", "5")
 	sub.WaitEvents(1)
@@ -365,7 +365,7 @@ func TestMigrationOverBridgeLosesNoEvents(t *testing.T) {
 		})
 	}
 	if got := n.Must("import", "bridge", "--undo", storm.Manager); got != "1 topic is in both; 2 links removed\n" {
-		t.Errorf("undo: %q", got)
+		t.Errorf("undo: %q, want 1 shared topic and 2 links removed", got)
 	}
 	if here, there := n.Must("links"), admin(t, storm.Service, "links"); here+there != "" {
 		t.Errorf("links are left: %q, %q", here, there)
@@ -384,17 +384,18 @@ func TestBridgeUndoWorksAfterIceStormIsGone(t *testing.T) {
 	storm.Kill()
 	o := n.Floe("import", "bridge", "--undo", storm.Manager)
 	if o.Exit != 0 || o.Stdout != "2 links of this cluster removed\n" || !strings.Contains(o.Stderr, "note: IceStorm/TopicManager is unreachable") {
-		t.Errorf("undo: %v", o)
+		t.Errorf("undo: %v, want 2 links removed, and a note that IceStorm is unreachable", o)
 	}
 	if got := n.Must("links"); got != "A to B with cost 0\n" {
-		t.Errorf("links: %q", got)
+		t.Errorf("links: %q, want A to B with cost 0", got)
 	}
 	if o := n.Floe("import", "bridge", "--undo", storm.Manager); o.Exit != api.ExitRefused || !strings.Contains(o.Stderr, "no link of this cluster leads there") {
-		t.Errorf("once more: %v", o)
+		t.Errorf("second undo: %v, want a refusal because no link is left", o)
 	}
 }
 
-// A topic's link to itself has the same identity as the bridge link would have, so the bridge must not touch it.
+// The bridge's link to IceStorm would have the same target identity as a topic's link to itself. The bridge must not
+// replace or remove the existing link.
 func TestBridgeRefusesTopicLinkedToItself(t *testing.T) {
 	t.Parallel()
 	storm := peers.IceStorm(t)
@@ -402,10 +403,10 @@ func TestBridgeRefusesTopicLinkedToItself(t *testing.T) {
 	n := floetest.StartNode(t, "n1")
 	n.Must("create", "A")
 	if o := n.Floe("import", "bridge", storm.Manager, "A"); o.Exit != api.ExitRefused || !strings.Contains(o.Stderr, "leads elsewhere") {
-		t.Errorf("bridge: %v", o)
+		t.Errorf("bridge: %v, want a refusal because the link leads elsewhere", o)
 	}
 	n.Must("import", "bridge", "--undo", storm.Manager)
 	if got := admin(t, storm.Service, "links"); got != "A to A with cost 3\n" {
-		t.Errorf("links: %q", got)
+		t.Errorf("links: %q, want A to A with cost 3", got)
 	}
 }

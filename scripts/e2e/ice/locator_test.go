@@ -104,7 +104,7 @@ func TestNodesRegisterAtAnIceGridRegistry(t *testing.T) {
 		for _, id := range []string{"floe-n1", "floes"} {
 			s := withLocator(peers.Service{Manager: "IceStorm/TopicManager @ " + id}, r.Locator)
 			if got := admin(t, s, "topics"); got != "A\n" {
-				t.Errorf("topics @ %s: %q", id, got)
+				t.Errorf("topics @ %s: %q, want A", id, got)
 			}
 		}
 	}

@@ -41,7 +41,7 @@ func call(t testing.TB, s peers.Service, words ...string) []string {
 	t.Helper()
 	lines, exit := peers.Call(t, s, words...)
 	if exit != 0 {
-		t.Fatalf("%q: %q", words, lines)
+		t.Fatalf("icepeer %q failed: %q", words, lines)
 	}
 	return lines
 }

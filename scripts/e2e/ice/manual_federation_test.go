@@ -75,7 +75,7 @@ func identities(t *testing.T, n *floetest.Node) map[string]string {
 		}
 	}
 	if out["A topic"] != "IceStorm/topic.A" || out["C publisher"] != "IceStorm/C.publish" || out["B link"] != "IceStorm/B.link" {
-		t.Errorf("%s: identities: %v", n.ID, out)
+		t.Errorf("%s: identities: %v, want IceStorm's naming scheme", n.ID, out)
 	}
 	return out
 }

@@ -45,7 +45,7 @@ func TestTenThousandTopicsOnThreeNodes(t *testing.T) {
 			t.Errorf("%s: icestormadmin lists %d topics", n.ID, strings.Count(got, "\n"))
 		}
 		if got := harness.List[api.Topic](n, t, "topics"); len(got) != len(want) {
-			t.Errorf("%s: %d topics", n.ID, len(got))
+			t.Errorf("%s: %d topics, want %d", n.ID, len(got), len(want))
 		}
 	}
 	// The proxies in such a long list have fewer endpoints, but still work.

@@ -34,11 +34,11 @@ func TestHTTPAndIceClientsExchangeEvents(t *testing.T) {
 	pub.Stop()
 	lines := strings.Split(strings.TrimSpace(o.Stdout), "\n")
 	if o.Exit != 0 || len(lines) != 3 {
-		t.Fatalf("%v", o)
+		t.Fatalf("%v, want exit 0 and 3 lines", o)
 	}
 	for _, line := range lines {
 		if !strings.Contains(line, `"cost":4`) || !strings.Contains(line, `"operation":"mark"`) || !strings.Contains(line, `"topic":"B"`) {
-			t.Errorf("floe sub: %s", line)
+			t.Errorf("floe sub: %s, want cost 4, operation mark and topic B", line)
 		}
 	}
 

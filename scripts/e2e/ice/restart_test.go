@@ -104,7 +104,7 @@ func TestSubscribeFailsWithoutQuorumAndWorksAfterwards(t *testing.T) {
 	failure := lines[len(lines)-1]
 	floetest.CheckTime(t, "the refusal", d, 25*time.Second)
 	if exit != 1 || !strings.Contains(failure, "1 of 3 voters reachable") && !strings.Contains(failure, "unknown") {
-		t.Errorf("after %v: exit %d, %q", d, exit, failure)
+		t.Errorf("after %v: exit %d, %q, want exit 1 for lack of quorum or an unknown outcome", d, exit, failure)
 	}
 	for _, n := range followers {
 		n.Signal(syscall.SIGCONT)

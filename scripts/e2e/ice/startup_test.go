@@ -80,7 +80,7 @@ func TestNodeTurnsClientsAwayUntilItHasJoined(t *testing.T) {
 	}
 	o := lost.Floe("pub", "A", "x")
 	if o.Exit != api.ExitUnreachable || o.Stderr != "error: no quorum: node lost is in no cluster yet; it is contacting "+late.Peer()+", and floe status shows the progress\n" {
-		t.Errorf("%v", o)
+		t.Errorf("%v, want a no-quorum error that names the --join address", o)
 	}
 	late.Start()
 	lost.WaitReady()

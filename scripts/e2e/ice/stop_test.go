@@ -51,7 +51,7 @@ func TestStalledClientsDoNotBlockDeliveryAtStop(t *testing.T) {
 // A subscriber that never replies delays a stop by at most --stop-timeout.
 func TestStopTimeoutLimitsWaitForHungSubscriber(t *testing.T) {
 	t.Parallel()
-	// The send timeout is so long that only the stop timeout can end the stop.
+	// The send timeout is so long that the shutdown can finish only through the stop timeout.
 	n := floetest.StartNode(t, "n1", "--stop-timeout", "4s", "--send-timeout", "1h")
 	s := harness.Service(n)
 	admin(t, s, "create A")

@@ -44,7 +44,7 @@ func TestMovedSubscriberMustUnsubscribeFirst(t *testing.T) {
 	for _, proxy := range []string{"s1 -t:tcp -h 127.0.0.1 -p 9", "s1 -o:tcp -h 127.0.0.1 -p 9", "s1 -f facet:tcp -h 127.0.0.1 -p 9"} {
 		lines, exit := peers.Call(t, n2, "subscribe", "A", proxy)
 		if exit != 1 || !strings.Contains(lines[len(lines)-1], "AlreadySubscribed") {
-			t.Errorf("%s: %q", proxy, lines)
+			t.Errorf("second subscription of %s = %q, want AlreadySubscribed", proxy, lines)
 		}
 	}
 	fresh := peers.Subscribe(t, n2, peers.CPP, "A", "--identity", "s1", "--mode", "oneway", "--again")
@@ -64,11 +64,11 @@ func TestFinderOnEveryNode(t *testing.T) {
 	c.WaitSame()
 	for _, n := range c.Nodes {
 		if stdout, stderr, exit := peers.Admin(t, n.Ice(), "topics"); stdout != "A\n" || exit != 0 {
-			t.Errorf("%s: exit %d, %q, %q", n.ID, exit, stdout, stderr)
+			t.Errorf("%s: exit %d, %q, %q, want exit 0 and topic A", n.ID, exit, stdout, stderr)
 		}
 		ids := call(t, harness.Service(n), "call", "IceStorm/Finder:"+harness.Endpoint("tcp", n.IP, floetest.IcePort), "ice_ids")
 		if text := fmt.Sprintf("%x", "::IceStorm::Finder"); !strings.Contains(ids[0], text) {
-			t.Errorf("%s: ice_ids: %q", n.ID, ids)
+			t.Errorf("%s: ice_ids: %q, want ::IceStorm::Finder", n.ID, ids)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func checkNATSNoResponders(c natsClient, subject string) {
 	c.must(err)
 	c.sub("$JS.>") // a subscriber must not turn the failure into a timeout
 	if _, err := js.AccountInfo(); !errors.Is(err, nats.ErrJetStreamNotEnabled) {
-		c.t.Errorf("JetStream call: %v", err)
+		c.t.Errorf("JetStream call: %v, want ErrJetStreamNotEnabled", err)
 	}
 }
 
@@ -101,7 +101,7 @@ func checkNATSQueueGroup(from, to natsClient, subject string) {
 	}
 }
 
-// checkNATSPublish requires that from was connected with the NoEcho option.
+// checkNATSPublish checks publishing from one client to another. The publishing client must have the NoEcho option.
 func checkNATSPublish(from, to natsClient, prefix, subject string) {
 	own, exact, star, tail := from.sub(subject), to.sub(subject), to.sub(prefix+".*"), to.sub(prefix+".>")
 	largest := strings.Repeat("x", int(from.MaxPayload()))

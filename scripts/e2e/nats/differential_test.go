@@ -31,8 +31,8 @@ func TestNATSBehavesLikeNATSServer(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			s := &natsScript{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), root: fmt.Sprint("s", seed)}
 			c.Nodes[1].Must("create", s.root+".a", s.root+".a.b", s.root+".b.b") // the other subjects are not topics
-			// Other nodes learn of an auto-unsubscribe with a delay, which would race with "no responders". Scripts
-			// that use both therefore run on one node.
+			// Other nodes learn of an auto-unsubscribe with a delay, so a "no responders" reply would depend on timing.
+			// Scripts that use both features therefore run on one node.
 			s.limits, s.noResponders = seed%3 != 1, seed%3 != 2
 			at := nodes
 			if s.limits && s.noResponders {

@@ -27,8 +27,8 @@ type natsFederation struct {
 	want, inGo []string
 }
 
-// A links to B at cost 0 and to C at cost 1. B links to D, which no event reaches: that would be a second hop.
-// Both NATS clients are given only the leader's address, and the leader is killed.
+// A links to B at cost 0 and to C at cost 1. B links to D, but no event from A reaches D, because an event crosses only
+// one link. Both NATS clients are given only the leader's address, and the leader is killed.
 func TestNATSFederationSurvivesKilledLeader(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t, withNATS)
@@ -67,7 +67,7 @@ func TestNATSFederationSurvivesKilledLeader(t *testing.T) {
 
 func (f *natsFederation) publish(round string, iceNode, rmrNode *floetest.Node) {
 	harness.SendTo(f.t, f.app, harness.RMRAddr(rmrNode), harness.Message(500, "rmr-"+round))
-	f.want = append(f.want, "A - rmr-"+round) // the route counts as its one hop
+	f.want = append(f.want, "A - rmr-"+round) // an RMR message that is routed to a topic crosses no link
 	peers.Publish(f.t, harness.Service(iceNode), peers.CPP, "A", "--op", "say", "--text", "ice-"+round, "--count", "3", "--cost", "2,1,0",
 		"--publisher-kind", "local")
 	for _, cost := range []string{"2", "1", "0"} {

@@ -85,7 +85,7 @@ func TestRemovedNodeDisconnectsClients(t *testing.T) {
 	}
 	for _, command := range []string{"pub A lost", "sub A"} {
 		if o := removed.Floe(strings.Fields(command)...); o.Exit != api.ExitUnreachable || !strings.Contains(o.Stderr, "no longer a member") {
-			t.Errorf("%s: %v", command, o)
+			t.Errorf("%s: %v, want an error that the node is no longer a member", command, o)
 		}
 	}
 	removed.Must("pub", "A", "delivered", "--addr", removed.HTTP()+","+member.HTTP())

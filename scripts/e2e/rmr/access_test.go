@@ -63,7 +63,7 @@ func TestRMRAccessByTypeAndAddress(t *testing.T) {
 	})
 
 	if status := n.Must("status"); !strings.Contains(status, "rmr-allow  "+rules+"\n") {
-		t.Errorf("status: %s", status)
+		t.Errorf("status: %s, want the rmr-allow rules", status)
 	}
 	var st api.Status
 	if err := json.Unmarshal([]byte(n.Must("status", "--json")), &st); err != nil || st.RMRAllow != rules {

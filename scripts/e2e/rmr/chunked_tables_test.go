@@ -44,8 +44,9 @@ func TestLargeTableIsSentInChunks(t *testing.T) {
 	waitTables(t, apps, routeTable(c.Running()[0]))
 }
 
-// If a node dies while it sends a chunked table, the application is left with a partial table. The next node starts
-// over, and must not provoke two responses to one message, after which a real application never responds again.
+// If a node dies while it sends a chunked table, the application is left with a partial table. The next node sends a
+// new table. No single message may make the application both refuse the old table and acknowledge the new one, because
+// a real application never responds again after that.
 func TestApplicationRecoversWhenNodeDiesMidTable(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t, "--rtg-chunk", "4096")
@@ -55,7 +56,8 @@ func TestApplicationRecoversWhenNodeDiesMidTable(t *testing.T) {
 	torn := apps[0]
 	waitTables(t, apps, routeTable(lives))
 	torn.StopReading(true)
-	// No other connection may bring a table until the application has read all that the dead node sent.
+	// Refuse new connections, so that no other table arrives until the application has read all that the dead node
+	// sent.
 	if err := torn.RefuseControl(true); err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func (c *routeChanger) change(ctx context.Context) error {
 
 func (c *routeChanger) host() string { return fmt.Sprintf("host-%d:4560", c.rand.IntN(40)) }
 
-// until changes routes until stop is closed, and once more after that.
+// until keeps changing routes until stop is closed, and then makes one last change.
 func (c *routeChanger) until(ctx context.Context, stop <-chan struct{}) error {
 	for {
 		if err := c.change(ctx); err != nil {
@@ -182,7 +182,8 @@ func TestNodesKilledAtRandomWhileRoutesChange(t *testing.T) {
 	t.Logf("%d rounds, %d changes; all 50 had the last change after it was acknowledged: %s; after the kill: %s",
 		len(s.sinceKill), s.op.n, medianAndMax(s.sinceChange), medianAndMax(s.sinceKill))
 	var quiet []time.Duration
-	// These changes are few, because each takes a second if a kill has stopped an application's acknowledgements.
+	// Make only a few changes. Each one takes a second if an application stopped acknowledging when its node was
+	// killed.
 	for range rounds / 4 {
 		if err := s.op.change(harness.Context(t)); err != nil {
 			t.Fatal(err)

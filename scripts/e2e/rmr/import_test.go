@@ -30,7 +30,7 @@ func TestImportFromRunningRouteManagerReproducesTable(t *testing.T) {
 		}
 		r.Body.Close()
 		if r.StatusCode != code {
-			t.Fatalf("%s: %s", path, r.Status)
+			t.Fatalf("%s: status = %s, want %d", path, r.Status, code)
 		}
 	}
 	old.WaitLog("routes are derived by what --nbi-config says")
@@ -42,7 +42,7 @@ func TestImportFromRunningRouteManagerReproducesTable(t *testing.T) {
 
 	n := floetest.StartNode(t, "n1")
 	if got := n.Must("import", "rtmgr", "--check", config, base); !strings.Contains(got, "+ mse|30000,10.0.0.3:4560|-1|10.0.0.8:4560,10.0.0.9:4560\n") || !strings.HasSuffix(got, "nothing was changed\n") {
-		t.Errorf("check: %s", got)
+		t.Errorf("check: %s, want a preview with the route for type 30000, and no change", got)
 	}
 	if got := n.Must("routes", "show"); strings.Contains(got, "mse|") {
 		t.Errorf("--check made routes: %s", got)

@@ -28,7 +28,7 @@ func waitProblem(n *floetest.Node, text string) {
 	n.WaitStatus("reporting "+text, func(s api.Status) bool { return strings.Contains(strings.Join(s.Problems, "\n"), text) })
 }
 
-func TestStockRICGetsItsTables(t *testing.T) {
+func TestUnmodifiedRICApplicationsGetTheirTables(t *testing.T) {
 	t.Parallel()
 	host, e2t := floetest.NewIP(t), floetest.NewIP(t)
 	config := "\ufeff# caf\xe9\r\nPlatformComponents: [{name: E2MAN, fqdn: " + host + ", port: 4560}]\nmessagetypes: [HINT=40000]\n" +
@@ -65,7 +65,7 @@ func TestStockRICGetsItsTables(t *testing.T) {
 	waitMembers(t, a, 40001, e2mgr.ID())
 }
 
-func TestListenerFollowsTheRoutesFileThroughAFailover(t *testing.T) {
+func TestListenOnlyAppGetsRoutesFileChangesAfterFailover(t *testing.T) {
 	t.Parallel()
 	file := harness.TempFile(t, "newrt|start\nmse|100|-1|a:1\nnewrt|end\n")
 	c := floetest.StartCluster(t, 3, "--routes-file", file)
@@ -76,7 +76,7 @@ func TestListenerFollowsTheRoutesFileThroughAFailover(t *testing.T) {
 	a := startPassiveApp(t, ip)
 	c.Nodes[0].Must("routes", "listeners", "add", ip)
 	if got := c.Nodes[1].Must("routes", "listeners"); got != ip+":4561\n" {
-		t.Errorf("listeners: %q", got)
+		t.Errorf("listeners = %q, want %s:4561", got, ip)
 	}
 	var server string
 	waitApps(t, c.Nodes[2], func(apps []api.App) error {
@@ -101,11 +101,11 @@ func TestListenerFollowsTheRoutesFileThroughAFailover(t *testing.T) {
 	}
 	waitProblem(n, "not loaded: line 3")
 	if o := n.Floe("routes", "load", "--leave-out", file); o.Exit != 0 || !strings.Contains(o.Stderr, "record left out") {
-		t.Errorf("%v", o)
+		t.Errorf("%v, want exit 0 and a warning about the omitted record", o)
 	}
 	waitMembers(t, a, 100, "a:3")
 	n.Must("routes", "listeners", "remove", ip)
 	if got := n.Must("routes", "apps"); strings.Contains(got, ip) {
-		t.Errorf("apps: %s", got)
+		t.Errorf("apps = %s, want none at %s", got, ip)
 	}
 }

@@ -26,8 +26,8 @@ func waitTables(t testing.TB, f rmrapp.Fleet, text string) {
 	}
 }
 
-// hasTable returns a predicate that reports whether an application has the table that a fresh one would build from
-// text.
+// hasTable returns a predicate that reports whether an application's table equals the table that a new application
+// would build from text.
 func hasTable(text string) func(*rmrapp.App) bool {
 	want := map[*rmrapp.App]string{}
 	return func(a *rmrapp.App) bool {

@@ -145,7 +145,7 @@ func TestMessagesRoutedBackToFloeAreDropped(t *testing.T) {
 	}
 	for _, other := range c.Nodes[1:] {
 		if got := harness.MustMetric(t, other, "floe_messages_received_total"); got != 0 {
-			t.Errorf("%s got %v messages", other.ID, got)
+			t.Errorf("%s got %v messages, want 0", other.ID, got)
 		}
 	}
 	harness.WaitMetricEqual(t, n, 2*each, "floe_messages_received_total")

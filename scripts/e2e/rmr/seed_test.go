@@ -46,7 +46,7 @@ func TestRMRDocExampleWithWrongCountIsRefused(t *testing.T) {
 	for _, command := range []string{"check", "load"} {
 		o := n.Floe("routes", command, file)
 		if output := o.Stdout + o.Stderr; o.Exit != 1 || !strings.Contains(output, "line 14") || !strings.Contains(output, finding) {
-			t.Errorf("%v", o)
+			t.Errorf("%v, want exit 1 and the finding on line 14", o)
 		}
 	}
 	if now := routeTable(n); now != before {

@@ -107,7 +107,7 @@ func TestAppListShowsOnlyApplicationsThatRequestedTables(t *testing.T) {
 	}
 	apps := harness.List[api.App](c.Nodes[2], t, "routes", "apps")
 	if len(apps) != 1 || apps[0].Name != right.ID() || !strings.HasSuffix(apps[0].Address, portOf(right.ControlAddress())) || apps[0].Node != "n2" || apps[0].Error != "" {
-		t.Errorf("%+v", apps)
+		t.Errorf("apps = %+v, want only the correctly configured one, served by n2 without an error", apps)
 	}
 	if lost.Ready() {
 		t.Error("an application that used the wrong port got a table")
@@ -209,7 +209,7 @@ func TestMEIDMapSurvivesRestartAndRoutesToOwners(t *testing.T) {
 	}
 	for _, meid := range []string{"gnb_8", "unknown", ""} {
 		if got := late.Send(harness.Context(t), to(meid)); got.State != rmrapp.NoEndpoint {
-			t.Errorf("%q: %+v", meid, got)
+			t.Errorf("Send to MEID %q = %+v, want NoEndpoint", meid, got)
 		}
 		harness.SendTo(t, late, harness.RMRAddr(c.Nodes[0]), to(meid))
 	}

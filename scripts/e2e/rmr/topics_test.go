@@ -183,7 +183,7 @@ func TestTopicForwardsEventsAsRMRMessages(t *testing.T) {
 	native.next("too dear")
 	r := harness.Receive(t, app, "event")
 	if r.Type != 600 || r.SubID != 3 || string(r.MEID) != "gnb_1" {
-		t.Errorf("message %d/%d of %q", r.Type, r.SubID, r.MEID)
+		t.Errorf("message %d/%d of %q, want 600/3 of gnb_1", r.Type, r.SubID, r.MEID)
 	}
 	m := proto.Message{Type: 600, SubID: 3, Payload: []byte("message")}
 	for _, n := range c.Nodes {
@@ -206,7 +206,7 @@ func TestRoutesToFloeItselfAreRefused(t *testing.T) {
 	for i, to := range []string{harness.RMRAddr(c.Nodes[1]), harness.RMRTopicsAddr(c.Nodes[2])} {
 		file := harness.TempFile(t, "newrt|start\nmse|1|-1|a:1,"+to+"\nnewrt|end|1\n")
 		if o := c.Nodes[i].Floe("routes", "load", file); o.Exit != 1 || !strings.Contains(o.Stderr, to) {
-			t.Errorf("%v", o)
+			t.Errorf("%v, want exit 1 and an error that names the endpoint", o)
 		}
 	}
 	if got := routeTable(c.Nodes[0]); strings.Contains(got, "mse") {

@@ -71,7 +71,7 @@ var links = []api.NewLink{
 	{From: "pager", To: "110/7", Messages: true, Cost: 6},
 }
 
-// TestPage opens the page of a cluster that has one of everything.
+// TestPage opens the page of a cluster that has an example of everything that the page can show.
 func TestPage(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 2)

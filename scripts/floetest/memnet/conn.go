@@ -19,7 +19,8 @@ type Conn struct {
 	local netip.AddrPort
 	peer  *Conn
 
-	// changed is shared by both ends, and its lock guards the fields below at both. It is signalled at every change.
+	// changed is shared by both ends of the connection, and is signalled at every change. Its lock guards the fields
+	// below in both Conns.
 	changed *sync.Cond
 	// received holds what the peer wrote and this end has not read.
 	received bytes.Buffer

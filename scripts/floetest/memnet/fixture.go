@@ -39,8 +39,8 @@ type Sockets interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// For returns the [*Network] of a test that runs under [Test], and the kernel's sockets for any other test. A fixture
-// that uses it serves both kinds.
+// For returns the [*Network] of a test that runs under [Test], and the kernel's sockets for any other test. This lets
+// one fixture work in both virtual and real time.
 func For(t testing.TB) Sockets {
 	if n, ok := networks.Load(t); ok {
 		return n.(*Network)

@@ -43,7 +43,7 @@ func Soak(t testing.TB, step string) {
 	}
 }
 
-// Root calls [Missing] unless the test runs as root. purpose completes "needs root for".
+// Root calls [Missing] unless the test runs as root. The message is "needs root for " followed by purpose.
 func Root(t testing.TB, purpose string) {
 	t.Helper()
 	Time(t)
@@ -65,8 +65,8 @@ func Tool(t testing.TB, name string) string {
 	return ""
 }
 
-// Commit skips a test unless git can read the commit. A source archive or a shallow clone may lack it even in CI. In
-// a full clone it calls [Missing].
+// Commit skips a test unless git can read the commit. A source archive or a shallow clone may lack the commit even in
+// CI, so the test is only skipped there. In a full clone, Commit calls [Missing], which fails in CI.
 func Commit(t testing.TB, commit string) {
 	t.Helper()
 	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() == nil {
@@ -93,8 +93,8 @@ func inFullClone() bool {
 	return exists(dir, ".git") && !exists(dir, ".git", "shallow")
 }
 
-// Missing skips a test because this machine lacks something. what completes "needs". If CI is true, the test fails
-// instead, so that CI cannot pass without running it.
+// Missing skips a test because this machine lacks something. The message is "needs " followed by the what parameter. If
+// the environment variable CI is true, the test fails instead, so that CI cannot pass without running it.
 func Missing(t testing.TB, what string) {
 	t.Helper()
 	if ci, _ := strconv.ParseBool(os.Getenv("CI")); ci {

@@ -66,7 +66,7 @@ func (m TempInMemory) Run() int {
 		return m.M.Run()
 	}
 	defer os.RemoveAll(dir)
-	_ = os.Chmod(dir, 0o755) // some tests run a node as another user, and report if it cannot enter
+	_ = os.Chmod(dir, 0o755) // for tests that run a node as another user; they report a failure
 	os.Setenv("TMPDIR", dir)
 	os.Setenv("GOTMPDIR", dir) // t.TempDir prefers it
 	return m.M.Run()

@@ -10,7 +10,7 @@ import (
 )
 
 // Many goroutines poll expired timers at once. Without the workaround in Test, this crashes under the race detector.
-func TestManyReadyTimers(t *testing.T) {
+func TestConcurrentExpiredTimersDoNotCrashRaceDetector(t *testing.T) {
 	processors := runtime.GOMAXPROCS(0)
 	for range 100 {
 		virtual.Test(t, func(t *testing.T) {

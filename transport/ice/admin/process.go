@@ -44,7 +44,7 @@ func (p *Process) writeMessage(_ context.Context, c *server.Call) error {
 	return err
 }
 
-// ifRunning returns outcome if the call names a service of this process.
+// ifRunning returns the given outcome if the call names a service of this process, and otherwise an exception.
 func (p *Process) ifRunning(c *server.Call, outcome error) error {
 	name := c.In.String()
 	if err := c.In.Finish(); err != nil {
@@ -69,7 +69,8 @@ func (p *Process) isServiceRunning(_ context.Context, c *server.Call) error {
 	return p.ifRunning(c, nil)
 }
 
-// addObserver notifies the observer only once, because services run for as long as the process does.
+// addObserver tells the observer that the services have started. There are no later notifications, because services run
+// for as long as the process does.
 func (p *Process) addObserver(ctx context.Context, c *server.Call) error {
 	observer := c.In.Proxy()
 	if err := c.In.Finish(); err != nil || observer.IsNull() {

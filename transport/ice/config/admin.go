@@ -73,7 +73,8 @@ func (s *scope) facets() adminconfig.Facets {
 	return f
 }
 
-// views reads IceMX.Metrics. A view that configures any map has only those maps.
+// views reads the metrics views from the IceMX.Metrics properties. If a view configures maps explicitly, it has only
+// those maps.
 func (s *scope) views() map[string]adminconfig.View {
 	const metrics = "IceMX.Metrics."
 	views := map[string]adminconfig.View{}

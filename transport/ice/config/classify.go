@@ -10,7 +10,8 @@ var (
 	iceNamespace = regexp.MustCompile(`(?i)^\W*(Ice|IceSSL|IceBox|IceMX|IceStorm|Floe)\.`)
 	// processProperty matches the properties that only IceBox's own communicator can set.
 	processProperty = regexp.MustCompile(`^(IceBox\.|Ice\.(Admin\.|PrintProcessId|Nohup))`)
-	// boxProperty matches other properties that take effect in IceBox's configuration without being inherited.
+	// boxProperty matches further properties that take effect when set in IceBox's configuration, even if no service
+	// inherits them.
 	boxProperty = regexp.MustCompile(`^Ice\.(Std|LogFile|PrintAdapterReady|ChangeUser)`)
 )
 

@@ -19,7 +19,8 @@ const (
 	Irrelevant Verdict = "irrelevant"
 	// Unsupported properties are ignored with a warning.
 	Unsupported Verdict = "unsupported"
-	// Refused properties prevent floe from starting: they are invalid, or restrict access in a way it cannot enforce.
+	// Refused properties prevent floe from starting: they are invalid, or restrict access in a way that floe cannot
+	// enforce.
 	Refused Verdict = "refused"
 )
 
@@ -46,7 +47,8 @@ func (e *Entry) Where() string {
 	return fmt.Sprintf("%s: line %d", e.File, e.Line)
 }
 
-// Mark sets the entry's verdict and reason, unless it is refused or has a more severe verdict. e may be nil.
+// Mark sets the entry's verdict and reason. It does nothing if the entry is already refused or has a more severe
+// verdict, or if e is nil.
 func (e *Entry) Mark(v Verdict, format string, args ...any) {
 	if e != nil && e.Verdict != Refused && slices.Index(bySeverity, v) >= slices.Index(bySeverity, e.Verdict) {
 		e.Verdict, e.Reason, e.Warn = v, fmt.Sprintf(format, args...), v == Unsupported || v == Refused

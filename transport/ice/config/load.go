@@ -71,8 +71,8 @@ func Load(in Input) (*Plan, error) {
 	return &l.plan, nil
 }
 
-// read returns the entries of the configuration files, followed by args. The files are those that Ice.Config names in
-// args, or else those in list.
+// read returns the entries of the configuration files, followed by args. It reads the files that an Ice.Config entry in
+// args names or, without such an entry, the files in the list parameter.
 func (l *loader) read(args []*Entry, list string) ([]*Entry, error) {
 	from := &Entry{}
 	for _, e := range args {

@@ -42,7 +42,7 @@ func TestLoadFollowsIcePrecedence(t *testing.T) {
 	} {
 		plan, err := load(t, tt.args, tt.files...)
 		if err != nil || plan.Err() != nil || plan.Services[0].Instance != "yes" {
-			t.Errorf("%s: %v, %+v", name, err, plan)
+			t.Errorf("%s: error %v, plan %+v, want a valid plan with instance \"yes\"", name, err, plan)
 		}
 	}
 }
@@ -50,7 +50,7 @@ func TestLoadFollowsIcePrecedence(t *testing.T) {
 func TestPropertiesThatAreNotInheritedGetAWarning(t *testing.T) {
 	plan, err := load(t, nil, "IceSSL.VerifyPeer=0\n"+entry+" --Ice.Config=f1", listeners+"IceSSL.CAs=ca.pem")
 	if err != nil || plan.Services[0].SSL.VerifyPeer != 2 || !plan.Entries[0].Warn {
-		t.Errorf("%v, %+v", err, plan)
+		t.Errorf("error %v, plan %+v, want VerifyPeer 2 and a warning", err, plan)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestAdminObjectHidesSecrets(t *testing.T) {
 		t.Errorf("the admin object shows %s", shown)
 	}
 	if plan, err = load(t, []string{"--Ice.Admin.Enabled=0"}, text); err != nil || plan.Admin != nil {
-		t.Errorf("disabled: %v, %+v", err, plan)
+		t.Errorf("with Ice.Admin.Enabled=0: error %v, plan %+v, want no admin object", err, plan)
 	}
 }
 

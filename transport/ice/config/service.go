@@ -13,8 +13,8 @@ import (
 
 const floePrefix = "Floe."
 
-// Defaults of --ice-heartbeat, which Ice's timeouts can only lower, and of --ice-read-timeout, which they can only
-// raise.
+// These are the defaults of --ice-heartbeat and --ice-read-timeout. Ice's timeout properties can only lower the
+// heartbeat, and can only raise the read timeout.
 const (
 	DefaultHeartbeat   = 25 * time.Second
 	DefaultReadTimeout = time.Minute
@@ -60,7 +60,8 @@ func (s *scope) service() *Service {
 // own returns one of the service's own properties, or nil.
 func (s *scope) own(name string) *Entry { return s.properties[s.prefix+name] }
 
-// set records a flag value, unless from is nil because the property is not set.
+// set records a flag value that comes from the given entry. It does nothing if the entry is nil, which means that the
+// property is not set.
 func (s *Service) set(flag, value string, from *Entry) {
 	if from != nil {
 		s.Flags = append(s.Flags, Flag{flag, value, from})
@@ -129,7 +130,8 @@ func (s *scope) planMessageSize(out *Service) {
 	out.set("message-size-max", strconv.Itoa(size>>10)+"KiB", from)
 }
 
-// heartbeat returns half of the shortest idle timeout and its entry, or the default and nil if that is shorter.
+// heartbeat returns half of the shortest idle timeout, and the entry that sets that timeout. If the default heartbeat
+// is shorter, it returns the default and nil.
 func (s *scope) heartbeat(adapters ...string) (period time.Duration, from *Entry) {
 	names := []string{"Ice.Connection.Client.IdleTimeout", "Ice.Connection.Server.IdleTimeout",
 		"Ice.ACM.Timeout", "Ice.ACM.Client.Timeout", "Ice.ACM.Server.Timeout"}

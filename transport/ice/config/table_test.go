@@ -53,7 +53,7 @@ func TestNoTableRowIsShadowedByAnEarlierRow(t *testing.T) {
 	for _, m := range matchers() {
 		for _, name := range m.row.names() {
 			if got := lookUpRow(example.Replace(name), "Bus."); got != m.row {
-				t.Errorf("%s finds %v", name, got)
+				t.Errorf("row for %s = %v, want %v", name, got, m.row)
 			}
 		}
 	}

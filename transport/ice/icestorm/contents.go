@@ -31,7 +31,7 @@ type Receiver struct {
 	Topic string
 	Link  bool
 	Cost  int32 // set for a link
-	// Proxy is the subscriber, or the topic a link leads to.
+	// Proxy is the subscriber's proxy or, for a link, the target topic's proxy.
 	Proxy proto.Proxy
 	QoS   map[string]string // set for a subscriber
 }

@@ -58,17 +58,17 @@ func TestParseExportReadsRealDatabase(t *testing.T) {
 	}
 	i := slices.IndexFunc(c.Receivers, func(r Receiver) bool { return r.Proxy.Identity.Name == "topic.a/b" })
 	if len(got) != 12 || c.Receivers[i].Cost != -5 {
-		t.Errorf("got %d receivers: %q", len(got), got)
+		t.Errorf("got %d receivers: %q, want 12, and a link of cost -5", len(got), got)
 	}
 	if len(c.Left) != 1 || !strings.HasPrefix(c.Left[0], `topic "yyy`) {
-		t.Errorf("left: %q", c.Left)
+		t.Errorf("Left = %q, want only the topic with the overlong name", c.Left)
 	}
 }
 
 func TestParseExportRejectsUnknownInstance(t *testing.T) {
 	c, err := ParseExport(odd(t), "Other")
 	if want := `no topic of the instance "Other" is in the database, which has ["IceStorm"]: choose one with --instance`; err == nil || err.Error() != want {
-		t.Errorf("got %+v, %v", c, err)
+		t.Errorf("ParseExport = %+v, %v, want the error %q", c, err, want)
 	}
 }
 
@@ -81,7 +81,7 @@ func TestTopicOfAnotherInstanceIsReportedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	if want := []string{`record of "J/topic.A": it is not a topic of instance "I"`}; !slices.Equal(c.Left, want) || len(c.Receivers) != 1 {
-		t.Errorf("got %+v", c)
+		t.Errorf("contents = %+v, want one receiver and Left = %q", c, want)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestParseExportRejectsCorruptInput(t *testing.T) {
 	two := slices.Clone(whole)
 	two[strings.Index(string(two), "\x08IceStorm\x03odd")+1] = 'X'
 	if _, err := ParseExport(two, ""); err == nil || !strings.Contains(err.Error(), "--instance") {
-		t.Errorf("two instances: %v", err)
+		t.Errorf("two instances: %v, want an error that suggests --instance", err)
 	}
 }
 
@@ -128,6 +128,6 @@ func TestInvalidReceiversAreSkippedAndReported(t *testing.T) {
 	}}
 	c.dropUnsupported()
 	if len(c.Receivers) != 1 || len(c.Left) != 4 {
-		t.Errorf("got %+v, left %q", c.Receivers, c.Left)
+		t.Errorf("receivers = %+v, Left = %q, want 1 and 4 items", c.Receivers, c.Left)
 	}
 }

@@ -21,28 +21,28 @@ func TestParsePropertiesHandlesEscapesAndServiceEntry(t *testing.T) {
 		}
 	}
 	if p.Service != "Storm" || p.Elsewhere != "storm.conf" || p.Instance() != "Demo" || p.Global("Other.Thing") != "1" {
-		t.Errorf("got %+v", p)
+		t.Errorf("properties = %+v, want service Storm, file storm.conf, instance Demo and Other.Thing=1", p)
 	}
 	if got := strings.Join(p.Own(), " "); got != "A=B Flush.Timeout InstanceName Send.QueueSizeMax" {
-		t.Errorf("own: %s", got)
+		t.Errorf("Own() = %s, want A=B Flush.Timeout InstanceName Send.QueueSizeMax", got)
 	}
 }
 
 func TestParsePropertiesInfersServiceName(t *testing.T) {
 	p, err := ParseProperties([]byte("Weather.TopicManager.Endpoints=tcp -p 10000\n"))
 	if err != nil || p.Service != "Weather" || p.Instance() != "IceStorm" {
-		t.Errorf("got %+v, %v", p, err)
+		t.Errorf("ParseProperties = %+v, %v, want service Weather with instance IceStorm", p, err)
 	}
 	p, err = ParseProperties(nil)
 	if err != nil || p.Service != "IceStorm" {
-		t.Errorf("got %+v, %v", p, err)
+		t.Errorf("ParseProperties = %+v, %v, want service IceStorm", p, err)
 	}
 }
 
 func TestParsePropertiesRejectsInvalidInput(t *testing.T) {
 	for _, text := range []string{"=x\n", "a=b\n # fine\n = y", "a=\xff", strings.Repeat("#", maxProperties+1)} {
 		if p, err := ParseProperties([]byte(text)); err == nil {
-			t.Errorf("%.20q: got %+v", text, p)
+			t.Errorf("ParseProperties(%.20q) = %+v, want an error", text, p)
 		}
 	}
 }

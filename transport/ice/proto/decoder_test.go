@@ -82,11 +82,11 @@ func TestEnumWidths(t *testing.T) {
 	} {
 		got := AppendEnum(nil, tt.v, tt.max, tt.encoding)
 		if string(got) != tt.want {
-			t.Errorf("%+v: %x", tt, got)
+			t.Errorf("%+v: encoded as %x, want %x", tt, got, tt.want)
 		}
 		d := NewDecoder(got, tt.encoding)
 		if v := d.Enum(tt.max); v != tt.v || d.Err() != nil {
-			t.Errorf("%+v: read as %d, %v", tt, v, d.Err())
+			t.Errorf("%+v: read as %d, %v, want %d", tt, v, d.Err(), tt.v)
 		}
 	}
 	d := NewDecoder([]byte{4}, Encoding11)
@@ -122,7 +122,7 @@ func TestFinishAcceptsOnlyValidTrailingData(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := d.Finish(); (err == nil) != tt.ok {
-			t.Errorf("%s in %v: %v", tt.name, tt.encoding, err)
+			t.Errorf("%s in %v: Finish = %v, want success: %t", tt.name, tt.encoding, err, tt.ok)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func TestCheckEmpty(t *testing.T) {
 		"\x06\x00\x00\x00\x01\x02": false, "": false,
 	} {
 		if err := CheckEmpty([]byte(text)); (err == nil) != ok {
-			t.Errorf("%x: %v", text, err)
+			t.Errorf("CheckEmpty(%x) = %v, want success: %t", text, err, ok)
 		}
 	}
 	if got, want := AppendEmptyEncapsulation(nil, Encoding10), []byte{6, 0, 0, 0, 1, 0}; !bytes.Equal(got, want) {

@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// encapsHeader is the length of the size and version before the data.
+// encapsHeader is the length of an encapsulation's header, which holds its size and encoding version.
 const encapsHeader = 6
 
 // Encapsulation reads an encapsulation of any version, including its six-byte header. The result aliases the input.

@@ -20,16 +20,16 @@ type UserException struct {
 	Members []byte
 }
 
-// TopicExists is thrown by create if the topic already exists.
+// TopicExists is thrown by create() if the topic already exists.
 func TopicExists(name string) *UserException { return newException(TypeTopicExists, name) }
 
-// NoSuchTopic is thrown by retrieve.
+// NoSuchTopic is thrown by retrieve() if the topic does not exist.
 func NoSuchTopic(name string) *UserException { return newException(TypeNoSuchTopic, name) }
 
-// LinkExists is thrown by link; name is the target's.
+// LinkExists is thrown by link() if the link already exists. name is the target topic's name.
 func LinkExists(name string) *UserException { return newException(TypeLinkExists, name) }
 
-// NoSuchLink is thrown by unlink; name is the target's.
+// NoSuchLink is thrown by unlink() if there is no such link. name is the target topic's name.
 func NoSuchLink(name string) *UserException { return newException(TypeNoSuchLink, name) }
 
 // AlreadySubscribed is thrown by subscribeAndGetPublisher.
@@ -43,7 +43,7 @@ func InvalidSubscriber(reason string) *UserException {
 // BadQoS is thrown by subscribeAndGetPublisher.
 func BadQoS(reason string) *UserException { return newException(TypeBadQoS, reason) }
 
-// ReapWouldBlock is thrown by reap.
+// ReapWouldBlock is thrown by IceStorm's internal reap() operation.
 func ReapWouldBlock() *UserException { return newException(TypeReapWouldBlock, "") }
 
 func newException(id, detail string) *UserException {

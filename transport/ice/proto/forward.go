@@ -13,12 +13,12 @@ const (
 	modeMax      = int(ModeIdempotent)
 )
 
-// EventOf returns the event that a request to a publisher stands for.
+// EventOf converts a request to a topic's publisher object into an event.
 func EventOf(r *Request) Event {
 	return Event{Operation: r.Operation, Mode: r.Mode, Encaps: r.Encaps, Context: r.Context}
 }
 
-// ParseTail splits the tail of a request, see Request.Tail.
+// ParseTail decodes an event from the bytes in [Request.Tail].
 func ParseTail(tail []byte) (Event, error) {
 	d := Decoder{buf: tail, encoding: Encoding10}
 	e := Event{Operation: d.Bytes(), Mode: d.Byte(), Context: d.Context(), Encaps: d.Encapsulation()}
@@ -48,8 +48,8 @@ func (d *Decoder) Event() Event {
 	return e
 }
 
-// ForEachEvent decodes the parameters of forward and calls f for each event in order. It validates the entire sequence
-// first, so that a malformed message delivers nothing.
+// ForEachEvent decodes the parameters of a TopicLink.forward() call, and calls f for each event in order. It validates
+// the entire sequence first, so that a malformed message delivers nothing.
 func ForEachEvent(encaps []byte, f func(Event)) error {
 	d, err := OpenEncapsulation(encaps)
 	if err != nil {
@@ -97,8 +97,8 @@ func sizeLen(n int) int {
 	return 5
 }
 
-// AppendForward appends a Request message that calls forward on target (see AppendTarget) with the given events and
-// request context. The caller must keep it within the size limit; see EventSize.
+// AppendForward appends a Request message that calls TopicLink.forward() on target (see AppendTarget) with the given
+// events and request context. The caller must keep the message within the size limit; see EventSize.
 func AppendForward(dst []byte, id int32, target []byte, context Context, events []Event) []byte {
 	start := len(dst)
 	dst = AppendRequestPrefix(dst, id, target, 0)

@@ -24,7 +24,7 @@ func TestForwardMatchesCaptures(t *testing.T) {
 		}
 		list := events(t, r.Encaps)
 		if len(list) == 0 || string(list[0].Operation) == "" {
-			t.Errorf("%s: %v", name, list)
+			t.Errorf("%s: events = %v, want at least one, with an operation", name, list)
 		}
 		got := AppendForward(nil, r.ID, r.Target, r.Context, list)
 		want := AppendRequest(nil, &r)
@@ -41,7 +41,7 @@ func TestEventTail(t *testing.T) {
 	}
 	e, err := ParseTail(r.Tail)
 	if diff := cmp.Diff(EventOf(&r), e); err != nil || diff != "" {
-		t.Errorf("%v\n%s", err, diff)
+		t.Errorf("ParseTail: error %v, difference from EventOf:\n%s", err, diff)
 	}
 	if got := e.AppendTail(nil); !bytes.Equal(got, r.Tail) {
 		t.Errorf("\n got %x\nwant %x", got, r.Tail)
@@ -58,7 +58,7 @@ func TestEventTail(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := events(t, forward.Encaps); !bytes.Equal(got[0].AppendTail(nil), r.Tail) {
-		t.Errorf("%+v", got)
+		t.Errorf("forwarded events = %+v, want the original tail", got)
 	}
 }
 
@@ -88,10 +88,10 @@ func TestForEachEventRejectsMalformedSequences(t *testing.T) {
 		err := ForEachEvent(encaps, func(e Event) { t.Errorf("%s: delivers %s", name, e.Operation) })
 		runtime.ReadMemStats(&after)
 		if err == nil {
-			t.Errorf("%s: accepted", name)
+			t.Errorf("%s: ForEachEvent succeeded, want an error", name)
 		}
 		if got := after.TotalAlloc - before.TotalAlloc; got > 64<<10 {
-			t.Errorf("%s: took %d bytes", name, got)
+			t.Errorf("%s: allocated %d bytes, want at most 64 KiB", name, got)
 		}
 	}
 	if err := ForEachEvent([]byte("\x06\x00\x00\x00\x01\x02"), nil); err == nil {
@@ -103,7 +103,7 @@ func TestUnknownModeIsForwardedAsNormal(t *testing.T) {
 	for mode, want := range map[byte]byte{0: 0, 1: 1, 2: 2, 3: 0, 7: 0, 255: 0} {
 		e := Event{Operation: []byte("o"), Mode: mode}
 		if got := AppendEvent(nil, &e); got[2] != want || len(got) != EventSize(&e) {
-			t.Errorf("mode %d: %x", mode, got)
+			t.Errorf("mode %d: AppendEvent = %x, want mode %d and the length from EventSize", mode, got, want)
 		}
 	}
 }

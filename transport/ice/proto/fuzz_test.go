@@ -55,7 +55,7 @@ func FuzzHeader(f *testing.F) {
 			return
 		}
 		if h.Size < HeaderSize || h.Size > DefaultMaxSize {
-			t.Fatalf("size %d", h.Size)
+			t.Fatalf("accepted size = %d, want between HeaderSize and DefaultMaxSize", h.Size)
 		}
 		if got := AppendHeader(nil, h); !bytes.Equal(got, b[:HeaderSize]) {
 			t.Fatalf("%x encoded as %x", b[:HeaderSize], got)
@@ -70,7 +70,7 @@ func FuzzDecompress(f *testing.F) {
 		const limit = 4096
 		plain, err := Decompress(body, limit)
 		if err != nil && !errors.Is(err, ErrProtocol) || len(plain) > limit-HeaderSize {
-			t.Fatalf("%d bytes, %v", len(plain), err)
+			t.Fatalf("Decompress = %d bytes, %v, want a result within the limit, or ErrProtocol", len(plain), err)
 		}
 	})
 }
@@ -117,7 +117,7 @@ func checkRequest(t *testing.T, r *Request) {
 	}
 	e, err := ParseTail(r.Tail)
 	if err != nil || !reflect.DeepEqual(e, EventOf(r)) {
-		t.Fatalf("tail %x: %+v, %v", r.Tail, e, err)
+		t.Fatalf("ParseTail(%x) = %+v, %v, want the request's event", r.Tail, e, err)
 	}
 }
 
@@ -158,7 +158,7 @@ func FuzzReply(f *testing.F) {
 			t.Fatal(diff)
 		}
 		if (r.Err() == nil) != (r.Status == StatusOK) {
-			t.Fatalf("%v: %v", r.Status, r.Err())
+			t.Fatalf("status %v: Err() = %v, want nil only for StatusOK", r.Status, r.Err())
 		}
 	})
 }
@@ -186,7 +186,7 @@ func FuzzProxy(f *testing.F) {
 		d = NewDecoder(AppendProxy(nil, &p, encoding), encoding)
 		again := d.Proxy()
 		if diff := cmp.Diff(p, again); diff != "" || d.Err() != nil || d.Left() != 0 {
-			t.Fatalf("%v %s", d.Err(), diff)
+			t.Fatalf("proxy round trip: error %v, difference %s", d.Err(), diff)
 		}
 		_ = p.String()
 	})
@@ -210,7 +210,7 @@ func FuzzParameters(f *testing.F) {
 			}
 		}
 		if e, err := ParseUserException(encaps); err == nil && len(e.Members)+len(e.TypeID) > len(encaps) {
-			t.Fatalf("%+v of %d bytes", e, len(encaps))
+			t.Fatalf("exception %+v is larger than its input of %d bytes", e, len(encaps))
 		}
 	})
 }

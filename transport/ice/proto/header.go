@@ -75,7 +75,8 @@ type Header struct {
 func (h Header) Compressed() bool { return h.Compression == CompressionBzip2 }
 
 // ParseHeader decodes the first HeaderSize bytes of b, and rejects a message larger than max. Errors wrap ErrProtocol.
-// A message type that has no body may still announce one, which the receiver skips, as Ice does for heartbeats.
+// A message type without a body may still have a size above HeaderSize. The receiver skips the extra bytes, as Ice does
+// for heartbeats.
 func ParseHeader(b []byte, max int) (Header, error) {
 	if len(b) < HeaderSize {
 		return Header{}, protocolError("header of %d bytes, want %d", len(b), HeaderSize)

@@ -32,7 +32,7 @@ func TestParseHeader(t *testing.T) {
 		h, err := ParseHeader([]byte(tt.bytes), limit)
 		if tt.reason == "" {
 			if err != nil || h.Type != MessageType(tt.bytes[8]) || h.Compression != tt.bytes[9] {
-				t.Errorf("%s: %+v, %v", tt.name, h, err)
+				t.Errorf("%s: ParseHeader = %+v, %v, want the type and compression of the input", tt.name, h, err)
 			}
 			continue
 		}
@@ -77,7 +77,7 @@ func TestDecompress(t *testing.T) {
 	}
 	var r Reply
 	if err := ParseReply(plain, &r); err != nil || r.Status != StatusOK {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("decompressed reply = %+v, %v, want StatusOK", r, err)
 	}
 	size, stream := int32(len(plain)+HeaderSize), body[4:]
 	tests := []struct {

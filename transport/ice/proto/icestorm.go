@@ -1,8 +1,8 @@
 package proto
 
-// LinkInfo is an element of the result of getLinkInfoSeq.
+// LinkInfo describes one link, as returned by a topic's getLinkInfoSeq() operation.
 type LinkInfo struct {
-	Topic Proxy // as it was passed to link
+	Topic Proxy // the target, as it was passed to link()
 	Name  string
 	Cost  int32
 }
@@ -29,7 +29,7 @@ func AppendLinkInfos(dst []byte, list []LinkInfo, encoding Version) []byte {
 	return dst
 }
 
-// NodeInfo is an element of the result of the operation nodes.
+// NodeInfo describes one replica, as returned by a replica's nodes() operation.
 type NodeInfo struct {
 	ID   int32
 	Node Proxy
@@ -73,7 +73,7 @@ type GroupInfo struct {
 	Generation, Iteration int64 // position of its last log entry
 }
 
-// QueryInfo is the result of the operation query of a replica.
+// QueryInfo is the result of a replica's query() operation.
 type QueryInfo struct {
 	ID, Coord int32
 	Group     string

@@ -28,7 +28,7 @@ func TestIdentityString(t *testing.T) {
 			t.Errorf("%+v prints as %s, want %s", tt.id, got, tt.want)
 		}
 		if back, err := ParseIdentity(got); err != nil || back != tt.id {
-			t.Errorf("%s reads as %+v, %v", got, back, err)
+			t.Errorf("ParseIdentity(%s) = %+v, %v, want %+v", got, back, err, tt.id)
 		}
 	}
 }

@@ -48,10 +48,10 @@ func TestProxyRoundTrip(t *testing.T) {
 func TestProxyVersions(t *testing.T) {
 	p := Proxy{Identity: Identity{Name: "i"}, Protocol: Version{1, 5}, Encoding: Version{2, 0}}
 	if got, want := AppendProxy(nil, &p, Encoding11), "\x01i\x00\x00\x00\x00\x01\x05\x02\x00\x00\x00"; string(got) != want {
-		t.Errorf("1.1: %x", got)
+		t.Errorf("proxy in encoding 1.1 = %x, want %x", got, want)
 	}
 	if got, want := AppendProxy(nil, &p, Encoding10), "\x01i\x00\x00\x00\x00\x00\x00"; string(got) != want {
-		t.Errorf("1.0: %x", got)
+		t.Errorf("proxy in encoding 1.0 = %x, want %x", got, want)
 	}
 }
 
@@ -95,7 +95,7 @@ func TestProxyErrors(t *testing.T) {
 	} {
 		d := NewDecoder([]byte(text), Encoding11)
 		if p := d.Proxy(); d.Err() == nil || !p.IsNull() {
-			t.Errorf("%s: %v, %v", name, p, d.Err())
+			t.Errorf("%s: Proxy() = %v, %v, want the null proxy and an error", name, p, d.Err())
 		}
 	}
 }

@@ -196,7 +196,7 @@ func TestProxyStringErrors(t *testing.T) {
 	for _, tt := range badProxyStrings {
 		p, err := ParseProxy(tt.text)
 		if err == nil {
-			t.Errorf("%q: accepted as %s", tt.text, p.String())
+			t.Errorf("%q: accepted as %s, want an error", tt.text, p.String())
 			continue
 		}
 		if !strings.Contains(err.Error(), tt.reason) {

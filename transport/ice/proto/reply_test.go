@@ -30,12 +30,12 @@ func TestReplyRoundTrip(t *testing.T) {
 		}
 		for n := HeaderSize; n < len(message); n++ {
 			if err := ParseReply(message[HeaderSize:n], &got); !errors.Is(err, ErrProtocol) {
-				t.Errorf("%v cut at %d: %v", want.Status, n, err)
+				t.Errorf("%v cut at %d: %v, want ErrProtocol", want.Status, n, err)
 			}
 		}
 	}
 	if err := ParseReply([]byte{1, 0, 0, 0, 8}, new(Reply)); !errors.Is(err, ErrProtocol) {
-		t.Errorf("status 8: %v", err)
+		t.Errorf("status 8: %v, want ErrProtocol", err)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestResultRepliesUseRequestEncoding(t *testing.T) {
 	// An unsupported encoding falls back to 1.1.
 	for version, want := range map[Version]byte{Encoding10: 0, Encoding11: 1, {2, 2}: 1, {1, 2}: 1} {
 		if got := AppendEmptyReply(nil, 1, version); got[len(got)-1] != want || len(got) != 25 {
-			t.Errorf("%v: %x", version, got)
+			t.Errorf("%v: AppendEmptyReply = %x, want 25 bytes that end in minor version %d", version, got, want)
 		}
 	}
 	if got, _ := BeginResult(nil, 1, Version{2, 2}); got[len(got)-2] != 1 {

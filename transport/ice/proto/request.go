@@ -45,7 +45,7 @@ func ParseRequest(body []byte, r *Request) error {
 	return r.parse(&d)
 }
 
-// parse decodes what a request and an entry of a batch have in common.
+// parse decodes the fields that a single request and an entry of a batch have in common.
 func (r *Request) parse(d *Decoder) error {
 	r.Encaps, r.Tail = nil, nil
 	start := d.off

@@ -65,7 +65,7 @@ func TestParseRequestReusesNames(t *testing.T) {
 			t.Fatal(err)
 		}
 		if v, ok := got.Context.Lookup("user"); !ok || string(v) != "joe" {
-			t.Fatalf("user is %q", v)
+			t.Fatalf("user is %q, want joe", v)
 		}
 	}); allocs != 0 {
 		t.Errorf("%v allocations, want 0", allocs)
@@ -85,7 +85,7 @@ func TestContextLookupAndIteration(t *testing.T) {
 		t.Errorf("a is %q, want the first of two values", v)
 	}
 	if v, ok := r.Context.Lookup("b"); ok {
-		t.Errorf("b is %q", v)
+		t.Errorf("b is %q, want no such key", v)
 	}
 	var got []string
 	for k, v := range r.Context.All() {
@@ -141,16 +141,16 @@ func TestBatchYieldsEntriesUntilMalformed(t *testing.T) {
 		got := 0
 		for in := (Request{ID: 5}); b.Next(&in); got++ {
 			if in.ID != 0 || string(in.Operation) != "op" || !bytes.Equal(in.Tail, tail) {
-				t.Errorf("%s: entry %+v", tt.name, in)
+				t.Errorf("%s: entry %+v, want ID 0, operation op and the original tail", tt.name, in)
 			}
 		}
 		if got != tt.want || (b.Err() == nil) != tt.ok || (b.Err() != nil && !errors.Is(b.Err(), ErrProtocol)) {
-			t.Errorf("%s: %d entries, %v", tt.name, got, b.Err())
+			t.Errorf("%s: %d entries, error %v, want %d entries and success: %t", tt.name, got, b.Err(), tt.want, tt.ok)
 		}
 	}
 	for _, body := range []string{"", "\x01\x00\x00", "\xff\xff\xff\xff"} {
 		if _, err := ParseBatch([]byte(body)); !errors.Is(err, ErrProtocol) {
-			t.Errorf("body %x: %v", body, err)
+			t.Errorf("body %x: %v, want ErrProtocol", body, err)
 		}
 	}
 }

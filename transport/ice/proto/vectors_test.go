@@ -25,7 +25,7 @@ func vectors(t testing.TB) map[string][]message {
 	t.Helper()
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) < 100 {
-		t.Fatalf("%d captures, %v", len(files), err)
+		t.Fatalf("found %d captures, error %v, want at least 100", len(files), err)
 	}
 	all := map[string][]message{}
 	for _, file := range files {
@@ -72,8 +72,8 @@ var bodyErrors = map[string]error{
 	"raw-short-request":   ErrProtocol,
 	"raw-two-facets":      ErrProtocol,
 	"raw-encaps-too-long": ErrEncapsulation,
-	// These encapsulations were deliberately made two bytes too long. Ice noticed the wrong mode first, but both errors
-	// give status 5.
+	// These encapsulations were deliberately made two bytes too long. Ice reported the wrong mode instead of the
+	// length, but both errors give a reply with status 5.
 	"wrong-mode":  ErrEncapsulation,
 	"wrong-mode2": ErrEncapsulation,
 }
@@ -92,7 +92,7 @@ func TestCapturedMessagesRoundTrip(t *testing.T) {
 			_, head := headerErrors[name]
 			_, body := bodyErrors[name]
 			if (head || body) != (refused > 0) {
-				t.Errorf("%d messages refused", refused)
+				t.Errorf("%d messages refused, want refusals only in captures that are listed as invalid", refused)
 			}
 		})
 	}
@@ -406,7 +406,7 @@ func TestCapturedBadParametersAreDetected(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := d.String(); got != "clock" || d.Finish() != nil {
-		t.Errorf("extra-params: %q, %v", got, d.Err())
+		t.Errorf("extra-params: %q, %v, want clock", got, d.Err())
 	}
 	tooLong := request(t, "raw-encaps-too-long", 0)
 	if string(tooLong.Operation) != "retrieve" || tooLong.ID != 1 || tooLong.Encaps != nil || tooLong.Tail != nil {
@@ -461,7 +461,7 @@ func exceptionReply(t *testing.T, name string) (found []byte) {
 	return found
 }
 
-func TestSlicedException(t *testing.T) {
+func TestParseUserExceptionDecodesSlicedFormat(t *testing.T) {
 	var r Reply
 	if err := ParseReply(exceptionReply(t, "sliced-exception")[HeaderSize:], &r); err != nil {
 		t.Fatal(err)

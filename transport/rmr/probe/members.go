@@ -15,7 +15,8 @@ type members struct {
 	groups    [][]string // only groups of two or more
 }
 
-// membersOf collects the members of t. Equal entries of one load share their groups' memory, so each is visited once.
+// membersOf collects the group members in t. Equal entries that were loaded together share one slice of groups, which
+// is visited only once.
 func membersOf(t *routing.Table) *members {
 	m := &members{table: t}
 	seen := map[*string]bool{}
@@ -54,7 +55,8 @@ func (m *members) has(endpoint string) bool {
 	return found
 }
 
-// withdrawable returns the dead endpoints, except for the first member of each group whose members are all dead.
+// withdrawable returns the dead endpoints that may be removed from tables. If all members of a group are dead, its
+// first member stays, so that the group is never empty.
 func (m *members) withdrawable(dead map[string]bool) []string {
 	spared := map[string]bool{}
 	for _, g := range m.groups {
@@ -72,9 +74,11 @@ func (m *members) withdrawable(dead map[string]bool) []string {
 }
 
 const (
-	maxFailures = 2           // consecutive failures that make an endpoint dead
-	minRecovery = time.Second // how long it must then respond to count as alive,
-	maxRecovery = time.Minute // doubling each time up to this limit
+	maxFailures = 2 // consecutive failures that make an endpoint dead
+	// A dead endpoint must respond for minRecovery before it counts as alive again. This time doubles whenever the
+	// endpoint dies again, up to maxRecovery.
+	minRecovery = time.Second
+	maxRecovery = time.Minute
 )
 
 // health is this node's view of one endpoint.
@@ -83,8 +87,8 @@ type health struct {
 	failed          int // consecutive failures
 	dead            bool
 	recoveringSince time.Time     // the first success since it was found dead
-	recovery        time.Duration // how long it must respond to count as alive
-	backoff         wake.Backoff  // yields recovery
+	recovery        time.Duration // how long the endpoint must respond to count as alive
+	backoff         wake.Backoff  // yields the next value of recovery
 }
 
 // record adds the result of one probe.
@@ -110,5 +114,5 @@ func (h *health) record(err error, now time.Time) {
 	}
 }
 
-// settled reports whether there have been enough probes to find the endpoint dead.
+// settled reports whether the endpoint has been probed often enough that it would be marked dead if it were down.
 func (h *health) settled() bool { return h.probes >= maxFailures }

@@ -37,7 +37,8 @@ type Group interface {
 // Config configures a [Prober]. Only Group is required.
 type Config struct {
 	Group Group
-	// Looks enables probing from this node. Without it, the node only evaluates other nodes' reports while it leads.
+	// Looks enables probing from this node. If it is false, the node sends no probes, but still evaluates other nodes'
+	// reports while it is the leader.
 	Looks bool
 	// Every is the interval between probes of an endpoint, and Timeout limits one probe. Both default to 300 ms.
 	Every, Timeout time.Duration
@@ -61,7 +62,7 @@ type Prober struct {
 	log    hclog.Logger
 	dial   func(ctx context.Context, endpoint string) error
 
-	reported wake.Signal // wakes sleep
+	reported wake.Signal // interrupts Prober.sleep
 
 	mu      sync.Mutex
 	members *members
@@ -153,8 +154,8 @@ func (p *Prober) sleep(ctx context.Context) {
 	}
 }
 
-// dropIdleTally drops a tally that has received no reports, and reports whether there is none left. A tally must not
-// survive sleep, during which it could miss a leader change.
+// dropIdleTally drops the tally if it holds no reports. It returns true if there is no tally afterwards. The prober
+// must not keep a tally while it sleeps, because it could miss a leader change in that time.
 func (p *Prober) dropIdleTally() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -164,7 +165,8 @@ func (p *Prober) dropIdleTally() bool {
 	return p.tally == nil
 }
 
-// repeat calls do until ctx is done. The interval is Config.Every, or the duration that do returns if that is longer.
+// repeat calls the do function until ctx is done. The interval is Config.Every, or the function's result if that is
+// longer.
 func (p *Prober) repeat(ctx context.Context, do func(context.Context) time.Duration) {
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -277,7 +279,7 @@ func (p *Prober) report() report {
 	return r
 }
 
-// decide commits the leader's verdict, if there is one.
+// decide commits which endpoints to withdraw and to restore, if this node is the leader and anything has changed.
 func (p *Prober) decide(ctx context.Context) {
 	op := p.verdict()
 	if len(op.Dead)+len(op.Alive) == 0 {

@@ -163,7 +163,8 @@ func TestConnectFailsOnceTheBacklogIsFull(t *testing.T) {
 	t.Error("20 probes succeeded, although the listener accepts no connection")
 }
 
-// A round of probes takes longer than a report is valid. Reports must continue, so that withdrawn endpoints stay out.
+// Here a round of probes takes longer than reportTTL. Nodes must keep reporting during the round, so that withdrawn
+// endpoints stay withdrawn.
 func TestSlowProbeRoundKeepsEndpointsWithdrawn(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var table strings.Builder
@@ -208,7 +209,7 @@ func TestSlowProbeRoundKeepsEndpointsWithdrawn(t *testing.T) {
 	})
 }
 
-func TestDecideNeedsTwoVotes(t *testing.T) {
+func TestWithdrawingAnEndpointNeedsTwoVotes(t *testing.T) {
 	now := time.Now()
 	at := func(dead ...string) timedReport { return timedReport{report{Dead: dead, Settled: true, Known: 5}, now} }
 	unsettled := func(known int, dead ...string) timedReport { return timedReport{report{Dead: dead, Known: known}, now} }
@@ -268,7 +269,8 @@ func TestLastMemberOfAGroupIsNotWithdrawn(t *testing.T) {
 	}
 }
 
-// A new leader does not know yet which nodes probe. It withdraws on two votes, but restores nothing.
+// A new leader does not know yet which nodes probe. It withdraws an endpoint that two nodes report as dead, but
+// restores no endpoint.
 func TestNewLeaderWithdrawsButDoesNotRestore(t *testing.T) {
 	now := time.Now()
 	at := func(dead ...string) timedReport { return timedReport{report{Dead: dead, Settled: true, Known: 5}, now} }
@@ -310,11 +312,11 @@ func TestRecoveryTimeDoublesForFlappingEndpoint(t *testing.T) {
 		o.record(nil, now)
 		o.record(nil, now.Add(wait-time.Millisecond))
 		if !o.dead {
-			t.Fatalf("alive before %v", wait)
+			t.Fatalf("endpoint is alive before its recovery time of %v, want dead", wait)
 		}
 		now = now.Add(wait)
 		if o.record(nil, now); o.dead {
-			t.Fatalf("dead after %v", wait)
+			t.Fatalf("endpoint is dead after its recovery time of %v, want alive", wait)
 		}
 	}
 }

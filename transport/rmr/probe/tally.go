@@ -11,13 +11,14 @@ import (
 type report struct {
 	// Dead lists the endpoints that do not respond.
 	Dead []string `json:"dead"`
-	// Known counts the members that have been probed often enough. Settled is set if all have.
+	// Known counts the members that have been probed at least maxFailures times. Settled is set if that is true of all
+	// members.
 	Settled bool `json:"settled"`
 	Known   int  `json:"known"`
 }
 
-// unreliable reports whether the node has probed only some members and finds most of those dead. Its own network may be
-// down.
+// unreliable reports whether the reporting node has probed only some members, and finds most of those dead. That
+// suggests a failure of the node's own network.
 func (r report) unreliable() bool { return !r.Settled && 2*len(r.Dead) > r.Known }
 
 type timedReport struct {
@@ -25,8 +26,8 @@ type timedReport struct {
 	at time.Time
 }
 
-// reportTTL is how long a report counts. A new leader waits as long before it assumes that a silent node does not
-// probe.
+// reportTTL is how long a report stays valid. A new leader also waits this long before it assumes that a node which has
+// sent no report does not probe.
 const reportTTL = 3 * time.Second
 
 // tally is the leader's collection of reports, from which it decides what to withdraw and restore.
@@ -49,11 +50,12 @@ const (
 		"start the other nodes with --probe as well"
 )
 
-// decide compares the reports with the withdrawn endpoints, in a cluster of the given size. If it must not withdraw
-// any, problem gives the reason.
+// decide returns the endpoints to withdraw and to restore, based on the reports. nodes is the size of the cluster. If
+// withdrawing is not allowed at present, problem gives the reason.
 //
-// A node's vote that an endpoint is dead counts at once. Its vote that one is alive counts only once it has probed all
-// members.
+//	A node's vote that an endpoint is dead counts at once. Its vote that an endpoint is alive counts only after the node
+//
+// has probed all members.
 func (t *tally) decide(m *members, withdrawn []string, nodes int, now time.Time) (op fsm.SetProbed, problem string) {
 	v := t.count(now)
 	reports, needed := len(t.reports), max(1, min(minVotes, nodes))

@@ -49,8 +49,8 @@ const NoID = "<id-missing>"
 // refused delta the library sends uninitialised memory.
 const ReasonIncomplete = "table not complete"
 
-// ReasonCount returns the reason for a wrong count in an end record; expected is the text of that count. As in the
-// library, it ends in a newline of its own.
+// ReasonCount returns the refusal reason for an end record with a wrong count. expected is the count as written in that
+// record. As in the library, the reason ends in a newline.
 func ReasonCount(expected string, got int) string {
 	return fmt.Sprintf("missing table records: expected %s got %d\n", expected, got)
 }

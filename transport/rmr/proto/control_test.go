@@ -29,7 +29,7 @@ func TestParseAck(t *testing.T) {
 		}
 	}
 	if got := string(AppendRefused(nil, "rt-1", ReasonIncomplete)); got != "ERR rt-1 table not complete\n\x00" {
-		t.Errorf("refused: %q", got)
+		t.Errorf("AppendRefused = %q, want ERR with the id and the reason", got)
 	}
 }
 

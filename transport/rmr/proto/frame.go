@@ -19,9 +19,10 @@ const (
 	DefaultLimit = 16 << 20
 )
 
-// ParseFrameLength returns a frame's length from its first nine bytes. It uses the little-endian length if that is
-// between [MinFrame] and limit, and otherwise the big-endian one if it is marked. So a frame from a big-endian host is
-// accepted too, unless its length is plausible in both byte orders. An invalid length gives a *[LengthError].
+// ParseFrameLength returns a frame's length from its first nine bytes. It uses the little-endian length in bytes 0 to 3
+// if that is between [MinFrame] and limit. Otherwise it uses the big-endian length in bytes 4 to 7, provided that byte
+// 8 is '$'. So a frame from a big-endian host is accepted too, unless its length is plausible in both byte orders. An
+// invalid length gives a *[LengthError].
 func ParseFrameLength(head []byte, limit int) (int, error) {
 	if len(head) < lengthBytes {
 		return 0, &HeaderError{Field: "frame", Value: int64(len(head)), Low: lengthBytes, High: int64(limit)}
@@ -44,7 +45,8 @@ const (
 	firstBuffer = 4 << 10
 	// smallBuffer is the buffer size for a busy connection, and the size to shrink to after a large frame.
 	smallBuffer = 64 << 10
-	// growth is the factor by which a full buffer grows. A length field alone cannot cause a large allocation.
+	// growth is the factor by which a full buffer grows. The buffer grows only as data arrives, so a length field alone
+	// cannot cause a large allocation.
 	growth = 4
 )
 
@@ -127,8 +129,8 @@ func (r *Reader) fill(n int) error {
 	return nil
 }
 
-// makeSpace compacts or grows the buffer for the next read toward n unread bytes. It avoids small reads when more data
-// is likely to be waiting.
+// makeSpace compacts or grows the buffer before a read, when the caller needs n buffered bytes. It avoids small reads
+// when more data is likely to be waiting.
 func (r *Reader) makeSpace(n int) {
 	if r.start == r.end {
 		r.start, r.end = 0, 0

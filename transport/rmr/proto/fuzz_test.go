@@ -22,7 +22,7 @@ func FuzzReader(f *testing.F) {
 			a, errA := whole.Next()
 			b, errB := cut.Next()
 			if !bytes.Equal(a, b) || (errA == nil) != (errB == nil) || len(a) > limit || len(whole.buf) > limit {
-				t.Fatalf("%d bytes, %v; %d bytes, %v", len(a), errA, len(b), errB)
+				t.Fatalf("the frames depend on how reads are split, or exceed the limit: %d bytes, %v; %d bytes, %v", len(a), errA, len(b), errB)
 			}
 			if errA != nil {
 				return

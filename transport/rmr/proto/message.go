@@ -45,8 +45,8 @@ const (
 	MaxMEID = 31
 	// headerVersion is the only version that SI95 uses.
 	headerVersion = 3
-	// minData1 is the minimum length of data 1. With less, an application that forwards the message zeroes the first
-	// byte of its payload.
+	// minData1 is the minimum length of the Data1 field. If the field is shorter, an RMR application that forwards the
+	// message zeroes the first byte of the payload.
 	minData1 = 4
 )
 

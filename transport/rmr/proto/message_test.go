@@ -142,14 +142,14 @@ func TestReplyKeepsCallIDAndClearCallRemovesIt(t *testing.T) {
 	call.XID[31] = 9
 	reply := call.Reply(101, []byte("yes"), []byte("me:1"), nil)
 	if !call.IsCall() || call.CallID() != 2 || call.SubID != NoSubID {
-		t.Errorf("call: %+v", call)
+		t.Errorf("call: %+v, want a call with id 2 and no subscription id", call)
 	}
 	if reply.IsCall() || reply.CallID() != 2 || reply.XID != call.XID || string(reply.Src) != "me:1" || reply.Type != 101 {
-		t.Errorf("reply: %+v", reply)
+		t.Errorf("reply: %+v, want type 101 from me:1, with the call's ids and no call flag", reply)
 	}
 	call.ClearCall()
 	if call.IsCall() || call.CallID() != 0 {
-		t.Errorf("cleared: %+v", call)
+		t.Errorf("after ClearCall: %+v, want no call flag and no call id", call)
 	}
 }
 

@@ -47,7 +47,8 @@ func StartApps(t testing.TB, n int, cfg func(i int) rmrapp.Config) rmrapp.Fleet 
 	for base := 20_000; base < 30_000 && errors.Is(err, syscall.EADDRINUSE); base += 2000 {
 		f, err = rmrapp.StartFleet(n, func(i int) rmrapp.Config {
 			c := cfg(i)
-			// Ports below the ephemeral range cannot be taken by a connection while an application restarts.
+			// Use ports below the ephemeral range, so that no outgoing connection takes them while an application
+			// restarts.
 			if c.Listen == "" {
 				c.Listen, c.Control = fmt.Sprintf("%s:%d", ip, base+i), fmt.Sprintf("%s:%d", ip, base+1000+i)
 			}
@@ -78,12 +79,16 @@ func CheckTableHistory(t testing.TB, f rmrapp.Fleet) {
 	}
 }
 
-// withoutLateTables drops the tables that arrived on other connections while the application was being served on the
-// connection of its request. They come from a node that did not know yet that the application had switched nodes, or
-// over a connection that was opened before the request. Such tables may be slightly outdated, and are corrected later.
+// withoutLateTables drops tables that are allowed to be out of order.
+//
+//	After it starts, an application opens a connection, requests a table, and gets tables on that connection. Meanwhile
+//
+// a table can also arrive on another connection: from a node that does not know yet that the application has switched
+// nodes, or on a connection that is older than the request. Such a table may be slightly outdated, and is corrected
+// later. It is dropped if the request's connection delivered a table after it.
 func withoutLateTables(events []rmrapp.Event) []rmrapp.Event {
-	asked := map[int]string{} // the serving node, by incarnation
-	last := map[int]int{}     // the index of the last event on the request's connection
+	asked := map[int]string{} // for each run of the application, the node that responded to its request
+	last := map[int]int{}     // for each run, the index of the last table on the request's connection
 	main := func(e rmrapp.Event) bool { return e.Asked && asked[e.Incarnation] == NodeOfTable(e.ID) }
 	for i, e := range events {
 		if _, ok := asked[e.Incarnation]; !ok && e.Asked {
