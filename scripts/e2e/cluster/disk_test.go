@@ -88,16 +88,18 @@ func mountSmall(t *testing.T, dir string) {
 	})
 }
 
-// fillLeaving fills the file system until only the given number of bytes is free. It reserves that space first, and
-// releases it after filling the rest.
+// fillLeaving fills the file system except for left bytes. Unless left is 0, it is not full even for a moment.
 func fillLeaving(t *testing.T, dir string, left int) {
 	t.Helper()
-	spare := filepath.Join(dir, "spare")
-	if err := os.WriteFile(spare, make([]byte, left), 0o600); err != nil {
+	if left == 0 {
+		fill(t, dir)
+		return
+	}
+	var st syscall.Statfs_t
+	if err := syscall.Statfs(dir, &st); err != nil {
 		t.Fatal(err)
 	}
-	fill(t, dir)
-	if err := os.Remove(spare); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "filler"), make([]byte, int(st.Bavail)*int(st.Bsize)-left), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
