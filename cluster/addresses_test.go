@@ -12,7 +12,7 @@ import (
 
 const serviceName = "floe.test:7400"
 
-// takesAtMost checks how much virtual time something takes.
+// takesAtMost fails the test if an action takes more virtual time than limit.
 func takesAtMost(t *testing.T, limit time.Duration, what string, f func()) {
 	t.Helper()
 	began := time.Now()
@@ -79,7 +79,7 @@ func TestFormerMembersAreForgotten(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 4)
 		away, gone := c.Nodes[2], c.Nodes[3]
-		away.Stop() // it returns with an outdated member list
+		away.Stop() // it will restart with an outdated member list
 		must(t, gone.Leave(t.Context(), "test"))
 		gone.Stop()
 		away.Start()
@@ -91,11 +91,11 @@ func TestFormerMembersAreForgotten(t *testing.T) {
 		c.Leader().Kill()
 		time.Sleep(35 * time.Second)
 		if n := c.Network.Attempts(gone.Address); n > 0 {
-			t.Errorf("%d attempts to reach the node that left", n)
+			t.Errorf("attempts to reach the node that left = %d, want 0", n)
 		}
 		for _, n := range c.Nodes {
 			if _, known := n.PeerAddress(gone.Name); known && n.Running() {
-				t.Errorf("%s still knows its address", n.Name)
+				t.Errorf("%s still knows the address of the node that left", n.Name)
 			}
 		}
 	})
@@ -119,7 +119,7 @@ func TestAdvertisedNamesFollowDNS(t *testing.T) {
 			waitGossipSees(c, 3, c.Nodes...)
 			for _, n := range c.Nodes {
 				if got, _ := c.Leader().PeerAddress(n.Name); got != n.Advertise || len(n.Problems()) > 0 {
-					t.Errorf("%s is at %s; problems: %v", n.Name, got, n.Problems())
+					t.Errorf("address of %s = %s, want its DNS name and no problems; problems = %v", n.Name, got, n.Problems())
 				}
 			}
 		}
@@ -135,7 +135,7 @@ func TestAdvertisedNamesFollowDNS(t *testing.T) {
 
 // A node that takes over a dead voter's address does not count towards the quorum, serves no call meant for that voter,
 // and keeps its own state.
-func TestNodeAtADeadVotersAddressDoesNotCountAsIt(t *testing.T) {
+func TestNodeAtADeadVotersAddressDoesNotCountForQuorum(t *testing.T) {
 	needs.Time(t)
 	for name, successor := range map[string]func(cfg *cluster.Config, dead string){
 		"a new member":                  func(cfg *cluster.Config, _ string) { cfg.NonVoter = true },
@@ -164,7 +164,7 @@ func TestNodeAtADeadVotersAddressDoesNotCountAsIt(t *testing.T) {
 					t.Error("a change was acknowledged with one voter of three")
 				}
 				if n.Config.Join == nil && (!n.IsLeader() || n.View().UserChanges > 0) {
-					t.Errorf("the other cluster's node leads: %v, and has %d changes", n.IsLeader(), n.View().UserChanges)
+					t.Errorf("node of the other cluster: IsLeader = %v, changes = %d; want it unaffected", n.IsLeader(), n.View().UserChanges)
 				}
 			})
 		})

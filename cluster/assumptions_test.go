@@ -12,7 +12,7 @@ import (
 	"floe/scripts/floetest/poll"
 )
 
-func TestFullObserverMissesEvents(t *testing.T) {
+func TestRaftDropsEventsForAnObserverWithAFullChannel(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		conf := raft.DefaultConfig()
 		conf.LocalID, conf.LogOutput = "n1", io.Discard
@@ -29,7 +29,7 @@ func TestFullObserverMissesEvents(t *testing.T) {
 	})
 }
 
-func TestDeadNodeMovesOnlyWithAReclaimTime(t *testing.T) {
+func TestMemberlistNeedsReclaimTimeForADeadNodeToChangeAddress(t *testing.T) {
 	for reclaim, members := range map[time.Duration]int{0: 1, time.Nanosecond: 2} {
 		bubble(t, func(t *testing.T) {
 			network := clustertest.NewNetwork()

@@ -35,12 +35,13 @@ func TestAutoRemoveRemovesDeadNodesDownToTheMinimum(t *testing.T) {
 			died := time.Now()
 			c.Wait("the removal of "+n.Name, func() error {
 				if slices.Contains(members(stay), n.Name) {
-					return fmt.Errorf("members %v", members(stay))
+					return fmt.Errorf("unexpected members: %v", members(stay))
 				}
 				return nil
 			})
-			if took := time.Since(died); took < after-2*time.Second || took > 2*after { // it may have last been heard one poll before it died
-				t.Errorf("%s was removed after %v", n.Name, took)
+			// The leader may have last heard from the node one poll interval before it died.
+			if took := time.Since(died); took < after-2*time.Second || took > 2*after {
+				t.Errorf("%s was removed after %v, want soon after the auto-removal delay", n.Name, took)
 			}
 		}
 		gone(spare)
@@ -53,7 +54,7 @@ func TestAutoRemoveRemovesDeadNodesDownToTheMinimum(t *testing.T) {
 		last.Kill()
 		time.Sleep(5 * after)
 		if got := members(stay); len(got) != 3 || !slices.Contains(got, last.Name) {
-			t.Errorf("members %v", got)
+			t.Errorf("unexpected members: %v", got)
 		}
 	})
 }
@@ -73,10 +74,10 @@ func TestAutoRemoveKeepsNodesThatReturnInTime(t *testing.T) {
 					time.Sleep(away)
 					n.Restart()
 					c.WaitReady()
-					time.Sleep(5 * time.Second) // time for the leader to hear from it
+					time.Sleep(5 * time.Second) // time for the leader to notice that the node is back
 				}
 				if got := members(stay); len(got) != 5 {
-					t.Errorf("members %v", got)
+					t.Errorf("unexpected members: %v", got)
 				}
 			})
 		})

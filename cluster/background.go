@@ -16,13 +16,13 @@ import (
 	"floe/fsm"
 )
 
-// This file has the background loops that connect a raftInstance to the parts of its node.
+// This file has the background loops that run for as long as a raftInstance does.
 
 // debounce is how long a loop waits after a change, so that it handles a burst of changes at once.
 const debounce = 10 * time.Millisecond
 
-// watchState follows the membership in the applied state. It updates the address book, completes this node's join, and
-// checks for its removal.
+// watchState reacts to membership changes in the applied state. It updates the address book, marks this node as a
+// member once the state lists it, and checks whether it was removed once the state no longer does.
 func (ri *raftInstance) watchState(ctx context.Context) {
 	n := ri.n
 	seen, listed := &fsm.View{}, false
@@ -41,7 +41,7 @@ func (ri *raftInstance) watchState(ctx context.Context) {
 			if err := n.life.Admit(view.Index); err == nil {
 				n.log.Info("member of the cluster", "cluster", id.ClusterID, "index", view.Index)
 				n.life.Changed.Fire()
-			} else if !errors.Is(err, lifecycle.ErrTransition) { // else Join has just detached the node
+			} else if !errors.Is(err, lifecycle.ErrTransition) { // ErrTransition: Node.Join has just detached the node
 				n.life.Fail(err)
 			}
 		case id.State == logstore.Member && len(view.Servers) > 0 && !listed:
@@ -56,8 +56,8 @@ func (ri *raftInstance) watchState(ctx context.Context) {
 // sameSlice reports whether two immutable slices share their memory.
 func sameSlice[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
-// watchPeers exchanges hellos with the other nodes. Without a leader it reports why, and checks for this node's
-// removal.
+// watchPeers exchanges hellos with the other nodes. While there is no leader, it records that as a problem and checks
+// whether this node was removed from the cluster.
 func (ri *raftInstance) watchPeers(ctx context.Context) {
 	n := ri.n
 	defer n.problems.Set("leader", "")
@@ -92,7 +92,7 @@ func (ri *raftInstance) announce(ctx context.Context) {
 	}
 }
 
-// catchUp waits until this member has first caught up with a leader, and records that.
+// catchUp waits until this member has caught up with a leader for the first time, and then marks the node as current.
 func (ri *raftInstance) catchUp(ctx context.Context) {
 	n := ri.n
 	for ctx.Err() == nil {
@@ -111,12 +111,12 @@ func (ri *raftInstance) catchUp(ctx context.Context) {
 	}
 }
 
-// commitDelay is how long saveCommitIndex waits for the next append to carry the commit index to disk. An index is
-// stored within twice this time.
+// commitDelay is how long saveCommitIndex waits before it writes. An append during that time stores the commit index
+// anyway, which saves the write. Either way, an index is on disk within twice this delay.
 const commitDelay = 400 * time.Millisecond
 
-// saveCommitIndex stores the applied index, with or without a leader, so that a node that restarts alone serves what it
-// served before. Under a steady stream of changes it writes nothing.
+// saveCommitIndex stores the applied index as the commit index, so that a node that restarts without a leader serves
+// the same state as before. Under a steady stream of changes the appends store the index, and it writes nothing.
 func (ri *raftInstance) saveCommitIndex(ctx context.Context) {
 	for {
 		changed := ri.n.Changed()
@@ -124,7 +124,8 @@ func (ri *raftInstance) saveCommitIndex(ctx context.Context) {
 		if !wake.After(ctx, commitDelay) {
 			return
 		}
-		// After a snapshot from the leader, the log may hold other entries at that index.
+		// If a snapshot from the leader covers the index, the log may hold stale entries up to it, which must not be
+		// marked as committed.
 		if index > ri.disk.Snaps.Newest() {
 			_ = ri.disk.Store.SaveCommitIndex(index) // the store reports a failure through its health
 		}
@@ -134,8 +135,8 @@ func (ri *raftInstance) saveCommitIndex(ctx context.Context) {
 	}
 }
 
-// forgetFormerMembers closes Raft's connections to former members, and limits the address book to the members while
-// this node follows a leader. Without a leader it may have missed joins, and needs any address.
+// forgetFormerMembers closes Raft's connections to former members. While this node follows a leader, it also removes
+// non-members from the address book. Without a leader the node may have missed joins, so it keeps every address.
 func (ri *raftInstance) forgetFormerMembers(ctx context.Context) {
 	n := ri.n
 	defer n.peers.Book.SetMembers(nil)
@@ -154,8 +155,8 @@ func (ri *raftInstance) forgetFormerMembers(ctx context.Context) {
 	}
 }
 
-// tuneElections adapts the election timeout. A follower must wait at least as long as its leader, whose --timing may
-// differ. A permanent non-voter waits longer, because the leader contacts it less often.
+// tuneElections adapts this node's election timeout. The leader may run with a slower --timing, so a follower uses the
+// longer of the two timeouts. A permanent non-voter waits longer still, because the leader contacts it less often.
 func (ri *raftInstance) tuneElections(ctx context.Context) {
 	n, own := ri.n, ri.n.cfg.Timing.Election
 	ri.holdElections(ctx)
@@ -175,8 +176,9 @@ func (ri *raftInstance) tuneElections(ctx context.Context) {
 	}
 }
 
-// holdElections stops Raft's election timer while this node replays a part of the log in which its predecessor was the
-// only voter. It would otherwise elect itself without sending a request that the gate could refuse.
+// holdElections disables Raft's election timer while this node has only an old part of the log, in which an earlier
+// node with the same id was the only voter. A sole voter elects itself without sending a vote request, so raftnet.Gate
+// could not prevent that election.
 func (ri *raftInstance) holdElections(ctx context.Context) {
 	n, timeout := ri.n, ri.n.cfg.Timing.Election
 	for changed := n.Changed(); n.peers.LogPredatesJoin(); changed = n.Changed() {
@@ -194,8 +196,8 @@ func (ri *raftInstance) holdElections(ctx context.Context) {
 	}
 }
 
-// runGossip runs memberlist, which advertises one IP address for its lifetime. So gossip waits until the advertised
-// name resolves, and restarts when the name moves.
+// runGossip runs memberlist, which cannot change the IP address that it advertises. So gossip starts only once this
+// node's advertised host name resolves, and restarts when the name resolves to a different address.
 func (ri *raftInstance) runGossip(ctx context.Context) {
 	n := ri.n
 	if n.cfg.Network.Gossip == nil {
@@ -223,8 +225,9 @@ func (ri *raftInstance) gossipAt(ctx context.Context, address string) error {
 		Self: func() gossip.Meta {
 			id, record := n.Identity(), n.memberRecord()
 			return gossip.Meta{
-				Cluster: id.ClusterID, Incarnation: record.Incarnation, Address: n.self.Address, Program: record.Program,
-				Supports: fsm.ProgramVersion, State: id.State, NonVoter: record.NonVoter, Draining: n.Draining(),
+				Cluster: id.ClusterID, Incarnation: record.Incarnation, Address: n.self.Address,
+				Program: record.Program, Supports: fsm.ProgramVersion, State: id.State,
+				NonVoter: record.NonVoter, Draining: n.Draining(),
 			}
 		},
 		Conflict: func(other string) {

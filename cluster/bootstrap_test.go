@@ -52,16 +52,16 @@ func TestBootstrapWaitsForItsVoters(t *testing.T) {
 			const want = "2 of the 3 voters"
 			for _, n := range c.Nodes[:2] {
 				if err := n.Ready(); err == nil || !strings.Contains(err.Error(), want) {
-					t.Errorf("readiness of %s: %v", n.Name, err)
+					t.Errorf("Ready of %s = %v, want an error that the cluster is bootstrapping", n.Name, err)
 				}
 				_, err := n.Propose(t.Context(), create("early"), "test")
 				if !errors.As(err, new(*cluster.NoQuorum)) || !strings.Contains(err.Error(), want) {
-					t.Errorf("a change through %s: %v", n.Name, err)
+					t.Errorf("Propose through %s = %v, want NoQuorum because the cluster is bootstrapping", n.Name, err)
 				}
 			}
 		}
 		wantWaiting()
-		for _, n := range c.Nodes[:2] { // the expected number comes from the snapshot, not the flag
+		for _, n := range c.Nodes[:2] { // the expected number of voters must come from the snapshot, not the flag
 			n.Kill()
 			n.Config.BootstrapExpect = 0
 			n.Start()
@@ -126,7 +126,7 @@ func TestJoiningNodeWarnsOnlyOfALongWait(t *testing.T) {
 		n.Start()
 		time.Sleep(3 * time.Second)
 		if log.count("cannot follow") > 0 {
-			t.Error("a warning after 3 s")
+			t.Error("the node logged a warning after only 3 s")
 		}
 		c.Wait("a warning", func() error { return log.holds("cannot follow") })
 	})

@@ -22,7 +22,7 @@ var (
 	massRestarts  = flag.Int("restarts", soakSize(5, 20), "how often TestClusterRecoversFromRepeatedPowerLoss restarts all nodes")
 )
 
-// onMemory returns an option that gives a node an in-memory disk, and records it in disks.
+// onMemory returns an option that gives a node an in-memory disk, and adds that disk to the disks parameter.
 func onMemory(disks map[string]*clustertest.Disk) func(*cluster.Config) {
 	return func(cfg *cluster.Config) {
 		disk := &clustertest.Disk{Delay: func() time.Duration { return 2 * time.Millisecond }}
@@ -98,7 +98,7 @@ func TestJoinerRemovedDuringPromotionStaysRemoved(t *testing.T) {
 		time.Sleep(5 * time.Second) // time for a late promotion
 		for _, n := range voters {
 			if s := n.View().Servers; len(s) != 3 {
-				t.Errorf("%s sees %v", n.Name, s)
+				t.Errorf("%s still lists the removed node: %v", n.Name, s)
 			}
 		}
 	})
@@ -116,7 +116,7 @@ func TestConcurrentJoinsAndLeavesSucceed(t *testing.T) {
 			for _, n := range []*clustertest.Node{leader, gone} {
 				changing.Go(func() {
 					if err := n.Leave(t.Context(), "test"); err != nil {
-						t.Errorf("%s leaves: %v", n.Name, err)
+						t.Errorf("Leave of %s: %v", n.Name, err)
 					}
 				})
 			}
@@ -162,11 +162,11 @@ func TestDeadNonVotersDoNotSlowChanges(t *testing.T) {
 		}
 		term := c.Leader().Term()
 		if took := change("beside the dead"); took > 2*before+20*time.Millisecond {
-			t.Errorf("a change takes %v beside %d dead members, %v before", took, len(dead), before)
+			t.Errorf("a change takes %v with %d dead members, want about %v as without them", took, len(dead), before)
 		}
 		time.Sleep(time.Minute)
 		if got := c.Leader().Term(); got != term {
-			t.Errorf("term %d, was %d", got, term)
+			t.Errorf("term = %d, want %d", got, term)
 		}
 		for _, id := range dead {
 			if _, err := voters[2].Remove(t.Context(), id, false, "test"); err != nil {
@@ -184,7 +184,8 @@ func TestDeadNonVotersDoNotSlowChanges(t *testing.T) {
 	})
 }
 
-// All five nodes lose power repeatedly, sometimes while starting. Each time they soon consider each other alive again.
+// All five nodes lose power repeatedly, sometimes while starting. After each restart, gossip soon reports all of them
+// as alive again.
 func TestClusterRecoversFromRepeatedPowerLoss(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
@@ -202,11 +203,11 @@ func TestClusterRecoversFromRepeatedPowerLoss(t *testing.T) {
 			began := time.Now()
 			c.WaitReady()
 			if took := time.Since(began); took > 10*time.Second {
-				t.Errorf("round %d: %v until all were ready", round, took)
+				t.Errorf("round %d: it took too long (%v) until all nodes were ready", round, took)
 			}
 			waitGossipSees(c, 5, c.Nodes...)
 			if took := time.Since(began); took > 30*time.Second {
-				t.Errorf("round %d: %v until all considered each other alive", round, took)
+				t.Errorf("round %d: it took too long (%v) until gossip reported all nodes alive", round, took)
 			}
 			mustPropose(t, c.Nodes[round%5], create(fmt.Sprint(round)))
 		}
@@ -249,7 +250,7 @@ func TestNodeRemovedWhileIsolatedLearnsOfIt(t *testing.T) {
 			waitRemoved(c, away)
 			time.Sleep(time.Minute)
 			if got := rest[0].Term(); got != term {
-				t.Errorf("the removed %s disturbed: term %d, was %d", kind, got, term)
+				t.Errorf("the removed %s caused an election: term = %d, want %d", kind, got, term)
 			}
 			away.Stop()
 			c.Nodes = rest
@@ -260,8 +261,8 @@ func TestNodeRemovedWhileIsolatedLearnsOfIt(t *testing.T) {
 	})
 }
 
-// Nodes that join as voters and die never destroy the quorum of the three that stay. A waiting joiner is promoted once
-// they are removed.
+// Nodes that join as voters and then die never destroy the quorum of the three original nodes. A joining node has to
+// wait, and is promoted once the dead nodes are removed.
 func TestShortLivedVotersDoNotDestroyTheQuorum(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		disks := onMemory(map[string]*clustertest.Disk{})
@@ -271,7 +272,7 @@ func TestShortLivedVotersDoNotDestroyTheQuorum(t *testing.T) {
 			c.Wait("a joiner", n.Ready)
 			time.Sleep(time.Second) // time for its promotion
 			n.Kill()
-			time.Sleep(time.Second) // time for the leader to miss it
+			time.Sleep(time.Second) // time for the leader to notice that it is down
 			mustPropose(t, c.Nodes[0], create("after "+n.Name))
 		}
 		dead := c.Names()[3:]

@@ -43,7 +43,7 @@ func bubble(t *testing.T, test func(t *testing.T)) {
 	})
 }
 
-// soakSize returns long during "scripts/soak long", and usual otherwise.
+// soakSize returns the long value when run by "scripts/soak long", and the usual value otherwise.
 func soakSize[T any](usual, long T) T {
 	if needs.Soaking("long") {
 		return long
@@ -63,26 +63,26 @@ func mustPropose(t *testing.T, n *clustertest.Node, op fsm.Op) fsm.Result {
 	return r
 }
 
-// waitTopics waits until all running nodes have that many topics.
+// waitTopics waits until all running nodes have the given number of topics.
 func waitTopics(c *clustertest.Cluster, count int) {
 	c.T.Helper()
 	c.Wait(fmt.Sprintf("%d topics everywhere", count), func() error {
 		for _, n := range c.Nodes {
 			if got := n.View().Graph.Len(); n.Running() && got != count {
-				return fmt.Errorf("%s has %d", n.Name, got)
+				return fmt.Errorf("%s has %d topics", n.Name, got)
 			}
 		}
 		return nil
 	})
 }
 
-// waitBarrier waits until all running nodes have the barrier that follows a change.
+// waitBarrier waits until all running nodes have applied the empty command that the leader appends after a change.
 func waitBarrier(c *clustertest.Cluster, index uint64) {
 	c.T.Helper()
 	c.Wait("a barrier", func() error {
 		for _, n := range c.Nodes {
 			if n.Running() && n.View().Index <= index {
-				return fmt.Errorf("%s is at %d", n.Name, n.View().Index)
+				return fmt.Errorf("%s is at index %d", n.Name, n.View().Index)
 			}
 		}
 		return nil
@@ -143,7 +143,7 @@ func TestForwardedChangeIsFast(t *testing.T) {
 		}
 		// Virtual time passes only while every goroutine waits for a timer.
 		if took := time.Since(start); took > changes*30*time.Millisecond {
-			t.Errorf("%d changes through a follower took %v", changes, took)
+			t.Errorf("%d changes through a follower took %v, want no wait for a timer", changes, took)
 		}
 	})
 }
@@ -156,7 +156,7 @@ func TestStateRefusalReachesTheCallerOnEveryNode(t *testing.T) {
 			_, err := n.Propose(t.Context(), create("a"), "test")
 			var r *fsm.Refusal
 			if !errors.As(err, &r) || r.Name != "a" {
-				t.Errorf("%s: a topic made twice: %v, want a refusal", n.Name, err)
+				t.Errorf("%s: creating an existing topic = %v, want a refusal", n.Name, err)
 			}
 		}
 	})
@@ -181,7 +181,7 @@ func TestChangeSucceedsSoonAfterTheLeaderDies(t *testing.T) {
 }
 
 // Each change is applied at most once while leaders are cut off and elected.
-func TestChangesDuringElections(t *testing.T) {
+func TestChangeIsAppliedAtMostOnceDuringElections(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -228,7 +228,7 @@ func TestChangesDuringElections(t *testing.T) {
 		must(t, err)
 		for name := range made {
 			if view.Graph.Topic(name) == nil {
-				t.Errorf("topic %s was acknowledged and is not there", name)
+				t.Errorf("topic %s was acknowledged but is missing", name)
 			}
 		}
 		t.Logf("%d made, %d unknown", len(made), doubtful)
@@ -253,7 +253,7 @@ func isolateLeader(c *clustertest.Cluster) {
 }
 
 // Without a quorum, reads and changes fail in time, with the number of reachable voters and the last leader.
-func TestNoQuorum(t *testing.T) {
+func TestRequestsWithoutQuorumFailInTime(t *testing.T) {
 	for _, timing := range []cluster.Timing{cluster.LAN, cluster.WAN} {
 		bubble(t, func(t *testing.T) {
 			c := clustertest.New(t, 3, func(cfg *cluster.Config) { cfg.Timing = timing })
@@ -279,10 +279,10 @@ func TestNoQuorum(t *testing.T) {
 			check("read", func() error { _, err := n.Read(t.Context()); return err })
 			check("change", func() error { _, err := n.Propose(t.Context(), create("b"), "test"); return err })
 			if n.View().Graph.Topic("a") == nil {
-				t.Error("the copy is gone")
+				t.Error("the local replica is gone")
 			}
 			if n.Ready() == nil {
-				t.Error("ready without a leader")
+				t.Error("Ready = nil without a leader, want an error")
 			}
 			for _, m := range n.Members(t.Context()) {
 				if want := map[bool]string{true: "unreachable", false: m.Role}[m.ID != n.Name]; m.Role != want {
@@ -303,16 +303,16 @@ func TestChangeAtAnIsolatedLeaderHasUnknownOutcome(t *testing.T) {
 		_, err := leader.Propose(t.Context(), create("a"), "test")
 		var u *cluster.Unknown
 		if !errors.As(err, &u) {
-			t.Errorf("%v, want unknown", err)
+			t.Errorf("Propose = %v, want an unknown outcome", err)
 		}
 		if took := time.Since(begun); took > cluster.DefaultTimeout {
-			t.Errorf("it took %v", took)
+			t.Errorf("the error was reported too late, after %v", took)
 		}
 	})
 }
 
-// The error names the attempt that left the outcome in doubt. Naming a later one, which was never sent, would suggest
-// that nothing happened.
+// The error must name the attempt that may have taken effect. Naming a later attempt, which was never sent, would
+// suggest that nothing happened.
 func TestUnknownOutcomeNamesTheAttemptInDoubt(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
@@ -339,7 +339,7 @@ func TestReadSeesChangesMadeThroughOtherNodes(t *testing.T) {
 			v, err := c.Nodes[(i+1)%3].Read(t.Context())
 			must(t, err)
 			if v.Graph.Topic(name) == nil {
-				t.Fatalf("read misses %s", name)
+				t.Fatalf("Read does not see topic %s", name)
 			}
 		}
 	})
@@ -391,7 +391,7 @@ func waitRemoved(c *clustertest.Cluster, n *clustertest.Node) {
 	waitFor(c, n.Name+" to learn of its removal", func() bool { return n.Identity().State == logstore.Removed })
 }
 
-// waitNoProblems waits until the status of none of the nodes has a problem.
+// waitNoProblems waits until none of the nodes reports a problem.
 func waitNoProblems(c *clustertest.Cluster, nodes ...*clustertest.Node) {
 	c.T.Helper()
 	c.Wait("no problems", func() error {

@@ -14,7 +14,8 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// 15 MB of entries pass through a state of 250 kB, far below the threshold in entries.
+// The test writes 15 MB of log entries while the state stays at 250 kB. The number of entries is far below the snapshot
+// threshold, so only the limit in bytes can trigger a snapshot.
 func TestLogIsLimitedInBytes(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
@@ -53,19 +54,19 @@ func TestLogIsLimitedInBytes(t *testing.T) {
 // The log has taken all space down to the reserve, and only a snapshot can free it.
 func TestLogThatFilledTheDiskIsCompacted(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, rooms := roomyCluster(t, 1)
+		c, spaces := clusterWithFakeSpace(t, 1)
 		n := c.Nodes[0]
 		for i := range 15 {
 			mustPropose(t, n, fsm.StageRestore{Restore: uint64(i + 1), Data: make([]byte, 100_000)})
 		}
 		if at := n.Figures().SnapshotIndex; at != 0 {
-			t.Fatalf("a snapshot at %d while there was space", at)
+			t.Fatalf("snapshot at index %d, want none while there is space", at)
 		}
-		rooms[n.Name].free.Store(3 << 20)
+		spaces[n.Name].free.Store(3 << 20)
 		waitProblem(c, n, "no space")
 		time.Sleep(3 * time.Second)
 		if n.Figures().SnapshotIndex == 0 {
-			t.Error("no snapshot")
+			t.Error("no snapshot was taken")
 		}
 	})
 }
@@ -78,7 +79,7 @@ func TestThresholdChangesWhileTheNodeRuns(t *testing.T) {
 		time.Sleep(10 * time.Second) // the threshold is checked many times
 		for _, n := range c.Nodes {
 			if at := n.Figures().SnapshotIndex; at != 0 {
-				t.Fatalf("%s has a snapshot at %d, and the threshold is %d", n.Name, at, cluster.DefaultSnapshotThreshold)
+				t.Fatalf("%s has a snapshot at index %d, want none below the threshold %d", n.Name, at, cluster.DefaultSnapshotThreshold)
 			}
 		}
 		changed, other := c.Leader(), c.Follower()
@@ -91,7 +92,7 @@ func TestThresholdChangesWhileTheNodeRuns(t *testing.T) {
 	})
 }
 
-// No node runs long enough for Raft to check the threshold, yet each takes a snapshot.
+// No node runs long enough for Raft's periodic check of the threshold, so each must take a snapshot when it starts.
 func TestLogOfANodeThatRestartsOftenStaysShort(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, func(cfg *cluster.Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval = 40, time.Hour })

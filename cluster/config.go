@@ -19,15 +19,15 @@ import (
 	"floe/cluster/logstore"
 )
 
-// Caller calls a method of the process at a host:port. An error whose method NotSent() bool returns true means that no
-// handler saw the request. An error with a method ErrorCode() string came from the handler. Any other leaves the
-// outcome unknown. *wire.Client implements Caller.
+// Caller calls a method of the process at a host:port. *wire.Client implements it. Its errors are of three kinds. If an
+// error has a method NotSent() bool that returns true, no handler saw the request. If it has a method ErrorCode()
+// string, the handler returned it. After any other error, the outcome of the call is unknown.
 type Caller interface {
 	Call(ctx context.Context, address, method string, body []byte) ([]byte, error)
 }
 
-// Resolver is an optional interface of a [Caller]. With it, a name in a join list stands for all its addresses.
-// *wire.Client implements it.
+// Resolver is an optional interface of a [Caller]. If the Caller implements it, as *wire.Client does, a node contacts
+// every address that a host name in its join list resolves to.
 type Resolver interface {
 	// Resolve returns the current addresses of a host:port.
 	Resolve(ctx context.Context, address string) ([]string, error)
@@ -76,8 +76,8 @@ func ParseTiming(name string) (Timing, error) {
 	return Timing{}, fmt.Errorf("timing %q must be one of lan, fast, wan", name)
 }
 
-// noLeaderAfter is how long an operation waits for a leader before it polls the voters. The wait and the poll together
-// take two election timeouts plus a second, but always end within DefaultTimeout.
+// noLeaderAfter is how long an operation waits for a leader before it polls the voters to find out why there is none.
+// The wait and the poll together take two election timeouts plus a second, but always end within DefaultTimeout.
 func (t Timing) noLeaderAfter() time.Duration {
 	return min(2*t.Election+time.Second, DefaultTimeout-replyMargin) - t.pollTimeout()
 }
@@ -125,17 +125,17 @@ type Config struct {
 	Join []string
 	// BootstrapExpect, with Join, is the number of new nodes that bootstrap a cluster together. 0 disables this.
 	BootstrapExpect int
-	// Rejoin, with Join, lets a node return under its id as a new incarnation. If its data is lost, it asks the leader
-	// to remove its old incarnation. If it was removed or left before this start, it joins its former cluster again.
+	// Rejoin, which needs Join, lets a node re-enter the cluster under its old id. If the node has lost its data, it
+	// asks the leader to remove the old member first. If it had left or was removed before this start, it joins again.
 	Rejoin bool
 	// JoinToken, if not empty, is sent with this node's join requests.
 	JoinToken string
-	// JoinByToken makes this node, while it leads, require a token from joining nodes. Otherwise a token is required
-	// only once the state has tokens that grant permissions.
+	// JoinByToken makes this node, while it is the leader, require a token from joining nodes. Without it, a join token
+	// is required only once the cluster has access tokens.
 	JoinByToken bool
 	// NonVoter makes a new node join as a permanent non-voter.
 	NonVoter bool
-	// Instance is the category of the Ice identities of a cluster that this node bootstraps.
+	// Instance is the IceStorm instance name (the category of Ice identities), used if this node bootstraps a cluster.
 	Instance string
 
 	// Timing is LAN when zero.
@@ -196,9 +196,10 @@ func (c Config) check() error {
 	case c.Network.Raft == nil || c.Network.Caller == nil || c.Network.Server == nil || c.Network.Address == "":
 		return errors.New("no network given")
 	case c.BootstrapExpect < 0 || c.BootstrapExpect == 1:
-		return fmt.Errorf("bootstrap-expect %d: needs 2 nodes or more; one node alone needs no such flag", c.BootstrapExpect)
+		return fmt.Errorf("bootstrap-expect %d: needs 2 nodes or more; omit it to start a single node",
+			c.BootstrapExpect)
 	case c.BootstrapExpect > 0 && len(c.Join) == 0:
-		return errors.New("bootstrap-expect needs a join list, which says where the other nodes are")
+		return errors.New("bootstrap-expect needs a join list with the addresses of the other nodes")
 	case c.Rejoin && len(c.Join) == 0:
 		return errors.New("rejoin needs a join list: without one, a node that lost its data bootstraps a new cluster")
 	case c.BootstrapExpect > 0 && c.NonVoter:

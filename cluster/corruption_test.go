@@ -60,7 +60,7 @@ func refusedForDamage(err error, dir string) bool {
 
 // Each kind of file is corrupted at random positions. The node must then either refuse to start with a typed error, or
 // have every acknowledged change when it leads.
-func TestDamagedFiles(t *testing.T) {
+func TestCorruptFileIsRefusedOrLosesNoChange(t *testing.T) {
 	needs.Time(t)
 	rounds := soakSize(4, 8) // four rounds apply each kind of damage once
 	files := map[string]string{
@@ -94,7 +94,7 @@ func TestDamagedFiles(t *testing.T) {
 					if err := startDamaged(n); err != nil {
 						outcome["refused"]++
 						if !refusedForDamage(err, n.Config.DataDir) {
-							t.Fatalf("round %d: got %v, want a named refusal", round, err)
+							t.Fatalf("round %d: got %v, want a typed error that names the directory", round, err)
 						}
 						write(whole)
 						// Use a new directory, because a database that panicked stays locked until its process exits.
@@ -110,7 +110,7 @@ func TestDamagedFiles(t *testing.T) {
 					view, err := n.Read(t.Context())
 					must(t, err)
 					if got := view.Graph.Len(); got != made {
-						t.Fatalf("round %d: %d topics, %d were acknowledged", round, got, made)
+						t.Fatalf("round %d: topics = %d, want the %d that were acknowledged", round, got, made)
 					}
 				}
 				t.Logf("%s: %v", class, outcome)

@@ -36,7 +36,7 @@ func TestFollowerCutOffFromTheLeaderRelaysGraphChanges(t *testing.T) {
 		c.Network.Isolate(cut.Name, c.Names()...)
 		time.Sleep(2 * time.Second)
 		if err := cut.Impaired(); err != nil {
-			t.Errorf("without a peer to send clients to: %v", err)
+			t.Errorf("Impaired without a healthy peer = %v, want nil", err)
 		}
 		c.Network.HealAll()
 		waitTopics(c, 2)
@@ -56,7 +56,7 @@ func TestFollowerThatCannotDialTheLeaderUsesADetour(t *testing.T) {
 }
 
 // Each change succeeds, or fails in a way that sends its client to another node.
-func TestBadDiskFailsNoClient(t *testing.T) {
+func TestChangeThroughAFaultyDiskSucceedsOrRedirectsTheClient(t *testing.T) {
 	needs.Time(t)
 	for _, role := range []string{"leader", "follower"} {
 		for _, fault := range []string{"hangs", "fails"} {
@@ -104,7 +104,7 @@ func wantOneLeader(t *testing.T, c *clustertest.Cluster) {
 			}
 		}
 		if problems := fmt.Sprint(status.Problems); strings.Contains(problems, "changes are refused") {
-			t.Errorf("%s: %s", n.Name, problems)
+			t.Errorf("%s reports problems: %s", n.Name, problems)
 		}
 	}
 }
@@ -114,10 +114,10 @@ func TestDrainedNodeIsNotReady(t *testing.T) {
 		n := clustertest.New(t, 3).Follower()
 		must(t, n.Drain(t.Context(), false, "test"))
 		if err := n.Ready(); fmt.Sprint(err) != "draining" {
-			t.Errorf("after drain: %v", err)
+			t.Errorf("Ready after Drain = %v, want draining", err)
 		}
 		if err := errors.Join(n.Drain(t.Context(), true, "test"), n.Ready()); err != nil {
-			t.Errorf("after undo: %v", err)
+			t.Errorf("Ready after undoing Drain = %v, want nil", err)
 		}
 	})
 }
@@ -134,7 +134,7 @@ func TestProposeInTermFailsAfterTheTermEnds(t *testing.T) {
 			must(t, first.Transfer(t.Context(), "", "test"))
 			c.Leader()
 			if _, err := first.ProposeInTerm(t.Context(), term, create(when), "test"); err == nil {
-				t.Errorf("accepted %s", when)
+				t.Errorf("ProposeInTerm succeeded %s, want an error", when)
 			}
 		}
 	})
@@ -150,7 +150,7 @@ func TestLargeChangeGetsALongerDeadline(t *testing.T) {
 	})
 }
 
-func TestSharedStallImpairsNoNode(t *testing.T) {
+func TestDiskStallOnAllNodesImpairsNone(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
 		leader, follower := c.Leader(), c.Follower()

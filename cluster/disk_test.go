@@ -98,7 +98,8 @@ func waitOtherLeader(c *clustertest.Cluster, n *clustertest.Node) *clustertest.N
 	return leader
 }
 
-// The other nodes continue. The failed node serves its last View, reports the problem, and never uses its disk again.
+// When a node's disk fails, the other nodes continue. The failed node serves its last View, reports the problem, and
+// never uses its disk again.
 func TestNodeWithAFailedDiskServesItsLastView(t *testing.T) {
 	needs.Time(t)
 	for _, role := range []string{"leader", "follower"} {
@@ -115,12 +116,12 @@ func TestNodeWithAFailedDiskServesItsLastView(t *testing.T) {
 			}
 			waitProblem(c, broken, "input/output error")
 			if broken.Ready() == nil || broken.IsLeader() || !broken.Figures().Failed {
-				t.Errorf("%s: ready, leading or not failed without a disk", role)
+				t.Errorf("%s: the node is ready, leads or reports no failure, although its disk has failed", role)
 			}
 			_, err := broken.Propose(t.Context(), create("c"), "test")
 			var q *cluster.NoQuorum
 			if !errors.As(err, &q) {
-				t.Errorf("change through it: %v", err)
+				t.Errorf("Propose through the failed node = %v, want NoQuorum", err)
 			}
 			disks[broken.Name].fails.Store(nil) // the disk works again
 			calls, vote := disks[broken.Name].calls.Load(), broken.Identity().VoteTerm
@@ -130,10 +131,10 @@ func TestNodeWithAFailedDiskServesItsLastView(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			if got := disks[broken.Name].calls.Load(); got != calls || broken.Identity().VoteTerm != vote || broken.Ready() == nil {
-				t.Errorf("%s: after the failure: %d operations, vote in term %d", role, got-calls, broken.Identity().VoteTerm)
+				t.Errorf("%s: after the failure: %d disk operations, last vote in term %d; want no activity", role, got-calls, broken.Identity().VoteTerm)
 			}
 			if !broken.Running() {
-				t.Fatalf("%s: ended: %v", role, broken.Err())
+				t.Fatalf("%s: the node stopped with %v, want it to keep running", role, broken.Err())
 			}
 			broken.Stop()
 			broken.Start()
@@ -156,7 +157,7 @@ func TestRunFailsOnDiskErrorIfConfigured(t *testing.T) {
 	})
 }
 
-// The other nodes elect a leader while the old one's disk hangs, and it rejoins them when the disk responds.
+// The other nodes elect a new leader while the old leader's disk hangs. The old leader follows once its disk responds.
 func TestLeaderStepsDownWhenItsDiskHangs(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
@@ -166,9 +167,9 @@ func TestLeaderStepsDownWhenItsDiskHangs(t *testing.T) {
 		go leader.Propose(t.Context(), create("stuck"), "test") // gives it something to write
 		next := waitOtherLeader(c, leader)
 		took := time.Since(started)
-		t.Logf("another leader after %v", took)
+		t.Logf("a new leader was elected after %v", took)
 		if took < cluster.DefaultDiskStall || took > cluster.DefaultDiskStall+3*time.Second {
-			t.Errorf("another leader after %v", took)
+			t.Errorf("a new leader was elected after %v", took)
 		}
 		if leader.IsLeader() || leader.LeaderID() == leader.Name {
 			t.Error("the isolated node still names itself as the leader")
@@ -203,7 +204,7 @@ func TestLeaderStepsDownForItsDiskOnceInTenMinutes(t *testing.T) {
 		go leader.Propose(t.Context(), create("again"), "test")
 		time.Sleep(stepDownInterval / 2)
 		if leader.LeaderID() != leader.Name {
-			t.Error("gave up again within ten minutes")
+			t.Error("the leader stepped down again within ten minutes")
 		}
 		waitProblem(c, leader, "hangs")
 		time.Sleep(stepDownInterval / 2)
@@ -228,7 +229,7 @@ func TestFollowerWithAHangingDiskDoesNotCountForQuorum(t *testing.T) {
 		third.Kill() // the leader now depends on f
 		time.Sleep(time.Minute)
 		if leader.IsLeader() {
-			t.Error("a follower whose disk hangs keeps its leader in power")
+			t.Error("a follower whose disk hangs still counts towards the leader's quorum")
 		}
 		release()
 		c.WaitReady()
@@ -271,37 +272,39 @@ func TestSlowDiskCausesNoElection(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		if got := c.Leader().Term(); got != term {
-			t.Errorf("from term %d to %d", term, got)
+			t.Errorf("the term changed from %d to %d, want no election", term, got)
 		}
 	})
 }
 
-// room is the simulated free space of a node.
-type room struct{ free atomic.Uint64 }
+// fakeSpace is the simulated free space of a node.
+type fakeSpace struct{ free atomic.Uint64 }
 
 const plenty = 1 << 30
 
-func (r *room) look(string) (free, size uint64, err error) { return r.free.Load(), 64 * plenty, nil }
+func (r *fakeSpace) statfs(string) (free, size uint64, err error) {
+	return r.free.Load(), 64 * plenty, nil
+}
 
-// roomyCluster returns a cluster of voters and their simulated free space.
-func roomyCluster(t *testing.T, size int, change ...func(*cluster.Config)) (*clustertest.Cluster, map[string]*room) {
+// clusterWithFakeSpace returns a cluster of voters and their simulated free space.
+func clusterWithFakeSpace(t *testing.T, size int, change ...func(*cluster.Config)) (*clustertest.Cluster, map[string]*fakeSpace) {
 	t.Helper()
-	rooms := map[string]*room{}
+	spaces := map[string]*fakeSpace{}
 	c := clustertest.New(t, size, append(change, func(cfg *cluster.Config) {
-		r := &room{}
+		r := &fakeSpace{}
 		r.free.Store(plenty)
-		rooms[cfg.ID] = r
-		cfg.FreeSpace = r.look
+		spaces[cfg.ID] = r
+		cfg.FreeSpace = r.statfs
 	})...)
-	return c, rooms
+	return c, spaces
 }
 
 // A leader whose disk is full hands over, refuses changes, still votes, and recovers by itself when there is space.
 func TestLeaderWithAFullDiskHandsOverAndRecovers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, rooms := roomyCluster(t, 3)
+		c, spaces := clusterWithFakeSpace(t, 3)
 		full := c.Leader()
-		rooms[full.Name].free.Store(8 << 20)
+		spaces[full.Name].free.Store(8 << 20)
 		next := waitOtherLeader(c, full)
 		waitProblem(c, full, "no space")
 		waitProblem(c, full, full.Config.DataDir)
@@ -313,12 +316,12 @@ func TestLeaderWithAFullDiskHandsOverAndRecovers(t *testing.T) {
 		waitProblem(c, full, "until then use another node")
 		var refusal *cluster.Refused
 		if _, err := full.Read(t.Context()); !errors.As(err, &refusal) || refusal.Code != cluster.CodeNoSpace || !refusal.Elsewhere {
-			t.Errorf("read on the full node: %v", err)
+			t.Errorf("Read on the full node = %v, want a refusal for lack of space", err)
 		}
 		if err := next.Transfer(t.Context(), without(without(c.Nodes, full), next)[0].Name, "test"); err != nil {
 			t.Errorf("transfer, which needs the full node to vote: %v", err)
 		}
-		rooms[full.Name].free.Store(plenty)
+		spaces[full.Name].free.Store(plenty)
 		waitTopics(c, 1)
 		c.WaitReady()
 		mustPropose(t, full, create("b"))
@@ -328,7 +331,8 @@ func TestLeaderWithAFullDiskHandsOverAndRecovers(t *testing.T) {
 	})
 }
 
-// wantNoSpace checks that a change is refused for lack of space, with the given Elsewhere and words.
+// wantNoSpace checks that a change is refused for lack of space, that Refused.Elsewhere is as given, and that the error
+// contains the given words.
 func wantNoSpace(t *testing.T, n *clustertest.Node, elsewhere bool, words ...string) {
 	t.Helper()
 	started := time.Now()
@@ -342,22 +346,23 @@ func wantNoSpace(t *testing.T, n *clustertest.Node, elsewhere bool, words ...str
 	}
 	for _, w := range words {
 		if !strings.Contains(err.Error(), w) {
-			t.Errorf("%q does not say %q", err, w)
+			t.Errorf("error %q does not contain %q", err, w)
 		}
 	}
 	if took := time.Since(started); took > 3*time.Second {
-		t.Errorf("refused after %v", took)
+		t.Errorf("the refusal took too long: %v", took)
 	}
 }
 
-// Changes are refused with the reason and the directory, leave no trace, and are accepted again when there is space.
+// While all disks are full, changes are refused with an error that names the reason and the directory, and have no
+// effect. They are accepted again when there is space.
 func TestChangesAreRefusedWhileAllDisksAreFull(t *testing.T) {
 	needs.Time(t)
 	for _, size := range []int{1, 3} {
 		bubble(t, func(t *testing.T) {
-			c, rooms := roomyCluster(t, size)
+			c, spaces := clusterWithFakeSpace(t, size)
 			mustPropose(t, c.Nodes[0], create("a"))
-			for _, r := range rooms {
+			for _, r := range spaces {
 				r.free.Store(0)
 			}
 			for _, n := range c.Nodes {
@@ -366,12 +371,12 @@ func TestChangesAreRefusedWhileAllDisksAreFull(t *testing.T) {
 			for _, n := range c.Nodes {
 				wantNoSpace(t, n, size > 1, "no space", "data directory", "node n")
 			}
-			for _, r := range rooms {
-				r.free.Store(17 << 20) // more than the reserve, but not by a quarter
+			for _, r := range spaces {
+				r.free.Store(17 << 20) // above the reserve, but below the 125 % that clears Full
 			}
 			time.Sleep(time.Minute)
 			wantNoSpace(t, c.Nodes[0], size > 1)
-			for _, r := range rooms {
+			for _, r := range spaces {
 				r.free.Store(plenty)
 			}
 			c.Wait("changes again", func() error {
@@ -387,7 +392,7 @@ func TestChangesAreRefusedWhileAllDisksAreFull(t *testing.T) {
 func TestNoSpaceAfterALostResponseIsAnUnknownOutcome(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		slow := atomic.Bool{}
-		c, rooms := roomyCluster(t, 3, func(cfg *cluster.Config) {
+		c, spaces := clusterWithFakeSpace(t, 3, func(cfg *cluster.Config) {
 			disk := &clustertest.Disk{Delay: func() time.Duration {
 				if slow.Load() {
 					return 200 * time.Millisecond
@@ -406,7 +411,7 @@ func TestNoSpaceAfterALostResponseIsAnUnknownOutcome(t *testing.T) {
 		time.Sleep(100 * time.Millisecond) // the entry is being written
 		c.Network.Isolate(caller.Name, leader.Name)
 		waitFor(c, "the change", func() bool { return leader.View().Graph.Topic("a") != nil })
-		for _, r := range rooms {
+		for _, r := range spaces {
 			r.free.Store(0)
 		}
 		for _, n := range c.Nodes {
@@ -414,7 +419,7 @@ func TestNoSpaceAfterALostResponseIsAnUnknownOutcome(t *testing.T) {
 		}
 		c.Network.HealAll()
 		if err := <-done; !errors.As(err, new(*cluster.Unknown)) {
-			t.Errorf("got %v, want unknown: it was made", err)
+			t.Errorf("got %v, want an unknown outcome, because the change was committed", err)
 		}
 	})
 }
@@ -422,18 +427,18 @@ func TestNoSpaceAfterALostResponseIsAnUnknownOutcome(t *testing.T) {
 // A leader whose followers are full refuses changes that it could not commit.
 func TestLeaderRefusesChangesWhileFollowersAreFull(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, rooms := roomyCluster(t, 3)
+		c, spaces := clusterWithFakeSpace(t, 3)
 		leader := c.Leader()
 		for _, n := range without(c.Nodes, leader) {
-			rooms[n.Name].free.Store(0)
+			spaces[n.Name].free.Store(0)
 			waitProblem(c, n, "no space")
 		}
-		_, err := leader.Propose(t.Context(), create("first"), "test") // may be in the log by then
+		_, err := leader.Propose(t.Context(), create("first"), "test") // may reach the log before the leader learns of the full disks
 		if err == nil {
-			t.Fatal("acknowledged without a majority")
+			t.Fatal("the change was acknowledged without a majority")
 		}
 		wantNoSpace(t, leader, false, "2 of 3 voters", "no space")
-		for _, r := range rooms {
+		for _, r := range spaces {
 			r.free.Store(plenty)
 		}
 		c.Wait("changes again", func() error {

@@ -37,7 +37,7 @@ func TestNodeWithADivergedStateStopsRaft(t *testing.T) {
 				}
 			}
 			if got := wrong.View().Graph.Topic("only here"); got == nil {
-				t.Error("it does not serve what it has")
+				t.Error("the diverged node does not serve its last state")
 			}
 			wrong.Stop()
 			wrong.Start() // its log and snapshots are intact
@@ -47,7 +47,8 @@ func TestNodeWithADivergedStateStopsRaft(t *testing.T) {
 	}
 }
 
-// A difference is found at the periodic marks, even if no two nodes are ever at the same index.
+// Nodes compare digests at fixed indexes, so a difference is found even if no two nodes are ever at the same index at
+// once.
 func TestDivergenceIsDetectedUnderLoad(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
@@ -58,7 +59,7 @@ func TestDivergenceIsDetectedUnderLoad(t *testing.T) {
 		leader := c.Leader()
 		for i := 0; !wrong.Figures().Differs; i++ {
 			if i == 5000 {
-				t.Fatal("not found")
+				t.Fatal("the divergence was not detected")
 			}
 			mustPropose(t, leader, create(fmt.Sprint(i)))
 			time.Sleep(10 * time.Millisecond) // the cluster is never idle
@@ -100,23 +101,23 @@ func TestEqualStatesAreNotReportedAsDiverged(t *testing.T) {
 	})
 }
 
-// Every node reports the lagging one until it has caught up.
+// Every node reports the lagging node as a problem until it has caught up.
 func TestNodeThatCannotCatchUpIsReported(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
-		c, rooms := roomyCluster(t, 3)
+		c, spaces := clusterWithFakeSpace(t, 3)
 		stuck := c.Follower()
-		rooms[stuck.Name].free.Store(0)
+		spaces[stuck.Name].free.Store(0)
 		waitProblem(c, stuck, "no space")
 		began := time.Now()
 		mustPropose(t, c.Leader(), create("a"))
 		for _, n := range c.Nodes {
-			waitProblem(c, n, "can't catch up, lacks changes of 30s ago and more: node "+stuck.Name)
+			waitProblem(c, n, "can't catch up, more than 30s behind: node "+stuck.Name)
 		}
 		if took := time.Since(began); took < 30*time.Second {
-			t.Errorf("named after %v", took)
+			t.Errorf("the lagging node was reported too early, after %v", took)
 		}
-		rooms[stuck.Name].free.Store(plenty)
+		spaces[stuck.Name].free.Store(plenty)
 		waitNoProblems(c, c.Nodes...)
 	})
 }

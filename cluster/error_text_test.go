@@ -40,7 +40,7 @@ func TestNoLeaderWaitFitsTheDefaultTimeout(t *testing.T) {
 		}
 	}
 	if _, err := ParseTiming("slow"); err == nil {
-		t.Error("timing slow was read")
+		t.Error("ParseTiming accepted an unknown name")
 	}
 }
 
@@ -114,7 +114,7 @@ func TestJoinErrorExplainsATLSMismatch(t *testing.T) {
 			defer client.Close()
 			_, err = client.Call(t.Context(), port.Advertised(), "cluster.hello", nil)
 			if err == nil {
-				t.Fatal("it was reached")
+				t.Fatal("the call succeeded, want an error")
 			}
 			strange := discovery.Probe{Address: port.Advertised(), Err: err}
 			n := &membership.Joiner{}

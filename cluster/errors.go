@@ -19,7 +19,7 @@ type NoQuorum struct {
 	LastLeader string
 	// Reason is an optional explanation.
 	Reason string
-	// Leader is set if the cluster has a leader that only this node cannot use. Voters and Reachable are then 0.
+	// Leader is the leader's id if the cluster has one, but this node cannot use it. Voters and Reachable are then 0.
 	Leader string
 }
 
@@ -55,7 +55,7 @@ func (e *NoQuorum) detail() string {
 }
 
 // Unknown means that a change was submitted to Raft and its outcome is unknown: it may have taken effect, or may yet.
-// It does not unwrap, because a cause such as [NoQuorum] would be mistaken for a definite failure.
+// Unknown has no Unwrap method, because callers would mistake a cause such as [NoQuorum] for a definite failure.
 type Unknown struct{ Cause error }
 
 // Error returns one human-readable line.
@@ -67,10 +67,10 @@ type DuplicateID struct {
 	ID, Address string
 	// Dir is the data directory of this process.
 	Dir string
-	// Detail describes the other member, usually in the words of the leader that refused the join.
+	// Detail describes the other member. It is usually a part of the error with which the leader refused the join.
 	Detail string
-	// Bound reports whether the directory has been in a cluster under this id, and so cannot take another. It is most
-	// likely a copy.
+	// Bound reports whether the data directory has already been in a cluster under this id, so that the id cannot be
+	// changed. Such a directory is most likely a copy of the other member's.
 	Bound bool
 }
 
@@ -91,7 +91,8 @@ func (e *DuplicateID) Error() string {
 			"start with an empty directory, another --id and --join"
 	}
 	if !e.Bound || !running {
-		remedy += fmt.Sprintf(", or, if that member is permanently gone, run `floe remove %s --force` on the cluster first", e.ID)
+		remedy += fmt.Sprintf(", or, if that member is permanently gone, "+
+			"run `floe remove %s --force` on the cluster first", e.ID)
 	}
 	return fmt.Sprintf("node %q, data directory %s: the id belongs to a member%s; %s", e.ID, e.Dir, member, remedy)
 }
@@ -102,7 +103,7 @@ type WrongID struct{ Given, Stored, Dir string }
 // Error names the node, the directory and the remedy.
 func (e *WrongID) Error() string {
 	return fmt.Sprintf("node %q, data directory %s: belongs to node %q; start without --id or with --id %[3]s, "+
-		"or name another directory", e.Given, e.Dir, e.Stored)
+		"or use another directory", e.Given, e.Dir, e.Stored)
 }
 
 // DamagedData means that a data directory is corrupt.
@@ -133,7 +134,7 @@ func (e *DamagedData) Unwrap() error { return e.Cause }
 type OlderData struct {
 	// ID is the node's id, and Dir its data directory.
 	ID, Dir string
-	// Witness is the id of the other node, and Seen its record of this node.
+	// Witness is the id of the node that detected the problem, and Seen is the progress that it recorded for this node.
 	Witness string
 	Seen    logstore.Sight
 	// Index and VoteTerm are the last index and the term of the last vote in the directory.
@@ -142,13 +143,14 @@ type OlderData struct {
 
 // Error names the node, the directory and the remedy.
 func (e *OlderData) Error() string {
-	what := fmt.Sprintf("its log ends at index %d, but node %s knows that it had index %d", e.Index, e.Witness, e.Seen.Index)
+	what := fmt.Sprintf("its log ends at index %d, but node %s knows that it had index %d",
+		e.Index, e.Witness, e.Seen.Index)
 	if e.Seen.Index <= e.Index {
-		what = fmt.Sprintf("it knows of no vote after term %d, but node %s knows that it voted in term %d",
+		what = fmt.Sprintf("it records no vote after term %d, but node %s knows that it voted in term %d",
 			e.VoteTerm, e.Witness, e.Seen.VoteTerm)
 	}
-	return fmt.Sprintf("node %q, data directory %s: is an older copy: %s; run `floe remove %[1]s --force` on the other "+
-		"nodes, then start it with an empty directory and --join", e.ID, e.Dir, what)
+	return fmt.Sprintf("node %q, data directory %s: is an older copy: %s; run `floe remove %[1]s --force` "+
+		"on the other nodes, then start it with an empty directory and --join", e.ID, e.Dir, what)
 }
 
 // OtherCluster means that this node's join list leads to another cluster.
@@ -168,8 +170,9 @@ func (e *OtherCluster) Error() string {
 		return node + fmt.Sprintf("its cluster was recovered without it, as %s shows (group %s, this node is in %s); "+
 			"nothing was changed. Start it with an empty data directory and --join %[1]s", e.Address, e.Theirs, e.Ours)
 	}
-	return node + fmt.Sprintf("belongs to cluster %s, but %s belongs to cluster %s; nothing was changed. Name members of "+
-		"its own cluster, or start with an empty data directory to join the other", e.Ours, e.Address, e.Theirs)
+	return node + fmt.Sprintf("belongs to cluster %s, but %s belongs to cluster %s; nothing was changed. "+
+		"Use --join with members of its own cluster, or start with an empty data directory to join the other",
+		e.Ours, e.Address, e.Theirs)
 }
 
 // Refused means that an operation was refused and nothing was changed.
@@ -270,7 +273,8 @@ type wrappedRefusal struct {
 
 func (e wrappedRefusal) Unwrap() []error { return []error{e.public, e.error} }
 
-// fatalError is publicError for Run, which also returns the errors of package discovery.
+// fatalError converts an error that stops Run into its exported type. It handles the errors of package discovery, and
+// passes all others to publicError.
 func fatalError(self lifecycle.Process, err error) error {
 	switch e := err.(type) {
 	case *discovery.DuplicateIDError:
@@ -278,7 +282,9 @@ func fatalError(self lifecycle.Process, err error) error {
 	case *discovery.OtherClusterError:
 		return &OtherCluster{Node: self.ID, Dir: self.Dir, Ours: e.Ours, Theirs: e.Theirs, Address: e.Address}
 	case *discovery.OutdatedError:
-		return &OlderData{ID: self.ID, Dir: self.Dir, Witness: e.Witness, Seen: e.Seen, Index: e.Index, VoteTerm: e.VoteTerm}
+		return &OlderData{
+			ID: self.ID, Dir: self.Dir, Witness: e.Witness, Seen: e.Seen, Index: e.Index, VoteTerm: e.VoteTerm,
+		}
 	}
 	return publicError(err)
 }
@@ -290,7 +296,7 @@ func explainFull(dir string, err error) error {
 	}
 	other := ""
 	if id, _ := logstore.ReadIdentity(dir); id.State == "" || id.State == logstore.New { // the node has no data to lose
-		other = ", or name a directory on another file system with --data,"
+		other = ", or choose a directory on another file system with --data,"
 	}
 	return fmt.Errorf("%w; the file system of data directory %s is full: free some of it%s and start the node again",
 		err, dir, other)
@@ -301,6 +307,6 @@ func explainCorrupt(dir string, err error) error {
 	if !errors.As(err, new(*logstore.CorruptError)) && !errors.As(err, new(*logstore.GapError)) {
 		return err
 	}
-	id, _ := logstore.ReadIdentity(dir) // may be the corrupt file
+	id, _ := logstore.ReadIdentity(dir) // the id is optional, and identity.json may be the corrupt file
 	return &DamagedData{Node: id.NodeID, Dir: dir, Cause: err}
 }

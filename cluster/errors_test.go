@@ -20,7 +20,7 @@ func TestUnknownDoesNotUnwrapToNoQuorum(t *testing.T) {
 	}
 }
 
-// A node that finds its directory empty may not have lost its data, which could be on an unmounted disk.
+// A node whose directory is empty may still have its data on an unmounted disk, so the error suggests checking that.
 func TestDuplicateIDSuggestsAnUnmountedDisk(t *testing.T) {
 	e := &cluster.DuplicateID{ID: "n3", Address: "h:1", Dir: "d", Detail: ", which does not answer"}
 	if got := e.Error(); !strings.Contains(got, "an unmounted disk") || !strings.Contains(got, "floe remove n3 --force") {

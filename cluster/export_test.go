@@ -36,7 +36,7 @@ func (n *Node) Pipeline(id string) error {
 	return err
 }
 
-// Halt stops this node's state as a corrupt entry in its log would. No other change may be in flight.
+// Halt halts this node's state machine, as a corrupt entry in its log would. No other change may be in flight.
 func (n *Node) Halt() { n.state.Apply(&raft.Log{Index: n.View().Index + 1, Data: []byte("corrupt")}) }
 
 type Hello = discovery.Hello

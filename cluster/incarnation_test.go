@@ -15,12 +15,11 @@ import (
 func wantReplaced(t *testing.T, n *clustertest.Node) {
 	t.Helper()
 	if err := n.Err(); err == nil || !strings.Contains(err.Error(), "was replaced") || !strings.Contains(err.Error(), n.Config.DataDir) {
-		t.Errorf("%s ended with %v, want that it was replaced", n.Name, err)
+		t.Errorf("%s stopped with %v, want an error that it was replaced", n.Name, err)
 	}
 }
 
-// replacements are the ways in which a stopped voter gets a new incarnation. Each leaves the old data directory as it
-// is.
+// replacements lists the ways in which a stopped voter can get a new incarnation. None changes its old data directory.
 var replacements = map[string]func(*testing.T, *clustertest.Cluster, *clustertest.Node){
 	"rejoin": func(*testing.T, *clustertest.Cluster, *clustertest.Node) {},
 	"remove and join": func(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
@@ -42,7 +41,8 @@ var replacements = map[string]func(*testing.T, *clustertest.Cluster, *clustertes
 }
 
 // loseMajorityOfAChange replaces a voter, and then stops all nodes so that only the leader and the new incarnation hold
-// the topic X. It gives the replaced node its first data directory back, and returns that of the new incarnation.
+// the topic X. It points the replaced node at its old data directory again, and returns the new incarnation's
+// directory.
 func loseMajorityOfAChange(t *testing.T, c *clustertest.Cluster, way string) (leader, stale, replaced *clustertest.Node, newer string) {
 	leader = c.Leader()
 	stale, replaced = without(c.Nodes, leader)[0], without(c.Nodes, leader)[1]
@@ -59,7 +59,7 @@ func loseMajorityOfAChange(t *testing.T, c *clustertest.Cluster, way string) (le
 	return leader, stale, replaced, newer
 }
 
-func TestReplacedDataDirectoryStopsAndLosesNoChange(t *testing.T) {
+func TestNodeStartedFromReplacedDataStopsAndNoChangeIsLost(t *testing.T) {
 	for way := range replacements {
 		t.Run(way, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -70,7 +70,7 @@ func TestReplacedDataDirectoryStopsAndLosesNoChange(t *testing.T) {
 				wantReplaced(t, replaced)
 				time.Sleep(5 * time.Second)
 				if stale.LeaderID() != "" {
-					t.Fatalf("%s leads without the change", stale.LeaderID())
+					t.Fatalf("%s is the leader although it lacks the acknowledged change", stale.LeaderID())
 				}
 				leader.Start()
 				replaced.Config.DataDir = newer
@@ -82,8 +82,8 @@ func TestReplacedDataDirectoryStopsAndLosesNoChange(t *testing.T) {
 	}
 }
 
-// Here the replaced node never learns of its successor, and poses as it in hellos. Only the labels on Raft's
-// connections keep it out.
+// Here the replaced node never learns that it was replaced, and claims the new incarnation in its hellos. Only the
+// labels on Raft's connections keep it from voting.
 func TestReplacedIncarnationGivesNoVote(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := pods(t, 3)
@@ -136,7 +136,7 @@ func TestReplacedProcessStopsWhenItWakesUp(t *testing.T) {
 				wantReplaced(t, frozen)
 				time.Sleep(10 * time.Second)
 				if !successor.Running() {
-					t.Fatalf("the successor ended: %v", successor.Err())
+					t.Fatalf("the new incarnation stopped with %v, want it to keep running", successor.Err())
 				}
 				mustPropose(t, successor, create("after"))
 			})
@@ -144,7 +144,7 @@ func TestReplacedProcessStopsWhenItWakesUp(t *testing.T) {
 	}
 }
 
-func TestUpgradeFencesEveryVoter(t *testing.T) {
+func TestUpgradeAddsTheIncarnationToEveryVotersAddress(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c, old := bootstrapWithOldVoter(t, 4)
@@ -163,7 +163,7 @@ func TestUpgradeFencesEveryVoter(t *testing.T) {
 	})
 }
 
-func TestDirectoryThatLeftStopsInsteadOfRejoiningItsSuccessor(t *testing.T) {
+func TestNodeThatLeftAndWasReplacedStopsInsteadOfRejoining(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := pods(t, 3)
 		n := c.Follower()
@@ -178,7 +178,8 @@ func TestDirectoryThatLeftStopsInsteadOfRejoiningItsSuccessor(t *testing.T) {
 	})
 }
 
-// Two empty nodes with the same id can both be issued an incarnation, and the lower one may win.
+// Two empty nodes with the same id can both be issued an incarnation, and the one with the lower number may be
+// admitted.
 func TestHelloFromAJoinerThatLostTheRaceIsIgnored(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
@@ -195,9 +196,9 @@ func TestHelloFromAJoinerThatLostTheRaceIsIgnored(t *testing.T) {
 	})
 }
 
-// changesRaftAddress keeps a test that may change a follower's address out of the short tests, which scripts/test runs
-// with the race detector. Raft v1.8.0 then rewrites the follower's id, with the same value, while updateLastAppended
-// reads it without the lock.
+// changesRaftAddress skips a test that may change a follower's Raft address in short mode, which scripts/test runs with
+// the race detector. On such a change, Raft v1.8.0 has a harmless race: it rewrites the follower's id with the same
+// value while updateLastAppended reads it without the lock.
 func changesRaftAddress(t *testing.T) {
 	t.Helper()
 	needs.Time(t)

@@ -33,7 +33,7 @@ func TestJoinTokenAdmitsOnlyOneNode(t *testing.T) {
 			t.Fatalf("%d nodes, want 2", got)
 		}
 		if left := c.Nodes[0].View().Tokens; len(left) != 0 {
-			t.Errorf("tokens left: %v", left)
+			t.Errorf("tokens left = %v, want none", left)
 		}
 		joinToken(c, "two")
 		for _, n := range two {

@@ -23,7 +23,7 @@ func withKey(b byte) func(*cluster.Config) {
 	return func(cfg *cluster.Config) { cfg.GossipKey = bytes.Repeat([]byte{b}, 32) }
 }
 
-// waitGossipSees waits until each of the nodes considers that many nodes alive.
+// waitGossipSees waits until gossip on each of the nodes reports the given number of live nodes.
 func waitGossipSees(c *clustertest.Cluster, want int, nodes ...*clustertest.Node) {
 	c.T.Helper()
 	for range 600 {
@@ -37,7 +37,7 @@ func waitGossipSees(c *clustertest.Cluster, want int, nodes ...*clustertest.Node
 		time.Sleep(100 * time.Millisecond)
 	}
 	for _, n := range nodes {
-		c.T.Errorf("%s hears %d by gossip, want %d", n.Name, n.Figures().Alive, want)
+		c.T.Errorf("live nodes in the gossip of %s = %d, want %d", n.Name, n.Figures().Alive, want)
 	}
 	c.T.FailNow()
 }
@@ -92,7 +92,7 @@ func TestGossipKeyRotationKeepsAllNodesAlive(t *testing.T) {
 		}
 		all, silent := n1.Keys(t.Context())
 		if len(all) != 1 || all[0].ID != newID || len(all[0].Nodes) != 3 || len(all[0].Senders) != 3 || len(silent) != 0 {
-			t.Errorf("keys %+v, silent %v", all, silent)
+			t.Errorf("unexpected result of Keys: %+v, unresponsive nodes %v", all, silent)
 		}
 		c.Nodes[2].Kill()
 		c.Nodes[2].Start() // with the first key still in its configuration
@@ -141,7 +141,7 @@ func TestJoinWithoutASharedGossipKeyIsRefused(t *testing.T) {
 			wantCode(t, what, err, cluster.CodeKeys)
 			for _, text := range []string{what, n.Name, n.Config.DataDir, "start it with --gossip-key-file"} {
 				if err != nil && !strings.Contains(err.Error(), text) {
-					t.Errorf("%v: does not say %q", err, text)
+					t.Errorf("error %q does not contain %q", err, text)
 				}
 			}
 			if err := log.holds("node=" + n.Name + " address=" + n.Address); err != nil {
@@ -150,7 +150,7 @@ func TestJoinWithoutASharedGossipKeyIsRefused(t *testing.T) {
 		}
 		view := c.Nodes[0].View()
 		if !slices.Equal(view.Servers, before) || view.Digest() != digest || len(view.Members) != 3 {
-			t.Errorf("something changed: %v, %v", view.Servers, view.Members)
+			t.Errorf("the refused join changed the membership: %v, %v", view.Servers, view.Members)
 		}
 		c.Add(withKey('a'))
 		c.WaitReady()
@@ -194,7 +194,7 @@ func TestMemberWithAWrongGossipKeyIsReported(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 			if got := logs[other.Name].count("cannot decrypt gossip") - begun; got < 1 || got > 7 {
-				t.Errorf("%s: %d lines in a minute", name, got)
+				t.Errorf("%s: the mismatch was logged %d times in a minute, want a rate-limited number", name, got)
 			}
 			if got := other.View().Voters(); got != 3 {
 				t.Errorf("%s: %d voters", name, got)

@@ -17,11 +17,11 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// lagBound is how long a node may take to catch up after a cut is healed, including the time to reconnect.
-const lagBound = time.Second
+// catchUpLimit is how long a node may take to catch up after a cut is healed, including the time to reconnect.
+const catchUpLimit = time.Second
 
 // However long a node was isolated, it soon catches up, by entries or a snapshot, and is not ready until then.
-func TestCaughtUpSoonAfterACut(t *testing.T) {
+func TestFollowerCatchesUpSoonAfterAPartitionHeals(t *testing.T) {
 	needs.Time(t)
 	for name, threshold := range map[string]uint64{"entries": 0, "snapshot": 10} {
 		t.Run(name, func(t *testing.T) {
@@ -55,29 +55,29 @@ func checkCut(t *testing.T, c *clustertest.Cluster, cut time.Duration) {
 	has := func() bool { return away.View().Graph.Topic(last) != nil }
 	c.Wait("the node to catch up", func() error {
 		// The follower may not have noticed a short cut.
-		if err := away.Ready(); err == nil && !has() && cut > lagBound {
-			t.Fatalf("after a cut of %v: ready %v after the cut, without what was made meanwhile", cut, time.Since(healed))
+		if err := away.Ready(); err == nil && !has() && cut > catchUpLimit {
+			t.Fatalf("cut of %v: the follower was ready %v after the heal, but lacks the changes made meanwhile", cut, time.Since(healed))
 		}
 		if !has() {
 			return fmt.Errorf("%s is at %d", away.Name, away.View().Index)
 		}
 		return nil
 	})
-	if took := time.Since(healed); took > lagBound {
+	if took := time.Since(healed); took > catchUpLimit {
 		t.Errorf("after a cut of %v it took %v to catch up", cut, took)
 	}
 	c.WaitReady()
-	if took := time.Since(healed); took > 2*lagBound {
+	if took := time.Since(healed); took > 2*catchUpLimit {
 		t.Errorf("after a cut of %v it took %v to be ready", cut, took)
 	}
 }
 
-// The follower hears its leader, but its full disk accepts no entries.
+// The follower receives its leader's heartbeats, but its disk is full and it accepts no entries.
 func TestFollowerThatLacksChangesIsNotReady(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, rooms := roomyCluster(t, 3)
+		c, spaces := clusterWithFakeSpace(t, 3)
 		leader, full := c.Leader(), c.Follower()
-		rooms[full.Name].free.Store(0)
+		spaces[full.Name].free.Store(0)
 		waitProblem(c, full, "no space")
 		if err := full.Ready(); err != nil {
 			t.Errorf("Ready = %v, want nil while it lacks nothing", err)
@@ -86,23 +86,23 @@ func TestFollowerThatLacksChangesIsNotReady(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		for range 30 {
 			if err := full.Ready(); err == nil || !strings.Contains(err.Error(), "catching up with leader "+leader.Name+": it ") {
-				t.Fatalf("Ready = %v, want that it is catching up", err)
+				t.Fatalf("Ready = %v, want an error that the node is catching up", err)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
-		rooms[full.Name].free.Store(plenty)
+		spaces[full.Name].free.Store(plenty)
 		roomy := time.Now()
 		c.WaitReady()
 		if full.View().Graph.Topic("a") == nil {
-			t.Error("ready without what it lacked")
+			t.Error("the follower is ready, but still lacks the change")
 		}
-		if took := time.Since(roomy); took > 2*lagBound {
-			t.Errorf("it took %v to catch up once there was room", took)
+		if took := time.Since(roomy); took > 2*catchUpLimit {
+			t.Errorf("it took %v to catch up once there was disk space", took)
 		}
 	})
 }
 
-// stage appends count entries of a size, which stay in the state.
+// stage proposes count changes of the given size, whose data stays in the state.
 func stage(t *testing.T, n *clustertest.Node, count, size int) {
 	t.Helper()
 	for i := range count {
@@ -130,16 +130,16 @@ func TestFollowerCatchesUpOverASlowLink(t *testing.T) {
 				_, term := leader.Reign()
 				slow.Stop()
 				stage(t, leader, tc.count, tc.size)
-				time.Sleep(3 * time.Second) // for the snapshot
+				time.Sleep(3 * time.Second) // time to take a snapshot
 				mustPropose(t, leader, create("last"))
 				c.Network.Throttle(slow.Name, rate)
 				slow.Start()
 				time.Sleep(time.Duration(tc.count*tc.size) * time.Second / rate * 5 / 4)
 				if got, want := slow.View().Digest(), leader.View().Digest(); got != want {
-					t.Fatalf("at index %d of %d", slow.View().Index, leader.View().Index)
+					t.Fatalf("the slow follower is at index %d, want %d", slow.View().Index, leader.View().Index)
 				}
 				if _, now := leader.Reign(); now != term {
-					t.Errorf("term %d, was %d", now, term)
+					t.Errorf("term = %d, want %d", now, term)
 				}
 			})
 		})
@@ -157,7 +157,7 @@ func TestLostResponsesDoNotStallReplication(t *testing.T) {
 		})
 		leader, unheard := c.Leader(), c.Follower()
 		if err := leader.Pipeline(unheard.Name); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
-			t.Errorf("a pipeline: %v", err)
+			t.Errorf("opening a pipeline = %v, want not supported", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		var writers sync.WaitGroup
@@ -166,7 +166,7 @@ func TestLostResponsesDoNotStallReplication(t *testing.T) {
 				for i := 0; ctx.Err() == nil; i++ {
 					_, err := leader.Propose(ctx, create(fmt.Sprintf("w%d-%d", writer, i)), "test")
 					if err != nil && ctx.Err() == nil {
-						t.Errorf("a change while one follower is not heard: %v", err)
+						t.Errorf("Propose while one follower's responses are lost: %v", err)
 					}
 					time.Sleep(40 * time.Millisecond)
 				}
@@ -178,13 +178,13 @@ func TestLostResponsesDoNotStallReplication(t *testing.T) {
 			began := time.Now()
 			time.Sleep(2500 * time.Millisecond) // the request's timeout and the next attempt
 			if got := unheard.View().Index; got <= lost {
-				t.Fatalf("%v after an answer was lost %s is at %d; then the leader was at %d", time.Since(began), unheard.Name, got, lost)
+				t.Fatalf("%v after a response was lost, %s is at index %d, want more than %d", time.Since(began), unheard.Name, got, lost)
 			}
 		}
 		cancel()
 		writers.Wait()
 		if got := c.Leader(); got != leader {
-			t.Errorf("%s leads", got.Name)
+			t.Errorf("the leader changed to %s", got.Name)
 		}
 		waitBarrier(c, mustPropose(t, leader, create("last")).Index)
 	})

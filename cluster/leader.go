@@ -16,8 +16,8 @@ import (
 	"floe/fsm"
 )
 
-// quietPeriod is how long the state must be unchanged before the leader appends an empty command. On nodes of older
-// releases, the commit index reaches the disk only with the next entry.
+// quietPeriod is how long the state must be unchanged before the leader appends an empty command. That command is for
+// nodes of older releases, which store the commit index only when they append the next entry.
 const quietPeriod = time.Second
 
 // lead runs the leader's periodic duties whenever this node leads.
@@ -68,7 +68,8 @@ func (ri *raftInstance) runDuties(ctx context.Context, progress *leaderProgress)
 	}
 	if last := ri.replica.Latest.Load(); last != nil && last.Index > progress.emptyCommand {
 		more = true
-		// A new leader does not wait for the quiet period, because hints need an entry of its term.
+		// A new leader does not wait for the quiet period, because it can send commit hints only for an entry of its
+		// term.
 		if time.Since(last.At) >= quietPeriod || last.Term < ri.raft.BarrierTerm() && len(ri.raft.Servers()) > 1 {
 			if r, err := n.Propose(ctx, fsm.Barrier{}, "node "+n.ID()); err == nil {
 				progress.emptyCommand = r.Index
@@ -82,7 +83,8 @@ func (ri *raftInstance) runDuties(ctx context.Context, progress *leaderProgress)
 	return ri.leader.Maintain(ctx, view, n.joiner.PinsVersion) || more
 }
 
-// sendHints tells followers about new commits whenever this node leads. See "Visibility of a change" in DESIGN.md.
+// sendHints sends commit hints, which tell followers about new commits at once, whenever this node is the leader. See
+// "Visibility of a change" in DESIGN.md.
 func (ri *raftInstance) sendHints(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := ri.raft.RoleChanged.Next()
@@ -104,8 +106,8 @@ func (ri *raftInstance) sendHintsInTerm(ctx context.Context, term uint64) {
 			ri.raft.Go(func() { gate.HintFollower(v, f) })
 		}
 	}
-	// Followers count as unresponsive since the last leader was heard, so that changes do not wait in full for a dead
-	// former leader. Every node still gets half an election timeout to respond to the new leader.
+	// Treat the followers as silent since this node last heard from the previous leader. If that leader is dead,
+	// changes then do not wait the full patience for it. Every node still gets half an election timeout to respond.
 	servers := n.View().Servers
 	trackFollowers(later(gate.Progress.LastHeard(), time.Now().Add(election/2-patience)))
 	gate.Visibility.Store(v)
@@ -153,8 +155,8 @@ func (n *Node) servePropose(ctx context.Context, _ string, data []byte) ([]byte,
 	return result.Encode()
 }
 
-// applyAsLeader submits an encoded command to this node's Raft and waits for the result. An error with rpc.CodeUnknown
-// leaves the outcome open; after any other, the command is not in the log.
+// applyAsLeader submits an encoded command to this node's Raft and waits for the result. After an error with
+// rpc.CodeUnknown the command may still take effect. After any other error, it is not in the log.
 func (n *Node) applyAsLeader(ctx context.Context, op fsm.Op, data []byte) (fsm.Result, error) {
 	r := n.raft()
 	if r == nil || r.State() != raft.Leader {
@@ -198,8 +200,8 @@ func (n *Node) applyAsLeader(ctx context.Context, op fsm.Op, data []byte) (fsm.R
 	case *fsm.Halt:
 		return fsm.Result{}, rpc.Refuse(rpc.CodeUnknown, "%v", result)
 	case fsm.Result:
-		// Half of the time is kept for the reply, so that an unresponsive follower cannot turn a committed change into
-		// an unknown outcome.
+		// Wait for the followers for only half of the remaining time. An unresponsive follower would otherwise make the
+		// caller time out, and report an unknown outcome for a committed change.
 		if fromClient(op) && !followers.Await(ctx, applied.Index(), time.Until(deadline)/2) {
 			return fsm.Result{}, rpc.Refuse(rpc.CodeUnknown,
 				"it was committed at index %d, but not all nodes confirmed it", result.Index)

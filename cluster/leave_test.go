@@ -49,7 +49,7 @@ func TestNodeCanLeaveAndJoinRepeatedly(t *testing.T) {
 				t.Fatalf("round %d: %v", round, err)
 			}
 			if got := n.Identity().State; got != logstore.Left {
-				t.Errorf("round %d: %s after leaving", round, got)
+				t.Errorf("round %d: state after leaving = %s, want left", round, got)
 			}
 			c.Wait("idling", func() error {
 				if n.Identity().State != logstore.Left || n.Ready() == nil || n.IsLeader() {
@@ -65,7 +65,7 @@ func TestNodeCanLeaveAndJoinRepeatedly(t *testing.T) {
 			start := time.Now()
 			mustPropose(t, stay, create(fmt.Sprint(round)))
 			if took := time.Since(start); took > 2*time.Second {
-				t.Errorf("round %d: no change for %v", round, took)
+				t.Errorf("round %d: the next change took too long: %v", round, took)
 			}
 			if round%2 == 0 {
 				n.Stop()
@@ -75,7 +75,7 @@ func TestNodeCanLeaveAndJoinRepeatedly(t *testing.T) {
 				t.Fatalf("round %d: join: %v", round, err)
 			}
 			if n.Identity().Incarnation == old {
-				t.Errorf("round %d: incarnation %s again", round, old)
+				t.Errorf("round %d: incarnation = %s, want a new one", round, old)
 			}
 			c.WaitVoters(3)
 		}
@@ -125,7 +125,7 @@ func TestLastNodeRunsAloneAfterTheOthersLeave(t *testing.T) {
 		}
 		c.Wait("the last one alone", func() error { return last.Ready() })
 		if last.View().Graph.Topic("a") == nil {
-			t.Error("topic lost")
+			t.Error("the topic was lost")
 		}
 		if c.Nodes[0].Ready() == nil {
 			t.Error("a node that left is ready")
@@ -152,7 +152,7 @@ func TestRemovedNodesIdleWhetherOnlineOrOffline(t *testing.T) {
 		r, err := ask.Remove(t.Context(), online.Name, false, "test")
 		wantCode(t, "online", err, "")
 		if !r.Online || !r.Voter {
-			t.Errorf("online: %+v", r)
+			t.Errorf("removal of a running node = %+v, want Online", r)
 		}
 		c.Wait("the removed node to idle", func() error {
 			if got := online.Identity().State; got != logstore.Removed || online.Ready() == nil {
@@ -165,17 +165,17 @@ func TestRemovedNodesIdleWhetherOnlineOrOffline(t *testing.T) {
 		online.Restart(ask.Address)
 		time.Sleep(time.Minute) // it must not campaign meanwhile
 		if got := online.Identity().State; got != logstore.Removed {
-			t.Errorf("after a restart: state %s", got)
+			t.Errorf("state after a restart = %s, want removed", got)
 		}
 		if got := leader.Status(t.Context()).Term; got != term {
-			t.Errorf("a removed node disturbed: term %d, was %d", got, term)
+			t.Errorf("a removed node caused an election: term = %d, want %d", got, term)
 		}
 
 		offline.Kill()
 		r, err = ask.Remove(t.Context(), offline.Name, false, "test")
 		wantCode(t, "offline", err, "")
 		if r.Online {
-			t.Errorf("offline: %+v", r)
+			t.Errorf("removal of a stopped node = %+v, want not Online", r)
 		}
 		_, err = ask.Remove(t.Context(), offline.Name, true, "test")
 		wantCode(t, "gone already", err, cluster.CodeUnknownNode)
@@ -231,7 +231,7 @@ func TestRemovedIDJoinsAgainWithANewIncarnation(t *testing.T) {
 		c.WaitVoters(3)
 		now, _ := n.View().Member(n.Name)
 		if now.Incarnation <= old.Incarnation {
-			t.Errorf("incarnation %d after %d", now.Incarnation, old.Incarnation)
+			t.Errorf("incarnation = %d, want more than %d", now.Incarnation, old.Incarnation)
 		}
 	})
 }
@@ -296,7 +296,7 @@ func wantAgreed(t *testing.T, c *clustertest.Cluster) {
 	t.Helper()
 	for _, n := range c.Nodes {
 		if got := n.LeaderID(); got == "" || got != c.Nodes[0].LeaderID() {
-			t.Errorf("leader on %s: got %q, want one and the same", n.Name, got)
+			t.Errorf("leader on %s = %q, want the same on all nodes", n.Name, got)
 		}
 	}
 }
@@ -330,9 +330,9 @@ func TestConcurrentTransfersToOneNodeSucceed(t *testing.T) {
 func TestTransferToALaggingNodeIsRefused(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
-		c, rooms := roomyCluster(t, 3)
+		c, spaces := clusterWithFakeSpace(t, 3)
 		leader, full := c.Leader(), c.Follower()
-		rooms[full.Name].free.Store(0)
+		spaces[full.Name].free.Store(0)
 		waitProblem(c, full, "no space")
 		topics := 0
 		until := func(behind uint64) {
@@ -359,34 +359,34 @@ func TestTransferToALaggingNodeIsRefused(t *testing.T) {
 		begun := time.Now()
 		refused("entries behind and can't lead now")
 		if took := time.Since(begun); took > time.Second {
-			t.Errorf("refused after %v", took)
+			t.Errorf("the refusal took too long: %v", took)
 		}
 		if !leader.IsLeader() {
-			t.Error("the leader is another one")
+			t.Error("the leader changed although the transfer failed")
 		}
-		rooms[full.Name].free.Store(plenty)
+		spaces[full.Name].free.Store(plenty)
 		waitTopics(c, topics)
 		wantCode(t, "once it has all", leader.Transfer(t.Context(), full.Name, "test"), "")
 	})
 }
 
-// A transfer is abandoned after 10 s, and the leader stays. The target lacks an entry that it cannot store, and with
-// this election timeout the wait for it would otherwise be longer.
+// A transfer is abandoned after 10 s, and the leader stays. The target lacks an entry that it cannot store. The
+// election timeout is so long that the wait for the target to catch up would otherwise exceed 10 s.
 func TestTransferIsAbandonedAfterItsTimeout(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
-		c, rooms := roomyCluster(t, 3, func(cfg *cluster.Config) { cfg.Timing = cluster.Timing{Election: 12 * time.Second, Gossip: "lan"} })
+		c, spaces := clusterWithFakeSpace(t, 3, func(cfg *cluster.Config) { cfg.Timing = cluster.Timing{Election: 12 * time.Second, Gossip: "lan"} })
 		leader, full := c.Leader(), c.Follower()
-		rooms[full.Name].free.Store(0)
+		spaces[full.Name].free.Store(0)
 		waitProblem(c, full, "no space")
 		mustPropose(t, leader, create("a"))
 		begun := time.Now()
 		wantCode(t, "to one that takes nothing", leader.Transfer(t.Context(), full.Name, "test"), cluster.CodeLagging)
 		if took := time.Since(begun); took < 9*time.Second || took > 11*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("Transfer took %v, want about 10 s", took)
 		}
 		if !leader.IsLeader() {
-			t.Error("the leader is another one")
+			t.Error("the leader changed although the transfer failed")
 		}
 		mustPropose(t, leader, create("b"))
 	})
@@ -410,7 +410,7 @@ func TestDrainMovesLeadershipAndCanBeUndone(t *testing.T) {
 		n := c.Leader()
 		must(t, n.Drain(t.Context(), false, "test"))
 		if c.Leader() == n {
-			t.Error("still the leader")
+			t.Error("the node is still the leader after Drain")
 		}
 		wantAgreed(t, c)
 		draining := func() bool {
@@ -422,7 +422,7 @@ func TestDrainMovesLeadershipAndCanBeUndone(t *testing.T) {
 			return false
 		}
 		if !draining() {
-			t.Error("not shown as draining")
+			t.Error("Members does not show the node as draining")
 		}
 		if err := n.Drain(t.Context(), true, "test"); err != nil || draining() {
 			t.Errorf("undo: %v, draining %v", err, draining())
@@ -464,7 +464,8 @@ func echo(_ context.Context, from string, body []byte) ([]byte, error) {
 	return []byte(from + ":" + string(body)), nil
 }
 
-// The history records who requested a join or removal, and the log who requested a transfer, whichever node was called.
+// The history records who requested a join or removal, and the log records who requested a transfer, regardless of
+// which node received the request.
 func TestMembershipChangesRecordTheRequester(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		log := &logText{}
@@ -485,7 +486,7 @@ func TestMembershipChangesRecordTheRequester(t *testing.T) {
 		check := func(what, got, want string) {
 			t.Helper()
 			if got != want {
-				t.Errorf("%s: asked by %q, want %q", what, got, want)
+				t.Errorf("%s: requester = %q, want %q", what, got, want)
 			}
 		}
 		joinToken(c, "guest")
@@ -509,7 +510,7 @@ func TestMembershipChangesRecordTheRequester(t *testing.T) {
 		c.Nodes = c.Nodes[:3]
 		wantCode(t, "transfer", stays.Transfer(t.Context(), "", caller), "")
 		wantCode(t, "drain", stays.Drain(t.Context(), false, caller), "")
-		if err := log.holds(`leadership transfer requested: to="another node" from="`+caller, `drains: from="`+caller, `node removed: node=n4 online=true forced=false from="`+caller); err != nil {
+		if err := log.holds(`leadership transfer requested: to="another node" from="`+caller, `draining: from="`+caller, `node removed: node=n4 online=true forced=false from="`+caller); err != nil {
 			t.Error(err)
 		}
 		n.Stop()
@@ -518,7 +519,7 @@ func TestMembershipChangesRecordTheRequester(t *testing.T) {
 
 func second[T any](_ T, err error) error { return err }
 
-// While it catches up, the node replays the record of its former membership.
+// While the node catches up, it replays the record of its former membership, whose NonVoter setting must not win.
 func TestJoiningAgainAppliesTheNonVoterSetting(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
@@ -530,9 +531,9 @@ func TestJoiningAgainAppliesTheNonVoterSetting(t *testing.T) {
 				mustPropose(t, leader, create(fmt.Sprint(round, "-", i)))
 			}
 			must(t, n.Leave(t.Context(), "test"))
-			time.Sleep(time.Second) // its Raft instance stops
+			time.Sleep(time.Second) // time for its Raft instance to stop
 			if _, err := n.Propose(t.Context(), create("x"), "test"); err == nil || !strings.HasPrefix(err.Error(), "no quorum: node n2 left") {
-				t.Errorf("a change after leaving: %v", err)
+				t.Errorf("Propose after leaving = %v, want an error that the node left", err)
 			}
 			n.Stop()
 			n.Config.NonVoter = nonVoter
@@ -547,7 +548,7 @@ func TestJoiningAgainAppliesTheNonVoterSetting(t *testing.T) {
 	})
 }
 
-// The stops occur at different points of the gossip interval.
+// The nodes are stopped at different points within the gossip interval.
 func TestGossipAnnouncesAStoppedNodePromptly(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
@@ -565,7 +566,7 @@ func TestGossipAnnouncesAStoppedNodePromptly(t *testing.T) {
 				return nil
 			})
 			if took := time.Since(began); took > 500*time.Millisecond {
-				t.Errorf("stop %d was known after %v", i, took)
+				t.Errorf("stop %d: gossip took too long to report it: %v", i, took)
 			}
 			stopped.Restart(c.Leader().Address)
 			c.WaitReady()

@@ -12,9 +12,11 @@ import (
 )
 
 // Join makes this node join the cluster of the node at a peer address, and returns once it is a member that has caught
-// up. The node must have left or been removed, or be the only node of a cluster in which no user has changed anything;
-// any other is *[Refused]. Old data is deleted only after the other cluster has accepted the node. If no node responds
-// at the address, the error is an *[Unreachable]. from names the requester for that cluster's history.
+// up. The from parameter names the requester in that cluster's history.
+//
+// This node must be in no cluster, or be the only node of a cluster in which no user has changed anything. Otherwise
+// Join returns a *[Refused]. If no node responds at the address, it returns an *[Unreachable]. This node's old data is
+// deleted only after the other cluster has accepted it.
 func (n *Node) Join(ctx context.Context, address, from string) error {
 	if err := CheckAddress(address); err != nil {
 		return err
@@ -79,16 +81,17 @@ func (n *Node) UseJoinToken(token string) { n.joiner.UseToken(token) }
 // not get one for a long time.
 func (n *Node) Outside() bool { return n.View().Index == 0 && !n.joiner.WillBootstrap() }
 
-// Leave takes this node out of its cluster: it transfers leadership, is removed, keeps its data, and idles. It is
-// *[Refused] on the last node, and if no live majority of voters would remain. from names the requester for the
-// history.
+// Leave takes this node out of its cluster. The node transfers leadership if it has it, is removed, and then idles with
+// its data intact. Leave returns a *[Refused] on the last node, or if no majority of the remaining voters is reachable.
+// The from parameter names the requester in the history.
 func (n *Node) Leave(ctx context.Context, from string) error {
 	ri := n.instance.Load()
 	if ri == nil || !n.life.State().IsMember() {
 		return refused(CodeNotMember, "%v", n.errNoRaft())
 	}
 	if len(n.View().Servers) == 1 {
-		return refused(CodeLastNode, "node %s is the last of its cluster and can't leave; stop it instead, its data stays", n.ID())
+		return refused(CodeLastNode,
+			"node %s is the last of its cluster and can't leave; stop it instead, its data stays", n.ID())
 	}
 	if err := n.member.Leave(ctx, from); err != nil {
 		return publicError(err)
@@ -105,9 +108,9 @@ type Removal struct {
 	Voter bool `json:"voter"`
 }
 
-// Remove takes a node out of the cluster, whether it is running or not. It is *[Refused] for an unknown node, and if no
-// live majority of voters would remain; with force, they have 3 s to respond. A node that removes itself without force
-// leaves. from names the requester for the history.
+// Remove takes a node out of the cluster, whether it is running or not. It returns a *[Refused] if the node is unknown,
+// or if no majority of the remaining voters is reachable. With force, it waits up to 3 s for those voters. Without
+// force, removing this node itself is the same as Leave. The from parameter names the requester in the history.
 func (n *Node) Remove(ctx context.Context, id string, force bool, from string) (Removal, error) {
 	if n.raft() == nil {
 		return Removal{}, refused(CodeNotMember, "%v", n.errNoRaft())
@@ -119,7 +122,7 @@ func (n *Node) Remove(ctx context.Context, id string, force bool, from string) (
 	return Removal(removal), publicError(err)
 }
 
-// serveRecheck is called by the leader that removed this node, so that the node notices at once.
+// serveRecheck makes this node check its membership. The leader calls it on a node that it has just removed.
 func (n *Node) serveRecheck(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 	if ri := n.instance.Load(); ri != nil {
 		ri.raft.Go(func() { n.member.CheckRemoved(context.WithoutCancel(ctx), ri.requestStop) })
@@ -127,9 +130,9 @@ func (n *Node) serveRecheck(ctx context.Context, _ string, _ []byte) ([]byte, er
 	return nil, nil
 }
 
-// Transfer makes the voter with that id the leader or, if id is "", the healthy voter with the highest applied index.
-// After a *[Refused] the leader is unchanged, and after a *[NoQuorum] there was none. from names the requester for the
-// leader's log.
+// Transfer makes the voter with the given id the leader. If id is "", it picks the healthy voter with the highest
+// applied index. A *[Refused] means that the leader is unchanged, and a *[NoQuorum] that there is no leader. The from
+// parameter names the requester in the leader's log.
 func (n *Node) Transfer(ctx context.Context, id, from string) error {
 	if n.raft() == nil {
 		return refused(CodeNotMember, "%v", n.errNoRaft())
@@ -137,11 +140,12 @@ func (n *Node) Transfer(ctx context.Context, id, from string) error {
 	return publicError(n.member.Transfer(ctx, id, from))
 }
 
-// Drain prepares this node's stop: it stays a member, but reports that it is draining. If it leads, Drain returns once
-// another node has taken over. undo ends the draining. from names the requester for the log.
+// Drain prepares this node for a stop. The node stays a member, but reports that it is draining. If it is the leader,
+// Drain returns once another node has taken over. If undo is true, Drain ends the draining instead. The from parameter
+// names the requester in the log.
 func (n *Node) Drain(ctx context.Context, undo bool, from string) error {
 	n.draining.Store(!undo)
-	n.log.Info(map[bool]string{false: "drains", true: "takes part again"}[undo], "from", from)
+	n.log.Info(map[bool]string{false: "draining", true: "no longer draining"}[undo], "from", from)
 	n.life.Changed.Fire()
 	ri := n.instance.Load()
 	if undo || ri == nil || !ri.raft.Leads() || len(ri.raft.Servers()) == 1 {
@@ -167,7 +171,7 @@ func (n *Node) memberRecord() fsm.Member {
 	}
 	maps.Copy(m.Addresses, *n.listeners.Load())
 	m.Addresses["peer"] = []string{n.self.Address}
-	// A record with another incarnation is that of a former membership, which the node is replaying.
+	// Keep the stored NonVoter setting, unless the record is from an earlier node with this id, as during a log replay.
 	if stored, known := n.View().Member(m.ID); known && stored.Incarnation == m.Incarnation {
 		m.NonVoter = stored.NonVoter
 	}

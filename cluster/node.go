@@ -158,7 +158,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 	}
 	n.joiner = &membership.Joiner{
 		Process: n.self, Settings: cfg.membership(), Life: n.life, Peers: n.peers, Keys: ring, Problems: n.problems,
-		CallAddress: n.rpc.CallAddress, Wipe: n.wipe, Orders: make(chan membership.Order),
+		CallAddress: n.rpc.CallAddress, Wipe: n.wipe, Acceptances: make(chan membership.Acceptance),
 	}
 	n.member = &membership.Member{
 		Process: n.self, Life: n.life, Peers: n.peers, Leaders: n.leaders, Problems: n.problems,
@@ -173,8 +173,8 @@ func (n *Node) load(lock *logstore.DirLock) error {
 	return nil
 }
 
-// loadIdentity reads the identity and checks it against the log, or creates it. A node that no cluster has heard of may
-// change its id, so that one that was refused for its id can take another. Any other node keeps its id for life.
+// loadIdentity reads the identity and checks it against the log, or creates it at the first start. The id may change
+// only while the node has never been in a cluster, so that a node refused for a duplicate id can retry with another.
 func (n *Node) loadIdentity() error {
 	dir, disk := n.cfg.DataDir, n.dir.Disk()
 	stored, readErr := logstore.ReadIdentity(dir)
@@ -265,7 +265,7 @@ type Handler = func(ctx context.Context, fromID string, body []byte) ([]byte, er
 // Handle registers a method for the nodes of this cluster. Names that begin with "cluster." are reserved.
 func (n *Node) Handle(name string, handler Handler) { n.rpc.Handle(name, handler) }
 
-// HandleOpen is [Node.Handle] for a method that nodes of other clusters may call too.
+// HandleOpen is like [Node.Handle], but nodes of other clusters may call the method too.
 func (n *Node) HandleOpen(name string, handler Handler) { n.rpc.HandleOpen(name, handler) }
 
 // Call calls a method of the node with that id, which may be this node. It returns the errors of [Caller], or a
@@ -275,7 +275,8 @@ func (n *Node) Call(ctx context.Context, nodeID, name string, body []byte) ([]by
 	return reply, publicError(err)
 }
 
-// Ask calls an open method of whichever node listens at a peer address. Errors are as for [Node.Call].
+// Ask calls a method registered with [Node.HandleOpen] on whichever node listens at a peer address. Errors are as for
+// [Node.Call].
 func (n *Node) Ask(ctx context.Context, address, name string, body []byte) ([]byte, error) {
 	reply, err := n.rpc.CallAddress(ctx, address, name, body)
 	return reply, publicError(err)

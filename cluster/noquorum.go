@@ -22,12 +22,15 @@ func (n *Node) Impaired() error {
 	return nil
 }
 
-// AwaitImpaired is [Node.Impaired], but after a fault of the local storage it gives the other nodes time to elect a
-// leader.
+// AwaitImpaired is like [Node.Impaired]. If the local replica has a fault, it first waits for the other nodes to elect
+// a leader, since Impaired returns nil until they have one.
 func (n *Node) AwaitImpaired(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, min(8*n.cfg.Timing.Election, DefaultTimeout-replyMargin))
 	defer cancel()
-	for n.Impaired() == nil && n.health.ReplicaFault() != nil && n.health.MayDetour() && wake.After(ctx, rpc.RetryInterval) {
+	for n.Impaired() == nil && n.health.ReplicaFault() != nil && n.health.MayDetour() {
+		if !wake.After(ctx, rpc.RetryInterval) {
+			break
+		}
 	}
 	return n.Impaired()
 }
@@ -39,10 +42,11 @@ func (n *Node) impairment() *NoQuorum {
 	return nil
 }
 
-// awaitLeader returns the leader's id for a request that began at start. Without a leader it waits as long as an
-// election may take after the last one was lost, and at least one election timeout. Then it polls the voters. If a
-// majority responds, the election is merely slow and it keeps waiting; otherwise it returns a *NoQuorum. It takes at
-// most 5 s, even if the loss is noticed late, as with --timing wan.
+// awaitLeader returns the leader's id. The start parameter is when the caller's request began.
+//
+// If there is no leader, it waits for as long as an election may take, counted from the loss of the last leader, and
+// for at least one election timeout. Then it polls the voters. If a majority responds, the election is merely slow and
+// it keeps waiting; otherwise it returns a *NoQuorum. It returns within 5 s, even with --timing wan.
 func (n *Node) awaitLeader(ctx context.Context, start time.Time) (string, error) {
 	t := n.cfg.Timing
 	var extension time.Duration
@@ -62,7 +66,8 @@ func (n *Node) awaitLeader(ctx context.Context, start time.Time) (string, error)
 		remaining := min(patience, DefaultTimeout-replyMargin-t.pollTimeout()) + extension - time.Since(start)
 		if remaining <= 0 {
 			q := n.noQuorum(ctx)
-			if q.Leader != "" || 2*q.Reachable <= q.Voters || time.Since(later(lost, start)) > DefaultTimeout-2*t.pollTimeout() {
+			outOfTime := time.Since(later(lost, start)) > DefaultTimeout-2*t.pollTimeout()
+			if q.Leader != "" || 2*q.Reachable <= q.Voters || outOfTime {
 				return "", q
 			}
 			extension += t.Election
@@ -88,8 +93,8 @@ func reservePollTime(ctx context.Context, poll time.Duration) (context.Context, 
 	return context.WithDeadline(ctx, deadline.Add(-poll-replyMargin))
 }
 
-// timeoutError returns the error of an operation whose ctx ended before Raft accepted it. lastErr, which may be nil, is
-// the result of the last attempt, at lastLeader.
+// timeoutError returns the error for an operation whose ctx was done before Raft accepted it. lastLeader is the target
+// of the last attempt, and lastErr is that attempt's error, which may be nil.
 func (n *Node) timeoutError(ctx context.Context, lastLeader string, lastErr error) error {
 	if errors.Is(context.Cause(ctx), context.Canceled) {
 		return ctx.Err()
@@ -100,8 +105,8 @@ func (n *Node) timeoutError(ctx context.Context, lastLeader string, lastErr erro
 	case lastLeader == "" || lastLeader != n.LeaderID(): // an error from a former leader explains nothing
 	case 2*q.Reachable <= q.Voters:
 		q.Reason = lastErr.Error()
-	case !rpc.IsNotLeader(lastErr): // which only means that it is taking over or handing over
-		q.Reason = fmt.Sprintf("leader %s can't be asked, try again: %v", lastLeader, lastErr)
+	case !rpc.IsNotLeader(lastErr): // ErrNotLeader only means that a handover is in progress
+		q.Reason = fmt.Sprintf("the request to leader %s failed, try again: %v", lastLeader, lastErr)
 	}
 	return q
 }
@@ -112,7 +117,7 @@ func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
 		return q
 	}
 	if n.life.State().Idle() {
-		return &NoQuorum{Reason: n.errNoRaft().Error()} // the voters that it remembers may have changed
+		return &NoQuorum{Reason: n.errNoRaft().Error()} // do not count voters: the node's list may be out of date
 	}
 	_, last, _ := n.leaders.Get()
 	voters := n.voters()
@@ -142,7 +147,8 @@ func (n *Node) reachesMajority(ctx context.Context) bool {
 	return 2*len(n.peers.Poll(ctx, voters...)) > len(voters)
 }
 
-// reportNoLeader records the problem that there is no leader, with the number of voters among hellos and the remedy.
+// reportNoLeader records the lack of a leader as a problem. The text gives the remedy, and the number of voters that
+// have responded with one of the hellos.
 func (n *Node) reportNoLeader(hellos []discovery.Hello, raftUptime time.Duration) {
 	cluster := n.life.Cluster()
 	serving := map[string]bool{n.ID(): n.role() != discovery.RoleOutOfService}

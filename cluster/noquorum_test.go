@@ -17,8 +17,8 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// Requests time out at every moment of an election. No error may blame the new leader for the old one's failure, or for
-// not being ready yet.
+// The test makes requests time out at every stage of an election. No error may attribute the old leader's failure to
+// the new leader, or blame the new leader for not being ready yet.
 func TestTimeoutsDuringAnElectionDoNotBlameTheNewLeader(t *testing.T) {
 	needs.Time(t)
 	for name, lose := range map[string]func(*clustertest.Cluster, *clustertest.Node){
@@ -60,13 +60,13 @@ func TestTimeoutsDuringAnElectionDoNotBlameTheNewLeader(t *testing.T) {
 				}
 				asking.Wait()
 				if len(refusals) == 0 {
-					t.Error("nothing was refused")
+					t.Error("no request failed, so the test checked nothing")
 				}
 				for text := range refusals {
-					blamesNew := strings.Contains(text, "can't be asked") && !strings.Contains(text, "leader "+old.Name+" can't be asked")
+					blamesNew := strings.Contains(text, "the request to leader") && !strings.Contains(text, "leader "+old.Name+" failed")
 					if !strings.HasPrefix(text, "no quorum: 2 of 3 voters reachable") || !strings.Contains(text, "try again") ||
 						blamesNew && (strings.Contains(text, old.Address) || strings.Contains(text, "not the leader")) {
-						t.Errorf("refused with %q", text)
+						t.Errorf("misleading error: %q", text)
 					}
 				}
 			})
@@ -134,10 +134,10 @@ func TestNodeWithoutPeersExplainsTheProblem(t *testing.T) {
 		startAll(others...)
 		c.WaitReady()
 		if p := one.Problems(); len(p) > 0 {
-			t.Errorf("with a leader again: %q", p)
+			t.Errorf("problems after the leader is back = %q, want none", p)
 		}
 		c.Wait("a line that they are back", func() error {
-			return log.holds("node answers again: node="+others[0].Name, "node answers again: node="+others[1].Name)
+			return log.holds("node is reachable again: node="+others[0].Name, "node is reachable again: node="+others[1].Name)
 		})
 	})
 }

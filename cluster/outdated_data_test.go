@@ -40,7 +40,7 @@ func wantOlder(t *testing.T, n *clustertest.Node) {
 	}
 	for _, want := range []string{n.Name, n.Config.DataDir, "older copy", "floe remove " + n.Name + " --force", "--join"} {
 		if !strings.Contains(older.Error(), want) {
-			t.Errorf("%q does not say %q", older, want)
+			t.Errorf("error %q does not contain %q", older, want)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func TestOlderCopyIsRefused(t *testing.T) {
 		old.Start()
 		wantOlder(t, old)
 		if got := old.Identity().VoteTerm; got > c.Leader().Term() {
-			t.Errorf("voted in term %d", got)
+			t.Errorf("the older copy voted in term %d", got)
 		}
 		if _, err := c.Leader().Remove(t.Context(), old.Name, true, "test"); err != nil {
 			t.Fatal(err)
@@ -66,8 +66,8 @@ func TestOlderCopyIsRefused(t *testing.T) {
 	})
 }
 
-// An older copy that reaches no other node serves its state. It does not vote, even when a node returns with which it
-// would form a majority.
+// A node with an older copy of its data serves that state while it reaches no other node. It does not vote, even when
+// another node returns and the two would form a majority.
 func TestIsolatedOlderCopyServesButDoesNotVote(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, old := withOutdatedFollower(t)
@@ -76,13 +76,13 @@ func TestIsolatedOlderCopyServesButDoesNotVote(t *testing.T) {
 		old.Start()
 		time.Sleep(time.Minute)
 		if !old.Running() || old.View().Graph.Topic("before") == nil {
-			t.Error("a node that is cut off does not serve its copy")
+			t.Error("an isolated node does not serve its local replica")
 		}
 		vote := old.Identity().VoteTerm
-		others[0].Start() // has the record in its witness.json
+		others[0].Start() // its witness.json records the follower's real progress
 		wantOlder(t, old)
 		if got := old.Identity().VoteTerm; got != vote {
-			t.Errorf("voted in term %d", got)
+			t.Errorf("the older copy voted in term %d", got)
 		}
 		others[1].Start()
 		c.WaitReady()
@@ -90,7 +90,7 @@ func TestIsolatedOlderCopyServesButDoesNotVote(t *testing.T) {
 	})
 }
 
-// The copy lacks only a vote, not a change.
+// The older copy has every log entry, and lacks only a vote.
 func TestOlderCopyThatLacksAVoteIsRefused(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
@@ -106,7 +106,7 @@ func TestOlderCopyThatLacksAVoteIsRefused(t *testing.T) {
 		voted := f.Identity().VoteTerm
 		for round := 0; f.Identity().VoteTerm == voted; round++ {
 			if round == 20 {
-				t.Fatal("it never votes")
+				t.Fatal("the follower never voted")
 			}
 			l := c.Leader()
 			if l == f {

@@ -139,12 +139,12 @@ func TestChangeIsRetriedAfterALostResponse(t *testing.T) {
 		time.Sleep(300 * time.Millisecond)
 		select {
 		case a := <-done:
-			t.Fatalf("answered through a cut: %+v", a)
+			t.Fatalf("Propose returned although the response was lost: %+v", a)
 		default:
 		}
 		c.Network.HealAll()
 		if a := <-done; a.err != nil || a.index == 0 || a.index > made {
-			t.Errorf("index %d, %v; it was made by index %d", a.index, a.err, made)
+			t.Errorf("Propose = index %d, %v; want the first attempt's result, at or before index %d", a.index, a.err, made)
 		}
 		waitTopics(c, 1)
 	})

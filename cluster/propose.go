@@ -15,18 +15,20 @@ import (
 	"floe/fsm"
 )
 
-// Propose has the cluster apply a change exactly once. It may be called on any node, and retries across elections. It
-// returns once this node's View has the change; for a client's change, once the View of every healthy node has it. If
-// ctx has no deadline, finding a leader may take DefaultTimeout. from names the requester for the history.
+// Propose makes the cluster apply a change exactly once. It may be called on any node, and retries across elections. It
+// returns once this node's View has the change. For a client's change, it also waits until every healthy node's View
+// has it. If ctx has no deadline, finding a leader may take DefaultTimeout. The from parameter names the requester in
+// the history.
 //
-// A node that is [Node.Impaired] forwards a change of topics, links or subscriptions through a peer, and returns
-// although its own View lacks it.
+// A node that is [Node.Impaired] still accepts changes of topics, links or subscriptions. It forwards them through a
+// peer, and returns without waiting for its own View.
 //
-// Errors: *fsm.Refusal, *[NoQuorum] and *[Refused] with [CodeNoSpace] mean that the change will never take effect, and
-// *[Unknown] that it may. Others (an encoding error, or a ctx that is done) occur before anything is sent.
+// Errors: after a *fsm.Refusal, a *[NoQuorum] or a *[Refused] with [CodeNoSpace], the change will never take effect.
+// After an *[Unknown] it may. Other errors (from encoding, or from ctx) occur before anything is sent.
 func (n *Node) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
-	if elsewhere, err := n.health.CheckSpace(); err != nil { // the change could not reach the local replica
-		return fsm.Result{}, &Refused{Code: CodeNoSpace, Text: fmt.Sprintf("node %s: %v", n.ID(), err), Elsewhere: elsewhere}
+	if elsewhere, err := n.health.CheckSpace(); err != nil { // the local replica could not store the change
+		text := fmt.Sprintf("node %s: %v", n.ID(), err)
+		return fsm.Result{}, &Refused{Code: CodeNoSpace, Text: text, Elsewhere: elsewhere}
 	}
 	if err := n.Impaired(); err != nil && (!changesGraphOnly(op) || n.health.ReplicaFault() != nil) {
 		return fsm.Result{}, err
@@ -48,12 +50,12 @@ func (n *Node) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result,
 	if err == nil || result.Refused != nil || changesGraphOnly(op) && errors.As(err, new(*NoQuorum)) {
 		return result, result.Err()
 	}
-	err = fmt.Errorf("it was made at index %d, but node %s has not caught up: %w", result.Index, n.ID(), err)
+	err = fmt.Errorf("it was committed at index %d, but node %s has not caught up: %w", result.Index, n.ID(), err)
 	return result, &Unknown{Cause: err}
 }
 
-// ProposeInTerm is Propose for a decision that only the leader of term may take. It is neither forwarded nor retried,
-// and fails unless this node is that leader.
+// ProposeInTerm is like Propose, for a change that only the leader of the given term may make. The change is neither
+// forwarded nor retried, and fails unless this node is that leader.
 func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error) {
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
@@ -81,7 +83,7 @@ type proposal struct {
 	lastErr    error     // the error of the last attempt
 	inDoubt    error     // the error of the first attempt that may have reached a log
 	fullSince  time.Time // when a leader first refused for lack of disk space
-	// submitted is set while a leader is being called, or may have the command.
+	// submitted is set during a call to a leader, and stays set if that leader may have received the command.
 	submitted atomic.Bool
 }
 
@@ -99,9 +101,9 @@ func (p *proposal) encode() (err error) {
 // slowestLink is the rate, in bytes per second, that a proposal's deadline allows for.
 const slowestLink = 32 << 10
 
-// withDeadline limits a proposal whose caller set no deadline. It has DefaultTimeout to reach a leader. A client's
-// change that has reached one then continues while a majority responds, long enough to cross a slow link and to outlast
-// a leader whose disk hangs.
+// withDeadline adds a deadline if the caller set none. The proposal gets DefaultTimeout to reach a leader. If a
+// client's change has reached a leader by then, it gets more time for as long as a majority of the voters responds. The
+// extra time is enough to cross a slow link, and to replace a leader whose disk hangs.
 func (p *proposal) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	_, given := ctx.Deadline()
 	kind := p.command.Op.Kind()
@@ -165,8 +167,8 @@ func (p *proposal) recordFailure(err error) (retry bool) {
 	return p.encode() == nil
 }
 
-// outcome returns the error of a proposal that ends with err. That is an *Unknown if an earlier attempt may have
-// reached a log. It omits the attempts in between, which reveal nothing about the outcome.
+// outcome returns the error to report for a proposal whose last attempt failed with err. If an earlier attempt may have
+// reached a log, that is an *Unknown, which names the errors of that attempt and of the last one.
 func (p *proposal) outcome(err error) error {
 	switch {
 	case !p.command.Repeat:
@@ -236,7 +238,7 @@ func (p *proposal) call(ctx context.Context, id, method string) (fsm.Result, err
 	return fsm.DecodeResult(reply)
 }
 
-// fromClient reports whether a client acts on the acknowledgement of op.
+// fromClient reports whether op is a change that a client requested, rather than one that a node makes by itself.
 func fromClient(op fsm.Op) bool { return fsm.OriginOf(op) == fsm.OriginClient }
 
 // changesGraphOnly reports whether op changes only topics, links or subscriptions. An impaired node can acknowledge

@@ -47,9 +47,10 @@ func (n *Node) raftConfig() *raft.Config {
 	election := n.cfg.Timing.Election
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.ID())
-	// runRaft removes the extra millisecond on a sole voter, because lowering the timeout wakes Raft's timer.
+	// On a sole voter, runRaft removes the extra millisecond. Lowering the timeout makes Raft check its timer at once,
+	// so the node elects itself without waiting.
 	c.HeartbeatTimeout = election + time.Millisecond
-	if n.peers.LogPredatesJoin() { // until holdElections has seen the configuration
+	if n.peers.LogPredatesJoin() { // holdElections restores the timeout when an election is safe
 		c.HeartbeatTimeout = never
 	}
 	c.ElectionTimeout = c.HeartbeatTimeout
@@ -95,7 +96,8 @@ func newRaftInstance(n *Node) (_ *raftInstance, err error) {
 	}
 	var r *raft.Raft
 	err = store.Start(func() (err error) {
-		r, err = raft.NewRaft(config, ri.replica, gate.Log, &raftnet.OrderedVotes{StableStore: gate.Log}, disk.Snaps, gate)
+		stable := &raftnet.OrderedVotes{StableStore: gate.Log}
+		r, err = raft.NewRaft(config, ri.replica, gate.Log, stable, disk.Snaps, gate)
 		return err
 	})
 	if err != nil {
@@ -114,7 +116,8 @@ func newRaftInstance(n *Node) (_ *raftInstance, err error) {
 	return ri, nil
 }
 
-// prepareLog ties the log to the identity, and bootstraps Raft if the node is in that state. It is idempotent.
+// prepareLog records the identity as the log's owner, drops a log that a snapshot has superseded, and bootstraps Raft
+// if the node is in the state Bootstrapping. It is idempotent.
 func prepareLog(disk *storage.Disk, id logstore.Identity, config *raft.Config, transport raft.Transport) error {
 	if err := disk.Store.SetOwner(id); err != nil {
 		return err
@@ -123,7 +126,8 @@ func prepareLog(disk *storage.Disk, id logstore.Identity, config *raft.Config, t
 		return err
 	}
 	servers := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(id.NodeID)}}}
-	err := raft.BootstrapCluster(config, disk.Store, raftnet.Termless{StableStore: disk.Store}, disk.Snaps, transport, servers)
+	stable := raftnet.Termless{StableStore: disk.Store}
+	err := raft.BootstrapCluster(config, disk.Store, stable, disk.Snaps, transport, servers)
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("bootstrap the cluster: %w", err)
 	}
@@ -155,8 +159,8 @@ func (ri *raftInstance) startBackground(ctx context.Context) {
 	})
 }
 
-// handOver tries to transfer leadership before Raft stops; if that fails, the others hold an election. After a failed
-// append it does not try, because no follower could count as caught up.
+// handOver tries to transfer leadership before Raft stops; if that fails, the others hold an election. It does not try
+// after a write to the local log has failed, because the transfer would wait for entries that were lost.
 func (ri *raftInstance) handOver() {
 	if ri.raft.State() != raft.Leader || len(ri.raft.Servers()) == 1 || ri.raft.Gate.Log.Failed() {
 		return
@@ -169,8 +173,9 @@ func (ri *raftInstance) handOver() {
 	}
 }
 
-// stopBudget shortens the time for a step of the stop to fit the deadline of StopBy. It never returns zero, which means
-// no limit to memberlist; a transfer between healthy nodes is also worth a moment when time is up.
+// stopBudget returns how long one step of the shutdown may take: the wanted duration, shortened to fit the deadline
+// from StopBy. It returns at least 100 ms, because memberlist treats zero as no limit, and because a quick leadership
+// transfer is worth a slightly late stop.
 func (ri *raftInstance) stopBudget(wanted time.Duration) time.Duration {
 	if deadline := ri.stopBy.Load(); deadline != nil {
 		wanted = min(wanted, time.Until(*deadline)*3/4)

@@ -16,7 +16,7 @@ import (
 // Read returns a View that has every change that any node acknowledged before the call. It gets a read index from the
 // leader and waits for the local replica. If ctx has no deadline, DefaultTimeout applies.
 //
-// Errors: *[NoQuorum], *[Refused] with [CodeNoSpace], or that of ctx.
+// Errors: *[NoQuorum], *[Refused] with [CodeNoSpace], or ctx.Err().
 func (n *Node) Read(ctx context.Context) (*fsm.View, error) {
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
@@ -75,7 +75,7 @@ func (n *Node) readIndexAt(ctx context.Context, leader string) (uint64, error) {
 		return 0, err
 	}
 	if len(reply) != 8 {
-		return 0, fmt.Errorf("read index of %d bytes", len(reply))
+		return 0, fmt.Errorf("read index reply has %d bytes, want 8", len(reply))
 	}
 	return binary.BigEndian.Uint64(reply), nil
 }
@@ -118,8 +118,8 @@ func (n *Node) awaitApplied(ctx context.Context, index uint64) (*fsm.View, error
 // changes that were acknowledged just before it stopped, because the stored commit index lags. An event that is routed
 // by such a replica would miss the latest subscribers.
 //
-// It gives up with an error after five election timeouts without a leader, or after 30 s with one. A node that has no
-// state yet would deny that any topic exists, so it keeps waiting until ctx is done.
+// It gives up with an error after five election timeouts without a leader, or after 30 s with one. On a node that has
+// no state at all, it waits until ctx is done, because that node would tell clients that no topic exists.
 func (n *Node) AwaitCurrent(ctx context.Context) error {
 	const catchUpLimit = 30 * time.Second
 	errNoLeader := errors.New("no leader is known")

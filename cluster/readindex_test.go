@@ -33,8 +33,8 @@ func TestNonVoterConfirmsNoRead(t *testing.T) {
 	})
 }
 
-// Responses wait in the leader's sockets, as they do while its process is paused.
-func TestEarlierResponseConfirmsNoRead(t *testing.T) {
+// Responses that were sent before a read wait in the leader's sockets, as they would while its process is paused.
+func TestResponseSentBeforeAReadDoesNotConfirmIt(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
 		leader, follower := c.Leader(), c.Follower()

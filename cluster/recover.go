@@ -56,7 +56,8 @@ type Recovery struct {
 	// Node is the node's id, Dir its data directory.
 	Node string `json:"node"`
 	Dir  string `json:"data"`
-	// ClusterID is the cluster's UUID, which a recovery keeps. Group is the cluster's name between nodes afterwards.
+	// ClusterID is the cluster's UUID, which a recovery keeps. Group is the name by which nodes identify the recovered
+	// cluster: the UUID with a generation number.
 	ClusterID string `json:"cluster_id"`
 	Group     string `json:"group"`
 	// Voters are the ids of the voters at the end of the log.
@@ -116,7 +117,7 @@ func (r *Recovery) Close() error {
 	return err
 }
 
-// Counts reports whether the recovered cluster continues with this node's data.
+// Counts reports whether this node is the first of Members, whose data the recovered cluster continues with.
 func (r *Recovery) Counts() bool { return r.Node == r.Members[0].ID }
 
 func (r *Recovery) examine() (err error) {
@@ -129,7 +130,8 @@ func (r *Recovery) examine() (err error) {
 	id := r.identity
 	r.Node, r.ClusterID = id.NodeID, lifecycle.ClusterUUID(id.ClusterID)
 	if id.State != logstore.Member {
-		return refused(CodeNotMember, "node %s is not a member of a cluster (it is %s); there is nothing to recover", id.NodeID, id.State)
+		return refused(CodeNotMember, "node %s is not a member of a cluster (it is %s); there is nothing to recover",
+			id.NodeID, id.State)
 	}
 	if r.data, err = recovery.Read(r.Dir, id, r.log); err != nil {
 		return err
@@ -146,12 +148,12 @@ func (r *Recovery) checkMembers() error {
 	for _, m := range r.Members {
 		if !servers.Has(m.ID) {
 			return refused(CodeUnknownNode, "node %s is not in the cluster, whose nodes are %s; "+
-				"nodes that are new join once it is recovered", m.ID, strings.Join(servers.IDs(), ", "))
+				"new nodes can join after the recovery", m.ID, strings.Join(servers.IDs(), ", "))
 		}
 		kept = append(kept, m.ID)
 	}
 	if !slices.Contains(kept, r.Node) {
-		return refused(rpc.CodeInvalid, "%s is the data of node %s, which is not among the members named", r.Dir, r.Node)
+		return refused(rpc.CodeInvalid, "%s is the data of node %s, which is not in the member list", r.Dir, r.Node)
 	}
 	r.Voters = servers.Voters()
 	for _, id := range kept {
@@ -164,8 +166,8 @@ func (r *Recovery) checkMembers() error {
 	return nil
 }
 
-// members returns the records of the nodes that are kept. This node gets a new incarnation, so that no other copy of
-// its data can pass for it.
+// members returns the records of the nodes that are kept. This node gets a new incarnation, so that a process started
+// from an old copy of its data is not accepted in its place.
 func (r *Recovery) members(incarnation uint64) []fsm.Member {
 	var all []fsm.Member
 	for _, m := range r.Members {
@@ -192,11 +194,13 @@ func (r *Recovery) Recover(now time.Time) (saved string, err error) {
 	return r.data.Recover(next, r.members(lifecycle.IncarnationOf(next)), now)
 }
 
-// nextIdentity returns the node's identity after the recovery. A node that is emptied keeps its incarnation, by which
-// the first member knows it.
+// nextIdentity returns the node's identity after the recovery. A node whose data is deleted keeps its incarnation,
+// because the first member's records list it under that number.
 func (r *Recovery) nextIdentity() logstore.Identity {
 	if !r.Counts() {
-		return logstore.Identity{ClusterID: r.Group, NodeID: r.Node, State: logstore.Joining, Incarnation: r.identity.Incarnation}
+		return logstore.Identity{
+			ClusterID: r.Group, NodeID: r.Node, State: logstore.Joining, Incarnation: r.identity.Incarnation,
+		}
 	}
 	incarnation := max(lifecycle.NewIncarnation(r.Last), lifecycle.IncarnationOf(r.identity)+1)
 	return logstore.Identity{ClusterID: r.Group, NodeID: r.Node, State: logstore.Member,

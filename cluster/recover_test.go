@@ -21,7 +21,7 @@ import (
 
 var recoveredAt = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// recoverNode recovers a stopped node with the members of a list.
+// recoverNode runs a recovery on a stopped node, with a member list as for --members.
 func recoverNode(t *testing.T, n *clustertest.Node, list string) *cluster.Recovery {
 	t.Helper()
 	r, err := openRecovery(n.Config.DataDir, list)
@@ -90,7 +90,7 @@ func TestRecoveryRejectsInvalidInput(t *testing.T) {
 			"n1=h:1,n2=h:1":       "twice",
 			"n1=h:1,":             "is not ID=HOST:PORT",
 			"n1=h:1,stranger=h:2": "stranger is not in the cluster, whose nodes are n1, n2, n3",
-			"n2=h:1":              "is the data of node n1, which is not among the members named",
+			"n2=h:1":              "is the data of node n1, which is not in the member list",
 		} {
 			if _, err := openRecovery(n.Config.DataDir, list); err == nil || !strings.Contains(err.Error(), said) {
 				t.Errorf("%q: %v, want %q", list, err, said)
@@ -101,18 +101,18 @@ func TestRecoveryRejectsInvalidInput(t *testing.T) {
 			t.Errorf("an empty directory: %v", err)
 		}
 		if after := files(t, n.Config.DataDir); !maps.Equal(before, after) {
-			t.Error("refused, and something was changed")
+			t.Error("a refused recovery changed the data directory")
 		}
 		n.Start()
 		var locked *logstore.LockedError
 		if _, err := openRecovery(n.Config.DataDir, "n1=h:1"); !errors.As(err, &locked) {
-			t.Errorf("of a node that runs: %v", err)
+			t.Errorf("recovery of a running node = %v, want LockedError", err)
 		}
 	})
 }
 
-// The survivor leads with all its data. Lost nodes that return learn of their removal and disturb nothing, and new
-// nodes can join.
+// After a recovery, the survivor leads with all its data. Lost nodes that return learn of their removal and cause no
+// election, and new nodes can join.
 func TestRecoveredNodeLeadsAndLostNodesAreRemoved(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
@@ -126,7 +126,7 @@ func TestRecoveredNodeLeadsAndLostNodesAreRemoved(t *testing.T) {
 		}
 		saved := files(t, filepath.Join(n.Config.DataDir, "backup-before-recover-20260102T030405Z"))
 		if !maps.Equal(saved, before) {
-			t.Errorf("saved %d files that are not those from before (%d)", len(saved), len(before))
+			t.Errorf("the backup (%d files) differs from the original directory (%d files)", len(saved), len(before))
 		}
 		n.Start()
 		c.WaitReady()
@@ -134,7 +134,7 @@ func TestRecoveredNodeLeadsAndLostNodesAreRemoved(t *testing.T) {
 			t.Errorf("recovered: cluster %s with digest %v and %d voters", v.ClusterID, v.Digest(), v.Voters())
 		}
 		if now := n.Identity(); now.Incarnation == was.Incarnation || len(now.Incarnation) < len(was.Incarnation) {
-			t.Errorf("incarnation was %s and is %s", was.Incarnation, now.Incarnation)
+			t.Errorf("incarnation was %s and is %s, want a new one", was.Incarnation, now.Incarnation)
 		}
 		if got := n.Status(t.Context()).ClusterID; got != want.ClusterID {
 			t.Errorf("cluster id in the status: %s", got)
@@ -147,11 +147,11 @@ func TestRecoveredNodeLeadsAndLostNodesAreRemoved(t *testing.T) {
 		for _, g := range lostNodes {
 			waitRemoved(c, g)
 			if g.View().Graph.Len() != 5 {
-				t.Errorf("%s has taken part: %d topics", g.Name, g.View().Graph.Len())
+				t.Errorf("the lost node %s has received changes: %d topics", g.Name, g.View().Graph.Len())
 			}
 		}
 		if !n.IsLeader() || n.Term() != term || n.View().Graph.Len() != 7 {
-			t.Errorf("the lost nodes disturbed the survivor: term %d and then %d, %d topics", term, n.Term(), n.View().Graph.Len())
+			t.Errorf("the lost nodes affected the survivor: term changed from %d to %d, %d topics", term, n.Term(), n.View().Graph.Len())
 		}
 		lostNodes[1].Stop()
 		c.Add()
@@ -198,14 +198,14 @@ func TestLostMajorityCannotOverwriteARecoveredNode(t *testing.T) {
 		c.Wait("the survivor", n.Ready)
 		term := n.Term()
 		c.Network.HealAll()
-		for range 50 { // its Raft must ignore them while they have a leader
+		for range 50 { // the survivor's Raft must ignore them while they have a leader
 			mustPropose(t, n, create(uniqueName()))
 		}
 		for _, g := range lostNodes {
 			waitRemoved(c, g)
 		}
 		if !n.IsLeader() || n.Term() != term || n.View().Graph.Len() != 55 {
-			t.Errorf("term %d and then %d, %d topics", term, n.Term(), n.View().Graph.Len())
+			t.Errorf("the lost nodes affected the survivor: term changed from %d to %d, %d topics", term, n.Term(), n.View().Graph.Len())
 		}
 	})
 }
@@ -216,7 +216,7 @@ func uniqueName() string {
 	return fmt.Sprint("topic ", names.Add(1))
 }
 
-// A lost node whose join list names the recovered one stops with an explanation.
+// A lost node whose join list names the recovered node stops with an explanation.
 func TestLostNodeThatJoinsTheRecoveredClusterStops(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
@@ -231,7 +231,7 @@ func TestLostNodeThatJoinsTheRecoveredClusterStops(t *testing.T) {
 		if err := lostNode.Err(); err == nil || !strings.Contains(err.Error(), "its cluster was recovered without it") {
 			t.Errorf("%v", err)
 		}
-		// The recovered node ignores a lost one in its own join list.
+		// The recovered node ignores a lost node in its own join list.
 		lostNode.Config.Join = nil
 		lostNode.Start()
 		n.Stop()
@@ -240,8 +240,8 @@ func TestLostNodeThatJoinsTheRecoveredClusterStops(t *testing.T) {
 	})
 }
 
-// All survivors get the state of the first in the list, even if they had more or start earlier. They need no join
-// token.
+// All survivors get the state of the first node in the member list, even if they had more entries or start earlier.
+// They need no join token.
 func TestSurvivorsAdoptTheStateOfTheFirst(t *testing.T) {
 	needs.Time(t)
 	for name, test := range map[string]struct {
@@ -302,13 +302,13 @@ func TestSurvivorsWithDifferentListsFormSeparateClusters(t *testing.T) {
 		c := lostMajority(t)
 		one, other := recoverNode(t, c.Nodes[0], "n1=h:1,n2=h:2"), recoverNode(t, c.Nodes[1], "n2=h:2,n1=h:1")
 		if one.Group == other.Group {
-			t.Errorf("both are of group %s", one.Group)
+			t.Errorf("both recoveries produced the cluster name %s, want different names", one.Group)
 		}
 	})
 }
 
-// If a crash interrupts the emptying of a later survivor, its old data is never used, and its next start finishes the
-// job.
+// A recovery deletes the data of every survivor but the first. If a crash interrupts that, the old data is never used,
+// and the next start finishes the deletion.
 func TestStartCompletesAnInterruptedWipe(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
@@ -323,7 +323,7 @@ func TestStartCompletesAnInterruptedWipe(t *testing.T) {
 		}
 		must(t, errors.Join(os.Mkdir(pending, 0o700), move("identity.json", dir, pending), move("identity.json", saved, dir), move("raft.db", saved, dir)))
 		if _, err := openRecovery(dir, "n2=h:1"); err == nil || !strings.Contains(err.Error(), "recovered already") {
-			t.Fatalf("recovered again: %v", err)
+			t.Fatalf("second recovery = %v, want an error that the node is already recovered", err)
 		}
 		n.Start()
 		other.Start()
@@ -333,7 +333,7 @@ func TestStartCompletesAnInterruptedWipe(t *testing.T) {
 	})
 }
 
-// A listed survivor on which recover was not run reports the remedy.
+// A survivor that is in the member list, but on which floe recover was not run, reports what to do.
 func TestUnrecoveredSurvivorReportsTheRemedy(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
@@ -371,7 +371,7 @@ func TestRecoveredNodeCanBeRecoveredAgain(t *testing.T) {
 		n.Kill()
 		second := recoverNode(t, n, list)
 		if first.Group == second.Group || !strings.Contains(second.Group, "#2-") {
-			t.Errorf("groups %s, %s", first.Group, second.Group)
+			t.Errorf("unexpected cluster names after two recoveries: %s, %s", first.Group, second.Group)
 		}
 		n.Start()
 		c.WaitReady()
@@ -380,7 +380,7 @@ func TestRecoveredNodeCanBeRecoveredAgain(t *testing.T) {
 		}
 		dirs, _ := filepath.Glob(filepath.Join(n.Config.DataDir, "backup-before-recover-*"))
 		if len(dirs) != 2 {
-			t.Errorf("copies: %v", dirs)
+			t.Errorf("unexpected backup directories: %v", dirs)
 		}
 	})
 }
@@ -407,11 +407,11 @@ func TestInterruptedRecoveryCanBeRepeated(t *testing.T) {
 		write(filepath.Join(pending, "identity.json"), next)
 		write(filepath.Join(dir, "identity.json"), identity)
 		if err := n.TryStart(); err == nil || !strings.Contains(err.Error(), "run floe recover again") {
-			t.Fatalf("started: %v", err)
+			t.Fatalf("TryStart = %v, want a refusal to start", err)
 		}
 		again := recoverNode(t, n, list)
 		if again.Digest != r.Digest || again.Last != r.Last {
-			t.Errorf("%+v, before %+v", again, r)
+			t.Errorf("repeated recovery = %+v, want the same as the first, %+v", again, r)
 		}
 		n.Start()
 		c.WaitReady()
@@ -421,7 +421,7 @@ func TestInterruptedRecoveryCanBeRepeated(t *testing.T) {
 		must(t, os.Mkdir(pending, 0o700))
 		write(filepath.Join(pending, "identity.json"), next)
 		if _, err := openRecovery(dir, list); err == nil || !strings.Contains(err.Error(), "recovered already") {
-			t.Errorf("recovered again: %v", err)
+			t.Errorf("second recovery = %v, want an error that the node is already recovered", err)
 		}
 		n.Start()
 		c.WaitReady()
@@ -448,7 +448,7 @@ func TestRecoveryDeletesOlderSnapshots(t *testing.T) {
 		n.Kill()
 		must(t, os.Truncate(left[0], 10))
 		if err := n.TryStart(); !refusedForDamage(err, n.Config.DataDir) {
-			t.Errorf("started: %v", err)
+			t.Errorf("TryStart = %v, want a refusal to start", err)
 		}
 	})
 }

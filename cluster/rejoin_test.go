@@ -87,7 +87,7 @@ func TestRejoinWaitsForAMajority(t *testing.T) {
 	})
 }
 
-func TestRejoinBootstrapsNoSecondCluster(t *testing.T) {
+func TestRejoinDoesNotBootstrapASecondCluster(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := pods(t, 5)
@@ -142,7 +142,7 @@ func TestRejoinEvictsOnlyADeadMemberWithValidCredentials(t *testing.T) {
 				claimant.Start()
 				time.Sleep(5 * time.Second)
 				if now, _ := leader.View().Member(member.Name); now.Incarnation != old.Incarnation {
-					t.Errorf("the member is now %+v", now)
+					t.Errorf("the member was replaced by %+v", now)
 				}
 			})
 		})
@@ -192,7 +192,7 @@ func TestRejoinedFirstNodeDoesNotElectItself(t *testing.T) {
 		for range 2 {
 			time.Sleep(5 * time.Second)
 			if state, voters := founder.Figures().State, founder.View().Voters(); state != "follower" || voters != 1 {
-				t.Fatalf("it is a %s and sees %d voters", state, voters)
+				t.Fatalf("the rejoined node is a %s and sees %d voters, want no election of its own", state, voters)
 			}
 			founder.Kill()
 			founder.Start()

@@ -12,7 +12,7 @@ import (
 
 // A restarted node may lack the last changes. AwaitCurrent waits until it has caught up, or gives up if there is no
 // leader.
-func TestStartAwaitsALeader(t *testing.T) {
+func TestAwaitCurrentWaitsForALeaderOrGivesUp(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		c.WaitReady()
@@ -27,12 +27,12 @@ func TestStartAwaitsALeader(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		if err := alone.AwaitCurrent(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("alone, for a millisecond: %v", err)
+			t.Errorf("AwaitCurrent without a quorum and with a 1 ms deadline = %v, want the context's error", err)
 		}
 		begun := time.Now()
 		err := alone.AwaitCurrent(t.Context())
 		if took := time.Since(begun); err == nil || took < 5*cluster.Fast.Election || took > 5*cluster.WAN.Election {
-			t.Errorf("alone: %v after %v", err, took)
+			t.Errorf("AwaitCurrent without a quorum = %v after %v, want it to give up in time", err, took)
 		}
 		fresh := c.Plan(func(cfg *cluster.Config) { cfg.Join = []string{"nobody:7400"} })
 		fresh.Start()

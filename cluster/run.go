@@ -40,8 +40,8 @@ func (n *Node) Run(ctx context.Context) error {
 		g.Shutdown()
 	}
 	if diskHangs {
-		return errors.Join(err, fmt.Errorf("node %s, data directory %s: a disk operation hangs; ended without waiting for it",
-			n.ID(), n.cfg.DataDir))
+		return errors.Join(err, fmt.Errorf("node %s, data directory %s: a disk operation hangs; "+
+			"stopped without waiting for it", n.ID(), n.cfg.DataDir))
 	}
 	wg.Wait()
 	n.saveWitness()
@@ -54,10 +54,11 @@ func (n *Node) Run(ctx context.Context) error {
 // runStates does the work of the current lifecycle state, then that of the next, until the node has to stop.
 func (n *Node) runStates(ctx context.Context) (diskHangs bool, err error) {
 	id := n.Identity()
-	n.log.Info("node starts", "node", id.NodeID, "state", id.State, "cluster", id.ClusterID, "index", n.View().Index)
+	n.log.Info("node starting", "node", id.NodeID, "state", id.State, "cluster", id.ClusterID, "index", n.View().Index)
 	if n.life.State().RunsRaft() {
 		if n.cfg.BootstrapExpect > 0 || n.cfg.NonVoter {
-			n.log.Info("the node is already initialized: --bootstrap-expect and --non-voter are ignored", "dir", n.cfg.DataDir)
+			n.log.Info("the node is already initialized: --bootstrap-expect and --non-voter are ignored",
+				"dir", n.cfg.DataDir)
 		}
 		if err := n.peers.CheckStart(ctx); err != nil {
 			return false, err
@@ -82,7 +83,7 @@ func (n *Node) runStates(ctx context.Context) (diskHangs bool, err error) {
 	return diskHangs, err
 }
 
-// runRaft runs one Raft instance until ctx is done, the lifecycle state calls for its stop, or something fails.
+// runRaft runs one Raft instance until ctx is done, a stop is requested, or the storage or the node fails.
 func (n *Node) runRaft(ctx context.Context) (diskHangs bool, err error) {
 	ri, err := newRaftInstance(n)
 	if err != nil {
@@ -113,8 +114,8 @@ func (n *Node) runRaft(ctx context.Context) (diskHangs bool, err error) {
 	return !stopped, err
 }
 
-// runOutOfService waits while Raft must not run; the last View is still served. If the disk was only full, or no file
-// could be opened, it reopens and checks the storage once there is space, as a start would.
+// runOutOfService waits while Raft must not run, and the node keeps serving its last View. If the cause was a full disk
+// or a lack of file descriptors, it reopens and checks the storage once that is possible.
 func (n *Node) runOutOfService(ctx context.Context) error {
 	failure := n.health.Failure()
 	if n.dir.Err() != nil {
@@ -140,7 +141,8 @@ func (n *Node) runOutOfService(ctx context.Context) error {
 	}
 }
 
-// reopenStorage keeps the state in memory, which contains only committed entries.
+// reopenStorage closes and reopens the log and the snapshots. The state in memory stays valid, because it contains only
+// committed entries.
 func (n *Node) reopenStorage() error {
 	n.log.Info("disk space is available: reopening the storage", "dir", n.cfg.DataDir)
 	if err := n.dir.Disk().Store.Close(); err != nil {
@@ -175,8 +177,8 @@ func (n *Node) errNoRaft() error {
 	return cmp.Or(n.health.Failure(), fmt.Errorf("node %s is starting or stopping", n.ID()))
 }
 
-// StopBy limits the optional steps of the coming stop, the leadership transfer and the gossip leave message, so that
-// Run returns by the deadline. Call it before Run's context is done.
+// StopBy sets a deadline for Run to return by, once its context is done. It shortens the optional steps of the
+// shutdown: the leadership transfer and gossip's leave message. Call it before cancelling Run's context.
 func (n *Node) StopBy(deadline time.Time) {
 	if ri := n.instance.Load(); ri != nil {
 		ri.stopBy.Store(&deadline)

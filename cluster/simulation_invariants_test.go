@@ -57,20 +57,20 @@ func (w *watch) compare(n *cluster.Node) {
 	defer w.mu.Unlock()
 	known, ok := w.digests[view.Index]
 	if ok && known != digest {
-		w.t.Errorf("seed %d: at index %d %s has %v, another had %v", w.seed, view.Index, n.ID(), digest, known)
+		w.t.Errorf("seed %d: at index %d, %s has digest %v, but another node had %v", w.seed, view.Index, n.ID(), digest, known)
 	}
 	w.digests[view.Index] = digest
 }
 
-// out records that a node was removed in a term.
-func (w *watch) out(name string, term uint64) {
+// recordRemoval records that a node was removed in a term.
+func (w *watch) recordRemoval(name string, term uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.removals[name] = term
 }
 
-// in undoes out.
-func (w *watch) in(name string) {
+// forgetRemoval undoes recordRemoval, for a node that joins again.
+func (w *watch) forgetRemoval(name string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.removals, name)

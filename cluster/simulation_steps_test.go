@@ -44,12 +44,12 @@ func (s *simulation) healNetwork() {
 	s.c.Network.HealAll()
 }
 
-// mayEnd reports whether another node may stop and still leave a running member.
-func (s *simulation) mayEnd() bool { return s.working() > 1 }
+// mayStop reports whether another node may stop and still leave a running member.
+func (s *simulation) mayStop() bool { return s.working() > 1 }
 
 func (s *simulation) powerOff() {
 	n := s.pick(runs)
-	if !s.mayEnd() {
+	if !s.mayStop() {
 		return
 	}
 	s.kill(n)
@@ -61,7 +61,7 @@ func (s *simulation) powerOff() {
 
 func (s *simulation) stop() {
 	n := s.pick(runs)
-	if !s.mayEnd() {
+	if !s.mayStop() {
 		return
 	}
 	s.stopNode(n)
@@ -113,7 +113,7 @@ func (s *simulation) remove() {
 	s.left[victim.Name] = true
 	if err == nil {
 		s.out[victim.Name] = true
-		s.watch.out(victim.Name, ask.Term())
+		s.watch.recordRemoval(victim.Name, ask.Term())
 	}
 }
 
@@ -134,7 +134,7 @@ func (s *simulation) enter() {
 		return
 	}
 	delete(s.out, n.Name)
-	s.watch.in(n.Name)
+	s.watch.forgetRemoval(n.Name)
 	ctx, cancel := context.WithTimeout(s.Context(), 5*time.Second)
 	defer cancel()
 	err := n.Join(ctx, through.Address, "test")
@@ -150,10 +150,10 @@ func (s *simulation) transfer() {
 // These steps replace nodes, and bring back the disks and processes of replaced ones.
 
 // replace gives the id of a running member to a node without data. The old incarnation is stopped, or frozen until the
-// next heal. It returns the two, or nil if the cluster did not accept the new one.
+// next heal. It returns both nodes, or nil if the cluster did not accept the new one.
 func (s *simulation) replace() (old, next *clustertest.Node) {
 	old = s.pick(func(n *clustertest.Node) bool { return runs(n) && member(n) })
-	if old == nil || !s.mayEnd() || len(old.View().Servers) < 3 {
+	if old == nil || !s.mayStop() || len(old.View().Servers) < 3 {
 		return nil, nil
 	}
 	s.generations++
@@ -263,7 +263,7 @@ func (s *simulation) orphan() {
 // retime restarts a node with another --timing.
 func (s *simulation) retime() {
 	n := s.pick(runs)
-	if !s.mayEnd() {
+	if !s.mayStop() {
 		return
 	}
 	s.stopNode(n)

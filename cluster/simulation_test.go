@@ -125,7 +125,7 @@ func (s *simulation) prepare() *clustertest.Node {
 	return s.prepareAs(id, id)
 }
 
-// prepareAs is prepare for a node whose name on the network may differ from its id.
+// prepareAs is like prepare, for a node whose name on the network may differ from its id.
 func (s *simulation) prepareAs(id, name string) *clustertest.Node {
 	n := s.c.Plan(func(c *cluster.Config) {
 		c.ID = id
@@ -251,7 +251,7 @@ func (s *simulation) writeOne(plan *rand.Rand, name string) {
 	time.Sleep(pause)
 }
 
-// pick returns a random node that satisfies kind, or nil.
+// pick returns a random node for which the kind function returns true, or nil.
 func (s *simulation) pick(kind func(*clustertest.Node) bool) *clustertest.Node {
 	var all []*clustertest.Node
 	for _, n := range s.c.Nodes {
@@ -300,7 +300,7 @@ func (s *simulation) heal() {
 			s.start(n)
 		}
 	}
-	time.Sleep(lagBound * (s.slowest / cluster.LAN.Election))
+	time.Sleep(catchUpLimit * (s.slowest / cluster.LAN.Election))
 	for _, n := range s.c.Nodes {
 		if n.Ready() == nil && len(before) > 0 && n.View().Graph.Topic(before[len(before)-1]) == nil {
 			s.Errorf("%s is ready, but lacks %s", n.Name, before[len(before)-1])
@@ -339,7 +339,7 @@ func (s *simulation) end() {
 	s.writeThroughAll()
 	s.agree()
 	s.checkRunning()
-	s.stopFormer() // one that knows no current address would keep campaigning
+	s.stopFormer() // a replaced node that knows no current address would keep campaigning
 	elections := s.watch.elections()
 	time.Sleep(3 * time.Second)
 	if got := s.watch.elections(); got != elections {
@@ -378,7 +378,7 @@ func (s *simulation) agree() {
 			case first == nil:
 				first = view
 			case view.Index != first.Index || view.Digest() != first.Digest():
-				return fmt.Errorf("%s at %d with %v, another at %d with %v", n.Name, view.Index, view.Digest(), first.Index, first.Digest())
+				return fmt.Errorf("%s is at index %d with digest %v, another node at %d with %v", n.Name, view.Index, view.Digest(), first.Index, first.Digest())
 			}
 		}
 		return nil

@@ -23,7 +23,7 @@ func poisoned(t *testing.T) (c *clustertest.Cluster, index uint64) {
 		waitProblem(c, n, fmt.Sprintf("entry %d could not be applied", index))
 		waitProblem(c, n, fmt.Sprintf("floe recover --skip %d", index))
 		if n.Ready() == nil || n.View().Graph.Topic("before") == nil {
-			t.Errorf("%s: ready, or without the state before the entry", n.Name)
+			t.Errorf("%s is ready although it has halted, or lacks the state from before the entry", n.Name)
 		}
 	}
 	return c, index
@@ -35,7 +35,8 @@ type bomb struct{ fsm.Op }
 // Kind returns a kind that does not exist.
 func (bomb) Kind() fsm.Kind { return 60_000 }
 
-// The leader tries each command first, so one that panics never enters the log, where it would halt every node.
+// The leader applies each command to a scratch state first. A command that panics thus never enters the log, where it
+// would halt every node.
 func TestPanickingCommandIsNotLogged(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
@@ -62,11 +63,11 @@ func TestSkip(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, index := poisoned(t)
 		if _, err := c.Nodes[0].Propose(t.Context(), create("x"), "test"); err == nil || !strings.Contains(err.Error(), "could not be applied") {
-			t.Errorf("a change meanwhile: %v", err)
+			t.Errorf("Propose on a halted node = %v, want the halt as an error", err)
 		}
 		var locked *logstore.LockedError
 		if _, err := cluster.Skip(c.Nodes[0].Config.DataDir, index); !errors.As(err, &locked) {
-			t.Errorf("while it runs: %v", err)
+			t.Errorf("Skip on a running node = %v, want LockedError", err)
 		}
 		for _, n := range c.Nodes {
 			n.Stop()
@@ -77,10 +78,10 @@ func TestSkip(t *testing.T) {
 				t.Fatalf("%+v, %v", s, err)
 			}
 			if b, err := os.ReadFile(s.Copy); err != nil || string(b) != "not a command" {
-				t.Errorf("kept %q, %v", b, err)
+				t.Errorf("saved entry = %q, %v; want its original data", b, err)
 			}
 			if s, err := cluster.Skip(n.Config.DataDir, index); err != nil || s.Copy != "" {
-				t.Errorf("a second time: %+v, %v", s, err)
+				t.Errorf("second Skip = %+v, %v; want success without a copy", s, err)
 			}
 		}
 		startAll(c.Nodes...)
@@ -124,7 +125,7 @@ func TestNodeThatDidNotSkipStaysHalted(t *testing.T) {
 			return err
 		})
 		if got := c.Leader(); got == forgotten {
-			t.Errorf("%s leads, and can apply nothing", got.Name)
+			t.Errorf("%s is the leader although it has halted", got.Name)
 		}
 		forgotten.Stop()
 		if _, err := cluster.Skip(forgotten.Config.DataDir, index); err != nil {
@@ -151,7 +152,7 @@ func TestSkippingAMissingEntryIsRefused(t *testing.T) {
 			}
 		}
 		if _, err := cluster.Skip(t.TempDir(), 7); err == nil {
-			t.Error("an empty directory")
+			t.Error("Skip on an empty directory succeeded")
 		}
 		n.Start()
 		c.WaitReady()
@@ -173,7 +174,7 @@ func TestHaltedNodeVotesButNeverLeads(t *testing.T) {
 		leader.Kill()
 		time.Sleep(10 * time.Second)
 		if got := halted.Term(); got != term {
-			t.Errorf("it campaigned: term %d, was %d", got, term)
+			t.Errorf("the halted node campaigned: term = %d, want %d", got, term)
 		}
 		c.Network.HealAll()
 		mustPropose(t, c.Leader(), create("b"))

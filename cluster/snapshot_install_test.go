@@ -17,7 +17,7 @@ import (
 	"floe/cluster/logstore/faulty"
 )
 
-// proposeMany sends a node that many changes at once, and ignores their outcome.
+// proposeMany sends a node the given number of changes at once, and ignores their outcome.
 func proposeMany(ctx context.Context, n *cluster.Node, prefix string, count int) {
 	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 	defer cancel()
@@ -28,8 +28,8 @@ func proposeMany(ctx context.Context, n *cluster.Node, prefix string, count int)
 	all.Wait()
 }
 
-// installCounter is a log that counts installed snapshots. It makes each take time, so that a node that installs one
-// forever does not stop the virtual clock.
+// installCounter is a log writer that counts installed snapshots. It sleeps for each one, so that a node that installs
+// snapshots in an endless loop does not freeze the virtual clock.
 type installCounter struct {
 	hclog.Logger
 	count atomic.Int64
@@ -44,8 +44,8 @@ func (l *installCounter) Info(message string, _ ...any) {
 	}
 }
 
-// orphanEntries stops the leader, and a non-voter if there is one, with uncommitted entries that reach beyond the
-// snapshots that the other nodes then take. The cluster has 48 topics afterwards.
+// orphanEntries leaves uncommitted entries on the leader, and on a non-voter if there is one, and stops both. The other
+// nodes then take snapshots that end before the last of those entries. The cluster has 48 topics afterwards.
 func orphanEntries(t *testing.T, withNonVoter bool) (c *clustertest.Cluster, stopped []*clustertest.Node) {
 	small := func(cfg *cluster.Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval = 16, time.Second }
 	c = clustertest.New(t, 3, small)
@@ -65,7 +65,7 @@ func orphanEntries(t *testing.T, withNonVoter bool) (c *clustertest.Cluster, sto
 			time.Sleep(3 * time.Second)
 		}
 	}
-	must(t, c.Leader().Transfer(t.Context(), "", "test")) // ends the resending of old entries
+	must(t, c.Leader().Transfer(t.Context(), "", "test")) // a new term stops the gate from resending old entries
 	return c, stopped
 }
 

@@ -27,7 +27,7 @@ func TestBootstrapResumesAfterACrash(t *testing.T) {
 			})
 		})
 		if n.Err() == nil {
-			t.Fatal("the first entry was written")
+			t.Fatal("the first entry was written despite the injected crash")
 		}
 		n.Config.Backend = nil
 		n.Start()
@@ -94,7 +94,7 @@ func TestSnapshotLeavesNoUncommittedEntry(t *testing.T) {
 			mustPropose(t, next, create(fmt.Sprint(i)))
 			time.Sleep(100 * time.Millisecond)
 		}
-		must(t, next.Transfer(t.Context(), "", "test")) // ends the resending of old entries
+		must(t, next.Transfer(t.Context(), "", "test")) // a new term stops the gate from resending old entries
 		c.Network.HealAll()
 		c.WaitReady()
 		mustPropose(t, old, create("after the snapshot"))

@@ -36,7 +36,7 @@ func TestNonVoterIsNeverPromoted(t *testing.T) {
 		check := func() {
 			t.Helper()
 			made := mustPropose(t, n, create(fmt.Sprint(n.View().Index)))
-			waitBarrier(c, made.Index) // time for many promotions
+			waitBarrier(c, made.Index) // long enough for a promotion, if there were one
 			if got := n.View().Voters(); got != 1 {
 				t.Errorf("%d voters, want 1", got)
 			}
@@ -131,7 +131,7 @@ func TestBootstrapExpectWaitsForAll(t *testing.T) {
 		})
 		time.Sleep(time.Minute)
 		if got := a.Identity().State; got != logstore.New {
-			t.Fatalf("two of three: state %s", got)
+			t.Fatalf("state with two of three nodes = %s, want new", got)
 		}
 		late.Start()
 		c.WaitReady()
@@ -182,7 +182,7 @@ func TestWaitingForOtherNewNodesIsNotAProblemAtFirst(t *testing.T) {
 		problems := func() string { return strings.Join(a.Status(t.Context()).Problems, "; ") }
 		time.Sleep(time.Second)
 		if got := problems(); strings.Contains(got, "none is in a cluster") {
-			t.Errorf("after a second: %s", got)
+			t.Errorf("problems after a second = %s, want none", got)
 		}
 		time.Sleep(10 * time.Second)
 		if got := problems(); !strings.Contains(got, "none is in a cluster") {
@@ -235,7 +235,7 @@ func TestMovedNodeIsFoundWithoutAJoinList(t *testing.T) {
 			n.Restart()
 			c.WaitReady()
 			if took := time.Since(start); took > 10*time.Second {
-				t.Errorf("%s found again after %v", n.Name, took)
+				t.Errorf("it took too long to find %s again: %v", n.Name, took)
 			}
 		}
 	})
@@ -283,7 +283,7 @@ func TestJoinerCatchesUpFromASnapshot(t *testing.T) {
 		for begun := time.Now(); late.View().Graph.Len() != 60; {
 			changed, ready := late.Changed(), late.Ready()
 			if got := late.View().Graph.Len(); got > 0 && got < 40 || ready == nil && got != 60 || time.Since(begun) > clustertest.Patience {
-				t.Fatalf("%d topics of 60 are seen, ready: %v", got, ready)
+				t.Fatalf("the joiner shows %d of 60 topics (ready: %v), want no partial state", got, ready)
 			}
 			select {
 			case <-changed:
@@ -314,7 +314,7 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 		mustPropose(t, other, create("b"))
 		ids := [2]string{c.Nodes[0].View().ClusterID, other.View().ClusterID}
 		if ids[0] == ids[1] {
-			t.Fatal("one cluster id for two clusters")
+			t.Fatal("two clusters have the same id")
 		}
 		err := other.Join(t.Context(), c.Nodes[0].Address, "test")
 		if !errors.Is(err, &cluster.Refused{Code: cluster.CodeOtherCluster}) || !strings.Contains(err.Error(), ids[0]) || !strings.Contains(err.Error(), ids[1]) {
@@ -340,12 +340,12 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 		other.Start()
 		c.WaitReady()
 		if other.View().Graph.Topic("b") == nil || c.Nodes[0].View().Graph.Len() != 1 {
-			t.Error("something was merged or lost")
+			t.Error("a refused join changed the state of one of the clusters")
 		}
 	})
 }
 
-func TestUnusedClusterOfOneJoins(t *testing.T) {
+func TestSingleNodeWithoutUserChangesCanJoinAnotherCluster(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1)
 		mustPropose(t, c.Nodes[0], create("a"))
@@ -356,7 +356,7 @@ func TestUnusedClusterOfOneJoins(t *testing.T) {
 		waitTopics(c, 1)
 		err := n.Join(t.Context(), c.Nodes[0].Address, "test")
 		if !errors.Is(err, &cluster.Refused{Code: cluster.CodeAlready}) {
-			t.Errorf("join again: %v", err)
+			t.Errorf("second Join = %v, want a refusal", err)
 		}
 	})
 }
@@ -366,13 +366,13 @@ func TestStartRejectsDuplicateIDsAndBadDirectories(t *testing.T) {
 		c := clustertest.New(t, 2)
 		n := c.Nodes[1]
 
-		t.Log("id of a live node taken twice")
+		t.Log("a new node with the id of a running node")
 		twice := c.Plan(func(cfg *cluster.Config) { cfg.ID = n.Name })
 		twice.Start()
 		var d *cluster.DuplicateID
 		err := twice.Err()
 		if !errors.As(err, &d) || !strings.Contains(err.Error(), "floe remove n2 --force") || !strings.Contains(err.Error(), twice.Config.DataDir) {
-			t.Errorf("a name twice: %v", err)
+			t.Errorf("duplicate id: got %v, want DuplicateID with the remedy and the directory", err)
 		}
 
 		t.Log("another id, as the refusal advises")
@@ -380,35 +380,35 @@ func TestStartRejectsDuplicateIDsAndBadDirectories(t *testing.T) {
 		other.Start()
 		c.WaitVoters(3)
 
-		t.Log("a copy of live data")
+		t.Log("a copy of a running node's data directory")
 		copied := c.Plan(func(cfg *cluster.Config) { cfg.ID = "" })
 		must(t, os.CopyFS(copied.Config.DataDir, os.DirFS(n.Config.DataDir)))
 		copied.Start()
 		if err := copied.Err(); !errors.As(err, &d) || !strings.Contains(err.Error(), "which is running; this directory is a copy of that member's") ||
 			!strings.Contains(err.Error(), "start with an empty directory, another --id and --join") || strings.Contains(err.Error(), "floe remove") {
-			t.Errorf("a copy of live data: %v", err)
+			t.Errorf("copied directory: got %v, want DuplicateID with the remedy for a copy", err)
 		}
 
 		t.Log("locked")
 		locked := c.Plan(func(cfg *cluster.Config) { cfg.ID, cfg.DataDir = "", n.Config.DataDir })
 		var l *logstore.LockedError
 		if err := locked.TryStart(); !errors.As(err, &l) || l.Node != n.Name || !strings.Contains(err.Error(), "--data") {
-			t.Errorf("locked: %v", err)
+			t.Errorf("locked directory: got %v, want LockedError", err)
 		}
 
 		n.Stop()
-		t.Log("another id than stored")
+		t.Log("an id that differs from the stored one")
 		renamed := c.Plan(func(cfg *cluster.Config) { cfg.ID, cfg.DataDir = "other", n.Config.DataDir })
 		var w *cluster.WrongID
 		if err := renamed.TryStart(); !errors.As(err, &w) || w.Stored != n.Name {
-			t.Errorf("wrong id: %v", err)
+			t.Errorf("different id: got %v, want WrongID", err)
 		}
 
-		t.Log("emptied, name kept")
+		t.Log("an empty directory with a member's id")
 		emptied := c.Plan(func(cfg *cluster.Config) { cfg.ID = n.Name })
 		emptied.Start()
 		if err := emptied.Err(); !errors.As(err, &d) || strings.Count(err.Error(), "--force") != 1 {
-			t.Errorf("emptied: %v", err)
+			t.Errorf("empty directory: got %v, want DuplicateID with one remedy", err)
 		}
 
 		t.Log("log damaged")
@@ -418,14 +418,14 @@ func TestStartRejectsDuplicateIDsAndBadDirectories(t *testing.T) {
 		must(t, os.WriteFile(path, make([]byte, len(whole)), 0o600))
 		var x *cluster.DamagedData
 		if err := n.TryStart(); !errors.As(err, &x) || x.Node != n.Name || !strings.Contains(err.Error(), n.Config.DataDir) || !strings.Contains(err.Error(), "floe remove n2 --force") {
-			t.Errorf("log damaged: %v", err)
+			t.Errorf("corrupt log: got %v, want DamagedData with the remedy", err)
 		}
 
 		t.Log("log gone")
 		must(t, os.Remove(filepath.Join(n.Config.DataDir, "raft.db")))
 		var f *logstore.ForeignDataError
 		if err := n.TryStart(); !errors.As(err, &f) {
-			t.Errorf("log gone: %v", err)
+			t.Errorf("missing log: got %v, want ForeignDataError", err)
 		}
 	})
 }

@@ -43,12 +43,14 @@ func (n *Node) Members(ctx context.Context) []MemberInfo {
 	return members
 }
 
-// pollMembers is Members, and also returns the errors of the nodes that did not respond.
+// pollMembers is like Members, but also returns the errors of the nodes that did not respond.
 func (n *Node) pollMembers(ctx context.Context) (members []MemberInfo, failed map[string]error) {
 	view := n.View()
 	all := map[string]MemberInfo{}
 	for _, m := range view.Members {
-		all[m.ID] = MemberInfo{ID: m.ID, Address: m.Address("peer"), Role: "joining", Version: m.Program, Incarnation: m.Incarnation}
+		all[m.ID] = MemberInfo{
+			ID: m.ID, Address: m.Address("peer"), Role: "joining", Version: m.Program, Incarnation: m.Incarnation,
+		}
 	}
 	for _, s := range view.Servers {
 		m := all[s.ID]
@@ -92,8 +94,9 @@ func (n *Node) hello() discovery.Hello {
 		leader = ""
 	}
 	h := discovery.Hello{
-		ID: n.ID(), Nonce: n.self.Nonce, Cluster: id.ClusterID, State: id.State, Incarnation: lifecycle.IncarnationOf(id),
-		Address: n.self.Address, Uptime: time.Since(n.self.Started).Milliseconds(), Program: n.cfg.Program,
+		ID: n.ID(), Nonce: n.self.Nonce, Cluster: id.ClusterID, State: id.State,
+		Incarnation: lifecycle.IncarnationOf(id),
+		Address:     n.self.Address, Uptime: time.Since(n.self.Started).Milliseconds(), Program: n.cfg.Program,
 		Supports: fsm.ProgramVersion, Expect: n.cfg.BootstrapExpect, Draining: n.Draining(), Election: n.self.Election,
 		Role: n.role(), Leader: leader, Term: term, Applied: n.View().Index, VoteTerm: id.VoteTerm,
 		Problems: n.recordedProblems(), Addresses: n.peers.VoterAddresses(), Marks: n.marks.List(),
@@ -136,7 +139,7 @@ type Status struct {
 	Digest       string       `json:"digest"`
 	Version      uint32       `json:"cluster_version"`
 	Members      []MemberInfo `json:"members"`
-	// Problems are non-empty, human-readable texts.
+	// Problems lists what is wrong, as human-readable texts.
 	Problems []string `json:"problems"`
 }
 
@@ -146,8 +149,9 @@ func (n *Node) Status(ctx context.Context) Status {
 	members, failed := n.pollMembers(ctx)
 	leader, term := n.Reign()
 	s := Status{
-		ClusterID: lifecycle.ClusterUUID(n.life.Cluster()), Node: n.ID(), Leader: leader, Term: term, AppliedIndex: view.Index,
-		Digest: view.Digest().String(), Version: view.Version, Members: members, Problems: n.Problems(),
+		ClusterID: lifecycle.ClusterUUID(n.life.Cluster()), Node: n.ID(), Leader: leader, Term: term,
+		AppliedIndex: view.Index, Digest: view.Digest().String(), Version: view.Version,
+		Members: members, Problems: n.Problems(),
 	}
 	for _, m := range s.Members {
 		if m.Role == "unreachable" {
@@ -194,7 +198,7 @@ func (n *Node) Ready() error {
 	return cmp.Or(n.checkFollowing(), n.peers.Pace.Slow())
 }
 
-// checkFollowing is Ready, but ignores whether the node is slow or draining.
+// checkFollowing is like Ready, but ignores whether the node is slow or draining.
 func (n *Node) checkFollowing() error {
 	ri := n.instance.Load()
 	if ri == nil {
@@ -273,15 +277,15 @@ func (n *Node) LastContact() (time.Duration, bool) {
 	return time.Since(at), !at.IsZero()
 }
 
-// Figures holds the metrics of a node's Raft instance, storage and gossip. Those of a part that is not running are
-// zero.
+// Figures holds the metrics of a node's Raft instance, storage and gossip. The fields for a component that is not
+// running are zero.
 type Figures struct {
 	// State is follower, candidate, leader or stopped.
 	State string
-	// Term is the Raft term. The indexes are those of the last entry that is in the log, known to be committed,
-	// applied, and in a snapshot.
+	// Term is the Raft term. LastIndex, CommitIndex, AppliedIndex and SnapshotIndex identify the last entry that is in
+	// the log, known to be committed, applied, and covered by a snapshot, respectively.
 	Term, LastIndex, CommitIndex, AppliedIndex, SnapshotIndex uint64
-	// Sizes are those of the log's database.
+	// Sizes holds the statistics of the log's database.
 	logstore.Sizes
 	// Stalled is how long the oldest disk operation has been running.
 	Stalled time.Duration

@@ -41,7 +41,8 @@ func TestTimingChangesByARollingRestart(t *testing.T) {
 }
 
 func TestNodeThatDelaysEveryChangeIsNotReady(t *testing.T) {
-	for _, write := range []time.Duration{300 * time.Millisecond, 700 * time.Millisecond} { // with the second, the follower falls behind
+	// With the longer write time, the follower also falls behind.
+	for _, write := range []time.Duration{300 * time.Millisecond, 700 * time.Millisecond} {
 		t.Run(write.String(), func(t *testing.T) { testSlowDisk(t, write) })
 	}
 }
@@ -78,7 +79,7 @@ func testSlowDisk(t *testing.T, write time.Duration) {
 		slow[follower.Name].Store(false)
 		wantBlamed(nil)
 		if write > cluster.LAN.Election {
-			return // such disks on all nodes cause elections
+			return // with disks this slow on all nodes, there would be elections
 		}
 		for _, flag := range slow {
 			flag.Store(true)

@@ -10,7 +10,7 @@ import (
 	"floe/fsm"
 )
 
-// request sends JSON to a method of a node, as the node that the JSON names would.
+// request sends JSON to a method of a node. The caller's id is taken from the JSON.
 func request(t *testing.T, n *clustertest.Node, method, format string, args ...any) (string, error) {
 	reply, err := n.Call(t.Context(), n.Name, method, fmt.Appendf(nil, format, args...))
 	return string(reply), err
@@ -26,7 +26,7 @@ func TestClusterStaysAtTheVersionOfItsOldestVoter(t *testing.T) {
 		c.Network.Isolate(old.Name, leader.Name)
 		time.Sleep(5 * time.Second)
 		if got := leader.View().Version; got != 3 {
-			t.Fatalf("version %d while the old voter is silent", got)
+			t.Fatalf("cluster version = %d, want it not raised while the old voter is unresponsive", got)
 		}
 		if err := old.Impaired(); err != nil {
 			t.Errorf("a detour at version 3: %v", err)
@@ -40,7 +40,7 @@ func TestClusterStaysAtTheVersionOfItsOldestVoter(t *testing.T) {
 		c.Network.HealAll()
 		time.Sleep(5 * time.Second)
 		if got := leader.View().Version; got != fsm.ProgramVersion {
-			t.Errorf("version %d after the upgrade", got)
+			t.Errorf("cluster version after the upgrade = %d, want the newest", got)
 		}
 	})
 }
@@ -72,12 +72,12 @@ func TestOlderIncarnationIsNotAMember(t *testing.T) {
 		c := clustertest.New(t, 2)
 		leader, f := c.Leader(), c.Follower()
 		if reply, err := request(t, leader, "cluster.belongs", `{"id":%q,"incarnation":0}`, f.Name); reply != `{"member":false}` {
-			t.Errorf("belongs: %s, %v", reply, err)
+			t.Errorf("cluster.belongs = %s, %v; want not a member", reply, err)
 		}
 		hello := fmt.Appendf(nil, `{"id":%q,"cluster":%q,"state":"member","incarnation":0,"address":"h:1"}`, f.Name, f.View().ClusterID)
 		_, err := f.Call(t.Context(), leader.Name, "cluster.hello", hello)
 		if got, _ := leader.PeerAddress(f.Name); err != nil || got != f.Address {
-			t.Errorf("after its hello the address is %s: %v", got, err)
+			t.Errorf("the older incarnation's hello changed the address to %s: %v", got, err)
 		}
 		mustPropose(t, leader, fsm.SetMember{Member: fsm.Member{ID: "n3", Incarnation: 9}})
 		_, err = request(t, leader, "cluster.join", `{"id":"n3","incarnation":8,"address":"h:1","supports":%d,"forwarded":true}`, fsm.ProgramVersion)

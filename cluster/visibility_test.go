@@ -14,7 +14,8 @@ import (
 
 func withoutVote(cfg *cluster.Config) { cfg.NonVoter = true }
 
-// createVisible creates a topic, checks that the nodes have it on return, and returns how long the call took.
+// createVisible creates a topic, checks that all nodes have it when the call returns, and returns how long the call
+// took.
 func createVisible(t *testing.T, through *clustertest.Node, name string, nodes []*clustertest.Node) time.Duration {
 	t.Helper()
 	begun := time.Now()

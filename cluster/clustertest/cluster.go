@@ -46,7 +46,7 @@ type Node struct {
 	held atomic.Pointer[chan struct{}]
 }
 
-// New returns a cluster of that many voters, n1, n2 and so on, ready for use. It is stopped at the end of the test.
+// New starts a cluster of size voters, named n1, n2 and so on, and waits until it is ready. It stops with the test.
 func New(t testing.TB, size int, change ...func(*cluster.Config)) *Cluster {
 	t.Helper()
 	c := Empty(t)
@@ -66,7 +66,7 @@ func Empty(t testing.TB) *Cluster {
 	return c
 }
 
-// Add starts another node, which joins through the running ones. The functions change its configuration.
+// Add starts another node, which joins through the running ones. Each change function edits its configuration first.
 func (c *Cluster) Add(change ...func(*cluster.Config)) *Node {
 	c.T.Helper()
 	n := c.Plan(change...)
@@ -159,8 +159,8 @@ func (n *Node) Stop() {
 	<-n.done
 }
 
-// Kill disconnects the node and then stops it, so that it cannot notify the others. Its disk keeps all that it
-// acknowledged.
+// Kill disconnects the node and then stops it, so that it cannot notify the others. Unlike PowerOff, it loses no
+// writes.
 func (n *Node) Kill() {
 	if n.host != nil {
 		n.host.Close()
@@ -257,7 +257,7 @@ func (c *Cluster) WaitReady() {
 	})
 }
 
-// WaitVoters waits until every running node sees that many voters.
+// WaitVoters waits until every running node sees count voters.
 func (c *Cluster) WaitVoters(count int) {
 	c.T.Helper()
 	c.Wait(fmt.Sprintf("%d voters", count), func() error {

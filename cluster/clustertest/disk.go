@@ -93,13 +93,12 @@ func (s *session) DeleteRange(lo, hi uint64) error {
 	return s.write(func() error { return s.Mem.DeleteRange(lo, hi) })
 }
 
-// Set implements logstore.Backend.
 func (s *session) Set(key, value []byte) error {
 	return s.write(func() error { return s.Mem.Set(key, value) })
 }
 
-// PowerOff stops the node as a power cut would: it is disconnected, writes in flight are lost, and the next Start sees
-// no file that it writes while stopping. disk is the one in its Config.
+// PowerOff stops the node as a power cut would: the node is disconnected, writes in flight are lost, and files that it
+// writes while stopping are discarded. The disk parameter must be the Disk behind the node's Config.Backend.
 func (n *Node) PowerOff(disk *Disk) {
 	n.c.T.Helper()
 	n.host.Close()

@@ -54,8 +54,8 @@ func (n *Network) Attempts(address string) int {
 	return n.silent[address]
 }
 
-// swallows reports whether Silence was called for an address, and counts the attempt.
-func (n *Network) swallows(address string) bool {
+// isSilenced reports whether Silence was called for an address, and counts the attempt.
+func (n *Network) isSilenced(address string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	_, silent := n.silent[address]
@@ -101,8 +101,8 @@ func (n *Network) ResetTraffic() {
 	clear(n.traffic)
 }
 
-// HoldAnswers delays the node's responses to Raft requests until release is called. A later call controls the responses
-// that are written after it.
+// HoldAnswers blocks the node's responses to Raft requests until release is called. If it is called again, responses
+// written from then on wait for the new release function instead.
 func (n *Node) HoldAnswers() (release func()) {
 	held := make(chan struct{})
 	n.held.Store(&held)

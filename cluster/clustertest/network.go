@@ -101,7 +101,8 @@ func (n *Network) Lose(layer Layer, lost func() bool) {
 	n.loses[layer] = lost
 }
 
-// LoseAnswers drops all further responses on the existing connections that from has opened to to. They stay open.
+// LoseAnswers drops all further responses on the open connections that one host has dialled to another. The connections
+// stay open.
 func (n *Network) LoseAnswers(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -141,7 +142,7 @@ func (n *Network) HealAll() {
 
 var errUnreachable = errors.New("host unreachable")
 
-// reach returns the host at an address if from may talk to it on that layer.
+// reach returns the host at an address, or an error if the calling host cannot reach it on that layer.
 func (n *Network) reach(layer Layer, from, address string) (*Host, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -228,7 +229,7 @@ var errLost = errors.New("connection lost before the answer")
 
 // Call calls a method at an address.
 func (h *Host) Call(ctx context.Context, address, method string, body []byte) ([]byte, error) {
-	if h.network.swallows(address) {
+	if h.network.isSilenced(address) {
 		<-ctx.Done()
 		return nil, notSent{ctx.Err()}
 	}
@@ -276,7 +277,7 @@ func asRemote(err error) error {
 }
 
 func (h *Host) dial(layer Layer, address string, timeout time.Duration) (net.Conn, error) {
-	if h.network.swallows(address) {
+	if h.network.isSilenced(address) {
 		time.Sleep(timeout)
 		return nil, fmt.Errorf("dial %s: %w", address, context.DeadlineExceeded)
 	}
@@ -388,8 +389,9 @@ func (l gossipLayer) WriteTo(b []byte, address string) (time.Time, error) {
 	if err != nil {
 		return now, nil // dropped without an error, as with UDP
 	}
+	from := &net.UDPAddr{IP: l.h.ip, Port: l.h.port}
 	select {
-	case to.packets <- &memberlist.Packet{Buf: bytes.Clone(b), From: &net.UDPAddr{IP: l.h.ip, Port: l.h.port}, Timestamp: now}:
+	case to.packets <- &memberlist.Packet{Buf: bytes.Clone(b), From: from, Timestamp: now}:
 	default:
 	}
 	return now, nil

@@ -59,7 +59,7 @@ func createBolt(path string) error {
 		err = db.Close()
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("make %s: %w", path, err), removeIfExists(tmp))
+		return errors.Join(fmt.Errorf("create %s: %w", path, err), removeIfExists(tmp))
 	}
 	return os.Rename(tmp, path) // Open syncs the directory
 }
@@ -86,7 +86,8 @@ func boltOptions() *bbolt.Options {
 	return &bbolt.Options{Timeout: lockWait, FreelistType: bbolt.FreelistMapType, InitialMmapSize: mapSize}
 }
 
-// keepFile returns an os.OpenFile that also stores the file, so that it can be closed after a panic in bbolt.
+// keepFile returns a wrapper of os.OpenFile that stores the opened file in *file, so that the caller can close it after
+// a panic in bbolt.
 func keepFile(file **os.File) func(string, int, os.FileMode) (*os.File, error) {
 	return func(name string, flag int, mode os.FileMode) (f *os.File, err error) {
 		f, err = os.OpenFile(name, flag, mode)
@@ -105,7 +106,7 @@ func openError(path string, file *os.File, err error) error {
 		return &CorruptError{File: path, Err: err}
 	}
 	var errno syscall.Errno
-	// If the file cannot grow, bbolt keeps only the text of the system error.
+	// If the file cannot grow, bbolt includes the system error as text only, so errors.As cannot find it.
 	growing := strings.HasPrefix(err.Error(), "file resize error") || strings.HasPrefix(err.Error(), "file sync error")
 	if growing || errors.As(err, &errno) || errors.Is(err, berrors.ErrTimeout) {
 		return fmt.Errorf("open %s: %w", path, err)

@@ -20,38 +20,34 @@ type boltBackend struct {
 
 var _ statsBackend = (*boltBackend)(nil)
 
-// FirstIndex implements Backend.
 func (b *boltBackend) FirstIndex() (uint64, error) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.db.FirstIndex()
 }
 
-// LastIndex implements Backend.
 func (b *boltBackend) LastIndex() (uint64, error) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.db.LastIndex()
 }
 
-// GetLog implements Backend.
 func (b *boltBackend) GetLog(index uint64, l *raft.Log) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.db.GetLog(index, l)
 }
 
-// StoreLog implements Backend.
 func (b *boltBackend) StoreLog(l *raft.Log) error { return b.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements Backend.
 func (b *boltBackend) StoreLogs(logs []*raft.Log) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.db.StoreLogs(logs)
 }
 
-// DeleteRange implements Backend. If the file is mostly free afterwards, it compacts it. Appends wait for that.
+// DeleteRange implements Backend. If the file is mostly free space afterwards, it is compacted, and appends wait for
+// that.
 func (b *boltBackend) DeleteRange(lo, hi uint64) error {
 	b.mu.RLock()
 	err := b.db.DeleteRange(lo, hi)
@@ -65,21 +61,18 @@ func (b *boltBackend) DeleteRange(lo, hi uint64) error {
 	return nil
 }
 
-// Set implements Backend.
 func (b *boltBackend) Set(key, value []byte) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.db.Set(key, value)
 }
 
-// Get implements Backend.
 func (b *boltBackend) Get(key []byte) ([]byte, error) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.db.Get(key)
 }
 
-// Close implements Backend.
 func (b *boltBackend) Close() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -102,8 +95,8 @@ func (b *boltBackend) size() (size, free int64) {
 	st := b.Stats()
 	size = info.Size()
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-		// Exclude the sparse tail of up to 16 MiB by which bbolt grows the file. If even fewer blocks are allocated,
-		// that is due to file system compression.
+		// bbolt grows the file by up to 16 MiB that are not allocated yet, so exclude those. Do not subtract more: a
+		// larger gap between size and allocated blocks comes from file system compression.
 		size = min(size, max(stat.Blocks*512, size-16<<20))
 	}
 	return size, int64(st.FreePageN+st.PendingPageN) * int64(os.Getpagesize())

@@ -56,7 +56,7 @@ func wantSmall(t *testing.T, s *Store) {
 		t.Fatal(err)
 	}
 	if z.FileBytes > compactFree || z.FreePages > 2048 {
-		t.Errorf("%d bytes, %d free pages", z.FileBytes, z.FreePages)
+		t.Errorf("the file has %d bytes and %d free pages, want it compacted", z.FileBytes, z.FreePages)
 	}
 }
 
@@ -126,7 +126,7 @@ func TestFailedCompactionKeepsOldFileInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	if size, free := s.db.(*boltBackend).size(); !worthCompacting(size, free) {
-		t.Fatalf("%d of %d bytes are free: nothing was tried, or it did not fail", free, size)
+		t.Fatalf("%d of %d bytes are free, want a file that is still worth compacting", free, size)
 	}
 	mustStore(t, s, entries(next+10, 10))
 	if got := dump(t, s); len(got) != 21 {
@@ -147,7 +147,7 @@ func TestWorthCompactingThresholds(t *testing.T) {
 		{1 << 30, 1 << 29, false},
 	} {
 		if got := worthCompacting(test.size, test.free); got != test.want {
-			t.Errorf("%d of %d free: %v", test.free, test.size, got)
+			t.Errorf("worthCompacting with %d of %d bytes free = %v, want the opposite", test.free, test.size, got)
 		}
 	}
 }

@@ -156,7 +156,7 @@ func TestRandomFileCorruptionIsDetectedOrHarmless(t *testing.T) {
 	}
 	t.Logf("of %d mutants: %v", mutants, outcome)
 	if outcome["refused"] < mutants/3 {
-		t.Errorf("got %d mutants refused, want at least the cuts", outcome["refused"])
+		t.Errorf("corrupt files refused = %d, want at least the truncated ones", outcome["refused"])
 	}
 }
 
@@ -320,8 +320,9 @@ func TestOpenRejectsPageCycle(t *testing.T) {
 	}
 }
 
-// Flips bits in a database with branch, overflow and free pages. checkTree must report each flip with a short error,
-// unless it is in unused space or in a value. Then the Store must either detect it or return the original contents.
+// The test flips bits in a database with branch, overflow and free pages. checkTree must report each flip with a short
+// error, unless the flip is in unused space or in a value. In that case the Store must either detect the flip or return
+// the original contents.
 func TestBitFlipsInTreeAreDetectedOrHarmless(t *testing.T) {
 	needs.Time(t)
 	dir := t.TempDir()

@@ -112,7 +112,7 @@ func CheckDir(dir string) error {
 
 func makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make data directory %s: %w", dir, err)
+		return fmt.Errorf("create data directory %s: %w", dir, err)
 	}
 	return SyncDir(filepath.Dir(filepath.Clean(dir)))
 }

@@ -14,8 +14,8 @@ import (
 	"floe/cluster/wake"
 )
 
-// slots is the number of concurrent operations that are timed. Further ones are not, which is harmless because only the
-// oldest matters.
+// slots is the number of concurrent operations that are timed. Further operations are not timed, which is harmless
+// because only the oldest operation matters.
 const slots = 64
 
 // Health tracks the state of a node's storage, which is in service until the first error and permanently out of service
@@ -136,4 +136,4 @@ func protect(fn func() error) (err error) {
 // panicError wraps a panic in the database.
 type panicError struct{ value any }
 
-func (e *panicError) Error() string { return fmt.Sprintf("database stopped: %v", e.value) }
+func (e *panicError) Error() string { return fmt.Sprintf("database panicked: %v", e.value) }

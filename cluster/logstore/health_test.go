@@ -17,8 +17,8 @@ import (
 
 var errIO = errors.New("input/output error")
 
-// failing opens a store in which operation op fails while fail is set. ops counts all operations, and calls counts the
-// calls of onFailure.
+// failing opens a store in which the operation op fails while the fail flag is set. The ops counter counts all
+// operations, and the calls counter counts the calls of onFailure.
 func failing(t *testing.T, op string) (s *logstore.Store, fail *atomic.Bool, ops, calls *atomic.Int32) {
 	t.Helper()
 	fail, ops, calls = new(atomic.Bool), new(atomic.Int32), new(atomic.Int32)

@@ -42,7 +42,7 @@ type Identity struct {
 	Incarnation string `json:"incarnation"`
 	// State is the node's membership state.
 	State Phase `json:"state"`
-	// PromisedTo is the cluster or bootstrap round that the node has committed to joining, or "".
+	// PromisedTo is a fixed marker while the node bootstraps a cluster, and otherwise "". See package lifecycle.
 	PromisedTo string `json:"promised_to,omitempty"`
 	// VoteTerm is a term in which this node voted, not necessarily the latest, or 0. See Config.OnVote.
 	VoteTerm uint64 `json:"vote_term,omitempty"`
@@ -89,7 +89,7 @@ func (id Identity) check() error {
 	case !id.State.valid():
 		return fmt.Errorf("unknown state %q", id.State)
 	case id.State == Member && id.ClusterID == "":
-		return errors.New("member of no cluster")
+		return errors.New("state is member, but there is no cluster id")
 	}
 	return nil
 }
@@ -172,7 +172,7 @@ func (id Identity) mismatch(h History) string {
 		return fmt.Sprintf("its raft log and snapshots end at index %d, but index %d was committed",
 			lastIndex, id.CommitIndex)
 	case h.VoteTerm < id.VoteTerm:
-		return fmt.Sprintf("its raft data knows of no vote after term %d, but it voted in term %d",
+		return fmt.Sprintf("its raft data records no vote after term %d, but it voted in term %d",
 			h.VoteTerm, id.VoteTerm)
 	}
 	return ""

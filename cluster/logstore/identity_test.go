@@ -15,7 +15,7 @@ var member = Identity{ClusterID: "c1", NodeID: "n2", Incarnation: "i7", State: M
 func TestIdentityRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := ReadIdentity(dir); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("none: got %v, want ErrNotExist", err)
+		t.Errorf("missing file: got %v, want ErrNotExist", err)
 	}
 	for _, want := range []Identity{{NodeID: "n1", Incarnation: "i1", State: New, PromisedTo: "c9"}, member} {
 		if err := WriteIdentity(dir, want); err != nil {

@@ -53,7 +53,7 @@ func inspect(path string) error {
 	}
 	m, err := newestMeta(f)
 	if err == nil && m.end > uint64(info.Size())/uint64(m.pageSize) {
-		err = fmt.Errorf("cut short: %d bytes of %d pages", info.Size(), m.end)
+		err = fmt.Errorf("file is truncated: %d bytes for %d pages", info.Size(), m.end)
 	}
 	if err == nil {
 		err = checkTree(f, m)
@@ -89,7 +89,7 @@ func newestMeta(f io.ReaderAt) (meta, error) {
 func readMeta(f io.ReaderAt, page int64) (meta, error) {
 	var b [metaSize]byte
 	if _, err := f.ReadAt(b[:], page+metaOffset); err != nil {
-		return meta{}, fmt.Errorf("cut short: %w", err)
+		return meta{}, fmt.Errorf("truncated: %w", err)
 	}
 	order := binary.NativeEndian
 	sum := fnv.New64a()

@@ -154,7 +154,7 @@ func WriteKeys(dir string, k Keys) error {
 // witnessFile is the name of the file that records the other nodes' progress.
 const witnessFile = "witness.json"
 
-// Sight is another node's known progress. None of its fields decreases unless that node loses data.
+// Sight is the highest progress that this node has seen on another node. If that node later has less, it has lost data.
 type Sight struct {
 	// Incarnation is the node's incarnation, to which the other fields apply.
 	Incarnation uint64 `json:"incarnation"`
@@ -164,8 +164,8 @@ type Sight struct {
 	VoteTerm uint64 `json:"vote_term"`
 }
 
-// Witness records the other nodes' progress, to detect a node that restarts from an outdated copy of its data. It is
-// stored in witness.json. Losing the file does not harm the local node.
+// Witness is the content of witness.json. It holds a [Sight] for each other node, to detect a node that restarts from
+// an outdated copy of its data. Losing the file does not harm the local node.
 type Witness struct {
 	// ClusterID is the cluster that the nodes belong to.
 	ClusterID string `json:"cluster_id"`

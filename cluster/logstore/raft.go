@@ -16,15 +16,16 @@ const (
 // ForRaft adapts a Store for use as hashicorp/raft's log store and stable store. It differs from Store in four ways;
 // DESIGN.md gives the reasons in raft v1.8.0.
 //
-// A failing GetLog or SetUint64, on which Raft would panic, stops the calling goroutine with runtime.Goexit instead.
-// Only Raft's own goroutines may therefore call them, and NewRaft must run inside Start.
+// Raft panics if GetLog or SetUint64 fails. ForRaft does not return such a failure, but ends the calling goroutine with
+// runtime.Goexit, so the process survives. Only Raft's own goroutines may therefore call these two methods, and
+// raft.NewRaft must run inside Start.
 //
 // GetCommitIndex returns 0, so that Raft stages commit indexes but leaves the replay to Store.Replay.
 //
 // Recent entries are cached here, because raft.LogCache does not support commit tracking.
 //
-// Log compaction keeps all entries after the oldest retained snapshot. Raft keeps only a fixed number, which may be too
-// few to recover from that snapshot if the newer one is corrupt.
+// Log compaction keeps all entries after the oldest retained snapshot. Raft would keep only a fixed number of entries,
+// which may be too few to fall back to that snapshot if the newer one is corrupt.
 type ForRaft struct {
 	*Store
 	oldest func() uint64 // index of the oldest retained snapshot, or 0
@@ -37,12 +38,13 @@ var (
 	_ raft.StableStore            = (*ForRaft)(nil)
 )
 
-// ForRaft returns the adapter to pass to Raft, together with snaps. Call it once per Raft instance.
+// ForRaft returns the log store to pass to Raft. snaps must be the snapshot store that Raft gets. Call it once per Raft
+// instance.
 func (s *Store) ForRaft(snaps *Snapshots) *ForRaft { return &ForRaft{Store: s, oldest: snaps.Oldest} }
 
 // Start runs newRaft, which calls raft.NewRaft, in a new goroutine and waits for it. A panic, or a storage failure that
-// stops the goroutine, is returned as an error. Afterwards the caller must watch Health.Done, and shut Raft down when
-// it is closed.
+// ends the goroutine, is returned as an error. Afterwards the caller must shut Raft down as soon as the channel
+// Health.Done is closed.
 func (r *ForRaft) Start(newRaft func() error) error {
 	var err error
 	returned := false
@@ -64,7 +66,7 @@ func (r *ForRaft) GetCommitIndex() (uint64, error) { return 0, r.health.Err() }
 // GetLog reads the entry at index, from the cache if possible.
 func (r *ForRaft) GetLog(index uint64, l *raft.Log) error {
 	if err := r.health.Err(); err != nil {
-		return r.exitOnFailure(err)
+		return r.goexitOnFailure(err)
 	}
 	r.mu.RLock()
 	cached := r.cache[index%cacheEntries]
@@ -73,7 +75,7 @@ func (r *ForRaft) GetLog(index uint64, l *raft.Log) error {
 		*l = *cached
 		return nil
 	}
-	return r.exitOnFailure(r.Store.GetLog(index, l))
+	return r.goexitOnFailure(r.Store.GetLog(index, l))
 }
 
 // StoreLog appends one entry.
@@ -115,13 +117,14 @@ func (r *ForRaft) DeleteRange(lo, hi uint64) error {
 	return r.Store.DeleteRange(lo, hi)
 }
 
-// SetUint64 stores a number. Raft would panic on a failure to store the current term.
+// SetUint64 stores a number. On a failure it ends the calling goroutine instead of returning the error, because Raft
+// panics if it cannot store the current term.
 func (r *ForRaft) SetUint64(key []byte, value uint64) error {
-	return r.exitOnFailure(r.Store.SetUint64(key, value))
+	return r.goexitOnFailure(r.Store.SetUint64(key, value))
 }
 
-// exitOnFailure returns err if it is nil or "not found". On any other error, it stops the calling goroutine.
-func (r *ForRaft) exitOnFailure(err error) error {
+// goexitOnFailure returns err if it is nil or "not found". On any other error, it ends the calling goroutine.
+func (r *ForRaft) goexitOnFailure(err error) error {
 	if err != nil && !isNotFound(err) {
 		runtime.Goexit() // runs Raft's deferred calls, which stop replication and respond to callers
 	}

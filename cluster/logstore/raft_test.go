@@ -108,7 +108,7 @@ func TestRestartReplaysCommittedEntries(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		dir, copied := t.TempDir(), t.TempDir()
 		n := lead(t, dir, Config{}, 20)
-		// The barrier persists the last change's commit index.
+		// Appending the barrier stores the commit index of the last change.
 		if err := n.raft.Barrier(time.Second).Error(); err != nil {
 			t.Fatal(err)
 		}

@@ -56,7 +56,6 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	return k, nil
 }
 
-// ID implements raft.SnapshotSink.
 func (k *sink) ID() string { return k.meta.ID }
 
 // Write appends to the snapshot's state.

@@ -124,7 +124,7 @@ func (s *Snapshots) scan() error {
 	return nil
 }
 
-// CheckRoom sets a free-space check, which runs before each snapshot and after each MiB of it. If room returns an
+// CheckRoom sets a free-space check, which runs before each snapshot and after each MiB of it. If the check returns an
 // error, the snapshot fails with a *NoRoomError, and the storage stays in service. Call CheckRoom before Raft starts.
 func (s *Snapshots) CheckRoom(room func() error) { s.spaceCheck = room }
 
@@ -295,7 +295,7 @@ func (s *Snapshots) newID(term, index uint64) string {
 	n := uint64(1)
 	for _, m := range s.good {
 		if m.Term == term && m.Index == index {
-			n = max(n, parseID(m.ID)[2]+1) // a freed lower counter must not be reused
+			n = max(n, parseID(m.ID)[2]+1) // the new id must sort after existing ones, even if a lower counter is free
 		}
 	}
 	for ; ; n++ {

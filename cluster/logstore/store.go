@@ -81,7 +81,7 @@ func Open(dir string, cfg Config) (*Store, error) {
 	if err := s.Verify(); err != nil {
 		return nil, errors.Join(cause(err), s.Close())
 	}
-	commit, err := s.GetCommitIndex() // otherwise the next append would reset it
+	commit, err := s.GetCommitIndex() // stage the stored index, or the next append would reset it to 0
 	if err != nil {
 		return nil, errors.Join(cause(err), s.Close())
 	}
@@ -92,7 +92,7 @@ func Open(dir string, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// cause unwraps a *FailedError. Open uses it because the storage has not been in service yet.
+// cause unwraps a *FailedError. Open uses it because "out of service" would mislead for storage that never opened.
 func cause(err error) error {
 	if f := (*FailedError)(nil); errors.As(err, &f) {
 		return f.Err
@@ -204,8 +204,8 @@ func (s *Store) StageCommitIndex(index uint64) error {
 	}
 }
 
-// GetCommitIndex returns the commit index written with the last entry, at most
-// that entry's own index; 0 for an empty log.
+// GetCommitIndex returns the commit index stored with the last entry, capped at that entry's index, or 0 if the log is
+// empty.
 func (s *Store) GetCommitIndex() (uint64, error) {
 	last, err := s.LastIndex()
 	if err != nil || last == 0 {
@@ -237,7 +237,7 @@ func (s *Store) Get(key []byte) (value []byte, err error) {
 	return value, err
 }
 
-// SetUint64 is Set for a number.
+// SetUint64 durably stores a number under key, and calls Config.OnVote if it is the term of a vote.
 func (s *Store) SetUint64(key []byte, value uint64) error {
 	if err := s.Set(key, binary.BigEndian.AppendUint64(nil, value)); err != nil {
 		return err
@@ -248,7 +248,7 @@ func (s *Store) SetUint64(key []byte, value uint64) error {
 	return s.do("record vote", func() error { return s.onVote(value) })
 }
 
-// GetUint64 is Get for a number.
+// GetUint64 reads and verifies the number under key.
 func (s *Store) GetUint64(key []byte) (uint64, error) {
 	b, err := s.Get(key)
 	if err != nil {

@@ -69,7 +69,7 @@ func checkTree(file io.ReaderAt, m meta) error {
 // mark records a run of pages as used or free. Marking a page twice is an error.
 func (t *tree) mark(id, pages uint64) error {
 	if id < firstPage || id >= t.end || pages > t.end-id {
-		return fmt.Errorf("page %d with %d overflow pages lies beyond the last, %d", id, pages-1, t.end-1)
+		return fmt.Errorf("page %d with %d overflow pages is beyond the last page, %d", id, pages-1, t.end-1)
 	}
 	for ; pages > 0; id, pages = id+1, pages-1 {
 		if bit := uint64(1) << (id % 64); t.seen[id/64]&bit != 0 {
@@ -92,7 +92,7 @@ type page struct {
 // head reads a page's header and marks the page.
 func (t *tree) head(id uint64) (page, error) {
 	if id < firstPage || id >= t.end {
-		return page{}, fmt.Errorf("page %d lies beyond the last, %d", id, t.end-1)
+		return page{}, fmt.Errorf("page %d is beyond the last page, %d", id, t.end-1)
 	}
 	var b [pageHead]byte
 	if err := t.read(b[:], id*t.pageSize); err != nil {
@@ -136,7 +136,7 @@ func (t *tree) walk(id uint64, depth int, low, high []byte, rule leafRule) error
 		return err
 	}
 	if p.count == 0 && (p.kind != leafPage || depth > 0 || p.overflow > 0) {
-		return fmt.Errorf("page %d is empty", id) // only the root of an empty bucket may be
+		return fmt.Errorf("page %d is empty", id) // only the root page of an empty bucket may be empty
 	}
 	size := (1 + p.overflow) * t.pageSize
 	elements, used, err := elementsOf(p, size, func(b []byte, at uint64) error { return t.read(b, id*t.pageSize+at) })
@@ -221,7 +221,7 @@ func elementsOf(p page, size uint64, read func([]byte, uint64) error) (elements 
 		start := uint64(pageHead+i*elementSize) + uint64(at)
 		switch {
 		case start != used:
-			return nil, 0, fmt.Errorf("element %d lies at %d, and the one before it ends at %d", i, start, used)
+			return nil, 0, fmt.Errorf("element %d starts at offset %d, but the previous one ends at %d", i, start, used)
 		case key == 0 || key > maxKey || value > maxValue || used+uint64(key)+uint64(value) > size:
 			return nil, 0, fmt.Errorf("element %d has a key of %d bytes and a value of %d, which do not fit",
 				i, key, value)
@@ -272,7 +272,7 @@ func rootLeaf(t *tree, e element, _ int) error {
 // checkInline validates an inline bucket, whose page is stored inside the bucket's value.
 func checkInline(t *tree, b []byte, rule leafRule) error {
 	if len(b) < pageHead {
-		return errors.New("cut short")
+		return errors.New("truncated inline page")
 	}
 	p := pageOf(b)
 	if p.kind != leafPage || p.overflow != 0 || p.id != 0 {

@@ -41,8 +41,8 @@ func (s Signal) Notify() {
 	}
 }
 
-// Repeat calls work once per period, from each notification until work reports that nothing is left. It returns when
-// done is closed.
+// Repeat waits for a notification, and then calls work once per period until work returns false. It then waits for the
+// next notification. It returns when done is closed.
 func (s Signal) Repeat(done <-chan struct{}, period time.Duration, work func(now time.Time) (more bool)) {
 	for {
 		select {

@@ -22,8 +22,8 @@ type Book struct {
 	direct, replicated, indirect map[string]string
 	// bad maps addresses to the time of the last failure.
 	bad map[string]time.Time
-	// members holds the ids of the cluster's nodes, or is nil while this node cannot be sure of them. Other ids are
-	// neither listed nor accepted second-hand.
+	// members holds the ids of the cluster's nodes, or is nil while this node's membership list may be out of date. If
+	// it is set, All and Told ignore any other id.
 	members map[string]bool
 }
 
@@ -68,7 +68,7 @@ func (b *Book) wanted(id string) bool {
 	return id != b.self && (b.members == nil || b.members[id])
 }
 
-// SetMembers forgets all nodes but these. With nil, any node may be a member.
+// SetMembers restricts the book to the given nodes, and forgets the addresses of others. nil lifts the restriction.
 func (b *Book) SetMembers(members map[string]bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

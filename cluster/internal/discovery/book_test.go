@@ -25,6 +25,6 @@ func TestBookPrefersDirectAndWorkingAddresses(t *testing.T) {
 	b.Worked("h:2")
 	check("works again", "h:2")
 	if _, ok := b.Pick("self"); ok {
-		t.Error("the book has an address of its owner")
+		t.Error("the book holds an address for its own node")
 	}
 }

@@ -48,8 +48,8 @@ func (s *Service) CheckStart(ctx context.Context) error {
 	}
 }
 
-// checkJoinList fails if the join list leads to another cluster, unless this node's own cluster responds too, there or
-// at a known address.
+// checkJoinList fails if a node in the join list belongs to another cluster. That is only a warning if a node of this
+// node's own cluster responds too, either from the join list or from the address book.
 func (s *Service) checkJoinList(ctx context.Context) error {
 	var other *OtherClusterError
 	ours, found := s.Life.Cluster(), false
@@ -71,7 +71,8 @@ func (s *Service) checkJoinList(ctx context.Context) error {
 	}
 	if !found && !lifecycle.RecoveredFrom(ours, other.Theirs) {
 		known, _ := s.Book.All()
-		found = slices.ContainsFunc(Responses(s.Probe(ctx, known, nil)), func(h Hello) bool { return h.Cluster == ours })
+		hellos := Responses(s.Probe(ctx, known, nil))
+		found = slices.ContainsFunc(hellos, func(h Hello) bool { return h.Cluster == ours })
 	}
 	if !found {
 		return other
@@ -81,7 +82,7 @@ func (s *Service) checkJoinList(ctx context.Context) error {
 	return nil
 }
 
-// CheckIDUnused fails if this new node's id belongs to a member or an older process among the senders of hellos.
+// CheckIDUnused fails if one of the hellos comes from a member, or an older process, with this new node's id.
 func (s *Service) CheckIDUnused(hellos []Hello) error {
 	for _, h := range hellos {
 		if h.ID == s.ID && (h.State == logstore.Member || s.startedEarlier(h) && !h.Idle()) {
@@ -91,7 +92,8 @@ func (s *Service) CheckIDUnused(hellos []Hello) error {
 	return nil
 }
 
-// checkDuplicates stops this process if the hellos lead to an older process with the same id.
+// checkDuplicates stops this process if an older process runs with the same id. It checks every other address that the
+// hellos give for that id.
 func (s *Service) checkDuplicates(ctx context.Context, hellos []Hello) {
 	for _, h := range hellos {
 		other := h.Addresses[s.ID]
@@ -121,8 +123,8 @@ func (s *Service) CheckDuplicateAt(ctx context.Context, address string) error {
 	return nil
 }
 
-// isOlderDuplicate reports whether the sender runs as the same incarnation as this process and started earlier. Between
-// different incarnations age is irrelevant; see checkReplaced.
+// isOlderDuplicate reports whether the sender of h has the same id and incarnation as this process, and started
+// earlier. checkReplaced handles a sender with a different incarnation.
 func (s *Service) isOlderDuplicate(h Hello) bool {
 	same := h.ID == s.ID && h.Cluster == s.Life.Cluster() && h.Incarnation == s.Life.Incarnation()
 	return same && h.Nonce != s.Nonce && !h.Idle() && s.startedEarlier(h)
@@ -133,8 +135,8 @@ func (s *Service) startedEarlier(h Hello) bool {
 	return h.Uptime > ours || h.Uptime == ours && h.Nonce < s.Nonce
 }
 
-// newestIncarnation returns the newest incarnation of a node that the cluster is known to have admitted, or 0. A leader
-// admits one only after the removal of its predecessor is committed, so all older ones are permanently out.
+// newestIncarnation returns the newest incarnation of a node that the cluster is known to have admitted, or 0. No older
+// incarnation can still be a member, because a leader admits a new one only after the old one's removal is committed.
 func (s *Service) newestIncarnation(id string) uint64 {
 	member, _ := s.State.View().Member(id)
 	if r := s.Raft(); r != nil {
@@ -143,8 +145,8 @@ func (s *Service) newestIncarnation(id string) uint64 {
 	return member.Incarnation
 }
 
-// checkReplaced stops this process if a hello shows that the cluster has admitted a newer incarnation of its id. A node
-// that has left or was removed keeps idling, unless it is trying to rejoin.
+// checkReplaced stops this process if a hello shows that the cluster has admitted a newer incarnation with its id. A
+// node that has left or was removed is not stopped, unless it is trying to rejoin.
 func (s *Service) checkReplaced(from Hello) {
 	id := s.Life.Identity()
 	state, incarnation := lifecycle.StateOf(id), lifecycle.IncarnationOf(id)

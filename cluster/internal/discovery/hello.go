@@ -1,6 +1,6 @@
-// Package discovery finds the other nodes of a cluster and checks this node against what they know. It owns the hello
-// exchange, the address book, and the detection of duplicate ids and outdated data directories. Start reading at
-// [Service].
+// Package discovery finds the other nodes of a cluster by exchanging hellos, which are status messages; see [Hello]. It
+// keeps the address book, and uses the responses to detect a duplicate node id or an outdated data directory. Start
+// reading at [Service].
 package discovery
 
 import (
@@ -44,13 +44,14 @@ type Hello struct {
 	Unverified  bool           `json:"unproven,omitempty"` // see Service.Verified
 	VoteTerm    uint64         `json:"vote_term,omitempty"`
 	Problems    []string       `json:"problems,omitempty"`
-	// Seen, in a response, is the sender's record of the caller's progress.
+	// Seen is set in a response. It is the progress that the responding node has recorded for the caller; see Witness.
 	Seen *logstore.Sight `json:"seen,omitempty"`
-	// Admitted, in a response, is the newest incarnation of the caller's id that the cluster is known to have admitted.
+	// Admitted is set in a response. It is the newest incarnation with the caller's id that the cluster has admitted,
+	// as far as the responding node knows.
 	Admitted uint64 `json:"admitted,omitempty"`
 	// Election is the sender's election timeout.
 	Election time.Duration `json:"election_ns,omitempty"`
-	// Slow holds, if the sender leads, the followers that delay every change and by how much.
+	// Slow is set by the leader. It maps each follower that delays every change to that delay.
 	Slow map[string]time.Duration `json:"slow_ns,omitempty"`
 	// Marks are digests of the sender's state at some indexes.
 	Marks     []replica.Mark    `json:"marks,omitempty"`
@@ -71,7 +72,8 @@ func (h Hello) Serves(cluster string) bool {
 // Idle reports whether the sender has left its cluster or was removed.
 func (h Hello) Idle() bool { return lifecycle.State(h.State).Idle() }
 
-// Service exchanges hellos with other nodes and learns from them. Set the exported fields before the first use.
+// Service exchanges hellos with other nodes, and records their addresses and progress. Set the exported fields before
+// the first use.
 type Service struct {
 	lifecycle.Process
 	Join    []string // the configured join list
@@ -97,7 +99,7 @@ type Service struct {
 
 func (s *Service) servers() raftnet.Servers { return raftnet.Latest(s.Raft(), s.State.View()) }
 
-// ServeHello learns from a hello and responds with this node's.
+// ServeHello records the contents of another node's hello, and responds with this node's own hello.
 func (s *Service) ServeHello(_ context.Context, caller string, from Hello) (Hello, error) {
 	if from.ID != caller {
 		return Hello{}, rpc.Refuse(rpc.CodeInvalid, "node %s identifies itself as node %s", caller, from.ID)
@@ -122,21 +124,22 @@ func (s *Service) learn(from Hello) {
 	}
 	s.checkReplaced(from)
 	if from.ID == s.ID {
-		return // see checkDuplicates
+		return // checkDuplicates handles a process with this node's id
 	}
 	admitted := s.newestIncarnation(from.ID)
 	if from.Incarnation < admitted {
-		return // the sender was replaced
+		return // a newer incarnation has replaced the sender
 	}
 	if from.Incarnation > admitted && admitted != 0 && from.State == logstore.Joining {
-		return // the sender may have lost a race for the id
+		return // the sender is not admitted yet, and another node may get its id
 	}
 	if r := s.Raft(); from.Role == "leader" && (r == nil || from.Term >= r.CurrentTerm()) {
 		s.Pace.Record(from.Election, from.Slow[s.ID])
 	}
 	if lifecycle.State(from.State).RunsRaft() {
 		s.Book.Heard(from.ID, from.Address)
-		s.Witness.Note(from.ID, logstore.Sight{Incarnation: from.Incarnation, Index: from.Applied, VoteTerm: from.VoteTerm})
+		seen := logstore.Sight{Incarnation: from.Incarnation, Index: from.Applied, VoteTerm: from.VoteTerm}
+		s.Witness.Observe(from.ID, seen)
 	}
 	s.Book.Told(from.Addresses)
 	s.checkOutdated(from)
@@ -148,7 +151,8 @@ func (s *Service) Poll(ctx context.Context, ids ...string) map[string]Hello {
 	return hellos
 }
 
-// HelloTo exchanges hellos with a member. It fails if another node, or a replaced incarnation, responds.
+// HelloTo exchanges hellos with a member. It fails if the response comes from a different node, or from an incarnation
+// of the member that has since been replaced.
 func (s *Service) HelloTo(ctx context.Context, id string) (Hello, error) {
 	if id == s.ID {
 		return s.Self(), nil
@@ -158,16 +162,16 @@ func (s *Service) HelloTo(ctx context.Context, id string) (Hello, error) {
 		return reply, err
 	}
 	if reply.ID != id || reply.Cluster != s.Life.Cluster() {
-		return reply, fmt.Errorf("node %s of cluster %q answers there", reply.ID, reply.Cluster)
+		return reply, fmt.Errorf("the address now belongs to node %s of cluster %q", reply.ID, reply.Cluster)
 	}
 	s.learn(reply)
 	if reply.Incarnation < s.newestIncarnation(id) {
-		return reply, errors.New("a replaced incarnation of the node answers there")
+		return reply, errors.New("the address belongs to a replaced incarnation of the node")
 	}
 	return reply, nil
 }
 
-// HelloAt sends a hello to an address and returns the response, without learning from it.
+// HelloAt sends a hello to an address and returns the response. Unlike HelloTo, it records nothing.
 func (s *Service) HelloAt(ctx context.Context, address string, timeout time.Duration) (Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -182,8 +186,8 @@ func (s *Service) AddressOf(id string) (string, bool) {
 	return s.Book.Pick(id)
 }
 
-// VoterAddresses returns the addresses that this node passes on: its own and the voters'. Until it knows the voters, it
-// passes on all that it has.
+// VoterAddresses returns the addresses that this node shares in its hellos: its own and those of the voters. While it
+// does not know the voters, it shares every address that it knows.
 func (s *Service) VoterAddresses() map[string]string {
 	addresses, voters := map[string]string{}, s.servers().Voters()
 	if len(voters) == 0 {
@@ -216,14 +220,14 @@ func Responses(probes []Probe) (hellos []Hello) {
 	return hellos
 }
 
-// Probe sends hellos to all addresses of the targets concurrently. It returns the failures, and one response from each
-// other process, in the order of the targets. If enough is not nil, the round stops shortly after a response satisfies
-// it, and failures are then omitted.
+// Probe resolves each target and sends a hello to all resulting addresses concurrently. It returns the failures, and
+// one response per process other than this one, in the order of the targets. The enough function is optional. Once it
+// returns true for a response, Probe waits only briefly for more, and omits the failures.
 func (s *Service) Probe(ctx context.Context, targets []string, enough func(Hello) bool) []Probe {
 	return s.probeSample(ctx, targets, math.MaxInt, enough)
 }
 
-// probeSample is Probe with at most perTarget addresses of each target.
+// probeSample is like Probe, but contacts at most perTarget addresses of each target, chosen at random.
 func (s *Service) probeSample(ctx context.Context, targets []string, perTarget int, enough func(Hello) bool) []Probe {
 	round, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -269,11 +273,12 @@ func (s *Service) Resolve(ctx context.Context, target string) ([]string, error) 
 	ctx, cancel := context.WithTimeout(ctx, rpc.Timeout)
 	defer cancel()
 	addresses, err := resolver.Resolve(ctx, target)
-	slices.Sort(addresses) // a problem's text must not change with the order of DNS records
+	slices.Sort(addresses) // keeps error texts stable when DNS reorders its records
 	return addresses, err
 }
 
-// ResolveMember returns the address of a member among those that name resolves to, or name if none responds.
+// ResolveMember picks, among the addresses that name resolves to, one at which a member can admit new nodes. It returns
+// name itself if there is none.
 func (s *Service) ResolveMember(ctx context.Context, name string) string {
 	if addresses, _ := s.Resolve(ctx, name); len(addresses) > 1 {
 		for _, p := range s.Probe(ctx, addresses, Hello.CanAdmit) {

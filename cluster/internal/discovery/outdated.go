@@ -16,9 +16,10 @@ import (
 	"floe/cluster/wake"
 )
 
-// An older copy of a data directory looks valid, so only other nodes can detect it. Each node records the progress of
-// the others in its [Witness], and includes the record in its response to a hello. A node that has less than the record
-// has lost votes or acknowledged entries.
+// This file detects a node that was started from an older copy of its data directory. Such a copy is valid in itself,
+// so only other nodes can notice. Each node records the log index and vote term of the others in its [Witness]. When it
+// responds to a hello, it includes its record of the caller. If the caller's own index or vote term is below that
+// record, the caller has lost acknowledged entries or votes, and must stop.
 
 // OutdatedError means that the data directory is an older copy. Users see it as a *cluster.OlderData, which documents
 // the fields.
@@ -32,7 +33,7 @@ func (e *OutdatedError) Error() string {
 	return "node " + e.Witness + " has seen newer data on this node"
 }
 
-// checkOutdated stops this process if the sender has seen it with entries or a vote that it now lacks.
+// checkOutdated stops this process if a hello shows that this node once had log entries or a vote that it now lacks.
 func (s *Service) checkOutdated(from Hello) {
 	id, seen := s.Life.Identity(), from.Seen
 	if seen == nil || seen.Incarnation != lifecycle.IncarnationOf(id) || !lifecycle.StateOf(id).RunsRaft() {
@@ -41,7 +42,7 @@ func (s *Service) checkOutdated(from Hello) {
 	if r := s.Raft(); r != nil && seen.Index <= r.LastIndex() && seen.VoteTerm <= id.VoteTerm {
 		return
 	}
-	// The local values are read after the sender recorded its own, so they can only have grown.
+	// The sender made its record before these values are read, so they are at least as high unless data was lost.
 	index, err := s.StoredIndex()
 	vote := s.Life.Identity().VoteTerm
 	if err == nil && (seen.Index > index || seen.VoteTerm > vote) {
@@ -52,7 +53,7 @@ func (s *Service) checkOutdated(from Hello) {
 // Verified reports whether enough other nodes have confirmed that the data directory is current.
 func (s *Service) Verified() bool { return s.verified.Load() }
 
-// ResetVerified requires a new confirmation, after the Raft data was deleted.
+// ResetVerified clears Verified. It is called after the node's Raft data was deleted.
 func (s *Service) ResetVerified() { s.verified.Store(false) }
 
 // MayVote returns an error until the node is [Service.Verified].
@@ -60,7 +61,7 @@ func (s *Service) MayVote() error {
 	if s.Verified() {
 		return nil
 	}
-	return fmt.Errorf("node %s has started and does not vote until other nodes confirm that its data is current", s.ID)
+	return fmt.Errorf("node %s has just started and does not vote until other nodes confirm that its data is current", s.ID)
 }
 
 // VerifyDataIsCurrent polls the voters until the node is [Service.Verified] or ctx is done.
@@ -75,8 +76,9 @@ func (s *Service) VerifyDataIsCurrent(ctx context.Context) {
 	}
 }
 
-// tryVerify polls the other voters once. A response that does not contradict the local data confirms it. The confirming
-// voters and this node must form a majority; with fewer, its vote would be of no use anyway.
+// tryVerify polls the other voters once, and sets Verified if they and this node form a majority. Each response counts
+// as a confirmation, because checkOutdated stops the process if one contradicts the local data. Waiting for a majority
+// costs nothing, since no election can succeed without one.
 func (s *Service) tryVerify(ctx context.Context) {
 	servers := s.servers()
 	others := servers.Without(s.ID).Voters()
@@ -93,8 +95,8 @@ func (s *Service) tryVerify(ctx context.Context) {
 	}
 }
 
-// LogPredatesJoin reports whether the local log ends before this incarnation joined. If a configuration in such a log
-// gives this id a vote, it refers to a predecessor.
+// LogPredatesJoin reports whether the local log ends before the point at which this incarnation joined. If such a log
+// lists this node's id as a voter, that refers to an earlier node with the same id.
 func (s *Service) LogPredatesJoin() bool {
 	incarnation := s.Life.Incarnation()
 	if m, _ := s.State.View().Member(s.ID); m.Incarnation == incarnation {
@@ -104,8 +106,8 @@ func (s *Service) LogPredatesJoin() bool {
 	return err != nil || lifecycle.IssuedAfter(incarnation, last)
 }
 
-// LoadWitness reads the stored records of a cluster's nodes. A corrupt file is ignored: the records only protect other
-// nodes, which have further witnesses.
+// LoadWitness reads the stored records of the other nodes' progress. It ignores a corrupt file, because this node does
+// not depend on the records, and the other nodes keep records of each other too.
 func LoadWitness(dir, cluster string, log hclog.Logger) *Witness {
 	stored, err := logstore.ReadWitness(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -128,16 +130,17 @@ func (s *Service) SaveWitness(writable bool) {
 	}
 }
 
-// Witness holds this node's records of the other nodes' progress. It is safe for concurrent use.
+// Witness records the highest log index and vote term that this node has seen on each other node. It is safe for
+// concurrent use.
 type Witness struct {
 	mu    sync.Mutex
 	nodes map[string]logstore.Sight
 	dirty bool
 }
 
-// NewWitness starts with stored records, which may be nil.
-func NewWitness(noted map[string]logstore.Sight) *Witness {
-	return &Witness{nodes: maps.Collect(maps.All(noted))}
+// NewWitness returns a Witness with a copy of the stored records, which may be nil.
+func NewWitness(stored map[string]logstore.Sight) *Witness {
+	return &Witness{nodes: maps.Collect(maps.All(stored))}
 }
 
 // Of returns the record of a node.
@@ -148,9 +151,9 @@ func (w *Witness) Of(id string) (logstore.Sight, bool) {
 	return s, ok
 }
 
-// Note merges an observation into a node's record. Within an incarnation the values only grow; a newer incarnation
+// Observe merges an observation into a node's record. Within an incarnation the values only grow; a newer incarnation
 // replaces the record.
-func (w *Witness) Note(id string, s logstore.Sight) {
+func (w *Witness) Observe(id string, s logstore.Sight) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	old := w.nodes[id]

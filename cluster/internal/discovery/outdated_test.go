@@ -9,7 +9,7 @@ import (
 	"floe/cluster/logstore"
 )
 
-func TestDataIsOutdatedIfAWitnessSawMore(t *testing.T) {
+func TestDataIsOutdatedIfAPeerRecordedMoreProgress(t *testing.T) {
 	for name, test := range map[string]struct {
 		seen  *logstore.Sight
 		state logstore.Phase
@@ -45,15 +45,15 @@ func TestHelloOnBehalfOfAnotherNodeIsRefused(t *testing.T) {
 func TestWitnessRecordOnlyGrowsWithinAnIncarnation(t *testing.T) {
 	w := &Witness{nodes: map[string]logstore.Sight{}}
 	w.Acked("n", 5) // ignored, because the node has no record yet
-	for _, step := range []struct{ Note, want logstore.Sight }{
+	for _, step := range []struct{ observed, want logstore.Sight }{
 		{logstore.Sight{Incarnation: 1, Index: 10, VoteTerm: 2}, logstore.Sight{Incarnation: 1, Index: 10, VoteTerm: 2}},
 		{logstore.Sight{Incarnation: 1, Index: 8, VoteTerm: 3}, logstore.Sight{Incarnation: 1, Index: 10, VoteTerm: 3}},
 		{logstore.Sight{Incarnation: 2}, logstore.Sight{Incarnation: 2}},
 		{logstore.Sight{Incarnation: 1, Index: 99}, logstore.Sight{Incarnation: 2}},
 	} {
-		w.Note("n", step.Note)
+		w.Observe("n", step.observed)
 		if got, _ := w.Of("n"); got != step.want {
-			t.Errorf("after %+v: got %+v, want %+v", step.Note, got, step.want)
+			t.Errorf("after %+v: got %+v, want %+v", step.observed, got, step.want)
 		}
 	}
 	w.Acked("n", 7)

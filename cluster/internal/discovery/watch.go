@@ -17,8 +17,8 @@ const (
 	IdleInterval = 30 * time.Second
 )
 
-// sampleSize is how many addresses of each kind a round tries besides the voters'. They are drawn at random, so
-// repeated rounds reach all of them, while the cost of a round does not grow with the cluster.
+// sampleSize is how many non-voters, and how many entries of the join list, a round of hellos contacts. They are drawn
+// at random, so repeated rounds reach all of them, while the cost of a round does not grow with the cluster.
 const sampleSize = 5
 
 // Watch configures [Service.Watch].
@@ -29,14 +29,14 @@ type Watch struct {
 	Alive func(id string) bool
 	// OnRound receives the responses of every round.
 	OnRound func([]Hello)
-	// OnLeader is called after a round with a leader, and OnNoLeader once there has been none for two election
-	// timeouts.
+	// OnLeader is called after each round in which this node has a leader. OnNoLeader is called after each round once
+	// it has had no leader for two election timeouts.
 	OnLeader   func()
 	OnNoLeader func(hellos []Hello, raftUptime time.Duration)
 }
 
-// Watch sends rounds of hellos until ctx is done, often without a leader and rarely with one. This finds nodes that
-// have returned at another address.
+// Watch sends rounds of hellos until ctx is done: frequently while there is no leader, and rarely otherwise. This finds
+// nodes that have restarted at another address.
 func (s *Service) Watch(ctx context.Context, w Watch) {
 	backoff, began := wake.Backoff{Min: MinInterval, Max: MaxInterval}, time.Now()
 	var missed map[string]int
@@ -68,7 +68,7 @@ func (s *Service) Watch(ctx context.Context, w Watch) {
 				interval = MaxInterval
 			}
 			wake.After(ctx, interval, elected, liveness)
-			wake.After(ctx, MinInterval, elected) // batches a burst of arrivals into one round
+			wake.After(ctx, MinInterval, elected) // so that several nodes that appear at once cause only one round
 			continue
 		}
 		if min(time.Since(lost), time.Since(began)) > 2*s.Election {
@@ -78,9 +78,9 @@ func (s *Service) Watch(ctx context.Context, w Watch) {
 	}
 }
 
-// SearchTargets returns where a node looks for its cluster: the voters, a few other members, and the addresses in join.
-// A non-voter adds other members only if the voters stay unresponsive, or every election would connect all non-voters
-// to each other.
+// SearchTargets returns the addresses at which this node looks for its cluster: the voters, a few other members, and
+// the addresses in join. A non-voter includes other members only after the voters have been unresponsive for a while.
+// Otherwise every election would make all non-voters connect to each other.
 func (s *Service) SearchTargets(join []string) []string {
 	ids := s.servers().Voters()
 	voters, since := s.Book.Of(ids), s.votersDownSince.Load()
@@ -92,8 +92,8 @@ func (s *Service) SearchTargets(join []string) []string {
 	return s.distinct(voters, Sample(others, sampleSize), join)
 }
 
-// routineTargets returns the targets of a round while there is a leader: the voters. A voter also checks the members
-// that seem to be down, and the join list.
+// routineTargets returns the addresses to contact while there is a leader. A non-voter contacts only the voters. A
+// voter also contacts the members that seem to be down, and a sample of the join list.
 func (s *Service) routineTargets(w Watch, missed map[string]int) []string {
 	ids := w.Raft.Servers().Voters()
 	if !slices.Contains(ids, s.ID) {
@@ -126,8 +126,8 @@ func (s *Service) recordVoterContact(hellos []Hello) {
 	}
 }
 
-// countMisses updates how many consecutive rounds each member has missed, and logs a member's second miss and its
-// return. newMiss reports whether a member has missed its first round.
+// countMisses counts for each member the consecutive rounds in which it did not respond. It logs a member's second miss
+// in a row, and its next response after that. newMiss reports whether some member has just missed for the first time.
 func (s *Service) countMisses(before map[string]int, probes []Probe) (missed map[string]int, newMiss bool) {
 	responded, failures := map[string]bool{}, map[string]error{}
 	for _, p := range probes {
@@ -143,7 +143,7 @@ func (s *Service) countMisses(before map[string]int, probes []Probe) (missed map
 		switch err := failures[address]; {
 		case responded[id]:
 			if before[id] > 1 {
-				s.Log.Info("node answers again", "node", id)
+				s.Log.Info("node is reachable again", "node", id)
 			}
 		case err == nil: // not probed in this round
 			missed[id] = before[id]

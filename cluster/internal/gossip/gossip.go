@@ -57,10 +57,10 @@ type Meta struct {
 func parseMeta(b []byte) (Meta, error) {
 	var m Meta
 	if len(b) > memberlist.MetaMaxSize {
-		return m, fmt.Errorf("gossip of %d bytes", len(b))
+		return m, fmt.Errorf("gossip metadata is too large: %d bytes", len(b))
 	}
 	if err := json.Unmarshal(b, &m); err != nil {
-		return m, fmt.Errorf("gossip: %w", err)
+		return m, fmt.Errorf("decode gossip metadata: %w", err)
 	}
 	return m, discovery.CheckAddress(m.Address)
 }
@@ -124,16 +124,16 @@ func (g *Gossip) config() *memberlist.Config {
 		c.AdvertisePort, _ = strconv.Atoi(port)
 		c.BindPort = c.AdvertisePort
 	}
-	c.DeadNodeReclaimTime = time.Nanosecond // a dead node may come back elsewhere
+	c.DeadNodeReclaimTime = time.Nanosecond // a dead node may return at another address
 	c.Delegate, c.Events, c.Alive, c.Conflict = g, g, g, g
 	c.Logger = log.New(gossipLog{g.cfg.Log, &g.mismatches}, "", 0)
 	c.DisableTcpPings = true
-	c.EnableCompression = false // the peer port inspects the sizes that streams announce
+	c.EnableCompression = false // the peer port checks message sizes, which compression would hide
 	return c
 }
 
-// Run contacts missing members and publishes changes of this node's metadata. It returns when the context is done or
-// the advertised name resolves to another address.
+// Run contacts members that gossip has lost, and publishes changes of this node's metadata. It returns when the context
+// is done, or when this node's advertised host name resolves to a different address.
 func (g *Gossip) Run() {
 	ctx := g.ctx
 	defer g.cfg.Problem("gossip secrets", "")
@@ -146,7 +146,7 @@ func (g *Gossip) Run() {
 			published = now
 			// Without a timeout, UpdateNode would block forever if no other node is left.
 			if err := g.list.UpdateNode(discovery.MinInterval); err != nil && ctx.Err() == nil {
-				g.cfg.Log.Debug("gossip update", "error", err)
+				g.cfg.Log.Debug("cannot publish gossip metadata", "error", err)
 			}
 		}
 		// Larger clusters retry less often, because the other nodes search too.
@@ -162,7 +162,7 @@ func (g *Gossip) Run() {
 		select {
 		case <-selfChanged:
 			wake.After(ctx, 2*discovery.MinInterval)
-		case <-liveness: // a member may be missing now, perhaps wrongly
+		case <-liveness: // a member may have been declared dead, perhaps wrongly
 			wake.After(ctx, min(wait, retry), selfChanged)
 		case <-time.After(wait):
 		case <-ctx.Done():
@@ -176,8 +176,8 @@ func (g *Gossip) moved() bool {
 	return err == nil && !slices.Contains(addresses, g.address)
 }
 
-// joinsAtOnce is how many missing members a round contacts. Each one that responds reports all the members that it
-// knows.
+// joinsAtOnce is how many missing members are contacted per round. A few suffice, because each member that responds
+// reports all the members that it knows.
 const joinsAtOnce = 3
 
 // missing returns the members that memberlist does not consider alive.
@@ -200,7 +200,8 @@ func (g *Gossip) join(addresses []string) {
 		}
 		g.joins.Go(func() {
 			defer g.joining.Delete(address)
-			if resolved, err := g.cfg.Resolve(g.ctx, address); err == nil { // memberlist's own lookup cannot be cancelled
+			// Resolve the name here, because memberlist's own lookup cannot be cancelled.
+			if resolved, err := g.cfg.Resolve(g.ctx, address); err == nil {
 				_, _ = g.list.Join(resolved) // memberlist logs errors, and the next round retries
 			}
 		})
@@ -223,7 +224,7 @@ func (g *Gossip) NotifyAlive(peer *memberlist.Node) error {
 		return err
 	}
 	if peer.Name == g.cfg.ID && m.Address == g.cfg.Address {
-		return nil // memberlist asks about this node too, and panics in Leave if it was refused
+		return nil // memberlist also passes the local node, and panics in Leave if that was refused
 	}
 	if m.Cluster != g.cfg.Cluster {
 		return fmt.Errorf("node %s belongs to cluster %s", peer.Name, m.Cluster)
@@ -242,13 +243,13 @@ func (g *Gossip) NotifyUpdate(peer *memberlist.Node) {
 	if m, err := parseMeta(peer.Meta); err == nil && m.Cluster == g.cfg.Cluster {
 		g.cfg.Book.Heard(peer.Name, m.Address)
 	}
-	g.note(peer.Name, true)
+	g.setAlive(peer.Name, true)
 }
 
 // NotifyLeave records that a node seems to be down.
-func (g *Gossip) NotifyLeave(peer *memberlist.Node) { g.note(peer.Name, false) }
+func (g *Gossip) NotifyLeave(peer *memberlist.Node) { g.setAlive(peer.Name, false) }
 
-func (g *Gossip) note(id string, alive bool) {
+func (g *Gossip) setAlive(id string, alive bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if before, seen := g.alive[id]; !seen || before != alive {
@@ -293,7 +294,7 @@ type gossipLog struct {
 // Write logs one line at debug level, because gossip is advisory. Only a key mismatch needs an operator's attention.
 func (g gossipLog) Write(line []byte) (int, error) {
 	if from, ok := parseMismatch(string(line)); ok {
-		g.mismatches.note(g.log, from)
+		g.mismatches.record(g.log, from)
 	}
 	if g.log.IsDebug() {
 		g.log.Debug(string(line))
@@ -301,8 +302,8 @@ func (g gossipLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// transport gives one memberlist a shared transport. Its outgoing connections are closed when ctx is done, and its
-// Shutdown leaves the shared transport open for the next memberlist.
+// transport lets successive memberlist instances use the node's one gossip transport. Its outgoing connections are
+// closed when ctx is done, and its Shutdown leaves the underlying transport open for the next instance.
 type transport struct {
 	memberlist.NodeAwareTransport
 	ctx context.Context

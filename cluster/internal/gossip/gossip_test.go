@@ -16,13 +16,13 @@ func FuzzParseMeta(f *testing.F) {
 	f.Add([]byte(`{"a":"nowhere"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if m, err := parseMeta(b); err == nil && discovery.CheckAddress(m.Address) != nil {
-			t.Errorf("%q has the address %q", b, m.Address)
+			t.Errorf("parseMeta(%q) accepted the invalid address %q", b, m.Address)
 		}
 	})
 }
 
 func TestGossipRefusesOtherClustersAndOldIncarnations(t *testing.T) {
-	g := knowing(t, fsm.Member{ID: "n", Incarnation: 5})
+	g := gossipWithMember(t, fsm.Member{ID: "n", Incarnation: 5})
 	for _, test := range []struct {
 		name string
 		Meta Meta
@@ -43,12 +43,12 @@ func TestGossipRefusesOtherClustersAndOldIncarnations(t *testing.T) {
 		}
 	}
 	if err := g.NotifyAlive(&memberlist.Node{Name: "n", Meta: []byte("garbage")}); err == nil {
-		t.Error("garbage was taken")
+		t.Error("NotifyAlive accepted invalid metadata")
 	}
 }
 
-// knowing returns the delegate of the node "self", whose state has one member.
-func knowing(t *testing.T, m fsm.Member) *Gossip {
+// gossipWithMember returns the Gossip of a node named "self", whose state has one member.
+func gossipWithMember(t *testing.T, m fsm.Member) *Gossip {
 	data, err := fsm.Command{Op: fsm.SetMember{Member: m}}.Encode()
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func knowing(t *testing.T, m fsm.Member) *Gossip {
 }
 
 func TestGossipNeverRefusesItsOwnNode(t *testing.T) {
-	g := knowing(t, fsm.Member{ID: "self", Incarnation: 2})
+	g := gossipWithMember(t, fsm.Member{ID: "self", Incarnation: 2})
 	g.cfg.Self = func() Meta { return Meta{Cluster: "c", Incarnation: 1, Address: "self:1"} }
 	if err := g.NotifyAlive(&memberlist.Node{Name: "self", Meta: g.NodeMeta(memberlist.MetaMaxSize)}); err != nil {
 		t.Error(err)

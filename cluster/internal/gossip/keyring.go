@@ -89,7 +89,7 @@ type KeyProof struct {
 	MAC []byte `json:"mac"`
 }
 
-// Proofs signs a claim with each key.
+// Proofs returns an HMAC of claim for each of this node's keys.
 func (r *Ring) Proofs(claim string) (all []KeyProof) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -105,58 +105,60 @@ func (r *Ring) find(id string) int {
 	return slices.IndexFunc(r.keys, func(k []byte) bool { return KeyID(k) == id })
 }
 
-// KeyOrder is a request to list or change a node's keys.
-type KeyOrder struct {
-	Do  string `json:"do"`            // list, add, use, remove
-	ID  string `json:"id,omitempty"`  // for use and remove
-	Key []byte `json:"key,omitempty"` // for add
+// KeyRequest asks a node to list or change its gossip keys.
+type KeyRequest struct {
+	Action string `json:"do"`            // list, add, use, remove
+	ID     string `json:"id,omitempty"`  // for use and remove
+	Key    []byte `json:"key,omitempty"` // for add
 }
 
-// Subject returns the id of the key that the order concerns.
-func (o KeyOrder) Subject() string {
-	if o.Key != nil {
-		return KeyID(o.Key)
+// Subject returns the id of the key that the request concerns.
+func (req KeyRequest) Subject() string {
+	if req.Key != nil {
+		return KeyID(req.Key)
 	}
-	return o.ID
+	return req.ID
 }
 
-// RefusedError means that an order conflicts with the keys in the ring.
+// RefusedError means that a KeyRequest conflicts with the keys in the ring.
 type RefusedError struct{ error }
 
 // InvalidKeyError means that a key has the wrong size.
 type InvalidKeyError struct{ error }
 
-// Change applies an order, on disk first. It is idempotent.
-func (r *Ring) Change(o KeyOrder) error {
+// Change applies a request, first on disk and then in memory. It is idempotent.
+func (r *Ring) Change(req KeyRequest) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.keys) == 0 {
-		return RefusedError{fmt.Errorf("gossip of node %s is not encrypted; start all nodes with --gossip-key-file", r.node)}
+		return RefusedError{fmt.Errorf("gossip of node %s is not encrypted; start all nodes with --gossip-key-file",
+			r.node)}
 	}
-	keys, at := slices.Clone(r.keys), r.find(o.ID)
+	keys, at := slices.Clone(r.keys), r.find(req.ID)
 	switch {
-	case o.Do == "add":
-		if err := memberlist.ValidateKey(o.Key); err != nil {
-			return InvalidKeyError{fmt.Errorf("a gossip key has 16, 24 or 32 bytes, not %d", len(o.Key))}
+	case req.Action == "add":
+		if err := memberlist.ValidateKey(req.Key); err != nil {
+			return InvalidKeyError{fmt.Errorf("a gossip key has 16, 24 or 32 bytes, not %d", len(req.Key))}
 		}
-		if r.find(KeyID(o.Key)) >= 0 {
+		if r.find(KeyID(req.Key)) >= 0 {
 			return nil
 		}
 		if len(keys) >= maxKeys {
-			return RefusedError{fmt.Errorf("node %s holds %d keys, which is the limit; remove old ones", r.node, maxKeys)}
+			return RefusedError{fmt.Errorf("node %s holds %d keys, which is the limit; remove old ones",
+				r.node, maxKeys)}
 		}
-		keys = append(keys, o.Key)
-	case o.Do == "use" && at >= 0:
+		keys = append(keys, req.Key)
+	case req.Action == "use" && at >= 0:
 		key := keys[at]
 		keys = slices.Insert(slices.Delete(keys, at, at+1), 0, key)
-	case o.Do == "remove" && at == 0:
-		return RefusedError{fmt.Errorf("node %s encrypts with %s; switch it to another key first", r.node, o.ID)}
-	case o.Do == "remove" && at > 0:
+	case req.Action == "remove" && at == 0:
+		return RefusedError{fmt.Errorf("node %s encrypts with %s; switch it to another key first", r.node, req.ID)}
+	case req.Action == "remove" && at > 0:
 		keys = slices.Delete(keys, at, at+1)
-	case o.Do == "remove":
+	case req.Action == "remove":
 		return nil
 	default:
-		return RefusedError{fmt.Errorf("node %s does not have the key %s", r.node, o.ID)}
+		return RefusedError{fmt.Errorf("node %s does not have the key %s", r.node, req.ID)}
 	}
 	if err := logstore.WriteKeys(r.dir, logstore.Keys{Keys: keys}); err != nil {
 		return err
@@ -202,10 +204,10 @@ type Rotation struct {
 	Nodes func() []string // returns the ids of all members, including this node
 }
 
-// Serve applies a KeyOrder to this node's ring.
-func (r *Rotation) Serve(_ context.Context, from string, o KeyOrder) (KeyList, error) {
-	if o.Do != "list" {
-		switch err := r.Ring.Change(o); {
+// Serve applies a KeyRequest to this node's ring.
+func (r *Rotation) Serve(_ context.Context, from string, req KeyRequest) (KeyList, error) {
+	if req.Action != "list" {
+		switch err := r.Ring.Change(req); {
 		case errors.As(err, new(RefusedError)):
 			return KeyList{}, rpc.Refuse(rpc.CodeKeys, "%v", err)
 		case errors.As(err, new(InvalidKeyError)):
@@ -213,24 +215,24 @@ func (r *Rotation) Serve(_ context.Context, from string, o KeyOrder) (KeyList, e
 		case err != nil:
 			return KeyList{}, err
 		}
-		r.Log.Info("gossip keys changed", "by", from, "what", o.Do, "key", o.Subject())
+		r.Log.Info("gossip keys changed", "by", from, "what", req.Action, "key", req.Subject())
 	}
 	return KeyList{r.Ring.IDs()}, nil
 }
 
-// List returns each node's keys, or why it did not respond.
+// List returns the keys of each node that responded, and the error of each node that did not.
 func (r *Rotation) List(ctx context.Context) (map[string]KeyList, map[string]error) {
-	return r.broadcast(ctx, KeyOrder{Do: "list"})
+	return r.broadcast(ctx, KeyRequest{Action: "list"})
 }
 
 // Add installs a key on all nodes.
 func (r *Rotation) Add(ctx context.Context, key []byte) error {
-	return r.change(ctx, KeyOrder{Do: "add", Key: key}, func(string, []string) error { return nil })
+	return r.change(ctx, KeyRequest{Action: "add", Key: key}, func(string, []string) error { return nil })
 }
 
-// Use makes a key that all nodes have their primary key.
+// Use makes all nodes encrypt with the key that has the given id. Every node must already have it.
 func (r *Rotation) Use(ctx context.Context, id string) error {
-	return r.change(ctx, KeyOrder{Do: "use", ID: id}, func(node string, ids []string) error {
+	return r.change(ctx, KeyRequest{Action: "use", ID: id}, func(node string, ids []string) error {
 		if !slices.Contains(ids, id) {
 			return rpc.Refuse(rpc.CodeKeys, "node %s does not have the key %s; add it first", node, id)
 		}
@@ -238,10 +240,10 @@ func (r *Rotation) Use(ctx context.Context, id string) error {
 	})
 }
 
-// Remove deletes a key that is no node's primary key.
+// Remove deletes a key from all nodes. It fails if any node encrypts with that key.
 func (r *Rotation) Remove(ctx context.Context, id string) error {
 	known := false
-	err := r.change(ctx, KeyOrder{Do: "remove", ID: id}, func(node string, ids []string) error {
+	err := r.change(ctx, KeyRequest{Action: "remove", ID: id}, func(node string, ids []string) error {
 		known = known || slices.Contains(ids, id)
 		if len(ids) > 0 && ids[0] == id {
 			return rpc.Refuse(rpc.CodeKeys, "node %s encrypts with %s; switch all nodes to another key first", node, id)
@@ -254,11 +256,11 @@ func (r *Rotation) Remove(ctx context.Context, id string) error {
 	return err
 }
 
-// change sends o to all nodes, provided that all of them respond and their keys pass check.
-func (r *Rotation) change(ctx context.Context, o KeyOrder, check func(node string, ids []string) error) error {
+// change sends req to all nodes, provided that all of them respond and their keys pass check.
+func (r *Rotation) change(ctx context.Context, req KeyRequest, check func(node string, ids []string) error) error {
 	lists, failed := r.List(ctx)
 	for node, err := range failed {
-		return rpc.Refuse(rpc.CodeKeys, "node %s does not answer, and all nodes must: start it, or remove it from the "+
+		return rpc.Refuse(rpc.CodeKeys, "node %s does not answer, but a key change needs all nodes: start it, or remove it from the "+
 			"cluster; nothing was changed: %v", node, err)
 	}
 	for _, node := range slices.Sorted(maps.Keys(lists)) {
@@ -266,24 +268,24 @@ func (r *Rotation) change(ctx context.Context, o KeyOrder, check func(node strin
 			return err
 		}
 	}
-	_, failed = r.broadcast(ctx, o)
+	_, failed = r.broadcast(ctx, req)
 	for node, err := range failed {
 		return fmt.Errorf("node %s: %w; repeat the command, since some nodes may have missed it", node, err)
 	}
 	return nil
 }
 
-func (r *Rotation) broadcast(ctx context.Context, o KeyOrder) (map[string]KeyList, map[string]error) {
+func (r *Rotation) broadcast(ctx context.Context, req KeyRequest) (map[string]KeyList, map[string]error) {
 	return rpc.Gather(ctx, rpc.Timeout, r.Nodes(), func(ctx context.Context, node string) (KeyList, error) {
-		return rpc.Invoke[KeyList](ctx, r.Call, node, "cluster.keys", o)
+		return rpc.Invoke[KeyList](ctx, r.Call, node, "cluster.keys", req)
 	})
 }
 
 const (
 	// mismatchLogInterval limits how often undecryptable gossip is logged.
 	mismatchLogInterval = 10 * time.Second
-	// mismatchTTL is how long undecryptable gossip is reported as a problem. Missing members are contacted more often
-	// than that.
+	// mismatchTTL is how long undecryptable gossip is reported as a problem. Gossip retries missing members more often
+	// than that, so a lasting mismatch stays reported.
 	mismatchTTL = discovery.IdleInterval
 	// maxMismatchHosts limits the hosts that are remembered, because any host can send packets.
 	maxMismatchHosts = 16
@@ -301,7 +303,8 @@ type keyMismatches struct {
 // These match the log lines with which memberlist (net.go) reports a key mismatch, and the sender in them.
 var (
 	mismatchTexts = []string{
-		"Decrypt packet failed", "no installed keys could decrypt", "encryption is configured but remote state is not encrypted",
+		"Decrypt packet failed", "no installed keys could decrypt",
+		"encryption is configured but remote state is not encrypted",
 		"remote state is encrypted and encryption is not configured",
 	}
 	mismatchSender = regexp.MustCompile(`from=(\S+)|failed to join (\S+):`)
@@ -319,7 +322,7 @@ func parseMismatch(line string) (address string, ok bool) {
 	return address, true
 }
 
-func (s *keyMismatches) note(log hclog.Logger, from string) {
+func (s *keyMismatches) record(log hclog.Logger, from string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -350,8 +353,8 @@ func (s *keyMismatches) problem() string {
 	if len(s.hosts) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("gossip from %s cannot be decrypted: it uses a key that this node does not have, or one side has none; "+
-		"floe keys list shows each node's keys, floe keys add FILE installs a missing one, "+
+	return fmt.Sprintf("gossip from %s cannot be decrypted: it uses a key that this node does not have, "+
+		"or one side has none; floe keys list shows each node's keys, floe keys add FILE installs a missing one, "+
 		"and a node without any needs --gossip-key-file",
 		strings.Join(slices.Sorted(maps.Keys(s.hosts)), ", "))
 }

@@ -23,24 +23,24 @@ func TestRotationReachesDiskAndMemberlist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	add, use, remove := KeyOrder{Do: "add", Key: next}, KeyOrder{Do: "use", ID: KeyID(next)}, KeyOrder{Do: "remove", ID: KeyID(old)}
-	for _, early := range []KeyOrder{use, remove} {
+	add, use, remove := KeyRequest{Action: "add", Key: next}, KeyRequest{Action: "use", ID: KeyID(next)}, KeyRequest{Action: "remove", ID: KeyID(old)}
+	for _, early := range []KeyRequest{use, remove} {
 		if err := r.Change(early); !errors.As(err, new(RefusedError)) {
-			t.Errorf("%s before add: %v", early.Do, err)
+			t.Errorf("%s before add = %v, want RefusedError", early.Action, err)
 		}
 	}
-	if err := r.Change(KeyOrder{Do: "add", Key: []byte("short")}); !errors.As(err, new(InvalidKeyError)) {
-		t.Errorf("a short key: %v", err)
+	if err := r.Change(KeyRequest{Action: "add", Key: []byte("short")}); !errors.As(err, new(InvalidKeyError)) {
+		t.Errorf("adding a short key = %v, want InvalidKeyError", err)
 	}
-	for _, o := range []KeyOrder{add, add, use, use, remove, remove} {
+	for _, o := range []KeyRequest{add, add, use, use, remove, remove} {
 		if err := r.Change(o); err != nil {
-			t.Fatalf("%s: %v", o.Do, err)
+			t.Fatalf("%s: %v", o.Action, err)
 		}
 	}
 	if keys := live.GetKeys(); len(keys) != 1 || !bytes.Equal(keys[0], next) {
-		t.Errorf("memberlist has %q", keys)
+		t.Errorf("memberlist's keys = %q, want only the new key", keys)
 	}
 	if got := load().IDs(); !slices.Equal(got, []string{KeyID(next)}) {
-		t.Errorf("after a restart: %v", got)
+		t.Errorf("keys after a restart = %v, want only the new key", got)
 	}
 }

@@ -20,10 +20,11 @@ const (
 	lagLimit = 30 * time.Second
 )
 
-// CompareStates checks after changes that the voters had the same state at the same index as this node, and that all
-// nodes keep up. It runs until ctx is done, or returns true if the local state has diverged. The caller must then stop
+// CompareStates periodically compares this node's state digests with those of the voters, and reports nodes that lag.
+// It runs until ctx is done, or returns true if the local state differs from the majority's. The caller must then stop
 // Raft, so that the node neither leads with a wrong state nor takes a snapshot of it.
-func (m *Monitor) CompareStates(ctx context.Context, r *raftnet.Raft, marks *replica.Marks, peers *discovery.Service) bool {
+func (m *Monitor) CompareStates(ctx context.Context, r *raftnet.Raft, marks *replica.Marks,
+	peers *discovery.Service) bool {
 	var lag lagTracker
 	var previous uint64 // the index at the last round
 	defer m.Problems.Set("behind", "")
@@ -58,7 +59,7 @@ func (m *Monitor) CompareStates(ctx context.Context, r *raftnet.Raft, marks *rep
 func (m *Monitor) compareDigests(own []replica.Mark, hellos map[string]discovery.Hello, voters []string) {
 	others := map[string][]replica.Mark{}
 	for id, h := range hellos {
-		if id != m.ID && !h.Halted { // older releases record digests beyond a halt
+		if id != m.ID && !h.Halted { // older releases keep recording digests after they halt, and those are wrong
 			others[id] = h.Marks
 		}
 	}
@@ -77,7 +78,7 @@ func describeBehind(ids []string) string {
 	if len(ids) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("can't catch up, lacks changes of %v ago and more: node %s", lagLimit, strings.Join(ids, ", node "))
+	return fmt.Sprintf("can't catch up, more than %v behind: node %s", lagLimit, strings.Join(ids, ", node "))
 }
 
 // lagTracker finds the nodes that lack an entry which another node had applied lagLimit ago.

@@ -12,8 +12,8 @@ import (
 	"floe/fsm"
 )
 
-// Detour is a healthy peer through which this node can reach the leader when it cannot follow the leader itself. That a
-// detour exists proves that the fault is local.
+// Detour is a healthy peer that relays this node's requests to the leader when this node cannot reach or follow the
+// leader itself. If a detour exists, the cluster has a quorum and the fault is at this node.
 type Detour struct {
 	Peer   string `json:"peer"`
 	Leader string `json:"leader"`
@@ -23,8 +23,8 @@ type Detour struct {
 // Detour returns the current detour, or nil if this node needs none or has found none.
 func (m *Monitor) Detour() *Detour { return m.detour.Load() }
 
-// DetourAfter returns the detour to take after a call to the leader returned err, or nil. A node may hear its leader
-// and yet be unable to connect to it.
+// DetourAfter returns the detour to use after a call to the leader has failed with err, or nil if there is none. A node
+// may receive the leader's heartbeats and yet be unable to open a connection to the leader.
 func (m *Monitor) DetourAfter(err error) *Detour {
 	if !rpc.NotSent(err) {
 		return nil
@@ -71,7 +71,8 @@ func (m *Monitor) WatchDetour(ctx context.Context) {
 		if found != nil && m.clusterWaitsForDisk(found) {
 			found = nil
 		}
-		// After an election a peer may know the leader slightly earlier, so a network fault must be seen twice.
+		// Just after an election, a peer may learn of the leader slightly before this node does. So unless the local
+		// replica is faulty, a detour is used only after two rounds in a row have found one.
 		if faulty || previous != nil {
 			m.detour.Store(found)
 		}
@@ -79,14 +80,15 @@ func (m *Monitor) WatchDetour(ctx context.Context) {
 		if !faulty && !cutOff && m.Raft() != nil && m.Disk.Stalled() == 0 {
 			wake.On(ctx, suspect, elected)
 		} else if view := m.State.View(); found == nil && raftnet.NeverVotes(view, m.ID) {
-			// Without quorum all non-voters search at once, and must not crowd out the election.
+			// Without a quorum, all non-voters look for a detour at once. Slow them down so that the voters can elect a
+			// leader.
 			wake.After(ctx, interval*time.Duration(len(view.Servers)/10), elected)
 		}
 	}
 }
 
-// clusterWaitsForDisk reports whether the local disk is slow but nothing has been committed without it. When shared
-// storage stalls, no other node is better off.
+// clusterWaitsForDisk reports whether the local disk is slow, but the cluster has committed nothing that this node
+// lacks. That happens when storage shared by all nodes stalls, and a detour would then not help.
 func (m *Monitor) clusterWaitsForDisk(d *Detour) bool {
 	r := m.Raft()
 	return r != nil && m.Disk.Stalled() >= hangThreshold/2 && !r.Gate.Isolated.Load() && d.Index <= r.LastIndex()

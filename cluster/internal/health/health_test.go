@@ -14,12 +14,12 @@ func TestSpaceKeepsItsReserve(t *testing.T) {
 	var free uint64
 	s := NewSpace("dir", func(string) (uint64, uint64, error) { return free << 20, 1 << 40, nil })
 	for _, step := range []struct {
-		mib  uint64
-		room bool
+		mib      uint64
+		hasSpace bool
 	}{{100, true}, {17, true}, {15, false}, {17, false}, {20, true}} {
 		free = step.mib
-		if err := s.CheckNow(); (err == nil) != step.room {
-			t.Errorf("%d MiB free: %v", free, err)
+		if err := s.CheckNow(); (err == nil) != step.hasSpace {
+			t.Errorf("CheckNow with %d MiB free = %v, want the opposite", free, err)
 		}
 	}
 	if s.Admit(3<<20) != nil || s.Check() == nil {

@@ -101,8 +101,8 @@ func (m *Monitor) CheckSpace() (elsewhere bool, err error) {
 	return true, fmt.Errorf("%w; until then use another node that has disk space", err)
 }
 
-// WatchSpace measures free space until ctx is done. While this node leads although it is full or has halted, it calls
-// yield about once a second.
+// WatchSpace measures free space until ctx is done. While this node is the leader although its disk is full or its
+// state machine has halted, WatchSpace calls yield about once a second to transfer leadership.
 func (m *Monitor) WatchSpace(ctx context.Context, yield func(context.Context)) {
 	var yielded time.Time
 	for wake.After(ctx, spacePoll) {
@@ -125,9 +125,10 @@ func (m *Monitor) WatchSpace(ctx context.Context, yield func(context.Context)) {
 	}
 }
 
-// WatchDisk isolates r from the other nodes while a disk operation hangs, and fires changed when the isolation begins
-// or ends. Raft's heartbeats need no disk, so such a leader would otherwise lead forever. An isolated follower neither
-// votes nor confirms a leader. If the operation completes after all, the node finds the newer term and follows.
+// WatchDisk cuts the Raft instance off from the other nodes while a disk operation hangs, and fires the changed
+// parameter when that begins or ends. Raft's heartbeats need no disk, so a leader with a hanging disk would otherwise
+// stay the leader forever. An isolated follower neither votes nor acknowledges a leader. If the operation completes
+// after all, the node learns of the newer term and becomes a follower.
 func (m *Monitor) WatchDisk(ctx context.Context, r *raftnet.Raft, disk *logstore.Health, changed *wake.Broadcast) {
 	for wake.After(ctx, min(m.DiskStall/8, hangThreshold/2)) {
 		stalled := disk.Stalled()
@@ -177,7 +178,7 @@ func NewProblems(log hclog.Logger) *Problems {
 // Set records a problem and logs it as a warning. An empty text clears it.
 func (p *Problems) Set(key, text string) { p.SetAt(hclog.Warn, key, text) }
 
-// SetAt is Set with a log level.
+// SetAt is like Set, but logs at the given level.
 func (p *Problems) SetAt(level hclog.Level, key, text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

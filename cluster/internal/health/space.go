@@ -14,8 +14,8 @@ const (
 	// reserveBytes and 1/reserveShare of the file system.
 	reserveBytes = 16 << 20
 	reserveShare = 20 // 5 %
-	// spacePoll is how long a measurement of free space is used. Writes since then count twice, because the database
-	// copies pages.
+	// spacePoll is how long a measurement of free space stays valid. Check subtracts twice the bytes written since the
+	// measurement, because bbolt copies pages on write.
 	spacePoll = 200 * time.Millisecond
 )
 
@@ -62,7 +62,7 @@ func (s *Space) Measure() {
 	}
 }
 
-// Admit is Check for a write of that size, which it counts.
+// Admit is like Check, and also counts a write of the given size against the free space.
 func (s *Space) Admit(bytes int) error {
 	if err := s.Check(); err != nil {
 		return err
@@ -71,14 +71,14 @@ func (s *Space) Admit(bytes int) error {
 	return nil
 }
 
-// CheckNow is Check after a new measurement, for large writes.
+// CheckNow is like Check, but measures the free space first. It is meant for large writes.
 func (s *Space) CheckNow() error {
 	s.Measure()
 	return s.Check()
 }
 
-// CheckForSnapshot is CheckNow, except that a snapshot that reclaims space may use the reserve: a node whose log has
-// filled the disk has no other way out.
+// CheckForSnapshot is like CheckNow, but lets a snapshot use the reserve while Reclaiming is set. If the log has filled
+// the disk, such a snapshot is the only way to free space.
 func (s *Space) CheckForSnapshot() error {
 	const untilNextCheck = 1<<20 + 256<<10 // a snapshot checks once per MiB
 	err := s.CheckNow()

@@ -94,10 +94,10 @@ func (m *Machine) Reload(stored logstore.Identity) { m.identity.Store(&stored) }
 // Identity returns the content of identity.json. It never waits for the disk.
 func (m *Machine) Identity() logstore.Identity { return *m.identity.Load() }
 
-// Cluster returns the cluster's name between nodes (see [ClusterUUID]), or "" for a new node.
+// Cluster returns the name by which nodes identify their cluster (see [ClusterUUID]), or "" for a new node.
 func (m *Machine) Cluster() string { return m.identity.Load().ClusterID }
 
-// Incarnation returns the number of this membership of the node's id.
+// Incarnation returns the number that distinguishes this node from earlier and later members with the same id.
 func (m *Machine) Incarnation() uint64 { return IncarnationOf(m.Identity()) }
 
 // State returns the current state.
@@ -109,11 +109,12 @@ func (m *Machine) State() State {
 	return s
 }
 
-// MayRejoin reports whether an idle node joins its former cluster again unasked. That is allowed only until the process
-// has caught up as a member, been accepted or tried to leave; otherwise a removal would undo itself.
+// MayRejoin reports whether a node that has left or was removed joins its former cluster again automatically
+// (--rejoin). It turns false once this process has caught up as a member, has been accepted by a cluster, or has tried
+// to leave. Otherwise a running node would rejoin right after an operator removed it.
 func (m *Machine) MayRejoin() bool { return m.mayRejoin.Load() }
 
-// CaughtUp records that the node has caught up as a member.
+// CaughtUp records that the node has caught up as a member, which clears MayRejoin.
 func (m *Machine) CaughtUp() { m.mayRejoin.Store(false) }
 
 // Bootstrap moves from New to Bootstrapping, as the first node of a cluster.
@@ -123,8 +124,8 @@ func (m *Machine) Bootstrap(cluster string) error {
 	})
 }
 
-// Detach moves from any state but New to Left, and forgets the vote and the commit index. A node in that state starts
-// without Raft data, so the data can then be deleted. A new node stays new.
+// Detach moves from any state but New to Left, and clears the stored vote term and commit index. A node in the state
+// Left can start without Raft data, so the caller may then delete that data. A new node stays new.
 func (m *Machine) Detach() error {
 	return m.update(func(id *logstore.Identity) error {
 		if id.State != logstore.New {

@@ -82,7 +82,7 @@ func TestIncarnationGrowsWithTheLogIndex(t *testing.T) {
 	for index := range uint64(100) {
 		now := NewIncarnation(index)
 		if now <= last {
-			t.Fatalf("incarnation %d at index %d after %d", now, index, last)
+			t.Fatalf("incarnation = %d at index %d, want more than %d", now, index, last)
 		}
 		last = now
 	}

@@ -52,13 +52,13 @@ func IssuedAfter(incarnation, lastIndex uint64) bool {
 
 // IncarnationOf returns the incarnation of a stored identity.
 func IncarnationOf(id logstore.Identity) uint64 {
-	v, _ := strconv.ParseUint(id.Incarnation, 10, 64) // floe wrote it
+	v, _ := strconv.ParseUint(id.Incarnation, 10, 64) // always valid, because floe wrote it
 	return v
 }
 
-// ClusterUUID returns the UUID in a cluster's name. Between nodes, and in the identity, a recovered cluster is named
-// "UUID#1-9f3c2a10", with its generation and a tag, so every check that separates clusters also separates generations.
-// The replicated state and clients see only the UUID.
+// ClusterUUID returns the UUID part of a cluster's name. The name is a plain UUID until the cluster is recovered with
+// floe recover. It then gains a generation number and a tag, as in "UUID#1-9f3c2a10". Nodes compare the full name, so
+// they treat another generation like another cluster. The replicated state and clients see only the UUID.
 func ClusterUUID(name string) string {
 	uuid, _, _ := strings.Cut(name, "#")
 	return uuid
@@ -77,8 +77,8 @@ func RecoveredFrom(earlier, later string) bool {
 	return earlier != "" && ClusterUUID(earlier) == ClusterUUID(later) && Generation(later) > Generation(earlier)
 }
 
-// NextGeneration returns a cluster's name after a recovery. Survivors that list the same nodes, with the same one
-// first, compute the same name. A sole survivor gets a unique name.
+// NextGeneration returns a cluster's name after a recovery. Each surviving node computes the name by itself, and gets
+// the same result if its list has the same nodes and the same first node. A sole survivor gets a random tag.
 func NextGeneration(name string, survivors []string) string {
 	tag := RandomHex(4)
 	if len(survivors) > 1 {

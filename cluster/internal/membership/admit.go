@@ -19,7 +19,7 @@ import (
 	"floe/fsm"
 )
 
-// admit decides on a join request.
+// admit accepts or refuses a join request.
 func (l *Leader) admit(ctx context.Context, r JoinRequest) (JoinReply, error) {
 	view := l.View()
 	if err := l.checkVersion(view, r); err != nil {
@@ -32,7 +32,7 @@ func (l *Leader) admit(ctx context.Context, r JoinRequest) (JoinReply, error) {
 		view = l.View()
 	}
 	if r.Incarnation != 0 {
-		// Without the lock, the second of two nodes with the same id could take the place of the first.
+		// Without the lock, two nodes could join with the same id at once, and the second would replace the first.
 		if err := l.lock(ctx); err != nil {
 			return JoinReply{}, err
 		}
@@ -49,11 +49,13 @@ func (l *Leader) admit(ctx context.Context, r JoinRequest) (JoinReply, error) {
 		holder, responds := l.Peers.Poll(ctx, r.ID)[r.ID]
 		return JoinReply{}, rpc.RefuseDuplicate(r.ID, address, responds && holder.Nonce != r.Nonce)
 	}
-	if raftnet.Applied(view).Has(r.ID) { // if the removal were rolled back, an empty node would be a voter
+	// If the old member's removal were rolled back, the new node would be a voter without any data.
+	if raftnet.Applied(view).Has(r.ID) {
 		return JoinReply{}, rpc.Refuse(rpc.CodeNoQuorum, "the removal of node %s is not committed yet", r.ID)
 	}
 	if err := l.checkKeys(r); err != nil {
-		l.Log.Warn("node refused: it shares no gossip key with this one", "node", r.ID, "address", r.Address, "reason", err)
+		l.Log.Warn("node refused: it shares no gossip key with this one",
+			"node", r.ID, "address", r.Address, "reason", err)
 		return JoinReply{}, err
 	}
 	if !repeated { // an earlier attempt has already spent the token
@@ -84,7 +86,7 @@ func (l *Leader) add(ctx context.Context, r JoinRequest) error {
 		Program: r.Program, Supports: r.Supports, NonVoter: r.NonVoter,
 	}
 	l.Book.Heard(r.ID, r.Address)
-	from := r.origin(l.View()) // needs the token, which is about to be deleted
+	from := r.origin(l.View()) // must run before the proposal below deletes the token
 	var op fsm.Op = fsm.SetMember{Member: member}
 	if old, known := l.View().Member(r.ID); r.Token != "" && (!known || old.Incarnation != r.Incarnation) {
 		op = fsm.Batch{Ops: []fsm.Op{fsm.SpendToken{Hash: fsm.HashToken(r.Token), Now: time.Now().UnixNano()}, op}}
@@ -103,8 +105,8 @@ func (l *Leader) add(ctx context.Context, r JoinRequest) error {
 	return nil
 }
 
-// removePredecessor removes the member whose id a node without data wants back. The node must meet the conditions of
-// any join first.
+// removePredecessor removes the old member that has the joining node's id, for a node that lost its data and rejoins.
+// The joining node must first pass the usual checks of its gossip keys and its token.
 func (l *Leader) removePredecessor(ctx context.Context, r JoinRequest) error {
 	if err := cmp.Or(l.checkKeys(r), l.checkToken(r)); err != nil {
 		return err
@@ -113,8 +115,8 @@ func (l *Leader) removePredecessor(ctx context.Context, r JoinRequest) error {
 	return err
 }
 
-// origin describes a join for the history: the node, its address, its token and the requester. The requester is an
-// unverified claim of a non-member, so it comes last, and only if it is short and printable.
+// origin describes a join for the change history: the node's address, id and token, and the user who requested it. The
+// user's name comes unverified from a non-member, so it goes last, and is omitted unless it is short and printable.
 func (r JoinRequest) origin(view *fsm.View) string {
 	const maxRequesterBytes = 200
 	from := "peer " + r.Address + " node:" + r.ID
@@ -157,7 +159,8 @@ func (l *Leader) checkToken(r JoinRequest) error {
 		return rpc.Refuse(rpc.CodeToken, "cluster %s does not know this join token; "+
 			"a token is valid once, for one node, in the cluster that issued it", l.Cluster)
 	case t.Ended(time.Now()):
-		return rpc.Refuse(rpc.CodeToken, "the join token %s expired %s", t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339))
+		return rpc.Refuse(rpc.CodeToken, "the join token %s expired %s",
+			t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339))
 	}
 	return nil
 }
@@ -181,8 +184,9 @@ func (l *Leader) checkKeys(r JoinRequest) error {
 		return rpc.Refuse(rpc.CodeKeys, "gossip of cluster %s is not encrypted, and node %s has a gossip key; "+
 			"start it without --gossip-key-file", l.Cluster, r.ID)
 	case len(theirs) == 0:
-		return rpc.Refuse(rpc.CodeKeys, "cluster %s encrypts its gossip, and node %s has no gossip key; %s", l.Cluster, r.ID, useKey)
+		return rpc.Refuse(rpc.CodeKeys, "cluster %s encrypts its gossip, and node %s has no gossip key; %s",
+			l.Cluster, r.ID, useKey)
 	}
-	return rpc.Refuse(rpc.CodeKeys, "node %s has none of the gossip keys of cluster %s, but %s; %s: floe keys list shows theirs",
-		r.ID, l.Cluster, strings.Join(theirs, ", "), useKey)
+	return rpc.Refuse(rpc.CodeKeys, "node %s has none of the gossip keys of cluster %s, only %s; "+
+		"%s: floe keys list shows theirs", r.ID, l.Cluster, strings.Join(theirs, ", "), useKey)
 }

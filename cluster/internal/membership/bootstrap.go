@@ -13,15 +13,15 @@ import (
 	"floe/fsm"
 )
 
-// promise is a new node's commitment to let another node bootstrap the cluster. It is exclusive, is kept in memory
-// only, and keeps the node from bootstrapping a cluster itself.
+// promise is a new node's agreement to let one other node bootstrap the cluster, so that --bootstrap-expect cannot
+// create two clusters. Until it expires, the node gives no other promise and does not bootstrap. It is not stored.
 type promise struct {
-	to         string // the nonce of the process that holds it
+	to         string // the nonce of the process that received the promise
 	until      time.Time
 	collecting bool // this node is collecting promises itself, and gives none
 }
 
-// promiseTTL is longer than a round of collecting takes. A node that needs longer asks again.
+// promiseTTL is how long a promise is valid. It is longer than one call of collectPromises can take.
 const promiseTTL = 10 * time.Second
 
 type promiseRequest struct {
@@ -33,7 +33,7 @@ type promiseReply struct {
 	Given bool `json:"given"`
 }
 
-// ServePromise gives a promise to a new node with a smaller id, unless another process holds one.
+// ServePromise gives this node's promise to a new node with a smaller id, unless it has promised another process.
 func (j *Joiner) ServePromise(_ context.Context, _ string, r promiseRequest) (promiseReply, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -46,7 +46,8 @@ func (j *Joiner) ServePromise(_ context.Context, _ string, r promiseRequest) (pr
 	return promiseReply{Given: true}, nil
 }
 
-// setCollecting starts or stops collecting promises. It refuses to start while this node's own promise holds.
+// setCollecting records whether this node is collecting promises. It returns false, and does not start, while a promise
+// that this node gave is still valid.
 func (j *Joiner) setCollecting(on bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -101,7 +102,8 @@ func (j *Joiner) collectPromises(ctx context.Context, others map[string]discover
 	defer cancel()
 	given := 0
 	for _, h := range others {
-		reply, err := rpc.Invoke[promiseReply](ctx, j.CallAddress, h.Address, "cluster.promise", promiseRequest{j.ID, j.Nonce})
+		request := promiseRequest{j.ID, j.Nonce}
+		reply, err := rpc.Invoke[promiseReply](ctx, j.CallAddress, h.Address, "cluster.promise", request)
 		if err == nil && reply.Given {
 			given++
 		}
@@ -113,7 +115,7 @@ func (j *Joiner) collectPromises(ctx context.Context, others map[string]discover
 func (j *Joiner) bootstrap() error {
 	cluster := lifecycle.NewUUID()
 	j.Problems.Set("join", "")
-	j.Log.Info("founding a cluster", "cluster", cluster)
+	j.Log.Info("bootstrapping a new cluster", "cluster", cluster)
 	return j.Life.Bootstrap(cluster)
 }
 
@@ -133,8 +135,8 @@ func (j *Joiner) InitCommand() fsm.Init {
 	return op
 }
 
-// PinsVersion reports whether the cluster version must not rise yet, because one of the nodes that bootstrapped with
-// this one, perhaps with an older binary, has still to join. Once it has returned false it always does.
+// PinsVersion reports whether the cluster version must not be raised yet. That is the case until all the nodes that
+// --bootstrap-expect waits for have joined, because one of them may run an older release. Once false, it stays false.
 func (j *Joiner) PinsVersion(members int) bool {
 	if members >= j.BootstrapExpect {
 		j.initialVersion.Store(0)
@@ -142,8 +144,8 @@ func (j *Joiner) PinsVersion(members int) bool {
 	return j.initialVersion.Load() != 0
 }
 
-// CheckBootstrapped returns an error until the cluster first has the voters that --bootstrap-expect asked for. Before
-// that, one disk may hold the only copy.
+// CheckBootstrapped returns an error until the cluster has reached the number of voters given by --bootstrap-expect. A
+// change made earlier might be stored on only one disk.
 func CheckBootstrapped(view *fsm.View) error {
 	if view.ExpectedVoters == 0 {
 		return nil

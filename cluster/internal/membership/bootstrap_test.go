@@ -30,15 +30,15 @@ func TestPromisesAreExclusive(t *testing.T) {
 			return r.Given
 		}
 		if ask("n7", "7") {
-			t.Error("promised to a larger id")
+			t.Error("the node gave its promise to a node with a larger id")
 		}
 		for range 2 {
 			if !ask("n2", "2") {
-				t.Error("no promise, or none again for the same")
+				t.Error("the node refused its promise, or refused to repeat it to the same process")
 			}
 		}
 		if ask("n1", "1") || n.setCollecting(true) {
-			t.Error("promised twice")
+			t.Error("the node gave two promises at once")
 		}
 		time.Sleep(promiseTTL + time.Second)
 		if !n.setCollecting(true) || ask("n1", "1") {
@@ -47,7 +47,7 @@ func TestPromisesAreExclusive(t *testing.T) {
 		n.setCollecting(false)
 		n.Life = lifeIn(logstore.Member)
 		if ask("n1", "1") {
-			t.Error("a member promised")
+			t.Error("a member gave a promise")
 		}
 	})
 }
@@ -64,7 +64,7 @@ func TestBootstrapNeedsAllPromises(t *testing.T) {
 	}
 }
 
-func TestOlderReleasesGetOnlyWhatTheySupport(t *testing.T) {
+func TestBootstrapAndJoinRespectTheVersionOfOlderReleases(t *testing.T) {
 	for version := uint32(2); version <= fsm.ProgramVersion; version++ {
 		j := &Joiner{Life: lifeIn(logstore.Joining), Settings: Settings{BootstrapExpect: 3, Instance: "i"}}
 		j.initialVersion.Store(version)

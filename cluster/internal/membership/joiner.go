@@ -35,8 +35,8 @@ type Settings struct {
 	JoinToken, Program, Instance  string
 }
 
-// JoinRequest asks a cluster to admit a node. With incarnation 0 it changes nothing: the leader only checks the
-// conditions and issues an incarnation.
+// JoinRequest asks a cluster to admit a node. A join takes two requests. The first has incarnation 0 and changes
+// nothing: the leader only checks it and issues an incarnation. The second carries that incarnation and adds the node.
 type JoinRequest struct {
 	ID          string `json:"id"`
 	Nonce       string `json:"nonce"`
@@ -71,7 +71,7 @@ type JoinReply struct {
 	Addresses   map[string]string `json:"addresses"`
 }
 
-// Joiner takes a node that is in no cluster into one. Set the exported fields before the first use.
+// Joiner makes a node bootstrap or join a cluster. Set the exported fields before the first use.
 type Joiner struct {
 	lifecycle.Process
 	Settings
@@ -83,31 +83,32 @@ type Joiner struct {
 	CallAddress rpc.CallFunc
 	// Wipe deletes the node's Raft data and empties its state.
 	Wipe func() error
-	// Orders carries requests from Enter to Begin or Idle. It must be unbuffered.
-	Orders chan Order
+	// Acceptances carries a cluster's acceptance from Enter to Begin or Idle. It must be unbuffered.
+	Acceptances chan Acceptance
 
 	token, requester atomic.Pointer[string]
-	// sawCluster is set, with Rejoin, once the join list has led to a cluster. The node then never bootstraps one.
+	// sawCluster is set, if Rejoin is, once a node in the join list has reported a cluster. This node then never
+	// bootstraps one.
 	sawCluster atomic.Bool
-	// initialVersion is the newest cluster version that all nodes support with which this process bootstraps. It is 0
-	// otherwise, and once they have all joined.
+	// initialVersion is set while this process bootstraps a cluster with other nodes. It is the newest cluster version
+	// that all of them support, and is reset to 0 once they have all joined.
 	initialVersion atomic.Uint32
 
 	mu      sync.Mutex
 	promise promise
 }
 
-// Order tells the node's main goroutine to enter a cluster that has accepted the node.
-type Order struct {
-	accepted JoinReply
-	done     chan error
+// Acceptance tells the node's main goroutine to enter a cluster that has accepted the node.
+type Acceptance struct {
+	reply JoinReply
+	done  chan error
 }
 
 // UseToken replaces Settings.JoinToken.
 func (j *Joiner) UseToken(token string) { j.token.Store(&token) }
 
-// Begin takes a new node into a cluster of its own, or that of the join list. It returns once the node is no longer
-// new, or ctx is done.
+// Begin makes a new node bootstrap a cluster, or join the one that its join list leads to. It returns once the node has
+// left the state New, or ctx is done.
 func (j *Joiner) Begin(ctx context.Context) error {
 	if len(j.Join) == 0 {
 		return j.bootstrap()
@@ -118,8 +119,8 @@ func (j *Joiner) Begin(ctx context.Context) error {
 			return err
 		}
 		select {
-		case order := <-j.Orders:
-			order.done <- j.accept(order.accepted)
+		case acceptance := <-j.Acceptances:
+			acceptance.done <- j.accept(acceptance.reply)
 			return nil
 		case <-time.After(backoff.Next()):
 		case <-ctx.Done():
@@ -176,8 +177,8 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 	return j.tryBootstrap(ctx, hellos)
 }
 
-// Idle runs while the node has left or is removed. It returns after an Order, or when it is time for the next attempt
-// to rejoin the node's former cluster.
+// Idle waits while the node is in the state Left or Removed. It returns once a cluster has accepted the node or, with
+// --rejoin, when it is time for the next attempt to rejoin.
 func (j *Joiner) Idle(ctx context.Context) error {
 	var retry <-chan time.Time
 	if j.Life.MayRejoin() {
@@ -189,9 +190,9 @@ func (j *Joiner) Idle(ctx context.Context) error {
 		retry = time.After(discovery.MaxInterval)
 	}
 	select {
-	case order := <-j.Orders:
-		err := j.accept(order.accepted)
-		order.done <- err
+	case acceptance := <-j.Acceptances:
+		err := j.accept(acceptance.reply)
+		acceptance.done <- err
 		return err
 	case err := <-j.Life.Failed():
 		return err
@@ -201,22 +202,25 @@ func (j *Joiner) Idle(ctx context.Context) error {
 	return nil
 }
 
-// Apply asks the cluster at address whether it would admit this node, on behalf of a user. It changes nothing.
+// Apply asks the cluster at address whether it would admit this node, on behalf of a user. It changes nothing; pass the
+// reply to Enter to join.
 func (j *Joiner) Apply(ctx context.Context, address, requester string) (JoinReply, error) {
 	j.requester.Store(&requester)
 	accepted, err := j.request(ctx, address, 0, "")
 	if rpc.CodeOf(err) == rpc.CodeDuplicate {
-		err = rpc.Refuse(rpc.CodeDuplicate, "%v; if it is permanently gone, run `floe remove %s --force` there first", err, j.ID)
+		err = rpc.Refuse(rpc.CodeDuplicate, "%v; if it is permanently gone, run `floe remove %s --force` there first",
+			err, j.ID)
 	}
 	return accepted, err
 }
 
-// Enter waits until Begin or Idle has acted on the result of Apply.
+// Enter hands the reply from Apply to Begin or Idle, whichever is running, and waits until the node is in the state
+// Joining.
 func (j *Joiner) Enter(ctx context.Context, accepted JoinReply) error {
-	order := Order{accepted, make(chan error, 1)}
+	acceptance := Acceptance{accepted, make(chan error, 1)}
 	select {
-	case j.Orders <- order:
-		return <-order.done
+	case j.Acceptances <- acceptance:
+		return <-acceptance.done
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -238,7 +242,7 @@ func (j *Joiner) accept(r JoinReply) error {
 	return j.Life.Accept(r.Cluster, r.Incarnation)
 }
 
-// Enrol repeats the join request, with the issued incarnation, until the node leaves the state Joining.
+// Enrol sends the second JoinRequest, which carries the issued incarnation, until the node leaves the state Joining.
 func (j *Joiner) Enrol(ctx context.Context) {
 	defer j.Problems.Set("join", "") // a request may fail after the node has become a member
 	backoff := wake.Backoff{Min: discovery.MinInterval, Max: discovery.MaxInterval}
@@ -297,22 +301,23 @@ func (j *Joiner) request(ctx context.Context, address string, incarnation uint64
 	reply, err := rpc.Invoke[JoinReply](ctx, j.CallAddress, address, "cluster.join", r)
 	if rpc.CodeOf(err) == rpc.CodeKeys {
 		if _, readErr := logstore.ReadKeys(j.Dir); readErr == nil {
-			err = rpc.Refuse(rpc.CodeKeys, "%v. The keys in gossip-keys.json of %s override the flag: remove that file first",
-				err, j.Dir)
+			err = rpc.Refuse(rpc.CodeKeys, "%v. The keys in gossip-keys.json of %s override the flag: "+
+				"remove that file first", err, j.Dir)
 		}
 	}
 	return reply, err
 }
 
-// quietAttempts is how many attempts, about 3 s, a new node makes before it reports a problem, provided that the nodes
-// of its join list respond or are just starting.
+// quietAttempts is how many attempts (about 3 s) a new node makes to join before it reports a problem. It reports one
+// at once if a node in its join list neither responds nor is starting.
 const quietAttempts = 7
 
-// DescribeWait explains why a new node is in no cluster yet and what to do, or returns "" while that is to be expected.
+// DescribeWait explains why a new node is in no cluster yet and what to do. It returns "" during a normal, brief wait.
 func (j *Joiner) DescribeWait(probes []discovery.Probe, attempt int) string {
 	if len(probes) == 0 {
 		return fmt.Sprintf("in no cluster yet: the join list names only this node itself (%s); restart it with "+
-			"--join HOST:PORT of another node, or without --join to bootstrap a new cluster", strings.Join(j.Join, ", "))
+			"--join HOST:PORT of another node, or without --join to bootstrap a new cluster",
+			strings.Join(j.Join, ", "))
 	}
 	var failed []string
 	for _, p := range probes {
@@ -334,9 +339,10 @@ func (j *Joiner) DescribeWait(probes []discovery.Probe, attempt int) string {
 	case j.Rejoin && expect > 0 && len(hellos)+1 >= expect && len(failed) > 0:
 		text += "; with --rejoin, every --join address must answer before a cluster is bootstrapped"
 	case expect > 0:
-		text += fmt.Sprintf("; here so far: %d of the %d nodes that --bootstrap-expect waits for", len(hellos)+1, expect)
+		text += fmt.Sprintf("; found so far: %d of the %d nodes that --bootstrap-expect waits for",
+			len(hellos)+1, expect)
 	case len(hellos) > 0:
-		text += fmt.Sprintf("; %d of the nodes named answered, none is in a cluster", len(hellos))
+		text += fmt.Sprintf("; %d of the --join nodes responded, but none is in a cluster", len(hellos))
 	}
 	for _, h := range hellos {
 		if h.Expect != 0 && expect != 0 && h.Expect != expect {

@@ -19,10 +19,10 @@ func TestStartingPeerIsNotAProblemAtFirst(t *testing.T) {
 	all := []discovery.Probe{{Address: address, Err: err}, {Address: "h:1"}}
 	n := &Joiner{Settings: Settings{BootstrapExpect: 4}}
 	if got := n.DescribeWait(all, 1); got != "" {
-		t.Errorf("at first: %s", got)
+		t.Errorf("DescribeWait at first = %q, want none", got)
 	}
-	want := "no answer from " + address + " (it is starting or stopping); here so far: 2 of the 4 nodes"
+	want := "no answer from " + address + " (it is starting or stopping); found so far: 2 of the 4 nodes"
 	if got := n.DescribeWait(all, quietAttempts); !strings.Contains(got, want) {
-		t.Errorf("later: %q, want %q", got, want)
+		t.Errorf("DescribeWait later = %q, want %q", got, want)
 	}
 }

@@ -82,8 +82,8 @@ func (l *Leader) tryLock() bool {
 
 func (l *Leader) unlock() { <-l.Changing }
 
-// Maintain fences voters, promotes joiners and raises the cluster version. It reports whether work is left. pinsVersion
-// is [Joiner.PinsVersion].
+// Maintain does one round of membership upkeep: it records the voters' incarnations, promotes joining nodes and raises
+// the cluster version. It reports whether work is left. The pinsVersion parameter is [Joiner.PinsVersion].
 func (l *Leader) Maintain(ctx context.Context, view *fsm.View, pinsVersion func(members int) bool) (more bool) {
 	unfenced := l.fenceVoters(ctx, view)
 	joiners := l.promoteJoiners(ctx, view)
@@ -102,8 +102,9 @@ func raftAddress(view *fsm.View, m fsm.Member) raft.ServerAddress {
 	return raftnet.MemberAddress(m.ID, m.Incarnation)
 }
 
-// fenceVoters adds the incarnation to each voter's address that lacks it: after an upgrade, and for the first node of a
-// new or recovered cluster once a second one has joined. It reports whether any is left.
+// fenceVoters adds the incarnation to each voter's Raft address that lacks one, so that a later node with the same id
+// cannot act as that voter. Such addresses exist after an upgrade, and for the first node of a new or recovered
+// cluster. It waits until the cluster has two nodes, and reports whether work is left.
 func (l *Leader) fenceVoters(ctx context.Context, view *fsm.View) (more bool) {
 	if !l.tryLock() {
 		return true
@@ -130,7 +131,7 @@ func (l *Leader) fenceVoters(ctx context.Context, view *fsm.View) (more bool) {
 	return more
 }
 
-// promoteJoiners makes voters of the joiners that have caught up, and reports whether there were any joiners.
+// promoteJoiners promotes the joining nodes that have caught up to voters. It reports whether any node was joining.
 func (l *Leader) promoteJoiners(ctx context.Context, view *fsm.View) (joiners bool) {
 	problem := ""
 	defer func() { l.Problems.Set("promotion", problem) }()
@@ -153,9 +154,9 @@ func (l *Leader) promoteJoiners(ctx context.Context, view *fsm.View) (joiners bo
 	return joiners
 }
 
-// votersBlockingPromotion returns the unresponsive voters if they are so many that, with one more voter, the quorum
-// would depend on the newcomer. Nodes that join and die one after another could otherwise destroy the quorum. A single
-// dead voter never blocks, so that its replacement can join before it is removed.
+// votersBlockingPromotion returns the unresponsive voters if there are so many that, after a promotion, the cluster
+// would need the new voter for a quorum. Without this check, nodes that join and die one after another could destroy
+// the quorum. A single dead voter never blocks a promotion, so that a replacement can join before it is removed.
 func (l *Leader) votersBlockingPromotion() (dead []string) {
 	voters := l.Raft.Servers().Voters()
 	for _, id := range voters {
@@ -169,7 +170,7 @@ func (l *Leader) votersBlockingPromotion() (dead []string) {
 	return dead
 }
 
-// maxPromotionLag is how many entries a joiner may lack when it is promoted. Under load it never has the last one.
+// maxPromotionLag is how many entries a joining node may lack when it is promoted. Under load, its lag never reaches 0.
 const maxPromotionLag = 64
 
 // promote makes a joiner a voter if it has caught up and is still a member. The caller holds the lock.

@@ -17,7 +17,7 @@ import (
 	"floe/fsm"
 )
 
-// fakeCluster is the Raft instance and the peers of a leader n1. The nodes in down do not respond.
+// fakeCluster implements Raft and Peers for the leader n1. The nodes in its down field do not respond.
 type fakeCluster struct {
 	Raft
 	Followers
@@ -79,7 +79,7 @@ func TestKeyProofCannotBeReusedByAnotherNode(t *testing.T) {
 	load := func(key string) *gossip.Ring {
 		ring, err := gossip.LoadRing("n", t.TempDir(), []byte(key), nil)
 		if err == nil {
-			err = ring.Change(gossip.KeyOrder{Do: "add", Key: []byte("fedcba9876543210")})
+			err = ring.Change(gossip.KeyRequest{Action: "add", Key: []byte("fedcba9876543210")})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -90,7 +90,7 @@ func TestKeyProofCannotBeReusedByAnotherNode(t *testing.T) {
 	r := JoinRequest{ID: "n4", Nonce: "4", Address: "h:4"}
 	r.Keys = load("another secret..").Proofs(r.claim())
 	if err := n.checkKeys(r); err != nil {
-		t.Errorf("one of two keys: %v", err)
+		t.Errorf("checkKeys with one shared key = %v, want nil", err)
 	}
 	for what, change := range map[string]func(*JoinRequest){
 		"another id": func(r *JoinRequest) { r.ID = "n5" }, "another address": func(r *JoinRequest) { r.Address = "h:5" },

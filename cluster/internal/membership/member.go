@@ -51,7 +51,7 @@ func (m *Member) ServeJoin(ctx context.Context, caller string, r JoinRequest) (J
 	case r.Cluster != "" && r.Cluster != id.ClusterID:
 		return JoinReply{}, rpc.Refuse(rpc.CodeOtherCluster, "this is cluster %s, not %s", id.ClusterID, r.Cluster)
 	case !lifecycle.ValidID(r.ID) || discovery.CheckAddress(r.Address) != nil:
-		return JoinReply{}, rpc.Refuse(rpc.CodeInvalid, "join of node %q at %q", r.ID, r.Address)
+		return JoinReply{}, rpc.Refuse(rpc.CodeInvalid, "invalid id or address in the join request of node %q at %q", r.ID, r.Address)
 	}
 	if l := m.leading(); l != nil {
 		return l.admit(ctx, r)
@@ -80,11 +80,12 @@ func (m *Member) ServeTransfer(ctx context.Context, caller string, r transferReq
 	if l == nil {
 		return struct{}{}, rpc.ErrNotLeader
 	}
-	m.Log.Info("leadership transfer requested", "to", cmp.Or(r.ID, "another node"), "from", cmp.Or(r.From, "node "+caller))
+	m.Log.Info("leadership transfer requested",
+		"to", cmp.Or(r.ID, "another node"), "from", cmp.Or(r.From, "node "+caller))
 	return struct{}{}, l.transfer(ctx, r.ID)
 }
 
-// Leave has the leader remove this node, and moves to the state Left.
+// Leave asks the leader to remove this node, and then moves to the state Left.
 func (m *Member) Leave(ctx context.Context, from string) error {
 	end, err := m.Life.BeginLeave()
 	if err != nil {
@@ -101,7 +102,7 @@ func (m *Member) Leave(ctx context.Context, from string) error {
 	return nil
 }
 
-// Remove has the leader remove a node, and retries if the leader changes.
+// Remove asks the leader to remove a node, and retries if the leader changes.
 func (m *Member) Remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
@@ -135,8 +136,8 @@ func (m *Member) Remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 	}
 }
 
-// removeAt sends r to a leader, and cancels the call if the leader changes. It does not cancel the removal of this node
-// itself, which may lose its leader before the reply arrives.
+// removeAt sends r to a leader, and cancels the call if the leader changes. The exception is a request to remove this
+// node: once removed, the node may lose contact with the leader before the reply arrives.
 func (m *Member) removeAt(ctx context.Context, leader string, r RemoveRequest) (Removal, error) {
 	if r.ID != m.ID && leader != m.ID {
 		during, cancel := m.Leaders.During(ctx, leader)
@@ -146,7 +147,8 @@ func (m *Member) removeAt(ctx context.Context, leader string, r RemoveRequest) (
 	return rpc.Invoke[Removal](ctx, m.Call, leader, "cluster.remove", r)
 }
 
-// Transfer has the leader pass leadership to the node id, or to any if id is "", and waits for the new leader.
+// Transfer asks the leader to pass leadership to the node with the given id, or to the best voter if id is "". It then
+// waits for the new leader.
 func (m *Member) Transfer(ctx context.Context, id, from string) error {
 	ctx, cancel := context.WithTimeout(ctx, TransferTimeout)
 	defer cancel()
@@ -183,8 +185,8 @@ func (m *Member) requestTransfer(ctx context.Context, r transferRequest) (string
 	}
 }
 
-// AwaitAgreement waits for up to 2 s until all responsive nodes name the same leader, so that a user's next command
-// finds one on any node.
+// AwaitAgreement waits for up to 2 s until all responsive nodes report the same leader, so that the user's next command
+// finds a leader on whichever node it is sent to.
 func (m *Member) AwaitAgreement(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -207,7 +209,7 @@ type belongsRequest struct {
 	Forwarded   bool   `json:"forwarded,omitempty"`
 }
 
-// outlivedRequest is a belongsRequest to a later generation of the sender's cluster.
+// outlivedRequest is like belongsRequest, but is sent to a cluster that was recovered from the sender's cluster.
 type outlivedRequest struct {
 	Cluster     string `json:"group"`
 	ID          string `json:"id"`
@@ -218,7 +220,8 @@ type belongsReply struct {
 	Member bool `json:"member"`
 }
 
-// ServeBelongs responds after confirming this node's leadership with a quorum, or forwards the request to the leader.
+// ServeBelongs reports whether a node is still a member. The leader responds after a quorum has confirmed its
+// leadership, and any other node forwards the request to the leader.
 func (m *Member) ServeBelongs(ctx context.Context, _ string, r belongsRequest) (belongsReply, error) {
 	running, l := m.Running()
 	if running == nil {
@@ -241,7 +244,7 @@ func (m *Member) ServeBelongs(ctx context.Context, _ string, r belongsRequest) (
 	return belongsReply{Member: listed && (!known || member.Incarnation <= r.Incarnation)}, nil
 }
 
-// ServeOutlived is ServeBelongs for a node of an earlier generation of this cluster.
+// ServeOutlived is like ServeBelongs, for a caller that still belongs to this cluster as it was before a recovery.
 func (m *Member) ServeOutlived(ctx context.Context, from string, r outlivedRequest) (belongsReply, error) {
 	if ours := m.Life.Cluster(); !lifecycle.RecoveredFrom(r.Cluster, ours) {
 		return belongsReply{}, rpc.Refuse(rpc.CodeOtherCluster, "this is cluster %s, not %s", ours, r.Cluster)
@@ -249,8 +252,8 @@ func (m *Member) ServeOutlived(ctx context.Context, from string, r outlivedReque
 	return m.ServeBelongs(ctx, from, belongsRequest{ID: r.ID, Incarnation: r.Incarnation})
 }
 
-// CheckRemoved asks other members whether this node is still one. If a leader denies it, CheckRemoved moves to the
-// state Removed and calls stopRaft, because a removed node must never campaign.
+// CheckRemoved asks other nodes whether this node is still a member. If the leader replies that it is not, CheckRemoved
+// moves to the state Removed and calls stopRaft, because a removed node must never start an election.
 func (m *Member) CheckRemoved(ctx context.Context, stopRaft func()) {
 	if !m.Life.State().IsMember() {
 		return
@@ -258,7 +261,7 @@ func (m *Member) CheckRemoved(ctx context.Context, stopRaft func()) {
 	ctx, cancel := context.WithTimeout(ctx, m.PollTimeout)
 	defer cancel()
 	request := belongsRequest{ID: m.ID, Incarnation: m.Life.Incarnation()}
-	// Nodes of the join list are in the address book once they have responded to a hello.
+	// The join list is not needed here, because its nodes are in the address book once they have responded to a hello.
 	denials := rpc.Parallel(m.Peers.SearchTargets(nil), func(address string) bool {
 		reply, err := rpc.Invoke[belongsReply](ctx, m.CallAddress, address, "cluster.belongs", request)
 		if err == nil {
@@ -271,8 +274,8 @@ func (m *Member) CheckRemoved(ctx context.Context, stopRaft func()) {
 	}
 }
 
-// CheckRecovered treats this node as removed if the hellos show that its cluster was recovered without it. The old
-// generation must not keep running beside the new one.
+// CheckRecovered treats this node as removed if the hellos show that floe recover has rebuilt its cluster without it.
+// The old cluster must not keep running beside the recovered one.
 func (m *Member) CheckRecovered(ctx context.Context, hellos []discovery.Hello, stopRaft func()) {
 	request := outlivedRequest{m.Life.Cluster(), m.ID, m.Life.Incarnation()}
 	for _, h := range hellos {
@@ -280,9 +283,10 @@ func (m *Member) CheckRecovered(ctx context.Context, hellos []discovery.Hello, s
 			continue
 		}
 		reply, err := rpc.Invoke[belongsReply](ctx, m.CallAddress, h.Address, "cluster.outlived", request)
-		if err != nil || reply.Member { // the new generation has no leader yet, or expects this node
-			m.Problems.Set("recovered", fmt.Sprintf("the cluster was recovered, as the node at %s shows, and this node was "+
-				"not: stop it; if it is one of the --members there, run the same floe recover on %s", h.Address, m.Dir))
+		if err != nil || reply.Member { // the recovered cluster has no leader yet, or lists this node
+			m.Problems.Set("recovered", fmt.Sprintf("the node at %s reports that the cluster was recovered, "+
+				"but this node was not: stop it; if it is one of the --members there, run the same floe recover on %s",
+				h.Address, m.Dir))
 			continue
 		}
 		m.Log.Warn("the cluster was recovered without this node", "seen at", h.Address, "group", h.Cluster)

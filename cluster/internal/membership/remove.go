@@ -22,7 +22,7 @@ type RemoveRequest struct {
 	Leave bool   `json:"leave,omitempty"` // the node itself is the caller
 	From  string `json:"from,omitempty"`
 
-	replace bool // makes way for a new node with the same id; see checkReplaceable
+	replace bool // a new node with the same id is waiting to join; see checkReplaceable
 }
 
 // Removal is the reply to a RemoveRequest. See cluster.Removal.
@@ -40,11 +40,11 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 		if _, known := l.View().Member(r.ID); !known {
 			return Removal{}, unknownNode(r.ID)
 		}
-		_, err := l.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From) // only its record is left
+		_, err := l.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From) // Raft has removed it, but the state still lists it
 		return Removal{}, err
 	}
-	// Without the lock, a voter that one removal counts on could be removed by another, and a late promotion would add
-	// the removed node again.
+	// Without the lock, two concurrent removals could each count the other's node toward the remaining quorum, and a
+	// concurrent promotion could add the removed node again.
 	if err := l.lock(ctx); err != nil {
 		return Removal{}, err
 	}
@@ -101,8 +101,9 @@ func (l *Leader) pollQuorum(ctx context.Context, r RemoveRequest) (live map[stri
 	}
 }
 
-// checkQuorum refuses a removal that leaves no live majority. Force does not override this: the remaining voters could
-// not commit the change, and one of them that was down when another joined might never vote for it.
+// checkQuorum refuses a removal after which no majority of the voters would be reachable. Force does not override this,
+// because the remaining voters could not commit the change. Waiting for the missing voters may not help either: a voter
+// that was down while another node joined may never vote for that node.
 func (l *Leader) checkQuorum(r RemoveRequest, live map[string]discovery.Hello) error {
 	voters, alive := l.Raft.Servers().Without(r.ID).Voters(), 0
 	for _, id := range voters {
@@ -121,8 +122,9 @@ func (l *Leader) checkQuorum(r RemoveRequest, live map[string]discovery.Hello) e
 	if r.Force {
 		alternative = "see floe recover if they are permanently lost"
 	}
-	return rpc.Refuse(rpc.CodeQuorum, "without node %s the cluster would have %d voters, %d of them reachable, and needs %d: "+
-		"it would lose quorum; bring nodes back first, or %s", r.ID, len(voters), alive, needed, alternative)
+	return rpc.Refuse(rpc.CodeQuorum, "without node %s the cluster would have %d voters, %d of them reachable, "+
+		"and needs %d: it would lose quorum; bring nodes back first, or %s",
+		r.ID, len(voters), alive, needed, alternative)
 }
 
 // checkReplaceable refuses to replace a member that still responds, or whose removal would leave no majority of healthy
@@ -138,9 +140,9 @@ func (l *Leader) checkReplaceable(r RemoveRequest, live map[string]discovery.Hel
 	return l.checkQuorum(r, healthy)
 }
 
-// AutoRemove removes nodes that have been unresponsive for the duration after, but keeps minVoters voters, until ctx is
-// done. A new leader starts counting again, so that a node that was itself cut off does not blame the others. The
-// quorum check of any removal applies.
+// AutoRemove removes nodes that have been unresponsive for longer than the after parameter, until ctx is done. It keeps
+// at least minVoters voters, and checks the quorum like any removal. A new leader restarts the timers, because it may
+// have been the one that was cut off.
 func (l *Leader) AutoRemove(ctx context.Context, after time.Duration, minVoters int, roleChanged *wake.Broadcast) {
 	heard := map[string]time.Time{}
 	for after > 0 && wake.After(ctx, min(after/4, time.Second)) {
@@ -155,7 +157,8 @@ func (l *Leader) AutoRemove(ctx context.Context, after time.Duration, minVoters 
 		for _, s := range servers {
 			if _, online := live[s.ID]; online || l.Followers.Follows(s.ID) || heard[s.ID].IsZero() {
 				heard[s.ID] = now
-			} else if down := now.Sub(heard[s.ID]); down >= after && (!s.Voter || len(l.Raft.Servers().Voters()) > minVoters) {
+			} else if down := now.Sub(heard[s.ID]); down >= after &&
+				(!s.Voter || len(l.Raft.Servers().Voters()) > minVoters) {
 				l.removeUnresponsive(ctx, s.ID, down)
 				break // the next round uses the new configuration
 			}
@@ -167,7 +170,8 @@ func (l *Leader) removeUnresponsive(ctx context.Context, id string, down time.Du
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
 	l.Log.Warn("removing an unreachable node", "node", id, "silent", down.Round(time.Second))
-	if _, err := l.remove(ctx, RemoveRequest{ID: id, From: "node " + l.ID + " by itself, as " + id + " was silent"}); err != nil {
+	request := RemoveRequest{ID: id, From: "node " + l.ID + " by itself, as " + id + " was silent"}
+	if _, err := l.remove(ctx, request); err != nil {
 		l.Log.Warn("cannot remove the unreachable node", "node", id, "error", err)
 	}
 }

@@ -17,8 +17,8 @@ const (
 	TransferTimeout = 10 * time.Second
 	// maxTransferLag is how many entries a requested successor may lack.
 	maxTransferLag = 1024
-	// transferAttempts is more than one because Raft gives up after an election timeout, which is short on a busy
-	// machine.
+	// transferAttempts is how often a transfer is tried. Raft abandons an attempt after one election timeout, which can
+	// be too short on a busy machine.
 	transferAttempts = 3
 )
 
@@ -58,7 +58,7 @@ func (l *Leader) TransferToBest(ctx context.Context) error {
 	return l.transferTo(ctx, best.ID)
 }
 
-// Yield passes leadership on if another voter has disk space and has not halted.
+// Yield transfers leadership if another voter has disk space and its state machine has not halted.
 func (l *Leader) Yield(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.PollTimeout+2*l.Election)
 	defer cancel()
@@ -71,9 +71,9 @@ func (l *Leader) Yield(ctx context.Context) {
 	}
 }
 
-// transferTo waits before each attempt until the successor has caught up. A node that accepts no entries, for example
-// with a full disk, must not be tried twice: Raft v1.8.0 (leadershipTransfer) would block forever on that node's busy
-// replication goroutine, and reject all changes meanwhile.
+// transferTo transfers leadership to a node, and waits before each attempt until that node has caught up. The wait is
+// essential for a node that accepts no entries, for example because its disk is full. In a second attempt, Raft v1.8.0
+// (leadershipTransfer) would block forever on that node's replication goroutine, and reject all changes.
 func (l *Leader) transferTo(ctx context.Context, id string) (err error) {
 	for range transferAttempts {
 		if err := l.awaitCaughtUp(ctx, id); err != nil {
@@ -93,8 +93,8 @@ func (l *Leader) transferTo(ctx context.Context, id string) (err error) {
 	return rpc.Refuse(rpc.CodeUnchanged, "leadership stays with %s: %v", l.ID, err)
 }
 
-// awaitCaughtUp waits until a node has applied all that this node has applied so far. After a failed attempt,
-// replication must also have made progress since: it stands still while this node's own disk hangs.
+// awaitCaughtUp waits until a node has reached this node's current applied index. After a failed transfer, it also
+// waits until replication to that node has made progress, because replication stalls while the leader's disk hangs.
 func (l *Leader) awaitCaughtUp(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, transferAttempts*l.Election)
 	defer cancel()
@@ -107,16 +107,19 @@ func (l *Leader) awaitCaughtUp(ctx context.Context, id string) error {
 		if h.Halted {
 			return rpc.Refuse(rpc.CodeLagging, "node %s stopped applying entries and cannot lead", id)
 		}
-		if failed := l.transferFailed.Load(); applied >= index && (failed == nil || l.Followers.ReplicatedAfter(id, *failed)) {
+		failed := l.transferFailed.Load()
+		if applied >= index && (failed == nil || l.Followers.ReplicatedAfter(id, *failed)) {
 			break
 		}
 		if wake.After(ctx, 10*time.Millisecond) {
 			continue
 		}
 		if applied >= index {
-			return rpc.Refuse(rpc.CodeUnchanged, "leadership stays with %s: replication to node %s makes no progress", l.ID, id)
+			return rpc.Refuse(rpc.CodeUnchanged, "leadership stays with %s: replication to node %s makes no progress",
+				l.ID, id)
 		}
-		return rpc.Refuse(rpc.CodeLagging, "node %s is %d entries behind, does not catch up, and can't lead now", id, index-applied)
+		return rpc.Refuse(rpc.CodeLagging, "node %s is %d entries behind, does not catch up, and can't lead now",
+			id, index-applied)
 	}
 	return nil
 }

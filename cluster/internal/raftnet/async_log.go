@@ -10,8 +10,8 @@ import (
 	"floe/cluster/wake"
 )
 
-// An append waits for the disk while this much is pending. That limits the memory that a hanging disk costs, and the
-// writes that a free-space check can miss.
+// An append blocks once this many entries or bytes are waiting for the disk. That limits the memory used while a disk
+// hangs, and the amount of data that a free-space check does not see yet.
 const (
 	maxPendingEntries = 512
 	maxPendingBytes   = 1 << 20
@@ -24,7 +24,7 @@ type Store interface {
 }
 
 // AsyncLog lets a leader write entries to its disk while it replicates them, which section 10.2.1 of Ongaro's
-// dissertation shows to be safe. Raft alone needs two consecutive disk writes per commit.
+// dissertation shows to be safe. Without it, each commit waits for the leader's disk and then for a follower's.
 //
 // An append may return before it is durable. Every other write waits for pending appends, so the disk sees all writes
 // in Raft's order. Raft counts the leader's copy as soon as the append returns, so the gate must withhold a follower's
@@ -36,7 +36,7 @@ type AsyncLog struct {
 
 	mu      sync.Mutex
 	pending []*raft.Log // consecutive, and not durable yet
-	err     error       // from a background write; permanent
+	err     error       // the first error of a background write; never cleared
 }
 
 // NewAsyncLog wraps a store. needsFollower is called by Raft's main goroutine. It reports whether this node leads and
@@ -48,14 +48,14 @@ func NewAsyncLog(store Store, needsFollower func() bool) *AsyncLog {
 // StoreLog implements raft.LogStore.
 func (l *AsyncLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs appends entries, in the background if they are a leader's commands. A configuration is written at once,
-// because it may make the leader the only voter.
+// StoreLogs appends entries. A leader's commands are written in the background. A configuration entry is written
+// synchronously, because it may make the leader the only voter, which commits without waiting for a follower.
 func (l *AsyncLog) StoreLogs(entries []*raft.Log) error {
 	if !l.needsFollower() || slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type != raft.LogCommand }) {
 		return l.inOrder(func() error { return l.Store.StoreLogs(entries) })
 	}
 	if l.full() {
-		_ = l.Flush() // its error is l.err
+		_ = l.Flush() // a failure is also in l.err, which is checked below
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,8 +103,8 @@ func (l *AsyncLog) write() {
 	}
 }
 
-// Stored reports whether the entries up to index are durable. If not, it returns the write error, or a channel to wait
-// on.
+// Stored reports whether the entries up to index are durable. If they are not, it also returns the error of a failed
+// write, and a channel that is closed after the next write.
 func (l *AsyncLog) Stored(index uint64) (stored bool, retry <-chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -162,24 +162,21 @@ func (l *AsyncLog) LastIndex() (uint64, error) {
 	return l.Store.LastIndex()
 }
 
-// DeleteRange deletes entries.
 func (l *AsyncLog) DeleteRange(lo, hi uint64) error {
 	return l.inOrder(func() error { return l.Store.DeleteRange(lo, hi) })
 }
 
-// Set stores a value.
 func (l *AsyncLog) Set(key, value []byte) error {
 	return l.inOrder(func() error { return l.Store.Set(key, value) })
 }
 
-// SetUint64 stores a number.
 func (l *AsyncLog) SetUint64(key []byte, value uint64) error {
-	_ = l.Flush() // a failed store refuses this write too, without making Raft panic
+	_ = l.Flush() // after a failed write, the call below fails too, in a way that Raft survives
 	return l.Store.SetUint64(key, value)
 }
 
 // awaitOwnDisk withholds a follower's acknowledgement of r from Raft until the entries are durable on the leader too.
-// Raft sends that follower nothing else meanwhile, so the gate repeats the commit index in its place.
+// Raft sends that follower no other request meanwhile, so the gate periodically sends it the commit index.
 func (g *Gate) awaitOwnDisk(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest) error {
 	n := len(r.Entries)
 	if n == 0 {

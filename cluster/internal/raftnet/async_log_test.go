@@ -93,7 +93,7 @@ func TestPendingEntriesAreLimited(t *testing.T) {
 			for i := uint64(1); i <= fit+1; i++ {
 				l.StoreLog(&raft.Log{Index: i, Data: make([]byte, size)})
 				if waited := time.Since(began) > 0; waited != (i > fit) {
-					t.Errorf("entry %d of %d bytes: waited %t", i, size, waited)
+					t.Errorf("entry %d of %d bytes: StoreLog blocked = %t, want the opposite", i, size, waited)
 				}
 			}
 			l.Flush()
@@ -112,7 +112,7 @@ func TestFailedAppendIsFinal(t *testing.T) {
 		}
 		d.err = nil
 		if err := l.StoreLog(&raft.Log{Index: 2}); err != broken {
-			t.Errorf("the next append: %v", err)
+			t.Errorf("append after a failed write = %v, want that failure", err)
 		}
 	})
 }

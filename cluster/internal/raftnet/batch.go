@@ -11,8 +11,8 @@ const (
 	// BatchBytes limits the entry data of one request; Raft limits only the number of entries. A larger entry is sent
 	// alone.
 	BatchBytes = 512 << 10
-	// reportAfter is how long Send continues with further batches before it reports its progress to Raft, which then
-	// reads the rest from disk again.
+	// reportAfter is how long Send keeps sending batches before it returns its progress to Raft. Returning early has a
+	// cost, because Raft reads the remaining entries from disk again.
 	reportAfter = 500 * time.Millisecond
 )
 
@@ -55,22 +55,22 @@ func (s *Sender) Send(r *raft.AppendEntriesRequest, reply *raft.AppendEntriesRes
 	return nil
 }
 
-// Refused tells the sender that the follower did not store the request that failed.
+// Refused records that the follower rejected the last failed request, so there is no need to check whether it arrived.
 func (s *Sender) Refused() { s.failed.Store(false) }
 
-// sendBatch sends one batch. After a failure or rejection it probes with an empty request first, to avoid sending data
-// in vain.
+// sendBatch sends one batch. After a failure or rejection it first probes with an empty request, to avoid sending
+// entries that the follower already has or would reject.
 func (s *Sender) sendBatch(r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse, exchange Exchange) error {
 	n := len(r.Entries)
 	if n > 0 && s.failed.Load() {
-		// Perhaps only the reply was lost. A follower of an older release would even reject a repeat of the first batch
-		// after a snapshot, because it lacks the preceding entry.
+		// The follower may have stored the batch, with only the reply lost. The probe is also needed for older
+		// releases, which reject a repeat of the first batch after a snapshot because they lack the entry before it.
 		if err := exchange(slice(r, n, n), reply); err != nil || reply.Success {
 			return err
 		}
 	}
 	if n > 0 && s.rejected.Load() && r.PrevLogEntry > 0 {
-		// Raft looks for the matching entry one index at a time.
+		// Raft searches backward for a matching entry one index at a time, so more rejections are likely.
 		if err := exchange(slice(r, 0, 0), reply); err != nil || !reply.Success {
 			return err
 		}

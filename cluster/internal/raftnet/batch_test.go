@@ -54,7 +54,7 @@ func TestBatchesAreLimitedInBytes(t *testing.T) {
 					continue
 				}
 				if next += len(r.Entries); !reply.Success || uint64(next) > f.last {
-					t.Fatalf("success %v up to %d; the follower has %d", reply.Success, next, f.last)
+					t.Fatalf("success = %v up to index %d, but the follower's log ends at %d", reply.Success, next, f.last)
 				}
 			}
 			if !slices.Equal(f.requests, tc.want) {
@@ -64,7 +64,7 @@ func TestBatchesAreLimitedInBytes(t *testing.T) {
 	}
 }
 
-func TestSearchForTheMatchingEntryCarriesNoData(t *testing.T) {
+func TestSenderProbesWithEmptyRequestsAfterARejection(t *testing.T) {
 	f := &follower{last: 5}
 	var s Sender
 	for prev := uint64(8); prev >= 5; prev-- {

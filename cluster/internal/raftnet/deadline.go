@@ -6,10 +6,11 @@ import (
 )
 
 const (
-	// writeStep is how many bytes count as progress.
+	// writeStep is the number of bytes after which the deadline is extended.
 	writeStep = 16 << 10
-	// Written bytes may be buffered in a kernel or a proxy, where their progress is invisible. The deadline allows for
-	// up to maxBuffered of them at slowestRate bytes per second. TCP's own timeouts detect a dead host sooner.
+	// Written bytes may wait in the buffers of a kernel or a proxy, where their progress cannot be observed. So the
+	// deadline includes the time to send up to maxBuffered bytes at slowestRate bytes per second. A dead host is
+	// detected sooner, by TCP's own timeouts.
 	maxBuffered = 8 << 20
 	slowestRate = 32 << 10
 )
@@ -24,7 +25,7 @@ type progressConn struct {
 	buffered int           // how many of its bytes may still be buffered
 }
 
-// SetDeadline begins a request.
+// SetDeadline, which Raft calls at the start of each request, records the request's timeout.
 func (c *progressConn) SetDeadline(t time.Time) error {
 	c.timeout, c.buffered = time.Until(t), 0
 	return c.Conn.SetDeadline(t)

@@ -21,7 +21,7 @@ func TestRequestWithoutProgressTimesOut(t *testing.T) {
 		}
 		_, err := conn.Write(make([]byte, 4<<20))
 		if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || took > 3*time.Second {
-			t.Errorf("after %v: %v", took, err)
+			t.Errorf("Write returned after %v with %v, want a timeout", took, err)
 		}
 	})
 }

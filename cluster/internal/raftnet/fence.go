@@ -8,12 +8,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft knows a member by an id that a later node may reuse. The member's address in Raft's configuration therefore
-// names its incarnation, as "id:incarnation". Every request is sent to the incarnation that the latest configuration
-// names, and any other refuses the connection. See "Incarnations" in ../../DESIGN.md.
+// Raft identifies a member by its id, but a node that joins later may reuse that id. To tell the two apart, a member's
+// address in Raft's configuration is "id:incarnation". Every request is addressed to the incarnation in the latest
+// configuration, and any other incarnation refuses the connection. See "Incarnations" in ../../DESIGN.md.
 
-// MemberAddress returns the address in Raft's configuration of an incarnation of a node. Incarnation 0 gives the bare
-// id, which any incarnation answers to; clusters before version 5 have only those.
+// MemberAddress returns a node's address in Raft's configuration. For incarnation 0 that is the bare id, which matches
+// every incarnation. Clusters before version 5 use only bare ids.
 func MemberAddress(id string, incarnation uint64) raft.ServerAddress {
 	if incarnation == 0 {
 		return raft.ServerAddress(id)
@@ -40,9 +40,9 @@ func (g *Gate) Member(id raft.ServerID) (raft.ServerAddress, bool) {
 	return "", false
 }
 
-// call sends one request; every request of this Raft instance passes here. It fails unless the response comes from the
-// incarnation that the configuration names both before and after the request. fallback is the address to use for a
-// former member, whose response Raft does not count.
+// call sends one request; all outgoing Raft requests go through it. It fails if the configuration changes to another
+// incarnation of the target during the request. The fallback address is used for a node that is no longer a member,
+// whose response Raft does not count.
 func (g *Gate) call(id raft.ServerID, fallback raft.ServerAddress, p pool, send sendFunc) error {
 	asked, member := g.Member(id)
 	if !member {

@@ -29,8 +29,8 @@ func (r *Raft) Await(ctx context.Context, request func() raft.Future) (raft.Futu
 }
 
 // failOnShutdown makes a future return once shutDown is closed. Raft v1.8.0 never completes some futures that are
-// queued when it stops (verifications, transfers, entries not yet applied). It leaves the field that would help unset,
-// and does not export its type.
+// queued when it stops (verifications, transfers, entries not yet applied). Futures have a ShutdownCh field for this
+// purpose, but Raft leaves it unset. Their types are unexported, so the field is set by reflection.
 func failOnShutdown(future raft.Future, shutDown chan struct{}) {
 	v := reflect.Indirect(reflect.ValueOf(future))
 	if v.Kind() != reflect.Struct {

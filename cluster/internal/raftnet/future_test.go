@@ -12,7 +12,7 @@ import (
 )
 
 // This fails if a new version of Raft breaks the reflection in failOnShutdown.
-func TestFuturesAreBoundToShutdown(t *testing.T) {
+func TestFailOnShutdownSetsTheShutdownChannelOfEveryFuture(t *testing.T) {
 	r, transport := unconfiguredRaft(t)
 	defer transport.Close()
 	for name, request := range map[string]func() raft.Future{
@@ -28,7 +28,7 @@ func TestFuturesAreBoundToShutdown(t *testing.T) {
 		failOnShutdown(f, make(chan struct{}))
 		v := reflect.Indirect(reflect.ValueOf(f)).FieldByName("ShutdownCh")
 		if !v.IsValid() || v.IsNil() {
-			t.Errorf("%s: not bound", name)
+			t.Errorf("%s: failOnShutdown did not set the future's ShutdownCh", name)
 		}
 	}
 	if err := r.Shutdown().Error(); err != nil {

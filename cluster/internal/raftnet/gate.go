@@ -21,7 +21,7 @@ type Gate struct {
 	*raft.NetworkTransport
 	// NewTransport returns a transport that only sends.
 	NewTransport func() *raft.NetworkTransport
-	// Locate returns the target that such a transport dials to reach a member.
+	// Locate returns the dial target for a member; see Streams.Locate.
 	Locate func(member raft.ServerAddress) raft.ServerAddress
 	// HasEntry reports whether the log holds an entry with that index and term.
 	HasEntry func(index, term uint64) bool
@@ -30,9 +30,9 @@ type Gate struct {
 	HasSpace func(bytes int) error
 	// Acked is called when the entry at index is committed and on a follower's disk.
 	Acked func(id string, index uint64)
-	// State must apply a hinted entry before the gate responds to the hint.
+	// State is the local replica. The gate responds to a hint (see hint.go) only after State has applied the entry.
 	State *fsm.State
-	// Log is the local log. A follower's acknowledgement is withheld until the entries are durable in it too.
+	// Log is the local log. Raft sees a follower's acknowledgement only once the entries are durable in Log too.
 	Log *Log
 	// ID is this node's id.
 	ID string
@@ -66,7 +66,7 @@ var (
 	_ raft.WithClose   = (*Gate)(nil)
 )
 
-// Open starts a gate, whose exported fields are set, in front of inner.
+// Open starts the gate, which receives requests from the inner transport. Set the exported fields first.
 func (g *Gate) Open(inner *raft.NetworkTransport, election time.Duration) *Gate {
 	g.NetworkTransport, g.election, g.opened = inner, election, time.Now()
 	g.Progress, g.Reads = newProgress(election), newReads()
@@ -77,7 +77,7 @@ func (g *Gate) Open(inner *raft.NetworkTransport, election time.Duration) *Gate 
 	return g
 }
 
-var errIsolated = errors.New("silent: a disk operation hangs")
+var errIsolated = errors.New("node is isolated because a disk operation hangs")
 
 // forward passes incoming requests to Raft unless they are refused.
 func (g *Gate) forward() {
@@ -110,14 +110,15 @@ func (g *Gate) forward() {
 	}
 }
 
-// limitCommit keeps a request from committing entries beyond its own. A Raft v1.8.0 follower commits up to the leader's
-// commit index or its own last entry, although its last entries may be uncommitted ones from an earlier leader. That
-// happens when a delayed or repeated request carries a newer commit index.
+// limitCommit caps a request's commit index at the request's last entry. A Raft v1.8.0 follower commits up to the
+// leader's commit index or the end of its own log, whichever is lower. But its log may end with uncommitted entries
+// from an earlier leader, and a delayed or resent request with a newer commit index would commit those.
 func limitCommit(r *raft.AppendEntriesRequest) {
 	r.LeaderCommitIndex = min(r.LeaderCommitIndex, r.PrevLogEntry+uint64(len(r.Entries)))
 }
 
-// respondDirectly responds in Raft's place. It first drains the request's body, because the connection is reused.
+// respondDirectly responds to a request without passing it to Raft. It first drains the request's body, because the
+// connection is reused.
 func respondDirectly(call raft.RPC, response any, err error) {
 	if call.Reader != nil {
 		_, _ = io.Copy(io.Discard, call.Reader) // after an error the connection is closed anyway
@@ -156,10 +157,10 @@ func (g *Gate) checkIncoming(command any) error {
 // Consumer returns the requests that passed the gate.
 func (g *Gate) Consumer() <-chan raft.RPC { return g.rpcs }
 
-// SetHeartbeatHandler applies the gate to heartbeats. Raft handles them outside its main loop, so that a slow disk does
-// not delay them, which is safe only if they change nothing. A heartbeat that ends a candidacy or starts a term
-// therefore goes through the main loop. Otherwise a candidate that wins its pre-vote at that moment would enter the
-// next term with this term's leader.
+// SetHeartbeatHandler applies the gate to heartbeats. Raft handles heartbeats outside its main loop, so that a slow
+// disk does not delay them. That is safe only if the heartbeat changes neither the role nor the term, so the gate sends
+// all other heartbeats through the main loop. Otherwise a candidate that wins its pre-vote at the same moment would
+// enter the next term and still record the old term's leader as its leader.
 func (g *Gate) SetHeartbeatHandler(handle func(raft.RPC)) {
 	g.NetworkTransport.SetHeartbeatHandler(func(call raft.RPC) {
 		if err := g.checkIncoming(call.Command); err != nil {
@@ -184,7 +185,7 @@ func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress,
 	r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) (err error) {
 	heartbeat := r.PrevLogEntry == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0
 	if heartbeat && !g.awaitHeartbeat(string(id), r.Term) {
-		return net.ErrClosed // this error is not logged as a warning
+		return net.ErrClosed // raftLog does not log this error as a warning
 	}
 	sent := time.Now()
 	if heartbeat {
@@ -233,7 +234,7 @@ func (g *Gate) recordSpace(id string, entries bool, err error) {
 	}
 }
 
-// NoSpaceCause returns why a follower had no space for the last entries that it was sent, or "" if it had.
+// NoSpaceCause returns the reason if a follower refused the last entries for lack of disk space, and otherwise "".
 func (g *Gate) NoSpaceCause(id string) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -280,7 +281,7 @@ func (g *Gate) mayCampaign() error {
 	if g.Isolated.Load() {
 		return errIsolated
 	}
-	if g.State.Halted() != nil { // as the leader it would replicate the entry, which may be corrupt
+	if g.State.Halted() != nil { // as the leader, it would replicate the entry that halted it, which may be corrupt
 		return errors.New("this node stopped applying entries and cannot lead")
 	}
 	return g.MayVote()

@@ -13,7 +13,8 @@ import (
 	"floe/fsm"
 )
 
-// openGate completes a gate and opens it on a loopback socket. Members' addresses are socket addresses.
+// openGate fills in a gate's remaining fields and opens it on a loopback socket. Members' Raft addresses are their
+// socket addresses.
 func openGate(t *testing.T, g *Gate) *Gate {
 	g.NewTransport = func() *raft.NetworkTransport {
 		inner, err := raft.NewTCPTransport("127.0.0.1:0", nil, 2, time.Minute, io.Discard)
@@ -30,7 +31,7 @@ func openGate(t *testing.T, g *Gate) *Gate {
 	return g
 }
 
-// gates returns two gates on real sockets. The second responds to every request that passes.
+// gates returns two gates on real sockets. The second responds to every request that it does not refuse.
 func gates(t *testing.T) (near, far *Gate, rules *struct{ vote, room error }, acked map[string]uint64) {
 	t.Helper()
 	rules, acked = &struct{ vote, room error }{}, map[string]uint64{}
@@ -43,7 +44,7 @@ func gates(t *testing.T) (near, far *Gate, rules *struct{ vote, room error }, ac
 		return g
 	}
 	near, far = open(), open()
-	far.State.StoreConfiguration(7, raft.Configuration{}) // a hint waits for its entry
+	far.State.StoreConfiguration(7, raft.Configuration{}) // the gate responds to a hint only once the state has its entry
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -78,8 +79,8 @@ func yes(command any) any {
 	return &raft.AppendEntriesResponse{Success: true}
 }
 
-// asks returns a function for each kind of Raft request, which sends it from one gate to another.
-func asks(from, to *Gate) map[string]func() error {
+// requestSenders returns one function for each kind of Raft request, which sends that request from one gate to another.
+func requestSenders(from, to *Gate) map[string]func() error {
 	at := to.LocalAddr()
 	append := func(r raft.AppendEntriesRequest) error {
 		r.Term, r.Addr = 1, []byte("x")
@@ -107,31 +108,31 @@ func asks(from, to *Gate) map[string]func() error {
 	}
 }
 
-// records is a state machine that keeps what was applied.
-type records struct{ applied chan string }
+// recordingFSM is a state machine that records what was applied.
+type recordingFSM struct{ applied chan string }
 
-func (r *records) Apply(l *raft.Log) any             { r.applied <- string(l.Data); return nil }
-func (*records) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
-func (*records) Restore(io.ReadCloser) error         { return nil }
+func (r *recordingFSM) Apply(l *raft.Log) any             { r.applied <- string(l.Data); return nil }
+func (*recordingFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
+func (*recordingFSM) Restore(io.ReadCloser) error         { return nil }
 
-// terms is a store that calls a hook while a term is written.
-type terms struct {
+// termHookStore is a store that calls a hook while a term is written.
+type termHookStore struct {
 	*raft.InmemStore
 	writes func(term uint64)
 }
 
-func (s *terms) SetUint64(key []byte, value uint64) error {
+func (s *termHookStore) SetUint64(key []byte, value uint64) error {
 	if string(key) == "CurrentTerm" {
 		s.writes(value)
 	}
 	return s.InmemStore.SetUint64(key, value)
 }
 
-// raftFollower starts a Raft instance named far, behind a gate, that never campaigns.
+// raftFollower starts a Raft instance with the id "far" behind a gate. It never starts an election.
 func raftFollower(t *testing.T, near *Gate, state raft.FSM, writes func(term uint64)) *Gate {
 	t.Helper()
 	g := openGate(t, &Gate{MayVote: func() error { return nil }, HasSpace: func(int) error { return nil }, Acked: func(string, uint64) {}})
-	conf, store := raft.DefaultConfig(), &terms{raft.NewInmemStore(), writes}
+	conf, store := raft.DefaultConfig(), &termHookStore{raft.NewInmemStore(), writes}
 	g.HasEntry = func(index, term uint64) bool {
 		var entry raft.Log
 		return store.GetLog(index, &entry) == nil && entry.Term == term
@@ -152,8 +153,8 @@ func raftFollower(t *testing.T, near *Gate, state raft.FSM, writes func(term uin
 	return g
 }
 
-// by returns the header of a request from that node.
-func by(g *Gate, id string) raft.RPCHeader {
+// headerFrom returns the header of a request from the given node.
+func headerFrom(g *Gate, id string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(g.LocalAddr()), ID: []byte(id)}
 }
 
@@ -163,12 +164,12 @@ func TestHeartbeatDuringATermChangeNamesNoLeader(t *testing.T) {
 	near, _, _, _ := gates(t)
 	var far *Gate
 	heartbeat := func() {
-		ask := raft.AppendEntriesRequest{RPCHeader: by(near, "near"), Term: 2}
+		ask := raft.AppendEntriesRequest{RPCHeader: headerFrom(near, "near"), Term: 2}
 		if err := near.AppendEntries("far", far.LocalAddr(), &ask, new(raft.AppendEntriesResponse)); err != nil {
 			t.Error(err)
 		}
 	}
-	far = raftFollower(t, near, &records{make(chan string, 16)}, func(term uint64) {
+	far = raftFollower(t, near, &recordingFSM{make(chan string, 16)}, func(term uint64) {
 		if term == 3 {
 			heartbeat()
 		}
@@ -181,23 +182,23 @@ func TestHeartbeatDuringATermChangeNamesNoLeader(t *testing.T) {
 	}
 	heartbeat()
 	names("near", 2)
-	vote := raft.RequestVoteRequest{RPCHeader: by(near, "other"), Term: 3, LastLogIndex: 1, LastLogTerm: 1, LeadershipTransfer: true}
+	vote := raft.RequestVoteRequest{RPCHeader: headerFrom(near, "other"), Term: 3, LastLogIndex: 1, LastLogTerm: 1, LeadershipTransfer: true}
 	if err := near.RequestVote("far", far.LocalAddr(), &vote, new(raft.RequestVoteResponse)); err != nil {
 		t.Fatal(err)
 	}
 	names("", 3)
-	entries := raft.AppendEntriesRequest{RPCHeader: by(near, "other"), Term: 3, PrevLogEntry: 1, PrevLogTerm: 1}
+	entries := raft.AppendEntriesRequest{RPCHeader: headerFrom(near, "other"), Term: 3, PrevLogEntry: 1, PrevLogTerm: 1}
 	if err := near.AppendEntries("far", far.LocalAddr(), &entries, new(raft.AppendEntriesResponse)); err != nil {
 		t.Fatal(err)
 	}
 	names("other", 3)
 }
 
-// A follower has uncommitted entries from the previous leader. The next leader's requests end before them but carry a
-// higher commit index, and must not commit them.
+// A follower has uncommitted entries from the previous leader. The next leader's requests stop short of those entries,
+// but carry a commit index beyond them. The follower must not commit them.
 func TestEntriesOfAPreviousLeaderAreNotCommitted(t *testing.T) {
 	near, _, _, _ := gates(t)
-	state := &records{make(chan string, 16)}
+	state := &recordingFSM{make(chan string, 16)}
 	far := raftFollower(t, near, state, func(uint64) {})
 	entry := func(index, term uint64, data string) *raft.Log {
 		return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: []byte(data)}
@@ -208,7 +209,7 @@ func TestEntriesOfAPreviousLeaderAreNotCommitted(t *testing.T) {
 		{Term: 3, PrevLogEntry: 2, PrevLogTerm: 2, LeaderCommitIndex: 9},
 		{Term: 3, PrevLogEntry: 2, PrevLogTerm: 2, LeaderCommitIndex: 9, Entries: []*raft.Log{entry(3, 3, "b"), entry(4, 3, "c")}},
 	} {
-		ask.RPCHeader = by(near, "near")
+		ask.RPCHeader = headerFrom(near, "near")
 		far.State.StoreConfiguration(9, raft.Configuration{}) // an empty request counts as a hint
 		reply := new(raft.AppendEntriesResponse)
 		if err := near.AppendEntries("far", far.LocalAddr(), ask, reply); err != nil || !reply.Success {
@@ -225,7 +226,7 @@ func TestEntriesOfAPreviousLeaderAreNotCommitted(t *testing.T) {
 // A heartbeat of another term, or to a candidate, goes through Raft's main loop.
 func TestHeartbeatThatChangesStateUsesTheMainLoop(t *testing.T) {
 	near, _, _, _ := gates(t)
-	far := raftFollower(t, near, &records{}, func(uint64) {})
+	far := raftFollower(t, near, &recordingFSM{}, func(uint64) {})
 	aside := 0
 	far.SetHeartbeatHandler(func(rpc raft.RPC) {
 		aside++
@@ -234,9 +235,9 @@ func TestHeartbeatThatChangesStateUsesTheMainLoop(t *testing.T) {
 	for i, want := range []int{1, 0} {
 		term := uint64(i + 1)
 		aside = 0
-		r := raft.AppendEntriesRequest{Term: term, RPCHeader: by(near, "near")}
+		r := raft.AppendEntriesRequest{Term: term, RPCHeader: headerFrom(near, "near")}
 		if err := near.AppendEntries("far", far.LocalAddr(), &r, new(raft.AppendEntriesResponse)); err != nil || aside != want {
-			t.Errorf("term %d: %d handled aside, want %d (%v)", term, aside, want, err)
+			t.Errorf("term %d: heartbeats handled outside the main loop = %d, want %d (%v)", term, aside, want, err)
 		}
 	}
 }
@@ -245,7 +246,7 @@ func TestGateFiltersRequestsByNodeState(t *testing.T) {
 	near, far, rules, acked := gates(t)
 	check := func(state string, refused ...string) {
 		t.Helper()
-		for name, ask := range asks(near, far) {
+		for name, ask := range requestSenders(near, far) {
 			want := strings.Contains(strings.Join(refused, " ")+" ", name+" ")
 			if err := ask(); (err != nil) != want {
 				t.Errorf("%s: %s: got %v, want refused: %v", state, name, err, want)
@@ -254,25 +255,25 @@ func TestGateFiltersRequestsByNodeState(t *testing.T) {
 	}
 	check("open")
 	if acked["far"] != 8 {
-		t.Errorf("acknowledged up to %d, want 8: what is committed and there", acked["far"])
+		t.Errorf("acknowledged index = %d, want 8, the last entry that is both committed and stored", acked["far"])
 	}
 	rules.vote = errors.New("not yet")
 	check("not vouched for", "vote", "prevote", "timeout")
 	rules.vote, rules.room = nil, errors.New("no space")
 	check("full", "entries", "snapshot")
 	for _, name := range []string{"entries", "snapshot"} {
-		_ = asks(near, far)[name]()
+		_ = requestSenders(near, far)[name]()
 		if got := near.NoSpaceCause("far"); got != "no space" {
-			t.Errorf("%s: a follower without room says %q", name, got)
+			t.Errorf("%s: NoSpaceCause of a full follower = %q, want its refusal", name, got)
 		}
-		_ = asks(near, far)["heartbeat"]()
+		_ = requestSenders(near, far)["heartbeat"]()
 		if near.NoSpaceCause("far") == "" {
-			t.Error("a heartbeat counts as room")
+			t.Error("a heartbeat cleared NoSpaceCause")
 		}
 		rules.room = nil
-		_ = asks(near, far)[name]()
+		_ = requestSenders(near, far)[name]()
 		if near.NoSpaceCause("far") != "" {
-			t.Errorf("%s: room is not noticed", name)
+			t.Errorf("%s: NoSpaceCause was not cleared after the follower accepted the request", name)
 		}
 		rules.room = errors.New("no space")
 	}

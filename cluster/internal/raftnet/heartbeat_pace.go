@@ -10,12 +10,12 @@ import (
 // gate delays them: voters get three per election timeout, and a non-voter gets one only after a period without any
 // request. The gate never responds in a follower's place, because the leader's lease depends on real responses.
 
-// Patience returns how long a follower may lag, or hear no commit index, and still count as current. It is also the
-// election timeout of a permanent non-voter.
+// Patience returns how long a follower may lag, or receive no commit index, and still count as caught up. It is also
+// the election timeout of a permanent non-voter.
 func Patience(election time.Duration) time.Duration { return max(2*election, time.Second) }
 
-// CommitTimeout returns Raft's setting of that name. An idle follower hears the commit index every one to two of these;
-// hints announce new commits at once.
+// CommitTimeout returns the value for raft.Config.CommitTimeout. Raft repeats the commit index to an idle follower
+// after one to two times this duration. It can be long, because hints (see hint.go) announce new commits at once.
 func CommitTimeout(election time.Duration) time.Duration { return Patience(election) / 4 }
 
 // NeverVotes reports whether a member is a non-voter that is not to be promoted.
@@ -24,7 +24,7 @@ func NeverVotes(view *fsm.View, id string) bool {
 	return m.NonVoter && !Applied(view).IsVoter(id)
 }
 
-// contact is the last of Raft's own requests that a follower accepted.
+// contact holds the term and the send time of the last request from Raft that a follower accepted.
 type contact struct {
 	term uint64
 	sent time.Time
@@ -38,7 +38,7 @@ func (g *Gate) recordContact(id string, c contact) {
 	}
 }
 
-// lastContact returns the zero value while a follower leaves heartbeats unanswered.
+// lastContact returns a follower's last contact, or the zero value while it does not respond to heartbeats.
 func (g *Gate) lastContact(id string) contact {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -53,7 +53,7 @@ func (g *Gate) Follows(id string) bool {
 	return id == g.ID || time.Since(g.lastContact(id).sent) < Patience(g.election)
 }
 
-// heartbeatDue returns when a follower needs a heartbeat if its last request was sent at the time sent.
+// heartbeatDue returns when a follower's next heartbeat is due, given when the last request to it was sent.
 func (g *Gate) heartbeatDue(id string, sent time.Time) time.Time {
 	if view := g.State.View(); view.Version >= fsm.Version4 && NeverVotes(view, id) {
 		return sent.Add(Patience(g.election) / 2)

@@ -15,11 +15,11 @@ import (
 // applyTimeout limits how long the response to a hint is withheld.
 const applyTimeout = 5 * time.Second
 
-// HintFollower keeps at most one hint in flight to a follower, so concurrent changes share it. A failed hint is
-// repeated when replication next succeeds.
+// HintFollower sends hints to one follower until it is removed or the term ends. At most one hint is in flight, and it
+// covers all changes committed before it was sent. A failed hint is repeated when replication next succeeds.
 func (g *Gate) HintFollower(v *Visibility, f *FollowerState) {
 	for range f.wake {
-		if v.suspect(f) { // check now, without Raft's backoff, whether it is down
+		if v.suspect(f) { // check at once whether the follower is down; Raft would back off first
 			if err := g.SendHeartbeat(f.id, v.Term); err != nil {
 				v.replicated(f.id, 0, false, err)
 				continue
@@ -29,7 +29,8 @@ func (g *Gate) HintFollower(v *Visibility, f *FollowerState) {
 			request := g.heartbeatRequest(v.Term)
 			request.PrevLogEntry, request.PrevLogTerm, request.LeaderCommitIndex = index, v.Term, index
 			var reply raft.AppendEntriesResponse
-			if err := g.tryEntries(raft.ServerID(f.id), raft.ServerAddress(f.id), request, &reply); err != nil || !reply.Success {
+			err := g.tryEntries(raft.ServerID(f.id), raft.ServerAddress(f.id), request, &reply)
+			if err != nil || !reply.Success {
 				break
 			}
 			v.confirmed(f)
@@ -39,15 +40,18 @@ func (g *Gate) HintFollower(v *Visibility, f *FollowerState) {
 
 // SendHeartbeat sends one heartbeat as the leader of term.
 func (g *Gate) SendHeartbeat(id string, term uint64) error {
-	return g.tryEntries(raft.ServerID(id), raft.ServerAddress(id), g.heartbeatRequest(term), new(raft.AppendEntriesResponse))
+	var reply raft.AppendEntriesResponse
+	return g.tryEntries(raft.ServerID(id), raft.ServerAddress(id), g.heartbeatRequest(term), &reply)
 }
 
 // heartbeatRequest returns a heartbeat of this node as the leader of term.
 func (g *Gate) heartbeatRequest(term uint64) *raft.AppendEntriesRequest {
 	id := raft.ServerID(g.ID)
 	return &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: g.EncodePeer(id, g.LocalAddr())},
-		Term:      term,
+		RPCHeader: raft.RPCHeader{
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: g.EncodePeer(id, g.LocalAddr()),
+		},
+		Term: term,
 	}
 }
 
@@ -57,8 +61,9 @@ func isHint(r *raft.AppendEntriesRequest) bool {
 	return len(r.Leader) == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex > 0
 }
 
-// watchResponse returns rpc with Raft's response to r routed through the gate. An accepted request counts as progress.
-// The response to a hint is withheld until the state has applied the entry; Raft responds as soon as it has queued it.
+// watchResponse intercepts Raft's response to r, and returns the RPC to pass to Raft. If Raft accepts the request, that
+// is recorded in Progress. The response to a hint is withheld until the state has applied the entry, because Raft
+// responds as soon as it has queued the entry.
 func (g *Gate) watchResponse(rpc raft.RPC, r *raft.AppendEntriesRequest) raft.RPC {
 	commit, hint := r.LeaderCommitIndex, isHint(r)
 	index := min(commit, r.PrevLogEntry)

@@ -17,11 +17,11 @@ func TestHintIsAnsweredOnceApplied(t *testing.T) {
 		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
 		time.Sleep(time.Second)
 		if len(leader) > 0 {
-			t.Fatal("answered before the entry was applied")
+			t.Fatal("the gate responded to the hint before the entry was applied")
 		}
 		g.State.StoreConfiguration(7, raft.Configuration{})
 		if answer := <-leader; !answer.Response.(*raft.AppendEntriesResponse).Success {
-			t.Errorf("got %+v", answer.Response)
+			t.Errorf("response = %+v, want success", answer.Response)
 		}
 	})
 }
@@ -67,13 +67,13 @@ func TestChangeIsVisibleOnceHealthyFollowersConfirm(t *testing.T) {
 	v.Committed(7, now)
 	v.replicated("a", 7, true, nil)
 	if got := v.due(followers[0]); got != 7 {
-		t.Fatalf("a hint is due for %d", got)
+		t.Fatalf("due = %d, want 7", got)
 	}
 	v.confirmed(followers[0])
 	if v.Advance(now); v.reached(7) {
-		t.Error("visible before all confirmed it")
+		t.Error("the change is visible before all followers have confirmed it")
 	}
 	if v.Advance(now.Add(time.Hour)); !v.reached(7) {
-		t.Error("a silent follower is waited for without limit")
+		t.Error("the change still waits for an unresponsive follower")
 	}
 }

@@ -76,7 +76,7 @@ func (w *LeaderWatch) ID() string {
 // Attach sets the Raft instance behind the gate. Call it before LeadsIn, Leader and Reign.
 func (g *Gate) Attach(r *raft.Raft) { g.raft.Store(r) }
 
-// in reports whether Raft has a role in a term.
+// in reports whether Raft currently has the given role and term.
 func (g *Gate) in(role raft.RaftState, term uint64) bool {
 	r := g.raft.Load()
 	return r != nil && r.State() == role && r.CurrentTerm() == term
@@ -140,9 +140,9 @@ func (g *Gate) recordLeader(command any) {
 	}
 }
 
-// isNewestLeader reports whether id is the leader of term, and no later term's leader has been seen. Raft clears its
-// leader before it stores a new term, and a heartbeat from the old leader in between makes it the new term's leader
-// too.
+// isNewestLeader reports whether the node id has sent requests as the leader of term, and no leader of a later term
+// has. Raft's own answer can be wrong: it clears its leader before it stores a new term, and if a heartbeat from the
+// old leader arrives in between, Raft reports that node as the leader of the new term.
 func (g *Gate) isNewestLeader(id string, term uint64) bool {
 	r := g.newest.Load()
 	return r != nil && *r == termLeader{term, id}

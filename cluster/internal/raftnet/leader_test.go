@@ -9,7 +9,7 @@ func TestDuringIsCancelledWhenTheLeaderChanges(t *testing.T) {
 	defer cancel()
 	w.Set("a")
 	if asking.Err() != nil {
-		t.Fatal("it ended though nothing changed")
+		t.Fatal("the context was cancelled although the leader did not change")
 	}
 	w.Set("")
 	<-asking.Done()

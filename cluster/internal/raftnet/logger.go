@@ -51,7 +51,7 @@ func (l *raftLog) Info(message string, args ...any) {
 	case "entering candidate state", "pre-vote campaign failed, waiting for election timeout":
 		l.limit(l.Logger.Info, message, message, args)
 		return
-	case "entering follower state", "entering leader state": // log the next election again
+	case "entering follower state", "entering leader state": // so that the next election is logged again
 		l.mu.Lock()
 		delete(l.seen, "entering candidate state")
 		l.mu.Unlock()
@@ -100,7 +100,7 @@ func routine(message string, args []any) bool {
 		return argument(args, "last-leader-id") == raft.ServerID("")
 	case "failed to get previous log": // the log is still empty
 		return argument(args, "last-index") == uint64(0)
-	case "appendEntries rejected, sending older logs": // the same, seen by the leader
+	case "appendEntries rejected, sending older logs": // a new follower's empty log, as the leader reports it
 		peer, _ := argument(args, "peer").(raft.Server)
 		return peer.Suffrage == raft.Nonvoter && argument(args, "next") == uint64(1)
 	}

@@ -7,8 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pool is a class of requests that has its own connections to each node. With one pool per node, a heartbeat may find
-// all connections busy, and on a long path dialling takes longer than the leader's lease.
+// pool is a class of requests that has its own connections to each node. If all requests shared connections, a
+// heartbeat could find them all busy, and on a high-latency link dialling a new one takes longer than the leader's
+// lease.
 type pool int
 
 const (

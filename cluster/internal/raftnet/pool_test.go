@@ -41,7 +41,7 @@ func (l *countingLayer) Accept() (net.Conn, error) {
 func (l *countingLayer) Close() error { close(l.conns); return nil }
 func (*countingLayer) Addr() net.Addr { return &net.TCPAddr{} }
 
-func TestPoolsKeepClassesApartAndCloseWithTheirNode(t *testing.T) {
+func TestPoolsUseOneConnectionPerRequestClassAndCloseOnDrop(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		layer := &countingLayer{conns: make(chan net.Conn)}
 		server := raft.NewNetworkTransport(layer, 4, time.Minute, io.Discard)

@@ -38,8 +38,8 @@ func (p *Progress) Follow(election time.Duration) {
 	p.patience = Patience(election)
 }
 
-// record notes the commit index of an accepted request. After a long gap it counts as old, because it may have been
-// committed at any time during the gap.
+// record stores the commit index of an accepted request. After a long gap without requests, the index immediately
+// becomes the one that lag is measured against, because it may have been committed at any time during the gap.
 func (p *Progress) record(now time.Time, commit uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -73,11 +73,11 @@ func (p *Progress) LastHeard() time.Time {
 	return p.heard
 }
 
-// slowVerdictLasts is how long a node counts as slow after its leader last reported it.
-const slowVerdictLasts = 10 * time.Second
+// slowReportTTL is how long a node counts as slow after its leader last reported that it is.
+const slowReportTTL = 10 * time.Second
 
-// LeaderPace holds the timing from the leader's hellos: its election timeout, which determines its heartbeat rate, and
-// whether this node delays its changes. It is safe for concurrent use.
+// LeaderPace holds what a follower learns from the leader's hellos: the leader's election timeout, which determines its
+// heartbeat rate, and whether this follower slows down changes. It is safe for concurrent use.
 type LeaderPace struct {
 	// Changed fires when the election timeout changes.
 	Changed wake.Broadcast
@@ -116,9 +116,9 @@ func (p *LeaderPace) ElectionOr(own time.Duration) time.Duration {
 func (p *LeaderPace) Slow() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if time.Since(p.delayAt) >= slowVerdictLasts {
+	if time.Since(p.delayAt) >= slowReportTTL {
 		return nil
 	}
-	return fmt.Errorf("it is slow: it confirms every change about %v after the majority; check its disk and its network",
-		p.delay.Round(10*time.Millisecond))
+	return fmt.Errorf("it is slow: it confirms every change about %v after the majority; "+
+		"check its disk and its network", p.delay.Round(10*time.Millisecond))
 }

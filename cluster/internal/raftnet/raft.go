@@ -33,7 +33,7 @@ type Raft struct {
 	wg       sync.WaitGroup
 }
 
-// Wrap takes over a Raft instance whose transport is gate.
+// Wrap returns a Raft for a running instance whose transport is gate.
 func Wrap(r *raft.Raft, gate *Gate, log hclog.Logger) *Raft {
 	gate.Attach(r)
 	return &Raft{Raft: r, Gate: gate, log: log, shutDown: make(chan struct{})}
@@ -50,7 +50,7 @@ func (r *Raft) Go(f func()) bool {
 }
 
 // Stop shuts Raft down, closes its stream layer and waits for all goroutines. Raft's shutdown waits for the disk, so
-// Stop gives up and returns false if a disk operation has been running for the duration limit.
+// Stop gives up and returns false once a disk operation has been running for longer than limit.
 func (r *Raft) Stop(layer raft.StreamLayer, stalled func() time.Duration, limit time.Duration) bool {
 	r.mu.Lock()
 	r.stopping = true

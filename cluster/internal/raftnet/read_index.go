@@ -40,7 +40,7 @@ func (r *Raft) Leads() bool {
 func (r *Raft) ReadIndex(ctx context.Context, leaders *LeaderWatch) (uint64, error) {
 	term := r.barrierTerm.Load()
 	index := r.CommitIndex()
-	if index <= r.barrierIndex.Load() { // the state never sees Raft's barrier
+	if index <= r.barrierIndex.Load() { // no command since the barrier, whose index the state never reaches
 		index = r.Gate.State.View().Index
 	}
 	if halt := r.Gate.State.Halted(); halt != nil {
@@ -72,8 +72,8 @@ func (r *Raft) ConfirmTerm(ctx context.Context, term uint64, leaders *LeaderWatc
 	}
 }
 
-// heartbeatForReads sends heartbeats to a voter, one at a time, while new reads arrive. It leaves retries and
-// unreachable voters to Raft, whose requests count too.
+// heartbeatForReads sends heartbeats to a voter, one at a time, for as long as new reads arrive. It does not retry, and
+// skips an unreachable voter, because the responses to Raft's own requests confirm reads too.
 func (r *Raft) heartbeatForReads(id string) {
 	g := r.Gate
 	for {
@@ -87,9 +87,9 @@ func (r *Raft) heartbeatForReads(id string) {
 	}
 }
 
-// Reads confirms leadership for linearizable reads. Each read draws a ticket. A follower's response confirms only the
-// tickets that were drawn before the request was sent, so a response that was already in flight confirms no later read.
-// Raft's VerifyLeader cannot be used, because it counts such responses, and non-voters.
+// Reads confirms leadership for linearizable reads. Each read draws a ticket, which is a sequence number. A follower's
+// response confirms only the tickets drawn before the request was sent, so a response that was already in flight
+// confirms no later read. Raft's VerifyLeader is unsafe here: it counts such responses, and those of non-voters.
 type Reads struct {
 	Answered wake.Broadcast
 
@@ -131,7 +131,8 @@ func (r *Reads) Draw(voters []string, self string) (ticket uint64, idle []string
 	return r.ticket, idle
 }
 
-// AskAgain reports whether reads have begun since ticket. If not, it marks the voter as idle.
+// AskAgain reports whether a voter needs another heartbeat, because new reads have begun since ticket was drawn. If
+// not, it marks the voter as idle.
 func (r *Reads) AskAgain(id string, ticket uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

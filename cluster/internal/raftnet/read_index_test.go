@@ -2,7 +2,7 @@ package raftnet
 
 import "testing"
 
-func TestReadNeedsALaterAnswerOfAVoterInItsTerm(t *testing.T) {
+func TestReadIsConfirmedOnlyByLaterResponsesOfVotersInItsTerm(t *testing.T) {
 	voters := []string{"self", "a", "b"}
 	for name, tc := range map[string]struct {
 		from   string
@@ -19,7 +19,7 @@ func TestReadNeedsALaterAnswerOfAVoterInItsTerm(t *testing.T) {
 		ticket, _ := r.Draw(voters, "self")
 		r.confirm(tc.from, tc.answer)
 		if got := r.Majority(voters, "self", 5, ticket); got != tc.want {
-			t.Errorf("%s: confirmed: %v", name, got)
+			t.Errorf("%s: read confirmed = %v, want the opposite", name, got)
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"floe/cluster/wake"
 )
 
-// After a failed request, Raft backs off for up to 10 s before it sends entries again. Heartbeats have their own,
-// shorter backoff, so a returning follower would poll healthy and yet lack changes for that long. The gate therefore
+// After a failed request, Raft backs off for up to 10 s before it sends entries again. Heartbeats have a shorter
+// backoff, so a follower that comes back would look healthy and yet lack changes for that long. The gate therefore
 // resends entries itself, and Raft sees no failure.
 
 // Limits of the backoff between two attempts to send entries. The wait ends early when the follower responds to
@@ -62,8 +62,8 @@ func (g *Gate) ReplicatedAfter(id string, t time.Time) bool {
 	return g.linkTo(id).replicated.After(t)
 }
 
-// resumes returns a channel that is closed once the node responds to heartbeats again, and whether it missed the last
-// one.
+// resumes returns a channel that is closed once the node responds to heartbeats again. lost reports whether the node
+// failed to respond to the last heartbeat.
 func (g *Gate) resumes(id string) (resumed <-chan struct{}, lost bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -100,8 +100,8 @@ func (g *Gate) resend(id string, term uint64, send func() error) error {
 	}
 }
 
-// awaitResponsive waits while the node misses heartbeats. A snapshot must wait for that, because the gate cannot rewind
-// its reader to resend it.
+// awaitResponsive waits until the node responds to heartbeats. It is called before a snapshot is sent, because a
+// snapshot is read from a stream and the gate cannot resend it.
 func (g *Gate) awaitResponsive(id string, term uint64) {
 	for {
 		resumed, lost := g.resumes(id)

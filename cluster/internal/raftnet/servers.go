@@ -75,7 +75,8 @@ func (s Servers) Without(id string) Servers {
 
 // Reconfigure adds a voter or a non-voter, or removes a member, and waits for the commit. It fails with
 // rpc.ErrNotLeader or an *rpc.UnknownOutcome.
-func (r *Raft) Reconfigure(ctx context.Context, change raft.ConfigurationChangeCommand, member raft.ServerAddress) error {
+func (r *Raft) Reconfigure(ctx context.Context, change raft.ConfigurationChangeCommand,
+	member raft.ServerAddress) error {
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
 	deadline, _ := ctx.Deadline()

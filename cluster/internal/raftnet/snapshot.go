@@ -7,17 +7,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft v1.8.0 installs any snapshot that it is sent, keeps the log beside it, and cannot match a request against an
-// entry that is only in a snapshot. This file makes a follower act as section 7 of the Raft paper says. See "Installing
-// a snapshot" in ../../DESIGN.md.
+// Raft v1.8.0 has three faults around snapshots: it installs any snapshot that it receives, keeps its old log
+// afterwards, and rejects a request whose previous entry is only in a snapshot. This file makes a follower act as
+// section 7 of the Raft paper specifies. See "Installing a snapshot" in ../../DESIGN.md.
 
-// Log is the log as Raft sees it. Raft empties it after it has installed a snapshot and before it acknowledges that.
+// Log is the log store that Raft is given. Because it reports itself as monotonic, Raft empties it after installing a
+// snapshot, before it acknowledges the snapshot.
 type Log struct {
 	*AsyncLog
 	// Snapshot returns the index of the newest snapshot.
 	Snapshot func() uint64
 
-	// deleted is the end of the last deletion since the last append.
+	// deleted is the highest index deleted since the last append, or 0.
 	deleted atomic.Uint64
 }
 
@@ -30,9 +31,10 @@ func (l *Log) DeleteRange(lo, hi uint64) error {
 	return l.AsyncLog.DeleteRange(lo, hi)
 }
 
-// GetLog implements raft.LogStore. Raft remembers the last index of a log that it has emptied, and rejects all entries
-// up to that index if it cannot compare them with its own. So until the next append, a deleted entry beyond the
-// snapshot reads as one of term 0, which conflicts with every entry and is replaced.
+// GetLog implements raft.LogStore. After Raft has emptied the log, it still remembers the old last index. It compares
+// incoming entries up to that index with its own, and rejects them if it cannot read its own. So until the next append,
+// GetLog returns a placeholder of term 0 for a deleted entry beyond the snapshot. The placeholder conflicts with every
+// real entry, so Raft accepts the incoming one.
 func (l *Log) GetLog(index uint64, into *raft.Log) error {
 	err := l.AsyncLog.GetLog(index, into)
 	if errors.Is(err, raft.ErrLogNotFound) && index <= l.deleted.Load() && index > l.Snapshot() {
@@ -54,7 +56,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	return err
 }
 
-// compacted returns the index up to which this node has the entries in a snapshot that Raft has applied.
+// compacted returns the last index that is covered by a snapshot that Raft has applied.
 func (g *Gate) compacted() uint64 {
 	index := g.Log.Snapshot()
 	if r := g.raft.Load(); r != nil { // a snapshot from the leader is stored before it is applied
@@ -63,8 +65,9 @@ func (g *Gate) compacted() uint64 {
 	return index
 }
 
-// skipCompacted removes the entries up to the index compacted from a request, and with them the check of the previous
-// entry. They are committed, so every current leader has the same ones, but Raft would reject the request.
+// skipCompacted drops the entries that the local snapshot covers from a request, and disables Raft's check of the
+// previous entry. Raft would reject the request, because it cannot find that entry in the log. Skipping the check is
+// safe, because the snapshot holds only committed entries, which every current leader has too.
 func skipCompacted(r *raft.AppendEntriesRequest, compacted uint64) {
 	if compacted == 0 || r.PrevLogEntry > compacted {
 		return

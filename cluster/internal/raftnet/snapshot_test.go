@@ -11,14 +11,14 @@ import (
 // Without the gate's response, Raft would restore the snapshot and roll the state back.
 func TestSnapshotOfEntriesInTheLogIsAcknowledgedButNotInstalled(t *testing.T) {
 	near, _, _, _ := gates(t)
-	state := &records{applied: make(chan string, 16)}
+	state := &recordingFSM{applied: make(chan string, 16)}
 	far := raftFollower(t, near, state, func(uint64) {})
-	entries := raft.AppendEntriesRequest{RPCHeader: by(near, "near"), Term: 2, PrevLogEntry: 1, PrevLogTerm: 1, LeaderCommitIndex: 3,
+	entries := raft.AppendEntriesRequest{RPCHeader: headerFrom(near, "near"), Term: 2, PrevLogEntry: 1, PrevLogTerm: 1, LeaderCommitIndex: 3,
 		Entries: []*raft.Log{{Index: 2, Term: 2}, {Index: 3, Term: 2}}}
 	if err := near.AppendEntries("far", far.LocalAddr(), &entries, new(raft.AppendEntriesResponse)); err != nil {
 		t.Fatal(err)
 	}
-	snapshot := raft.InstallSnapshotRequest{RPCHeader: by(near, "near"), SnapshotVersion: 1, Term: 2, LastLogIndex: 2, LastLogTerm: 2,
+	snapshot := raft.InstallSnapshotRequest{RPCHeader: headerFrom(near, "near"), SnapshotVersion: 1, Term: 2, LastLogIndex: 2, LastLogTerm: 2,
 		Configuration: raft.EncodeConfiguration(raft.Configuration{}), Size: 5}
 	var reply raft.InstallSnapshotResponse
 	if err := near.InstallSnapshot("far", far.LocalAddr(), &snapshot, &reply, strings.NewReader("older")); err != nil || !reply.Success {

@@ -12,8 +12,8 @@ import (
 	"floe/cluster/internal/rpc"
 )
 
-// Streams shares one raft.StreamLayer between a node's successive Raft instances, each of which closes the layer that
-// it is given.
+// Streams lets a node's successive Raft instances use the node's one raft.StreamLayer. Raft closes its layer when it
+// stops, so each instance gets a wrapper from ForRaft.
 type Streams struct {
 	layer  raft.StreamLayer
 	book   AddressBook
@@ -22,22 +22,23 @@ type Streams struct {
 	done   chan struct{}
 }
 
-// AddressBook finds a node's socket address, and learns whether it could be dialled.
+// AddressBook finds a node's socket address, and records whether dialling it succeeded.
 type AddressBook interface {
 	Pick(id string) (address string, ok bool)
 	Failed(address string)
 	Worked(address string)
 }
 
-// Labels tie a connection to the node that it is meant for.
+// Labels writes and checks the label at the start of a connection, which names the node that the connection is meant
+// for.
 type Labels interface {
-	// SendLabel starts a connection to a member; see MemberAddress.
+	// SendLabel writes the label for a member; see MemberAddress.
 	SendLabel(conn net.Conn, member raft.ServerAddress, timeout time.Duration) error
 	// ExpectLabel returns a connection whose reads fail if it is meant for another node.
 	ExpectLabel(accepted net.Conn) net.Conn
 }
 
-// NewStreams takes over a node's layer.
+// NewStreams wraps the node's stream layer. The caller must call Run, and Stop closes the layer.
 func NewStreams(layer raft.StreamLayer, book AddressBook, labels Labels) *Streams {
 	return &Streams{layer: layer, book: book, labels: labels, conns: make(chan net.Conn), done: make(chan struct{})}
 }
@@ -54,7 +55,7 @@ func (s *Streams) Locate(member raft.ServerAddress) raft.ServerAddress {
 	if address, ok := s.book.Pick(id); ok {
 		return member + "@" + raft.ServerAddress(address)
 	}
-	return member // Dial explains that no address is known
+	return member // Dial then fails with "no address known"
 }
 
 // Run accepts connections until Stop is called or the layer is closed. It closes those that no Raft instance takes
@@ -84,7 +85,7 @@ type streamLayer struct {
 	cancel context.CancelFunc
 }
 
-// ForRaft returns the layer for one Raft instance, which runs as the member self.
+// ForRaft returns the layer for one Raft instance. The self parameter is this node's MemberAddress.
 func (s *Streams) ForRaft(self raft.ServerAddress) raft.StreamLayer {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &streamLayer{s, self, ctx, cancel}
@@ -106,7 +107,9 @@ func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 		id, _ := ParseMemberAddress(target)
 		return nil, fmt.Errorf("node %s: no address known", id)
 	}
-	conn, err := rpc.DialUntil(l.ctx.Done(), func() (net.Conn, error) { return l.layer.Dial(raft.ServerAddress(address), timeout) })
+	conn, err := rpc.DialUntil(l.ctx.Done(), func() (net.Conn, error) {
+		return l.layer.Dial(raft.ServerAddress(address), timeout)
+	})
 	if err != nil {
 		l.book.Failed(address)
 		return nil, err

@@ -11,8 +11,8 @@ import (
 	"floe/cluster/wake"
 )
 
-// downAfter is the number of consecutive failed requests after which a follower is not waited for. It exceeds the size
-// of Raft's connection pool, so a reset of all connections does not exclude a healthy follower.
+// downAfter is the number of consecutive failed requests after which changes no longer wait for a follower. It exceeds
+// the size of Raft's connection pool, so a healthy follower does not count as down when all connections are reset.
 const downAfter = 5
 
 // Visibility tracks, for one term of a leader, which entries each follower has applied. Every node routes events by its
@@ -26,7 +26,8 @@ type Visibility struct {
 
 	mu        sync.Mutex
 	followers map[string]*FollowerState
-	// untracked holds the stored index of new nodes, to which Raft sends entries before their addition is committed.
+	// untracked holds the last stored index of nodes that are not in followers yet. Raft sends entries to a new node
+	// before the entry that adds it is committed.
 	untracked map[string]uint64
 	latest    uint64 // the last entry of this term that the leader has applied
 	visible   uint64 // the last entry that every healthy follower has applied
@@ -58,7 +59,8 @@ func NewVisibility(term uint64, patience time.Duration) *Visibility {
 	}
 }
 
-// Track sets the followers and returns the new ones, which count as having last responded at the time since.
+// Track sets the ids of the followers, and returns those that are new. A new follower's last response time is
+// initialized to the since parameter.
 func (v *Visibility) Track(ids []string, since time.Time) (added []*FollowerState) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -94,7 +96,8 @@ func (v *Visibility) Committed(index uint64, now time.Time) {
 		switch {
 		case f.applied >= f.target:
 			f.target, f.pendingSince = index, now
-			if f.stored > 0 && now.Sub(f.answered) < v.patience*3/4 { // it was idle, not unresponsive; see CommitTimeout
+			// An idle follower gets few requests (see CommitTimeout), so a short silence does not count against it.
+			if f.stored > 0 && now.Sub(f.answered) < v.patience*3/4 {
 				f.answered = now
 			}
 			f.wake.Notify()
@@ -140,8 +143,8 @@ func (v *Visibility) lastCommitted() uint64 {
 	return v.latest
 }
 
-// due returns the entry to ask a follower to confirm, or 0 if it has confirmed everything or has not stored its target
-// yet.
+// due returns the index to send to a follower in the next hint. It returns 0 if the follower has confirmed everything,
+// or has not stored its target entry yet.
 func (v *Visibility) due(f *FollowerState) uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -164,8 +167,8 @@ func (v *Visibility) confirmed(f *FollowerState) {
 	v.Wake.Notify()
 }
 
-// Advance releases the changes that all healthy followers have applied. It returns the time until it must be called
-// again if nothing else happens.
+// Advance wakes the callers of Await whose entries all healthy followers have applied. It returns the time until a
+// lagging follower stops counting as healthy, when Advance must be called again.
 func (v *Visibility) Advance(now time.Time) time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -191,8 +194,8 @@ func (v *Visibility) reached(index uint64) bool {
 	return v.visible >= index
 }
 
-// Await waits until all healthy followers have applied an entry, for at most limit. It returns false if the leadership
-// or ctx ends first.
+// Await waits until all healthy followers have applied an entry, or until limit has passed. It returns false if this
+// node loses leadership, or ctx is done, before either happens.
 func (v *Visibility) Await(ctx context.Context, index uint64, limit time.Duration) bool {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
@@ -249,8 +252,8 @@ func (d *delays) record(delay, patience time.Duration, now time.Time) {
 	}
 }
 
-// Slow returns the followers that delay every change, and by how much. It names none unless at least half of the
-// followers are prompt, because the cause is then more likely the leader or the load.
+// Slow returns the followers that delay every change, and by how much. It returns nil if fewer than half of the
+// followers are fast, because the cause is then more likely the leader or the load.
 func (v *Visibility) Slow(now time.Time) (slow map[string]time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Raft replicates to a new node before the leader has applied its addition.
+// Raft replicates to a new node before the leader has applied the entry that adds that node.
 func TestNewFollowerGetsAHintForEntriesStoredEarlier(t *testing.T) {
 	v := NewVisibility(1, time.Second)
 	v.replicated("new", 7, true, nil)
@@ -16,9 +16,9 @@ func TestNewFollowerGetsAHintForEntriesStoredEarlier(t *testing.T) {
 	}
 }
 
-// Between two changes, a healthy follower may get no request for two CommitTimeouts and a round trip. That must not
-// shorten its time to apply the next change.
-func TestIdleFollowerGetsTheFullPatience(t *testing.T) {
+// Between two changes, a healthy follower may get no request for two CommitTimeouts and a round trip. The leader must
+// still wait the full patience for it to apply the next change.
+func TestIdleFollowerGetsTheFullTimeToApplyAChange(t *testing.T) {
 	const election, roundTrip = 400 * time.Millisecond, 200 * time.Millisecond
 	patience := Patience(election)
 	v := NewVisibility(1, patience)
@@ -28,6 +28,6 @@ func TestIdleFollowerGetsTheFullPatience(t *testing.T) {
 	now := before.Add(2*CommitTimeout(election) + roundTrip)
 	v.Committed(8, now)
 	if got := v.Advance(now); got != patience {
-		t.Errorf("it is waited for %v, want %v", got, patience)
+		t.Errorf("wait for the follower = %v, want %v", got, patience)
 	}
 }

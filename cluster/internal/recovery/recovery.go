@@ -94,8 +94,8 @@ func (r *Data) interrupted(h logstore.History) bool {
 	return err == nil && logstore.CheckHistory(r.dir, pending, nil, h) == nil
 }
 
-// Check is called at a start. It completes an interrupted recovery if only the last steps are left, and otherwise
-// fails.
+// Check is called when a node starts. If a recovery was interrupted in its final step, Check completes it. If it was
+// interrupted earlier, Check returns an error.
 func Check(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, pendingDir)); err != nil {
 		return nil // no recovery is pending; any other error will show later
@@ -106,7 +106,7 @@ func Check(dir string) error {
 	return fmt.Errorf("data directory %s: a recovery was interrupted; run floe recover again", dir)
 }
 
-// Recovered reports whether a recovery is pending of which only finishRecovery is left.
+// Recovered reports whether an interrupted recovery got so far that finishRecovery can complete it.
 func Recovered(dir string) bool {
 	pending, err := logstore.ReadIdentity(filepath.Join(dir, pendingDir))
 	if err != nil {
@@ -143,11 +143,11 @@ func finishRecovery(dir string) error {
 	return errors.Join(logstore.SyncDir(dir), os.RemoveAll(gone))
 }
 
-// Recover backs up the directory and installs the next identity. A member keeps its state and becomes the only voter; a
-// joining node is emptied.
+// Recover backs up the directory and installs the next identity. If that identity is a member, the node keeps its state
+// and becomes the only voter. Otherwise its Raft data is deleted, and it joins at its next start.
 func (r *Data) Recover(next logstore.Identity, members []fsm.Member, now time.Time) (saved string, err error) {
 	if saved, err = r.save(now); err != nil {
-		return "", fmt.Errorf("keep a copy of %s: %w; nothing was changed", r.dir, err)
+		return "", fmt.Errorf("back up %s: %w; nothing was changed", r.dir, err)
 	}
 	pending := filepath.Join(r.dir, pendingDir)
 	if err := os.MkdirAll(pending, 0o700); err != nil {
@@ -218,7 +218,7 @@ func (r *Data) snapshot(snaps *logstore.Snapshots, members []fsm.Member) error {
 const savedPrefix = "backup-before-recover-"
 
 // save copies the data directory into a subdirectory, which gets its final name once the copy is durable. It omits the
-// spool: a recovery does not change it, and a copy could deliver its events twice.
+// event spool, because a recovery does not change the spool, and restoring a copy could deliver events twice.
 func (r *Data) save(now time.Time) (string, error) {
 	name := savedPrefix + now.UTC().Format("20060102T150405Z")
 	to := filepath.Join(r.dir, name)

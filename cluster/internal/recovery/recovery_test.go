@@ -41,14 +41,14 @@ func TestSkipThenRecover(t *testing.T) {
 	for phase, topics := range map[logstore.Phase]int{logstore.Member: 1, logstore.Joining: 0} {
 		dir, log := poisonedDir(t), hclog.NewNullLogger()
 		if _, err := Read(dir, member, log); !errors.As(err, new(*fsm.Halt)) {
-			t.Fatalf("before the skip: %v", err)
+			t.Fatalf("Read before Skip = %v, want a halt", err)
 		}
 		_, err := Skip(dir, "n1", 1)
 		check(t, err)
 		data, err := Read(dir, member, log)
 		check(t, err)
 		if data.Last != 3 || data.Term != 3 || data.Committed != 0 || data.State.View().Graph.Len() != 1 {
-			t.Errorf("read %+v", data)
+			t.Errorf("Read returned unexpected data: %+v", data)
 		}
 		next := logstore.Identity{ClusterID: "c#1-x", NodeID: "n1", Incarnation: "2", State: phase}
 		saved, err := data.Recover(next, []fsm.Member{{ID: "n1", Incarnation: 2}}, time.Now())
@@ -71,6 +71,6 @@ func TestInterruptedRecoveryBlocksTheStart(t *testing.T) {
 	dir := poisonedDir(t)
 	check(t, Check(dir), os.Mkdir(filepath.Join(dir, pendingDir), 0o700))
 	if Check(dir) == nil {
-		t.Error("the node may start")
+		t.Error("Check = nil after an interrupted recovery, want an error")
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"floe/fsm"
 )
 
-// Skip replaces a log entry by an empty command, and returns the file that keeps its data, "" if it was skipped
-// already.
+// Skip replaces a log entry with an empty command. It returns the path of a file with the entry's original data, or ""
+// if the entry had already been skipped.
 func Skip(dir, node string, index uint64) (copied string, err error) {
 	d, err := storage.Open(dir, hclog.NewNullLogger(), logstore.Config{})
 	if err != nil {
@@ -48,16 +48,16 @@ func skippable(store *logstore.Store, snapshot uint64, node string, index uint64
 	case index > last:
 		return nil, fmt.Errorf("node %q has no entry %d: its log ends at %d; nothing was changed", node, index, last)
 	case index <= snapshot:
-		return nil, fmt.Errorf("entry %d is in the snapshot at %d of node %q already: it was applied there; nothing was changed",
-			index, snapshot, node)
+		return nil, fmt.Errorf("entry %d is in the snapshot at %d of node %q, so it was already applied; "+
+			"nothing was changed", index, snapshot, node)
 	}
 	entry := new(raft.Log)
 	if err := store.GetLog(index, entry); err != nil {
 		return nil, err
 	}
 	if entry.Type != raft.LogCommand {
-		return nil, fmt.Errorf("entry %d of node %q is one of Raft's own (%v) and can't be skipped; nothing was changed",
-			index, node, entry.Type)
+		return nil, fmt.Errorf("entry %d of node %q is an internal Raft entry (%v) and can't be skipped; "+
+			"nothing was changed", index, node, entry.Type)
 	}
 	return entry, nil
 }

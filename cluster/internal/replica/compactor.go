@@ -14,7 +14,8 @@ import (
 	"floe/cluster/wake"
 )
 
-// Compactor takes snapshots so that Raft can truncate the log. Raft's own trigger counts only entries.
+// Compactor takes a snapshot when the log is too large or too slow to replay, so that Raft can truncate the log. Raft's
+// own trigger considers only the number of entries.
 type Compactor struct {
 	Raft      *raftnet.Raft
 	Replica   *Replica
@@ -85,12 +86,15 @@ func (c *Compactor) ApplyThreshold() error {
 	})
 }
 
-// CompactAtStart takes a snapshot if the log exceeds the threshold. Raft first checks one to two intervals after it
-// starts, so the log of a node that restarts more often would grow forever, and every new node would have to copy it.
+// CompactAtStart takes a snapshot if the log exceeds the threshold. Raft makes its first check one to two snapshot
+// intervals after it starts. If a node restarted more often than that, its log would grow forever, and every new node
+// would have to copy it.
 func (c *Compactor) CompactAtStart(ctx context.Context) {
 	for last := c.Raft.LastIndex(); last >= c.Snapshots.Newest()+c.Threshold.Load(); {
-		// ErrNothingNewToSnapshot lasts until the replayed entries have come through Raft. Raft logs other errors.
-		if err := c.snapshot(ctx); !errors.Is(err, raft.ErrNothingNewToSnapshot) || !wake.After(ctx, 50*time.Millisecond) {
+		// Retry on ErrNothingNewToSnapshot, which is returned until Raft has delivered the replayed entries again. Raft
+		// logs any other error.
+		err := c.snapshot(ctx)
+		if !errors.Is(err, raft.ErrNothingNewToSnapshot) || !wake.After(ctx, 50*time.Millisecond) {
 			return
 		}
 	}
@@ -101,7 +105,7 @@ const (
 	// shrinks to minBytesTight as the disk fills up.
 	minBytes      = 2 << 20
 	minBytesTight = 128 << 10
-	// minWork is the replay time that is always acceptable.
+	// minWork is the shortest replay time that triggers a snapshot.
 	minWork = time.Second
 )
 
@@ -112,8 +116,8 @@ type cost struct {
 	work time.Duration
 }
 
-// meter adds up the entries after the newest snapshot. The zero value is ready for use, and it is safe for concurrent
-// use.
+// meter adds up the cost of the entries after the newest snapshot. The zero value is ready for use, and it is safe for
+// concurrent use.
 type meter struct {
 	mu  sync.Mutex
 	sum cost
@@ -154,8 +158,8 @@ func (p policy) due(log cost) bool {
 	return log.bytes >= p.budget() || log.work >= max(minWork, 4*p.snapshotTime)
 }
 
-// overgrown reports whether the log is too large to keep as the fallback for a corrupt snapshot, as after an upgrade
-// from a release without these limits.
+// overgrown reports whether the log is far over its budget, as after an upgrade from a release without these limits.
+// Such a log is too large to keep as a fallback in case the newest snapshot is corrupt.
 func (p policy) overgrown(log cost) bool { return log.bytes >= 8*p.budget() }
 
 // trailing returns how many entries to keep for followers that lag: about what fits the budget, and at least one.

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// markEvery is the interval of the indexes at which all nodes record a digest, regardless of how they batch
-	// entries.
+	// markEvery makes every node record a digest at each index that is a multiple of it. The nodes thus have digests at
+	// the same indexes, regardless of how they batch entries.
 	markEvery = 256
-	// marksKept is how many of them a node keeps.
+	// marksKept is how many of those digests a node keeps.
 	marksKept = 16
 )
 
@@ -47,8 +47,9 @@ func untilMark(logs []*raft.Log) int {
 	return len(logs)
 }
 
-// recordBefore records the digest for the last multiple of markEvery before next, unless the state is already past it.
-// The state does not see an entry at every index.
+// recordBefore is called before the entry with the index next is applied. It records the digest for the last multiple
+// of markEvery below that index, unless the state is already past it. The state may never be at exactly that multiple,
+// because Raft does not pass its own entries to the state machine.
 func (m *Marks) recordBefore(v *fsm.View, next uint64) {
 	at := (next - 1) / markEvery * markEvery
 	if at == 0 || at < v.Index {
@@ -103,18 +104,18 @@ func (d *Difference) Error() string {
 		d.index, d.ours, d.theirs, strings.Join(d.nodes, ", "))
 	switch {
 	case d.right:
-		return text + "; theirs is held to be wrong"
+		return text + "; the majority agrees with this node"
 	case d.Wrong:
-		return text + ", which are the majority; this node stopped taking part " +
-			"and goes on delivering by what it has. Remove it, and start it with an empty directory and --join"
+		return text + ", which are the majority; this node stopped taking part in Raft " +
+			"and keeps routing with its last state. Remove it, and start it with an empty directory and --join"
 	}
 	return text + "; no majority of the voters confirms either, so no node stops. " +
 		"Compare their data, and replace the node that is wrong"
 }
 
-// Differs compares this node's marks with those of the others. It returns a difference in which this node is outvoted,
-// or else the newest one, or nil. Only a majority of the voters decides, because a leader may be wrong and may have
-// passed its fault on to non-voters.
+// Differs compares this node's digests with those of the other nodes, and returns nil if they agree. It prefers a
+// difference in which a majority of the voters disagrees with this node, and otherwise returns the newest. Only voters
+// count, because a leader with a wrong state may have passed it on to many non-voters.
 func Differs(own []Mark, others map[string][]Mark, self string, voters []string) (newest *Difference) {
 	majority := func(ids []string) bool {
 		missing := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return slices.Contains(ids, id) })
@@ -130,7 +131,10 @@ func Differs(own []Mark, others map[string][]Mark, self string, voters []string)
 		right := majority(by[m.Digest])
 		delete(by, m.Digest)
 		for _, digest := range slices.Sorted(maps.Keys(by)) {
-			d := &Difference{index: m.Index, ours: m.Digest, theirs: digest, nodes: by[digest], Wrong: majority(by[digest]), right: right}
+			d := &Difference{
+				index: m.Index, ours: m.Digest, theirs: digest, nodes: by[digest],
+				Wrong: majority(by[digest]), right: right,
+			}
 			if d.Wrong {
 				return d
 			}

@@ -7,7 +7,7 @@ import (
 	"floe/fsm"
 )
 
-func TestOnlyAMajorityOfVotersDecides(t *testing.T) {
+func TestStateCountsAsWrongOnlyIfAMajorityOfVotersDisagrees(t *testing.T) {
 	ours, theirs := []Mark{{256, "a"}, {300, "b"}}, []Mark{{256, "x"}, {300, "y"}}
 	for name, tc := range map[string]struct {
 		voters       string
@@ -32,7 +32,7 @@ func TestSetCurrentDefersTheDigest(t *testing.T) {
 	v.Index, v.Apps = 7, make([]fsm.App, 1000)
 	var m Marks
 	if allocs := testing.AllocsPerRun(3, func() { m.SetCurrent(&v) }); allocs > 10 {
-		t.Errorf("%.0f allocations for %d programs", allocs, len(v.Apps))
+		t.Errorf("SetCurrent made %.0f allocations for %d RMR applications, want only a few", allocs, len(v.Apps))
 	}
 	if got, want := m.List(), (Mark{7, v.Digest().String()}); len(got) != 1 || got[0] != want {
 		t.Errorf("got %v, want %v", got, want)

@@ -14,8 +14,8 @@ import (
 	"floe/fsm"
 )
 
-// Replica is the raft.FSM of one Raft instance. Raft starts after the newest snapshot, but the state has already
-// replayed later entries, so Replica skips those when Raft delivers them again.
+// Replica is the raft.FSM of one Raft instance. Raft delivers all entries after the newest snapshot. The node has
+// already replayed some of those into the state at startup, so Replica skips them.
 type Replica struct {
 	*fsm.State
 	marks    *Marks
@@ -36,16 +36,17 @@ type AppliedEntry struct {
 	At          time.Time
 }
 
-// New wraps a state for a Raft instance whose newest snapshot has that index.
+// New wraps a state for a Raft instance. The snapshot parameter is the index of the newest snapshot.
 func New(state *fsm.State, marks *Marks, snapshot uint64, replayTime time.Duration) *Replica {
 	return &Replica{
-		meter: meter{sum: cost{work: replayTime}}, // Raft delivers the replayed entries again, but they take no time then
+		// Raft delivers the replayed entries again, but they are skipped then, so start with the time of the real
+		// replay.
+		meter: meter{sum: cost{work: replayTime}},
 		State: state, marks: marks, replayed: state.View().Index, seen: snapshot,
 		Advanced: wake.NewSignal(), grown: wake.NewSignal(),
 	}
 }
 
-// Apply applies one entry.
 func (r *Replica) Apply(l *raft.Log) any { return r.ApplyBatch([]*raft.Log{l})[0] }
 
 // ApplyBatch applies those entries that the state does not have yet.
@@ -72,7 +73,7 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	return answers
 }
 
-// measure counts entries that were applied since began.
+// measure adds the cost of a batch of entries to the meter. began is when applying the batch started.
 func (r *Replica) measure(logs []*raft.Log, began time.Time) {
 	c := cost{entries: int64(len(logs)), work: time.Since(began)}
 	for _, l := range logs {
@@ -112,10 +113,10 @@ type ownSnapshot struct {
 	restores uint64
 }
 
-var errOvertaken = errors.New("a newer snapshot came from the leader meanwhile")
+var errOvertaken = errors.New("a newer snapshot from the leader was installed during this one")
 
-// Persist writes the snapshot. It fails if one from the leader was installed meanwhile, because Raft considers
-// whichever finishes last the newest.
+// Persist writes the snapshot. It fails if a snapshot from the leader was installed meanwhile, because Raft would treat
+// this older snapshot as the newest if it finished last.
 func (s *ownSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.FSMSnapshot.Persist(sink); err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"floe/fsm"
 )
 
-func TestOvertakenSnapshotIsNotReportedToRaft(t *testing.T) {
+func TestSnapshotFailsIfTheLeadersSnapshotIsInstalledMeanwhile(t *testing.T) {
 	r := New(fsm.New(fsm.Config{}), new(Marks), 0, 0)
 	own, err := r.Snapshot()
 	if err != nil {
@@ -54,7 +54,7 @@ func TestReplayedEntriesAreNotAppliedTwice(t *testing.T) {
 	state.ApplyBatch(old)
 	r := New(state, new(Marks), 0, 0)
 	if _, err := r.Snapshot(); err == nil {
-		t.Error("a snapshot before the entries came again")
+		t.Error("Snapshot succeeded before Raft had delivered the replayed entries")
 	}
 	before := state.View()
 	for _, l := range old {
@@ -63,13 +63,13 @@ func TestReplayedEntriesAreNotAppliedTwice(t *testing.T) {
 		}
 	}
 	if state.View() != before {
-		t.Error("the view changed")
+		t.Error("a replayed entry changed the view again")
 	}
 	if _, err := r.Snapshot(); err != nil {
 		t.Error(err)
 	}
 	answers := r.ApplyBatch([]*raft.Log{old[1], entry(t, 3, fsm.CreateTopic{Name: "c"})})
 	if got, ok := answers[1].(fsm.Result); answers[0] != nil || !ok || got.Index != 3 {
-		t.Errorf("an old and a new entry: %v", answers)
+		t.Errorf("results for a replayed and a new entry = %v, want one for the new entry only", answers)
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"floe/fsm"
 )
 
-// Handler serves a call from the node with the id from.
+// Handler serves a call from another node. The from parameter is the caller's node id.
 type Handler = func(ctx context.Context, from string, body []byte) ([]byte, error)
 
 // Endpoint serves the methods of one node and calls those of others. Set the exported fields before the first use.
@@ -126,7 +126,7 @@ func (e *Endpoint) Serve(ctx context.Context, from net.Addr, name string, reques
 	return m.handler(ctx, node, body)
 }
 
-// checkCertificate refuses a caller that claims another id than its TLS certificate, if it has one.
+// checkCertificate refuses a caller whose claimed node id differs from the one in its TLS certificate, if it has one.
 func (e *Endpoint) checkCertificate(from net.Addr, claimed, name string) error {
 	const logInterval = 10 * time.Second
 	caller, certified := from.(interface{ NodeID() string })
@@ -138,7 +138,7 @@ func (e *Endpoint) checkCertificate(from net.Addr, claimed, name string) error {
 		e.Log.Warn("call refused: the node id does not match the certificate",
 			"peer", from, "certificate", caller.NodeID(), "claims", claimed, "method", name, "so_far", count)
 	}
-	return Refuse(CodeInvalid, "%s: the certificate is that of node %s, not %s", name, caller.NodeID(), claimed)
+	return Refuse(CodeInvalid, "%s: the certificate belongs to node %s, not %s", name, caller.NodeID(), claimed)
 }
 
 // headerFormat is the first byte of a request header. The caller's id and cluster follow, each after a length byte.
@@ -194,10 +194,10 @@ func JSON[Request, Reply any](f func(ctx context.Context, from string, request R
 	return func(ctx context.Context, from string, body []byte) ([]byte, error) {
 		var request Request
 		if len(body) > maxJSONBytes {
-			return nil, Refuse(CodeInvalid, "a request of %d bytes", len(body))
+			return nil, Refuse(CodeInvalid, "request is too large: %d bytes", len(body))
 		}
 		if err := json.Unmarshal(body, &request); err != nil {
-			return nil, Refuse(CodeInvalid, "request: %v", err)
+			return nil, Refuse(CodeInvalid, "decode request: %v", err)
 		}
 		reply, err := f(ctx, from, request)
 		if err != nil {
@@ -220,7 +220,7 @@ func Invoke[Reply any](ctx context.Context, call CallFunc, target, name string, 
 		return reply, err
 	}
 	if len(body) > maxJSONBytes {
-		return reply, fmt.Errorf("a reply of %d bytes", len(body))
+		return reply, fmt.Errorf("reply is too large: %d bytes", len(body))
 	}
 	err = json.Unmarshal(body, &reply)
 	return reply, err

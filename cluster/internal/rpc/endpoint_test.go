@@ -27,7 +27,7 @@ func TestHeaderRoundTrip(t *testing.T) {
 	}
 	for _, bad := range []string{"", "\x01", "\x02\x02n1\x00", "\x01\x02n", "\x01\x00\x00", "\x01\x02n1\x05c", "\x01\x02a/\x00"} {
 		if _, _, _, err := decodeHeader([]byte(bad)); err == nil {
-			t.Errorf("%q was read", bad)
+			t.Errorf("decodeHeader(%q) succeeded, want an error", bad)
 		}
 	}
 }
@@ -38,7 +38,7 @@ func FuzzDecodeHeader(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		node, cluster, body, err := decodeHeader(b)
 		if err == nil && !bytes.Equal(request(node, cluster, body), b) {
-			t.Errorf("%q reads as %q %q %q", b, node, cluster, body)
+			t.Errorf("%q decodes to %q %q %q, which does not encode back to it", b, node, cluster, body)
 		}
 	})
 }
@@ -51,14 +51,14 @@ type certified struct {
 
 func (c certified) NodeID() string { return c.id }
 
-// A call that claims another id than its certificate is refused, and logged at a limited rate.
+// A call whose claimed node id differs from its certificate is refused, and logged at a limited rate.
 func TestCallsAreBoundToCertificates(t *testing.T) {
 	var log strings.Builder
 	n := &Endpoint{Log: hclog.New(&hclog.LoggerOptions{Output: &log})}
 	at := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4711}
 	for range 3 {
 		_, err := n.Serve(t.Context(), certified{at, "n2"}, "m", request("n3", "c", nil))
-		if CodeOf(err) != CodeInvalid || !strings.Contains(err.Error(), "certificate is that of node n2, not n3") {
+		if CodeOf(err) != CodeInvalid || !strings.Contains(err.Error(), "certificate belongs to node n2, not n3") {
 			t.Errorf("got %v", err)
 		}
 	}
@@ -83,7 +83,7 @@ func TestLabelIsSentFromVersion3(t *testing.T) {
 	}
 }
 
-func TestOnlyPlainRefusalOfPeerIsNotLeader(t *testing.T) {
+func TestIsNotLeaderIgnoresOtherRefusalsWithTheSameCode(t *testing.T) {
 	for text, want := range map[string]bool{"call: " + ErrNotLeader.Text: true, "node n1 leads, but has halted": false} {
 		if got := IsNotLeader(decodeRefusal(Refuse(CodeNotLeader, "%s", text))); got != want {
 			t.Errorf("IsNotLeader(%q) = %v, want %v", text, got, want)

@@ -41,7 +41,7 @@ const (
 // Error is a refusal by the handler of a request, on this node or another. Users see it as a *cluster.Refused.
 type Error struct {
 	Code, Text string
-	// notLeader distinguishes ErrNotLeader from a leader that cannot serve, which has the same code.
+	// notLeader distinguishes ErrNotLeader from the refusal of a leader that cannot serve, which has the same code.
 	notLeader bool
 }
 
@@ -104,7 +104,8 @@ func Starting(err error) bool {
 	return errors.As(err, &e) && e.NotNow()
 }
 
-// Listening reports whether a call failed although a process listens at the address: one side rejects the other.
+// Listening reports whether a call failed although a process listens at the address, because one side rejects the
+// other.
 func Listening(err error) bool {
 	var e interface{ Answers() bool }
 	return errors.As(err, new(*Error)) || errors.As(err, &e) && e.Answers() && !Starting(err)
@@ -129,7 +130,7 @@ func Explain(err error) string {
 		return "this node rejects its certificate: " + rejected.Err.Error()
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return "it does not speak TLS: it was started without --tls-ca, --tls-cert and --tls-key, " +
-			"and this node with them, or it is no floe peer port, which is 7400 unless set"
+			"and this node with them, or it is not a floe peer port (7400 by default)"
 	case errors.As(err, &dns):
 		return fmt.Sprintf("the name %s cannot be resolved: %s", dns.Name, dns.Err)
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), CodeOf(err) == "deadline":
@@ -137,7 +138,8 @@ func Explain(err error) string {
 	case errors.As(err, &op) && op.Op == "remote error": // a TLS alert from the peer; crypto/tls exports no type for it
 		text := "it rejects this node's certificate: " + op.Err.Error()
 		if strings.Contains(text, "unknown certificate authority") {
-			text += "; the CA of this node's --tls-cert is not in its --tls-ca, and all nodes need certificates from one CA"
+			text += "; the CA of this node's --tls-cert is not in its --tls-ca, " +
+				"and all nodes need certificates from one CA"
 		}
 		return text
 	case errors.As(err, &op):

@@ -17,13 +17,14 @@ import (
 
 // A new member, or a node of another cluster, may take over the address of a dead voter, and Raft would count its
 // responses as the voter's. So calls and Raft connections begin with a label that names the intended node and its
-// cluster, and any other node refuses them. A Raft connection's label includes the incarnation if the configuration
-// does.
+// cluster, and any other node refuses them. On a Raft connection the label also names the incarnation, if the node's
+// address in Raft's configuration has one.
 
 // labelTag is the first byte of a label; a length byte and "id@cluster" follow. No call or Raft request starts with it.
 const labelTag = 0xe7
 
-// label returns the label for an id or an "id:incarnation", or nil if a release without labels may be in the cluster.
+// label returns the label for a member, given as an id or as "id:incarnation". It returns nil while the cluster may
+// contain an older release that does not understand labels.
 func (e *Endpoint) label(member string) []byte {
 	cluster, fenced := e.Life.Cluster(), strings.Contains(member, ":")
 	if e.State.View().Version < fsm.Version3 && lifecycle.Generation(cluster) == 0 && !fenced {
@@ -34,7 +35,7 @@ func (e *Endpoint) label(member string) []byte {
 
 func (e *Endpoint) checkLabel(label string) error {
 	if cluster := e.Life.Cluster(); label != e.ID+"@"+cluster && label != string(e.Member())+"@"+cluster {
-		return Refuse(codeOtherNode, "node %s of cluster %q answers there", e.ID, cluster)
+		return Refuse(codeOtherNode, "the address now belongs to node %s of cluster %q", e.ID, cluster)
 	}
 	return nil
 }
@@ -84,8 +85,8 @@ func (c *labelledConn) Read(b []byte) (int, error) {
 	return r.Read(b)
 }
 
-// readLabel checks the label of a connection and returns what follows. A recovered cluster requires a label: Raft would
-// otherwise accept a higher term, and entries, from a node of the previous generation.
+// readLabel checks the label of a connection and returns a reader for the rest. The label is optional, except in a
+// recovered cluster: there Raft would otherwise accept a higher term, and entries, from a node of the old cluster.
 func (e *Endpoint) readLabel(conn net.Conn) (io.Reader, error) {
 	head := make([]byte, 2)
 	if _, err := io.ReadFull(conn, head[:1]); err != nil {
@@ -93,7 +94,8 @@ func (e *Endpoint) readLabel(conn net.Conn) (io.Reader, error) {
 	}
 	if head[0] != labelTag {
 		if lifecycle.Generation(e.Life.Cluster()) > 0 {
-			return nil, fmt.Errorf("%s belongs to the Raft group from before the recovery, or to another", conn.RemoteAddr())
+			return nil, fmt.Errorf("%s belongs to this cluster from before its recovery, or to another cluster",
+				conn.RemoteAddr())
 		}
 		return io.MultiReader(bytes.NewReader(head[:1]), conn), nil
 	}

@@ -14,8 +14,8 @@ import (
 	"floe/fsm"
 )
 
-// Dir is a locked data directory, whose Disk is replaced when the node deletes its Raft data or recovers from a full
-// file system. Set the exported fields, then call Open. It is safe for concurrent use.
+// Dir is a locked data directory. It opens a new Disk after the node has deleted its Raft data, and after a full file
+// system has space again. Set the exported fields, then call Open. It is safe for concurrent use.
 type Dir struct {
 	Path   string
 	Log    hclog.Logger
@@ -69,7 +69,7 @@ func (d *Dir) Stalled() time.Duration {
 func (d *Dir) LastIndex() (uint64, error) {
 	disk := d.Disk()
 	if disk == nil {
-		return 0, errors.New("closed")
+		return 0, errors.New("the data directory is closed")
 	}
 	last, err := disk.Store.LastIndex()
 	return max(last, disk.Snaps.Newest()), err
@@ -141,10 +141,10 @@ func (d *Disk) Restore(state *fsm.State) (newest raft.SnapshotMeta, err error) {
 	return newest, d.Store.CheckContinuity(newest.Index)
 }
 
-// Load applies the entries that were known to be committed when the node stopped, so that it can serve without a
-// leader. It goes up to the log's commit index or, if that is higher, the index noted at a clean stop. It replaces
-// Raft's own replay; see logstore's DESIGN.md.
-func (d *Disk) Load(state *fsm.State, noted uint64) error {
+// Load applies the entries that were known to be committed when the node stopped, so that the node can serve without a
+// leader. It applies up to the log's commit index or identityCommit, whichever is higher. The latter is the index that
+// a clean stop writes to identity.json. Load replaces Raft's own replay; see logstore's DESIGN.md.
+func (d *Disk) Load(state *fsm.State, identityCommit uint64) error {
 	snapshot, err := d.Restore(state)
 	if err != nil {
 		return err
@@ -153,7 +153,7 @@ func (d *Disk) Load(state *fsm.State, noted uint64) error {
 	if err != nil {
 		return err
 	}
-	commit = max(commit, noted)
+	commit = max(commit, identityCommit)
 	if err := d.Store.StageCommitIndex(commit); err != nil {
 		return err
 	}
@@ -169,8 +169,9 @@ func (d *Disk) HasEntry(index, term uint64) bool {
 	return d.Store.GetLog(index, &entry) == nil && entry.Term == term
 }
 
-// LogSuperseded reports whether the newest snapshot came from a leader and replaces the whole log, which ends before it
-// or conflicts with it. Such a log remains after a crash during the install, and from releases up to v0.3.0.
+// LogSuperseded reports whether the newest snapshot replaces the entire log, because the log ends before the snapshot
+// or conflicts with it. Such a log remains after a crash while a leader's snapshot was being installed. Releases up to
+// v0.3.0 left one even without a crash.
 func (d *Disk) LogSuperseded() (bool, error) {
 	list, err := d.Snaps.List()
 	if err != nil || len(list) == 0 {

@@ -24,10 +24,10 @@ func TestLoadStopsAtTheCommitIndex(t *testing.T) {
 	if err := errors.Join(err, d.Store.SaveCommitIndex(1)); err != nil {
 		t.Fatal(err)
 	}
-	for noted, want := range []uint64{1, 1, 2} {
+	for identityCommit, want := range []uint64{1, 1, 2} {
 		state := fsm.New(fsm.Config{})
-		if err := d.Load(state, uint64(noted)); err != nil || state.View().Index != want {
-			t.Errorf("noted %d: loaded up to %d, want %d: %v", noted, state.View().Index, want, err)
+		if err := d.Load(state, uint64(identityCommit)); err != nil || state.View().Index != want {
+			t.Errorf("identityCommit %d: loaded up to %d, want %d: %v", identityCommit, state.View().Index, want, err)
 		}
 	}
 }
