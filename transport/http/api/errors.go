@@ -128,10 +128,15 @@ type Error struct {
 	Line int `json:"line,omitempty"`
 	// Elsewhere is true if this node rejected the request for a local reason, so that another node may accept it.
 	Elsewhere bool `json:"elsewhere,omitempty"`
+	// Cause is set by the Go client if no node responded, and wraps the network errors. It is not part of a response.
+	Cause error `json:"-"`
 }
 
 // Error returns the message.
 func (e *Error) Error() string { return e.Message }
+
+// Unwrap returns the cause, if there is one.
+func (e *Error) Unwrap() error { return e.Cause }
 
 // ErrorBody is the body of every response other than 2xx.
 type ErrorBody struct {

@@ -341,25 +341,18 @@ func transportError(address string, r request, err error) error {
 	}
 	failed := unreachable(address, text)
 	if op != nil {
-		failed.causes = []error{op}
+		failed.Cause = errors.Join(errNoResponse, op) // not err: callers would take io.EOF for the end of their own input
 	}
 	return failed
 }
 
-// noResponseError means that a node did not respond. A node that responds that it cannot reach another cluster uses
-// the same kind, api.Unreachable, but not this type.
-type noResponseError struct {
-	err *api.Error
-	// causes holds only *net.OpError values. A bare io.EOF would look to callers like the end of their own input.
-	causes []error
-}
+// errNoResponse is the cause of the error for a node that did not respond. A node that responds that it cannot reach
+// another cluster uses the same kind, api.Unreachable, but has no cause.
+var errNoResponse = errors.New("no response")
 
-func (e *noResponseError) Error() string   { return e.err.Error() }
-func (e *noResponseError) Unwrap() []error { return append([]error{e.err}, e.causes...) }
-
-func unreachable(address, why string) *noResponseError {
+func unreachable(address, why string) *api.Error {
 	message := fmt.Sprintf("can't reach floe at %s: %s", address, why)
-	return &noResponseError{err: &api.Error{Kind: api.Unreachable, Message: message}}
+	return &api.Error{Kind: api.Unreachable, Message: message, Cause: errNoResponse}
 }
 
 // canFailOver reports whether err means that nothing was changed and that another node may succeed.
@@ -382,18 +375,16 @@ func combineErrors(failed []error) error {
 		return failed[n-1]
 	}
 	var texts []string
-	var causes []error
 	for _, err := range failed {
-		var e *noResponseError
-		if !errors.As(err, &e) {
+		if !errors.Is(err, errNoResponse) {
 			return err
 		}
-		texts, causes = append(texts, e.err.Message), append(causes, e.causes...)
+		texts = append(texts, err.Error())
 	}
 	if len(texts) == 0 {
 		return &api.Error{Kind: api.Unreachable, Message: "no address of a node given"}
 	}
-	return &noResponseError{&api.Error{Kind: api.Unreachable, Message: strings.Join(texts, "; ")}, causes}
+	return &api.Error{Kind: api.Unreachable, Message: strings.Join(texts, "; "), Cause: errors.Join(failed...)}
 }
 
 // errorf returns an API error of the given kind.

@@ -67,7 +67,7 @@ func (p *Publisher) Publish(ctx context.Context, payloads [][]byte) (int, error)
 	case refused.Kind == api.UnknownOutcome:
 		p.rotation.next++
 		return n, err
-	case errors.As(err, new(*noResponseError)): // the node failed just now and received nothing
+	case errors.Is(err, errNoResponse): // the node failed just now and received nothing
 		return p.Publish(ctx, payloads)
 	}
 	return min(max(refused.Line-1, 0), n), err
