@@ -180,7 +180,7 @@ func (n *Node) recordedProblems() []string {
 	if n.LeaderID() != "" { // elected since the problem was set
 		delete(texts, "leader")
 	} else if texts["leader"] != "" && impaired != nil {
-		texts["leader"] = "no leader alive: " + impaired.Reason
+		texts["leader"] = "no leader here: " + impaired.Reason
 	}
 	all := make([]string, 0, len(texts))
 	for _, key := range slices.Sorted(maps.Keys(texts)) {
@@ -212,7 +212,7 @@ func (n *Node) checkFollowing() error {
 		return errors.New("not a member yet")
 	case leader == "":
 		if q := n.impairment(); q != nil {
-			return errors.New("no leader alive: " + q.Reason)
+			return errors.New("no leader here: " + q.Reason)
 		}
 		return errors.New("no leader")
 	case !ri.caughtUp.Load():

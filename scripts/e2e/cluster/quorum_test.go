@@ -65,7 +65,7 @@ func TestNoQuorumErrorDuringElectionSuggestsRetry(t *testing.T) {
 	asking.Wait()
 	// Accept any node as the last leader: a request that times out just after the election names the new leader.
 	want := regexp.MustCompile(`^no quorum: 2 of 3 voters reachable, 2 needed, last leader \w+; ` +
-		`(an election is under way, try again|leader \w+ can't be asked, try again: .+)$`)
+		`(an election is under way, try again|the request to leader \w+ failed, try again: .+)$`)
 	if !slices.ContainsFunc(refusals, func(text string) bool { return strings.Contains(text, "last leader "+leader.ID) }) {
 		t.Errorf("no refusal names the lost leader %s: %q", leader.ID, refusals)
 	}

@@ -98,7 +98,7 @@ func checkBadRecoveriesRefused(t *testing.T, n, other *floetest.Node) {
 		"json":           {n.Dir, `[{"id":"n1","address":"` + n.Peer() + `"}]`, 2, "is not ID=HOST:PORT"},
 		"no address":     {n.Dir, "n1", 2, "is not ID=HOST:PORT"},
 		"unknown id":     {n.Dir, "n1=" + n.Peer() + ",n9=" + other.Peer(), 1, "node n9 is not in the cluster"},
-		"without itself": {n.Dir, "n2=" + other.Peer(), 1, "not among the members named"},
+		"without itself": {n.Dir, "n2=" + other.Peer(), 1, "not in the member list"},
 		"empty":          {empty, "n1=" + n.Peer(), 1, "holds no node data"},
 		"nowhere":        {filepath.Join(empty, "none"), "n1=" + n.Peer(), 1, "holds no node data"},
 	} {

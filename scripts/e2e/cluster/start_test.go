@@ -49,7 +49,7 @@ func TestBootstrapExpectFormsClusterInAnyStartOrder(t *testing.T) {
 			}
 			for _, i := range order[:2] {
 				s := c.Nodes[i].WaitStatus("waiting for the third", func(s api.Status) bool {
-					return strings.Contains(strings.Join(s.Problems, "\n"), "here so far: 2 of the 3 nodes")
+					return strings.Contains(strings.Join(s.Problems, "\n"), "found so far: 2 of the 3 nodes")
 				})
 				if s.ClusterID != "" {
 					t.Fatalf("two of three nodes bootstrapped cluster %s", s.ClusterID)
