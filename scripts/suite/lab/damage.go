@@ -33,9 +33,9 @@ func (n *Node) Damage(file string, place int) (path string, at int, err error) {
 	if err := n.powerOn(); err != nil {
 		return "", 0, err
 	}
-	path, err = n.newest(damageable[file])
+	path, err = newestFile(n.Data(), damageable[file])
 	if errors.Is(err, fs.ErrNotExist) {
-		path, err = n.newest(damageable["log"])
+		path, err = newestFile(n.Data(), damageable["log"])
 	}
 	if err != nil {
 		return "", 0, err
@@ -47,9 +47,9 @@ func (n *Node) Damage(file string, place int) (path string, at int, err error) {
 	return path, at, n.lab.save()
 }
 
-// newest returns the most recently modified file that matches pattern.
-func (n *Node) newest(pattern string) (string, error) {
-	all, err := filepath.Glob(filepath.Join(n.Data(), pattern))
+// newestFile returns the most recently modified file in dir that matches pattern.
+func newestFile(dir, pattern string) (string, error) {
+	all, err := filepath.Glob(filepath.Join(dir, pattern))
 	if err != nil {
 		return "", err
 	}
@@ -65,7 +65,7 @@ func (n *Node) newest(pattern string) (string, error) {
 		}
 	}
 	if path == "" {
-		return "", fmt.Errorf("%s of %s: %w", pattern, n.Name, fs.ErrNotExist)
+		return "", fmt.Errorf("%s in %s: %w", pattern, dir, fs.ErrNotExist)
 	}
 	return path, nil
 }

@@ -29,9 +29,11 @@ const (
 	noLogFlush   = 2          // EXT4_GOING_FLAGS_NOLOGFLUSH: flush neither data nor the journal
 )
 
-// disk returns the mount point of the node's file system, and image its backing file.
-func (n *Node) disk() string  { return filepath.Join(n.lab.dir, n.Name) }
-func (n *Node) image() string { return n.disk() + ".img" }
+// disk returns the mount point of the node's file system.
+func (n *Node) disk() string { return filepath.Join(n.lab.dir, n.Name) }
+
+// imageOf returns the file that backs the file system at a mount point.
+func imageOf(disk string) string { return disk + ".img" }
 
 // makeDisks gives each node a small file system that can be filled, frozen or shut down without affecting the host.
 func (l *Lab) makeDisks() error {
@@ -39,29 +41,29 @@ func (l *Lab) makeDisks() error {
 		return nil
 	}
 	for _, n := range l.Nodes {
-		if err := n.makeDisk(); err != nil {
+		if err := makeDisk(n.disk()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (n *Node) makeDisk() error {
-	f, err := os.Create(n.image())
+func makeDisk(disk string) error {
+	f, err := os.Create(imageOf(disk))
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.Truncate(diskSize), f.Close(), os.Mkdir(n.disk(), 0o755)); err != nil {
+	if err := errors.Join(f.Truncate(diskSize), f.Close(), os.Mkdir(disk, 0o755)); err != nil {
 		return err
 	}
 	// Reserve no blocks for root, so that a full disk is full for every user.
-	if err := run("", "mkfs.ext4", "-q", "-m", "0", n.image()); err != nil {
+	if err := run("", "mkfs.ext4", "-q", "-m", "0", imageOf(disk)); err != nil {
 		return err
 	}
-	return n.mount()
+	return mount(disk)
 }
 
-func (n *Node) mount() error { return run("", "mount", "-o", "loop", n.image(), n.disk()) }
+func mount(disk string) error { return run("", "mount", "-o", "loop", imageOf(disk), disk) }
 
 // PowerCut simulates a power failure: it kills the node and discards its unsynced writes. Start mounts the disk again.
 func (n *Node) PowerCut() error {
@@ -80,7 +82,7 @@ func (n *Node) PowerCut() error {
 	if err != nil || !mounted(n.disk()) {
 		return err
 	}
-	return errors.Join(unmount(n.disk()), awaitLoopRelease(n.image()))
+	return errors.Join(unmount(n.disk()), awaitLoopRelease(imageOf(n.disk())))
 }
 
 // releaseTimeout limits the wait for a busy file system. Even a reader can hold it for long if the host's disk is slow.
@@ -113,7 +115,7 @@ func (n *Node) powerOn() error {
 	if !n.lab.Disks || mounted(n.disk()) {
 		return nil
 	}
-	return n.mount()
+	return mount(n.disk())
 }
 
 // fillName is the file that occupies the free space.

@@ -210,7 +210,7 @@ func TestNetworkCutsAreInjectedAndHealed(t *testing.T) {
 	checkCalls(t, got, want)
 }
 
-func TestDegradedLinesAreInjectedAndHealed(t *testing.T) {
+func TestDegradedLinksAreInjectedAndHealed(t *testing.T) {
 	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Delay, Victims: []int{1}, Delay: 300 * time.Millisecond},
 		schedule.Step{Number: 2, At: 3 * second, Length: second, Kind: schedule.Loss, Victims: []int{2}, Percent: 20},
