@@ -8,10 +8,10 @@ priority: optional
 maintainer: floe maintainers <maintainers@floe.invalid>
 license: Apache-2.0
 description: |
-  replicated home for IceStorm topics and RMR routes
-  floe gives topics and routes a home that does not go away: one program that
-  unmodified Ice programs and icestormadmin take for an IceStorm, and unmodified
-  O-RAN RMR applications for their Route Manager, replicated by Raft.
+  highly available IceStorm broker and O-RAN route manager
+  floe replaces the ZeroC IceStorm broker and the O-RAN route manager. Ice
+  clients, icestormadmin and RMR applications connect to it unchanged. Its nodes
+  replicate topics, links, subscriptions and routes with Raft.
 depends:
   - passwd
 suggests:

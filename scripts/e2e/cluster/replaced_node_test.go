@@ -13,7 +13,7 @@ import (
 
 // A node's data volume is mounted late. The node first rejoins with an empty data directory, and is then restarted with
 // its old data.
-func TestReplacedDataDirectoryExitsAndLosesNoChange(t *testing.T) {
+func TestNodeStartedFromReplacedDataExitsAndNoChangeIsLost(t *testing.T) {
 	t.Parallel()
 	c := floetest.NewCluster(t, 3, "--rejoin", "--bootstrap-expect", "3")
 	c.Restart()

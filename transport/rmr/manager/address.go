@@ -30,9 +30,9 @@ func (b *addressBook) at(address string) *fsm.App {
 	return b.byAddress[address]
 }
 
-// alias returns the app at the other end of a dialed connection, or nil. It first looks for a registered app whose
-// control addresses include both source fields of the last acknowledgement. Failing that, it looks up the connection's
-// remote address.
+// alias returns the app at the other end of a dialed connection, or nil. The app may be known under another address than
+// the one dialed. Its last acknowledgement gives its own name and IP address, so alias first looks for a registered app
+// that has both. Failing that, it looks up the connection's remote address.
 func (b *addressBook) alias(c *connState) *fsm.App {
 	if a := b.at(c.source.ip); a != nil && !a.Dialed && slices.Contains(a.Control, c.source.name) {
 		return a

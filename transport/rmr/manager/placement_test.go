@@ -67,7 +67,7 @@ func TestOnlyNodesThatAffectAppsNeedALease(t *testing.T) {
 	}
 }
 
-func TestLeaseCountsFromWhenItIsNeeded(t *testing.T) {
+func TestLeaseTimeoutStartsWhenNodeFirstNeedsALease(t *testing.T) {
 	const lease = time.Second
 	v, r, now := largeView(), newLeaseTracker(), time.Now()
 	r.observeLeader("002", "000", now)

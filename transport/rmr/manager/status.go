@@ -198,7 +198,7 @@ func Problems(v *fsm.View) []string {
 		}
 	}
 	if len(waiting) > 0 {
-		all = append(all, "RMR programs have not acknowledged a route table (see floe routes apps): "+brief.Join(waiting, ", "))
+		all = append(all, "RMR applications have not acknowledged a route table (see floe routes apps): "+brief.Join(waiting, ", "))
 	}
 	return all
 }

@@ -173,8 +173,8 @@ func (r *Routes) load(ctx context.Context) error {
 	return record(ctx, r.Group, history, now, edited)
 }
 
-// loadOver loads the file unless other routes were loaded after the state was, so that a slow node does not overwrite a
-// later edit. Changes of derived routes do not count, as they may be frequent.
+// loadOver loads the file unless other routes have been loaded since the given state was read, so that a slow node does
+// not overwrite a later edit. Changes of derived routes do not count, as they may be frequent.
 func (r *Routes) loadOver(ctx context.Context, was fsm.Routes) (fsm.Result, error) {
 	loader, from := routeload.New(r.Group), routesFile+" "+r.Path
 	result, err := loader.Load(ctx, r.file.update, fsm.AtVersion(was.Version), from)
