@@ -69,7 +69,7 @@ func TestEveryDomainErrorMapsToAPIKind(t *testing.T) {
 			}
 		}
 	}
-	for name, text := range constants(t, "../../cluster", "code") {
+	for name, text := range constants(t, "../../cluster/internal/rpc", "code") {
 		if codes[text] == "" {
 			t.Errorf("%s of package cluster has no kind", name)
 		}
