@@ -24,6 +24,9 @@ type BudgetConfig struct {
 	SpoolDir string
 	// SpoolBytes limits the size of the spool. Zero disables writing to it.
 	SpoolBytes int64
+	// Sync keeps the backlogs of a Hub's receivers through a crash, except for the events of this last period and those
+	// being delivered. If it is zero, only [Hub.Save] keeps them.
+	Sync time.Duration
 	// Stall is how long a disk operation may take before the spool counts as hung. The default is 5 s.
 	Stall time.Duration
 	// Log receives spool failures and drops. It may be nil.
@@ -48,7 +51,7 @@ type Owner struct {
 // limit, the largest backlogs move to the spool. When the spool is full too, they lose their oldest events. A Budget
 // runs goroutines only while it has such work. It is safe for concurrent use.
 //
-// Lock order: writing, dropping, an owner's lock, mu.
+// Lock order: committing, writing, dropping, an owner's lock, mu.
 type Budget struct {
 	config BudgetConfig
 	start  time.Time
@@ -60,16 +63,22 @@ type Budget struct {
 	capacity atomic.Int64 // spool size limit, adjusted for free disk space
 	count    atomic.Int64 // number of queues
 	spooling atomic.Int64 // number of queues with events in the spool
+	spans    atomic.Int64 // number of their spans
 
-	keeper, reader worker
-	writes, reads  *lane
-	health         health
+	keeper, reader, syncer, deleter worker
+	writes, reads, syncs, deletes   *lane
+	health                          health
 
-	writing  sync.Mutex // held while events are moved to the spool
-	draining bool       // the keeper is spooling until usage falls to lowMark
-	writeErr error      // last write error; writes fail with it until retryAt
+	writing  sync.Mutex  // held while events are moved to the spool
+	draining bool        // the keeper is spooling until usage falls to lowMark
+	space    spool.Space // as last measured, less what was written since
+	writeErr error       // last write error; writes fail with it until retryAt
 	retryAt  time.Time
-	saved    []spool.Backlog // backlogs saved by the last stop and not yet resumed
+
+	committing sync.Mutex     // held while the manifest is replaced
+	saved      []spool.Loaded // backlogs of the previous process that are not resumed yet
+	outdated   atomic.Bool    // the manifest lacks a change of the spans
+	watching   atomic.Bool    // the timer of watchBacklogs is running
 
 	dropping sync.Mutex
 
@@ -88,48 +97,65 @@ func NewBudget(c BudgetConfig) *Budget {
 	if c.SpoolDir == "" {
 		c.SpoolBytes = 0
 	}
+	if c.SpoolBytes == 0 {
+		c.Sync = 0
+	}
 	if c.Log == nil {
 		c.Log = hclog.NewNullLogger()
 	}
 	c.Stall = cmp.Or(max(c.Stall, 0), 5*time.Second)
 	b := &Budget{config: c, start: time.Now(), queues: map[*Queue]struct{}{}}
-	b.keeper.step, b.reader.step = b.keep, b.readNext
-	b.writes, b.reads, b.health.log = newLane(c.Stall), newLane(c.Stall), c.Log
-	b.spool = spool.New(c.SpoolDir, b.keeper.wake)
+	b.keeper.step, b.reader.step, b.syncer.step, b.deleter.step = b.keep, b.readNext, b.syncStep, b.deleteNext
+	b.writes, b.reads, b.syncs, b.deletes = newLane(c.Stall), newLane(c.Stall), newLane(c.Stall), newLane(c.Stall)
+	b.health.log = c.Log
+	b.spool = spool.New(c.SpoolDir, b.deleter.wake)
 	b.alarm.Store(b.mark(highMark))
 	return b
 }
 
-// Open loads the backlogs that the last clean stop saved, for [Hub.Resume] to deliver, and deletes the files left by a
-// crash.
+// Open loads the backlogs that the previous process left in the spool, for [Hub.Resume] to deliver. Files that belong
+// to none of them are deleted in the background.
 func (b *Budget) Open() error {
 	var found spool.Found
 	if err := b.writes.do(func() (err error) { found, err = b.spool.Load(); return err }, nil); err != nil {
 		return err
 	}
 	b.saved = found.Backlogs
-	if found.Corrupt != nil {
+	switch {
+	case found.Corrupt != nil:
 		b.health.lost(found.Corrupt)
-	} else if found.Discarded > 0 {
-		b.config.Log.Warn("discarding spooled events because the node did not stop cleanly", "bytes", found.Discarded)
+	case !found.Clean && len(found.Backlogs) > 0:
+		b.config.Log.Warn("the node did not stop cleanly, so its backlogs may lack the events of the last moments")
+	case found.Discarded > 0:
+		b.config.Log.Warn("discarding spooled events that were not saved for a receiver", "bytes", found.Discarded)
 	}
-	_, _ = b.sweep() // sweep logs its errors, and the node can run without the spool
+	b.writing.Lock()
+	defer b.writing.Unlock()
+	_, _ = b.measure() // measure logs its errors, and the node can run without the spool
 	b.keeper.wake()
 	return nil
 }
 
 // Close stops the budget's goroutines and unlocks the spool.
 func (b *Budget) Close() {
-	b.keeper.stop()
-	b.reads.abort()
-	b.reader.stop()
+	b.stopWorkers()
 	_ = b.writes.do(func() error { b.spool.Close(); return nil }, nil) // a hung spool is unlocked at exit
 }
 
+func (b *Budget) stopWorkers() {
+	b.reads.abort()
+	b.deletes.abort()
+	for _, w := range []*worker{&b.syncer, &b.keeper, &b.reader, &b.deleter} {
+		w.stop()
+	}
+}
+
 // NewQueue returns an empty queue that is charged to the budget until it is closed.
-func (b *Budget) NewQueue(l Limits, owner Owner) *Queue {
-	q := &Queue{limits: l, budget: b, owner: owner}
-	q.sent.budget, q.head.budget, q.tail.budget = b, b, b
+func (b *Budget) NewQueue(l Limits, owner Owner) *Queue { return b.newQueue(l, owner, nil) }
+
+func (b *Budget) newQueue(l Limits, owner Owner, r *Receiver) *Queue {
+	q := &Queue{limits: l, budget: b, owner: owner, receiver: r}
+	q.sent.budget, q.head.budget, q.spooled.cache.budget, q.tail.budget = b, b, b, b
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.created++

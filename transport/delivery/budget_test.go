@@ -27,7 +27,7 @@ func openBudget(t *testing.T, c BudgetConfig) *Budget {
 	if c.SpoolDir == "" {
 		c.SpoolDir = filepath.Join(t.TempDir(), "spool")
 	}
-	c.Memory, c.Stall = testMemory, cmp.Or(c.Stall, time.Minute)
+	c.Memory, c.Stall = cmp.Or(c.Memory, testMemory), cmp.Or(c.Stall, time.Minute)
 	b := NewBudget(c)
 	if err := b.Open(); err != nil {
 		t.Fatal(err)
@@ -302,18 +302,18 @@ func TestCorruptSpoolLosesOnlyWhatIsCorrupt(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		damage func(path string) error
-		lost   int // a file holds 60 records of 1052 bytes
+		lost   int // a segment holds 240 records of 1052 bytes
 	}{
 		"payload":   {overwrite(10*1052 + 500), 1},
-		"length":    {overwrite(10*1052 + 7), 50},
-		"truncated": {func(path string) error { return os.Truncate(path, 20*1052+9) }, 40},
-		"deleted":   {os.Remove, 60},
+		"length":    {overwrite(10*1052 + 7), 230},
+		"truncated": {func(path string) error { return os.Truncate(path, 20*1052+9) }, 220},
+		"deleted":   {os.Remove, 240},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
 			r := newReader(b, "stalled", Limits{})
 			flood(t, b, 1500, r)
-			path := spoolFiles(b)[1]
+			path := spoolFiles(b)[0] // the second segment, as the name of the first sorts last
 			if err := test.damage(path); err != nil {
 				t.Fatal(err)
 			}

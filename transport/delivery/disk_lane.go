@@ -23,23 +23,31 @@ func newLane(stall time.Duration) *lane {
 	return l
 }
 
-// do returns the result of op, or errHung if op or an earlier operation takes too long. If op succeeds after do has
-// timed out, undo is called unless it is nil.
-func (l *lane) do(op func() error, undo func()) error {
-	if !l.busy.CompareAndSwap(false, true) {
+func (l *lane) isAborted() bool {
+	select {
+	case <-l.aborted:
+		return true
+	default:
+		return false
+	}
+}
+
+// do returns the result of op, or errHung if op or an earlier operation takes too long. cleanup may be nil. It is
+// called once op has returned, or if op is never started.
+func (l *lane) do(op func() error, cleanup func()) error {
+	if cleanup == nil {
+		cleanup = func() {}
+	}
+	if l.isAborted() || !l.busy.CompareAndSwap(false, true) {
+		cleanup()
 		return errHung
 	}
-	result, abandoned := make(chan error), make(chan struct{})
+	result := make(chan error, 1)
 	go func() {
 		err := op()
+		cleanup()
 		l.busy.Store(false)
-		select {
-		case result <- err:
-		case <-abandoned:
-			if err == nil && undo != nil {
-				undo()
-			}
-		}
+		result <- err
 	}()
 	// Several ticks instead of one timer, so that a pause of the whole process is not mistaken for a disk stall.
 	const ticks = 4
@@ -53,6 +61,5 @@ func (l *lane) do(op func() error, undo func()) error {
 		case <-l.aborted:
 		}
 	}
-	close(abandoned)
 	return errHung
 }

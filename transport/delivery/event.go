@@ -25,7 +25,7 @@ type Event struct {
 	refs, congested int32
 	// bundled is the number of events in a bundle, otherwise 0; see bundle.go.
 	bundled int32
-	// stored locates the event's latest copy in the spool. It is guarded by Budget.writing.
+	// stored lists the event's copies in the spool. It is guarded by Budget.writing.
 	stored *location
 }
 

@@ -25,6 +25,7 @@ type hop struct {
 	cost      int32
 	receivers []*Receiver
 	target    topics.ID // 0 if the target is outside the cluster
+	topic     *Topic    // the target's handle, or nil
 	passed    *atomic.Uint64
 }
 
@@ -86,8 +87,8 @@ func (t *Topic) hopsOf(plan *topics.Plan) []hop {
 			hops[i].receivers = []*Receiver{t.externalLink(plan.Topic, &h.Link)}
 			continue
 		}
-		hops[i].target = h.Target.ID
-		hops[i].receivers = t.hub.handle(h.Target).subscribers(h.Target)
+		hops[i].target, hops[i].topic = h.Target.ID, t.hub.handle(h.Target)
+		hops[i].receivers = hops[i].topic.subscribers(h.Target)
 	}
 	return hops
 }
@@ -118,6 +119,9 @@ func (t *Topic) subscribers(g *topics.Topic) []*Receiver {
 		if w, ok := r.sender.(Windowed); ok {
 			r.window = w.Window()
 			r.queue.window = r.window
+		}
+		if b, ok := r.sender.(batcher); ok {
+			r.flushDelay = b.FlushDelay()
 		}
 		t.add(r)
 		list[i] = r
@@ -164,7 +168,7 @@ func sameTarget(a, b *topics.Remote) bool {
 func (t *Topic) newReceiver(id topics.Identity, serial uint64, proxy []byte) *Receiver {
 	c := &t.hub.config
 	return &Receiver{
-		hub: t.hub, log: c.Log, topic: t.id, name: t.name, id: id, serial: serial, proxy: proxy,
+		hub: t.hub, log: c.Log, topic: t.id, name: t.name, id: id, serial: serial, proxy: proxy, cluster: t.hub.cluster,
 		rules: Rules{Interval: c.Interval, FirstDelay: c.FirstDelay, MaxDelay: c.MaxDelay},
 	}
 }

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,18 @@ func (h *health) failed(err error) {
 	defer h.mu.Unlock()
 	h.failure = incident{fmt.Sprintf("the spool is failing, so backlogs are limited to memory: %v", err), time.Now()}
 	h.warn("spool operation failed", "error", err)
+}
+
+// unsynced records that backlogs could not be moved to the spool, and so would not survive a crash. Disk errors are
+// recorded by failed instead.
+func (h *health) unsynced(cause error) {
+	if !errors.Is(cause, errSpoolFull) && !errors.Is(cause, errDiskFull) && !errors.Is(cause, errNoFit) {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.failure = incident{"the spool is full, so the newest queued events would not survive a crash", time.Now()}
+	h.warn("the spool is full, so the newest queued events are kept only in memory")
 }
 
 // lost records that the saved backlogs cannot be delivered.

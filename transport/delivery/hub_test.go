@@ -25,7 +25,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(virtual.TempInMemory{M: m}) }
 
 // fakeGroup adds shorthands for changes of the topic graph. They ignore errors, such as a repeated subscription.
 type fakeGroup struct{ *fakecluster.Cluster }

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"floe/transport/delivery/internal/spool"
 )
 
 // Reasons why events could not be moved to the spool.
@@ -14,6 +16,7 @@ var (
 	errSpoolFull = errors.New("queue memory and the spool are full")
 	errSpoolSlow = errors.New("queue memory is full and RMR messages arrive faster than the spool is written")
 	errDiskLow   = errors.New("the spool takes more than half of the free disk space")
+	errDiskFull  = errors.New("queue memory and the disk are full")
 	errNoFit     = errors.New("queue memory is full and the events do not fit in the spool")
 )
 
@@ -34,7 +37,7 @@ func (b *Budget) keep() time.Duration {
 		b.survey()
 	}
 	b.draining = b.over(highMark) || b.draining && b.over(lowMark)
-	allowed, err := b.sweep()
+	allowed, err := b.measure()
 	if err == nil && b.spool.Used() > allowed && b.spooling.Load() > 0 {
 		b.dropLargest(onDisk, errDiskLow, func() bool { return b.spool.Used() <= allowed })
 		return 0
@@ -64,24 +67,38 @@ func (b *Budget) sleep(mark int64) time.Duration {
 	switch {
 	case b.over(mark):
 		return 0
-	case !b.spool.Empty() || b.excess.Load() > 0 || b.draining && b.config.SpoolBytes > 0:
+	case b.spool.Used() > 0 || b.excess.Load() > 0 || b.draining && b.config.SpoolBytes > 0:
 		return recheck
 	}
 	return noWork
 }
 
-// sweep deletes drained files, and returns the spool size that the free disk space allows.
-func (b *Budget) sweep() (int64, error) {
-	if b.config.SpoolBytes == 0 && b.spool.Empty() {
+// measure checks the free disk space, and returns the spool size that it allows. The caller holds b.writing.
+func (b *Budget) measure() (allowed int64, err error) {
+	if b.config.SpoolBytes == 0 && b.spool.Used() == 0 {
 		return 0, errSpoolOff
 	}
-	var allowed int64
-	if err := b.writes.do(func() (err error) { allowed, err = b.spool.Sweep(); return err }, nil); err != nil {
+	var space spool.Space
+	if err := b.writes.do(func() (err error) { space, err = b.spool.Space(); return err }, nil); err != nil {
 		b.health.failed(err)
 		return 0, err
 	}
-	b.capacity.Store(min(allowed, b.config.SpoolBytes))
-	return allowed, nil
+	b.space = space
+	b.capacity.Store(min(space.Allowed, b.config.SpoolBytes))
+	return space.Allowed, nil
+}
+
+// deleteNext is one step of the deleter. It has a lane of its own, so that slow deletions delay no write.
+func (b *Budget) deleteNext() time.Duration {
+	var found bool
+	switch err := b.deletes.do(func() (err error) { found, err = b.spool.DeleteOne(); return err }, nil); {
+	case err != nil && !b.deletes.isAborted():
+		b.health.failed(err)
+		return recheck
+	case err != nil || !found:
+		return noWork
+	}
+	return 0
 }
 
 // load is a snapshot of one queue's size.
@@ -95,7 +112,7 @@ func inMemory(l load) int { return l.movable }
 func onDisk(l load) int   { return l.spooled }
 func overall(l load) int  { return l.total }
 
-// survey returns the queues that have events to spool or to drop.
+// survey returns the queues that have events to spool or to drop. It also frees what was read ahead for stalled senders.
 //
 // In-flight events can be neither spooled nor dropped. If they take more than three quarters of the budget, the
 // watermarks rise by the excess. Otherwise stalled connections could leave no memory for receivers that keep up.
@@ -105,6 +122,9 @@ func (b *Budget) survey() []load {
 	held := int64(0)
 	for _, q := range b.all() {
 		q.owner.Lock.Lock()
+		if time.Duration(now-q.spooled.readAt) > lagging {
+			q.discardCache()
+		}
 		l := load{queue: q, movable: q.movable(), spooled: q.spooled.bytes, total: q.Bytes()}
 		at, _ := q.Oldest()
 		q.owner.Lock.Unlock()
@@ -141,7 +161,7 @@ func largest(loads []load, size func(load) int, share float64) []load {
 	return loads
 }
 
-// spillLargest moves one file's worth of each of the largest backlogs to the spool. It skips receivers that keep up, as
+// spillLargest moves one batch of each of the largest backlogs to the spool. It skips receivers that keep up, as
 // long as those that fall behind hold enough memory.
 func (b *Budget) spillLargest() error {
 	loads := b.survey()
@@ -158,10 +178,7 @@ func (b *Budget) spillLargest() error {
 		return nil
 	}
 	loads = largest(loads, inMemory, 0.5)
-	// Queues of one topic hold the same events. Spilling them consecutively lets them share files.
-	slices.SortFunc(loads, func(a, b load) int {
-		return cmp.Or(cmp.Compare(a.queue.owner.Topic, b.queue.owner.Topic), cmp.Compare(a.queue.order, b.queue.order))
-	})
+	slices.SortFunc(loads, func(a, b load) int { return byGroup(a.queue, b.queue) })
 	var batch []slot
 	for _, l := range loads {
 		if err := b.spill(l.queue, &batch); err != nil || !b.over(lowMark) {

@@ -60,7 +60,7 @@ func (q *Queue) trim() {
 // not apply to them.
 func (q *Queue) setAside(aside []slot) []slot {
 	for d := q.next(); d != nil && len(aside)+q.sent.n < q.window; d = q.next() {
-		aside = append(aside, d.popFront())
+		aside = append(aside, q.pop(d))
 	}
 	return aside
 }

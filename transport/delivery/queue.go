@@ -9,10 +9,12 @@ type Queue struct {
 	budget *Budget // if nil, only the limits apply
 	owner  Owner
 	order  int // creation order within the budget
+	// receiver is set if the queue belongs to a Hub, and so is saved across a restart.
+	receiver *Receiver
 
 	// The events, from the oldest to the newest.
 	sent    deque // in flight; kept to account for their memory
-	head    deque // returned, or read back from the spool
+	head    deque // returned, or exempt from the limits
 	spooled spooled
 	tail    deque
 
@@ -41,6 +43,7 @@ func (q *Queue) OfferTagged(ev *Event, at int64, tag uint64) bool {
 	q.tail.pushBack(slot{ev, at, tag})
 	q.budget.admit(ev, q)
 	q.trim()
+	q.watch()
 	return true
 }
 
@@ -50,16 +53,33 @@ func (q *Queue) countOffered(n int) {
 	q.counts.Queued += uint64(n)
 }
 
-// next returns the deque that holds the oldest waiting event. It returns nil if that event is in the spool, or if no
-// event is waiting.
+// watch makes sure that the events which now wait in memory reach the disk if they keep waiting.
+func (q *Queue) watch() {
+	if q.synced() {
+		q.budget.watchBacklogs()
+	}
+}
+
+// next returns the deque that holds the oldest waiting event. It returns nil if no event is waiting, or if that event
+// has yet to be read from the spool or reserved.
 func (q *Queue) next() *deque {
-	switch {
+	switch s := &q.spooled; {
 	case q.head.n > 0:
 		return &q.head
-	case q.tail.n > 0 && q.spooled.events == 0:
+	case q.tail.n > 0 && s.events == 0:
 		return &q.tail
+	case s.cache.n > 0 && q.reserved():
+		return &s.cache
 	}
 	return nil
+}
+
+// pop removes the oldest event of head, tail or the spool's cache.
+func (q *Queue) pop(d *deque) slot {
+	if d == &q.spooled.cache {
+		return q.popCached()
+	}
+	return d.popFront()
 }
 
 // drop counts n waiting or in-flight events as dropped.
@@ -68,9 +88,9 @@ func (q *Queue) drop(n int, reason Reason) {
 	q.counts.Dropped[reason] += uint64(n)
 }
 
-// dropFront drops the oldest event of head or tail.
+// dropFront drops the oldest event of d.
 func (q *Queue) dropFront(d *deque, reason Reason) {
-	s := d.popFront()
+	s := q.pop(d)
 	q.markDropped(s.ev, reason)
 	q.drop(s.ev.Count(), reason)
 	q.budget.release(s.ev)
@@ -91,7 +111,7 @@ func (q *Queue) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 		if maxBytes < 0 && len(dst) > had {
 			break
 		}
-		s := d.popFront()
+		s := q.pop(d)
 		q.sent.pushBack(s)
 		dst = append(dst, s.ev)
 	}
@@ -161,12 +181,14 @@ func (q *Queue) Return(events []*Event, at int64) {
 		q.markMoved(events, Waiting)
 	}
 	q.trim()
+	q.watch()
 }
 
 // Clear drops all waiting events.
 func (q *Queue) Clear(reason Reason) {
-	for q.spooled.events > 0 {
-		q.dropSpooled(q.spooled.runs[0].Events, reason)
+	if q.spooled.events > 0 {
+		q.dropAllSpooled(reason)
+		q.budget.manifestChanged()
 	}
 	for d := q.next(); d != nil; d = q.next() {
 		q.dropFront(d, reason)
@@ -183,7 +205,7 @@ func (q *Queue) Close(reason Reason) {
 
 // Waiting returns the number of waiting events.
 func (q *Queue) Waiting() int {
-	return q.head.events + q.spooled.events + q.spooled.extra + q.tail.events
+	return q.head.events + q.spooled.events + q.tail.events
 }
 
 // Bytes returns the size of the waiting events, as [Limits] counts it.
@@ -195,7 +217,7 @@ func (q *Queue) Oldest() (at int64, found bool) {
 		return d.front().at, true
 	}
 	if q.spooled.events > 0 {
-		return q.spooled.runs[0].At, true
+		return q.spooled.spans[0].At, true
 	}
 	return 0, false
 }

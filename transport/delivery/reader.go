@@ -10,7 +10,7 @@ import (
 
 const (
 	// minRead and maxRead limit how much of one backlog is read at once.
-	minRead = 4 << 10
+	minRead = 1 << 10
 	maxRead = 512 << 10
 	// readPatience is how long the read of a large event waits for free memory. It then proceeds anyway, since stalled
 	// connections may hold that memory for a long time.
@@ -60,8 +60,11 @@ func (b *Budget) read(q *Queue) error {
 		q.owner.Changed()
 		return nil
 	}
-	run, size := q.spooled.runs[0], b.readSize()
-	extent, large := run.Extent, int64(run.Bytes/run.Events) > size
+	span, extent, size := q.spooled.spans[0], q.unread(), b.readSize()
+	large := int64(span.Bytes/span.Events()) > size
+	if span.Skip > 0 {
+		size = max(size, min(maxRead, span.Skip*int64(span.Bytes/span.Events()-eventOverhead))) // skip in few reads
+	}
 	q.owner.Lock.Unlock()
 
 	for began := time.Now(); large && b.used.Load() > b.config.Memory && time.Since(began) < readPatience; {
@@ -74,15 +77,18 @@ func (b *Budget) read(q *Queue) error {
 		return err
 	}
 	b.applyDrop(q, err, func(q *Queue) {
-		q.spooled.reading = false
+		s := &q.spooled
+		s.reading, s.corrupt = false, false
 		switch {
-		case run.Events == 0: // the run was dropped during the read
+		case s.events == 0 || s.spans[0] != span || !q.unread().SameStart(extent): // dropped during the read
 		case err == nil:
-			q.readBack(records)
+			q.fillCache(records)
+		case s.cache.n > 0:
+			s.corrupt = true
 		default:
 			corrupt := new(spool.CorruptError)
 			errors.As(err, &corrupt)
-			q.skipUnreadable(corrupt.Next)
+			q.skipUnreadable(corrupt.Size)
 			b.health.errors.Add(1)
 		}
 	})

@@ -28,6 +28,9 @@ type Receiver struct {
 	acks   acks
 	window int // see Windowed
 
+	cluster    string        // id of the cluster whose topic this is
+	flushDelay time.Duration // see batcher
+
 	mu       sync.Mutex
 	queue    *Queue
 	outage   Outage
@@ -67,7 +70,7 @@ func (r *Receiver) openQueue(l Limits) {
 	if r.link {
 		owner.Kind, owner.Name = "link", r.linkName()
 	}
-	r.queue = r.hub.budget.NewQueue(l, owner)
+	r.queue = r.hub.budget.newQueue(l, owner, r)
 }
 
 // queueChanged is called after the budget read events back or dropped some.

@@ -7,42 +7,44 @@ import (
 	"floe/transport/delivery/internal/spool"
 )
 
-// Resume queues the backlogs that the last clean stop saved. Call it once the
-// replicated state is current, before the first event is published. Backlogs of
-// receivers that were removed meanwhile are dropped.
+// resumed is a backlog of the previous process whose receiver still exists.
+type resumed struct {
+	receiver *Receiver
+	owner    savedOwner
+}
+
+// Resume queues the backlogs that the previous process left in the spool. Call it once the replicated state is current,
+// before the first event is published. Backlogs of receivers that were removed meanwhile are dropped.
 func (h *Hub) Resume() {
 	b := h.budget
-	b.writing.Lock()
-	defer b.writing.Unlock()
+	b.committing.Lock()
+	defer b.committing.Unlock()
 	if len(b.saved) == 0 {
 		return
 	}
-	err := b.writes.do(b.spool.Consume, nil)
-	if err != nil {
-		b.health.lost(err)
-	}
-	var resumed []*Receiver
+	var all []resumed
+	var queues []*Queue
 	kept, dropped := 0, 0
 	for _, backlog := range b.saved {
 		var owner savedOwner
 		known := json.Unmarshal(backlog.Owner, &owner) == nil
 		events := len(owner.Held)
-		for _, run := range backlog.Runs {
-			events += run.Events
+		for _, span := range backlog.Spans {
+			events += span.Events()
 		}
 		r := h.find(&owner)
-		restored := err == nil && known && r != nil && r.restore(&owner, backlog.Runs, events)
+		restored := known && r != nil && r.restore(backlog.Spans, events)
 		if restored {
-			resumed, kept = append(resumed, r), kept+events
+			all, queues, kept = append(all, resumed{r, owner}), append(queues, r.queue), kept+events
 			continue
 		}
 		dropped += events
-		for _, run := range backlog.Runs {
-			run.File.Release()
+		for _, span := range backlog.Spans {
+			span.Release()
 		}
 	}
 	b.saved = nil
-	h.log.Info("delivering the events saved at the last stop", "events", kept, "receivers", len(resumed))
+	h.log.Info("delivering the events saved at the last stop", "events", kept, "receivers", len(all))
 	if dropped > 0 {
 		h.log.Warn("dropping saved events because their receivers no longer exist", "dropped", dropped)
 		h.mu.Lock()
@@ -50,9 +52,54 @@ func (h *Hub) Resume() {
 		h.gone.Dropped[Removed] += uint64(dropped)
 		h.mu.Unlock()
 	}
-	for _, r := range resumed {
-		r.queueChanged()
+
+	err := b.retireManifest(queues)
+	if err != nil {
+		b.health.lost(err)
 	}
+	for _, one := range all {
+		one.start(err == nil)
+	}
+}
+
+// retireManifest replaces the manifest of the previous process, before anything that it lists is sent. With syncing, the
+// new one lacks only the events that senders held. Without, there is no new one.
+func (b *Budget) retireManifest(queues []*Queue) error {
+	synced := b.config.Sync > 0
+	if synced {
+		if err := b.commit(b.planCommit(queues)); err == nil {
+			return nil
+		}
+		b.manifestChanged()
+	}
+	return b.syncs.do(func() error { return b.spool.Save(spool.Manifest{}, !synced) }, nil)
+}
+
+// start wakes the receiver's sender. If the backlog is not safe to deliver, it drops the backlog first.
+func (s resumed) start(safe bool) {
+	r := s.receiver
+	if sender, ok := r.sender.(Resumable); ok && safe && s.owner.Note != nil {
+		sender.Resume(s.owner.Held, s.owner.Note)
+	}
+	if !safe {
+		r.Lose(len(s.owner.Held), QueueFull)
+		r.mu.Lock()
+		r.queue.Clear(QueueFull)
+		r.mu.Unlock()
+	}
+	r.queueChanged()
+}
+
+// unresumed returns the backlogs of the previous process, until [Hub.Resume] has queued them.
+func (b *Budget) unresumed() (backlogs []spool.Backlog) {
+	for _, loaded := range b.saved {
+		backlog := spool.Backlog{Owner: loaded.Owner}
+		for _, span := range loaded.Spans {
+			backlog.Ranges = append(backlog.Ranges, span.Range)
+		}
+		backlogs = append(backlogs, backlog)
+	}
+	return backlogs
 }
 
 // find opens the receiver that owns a saved backlog. It returns nil if that receiver no longer exists.
@@ -71,18 +118,15 @@ func (h *Hub) find(owner *savedOwner) *Receiver {
 }
 
 // restore queues a saved backlog. It reports false if the receiver is closed.
-func (r *Receiver) restore(owner *savedOwner, runs []*spool.Run, events int) bool {
-	if s, ok := r.sender.(Resumable); ok && owner.Note != nil {
-		s.Resume(owner.Held, owner.Note)
-	}
+func (r *Receiver) restore(spans []*spool.Span, events int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.state == closed {
 		return false
 	}
 	r.queue.countOffered(events)
-	for _, run := range runs {
-		r.queue.appendRun(run)
+	for _, span := range spans {
+		r.queue.appendSpan(span)
 	}
 	r.queue.trim()
 	return true

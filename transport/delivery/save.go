@@ -18,7 +18,7 @@ type savedOwner struct {
 	Serial  uint64
 	// Label guards against a serial that was reused after a cluster recovery.
 	Label []byte
-	// Held and Note are the results of [Resumable.Suspend].
+	// Held and Note are the results of [Resumable.Suspend]. While the node runs, Note is from a crashNoter.
 	Held []*Event `json:",omitempty"`
 	Note []byte   `json:",omitempty"`
 }
@@ -42,11 +42,14 @@ func (h *Hub) Suspend() {
 // many were lost for lack of space or time.
 func (h *Hub) Save(ctx context.Context) (saved, lost int) {
 	b := h.budget
-	defer context.AfterFunc(ctx, b.writes.abort)()
+	defer context.AfterFunc(ctx, func() {
+		b.writes.abort()
+		b.syncs.abort()
+	})()
 	defer b.Close()
-	b.keeper.stop()
-	b.reads.abort()
-	b.reader.stop()
+	b.stopWorkers()
+	b.committing.Lock()
+	defer b.committing.Unlock()
 	b.writing.Lock()
 	defer b.writing.Unlock()
 
@@ -57,7 +60,7 @@ func (h *Hub) Save(ctx context.Context) (saved, lost int) {
 		spilling, cancel = context.WithTimeout(ctx, time.Until(deadline)*3/4)
 		defer cancel()
 	}
-	_, cause := b.sweep()
+	_, cause := b.measure()
 	var backlogs []spool.Backlog
 	var scratch []slot
 	for _, r := range receivers {
@@ -70,7 +73,7 @@ func (h *Hub) Save(ctx context.Context) (saved, lost int) {
 			backlogs, saved = append(backlogs, backlog), saved+events
 		}
 	}
-	if err := b.writeManifest(ctx, backlogs); err != nil {
+	if err := b.writeManifest(backlogs); err != nil {
 		saved, cause = 0, err
 	}
 	if saved < queued {
@@ -111,7 +114,7 @@ func (b *Budget) spillAll(ctx context.Context, q *Queue, scratch *[]slot) error 
 		if errors.Is(err, errSpoolFull) && b.spooling.Load() > 0 {
 			b.evict()
 			dropped = err
-			_, err = b.sweep()
+			_, err = b.measure()
 		}
 		if err != nil {
 			return err
@@ -120,52 +123,45 @@ func (b *Budget) spillAll(ctx context.Context, q *Queue, scratch *[]slot) error 
 	return errors.New("the stop timeout expired")
 }
 
-// spillHead moves the head of an idle queue to the front of its spooled events.
-func (b *Budget) spillHead(q *Queue) error {
-	q.owner.Lock.Lock()
-	defer q.owner.Lock.Unlock()
-	runs, err := b.store(slices.Collect(q.head.all()))
-	if err != nil {
-		return err
-	}
-	later := q.spooled.runs
-	for _, r := range runs {
-		q.appendRun(r)
-	}
-	q.spooled.runs = append(runs, later...)
-	for q.head.n > 0 {
-		b.release(q.head.popFront().ev)
-	}
-	return nil
-}
-
-// saved returns the manifest entry for the receiver's spooled backlog, and its number of events.
+// saved returns the manifest entry for the receiver's spooled backlog at a clean stop, and its number of events.
 func (r *Receiver) saved() (backlog spool.Backlog, events int) {
-	owner := savedOwner{Cluster: r.hub.group.View().ClusterID, Topic: r.topic, Serial: r.serial, Label: r.savedLabel()}
+	var held []*Event
+	var note []byte
 	if s, ok := r.sender.(Resumable); ok && r.hub.budget.config.SpoolBytes > 0 {
-		owner.Held, owner.Note = s.Suspend()
+		held, note = s.Suspend()
 	}
-	backlog.Owner, _ = json.Marshal(owner) // numbers, text and bytes cannot fail
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, run := range r.queue.spooled.runs {
-		backlog.Runs = append(backlog.Runs, new(*run))
+	s := &r.queue.spooled
+	return spool.Backlog{Owner: r.owner(held, note), Ranges: s.rangesFrom(s.cursor.front)}, len(held) + s.events
+}
+
+// crashOwner identifies the receiver in a manifest that is written while the node runs.
+func (r *Receiver) crashOwner() json.RawMessage {
+	if s, ok := r.sender.(crashNoter); ok {
+		return r.owner(nil, s.CrashNote())
 	}
-	return backlog, len(owner.Held) + r.queue.spooled.events
+	return r.owner(nil, nil)
+}
+
+func (r *Receiver) owner(held []*Event, note []byte) json.RawMessage {
+	owner, _ := json.Marshal(savedOwner{r.cluster, r.topic, r.serial, r.savedLabel(), held, note}) // cannot fail
+	return owner
 }
 
 func (r *Receiver) savedLabel() []byte { return []byte(r.name + "\x00" + r.label()) }
 
-// writeManifest stores the backlogs, after any from the previous stop that were never resumed.
-func (b *Budget) writeManifest(ctx context.Context, backlogs []spool.Backlog) error {
-	if len(backlogs) == 0 {
+// writeManifest stores the backlogs, after any of the previous process that were never resumed. It syncs last, so that
+// a slow disk costs only the protection against a power loss.
+func (b *Budget) writeManifest(backlogs []spool.Backlog) error {
+	if len(backlogs) == 0 && (b.config.Sync == 0 || len(b.saved) > 0) {
 		return nil
 	}
-	backlogs = append(b.saved, backlogs...)
-	if err := b.writes.do(func() error { return b.spool.Save(backlogs) }, nil); err != nil {
+	m := spool.Manifest{Clean: true, Backlogs: append(b.unresumed(), backlogs...)}
+	if err := b.syncs.do(func() error { return b.spool.Save(m, false) }, nil); err != nil || len(m.Backlogs) == 0 {
 		return err
 	}
-	if err := b.writes.do(func() error { return b.spool.Sync(ctx) }, nil); err != nil {
+	if err := b.syncs.do(func() error { return errors.Join(b.spool.SyncSegments(), b.spool.Save(m, true)) }, nil); err != nil {
 		b.config.Log.Warn("the saved backlogs may not survive a power loss", "error", err)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"strings"
+	"time"
 
 	"floe/topics"
 )
@@ -35,6 +36,13 @@ type Resumable interface {
 	// Resume passes the results of Suspend to the new sender after the restart, before any call of Ready.
 	Resume(held []*Event, note []byte)
 }
+
+// batcher is a [Sender] that holds events back on purpose. Its receiver is not behind until that time has passed.
+type batcher interface{ FlushDelay() time.Duration }
+
+// crashNoter is a [Resumable] sender with state that is also useful after a crash. CrashNote may be called at any time,
+// and returns a note for Resume, or nil.
+type crashNoter interface{ CrashNote() []byte }
 
 // Opener creates senders. Even an unusable subscription or link gets one, which calls [Receiver.Fail] on Ready. The
 // methods must not block and must not call back into the receiver.

@@ -6,7 +6,7 @@ func (b *Budget) shed(mark int64, cause error) {
 	b.dropFrom(inMemory, cause, (*Queue).dropMovable, func() bool { return !b.over(mark) })
 }
 
-// evict drops the oldest events of the largest backlogs until a spool file or enough memory has been freed.
+// evict drops the oldest events of the largest backlogs until a segment or enough memory has been freed.
 func (b *Budget) evict() {
 	disk, memory := b.spool.Used(), b.used.Load()-b.config.Memory/16
 	b.dropLargest(overall, errSpoolFull, func() bool { return b.spool.Used() < disk || b.used.Load() < memory })
@@ -59,7 +59,7 @@ func (q *Queue) dropMovable() {
 	}
 }
 
-// dropOldest drops the oldest run, or some of the tail if nothing is spooled.
+// dropOldest drops the queue's part of its oldest segment, or some of the tail if nothing is spooled.
 func (q *Queue) dropOldest() {
 	if q.spooled.events == 0 {
 		q.dropMovable()
@@ -68,5 +68,6 @@ func (q *Queue) dropOldest() {
 	for q.head.n > 0 {
 		q.dropFront(&q.head, QueueFull)
 	}
-	q.dropSpooled(q.spooled.runs[0].Events, QueueFull)
+	q.dropSegment(QueueFull)
+	q.budget.manifestChanged()
 }

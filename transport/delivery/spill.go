@@ -1,67 +1,44 @@
 package delivery
 
 import (
-	"sync/atomic"
+	"slices"
 	"time"
 
 	"floe/transport/delivery/internal/spool"
 )
 
-const (
-	// maxFile limits the size of a spool file.
-	maxFile = 4 << 20
-	// minShared is the shortest range of another queue's file that is worth sharing. Shorter ranges are written again,
-	// to keep the list of runs small.
-	minShared = 8 << 10
-)
-
-// location is an event's position in the spool.
-type location struct {
-	file   *spool.File
-	offset int64
-	tag    uint64
-}
-
-// spill moves the oldest events of a queue's tail to the spool. They stay in the queue during the write, so that a hung
-// disk does not delay their delivery. scratch is a reusable buffer.
+// spill moves the oldest events of a queue's tail to the spool, at most one segment's worth. They stay in the queue
+// during the write, so that a hung disk does not delay their delivery. scratch is a reusable buffer. The caller holds
+// b.writing.
 func (b *Budget) spill(q *Queue, scratch *[]slot) error {
 	q.owner.Lock.Lock()
-	*scratch = b.fileOf(&q.tail, (*scratch)[:0])
-	batch, popped := *scratch, q.tail.popped
+	*scratch = b.batchOf(&q.tail, (*scratch)[:0])
+	batch, first := *scratch, q.tail.popped
+	end, private := q.spoolEnd(), q.spooled.sharing.private
 	q.owner.Lock.Unlock()
 
-	runs, err := b.store(batch)
-	if err != nil {
-		*scratch = nil // a hung write may still read it
-		return err
-	}
-
-	q.owner.Lock.Lock()
-	defer q.owner.Lock.Unlock()
-	gone := q.tail.popped - popped // events taken or dropped during the write
-	for _, r := range runs {
-		for ; gone > 0 && r.Events > 0; gone-- {
-			ev := batch[0].ev
-			r.From, r.Events, r.Bytes = r.From+spool.Size(len(ev.Tail)), r.Events-1, r.Bytes-ev.size()
-			r.Extra -= ev.Count() - 1
-			batch = batch[1:]
+	for len(batch) > 0 {
+		span, n, err := b.store(q, batch, end, &private)
+		if err != nil {
+			*scratch = nil // a hung write may still read it
+			return err
 		}
-		if r.Events == 0 {
-			r.File.Release()
-			continue
-		}
-		r.At = q.tail.front().at
-		for range r.Events {
-			b.release(q.tail.popFront().ev)
-		}
-		q.appendRun(r)
+		q.owner.Lock.Lock()
+		q.spooled.sharing.private = private
+		q.replaceTail(span, batch[:n], q.tail.popped-first)
+		batch, first = batch[n:], first+n
+		end, private = q.spoolEnd(), q.spooled.sharing.private
+		q.owner.Lock.Unlock()
 	}
 	return nil
 }
 
-// fileOf appends one file's worth of the oldest events of d to batch, and at least one event.
-func (b *Budget) fileOf(d *deque, batch []slot) []slot {
-	space := min(maxFile, b.config.Memory/16, b.capacity.Load()/16)
+// segmentSize limits a segment, so that a small spool is still freed in small steps.
+func (b *Budget) segmentSize() int64 { return min(spool.MaxSegment, b.capacity.Load()/16) }
+
+// batchOf appends the oldest events of d to batch: as many as one write should take, and at least one.
+func (b *Budget) batchOf(d *deque, batch []slot) []slot {
+	space := min(b.segmentSize(), b.config.Memory/16)
 	for s := range d.all() {
 		space -= int64(s.ev.size())
 		if space < 0 && len(batch) > 0 {
@@ -73,125 +50,144 @@ func (b *Budget) fileOf(d *deque, batch []slot) []slot {
 	return batch
 }
 
-// store returns runs that hold the batch, in order. It shares events that were already spooled for another queue, and
-// writes the rest to one new file.
-func (b *Budget) store(batch []slot) ([]*spool.Run, error) {
-	var runs []*spool.Run
-	var fresh [][]slot
-	size := int64(0)
-	for rest := batch; len(rest) > 0; {
-		var r *spool.Run
-		if len(runs) == 0 || shareable(rest) {
-			r = sharedRun(rest)
-		}
-		if r == nil {
-			r = &spool.Run{Extent: spool.Extent{From: size, To: size}, At: rest[0].at}
-			for extend(r, rest[0].ev); r.Events < len(rest) && !shareable(rest[r.Events:]); {
-				extend(r, rest[r.Events].ev)
-			}
-			fresh, size = append(fresh, rest[:r.Events]), r.To
-		}
-		runs, rest = append(runs, r), rest[r.Events:]
+// spoolEnd returns the location after the queue's last spooled event, or the zero value.
+func (q *Queue) spoolEnd() spool.Location {
+	if spans := q.spooled.spans; len(spans) > 0 {
+		return spans[len(spans)-1].End()
 	}
-	if size == 0 {
-		return runs, nil
-	}
-	file, err := b.write(fresh, size)
-	for _, r := range runs {
-		if err != nil && r.File != nil {
-			r.File.Release()
-		} else if err == nil && r.File == nil && file.Retain() {
-			r.File = file
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	locate(fresh, file)
-	file.Release()
-	return runs, nil
+	return spool.Location{}
 }
 
-func extend(r *spool.Run, ev *Event) {
-	r.To += spool.Size(len(ev.Tail))
-	r.Events++
-	r.Extra += ev.Count() - 1
-	r.Bytes += ev.size()
+// store returns a span for the first n events of batch, where n is at least 1. It shares the copy of another queue if
+// it can, and otherwise writes the events. end is the end of the queue's last span. It sets private if the queue turns
+// out to differ from those that it shares a log with.
+func (b *Budget) store(q *Queue, batch []slot, end spool.Location, private *bool) (span *spool.Span, n int, err error) {
+	start, n := storedPrefix(q, batch)
+	size, last := sizeOf(batch[:n]), len(batch)
+	if !*private && !end.Meets(start) {
+		last = lastStoredRange(q, batch)
+	}
+	if n > 0 && (end.Meets(start) || !*private && (last == 0 || size.Offset >= minShared)) {
+		if span := start.Span(size); span != nil {
+			return span, n, nil
+		}
+	}
+
+	if last > 0 {
+		batch = batch[:last]
+	}
+	if end.Shared() && (*private || hasPrivateEvent(q, batch)) {
+		*private, end = true, spool.Location{}
+	}
+	if span, err = b.write(batch, end); err != nil {
+		return nil, 0, err
+	}
+	if !*private {
+		recordLocations(q, batch, span.Start())
+	}
+	return span, len(batch), nil
 }
 
-// storedRun returns the longest prefix of batch that is contiguous in the spool, stopping once it reaches limit bytes.
-// It takes no reference to the file.
-func storedRun(batch []slot, limit int) (r spool.Run) {
-	first := batch[0].ev.stored
-	if first == nil || !first.file.Live() {
-		return r
+// replaceTail replaces the events at the front of the tail with the span that holds them. The first gone of them were
+// taken or dropped during the write.
+func (q *Queue) replaceTail(span *spool.Span, stored []slot, gone int) {
+	if gone >= len(stored) {
+		span.Release()
+		return
 	}
-	r = spool.Run{Extent: spool.Extent{File: first.file, From: first.offset, To: first.offset}, At: batch[0].at}
+	span.Seek(span.From.Add(sizeOf(stored[:gone])))
+	q.moveToSpan(&q.tail, len(stored)-gone, span)
+	before := len(q.spooled.spans)
+	q.appendSpan(span)
+	if before > 0 && len(q.spooled.spans) > before {
+		q.countBreak()
+	}
+}
+
+// moveToSpan removes the first n events from d, and accounts for them in the span that holds them.
+func (q *Queue) moveToSpan(d *deque, n int, span *spool.Span) {
+	span.At = d.front().at
+	for range n {
+		ev := d.popFront().ev
+		span.Bytes += ev.size()
+		q.budget.release(ev)
+	}
+	if q.receiver != nil {
+		q.budget.manifestChanged()
+	}
+}
+
+// spillHead moves the queue's head to the front of its spooled events, unless the sender changes it meanwhile. The
+// caller holds b.writing.
+func (b *Budget) spillHead(q *Queue) error {
+	q.owner.Lock.Lock()
+	batch := slices.Collect(q.head.all())
 	for _, s := range batch {
-		if at := s.ev.stored; at == nil || *at != (location{r.File, r.To, s.tag}) || r.Bytes >= limit {
-			break
-		}
-		extend(&r, s.ev)
+		s.ev.Keep()
 	}
-	return r
-}
-
-// shareable reports whether the prefix of batch that is already spooled is long enough to share.
-func shareable(batch []slot) bool {
-	r := storedRun(batch, minShared)
-	return r.Bytes >= minShared || r.Events == len(batch)
-}
-
-// sharedRun returns a run for the prefix of batch that is already spooled, or nil if there is none.
-func sharedRun(batch []slot) *spool.Run {
-	if r := storedRun(batch, maxFile); r.Events > 0 && r.File.Retain() {
-		return &r
+	q.owner.Lock.Unlock()
+	if len(batch) == 0 {
+		return nil
 	}
+	span, err := b.write(batch, spool.Location{})
+	if err != nil {
+		return err
+	}
+	q.owner.Lock.Lock()
+	defer q.owner.Lock.Unlock()
+	if !slices.Equal(batch, slices.Collect(q.head.all())) {
+		span.Release()
+		return nil
+	}
+	q.moveToSpan(&q.head, len(batch), span)
+	q.prependSpan(span)
 	return nil
 }
 
-// locate records where events were written, for the other queues that hold them.
-func locate(written [][]slot, file *spool.File) {
-	offset := int64(0)
-	for _, part := range written {
-		for _, s := range part {
-			if atomic.LoadInt32(&s.ev.refs)&queued > 1 {
-				s.ev.stored = &location{file, offset, s.tag}
-			}
-			offset += spool.Size(len(s.ev.Tail))
-		}
+func sizeOf(batch []slot) (size spool.Pos) {
+	for _, s := range batch {
+		size = size.Add(s.ev.recordSize())
 	}
+	return size
 }
 
-// write stores the events in a new file of the given size.
-func (b *Budget) write(parts [][]slot, size int64) (*spool.File, error) {
-	switch need, capacity := spool.Footprint(size), b.capacity.Load(); {
+// write appends the events to the log that ends at after. If there is none, it starts a new log.
+func (b *Budget) write(batch []slot, after spool.Location) (*spool.Span, error) {
+	size := sizeOf(batch)
+	switch need, capacity := spool.Footprint(size.Offset), b.capacity.Load(); {
 	case b.config.SpoolBytes == 0:
 		return nil, errSpoolOff
 	case need > capacity:
 		return nil, errNoFit
-	case need > capacity-b.spool.Used():
+	case need > capacity-b.spool.Used() || b.space.Files <= 0 && b.spool.Used() > 0:
 		return nil, errSpoolFull
+	case need > b.space.Bytes || b.space.Files <= 0:
+		return nil, errDiskFull
 	case time.Now().Before(b.retryAt):
 		return nil, b.writeErr
 	}
+	span, newFile := b.spool.Allocate(after, size, b.segmentSize())
+	b.space.Bytes -= size.Offset
+	if newFile {
+		b.space.Files--
+	}
 	records := func(yield func(spool.Record) bool) {
-		for _, part := range parts {
-			for _, s := range part {
-				if !yield(s.record()) {
-					return
-				}
+		for _, s := range batch {
+			if !yield(s.record()) {
+				return
 			}
 		}
 	}
-	var file *spool.File
-	err := b.writes.do(func() (err error) { file, err = b.spool.Write(records); return err }, func() { file.Release() })
-	if err != nil {
+	// The write has its own span, so that a hung write cannot create a file after its deletion.
+	writing := span.Start().Span(size)
+	if err := b.writes.do(func() error { return b.spool.Write(writing, records) }, writing.Release); err != nil {
+		span.Seal()
+		span.Release()
 		b.writeErr, b.retryAt = err, time.Now().Add(recheck)
 		b.health.failed(err)
 		return nil, err
 	}
-	return file, nil
+	return span, nil
 }
 
 func (s slot) record() spool.Record {

@@ -1,108 +1,191 @@
 package delivery
 
-import "floe/transport/delivery/internal/spool"
+import (
+	"slices"
 
-// runBytes is the memory that a queue takes for each of its runs.
-const runBytes = 80
+	"floe/transport/delivery/internal/spool"
+)
+
+// spanBytes is the memory that a queue takes for each of its spans.
+const spanBytes = 104
 
 // spooled is the part of a queue that is on disk.
 type spooled struct {
-	runs          []*spool.Run // oldest first; none is empty
-	events, bytes int
-	extra         int  // see spool.Run.Extra
-	reading       bool // a read of the first run has been requested
+	spans         []*spool.Span // oldest first; none is empty
+	events, bytes int           // totals of the spans
+
+	// cache holds the first events of the first span, read ahead of the sender. They remain part of the span until they
+	// are taken. While the cache has events, the span's From is the position of the first.
+	cache   deque
+	readAt  int64 // when the cache was last filled
+	reading bool  // a read has been requested
+	corrupt bool  // the record after the cache is unreadable; it is skipped once the cache is empty
+
+	sharing sharing
+	cursor  cursor
 }
 
-// appendRun adds events after those in the spool. It takes over the run's
-// reference to its file.
-func (q *Queue) appendRun(r *spool.Run) {
+// appendSpan adds events after those in the spool, and takes over the span.
+func (q *Queue) appendSpan(span *spool.Span) {
 	s := &q.spooled
-	s.events += r.Events
-	s.extra += r.Extra
-	s.bytes += r.Bytes
-	if len(s.runs) == 0 {
+	s.events += span.Events()
+	s.bytes += span.Bytes
+	if len(s.spans) == 0 || !s.spans[len(s.spans)-1].Join(span) {
+		q.insertSpan(len(s.spans), span)
+	}
+}
+
+// prependSpan adds events before those in the spool, and takes over the span.
+func (q *Queue) prependSpan(span *spool.Span) {
+	s := &q.spooled
+	q.discardCache()
+	s.events += span.Events()
+	s.bytes += span.Bytes
+	s.cursor.front -= int64(span.Events())
+	q.insertSpan(0, span)
+}
+
+func (q *Queue) insertSpan(i int, span *spool.Span) {
+	s := &q.spooled
+	if len(s.spans) == 0 {
 		q.budget.spooling.Add(1)
 	}
-	s.runs = append(s.runs, r)
-	q.budget.charge(runBytes)
+	s.spans = slices.Insert(s.spans, i, span)
+	q.budget.spans.Add(1)
+	q.budget.charge(spanBytes)
 }
 
-// shrinkRun removes events from the front of the first run, and removes the run once it is empty.
-func (q *Queue) shrinkRun(events, bytes int) {
+// shrinkFront calls change, which removes events from the front of the first span, and returns how many it removed.
+// It releases the span once that is empty.
+func (q *Queue) shrinkFront(change func(*spool.Span)) (removed int) {
 	s := &q.spooled
-	r := s.runs[0]
-	r.Events -= events
-	if r.Events == 0 || bytes > r.Bytes {
-		bytes = r.Bytes
+	span := s.spans[0]
+	events, bytes := span.Events(), span.Bytes
+	change(span)
+	if span.Events() == 0 || span.Bytes < 0 {
+		span.Bytes = 0 // the sizes of dropped events were estimates
 	}
-	r.Bytes -= bytes
-	s.events -= events
-	s.bytes -= bytes
-	if r.Events > 0 {
-		return
+	removed = events - span.Events()
+	s.events -= removed
+	s.bytes -= bytes - span.Bytes
+	s.cursor.front += int64(removed)
+	if span.Events() > 0 {
+		return removed
 	}
-	q.drop(r.Extra, QueueFull) // the remaining events of bundles that were dropped unread
-	s.extra -= r.Extra
-	r.File.Release()
-	q.budget.refund(runBytes)
-	s.runs[0] = nil
-	s.runs = s.runs[1:]
-	if len(s.runs) == 0 {
-		s.runs = nil
+	span.Release()
+	q.budget.spans.Add(-1)
+	q.budget.refund(spanBytes)
+	s.spans[0] = nil
+	s.spans = s.spans[1:]
+	if len(s.spans) == 0 {
+		s.spans, s.sharing = nil, sharing{}
 		q.budget.spooling.Add(-1)
 	}
+	return removed
 }
 
-// dropSpooled drops n events of the first run without reading them. It assumes that they have the run's average size.
+// popCached removes the first event of the cache, and removes it from its span.
+func (q *Queue) popCached() slot {
+	s := q.spooled.cache.popFront()
+	removed := q.shrinkFront(func(span *spool.Span) {
+		span.Bytes, span.At = span.Bytes-s.ev.size(), s.at
+		span.Seek(span.From.Add(s.ev.recordSize()))
+	})
+	q.drop(removed-s.ev.Count(), QueueFull) // the rest of a corrupt bundle earlier in the segment
+	return s
+}
+
+// dropSpooled drops up to n events of the first span, and at least one. It reads nothing.
 func (q *Queue) dropSpooled(n int, reason Reason) {
-	r := q.spooled.runs[0]
-	r.Skip += n
-	q.shrinkRun(n, r.Bytes/r.Events*n)
-	q.drop(n, reason)
+	s := &q.spooled
+	span := s.spans[0]
+	for n > 0 && s.cache.n > 0 {
+		n -= s.cache.front().ev.Count()
+		q.dropFront(&s.cache, reason)
+	}
+	if n > 0 && span.Events() > 0 {
+		q.drop(q.shrinkFront(func(span *spool.Span) { span.Drop(min(n, span.Events())) }), reason)
+	}
 }
 
-// readAhead requests more spooled events when few are left in memory.
+// dropSegment drops the events of the first span that lie in its first segment.
+func (q *Queue) dropSegment(reason Reason) {
+	span := q.spooled.spans[0]
+	q.dropSpooled(max(1, int(span.SegmentEnd().Events-span.From.Events-span.Skip)), reason)
+}
+
+// dropAllSpooled drops the events in the spool.
+func (q *Queue) dropAllSpooled(reason Reason) {
+	for q.spooled.events > 0 {
+		q.dropSpooled(q.spooled.events, reason)
+	}
+}
+
+// readAhead requests more spooled events when the sender has few left to take.
 func (q *Queue) readAhead() {
-	if s := &q.spooled; s.events > 0 && !s.reading && int64(q.head.bytes) < q.budget.readSize()/2 {
+	s := &q.spooled
+	if s.events == 0 {
+		return
+	}
+	q.reserveAhead()
+	low := s.cache.n == 0 || !s.corrupt && int64(s.cache.bytes) < q.budget.readSize()/2
+	if low && !s.reading && s.cache.events < s.spans[0].Events() {
 		s.reading = true
 		q.budget.requestRead(q)
 	}
 }
 
-// readBack moves the records at the start of the first run into memory.
-func (q *Queue) readBack(records []spool.Record) {
-	r := q.spooled.runs[0]
-	events := make([]Event, len(records))
-	for i := 0; i < len(records) && r.Events > 0; i++ {
+// unread returns the records of the first span that follow the cache.
+func (q *Queue) unread() spool.Extent {
+	s := &q.spooled
+	data := s.cache.bytes - s.cache.n*eventOverhead
+	return s.spans[0].Extent(s.spans[0].From.Offset + int64(data) + int64(s.cache.n)*spool.Size(0))
+}
+
+// fillCache adds records that were read at the start of q.unread() to the cache.
+func (q *Queue) fillCache(records []spool.Record) {
+	s := &q.spooled
+	s.readAt = q.budget.Now()
+	span, events := s.spans[0], make([]Event, len(records))
+	for i := 0; i < len(records) && s.cache.events < span.Events(); i++ {
 		record, ev := &records[i], &events[i]
-		r.From, r.At = r.From+spool.Size(len(record.Data)), record.At
 		ev.Tail, ev.Cost = record.Data, record.Cost
 		if record.Tag&bundleTag != 0 {
 			ev.bundled, ev.Cost = record.Cost, 0
-			r.Extra -= ev.Count() - 1
-			q.spooled.extra -= ev.Count() - 1
 		}
-		if r.Skip > 0 {
-			r.Skip--
-			q.drop(ev.Count()-1, QueueFull)
+		if span.Skip > 0 { // dropped or delivered already; a bundle is dropped as a unit
+			q.drop(q.shrinkFront(func(span *spool.Span) { span.Seek(span.From.Add(ev.recordSize())) }), QueueFull)
 			continue
 		}
 		q.budget.retain(ev)
-		q.head.pushBack(slot{ev, record.At, record.Tag &^ bundleTag})
-		q.shrinkRun(1, ev.size())
+		s.cache.pushBack(slot{ev, record.At, record.Tag &^ bundleTag})
 	}
 }
 
-// skipUnreadable drops the first record of the first run and continues at offset next. If next is 0, it drops the
-// entire run.
-func (q *Queue) skipUnreadable(next int64) {
-	r := q.spooled.runs[0]
-	if next == 0 {
-		q.dropSpooled(r.Events, QueueFull)
+// discardCache frees the memory of the cache. Its events are read again when the sender wants them.
+func (q *Queue) discardCache() {
+	for cache := &q.spooled.cache; cache.n > 0; {
+		q.budget.release(cache.popFront().ev)
+	}
+}
+
+// skipUnreadable drops the first record of the first span, which has the given size. If the size is 0, which means
+// unknown, it drops the rest of the segment. The cache must be empty.
+func (q *Queue) skipUnreadable(size int64) {
+	if size == 0 {
+		q.dropSegment(QueueFull)
 		return
 	}
-	if r.Skip == 0 {
-		q.dropSpooled(1, QueueFull)
-	}
-	r.From, r.Skip = next, r.Skip-1
+	q.drop(q.shrinkFront(func(span *spool.Span) {
+		next := span.From.Add(spool.Pos{Offset: size, Events: 1})
+		if span.Skip == 0 {
+			span.Trim(1)
+		}
+		span.Seek(next)
+	}), QueueFull)
+}
+
+// recordSize returns the space that the event takes in a log.
+func (e *Event) recordSize() spool.Pos {
+	return spool.Pos{Offset: spool.Size(len(e.Tail)), Events: int64(e.Count())}
 }

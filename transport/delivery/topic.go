@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"floe/topics"
@@ -14,6 +15,7 @@ type Topic struct {
 	id     topics.ID
 	name   string
 	fanout atomic.Pointer[fanout]
+	order  sync.Mutex // see lockOrder
 
 	published atomic.Uint64
 	arrived   atomic.Uint64
@@ -90,6 +92,9 @@ func (t *Topic) PublishTo(id topics.Identity, ev *Event, b *Burst) bool {
 }
 
 func (t *Topic) deliver(f *fanout, ev *Event, now int64, b *Burst, record *Traced) {
+	if locked := t.lockOrder(); locked {
+		defer t.order.Unlock()
+	}
 	for _, r := range f.own {
 		r.offer(ev, now, b, record)
 	}
@@ -101,6 +106,9 @@ func (t *Topic) deliver(f *fanout, ev *Event, now int64, b *Burst, record *Trace
 // pass forwards an event over one link.
 func (t *Topic) pass(hop *hop, ev *Event, now int64, b *Burst, record *Traced) {
 	hop.passed.Add(1)
+	if locked := hop.topic != nil && hop.topic.lockOrder(); locked {
+		defer hop.topic.order.Unlock()
+	}
 	for _, r := range hop.receivers {
 		r.offer(ev, now, b, record)
 	}

@@ -8,6 +8,14 @@ import (
 // noWork is returned by a worker's step when nothing is left to do.
 const noWork time.Duration = -1
 
+// earliest returns the shorter of two delays, either of which may be noWork.
+func earliest(a, b time.Duration) time.Duration {
+	if a == noWork || b == noWork {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
 // worker calls step in a goroutine that exists only while there is work.
 type worker struct {
 	// step returns the delay until the next call, or noWork.
@@ -82,6 +90,12 @@ func (w *worker) await() bool {
 	w.mu.Unlock()
 	<-stepped
 	return true
+}
+
+func (w *worker) isStopped() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.stopped
 }
 
 // stop waits for the current step and prevents further ones.

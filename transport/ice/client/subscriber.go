@@ -152,6 +152,14 @@ func (s *subscriber) Window() int {
 	return twowayWindow
 }
 
+// FlushDelay returns how long events wait for a batch. Package delivery does not count that time as a backlog.
+func (s *subscriber) FlushDelay() time.Duration {
+	if s.batch {
+		return s.client.config.FlushInterval
+	}
+	return 0
+}
+
 // Urge implements [delivery.Sender].
 func (s *subscriber) Urge() {
 	if s.batch {

@@ -57,7 +57,23 @@ func (s *subscriber) Resume(_ []*delivery.Event, note []byte) {
 	_ = json.Unmarshal(note, &s.orphan) // without a valid note there is no orphan to wait for
 }
 
-// orphan identifies a connection that was closed at the last shutdown, when the subscriber may not have read all of its
+// CrashNote returns the note for Resume that applies if the process dies now: the kernel then closes the current
+// connection, which makes it an orphan.
+func (s *subscriber) CrashNote() []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o := s.orphan
+	if s.conn != nil {
+		o = orphanOf(s.conn)
+	}
+	if !o.Local.IsValid() {
+		return nil
+	}
+	note, _ := json.Marshal(o) // cannot fail for addresses
+	return note
+}
+
+// orphan identifies a connection that was closed when the last process ended, when the subscriber may not have read all of its
 // events. The kernel keeps delivering those, and events on a new connection would overtake them.
 type orphan struct{ Local, Remote netip.AddrPort }
 

@@ -111,9 +111,11 @@ func deliverySettings(c *server.Config) []setting {
 			help: "memory for the backlogs of all subscribers, links and streams; auto is 256MiB, " +
 				"or a quarter of the cgroup memory limit if that is less"},
 		{name: "spool-dir", to: &c.SpoolDir, value: newText(""),
-			help: "`DIR` for backlogs that do not fit in --queue-memory, if not the data directory"},
+			help: "`DIR` for backlogs on disk, if not the data directory"},
 		{name: "spool-bytes", to: &c.SpoolBytes, value: orWord(newSize("4GiB", 1<<20), "0", "off"),
 			help: "disk space for backlogs, at most half of what is free; 0 turns the spool off"},
+		{name: "spool-sync", to: &c.SpoolSync, value: orWord(newDuration(time.Second), "off"),
+			help: "a crash loses only the queued events of this last period; with off it loses all backlogs"},
 		{name: "queue-events", to: &c.QueueEvents, value: offByDefault(newNumber(0, 1, 100_000_000)),
 			help: "limit of each subscriber's backlog in events, to prefer fresh events to all events"},
 		{name: "queue-bytes", to: &c.QueueBytes, value: offByDefault(newSize("", 1)),

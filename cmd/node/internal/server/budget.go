@@ -25,7 +25,7 @@ func (n *Node) openBudget() error {
 	}
 	n.budget = delivery.NewBudget(delivery.BudgetConfig{
 		Memory: queueMemory(o.QueueMemory, memlimit.FromCgroup), SpoolDir: dir, SpoolBytes: int64(o.SpoolBytes),
-		Stall: o.DiskStall, Log: n.log.Named("delivery"),
+		Sync: o.SpoolSync, Stall: o.DiskStall, Log: n.log.Named("delivery"),
 	})
 	if err := n.budget.Open(); err != nil {
 		return fmt.Errorf("open the spool: %w", err)

@@ -26,6 +26,7 @@ type DeliveryConfig struct {
 	QueueMemory     int
 	SpoolDir        string
 	SpoolBytes      int
+	SpoolSync       time.Duration
 	QueueEvents     int
 	QueueBytes      int
 	QueuePolicy     string

@@ -83,6 +83,9 @@ func (p *pacer) backlogPercent(live, used, limit uint64) int {
 	if rest := live - min(live, used); used < limit/16 || rest < p.base {
 		p.base = rest
 	}
+	// used is read after the collection, so rest may include events that have left since. What exceeds twice the
+	// backlog is growth of the state.
+	p.base = max(p.base, live-min(live, 2*used))
 	goal := limit + limit/5 + 2*p.base
 	return max(10, int(100*goal/max(live, 1))-100)
 }

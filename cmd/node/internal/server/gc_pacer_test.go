@@ -16,6 +16,18 @@ func TestGCPercent(t *testing.T) {
 	}
 }
 
+func TestBacklogPercentLimitsOnlyTheBacklog(t *testing.T) {
+	const mib, limit = 1 << 20, 64 << 20
+	p := &pacer{}
+	p.backlogPercent(8*mib, 0, limit)
+	if got := p.backlogPercent(72*mib, limit, limit); got > 30 {
+		t.Errorf("GOGC with a full budget = %d, want at most 30", got)
+	}
+	if got := p.backlogPercent(500*mib, 8*mib, limit); got < 100 {
+		t.Errorf("GOGC with a small backlog and a grown state = %d, want at least 100", got)
+	}
+}
+
 func TestCollectorIsPacedAgainAfterACycle(t *testing.T) {
 	needs.Time(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(100))

@@ -1,176 +1,135 @@
 package spool
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 )
 
 const (
 	manifestName = "manifest"
-	// manifestHead is the first line: format version and CRC-32C of the JSON that follows.
-	manifestHead = "floe spool 1 %08x\n"
+	// manifestHead is the first line: the format version, and the CRC-32C of the JSON that follows.
+	manifestHead = "floe spool %d %08x\n"
+	format       = 2
+	// maxValue limits the numbers in a manifest or file name, so that sums of them cannot overflow.
+	maxValue = 1 << 60
 )
 
-// Run is an extent that is part of a backlog. It holds one reference to its file.
-type Run struct {
-	Extent
-	// Skip is how many records at the start were dropped without being read.
-	Skip int `json:",omitempty"`
-	// Events is the number of the other records, and Bytes what they count for.
-	Events, Bytes int
-	// Extra is how many more events they hold as bundles, which are never saved.
-	Extra int `json:"-"`
-	// At is when the first of them arrived, or a little earlier.
-	At int64
-}
-
-// Backlog is what one queue held at a clean stop.
-type Backlog struct {
-	// Owner is JSON that says whose it is.
-	Owner json.RawMessage
-	Runs  []*Run
-}
-
-// entry is a backlog in the manifest, with the file id of each run.
-type entry struct {
-	Backlog
-	Files []uint64
-}
-
-// Found is what an earlier process left in the directory.
-type Found struct {
+// Manifest lists the backlogs that survive a restart. It is replaced atomically.
+type Manifest struct {
+	// Clean is set if the manifest was written at a clean stop, and so lacks no event.
+	Clean    bool
 	Backlogs []Backlog
-	// Discarded is the size of the files that belong to no saved backlog.
-	Discarded int64
-	// Corrupt says why the manifest was ignored.
-	Corrupt error
 }
 
-// Save writes the manifest.
-func (s *Spool) Save(backlogs []Backlog) error {
-	entries := make([]entry, len(backlogs))
-	for i, b := range backlogs {
-		entries[i].Backlog = b
-		for _, r := range b.Runs {
-			entries[i].Files = append(entries[i].Files, r.File.id)
-		}
+// Backlog is the stored part of one queue.
+type Backlog struct {
+	// Owner is JSON that identifies the queue.
+	Owner  json.RawMessage
+	Ranges []Range
+}
+
+// Save replaces the manifest. If sync is set, the new one is durable when Save returns. A manifest without backlogs is
+// stored as no file.
+func (s *Spool) Save(m Manifest, sync bool) error {
+	path := filepath.Join(s.dir, manifestName)
+	var err error
+	if len(m.Backlogs) == 0 {
+		err = removeIfExists(path)
+	} else {
+		err = s.replace(path, m, sync)
 	}
-	body, err := json.Marshal(entries)
+	if err != nil || !sync {
+		return err
+	}
+	if err := syncPath(s.dir); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func (s *Spool) replace(path string, m Manifest, sync bool) error {
+	body, err := json.Marshal(m)
 	if err = errors.Join(err, s.acquire()); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(s.dir, manifestName), seal(body), 0o600)
-}
-
-func seal(body []byte) []byte {
-	return append(fmt.Appendf(nil, manifestHead, crc32.Checksum(body, castagnoli)), body...)
-}
-
-// Sync makes the directory and its files durable, until ctx ends.
-func (s *Spool) Sync(ctx context.Context) error {
-	files, err := os.ReadDir(s.dir)
-	for _, f := range files {
-		if err := errors.Join(syncPath(filepath.Join(s.dir, f.Name())), ctx.Err()); err != nil {
-			return err
-		}
-	}
-	return errors.Join(err, syncPath(s.dir), syncPath(filepath.Dir(s.dir)))
-}
-
-func syncPath(path string) error {
-	f, err := os.Open(path)
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	return f.Sync()
-}
-
-// Consume durably deletes the manifest. It must succeed before a saved event
-// is delivered, or a crash would have that event delivered again.
-func (s *Spool) Consume() error {
-	if err := os.Remove(filepath.Join(s.dir, manifestName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	_, err = f.Write(seal(format, body))
+	if err == nil && sync {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		_ = os.Remove(f.Name()) // the next attempt overwrites it
 		return err
 	}
-	return syncPath(s.dir)
+	return os.Rename(f.Name(), path)
 }
 
-// Load reads the manifest and marks all other event files for deletion. It
-// must be the first call that touches the disk.
-func (s *Spool) Load() (found Found, err error) {
-	names, err := os.ReadDir(s.dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return found, nil
-	}
-	if err == nil {
-		err = s.acquire()
+func seal(version int, body []byte) []byte {
+	return append(fmt.Appendf(nil, manifestHead, version, crc32.Checksum(body, castagnoli)), body...)
+}
+
+func parseManifest(text []byte) (m Manifest, err error) {
+	switch body := text[min(len(text), len(seal(format, nil))):]; string(text) {
+	case string(seal(format, body)):
+		err = json.Unmarshal(body, &m)
+	case string(seal(1, body)):
+		m, err = parseFormat1(body)
+	default:
+		err = errors.New("corrupt, or of an unknown format")
 	}
 	if err != nil {
-		return found, err
+		return Manifest{}, err
 	}
-	files := map[uint64]*File{}
-	path := filepath.Join(s.dir, manifestName)
-	text, err := os.ReadFile(path)
-	if err == nil {
-		if found.Backlogs, err = s.parseManifest(text, files); err != nil {
-			found.Corrupt = fmt.Errorf("%s: %w", path, err)
-			_ = os.Remove(path) // else it is reported again
-		}
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return found, err
-	}
-	for _, name := range names {
-		digits, ours := strings.CutSuffix(name.Name(), fileSuffix)
-		id, badName := strconv.ParseUint(digits, 16, 63)
-		info, gone := name.Info()
-		if !ours || badName != nil || gone != nil {
-			continue
-		}
-		s.lastID = max(s.lastID, id)
-		if f := files[id]; f != nil {
-			f.size = info.Size()
-			s.used.Add(Footprint(f.size))
-		} else {
-			found.Discarded += info.Size()
-			s.trash = append(s.trash, &File{spool: s, id: id})
+	for _, b := range m.Backlogs {
+		for _, r := range b.Ranges {
+			if !r.valid() {
+				return Manifest{}, errors.New("invalid range of records")
+			}
 		}
 	}
-	return found, nil
+	return m, nil
 }
 
-// parseManifest returns the backlogs, and adds the files they refer to.
-func (s *Spool) parseManifest(text []byte, files map[uint64]*File) ([]Backlog, error) {
-	body := text[min(len(text), len(seal(nil))):]
-	if string(seal(body)) != string(text) {
-		return nil, errors.New("corrupt, or of an unknown format")
-	}
-	var entries []entry
-	if err := json.Unmarshal(body, &entries); err != nil {
-		return nil, err
-	}
-	var backlogs []Backlog
-	for _, e := range entries {
-		for i, r := range e.Runs {
-			if i >= len(e.Files) || r == nil || r.From < 0 || r.To <= r.From || r.Events <= 0 || r.Skip < 0 {
-				clear(files)
-				return nil, errors.New("invalid range of records")
-			}
-			id := e.Files[i]
-			if files[id] == nil {
-				files[id] = &File{spool: s, id: id}
-			}
-			r.File, s.lastID = files[id], max(s.lastID, id)
-			r.File.refs.Add(1)
+func (p Pos) valid() bool { return min(p.Offset, p.Events) >= 0 && max(p.Offset, p.Events) <= maxValue }
+
+func (r *Range) valid() bool {
+	return r.Log <= maxValue && r.From.valid() && r.To.valid() && r.From.Offset < r.To.Offset &&
+		r.Skip >= 0 && r.Skip <= maxValue && r.Events() > 0 && r.Bytes >= 0
+}
+
+// parseFormat1 reads a manifest of v0.3.0. Each of its files is a log with a single segment, in today's record format.
+func parseFormat1(body []byte) (Manifest, error) {
+	var backlogs []struct {
+		Owner json.RawMessage
+		Files []uint64 // one for each run
+		Runs  []struct {
+			From, To, Skip, Events, At int64
+			Bytes                      int
 		}
-		backlogs = append(backlogs, e.Backlog)
 	}
-	return backlogs, nil
+	if err := json.Unmarshal(body, &backlogs); err != nil {
+		return Manifest{}, err
+	}
+	m := Manifest{Clean: true}
+	for _, old := range backlogs {
+		if len(old.Files) != len(old.Runs) {
+			return Manifest{}, errors.New("the numbers of files and ranges differ")
+		}
+		b := Backlog{Owner: old.Owner}
+		for i, r := range old.Runs {
+			b.Ranges = append(b.Ranges, Range{
+				Log: old.Files[i], From: Pos{Offset: r.From}, To: Pos{r.To, r.Skip + r.Events},
+				Skip: r.Skip, Bytes: r.Bytes, At: r.At,
+			})
+		}
+		m.Backlogs = append(m.Backlogs, b)
+	}
+	return m, nil
 }

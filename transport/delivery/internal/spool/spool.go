@@ -1,13 +1,11 @@
-// Package spool stores event backlogs that do not fit in memory.
+// Package spool stores event backlogs on disk. Start with [Span] and [Manifest].
 //
-// A spool is a directory of files. Each file is written once, sequentially, and
-// holds checksummed records. Queues share files by reference count, and a file
-// is deleted when its last reference is released. The spool does not record
-// who owns what until [Spool.Save] writes a manifest, so files found without
-// one are discarded.
+// A spool is a directory of logs. A log is an append-only sequence of checksummed records, split into segment files. A
+// backlog is a list of spans, each a range of one log, and the receivers of a topic share a log. A segment is deleted
+// when no span covers it any more. The manifest lists the spans of each backlog that is to survive a restart.
 //
-// Methods that touch the disk block for as long as the disk does. Read may run
-// beside one other such method; the rest must not overlap.
+// Methods that touch the disk block for as long as the disk does. There may be one concurrent caller for each of
+// writing, reading, deleting and syncing.
 package spool
 
 import (
@@ -22,12 +20,12 @@ import (
 )
 
 const (
-	fileSuffix = ".events"
 	// blockSize is the unit in which a file is assumed to take disk space.
 	blockSize = 4 << 10
-	// reserve is the free space that the spool never takes, or a tenth of a
-	// small file system: twice what Raft's store needs to accept changes.
-	reserve = 32 << 20
+	// reservedBytes and reservedInodes are left free for Raft's store, or a tenth of a small file system. The bytes are
+	// twice what the store needs to accept changes.
+	reservedBytes  = 32 << 20
+	reservedInodes = 1000
 )
 
 // Spool is one spool directory.
@@ -36,112 +34,110 @@ type Spool struct {
 	released func()
 	used     atomic.Int64
 
-	lock   *os.File // the directory; nil until it exists
-	lastID uint64
-	dirty  []*File // written, and perhaps not on the disk yet
+	// These belong to the writer.
+	lastLog uint64
+	dirty   []Extent // written, and possibly still in the page cache
 
-	mu    sync.Mutex
-	trash []*File
+	dirMu sync.Mutex // may be held during disk operations
+	lock  *os.File   // the locked directory; nil until it exists
+
+	mu       sync.Mutex
+	trash    []*Segment // released, and not deleted yet
+	unsynced map[*Segment]struct{}
 }
 
-// File is one file of records.
-type File struct {
-	spool *Spool
-	id    uint64
-	size  int64
-	refs  atomic.Int32
+// New returns the spool in dir without touching the disk. The first write creates the directory. released is called
+// when [Spool.DeleteOne] has work; it must not block.
+func New(dir string, released func()) *Spool {
+	return &Spool{dir: dir, released: released, unsynced: map[*Segment]struct{}{}}
 }
 
-// New returns the spool in dir without touching the disk. The directory is
-// created by the first write. released is called when [Spool.Sweep] has work;
-// it must not block.
-func New(dir string, released func()) *Spool { return &Spool{dir: dir, released: released} }
-
-// Live reports whether the file is still referenced.
-func (f *File) Live() bool { return f.refs.Load() > 0 }
-
-// Retain adds a reference. It reports false if the last one is gone already.
-func (f *File) Retain() bool {
-	for n := f.refs.Load(); n > 0; n = f.refs.Load() {
-		if f.refs.CompareAndSwap(n, n+1) {
-			return true
-		}
-	}
-	return false
-}
-
-// Release gives up a reference. It never blocks.
-func (f *File) Release() {
-	if f.refs.Add(-1) > 0 {
-		return
-	}
-	s := f.spool
-	s.mu.Lock()
-	s.trash = append(s.trash, f)
-	s.mu.Unlock()
-	s.used.Add(-Footprint(f.size))
-	s.released()
-}
-
-func (f *File) path() string {
-	return filepath.Join(f.spool.dir, fmt.Sprintf("%016x%s", f.id, fileSuffix))
-}
-
-// Footprint returns the disk space that a file of that size takes.
+// Footprint returns the disk space that a file of the given size takes.
 func Footprint(size int64) int64 { return (size + blockSize - 1) / blockSize * blockSize }
 
-// Used returns the disk space of all files that are referenced.
+// Used returns the disk space of the segments that are part of a span.
 func (s *Spool) Used() int64 { return s.used.Load() }
 
-// Empty reports whether no file is referenced or waits to be deleted.
-func (s *Spool) Empty() bool {
+// DeleteOne deletes one released segment, and reports whether there was one.
+func (s *Spool) DeleteOne() (found bool, err error) {
+	s.mu.Lock()
+	if len(s.trash) == 0 {
+		s.trash = nil
+		s.mu.Unlock()
+		return false, nil
+	}
+	segment := s.trash[0]
+	s.mu.Unlock()
+	if err := removeIfExists(segment.path()); err != nil {
+		return true, err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.trash) == 0 && s.Used() == 0
+	s.trash = s.trash[1:]
+	return true, nil
 }
 
-// Sweep deletes the released files. It returns the most that the spool may
-// use: half of the space that would be free without it.
-func (s *Spool) Sweep() (allowed int64, err error) {
-	used := s.Used() // before the trash is taken, so that a file released meanwhile counts
-	s.mu.Lock()
-	trash := s.trash
-	s.trash = nil
-	s.mu.Unlock()
-	for i, f := range trash {
-		if err := os.Remove(f.path()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.mu.Lock()
-			s.trash = append(s.trash, trash[i:]...)
-			s.mu.Unlock()
-			return 0, err
-		}
+func removeIfExists(path string) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
+		return err
 	}
+	return nil
+}
+
+// Space describes what the file system can give to the spool.
+type Space struct {
+	// Allowed is the most that the spool may use: half of the space that would be free without it.
+	Allowed int64
+	// Bytes and Files are what may be written and created now. They do not count on pending deletions.
+	Bytes, Files int64
+}
+
+// Space measures the file system.
+func (s *Spool) Space() (Space, error) {
+	// Counted before statfs, so that a deletion in between makes the result larger and causes no drop.
+	s.mu.Lock()
+	ours := s.Used()
+	for _, segment := range s.trash {
+		ours += segment.footprint()
+	}
+	s.mu.Unlock()
 	var st syscall.Statfs_t
-	if err = syscall.Statfs(s.dir, &st); errors.Is(err, fs.ErrNotExist) {
+	err := syscall.Statfs(s.dir, &st)
+	if errors.Is(err, fs.ErrNotExist) {
 		err = syscall.Statfs(filepath.Dir(s.dir), &st)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("free space of %s: %w", s.dir, err)
+		return Space{}, fmt.Errorf("free space of %s: %w", s.dir, err)
 	}
-	free := int64(st.Bavail)*int64(st.Bsize) + used
-	return max(0, min(free/2, free-min(reserve, int64(st.Blocks)*int64(st.Bsize)/10))), nil
+	free, total := int64(st.Bavail)*int64(st.Bsize), int64(st.Blocks)*int64(st.Bsize)
+	space := Space{Bytes: free - min(reservedBytes, total/10), Files: free}
+	space.Allowed = max(0, min((free+ours)/2, space.Bytes+ours))
+	if st.Files > 0 { // some file systems have no fixed number of inodes
+		space.Files = int64(st.Ffree) - int64(min(reservedInodes, st.Files/10))
+	}
+	return space, nil
 }
 
 // acquire creates the directory if it is missing, and locks it.
 func (s *Spool) acquire() error {
-	if err := os.Mkdir(s.dir, 0o700); err == nil {
-		s.Close() // any lock is on a directory that somebody deleted
-	} else if !errors.Is(err, fs.ErrExist) {
+	s.dirMu.Lock()
+	defer s.dirMu.Unlock()
+	switch err := os.Mkdir(s.dir, 0o700); {
+	case err == nil:
+		s.unlock() // an existing lock is on a directory that was deleted
+		if err := syncPath(filepath.Dir(s.dir)); err != nil {
+			return err
+		}
+	case !errors.Is(err, fs.ErrExist):
 		return err
-	}
-	if s.lock != nil {
+	case s.lock != nil:
 		return nil
 	}
 	dir, err := os.Open(s.dir)
 	if err != nil {
 		return err
 	}
-	if errors.Is(syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
 		dir.Close()
 		return fmt.Errorf("%s is in use by another process", s.dir)
 	}
@@ -151,6 +147,12 @@ func (s *Spool) acquire() error {
 
 // Close unlocks the directory.
 func (s *Spool) Close() {
+	s.dirMu.Lock()
+	defer s.dirMu.Unlock()
+	s.unlock()
+}
+
+func (s *Spool) unlock() {
 	if s.lock != nil {
 		s.lock.Close()
 		s.lock = nil

@@ -11,41 +11,75 @@ import (
 	"testing"
 )
 
-// A spool of format 1, which every later release must read.
+// Every later release must read these formats.
 const (
-	goldenRecord   = "dd5c837d0200000007000000000000000800000000000000f7ffffff6869"
-	goldenManifest = "floe spool 1 d4fff1f6\n" + `[{"Owner":{"Serial":3},"Runs":[{"From":0,"To":30,"Events":1,"Bytes":66,"At":7}],"Files":[1]}]`
+	goldenRecord  = "dd5c837d0200000007000000000000000800000000000000f7ffffff6869"
+	goldenFormat1 = "floe spool 1 d4fff1f6\n" + `[{"Owner":{"Serial":3},"Runs":[{"From":0,"To":30,"Events":1,"Bytes":66,"At":7}],"Files":[1]}]`
+	goldenFormat2 = "floe spool 2 da5b8a52\n" + `{"Clean":true,"Backlogs":[{"Owner":{"Serial":3},"Ranges":[` +
+		`{"Log":1,"From":{"Offset":0,"Events":0},"To":{"Offset":60,"Events":2},"Skip":1,"Bytes":66,"At":7}]}]}`
+	firstFile  = "0000000000000001.events"
+	secondFile = "0000000000000001-000000000000001e-0000000000000001.events"
 )
 
-func TestFormat(t *testing.T) {
+var record = Record{At: 7, Tag: 8, Cost: -9, Data: []byte("hi")}
+
+// appendRecord writes record after the given location, in a segment of its own.
+func appendRecord(t *testing.T, s *Spool, after Location) *Span {
+	t.Helper()
+	span, _ := s.Allocate(after, Pos{Size(len(record.Data)), 1}, 1)
+	if err := s.Write(span, slices.Values([]Record{record})); err != nil {
+		t.Fatal(err)
+	}
+	return span
+}
+
+func TestWrittenFilesMatchTheGoldenFormat(t *testing.T) {
 	dir := t.TempDir()
 	s := New(dir, func() {})
-	want := []Record{{At: 7, Tag: 8, Cost: -9, Data: []byte("hi")}}
-	f, err := s.Write(slices.Values(want))
-	if err != nil {
+	defer s.Close()
+	span := appendRecord(t, s, Location{})
+	if !span.Join(appendRecord(t, s, span.End())) {
+		t.Fatal("the second record does not continue the log")
+	}
+	span.Skip, span.Bytes, span.At = 1, 66, 7
+	if err := s.Save(Manifest{true, []Backlog{{[]byte(`{"Serial":3}`), []Range{span.Range}}}}, true); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Save([]Backlog{{Owner: []byte(`{"Serial":3}`), Runs: []*Run{{Extent: Extent{f, 0, 30}, Events: 1, Bytes: 66, At: 7}}}}); err != nil {
-		t.Fatal(err)
+	for _, name := range []string{firstFile, secondFile} {
+		if got, _ := os.ReadFile(filepath.Join(dir, name)); hex.EncodeToString(got) != goldenRecord {
+			t.Errorf("%s = %x, want %s", name, got, goldenRecord)
+		}
 	}
-	record, _ := os.ReadFile(filepath.Join(dir, "0000000000000001.events"))
-	manifest, _ := os.ReadFile(filepath.Join(dir, "manifest"))
-	if hex.EncodeToString(record) != goldenRecord || string(manifest) != goldenManifest {
-		t.Errorf("the format changed:\n%x\n%s", record, manifest)
+	if got, _ := os.ReadFile(filepath.Join(dir, manifestName)); string(got) != goldenFormat2 {
+		t.Errorf("manifest = %s, want %s", got, goldenFormat2)
 	}
+	if _, err := New(dir, func() {}).Load(); err == nil || !strings.Contains(err.Error(), "in use") {
+		t.Errorf("Load by a second user = %v, want an error", err)
+	}
+}
 
-	next := New(dir, func() {})
-	defer next.Close()
-	if _, err := next.Load(); err == nil || !strings.Contains(err.Error(), "in use") {
-		t.Errorf("a second user of the directory: %v", err)
-	}
-	s.Close()
-	found, err := next.Load()
-	if err != nil || len(found.Backlogs) != 1 {
-		t.Fatal(found, err)
-	}
-	if got, err := found.Backlogs[0].Runs[0].Read(0); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %v, %v", got, err)
+func TestLoadReadsEveryFormat(t *testing.T) {
+	data, _ := hex.DecodeString(goldenRecord)
+	for manifest, file := range map[string]string{goldenFormat1: firstFile, goldenFormat2: secondFile} {
+		dir := t.TempDir()
+		for name, content := range map[string][]byte{manifestName: []byte(manifest), file: data, "0000000000000009.events": data} {
+			if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s := New(dir, func() {})
+		defer s.Close()
+		found, err := s.Load()
+		if err != nil || !found.Clean || len(found.Backlogs) != 1 || found.Discarded != int64(len(data)) {
+			t.Fatalf("Load of %.12s = %+v, %v; want one backlog and one discarded file", manifest, found, err)
+		}
+		span := found.Backlogs[0].Spans[0]
+		if got, err := span.Extent(span.From.Offset).Read(0); span.Events() != 1 || !reflect.DeepEqual(got, []Record{record}) {
+			t.Errorf("records of %.12s = %v, %v; want %v", manifest, got, err, record)
+		}
+		if next := appendRecord(t, s, span.End()); next.Log != 10 {
+			t.Errorf("a new record went to log %d, want 10", next.Log)
+		}
 	}
 }
 
@@ -66,15 +100,24 @@ func FuzzRecords(f *testing.F) {
 }
 
 func FuzzManifest(f *testing.F) {
-	_, body, _ := strings.Cut(goldenManifest, "\n")
-	f.Add([]byte(body))
-	f.Fuzz(func(t *testing.T, body []byte) {
-		backlogs, _ := New("", nil).parseManifest(seal(body), map[uint64]*File{})
-		for _, b := range backlogs {
-			for _, r := range b.Runs {
-				if !r.File.Live() || r.Events <= 0 || r.From >= r.To {
-					t.Errorf("accepted %+v", r)
+	for version, manifest := range []string{goldenFormat1, goldenFormat2} {
+		_, body, _ := strings.Cut(manifest, "\n")
+		f.Add(version+1, []byte(body), secondFile)
+	}
+	f.Fuzz(func(t *testing.T, version int, body []byte, name string) {
+		s := New("", func() {})
+		var segments []*Segment
+		if g := s.parseName(name); g != nil {
+			segments = append(segments, g)
+		}
+		m, _ := parseManifest(seal(version, body))
+		for _, b := range m.Backlogs {
+			for _, r := range b.Ranges {
+				span := s.open(r, segments)
+				if e := span.Extent(span.From.Offset); span.Events() != r.Events() || span.Events() <= 0 || e.size() <= 0 {
+					t.Errorf("range %+v opens as %+v", r, span.Range)
 				}
+				span.Release()
 			}
 		}
 	})

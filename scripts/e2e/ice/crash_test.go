@@ -1,0 +1,79 @@
+package ice
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"syscall"
+	"testing"
+
+	"floe/scripts/e2e/internal/harness"
+	"floe/scripts/floetest"
+	"floe/scripts/peers"
+)
+
+// waitListed waits until the manifest in a spool's parent directory lists that many backlogs whose logs hold at least
+// the given number of events.
+func waitListed(t *testing.T, parent string, backlogs, atLeast int) {
+	t.Helper()
+	end := regexp.MustCompile(`"To":\{"Offset":\d+,"Events":(\d+)\}`)
+	floetest.Eventually(t, floetest.Patience, func() error {
+		manifest, err := os.ReadFile(filepath.Join(parent, "spool-n1", "manifest"))
+		found := 0
+		for _, m := range end.FindAllSubmatch(manifest, -1) {
+			if n, _ := strconv.Atoi(string(m[1])); n >= atLeast {
+				found++
+			}
+		}
+		if err == nil && found < backlogs {
+			err = fmt.Errorf("the manifest lists %d of %d backlogs: %s", found, backlogs, manifest)
+		}
+		return err
+	})
+}
+
+func TestBacklogsOfPausedSubscribersSurviveAKill(t *testing.T) {
+	t.Parallel()
+	const events = 5000
+	dir := t.TempDir()
+	n := floetest.StartNode(t, "n1", "--spool-dir", dir)
+	n.Must("create", "A")
+	var subs []*peers.Subscriber
+	for _, mode := range []string{"oneway", "batch", "ordered"} {
+		sub := counting(t, harness.Service(n), "A", mode, events+1)
+		sub.Signal(syscall.SIGSTOP) // before the first connection, so that no event is in flight
+		subs = append(subs, sub)
+	}
+	publishKiB(t, n, 0, events)
+	waitListed(t, dir, len(subs), events)
+	n.Kill()
+	n.Start()
+	n.WaitReady()
+	publishKiB(t, n, events, events+1)
+	for _, sub := range subs {
+		sub.Signal(syscall.SIGCONT)
+	}
+	for _, sub := range subs {
+		checkComplete(t, sub, "A", events+1)
+	}
+	harness.WaitMetricEqual(t, n, 0, "floe_spool_bytes")
+}
+
+func TestBacklogOfALinkSurvivesAKill(t *testing.T) {
+	t.Parallel()
+	const events = 5000
+	dir := t.TempDir()
+	west, east := oneNode(t, "--spool-dir", dir), oneNode(t)
+	pair(t, west, east)
+	w, e := west.Nodes[0], east.Nodes[0]
+	sub := counting(t, harness.Service(e), "B", "oneway", events)
+	e.Stop()
+	publishKiB(t, w, 0, events)
+	waitListed(t, dir, 1, events)
+	w.Kill()
+	w.Start()
+	e.Start()
+	checkComplete(t, sub, "B", events)
+}
