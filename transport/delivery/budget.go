@@ -249,7 +249,7 @@ func (b *Budget) recycle(d *deque) {
 func (b *Budget) admit(ev *Event, q *Queue) {
 	b.retain(ev)
 	if b != nil && b.over(fullMark) && int64(q.tail.memory())*b.count.Load() > b.config.Memory/16 {
-		atomic.StoreInt32(&ev.congested, 1)
+		atomic.OrInt32(&ev.flags, congested)
 	}
 }
 
@@ -257,7 +257,7 @@ func (b *Budget) admit(ev *Event, q *Queue) {
 // backlog while memory was full, Pace flushes burst, which may be nil, and waits until memory has been freed. A
 // publisher that is faster than the disk thus slows to the disk's speed and loses nothing.
 func (b *Budget) Pace(ev *Event, burst *Burst) {
-	if atomic.LoadInt32(&ev.congested) == 0 {
+	if !ev.has(congested) {
 		return
 	}
 	if burst != nil {
@@ -269,7 +269,7 @@ func (b *Budget) Pace(ev *Event, burst *Burst) {
 
 // Enforce is Pace for a publisher that must not wait: it drops events instead.
 func (b *Budget) Enforce(ev *Event) {
-	if atomic.LoadInt32(&ev.congested) != 0 && b.over(hardMark) {
+	if ev.has(congested) && b.over(hardMark) {
 		b.shed(fullMark, errSpoolSlow)
 	}
 }

@@ -198,6 +198,25 @@ func TestStalledReceiverGivesBackItsReservation(t *testing.T) {
 	})
 }
 
+func TestForeignMarkSurvivesTheSpool(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g, c := retryForeverGroup("s"), syncedConfig(t)
+		run := startSynced(t, g, c)
+		run.Topic("a").Publish(numberedEvent(0, 8).MarkForeign(), nil)
+		run.publish("a", 1, 2, 8)
+		time.Sleep(c.Sync)
+		found, _ := run.opener.receivers.Load("a/s")
+		var got []*Event
+		eventually(t, "both events are read back", func() bool {
+			got = found.(*Receiver).Take(got, 2, 1<<20)
+			return len(got) == 2
+		})
+		if !got[0].Foreign() || got[1].Foreign() {
+			t.Errorf("Foreign() = %t and %t, want true and false", got[0].Foreign(), got[1].Foreign())
+		}
+	})
+}
+
 func TestReceiverThatKeepsUpNeverTouchesTheDisk(t *testing.T) {
 	for _, flushDelay := range []time.Duration{0, 2 * time.Second} {
 		virtual.Test(t, func(t *testing.T) {

@@ -3,6 +3,7 @@ package delivery
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"unsafe"
 
 	"floe/topics"
@@ -20,14 +21,31 @@ type Event struct {
 	Cost int32
 
 	// refs counts the queue slots that hold the event, and has the flags defined in reuse.go. The first reference
-	// charges the budget. congested becomes 1 if the event joins a backlog while the budget is exceeded. Both are
-	// accessed atomically.
-	refs, congested int32
+	// charges the budget. flags has the bits below. Both are accessed atomically.
+	refs, flags int32
 	// bundled is the number of events in a bundle, otherwise 0; see bundle.go.
 	bundled int32
 	// stored lists the event's copies in the spool. It is guarded by Budget.writing.
 	stored *location
 }
+
+// The bits of Event.flags.
+const (
+	congested = 1 << iota // the event joined a backlog while the budget was exceeded
+	foreign               // see MarkForeign
+)
+
+func (e *Event) has(flag int32) bool { return atomic.LoadInt32(&e.flags)&flag != 0 }
+
+// MarkForeign records that the publisher is not an Ice client, and so may not know the interface of the topic's Ice
+// subscribers. It returns e. A subscriber that rejects such an event has not failed.
+func (e *Event) MarkForeign() *Event {
+	atomic.OrInt32(&e.flags, foreign)
+	return e
+}
+
+// Foreign reports whether [Event.MarkForeign] was called.
+func (e *Event) Foreign() bool { return e.has(foreign) }
 
 // NewEvent returns an event with a copy of the given Ice request tail. It fails if the tail is malformed.
 func NewEvent(tail []byte) (*Event, error) {
@@ -52,7 +70,11 @@ func EventFrom(e *proto.Event) (*Event, error) {
 	if err != nil {
 		return nil, fmt.Errorf("event: %w", err)
 	}
-	return &Event{Tail: tail, Cost: costOf(parts.Context)}, nil
+	ev := &Event{Tail: tail, Cost: costOf(parts.Context)}
+	if string(e.Operation) == "message" { // a link does not carry the mark, but this is the operation that floe makes up
+		ev.MarkForeign()
+	}
+	return ev, nil
 }
 
 // Parts returns the decoded event. Its slices alias Tail.

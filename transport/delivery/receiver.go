@@ -3,6 +3,7 @@ package delivery
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -100,7 +101,7 @@ func (r *Receiver) offer(ev *Event, now int64, b *Burst, t *Traced) {
 		r.mu.Unlock()
 		return
 	}
-	fits := r.queue.Offer(ev, now)
+	fits := r.queue.OfferTagged(ev, now, uint64(atomic.LoadInt32(&ev.flags)&foreign)) // the tag survives the spool
 	ready := r.state == active && !r.notified
 	r.notified = r.notified || ready
 	full := r.queue.counts.Dropped[QueueFull] > r.episode

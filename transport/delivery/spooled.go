@@ -153,6 +153,9 @@ func (q *Queue) fillCache(records []spool.Record) {
 		if record.Tag&bundleTag != 0 {
 			ev.bundled, ev.Cost = record.Cost, 0
 		}
+		if q.receiver != nil {
+			ev.flags = int32(record.Tag & foreign)
+		}
 		if span.Skip > 0 { // dropped or delivered already; a bundle is dropped as a unit
 			q.drop(q.shrinkFront(func(span *spool.Span) { span.Seek(span.From.Add(ev.recordSize())) }), QueueFull)
 			continue

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"sync/atomic"
 	"time"
 
 	"floe/topics"
@@ -69,7 +70,7 @@ func (t *Traced) beginOffer(ev *Event, r *Receiver) *Event {
 		o.Fate = Gone
 	case r.toRMR == nil:
 		if r.queue.followed[ev] != nil {
-			ev = &Event{Tail: ev.Tail, Cost: ev.Cost}
+			ev = &Event{Tail: ev.Tail, Cost: ev.Cost, flags: atomic.LoadInt32(&ev.flags) & foreign}
 		}
 		o.follow = r.queue.follow(ev, len(t.watches))
 	}

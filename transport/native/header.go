@@ -59,7 +59,7 @@ func (c *converter) event(m *Msg) *delivery.Event {
 		b = AppendPayload(b, payload)
 	}
 	c.keep(b)
-	return delivery.BorrowEvent(&proto.Request{Tail: b, Context: context})
+	return delivery.BorrowEvent(&proto.Request{Tail: b, Context: context}).MarkForeign()
 }
 
 func isEncapsulation(b []byte) bool {

@@ -218,6 +218,7 @@ func (n *Native) Publish(ctx context.Context, topic string, m Message) error {
 	if err != nil {
 		return &Invalid{err.Error()}
 	}
+	ev.MarkForeign()
 	t := n.config.Hub.Topic(topic)
 	if t == nil {
 		if _, err := n.config.Group.Read(ctx); err != nil {

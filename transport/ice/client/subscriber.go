@@ -352,12 +352,13 @@ func (s *subscriber) reply(r *proto.Reply, b *delivery.Burst) {
 	if i < 0 {
 		return
 	}
-	if u := s.outstanding[i]; !u.written {
+	u := s.outstanding[i]
+	if !u.written {
 		u.event.Keep() // the reply arrived while the writer still uses the event
 	}
 	s.outstanding = slices.Delete(s.outstanding, i, i+1)
 	s.losses = 0
-	s.recordOutcome(r)
+	s.recordOutcome(r, u.event.Foreign())
 	if s.uncached {
 		s.switchConn()
 	} else if s.blocked {
@@ -366,13 +367,17 @@ func (s *subscriber) reply(r *proto.Reply, b *delivery.Burst) {
 	}
 }
 
-// recordOutcome reports a reply to the receiver. As in IceStorm, a user exception counts as a success.
-func (s *subscriber) recordOutcome(r *proto.Reply) {
+// recordOutcome reports a reply to the receiver. As in IceStorm, a user exception counts as a success. A
+// subscriber that exists but rejects a foreign event loses only that event, or any NATS client could have it removed.
+func (s *subscriber) recordOutcome(r *proto.Reply, foreign bool) {
 	if r.Status <= proto.StatusUserException {
 		s.receiver.Done(1)
 		return
 	}
 	s.receiver.Lose(1, delivery.Refused)
+	if foreign && r.Status >= proto.StatusOperationNotExist {
+		return
+	}
 	class := delivery.Unwilling
 	if r.Status == proto.StatusObjectNotExist {
 		class = delivery.Hard

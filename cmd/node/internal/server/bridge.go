@@ -93,7 +93,8 @@ func eventOf(m *rmr.Message) *delivery.Event {
 	tail = appendEntry(tail, contextMType, strconv.AppendInt(nil, int64(m.Type), 10))
 	tail = appendEntry(tail, contextSource, validText(m.Src))
 	tail = appendEntry(tail, contextSubID, strconv.AppendInt(nil, int64(m.SubID), 10))
-	return &delivery.Event{Tail: native.AppendPayload(tail, m.Payload)}
+	ev := &delivery.Event{Tail: native.AppendPayload(tail, m.Payload)}
+	return ev.MarkForeign()
 }
 
 func appendEntry(dst []byte, key string, value []byte) []byte {
