@@ -6,9 +6,10 @@ func (b *Budget) shed(mark int64, cause error) {
 	b.dropFrom(inMemory, cause, (*Queue).dropMovable, func() bool { return !b.over(mark) })
 }
 
-// evict drops the oldest events of the largest backlogs until a segment or enough memory has been freed.
+// evict drops the oldest events of the largest backlogs until a large segment's worth of the spool, or enough
+// memory, has been freed. Smaller steps would survey all queues too often.
 func (b *Budget) evict() {
-	disk, memory := b.spool.Used(), b.used.Load()-b.config.Memory/16
+	disk, memory := b.spool.Used()-b.segmentSize()/2, b.used.Load()-b.config.Memory/16
 	b.dropLargest(overall, errSpoolFull, func() bool { return b.spool.Used() < disk || b.used.Load() < memory })
 }
 

@@ -42,7 +42,7 @@ func TestBacklogsOfPausedSubscribersSurviveAKill(t *testing.T) {
 	n.Must("create", "A")
 	var subs []*peers.Subscriber
 	for _, mode := range []string{"oneway", "batch", "ordered"} {
-		sub := counting(t, harness.Service(n), "A", mode, events+1)
+		sub := subscribeCounting(t, harness.Service(n), "A", mode, events+1)
 		sub.Signal(syscall.SIGSTOP) // before the first connection, so that no event is in flight
 		subs = append(subs, sub)
 	}
@@ -65,10 +65,10 @@ func TestBacklogOfALinkSurvivesAKill(t *testing.T) {
 	t.Parallel()
 	const events = 5000
 	dir := t.TempDir()
-	west, east := oneNode(t, "--spool-dir", dir), oneNode(t)
-	pair(t, west, east)
+	west, east := startOneNode(t, "--spool-dir", dir), startOneNode(t)
+	linkClusters(t, west, east)
 	w, e := west.Nodes[0], east.Nodes[0]
-	sub := counting(t, harness.Service(e), "B", "oneway", events)
+	sub := subscribeCounting(t, harness.Service(e), "B", "oneway", events)
 	e.Stop()
 	publishKiB(t, w, 0, events)
 	waitListed(t, dir, 1, events)
