@@ -28,7 +28,7 @@ const faultUsage = `usage: scripts/fault kill NODE...               kill nodes w
        scripts/fault diskhang NODE...           block all writes to the disk
        scripts/fault diskerror NODE... once     the next sync of the disk fails; always: every write and sync
        scripts/fault diskslow NODE... TIME      delay each sync by TIME, such as 300ms
-       scripts/fault damage NODE FILE           flip a bit of FILE (log, snapshot, meta, identity) and restart
+       scripts/fault damage NODE FILE           flip a bit of FILE (log, snapshot, meta, identity, spool) and restart
        scripts/fault move NODE...               restart at another peer address
        scripts/fault clock NODE... OFFSET       the wall clock jumps: +1h, -90s
        scripts/fault drift NODE... PERCENT      the wall clock runs fast, or slow: +10, -50

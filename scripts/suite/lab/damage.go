@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -16,14 +17,17 @@ var damageable = map[string]string{
 	"snapshot": "snapshots/*/state.bin",
 	"meta":     "snapshots/*/meta.json",
 	"identity": "identity.json",
+	"spool":    "spool/*",
 }
 
-// Damage flips one bit in a file of a stopped node: its log, its newest snapshot, that snapshot's metadata or its
-// identity. Without a snapshot it falls back to the log. The place is given in thousandths of the used part of the
-// file. Damage returns the file's path and the byte offset.
+// Damage flips one bit in a file of a stopped node: its log, its newest snapshot, that snapshot's metadata, its
+// identity or a file of its spool. If there is no such file, it falls back to the log. The place is given in
+// thousandths of the used part of the file, and also selects the spool file. Damage returns the file's path and the
+// byte offset.
 func (n *Node) Damage(file string, place int) (path string, at int, err error) {
 	if damageable[file] == "" || place < 0 || place > 999 {
-		return "", 0, fmt.Errorf("damage %q at %d/1000: want log, snapshot, meta or identity, and 0 to 999", file, place)
+		return "", 0, fmt.Errorf("damage %q at %d/1000: want log, snapshot, meta, identity or spool, and 0 to 999",
+			file, place)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -33,7 +37,11 @@ func (n *Node) Damage(file string, place int) (path string, at int, err error) {
 	if err := n.powerOn(); err != nil {
 		return "", 0, err
 	}
-	path, err = newestFile(n.Data(), damageable[file])
+	if file == "spool" {
+		path, err = pickFile(n.Data(), damageable[file], place)
+	} else {
+		path, err = newestFile(n.Data(), damageable[file])
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		path, err = newestFile(n.Data(), damageable["log"])
 	}
@@ -68,6 +76,22 @@ func newestFile(dir, pattern string) (string, error) {
 		return "", fmt.Errorf("%s in %s: %w", pattern, dir, fs.ErrNotExist)
 	}
 	return path, nil
+}
+
+// pickFile returns one of the files that match pattern, selected by number. It skips those that a crash left without data.
+func pickFile(dir, pattern string, number int) (string, error) {
+	all, err := filepath.Glob(filepath.Join(dir, pattern))
+	if err != nil {
+		return "", err
+	}
+	all = slices.DeleteFunc(all, func(path string) bool {
+		b, err := os.ReadFile(path)
+		return err != nil || len(bytes.TrimRight(b, "\x00")) == 0
+	})
+	if len(all) == 0 {
+		return "", fmt.Errorf("%s of %s: %w", pattern, dir, fs.ErrNotExist)
+	}
+	return all[number%len(all)], nil
 }
 
 // flip flips a bit in the first non-zero byte at or after place. Trailing zeros do not count towards the file's size,

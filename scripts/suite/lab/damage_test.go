@@ -19,6 +19,7 @@ func TestDamageFlipsOneBit(t *testing.T) {
 	log := strings.Repeat("entry", 1000) + strings.Repeat("\x00", 3000)
 	old, young := strings.Repeat("old", 100), strings.Repeat("young", 100)
 	files := map[string]string{"raft.db": log, "identity.json": "{}", "snapshots/9/state.bin": old, "snapshots/8/state.bin": young, "snapshots/8/meta.json": "{}"}
+	files["spool/a"], files["spool/empty"], files["spool/manifest"] = old, "", young
 	put := func() {
 		t.Helper()
 		for name, text := range files {
@@ -36,6 +37,7 @@ func TestDamageFlipsOneBit(t *testing.T) {
 	}{
 		{"log", 0, "raft.db", 0}, {"log", 500, "raft.db", 2500}, {"log", 999, "raft.db", 4995},
 		{"snapshot", 100, "snapshots/8/state.bin", 50}, {"meta", 999, "snapshots/8/meta.json", 1}, {"identity", 0, "identity.json", 0},
+		{"spool", 100, "spool/a", 30}, {"spool", 101, "spool/manifest", 50},
 	} {
 		put()
 		path, at, err := n.Damage(c.file, c.place)
@@ -68,6 +70,18 @@ func TestDamageFlipsOneBit(t *testing.T) {
 	must(t, n.Start())
 	if _, _, err := n.Damage("log", 0); err == nil {
 		t.Error("Damage of a running node succeeded, want an error")
+	}
+}
+
+func TestSecondDataDirectoryHasNoSpool(t *testing.T) {
+	for _, setAside := range []func(*lab.Node) error{(*lab.Node).CopyAside, (*lab.Node).MoveAside} {
+		n := newLab(t, 1).Nodes[0]
+		spool, log := filepath.Join(n.Data(), "spool"), filepath.Join(n.Data(), "raft.db")
+		must(t, errors.Join(os.MkdirAll(spool, 0o755), os.WriteFile(log, nil, 0o600)))
+		must(t, errors.Join(setAside(n), os.MkdirAll(n.Data(), 0o755), n.SwapData()))
+		if files, err := filepath.Glob(filepath.Join(n.Data(), "*")); len(files) != 1 || files[0] != log {
+			t.Errorf("files = %v, %v; want only %s", files, err, log)
+		}
 	}
 }
 

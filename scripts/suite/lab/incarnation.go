@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 )
 
@@ -22,11 +23,17 @@ func (n *Node) HasAside() bool {
 // MoveAside moves the data directory of a stopped node away, so that it starts empty.
 func (n *Node) MoveAside() error {
 	n.update(func() { n.Replaced = true })
-	return os.Rename(n.Data(), n.aside())
+	return errors.Join(os.Rename(n.Data(), n.aside()), n.dropAsideSpool())
 }
 
 // CopyAside copies the data directory of a stopped node.
-func (n *Node) CopyAside() error { return run("", "cp", "-a", n.Data(), n.aside()) }
+func (n *Node) CopyAside() error {
+	return errors.Join(run("", "cp", "-a", n.Data(), n.aside()), n.dropAsideSpool())
+}
+
+// dropAsideSpool deletes the spool of the second data directory, as the manual tells operators to before they start an
+// older copy. Its events would otherwise be delivered again, or after newer ones.
+func (n *Node) dropAsideSpool() error { return os.RemoveAll(filepath.Join(n.aside(), "spool")) }
 
 // SwapData exchanges the two data directories of a stopped node.
 func (n *Node) SwapData() error {

@@ -51,6 +51,8 @@ type Lab struct {
 	OtherBinary string `json:"other_binary,omitempty"`
 	// Flags are added to every start of a node.
 	Flags []string `json:"flags,omitempty"`
+	// NATS is set if the nodes have NATS listeners.
+	NATS bool `json:"nats,omitempty"`
 	// Cuts holds the directions in which packets are dropped, by fault name.
 	Cuts map[string][]Cut `json:"cuts,omitempty"`
 	// Lines holds the degraded network paths, by fault name. Wire is the process that emulates them.
@@ -94,6 +96,8 @@ type Config struct {
 	OtherNodes  int
 	// Flags are added to every start of a node.
 	Flags []string
+	// NATS gives each node a NATS listener.
+	NATS bool
 	// Stay makes the lab persistent: it outlives this process.
 	Stay bool
 	// Disks and Clocks request a file system and a wall clock for each node. Both need root, and Clocks needs amd64.
@@ -107,7 +111,7 @@ func Create(c Config) (*Lab, error) {
 	}
 	root := os.Geteuid() == 0
 	l := &Lab{Namespaces: root, Disks: root && c.Disks, Clocks: c.Clocks && clocksSupported(), Flags: c.Flags,
-		Cuts: map[string][]Cut{}}
+		NATS: c.NATS, Cuts: map[string][]Cut{}}
 	if !c.Stay {
 		l.Owner = self()
 	}

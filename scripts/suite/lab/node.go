@@ -20,6 +20,7 @@ const (
 	HTTPPort = 7480
 	RMRPort  = 4560
 	RTGPort  = 4561
+	NATSPort = 4222
 )
 
 // Node is one node of a lab. It is safe for concurrent use within a process.
@@ -75,6 +76,9 @@ func (n *Node) RMR() string { return fmt.Sprintf("%s:%d", n.Host, RMRPort) }
 // RTG is the address of the route manager's listener.
 func (n *Node) RTG() string { return fmt.Sprintf("%s:%d", n.Host, RTGPort) }
 
+// NATS is the address of the NATS listener, if the lab has them.
+func (n *Node) NATS() string { return fmt.Sprintf("%s:%d", n.Host, NATSPort) }
+
 // Ice is the address of the Ice listener.
 func (n *Node) Ice() string { return fmt.Sprintf("%s:%d", n.Host, IcePort) }
 
@@ -98,6 +102,9 @@ func (n *Node) arguments() []string {
 	args := []string{"start", "--data", n.Data(), "--id", n.Name, "--bind", n.Host, "--peer", n.Peer()}
 	if n.lab.Namespaces { // floe needs these flags to listen on a non-loopback address
 		args = append(args, "--insecure=peer,http", "--allow-from", n.lab.Network())
+	}
+	if n.lab.NATS {
+		args = append(args, "--nats", n.NATS())
 	}
 	if n.NonVoter {
 		args = append(args, "--non-voter")

@@ -51,7 +51,7 @@ func (d dice) step(nodes int, kinds []Kind) Step {
 		s.Delay = d.between(100*time.Millisecond, 800*time.Millisecond)
 	case Damage:
 		s.Victims, s.Length = d.one(nodes), d.between(2*time.Second, 4*time.Second)
-		s.File, s.Place = []string{"log", "log", "log", "snapshot", "meta", "identity"}[d.IntN(6)], d.IntN(1000)
+		s.File, s.Place = []string{"log", "log", "spool", "snapshot", "meta", "identity"}[d.IntN(6)], d.IntN(1000)
 	case Move:
 		s.Victims, s.Length = d.victims(nodes, 70, 15), d.between(200*time.Millisecond, 3*time.Second)
 	case Drift:

@@ -27,7 +27,7 @@ type Step struct {
 	Offset   time.Duration `json:"offset_ns,omitempty"` // clock: size of the jump
 	Exit     Exit          `json:"exit,omitempty"`      // churn: how the member is removed
 	Lasting  bool          `json:"lasting,omitempty"`   // diskerror: every write and sync fails, not one sync
-	File     string        `json:"file,omitempty"`      // damage: log, snapshot, meta or identity
+	File     string        `json:"file,omitempty"`      // damage: log, snapshot, meta, identity or spool
 	Place    int           `json:"place,omitempty"`     // damage: position in the file, in thousandths
 	Mbit     int           `json:"mbit,omitempty"`      // bandwidth: Mbit/s of each link, which also has Delay
 

@@ -28,6 +28,8 @@ type Bursts struct {
 
 	mu     sync.Mutex
 	bursts []*check.Burst
+	// lastArrival includes earlier bursts, whose backlog a restarted node delivers first.
+	lastArrival int64
 }
 
 const (
@@ -70,7 +72,14 @@ func (b *Bursts) Setup() error {
 		if err != nil {
 			return err
 		}
-		server := ice.Serve(l, func(r *proto.Request) { b.arrived(i, r) })
+		server := ice.Serve(l, func(r *proto.Request) {
+			// Count before pausing, or an event from before a crash could be counted after the saved backlog.
+			b.arrived(i, r)
+			if s.pauses {
+				b.pause.RLock()
+				defer b.pause.RUnlock()
+			}
+		})
 		b.servers = append(b.servers, server)
 		proxy := proto.NewProxy(proto.Identity{Name: s.name, Category: burstTopic}, server.Endpoint())
 		proxy.Mode = s.mode
@@ -132,7 +141,7 @@ func (b *Bursts) burst(n Node) {
 func (b *Bursts) arriving(burst *check.Burst) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return burst.Missing() > 0 && b.Log.Now()-burst.End < int64(2*Patience)
+	return burst.Missing() > 0 && b.Log.Now()-max(burst.End, b.lastArrival) < int64(2*Patience)
 }
 
 // publishBurst publishes numbered events, and returns nil once the node has read them all.
@@ -161,10 +170,6 @@ func publishBurst(n Node, first int) error {
 
 // arrived counts a delivery. An event that was altered is not counted, so it shows as lost.
 func (b *Bursts) arrived(subscriber int, r *proto.Request) {
-	if burstSubscribers[subscriber].pauses {
-		b.pause.RLock()
-		defer b.pause.RUnlock()
-	}
 	text, _ := ice.ReadText(r.Encaps)
 	number, err := strconv.Atoi(text)
 	b.mu.Lock()
@@ -172,5 +177,6 @@ func (b *Bursts) arrived(subscriber int, r *proto.Request) {
 	if err != nil || len(text) != burstEventSize || number < 0 || number/burstEvents >= len(b.bursts) {
 		return
 	}
-	b.bursts[number/burstEvents].Count(subscriber, number%burstEvents, b.Log.Now())
+	b.lastArrival = b.Log.Now()
+	b.bursts[number/burstEvents].Count(subscriber, number%burstEvents, b.lastArrival)
 }
