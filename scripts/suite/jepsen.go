@@ -63,7 +63,7 @@ func begin(o options) error {
 		nodes++ // the spare node that joins and leaves
 	}
 	l, err := lab.Create(lab.Config{Nodes: nodes, NonVoters: o.nonVoters(), Binary: o.Binary,
-		OtherBinary: o.OtherBinary, OtherNodes: o.Nodes,
+		OtherBinary: o.OtherBinary, OtherNodes: o.Nodes, NATS: o.Workload.has("nats"),
 		Disks: disks, Clocks: slices.ContainsFunc(o.Nemesis, schedule.Kind.NeedsClock)})
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"syscall"
 	"time"
 
@@ -72,6 +73,18 @@ func judge(dir string, out io.Writer) error {
 		if err := judgeEvents(&p, f, dir); err != nil {
 			return err
 		}
+	}
+	if f.Workload.has("backlogs") {
+		if err := judgeBacklogs(&p, f, ops, notes, dir); err != nil {
+			return err
+		}
+	}
+	if f.Workload.has("nats") {
+		verdicts, err := natsVerdicts(f, dir)
+		if err != nil {
+			return err
+		}
+		p.Verdicts = append(p.Verdicts, verdicts...)
 	}
 	if err := draw(&p, ops, notes, dir); err != nil {
 		return err
@@ -180,6 +193,30 @@ func eventResult(f runInfo, dir string) (check.EventResult, error) {
 		QuietFrom: f.QuietFrom}
 	result := check.Events(run, func(deliver func(check.Got)) { err = history.Scan(filepath.Join(dir, gotFile), deliver) })
 	return result, err
+}
+
+func judgeBacklogs(p *report.Page, f runInfo, ops []history.Op, notes []history.Event, dir string) error {
+	// Nodes are not polled while the workloads are set up, which would pass for a stall and excuse the first backlogs.
+	if i := slices.IndexFunc(notes, func(e history.Event) bool { return e.Func == "phase" }); i >= 0 {
+		ops = slices.DeleteFunc(slices.Clone(ops), func(o history.Op) bool { return o.Start < notes[i].Time })
+	}
+	records, err := history.Lines[check.BacklogRecord](filepath.Join(dir, backlogFile))
+	if err != nil {
+		return err
+	}
+	p.Verdicts = append(p.Verdicts, check.Backlogs(check.BacklogRun{Records: records, Ops: ops, Faults: f.Faults,
+		Subscribers: workload.BacklogSubscribers, OtherRelease: f.Versions[otherRelease] != ""})...)
+	return nil
+}
+
+// natsVerdicts reads and checks the records of the nats workload, which may still be growing.
+func natsVerdicts(f runInfo, dir string) ([]check.Verdict, error) {
+	records, err := history.Lines[check.NATSRecord](filepath.Join(dir, natsFile))
+	if err != nil {
+		return nil, err
+	}
+	run := check.NATSRun{Records: records, Nodes: nodeNames(f.size()), Faults: f.Faults, QuietFrom: f.QuietFrom}
+	return check.NATS(run), nil
 }
 
 func nodeNames(n int) []string {

@@ -14,7 +14,7 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-const jepsenUsage = `usage: scripts/jepsen run [--workload graph|routes|meids|events|members|bursts|bulk,...|all] [--nemesis KIND,...|all]
+const jepsenUsage = `usage: scripts/jepsen run [--workload WORKLOAD,...|all] [--nemesis KIND,...|all]
                           [--nodes 3|5] [--non-voters 0|1|2] [--time 120s] [--seed N] [--report DIR] [--plan]
                           [--other-binary PATH]
                           --plan: print the fault schedule and exit
@@ -22,6 +22,7 @@ const jepsenUsage = `usage: scripts/jepsen run [--workload graph|routes|meids|ev
        scripts/jepsen check DIR      check the history of an earlier run again
        scripts/jepsen planted NAME   build floe with a bug and catch it; --list lists the bugs, all runs each
                                      in turn, today runs the one for the current date
+workloads: graph, routes, meids, events, members, bursts, bulk, backlogs, nats
 kinds: kill, pause, churn, damage, move, bootstrap, rollback, zombie, orphans, mixed; as root also partition, oneway,
        bridge, delay, loss, corrupt, power, diskfull, diskhang, diskerror, diskslow, clock, drift, depose, bandwidth, silent`
 

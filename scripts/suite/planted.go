@@ -34,13 +34,16 @@ var bugs = []bug{
 	{"id-reused", "a new topic gets the id of a destroyed one", workloads{"graph"}, schedule.Kill, 1},
 	{"checksum-ignored", "corrupt peer traffic is accepted", workloads{"graph", "routes"}, schedule.Corrupt, 1},
 	{"vote-forgotten", "a restarted node forgets its term and its vote", workloads{"graph"}, schedule.Kill, 1100},
+	{"spool-unsynced", "spooled events are not synced to the disk", workloads{"backlogs"}, schedule.Power, 4},
+	{"reservation-unsaved", "spooled events are sent while the manifest still lists them", workloads{"backlogs"},
+		schedule.Kill, 17},
 }
 
 // listPlanted returns the output of planted --list.
 func listPlanted() string {
 	var b strings.Builder
 	for _, p := range bugs {
-		fmt.Fprintf(&b, "%-18s  %s\n", p.name, p.what)
+		fmt.Fprintf(&b, "%-19s  %s\n", p.name, p.what)
 	}
 	return b.String()
 }

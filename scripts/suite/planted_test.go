@@ -46,8 +46,9 @@ func TestPlantedPatchesApply(t *testing.T) {
 	if testing.Short() {
 		return
 	}
-	// Package cluster imports every other patched package.
-	if out, err := exec.Command("go", "build", "-overlay", overlay, "./cluster").CombinedOutput(); err != nil {
+	// These packages import every other patched package.
+	build := exec.Command("go", "build", "-overlay", overlay, "./cluster", "./transport/delivery")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Errorf("the patched code does not compile: %v\n%s", err, out)
 	}
 }

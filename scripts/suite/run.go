@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,22 +28,27 @@ type run struct {
 	got     *history.Log
 	// messages is the log of RMR messages.
 	messages *history.Log
-	watch    *watcher
-	runInfo  runInfo
+	// backlogLog and natsLog hold the records of the backlogs and nats workloads.
+	backlogLog, natsLog *history.Log
+
+	watch   *watcher
+	runInfo runInfo
 	// gathered accumulates the Raft log entries that were copied from the nodes during the run.
 	gathered replay.Gather
 	// gathering guards gathered and the scratch directory for copies of logs.
 	gathering sync.Mutex
 
-	graph   *workload.Graph
-	routes  *workload.Routes
-	meids   *workload.MEIDs
-	apps    *workload.Apps
-	events  *workload.Events
-	members *workload.Members
-	bursts  *workload.Bursts
-	bulk    *workload.Bulk
-	probe   *workload.Probe
+	graph    *workload.Graph
+	routes   *workload.Routes
+	meids    *workload.MEIDs
+	apps     *workload.Apps
+	events   *workload.Events
+	members  *workload.Members
+	bursts   *workload.Bursts
+	bulk     *workload.Bulk
+	backlogs *workload.Backlogs
+	nats     *workload.NATS
+	probe    *workload.Probe
 }
 
 func newRun(o options, l *lab.Lab) (*run, error) {
@@ -51,7 +57,8 @@ func newRun(o options, l *lab.Lab) (*run, error) {
 	for _, f := range []struct {
 		log  **history.Log
 		name string
-	}{{&r.log, historyFile}, {&r.sent, sentFile}, {&r.got, gotFile}, {&r.messages, messageFile}} {
+	}{{&r.log, historyFile}, {&r.sent, sentFile}, {&r.got, gotFile}, {&r.messages, messageFile},
+		{&r.backlogLog, backlogFile}, {&r.natsLog, natsFile}} {
 		log, err := history.Create(filepath.Join(o.Report, f.name), start)
 		if err != nil {
 			return nil, err
@@ -60,7 +67,7 @@ func newRun(o options, l *lab.Lab) (*run, error) {
 	}
 	for _, n := range l.Nodes[:o.size()] {
 		r.nodes = append(r.nodes, workload.Node{Name: n.Name, NonVoter: n.NonVoter, HTTP: n.HTTP(), IceHost: n.Host,
-			IcePort: lab.IcePort, RMR: n.RMR(), RTG: n.RTG(), Within: n.Within})
+			IcePort: lab.IcePort, RMR: n.RMR(), RTG: n.RTG(), NATS: n.NATS(), Within: n.Within})
 	}
 	r.watch = &watcher{log: r.log, nodes: r.nodes}
 	r.probe = &workload.Probe{Log: r.log}
@@ -79,7 +86,14 @@ func (r *run) close() error {
 	if r.apps != nil {
 		r.apps.Close()
 	}
-	return errors.Join(r.log.Close(), r.sent.Close(), r.got.Close(), r.messages.Close())
+	if r.backlogs != nil {
+		r.backlogs.Close()
+	}
+	if r.nats != nil {
+		r.nats.Close()
+	}
+	return errors.Join(r.log.Close(), r.sent.Close(), r.got.Close(), r.messages.Close(), r.backlogLog.Close(),
+		r.natsLog.Close())
 }
 
 // execute starts the cluster and runs the safety and liveness phases. An error means that the run is invalid and the
@@ -225,6 +239,9 @@ func (r *run) liveness(ctx context.Context) {
 	r.runInfo.QuietFrom = r.log.Now()
 	r.printProgress("all nodes are ready again, %s after the last heal",
 		time.Duration(r.runInfo.QuietFrom-r.runInfo.Calm.Start).Round(time.Millisecond))
+	if r.backlogs != nil {
+		r.backlogs.Release()
+	}
 	quiet, cancel := context.WithDeadline(ctx, r.options.until(time.Now(), minQuietTime))
 	defer cancel()
 	<-quiet.Done()
@@ -235,6 +252,12 @@ func (r *run) finish(ctx context.Context) error {
 	r.phase("final reads")
 	r.runInfo.Calm.End = r.log.Now()
 	r.runInfo.LeaderChanges = r.watch.changes()
+	if r.backlogs != nil {
+		r.backlogs.Finish(ctx)
+	}
+	if r.nats != nil {
+		r.nats.Settle(ctx, r.natsComplete)
+	}
 	if r.bursts != nil {
 		r.runInfo.Bursts = r.bursts.Finish()
 	}
@@ -274,6 +297,12 @@ func (r *run) complete() bool {
 	}
 	result, err := eventResult(r.runInfo, r.options.Report)
 	return err == nil && result.LostInCalm == 0
+}
+
+// natsComplete reports whether the NATS messages that have arrived so far pass all checks.
+func (r *run) natsComplete() bool {
+	verdicts, err := natsVerdicts(r.runInfo, r.options.Report)
+	return err == nil && !slices.ContainsFunc(verdicts, func(v check.Verdict) bool { return v.Word == check.Broken })
 }
 
 func (r *run) phase(name string) { r.log.Note("phase", "", name, nil) }

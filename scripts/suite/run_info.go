@@ -23,9 +23,14 @@ const (
 	sentFile    = "published.jsonl"
 	gotFile     = "delivered.jsonl"
 	messageFile = "messages.jsonl"
+	backlogFile = "backlogs.jsonl"
+	natsFile    = "nats.jsonl"
 	runInfoFile = "run.json"
 	logFile     = "committed.json"
 )
+
+// otherRelease is the key of --other-binary in runInfo.Versions.
+const otherRelease = "other floe"
 
 var errIndexesDiffer = errors.New("the nodes' applied indexes differ")
 
@@ -62,7 +67,7 @@ func newRunInfo(o options, l *lab.Lab) runInfo {
 		Versions: map[string]string{"floe": output(o.Binary, "version"), "go": runtime.Version(),
 			"icestormadmin": output("icestormadmin", "--version")}}
 	if o.OtherBinary != "" {
-		f.Versions["other floe"] = output(o.OtherBinary, "version")
+		f.Versions[otherRelease] = output(o.OtherBinary, "version")
 	}
 	if !l.Namespaces {
 		f.Network = "loopback addresses"

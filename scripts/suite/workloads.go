@@ -15,7 +15,7 @@ import (
 type workloads []string
 
 // allWorkloads lists the workloads in the order shown to users.
-var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk"}
+var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk", "backlogs", "nats"}
 
 // parseWorkloads reads a comma-separated list of workloads, or "all".
 func parseWorkloads(text string) (workloads, error) {
@@ -81,6 +81,13 @@ func (r *run) createWorkloads() {
 	if chosen.has("bulk") {
 		r.bulk = &workload.Bulk{Log: r.log, Nodes: r.nodes, Seed: seed}
 	}
+	if chosen.has("backlogs") {
+		r.backlogs = &workload.Backlogs{Log: r.log, Records: r.backlogLog, Nodes: r.nodes, Host: r.lab.ClientHost(),
+			Dir: r.lab.Dir()}
+	}
+	if chosen.has("nats") {
+		r.nats = &workload.NATS{Log: r.log, Records: r.natsLog, Nodes: r.nodes}
+	}
 	if chosen.has("members") {
 		n := r.lab.Nodes[r.options.size()]
 		r.members = &workload.Members{Log: r.log, Nodes: r.nodes, Seed: seed, Holds: make(chan chan struct{}),
@@ -91,6 +98,16 @@ func (r *run) createWorkloads() {
 
 // setUp sets up each workload in turn. The cluster must be healthy.
 func (r *run) setUp(ctx context.Context) error {
+	if r.backlogs != nil {
+		if err := r.backlogs.Setup(); err != nil {
+			return err
+		}
+	}
+	if r.nats != nil {
+		if err := r.nats.Setup(); err != nil {
+			return err
+		}
+	}
 	if r.bulk != nil {
 		if err := r.bulk.Setup(); err != nil {
 			return err
@@ -156,6 +173,12 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 	}
 	if r.bulk != nil {
 		all.Go(func() { r.bulk.Run(ctx) })
+	}
+	if r.backlogs != nil {
+		all.Go(func() { r.backlogs.Run(ctx) })
+	}
+	if r.nats != nil {
+		all.Go(func() { r.nats.Run(ctx) })
 	}
 	stale := workload.StaleReader{Log: r.log, Nodes: r.nodes}
 	if r.apps != nil {

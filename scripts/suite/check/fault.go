@@ -25,7 +25,7 @@ type Fault struct {
 	Damage *Damage `json:"damage,omitempty"`
 }
 
-// exitFaults lists the kinds of fault that make a node exit and lose its queues, on injection or on healing.
+// exitFaults lists the kinds of fault that make a node exit and lose queued events, on injection or on healing.
 var exitFaults = []string{"kill", "power", "move", "diskfull", "diskerror", "damage", "churn", "silent"}
 
 // takesDown reports whether the fault's nodes are down throughout f.Held.
@@ -39,6 +39,10 @@ type Span struct {
 	Start int64 `json:"start_ns"`
 	End   int64 `json:"end_ns"`
 }
+
+func (s Span) overlaps(other Span) bool { return s.Start <= other.End && other.Start <= s.End }
+
+func overlapsAny(spans []Span, s Span) bool { return slices.ContainsFunc(spans, s.overlaps) }
 
 // merge sorts spans and joins those that overlap.
 func merge(spans []Span) []Span {

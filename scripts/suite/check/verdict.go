@@ -7,7 +7,7 @@ import (
 
 // Verdict is the result of checking one guarantee: kept, broken or not tested.
 type Verdict struct {
-	// Guarantee is a code followed by a description, such as "E1 no event reaches a subscriber twice".
+	// Guarantee describes what was checked. It may begin with a code, as in "E1 no event reaches a subscriber twice".
 	Guarantee string `json:"promise"`
 	// Word is Kept, Broken or NotTested.
 	Word Word `json:"verdict"`

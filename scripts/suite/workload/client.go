@@ -28,6 +28,8 @@ type Node struct {
 	IcePort int
 	// RMR is the host:port of the message forwarder, and RTG that of the route manager.
 	RMR, RTG string
+	// NATS is the host:port of the NATS listener, if the run has the nats workload.
+	NATS string
 	// Within calls f in the node's network namespace.
 	Within func(f func() error) error
 }

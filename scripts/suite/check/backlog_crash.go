@@ -1,0 +1,77 @@
+package check
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// spoolSync is the default of --spool-sync. A crash may lose the events that were accepted in that time before it.
+	spoolSync = time.Second
+	// servedLoss is how many more events a crash may lose for a subscriber that was being served, unless it received
+	// more in one second.
+	servedLoss = 1000
+	// restTime is how long after its last event a subscriber still counts as being served.
+	restTime = 2 * time.Second
+)
+
+// nodeCrashes describes what the faults of a run may have done to the backlogs of one node.
+type nodeCrashes struct {
+	// crashes holds the periods from a possible crash to the next start, in order.
+	crashes []Span
+	// wipes holds the periods in which the node may have lost its spool, or had to drop what is in it.
+	wipes []Span
+	// outdated holds the periods in which a process may have run on an earlier data directory.
+	outdated []Span
+	// hindered holds the periods in which the node could not sync at its normal speed, merged and in order.
+	hindered []Span
+}
+
+// crashesOf classifies the faults of a node. machine holds the stalls of the test machine.
+func crashesOf(node string, faults []Fault, machine []Span) nodeCrashes {
+	n := nodeCrashes{hindered: slices.Clone(machine)}
+	for _, f := range faults {
+		if !slices.Contains(f.Nodes, node) {
+			continue
+		}
+		span := Span{f.Start, f.End}
+		switch f.Kind {
+		case "kill", "power", "move":
+			n.crashes = append(n.crashes, span)
+		case "silent": // the node is killed and started, and later stopped and started
+			n.crashes = append(n.crashes, Span{f.Start, f.Held.Start}, Span{f.Held.End, f.End})
+		case "diskhang": // the node may exit
+			n.crashes, n.hindered = append(n.crashes, span), append(n.hindered, span)
+		case "pause", "depose", "diskslow":
+			n.hindered = append(n.hindered, span)
+		case "churn", "damage", "diskfull", "diskerror":
+			n.wipes = append(n.wipes, span)
+		case "rollback":
+			n.outdated = append(n.outdated, span)
+		}
+	}
+	slices.SortFunc(n.crashes, func(a, b Span) int { return cmp.Compare(a.Start, b.Start) })
+	n.hindered = merge(n.hindered)
+	return n
+}
+
+// before returns the latest time from which the node had d of unhindered time until end.
+func (n nodeCrashes) before(end int64, d time.Duration) int64 {
+	start := end - int64(d)
+	i, _ := slices.BinarySearchFunc(n.hindered, end, func(s Span, t int64) int { return cmp.Compare(s.Start, t) })
+	for _, s := range slices.Backward(n.hindered[:i]) {
+		if s.End <= start {
+			break
+		}
+		start -= min(s.End, end) - s.Start
+	}
+	return start
+}
+
+// unsynced reports whether a crash may have come too soon for events that were accepted within the span.
+func (n nodeCrashes) unsynced(accepted Span) bool {
+	return slices.ContainsFunc(n.crashes, func(crash Span) bool {
+		return accepted.overlaps(Span{n.before(crash.Start, spoolSync), crash.End})
+	})
+}

@@ -1,0 +1,120 @@
+package check_test
+
+import (
+	"testing"
+	"time"
+
+	"floe/scripts/suite/check"
+	"floe/scripts/suite/history"
+)
+
+func millis(start, end int) check.Span {
+	return check.Span{Start: int64(start) * int64(time.Millisecond), End: int64(end) * int64(time.Millisecond)}
+}
+
+func faultAt(kind, node string, start, end int) check.Fault {
+	span := millis(start, end)
+	return check.Fault{Kind: kind, Nodes: []string{node}, Start: span.Start, End: span.End, Held: span}
+}
+
+func received(first, last, start, end int) check.BacklogRecord {
+	return check.BacklogRecord{Kind: check.Received, Node: "n1", Subscriber: "s", First: first, Last: last,
+		Span: millis(start, end)}
+}
+
+func stopped(kind check.BacklogKind, start, end int) check.BacklogRecord {
+	return check.BacklogRecord{Kind: kind, Node: "n1", Subscriber: "s", Span: millis(start, end)}
+}
+
+// crashRun returns a run in which n1 accepts event k at k ms, in batches of 100, until it is killed at 10 s.
+func crashRun(records []check.BacklogRecord, faults []check.Fault) check.BacklogRun {
+	run := check.BacklogRun{Subscribers: []string{"s"}, Records: records,
+		Faults: append(faults, faultAt("kill", "n1", 10_000, 12_000))}
+	for last := 100; last <= 10_000; last += 100 {
+		run.Records = append(run.Records, check.BacklogRecord{Kind: check.Accepted, Node: "n1", First: last - 99,
+			Last: last, Span: millis(last-99, last-1)})
+	}
+	return run
+}
+
+func wantWords(t *testing.T, verdicts []check.Verdict, want ...check.Word) {
+	t.Helper()
+	for i, v := range verdicts {
+		if v.Word != want[i] {
+			t.Errorf("got %s\nwant %s", v, want[i])
+		}
+	}
+}
+
+func TestBacklogsAllowOnlyTheDocumentedLoss(t *testing.T) {
+	const kept, broken, untested = check.Kept, check.Broken, check.NotTested
+	type records = []check.BacklogRecord
+	away, stalled := stopped(check.Unreachable, 0, 20_000), stopped(check.Stalled, 0, 20_000)
+	late := func(first, last int) check.BacklogRecord { return received(first, last, 20_000, 21_000) }
+	early, served := received(1, 800, 0, 8900), received(801, 1000, 9100, 9990)
+	fast := received(801, 2300, 9100, 9990)
+	for name, c := range map[string]struct {
+		records                 records
+		faults                  []check.Fault
+		resting, draining, once check.Word
+	}{
+		"last second lost":       {records{away, late(1, 9000)}, nil, kept, untested, kept},
+		"one more lost":          {records{away, late(1, 8999)}, nil, broken, untested, kept},
+		"all lost":               {records{away}, nil, broken, untested, untested},
+		"first lost at rest":     {records{away, late(2, 9000)}, nil, broken, untested, kept},
+		"stalled":                {records{stalled, received(1, 1, 5, 5), late(2, 9000)}, nil, kept, untested, kept},
+		"stalled loses the next": {records{stalled, received(1, 1, 5, 5), late(3, 9000)}, nil, broken, untested, kept},
+		"stalled just now": {records{stalled, received(1, 1, 9500, 9500), late(502, 9000)}, nil,
+			untested, untested, kept},
+		"served loses 1000":     {records{early, served, late(2001, 9000)}, nil, untested, kept, kept},
+		"served loses 1001":     {records{early, served, late(2002, 9000)}, nil, untested, broken, kept},
+		"fast loses one second": {records{early, fast, late(3801, 9000)}, nil, untested, kept, kept},
+		"fast loses more":       {records{early, fast, late(3802, 9000)}, nil, untested, broken, kept},
+		"served loses elsewhere": {records{early, served, late(1001, 5000), late(5002, 9000)}, nil,
+			broken, kept, kept},
+		"small backlog": {records{received(1, 8500, 0, 8900), late(8501, 9000)}, nil, untested, untested, kept},
+		"repeated":      {records{early, served, late(1000, 9000)}, nil, untested, kept, broken},
+		"overtaken":     {records{away, late(9500, 9500), late(1, 9000)}, nil, kept, untested, broken},
+		"altered":       {records{away, late(1, 9000), late(0, 0)}, nil, kept, untested, broken},
+		"slow disk": {records{away, late(1, 7000)}, []check.Fault{faultAt("diskslow", "n1", 7500, 9500)},
+			kept, untested, kept},
+		"slow disk, more lost": {records{away, late(1, 6900)}, []check.Fault{faultAt("diskslow", "n1", 7500, 9500)},
+			broken, untested, kept},
+		"slow disk long before": {records{away, late(1, 8900)}, []check.Fault{faultAt("diskslow", "n1", 5000, 8000)},
+			broken, untested, kept},
+		"slow disk elsewhere": {records{away, late(1, 7000)}, []check.Fault{faultAt("diskslow", "n2", 7500, 9500)},
+			broken, untested, kept},
+		"slow machine": {records{away, late(1, 8500), {Kind: check.SlowSync, Span: millis(9200, 9700)}}, nil,
+			kept, untested, kept},
+		"replaced before": {records{away, late(3001, 9000)}, []check.Fault{faultAt("churn", "n1", 2000, 3000)},
+			kept, untested, kept},
+		"replaced before, more lost": {records{away, late(3002, 9000)},
+			[]check.Fault{faultAt("churn", "n1", 2000, 3000)},
+			broken, untested, kept},
+		"replaced afterwards": {records{away}, []check.Fault{faultAt("churn", "n1", 15_000, 16_000)},
+			untested, untested, untested},
+	} {
+		t.Run(name, func(t *testing.T) {
+			wantWords(t, check.Backlogs(crashRun(c.records, c.faults)), c.resting, c.draining, c.once)
+		})
+	}
+}
+
+func TestBacklogsWithoutCrashAreNotTestedAndLoseNothing(t *testing.T) {
+	for last, want := range map[int]check.Word{10_000: check.NotTested, 9999: check.Broken} {
+		run := crashRun([]check.BacklogRecord{received(1, last, 20_000, 21_000)}, nil)
+		run.Faults = nil
+		wantWords(t, check.Backlogs(run), want, check.NotTested, check.Kept)
+	}
+}
+
+func TestBacklogsDiscountStallsOfTheMachine(t *testing.T) {
+	away := stopped(check.Unreachable, 0, 20_000)
+	run := crashRun([]check.BacklogRecord{away, received(1, 8300, 20_000, 21_000)}, nil)
+	wantBroken(t, check.Backlogs(run)[0], true)
+	for _, poll := range []check.Span{millis(8900, 8901), millis(9900, 9901)} { // the second is 750 ms late
+		run.Ops = append(run.Ops,
+			history.Op{Func: "digest", Process: check.Watcher + "n1", Start: poll.Start, Ended: poll.End})
+	}
+	wantBroken(t, check.Backlogs(run)[0], false)
+}

@@ -1,0 +1,155 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"floe/scripts/suite/history"
+)
+
+// The subjects of the nats workload.
+const (
+	NATSTopic   = "nats.topic"   // has a topic, and a subscriber on every node
+	NATSPlain   = "nats.plain"   // has no topic, and a subscriber on every node
+	NATSQueue   = "nats.queue"   // has a queue group with a member on every node
+	NATSRequest = "nats.request" // like NATSQueue, and the members reply
+)
+
+// NATSRecord is one line of nats.jsonl: a published message, or a delivery if Subscriber is set.
+type NATSRecord struct {
+	// Publisher and Subscriber identify connections. Node is the node of the client that wrote the record.
+	Publisher  string `json:"pub"`
+	Subscriber string `json:"sub,omitempty"`
+	Node       string `json:"node"`
+	Seq        uint64 `json:"seq"`
+	Subject    string `json:"subject"`
+	// Outcome is OK if the node confirmed a flush after the message, or if a request got its Reply.
+	Outcome history.Type `json:"t,omitempty"`
+	Reply   string       `json:"reply,omitempty"`
+	Span
+}
+
+// Payload returns the content of a published message. A reply repeats it.
+func (r NATSRecord) Payload() string { return fmt.Sprintf("%s %d", r.Publisher, r.Seq) }
+
+// NATSRun is the input of [NATS].
+type NATSRun struct {
+	// Records lists the deliveries of each connection in the order of their arrival.
+	Records []NATSRecord
+	Nodes   []string
+	Faults  []Fault
+	// QuietFrom is as in [EventRun].
+	QuietFrom int64
+}
+
+// resubscribeTime is how long after QuietFrom the clients and the streams between nodes may need to reconnect.
+const resubscribeTime = 3 * time.Second
+
+// NATS checks the guarantees of docs/nats.md for messages, queue groups and requests.
+func NATS(run NATSRun) []Verdict {
+	c := natsChecker{run: run, sent: map[eventID]*natsMessage{}, last: map[stream]uint64{},
+		once:     newVerdict("NATS messages arrive unchanged and never twice"),
+		ordered:  newVerdict("NATS subscribers see each publisher's order"),
+		group:    newVerdict("a NATS message reaches at most one member of a queue group"),
+		replies:  newVerdict("a NATS reply matches its request"),
+		lossless: newVerdict("no NATS message or reply is lost while there is no fault"),
+	}
+	for i, r := range run.Records {
+		if r.Subscriber == "" {
+			c.sent[eventID{r.Publisher, r.Seq}] = &natsMessage{NATSRecord: &run.Records[i]}
+		}
+	}
+	deliveries, grouped := 0, 0
+	for _, r := range run.Records {
+		if r.Subscriber != "" {
+			c.deliver(r)
+			deliveries++
+			if r.grouped() {
+				grouped++
+			}
+		}
+	}
+	c.once.summarize(deliveries, "%d deliveries of %d messages", deliveries, len(c.sent))
+	c.ordered.summarize(deliveries, "%d deliveries in %d streams", deliveries, len(c.last))
+	c.group.summarize(grouped, "%d deliveries to members", grouped)
+	c.checkReplies()
+	c.checkLosses()
+	return []Verdict{*c.once, *c.ordered, *c.group, *c.replies, *c.lossless}
+}
+
+type natsChecker struct {
+	run  NATSRun
+	sent map[eventID]*natsMessage
+	last map[stream]uint64
+
+	once, ordered, group, replies, lossless *Verdict
+}
+
+// natsMessage is a published message and the nodes whose subscribers received it.
+type natsMessage struct {
+	*NATSRecord
+	reached []string
+}
+
+func (r NATSRecord) grouped() bool { return r.Subject == NATSQueue || r.Subject == NATSRequest }
+
+func (c *natsChecker) deliver(r NATSRecord) {
+	m := c.sent[eventID{r.Publisher, r.Seq}]
+	switch {
+	case m == nil || m.Subject != r.Subject:
+		c.once.addViolation("%s got %q on %s, where it was not published", r.Subscriber, r.Payload(), r.Subject)
+		return
+	case slices.Contains(m.reached, r.Node):
+		c.once.addViolation("%s got %q on %s again", r.Subscriber, r.Payload(), r.Subject)
+		return
+	case m.grouped() && len(m.reached) > 0:
+		c.group.addViolation("%q on %s reached the members on %s and %s", r.Payload(), r.Subject, m.reached[0], r.Node)
+	}
+	m.reached = append(m.reached, r.Node)
+	k := stream{r.Subscriber, r.Publisher}
+	if r.Seq < c.last[k] {
+		c.ordered.addViolation("%s got %q on %s after message %d", r.Subscriber, r.Payload(), r.Subject, c.last[k])
+	}
+	c.last[k] = max(c.last[k], r.Seq)
+}
+
+func (c *natsChecker) checkReplies() {
+	replies := 0
+	for _, r := range c.run.Records {
+		if r.Subject != NATSRequest || r.Outcome != history.OK {
+			continue
+		}
+		replies++
+		if r.Reply != r.Payload() {
+			c.replies.addViolation("the request %q got the reply to %q", r.Payload(), r.Reply)
+		}
+	}
+	c.replies.summarize(replies, "%d replies", replies)
+}
+
+// checkLosses requires that every message is accepted and delivered, unless a fault of any node was near.
+func (c *natsChecker) checkLosses() {
+	var near []Span
+	for _, f := range c.run.Faults {
+		near = append(near, withMargins(f))
+	}
+	checked := 0
+	for _, r := range c.run.Records {
+		calm := c.run.QuietFrom > 0 && r.Start >= c.run.QuietFrom+int64(resubscribeTime)
+		if r.Subscriber != "" || !calm && overlapsAny(near, r.Span) {
+			continue
+		}
+		checked++
+		want := len(c.run.Nodes)
+		if r.grouped() {
+			want = 1
+		}
+		reached := c.sent[eventID{r.Publisher, r.Seq}].reached
+		if len(reached) < want || r.Outcome != history.OK {
+			c.lossless.addViolation("%q on %s, sent at %.1f s with the outcome %s, reached %v; want %d subscribers",
+				r.Payload(), r.Subject, time.Duration(r.Start).Seconds(), r.Outcome, reached, want)
+		}
+	}
+	c.lossless.summarize(checked, "%d messages with no fault nearby", checked)
+}
