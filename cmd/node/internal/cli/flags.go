@@ -34,7 +34,7 @@ func startFlags(flags *pflag.FlagSet) {
 
 // startSettings lists the flags of floe start with their defaults.
 func startSettings(c *server.Config) []setting {
-	return slices.Concat(nodeSettings(c), clusterSettings(c), deliverySettings(c), iceSettings(c), rmrSettings(c))
+	return slices.Concat(nodeSettings(c), clusterSettings(c), deliverySettings(c), iceSettings(c), rmrSettings(c), natsSettings(&c.NATS))
 }
 
 // configOf converts the flags, which were validated when set, to a Config. Words such as off and auto become zero.
@@ -75,7 +75,6 @@ func nodeSettings(c *server.Config) []setting {
 			help: "`HOST` (IP or DNS name) to advertise to nodes and clients, if not the bind address"},
 		{name: "http", value: newListener("7480"), help: "listener for the API, /metrics, /healthz and /readyz"},
 		{name: "metrics", value: newListener("off"), help: "plaintext listener for /metrics, /healthz and /readyz only"},
-		{name: "nats", value: newListener("off"), help: "listener for NATS clients, usually :4222"},
 		{name: "allow-from", to: &c.AllowFrom, value: newPrefixes(""),
 			help: "remote `CIDR[,...]` allowed to use plaintext Ice, NATS, RMR, --nbi and --metrics"},
 		{name: "allow-host", to: &c.AllowHosts, value: newHostNames(),

@@ -19,6 +19,8 @@ import (
 // Config configures a node. Each field corresponds to the flag of floe start with the same name. A zero value means off
 // or auto.
 type Config struct {
+	NATS NATSConfig
+
 	DataDir     string
 	Bind        string
 	Advertise   string

@@ -55,3 +55,6 @@ func (n *Node) natsListeners() []metrics.Listener {
 	s := n.nats.Stats()
 	return []metrics.Listener{{Name: nats.Listener, BadInput: s.BadInput, Refused: s.Refused, Connections: s.Open}}
 }
+
+// NATSConfig holds the settings of the NATS listener.
+type NATSConfig struct{}
