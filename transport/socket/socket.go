@@ -52,6 +52,16 @@ func (c *Conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// ReadLazily is like Read, but needs no buffer while it waits. It calls space for a non-empty buffer before each
+// attempt to read, and idle if there was no data yet. The bytes are in the buffer that space returned last.
+func (c *Conn) ReadLazily(space func() []byte, idle func()) (int, error) {
+	c.in.space, c.in.idle = space, idle
+	n, err := c.in.await()
+	c.in.space, c.in.idle = nil, nil
+	c.counted.addReceived(n)
+	return n, err
+}
+
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (int, error) {
 	n, err := c.TCPConn.Write(b)
@@ -102,6 +112,8 @@ type reader struct {
 	raw   syscall.RawConn
 	call  func(fd uintptr) bool
 	buf   []byte
+	space func() []byte // if set, it supplies buf
+	idle  func()
 	n     int
 	errno syscall.Errno
 }
@@ -110,7 +122,12 @@ func (r *reader) read(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
-	r.buf, r.n, r.errno = b, 0, 0
+	r.buf = b
+	return r.await()
+}
+
+func (r *reader) await() (int, error) {
+	r.n, r.errno = 0, 0
 	err := r.raw.Read(r.call)
 	r.buf = nil
 	switch {
@@ -126,6 +143,9 @@ func (r *reader) read(b []byte) (int, error) {
 
 // try is the callback for RawConn.Read. It returns false to be called again when the socket is readable.
 func (r *reader) try(fd uintptr) bool {
+	if r.space != nil {
+		r.buf = r.space()
+	}
 	for {
 		n, _, errno := syscall.RawSyscall(syscall.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(r.buf))), uintptr(len(r.buf)))
 		switch errno {
@@ -133,6 +153,10 @@ func (r *reader) try(fd uintptr) bool {
 			r.n = int(n)
 			return true
 		case syscall.EAGAIN:
+			if r.idle != nil {
+				r.buf = nil
+				r.idle()
+			}
 			return false
 		case syscall.EINTR:
 		default:

@@ -181,18 +181,20 @@ func (c *conn) read(ctx context.Context) error {
 	}
 }
 
-// shrinkAfter is the idle time after which a large read buffer is released.
-const shrinkAfter = 5 * time.Second
+// stallCheck is the longest time between two checks of whether a message has stalled.
+const stallCheck = 5 * time.Second
 
 // magic begins every Ice message.
 const magic = "IceP"
 
 // fill reads once. A client may stall for FrameTimeout within a message, and indefinitely between messages.
 func (c *conn) fill() error {
-	if n := min(c.in.len(), len(magic)); string(c.in.buf[c.in.r:][:n]) != magic[:n] {
+	if n := min(c.in.len(), len(magic)); string(c.in.rest[:n]) != magic[:n] {
 		return fmt.Errorf("%w: bad magic number", proto.ErrProtocol)
 	}
-	step := min(shrinkAfter, c.config.FrameTimeout/4)
+	// The request points into the last message, which may be large. Its strings are kept for reuse.
+	c.request.Request = proto.Request{Identity: c.request.Identity, Facet: c.request.Facet}
+	step := min(stallCheck, c.config.FrameTimeout/4)
 	for stalled := time.Duration(0); ; {
 		c.stream.SetReadDeadline(c.deadline(step))
 		if c.closing.Load() {
@@ -209,9 +211,6 @@ func (c *conn) fill() error {
 		switch {
 		case timeout && !c.partway():
 			stalled = 0
-			if c.in.large() {
-				c.in.shrink()
-			}
 		case timeout:
 			stalled += step
 			if stalled >= c.config.FrameTimeout {
@@ -231,7 +230,7 @@ func (c *conn) partway() bool { return !c.in.empty() || c.ws != nil && c.ws.Part
 // deadline returns when to check an idle connection again, or zero for never. WebSockets are always checked, because a
 // frame can begin and stall without the read returning.
 func (c *conn) deadline(step time.Duration) time.Time {
-	if !c.in.empty() || c.in.large() || c.ws != nil {
+	if !c.in.empty() || c.ws != nil {
 		return time.Now().Add(step)
 	}
 	return time.Time{}

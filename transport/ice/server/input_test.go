@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -92,8 +93,8 @@ func TestInputDoesNotAllocateAnnouncedSize(t *testing.T) {
 			t.Fatal(body, err)
 		}
 	}
-	if len(in.buf) > inputSmall {
-		t.Errorf("buffer size = %d, want at most %d", len(in.buf), inputSmall)
+	if cap(in.rest) > 4<<10 {
+		t.Errorf("buffer size = %d, want at most 4 KiB", cap(in.rest))
 	}
 }
 
@@ -137,5 +138,27 @@ func TestInputReassemblesSplitMessages(t *testing.T) {
 		if fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("pieces of %d: got %v", piece, got)
 		}
+	}
+}
+
+func TestIdleConnectionsKeepNoLargeBuffers(t *testing.T) {
+	const clients = 32
+	h := start(t, Config{}, Transport{})
+	large := call(1, "sink", "x", 0, func(dst []byte) []byte { return append(dst, make([]byte, 1e6)...) })
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // the second collection empties the pools
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := heap()
+	for range clients {
+		p := h.dial(t)
+		p.send(large)
+		p.wantReply(1)
+	}
+	if each := (heap() - before) / clients; each > 200<<10 {
+		t.Errorf("an idle connection takes %d bytes, want at most 200 KiB", each)
 	}
 }
