@@ -1,8 +1,6 @@
 package native
 
 import (
-	"context"
-
 	"floe/transport/delivery"
 )
 
@@ -16,8 +14,8 @@ type Writer interface {
 }
 
 // Client is a connection that publishes and subscribes by subject. All its subscriptions share one queue. Only the
-// connection's reader may call Publish, Answer, Commit, Flush, Subscribe, Unsubscribe and Settle, and only one
-// goroutine at a time may call Take. The other methods are safe for concurrent use.
+// connection's reader may call Publish, Answer, Commit, Flush, Subscribe, Unsubscribe, Settle and WhenSettled, and
+// only one goroutine at a time may call Take. The other methods are safe for concurrent use.
 type Client struct {
 	// NoEcho prevents the client from receiving its own messages.
 	NoEcho bool
@@ -28,12 +26,15 @@ type Client struct {
 
 	// Used only by the connection's reader.
 	publisher
-	unsettled   uint64 // sequence number of an interest change that other nodes may not have acknowledged, or 0
-	unannounced bool   // the inlets have not been woken to send that change
+	// unsettled is the sequence number of the client's latest change of interest, and subscribed that of its latest new
+	// subscription. Both become 0 once all nodes are known to have acknowledged them.
+	unsettled, subscribed uint64
+	unannounced           bool // the inlets have not been woken to send that change
 
 	// Guarded by native.mu.
 	subs    map[string]*subscription
 	load    int // see subscription.load
+	held    int // bytes of its waiters
 	leaving bool
 
 	// Guarded by queue.mu.
@@ -131,23 +132,6 @@ func (c *Client) Passed(mark uint64) bool {
 	c.queue.mu.Lock()
 	defer c.queue.mu.Unlock()
 	return c.queue.passed(mark)
-}
-
-// Settle waits until all reachable nodes know the client's subscriptions.
-func (c *Client) Settle() {
-	c.Commit()
-	if c.unsettled != 0 {
-		c.settleWith("")
-	}
-}
-
-// settleWith waits until node, or every node if node is "", has acknowledged the client's subscriptions. A request must
-// not reach a node before the subscription for its reply, which is sent on a different stream.
-func (c *Client) settleWith(node string) {
-	c.notifyOthers()
-	if all := c.native.settle(context.Background(), c.unsettled, node); all {
-		c.unsettled = 0
-	}
 }
 
 // Flush sends the client's pending messages and subscription changes. The reader calls it before it blocks, and before

@@ -15,6 +15,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery"
@@ -328,7 +329,7 @@ func FuzzBundlesAndPatterns(f *testing.F) {
 	f.Add([]byte("\x00\x03\x00\x01\x00\x00\x00\x02a.*g"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n, o := New(Config{}), &outlet{patterns: map[pattern]*subscription{}}
-		for _, err := range []error{(&router{native: n}).receive(0, b), n.applyPatterns(o, b)} {
+		for _, err := range []error{(&router{native: n}).receive(0, b), n.applyPatterns(o, b), o.applyPauses(b, 0)} {
 			if err != nil && !errors.Is(err, errFrame) {
 				t.Fatal(err)
 			}
@@ -337,4 +338,88 @@ func FuzzBundlesAndPatterns(f *testing.F) {
 			t.Fatal("patterns outlive their stream")
 		}
 	})
+}
+
+func TestQueueGroupIsMatchedOnceAndSharesEvenly(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNet(t, newGroup(t, "job")).start("n1")
+		c, from := connect(t, n, slices.Repeat([]string{"job g"}, 1000)...), connect(t, n)
+		for id := 0; id < 1000; id += 2 {
+			c.Unsubscribe(strconv.Itoa(id), 0)
+		}
+		here, _ := n.Interest(n.config.Hub.Topic("job").ID())
+		if matched := len(n.subjects.Match(nil, []byte("job"))); matched != 1 || here != 500 {
+			t.Errorf("%d matches for %d members, want 1 for 500", matched, here)
+		}
+		from.send("job", slices.Repeat([]string{"x"}, 500)...)
+		if got := slices.Compact(slices.Sorted(slices.Values(c.receive(500)))); len(got) != 500 {
+			t.Errorf("%d members received the 500 messages, want 500", len(got))
+		}
+		for range 500 {
+			from.send("job", "x")
+		}
+		if got := slices.Compact(slices.Sorted(slices.Values(c.receive(500)))); len(got) < 250 {
+			t.Errorf("%d members received 500 single messages, want about 316", len(got))
+		}
+		if c.Close(); n.subjects.Len()+len(n.groups) != 0 {
+			t.Error("the group outlives its members")
+		}
+	})
+}
+
+func TestQueueGroupSkipsMembersThatRefuse(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNet(t, newGroup(t)).start("n1")
+		from := connect(t, n, slices.Repeat([]string{"job g"}, 20)...)
+		from.NoEcho = true
+		if from.Publish([]byte("job"), &Msg{Reply: []byte("r")}) {
+			t.Error("a request reached its publisher, which wants no echo")
+		}
+		for range 50 {
+			once := connect(t, n, slices.Repeat([]string{"job g"}, 10)...)
+			for id := range 10 {
+				once.Unsubscribe(strconv.Itoa(id), 1)
+			}
+			from.send("job", numbers(10, "%d")...)
+			once.receive(10)
+		}
+		from.expect()
+	})
+}
+
+func TestGroupMemberWithSecondSubscriptionReceivesInOrder(t *testing.T) {
+	for _, members := range []int{1, 100} {
+		virtual.Test(t, func(t *testing.T) {
+			c := connect(t, newNet(t, newGroup(t)).start("n1"), append(slices.Repeat([]string{"a g"}, members), "a")...)
+			c.send("a", "1", "2")
+			order := ""
+			for _, m := range c.receive(4) {
+				order += m[len(m)-1:]
+			}
+			if order != "1122" {
+				t.Errorf("%d members: order = %s, want 1122", members, order)
+			}
+		})
+	}
+}
+
+func BenchmarkQueueGroupRequest(b *testing.B) {
+	for _, members := range []int{1, 100, 10_000} {
+		b.Run(fmt.Sprint(members), func(b *testing.B) {
+			g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
+			n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g})})
+			c := n.Connect("", signalWriter{wake.NewSignal()})
+			for id := range members {
+				if err := c.Subscribe(strconv.Itoa(id), "job", "g"); err != nil {
+					b.Fatal(err)
+				}
+			}
+			subject, m, taken := []byte("job"), &Msg{Reply: []byte("r")}, []Delivery(nil)
+			for b.Loop() {
+				c.Publish(subject, m)
+				c.Flush()
+				taken = c.Take(taken[:0], math.MaxUint64)
+			}
+		})
+	}
 }

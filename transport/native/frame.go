@@ -21,6 +21,9 @@ const (
 	frameStarted    byte = 'S' // 0; announces that the node that opened the stream has just started
 	frameBundle     byte = 'B' // topic id u64 or 0, then a bundle; another bundle follows immediately
 	frameLastBundle byte = 'L' // like frameBundle, but no bundle follows immediately
+
+	// This needs cluster version 5.
+	framePauses byte = 'W' // to the publisher's node: 0, then the patterns whose subscribers are behind
 )
 
 var errFrame = errors.New("not a frame of the native event exchange")
@@ -50,7 +53,7 @@ func parseFrame(b []byte) (frame, error) {
 			f.ids[i] = topics.ID(binary.BigEndian.Uint64(rest[8*i:]))
 		}
 		return f, nil
-	case frameEvent, framePatterns, frameBundle, frameLastBundle:
+	case frameEvent, framePatterns, framePauses, frameBundle, frameLastBundle:
 		f.tail = rest
 		return f, nil
 	case frameAck, frameRepeat, frameMissed, frameStarted:

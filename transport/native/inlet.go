@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -20,15 +19,19 @@ const (
 	openTimeout = 2 * time.Second
 )
 
-// inlet is the receiving end of the event stream from one other node. It exists while this node has subscribers.
+// inlet is the receiving end of the event stream from one other node. It exists while this node has subscribers,
+// and afterwards until the other node has responded, so that the next subscriber does not wait for an unresponsive one.
 type inlet struct {
 	node    string
-	cancel  context.CancelFunc
-	acked   uint64      // sequence number of the last interest that the other node acknowledged
-	failing bool        // the last attempt to reach the other node failed
-	retry   wake.Signal // cuts the backoff short
+	cancel  context.CancelFunc // nil until Run has started the inlet
+	acked   uint64             // sequence number of the last interest that the other node acknowledged
+	failing bool               // the last attempt to reach the other node failed
+	retry   wake.Signal        // cuts the backoff short
 	// unsentPatterns holds the pattern counts that changed since they were last sent. It is nil if no stream is open.
 	unsentPatterns map[pattern]int
+	// unsentPauses holds the pauses, in microseconds, that the other node has yet to be asked for.
+	unsentPauses map[pattern]int
+	paused       wake.Signal
 }
 
 // Run keeps a stream open to every other node while there are subscribers. When ctx is done, it closes the streams and
@@ -40,8 +43,8 @@ func (n *Native) Run(ctx context.Context) error {
 	for {
 		state := n.config.Group.Changed()
 		n.mu.Lock()
-		changed := n.changed
 		n.reconcile(ctx, &wg)
+		changed := n.changed
 		n.mu.Unlock()
 		select {
 		case <-state:
@@ -56,41 +59,46 @@ func (n *Native) Run(ctx context.Context) error {
 	}
 }
 
-// sources returns the nodes from which this node needs a stream. If it has subscribers, those are all other nodes,
-// since any of them may have publishers. n.mu must be held.
-func (n *Native) sources() []string {
-	if len(n.local)+len(n.clients) == 0 {
-		return nil
-	}
-	var ids []string
-	for _, m := range n.config.Group.View().Members {
-		if m.ID != n.config.Node {
-			ids = append(ids, m.ID)
-		}
-	}
-	return ids
-}
+func (n *Native) hasSubscribers() bool { return len(n.local)+len(n.clients) > 0 }
 
-// reconcile starts and stops inlets so that there is one for each source. n.mu must be held.
-func (n *Native) reconcile(ctx context.Context, wg *sync.WaitGroup) {
-	n.notifyDestroyed()
-	needed := n.sources()
-	for id, in := range n.inlets {
-		if _, found := slices.BinarySearch(needed, id); !found {
-			in.cancel()
-			delete(n.inlets, id)
-			n.notifyInletChanged()
-		}
+// addInlets adds an inlet for each other node if this one has subscribers, since any of them may have publishers. Run
+// starts the new inlets. n.mu must be held.
+func (n *Native) addInlets() {
+	if !n.hasSubscribers() {
+		return
 	}
-	for _, id := range needed {
-		if n.inlets[id] != nil {
+	for _, m := range n.config.Group.View().Members {
+		if m.ID == n.config.Node || n.inlets[m.ID] != nil {
 			continue
 		}
-		in := &inlet{node: id, retry: wake.NewSignal()}
-		var inletCtx context.Context
-		inletCtx, in.cancel = context.WithCancel(ctx)
-		n.inlets[id] = in
-		wg.Go(func() { n.runInlet(inletCtx, in) })
+		in := &inlet{node: m.ID, retry: wake.NewSignal(), paused: wake.NewSignal()}
+		if g, ok := n.config.Group.(interface{ Alive(node string) bool }); ok {
+			in.failing = !g.Alive(m.ID)
+		}
+		n.inlets[m.ID] = in
+		n.notifyChanged()
+	}
+}
+
+// reconcile starts the inlets that are needed and stops the others. n.mu must be held.
+func (n *Native) reconcile(ctx context.Context, wg *sync.WaitGroup) {
+	n.notifyDestroyed()
+	n.addInlets()
+	v := n.config.Group.View()
+	for id, in := range n.inlets {
+		_, member := v.Member(id)
+		switch {
+		case !member || !n.hasSubscribers() && in.acked >= n.seq:
+			if in.cancel != nil {
+				in.cancel()
+			}
+			delete(n.inlets, id)
+			n.stopWaiting()
+		case in.cancel == nil:
+			var inletCtx context.Context
+			inletCtx, in.cancel = context.WithCancel(ctx)
+			wg.Go(func() { n.runInlet(inletCtx, in) })
+		}
 	}
 }
 
@@ -153,8 +161,8 @@ func (n *Native) streamLost(in *inlet, err error) {
 	} else {
 		n.log.Debug("no event stream from another node", "node", in.node, "error", err)
 	}
-	in.acked, in.failing, in.unsentPatterns = 0, true, nil
-	n.notifyInletChanged()
+	in.acked, in.failing, in.unsentPatterns, in.unsentPauses = 0, true, nil, nil
+	n.stopWaiting()
 }
 
 // receive opens one stream and reads events until it closes.
@@ -179,26 +187,32 @@ func (n *Native) receive(ctx context.Context, in *inlet) error {
 	return err
 }
 
-// sendInterests sends this node's topics and patterns to the other node, initially and after each change.
+// sendInterests sends this node's topics and patterns to the other node, initially and after each change. It
+// also sends the requests for pauses.
 func (n *Native) sendInterests(ctx context.Context, in *inlet, s Stream) {
 	sentSeq := uint64(0)
 	for {
 		n.mu.Lock()
 		ids, seq := n.wanted()
-		changed, patterns := n.changed, in.unsentPatterns
+		changed, patterns, pauses := n.changed, in.unsentPatterns, in.unsentPauses
 		if patterns == nil {
 			patterns = n.allPatterns()
 		}
-		in.unsentPatterns = map[pattern]int{}
+		in.unsentPatterns, in.unsentPauses = map[pattern]int{}, nil
 		n.mu.Unlock()
 		if seq != sentSeq {
-			if writePatterns(s, patterns) != nil || s.WriteFrame(interestFrame(seq, ids)) != nil || s.Flush() != nil {
+			if writePatterns(s, framePatterns, patterns) != nil || s.WriteFrame(interestFrame(seq, ids)) != nil ||
+				s.Flush() != nil {
 				return
 			}
 			sentSeq = seq
 		}
+		if len(pauses) > 0 && (writePatterns(s, framePauses, pauses) != nil || s.Flush() != nil) {
+			return
+		}
 		select {
 		case <-changed:
+		case <-in.paused:
 		case <-ctx.Done():
 			return
 		}
@@ -210,7 +224,7 @@ var errNothingToRepeat = errors.New("repeat frame without a preceding event")
 // readEvents passes the events of a stream to the subscribers of this node.
 func (n *Native) readEvents(in *inlet, s Stream) error {
 	var last *delivery.Event
-	r := router{native: n, burst: new(delivery.Burst), wait: true}
+	r := router{native: n, burst: new(delivery.Burst), wait: true, inlet: in}
 	defer r.burst.Flush()
 	for {
 		b, err := s.ReadFrame()
@@ -254,9 +268,16 @@ func (n *Native) readEvents(in *inlet, s Stream) error {
 
 func (n *Native) noteAck(in *inlet, seq uint64) {
 	n.mu.Lock()
-	defer n.mu.Unlock()
 	in.acked, in.failing = seq, false
-	n.notifyInletChanged()
+	queued := n.resumeWaiters()
+	if !n.hasSubscribers() {
+		n.notifyChanged() // Run may now stop the inlet
+	}
+	n.mu.Unlock()
+	for _, bundle := range queued {
+		n.budget.Pace(bundle, nil)
+		bundle.Release()
+	}
 }
 
 // noteMissed reports the other node's drops to all subscribers, because it is unknown which of them were affected.

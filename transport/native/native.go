@@ -33,7 +33,8 @@ import (
 	"floe/transport/internal/subject"
 )
 
-// Group is the part of the cluster that this package needs: the replicated state.
+// Group is the part of the cluster that this package needs: the replicated state. If it also has the method
+// Alive(node string) bool, a first subscription does not wait for the nodes that it reports as down.
 type Group interface {
 	View() *fsm.View
 	Changed() <-chan struct{}
@@ -85,17 +86,19 @@ type Native struct {
 	subjects subject.Index[*subscription]
 	bundles  atomic.Pointer[bundleLimit]
 
-	mu           sync.Mutex
-	limits       delivery.Limits
-	local        map[*Subscriber]struct{}
-	outlets      map[*outlet]struct{}
-	inlets       map[string]*inlet
-	clients      map[*Client]struct{} // open clients that have subscribed at least once
-	patterns     map[pattern]int      // number of their subscriptions per pattern; see allPatterns
-	load         int                  // total load of their subscriptions; see subscription.load
-	seq          uint64               // interest sequence number; raised when the local topics or patterns change
-	changed      chan struct{}        // closed and replaced when the fields above change
-	inletChanged chan struct{}        // closed and replaced when an inlet is acknowledged, fails or stops
+	mu       sync.Mutex
+	limits   delivery.Limits
+	local    map[*Subscriber]struct{}
+	outlets  map[*outlet]struct{}
+	inlets   map[string]*inlet
+	clients  map[*Client]struct{}      // open clients that have subscribed at least once
+	patterns map[pattern]int           // number of their subscriptions per pattern; see allPatterns
+	load     int                       // total load of their subscriptions; see subscription.load
+	seq      uint64                    // interest sequence number; raised when the local topics or patterns change
+	changed  chan struct{}             // closed and replaced when the fields above change
+	groups   map[pattern]*subscription // the index entries of the local queue group members
+	waiters  waiters
+	resumed  chan struct{} // closed and replaced when an inlet is acknowledged, fails or stops
 }
 
 // interest maps each topic to the subscribers and nodes that want its events. It is immutable; see rebuildInterest.
@@ -125,8 +128,8 @@ func New(config Config) *Native {
 	n := &Native{
 		config: config, log: config.Log,
 		local: map[*Subscriber]struct{}{}, outlets: map[*outlet]struct{}{}, inlets: map[string]*inlet{},
-		clients: map[*Client]struct{}{},
-		changed: make(chan struct{}), inletChanged: make(chan struct{}),
+		clients: map[*Client]struct{}{}, groups: map[pattern]*subscription{},
+		changed: make(chan struct{}), resumed: make(chan struct{}),
 	}
 	if n.log == nil {
 		n.log = hclog.NewNullLogger()
@@ -177,8 +180,8 @@ func (n *Native) Interest(id topics.ID) (here int, nodes []string) {
 	}
 	if t := n.config.Group.View().Graph.ByID(id); t != nil {
 		for _, s := range n.subjects.Match(nil, subject.Append(nil, t.Name)) {
-			if s.client != nil {
-				here++
+			if s.outlet == nil {
+				here += int(s.weight.Load())
 			} else {
 				nodes = append(nodes, s.outlet.node)
 			}
@@ -300,12 +303,6 @@ func (n *Native) rebuildInterest() {
 func (n *Native) notifyChanged() {
 	close(n.changed)
 	n.changed = make(chan struct{})
-}
-
-// notifyInletChanged wakes the goroutines that wait for acknowledgements from other nodes. n.mu must be held.
-func (n *Native) notifyInletChanged() {
-	close(n.inletChanged)
-	n.inletChanged = make(chan struct{})
 }
 
 // wanted returns the sorted topics of this node's subscribers, and the interest sequence number. n.mu must be held.

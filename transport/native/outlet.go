@@ -59,6 +59,8 @@ func (n *Native) readInterests(ctx context.Context, o *outlet, s Stream) error {
 		case err != nil:
 		case f.kind == framePatterns:
 			err = n.applyPatterns(o, f.tail)
+		case f.kind == framePauses:
+			err = o.applyPauses(f.tail, n.budget.Now())
 		case f.kind == frameInterest && len(f.ids) <= maxTopics:
 			n.setTopics(o, f.ids)
 			o.acknowledge(f.number)
@@ -112,6 +114,11 @@ func (n *Native) Drain(ctx context.Context) int {
 		n.mu.Lock()
 		for o := range n.outlets {
 			left += o.queue.unsent()
+		}
+		for _, w := range n.waiters.list {
+			if w.done == nil {
+				left += w.item.event.Count()
+			}
 		}
 		n.mu.Unlock()
 		if left == 0 || ctx.Err() != nil {

@@ -1,6 +1,10 @@
 package native
 
-import "time"
+import (
+	"time"
+
+	"floe/fsm"
+)
 
 // A publisher that outruns its subscribers only builds backlogs. They fall out of the CPU caches, and building them
 // takes CPU time that the subscribers may need. So after every paceBytes, a publisher pauses for one millisecond per
@@ -8,6 +12,9 @@ import "time"
 //
 // The pause depends on the shortest queue, so a slow subscriber does not hold back the others. A longer queue counts
 // only during the first catchUpTime after it fell behind. A queue that was not read for stalledAfter is ignored.
+//
+// A stream from another node never pauses, because it carries other subjects too. The pause is instead requested from
+// that node, which applies it to the publishers of the matching subjects.
 const (
 	paceBytes    = 256 << 10
 	paceStep     = 1 << 20
@@ -77,4 +84,49 @@ func (p *pacer) after(size int) time.Duration {
 		return 0
 	}
 	return pause
+}
+
+// requestPause asks the node at the other end of the router's inlet to slow down the publishers of the current subject.
+// A node of a cluster before version 5 may not understand that, and the backlog then just grows.
+func (r *router) requestPause(pause time.Duration) {
+	n, in := r.native, r.inlet
+	if n.config.Group.View().Version < fsm.Version5 {
+		return
+	}
+	r.match()
+	n.mu.Lock()
+	if in.unsentPauses == nil {
+		in.unsentPauses = map[pattern]int{}
+	}
+	for _, s := range r.matches {
+		in.unsentPauses[pattern{s.Pattern, s.group}] = int(pause.Microseconds())
+	}
+	n.mu.Unlock()
+	clear(r.matches)
+	in.paused.Notify()
+}
+
+// remotePressure is a pause that another node has requested. It expires unless the request is repeated.
+type remotePressure struct {
+	pause time.Duration
+	until int64 // see Budget.Now
+}
+
+// applyPauses applies a framePauses body from the outlet's node.
+func (o *outlet) applyPauses(b []byte, now int64) error {
+	return readPatterns(b, func(p pattern, microseconds int64) error {
+		if s := o.patterns[p]; s != nil {
+			pause := min(maxPause, time.Duration(microseconds)*time.Microsecond)
+			s.behind.Store(&remotePressure{pause, now + int64(stalledAfter)})
+		}
+		return nil
+	})
+}
+
+// pressure returns the pressure of another node's subscription, given that of the queue for that node.
+func (s *subscription) pressure(queued pressure, now int64) pressure {
+	if b := s.behind.Load(); b != nil && now < b.until && b.pause > queued.pause {
+		queued.pause = b.pause
+	}
+	return queued
 }

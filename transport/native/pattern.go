@@ -58,7 +58,8 @@ func (n *Native) allPatterns() map[pattern]int {
 	return maps.Clone(n.patterns)
 }
 
-func writePatterns(s Stream, counts map[pattern]int) error {
+// writePatterns writes frames of the given type, with one entry for each pattern.
+func writePatterns(s Stream, kind byte, counts map[pattern]int) error {
 	var b []byte
 	left := len(counts)
 	for p, count := range counts {
@@ -69,7 +70,7 @@ func writePatterns(s Stream, counts map[pattern]int) error {
 		if left--; left > 0 && len(b) < patternFrame {
 			continue
 		}
-		if err := s.WriteFrame(frameHead(framePatterns, 0), b); err != nil {
+		if err := s.WriteFrame(frameHead(kind, 0), b); err != nil {
 			return err
 		}
 		b = b[:0]
@@ -81,6 +82,18 @@ var errPattern = fmt.Errorf("%w: invalid pattern", errFrame)
 
 // applyPatterns applies a framePatterns body from the outlet's node.
 func (n *Native) applyPatterns(o *outlet, b []byte) error {
+	return readPatterns(b, func(p pattern, count int64) error {
+		// New patterns may arrive before the removal of those that they replace.
+		if len(o.patterns) > 2*maxNodeSubscriptions {
+			return errPattern
+		}
+		n.setPattern(o, p, count)
+		return nil
+	})
+}
+
+// readPatterns calls apply for each entry of a frame that writePatterns wrote.
+func readPatterns(b []byte, apply func(p pattern, number int64) error) error {
 	for len(b) > 0 {
 		if len(b) < patternHead {
 			return errPattern
@@ -91,11 +104,12 @@ func (n *Native) applyPatterns(o *outlet, b []byte) error {
 			return errPattern
 		}
 		p := pattern{string(b[patternHead:group]), string(b[group:end])}
-		// New patterns may arrive before the removal of those that they replace.
-		if !subject.ValidPattern(p.subject) || len(o.patterns) > 2*maxNodeSubscriptions {
+		if !subject.ValidPattern(p.subject) {
 			return errPattern
 		}
-		n.setPattern(o, p, int64(binary.BigEndian.Uint32(b[4:])))
+		if err := apply(p, int64(binary.BigEndian.Uint32(b[4:]))); err != nil {
+			return err
+		}
 		b = b[end:]
 	}
 	return nil

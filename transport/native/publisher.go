@@ -88,7 +88,7 @@ func (p *publisher) Answer(name []byte, m Msg) {
 	p.Commit()
 	r := &p.router
 	r.address(name, 0)
-	r.matches = r.native.subjects.Match(r.matches[:0], name)
+	r.matches = expandGroups(r.native.subjects.Match(r.matches[:0], name))
 	msgs := []Msg{m}
 	bundle := r.bundle(msgs)
 	for _, s := range r.matches {

@@ -28,6 +28,7 @@ type router struct {
 	burst  *delivery.Burst
 	wait   bool    // the router may block until the spool has caught up
 	from   *Client // nil if the messages are not from a client of this node
+	inlet  *inlet  // nil if the messages are not from another node
 
 	envelope
 	topic topics.ID // 0 if the subject names no topic
@@ -37,8 +38,13 @@ type router struct {
 
 	reached bool // at least one subscription received a message
 	matches []*subscription
-	nodes   []*outlet         // outlets that already have the current bundle
+	nodes   []servedNode      // outlets that already have the current bundle
 	groups  map[*queue]string // used by overlap
+}
+
+type servedNode struct {
+	outlet   *outlet
+	pressure pressure
 }
 
 // address sets the subject of the messages that follow.
@@ -93,7 +99,9 @@ func (r *router) commit() {
 			r.offer(r.msgs[i : i+1])
 		}
 	}
-	if pause := r.pacer.after(r.size); pause > 0 {
+	if pause := r.pacer.after(r.size); pause > 0 && r.inlet != nil {
+		r.requestPause(pause)
+	} else if pause > 0 {
 		r.burst.Flush()
 		time.Sleep(pause)
 	}
@@ -108,22 +116,42 @@ func (r *router) match() bool {
 			return s.group != string(r.group) || s.group == "" && s.client == nil
 		})
 	} else if r.from != nil && r.from.NoEcho {
-		r.matches = slices.DeleteFunc(r.matches, func(s *subscription) bool { return s.client == r.from })
+		r.matches = slices.DeleteFunc(r.matches, r.echoes)
 	}
 	return len(r.matches) > 0
+}
+
+// echoes reports whether s belongs to a publisher that does not want its own messages.
+func (r *router) echoes(s *subscription) bool {
+	return r.from != nil && r.from.NoEcho && s.client == r.from
 }
 
 // overlap reports whether one client may receive the bundle through two subscriptions. It would then see the messages
 // out of order.
 func (r *router) overlap() bool {
-	if len(r.matches) == 1 {
+	matched, members, oneGroup := len(r.matches), 0, r.matches[0].group != ""
+	for _, s := range r.matches {
+		oneGroup = oneGroup && s.group == r.matches[0].group
+		if s.members != nil {
+			members += int(s.weight.Load())
+		}
+	}
+	if matched == 1 || oneGroup {
 		return false
 	}
+	if members > len(r.msgs)*matched {
+		return true // routing the messages one by one costs less than checking each member
+	}
+	all := expandGroups(r.matches)
+	defer clear(all[matched:])
 	if r.groups == nil {
 		r.groups = map[*queue]string{}
 	}
 	defer clear(r.groups)
-	for _, s := range r.matches {
+	for _, s := range all {
+		if s.members != nil {
+			continue
+		}
 		group, twice := r.groups[s.queue()]
 		if twice && (group != s.group || group == "" && s.client != nil) {
 			return true
@@ -141,7 +169,7 @@ func (r *router) offer(msgs []Msg) {
 		switch {
 		case s.group != "":
 			members = append(members, s)
-		case s.client != nil || !slices.Contains(r.nodes, s.outlet):
+		case s.client != nil || !r.noteServed(s, now):
 			if shared == nil {
 				shared = envelope{subject: r.subject, hops: 1}.bundle(msgs)
 			}
@@ -162,6 +190,17 @@ func (r *router) offer(msgs []Msg) {
 	}
 }
 
+// noteServed reports whether the node of s already has the current bundle, and records the pressure of s if so.
+func (r *router) noteServed(s *subscription, now int64) bool {
+	for _, served := range r.nodes {
+		if served.outlet == s.outlet {
+			r.pacer.note(s.pressure(served.pressure, now))
+			return true
+		}
+	}
+	return false
+}
+
 func (r *router) release(bundle *delivery.Event) {
 	if r.wait {
 		r.native.budget.Pace(bundle, r.burst)
@@ -177,13 +216,25 @@ func (r *router) give(s *subscription, msgs []Msg, bundle *delivery.Event, now i
 	if s.client != nil {
 		took = s.client.put(s, r, msgs, bundle, now)
 	} else {
-		if r.from != nil && r.from.unsettled != 0 {
-			r.from.settleWith(s.outlet.node)
+		i, queued := item{r.topic, bundle}, pressure{}
+		if held := r.from != nil && r.from.subscribed != 0 && r.from.hold(s.outlet, i); !held {
+			queued = s.outlet.put(i, now, r.burst)
 		}
-		r.nodes = append(r.nodes, s.outlet)
-		r.pacer.note(s.outlet.put(item{r.topic, bundle}, now, r.burst))
+		r.nodes = append(r.nodes, servedNode{s.outlet, queued})
+		r.pacer.note(s.pressure(queued, now))
 	}
 	r.reached = r.reached || took > 0
+	return took
+}
+
+// giveOwn offers msgs to a member of a queue group, in a bundle of their own, and returns how many it accepted.
+func (r *router) giveOwn(s *subscription, msgs []Msg, now int64) int {
+	if s.members != nil {
+		return r.giveMembers(s, msgs, now)
+	}
+	bundle := envelope{r.subject, []byte(s.group), r.hops + 1}.bundle(msgs)
+	took := r.give(s, msgs, bundle, now)
+	r.release(bundle)
 	return took
 }
 
@@ -193,7 +244,7 @@ func (r *router) offerGroups(members []*subscription, msgs []Msg, now int64) {
 	if r.hops > 0 {
 		local := 0
 		for i, s := range members {
-			if s.client != nil {
+			if s.outlet == nil {
 				members[i], members[local] = members[local], s
 				local++
 			}
@@ -233,9 +284,7 @@ func (r *router) distribute(members []*subscription, msgs []Msg, now int64) []Ms
 			end = int(min(int64(end), share/total))
 		}
 		if end > done {
-			bundle := envelope{r.subject, []byte(s.group), r.hops + 1}.bundle(msgs[done:end])
-			done += r.give(s, msgs[done:end], bundle, now)
-			r.release(bundle)
+			done += r.giveOwn(s, msgs[done:end], now)
 		}
 	}
 	return msgs[done:]
@@ -256,6 +305,7 @@ func (r *router) receive(topic topics.ID, bundle []byte) error {
 		return errFrame
 	}
 	r.commit()
+	r.envelope = envelope{} // it points into the frame, which may be large
 	return nil
 }
 

@@ -2,17 +2,12 @@ package native
 
 import (
 	"context"
-	"slices"
 	"strconv"
-	"time"
 
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/delivery"
 )
-
-// settleTime limits the wait for other nodes to acknowledge a subscription.
-const settleTime = 2 * time.Second
 
 // Subscriber is a connection-scoped subscription to a set of topics. Only one goroutine at a time may call Next; any
 // goroutine may call Close.
@@ -88,46 +83,6 @@ func find(v *fsm.View, names []string) (map[topics.ID]string, error) {
 		ids[t.ID] = name
 	}
 	return ids, nil
-}
-
-// settle waits until node, or every node if node is "", has acknowledged interest seq or is unreachable. It reports
-// whether that is true of all nodes. A node that misses settleTime counts as unreachable until it responds again.
-func (n *Native) settle(ctx context.Context, seq uint64, node string) bool {
-	var timeout <-chan time.Time
-	for late := false; ctx.Err() == nil; {
-		n.mu.Lock()
-		behind, inletChanged := n.behind(seq), n.inletChanged
-		for _, id := range behind {
-			if in := n.inlets[id]; late && in != nil {
-				in.failing = true
-			}
-		}
-		n.mu.Unlock()
-		if late || len(behind) == 0 {
-			return true
-		}
-		if node != "" && !slices.Contains(behind, node) {
-			break
-		}
-		if timeout == nil {
-			timeout = time.After(settleTime)
-		}
-		select {
-		case <-inletChanged:
-		case <-timeout:
-			late = true
-		case <-ctx.Done():
-		}
-	}
-	return false
-}
-
-// behind returns the reachable nodes that have not acknowledged interest seq. n.mu must be held.
-func (n *Native) behind(seq uint64) []string {
-	return slices.DeleteFunc(n.sources(), func(id string) bool {
-		in := n.inlets[id]
-		return in != nil && (in.acked >= seq || in.failing)
-	})
 }
 
 // Next returns the next line, or ctx's error. Do not modify an event's bytes: other subscribers share them.

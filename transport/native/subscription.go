@@ -25,16 +25,20 @@ var (
 // LiteralSubject reports whether a subject has no wildcard and no empty token.
 func LiteralSubject(name string) bool { return subject.Literal(name) }
 
-// subscription is either one subscription of a local client, or represents all of another node's subscriptions with the
-// same pattern and group. Exactly one of client and outlet is set.
+// subscription is one subscription of a local client, or represents all subscriptions with the same pattern and group:
+// those of another node, or the local members of a queue group. Exactly one of client, outlet and members is set.
 type subscription struct {
 	subject.Entry[*subscription]
-	group  string
-	client *Client
-	outlet *outlet
-	weight atomic.Int64 // number of queue group members that it represents
+	group   string
+	client  *Client
+	outlet  *outlet
+	members *members
+	weight  atomic.Int64 // number of queue group members that it represents; at least 1
+	// behind is set while the subscribers on the outlet's node are reported to be behind.
+	behind atomic.Pointer[remotePressure]
 
-	id string
+	id       string
+	position int // in members.list, if it has a group; guarded by Native.mu
 	// Guarded by client.queue.mu.
 	slot            int
 	received, limit uint64
@@ -84,9 +88,10 @@ func (c *Client) Subscribe(id, subjects, group string) error {
 		c.queue.setLimits(n.limits)
 	}
 	c.subs[id] = s
-	n.subjects.Add(&s.Entry)
+	n.index(s)
 	c.count(s, 1)
-	c.unsettled, c.unannounced = n.seq, true
+	n.addInlets()
+	c.subscribed, c.unsettled, c.unannounced = n.seq, n.seq, true
 	return nil
 }
 
@@ -140,7 +145,7 @@ func (c *Client) setLimit(s *subscription, limit uint64) (ended bool) {
 	c.queue.mu.Unlock()
 	if ended {
 		delete(c.subs, s.id)
-		c.native.subjects.Remove(&s.Entry)
+		c.native.unindex(s)
 		c.count(s, -1)
 	}
 	return ended
