@@ -10,12 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/transport/internal/readbuf"
 	"floe/transport/native"
 	"floe/transport/socket"
 )
 
 const (
-	// connectTimeout limits the TLS handshake, and the wait for the first operation.
+	// connectTimeout limits the TLS handshake, and the wait for credentials.
 	connectTimeout = 10 * time.Second
 	// A client that leaves maxPings pings unanswered is disconnected as stale.
 	pingInterval = 2 * time.Minute
@@ -23,6 +24,8 @@ const (
 	// linger is how long a client has to read the last line and close. Closing with unread input would reset the
 	// connection and discard that line.
 	linger = 2 * time.Second
+	// busyInput is the size up to which the read buffer grows under load.
+	busyInput = 256 << 10
 )
 
 // conn is the connection of one client.
@@ -34,6 +37,7 @@ type conn struct {
 	client      *native.Client
 	out         output
 	written     chan struct{} // closed once out has stopped writing
+	settled     func()        // out.releaseLine, bound once so that a PING does not allocate
 
 	// Used only by the reading goroutine.
 	options   options
@@ -50,7 +54,7 @@ type conn struct {
 	updates  bool   // the client accepts asynchronous INFO updates
 	info     string // the last INFO line sent
 	ended    bool
-	// The ping timer also limits the wait for the first operation.
+	// The ping timer also limits the wait for credentials.
 	ping, expiry, closer *time.Timer
 }
 
@@ -61,13 +65,18 @@ func newConn(s *Server, id uint64, tcp, nc net.Conn, name string) *conn {
 		nc: nc, direct: socket.Wrap(nc), client: c.client, timeout: s.config.SendTimeout, ended: c.outputEnded,
 	}
 	c.out.space.L = &c.out.mu
+	c.settled = c.out.releaseLine
 	return c
 }
 
 // serve reads and executes operations until the connection closes.
 func (c *conn) serve() {
+	first := pingInterval
+	if c.server.authRequired(c.server.config.Group.View()) {
+		first = connectTimeout
+	}
 	c.mu.Lock()
-	c.schedule(&c.ping, connectTimeout, c.keepAlive)
+	c.schedule(&c.ping, first, c.keepAlive)
 	c.mu.Unlock()
 	c.read()
 	c.finish("", linger)
@@ -95,10 +104,10 @@ func (c *conn) read() {
 	if c.out.direct != nil {
 		from = c.out.direct
 	}
-	var in input
+	in := readbuf.Buffer{Busy: busyInput}
 	var b []byte
 	for err := error(nil); err == nil; {
-		b, err = in.read(from, b)
+		b, err = in.Read(from, b)
 		c.pings.Store(0)
 		var violation error
 		b, violation = c.process(b)
@@ -140,7 +149,12 @@ func (c *conn) flush() {
 func (c *conn) reply(text string) {
 	c.client.Commit()
 	c.replied = true
-	if hasSpace := c.out.add(text, false); !hasSpace {
+	c.awaitSpace(c.out.add(text, false))
+}
+
+// awaitSpace stops reading from a client that does not read the responses to its operations.
+func (c *conn) awaitSpace(hasSpace bool) {
+	if !hasSpace {
 		c.flush()
 		c.out.awaitSpace()
 	}
@@ -152,7 +166,7 @@ func (c *conn) keepAlive() {
 	c.schedule(&c.ping, pingInterval, c.keepAlive)
 	c.mu.Unlock()
 	switch {
-	case !admitted:
+	case !admitted && c.server.authRequired(c.server.config.Group.View()):
 		c.fail(errAuthTimeout)
 	case c.pings.Add(1) > maxPings:
 		c.fail(errStale)
@@ -209,43 +223,4 @@ func (c *conn) outputEnded(err error) {
 		_ = closer.CloseWrite() // on failure, the read deadline below closes the connection
 	}
 	_ = c.tcp.SetReadDeadline(time.Now().Add(linger))
-}
-
-const (
-	// A read buffer grows from minInput to maxInput while reads fill it. It grows beyond that only to hold one large
-	// message, as its bytes arrive.
-	minInput = 2 << 10
-	maxInput = 256 << 10
-	// shrinkAfter is the number of consecutive short reads after which the buffer shrinks.
-	shrinkAfter = 64
-)
-
-// input is the read buffer of a connection.
-type input struct {
-	buf   []byte
-	short int
-}
-
-// read returns rest, the unparsed tail of its previous result, followed by newly read bytes.
-func (in *input) read(r io.Reader, rest []byte) ([]byte, error) {
-	size := cap(in.buf)
-	switch {
-	case len(rest) == size, len(in.buf) == size && size < maxInput:
-		size, in.short = max(minInput, 2*size), 0
-	case len(in.buf) > size/8:
-		in.short = 0
-	case in.short < shrinkAfter:
-		in.short++
-	default:
-		size = max(minInput, size/2)
-	}
-	if size != cap(in.buf) {
-		in.buf = make([]byte, 0, size)
-	}
-	if len(rest) != len(in.buf) {
-		in.buf = append(in.buf[:0], rest...)
-	}
-	n, err := r.Read(in.buf[len(rest):size])
-	in.buf = in.buf[:len(rest)+n]
-	return in.buf, err
 }

@@ -45,6 +45,13 @@ func (c *conn) execute(op *operation) error {
 		c.acknowledge()
 	case verbPing:
 		c.pong()
+	case verbInfo:
+		if json.Unmarshal(op.options, new(struct{})) != nil {
+			return errSyntax
+		}
+	case verbErr: // the client gives up
+		c.failed.Store(true)
+		c.finish("", linger)
 	case verbConnect:
 		if err := c.connect(op.options); err != nil {
 			return err
@@ -80,11 +87,20 @@ func (c *conn) connect(text []byte) error {
 	return nil
 }
 
-// pong responds to a PING. Clients expect no INFO update before their first PONG.
+// pong responds to a PING once the other nodes know the client's subscriptions. Later operations do not wait for that.
 func (c *conn) pong() {
-	c.client.Settle()
-	c.reply("PONG\r\n")
-	if c.options.Protocol > 0 && !c.updates { // no lock needed: only this goroutine sets c.updates
+	// Clients expect no INFO update before their first PONG.
+	first := c.options.Protocol > 0 && !c.updates // no lock needed: only this goroutine sets c.updates
+	if first {
+		c.client.Settle()
+	}
+	if postponed := !first && c.client.WhenSettled(c.settled); postponed {
+		c.replied = true
+		c.awaitSpace(c.out.addHeld("PONG\r\n"))
+	} else {
+		c.reply("PONG\r\n")
+	}
+	if first {
 		c.mu.Lock()
 		c.updates = true
 		c.mu.Unlock()

@@ -1,10 +1,13 @@
 package nats
 
 import (
+	"cmp"
 	"encoding/json"
 	"net"
 	"net/netip"
 	"runtime"
+	"slices"
+	"strconv"
 
 	"floe/fsm"
 )
@@ -27,29 +30,37 @@ type info struct {
 	ClientIP     string   `json:"client_ip"`
 	AuthRequired bool     `json:"auth_required,omitempty"`
 	TLSRequired  bool     `json:"tls_required,omitempty"`
+	Cluster      string   `json:"cluster,omitempty"`
 	ConnectURLs  []string `json:"connect_urls,omitempty"`
 	LameDuck     bool     `json:"ldm,omitempty"`
 }
 
 func (s *Server) infoLine(client uint64, nc net.Conn) string {
 	v := s.config.Group.View()
-	local, _ := netip.ParseAddrPort(nc.LocalAddr().String())
+	host, portText, _ := net.SplitHostPort(cmp.Or(s.config.Published, nc.LocalAddr().String()))
+	port, _ := strconv.ParseUint(portText, 10, 16)
 	remote, _ := netip.ParseAddrPort(nc.RemoteAddr().String())
 	text, _ := json.Marshal(info{ // cannot fail on these types
 		ID: s.config.Node, Name: s.config.Node, Version: serverVersion, Go: runtime.Version(),
-		Host: local.Addr().String(), Port: local.Port(), Proto: 1, Headers: true, MaxPayload: s.config.MaxPayload,
+		Host: host, Port: uint16(port), Proto: 1, Headers: true, MaxPayload: s.config.MaxPayload,
 		ClientID: client, ClientIP: remote.Addr().String(), AuthRequired: s.authRequired(v),
-		TLSRequired: s.config.TLS != nil, ConnectURLs: s.connectURLs(v), LameDuck: s.draining.Load(),
+		TLSRequired: s.config.TLS != nil, Cluster: v.ClusterID, ConnectURLs: s.connectURLs(v), LameDuck: s.draining.Load(),
 	})
 	return "INFO " + string(text) + "\r\n"
 }
 
-// connectURLs returns the addresses that clients may fail over to.
+// connectURLs returns the addresses that clients may fail over to. It returns none if no other node serves NATS.
 func (s *Server) connectURLs(v *fsm.View) (urls []string) {
+	others := false
 	for _, m := range v.Members {
+		others = others || m.ID != s.config.Node && len(m.Addresses[Listener]) > 0
 		if m.ID != s.config.Node || !s.draining.Load() {
 			urls = append(urls, m.Addresses[Listener]...)
 		}
 	}
-	return urls
+	if !others || s.config.HideAddresses {
+		return nil
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls) // nodes behind a load balancer share an address
 }

@@ -37,11 +37,14 @@ type output struct {
 	requests atomic.Int64 // pending write requests; the goroutine that raises it from 0 becomes the writer
 	encoder  *encoder     // used only by the writer
 
-	mu      sync.Mutex
-	lines   []line
-	bytes   int
-	closing bool      // no more lines are accepted
-	space   sync.Cond // signaled when bytes decreases or closing is set
+	mu    sync.Mutex
+	lines []line
+	// held holds the lines that are not due yet: the first one waits for releaseLine, and the others follow it.
+	held     []heldLine
+	releases int // calls of releaseLine that preceded their addHeld
+	bytes    int
+	closing  bool      // no more lines are accepted
+	space    sync.Cond // signaled when bytes decreases or closing is set
 }
 
 // line is a protocol line. It is sent after all messages that precede the queue position mark.
@@ -50,19 +53,63 @@ type line struct {
 	mark uint64
 }
 
-// add queues a line behind the queued messages, and reports whether more fit.
+type heldLine struct {
+	text  string
+	waits bool // the line needs its own call of releaseLine
+}
+
+// add queues a line behind the queued messages and lines, and reports whether more fit.
 func (o *output) add(text string, last bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.closing {
-		o.lines = append(o.lines, line{text, o.client.Mark()})
-		o.bytes += len(text) + lineOverhead
-	}
+	o.append(heldLine{text: text})
 	if last {
 		o.closing = true
 		o.space.Broadcast()
 	}
 	return o.bytes < maxLineBytes
+}
+
+// addHeld is like add, but the line and those after it are queued only by a call of releaseLine, which may come first.
+// Messages are not held back.
+func (o *output) addHeld(text string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.append(heldLine{text: text, waits: true})
+	o.queueReleased()
+	return o.bytes < maxLineBytes
+}
+
+// append adds a line, unless the last one was already added. o.mu must be held.
+func (o *output) append(l heldLine) {
+	if o.closing {
+		return
+	}
+	if l.waits || len(o.held) > 0 {
+		o.held = append(o.held, l)
+	} else {
+		o.lines = append(o.lines, line{l.text, o.client.Mark()})
+	}
+	o.bytes += len(l.text) + lineOverhead
+}
+
+// releaseLine releases the oldest line of addHeld.
+func (o *output) releaseLine() {
+	o.mu.Lock()
+	o.releases++
+	o.queueReleased()
+	o.mu.Unlock()
+	o.Wake()
+}
+
+// queueReleased queues the held lines that are due. o.mu must be held.
+func (o *output) queueReleased() {
+	for ; len(o.held) > 0 && (o.releases > 0 || !o.held[0].waits); o.held = o.held[1:] {
+		if o.held[0].waits {
+			o.releases--
+		}
+		o.lines = append(o.lines, line{o.held[0].text, o.client.Mark()})
+	}
 }
 
 func (o *output) awaitSpace() {
@@ -204,5 +251,5 @@ func (o *output) take(e *encoder) (last bool) {
 	}
 	clear(e.taken)
 	e.taken, e.next = o.client.Take(e.taken[:0], mark), 0
-	return o.closing && len(o.lines) == 0
+	return o.closing && len(o.lines)+len(o.held) == 0
 }

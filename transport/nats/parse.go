@@ -21,6 +21,7 @@ const (
 	errLine           protocolError = "maximum control line exceeded"
 	errPayload        protocolError = "Maximum Payload Violation"
 	errSubscriptions  protocolError = "maximum subscriptions exceeded"
+	errConnections    protocolError = "maximum connections exceeded"
 	errSubject        protocolError = "Invalid Subject"
 	errPublishSubject protocolError = "Invalid Publish Subject"
 	errProtocol       protocolError = "invalid client protocol"
@@ -44,9 +45,15 @@ const (
 	verbPing
 	verbPong
 	verbConnect
+	verbInfo
+	verbOK
+	verbErr
 )
 
-var verbs = [...]string{"PUB", "HPUB", "SUB", "UNSUB", "PING", "PONG", "CONNECT"}
+var verbs = [...]string{"PUB", "HPUB", "SUB", "UNSUB", "PING", "PONG", "CONNECT", "INFO", "+OK", "-ERR"}
+
+// needsBlank reports whether whitespace must separate the verb from what follows it, as in nats-server.
+func (v verb) needsBlank() bool { return v <= verbUnsub || v == verbErr }
 
 // operation is one parsed client operation. Its slices point into the input, and only the fields of its verb are set.
 type operation struct {
@@ -55,7 +62,7 @@ type operation struct {
 	msg       native.Msg // PUB, HPUB
 	group, id []byte     // SUB; UNSUB has an id
 	after     int64      // UNSUB
-	options   []byte     // CONNECT
+	options   []byte     // CONNECT, INFO
 }
 
 // parser decodes the operations in one buffer.
@@ -74,9 +81,13 @@ func (p *parser) next(b []byte) (int, error) {
 	if len(p.line) == 0 || !bytes.HasPrefix(b, p.line) {
 		const longest = len("CONNECT ") + maxLine + len("\r\n")
 		n := bytes.IndexByte(b[:min(len(b), longest)], '\n') + 1
-		if n == 0 && len(b) >= longest {
+		switch {
+		case n > 0:
+		case !mayBeOperation(b):
+			return 0, errOperation
+		case len(b) >= longest:
 			return 0, errLine
-		} else if n == 0 {
+		default:
 			return 0, nil
 		}
 		p.line = nil
@@ -101,15 +112,14 @@ func (p *parser) next(b []byte) (int, error) {
 
 // control decodes a control line, given without its line ending.
 func (p *parser) control(line []byte) error {
-	name, rest := cutField(line)
-	var known bool
-	if p.verb, known = verbOf(name); !known {
+	v, rest, known := cutVerb(line)
+	if !known {
 		return errOperation
 	}
 	if len(rest) > maxLine {
 		return errLine
 	}
-	if p.verb == verbConnect {
+	if p.verb = v; v > verbUnsub {
 		p.options = rest
 		return nil
 	}
@@ -129,7 +139,7 @@ func (p *parser) control(line []byte) error {
 		p.subject, p.group, p.id = args[0], args[1], args[2]
 	case p.verb == verbUnsub && (n == 1 || n == 2):
 		p.id, p.after = args[0], max(0, number(args[1]))
-	case p.verb != verbPing && p.verb != verbPong:
+	default:
 		return errSyntax
 	}
 	return nil
@@ -149,19 +159,51 @@ func (p *parser) publish(subjects [][]byte, header, size int64) error {
 	return nil
 }
 
-func verbOf(name []byte) (verb, bool) {
-	for v, text := range &verbs {
-		if len(name) == len(text) && (string(name) == text || bytes.EqualFold(name, []byte(text))) {
-			return verb(v), true
+// cutVerb splits a control line into its verb and its arguments.
+func cutVerb(line []byte) (v verb, rest []byte, ok bool) {
+	for i, text := range &verbs {
+		if len(line) < len(text) || !spells(line[:len(text)], text) {
+			continue
+		}
+		v, rest = verb(i), line[len(text):]
+		if len(rest) > 0 && !blank(rest[0]) {
+			return v, rest, !v.needsBlank()
+		}
+		_, rest = cutField(rest)
+		return v, rest, true
+	}
+	return 0, nil, false
+}
+
+// mayBeOperation reports whether more input can make an incomplete line start with a verb.
+func mayBeOperation(start []byte) bool {
+	for _, text := range &verbs {
+		if len(start) < len(text) && spells(start, text[:len(start)]) {
+			return true
 		}
 	}
-	return 0, false
+	_, _, ok := cutVerb(start)
+	return ok
 }
+
+// spells reports whether b equals text, which is as long and in upper case, ignoring the case of b.
+func spells(b []byte, text string) bool {
+	for i, c := range b {
+		if 'a' <= c && c <= 'z' {
+			c -= 'a' - 'A'
+		}
+		if c != text[i] {
+			return false
+		}
+	}
+	return true
+}
+
+func blank(c byte) bool { return c <= ' ' && (c == ' ' || c == '\t' || c == '\r') }
 
 // cutField splits b at the first run of whitespace. A carriage return counts as whitespace, so that a field cannot
 // inject a line ending into the MSG line sent to a subscriber.
 func cutField(b []byte) (field, rest []byte) {
-	blank := func(c byte) bool { return c <= ' ' && (c == ' ' || c == '\t' || c == '\r') }
 	end := 0
 	for end < len(b) && !blank(b[end]) {
 		end++

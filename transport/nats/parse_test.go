@@ -8,14 +8,16 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"floe/transport/internal/readbuf"
 )
 
 // parseAll returns a description of each operation in r, followed by the parse error, if any.
 func parseAll(t *testing.T, r io.Reader) (all []string) {
-	var in input
+	in := readbuf.Buffer{Busy: busyInput}
 	var b []byte
 	for end := error(nil); end == nil; {
-		b, end = in.read(r, b)
+		b, end = in.Read(r, b)
 		for p := (parser{maxPayload: 5000}); ; {
 			n, err := p.next(b)
 			if err != nil {
@@ -56,6 +58,9 @@ var parseCases = [][2]string{
 	{"HPUB a 2 1\r\n", string(errSyntax)},
 	{"SUB a b c d e f\r\n", string(errSyntax)},
 	{"PUB a 1\r\nxy\r\n", string(errOperation)},
+	{"CONNECT{}\r\n+ok\r\nINFO {}\r\n-ERR 'x'\r\nPU", "CONNECT|{}, +OK, INFO, -ERR"},
+	{"PING\r\nZ", "PING, " + string(errOperation)},
+	{"PUBa", string(errOperation)},
 	{"GET / HTTP/1.1\r\n", string(errOperation)},
 	{"SUB " + strings.Repeat("a", maxLine-1) + " 1\r\n", string(errLine)},
 	{"SUB " + strings.Repeat("a", 2*maxLine), string(errLine)},

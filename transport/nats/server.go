@@ -5,6 +5,7 @@
 package nats
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/transport/internal/listen"
 	"floe/transport/native"
 	"floe/transport/seldom"
 	"floe/transport/socket"
@@ -29,7 +31,12 @@ import (
 // Listener is the name of the listener in flags, metrics and member addresses.
 const Listener = "nats"
 
+// DefaultMaxConnections is the default of Config.MaxConnections, and that of nats-server.
+const DefaultMaxConnections = 65536
+
 const (
+	// maxRefusals limits the refused connections that stay open until their clients have read the error.
+	maxRefusals = 64
 	// maxPayload keeps a message well below the size limit of frames between nodes.
 	maxPayload = 8 << 20
 	// lameDuck is how long clients have to leave a draining node by themselves. The remaining connections are closed
@@ -37,7 +44,7 @@ const (
 	lameDuck = time.Second
 )
 
-// Config configures a [Server]. Only TLS and Removed are optional.
+// Config configures a [Server]. TLS, Removed and the fields after it are optional.
 type Config struct {
 	Node string
 	// Group is the local replica of the cluster's state.
@@ -53,12 +60,21 @@ type Config struct {
 	// Removed reports whether the node has been removed from the cluster. Active clients are then disconnected, so that
 	// they reconnect to a member.
 	Removed func() bool
+	// MaxConnections limits the open connections. The default is [DefaultMaxConnections].
+	MaxConnections int
+	// MaxPerAddress limits the connections from one non-loopback address. By default there is no such limit.
+	MaxPerAddress int
+	// Published is the HOST:PORT that INFO names as this server's, instead of the address that the client reached.
+	Published string
+	// HideAddresses leaves the addresses of the cluster's nodes out of INFO.
+	HideAddresses bool
 }
 
 // Server serves NATS clients. It is safe for concurrent use.
 type Server struct {
 	config   Config
 	gate     *socket.Gate
+	refusals chan struct{} // semaphore; see maxRefusals
 	denials  seldom.Lines[string]
 	lastID   atomic.Uint64
 	draining atomic.Bool
@@ -73,7 +89,10 @@ type Server struct {
 // New returns a server, which the caller must shut down.
 func New(config Config) *Server {
 	config.MaxPayload = min(config.MaxPayload, maxPayload)
-	s := &Server{config: config, gate: socket.NewGate(config.Log), conns: map[*conn]chan struct{}{}}
+	s := &Server{config: config, refusals: make(chan struct{}, maxRefusals), conns: map[*conn]chan struct{}{}}
+	limit := cmp.Or(config.MaxConnections, DefaultMaxConnections)
+	s.gate = listen.NewGate(limit, cmp.Or(config.MaxPerAddress, limit), config.Log)
+	s.gate.Refuse = s.refuse
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -94,6 +113,40 @@ func (s *Server) Serve(l net.Listener) error {
 			release()
 		}
 	})
+}
+
+// refuse tells a client that it is over a connection limit, and closes the connection. It does not block.
+func (s *Server) refuse(tcp net.Conn) {
+	select {
+	case s.refusals <- struct{}{}:
+		release := func() {
+			_ = tcp.Close()
+			<-s.refusals
+		}
+		if !s.start(func() { s.explainRefusal(tcp); release() }) {
+			release()
+		}
+	default: // the client may miss the error, because it gets no TLS handshake and no time to read
+		_ = tcp.SetDeadline(time.Now().Add(linger)) // a new socket has space for both lines
+		_, _ = io.WriteString(tcp, s.infoLine(s.lastID.Add(1), tcp)+errConnections.line())
+		_ = tcp.Close()
+	}
+}
+
+// explainRefusal sends INFO and the error, and gives the client time to read them. It ignores errors.
+func (s *Server) explainRefusal(tcp net.Conn) {
+	defer context.AfterFunc(s.stopping, func() { _ = tcp.Close() })()
+	_ = tcp.SetDeadline(time.Now().Add(linger))
+	_, _ = io.WriteString(tcp, s.infoLine(s.lastID.Add(1), tcp))
+	nc := tcp
+	if s.config.TLS != nil {
+		nc = tls.Server(tcp, s.config.TLS)
+	}
+	_, _ = io.WriteString(nc, errConnections.line())
+	if closer, ok := nc.(interface{ CloseWrite() error }); ok {
+		_ = closer.CloseWrite()
+	}
+	_, _ = io.Copy(io.Discard, nc)
 }
 
 // start runs f in a goroutine that Shutdown waits for. It returns false if Shutdown has already begun.

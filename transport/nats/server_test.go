@@ -2,10 +2,12 @@ package nats
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -38,15 +40,24 @@ func (n *node) do(op fsm.Op) {
 }
 
 func start(t *testing.T, version uint32, sendTimeout time.Duration) *node {
-	l := memnet.Listen(t)
-	n := &node{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t, address: l.Addr().String()}
+	return startWith(t, version, Config{SendTimeout: sendTimeout})
+}
+
+func startWith(t *testing.T, version uint32, config Config) *node {
+	n := &node{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t}
 	n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version})
-	events := native.New(native.Config{Node: "n1", Group: n, Hub: delivery.New(delivery.Config{Group: n})})
-	log := hclog.NewNullLogger()
-	n.server = New(Config{Node: "n1", Group: n, Native: events, MaxPayload: 1 << 20, SendTimeout: sendTimeout, Log: log, Audit: log})
-	go n.server.Serve(l)
-	t.Cleanup(func() { n.server.Shutdown(t.Context()) })
+	config.Node, config.Group = "n1", n
+	config.Native = native.New(native.Config{Node: "n1", Group: n, Hub: delivery.New(delivery.Config{Group: n})})
+	n.serve(config)
 	return n
+}
+
+func (n *node) serve(config Config) {
+	l, log := memnet.Listen(n.t), hclog.NewNullLogger()
+	config.MaxPayload, config.SendTimeout, config.Log, config.Audit = 1<<20, cmp.Or(config.SendTimeout, time.Minute), log, log
+	n.server, n.address = New(config), l.Addr().String()
+	go n.server.Serve(l)
+	n.t.Cleanup(func() { n.server.Shutdown(n.t.Context()) })
 }
 
 type client struct {
@@ -103,6 +114,10 @@ func TestServerRespondsToOperations(t *testing.T) {
 		"no responders":    {full + "SUB r 1|PUB a r 0||", "HMSG r 1 33 33|NATS/1.0 503|Nats-Subject: a|||"},
 		"JetStream":        {full + "SUB > 1|PUB $JS.API.INFO r 0||", "HMSG r 1 44 44|NATS/1.0 503|"},
 		"invalid subject":  {full + "SUB a.>.b 1|PING|", "-ERR 'Invalid Subject'|PONG|"},
+		"no blank":         {`CONNECT{"verbose":false}|+OK|INFO {}|info{}|PING?|`, "PONG|"},
+		"invalid INFO":     {full + "INFO x|", "-ERR 'Parser Error'|$"},
+		"client's error":   {full + "-ERR 'x'|PING|", "$"},
+		"no line end":      {"ZZZ", "-ERR 'Unknown Protocol Operation'|$"},
 		"large payload":    {full + "PUB a 1048577|xxxx", "-ERR 'Maximum Payload Violation'|$"},
 	} {
 		t.Run(name, func(t *testing.T) { start(t, fsm.Version4, time.Minute).dial().talk(c[0], c[1]) })
@@ -187,4 +202,87 @@ func TestUnansweredPingsCloseConnection(t *testing.T) {
 		}
 		client.talk("", "PING|PING|"+errStale.line()+"$")
 	})
+}
+
+func TestOnlyClientsThatNeedCredentialsMustSpeakFirst(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version4, time.Minute)
+		patient := n.dial()
+		time.Sleep(3 * connectTimeout)
+		patient.talk("PING|", "PONG|")
+		n.do(fsm.SetToken{Token: fsm.Token{Name: "t", Role: fsm.RoleCluster, Hash: fsm.HashToken("t")}})
+		n.dial().talk("", errAuthTimeout.line()+"$")
+	})
+}
+
+func TestClientsOverALimitAreTold(t *testing.T) {
+	for name, c := range map[string]struct {
+		config Config
+		admits int
+	}{"in all": {Config{MaxConnections: 300}, 300}, "per address": {Config{MaxPerAddress: 3}, 3}} {
+		memnet.Run(t, name, func(t *testing.T) {
+			n := startWith(t, fsm.Version4, c.config)
+			dial := func() *client {
+				nc := memnet.DialFrom(t, "10.9.0.2", n.address)
+				c := &client{nc, t, bufio.NewReader(nc)}
+				c.info("")
+				return c
+			}
+			var last *client
+			for range c.admits {
+				last = dial()
+				last.talk("PING|", "PONG|")
+			}
+			for range 2 * maxRefusals {
+				dial().talk("", errConnections.line()+"$")
+			}
+			last.Close()
+			time.Sleep(2 * linger)
+			dial().talk("PING|", "PONG|")
+			if s := n.server.Stats(); s.Refused != 2*maxRefusals || s.Open != c.admits {
+				t.Errorf("stats = %+v", s)
+			}
+		})
+	}
+}
+
+func TestInfoNamesClusterAndAddresses(t *testing.T) {
+	for name, c := range map[string]struct {
+		config        Config
+		members, want string
+	}{
+		"single node":   {Config{}, "a:1", `"cluster":"c"}`},
+		"cluster":       {Config{}, "a:1 b:1", `"cluster":"c","connect_urls":["a:1","b:1"]}`},
+		"load balancer": {Config{}, "a:1 a:1", `"connect_urls":["a:1"]}`},
+		"hidden":        {Config{HideAddresses: true}, "a:1 b:1", `"cluster":"c"}`},
+		"published":     {Config{Published: "me:1"}, "me:1", `"host":"me","port":1,`},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			n := startWith(t, fsm.Version4, c.config)
+			for i, at := range strings.Fields(c.members) {
+				n.do(fsm.SetMember{Member: fsm.Member{ID: fmt.Sprint("n", i+1), Addresses: map[string][]string{Listener: {at}}}})
+			}
+			nc := memnet.Dial(t, n.address)
+			(&client{nc, t, bufio.NewReader(nc)}).info(c.want)
+		})
+	}
+}
+
+func TestIdleConnectionsKeepNoLargeBuffers(t *testing.T) {
+	const clients = 32
+	n, message := start(t, fsm.Version4, time.Minute), "PUB a 1000000|"+strings.Repeat("x", 1e6)+"|PING|"
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // the second collection empties the pools
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := heap()
+	for i := range clients {
+		n.connect("").talk(message+[]string{"", "PU"}[i%2], "PONG|")
+	}
+	if each := (heap() - before) / clients; each > 100<<10 {
+		t.Errorf("an idle connection takes %d bytes, want at most 100 KiB", each)
+	}
 }

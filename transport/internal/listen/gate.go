@@ -3,6 +3,7 @@
 package listen
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -33,11 +34,13 @@ type Stats struct {
 // so callers keep direct access to the socket. It is safe for concurrent use.
 type Gate struct {
 	Log[netip.Addr]
-	max, perAddress int
+	// Refuse, if set, takes over each connection that is over a limit. It must not block, and must close the connection.
+	Refuse func(net.Conn)
 
-	mu    sync.Mutex
-	from  map[netip.Addr]int
-	stats Stats
+	mu              sync.Mutex
+	max, perAddress int
+	from            map[netip.Addr]int
+	stats           Stats
 }
 
 // NewGate returns a gate whose log lines carry the given fields.
@@ -45,6 +48,13 @@ func NewGate(max, perAddress int, log hclog.Logger, fields ...any) *Gate {
 	g := &Gate{max: max, perAddress: perAddress, from: map[netip.Addr]int{}}
 	g.Logger, g.Fields = log, fields
 	return g
+}
+
+// SetLimits changes the limits for later connections. 0 leaves a limit unchanged.
+func (g *Gate) SetLimits(max, perAddress int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.max, g.perAddress = cmp.Or(max, g.max), cmp.Or(perAddress, g.perAddress)
 }
 
 // Serve passes each admitted connection to handle, which must not block and must arrange for Release to be called.
@@ -82,7 +92,11 @@ func (g *Gate) Admit(c net.Conn) bool {
 	if err != nil {
 		g.count(&g.stats.Refused)
 		g.WarnOf(IP(c), "connection refused", "peer", c.RemoteAddr(), "reason", err)
-		_ = c.Close()
+		if g.Refuse != nil {
+			g.Refuse(c)
+		} else {
+			_ = c.Close()
+		}
 	}
 	return err == nil
 }

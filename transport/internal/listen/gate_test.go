@@ -59,3 +59,14 @@ func TestServeContinuesAfterAcceptErrors(t *testing.T) {
 		t.Errorf("got %v, %d handled, %+v", err, handled, got)
 	}
 }
+
+func TestSetLimitsChangesOnlyGivenLimits(t *testing.T) {
+	g := NewGate(3, 1, hclog.NewNullLogger())
+	g.SetLimits(0, 2)
+	for _, from := range []string{"10.0.0.1:1", "10.0.0.1:2", "10.0.0.1:3", "10.0.0.2:1", "10.0.0.3:1"} {
+		g.Admit(&client{from: from})
+	}
+	if got := g.Stats(); got.Open != 3 || g.from[netip.MustParseAddr("10.0.0.1")] != 2 {
+		t.Errorf("got %+v from %v, want 3 open, 2 of them from one address", got, g.from)
+	}
+}

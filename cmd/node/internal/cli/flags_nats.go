@@ -1,9 +1,42 @@
 package cli
 
-import "floe/cmd/node/internal/server"
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"strconv"
+	"strings"
 
-func natsSettings(*server.NATSConfig) []setting {
+	"floe/cmd/node/internal/server"
+	"floe/transport/nats"
+)
+
+func natsSettings(c *server.NATSConfig) []setting {
 	return []setting{
 		{name: "nats", value: newListener("off"), help: "listener for NATS clients, usually :4222"},
+		{name: "nats-max-connections", to: &c.MaxConnections, value: newNumber(nats.DefaultMaxConnections, 1, 10_000_000),
+			help: "limit of NATS connections; lowered to fit the limit on open files"},
+		{name: "nats-max-per-address", to: &c.MaxPerAddress, value: offByDefault(newNumber(0, 1, 10_000_000)),
+			help: "limit of NATS connections from one non-loopback address"},
+		{name: "nats-published", to: &c.Published, value: &value{kind: "text", check: checkNATSPublished},
+			help: "`HOST[:PORT]` at which NATS clients reach this node; off tells them no addresses of nodes"},
 	}
+}
+
+var natsHostName = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
+
+func checkNATSPublished(text string) (string, error) {
+	host, port, err := net.SplitHostPort(text)
+	if err != nil {
+		host, port = strings.Trim(text, "[]"), "4222"
+	}
+	valid := natsHostName.MatchString(host)
+	if ip, err := netip.ParseAddr(host); err == nil {
+		valid = !ip.IsUnspecified()
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); text != "" && (!valid || err != nil || n == 0) {
+		return "", fmt.Errorf("%q is neither off nor a HOST[:PORT] that clients can reach", text)
+	}
+	return text, nil
 }

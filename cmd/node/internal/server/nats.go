@@ -1,7 +1,9 @@
 package server
 
 import (
+	"cmp"
 	"context"
+	"syscall"
 	"time"
 
 	"floe/cmd/node/internal/metrics"
@@ -9,14 +11,22 @@ import (
 	"floe/transport/nats"
 )
 
-// announceTime limits how long unreachable nodes delay a start.
-const announceTime = time.Second
+const (
+	// announceTime limits how long unreachable nodes delay a start.
+	announceTime = time.Second
+	// reservedDescriptors is the most file descriptors that NATS clients must leave to the rest of the node.
+	reservedDescriptors = 8192
+)
 
 func (n *Node) makeNATS() error {
 	o := n.options
 	config := nats.Config{
 		Node: n.cluster.ID(), Group: n.cluster, Native: n.native, Removed: n.isRemoved,
 		MaxPayload: o.MessageSizeMax, SendTimeout: o.SendTimeout, Log: n.log.Named("nats"), Audit: n.audit,
+		MaxConnections: n.natsLimit(), MaxPerAddress: o.NATS.MaxPerAddress, HideAddresses: o.NATS.Published == "off",
+	}
+	if o.NATS.address() != "" {
+		config.Published = firstOrNone(n.sockets.published[nats.Listener])
 	}
 	if o.encrypted(nats.Listener) {
 		config.TLS = n.tls.Server()
@@ -57,4 +67,37 @@ func (n *Node) natsListeners() []metrics.Listener {
 }
 
 // NATSConfig holds the settings of the NATS listener.
-type NATSConfig struct{}
+type NATSConfig struct {
+	MaxConnections int
+	MaxPerAddress  int
+	// Published is HOST[:PORT], "off", or empty.
+	Published string
+}
+
+// address returns the HOST[:PORT] that overrides the listener's advertised address, or "".
+func (c NATSConfig) address() string {
+	if c.Published == "off" {
+		return ""
+	}
+	return c.Published
+}
+
+// natsConnections returns the connection limit of the NATS listener, given the limit on file descriptors. It leaves a
+// quarter of these, and at most reservedDescriptors, to Raft, the spool and the other listeners.
+func natsConnections(wanted int, descriptors uint64) int {
+	return int(min(uint64(wanted), descriptors-min(descriptors/4, reservedDescriptors)))
+}
+
+// natsLimit returns the connection limit of the NATS listener, and logs if the file descriptors lower it.
+func (n *Node) natsLimit() int {
+	wanted := cmp.Or(n.options.NATS.MaxConnections, nats.DefaultMaxConnections)
+	var files syscall.Rlimit // the Go runtime has raised the soft limit to the hard one
+	if len(n.options.at[nats.Listener]) == 0 || syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
+		return wanted
+	}
+	limit := natsConnections(wanted, files.Cur)
+	if limit < wanted {
+		n.log.Info("the limit on open files lowers --nats-max-connections", "connections", limit, "files", files.Cur)
+	}
+	return limit
+}
