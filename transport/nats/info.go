@@ -44,7 +44,8 @@ func (s *Server) infoLine(client uint64, nc net.Conn) string {
 		ID: s.config.Node, Name: s.config.Node, Version: serverVersion, Go: runtime.Version(),
 		Host: host, Port: uint16(port), Proto: 1, Headers: true, MaxPayload: s.config.MaxPayload,
 		ClientID: client, ClientIP: remote.Addr().String(), AuthRequired: s.authRequired(v),
-		TLSRequired: s.config.TLS != nil, Cluster: v.ClusterID, ConnectURLs: s.connectURLs(v), LameDuck: s.draining.Load(),
+		TLSRequired: s.config.TLS != nil, Cluster: v.ClusterID, ConnectURLs: s.connectURLs(v),
+		LameDuck: s.draining.Load(),
 	})
 	return "INFO " + string(text) + "\r\n"
 }

@@ -54,7 +54,8 @@ func startWith(t *testing.T, version uint32, config Config) *node {
 
 func (n *node) serve(config Config) {
 	l, log := memnet.Listen(n.t), hclog.NewNullLogger()
-	config.MaxPayload, config.SendTimeout, config.Log, config.Audit = 1<<20, cmp.Or(config.SendTimeout, time.Minute), log, log
+	config.MaxPayload, config.SendTimeout = 1<<20, cmp.Or(config.SendTimeout, time.Minute)
+	config.Log, config.Audit = log, log
 	n.server, n.address = New(config), l.Addr().String()
 	go n.server.Serve(l)
 	n.t.Cleanup(func() { n.server.Shutdown(n.t.Context()) })
@@ -260,7 +261,8 @@ func TestInfoNamesClusterAndAddresses(t *testing.T) {
 		memnet.Run(t, name, func(t *testing.T) {
 			n := startWith(t, fsm.Version4, c.config)
 			for i, at := range strings.Fields(c.members) {
-				n.do(fsm.SetMember{Member: fsm.Member{ID: fmt.Sprint("n", i+1), Addresses: map[string][]string{Listener: {at}}}})
+				m := fsm.Member{ID: fmt.Sprint("n", i+1), Addresses: map[string][]string{Listener: {at}}}
+				n.do(fsm.SetMember{Member: m})
 			}
 			nc := memnet.Dial(t, n.address)
 			(&client{nc, t, bufio.NewReader(nc)}).info(c.want)

@@ -15,8 +15,9 @@ import (
 func natsSettings(c *server.NATSConfig) []setting {
 	return []setting{
 		{name: "nats", value: newListener("off"), help: "listener for NATS clients, usually :4222"},
-		{name: "nats-max-connections", to: &c.MaxConnections, value: newNumber(nats.DefaultMaxConnections, 1, 10_000_000),
-			help: "limit of NATS connections; lowered to fit the limit on open files"},
+		{name: "nats-max-connections", to: &c.MaxConnections,
+			value: newNumber(nats.DefaultMaxConnections, 1, 10_000_000),
+			help:  "limit of NATS connections; lowered to fit the limit on open files"},
 		{name: "nats-max-per-address", to: &c.MaxPerAddress, value: offByDefault(newNumber(0, 1, 10_000_000)),
 			help: "limit of NATS connections from one non-loopback address"},
 		{name: "nats-published", to: &c.Published, value: &value{kind: "text", check: checkNATSPublished},
