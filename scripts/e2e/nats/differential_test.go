@@ -55,6 +55,11 @@ func TestNATSBehavesLikeNATSServer(t *testing.T) {
 // natsEdgeCases each run on a new connection. @ is replaced by a subject that is unique to the case.
 var natsEdgeCases = map[string]string{
 	"unknown operation":     "HELLO\r\n",
+	"CONNECT without blank": "CONNECT{\"verbose\":false}\r\n",
+	"PUB without blank":     "PUB@ 0\r\n\r\n",
+	"server operations":     "+OK\r\nINFO {}\r\ninfo{}\r\n",
+	"error from the client": "-ERR 'giving up'\r\n",
+	"text after PONG":       "PONGPONG\r\n",
 	"long line":             "SUB " + strings.Repeat("a", 5000) + " 1\r\n",
 	"large payload":         "PUB @ 1048577\r\n",
 	"large headers":         "HPUB @ 12 1048577\r\n",

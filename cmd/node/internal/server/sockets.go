@@ -164,6 +164,8 @@ func publishedAs(o *options, name string) (flag, text string) {
 		return "rmr-published", text
 	case "rtg":
 		return "rtg-published", o.RTGPublished
+	case "nats":
+		return "nats-published", o.NATS.address()
 	}
 	return "", ""
 }
