@@ -24,7 +24,8 @@ const (
 	unbufferedMin = writeBuffer
 	// firstChunk is the most that is allocated based on a length field alone. The buffer then grows as bytes arrive.
 	firstChunk = 64 << 10
-	// keepBuffer is the largest read buffer that a stream keeps once its frames are small again.
+	// keepBuffer is the largest read buffer that a stream keeps once its frames are small again. An idle stream, which
+	// receives only keep-alives, keeps at most firstChunk.
 	keepBuffer = 1 << 20
 )
 
@@ -80,7 +81,7 @@ func (f *frameReader) next(buf []byte) ([]byte, error) {
 	if n == 0 || uint64(n) > uint64(f.max) {
 		return nil, fmt.Errorf("%w: length %d is not within 1 and %d", errBadFrame, n, f.max)
 	}
-	if cap(buf) > keepBuffer && int(n) <= keepBuffer {
+	if cap(buf) > keepBuffer && int(n) <= keepBuffer || cap(buf) > firstChunk && int(n) == len(pingHead) {
 		buf = nil // release the memory of an earlier large frame
 	}
 	return f.body(buf[:0], int(n))
