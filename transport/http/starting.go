@@ -25,6 +25,11 @@ func NewStarting(config *tls.Config, log hclog.Logger) *Starting {
 	return s
 }
 
+// LimitConnections limits the connections in all, and those from one non-loopback address. 0 keeps the default.
+func (s *Starting) LimitConnections(total, perAddress int) {
+	s.servers.conns.SetLimits(total, perAddress)
+}
+
 // Serve is like [Server.Serve].
 func (s *Starting) Serve(l net.Listener) error { return s.servers.serveAPI(l) }
 

@@ -38,6 +38,8 @@ type Config struct {
 	AppliedWithin time.Duration
 	// Hosts are the Host header values that a loopback listener accepts besides localhost. "*" accepts all.
 	Hosts []string
+	// Connections and PerAddress limit the connections in all ([MaxConns]) and from one non-loopback address (256).
+	Connections, PerAddress int
 	// Log receives messages for the operator. It may be nil.
 	Log hclog.Logger
 }

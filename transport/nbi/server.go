@@ -83,6 +83,7 @@ func New(config Config) *Server {
 	config = config.withDefaults()
 	s := &Server{config: config, log: config.Log, large: make(chan struct{}, maxLarge)}
 	s.conns = listen.NewGate(MaxConns, listen.PerAddress, s.log, "listener", "nbi")
+	s.conns.SetLimits(config.Connections, config.PerAddress)
 	s.waits, s.stop = context.WithCancel(context.Background())
 	s.server = httpguard.Track(&http.Server{
 		Handler:           s.Handler(),

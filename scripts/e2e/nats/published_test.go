@@ -19,7 +19,8 @@ func TestNATSClientsLearnThePublishedAddress(t *testing.T) {
 		client := connectNATS(t, c.Nodes[0], nats.NoReconnect())
 		floetest.Eventually(t, floetest.Patience, func() error {
 			if got := client.DiscoveredServers(); !slices.Equal(got, want) || client.ConnectedClusterName() == "" {
-				return fmt.Errorf("--nats-published %s: the client knows %q in cluster %q", published, got, client.ConnectedClusterName())
+				return fmt.Errorf("--nats-published %s: the client knows %q in cluster %q",
+					published, got, client.ConnectedClusterName())
 			}
 			return nil
 		})

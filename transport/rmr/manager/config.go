@@ -43,6 +43,8 @@ type Config struct {
 	Expire time.Duration
 	// Connections limits the open accepted connections, 4096 if zero. Further ones are closed at once.
 	Connections int
+	// PerAddress limits those from one non-loopback address, 256 if zero.
+	PerAddress int
 	// Apps limits the apps that this node serves, 20 000 if zero.
 	Apps int
 	// Rate limits the registrations committed per second and client address, 50 if zero. Further registrations wait,

@@ -18,6 +18,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -76,7 +77,7 @@ func New(cfg Config) *Manager {
 	cfg = cfg.withDefaults()
 	m := &Manager{
 		cfg: cfg, node: cfg.Group.ID(), log: cfg.Log, warnings: &listen.Log[string]{Logger: cfg.Log},
-		gate:     listen.NewGate(cfg.Connections, listen.PerAddress, cfg.Log),
+		gate:     listen.NewGate(cfg.Connections, cmp.Or(cfg.PerAddress, listen.PerAddress), cfg.Log),
 		limiters: &rateLimiters{rate: cfg.Rate}, tracker: newLeaseTracker(),
 		cache:     newContentCache(cfg.Group.ID(), cfg.Chunk),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},

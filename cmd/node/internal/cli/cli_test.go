@@ -230,7 +230,8 @@ func TestNegativeNumbersAreArguments(t *testing.T) {
 
 func TestStartHasAllDocumentedFlags(t *testing.T) {
 	const all = `data id bind advertise peer ice ice-ssl ice-ws ice-wss nats rmr rmr-topics rtg nbi http ice-published rmr-published
-		rtg-published nbi-config allow-from insecure non-voter join join-token join-token-file bootstrap-expect flush-interval discard-interval send-timeout queue-events
+		rtg-published nats-published nats-max-connections nats-max-per-address max-connections max-per-address
+		nbi-config allow-from insecure non-voter join join-token join-token-file bootstrap-expect flush-interval discard-interval send-timeout queue-events
 		queue-memory spool-dir spool-bytes spool-sync queue-bytes queue-policy message-size-max timing disk-stall snapshot-threshold snapshot-interval auto-remove auto-remove-min
 		ice-instance ice-locator ice-adapter-id ice-config seed-routes probe refuse-reserved rtg-chunk app-expire log-level
 		log-format tls-cert tls-key tls-ca ice-tls-cert ice-tls-key ice-tls-ca gossip-key-file`

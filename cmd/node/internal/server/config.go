@@ -33,6 +33,8 @@ type Config struct {
 	TLS         certs.Files
 	// Listen maps a name in ListenerNames to a comma-separated list of HOST:PORT or :PORT. A missing listener is off.
 	Listen map[string]string
+	// MaxConnections and MaxPerAddress limit each listener except those for peers and NATS. 0 selects the default.
+	MaxConnections, MaxPerAddress int
 
 	ClusterConfig
 	DeliveryConfig

@@ -76,8 +76,11 @@ func (n *Node) makeIce() error {
 		Access: o.access, ManagerTakesEvents: shared,
 		Leader: n.cluster.Reign,
 		Live:   n.cluster.Alive,
-		Server: server.Config{MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout},
-		Log:    n.log.Named("ice"),
+		Server: server.Config{
+			MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout,
+			Connections: o.MaxConnections, PerAddress: o.MaxPerAddress,
+		},
+		Log: n.log.Named("ice"),
 	})
 	if err != nil {
 		return err

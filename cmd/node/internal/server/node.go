@@ -195,6 +195,7 @@ func (n *Node) openSockets() error {
 // a node that is loading its data.
 func (n *Node) serveProbes() error {
 	n.starting = http.NewStarting(n.httpTLS(), n.log.Named("http"))
+	n.starting.LimitConnections(n.options.MaxConnections, n.options.MaxPerAddress)
 	for name, serve := range map[string]func(net.Listener) error{"http": n.starting.Serve, "metrics": n.starting.ServeHealth} {
 		for _, l := range n.sockets.plain[name] {
 			end := make(chan error, 1)

@@ -40,6 +40,7 @@ func (n *Node) makeRMR() error {
 	n.relay = relay.New(relay.Config{
 		QueueMemory: budget / 4, Group: n.cluster, Publish: n.bridge.arrive,
 		Source: firstOrNone(n.sockets.published["rmr"]), Access: n.options.messages, Log: n.log.Named("rmr"),
+		Conns: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress,
 	})
 	n.bridge.send = n.relay.Send
 	timing, err := cluster.ParseTiming(n.options.Timing)
@@ -51,6 +52,7 @@ func (n *Node) makeRMR() error {
 	n.manager = manager.New(manager.Config{
 		Group: batched, Member: n.isMember, Lease: timing.Election * 2, Chunk: n.chunk(), Expire: n.options.AppExpire,
 		Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
+		Connections: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress,
 	})
 	n.files.routes = &filesync.Routes{
 		Path: n.options.RoutesFile, Limit: RoutesLimit, Group: n.audited(), Log: n.log,
@@ -108,6 +110,7 @@ func (n *Node) makeNBI() error {
 	if urls.XApps != "" {
 		config.XApps = n.sources
 	}
+	config.Connections, config.PerAddress = n.options.MaxConnections, n.options.MaxPerAddress
 	n.nbi = nbi.New(config)
 	return nil
 }
