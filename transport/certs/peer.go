@@ -6,32 +6,37 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
+	"slices"
 	"sync/atomic"
 )
 
 // Conn is a TLS connection between two nodes. After the handshake, it knows the peer's node id.
 type Conn struct {
 	*tls.Conn
-	node    atomic.Pointer[string]
+	name    atomic.Pointer[Name]
 	foreign atomic.Bool
 }
 
 // Abroad reports whether the peer belongs to another cluster. It is valid after the handshake.
 func (c *Conn) Abroad() bool { return c.foreign.Load() }
 
-// Addr is a peer's network address, together with the node id from its certificate.
+// Addr is a peer's network address, together with the identity from its certificate.
 type Addr struct {
 	net.Addr
-	node string
+	node, cluster string
 }
 
 // NodeID returns the authenticated node id.
 func (a Addr) NodeID() string { return a.node }
 
+// ClusterName returns the authenticated cluster name.
+func (a Addr) ClusterName() string { return a.cluster }
+
 // RemoteAddr implements net.Conn. After the handshake, it returns an [Addr].
 func (c *Conn) RemoteAddr() net.Addr {
-	if node := c.node.Load(); node != nil {
-		return Addr{c.Conn.RemoteAddr(), *node}
+	if name := c.name.Load(); name != nil {
+		return Addr{c.Conn.RemoteAddr(), name.Node, name.Cluster}
 	}
 	return c.Conn.RemoteAddr()
 }
@@ -78,7 +83,8 @@ func (s *Source) Accepted(nc net.Conn) net.Conn {
 }
 
 // verifyPeer verifies the peer's certificate and records its identity. A certificate that names this cluster must come
-// from this cluster's CAs; the CAs of other clusters can vouch only for other clusters.
+// from this cluster's CAs; the CAs of other clusters can vouch only for other clusters. A CA that is in both files
+// is shared with other clusters.
 func (c *Conn) verifyPeer(h *bundle, state tls.ConnectionState, usage x509.ExtKeyUsage) error {
 	chain := state.PeerCertificates
 	err := h.verify(chain, usage)
@@ -92,12 +98,26 @@ func (c *Conn) verifyPeer(h *bundle, state tls.ConnectionState, usage x509.ExtKe
 		return err
 	case foreign && name.Cluster == h.name.Cluster:
 		return fmt.Errorf("the certificate names this cluster, %s, but was issued by another cluster's CA", name.Cluster)
-	case !foreign && name.Cluster != h.name.Cluster:
-		return fmt.Errorf("the certificate belongs to cluster %s, this is %s", name.Cluster, h.name.Cluster)
+	case !foreign && name.Cluster != h.name.Cluster && verify(h.foreign, chain, usage) != nil:
+		return &tls.CertificateVerificationError{UnverifiedCertificates: chain,
+			Err: fmt.Errorf("the certificate belongs to cluster %s, this is %s", name.Cluster, h.name.Cluster)}
+	case foreign && !h.vouchesFor(name.Cluster, chain, usage):
+		return fmt.Errorf("the certificate names cluster %s, but was issued by another cluster's CA", name.Cluster)
 	case name.Node == "":
 		return fmt.Errorf("the certificate is for %s, and only nodes may connect", name)
 	}
-	c.foreign.Store(foreign)
-	c.node.Store(&name.Node)
+	c.foreign.Store(name.Cluster != h.name.Cluster)
+	c.name.Store(&name)
 	return nil
+}
+
+// vouchesFor reports whether chain leads to a CA of other clusters that may issue certificates for cluster. A CA that
+// floe created names its own cluster, and may issue for no other. A third-party CA may issue for any.
+func (h *bundle) vouchesFor(cluster string, chain []*x509.Certificate, usage x509.ExtKeyUsage) bool {
+	paths, _ := verifiedChains(h.foreign, chain, usage) // none on error
+	return slices.ContainsFunc(paths, func(path []*x509.Certificate) bool {
+		return !slices.ContainsFunc(path[len(path)-1].URIs, func(u *url.URL) bool {
+			return u.Scheme == scheme && u.Host != cluster
+		})
+	})
 }

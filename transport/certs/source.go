@@ -259,14 +259,18 @@ func (h *bundle) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error
 }
 
 func verify(roots *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
+	_, err := verifiedChains(roots, chain, usage)
+	return err
+}
+
+func verifiedChains(roots *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	if len(chain) == 0 {
-		return errors.New("no certificate was sent")
+		return nil, errors.New("no certificate was sent")
 	}
 	intermediates := x509.NewCertPool()
 	for _, cert := range chain[1:] {
 		intermediates.AddCert(cert)
 	}
 	options := x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}}
-	_, err := chain[0].Verify(options)
-	return err
+	return chain[0].Verify(options)
 }

@@ -7,13 +7,19 @@
 //
 // Three RPCs on the peer port exchange small JSON documents: "federation.hello" returns the cluster's id and addresses,
 // "federation.topic" the id of a named topic, and "federation.link" the Ice proxy that receives events for a topic id.
+//
+// A cluster with TLS also accepts events on its peer ports, from cluster version 5 on, and says so in each response.
+// The responses arrive over mutual TLS, so a third party cannot suppress that. Other clusters receive events only at
+// the endpoints of the Ice proxy; [Federation.Encryption] reports the difference.
 package federation
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -40,18 +46,36 @@ type Config struct {
 	Group Group
 	// LinkProxy returns the marshalled Ice proxy (encoding 1.1) that receives events for a local topic.
 	LinkProxy func(t *topics.Topic) []byte
+	// CertName is the cluster name in this node's certificate. It is empty unless that protects the peer port.
+	CertName string
+	// Secure, if set, reports whether events to another cluster's marshalled Ice proxy would be encrypted.
+	Secure func(proxy []byte) bool
 }
 
 // Federation queries other clusters and responds to their queries. It is safe for concurrent use.
 type Federation struct {
 	config  Config
 	mu      sync.Mutex
-	learned map[string][]string // the addresses that each cluster last reported, by cluster id
+	learned map[string]remote // by cluster id
+}
+
+// remote is what this node has learned about another cluster since it started.
+type remote struct {
+	// responded is set once the cluster has responded to a topic request.
+	responded bool
+	// failed is when the last check of the cluster failed.
+	failed time.Time
+	// addresses are the peer addresses that the cluster last reported.
+	addresses []string
+	// certName is the cluster name in its certificates if it accepts links at its peer ports, and empty otherwise.
+	certName string
+	// secureProxy is set if its last link proxy had only encrypted endpoints.
+	secureProxy bool
 }
 
 // New returns a federation.
 func New(config Config) *Federation {
-	return &Federation{config: config, learned: make(map[string][]string)}
+	return &Federation{config: config, learned: make(map[string]remote)}
 }
 
 // The errors of requests to other clusters.
@@ -69,6 +93,8 @@ type hello struct {
 	ClusterID string   `json:"cluster_id"`
 	Instance  string   `json:"instance"`
 	Addresses []string `json:"addresses"`
+	// TLSLinks is the cluster name in the nodes' certificates, if all nodes accept links at their peer ports.
+	TLSLinks string `json:"tls_links,omitempty"`
 }
 
 // topicRequest selects a topic by name or by id.
@@ -119,14 +145,19 @@ func Identity(cluster, topic string) topics.Identity {
 // LinkProxy requests the marshalled Ice proxy that receives events for a topic of another cluster. The result is not
 // cached. ErrNoTopic means that the topic is gone permanently, because topic ids are never reused.
 func (f *Federation) LinkProxy(ctx context.Context, clusterID string, topic topics.ID) ([]byte, error) {
-	for _, peer := range f.config.Group.View().Clusters {
-		if peer.ID != clusterID {
-			continue
-		}
-		a, err := f.queryTopic(ctx, peer, methodPrefix+"link", topicRequest{ClusterID: clusterID, ID: topic})
-		return a.Proxy, err
+	peer, known := clusterByID(f.config.Group.View(), clusterID)
+	if !known {
+		return nil, fmt.Errorf("cluster id %s: %w", clusterID, fsm.ErrNoCluster)
 	}
-	return nil, fmt.Errorf("cluster id %s: %w", clusterID, fsm.ErrNoCluster)
+	a, err := f.queryTopic(ctx, peer, methodPrefix+"link", topicRequest{ClusterID: clusterID, ID: topic})
+	return a.Proxy, err
+}
+
+func clusterByID(v *fsm.View, id string) (fsm.Peer, bool) {
+	if i := slices.IndexFunc(v.Clusters, func(p fsm.Peer) bool { return p.ID == id }); i >= 0 {
+		return v.Clusters[i], true
+	}
+	return fsm.Peer{}, false
 }
 
 // queryTopic sends a topic request to any node of a cluster.
@@ -139,7 +170,7 @@ func (f *Federation) queryTopic(ctx context.Context, peer fsm.Peer, method strin
 		return a, fmt.Errorf("%w (id %s, not %s); run floe clusters add %s with its new addresses",
 			ErrOtherCluster, a.ClusterID, peer.ID, peer.Name)
 	}
-	f.learn(peer.ID, a.Addresses)
+	f.learn(a)
 	if !a.Found {
 		return a, ErrNoTopic
 	}
@@ -163,25 +194,53 @@ func (f *Federation) callAny(ctx context.Context, addresses []string, method str
 		if err == nil {
 			return nil
 		}
-		failed = append(failed, fmt.Errorf("%s: %w", addr, err))
+		failed = append(failed, fmt.Errorf("%s: %w%s", addr, err, trustHint(err)))
 	}
 	return fmt.Errorf("%w: %w", ErrUnreachable, errors.Join(failed...))
 }
 
-func (f *Federation) addresses(peer fsm.Peer) []string {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return merge(f.learned[peer.ID], peer.Addresses)
+// trustHint returns advice if err means that either side has rejected the other's certificate, and "" otherwise.
+func trustHint(err error) string {
+	op, network := errors.AsType[*net.OpError](err)
+	if errors.As(err, new(*tls.CertificateVerificationError)) || network && op.Op == "remote error" { // a TLS alert
+		return "; each cluster needs the other's CA in --clusters-ca"
+	}
+	return ""
 }
 
-// learn caches the addresses that a cluster reported.
-func (f *Federation) learn(clusterID string, addresses []string) {
-	if len(addresses) == 0 {
-		return
-	}
+func (f *Federation) addresses(peer fsm.Peer) []string {
+	return merge(f.remote(peer.ID).addresses, peer.Addresses)
+}
+
+func (f *Federation) remote(clusterID string) remote {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.learned[clusterID] = addresses
+	return f.learned[clusterID]
+}
+
+func (f *Federation) update(clusterID string, change func(*remote)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	r := f.learned[clusterID]
+	change(&r)
+	f.learned[clusterID] = r
+}
+
+// learn records what a cluster reported about itself.
+func (f *Federation) learn(a topicResponse) {
+	secure := a.Found && f.config.Secure != nil && f.config.Secure(a.Proxy)
+	f.update(a.ClusterID, func(r *remote) {
+		r.responded = true
+		if len(a.Addresses) > 0 {
+			r.addresses = a.Addresses
+		}
+		if a.Found {
+			r.secureProxy = secure
+		}
+		if a.TLSLinks != "" && f.config.CertName != "" {
+			r.certName = a.TLSLinks
+		}
+	})
 }
 
 // merge returns a, followed by the elements of b that are not in a.
@@ -211,6 +270,9 @@ func (f *Federation) Register(handle func(method string, serve func(ctx context.
 func (f *Federation) hello() hello {
 	v := f.config.Group.View()
 	h := hello{ClusterID: v.ClusterID, Instance: v.Graph.Instance()}
+	if v.Version >= fsm.Version5 {
+		h.TLSLinks = f.config.CertName
+	}
 	for _, m := range Gateways(v, func(m fsm.Member) bool { return m.Address("peer") != "" }) {
 		h.Addresses = append(h.Addresses, m.Address("peer"))
 	}

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 
 	"floe/fsm"
 	"floe/topics"
+	"floe/transport/federation"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
 )
@@ -27,10 +29,44 @@ func (s *linkService) list(v *fsm.View, q query) ([]api.Link, error) {
 		if t == nil {
 			return nil, noTopic(q.Get("topic"))
 		}
-		return topicLinks([]api.Link{}, v, t, newStatsLookup(s.figures)), nil
+		return s.withEncryption(v, topicLinks([]api.Link{}, v, t, newStatsLookup(s.figures))), nil
 	}
-	return linkValues(v, newStatsLookup(s.figures)), nil
+	return s.withEncryption(v, linkValues(v, newStatsLookup(s.figures))), nil
 }
+
+// encryptionReporter is implemented by a [Clusters] that knows, by cluster id, whether links are encrypted. The call
+// has its own short time limit.
+type encryptionReporter interface {
+	Encryption(ctx context.Context) map[string]bool
+}
+
+var _ encryptionReporter = (*federation.Federation)(nil)
+
+// encryption returns the value of api.Link.Encrypted for each cluster id that has one.
+func (s *linkService) encryption(ctx context.Context) map[string]*bool {
+	out := map[string]*bool{}
+	if reporter, ok := s.clusters.(encryptionReporter); ok {
+		for id, encrypted := range reporter.Encryption(ctx) {
+			out[id] = &encrypted
+		}
+	}
+	return out
+}
+
+// withEncryption sets Encrypted on the links that lead to other floe clusters.
+func (s *linkService) withEncryption(v *fsm.View, links []api.Link) []api.Link {
+	byID := sync.OnceValue(func() map[string]*bool { return s.encryption(context.Background()) })
+	for i, l := range links {
+		if name, federated := strings.CutPrefix(l.Remote, remoteFloe); federated {
+			peer, _ := v.Cluster(name)
+			links[i].Encrypted = byID()[peer.ID]
+		}
+	}
+	return links
+}
+
+// remoteFloe precedes the cluster's name in api.Link.Remote.
+const remoteFloe = "floe "
 
 func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink) (api.Link, error) {
 	op, err := s.linkOp(ctx, s.replica.View(), req)
@@ -47,7 +83,11 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 	if req.Cluster != "" {
 		to = req.Cluster + "/" + req.To
 	}
-	return api.Link{From: req.From, To: to, Cost: req.Cost}, nil
+	link := api.Link{From: req.From, To: to, Cost: req.Cost}
+	if op.Remote != nil {
+		link.Encrypted = s.encryption(ctx)[op.Remote.Cluster]
+	}
+	return link, nil
 }
 
 // hintUnknownCluster extends a "no such topic" error for CLUSTER/NAME to say that the cluster is unknown too.
@@ -196,10 +236,10 @@ func LinkName(v *fsm.View, l topics.Link) (to, remote string) {
 	}
 	for _, p := range v.Clusters {
 		if p.ID == l.Remote.Cluster {
-			return p.Name + "/" + name, "floe " + p.Name
+			return p.Name + "/" + name, remoteFloe + p.Name
 		}
 	}
-	return l.Remote.Cluster + "/" + name, "floe " + l.Remote.Cluster
+	return l.Remote.Cluster + "/" + name, remoteFloe + l.Remote.Cluster
 }
 
 // identityText formats an identity as Ice's tools do.

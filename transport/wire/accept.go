@@ -48,7 +48,7 @@ func (p *Port) open(accepted net.Conn, tcp tcpConn, released func()) {
 		return
 	}
 	k := hello.kind
-	if k != kindRPC && isForeign(nc) {
+	if k != kindRPC && k != kindLink && isForeign(nc) {
 		_ = pending.Close()
 		released()
 		p.reject(nc.RemoteAddr(), fmt.Errorf("%s: %w", k, errForeign))
@@ -127,6 +127,11 @@ func (p *Port) statusFor(hello preamble) status {
 		open = p.serving.Load() != nil
 	case kindEvents:
 		open = p.streams.Load() != nil
+	case kindLink:
+		if p.cfg.WrapAccepted == nil {
+			return statusKind
+		}
+		open = !p.links.closed()
 	default:
 		return statusKind
 	}
@@ -143,6 +148,8 @@ func (p *Port) dispatch(c *conn, w *windowed, k kind) {
 		p.raft.hand(c)
 	case kindGossip:
 		p.gossip.hand(c)
+	case kindLink:
+		p.links.hand(c)
 	case kindRPC:
 		p.handlers.serve(func() { p.serveCalls(c) })
 	case kindEvents:
@@ -151,7 +158,7 @@ func (p *Port) dispatch(c *conn, w *windowed, k kind) {
 	}
 }
 
-// handOver passes c to send, and closes it if Raft or memberlist does not accept it within the handshake timeout.
+// handOver passes c to send, and closes it if its listener does not accept it within the handshake timeout.
 func (p *Port) handOver(c *conn, send func(c *conn, timeout <-chan time.Time) bool) {
 	timer := time.NewTimer(p.cfg.HandshakeTimeout)
 	defer timer.Stop()

@@ -64,9 +64,9 @@ type Options struct {
 	// HandshakeTimeout limits it. If they are nil, data is sent in checksummed records over plain TCP (see DESIGN.md).
 	WrapDialled  func(conn net.Conn, address string) net.Conn
 	WrapAccepted func(conn net.Conn) net.Conn
-	// Abroad reports whether method may be called across clusters, in either direction. All other traffic between
-	// clusters is refused, and so is every method if Abroad is nil. A connection counts as cross-cluster if the value
-	// from WrapDialled or WrapAccepted has an Abroad() bool method that returns true after the handshake.
+	// Abroad reports whether method may be called across clusters, in either direction. If it is nil, none may. Apart
+	// from link connections, all other traffic between clusters is refused. A connection counts as cross-cluster if the
+	// value from WrapDialled or WrapAccepted has an Abroad() bool method that returns true after the handshake.
 	Abroad func(method string) bool
 
 	// dial opens a TCP connection; tests replace it.

@@ -8,6 +8,7 @@
 //	gossip  passed to memberlist through [Port.GossipTransport], which also owns the UDP socket
 //	rpc     concurrent requests with one reply each; see [Client.Call] and [Port.Serve]
 //	events  framed byte streams; see [Client.OpenStream] and [Port.ServeStreams]
+//	link    a byte stream from another cluster, only with TLS; see [Client.OpenLink] and [Port.LinkListener]
 //
 // The package only moves bytes; it knows nothing about topics, commands or membership. Its API uses plain Go types, so
 // that package cluster can describe what it needs with its own interfaces.
@@ -40,6 +41,7 @@ type Port struct {
 	client *Client
 	raft   *raftLayer
 	gossip *gossip
+	links  *kindListener
 
 	// serving and streams hold the arguments of Serve and ServeStreams.
 	serving atomic.Pointer[Handler]
@@ -103,7 +105,7 @@ func startPort(cfg Config, ln net.Listener, udp packetConn, advertise string) *P
 	}
 	p.draining, p.drain = context.WithCancel(context.Background())
 	p.stopping, p.stop = context.WithCancel(context.Background())
-	p.raft = newRaftLayer(p)
+	p.raft, p.links = &raftLayer{newKindListener(p)}, newKindListener(p)
 	p.gossip = newGossip(p, udp)
 	p.wg.Go(p.gossip.read)
 	p.wg.Go(func() { p.accept(ln.Accept) })
@@ -168,7 +170,7 @@ func (p *Port) finish(ctx context.Context) {
 	defer close(p.done)
 	p.waitServed(ctx)
 	p.stop()
-	_ = p.raft.Close() // never fails
+	_, _ = p.raft.Close(), p.links.Close() // never fail
 	p.gossip.close()
 	p.accepted.closeAll()
 	p.client.Close()

@@ -26,6 +26,7 @@ const (
 	kindGossip kind = 2
 	kindRPC    kind = 3
 	kindEvents kind = 4
+	kindLink   kind = 5
 )
 
 func (k kind) String() string {
@@ -38,6 +39,8 @@ func (k kind) String() string {
 		return "rpc"
 	case kindEvents:
 		return "events"
+	case kindLink:
+		return "link"
 	}
 	return fmt.Sprintf("kind %d", byte(k))
 }

@@ -25,6 +25,9 @@ type Link struct {
 	Cost int32  `json:"cost"`
 	// Remote is the type of the target: empty for a local topic, "floe CLUSTER", "icestorm", or [ToMessages].
 	Remote string `json:"remote,omitempty"`
+	// Encrypted reports whether the events to another floe cluster are encrypted. It is absent for other links, and
+	// while that is unknown because the other cluster does not respond.
+	Encrypted *bool `json:"encrypted,omitempty"`
 	// Figures holds the responding node's stats for a link that leaves the cluster or leads to RMR messages. Its state
 	// shows whether the target is reachable. It is set only when links are listed.
 	*Figures

@@ -9,6 +9,8 @@
 // duplicates with [Dedupe]. A oneway event counts as delivered once the peer's host has acknowledged it, and as dropped
 // if its connection closes before that.
 //
+// A link to another floe cluster goes to its peer port if [PeerPorts] offers that. Only the handshake differs.
+//
 // The connection lifecycle follows the chapter "The Ice Protocol" of the Ice 3.7 manual.
 package client
 

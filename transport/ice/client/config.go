@@ -33,6 +33,8 @@ type Config struct {
 	Locator proto.Proxy
 	// Clusters, if set, resolves links to other floe clusters.
 	Clusters Clusters
+	// PeerPorts, if set, replaces the Ice endpoints of the clusters that accept links at their peer ports.
+	PeerPorts PeerPorts
 	// Origin names this node in events it forwards to other floe clusters.
 	Origin string
 	// ConnectTimeout is how long to wait for an endpoint before trying the next. A call or link fails after the last

@@ -53,6 +53,13 @@ func (c *Client) dialRaw(a address) (net.Conn, error) {
 
 // handshake performs the TLS, WebSocket and Ice handshakes. It returns the outermost connection, even with an error.
 func (c *Client) handshake(a address, nc net.Conn) (net.Conn, error) {
+	if a.kind == endpointPeer {
+		opened, err := c.config.PeerPorts.OpenLink(nc, a.resource, a.hostPort())
+		if err != nil {
+			return nc, err
+		}
+		nc = opened
+	}
 	if a.secure() {
 		secured, err := c.secure(a, nc)
 		if err != nil {

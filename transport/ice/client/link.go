@@ -138,16 +138,27 @@ func (s *link) resolveCluster(ctx context.Context) (route, error) {
 	if err != nil {
 		return route{}, err
 	}
-	r, err := s.client.route(ctx, &p, 0, failFast)
+	var r route
+	viaPeer := s.usesPeerPort()
+	if viaPeer {
+		r, err = s.peerRoute()
+	} else {
+		r, err = s.client.route(ctx, &p, 0, failFast)
+	}
+	if err != nil {
+		return r, err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if i := slices.IndexFunc(r.addresses, func(a address) bool { return a.hostPort() == s.preferred }); i > 0 {
-		r.addresses[0], r.addresses[i] = r.addresses[i], r.addresses[0]
-	}
+	preferNode(r.addresses, s.preferred)
 	if s.resend && s.wrote && time.Since(s.unknownSince) < stickyRetry {
-		r.addresses, err = []address{s.last}, nil
+		if viaPeer == (s.last.kind == endpointPeer) {
+			r.addresses = []address{s.last}
+		} else {
+			preferNode(r.addresses, s.last.hostPort())
+		}
 	}
-	return r, err
+	return r, nil
 }
 
 // LinkProxy calls getLinkProxy on topic. A null result is an error.
@@ -183,6 +194,11 @@ func (s *link) fill(b *batch) (more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || s.conn != b.conn || s.id != 0 {
+		return false
+	}
+	if b.conn.address.kind != endpointPeer && s.usesPeerPort() { // the other cluster was upgraded
+		s.detach()
+		s.schedule(nil)
 		return false
 	}
 	if !s.resend {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/server"
 	"floe/topics"
 	"floe/transport/http/api"
 )
@@ -52,11 +53,24 @@ func runLink(ctx context.Context, s *session, c *call) error {
 	default:
 		return usagef("`link' takes TO or --to-messages, not both")
 	}
-	_, err = s.client.Link(ctx, req)
+	link, err := s.client.Link(ctx, req)
 	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.LinkExists {
 		return &api.Error{Kind: refused.Kind, Message: refused.Message + "; --replace changes its cost"}
 	}
+	if err == nil {
+		s.warnUnencrypted(link)
+	}
 	return err
+}
+
+// warnUnencrypted names the links that carry events to another cluster in plaintext. It writes to stderr, because
+// scripts parse the list of links.
+func (s *session) warnUnencrypted(links ...api.Link) {
+	for _, l := range links {
+		if l.Encrypted != nil && !*l.Encrypted {
+			fprintf(s.err, "warning: the link from %q to %q is unencrypted; %s\n", l.From, l.To, server.EncryptLinksHint)
+		}
+	}
 }
 
 func runUnlink(ctx context.Context, s *session, c *call) error {
@@ -112,6 +126,7 @@ func runLinks(ctx context.Context, s *session, c *call) error {
 		for _, l := range all {
 			s.linef("%s to %s with cost %d", l.From, l.To, l.Cost)
 		}
+		s.warnUnencrypted(all...)
 	})
 }
 

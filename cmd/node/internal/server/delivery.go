@@ -7,13 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"floe/fsm"
-	"floe/topics"
 	"floe/transport/delivery"
-	"floe/transport/federation"
-	"floe/transport/ice"
 	"floe/transport/ice/client"
-	"floe/transport/ice/proto"
 	"floe/transport/native"
 	"floe/transport/wire"
 )
@@ -40,8 +35,9 @@ func (n *Node) makeDelivery() error {
 	if err != nil {
 		return err
 	}
+	remote := remoteTopics{n.federation, n}
 	n.sender = n.communicator().newClient(client.Config{
-		Log: n.log.Named("delivery"), Locator: locator, Clusters: remoteTopics{n.federation},
+		Log: n.log.Named("delivery"), Locator: locator, Clusters: remote, PeerPorts: remote,
 		Origin: n.cluster.ID(), Heartbeat: o.IceHeartbeat,
 		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval,
 		MessageSizeMax: o.MessageSizeMax,
@@ -101,44 +97,6 @@ func (n *Node) askReach(ctx context.Context, id string, proxy []byte) *bool {
 		return nil
 	}
 	return &reachable
-}
-
-// remoteTopics resolves the link proxies of topics in other floe clusters.
-type remoteTopics struct{ *federation.Federation }
-
-// LinkProxy requests a topic's link proxy from its cluster.
-func (f remoteTopics) LinkProxy(ctx context.Context, clusterID string, id topics.ID) (proto.Proxy, error) {
-	b, err := f.Federation.LinkProxy(ctx, clusterID, id)
-	if errors.Is(err, federation.ErrNoTopic) {
-		return proto.Proxy{}, fmt.Errorf("%w: %w", client.ErrGone, err)
-	}
-	if err != nil {
-		return proto.Proxy{}, err
-	}
-	d := proto.NewDecoder(b, proto.Encoding11)
-	p := d.Proxy()
-	return p, d.Err()
-}
-
-// linkProxy returns the encoded proxy through which other clusters send events to a topic. It names the topic's link
-// object on each gateway node.
-func (n *Node) linkProxy(t *topics.Topic) []byte {
-	v := n.cluster.View()
-	p := proto.NewProxy(proto.Identity{Name: t.Name + ".link", Category: v.Graph.Instance()})
-	for _, m := range federation.Gateways(v, func(m fsm.Member) bool { return len(ice.EventEndpoints(m)) > 0 }) {
-		for _, text := range ice.EventEndpoints(m) {
-			endpoints, err := proto.ParseEndpoints(text)
-			if err != nil {
-				continue // written by a newer release
-			}
-			for _, e := range endpoints {
-				if e.Type != proto.EndpointUDP {
-					p.Endpoints = append(p.Endpoints, e)
-				}
-			}
-		}
-	}
-	return proto.AppendProxy(nil, &p, proto.Encoding11)
 }
 
 // eventStream names the peer streams that carry events for native (connection-scoped) subscribers.

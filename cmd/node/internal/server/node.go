@@ -206,12 +206,6 @@ func (n *Node) serveProbes() error {
 	return nil
 }
 
-func (n *Node) makeFederation() error {
-	n.federation = federation.New(federation.Config{Group: n.cluster, LinkProxy: n.linkProxy})
-	n.federation.Register(n.cluster.HandleOpen)
-	return nil
-}
-
 func (n *Node) makeHTTP() error {
 	n.http = http.New(http.Config{
 		TLS:      n.httpTLS(),

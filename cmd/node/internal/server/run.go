@@ -27,6 +27,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	manager := startPart(failed, n.runManager)
 	prober := startPart(failed, n.prober.Run)
 	sources := startPart(failed, n.runSources)
+	federation := startPart(failed, n.federation.Run)
 	state := startPart(failed, n.awaitState)
 	var listeners sync.WaitGroup
 	n.serveListeners(&listeners, failed)
@@ -50,6 +51,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	listeners.Wait()
 	left = n.finishDelivery(limit)
 	left.Events += int(n.native.Stats().Dropped - before.Dropped)
+	federation.end()
 	sources.end()
 	prober.end()
 	manager.end()
@@ -140,6 +142,7 @@ func (n *Node) serveListeners(wg *sync.WaitGroup, failed chan<- error) {
 			return n.ice.ServePacketRole(p.PacketConn, p.role)
 		})
 	}
+	serve(n.serveLinks)
 	n.starting.Release()
 	for _, end := range n.httpResults {
 		serve(func() error { return <-end })

@@ -1,0 +1,117 @@
+package federation
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"floe/fsm"
+	"floe/topics"
+)
+
+const (
+	// recheckEvery is the interval at which a cluster is queried again if it does not accept links over TLS, or did not
+	// respond.
+	recheckEvery = 5 * time.Second
+	// checkTimeout limits how long an unresponsive cluster delays [Federation.Encryption].
+	checkTimeout = time.Second
+)
+
+// AcceptsLinks reports whether the cluster with that id has said that it accepts links at its peer ports. Once true, it
+// stays true, so a link cannot fall back to plaintext while this node runs.
+func (f *Federation) AcceptsLinks(clusterID string) bool { return f.remote(clusterID).certName != "" }
+
+// LinkAddresses returns a cluster's peer addresses: its gateways in random order, which spreads the load, and then the
+// other registered addresses.
+func (f *Federation) LinkAddresses(clusterID string) []string {
+	gateways := slices.Clone(f.remote(clusterID).addresses)
+	rand.Shuffle(len(gateways), func(i, j int) { gateways[i], gateways[j] = gateways[j], gateways[i] })
+	peer, _ := clusterByID(f.config.Group.View(), clusterID)
+	return merge(gateways, peer.Addresses)
+}
+
+// CheckCertificate returns ErrOtherCluster unless name, from a node's verified certificate, is that of the cluster.
+// Another trusted cluster may have taken over one of its addresses.
+func (f *Federation) CheckCertificate(clusterID, name string) error {
+	if want := f.remote(clusterID).certName; name != want {
+		return fmt.Errorf("%w: the certificate is of cluster %s, not %s", ErrOtherCluster, name, want)
+	}
+	return nil
+}
+
+// Encryption reports, by cluster id, whether the events on links to that cluster are encrypted. It queries the clusters
+// that have not responded yet. If this node uses TLS, such a cluster is omitted for as long as it does not respond.
+func (f *Federation) Encryption(ctx context.Context) map[string]bool {
+	v := f.config.Group.View()
+	if len(v.Clusters) == 0 {
+		return nil
+	}
+	targets := linkTargets(v)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	var queries sync.WaitGroup
+	for id, topic := range targets {
+		if r := f.remote(id); !r.responded && time.Since(r.failed) >= recheckEvery {
+			queries.Go(func() { f.check(ctx, id, topic) })
+		}
+	}
+	queries.Wait()
+	encrypted := map[string]bool{}
+	for id := range targets {
+		if r := f.remote(id); r.responded || f.config.CertName == "" {
+			// Below version 5, some nodes of this cluster still send to the Ice endpoints.
+			encrypted[id] = r.secureProxy || r.certName != "" && v.Version >= fsm.Version5
+		}
+	}
+	return encrypted
+}
+
+// check updates what is known about a cluster.
+func (f *Federation) check(ctx context.Context, clusterID string, topic topics.ID) {
+	if _, err := f.LinkProxy(ctx, clusterID, topic); err != nil {
+		f.update(clusterID, func(r *remote) { r.failed = time.Now() })
+	}
+}
+
+// Run keeps querying the linked clusters that do not accept links over TLS, so that busy links switch to TLS soon after
+// such a cluster is upgraded. It returns when ctx is done, or at once if this node has no TLS.
+func (f *Federation) Run(ctx context.Context) error {
+	if f.config.CertName == "" {
+		return nil
+	}
+	ticker := time.NewTicker(recheckEvery)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+		v := f.config.Group.View()
+		older := func(p fsm.Peer) bool { r := f.remote(p.ID); return r.responded && r.certName == "" }
+		if !slices.ContainsFunc(v.Clusters, older) {
+			continue
+		}
+		for id, topic := range linkTargets(v) {
+			if older(fsm.Peer{ID: id}) {
+				f.check(ctx, id, topic)
+			}
+		}
+	}
+}
+
+// linkTargets returns one linked topic of each cluster that a link leads to, by cluster id.
+func linkTargets(v *fsm.View) map[string]topics.ID {
+	targets := map[string]topics.ID{}
+	for t := range v.Graph.All() {
+		for _, l := range t.Links {
+			if l.Remote != nil && l.Remote.Cluster != "" {
+				targets[l.Remote.Cluster] = l.Remote.Topic
+			}
+		}
+	}
+	return targets
+}

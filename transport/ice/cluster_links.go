@@ -1,0 +1,61 @@
+package ice
+
+import (
+	"context"
+	"net"
+	"strconv"
+
+	"floe/topics"
+	"floe/transport/ice/proto"
+	"floe/transport/ice/server"
+)
+
+// nodeAddr is the remote address of a connection whose node certificate was verified.
+type nodeAddr interface {
+	ClusterName() string
+	NodeID() string
+}
+
+// ServeClusterLinks receives the events of other floe clusters until Shutdown. l must have verified each sender's node
+// certificate: a connection's RemoteAddr has the methods ClusterName and NodeID. It closes l.
+func (f *Face) ServeClusterLinks(l net.Listener) error {
+	return f.servers[RoleAll].ServeVerified(l, "link", func(c net.Conn) (string, server.Objects) {
+		from, verified := c.RemoteAddr().(nodeAddr)
+		if !verified {
+			return "", clusterLinks{face: f}
+		}
+		return from.NodeID(), clusterLinks{f, from.ClusterName()}
+	})
+}
+
+// clusterLinks are the only objects that another cluster reaches over the peer port: one link object per topic. Its
+// identity is this cluster's id and the topic's id, so an event never reaches another topic of the same name.
+type clusterLinks struct {
+	face *Face
+	// sender is the cluster name in the sender's verified certificate. If it is empty, no object exists.
+	sender string
+}
+
+// Locate implements [server.Objects].
+func (o clusterLinks) Locate(id proto.Identity) server.Servant {
+	v := o.face.group.View()
+	n, err := strconv.ParseUint(id.Name, 10, 64)
+	if err != nil || id.Category != v.ClusterID || o.sender == "" {
+		return nil
+	}
+	known := v.Graph.ByID(topics.ID(n))
+	if known == nil {
+		return nil
+	}
+	t := o.face.hub.Topic(known.Name)
+	if t == nil || t.ID() != known.ID {
+		return nil
+	}
+	return linkServant{linkType.Bind(&linkObject{face: o.face, topic: t})}
+}
+
+// Refresh implements [server.Objects].
+func (o clusterLinks) Refresh(ctx context.Context, _ proto.Identity) bool {
+	o.face.fresh(ctx)
+	return true
+}
