@@ -30,6 +30,9 @@ type Status struct {
 	Members      []Member `json:"members"`
 	// Problems lists current problems in human-readable form.
 	Problems []string `json:"problems"`
+	// Warnings lists the settings that leave the cluster less protected than it appears: listeners that bypass
+	// authentication, and unencrypted links. Unlike problems, they may be intended and permanent.
+	Warnings []string `json:"warnings"`
 	// Nodes holds each node's own report, sorted by id.
 	Nodes []NodeReport `json:"nodes"`
 	// Role is the role of the responding node.

@@ -64,7 +64,22 @@ func configOf(flags *pflag.FlagSet) server.Config {
 			panic(fmt.Sprintf("--%s: no conversion to %T", s.name, to))
 		}
 	}
+	for name, at := range usualPorts {
+		if slices.Contains(c.Listeners, name) && !flags.Changed(name) {
+			c.Listen[name] = at
+		}
+	}
 	return c
+}
+
+// usualPorts has the addresses of listeners that are off by default, for when --listeners names them.
+var usualPorts = map[string]string{"nats": ":4222", "nbi": ":3800"}
+
+// newListenerNames accepts a comma-separated list of listener names.
+func newListenerNames() *value {
+	return &value{kind: "names", check: func(s string) (string, error) {
+		return checkList(s, newChoice("", server.ListenerNames...).Set)
+	}}
 }
 
 func nodeSettings(c *server.Config) []setting {
@@ -73,6 +88,9 @@ func nodeSettings(c *server.Config) []setting {
 		{name: "bind", to: &c.Bind, value: newText("127.0.0.1"), help: "default `IP` of all listeners"},
 		{name: "advertise", to: &c.Advertise, value: newText(""),
 			help: "`HOST` (IP or DNS name) to advertise to nodes and clients, if not the bind address"},
+		{name: "listeners", to: &c.Listeners, value: newListenerNames(),
+			help: "`NAME[,...]` of the only listeners to open, such as peer,http,nats; " +
+				"nats and nbi then default to their usual ports"},
 		{name: "http", value: newListener("7480"), help: "listener for the API, /metrics, /healthz and /readyz"},
 		{name: "metrics", value: newListener("off"), help: "plaintext listener for /metrics, /healthz and /readyz only"},
 		{name: "max-connections", to: &c.MaxConnections, value: newNumber(4096, 1, 10_000_000),

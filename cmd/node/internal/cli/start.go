@@ -17,10 +17,11 @@ Later starts resume from the data directory.
 A listener is HOST:PORT, :PORT (on the --bind address) or off. Listening beyond
 loopback requires --allow-from for plaintext Ice, RMR, --nbi and --metrics, and
 either TLS (--tls-cert, --tls-key, --tls-ca; see floe cert) or --insecure for the
-peer and HTTP ports.
+peer and HTTP ports. --listeners peer,http opens only the named listeners.
 
 The node first prints its listeners and data directory: in colour on a terminal
-unless NO_COLOR is set, or as one line of JSON with --log-format json.
+unless NO_COLOR is set, or as one line of JSON with --log-format json. With TLS
+or tokens, it warns about each listener that other hosts can use without them.
 
 floe --Ice.Config=FILE, with no command, runs in place of icebox: it is short for
 floe start --icebox --ice-config FILE. floe config check FILE shows what floe does
@@ -88,6 +89,8 @@ type started struct {
 	Listeners map[string]string `json:"listeners"`
 	// Plain maps each plaintext listener to the remote address ranges that may use it.
 	Plain map[string][]string `json:"plain"`
+	// Warnings describes the listeners that bypass authentication.
+	Warnings []string `json:"warnings,omitempty"`
 	// Status is the floe status command line for this node. It is empty if the HTTP listener is off.
 	Status string `json:"status,omitempty"`
 	// Page is the URL of the web page. It is empty if the HTTP listener is off.
@@ -97,7 +100,7 @@ type started struct {
 
 func startedOf(c server.Config, n server.Info) started {
 	st := started{Version: c.Version, Node: n.ID, Data: c.DataDir, Listeners: n.Listeners, Plain: n.Plain,
-		Stop: "Ctrl-C or SIGTERM"}
+		Warnings: n.Warnings, Stop: "Ctrl-C or SIGTERM"}
 	if n.HTTP != "" {
 		st.Status, st.Page = "floe status --addr "+n.HTTP, "http://"+n.HTTP+"/"
 		if n.HTTPS {
@@ -132,6 +135,9 @@ func (s *session) printStarted(st started) error {
 		if at := st.Listeners[name]; at != "" {
 			s.linef("listening for %-10s %s%s", name, blue(at), plainText(st.Plain, name))
 		}
+	}
+	for _, w := range st.Warnings {
+		s.linef("%s %s", s.paint("33")("warning:"), w)
 	}
 	if st.Status != "" {
 		s.linef("%s shows its state", green(st.Status))

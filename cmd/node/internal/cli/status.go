@@ -138,6 +138,10 @@ func (s *session) printStatus(st api.Status, all bool) {
 		s.linef("other non-voters: %s; see floe status --all", rest)
 	}
 	s.printBacklogs(st)
+	if len(st.Warnings) > 0 {
+		s.linef("\nwarnings:")
+		s.printEach("  %s", st.Warnings)
+	}
 	if len(st.Problems) == 0 {
 		return
 	}

@@ -35,6 +35,8 @@ type Config struct {
 	Listen map[string]string
 	// MaxConnections and MaxPerAddress limit each listener except those for peers and NATS. 0 selects the default.
 	MaxConnections, MaxPerAddress int
+	// Listeners, unless empty, names the only listeners to open.
+	Listeners []string
 
 	ClusterConfig
 	DeliveryConfig
@@ -77,6 +79,9 @@ func readOptions(c Config) (*options, error) {
 		if o.at[name], err = listenAt(o.Listen[name], bind); err != nil {
 			return nil, usagef("--%s: %v", name, err)
 		}
+	}
+	if err := o.selectListeners(); err != nil {
+		return nil, err
 	}
 	if o.access, err = ice.ParseAccess(o.IceAllow); err != nil {
 		return nil, usagef("--ice-allow: %v", err)

@@ -17,7 +17,7 @@ import (
 )
 
 // EncryptLinksHint says how to encrypt the links to another cluster.
-const EncryptLinksHint = "to encrypt it, run a release after v0.3.0 with TLS and --clusters-ca on all nodes of both clusters"
+const EncryptLinksHint = "encryption needs TLS, --clusters-ca and a release after v0.3.0 on all nodes of both clusters"
 
 func (n *Node) makeFederation() error {
 	config := federation.Config{Group: n.cluster, LinkProxy: n.linkProxy, Secure: n.secureProxy}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
 	rmrproto "floe/transport/rmr/proto"
 )
@@ -38,6 +39,31 @@ func listenAt(text string, bind netip.Addr) ([]string, error) {
 	return out, nil
 }
 
+// selectListeners turns off the listeners that --listeners omits, even if a flag or an Ice property gives them an
+// address.
+func (o *options) selectListeners() error {
+	if len(o.Listeners) == 0 {
+		return nil
+	}
+	omitted := func(name string) bool { return !slices.Contains(o.Listeners, name) }
+	if omitted("peer") {
+		return usagef("--listeners must include peer: every node needs it, even a single one")
+	}
+	for _, a := range []*iceconfig.Adapter{&o.IceService.Manager, &o.IceService.Publish} {
+		a.Endpoints = slices.DeleteFunc(slices.Clone(a.Endpoints), func(e iceconfig.Endpoint) bool {
+			return omitted(IceListener(e.Type))
+		})
+	}
+	for _, name := range ListenerNames {
+		if omitted(name) {
+			o.at[name] = nil
+		} else if len(o.addresses(name)) == 0 {
+			return usagef("--listeners includes %s, which has no address: give --%s :PORT", name, name)
+		}
+	}
+	return nil
+}
+
 // checkReach rejects listeners that other machines can reach without TLS, --insecure or --allow-from.
 func (o *options) checkReach() error {
 	var errs []error
@@ -47,20 +73,38 @@ func (o *options) checkReach() error {
 			errs = append(errs, usagef("--%s %s can be reached from other machines: give --tls-cert, --tls-key and --tls-ca (floe cert makes them), or --insecure=%s to allow plaintext", name, at, name))
 		}
 	}
-	for _, name := range []string{"ice", "ice-ws", "nats", "rmr", "rmr-topics", "rtg", "nbi", "metrics"} {
-		if at := firstExternal(o.addresses(name)); at != "" && len(o.AllowFrom) == 0 && !o.encryptedNATS(name) {
-			errs = append(errs, usagef("--%s %s can be reached from other machines: list the allowed clients with --allow-from CIDR[,...]", name, at))
-			break
+	return errors.Join(append(errs, o.checkAllowFrom())...)
+}
+
+// checkAllowFrom requires --allow-from if other machines can reach a listener that it covers. The error also shows how
+// to turn all such listeners off.
+func (o *options) checkAllowFrom() error {
+	var exposed, rest []string
+	for _, name := range ListenerNames {
+		covered := name != "peer" && name != "http" && !usesIceTLS(name) && !o.encryptedNATS(name)
+		if covered && firstExternal(o.addresses(name)) != "" {
+			exposed = append(exposed, name)
+		} else if len(o.addresses(name)) > 0 {
+			rest = append(rest, name)
 		}
 	}
-	return errors.Join(errs...)
+	if len(exposed) == 0 || len(o.AllowFrom) > 0 {
+		return nil
+	}
+	first, rules := exposed[0], ""
+	if strings.HasPrefix(first, "ice") {
+		rules = " and limit what they may do with --ice-allow"
+	}
+	return usagef("--%s %s can be reached from other machines: list the allowed clients with --allow-from CIDR[,...]%s, "+
+		"or close unused listeners with --%s off, or all at once with --listeners %s",
+		first, firstExternal(o.addresses(first)), rules, first, strings.Join(rest, ","))
 }
 
 // plainRanges maps each plaintext listener to the remote networks that may use it.
 func (o *options) plainRanges() map[string][]string {
 	plain := map[string][]string{}
 	for _, name := range ListenerNames {
-		if len(o.addresses(name)) == 0 || name == "ice-ssl" || name == "ice-wss" ||
+		if len(o.addresses(name)) == 0 || usesIceTLS(name) ||
 			name == "peer" && o.protected(name) || name == "http" && o.encrypted(name) || o.encryptedNATS(name) {
 			continue
 		}

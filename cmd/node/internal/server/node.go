@@ -114,12 +114,15 @@ type Info struct {
 	// HTTP is the published address of the API, "" if it is off.
 	HTTP  string
 	HTTPS bool
+	// Warnings describes the listeners that bypass authentication.
+	Warnings []string
 }
 
 // Info describes the node's listeners.
 func (n *Node) Info() Info {
 	address := firstOrNone(n.sockets.published["http"])
-	return Info{n.cluster.ID(), n.listening, n.options.plainRanges(), address, n.options.encrypted("http")}
+	o := n.options
+	return Info{n.cluster.ID(), n.listening, o.plainRanges(), address, o.encrypted("http"), o.listenerWarnings(n.cluster.View())}
 }
 
 // Reconfigure applies the log level, the queue limits and the snapshot threshold

@@ -49,6 +49,7 @@ func (n *Node) report() api.NodeReport {
 		ID: n.cluster.ID(), Answers: true, AppliedIndex: n.cluster.View().Index, ContactAge: -1,
 		Connections: map[string]int{}, UptimeSeconds: time.Since(n.started).Seconds(),
 		Problems: append(append(n.cluster.Problems(), n.hub.Problems()...), n.problems()...),
+		Warnings: n.options.listenerWarnings(n.cluster.View()),
 	}
 	if age, ever := n.cluster.LastContact(); ever {
 		r.ContactAge = age.Seconds()
@@ -151,7 +152,7 @@ func (n *Node) others() []string {
 	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id == n.cluster.ID() })
 }
 
-// addReports adds each node's report to out, and the other nodes' problems to out.Problems.
+// addReports adds each node's report to out, the other nodes' problems to out.Problems, and all warnings.
 func (f nodesAPI) addReports(out *api.Status, members []cluster.MemberInfo, by map[string]api.NodeReport,
 	failed map[string]error) {
 	by[out.Node] = f.report()
@@ -182,6 +183,7 @@ func (f nodesAPI) addReports(out *api.Status, members []cluster.MemberInfo, by m
 			out.Problems = append(out.Problems, problem)
 		}
 	}
+	out.Warnings = append(mergeWarnings(out.Nodes), f.linkWarnings()...)
 }
 
 // reportFailure explains why a reachable node sent no report.

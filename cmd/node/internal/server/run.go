@@ -28,6 +28,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	prober := startPart(failed, n.prober.Run)
 	sources := startPart(failed, n.runSources)
 	federation := startPart(failed, n.federation.Run)
+	warnings := startPart(failed, n.logWarnings)
 	state := startPart(failed, n.awaitState)
 	var listeners sync.WaitGroup
 	n.serveListeners(&listeners, failed)
@@ -51,6 +52,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	listeners.Wait()
 	left = n.finishDelivery(limit)
 	left.Events += int(n.native.Stats().Dropped - before.Dropped)
+	warnings.end()
 	federation.end()
 	sources.end()
 	prober.end()

@@ -1,0 +1,224 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/fsm"
+	"floe/transport/http"
+	"floe/transport/http/api"
+	iceconfig "floe/transport/ice/config"
+)
+
+// listenerWarnings describes each listener through which another host can change something without credentials, and how
+// to close it. It returns nothing while authentication is off, because the operator then expects no protection.
+//
+// The texts contain no address of this node, so that the status can merge the warnings of nodes with equal settings.
+func (o *options) listenerWarnings(v *fsm.View) []string {
+	if o.TLS.Cert == "" && !v.HasRights() {
+		return nil
+	}
+	var warnings []string
+	for _, name := range ListenerNames {
+		from := o.remoteClients(name)
+		if firstExternal(o.addresses(name)) == "" || len(from) == 0 {
+			continue
+		}
+		if what, remedy := o.anonymousAccess(v, name, from); what != "" {
+			warnings = append(warnings, fmt.Sprintf("--%s accepts anonymous %s from %s; %s", name, what, from, remedy))
+		}
+	}
+	return append(warnings, o.adminWarnings()...)
+}
+
+// anonymousAccess returns what clients without credentials can do through a listener, or "" if they can change nothing,
+// and the flags that stop them.
+func (o *options) anonymousAccess(v *fsm.View, name string, from remoteRanges) (what, remedy string) {
+	off := "close it with --" + name + " off"
+	needsCredentials := o.encrypted(name) || v.HasRights()
+	switch name {
+	case "peer":
+		if !o.protected(name) {
+			return "control of the cluster", "protect it with --tls-cert, --tls-key and --tls-ca, without --insecure=peer"
+		}
+	case "http", "nats":
+		if !needsCredentials {
+			return map[string]string{"http": "changes", "nats": "events"}[name],
+				"remove --insecure=" + name + ", or run floe token add root --role cluster"
+		}
+	case "ice", "ice-ws", "ice-ssl", "ice-wss":
+		if usesIceTLS(name) && requiresCertificate(o.IceService.Communicator) {
+			return "", ""
+		}
+		return o.anonymousIce(from, off)
+	case "rmr", "rmr-topics":
+		if o.messages.AllowsAny(from.reaches) {
+			return map[string]string{"rmr": "messages", "rmr-topics": "events"}[name],
+				off + ", or restrict it with --rmr-allow '*=none'"
+		}
+	case "rtg":
+		return "registrations of RMR applications", off
+	case "nbi":
+		return "route changes", off
+	}
+	return "", ""
+}
+
+// anonymousIce is anonymousAccess for the Ice listeners.
+func (o *options) anonymousIce(from remoteRanges, off string) (what, remedy string) {
+	nouns := map[string]string{"change": "changes", "subscribe": "subscriptions", "publish": "events"}
+	var open []string
+	for _, category := range o.access.Anonymous(from.reaches) {
+		open = append(open, nouns[category])
+	}
+	what = strings.Join(open, ", ")
+	if i := strings.LastIndex(what, ", "); i >= 0 {
+		what = what[:i] + " and" + what[i+1:]
+	}
+	who := "none"
+	if files := o.iceTLSFiles(); files.Cert != "" && files.CA != "" {
+		who = "cert"
+	}
+	return what, fmt.Sprintf("%s, or restrict it with --ice-allow 'change,subscribe,publish=%s'", off, who)
+}
+
+// adminWarnings describes the endpoints of the Ice admin objects, through which a client can stop the process.
+func (o *options) adminWarnings() (warnings []string) {
+	if o.IceAdmin == nil {
+		return nil
+	}
+	for _, adapter := range []iceconfig.Adapter{o.IceAdmin.Object, o.IceAdmin.Manager} {
+		for _, e := range adapter.Endpoints {
+			from := o.remoteClients(IceListener(e.Type))
+			if firstExternal([]string{o.addressOf(e)}) == "" || len(from) == 0 ||
+				e.Secure() && requiresCertificate(o.IceAdmin.Communicator) {
+				continue
+			}
+			warnings = append(warnings, fmt.Sprintf(
+				"%s.Endpoints accepts anonymous shutdown requests from %s; close it with -h 127.0.0.1", adapter.Name, from))
+			break
+		}
+	}
+	return warnings
+}
+
+func usesIceTLS(listener string) bool { return listener == "ice-ssl" || listener == "ice-wss" }
+
+func requiresCertificate(c iceconfig.Communicator) bool { return c.SSL != nil && c.SSL.VerifyPeer == 2 }
+
+// remoteRanges are address ranges that include other hosts.
+type remoteRanges []netip.Prefix
+
+var everyHost = remoteRanges{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+
+// remoteClients returns the ranges from which other hosts may connect to a listener.
+func (o *options) remoteClients(name string) remoteRanges {
+	if name == "peer" || name == "http" || usesIceTLS(name) { // --allow-from does not cover these
+		return everyHost
+	}
+	return slices.DeleteFunc(slices.Clone(o.AllowFrom), onlyLoopback)
+}
+
+func onlyLoopback(p netip.Prefix) bool { return p.Addr().IsLoopback() && p.Bits() >= 8 }
+
+// reaches reports whether p includes another host that is in r.
+func (r remoteRanges) reaches(p netip.Prefix) bool {
+	return !onlyLoopback(p) && slices.ContainsFunc(r, p.Overlaps)
+}
+
+func (r remoteRanges) String() string {
+	var texts []string
+	for _, p := range r {
+		if p.Bits() == 0 {
+			return "any host"
+		}
+		texts = append(texts, p.String())
+	}
+	return strings.Join(texts, ", ")
+}
+
+// maxNamed limits the links or nodes that one warning names.
+const maxNamed = 5
+
+// linkWarnings describes the links that carry events to other clusters in plaintext.
+func (n *Node) linkWarnings() []string {
+	encrypted := n.federation.Encryption(context.Background()) // it has its own time limit
+	if !slices.Contains(slices.Collect(maps.Values(encrypted)), false) {
+		return nil
+	}
+	v := n.cluster.View()
+	var links []string
+	for t := range v.Graph.All() {
+		for _, l := range t.Links {
+			if l.Remote == nil {
+				continue
+			}
+			if yes, known := encrypted[l.Remote.Cluster]; known && !yes {
+				to, _ := http.LinkName(v, l)
+				links = append(links, fmt.Sprintf("%q to %q", t.Name, to))
+			}
+		}
+	}
+	if len(links) == 0 { // they were removed meanwhile
+		return nil
+	}
+	return []string{fmt.Sprintf("unencrypted %s; %s", nameSome("link", links), EncryptLinksHint)}
+}
+
+// nameSome returns a noun, in the plural if necessary, followed by the first few names.
+func nameSome(noun string, names []string) string {
+	if len(names) > 1 {
+		noun += "s"
+	}
+	text := noun + " " + strings.Join(names[:min(len(names), maxNamed)], ", ")
+	if more := len(names) - maxNamed; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
+
+// logWarnings logs each listener warning when it first applies. Authentication may be turned on at any time, and a new
+// node learns of it only after it has joined.
+func (n *Node) logWarnings(ctx context.Context) error {
+	var logged []string
+	for {
+		changed := n.cluster.Changed()
+		warnings := n.options.listenerWarnings(n.cluster.View())
+		for _, w := range warnings {
+			if !slices.Contains(logged, w) {
+				n.log.Warn("a listener bypasses authentication", "what", w)
+			}
+		}
+		logged = warnings
+		if !wake.On(ctx, changed) || !wake.After(ctx, time.Second) { // the delay limits the cost of frequent changes
+			return nil
+		}
+	}
+}
+
+// mergeWarnings lists each distinct warning of the nodes once. It names the nodes unless all that responded have it.
+func mergeWarnings(nodes []api.NodeReport) []string {
+	responded, by := 0, map[string][]string{}
+	for _, r := range nodes {
+		if r.Answers {
+			responded++
+		}
+		for _, w := range r.Warnings {
+			by[w] = append(by[w], r.ID)
+		}
+	}
+	warnings := []string{}
+	for _, w := range slices.Sorted(maps.Keys(by)) {
+		if ids := by[w]; len(ids) < responded {
+			w = nameSome("node", ids) + ": " + w
+		}
+		warnings = append(warnings, w)
+	}
+	return warnings
+}
