@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,9 +22,10 @@ import (
 type wiretap struct {
 	ip string
 
-	mu    sync.Mutex
-	seen  []byte // everything that was sent to the node
-	conns []net.Conn
+	mu   sync.Mutex
+	seen []byte // everything that was sent to the node
+	// cutAfter, unless 0, is the number of bytes after which a connection is cut in place of the node's next reply.
+	cutAfter, cuts atomic.Int64
 }
 
 // newWiretap makes n advertise the proxy's address. Call it before n starts.
@@ -58,24 +59,39 @@ func (w *wiretap) relay(from net.Conn, address string) {
 	if err != nil {
 		return
 	}
-	w.mu.Lock()
-	w.conns = append(w.conns, from)
-	w.mu.Unlock()
+	c := &tapped{tap: w, from: from}
 	var copying sync.WaitGroup
 	copying.Go(func() {
 		defer to.Close()
-		_, _ = io.Copy(to, io.TeeReader(from, w)) // connections are cut on purpose
+		_, _ = io.Copy(to, c) // connections are cut on purpose
 	})
-	_, _ = io.Copy(from, to)
+	_, _ = io.Copy(c, to)
 	from.Close()
 	copying.Wait()
 }
 
-func (w *wiretap) Write(b []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.seen = append(w.seen, b...)
-	return len(b), nil
+// tapped is the sender's side of a relayed connection.
+type tapped struct {
+	tap  *wiretap
+	from net.Conn
+	sent atomic.Int64
+}
+
+func (c *tapped) Read(b []byte) (int, error) {
+	n, err := c.from.Read(b)
+	c.sent.Add(int64(n))
+	c.tap.mu.Lock()
+	defer c.tap.mu.Unlock()
+	c.tap.seen = append(c.tap.seen, b[:n]...)
+	return n, err
+}
+
+func (c *tapped) Write(b []byte) (int, error) {
+	if limit := c.tap.cutAfter.Load(); limit > 0 && c.sent.Load() > limit {
+		c.tap.cuts.Add(1)
+		return 0, net.ErrClosed
+	}
+	return c.from.Write(b)
 }
 
 // take returns what was recorded since the last call.
@@ -85,15 +101,6 @@ func (w *wiretap) take() []byte {
 	seen := w.seen
 	w.seen = nil
 	return seen
-}
-
-func (w *wiretap) cut() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, c := range w.conns {
-		c.Close()
-	}
-	w.conns = nil
 }
 
 // federated is two single-node clusters, with a link from east's topic A to west's topic N through a wiretap.
@@ -239,7 +246,7 @@ func TestPlaintextLinkWarnsAndNeedsAnIceListener(t *testing.T) {
 	})
 }
 
-func TestEncryptedLinkDeliversOnceWhileConnectionsAreCut(t *testing.T) {
+func TestEncryptedLinkDeliversOnceWhenRepliesAreLost(t *testing.T) {
 	t.Parallel()
 	f := newFederated(t)
 	east, west := trustEachOther(t)
@@ -247,23 +254,20 @@ func TestEncryptedLinkDeliversOnceWhileConnectionsAreCut(t *testing.T) {
 	restartWith(f.west, west...)
 	wantExit(t, f.link(), 0)
 	s := f.subscribe()
-	const events = 5000 // several forward requests
+	f.tap.cutAfter.Store(300_000) // more than two forward requests, so that each connection makes progress
 	var lines []string
-	for i := range events {
+	for i := range 5000 {
 		lines = append(lines, fmt.Sprintf("%0200d", i))
 	}
-	f.west.Signal(syscall.SIGSTOP) // builds a backlog, so that a request is in flight at each cut
-	o := floetest.FloeInput(t, strings.Join(lines, "\n")+"\n", "pub", "A", "--lines", "--addr", f.east.HTTP())
-	f.west.Signal(syscall.SIGCONT)
-	wantExit(t, o, 0)
-	for i, line := range lines {
+	wantExit(t, floetest.FloeInput(t, strings.Join(lines, "\n")+"\n", "pub", "A", "--lines", "--addr", f.east.HTTP()), 0)
+	for _, line := range lines {
 		f.expect(s, line)
-		if i%1000 == 0 {
-			f.tap.cut()
-		}
 	}
 	f.east.Must("pub", "A", "last")
 	f.expect(s, "last")
+	if cuts := f.tap.cuts.Load(); cuts < 2 {
+		t.Errorf("lost replies = %d, want at least 2", cuts)
+	}
 }
 
 func TestLinkToOlderReleaseIsEncryptedAfterItsUpgrade(t *testing.T) {
