@@ -263,7 +263,8 @@ func verify(roots *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUs
 	return err
 }
 
-func verifiedChains(roots *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+func verifiedChains(roots *x509.CertPool, chain []*x509.Certificate,
+	usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	if len(chain) == 0 {
 		return nil, errors.New("no certificate was sent")
 	}

@@ -30,7 +30,7 @@ func TestOpenListenerIsReportedOnceTokensExist(t *testing.T) {
 		st, _ = admin.Status(t.Context()) // the caller polls
 		return st
 	}
-	within(t, "warning of the other node", func() bool {
+	waitUntil(t, "warning of the other node", func() bool {
 		st := status()
 		return len(st.Problems) == 0 && len(st.Warnings) == 1 && st.Warnings[0] == "node n2: "+warning
 	})
@@ -41,7 +41,7 @@ func TestOpenListenerIsReportedOnceTokensExist(t *testing.T) {
 
 	second.Stop()
 	second.Start("--ice-allow", "change,subscribe,publish=none")
-	within(t, "status without warnings", func() bool {
+	waitUntil(t, "status without warnings", func() bool {
 		st := status()
 		return len(st.Nodes) == 2 && st.Nodes[1].Answers && len(st.Warnings) == 0
 	})

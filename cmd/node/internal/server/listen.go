@@ -95,8 +95,8 @@ func (o *options) checkAllowFrom() error {
 	if strings.HasPrefix(first, "ice") {
 		rules = " and limit what they may do with --ice-allow"
 	}
-	return usagef("--%s %s can be reached from other machines: list the allowed clients with --allow-from CIDR[,...]%s, "+
-		"or close unused listeners with --%s off, or all at once with --listeners %s",
+	return usagef("--%s %s can be reached from other machines: list the allowed clients with "+
+		"--allow-from CIDR[,...]%s, or close unused listeners with --%s off, or all at once with --listeners %s",
 		first, firstExternal(o.addresses(first)), rules, first, strings.Join(rest, ","))
 }
 

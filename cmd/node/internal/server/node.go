@@ -122,7 +122,8 @@ type Info struct {
 func (n *Node) Info() Info {
 	address := firstOrNone(n.sockets.published["http"])
 	o := n.options
-	return Info{n.cluster.ID(), n.listening, o.plainRanges(), address, o.encrypted("http"), o.listenerWarnings(n.cluster.View())}
+	warnings := o.listenerWarnings(n.cluster.View())
+	return Info{n.cluster.ID(), n.listening, o.plainRanges(), address, o.encrypted("http"), warnings}
 }
 
 // Reconfigure applies the log level, the queue limits and the snapshot threshold

@@ -45,7 +45,8 @@ func (o *options) anonymousAccess(v *fsm.View, name string, from remoteRanges) (
 	switch name {
 	case "peer":
 		if !o.protected(name) {
-			return "control of the cluster", "protect it with --tls-cert, --tls-key and --tls-ca, without --insecure=peer"
+			return "control of the cluster",
+				"protect it with --tls-cert, --tls-key and --tls-ca, without --insecure=peer"
 		}
 	case "http", "nats":
 		if !needsCredentials {
@@ -101,7 +102,8 @@ func (o *options) adminWarnings() (warnings []string) {
 				continue
 			}
 			warnings = append(warnings, fmt.Sprintf(
-				"%s.Endpoints accepts anonymous shutdown requests from %s; close it with -h 127.0.0.1", adapter.Name, from))
+				"%s.Endpoints accepts anonymous shutdown requests from %s; close it with -h 127.0.0.1",
+				adapter.Name, from))
 			break
 		}
 	}
