@@ -210,8 +210,12 @@ func (r *Receiver) Done(n int) {
 func (r *Receiver) Lose(n int, reason Reason) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state != closed {
-		r.queue.Lose(n, reason)
+	if r.state == closed {
+		return
+	}
+	r.queue.Lose(n, reason)
+	if reason == TooLarge {
+		r.hub.budget.health.warn("dropping an event that is too large for a receiver", "topic", r.name, "receiver", r.label())
 	}
 }
 

@@ -40,6 +40,9 @@ type Resumable interface {
 // batcher is a [Sender] that holds events back on purpose. Its receiver is not behind until that time has passed.
 type batcher interface{ FlushDelay() time.Duration }
 
+// sizeLimited is a [Sender] that cannot send events whose tail is longer than MaxTail.
+type sizeLimited interface{ MaxTail() int }
+
 // crashNoter is a [Resumable] sender with state that is also useful after a crash. CrashNote may be called at any time,
 // and returns a note for Resume, or nil.
 type crashNoter interface{ CrashNote() []byte }

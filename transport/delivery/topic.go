@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -59,6 +60,29 @@ func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) {
 	}
 	record.end()
 	t.hub.budget.Pace(ev, b)
+}
+
+// MaxTail returns the length of the longest tail that all receivers of an event with the given cost can take. A
+// publisher that can report errors should refuse a longer event, which those receivers would drop.
+func (t *Topic) MaxTail(cost int32) int {
+	f := t.current()
+	limit := maxTailOf(f.own)
+	for i := range f.hops {
+		if topics.Passes(f.hops[i].cost, cost) {
+			limit = min(limit, maxTailOf(f.hops[i].receivers))
+		}
+	}
+	return limit
+}
+
+func maxTailOf(receivers []*Receiver) int {
+	limit := math.MaxInt
+	for _, r := range receivers {
+		if s, ok := r.sender.(sizeLimited); ok {
+			limit = min(limit, s.MaxTail())
+		}
+	}
+	return limit
 }
 
 // Deliver delivers an event that arrived over a link to the topic's subscribers. The event crosses no further link.

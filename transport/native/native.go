@@ -232,6 +232,11 @@ func (n *Native) Publish(ctx context.Context, topic string, m Message) error {
 	if t == nil {
 		return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: topic}
 	}
+	if len(tail) > n.config.MessageSizeMax/2 { // smaller events fit every receiver's limit
+		if limit := t.MaxTail(ev.Cost); len(tail) > limit {
+			return &TooLarge{Size: len(tail), Limit: limit}
+		}
+	}
 	t.Publish(ev, nil)
 	return nil
 }

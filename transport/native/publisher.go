@@ -51,6 +51,25 @@ func (p *publisher) Publish(name []byte, m *Msg) bool {
 	return !request || p.router.reached
 }
 
+// Fits reports whether the Ice subscribers and links that a message would reach can take an event of its size.
+func (p *publisher) Fits(name []byte, m *Msg) bool {
+	n := p.router.native
+	if len(m.Data) <= n.config.MessageSizeMax/8 { // converting the headers at most triples their size
+		return true
+	}
+	topic, ok := subject.TopicName(name)
+	if !ok {
+		return true
+	}
+	t, asEvents := n.lookUp(topic)
+	if !asEvents {
+		return true
+	}
+	ev := new(converter).event(m)
+	defer ev.Release()
+	return len(ev.Tail) <= t.MaxTail(ev.Cost)
+}
+
 func (p *publisher) lookUp(name []byte) {
 	p.Commit()
 	p.subject, p.topic, p.asEvents = append(p.subject, name...), nil, false

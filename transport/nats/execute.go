@@ -37,6 +37,9 @@ func (c *conn) execute(op *operation) error {
 		if op.verb == verbHPub && !c.options.Headers {
 			return errHeaders
 		}
+		if c.mayPublish.Load() && !c.client.Fits(op.subject, &op.msg) {
+			return errPayload
+		}
 		c.publish(op)
 	case verbSub:
 		c.subscribe(op)

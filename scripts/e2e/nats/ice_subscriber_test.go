@@ -1,8 +1,11 @@
 package nats
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/nats-io/nats.go"
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
@@ -33,4 +36,42 @@ func TestOnlyIcePublishersCanCauseASubscribersRemoval(t *testing.T) {
 
 	peers.Publish(t, harness.Service(n), peers.CPP, "A", "--op", "say", "--text", "hello", "--count", "1")
 	harness.WaitSubscriberCount(t, []*floetest.Node{n}, 0)
+}
+
+func TestMessageNearTheSizeLimitArrivesOrIsRefused(t *testing.T) {
+	t.Parallel()
+	west, east := floetest.StartNode(t, "n1", withNATS), floetest.StartNode(t, "n1", withNATS)
+	west.Must("create", "ice", "linked", "plain")
+	east.Must("create", "N")
+	west.Must("clusters", "add", "east", east.Peer())
+	west.Must("link", "linked", "east/N")
+	ice := peers.Subscribe(t, harness.Service(west), peers.CPP, "ice", "--mode", "twoway", "--print", "summary")
+	harness.WaitSubscriberCount(t, []*floetest.Node{west}, 1)
+	remote, local := connectNATS(t, east).sub("N"), connectNATS(t, west).sub("plain")
+
+	accepted := 0
+	for _, subject := range []string{"ice", "linked", "plain"} {
+		for _, below := range []int{200, 140, 100, 60, 20, 0} {
+			client, text := connectNATS(t, west, nats.NoReconnect()), strings.Repeat("x", 1<<20-below)
+			client.pub(subject, text)
+			if err := client.Flush(); err != nil {
+				if subject == "plain" || below == 200 || !strings.Contains(fmt.Sprint(client.LastError()), "Maximum Payload") {
+					t.Errorf("%d bytes below the limit to %s: %v, %v", below, subject, err, client.LastError())
+				}
+				continue
+			}
+			switch subject {
+			case "linked":
+				remote.expect(text)
+			case "plain":
+				local.expect(text)
+				continue
+			}
+			accepted++
+		}
+	}
+	harness.WaitMetricEqual(t, west, float64(accepted), "floe_events_delivered_total", `face="ice"`)
+	if ice.Ended() {
+		t.Errorf("the Ice subscriber ended: %s", ice.Stderr())
+	}
 }

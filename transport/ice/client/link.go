@@ -218,11 +218,24 @@ func (s *link) fill(b *batch) (more bool) {
 	return false
 }
 
+// forwardOverhead is the size of a forward request without its target, context and events.
+const forwardOverhead = proto.HeaderSize + 4 + len("forward") + 14
+
+// MaxTail returns the longest event tail that fits in a message on the link. It has to estimate the target, which is
+// known only once the link is connected.
+func (s *link) MaxTail() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	const slack = 32 // for the rest of the target, a growing sequence number, and the event's size prefix
+	target := max(len(s.target), len(s.remote.Identity.Category)+len(s.remote.Identity.Name))
+	return s.client.maxTail(forwardOverhead + target + len(s.context()) + slack)
+}
+
 // takeNext moves the next events from the queue to inFlight, and reports whether there were any.
 func (s *link) takeNext(limit int) bool {
 	clear(s.inFlight)
 	s.inFlight = s.receiver.Take(s.inFlight[:0], forwardEvents, min(forwardBytes, limit/2))
-	overhead := proto.HeaderSize + 4 + len(s.target) + len(s.context()) + 64
+	overhead := forwardOverhead + len(s.target) + len(s.context())
 	s.inFlight = slices.DeleteFunc(s.inFlight, func(ev *delivery.Event) bool {
 		e := ev.Parts()
 		if proto.EventSize(&e)+overhead <= limit {

@@ -160,6 +160,18 @@ func (s *subscriber) FlushDelay() time.Duration {
 	return 0
 }
 
+// MaxTail returns the longest event tail that fits in a message to the subscriber.
+func (s *subscriber) MaxTail() int {
+	return s.client.maxTail(proto.HeaderSize + 4 + len(proto.AppendTarget(nil, s.proxy.Identity, s.proxy.Facet)))
+}
+
+// maxTail returns what a message has left for an event's tail after the given overhead. It counts at most 1 KiB of that,
+// so that a receiver with a huge identity cannot make publishers refuse ordinary events.
+func (c *Client) maxTail(overhead int) int {
+	limit := c.config.MessageSizeMax
+	return limit - min(overhead, 1<<10, limit/4)
+}
+
 // Urge implements [delivery.Sender].
 func (s *subscriber) Urge() {
 	if s.batch {

@@ -40,6 +40,9 @@ func (l lanes) Ready(b *delivery.Burst) {
 // Window implements [delivery.Windowed].
 func (l lanes) Window() int { return len(l) }
 
+// MaxTail returns the longest event tail that fits in a message to the subscriber.
+func (l lanes) MaxTail() int { return l[0].MaxTail() }
+
 // Urge implements [delivery.Sender].
 func (l lanes) Urge() {}
 
