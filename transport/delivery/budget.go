@@ -77,6 +77,7 @@ type Budget struct {
 
 	committing sync.Mutex     // held while the manifest is replaced
 	saved      []spool.Loaded // backlogs of the previous process that are not resumed yet
+	stuckSince time.Time      // see grantWithoutManifest
 	outdated   atomic.Bool    // the manifest lacks a change of the spans
 	watching   atomic.Bool    // the timer of watchBacklogs is running
 

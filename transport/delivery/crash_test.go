@@ -306,6 +306,54 @@ func TestSubscribersOfATopicShareOneLog(t *testing.T) {
 	})
 }
 
+func TestIntermittentSubscriberDoesNotEndTheSharingOfOthers(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g, c := retryForeverGroup("0", "stalled1", "stalled2"), syncedConfig(t)
+		run := startSynced(t, g, c)
+		const rounds = 2 * minBreaks
+		for n := range rounds {
+			run.publish("a", n, n+1, 8)
+			time.Sleep(c.Sync)
+			run.expect("a/0", n, n+1)
+		}
+		if spans := run.budget.spans.Load(); spans != 2 {
+			t.Errorf("two stalled subscribers have %d spans, want 2", spans)
+		}
+	})
+}
+
+func TestReservationOutrunsTheDropsOfAFullQueue(t *testing.T) {
+	const dropsPerWindow = 10_000
+	var c cursor
+	var counts Counts
+	now := int64(time.Hour)
+	for range 3 {
+		c.requested = true
+		c.limit = c.nextLimit(now, &counts)
+		now, counts.Dropped[QueueFull] = now+int64(rateWindow/2), counts.Dropped[QueueFull]+dropsPerWindow/2
+	}
+	if got := c.limit - c.front; got <= dropsPerWindow/2 {
+		t.Errorf("reservation = %d events, want more than the %d that are dropped until the next", got, dropsPerWindow/2)
+	}
+}
+
+func TestFailingDiskAtTheStartKeepsTheBacklog(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g, c := retryForeverGroup("s"), syncedConfig(t)
+		run := startSynced(t, g, c)
+		run.publish("a", 0, 100, 8)
+		time.Sleep(c.Sync)
+		run.crash()
+		b, o := openBudget(t, c), &pollingOpener{}
+		go b.syncs.do(func() error { time.Sleep(time.Minute); return nil }, nil)
+		virtual.Wait()
+		h := start(t, Config{Group: g, Opener: o, Budget: b})
+		h.Resume()
+		time.Sleep(2 * time.Minute)
+		syncedRun{h, t, o}.expect("a/s", 0, 100)
+	})
+}
+
 func TestSegmentDamagedByACrashLosesOnlyItsEvents(t *testing.T) {
 	for name, damage := range map[string]func(path string) error{
 		"deleted": os.Remove,

@@ -26,13 +26,13 @@ type cursor struct {
 	requested bool  // the sender waits for a reservation, or soon will
 	usedAt    int64 // when the sender last requested or delivered events
 
-	older, newer deliveries // samples that are half of rateWindow apart
+	older, newer sample // half of rateWindow apart
 }
 
-// deliveries is a sample of a queue's Delivered counter.
-type deliveries struct {
-	at    int64
-	count uint64
+// sample holds a queue's counters at one time.
+type sample struct {
+	at                 int64
+	delivered, dropped uint64
 }
 
 // synced reports whether the queue's backlog is kept through a crash.
@@ -52,19 +52,22 @@ func (q *Queue) reserveAhead() {
 	}
 }
 
-// nextLimit returns the limit for the next manifest. A lower limit applies at once; a higher one only after the
-// manifest is durable.
-func (c *cursor) nextLimit(now int64, delivered uint64) int64 {
-	if c.requested || delivered != c.newer.count {
+// nextLimit updates the cursor's rate estimate, and returns the limit for the next manifest. A lower limit applies at
+// once; a higher one only after the manifest is durable.
+func (c *cursor) nextLimit(now int64, counts *Counts) int64 {
+	latest := sample{now, counts.Delivered, counts.Dropped[QueueFull]}
+	if c.requested || latest.delivered != c.newer.delivered {
 		c.usedAt = now
 	}
 	if time.Duration(now-c.newer.at) >= rateWindow/2 {
-		c.older, c.newer = c.newer, deliveries{now, delivered}
+		c.older, c.newer = c.newer, latest
 	}
 	size := int64(0)
 	if time.Duration(now-c.usedAt) < keepReserved {
-		recent := float64(delivered-c.older.count) * min(1, float64(rateWindow)/float64(now-c.older.at))
-		size = max(minReserved, int64(recent))
+		scale := min(1, float64(rateWindow)/float64(now-c.older.at))
+		size = max(minReserved, int64(float64(latest.delivered-c.older.delivered)*scale))
+		// A full queue drops events at its front, which would otherwise use up the reservation before it is granted.
+		size += int64(float64(latest.dropped-c.older.dropped) * scale)
 	}
 	if !c.requested && c.limit <= c.front+size {
 		return c.limit

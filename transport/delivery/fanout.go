@@ -116,13 +116,7 @@ func (t *Topic) subscribers(g *topics.Topic) []*Receiver {
 		r.rules.Retry = retries(s)
 		r.openQueue(*t.hub.limits.Load())
 		r.sender = t.hub.config.Opener.Subscriber(r, g, s)
-		if w, ok := r.sender.(Windowed); ok {
-			r.window = w.Window()
-			r.queue.window = r.window
-		}
-		if b, ok := r.sender.(batcher); ok {
-			r.flushDelay = b.FlushDelay()
-		}
+		r.adaptToSender()
 		t.add(r)
 		list[i] = r
 	}

@@ -74,6 +74,19 @@ func (r *Receiver) openQueue(l Limits) {
 	r.queue = r.hub.budget.newQueue(l, owner, r)
 }
 
+// adaptToSender takes over the window and the flush delay of a new subscriber's sender.
+func (r *Receiver) adaptToSender() {
+	r.mu.Lock() // the budget's workers already know the queue
+	defer r.mu.Unlock()
+	if w, ok := r.sender.(Windowed); ok {
+		r.window = w.Window()
+		r.queue.window = r.window
+	}
+	if b, ok := r.sender.(batcher); ok {
+		r.flushDelay = b.FlushDelay()
+	}
+}
+
 // queueChanged is called after the budget read events back or dropped some.
 func (r *Receiver) queueChanged() {
 	r.mu.Lock()

@@ -53,8 +53,15 @@ func (h *Hub) Resume() {
 		h.mu.Unlock()
 	}
 
-	err := b.retireManifest(queues)
-	if err != nil {
+	// The old manifest has to be replaced before anything that it lists is sent. With syncing, reservations see to that
+	// for the spans, so a failure costs only the events that senders held.
+	var err error
+	if b.config.Sync == 0 {
+		err = b.deleteManifest()
+	} else if err = b.commit(b.planCommit(queues)); err != nil {
+		b.manifestChanged()
+	}
+	if err != nil && b.config.Sync == 0 {
 		b.health.lost(err)
 	}
 	for _, one := range all {
@@ -62,27 +69,16 @@ func (h *Hub) Resume() {
 	}
 }
 
-// retireManifest replaces the manifest of the previous process, before anything that it lists is sent. With syncing, the
-// new one lacks only the events that senders held. Without, there is no new one.
-func (b *Budget) retireManifest(queues []*Queue) error {
-	synced := b.config.Sync > 0
-	if synced {
-		if err := b.commit(b.planCommit(queues)); err == nil {
-			return nil
-		}
-		b.manifestChanged()
-	}
-	return b.syncs.do(func() error { return b.spool.Save(spool.Manifest{}, !synced) }, nil)
-}
-
-// start wakes the receiver's sender. If the backlog is not safe to deliver, it drops the backlog first.
-func (s resumed) start(safe bool) {
+// start wakes the receiver's sender. If the old manifest was not replaced, it first drops what could be sent twice.
+func (s resumed) start(replaced bool) {
 	r := s.receiver
-	if sender, ok := r.sender.(Resumable); ok && safe && s.owner.Note != nil {
+	if sender, ok := r.sender.(Resumable); ok && replaced && s.owner.Note != nil {
 		sender.Resume(s.owner.Held, s.owner.Note)
 	}
-	if !safe {
+	if !replaced {
 		r.Lose(len(s.owner.Held), QueueFull)
+	}
+	if !replaced && !r.queue.synced() {
 		r.mu.Lock()
 		r.queue.Clear(QueueFull)
 		r.mu.Unlock()

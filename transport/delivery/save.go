@@ -151,17 +151,17 @@ func (r *Receiver) owner(held []*Event, note []byte) json.RawMessage {
 
 func (r *Receiver) savedLabel() []byte { return []byte(r.name + "\x00" + r.label()) }
 
-// writeManifest stores the backlogs, after any of the previous process that were never resumed. It syncs last, so that
-// a slow disk costs only the protection against a power loss.
+// writeManifest stores the backlogs, after any of the previous process that were never resumed. It syncs the segments
+// last, so that a slow disk costs only their protection against a power loss.
 func (b *Budget) writeManifest(backlogs []spool.Backlog) error {
 	if len(backlogs) == 0 && (b.config.Sync == 0 || len(b.saved) > 0) {
-		return nil
+		return nil // there is no manifest, or it is still that of the previous process
 	}
 	m := spool.Manifest{Clean: true, Backlogs: append(b.unresumed(), backlogs...)}
-	if err := b.syncs.do(func() error { return b.spool.Save(m, false) }, nil); err != nil || len(m.Backlogs) == 0 {
+	if err := b.syncs.do(func() error { return b.spool.Save(m) }, nil); err != nil || len(m.Backlogs) == 0 {
 		return err
 	}
-	if err := b.syncs.do(func() error { return errors.Join(b.spool.SyncSegments(), b.spool.Save(m, true)) }, nil); err != nil {
+	if err := b.syncs.do(b.spool.SyncSegments, nil); err != nil {
 		b.config.Log.Warn("the saved backlogs may not survive a power loss", "error", err)
 	}
 	return nil

@@ -93,7 +93,7 @@ func storedPrefix(q *Queue, batch []slot) (start spool.Location, n int) {
 }
 
 // lastStoredRange returns the index at which the last contiguous range of stored events begins, or len(batch) if no
-// event is stored. Later events are likely to continue that range.
+// event is stored.
 func lastStoredRange(q *Queue, batch []slot) int {
 	start, next := len(batch), spool.Location{}
 	for i, s := range batch {

@@ -63,18 +63,22 @@ func (q *Queue) spoolEnd() spool.Location {
 // out to differ from those that it shares a log with.
 func (b *Budget) store(q *Queue, batch []slot, end spool.Location, private *bool) (span *spool.Span, n int, err error) {
 	start, n := storedPrefix(q, batch)
-	size, last := sizeOf(batch[:n]), len(batch)
-	if !*private && !end.Meets(start) {
-		last = lastStoredRange(q, batch)
+	size := sizeOf(batch[:n])
+	// A queue moves to another log only if it is not private, and if no other queues follow the log that it can extend.
+	// It then writes only the events before the last stored range, which later events are likely to continue.
+	mayMove := !*private && !end.Meets(start) && !(end.Shared() && end.AtEnd())
+	before := len(batch)
+	if mayMove {
+		before = lastStoredRange(q, batch)
 	}
-	if n > 0 && (end.Meets(start) || !*private && (last == 0 || size.Offset >= minShared)) {
+	if n > 0 && (end.Meets(start) || mayMove && (before == 0 || size.Offset >= minShared)) {
 		if span := start.Span(size); span != nil {
 			return span, n, nil
 		}
 	}
 
-	if last > 0 {
-		batch = batch[:last]
+	if before > 0 {
+		batch = batch[:before]
 	}
 	if end.Shared() && (*private || hasPrivateEvent(q, batch)) {
 		*private, end = true, spool.Location{}

@@ -91,7 +91,8 @@ func (q *Queue) popCached() slot {
 		span.Bytes, span.At = span.Bytes-s.ev.size(), s.at
 		span.Seek(span.From.Add(s.ev.recordSize()))
 	})
-	q.drop(removed-s.ev.Count(), QueueFull) // the rest of a corrupt bundle earlier in the segment
+	// A corrupt bundle was counted as one event. Its other events show up as a surplus at the end of the segment.
+	q.drop(removed-s.ev.Count(), QueueFull)
 	return s
 }
 

@@ -32,12 +32,11 @@ func (b *Budget) manifestChanged() {
 
 // syncStep is one step of the syncer.
 func (b *Budget) syncStep() time.Duration {
-	queues := slices.DeleteFunc(b.all(), func(q *Queue) bool { return q.receiver == nil })
-	next := b.spillOverdue(queues)
+	next := b.spillOverdue(b.receiverQueues())
 	b.committing.Lock()
 	defer b.committing.Unlock()
-	outdated := b.outdated.Swap(false)
-	plan := b.planCommit(queues)
+	outdated := b.outdated.Swap(false) // before the plan, so that a later change causes another commit
+	plan := b.planCommit(b.receiverQueues())
 	if outdated || plan.changed {
 		if err := b.commit(plan); err != nil {
 			b.outdated.Store(true)
@@ -48,6 +47,10 @@ func (b *Budget) syncStep() time.Duration {
 		next = earliest(next, rateWindow/2)
 	}
 	return next
+}
+
+func (b *Budget) receiverQueues() []*Queue {
+	return slices.DeleteFunc(b.all(), func(q *Queue) bool { return q.receiver == nil })
 }
 
 // untilOverdue returns how long the oldest event of d may stay in memory. It returns noWork if d is empty, and 0 if
@@ -73,7 +76,7 @@ func (b *Budget) findOverdue(queues []*Queue) (found []overdue, next time.Durati
 		q.owner.Lock.Lock()
 		limited := q.limits.Events > 0 || q.limits.Bytes > 0
 		if limited && q.untilOverdue(&q.tail, now) == 0 {
-			q.putBack(q.setAside(nil)) // the events that are exempt from the limits have to stay in memory
+			q.putBack(q.setAside(nil)) // moves the events that are exempt from the limits to the head, where they stay
 		}
 		head, tail := q.untilOverdue(&q.head, now), q.untilOverdue(&q.tail, now)
 		if limited && q.head.n <= q.window {
@@ -98,7 +101,7 @@ func (b *Budget) findOverdue(queues []*Queue) (found []overdue, next time.Durati
 func (b *Budget) spillOverdue(queues []*Queue) time.Duration {
 	due, next := b.findOverdue(queues)
 	if len(due) > 0 {
-		next = earliest(next, b.config.Sync/2) // a sender may change its head during the write
+		next = earliest(next, b.config.Sync/2) // check again, as spillHead gives up if the head changes
 		defer b.keeper.wake()                  // it watches the free disk space while the spool is in use
 	}
 	var scratch []slot
@@ -164,7 +167,7 @@ func (b *Budget) planCommit(queues []*Queue) (plan commitPlan) {
 		q.owner.Lock.Lock()
 		if s := &q.spooled; s.events > 0 || s.cursor.requested {
 			before := s.cursor.limit
-			limit := s.cursor.nextLimit(now, q.counts.Delivered)
+			limit := s.cursor.nextLimit(now, &q.counts)
 			plan.backlogs = append(plan.backlogs, plannedBacklog{q, s.rangesFrom(limit), limit, s.cursor.requested})
 			plan.changed = plan.changed || limit != before || s.cursor.requested
 			plan.reserving = plan.reserving || limit > s.cursor.front
@@ -182,29 +185,57 @@ func (b *Budget) commit(plan commitPlan) error {
 			m.Backlogs = append(m.Backlogs, spool.Backlog{Owner: p.queue.receiver.crashOwner(), Ranges: p.ranges})
 		}
 	}
-	err := b.syncs.do(func() error { return errors.Join(b.spool.SyncSegments(), b.spool.Save(m, true)) }, nil)
+	var unsynced error
+	err := b.syncs.do(func() error {
+		unsynced = b.spool.SyncSegments()
+		return b.spool.Save(m)
+	}, nil)
+	requested := slices.DeleteFunc(plan.backlogs, func(p plannedBacklog) bool { return !p.requested })
+	if err == nil {
+		b.grant(requested)
+		err = unsynced
+	} else if len(requested) > 0 && !errors.Is(err, errHung) {
+		b.grantWithoutManifest(requested)
+	}
 	if err != nil {
 		b.health.failed(err)
 	}
-	requested := slices.DeleteFunc(plan.backlogs, func(p plannedBacklog) bool { return !p.requested })
-	if errors.Is(err, errHung) || len(requested) == 0 {
-		return err
-	}
-	// Senders are waiting. Without any manifest nothing can be sent twice, so they may go on.
-	var stuck error
-	if err != nil {
-		stuck = b.syncs.do(func() error { return b.spool.Save(spool.Manifest{}, false) }, nil)
-	}
-	for _, p := range requested {
-		b.applyDrop(p.queue, stuck, func(q *Queue) {
-			switch c := &q.spooled.cursor; {
-			case stuck == nil:
-				c.limit, c.requested = p.limit, false
-			case !errors.Is(stuck, errHung):
-				c.requested = false
-				q.dropAllSpooled(QueueFull)
-			}
-		})
-	}
 	return err
+}
+
+func (b *Budget) grant(requested []plannedBacklog) {
+	b.stuckSince = time.Time{}
+	for _, p := range requested {
+		q := p.queue
+		q.owner.Lock.Lock()
+		q.spooled.cursor.limit, q.spooled.cursor.requested = p.limit, false
+		q.owner.Lock.Unlock()
+		q.owner.Changed()
+	}
+}
+
+// maxStuck is how long senders wait for a manifest that can be neither replaced nor deleted.
+const maxStuck = 10 * time.Second
+
+// grantWithoutManifest serves waiting senders when the manifest cannot be written. It deletes the manifest, after which
+// nothing can be sent twice. If that keeps failing too, it drops their spooled events, so that newer ones get through.
+func (b *Budget) grantWithoutManifest(requested []plannedBacklog) {
+	err := b.deleteManifest()
+	switch {
+	case err == nil:
+		b.grant(requested)
+	case b.stuckSince.IsZero():
+		b.stuckSince = time.Now()
+	case time.Since(b.stuckSince) >= maxStuck:
+		for _, p := range requested {
+			b.applyDrop(p.queue, err, func(q *Queue) {
+				q.spooled.cursor.requested = false
+				q.dropAllSpooled(QueueFull)
+			})
+		}
+	}
+}
+
+func (b *Budget) deleteManifest() error {
+	return b.syncs.do(func() error { return b.spool.Save(spool.Manifest{}) }, nil)
 }

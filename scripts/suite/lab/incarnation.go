@@ -23,17 +23,17 @@ func (n *Node) HasAside() bool {
 // MoveAside moves the data directory of a stopped node away, so that it starts empty.
 func (n *Node) MoveAside() error {
 	n.update(func() { n.Replaced = true })
-	return errors.Join(os.Rename(n.Data(), n.aside()), n.dropAsideSpool())
+	return errors.Join(os.Rename(n.Data(), n.aside()), dropSpool(n.aside()))
 }
 
 // CopyAside copies the data directory of a stopped node.
 func (n *Node) CopyAside() error {
-	return errors.Join(run("", "cp", "-a", n.Data(), n.aside()), n.dropAsideSpool())
+	return errors.Join(run("", "cp", "-a", n.Data(), n.aside()), dropSpool(n.aside()))
 }
 
-// dropAsideSpool deletes the spool of the second data directory, as the manual tells operators to before they start an
+// dropSpool deletes the spool of the second data directory, as the manual tells operators to before they start an
 // older copy. Its events would otherwise be delivered again, or after newer ones.
-func (n *Node) dropAsideSpool() error { return os.RemoveAll(filepath.Join(n.aside(), "spool")) }
+func dropSpool(data string) error { return os.RemoveAll(filepath.Join(data, "spool")) }
 
 // SwapData exchanges the two data directories of a stopped node.
 func (n *Node) SwapData() error {

@@ -32,17 +32,16 @@ type Backlog struct {
 	Ranges []Range
 }
 
-// Save replaces the manifest. If sync is set, the new one is durable when Save returns. A manifest without backlogs is
-// stored as no file.
-func (s *Spool) Save(m Manifest, sync bool) error {
+// Save durably replaces the manifest. A manifest without backlogs is stored as no file.
+func (s *Spool) Save(m Manifest) error {
 	path := filepath.Join(s.dir, manifestName)
 	var err error
 	if len(m.Backlogs) == 0 {
 		err = removeIfExists(path)
 	} else {
-		err = s.replace(path, m, sync)
+		err = s.replace(path, m)
 	}
-	if err != nil || !sync {
+	if err != nil {
 		return err
 	}
 	if err := syncPath(s.dir); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -51,7 +50,7 @@ func (s *Spool) Save(m Manifest, sync bool) error {
 	return nil
 }
 
-func (s *Spool) replace(path string, m Manifest, sync bool) error {
+func (s *Spool) replace(path string, m Manifest) error {
 	body, err := json.Marshal(m)
 	if err = errors.Join(err, s.acquire()); err != nil {
 		return err
@@ -61,7 +60,7 @@ func (s *Spool) replace(path string, m Manifest, sync bool) error {
 		return err
 	}
 	_, err = f.Write(seal(format, body))
-	if err == nil && sync {
+	if err == nil {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {

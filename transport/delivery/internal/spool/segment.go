@@ -17,7 +17,7 @@ type Segment struct {
 	spool *Spool
 	log   uint64
 	base  Pos      // position of the first record
-	next  *Segment // set once, before any span covers both segments
+	next  *Segment // needs no lock: it is set once, before any span covers both segments
 	refs  atomic.Int32
 
 	// The writer changes these while it holds a reference.
@@ -90,6 +90,12 @@ func (l Location) Live() bool { return l.segment != nil && l.segment.refs.Load()
 
 // Shared reports whether the segment is part of several spans.
 func (l Location) Shared() bool { return l.segment != nil && l.segment.refs.Load() > 1 }
+
+// AtEnd reports whether l is the end of a log that can be appended to. Only the writer may call it.
+func (l Location) AtEnd() bool {
+	g := l.segment
+	return g != nil && !g.sealed && g.next == nil && g.end == l.pos
+}
 
 // Meets reports whether l and m are the same position of the same log. m may be at the start of the next segment.
 func (l Location) Meets(m Location) bool {

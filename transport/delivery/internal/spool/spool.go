@@ -68,13 +68,14 @@ func (s *Spool) DeleteOne() (found bool, err error) {
 	}
 	segment := s.trash[0]
 	s.mu.Unlock()
-	if err := removeIfExists(segment.path()); err != nil {
-		return true, err
-	}
+	err = removeIfExists(segment.path())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.trash = s.trash[1:]
-	return true, nil
+	if err != nil {
+		s.trash = append(s.trash, segment) // try again after the others
+	}
+	return true, err
 }
 
 func removeIfExists(path string) error {

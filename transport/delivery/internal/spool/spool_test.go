@@ -42,7 +42,7 @@ func TestWrittenFilesMatchTheGoldenFormat(t *testing.T) {
 		t.Fatal("the second record does not continue the log")
 	}
 	span.Skip, span.Bytes, span.At = 1, 66, 7
-	if err := s.Save(Manifest{true, []Backlog{{[]byte(`{"Serial":3}`), []Range{span.Range}}}}, true); err != nil {
+	if err := s.Save(Manifest{true, []Backlog{{[]byte(`{"Serial":3}`), []Range{span.Range}}}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{firstFile, secondFile} {

@@ -33,7 +33,7 @@ var writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 256<<1
 func (s *Spool) Allocate(after Location, size Pos, limit int64) (span *Span, newFile bool) {
 	g := after.segment
 	switch {
-	case g == nil || g.sealed || g.next != nil || g.end != after.pos:
+	case !after.AtEnd():
 		s.lastLog++
 		g, newFile = &Segment{spool: s, log: s.lastLog}, true
 	case g.end.Offset-g.base.Offset+size.Offset > min(limit, max(minSegment, g.end.Offset/8)) || !g.retain():
@@ -99,7 +99,7 @@ func (s *Spool) limitDirty(written Extent) {
 	}
 	for total > maxDirty {
 		e := s.dirty[0]
-		if in, err := os.Open(e.segment.path()); err == nil { // it may be delivered and deleted
+		if in, err := os.Open(e.segment.path()); err == nil { // the file may have been deleted already
 			awaitWriteback(in, e.from-e.segment.base.Offset, e.size())
 			in.Close()
 		}
@@ -108,12 +108,26 @@ func (s *Spool) limitDirty(written Extent) {
 	}
 }
 
-// SyncSegments makes the records that were written so far durable.
+// SyncSegments makes the records that were written so far durable. After a failure, the next call tries them again.
 func (s *Spool) SyncSegments() error {
 	s.mu.Lock()
 	segments := slices.Collect(maps.Keys(s.unsynced))
 	clear(s.unsynced)
 	s.mu.Unlock()
+	err := s.sync(segments)
+	if err != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, g := range segments {
+			if g.refs.Load() > 0 {
+				s.unsynced[g] = struct{}{}
+			}
+		}
+	}
+	return err
+}
+
+func (s *Spool) sync(segments []*Segment) error {
 	if len(segments) > maxFileSyncs {
 		if err := syncFileSystem(s.dir); !errors.Is(err, errors.ErrUnsupported) {
 			return err
