@@ -186,7 +186,7 @@ func TestLargeMessagesAreRelayedUpToLimit(t *testing.T) {
 	const over = 17 << 20
 	// The node closes the connection, possibly before the send completes.
 	_ = from.SendTo(harness.Context(t), harness.RMRAddr(n), harness.Message(relayedType, strings.Repeat("x", over)))
-	n.WaitLog("length 17826126 is not")
+	n.WaitLog("length 17826126, want")
 	harness.SendTo(t, harness.StartApp(t, n, rmrapp.Config{}), harness.RMRAddr(n), harness.Message(relayedType, "after it"))
 	harness.Receive(t, sink, "after it")
 }
