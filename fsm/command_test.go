@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/routing"
 	"floe/routing/derive"
 	"floe/topics"
@@ -78,8 +79,16 @@ func golden() map[string]fsm.Command {
 		"set-token":   fsm.SetToken{Token: fsm.Token{Name: "ci", Role: fsm.RolePublish, Hash: fsm.HashToken("secret"), Made: 1700000000000000002, Ends: 1700000000000000003}},
 		"drop-token":  fsm.DropToken{Name: "ci"},
 		"spend-token": fsm.SpendToken{Hash: fsm.HashToken("secret"), Now: 1700000000000000002},
-		"revert":      fsm.Revert{To: 17, Seen: 19},
-		"set-probed":  fsm.SetProbed{Dead: []string{"a:1"}, Alive: []string{"b:1"}},
+		"set-grant": fsm.SetGrant{By: &fsm.Requester{Name: "cert:root", Address: "10.0.0.1", TLS: true},
+			Grant: access.Grant{Who: "10.0.5.0/24", Publish: []string{"a.>"}, Subscribe: []string{"b.*"}, Manage: []string{"c"}}},
+		"drop-grant": fsm.DropGrant{Who: "anonymous"},
+		"set-token-granted": fsm.SetToken{Token: fsm.Token{Name: "ci", Role: fsm.RolePublish, Hash: fsm.HashToken("secret")},
+			Grant: &access.Grant{Publish: []string{"a.>"}}},
+		"drop-token-by":         fsm.DropToken{Name: "ci", By: &fsm.Requester{Address: "10.0.0.1"}},
+		"subscribe-owned":       fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: id, Owner: "10.0.5.1"}},
+		"commit-restore-access": fsm.CommitRestore{Restore: 7, Parts: 2, Access: true},
+		"revert":                fsm.Revert{To: 17, Seen: 19},
+		"set-probed":            fsm.SetProbed{Dead: []string{"a:1"}, Alive: []string{"b:1"}},
 	}
 	commands := make(map[string]fsm.Command, len(ops))
 	for name, op := range ops {

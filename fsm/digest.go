@@ -4,12 +4,13 @@ import (
 	"slices"
 	"sync"
 
+	"floe/internal/access"
 	"floe/topics"
 )
 
-// Digest returns a digest of the topics, links, subscriptions, routes, MEIDs, tombstones, apps and distribution
-// settings. The RIC inventory contributes only through the routes derived from it. The cost is linear in the number of
-// apps and withdrawn endpoints.
+// Digest returns a digest of the topics, links, subscriptions, routes, MEIDs, tombstones, apps, grants and
+// distribution settings. The RIC inventory contributes only through the routes derived from it. The cost is linear in
+// the number of apps, grants and withdrawn endpoints.
 func (v *View) Digest() topics.Digest { return new(Digester).Digest(v) }
 
 func (v *View) digestWithoutApps() topics.Digest {
@@ -17,7 +18,22 @@ func (v *View) digestWithoutApps() topics.Digest {
 	for _, address := range v.Listeners {
 		d = d.Add(topics.Hash("listener", func(w *topics.RecordWriter) { w.Text(address) }))
 	}
+	for _, g := range v.Grants.Grants() {
+		d = d.Add(hashGrant(&g))
+	}
 	return d.Add(v.Distribution.digest())
+}
+
+func hashGrant(g *access.Grant) topics.Digest {
+	return topics.Hash("grant", func(w *topics.RecordWriter) {
+		w.Text(g.Who)
+		for _, patterns := range [][]string{g.Publish, g.Subscribe, g.Manage} {
+			w.Uint(uint64(len(patterns)))
+			for _, p := range patterns {
+				w.Text(p)
+			}
+		}
+	})
 }
 
 func hashApp(a *App) topics.Digest {

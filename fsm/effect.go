@@ -79,6 +79,14 @@ func (e *effect) names(op Op) []string {
 			}
 		}
 		return names
+	case SetGrant, DropGrant, SetToken:
+		var names []string
+		for t := range e.before.Graph.All() {
+			if e.after.Graph.Topic(t.Name) != t {
+				names = append(names, t.Name)
+			}
+		}
+		return names
 	case Batch:
 		var names []string
 		for _, part := range o.Ops {

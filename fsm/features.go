@@ -27,8 +27,10 @@ const (
 	//   - placement of route managers in large clusters
 	Version4 = 4
 
-	// Version5 adds incarnations to the Raft configuration and to the labels of peer connections, which fences off the
-	// old data directory of a replaced node. Older releases reject a label that has an incarnation.
+	// Version5 adds:
+	//   - incarnations in the Raft configuration and in the labels of peer connections, which fence off the old data
+	//     directory of a replaced node; older releases reject a label that has an incarnation
+	//   - grants ([SetGrant]), the owners of subscriptions, [Requester], and restoring tokens and grants
 	Version5 = 5
 
 	// ProgramVersion is the newest cluster version that this binary supports.

@@ -30,11 +30,14 @@ type StageRestore struct {
 }
 
 // CommitRestore atomically replaces the state with a staged backup of Parts parts. The cluster keeps its id, version,
-// members and remembered requests. The op is refused if a user has changed anything. The result's Count is the number
-// of topics.
+// members, tokens, grants and remembered requests. Subscriptions that the grants do not permit are left out. The op is
+// refused if a user has changed anything. The result's Count is the number of topics.
 type CommitRestore struct {
 	Restore uint64 `codec:"l"`
 	Parts   int    `codec:"n"`
+	// Access adds the backup's tokens and grants; see [View.AddAccess].
+	Access bool       `codec:"a,omitempty"`
+	By     *Requester `codec:"by,omitempty"`
 }
 
 // Kind implements [Op].
@@ -131,13 +134,21 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	if o.Access {
+		next, _, err := d.AddAccess(backup)
+		if err != nil {
+			return Result{}, err
+		}
+		d.View = *next
+	}
 	index := d.at - d.Shift
 	d.View = backup.restoreInto(&d.View, d.at)
 	d.at = index + d.Shift
 	if err := d.upgradeFacts(); err != nil {
 		return Result{}, err
 	}
-	return Result{Count: d.Graph.Len(), Version: d.TableVersion()}, nil
+	d.removeUnpermitted()
+	return Result{Count: d.Graph.Len(), Version: d.TableVersion()}, d.checkAdministrator(o.By)
 }
 
 // checkCompatible returns a refusal if the backup v cannot be restored into cluster.
@@ -161,6 +172,7 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	next.Index, next.ClusterID, next.Version = cluster.Index, cluster.ClusterID, cluster.Version
 	next.Members, next.Servers, next.UserChanges = cluster.Members, cluster.Servers, cluster.UserChanges
 	next.Tokens, next.History, next.ExpectedVoters = cluster.Tokens, cluster.History, cluster.ExpectedVoters
+	next.Grants = cluster.Grants
 	for _, a := range cluster.Apps { // these apps are running and will not register again
 		next.Apps = put(next.Apps, a, func(a App) string { return a.Name })
 	}
@@ -171,12 +183,13 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	return next
 }
 
-// WriteBackup writes the view as a snapshot without members, tokens, history, remembered requests, or uncommitted loads
-// and restores.
+// WriteBackup writes the view as a snapshot without members, join tokens, history, remembered requests, or uncommitted
+// loads and restores.
 func (v *View) WriteBackup(to io.Writer) error {
 	content := *v
 	content.Members, content.Servers, content.restore = nil, nil, nil
-	content.Tokens, content.History = nil, History{} // these belong to the cluster, not to its data
+	content.Tokens = filter(v.Tokens, func(t *Token) bool { return !t.Joins() })
+	content.History = History{} // its indexes refer to this cluster's log
 	content.Routes.loads = nil
 	return (&snapshot{view: &content}).write(to)
 }

@@ -81,6 +81,14 @@ const (
 	ErrTokenExists topics.Kind = "a token of this name exists"
 	// ErrNoToken means that the token does not exist or has expired.
 	ErrNoToken topics.Kind = "no such token"
+	// ErrGrant means that the grant is invalid or there are too many grants.
+	ErrGrant topics.Kind = "invalid grant"
+	// ErrNoGrant means that the principal has no grant.
+	ErrNoGrant topics.Kind = "no such grant"
+	// ErrLockout means that no administrator would be left.
+	ErrLockout topics.Kind = "this would lock out the last administrator"
+	// ErrDenied means that the owner of a new subscription may not subscribe to the topic.
+	ErrDenied topics.Kind = "permission denied"
 	// ErrForgotten means that a command was repeated after its result may have been evicted. Whether it was applied is
 	// unknown.
 	ErrForgotten topics.Kind = "outcome unknown: repeated too late"
@@ -91,7 +99,7 @@ func (r *Refusal) Error() string {
 	text := (&topics.Error{Kind: r.Kind, Name: r.Name, Detail: r.Detail}).Error()
 	switch r.Kind {
 	// These kinds have no Name.
-	case ErrRoutes, ErrRoutesChanged, ErrNoLoad, ErrNotEmpty, ErrBackup, ErrNoRevert, ErrChanged:
+	case ErrRoutes, ErrRoutesChanged, ErrNoLoad, ErrNotEmpty, ErrBackup, ErrNoRevert, ErrChanged, ErrGrant, ErrLockout:
 		text = string(r.Kind) + ": " + r.Detail
 	}
 	if r.Part > 0 {

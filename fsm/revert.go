@@ -45,9 +45,9 @@ func revertedTo(op Op) uint64 {
 }
 
 // RevertTo returns a batch that reverts topics, links, costs, loaded routes and MEIDs to their state at index. The
-// batch is empty if nothing differs. A destroyed topic is recreated with its subscriptions and a new id. Other
-// subscriptions, the RIC inventory and derived routes are left unchanged. The error is a *[Refusal] of kind
-// [ErrNoRevert].
+// batch is empty if nothing differs. A destroyed topic is recreated with a new id, and with the subscriptions that the
+// grants still permit. Other subscriptions, the RIC inventory and derived routes are left unchanged. The error is a
+// *[Refusal] of kind [ErrNoRevert].
 func (v *View) RevertTo(index uint64) (Batch, error) {
 	if index > v.Index {
 		return Batch{}, refusef(ErrNoRevert, "index %d is in the future; the current index is %d", index, v.Index)
@@ -150,7 +150,9 @@ func (p *revertPlan) ops() ([]Op, error) {
 	ops = append(ops, links...)
 	for _, name := range back {
 		for _, s := range p.subscribers[name] {
-			ops = append(ops, Subscribe{Topic: name, Subscription: s})
+			if p.view.mayReceive(name, &s) {
+				ops = append(ops, Subscribe{Topic: name, Subscription: s})
+			}
 		}
 	}
 	return ops, nil

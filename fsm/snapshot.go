@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 
+	"floe/internal/access"
 	"floe/routing/derive"
 	"floe/topics"
 )
@@ -22,13 +23,14 @@ import (
 // remembered requests (oldest first), the apps, the history, the routes, and a SHA-256 of all preceding bytes. Two
 // nodes at the same index write identical bytes. A snapshot uses the oldest format that can hold the state, so that
 // older binaries can read it if possible. Format 2 added routes. Format 3 added apps, distribution settings, restored
-// backups, tokens and the history.
+// backups, tokens and the history. Format 4 added grants, which an older binary would silently drop.
 const (
 	snapshotMagic  = "floesnap"
 	formatGraph    = 1
 	formatRoutes   = 2
 	formatApps     = 3
-	snapshotFormat = formatApps
+	formatGrants   = 4
+	snapshotFormat = formatGrants
 )
 
 // ErrSnapshot is wrapped by the error for a snapshot that cannot be decoded.
@@ -62,6 +64,9 @@ type snapshotHeader struct {
 	Tokens       []Token        `codec:"tk,omitempty"`
 	Changes      int            `codec:"nc,omitempty"`
 	Begin        uint64         `codec:"hf,omitempty"`
+
+	// Added in format 4.
+	Grants []access.Grant `codec:"gr,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -130,7 +135,7 @@ func (p *snapshot) encode(enc *recordEncoder) {
 		head.Distribution = &v.Distribution
 	}
 	head.Apps, head.Shift, head.Restore = len(v.Apps), v.Shift, v.restore
-	head.Tokens = v.Tokens
+	head.Tokens, head.Grants = v.Tokens, v.Grants.Grants()
 	head.Changes, head.Begin = v.History.Len(), v.History.Floor()
 	if !v.Routes.Facts.Empty() {
 		facts := v.Routes.Facts.Export()
@@ -167,6 +172,8 @@ func (h *snapshotHeader) facts() (facts *derive.Facts, err error) {
 
 func (h *snapshotHeader) format() uint16 {
 	switch {
+	case len(h.Grants) > 0:
+		return formatGrants
 	case h.Distribution != nil || h.Apps > 0 || h.Facts != nil || h.Shift > 0 || h.Restore != nil ||
 		len(h.Tokens) > 0 || h.Changes > 0 || h.Begin > 0:
 		return formatApps
@@ -275,6 +282,9 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 		ExpectedVoters: head.ExpectedVoters, Listeners: head.Listeners, Files: head.Files,
 		Members: head.Members, Clusters: head.Clusters, Servers: head.Servers,
 		Routes: routes, Apps: apps, Shift: head.Shift, restore: head.Restore, Tokens: head.Tokens, History: history,
+	}
+	if view.Grants, err = access.NewTable(head.Grants); err != nil {
+		return nil, nil, fmt.Errorf("%w: grants: %v", ErrSnapshot, err)
 	}
 	if head.Distribution != nil {
 		view.Distribution = *head.Distribution

@@ -34,7 +34,8 @@ func graphNode() *node {
 // goldenSnapshots returns the states that have golden snapshots. Users have snapshots in these formats, so golden files
 // may be added but never changed.
 func goldenSnapshots() map[string]*node {
-	return map[string]*node{"graph": graphNode(), "routes": routesNode(), "apps": appsNode(), "facts": factsNode(), "restore": restoringNode(), "messages": messagesNode(), "tokens": tokensNode()}
+	return map[string]*node{"graph": graphNode(), "routes": routesNode(), "apps": appsNode(), "facts": factsNode(), "restore": restoringNode(), "messages": messagesNode(), "tokens": tokensNode(),
+		"grants": protectedNode()}
 }
 
 // routesNode adds one route record of each kind, and an uncommitted load, to graphNode.

@@ -47,6 +47,8 @@ const (
 	KindChangeListeners
 	KindNoteFile
 	KindUpdateApps
+	KindSetGrant
+	KindDropGrant
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -70,8 +72,9 @@ var commands = [...]spec{
 		needs: of(func(o Link) uint32 {
 			return versionIf(o.Remote != nil && o.Remote.Messages != nil, Version3)
 		})},
-	KindUnlink:      {name: "unlink", decode: read[Unlink], since: 1, origin: OriginClient, content: true},
-	KindSubscribe:   {name: "subscribe", decode: read[Subscribe], since: 1, origin: OriginClient, content: true},
+	KindUnlink: {name: "unlink", decode: read[Unlink], since: 1, origin: OriginClient, content: true},
+	KindSubscribe: {name: "subscribe", decode: read[Subscribe], since: 1, origin: OriginClient, content: true,
+		needs: of(func(o Subscribe) uint32 { return versionIf(o.Subscription.Owner != "", Version5) })},
 	KindUnsubscribe: {name: "unsubscribe", decode: read[Unsubscribe], since: 1, origin: OriginClient, content: true},
 	KindReap:        {name: "reap", decode: read[Reap], since: 1, origin: OriginNode, history: true, text: "found dead"},
 	KindBatch:       {name: "apply", since: 1, origin: OriginClient, content: true}, // see decodeBatch
@@ -103,13 +106,21 @@ var commands = [...]spec{
 
 	KindStageRestore: {name: "restore_part", decode: read[StageRestore], since: Version3, origin: OriginPart, alone: true},
 	KindCommitRestore: {name: "restore", decode: read[CommitRestore], since: Version3, origin: OriginClient,
-		content: true, alone: true, text: "restore a backup"},
+		content: true, alone: true, text: "restore a backup",
+		needs: of(func(o CommitRestore) uint32 { return versionIf(o.Access || o.By != nil, Version5) })},
 
 	KindSetToken: {name: "token", decode: read[SetToken], since: Version3, origin: OriginClient,
-		text: "add token %q", subject: of(func(o SetToken) string { return o.Token.Name })},
+		text: "add token %q", subject: of(func(o SetToken) string { return o.Token.Name }),
+		needs: of(func(o SetToken) uint32 { return versionIf(o.Grant != nil || o.By != nil, Version5) })},
 	KindDropToken: {name: "token_gone", decode: read[DropToken], since: Version3, origin: OriginClient,
-		text: "remove token %q", subject: of(func(o DropToken) string { return o.Name })},
+		text: "remove token %q", subject: of(func(o DropToken) string { return o.Name }),
+		needs: of(func(o DropToken) uint32 { return versionIf(o.By != nil, Version5) })},
 	KindSpendToken: {name: "token_spent", decode: read[SpendToken], since: Version3, origin: OriginNode},
+
+	KindSetGrant: {name: "grant", decode: read[SetGrant], since: Version5, origin: OriginClient,
+		text: "set the grant of %s", subject: of(func(o SetGrant) string { return o.Grant.Who })},
+	KindDropGrant: {name: "grant_gone", decode: read[DropGrant], since: Version5, origin: OriginClient,
+		text: "revoke the grant of %s", subject: of(func(o DropGrant) string { return o.Who })},
 }
 
 // spec is a row of the command table.
@@ -119,7 +130,7 @@ type spec struct {
 	since   uint32          // the minimum cluster version
 	needs   func(Op) uint32 // optional: a higher minimum, for fields that were added later
 	origin  Origin
-	content bool // it changes user data, so the cluster no longer counts as empty; tokens are not user data
+	content bool // it changes user data, so the cluster no longer counts as empty; tokens and grants are not
 	history bool // the history records it although no client requested it
 	alone   bool // it cannot be part of a batch
 	// text describes the op in the history and the audit log, before the list of topics, links and routes that it

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
+	"encoding/binary"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"floe/internal/access"
 )
 
 // MaxTokens is the maximum number of tokens in a cluster.
@@ -40,13 +43,16 @@ func HashToken(secret string) []byte {
 	return sum[:]
 }
 
-// Token returns the token with the given secret, if any. The comparison runs in constant time.
+// Token returns the token with the given secret, if any. Its running time reveals nothing about any secret.
 func (v *View) Token(secret string) (Token, bool) { return v.tokenOf(HashToken(secret)) }
 
 func (v *View) tokenOf(hash []byte) (Token, bool) {
-	found := -1
-	for i := range v.Tokens {
-		if subtle.ConstantTimeCompare(v.Tokens[i].Hash, hash) == 1 {
+	if len(hash) != sha256.Size {
+		return Token{}, false
+	}
+	found, head := -1, binary.LittleEndian.Uint64(hash)
+	for i := range v.Tokens { // comparing one word first keeps this fast with a thousand tokens
+		if h := v.Tokens[i].Hash; binary.LittleEndian.Uint64(h) == head && subtle.ConstantTimeCompare(h, hash) == 1 {
 			found = i
 		}
 	}
@@ -69,11 +75,15 @@ func (v *View) HasRights() bool {
 // new token was created.
 type SetToken struct {
 	Token Token `codec:"t"`
+	// Grant, if set, limits the token from the start. Its principal is ignored.
+	Grant *access.Grant `codec:"g,omitempty"`
+	By    *Requester    `codec:"by,omitempty"`
 }
 
-// DropToken removes a token by name.
+// DropToken removes a token by name, along with its grant.
 type DropToken struct {
-	Name string `codec:"n"`
+	Name string     `codec:"n"`
+	By   *Requester `codec:"by,omitempty"`
 }
 
 // SpendToken consumes a join token. It is refused if no join token has that hash, or if the token has expired at Now,
@@ -120,7 +130,12 @@ func (o SetToken) apply(d *draft) (Result, error) {
 		return Result{}, &Refusal{Kind: ErrToken, Name: o.Token.Name, Detail: fmt.Sprintf("there are %d, which is the limit", MaxTokens)}
 	}
 	d.Tokens = put(kept, o.Token, func(t Token) string { return t.Name })
-	return Result{}, nil
+	if o.Grant == nil {
+		return Result{}, d.checkAdministrator(o.By)
+	}
+	grant := *o.Grant
+	grant.Who = access.Token(o.Token.Name)
+	return SetGrant{Grant: grant, By: o.By}.apply(d)
 }
 
 func (o DropToken) apply(d *draft) (Result, error) {
@@ -128,8 +143,8 @@ func (o DropToken) apply(d *draft) (Result, error) {
 	if len(kept) == len(d.Tokens) {
 		return Result{}, refuse(ErrNoToken, o.Name)
 	}
-	d.Tokens = kept
-	return Result{Count: 1}, nil
+	d.Tokens, d.Grants = kept, d.Grants.Without(access.Token(o.Name))
+	return Result{Count: 1}, d.checkAdministrator(o.By)
 }
 
 func (o SpendToken) apply(d *draft) (Result, error) {

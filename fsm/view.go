@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"floe/internal/access"
 	"floe/topics"
 )
 
@@ -31,8 +32,10 @@ type View struct {
 	Files []File
 	// Distribution holds the settings that transform the routes into the tables sent to apps.
 	Distribution Distribution
-	// Tokens are the access tokens and join tokens, sorted by name. They are not part of the digest or of backups.
+	// Tokens are the access tokens and join tokens, sorted by name. They are not part of the digest.
 	Tokens []Token
+	// Grants limit principals to certain topics. It is nil if there are none.
+	Grants *access.Table
 	// History lists the recent changes.
 	History History
 	// Servers are the nodes in the Raft configuration, sorted by id.
@@ -47,6 +50,7 @@ type View struct {
 	Shift uint64
 
 	restore *stagedRestore // the uncommitted restore, or nil
+	partial bool           // see Partial
 }
 
 // Member is the replicated record of one node.

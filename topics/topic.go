@@ -68,6 +68,9 @@ type Subscription struct {
 	QoS []Setting `codec:"q,omitempty"`
 	// Serial identifies the subscription, and is never reused.
 	Serial uint64 `codec:"s"`
+	// Owner is the client that subscribed: the name of its credentials, or else its IP address. It is empty if that is
+	// unknown. It is opaque to this package, and not part of the digest.
+	Owner string `codec:"o,omitempty"`
 }
 
 // Setting returns the value of a QoS key, or "" if it is absent.

@@ -13,7 +13,7 @@ import (
 
 // Groups of packages for the table below. A pattern that ends in /... includes subpackages.
 const (
-	state = " fsm topics routing/... "
+	state = " fsm topics routing/... internal/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
 	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake "
 )
@@ -53,8 +53,9 @@ var allowed = map[string]string{
 	"cluster/clustertest": "cluster cluster/logstore/...",
 	"cluster/logstore":    "cluster/logstore cluster/wake",
 
-	"fsm":            "topics routing/...",
-	"routing/derive": "routing",
+	"fsm":             "topics routing/... internal/...",
+	"internal/access": "internal/subject",
+	"routing/derive":  "routing",
 }
 
 // computation is the part of the standard library that has no socket, file or clock.
@@ -65,6 +66,7 @@ var pure = map[string]string{
 	"topics":              computation + "github.com/google/btree",
 	"routing":             computation + "net/netip",
 	"routing/derive":      computation,
+	"internal/access":     computation + "net/netip regexp",
 	"transport/ice/proto": computation,
 	"transport/rmr/proto": computation,
 	"transport/seldom":    computation + "time",

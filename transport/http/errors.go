@@ -14,6 +14,7 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/routing"
 	"floe/topics"
 	"floe/transport/federation"
@@ -42,6 +43,10 @@ var kinds = map[topics.Kind]api.Kind{
 	fsm.ErrToken:         api.BadRequest,
 	fsm.ErrTokenExists:   api.TokenExists,
 	fsm.ErrNoToken:       api.NoSuchToken,
+	fsm.ErrGrant:         api.BadRequest,
+	fsm.ErrNoGrant:       api.NoSuchGrant,
+	fsm.ErrLockout:       api.InUse,
+	fsm.ErrDenied:        api.Forbidden,
 	fsm.ErrRoutes:        api.BadRequest,
 	fsm.ErrRoutesChanged: api.Changed,
 	fsm.ErrNoLoad:        api.Changed,
@@ -112,6 +117,8 @@ func kindOf(err error) api.Kind {
 		return api.Timeout
 	case errors.As(err, &unknown): // takes precedence over the errors that it wraps
 		return api.UnknownOutcome
+	case errors.As(err, new(*access.Denial)):
+		return api.Forbidden
 	case errors.As(err, &quorum):
 		return api.NoQuorum
 	case errors.As(err, &other):

@@ -31,6 +31,10 @@ var wireErrors = map[topics.Kind]func(*server.Request, *fsm.Refusal) error{
 	fsm.ErrTokenExists:   refusalText,
 	fsm.ErrNoToken:       refusalText,
 	fsm.ErrInUse:         refusalText,
+	fsm.ErrGrant:         refusalText,
+	fsm.ErrNoGrant:       refusalText,
+	fsm.ErrLockout:       refusalText,
+	fsm.ErrDenied:        refusalText,
 	fsm.ErrRoutes:        refusalText,
 	fsm.ErrRoutesChanged: refusalText,
 	fsm.ErrNoLoad:        refusalText,
@@ -58,6 +62,8 @@ func wireError(r *server.Request, err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.As(err, new(*proto.UnknownError)): // a denial, which is already an exception
+		return err
 	case errors.As(err, &refusal):
 		if answer := wireErrors[refusal.Kind]; answer != nil {
 			return answer(r, refusal)

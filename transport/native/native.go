@@ -28,9 +28,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/internal/subject"
 	"floe/topics"
 	"floe/transport/delivery"
-	"floe/transport/internal/subject"
 )
 
 // Group is the part of the cluster that this package needs: the replicated state. If it also has the method

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"sync"
 
-	"floe/transport/internal/subject"
+	"floe/internal/subject"
 )
 
 // pattern is the part of a subscription by subject that is sent to other nodes.

@@ -3,9 +3,9 @@ package native
 import (
 	"bytes"
 
+	"floe/internal/subject"
 	"floe/topics"
 	"floe/transport/delivery"
-	"floe/transport/internal/subject"
 )
 
 // publisher is the publishing side of a [Client]. Subscribers by subject receive its messages unchanged. A message is

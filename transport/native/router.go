@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"floe/internal/subject"
 	"floe/topics"
 	"floe/transport/delivery"
-	"floe/transport/internal/subject"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"floe/internal/subject"
 	"floe/topics"
-	"floe/transport/internal/subject"
 )
 
 // Limits on the subscriptions by subject, in the units of subscription.load.

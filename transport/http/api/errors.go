@@ -45,6 +45,7 @@ const (
 	NoSuchMEID     Kind = "no_such_meid"
 	TokenExists    Kind = "token_exists"
 	NoSuchToken    Kind = "no_such_token"
+	NoSuchGrant    Kind = "no_such_grant"
 	QuorumAtRisk   Kind = "would_lose_quorum"
 	Changed        Kind = "changed_meanwhile"
 	NotBuilt       Kind = "later_version"
@@ -98,6 +99,7 @@ var meanings = map[Kind]meaning{
 	NoSuchNode:     {http.StatusNotFound, ExitRefused},
 	TokenExists:    {http.StatusConflict, ExitRefused},
 	NoSuchToken:    {http.StatusNotFound, ExitRefused},
+	NoSuchGrant:    {http.StatusNotFound, ExitRefused},
 	NoSuchMEID:     {http.StatusNotFound, ExitRefused},
 	QuorumAtRisk:   {http.StatusConflict, ExitRefused},
 	Changed:        {http.StatusConflict, ExitRefused},

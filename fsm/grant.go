@@ -1,0 +1,152 @@
+package fsm
+
+import (
+	"bytes"
+	"slices"
+
+	"floe/internal/access"
+	"floe/topics"
+)
+
+// Requester describes the client that changes tokens or grants. The state machine uses it to refuse a change that
+// leaves no administrator. Checking there, where changes are ordered, also covers two changes that are each harmless.
+type Requester struct {
+	// Name is the principal of the client's credentials, or "" if it has none. Address is its IP address.
+	Name    string `codec:"n,omitempty"`
+	Address string `codec:"a,omitempty"`
+	// TLS is true if the API accepts certificates, so that tokens are not the only credentials.
+	TLS bool `codec:"t,omitempty"`
+}
+
+// SetGrant replaces the grant of a principal, and removes the subscriptions that are no longer permitted. The result's
+// Count is their number.
+type SetGrant struct {
+	Grant access.Grant `codec:"g"`
+	By    *Requester   `codec:"by,omitempty"`
+}
+
+// DropGrant removes the grant of a principal. The clients in an address range then fall under a wider range or under
+// "anonymous", so it can remove subscriptions too. The result's Count is their number.
+type DropGrant struct {
+	Who string `codec:"w"`
+}
+
+// Kind implements [Op].
+func (SetGrant) Kind() Kind { return KindSetGrant }
+
+// Kind implements [Op].
+func (DropGrant) Kind() Kind { return KindDropGrant }
+
+func (o SetGrant) apply(d *draft) (Result, error) {
+	if name, isToken := access.TokenName(o.Grant.Who); isToken && !d.hasAccessToken(name) {
+		return Result{}, refuse(ErrNoToken, name)
+	}
+	grants, err := d.Grants.With(o.Grant)
+	if err != nil {
+		return Result{}, refusef(ErrGrant, "%v", err)
+	}
+	d.Grants = grants
+	return Result{Count: d.removeUnpermitted()}, d.checkAdministrator(o.By)
+}
+
+func (o DropGrant) apply(d *draft) (Result, error) {
+	if d.Grants.Of(o.Who) == nil {
+		return Result{}, refuse(ErrNoGrant, o.Who)
+	}
+	d.Grants = d.Grants.Without(o.Who)
+	return Result{Count: d.removeUnpermitted()}, nil
+}
+
+func (v *View) hasAccessToken(name string) bool {
+	return slices.ContainsFunc(v.Tokens, func(t Token) bool { return t.Name == name && !t.Joins() })
+}
+
+// mayReceive reports whether the owner of a subscription may subscribe to a topic. An unknown owner is anonymous.
+func (v *View) mayReceive(topic string, s *topics.Subscription) bool {
+	return v.Grants == nil || v.checkSubscription(v.Grants.For(access.ParseClient(s.Owner)), topic, s) == nil
+}
+
+// removeUnpermitted removes the subscriptions whose owners may not subscribe, and returns their number.
+func (d *draft) removeUnpermitted() (removed int) {
+	if d.Grants == nil {
+		return 0
+	}
+	for t := range d.Graph.All() {
+		for i := range t.Subscriptions {
+			if s := &t.Subscriptions[i]; !d.mayReceive(t.Name, s) {
+				d.Graph, _, _ = d.Graph.Unsubscribe(t.Name, s.Identity, s.Serial) // cannot fail: the topic exists
+				removed++
+			}
+		}
+	}
+	return removed
+}
+
+// checkAdministrator returns a refusal unless some client can still change tokens and grants: the holder of a token
+// that has the role cluster, no expiry and no grant, or else the requester. It accepts a nil requester, as sent before
+// [Version5].
+func (v *View) checkAdministrator(by *Requester) error {
+	permanent := func(t Token) bool {
+		return t.Role == RoleCluster && t.Ends == 0 && v.Grants.Of(access.Token(t.Name)) == nil
+	}
+	if by == nil || slices.ContainsFunc(v.Tokens, permanent) || v.canAdminister(by) {
+		return nil
+	}
+	return &Refusal{Kind: ErrLockout, Detail: "keep a token that has the role cluster, no expiry and no grant; " +
+		"floe token add NAME --role cluster creates one"}
+}
+
+// canAdminister reports whether the requester remains an administrator without a permanent token.
+func (v *View) canAdminister(by *Requester) bool {
+	if !by.TLS { // only while authentication is off
+		return !v.HasRights() && v.Grants.For(access.ParseClient(by.Address)) == nil
+	}
+	if name, isToken := access.TokenName(by.Name); isToken && !v.hasAccessToken(name) {
+		// The requester removed its own token. Certificates remain, but any grant may be the administrator's.
+		return !slices.ContainsFunc(v.Grants.Grants(), func(g access.Grant) bool { return access.IsCertificate(g.Who) })
+	}
+	return v.Grants.Of(by.Name) == nil
+}
+
+// AddAccess returns v with the access tokens and grants of backup added, and the principals that it skipped. What v has
+// takes precedence, so a restore never replaces the credentials of the operator who runs it.
+func (v *View) AddAccess(backup *View) (next *View, skipped []string, err error) {
+	next = new(*v)
+	for _, t := range backup.Tokens {
+		taken := slices.ContainsFunc(v.Tokens, func(o Token) bool { return o.Name == t.Name || bytes.Equal(o.Hash, t.Hash) })
+		if taken {
+			skipped = append(skipped, access.Token(t.Name))
+		} else if !t.Joins() {
+			next.Tokens = put(next.Tokens, t, func(t Token) string { return t.Name })
+		}
+	}
+	if len(next.Tokens) > MaxTokens {
+		return nil, nil, refusef(ErrBackup, "with its tokens the cluster would have more than %d", MaxTokens)
+	}
+	grants := v.Grants.Grants()
+	for _, g := range backup.Grants.Grants() {
+		switch {
+		case slices.Contains(skipped, g.Who):
+		case v.Grants.Of(g.Who) != nil:
+			skipped = append(skipped, g.Who)
+		default:
+			grants = append(grants, g)
+		}
+	}
+	if next.Grants, err = access.NewTable(grants); err != nil {
+		return nil, nil, refusef(ErrBackup, "%v", err)
+	}
+	return next, skipped, nil
+}
+
+// Preview returns the history entry that op would leave, without changing anything. It lists only the changes to the
+// graph. The error is the op's refusal.
+func (v *View) Preview(op Op) (*Change, error) {
+	next, result, err := (&draft{View: *v, at: v.Index + 1 + v.Shift, dryRun: true}).try(op)
+	if err != nil {
+		return nil, err
+	}
+	e := effect{change: ChangeOf(op), before: v, after: &next, budget: maxChange}
+	e.graph(op)
+	return e.change, result.Err()
+}

@@ -1,0 +1,100 @@
+package fsm
+
+import (
+	"fmt"
+
+	"floe/internal/access"
+	"floe/topics"
+)
+
+// VisibleTo returns the part of the state that a client with the permissions p may read: the topics that it may see,
+// the links between them, and their history. It has no routes and no tokens. Fields are copied one by one, so that new
+// state is hidden until it is added here. The cost is linear in the size of the graph, unless p is nil.
+func (v *View) VisibleTo(p *access.Permissions) *View {
+	if p == nil {
+		return v
+	}
+	out := &View{
+		Index: v.Index, ClusterID: v.ClusterID, Version: v.Version, Graph: v.visibleGraph(p), Grants: v.Grants,
+		Members: v.Members, Servers: v.Servers, Clusters: v.Clusters, History: History{floor: v.History.floor},
+		partial: true,
+	}
+	for _, c := range v.History.changes {
+		if c = v.VisibleChange(p, c); c != nil {
+			out.History.changes = append(out.History.changes, c)
+		}
+	}
+	return out
+}
+
+// Partial reports whether [View.VisibleTo] has hidden a part of the state.
+func (v *View) Partial() bool { return v.partial }
+
+func (v *View) visibleGraph(p *access.Permissions) *topics.Graph {
+	var all []topics.Topic
+	for t := range v.Graph.All() {
+		if p.Allows(access.See, t.Name) {
+			visible := *t
+			visible.Links = v.VisibleLinks(p, t)
+			all = append(all, visible)
+		}
+	}
+	g, err := topics.Restore(v.Graph.Instance(), v.Graph.Serial(), all)
+	if err != nil {
+		panic(fmt.Sprintf("a part of a valid graph is invalid: %v", err))
+	}
+	return g
+}
+
+// VisibleLinks returns the links of t whose targets a client with the permissions p may see.
+func (v *View) VisibleLinks(p *access.Permissions, t *topics.Topic) []topics.Link {
+	if p == nil {
+		return t.Links
+	}
+	return filter(t.Links, func(l *topics.Link) bool { return v.SeesTarget(p, *l) })
+}
+
+// SeesTarget reports whether a client with the permissions p may see the target of a link in v.
+func (v *View) SeesTarget(p *access.Permissions, l topics.Link) bool {
+	if l.Remote == nil {
+		return p.Allows(access.See, v.Graph.ByID(l.To).Name)
+	}
+	if name := v.remoteName(l.Remote); name != anyTarget {
+		return p.Allows(access.See, name)
+	}
+	return p.AllowsAll(access.Publish) || p.AllowsAll(access.Subscribe) || p.AllowsAll(access.Manage)
+}
+
+// VisibleChange returns the part of c that a client with the permissions p may read, or nil if there is none.
+func (v *View) VisibleChange(p *access.Permissions, c *Change) *Change {
+	if p == nil {
+		return c
+	}
+	out := &Change{Index: c.Index, Time: c.Time, From: c.From, Kind: c.Kind, ByNode: c.ByNode, Was: c.Was}
+	out.Topics = filter(c.Topics, func(t *TopicChange) bool { return p.Allows(access.See, t.Name) })
+	out.Subscriptions = filter(c.Subscriptions, func(s *SubscriptionChange) bool { return p.Allows(access.See, s.Topic) })
+	out.Links = filter(c.Links, func(l *LinkChange) bool {
+		if target := l.Target(); target.Remote != nil {
+			return p.Allows(access.See, l.From) && v.SeesTarget(p, target)
+		}
+		return p.Allows(access.See, l.From) && p.Allows(access.See, l.To)
+	})
+	// The missing part of a truncated change may involve any topic, unless the change was only about routes.
+	out.Cut = c.Cut && (c.NRoutes+c.NMEIDs == 0 || c.Kind == KindBatch)
+	if c.Kind.spec().subject != nil { // a grant that removed subscriptions; its principal stays hidden
+		out.Kind = KindUnsubscribe
+	}
+	if !out.OfContent() {
+		return nil
+	}
+	return out
+}
+
+func filter[E any](all []E, keep func(*E) bool) (kept []E) {
+	for i := range all {
+		if keep(&all[i]) {
+			kept = append(kept, all[i])
+		}
+	}
+	return kept
+}

@@ -1,0 +1,160 @@
+package access
+
+import (
+	"bytes"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"floe/internal/subject"
+)
+
+// Permissions are the compiled form of one grant, and are immutable. A nil *Permissions belongs to a principal without
+// a grant, and permits everything. The pointer stays the same until the grant changes.
+type Permissions struct {
+	grant  Grant
+	within netip.Prefix // valid if the principal is an address range
+}
+
+func compile(g Grant) (*Permissions, error) {
+	if err := g.Check(); err != nil {
+		return nil, err
+	}
+	p := &Permissions{grant: g.clone()}
+	p.within, _ = netip.ParsePrefix(g.Who) // fails for the other kinds of principal
+	return p, nil
+}
+
+// Grant returns the grant. p must not be nil, and the caller must not modify the patterns.
+func (p *Permissions) Grant() Grant { return p.grant }
+
+// None reports whether the grant lists nothing, so that its principal has no access at all.
+func (p *Permissions) None() bool {
+	return p != nil && len(p.grant.Publish)+len(p.grant.Subscribe)+len(p.grant.Manage) == 0
+}
+
+// Allows reports whether an action is permitted on a topic. The topic need not exist.
+func (p *Permissions) Allows(a Action, topic string) bool {
+	return p == nil || p.AllowsSubject(a, subject.Append(make([]byte, 0, 128), topic))
+}
+
+// AllowsSubject reports whether an action is permitted on a NATS subject. Wildcards in name have no special meaning.
+func (p *Permissions) AllowsSubject(a Action, name []byte) bool {
+	if p == nil {
+		return true
+	}
+	if a == See {
+		return p.AllowsSubject(Subscribe, name) || p.AllowsSubject(Publish, name) || p.AllowsSubject(Manage, name)
+	}
+	for _, pattern := range p.grant.Patterns(a) {
+		if matches(pattern, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// AllowsAll reports whether an action is permitted on every topic.
+func (p *Permissions) AllowsAll(a Action) bool {
+	return p == nil || slices.Contains(p.grant.Patterns(a), ">")
+}
+
+// Check returns a *[Denial] unless an action is permitted on a topic.
+func (p *Permissions) Check(a Action, topic string) error {
+	if p.Allows(a, topic) {
+		return nil
+	}
+	return p.Deny(a, topic)
+}
+
+// Deny returns the *[Denial] of an action on a topic, pattern or, for [Administer], an operation. p must not be nil.
+func (p *Permissions) Deny(a Action, what string) error {
+	return &Denial{Who: p.grant.Who, Action: a, What: what}
+}
+
+// Narrow returns patterns that together match exactly the subjects that match pattern and on which the action is
+// permitted. They may overlap, but none contains another.
+func (p *Permissions) Narrow(a Action, pattern string) []string {
+	if p == nil {
+		return []string{pattern}
+	}
+	var out []string
+	for _, granted := range p.grant.Patterns(a) {
+		both, ok := intersect(pattern, granted)
+		if !ok || slices.ContainsFunc(out, func(earlier string) bool { return contains(earlier, both) }) {
+			continue
+		}
+		out = append(slices.DeleteFunc(out, func(earlier string) bool { return contains(both, earlier) }), both)
+	}
+	return out
+}
+
+// Denial is the error for something that a grant does not permit.
+type Denial struct {
+	// Who is the principal whose grant lacks the permission Action on What.
+	Who    string
+	Action Action
+	What   string
+}
+
+// Error names the principal and the missing permission.
+func (d *Denial) Error() string {
+	switch d.Action {
+	case Administer:
+		return fmt.Sprintf("permission denied: %s is limited by a grant, and %s needs a principal without one",
+			d.Who, d.What)
+	case See:
+		return fmt.Sprintf("permission denied: %s lacks publish, subscribe or manage on %.300q", d.Who, d.What)
+	}
+	return fmt.Sprintf("permission denied: %s lacks %s on %.300q", d.Who, d.Action, d.What)
+}
+
+// matches reports whether a valid pattern matches a subject.
+func matches(pattern string, name []byte) bool {
+	for pattern != ">" {
+		want, rest, more := strings.Cut(pattern, ".")
+		token := name
+		end := bytes.IndexByte(name, '.')
+		if end >= 0 {
+			token = name[:end]
+		}
+		if more != (end >= 0) || want != "*" && want != string(token) {
+			return false
+		}
+		if !more {
+			return true
+		}
+		pattern, name = rest, name[end+1:]
+	}
+	return true
+}
+
+// intersect returns the pattern of the subjects that match both a and b, or false if there are none.
+func intersect(a, b string) (string, bool) {
+	var both []byte
+	for {
+		x, restA, moreA := strings.Cut(a, ".")
+		y, restB, moreB := strings.Cut(b, ".")
+		switch {
+		case x == ">":
+			return string(both) + b, true
+		case y == ">":
+			return string(both) + a, true
+		case moreA != moreB, x != y && x != "*" && y != "*":
+			return "", false
+		case x == "*":
+			x = y
+		}
+		if both = append(both, x...); !moreA {
+			return string(both), true
+		}
+		both, a, b = append(both, '.'), restA, restB
+	}
+}
+
+// contains reports whether outer matches every subject that inner matches.
+func contains(outer, inner string) bool {
+	both, ok := intersect(outer, inner)
+	return ok && both == inner
+}
