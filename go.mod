@@ -22,7 +22,7 @@ require (
 	github.com/pelletier/go-toml/v2 v2.4.3 // the file --config names
 	github.com/peterh/liner v1.2.3 // the shell: history and completion
 	github.com/prometheus/client_golang v1.25.0 // /metrics
-	github.com/prometheus/client_model v0.6.3 // tests: reads metrics back
+	github.com/prometheus/client_model v0.6.3 // filters /metrics by grant
 	github.com/prometheus/common v0.72.0 // tests: reads metrics back
 	github.com/rogpeppe/go-internal v1.16.0 // tests: testscript, command line sessions as files
 	github.com/spf13/cobra v1.10.2 // subcommands, help and completion

@@ -2,33 +2,43 @@ package http
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/transport/certs"
 	"floe/transport/http/api"
 )
 
 // accessControl authenticates requests and checks their roles against the local replica.
 type accessControl struct {
-	group interface{ View() *fsm.View }
-	tls   bool
+	group  interface{ View() *fsm.View }
+	tls    bool
+	denied func(peer string, denial error) // may be nil
 }
 
 // caller is the authenticated identity of a request.
 type caller struct {
-	// who is "token:NAME" or "cert:NAME", or empty for an anonymous request.
-	who  string
-	role fsm.Role
+	// client's Name is "token:NAME" or "cert:NAME", or empty for an anonymous request.
+	client access.Client
+	role   fsm.Role
+	// permissions are nil unless a grant limits the caller.
+	permissions *access.Permissions
+	// view is the state from which all this was derived, and expires is when the credentials do, if ever.
+	view    *fsm.View
+	expires time.Time
 }
 
 // source identifies r's client for the history and the audit log: its address and, if authenticated, its identity.
 func source(r *http.Request) string {
 	from := "http " + r.RemoteAddr
-	if who := infoOf(r).who; who != "" {
+	if who := infoOf(r).client.Name; who != "" {
 		from += " " + who
 	}
 	return from
@@ -43,16 +53,47 @@ func (a *accessControl) authorize(r *http.Request, need fsm.Role) (caller, error
 	return who, err
 }
 
-// recheck authorizes a request again. Streams call it before each write, as they can outlive a token or certificate.
-func (a *accessControl) recheck(r *http.Request) error {
-	_, err := a.authorize(r, infoOf(r).need)
-	return err
+// recheck authorizes a request again, and returns its current permissions. Streams call it before each write, as they
+// can outlive a token, a certificate or a grant. It does no work while the state is unchanged.
+func (a *accessControl) recheck(r *http.Request) (*access.Permissions, error) {
+	info := infoOf(r)
+	if last := info.checked.Load(); last != nil && last.view == a.group.View() &&
+		(last.expires.IsZero() || time.Now().Before(last.expires)) {
+		return last.permissions, nil
+	}
+	who, err := a.authorize(r, info.need)
+	if err == nil {
+		err = info.rule.check(who.permissions, r)
+	}
+	if err != nil {
+		a.report(r, err)
+		return nil, err
+	}
+	info.checked.Store(&who)
+	return who.permissions, nil
 }
 
-// identify authenticates a request. Without TLS and without any access token in the cluster, authentication is off and
-// every caller has the highest role.
+// report passes err to Config.Denied if it is the denial of a grant.
+func (a *accessControl) report(r *http.Request, err error) {
+	if a.denied != nil && errors.As(err, new(*access.Denial)) {
+		a.denied(r.RemoteAddr, err)
+	}
+}
+
+// identify authenticates a request and finds its grant. With an error, the caller is that of a request without
+// credentials.
 func (a *accessControl) identify(r *http.Request) (caller, error) {
 	v := a.group.View()
+	who, err := a.authenticate(v, r)
+	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // an unknown address is anonymous
+	who.client.Addr = peer.Addr()
+	who.view, who.permissions = v, v.Grants.For(who.client)
+	return who, err
+}
+
+// authenticate checks a request's credentials. Without TLS and without any access token in the cluster, authentication
+// is off and every caller has the highest role.
+func (a *accessControl) authenticate(v *fsm.View, r *http.Request) (caller, error) {
 	if !a.tls && !v.HasRights() {
 		return caller{role: fsm.RoleCluster}, nil
 	}
@@ -65,7 +106,11 @@ func (a *accessControl) identify(r *http.Request) (caller, error) {
 			return caller{}, errorf(api.Unauthorized, "the token %s expired %s",
 				t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339))
 		}
-		return caller{"token:" + t.Name, t.Role}, nil
+		who := caller{client: access.Client{Name: access.Token(t.Name)}, role: t.Role}
+		if t.Ends != 0 {
+			who.expires = time.Unix(0, t.Ends)
+		}
+		return who, nil
 	}
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 { // the handshake verified it, but it may have expired since
 		cert := r.TLS.PeerCertificates[0]
@@ -76,7 +121,8 @@ func (a *accessControl) identify(r *http.Request) (caller, error) {
 		if err != nil {
 			return caller{}, errorf(api.Unauthorized, "%v", err)
 		}
-		return caller{"cert:" + strings.ReplaceAll(cmp.Or(name.Person, name.String()), " ", "-"), name.Rights()}, nil
+		client := access.Client{Name: access.Certificate(cmp.Or(name.Person, name.String()))}
+		return caller{client: client, role: name.Rights(), expires: cert.NotAfter}, nil
 	}
 	return caller{}, nil
 }
@@ -92,8 +138,8 @@ func bearer(r *http.Request) (secret string, presented bool) {
 
 // permissionError returns the error for a caller whose role does not include need.
 func permissionError(who caller, need fsm.Role, tls bool) error {
-	if who.who != "" {
-		return errorf(api.Forbidden, "this needs the role %s, and %s has %s", need, who.who, who.role)
+	if who.client.Name != "" {
+		return errorf(api.Forbidden, "this needs the role %s, and %s has %s", need, who.client.Name, who.role)
 	}
 	how := "provide a token (--token-file, FLOE_TOKEN)"
 	if tls {
@@ -104,9 +150,11 @@ func permissionError(who caller, need fsm.Role, tls bool) error {
 
 // requestInfo is stored in the context of an authorized request.
 type requestInfo struct {
-	who  string
-	need fsm.Role
-	what string // the requested action, for the audit line; empty if the request was malformed
+	caller  // at the start of the request
+	need    fsm.Role
+	rule    rule
+	checked atomic.Pointer[caller] // the result of the last successful recheck
+	what    string                 // the requested action, for the audit line; empty if the request was malformed
 }
 
 type requestInfoKey struct{}

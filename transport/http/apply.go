@@ -54,8 +54,11 @@ func (s *applyService) applyOnce(ctx context.Context, r *http.Request, desired *
 		return api.Applied{}, err
 	}
 	remote := func(cluster, name string) (topics.Remote, error) { return s.clusters.Topic(ctx, cluster, name) }
-	plan := &graphPlan{view: v, changes: []api.Change{}, remote: remote}
+	plan := &graphPlan{view: v, changes: []api.Change{}, remote: remote, permissions: permissionsIn(ctx)}
 	if err := plan.compare(desired, req.Prune); err != nil {
+		return api.Applied{}, err
+	}
+	if err := v.Permits(plan.permissions, fsm.Batch{Ops: plan.ops}); err != nil { // also for a dry run
 		return api.Applied{}, err
 	}
 	applied := api.Applied{Changes: plan.changes, Index: v.Index, Applied: !req.Check}

@@ -1,9 +1,11 @@
 package http
 
 import (
+	"errors"
 	"maps"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/topics"
 	"floe/transport/http/api"
 )
@@ -14,6 +16,8 @@ type graphPlan struct {
 	remote  func(cluster, topic string) (topics.Remote, error)
 	changes []api.Change
 	ops     []fsm.Op
+	// permissions limit what is pruned. view holds only what they may see.
+	permissions *access.Permissions
 }
 
 // shownLink identifies a link by the names that [api.Link] uses.
@@ -53,6 +57,9 @@ func (p *graphPlan) link(l desiredLink, declared map[string]bool) (shownLink, er
 		req.Cluster = ""
 	}
 	for _, name := range localTopics(req) {
+		if err := p.permissions.Check(access.See, name); err != nil {
+			return shownLink{}, err
+		}
 		if p.view.Graph.Topic(name) == nil && !declared[name] {
 			return shownLink{}, lineError(l.line, (&topics.Error{Kind: topics.ErrNoTopic, Name: name}).Error())
 		}
@@ -63,6 +70,9 @@ func (p *graphPlan) link(l desiredLink, declared map[string]bool) (shownLink, er
 		return shown, nil
 	}
 	op, err := p.linkOp(req, old, exists)
+	if errors.As(err, new(*access.Denial)) {
+		return shown, err
+	}
 	if err != nil {
 		return shown, lineError(l.line, err.Error())
 	}
@@ -141,10 +151,12 @@ func (p *graphPlan) prune(desired *desiredGraph, kept map[shownLink]bool) {
 		}
 	}
 	for t := range p.view.Graph.All() {
-		p.pruneLinks(t, kept)
+		if p.permissions.Allows(access.Manage, t.Name) {
+			p.pruneLinks(t, kept)
+		}
 	}
 	for t := range p.view.Graph.All() {
-		if !named[t.Name] {
+		if !named[t.Name] && p.permissions.Allows(access.Manage, t.Name) {
 			p.step(api.Change{Op: "destroy", From: t.Name}, fsm.DestroyTopic{Name: t.Name})
 		}
 	}

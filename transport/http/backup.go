@@ -27,6 +27,7 @@ const backupPart = 256 << 10
 type backupService struct {
 	replica   *replica
 	program   string
+	tls       bool
 	log       hclog.Logger
 	restoring sync.Mutex // limits memory use to one backup at a time
 }
@@ -47,7 +48,14 @@ func (s *backupService) backup(w http.ResponseWriter, r *http.Request) error {
 	if v.ClusterID == "" { // an empty backup could overwrite a good one
 		return errorf(api.NotReady, "node %s is in no cluster, so it has nothing to back up", s.replica.node.ID())
 	}
+	tokens, grants := accessTokens(v), v.Grants.Len()
+	withAccess := infoOf(r).role.Includes(fsm.RoleCluster) // no other role may list tokens and grants
+	if !withAccess {
+		v = new(*v)
+		v.Tokens, v.Grants = nil, nil
+	}
 	header := s.header(v)
+	header.Tokens, header.Grants, header.Access = tokens, grants, withAccess && tokens+grants > 0
 	size, err := backup.Size(ctx, header, v.WriteBackup)
 	if err != nil {
 		return fmt.Errorf("compute backup size: %w", err)
@@ -60,6 +68,15 @@ func (s *backupService) backup(w http.ResponseWriter, r *http.Request) error {
 		panic(http.ErrAbortHandler) // aborting tells the client that the download failed
 	}
 	return nil
+}
+
+func accessTokens(v *fsm.View) (n int) {
+	for _, t := range v.Tokens {
+		if !t.Joins() {
+			n++
+		}
+	}
+	return n
 }
 
 func (s *backupService) header(v *fsm.View) backup.Header {
@@ -89,17 +106,45 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 	if err != nil {
 		return api.Restored{}, err
 	}
-	result, err := s.restoreParts(ctx, content, source(r))
+	var commit fsm.CommitRestore
+	added := &api.RestoredAccess{Skipped: []string{}}
+	if queryOf(r).flag("with_access") {
+		if added, err = s.addedAccess(header, v); err != nil {
+			return api.Restored{}, err
+		}
+		if added.Tokens+added.Grants > 0 {
+			commit.Access, commit.By = true, requester(r, s.tls)
+		}
+	}
+	result, err := s.restoreParts(ctx, content, commit, source(r))
 	if err != nil {
 		return api.Restored{}, err
 	}
 	now := s.replica.View()
+	added.Open = !s.tls && !now.HasRights() && added.Tokens == 0
+	v.Grants = now.Grants // the digest covers grants
 	s.log.Info("backup restored", "from", header.ClusterID, "index", result.Index)
 	return api.Restored{
 		ClusterID: now.ClusterID, From: header.ClusterID, FromIndex: header.Index,
 		Index: result.Index, Digest: v.Digest().String(),
 		Topics: header.Topics, Links: header.Links, Subscribers: header.Subscribers,
-		Routes: header.Routes, MEIDs: header.MEIDs,
+		Routes: header.Routes, MEIDs: header.MEIDs, Access: added,
+	}, nil
+}
+
+// addedAccess returns what restoring the tokens and grants of a backup adds to this cluster.
+func (s *backupService) addedAccess(header backup.Header, content *fsm.View) (*api.RestoredAccess, error) {
+	if !header.Access && header.Tokens+header.Grants > 0 {
+		return nil, &fsm.Refusal{Kind: fsm.ErrBackup,
+			Detail: "it lacks its cluster's tokens and grants, because it was not taken with the role cluster"}
+	}
+	was := s.replica.View()
+	next, skipped, err := was.AddAccess(content)
+	if err != nil {
+		return nil, err
+	}
+	return &api.RestoredAccess{
+		Tokens: len(next.Tokens) - len(was.Tokens), Grants: next.Grants.Len() - was.Grants.Len(), Skipped: nonNil(skipped),
 	}, nil
 }
 
@@ -142,7 +187,7 @@ func (s *backupService) restorable(ctx context.Context, header backup.Header, co
 	return v, current.Restorable(v)
 }
 
-func (s *backupService) restoreParts(ctx context.Context, content []byte, from string) (fsm.Result, error) {
+func (s *backupService) restoreParts(ctx context.Context, content []byte, commit fsm.CommitRestore, from string) (fsm.Result, error) {
 	id, parts := rand.Uint64(), 0
 	for len(content) > 0 {
 		part := content[:min(backupPart, len(content))]
@@ -152,7 +197,8 @@ func (s *backupService) restoreParts(ctx context.Context, content []byte, from s
 		}
 		parts++
 	}
-	return s.replica.Propose(ctx, fsm.CommitRestore{Restore: id, Parts: parts}, from)
+	commit.Restore, commit.Parts = id, parts
+	return s.replica.Propose(ctx, commit, from)
 }
 
 // stagingError wraps an error from proposing one part. Even if that part's outcome is unknown, nothing was restored,

@@ -15,7 +15,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// Group contentType access to the replicated state. *cluster.Node implements it.
+// Group gives access to the replicated state. *cluster.Node implements it.
 type Group interface {
 	View() *fsm.View
 	// Changed returns a channel that is closed when the View next changes.
@@ -24,7 +24,7 @@ type Group interface {
 	Read(ctx context.Context) (*fsm.View, error)
 }
 
-// Nodes contentType access to membership. Members, Status, Ready and ContactAge must return promptly, even without a leader.
+// Nodes gives access to membership. Members, Status, Ready and ContactAge must return promptly, even without a leader.
 type Nodes interface {
 	ID() string
 	Members(ctx context.Context) []api.Member
@@ -124,4 +124,6 @@ type Config struct {
 	// Audit receives a line for each request that is denied, and for each request that changes the cluster outside the
 	// replicated state, with the action and its outcome. If nil, Log is used.
 	Audit hclog.Logger
+	// Denied, if set, is told of each request that a grant denies.
+	Denied func(peer string, denial error)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"floe/internal/access"
 	"floe/transport/http/api"
 )
 
@@ -34,6 +35,9 @@ func (s *eventService) batchLimit() jsonLimit {
 }
 
 func (s *eventService) publish(ctx context.Context, r *http.Request, req api.Publish) (api.Done, error) {
+	if err := permissionsIn(ctx).Check(access.Publish, req.Topic); err != nil {
+		return api.Done{}, err
+	}
 	if s.events == nil {
 		return api.Done{}, errorf(api.NotBuilt, "this node does not handle events")
 	}
@@ -44,6 +48,9 @@ func (s *eventService) publish(ctx context.Context, r *http.Request, req api.Pub
 }
 
 func (s *eventService) publishBatch(ctx context.Context, r *http.Request, batch api.PublishBatch) (api.Done, error) {
+	if err := permissionsIn(ctx).Check(access.Publish, batch.Topic); err != nil {
+		return api.Done{}, err
+	}
 	if s.replica.View().Graph.Topic(batch.Topic) == nil {
 		v, err := s.replica.Read(ctx) // the local replica may be behind
 		if err != nil {
@@ -97,7 +104,7 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 			err = errorf(api.NotReady, "this node is shutting down")
 		}
 		if err == nil {
-			err = s.streams.access.recheck(r)
+			_, err = s.streams.access.recheck(r)
 		}
 		if err != nil {
 			_ = lines.write(api.Event{Error: wireError(err)}) // best effort: the client may be gone

@@ -143,14 +143,16 @@ func targetName(v *fsm.View, to string, remote *topics.Remote) string {
 }
 
 // revert restores the graph and the routes to their state at an earlier index. With Check it only reports the changes.
+// A caller with a grant reverts only the changes that it can see.
 func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Revert) (api.Reverted, error) {
-	v, err := s.replica.Read(ctx)
+	all, err := s.replica.Group.Read(ctx)
 	if err == nil {
-		err = requireHistory(v)
+		err = requireHistory(all)
 	}
 	if err != nil {
 		return api.Reverted{}, err
 	}
+	v := all.VisibleTo(permissionsIn(ctx))
 	seen := v.History.Last()
 	if req.Seen != 0 && req.Seen != seen {
 		return api.Reverted{}, errorf(api.Changed,
@@ -163,6 +165,9 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Re
 	if err != nil && beforeHistory(v, req.To) { // report this as a bad index rather than as an exceeded limit
 		return api.Reverted{}, errorf(api.BadRequest, "%v", err)
 	}
+	if err == nil {
+		err = all.Permits(permissionsIn(ctx), batch) // also for a dry run
+	}
 	if err != nil {
 		return api.Reverted{}, err
 	}
@@ -171,6 +176,7 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Re
 	if req.Check || len(batch.Ops) == 0 {
 		return out, nil
 	}
+	batch.Ops[0] = fsm.Revert{To: req.To, Seen: all.History.Last()} // the state machine sees the complete history
 	result, err := s.replica.propose(ctx, r, batch)
 	if err != nil {
 		return api.Reverted{}, err

@@ -42,6 +42,9 @@ func (s *importService) iceStormOnce(ctx context.Context, r *http.Request, req *
 		return api.Imported{}, err
 	}
 	p := &importPlan{view: v, created: map[string]bool{}, result: api.Imported{Kept: []string{}, Applied: !req.Check}}
+	if v.Version >= fsm.Version5 {
+		p.owner = infoOf(r).client.Name
+	}
 	if err := p.compare(req); err != nil {
 		return api.Imported{}, err
 	}
@@ -124,6 +127,7 @@ func PlanImport(v *fsm.View, held *api.ImportIceStorm) ([]fsm.Batch, error) {
 type importPlan struct {
 	view    *fsm.View
 	created map[string]bool // topics that the plan creates
+	owner   string          // of the subscriptions
 	ops     []fsm.Op
 	result  api.Imported
 }
@@ -180,7 +184,7 @@ func (p *importPlan) receiver(r *api.ImportReceiver, seen map[string]bool) error
 	if r.Link {
 		return p.link(r, &proxy)
 	}
-	sub := topics.Subscription{Identity: topics.Identity(proxy.Identity), Proxy: r.Proxy, QoS: qosSettings(r.QoS)}
+	sub := topics.Subscription{Identity: topics.Identity(proxy.Identity), Proxy: r.Proxy, QoS: qosSettings(r.QoS), Owner: p.owner}
 	p.ops = append(p.ops, fsm.Subscribe{Topic: r.Topic, Subscription: sub})
 	return nil
 }

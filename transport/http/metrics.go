@@ -6,12 +6,15 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
 
+	"floe/internal/access"
 	"floe/transport/http/api"
 )
 
@@ -23,14 +26,11 @@ const maxScrapes = 4
 // process metrics in the Prometheus text format. Each server has its own registry, so that several nodes can run in one
 // process. A metric that fails to collect is logged and omitted. newMetrics panics if two collectors use the same
 // metric name.
-func newMetrics(extra []prometheus.Collector, failures *errorCounter, log hclog.Logger) http.Handler {
+func newMetrics(extra []prometheus.Collector, callers *accessControl, failures *errorCounter, log hclog.Logger) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	registry.MustRegister(extra...)
-	scrape := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
-		ErrorLog:      scrapeLog{log},
-		ErrorHandling: promhttp.ContinueOnError,
-	})
+	options := promhttp.HandlerOpts{ErrorLog: scrapeLog{log}, ErrorHandling: promhttp.ContinueOnError}
 	slots := make(chan struct{}, maxScrapes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
@@ -43,8 +43,30 @@ func newMetrics(extra []prometheus.Collector, failures *errorCounter, log hclog.
 			return
 		}
 		setWriteTimeout(w, bodyTimeout)
-		scrape.ServeHTTP(w, r)
+		who, _ := callers.identify(r) // the endpoint is public, so invalid credentials count as none
+		promhttp.HandlerFor(visibleMetrics{registry, who.permissions}, options).ServeHTTP(w, r)
 	})
+}
+
+// visibleMetrics omits the series that name a topic which the scraper may not see.
+type visibleMetrics struct {
+	all         prometheus.Gatherer
+	permissions *access.Permissions
+}
+
+// Gather implements prometheus.Gatherer.
+func (m visibleMetrics) Gather() ([]*dto.MetricFamily, error) {
+	families, err := m.all.Gather()
+	if m.permissions == nil {
+		return families, err
+	}
+	hidden := func(l *dto.LabelPair) bool {
+		return (l.GetName() == "topic" || l.GetName() == "target") && !m.permissions.Allows(access.See, l.GetValue())
+	}
+	for _, f := range families {
+		f.Metric = slices.DeleteFunc(f.Metric, func(s *dto.Metric) bool { return slices.ContainsFunc(s.Label, hidden) })
+	}
+	return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return len(f.Metric) == 0 }), err
 }
 
 // scrapeLog receives promhttp's errors.

@@ -129,7 +129,10 @@ func referencePage() []byte {
 		if e.body == nil {
 			body = []string{e.requestType}
 		} else {
-			for f := range reflect.TypeOf(e.body).Fields() {
+			for _, f := range reflect.VisibleFields(reflect.TypeOf(e.body)) {
+				if f.Anonymous {
+					continue
+				}
 				body = append(body, code(jsonName(f), slices.Contains(e.required, jsonName(f))))
 			}
 		}

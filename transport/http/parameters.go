@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/transport/http/api"
 )
 
@@ -37,6 +38,8 @@ var (
 		valid: func(s string) bool { return parses(parseInt32(s)) }}
 	aCount = param{schema: "integer", expected: "a positive integer", valid: upTo(math.MaxInt, strconv.Atoi)}
 
+	anAction = param{schema: "string", expected: "publish, subscribe or manage",
+		valid: func(s string) bool { return roleFor[access.Action(s)] != "" }}
 	aTraceCount = param{schema: "integer", expected: fmt.Sprint("an integer from 1 to ", maxTraceCount),
 		valid: upTo(maxTraceCount, strconv.Atoi)}
 	aTraceTime = param{schema: "string", expected: fmt.Sprint("a duration above zero, up to ", maxTraceWait),

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -92,7 +93,7 @@ func TestEveryParameterIsValidated(t *testing.T) {
 			q, w := url.Values{}, httptest.NewRecorder()
 			for _, p := range e.params {
 				if p.required {
-					q.Set(p.name, "1")
+					q.Set(p.name, cmp.Or(map[string]string{"action": "publish"}[p.name], "1"))
 				}
 			}
 			q[name] = values

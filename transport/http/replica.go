@@ -13,12 +13,13 @@ import (
 const (
 	// defaultTimeout applies to requests without a Floe-Timeout header.
 	defaultTimeout = 5 * time.Second
-	// timeoutMargin is how long before the client's timeout the server contentType up.
+	// timeoutMargin is how long before the client's timeout the server gives up.
 	timeoutMargin = 100 * time.Millisecond
 )
 
-// replica contentType handlers access to the replicated state. It adds what a request needs beyond [Group]: stale reads,
-// and the headers that let a client read its own changes.
+// replica gives handlers access to the replicated state. It adds what a request needs beyond [Group]: stale reads,
+// the headers that let a client read its own changes, and the limits of the caller's grant. View returns the complete
+// state, so a handler that calls it must apply the grant itself.
 type replica struct {
 	Group
 	node localNode
@@ -116,9 +117,26 @@ func (p *replica) setHeaders(w http.ResponseWriter, v *fsm.View) {
 // view returns the View pinned for a stale read, or else performs a linearizable read.
 func (p *replica) view(ctx context.Context) (*fsm.View, error) {
 	if v, ok := ctx.Value(staleViewKey{}).(*fsm.View); ok {
-		return v, nil
+		return v.VisibleTo(permissionsIn(ctx)), nil
 	}
 	return p.Read(ctx)
+}
+
+// Read performs a linearizable read, and returns the part of the state that the caller may see.
+func (p *replica) Read(ctx context.Context) (*fsm.View, error) {
+	v, err := p.Group.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return v.VisibleTo(permissionsIn(ctx)), nil
+}
+
+// Propose submits op if the caller's grant permits it.
+func (p *replica) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
+	if err := p.View().Permits(permissionsIn(ctx), op); err != nil {
+		return fsm.Result{}, err
+	}
+	return p.Group.Propose(ctx, op, from)
 }
 
 // proposedKey is the context key of the index of the request's latest proposal. That index may be ahead of the local

@@ -81,7 +81,8 @@ func (rt *router) knownHosts(next http.Handler, authenticated func() bool) http.
 func (rt *router) serving(e *endpoint) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := rt.serveAuthorized(e, w, r); err != nil {
-			rt.fail(w, r, suggestNames(rt.replica, err))
+			rt.access.report(r, err)
+			rt.fail(w, r, err)
 		}
 	}
 }
@@ -98,6 +99,9 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		return err
 	}
+	if err := e.grant.check(who.permissions, r); err != nil {
+		return err
+	}
 	if err := cmp.Or(checkQuery(e.parameters(), r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
 		return err
 	}
@@ -105,13 +109,13 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 		deadline := time.Now().Add(requestTimeout(r) + bodyTimeout)
 		_ = http.NewResponseController(w).SetReadDeadline(deadline) // httptest's recorder has no deadlines
 	}
-	info := &requestInfo{who: who.who, need: e.role}
+	info := &requestInfo{caller: who, need: e.role, rule: e.grant}
 	r = r.WithContext(context.WithValue(r.Context(), requestInfoKey{}, info))
 	err = e.serve(rt.replica, w, r)
 	if e.audited {
 		rt.audit.Info("call", append([]any{"from", source(r), "call", e.pattern}, info.auditFields(err)...)...)
 	}
-	return err
+	return suggestNames(rt.replica, who.permissions, err)
 }
 
 // logDenied writes a rate-limited audit line for a request that access control rejected.

@@ -11,7 +11,7 @@
 //
 // A response other than 2xx has the body {"error":{"kind":...,"message":...}}. Package api defines the kinds.
 //
-// The request header Floe-Timeout contentType the client's timeout in milliseconds. The server contentType up slightly earlier, so
+// The request header Floe-Timeout gives the client's timeout in milliseconds. The server gives up slightly earlier, so
 // that its response still reaches the client.
 package http
 
@@ -60,13 +60,13 @@ func New(config Config) *Server {
 	stopping, stopStreams := context.WithCancel(context.Background())
 	rt := &router{
 		replica:  &replica{Group: config.Group, node: config.Nodes},
-		access:   &accessControl{group: config.Group, tls: config.TLS != nil},
+		access:   &accessControl{group: config.Group, tls: config.TLS != nil, denied: config.Denied},
 		failures: newErrorCounter(log),
 		audit:    cmp.Or(config.Audit, log),
 		hosts:    config.Hosts,
 	}
 	s := newServices(config, rt.replica, &streamer{access: rt.access, stopping: stopping}, log)
-	rt.endpoints = endpointTable(s, newMetrics(config.Collectors, rt.failures, log))
+	rt.endpoints = endpointTable(s, newMetrics(config.Collectors, rt.access, rt.failures, log))
 
 	apiHandler := rt.knownHosts(rt.apiHandler(), func() bool { return config.Group.View().HasRights() })
 	healthHandler := rt.knownHosts(rt.healthHandler(), func() bool { return false })

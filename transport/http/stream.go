@@ -60,7 +60,7 @@ func (l *lineWriter) setDeadline() {
 	_ = l.control.SetWriteDeadline(until) // httptest's recorder has no deadlines
 }
 
-// beginShutdown contentType all remaining writes, including one in progress, streamGrace to finish.
+// beginShutdown gives all remaining writes, including one in progress, streamGrace to finish.
 func (l *lineWriter) beginShutdown() {
 	l.mu.Lock()
 	l.end = time.Now().Add(streamGrace)

@@ -8,17 +8,18 @@ import (
 	"strings"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/routing"
 	"floe/topics"
 )
 
 // suggestNames adds "did you mean" suggestions to an error about an unknown topic, cluster or token.
-func suggestNames(group Group, err error) error {
+func suggestNames(group Group, p *access.Permissions, err error) error {
 	var refusal *fsm.Refusal
 	if !errors.As(err, &refusal) {
 		return err
 	}
-	v := group.View()
+	v := group.View().VisibleTo(p)
 	var known iter.Seq[string]
 	switch refusal.Kind {
 	case topics.ErrNoLink:

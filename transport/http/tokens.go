@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/transport/http/api"
 )
 
@@ -39,12 +40,24 @@ func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToke
 	}
 	secret := newSecret(t.Joins())
 	t.Hash = fsm.HashToken(secret)
-	if _, err := s.replica.propose(ctx, r, fsm.SetToken{Token: t}); err != nil {
+	op := fsm.SetToken{Token: t, By: s.requester(r)}
+	if req.Grant != nil {
+		op.Grant = new(grantOf(access.Token(t.Name), *req.Grant))
+	}
+	if _, err := s.replica.propose(ctx, r, op); err != nil {
 		return api.Token{}, err
 	}
 	value := tokenValue(t)
 	value.Secret = secret
 	return value, nil
+}
+
+// requester returns nil while older nodes may be members. The checks in this file then prevent a lockout on their own.
+func (s *tokenService) requester(r *http.Request) *fsm.Requester {
+	if s.replica.View().Version < fsm.Version5 {
+		return nil
+	}
+	return requester(r, s.tls)
 }
 
 func (s *tokenService) newToken(req api.NewToken, now time.Time) (fsm.Token, error) {
@@ -54,8 +67,8 @@ func (s *tokenService) newToken(req api.NewToken, now time.Time) (fsm.Token, err
 		return t, errorf(api.BadRequest, "ttl_seconds must be between 0 and 30 years")
 	}
 	if req.Join {
-		if req.Role != "" {
-			return t, errorf(api.BadRequest, "a join token has no role")
+		if req.Role != "" || req.Grant != nil {
+			return t, errorf(api.BadRequest, "a join token has no role and no grant")
 		}
 		if ttl == 0 {
 			ttl = defaultJoinTTL
@@ -109,7 +122,7 @@ func (s *tokenService) remove(ctx context.Context, r *http.Request) (api.Removed
 	if !s.tls && locksOut(v, name) {
 		return api.Removed{}, errorf(api.InUse, "%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name)
 	}
-	if _, err := s.replica.propose(ctx, r, fsm.DropToken{Name: name}); err != nil {
+	if _, err := s.replica.propose(ctx, r, fsm.DropToken{Name: name, By: s.requester(r)}); err != nil {
 		return api.Removed{}, err
 	}
 	return api.Removed{Removed: 1}, nil

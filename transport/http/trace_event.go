@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"floe/internal/access"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
@@ -16,8 +17,8 @@ import (
 const clockFormat = "15:04:05.000"
 
 // explainEvent converts the recorded outcome of an event to its API form, with a human-readable explanation.
-func (s *traceService) explainEvent(topic *delivery.Topic, seen *delivery.Traced) *api.EventTrace {
-	t := &eventTrace{service: s, seen: seen, out: &api.EventTrace{
+func (s *traceService) explainEvent(p *access.Permissions, topic *delivery.Topic, seen *delivery.Traced) *api.EventTrace {
+	t := &eventTrace{service: s, permissions: p, seen: seen, out: &api.EventTrace{
 		Topic: topic.Name(), Node: s.replica.node.ID(), Time: seen.At.UTC(), Came: seen.Came.String(),
 		Operation: seen.Operation, Size: seen.Size, Cost: seen.Cost,
 		Receivers: []api.ReceiverOutcome{}, MoreReceivers: seen.More, Links: []api.TraceLink{}, Native: []api.TraceNative{},
@@ -59,10 +60,11 @@ func arrivalText(c delivery.Came, topic string) string {
 
 // eventTrace builds the trace of one real event.
 type eventTrace struct {
-	service   *traceService
-	seen      *delivery.Traced
-	nextOffer int // index of the first entry of seen.Offers that has not been added yet
-	out       *api.EventTrace
+	service     *traceService
+	permissions *access.Permissions
+	seen        *delivery.Traced
+	nextOffer   int // index of the first entry of seen.Offers that has not been added yet
+	out         *api.EventTrace
 }
 
 func (t *eventTrace) why(format string, args ...any) {
@@ -72,6 +74,12 @@ func (t *eventTrace) why(format string, args ...any) {
 // hop adds the i-th link of the topic, and the receivers behind it.
 func (t *eventTrace) hop(i int) {
 	h := t.seen.Plan.Hops[i]
+	if !t.seen.View.SeesTarget(t.permissions, h.Link) {
+		for t.nextOffer < len(t.seen.Offers) && t.seen.Offers[t.nextOffer].Hop == i {
+			t.nextOffer++
+		}
+		return
+	}
 	to, remote := LinkName(t.seen.View, h.Link)
 	link := api.TraceLink{To: to, Remote: remote, Cost: h.Link.Cost, Passes: topics.Passes(h.Link.Cost, t.seen.Cost)}
 	t.out.Links = append(t.out.Links, link)

@@ -75,7 +75,7 @@ func (s *liveTraceService) events(r *http.Request, count int) (*liveTrace, error
 	if topic == nil {
 		return nil, noTopic(name)
 	}
-	return s.traceTopic(topic, count), nil
+	return s.traceTopic(r, topic, count), nil
 }
 
 // awaitTopic catches up with the leader if the local replica lacks the topic, which may have just been created.
@@ -89,14 +89,18 @@ func (s *liveTraceService) awaitTopic(r *http.Request, name string) error {
 	return err
 }
 
-func (s *liveTraceService) traceTopic(topic *delivery.Topic, count int) *liveTrace {
+func (s *liveTraceService) traceTopic(r *http.Request, topic *delivery.Topic, count int) *liveTrace {
 	trace := topic.Trace(count)
 	return &liveTrace{
 		next: func(ctx context.Context) (func(context.Context) api.TraceLine, error) {
 			seen, err := trace.Next(ctx)
 			return func(ctx context.Context) api.TraceLine {
 				seen.Settle(ctx)
-				return api.TraceLine{Event: s.explainer.explainEvent(topic, seen)}
+				permissions, denied := s.streams.access.recheck(r)
+				if denied != nil {
+					return api.TraceLine{} // streamTrace ends the trace
+				}
+				return api.TraceLine{Event: s.explainer.explainEvent(permissions, topic, seen)}
 			}, err
 		},
 		missed: trace.Missed,
@@ -185,7 +189,7 @@ func (s *liveTraceService) streamTrace(ctx context.Context, r *http.Request, lin
 		case <-ctx.Done():
 			return api.TraceLine{Error: wireError(errorf(api.NotReady, "this node is shutting down"))}
 		}
-		if err := s.streams.access.recheck(r); err != nil {
+		if _, err := s.streams.access.recheck(r); err != nil {
 			return api.TraceLine{Error: wireError(err)}
 		}
 		if err := lines.write(line); err != nil {

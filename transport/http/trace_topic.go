@@ -54,7 +54,7 @@ func (s *traceService) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) 
 	return trace.out, nil
 }
 
-// eventCost returns the event cost that the query contentType, and its costNote.
+// eventCost returns the event cost that the query gives, and its costNote.
 func eventCost(q query) (cost int32, how string) {
 	text := ""
 	for _, pair := range q.Values["context"] {
@@ -107,7 +107,7 @@ func (t *topicTrace) hop(from *topics.Topic, h topics.Hop) {
 		}
 		return
 	}
-	if remote := h.Link.Remote; remote != nil && remote.Messages != nil {
+	if remote := h.Link.Remote; remote != nil && remote.Messages != nil && !t.view.Partial() {
 		t.message(*remote.Messages)
 	}
 	t.receiver("  ", remoteReceiver(h.Link.Remote),

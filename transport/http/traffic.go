@@ -22,9 +22,9 @@ type trafficService struct {
 }
 
 // traffic returns this node's counters by topic and link, for the named topics or for all. It needs no leader.
-func (s *trafficService) traffic(_ context.Context, r *http.Request) (api.Traffic, error) {
+func (s *trafficService) traffic(ctx context.Context, r *http.Request) (api.Traffic, error) {
 	out := api.Traffic{Node: s.replica.node.ID(), Topics: []api.TopicTraffic{}}
-	named, v := map[string]bool{}, s.replica.View()
+	named, v := map[string]bool{}, s.replica.View().VisibleTo(permissionsIn(ctx))
 	for _, name := range r.URL.Query()["topic"] {
 		if v.Graph.Topic(name) == nil {
 			return api.Traffic{}, noTopic(name)
@@ -111,7 +111,7 @@ func (s *trafficService) top(ctx context.Context, _ *http.Request) (api.Top, err
 	by, missing := s.cluster.Traffic(ctx)
 	topics, endpoints, routes := map[string]*api.TopicTraffic{}, map[string]*api.EndpointTraffic{}, map[[2]int32]uint64{}
 	for _, id := range slices.Sorted(maps.Keys(by)) {
-		n := by[id]
+		n := visibleTraffic(permissionsIn(ctx), by[id])
 		out.Nodes = append(out.Nodes, id)
 		out.Events, out.Messages = sum(out.Events, n.Events), sum(out.Messages, n.Messages)
 		for _, t := range n.Topics {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/transport/http/api"
 )
 
@@ -84,15 +85,16 @@ func (s *historyService) follow(ctx context.Context, r *http.Request, out *event
 			_ = out.event("error", at, errorf(api.NotReady, "this node joined another cluster")) // best effort
 			return
 		}
-		if err := s.streams.access.recheck(r); err != nil {
+		permissions, err := s.streams.access.recheck(r)
+		if err != nil {
 			_ = out.event("error", at, wireError(err)) // best effort
 			return
 		}
-		next, err := out.changes(v, at)
+		next, err := out.changes(v, permissions, at)
 		if err != nil {
 			return
 		}
-		if next != at {
+		if next != at && permissions == nil { // hidden changes send nothing, and must not suppress the heartbeat
 			idle.Reset(heartbeat)
 		}
 		at = next
@@ -116,8 +118,8 @@ type eventWriter struct {
 	to io.Writer
 }
 
-// changes sends v's changes after index at, and returns the index up to which all changes have been sent.
-func (w *eventWriter) changes(v *fsm.View, at uint64) (uint64, error) {
+// changes sends the changes after index at that p may see, and returns the index up to which all have been sent.
+func (w *eventWriter) changes(v *fsm.View, p *access.Permissions, at uint64) (uint64, error) {
 	if v.Index <= at {
 		return at, nil
 	}
@@ -128,8 +130,10 @@ func (w *eventWriter) changes(v *fsm.View, at uint64) (uint64, error) {
 		return v.Index, w.event("gap", v.Index, gap)
 	}
 	for _, c := range changes {
-		if err := w.event("change", c.Index, toRecord(v, c)); err != nil {
-			return at, err
+		if visible := v.VisibleChange(p, c); visible != nil {
+			if err := w.event("change", c.Index, toRecord(v, visible)); err != nil {
+				return at, err
+			}
 		}
 		at = c.Index
 	}

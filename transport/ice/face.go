@@ -61,6 +61,8 @@ type Config struct {
 	Live func(id string) bool
 	// Access restricts operations to certain clients. The zero value allows everything.
 	Access Access
+	// Denied, if set, is told of each request that a grant denies.
+	Denied func(peer string, denial error)
 	// Adapter configures registration at an IceGrid registry.
 	Adapter Adapter
 	// Server sets the limits of connections and messages. New overwrites its Objects and Log.
@@ -116,9 +118,7 @@ func New(config Config) (*Face, error) {
 	f.manager, f.finder, f.locator = managerType.Bind(f), finderType.Bind(f), locatorType.Bind(f)
 	f.topicType = newTopicType()
 	config.Server.Objects, config.Server.Log = f, f.log
-	if config.Access.rules != nil {
-		config.Server.Allow = f.allow
-	}
+	config.Server.Allow = f.authorize
 	config.Server.NewSession = func() server.Session { return new(delivery.Burst) }
 	f.servers[RoleAll] = server.New(config.Server)
 	f.servers[RoleManager] = f.newRoleServer(config.Server, RoleManager, &config.Manager)

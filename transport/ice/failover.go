@@ -27,9 +27,14 @@ func (f *Face) impaired() error {
 	return nil
 }
 
-// change proposes op for the client of r. An impaired node makes the client fail over instead of forwarding the change,
-// because this node's replica would lack the change when it routes the client's next events.
+// change proposes op for the client of r, if its grant permits that. An impaired node makes the client fail over
+// instead of forwarding the change, because this node's replica would lack the change when it routes the client's
+// next events.
 func (f *Face) change(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
+	v := f.group.View()
+	if err := f.denied(r, v.Permits(permissions(v, r), op)); err != nil {
+		return fsm.Result{}, err
+	}
 	reason := f.impaired()
 	if retries := r.FailOver(reason); retries {
 		return fsm.Result{}, reason

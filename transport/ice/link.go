@@ -25,6 +25,9 @@ func (t *topic) link(ctx context.Context, c *server.Call) error {
 	if target.IsNull() {
 		return errors.New("link: the target is a null proxy")
 	}
+	if err := t.checkTarget(c.Request, &target); err != nil {
+		return err
+	}
 	reason := t.face.impaired() // the target may be newer than the local replica
 	if retries := c.Request.FailOver(reason); retries {
 		return reason
@@ -44,6 +47,15 @@ func (t *topic) link(ctx context.Context, c *server.Call) error {
 		return missingTarget(&target, proto.StatusObjectNotExist)
 	}
 	return wireError(c.Request, err)
+}
+
+// checkTarget applies the client's grant before the target is looked up or called.
+func (t *topic) checkTarget(r *server.Request, target *proto.Proxy) error {
+	op := fsm.Link{From: t.Name, Remote: &topics.Remote{Identity: topics.Identity(target.Identity)}}
+	if t.face.ours(t.view, target) {
+		op.To, op.Remote = topics.TopicName(op.Remote.Identity), nil
+	}
+	return t.face.denied(r, t.view.Permits(permissions(t.view, r), op))
 }
 
 func isMissing(err error, name string) bool {

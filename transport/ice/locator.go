@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )
@@ -78,7 +79,8 @@ func (f *Face) findObjectByID(ctx context.Context, c *server.Call) error {
 		return err
 	}
 	s := f.locateFresh(ctx, id)
-	if s == nil {
+	topic, ofTopic := topicOf(s)
+	if s == nil || ofTopic && !permissions(f.group.View(), c.Request).Allows(access.See, topic) {
 		return &proto.UserException{TypeID: typeObjectNotFound}
 	}
 	p := proto.NewProxy(id, f.endpointsFor(id, s)...)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/topics"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
@@ -42,6 +43,9 @@ func (f *Face) createOrRetrieve(ctx context.Context, c *server.Call) error {
 	if err != nil {
 		return err
 	}
+	if err := f.check(c.Request, access.See, name); err != nil {
+		return err
+	}
 	if f.group.View().Graph.Topic(name) == nil {
 		_, err = f.change(ctx, c.Request, fsm.CreateTopic{Name: name})
 	}
@@ -55,6 +59,9 @@ func (f *Face) createOrRetrieve(ctx context.Context, c *server.Call) error {
 func (f *Face) retrieve(ctx context.Context, c *server.Call) error {
 	name, err := oneString(c)
 	if err != nil {
+		return err
+	}
+	if err := f.check(c.Request, access.See, name); err != nil {
 		return err
 	}
 	if f.group.View().Graph.Topic(name) == nil && f.fresh(ctx).Graph.Topic(name) == nil {
@@ -82,6 +89,7 @@ func (f *Face) retrieveAll(_ context.Context, c *server.Call) error {
 	}
 	v := f.group.View()
 	p := f.topicProxy(v, "")
+	v = v.VisibleTo(permissions(v, c.Request))
 	endpoints, overhead := p.Endpoints, resultOverhead+v.Graph.Len()*len(p.AdapterID)
 	n := maxEndpoints(v, endpoints, min(f.sizeMax, proto.DefaultMaxSize)-overhead, c.In.Encoding())
 	if n < 0 {

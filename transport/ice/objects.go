@@ -57,14 +57,14 @@ func (f *Face) Locate(id proto.Identity) server.Servant {
 // locateTopic finds a topic, or the private publisher of a subscriber.
 func (f *Face) locateTopic(v *fsm.View, rest string) server.Servant {
 	if t := v.Graph.Topic(rest); t != nil {
-		return f.topicType.Bind(&topic{face: f, view: v, Topic: t})
+		return topicServant{f.topicType.Bind(&topic{face: f, view: v, Topic: t}), t.Name}
 	}
 	t, subscriber := splitPrivate(v.Graph, rest)
 	if t == nil {
 		return nil
 	}
 	if to := f.hub.Topic(t.Name); to != nil {
-		return &privatePublisher{topic: to, subscriber: subscriber}
+		return &privatePublisher{topic: to, name: t.Name, subscriber: subscriber}
 	}
 	return nil
 }
@@ -88,14 +88,14 @@ func splitPrivate(g *topics.Graph, rest string) (*topics.Topic, topics.Identity)
 
 func (f *Face) locatePublisher(name string) server.Servant {
 	if t := f.hub.Topic(name); t != nil {
-		return &publisher{topic: t}
+		return &publisher{topic: t, name: name}
 	}
 	return nil
 }
 
 func (f *Face) locateLink(name string) server.Servant {
 	if t := f.hub.Topic(name); t != nil {
-		return linkServant{linkType.Bind(&linkObject{face: f, topic: t})}
+		return linkServant{linkType.Bind(&linkObject{face: f, topic: t}), name}
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package ice
 import (
 	"context"
 
+	"floe/internal/access"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -10,7 +11,14 @@ import (
 )
 
 // publisher receives a topic's events. Every operation is treated as an event, even ice_ping.
-type publisher struct{ topic Topic }
+type publisher struct {
+	topic Topic
+	name  string
+
+	// Used by checkPublish.
+	memo      access.Memo
+	principal string
+}
 
 // Inline returns true, because publishing never blocks.
 func (p *publisher) Inline(*server.Request) bool { return true }
@@ -35,6 +43,7 @@ func (p *publisher) Dispatch(_ context.Context, r *server.Request, dst []byte) [
 // privatePublisher receives events for a single subscriber. They are not forwarded over links.
 type privatePublisher struct {
 	topic      Topic
+	name       string
 	subscriber topics.Identity
 }
 

@@ -104,7 +104,16 @@ func (f *Face) upgrading() bool {
 }
 
 // linkServant marks the servant of a link object.
-type linkServant struct{ server.Servant }
+type linkServant struct {
+	server.Servant
+	topic string
+}
+
+// topicServant marks the servant of a topic.
+type topicServant struct {
+	server.Servant
+	topic string
+}
 
 func roleOf(s server.Servant) Role {
 	switch s.(type) {

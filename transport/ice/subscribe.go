@@ -29,6 +29,9 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 		}
 	}
 	sub := topics.Subscription{Identity: id, Proxy: marshal(&subscriber), QoS: settings(qos)}
+	if t.view.Version >= fsm.Version5 {
+		sub.Owner = clientOf(c.Request).String()
+	}
 	op := fsm.Subscribe{Topic: t.Name, Subscription: sub}
 	if _, err := t.face.propose(ctx, c.Request, op); err != nil {
 		return err

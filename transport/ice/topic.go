@@ -86,8 +86,9 @@ func (t *topic) reap(_ context.Context, c *server.Call) error {
 // getLinkInfoSeq lists the links in creation order. Targets in this cluster get its current endpoints, and others keep
 // the proxy that they were linked with.
 func (t *topic) getLinkInfoSeq(_ context.Context, c *server.Call) error {
-	infos := make([]proto.LinkInfo, len(t.Links))
-	for i, l := range t.Links {
+	links := t.visibleLinks(c.Request)
+	infos := make([]proto.LinkInfo, len(links))
+	for i, l := range links {
 		id := t.view.Graph.TargetIdentity(l)
 		infos[i] = proto.LinkInfo{Topic: t.linkTarget(l), Name: linkName(l, id), Cost: l.Cost}
 	}
@@ -129,7 +130,7 @@ func (t *topic) getSubscribers(_ context.Context, c *server.Call) error {
 	for _, s := range t.Subscriptions {
 		entries = append(entries, entry{s.Serial, proto.Identity(s.Identity)})
 	}
-	for _, l := range t.Links {
+	for _, l := range t.visibleLinks(c.Request) {
 		entries = append(entries, entry{l.Serial, proto.Identity(t.view.Graph.TargetIdentity(l))})
 	}
 	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(a.serial, b.serial) })

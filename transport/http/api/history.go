@@ -106,4 +106,6 @@ type Restored struct {
 	Subscribers int `json:"subscribers"`
 	Routes      int `json:"routes"`
 	MEIDs       int `json:"meids"`
+	// Access describes the tokens and grants. Older releases omit it.
+	Access *RestoredAccess `json:"access,omitempty"`
 }

@@ -14,6 +14,8 @@ type NewToken struct {
 	Join bool `json:"join,omitempty"`
 	// TTLSeconds is the token's lifetime. If it is 0, an access token never expires and a join token lasts an hour.
 	TTLSeconds float64 `json:"ttl_seconds,omitempty"`
+	// Grant, if set, limits the token to these permissions from the start.
+	Grant *Permissions `json:"grant,omitempty"`
 }
 
 // Token describes an access token or a join token. Secret is set only in the response to [NewToken].

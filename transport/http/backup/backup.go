@@ -53,6 +53,11 @@ type Header struct {
 	Subscribers int `json:"subscribers"`
 	Routes      int `json:"routes"`
 	MEIDs       int `json:"meids"`
+	// Tokens and Grants are the numbers of access tokens and grants that the source cluster had. Access is true if the
+	// content includes them.
+	Tokens int  `json:"tokens,omitempty"`
+	Grants int  `json:"grants,omitempty"`
+	Access bool `json:"access,omitempty"`
 }
 
 // Write writes a backup with header h. It calls content to write the content.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
@@ -73,4 +74,10 @@ type upload struct {
 // is invalid, and with [api.InUse] if the cluster is not empty. In both cases nothing is changed.
 func (c *Client) Restore(ctx context.Context, open func() io.Reader, size int64) (api.Restored, error) {
 	return change[api.Restored](ctx, c, http.MethodPost, "/v1/restore", nil, upload{open, size})
+}
+
+// RestoreWithAccess is like Restore, but also adds the backup's tokens and grants to those of the cluster.
+func (c *Client) RestoreWithAccess(ctx context.Context, open func() io.Reader, size int64) (api.Restored, error) {
+	q := url.Values{"with_access": {"true"}}
+	return change[api.Restored](ctx, c, http.MethodPost, "/v1/restore", q, upload{open, size})
 }

@@ -31,6 +31,8 @@ type Config struct {
 	// Access restricts which addresses may send which message types. It does not apply to replies on outbound
 	// connections.
 	Access Access
+	// Denied, if set, is told of each copy for a topic that a grant denies.
+	Denied func(peer string, denial error)
 	// Queue and QueueBytes limit the messages that wait for one endpoint. The defaults are 10,000 and 16 MiB. A full
 	// queue drops new messages, and an empty one accepts a message of any size.
 	Queue      int
@@ -75,6 +77,9 @@ func (c Config) withDefaults() Config {
 	c.Replies = cmp.Or(c.Replies, 65536)
 	if c.Log == nil {
 		c.Log = hclog.NewNullLogger()
+	}
+	if c.Denied == nil {
+		c.Denied = func(string, error) {}
 	}
 	if c.Publish == nil {
 		c.Publish = func(string, *proto.Message) (Reason, bool) { return NoTopic, false }

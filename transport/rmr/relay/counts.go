@@ -19,7 +19,8 @@ const (
 	// NoSender means that the message arrived on an outbound connection and matches no remembered request, or that the
 	// requester has disconnected.
 	NoSender
-	// NotAllowed means that Config.Access denies the message's type from the sender's address.
+	// NotAllowed means that Config.Access denies the message's type from the sender's address, or that the address's
+	// grant lacks the topic.
 	NotAllowed
 	// NoTopic means that the route names a topic that does not exist.
 	NoTopic

@@ -3,6 +3,7 @@ package relay
 import (
 	"encoding/binary"
 
+	"floe/internal/access"
 	"floe/routing"
 	"floe/transport/rmr/proto"
 )
@@ -29,6 +30,7 @@ type router struct {
 	appsVersion uint64 // the version of apps that origins was built from
 	last        *origin
 	peer        peerIdentity
+	memo        access.Memo
 
 	// State of the message being routed.
 	snap    *snapshot
@@ -235,6 +237,14 @@ func (t *router) publishAll(e *routing.Entry) (served bool) {
 }
 
 func (t *router) publish(topic string) {
+	if t.snap.grants != nil {
+		if err := t.memo.CheckPublish(t.snap.grants, access.Client{Addr: t.from.addr}, topic); err != nil {
+			t.record.published(topic, NotAllowed, false)
+			t.relay.dropped[NotAllowed].Add(1)
+			t.relay.cfg.Denied(t.from.to, err)
+			return
+		}
+	}
 	reason, ok := t.relay.cfg.Publish(topic, t.msg)
 	t.record.published(topic, reason, ok)
 	if ok {

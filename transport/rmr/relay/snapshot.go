@@ -5,6 +5,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/routing"
 )
 
@@ -18,6 +19,7 @@ type snapshot struct {
 	listed  []fsm.App // the view's list; apps may be built from an earlier, equivalent one
 	dead    []string  // endpoints found dead by the probe, sorted
 	nodes   *nodes
+	grants  *access.Table
 }
 
 // compile builds the snapshot for a view, reusing the unchanged parts of old.
@@ -30,6 +32,7 @@ func compile(v *fsm.View, old *snapshot) *snapshot {
 	return &snapshot{
 		version: v.TableVersion(), table: state.Table, meids: state.MEIDs,
 		dead: v.Distribution.Dead, apps: known, listed: v.Apps, nodes: compileNodes(v.Members, old.nodes),
+		grants: v.Grants,
 	}
 }
 
@@ -43,10 +46,10 @@ func (s *snapshot) isDead(endpoint string) bool {
 }
 
 // newest returns the snapshot for the current view. A message that arrives after the node has applied a change is never
-// routed by the older table or MEID map.
+// routed by the older table, MEID map or grants.
 func (r *Relay) newest() *snapshot {
 	s := r.current.Load()
-	if s.version == r.cfg.Group.View().TableVersion() {
+	if v := r.cfg.Group.View(); s.version == v.TableVersion() && s.grants == v.Grants {
 		return s
 	}
 	r.update()

@@ -12,6 +12,8 @@ import (
 
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
+
+	"github.com/spf13/pflag"
 )
 
 func backupCommands() []*command {
@@ -19,16 +21,21 @@ func backupCommands() []*command {
 		{name: "backup", args: "FILE", min: 1, max: 1, hasJSON: true, hasStale: true, slow: true,
 			short: "save the cluster state to a file",
 			long: `Save a consistent, checksummed copy of the cluster state: topics, links,
-subscribers, other clusters, routes, MEIDs and RMR applications. The cluster stays
-available. FILE is written atomically. With --stale, back up the node's local
-replica, for a cluster that has lost quorum.`,
+subscribers, other clusters, routes, MEIDs and RMR applications. With the role
+cluster, it also has the token hashes and grants. The cluster stays available. FILE
+is written atomically. With --stale, back up the node's local replica, for a
+cluster that has lost quorum.`,
 			example: "floe backup floe-$(date +%F).backup",
 			run:     runBackup, staleHint: "--stale backs up the node's local replica"},
 		{name: "restore", args: "FILE", min: 1, max: 1, hasJSON: true, slow: true,
 			short: "restore a backup into an empty cluster",
 			long: `Restore a backup atomically into a cluster that has had no changes yet. The
 cluster keeps its id and its nodes; topics keep their ids, names and subscribers.
-A truncated or corrupt file changes nothing.`,
+A truncated or corrupt file changes nothing. Tokens and grants are restored only
+with --with-access.`,
+			flags: func(f *pflag.FlagSet) {
+				f.Bool("with-access", false, "also restore the token hashes and grants; those that the cluster has take precedence")
+			},
 			example: "floe restore floe-2026-11-30.backup",
 			run:     runRestore},
 	}
@@ -62,6 +69,11 @@ func runBackup(ctx context.Context, s *session, c *call) error {
 		s.linef("%s: %s", path, sizeText(size))
 		s.linef("cluster %s at index %d, digest %s", header.ClusterID, header.Index, header.Digest)
 		s.linef("%s", contentText(header.Topics, header.Links, header.Subscribers, header.Routes, header.MEIDs))
+		if header.Access {
+			s.linef("%s, which floe restore --with-access restores", accessText(header.Tokens, header.Grants))
+		} else if header.Tokens+header.Grants > 0 {
+			s.linef("left out: %s, which only the role cluster can back up", accessText(header.Tokens, header.Grants))
+		}
 	})
 }
 
@@ -112,22 +124,51 @@ func runRestore(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	defer f.Close()
-	_, size, err := backup.Copy(io.Discard, f)
+	header, size, err := backup.Copy(io.Discard, f)
 	if err != nil {
 		return fmt.Errorf("%s: %w; nothing was changed", c.args[0], err)
 	}
-	restored, err := s.client.Restore(ctx, func() io.Reader {
+	restore, withAccess := s.client.Restore, c.bool("with-access")
+	if withAccess {
+		restore = s.client.RestoreWithAccess
+	}
+	restored, err := restore(ctx, func() io.Reader {
 		return io.NewSectionReader(f, 0, size)
 	}, size)
 	if err != nil {
 		return err
+	}
+	if warning := accessWarning(header, restored.Access, withAccess); warning != "" {
+		defer s.warn("warning", errors.New(warning))
 	}
 	return s.print(restored, func() {
 		s.linef("restored from cluster %s at index %d into cluster %s",
 			restored.From, restored.FromIndex, restored.ClusterID)
 		s.linef("%s", contentText(restored.Topics, restored.Links, restored.Subscribers, restored.Routes, restored.MEIDs))
 		s.linef("digest %s", restored.Digest)
+		if a := restored.Access; withAccess && a != nil {
+			s.linef("restored %s", accessText(a.Tokens, a.Grants))
+			s.printEach("kept this cluster's own %s", a.Skipped)
+		}
 	})
+}
+
+// accessWarning returns what an operator must know if a restore leaves the cluster less protected than its source.
+func accessWarning(source backup.Header, now *api.RestoredAccess, withAccess bool) string {
+	var parts []string
+	if source.Tokens+source.Grants > 0 && !withAccess {
+		parts = append(parts, fmt.Sprintf("the source cluster had %s, which were not restored (see --with-access)",
+			accessText(source.Tokens, source.Grants)))
+	}
+	if now != nil && now.Open {
+		parts = append(parts, "this cluster has no tokens, so its API is open to anyone who reaches it; "+
+			"floe token add NAME --role cluster turns on authentication")
+	}
+	return strings.Join(parts, "; ")
+}
+
+func accessText(tokens, grants int) string {
+	return api.Plural(tokens, "token") + " and " + api.Plural(grants, "grant")
 }
 
 func contentText(topics, links, subscribers, routes, meids int) string {

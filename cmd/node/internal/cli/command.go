@@ -122,7 +122,7 @@ func commandTable() []*command {
 		startCommands(), configCommands(), topicCommands(), linkCommands(), eventCommands(), graphCommands(),
 		routeCommands(), meidCommands(), messageCommands(), traceCommands(), historyCommands(), topCommands(),
 		nodeCommands(), settingCommands(), backupCommands(), recoverCommands(), clusterCommands(), importCommands(),
-		certCommands(), tokenCommands(), keyCommands(), shellCommands(), binaryCommands(),
+		certCommands(), tokenCommands(), accessCommands(), keyCommands(), shellCommands(), binaryCommands(),
 	)
 }
 

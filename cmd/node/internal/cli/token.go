@@ -3,12 +3,14 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/textfile"
+	"floe/fsm"
 	"floe/transport/http/api"
 )
 
@@ -23,10 +25,13 @@ then needs a token or a certificate with a sufficient role.`,
 			short: "create a token and print it once",
 			long: `Create a token and print it. It cannot be shown again: nodes store only its hash.
 Roles are read, publish, operate (topics, links, routes, MEIDs) and cluster
-(members, keys, tokens, restore); each includes those before it.`,
+(members, keys, tokens, restore); each includes those before it. With --publish,
+--subscribe or --manage, the token has that grant from the start (see floe access),
+and its role defaults to the lowest one that the grant needs.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "the token's role")
 				addWithoutDefault(f, newDuration(time.Hour), "ttl", "validity period; unlimited by default")
+				addPermissionFlags(f)
 			},
 			example: "floe token add root --role cluster > root.token\n" +
 				"floe token add ci --role operate --ttl 24h --token-file root.token",
@@ -54,7 +59,27 @@ func runTokenAdd(ctx context.Context, s *session, c *call) error {
 	if c.flags.Changed("ttl") {
 		req.TTLSeconds = c.duration("ttl").Seconds()
 	}
+	if slices.ContainsFunc(actions, c.flags.Changed) {
+		req.Grant = new(c.permissions())
+		need := roleFor(req.Grant)
+		if !c.flags.Changed("role") {
+			req.Role = string(need)
+		} else if !fsm.Role(req.Role).Includes(need) {
+			s.warn("warning", fmt.Errorf("this grant needs the role %s; with %s the token can use only a part of it", need, req.Role))
+		}
+	}
 	return s.newToken(ctx, req)
+}
+
+// roleFor returns the lowest role that can use all of p.
+func roleFor(p *api.Permissions) fsm.Role {
+	switch {
+	case len(p.Manage) > 0:
+		return fsm.RoleOperate
+	case len(p.Publish) > 0:
+		return fsm.RolePublish
+	}
+	return fsm.RoleRead
 }
 
 func runTokenJoin(ctx context.Context, s *session, c *call) error {

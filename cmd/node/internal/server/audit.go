@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -11,6 +12,7 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/internal/access"
 	floehttp "floe/transport/http"
 )
 
@@ -59,14 +61,29 @@ func (a audited) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Resul
 	}
 	what := floehttp.Describe(a.View(), op, applied)
 	pairs := []any{"from", from, "what", what, "index", result.Index, "outcome", outcome(err)}
-	if o, ok := op.(fsm.SetToken); ok { // the history does not store the role
-		pairs = append(pairs, "role", cmp.Or(string(o.Token.Role), "join"))
-	}
+	pairs = append(pairs, accessFields(op)...)
 	if err != nil {
 		pairs = append(pairs, "reason", err)
 	}
 	a.log.Info("change", pairs...)
 	return result, err
+}
+
+// accessFields returns the role and the patterns that op gives a principal. The history does not store them.
+func accessFields(op fsm.Op) (pairs []any) {
+	var grant *access.Grant
+	switch o := op.(type) {
+	case fsm.SetToken:
+		pairs, grant = []any{"role", cmp.Or(string(o.Token.Role), "join")}, o.Grant
+	case fsm.SetGrant:
+		grant = &o.Grant
+	}
+	if grant != nil {
+		for _, a := range []access.Action{access.Publish, access.Subscribe, access.Manage} {
+			pairs = append(pairs, string(a), strings.Join(grant.Patterns(a), " "))
+		}
+	}
+	return pairs
 }
 
 // outcome classifies the result of a change as done, refused, unknown or failed.

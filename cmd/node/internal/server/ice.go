@@ -73,7 +73,7 @@ func (n *Node) makeIce() error {
 		Caller: n.sender, Dedupe: client.NewDedupe(0), Adapter: adapter,
 		PublishEndpoints: n.sockets.published[ice.PublishListener],
 		Manager:          o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
-		Access: o.access, ManagerTakesEvents: shared,
+		Access: o.access, Denied: n.denials.of("ice"), ManagerTakesEvents: shared,
 		Leader: n.cluster.Reign,
 		Live:   n.cluster.Alive,
 		Server: server.Config{

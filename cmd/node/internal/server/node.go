@@ -34,6 +34,7 @@ type Node struct {
 	options *options
 	log     hclog.InterceptLogger
 	audit   hclog.Logger
+	denials *denials
 	started time.Time
 
 	tls         *certs.Source // nil without certificates
@@ -86,6 +87,7 @@ func New(c Config) (*Node, error) {
 		leave: make(chan struct{}), caughtUp: make(chan struct{}), listening: map[string]string{},
 	}
 	n.log, n.audit = newLoggers(o)
+	n.denials = newDenials(n.audit)
 	for _, step := range []func() error{
 		n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget,
 		n.makeDelivery, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeHTTP,
@@ -215,6 +217,7 @@ func (n *Node) makeHTTP() error {
 		TLS:      n.httpTLS(),
 		Group:    n.audited(),
 		Audit:    n.audit,
+		Denied:   n.denials.of("http"),
 		Nodes:    nodesAPI{n},
 		Serving:  n.serving,
 		Events:   eventsAPI{n},
@@ -236,7 +239,7 @@ func (n *Node) makeHTTP() error {
 		RefuseReserved: n.options.RefuseReserved,
 		Program:        n.options.Version,
 
-		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes},
+		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes, n.denials.counts},
 	})
 	n.starting.Attach(n.http)
 	return nil

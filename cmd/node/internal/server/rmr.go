@@ -38,7 +38,7 @@ type RMRConfig struct {
 func (n *Node) makeRMR() error {
 	_, budget := n.budget.Memory()
 	n.relay = relay.New(relay.Config{
-		QueueMemory: budget / 4, Group: n.cluster, Publish: n.bridge.arrive,
+		QueueMemory: budget / 4, Group: n.cluster, Publish: n.bridge.arrive, Denied: n.denials.of("rmr"),
 		Source: firstOrNone(n.sockets.published["rmr"]), Access: n.options.messages, Log: n.log.Named("rmr"),
 		Conns: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress,
 	})

@@ -1,0 +1,36 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"floe/transport/http/api"
+)
+
+// Grants lists the grants, sorted by principal.
+func (c *Client) Grants(ctx context.Context) ([]api.Grant, error) {
+	return get[[]api.Grant](ctx, c, "/v1/access", nil)
+}
+
+// SetGrant replaces the grant of a principal. With check, it only reports what would change.
+func (c *Client) SetGrant(ctx context.Context, g api.Grant, check bool) (api.GrantChanged, error) {
+	if err := checkText(slices.Concat([]string{g.Who}, g.Publish, g.Subscribe, g.Manage)...); err != nil {
+		return api.GrantChanged{}, err
+	}
+	q := url.Values{"check": {strconv.FormatBool(check)}}
+	return change[api.GrantChanged](ctx, c, http.MethodPost, "/v1/access", q, g)
+}
+
+// RevokeGrant removes the grant of a principal, which lifts its limits. With check, it only reports what would change.
+func (c *Client) RevokeGrant(ctx context.Context, who string, check bool) (api.GrantChanged, error) {
+	q := url.Values{"who": {who}, "check": {strconv.FormatBool(check)}}
+	return change[api.GrantChanged](ctx, c, http.MethodDelete, "/v1/access", q, nil)
+}
+
+// CheckAccess reports whether a principal may publish on, subscribe to or manage a topic.
+func (c *Client) CheckAccess(ctx context.Context, who, action, topic string) (api.Decision, error) {
+	return get[api.Decision](ctx, c, "/v1/access/check", url.Values{"who": {who}, "action": {action}, "topic": {topic}})
+}

@@ -1,0 +1,122 @@
+package http
+
+import (
+	"context"
+	"net/http"
+
+	"floe/internal/access"
+	"floe/topics"
+	"floe/transport/http/api"
+)
+
+// rule decides whether a caller with a grant may use an endpoint. It runs before the handler, and again whenever the
+// state changes under a stream. The handler then gets only the visible part of the state from [replica.Read], and
+// [replica.Propose] checks each change.
+type rule func(p *access.Permissions, r *http.Request) error
+
+// ungranted is the rule of an endpoint that is not about particular topics. Only callers without a grant may use it.
+func ungranted(p *access.Permissions, r *http.Request) error {
+	return p.Deny(access.Administer, r.Method+" "+r.URL.Path)
+}
+
+// byHandler is the rule of an endpoint whose handler filters its response, or checks the topics in the request's body.
+func byHandler(*access.Permissions, *http.Request) error { return nil }
+
+// needs returns the rule that requires an action on each topic that a query parameter names.
+func needs(a access.Action, parameter string) rule {
+	return func(p *access.Permissions, r *http.Request) error {
+		for _, topic := range r.URL.Query()[parameter] {
+			if err := p.Check(a, topic); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// check applies the rule. A missing rule, like an empty grant, denies everything.
+func (f rule) check(p *access.Permissions, r *http.Request) error {
+	if p == nil {
+		return nil
+	}
+	if f == nil {
+		f = ungranted
+	}
+	if err := f(p, r); err != nil || !p.None() {
+		return err
+	}
+	return p.Deny(access.See, "any topic")
+}
+
+// permissionsIn returns the permissions of the request that ctx belongs to, as of its start.
+func permissionsIn(ctx context.Context) *access.Permissions {
+	return ctx.Value(requestInfoKey{}).(*requestInfo).permissions
+}
+
+// permittedClusters keeps a caller from learning which topics another cluster has, unless it may link to them.
+type permittedClusters struct{ Clusters }
+
+// Topic implements [Clusters].
+func (c permittedClusters) Topic(ctx context.Context, cluster, topic string) (topics.Remote, error) {
+	if err := permissionsIn(ctx).Check(access.Publish, cluster+"/"+topic); err != nil {
+		return topics.Remote{}, err
+	}
+	return c.Clusters.Topic(ctx, cluster, topic)
+}
+
+// hiddenProblem replaces the problems in a status, because their texts may name any topic.
+const hiddenProblem = "there are problems, which only a principal without a grant can list"
+
+// visibleStatus returns the status that a caller with a grant may read. Fields are copied one by one, so that a new
+// field is hidden until it is added here.
+func (s *memberService) visibleStatus(ctx context.Context, r *http.Request) (api.Status, error) {
+	st, err := s.status(ctx, r)
+	p := permissionsIn(ctx)
+	if err != nil || p == nil {
+		return st, err
+	}
+	out := api.Status{
+		ClusterID: st.ClusterID, Node: st.Node, Leader: st.Leader, Term: st.Term, AppliedIndex: st.AppliedIndex,
+		Members: st.Members, Problems: hideProblems(st.Problems), Role: st.Role, CommitIndex: st.CommitIndex,
+		ContactAge: st.ContactAge, Version: st.Version, ClusterVersion: st.ClusterVersion, Instance: st.Instance,
+		Topics: s.replica.View().VisibleTo(p).Graph.Len(), Listeners: st.Listeners, UptimeSeconds: st.UptimeSeconds,
+	}
+	for _, n := range st.Nodes {
+		out.Nodes = append(out.Nodes, api.NodeReport{
+			ID: n.ID, Answers: n.Answers, Role: n.Role, Address: n.Address, Version: n.Version,
+			AppliedIndex: n.AppliedIndex, Lag: n.Lag, ContactAge: n.ContactAge, DiskFree: n.DiskFree,
+			DiskReserve: n.DiskReserve, Connections: n.Connections, UptimeSeconds: n.UptimeSeconds,
+			Draining: n.Draining, Problems: hideProblems(n.Problems),
+		})
+	}
+	return out, nil
+}
+
+func hideProblems(all []string) []string {
+	if len(all) == 0 {
+		return []string{}
+	}
+	return []string{hiddenProblem}
+}
+
+// visibleTraffic returns the part of a node's counters that belongs to the topics and links that p may see.
+func visibleTraffic(p *access.Permissions, all NodeTraffic) (out NodeTraffic) {
+	if p == nil {
+		return all
+	}
+	for _, t := range all.Topics {
+		if !p.Allows(access.See, t.Name) {
+			continue
+		}
+		links := t.Links
+		t.Links = nil
+		for _, l := range links {
+			if p.Allows(access.See, l.To) {
+				t.Links = append(t.Links, l)
+			}
+		}
+		out.Topics = append(out.Topics, t)
+		out.Events = sum(out.Events, api.Counts{Offered: t.Offered, Delivered: t.Delivered, Dropped: t.Dropped, Queued: t.Queued})
+	}
+	return out
+}

@@ -1,0 +1,53 @@
+package http
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+
+	"floe/fsm"
+	"floe/internal/access"
+)
+
+// aboutTopics lists the endpoints that a caller with a grant may use. Before adding one, make sure that it reveals and
+// changes nothing beyond the grant, and add it to TestGrantsOnEveryProtocol in scripts/e2e/access.
+var aboutTopics = []string{
+	"listTopics", "createTopic", "destroyTopic", "listLinks", "link", "unlink", "listSubscribers", "unsubscribe",
+	"graph", "apply", "publish", "publishBatch", "subscribe", "history", "watch", "revert", "traffic", "top",
+	"traceTopic", "traceEvents", "members", "status",
+}
+
+func TestEveryEndpointHasAGrantRule(t *testing.T) {
+	all := []string{">"}
+	g := readOnlyGroup(
+		fsm.Token{Name: "wide", Role: fsm.RoleCluster, Hash: fsm.HashToken("wide")},
+		fsm.Token{Name: "none", Role: fsm.RoleCluster, Hash: fsm.HashToken("none")})
+	var err error
+	g.View().Grants, err = access.NewTable([]access.Grant{
+		{Who: "token:wide", Publish: all, Subscribe: all, Manage: all}, {Who: "token:none"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	denials := 0
+	s := New(Config{Group: g, Nodes: stubNodes{}, Denied: func(string, error) { denials++ }})
+	for _, e := range allEndpoints() {
+		if e.role == public {
+			continue
+		}
+		if e.grant == nil {
+			t.Errorf("%s has no rule for grants", e.pattern)
+		}
+		before := denials
+		if code := statusOf(s.Handler(), e.pattern, "none"); code != http.StatusForbidden || denials != before+1 {
+			t.Errorf("%s with an empty grant: status %d, %d denials reported", e.pattern, code, denials-before)
+		}
+		code := statusOf(s.Handler(), e.pattern, "wide")
+		if (code != http.StatusForbidden) != slices.Contains(aboutTopics, e.id) {
+			t.Errorf("%s with the widest grant: status %d", e.pattern, code)
+		}
+	}
+	unruled := s.router.serving(&endpoint{role: fsm.RoleRead, handler: raw(healthz, textType)})
+	if code := statusOf(unruled, "GET /v1/new", "wide"); code != http.StatusForbidden {
+		t.Errorf("status of an endpoint without a rule = %d, want 403", code)
+	}
+}
