@@ -361,6 +361,10 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	a.membership(n)
 	do("POST", "/v1/tokens", `{"name":"j","join":true}`)
 	do("GET", "/v1/tokens")
+	do("POST", "/v1/access", `{"who":"10.0.5.0/24","publish":["A"]}`)
+	do("GET", "/v1/access")
+	do("GET", "/v1/access/check?who=10.0.5.1&action=publish&topic=A")
+	do("DELETE", "/v1/access?who=10.0.5.0/24")
 	do("DELETE", "/v1/tokens?name=j")
 	do("GET", "/v1/backup?stale=1")
 	resp, err := http.Get("http://" + n.HTTP() + "/v1/backup?stale=1") // not a.call, which may change a trailing newline and so corrupt the checksum

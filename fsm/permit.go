@@ -104,8 +104,8 @@ func (v *View) checkUnsubscribe(p *access.Permissions, o Unsubscribe) error {
 	if s == nil {
 		return nil
 	}
-	if _, imported := access.TokenName(s.Owner); imported || s.Owner == "" { // the subscriber's principal is unknown
-		return nil
+	if _, imported := access.TokenName(s.Owner); imported || s.Owner == "" || s.Owner == p.Grant().Who {
+		return nil // its own, or the subscriber's principal is unknown
 	}
 	if owner := v.Grants.For(access.ParseClient(s.Owner)); owner == nil || owner.Grant().Who != p.Grant().Who {
 		return p.Deny(access.Manage, o.Topic)

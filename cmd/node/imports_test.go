@@ -29,7 +29,7 @@ var allowed = map[string]string{
 	"transport/delivery":     state + support + "transport/delivery/internal/...",
 	"transport/federation":   state,
 	"transport/http":         state + support + "cluster transport/http/... transport/certs transport/delivery transport/federation transport/routeload",
-	"transport/ice":          state + support + "cluster transport/delivery transport/ice/server transport/ice/internal/...",
+	"transport/ice":          state + support + "cluster transport/certs transport/delivery transport/ice/server transport/ice/internal/...",
 	"transport/ice/admin":    support + "topics transport/delivery transport/ice transport/ice/server transport/ice/internal/adminconfig",
 	"transport/ice/config":   "transport/certs transport/ice transport/ice/internal/adminconfig transport/ice/client transport/ice/icestorm transport/ice/proto",
 	"transport/ice/client":   support + "topics transport/delivery transport/ice/internal/...",

@@ -15,6 +15,7 @@ import (
 type Permissions struct {
 	grant  Grant
 	within netip.Prefix // valid if the principal is an address range
+	role   string       // set by WithinRole
 }
 
 func compile(g Grant) (*Permissions, error) {
@@ -28,6 +29,19 @@ func compile(g Grant) (*Permissions, error) {
 
 // Grant returns the grant. p must not be nil, and the caller must not modify the patterns.
 func (p *Permissions) Grant() Grant { return p.grant }
+
+// WithinRole returns p without manage and, unless publishes is set, without publish. It is for a protocol that has no
+// check of roles of its own. who is the principal; role is used in denials.
+func (p *Permissions) WithinRole(who, role string, publishes bool) *Permissions {
+	g := Grant{Who: who, Publish: []string{">"}, Subscribe: []string{">"}}
+	if p != nil {
+		g.Publish, g.Subscribe = p.grant.Publish, p.grant.Subscribe
+	}
+	if !publishes {
+		g.Publish = nil
+	}
+	return &Permissions{grant: g, role: role}
+}
 
 // None reports whether the grant lists nothing, so that its principal has no access at all.
 func (p *Permissions) None() bool {
@@ -70,7 +84,7 @@ func (p *Permissions) Check(a Action, topic string) error {
 
 // Deny returns the *[Denial] of an action on a topic, pattern or, for [Administer], an operation. p must not be nil.
 func (p *Permissions) Deny(a Action, what string) error {
-	return &Denial{Who: p.grant.Who, Action: a, What: what}
+	return &Denial{Who: p.grant.Who, Action: a, What: what, role: p.role}
 }
 
 // Narrow returns patterns that together match exactly the subjects that match pattern and on which the action is
@@ -96,18 +110,23 @@ type Denial struct {
 	Who    string
 	Action Action
 	What   string
+	role   string
 }
 
 // Error names the principal and the missing permission.
 func (d *Denial) Error() string {
+	who := d.Who
+	if d.role != "" {
+		who += ", with the role " + d.role + ","
+	}
 	switch d.Action {
 	case Administer:
 		return fmt.Sprintf("permission denied: %s is limited by a grant, and %s needs a principal without one",
-			d.Who, d.What)
+			who, d.What)
 	case See:
-		return fmt.Sprintf("permission denied: %s lacks publish, subscribe or manage on %.300q", d.Who, d.What)
+		return fmt.Sprintf("permission denied: %s lacks publish, subscribe or manage on %.300q", who, d.What)
 	}
-	return fmt.Sprintf("permission denied: %s lacks %s on %.300q", d.Who, d.Action, d.What)
+	return fmt.Sprintf("permission denied: %s lacks %s on %.300q", who, d.Action, d.What)
 }
 
 // matches reports whether a valid pattern matches a subject.

@@ -170,6 +170,28 @@ func (t *Table) ForRange(within netip.Prefix) *Permissions {
 	return t.Of(Anonymous)
 }
 
+// Reachable returns the principals of the clients without credentials in the given ranges that may perform an action
+// on some topic, sorted. skip excludes the ranges of grants that do not count.
+func (t *Table) Reachable(ranges []netip.Prefix, a Action, skip func(netip.Prefix) bool) (principals []string) {
+	note := func(p *Permissions) {
+		if p == nil {
+			principals = append(principals, Anonymous)
+		} else if len(p.grant.Patterns(a)) > 0 {
+			principals = append(principals, p.grant.Who)
+		}
+	}
+	for _, within := range ranges {
+		note(t.ForRange(within))
+		for _, p := range t.list() {
+			if p.within.Bits() > within.Bits() && within.Overlaps(p.within) && !skip(p.within) {
+				note(p)
+			}
+		}
+	}
+	slices.Sort(principals)
+	return slices.Compact(principals)
+}
+
 // Memo remembers the latest decision for one connection, so that a stream of events costs a few comparisons each,
 // however many grants there are. The zero value is ready for use. It is not safe for concurrent use.
 type Memo struct {

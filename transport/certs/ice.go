@@ -2,6 +2,7 @@ package certs
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -13,7 +14,8 @@ func OpenIce(files Files, log hclog.Logger) (*Source, error) {
 }
 
 // IceServer returns the TLS configuration of an Ice listener. If ask is set, it requests an optional client
-// certificate, and rejects one from an unknown CA. The source must have a certificate and, if ask is set, a CA.
+// certificate, and rejects one from an unknown CA. Otherwise a source with a CA requests one but accepts any, which
+// the caller can check with [Source.VerifyClient]. The source must have a certificate and, if ask is set, a CA.
 func (s *Source) IceServer(ask bool) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
@@ -23,10 +25,17 @@ func (s *Source) IceServer(ask bool) *tls.Config {
 			config.Certificates = []tls.Certificate{h.pair}
 			if ask {
 				config.ClientAuth, config.ClientCAs = tls.VerifyClientCertIfGiven, h.pool
+			} else if s.files.CA != "" {
+				config.ClientAuth, config.ClientCAs = tls.RequestClientCert, h.pool
 			}
 			return config, nil
 		},
 	}
+}
+
+// VerifyClient returns an error unless chain is a client certificate from one of the source's own CAs.
+func (s *Source) VerifyClient(chain []*x509.Certificate) error {
+	return s.current.Load().verify(chain, x509.ExtKeyUsageClientAuth)
 }
 
 // IceClient returns the TLS configuration for calling Ice applications, based on the current files. The server's

@@ -53,7 +53,7 @@ func (s *applyService) applyOnce(ctx context.Context, r *http.Request, desired *
 	if err != nil {
 		return api.Applied{}, err
 	}
-	remote := func(cluster, name string) (topics.Remote, error) { return s.clusters.Topic(ctx, cluster, name) }
+	remote := func(cluster, name string) (topics.Remote, error) { return remoteTopic(ctx, s.clusters, cluster, name) }
 	plan := &graphPlan{view: v, changes: []api.Change{}, remote: remote, permissions: permissionsIn(ctx)}
 	if err := plan.compare(desired, req.Prune); err != nil {
 		return api.Applied{}, err

@@ -52,7 +52,7 @@ type services struct {
 }
 
 func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *services {
-	clusters := permittedClusters{cmp.Or[Clusters](c.Clusters, noClusters{})}
+	clusters := cmp.Or[Clusters](c.Clusters, noClusters{})
 	traces := &traceService{replica: r, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints}
 	return &services{
 		topics:   &topicService{replica: r, figures: c.Figures},

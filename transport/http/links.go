@@ -115,7 +115,7 @@ func (s *linkService) linkOp(ctx context.Context, v *fsm.View, req api.NewLink) 
 	if !other {
 		return op, nil
 	}
-	remote, err := s.clusters.Topic(ctx, cluster, name)
+	remote, err := remoteTopic(ctx, s.clusters, cluster, name)
 	if err != nil {
 		return op, err
 	}

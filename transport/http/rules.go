@@ -53,15 +53,12 @@ func permissionsIn(ctx context.Context) *access.Permissions {
 	return ctx.Value(requestInfoKey{}).(*requestInfo).permissions
 }
 
-// permittedClusters keeps a caller from learning which topics another cluster has, unless it may link to them.
-type permittedClusters struct{ Clusters }
-
-// Topic implements [Clusters].
-func (c permittedClusters) Topic(ctx context.Context, cluster, topic string) (topics.Remote, error) {
+// remoteTopic looks up a topic of another cluster. A caller learns whether it exists only if it may link to it.
+func remoteTopic(ctx context.Context, clusters Clusters, cluster, topic string) (topics.Remote, error) {
 	if err := permissionsIn(ctx).Check(access.Publish, cluster+"/"+topic); err != nil {
 		return topics.Remote{}, err
 	}
-	return c.Clusters.Topic(ctx, cluster, topic)
+	return clusters.Topic(ctx, cluster, topic)
 }
 
 // hiddenProblem replaces the problems in a status, because their texts may name any topic.
@@ -80,6 +77,7 @@ func (s *memberService) visibleStatus(ctx context.Context, r *http.Request) (api
 		Members: st.Members, Problems: hideProblems(st.Problems), Role: st.Role, CommitIndex: st.CommitIndex,
 		ContactAge: st.ContactAge, Version: st.Version, ClusterVersion: st.ClusterVersion, Instance: st.Instance,
 		Topics: s.replica.View().VisibleTo(p).Graph.Len(), Listeners: st.Listeners, UptimeSeconds: st.UptimeSeconds,
+		Warnings: []string{},
 	}
 	for _, n := range st.Nodes {
 		out.Nodes = append(out.Nodes, api.NodeReport{

@@ -7,6 +7,7 @@ import (
 
 	"bytes"
 
+	"floe/fsm"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -33,9 +34,9 @@ func BenchmarkPublish(b *testing.B) {
 	}
 }
 
-func benchmarkPublish(b *testing.B, size int) {
+func benchmarkPublish(b *testing.B, size int, ops ...fsm.Op) {
 	hub := &countingHub{}
-	f := startFace(b, newGroup(b, "IceStorm", makeTopics("a")...), func(c *Config) { c.Hub = hub })
+	f := startFace(b, newGroup(b, "IceStorm", append(makeTopics("a"), ops...)...), func(c *Config) { c.Hub = hub })
 	c := f.dial(b)
 	r := proto.Request{Identity: obj("IceStorm", "a.publish"), Operation: []byte("tick"), Context: proto.NewContext(map[string]string{"cost": "1"}),
 		Encaps: encapsulate(func(dst []byte) []byte { return append(dst, make([]byte, size)...) })}

@@ -4,6 +4,7 @@ import (
 	"floe/fsm"
 	"floe/internal/access"
 	"floe/topics"
+	"floe/transport/certs"
 	"floe/transport/ice/server"
 )
 
@@ -44,7 +45,17 @@ func permissions(v *fsm.View, r *server.Request) *access.Permissions {
 	if v.Grants == nil {
 		return nil
 	}
-	return v.Grants.For(clientOf(r))
+	client := clientOf(r)
+	p := v.Grants.For(client)
+	if r.Leaf() == nil || p == nil && v.Grants.For(access.Client{Addr: r.From()}) == nil {
+		return p
+	}
+	// Ice ignores roles while anyone may call it. Here the certificate makes a difference, and so does its role.
+	name, err := certs.NameOf(r.Leaf())
+	if role := name.Rights(); err == nil && !role.Includes(fsm.RoleOperate) {
+		return p.WithinRole(client.Name, string(role), role.Includes(fsm.RolePublish))
+	}
+	return p
 }
 
 // authorize implements server.Config.Allow: both the node's rules and the cluster's grants must permit r.
@@ -54,19 +65,22 @@ func (f *Face) authorize(r *server.Request, s server.Servant) error {
 			return err
 		}
 	}
-	grants := f.group.View().Grants
-	if grants == nil {
+	v := f.group.View()
+	if v.Grants == nil {
 		return nil
 	}
-	return f.denied(r, checkGrant(grants, r, s))
+	return f.denied(r, checkGrant(v, r, s))
 }
 
 // checkGrant returns an *access.Denial unless the grants let r's client call the servant.
-func checkGrant(grants *access.Table, r *server.Request, s server.Servant) error {
+func checkGrant(v *fsm.View, r *server.Request, s server.Servant) error {
 	if p, ok := s.(*publisher); ok {
-		return p.checkPublish(grants, r)
+		return p.checkPublish(v, r)
 	}
-	p := grants.For(clientOf(r))
+	p := permissions(v, r)
+	if link, ok := s.(linkServant); ok && link.sender != "" {
+		p = v.Grants.Of(access.Cluster(link.sender))
+	}
 	if p == nil {
 		return nil
 	}
@@ -102,15 +116,11 @@ func topicOf(s server.Servant) (name string, ok bool) {
 }
 
 // checkPublish checks an event. A publisher belongs to one connection, or to one datagram socket, and runs inline.
-func (p *publisher) checkPublish(grants *access.Table, r *server.Request) error {
-	name, shown := r.Certificate()
-	if !shown {
-		return p.memo.CheckPublish(grants, access.Client{Addr: r.From()}, p.name)
+func (p *publisher) checkPublish(v *fsm.View, r *server.Request) error {
+	if from := r.From(); p.grants != v.Grants || p.from != from {
+		p.grants, p.from, p.denial = v.Grants, from, permissions(v, r).Check(access.Publish, p.name)
 	}
-	if p.principal == "" { // a connection's certificate never changes
-		p.principal = access.Certificate(name)
-	}
-	return p.memo.CheckPublish(grants, access.Client{Name: p.principal}, p.name)
+	return p.denial
 }
 
 // check returns the exception for r's client unless it may perform the action on the topic.

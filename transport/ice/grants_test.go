@@ -1,9 +1,15 @@
 package ice
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
+
+	"floe/fsm"
+	"floe/internal/access"
+	"floe/scripts/floetest/memnet"
+	"floe/transport/ice/proto"
 )
 
 func TestEveryOperationHasAGrantRule(t *testing.T) {
@@ -18,5 +24,39 @@ func TestEveryOperationHasAGrantRule(t *testing.T) {
 		if !sharedOperations[o] {
 			t.Errorf("operation %s is missing from sharedOperations", o)
 		}
+	}
+}
+
+func TestGrantLimitsAnotherCluster(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), nil)
+		c := f.dialAsCluster(t)
+		forward := func() [2]proto.Status {
+			return [2]proto.Status{c.forwardTo(f.clusterLink("a")), c.forwardTo(f.clusterLink("b"))}
+		}
+		f.group.must(t, fsm.RaiseVersion{Version: fsm.ProgramVersion},
+			fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous}}, fsm.SetGrant{Grant: access.Grant{Who: "cert:e1"}})
+		if got := forward(); got != [2]proto.Status{proto.StatusOK, proto.StatusOK} {
+			t.Errorf("with the grants of other principals: %v", got)
+		}
+		f.group.must(t, fsm.SetGrant{Grant: access.Grant{Who: "cluster:east", Publish: []string{"b"}}})
+		if got := forward(); got != [2]proto.Status{proto.StatusUnknownException, proto.StatusOK} {
+			t.Errorf("with its own grant: %v", got)
+		}
+		if got := f.hub.list(); len(got) != 3 {
+			t.Errorf("events = %v, want three", got)
+		}
+	})
+}
+
+// BenchmarkPublishWithGrants is BenchmarkPublish for the smallest events. With grants, one of them limits the client.
+func BenchmarkPublishWithGrants(b *testing.B) {
+	for _, grants := range []int{0, 1000} {
+		ops := []fsm.Op{fsm.RaiseVersion{Version: fsm.ProgramVersion}}
+		for i := range grants {
+			who := fmt.Sprintf("127.%d.%d.0/24", i>>8, i&255)
+			ops = append(ops, fsm.SetGrant{Grant: access.Grant{Who: who, Publish: []string{"lab.>", "*"}}})
+		}
+		b.Run(fmt.Sprint(grants), func(b *testing.B) { benchmarkPublish(b, 16, ops...) })
 	}
 }

@@ -2,6 +2,7 @@ package ice
 
 import (
 	"context"
+	"net/netip"
 
 	"floe/internal/access"
 	"floe/topics"
@@ -15,9 +16,10 @@ type publisher struct {
 	topic Topic
 	name  string
 
-	// Used by checkPublish.
-	memo      access.Memo
-	principal string
+	// denial is the last decision of checkPublish, under grants and for the address from.
+	grants *access.Table
+	from   netip.Addr
+	denial error
 }
 
 // Inline returns true, because publishing never blocks.

@@ -106,7 +106,8 @@ func (f *Face) upgrading() bool {
 // linkServant marks the servant of a link object.
 type linkServant struct {
 	server.Servant
-	topic string
+	topic  string
+	sender string // the cluster at the other end of an encrypted link, or "" on an Ice listener
 }
 
 // topicServant marks the servant of a topic.

@@ -76,6 +76,8 @@ var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindChangeFacts:     {`nbi.*: update derived routes: .*gnb1 now at`},
 	fsm.KindCommitRestore:   {`http.*: restore a backup$`},
 	fsm.KindSetToken:        {`http.*: add token \\".*\\"$`},
+	fsm.KindSetGrant:        {`http.*: set the grant of 10.0.5.0/24$`},
+	fsm.KindDropGrant:       {`http.*: revoke the grant of 10.0.5.0/24$`},
 	fsm.KindDropToken:       {`http.*: remove token \\".*\\"$`},
 }
 
@@ -147,6 +149,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 		{"meid", "set", "10.0.0.1:38000", "gnb"}, {"meid", "del", "gnb"}, {"destroy", "E"},
 		{"token", "join"}, {"routes", "relay", "on", "--mtype", "7"},
 		{"clusters", "add", "east", other.Peer()}, {"clusters", "remove", "east"}, {"create", "F"},
+		{"access", "grant", "10.0.5.0/24", "--publish", "A"}, {"access", "revoke", "10.0.5.0/24"},
 		{"import", "icestorm", "--leave-out", "../../../transport/ice/icestorm/testdata/odd.export"},
 	} {
 		c.Nodes[i%3].Must(args...)
@@ -178,7 +181,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].WaitLog(`what="destroy I"`)
 	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
-	const changes = 30
+	const changes = 32
 	done := map[uint64]auditRecord{}
 	for i, n := range c.Nodes {
 		refused := 0

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -19,6 +20,9 @@ type Config struct {
 	Objects Objects
 	// Allow, if set, authorizes each request. Its error is sent to the client as described at [AppendError].
 	Allow func(r *Request, s Servant) error
+	// Verify, if set, checks a client certificate that the handshake requested but did not verify. If it returns an
+	// error, the client is served as one without a certificate.
+	Verify func(chain []*x509.Certificate) error
 	// NewSession, if set, creates the [Session] of each connection.
 	NewSession func() Session
 	// Log may be nil.

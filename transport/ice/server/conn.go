@@ -126,8 +126,11 @@ func (c *conn) open() error {
 			return fmt.Errorf("tls: %w", err)
 		}
 		c.stream = secure
-		if chain := secure.ConnectionState().VerifiedChains; len(chain) > 0 {
-			c.request.client.certified, c.request.client.name = true, chain[0][0].Subject.CommonName
+		state, verify := secure.ConnectionState(), c.config.Verify
+		if chain := state.PeerCertificates; len(state.VerifiedChains) > 0 ||
+			len(chain) > 0 && verify != nil && verify(chain) == nil {
+			from := &c.request.client
+			from.certified, from.name, from.leaf = true, chain[0].Subject.CommonName, chain[0]
 		}
 	}
 	if t.WebSocket {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"net/netip"
 
@@ -41,6 +42,7 @@ type client struct {
 	// certified is set if the client presented a verified certificate, and name is then its common name.
 	certified bool
 	name      string
+	leaf      *x509.Certificate // nil unless this package saw the handshake
 }
 
 // From returns the client's IP address, or the zero value if it has none.
@@ -54,6 +56,9 @@ func (r *Request) From() netip.Addr {
 // Certificate returns the common name in the client's certificate, and whether the client presented one. Clients do so
 // only if Transport.TLS requests it.
 func (r *Request) Certificate() (name string, shown bool) { return r.client.name, r.client.certified }
+
+// Leaf returns the certificate that the client presented in a TLS handshake with this server, or nil.
+func (r *Request) Leaf() *x509.Certificate { return r.client.leaf }
 
 // Session returns the connection's Session. It is nil without Config.NewSession, and for requests in their own
 // goroutine.

@@ -68,6 +68,10 @@ func (n *Node) makeIce() error {
 	if err != nil {
 		return err
 	}
+	serving := server.Config{MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout}
+	if n.iceTLS != nil {
+		serving.Verify = n.iceTLS.VerifyClient
+	}
 	n.ice, err = ice.New(ice.Config{
 		Node: n.cluster.ID(), Group: n.audited(), Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
 		Caller: n.sender, Dedupe: client.NewDedupe(0), Adapter: adapter,
@@ -76,11 +80,8 @@ func (n *Node) makeIce() error {
 		Access: o.access, Denied: n.denials.of("ice"), ManagerTakesEvents: shared,
 		Leader: n.cluster.Reign,
 		Live:   n.cluster.Alive,
-		Server: server.Config{
-			MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout,
-			Connections: o.MaxConnections, PerAddress: o.MaxPerAddress,
-		},
-		Log: n.log.Named("ice"),
+		Server: serving,
+		Log:    n.log.Named("ice"),
 	})
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/transport/http"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
@@ -38,7 +39,7 @@ func (o *options) listenerWarnings(v *fsm.View) []string {
 }
 
 // anonymousAccess returns what clients without credentials can do through a listener, or "" if they can change nothing,
-// and the flags that stop them.
+// and the flags or commands that stop them.
 func (o *options) anonymousAccess(v *fsm.View, name string, from remoteRanges) (what, remedy string) {
 	off := "close it with --" + name + " off"
 	needsCredentials := o.encrypted(name) || v.HasRights()
@@ -49,7 +50,8 @@ func (o *options) anonymousAccess(v *fsm.View, name string, from remoteRanges) (
 				"protect it with --tls-cert, --tls-key and --tls-ca, without --insecure=peer"
 		}
 	case "http", "nats":
-		if !needsCredentials {
+		changes := name == "http" && len(from.permitted(v, access.Manage)) > 0
+		if !needsCredentials && (changes || len(from.permitted(v, access.Publish)) > 0) {
 			return map[string]string{"http": "changes", "nats": "events"}[name],
 				"remove --insecure=" + name + ", or run floe token add root --role cluster"
 		}
@@ -57,11 +59,14 @@ func (o *options) anonymousAccess(v *fsm.View, name string, from remoteRanges) (
 		if usesIceTLS(name) && requiresCertificate(o.IceService.Communicator) {
 			return "", ""
 		}
-		return o.anonymousIce(from, off)
-	case "rmr", "rmr-topics":
+		return o.anonymousIce(v, from, off)
+	case "rmr": // grants do not cover messages between applications
 		if o.messages.AllowsAny(from.reaches) {
-			return map[string]string{"rmr": "messages", "rmr-topics": "events"}[name],
-				off + ", or restrict it with --rmr-allow '*=none'"
+			return "messages", off + ", or restrict it with --rmr-allow '*=none'"
+		}
+	case "rmr-topics":
+		if open := from.permitted(v, access.Publish); len(open) > 0 && o.messages.AllowsAny(from.reaches) {
+			return "events", off + ", or restrict it with --rmr-allow '*=none'" + grantRemedy(v, open)
 		}
 	case "rtg":
 		return "registrations of RMR applications", off
@@ -72,11 +77,14 @@ func (o *options) anonymousAccess(v *fsm.View, name string, from remoteRanges) (
 }
 
 // anonymousIce is anonymousAccess for the Ice listeners.
-func (o *options) anonymousIce(from remoteRanges, off string) (what, remedy string) {
+func (o *options) anonymousIce(v *fsm.View, from remoteRanges, off string) (what, remedy string) {
 	nouns := map[string]string{"change": "changes", "subscribe": "subscriptions", "publish": "events"}
-	var open []string
+	actions := map[string]access.Action{"change": access.Manage, "subscribe": access.Subscribe, "publish": access.Publish}
+	var open, principals []string
 	for _, category := range o.access.Anonymous(from.reaches) {
-		open = append(open, nouns[category])
+		if permitted := from.permitted(v, actions[category]); len(permitted) > 0 {
+			open, principals = append(open, nouns[category]), append(principals, permitted...)
+		}
 	}
 	what = strings.Join(open, ", ")
 	if i := strings.LastIndex(what, ", "); i >= 0 {
@@ -86,7 +94,20 @@ func (o *options) anonymousIce(from remoteRanges, off string) (what, remedy stri
 	if files := o.iceTLSFiles(); files.Cert != "" && files.CA != "" {
 		who = "cert"
 	}
-	return what, fmt.Sprintf("%s, or restrict it with --ice-allow 'change,subscribe,publish=%s'", off, who)
+	return what, fmt.Sprintf("%s, or restrict it with --ice-allow 'change,subscribe,publish=%s'", off, who) +
+		grantRemedy(v, principals)
+}
+
+// grantRemedy returns a clause with the commands that take all access from the principals, if the cluster has grants.
+func grantRemedy(v *fsm.View, principals []string) string {
+	if v.Version < fsm.Version5 {
+		return ""
+	}
+	principals = slices.Compact(slices.Sorted(slices.Values(principals)))
+	if len(principals) == 1 {
+		return ", or run floe access grant " + principals[0]
+	}
+	return ", or run floe access grant for the " + nameSome("principal", principals)
 }
 
 // adminWarnings describes the endpoints of the Ice admin objects, through which a client can stop the process.
@@ -132,6 +153,11 @@ func onlyLoopback(p netip.Prefix) bool { return p.Addr().IsLoopback() && p.Bits(
 // reaches reports whether p includes another host that is in r.
 func (r remoteRanges) reaches(p netip.Prefix) bool {
 	return !onlyLoopback(p) && slices.ContainsFunc(r, p.Overlaps)
+}
+
+// permitted returns the principals in r that the grants let perform an action without credentials.
+func (r remoteRanges) permitted(v *fsm.View, a access.Action) []string {
+	return v.Grants.Reachable(r, a, onlyLoopback)
 }
 
 func (r remoteRanges) String() string {

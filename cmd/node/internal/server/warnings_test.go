@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/transport/certs"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
@@ -66,6 +67,32 @@ func TestListenerWarnings(t *testing.T) {
 			listeners = append(listeners, l, ":1")
 		}
 		if got := optionsOf(t, c, listeners...).listenerWarnings(v); !slices.EqualFunc(got, tt.want, strings.HasPrefix) {
+			t.Errorf("%s:\ngot  %q\nwant %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestListenerWarningsFollowGrants(t *testing.T) {
+	closed, lab := access.Grant{Who: access.Anonymous}, []string{"lab.>"}
+	for name, tt := range map[string]struct {
+		grants []access.Grant
+		want   []string // the end of each warning; that of --rmr always remains
+	}{
+		"none":                {nil, []string{"floe access grant anonymous", "'*=none'", "floe access grant anonymous"}},
+		"anonymous is closed": {[]access.Grant{closed}, []string{"'*=none'"}},
+		"a wider range":       {[]access.Grant{{Who: "10.0.0.0/8"}}, []string{"'*=none'"}},
+		"ranges elsewhere": {[]access.Grant{closed, {Who: "10.9.0.0/16", Publish: lab}, {Who: "127.0.0.1/32", Publish: lab}},
+			[]string{"'*=none'"}},
+		"one host manages": {[]access.Grant{closed, {Who: "10.0.0.7/32", Manage: lab}},
+			[]string{"floe access grant 10.0.0.7/32", "'*=none'"}},
+	} {
+		grants, err := access.NewTable(tt.grants)
+		if err != nil {
+			t.Fatal(err)
+		}
+		o := optionsOf(t, tlsNode(), "ice", ":1", "rmr", ":1", "rmr-topics", ":1")
+		got := o.listenerWarnings(&fsm.View{Version: fsm.Version5, Grants: grants})
+		if !slices.EqualFunc(got, tt.want, strings.HasSuffix) {
 			t.Errorf("%s:\ngot  %q\nwant %q", name, got, tt.want)
 		}
 	}
