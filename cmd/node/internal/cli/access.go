@@ -44,7 +44,7 @@ connections, and removes the Ice subscriptions that it does not permit.`,
 role permits, and an address range falls under a wider range or under anonymous.
 To take all access away, use floe access grant WHO without a flag.`,
 			flags:   dryRun,
-			example: "floe access grant 10.0.6.0/24\nfloe access revoke 10.0.6.0/24",
+			example: "floe access revoke 10.0.5.0/24",
 			run:     runAccessRevoke},
 		{name: "check", parent: "access", args: "WHO publish|subscribe|manage TOPIC", min: 3, max: 3,
 			hasJSON: true, hasStale: true,
