@@ -25,7 +25,7 @@ var allowed = map[string]string{
 	"cmd/node":          "cmd/node/internal/...",
 	"cmd/node/internal": state + "cluster cluster/logstore cluster/wake transport/... cmd/node/internal/...",
 
-	"transport/certs":        "fsm",
+	"transport/certs":        "fsm internal/access",
 	"transport/delivery":     state + support + "transport/delivery/internal/...",
 	"transport/federation":   state,
 	"transport/http":         state + support + "cluster transport/http/... transport/certs transport/delivery transport/federation transport/routeload",

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"floe/fsm"
+	"floe/internal/access"
 )
 
 // scheme is the scheme of the URI that names a certificate's holder.
@@ -63,6 +65,9 @@ func (n Name) String() string {
 	}
 	return fmt.Sprintf("%s (%s)", n.Person, n.Role)
 }
+
+// Principal returns the name under which grants and the audit log refer to the holder.
+func (n Name) Principal() string { return access.Certificate(cmp.Or(n.Person, n.String())) }
 
 // Rights returns the holder's role. A node has every permission, because it could write to the Raft log anyway.
 func (n Name) Rights() fsm.Role {

@@ -1,7 +1,6 @@
 package http
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -121,7 +120,7 @@ func (a *accessControl) authenticate(v *fsm.View, r *http.Request) (caller, erro
 		if err != nil {
 			return caller{}, errorf(api.Unauthorized, "%v", err)
 		}
-		client := access.Client{Name: access.Certificate(cmp.Or(name.Person, name.String()))}
+		client := access.Client{Name: name.Principal()}
 		return caller{client: client, role: name.Rights(), expires: cert.NotAfter}, nil
 	}
 	return caller{}, nil

@@ -2,6 +2,7 @@ package native
 
 import (
 	"floe/transport/delivery"
+	"sync/atomic"
 )
 
 // Writer is the connection of a [Client]. Neither method may block. After each call, the connection must call
@@ -14,15 +15,17 @@ type Writer interface {
 }
 
 // Client is a connection that publishes and subscribes by subject. All its subscriptions share one queue. Only the
-// connection's reader may call Publish, Answer, Commit, Flush, Subscribe, Unsubscribe, Settle and WhenSettled, and
-// only one goroutine at a time may call Take. The other methods are safe for concurrent use.
+// connection's reader may call CheckPublish, Expect, Publish, Answer, Commit, Flush, Subscribe, Unsubscribe, Settle and
+// WhenSettled, and only one goroutine at a time may call Take. The other methods are safe for concurrent use.
 type Client struct {
 	// NoEcho prevents the client from receiving its own messages.
 	NoEcho bool
 
-	native *Native
-	writer Writer
-	queue  *queue
+	native     *Native
+	writer     Writer
+	queue      *queue
+	guard      atomic.Pointer[guard] // nil unless a grant limits the client
+	hasDormant atomic.Bool
 
 	// Used only by the connection's reader.
 	publisher
@@ -30,12 +33,16 @@ type Client struct {
 	// subscription. Both become 0 once all nodes are known to have acknowledged them.
 	unsettled, subscribed uint64
 	unannounced           bool // the inlets have not been woken to send that change
+	// permitted is the last subject on which the guard permittedBy let the client publish.
+	permitted   []byte
+	permittedBy *guard
 
 	// Guarded by native.mu.
 	subs    map[string]*subscription
 	load    int // see subscription.load
 	held    int // bytes of its waiters
 	leaving bool
+	dormant map[string]map[*subscription]struct{} // by inbox; see routesOf
 
 	// Guarded by queue.mu.
 	slots slots
@@ -69,6 +76,12 @@ func (c *Client) Close() {
 // put queues bundle, which encodes msgs, for s. If s reaches its message limit, only the first messages are queued. It
 // returns the number queued.
 func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Event, now int64) int {
+	if g := c.guard.Load(); g != nil && !g.receives(r.subject) {
+		return 0
+	}
+	if s.parent != nil {
+		s = s.parent
+	}
 	q := c.queue
 	q.mu.Lock()
 	if s.received >= s.limit {
@@ -111,8 +124,16 @@ func (c *Client) Take(dst []Delivery, mark uint64) []Delivery {
 			break
 		}
 		e, msgs, _ := openBundle(ev.Tail)
-		dst = append(dst, Delivery{ID: c.slots.ids[tag>>topicBits], Subject: e.subject, msgs: msgs})
+		d := Delivery{ID: c.slots.ids[tag>>topicBits], Subject: e.subject, msgs: msgs}
 		size += len(ev.Tail)
+		if g := c.guard.Load(); g != nil {
+			if !g.receives(d.Subject) { // it was queued under an earlier grant
+				c.writer.Wake() // an empty result must not stop the writer
+				continue
+			}
+			g.noteRequests(d)
+		}
+		dst = append(dst, d)
 	}
 	if q.taken > 0 {
 		c.native.counts.delivered.Add(uint64(q.taken))

@@ -51,7 +51,9 @@ func (n *Native) allPatterns() map[pattern]int {
 		n.patterns = map[pattern]int{}
 		for c := range n.clients {
 			for _, s := range c.subs {
-				n.patterns[pattern{s.Pattern, s.group}]++
+				for _, route := range s.routes {
+					n.patterns[pattern{route.Pattern, route.group}]++
+				}
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"floe/internal/access"
 	"floe/internal/subject"
 	"floe/topics"
 )
@@ -37,6 +38,11 @@ type subscription struct {
 	// behind is set while the subscribers on the outlet's node are reported to be behind.
 	behind atomic.Pointer[remotePressure]
 
+	// routes are the index entries of a client's subscription: usually only itself. Any other has it as its parent.
+	// Guarded by Native.mu.
+	routes []*subscription
+	parent *subscription
+
 	id       string
 	position int // in members.list, if it has a group; guarded by Native.mu
 	// Guarded by client.queue.mu.
@@ -64,7 +70,7 @@ func (s *subscription) load() int {
 }
 
 // Subscribe subscribes to the matching subjects, in a queue group unless group is empty. It does nothing if the id is
-// in use.
+// in use. It returns an *access.Denial if the client's grant permits none of the subjects.
 func (c *Client) Subscribe(id, subjects, group string) error {
 	if !subject.ValidPattern(subjects) || len(subjects)+len(group) > math.MaxUint16 {
 		return ErrInvalidSubject
@@ -77,6 +83,9 @@ func (c *Client) Subscribe(id, subjects, group string) error {
 	if c.leaving || c.subs[id] != nil {
 		return nil
 	}
+	if g := c.guard.Load(); !g.maySubscribe(subjects) {
+		return g.permissions.Deny(access.Subscribe, subjects)
+	}
 	if c.load+s.load() > maxClientSubscriptions || n.load+s.load() > maxNodeSubscriptions {
 		return ErrTooManySubscriptions
 	}
@@ -88,8 +97,7 @@ func (c *Client) Subscribe(id, subjects, group string) error {
 		c.queue.setLimits(n.limits)
 	}
 	c.subs[id] = s
-	n.index(s)
-	c.count(s, 1)
+	c.register(s)
 	n.addInlets()
 	c.subscribed, c.unsettled, c.unannounced = n.seq, n.seq, true
 	return nil
@@ -145,17 +153,39 @@ func (c *Client) setLimit(s *subscription, limit uint64) (ended bool) {
 	c.queue.mu.Unlock()
 	if ended {
 		delete(c.subs, s.id)
-		c.native.unindex(s)
-		c.count(s, -1)
+		c.unregister(s)
 	}
 	return ended
 }
 
+// register makes a subscription receive messages, on all nodes. native.mu must be held.
+func (c *Client) register(s *subscription) {
+	s.routes = c.routesOf(s)
+	for _, route := range s.routes {
+		c.native.index(route)
+	}
+	c.count(s, 1)
+}
+
+// unregister reverses register. native.mu must be held.
+func (c *Client) unregister(s *subscription) {
+	for _, route := range s.routes {
+		c.native.unindex(route)
+	}
+	c.count(s, -1)
+}
+
 // count records that a subscription was added (1) or removed (-1). native.mu must be held.
 func (c *Client) count(s *subscription, change int) {
-	c.load += change * s.load()
-	c.native.load += change * s.load()
-	c.native.changePattern(pattern{s.Pattern, s.group}, change)
+	load := change * s.load() * max(1, len(s.routes))
+	c.load += load
+	c.native.load += load
+	for _, route := range s.routes {
+		c.native.changePattern(pattern{route.Pattern, route.group}, change)
+	}
+	if len(s.routes) == 0 {
+		c.setDormant(s, change > 0)
+	}
 }
 
 func (c *Client) assignSlot(s *subscription) (ok bool) {

@@ -2,31 +2,35 @@ package nats
 
 import (
 	"crypto/x509"
+	"net/netip"
 	"time"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/transport/certs"
 )
 
 func (s *Server) authRequired(v *fsm.View) bool { return s.config.TLS != nil || v.HasRights() }
 
-// identify returns a client's role, or "" if it has none, and the time at which its credentials expire, if they do. As
-// in the HTTP API, a token overrides a certificate.
-func (s *Server) identify(secret string, cert *x509.Certificate) (role fsm.Role, expires time.Time) {
-	switch v := s.config.Group.View(); {
+// identify returns the principal of a client's credentials, its role or "" if it has none, and the time at which the
+// credentials expire, if they do. As in the HTTP API, a token overrides a certificate.
+func (s *Server) identify(v *fsm.View, secret string, cert *x509.Certificate) (
+	who string, role fsm.Role, expires time.Time,
+) {
+	switch {
 	case !s.authRequired(v):
 		role = fsm.RolePublish
 	case secret != "":
 		t, _ := v.Token(secret) // unknown tokens and join tokens have no role
-		if role = t.Role; t.Ends != 0 {
+		if who, role = access.Token(t.Name), t.Role; t.Ends != 0 {
 			expires = time.Unix(0, t.Ends)
 		}
 	case cert != nil:
 		if name, err := certs.NameOf(cert); err == nil {
-			role, expires = name.Rights(), cert.NotAfter
+			who, role, expires = name.Principal(), name.Rights(), cert.NotAfter
 		}
 	}
-	return role, expires
+	return who, role, expires
 }
 
 // admit checks the credentials of a CONNECT.
@@ -39,9 +43,11 @@ func (c *conn) admit(token string) bool {
 	return c.admitted
 }
 
-// authorize applies the client's current role. It returns the error to send if the client has none. c.mu must be held.
+// authorize applies the client's current role and grant. It returns the error to send if the client has no role. c.mu
+// must be held.
 func (c *conn) authorize() protocolError {
-	role, expires := c.server.identify(c.token, c.certificate)
+	v := c.server.config.Group.View()
+	who, role, expires := c.server.identify(v, c.token, c.certificate)
 	if !role.Includes(fsm.RoleRead) {
 		return errRevoked
 	}
@@ -53,6 +59,14 @@ func (c *conn) authorize() protocolError {
 		c.schedule(&c.expiry, left, c.reauthorize)
 	}
 	c.mayPublish.Store(role.Includes(fsm.RolePublish))
+	if v.Grants == nil && c.grants.Load() == nil {
+		return ""
+	}
+	defer c.grants.Store(v.Grants)                              // last, because the reader relies on the limits once it sees this
+	peer, _ := netip.ParseAddrPort(c.tcp.RemoteAddr().String()) // an unknown address is anonymous
+	for _, pattern := range c.client.Limit(v.Grants.For(access.Client{Name: who, Addr: peer.Addr()})) {
+		c.out.addUrgent(violation("Subscription to", pattern))
+	}
 	return ""
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/internal/access"
 	"floe/transport/internal/readbuf"
 	"floe/transport/native"
 	"floe/transport/socket"
@@ -45,7 +46,8 @@ type conn struct {
 	replied   bool // the current read has queued replies in out
 
 	mayPublish atomic.Bool
-	failed     atomic.Bool // set after a fatal error; further input is discarded
+	grants     atomic.Pointer[access.Table] // those that were last applied
+	failed     atomic.Bool                  // set after a fatal error; further input is discarded
 	pings      atomic.Int32
 
 	mu       sync.Mutex
@@ -109,6 +111,7 @@ func (c *conn) read() {
 	for err := error(nil); err == nil; {
 		b, err = in.Read(from, b)
 		c.pings.Store(0)
+		c.refreshGrant()
 		var violation error
 		b, violation = c.process(b)
 		c.flush()

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/transport/native"
 )
 
@@ -115,6 +115,8 @@ func (c *conn) subscribe(op *operation) {
 	switch err := c.client.Subscribe(string(op.id), string(op.subject), string(op.group)); {
 	case err == nil:
 		c.acknowledge()
+	case errors.As(err, new(*access.Denial)):
+		c.deny(err, violation("Subscription to", string(op.subject)))
 	case errors.Is(err, native.ErrInvalidSubject):
 		c.reply(errSubject.line())
 	default:
@@ -127,9 +129,7 @@ func (c *conn) subscribe(op *operation) {
 var jetStream = []byte("$JS.API.")
 
 func (c *conn) publish(op *operation) {
-	if !c.mayPublish.Load() {
-		c.server.logDenied(c.tcp, "publishing needs the role publish")
-		c.reply(protocolError(fmt.Sprintf("Permissions Violation for Publish to %q", string(op.subject))).line())
+	if !c.checkPublish(op) {
 		return
 	}
 	if c.options.Pedantic && !native.LiteralSubject(string(op.subject)) {

@@ -22,6 +22,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/internal/access"
 	"floe/transport/internal/listen"
 	"floe/transport/native"
 	"floe/transport/seldom"
@@ -57,6 +58,8 @@ type Config struct {
 	MaxPayload  int
 	SendTimeout time.Duration
 	Log, Audit  hclog.Logger
+	// Denied, if set, is told of each operation that a grant denies.
+	Denied func(peer string, denial error)
 	// Removed reports whether the node has been removed from the cluster. Active clients are then disconnected, so that
 	// they reconnect to a member.
 	Removed func() bool
@@ -214,15 +217,16 @@ func (s *Server) open() map[*conn]chan struct{} {
 	return maps.Clone(s.conns)
 }
 
-// watchState applies changes of tokens and members to the open connections.
+// watchState applies changes of tokens, grants and members to the open connections.
 func (s *Server) watchState() {
 	var tokens []fsm.Token
+	var grants *access.Table
 	var urls []string
 	for s.stopping.Err() == nil {
 		changed := s.config.Group.Changed()
 		v := s.config.Group.View()
-		if now := s.connectURLs(v); !slices.Equal(now, urls) || !reflect.DeepEqual(v.Tokens, tokens) {
-			tokens, urls = v.Tokens, now
+		if now := s.connectURLs(v); !slices.Equal(now, urls) || v.Grants != grants || !reflect.DeepEqual(v.Tokens, tokens) {
+			tokens, grants, urls = v.Tokens, v.Grants, now
 			for c := range s.open() {
 				c.reauthorize()
 				c.sendInfo()

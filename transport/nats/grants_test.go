@@ -1,0 +1,125 @@
+package nats
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/fsm"
+	"floe/internal/access"
+	"floe/scripts/floetest/fakecluster"
+	"floe/scripts/floetest/memnet"
+	"floe/transport/delivery"
+	"floe/transport/native"
+)
+
+// withEmptyGrant has, for each verb, an example and the response to a client whose grant permits nothing. A verb that
+// touches a subject must be denied.
+var withEmptyGrant = map[string][2]string{
+	"PUB":     {"PUB a 0\r\n", `-ERR 'Permissions Violation for Publish to "a"'`},
+	"HPUB":    {"HPUB a 12 12\r\nNATS/1.0\r\n\r\n", `-ERR 'Permissions Violation for Publish to "a"'`},
+	"SUB":     {"SUB _INBOX.a.* 1", `-ERR 'Permissions Violation for Subscription to "_INBOX.a.*"'`},
+	"UNSUB":   {"UNSUB 1"},
+	"PING":    {"PING", "PONG"},
+	"PONG":    {"PONG"},
+	"CONNECT": {"CONNECT {}"},
+	"INFO":    {"INFO {}"},
+	"+OK":     {"+OK"},
+	"-ERR":    {}, // closes the connection
+}
+
+func TestEveryVerbHasAGrantRule(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version5, 0)
+		n.do(fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous}})
+		for _, verb := range verbs {
+			rule, known := withEmptyGrant[verb]
+			if !known {
+				t.Errorf("%s has no rule", verb)
+			}
+			if rule[0] == "" {
+				continue
+			}
+			c := n.dial()
+			fmt.Fprintf(c, "CONNECT {\"verbose\":false,\"headers\":true}\r\n%s\r\nPING\r\n", rule[0])
+			line, err := c.r.ReadString('\n')
+			for strings.HasPrefix(line, "INFO") {
+				line, err = c.r.ReadString('\n')
+			}
+			if want := cmp.Or(rule[1], "PONG"); strings.TrimSpace(line) != want {
+				t.Errorf("%s: got %q, %v; want %q", verb, line, err, want)
+			}
+		}
+	})
+}
+
+// BenchmarkPublishWithGrants sends 16-byte messages from one client to another over loopback. With grants, both are
+// limited by one of them.
+func BenchmarkPublishWithGrants(b *testing.B) {
+	for _, grants := range []int{0, 1000} {
+		b.Run(fmt.Sprint(grants), func(b *testing.B) {
+			address := serveWithGrants(b, grants)
+			sub, pub := dialQuietly(b, address, "SUB plant.> 1\r\n"), dialQuietly(b, address, "")
+			const per, payload = 1000, "16\r\n0123456789abcdef\r\n"
+			batch := []byte(strings.Repeat("PUB plant.a.temp "+payload, per))
+			received := make([]byte, per*len("MSG plant.a.temp 1 "+payload))
+			for b.Loop() {
+				if _, err := pub.Write(batch); err != nil {
+					b.Fatal(err)
+				}
+				if _, err := io.ReadFull(sub, received); err != nil {
+					b.Fatal(err)
+				}
+			}
+			b.ReportMetric(float64(b.N*per)/b.Elapsed().Seconds(), "msg/s")
+		})
+	}
+}
+
+func serveWithGrants(b *testing.B, grants int) (address string) {
+	g := fakecluster.New(fsm.New(fsm.Config{}))
+	ops := []fsm.Op{fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version5}}
+	for i := range grants {
+		patterns := []string{"lab.>", "plant.*.temp"}
+		who := fmt.Sprintf("127.%d.%d.0/24", i>>8, i&255)
+		ops = append(ops, fsm.SetGrant{Grant: access.Grant{Who: who, Publish: patterns, Subscribe: patterns}})
+	}
+	for _, op := range ops {
+		if _, err := g.Commit(op); err != nil {
+			b.Fatal(err)
+		}
+	}
+	log := hclog.NewNullLogger()
+	s := New(Config{Node: "n1", Group: g, MaxPayload: 1 << 20, SendTimeout: time.Minute, Log: log, Audit: log,
+		Native: native.New(native.Config{Node: "n1", Group: g, Hub: delivery.New(delivery.Config{Group: g})})})
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		b.Fatal(err)
+	}
+	go s.Serve(l)
+	b.Cleanup(func() { s.Shutdown(b.Context()) })
+	return l.Addr().String()
+}
+
+// dialQuietly connects without acknowledgements, and returns once the server has executed the given operations.
+func dialQuietly(b *testing.B, address, operations string) net.Conn {
+	c, err := net.Dial("tcp", address)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { c.Close() })
+	fmt.Fprintf(c, "CONNECT {\"verbose\":false}\r\n%sPING\r\n", operations)
+	for r, line := bufio.NewReader(c), ""; line != "PONG\r\n"; {
+		if line, err = r.ReadString('\n'); err != nil {
+			b.Fatal(err)
+		}
+	}
+	return c
+}
