@@ -93,7 +93,7 @@ func (o Unlink) apply(d *draft) (Result, error) {
 
 func (o Subscribe) apply(d *draft) (Result, error) {
 	if !d.mayReceive(o.Topic, &o.Subscription) { // a grant changed after the adapter checked the request
-		return Result{}, &Refusal{Kind: ErrDenied, Name: o.Topic, Detail: "the subscriber lacks subscribe on this topic"}
+		return Result{}, &Refusal{Kind: ErrDenied, Name: o.Topic, Detail: "the client lacks subscribe on it"}
 	}
 	g, serial, err := d.Graph.Subscribe(o.Topic, o.Subscription)
 	d.Graph = g

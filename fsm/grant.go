@@ -113,8 +113,8 @@ func (v *View) canAdminister(by *Requester) bool {
 func (v *View) AddAccess(backup *View) (next *View, skipped []string, err error) {
 	next = new(*v)
 	for _, t := range backup.Tokens {
-		taken := slices.ContainsFunc(v.Tokens, func(o Token) bool { return o.Name == t.Name || bytes.Equal(o.Hash, t.Hash) })
-		if taken {
+		same := func(o Token) bool { return o.Name == t.Name || bytes.Equal(o.Hash, t.Hash) }
+		if slices.ContainsFunc(v.Tokens, same) {
 			skipped = append(skipped, access.Token(t.Name))
 		} else if !t.Joins() {
 			next.Tokens = put(next.Tokens, t, func(t Token) string { return t.Name })

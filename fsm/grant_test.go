@@ -24,7 +24,8 @@ func (n *node) mustAll(t *testing.T, ops ...fsm.Op) (last fsm.Result) {
 }
 
 func subscribeAs(owner, topic string) fsm.Subscribe {
-	return fsm.Subscribe{Topic: topic, Subscription: topics.Subscription{Identity: topics.Identity{Name: "of " + owner}, Owner: owner}}
+	return fsm.Subscribe{Topic: topic,
+		Subscription: topics.Subscription{Identity: topics.Identity{Name: "of " + owner}, Owner: owner}}
 }
 
 func mayOnlySubscribe(who string, patterns ...string) fsm.SetGrant {
@@ -91,14 +92,15 @@ func TestLastAdministratorCannotBeLockedOut(t *testing.T) {
 		op      fsm.Op
 		refused bool
 	}{
-		"open, anonymous":     {nil, limit("anonymous", open), true},
-		"open, own range":     {nil, limit("127.0.0.0/8", open), true},
-		"open, other range":   {nil, limit("10.0.0.0/8", open), false},
-		"limited first token": {nil, fsm.SetToken{Token: token("root", fsm.RoleCluster, "s", 0), Grant: &access.Grant{}, By: open}, true},
-		"token, anonymous":    {[]fsm.Op{add("root", 0)}, limit("anonymous", root), false},
-		"only token":          {[]fsm.Op{add("root", 0)}, limit("token:root", root), true},
-		"other one expires":   {[]fsm.Op{add("root", 0), add("b", 9)}, limit("token:root", root), true},
-		"two tokens":          {[]fsm.Op{add("root", 0), add("b", 0)}, limit("token:root", root), false},
+		"open, anonymous":   {nil, limit("anonymous", open), true},
+		"open, own range":   {nil, limit("127.0.0.0/8", open), true},
+		"open, other range": {nil, limit("10.0.0.0/8", open), false},
+		"limited first token": {nil,
+			fsm.SetToken{Token: token("root", fsm.RoleCluster, "s", 0), Grant: &access.Grant{}, By: open}, true},
+		"token, anonymous":  {[]fsm.Op{add("root", 0)}, limit("anonymous", root), false},
+		"only token":        {[]fsm.Op{add("root", 0)}, limit("token:root", root), true},
+		"other one expires": {[]fsm.Op{add("root", 0), add("b", 9)}, limit("token:root", root), true},
+		"two tokens":        {[]fsm.Op{add("root", 0), add("b", 0)}, limit("token:root", root), false},
 		"each limits the other": {[]fsm.Op{add("root", 0), add("b", 0), limit("token:root", nil)},
 			limit("token:b", root), true},
 		"remove the only unlimited token": {[]fsm.Op{add("root", 0), add("b", 0), limit("token:b", nil)},
@@ -249,8 +251,10 @@ func TestPermitsCoversIndirectAccess(t *testing.T) {
 	for want, ops := range map[bool][]fsm.Op{
 		true: {fsm.Link{From: "lab.a", To: "lab.b"}, remote("e", "IceStorm", "lab.b"), messages(7),
 			object("lab.b.publish"), unsubscribe("10.0.5.1")},
-		false: {fsm.Link{From: "lab.a", To: "news"}, fsm.Link{From: "news", To: "lab.a"}, remote("e", "IceStorm", "news"),
-			remote("", "lab.x", "lab.b"), messages(8), object("news.publish"), object("news.link"), object("topic.news"),
+		false: {fsm.Link{From: "lab.a", To: "news"}, fsm.Link{From: "news", To: "lab.a"},
+			remote("e", "IceStorm", "news"),
+			remote("", "lab.x", "lab.b"), messages(8),
+			object("news.publish"), object("news.link"), object("topic.news"),
 			object("TopicManager"), unsubscribe("10.0.6.1"),
 			fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "lab.c"}, fsm.DestroyTopic{Name: "news"}}}},
 	} {

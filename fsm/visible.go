@@ -72,7 +72,9 @@ func (v *View) VisibleChange(p *access.Permissions, c *Change) *Change {
 	}
 	out := &Change{Index: c.Index, Time: c.Time, From: c.From, Kind: c.Kind, ByNode: c.ByNode, Was: c.Was}
 	out.Topics = filter(c.Topics, func(t *TopicChange) bool { return p.Allows(access.See, t.Name) })
-	out.Subscriptions = filter(c.Subscriptions, func(s *SubscriptionChange) bool { return p.Allows(access.See, s.Topic) })
+	out.Subscriptions = filter(c.Subscriptions, func(s *SubscriptionChange) bool {
+		return p.Allows(access.See, s.Topic)
+	})
 	out.Links = filter(c.Links, func(l *LinkChange) bool {
 		if target := l.Target(); target.Remote != nil {
 			return p.Allows(access.See, l.From) && v.SeesTarget(p, target)

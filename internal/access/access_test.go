@@ -24,8 +24,9 @@ func table(t testing.TB, grants ...Grant) *Table {
 
 func TestParsePrincipal(t *testing.T) {
 	for text, want := range map[string]string{
-		"anonymous": "anonymous", "token:a-1": "token:a-1", "cert:Jo Doe": "cert:Jo-Doe", "cluster:east": "cluster:east",
-		"10.0.5.9/24": "10.0.5.0/24", "10.0.5.9": "10.0.5.9/32", "::ffff:10.0.5.0/120": "10.0.5.0/24",
+		"anonymous": "anonymous", "token:a-1": "token:a-1", "cert:Jo Doe": "cert:Jo-Doe",
+		"cluster:east": "cluster:east",
+		"10.0.5.9/24":  "10.0.5.0/24", "10.0.5.9": "10.0.5.9/32", "::ffff:10.0.5.0/120": "10.0.5.0/24",
 		"::ffff:10.0.5.9": "10.0.5.9/32", "FE80::1%eth0": "fe80::1/128", "0.0.0.0/0": "0.0.0.0/0",
 		"": "", "sensors": "", "token:": "", "token:a b": "", "cert:": "", "cert:a\nb": "", "cluster:": "",
 		"10.0.5.0/33": "", "Anonymous": "",
@@ -73,7 +74,8 @@ func TestInvalidGrantsAreRefused(t *testing.T) {
 
 func manyGrants(n int) (grants []Grant) {
 	for i := range n {
-		grants = append(grants, Grant{Who: fmt.Sprintf("10.%d.%d.0/24", i>>8, i&255), Publish: []string{"a.*", "plant.>"}})
+		grants = append(grants, Grant{Who: fmt.Sprintf("10.%d.%d.0/24", i>>8, i&255),
+			Publish: []string{"a.*", "plant.>"}})
 	}
 	return grants
 }
@@ -135,7 +137,8 @@ func TestPatternsMatchEscapedTopicNames(t *testing.T) {
 }
 
 func dotted(tokens ...string) *rapid.Generator[string] {
-	return rapid.Map(rapid.SliceOfN(rapid.SampledFrom(tokens), 1, 3), func(s []string) string { return strings.Join(s, ".") })
+	return rapid.Map(rapid.SliceOfN(rapid.SampledFrom(tokens), 1, 3),
+		func(s []string) string { return strings.Join(s, ".") })
 }
 
 // indexMatches asks the index that routes NATS messages.

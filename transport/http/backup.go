@@ -144,7 +144,8 @@ func (s *backupService) addedAccess(header backup.Header, content *fsm.View) (*a
 		return nil, err
 	}
 	return &api.RestoredAccess{
-		Tokens: len(next.Tokens) - len(was.Tokens), Grants: next.Grants.Len() - was.Grants.Len(), Skipped: nonNil(skipped),
+		Tokens: len(next.Tokens) - len(was.Tokens), Grants: next.Grants.Len() - was.Grants.Len(),
+		Skipped: nonNil(skipped),
 	}, nil
 }
 
@@ -187,7 +188,8 @@ func (s *backupService) restorable(ctx context.Context, header backup.Header, co
 	return v, current.Restorable(v)
 }
 
-func (s *backupService) restoreParts(ctx context.Context, content []byte, commit fsm.CommitRestore, from string) (fsm.Result, error) {
+func (s *backupService) restoreParts(ctx context.Context, content []byte,
+	commit fsm.CommitRestore, from string) (fsm.Result, error) {
 	id, parts := rand.Uint64(), 0
 	for len(content) > 0 {
 		part := content[:min(backupPart, len(content))]

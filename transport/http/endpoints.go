@@ -90,7 +90,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		subid     = anInt32.named("subid", "the subscription id, -1 for none")
 		meid      = aString.named("meid", "the message's MEID")
 		sender    = aString.named("sender", "the sender's `HOST:PORT`")
-		who       = aString.named("who", "`token:NAME`, `cert:NAME`, `cluster:NAME`, an address range or `anonymous`").require()
+		who       = aString.named("who", "the principal, such as `token:NAME` or an address range").require()
 		dryRun    = aBool.named("check", "only report what would change")
 		seeing    = needs(access.See, "topic")
 		receiving = needs(access.Subscribe, "topic")
@@ -125,7 +125,8 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "GET /v1/subscribers", id: "listSubscribers", role: fsm.RoleRead, grant: seeing,
 			handler: read(s.topics.listSubscribers),
 			summary: "List subscribers and links, with this node's counters.", params: []param{topic.repeat()}},
-		{pattern: "DELETE /v1/subscribers", id: "unsubscribe", role: fsm.RoleOperate, grant: needs(access.Manage, "topic"),
+		{pattern: "DELETE /v1/subscribers", id: "unsubscribe", role: fsm.RoleOperate,
+			grant:   needs(access.Manage, "topic"),
 			handler: call(s.topics.unsubscribe),
 			summary: "Remove a subscriber.",
 			params:  []param{topic.require(), aString.named("identity", "the subscriber's Ice identity").require()}},
@@ -307,7 +308,8 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "GET /v1/access/check", id: "checkAccess", role: fsm.RoleCluster, grant: ungranted,
 			handler: read(s.grants.check),
 			summary: "Show whether a principal may perform an action on a topic.",
-			params:  []param{who, anAction.named("action", "`publish`, `subscribe` or `manage`").require(), topic.require()}},
+			params: []param{who,
+				anAction.named("action", "`publish`, `subscribe` or `manage`").require(), topic.require()}},
 
 		{pattern: "GET /healthz", id: "healthz", role: public, probe: true, handler: raw(healthz, textType),
 			summary: "Liveness: 200 while the process is working."},

@@ -166,7 +166,8 @@ func tokenDenial(v *fsm.View, name string, action access.Action) (string, error)
 	case v.Tokens[i].Ended(time.Now()):
 		return fmt.Sprintf("the token %s has expired", name), nil
 	case !v.Tokens[i].Role.Includes(roleFor[action]):
-		return fmt.Sprintf("%s needs the role %s, and token:%s has %s", action, roleFor[action], name, v.Tokens[i].Role), nil
+		return fmt.Sprintf("%s needs the role %s, and token:%s has %s",
+			action, roleFor[action], name, v.Tokens[i].Role), nil
 	}
 	return "", nil
 }

@@ -184,7 +184,8 @@ func (p *importPlan) receiver(r *api.ImportReceiver, seen map[string]bool) error
 	if r.Link {
 		return p.link(r, &proxy)
 	}
-	sub := topics.Subscription{Identity: topics.Identity(proxy.Identity), Proxy: r.Proxy, QoS: qosSettings(r.QoS), Owner: p.owner}
+	sub := topics.Subscription{Identity: topics.Identity(proxy.Identity), Proxy: r.Proxy,
+		QoS: qosSettings(r.QoS), Owner: p.owner}
 	p.ops = append(p.ops, fsm.Subscribe{Topic: r.Topic, Subscription: sub})
 	return nil
 }

@@ -26,7 +26,8 @@ const maxScrapes = 4
 // process metrics in the Prometheus text format. Each server has its own registry, so that several nodes can run in one
 // process. A metric that fails to collect is logged and omitted. newMetrics panics if two collectors use the same
 // metric name.
-func newMetrics(extra []prometheus.Collector, callers *accessControl, failures *errorCounter, log hclog.Logger) http.Handler {
+func newMetrics(extra []prometheus.Collector, callers *accessControl,
+	failures *errorCounter, log hclog.Logger) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	registry.MustRegister(extra...)

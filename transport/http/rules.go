@@ -114,7 +114,8 @@ func visibleTraffic(p *access.Permissions, all NodeTraffic) (out NodeTraffic) {
 			}
 		}
 		out.Topics = append(out.Topics, t)
-		out.Events = sum(out.Events, api.Counts{Offered: t.Offered, Delivered: t.Delivered, Dropped: t.Dropped, Queued: t.Queued})
+		out.Events = sum(out.Events,
+			api.Counts{Offered: t.Offered, Delivered: t.Delivered, Dropped: t.Dropped, Queued: t.Queued})
 	}
 	return out
 }

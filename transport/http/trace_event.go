@@ -17,7 +17,8 @@ import (
 const clockFormat = "15:04:05.000"
 
 // explainEvent converts the recorded outcome of an event to its API form, with a human-readable explanation.
-func (s *traceService) explainEvent(p *access.Permissions, topic *delivery.Topic, seen *delivery.Traced) *api.EventTrace {
+func (s *traceService) explainEvent(p *access.Permissions, topic *delivery.Topic,
+	seen *delivery.Traced) *api.EventTrace {
 	t := &eventTrace{service: s, permissions: p, seen: seen, out: &api.EventTrace{
 		Topic: topic.Name(), Node: s.replica.node.ID(), Time: seen.At.UTC(), Came: seen.Came.String(),
 		Operation: seen.Operation, Size: seen.Size, Cost: seen.Cost,

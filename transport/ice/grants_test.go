@@ -19,7 +19,8 @@ func TestEveryOperationHasAGrantRule(t *testing.T) {
 		}
 	}
 	shared := slices.AppendSeq(slices.Collect(maps.Keys(managerType.Operations)), maps.Keys(finderType.Operations))
-	shared = slices.AppendSeq(slices.AppendSeq(shared, maps.Keys(locatorType.Operations)), maps.Keys(nodeType.Operations))
+	shared = slices.AppendSeq(shared, maps.Keys(locatorType.Operations))
+	shared = slices.AppendSeq(shared, maps.Keys(nodeType.Operations))
 	for _, o := range shared {
 		if !sharedOperations[o] {
 			t.Errorf("operation %s is missing from sharedOperations", o)

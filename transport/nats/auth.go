@@ -62,7 +62,8 @@ func (c *conn) authorize() protocolError {
 	if v.Grants == nil && c.grants.Load() == nil {
 		return ""
 	}
-	defer c.grants.Store(v.Grants)                              // last, because the reader relies on the limits once it sees this
+	// This is stored last, because the reader relies on the limits once it sees it.
+	defer c.grants.Store(v.Grants)
 	peer, _ := netip.ParseAddrPort(c.tcp.RemoteAddr().String()) // an unknown address is anonymous
 	for _, pattern := range c.client.Limit(v.Grants.For(access.Client{Name: who, Addr: peer.Addr()})) {
 		c.out.addUrgent(violation("Subscription to", pattern))

@@ -225,7 +225,8 @@ func (s *Server) watchState() {
 	for s.stopping.Err() == nil {
 		changed := s.config.Group.Changed()
 		v := s.config.Group.View()
-		if now := s.connectURLs(v); !slices.Equal(now, urls) || v.Grants != grants || !reflect.DeepEqual(v.Tokens, tokens) {
+		if now := s.connectURLs(v); !slices.Equal(now, urls) || v.Grants != grants ||
+			!reflect.DeepEqual(v.Tokens, tokens) {
 			tokens, grants, urls = v.Tokens, v.Grants, now
 			for c := range s.open() {
 				c.reauthorize()

@@ -101,7 +101,8 @@ func (s *site) tls(p principal) *tls.Config {
 }
 
 func (s *site) http(p principal) *client.Client {
-	c := client.New(client.Config{Addresses: []string{s.HTTP()}, Timeout: floetest.Patience, Token: p.token, TLS: s.tls(p)})
+	c := client.New(client.Config{Addresses: []string{s.HTTP()}, Timeout: floetest.Patience,
+		Token: p.token, TLS: s.tls(p)})
 	s.t.Cleanup(c.Close)
 	return c
 }
@@ -111,7 +112,8 @@ func (s *site) ice(p principal) peers.Service {
 		return harness.Service(s.Node)
 	}
 	files := s.files(p)
-	return peers.Service{Manager: "IceStorm/TopicManager:" + harness.Endpoint("ssl", s.IP, "10001"), Properties: []string{
+	manager := "IceStorm/TopicManager:" + harness.Endpoint("ssl", s.IP, "10001")
+	return peers.Service{Manager: manager, Properties: []string{
 		"--Ice.Plugin.IceSSL=IceSSL:createIceSSL", "--IceSSL.CAs=" + files.CA, "--Ice.Default.PreferSecure=1",
 		"--IceSSL.CertFile=" + files.Cert, "--IceSSL.KeyFile=" + files.Key}}
 }

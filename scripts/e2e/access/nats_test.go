@@ -32,8 +32,8 @@ func TestRequestsWorkWithoutOpeningInboxes(t *testing.T) {
 	}
 	check(t, request.Respond(nil))
 	check(t, <-answered)
-	wantText(t, "the spy's messages", fmt.Sprint(spy.received(everything), spy.received(inboxes), accomplice.received(stolen)),
-		"[svc] [] []")
+	wantText(t, "the spy's messages",
+		fmt.Sprint(spy.received(everything), spy.received(inboxes), accomplice.received(stolen)), "[svc] [] []")
 
 	service.publish(request.Reply + "x")
 	wantPart(t, "answering no request", fmt.Sprint(service.LastError()), "Permissions Violation for Publish to")

@@ -36,7 +36,8 @@ func (s *site) metrics(p principal) string {
 
 func TestGrantHidesOtherTopics(t *testing.T) {
 	s := startSite(t)
-	s.admin("apply", harness.TempFile(t, "create lab.a lab.b secret lob.a\nlink lab.a lab.b\nlink lab.a secret\nlink secret lab.b\n"))
+	s.admin("apply", harness.TempFile(t,
+		"create lab.a lab.b secret lob.a\nlink lab.a lab.b\nlink lab.a secret\nlink secret lab.b\n"))
 	s.admin("routes", "load", harness.TempFile(t, "newrt|start\nmse|500|-1|topic:secret\nnewrt|end|1\n"))
 	harness.SubscribeProxy(t, s.Node, "secret", "away:tcp -h "+s.IP+" -p 1", map[string]string{"retryCount": "-1"})
 	team := s.addToken("team", append(lab, "--role", "cluster")...)
@@ -67,7 +68,8 @@ func TestGrantHidesOtherTopics(t *testing.T) {
 	top, err := c.Top(t.Context())
 	check(t, err)
 	seen["top"] = fmt.Sprintf("%+v", top)
-	for _, command := range []string{"topics", "topics --stale", "links", "graph", "subscribers --json lab.a", "history --all",
+	for _, command := range []string{"topics", "topics --stale", "links", "graph",
+		"subscribers --json lab.a", "history --all",
 		"history --topic lab.b --json", "trace topic lab.a"} {
 		seen[command] = s.must(team, strings.Fields(command)...)
 	}
@@ -82,10 +84,13 @@ func TestGrantHidesOtherTopics(t *testing.T) {
 		t.Errorf("status: %s", status)
 	}
 	for _, command := range []string{"links secret", "links missing", "subscribers secret", "history --topic secret",
-		"trace topic secret", "trace topic secret --next 1", "link lab.b secret", "link secret lab.a", "unlink secret lab.b",
-		"link lab.a west/secret", "unsubscribe secret away", "destroy secret", "routes show", "token add wider --role cluster",
+		"trace topic secret", "trace topic secret --next 1", "link lab.b secret",
+		"link secret lab.a", "unlink secret lab.b",
+		"link lab.a west/secret", "unsubscribe secret away", "destroy secret",
+		"routes show", "token add wider --role cluster",
 		"access revoke token:team", "access list", "backup " + filepath.Join(t.TempDir(), "backup")} {
-		if o := s.as(team, strings.Fields(command)...); o.Exit != 1 || !strings.Contains(o.Stderr, "permission denied: token:team") {
+		if o := s.as(team, strings.Fields(command)...); o.Exit != 1 ||
+			!strings.Contains(o.Stderr, "permission denied: token:team") {
 			t.Errorf("want a denial: %v", o)
 		}
 	}
@@ -93,10 +98,12 @@ func TestGrantHidesOtherTopics(t *testing.T) {
 	s.admin("access", "revoke", "127.0.0.0/24")
 	wantPart(t, "public metrics", s.metrics(principal{}), `topic="secret"`)
 	s.admin("access", "grant", "anonymous")
-	if text := s.metrics(principal{token: "wrong"}); strings.Contains(text, "topic=") || !strings.Contains(text, "floe_leader") {
+	if text := s.metrics(principal{token: "wrong"}); strings.Contains(text, "topic=") ||
+		!strings.Contains(text, "floe_leader") {
 		t.Errorf("metrics without credentials:\n%s", text)
 	}
-	wantPart(t, "the administrator's metrics", s.metrics(s.root), `floe_access_denied_total{permission="administer",protocol="http"} 5`)
+	wantPart(t, "the administrator's metrics", s.metrics(s.root),
+		`floe_access_denied_total{permission="administer",protocol="http"} 5`)
 }
 
 func TestScriptsAndRevertChangeOnlyManagedTopics(t *testing.T) {
@@ -104,7 +111,8 @@ func TestScriptsAndRevertChangeOnlyManagedTopics(t *testing.T) {
 	s.admin("create", "lab.a", "news", "secret")
 	team := s.addToken("team", append(lab, "--subscribe", "news")...)
 	index := func() string { return strings.Fields(s.admin("history", "--limit", "1"))[0] }
-	for _, script := range []string{"create lab.b other\n", "link lab.a secret\n", "link lab.a news\n", "link news lab.a\n"} {
+	for _, script := range []string{"create lab.b other\n", "link lab.a secret\n",
+		"link lab.a news\n", "link news lab.a\n"} {
 		s.refused(team, "permission denied", "apply", harness.TempFile(t, script))
 		s.refused(team, "permission denied", "apply", "--check", harness.TempFile(t, script))
 	}
@@ -137,7 +145,8 @@ func TestChangedGrantAppliesToOpenConnectionsAndSubscriptions(t *testing.T) {
 	peers.Subscribe(t, harness.Service(s.Node), peers.CPP, "a")
 	kept := peers.Subscribe(t, harness.Service(s.Node), peers.CPP, "b")
 
-	wantPart(t, "dry run", s.admin("access", "grant", "127.0.0.0/24", "--subscribe", "b", "--check"), "would unsubscribe ")
+	wantPart(t, "dry run", s.admin("access", "grant", "127.0.0.0/24", "--subscribe", "b", "--check"),
+		"would unsubscribe ")
 	out := s.admin("access", "grant", "127.0.0.0/24", "--subscribe", "b", "--publish", "b")
 	wantPart(t, "grant", out, " from a\n127.0.0.0/24 still receives the events of a, over its link to b\n")
 	wantPart(t, "history", s.admin("history", "--limit", "1"), "set the grant of 127.0.0.0/24: unsubscribe ")

@@ -32,7 +32,8 @@ func TestGrantsOnEveryProtocol(t *testing.T) {
 	t.Parallel()
 	s := &site{Node: floetest.NewNode(t, "n1"), t: t, root: principal{cert: "root"}}
 	signed := [][]string{{"node", "--id", "n1", "--host", s.IP}}
-	for name, role := range map[string]string{"root": "cluster", "team": "operate", "reader": "read", "viewer": "read"} {
+	for name, role := range map[string]string{"root": "cluster", "team": "operate",
+		"reader": "read", "viewer": "read"} {
 		signed = append(signed, []string{"client", "--name", name, "--role", role})
 	}
 	s.certs = floetest.Certs(t, "demo", signed...)
@@ -40,7 +41,8 @@ func TestGrantsOnEveryProtocol(t *testing.T) {
 	floetest.Eventually(t, floetest.Patience, func() error { return s.http(s.root).Ready(t.Context()) })
 	s.admin("create", "publish.x", "subscribe.x", "manage.x")
 	s.admin("routes", "load", harness.TempFile(t,
-		"newrt|start\nmse|500|-1|topic:publish.x\nmse|501|-1|topic:subscribe.x\nmse|502|-1|topic:manage.x\nnewrt|end|3\n"))
+		"newrt|start\nmse|500|-1|topic:publish.x\nmse|501|-1|topic:subscribe.x\n"+
+			"mse|502|-1|topic:manage.x\nnewrt|end|3\n"))
 	for _, who := range []string{"cert:team", "cert:reader", "127.0.0.0/24"} {
 		s.admin(append([]string{"access", "grant", who}, each...)...)
 	}
@@ -59,7 +61,8 @@ func TestGrantsOnEveryProtocol(t *testing.T) {
 	}{
 		{"token with a grant", s.addToken("team", each...), "http nats", own},
 		{"token without", s.addToken("free", "--role", "operate"), "http nats", unlimited},
-		{"grant beyond the token's role", s.addToken("reader", append(each, "--role", "read")...), "http nats", reading},
+		{"grant beyond the token's role", s.addToken("reader", append(each, "--role", "read")...),
+			"http nats", reading},
 		{"certificate with a grant", principal{cert: "team"}, "http nats ice", own},
 		{"certificate without", s.root, "http nats ice", unlimited},
 		{"grant beyond the certificate's role", principal{cert: "reader"}, "http nats ice", reading},
@@ -74,7 +77,8 @@ func TestGrantsOnEveryProtocol(t *testing.T) {
 				for _, area := range operations {
 					done, tried, err := s.perform(d, operation, area)
 					want := slices.Contains(strings.Fields(row.want[i]), area)
-					if tried && (done != want || want && err != nil || !want && protocol != "rmr" && !namesPermission(err, operation)) {
+					if tried && (done != want || want && err != nil ||
+						!want && protocol != "rmr" && !namesPermission(err, operation)) {
 						t.Errorf("%s over %s, %s on %s.x: took effect %t, want %t; error %v",
 							row.name, protocol, operation, area, done, want, err)
 					}
@@ -95,7 +99,8 @@ func TestGrantsOnEveryProtocol(t *testing.T) {
 
 func namesPermission(err error, operation string) bool {
 	text := strings.ToLower(fmt.Sprint(err))
-	return strings.Contains(text, "lacks") && strings.Contains(text, operation) || strings.Contains(text, "needs the role") ||
+	return strings.Contains(text, "lacks") && strings.Contains(text, operation) ||
+		strings.Contains(text, "needs the role") ||
 		strings.Contains(text, "permissions violation for "+operation[:7])
 }
 

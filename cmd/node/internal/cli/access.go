@@ -34,7 +34,7 @@ its role; with no flag it has no access at all. Patterns are those of NATS: * is
 one part of a name between dots, and > is all the rest. The grant applies to open
 connections, and removes the Ice subscriptions that it does not permit.`,
 			flags:   func(f *pflag.FlagSet) { addPermissionFlags(f); dryRun(f) },
-			example: "floe access grant 10.0.5.0/24 --manage 'lab.>' --publish 'lab.>'",
+			example: "floe access grant cert:dashboard --subscribe 'plant.*.temp' --subscribe alarms",
 			run:     runAccessGrant},
 		{name: "list", parent: "access", hasJSON: true, hasStale: true,
 			short: "list the grants", example: "floe access list", run: runAccessList},
@@ -44,7 +44,7 @@ connections, and removes the Ice subscriptions that it does not permit.`,
 role permits, and an address range falls under a wider range or under anonymous.
 To take all access away, use floe access grant WHO without a flag.`,
 			flags:   dryRun,
-			example: "floe access revoke 10.0.5.0/24",
+			example: "floe access revoke cert:dashboard",
 			run:     runAccessRevoke},
 		{name: "check", parent: "access", args: "WHO publish|subscribe|manage TOPIC", min: 3, max: 3,
 			hasJSON: true, hasStale: true,
@@ -56,7 +56,7 @@ To take all access away, use floe access grant WHO without a flag.`,
 				}
 				return nil
 			},
-			example: "floe access check 10.0.5.7 publish lab.temp",
+			example: "floe access check cert:dashboard subscribe plant.a.temp",
 			run:     runAccessCheck},
 	}
 }
@@ -123,7 +123,8 @@ func runAccessList(ctx context.Context, s *session, _ *call) error {
 		}
 		w := s.columns("WHO\tPUBLISH\tSUBSCRIBE\tMANAGE")
 		for _, g := range all {
-			fprintf(w, "%s\t%s\t%s\t%s\n", g.Who, patternsText(g.Publish), patternsText(g.Subscribe), patternsText(g.Manage))
+			fprintf(w, "%s\t%s\t%s\t%s\n", g.Who,
+				patternsText(g.Publish), patternsText(g.Subscribe), patternsText(g.Manage))
 		}
 		_ = w.Flush()
 	})

@@ -34,7 +34,8 @@ cluster keeps its id and its nodes; topics keep their ids, names and subscribers
 A truncated or corrupt file changes nothing. Tokens and grants are restored only
 with --with-access.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Bool("with-access", false, "also restore the token hashes and grants; those that the cluster has take precedence")
+				f.Bool("with-access", false,
+					"also restore the token hashes and grants; those that the cluster has take precedence")
 			},
 			example: "floe restore floe-2026-11-30.backup",
 			run:     runRestore},

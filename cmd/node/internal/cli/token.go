@@ -65,7 +65,7 @@ func runTokenAdd(ctx context.Context, s *session, c *call) error {
 		if !c.flags.Changed("role") {
 			req.Role = string(need)
 		} else if !fsm.Role(req.Role).Includes(need) {
-			s.warn("warning", fmt.Errorf("this grant needs the role %s; with %s the token can use only a part of it", need, req.Role))
+			s.warn("warning", fmt.Errorf("the role %s covers only a part of this grant; it needs %s", req.Role, need))
 		}
 	}
 	return s.newToken(ctx, req)

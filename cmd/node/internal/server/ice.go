@@ -68,7 +68,9 @@ func (n *Node) makeIce() error {
 	if err != nil {
 		return err
 	}
-	serving := server.Config{MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout}
+	serving := server.Config{
+		MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout,
+	}
 	if n.iceTLS != nil {
 		serving.Verify = n.iceTLS.VerifyClient
 	}

@@ -79,7 +79,9 @@ func (o *options) anonymousAccess(v *fsm.View, name string, from remoteRanges) (
 // anonymousIce is anonymousAccess for the Ice listeners.
 func (o *options) anonymousIce(v *fsm.View, from remoteRanges, off string) (what, remedy string) {
 	nouns := map[string]string{"change": "changes", "subscribe": "subscriptions", "publish": "events"}
-	actions := map[string]access.Action{"change": access.Manage, "subscribe": access.Subscribe, "publish": access.Publish}
+	actions := map[string]access.Action{
+		"change": access.Manage, "subscribe": access.Subscribe, "publish": access.Publish,
+	}
 	var open, principals []string
 	for _, category := range o.access.Anonymous(from.reaches) {
 		if permitted := from.permitted(v, actions[category]); len(permitted) > 0 {
