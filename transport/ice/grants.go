@@ -69,14 +69,21 @@ func (f *Face) authorize(r *server.Request, s server.Servant) error {
 	if v.Grants == nil {
 		return nil
 	}
+	if p, ok := s.(*publisher); ok {
+		// A publisher belongs to one connection or datagram socket and runs inline, so it can keep its last decision.
+		if from := r.From(); p.grants != v.Grants || p.from != from {
+			p.grants, p.from, p.denial = v.Grants, from, permissions(v, r).Check(access.Publish, p.name)
+		}
+		if p.denial == nil {
+			return nil
+		}
+		return f.denied(r, p.denial)
+	}
 	return f.denied(r, checkGrant(v, r, s))
 }
 
-// checkGrant returns an *access.Denial unless the grants let r's client call the servant.
+// checkGrant returns an *access.Denial unless the grants let r's client call a servant other than a publisher.
 func checkGrant(v *fsm.View, r *server.Request, s server.Servant) error {
-	if p, ok := s.(*publisher); ok {
-		return p.checkPublish(v, r)
-	}
 	p := permissions(v, r)
 	if link, ok := s.(linkServant); ok && link.sender != "" {
 		p = v.Grants.Of(access.Cluster(link.sender))
@@ -113,14 +120,6 @@ func topicOf(s server.Servant) (name string, ok bool) {
 		return s.topic, true
 	}
 	return "", false
-}
-
-// checkPublish checks an event. A publisher belongs to one connection, or to one datagram socket, and runs inline.
-func (p *publisher) checkPublish(v *fsm.View, r *server.Request) error {
-	if from := r.From(); p.grants != v.Grants || p.from != from {
-		p.grants, p.from, p.denial = v.Grants, from, permissions(v, r).Check(access.Publish, p.name)
-	}
-	return p.denial
 }
 
 // check returns the exception for r's client unless it may perform the action on the topic.

@@ -3,6 +3,7 @@ package ice
 import (
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -52,6 +53,7 @@ func TestGrantLimitsAnotherCluster(t *testing.T) {
 
 // BenchmarkPublishWithGrants is BenchmarkPublish for the smallest events. With grants, one of them limits the client.
 func BenchmarkPublishWithGrants(b *testing.B) {
+	defer runtime.KeepAlive(make([]byte, 32<<20)) // with an almost empty heap, this would mostly measure the collector
 	for _, grants := range []int{0, 1000} {
 		ops := []fsm.Op{fsm.RaiseVersion{Version: fsm.ProgramVersion}}
 		for i := range grants {

@@ -16,7 +16,7 @@ type publisher struct {
 	topic Topic
 	name  string
 
-	// denial is the last decision of checkPublish, under grants and for the address from.
+	// denial is the last decision of Face.authorize, under grants and for the address from.
 	grants *access.Table
 	from   netip.Addr
 	denial error

@@ -131,7 +131,7 @@ func (c *Client) Take(dst []Delivery, mark uint64) []Delivery {
 				c.writer.Wake() // an empty result must not stop the writer
 				continue
 			}
-			g.noteRequests(d)
+			d.requests = g.received
 		}
 		dst = append(dst, d)
 	}

@@ -49,16 +49,6 @@ func (g *guard) maySubscribe(pattern string) bool {
 		len(g.permissions.Narrow(access.Subscribe, pattern)) > 0
 }
 
-// noteRequests lets the client answer the requests in d.
-func (g *guard) noteRequests(d Delivery) {
-	var m Msg
-	for d.Next(&m) {
-		if len(m.Reply) > 0 {
-			g.received.add(m.Reply)
-		}
-	}
-}
-
 // Limit applies a grant to the client and its subscriptions; nil lifts the limits. It returns the patterns of the
 // subscriptions that can no longer receive anything. They stay, and resume if a later grant permits them.
 func (c *Client) Limit(p *access.Permissions) (silenced []string) {

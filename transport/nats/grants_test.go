@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -63,6 +64,7 @@ func TestEveryVerbHasAGrantRule(t *testing.T) {
 // BenchmarkPublishWithGrants sends 16-byte messages from one client to another over loopback. With grants, both are
 // limited by one of them.
 func BenchmarkPublishWithGrants(b *testing.B) {
+	defer runtime.KeepAlive(make([]byte, 32<<20)) // with an almost empty heap, this would mostly measure the collector
 	for _, grants := range []int{0, 1000} {
 		b.Run(fmt.Sprint(grants), func(b *testing.B) {
 			address := serveWithGrants(b, grants)
