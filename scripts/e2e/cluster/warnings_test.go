@@ -13,7 +13,8 @@ import (
 func TestOpenListenerIsReportedOnceTokensExist(t *testing.T) {
 	t.Parallel()
 	const warning = "--ice accepts anonymous changes, subscriptions and events from 198.51.100.0/24; " +
-		"close it with --ice off, or restrict it with --ice-allow 'change,subscribe,publish=none'"
+		"close it with --ice off, or restrict it with --ice-allow 'change,subscribe,publish=none', " +
+		"or run floe access grant anonymous"
 	open := []string{"--ice", "0.0.0.0:0", "--allow-from", "198.51.100.0/24"}
 	c := floetest.StartCluster(t, 1)
 	first, second := c.Nodes[0], c.Add("n2", open...)
