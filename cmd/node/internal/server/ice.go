@@ -70,6 +70,7 @@ func (n *Node) makeIce() error {
 	}
 	serving := server.Config{
 		MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout,
+		Connections: o.MaxConnections, PerAddress: o.MaxPerAddress,
 	}
 	if n.iceTLS != nil {
 		serving.Verify = n.iceTLS.VerifyClient
