@@ -16,8 +16,8 @@ type draft struct {
 	touched
 }
 
-// opVersion returns the cluster version an op needs.
-func opVersion(op Op) uint32 {
+// MinVersion returns the cluster version that an op needs.
+func MinVersion(op Op) uint32 {
 	spec := op.Kind().spec()
 	need := spec.since
 	if spec.needs != nil {
@@ -25,7 +25,7 @@ func opVersion(op Op) uint32 {
 	}
 	if b, ok := op.(Batch); ok {
 		for _, part := range b.Ops {
-			need = max(need, opVersion(part))
+			need = max(need, MinVersion(part))
 		}
 	}
 	return need

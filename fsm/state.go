@@ -192,7 +192,7 @@ func (d *draft) try(op Op) (next View, result Result, err error) {
 			err = fmt.Errorf("kind %d: panic: %v", op.Kind(), p)
 		}
 	}()
-	if need := opVersion(op); need > max(v.Version, 1) {
+	if need := MinVersion(op); need > max(v.Version, 1) {
 		detail := fmt.Sprintf("needs cluster version %d, the cluster is at %d; "+
 			"it rises by itself once all voters run a program that knows it", need, v.Version)
 		return v, Result{Refused: &Refusal{Kind: ErrVersion, Detail: detail}}, nil

@@ -131,10 +131,21 @@ func (p *replica) Read(ctx context.Context) (*fsm.View, error) {
 	return v.VisibleTo(permissionsIn(ctx)), nil
 }
 
-// Propose submits op if the caller's grant permits it.
+// Propose submits op if the caller's grant and the cluster version permit it.
 func (p *replica) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
 	if err := p.View().Permits(permissionsIn(ctx), op); err != nil {
 		return fsm.Result{}, err
+	}
+	// An older leader would ignore the fields that it does not know, and so create a token without its grant.
+	if need := fsm.MinVersion(op); need >= fsm.Version5 && p.View().Version < need {
+		v, err := p.Group.Read(ctx)
+		if err != nil {
+			return fsm.Result{}, err
+		}
+		if v.Version < need {
+			return fsm.Result{}, errorf(api.Version,
+				"this needs cluster version %d, but the cluster is at %d; upgrade all nodes first", need, v.Version)
+		}
 	}
 	return p.Group.Propose(ctx, op, from)
 }

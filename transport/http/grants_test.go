@@ -1,0 +1,25 @@
+package http_test
+
+import (
+	"net/http"
+	"testing"
+
+	"floe/fsm"
+	floehttp "floe/transport/http"
+	"floe/transport/http/api"
+)
+
+// The leader may run a release that would drop the grant from the command.
+func TestGrantsAreNotProposedBeforeVersion5(t *testing.T) {
+	g := emptyGroup()
+	g.must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version4})
+	g.Intercept(func(op fsm.Op) error {
+		t.Errorf("proposed %+v", op)
+		return nil
+	})
+	newFixture(t, func(c *floehttp.Config) { c.Group = g }).run(t, []step{
+		{"POST", "/v1/access", `{"who":"10.0.5.0/24"}`, http.StatusConflict, string(api.Version)},
+		{"DELETE", "/v1/access?who=anonymous", nil, http.StatusConflict, string(api.Version)},
+		{"POST", "/v1/tokens", `{"name":"a","role":"cluster","grant":{}}`, http.StatusConflict, string(api.Version)},
+	})
+}
