@@ -57,6 +57,11 @@ func measure(ctx context.Context, o options, stdout, log io.Writer) (err error) 
 	if s.run != nil {
 		return s.run(b, ctx, rows, stdout)
 	}
+	if o.baseline != "" {
+		b.sides[1], b.peer = floe(o.baseline), filepath.Base(o.baseline)
+		b.sides[1].name = "baseline"
+		b.eventSides[1] = b.sides[1]
+	}
 	b.report = newReport(b, stdout)
 	err = b.runAll(ctx, rows)
 	b.report.finish()
@@ -113,7 +118,11 @@ func (b *bench) runRow(ctx context.Context, r row) result {
 			if side == 1 && (r.floeOnly || kind.name == "") {
 				continue
 			}
-			s, err := r.run(ctx, b, kind)
+			measured := *b
+			if side == 1 && b.baseline != "" {
+				measured.floePath = b.baseline
+			}
+			s, err := r.run(ctx, &measured, kind)
 			if errors.Is(err, errSkipRound) {
 				continue
 			}

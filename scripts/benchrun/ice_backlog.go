@@ -6,17 +6,19 @@ import (
 	"fmt"
 	"net"
 	"syscall"
+	"time"
 
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
 
 const (
-	keptRate metric = "share of rate" // the healthy subscriber's rate, relative to a run without the paused one
-	growth   metric = "growth MB"     // peak resident memory minus resident memory before the first event
+	keptRate  metric = "share of rate" // the healthy subscriber's rate, relative to a run without the paused one
+	drainRate metric = "drain MB/s"    // how fast the paused subscriber gets its backlog after it resumes
+	growth    metric = "growth MB"     // peak resident memory minus resident memory before the first event
 )
 
-var backlogTable = &table{title: "Backlogs", metrics: []metric{delivered, keptRate, loss, growth}}
+var backlogTable = &table{title: "Backlogs", metrics: []metric{delivered, keptRate, drainRate, loss, growth}}
 
 func backlogRows() []row {
 	withinBudget := target{metric: growth, limit: delivery.DefaultMemory * 3 / 2 / 1_000_000}
@@ -58,11 +60,13 @@ func (p paused) run(ctx context.Context, b *bench, kind system) (sample, error) 
 		if err = errors.Join(err, late[0].cmd.Process.Signal(syscall.SIGCONT)); err != nil {
 			return nil, err
 		}
+		resumed := time.Now()
 		after, err := p.finish(ctx, f, late, publishResult{events: float64(p.count)}, 0)
 		if err != nil {
 			return nil, err
 		}
 		s[loss], s[growth], s[keptRate] = (s[loss]+after[loss])/2, after[peak]-idle, s[delivered]/alone[delivered]
+		s[drainRate] = float64(p.count*p.size) / 1e6 / time.Since(resumed).Seconds()
 		return s, nil
 	})
 }

@@ -26,13 +26,14 @@ import (
 )
 
 const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
-                          [--floe FILE] [--list] [BENCHMARK FLAGS]
+                          [--floe FILE] [--baseline FILE] [--list] [BENCHMARK FLAGS]
   --short       a smoke test: a few rows, one round, under 90 s
   --rounds      runs of each row (3); with two sides they alternate, and the ratio is that of the medians
   --seconds     how long a publisher or sender runs at full speed (1)
   --rows        only rows whose name matches: '1->1 oneway', '^start'
   --out         also writes bench-NAME.json and bench-NAME.md there
   --floe        measures this binary instead of building one from the source
+  --baseline    compares with this floe binary instead of the peer; not for scale and outage
   --list        prints the names of the rows and exits
 `
 
@@ -52,6 +53,7 @@ type options struct {
 	seconds              float64
 	rows                 *regexp.Regexp
 	out, floe, floeFlags string
+	baseline             string
 	scale                scaleOptions
 	outageCap            time.Duration
 }
@@ -115,6 +117,7 @@ func parse(args []string) (options, error) {
 	flags.StringVar(&rows, "rows", "", "")
 	flags.StringVar(&o.out, "out", "", "")
 	flags.StringVar(&o.floe, "floe", "", "")
+	flags.StringVar(&o.baseline, "baseline", "", "")
 	if own := suites[o.suite].flags; own != nil {
 		own(flags, &o)
 	}
@@ -132,6 +135,8 @@ func (o *options) check(rest []string, rows string) error {
 		return fmt.Errorf("--rows: %w", err)
 	case len(rest) > 0:
 		return fmt.Errorf("unexpected argument: %s", rest[0])
+	case o.baseline != "" && (o.suite == "scale" || o.suite == "outage"):
+		return fmt.Errorf("--baseline does not apply to %s", o.suite)
 	case o.rounds < 1 || o.rounds > 99:
 		return fmt.Errorf("--rounds %d: must be from 1 to 99", o.rounds)
 	case o.seconds < 0.1 || o.seconds > 600:
