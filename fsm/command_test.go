@@ -15,10 +15,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
-	"floe/internal/access"
 	"floe/routing"
 	"floe/routing/derive"
 	"floe/topics"
+	"floe/topics/access"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 )
 
 // Digest returns a digest of the topics, links, subscriptions, routes, MEIDs, tombstones, apps, grants and

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 )
 
 // Requester describes the client that changes tokens or grants. The state machine uses it to refuse a change that

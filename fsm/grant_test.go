@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 )
 
 func (n *node) mustAll(t *testing.T, ops ...fsm.Op) (last fsm.Result) {

@@ -3,8 +3,8 @@ package fsm
 import (
 	"strings"
 
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 )
 
 // Permits returns an *access.Denial unless a client with the permissions p may request op. An op that is not listed

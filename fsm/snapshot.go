@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 
-	"floe/internal/access"
 	"floe/routing/derive"
 	"floe/topics"
+	"floe/topics/access"
 )
 
 // A snapshot consists of an eight-byte magic string, a format number, a header, the topics sorted by name, the

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"floe/internal/access"
+	"floe/topics/access"
 )
 
 // MaxTokens is the maximum number of tokens in a cluster.

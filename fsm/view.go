@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 )
 
 // View is the complete state at one applied index. It is immutable, so callers may keep and share it.

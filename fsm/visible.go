@@ -3,8 +3,8 @@ package fsm
 import (
 	"fmt"
 
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 )
 
 // VisibleTo returns the part of the state that a client with the permissions p may read: the topics that it may see,

@@ -13,7 +13,7 @@ import (
 
 // Groups of packages for the table below. A pattern that ends in /... includes subpackages.
 const (
-	state = " fsm topics routing/... internal/... "
+	state = " fsm topics/... routing/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
 	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake "
 )
@@ -25,7 +25,7 @@ var allowed = map[string]string{
 	"cmd/node":          "cmd/node/internal/...",
 	"cmd/node/internal": state + "cluster cluster/logstore cluster/wake transport/... cmd/node/internal/...",
 
-	"transport/certs":        "fsm internal/access",
+	"transport/certs":        "fsm topics/access",
 	"transport/delivery":     state + support + "transport/delivery/internal/...",
 	"transport/federation":   state,
 	"transport/http":         state + support + "cluster transport/http/... transport/certs transport/delivery transport/federation transport/routeload",
@@ -53,9 +53,9 @@ var allowed = map[string]string{
 	"cluster/clustertest": "cluster cluster/logstore/...",
 	"cluster/logstore":    "cluster/logstore cluster/wake",
 
-	"fsm":             "topics routing/... internal/...",
-	"internal/access": "internal/subject",
-	"routing/derive":  "routing",
+	"fsm":            "topics/... routing/...",
+	"topics/access":  "topics/subject",
+	"routing/derive": "routing",
 }
 
 // computation is the part of the standard library that has no socket, file or clock.
@@ -66,7 +66,7 @@ var pure = map[string]string{
 	"topics":              computation + "github.com/google/btree",
 	"routing":             computation + "net/netip",
 	"routing/derive":      computation,
-	"internal/access":     computation + "net/netip regexp",
+	"topics/access":       computation + "net/netip regexp",
 	"transport/ice/proto": computation,
 	"transport/rmr/proto": computation,
 	"transport/seldom":    computation + "time",

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"floe/fsm"
-	"floe/internal/access"
+	"floe/topics/access"
 )
 
 // scheme is the scheme of the URI that names a certificate's holder.

@@ -5,8 +5,8 @@ import (
 	"maps"
 
 	"floe/fsm"
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/http/api"
 )
 

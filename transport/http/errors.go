@@ -14,9 +14,9 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
-	"floe/internal/access"
 	"floe/routing"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/federation"
 	"floe/transport/http/api"
 	"floe/transport/routeload"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http"
 
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/http/api"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"floe/fsm"
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/http/api"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/http/api"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"net/http"
 
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/http/api"
 )
 

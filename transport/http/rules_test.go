@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"floe/fsm"
-	"floe/internal/access"
+	"floe/topics/access"
 )
 
 // aboutTopics lists the endpoints that a caller with a grant may use. Before adding one, make sure that it reveals and

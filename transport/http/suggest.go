@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"floe/fsm"
-	"floe/internal/access"
 	"floe/routing"
 	"floe/topics"
+	"floe/topics/access"
 )
 
 // suggestNames adds "did you mean" suggestions to an error about an unknown topic, cluster or token.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"floe/fsm"
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/http/api"
 )
 

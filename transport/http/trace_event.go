@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/http/script"

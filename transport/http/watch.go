@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"floe/fsm"
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/http/api"
 )
 

@@ -2,8 +2,8 @@ package ice
 
 import (
 	"floe/fsm"
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/certs"
 	"floe/transport/ice/server"
 )

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"floe/fsm"
-	"floe/internal/access"
 	"floe/scripts/floetest/memnet"
+	"floe/topics/access"
 	"floe/transport/ice/proto"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"floe/fsm"
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"floe/fsm"
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"net/netip"
 
-	"floe/internal/access"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"floe/internal/access"
-	"floe/internal/subject"
+	"floe/topics/access"
+	"floe/topics/subject"
 )
 
 // guard applies a grant to a [Client]. A client without a grant has none. DESIGN.md explains the rules for inboxes.

@@ -28,8 +28,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
-	"floe/internal/subject"
 	"floe/topics"
+	"floe/topics/subject"
 	"floe/transport/delivery"
 )
 

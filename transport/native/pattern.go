@@ -7,7 +7,7 @@ import (
 	"maps"
 	"sync"
 
-	"floe/internal/subject"
+	"floe/topics/subject"
 )
 
 // pattern is the part of a subscription by subject that is sent to other nodes.

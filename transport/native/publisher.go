@@ -3,8 +3,8 @@ package native
 import (
 	"bytes"
 
-	"floe/internal/subject"
 	"floe/topics"
+	"floe/topics/subject"
 	"floe/transport/delivery"
 )
 

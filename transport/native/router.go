@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"floe/internal/subject"
 	"floe/topics"
+	"floe/topics/subject"
 	"floe/transport/delivery"
 )
 

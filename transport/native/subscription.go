@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"floe/internal/access"
-	"floe/internal/subject"
 	"floe/topics"
+	"floe/topics/access"
+	"floe/topics/subject"
 )
 
 // Limits on the subscriptions by subject, in the units of subscription.load.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"floe/fsm"
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/certs"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/internal/readbuf"
 	"floe/transport/native"
 	"floe/transport/socket"

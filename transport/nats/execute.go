@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"floe/fsm"
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/native"
 )
 

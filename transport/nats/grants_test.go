@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
-	"floe/internal/access"
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
+	"floe/topics/access"
 	"floe/transport/delivery"
 	"floe/transport/native"
 )

@@ -22,7 +22,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/internal/listen"
 	"floe/transport/native"
 	"floe/transport/seldom"

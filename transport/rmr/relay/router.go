@@ -3,8 +3,8 @@ package relay
 import (
 	"encoding/binary"
 
-	"floe/internal/access"
 	"floe/routing"
+	"floe/topics/access"
 	"floe/transport/rmr/proto"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
-	"floe/internal/access"
 	"floe/routing"
+	"floe/topics/access"
 )
 
 // snapshot holds one version of all the state that routing needs. A message uses a single snapshot, from the lookup to

@@ -12,7 +12,7 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
-	"floe/internal/access"
+	"floe/topics/access"
 	floehttp "floe/transport/http"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/seldom"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/http"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"

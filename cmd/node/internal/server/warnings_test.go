@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"floe/fsm"
-	"floe/internal/access"
+	"floe/topics/access"
 	"floe/transport/certs"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"

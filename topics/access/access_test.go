@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"floe/internal/subject"
+	"floe/topics/subject"
 )
 
 func table(t testing.TB, grants ...Grant) *Table {

@@ -15,7 +15,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"floe/internal/subject"
+	"floe/topics/subject"
 )
 
 // Limits of the grants. Replicas must agree on them, so they can change only with the cluster version.

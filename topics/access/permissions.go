@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"floe/internal/subject"
+	"floe/topics/subject"
 )
 
 // Permissions are the compiled form of one grant, and are immutable. A nil *Permissions belongs to a principal without
