@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,22 +19,34 @@ import (
 // pollingOpener opens senders that take events only when the test tells them to.
 type pollingOpener struct {
 	flushDelay time.Duration
-	receivers  sync.Map // by "topic/identity"
+	note       atomic.Value // the senders' state, a string
+	receivers  sync.Map     // by "topic/identity"
 }
 
-type pollingSender struct{ flushDelay time.Duration }
+type pollingSender struct {
+	flushDelay time.Duration
+	note       *atomic.Value
+}
 
 func (pollingSender) Ready(*Burst)                {}
 func (pollingSender) Urge()                       {}
 func (pollingSender) Close()                      {}
 func (s pollingSender) FlushDelay() time.Duration { return s.flushDelay }
 
-func (o *pollingOpener) Subscriber(r *Receiver, t *topics.Topic, s *topics.Subscription) Sender {
-	o.receivers.Store(t.Name+"/"+s.Identity.Name, r)
-	return pollingSender{o.flushDelay}
+func (pollingSender) Suspend() ([]*Event, []byte)      { return nil, nil }
+func (s pollingSender) Resume(_ []*Event, note []byte) { s.note.Store(string(note)) }
+
+func (s pollingSender) CrashNote() []byte {
+	note, _ := s.note.Load().(string)
+	return []byte(note)
 }
 
-func (o *pollingOpener) Link(*Receiver, *topics.Topic, *topics.Link) Sender { return pollingSender{} }
+func (o *pollingOpener) Subscriber(r *Receiver, t *topics.Topic, s *topics.Subscription) Sender {
+	o.receivers.Store(t.Name+"/"+s.Identity.Name, r)
+	return pollingSender{o.flushDelay, &o.note}
+}
+
+func (o *pollingOpener) Link(*Receiver, *topics.Topic, *topics.Link) Sender { return nil }
 
 // syncedRun is one process of a node that keeps its backlogs through a crash.
 type syncedRun struct {
@@ -195,6 +208,23 @@ func TestStalledReceiverGivesBackItsReservation(t *testing.T) {
 		time.Sleep(3 * c.Sync)
 		run.crash()
 		startSynced(t, g, c).expect("a/s", 10, 2000)
+	})
+}
+
+// The note names the connection that the subscriber may still be reading, which later events must not overtake.
+func TestSenderNoteSurvivesCrashesInARow(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g, c := retryForeverGroup("s"), syncedConfig(t)
+		run := startSynced(t, g, c)
+		run.opener.note.Store("first connection")
+		run.publish("a", 0, 10, 8)
+		time.Sleep(c.Sync)
+		for crash := range 2 {
+			run.crash()
+			if run = startSynced(t, g, c); run.opener.note.Load() != "first connection" {
+				t.Fatalf("note after crash %d = %v, want that of the first process", crash+1, run.opener.note.Load())
+			}
+		}
 	})
 }
 

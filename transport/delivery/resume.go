@@ -35,6 +35,9 @@ func (h *Hub) Resume() {
 		r := h.find(&owner)
 		restored := known && r != nil && r.restore(backlog.Spans, events)
 		if restored {
+			if len(owner.Held) == 0 { // the new manifest has to keep the note, for the case of another crash
+				r.resumeSender(owner)
+			}
 			all, queues, kept = append(all, resumed{r, owner}), append(queues, r.queue), kept+events
 			continue
 		}
@@ -72,8 +75,8 @@ func (h *Hub) Resume() {
 // start wakes the receiver's sender. If the old manifest was not replaced, it first drops what could be sent twice.
 func (s resumed) start(replaced bool) {
 	r := s.receiver
-	if sender, ok := r.sender.(Resumable); ok && replaced && s.owner.Note != nil {
-		sender.Resume(s.owner.Held, s.owner.Note)
+	if replaced && len(s.owner.Held) > 0 {
+		r.resumeSender(s.owner)
 	}
 	if !replaced {
 		r.Lose(len(s.owner.Held), QueueFull)
@@ -84,6 +87,12 @@ func (s resumed) start(replaced bool) {
 		r.mu.Unlock()
 	}
 	r.queueChanged()
+}
+
+func (r *Receiver) resumeSender(owner savedOwner) {
+	if sender, ok := r.sender.(Resumable); ok && owner.Note != nil {
+		sender.Resume(owner.Held, owner.Note)
+	}
 }
 
 // unresumed returns the backlogs of the previous process, until [Hub.Resume] has queued them.

@@ -104,6 +104,11 @@ func orWord(v *value, words ...string) *value {
 	return v
 }
 
+func withDefault(text string, v *value) *value {
+	v.text = text
+	return v
+}
+
 // offByDefault makes a limit optional.
 func offByDefault(v *value) *value {
 	v.text = "off"

@@ -135,7 +135,7 @@ func deliverySettings(c *server.Config) []setting {
 			help: "`DIR` for backlogs on disk, if not the data directory"},
 		{name: "spool-bytes", to: &c.SpoolBytes, value: orWord(newSize("4GiB", 1<<20), "0", "off"),
 			help: "disk space for backlogs, at most half of what is free; 0 turns the spool off"},
-		{name: "spool-sync", to: &c.SpoolSync, value: orWord(newDuration(time.Second), "off"),
+		{name: "spool-sync", to: &c.SpoolSync, value: withDefault("1s", newOffOrLonger(time.Millisecond)),
 			help: "a crash loses only the queued events of this last period; with off it loses all backlogs"},
 		{name: "queue-events", to: &c.QueueEvents, value: offByDefault(newNumber(0, 1, 100_000_000)),
 			help: "limit of each subscriber's backlog in events, to prefer fresh events to all events"},
