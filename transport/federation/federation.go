@@ -48,6 +48,8 @@ type Config struct {
 	LinkProxy func(t *topics.Topic) []byte
 	// CertName is the cluster name in this node's certificate. It is empty unless that protects the peer port.
 	CertName string
+	// MessageSizeMax is the largest message that this node accepts on a link, or 0 if that is not announced.
+	MessageSizeMax int
 	// Secure, if set, reports whether events to another cluster's marshalled Ice proxy would be encrypted.
 	Secure func(proxy []byte) bool
 }
@@ -71,6 +73,8 @@ type remote struct {
 	certName string
 	// secureProxy is set if its last link proxy had only encrypted endpoints.
 	secureProxy bool
+	// messageSizeMax is the limit that it last announced, or 0.
+	messageSizeMax int
 }
 
 // New returns a federation.
@@ -95,6 +99,8 @@ type hello struct {
 	Addresses []string `json:"addresses"`
 	// TLSLinks is the cluster name in the nodes' certificates, if all nodes accept links at their peer ports.
 	TLSLinks string `json:"tls_links,omitempty"`
+	// MessageSizeMax is the responding node's limit for a message on a link. v0.3.0 does not send it.
+	MessageSizeMax int `json:"message_size_max,omitempty"`
 }
 
 // topicRequest selects a topic by name or by id.
@@ -152,6 +158,9 @@ func (f *Federation) LinkProxy(ctx context.Context, clusterID string, topic topi
 	a, err := f.queryTopic(ctx, peer, methodPrefix+"link", topicRequest{ClusterID: clusterID, ID: topic})
 	return a.Proxy, err
 }
+
+// MessageSizeMax returns the message size limit that a cluster announced in its last response, or 0.
+func (f *Federation) MessageSizeMax(clusterID string) int { return f.remote(clusterID).messageSizeMax }
 
 func clusterByID(v *fsm.View, id string) (fsm.Peer, bool) {
 	if i := slices.IndexFunc(v.Clusters, func(p fsm.Peer) bool { return p.ID == id }); i >= 0 {
@@ -230,7 +239,7 @@ func (f *Federation) update(clusterID string, change func(*remote)) {
 func (f *Federation) learn(a topicResponse) {
 	secure := a.Found && f.config.Secure != nil && f.config.Secure(a.Proxy)
 	f.update(a.ClusterID, func(r *remote) {
-		r.responded = true
+		r.responded, r.messageSizeMax = true, a.MessageSizeMax
 		if len(a.Addresses) > 0 {
 			r.addresses = a.Addresses
 		}
@@ -271,7 +280,7 @@ func (f *Federation) hello() hello {
 	v := f.config.Group.View()
 	h := hello{ClusterID: v.ClusterID, Instance: v.Graph.Instance()}
 	if v.Version >= fsm.Version5 {
-		h.TLSLinks = f.config.CertName
+		h.TLSLinks, h.MessageSizeMax = f.config.CertName, f.config.MessageSizeMax
 	}
 	for _, m := range Gateways(v, func(m fsm.Member) bool { return m.Address("peer") != "" }) {
 		h.Addresses = append(h.Addresses, m.Address("peer"))

@@ -75,3 +75,19 @@ func TestMessageNearTheSizeLimitArrivesOrIsRefused(t *testing.T) {
 		t.Errorf("the Ice subscriber ended: %s", ice.Stderr())
 	}
 }
+
+func TestEventTooLargeForTheOtherClusterDoesNotBlockTheLink(t *testing.T) {
+	t.Parallel()
+	west, east := floetest.StartNode(t, "n1", withNATS), floetest.StartNode(t, "n1", withNATS, "--message-size-max", "16KiB")
+	west.Must("create", "A")
+	east.Must("create", "N")
+	west.Must("clusters", "add", "east", east.Peer())
+	west.Must("link", "A", "east/N")
+	remote, client := connectNATS(t, east).sub("N"), connectNATS(t, west)
+	fits := strings.Repeat("x", 10_000)
+	for _, text := range []string{fits, fits, fits + fits, fits, "last"} {
+		client.pub("A", text)
+	}
+	remote.expect(fits, fits, fits, "last")
+	harness.WaitMetricEqual(t, west, 1, "floe_events_dropped_total", `reason="too_large"`)
+}

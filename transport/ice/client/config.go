@@ -19,6 +19,9 @@ type Clusters interface {
 	LinkProxy(ctx context.Context, cluster string, id topics.ID) (proto.Proxy, error)
 }
 
+// sizeAnnouncer is a [Clusters] that knows the message size limit of a cluster after LinkProxy. 0 means unknown.
+type sizeAnnouncer interface{ MessageSizeMax(cluster string) int }
+
 // Config configures a [Client]. Zero values select the defaults.
 type Config struct {
 	// Log may be nil.

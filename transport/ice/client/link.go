@@ -26,8 +26,9 @@ const (
 // link forwards events to a topic on another server. It uses twoway requests, with at most one in flight.
 type link struct {
 	sender
-	remote topics.Remote
-	origin string // identifies this sender to another floe cluster; empty if the peer is an IceStorm
+	remoteLimit int // the other cluster's message size limit, or 0 if it is unknown
+	remote      topics.Remote
+	origin      string // identifies this sender to another floe cluster; empty if the peer is an IceStorm
 
 	inFlight     []*delivery.Event // the events of the current request
 	id           int32             // id of the request in flight, or 0
@@ -150,6 +151,9 @@ func (s *link) resolveCluster(ctx context.Context) (route, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if c, ok := s.client.config.Clusters.(sizeAnnouncer); ok {
+		s.remoteLimit = c.MessageSizeMax(s.remote.Cluster)
+	}
 	preferNode(r.addresses, s.preferred)
 	if s.resend && s.wrote && time.Since(s.unknownSince) < stickyRetry {
 		if viaPeer == (s.last.kind == endpointPeer) {
@@ -201,8 +205,16 @@ func (s *link) fill(b *batch) (more bool) {
 		s.schedule(nil)
 		return false
 	}
+	limit := b.limit
+	if s.remoteLimit > 0 {
+		limit = min(limit, s.remoteLimit)
+	}
+	if s.resend {
+		s.dropTooLarge(limit) // the limit may have been unknown, or higher, when the events were taken
+		s.resend = len(s.inFlight) > 0
+	}
 	if !s.resend {
-		if took := s.takeNext(b.limit); !took {
+		if took := s.takeNext(limit); !took {
 			return !s.receiver.Rest()
 		}
 	}
@@ -235,6 +247,15 @@ func (s *link) MaxTail() int {
 func (s *link) takeNext(limit int) bool {
 	clear(s.inFlight)
 	s.inFlight = s.receiver.Take(s.inFlight[:0], forwardEvents, min(forwardBytes, limit/2))
+	s.dropTooLarge(limit)
+	if len(s.inFlight) > 0 {
+		s.seq++
+	}
+	return len(s.inFlight) > 0
+}
+
+// dropTooLarge drops the events of inFlight that would not fit in a message even alone.
+func (s *link) dropTooLarge(limit int) {
 	overhead := forwardOverhead + len(s.target) + len(s.context())
 	s.inFlight = slices.DeleteFunc(s.inFlight, func(ev *delivery.Event) bool {
 		e := ev.Parts()
@@ -244,10 +265,6 @@ func (s *link) takeNext(limit int) bool {
 		s.receiver.Lose(1, delivery.TooLarge)
 		return true
 	})
-	if len(s.inFlight) > 0 {
-		s.seq++
-	}
-	return len(s.inFlight) > 0
 }
 
 // context returns the request context, by which another floe cluster detects duplicates.

@@ -20,7 +20,9 @@ import (
 const EncryptLinksHint = "encryption needs TLS, --clusters-ca and a release after v0.3.0 on all nodes of both clusters"
 
 func (n *Node) makeFederation() error {
-	config := federation.Config{Group: n.cluster, LinkProxy: n.linkProxy, Secure: n.secureProxy}
+	config := federation.Config{
+		Group: n.cluster, LinkProxy: n.linkProxy, Secure: n.secureProxy, MessageSizeMax: n.options.MessageSizeMax,
+	}
 	if n.options.encrypted("peer") {
 		config.CertName = n.tls.Name().Cluster
 	}
