@@ -104,10 +104,13 @@ func (v *View) checkUnsubscribe(p *access.Permissions, o Unsubscribe) error {
 	if s == nil {
 		return nil
 	}
-	if _, imported := access.TokenName(s.Owner); imported || s.Owner == "" || s.Owner == p.Grant().Who {
-		return nil // its own, or the subscriber's principal is unknown
+	who := p.Grant().Who
+	_, imported := access.TokenName(s.Owner)
+	_, hasToken := access.TokenName(who)
+	if s.Owner == who || (imported || s.Owner == "") && !hasToken && !access.IsCertificate(who) {
+		return nil // its own; or the subscriber is unknown, and may be this client if that has no credentials
 	}
-	if owner := v.Grants.For(access.ParseClient(s.Owner)); owner == nil || owner.Grant().Who != p.Grant().Who {
+	if owner := v.Grants.For(access.ParseClient(s.Owner)); owner == nil || owner.Grant().Who != who {
 		return p.Deny(access.Manage, o.Topic)
 	}
 	return nil

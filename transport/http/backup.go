@@ -123,6 +123,10 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 	now := s.replica.View()
 	added.Open = !s.tls && !now.HasRights() && added.Tokens == 0
 	v.Grants = now.Grants // the digest covers grants
+	if kept := countSubscriptions(now); now.Grants != nil && kept < header.Subscribers {
+		s.log.Warn("the grants do not permit some subscriptions of the backup", "left_out", header.Subscribers-kept)
+		v, header.Subscribers = now, kept
+	}
 	s.log.Info("backup restored", "from", header.ClusterID, "index", result.Index)
 	return api.Restored{
 		ClusterID: now.ClusterID, From: header.ClusterID, FromIndex: header.Index,
@@ -130,6 +134,13 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 		Topics: header.Topics, Links: header.Links, Subscribers: header.Subscribers,
 		Routes: header.Routes, MEIDs: header.MEIDs, Access: added,
 	}, nil
+}
+
+func countSubscriptions(v *fsm.View) (n int) {
+	for t := range v.Graph.All() {
+		n += len(t.Subscriptions)
+	}
+	return n
 }
 
 // addedAccess returns what restoring the tokens and grants of a backup adds to this cluster.

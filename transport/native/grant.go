@@ -99,7 +99,7 @@ func (c *Client) routesOf(s *subscription) (routes []*subscription) {
 }
 
 // CheckPublish returns an *access.Denial unless the client's grant lists the subject, or the client is answering a
-// request. It may answer in an inbox repeatedly, and on any other subject once per request.
+// request. It may answer in an inbox repeatedly, and once per request on any other subject that names no topic.
 func (c *Client) CheckPublish(name []byte) error {
 	g := c.guard.Load()
 	if g == nil || g == c.permittedBy && bytes.Equal(name, c.permitted) {
@@ -109,7 +109,10 @@ func (c *Client) CheckPublish(name []byte) error {
 		c.permittedBy, c.permitted = g, append(c.permitted[:0], name...)
 		return nil
 	}
-	if !g.permissions.None() && (isInbox(name) && g.received.has(name) || g.received.take(name)) {
+	if g.permissions.None() || c.native.namesTopic(name) {
+		return g.permissions.Deny(access.Publish, string(name))
+	}
+	if answers := isInbox(name) && g.received.has(name) || g.received.take(name); answers {
 		return nil
 	}
 	return g.permissions.Deny(access.Publish, string(name))
@@ -129,7 +132,7 @@ func (c *Client) Expect(reply []byte) error {
 		g.asked.add(reply)
 		c.openInbox(g, inboxOf(string(reply)))
 		return nil
-	case g.permissions.AllowsSubject(access.Publish, reply), g.receives(reply) && !c.native.namesTopic(reply):
+	case g.permissions.AllowsSubject(access.Publish, reply):
 		return nil
 	}
 	return g.permissions.Deny(access.Publish, string(reply))
@@ -138,7 +141,12 @@ func (c *Client) Expect(reply []byte) error {
 // ownsInbox reports whether no client of another principal, and none on another node, waits for replies on the subject.
 func (c *Client) ownsInbox(g *guard, reply []byte) bool {
 	parent := reply[:bytes.LastIndexByte(reply, '.')+1]
-	if g.parents.has(parent) || g.asked.has(reply) {
+	switch {
+	case g.asked.has(reply):
+		return true
+	case g.received.has(reply): // it belongs to a request of another client
+		return false
+	case g.parents.has(parent):
 		return true
 	}
 	inbox := inboxOf(string(reply))
@@ -152,8 +160,7 @@ func (c *Client) ownsInbox(g *guard, reply []byte) bool {
 		other := s.client.guard.Load()
 		return other == nil || other.permissions.Grant().Who != g.permissions.Grant().Who
 	}
-	if inbox == "" || g.received.has(reply) ||
-		slices.ContainsFunc(expandGroups(c.native.subjects.Match(nil, reply)), foreign) {
+	if inbox == "" || slices.ContainsFunc(expandGroups(c.native.subjects.Match(nil, reply)), foreign) {
 		return false
 	}
 	if len(parent) > len(inboxPrefix) {

@@ -50,7 +50,7 @@ func TestLimitedQueueMemberLosesNoMessages(t *testing.T) {
 	s := &site{Node: c.Nodes[0], t: t}
 	s.root = s.addToken("root", "--role", "cluster")
 	team := s.addToken("team", "--subscribe", "job.a", "--subscribe", "job.b")
-	(&site{Node: c.Nodes[1], t: t}).must(team, "topics") // waits for the token
+	(&site{Node: c.Nodes[1], t: t}).must(s.root, "topics") // a linearizable read, after which the node has the token
 	limited, admin := connectNATS(t, c.Nodes[1], team, nil), s.nats(s.root)
 	some, rest := limited.subscribe("job.*", "q"), admin.subscribe("job.secret", "q")
 	for range 50 {
