@@ -265,6 +265,32 @@ func TestReceiverThatKeepsUpNeverTouchesTheDisk(t *testing.T) {
 	}
 }
 
+func TestBacklogStaysInMemoryOnlyWhileItDrainsWithinASecond(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g, c := retryForeverGroup("s"), syncedConfig(t)
+		run := startSynced(t, g, c)
+		published := 0
+		for round := range 27 { // the subscriber takes 100 events per second, and 10 are left at the end
+			count := 0
+			if round < 20 {
+				count = 10
+			} else if round == 20 {
+				count = 80
+			}
+			run.publish("a", published, published+count, 8)
+			published += count
+			run.take("a/s", 10)
+			time.Sleep(c.Sync / 10)
+		}
+		if _, err := os.Stat(c.SpoolDir); err == nil {
+			t.Error("the spool directory exists")
+		}
+		time.Sleep(2 * c.Sync)
+		run.crash()
+		startSynced(t, g, c).expect("a/s", published-10, published)
+	})
+}
+
 func TestStalledSubscribersTakeConstantMemory(t *testing.T) {
 	subscribers := 200
 	if needs.Soaking("long") {

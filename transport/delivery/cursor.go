@@ -52,22 +52,31 @@ func (q *Queue) reserveAhead() {
 	}
 }
 
-// nextLimit updates the cursor's rate estimate, and returns the limit for the next manifest. A lower limit applies at
-// once; a higher one only after the manifest is durable.
-func (c *cursor) nextLimit(now int64, counts *Counts) int64 {
+// recent samples the queue's counters, and returns its deliveries and drops of about the last rateWindow.
+func (c *cursor) recent(now int64, counts *Counts) (delivered, dropped int64) {
 	latest := sample{now, counts.Delivered, counts.Dropped[QueueFull]}
-	if c.requested || latest.delivered != c.newer.delivered {
+	if latest.delivered != c.newer.delivered {
 		c.usedAt = now
 	}
 	if time.Duration(now-c.newer.at) >= rateWindow/2 {
 		c.older, c.newer = c.newer, latest
 	}
+	scale := min(1, float64(rateWindow)/float64(now-c.older.at))
+	delivered = int64(float64(latest.delivered-c.older.delivered) * scale)
+	return delivered, int64(float64(latest.dropped-c.older.dropped) * scale)
+}
+
+// nextLimit returns the limit for the next manifest. A lower limit applies at once; a higher one only after the
+// manifest is durable.
+func (c *cursor) nextLimit(now int64, counts *Counts) int64 {
+	delivered, dropped := c.recent(now, counts)
+	if c.requested {
+		c.usedAt = now
+	}
 	size := int64(0)
 	if time.Duration(now-c.usedAt) < keepReserved {
-		scale := min(1, float64(rateWindow)/float64(now-c.older.at))
-		size = max(minReserved, int64(float64(latest.delivered-c.older.delivered)*scale))
 		// A full queue drops events at its front, which would otherwise use up the reservation before it is granted.
-		size += int64(float64(latest.dropped-c.older.dropped) * scale)
+		size = max(minReserved, delivered) + dropped
 	}
 	if !c.requested && c.limit <= c.front+size {
 		return c.limit

@@ -62,6 +62,14 @@ func (q *Queue) untilOverdue(d *deque, now int64) time.Duration {
 	return max(0, q.budget.config.Sync/2+q.receiver.flushDelay-time.Duration(now-d.front().at))
 }
 
+// drainsSoon reports whether the receiver is taking events fast enough to get its whole backlog, which is in memory,
+// within a second. A crash may lose that much, so the backlog need not be spooled.
+func (q *Queue) drainsSoon(now int64) bool {
+	delivered, _ := q.spooled.cursor.recent(now, &q.counts)
+	waiting := int64(q.Waiting())
+	return waiting > 0 && q.spooled.events == 0 && waiting <= delivered*int64(time.Second/rateWindow)
+}
+
 // overdue describes what one queue has to move to the spool.
 type overdue struct {
 	queue *Queue
@@ -74,6 +82,11 @@ func (b *Budget) findOverdue(queues []*Queue) (found []overdue, next time.Durati
 	now, next := b.Now(), noWork
 	for _, q := range queues {
 		q.owner.Lock.Lock()
+		if q.drainsSoon(now) {
+			next = earliest(next, rateWindow/2)
+			q.owner.Lock.Unlock()
+			continue
+		}
 		limited := q.limits.Events > 0 || q.limits.Bytes > 0
 		if limited && q.untilOverdue(&q.tail, now) == 0 {
 			q.putBack(q.setAside(nil)) // moves the events that are exempt from the limits to the head, where they stay

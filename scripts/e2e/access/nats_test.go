@@ -43,6 +43,24 @@ func TestRequestsWorkWithoutOpeningInboxes(t *testing.T) {
 	wantText(t, "requests", fmt.Sprint(service.received(requests)), "[]")
 }
 
+func TestAnsweringARequestGrantsNoOtherPublishing(t *testing.T) {
+	s := startSite(t)
+	s.must(s.root, "create", "alarms")
+	team := s.nats(s.addToken("team", "--publish", "own", "--subscribe", "own", "--subscribe", "cmd.>"))
+	admin := s.nats(s.root)
+	requests, forbidden := team.subscribe("own", ""), admin.subscribe("alarms", "")
+
+	check(t, team.PublishRequest("own", "cmd.open", nil))
+	team.flush()
+	wantPart(t, "a reply subject that it may only subscribe to", fmt.Sprint(team.LastError()), `with Reply of "cmd.open"`)
+
+	check(t, admin.PublishRequest("own", "alarms", nil))
+	check(t, team.next(requests).Respond(nil))
+	team.flush()
+	wantPart(t, "an answer on a topic", fmt.Sprint(team.LastError()), `Publish to "alarms"`)
+	wantText(t, "the topic's messages", fmt.Sprint(admin.received(forbidden)), "[]")
+}
+
 // A member that may receive only some subjects of its queue group takes no others away, on any node.
 func TestLimitedQueueMemberLosesNoMessages(t *testing.T) {
 	t.Parallel()

@@ -22,8 +22,10 @@ func startWriteback(f *os.File) {
 	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
 }
 
-// awaitWriteback also frees the range's page cache, which a cgroup is charged for.
-func awaitWriteback(f *os.File, offset, size int64) {
+// awaitWriteback also frees the range's page cache if evict is set.
+func awaitWriteback(f *os.File, offset, size int64, evict bool) {
 	_ = unix.SyncFileRange(int(f.Fd()), offset, size, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)
-	_ = unix.Fadvise(int(f.Fd()), offset, size, unix.FADV_DONTNEED)
+	if evict {
+		_ = unix.Fadvise(int(f.Fd()), offset, size, unix.FADV_DONTNEED)
+	}
 }

@@ -11,4 +11,4 @@ func syncFileSystem(string) error { return errors.ErrUnsupported }
 
 func startWriteback(*os.File) {}
 
-func awaitWriteback(f *os.File, _, _ int64) { _ = f.Sync() } // it only paces the writer
+func awaitWriteback(f *os.File, _, _ int64, _ bool) { _ = f.Sync() } // it only paces the writer

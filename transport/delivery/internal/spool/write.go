@@ -21,6 +21,9 @@ const (
 	// to wait for all of it. Writes below minPaced are left to the kernel, which merges them.
 	maxDirty = 8 << 20
 	minPaced = 16 << 10
+	// maxCached is the size above which the spool leaves the page cache, which a cgroup is charged for. A smaller one is
+	// likely to be read back soon.
+	maxCached = 256 << 20
 	// maxFileSyncs is the number of files above which one sync of the file system is cheaper than a sync of each.
 	maxFileSyncs = 64
 )
@@ -100,7 +103,7 @@ func (s *Spool) limitDirty(written Extent) {
 	for total > maxDirty {
 		e := s.dirty[0]
 		if in, err := os.Open(e.segment.path()); err == nil { // the file may have been deleted already
-			awaitWriteback(in, e.from-e.segment.base.Offset, e.size())
+			awaitWriteback(in, e.from-e.segment.base.Offset, e.size(), s.Used() > maxCached)
 			in.Close()
 		}
 		total -= e.size()
