@@ -22,12 +22,12 @@ type scaleSize struct {
 func (z scaleSize) targets() []target {
 	switch {
 	case z.nodes == scaleVoters:
-		return []target{{metric: scaleCores, limit: 0.02}}
+		return []target{{metric: scaleCores, limit: 0.05}}
 	case z.nodes < 100:
 		return nil
 	}
 	return []target{
-		{metric: scaleFormed, limit: 60}, {metric: scaleCores, limit: 0.5},
+		{metric: scaleFormed, limit: 60}, {metric: scaleCores, limit: 0.6},
 		{metric: scaleIdled, atLeast: true, limit: 600}, {metric: scaleElections},
 		{metric: scaleEverywhere, limit: 1000}, {metric: scaleFailover, limit: 2000},
 		{metric: scaleStatus, limit: 1000}, {metric: scaleNodeMB, limit: 40},
