@@ -221,3 +221,9 @@ func publishOverIce(c *ice.Conn, topic string) error {
 	_, err := c.Call(ice.Request{Identity: id, Operation: "tick"}, floetest.Patience)
 	return err
 }
+
+func TestCommandWithSeveralNamesFailsWithoutPermission(t *testing.T) {
+	s := startSite(t)
+	s.refused(s.addToken("team", "--manage", "a.>"), "permission denied", "create", "b.x", "b.y")
+	s.refused(principal{token: "wrong"}, "unknown token", "create", "b.x", "b.y")
+}

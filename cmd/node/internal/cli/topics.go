@@ -56,7 +56,7 @@ func runDestroy(ctx context.Context, s *session, c *call) error {
 }
 
 // each calls do for every name. If there are several names, a refusal is only a warning, as in icestormadmin. Any other
-// error stops the loop.
+// error stops the loop, and so does a lack of credentials or permissions.
 func (s *session) each(names []string, do func(string) error) error {
 	for _, name := range names {
 		err := do(name)
@@ -64,7 +64,8 @@ func (s *session) each(names []string, do func(string) error) error {
 			continue
 		}
 		var e *api.Error
-		if len(names) == 1 || !errors.As(err, &e) || e.Kind.Exit() != api.ExitRefused {
+		if len(names) == 1 || !errors.As(err, &e) || e.Kind.Exit() != api.ExitRefused ||
+			e.Kind == api.Unauthorized || e.Kind == api.Forbidden {
 			return err
 		}
 		s.warn("warning", err)
