@@ -70,7 +70,7 @@ func publishRoundRobin(t *testing.T, n *floetest.Node, events, topics, size int)
 // Each case saves small backlogs in a clean stop, then overfills the spool and kills the node.
 func TestTenThousandStalledSubscribersFillTheSpool(t *testing.T) {
 	needs.Soak(t, "long")
-	const subscribers, budget = 10_000, 64 << 20
+	const subscribers, budget = 10_000, 256 << 20 // the default
 	for _, c := range []struct{ topics, spool, size int }{{1, 4 << 30, 512 << 10}, {subscribers, 512 << 20, 4 << 10}} {
 		t.Run(fmt.Sprint(c.topics, " topics"), func(t *testing.T) {
 			dir, err := os.MkdirTemp("/var/tmp", "spool") // the usual temporary directory may be in memory
