@@ -3,6 +3,7 @@ package http
 import (
 	"cmp"
 	"net/http"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -31,29 +32,27 @@ const public fsm.Role = "none"
 
 // services holds the handlers, grouped by resource. Each service has only the dependencies that it uses.
 type services struct {
-	topics     *topicService
-	links      *linkService
-	clusters   *clusterService
-	scripts    *applyService
-	imports    *importService
-	events     *eventService
-	routes     *routeService
-	apps       *appService
-	history    *historyService
-	backups    *backupService
-	traffic    *trafficService
-	traces     *traceService
-	liveTraces *liveTraceService
-	members    *memberService
-	settings   *settingService
-	tokens     *tokenService
-	grants     *grantService
-	health     *healthService
+	topics   *topicService
+	links    *linkService
+	clusters *clusterService
+	scripts  *applyService
+	imports  *importService
+	events   *eventService
+	routes   *routeService
+	apps     *appService
+	history  *historyService
+	backups  *backupService
+	traffic  *trafficService
+	traces   []endpoint
+	members  *memberService
+	settings *settingService
+	tokens   *tokenService
+	grants   *grantService
+	health   *healthService
 }
 
 func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *services {
 	clusters := cmp.Or[Clusters](c.Clusters, noClusters{})
-	traces := &traceService{replica: r, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints}
 	return &services{
 		topics:   &topicService{replica: r, figures: c.Figures},
 		links:    &linkService{replica: r, clusters: clusters, figures: c.Figures},
@@ -66,9 +65,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		history:  &historyService{replica: r, streams: streams},
 		backups:  &backupService{replica: r, program: c.Program, tls: c.TLS != nil, log: log},
 		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, cluster: c.Cluster},
-		traces:   traces,
-		liveTraces: &liveTraceService{replica: r, streams: streams, explainer: traces,
-			eventTraces: c.EventTraces, messageTraces: c.MessageTraces, slots: make(chan struct{}, maxTraces)},
+		traces:   traceEndpoints(c, r, streams),
 		members:  &memberService{replica: r, nodes: c.Nodes},
 		settings: &settingService{settings: c.Settings},
 		tokens:   &tokenService{replica: r, tls: c.TLS != nil},
@@ -94,10 +91,8 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		dryRun    = aBool.named("check", "only report what would change")
 		seeing    = needs(access.See, "topic")
 		receiving = needs(access.Subscribe, "topic")
-		count     = aTraceCount.named("count", "how many to trace, up to 1000 (default 1)")
-		wait      = aTraceTime.named("for", "how long to wait, up to `1h` (default `60s`)")
 	)
-	return []endpoint{
+	return slices.Concat([]endpoint{
 		{pattern: "GET /v1/topics", id: "listTopics", role: fsm.RoleRead, grant: needs(access.See, "name"),
 			handler: read(s.topics.list).withResponse(jsonType, []api.Topic{}, api.Topic{}),
 			summary: "List topics, sorted by name.",
@@ -235,24 +230,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "GET /v1/top", id: "top", role: fsm.RoleRead, grant: byHandler,
 			handler: call(s.traffic.top),
 			summary: "Return the counters of all nodes, summed by topic, link, endpoint and route."},
-		{pattern: "GET /v1/trace/topic", id: "traceTopic", role: fsm.RoleRead, grant: seeing,
-			handler: read(s.traces.traceTopic),
-			summary: "Show who would receive an event, and which links would block it.",
-			params: []param{topic.require(), anInt32.named("cost", "the event's cost"),
-				aPair.named("context", "a context entry, `KEY=VALUE`").repeat()}},
-		{pattern: "GET /v1/trace/topic/next", id: "traceEvents", role: fsm.RoleRead, grant: receiving,
-			handler: stream(s.liveTraces.serve(s.liveTraces.events), linesType, api.TraceLine{}),
-			summary: "Stream what happens to the next events that arrive at this node.",
-			params:  []param{topic.require(), count, wait}},
-		{pattern: "GET /v1/trace/message", id: "traceMessage", role: fsm.RoleRead, grant: ungranted,
-			handler: read(s.traces.traceMessage),
-			summary: "Show where a message would go, with the state of its sender and endpoints.",
-			params:  []param{mtype.require(), subid, meid, sender}},
-		{pattern: "GET /v1/trace/message/next", id: "traceMessages", role: fsm.RoleRead, grant: ungranted,
-			handler: stream(s.liveTraces.serve(s.liveTraces.messages), linesType, api.TraceLine{}),
-			summary: "Stream what happens to the next RMR messages that arrive at this node.",
-			params:  []param{mtype, subid, meid, sender, count, wait}},
-
+	}, s.traces, []endpoint{
 		{pattern: "GET /v1/members", id: "members", role: fsm.RoleRead, grant: byHandler,
 			handler: call(s.members.list),
 			summary: "List the nodes. Works without a leader."},
@@ -323,5 +301,5 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "GET /openapi.json", id: "describe", role: public,
 			handler: raw(serveOpenAPI, jsonType, map[string]any{}),
 			summary: "Return the OpenAPI 3.1 description of this API."},
-	}
+	})
 }
