@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
 
@@ -24,15 +26,18 @@ func backupCommands() []*command {
 subscribers, other clusters, routes, MEIDs and RMR applications. With the role
 cluster, it also has the token hashes and grants. The cluster stays available. FILE
 is written atomically. With --stale, back up the node's local replica, for a
-cluster that has lost quorum.`,
-			example: "floe backup floe-$(date +%F).backup",
+cluster that has lost quorum.
+
+If FILE is -, the backup goes to standard output and the summary to standard error.
+Discard the output unless the exit code is 0.`,
+			example: "floe backup floe-$(date +%F).backup\nfloe backup - | gzip > floe.backup.gz",
 			run:     runBackup, staleHint: "--stale backs up the node's local replica"},
 		{name: "restore", args: "FILE", min: 1, max: 1, hasJSON: true, slow: true,
 			short: "restore a backup into an empty cluster",
 			long: `Restore a backup atomically into a cluster that has had no changes yet. The
 cluster keeps its id and its nodes; topics keep their ids, names and subscribers.
 A truncated or corrupt file changes nothing. Tokens and grants are restored only
-with --with-access.`,
+with --with-access. If FILE is -, the backup is read from standard input.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("with-access", false,
 					"also restore the token hashes and grants; those that the cluster has take precedence")
@@ -51,31 +56,50 @@ type backupResult struct {
 
 func runBackup(ctx context.Context, s *session, c *call) error {
 	path := c.args[0]
-	if path == "" {
-		return usagef("`backup' needs the name of a file")
-	}
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is not a regular file", path)
-	}
-	var header backup.Header
-	var size int64
-	err := writeAtomically(path, func(f io.Writer) (err error) {
-		header, size, err = s.client.Backup(ctx, f)
+	result := backupResult{File: path}
+	download := func(to io.Writer) (err error) {
+		result.Header, result.Bytes, err = s.client.Backup(ctx, to)
 		return err
-	})
+	}
+	var err error
+	switch info, missing := os.Stat(path); {
+	case path == "":
+		return usagef("`backup' needs the name of a file")
+	case path == "-" && writesToTerminal(s.out):
+		return usagef("a backup is binary, and standard output is a terminal: redirect it, or name a file")
+	case path == "-":
+		err = download(s.out)
+		s.out = s.err // for the summary
+	case missing == nil && !info.Mode().IsRegular():
+		return fmt.Errorf("%s is not a regular file; floe backup - writes to standard output", path)
+	default:
+		err = writeAtomically(path, download)
+	}
 	if err != nil {
 		return err
 	}
-	return s.print(backupResult{path, size, header}, func() {
-		s.linef("%s: %s", path, sizeText(size))
-		s.linef("cluster %s at index %d, digest %s", header.ClusterID, header.Index, header.Digest)
-		s.linef("%s", contentText(header.Topics, header.Links, header.Subscribers, header.Routes, header.MEIDs))
-		if header.Access {
-			s.linef("%s, which floe restore --with-access restores", accessText(header.Tokens, header.Grants))
-		} else if header.Tokens+header.Grants > 0 {
-			s.linef("left out: %s, which only the role cluster can back up", accessText(header.Tokens, header.Grants))
-		}
+	return s.print(result, func() {
+		s.linef("%s: %s", streamName(path, "standard output"), sizeText(result.Bytes))
+		s.printBackupContent(result.Header)
 	})
+}
+
+func (s *session) printBackupContent(h backup.Header) {
+	s.linef("cluster %s at index %d, digest %s", h.ClusterID, h.Index, h.Digest)
+	s.linef("%s", contentText(h.Topics, h.Links, h.Subscribers, h.Routes, h.MEIDs))
+	if h.Access {
+		s.linef("%s, which floe restore --with-access restores", accessText(h.Tokens, h.Grants))
+	} else if h.Tokens+h.Grants > 0 {
+		s.linef("left out: %s, which only the role cluster can back up", accessText(h.Tokens, h.Grants))
+	}
+}
+
+// streamName returns the name of a file argument for messages: stream if the argument is "-".
+func streamName(path, stream string) string {
+	if path == "-" {
+		return stream
+	}
+	return path
 }
 
 // writeAtomically creates or replaces a file by writing and syncing a temporary file, then renaming it.
@@ -119,27 +143,81 @@ func withPath(path string, err error) error {
 	return err
 }
 
-func runRestore(ctx context.Context, s *session, c *call) error {
-	f, err := os.Open(c.args[0])
-	if err != nil {
-		return err
+// backupFile is a backup whose checksum has been verified.
+type backupFile struct {
+	header backup.Header
+	data   []byte
+}
+
+// readBackup reads and verifies the backup in a file, or on stdin if path is "-". It keeps the backup in memory,
+// because a pipe cannot be read again and a container may have no writable directory.
+func (s *session) readBackup(ctx context.Context, path string) (backupFile, error) {
+	in := s.in
+	if path == "-" && isTerminal(in) {
+		return backupFile{}, usagef("a backup is binary, and standard input is a terminal: redirect it, or name a file")
 	}
-	defer f.Close()
-	header, size, err := backup.Copy(io.Discard, f)
+	var data bytes.Buffer
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return backupFile{}, err
+		}
+		defer f.Close()
+		if info, err := f.Stat(); err == nil && info.Size() <= maxBackupFile {
+			data.Grow(int(info.Size()))
+		}
+		in = f
+	}
+	var header backup.Header
+	done := make(chan error, 1)
+	go func() { // a read of stdin cannot be interrupted, so a signal abandons it
+		var err error
+		header, _, err = backup.Copy(&data, io.LimitReader(in, maxBackupFile+1))
+		done <- err
+	}()
+	var err error
+	select {
+	case <-ctx.Done():
+		err = errors.New("interrupted")
+	case err = <-done:
+		if int64(data.Len()) > maxBackupFile {
+			err = fmt.Errorf("larger than %s, the limit of a backup", sizeText(fsm.MaxBackup))
+		}
+	}
 	if err != nil {
-		return fmt.Errorf("%s: %w; nothing was changed", c.args[0], err)
+		return backupFile{}, &badBackupError{streamName(path, "standard input"), err}
+	}
+	return backupFile{header, data.Bytes()}, nil
+}
+
+const maxBackupFile = int64(fsm.MaxBackup + backup.Overhead)
+
+// badBackupError reports input that could be opened, but not read as a backup.
+type badBackupError struct {
+	name  string
+	cause error
+}
+
+func (e *badBackupError) Error() string { return e.name + ": " + e.cause.Error() }
+
+func (e *badBackupError) Unwrap() error { return e.cause }
+
+func runRestore(ctx context.Context, s *session, c *call) error {
+	file, err := s.readBackup(ctx, c.args[0])
+	if errors.As(err, new(*badBackupError)) {
+		return fmt.Errorf("%w; nothing was changed", err)
+	} else if err != nil {
+		return err
 	}
 	restore, withAccess := s.client.Restore, c.bool("with-access")
 	if withAccess {
 		restore = s.client.RestoreWithAccess
 	}
-	restored, err := restore(ctx, func() io.Reader {
-		return io.NewSectionReader(f, 0, size)
-	}, size)
+	restored, err := restore(ctx, func() io.Reader { return bytes.NewReader(file.data) }, int64(len(file.data)))
 	if err != nil {
 		return err
 	}
-	if warning := accessWarning(header, restored.Access, withAccess); warning != "" {
+	if warning := accessWarning(file.header, restored.Access, withAccess); warning != "" {
 		defer s.warn("warning", errors.New(warning))
 	}
 	return s.print(restored, func() {

@@ -20,8 +20,9 @@ func nodeCommands() []*command {
 			short: "show the cluster's state and problems; works without a leader",
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("all", false, fmt.Sprintf("list every node and problem, also with more than %d nodes", largeCluster))
+				f.Bool("check", false, "exit with code 1 if there is a problem; warnings do not count")
 			},
-			example: "floe status\nfloe status --json",
+			example: "floe status\nfloe status --json\nfloe status --check",
 			run:     runStatus},
 		{name: "ready", hasJSON: true, singleNode: true,
 			short: "check that the node at --addr is ready, for container health checks",

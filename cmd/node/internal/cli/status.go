@@ -103,7 +103,13 @@ func runStatus(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
-	return s.print(st, func() { s.printStatus(st, c.bool("all")) })
+	if err := s.print(st, func() { s.printStatus(st, c.bool("all")) }); err != nil {
+		return err
+	}
+	if c.bool("check") && len(st.Problems) > 0 {
+		return fmt.Errorf("the cluster has %s", api.Plural(len(st.Problems), "problem"))
+	}
+	return nil
 }
 
 func (s *session) printStatus(st api.Status, all bool) {
