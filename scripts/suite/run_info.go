@@ -58,6 +58,17 @@ type runInfo struct {
 	Majority      []string   `json:"majority,omitempty"`
 	QuietFrom     int64      `json:"quiet_from"`
 	LeaderChanges int        `json:"leader_changes"`
+
+	// ScenarioName and ScenarioText are the file name and the content of the scenario, if the run followed one.
+	ScenarioName string              `json:"scenario_name,omitempty"`
+	ScenarioText string              `json:"scenario_text,omitempty"`
+	Expectations []check.Expectation `json:"expectations,omitempty"`
+	// ExternalNodes holds the ids of the nodes of a cluster that the user started, voters first. It is empty in a lab.
+	ExternalNodes []string `json:"external_nodes,omitempty"`
+	// Unchecked lists what the run could not check, in addition to the checks that need a lab.
+	Unchecked []check.Omission `json:"unchecked,omitempty"`
+	// Impossible lists the selected kinds of fault that this machine or the hook cannot inject.
+	Impossible []check.Omission `json:"impossible,omitempty"`
 }
 
 func newRunInfo(o options, l *lab.Lab) runInfo {

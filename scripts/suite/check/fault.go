@@ -23,6 +23,8 @@ type Fault struct {
 	Held Span `json:"held"`
 	// Damage is the result of corrupting a file, or nil if no file was corrupted.
 	Damage *Damage `json:"damage,omitempty"`
+	// Skipped is the reason why nothing was done to the nodes, or "" if the fault was injected.
+	Skipped string `json:"skipped,omitempty"`
 }
 
 // exitFaults lists the kinds of fault that make a node exit and lose queued events, on injection or on healing.

@@ -51,6 +51,12 @@ func (v *Verdict) addViolation(format string, args ...any) {
 	}
 }
 
+// IsBroken reports whether the check found a violation.
+func (v Verdict) IsBroken() bool { return v.Word == Broken }
+
+// IsKept reports whether the run exercised the guarantee and the check found no violation.
+func (v Verdict) IsKept() bool { return v.Word == Kept }
+
 // String returns a summary line, followed by one line per violation.
 func (v Verdict) String() string {
 	word := string(v.Word)

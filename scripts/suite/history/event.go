@@ -66,4 +66,6 @@ type Value struct {
 	Session uint64 `json:"session,omitempty"`
 	// Voters lists the ids of the voting members.
 	Voters []string `json:"voters,omitempty"`
+	// Load is set in a [LoadNote].
+	Load *Load `json:"load,omitempty"`
 }
