@@ -79,6 +79,12 @@ type Settings interface {
 	Set(s api.Setting) error
 }
 
+// Peers exchanges calls with the other nodes of the cluster. *cluster.Node implements it.
+type Peers interface {
+	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
+	Handle(method string, serve func(ctx context.Context, from string, body []byte) ([]byte, error))
+}
+
 // Config holds the dependencies of a [Server]. Group and Nodes are required. If Events, Clusters or Settings is nil,
 // requests that need it fail.
 type Config struct {
@@ -104,6 +110,8 @@ type Config struct {
 	// EventTraces and MessageTraces observe the traffic that arrives at this node. If one is nil, its live traces fail.
 	EventTraces   EventTraces
 	MessageTraces MessageTraces
+	// Peers extends traces to the other nodes. If nil, they cover only this node.
+	Peers Peers
 	// Cluster collects the traffic counters of all nodes. If nil, GET /v1/top reports no traffic.
 	Cluster Cluster
 	// Collectors provide the node's metrics for /metrics, in addition to the Go runtime and process metrics.

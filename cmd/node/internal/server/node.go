@@ -229,6 +229,7 @@ func (n *Node) makeHTTP() error {
 		Apps:     appsFace{n.manager},
 		Log:      n.log.Named("http"),
 
+		Peers:         n.cluster,
 		EventTraces:   n.hub,
 		MessageTraces: messageTraces{n.relay}, Endpoints: n.relay,
 
