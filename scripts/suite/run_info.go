@@ -59,24 +59,31 @@ type runInfo struct {
 	QuietFrom     int64      `json:"quiet_from"`
 	LeaderChanges int        `json:"leader_changes"`
 
-	// ScenarioName and ScenarioText are the file name and the content of the scenario, if the run followed one.
+	// ScenarioName is the file name of the scenario, if the run followed one.
 	ScenarioName string              `json:"scenario_name,omitempty"`
-	ScenarioText string              `json:"scenario_text,omitempty"`
 	Expectations []check.Expectation `json:"expectations,omitempty"`
-	// ExternalNodes holds the ids of the nodes of a cluster that the user started, voters first. It is empty in a lab.
-	ExternalNodes []string `json:"external_nodes,omitempty"`
+	// External is set if the user started the cluster. Such a run has no committed log and no notes about processes.
+	External bool `json:"external,omitempty"`
+	// Names holds the ids of the nodes that must serve at the end, and Voters those of all voters. If they are empty,
+	// the nodes are n1, n2 and so on.
+	Names  []string `json:"names,omitempty"`
+	Voters []string `json:"voters,omitempty"`
 	// Unchecked lists what the run could not check, in addition to the checks that need a lab.
 	Unchecked []check.Omission `json:"unchecked,omitempty"`
 	// Impossible lists the selected kinds of fault that this machine or the hook cannot inject.
 	Impossible []check.Omission `json:"impossible,omitempty"`
 }
 
+// newRunInfo describes a run that is about to start. l is nil if the user started the cluster.
 func newRunInfo(o options, l *lab.Lab) runInfo {
 	f := runInfo{options: o, Command: o.command(), Date: time.Now().UTC(), Machine: runtime.NumCPU(),
 		Schedule: o.schedule(),
 		Network:  "one network namespace per node", Commit: commit(),
-		Versions: map[string]string{"floe": output(o.Binary, "version"), "go": runtime.Version(),
-			"icestormadmin": output("icestormadmin", "--version")}}
+		Versions: map[string]string{"go": runtime.Version(), "icestormadmin": output("icestormadmin", "--version")}}
+	if l == nil {
+		return f
+	}
+	f.Versions["floe"] = output(o.Binary, "version")
 	if o.OtherBinary != "" {
 		f.Versions[otherRelease] = output(o.OtherBinary, "version")
 	}
