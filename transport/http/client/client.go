@@ -18,6 +18,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -94,7 +95,8 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 type request struct {
 	method, path string
 	query        url.Values
-	body         any // may be nil; a string or an upload is sent unchanged, anything else as JSON
+	header       http.Header // may be nil
+	body         any         // may be nil; a string or an upload is sent unchanged, anything else as JSON
 	change       bool
 }
 
@@ -218,6 +220,7 @@ func (c *Client) build(ctx context.Context, address string, r request) (*http.Re
 	if err != nil {
 		return nil, err
 	}
+	maps.Copy(req.Header, r.header)
 	if size > 0 {
 		req.ContentLength = size
 	}
