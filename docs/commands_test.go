@@ -67,11 +67,9 @@ func (h *helpCache) command(words []string) (path []string, help string) {
 	return path, help
 }
 
-// listsCommand reports whether word is in the "Commands:" section of a help text.
+// listsCommand reports whether word is in one of the lists of commands in a help text.
 func listsCommand(help, word string) bool {
-	_, list, found := strings.Cut(help, "\nCommands:\n")
-	list, _, _ = strings.Cut(list, "\n\n")
-	return found && regexp.MustCompile(`(?m)^  `+regexp.QuoteMeta(word)+` `).MatchString(list)
+	return regexp.MustCompile(`Commands:\n(.+\n)*  ` + regexp.QuoteMeta(word) + ` `).MatchString(help)
 }
 
 func hasFlag(help, name string) bool {

@@ -20,8 +20,8 @@ import (
 
 func backupCommands() []*command {
 	return []*command{
-		{name: "backup", args: "FILE", min: 1, max: 1, hasJSON: true, hasStale: true, slow: true,
-			short: "save the cluster state to a file",
+		{name: "backup", args: "FILE|-", min: 1, max: 1, hasJSON: true, hasStale: true, slow: true,
+			short: "save the cluster state to a file, or inspect such a file",
 			long: `Save a consistent, checksummed copy of the cluster state: topics, links,
 subscribers, other clusters, routes, MEIDs and RMR applications. With the role
 cluster, it also has the token hashes and grants. The cluster stays available. FILE
@@ -32,7 +32,8 @@ If FILE is -, the backup goes to standard output and the summary to standard err
 Discard the output unless the exit code is 0.`,
 			example: "floe backup floe-$(date +%F).backup\nfloe backup - | gzip > floe.backup.gz",
 			run:     runBackup, staleHint: "--stale backs up the node's local replica"},
-		{name: "restore", args: "FILE", min: 1, max: 1, hasJSON: true, slow: true,
+		inspectCommand(),
+		{name: "restore", args: "FILE|-", min: 1, max: 1, hasJSON: true, slow: true,
 			short: "restore a backup into an empty cluster",
 			long: `Restore a backup atomically into a cluster that has had no changes yet. The
 cluster keeps its id and its nodes; topics keep their ids, names and subscribers.
@@ -77,6 +78,9 @@ func runBackup(ctx context.Context, s *session, c *call) error {
 	}
 	if err != nil {
 		return err
+	}
+	if path == "inspect" {
+		defer s.warn("warning", errors.New("saved a backup named inspect; to verify one, run floe backup inspect FILE"))
 	}
 	return s.print(result, func() {
 		s.linef("%s: %s", streamName(path, "standard output"), sizeText(result.Bytes))

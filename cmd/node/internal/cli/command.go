@@ -50,7 +50,7 @@ type command struct {
 	run func(ctx context.Context, s *session, c *call) error
 }
 
-const defaultAddr = "127.0.0.1:7480"
+const defaultAddr = "127.0.0.1:" + defaultHTTPPort
 
 // withHint adds advice to an error: --stale for a read without quorum, and --addr if the default address refuses the
 // connection.
@@ -150,7 +150,7 @@ func (c *command) addFlags(flags *pflag.FlagSet, shared bool) {
 		flags.Bool("stale", false, "read the node's local replica, even without quorum; its age is printed on stderr")
 	}
 	if shared {
-		help := "HTTP addresses `HOST:PORT[,...]` of nodes, tried in order; may start with https:// or http://"
+		help := "HTTP addresses `HOST[:PORT],...` of nodes, tried in order; may start with https:// or http://"
 		if c.singleNode {
 			help = addrOfOne
 		}

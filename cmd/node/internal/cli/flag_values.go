@@ -144,36 +144,65 @@ func parseSize(s string) (int64, error) {
 	return int64(n), nil
 }
 
-// newAddresses accepts HOST:PORT[,...].
+// The ports of addresses that are given without one.
+const (
+	defaultPeerPort = "7400"
+	defaultHTTPPort = "7480"
+)
+
+// newAddresses accepts peer addresses, HOST[:PORT][,...], and adds the default port to those without one.
 func newAddresses(text string) *value {
 	return &value{text: text, kind: "addresses", check: func(s string) (string, error) {
-		return checkList(s, checkAddress)
+		return mapList(s, func(address string) (string, error) { return withDefaultPort(address, defaultPeerPort) })
 	}}
 }
 
-// newNodes is like newAddresses, but each address may start with http:// or https://.
+// newNodes is like newAddresses for HTTP addresses, each of which may start with http:// or https://.
 func newNodes(text string) *value {
 	return &value{text: text, kind: "addresses", check: func(s string) (string, error) {
-		return checkList(s, func(address string) error {
+		return mapList(s, func(address string) (string, error) {
 			scheme, host := client.SplitAddress(address)
-			if scheme != "" && scheme != "http" && scheme != "https" {
-				return fmt.Errorf("%q is neither http://HOST:PORT nor https://HOST:PORT", address)
+			switch scheme {
+			case "":
+				return withDefaultPort(host, defaultHTTPPort)
+			case "http", "https":
+				host, err := withDefaultPort(strings.TrimSuffix(host, "/"), defaultHTTPPort)
+				return scheme + "://" + host, err
 			}
-			return checkAddress(host)
+			return "", fmt.Errorf("%q is neither http://HOST:PORT nor https://HOST:PORT", address)
 		})
 	}}
 }
 
-// checkList validates each item of a comma-separated list, and returns the list without surrounding spaces.
-func checkList(s string, check func(string) error) (string, error) {
+// bareHost matches a DNS name. Its last label needs a letter, so that a port or a mistyped IP address does not match.
+var bareHost = regexp.MustCompile(`^([\w-]+\.)*[\w-]*[A-Za-z][\w-]*\.?$`)
+
+// withDefaultPort validates HOST[:PORT], and returns HOST:PORT. An IPv6 address needs brackets only before a port.
+func withDefaultPort(address, port string) (string, error) {
+	host := address
+	if strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]") {
+		host = host[1 : len(host)-1]
+	}
+	if _, err := netip.ParseAddr(host); err == nil || bareHost.MatchString(address) {
+		address = net.JoinHostPort(host, port)
+	}
+	return address, checkAddress(address)
+}
+
+// mapList converts each item of a comma-separated list, without its surrounding spaces.
+func mapList(s string, convert func(string) (string, error)) (_ string, err error) {
 	parts := strings.Split(s, ",")
 	for i, p := range parts {
-		parts[i] = strings.TrimSpace(p)
-		if err := check(parts[i]); err != nil {
+		if parts[i], err = convert(strings.TrimSpace(p)); err != nil {
 			return "", err
 		}
 	}
 	return strings.Join(parts, ","), nil
+}
+
+// checkList validates each item of a comma-separated list, and returns the list without surrounding spaces.
+func checkList(s string, check func(string) error) (string, error) {
+	return mapList(s, func(item string) (string, error) { return item, check(item) })
 }
 
 // checkAddress requires HOST:PORT with a host and a port from 1 to 65535.
@@ -245,15 +274,19 @@ func parsePrefixes(s string) ([]netip.Prefix, error) {
 	return out, nil
 }
 
-// newNames accepts a comma-separated subset of names.
-func newNames(text string, names ...string) *value {
-	return &value{text: text, kind: "names", check: func(s string) (string, error) {
-		for _, part := range strings.Split(s, ",") {
-			if !slices.Contains(names, part) {
-				return "", fmt.Errorf("%q must be one of %s", part, strings.Join(names, ", "))
-			}
+// insecureByDefault is the value of a bare --insecure.
+const insecureByDefault = "peer,http"
+
+// newInsecure accepts a list of listener names, or a boolean: true is the same as a bare --insecure.
+func newInsecure() *value {
+	return &value{kind: "names", check: func(s string) (string, error) {
+		switch on, err := strconv.ParseBool(s); {
+		case err != nil:
+			return checkList(s, newChoice("", "peer", "http", "nats").Set)
+		case on:
+			return insecureByDefault, nil
 		}
-		return s, nil
+		return "", nil
 	}}
 }
 

@@ -91,7 +91,8 @@ func nodeSettings(c *server.Config) []setting {
 		{name: "listeners", to: &c.Listeners, value: newListenerNames(),
 			help: "`NAME[,...]` of the only listeners to open, such as peer,http,nats; " +
 				"nats and nbi then default to their usual ports"},
-		{name: "http", value: newListener("7480"), help: "listener for the API, /metrics, /healthz and /readyz"},
+		{name: "http", value: newListener(defaultHTTPPort),
+			help: "listener for the API, /metrics, /healthz and /readyz"},
 		{name: "metrics", value: newListener("off"), help: "plaintext listener for /metrics, /healthz and /readyz only"},
 		{name: "max-connections", to: &c.MaxConnections, value: newNumber(4096, 1, 10_000_000),
 			help: "limit of connections to each Ice, RMR and HTTP listener"},
@@ -102,7 +103,7 @@ func nodeSettings(c *server.Config) []setting {
 		{name: "allow-host", to: &c.AllowHosts, value: newHostNames(),
 			help: "`NAME[,...]` that --http, --nbi and --metrics on loopback accept as Host, " +
 				"besides this machine's; * for any"},
-		{name: "insecure", to: &c.Insecure, value: newNames("", "peer", "http", "nats"), bare: "peer,http",
+		{name: "insecure", to: &c.Insecure, value: newInsecure(), bare: insecureByDefault,
 			help: "allow peer, http or both (without a value) to listen beyond loopback without TLS; " +
 				"nats keeps --nats in plaintext"},
 		{name: "log-level", to: &c.LogLevel, value: newChoice("info", "trace", "debug", "info", "warn", "error"),
@@ -151,10 +152,11 @@ func deliverySettings(c *server.Config) []setting {
 func clusterSettings(c *server.Config) []setting {
 	return []setting{
 		{name: "id", to: &c.ID, value: newText(""), help: "permanent node `ID`; generated at the first start if not given"},
-		{name: "peer", value: newListener("7400"), help: "listener for other nodes, tcp and udp"},
+		{name: "peer", value: newListener(defaultPeerPort), help: "listener for other nodes, tcp and udp"},
 		{name: "non-voter", to: &c.NonVoter, value: newBool(), bare: "true",
 			help: "replicate and forward, but do not vote (when the node joins)"},
-		{name: "join", to: &c.Join, value: newAddresses(""), help: "peer addresses `HOST:PORT[,...]` of the cluster to join"},
+		{name: "join", to: &c.Join, value: newAddresses(""),
+			help: "peer addresses `HOST[:PORT],...` of the cluster to join; the default port is 7400"},
 		{name: "join-token", value: newText(""), help: "`TOKEN` from floe token join, if the cluster requires one (first start)"},
 		{name: "join-token-file", value: newText(""),
 			help: "`FILE` with the join token, which keeps it out of the process list; read only before joining"},

@@ -1,6 +1,6 @@
 // Package cli implements the floe command line and the floe admin shell.
 //
-// Start reading at command.go: one table of commands drives the cobra tree (root.go), the shell (admin.go), completion
+// Start reading at command.go: one table of commands drives the cobra tree (root.go), the shell (shell.go), completion
 // and the generated reference. A command runs in a session (session.go), which holds the HTTP client and prints
 // results. Most other files each hold one family of commands.
 package cli
@@ -45,7 +45,7 @@ type stdio struct {
 func run(ctx context.Context, args []string, std stdio) int {
 	root := newRoot(std)
 	args, err := iceBoxArgs(root, args, std)
-	root.SetArgs(protectNegativeNumbers(root, joinOptionalValues(args)))
+	root.SetArgs(protectNegativeNumbers(root, joinOptionalValues(inspectAsFile(root, args))))
 	if isCompletionRequest(args) {
 		plainUsage(root)
 	}

@@ -40,7 +40,7 @@ func newRoot(std stdio) *cobra.Command {
 	root.SetIn(std.in)
 	root.SetOut(std.out)
 	root.SetErr(std.err)
-	root.SetHelpTemplate(helpTemplate)
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { fmt.Fprint(cmd.OutOrStdout(), helpText(cmd)) })
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return flagError(cmd.Flags(), err) })
 	root.PersistentFlags().Var(newText(""), "config", "TOML `FILE` with settings")
 	parents := map[string]*cobra.Command{"": root}
@@ -49,26 +49,6 @@ func newRoot(std stdio) *cobra.Command {
 	}
 	return root
 }
-
-// helpTemplate puts the example last, where it stays on screen, because that is what most readers want.
-const helpTemplate = `{{with (or .Long .Short)}}{{. | trimTrailingWhitespaces}}
-
-{{end}}Usage:
-{{if .HasAvailableSubCommands}}  {{.CommandPath}} COMMAND
-
-Commands:{{range .Commands}}{{if .IsAvailableCommand}}
-  {{rpad .Name .NamePadding}} {{.Short}}{{end}}{{end}}
-{{else}}  {{.UseLine}}
-{{end}}{{if .HasAvailableLocalFlags}}
-Flags:
-{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}
-{{end}}{{if .HasAvailableInheritedFlags}}
-Flags of all commands:
-{{.InheritedFlags.FlagUsages | trimTrailingWhitespaces}}
-{{end}}{{if .HasExample}}
-Example:
-{{.Example}}
-{{end}}`
 
 // add creates the cobra command for c and adds it to its parent.
 func add(parents map[string]*cobra.Command, c *command, std stdio) {
@@ -80,15 +60,15 @@ func add(parents map[string]*cobra.Command, c *command, std stdio) {
 		Args:    func(cmd *cobra.Command, args []string) error { return c.checkArgs(cmd.Flags(), args) },
 	}
 	parents[c.parent].AddCommand(cmd)
+	parents[c.path()] = cmd
 	if c.run == nil {
 		cmd.Args = knownCommand
 		cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 			return usagef("%s needs a subcommand", cmd.CommandPath())
 		}
-		parents[c.name] = cmd
 		return
 	}
-	cmd.Flags().SortFlags = c.local
+	cmd.Flags().SortFlags = false
 	c.addFlags(cmd.Flags(), true)
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return c.flagError(cmd.Flags(), err) })
 	cmd.ValidArgsFunction = c.completer(std)
@@ -180,7 +160,7 @@ func joinOptionalValues(args []string) []string {
 func isOptionalValue(flag, word string) bool {
 	switch flag {
 	case "--insecure":
-		return newNames("", "peer", "http", "nats").Set(word) == nil
+		return newInsecure().Set(word) == nil
 	case "--next": // anything that starts like a number, so that "5x" is reported as an invalid value
 		digits := strings.TrimPrefix(word, "-")
 		return digits != "" && digits[0] >= '0' && digits[0] <= '9'
@@ -228,14 +208,17 @@ func (c *command) checkArgs(flags *pflag.FlagSet, args []string) error {
 		return usagef("--next takes a number from 1 to %d, got %q", maxNext, args[len(args)-1])
 	}
 	if c.max == 0 && len(args) > 0 {
-		return usagef("`%s' takes no arguments, got %q", c.path(), args[0])
+		return usagef("`%s' takes no arguments, got %q%s", c.path(), args[0], synonymHint(c.path(), args[0]))
 	}
 	if len(args) < c.min || c.max >= 0 && len(args) > c.max {
-		count := fmt.Sprintf("%d arguments", len(args))
+		count, hint := fmt.Sprintf("%d arguments", len(args)), ""
+		if len(args) > 0 {
+			hint = synonymHint(c.path(), args[0])
+		}
 		if len(args) == 1 {
 			count = "1 argument"
 		}
-		return usagef("`%s' takes `%s', not %s", c.path(), c.args, count)
+		return usagef("`%s' takes `%s', not %s%s", c.path(), c.args, count, hint)
 	}
 	return nil
 }

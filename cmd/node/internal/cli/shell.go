@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/peterh/liner"
@@ -190,14 +189,8 @@ func (sh *shell) find(words []script.Word) (*command, []script.Word, error) {
 
 // unknown returns the usage error for an unknown command or, if parent is set, an unknown subcommand.
 func (sh *shell) unknown(word, parent string) error {
-	var names []string
-	for _, c := range sh.order {
-		if c.parent == parent {
-			names = append(names, c.name)
-		}
-	}
 	return usagef("unknown command `%s'%s (type `help' for more info)",
-		strings.TrimSpace(parent+" "+word), didYouMean(word, slices.Values(names)))
+		strings.TrimSpace(parent+" "+word), commandHint(sh.order, parent, word))
 }
 
 // adaptClient gives s a separate client if the command needs other settings than the shell's: a progress meter and a

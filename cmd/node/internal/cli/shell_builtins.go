@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/pflag"
 )
@@ -61,18 +60,18 @@ func (sh *shell) runHelp(_ context.Context, s *session, c *call) error {
 	if len(c.args) > 0 {
 		return sh.explain(s, strings.Join(c.args, " "))
 	}
-	return sh.list(s, func(c *command) bool { return c.run != nil })
+	sh.list(s, func(c *command) bool { return c.run != nil })
+	return nil
 }
 
-// list prints one line of help for each command that matches wanted.
-func (sh *shell) list(s *session, wanted func(*command) bool) error {
-	w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
+// list prints the usage and the summary of each command that matches wanted.
+func (sh *shell) list(s *session, wanted func(*command) bool) {
+	const summaryColumn = 36
 	for _, c := range sh.order {
 		if wanted(c) {
-			fprintf(w, "%s\t%s\n", strings.TrimSpace(c.path()+" "+c.args), c.short)
+			fmt.Fprint(s.out, helpRow(strings.TrimSpace(c.path()+" "+c.args), summaryColumn, c.short))
 		}
 	}
-	return w.Flush()
 }
 
 func (sh *shell) explain(s *session, name string) error {
@@ -86,16 +85,14 @@ func (sh *shell) explain(s *session, name string) error {
 	}
 	s.linef("%s\n%s\n", strings.TrimSpace(c.path()+" "+c.args), verbatim(c.help()))
 	if c.run == nil {
-		if err := sh.list(s, func(part *command) bool { return part.parent == name }); err != nil {
-			return err
-		}
+		sh.list(s, func(part *command) bool { return part.parent == name })
 		s.linef("")
 	}
 	flags := pflag.NewFlagSet(name, pflag.ContinueOnError)
 	flags.SortFlags = false
 	c.addFlags(flags, false)
 	if flags.HasFlags() {
-		s.linef("Flags:\n%s", verbatim(flags.FlagUsages()))
+		s.linef("Flags:\n%s", verbatim(flags.FlagUsagesWrapped(helpWidth)))
 	}
 	s.linef("Example:\n%s", verbatim(indent(strings.ReplaceAll(c.example, "floe ", ""))))
 	return nil

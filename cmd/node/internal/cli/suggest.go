@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"iter"
 	"slices"
@@ -14,7 +15,11 @@ import (
 
 // didYouMean returns a suffix for an error message that suggests known words similar to word, or "" if there are none.
 func didYouMean(word string, known iter.Seq[string]) string {
-	near := routing.Near(word, known)
+	return suggestion(routing.Near(word, known))
+}
+
+// suggestion returns a suffix for an error message that suggests the first few of near, or "" if near is empty.
+func suggestion(near []string) string {
 	if len(near) == 0 {
 		return ""
 	}
@@ -26,13 +31,34 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	var names []string
-	for _, c := range cmd.Commands() {
-		if c.IsAvailableCommand() {
-			names = append(names, c.Name())
+	parent := strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()))
+	return usagef("unknown command %q for %q%s", args[0], cmd.CommandPath(), commandHint(commandTable(), parent, args[0]))
+}
+
+// commandHint suggests those of commands that the unknown subcommand word of parent may stand for: by its meaning, or
+// else by its spelling.
+func commandHint(commands []*command, parent, word string) string {
+	var siblings, meant []string
+	for _, c := range commands {
+		if c.parent == parent {
+			siblings = append(siblings, c.name)
+		}
+		if c.isMeantBy(parent, strings.ToLower(word)) {
+			meant = append(meant, c.path())
 		}
 	}
-	return usagef("unknown command %q for %q%s", args[0], cmd.CommandPath(), didYouMean(args[0], slices.Values(names)))
+	return cmp.Or(suggestion(meant), didYouMean(word, slices.Values(siblings)))
+}
+
+// synonymHint is for a word that a command cannot take as an argument, as in "topics list".
+func synonymHint(path, word string) string {
+	var meant []string
+	for _, c := range commandTable() {
+		if c.isMeantBy(path, word) {
+			meant = append(meant, c.path())
+		}
+	}
+	return suggestion(meant)
 }
 
 // checkHelpTopic returns an error if args request help for an unknown command. cobra would silently show the help of
@@ -44,7 +70,7 @@ func checkHelpTopic(root *cobra.Command, args []string) error {
 		args = args[1:]
 	}
 	cmd, rest, err := root.Find(args)
-	if err != nil || !cmd.HasSubCommands() || isCompletionRequest(args) {
+	if err != nil || !cmd.HasSubCommands() || takesArguments(cmd) || isCompletionRequest(args) {
 		return nil
 	}
 	cmd.InitDefaultHelpFlag()
@@ -56,6 +82,9 @@ func checkHelpTopic(root *cobra.Command, args []string) error {
 	}
 	return knownCommand(cmd, cmd.Flags().Args())
 }
+
+// takesArguments reports whether cmd has arguments of its own, as opposed to only subcommands.
+func takesArguments(cmd *cobra.Command) bool { return cmd.Use != cmd.Name() }
 
 // isCompletionRequest reports whether args come from a shell's completion script.
 func isCompletionRequest(args []string) bool {
@@ -70,7 +99,9 @@ func flagError(flags *pflag.FlagSet, err error) error {
 	}
 	var names []string
 	flags.VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
-	return usagef("%v%s", err, didYouMean("--"+unknown.GetSpecifiedName(), slices.Values(names)))
+	given := "--" + unknown.GetSpecifiedName()
+	meant := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !hasWord(flagSynonyms[name], given) })
+	return usagef("%v%s", err, cmp.Or(suggestion(meant), didYouMean(given, slices.Values(names))))
 }
 
 // flagError is like the function flagError, but also detects a positional argument that was given as a flag.

@@ -1,0 +1,149 @@
+package cli
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// helpWidth is the maximum length of a line of help.
+const helpWidth = 100
+
+// helpGroup is one section of the help.
+type helpGroup struct {
+	title string
+	// names holds the members in display order, separated by spaces. A * stands for any text.
+	names string
+}
+
+// commandGroups arranges the top-level commands by task.
+var commandGroups = []helpGroup{
+	{"Node Commands", "start dev config settings ready drain"},
+	{"Topic Commands", "create destroy topics link unlink links graph apply admin"},
+	{"Event Commands", "pub sub subscribers unsubscribe"},
+	{"RMR Commands", "routes meid send recv"},
+	{"Monitoring Commands", "status top clients disconnect trace watch debug"},
+	{"Cluster Commands", "members join leave remove transfer clusters"},
+	{"Backup and Migration Commands", "backup restore history revert recover import"},
+	{"Security Commands", "cert token access keys"},
+	{"General Commands", "version completion reference"},
+}
+
+// startFlagGroups arranges the flags of floe start by task. A flag belongs to the first group that matches it.
+var startFlagGroups = []helpGroup{
+	{"Node", "id data log-* stop-timeout"},
+	{"Addresses", "bind advertise listeners port-offset peer http metrics max-connections max-per-address"},
+	{"Joining a cluster", "join join-* bootstrap-expect non-voter rejoin auto-remove*"},
+	{"Security", "tls-* gossip-key-file clusters-ca insecure allow-*"},
+	{"Replication and storage", "timing disk-stall on-storage-error snapshot-*"},
+	{"Event delivery", "queue-* spool-* flush-interval discard-interval send-timeout message-size-max"},
+	{"Ice", "ice ice-* icebox"},
+	{"NATS", "nats nats-*"},
+	{"RMR", "rmr rmr-* rtg rtg-* nbi nbi-* seed-routes routes-file probe refuse-reserved app-expire"},
+}
+
+// ungrouped is the title for the items that no group matches.
+const ungrouped = "Other"
+
+// section is a titled list of items.
+type section[T any] struct {
+	title string
+	items []T
+}
+
+// arrange distributes items among groups. It omits empty groups.
+func arrange[T any](groups []helpGroup, items []T, name func(T) string) (sections []section[T]) {
+	rest := slices.Clone(items)
+	for _, g := range append(slices.Clip(groups), helpGroup{ungrouped, "*"}) {
+		s := section[T]{title: g.title}
+		for pattern := range strings.FieldsSeq(g.names) {
+			rest = slices.DeleteFunc(rest, func(item T) bool {
+				matches, _ := path.Match(pattern, name(item)) // the patterns are valid
+				if matches {
+					s.items = append(s.items, item)
+				}
+				return matches
+			})
+		}
+		if len(s.items) > 0 {
+			sections = append(sections, s)
+		}
+	}
+	return sections
+}
+
+// helpText returns the help of a command. The example is last, where it stays on screen.
+func helpText(cmd *cobra.Command) string {
+	parts := []string{cmp.Or(cmd.Long, cmd.Short)}
+	add := func(title, body string) {
+		if body = strings.TrimRight(body, " \n"); body != "" {
+			parts = append(parts, title+":\n"+body)
+		}
+	}
+	subcommands := slices.DeleteFunc(slices.Clone(cmd.Commands()),
+		func(c *cobra.Command) bool { return !c.IsAvailableCommand() })
+	var usage []string
+	if len(subcommands) == 0 || takesArguments(cmd) {
+		usage = append(usage, cmd.UseLine())
+	}
+	if len(subcommands) > 0 {
+		usage = append(usage, cmd.CommandPath()+" COMMAND")
+	}
+	add("Usage", indent(strings.Join(usage, "\n")))
+	if cmd.HasParent() {
+		add("Commands", commandList(subcommands))
+	} else {
+		for _, s := range arrange(commandGroups, subcommands, (*cobra.Command).Name) {
+			add(s.title, commandList(s.items))
+		}
+	}
+	var own []*pflag.Flag
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { own = append(own, f) })
+	if cmd.Name() != "start" {
+		add("Flags", flagList(own))
+	} else {
+		own = slices.DeleteFunc(own, func(f *pflag.Flag) bool { return f.Name == "help" })
+		for _, s := range arrange(startFlagGroups, own, func(f *pflag.Flag) string { return f.Name }) {
+			add(s.title, flagList(s.items))
+		}
+	}
+	add("Flags of all commands", cmd.InheritedFlags().FlagUsagesWrapped(helpWidth))
+	add("Example", cmd.Example)
+	return strings.Join(parts, "\n\n") + "\n"
+}
+
+func commandList(commands []*cobra.Command) string {
+	var b strings.Builder
+	for _, c := range commands {
+		b.WriteString(helpRow("  "+c.Name(), c.NamePadding()+3, c.Short))
+	}
+	return b.String()
+}
+
+func flagList(flags []*pflag.Flag) string {
+	set := pflag.NewFlagSet("", pflag.ContinueOnError)
+	set.SortFlags = false
+	for _, f := range flags {
+		set.AddFlag(f)
+	}
+	return set.FlagUsagesWrapped(helpWidth)
+}
+
+// helpRow returns term, followed by text in a wrapped column that begins after column characters. If term reaches into
+// that column, the text begins on the next line.
+func helpRow(term string, column int, text string) string {
+	var b strings.Builder
+	line := term
+	for word := range strings.FieldsSeq(text) {
+		if line == term && len(term) >= column || len(line)+1+len(word) > helpWidth {
+			b.WriteString(line + "\n")
+			line = ""
+		}
+		line += strings.Repeat(" ", max(1, column-len(line))) + word
+	}
+	return b.String() + line + "\n"
+}

@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+)
+
+// verbSynonyms lists verbs that mean the same. Any of them suggests the subcommand that has another as its name.
+var verbSynonyms = []string{
+	"list ls show get print",
+	"add create new set put",
+	"remove rm delete del drop destroy revoke",
+	"check validate verify lint test",
+}
+
+// commandSynonyms maps a command to what users of similar tools would type for it. A phrase of two words is written
+// with a slash.
+var commandSynonyms = map[string]string{
+	"start":          "run serve server agent up",
+	"config check":   "validate",
+	"settings":       "set config/set config/get config/show config/list",
+	"ready":          "health healthcheck ping",
+	"drain":          "cordon uncordon maintenance",
+	"create":         "add new topic topics/create topics/add",
+	"destroy":        "delete del rm drop topics/delete topics/remove topics/rm topics/destroy",
+	"topics":         "list ls topic subjects topics/list topics/ls",
+	"link":           "connect links/add links/create",
+	"unlink":         "links/delete links/remove links/rm",
+	"graph":          "export dump",
+	"apply":          "load",
+	"admin":          "shell repl console",
+	"pub":            "publish produce emit",
+	"sub":            "subscribe consume listen tail",
+	"subscribers":    "subscriptions subs consumers",
+	"unsubscribe":    "unsub",
+	"routes load":    "routes/apply routes/import routes/add routes/set",
+	"routes show":    "routes/dump routes/export",
+	"meid owner":     "meid/get meid/lookup",
+	"recv":           "receive",
+	"status":         "health info cluster",
+	"top":            "stats metrics monitor",
+	"clients":        "connections conns connz",
+	"disconnect":     "kick",
+	"members":        "nodes node peers cluster members/list members/ls clusters/members",
+	"join":           "members/add",
+	"remove":         "delete rm members/remove members/delete members/rm",
+	"transfer":       "move-leader stepdown step-down",
+	"backup":         "snapshot save dump backup/save backup/create",
+	"backup inspect": "inspect verify backup/verify backup/check backup/status backup/show backup/info",
+	"restore":        "backup/restore",
+	"history":        "log audit",
+	"revert":         "undo rollback",
+	"import":         "migrate",
+	"cert":           "tls certificate",
+	"cert show":      "cert/inspect cert/info",
+	"token":          "auth user users",
+	"access":         "acl permissions grant",
+	"access grant":   "access/add access/allow access/set",
+	"keys":           "keyring",
+}
+
+// flagSynonyms is like commandSynonyms for flags.
+var flagSynonyms = map[string]string{
+	"--addr":     "--server --endpoint --endpoints --url --host --address",
+	"--data":     "--data-dir --store-dir --dir",
+	"--id":       "--name --node --node-id",
+	"--join":     "--peers --retry-join --initial-cluster",
+	"--bind":     "--listen --host --addr",
+	"--json":     "--output --format",
+	"--check":    "--dry-run",
+	"--tls-ca":   "--cacert --ca --ca-file",
+	"--tls-cert": "--cert",
+	"--tls-key":  "--key",
+}
+
+// isMeantBy reports whether word, typed after the command parent, is a synonym of c.
+func (c *command) isMeantBy(parent, word string) bool {
+	if parent == "" {
+		return hasWord(commandSynonyms[c.path()], word)
+	}
+	sameVerb := func(verbs string) bool { return hasWord(verbs, word) && hasWord(verbs, c.name) }
+	return hasWord(commandSynonyms[c.path()], parent+"/"+word) ||
+		c.parent == parent && slices.ContainsFunc(verbSynonyms, sameVerb)
+}
+
+func hasWord(words, word string) bool { return slices.Contains(strings.Fields(words), word) }

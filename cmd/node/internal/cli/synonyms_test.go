@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestSynonymsGetSuggestions(t *testing.T) {
+	for line, want := range map[string]string{
+		"publish A x":          "pub",
+		"Subscribe A":          "sub",
+		"delete A":             "destroy or remove",
+		"snapshot":             "backup",
+		"health":               "status or ready",
+		"help nodes":           "members",
+		"routes list":          "routes show",
+		"routes validate f":    "routes check",
+		"token create x":       "token add",
+		"meid rm x":            "meid del",
+		"topics list":          "topics",
+		"topics create A":      "create",
+		"members remove n1":    "remove",
+		"backup verify f":      "backup inspect",
+		"config validate f":    "config check",
+		"topics --endpoints h": "--addr",
+		"start --data-dir d":   "--data",
+	} {
+		code, _, errs := runFloe(t, nil, strings.Fields(line)...)
+		if code != 2 || !strings.Contains(errs, "; did you mean "+want+"?") {
+			t.Errorf("floe %s: exit code %d, stderr %q, want 2 and the suggestion %s", line, code, errs, want)
+		}
+	}
+}
+
+func TestShellSuggestsOnlyItsOwnCommands(t *testing.T) {
+	_, _, errs := runFloeAt(t, nil, "admin", "-e", "delete A; serve")
+	if !strings.Contains(errs, "`delete'; did you mean destroy?") || strings.Contains(errs, "start") {
+		t.Errorf("stderr = %q, want a suggestion of destroy, and none of start", errs)
+	}
+}
