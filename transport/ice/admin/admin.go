@@ -1,5 +1,5 @@
 // Package admin implements the administrative objects through which IceGrid and iceboxadmin manage an IceBox server:
-// the admin object with its Process, Properties, Metrics and ServiceManager facets. Start with [Objects].
+// the admin object with its Process, Properties, Metrics, Logger and ServiceManager facets. Start with [Objects].
 package admin
 
 import (
@@ -22,8 +22,16 @@ func filter(f *adminconfig.Facets, all facets) facets {
 	return all
 }
 
-func servants(f *adminconfig.Facets, service string, source Source) facets {
-	return facets{"Properties": propertiesType.Bind(f.Properties), "Metrics": metricsType.Bind(newMetrics(f.Views, service, source))}
+// servants returns the facets of a service, or of IceBox if service is empty.
+func (p *Process) servants(f *adminconfig.Facets, service string) facets {
+	all := facets{
+		"Properties": propertiesType.Bind(f.Properties),
+		"Metrics":    metricsType.Bind(newMetrics(f.Views, service, p.Services[service])),
+	}
+	if p.Log != nil {
+		all["Logger"] = loggerType.Bind(p)
+	}
+	return all
 }
 
 // Process connects the administrative objects to the running process.
@@ -31,16 +39,21 @@ type Process struct {
 	// Shutdown initiates the shutdown of the process. It must not block.
 	Shutdown       func()
 	Stdout, Stderr io.Writer
-	// Caller is used to notify service observers.
+	// StartService and StopService return once the named service has started or stopped. Calls to them do not overlap.
+	// If they are nil, services run for as long as the process does.
+	StartService, StopService func(name string) error
+	// Log, if set, is shown by the Logger facets.
+	Log *Log
+	// Caller calls service observers and remote loggers.
 	Caller ice.Caller
-	// Services holds the running services by name.
+	// Services holds the services by name.
 	Services map[string]Source
 }
 
 // Objects returns the objects of the adapters Ice.Admin and IceBox.ServiceManager. Package config produces c.
 func Objects(c *adminconfig.Config, p *Process) (admin, manager server.Objects) {
-	all := servants(&c.Box, "", nil)
-	all["Process"], all["IceBox.ServiceManager"] = processType.Bind(p), managerType.Bind(p)
+	all, services := p.servants(&c.Box, ""), managerType.Bind(newManager(p))
+	all["Process"], all["IceBox.ServiceManager"] = processType.Bind(p), services
 	for _, s := range c.Services {
 		if s.Hidden || p.Services[s.Name] == nil {
 			continue
@@ -49,11 +62,11 @@ func Objects(c *adminconfig.Config, p *Process) (admin, manager server.Objects) 
 		if s.Shared {
 			prefix = "IceBox.SharedCommunicator."
 		}
-		for name, servant := range filter(&s.Facets, servants(&s.Facets, s.Name, p.Services[s.Name])) {
+		for name, servant := range filter(&s.Facets, p.servants(&s.Facets, s.Name)) {
 			all[prefix+name] = servant
 		}
 	}
-	return objects{c.Identity: filter(&c.Box, all)}, objects{c.ManagerIdentity: managerType.Bind(p)}
+	return objects{c.Identity: filter(&c.Box, all)}, objects{c.ManagerIdentity: services}
 }
 
 type objects map[proto.Identity]server.Servant

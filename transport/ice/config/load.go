@@ -56,9 +56,14 @@ func Load(in Input) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	var files []string
 	for _, e := range entries {
 		l.box.add(e)
+		if e.File != "" && !slices.Contains(files, e.File) {
+			files = append(files, e.File)
+		}
 	}
+	l.plan.Files = strings.Join(files, ",")
 	if err := l.findServices(); err != nil {
 		return nil, err
 	}

@@ -20,6 +20,8 @@ import (
 
 // Plan describes how one floe process implements an IceBox configuration.
 type Plan struct {
+	// Files lists the configuration files of IceBox itself, separated by commas.
+	Files string
 	// Entries are all properties, in the order in which they were read.
 	Entries []*Entry
 	// Services are the IceStorm services; there is at least one.

@@ -18,18 +18,15 @@ import (
 
 	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/textfile"
+	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
 )
 
 // iceBoxArgs rewrites an icebox command line to floe start --icebox, and Ice property arguments to --ice-property.
+// With --daemon it starts the daemon instead, and returns an *exitError once that is ready.
 func iceBoxArgs(root *cobra.Command, args []string, std stdio) ([]string, error) {
 	files, _ := std.env("ICE_CONFIG")
-	rewritten := slices.Clone(args)
-	for i, arg := range args {
-		if iceconfig.IsProperty(arg) {
-			rewritten[i] = "--ice-property=" + arg[2:]
-		}
-	}
+	rewritten := propertyFlags(args)
 	hasAny := func(words ...string) bool {
 		return slices.ContainsFunc(args, func(a string) bool { return slices.Contains(words, a) })
 	}
@@ -37,15 +34,46 @@ func iceBoxArgs(root *cobra.Command, args []string, std stdio) ([]string, error)
 	switch {
 	case cmd != root && cmd.Flags().Lookup("ice-property") != nil:
 		return rewritten, nil
+	case cmd != root && cmd.Flags().Lookup("ice-config") != nil:
+		return iceConfigFlags(args), nil
 	case cmd != root, len(args) > 0 && !strings.HasPrefix(args[0], "-"):
 		return args, nil
 	case slices.Equal(args, rewritten) && (files == "" || hasAny("-h", "--help", "-v", "--version")):
 		return args, nil
-	case hasAny("--daemon", "--pidfile", "--noclose", "--nochdir"):
-		return nil, usagef("floe runs in the foreground: remove --daemon, --pidfile, --noclose and --nochdir, " +
-			"and let the service manager supervise it")
 	}
-	return append([]string{"start", "--icebox"}, rewritten...), nil
+	daemon, rest, err := cutDaemonOptions(args)
+	switch {
+	case err != nil:
+		return nil, err
+	case daemon.detach:
+		if err := daemon.start(rest, std); err != nil {
+			return nil, failure{err}
+		}
+		return nil, &exitError{api.ExitDone}
+	}
+	return append([]string{"start", "--icebox"}, propertyFlags(rest)...), nil
+}
+
+// propertyFlags rewrites the Ice properties among args to --ice-property.
+func propertyFlags(args []string) []string {
+	rewritten := slices.Clone(args)
+	for i, arg := range args {
+		if iceconfig.IsProperty(arg) {
+			rewritten[i] = "--ice-property=" + arg[2:]
+		}
+	}
+	return rewritten
+}
+
+// iceConfigFlags rewrites --Ice.Config=FILE among a client command's args to --ice-config.
+func iceConfigFlags(args []string) []string {
+	rewritten := slices.Clone(args)
+	for i := 0; i < len(args) && args[i] != "--"; i++ {
+		if files, is := strings.CutPrefix(args[i], "--Ice.Config="); is {
+			rewritten[i] = "--ice-config=" + files
+		}
+	}
+	return rewritten
 }
 
 // loadIceConfig reads the Ice configuration of a call. If there is none, the plan is empty.

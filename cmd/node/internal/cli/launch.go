@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -15,7 +13,6 @@ import (
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
-	iceadmin "floe/transport/ice/admin"
 	iceconfig "floe/transport/ice/config"
 )
 
@@ -88,7 +85,7 @@ func (l *launch) open(ctx context.Context) (*server.Node, error) {
 func (l *launch) prepareData() (err error) {
 	switch dir := l.config.DataDir; {
 	case l.service.Transient != nil:
-		l.temporary, err = os.MkdirTemp("", "floe-transient-")
+		l.temporary, err = os.MkdirTemp("", transientPrefix)
 		l.config.DataDir = l.temporary
 	case l.service.Replica != nil && !exists(dir, replicaMarker):
 		if err := logstore.CheckDir(dir); err != nil {
@@ -103,45 +100,6 @@ func (l *launch) prepareData() (err error) {
 	return err
 }
 
-// runLaunches runs the nodes until ctx is done, one of them stops, or the Ice admin object requests a shutdown.
-func (s *session) runLaunches(ctx context.Context, plan *iceconfig.Plan, launches []*launch) error {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	var nodes []*server.Node
-	abandon := func(err error) error {
-		for _, n := range nodes {
-			n.Close()
-		}
-		return err
-	}
-	for _, l := range launches {
-		l.config.LogOutput = s.err
-		n, err := l.open(ctx)
-		if l.temporary != "" {
-			defer os.RemoveAll(l.temporary)
-		}
-		if errors.Is(err, context.Canceled) { // interrupted during startup
-			return abandon(nil)
-		}
-		if err != nil {
-			return abandon(err)
-		}
-		nodes = append(nodes, n)
-	}
-	if plan.Admin != nil {
-		admin, err := server.StartAdmin(nodes, iceadmin.Process{Shutdown: stop, Stdout: s.out, Stderr: s.err})
-		if err != nil {
-			return abandon(err)
-		}
-		defer admin.Close()
-	}
-	if err := s.announce(plan, launches, nodes); err != nil {
-		return abandon(err)
-	}
-	left, err := runNodes(ctx, nodes)
-	return cmp.Or(err, s.printStopped(left))
-}
-
 func (s *session) announce(plan *iceconfig.Plan, launches []*launch, nodes []*server.Node) error {
 	names, hints := unknownEnv(s.environ)
 	for i, name := range names {
@@ -151,7 +109,11 @@ func (s *session) announce(plan *iceconfig.Plan, launches []*launch, nodes []*se
 	s.json = launches[0].config.LogFormat == "json"
 	for i, n := range nodes {
 		logListeners(n.Log(), n.Info())
-		if err := s.printStarted(startedOf(launches[i].config, n.Info())); err != nil {
+		st := startedOf(launches[i].config, n.Info())
+		if launches[i].icebox && plan.Files != "" && len(nodes) == 1 && st.Status != "" && !n.Info().HTTPS {
+			st.StatusByFile = "floe status --ice-config " + plan.Files
+		}
+		if err := s.printStarted(st); err != nil {
 			return err
 		}
 		if len(plan.Ready) > 0 {
@@ -162,22 +124,4 @@ func (s *session) announce(plan *iceconfig.Plan, launches []*launch, nodes []*se
 		fprintf(s.out, "%s ready\n", name)
 	}
 	return nil
-}
-
-func runNodes(ctx context.Context, nodes []*server.Node) (total server.Undelivered, err error) {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	for _, n := range nodes {
-		all.Go(func() {
-			defer stop()
-			left, failure := n.Run(ctx)
-			mu.Lock()
-			defer mu.Unlock()
-			total.Events, total.Saved, err = total.Events+left.Events, total.Saved+left.Saved, errors.Join(err, failure)
-		})
-	}
-	all.Wait()
-	return total, err
 }

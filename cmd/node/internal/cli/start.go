@@ -43,6 +43,14 @@ func startCommands() []*command {
 
 // runStart runs the configured nodes until ctx is done.
 func runStart(ctx context.Context, s *session, c *call) error {
+	err := s.start(ctx, c)
+	if err != nil {
+		_ = s.notify(statusAssignment(string(errorText(err)))) // the error is also printed
+	}
+	return err
+}
+
+func (s *session) start(ctx context.Context, c *call) error {
 	plan, err := loadIceConfig(ctx, s.stdio, c, c.text("ice-config"))
 	if err != nil && c.text("ice-config") != "" {
 		return usagef("--ice-config: %v", err)
@@ -93,6 +101,8 @@ type started struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Status is the floe status command line for this node. It is empty if the HTTP listener is off.
 	Status string `json:"status,omitempty"`
+	// StatusByFile is a floe status command line that stays valid across restarts, in place of icebox.
+	StatusByFile string `json:"status_by_file,omitempty"`
 	// Page is the URL of the web page. It is empty if the HTTP listener is off.
 	Page string `json:"page,omitempty"`
 	Stop string `json:"stop"`
@@ -141,6 +151,9 @@ func (s *session) printStarted(st started) error {
 	}
 	if st.Status != "" {
 		s.linef("%s shows its state", green(st.Status))
+		if st.StatusByFile != "" {
+			s.linef("%s does so after any restart", green(st.StatusByFile))
+		}
 		s.linef("its web page is %s", blue(st.Page))
 	}
 	s.linef("stop with %s", bold(st.Stop))

@@ -46,6 +46,8 @@ type Admin struct {
 	comm    communicator
 	caller  *client.Client
 	servers []*server.Server
+	history iceadmin.Log
+	current sync.Map // the latest *Node of each service, by name
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
@@ -62,10 +64,13 @@ func StartAdmin(nodes []*Node, process iceadmin.Process) (*Admin, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	a.stop, a.caller = stop, a.comm.newClient(client.Config{Log: a.log, Locator: plan.Object.Registration.Locator})
-	process.Caller, process.Services = a.caller, map[string]iceadmin.Source{}
+	process.Caller, process.Log, process.Services = a.caller, &a.history, map[string]iceadmin.Source{}
 	for _, n := range nodes {
-		process.Services[n.options.IceService.Name] = func() (*topics.Graph, delivery.Stats) {
-			return n.cluster.View().Graph, n.hub.Stats()
+		a.Attach(n)
+		name := n.options.IceService.Name
+		process.Services[name] = func() (*topics.Graph, delivery.Stats) {
+			current, _ := a.current.Load(name)
+			return current.(*Node).cluster.View().Graph, current.(*Node).hub.Stats()
 		}
 	}
 	object, manager := iceadmin.Objects(&plan.Config, &process)
@@ -91,6 +96,25 @@ func StartAdmin(nodes []*Node, process iceadmin.Process) (*Admin, error) {
 		})
 	}
 	return a, nil
+}
+
+// Attach makes the admin object show the metrics and the log of n, in place of an earlier node of the same service.
+func (a *Admin) Attach(n *Node) {
+	a.current.Store(n.options.IceService.Name, n)
+	n.log.RegisterSink(leveledSink{n.log, &a.history})
+}
+
+// leveledSink passes on the messages that its logger's level enables. hclog gives a sink those of every level.
+type leveledSink struct {
+	log hclog.Logger
+	to  *iceadmin.Log
+}
+
+// Accept implements hclog.SinkAdapter.
+func (s leveledSink) Accept(name string, level hclog.Level, message string, pairs ...any) {
+	if level >= s.log.GetLevel() {
+		s.to.Accept(name, level, message, pairs...)
+	}
 }
 
 // serve listens on an adapter's endpoints and returns the published ones.
@@ -155,6 +179,7 @@ func (a *Admin) Close() {
 	for _, s := range a.servers {
 		_ = s.Shutdown(ctx) // slow clients are cut off
 	}
+	a.history.Close()
 	a.caller.Close(ctx)
 	a.running.Wait()
 }

@@ -1,8 +1,10 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"floe/cluster"
 	"floe/cluster/logstore"
@@ -27,6 +29,39 @@ func (n *Node) serving() error {
 	default:
 		return errors.New("starting: catching up with the cluster")
 	}
+}
+
+// startPatience is how long a start may wait for other nodes before it counts as complete.
+const startPatience = 3 * time.Second
+
+// AwaitStarted waits until a service manager should count the running node as started, and reports false if ctx is
+// done first or the start fails. That is when the node serves clients or, if it needs other nodes for that, after
+// startPatience at the latest: they may be started only after this one, and restarting it would not help.
+func (n *Node) AwaitStarted(ctx context.Context) bool {
+	var patience <-chan time.Time
+	if len(n.options.Join) > 0 || len(n.others()) > 0 || n.cluster.Outside() {
+		patience = time.After(startPatience)
+	}
+	select {
+	case <-n.caughtUp:
+		if n.stopping.Load() {
+			<-ctx.Done() // Run is about to return
+		}
+	case <-patience:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// Condition describes in a few words whether the node serves clients.
+func (n *Node) Condition() string {
+	if err := n.serving(); err != nil {
+		return "not ready: " + err.Error()
+	}
+	if n.cluster.LeaderID() == "" {
+		return "delivering events; changes need a majority of the nodes"
+	}
+	return "serving"
 }
 
 // toleranceProblems warns when voters are down and the rest are a bare majority.

@@ -116,6 +116,7 @@ func (n *Node) awaitState(ctx context.Context) error {
 	n.awaitSubscriptions(ctx)
 	err := n.importDatabase(ctx)
 	if err != nil || ctx.Err() != nil {
+		n.stopping.Store(true)
 		n.ice.Drain(true) // waiting clients must not be told that their topics are gone
 	} else {
 		n.hub.Resume()

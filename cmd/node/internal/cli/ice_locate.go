@@ -1,0 +1,149 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/pflag"
+
+	"floe/transport/http/api"
+)
+
+// addressFile is a file in the data directory of a node that runs in place of icebox, whose HTTP port changes at every
+// start. The node locks the file for as long as it runs, so a file that a crash left behind is never believed.
+const addressFile = "http-address.json"
+
+// transientPrefix begins the name of a transient service's data directory.
+const transientPrefix = "floe-transient-"
+
+// addressRecord is the content of addressFile.
+type addressRecord struct {
+	// HTTP is the address of the API. It is empty if the listener is off.
+	HTTP string `json:"http"`
+	// Service identifies the service; see launch.serviceKey.
+	Service string `json:"service"`
+}
+
+// serviceKey identifies a service on this machine by its name and the file that sets its endpoints.
+func (l *launch) serviceKey() string {
+	from := l.service.Manager.From
+	if from == nil || from.File == "" {
+		return l.service.Name
+	}
+	path, _ := filepath.Abs(from.File) // fails only without a working directory
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		path = resolved
+	}
+	return l.service.Name + " in " + path
+}
+
+// recordAddress writes addressFile. The record is valid until the returned file is closed.
+func (l *launch) recordAddress(address string) (io.Closer, error) {
+	f, err := os.OpenFile(filepath.Join(l.config.DataDir, addressFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	err = json.NewEncoder(f).Encode(addressRecord{HTTP: address, Service: l.serviceKey()})
+	if err == nil {
+		err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// readAddress returns the record in a data directory, or nil if no node is running there.
+func readAddress(dir string) (*addressRecord, error) {
+	f, err := os.Open(filepath.Join(dir, addressFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
+		return nil, err
+	}
+	record := new(addressRecord)
+	if err := json.NewDecoder(io.LimitReader(f, 64<<10)).Decode(record); err != nil {
+		return nil, fmt.Errorf("%s: %w", f.Name(), err)
+	}
+	return record, nil
+}
+
+// findRunning returns the record of the node that runs l's service, or nil.
+func (l *launch) findRunning() (*addressRecord, error) {
+	if l.service.Transient != nil {
+		entries, err := os.ReadDir(os.TempDir())
+		for _, e := range entries {
+			if !strings.HasPrefix(e.Name(), transientPrefix) {
+				continue
+			}
+			// Errors come from the directories of other users.
+			if r, _ := readAddress(filepath.Join(os.TempDir(), e.Name())); r != nil && r.Service == l.serviceKey() {
+				return r, nil
+			}
+		}
+		return nil, err
+	}
+	dir := l.text("data")
+	record, err := readAddress(dir)
+	if record == nil && err == nil && !filepath.IsAbs(dir) { // the node may have been started beside its file
+		return readAddress(filepath.Join(filepath.Dir(l.service.From.File), dir))
+	}
+	return record, err
+}
+
+// findIceNode returns the HTTP address of the node that runs in place of icebox with the given configuration files.
+func findIceNode(ctx context.Context, std stdio, files string) (string, error) {
+	c := &call{flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
+	startFlags(c.flags)
+	_ = c.flags.Set("icebox", "true") // cannot fail
+	plan, err := loadIceConfig(ctx, std, c, files)
+	if err != nil {
+		return "", usagef("--ice-config: %v", err)
+	}
+	launches := planLaunches(c, plan)
+	var address string
+	var running []string
+	for _, l := range launches {
+		record, err := l.findRunning()
+		switch {
+		case errors.Is(err, fs.ErrPermission):
+			return "", noIceNode("%v; run this command as the user of the node", err)
+		case err != nil:
+			return "", noIceNode("%v", err)
+		case record == nil:
+		case record.HTTP == "":
+			return "", noIceNode("service %s runs without an HTTP listener; set Floe.Http=127.0.0.1:0", l.service.Name)
+		default:
+			address, running = record.HTTP, append(running, fmt.Sprintf("--addr %s for %s", record.HTTP, l.service.Name))
+		}
+	}
+	switch dir := launches[0].text("data"); {
+	case len(running) == 1:
+		return address, nil
+	case len(running) > 1:
+		return "", usagef("%s runs several services; choose one: %s", files, strings.Join(running, ", "))
+	case launches[0].service.Transient != nil:
+		return "", noIceNode("no node of this user runs %s with its data in %s", files, os.TempDir())
+	case filepath.IsAbs(dir):
+		return "", noIceNode("no node runs %s with its data in %s", files, dir)
+	default:
+		return "", noIceNode("no node runs %s with its data in %s; if one was started in another directory, "+
+			"run this command there", files, dir)
+	}
+}
+
+func noIceNode(format string, args ...any) error {
+	return &api.Error{Kind: api.Unreachable, Message: fmt.Sprintf(format, args...)}
+}

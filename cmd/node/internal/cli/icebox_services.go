@@ -1,0 +1,216 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"floe/cmd/node/internal/server"
+	iceadmin "floe/transport/ice/admin"
+	iceconfig "floe/transport/ice/config"
+)
+
+// process runs the nodes of floe start: one, or one for each IceStorm service. The Ice admin object can stop a service
+// and start it again. A node that stops for any other reason shuts the process down.
+type process struct {
+	session  *session
+	ctx      context.Context // done once the process shuts down
+	shutdown context.CancelFunc
+	launches []*launch
+	admin    *server.Admin // nil without an admin object
+
+	// starting is held while a service starts again, so that wait sees every node.
+	starting sync.Mutex
+	running  sync.WaitGroup
+
+	mu        sync.Mutex
+	instances map[*launch]*instance // the latest of each launch
+	left      server.Undelivered
+	err       error
+}
+
+// instance is one run of a launch.
+type instance struct {
+	*launch
+	node    *server.Node
+	address io.Closer // keeps addressFile valid; may be nil
+	stop    context.CancelCauseFunc
+	done    chan struct{}
+}
+
+// errServiceStopped is the cause with which the admin object stops a single service.
+var errServiceStopped = errors.New("the service was stopped")
+
+// runLaunches runs the nodes until ctx is done, one of them stops, or the Ice admin object requests a shutdown.
+func (s *session) runLaunches(ctx context.Context, plan *iceconfig.Plan, launches []*launch) error {
+	p := &process{session: s, launches: launches, instances: map[*launch]*instance{}}
+	p.ctx, p.shutdown = context.WithCancel(ctx)
+	defer p.shutdown()
+	var opened []*instance
+	var nodes []*server.Node
+	abandon := func(err error) error {
+		for _, in := range opened {
+			in.node.Close()
+			in.release()
+		}
+		return err
+	}
+	for _, l := range launches {
+		in, err := p.open(l)
+		if errors.Is(err, context.Canceled) { // interrupted during startup
+			return abandon(nil)
+		} else if err != nil {
+			return abandon(err)
+		}
+		opened, nodes = append(opened, in), append(nodes, in.node)
+	}
+	p.starting.Lock() // the admin object's requests wait until the nodes run
+	err := p.startAdmin(plan, nodes)
+	if p.admin != nil {
+		defer p.admin.Close()
+	}
+	if err == nil {
+		err = s.announce(plan, launches, nodes)
+	}
+	if err != nil {
+		p.shutdown()
+		p.starting.Unlock()
+		return abandon(err)
+	}
+	for _, in := range opened {
+		p.run(in)
+	}
+	p.starting.Unlock()
+	s.notifyState(p.ctx, nodes[0].Log(), nodes, p.status)
+	p.wait()
+	return cmp.Or(p.err, s.printStopped(p.left))
+}
+
+func (p *process) startAdmin(plan *iceconfig.Plan, nodes []*server.Node) (err error) {
+	if plan.Admin != nil {
+		p.admin, err = server.StartAdmin(nodes, iceadmin.Process{
+			Shutdown: p.shutdown, StartService: p.startService, StopService: p.stopService,
+			Stdout: p.session.out, Stderr: p.session.err,
+		})
+	}
+	return err
+}
+
+// open creates a node, which listens but does not serve yet.
+func (p *process) open(l *launch) (in *instance, err error) {
+	l.config.LogOutput = p.session.err
+	in = &instance{launch: l, done: make(chan struct{})}
+	if in.node, err = l.open(p.ctx); err != nil {
+		in.release()
+		return nil, err
+	}
+	if l.icebox {
+		if in.address, err = l.recordAddress(in.node.Info().HTTP); err != nil {
+			in.node.Log().Warn("cannot record the HTTP address, so commands need --addr", "error", err)
+		}
+	}
+	return in, nil
+}
+
+// release frees what an instance holds besides its node.
+func (in *instance) release() {
+	if in.address != nil {
+		_ = in.address.Close()
+	}
+	if in.temporary != "" {
+		_ = os.RemoveAll(in.temporary)
+	}
+}
+
+func (p *process) run(in *instance) {
+	var ctx context.Context
+	ctx, in.stop = context.WithCancelCause(p.ctx)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.instances[in.launch] = in
+	p.running.Go(func() {
+		defer close(in.done)
+		left, err := in.node.Run(ctx)
+		in.release()
+		if err != nil || !errors.Is(context.Cause(ctx), errServiceStopped) {
+			p.shutdown()
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.err = errors.Join(p.err, err)
+		if p.ctx.Err() != nil { // a service that starts again delivers what it has saved
+			p.left.Events, p.left.Saved = p.left.Events+left.Events, p.left.Saved+left.Saved
+		}
+	})
+}
+
+// wait returns when the process has been shut down and all nodes have stopped.
+func (p *process) wait() {
+	<-p.ctx.Done()
+	p.starting.Lock()
+	defer p.starting.Unlock()
+	p.running.Wait()
+}
+
+// launchOf returns the launch of a service. The admin object passes only the names of existing services.
+func (p *process) launchOf(service string) *launch {
+	return p.launches[slices.IndexFunc(p.launches, func(l *launch) bool { return l.service.Name == service })]
+}
+
+func (p *process) latest(l *launch) *instance {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.instances[l]
+}
+
+func (p *process) stopService(service string) error {
+	p.starting.Lock()
+	in := p.latest(p.launchOf(service))
+	p.starting.Unlock()
+	if in == nil { // the process failed to start
+		return p.ctx.Err()
+	}
+	in.stop(errServiceStopped)
+	<-in.done
+	return nil
+}
+
+func (p *process) startService(service string) error {
+	p.starting.Lock()
+	defer p.starting.Unlock()
+	if err := p.ctx.Err(); err != nil {
+		return err
+	}
+	in, err := p.open(p.launchOf(service))
+	if err != nil {
+		return err
+	}
+	p.admin.Attach(in.node)
+	logListeners(in.node.Log(), in.node.Info())
+	in.node.AwaitRegistration()
+	p.run(in)
+	return nil
+}
+
+// status describes the nodes in one line.
+func (p *process) status() string {
+	var parts []string
+	for _, l := range p.launches {
+		in, text := p.latest(l), "stopped"
+		select {
+		case <-in.done:
+		default:
+			text = in.node.Condition()
+		}
+		if len(p.launches) > 1 {
+			text = l.service.Name + ": " + text
+		}
+		parts = append(parts, text)
+	}
+	return strings.Join(parts, "; ")
+}

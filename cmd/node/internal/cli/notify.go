@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"context"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/cluster/wake"
+	"floe/cmd/node/internal/server"
+)
+
+// notifySocketEnv names the Unix datagram socket of the service manager; see sd_notify(3).
+const notifySocketEnv = "NOTIFY_SOCKET"
+
+// notify sends assignments such as READY=1 to the service manager, if there is one.
+func (s *session) notify(assignments ...string) error {
+	socket, _ := s.env(notifySocketEnv)
+	if socket == "" {
+		return nil
+	}
+	conn, err := net.Dial("unixgram", socket) // a leading @ selects the abstract namespace, as it does for systemd
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if err := conn.SetDeadline(time.Now().Add(time.Second)); err != nil {
+		return err
+	}
+	_, err = conn.Write([]byte(strings.Join(assignments, "\n")))
+	return err
+}
+
+// statusAssignment sets the line that systemctl status shows.
+func statusAssignment(text string) string { return "STATUS=" + strings.ReplaceAll(text, "\n", "; ") }
+
+// notifyState reports to the service manager when the nodes have started, how their status changes, and that they are
+// stopping once ctx is done.
+func (s *session) notifyState(ctx context.Context, log hclog.Logger, nodes []*server.Node, status func() string) {
+	if socket, _ := s.env(notifySocketEnv); socket == "" {
+		return
+	}
+	send := func(assignments ...string) {
+		if err := s.notify(assignments...); err != nil {
+			log.Warn("cannot notify the service manager", "error", err)
+		}
+	}
+	defer send("STOPPING=1")
+	for _, n := range nodes {
+		if !n.AwaitStarted(ctx) {
+			return
+		}
+	}
+	last := status()
+	send("READY=1", statusAssignment(last))
+	for wake.After(ctx, time.Second) {
+		if now := status(); now != last && ctx.Err() == nil {
+			send(statusAssignment(now))
+			last = now
+		}
+	}
+}
