@@ -1,0 +1,226 @@
+// Package stopgate delays the shutdown of a voter for as long as the cluster needs it for its majority.
+//
+// Kubernetes stops a pod for an update or an eviction without knowing which members can vote. With a gate, the node
+// that it chose keeps running until enough other voters are ready.
+//
+// Several nodes may want to stop at once, and each could count on the others. So a node first declares that it is
+// leaving, then polls the others, and stops only if a majority of all voters is ready and not leaving. Otherwise it
+// withdraws the declaration and retries after a random backoff. Of two nodes that decide at the same time, at least one
+// therefore sees the other's declaration. The gate needs no leader and stores nothing.
+package stopgate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/cluster"
+	"floe/cluster/wake"
+)
+
+const (
+	// method is the peer call that returns a voter's report. Releases up to v0.3.0 refuse it as unknown.
+	method = "node.stop"
+	// pollTimeout is how long the other voters have to respond.
+	pollTimeout = time.Second
+	// maxBackoff limits the random interval between two polls.
+	maxBackoff = time.Second
+)
+
+// intent is how far a node has come in stopping. The numbers are sent to other nodes.
+type intent int32
+
+const (
+	// staying means that the node has not been asked to stop.
+	staying intent = iota
+	// waiting means that the node has been asked to stop, but votes until it has declared leaving and polled again.
+	waiting
+	// leaving means that the node may stop at any moment.
+	leaving
+)
+
+// report is what a voter tells a node that wants to stop.
+type report struct {
+	Intent intent `json:"intent"`
+	// HasLeader is true if the voter knows a leader, and Ready if it also keeps up with it.
+	HasLeader bool `json:"has_leader"`
+	Ready     bool `json:"ready"`
+}
+
+// Config configures a [Gate].
+type Config struct {
+	Node *cluster.Node
+	// Timing is that of the node.
+	Timing cluster.Timing
+	// Limit returns the longest time to wait, which may change during the wait. With 0, the node stops at once.
+	Limit func() time.Duration
+	Log   hclog.Logger
+}
+
+// Gate decides when one node may stop.
+type Gate struct {
+	config Config
+	intent atomic.Int32
+}
+
+// New returns a gate that responds to the polls of other nodes. A node needs one even if it never waits itself.
+func New(c Config) *Gate {
+	g := &Gate{config: c}
+	c.Node.Handle(method, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(g.report()) })
+	return g
+}
+
+// Await waits until requested is closed, and then until the node can stop without taking the majority, waiting is
+// futile, or the limit has passed. It returns early if ctx is done. The caller must stop the node afterwards.
+func (g *Gate) Await(ctx context.Context, requested <-chan struct{}) {
+	defer g.declare(leaving)
+	if !wake.On(ctx, requested) {
+		return
+	}
+	// An election or a late response must not be mistaken for a lost majority.
+	settle := max(5*time.Second, 8*g.config.Timing.Election)
+	log, start := g.config.Log, time.Now()
+	lastNeeded, logged := start, ""
+	for time.Since(start) < g.config.Limit() {
+		g.declare(waiting)
+		count := g.poll(ctx)
+		if count.canSpare() {
+			g.declare(leaving)
+			if count = g.poll(ctx); count.canSpare() {
+				return
+			}
+			g.declare(waiting)
+		}
+		if !count.futile() {
+			lastNeeded = time.Now()
+			if absent := strings.Join(count.absent, ","); absent != logged {
+				log.Warn("waiting to stop, because the cluster would lose its majority; "+
+					"`floe settings stop-wait off` ends the wait", "unavailable", absent, "limit", g.config.Limit())
+				logged = absent
+			}
+		} else if time.Since(lastNeeded) >= settle {
+			log.Info("not waiting to stop: the cluster has no majority, or its other voters are stopping too")
+			return
+		}
+		if !wake.After(ctx, maxBackoff/10+rand.N(maxBackoff*9/10)) {
+			return
+		}
+	}
+	if logged != "" {
+		log.Warn("--stop-wait has ended; the cluster may lose its majority", "unavailable", logged)
+	}
+}
+
+func (g *Gate) declare(i intent) { g.intent.Store(int32(i)) }
+
+func (g *Gate) report() report {
+	node := g.config.Node
+	r := report{Intent: intent(g.intent.Load()), HasLeader: node.LeaderID() != ""}
+	r.Ready = r.HasLeader && (node.Draining() || node.Ready() == nil) // a drained node still votes
+	return r
+}
+
+// tally is the result of one poll of the voters.
+type tally struct {
+	// voters is the number of all voters, and votes reports whether this node is one of them.
+	voters int
+	votes  bool
+	// ready counts the other voters that are ready and not leaving. absent lists the rest of them.
+	ready  int
+	absent []string
+	// withLeader counts the voters that have a leader and are not leaving, including this node.
+	withLeader int
+	// staying counts the other voters that responded and have not been asked to stop.
+	staying int
+}
+
+func (t tally) majority() int { return t.voters/2 + 1 }
+
+// canSpare reports whether the node may stop now. One or two voters never keep their majority through a restart.
+func (t tally) canSpare() bool { return !t.votes || t.voters < 3 || t.ready >= t.majority() }
+
+// futile reports whether waiting preserves nothing: this node is in no majority, or the cluster is being shut down.
+func (t tally) futile() bool { return t.withLeader < t.majority() || t.staying == 0 }
+
+func (g *Gate) poll(ctx context.Context) (t tally) {
+	node := g.config.Node
+	var others []string
+	for _, s := range node.View().Servers {
+		switch {
+		case !s.Voter:
+			continue
+		case s.ID == node.ID():
+			t.votes = true
+		default:
+			others = append(others, s.ID)
+		}
+		t.voters++
+	}
+	if t.canSpare() {
+		return t
+	}
+	reports := g.gather(ctx, others)
+	for _, id := range slices.Sorted(maps.Keys(reports)) {
+		r := reports[id]
+		active := r != nil && r.Intent != leaving
+		if active && r.Ready {
+			t.ready++
+		} else {
+			t.absent = append(t.absent, id)
+		}
+		if active && r.HasLeader {
+			t.withLeader++
+		}
+		if active && r.Intent == staying {
+			t.staying++
+		}
+	}
+	if node.LeaderID() != "" {
+		t.withLeader++
+	}
+	return t
+}
+
+// gather polls the voters concurrently. The report of a voter that does not respond is nil.
+func (g *Gate) gather(ctx context.Context, ids []string) map[string]*report {
+	node := g.config.Node
+	members := sync.OnceValue(func() []cluster.MemberInfo { return node.Members(ctx) })
+	call, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	reports := map[string]*report{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for _, id := range ids {
+		all.Go(func() {
+			r := new(report)
+			body, err := node.Call(call, id, method, nil)
+			if refused, ok := errors.AsType[*cluster.Refused](err); ok && refused.Code == cluster.CodeUnknownMethod {
+				r = reportByRole(members(), id)
+			} else if err != nil || json.Unmarshal(body, r) != nil {
+				r = nil
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			reports[id] = r
+		})
+	}
+	all.Wait()
+	return reports
+}
+
+// reportByRole estimates the report of a voter whose release has no gate.
+func reportByRole(members []cluster.MemberInfo, id string) *report {
+	active := slices.ContainsFunc(members, func(m cluster.MemberInfo) bool {
+		return m.ID == id && (m.Role == "leader" || m.Role == "follower")
+	})
+	return &report{HasLeader: active, Ready: active}
+}
