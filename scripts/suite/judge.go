@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -27,79 +29,165 @@ const (
 	checkMemory = 1500 << 20
 )
 
-// judge checks the histories in dir, writes the report there and prints the verdicts, followed by a summary line.
+// errTooBusy means that a time limit was missed on an overloaded machine, and that nothing else failed.
+var errTooBusy = errors.New("the machine was too busy to judge the run; repeat it when the machine is idle")
+
+// judge checks the histories in dir, writes the report there and prints it.
 func judge(dir string, out io.Writer) error {
-	begun := time.Now()
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(checkMemory))
-	f, err := loadRunInfo(dir)
+	begun := time.Now()
+	p, err := makeReport(dir)
 	if err != nil {
-		return fmt.Errorf("read the run in %s: %w", dir, err)
-	}
-	ops, notes, err := history.Read(filepath.Join(dir, historyFile))
-	if err != nil {
-		return err
-	}
-	p := report.Page{Command: f.Command, Commit: f.Commit, Versions: f.Versions, Date: f.Date, Processors: f.Machine,
-		Network: f.Network, Note: f.Note,
-		Seed: f.Seed, Schedule: f.Schedule, LeaderChanges: f.LeaderChanges, Outcomes: report.Count(ops), Faults: f.Faults}
-	log, err := loadLog(dir)
-	if err != nil {
-		return err
-	}
-	replayed := check.Replay(ops, f.Faults, log)
-	if f.Workload.changes() {
-		judgeChanges(&p, f, ops, dir)
-		p.Lost = max(p.Lost, replayed.Lost) // both counts include the lost topic changes
-	}
-	p.Verdicts = append(p.Verdicts, replayed.Log, replayed.Stale, check.Terms(ops, f.Faults, f.replaces()),
-		check.Digest(ops))
-	p.Verdicts = append(p.Verdicts, judgeFaults(f, ops)...)
-	if f.Workload.has("bursts") {
-		p.Verdicts = append(p.Verdicts, check.Bursts(f.Bursts, f.Faults))
-	}
-	if f.Workload.has("bulk") {
-		p.Verdicts = append(p.Verdicts, check.Bulk(ops))
-	}
-	if f.Workload.has("members") {
-		p.Verdicts = append(p.Verdicts, check.Members(check.MembersRun{Ops: ops, Faults: f.Faults, Stay: nodeNames(f.Nodes),
-			Churned: f.replaces(), Configurations: replayed.Configurations}))
-	}
-	if f.Workload.messages() {
-		if err := judgeMessages(&p, f, ops, dir); err != nil {
-			return err
-		}
-	}
-	if f.Workload.has("events") {
-		if err := judgeEvents(&p, f, dir); err != nil {
-			return err
-		}
-	}
-	if f.Workload.has("backlogs") {
-		if err := judgeBacklogs(&p, f, ops, notes, dir); err != nil {
-			return err
-		}
-	}
-	if f.Workload.has("nats") {
-		verdicts, err := natsVerdicts(f, dir)
-		if err != nil {
-			return err
-		}
-		p.Verdicts = append(p.Verdicts, verdicts...)
-	}
-	if err := draw(&p, ops, notes, dir); err != nil {
 		return err
 	}
 	if err := p.Write(dir); err != nil {
 		return err
 	}
-	fmt.Fprint(out, p.Text())
-	fmt.Fprintf(out, "checked in %.1f s; peak memory of this process %d MiB\n", time.Since(begun).Seconds(),
-		peakMemory()>>20)
-	fmt.Fprintf(out, "%sreport in %s\n%s\n", p.Untested(), shorten(dir), p.LastLine())
-	if p.Broken() {
-		return errBroken
+	fmt.Fprintf(out, "\n%s\nchecked in %.1f s with %d MiB of memory; report in %s\n", p.Text(),
+		time.Since(begun).Seconds(), peakMemory()>>20, shorten(filepath.Join(dir, "report.html")))
+	fmt.Fprintf(out, "%s\n%s\n", p.Headline, p.LastLine())
+	switch p.Result {
+	case check.Broken:
+		return brokenError{p.Problems()}
+	case check.TooBusy:
+		return errTooBusy
 	}
 	return nil
+}
+
+// brokenError is an errBroken that holds the verdicts that were not kept.
+type brokenError struct{ problems []check.Verdict }
+
+func (brokenError) Error() string { return errBroken.Error() }
+func (brokenError) Unwrap() error { return errBroken }
+
+// makeReport runs every check that applies to the run in dir.
+func makeReport(dir string) (*report.Page, error) {
+	f, err := loadRunInfo(dir)
+	if err != nil {
+		return nil, fmt.Errorf("read the run in %s: %w", dir, err)
+	}
+	ops, notes, err := history.Read(filepath.Join(dir, historyFile))
+	if err != nil {
+		return nil, err
+	}
+	scenario, err := os.ReadFile(filepath.Join(dir, "scenario.txt"))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	nodes := check.ReconstructNodes(f.Faults, ops, notes)
+	p := &report.Page{Command: f.Command, Commit: f.Commit, Versions: f.Versions, Date: f.Date, Processors: f.Machine,
+		Network: f.Network, Note: f.Note, Seed: f.Seed, Schedule: f.Schedule, LeaderChanges: f.LeaderChanges,
+		Scenario: f.ScenarioName, ScenarioText: string(scenario), External: f.External, Unchecked: f.Unchecked,
+		Outcomes: report.Count(ops), Faults: shownFaults(f.Faults, nodes.Faults), NotTried: faultsNotTried(f, ops),
+		Machine: check.MeasureMachine(notes)}
+	f.Faults = nodes.Faults
+	var replayed check.Replayed
+	if f.External {
+		skipLabChecks(p)
+	} else {
+		log, err := loadLog(dir)
+		if err != nil {
+			return nil, err
+		}
+		replayed = check.Replay(ops, f.Faults, log)
+		p.Verdicts = append(p.Verdicts, replayed.Log, replayed.Stale, nodes.Exits)
+	}
+	judgeCluster(p, f, ops, replayed.Configurations)
+	if f.Workload.changes() {
+		judgeChanges(p, f, ops, dir)
+		p.Lost = max(p.Lost, replayed.Lost) // both counts include the lost topic changes
+	}
+	if err := errors.Join(judgeDelivery(p, f, ops, notes, dir), draw(p, ops, notes, dir)); err != nil {
+		return nil, err
+	}
+	p.Conclude(f.Expectations)
+	return p, nil
+}
+
+// skipLabChecks lists the checks that need a node's files or its process.
+func skipLabChecks(p *report.Page) {
+	const noLog = "needs the Raft log on the nodes' disks"
+	for _, v := range []check.Verdict{check.Untested(check.LogReplay, noLog), check.Untested(check.StaleReads, noLog),
+		check.Untested(check.NoCrash, "needs the nodes' processes and their output")} {
+		p.Verdicts = append(p.Verdicts, v)
+		p.Unchecked = append(p.Unchecked, check.Omission{What: v.Guarantee, Reason: v.Checked})
+	}
+}
+
+// shownFaults returns the recorded faults and those that were derived, by their start.
+func shownFaults(recorded, actual []check.Fault) []check.Fault {
+	all := slices.Clone(recorded)
+	for _, f := range actual {
+		if f.Derived {
+			all = append(all, f)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b check.Fault) int { return cmp.Compare(a.Start, b.Start) })
+	return all
+}
+
+// faultsNotTried lists each kind of fault that the run never injected, with the reason.
+func faultsNotTried(f runInfo, ops []history.Op) (all []check.Omission) {
+	for _, kind := range schedule.Kinds {
+		name, reason := string(kind), "Selected, but not reached in this run"
+		tried := kind == schedule.Bootstrap && check.Bootstrap(ops).Result != check.NotTested
+		if !f.injects(kind) {
+			reason = "Not selected"
+		}
+		for _, fault := range f.Faults {
+			if fault.Kind == name {
+				tried, reason = tried || fault.Skipped == "", "Skipped ("+fault.Skipped+")"
+			}
+		}
+		if i := slices.IndexFunc(f.Impossible, func(o check.Omission) bool { return o.What == name }); i >= 0 {
+			reason = "Not possible (" + f.Impossible[i].Reason + ")"
+		}
+		if !tried {
+			all = append(all, check.Omission{What: name, Reason: reason})
+		}
+	}
+	return all
+}
+
+// judgeCluster runs the checks of Raft, of membership and of single kinds of fault.
+func judgeCluster(p *report.Page, f runInfo, ops []history.Op, configurations []check.Configuration) {
+	p.Verdicts = append(p.Verdicts, check.Terms(ops, f.Faults, f.replaces()))
+	if len(f.servingNodes()) > 1 {
+		p.Verdicts = append(p.Verdicts, check.Digest(ops))
+	} else {
+		p.Verdicts = append(p.Verdicts, check.Untested(check.EqualReplicas, "needs two nodes"))
+	}
+	p.Verdicts = append(p.Verdicts, judgeFaults(f, ops)...)
+	if f.Workload.has("bulk") {
+		p.Verdicts = append(p.Verdicts, check.Bulk(ops))
+	}
+	if f.Workload.has("members") {
+		p.Verdicts = append(p.Verdicts, check.Members(check.MembersRun{Ops: ops, Faults: f.Faults,
+			Stay: f.votingNodes(), Churned: f.replaces(), Configurations: configurations}))
+	}
+}
+
+// judgeDelivery runs the checks of events and messages.
+func judgeDelivery(p *report.Page, f runInfo, ops []history.Op, notes []history.Event, dir string) error {
+	var errs []error
+	if f.Workload.has("bursts") {
+		p.Verdicts = append(p.Verdicts, check.Bursts(f.Bursts, f.Faults))
+	}
+	if f.Workload.messages() {
+		errs = append(errs, judgeMessages(p, f, ops, dir))
+	}
+	if f.Workload.has("events") {
+		errs = append(errs, judgeEvents(p, f, dir))
+	}
+	if f.Workload.has("backlogs") {
+		errs = append(errs, judgeBacklogs(p, f, ops, notes, dir))
+	}
+	if f.Workload.has("nats") {
+		verdicts, err := natsVerdicts(f, dir)
+		p.Verdicts, errs = append(p.Verdicts, verdicts...), append(errs, err)
+	}
+	return errors.Join(errs...)
 }
 
 // peakMemory is the highest resident size of this process, in bytes.
@@ -128,7 +216,7 @@ func judgeFaults(f runInfo, ops []history.Op) (verdicts []check.Verdict) {
 	for _, k := range f.Nemesis {
 		switch k {
 		case schedule.Damage:
-			verdicts = append(verdicts, check.Damaged(f.Faults))
+			verdicts = append(verdicts, check.CorruptFiles(f.Faults))
 		case schedule.Bandwidth:
 			verdicts = append(verdicts, check.SlowLinks(ops, f.Faults))
 		case schedule.Silent:
@@ -145,15 +233,14 @@ func judgeFaults(f runInfo, ops []history.Op) (verdicts []check.Verdict) {
 func judgeChanges(p *report.Page, f runInfo, ops []history.Op, dir string) {
 	set := check.Set(ops)
 	p.Operations, p.Acknowledged = check.Changes(ops)
-	p.Lost = set.Lost
-	p.Recovered = set.Recovered
-	progress := check.MakeProgress(ops, f.Faults, f.Calm, nodeNames(f.size()), recoveryLimit)
+	p.HasChanges, p.Lost, p.Recovered = true, set.Lost, set.Recovered
+	progress := check.Recovered(ops, f.Faults, f.Calm, f.servingNodes(), recoveryLimit)
 	p.Progress = &progress
 	p.Services = check.Services(ops, f.Faults, f.Calm)
 	p.Verdicts = append(p.Verdicts, set.Verdict, check.Register(ops, linearizableTime+f.Time/20, dir), progress.Verdict)
-	p.Verdicts = append(p.Verdicts, check.Steady(ops, f.Steady, f.Majority),
-		check.NoQuorum(ops, f.Faults, nodeNames(f.Nodes), workload.Patience).Verdict)
-	converged := check.Converge(ops, f.Faults, f.Calm, nodeNames(f.size()), check.ConvergeWithin)
+	p.Verdicts = append(p.Verdicts, check.MajorityServes(ops, f.Steady, f.Majority),
+		check.NoQuorum(ops, f.Faults, f.votingNodes(), workload.Patience).Verdict)
+	converged := check.CaughtUp(ops, f.Faults, f.Calm, f.servingNodes(), check.CatchUpLimit)
 	p.Converged = &converged
 	p.Verdicts = append(p.Verdicts, check.OwnWrites(ops), converged.Verdict)
 	// The endpoints of proxies may differ if the members change, or if a non-voter adds its own.
@@ -165,8 +252,8 @@ func judgeMessages(p *report.Page, f runInfo, ops []history.Op, dir string) erro
 	if err != nil {
 		return err
 	}
-	whole, right := check.Messages(check.MessageRun{Messages: messages, Ops: ops, Faults: f.Faults, Sinks: f.MEIDSinks})
-	p.Verdicts = append(p.Verdicts, check.Tables(ops), whole, right, check.Apps(ops))
+	oneTable, newestTable := check.Messages(check.MessageRun{Messages: messages, Ops: ops, Faults: f.Faults, Sinks: f.MEIDSinks})
+	p.Verdicts = append(p.Verdicts, check.Tables(ops), oneTable, newestTable, check.Apps(ops))
 	return nil
 }
 
@@ -215,8 +302,23 @@ func natsVerdicts(f runInfo, dir string) ([]check.Verdict, error) {
 	if err != nil {
 		return nil, err
 	}
-	run := check.NATSRun{Records: records, Nodes: nodeNames(f.size()), Faults: f.Faults, QuietFrom: f.QuietFrom}
+	run := check.NATSRun{Records: records, Nodes: f.servingNodes(), Faults: f.Faults, QuietFrom: f.QuietFrom}
 	return check.NATS(run), nil
+}
+
+// servingNodes returns the nodes that must serve at the end of the run.
+func (f runInfo) servingNodes() []string {
+	if len(f.Names) > 0 {
+		return f.Names
+	}
+	return nodeNames(f.size())
+}
+
+func (f runInfo) votingNodes() []string {
+	if len(f.Voters) > 0 {
+		return f.Voters
+	}
+	return nodeNames(f.Nodes)
 }
 
 func nodeNames(n int) []string {

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -74,56 +75,182 @@ func writeLog(t *testing.T, dir string) {
 
 var allTopics = map[string]uint64{"t-n1": 1, "t-n2": 2, "t-n3": 3}
 
-func TestJudgeReportsBrokenGuarantees(t *testing.T) {
+// editRun changes the run.json in dir.
+func editRun(t *testing.T, dir string, edit func(*runInfo)) {
+	t.Helper()
+	f, err := loadRunInfo(dir)
+	if err == nil {
+		edit(&f)
+		err = f.save(dir)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// judged returns the terminal output, the page and the error of judging dir.
+func judged(t *testing.T, dir string) (text, page string, err error) {
+	t.Helper()
+	var out strings.Builder
+	err = judge(dir, &out)
+	b, readErr := os.ReadFile(filepath.Join(dir, "report.html"))
+	if readErr != nil {
+		t.Fatal(errors.Join(err, readErr))
+	}
+	return out.String(), string(b), err
+}
+
+// wantInOrder fails the test unless the text contains the parts in their order.
+func wantInOrder(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	rest := text
+	for _, part := range parts {
+		var found bool
+		if _, rest, found = strings.Cut(rest, part); !found {
+			t.Fatalf("%q is missing or out of order in:\n%s", part, text)
+		}
+	}
+}
+
+func TestJudgeOpensWithVerdictAndLosses(t *testing.T) {
+	const passed, failed = "Passed: all ", "Failed: "
 	for name, c := range map[string]struct {
 		topics     map[string]uint64
 		deliveries int
-		broken     string // the guarantee that must be reported as broken
-		last       string
+		broken     check.ID
+		summary    []string
+		lost       int
 	}{
-		"kept":        {allTopics, 1, "", "3 operations, 3 acknowledged, 0 lost"},
-		"lost change": {map[string]uint64{"t-n1": 1, "t-n2": 2}, 1, "C1", "3 operations, 3 acknowledged, 1 lost"},
-		"lost event":  {allTopics, 0, "E2", "3 operations, 3 acknowledged, 0 lost"},
-		"duplicate":   {allTopics, 2, "E1", "3 operations, 3 acknowledged, 0 lost"},
+		"kept": {allTopics, 1, "", []string{passed, "3 acknowledged, 0 of them lost", "no delivery was lost"}, 0},
+		"lost change": {map[string]uint64{"t-n1": 1, "t-n2": 2}, 1, check.Durability,
+			[]string{failed, "3 acknowledged, 1 of them lost"}, 1},
+		"lost event": {allTopics, 0, check.EventsAfterFaults,
+			[]string{failed, "0 of them lost", "1 delivery lost, 1 of them beyond the documented bounds"}, 0},
+		"duplicate": {allTopics, 2, check.EventsOnce, []string{"Failed: 1 guarantee was broken"}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := writeRun(t, c.topics, c.deliveries)
-			var out strings.Builder
-			err := judge(dir, &out)
+			text, page, err := judged(t, writeRun(t, c.topics, c.deliveries))
 			if errors.Is(err, errBroken) != (c.broken != "") {
 				t.Errorf("error %v, want broken guarantee %q", err, c.broken)
 			}
-			if c.broken != "" && !strings.Contains(out.String(), "BROKEN      "+c.broken) {
-				t.Errorf("the output does not name %s:\n%s", c.broken, out.String())
+			if c.broken != "" {
+				wantInOrder(t, text, "BROKEN      "+c.broken.Guarantee().Name)
 			}
-			if !strings.Contains(out.String(), "\nnot tested: C5 service goes on while") {
-				t.Errorf("the output does not list the untested guarantees:\n%s", out.String())
+			wantInOrder(t, text, append(c.summary, "Consistency and durability", "p50", "Faults not tried", "pause")...)
+			wantInOrder(t, page, append(c.summary, "Timeline", "kill n1", "Availability", "needs --workload nats",
+				"Faults not tried", "pause", "create topic")...)
+			if last := fmt.Sprintf("\n3 operations, 3 acknowledged, %d lost\n", c.lost); !strings.HasSuffix(text, last) {
+				t.Errorf("the output does not end with %q:\n%s", last, text)
 			}
-			lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-			if got := lines[len(lines)-1]; got != c.last {
-				t.Errorf("last line %q, want %q", got, c.last)
-			}
-			checkPage(t, dir, c.broken, c.last)
 		})
 	}
 }
 
-func checkPage(t *testing.T, dir, broken, last string) {
-	t.Helper()
-	page, err := os.ReadFile(filepath.Join(dir, "report.html"))
-	if err != nil {
+func TestJudgeFailsUnmetExpectationAndKeepsItsTextInert(t *testing.T) {
+	dir := writeRun(t, allTopics, 1)
+	editRun(t, dir, func(f *runInfo) {
+		f.Expectations = []check.Expectation{{Line: 3, Text: "changes within 2s", Met: true, Observed: "after 0.4 s"},
+			{Line: 7, Text: "<script>\x1b[2J", Observed: "never", TimedOut: true}}
+	})
+	text, page, err := judged(t, dir)
+	if !errors.Is(err, errBroken) || strings.Contains(text, "\x1b") || strings.Contains(page, "<script>") {
+		t.Errorf("error %v, want errBroken and no markup or escape sequence in:\n%s\n%s", err, text, page)
+	}
+	wantInOrder(t, text, "Failed: 1 expectation was not met", "met         line 3", "NOT MET     line 7")
+	wantInOrder(t, page, "Expectations", "after 0.4 s", "not met", "&lt;script&gt;", "Timeline")
+}
+
+func TestBusyMachineExcusesLateExpectationButNoLostChange(t *testing.T) {
+	for headline, c := range map[string]struct {
+		topics map[string]uint64
+		want   error
+	}{
+		"Machine too busy to judge 1 time limit": {allTopics, errTooBusy},
+		"Failed: ":                               {nil, errBroken},
+	} {
+		dir := writeRun(t, c.topics, 1)
+		editRun(t, dir, func(f *runInfo) {
+			f.Expectations = []check.Expectation{{TimedOut: true, Span: check.Span{End: int64(time.Second)}}}
+		})
+		file, err := os.OpenFile(filepath.Join(dir, historyFile), os.O_APPEND|os.O_WRONLY, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stall := history.Event{Type: history.Note, Func: history.LoadNote, Time: int64(time.Minute),
+			Value: &history.Value{Load: &history.Load{Late: 59 * time.Second}}}
+		if err := errors.Join(json.NewEncoder(file).Encode(stall), file.Close()); err != nil {
+			t.Fatal(err)
+		}
+		text, _, err := judged(t, dir)
+		if !errors.Is(err, c.want) {
+			t.Errorf("error %v, want %v", err, c.want)
+		}
+		wantInOrder(t, text, headline, "too busy to judge latency or availability: overloaded for 60 of 60 s")
+	}
+}
+
+func TestJudgeListsWhatItCannotCheckFromOutside(t *testing.T) {
+	dir := writeRun(t, allTopics, 1)
+	editRun(t, dir, func(f *runInfo) {
+		f.External, f.Unchecked = true, []check.Omission{{What: "Route tables", Reason: "not requested"}}
+	})
+	if err := os.Remove(filepath.Join(dir, logFile)); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{last, "Schedule of seed 5", "kill n1", "<td>create</td><td>3</td><td>0</td><td>0</td><td>0</td>", "<svg", "every tested guarantee was kept", `<td class="not-tested">not tested</td>`, "changes of topics and links"} {
-		if strings.HasPrefix(want, "every tested guarantee") && broken != "" {
-			want = "a guarantee was broken"
+	text, page, err := judged(t, dir)
+	if err != nil {
+		t.Errorf("judge = %v, want nil", err)
+	}
+	for _, output := range []string{text, page} {
+		wantInOrder(t, output, "Could not be checked from outside", "Route tables", check.LogReplay.Guarantee().Name)
+	}
+}
+
+func TestReportJSONKeepsItsReleasedFields(t *testing.T) {
+	dir := writeRun(t, allTopics, 1)
+	if _, _, err := judged(t, dir); err != nil {
+		t.Fatal(err)
+	}
+	b, err := os.ReadFile(filepath.Join(dir, "report.json"))
+	var root any
+	if err := errors.Join(err, json.Unmarshal(b, &root)); err != nil {
+		t.Fatal(err)
+	}
+	const released = `command commit versions date processors network seed schedule operations acknowledged lost
+		recovered leader_changes faults/{kind,nodes,start_ns,end_ns,held} outcomes/{operation,ok,refused,failed,unknown}
+		verdicts/{promise,verdict,checked,total} progress/{verdict,availability,recovery,gap}
+		progress/gap/kill/{count,p50_ns,max_ns} services/{class,availability,before,during,after}
+		services/after/{count,p50_ns,p99_ns} converged/{spread,p99_ns,heal} converged/heal/{count,p50_ns,max_ns}
+		events/{sent,taken,deliveries,expected,delay,lost,lost_without_fault}
+		timeline/seconds/{acknowledged,failed,unknown,delivered}`
+	for pattern := range strings.FieldsSeq(released) {
+		steps := strings.Split(pattern, "/")
+		object := root.(map[string]any)
+		for _, step := range steps[:len(steps)-1] {
+			value := object[step]
+			if list, ok := value.([]any); ok {
+				value = list[0]
+			}
+			object, _ = value.(map[string]any)
 		}
-		if !strings.Contains(string(page), want) {
-			t.Errorf("the page lacks %q:\n%s", want, page)
+		for field := range strings.SplitSeq(strings.Trim(steps[len(steps)-1], "{}"), ",") {
+			if _, ok := object[field]; !ok {
+				t.Errorf("report.json lacks %s of %s", field, pattern)
+			}
 		}
 	}
-	if _, err := os.Stat(filepath.Join(dir, "report.json")); err != nil {
-		t.Error(err)
+}
+
+func TestPlantedBugIsCaughtOnlyByItsExpectedChecks(t *testing.T) {
+	b := bug{breaks: []check.ID{check.EventsOnce}}
+	for deliveries, want := range map[int]bool{0: false, 2: true} {
+		var broken brokenError
+		if _, _, err := judged(t, writeRun(t, allTopics, deliveries)); !errors.As(err, &broken) {
+			t.Fatalf("judge = %v, want broken verdicts", err)
+		}
+		if _, got := b.detectedBy(broken.problems); got != want {
+			t.Errorf("%d deliveries: caught = %v, want %v", deliveries, got, want)
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"floe/scripts/suite/check"
 	"floe/scripts/suite/schedule"
 )
 
@@ -20,23 +21,35 @@ type bug struct {
 	workload   workloads
 	nemesis    schedule.Kind
 	seed       uint64
+	// breaks lists the checks of which at least one must be broken. Any other failure does not count as a catch.
+	breaks []check.ID
 }
 
 // plantedTime is the length of a run that catches a bug.
 const plantedTime = 25 * time.Second
 
 var bugs = []bug{
-	{"ack-before-commit", "the leader responds before a majority has the change", workloads{"graph"}, schedule.Kill, 1},
+	{"ack-before-commit", "the leader responds before a majority has the change", workloads{"graph"}, schedule.Kill, 1,
+		[]check.ID{check.Durability, check.LogReplay, check.Linearizability, check.WithoutQuorum}},
 	{"read-unverified", "a node reads its local replica without confirming with the leader that it is current",
-		workloads{"graph", "routes", "meids"}, schedule.Partition, 1},
-	{"half-table", "a partly loaded route table is visible", workloads{"routes"}, schedule.Kill, 1},
-	{"cost-ignored", "links ignore costs", workloads{"events"}, schedule.Kill, 1},
-	{"id-reused", "a new topic gets the id of a destroyed one", workloads{"graph"}, schedule.Kill, 1},
-	{"checksum-ignored", "corrupt peer traffic is accepted", workloads{"graph", "routes"}, schedule.Corrupt, 1},
-	{"vote-forgotten", "a restarted node forgets its term and its vote", workloads{"graph"}, schedule.Kill, 1100},
-	{"spool-unsynced", "spooled events are not synced to the disk", workloads{"backlogs"}, schedule.Power, 4},
+		workloads{"graph", "routes", "meids"}, schedule.Partition, 1,
+		[]check.ID{check.Linearizability, check.WithoutQuorum}},
+	{"half-table", "a partly loaded route table is visible", workloads{"routes"}, schedule.Kill, 1,
+		[]check.ID{check.AtomicRouteTables, check.RMROneTable, check.StaleReads}},
+	{"cost-ignored", "links ignore costs", workloads{"events"}, schedule.Kill, 1,
+		[]check.ID{check.EventsLinkCost}},
+	{"id-reused", "a new topic gets the id of a destroyed one", workloads{"graph"}, schedule.Kill, 1,
+		[]check.ID{check.StableIdentities}},
+	{"checksum-ignored", "corrupt peer traffic is accepted", workloads{"graph", "routes"}, schedule.Corrupt, 1,
+		[]check.ID{check.EqualReplicas, check.LogReplay, check.Durability, check.StaleReads,
+			check.Linearizability, check.NoCrash}},
+	{"vote-forgotten", "a restarted node forgets its term and its vote", workloads{"graph"}, schedule.Kill, 1100,
+		[]check.ID{check.OneLeaderPerTerm}},
+	{"spool-unsynced", "spooled events are not synced to the disk", workloads{"backlogs"}, schedule.Power, 4,
+		[]check.ID{check.BacklogAtRest, check.BacklogInDelivery}},
 	{"reservation-unsaved", "spooled events are sent while the manifest still lists them", workloads{"backlogs"},
-		schedule.Kill, 17},
+		schedule.Kill, 17,
+		[]check.ID{check.BacklogOnce}},
 }
 
 // listPlanted returns the output of planted --list.
@@ -76,12 +89,25 @@ func plantedRun(args []string) error {
 // counts as a broken guarantee.
 func caught(err error) error {
 	name := os.Getenv(plantedVariable)
-	switch {
-	case name == "":
-	case errors.Is(err, errBroken):
-		fmt.Printf("planted bug %s: caught\n", name)
-	case err == nil:
-		fmt.Printf("planted bug %s: NOT CAUGHT, which is a defect of the suite\n", name)
+	i := slices.IndexFunc(bugs, func(b bug) bool { return b.name == name })
+	var broken brokenError
+	if i < 0 || err != nil && !errors.As(err, &broken) {
+		return err
+	}
+	if v, found := bugs[i].detectedBy(broken.problems); found {
+		fmt.Printf("planted bug %s: caught by the check %q\n", name, v.Guarantee)
+	} else {
+		fmt.Printf("planted bug %s: NOT CAUGHT by any of %v, which is a defect of the suite\n", name, bugs[i].breaks)
 	}
 	return err
+}
+
+// detectedBy returns the first broken verdict that is one of the bug's expected checks.
+func (b bug) detectedBy(verdicts []check.Verdict) (check.Verdict, bool) {
+	for _, v := range verdicts {
+		if v.IsBroken() && slices.Contains(b.breaks, v.Check) {
+			return v, true
+		}
+	}
+	return check.Verdict{}, false
 }

@@ -302,7 +302,7 @@ func (r *run) complete() bool {
 // natsComplete reports whether the NATS messages that have arrived so far pass all checks.
 func (r *run) natsComplete() bool {
 	verdicts, err := natsVerdicts(r.runInfo, r.options.Report)
-	return err == nil && !slices.ContainsFunc(verdicts, func(v check.Verdict) bool { return v.Word == check.Broken })
+	return err == nil && !slices.ContainsFunc(verdicts, func(v check.Verdict) bool { return v.IsBroken() })
 }
 
 func (r *run) phase(name string) { r.log.Note("phase", "", name, nil) }

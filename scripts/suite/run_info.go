@@ -113,7 +113,7 @@ func (f runInfo) save(dir string) error {
 // replaces reports whether the run's faults can remove members or replace them with empty nodes.
 func (f runInfo) replaces() bool {
 	return slices.ContainsFunc([]schedule.Kind{schedule.Churn, schedule.Damage, schedule.Rollback, schedule.Zombie},
-		f.injects)
+		f.injects) || slices.ContainsFunc(f.Faults, check.Fault.LosesData)
 }
 
 // gatherInterval is how often a node's Raft log is copied during the run. A node keeps its log only back to its second

@@ -6,24 +6,24 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Apps checks the route tables pushed to RMR applications (C10). The versions that an application receives must
+// Apps checks the route tables pushed to RMR applications. The versions that an application receives must
 // increase, or a later push must correct the regression. At the end each application must hold the cluster's table.
 func Apps(ops []history.Op) Verdict {
-	v := newVerdict("C10 applications are given versions in order and end on the newest table")
-	given := map[string][]history.Op{}
+	v := newVerdict(RMRApplications)
+	pushes := map[string][]history.Op{}
 	tables, regressions := 0, 0
 	final := &history.Value{}
 	for _, o := range ops {
 		switch {
 		case o.Func == "given":
-			given[o.Key] = append(given[o.Key], o)
+			pushes[o.Key] = append(pushes[o.Key], o)
 			tables++
 		case o.Func == "final" && o.Outcome == history.OK:
 			final = o.Out
 		}
 	}
-	for _, app := range sortedKeys(given) {
-		regressions += checkVersionOrder(v, app, given[app])
+	for _, app := range sortedKeys(pushes) {
+		regressions += checkVersionOrder(v, app, pushes[app])
 	}
 	apps := 0
 	for _, o := range ops {
@@ -31,23 +31,23 @@ func Apps(ops []history.Op) Verdict {
 			continue
 		}
 		apps++
-		if len(given[o.Key]) == 0 {
+		if len(pushes[o.Key]) == 0 {
 			v.addViolation("%s on %s never received a table", o.Key, o.Node)
 		} else if o.Out.Text != final.Text {
 			v.addViolation("%s on %s ended with table %d, which differs from the cluster's routes; MEIDs: %s",
 				o.Key, o.Node, o.Out.Table, describeDiff(o.Out.Owners, final.Owners))
 		}
 	}
-	v.summarize(tables+apps, "%d tables pushed to %d applications, %d version regressions corrected",
+	v.summarize(tables+apps, "%d tables pushed to %d applications; %d older versions arrived late and were replaced",
 		tables, apps, regressions)
 	return *v
 }
 
 // checkVersionOrder checks the pushes to one application, and returns the number of corrected regressions.
-func checkVersionOrder(v *Verdict, app string, given []history.Op) int {
+func checkVersionOrder(v *Verdict, app string, pushes []history.Op) int {
 	var newest uint64
 	regressions := 0
-	for i, o := range given {
+	for i, o := range pushes {
 		if o.Out.Version == 0 {
 			v.addViolation("%s received a table without a version", app)
 		}
@@ -55,7 +55,7 @@ func checkVersionOrder(v *Verdict, app string, given []history.Op) int {
 			newest = o.Out.Version
 			continue
 		}
-		later := slices.ContainsFunc(given[i+1:], func(l history.Op) bool { return l.Out.Version >= newest })
+		later := slices.ContainsFunc(pushes[i+1:], func(l history.Op) bool { return l.Out.Version >= newest })
 		if !later {
 			v.addViolation("%s received version %d after version %d, and was never brought up to date",
 				app, o.Out.Version, newest)

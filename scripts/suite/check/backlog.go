@@ -47,9 +47,9 @@ type BacklogRun struct {
 // order, and only the losses that docs/delivery.md lists under "Crashes" are allowed.
 func Backlogs(run BacklogRun) []Verdict {
 	c := backlogChecker{
-		resting:  newVerdict("the backlog of a stalled or unreachable subscriber survives a crash"),
-		draining: newVerdict("a crash loses at most 1,000 events or one second of a backlog that is being delivered"),
-		once:     newVerdict("backlogs arrive unchanged, in order and never twice"),
+		resting:  newVerdict(BacklogAtRest),
+		draining: newVerdict(BacklogInDelivery),
+		once:     newVerdict(BacklogOnce),
 	}
 	machine := stalls(run.Ops, 0)
 	byNode := map[string][]BacklogRecord{}
@@ -79,6 +79,8 @@ func Backlogs(run BacklogRun) []Verdict {
 		c.rested.backlogs, c.rested.events)
 	c.draining.summarize(c.drained.backlogs, "%d backlogs of %d events at a crash; the largest loss was %d",
 		c.drained.backlogs, c.drained.events, c.largestLoss)
+	c.draining.Losses = []Loss{crashLoss("backlogs", c.lost.crash, c.crashLimit), spoolLoss("backlogs", c.lost.spool),
+		unexplainedLoss("backlogs", c.lost.unexplained)}
 	c.once.summarize(c.deliveries, "%d deliveries", c.deliveries)
 	return []Verdict{*c.resting, *c.draining, *c.once}
 }
@@ -88,6 +90,9 @@ type backlogChecker struct {
 	// rested and drained count the backlogs whose complete loss in a crash would have been a violation.
 	rested, drained         struct{ backlogs, events int }
 	deliveries, largestLoss int
+	lost                    lossCounts
+	// crashLimit is the number of deliveries that the crashes were allowed to lose.
+	crashLimit int
 }
 
 // backlogTopic holds what was published through one node, and what happened to that node.
@@ -181,10 +186,17 @@ func (c *backlogChecker) checkGaps(s *backlogSubscriber) {
 	allowed := make([]int, len(s.crashes))
 	for i := range s.crashes {
 		allowed[i] = s.allowedLoss(i)
+		c.crashLimit += allowed[i]
 	}
 	var missing []int
 	since := int64(0)
 	for number, b := range s.events {
+		if b != nil && b.Kind == Accepted && !b.durable {
+			c.crashLimit++
+			if s.arrivals[number] == nil {
+				c.lost.crash++
+			}
+		}
 		switch r := s.arrivals[number]; {
 		case r == nil && b != nil && b.durable:
 			missing = append(missing, number)
@@ -198,9 +210,11 @@ func (c *backlogChecker) checkGaps(s *backlogSubscriber) {
 
 // checkGap judges the events that are missing between two arrivals, and deducts them from what each crash may lose.
 func (c *backlogChecker) checkGap(s *backlogSubscriber, missing []int, between Span, allowed []int) {
+	all := len(missing)
 	missing = slices.DeleteFunc(missing, func(number int) bool {
 		return overlapsAny(s.wipes, Span{s.events[number].Start, between.End})
 	})
+	c.lost.spool += all - len(missing)
 	if len(missing) == 0 {
 		return
 	}
@@ -210,10 +224,11 @@ func (c *backlogChecker) checkGap(s *backlogSubscriber, missing []int, between S
 		if allowed[i] > 0 && crash.overlaps(Span{between.Start - int64(time.Second), between.End}) {
 			n := min(excess, allowed[i])
 			verdict, excess, allowed[i] = c.draining, excess-n, allowed[i]-n
-			c.largestLoss = max(c.largestLoss, n)
+			c.largestLoss, c.lost.crash = max(c.largestLoss, n), c.lost.crash+n
 		}
 	}
 	if excess > 0 {
+		c.lost.unexplained += excess
 		first, last := missing[0], missing[len(missing)-1]
 		verdict.addViolation("%s never got %d of events %d to %d, accepted by %s from %.2f to %.2f s; %d may be lost",
 			s.name, len(missing), first, last, s.node, time.Duration(s.events[first].Start).Seconds(),

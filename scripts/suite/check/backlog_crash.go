@@ -24,13 +24,13 @@ type nodeCrashes struct {
 	wipes []Span
 	// outdated holds the periods in which a process may have run on an earlier data directory.
 	outdated []Span
-	// hindered holds the periods in which the node could not sync at its normal speed, merged and in order.
-	hindered []Span
+	// slowed holds the periods in which the node could not sync at its normal speed, merged and in order.
+	slowed []Span
 }
 
 // crashesOf classifies the faults of a node. machine holds the stalls of the test machine.
 func crashesOf(node string, faults []Fault, machine []Span) nodeCrashes {
-	n := nodeCrashes{hindered: slices.Clone(machine)}
+	n := nodeCrashes{slowed: slices.Clone(machine)}
 	for _, f := range faults {
 		if !slices.Contains(f.Nodes, node) {
 			continue
@@ -42,25 +42,25 @@ func crashesOf(node string, faults []Fault, machine []Span) nodeCrashes {
 		case "silent": // the node is killed and started, and later stopped and started
 			n.crashes = append(n.crashes, Span{f.Start, f.Held.Start}, Span{f.Held.End, f.End})
 		case "diskhang": // the node may exit
-			n.crashes, n.hindered = append(n.crashes, span), append(n.hindered, span)
+			n.crashes, n.slowed = append(n.crashes, span), append(n.slowed, span)
 		case "pause", "depose", "diskslow":
-			n.hindered = append(n.hindered, span)
-		case "churn", "damage", "diskfull", "diskerror":
+			n.slowed = append(n.slowed, span)
+		case "churn", "damage", "diskfull", "diskerror", observedFault:
 			n.wipes = append(n.wipes, span)
 		case "rollback":
 			n.outdated = append(n.outdated, span)
 		}
 	}
 	slices.SortFunc(n.crashes, func(a, b Span) int { return cmp.Compare(a.Start, b.Start) })
-	n.hindered = merge(n.hindered)
+	n.slowed = merge(n.slowed)
 	return n
 }
 
-// before returns the latest time from which the node had d of unhindered time until end.
+// before returns the latest time from which the node had d of unimpeded time until end.
 func (n nodeCrashes) before(end int64, d time.Duration) int64 {
 	start := end - int64(d)
-	i, _ := slices.BinarySearchFunc(n.hindered, end, func(s Span, t int64) int { return cmp.Compare(s.Start, t) })
-	for _, s := range slices.Backward(n.hindered[:i]) {
+	i, _ := slices.BinarySearchFunc(n.slowed, end, func(s Span, t int64) int { return cmp.Compare(s.Start, t) })
+	for _, s := range slices.Backward(n.slowed[:i]) {
 		if s.End <= start {
 			break
 		}

@@ -37,10 +37,10 @@ func crashRun(records []check.BacklogRecord, faults []check.Fault) check.Backlog
 	return run
 }
 
-func wantWords(t *testing.T, verdicts []check.Verdict, want ...check.Word) {
+func wantResults(t *testing.T, verdicts []check.Verdict, want ...check.Result) {
 	t.Helper()
 	for i, v := range verdicts {
-		if v.Word != want[i] {
+		if v.Result != want[i] {
 			t.Errorf("got %s\nwant %s", v, want[i])
 		}
 	}
@@ -56,7 +56,7 @@ func TestBacklogsAllowOnlyTheDocumentedLoss(t *testing.T) {
 	for name, c := range map[string]struct {
 		records                 records
 		faults                  []check.Fault
-		resting, draining, once check.Word
+		resting, draining, once check.Result
 	}{
 		"last second lost":       {records{away, late(1, 9000)}, nil, kept, untested, kept},
 		"one more lost":          {records{away, late(1, 8999)}, nil, broken, untested, kept},
@@ -95,16 +95,16 @@ func TestBacklogsAllowOnlyTheDocumentedLoss(t *testing.T) {
 			untested, untested, untested},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wantWords(t, check.Backlogs(crashRun(c.records, c.faults)), c.resting, c.draining, c.once)
+			wantResults(t, check.Backlogs(crashRun(c.records, c.faults)), c.resting, c.draining, c.once)
 		})
 	}
 }
 
 func TestBacklogsWithoutCrashAreNotTestedAndLoseNothing(t *testing.T) {
-	for last, want := range map[int]check.Word{10_000: check.NotTested, 9999: check.Broken} {
+	for last, want := range map[int]check.Result{10_000: check.NotTested, 9999: check.Broken} {
 		run := crashRun([]check.BacklogRecord{received(1, last, 20_000, 21_000)}, nil)
 		run.Faults = nil
-		wantWords(t, check.Backlogs(run), want, check.NotTested, check.Kept)
+		wantResults(t, check.Backlogs(run), want, check.NotTested, check.Kept)
 	}
 }
 
@@ -117,4 +117,16 @@ func TestBacklogsDiscountStallsOfTheMachine(t *testing.T) {
 			history.Op{Func: "digest", Process: check.Watcher + "n1", Start: poll.Start, Ended: poll.End})
 	}
 	wantBroken(t, check.Backlogs(run)[0], false)
+}
+
+func TestBacklogsCountLossesBesideTheirLimit(t *testing.T) {
+	away := stopped(check.Unreachable, 0, 20_000)
+	for last, unexplained := range map[int]int{9500: 0, 8000: 1000} {
+		losses := check.Backlogs(crashRun([]check.BacklogRecord{away, received(1, last, 20_000, 21_000)}, nil))[1].Losses
+		crash, rest := losses[0], losses[2]
+		if crash.Lost != 10_000-last-unexplained || *crash.Limit != 1000 || rest.Lost != unexplained {
+			t.Errorf("received %d: the crash lost %d of %d allowed, and %d more were lost; want %d more",
+				last, crash.Lost, *crash.Limit, rest.Lost, unexplained)
+		}
+	}
 }

@@ -81,7 +81,7 @@ func (s *builder) final(node string, topics map[string]uint64, links map[string]
 // wantBroken fails the test unless v is broken exactly when broken is true.
 func wantBroken(t *testing.T, v check.Verdict, broken bool) {
 	t.Helper()
-	if (v.Word == check.Broken) != broken {
-		t.Errorf("broken = %v, want %v: %s", v.Word == check.Broken, broken, v)
+	if (v.Result == check.Broken) != broken {
+		t.Errorf("broken = %v, want %v: %s", v.Result == check.Broken, broken, v)
 	}
 }

@@ -21,10 +21,10 @@ func BulkTopic(i int) string { return fmt.Sprintf("bulk-%0245d", i) }
 
 func isBulk(key string) bool { return strings.HasPrefix(key, "bulk-") }
 
-// Bulk checks that bulk changes are atomic and durable (C1). At the end all bulk links must have the cost set by a
+// Bulk checks that bulk changes are atomic and durable. At the end all bulk links must have the cost set by a
 // single change: either the last acknowledged one or one with an unknown outcome.
 func Bulk(ops []history.Op) Verdict {
-	v := newVerdict("C1 a change of megabytes is atomic and is not lost")
+	v := newVerdict(LargeChanges)
 	var last int32
 	var unknown []int32
 	count := 0
@@ -48,15 +48,15 @@ func Bulk(ops []history.Op) Verdict {
 			}
 		}
 	}
-	v.summarize(count, "%d acknowledged, %d of unknown outcome", count, len(unknown))
+	v.summarize(count, "%d large changes acknowledged, %d with an unknown outcome", count, len(unknown))
 	return *v
 }
 
-// SlowLinks checks that a bandwidth-limited follower applies a bulk change before the limit is lifted (C9), provided
+// SlowLinks checks that a bandwidth-limited follower applies a bulk change before the limit is lifted, provided
 // that this leaves twice the transfer time. It skips followers that were already behind, and excludes machine stalls.
 func SlowLinks(ops []history.Op, faults []Fault) Verdict {
-	v := newVerdict("C9 a follower behind a slow link gets a large change")
-	c := converger{reports: collectAppliedIndexes(MessageRun{Ops: ops}).reports, stalls: stalls(ops, 0)}
+	v := newVerdict(SlowLink)
+	c := catchUpChecker{reports: collectAppliedIndexes(MessageRun{Ops: ops}).reports, stalls: stalls(ops, 0)}
 	checked, slowest := 0, 0.0
 	for _, f := range faults {
 		if f.Kind != "bandwidth" {
@@ -76,10 +76,10 @@ func SlowLinks(ops []history.Op, faults []Fault) Verdict {
 		switch {
 		case at <= f.Held.End:
 			checked, slowest = checked+1, max(slowest, float64(at-o.End)/float64(needed))
-		case left > 2*needed+ConvergeWithin && current && !otherFault:
+		case left > 2*needed+CatchUpLimit && current && !otherFault:
 			checked++
-			v.addViolation("%s had not applied op %d after %s at %d Mbit/s; the transfer time is %s",
-				node, o.ID, left.Round(time.Millisecond), f.Mbit, needed.Round(time.Millisecond))
+			v.addTimeout(Span{o.End, f.Held.End}, "%s had not applied %s after %s at %d Mbit/s; the transfer takes %s",
+				node, describe(o), left.Round(time.Millisecond), f.Mbit, needed.Round(time.Millisecond))
 		}
 	}
 	v.summarize(checked, "%d changes; the slowest to arrive took %.1f times its transfer time", checked, slowest)

@@ -39,7 +39,7 @@ func TestBulkDetectsLostOrPartialChange(t *testing.T) {
 func TestSlowLinksRequiresChangeBeforeLimitIsLifted(t *testing.T) {
 	for _, c := range []struct {
 		arrives, lifted time.Duration
-		want            check.Word
+		want            check.Result
 	}{
 		{6 * time.Second, 17 * time.Second, check.Kept},
 		{18 * time.Second, 17 * time.Second, check.Broken},
@@ -50,7 +50,7 @@ func TestSlowLinksRequiresChangeBeforeLimitIsLifted(t *testing.T) {
 		s.now = int64(c.arrives)
 		s.add(history.Op{Func: "digest", Node: "n2", Outcome: history.OK, Out: &history.Value{Index: 7}})
 		f := check.Fault{Kind: "bandwidth", Nodes: []string{"n2"}, Mbit: 4, End: int64(c.lifted), Held: check.Span{End: int64(c.lifted)}}
-		if v := check.SlowLinks(s.ops, []check.Fault{f}); v.Word != c.want {
+		if v := check.SlowLinks(s.ops, []check.Fault{f}); v.Result != c.want {
 			t.Errorf("%+v: verdict = %s, want %s", c, v, c.want)
 		}
 	}

@@ -55,15 +55,18 @@ func (b *Burst) Missing() int {
 	return missing
 }
 
-// Bursts checks that every subscriber receives each burst in full, unless the publisher's node exited (E2). No
+// Bursts checks that every subscriber receives each burst in full, unless the publisher's node exited. No
 // subscriber may receive a duplicate, and ordered subscribers must receive events in order.
 func Bursts(bursts []*Burst, faults []Fault) Verdict {
-	v := newVerdict("E2 bursts reach healthy and paused subscribers in full")
-	checked, due := 0, 0
+	v := newVerdict(BurstsComplete)
+	checked, due, excused, unexplained := 0, 0, 0, 0
 	for _, b := range bursts {
 		required := b.Taken && !b.interrupted(faults)
 		if required {
 			checked, due = checked+1, due+b.Events*len(b.Tallies)
+			unexplained += b.Missing()
+		} else if b.Taken {
+			excused += b.Missing()
 		}
 		for _, t := range b.Tallies {
 			if required && t.Received < b.Events || t.Duplicates > 0 || t.Ordered && t.Reordered > 0 {
@@ -75,6 +78,7 @@ func Bursts(bursts []*Burst, faults []Fault) Verdict {
 	if checked == 0 {
 		v.addViolation("no node accepted a complete burst")
 	}
+	v.Losses = []Loss{burstLoss(excused), unexplainedLoss("bursts", unexplained)}
 	v.summarize(checked, "%d of %d bursts accepted by a node that kept running, %d deliveries expected",
 		checked, len(bursts), due)
 	return *v
@@ -84,8 +88,7 @@ func Bursts(bursts []*Burst, faults []Fault) Verdict {
 // paused before it exited, and a node that is still catching up after losing its data.
 func (b *Burst) interrupted(faults []Fault) bool {
 	return slices.ContainsFunc(faults, func(f Fault) bool {
-		exits := slices.Contains(exitFaults, f.Kind) || f.Kind == "diskhang"
-		return exits && slices.Contains(f.Nodes, b.Node) && f.Start < b.End+marginAfterFault &&
+		return f.mayExit() && f.affects(b.Node) && f.Start < b.End+marginAfterFault &&
 			f.End > b.Start-marginBeforeFault
 	})
 }

@@ -115,11 +115,11 @@ func TestNoQuorumRequiresPromptFailuresAndWorkingStaleReads(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := check.NoQuorum([]history.Op{c.op}, append(c.more, c.fault), []string{"n1", "n2", "n3"}, timeout)
 			wantBroken(t, r.Verdict, c.broken)
-			if tested := r.Word != check.NotTested; tested != (c.broken || c.asked+c.read > 0) {
+			if tested := r.Result != check.NotTested; tested != (c.broken || c.asked+c.read > 0) {
 				t.Errorf("tested = %v, want %v: %s", tested, !tested, r.Verdict)
 			}
-			if r.Asked != c.asked || r.Reads != c.read || r.Stale != c.stale {
-				t.Errorf("changes, reads, stale reads = %d, %d, %d, want %d, %d, %d", r.Asked, r.Reads, r.Stale, c.asked, c.read, c.stale)
+			if r.Changes != c.asked || r.Reads != c.read || r.Stale != c.stale {
+				t.Errorf("changes, reads, stale reads = %d, %d, %d, want %d, %d, %d", r.Changes, r.Reads, r.Stale, c.asked, c.read, c.stale)
 			}
 		})
 	}

@@ -1,8 +1,8 @@
 // Package check decides from a recorded history whether the cluster kept its guarantees. Each checker takes what the
-// clients did and saw, knows nothing of floe's internals, and returns a [Verdict]. Codes such as C1 and E2 identify the
-// guarantees in reports. Start with verdict.go, then [Set] and [Register]; ../DESIGN.md gives an overview.
+// clients did and saw, knows nothing of floe's internals, and returns a [Verdict]. [Guarantees] lists the checks.
+// Start with verdict.go, then [Set] and [Register]; ../DESIGN.md gives an overview.
 //
-// The history contains these operations (the Func of a history.Op):
+// The history contains these operations (the Func of a history.Op), which reports show by their [OperationName]:
 //
 //	Func                   Key               Argument               Result
 //	create, destroy        TOPIC                                    the new ID (create); Index, for use with after

@@ -69,7 +69,7 @@ type EventResult struct {
 	Got      int `json:"deliveries"`
 	Expected int `json:"expected"`
 	// Delay is the delivery latency, separately for events sent before and after QuietFrom.
-	Delay map[string]Spread `json:"delay"`
+	Delay map[string]Latency `json:"delay"`
 	// Lost counts missing deliveries of accepted events by the kind of fault that was near them, or "none".
 	Lost map[string]int `json:"lost"`
 	// LostInCalm counts missing deliveries of events sent after QuietFrom.
@@ -84,7 +84,7 @@ type eventID struct {
 }
 
 // Events checks that events arrive unchanged, at most once, in order, over at most one link and only if the link's cost
-// allows, and that only a fault causes a loss (E1 to E4, E7 to E9). scan must call its argument for each delivery. A
+// allows, and that only a fault causes a loss. scan must call its argument for each delivery. A
 // one-hour run has millions of deliveries, so only a few bytes of each are kept.
 func Events(run EventRun, scan func(func(Got))) EventResult {
 	c := newEventChecker(run)
@@ -95,7 +95,8 @@ func Events(run EventRun, scan func(func(Got))) EventResult {
 	c.checkOrder()
 	c.checkLosses()
 	c.computeDelays()
-	for _, v := range []*Verdict{c.once, c.lossless, c.taken, c.cutOff, c.ordered, c.hops, c.costs, c.intact} {
+	for _, v := range []*Verdict{c.once, c.afterFaults, c.duringFaults, c.withinNode, c.ordered, c.hops, c.costs,
+		c.intact} {
 		c.result.Verdicts = append(c.result.Verdicts, *v)
 	}
 	return c.result
@@ -112,7 +113,7 @@ type eventChecker struct {
 	near     faultWindows
 	arrivals map[stream][]delivery
 
-	once, lossless, taken, cutOff, ordered, hops, costs, intact *Verdict
+	once, afterFaults, duringFaults, withinNode, ordered, hops, costs, intact *Verdict
 }
 
 // stream identifies the events from one publisher connection to one subscriber.
@@ -126,17 +127,17 @@ type delivery struct {
 
 func newEventChecker(run EventRun) *eventChecker {
 	c := &eventChecker{run: run, sent: map[eventID]int{}, subscribers: map[string]int{},
-		arrivals: map[stream][]delivery{},
-		once:     newVerdict("E1 no event reaches a subscriber twice"),
-		lossless: newVerdict("E2 no event is lost while there is no fault"),
-		ordered:  newVerdict("E3 ordered subscribers see each publisher's order"),
-		hops:     newVerdict("E7 no event crosses more than one link"),
-		costs:    newVerdict("E8 links let pass what their cost allows and nothing else"),
-		intact:   newVerdict("E4 events arrive as they were sent"),
-		taken:    newVerdict("E4 an event that a node has taken is lost by a fault alone"),
-		cutOff:   newVerdict("E9 events go on from publishers to subscribers beside one node while its network fails or its clock jumps"),
-		near:     newFaultWindows(run.Faults),
-		result:   EventResult{Lost: map[string]int{}, Delay: map[string]Spread{}, Sent: len(run.Sent)},
+		arrivals:     map[stream][]delivery{},
+		once:         newVerdict(EventsOnce),
+		afterFaults:  newVerdict(EventsAfterFaults),
+		ordered:      newVerdict(EventsOrdered),
+		hops:         newVerdict(EventsOneLink),
+		costs:        newVerdict(EventsLinkCost),
+		intact:       newVerdict(EventsUnchanged),
+		duringFaults: newVerdict(EventsDuringFaults),
+		withinNode:   newVerdict(EventsWithinNode),
+		near:         newFaultWindows(run.Faults),
+		result:       EventResult{Lost: map[string]int{}, Delay: map[string]Latency{}, Sent: len(run.Sent)},
 	}
 	for i, s := range run.Sent {
 		c.sent[eventID{s.Publisher, s.Seq}] = i
@@ -231,18 +232,19 @@ func (c *eventChecker) checkOrder() {
 		}
 		checked, streams = checked+len(deliveries), streams+len(last)
 	}
-	c.ordered.summarize(checked, "%d deliveries in %d streams", checked, streams)
+	c.ordered.summarize(checked, "%d deliveries between %d pairs of publisher and subscriber", checked, streams)
 }
 
 // checkLosses counts the missing deliveries of accepted events, and reports those that no fault excuses.
 func (c *eventChecker) checkLosses() {
-	quiet, missing, taken, cutOff := 0, 0, 0, 0
+	afterFaults, duringFaults, withinNode := 0, 0, 0
+	var lost lossCounts
 	for event, s := range c.run.Sent {
 		if s.Outcome != history.OK {
 			continue
 		}
 		c.result.Taken++
-		calm := c.run.QuietFrom > 0 && s.Start >= c.run.QuietFrom
+		faultFree := c.run.QuietFrom > 0 && s.Start >= c.run.QuietFrom
 		for i, sub := range c.run.Subscribers {
 			if !c.expects(sub, s) {
 				continue
@@ -251,54 +253,66 @@ func (c *eventChecker) checkLosses() {
 			arrived := c.count[i][event] > 0
 			verdict := (*Verdict)(nil)
 			switch {
-			case calm:
-				quiet++
+			case faultFree:
+				afterFaults++
 			case c.near.noFault(s, sub):
-				taken++
-				verdict = c.taken
+				duringFaults++
+				verdict = c.duringFaults
 			case c.near.onlyNetworkFault(s, sub):
-				cutOff++
-				verdict = c.cutOff
+				withinNode++
+				verdict = c.withinNode
 			}
 			if arrived {
 				continue
 			}
-			missing++
 			c.result.Lost[c.lossCause(s, sub)]++
-			if calm {
+			if faultFree {
 				c.result.LostInCalm++
-				verdict = c.lossless
+				verdict = c.afterFaults
 			}
-			if verdict != nil && (calm || !c.mayHaveBeenQueued(s, sub)) {
-				verdict.addViolation("%s on %s never got event %s/%d of %s, cost %d, published %s through %s at %.1f s",
-					sub.Name, sub.Topic, s.Publisher, s.Seq, s.Topic, s.Cost, s.Mode, s.Node, time.Duration(s.Start).Seconds())
+			if verdict == nil || !faultFree && c.mayHaveBeenQueued(s, sub) {
+				c.countExcused(&lost, s, sub)
+				continue
 			}
+			lost.unexplained++
+			verdict.addViolation("%s on %s never got event %s/%d of %s, cost %d, published %s through %s at %.1f s",
+				sub.Name, sub.Topic, s.Publisher, s.Seq, s.Topic, s.Cost, s.Mode, s.Node, time.Duration(s.Start).Seconds())
 		}
 	}
-	if quiet == 0 {
-		c.lossless.addViolation("no event was accepted in the fault-free period")
+	if afterFaults == 0 {
+		c.afterFaults.addViolation("no event was accepted after the faults were over")
 	}
-	c.lossless.summarize(quiet, "%d deliveries expected in the fault-free period; %d expected in total, %d lost",
-		quiet, c.result.Expected, missing)
-	c.taken.summarize(taken, "%d deliveries expected during the fault phase with no fault nearby", taken)
-	c.cutOff.summarize(cutOff, "%d deliveries expected within a node that had only network or clock faults", cutOff)
+	crashes := crashLoss("events", lost.crash, c.crashLimit())
+	if crashes.Exceeded() {
+		c.duringFaults.addViolation("crashes lost %d deliveries; the limit is %d", crashes.Lost, *crashes.Limit)
+	}
+	c.duringFaults.Losses = []Loss{crashes, spoolLoss("events", lost.spool), connectionLoss("events", lost.connection),
+		unexplainedLoss("events", lost.unexplained)}
+	c.afterFaults.summarize(afterFaults, "%d deliveries expected after the faults", afterFaults)
+	c.duringFaults.summarize(duringFaults, "%d deliveries expected with no fault near their nodes", duringFaults)
+	c.withinNode.summarize(withinNode, "%d deliveries expected within a node that had such a fault", withinNode)
 }
+
+// The keys of EventResult.Delay.
+const phaseDuring, phaseAfter = "during faults", "after them"
 
 // computeDelays computes the delivery latencies.
 func (c *eventChecker) computeDelays() {
 	all := map[string][]time.Duration{}
 	for _, deliveries := range c.arrivals {
 		for _, d := range deliveries {
-			start, phase := c.run.Sent[d.event].Start, "during faults"
+			start, phase := c.run.Sent[d.event].Start, phaseDuring
 			if c.run.QuietFrom > 0 && start >= c.run.QuietFrom {
-				phase = "after them"
+				phase = phaseAfter
 			}
 			all[phase] = append(all[phase], time.Duration(d.time-start))
 		}
 	}
 	for phase, list := range all {
-		c.result.Delay[phase] = medianAndMax(list)
+		c.result.Delay[phase] = NewLatency(list)
 	}
+	c.duringFaults.setTiming("delivery during the faults", c.result.Delay[phaseDuring])
+	c.afterFaults.setTiming("delivery after the faults", c.result.Delay[phaseAfter])
 }
 
 // expects reports whether sub should receive the event.

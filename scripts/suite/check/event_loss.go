@@ -3,6 +3,8 @@ package check
 import (
 	"cmp"
 	"slices"
+
+	"floe/scripts/suite/history"
 )
 
 const (
@@ -88,4 +90,55 @@ func (c *eventChecker) mayHaveBeenQueued(s Sent, sub Subscriber) bool {
 	return !slices.ContainsFunc(c.arrivals[stream{sub.Name, s.Publisher}], func(d delivery) bool {
 		return c.run.Sent[d.event].Seq > s.Seq && d.time < end
 	})
+}
+
+// lossCounts counts missing deliveries by their cause.
+type lossCounts struct{ crash, spool, connection, unexplained int }
+
+// countExcused counts a loss that a fault excuses. Events wait on the publisher's node, so only its exits matter.
+func (c *eventChecker) countExcused(lost *lossCounts, s Sent, sub Subscriber) {
+	var exits []Fault
+	for _, f := range c.run.Faults {
+		if f.mayExit() && f.affects(s.Node) && withMargins(f).overlaps(Span{s.Start, s.End}) {
+			exits = append(exits, f)
+		}
+	}
+	if len(exits) == 0 && c.mayHaveBeenQueued(s, sub) {
+		exits = append(exits, c.run.Faults[slices.IndexFunc(c.run.Faults, func(f Fault) bool {
+			return f.mayExit() && f.affects(s.Node) && f.End >= s.End
+		})])
+	}
+	switch {
+	case len(exits) == 0 || slices.ContainsFunc(exits, func(f Fault) bool { return f.Kind == observedFault }):
+		lost.connection++
+	case slices.ContainsFunc(exits, func(f Fault) bool { return !f.isCrash() }):
+		lost.spool++
+	default:
+		lost.crash++
+	}
+}
+
+// crashLimit returns how many deliveries the run's crashes may lose, according to docs/delivery.md.
+func (c *eventChecker) crashLimit() (limit int) {
+	crashes := map[string][]Span{}
+	for _, f := range c.run.Faults {
+		if !f.isCrash() {
+			continue
+		}
+		for _, node := range f.Nodes {
+			crashes[node] = append(crashes[node], Span{f.Start - int64(spoolSync), f.End})
+			limit += servedLoss * len(c.run.Subscribers)
+		}
+	}
+	for _, s := range c.run.Sent {
+		if s.Outcome != history.OK || !overlapsAny(crashes[s.Node], Span{s.Start, s.End}) {
+			continue
+		}
+		for _, sub := range c.run.Subscribers {
+			if c.expects(sub, s) {
+				limit++
+			}
+		}
+	}
+	return limit
 }

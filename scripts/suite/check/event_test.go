@@ -1,6 +1,7 @@
 package check_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -10,8 +11,8 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// calmRun returns a fault-free run over the links A>B (cost 5) and B>C (cost 0), with three events delivered correctly.
-func calmRun() eventRun {
+// faultFreeRun returns a fault-free run over the links A>B (cost 5) and B>C (cost 0), with three events delivered correctly.
+func faultFreeRun() eventRun {
 	return eventRun{EventRun: check.EventRun{
 		Links: map[string]int32{"A>B": 5, "B>C": 0},
 		Subscribers: []check.Subscriber{
@@ -50,26 +51,26 @@ func TestEventsReportsEachViolationUnderItsGuarantee(t *testing.T) {
 		"no violation": {func(*eventRun) {}, ""},
 		"duplicate": {func(r *eventRun) {
 			r.Got = append(r.Got, r.Got[4])
-		}, "E1"},
+		}, "events-once"},
 		"two hops": {func(r *eventRun) {
 			r.Got = append(r.Got, got("c", "C", 1, "A", 3))
-		}, "E7"},
+		}, "events-one-link"},
 		"over cost": {func(r *eventRun) {
 			r.Got = append(r.Got, got("b", "B", 2, "A", 9))
-		}, "E8"},
+		}, "events-link-cost"},
 		"inversion": {func(r *eventRun) {
 			r.Got[0], r.Got[2] = r.Got[2], r.Got[0]
-		}, "E3"},
+		}, "events-ordered"},
 		"gap is no inversion": {func(r *eventRun) {
 			r.Got, r.Faults = r.Got[1:], near
 			r.QuietFrom = 3
 		}, ""},
 		"lost in the fault-free period": {func(r *eventRun) {
 			r.Got = r.Got[:4]
-		}, "E2"},
+		}, "events-after-faults"},
 		"wrongly filtered by a link": {func(r *eventRun) {
 			r.Got = append(r.Got[:1:1], r.Got[2:]...)
-		}, "E2"},
+		}, "events-after-faults"},
 		"lost during faults is only counted": {func(r *eventRun) {
 			r.QuietFrom = 2
 			r.Got, r.Faults = r.Got[2:], near
@@ -80,22 +81,22 @@ func TestEventsReportsEachViolationUnderItsGuarantee(t *testing.T) {
 		}, ""},
 		"never sent": {func(r *eventRun) {
 			r.Got = append(r.Got, got("a", "A", 77, "A", 3))
-		}, "E4"},
+		}, "events-unchanged"},
 		"context changed": {func(r *eventRun) {
 			r.Got[0].Context = ""
-		}, "E4"},
+		}, "events-unchanged"},
 		"payload changed": {func(r *eventRun) {
 			r.Got[0] = got("a", "A", 1, "A", 9)
-		}, "E4"},
-		"no fault-free period": {func(r *eventRun) { r.QuietFrom = 0 }, "E2"},
+		}, "events-unchanged"},
+		"no fault-free period": {func(r *eventRun) { r.QuietFrom = 0 }, "events-after-faults"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			run := calmRun()
+			run := faultFreeRun()
 			c.change(&run)
 			var broken []string
 			for _, v := range run.check().Verdicts {
-				if v.Word == check.Broken {
-					broken = append(broken, strings.Fields(v.Guarantee)[0])
+				if v.Result == check.Broken {
+					broken = append(broken, string(v.Check))
 				}
 			}
 			if got := strings.Join(broken, " "); got != c.broken {
@@ -107,7 +108,7 @@ func TestEventsReportsEachViolationUnderItsGuarantee(t *testing.T) {
 
 func TestEventsAttributesLossToNearbyFault(t *testing.T) {
 	second := int64(1_000_000_000)
-	run := calmRun()
+	run := faultFreeRun()
 	run.QuietFrom = 100 * second
 	run.Got = run.Got[:2] // a misses event 2; b and c miss event 3
 	run.Sent[1].Start, run.Sent[1].End = 10*second, 10*second
@@ -119,6 +120,17 @@ func TestEventsAttributesLossToNearbyFault(t *testing.T) {
 	want := map[string]int{"kill": 1, "pause": 1, "none": 1}
 	if d := cmp.Diff(run.check().Lost, want); d != "" {
 		t.Errorf("lost (-got +want):\n%s", d)
+	}
+	var losses []string
+	for _, v := range run.check().Verdicts {
+		for _, l := range v.Losses {
+			losses = append(losses, fmt.Sprintf("%s: %d %v", l.Cause, l.Lost, l.Exceeded()))
+		}
+	}
+	wantLosses := []string{"crash or power cut: 1 false", "removed node or faulty disk: 0 false",
+		"broken connection: 1 false", "no fault explains it: 1 true"}
+	if d := cmp.Diff(losses, wantLosses); d != "" {
+		t.Errorf("losses (-got +want):\n%s", d)
 	}
 	run.Faults = append(run.Faults, check.Fault{Kind: "kill", Nodes: []string{"n1"}, Start: 80 * second, End: 90 * second})
 	want = map[string]int{"kill": 1, "pause": 1, "kill, later": 1}
@@ -156,29 +168,30 @@ func TestEventsExcusesLossOnlyNearFault(t *testing.T) {
 		return check.Fault{Kind: kind, Nodes: nodes, Start: from * second, End: to * second}
 	}
 	atA, atB := 0, 1 // indexes in Got of the first event's deliveries
+	const during, within = string(check.EventsDuringFaults), string(check.EventsWithinNode)
 	for name, c := range map[string]struct {
 		lost   int // index of the delivery to drop, or -1
 		late   bool
 		faults []check.Fault
 		broken string
-		// tested lists which of the two loss guarantees, E4 and E9, the run should exercise.
+		// tested lists which of the two loss guarantees the run should exercise.
 		tested string
 	}{
-		"nothing near, all arrive":             {lost: -1, tested: "E4"},
-		"nothing near, lost at another node":   {lost: atB, broken: "E4", tested: "E4"},
-		"nothing near, lost at the same node":  {lost: atA, broken: "E4", tested: "E4"},
-		"a fault long before":                  {lost: atB, broken: "E4", tested: "E4", faults: []check.Fault{fault("kill", 10, 20, "n2")}},
-		"a fault just before":                  {lost: atB, tested: "E4", faults: []check.Fault{fault("kill", 40, 50, "n2")}},
-		"a fault just after":                   {lost: atB, tested: "E4", faults: []check.Fault{fault("pause", 64, 66, "n2")}},
-		"a fault of a third node":              {lost: atB, broken: "E4", tested: "E4", faults: []check.Fault{fault("kill", 55, 65, "n3")}},
+		"nothing near, all arrive":             {lost: -1, tested: during},
+		"nothing near, lost at another node":   {lost: atB, broken: during, tested: during},
+		"nothing near, lost at the same node":  {lost: atA, broken: during, tested: during},
+		"a fault long before":                  {lost: atB, broken: during, tested: during, faults: []check.Fault{fault("kill", 10, 20, "n2")}},
+		"a fault just before":                  {lost: atB, tested: during, faults: []check.Fault{fault("kill", 40, 50, "n2")}},
+		"a fault just after":                   {lost: atB, tested: during, faults: []check.Fault{fault("pause", 64, 66, "n2")}},
+		"a fault of a third node":              {lost: atB, broken: during, tested: during, faults: []check.Fault{fault("kill", 55, 65, "n3")}},
 		"a fault that never ended":             {lost: atB, faults: []check.Fault{{Kind: "pause", Nodes: []string{"n1"}, Start: 5, End: history.Never}}},
-		"a bridge that names neither":          {lost: atB, tested: "E9", faults: []check.Fault{fault("bridge", 55, 65, "n3")}},
-		"cut off, lost elsewhere":              {lost: atB, tested: "E9", faults: []check.Fault{fault("partition", 55, 75, "n1")}},
-		"cut off, lost at the same node":       {lost: atA, broken: "E9", tested: "E9", faults: []check.Fault{fault("partition", 55, 75, "n1")}},
+		"a bridge that names neither":          {lost: atB, tested: within, faults: []check.Fault{fault("bridge", 55, 65, "n3")}},
+		"cut off, lost elsewhere":              {lost: atB, tested: within, faults: []check.Fault{fault("partition", 55, 75, "n1")}},
+		"cut off, lost at the same node":       {lost: atA, broken: within, tested: within, faults: []check.Fault{fault("partition", 55, 75, "n1")}},
 		"cut off with slow disk, lost locally": {lost: atA, faults: []check.Fault{fault("partition", 55, 75, "n1"), fault("diskslow", 58, 75, "n1")}},
-		"clock jump, lost at the same node":    {lost: atA, broken: "E9", tested: "E9", faults: []check.Fault{fault("clock", 55, 75, "n1")}},
-		"possibly queued when the node exits":  {lost: atB, late: true, tested: "E4", faults: []check.Fault{fault("kill", 200, 210, "n1")}},
-		"later event arrives before the exit":  {lost: atB, broken: "E4", tested: "E4", faults: []check.Fault{fault("kill", 200, 210, "n1")}},
+		"clock jump, lost at the same node":    {lost: atA, broken: within, tested: within, faults: []check.Fault{fault("clock", 55, 75, "n1")}},
+		"possibly queued when the node exits":  {lost: atB, late: true, tested: during, faults: []check.Fault{fault("kill", 200, 210, "n1")}},
+		"later event arrives before the exit":  {lost: atB, broken: during, tested: during, faults: []check.Fault{fault("kill", 200, 210, "n1")}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run := complete()
@@ -191,11 +204,11 @@ func TestEventsExcusesLossOnlyNearFault(t *testing.T) {
 			}
 			var broken, tested []string
 			for _, v := range run.check().Verdicts {
-				guarantee := strings.Fields(v.Guarantee)[0]
-				if v.Word == check.Broken {
+				guarantee := string(v.Check)
+				if v.Result == check.Broken {
 					broken = append(broken, guarantee)
 				}
-				if v.Word != check.NotTested && (guarantee == "E9" || strings.Contains(v.Guarantee, "by a fault alone")) {
+				if v.Result != check.NotTested && (guarantee == within || guarantee == during) {
 					tested = append(tested, guarantee)
 				}
 			}

@@ -6,11 +6,11 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Identity checks that topic ids and proxies are stable (C6). No id is assigned twice, an id always refers to the same
+// Identity checks that topic ids and proxies are stable. No id is assigned twice, an id always refers to the same
 // name, and every node always returns the same proxy for a topic. If churned is set, the membership changed and so may
 // a proxy's endpoints; only the part before them is compared.
 func Identity(ops []history.Op, churned bool) Verdict {
-	c := identityChecker{Verdict: *newVerdict("C6 ids are never used again, proxies stay as they are"),
+	c := identityChecker{Verdict: *newVerdict(StableIdentities),
 		churned: churned,
 		names:   map[uint64]string{}, creators: map[uint64]history.Op{}, proxies: map[string]history.Op{}}
 	for _, o := range ops {
@@ -18,7 +18,7 @@ func Identity(ops []history.Op, churned bool) Verdict {
 			c.add(o)
 		}
 	}
-	c.summarize(len(c.names)+c.proxyReads, "%d ids, %d proxies of %d topics",
+	c.summarize(len(c.names)+c.proxyReads, "%d topic ids; %d proxy lookups of %d topics",
 		len(c.names), c.proxyReads, len(c.proxies))
 	return c.Verdict
 }
@@ -53,8 +53,7 @@ func (c *identityChecker) checkCreate(o history.Op) {
 		return // this client's protocol does not return the id
 	}
 	if before, used := c.creators[o.Out.ID]; used {
-		c.addViolation("id %d was assigned to %q by op %d and to %q by op %d",
-			o.Out.ID, before.Key, before.ID, o.Key, o.ID)
+		c.addViolation("id %d was assigned by both %s and %s", o.Out.ID, describe(before), describe(o))
 	}
 	c.creators[o.Out.ID] = o
 }
@@ -64,7 +63,7 @@ func (c *identityChecker) checkName(id uint64, name string, o history.Op) {
 		return
 	}
 	if before, known := c.names[id]; known && before != name {
-		c.addViolation("id %d is %q in op %d and was %q before", id, name, o.ID, before)
+		c.addViolation("id %d is %q in %s and was %q before", id, name, describe(o), before)
 	}
 	c.names[id] = name
 }

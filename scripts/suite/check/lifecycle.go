@@ -4,26 +4,27 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
 
 	"floe/scripts/suite/history"
 )
 
 // Stops checks that each node that was sent SIGTERM exited in time.
 func Stops(ops []history.Op) Verdict {
-	return allSucceed(ops, "stop", "C5 silent addresses do not delay a stop")
+	return allSucceed(ops, "stop", PromptStop)
 }
 
 // Bootstrap checks that a new cluster survived the loss of its leader right after its first change.
 func Bootstrap(ops []history.Op) Verdict {
-	return allSucceed(ops, "failover", "C5 a new cluster tolerates a failure from its first change on")
+	return allSucceed(ops, "failover", FirstFailover)
 }
 
 // sequenceGuarantees holds the guarantee that each kind of fault sequence tests.
-var sequenceGuarantees = map[string]string{
-	"rollback": "C1 a node on an earlier data directory exits, and the others go on",
-	"zombie":   "C5 a replaced process that resumes exits, and its successor does not",
-	"orphans":  "C5 a former leader with uncommitted entries catches up from a snapshot",
-	"mixed":    "C5 nodes with different timing or releases work together",
+var sequenceGuarantees = map[string]ID{
+	"rollback": OutdatedData,
+	"zombie":   ReplacedProcess,
+	"orphans":  FormerLeader,
+	"mixed":    MixedNodes,
 }
 
 // Sequences checks that the cluster met every expectation that the faults of one kind recorded.
@@ -31,19 +32,28 @@ func Sequences(ops []history.Op, kind string) Verdict {
 	return allSucceed(ops, kind, sequenceGuarantees[kind])
 }
 
-func allSucceed(ops []history.Op, function, guarantee string) Verdict {
-	v := newVerdict(guarantee)
-	count := 0
+// minWait is the shortest time limit of an operation that allSucceed checks. One that fails sooner did not time out.
+const minWait = 5 * time.Second
+
+func allSucceed(ops []history.Op, function string, id ID) Verdict {
+	v := newVerdict(id)
+	var times []time.Duration
 	for _, o := range ops {
 		if o.Func != function {
 			continue
 		}
-		count++
-		if o.Outcome != history.OK {
-			v.addViolation("%s of %s, op %d: %s", function, o.Node, o.ID, o.Error)
+		took := cappedLatency(o.Ended - o.Start)
+		times = append(times, took)
+		switch {
+		case o.Outcome == history.OK:
+		case took >= minWait && id != OutdatedData: // a node that keeps running on outdated data is unsafe
+			v.addTimeout(Span{o.Start, o.Start + int64(took)}, "%s failed: %s", describe(o), o.Error)
+		default:
+			v.addViolation("%s failed: %s", describe(o), o.Error)
 		}
 	}
-	v.summarize(count, "%d attempts", count)
+	v.setTiming("wait for an expected result", NewLatency(times))
+	v.summarize(len(times), "%d expected results", len(times))
 	return *v
 }
 
@@ -63,11 +73,11 @@ var panicTrace = regexp.MustCompile(`(?m)^(panic: |fatal error: |unexpected faul
 // startupPrefix starts the line in which every node prints its data directory, so that line is not a diagnosis.
 const startupPrefix = "data in "
 
-// Damaged checks how a node reacts to a corrupt file (C12). The node must either start, because the corruption is
+// CorruptFiles checks how a node reacts to a corrupt file. The node must either start, because the corruption is
 // harmless or the file is dispensable, or exit with an error that names the file. The other checkers verify that it
 // serves no wrong data and loses none.
-func Damaged(faults []Fault) Verdict {
-	v := newVerdict("C12 damaged files are found and named")
+func CorruptFiles(faults []Fault) Verdict {
+	v := newVerdict(CorruptionDetected)
 	served, refused := 0, 0
 	for _, f := range faults {
 		if f.Damage == nil {
@@ -78,24 +88,24 @@ func Damaged(faults []Fault) Verdict {
 		case d.Serves:
 			served++
 		case d.Words == "":
-			v.addViolation("%s neither served nor exited after %s was corrupted", node, d.What)
+			v.addTimeout(Span{f.Start, f.Held.Start}, "%s neither served nor exited after %s was corrupted", node, d.What)
 		case panicTrace.MatchString(d.Words):
 			v.addViolation("%s panicked after %s was corrupted: %s", node, d.What, d.Words)
-		case !d.namesFile():
+		case !namesFile(d.Words, d.What):
 			v.addViolation("%s exited without naming the file after %s was corrupted: %s", node, d.What, d.Words)
 		default:
 			refused++
 		}
 	}
-	v.summarize(served+refused, "%d files corrupted: %d starts, %d exits naming the file",
+	v.summarize(served+refused, "%d files corrupted: %d nodes started, %d exited and named the file",
 		served+refused+v.Total, served, refused)
 	return *v
 }
 
-// namesFile reports whether the node's output mentions the corrupt file or its directory.
-func (d Damage) namesFile() bool {
-	_, path, _ := strings.Cut(d.What, " of ")
-	for line := range strings.Lines(d.Words) {
+// namesFile reports whether a node's output mentions the file in a [Damage]'s What, or its directory.
+func namesFile(output, what string) bool {
+	_, path, _ := strings.Cut(what, " of ")
+	for line := range strings.Lines(output) {
 		if !strings.HasPrefix(line, startupPrefix) && (strings.Contains(line, filepath.Base(path)) ||
 			strings.Contains(line, filepath.Dir(path))) {
 			return true

@@ -28,10 +28,10 @@ type Configuration struct {
 // resumeWithin is how soon after a membership change the cluster must acknowledge a write, if no fault is active.
 const resumeWithin = 5 * time.Second
 
-// Members checks membership changes (M1). The final voters must match the acknowledged changes, voters must change one
+// Members checks membership changes. The final voters must match the acknowledged changes, voters must change one
 // at a time, and a membership change alone must not interrupt service.
 func Members(run MembersRun) Verdict {
-	v := newVerdict("M1 members come and go one at a time and never cost the majority")
+	v := newVerdict(Membership)
 	done, refused, unknown := 0, 0, 0
 	last := history.Op{Out: &history.Value{}}
 	changes := acknowledged(run.Ops)
@@ -57,7 +57,7 @@ func Members(run MembersRun) Verdict {
 		}
 	}
 	checkConfigurations(v, run)
-	v.summarize(done, "%d changes, %d refused, %d unknown; %d configurations in the log",
+	v.summarize(done, "%d membership changes acknowledged, %d refused, %d unknown; %d sets of voters in the log",
 		done, refused, unknown, len(run.Configurations))
 	return *v
 }
@@ -81,7 +81,7 @@ func checkServiceResumes(v *Verdict, o history.Op, changes []history.Op, run Mem
 		return isChange(c) && c.Start > o.End && c.Start < to-int64(time.Second)
 	})
 	if requested {
-		v.addViolation("no change was acknowledged within %s after %s of %s, op %d", resumeWithin, o.Func, o.Key, o.ID)
+		v.addTimeout(Span{o.End, to}, "no change was acknowledged within %s after %s", resumeWithin, describe(o))
 	}
 }
 
@@ -101,8 +101,8 @@ func checkFinalVoters(v *Verdict, final, last history.Op, run MembersRun) {
 	}
 	exists := slices.Contains(final.Out.Voters, last.Key)
 	if exists != (last.Func == "join") {
-		v.addViolation("the last acknowledged change was %s of %s, but %s lists the voters %s",
-			last.Func, last.Key, final.Node, strings.Join(final.Out.Voters, ", "))
+		v.addViolation("the last acknowledged membership change was %s, but %s lists the voters %s",
+			describe(last), final.Node, strings.Join(final.Out.Voters, ", "))
 	}
 }
 

@@ -38,12 +38,12 @@ type MessageRun struct {
 	Sinks map[string]string
 }
 
-// Messages checks RMR messages and returns two verdicts. The first (C7) requires that all copies of a message are
-// routed by one table and that none is duplicated. The second (C9) requires that a node which has applied a change
+// Messages checks RMR messages and returns two verdicts. The first requires that all copies of a message are
+// routed by one table and that none is duplicated. The second requires that a node which has applied a change
 // never forwards a later message to the previous destination.
 func Messages(run MessageRun) (Verdict, Verdict) {
-	atomic := newVerdict("C7 no message goes by half a table, none comes twice")
-	current := newVerdict("C9 no message goes to a former owner, or by a former table")
+	atomic := newVerdict(RMROneTable)
+	current := newVerdict(RMRNewestTable)
 	sent, sides := map[uint64]bool{}, map[uint64]map[string]int{}
 	for _, m := range run.Messages {
 		if m.Sent {
@@ -75,10 +75,10 @@ func checkCopies(v *Verdict, number uint64, copies map[string]int) int {
 	for _, place := range sortedKeys(copies) {
 		all += copies[place]
 		if copies[place] > 1 {
-			v.addViolation("message %d arrived %d times at sink %s", number, copies[place], place)
+			v.addViolation("message %d arrived %d times at receiver %s", number, copies[place], place)
 		}
 		if side != "" && place[:1] != side {
-			v.addViolation("message %d arrived at both side %s and side %s", number, side, place[:1])
+			v.addViolation("message %d was routed by two tables: it reached receivers of both set %s and set %s", number, side, place[:1])
 		}
 		side = place[:1]
 	}
@@ -121,7 +121,7 @@ func checkForwarded(v *Verdict, run MessageRun) {
 				m.Number, key, m.Node, index, place, c.version, c.to)
 		}
 	}
-	v.summarize(checked, "%d messages forwarded after %d changes", checked, count)
+	v.summarize(checked, "%d messages relayed after %d changes of routes or MEIDs", checked, count)
 }
 
 // moves holds the changes to one MEID or to the route table.
@@ -201,7 +201,7 @@ func collectAppliedIndexes(run MessageRun) appliedIndexes {
 		slices.SortFunc(k.reports[node], func(a, b history.Op) int { return int(a.End - b.End) })
 	}
 	for _, f := range run.Faults {
-		if slices.Contains(exitFaults, f.Kind) || f.Kind == "diskhang" {
+		if f.mayExit() {
 			for _, n := range f.Nodes {
 				k.exits[n] = append(k.exits[n], Span{f.Start, f.End})
 			}

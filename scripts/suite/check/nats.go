@@ -49,11 +49,11 @@ const resubscribeTime = 3 * time.Second
 // NATS checks the guarantees of docs/nats.md for messages, queue groups and requests.
 func NATS(run NATSRun) []Verdict {
 	c := natsChecker{run: run, sent: map[eventID]*natsMessage{}, last: map[stream]uint64{},
-		once:     newVerdict("NATS messages arrive unchanged and never twice"),
-		ordered:  newVerdict("NATS subscribers see each publisher's order"),
-		group:    newVerdict("a NATS message reaches at most one member of a queue group"),
-		replies:  newVerdict("a NATS reply matches its request"),
-		lossless: newVerdict("no NATS message or reply is lost while there is no fault"),
+		once:     newVerdict(NATSOnce),
+		ordered:  newVerdict(NATSOrdered),
+		group:    newVerdict(NATSQueueGroups),
+		replies:  newVerdict(NATSReplies),
+		lossless: newVerdict(NATSNoLoss),
 	}
 	for i, r := range run.Records {
 		if r.Subscriber == "" {
@@ -71,7 +71,7 @@ func NATS(run NATSRun) []Verdict {
 		}
 	}
 	c.once.summarize(deliveries, "%d deliveries of %d messages", deliveries, len(c.sent))
-	c.ordered.summarize(deliveries, "%d deliveries in %d streams", deliveries, len(c.last))
+	c.ordered.summarize(deliveries, "%d deliveries between %d pairs of publisher and subscriber", deliveries, len(c.last))
 	c.group.summarize(grouped, "%d deliveries to members", grouped)
 	c.checkReplies()
 	c.checkLosses()
@@ -134,22 +134,35 @@ func (c *natsChecker) checkLosses() {
 	for _, f := range c.run.Faults {
 		near = append(near, withMargins(f))
 	}
-	checked := 0
+	checked, excused, unexplained := 0, 0, 0
 	for _, r := range c.run.Records {
-		calm := c.run.QuietFrom > 0 && r.Start >= c.run.QuietFrom+int64(resubscribeTime)
-		if r.Subscriber != "" || !calm && overlapsAny(near, r.Span) {
+		if r.Subscriber != "" {
 			continue
 		}
-		checked++
 		want := len(c.run.Nodes)
 		if r.grouped() {
 			want = 1
 		}
 		reached := c.sent[eventID{r.Publisher, r.Seq}].reached
-		if len(reached) < want || r.Outcome != history.OK {
-			c.lossless.addViolation("%q on %s, sent at %.1f s with the outcome %s, reached %v; want %d subscribers",
-				r.Payload(), r.Subject, time.Duration(r.Start).Seconds(), r.Outcome, reached, want)
+		missing := max(0, want-len(reached))
+		faultFree := c.run.QuietFrom > 0 && r.Start >= c.run.QuietFrom+int64(resubscribeTime)
+		if !faultFree && overlapsAny(near, r.Span) {
+			if r.Outcome == history.OK {
+				excused += missing
+			}
+			continue
+		}
+		checked++
+		switch at := time.Duration(r.Start).Seconds(); {
+		case missing > 0:
+			unexplained += missing
+			c.lossless.addViolation("%q on %s, sent at %.1f s, reached %d of %d subscribers, on %v",
+				r.Payload(), r.Subject, at, len(reached), want, reached)
+		case r.Outcome != history.OK:
+			c.lossless.addTimeout(r.Span, "%q on %s, sent at %.1f s, arrived, but its sender got no response in time",
+				r.Payload(), r.Subject, at)
 		}
 	}
+	c.lossless.Losses = []Loss{natsLoss(excused), unexplainedLoss("nats", unexplained)}
 	c.lossless.summarize(checked, "%d messages with no fault nearby", checked)
 }

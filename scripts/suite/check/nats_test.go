@@ -60,11 +60,11 @@ func TestNATSReportsEachViolationUnderItsVerdict(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := natsRun()
 			c.change(&r)
-			want := slices.Repeat([]check.Word{check.Kept}, 5)
+			want := slices.Repeat([]check.Result{check.Kept}, 5)
 			if c.broken != none {
 				want[c.broken] = check.Broken
 			}
-			wantWords(t, check.NATS(r), want...)
+			wantResults(t, check.NATS(r), want...)
 		})
 	}
 }
@@ -72,7 +72,7 @@ func TestNATSReportsEachViolationUnderItsVerdict(t *testing.T) {
 func TestNATSExcusesLossOnlyNearFault(t *testing.T) {
 	for name, c := range map[string]struct {
 		faultEnd, quietFrom int
-		want                check.Word
+		want                check.Result
 	}{
 		"near":         {20_000, 29_000, check.NotTested},
 		"long before":  {10_000, 0, check.Broken},
@@ -81,7 +81,7 @@ func TestNATSExcusesLossOnlyNearFault(t *testing.T) {
 		run := natsRun()
 		run.Records[3].Outcome = history.Info // no reply
 		run.Faults, run.QuietFrom = []check.Fault{faultAt("kill", "n2", 5000, c.faultEnd)}, millis(0, c.quietFrom).End
-		if v := check.NATS(run)[4]; v.Word != c.want {
+		if v := check.NATS(run)[4]; v.Result != c.want {
 			t.Errorf("%s: got %s, want %s", name, v, c.want)
 		}
 	}

@@ -7,11 +7,11 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Terms checks the Raft invariants on which durability and linearizability depend (C1). Each term has one leader, a
+// Terms checks the Raft invariants on which durability and linearizability depend. Each term has one leader, a
 // restarted leader does not lead its old term again, and a node's term never decreases, even across a restart. The last
 // check is skipped if replaced is set, because nodes were then replaced by empty ones.
 func Terms(ops []history.Op, faults []Fault, replaced bool) Verdict {
-	v := newVerdict("C1 no vote is forgotten: one leader a term, terms never fall")
+	v := newVerdict(OneLeaderPerTerm)
 	leaders := map[uint64]history.Op{}
 	newest := map[string]history.Op{}
 	observations := 0
@@ -53,10 +53,10 @@ func exitedBetween(node string, from, to int64, faults []Fault) bool {
 	})
 }
 
-// Digest checks that nodes at the same applied index report the same state digest (C11). It uses the Index and Text of
+// Digest checks that nodes at the same applied index report the same state digest. It uses the Index and Text of
 // "digest" operations.
 func Digest(ops []history.Op) Verdict {
-	v := newVerdict("C11 equal digests at equal applied index")
+	v := newVerdict(EqualReplicas)
 	first := map[uint64]history.Op{}
 	compared := 0
 	for _, o := range ops {

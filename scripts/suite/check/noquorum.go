@@ -1,7 +1,6 @@
 package check
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -10,13 +9,9 @@ import (
 
 // NoQuorumResult is the verdict of NoQuorum, with statistics on the requests made without a quorum.
 type NoQuorumResult struct {
-	Verdict `json:"-"`
-	// Asked counts changes, Reads linearizable reads, and Stale stale reads. P50 and Max are the latencies of the
-	// changes and linearizable reads.
-	Asked    int           `json:"asked"`
-	Reads    int           `json:"reads"`
-	Stale    int           `json:"stale"`
-	P50, Max time.Duration `json:"-"`
+	Verdict
+	// Changes, Reads and Stale count the changes, the linearizable reads and the stale reads.
+	Changes, Reads, Stale int
 }
 
 const (
@@ -29,13 +24,12 @@ const (
 	restartTime = 15 * time.Second
 )
 
-// NoQuorum checks requests made to running nodes while the cluster has no quorum (C4). No change or linearizable read
+// NoQuorum checks requests made to running nodes while the cluster has no quorum. No change or linearizable read
 // may succeed until the quorum returns, and floe must respond before the client's timeout. Stale reads must succeed on
 // any node that had only network or clock faults. nodes lists the voters.
 func NoQuorum(ops []history.Op, faults []Fault, nodes []string, timeout time.Duration) NoQuorumResult {
 	limit := timeout - responseMargin
-	const guarantee = "C4 without a majority each call ends within %s, none is acknowledged, and stale reads go on"
-	c := noQuorum{v: newVerdict(fmt.Sprintf(guarantee, limit)), limit: limit, timeout: timeout, faults: faults}
+	c := noQuorum{v: newVerdict(WithoutQuorum), limit: limit, timeout: timeout, faults: faults}
 	for _, o := range ops {
 		lost := outageAt(o.Start, faults, nodes)
 		if lost.End == 0 || slices.Contains(lost.down, o.Node) {
@@ -45,7 +39,7 @@ func NoQuorum(ops []history.Op, faults []Fault, nodes []string, timeout time.Dur
 		case isChange(o):
 			timed := c.checkRequest(o, lost)
 			if timed {
-				c.r.Asked++
+				c.r.Changes++
 			}
 		case isRead(o.Func) || o.Func == "topics":
 			if o.Start-lost.since <= int64(lateAckWindow) {
@@ -57,17 +51,12 @@ func NoQuorum(ops []history.Op, faults []Fault, nodes []string, timeout time.Dur
 			}
 		case o.Func == "stale" && c.nodeWasHealthy(o):
 			c.r.Stale++
-			if took := o.Ended - o.Start; o.Outcome != history.OK || took > int64(limit) {
-				c.v.addViolation("stale read of %s at %s, op %d, failed or timed out: %s after %s",
-					o.Key, o.Node, o.ID, o.Error, cappedLatency(took))
-			}
+			c.checkStaleRead(o)
 		}
 	}
-	s := spreadOf(c.times)
-	c.r.P50, c.r.Max = s.P50, s.Max
-	c.v.summarize(len(c.times), "%d changes and %d reads without a quorum: p50 %s, p99 %s, max %s; %d stale reads",
-		c.r.Asked, c.r.Reads, s.P50.Round(time.Millisecond), percentile(c.times, 99).Round(time.Millisecond),
-		s.Max.Round(time.Millisecond), c.r.Stale)
+	c.v.setTiming("response without quorum", NewLatency(c.times))
+	c.v.summarize(len(c.times), "%d changes, %d linearizable reads and %d stale reads without quorum; the limit is %s",
+		c.r.Changes, c.r.Reads, c.r.Stale, limit)
 	c.r.Verdict = *c.v
 	return c.r
 }
@@ -80,12 +69,25 @@ type noQuorum struct {
 	times          []time.Duration
 }
 
+func (c *noQuorum) checkStaleRead(o history.Op) {
+	switch took := cappedLatency(o.Ended - o.Start); {
+	case took > c.limit:
+		c.addTimeout(o, took)
+	case o.Outcome != history.OK:
+		c.v.addViolation("%s failed: %s", describe(o), o.Error)
+	}
+}
+
+func (c *noQuorum) addTimeout(o history.Op, took time.Duration) {
+	c.v.addTimeout(Span{o.Start, o.Start + int64(c.limit)}, "%s got no response for %s: %s",
+		describe(o), took.Round(time.Millisecond), o.Error)
+}
+
 // checkRequest checks a request that needs a quorum, and reports whether its latency was checked too. Latency is
 // checked only if the node was running and the outage lasted long enough.
 func (c *noQuorum) checkRequest(o history.Op, lost outage) bool {
 	if o.Outcome == history.OK && o.End < lost.End {
-		c.v.addViolation("%s %s at %s, op %d, was acknowledged after %s without a quorum",
-			o.Func, o.Key, o.Node, o.ID, time.Duration(o.End-o.Start))
+		c.v.addViolation("%s was acknowledged without quorum, after %s", describe(o), time.Duration(o.End-o.Start))
 	}
 	if lost.End-o.Start < int64(c.timeout) && o.Ended > lost.End {
 		return false // the response may be due to the quorum returning
@@ -96,8 +98,7 @@ func (c *noQuorum) checkRequest(o history.Op, lost outage) bool {
 	took := cappedLatency(o.Ended - o.Start)
 	c.times = append(c.times, took)
 	if took > c.limit {
-		c.v.addViolation("%s %s at %s, op %d, got no response for %s: %s",
-			o.Func, o.Key, o.Node, o.ID, took.Round(time.Millisecond), o.Error)
+		c.addTimeout(o, took)
 	}
 	return true
 }
@@ -106,8 +107,8 @@ func (c *noQuorum) checkRequest(o history.Op, lost outage) bool {
 func (c *noQuorum) nodeWasStopped(o history.Op) bool {
 	until := min(o.Ended, o.Start+int64(c.timeout))
 	return slices.ContainsFunc(c.faults, func(f Fault) bool {
-		return (f.takesDown() || f.Kind == "pause" || f.Kind == "depose" || f.Kind == "silent") &&
-			slices.Contains(f.Nodes, o.Node) && f.Start < until && f.End > o.Start
+		return (f.takesDown() || f.LosesData() || slices.Contains([]string{"pause", "depose", "silent"}, f.Kind)) &&
+			f.affects(o.Node) && f.Start < until && f.End > o.Start
 	})
 }
 
@@ -117,7 +118,7 @@ func cappedLatency(took int64) time.Duration { return time.Duration(min(took, in
 // nodeWasHealthy reports whether o's node had only network or clock faults, from restartTime before o until its end.
 func (c *noQuorum) nodeWasHealthy(o history.Op) bool {
 	return !slices.ContainsFunc(c.faults, func(f Fault) bool {
-		if slices.Contains([]string{"partition", "oneway", "bridge", "delay", "loss", "corrupt", "bandwidth", "clock", "drift"}, f.Kind) {
+		if slices.Contains(networkFaults, f.Kind) || f.Kind == "drift" {
 			return false
 		}
 		return slices.Contains(f.Nodes, o.Node) && f.Start < o.Ended && f.End > o.Start-int64(restartTime)
@@ -138,7 +139,7 @@ func outageAt(t int64, faults []Fault, nodes []string) outage {
 	partitioned := false
 	var down []string
 	for _, f := range faults {
-		if f.losesData() && f.Start <= t && t < f.End {
+		if f.LosesData() && f.Start <= t && t < f.End {
 			return outage{} // the quorum size is unknown while a member is being replaced
 		}
 		if t < f.Held.Start || t >= f.Held.End {

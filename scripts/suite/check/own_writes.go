@@ -4,11 +4,11 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// OwnWrites checks read-your-writes consistency (C3): a stale read that passes the index returned by a change must
+// OwnWrites checks read-your-writes consistency: a stale read that passes the index returned by a change must
 // reflect that change, on any node. Each client creates and destroys its own topics, and reads them with "after"
 // operations.
 func OwnWrites(ops []history.Op) Verdict {
-	v := newVerdict("C3 a stale read that passes the index of the client's own change shows it")
+	v := newVerdict(ReadYourWrites)
 	type clientTopic struct{ process, key string }
 	last := map[clientTopic]history.Op{}
 	elsewhere, same, failed := 0, 0, 0
@@ -42,15 +42,15 @@ func OwnWrites(ops []history.Op) Verdict {
 
 func checkOwnRead(v *Verdict, o, change history.Op) {
 	if o.Out.Index < o.In.Index {
-		v.addViolation("op %d at %s requested index %d and was served from index %d",
-			o.ID, o.Node, o.In.Index, o.Out.Index)
+		v.addViolation("%s requested index %d and was served from index %d",
+			describe(o), o.In.Index, o.Out.Index)
 	}
 	wanted := change.Out.ID
 	if change.Func == "destroy" {
 		wanted = 0
 	}
 	if o.Out.ID != wanted || o.Out.Absent != (wanted == 0) {
-		v.addViolation("op %d at %s does not show %s of %s, op %d at %s, which returned index %d: got id %d, absent %t at index %d",
-			o.ID, o.Node, change.Func, change.Key, change.ID, change.Node, change.Out.Index, o.Out.ID, o.Out.Absent, o.Out.Index)
+		v.addViolation("%s, served from index %d, does not reflect %s, which returned index %d",
+			describe(o), o.Out.Index, describe(change), change.Out.Index)
 	}
 }

@@ -12,21 +12,20 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Register checks that the operations on each topic, link and MEID, and on the route table, are linearizable (C2). If
+// Register checks that the operations on each topic, link and MEID, and on the route table, are linearizable. If
 // dir is not empty, it writes a visualization of each failing history there. All keys share the time limit, and a key
 // that cannot be decided in time counts as a violation.
 func Register(ops []history.Op, limit time.Duration, dir string) Verdict {
-	v := newVerdict("C2 control operations and reads are linearizable")
+	v := newVerdict(Linearizability)
 	deadline := time.Now().Add(limit)
 	keys, lists := groupByKey(ops)
-	checked, windows := 0, 0
+	checked := 0
 	for _, key := range sortedKeys(keys) {
 		for i, w := range keys[key].windows(key, lists, max(5, maxListReads/len(keys))) {
 			if len(w.ops) < 2 {
 				continue
 			}
 			checked += w.fresh
-			windows++
 			left := max(time.Until(deadline), time.Millisecond)
 			result, info := porcupine.CheckOperationsVerbose(w.model(), porcupineOps(w.ops), left)
 			if result == porcupine.Ok {
@@ -39,7 +38,7 @@ func Register(ops []history.Op, limit time.Duration, dir string) Verdict {
 			v.addViolation("%s: %s%s", name, porcupineFailures[result], writeVisualization(dir, name, info))
 		}
 	}
-	v.summarize(checked, "%d operations on %d keys, in %d windows", checked, len(keys), windows)
+	v.summarize(checked, "%d changes and reads of %d topics, links, MEIDs and tables", checked, len(keys))
 	return *v
 }
 

@@ -257,7 +257,7 @@ func TestRegisterDetectsStaleReadsAtWindowBoundaries(t *testing.T) {
 				slow.cost("a>b", cost)
 			}
 		}
-		if v := check.Register(stale.ops, 20*time.Second, ""); v.Word != check.Broken {
+		if v := check.Register(stale.ops, 20*time.Second, ""); v.Result != check.Broken {
 			t.Errorf("stale read after change %d: verdict = %s, want broken", at, v)
 		}
 		wantBroken(t, check.Register(slow.ops, 20*time.Second, ""), false)

@@ -22,13 +22,13 @@ type Replayed struct {
 }
 
 // Replay applies the committed log to the independent model. The log must contain every acknowledged change, and its
-// final state must match the final reads (C1, C11). Each stale read must return the state at exactly the index that it
-// reports, and that index must not decrease on one connection unless the node lost its data (C3).
+// final state must match the final reads. Each stale read must return the state at exactly the index that it
+// reports, and that index must not decrease on one connection unless the node lost its data.
 func Replay(ops []history.Op, faults []Fault, log *replay.Log) Replayed {
 	coverage := log.String() // computed first, because the replay modifies log.Base
 	r := &replayer{log: log, model: model.New(),
-		verdict: newVerdict("C1, C11 the committed log, carried out by another program, gives what was acknowledged and read"),
-		stale:   newVerdict("C3 stale reads: the state at exactly the index told, which never falls in a session"),
+		verdict: newVerdict(LogReplay),
+		stale:   newVerdict(StaleReads),
 		tables:  map[uint64]string{}, unchecked: map[uint64][]history.Op{}}
 	if log.Base != nil {
 		r.model, r.base, r.serial = log.Base, log.Base.Index, log.Base.Serial
@@ -57,7 +57,7 @@ func Replay(ops []history.Op, faults []Fault, log *replay.Log) Replayed {
 			unknown += len(list)
 		}
 	}
-	r.stale.summarize(r.reads-old-unknown, "%d reads in %d sessions, %d compared with the log",
+	r.stale.summarize(r.reads-old-unknown, "%d reads on %d connections, %d compared with the log",
 		r.reads, r.sessions, r.reads-old-unknown)
 	if old > 0 {
 		r.stale.Checked += fmt.Sprintf("; skipped because the log was compacted up to index %d: %d reads", r.base, old)
@@ -103,8 +103,8 @@ func (r *replayer) checkSessions(ops []history.Op, faults []Fault) {
 		}
 		before, known := newest[s]
 		if known && o.Out.Index < before.Out.Index && !mayHaveLostData(o.Node, o.End, faults) {
-			r.stale.addViolation("%s at %s: index decreased to %d in op %d from %d in op %d",
-				o.Process, o.Node, o.Out.Index, o.ID, before.Out.Index, before.ID)
+			r.stale.addViolation("%s returned index %d, after %s had returned %d on the same connection",
+				describe(o), o.Out.Index, describe(before), before.Out.Index)
 		}
 		newest[s] = o
 	}
@@ -115,7 +115,7 @@ func (r *replayer) checkSessions(ops []history.Op, faults []Fault) {
 // is ignored, because the node may rejoin empty long afterwards.
 func mayHaveLostData(node string, before int64, faults []Fault) bool {
 	return slices.ContainsFunc(faults, func(f Fault) bool {
-		return f.losesData() && slices.Contains(f.Nodes, node) && f.Start < before
+		return f.LosesData() && slices.Contains(f.Nodes, node) && f.Start < before
 	})
 }
 
@@ -164,12 +164,11 @@ func (r *replayer) checkCurrentIndex() {
 		if o.Key == "topics" {
 			want = SumTopics(m.Topics)
 		} else if o.Out.Version != m.Version {
-			r.stale.addViolation("%s at %s, op %d, at index %d: routes version is %d, want %d",
-				o.Func, o.Node, o.ID, m.Index, o.Out.Version, m.Version)
+			r.stale.addViolation("%s at index %d: routes version is %d, want %d",
+				describe(o), m.Index, o.Out.Version, m.Version)
 		}
 		if want != o.Out.Text {
-			r.stale.addViolation("%s of %s at %s, op %d, does not match the state at index %d",
-				o.Func, o.Key, o.Node, o.ID, m.Index)
+			r.stale.addViolation("%s does not match the state at index %d", describe(o), m.Index)
 		}
 	}
 	delete(r.unchecked, m.Index)
@@ -195,19 +194,18 @@ func (r *replayer) checkAcknowledged(ops []history.Op) {
 			r.countChange(o.Out.ID > r.serial)
 			if o.Out.ID > r.serial && !r.model.Made(o.Key, o.Out.ID) {
 				r.lost++
-				r.verdict.addViolation("topic %s with id %d was acknowledged in op %d, but the log never creates it",
-					o.Key, o.Out.ID, o.ID)
+				r.verdict.addViolation("%s was acknowledged with id %d, but is not in the log", describe(o), o.Out.ID)
 			}
 		case "load", "swap", "own", "disown":
 			r.countChange(o.Out.Version >= r.base)
 			if _, known := r.tables[o.Out.Version]; o.Out.Version >= r.base && !known {
 				r.lost++
-				r.verdict.addViolation("%s of op %d was acknowledged at version %d, which is not in the log",
-					o.Func, o.ID, o.Out.Version)
+				r.verdict.addViolation("%s was acknowledged at version %d, which is not in the log",
+					describe(o), o.Out.Version)
 			}
 		case "routes":
 			if text, known := r.tables[o.Out.Version]; o.Out.Version >= r.base && (!known || text != o.Out.Text) {
-				r.verdict.addViolation("op %d read routes at version %d that differ from the log", o.ID, o.Out.Version)
+				r.verdict.addViolation("%s differs from the log at version %d", describe(o), o.Out.Version)
 			}
 		}
 	}

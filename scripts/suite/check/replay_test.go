@@ -126,7 +126,7 @@ func TestReplayFromSnapshotSkipsEarlierOperations(t *testing.T) {
 			wantBroken(t, r.Stale, false)
 			for v, want := range map[*check.Verdict]string{
 				&r.Log:   "1 entries and 1 acknowledged changes, log of n1 from index 2 to index 3; 0 compared between nodes; skipped because the log was compacted: 2 entries, 2 acknowledged changes",
-				&r.Stale: "2 reads in 1 sessions, 1 compared with the log; skipped because the log was compacted up to index 2: 1 reads",
+				&r.Stale: "2 reads on 1 connections, 1 compared with the log; skipped because the log was compacted up to index 2: 1 reads",
 			} {
 				if v.Checked != want {
 					t.Errorf("Checked = %q,\nwant %q", v.Checked, want)

@@ -19,13 +19,6 @@ type Service struct {
 	After  Latency `json:"after"`
 }
 
-// Latency summarizes response times.
-type Latency struct {
-	Count int           `json:"count"`
-	P50   time.Duration `json:"p50_ns"`
-	P99   time.Duration `json:"p99_ns"`
-}
-
 // classes groups operations for the report.
 var classes = []struct {
 	name      string
@@ -37,11 +30,11 @@ var classes = []struct {
 	{"changes of members", []string{"join", "leave", "remove", "renew"}},
 	{"reads", []string{"exists", "topics", "cost", "owner", "routes"}},
 	{"stale reads", []string{"stale", "after"}},
-	{"proxies asked for over Ice", []string{"proxy"}},
+	{"Ice proxy lookups", []string{"proxy"}},
 }
 
 // Services computes the availability and latency of each class that occurs in the history.
-func Services(ops []history.Op, faults []Fault, calm Span) []Service {
+func Services(ops []history.Op, faults []Fault, faultFree Span) []Service {
 	first := history.Never
 	for _, f := range faults {
 		first = min(first, f.Start)
@@ -60,7 +53,7 @@ func Services(ops []history.Op, faults []Fault, calm Span) []Service {
 			}
 			served[o.End/int64(time.Second)] = true
 			phase := 1
-			if calm.Start > 0 && o.Start >= calm.Start {
+			if faultFree.Start > 0 && o.Start >= faultFree.Start {
 				phase = 2
 			} else if o.Start < first {
 				phase = 0
@@ -69,15 +62,10 @@ func Services(ops []history.Op, faults []Fault, calm Span) []Service {
 		}
 		if len(requested) > 0 {
 			out = append(out, Service{c.name, servedFraction(requested, served),
-				latency(times[0]), latency(times[1]), latency(times[2])})
+				NewLatency(times[0]), NewLatency(times[1]), NewLatency(times[2])})
 		}
 	}
 	return out
-}
-
-func latency(all []time.Duration) Latency {
-	slices.Sort(all)
-	return Latency{len(all), percentile(all, 50), percentile(all, 99)}
 }
 
 // servedFraction returns the fraction of the requested seconds that are also in served.

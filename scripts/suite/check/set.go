@@ -1,6 +1,8 @@
 package check
 
 import (
+	"time"
+
 	"floe/scripts/suite/history"
 )
 
@@ -13,11 +15,11 @@ type SetResult struct {
 	Recovered int
 }
 
-// Set checks durability (C1) for topics and links that are created once and removed at most once. An acknowledged
+// Set checks durability for topics and links that are created once and removed at most once. An acknowledged
 // record must be in every final read, a removed record must be in none, and a failed change must have no effect. A
 // history without a final read is a violation.
 func Set(ops []history.Op) SetResult {
-	c := setChecker{SetResult: SetResult{Verdict: *newVerdict("C1 no acknowledged change is lost, no removed record comes back")}}
+	c := setChecker{SetResult: SetResult{Verdict: *newVerdict(Durability)}}
 	c.topics, c.links = records(ops)
 	c.lost = map[string]bool{}
 	finals := 0
@@ -28,9 +30,14 @@ func Set(ops []history.Op) SetResult {
 		}
 	}
 	if finals == 0 {
-		c.addViolation("the history has no final read")
+		c.addViolation("no node returned its final state")
 	}
-	c.summarize(min(finals, len(c.topics)+len(c.links)), "%d topics and %d links in %d final reads",
+	var times []time.Duration
+	for _, o := range acknowledged(ops) {
+		times = append(times, time.Duration(o.End-o.Start))
+	}
+	c.setTiming("acknowledgement of a change", NewLatency(times))
+	c.summarize(min(finals, len(c.topics)+len(c.links)), "%d topics and %d links, compared with the final state of %d nodes",
 		len(c.topics), len(c.links), finals)
 	return c.SetResult
 }
@@ -41,25 +48,21 @@ type setChecker struct {
 	lost          map[string]bool
 }
 
-// Ended is the outcome of a change and the time at which its client got a response or gave up.
-type Ended struct {
+// Completion is the outcome of a change and the time at which its client got a response or gave up.
+type Completion struct {
 	At      int64
+	Took    time.Duration
 	Outcome history.Type
 }
 
-// Outcomes lists the completed changes, except those refused because of the current state. It also counts the changes
-// that never completed.
-func Outcomes(ops []history.Op) (ended []Ended, pending int) {
+// Completions lists the completed changes, except those refused because of the current state.
+func Completions(ops []history.Op) (all []Completion) {
 	for _, o := range ops {
-		switch {
-		case !isChange(o) && !isMembership(o), o.Out.Refused:
-		case o.Ended == history.Never:
-			pending++
-		default:
-			ended = append(ended, Ended{o.Ended, o.Outcome})
+		if (isChange(o) || isMembership(o)) && !o.Out.Refused && o.Ended != history.Never {
+			all = append(all, Completion{o.Ended, time.Duration(o.Ended - o.Start), o.Outcome})
 		}
 	}
-	return ended, pending
+	return all
 }
 
 // Changes counts the requested and the acknowledged changes.

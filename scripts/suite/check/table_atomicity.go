@@ -7,10 +7,10 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Tables checks that route table changes are atomic to readers (C7). No linearizable read, stale read or application
+// Tables checks that route table changes are atomic to readers. No linearizable read, stale read or application
 // sees a mix of two tables, each version identifies one table, and versions follow real-time order.
 func Tables(ops []history.Op) Verdict {
-	c := tableChecker{Verdict: *newVerdict("C7 a route table is one change: nobody reads half of one")}
+	c := tableChecker{Verdict: *newVerdict(AtomicRouteTables)}
 	for _, o := range ops {
 		if o.Outcome == history.OK && !o.Out.Refused {
 			c.add(o)
@@ -50,7 +50,7 @@ func (c *tableChecker) add(o history.Op) {
 	}
 	c.reads++
 	if o.Out.Mixed != "" {
-		c.addViolation("%s at %s, op %d: %s", o.Func, o.Node, o.ID, o.Out.Mixed)
+		c.addViolation("%s saw a mix of tables: %s", describe(o), o.Out.Mixed)
 	}
 }
 
@@ -84,8 +84,8 @@ func (c *tableChecker) checkOrder() {
 		}
 		behind := o.Out.Version < newest.Out.Version || o.Func != "routes" && o.Out.Version == newest.Out.Version
 		if newest.ID != 0 && behind {
-			c.addViolation("%s at %s, op %d, returned version %d, but op %d had returned version %d before it started",
-				o.Func, o.Node, o.ID, o.Out.Version, newest.ID, newest.Out.Version)
+			c.addViolation("%s returned version %d, but %s had returned version %d before it started",
+				describe(o), o.Out.Version, describe(newest), newest.Out.Version)
 		}
 	}
 }
@@ -114,8 +114,8 @@ func (c *tableChecker) checkContents() {
 			i--
 		}
 		if i < 0 || versions[i] != written {
-			c.addViolation("%s at %s, op %d: read table %d at version %d, but that table, written at version %d, was not current",
-				o.Func, o.Node, o.ID, o.Out.Table, o.Out.Version, written)
+			c.addViolation("%s returned table %d at version %d, but that table, of version %d, was not current",
+				describe(o), o.Out.Table, o.Out.Version, written)
 		}
 	}
 }

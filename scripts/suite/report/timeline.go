@@ -1,10 +1,6 @@
 package report
 
 import (
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"floe/scripts/suite/check"
@@ -17,6 +13,8 @@ type Timeline struct {
 	Seconds []Second `json:"seconds"`
 	// Leaders holds the time at which each new leader was first seen, in nanoseconds.
 	Leaders []int64 `json:"leaders,omitempty"`
+	// Nodes holds the states that the status polls found each node in, in order.
+	Nodes map[string][]NodeState `json:"nodes,omitempty"`
 }
 
 // Second counts the changes and deliveries that completed in one second. A change with an unknown outcome counts when
@@ -26,32 +24,83 @@ type Second struct {
 	Failed       int `json:"failed"`
 	Unknown      int `json:"unknown"`
 	Delivered    int `json:"delivered"`
+	// P50 and P99 are the latencies of the acknowledged changes.
+	P50 time.Duration `json:"p50_ns"`
+	P99 time.Duration `json:"p99_ns"`
 }
 
+// NodeState is a period in which all status polls of a node had the same result.
+type NodeState struct {
+	State string `json:"state"`
+	check.Span
+}
+
+// The values of NodeState.State.
+const (
+	leading      = "leader"
+	following    = "follower"
+	leaderless   = "knows no leader"
+	unresponsive = "not responding"
+)
+
 // MakeTimeline builds a timeline from a history's operations and notes, and the number of deliveries in each second.
-func MakeTimeline(ops []history.Op, events []history.Event, delivered []int) Timeline {
-	t := Timeline{}
-	changes, _ := check.Outcomes(ops)
-	for _, o := range changes {
-		s := t.second(o.At)
-		switch o.Outcome {
+func MakeTimeline(ops []history.Op, notes []history.Event, delivered []int) Timeline {
+	t := Timeline{Nodes: map[string][]NodeState{}}
+	latencies := map[int64][]time.Duration{}
+	for _, c := range check.Completions(ops) {
+		s := t.second(c.At)
+		switch c.Outcome {
 		case history.OK:
 			s.Acknowledged++
+			start := c.At - c.At%int64(time.Second)
+			latencies[start] = append(latencies[start], c.Took)
 		case history.Fail:
 			s.Failed++
 		default:
 			s.Unknown++
 		}
 	}
+	for start, times := range latencies {
+		s, l := t.second(start), check.NewLatency(times)
+		s.P50, s.P99 = l.P50, l.P99
+	}
 	for i, count := range delivered {
 		t.second(int64(i) * int64(time.Second)).Delivered = count
 	}
-	for _, e := range events {
-		if e.Type == history.Note && e.Func == "leader" {
+	for _, e := range notes {
+		if e.Func == "leader" {
 			t.Leaders = append(t.Leaders, e.Time)
 		}
 	}
+	for _, o := range ops {
+		if o.Func == "digest" && o.Ended != history.Never {
+			t.addPoll(o)
+		}
+	}
 	return t
+}
+
+// addPoll extends the states of the polled node. A state lasts until a poll starts that finds another.
+func (t *Timeline) addPoll(o history.Op) {
+	t.second(o.Ended)
+	state := following
+	switch {
+	case o.Outcome != history.OK:
+		state = unresponsive
+	case o.Out.Owner == "":
+		state = leaderless
+	case o.Out.Owner == o.Node:
+		state = leading
+	}
+	states := t.Nodes[o.Node]
+	if len(states) > 0 {
+		states[len(states)-1].End = o.Start
+	}
+	if len(states) == 0 || states[len(states)-1].State != state {
+		states = append(states, NodeState{state, check.Span{Start: o.Start}})
+	}
+	states[len(states)-1].End = o.Ended
+	t.Nodes[o.Node] = states
 }
 
 // second returns the counters for the second that contains ns, and grows the timeline if needed.
@@ -61,78 +110,4 @@ func (t *Timeline) second(ns int64) *Second {
 		t.Seconds = append(t.Seconds, Second{})
 	}
 	return &t.Seconds[i]
-}
-
-// Dimensions of the chart.
-const (
-	left, width         = 90, 900
-	rowHeight           = 14
-	chartHeight, margin = 90, 24
-)
-
-// SVG draws one row for each kind of fault, above bar charts of the changes and deliveries per second.
-func (t Timeline) SVG(faults []check.Fault) string {
-	length := max(1, len(t.Seconds))
-	x := func(ns int64) float64 {
-		return left + width*min(1, float64(ns)/float64(int64(length)*int64(time.Second)))
-	}
-	rows := map[string][]check.Fault{}
-	for _, f := range faults {
-		rows[f.Kind] = append(rows[f.Kind], f)
-	}
-	var b strings.Builder
-	y := margin
-	for _, kind := range slices.Sorted(maps.Keys(rows)) {
-		fmt.Fprintf(&b, `<text x="%d" y="%d" text-anchor="end">%s</text>`, left-8, y+rowHeight-4, kind)
-		for _, f := range rows[kind] {
-			fmt.Fprintf(&b, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="#d99a2b"><title>%s %s</title></rect>`,
-				x(f.Start), y+1, max(1.5, x(f.End)-x(f.Start)), rowHeight-3, kind, strings.Join(f.Nodes, ", "))
-			fmt.Fprintf(&b, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="#d99a2b" opacity=".12"/>`,
-				x(f.Start), y+rowHeight, max(1.5, x(f.End)-x(f.Start)), (len(rows)*rowHeight+margin+2*chartHeight+20)-y-rowHeight)
-		}
-		y += rowHeight
-	}
-	done := func(s Second) int { return s.Acknowledged }
-	ended := func(s Second) int { return s.Acknowledged + s.Failed + s.Unknown }
-	delivered := func(s Second) int { return s.Delivered }
-	t.bars(&b, "changes", "#b3261e", y, t.peak(ended), ended, x)
-	t.bars(&b, "", "#2f9e58", y, t.peak(ended), done, x)
-	y += chartHeight
-	t.bars(&b, "deliveries", "#4a7fc1", y, t.peak(delivered), delivered, x)
-	y += chartHeight
-	for _, ns := range t.Leaders {
-		fmt.Fprintf(&b, `<line x1="%.1f" x2="%.1f" y1="%d" y2="%d" stroke="#555" stroke-dasharray="2,2"><title>a leader was elected</title></line>`,
-			x(ns), x(ns), margin-6, y)
-	}
-	step := max(1, (length+11)/12)
-	for i := 0; i <= length; i += step {
-		fmt.Fprintf(&b, `<text x="%.1f" y="%d" text-anchor="middle" fill="#777">%d s</text>`,
-			x(int64(i)*int64(time.Second)), y+16, i)
-	}
-	legend := "orange: faults; green: changes acknowledged; red: failed or of unknown outcome; blue: events delivered; dashed: elections"
-	return fmt.Sprintf(`<svg viewBox="0 0 %d %d" xmlns="http://www.w3.org/2000/svg" font-family="sans-serif" font-size="10" role="img"><text x="%d" y="12" fill="#555">%s</text>%s</svg>`,
-		left+width+20, y+24, left, legend, b.String())
-}
-
-// peak returns the highest value of any second, and at least 1.
-func (t Timeline) peak(value func(Second) int) int {
-	peak := 1
-	for _, s := range t.Seconds {
-		peak = max(peak, value(s))
-	}
-	return peak
-}
-
-// bars draws a bar chart with one bar per second, whose top edge is at y.
-func (t Timeline) bars(b *strings.Builder, name, color string, y, peak int, value func(Second) int, x func(int64) float64) {
-	base := y + chartHeight
-	if name != "" {
-		fmt.Fprintf(b, `<text x="%d" y="%d" text-anchor="end">%s</text><text x="%d" y="%d" text-anchor="end" fill="#777">%d/s</text>`,
-			left-8, base, name, left-8, y+24, peak)
-	}
-	for i, s := range t.Seconds {
-		h := float64(value(s)) / float64(peak) * (chartHeight - 14)
-		fmt.Fprintf(b, `<rect x="%.1f" y="%.1f" width="%.2f" height="%.1f" fill="%s"/>`,
-			x(int64(i)*int64(time.Second)), float64(base)-h, float64(width)/float64(len(t.Seconds))*.85, h, color)
-	}
 }

@@ -96,7 +96,7 @@ func TestOwnWriterDetectsIgnoredIndexHeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		v := check.OwnWrites(recorded)
-		if (v.Word == check.Kept) != honorsIndex || strings.HasPrefix(v.Checked, "0 ") || strings.Contains(v.Checked, " 0 at others") {
+		if v.IsKept() != honorsIndex || strings.HasPrefix(v.Checked, "0 ") || strings.Contains(v.Checked, " 0 at others") {
 			t.Errorf("honorsIndex = %v: %s", honorsIndex, v)
 		}
 	}

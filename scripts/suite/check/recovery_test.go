@@ -11,7 +11,7 @@ import (
 )
 
 // A change does not count if another node served it, if it lies outside the span, or if its outcome is not OK.
-func TestSteadyRequiresAcknowledgedChangeWithinSpan(t *testing.T) {
+func TestMajorityServesRequiresAcknowledgedChangeWithinSpan(t *testing.T) {
 	change := func(node string, start, end int64, outcome history.Type) history.Op {
 		return history.Op{Func: "create", Node: node, Start: start, End: end, Ended: end, Outcome: outcome, In: &history.Value{}, Out: &history.Value{}}
 	}
@@ -23,14 +23,14 @@ func TestSteadyRequiresAcknowledgedChangeWithinSpan(t *testing.T) {
 		change("n2", 19, 25, history.OK),
 	}
 	span := check.Span{Start: 10, End: 20}
-	wantBroken(t, check.Steady(ops, span, []string{"n1", "n2"}), true)
-	if v := check.Steady(ops, check.Span{}, nil); v.Word != check.NotTested {
+	wantBroken(t, check.MajorityServes(ops, span, []string{"n1", "n2"}), true)
+	if v := check.MajorityServes(ops, check.Span{}, nil); v.Result != check.NotTested {
 		t.Errorf("without a lasting fault: verdict = %s, want not tested", v)
 	}
-	wantBroken(t, check.Steady(append(ops, change("n2", 16, 17, history.OK)), span, []string{"n1", "n2"}), false)
+	wantBroken(t, check.MajorityServes(append(ops, change("n2", 16, 17, history.OK)), span, []string{"n1", "n2"}), false)
 }
 
-func TestMakeProgressMeasuresRecoveryAndRequiresEveryNode(t *testing.T) {
+func TestRecoveredMeasuresRecoveryAndRequiresEveryNode(t *testing.T) {
 	second := int64(time.Second)
 	change := func(node string, start, end int64, outcome history.Type) history.Op {
 		return history.Op{Func: "create", Node: node, Start: start * second, End: end * second, Ended: end * second, Outcome: outcome, In: &history.Value{}, Out: &history.Value{}}
@@ -43,23 +43,23 @@ func TestMakeProgressMeasuresRecoveryAndRequiresEveryNode(t *testing.T) {
 		change("n1", 8, 9, history.OK),
 	}
 	faults := []check.Fault{{Kind: "kill", Start: 1 * second, End: 5 * second}}
-	calm := check.Span{Start: 7 * second, End: 20 * second}
+	faultFree := check.Span{Start: 7 * second, End: 20 * second}
 
-	got := check.MakeProgress(ops, faults, calm, []string{"n1", "n2"}, 3*time.Second)
+	got := check.Recovered(ops, faults, faultFree, []string{"n1", "n2"}, 3*time.Second)
 	wantBroken(t, got.Verdict, false)
-	if d := cmp.Diff(got.Recovery["kill"], check.Spread{Count: 1, P50: 3 * time.Second, Max: 3 * time.Second}); d != "" {
+	if d := cmp.Diff(got.Recovery["kill"], check.Latency{Count: 1, P50: 3 * time.Second, P99: 3 * time.Second, Max: 3 * time.Second}); d != "" {
 		t.Errorf("recovery (-got +want):\n%s", d)
 	}
-	if d := cmp.Diff(got.Gap["kill"], check.Spread{Count: 1, P50: 5 * time.Second, Max: 5 * time.Second}); d != "" {
+	if d := cmp.Diff(got.Gap["kill"], check.Latency{Count: 1, P50: 5 * time.Second, P99: 5 * time.Second, Max: 5 * time.Second}); d != "" {
 		t.Errorf("gap (-got +want):\n%s", d)
 	}
 	if got.Availability != 0.4 { // seconds 0, 1, 2, 7 and 8 have a request; 0 and 8 also have a success
 		t.Errorf("availability = %v, want 0.4", got.Availability)
 	}
 
-	wantBroken(t, check.MakeProgress(ops, faults, calm, []string{"n1", "n2"}, time.Second).Verdict, true)
-	wantBroken(t, check.MakeProgress(ops, faults, check.Span{}, []string{"n1", "n2"}, time.Minute).Verdict, true)
-	wantBroken(t, check.MakeProgress(ops, faults, calm, []string{"n1", "n2", "n3"}, time.Minute).Verdict, true)
+	wantBroken(t, check.Recovered(ops, faults, faultFree, []string{"n1", "n2"}, time.Second).Verdict, true)
+	wantBroken(t, check.Recovered(ops, faults, check.Span{}, []string{"n1", "n2"}, time.Minute).Verdict, true)
+	wantBroken(t, check.Recovered(ops, faults, faultFree, []string{"n1", "n2", "n3"}, time.Minute).Verdict, true)
 }
 
 func TestServicesComputesAvailabilityAndLatencyByPhase(t *testing.T) {
@@ -78,9 +78,9 @@ func TestServicesComputesAvailabilityAndLatencyByPhase(t *testing.T) {
 	}
 	got := check.Services(ops, []check.Fault{{Kind: "kill", Start: int64(second), End: int64(2 * second)}}, check.Span{Start: int64(8 * second)})
 	want := []check.Service{
-		{Class: "changes of topics and links", Availability: 0.8, Before: check.Latency{Count: 1, P50: 2 * ms, P99: 2 * ms},
-			During: check.Latency{Count: 2, P50: 4 * ms, P99: 6 * ms}, After: check.Latency{Count: 1, P50: 8 * ms, P99: 8 * ms}},
-		{Class: "stale reads", Availability: 1, After: check.Latency{Count: 1, P50: ms, P99: ms}},
+		{Class: "changes of topics and links", Availability: 0.8, Before: check.Latency{Count: 1, P50: 2 * ms, P99: 2 * ms, Max: 2 * ms},
+			During: check.Latency{Count: 2, P50: 4 * ms, P99: 6 * ms, Max: 6 * ms}, After: check.Latency{Count: 1, P50: 8 * ms, P99: 8 * ms, Max: 8 * ms}},
+		{Class: "stale reads", Availability: 1, After: check.Latency{Count: 1, P50: ms, P99: ms, Max: ms}},
 	}
 	if d := cmp.Diff(got, want); d != "" {
 		t.Errorf("services (-got +want):\n%s", d)

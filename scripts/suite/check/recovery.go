@@ -14,27 +14,23 @@ type Progress struct {
 	// Availability is the fraction of the seconds with a requested change that also had an acknowledged change.
 	Availability float64 `json:"availability"`
 	// Recovery is, by kind of fault, the time from the heal until a change requested after it was acknowledged.
-	Recovery map[string]Spread `json:"recovery"`
+	Recovery map[string]Latency `json:"recovery"`
 	// Gap is, by kind of fault, the longest time without an acknowledged change, from the start of the fault until two
 	// seconds after its end.
-	Gap map[string]Spread `json:"gap"`
+	Gap map[string]Latency `json:"gap"`
 }
 
-// Spread summarizes a set of durations.
-type Spread struct {
-	Count int           `json:"count"`
-	P50   time.Duration `json:"p50_ns"`
-	Max   time.Duration `json:"max_ns"`
-}
-
-// MakeProgress computes availability statistics and checks that service recovers (C5): each node must acknowledge a
-// change within timeout of the start of calm, the fault-free period at the end of the run.
-func MakeProgress(ops []history.Op, faults []Fault, calm Span, nodes []string, timeout time.Duration) Progress {
+// Recovered computes availability statistics and checks that service recovers: each node must acknowledge a
+// change within timeout of the start of faultFree, the fault-free period at the end of the run.
+func Recovered(ops []history.Op, faults []Fault, faultFree Span, nodes []string, timeout time.Duration) Progress {
 	changes := acknowledged(ops)
-	p := Progress{Recovery: map[string]Spread{}, Gap: map[string]Spread{}, Availability: availability(ops)}
+	p := Progress{Recovery: map[string]Latency{}, Gap: map[string]Latency{}, Availability: availability(ops)}
 	recovery, gap := map[string][]time.Duration{}, map[string][]time.Duration{}
 	var all []time.Duration
 	for _, f := range faults {
+		if f.Derived || f.Skipped != "" {
+			continue
+		}
 		if next, found := firstAfter(changes, f.End); found {
 			recovery[f.Kind] = append(recovery[f.Kind], time.Duration(next-f.End))
 			all = append(all, time.Duration(next-f.End))
@@ -42,25 +38,26 @@ func MakeProgress(ops []history.Op, faults []Fault, calm Span, nodes []string, t
 		gap[f.Kind] = append(gap[f.Kind], longestGap(changes, f.Start, f.End+int64(2*time.Second)))
 	}
 	for kind, times := range recovery {
-		p.Recovery[kind] = medianAndMax(times)
+		p.Recovery[kind] = NewLatency(times)
 	}
 	for kind, times := range gap {
-		p.Gap[kind] = medianAndMax(times)
+		p.Gap[kind] = NewLatency(times)
 	}
-	p.Verdict = checkRecovery(changes, all, calm, nodes, timeout)
+	p.Verdict = checkRecovery(changes, all, faultFree, nodes, timeout)
 	return p
 }
 
-// Steady checks that the healthy nodes acknowledge at least one change during span, while a fault persists on a
-// minority (C5). An empty nodes means that the run had no such period.
-func Steady(ops []history.Op, span Span, nodes []string) Verdict {
-	v := newVerdict("C5 service goes on while a minority stays broken")
+// MajorityServes checks that the healthy nodes acknowledge at least one change during span, while a fault persists on a
+// minority. An empty nodes means that the run had no such period.
+func MajorityServes(ops []history.Op, span Span, nodes []string) Verdict {
+	v := newVerdict(MinorityFault)
 	if len(nodes) == 0 {
-		v.summarize(0, "no lasting fault: the run was shorter than a minute, or the fault started too late")
+		v.summarize(0, "needs a random run of a minute or more, with time left for a lasting fault")
 		return *v
 	}
 	requested, served := 0, 0
 	first := history.Never
+	var times []time.Duration
 	for _, o := range ops {
 		if !isChange(o) || o.Start < span.Start || o.Start > span.End || !slices.Contains(nodes, o.Node) {
 			continue
@@ -68,14 +65,15 @@ func Steady(ops []history.Op, span Span, nodes []string) Verdict {
 		requested++
 		if effect(o) == applied && o.End <= span.End {
 			served++
-			first = min(first, o.End)
+			first, times = min(first, o.End), append(times, time.Duration(o.End-o.Start))
 		}
 	}
 	if served == 0 {
-		v.addViolation("none of the %d changes sent to %s in %s was acknowledged",
+		v.addTimeout(span, "none of the %d changes sent to %s in %s was acknowledged",
 			requested, strings.Join(nodes, ", "), time.Duration(span.End-span.Start).Round(time.Millisecond))
 		return *v
 	}
+	v.setTiming("acknowledgement of a change", NewLatency(times))
 	v.summarize(served, "%d of %d changes acknowledged, the first after %s",
 		served, requested, time.Duration(first-span.Start).Round(time.Millisecond))
 	return *v
@@ -83,26 +81,28 @@ func Steady(ops []history.Op, span Span, nodes []string) Verdict {
 
 // checkRecovery checks that each node accepts changes after the final heal. after holds each fault's recovery time, and
 // is used only for the summary.
-func checkRecovery(changes []history.Op, after []time.Duration, calm Span, nodes []string, timeout time.Duration) Verdict {
-	v := newVerdict("C5 service returns by itself once the faults are over")
+func checkRecovery(changes []history.Op, after []time.Duration, faultFree Span, nodes []string,
+	timeout time.Duration) Verdict {
+	v := newVerdict(Recovery)
 	slowest := time.Duration(0)
-	if calm.Start == 0 {
-		v.addViolation("the run ended before the final heal")
+	if faultFree.Start == 0 {
+		v.addViolation("the run ended before the faults were over")
 		return *v
 	}
 	for _, n := range nodes {
 		own := slices.DeleteFunc(slices.Clone(changes), func(o history.Op) bool { return o.Node != n })
-		next, found := firstAfter(own, calm.Start)
-		took := time.Duration(next - calm.Start)
+		next, found := firstAfter(own, faultFree.Start)
+		took := time.Duration(next - faultFree.Start)
 		if !found || took > timeout {
-			v.addViolation("no change sent to %s was acknowledged within %s", n, timeout)
+			v.addTimeout(Span{faultFree.Start, faultFree.Start + int64(timeout)},
+				"no change sent to %s was acknowledged within %s after the last fault", n, timeout)
 			continue
 		}
 		slowest = max(slowest, took)
 	}
-	v.summarize(len(nodes), "slowest node %s after the last heal, limit %s; recovery from %d faults, some overlapping: p50 %s, p99 %s",
-		slowest.Round(time.Millisecond), timeout, len(after),
-		spreadOf(after).P50.Round(time.Millisecond), percentile(after, 99).Round(time.Millisecond))
+	v.setTiming("first change after the end of a fault", NewLatency(after))
+	v.summarize(len(nodes), "the slowest node accepted a change %s after the last fault; the limit is %s",
+		slowest.Round(time.Millisecond), timeout)
 	return *v
 }
 
@@ -162,9 +162,4 @@ func availability(ops []history.Op) float64 {
 		}
 	}
 	return servedFraction(requested, served)
-}
-
-func medianAndMax(all []time.Duration) Spread {
-	slices.Sort(all)
-	return Spread{Count: len(all), P50: all[len(all)/2], Max: all[len(all)-1]}
 }

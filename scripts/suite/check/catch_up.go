@@ -9,42 +9,42 @@ import (
 )
 
 const (
-	// ConvergeWithin is how soon after a heal each node must reach the index that the cluster had at the heal.
-	ConvergeWithin = 2 * time.Second
-	// CatchUp is the minimum rate, in log entries per second, at which a lagging node must catch up under load. A
+	// CatchUpLimit is how soon after a heal each node must reach the index that the cluster had at the heal.
+	CatchUpLimit = 2 * time.Second
+	// catchUpRate is the minimum rate, in log entries per second, at which a lagging node must catch up under load. A
 	// minority that was partitioned for minutes can be more than ten thousand entries behind.
-	CatchUp = 1000
+	catchUpRate = 1000
 )
 
-// Converged is the verdict of Converge, with the replication delays that it measured.
-type Converged struct {
+// CatchUpResult is the verdict of CaughtUp, with the replication delays that it measured.
+type CatchUpResult struct {
 	Verdict Verdict `json:"-"`
-	// Spread and P99 measure the time from the acknowledgement of a route or MEID change until the last node reported
+	// Replication and P99 measure the time from the acknowledgement of a route or MEID change until the last node reported
 	// it applied. Changes that overlap a fault are excluded.
-	Spread Spread        `json:"spread"`
-	P99    time.Duration `json:"p99_ns"`
+	Replication Latency       `json:"spread"`
+	P99         time.Duration `json:"p99_ns"`
 	// Heal measures the time from a heal until the last node caught up.
-	Heal Spread `json:"heal"`
+	Heal Latency `json:"heal"`
 }
 
-// Converge checks that nodes catch up promptly after a heal (C9). It examines the final heal, and each heal that no
+// CaughtUp checks that nodes catch up promptly after a heal. It examines the final heal, and each heal that no
 // other fault overlaps. Every node must report the highest index that any node had at the heal within limit, plus one
-// second per [CatchUp] missing entries, plus any machine stalls. If a node may have restarted, its time counts from its
+// second per catchUpRate missing entries, plus any machine stalls. If a node may have restarted, its time counts from its
 // first response. After a fault that can remove a member, only the final heal is examined, because by then every node
 // has rejoined.
-func Converge(ops []history.Op, faults []Fault, calm Span, nodes []string, limit time.Duration) Converged {
-	c := converger{reports: collectAppliedIndexes(MessageRun{Ops: ops}).reports, nodes: nodes,
-		stalls: stalls(ops, calm.End)}
-	r := Converged{}
-	v := newVerdict("C9 every node has what the cluster has soon after it was acknowledged, and after a heal")
-	var heals, spread []time.Duration
+func CaughtUp(ops []history.Op, faults []Fault, faultFree Span, nodes []string, limit time.Duration) CatchUpResult {
+	c := catchUpChecker{reports: collectAppliedIndexes(MessageRun{Ops: ops}).reports, nodes: nodes,
+		stalls: stalls(ops, faultFree.End)}
+	r := CatchUpResult{}
+	v := newVerdict(CatchUp)
+	var heals, delays []time.Duration
 	for _, h := range isolatedFaults(faults, limit) {
 		heals = append(heals, c.checkHeal(v, h, limit))
 	}
-	if calm.Start > 0 {
-		heals = append(heals, c.checkHeal(v, Fault{Kind: lastFault, End: calm.Start}, limit))
+	if faultFree.Start > 0 {
+		heals = append(heals, c.checkHeal(v, Fault{Kind: lastFault, End: faultFree.Start}, limit))
 	} else {
-		v.addViolation("the run ended before the final heal")
+		v.addViolation("the run ended before the faults were over")
 	}
 	for _, o := range ops {
 		if o.Outcome != history.OK || o.Out.Refused || o.Out.Version == 0 || !isChange(o) {
@@ -54,12 +54,13 @@ func Converge(ops []history.Op, faults []Fault, calm Span, nodes []string, limit
 		if last == history.Never || anyActive(faults, o.Start, max(last, o.End)) {
 			continue
 		}
-		spread = append(spread, time.Duration(max(0, last-o.End)))
+		delays = append(delays, time.Duration(max(0, last-o.End)))
 	}
-	r.Heal, r.Spread, r.P99 = spreadOf(heals), spreadOf(spread), percentile(spread, 99)
-	v.summarize(len(heals), "%d heals, slowest catch-up %s; %d fault-free changes reached all nodes in p50 %s, p99 %s",
-		len(heals), r.Heal.Max.Round(time.Millisecond), len(spread),
-		r.Spread.P50.Round(time.Millisecond), r.P99.Round(time.Millisecond))
+	r.Heal, r.Replication = NewLatency(heals), NewLatency(delays)
+	r.P99 = r.Replication.P99
+	v.setTiming("catch-up of the slowest node", r.Heal)
+	v.summarize(len(heals), "%d ends of faults; the slowest catch-up took %s",
+		len(heals), r.Heal.Max.Round(time.Millisecond))
 	r.Verdict = *v
 	return r
 }
@@ -67,23 +68,23 @@ func Converge(ops []history.Op, faults []Fault, calm Span, nodes []string, limit
 // lastFault is the placeholder kind for the final heal, which ends all remaining faults at once.
 const lastFault = "the last fault"
 
-type converger struct {
+type catchUpChecker struct {
 	reports map[string][]history.Op // responses with each node's applied index, sorted by end time
 	nodes   []string
 	stalls  []Span // periods in which the test machine stalled
 }
 
 // checkHeal checks one heal and returns how long the slowest node took to catch up.
-func (c converger) checkHeal(v *Verdict, f Fault, limit time.Duration) time.Duration {
+func (c catchUpChecker) checkHeal(v *Verdict, f Fault, limit time.Duration) time.Duration {
 	index := uint64(0)
 	for _, n := range c.nodes {
 		index = max(index, c.highestIndex(n, f.End))
 	}
-	slowest := time.Duration(0)
+	slowest, ended := time.Duration(0), time.Duration(f.End).Seconds()
 	for _, n := range c.nodes {
 		at := c.firstReached(n, index, f.End)
 		if at == history.Never {
-			v.addViolation("%s never caught up after the heal of %s to index %d", n, f.Kind, index)
+			v.addViolation("%s never reached index %d after %s ended at %.1f s", n, index, f.Kind, ended)
 			continue
 		}
 		slowest = max(slowest, time.Duration(at-f.End))
@@ -92,17 +93,20 @@ func (c converger) checkHeal(v *Verdict, f Fault, limit time.Duration) time.Dura
 			from = c.firstReached(n, 0, f.End)
 		}
 		missing := index - min(index, c.lastIndex(n, f.End))
-		allowed := limit + time.Duration(missing)*time.Second/CatchUp + timeInSpans(c.stalls, from, at)
-		if took := time.Duration(at - from); took > allowed {
-			v.addViolation("%s was %d entries behind index %d at the heal of %s and took %s to catch up, limit %s",
-				n, missing, index, f.Kind, took.Round(time.Millisecond), allowed)
+		allowed, stalled := limit+time.Duration(missing)*time.Second/catchUpRate, timeInSpans(c.stalls, from, at)
+		switch took := time.Duration(at - from); {
+		case took > allowed+stalled:
+			v.addTimeout(Span{from, at}, "%s was %d entries behind when %s ended at %.1f s, and took %s; the limit is %s",
+				n, missing, f.Kind, ended, took.Round(time.Millisecond), (allowed + stalled).Round(time.Millisecond))
+		case took > allowed:
+			v.stallsDeducted = true
 		}
 	}
 	return slowest
 }
 
 // highestIndex returns the highest index that a node reported up to the given time.
-func (c converger) highestIndex(node string, until int64) uint64 {
+func (c catchUpChecker) highestIndex(node string, until int64) uint64 {
 	index := uint64(0)
 	for _, o := range c.reports[node] {
 		if o.End <= until {
@@ -114,7 +118,7 @@ func (c converger) highestIndex(node string, until int64) uint64 {
 
 // lastIndex returns the last index that a node reported up to the given time. It is below highestIndex if the node was
 // replaced by an empty one.
-func (c converger) lastIndex(node string, until int64) uint64 {
+func (c catchUpChecker) lastIndex(node string, until int64) uint64 {
 	index := uint64(0)
 	for _, o := range c.reports[node] {
 		if o.End <= until {
@@ -125,7 +129,7 @@ func (c converger) lastIndex(node string, until int64) uint64 {
 }
 
 // allReached returns the first time after from by which every node had reported at least index, or history.Never.
-func (c converger) allReached(index uint64, from int64) int64 {
+func (c catchUpChecker) allReached(index uint64, from int64) int64 {
 	last := int64(0)
 	for _, n := range c.nodes {
 		last = max(last, c.firstReached(n, index, from))
@@ -134,7 +138,7 @@ func (c converger) allReached(index uint64, from int64) int64 {
 }
 
 // firstReached returns the first time after from at which a node reported at least index, or history.Never.
-func (c converger) firstReached(node string, index uint64, from int64) int64 {
+func (c catchUpChecker) firstReached(node string, index uint64, from int64) int64 {
 	reports := c.reports[node]
 	i, _ := slices.BinarySearchFunc(reports, from+1, func(o history.Op, t int64) int { return cmp.Compare(o.End, t) })
 	for _, o := range reports[i:] {
@@ -153,7 +157,7 @@ func isolatedFaults(faults []Fault, limit time.Duration) []Fault {
 			return o.Start == f.Start && o.End == f.End
 		})
 		return anyActive(others, f.End, f.End+int64(limit)) || slices.ContainsFunc(faults, func(o Fault) bool {
-			return o.losesData() && o.Start <= f.End
+			return o.LosesData() && o.Start <= f.End
 		})
 	})
 }
@@ -161,21 +165,4 @@ func isolatedFaults(faults []Fault, limit time.Duration) []Fault {
 // anyActive reports whether any fault is active at some time between from and to.
 func anyActive(faults []Fault, from, to int64) bool {
 	return slices.ContainsFunc(faults, func(f Fault) bool { return f.Start < to && f.End > from })
-}
-
-// spreadOf is like medianAndMax, but accepts an empty slice.
-func spreadOf(all []time.Duration) Spread {
-	if len(all) == 0 {
-		return Spread{}
-	}
-	return medianAndMax(all)
-}
-
-// percentile returns the nearest-rank percentile, or 0 for an empty slice.
-func percentile(all []time.Duration, percent int) time.Duration {
-	if len(all) == 0 {
-		return 0
-	}
-	ordered := slices.SortedFunc(slices.Values(all), cmp.Compare)
-	return ordered[(len(ordered)*percent-1)/100]
 }

@@ -1,0 +1,174 @@
+package check
+
+import "slices"
+
+// ID identifies a check in report.json. Unlike the name of its guarantee, it never changes.
+type ID string
+
+// The checks. [Guarantees] describes them.
+const (
+	Durability         ID = "durability"
+	LogReplay          ID = "log-replay"
+	Linearizability    ID = "linearizability"
+	StaleReads         ID = "stale-reads"
+	ReadYourWrites     ID = "read-your-writes"
+	OneLeaderPerTerm   ID = "one-leader-per-term"
+	EqualReplicas      ID = "equal-replicas"
+	StableIdentities   ID = "stable-identities"
+	AtomicRouteTables  ID = "atomic-route-tables"
+	LargeChanges       ID = "large-changes"
+	Membership         ID = "membership"
+	CorruptionDetected ID = "corruption-detected"
+	OutdatedData       ID = "outdated-data"
+	Recovery           ID = "recovery"
+	MinorityFault      ID = "minority-fault"
+	WithoutQuorum      ID = "without-quorum"
+	CatchUp            ID = "catch-up"
+	SlowLink           ID = "slow-link"
+	NoCrash            ID = "no-crash"
+	PromptStop         ID = "prompt-stop"
+	FirstFailover      ID = "first-failover"
+	ReplacedProcess    ID = "replaced-process"
+	FormerLeader       ID = "former-leader"
+	MixedNodes         ID = "mixed-nodes"
+	EventsOnce         ID = "events-once"
+	EventsOrdered      ID = "events-ordered"
+	EventsUnchanged    ID = "events-unchanged"
+	EventsOneLink      ID = "events-one-link"
+	EventsLinkCost     ID = "events-link-cost"
+	EventsAfterFaults  ID = "events-after-faults"
+	EventsDuringFaults ID = "events-during-faults"
+	EventsWithinNode   ID = "events-within-node"
+	BurstsComplete     ID = "bursts-complete"
+	BacklogAtRest      ID = "backlog-at-rest"
+	BacklogInDelivery  ID = "backlog-in-delivery"
+	BacklogOnce        ID = "backlog-once"
+	NATSOnce           ID = "nats-once"
+	NATSOrdered        ID = "nats-ordered"
+	NATSQueueGroups    ID = "nats-queue-groups"
+	NATSReplies        ID = "nats-replies"
+	NATSNoLoss         ID = "nats-no-loss"
+	RMROneTable        ID = "rmr-one-table"
+	RMRNewestTable     ID = "rmr-newest-table"
+	RMRApplications    ID = "rmr-applications"
+)
+
+// Group is a heading of docs/guarantees.md.
+type Group string
+
+// The groups that have checks.
+const (
+	Consistency  Group = "Consistency and durability"
+	Availability Group = "Availability"
+	Delivery     Group = "Delivery"
+)
+
+// Guarantee is a row of docs/guarantees.md that the suite checks.
+type Guarantee struct {
+	ID    ID
+	Group Group
+	// Needs names the workload or the fault without which the check does not run, if there is one.
+	Needs string
+	// Name is the text of the row, without Markdown.
+	Name string
+}
+
+const anyChanges = "a workload that makes changes"
+
+// Guarantees lists every check, in the order of docs/guarantees.md and of the report.
+var Guarantees = []Guarantee{
+	{Durability, Consistency, anyChanges,
+		"An acknowledged change survives crashes, partitions, membership changes and power loss, even " +
+			"on all nodes at once"},
+	{LogReplay, Consistency, "",
+		"An independent replay of the committed log explains every acknowledged change and the final state"},
+	{Linearizability, Consistency, anyChanges,
+		"Changes and CLI or HTTP reads are linearizable"},
+	{StaleReads, Consistency, "",
+		"A stale read is the state at exactly the index that it names"},
+	{ReadYourWrites, Consistency, anyChanges,
+		"A stale read that passes the index of a change reflects that change, on any node"},
+	{OneLeaderPerTerm, Consistency, "",
+		"Each term has at most one leader, and a node's term never decreases"},
+	{EqualReplicas, Consistency, "",
+		"Replicas are equal at equal indexes"},
+	{StableIdentities, Consistency, anyChanges,
+		"A topic id is never reused, and the proxy of a topic never changes"},
+	{AtomicRouteTables, Consistency, "--workload routes or meids",
+		"No reader sees a partly loaded route table"},
+	{LargeChanges, Consistency, "--workload bulk",
+		"A change of several megabytes is atomic and durable"},
+	{Membership, Consistency, "--workload members",
+		"Voters join and leave one at a time and as acknowledged, and changes continue meanwhile"},
+	{CorruptionDetected, Consistency, "the fault damage",
+		"A node with a corrupt file either starts with correct data or exits with an error that names the file"},
+	{OutdatedData, Consistency, "the fault rollback",
+		"A node that starts on replaced data, or on an older copy while the others run, exits"},
+	{Recovery, Availability, anyChanges,
+		"Every node accepts changes again once the faults are over"},
+	{MinorityFault, Availability, anyChanges,
+		"A majority keeps accepting changes while a minority stays faulty"},
+	{WithoutQuorum, Availability, anyChanges,
+		"Without quorum, changes and linearizable reads fail instead of hanging, and stale reads continue"},
+	{CatchUp, Availability, anyChanges,
+		"A node catches up soon after a fault ends"},
+	{SlowLink, Availability, "the fault bandwidth",
+		"A follower behind a slow link receives a large change"},
+	{NoCrash, Availability, "",
+		"A node never panics, and exits only if it is stopped or removed, or its data or disk is faulty"},
+	{PromptStop, Availability, "the fault silent",
+		"Unresponsive peers do not keep a node from stopping"},
+	{FirstFailover, Availability, "the fault bootstrap",
+		"A new cluster survives the loss of its leader from its first change on"},
+	{ReplacedProcess, Availability, "the fault zombie",
+		"A replaced process that resumes exits, and its successor keeps running"},
+	{FormerLeader, Availability, "the fault orphans",
+		"A former leader with uncommitted entries catches up from a snapshot"},
+	{MixedNodes, Availability, "the fault mixed",
+		"Nodes with different timing or releases work together"},
+	{EventsOnce, Delivery, "--workload events",
+		"No event reaches a subscriber twice"},
+	{EventsOrdered, Delivery, "--workload events",
+		"An ordered subscriber receives each publisher's events in order"},
+	{EventsUnchanged, Delivery, "--workload events",
+		"Events and their contexts arrive unchanged"},
+	{EventsOneLink, Delivery, "--workload events",
+		"An event crosses at most one link"},
+	{EventsLinkCost, Delivery, "--workload events",
+		"An event crosses a link only if its cost allows that"},
+	{EventsAfterFaults, Delivery, "--workload events",
+		"No event is lost once the faults are over"},
+	{EventsDuringFaults, Delivery, "--workload events",
+		"An accepted event is lost only to a fault at its publisher's or its subscriber's node"},
+	{EventsWithinNode, Delivery, "--workload events",
+		"Network and clock faults lose no event between clients of the same node"},
+	{BurstsComplete, Delivery, "--workload bursts",
+		"A burst reaches healthy and paused subscribers in full"},
+	{BacklogAtRest, Delivery, "--workload backlogs",
+		"The backlog of a stalled or unreachable Ice subscriber survives a crash"},
+	{BacklogInDelivery, Delivery, "--workload backlogs",
+		"A crash loses only the documented part of an Ice backlog that is being delivered"},
+	{BacklogOnce, Delivery, "--workload backlogs",
+		"Backlogs arrive unchanged, in order and never twice"},
+	{NATSOnce, Delivery, "--workload nats",
+		"NATS messages arrive unchanged and never twice"},
+	{NATSOrdered, Delivery, "--workload nats",
+		"A NATS subscriber receives each publisher's messages in order"},
+	{NATSQueueGroups, Delivery, "--workload nats",
+		"A NATS message reaches at most one member of a queue group"},
+	{NATSReplies, Delivery, "--workload nats",
+		"A NATS reply matches its request"},
+	{NATSNoLoss, Delivery, "--workload nats",
+		"No NATS message or reply is lost without a fault"},
+	{RMROneTable, Delivery, "--workload routes or meids",
+		"An RMR message is routed by one table version, and never duplicated"},
+	{RMRNewestTable, Delivery, "--workload routes or meids",
+		"A node relays RMR messages by the newest table that it has applied"},
+	{RMRApplications, Delivery, "--workload routes or meids",
+		"Every RMR application ends up with the newest route table"},
+}
+
+// Guarantee returns the row of [Guarantees] for a check.
+func (id ID) Guarantee() Guarantee {
+	return Guarantees[slices.IndexFunc(Guarantees, func(g Guarantee) bool { return g.ID == id })]
+}

@@ -1,0 +1,93 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+
+	"floe/scripts/suite/check"
+)
+
+// Text formats the report for a terminal. The guarantees that were not tested are only counted.
+func (p *Page) Text() string {
+	var t terminal
+	t.line("%s", p.Headline)
+	for _, f := range p.Facts() {
+		t.line("  %-10s  %s", f.Label, f.Text)
+	}
+	for i, l := range p.ShownLosses() {
+		t.heading(i, "Lost deliveries and their documented bounds")
+		bound := l.Rule
+		if l.Limit != nil {
+			bound = fmt.Sprintf("%s in this run (%s)", number(*l.Limit), l.Source)
+		}
+		t.line("  %10s  %s, %s; may be lost: %s", number(l.Lost), l.Workload, l.Cause, bound)
+	}
+	for i, e := range p.Expectations {
+		t.heading(i, "Expectations")
+		t.result(e.Result, e.Label(), fmt.Sprintf("line %d: %s (%s)", e.Line, e.Text, e.Observed))
+	}
+	for _, s := range p.Sections() {
+		shown := 0
+		for _, v := range s.Verdicts {
+			if v.Result != check.NotTested {
+				t.heading(shown, string(s.Group))
+				t.verdict(v)
+				shown++
+			}
+		}
+	}
+	for i, o := range p.Unchecked {
+		t.heading(i, p.UncheckedHeading())
+		t.line("  %s: %s", o.What, o.Reason)
+	}
+	for i, o := range p.NotTriedByReason() {
+		t.heading(i, "Faults not tried")
+		t.line("  %s: %s", o.Reason, o.What)
+	}
+	return t.String()
+}
+
+// LastLine returns the line that ends the output of a run. Scripts parse it.
+func (p *Page) LastLine() string {
+	return fmt.Sprintf("%d operations, %d acknowledged, %d lost", p.Operations, p.Acknowledged, p.Lost)
+}
+
+type terminal struct{ strings.Builder }
+
+// line writes one line. It replaces control characters, because the text may come from a scenario or from a node.
+func (t *terminal) line(format string, args ...any) {
+	t.WriteString(strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, fmt.Sprintf(format, args...)) + "\n")
+}
+
+// heading writes a heading before the first item of a list.
+func (t *terminal) heading(item int, text string) {
+	if item == 0 {
+		t.WriteString("\n" + text + "\n")
+	}
+}
+
+func (t *terminal) result(r check.Result, label, text string) {
+	switch r {
+	case check.Broken:
+		label = strings.ToUpper(label)
+	case check.TooBusy:
+		label = "TOO BUSY"
+	}
+	t.line("  %-10s  %s", label, text)
+}
+
+func (t *terminal) verdict(v check.Verdict) {
+	t.result(v.Result, string(v.Result), v.Guarantee)
+	if v.Timing != nil {
+		t.line("%16s%s: p50 %s, p99 %s", "", v.Timing.What, duration(v.Timing.P50), duration(v.Timing.P99))
+	}
+	for _, text := range v.Details() {
+		t.line("%16s%s", "", text)
+	}
+}
