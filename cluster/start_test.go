@@ -185,7 +185,7 @@ func TestWaitingForOtherNewNodesIsNotAProblemAtFirst(t *testing.T) {
 			t.Errorf("problems after a second = %s, want none", got)
 		}
 		time.Sleep(10 * time.Second)
-		if got := problems(); !strings.Contains(got, "none is in a cluster") {
+		if got := problems(); !strings.Contains(got, "to form a new cluster, start them with --bootstrap-expect 2") {
 			t.Errorf("after 11 s: got %q", got)
 		}
 	})

@@ -6,7 +6,6 @@ package discovery
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -162,7 +161,7 @@ func (s *Service) HelloTo(ctx context.Context, id string) (Hello, error) {
 		return reply, err
 	}
 	if reply.ID != id || reply.Cluster != s.Life.Cluster() {
-		return reply, fmt.Errorf("the address now belongs to node %s of cluster %q", reply.ID, reply.Cluster)
+		return reply, errors.New(rpc.DescribeOtherNode(reply.ID, reply.Cluster))
 	}
 	s.learn(reply)
 	if reply.Incarnation < s.newestIncarnation(id) {

@@ -146,7 +146,8 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 	}
 	problem, level := j.DescribeWait(probes, attempt), hclog.Info
 	rejected := slices.ContainsFunc(probes, func(p discovery.Probe) bool { return rpc.Listening(p.Err) })
-	if time.Since(j.Started) > startGrace || len(probes) == 0 || rejected {
+	allWaiting := j.BootstrapExpect == 0 && attempt >= quietAttempts && allNew(probes)
+	if time.Since(j.Started) > startGrace || len(probes) == 0 || rejected || allWaiting {
 		level = hclog.Warn
 	}
 	defer func() {
@@ -343,6 +344,9 @@ func (j *Joiner) DescribeWait(probes []discovery.Probe, attempt int) string {
 			len(hellos)+1, expect)
 	case len(hellos) > 0:
 		text += fmt.Sprintf("; %d of the --join nodes responded, but none is in a cluster", len(hellos))
+		if allNew(probes) {
+			return text + fmt.Sprintf("; to form a new cluster, start them with --bootstrap-expect %d", len(hellos)+1)
+		}
 	}
 	for _, h := range hellos {
 		if h.Expect != 0 && expect != 0 && h.Expect != expect {
@@ -351,6 +355,11 @@ func (j *Joiner) DescribeWait(probes []discovery.Probe, attempt int) string {
 		}
 	}
 	return text + remedy(probes)
+}
+
+// allNew reports whether every probed node responded, and none of them has a cluster.
+func allNew(probes []discovery.Probe) bool {
+	return !slices.ContainsFunc(probes, func(p discovery.Probe) bool { return p.Err != nil || p.Hello.Cluster != "" })
 }
 
 // remedy returns advice on the probes that failed, or "" if all nodes responded or are starting.

@@ -35,9 +35,17 @@ func (e *Endpoint) label(member string) []byte {
 
 func (e *Endpoint) checkLabel(label string) error {
 	if cluster := e.Life.Cluster(); label != e.ID+"@"+cluster && label != string(e.Member())+"@"+cluster {
-		return Refuse(codeOtherNode, "the address now belongs to node %s of cluster %q", e.ID, cluster)
+		return Refuse(codeOtherNode, "%s", DescribeOtherNode(e.ID, cluster))
 	}
 	return nil
+}
+
+// DescribeOtherNode describes the node that answers at a member's address in place of that member.
+func DescribeOtherNode(id, cluster string) string {
+	if cluster == "" {
+		return fmt.Sprintf("the address now belongs to node %s, which has no data and is in no cluster", id)
+	}
+	return fmt.Sprintf("the address now belongs to node %s of cluster %q", id, cluster)
 }
 
 // stripLabel checks and removes the label of a call. A call without one is for any node.
