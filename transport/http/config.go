@@ -93,6 +93,8 @@ type Config struct {
 	Events   Events
 	Clusters Clusters
 	Settings Settings
+	// Flags returns all settings that the node was started with, without secrets. If nil, none are reported.
+	Flags func() []api.Setting
 	// Serving returns why the node does not accept events and messages, or nil.
 	// If unset, Nodes.Ready is used.
 	Serving func() error

@@ -43,6 +43,7 @@ type services struct {
 	history  *historyService
 	backups  *backupService
 	traffic  *trafficService
+	debug    []endpoint
 	traces   []endpoint
 	members  *memberService
 	settings *settingService
@@ -65,6 +66,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		history:  &historyService{replica: r, streams: streams},
 		backups:  &backupService{replica: r, program: c.Program, tls: c.TLS != nil, log: log},
 		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, cluster: c.Cluster},
+		debug:    debugEndpoints(c.Flags),
 		traces:   traceEndpoints(c, r, streams),
 		members:  &memberService{replica: r, nodes: c.Nodes},
 		settings: &settingService{settings: c.Settings},
@@ -288,7 +290,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			summary: "Show whether a principal may perform an action on a topic.",
 			params: []param{who,
 				anAction.named("action", "`publish`, `subscribe` or `manage`").require(), topic.require()}},
-
+	}, s.debug, []endpoint{
 		{pattern: "GET /healthz", id: "healthz", role: public, probe: true, handler: raw(healthz, textType),
 			summary: "Liveness: 200 while the process is working."},
 		{pattern: "GET /readyz", id: "readyz", role: public, probe: true, handler: raw(s.health.readyz, textType),

@@ -119,7 +119,8 @@ func (c *call) list(name string) []string {
 // commandTable lists all commands in the order of the help.
 func commandTable() []*command {
 	return slices.Concat(
-		startCommands(), configCommands(), topicCommands(), linkCommands(), eventCommands(), graphCommands(),
+		startCommands(), devCommands(), debugCommands(),
+		configCommands(), topicCommands(), linkCommands(), eventCommands(), graphCommands(),
 		routeCommands(), meidCommands(), messageCommands(), traceCommands(), historyCommands(), topCommands(),
 		nodeCommands(), settingCommands(), backupCommands(), recoverCommands(), clusterCommands(), importCommands(),
 		certCommands(), tokenCommands(), accessCommands(), keyCommands(), shellCommands(), binaryCommands(),

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -69,6 +70,12 @@ func configOf(flags *pflag.FlagSet) server.Config {
 			c.Listen[name] = at
 		}
 	}
+	offset, _ := strconv.Atoi(flags.Lookup("port-offset").Value.String())
+	for name, at := range c.Listen {
+		if !flags.Changed(name) {
+			c.Listen[name] = shiftPorts(at, offset)
+		}
+	}
 	return c
 }
 
@@ -91,6 +98,8 @@ func nodeSettings(c *server.Config) []setting {
 		{name: "listeners", to: &c.Listeners, value: newListenerNames(),
 			help: "`NAME[,...]` of the only listeners to open, such as peer,http,nats; " +
 				"nats and nbi then default to their usual ports"},
+		{name: "port-offset", value: newNumber(0, 0, maxPortOffset),
+			help: "add this to all default ports, such as 100 for a second node on one address"},
 		{name: "http", value: newListener(defaultHTTPPort),
 			help: "listener for the API, /metrics, /healthz and /readyz"},
 		{name: "metrics", value: newListener("off"), help: "plaintext listener for /metrics, /healthz and /readyz only"},

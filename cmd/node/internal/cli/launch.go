@@ -61,7 +61,7 @@ func (l *launch) open(ctx context.Context) (*server.Node, error) {
 		return nil, err
 	}
 	settings := &liveSettings{flags: l.flags}
-	l.config.Settings = settings
+	l.config.Settings, l.config.Flags = settings, settings.withoutSecrets
 	loaded := make(chan error, 1)
 	go func() {
 		var err error

@@ -12,6 +12,7 @@ import (
 	"floe/cluster"
 	"floe/transport/certs"
 	"floe/transport/http"
+	"floe/transport/http/api"
 	"floe/transport/ice"
 	"floe/transport/rmr/relay"
 )
@@ -47,6 +48,8 @@ type Config struct {
 	LogOutput io.Writer
 	// Settings serves /v1/settings once the node runs; see Node.Reconfigure.
 	Settings http.Settings
+	// Flags returns all flags for /debug/flags, without secrets.
+	Flags func() []api.Setting
 }
 
 // ListenerNames lists the listeners in display order.

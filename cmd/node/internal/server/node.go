@@ -94,7 +94,7 @@ func New(c Config) (*Node, error) {
 	} {
 		if err := step(); err != nil {
 			n.abandon()
-			return nil, err
+			return nil, withBusyAddresses(err, c)
 		}
 	}
 	pacer.budget.Store(n.budget)
@@ -223,6 +223,7 @@ func (n *Node) makeHTTP() error {
 		Events:   eventsAPI{n},
 		Clusters: n.federation,
 		Settings: n.options.Settings,
+		Flags:    n.options.Flags,
 		Figures:  n.hub,
 		Natives:  n.native,
 		Cluster:  trafficAPI{n},

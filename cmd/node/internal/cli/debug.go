@@ -1,0 +1,220 @@
+package cli
+
+import (
+	"archive/tar"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+)
+
+func debugCommands() []*command {
+	return []*command{
+		{name: "debug", args: "[FILE]", max: 1,
+			short: "collect the status, metrics, flags and profiles of all nodes",
+			long: `Collect the status, metrics, flags and Go profiles of all nodes in one tar.gz
+archive, for a bug report. FILE defaults to floe-debug-TIME.tar.gz; - is standard
+output. It needs the role cluster, and works without a leader.
+
+The archive holds no tokens, keys, passwords or payloads, but it names topics,
+clients and addresses. Its errors.txt lists what could not be collected.`,
+			flags: func(f *pflag.FlagSet) {
+				f.Var(newNumber(5, 0, 300), "seconds", "length of the CPU profiles; 0 leaves them out")
+			},
+			example: "floe debug --seconds 1 report.tar.gz",
+			run:     runDebug},
+	}
+}
+
+// debugFile is one file of the archive: where it comes from, and its content or why that is missing.
+type debugFile struct {
+	name, path string
+	query      url.Values
+	data       []byte
+	err        error
+}
+
+// debugFiles lists what to collect from each node.
+func debugFiles(seconds int64) []debugFile {
+	files := []debugFile{
+		{name: "status.json", path: "/v1/status"},
+		{name: "metrics.txt", path: "/metrics"},
+		{name: "flags.json", path: "/debug/flags"},
+		{name: "goroutines.txt", path: "/debug/pprof/goroutine", query: url.Values{"debug": {"1"}}}, // 2 has arguments
+		{name: "heap.pprof", path: "/debug/pprof/heap"},
+	}
+	if seconds > 0 {
+		query := url.Values{"seconds": {strconv.FormatInt(seconds, 10)}}
+		files = append(files, debugFile{name: "cpu.pprof", path: "/debug/pprof/profile", query: query})
+	}
+	return files
+}
+
+func runDebug(ctx context.Context, s *session, c *call) error {
+	now := time.Now()
+	path := "floe-debug-" + now.UTC().Format("20060102-150405") + ".tar.gz"
+	if len(c.args) == 1 {
+		path = c.args[0]
+	}
+	if path == "-" && writesToTerminal(s.out) {
+		return usagef("the archive is binary, and standard output is a terminal: redirect it, or name a file")
+	}
+	if info, err := os.Stat(path); path == "" || err == nil && path != "-" && !info.Mode().IsRegular() {
+		return usagef("%q is not a regular file; floe debug - writes to standard output", path)
+	}
+	var missing []string
+	var nodes int
+	write := func(w io.Writer) error {
+		members, err := s.client.Members(ctx)
+		if err != nil {
+			return err
+		}
+		files, err := s.collectDebug(ctx, members, c.number("seconds"))
+		if err != nil {
+			return err
+		}
+		nodes, missing = len(members), missingDebugFiles(files)
+		if len(missing) > 0 {
+			files = append(files, debugFile{name: "errors.txt", data: []byte(strings.Join(missing, "\n") + "\n")})
+		}
+		return writeDebugArchive(w, files, now)
+	}
+	var err error
+	if path == "-" {
+		err = write(s.out)
+		s.out = s.err // for the summary
+	} else {
+		err = writeAtomically(path, write)
+	}
+	if err != nil {
+		return err
+	}
+	for _, text := range missing {
+		s.warn("warning", errors.New(text))
+	}
+	s.linef("%s: %s", streamName(path, "standard output"), api.Plural(nodes, "node"))
+	return nil
+}
+
+// collectDebug downloads the files of all nodes at the same time, so that their profiles cover the same period. It
+// fails only if the caller lacks the role, or gives up.
+func (s *session) collectDebug(ctx context.Context, members []api.Member, seconds int64) ([]debugFile, error) {
+	byNode := make([][]debugFile, len(members))
+	var all sync.WaitGroup
+	for i, m := range members {
+		all.Go(func() {
+			dir := "node-" + url.PathEscape(m.ID)
+			config, err := s.configOfMember(ctx, m)
+			if err != nil {
+				byNode[i] = []debugFile{{name: dir, err: err}}
+				return
+			}
+			config.Timeout += time.Duration(seconds) * time.Second
+			node := client.New(config)
+			defer node.Close()
+			for _, f := range debugFiles(seconds) {
+				f.name = dir + "/" + f.name
+				f.data, f.err = node.Download(ctx, f.path, f.query)
+				byNode[i] = append(byNode[i], f)
+			}
+		})
+	}
+	all.Wait()
+	files := slices.Concat(byNode...)
+	for _, f := range files {
+		if e, ok := errors.AsType[*api.Error](f.err); ok && (e.Kind == api.Forbidden || e.Kind == api.Cancelled) {
+			return nil, e
+		}
+	}
+	return files, nil
+}
+
+// configOfMember returns a client configuration that reaches m: by its published address, or else by one of --addr,
+// which may be a forwarded port.
+func (s *session) configOfMember(ctx context.Context, m api.Member) (client.Config, error) {
+	scheme, _ := client.SplitAddress(s.config.Addresses[0])
+	var candidates []string
+	for _, at := range m.Addresses["http"] {
+		candidates = append(candidates, strings.TrimPrefix(scheme+"://"+at, "://"))
+	}
+	var first error
+	for _, at := range append(candidates, s.config.Addresses...) {
+		config := s.config
+		config.Addresses = []string{at}
+		node := client.New(config)
+		status, err := node.Status(ctx)
+		node.Close()
+		if err == nil && status.Node == m.ID {
+			return config, nil
+		}
+		first = cmp.Or(first, err, fmt.Errorf("node %s answers at %s; add an address of %s to --addr", status.Node, at, m.ID))
+	}
+	return client.Config{}, first
+}
+
+func missingDebugFiles(files []debugFile) (lines []string) {
+	for _, f := range files {
+		if f.err != nil {
+			lines = append(lines, fmt.Sprintf("%s is missing: %v", f.name, f.err))
+		}
+	}
+	return lines
+}
+
+func writeDebugArchive(w io.Writer, files []debugFile, now time.Time) error {
+	zipped := gzip.NewWriter(w)
+	archive := tar.NewWriter(zipped)
+	for _, f := range files {
+		if f.err != nil {
+			continue
+		}
+		header := &tar.Header{Name: "floe-debug/" + f.name, Mode: 0o600, Size: int64(len(f.data)), ModTime: now}
+		if err := archive.WriteHeader(header); err != nil {
+			return err
+		}
+		if _, err := archive.Write(f.data); err != nil {
+			return err
+		}
+	}
+	return errors.Join(archive.Close(), zipped.Close())
+}
+
+// withoutSecrets returns all flags of the node. It hides the join token, and the values of Ice properties, among which
+// are passwords.
+func (l *liveSettings) withoutSecrets() []api.Setting {
+	const hidden = "(hidden)"
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var all []api.Setting
+	l.flags.VisitAll(func(f *pflag.Flag) {
+		value := f.Value.String()
+		if properties, ok := f.Value.(*list); ok && f.Name == "ice-property" {
+			var names []string
+			for _, property := range properties.items {
+				name, _, _ := strings.Cut(property, "=")
+				names = append(names, name+"="+hidden)
+			}
+			value = strings.Join(names, ",")
+		} else if f.Name == "join-token" && value != "" {
+			value = hidden
+		}
+		if f.Name != "help" {
+			all = append(all, api.Setting{Name: f.Name, Value: value})
+		}
+	})
+	return all
+}

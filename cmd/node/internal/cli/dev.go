@@ -1,0 +1,235 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/pflag"
+
+	"floe/cluster/logstore"
+	"floe/cmd/node/internal/server"
+)
+
+const devHelp = `Start a cluster on 127.0.0.1 for development and tests, with Ice, NATS, RMR and
+the web UI. Each node is a process. The first takes the usual ports if they are
+free, and the others take higher ones. Flags after -- are passed to floe start.
+
+It prints the addresses and process ids, and the commands that add and restart
+a node. A node that is killed stays down, and the others carry on. With --json
+it prints one line once all nodes are ready.
+
+Ctrl-C or SIGTERM stops all nodes and deletes their data. With --data the data
+is kept, and the next floe dev starts the same cluster again.`
+
+// maxDevNodes limits --nodes, so that a typing error does not start hundreds of processes.
+const maxDevNodes = 15
+
+func devCommands() []*command {
+	return []*command{
+		{name: "dev", args: "[-- START FLAGS]", max: -1, local: true, hasJSON: true,
+			short: "start a throwaway cluster on this machine",
+			long:  devHelp,
+			flags: func(f *pflag.FlagSet) {
+				f.Var(newNumber(3, 1, maxDevNodes), "nodes", "number of nodes")
+				f.Var(newText(""), "data", "`DIR` that keeps the nodes' data and logs")
+			},
+			example: "floe dev\nfloe dev --nodes 5 --data cluster -- --log-level debug",
+			runBy:   "TestDevKeepsItsClusterInTheDataDirectory",
+			run:     runDev},
+	}
+}
+
+func runDev(ctx context.Context, s *session, c *call) error {
+	if len(c.args) > 0 && c.flags.ArgsLenAtDash() != 0 {
+		return usagef("`dev' takes no arguments, got %q: use --nodes N, and put flags of floe start after --", c.args[0])
+	}
+	args := c.args
+	if file := c.text("config"); file != "" {
+		args = append([]string{"--config", file}, args...)
+	}
+	planner, err := newDevPlanner(s.stdio, args)
+	if err != nil {
+		return err
+	}
+	defer planner.release()
+
+	if !signal.Ignored(syscall.SIGHUP) { // a closed terminal leaves nothing behind either
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // outlive the reader of the output
+
+	cluster := &devCluster{dir: c.text("data"), temporary: c.text("data") == "", stderr: s.err}
+	if err := cluster.openDir(); err != nil {
+		return err
+	}
+	err = s.serveDev(ctx, c, cluster, planner)
+	if ctx.Err() != nil {
+		err = nil
+	}
+	return errors.Join(err, cluster.stop())
+}
+
+// serveDev starts the nodes, prints where they are, and returns when ctx is done.
+func (s *session) serveDev(ctx context.Context, c *call, cluster *devCluster, planner *devPlanner) error {
+	ids, next, err := devNodeIDs(cluster.dir, int(c.number("nodes")), c.flags.Changed("nodes"))
+	if err != nil {
+		return err
+	}
+	nodes, err := planner.plan(cluster.dir, append(ids, next))
+	if err != nil {
+		return err
+	}
+	cluster.nodes, cluster.spare = nodes[:len(ids)], nodes[len(ids)]
+	if err := cluster.start(ctx); err != nil {
+		return err
+	}
+	if err := s.printDev(cluster); err != nil {
+		return err
+	}
+	cluster.reportExits(ctx)
+	return nil
+}
+
+// devNodeIDs returns the nodes to run in dir, and an unused id. These are the members that dir already holds, and as
+// many new nodes as are needed to reach count. Unless exact is set, count applies only to a new cluster.
+func devNodeIDs(dir string, count int, exact bool) (ids []string, next string, err error) {
+	used := map[string]bool{}
+	for _, at := range devDataDirs(dir) {
+		identity, err := logstore.ReadIdentity(at)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		} else if err != nil {
+			return nil, "", err
+		}
+		used[filepath.Base(at)] = true
+		if identity.State != logstore.Left && identity.State != logstore.Removed {
+			ids = append(ids, filepath.Base(at))
+		}
+	}
+	if exact && len(ids) > count {
+		return nil, "", usagef("--nodes %d: %s holds a cluster of %d nodes; start it without --nodes, "+
+			"and remove nodes with floe leave", count, dir, len(ids))
+	}
+	if len(ids) > 0 && !exact {
+		count = len(ids)
+	}
+	for i := 1; ; i++ {
+		switch id := fmt.Sprintf("n%d", i); {
+		case used[id]:
+		case len(ids) < count:
+			ids = append(ids, id)
+		default:
+			return ids, id, nil
+		}
+	}
+}
+
+// devDataDirs returns the data directories n1, n2, ... in dir, in numerical order.
+func devDataDirs(dir string) []string {
+	var found []string
+	for _, pattern := range []string{"n[1-9]", "n[1-9][0-9]"} {
+		names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
+		for _, name := range names {
+			found = append(found, filepath.Join(dir, name))
+		}
+	}
+	return found
+}
+
+// devSummary is the output of floe dev --json.
+type devSummary struct {
+	Nodes []devNodeSummary `json:"nodes"`
+	// Addr is the value for --addr or FLOE_ADDR.
+	Addr string `json:"addr"`
+	Data string `json:"data"`
+	// Add is the command line that starts one more node.
+	Add []string `json:"add"`
+}
+
+// devNodeSummary describes one node. The address of a listener that is off is empty.
+type devNodeSummary struct {
+	ID   string `json:"id"`
+	PID  int    `json:"pid"`
+	HTTP string `json:"http"`
+	Peer string `json:"peer"`
+	Ice  string `json:"ice"`
+	NATS string `json:"nats"`
+	RMR  string `json:"rmr"`
+	RTG  string `json:"rtg"`
+	Log  string `json:"log"`
+	// Restart is the command line that starts the node again.
+	Restart []string `json:"restart"`
+}
+
+func (s *session) printDev(cluster *devCluster) error {
+	summary := devSummary{Data: cluster.dir, Add: cluster.spare.command(cluster.program)}
+	var addresses []string
+	for _, n := range cluster.nodes {
+		at := n.listeners
+		addresses = append(addresses, at["http"])
+		summary.Nodes = append(summary.Nodes, devNodeSummary{
+			ID: n.id, PID: n.process.Pid, HTTP: at["http"], Peer: at["peer"], Ice: at["ice"], NATS: at["nats"],
+			RMR: at["rmr"], RTG: at["rtg"], Log: n.logFile(), Restart: n.command(cluster.program),
+		})
+	}
+	summary.Addr = strings.Join(addresses, ",")
+	if s.json {
+		return s.printJSONLine(summary)
+	}
+
+	bold, blue, green := s.paint("1"), s.paint("36"), s.paint("32")
+	s.linef("floe %s is ready. Data and logs are in %s\n", binaryVersion(), blue(cluster.dir))
+	if err := s.printDevNodes(cluster.nodes); err != nil {
+		return err
+	}
+	last := cluster.nodes[len(cluster.nodes)-1]
+	s.linef("\nWeb UI:\n  %s", blue("http://"+addresses[0]+"/"))
+	s.linef("Use the cluster from another terminal:\n  %s", green("export FLOE_ADDR="+shellWord(summary.Addr)))
+	s.linef("Add a node:\n  %s", green(cluster.spare.commandLine()))
+	s.linef("Kill %s and start it again:\n  %s\n  %s",
+		last.id, green(fmt.Sprintf("kill -9 %d", last.process.Pid)), green(last.commandLine()))
+	if cluster.temporary {
+		s.linef("\n%s stops the cluster and deletes its data.", bold("Ctrl-C"))
+	} else {
+		s.linef("\n%s stops the cluster.", bold("Ctrl-C"))
+	}
+	return nil
+}
+
+// printDevNodes prints a table with a column for each node and a row for each listener.
+func (s *session) printDevNodes(nodes []*devNode) error {
+	row := func(title string, cell func(*devNode) string) string {
+		for _, n := range nodes {
+			title += "\t" + cell(n)
+		}
+		return title
+	}
+	w := s.columns(row("node", func(n *devNode) string { return n.id }))
+	fmt.Fprintln(w, row("pid", func(n *devNode) string { return fmt.Sprint(n.process.Pid) }))
+	for _, name := range server.ListenerNames {
+		if nodes[0].listeners[name] != "" {
+			fmt.Fprintln(w, row(name, func(n *devNode) string { return n.listeners[name] }))
+		}
+	}
+	return w.Flush()
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// shellWord quotes text for a POSIX shell, if that is necessary.
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

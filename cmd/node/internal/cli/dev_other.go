@@ -1,0 +1,8 @@
+//go:build !linux
+
+package cli
+
+import "syscall"
+
+// devProcessAttr keeps the terminal's signals from a node of floe dev.
+func devProcessAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -1,0 +1,185 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/server"
+)
+
+// devOwnFlags lists the flags of floe start that floe dev sets for each node, or that do not fit its cluster.
+var devOwnFlags = []string{
+	"id", "join", "bootstrap-expect", "port-offset", "non-voter", "rejoin", "icebox", "tls-cert", "tls-key",
+}
+
+// devPlanner chooses the ports and the command line of each node of floe dev.
+type devPlanner struct {
+	std stdio
+	// shared holds the user's flags for all nodes, and flags holds their values.
+	shared []string
+	flags  *pflag.FlagSet
+	// claims holds the sockets that reserve the chosen ports; see claim.
+	claims []io.Closer
+}
+
+// newDevPlanner validates the user's flags of floe start.
+func newDevPlanner(std stdio, shared []string) (*devPlanner, error) {
+	p := &devPlanner{std: std, shared: shared}
+	var err error
+	if p.flags, err = p.parse(nil); err != nil {
+		return nil, err
+	}
+	for _, name := range devOwnFlags {
+		if p.flags.Changed(name) {
+			return nil, usagef("`dev' does not take --%s, %s or that key in --config; start such a node with floe start",
+				name, envName(name))
+		}
+	}
+	if slices.ContainsFunc(shared, func(arg string) bool { return arg == "--data" || strings.HasPrefix(arg, "--data=") }) {
+		return nil, usagef("put --data before --: each node gets a directory in it")
+	}
+	config, err := startConfig(p.flags, std)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range []string{"peer", "http"} {
+		if at := listenerAddress(config, name); at == "" || strings.HasSuffix(at, ":0") {
+			return nil, usagef("`dev' needs --%s with a port other than 0; it finds free ports by itself", name)
+		}
+	}
+	return p, nil
+}
+
+// parse returns the settings that floe start would have with the user's flags and then own.
+func (p *devPlanner) parse(own []string) (*pflag.FlagSet, error) {
+	cmd, _, err := newRoot(p.std).Find([]string{"start"})
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.ParseFlags(joinOptionalValues(slices.Concat(p.shared, own))); err != nil {
+		return nil, flagError(cmd.Flags(), err)
+	}
+	if rest := cmd.Flags().Args(); len(rest) > 0 {
+		return nil, usagef("only flags of floe start may follow --, got %q", rest[0])
+	}
+	return cmd.Flags(), loadSettings(cmd, p.std)
+}
+
+// plan returns a node for each id. The last one is not part of the cluster at first: the user may add it.
+func (p *devPlanner) plan(dir string, ids []string) ([]*devNode, error) {
+	var nodes []*devNode
+	var busy []string
+	for _, offset := range devOffsets() {
+		if len(nodes) == len(ids) {
+			break
+		}
+		own := p.portFlags(offset)
+		flags, err := p.parse(own)
+		if err != nil {
+			break // a port would exceed 65535
+		}
+		config := configOf(flags)
+		if busy = config.BusyAddresses(); len(busy) > 0 {
+			continue
+		}
+		if err := p.claim(listenerAddress(config, "http")); errors.Is(err, syscall.EADDRINUSE) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		n := &devNode{id: ids[len(nodes)], listeners: map[string]string{}}
+		n.dir = filepath.Join(dir, n.id)
+		n.args = slices.Concat([]string{"start", "--id", n.id, "--data", n.dir}, p.shared, own)
+		for _, name := range server.ListenerNames {
+			n.listeners[name] = listenerAddress(config, name)
+		}
+		nodes = append(nodes, n)
+	}
+	if len(nodes) < len(ids) {
+		return nil, errors.New(strings.Join(append([]string{"found no free ports for all nodes"}, busy...), "; in use: "))
+	}
+	for _, n := range nodes {
+		var peers []string
+		for _, other := range nodes[:len(nodes)-1] {
+			if other != n {
+				peers = append(peers, other.listeners["peer"])
+			}
+		}
+		if len(peers) > 0 {
+			n.args = append(n.args, "--join", strings.Join(peers, ","))
+		}
+	}
+	return nodes, nil
+}
+
+// devOffsets returns the values of --port-offset to try. No two of them give the same port: the first run ends before
+// the peer port reaches the Ice port, and the later runs use the gaps.
+func devOffsets() []int {
+	var offsets []int
+	for gap := 0; gap < 20; gap += 5 {
+		for hundreds := 0; hundreds < 2600; hundreds += 100 {
+			offsets = append(offsets, hundreds+gap)
+		}
+	}
+	return offsets
+}
+
+// portFlags returns the flags that turn NATS on and shift all ports by offset, even those that the user chose.
+func (p *devPlanner) portFlags(offset int) []string {
+	var own []string
+	if offset > 0 {
+		own = append(own, "--port-offset", strconv.Itoa(offset))
+	}
+	for _, name := range server.ListenerNames {
+		switch f := p.flags.Lookup(name); {
+		case f.Changed && shiftPorts(f.Value.String(), offset) != f.Value.String():
+			own = append(own, "--"+name, shiftPorts(f.Value.String(), offset))
+		case name == "nats" && !f.Changed && !p.flags.Changed("listeners"):
+			own = append(own, "--nats", shiftPorts(usualPorts[name], offset))
+		}
+	}
+	return own
+}
+
+// claim reserves a node's ports against other floe dev processes, which may start at the same moment or while that node
+// is down. It binds the UDP port with the number of the HTTP port, which nothing else uses.
+func (p *devPlanner) claim(http string) error {
+	socket, err := net.ListenPacket("udp", http)
+	if err != nil {
+		return fmt.Errorf("listen on %s: %w", http, err)
+	}
+	p.claims = append(p.claims, socket)
+	return nil
+}
+
+func (p *devPlanner) release() {
+	for _, socket := range p.claims {
+		_ = socket.Close()
+	}
+}
+
+// listenerAddress returns the address at which this machine reaches a listener, or "" if the listener is off.
+func listenerAddress(c server.Config, name string) string {
+	first, _, _ := strings.Cut(c.Listen[name], ",")
+	host, port, err := net.SplitHostPort(first)
+	if err != nil || len(c.Listeners) > 0 && !slices.Contains(c.Listeners, name) {
+		return ""
+	}
+	if host == "" {
+		host = c.Bind
+	}
+	if ip, err := netip.ParseAddr(host); err != nil || ip.IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	return net.JoinHostPort(host, port)
+}
