@@ -345,7 +345,7 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	for _, path := range []string{"/healthz", "/readyz", "/readyz/traffic", "/metrics", "/openapi.json", "/v1/links?topic=A&stale=1", "/v1/subscribers?stale=1", "/v1/apps", "/v1/traffic?topic=A",
 		"/v1/top", "/v1/history?limit=10&all=true&topic=A", "/v1/trace/topic?topic=A&cost=1&context=k=v", "/v1/trace/message?mtype=1001&subid=-1&meid=g2&sender=h:1",
 		"/v1/trace/topic/next?topic=A&count=2&for=1ms&stale=1", "/v1/trace/message/next?mtype=1&subid=-1&meid=g2&sender=h:1&count=2&for=1ms",
-		"/v1/meids?meid=none", "/v1/meids?owner=10.0.2.1:38000", "/v1/routes/relay", "/v1/keys", "/v1/watch?from=1", "/v1/topics?name=nothing"} {
+		"/v1/links/incoming", "/v1/meids?meid=none", "/v1/meids?owner=10.0.2.1:38000", "/v1/routes/relay", "/v1/keys", "/v1/watch?from=1", "/v1/topics?name=nothing"} {
 		do("GET", path)
 	}
 	do("DELETE", "/v1/subscribers?topic=A&identity=nobody")

@@ -76,18 +76,26 @@ func (f *Federation) check(ctx context.Context, clusterID string, topic topics.I
 	}
 }
 
-// Run keeps querying the linked clusters that do not accept links over TLS, so that busy links switch to TLS soon after
-// such a cluster is upgraded. It returns when ctx is done, or at once if this node has no TLS.
+// Run announces this cluster's links and watches for upgrades of the linked clusters. It returns when ctx is done.
 func (f *Federation) Run(ctx context.Context) error {
-	if f.config.CertName == "" {
-		return nil
+	var announcer sync.WaitGroup
+	announcer.Go(func() { f.keepAnnouncing(ctx) })
+	if f.config.CertName != "" {
+		f.awaitUpgrades(ctx)
 	}
+	announcer.Wait()
+	return nil
+}
+
+// awaitUpgrades keeps querying the linked clusters that do not accept links over TLS, so that busy links switch to TLS
+// soon after such a cluster is upgraded. It returns when ctx is done.
+func (f *Federation) awaitUpgrades(ctx context.Context) {
 	ticker := time.NewTicker(recheckEvery)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-ticker.C:
 		}
 		v := f.config.Group.View()

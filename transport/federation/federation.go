@@ -5,8 +5,9 @@
 // move. The replicated state (fsm.Peer) lists the nodes to contact. The addresses in their responses are cached too, so
 // one node that is still at its old address is enough to find the others.
 //
-// Three RPCs on the peer port exchange small JSON documents: "federation.hello" returns the cluster's id and addresses,
+// Four RPCs on the peer port exchange small JSON documents: "federation.hello" returns the cluster's id and addresses,
 // "federation.topic" the id of a named topic, and "federation.link" the Ice proxy that receives events for a topic id.
+// "federation.links" tells a cluster which links lead to it; see [Federation.Announce].
 //
 // A cluster with TLS also accepts events on its peer ports, from cluster version 5 on, and says so in each response.
 // The responses arrive over mutual TLS, so a third party cannot suppress that. Other clusters receive events only at
@@ -16,6 +17,7 @@ package federation
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -44,6 +46,8 @@ type Group interface {
 // Config holds the dependencies of a [Federation].
 type Config struct {
 	Group Group
+	// Node is this node's id.
+	Node string
 	// LinkProxy returns the marshalled Ice proxy (encoding 1.1) that receives events for a local topic.
 	LinkProxy func(t *topics.Topic) []byte
 	// CertName is the cluster name in this node's certificate. It is empty unless that protects the peer port.
@@ -59,6 +63,11 @@ type Federation struct {
 	config  Config
 	mu      sync.Mutex
 	learned map[string]remote // by cluster id
+	// received holds the announcements of other clusters, by cluster id.
+	received map[string]timedAnnouncement
+	// links caches the links to other clusters in the graph scanned.
+	scanned *topics.Graph
+	links   map[string][]AnnouncedLink
 }
 
 // remote is what this node has learned about another cluster since it started.
@@ -75,11 +84,13 @@ type remote struct {
 	secureProxy bool
 	// messageSizeMax is the limit that it last announced, or 0.
 	messageSizeMax int
+	// sent is this node's last announcement to the cluster.
+	sent timedAnnouncement
 }
 
 // New returns a federation.
 func New(config Config) *Federation {
-	return &Federation{config: config, learned: make(map[string]remote)}
+	return &Federation{config: config, learned: map[string]remote{}, received: map[string]timedAnnouncement{}}
 }
 
 // The errors of requests to other clusters.
@@ -203,18 +214,24 @@ func (f *Federation) callAny(ctx context.Context, addresses []string, method str
 		if err == nil {
 			return nil
 		}
-		failed = append(failed, fmt.Errorf("%s: %w%s", addr, err, trustHint(err)))
+		failed = append(failed, fmt.Errorf("%s: %w", addr, explainTrust(err)))
 	}
 	return fmt.Errorf("%w: %w", ErrUnreachable, errors.Join(failed...))
 }
 
-// trustHint returns advice if err means that either side has rejected the other's certificate, and "" otherwise.
-func trustHint(err error) string {
-	op, network := errors.AsType[*net.OpError](err)
-	if errors.As(err, new(*tls.CertificateVerificationError)) || network && op.Op == "remote error" { // a TLS alert
-		return "; each cluster needs the other's CA in --clusters-ca"
+// explainTrust replaces an error that means that either side has rejected the other's certificate with its cause and
+// the remedy. It returns other errors unchanged.
+func explainTrust(err error) error {
+	if ours, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		if !errors.As(ours, new(x509.UnknownAuthorityError)) { // expired, or for another host
+			return fmt.Errorf("its certificate is not valid: %w", ours.Err)
+		}
+		return fmt.Errorf("this node does not trust it (%w); add that cluster's CA to --clusters-ca here", ours.Err)
 	}
-	return ""
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" { // a TLS alert
+		return fmt.Errorf("it does not trust this node (%w); add this cluster's CA to --clusters-ca there", op.Err)
+	}
+	return err
 }
 
 func (f *Federation) addresses(peer fsm.Peer) []string {
@@ -274,6 +291,7 @@ func (f *Federation) Register(handle func(method string, serve func(ctx context.
 	handle(methodPrefix+"hello", func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(f.hello()) })
 	handle(methodPrefix+"topic", f.serveTopic)
 	handle(methodPrefix+"link", f.serveTopic)
+	handle(announceMethod, f.serveAnnouncement)
 }
 
 func (f *Federation) hello() hello {

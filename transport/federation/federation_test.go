@@ -56,7 +56,8 @@ func (m *member) move(t *testing.T, addr string) {
 
 func (w *network) cluster(t *testing.T, id, addr string) *member {
 	m := &member{Cluster: fakecluster.New(fsm.New(fsm.Config{})), network: w}
-	m.Federation = federation.New(federation.Config{Group: m, LinkProxy: func(t *topics.Topic) []byte { return []byte("link of " + t.Name) }})
+	m.Federation = federation.New(federation.Config{Group: m, Node: "n1",
+		LinkProxy: func(t *topics.Topic) []byte { return []byte("link of " + t.Name) }})
 	m.do(t, fsm.Init{ClusterID: id, Instance: "IceStorm", Version: 1})
 	m.move(t, addr)
 	return m

@@ -31,7 +31,9 @@ func TestAppRelayAndMessageTraceEndpoints(t *testing.T) {
 	)
 	const direct = `"applications send it directly to the endpoint, using their own route table"`
 	const nosuch = `"type 1002 without sub id: entry for every sender","a copy to topic:none","a copy to topic:nosuch","there is no topic \"none\": what is meant for it is dropped","there is no topic \"nosuch\": what is meant for it is dropped"`
-	const alarms = `"topic \"alarms\" has only the following subscribers; a message crosses none of its links","2 clients subscribe to alarms at this node, with floe sub or over HTTP","clients subscribe to alarms at node n2, with floe sub or over HTTP; that node gets one copy"`
+	const alarms = `"topic \"alarms\" has 0 Ice subscribers; messages are not forwarded over its links",` +
+		`"alarms -\u003e 2 clients at node n1: subscribed over HTTP",` +
+		`"alarms -\u003e clients at node n2: subscribed over HTTP"`
 	w.run(t, []step{
 		{"GET", "/v1/apps", nil, 200, `[{"name":"s:1","address":"s:2","node":"n1","version_sent":0,"version_acked":3,"age_seconds":0,"error":""}]`},
 		{"GET", "/v1/routes/relay", nil, 200, `{"all":false,"except":[],"version":3}`},
@@ -60,7 +62,7 @@ func TestAppRelayAndMessageTraceEndpoints(t *testing.T) {
 	})
 	w.group.must(fsm.SetProbed{Dead: []string{"a:1"}})
 	_, body, _ := w.do(t, "GET", "/v1/trace/message?mtype=1000", nil)
-	if want := "a:1 skipped: found dead by probing"; !strings.Contains(body, want) {
+	if want := "a:1: skipped, health probes failed"; !strings.Contains(body, want) {
 		t.Errorf("%s\nwant it to contain %q", body, want)
 	}
 }

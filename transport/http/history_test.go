@@ -360,15 +360,15 @@ func TestTraceTopicExplainsLinksAndReceivers(t *testing.T) {
 		fsm.Subscribe{Topic: "B", Subscription: topics.Subscription{Identity: topics.Identity{Name: "t"}}})
 	got := mustCall[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=A&context=cost=5", nil)
 	want := []string{
-		"the event costs 5",
-		"subscriber s of A gets it once it is reachable (retrying: connection refused); 1 queued before it; 3 dropped so far: queue_full",
-		"2 clients subscribe to A at this node, with floe sub or over HTTP",
-		"clients subscribe to A at node n2, with floe sub or over HTTP; that node gets one copy",
+		"event cost 5",
+		"A -> subscriber s: would be queued (retrying: connection refused); 1 queued ahead of it; 3 dropped so far: queue_full",
+		"A -> 2 clients at node n1: subscribed over HTTP",
+		"A -> clients at node n2: subscribed over HTTP",
 		"A -> B: forwarded, event cost 5 <= link cost 5",
-		"  subscriber t of B gets it",
-		"  2 clients subscribe to B at this node, with floe sub or over HTTP",
-		"  clients subscribe to B at node n2, with floe sub or over HTTP; that node gets one copy",
-		"  not forwarded over the 1 link of B: an event crosses at most one link",
+		"  B -> subscriber t: would be delivered",
+		"  B -> 2 clients at node n1: subscribed over HTTP",
+		"  B -> clients at node n2: subscribed over HTTP",
+		"  B -> C: not forwarded, an event crosses at most one link",
 		"A -> C: filtered, event cost 5 > link cost 3",
 	}
 	if diff := cmp.Diff(got.Why, want); diff != "" {
@@ -380,7 +380,14 @@ func TestTraceTopicExplainsLinksAndReceivers(t *testing.T) {
 	if got := mustCall[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=A&context=cost=7x", nil); got.Cost != 7 || !strings.Contains(got.Why[0], `"7x"`) {
 		t.Errorf("trace with cost \"7x\" = %+v, want cost 7 and a note", got.Why)
 	}
-	listen := []string{"the event costs 0, as its context has no cost", "2 clients subscribe to C at this node, with floe sub or over HTTP", "clients subscribe to C at node n2, with floe sub or over HTTP; that node gets one copy"}
+	listen := []string{
+		"event cost 0 (the context has no cost)",
+		"C -> 2 clients at node n1: subscribed over HTTP",
+		"C -> clients at node n2: subscribed over HTTP",
+		"2 incoming links to C, for an event that is published on the source:",
+		"A -> C: forwarded, event cost 0 <= link cost 3",
+		"B -> C: forwarded, link cost 0 carries every event",
+	}
 	if diff := cmp.Diff(mustCall[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=C", nil).Why, listen); diff != "" {
 		t.Errorf("a topic without Ice subscribers (-got +want):\n%s", diff)
 	}

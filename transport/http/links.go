@@ -85,9 +85,17 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 	}
 	link := api.Link{From: req.From, To: to, Cost: req.Cost}
 	if op.Remote != nil {
+		s.announce(ctx)
 		link.Encrypted = s.encryption(ctx)[op.Remote.Cluster]
 	}
 	return link, nil
+}
+
+// announce tells other clusters of a changed link at once, so that they list it when the request returns.
+func (s *linkService) announce(ctx context.Context) {
+	if announcer, ok := s.clusters.(linkAnnouncer); ok {
+		announcer.Announce(ctx)
+	}
 }
 
 // hintUnknownCluster extends a "no such topic" error for CLUSTER/NAME to say that the cluster is unknown too.
@@ -161,8 +169,12 @@ func (s *linkService) unlink(ctx context.Context, r *http.Request) (api.Removed,
 	if err != nil {
 		return api.Removed{}, err
 	}
+	link := s.replica.View().Graph.FindLink(from, target)
 	if _, err := s.replica.propose(ctx, r, fsm.Unlink{From: from, Target: target}); err != nil {
 		return api.Removed{}, err
+	}
+	if link != nil && link.Remote != nil && link.Remote.Cluster != "" {
+		s.announce(ctx)
 	}
 	return api.Removed{Removed: 1}, nil
 }

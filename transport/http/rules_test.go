@@ -14,7 +14,7 @@ import (
 var aboutTopics = []string{
 	"listTopics", "createTopic", "destroyTopic", "listLinks", "link", "unlink", "listSubscribers", "unsubscribe",
 	"graph", "apply", "publish", "publishBatch", "subscribe", "history", "watch", "revert", "traffic", "top",
-	"traceTopic", "traceEvents", "members", "status",
+	"listIncomingLinks", "traceTopic", "traceEvents", "members", "status",
 }
 
 func TestEveryEndpointHasAGrantRule(t *testing.T) {

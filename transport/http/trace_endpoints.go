@@ -6,11 +6,17 @@ import (
 	"floe/transport/http/api"
 )
 
-// traceEndpoints returns the rows of the endpoint table for traces.
+// traceEndpoints returns the rows of the endpoint table for traces and incoming links, and registers their peer calls.
 func traceEndpoints(c Config, r *replica, streams *streamer) []endpoint {
-	traces := &traceService{replica: r, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints}
-	live := &liveTraceService{replica: r, streams: streams, explainer: traces,
-		eventTraces: c.EventTraces, messageTraces: c.MessageTraces, slots: make(chan struct{}, maxTraces)}
+	incoming := newIncomingService(c, r)
+	traces := &traceService{replica: r, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints, incoming: incoming}
+	live := &liveTraceService{replica: r, streams: streams, peers: c.Peers, tracer: &localTracer{
+		replica: r, explainer: traces, events: c.EventTraces, messages: c.MessageTraces,
+		slots: make(chan struct{}, maxTraces),
+	}}
+	if c.Peers != nil {
+		serveTraces(streams.stopping, c.Peers, live.tracer)
+	}
 	var (
 		topic     = aString.named("topic", "a topic name")
 		mtype     = anInt32.named("mtype", "the message type")
@@ -23,22 +29,25 @@ func traceEndpoints(c Config, r *replica, streams *streamer) []endpoint {
 		wait      = aTraceTime.named("for", "how long to wait, up to `1h` (default `60s`)")
 	)
 	return []endpoint{
+		{pattern: "GET /v1/links/incoming", id: "listIncomingLinks", role: fsm.RoleRead, grant: seeing,
+			handler: call(incoming.list),
+			summary: "List links by their target, including those from other clusters.", params: []param{topic}},
 		{pattern: "GET /v1/trace/topic", id: "traceTopic", role: fsm.RoleRead, grant: seeing,
-			handler: read(traces.traceTopic),
-			summary: "Show who would receive an event, and which links would block it.",
+			handler: call(traces.traceTopic),
+			summary: "Show who would receive an event, which links would filter it, and which links lead to the topic.",
 			params: []param{topic.require(), anInt32.named("cost", "the event's cost"),
 				aPair.named("context", "a context entry, `KEY=VALUE`").repeat()}},
 		{pattern: "GET /v1/trace/topic/next", id: "traceEvents", role: fsm.RoleRead, grant: receiving,
-			handler: stream(live.serve(live.events), linesType, api.TraceLine{}),
-			summary: "Stream what happens to the next events that arrive at this node.",
+			handler: stream(live.events, linesType, api.TraceLine{}),
+			summary: "Stream what happens to the next events that arrive at any node.",
 			params:  []param{topic.require(), count, wait}},
 		{pattern: "GET /v1/trace/message", id: "traceMessage", role: fsm.RoleRead, grant: ungranted,
 			handler: read(traces.traceMessage),
 			summary: "Show where a message would go, with the state of its sender and endpoints.",
 			params:  []param{mtype.require(), subid, meid, sender}},
 		{pattern: "GET /v1/trace/message/next", id: "traceMessages", role: fsm.RoleRead, grant: ungranted,
-			handler: stream(live.serve(live.messages), linesType, api.TraceLine{}),
-			summary: "Stream what happens to the next RMR messages that arrive at this node.",
+			handler: stream(live.messages, linesType, api.TraceLine{}),
+			summary: "Stream what happens to the next RMR messages that arrive at any node.",
 			params:  []param{mtype, subid, meid, sender, count, wait}},
 	}
 }

@@ -27,7 +27,7 @@ func (s *traceService) explainEvent(p *access.Permissions, topic *delivery.Topic
 	arrival := arrivalText(seen.Came, script.QuoteTopic(topic.Name()))
 	t.why("%s %s at node %s: operation %q, %s",
 		seen.At.Format(clockFormat), arrival, t.out.Node, seen.Operation, api.Plural(seen.Size, "byte"))
-	t.why("the event costs %d%s", seen.Cost, costNote(seen.Cost, seen.CostText))
+	t.why("event cost %d%s", seen.Cost, costNote(seen.Cost, seen.CostText))
 	if seen.Plan == nil {
 		t.why("the topic was destroyed, so the event was not delivered")
 		return t.out
@@ -84,12 +84,12 @@ func (t *eventTrace) hop(i int) {
 	to, remote := LinkName(t.seen.View, h.Link)
 	link := api.TraceLink{To: to, Remote: remote, Cost: h.Link.Cost, Passes: topics.Passes(h.Link.Cost, t.seen.Cost)}
 	t.out.Links = append(t.out.Links, link)
-	t.why("%s", linkText(t.out.Topic, link, t.seen.Cost))
+	t.why("%s", linkText(script.QuoteTopic(t.out.Topic), link, t.seen.Cost))
 	if !link.Passes {
 		return
 	}
 	if h.Target == nil {
-		t.offers(i, to, remoteReceiver(h.Link.Remote))
+		t.offers(i, to, remoteReceiver(to, h.Link.Remote))
 		return
 	}
 	t.topic(h.Target, i, "  ")
@@ -104,13 +104,13 @@ func (t *eventTrace) offers(hop int, to, name string) {
 		who, indent := name, ""
 		if !o.Link {
 			r.Topic, r.Identity = o.Topic, identityText(o.Identity)
-			who = "subscriber " + r.Identity + " of " + name
+			who = name + " -> subscriber " + r.Identity
 		}
 		if hop >= 0 {
 			indent = "  "
 		}
 		t.out.Receivers = append(t.out.Receivers, r)
-		t.why("%s%s %s", indent, who, outcomeText(&r.Outcome))
+		t.why("%s%s: %s", indent, who, outcomeText(&r.Outcome))
 	}
 }
 
@@ -121,7 +121,7 @@ func (t *eventTrace) topic(topic *topics.Topic, hop int, indent string) {
 	if t.seen.Came == delivery.ToOne {
 		natives, nativeLines = nil, nil
 	} else if len(topic.Subscriptions)+len(nativeLines) == 0 {
-		t.why("%s%s has no subscribers", indent, name)
+		t.why("%s%s: no subscribers", indent, name)
 	}
 	t.offers(hop, "", name)
 	t.out.Native = append(t.out.Native, natives...)
@@ -142,28 +142,28 @@ func outcomeText(o *api.Outcome) string {
 	text := ""
 	switch o.Outcome {
 	case "delivered":
-		text = "got it"
+		text = "delivered"
 	case "dropped":
-		text = "did not get it: dropped, " + reasonsText(o.Dropped)
+		text = "dropped, " + reasonsText(o.Dropped)
 	case "delivered_or_dropped":
-		text = fmt.Sprintf("may have received it: of those in flight with it, %d were delivered and %s",
+		text = fmt.Sprintf("outcome unknown; of its batch, %d delivered and %s",
 			o.Delivered, droppedText(o.Dropped))
 	case "gone":
-		return "did not get it: it was removed"
+		return "not delivered, it was removed"
 	case "sent":
-		text = "had not confirmed it after 2s: in flight"
+		text = "sent, not confirmed after 2s"
 	default:
-		text = "did not get it within 2s: still queued"
+		text = "still queued after 2s"
 	}
 	if o.QueuedBefore > 0 {
-		text += fmt.Sprintf("; %d queued before it", o.QueuedBefore)
+		text += fmt.Sprintf("; %d queued ahead of it", o.QueuedBefore)
 	}
 	if o.MadeRoom > 0 {
 		text += fmt.Sprintf("; %d older dropped to make space: queue_full", o.MadeRoom)
 	}
 	switch {
 	case o.LastError != "" && (o.State == "retrying" || o.State == "removing"):
-		text += fmt.Sprintf("; it is %s: %s", o.State, o.LastError)
+		text += fmt.Sprintf("; %s: %s", o.State, o.LastError)
 	case o.LastError != "":
 		text += "; " + o.LastError
 	}

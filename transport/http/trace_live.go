@@ -3,225 +3,224 @@ package http
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
-	"floe/transport/delivery"
+	"floe/cluster/wake"
 	"floe/transport/http/api"
 )
 
 const (
-	// maxTraces limits the number of concurrent live traces.
+	// maxTraces limits the number of concurrent live traces on a node, including those that other nodes began.
 	maxTraces = 16
 	// maxTraceCount limits the number of events or messages in one trace.
 	maxTraceCount = 1000
 	// The default and maximum durations of a trace.
 	defaultTraceWait = time.Minute
 	maxTraceWait     = time.Hour
+	// traceRetry is the interval at which a trace is begun again on a node where it failed.
+	traceRetry = 5 * time.Second
 )
 
-// EventTraces provides the topics whose events can be traced. *delivery.Hub implements it.
-type EventTraces interface {
-	// Topic returns the topic of that name, nil if there is none.
-	Topic(name string) *delivery.Topic
-}
-
-// MessageTraces starts live traces of RMR messages.
-type MessageTraces interface {
-	// Trace starts a trace of the next count messages that match f.
-	Trace(f api.MessageFilter, count int) MessageTrace
-}
-
-// MessageTrace is a live trace of the messages that arrive at this node.
-type MessageTrace interface {
-	// Next waits for the next message, or returns ctx's error. Calling settle returns the message's outcome; it waits
-	// briefly for delivery to finish, or until its context is done.
-	Next(ctx context.Context) (settle func(context.Context) api.MessageTrace, err error)
-	// Missed returns the number of matching messages since the previous call that arrived too fast to be traced.
-	Missed() uint64
-	End()
-}
-
-// liveTrace is a running trace of either events or messages.
-type liveTrace struct {
-	next   func(context.Context) (settle func(context.Context) api.TraceLine, err error)
-	missed func() uint64
-	// alive returns an error if nothing more can arrive.
-	alive func() error
-	end   func()
-}
-
-// liveTraceService streams the outcomes of real events and messages as they arrive at this node.
+// liveTraceService streams the outcomes of real events and messages as they arrive at any node.
 type liveTraceService struct {
-	replica       *replica
-	streams       *streamer
-	explainer     *traceService
-	eventTraces   EventTraces   // may be nil
-	messageTraces MessageTraces // may be nil
-	slots         chan struct{} // semaphore of size maxTraces
+	replica *replica
+	streams *streamer
+	tracer  *localTracer
+	peers   Peers // may be nil
 }
 
-// events starts a trace of the next count events of a topic.
-func (s *liveTraceService) events(r *http.Request, count int) (*liveTrace, error) {
+// events streams a trace of a topic's events.
+func (s *liveTraceService) events(w http.ResponseWriter, r *http.Request) error {
 	name := queryOf(r).Get("topic")
-	if s.eventTraces == nil {
-		return nil, errorf(api.NotBuilt, "this node does not handle events")
-	}
-	if err := s.awaitTopic(r, name); err != nil {
-		return nil, err
-	}
-	topic := s.eventTraces.Topic(name)
-	if topic == nil {
-		return nil, noTopic(name)
-	}
-	return s.traceTopic(r, topic, count), nil
-}
-
-// awaitTopic catches up with the leader if the local replica lacks the topic, which may have just been created.
-func (s *liveTraceService) awaitTopic(r *http.Request, name string) error {
-	if stale(r) || s.replica.View().Graph.Topic(name) != nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
-	defer cancel()
-	_, err := s.replica.Read(ctx)
-	return err
-}
-
-func (s *liveTraceService) traceTopic(r *http.Request, topic *delivery.Topic, count int) *liveTrace {
-	trace := topic.Trace(count)
-	return &liveTrace{
-		next: func(ctx context.Context) (func(context.Context) api.TraceLine, error) {
-			seen, err := trace.Next(ctx)
-			return func(ctx context.Context) api.TraceLine {
-				seen.Settle(ctx)
-				permissions, denied := s.streams.access.recheck(r)
-				if denied != nil {
-					return api.TraceLine{} // streamTrace ends the trace
-				}
-				return api.TraceLine{Event: s.explainer.explainEvent(permissions, topic, seen)}
-			}, err
-		},
-		missed: trace.Missed,
-		alive: func() error {
-			if trace.Alive() {
-				return nil
-			}
-			return errorf(api.NoSuchTopic, "topic %q was destroyed while it was traced", topic.Name())
-		},
-		end: trace.End,
-	}
-}
-
-// messages starts a trace of the next count messages that match the query.
-func (s *liveTraceService) messages(r *http.Request, count int) (*liveTrace, error) {
-	q := queryOf(r)
-	f := api.MessageFilter{MType: q.number("mtype"), SubID: q.number("subid"), MEID: q.Get("meid"), Sender: q.Get("sender")}
-	if s.messageTraces == nil {
-		return nil, errorf(api.NotBuilt, "this node does not handle RMR messages")
-	}
-	trace := s.messageTraces.Trace(f, count)
-	return &liveTrace{
-		next: func(ctx context.Context) (func(context.Context) api.TraceLine, error) {
-			settle, err := trace.Next(ctx)
-			return func(ctx context.Context) api.TraceLine {
-				seen := settle(ctx)
-				seen.Node = s.replica.node.ID()
-				seen.Why = s.explainer.explainMessage(s.replica.View(), &seen)
-				return api.TraceLine{Message: &seen}
-			}, err
-		},
-		missed: trace.Missed,
-		alive:  func() error { return nil },
-		end:    trace.End,
-	}, nil
-}
-
-// serve returns a handler that starts a trace with begin and streams its lines. It enforces maxTraces.
-func (s *liveTraceService) serve(begin func(r *http.Request, count int) (*liveTrace, error)) func(http.ResponseWriter, *http.Request) error {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		count := queryOf(r).count("count", 1)
-		wait, _ := time.ParseDuration(queryOf(r).Get("for")) // 0 if absent
-		select {
-		case s.slots <- struct{}{}:
-			defer func() { <-s.slots }()
-		default:
-			return errorf(api.Limit, "node %s runs %d live traces, which is the limit: stop one of them, or try again later", s.replica.node.ID(), maxTraces)
-		}
-		trace, err := begin(r, count)
-		if err != nil {
+	if !stale(r) && s.replica.View().Graph.Topic(name) == nil { // it may have just been created
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
+		defer cancel()
+		if _, err := s.replica.Read(ctx); err != nil {
 			return err
 		}
-		defer trace.end()
-		s.streams.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) {
-			if err := lines.write(api.TraceLine{Tracing: s.replica.node.ID()}); err == nil {
-				_ = lines.write(s.streamTrace(ctx, r, lines, trace, count, cmp.Or(wait, defaultTraceWait))) // best effort
-			}
-		})
+	}
+	return s.serve(w, r, traceSpec{Topic: name})
+}
+
+// messages streams a trace of the RMR messages that match the query.
+func (s *liveTraceService) messages(w http.ResponseWriter, r *http.Request) error {
+	q := queryOf(r)
+	return s.serve(w, r, traceSpec{Messages: &api.MessageFilter{
+		MType: q.number("mtype"), SubID: q.number("subid"), MEID: q.Get("meid"), Sender: q.Get("sender"),
+	}})
+}
+
+func (s *liveTraceService) serve(w http.ResponseWriter, r *http.Request, spec traceSpec) error {
+	spec.Count, spec.Client = queryOf(r).count("count", 1), infoOf(r).client
+	wait, _ := time.ParseDuration(queryOf(r).Get("for")) // 0 if absent
+	local, err := s.tracer.begin(spec)
+	if err != nil {
+		return err
+	}
+	defer local.end()
+	s.streams.writeLines(w, r, linesType, func(ctx context.Context, out *lineWriter) {
+		t := &liveTrace{service: s, id: rand.Text(), spec: spec, local: local, lines: make(chan api.TraceLine)}
+		ctx, cancel := context.WithCancel(ctx)
+		defer t.followers.Wait()
+		defer cancel()
+		if err := out.write(t.begin(ctx, cmp.Or(wait, defaultTraceWait))); err == nil {
+			_ = out.write(t.stream(ctx, r, out)) // best effort
+		}
+	})
+	return nil
+}
+
+// liveTrace merges the lines of all nodes for one client.
+type liveTrace struct {
+	service *liveTraceService
+	id      string
+	spec    traceSpec
+	local   *localSource
+	// deadline is the last moment at which an arrival is traced.
+	deadline time.Time
+	// others lists the other nodes that have a follower. Each follower sends its node's lines, and finally one with
+	// Ended set. running counts the followers that have not sent that yet, including this node's.
+	others    []string
+	followers sync.WaitGroup
+	running   int
+	lines     chan api.TraceLine
+}
+
+// begin starts the trace on all other nodes, and returns the first line. From then on, every node that the line lists
+// records what arrives.
+func (t *liveTrace) begin(ctx context.Context, wait time.Duration) api.TraceLine {
+	t.others = t.newNodes()
+	sources, failures := make([]traceSource, len(t.others)), make([]error, len(t.others))
+	var calls sync.WaitGroup
+	for i, node := range t.others {
+		calls.Go(func() { sources[i], failures[i] = t.beginOn(ctx, node) })
+	}
+	calls.Wait()
+
+	t.deadline = time.Now().Add(wait)
+	t.follow(ctx, t.local.node, t.local)
+	coverage := &api.TraceCoverage{Traced: []string{t.local.node}}
+	for i, node := range t.others {
+		t.follow(ctx, node, sources[i])
+		if failures[i] == nil {
+			coverage.Traced = append(coverage.Traced, node)
+		} else {
+			coverage.Untraced = append(coverage.Untraced, api.UntracedNode{Node: node, Why: untracedReason(failures[i])})
+		}
+	}
+	slices.Sort(coverage.Traced)
+	return api.TraceLine{Tracing: t.local.node, Coverage: coverage}
+}
+
+func (t *liveTrace) beginOn(ctx context.Context, node string) (traceSource, error) {
+	s := &remoteSource{peers: t.service.peers, group: t.service.replica, node: node, id: t.id, client: t.spec.Client}
+	if err := s.begin(ctx, t.spec); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// newNodes returns the other members that have no follower yet.
+func (t *liveTrace) newNodes() (ids []string) {
+	if t.service.peers == nil {
 		return nil
+	}
+	for _, m := range t.service.replica.View().Members {
+		if m.ID != t.local.node && !slices.Contains(t.others, m.ID) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// follow starts a node's follower. source is nil if the trace does not run on that node yet.
+func (t *liveTrace) follow(ctx context.Context, node string, source traceSource) {
+	t.running++
+	t.followers.Go(func() {
+		defer t.send(ctx, api.TraceLine{Ended: "time"})
+		for {
+			if source != nil {
+				err := t.forward(ctx, source)
+				if err != nil && ctx.Err() == nil {
+					lost := []api.UntracedNode{{Node: node, Why: untracedReason(err)}}
+					t.send(ctx, api.TraceLine{Coverage: &api.TraceCoverage{Untraced: lost}})
+				}
+				source.end()
+			}
+			if !wake.After(ctx, min(traceRetry, time.Until(t.deadline))) || ctx.Err() != nil ||
+				!time.Now().Before(t.deadline) {
+				return
+			}
+			if source, _ = t.beginOn(ctx, node); source != nil {
+				t.send(ctx, api.TraceLine{Coverage: &api.TraceCoverage{Traced: []string{node}}})
+			}
+		}
+	})
+}
+
+// forward sends the lines of a source until the deadline has passed and it has no more.
+func (t *liveTrace) forward(ctx context.Context, source traceSource) error {
+	for {
+		left := max(0, time.Until(t.deadline))
+		line, err := source.poll(ctx, min(left, heartbeat))
+		switch {
+		case err != nil:
+			return err
+		case line != api.TraceLine{}:
+			t.send(ctx, line)
+		case left == 0:
+			return nil
+		}
 	}
 }
 
-// streamTrace writes a trace's lines and heartbeats. It returns the final line, which the caller writes.
-func (s *liveTraceService) streamTrace(ctx context.Context, r *http.Request, lines *lineWriter, trace *liveTrace, count int, wait time.Duration) api.TraceLine {
-	ctx, cancel := context.WithCancel(ctx)
-	seen := make(chan api.TraceLine)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
-	wg.Go(func() { trace.run(ctx, count, wait, seen) })
+func (t *liveTrace) send(ctx context.Context, line api.TraceLine) {
+	select {
+	case t.lines <- line:
+	case <-ctx.Done():
+	}
+}
+
+// stream writes the lines of all nodes, and heartbeats. It returns the final line, which the caller writes.
+func (t *liveTrace) stream(ctx context.Context, r *http.Request, out *lineWriter) api.TraceLine {
 	ticker := time.NewTicker(heartbeat)
 	defer ticker.Stop()
-	for dead := false; ; {
+	for left, dead := t.spec.Count, false; left > 0; {
 		var line api.TraceLine
 		select {
-		case line = <-seen:
-			if line.Ended != "" {
-				return line
-			}
+		case line = <-t.lines:
 		case <-ticker.C:
-			err := trace.alive()
+			err := t.local.alive()
 			if err != nil && dead { // earlier events have had one heartbeat to be reported
 				return api.TraceLine{Error: wireError(err)}
 			}
 			dead = err != nil
+			for _, node := range t.newNodes() {
+				t.others = append(t.others, node)
+				t.follow(ctx, node, nil)
+			}
 		case <-ctx.Done():
 			return api.TraceLine{Error: wireError(errorf(api.NotReady, "this node is shutting down"))}
 		}
-		if _, err := s.streams.access.recheck(r); err != nil {
+		if line.Ended != "" {
+			if t.running--; t.running == 0 {
+				return line
+			}
+			continue
+		}
+		if _, err := t.service.streams.access.recheck(r); err != nil {
 			return api.TraceLine{Error: wireError(err)}
 		}
-		if err := lines.write(line); err != nil {
+		if err := out.write(line); err != nil {
 			return api.TraceLine{}
 		}
-	}
-}
-
-// run sends a line for each of up to count items that arrive within wait, and then a final line.
-func (l *liveTrace) run(ctx context.Context, count int, wait time.Duration, to chan<- api.TraceLine) {
-	waitCtx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	for range count {
-		settle, err := l.next(waitCtx)
-		if err != nil {
-			_ = sendLine(ctx, to, api.TraceLine{Missed: l.missed(), Ended: "time"})
-			return
-		}
-		line := settle(ctx)
-		line.Missed = l.missed()
-		if err := sendLine(ctx, to, line); err != nil {
-			return
+		if line.Event != nil || line.Message != nil {
+			left--
 		}
 	}
-	_ = sendLine(ctx, to, api.TraceLine{Ended: "count"})
-}
-
-func sendLine(ctx context.Context, to chan<- api.TraceLine, line api.TraceLine) error {
-	select {
-	case to <- line:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return api.TraceLine{Ended: "count"}
 }

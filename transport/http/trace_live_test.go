@@ -68,7 +68,8 @@ func newTracing(t *testing.T, change ...func(*floehttp.Config)) *tracing {
 // stream reads a streaming response line by line.
 type stream struct {
 	*bufio.Scanner
-	end func()
+	end   func()
+	first api.TraceLine
 }
 
 // open starts a trace and checks its first line.
@@ -83,9 +84,9 @@ func (tr *tracing) open(t *testing.T, path string) *stream {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &stream{bufio.NewScanner(resp.Body), func() { cancel(); _ = resp.Body.Close() }}
+	s := &stream{Scanner: bufio.NewScanner(resp.Body), end: func() { cancel(); _ = resp.Body.Close() }}
 	t.Cleanup(s.end)
-	if first := s.next(t); first.Tracing != "n1" {
+	if s.first = s.next(t); s.first.Tracing != "n1" {
 		t.Fatalf("%s: first line = %s, want tracing n1", path, s.Bytes())
 	}
 	return s
@@ -135,16 +136,17 @@ func TestLiveTraceReportsEventOutcomes(t *testing.T) {
 		}
 		got := s.next(t).Event
 		natively := func(topic string) []string {
-			return []string{"2 clients subscribe to " + topic + " at this node, with floe sub or over HTTP", "clients subscribe to " + topic + " at node n2, with floe sub or over HTTP; that node gets one copy"}
+			return []string{topic + " -> 2 clients at node n1: subscribed over HTTP",
+				topic + " -> clients at node n2: subscribed over HTTP"}
 		}
 		want := []string{
 			`published on A at node n1: operation "tick", 20 bytes`,
-			"the event costs 5",
-			"subscriber s of A got it",
-			"subscriber slow of A did not get it within 2s: still queued; 2 queued before it; 1 older dropped to make space: queue_full",
+			"event cost 5",
+			"A -> subscriber s: delivered",
+			"A -> subscriber slow: still queued after 2s; 2 queued ahead of it; 1 older dropped to make space: queue_full",
 			natively("A")[0], natively("A")[1],
 			"A -> B: forwarded, event cost 5 <= link cost 5",
-			"  subscriber t of B got it",
+			"  B -> subscriber t: delivered",
 			"  " + natively("B")[0], "  " + natively("B")[1],
 			"A -> C: filtered, event cost 5 > link cost 3",
 		}
@@ -164,7 +166,7 @@ func TestLiveTraceReportsEventOutcomes(t *testing.T) {
 		if r := got.Receivers[1]; r.Topic != "A" || r.Identity != "slow" || r.Outcome.Outcome != "waiting" || r.QueuedBefore != 2 || r.MadeRoom != 1 || r.State != "active" {
 			t.Errorf("slow subscriber = %+v, want waiting behind 2 events", r)
 		}
-		if got := s.next(t).Event; got.Came != "message" || len(got.Links) != 0 || !strings.Contains(got.Why[0], "arrived as an RMR message on A at node n1") || got.Why[1] != `the event costs 4, parsed from "4x"` {
+		if got := s.next(t).Event; got.Came != "message" || len(got.Links) != 0 || !strings.Contains(got.Why[0], "arrived as an RMR message on A at node n1") || got.Why[1] != `event cost 4 (parsed from "4x")` {
 			t.Errorf("second event = %+v, want an RMR message with cost 4", got)
 		}
 		if last := s.next(t); last.Ended != "count" || s.Scan() {
@@ -289,23 +291,23 @@ func TestLiveTraceExplainsMessageOutcomes(t *testing.T) {
 			want []string
 		}{
 			{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "10.0.0.1:9", Size: 40, Record: "mse|1|-1|a:1,b:1;topic:News;topic:since;topic:none", Copies: []api.MessageCopy{group, to("topic:News", "delivered"), to("topic:since", "delivered"), lost}},
-				[]string{"message of type 1 from s:1 at 10.0.0.1:9 at node n1: 40 bytes", "matched the entry mse|1|-1|a:1,b:1;topic:News;topic:since;topic:none", "a copy to a:1 or b:1", "  a:1 was skipped: it can't be reached", "  b:1 got it",
-					`  published on topic "News"`, `topic "News" has 0 subscribers in this cluster; a message crosses none of its links`, `  published on topic "since"`, `  not published: there was no topic "none"`}},
+				[]string{"message of type 1 from s:1 at 10.0.0.1:9 at node n1: 40 bytes", "matched route mse|1|-1|a:1,b:1;topic:News;topic:since;topic:none", "one copy for a:1 or b:1", "  -> a:1: skipped, it can't be reached", "  -> b:1: delivered",
+					`  -> topic "News": published`, `topic "News" has 0 Ice subscribers; messages are not forwarded over its links`, `  -> topic "since": published`, `  -> topic "none": dropped, no such topic`}},
 			{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Reason: "no_topic", Copies: []api.MessageCopy{lost, large}},
-				[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "matched the entry r", `  not published: there was no topic "none"`,
-					`  not published on topic "News": dropped, too_large`, "not delivered: no_topic"}},
+				[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "matched route r", `  -> topic "none": dropped, no such topic`,
+					`  -> topic "News": dropped, too_large`, "not delivered: no_topic"}},
 			{api.MessageTrace{Came: "sent", MType: 1, SubID: 7, MEID: "g", Source: "x:1", App: "s:1", Peer: "p:1", Size: 1, Record: "mse|1|7|%meid", Owner: "c:1", Copies: []api.MessageCopy{unsure}},
-				[]string{`message of type 1, sub id 7, MEID "g" from s:1 (x:1) at p:1 at node n1: 1 byte`, "matched the entry mse|1|7|%meid", `MEID "g" belongs to c:1`,
-					"  c:1 may have received it: of those in flight with it, 2 were delivered and 3 dropped: dead_endpoint; 4 queued before it"}},
+				[]string{`message of type 1, sub id 7, MEID "g" from s:1 (x:1) at p:1 at node n1: 1 byte`, "matched route mse|1|7|%meid", `MEID "g" belongs to c:1`,
+					"  -> c:1: outcome unknown; of its batch, 2 delivered and 3 dropped: dead_endpoint; 4 queued ahead of it"}},
 			{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Copies: []api.MessageCopy{dead}},
-				[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "matched the entry r", "  a:1 was chosen although it can't be reached: there was no better endpoint", "  a:1 did not get it: dropped, dead_endpoint; connection refused"}},
+				[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "matched route r", "  -> a:1: chosen as the last resort, although it can't be reached", "  -> a:1: dropped, dead_endpoint; connection refused"}},
 			{api.MessageTrace{Came: "event", MType: 2, SubID: -1, Reason: "no_entry"}, []string{"message of type 2, converted from a topic's event, at node n1: 0 bytes", "not delivered: no_entry"}},
 			{api.MessageTrace{Came: "sent", MType: 3, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Reason: "dead_endpoint", Copies: []api.MessageCopy{none}},
-				[]string{"message of type 3 from s:1 at p:1 at node n1: 0 bytes", "matched the entry r", "  s:1 was skipped: it is the sender itself", "  no endpoint was eligible", "not delivered: dead_endpoint"}},
+				[]string{"message of type 3 from s:1 at p:1 at node n1: 0 bytes", "matched route r", "  -> s:1: skipped, it is the sender itself", "  no endpoint was eligible", "not delivered: dead_endpoint"}},
 			{api.MessageTrace{Came: "sent", MType: 110, SubID: -1, Source: "s:1", Peer: "p:1", Ours: true},
 				[]string{"message of type 110 from s:1 at p:1 at node n1: 0 bytes", "no route matched; floe handled it as an alarm or a health check"}},
 			{api.MessageTrace{Came: "answer", MType: 4, SubID: -1, Peer: "a:1", Copies: []api.MessageCopy{to("10.0.0.1:9", "delivered")}},
-				[]string{"message of type 4, a reply from a:1 at node n1: 0 bytes", "replies go to the requester, regardless of routes", "  10.0.0.1:9 (the requester) got it"}},
+				[]string{"message of type 4, a reply from a:1 at node n1: 0 bytes", "replies go to the requester, regardless of routes", "  -> 10.0.0.1:9 (the requester): delivered"}},
 		}
 		given := &fakeMessages{}
 		for _, one := range all {

@@ -16,7 +16,7 @@ func (s *traceService) explainMessage(v *fsm.View, m *api.MessageTrace) []string
 	add := func(format string, args ...any) { why = append(why, fmt.Sprintf(format, args...)) }
 	switch {
 	case m.Record != "":
-		add("matched the entry %s", m.Record)
+		add("matched route %s", m.Record)
 	case m.Ours:
 		add("no route matched; floe handled it as an alarm or a health check")
 	case m.Came == "answer":
@@ -62,23 +62,23 @@ func describeMessage(m *api.MessageTrace) string {
 func (s *traceService) explainTopicCopy(v *fsm.View, topic string, c *api.MessageCopy) []string {
 	switch {
 	case c.Dropped["no_topic"] > 0:
-		return []string{fmt.Sprintf("  not published: there was no topic %q", topic)}
+		return []string{fmt.Sprintf("  -> topic %q: dropped, no such topic", topic)}
 	case c.Outcome.Outcome == "dropped":
-		return []string{fmt.Sprintf("  not published on topic %q: dropped, %s", topic, reasonsText(c.Dropped))}
+		return []string{fmt.Sprintf("  -> topic %q: dropped, %s", topic, reasonsText(c.Dropped))}
 	}
-	why := []string{fmt.Sprintf("  published on topic %q", topic)}
+	why := []string{fmt.Sprintf("  -> topic %q: published", topic)}
 	return append(why, s.explainTopic(v, topic)...) // adds nothing if the topic has since been destroyed
 }
 
 // explainCopy explains the outcome of one copy of a message.
 func (s *traceService) explainCopy(v *fsm.View, m *api.MessageTrace, c *api.MessageCopy) (why []string) {
 	if len(c.Group) > 1 {
-		why = append(why, "a copy to "+strings.Join(c.Group, " or "))
+		why = append(why, "one copy for "+strings.Join(c.Group, " or "))
 	}
 	for _, p := range c.PassedOver {
-		text := fmt.Sprintf("  %s was skipped: %s", p.Endpoint, p.Why)
+		text := fmt.Sprintf("  -> %s: skipped, %s", p.Endpoint, p.Why)
 		if p.Endpoint == c.To {
-			text = fmt.Sprintf("  %s was chosen although %s: there was no better endpoint", p.Endpoint, p.Why)
+			text = fmt.Sprintf("  -> %s: chosen as the last resort, although %s", p.Endpoint, p.Why)
 		}
 		why = append(why, text)
 	}
@@ -89,7 +89,7 @@ func (s *traceService) explainCopy(v *fsm.View, m *api.MessageTrace, c *api.Mess
 	case isTopic:
 		return append(why, s.explainTopicCopy(v, topic, c)...)
 	case m.Came == "answer" && c.To != "":
-		return append(why, fmt.Sprintf("  %s (the requester) %s", c.To, outcomeText(&c.Outcome)))
+		return append(why, fmt.Sprintf("  -> %s (the requester): %s", c.To, outcomeText(&c.Outcome)))
 	}
-	return append(why, fmt.Sprintf("  %s %s", c.To, outcomeText(&c.Outcome)))
+	return append(why, fmt.Sprintf("  -> %s: %s", c.To, outcomeText(&c.Outcome)))
 }

@@ -98,7 +98,7 @@ func (s *traceService) explainPath(v *fsm.View, req routing.Query, found *api.Ro
 			}
 		}
 		if dead := deadEndpoints(v, g); len(dead) > 0 && len(dead) < len(g) {
-			why = append(why, fmt.Sprintf("%s skipped: found dead by probing", strings.Join(dead, " and ")))
+			why = append(why, fmt.Sprintf("%s: skipped, health probes failed", strings.Join(dead, " and ")))
 		}
 		why = append(why, s.explainSkipped(v, g)...)
 	}
@@ -138,11 +138,8 @@ func (s *traceService) explainTopic(v *fsm.View, name string) []string {
 		return nil
 	}
 	_, nativeLines := s.nativeSubscribers(t)
-	who := api.Plural(len(t.Subscriptions), "subscriber") + " in this cluster"
-	if len(t.Subscriptions) == 0 && len(nativeLines) > 0 {
-		who = "only the following subscribers"
-	}
-	return append([]string{fmt.Sprintf("topic %q has %s; a message crosses none of its links", name, who)}, nativeLines...)
+	who := api.Plural(len(t.Subscriptions), "Ice subscriber")
+	return append([]string{fmt.Sprintf("topic %q has %s; messages are not forwarded over its links", name, who)}, nativeLines...)
 }
 
 // explainSkipped describes which endpoints of a round-robin group this node avoids, and why.

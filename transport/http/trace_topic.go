@@ -2,8 +2,10 @@ package http
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -15,6 +17,12 @@ import (
 	"floe/transport/http/script"
 )
 
+// The explanation of a topic lists at most this many incoming links, and this many second hops for each link.
+const (
+	maxIncomingLines = 100
+	maxSecondHops    = 5
+)
+
 // Natives reports on connection-scoped ("native") subscribers, such as floe sub. *native.Native implements it.
 type Natives interface {
 	// Interest returns the number of this node's subscribers to a topic, and the ids of the other nodes that have any.
@@ -23,16 +31,22 @@ type Natives interface {
 	ByTopic() map[topics.ID]delivery.Counts
 }
 
-// traceService explains the paths of hypothetical and real events and messages. Every field but replica may be nil.
+// traceService explains the paths of hypothetical and real events and messages. Its interfaces may be nil.
 type traceService struct {
 	replica   *replica
+	incoming  *incomingService
 	figures   Figures
 	natives   Natives
 	endpoints Endpoints
 }
 
 // traceTopic predicts which subscribers would receive an event.
-func (s *traceService) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) {
+func (s *traceService) traceTopic(ctx context.Context, r *http.Request) (api.TopicTrace, error) {
+	v, err := s.replica.view(ctx)
+	if err != nil {
+		return api.TopicTrace{}, err
+	}
+	q := queryOf(r)
 	name := q.Get("topic")
 	cost, text := eventCost(q)
 	t := v.Graph.Topic(name)
@@ -43,7 +57,7 @@ func (s *traceService) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) 
 		Topic: name, Cost: cost, Node: s.replica.node.ID(), Receivers: []api.TraceReceiver{},
 		Links: []api.TraceLink{}, Native: []api.TraceNative{},
 	}}
-	trace.why("the event costs %d%s", cost, text)
+	trace.why("event cost %d%s", cost, text)
 	trace.topic(t, "")
 	for _, hop := range v.Graph.Plan(t.ID).Hops {
 		trace.hop(t, hop)
@@ -51,6 +65,7 @@ func (s *traceService) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) 
 	if len(trace.out.Receivers)+len(trace.out.Native) == 0 {
 		trace.why("the event has no receivers")
 	}
+	trace.incoming(t, s.incoming.links(ctx, v, t))
 	return trace.out, nil
 }
 
@@ -71,9 +86,9 @@ func eventCost(q query) (cost int32, how string) {
 func costNote(cost int32, text string) string {
 	switch {
 	case text == "":
-		return ", as its context has no cost"
+		return " (the context has no cost)"
 	case text != fmt.Sprint(cost):
-		return fmt.Sprintf(", parsed from %q", text)
+		return fmt.Sprintf(" (parsed from %q)", text)
 	}
 	return ""
 }
@@ -95,23 +110,76 @@ func (t *topicTrace) hop(from *topics.Topic, h topics.Hop) {
 	to, remote := LinkName(t.view, h.Link)
 	link := api.TraceLink{To: to, Remote: remote, Cost: h.Link.Cost, Passes: topics.Passes(h.Link.Cost, t.out.Cost)}
 	t.out.Links = append(t.out.Links, link)
-	t.why("%s", linkText(from.Name, link, t.out.Cost))
+	t.why("%s", linkText(script.QuoteTopic(from.Name), link, t.out.Cost))
 	if !link.Passes {
 		return
 	}
 	if h.Target != nil {
 		t.topic(h.Target, "  ")
-		if n := len(h.Target.Links); n > 0 {
-			t.why("  not forwarded over the %s of %s: an event crosses at most one link",
-				api.Plural(n, "link"), targetText(to, remote))
-		}
+		t.secondHops(len(h.Target.Links), func(i int) string {
+			return script.QuoteTopic(to) + " -> " + targetText(LinkName(t.view, h.Target.Links[i]))
+		})
 		return
 	}
 	if remote := h.Link.Remote; remote != nil && remote.Messages != nil && !t.view.Partial() {
 		t.message(*remote.Messages)
 	}
-	t.receiver("  ", remoteReceiver(h.Link.Remote),
+	t.receiver("  ", remoteReceiver(to, h.Link.Remote),
 		api.TraceReceiver{Topic: to, Figures: t.figures.receiver(from, h.Link.Serial)})
+}
+
+// secondHops adds n paths that an event does not take, because they have a second link.
+func (t *topicTrace) secondHops(n int, path func(int) string) {
+	for i := range min(n, maxSecondHops) {
+		t.why("  %s: not forwarded, an event crosses at most one link", path(i))
+	}
+	if n > maxSecondHops {
+		t.why("  and %d more", n-maxSecondHops)
+	}
+}
+
+// incoming adds the links that lead to a topic, and the topics that are two links away and so cannot reach it.
+func (t *topicTrace) incoming(to *topics.Topic, links []api.IncomingLink) {
+	if t.out.Incoming = links; len(links) == 0 {
+		return
+	}
+	name := script.QuoteTopic(to.Name)
+	t.why("%s to %s, for an event that is published on the source:", api.Plural(len(links), "incoming link"), name)
+	behind := sourcesBehind(t.view.Graph, to)
+	for _, l := range links[:min(len(links), maxIncomingLines)] {
+		link := api.TraceLink{To: l.To, Cost: l.Cost, Passes: topics.Passes(l.Cost, t.out.Cost)}
+		t.why("%s", linkText(targetText(l.From, l.Cluster), link, t.out.Cost))
+		if l.Cluster == "" {
+			t.secondHops(len(behind[l.From]), func(i int) string {
+				return script.QuoteTopic(behind[l.From][i]) + " -> " + script.QuoteTopic(l.From) + " -> " + name
+			})
+		}
+	}
+	if len(links) > maxIncomingLines {
+		t.why("and %d more; floe links --incoming lists them", len(links)-maxIncomingLines)
+	}
+}
+
+// sourcesBehind maps each topic that links to the given one to its own sources, omitting those with a direct link.
+func sourcesBehind(g *topics.Graph, to *topics.Topic) map[string][]string {
+	direct := map[topics.ID]string{}
+	for t := range g.All() {
+		if slices.ContainsFunc(t.Links, func(l topics.Link) bool { return l.Remote == nil && l.To == to.ID }) {
+			direct[t.ID] = t.Name
+		}
+	}
+	behind := map[string][]string{}
+	for t := range g.All() {
+		if _, linked := direct[t.ID]; linked || t.ID == to.ID {
+			continue
+		}
+		for _, l := range t.Links {
+			if via, ok := direct[l.To]; ok && l.Remote == nil {
+				behind[via] = append(behind[via], t.Name)
+			}
+		}
+	}
+	return behind
 }
 
 // message explains the route of an event that a link converts to an RMR message. The message's MEID comes from the
@@ -130,9 +198,9 @@ func (t *topicTrace) message(to topics.Messages) {
 	}
 }
 
-// linkText states whether a link forwards an event of the given cost, and why.
+// linkText states whether a link forwards an event of the given cost, and why. from is already quoted.
 func linkText(from string, link api.TraceLink, cost int32) string {
-	name := script.QuoteTopic(from) + " -> " + targetText(link.To, link.Remote)
+	name := from + " -> " + targetText(link.To, link.Remote)
 	switch {
 	case !link.Passes:
 		return fmt.Sprintf("%s: filtered, event cost %d > link cost %d", name, cost, link.Cost)
@@ -149,12 +217,12 @@ func targetText(to, remote string) string {
 	return to
 }
 
-// remoteReceiver returns a label for the receiver of a link that leaves the graph.
-func remoteReceiver(r *topics.Remote) string {
+// remoteReceiver returns a label for the delivery over a link that leaves the graph, to the target with that name.
+func remoteReceiver(to string, r *topics.Remote) string {
 	if r != nil && r.Messages != nil {
-		return "the relay of this node"
+		return to + " -> RMR relay"
 	}
-	return "the remote topic"
+	return to
 }
 
 // topic adds the subscribers of a topic that the event reaches.
@@ -162,12 +230,12 @@ func (t *topicTrace) topic(topic *topics.Topic, indent string) {
 	name := script.QuoteTopic(topic.Name)
 	natives, nativeLines := t.service.nativeSubscribers(topic)
 	if len(topic.Subscriptions)+len(nativeLines) == 0 {
-		t.why("%s%s has no subscribers", indent, name)
+		t.why("%s%s: no subscribers", indent, name)
 	}
 	for i := range topic.Subscriptions {
 		sub := &topic.Subscriptions[i]
 		id := identityText(sub.Identity)
-		t.receiver(indent, "subscriber "+id+" of "+name,
+		t.receiver(indent, name+" -> subscriber "+id,
 			api.TraceReceiver{Topic: topic.Name, Identity: id, Figures: t.figures.receiver(topic, sub.Serial)})
 	}
 	t.out.Native = append(t.out.Native, natives...)
@@ -183,20 +251,17 @@ func (s *traceService) nativeSubscribers(topic *topics.Topic) (all []api.TraceNa
 	}
 	name := script.QuoteTopic(topic.Name)
 	here, nodes := s.natives.Interest(topic.ID)
-	how := "with floe sub or over HTTP"
+	how := "subscribed over HTTP"
 	if slices.ContainsFunc(s.replica.View().Members, func(m fsm.Member) bool { return m.Address("nats") != "" }) {
-		how = "with floe sub, over HTTP or over NATS"
+		how = "subscribed over NATS or HTTP"
 	}
-	if here > 0 {
-		all = append(all, api.TraceNative{Topic: topic.Name, Node: s.replica.node.ID(), Subscribers: here})
-		why = append(why, fmt.Sprintf("%s subscribe to %s at this node, %s", api.Plural(here, "client"), name, how))
-		if here == 1 {
-			why[0] = fmt.Sprintf("1 client subscribes to %s at this node, %s", name, how)
-		}
+	if self := s.replica.node.ID(); here > 0 {
+		all = append(all, api.TraceNative{Topic: topic.Name, Node: self, Subscribers: here})
+		why = append(why, fmt.Sprintf("%s -> %s at node %s: %s", name, api.Plural(here, "client"), self, how))
 	}
 	for _, node := range nodes {
 		all = append(all, api.TraceNative{Topic: topic.Name, Node: node})
-		why = append(why, fmt.Sprintf("clients subscribe to %s at node %s, %s; that node gets one copy", name, node, how))
+		why = append(why, fmt.Sprintf("%s -> clients at node %s: %s", name, node, how))
 	}
 	return all, why
 }
@@ -204,20 +269,20 @@ func (s *traceService) nativeSubscribers(topic *topics.Topic) (all []api.TraceNa
 // receiver adds one receiver of the event, with its current status.
 func (t *topicTrace) receiver(indent, who string, r api.TraceReceiver) {
 	t.out.Receivers = append(t.out.Receivers, r)
-	t.why("%s%s gets it%s", indent, who, receiverStatus(r.Figures))
+	t.why("%s%s: %s", indent, who, receiverStatus(r.Figures))
 }
 
-// receiverStatus describes a receiver's failures, backlog and drops. It is empty for a healthy receiver.
+// receiverStatus predicts the outcome at a receiver, and describes its failures, backlog and drops.
 func receiverStatus(f *api.Figures) string {
+	text := "would be delivered"
 	if f == nil {
-		return ""
+		return text
 	}
-	text := ""
 	if f.State == "retrying" || f.State == "removing" {
-		text = fmt.Sprintf(" once it is reachable (%s: %s)", f.State, cmp.Or(f.LastError, "waiting"))
+		text = fmt.Sprintf("would be queued (%s: %s)", f.State, cmp.Or(f.LastError, "waiting"))
 	}
 	if f.Queued > 0 {
-		text += fmt.Sprintf("; %d queued before it", f.Queued)
+		text += fmt.Sprintf("; %d queued ahead of it", f.Queued)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(f.Dropped)) {
 		text += fmt.Sprintf("; %d dropped so far: %s", f.Dropped[reason], reason)

@@ -14,6 +14,8 @@ type TopicTrace struct {
 	Receivers []TraceReceiver `json:"receivers"`
 	// Links are the topic's links.
 	Links []TraceLink `json:"links"`
+	// Incoming are the links that lead to the topic.
+	Incoming []IncomingLink `json:"incoming,omitempty"`
 	// Native lists the connection-scoped subscribers of the topics that the event would reach.
 	Native []TraceNative `json:"native"`
 	// Why is a human-readable explanation, one step per line.
@@ -26,6 +28,17 @@ type TraceLink struct {
 	Remote string `json:"remote,omitempty"`
 	Cost   int32  `json:"cost"`
 	Passes bool   `json:"passes"`
+}
+
+// IncomingLink is a link that leads to a topic of this cluster.
+type IncomingLink struct {
+	// From is the source's display name: NAME for a local topic, and CLUSTER/NAME for a topic of another floe cluster.
+	From string `json:"from"`
+	To   string `json:"to"`
+	Cost int32  `json:"cost"`
+	// Cluster is set for a link from another cluster: to the name under which that is registered here, or else to the
+	// cluster name in its certificates, or else to its id.
+	Cluster string `json:"cluster,omitempty"`
 }
 
 // TraceReceiver is a subscriber or link that would receive the event.
@@ -46,11 +59,16 @@ type TraceNative struct {
 	Subscribers int    `json:"subscribers,omitempty"`
 }
 
-// TraceLine is one line of a live trace of events or messages. The first line names the node. Each later line gives the
-// outcome of one event or message, reports missed ones, or is an empty heartbeat.
+// TraceLine is one line of a live trace of events or messages. The first line names the nodes. Each later line gives
+// the outcome of one event or message, reports missed ones or a change of the nodes, or is an empty heartbeat.
 type TraceLine struct {
-	// Tracing is the id of the node that runs the trace. It is set only in the first line.
-	Tracing string        `json:"tracing,omitempty"`
+	// Tracing is the id of the node that collects the lines. It is set only in the first line.
+	Tracing string `json:"tracing,omitempty"`
+	// Coverage lists all nodes in the first line, and later those on which the trace has stopped or started. A node of
+	// v0.3.0 or older never sets it, and traces only itself.
+	Coverage *TraceCoverage `json:"coverage,omitempty"`
+	// Node is the node that Event, Message and Missed refer to.
+	Node    string        `json:"node,omitempty"`
 	Event   *EventTrace   `json:"event,omitempty"`
 	Message *MessageTrace `json:"message,omitempty"`
 	// Missed is the number of events or messages that arrived too fast to be traced.
@@ -59,6 +77,18 @@ type TraceLine struct {
 	Ended string `json:"ended,omitempty"`
 	// Error is set in the last line if the trace fails.
 	Error *Error `json:"error,omitempty"`
+}
+
+// TraceCoverage reports on which nodes a live trace runs.
+type TraceCoverage struct {
+	Traced   []string       `json:"traced,omitempty"`
+	Untraced []UntracedNode `json:"untraced,omitempty"`
+}
+
+// UntracedNode is a node whose traffic a live trace does not see, with a human-readable reason.
+type UntracedNode struct {
+	Node string `json:"node"`
+	Why  string `json:"why"`
 }
 
 // EventTrace is the outcome of an event that arrived on a topic.

@@ -1,21 +1,25 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
 	"floe/transport/http/api"
 )
 
-// Trace is a live trace of the events or messages that arrive at one node. It is not safe for concurrent use.
+// Trace is a live trace of the events or messages that arrive at any node. It is not safe for concurrent use.
 type Trace struct {
-	// Node is the id of the node.
-	Node  string
-	lines *lineStream
+	// Node is the id of the node that collects the lines.
+	Node string
+	// Coverage lists the nodes on which the trace runs, and those on which it does not. Next keeps it current.
+	Coverage api.TraceCoverage
+	lines    *lineStream
 }
 
 // TraceEvents starts a trace of a topic's next count events on the first node that accepts it. The trace also stops
@@ -59,7 +63,8 @@ func (c *Client) traceAt(ctx context.Context, address string, r request) (*Trace
 	}
 	var first api.TraceLine
 	if err = lines.read(&first); err == nil && first.Tracing != "" {
-		return &Trace{Node: first.Tracing, lines: lines}, nil
+		coverage := cmp.Or(first.Coverage, &api.TraceCoverage{Traced: []string{first.Tracing}})
+		return &Trace{Node: first.Tracing, Coverage: *coverage, lines: lines}, nil
 	}
 	lines.close()
 	if err == nil {
@@ -69,7 +74,7 @@ func (c *Client) traceAt(ctx context.Context, address string, r request) (*Trace
 }
 
 // Next returns the next line that is not a heartbeat. A line with Ended set is the last. A trace does not fail over,
-// because another node would see different traffic.
+// because it would miss the traffic in between.
 func (t *Trace) Next() (api.TraceLine, error) {
 	for {
 		var line api.TraceLine
@@ -82,10 +87,37 @@ func (t *Trace) Next() (api.TraceLine, error) {
 			err = errorf(api.Unreachable, "the connection to node %s was lost, and the trace with it: %s",
 				t.Node, lost.Message)
 		}
+		if err == nil && line.Coverage != nil {
+			t.cover(*line.Coverage)
+			return line, nil
+		}
 		if err != nil || line.Event != nil || line.Message != nil || line.Missed > 0 || line.Ended != "" {
 			return line, err
 		}
 	}
+}
+
+// cover applies a change to t.Coverage.
+func (t *Trace) cover(change api.TraceCoverage) {
+	changed := func(node string) bool {
+		return slices.Contains(change.Traced, node) ||
+			slices.ContainsFunc(change.Untraced, func(u api.UntracedNode) bool { return u.Node == node })
+	}
+	c := &t.Coverage
+	c.Traced = append(slices.DeleteFunc(c.Traced, changed), change.Traced...)
+	c.Untraced = append(slices.DeleteFunc(c.Untraced, func(u api.UntracedNode) bool { return changed(u.Node) }),
+		change.Untraced...)
+	slices.Sort(c.Traced)
+}
+
+// IncomingLinks returns the links that lead to a topic, or to any topic if it is "", including links from other
+// clusters.
+func (c *Client) IncomingLinks(ctx context.Context, topic string) ([]api.IncomingLink, error) {
+	query := url.Values{}
+	if topic != "" {
+		query.Set("topic", topic)
+	}
+	return get[[]api.IncomingLink](ctx, c, "/v1/links/incoming", query)
 }
 
 // Close stops the trace.

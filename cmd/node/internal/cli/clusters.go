@@ -14,12 +14,13 @@ func clusterCommands() []*command {
 theirs. If all nodes of a cluster change address at once, add it again; links are
 kept.`,
 			example: "floe clusters add east 10.1.0.1:7400,10.1.0.2:7400\nfloe link A east/B 5"},
-		{parent: "clusters", shell: true, name: "add", args: "NAME HOST:PORT[,...]", min: 2, max: 2, hasJSON: true,
+		{parent: "clusters", shell: true, name: "add", args: "NAME HOST[:PORT][,...]", min: 2, max: 2, hasJSON: true,
 			short:   "register a cluster by the peer addresses of some of its nodes",
 			example: "floe clusters add east 10.1.0.1:7400,10.1.0.2:7400",
 			run:     runAddCluster},
 		{parent: "clusters", shell: true, name: "list", hasJSON: true, hasStale: true,
 			short:   "list the registered clusters",
+			long:    "List the registered clusters. Links from other clusters are noted on stderr.",
 			example: "floe clusters list",
 			run:     runListClusters},
 		{parent: "clusters", shell: true, name: "remove", args: "NAME", min: 1, max: 1,
@@ -54,6 +55,7 @@ func runListClusters(ctx context.Context, s *session, _ *call) error {
 		for _, c := range all {
 			s.linef("%s %s %s", c.Name, c.ID, strings.Join(c.Addresses, ","))
 		}
+		s.noteLinksFromClusters(ctx, "")
 	})
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -32,8 +33,14 @@ instead of TO, events are routed as RMR messages of that type and subscription i
 			example: "floe unlink A B\nfloe unlink A --to-messages 12050/3",
 			run:     runUnlink},
 		{name: "links", args: "[TOPIC]", max: 1, hasJSON: true, hasStale: true, shell: true, topic: firstArg,
-			short:   "list the links, of one topic or of all",
-			example: "floe links\nfloe links A --json",
+			short: "list the links, of one topic or of all",
+			long: `List the links of one topic or of all. With --incoming, list the links that lead to
+them instead, including links from other floe clusters, as CLUSTER/TOPIC. Without
+it, links from other clusters are noted on stderr.`,
+			flags: func(f *pflag.FlagSet) {
+				f.Bool("incoming", false, "list links by their target, including those from other clusters")
+			},
+			example: "floe links\nfloe links A --json\nfloe links B --incoming",
 			run:     runLinks},
 	}
 }
@@ -117,17 +124,50 @@ func linkEnds(name string, c *call) (req api.NewLink, rest []string, err error) 
 }
 
 func runLinks(ctx context.Context, s *session, c *call) error {
+	topic := strings.Join(c.args, "")
+	if c.bool("incoming") {
+		return s.listIncoming(ctx, topic)
+	}
 	all, err := s.links(ctx, c.args)
 	if err != nil {
 		return err
 	}
 	return s.print(all, func() {
-		s.hintIfEmpty(len(all), "no links; floe link FROM TO [COST] creates one")
+		if topic == "" {
+			s.hintIfEmpty(len(all), "no links; floe link FROM TO [COST] creates one")
+		} else {
+			s.hintIfEmpty(len(all), "no outgoing links; --incoming lists the links that lead to the topic")
+		}
 		for _, l := range all {
 			s.linef("%s to %s with cost %d", l.From, l.To, l.Cost)
 		}
 		s.warnUnencrypted(all...)
+		s.noteLinksFromClusters(ctx, topic)
 	})
+}
+
+func (s *session) listIncoming(ctx context.Context, topic string) error {
+	all, err := s.client.IncomingLinks(ctx, topic)
+	if err != nil {
+		return err
+	}
+	return s.print(all, func() {
+		s.hintIfEmpty(len(all), "no incoming links")
+		for _, l := range all {
+			s.linef("%s to %s with cost %d", l.From, l.To, l.Cost)
+		}
+	})
+}
+
+// noteLinksFromClusters names the links from other clusters to a topic, or to any if it is "". It writes to stderr,
+// because scripts parse the lists of links and clusters.
+func (s *session) noteLinksFromClusters(ctx context.Context, topic string) {
+	all, _ := s.client.IncomingLinks(ctx, topic) // v0.3.0 lacks the endpoint
+	for _, l := range all {
+		if l.Cluster != "" {
+			fprintf(s.err, "incoming: %s to %s with cost %d\n", l.From, l.To, l.Cost)
+		}
+	}
 }
 
 func (s *session) links(ctx context.Context, topic []string) ([]api.Link, error) {

@@ -350,7 +350,8 @@ func cmdHeard(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 3 {
 		ts.Fatalf("usage: heard AT NAME TOPIC")
 	}
-	at, want := "http://"+ts.Getenv(args[0]+"_HTTP")+"/v1/trace/topic?topic="+args[2], "clients subscribe to "+args[2]+" at node "+args[1]
+	at := "http://"+ts.Getenv(args[0]+"_HTTP")+"/v1/trace/topic?topic="+args[2]
+	want := `{"topic":"` + args[2] + `","node":"` + args[1] + `"}` // an entry of "native"
 	await(ts, func() bool { return strings.Contains(body(ts, at), want) })
 }
 

@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -20,12 +22,12 @@ func traceCommands() []*command {
 			topic: firstArg,
 			short: "explain who would receive an event, or trace live events",
 			long: `Explain what would happen to an event published on a topic at the queried node:
-its cost, the subscribers, which links forward it, the floe sub and HTTP streams
-on each node, and drops so far with their reasons.
+one line for each link and subscriber, with drops so far and their reasons, and
+then the links that lead to the topic.
 
-With --next, trace live events instead. Only events published at the queried node
-are seen, and events that cross a link are reported at their source topic. Each
-report covers the two seconds after the event. --json prints one object per line.
+With --next, trace live events on all nodes instead. Events that cross a link
+within the cluster are reported at their source topic. Each report names its node
+and covers the two seconds after the event. --json prints one object per line.
 Exits 1 if no event arrives before the timeout or Ctrl-C.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newNumber(0, math.MinInt32, math.MaxInt32), "cost", "the event's cost")
@@ -40,7 +42,7 @@ Exits 1 if no event arrives before the timeout or Ctrl-C.`,
 is relayed, which endpoints are skipped, and whether the sender has the current
 table. Exits 1 if the message has no destination.
 
-With --next, trace live messages that reach the queried node; the other flags are
+With --next, trace live messages that reach any node; the other flags are
 then optional filters. Messages sent directly between RMR applications are not
 seen. Each report covers the two seconds after the message. --json prints one
 object per line. Exits 1 if no message arrives before the timeout or Ctrl-C.`,
@@ -129,8 +131,8 @@ func (s *session) traceEvents(ctx context.Context, c *call) error {
 		return err
 	}
 	return s.printTrace(ctx, c, trace, "event",
-		fmt.Sprintf("no event was published on topic %q at node %s", c.args[0], trace.Node),
-		"; trace events at the node where they are published (--addr), and linked events at their source topic")
+		fmt.Sprintf("no event was published on topic %q", c.args[0]),
+		"; events that cross a link are traced at their source topic")
 }
 
 func (s *session) traceMessages(ctx context.Context, c *call) error {
@@ -148,18 +150,19 @@ func (s *session) traceMessages(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	return s.printTrace(ctx, c, trace, "message", "no matching message arrived at node "+trace.Node, "")
+	return s.printTrace(ctx, c, trace, "message", "no matching message arrived", "")
 }
 
 // printTrace prints live traces until the requested number has been seen or the time is up. what is "event" or
 // "message". If nothing was traced, it returns an error built from none and hint.
 func (s *session) printTrace(ctx context.Context, c *call, trace *client.Trace, what, none, hint string) error {
 	defer trace.Close()
-	fprintf(s.err, "waiting for %s at node %s\n", api.Plural(int(c.number("next")), what), trace.Node)
+	s.printCoverage(api.TraceCoverage{Untraced: trace.Coverage.Untraced})
+	fprintf(s.err, "waiting for %s at %s\n", api.Plural(int(c.number("next")), what), tracedNodes(trace))
 	for n := 0; ; {
 		line, err := trace.Next()
 		if ctx.Err() != nil && n == 0 { // stopped by the user
-			return fmt.Errorf("stopped: %s, except possibly in the last 2s", none)
+			return fmt.Errorf("stopped: %s at %s, except possibly in the last 2s", none, tracedNodes(trace))
 		}
 		if ctx.Err() != nil {
 			fprintf(s.err, "stopped after %d of %s; those of the last 2s may be missing\n",
@@ -176,18 +179,46 @@ func (s *session) printTrace(ctx context.Context, c *call, trace *client.Trace, 
 			}
 		}
 		if line.Missed > 0 {
-			fprintf(s.err, "%s more arrived than could be traced\n", api.Plural(int(line.Missed), what))
+			fprintf(s.err, "node %s: %s could not be traced\n", cmp.Or(line.Node, trace.Node),
+				api.Plural(int(line.Missed), what))
+		}
+		if line.Coverage != nil {
+			s.printCoverage(*line.Coverage)
 		}
 		switch {
 		case line.Ended == "":
 		case n == 0:
-			return fmt.Errorf("%s within %s%s", none, c.text("for"), hint)
+			return fmt.Errorf("%s at %s within %s%s", none, tracedNodes(trace), c.text("for"), hint)
 		case line.Ended == "time":
 			fprintf(s.err, "%d of %s arrived within %s\n", n, api.Plural(int(c.number("next")), what), c.text("for"))
 			return nil
 		default:
 			return nil
 		}
+	}
+}
+
+// tracedNodes names the nodes on which a trace runs, or counts them if they are many.
+func tracedNodes(trace *client.Trace) string {
+	const maxNamed = 7
+	nodes := trace.Coverage.Traced
+	switch last := len(nodes) - 1; {
+	case last < 1:
+		return "node " + trace.Node
+	case last < maxNamed:
+		return "node " + strings.Join(nodes[:last], ", ") + " or " + nodes[last]
+	default:
+		return fmt.Sprintf("node %s or %d others", trace.Node, last)
+	}
+}
+
+// printCoverage reports the nodes on which a trace has stopped or started.
+func (s *session) printCoverage(c api.TraceCoverage) {
+	for _, u := range c.Untraced {
+		fprintf(s.err, "warning: node %s is not traced: %s\n", u.Node, u.Why)
+	}
+	for _, node := range c.Traced {
+		fprintf(s.err, "node %s is now traced\n", node)
 	}
 }
 

@@ -21,7 +21,8 @@ const EncryptLinksHint = "encryption needs TLS, --clusters-ca and a release afte
 
 func (n *Node) makeFederation() error {
 	config := federation.Config{
-		Group: n.cluster, LinkProxy: n.linkProxy, Secure: n.secureProxy, MessageSizeMax: n.options.MessageSizeMax,
+		Group: n.cluster, Node: n.cluster.ID(), LinkProxy: n.linkProxy, Secure: n.secureProxy,
+		MessageSizeMax: n.options.MessageSizeMax,
 	}
 	if n.options.encrypted("peer") {
 		config.CertName = n.tls.Name().Cluster

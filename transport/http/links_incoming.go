@@ -1,0 +1,112 @@
+package http
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"time"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/topics/access"
+	"floe/transport/federation"
+	"floe/transport/http/api"
+)
+
+const (
+	// announcedMethod is the peer call that returns the links that other clusters have announced to a node.
+	announcedMethod = "links.announced"
+	// announcedTimeout limits how long a node waits for the gateways to respond to it.
+	announcedTimeout = time.Second
+)
+
+// linkAnnouncer is implemented by a [Clusters] that exchanges lists of links with the other clusters.
+type linkAnnouncer interface {
+	// Announce sends the changed lists. It has its own short time limit.
+	Announce(ctx context.Context)
+	Announced() []federation.Announcement
+}
+
+var _ linkAnnouncer = (*federation.Federation)(nil)
+
+// incomingService finds the links that lead to this cluster's topics.
+type incomingService struct {
+	replica   *replica
+	announcer linkAnnouncer // may be nil
+	peers     Peers         // may be nil
+}
+
+func newIncomingService(c Config, r *replica) *incomingService {
+	s := &incomingService{replica: r, peers: c.Peers}
+	s.announcer, _ = c.Clusters.(linkAnnouncer)
+	if s.announcer != nil && s.peers != nil {
+		s.peers.Handle(announcedMethod, func(context.Context, string, []byte) ([]byte, error) {
+			return json.Marshal(s.announcer.Announced())
+		})
+	}
+	return s
+}
+
+func (s *incomingService) list(ctx context.Context, r *http.Request) ([]api.IncomingLink, error) {
+	v, err := s.replica.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var to *topics.Topic
+	if q := queryOf(r); q.Has("topic") {
+		if to = v.Graph.Topic(q.Get("topic")); to == nil {
+			return nil, noTopic(q.Get("topic"))
+		}
+	}
+	return s.links(ctx, v, to), nil
+}
+
+// links returns the links that lead to a topic, or to any if to is nil: first those of this cluster, then those of
+// others. v is the state that the caller may see.
+func (s *incomingService) links(ctx context.Context, v *fsm.View, to *topics.Topic) []api.IncomingLink {
+	out := []api.IncomingLink{}
+	for from := range v.Graph.All() {
+		for _, l := range from.Links {
+			if l.Remote == nil && (to == nil || l.To == to.ID) {
+				out = append(out, api.IncomingLink{From: from.Name, To: v.Graph.ByID(l.To).Name, Cost: l.Cost})
+			}
+		}
+	}
+	for _, a := range s.announced(ctx, v) {
+		name := cmp.Or(a.Name, a.ClusterID)
+		if i := slices.IndexFunc(v.Clusters, func(p fsm.Peer) bool { return p.ID == a.ClusterID }); i >= 0 {
+			name = v.Clusters[i].Name
+		}
+		for _, l := range a.Links {
+			from, target := name+"/"+l.From, v.Graph.ByID(l.To)
+			if target != nil && (to == nil || l.To == to.ID) && permissionsIn(ctx).Allows(access.See, from) {
+				out = append(out, api.IncomingLink{From: from, To: target.Name, Cost: l.Cost, Cluster: name})
+			}
+		}
+	}
+	return out
+}
+
+// announced returns what other clusters have announced. They contact only the gateways, so any other node takes the
+// list of the first gateway that responds.
+func (s *incomingService) announced(ctx context.Context, v *fsm.View) []federation.Announcement {
+	if s.announcer == nil {
+		return nil
+	}
+	gateways := federation.Gateways(v, func(fsm.Member) bool { return true })
+	if s.peers == nil || slices.ContainsFunc(gateways, func(m fsm.Member) bool { return m.ID == s.replica.node.ID() }) {
+		return s.announcer.Announced()
+	}
+	for _, m := range gateways {
+		callCtx, cancel := context.WithTimeout(ctx, announcedTimeout)
+		body, err := s.peers.Call(callCtx, m.ID, announcedMethod, nil)
+		cancel()
+		var all []federation.Announcement
+		if err == nil && json.Unmarshal(body, &all) == nil {
+			return all
+		}
+	}
+	return s.announcer.Announced()
+}
