@@ -24,7 +24,9 @@ type ClusterConfig struct {
 	AutoRemoveMin     int
 	GossipKey         []byte
 	// JoinToken, if set, is called only while the node is not a member of a cluster.
-	JoinToken func() (string, error)
+	JoinToken    func() (string, error)
+	JoinTokenDir string
+	StopWait     time.Duration
 }
 
 func (o *options) checkPeer() error {

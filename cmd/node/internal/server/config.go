@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"floe/cluster"
@@ -68,11 +69,14 @@ type options struct {
 	at       map[string][]string // each listener's addresses; empty if it is off
 	access   ice.Access
 	messages relay.Access
+	// stopWait is the current value of StopWait, which can change while the node runs.
+	stopWait atomic.Int64
 }
 
 // readOptions parses c, and checks that its settings are consistent with each other.
 func readOptions(c Config) (*options, error) {
 	o := &options{Config: c}
+	o.stopWait.Store(int64(c.StopWait))
 	bind, err := netip.ParseAddr(o.Bind)
 	if err != nil {
 		return nil, usagef("--bind %q is not an IP address", o.Bind)

@@ -24,6 +24,8 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	native := startPart(failed, n.native.Run)
 	leaders := startPart(failed, n.countLeaders)
 	seed := startPart(failed, n.seedRoutes)
+	gate := startPart(failed, n.awaitStop(ctx.Done()))
+	joinToken := startPart(failed, n.watchJoinToken)
 	manager := startPart(failed, n.runManager)
 	prober := startPart(failed, n.prober.Run)
 	sources := startPart(failed, n.runSources)
@@ -34,13 +36,15 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	n.serveListeners(&listeners, failed)
 
 	select {
-	case <-ctx.Done():
+	case <-gate.done:
 		n.log.Info("stopping")
 	case <-n.leave:
 		n.log.Info("stopping because the node left its cluster")
 	case err = <-failed:
 		n.log.Error("stopping because a component failed") // the caller prints the error
 	}
+	gate.end()
+	joinToken.end()
 
 	// Stop in reverse order: close the listeners, deliver what is queued, and only then stop Raft and close the data.
 	timeout := n.options.StopTimeout
