@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"floe/scripts/suite/history"
@@ -18,6 +20,7 @@ const machineTick = 20 * time.Millisecond
 func watchMachine(ctx context.Context, log *history.Log) {
 	threads := threadTimes{}
 	threads.advance()
+	ticks := readTicks()
 	load := history.Load{Since: log.Now()}
 	for ctx.Err() == nil {
 		before := time.Now()
@@ -27,6 +30,9 @@ func watchMachine(ctx context.Context, log *history.Log) {
 			continue
 		}
 		load.Running, load.Waiting = threads.advance()
+		previous := ticks
+		ticks = readTicks()
+		load.Others = ticks.othersSince(previous)
 		log.Note(history.LoadNote, "", "", &history.Value{Load: &load})
 		load = history.Load{Since: log.Now()}
 	}
@@ -52,4 +58,47 @@ func (t threadTimes) advance() (running, waiting time.Duration) {
 		t[path] = now
 	}
 	return running, waiting
+}
+
+// processorTicks holds processor time in clock ticks: all that has passed, the part that was not idle, and the part that
+// this process and its descendants used.
+type processorTicks struct{ total, busy, own int }
+
+// readTicks reads the counters of proc_stat(5) and proc_pid_stat(5). Those that are unreadable stay 0.
+func readTicks() (t processorTicks) {
+	text, _ := os.ReadFile("/proc/stat")
+	line, _, _ := strings.Cut(string(text), "\n")
+	if fields := strings.Fields(line); len(fields) > 8 {
+		t.total = sumFields(fields[1:9])          // from user to steal
+		t.busy = t.total - sumFields(fields[4:6]) // idle and iowait
+	}
+	children, used := map[string][]string{}, map[string]int{}
+	paths, _ := filepath.Glob("/proc/[0-9]*/stat")
+	for _, path := range paths {
+		text, _ := os.ReadFile(path)
+		afterName := string(text)[strings.LastIndex(string(text), ")")+1:]
+		if fields, pid := strings.Fields(afterName), filepath.Base(filepath.Dir(path)); len(fields) > 14 {
+			children[fields[1]] = append(children[fields[1]], pid)
+			used[pid] = sumFields(fields[11:15]) // its own time, and that of the children that it waited for
+		}
+	}
+	for queue := []string{strconv.Itoa(os.Getpid())}; len(queue) > 0; queue = queue[1:] {
+		t.own += used[queue[0]]
+		queue = append(queue, children[queue[0]]...)
+	}
+	return t
+}
+
+func sumFields(fields []string) (sum int) {
+	for _, f := range fields {
+		n, _ := strconv.Atoi(f) // the kernel writes only numbers here
+		sum += n
+	}
+	return sum
+}
+
+// othersSince returns the share of the processors that other programs have used since an earlier reading.
+func (t processorTicks) othersSince(before processorTicks) float64 {
+	others := t.busy - before.busy - max(0, t.own-before.own)
+	return min(1, float64(max(0, others))/float64(max(1, t.total-before.total)))
 }

@@ -28,3 +28,19 @@ func TestWatchMachineCoversTheRun(t *testing.T) {
 		}
 	})
 }
+
+func TestOwnProcessorTimeIsNotCountedAsOthers(t *testing.T) {
+	before := readTicks()
+	after := before
+	for range 100_000 { // reading the counters uses the time that they must show
+		if after = readTicks(); after.own > before.own && after.busy > before.busy {
+			break
+		}
+	}
+	if after.own <= before.own || after.busy <= before.busy || after.total < after.busy {
+		t.Errorf("the counters went from %+v to %+v, want all to rise", before, after)
+	}
+	if got := (processorTicks{total: 300, busy: 250, own: 150}).othersSince(processorTicks{100, 100, 100}); got != .5 {
+		t.Errorf("share of others = %v, want 0.5", got)
+	}
+}

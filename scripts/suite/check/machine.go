@@ -8,12 +8,17 @@ import (
 )
 
 const (
-	// The machine is overloaded in a period if timers were late for more than maxLateShare of it, or if threads waited
-	// for a processor over maxWaitRatio times as long as they ran. A run on two otherwise idle cores stays below both.
-	maxLateShare = 0.5
-	maxWaitRatio = 8
+	// The machine is overloaded in a period if timers were late for more than maxLateShare of it. It is also overloaded
+	// if threads waited for a processor over maxWaitRatio times as long as they ran, while other programs used over
+	// maxOthersShare of the processors. Waiting alone does not count: a run fills two cores by itself, and a node that
+	// wastes them must not excuse its own delays.
+	maxLateShare   = 0.5
+	maxWaitRatio   = 8
+	maxOthersShare = 1.0 / 3
 	// minWaiting keeps the ratio of two tiny times from counting.
 	minWaiting = 500 * time.Millisecond
+	// sampleGap bridges the time between two measurements, so that consecutive overloads form one period.
+	sampleGap = int64(100 * time.Millisecond)
 	// busyShare is the part of a run, or of a time limit, for which the machine must be overloaded to be too busy.
 	busyShare = 0.25
 	// longOverload is the length of a single overload that makes the machine too busy, however long the run is.
@@ -26,8 +31,8 @@ type Machine struct {
 	Measured   time.Duration `json:"measured_ns"`
 	Overloaded time.Duration `json:"overloaded_ns"`
 	Periods    []Span        `json:"overloaded_periods,omitempty"`
-	// Slowdown is the time that the suite's threads were ready to run, divided by the time that they ran.
-	Slowdown float64 `json:"slowdown"`
+	// Others is the average share of the processors that programs outside the run used.
+	Others float64 `json:"used_by_others"`
 	// TooBusy is set if the latencies and the availability of the run say little about floe.
 	TooBusy bool `json:"too_busy"`
 }
@@ -35,7 +40,7 @@ type Machine struct {
 // MeasureMachine summarizes the load notes of a history.
 func MeasureMachine(notes []history.Event) Machine {
 	var m Machine
-	var running, waiting time.Duration
+	othersSeconds := 0.0
 	for _, e := range notes {
 		if e.Func != history.LoadNote || e.Value == nil || e.Value.Load == nil {
 			continue
@@ -43,15 +48,15 @@ func MeasureMachine(notes []history.Event) Machine {
 		load := e.Value.Load
 		period := Span{load.Since, e.Time}
 		m.Measured += period.length()
-		running, waiting = running+load.Running, waiting+load.Waiting
+		othersSeconds += load.Others * period.length().Seconds()
 		if float64(load.Late) > maxLateShare*float64(period.length()) ||
-			load.Waiting > max(minWaiting, maxWaitRatio*load.Running) {
+			load.Waiting > max(minWaiting, maxWaitRatio*load.Running) && load.Others > maxOthersShare {
 			m.Overloaded += period.length()
-			m.Periods = append(m.Periods, Span{period.Start, period.End + int64(time.Millisecond)}) // joins the next
+			m.Periods = append(m.Periods, Span{period.Start, period.End + sampleGap})
 		}
 	}
-	if running > 0 {
-		m.Slowdown = float64(running+waiting) / float64(running)
+	if m.Measured > 0 {
+		m.Others = othersSeconds / m.Measured.Seconds()
 	}
 	m.Periods = merge(m.Periods)
 	m.TooBusy = float64(m.Overloaded) > busyShare*float64(m.Measured) ||

@@ -10,7 +10,8 @@ import (
 
 var (
 	idle    = history.Load{Late: 20 * time.Millisecond, Running: time.Second / 4, Waiting: time.Second / 2}
-	starved = history.Load{Late: 20 * time.Millisecond, Running: time.Second / 10, Waiting: 3 * time.Second}
+	starved = history.Load{Running: time.Second / 10, Waiting: 3 * time.Second, Others: .7}
+	ownLoad = history.Load{Late: 20 * time.Millisecond, Running: time.Second / 10, Waiting: 3 * time.Second}
 	frozen  = history.Load{Late: 900 * time.Millisecond}
 )
 
@@ -37,6 +38,7 @@ func TestMachineIsTooBusyIfOverloadedForLong(t *testing.T) {
 		"idle":         {machineWith(idle, 0, 0), 0, false},
 		"briefly":      {machineWith(starved, 10, 13), 3 * time.Second, false},
 		"no processor": {machineWith(starved, 10, 40), 30 * time.Second, true},
+		"own load":     {machineWith(ownLoad, 10, 40), 0, false},
 		"late timers":  {machineWith(frozen, 10, 40), 30 * time.Second, true},
 		"not measured": {check.MeasureMachine(nil), 0, false},
 	} {

@@ -13,4 +13,6 @@ type Load struct {
 	// Running is the processor time of all threads, and Waiting is the time that they waited for a processor.
 	Running time.Duration `json:"running_ns"`
 	Waiting time.Duration `json:"waiting_ns"`
+	// Others is the share of all processors that programs outside the run used, from 0 to 1.
+	Others float64 `json:"others"`
 }

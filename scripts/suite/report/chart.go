@@ -85,7 +85,7 @@ func (c *chart) line(x1, y1, x2, y2 float64) {
 
 // heading starts a panel. The legend alternates colors and their meanings.
 func (c *chart) heading(title string, legend ...string) {
-	c.y += rowHeight + 8
+	c.y += rowHeight + 14
 	fmt.Fprintf(c, `<text x="0" y="%.1f" font-weight="bold" font-size="12">%s</text>`, c.y-6, html.EscapeString(title))
 	x := float64(labelWidth + plotWidth/3)
 	for entry := range slices.Chunk(legend, 2) {
@@ -130,14 +130,10 @@ func (c *chart) faults(faults []check.Fault, overloads []check.Span) {
 	}
 	c.heading("Faults", legend...)
 	for _, kind := range slices.Sorted(maps.Keys(rows)) {
-		for _, f := range slices.Backward(rows[kind]) {
-			color, nodes := amber, strings.Join(f.Nodes, " ")
-			if f.Derived {
-				color = cream
-			}
-			c.period(check.Span{Start: f.Start, End: f.End}, color, nodes, kind+" "+nodes)
+		for left := rows[kind]; len(left) > 0; {
+			left = c.faultRow(left)
+			c.endRow(kind)
 		}
-		c.endRow(kind)
 	}
 	if len(overloads) > 0 {
 		for _, s := range overloads {
@@ -145,6 +141,24 @@ func (c *chart) faults(faults []check.Fault, overloads []check.Span) {
 		}
 		c.endRow("machine")
 	}
+}
+
+// faultRow draws faults of one kind, sorted by their start, and returns those that would overlap an earlier one.
+func (c *chart) faultRow(faults []check.Fault) (left []check.Fault) {
+	end := int64(0)
+	for _, f := range faults {
+		if f.Start < end {
+			left = append(left, f)
+			continue
+		}
+		end = f.End
+		color, nodes := amber, strings.Join(f.Nodes, " ")
+		if f.Derived {
+			color = cream
+		}
+		c.period(check.Span{Start: f.Start, End: f.End}, color, nodes, f.Kind+" "+nodes)
+	}
+	return left
 }
 
 func (c *chart) nodes(nodes map[string][]NodeState) {
@@ -177,7 +191,6 @@ func (c *chart) changes() {
 		}
 	}
 	c.endRow("available")
-	c.y += 6
 	c.bars(series{green, func(s Second) int { return s.Acknowledged }},
 		series{red, func(s Second) int { return s.Failed }}, series{amber, func(s Second) int { return s.Unknown }})
 }
@@ -197,6 +210,7 @@ func (c *chart) bars(stack ...series) {
 		}
 		peak = max(peak, sum)
 	}
+	c.y += 8
 	c.scale(c.y, number(peak))
 	c.y += plotHeight
 	c.scale(c.y, "0")
@@ -252,7 +266,7 @@ func (c *chart) axis() {
 	}
 	for i := 0; i <= len(c.seconds); i += step {
 		x := c.x(secondSpan(i).Start)
-		c.line(x, rowHeight+8, x, c.y+4)
+		c.line(x, rowHeight+14, x, c.y+4)
 		c.text(x, c.y+16, "middle", ink, fmt.Sprintf("%d s", i))
 	}
 }

@@ -49,6 +49,9 @@ func (p *Page) Conclude(expectations []check.Expectation) {
 		if len(expectations) > 0 {
 			p.Headline += ", and every expectation was met"
 		}
+		if p.Machine.TooBusy {
+			p.Headline += ", but the machine was too busy to judge the latencies"
+		}
 	}
 }
 
@@ -123,10 +126,8 @@ func (p *Page) machineFact() Fact {
 	if m.Measured == 0 {
 		return Fact{Label: "Machine", Text: "its load was not measured"}
 	}
-	text := fmt.Sprintf("overloaded for %.0f of %.0f s", m.Overloaded.Seconds(), m.Measured.Seconds())
-	if m.Slowdown > 0 {
-		text += fmt.Sprintf("; waiting for a processor made work take %.1f times as long", m.Slowdown)
-	}
+	text := fmt.Sprintf("overloaded for %.0f of %.0f s; other programs used %.0f %% of the processors",
+		m.Overloaded.Seconds(), m.Measured.Seconds(), 100*m.Others)
 	if m.TooBusy {
 		text = "too busy to judge latency or availability: " + text
 	}
