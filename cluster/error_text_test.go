@@ -88,7 +88,7 @@ func TestJoinErrorExplainsATLSMismatch(t *testing.T) {
 		return wire.Options{WrapDialled: s.Dialled, WrapAccepted: s.Accepted}
 	}
 	other := func(nc net.Conn) net.Conn {
-		_, _ = nc.Write([]byte("HTTP/1.1 400 Bad Request\r\n\r\n"))
+		_, _ = nc.Write([]byte("SSH-2.0-OpenSSH_9.2\r\n"))
 		return nc
 	}
 	for _, c := range []struct {

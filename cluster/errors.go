@@ -92,7 +92,7 @@ func (e *DuplicateID) Error() string {
 	}
 	if !e.Bound || !running {
 		remedy += fmt.Sprintf(", or, if that member is permanently gone, "+
-			"run `floe remove %s --force` on the cluster first", e.ID)
+			"run `floe remove %s` on the cluster first", e.ID)
 	}
 	return fmt.Sprintf("node %q, data directory %s: the id belongs to a member%s; %s", e.ID, e.Dir, member, remedy)
 }
@@ -122,7 +122,7 @@ func (e *DamagedData) Error() string {
 	if e.Node != "" {
 		node, id = fmt.Sprintf("node %q, ", e.Node), e.Node
 	}
-	return fmt.Sprintf("%sdata directory %s: %v; if the cluster has other nodes, run `floe remove %s --force` there, "+
+	return fmt.Sprintf("%sdata directory %s: %v; if the cluster has other nodes, run `floe remove %s` there, "+
 		"then start it with an empty directory and --join; otherwise restore the whole directory from a backup",
 		node, e.Dir, e.Cause, id)
 }
@@ -149,7 +149,7 @@ func (e *OlderData) Error() string {
 		what = fmt.Sprintf("it records no vote after term %d, but node %s knows that it voted in term %d",
 			e.VoteTerm, e.Witness, e.Seen.VoteTerm)
 	}
-	return fmt.Sprintf("node %q, data directory %s: is an older copy: %s; run `floe remove %[1]s --force` "+
+	return fmt.Sprintf("node %q, data directory %s: is an older copy: %s; run `floe remove %[1]s` "+
 		"on the other nodes, then start it with an empty directory and --join", e.ID, e.Dir, what)
 }
 
@@ -231,7 +231,7 @@ type Unreachable struct {
 // Error names the address, the cause and the remedy.
 func (e *Unreachable) Error() string {
 	remedy := "give the peer address (HOST:PORT) of a running member: floe members lists them"
-	if rpc.Listening(e.Cause) {
+	if rpc.Listening(e.Cause) && !rpc.WrongPort(e.Cause) {
 		remedy = "if a node listens there, restart one of the two with matching flags, else " + remedy
 	}
 	return fmt.Sprintf("join through %s: %s; %s", e.Address, rpc.Explain(e.Cause), remedy)

@@ -23,11 +23,11 @@ func TestUnknownDoesNotUnwrapToNoQuorum(t *testing.T) {
 // A node whose directory is empty may still have its data on an unmounted disk, so the error suggests checking that.
 func TestDuplicateIDSuggestsAnUnmountedDisk(t *testing.T) {
 	e := &cluster.DuplicateID{ID: "n3", Address: "h:1", Dir: "d", Detail: ", which does not answer"}
-	if got := e.Error(); !strings.Contains(got, "an unmounted disk") || !strings.Contains(got, "floe remove n3 --force") {
+	if got := e.Error(); !strings.Contains(got, "an unmounted disk") || !strings.Contains(got, "floe remove n3`") {
 		t.Error(got)
 	}
 	e.Bound = true
-	if got := e.Error(); !strings.Contains(got, "an empty directory, another --id") || !strings.Contains(got, "floe remove n3 --force") {
+	if got := e.Error(); !strings.Contains(got, "an empty directory, another --id") || !strings.Contains(got, "floe remove n3`") {
 		t.Error(got)
 	}
 	e.Detail = " which is running"

@@ -38,7 +38,7 @@ func wantOlder(t *testing.T, n *clustertest.Node) {
 	if err := n.Err(); !errors.As(err, &older) {
 		t.Fatalf("got %v, want OlderData", err)
 	}
-	for _, want := range []string{n.Name, n.Config.DataDir, "older copy", "floe remove " + n.Name + " --force", "--join"} {
+	for _, want := range []string{n.Name, n.Config.DataDir, "older copy", "floe remove " + n.Name + "`", "--join"} {
 		if !strings.Contains(older.Error(), want) {
 			t.Errorf("error %q does not contain %q", older, want)
 		}

@@ -371,7 +371,7 @@ func TestStartRejectsDuplicateIDsAndBadDirectories(t *testing.T) {
 		twice.Start()
 		var d *cluster.DuplicateID
 		err := twice.Err()
-		if !errors.As(err, &d) || !strings.Contains(err.Error(), "floe remove n2 --force") || !strings.Contains(err.Error(), twice.Config.DataDir) {
+		if !errors.As(err, &d) || !strings.Contains(err.Error(), "floe remove n2`") || !strings.Contains(err.Error(), twice.Config.DataDir) {
 			t.Errorf("duplicate id: got %v, want DuplicateID with the remedy and the directory", err)
 		}
 
@@ -407,7 +407,7 @@ func TestStartRejectsDuplicateIDsAndBadDirectories(t *testing.T) {
 		t.Log("an empty directory with a member's id")
 		emptied := c.Plan(func(cfg *cluster.Config) { cfg.ID = n.Name })
 		emptied.Start()
-		if err := emptied.Err(); !errors.As(err, &d) || strings.Count(err.Error(), "--force") != 1 {
+		if err := emptied.Err(); !errors.As(err, &d) || strings.Count(err.Error(), "floe remove") != 1 {
 			t.Errorf("empty directory: got %v, want DuplicateID with one remedy", err)
 		}
 
@@ -417,7 +417,7 @@ func TestStartRejectsDuplicateIDsAndBadDirectories(t *testing.T) {
 		must(t, err)
 		must(t, os.WriteFile(path, make([]byte, len(whole)), 0o600))
 		var x *cluster.DamagedData
-		if err := n.TryStart(); !errors.As(err, &x) || x.Node != n.Name || !strings.Contains(err.Error(), n.Config.DataDir) || !strings.Contains(err.Error(), "floe remove n2 --force") {
+		if err := n.TryStart(); !errors.As(err, &x) || x.Node != n.Name || !strings.Contains(err.Error(), n.Config.DataDir) || !strings.Contains(err.Error(), "floe remove n2`") {
 			t.Errorf("corrupt log: got %v, want DamagedData with the remedy", err)
 		}
 

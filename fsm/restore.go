@@ -94,7 +94,7 @@ func (v *View) restorable() error {
 		return nil
 	}
 	return &Refusal{Kind: ErrNotEmpty,
-		Detail: "something was changed in it, and a restore would undo that; found a new cluster and restore into it"}
+		Detail: "a restore would undo the changes made in it; bootstrap a new cluster and restore into that"}
 }
 
 func (o StageRestore) apply(d *draft) (Result, error) {

@@ -136,7 +136,7 @@ func (e *ForeignDataError) Error() string {
 	if e.Missing {
 		restore = "put the missing file back, or "
 	}
-	return fmt.Sprintf("%sdata directory %s: %s; %srun `floe remove %s --force` on the other nodes, "+
+	return fmt.Sprintf("%sdata directory %s: %s; %srun `floe remove %s` on the other nodes, "+
 		"then start it with an empty directory and --join",
 		node, e.Dir, e.Reason, restore, id)
 }

@@ -13,7 +13,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Restart the node. If it is permanently lost, run `floe remove ID --force` and add another."
+          description: "Restart the node. If it is permanently lost, run `floe remove ID` and add another."
       - alert: FloeNoLeader
         expr: max by (job, cluster) (floe_leader * on (job, instance) group_left (cluster) floe_node_info) == 0
         for: 30s

@@ -94,7 +94,7 @@ tests:
         eval_time: 3m
         exp_alerts:
           - exp_labels: {severity: critical, job: floe, instance: c}
-            exp_annotations: {summary: "c does not answer", description: "Restart the node. If it is permanently lost, run `floe remove ID --force` and add another."}
+            exp_annotations: {summary: "c does not answer", description: "Restart the node. If it is permanently lost, run `floe remove ID` and add another."}
       - alertname: FloeMajorityAtRisk
         eval_time: 8m
         exp_alerts:

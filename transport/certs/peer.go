@@ -59,6 +59,8 @@ func (s *Source) Dialled(nc net.Conn, _ string) net.Conn {
 		MinVersion:         tls.VersionTLS13,
 		Certificates:       []tls.Certificate{h.pair},
 		InsecureSkipVerify: true, // VerifyConnection does the verification
+		// A peer port ignores ALPN. An HTTP port that was named by mistake reveals itself by selecting HTTP.
+		NextProtos: []string{"floe", "http/1.1"},
 		VerifyConnection: func(state tls.ConnectionState) error {
 			return c.verifyPeer(h, state, x509.ExtKeyUsageServerAuth)
 		},

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -62,6 +63,21 @@ var errNoPreamble = errors.New("not floe's peer protocol")
 var errTLS = fmt.Errorf("%w: it looks like TLS; "+
 	"start either all nodes or none with --tls-ca, --tls-cert and --tls-key", errNoPreamble)
 
+// errHTTP means that the peer is an HTTP server.
+var errHTTP error = httpPortError{}
+
+type httpPortError struct{}
+
+func (httpPortError) Error() string {
+	return "that is an HTTP port; use the node's peer port, which is 7400 unless --peer says otherwise"
+}
+
+// WrongPort is a marker method, like [NotSentError.NotSent].
+func (httpPortError) WrongPort() bool { return true }
+
+// httpResponse is the start of every HTTP/1 response.
+const httpResponse = "HTTP/"
+
 // TLS record types that can come first: an alert in response to non-TLS input, or a hello.
 const (
 	recordAlert     = 0x15
@@ -101,6 +117,9 @@ func readPreamble(r io.Reader) (p preamble, n int, err error) {
 			if b[0] == recordAlert || b[0] == recordHandshake {
 				return preamble{}, n, errTLS
 			}
+			if string(b[:seen]) == httpResponse {
+				return preamble{}, n, errHTTP
+			}
 			return preamble{}, n, errNoPreamble
 		}
 		if err != nil && n < len(b) {
@@ -132,14 +151,14 @@ func closedByPeer(err error) bool {
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// addCloseHint adds the likely causes to err if the peer closed the connection without responding. tls is whether this
-// side uses TLS.
-func addCloseHint(err error, tls bool) error {
-	const or = "or it is at its connection limit, or no floe peer port"
+// addCloseHint adds the likely causes to err if the peer closed the connection without responding. encrypted is
+// whether this side uses TLS.
+func addCloseHint(err error, encrypted bool) error {
+	const or = "or it is at its connection limit, or it is not a peer port (7400 by default)"
 	switch {
 	case !errors.Is(err, errClosedOnWrite) && !errors.Is(err, errClosedOnRead):
 		return err
-	case !tls:
+	case !encrypted:
 		return fmt.Errorf("%w: perhaps it speaks TLS, and this side was started without "+
 			"--tls-ca, --tls-cert and --tls-key; %s", errClosedOnRead, or)
 	case errors.Is(err, errClosedOnWrite):
@@ -153,14 +172,20 @@ func addCloseHint(err error, tls bool) error {
 // failure here means that no request was sent.
 func greet(rw io.ReadWriter, v byte, k kind) error {
 	hello := preamble{version: v, kind: k}.bytes()
-	if _, err := rw.Write(hello[:]); closedByPeer(err) {
+	switch _, err := rw.Write(hello[:]); {
+	case handshakeFoundHTTP(rw, err):
+		return errHTTP
+	case closedByPeer(err):
 		return errClosedOnWrite
-	} else if err != nil {
+	case err != nil:
 		return fmt.Errorf("send preamble: %w", err)
 	}
 	response, n, err := readPreamble(rw)
 	if closedByPeer(err) && n == 0 {
 		return errClosedOnRead
+	}
+	if errors.Is(err, errHTTP) {
+		return err
 	}
 	if errors.Is(err, errNoPreamble) {
 		return fmt.Errorf("%w: name a peer port, which is 7400 unless set", err)
@@ -169,6 +194,16 @@ func greet(rw io.ReadWriter, v byte, k kind) error {
 		return fmt.Errorf("read preamble: %w", err)
 	}
 	return response.refusal(v, k)
+}
+
+// handshakeFoundHTTP reports whether the TLS handshake of conn, which ended with err, shows that the peer is an HTTP
+// server: it responded in plaintext HTTP, or selected HTTP by ALPN, which no peer port does.
+func handshakeFoundHTTP(conn any, err error) bool {
+	if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		return string(notTLS.RecordHeader[:]) == httpResponse
+	}
+	c, ok := conn.(interface{ ConnectionState() tls.ConnectionState })
+	return ok && c.ConnectionState().NegotiatedProtocol == "http/1.1"
 }
 
 // errOlder means that the peer responded that it speaks only plainVersion.

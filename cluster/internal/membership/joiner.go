@@ -209,7 +209,7 @@ func (j *Joiner) Apply(ctx context.Context, address, requester string) (JoinRepl
 	j.requester.Store(&requester)
 	accepted, err := j.request(ctx, address, 0, "")
 	if rpc.CodeOf(err) == rpc.CodeDuplicate {
-		err = rpc.Refuse(rpc.CodeDuplicate, "%v; if it is permanently gone, run `floe remove %s --force` there first",
+		err = rpc.Refuse(rpc.CodeDuplicate, "%v; if it is permanently gone, run `floe remove %s` there first",
 			err, j.ID)
 	}
 	return accepted, err
@@ -367,7 +367,7 @@ func remedy(probes []discovery.Probe) string {
 	var listening, missing []string
 	for _, p := range probes {
 		switch {
-		case p.Err == nil, rpc.Starting(p.Err):
+		case p.Err == nil, rpc.Starting(p.Err), rpc.WrongPort(p.Err):
 		case rpc.Listening(p.Err):
 			listening = append(listening, p.Address)
 		default:

@@ -150,6 +150,12 @@ func Explain(err error) string {
 	return trimCallContext(err.Error())
 }
 
+// WrongPort reports whether err shows that the address is another port than a peer port. Its text then has the remedy.
+func WrongPort(err error) bool {
+	var marked interface{ WrongPort() bool }
+	return errors.As(err, &marked) && marked.WrongPort()
+}
+
 // explainValidity describes a certificate that is not valid at the time now.
 func explainValidity(c *x509.Certificate, now time.Time) string {
 	if now.Before(c.NotBefore) {

@@ -226,7 +226,7 @@ func TestNodeWithLostDataIsRefused(t *testing.T) {
 	others := c.PeersWithout(victim)
 	victim.Kill()
 	whole := copyDir(t, victim.Dir)
-	remedy := fmt.Sprintf("floe remove %s --force", victim.ID)
+	remedy := fmt.Sprintf("`floe remove %s`", victim.ID)
 
 	for _, name := range []string{"log.db", "raft.db", "floe.db"} {
 		_ = os.Remove(filepath.Join(victim.Dir, name))
@@ -254,7 +254,7 @@ func TestNodeWithLostDataIsRefused(t *testing.T) {
 	}
 
 	// The remedy in the error message works.
-	c.WaitLeader().Must("remove", victim.ID, "--force")
+	c.WaitLeader().Must("remove", victim.ID)
 	if err := os.RemoveAll(victim.Dir); err != nil {
 		t.Fatal(err)
 	}

@@ -63,12 +63,23 @@ type conn struct {
 	timedOut                 atomic.Bool // the read deadline expired
 }
 
+// A node that dials this port instead of a peer port starts with one of these bytes, and recognizes badRequest. Other
+// protocols get no response, because an RMR client would read it as the length of a huge frame.
+const (
+	peerPreamble = 0xf1
+	tlsHandshake = 0x16
+	badRequest   = "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"
+)
+
 // Read records that the client has sent data. If the first bytes cannot start an HTTP request, it reports EOF at once,
 // because the client may be waiting for a response in another protocol.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if n > 0 && !c.gotData.Swap(true) && !c.tls && !beginsRequest(b[:n]) {
+	if n > 0 && !c.gotData.Swap(true) && (b[0] == peerPreamble || !c.tls && !beginsRequest(b[:n])) {
 		c.notHTTP.Store(true)
+		if b[0] == peerPreamble || b[0] == tlsHandshake {
+			_, _ = io.WriteString(c.Conn, badRequest) // only a hint
+		}
 		return 0, io.EOF
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {

@@ -100,7 +100,16 @@ func (n *Node) httpTLS() *tls.Config {
 	if n.tls == nil || !n.options.encrypted("http") {
 		return nil
 	}
-	return n.tls.Server()
+	config := n.tls.Server()
+	forClient := config.GetConfigForClient
+	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		c, err := forClient(hello)
+		if err == nil && slices.Contains(hello.SupportedProtos, "http/1.1") {
+			c.NextProtos = []string{"http/1.1"} // also tells a node that this is not a peer port
+		}
+		return c, err
+	}
+	return config
 }
 
 // runTLS reloads the certificate files when they change, and on SIGHUP.
