@@ -246,6 +246,11 @@ func cutMessages(words []script.Word) (to *topics.Messages, rest []string, err e
 var errTooManyTopics = errorf(api.Limit, "limit reached: a cluster holds at most %d topics; nothing was changed",
 	topics.MaxTopics)
 
+func errTooManyLinks(topic string) error {
+	return errorf(api.Limit, "limit reached: topic %.255q would have more than %d links; nothing was changed",
+		topic, topics.MaxFanout)
+}
+
 // minLinkOp is the minimum encoded size of a link op in bytes, not counting the topic names.
 const minLinkOp = 7
 
@@ -292,8 +297,7 @@ func (s *scriptSize) add(link api.NewLink) error {
 	case len(s.fanout) > topics.MaxTopics:
 		return errTooManyTopics
 	case s.fanout[link.From] > topics.MaxFanout:
-		return errorf(api.Limit, "limit reached: topic %.255q would have more than %d links; nothing was changed",
-			link.From, topics.MaxFanout)
+		return errTooManyLinks(link.From)
 	case s.bytes > fsm.MaxCommand:
 		return fmt.Errorf("the script's new links are %w", fsm.ErrCommandSize)
 	}

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -14,6 +16,7 @@ import (
 
 	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/textfile"
+	"floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/http/draw"
 	"floe/transport/http/script"
@@ -38,10 +41,13 @@ except for links to messages), as a Graphviz (dot) or Mermaid diagram, or as JSO
 			long: `Apply a script of create and link commands atomically. Topics, links and costs are
 added or updated; only --prune removes what the script does not name. A file that
 begins with newrt, updatert or meid_map is a route file, and is handled as by floe
-routes.`,
+routes.
+
+If no node can be reached, --check validates the file by itself, and names on
+standard error what only a cluster can check.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("prune", false, "remove topics and links that the script does not name")
-				f.Bool("check", false, "only validate the script")
+				f.Bool("check", false, "only validate the file; also works without a node")
 				f.Bool("diff", false, "only print what would change")
 			},
 			example: "floe apply --diff graph.txt\nfloe apply routes.txt",
@@ -102,6 +108,9 @@ func (s *session) applyGraph(ctx context.Context, c *call, text string) error {
 		}
 	}
 	applied, err := s.client.Apply(ctx, api.Apply{Script: text, Prune: c.bool("prune"), Check: check || diff})
+	if check && !diff && noNode(err) {
+		return s.checkScriptOffline(text, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -112,6 +121,51 @@ func (s *session) applyGraph(ctx context.Context, c *call, text string) error {
 		fprintf(s.err, "warning: %s is empty or has only comments\n", c.args[0])
 	}
 	return s.print(applied, func() { s.printApplied(applied, check && !diff) })
+}
+
+// noNode reports whether err means that no connection to a node could be opened. It is false if something responded,
+// such as a node with an untrusted certificate.
+func noNode(err error) bool {
+	failed, ok := errors.AsType[*api.Error](err)
+	if !ok || failed.Kind != api.Unreachable {
+		return false
+	}
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
+}
+
+// checkScriptOffline validates a graph script without a cluster. unreachable is the reason why there is none.
+func (s *session) checkScriptOffline(text string, unreachable error) error {
+	summary, err := http.CheckScript(text)
+	if err != nil {
+		return err
+	}
+	var unchecked []string
+	if len(summary.Required) > 0 {
+		unchecked = append(unchecked, "whether these topics exist: "+briefList(summary.Required))
+	}
+	unchecked = append(unchecked, "your permissions", "what would change")
+	result := struct {
+		api.Applied
+		Unchecked []string `json:"unchecked"`
+	}{api.Applied{Changes: []api.Change{}}, unchecked}
+	defer s.warn("warning", fmt.Errorf("%w; not checked: %s", unreachable, strings.Join(unchecked, "; ")))
+	return s.print(result, func() {
+		s.linef("the script is valid; it has %s and %s",
+			api.Plural(summary.Topics, "topic"), api.Plural(summary.Links, "link"))
+	})
+}
+
+// briefList quotes the first few names.
+func briefList(names []string) string {
+	var quoted []string
+	for _, name := range names[:min(len(names), briefLines)] {
+		quoted = append(quoted, strconv.Quote(name))
+	}
+	if more := len(names) - len(quoted); more > 0 {
+		quoted = append(quoted, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(quoted, ", ")
 }
 
 // isRouteText reports whether text is a route file rather than a graph script, judging by its first record.
