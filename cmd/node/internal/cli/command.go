@@ -35,8 +35,9 @@ type command struct {
 	hasStale      bool // has --stale
 	slow          bool // has a longer default timeout, and a progress meter
 	local         bool // contacts no node
-	singleNode    bool // acts on the node at --addr, which must be a single address
+	singleNode    bool // acts on a particular node, so it never fails over
 	shell         bool // is also available in floe admin
+	ownSettings   bool // reads the environment and --config itself
 	createsTopics bool // its topic arguments are new names, so they are not completed
 
 	// staleHint replaces the default advice to use --stale when there is no quorum.
@@ -56,7 +57,7 @@ const defaultAddr = "127.0.0.1:" + defaultHTTPPort
 // connection.
 func (c *command) withHint(s *session, err error) error {
 	known, ok := errors.AsType[*api.Error](err)
-	if !ok {
+	if !ok || errors.As(err, new(*nodeDownError)) {
 		return err
 	}
 	hinted := *known
@@ -64,7 +65,8 @@ func (c *command) withHint(s *session, err error) error {
 	case known.Kind == api.NoQuorum && c.hasStale && !s.config.Stale:
 		hinted.Message += "; " + cmp.Or(c.staleHint, "--stale reads the node's local replica")
 	case known.Kind == api.Unreachable && errors.Is(err, syscall.ECONNREFUSED) && s.usesDefaultAddr():
-		hinted.Message += "; start a node with floe start, or set --addr or FLOE_ADDR"
+		hinted.Message += "; start a node with floe start, or set --addr or FLOE_ADDR, " +
+			"or name the node's file with --config, or with --ice-config if it replaced icebox"
 	default:
 		return err
 	}
@@ -133,7 +135,7 @@ func twoArgs(i int) bool  { return i < 2 }
 func laterArg(i int) bool { return i > 0 }
 
 // addrOfOne is the help of --addr for single-node commands.
-const addrOfOne = "`HOST:PORT` of the node's HTTP listener"
+const addrOfOne = "HTTP address `HOST[:PORT]` of the node; or a list of any nodes, among which ID is looked up"
 
 // addFlags adds a command's flags. If shared is true, it also adds the connection flags, which commands in the shell
 // inherit from floe admin instead.
@@ -156,6 +158,8 @@ func (c *command) addFlags(flags *pflag.FlagSet, shared bool) {
 			help = addrOfOne
 		}
 		flags.Var(newNodes(defaultAddr), "addr", help)
+		flags.Var(newText(""), "ice-config",
+			"Ice configuration `FILE` of a node that runs in place of icebox, to find its address")
 		flags.Var(newText(""), "token-file", "`FILE` with your token; or set FLOE_TOKEN")
 		flags.Var(newText(""), "tls-ca", "`FILE` with the cluster's CA certificate; turns on TLS")
 		flags.Var(newText(""), "tls-cert", "client certificate `FILE`")

@@ -3,37 +3,48 @@ package cli
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
 )
 
-const configCheckHelp = `Read an IceBox or IceStorm configuration as floe --Ice.Config=FILE would, without
-starting a node. Print a verdict for each property (honoured, irrelevant,
-unsupported or refused) and the flags that are still needed. The exit code is 1 if
-floe would not start.
+const configCheckHelp = `Check a configuration without starting a node. The exit code is 1 if floe would not
+start with it.
+
+For floe's own TOML file, report every unknown key and invalid value, the settings
+that contradict each other, and the certificates and keys that cannot be read. Run
+it as the node's user and in its working directory. Without FILE, check the file of
+--config or FLOE_CONFIG.
+
+An IceBox or IceStorm configuration is read as floe --Ice.Config=FILE would. Print a
+verdict for each property (honoured, irrelevant, unsupported or refused) and the
+flags that are still needed.
 
 Properties (--NAME=VALUE) and the flags of floe start may follow the files.`
 
 func configCommands() []*command {
-	const example = "floe config check /etc/icestorm/config --IceStorm.TopicManager.Endpoints='tcp -p 9999'"
+	const example = "floe config check floe.toml\n" +
+		"floe config check /etc/icestorm/config --IceStorm.TopicManager.Endpoints='tcp -p 9999'"
 	return []*command{
-		{name: "config", short: "check an IceBox or IceStorm configuration", example: example},
-		{name: "check", parent: "config", args: "FILE...", min: 1, max: -1, local: true, hasJSON: true,
-			short: "print what floe does with each property of an Ice configuration",
+		{name: "config", short: "check a configuration file of floe, IceBox or IceStorm", example: example},
+		{name: "check", parent: "config", args: "[FILE...]", max: -1, local: true, hasJSON: true, ownSettings: true,
+			short: "check floe's TOML file, or print what floe does with each Ice property",
 			long:  configCheckHelp, flags: hiddenStartFlags, example: example, run: runConfigCheck},
 	}
 }
 
 func hiddenStartFlags(flags *pflag.FlagSet) {
-	start := pflag.NewFlagSet("start", pflag.ContinueOnError)
-	startFlags(start)
+	start := newStartFlags()
 	start.VisitAll(func(f *pflag.Flag) { f.Hidden = true })
 	flags.AddFlagSet(start)
 }
@@ -43,9 +54,26 @@ type configReport struct {
 	OK         bool               `json:"ok"`
 	Properties []*iceconfig.Entry `json:"properties"`
 	Needed     []string           `json:"needed"`
+	// Errors lists the faults of floe's own file.
+	Errors []string `json:"errors,omitempty"`
 }
 
 func runConfigCheck(ctx context.Context, s *session, c *call) error {
+	path := configPath(c.flags, s.stdio)
+	switch {
+	case len(c.args) == 0 && path == "":
+		return usagef("`config check' needs a FILE")
+	case len(c.args) == 0:
+		return s.checkOwnFile(ctx, c, path)
+	case len(c.args) == 1 && isOwnFile(c.args[0]):
+		return s.checkOwnFile(ctx, c, c.args[0])
+	case slices.ContainsFunc(c.args, isOwnFile):
+		return usagef("floe reads only one TOML file; to check it together with Ice files, name it with --config")
+	}
+	if _, err := applySettings(c.flags, s.stdio); err != nil {
+		return err
+	}
+	s.json = c.bool("json")
 	if !c.flags.Changed("icebox") {
 		_ = c.flags.Set("icebox", "true") // cannot fail
 	}
@@ -55,12 +83,92 @@ func runConfigCheck(ctx context.Context, s *session, c *call) error {
 	}
 	report := configReport{Properties: plan.Entries, Needed: []string{}}
 	for _, l := range planLaunches(c, plan) {
-		if err := errors.Join(l.configure(s.stdio), l.config.CheckIceCertificates(), l.checkData(ctx)); err != nil {
-			report.Needed = append(report.Needed, strings.Split(err.Error(), "\n")...)
-		}
+		err := errors.Join(l.configure(s.stdio), l.config.CheckIceCertificates(), l.checkData(ctx))
+		report.Needed = append(report.Needed, errorLines(err)...)
 	}
 	report.OK = plan.Err() == nil && len(report.Needed) == 0
-	if err := s.print(report, func() { s.printReport(report) }); err != nil || report.OK {
+	return s.printVerdict(report)
+}
+
+// isOwnFile reports whether path is floe's TOML file rather than Ice's properties, judging by its keys and its name. It
+// does not look into a pipe, which can be read only once.
+func isOwnFile(path string) bool {
+	own := strings.EqualFold(filepath.Ext(path), ".toml")
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return own
+	}
+	text, _ := textfile.Read(path) // the check reports the error
+	known := flagsByName()
+	for key := range keyLines(text) {
+		if strings.HasPrefix(key, "Ice") && strings.Contains(key, ".") {
+			return false
+		}
+		own = own || known[key] != nil
+	}
+	return own
+}
+
+// checkOwnFile checks floe's TOML file as floe start --config would read it.
+func (s *session) checkOwnFile(ctx context.Context, c *call, path string) error {
+	file, err := readSettings(path)
+	if err != nil {
+		return err
+	}
+	faults := slices.Concat(file.invalid, file.removeInvalidValues(), fillFlags(c.flags, s.stdio, file))
+	s.json = c.bool("json")
+	report := configReport{Properties: []*iceconfig.Entry{}, Needed: []string{}}
+	if len(faults) == 0 { // otherwise the missing settings would cause misleading errors
+		plan, err := loadIceConfig(ctx, s.stdio, c, c.text("ice-config"))
+		if faults = append(faults, err); err == nil {
+			for _, l := range planLaunches(c, plan) {
+				err := l.configure(s.stdio)
+				if err == nil {
+					err = l.config.CheckFiles()
+				}
+				faults = append(faults, err, l.checkData(ctx))
+			}
+			faults = append(faults, plan.Err())
+			report.Properties = append(report.Properties, plan.Entries...)
+		}
+	}
+	report.Errors = errorLines(errors.Join(faults...))
+	report.OK = len(report.Errors) == 0
+	return s.printVerdict(report)
+}
+
+// removeInvalidValues removes and reports the values that floe start refuses, or for other keys every command. It does
+// so even if a flag or the environment would override them.
+func (f *settingsFile) removeInvalidValues() (errs []error) {
+	known, start := flagsByName(), newStartFlags()
+	for _, key := range slices.Sorted(maps.Keys(f.values)) {
+		definitions := known[key]
+		if flag := start.Lookup(key); flag != nil {
+			definitions = []*pflag.Flag{flag}
+		}
+		var err error
+		for _, flag := range definitions {
+			if err = setFlag(flag, f.values[key], f.place(key)); err == nil {
+				break
+			}
+		}
+		if err != nil {
+			errs = append(errs, err)
+			delete(f.values, key)
+		}
+	}
+	return errs
+}
+
+func errorLines(err error) []string {
+	if err == nil {
+		return nil
+	}
+	return strings.Split(err.Error(), "\n")
+}
+
+// printVerdict prints a report, and sets the exit code if floe would not start.
+func (s *session) printVerdict(r configReport) error {
+	if err := s.print(r, func() { s.printReport(r) }); err != nil || r.OK {
 		return err
 	}
 	return &exitError{api.ExitRefused}
@@ -74,6 +182,7 @@ func (s *session) printReport(r configReport) {
 		}
 		s.linef("%s: %s: %s: %s", e.Where(), e.Name, verdict, e.Reason)
 	}
+	s.printEach("%s", r.Errors)
 	s.printEach("needed: %s", r.Needed)
 	if len(r.Needed) > 0 {
 		s.linef("%s", propertyHint)

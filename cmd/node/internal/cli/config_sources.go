@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"regexp"
 	"slices"
@@ -43,10 +45,8 @@ func unknownEnv(environ []string) (names, hints []string) {
 	for _, name := range envOnly {
 		addKnown(name)
 	}
-	for _, c := range commandTable() {
-		flags := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
-		c.addFlags(flags, true)
-		flags.VisitAll(func(f *pflag.Flag) { addKnown(envName(f.Name)) })
+	for name := range flagsByName() {
+		addKnown(envName(name))
 	}
 	for _, name := range envAliases {
 		addKnown(name)
@@ -77,34 +77,75 @@ func warnUnknownEnv(std stdio) {
 	}
 }
 
-// loadSettings fills the flags that are not on the command line from the environment, or else from --config.
+// loadSettings applies the environment and --config to a command. If it contacts a node and has no address, the node's
+// own configuration supplies one: its TOML file, or its Ice configuration if it runs in place of icebox.
 func loadSettings(cmd *cobra.Command, std stdio) error {
-	file, err := readFile(cmd, std)
-	if err != nil {
-		return err
+	flags := cmd.Flags()
+	addr, iceOnCommandLine := flags.Lookup("addr"), flags.Changed("ice-config")
+	if iceOnCommandLine && flags.Changed("addr") {
+		return usagef("--addr and --ice-config both name a node; give only one")
 	}
-	var first error
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if first == nil && !f.Changed && !slices.Contains(commandLineOnly, f.Name) {
-			first = fillFlag(cmd.Flags(), f, std, file)
+	file, err := applySettings(flags, std)
+	switch {
+	case err != nil, addr == nil, addr.Changed && !iceOnCommandLine:
+		return err
+	case iceOnCommandLine, flags.Changed("ice-config") && replacesIceBox(std, file):
+		address, err := findIceNode(cmd.Context(), std, flags.Lookup("ice-config").Value.String())
+		if err != nil {
+			return err
 		}
-	})
-	return first
+		return addr.Value.Set(address)
+	}
+	return useNodeAddress(addr, std, file)
 }
 
-func fillFlag(flags *pflag.FlagSet, f *pflag.Flag, std stdio, file *settingsFile) error {
+// applySettings fills the flags that are not on the command line from the environment, or else from --config.
+func applySettings(flags *pflag.FlagSet, std stdio) (*settingsFile, error) {
+	file, err := readSettings(configPath(flags, std))
+	if err != nil {
+		return nil, usagef("--config: %v", err)
+	}
+	if len(file.invalid) > 0 {
+		return nil, usagef("--config %v", errors.Join(file.invalid...))
+	}
+	return file, errors.Join(fillFlags(flags, std, file)...)
+}
+
+// configPath returns the file named by --config or FLOE_CONFIG, or "".
+func configPath(flags *pflag.FlagSet, std stdio) string {
+	if f := flags.Lookup("config"); f != nil && f.Changed {
+		return f.Value.String()
+	}
+	path, _ := std.env("FLOE_CONFIG")
+	return path
+}
+
+// fillFlags sets the flags that are not set yet, and returns a usage error for each invalid value.
+func fillFlags(flags *pflag.FlagSet, std stdio, file *settingsFile) (errs []error) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Changed || slices.Contains(commandLineOnly, f.Name) {
+			return
+		}
+		if err := fillFlag(f, std, file); err != nil {
+			errs = append(errs, err)
+		}
+	})
+	return errs
+}
+
+func fillFlag(f *pflag.Flag, std stdio, file *settingsFile) error {
 	for _, name := range []string{envName(f.Name), envAliases[f.Name]} {
 		if text, ok := std.env(name); ok && name != "" {
-			return setFlag(flags, f, text, name+" in the environment")
+			return setFlag(f, text, name+" in the environment")
 		}
 	}
 	if text, ok := file.values[f.Name]; ok {
-		return setFlag(flags, f, text, fmt.Sprintf("key %s in %s", f.Name, file.path))
+		return setFlag(f, text, file.place(f.Name))
 	}
 	return nil
 }
 
-func setFlag(flags *pflag.FlagSet, f *pflag.Flag, text, from string) error {
+func setFlag(f *pflag.Flag, text, from string) error {
 	if err := f.Value.Set(text); err != nil {
 		return usagef("%s: %v", from, err)
 	}
@@ -112,62 +153,105 @@ func setFlag(flags *pflag.FlagSet, f *pflag.Flag, text, from string) error {
 	return nil
 }
 
-// settingsFile is a parsed configuration file. values is keyed by flag name.
+// settingsFile is a parsed configuration file.
 type settingsFile struct {
-	path   string
+	path string
+	// values is keyed by flag name, and lines has the line on which each key is set.
 	values map[string]string
+	lines  map[string]int
+	// invalid reports a syntax error, or else each key that is not a flag or has a value that no flag can take.
+	invalid []error
 }
 
-// readFile reads the file named by --config or FLOE_CONFIG, if any. Every key must be a flag of some command.
-func readFile(cmd *cobra.Command, std stdio) (*settingsFile, error) {
-	path := cmd.Flag("config").Value.String()
-	if path == "" {
-		path, _ = std.env("FLOE_CONFIG")
+// place names a key for an error message.
+func (f *settingsFile) place(key string) string {
+	return fmt.Sprintf("key %s in %s", key, f.position(key))
+}
+
+func (f *settingsFile) position(key string) string {
+	if line := f.lines[key]; line > 0 {
+		return fmt.Sprintf("%s:%d", f.path, line)
 	}
+	return f.path
+}
+
+// readSettings reads a configuration file. If path is empty, the result has no keys.
+func readSettings(path string) (*settingsFile, error) {
 	if path == "" {
 		return &settingsFile{}, nil
 	}
 	b, err := textfile.Read(path)
 	if err != nil {
-		return nil, usagef("--config: %v", err)
+		return nil, err
 	}
+	return parseSettings(path, b), nil
+}
+
+// parseSettings parses a configuration file. Every key must be a flag of some command.
+func parseSettings(path string, b []byte) *settingsFile {
+	file := &settingsFile{path: path, values: map[string]string{}, lines: keyLines(b)}
 	var raw map[string]any
 	if err := toml.Unmarshal(textfile.Printable(b), &raw); err != nil {
 		if bad, ok := errors.AsType[*toml.DecodeError](err); ok {
 			line, _ := bad.Position()
-			return nil, usagef("--config %s: line %d is not valid TOML (strings need quotes): %v", path, line, err)
+			err = fmt.Errorf("line %d is not valid TOML (strings need quotes): %w", line, err)
 		}
-		return nil, usagef("--config %s: %v", path, err)
+		file.invalid = []error{fmt.Errorf("%s: %w", path, err)}
+		return file
 	}
-	file := &settingsFile{path: path, values: map[string]string{}}
-	known := flagNames(cmd.Root())
-	for key, v := range raw {
-		if !known[key] {
-			return nil, usagef("--config %s: unknown key %q", path, key)
+	known := flagsByName()
+	byLine := func(a, b string) int { return cmp.Or(file.lines[a]-file.lines[b], cmp.Compare(a, b)) }
+	for _, key := range slices.SortedFunc(maps.Keys(raw), byLine) {
+		text, err := tomlText(raw[key])
+		switch items, isList := raw[key].([]any); {
+		case known[key] == nil:
+			err = fmt.Errorf("unknown key %q%s", key, keyHint(key, raw[key], maps.Keys(known)))
+		case err != nil:
+			err = fmt.Errorf("key %s: %w", key, err)
+		case strings.Contains(text, "\ufffd") && !strings.Contains(string(b), text):
+			err = fmt.Errorf("key %s: the value has invalid UTF-8 or a control character", key)
+		case !isList || len(items) > 0: // an empty list leaves the default
+			file.values[key] = text
 		}
-		if file.values[key], err = tomlText(v); err != nil {
-			return nil, usagef("--config %s: key %s: %v", path, key, err)
-		}
-		if strings.Contains(file.values[key], "\ufffd") && !strings.Contains(string(b), file.values[key]) {
-			return nil, usagef("--config %s: key %s: the value has invalid UTF-8 or a control character", path, key)
+		if err != nil {
+			file.invalid = append(file.invalid, fmt.Errorf("%s: %w", file.position(key), err))
 		}
 	}
-	return file, nil
+	return file
 }
 
-// flagNames returns the flags of cmd and its subcommands that a configuration file may set.
-func flagNames(cmd *cobra.Command) map[string]bool {
-	names := map[string]bool{}
-	add := func(f *pflag.Flag) {
-		if !slices.Contains(commandLineOnly, f.Name) {
-			names[f.Name] = true
+// keyHint returns advice for an unknown key with the value v.
+func keyHint(key string, v any, known iter.Seq[string]) string {
+	if _, isTable := v.(map[string]any); isTable {
+		return "; the file has no tables: each key is the full name of a flag"
+	}
+	return didYouMean(strings.ReplaceAll(key, "_", "-"), known)
+}
+
+// keyLine matches a line that sets a key or starts a table, in TOML or in Ice's properties.
+var keyLine = regexp.MustCompile(`^\s*(?:["']?([\w.-]+)["']?\s*=|\[([\w-]+))`)
+
+// keyLines returns the first line on which each key appears. It also works on text that is not valid TOML.
+func keyLines(text []byte) map[string]int {
+	lines := map[string]int{}
+	for i, line := range strings.Split(string(text), "\n") {
+		if m := keyLine.FindStringSubmatch(line); m != nil && lines[m[1]+m[2]] == 0 {
+			lines[m[1]+m[2]] = i + 1
 		}
 	}
-	cmd.Flags().VisitAll(add)
-	for _, sub := range cmd.Commands() {
-		maps.Copy(names, flagNames(sub))
+	return lines
+}
+
+// flagsByName returns fresh definitions of the flags that a configuration file may set. Commands may define the same
+// name differently.
+func flagsByName() map[string][]*pflag.Flag {
+	all := map[string][]*pflag.Flag{}
+	for _, c := range commandTable() {
+		flags := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
+		c.addFlags(flags, true)
+		flags.VisitAll(func(f *pflag.Flag) { all[f.Name] = append(all[f.Name], f) })
 	}
-	return names
+	return all
 }
 
 // tomlText converts a TOML value to a flag value. An array becomes a comma-separated list.

@@ -33,6 +33,13 @@ func startFlags(flags *pflag.FlagSet) {
 	}
 }
 
+// newStartFlags returns the flags of floe start, at their defaults.
+func newStartFlags() *pflag.FlagSet {
+	flags := pflag.NewFlagSet("start", pflag.ContinueOnError)
+	startFlags(flags)
+	return flags
+}
+
 // startSettings lists the flags of floe start with their defaults.
 func startSettings(c *server.Config) []setting {
 	return slices.Concat(nodeSettings(c), clusterSettings(c), deliverySettings(c), iceSettings(c), rmrSettings(c), natsSettings(&c.NATS))

@@ -24,32 +24,36 @@ func nodeCommands() []*command {
 			},
 			example: "floe status\nfloe status --json\nfloe status --check",
 			run:     runStatus},
-		{name: "ready", hasJSON: true, singleNode: true,
-			short: "check that the node at --addr is ready, for container health checks",
-			long:  "Exit 0 if the node at --addr has caught up with a leader, or 4 with the reason.\nIt needs no token.",
+		{name: "ready", args: "[ID]", node: firstArg, max: 1, hasJSON: true, singleNode: true,
+			short: "check that a node is ready, for container health checks",
+			long: `Exit 0 if the node has caught up with a leader, or 4 with the reason. Without ID,
+check every node that --addr lists; this needs no token.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("traffic", false, "only check that it accepts events and messages, which needs no quorum")
 			},
-			example: "floe ready\nfloe ready --traffic",
+			example: "floe ready\nfloe ready n1 --traffic",
 			run:     runReady},
 		{name: "members", hasJSON: true, hasStale: true, shell: true,
-			short:   "list the cluster's nodes; works without a leader",
+			short: "list the cluster's nodes; works without a leader",
+			flags: func(f *pflag.FlagSet) {
+				f.Bool("wide", false, "add a column with the HTTP addresses, which a terminal always gets")
+			},
 			example: "floe members --addr 127.0.0.2:7480,127.0.0.3:7480",
 			run:     runMembers},
-		{name: "join", args: "HOST:PORT", min: 1, max: 1, hasJSON: true, singleNode: true,
-			short: "join the node at --addr to a cluster",
-			long: `Join the node at --addr to the cluster with the peer address HOST:PORT. The node
-must have left or been removed from its cluster, or be a single-node cluster
-without changes.`,
+		{name: "join", args: "[ID] HOST[:PORT]", min: 1, max: 2, hasJSON: true, singleNode: true,
+			short: "join a running node to a cluster",
+			long: `Join the node at --addr to the cluster with the peer address HOST[:PORT]; the default
+port is 7400. If --addr lists several nodes, ID selects one. The node must have left
+or been removed from its cluster, or be a single-node cluster without changes.`,
 			flags:   joinTokenFlag,
 			example: "floe join 10.0.0.1:7400",
 			run:     runJoin},
-		{name: "leave", hasJSON: true, singleNode: true,
-			short: "remove the node at --addr from its cluster and stop it",
-			long: `The node at --addr transfers leadership, leaves its cluster, delivers queued
-events and exits; the command waits for that. Its data is kept. If restarted, it
-idles until floe join. The last node of a cluster cannot leave.`,
-			example: "floe leave --addr 10.0.0.3:7480",
+		{name: "leave", args: "[ID]", node: firstArg, max: 1, hasJSON: true, singleNode: true,
+			short: "remove a running node from its cluster and stop it",
+			long: `The node ID, or else the node at --addr, transfers leadership, leaves its cluster,
+delivers queued events and exits; the command waits for that. Its data is kept. If
+restarted, it idles until floe join. The last node of a cluster cannot leave.`,
+			example: "floe leave n3",
 			run:     runLeave},
 		{name: "remove", args: "ID", node: firstArg, min: 1, max: 1, hasJSON: true,
 			short: "remove a node from the cluster",
@@ -65,14 +69,15 @@ no quorum.`,
 			short:   "transfer leadership, optionally to a given node",
 			example: "floe transfer n2",
 			run:     runTransfer},
-		{name: "drain", hasJSON: true, singleNode: true,
-			short: "drain the node at --addr for maintenance",
-			long: `The node at --addr hands over leadership and its RMR applications, closes Ice
-and NATS connections gracefully and waits until its queues are empty. It stays a
-member and serves HTTP. Until --undo or a restart, it refuses Ice and NATS
-connections, /readyz returns 503, and members and status show it as draining.`,
+		{name: "drain", args: "[ID]", node: firstArg, max: 1, hasJSON: true, singleNode: true,
+			short: "drain a node for maintenance",
+			long: `The node ID, or else the node at --addr, hands over leadership and its RMR
+applications, closes Ice and NATS connections gracefully and waits until its queues
+are empty. It stays a member and serves HTTP. Until --undo or a restart, it refuses
+Ice and NATS connections, /readyz returns 503, and members and status show it as
+draining.`,
 			flags:   func(f *pflag.FlagSet) { f.Bool("undo", false, "return the node to service") },
-			example: "floe drain\nfloe drain --undo",
+			example: "floe drain n2\nfloe drain n2 --undo",
 			run:     runDrain},
 	}
 }
@@ -83,34 +88,49 @@ func joinTokenFlag(f *pflag.FlagSet) {
 }
 
 func runReady(ctx context.Context, s *session, c *call) error {
-	probe := s.client.Ready
-	if c.bool("traffic") {
-		probe = s.client.ReadyForTraffic
+	if len(c.args) > 0 {
+		if err := s.selectNode(ctx, "ready", c.args); err != nil {
+			return err
+		}
 	}
-	return s.printDone(api.Done{Message: "ready"}, probe(ctx))
+	_, err := askEach(s, func(node *client.Client) (struct{}, error) {
+		if c.bool("traffic") {
+			return struct{}{}, node.ReadyForTraffic(ctx)
+		}
+		return struct{}{}, node.Ready(ctx)
+	})
+	return s.printDone(api.Done{Message: "ready"}, err)
 }
 
-func runMembers(ctx context.Context, s *session, _ *call) error {
+func runMembers(ctx context.Context, s *session, c *call) error {
 	all, err := s.client.Members(ctx)
 	if err != nil {
 		return err
 	}
-	return s.print(all, func() { s.printMembers(all) })
+	return s.print(all, func() { s.printMembers(all, c.bool("wide") || writesToTerminal(s.out)) })
 }
 
 func runJoin(ctx context.Context, s *session, c *call) error {
 	addresses := newAddresses("")
-	if err := addresses.Set(c.args[0]); err != nil {
+	if err := addresses.Set(c.args[len(c.args)-1]); err != nil {
 		return usagef("`join': %v", err)
 	}
 	token, err := joinToken(c.flags)
 	if err != nil {
 		return err
 	}
+	if err := s.selectNode(ctx, "join", c.args[:len(c.args)-1]); err != nil {
+		return err
+	}
 	return s.printDone(s.client.Join(ctx, strings.Split(addresses.text, ","), token))
 }
 
-func runLeave(ctx context.Context, s *session, _ *call) error {
+func runLeave(ctx context.Context, s *session, c *call) error {
+	if err := s.selectNode(ctx, "leave", c.args); errors.As(err, new(*nodeDownError)) {
+		return fmt.Errorf("%w; floe remove also works on a node that is down", err)
+	} else if err != nil {
+		return err
+	}
 	st, err := s.client.Status(ctx)
 	if err != nil {
 		return err
@@ -184,6 +204,9 @@ func runTransfer(ctx context.Context, s *session, c *call) error {
 }
 
 func runDrain(ctx context.Context, s *session, c *call) error {
+	if err := s.selectNode(ctx, "drain", c.args); err != nil {
+		return err
+	}
 	return s.printDone(s.client.Drain(ctx, c.bool("undo")))
 }
 

@@ -151,7 +151,7 @@ func (m *manual) about() string {
 		parts = append(parts, "Waits "+m.flags[i].defaultText+" unless `--timeout` is given.")
 	}
 	if slices.ContainsFunc(m.flags, func(f manualFlag) bool { return f.help == oneNodeHelp() }) {
-		parts = append(parts, "Acts on one node: `--addr` must be a single address.")
+		parts = append(parts, "Does not fail over to another node.")
 	}
 	return strings.Join(parts, " ")
 }

@@ -77,6 +77,9 @@ func add(parents map[string]*cobra.Command, c *command, std stdio) {
 		if c.name != "start" { // floe start logs these warnings instead
 			warnUnknownEnv(std)
 		}
+		if c.ownSettings {
+			return nil
+		}
 		return loadSettings(cmd, std)
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -31,6 +31,8 @@ type session struct {
 	line  int
 	// config is the configuration of client.
 	config client.Config
+	// selected, if not nil, is the client that selectNode created.
+	selected *client.Client
 	// meter shows the progress of a slow command. It is nil unless stderr is a terminal.
 	meter *meter
 }
@@ -45,13 +47,8 @@ func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
 	if err != nil {
 		return nil, usagef("--timeout: %v", err)
 	}
-	addresses := strings.Split(flags.Lookup("addr").Value.String(), ",")
-	if c.singleNode && len(addresses) > 1 { // with failover, the command could act on the wrong node
-		return nil, usagef("`%s' acts on one node, but --addr (or FLOE_ADDR) names %d: choose one, such as --addr %s",
-			c.path(), len(addresses), addresses[0])
-	}
 	s.config = client.Config{
-		Addresses: addresses,
+		Addresses: strings.Split(flags.Lookup("addr").Value.String(), ","),
 		Timeout:   timeout,
 		Stale:     flagBool(flags, "stale", false),
 		OnStale:   func(c client.Copy) { fprintf(std.err, "stale: %s\n", c) },
@@ -102,6 +99,7 @@ func (s *session) close() {
 	if s.client != nil {
 		s.client.Close()
 	}
+	s.closeSelected()
 }
 
 // print writes v as JSON if --json is set, and otherwise calls text.

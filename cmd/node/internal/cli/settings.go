@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,16 +12,18 @@ import (
 
 	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 func settingCommands() []*command {
 	return []*command{
-		{name: "settings", args: "[NAME VALUE]", max: 2, hasJSON: true, singleNode: true, shell: true,
-			short: "list or change the runtime settings of the node at --addr",
-			long: `List the runtime settings of the node at --addr, or change one: log-level (trace,
-debug, info, warn, error), queue-events, queue-bytes, queue-policy,
-snapshot-threshold. A change lasts until the node stops.`,
-			example: "floe settings\nfloe settings log-level debug",
+		{name: "settings", args: "[ID] [NAME VALUE]", max: 3, hasJSON: true, singleNode: true, shell: true,
+			short: "list or change the runtime settings of a node",
+			long: `List the runtime settings of the node ID, or else of the node at --addr, or change
+one: log-level (trace, debug, info, warn, error), queue-events, queue-bytes,
+queue-policy, snapshot-threshold. A change lasts until the node stops. If --addr has
+several nodes, the list covers them all, and each line starts with the address.`,
+			example: "floe settings\nfloe settings n1 log-level debug",
 			choices: settingWords,
 			run:     runSettings},
 	}
@@ -28,6 +31,9 @@ snapshot-threshold. A change lasts until the node stops.`,
 
 // settingWords completes the name of a runtime setting, or its value if it has fixed choices.
 func settingWords(args []string) []string {
+	if len(args) > 0 && !slices.Contains(runtimeSettings, args[0]) {
+		args = args[1:] // a node id
+	}
 	if len(args) == 0 {
 		return runtimeSettings
 	}
@@ -41,11 +47,20 @@ func settingWords(args []string) []string {
 }
 
 func runSettings(ctx context.Context, s *session, c *call) error {
-	if len(c.args) == 1 {
-		return usagef("`settings' takes either NAME VALUE or no arguments")
+	id, change := c.args[:len(c.args)%2], c.args[len(c.args)%2:]
+	if len(c.args) == 1 && slices.Contains(runtimeSettings, id[0]) {
+		return usagef("`settings' takes either NAME VALUE or no arguments, after an optional node id")
 	}
-	if len(c.args) == 2 {
-		set := api.Setting{Name: c.args[0], Value: c.args[1]}
+	switch {
+	case len(id) > 0, len(change) > 0 && !s.shell: // without an id, the shell uses the first node that responds
+		if err := s.selectNode(ctx, "settings", id); err != nil {
+			return err
+		}
+	case len(s.config.Addresses) > 1 && !s.shell:
+		return s.listSettingsOfEach(ctx)
+	}
+	if len(change) > 0 {
+		set := api.Setting{Name: change[0], Value: change[1]}
 		if err := s.client.Set(ctx, set); err != nil {
 			return err
 		}
@@ -60,6 +75,26 @@ func runSettings(ctx context.Context, s *session, c *call) error {
 			s.linef("%s %s", one.Name, one.Value)
 		}
 	})
+}
+
+// listSettingsOfEach prints the settings of the nodes in --addr that respond, and returns the errors of the others.
+func (s *session) listSettingsOfEach(ctx context.Context) error {
+	type nodeSetting struct {
+		Address string `json:"address"`
+		api.Setting
+	}
+	lists, failed := askEach(s, func(node *client.Client) ([]api.Setting, error) { return node.Settings(ctx) })
+	all := []nodeSetting{}
+	for i, settings := range lists {
+		for _, one := range settings {
+			all = append(all, nodeSetting{s.config.Addresses[i], one})
+		}
+	}
+	return cmp.Or(s.print(all, func() {
+		for _, one := range all {
+			s.linef("%s %s %s", one.Address, one.Name, one.Value)
+		}
+	}), failed)
 }
 
 // runtimeSettings lists the flags that can be changed while a node runs.

@@ -159,6 +159,7 @@ func (sh *shell) execute(ctx context.Context, words script.Command) error {
 	s := *sh.session
 	s.json = flagBool(flags, "json", s.json)
 	defer sh.adaptClient(&s, c, flags)()
+	defer s.closeSelected()
 	if err := c.run(ctx, &s, call); err != nil {
 		if errors.Is(err, errQuit) {
 			return err

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,7 +19,7 @@ import (
 // printNodes prints one row per node. If the status has no node reports, as from older releases, it prints the members.
 func (s *session) printNodes(st api.Status) {
 	if len(st.Nodes) == 0 {
-		s.printMembers(st.Members)
+		s.printMembers(st.Members, false)
 		return
 	}
 	voters := map[string]bool{}
@@ -106,8 +107,12 @@ func runStatus(ctx context.Context, s *session, c *call) error {
 	if err := s.print(st, func() { s.printStatus(st, c.bool("all")) }); err != nil {
 		return err
 	}
-	if c.bool("check") && len(st.Problems) > 0 {
+	switch {
+	case !c.bool("check"):
+	case len(st.Problems) > 0:
 		return fmt.Errorf("the cluster has %s", api.Plural(len(st.Problems), "problem"))
+	case st.Leader == "": // a node reports this as a problem only after a delay
+		return errors.New("the cluster has no leader")
 	}
 	return nil
 }
@@ -169,10 +174,19 @@ func plainText(plain map[string][]string, name string) string {
 	return "  plain, loopback and " + strings.Join(ranges, ", ")
 }
 
-func (s *session) printMembers(all []api.Member) {
-	w := s.columns("ID\tADDRESS\tROLE\tVOTER\tVERSION")
+// printMembers prints one row per member. Only wide adds the HTTP addresses, because scripts parse the other columns.
+func (s *session) printMembers(all []api.Member, wide bool) {
+	head := "ID\tADDRESS\tROLE\tVOTER\tVERSION"
+	if wide {
+		head += "\tHTTP"
+	}
+	w := s.columns(head)
 	for _, m := range all {
-		fprintf(w, "%s\t%s\t%s\t%t\t%s\n", m.ID, m.Address, roleText(m.Role, m.Draining), m.Voter, m.Version)
+		fprintf(w, "%s\t%s\t%s\t%t\t%s", m.ID, m.Address, roleText(m.Role, m.Draining), m.Voter, m.Version)
+		if wide {
+			fprintf(w, "\t%s", cmp.Or(strings.Join(m.Addresses["http"], ","), "-"))
+		}
+		fmt.Fprintln(w)
 	}
 	_ = w.Flush()
 }
