@@ -35,7 +35,7 @@ var commandGroups = []helpGroup{
 
 // startFlagGroups arranges the flags of floe start by task. A flag belongs to the first group that matches it.
 var startFlagGroups = []helpGroup{
-	{"Node", "id data log-* stop-timeout"},
+	{"Node", "id data log-* stop-*"},
 	{"Addresses", "bind advertise listeners port-offset peer http metrics max-connections max-per-address"},
 	{"Joining a cluster", "join join-* bootstrap-expect non-voter rejoin auto-remove*"},
 	{"Security", "tls-* gossip-key-file clusters-ca insecure allow-*"},

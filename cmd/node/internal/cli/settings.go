@@ -21,8 +21,9 @@ func settingCommands() []*command {
 			short: "list or change the runtime settings of a node",
 			long: `List the runtime settings of the node ID, or else of the node at --addr, or change
 one: log-level (trace, debug, info, warn, error), queue-events, queue-bytes,
-queue-policy, snapshot-threshold. A change lasts until the node stops. If --addr has
-several nodes, the list covers them all, and each line starts with the address.`,
+queue-policy, snapshot-threshold, stop-wait. A change lasts until the node stops.
+If --addr has several nodes, the list covers them all, and each line starts with the
+address.`,
 			example: "floe settings\nfloe settings n1 log-level debug",
 			choices: settingWords,
 			run:     runSettings},
@@ -98,7 +99,9 @@ func (s *session) listSettingsOfEach(ctx context.Context) error {
 }
 
 // runtimeSettings lists the flags that can be changed while a node runs.
-var runtimeSettings = []string{"log-level", "queue-events", "queue-bytes", "queue-policy", "snapshot-threshold"}
+var runtimeSettings = []string{
+	"log-level", "queue-events", "queue-bytes", "queue-policy", "snapshot-threshold", "stop-wait",
+}
 
 // liveSettings lists and changes the flags of a running node.
 type liveSettings struct {
