@@ -1,11 +1,9 @@
 package access
 
 import (
-	"bytes"
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"floe/topics/subject"
 )
@@ -62,7 +60,7 @@ func (p *Permissions) AllowsSubject(a Action, name []byte) bool {
 		return p.AllowsSubject(Subscribe, name) || p.AllowsSubject(Publish, name) || p.AllowsSubject(Manage, name)
 	}
 	for _, pattern := range p.grant.Patterns(a) {
-		if matches(pattern, name) {
+		if subject.Matches(pattern, name) {
 			return true
 		}
 	}
@@ -95,7 +93,7 @@ func (p *Permissions) Narrow(a Action, pattern string) []string {
 	}
 	var out []string
 	for _, granted := range p.grant.Patterns(a) {
-		both, ok := intersect(pattern, granted)
+		both, ok := subject.Intersect(pattern, granted)
 		if !ok || slices.ContainsFunc(out, func(earlier string) bool { return contains(earlier, both) }) {
 			continue
 		}
@@ -129,51 +127,8 @@ func (d *Denial) Error() string {
 	return fmt.Sprintf("permission denied: %s lacks %s on %.300q", who, d.Action, d.What)
 }
 
-// matches reports whether a valid pattern matches a subject.
-func matches(pattern string, name []byte) bool {
-	for pattern != ">" {
-		want, rest, more := strings.Cut(pattern, ".")
-		token := name
-		end := bytes.IndexByte(name, '.')
-		if end >= 0 {
-			token = name[:end]
-		}
-		if more != (end >= 0) || want != "*" && want != string(token) {
-			return false
-		}
-		if !more {
-			return true
-		}
-		pattern, name = rest, name[end+1:]
-	}
-	return true
-}
-
-// intersect returns the pattern of the subjects that match both a and b, or false if there are none.
-func intersect(a, b string) (string, bool) {
-	var both []byte
-	for {
-		x, restA, moreA := strings.Cut(a, ".")
-		y, restB, moreB := strings.Cut(b, ".")
-		switch {
-		case x == ">":
-			return string(both) + b, true
-		case y == ">":
-			return string(both) + a, true
-		case moreA != moreB, x != y && x != "*" && y != "*":
-			return "", false
-		case x == "*":
-			x = y
-		}
-		if both = append(both, x...); !moreA {
-			return string(both), true
-		}
-		both, a, b = append(both, '.'), restA, restB
-	}
-}
-
 // contains reports whether outer matches every subject that inner matches.
 func contains(outer, inner string) bool {
-	both, ok := intersect(outer, inner)
+	both, ok := subject.Intersect(outer, inner)
 	return ok && both == inner
 }
