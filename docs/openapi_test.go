@@ -349,6 +349,9 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 		do("GET", path)
 	}
 	do("DELETE", "/v1/subscribers?topic=A&identity=nobody")
+	do("GET", "/v1/clients?sort=backlog&limit=10&protocol=ice&protocol=rmr&rates=false")
+	do("GET", "/v1/subscribers/counts?topic=A")
+	do("DELETE", "/v1/clients?id=n1/nats-1")
 	do("POST", "/v1/routes/diff", read(a.t, filepath.Join(a.dir, "other.txt")))
 	do("POST", "/v1/routes/listeners", `{"addresses":["127.0.0.1:1"]}`)
 	do("GET", "/v1/routes/listeners", "")

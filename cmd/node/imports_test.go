@@ -15,7 +15,7 @@ import (
 const (
 	state = " fsm topics/... routing/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
-	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake "
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake transport/clients "
 )
 
 // allowed lists the packages of this module that product code may import. A package
@@ -36,7 +36,7 @@ var allowed = map[string]string{
 	"transport/ice/icestorm": support + "topics",
 	"transport/ice/internal": support,
 	"transport/ice/proto":    "",
-	"transport/ice/server":   support + "transport/ice/internal/...",
+	"transport/ice/server":   support + "topics/access transport/ice/internal/...",
 	"transport/internal":     "transport/internal/... transport/seldom cluster/wake",
 	"transport/native":       state + support + "transport/delivery",
 	"transport/nats":         state + support + "transport/certs transport/delivery transport/native",

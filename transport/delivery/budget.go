@@ -38,6 +38,9 @@ type Owner struct {
 	// Kind is "subscriber", "link", "stream" or "node". Together with Topic and Name, one of which may be empty, it
 	// identifies the queue to operators.
 	Kind, Topic, Name string
+	// Client, if set, returns the name and address of the client that reads the queue. Either may be empty. It is
+	// called without the lock.
+	Client func() (name, address string)
 	// Lock guards the queue.
 	Lock sync.Locker
 	// Changed is called without the lock after the budget has read events back from the spool or dropped some. It must

@@ -21,7 +21,9 @@ type BudgetStats struct {
 type Backlog struct {
 	// Kind, Topic and Name are copied from the queue's [Owner].
 	Kind, Topic, Name string
-	Events            int
+	// Client and Address are the results of [Owner.Client].
+	Client, Address string
+	Events          int
 	// Bytes is the accounted size of the events, of which SpooledBytes are on disk.
 	Bytes, SpooledBytes int
 	// Age is how long the oldest event has been waiting.
@@ -35,13 +37,16 @@ func (b *Budget) Stats() BudgetStats {
 	now := b.Now()
 	for _, q := range b.all() {
 		q.owner.Lock.Lock()
-		if at, found := q.Oldest(); found {
-			s.Backlogs = append(s.Backlogs, Backlog{
-				Kind: q.owner.Kind, Topic: q.owner.Topic, Name: q.owner.Name,
-				Events: q.Waiting(), Bytes: q.Bytes(), SpooledBytes: q.spooled.bytes, Age: time.Duration(max(0, now-at)),
-			})
+		at, found := q.Oldest()
+		backlog := Backlog{
+			Kind: q.owner.Kind, Topic: q.owner.Topic, Name: q.owner.Name,
+			Events: q.Waiting(), Bytes: q.Bytes(), SpooledBytes: q.spooled.bytes, Age: time.Duration(max(0, now-at)),
 		}
 		q.owner.Lock.Unlock()
+		if found {
+			backlog.Client, backlog.Address = q.owner.client()
+			s.Backlogs = append(s.Backlogs, backlog)
+		}
 	}
 	slices.SortFunc(s.Backlogs, func(a, b Backlog) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name))

@@ -75,6 +75,7 @@ func (h *health) lost(err error) {
 
 // dropped records that the budget dropped n events of a queue.
 func (h *health) dropped(from *Owner, n int, cause error) {
+	whose, fields := from.describe(), from.logFields() // these take the owner's lock
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if time.Since(h.loss.at) > lossShown {
@@ -82,16 +83,34 @@ func (h *health) dropped(from *Owner, n int, cause error) {
 	}
 	h.events += n
 	h.loss = incident{fmt.Sprintf("%d queued events were dropped, most recently at %s for %s: %v",
-		h.events, time.Now().UTC().Format(time.RFC3339), from.describe(), cause), time.Now()}
-	h.warn("dropping events from a backlog", "kind", from.Kind, "topic", from.Topic, "receiver", from.Name,
-		"dropped", h.events, "cause", cause)
+		h.events, time.Now().UTC().Format(time.RFC3339), whose, cause), time.Now()}
+	h.warn("dropping events from a backlog", append(fields, "dropped", h.events, "cause", cause)...)
 }
 
 func (o *Owner) describe() string {
-	if o.Kind == "node" || o.Kind == "stream" && o.Topic == "" {
-		return fmt.Sprintf("%s %q", o.Kind, o.Name)
+	text := fmt.Sprintf("%s %q", o.Kind, o.Name)
+	if o.Kind != "node" && (o.Kind != "stream" || o.Topic != "") {
+		text += fmt.Sprintf(" of topic %q", o.Topic)
 	}
-	return fmt.Sprintf("%s %q of topic %q", o.Kind, o.Name, o.Topic)
+	switch name, address := o.client(); {
+	case name != "":
+		text += fmt.Sprintf(" (%q at %s)", name, address)
+	case address != "":
+		text += fmt.Sprintf(" (at %s)", address)
+	}
+	return text
+}
+
+func (o *Owner) client() (name, address string) {
+	if o.Client == nil {
+		return "", ""
+	}
+	return o.Client()
+}
+
+func (o *Owner) logFields() []any {
+	name, address := o.client()
+	return []any{"kind", o.Kind, "topic", o.Topic, "receiver", o.Name, "name", name, "address", address}
 }
 
 func (h *health) problems() (problems []string) {

@@ -177,6 +177,7 @@ func (h *Hub) SetQueue(l Limits) {
 func (h *Hub) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { h.reaper.run(ctx) })
+	wg.Go(func() { h.budget.logSlow(ctx) })
 	for ctx.Err() == nil {
 		changed := h.group.Changed()
 		h.sweep()

@@ -71,6 +71,11 @@ func (r *Receiver) openQueue(l Limits) {
 	if r.link {
 		owner.Kind, owner.Name = "link", r.linkName()
 	}
+	owner.Client = func() (name, address string) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return "", r.address
+	}
 	r.queue = r.hub.budget.newQueue(l, owner, r)
 }
 
@@ -147,10 +152,11 @@ func (r *Receiver) startEpisode() {
 	r.mu.Lock()
 	first := r.episode != inEpisode
 	r.episode = inEpisode
-	err := r.lastErr
+	err, address := r.lastErr, r.address
 	r.mu.Unlock()
 	if first {
-		r.log.Warn("queue full, events are dropped", "topic", r.name, "receiver", r.label(), "last_error", err)
+		r.log.Warn("queue full, events are dropped",
+			"topic", r.name, "receiver", r.label(), "last_error", err, "address", address)
 	}
 }
 

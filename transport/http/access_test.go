@@ -204,6 +204,8 @@ func TestAuditLineNamesCallerActionAndOutcome(t *testing.T) {
 		"POST /v1/drain":    {`{"undo":true}`, `return the node to service`, "done"},
 		"POST /v1/settings": {`{"name":"log-level","value":"debug"}`, `set \"log-level\" to \"debug\"`, `failed reason="this node has no settings to change"`},
 		"POST /v1/keys":     {`{"do":"add","key":"YSBzZWNyZXQ="}`, `add the gossip key ` + cluster.KeyID([]byte("a secret")), "done"},
+
+		"DELETE /v1/clients": {``, `disconnect \"n1/nats-2\"`, `failed reason="this node does not list clients"`},
 	}
 	for _, e := range allEndpoints() {
 		pattern := e.pattern
@@ -219,6 +221,9 @@ func TestAuditLineNamesCallerActionAndOutcome(t *testing.T) {
 		g := readOnlyGroup(fsm.Token{Name: "ada", Role: fsm.RoleCluster, Hash: fsm.HashToken("secret of ada")})
 		h := New(Config{Group: g, Nodes: rejectingNodes{from: &from}, Audit: hclog.New(&hclog.LoggerOptions{Output: &log})}).Handler()
 		method, path, _ := strings.Cut(pattern, " ")
+		if e.id == "disconnect" {
+			path += "?id=n1/nats-2"
+		}
 		r := httptest.NewRequest(method, path, strings.NewReader(c.body))
 		r.Header.Set("Authorization", "Bearer secret of ada")
 		h.ServeHTTP(httptest.NewRecorder(), r)

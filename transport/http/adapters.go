@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"floe/fsm"
@@ -47,7 +49,7 @@ func read[T any](f func(*fsm.View, query) (T, error)) handler {
 	})
 }
 
-// withBody adapts a function that takes a JSON body.
+// withBody adapts a function that takes a JSON body. A required field of the form a|b means either of the two.
 func withBody[B, T any](f func(context.Context, *http.Request, B) (T, error), limit jsonLimit, required ...string) handler {
 	h := call(func(ctx context.Context, r *http.Request) (none T, err error) {
 		var body B
@@ -56,7 +58,8 @@ func withBody[B, T any](f func(context.Context, *http.Request, B) (T, error), li
 		}
 		return f(ctx, r, body)
 	})
-	h.requestType, h.body, h.required = jsonType, *new(B), required
+	h.requestType, h.body = jsonType, *new(B)
+	h.required = slices.DeleteFunc(slices.Clone(required), func(name string) bool { return strings.Contains(name, "|") })
 	return h
 }
 

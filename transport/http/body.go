@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -79,7 +80,7 @@ func decodeBody(body []byte, shape httpguard.Shape, into any) error {
 	}
 	var fields map[string]nonNull
 	if err := json.Unmarshal(body, &fields); err != nil {
-		return typeError(err)
+		return explain(err, into)
 	}
 	for name := range fields {
 		empty, _ := json.Marshal(map[string]any{fmt.Sprintf("%.100s", name): nil}) // cannot fail
@@ -87,7 +88,7 @@ func decodeBody(body []byte, shape httpguard.Shape, into any) error {
 			return err
 		}
 	}
-	return typeError(json.Unmarshal(body, into))
+	return explain(json.Unmarshal(body, into), into)
 }
 
 // nonNull decodes any JSON value to true, and null to false.
@@ -130,24 +131,12 @@ func decodeOne(body []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return typeError(err)
+		return explain(err, into)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return errors.New("more than one value")
 	}
 	return nil
-}
-
-// typeError rewords a decoder's error about a value of the wrong type.
-func typeError(err error) error {
-	var wrong *json.UnmarshalTypeError
-	if errors.As(err, &wrong) && wrong.Field != "" {
-		return fmt.Errorf("field %q is a %s but must be of type %s", wrong.Field, wrong.Value, wrong.Type)
-	}
-	if wrong != nil {
-		return fmt.Errorf("got %s, want an object", wrong.Value)
-	}
-	return err
 }
 
 // hasLoneSurrogate reports whether JSON text contains a \u escape of an unpaired UTF-16 surrogate, which the decoder
@@ -194,8 +183,9 @@ func requireFields(body []byte, needed []string) error {
 		return err
 	}
 	for _, name := range needed {
-		if !hasField(fields, name) {
-			return fmt.Errorf("the field %q is missing", name)
+		either := strings.Split(name, "|")
+		if !slices.ContainsFunc(either, func(name string) bool { return hasField(fields, name) }) {
+			return fmt.Errorf("the field %q is missing", either[0])
 		}
 	}
 	return nil

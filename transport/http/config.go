@@ -11,6 +11,7 @@ import (
 	"floe/fsm"
 	"floe/routing/derive"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 )
@@ -59,6 +60,19 @@ type Stream interface {
 	Close()
 }
 
+// Patterns opens connection-scoped subscriptions by subject pattern.
+type Patterns interface {
+	// Follow is like [Events.Subscribe]. The stream carries only the subjects that p permits.
+	Follow(ctx context.Context, patterns []string, p *access.Permissions) (PatternStream, error)
+}
+
+// PatternStream is a [Stream] of the subjects that match some patterns.
+type PatternStream interface {
+	Stream
+	// Limit applies a changed grant. It may be called while Next runs.
+	Limit(p *access.Permissions)
+}
+
 // Clusters queries other floe clusters. *federation.Federation implements it.
 type Clusters interface {
 	// Discover contacts peer addresses to learn which cluster they belong to.
@@ -95,6 +109,9 @@ type Config struct {
 	Settings Settings
 	// Flags returns all settings that the node was started with, without secrets. If nil, none are reported.
 	Flags func() []api.Setting
+	// Patterns serves event streams by pattern, and Clients the list of clients. If one is nil, its requests fail.
+	Patterns Patterns
+	Clients  Clients
 	// Serving returns why the node does not accept events and messages, or nil.
 	// If unset, Nodes.Ready is used.
 	Serving func() error

@@ -38,6 +38,7 @@ type services struct {
 	scripts  *applyService
 	imports  *importService
 	events   *eventService
+	clients  *clientService
 	routes   *routeService
 	apps     *appService
 	history  *historyService
@@ -60,7 +61,8 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		clusters: &clusterService{replica: r, clusters: clusters},
 		scripts:  &applyService{replica: r, clusters: clusters},
 		imports:  &importService{replica: r, readOldManager: c.OldManager},
-		events:   &eventService{replica: r, streams: streams, events: c.Events, sizeMax: c.EventSizeMax},
+		events:   &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, sizeMax: c.EventSizeMax},
+		clients:  &clientService{replica: r, clients: c.Clients},
 		routes:   &routeService{replica: r, loader: routeload.New(c.Group), refuseReserved: c.RefuseReserved},
 		apps:     &appService{replica: r, apps: c.Apps},
 		history:  &historyService{replica: r, streams: streams},
@@ -92,7 +94,6 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		who       = aString.named("who", "the principal, such as `token:NAME` or an address range").require()
 		dryRun    = aBool.named("check", "only report what would change")
 		seeing    = needs(access.See, "topic")
-		receiving = needs(access.Subscribe, "topic")
 	)
 	return slices.Concat([]endpoint{
 		{pattern: "GET /v1/topics", id: "listTopics", role: fsm.RoleRead, grant: needs(access.See, "name"),
@@ -121,7 +122,12 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 				aBool.named("messages", "the target is an RMR message type, `MTYPE[/SUBID]`")}},
 		{pattern: "GET /v1/subscribers", id: "listSubscribers", role: fsm.RoleRead, grant: seeing,
 			handler: read(s.topics.listSubscribers),
-			summary: "List subscribers and links, with this node's counters.", params: []param{topic.repeat()}},
+			summary: "List Ice subscribers and links, with this node's counters. `GET /v1/clients` has all protocols.",
+			params:  []param{topic.repeat()}},
+		{pattern: "GET /v1/subscribers/counts", id: "countSubscribers", role: fsm.RoleRead, grant: seeing,
+			handler: call(s.clients.countSubscribers),
+			summary: "Count each topic's subscribers, of all nodes and protocols. Works without a leader.",
+			params:  []param{topic.repeat()}},
 		{pattern: "DELETE /v1/subscribers", id: "unsubscribe", role: fsm.RoleOperate,
 			grant:   needs(access.Manage, "topic"),
 			handler: call(s.topics.unsubscribe),
@@ -146,14 +152,29 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: removal(func(q query) fsm.Op { return fsm.DropCluster{Name: q.Get("name")} }),
 			summary: "Remove a federated cluster that no link leads to.", params: []param{name}},
 		{pattern: "POST /v1/events", id: "publish", role: fsm.RolePublish, grant: byHandler,
-			handler: withBody(s.events.publish, s.events.eventLimit(), "topic"),
-			summary: "Publish an event."},
+			handler: withBody(s.events.publish, s.events.eventLimit(), "topic|subject"),
+			summary: "Publish an event on a `topic` or a `subject`. The payload is `text`, or `data` in base64."},
 		{pattern: "POST /v1/events/batch", id: "publishBatch", role: fsm.RolePublish, grant: byHandler,
-			handler: withBody(s.events.publishBatch, s.events.batchLimit(), "topic"),
+			handler: withBody(s.events.publishBatch, s.events.batchLimit(), "topic|subject"),
 			summary: "Publish one event per payload, in order. An error's `line` is the position of the first payload that was not published."},
-		{pattern: "GET /v1/events", id: "subscribe", role: fsm.RoleRead, grant: receiving,
+		{pattern: "GET /v1/events", id: "subscribe", role: fsm.RoleRead, grant: streaming,
 			handler: stream(s.events.subscribe, linesType, api.Event{}),
-			summary: "Stream the events of topics.", params: []param{topic.require().repeat()}},
+			summary: "Stream the events of topics, or of the subjects that match patterns.",
+			params:  []param{topic.repeat(), aPattern.named("match", "a pattern, in place of `topic`").repeat()}},
+		{pattern: "GET /v1/clients", id: "listClients", role: fsm.RoleRead, grant: seeing,
+			handler: call(s.clients.list),
+			summary: "List one page of the clients of all nodes and protocols. Works without a leader.",
+			params: []param{aString.named("topic", "only the subscribers of this name, which need not be a topic"),
+				aPattern.named("match", "only clients with a subscription that overlaps this pattern"),
+				aProtocol.named("protocol", "`nats`, `http`, `ice` or `rmr`").repeat(),
+				aString.named("node", "only this node's clients"), aString.named("id", "only this client"),
+				oneOf("id", "backlog").named("sort", "`id`, or `backlog` for the largest first"),
+				aPageSize.named("limit", "the size of the page: 100 by default, at most 1000"),
+				aString.named("after", "the `next` of the previous page"),
+				aBool.named("rates", "false skips the rates, which can take half a second")}},
+		{pattern: "DELETE /v1/clients", id: "disconnect", role: fsm.RoleOperate, grant: byHandler, audited: true,
+			handler: call(s.clients.disconnect),
+			summary: "Close a client's connection.", params: []param{aString.named("id", "the client's id").require()}},
 
 		{pattern: "GET /v1/routes", id: "showRoutes", role: fsm.RoleRead, grant: ungranted,
 			handler: read(s.routes.show).withResponse(textType),

@@ -3,18 +3,28 @@ package http
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"strconv"
+	"strings"
+	"sync"
 
+	"floe/cluster/wake"
+	"floe/fsm"
+	"floe/topics"
 	"floe/topics/access"
+	"floe/topics/subject"
 	"floe/transport/http/api"
 )
 
 // eventService publishes events and streams them to subscribers.
 type eventService struct {
-	replica *replica
-	streams *streamer
-	events  Events // may be nil
-	sizeMax int    // largest event in bytes; 0 if unknown
+	replica  *replica
+	streams  *streamer
+	events   Events   // may be nil
+	patterns Patterns // may be nil
+	open     openStreams
+	sizeMax  int // largest event in bytes; 0 if unknown
 }
 
 // eventLimit returns a body limit that admits every publishable event. JSON escaping expands a byte to at most six.
@@ -34,38 +44,104 @@ func (s *eventService) batchLimit() jsonLimit {
 	return limit
 }
 
-func (s *eventService) publish(ctx context.Context, r *http.Request, req api.Publish) (api.Done, error) {
-	if err := permissionsIn(ctx).Check(access.Publish, req.Topic); err != nil {
+var (
+	errNoEvents      = errorf(api.NotBuilt, "this node does not handle events")
+	errTopicAndMatch = errorf(api.BadRequest, `the parameters "topic" and "match" are mutually exclusive`)
+	errDisconnected  = errorf(api.Cancelled, "an operator has disconnected this client")
+)
+
+// prepare checks that the caller may publish an event. It moves the event's cost into its context, and its text into
+// its data.
+func prepare(ctx context.Context, event *api.Publish) error {
+	p := permissionsIn(ctx)
+	switch name, _ := subject.TopicName([]byte(event.Subject)); {
+	case event.Subject == "":
+		if err := p.Check(access.Publish, event.Topic); err != nil {
+			return err
+		}
+	case event.Topic != "" && event.Topic != name: // a received event has both
+		return errorf(api.BadRequest, `"topic" and "subject" are mutually exclusive`)
+	case !p.AllowsSubject(access.Publish, []byte(event.Subject)):
+		return p.Deny(access.Publish, event.Subject)
+	}
+	if event.Text != "" {
+		if len(event.Data) > 0 {
+			return errorf(api.BadRequest, `"text" and "data" are mutually exclusive`)
+		}
+		event.Data, event.Text = []byte(event.Text), ""
+	}
+	if event.Cost == nil {
+		return nil
+	}
+	cost := strconv.Itoa(int(*event.Cost))
+	if entry, twice := event.Context["cost"]; twice && entry != cost {
+		return errorf(api.BadRequest, `"cost" is %s, but the context's entry "cost" is %.40q`, cost, entry)
+	}
+	if event.Context == nil {
+		event.Context = map[string]string{}
+	}
+	event.Context["cost"], event.Cost = cost, nil
+	return nil
+}
+
+// hintIfSubject adds advice to the error for a missing topic, if its name looks like a subject or a pattern.
+func hintIfSubject(err error, literal, wildcard string) error {
+	refusal, ok := errors.AsType[*fsm.Refusal](err)
+	switch {
+	case !ok || refusal.Kind != topics.ErrNoTopic || !subject.ValidPattern(refusal.Name):
+		return err
+	case !subject.Literal(refusal.Name):
+		return fmt.Errorf("%w; %s", err, wildcard)
+	case strings.Contains(refusal.Name, "."):
+		return fmt.Errorf("%w; %s", err, literal)
+	}
+	return err
+}
+
+func publishHint(err error) error {
+	return hintIfSubject(err, `to publish on a subject without a topic, use --subject (HTTP: "subject")`,
+		"an event cannot be published on a pattern")
+}
+
+func (s *eventService) publish(ctx context.Context, _ *http.Request, event api.Publish) (api.Done, error) {
+	if err := prepare(ctx, &event); err != nil {
 		return api.Done{}, err
 	}
-	if s.events == nil {
-		return api.Done{}, errorf(api.NotBuilt, "this node does not handle events")
-	}
-	if err := s.events.Publish(ctx, req); err != nil {
-		return api.Done{}, err
+	if err := s.send(ctx, event); err != nil {
+		return api.Done{}, publishHint(err)
 	}
 	return api.Done{Message: "published"}, nil
 }
 
-func (s *eventService) publishBatch(ctx context.Context, r *http.Request, batch api.PublishBatch) (api.Done, error) {
-	if err := permissionsIn(ctx).Check(access.Publish, batch.Topic); err != nil {
+func (s *eventService) send(ctx context.Context, event api.Publish) error {
+	if s.events == nil {
+		return errNoEvents
+	}
+	return s.events.Publish(ctx, event)
+}
+
+func (s *eventService) publishBatch(ctx context.Context, _ *http.Request, batch api.PublishBatch) (api.Done, error) {
+	event := api.Publish{Topic: batch.Topic, Subject: batch.Subject, Operation: batch.Operation, Context: batch.Context,
+		Cost: batch.Cost, AsString: batch.AsString}
+	if err := prepare(ctx, &event); err != nil {
 		return api.Done{}, err
 	}
-	if s.replica.View().Graph.Topic(batch.Topic) == nil {
-		v, err := s.replica.Read(ctx) // the local replica may be behind
-		if err != nil {
-			return api.Done{}, err
-		}
-		if v.Graph.Topic(batch.Topic) == nil {
-			return api.Done{}, noTopic(batch.Topic)
+	if len(batch.Texts) > 0 && len(batch.Payloads) > 0 {
+		return api.Done{}, errorf(api.BadRequest, `"texts" and "payloads" are mutually exclusive`)
+	}
+	for _, text := range batch.Texts {
+		batch.Payloads = append(batch.Payloads, []byte(text))
+	}
+	if batch.Subject == "" {
+		if err := s.replica.checkTopic(ctx, batch.Topic); err != nil {
+			return api.Done{}, publishHint(err)
 		}
 	}
-	event := api.Publish{Topic: batch.Topic, Operation: batch.Operation, Context: batch.Context, AsString: batch.AsString}
 	for i, payload := range batch.Payloads {
 		event.Data = payload
 		err := ctx.Err()
 		if err == nil {
-			_, err = s.publish(ctx, r, event)
+			err = s.send(ctx, event)
 		}
 		if err != nil {
 			refused := *wireError(err)
@@ -76,20 +152,68 @@ func (s *eventService) publishBatch(ctx context.Context, r *http.Request, batch 
 	return api.Done{Message: "published " + api.Plural(len(batch.Payloads), "event")}, nil
 }
 
+// streaming is the grant rule of an event stream. Each topic must be permitted, and some part of each pattern.
+func streaming(p *access.Permissions, r *http.Request) error {
+	for _, pattern := range r.URL.Query()["match"] {
+		if subject.ValidPattern(pattern) && len(p.Narrow(access.Subscribe, pattern)) == 0 {
+			return p.Deny(access.Subscribe, pattern)
+		}
+	}
+	return needs(access.Subscribe, "topic")(p, r)
+}
+
 // subscribe streams events as JSON lines, each an api.Event.
 func (s *eventService) subscribe(w http.ResponseWriter, r *http.Request) error {
-	if s.events == nil {
-		return errorf(api.NotBuilt, "this node does not handle events")
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
-	stream, err := s.events.Subscribe(ctx, r.URL.Query()["topic"])
-	cancel()
+	stream, err := s.openStream(r)
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
-	s.streams.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) { s.copyLines(ctx, r, lines, stream) })
+	s.streams.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) {
+		var following sync.WaitGroup
+		defer following.Wait()
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		defer s.open.add(r, stream, func() {
+			cancel(errDisconnected)
+			lines.beginShutdown()
+		})()
+		if patterns, ok := stream.(PatternStream); ok {
+			following.Go(func() { s.followGrant(ctx, r, patterns) })
+		}
+		s.copyLines(ctx, r, lines, stream)
+	})
 	return nil
+}
+
+func (s *eventService) openStream(r *http.Request) (Stream, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
+	defer cancel()
+	switch q := queryOf(r); {
+	case q.Has("topic") && q.Has("match"):
+		return nil, errTopicAndMatch
+	case q.Has("match") && s.patterns != nil:
+		return s.patterns.Follow(ctx, q.Values["match"], permissionsIn(ctx))
+	case q.Has("topic") && s.events != nil:
+		stream, err := s.events.Subscribe(ctx, q.Values["topic"])
+		return stream, hintIfSubject(err, `to follow a subject without a topic, use --match (HTTP: "match")`,
+			`to follow a pattern, use --match (HTTP: "match")`)
+	case !q.Has("topic") && !q.Has("match"):
+		return nil, errorf(api.BadRequest, `the parameter "topic" is missing; for a pattern, give "match"`)
+	}
+	return nil, errNoEvents
+}
+
+// followGrant applies each change of the caller's grant to a stream, until ctx is done.
+func (s *eventService) followGrant(ctx context.Context, r *http.Request, stream PatternStream) {
+	for applied := permissionsIn(ctx); ctx.Err() == nil; {
+		changed := s.replica.Changed()
+		if who, err := s.streams.access.identify(r); err == nil && who.permissions != applied {
+			applied = who.permissions
+			stream.Limit(applied)
+		}
+		wake.On(ctx, changed)
+	}
 }
 
 // copyLines copies events to the client until it disconnects, the subscription fails or the server shuts down. On
@@ -103,8 +227,15 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 		if s.streams.stopping.Err() != nil && (err != nil || lines.graceNearlyOver()) {
 			err = errorf(api.NotReady, "this node is shutting down")
 		}
+		if errors.Is(context.Cause(ctx), errDisconnected) {
+			err = errDisconnected
+		}
+		var p *access.Permissions
 		if err == nil {
-			_, err = s.streams.access.recheck(r)
+			p, err = s.streams.access.recheck(r)
+		}
+		if e := ev.Received; e != nil && e.Subject != "" && !p.AllowsSubject(access.Subscribe, []byte(e.Subject)) {
+			ev.Received = nil // followGrant has yet to apply the change
 		}
 		if err != nil {
 			_ = lines.write(api.Event{Error: wireError(err)}) // best effort: the client may be gone

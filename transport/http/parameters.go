@@ -46,6 +46,13 @@ var (
 		valid: upTo(maxTraceWait, time.ParseDuration)}
 )
 
+// oneOf returns the type of a parameter that takes one of two or more words.
+func oneOf(words ...string) param {
+	last := len(words) - 1
+	return param{schema: "string", expected: strings.Join(words[:last], ", ") + " or " + words[last],
+		valid: func(s string) bool { return slices.Contains(words, s) }}
+}
+
 func parses[T any](_ T, err error) bool { return err == nil }
 
 func parseInt32(s string) (int64, error) { return strconv.ParseInt(strings.TrimSpace(s), 10, 32) }
@@ -111,13 +118,17 @@ func (q query) number(name string) *int32 {
 // checkQuery validates a query against an endpoint's parameters. It rejects unknown parameters, because ignoring a
 // misspelled if_version would make a conditional change unconditional. It also rejects repeats of a single-valued
 // parameter, because only the first would take effect.
-func checkQuery(known []param, query string) error {
+func (e *endpoint) checkQuery(query string) error {
+	known := e.parameters()
 	q, err := url.ParseQuery(query)
 	if err != nil {
 		return errorf(api.BadRequest, "malformed query: %v", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(q)) {
 		if !slices.ContainsFunc(known, func(p param) bool { return p.name == name }) {
+			if _, inBody := fieldTypes(e.body)[name]; inBody {
+				return errorf(api.BadRequest, "%q belongs in the JSON body, not in the query", name)
+			}
 			return noParameter(name, slices.Sorted(names(slices.Values(known), func(p param) string { return p.name })))
 		}
 	}

@@ -37,7 +37,7 @@ func TestUnknownOrRepeatedParameterIsRejected(t *testing.T) {
 		"POST /v1/topics?stale=1":              `no parameter \"stale\"`,
 		"DELETE /v1/topics?stale=1&name=A":     `no parameter \"stale\"; it has force, name`,
 		"POST /v1/routes/check?stale=perhaps":  "true or false",
-		"GET /v1/events?topic=A&topic=B&x=1":   `no parameter \"x\"; it has stale, topic`,
+		"GET /v1/events?topic=A&topic=B&x=1":   `no parameter \"x\"; it has match, stale, topic`,
 		"POST /v1/routes/diff?stale=T&stale=F": "is given 2 times",
 	} {
 		method, target, _ := strings.Cut(call, " ")
@@ -107,7 +107,11 @@ func TestEveryParameterIsValidated(t *testing.T) {
 				refuses(p.name, "is missing")
 			}
 			if p.expected != "" {
-				for _, bad := range []string{"", "x", "=1", "1.5", "99999999999999999999"} {
+				invalid := []string{"", "x", "=1", "1.5", "99999999999999999999"}
+				if p.expected == aPattern.expected {
+					invalid = []string{"", "a..b", ">.a"}
+				}
+				for _, bad := range invalid {
 					refuses(p.name, "must be", bad)
 				}
 			}

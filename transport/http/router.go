@@ -102,7 +102,7 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 	if err := e.grant.check(who.permissions, r); err != nil {
 		return err
 	}
-	if err := cmp.Or(checkQuery(e.parameters(), r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
+	if err := cmp.Or(e.checkQuery(r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
 		return err
 	}
 	if e.requestType == bytesType { // an upload may take as long as the client's timeout

@@ -50,6 +50,7 @@ const MaxConns = listen.MaxConns
 // Server serves one node's HTTP API.
 type Server struct {
 	router      *router
+	streams     *openStreams
 	servers     httpServers
 	stopStreams context.CancelFunc
 }
@@ -71,7 +72,7 @@ func New(config Config) *Server {
 	apiHandler := rt.knownHosts(rt.apiHandler(), func() bool { return config.Group.View().HasRights() })
 	healthHandler := rt.knownHosts(rt.healthHandler(), func() bool { return false })
 	servers := newHTTPServers(apiHandler, healthHandler, config.TLS, log)
-	return &Server{router: rt, servers: servers, stopStreams: stopStreams}
+	return &Server{router: rt, streams: &s.events.open, servers: servers, stopStreams: stopStreams}
 }
 
 // Handler returns the API as an http.Handler.

@@ -50,6 +50,18 @@ func (s *topicService) create(ctx context.Context, r *http.Request, req api.NewT
 
 func noTopic(name string) error { return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: name} }
 
+// checkTopic returns an error unless a topic exists. It contacts the leader only if the local replica lacks the topic.
+func (p *replica) checkTopic(ctx context.Context, name string) error {
+	if p.View().Graph.Topic(name) != nil {
+		return nil
+	}
+	v, err := p.Read(ctx)
+	if err == nil && v.Graph.Topic(name) == nil {
+		err = noTopic(name)
+	}
+	return err
+}
+
 func topicValue(t *topics.Topic) api.Topic { return api.Topic{Name: t.Name, ID: uint64(t.ID)} }
 
 func topicValues(g *topics.Graph) []api.Topic {

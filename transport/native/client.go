@@ -26,6 +26,8 @@ type Client struct {
 	queue      *queue
 	guard      atomic.Pointer[guard] // nil unless a grant limits the client
 	hasDormant atomic.Bool
+	// toldOfLosses is set, before the first subscription, if the client's protocol can report gaps.
+	toldOfLosses bool
 
 	// Used only by the connection's reader.
 	publisher

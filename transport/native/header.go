@@ -3,6 +3,7 @@ package native
 import (
 	"bytes"
 	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -121,6 +122,17 @@ func appendName(dst, name []byte) []byte {
 		}
 	}
 	return dst
+}
+
+// contextKey reverses appendName. It returns a name that appendName cannot have produced unchanged.
+func contextKey(name string) string {
+	if name == "%" {
+		return ""
+	}
+	if key, err := url.PathUnescape(name); err == nil && string(appendName(nil, []byte(key))) == name {
+		return key
+	}
+	return name
 }
 
 // appendValue appends ": ", the escaped value and CRLF. It escapes outer spaces, which clients would trim.

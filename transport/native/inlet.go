@@ -156,7 +156,7 @@ func (n *Native) streamLost(in *inlet, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if in.acked > 0 {
-		n.gap(fmt.Sprintf("the connection to node %s was lost: %v", in.node, err))
+		n.noteLoss(0, fmt.Sprintf("the connection to node %s was lost: %v", in.node, err))
 		n.log.Warn("event stream from another node lost", "node", in.node, "error", err)
 	} else {
 		n.log.Debug("no event stream from another node", "node", in.node, "error", err)
@@ -284,7 +284,5 @@ func (n *Native) noteAck(in *inlet, seq uint64) {
 func (n *Native) noteMissed(count uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for s := range n.local {
-		s.queue.note(count, "")
-	}
+	n.noteLoss(count, "")
 }

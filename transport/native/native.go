@@ -1,7 +1,7 @@
 // Package native serves connection-scoped ("native") subscribers and publishers. Unlike an Ice subscription, which is
 // replicated, a native one exists only on one node and only while its client is connected. A [Subscriber] subscribes to
 // topics by name, for the HTTP API. A [Client] subscribes by subject, with wildcards and queue groups, for the NATS
-// listener.
+// listener. A [Follower] is a Client for the HTTP API.
 //
 // A subscriber's queue shares the hub's memory budget and spool. When they are full, the oldest events are dropped and
 // the subscriber is told how many it missed. A publisher never waits for a stalled subscriber.
@@ -210,18 +210,10 @@ func (n *Native) pushLocal(w *interest, id topics.ID, ev *delivery.Event) {
 // Publish publishes one event on a topic. It returns *fsm.Refusal if the topic does not exist, after confirming that
 // with the leader. Other errors are *TooLarge, *Invalid and those of Group.Read.
 func (n *Native) Publish(ctx context.Context, topic string, m Message) error {
-	tail, err := m.tail()
+	ev, err := n.newEvent(m)
 	if err != nil {
-		return &Invalid{err.Error()}
+		return err
 	}
-	if len(tail) > n.config.MessageSizeMax {
-		return &TooLarge{Size: len(tail), Limit: n.config.MessageSizeMax}
-	}
-	ev, err := n.config.Hub.NewEvent(tail)
-	if err != nil {
-		return &Invalid{err.Error()}
-	}
-	ev.MarkForeign()
 	t := n.config.Hub.Topic(topic)
 	if t == nil {
 		if _, err := n.config.Group.Read(ctx); err != nil {
@@ -232,13 +224,29 @@ func (n *Native) Publish(ctx context.Context, topic string, m Message) error {
 	if t == nil {
 		return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: topic}
 	}
-	if len(tail) > n.config.MessageSizeMax/2 { // smaller events fit every receiver's limit
-		if limit := t.MaxTail(ev.Cost); len(tail) > limit {
-			return &TooLarge{Size: len(tail), Limit: limit}
+	if size := len(ev.Tail); size > n.config.MessageSizeMax/2 { // smaller events fit every receiver's limit
+		if limit := t.MaxTail(ev.Cost); size > limit {
+			return &TooLarge{Size: size, Limit: limit}
 		}
 	}
 	t.Publish(ev, nil)
 	return nil
+}
+
+// newEvent encodes a message. Its errors are *TooLarge and *Invalid.
+func (n *Native) newEvent(m Message) (*delivery.Event, error) {
+	tail, err := m.tail()
+	if err != nil {
+		return nil, &Invalid{err.Error()}
+	}
+	if len(tail) > n.config.MessageSizeMax {
+		return nil, &TooLarge{Size: len(tail), Limit: n.config.MessageSizeMax}
+	}
+	ev, err := n.config.Hub.NewEvent(tail)
+	if err != nil {
+		return nil, &Invalid{err.Error()}
+	}
+	return ev.MarkForeign(), nil
 }
 
 // TooLarge is the error for an event that exceeds the size limit.

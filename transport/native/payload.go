@@ -60,7 +60,9 @@ func (m Message) tail() ([]byte, error) {
 
 // Received is an event as delivered to a subscriber.
 type Received struct {
+	// Topic is the topic's name. For a [Follower], no such topic need exist, and Subject is set too.
 	Topic     string
+	Subject   string
 	Operation string
 	Cost      int32
 	Context   map[string]string

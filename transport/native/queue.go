@@ -37,6 +37,7 @@ type item struct {
 type queue struct {
 	wake        wake.Signal
 	totalMissed *atomic.Uint64
+	identity    atomic.Pointer[identity] // nil until the client is known
 
 	mu       sync.Mutex
 	events   *delivery.Queue
@@ -72,6 +73,9 @@ func (n *Native) newQueue(owner delivery.Owner, missed *atomic.Uint64) *queue {
 			t.dropped++
 			q.untallied-- // cancels the increment that countDrops will make
 		}
+	}
+	if owner.Kind == "stream" {
+		owner.Client = q.client
 	}
 	q.events = n.budget.NewQueue(n.limits, owner)
 	return q
@@ -157,6 +161,15 @@ func (q *queue) note(missed uint64, gap string) {
 	}
 	q.mu.Unlock()
 	q.wake.Notify()
+}
+
+// takeLosses returns the losses since the last call, for a reader that does not use take.
+func (q *queue) takeLosses() Line {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	line := Line{Missed: q.missed, Gap: q.gap}
+	q.missed, q.gap = 0, ""
+	return line
 }
 
 // batch is the result of one take: events, and the losses that preceded them.

@@ -323,8 +323,13 @@ func (n *Native) Put(id topics.ID, name string, ev *delivery.Event, b *delivery.
 		return
 	}
 	r := eventRouters.Get().(*eventRouter)
-	r.native, r.burst, r.wait = n, b, wait
-	r.subject, r.topic = subject.Append(r.subject[:0], name), id
+	r.subject = subject.Append(r.subject[:0], name)
+	r.route(n, id, ev, b, wait)
+}
+
+// route offers an event to the subscriptions that match r.subject, and returns r to its pool.
+func (r *eventRouter) route(n *Native, id topics.ID, ev *delivery.Event, b *delivery.Burst, wait bool) {
+	r.native, r.topic, r.burst, r.wait = n, id, b, wait
 	if r.match() {
 		r.offer([]Msg{r.message(ev)})
 	}

@@ -13,6 +13,7 @@ import (
 // goroutine may call Close.
 type Subscriber struct {
 	native *Native
+	number uint64 // identifies it to operators
 	names  map[topics.ID]string
 	gone   map[topics.ID]bool // topics already reported as destroyed; guarded by native.mu
 	queue  *queue
@@ -40,6 +41,7 @@ func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, er
 	n.mu.Lock()
 	n.seq++
 	seq := n.seq
+	s.number = seq
 	owner := delivery.Owner{Kind: "stream", Name: strconv.FormatUint(seq, 10)}
 	if len(names) > 0 {
 		owner.Topic = names[0]
@@ -114,9 +116,14 @@ func (s *Subscriber) Close() {
 	s.queue.close()
 }
 
-// gap notifies all subscribers that events may be missing. n.mu must be held.
-func (n *Native) gap(text string) {
+// noteLoss tells all subscribers and followers of dropped events or of a gap. n.mu must be held.
+func (n *Native) noteLoss(missed uint64, gap string) {
 	for s := range n.local {
-		s.queue.note(0, text)
+		s.queue.note(missed, gap)
+	}
+	for c := range n.clients {
+		if c.toldOfLosses {
+			c.queue.note(missed, gap)
+		}
 	}
 }

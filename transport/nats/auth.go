@@ -51,6 +51,7 @@ func (c *conn) authorize() protocolError {
 	if !role.Includes(fsm.RoleRead) {
 		return errRevoked
 	}
+	c.about.Principal = who
 	if !expires.IsZero() {
 		left := time.Until(expires)
 		if left <= 0 {

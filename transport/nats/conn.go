@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"floe/topics/access"
+	"floe/transport/clients"
 	"floe/transport/internal/readbuf"
 	"floe/transport/native"
 	"floe/transport/socket"
@@ -43,14 +44,17 @@ type conn struct {
 	// Used only by the reading goroutine.
 	options   options
 	connected bool
-	replied   bool // the current read has queued replies in out
+	replied   bool   // the current read has queued replies in out
+	accepted  uint64 // messages that the client has published
 
+	published  atomic.Uint64 // the value of accepted at the last flush
 	mayPublish atomic.Bool
 	grants     atomic.Pointer[access.Table] // those that were last applied
 	failed     atomic.Bool                  // set after a fatal error; further input is discarded
 	pings      atomic.Int32
 
 	mu       sync.Mutex
+	about    clients.Info
 	admitted bool
 	token    string
 	updates  bool   // the client accepts asynchronous INFO updates
@@ -62,6 +66,7 @@ type conn struct {
 
 func newConn(s *Server, id uint64, tcp, nc net.Conn, name string) *conn {
 	c := &conn{server: s, id: id, tcp: tcp, options: defaultOptions, written: make(chan struct{})}
+	c.about = clients.Info{Address: tcp.RemoteAddr().String(), Since: time.Now()}
 	c.client = s.config.Native.Connect(name, &c.out)
 	c.out = output{
 		nc: nc, direct: socket.Wrap(nc), client: c.client, timeout: s.config.SendTimeout, ended: c.outputEnded,
@@ -141,6 +146,7 @@ func (c *conn) process(b []byte) ([]byte, error) {
 }
 
 func (c *conn) flush() {
+	c.published.Store(c.accepted)
 	c.client.Flush()
 	if c.replied {
 		c.replied = false
@@ -220,7 +226,7 @@ func (c *conn) outputEnded(err error) {
 	c.client.Close()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		c.server.gate.Warn("closing a client that reads nothing",
-			"peer", c.tcp.RemoteAddr(), "timeout", c.out.timeout)
+			"peer", c.tcp.RemoteAddr(), "client", c.ID(), "name", c.Info().Name, "timeout", c.out.timeout)
 	}
 	if closer, ok := c.out.nc.(interface{ CloseWrite() error }); ok && err == nil {
 		_ = closer.CloseWrite() // on failure, the read deadline below closes the connection

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 
 	"floe/fsm"
 	"floe/topics/access"
@@ -21,6 +22,20 @@ type options struct {
 	Protocol     int    `json:"protocol"`
 	Token        string `json:"auth_token"`
 	Password     string `json:"pass"`
+	Name         label  `json:"name"`
+	Lang         label  `json:"lang"`
+	Version      label  `json:"version"`
+}
+
+// label is a field of CONNECT that is only displayed. A value that is not a string is ignored.
+type label string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (l *label) UnmarshalJSON(b []byte) error {
+	var text string
+	_ = json.Unmarshal(b, &text)
+	*l = label(fmt.Sprintf("%.128s", text))
+	return nil
 }
 
 var defaultOptions = options{Verbose: true, Pedantic: true, Echo: true}
@@ -86,6 +101,7 @@ func (c *conn) connect(text []byte) error {
 		return errAuthorization
 	}
 	c.connected, c.client.NoEcho = true, !o.Echo
+	c.introduce(o)
 	c.out.headers.Store(o.Headers)
 	return nil
 }
@@ -136,6 +152,7 @@ func (c *conn) publish(op *operation) {
 		c.reply(errPublishSubject.line())
 	}
 	c.acknowledge()
+	c.accepted++
 	unserved := len(op.msg.Reply) > 0 && bytes.HasPrefix(op.subject, jetStream)
 	if (unserved || !c.client.Publish(op.subject, &op.msg)) && c.options.NoResponders {
 		header := []byte("NATS/1.0 503\r\nNats-Subject: " + string(op.subject) + "\r\n\r\n")

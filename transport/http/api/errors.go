@@ -33,6 +33,7 @@ const (
 	NoSuchLink     Kind = "no_such_link"
 	Subscribed     Kind = "already_subscribed"
 	NoSubscriber   Kind = "no_such_subscriber"
+	NoSuchClient   Kind = "no_such_client"
 	Limit          Kind = "limit_reached"
 	NoSuchCluster  Kind = "no_such_cluster"
 	ClusterNamed   Kind = "cluster_named"
@@ -88,6 +89,7 @@ var meanings = map[Kind]meaning{
 	NoSuchLink:     {http.StatusNotFound, ExitRefused},
 	Subscribed:     {http.StatusConflict, ExitRefused},
 	NoSubscriber:   {http.StatusNotFound, ExitRefused},
+	NoSuchClient:   {http.StatusNotFound, ExitRefused},
 	Limit:          {http.StatusConflict, ExitRefused},
 	NoSuchCluster:  {http.StatusNotFound, ExitRefused},
 	ClusterNamed:   {http.StatusConflict, ExitRefused},

@@ -88,7 +88,8 @@ func (c *Client) unlink(ctx context.Context, query url.Values) error {
 	return err
 }
 
-// Subscribers returns the subscribers and links of the given topics, or of all topics if none is given.
+// Subscribers returns the Ice subscribers and links of the given topics, or of all topics if none is given.
+// [Client.Clients] lists the subscribers of all protocols.
 func (c *Client) Subscribers(ctx context.Context, topics ...string) ([]api.Subscriber, error) {
 	query := url.Values{}
 	if len(topics) > 0 {
@@ -277,7 +278,7 @@ func checkScript(text string) error {
 
 // checkEvent is checkText for every field of an event except its data, which may be any bytes.
 func checkEvent(p api.Publish) error {
-	texts := slices.Concat([]string{p.Topic, p.Operation}, slices.Collect(maps.Keys(p.Context)),
+	texts := slices.Concat([]string{p.Topic, p.Subject, p.Operation, p.Text}, slices.Collect(maps.Keys(p.Context)),
 		slices.Collect(maps.Values(p.Context)))
 	return checkText(texts...)
 }

@@ -25,7 +25,7 @@ type Stream struct {
 	client   *Client
 	ctx      context.Context // canceled by Close, or with the context passed to Subscribe
 	end      context.CancelFunc
-	topics   []string
+	request  request
 	rotation rotation
 
 	mu   sync.Mutex // held while open is replaced or closed
@@ -93,11 +93,30 @@ func (s *lineStream) close() {
 // Subscribe opens a stream of the topics' events on the first node that accepts it. The stream runs until ctx is done
 // or Close is called.
 func (c *Client) Subscribe(ctx context.Context, topics []string) (*Stream, error) {
+	return c.SubscribeTo(ctx, Subscription{Topics: topics})
+}
+
+// Subscription describes an event stream. It has either topics or patterns.
+type Subscription struct {
+	// Topics must exist.
+	Topics []string
+	// Patterns select NATS subjects, with or without a topic, as in orders.* or plant.>.
+	Patterns []string
+	// Name, if not empty, identifies the stream in the list of clients, the status and the log.
+	Name string
+}
+
+// SubscribeTo is like [Client.Subscribe], but also follows patterns.
+func (c *Client) SubscribeTo(ctx context.Context, to Subscription) (*Stream, error) {
 	deadline := time.Now().Add(c.config.Timeout)
-	s := &Stream{client: c, topics: topics}
+	r := request{method: http.MethodGet, path: "/v1/events", query: url.Values{"topic": to.Topics, "match": to.Patterns}}
+	if to.Name != "" {
+		r.header = http.Header{"Floe-Client": {api.Printable(to.Name)}}
+	}
+	s := &Stream{client: c, request: r}
 	err := c.failover(ctx, func(address string, left int) (err error) {
 		s.rotation.next = len(c.config.Addresses) - left
-		s.open, err = c.subscribe(ctx, address, topics, max(time.Until(deadline)/time.Duration(left), time.Millisecond))
+		s.open, err = c.subscribe(ctx, address, r, max(time.Until(deadline)/time.Duration(left), time.Millisecond))
 		return err
 	})
 	if err != nil {
@@ -107,8 +126,7 @@ func (c *Client) Subscribe(ctx context.Context, topics []string) (*Stream, error
 	return s, nil
 }
 
-func (c *Client) subscribe(ctx context.Context, address string, topics []string, within time.Duration) (*eventStream, error) {
-	r := request{method: http.MethodGet, path: "/v1/events", query: url.Values{"topic": topics}}
+func (c *Client) subscribe(ctx context.Context, address string, r request, within time.Duration) (*eventStream, error) {
 	lines, err := c.openLines(ctx, address, "the event stream from ", r, within)
 	if err != nil {
 		return nil, err
@@ -144,7 +162,7 @@ func (s *Stream) Next() (api.Event, error) {
 	}
 	for s.client.advance(s.ctx, &s.rotation, err) {
 		var open *eventStream
-		open, err = s.client.subscribe(s.ctx, s.client.currentAddress(&s.rotation), s.topics, s.client.attemptTimeout())
+		open, err = s.client.subscribe(s.ctx, s.client.currentAddress(&s.rotation), s.request, s.client.attemptTimeout())
 		if err == nil {
 			s.rotation.succeeded()
 			if ok := s.replace(open); !ok {

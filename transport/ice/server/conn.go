@@ -29,6 +29,8 @@ type conn struct {
 	ws       *websocket.Conn // stream if it is a WebSocket, otherwise nil
 	peer     string
 	addr     netip.Addr
+	number   uint64
+	opened   time.Time
 	closing  atomic.Bool
 
 	in        input
@@ -36,6 +38,9 @@ type conn struct {
 	replies   []byte // buffered replies to the requests from the current read
 	servants  servantCache
 	refreshed bool // whether Refresh was called since the last read
+	// events counts the requests to [Lasting] servants, which are publishers. flush copies it to published.
+	events    uint64
+	published atomic.Uint64
 
 	slots chan struct{} // semaphore for the requests that run in their own goroutine
 	tasks sync.WaitGroup
@@ -61,6 +66,8 @@ func newConn(ln *listener, socket net.Conn) *conn {
 		socket:   socket,
 		stream:   socket,
 		peer:     socket.RemoteAddr().String(),
+		number:   connNumbers.Add(1),
+		opened:   time.Now(),
 		slots:    make(chan struct{}, ln.server.config.InFlight),
 	}
 	if a, err := netip.ParseAddrPort(c.peer); err == nil {

@@ -114,6 +114,7 @@ func (s *Server) authorize(to Servant, r *Request) error {
 func (c *conn) locate(ctx context.Context) Servant {
 	id := c.request.Identity
 	if s := c.servants.find(id); s != nil {
+		c.events++
 		return s
 	}
 	objects := c.config.Objects
@@ -126,6 +127,7 @@ func (c *conn) locate(ctx context.Context) Servant {
 		}
 	}
 	if lasting, ok := s.(Lasting); ok {
+		c.events++
 		c.servants.add(id, lasting)
 	}
 	return s

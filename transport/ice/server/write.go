@@ -12,6 +12,7 @@ const keepReplies = 16 << 10
 
 // flush flushes the session and writes the buffered replies.
 func (c *conn) flush() error {
+	c.published.Store(c.events)
 	if s := c.request.session; s != nil {
 		s.Flush()
 	}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"floe/transport/internal/listen"
@@ -30,18 +31,23 @@ const (
 // conn is an accepted or dialed connection to an app.
 type conn struct {
 	connState
-	m    *Manager
-	nc   net.Conn
-	done chan struct{} // closed when the reader has stopped
-	app  string        // the app that requested on this connection; used only by the reader
+	m      *Manager
+	number uint64 // identifies it to operators
+	nc     net.Conn
+	done   chan struct{} // closed when the reader has stopped
+	app    string        // the app that requested on this connection; used only by the reader
 
 	mu       sync.Mutex
 	owner    *driver // receives the acknowledgements
 	hadOwner bool
+	name     string // the app of the latest owner
 }
 
+// connNumbers numbers the connections.
+var connNumbers atomic.Uint64
+
 func newConn(m *Manager, nc net.Conn) *conn {
-	c := &conn{m: m, nc: nc, done: make(chan struct{})}
+	c := &conn{m: m, number: connNumbers.Add(1), nc: nc, done: make(chan struct{})}
 	c.opened, c.remote = time.Now(), nc.RemoteAddr().String()
 	if tcp := socket.TCP(nc); tcp != nil {
 		const interval = deadAfter / 3
@@ -55,6 +61,9 @@ func (c *conn) setOwner(d *driver) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.owner, c.hadOwner = d, true
+	if d != nil {
+		c.name = d.session.name
+	}
 }
 
 // read handles messages until the connection closes. It must never block on anything but the socket. Otherwise the

@@ -26,6 +26,8 @@ type link struct {
 	flushes  flushList
 	counter  *atomic.Uint64 // the listener's frame counter; may be nil
 
+	reported atomic.Uint64 // a copy of counted for other goroutines
+
 	began atomic.Int64 // when the current partial frame began, on Relay.clock; 0 if there is none
 	late  atomic.Bool  // the connection was closed for exceeding FrameTimeout
 }
@@ -62,6 +64,7 @@ func (l *link) Read(b []byte) (int, error) {
 		l.counter.Add(l.received - l.counted)
 	}
 	l.counted = l.received
+	l.reported.Store(l.counted)
 	return l.nc.Read(b)
 }
 

@@ -38,6 +38,8 @@ type inbound struct {
 	denied   spans // message types that addr may not send
 	in       *link
 	router   *router
+	opened   time.Time
+	sender   atomic.Pointer[origin] // a copy of router.peer.own for other goroutines
 }
 
 // serve accepts connections until the listener closes. It survives temporary errors, such as a lack of file
@@ -56,7 +58,7 @@ func (ln *listener) accept(nc net.Conn) {
 	l.counter = &ln.received
 	c := &inbound{outbox: newOutbox(ln.relay, maxAnswers, maxAnswerBytes), listener: ln, addr: addr, in: l}
 	c.denied = ln.relay.cfg.Access.deniedTypes(addr)
-	c.to = nc.RemoteAddr().String()
+	c.to, c.opened = nc.RemoteAddr().String(), time.Now()
 	c.link, c.disconnected, c.unlinked = l, c.broken, func() {}
 	c.router = newRouter(ln.relay, ln.mode, &l.flushes)
 	if !ln.relay.addInbound(c) {
@@ -84,7 +86,11 @@ func (c *inbound) handle(frame []byte, m *proto.Message) {
 	if m.Type == typeAlarm {
 		c.relay.alarms.record(m, time.Now())
 	}
-	switch reason, ok := c.router.route(frame, m, c); {
+	reason, ok := c.router.route(frame, m, c)
+	if own := c.router.peer.own; own != c.sender.Load() {
+		c.sender.Store(own)
+	}
+	switch {
 	case ok:
 	case reason == NoEntry && m.Type == typeAlarm: // the alarm was addressed to floe
 	case reason == NoEntry && m.Type == typeHealth:

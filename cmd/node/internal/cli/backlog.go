@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"io"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -49,20 +51,42 @@ func (s *session) printBacklogs(st api.Status) {
 	}
 	writeBacklogs(s.out, all[:min(len(all), statusBacklogs)])
 	if more > 0 {
-		s.linef("  and %d more; see floe subscribers", more)
+		s.linef("  and %d more; see floe clients --sort backlog", more)
 	}
 }
 
 func writeBacklogs(to io.Writer, all []api.Backlog) {
 	table(to, "\nEVENTS\tSIZE\tON DISK\tAGE\tNODE\t  BACKLOG", all, func(b api.Backlog) string {
-		whose := b.Kind + " " + script.QuoteTopic(b.Receiver)
-		if b.Kind != "node" && (b.Kind != "stream" || b.Topic != "") {
-			whose += " of " + script.QuoteTopic(b.Topic)
-		}
 		return sprintf("%d\t%s\t%s\t%s\t%s\t  %s",
 			b.Events, humanize.IBytes(uint64(b.Bytes)), humanize.IBytes(uint64(b.SpooledBytes)),
-			backlogAgeText(b.OldestSeconds), b.Node, whose)
+			backlogAgeText(b.OldestSeconds), b.Node, backlogOwner(b))
 	})
+}
+
+// backlogOwner names the receiver of a backlog.
+func backlogOwner(b api.Backlog) string {
+	if b.Kind == "link" {
+		return "link " + script.QuoteTopic(b.Topic) + " to " + b.Receiver
+	}
+	whose := b.Kind + " " + quoteIdentity(b.Receiver)
+	if b.Kind != "node" && (b.Kind != "stream" || b.Topic != "") {
+		whose += " of " + script.QuoteTopic(b.Topic)
+	}
+	switch {
+	case b.Name != "":
+		whose += " (" + b.Name + " at " + b.Address + ")"
+	case b.Address != "":
+		whose += " (at " + b.Address + ")"
+	}
+	return whose
+}
+
+// quoteIdentity quotes an identity of the form CATEGORY/NAME if it is not one word.
+func quoteIdentity(identity string) string {
+	if identity == "" || strings.ContainsAny(identity, ` "'`) {
+		return strconv.Quote(identity)
+	}
+	return identity
 }
 
 func backlogAgeText(seconds float64) string { return (time.Duration(seconds) * time.Second).String() }
@@ -70,7 +94,7 @@ func backlogAgeText(seconds float64) string { return (time.Duration(seconds) * t
 // printBacklog prints a subscriber's backlog, if any, to stderr, so that stdout keeps the format of icestormadmin.
 func (s *session) printBacklog(sub api.Subscriber) {
 	if f := sub.Figures; f != nil && (f.OldestSeconds >= backlogAge || f.SpooledBytes > 0) {
-		fprintf(s.err, "\t  backlog of %s: %d queued, %s (%s on disk), oldest %s\n", script.QuoteTopic(sub.Identity),
+		fprintf(s.err, "\t  backlog of %s: %d queued, %s (%s on disk), oldest %s\n", quoteIdentity(sub.Identity),
 			f.Queued, humanize.IBytes(uint64(f.QueuedBytes)), humanize.IBytes(uint64(f.SpooledBytes)), backlogAgeText(f.OldestSeconds))
 	}
 }

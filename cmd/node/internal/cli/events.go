@@ -25,6 +25,9 @@ func eventCommands() []*command {
 sequence<byte>, or with --ice-string as one string. Without DATA the payload is
 empty.
 
+With --subject, TOPIC is a NATS subject that need not name a topic. If it names
+none, the event reaches only NATS clients and floe sub --match.
+
 With --lines, each line of stdin becomes one event as soon as it is complete,
 in order and over one connection. The line end (LF or CRLF) and a byte order
 mark are removed, UTF-16 becomes UTF-8, and an empty line is an empty event.
@@ -38,19 +41,27 @@ then 3.`,
 				f.Var(&list{kind: "pair"}, "context", "`KEY=VALUE` of the event's context; may be repeated")
 				f.Var(newText("message"), "op", "the operation's `NAME`")
 				f.Bool("ice-string", false, "send DATA as one string")
+				f.Bool("subject", false, "publish on a subject, even if it has no topic")
 				f.Bool("lines", false, "publish each line of stdin as one event")
 			},
-			example: "floe pub A hello --cost 2\ndate | floe pub A -\nseq 1000 | floe pub A --lines",
-			run:     runPub},
+			example: "floe pub A hello --cost 2\ndate | floe pub A -\nseq 1000 | floe pub A --lines\n" +
+				"floe pub --subject orders.new hello",
+			run: runPub},
 		{name: "sub", args: "TOPIC...", min: 1, max: -1, topic: everyArg, hasJSON: true, shell: true,
 			short: "subscribe to topics and print their events",
 			long: `Print events as they arrive: topic, operation, cost, context and payload,
 separated by tabs, or with --json one object per line. Missed events are counted
 on stderr. If the node fails and --addr lists others, the command fails over and
 says so on stderr; events published meanwhile are lost. In the shell it needs
---count.`,
+--count.
+
+With --match, the arguments are NATS patterns: * is one part between dots, and >
+is all the rest. They match all topics, including later ones, and subjects
+without a topic. Quote them for the shell.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many events; 0: never")
+				f.Bool("match", false, "follow patterns, such as 'orders.*' or '>'")
+				f.Var(newText("floe sub"), "name", "`NAME` of this subscriber in floe clients")
 			},
 			example: "floe sub A B --count 10\nfloe sub A --addr 10.0.0.1:7480,10.0.0.2:7480",
 			run:     runSub},
@@ -59,6 +70,11 @@ says so on stderr; events published meanwhile are lost. In the shell it needs
 
 func runPub(ctx context.Context, s *session, c *call) error {
 	p := api.Publish{Topic: c.args[0], Operation: c.text("op"), AsString: c.bool("ice-string")}
+	if c.bool("subject") {
+		if p.Topic, p.Subject = "", p.Topic; p.Subject == "" {
+			return usagef("--subject needs a subject that is not empty")
+		}
+	}
 	var err error
 	if p.Context, err = contextOf(c); err != nil {
 		return err
@@ -119,7 +135,11 @@ func runSub(ctx context.Context, s *session, c *call) error {
 	if s.shell && limit == 0 {
 		return usagef("in the shell `sub' needs --count, as it would never end")
 	}
-	stream, err := s.client.Subscribe(ctx, c.args)
+	to := client.Subscription{Topics: c.args, Name: c.text("name")}
+	if c.bool("match") {
+		to.Topics, to.Patterns = nil, c.args
+	}
+	stream, err := s.client.SubscribeTo(ctx, to)
 	if err != nil {
 		return err
 	}

@@ -30,12 +30,14 @@ points to (topic:NAME) needs --force; the route stays.`,
 			run:     runTopics},
 		{name: "subscribers", args: "[TOPIC...]", max: -1, hasJSON: true, hasStale: true, shell: true, topic: everyArg,
 			short: "list the subscribers and links of topics",
-			long: `List the subscribers of the given topics, or of all. As in IceStorm, link targets
-are listed too, marked as links. floe sub and HTTP streams are not listed; floe
-trace topic shows them. The size and age of each backlog on the queried node go to
-stderr. --json adds that node's counters: state, events queued, delivered and
-dropped, age of the oldest, last error.`,
-			example: "floe subscribers A",
+			long: `List the subscribers of the given topics, or of all. Stdout has the format of
+icestormadmin: the Ice subscribers, and the link targets marked as links. The NATS
+and HTTP subscribers of all nodes, including floe sub, go to stderr, at most 10
+per topic; --all lists them all on stdout instead. The backlogs of Ice subscribers
+on the queried node go to stderr too. --json adds that node's counters: state,
+events queued, delivered and dropped, age of the oldest, last error.`,
+			flags:   func(f *pflag.FlagSet) { f.Bool("all", false, "list NATS and HTTP subscribers on stdout too") },
+			example: "floe subscribers A\nfloe subscribers A --all --json",
 			run:     runSubscribers},
 		{name: "unsubscribe", args: "TOPIC IDENTITY", min: 2, max: 2, shell: true, topic: firstArg,
 			short:   "remove a subscriber, named by its Ice identity",
@@ -84,50 +86,6 @@ func runTopics(ctx context.Context, s *session, _ *call) error {
 			s.linef("%s", t.Name)
 		}
 	})
-}
-
-func runSubscribers(ctx context.Context, s *session, c *call) error {
-	all, err := s.client.Subscribers(ctx, c.args...)
-	if err != nil {
-		return err
-	}
-	return s.print(all, func() {
-		s.hintIfEmpty(len(all), "no Ice subscribers; to see a topic's events, run floe sub TOPIC")
-		s.printByTopic(c.args, all)
-	})
-}
-
-// printByTopic prints subscribers in the format of icestormadmin, with a heading for every requested topic.
-func (s *session) printByTopic(requested []string, all []api.Subscriber) {
-	by := map[string][]api.Subscriber{}
-	for _, sub := range all {
-		by[sub.Topic] = append(by[sub.Topic], sub)
-	}
-	order := requested
-	if len(requested) == 0 {
-		order = topicOrder(all)
-	}
-	for _, topic := range order {
-		s.linef("%s: subscribers:", topic)
-		for _, sub := range by[topic] {
-			mark := ""
-			if sub.Link {
-				mark = " (link)"
-			}
-			s.linef("\t%s%s", sub.Identity, mark)
-			s.printBacklog(sub)
-		}
-	}
-}
-
-func topicOrder(all []api.Subscriber) []string {
-	var order []string
-	for i, sub := range all {
-		if i == 0 || all[i-1].Topic != sub.Topic {
-			order = append(order, sub.Topic)
-		}
-	}
-	return order
 }
 
 func runUnsubscribe(ctx context.Context, s *session, c *call) error {

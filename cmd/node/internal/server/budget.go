@@ -73,7 +73,7 @@ func (n *Node) queues() *api.Queues {
 	}
 	for i, b := range s.Backlogs[:listed] {
 		out.Backlogs[i] = api.Backlog{
-			Node: n.cluster.ID(), Kind: b.Kind, Topic: b.Topic, Receiver: b.Name,
+			Node: n.cluster.ID(), Kind: b.Kind, Topic: b.Topic, Receiver: b.Name, Name: b.Client, Address: b.Address,
 			Events: b.Events, Bytes: b.Bytes, SpooledBytes: b.SpooledBytes, OldestSeconds: b.Age.Seconds(),
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/topics/access"
 	"floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/native"
@@ -159,7 +160,14 @@ func (f eventsAPI) Publish(ctx context.Context, p api.Publish) error {
 		}
 	}
 	m := native.Message{Operation: p.Operation, Context: p.Context, Data: p.Data, Text: p.AsString}
-	err := f.native.Publish(ctx, p.Topic, m)
+	if p.Subject != "" {
+		return eventError(f.native.PublishSubject(ctx, p.Subject, m))
+	}
+	return eventError(f.native.Publish(ctx, p.Topic, m))
+}
+
+// eventError converts the errors of package native to those of the API.
+func eventError(err error) error {
 	var large *native.TooLarge
 	var invalid *native.Invalid
 	switch {
@@ -182,18 +190,40 @@ func (f eventsAPI) Subscribe(ctx context.Context, topics []string) (http.Stream,
 	return stream{s}, nil
 }
 
+// Follow implements http.Patterns.
+func (f eventsAPI) Follow(ctx context.Context, patterns []string, p *access.Permissions) (http.PatternStream, error) {
+	if f.isRemoved() {
+		return nil, f.errRemoved()
+	}
+	s, err := f.native.Follow(ctx, patterns, p)
+	if err != nil {
+		return nil, eventError(err)
+	}
+	return patternStream{s}, nil
+}
+
 type stream struct{ *native.Subscriber }
 
 // Next returns the next event, or a notice of missed events.
 func (s stream) Next(ctx context.Context) (api.Event, error) {
-	line, err := s.Subscriber.Next(ctx)
+	return eventLine(s.Subscriber.Next(ctx))
+}
+
+type patternStream struct{ *native.Follower }
+
+// Next returns the next event, or a notice of missed events.
+func (s patternStream) Next(ctx context.Context) (api.Event, error) {
+	return eventLine(s.Follower.Next(ctx))
+}
+
+func eventLine(line native.Line, err error) (api.Event, error) {
 	if err != nil {
 		return api.Event{}, err
 	}
 	ev := api.Event{Missed: line.Missed, Gap: line.Gap}
 	if r := line.Event; r != nil {
 		ev.Received = &api.Received{Topic: r.Topic, Operation: r.Operation, Cost: r.Cost, Context: r.Context,
-			Data: r.Data, Encapsulation: r.Encapsulation}
+			Data: r.Data, Encapsulation: r.Encapsulation, Subject: r.Subject}
 	}
 	return ev, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"floe/cluster"
+	"floe/cmd/node/internal/directory"
 	"floe/cmd/node/internal/metrics"
 	"floe/transport/certs"
 	"floe/transport/delivery"
@@ -57,6 +58,7 @@ type Node struct {
 	nbi         *nbi.Server
 	sources     *nbi.Sources
 	files       routeFiles
+	directory   *directory.Directory
 	http        *http.Server
 	starting    *http.Starting // serves the HTTP listeners, even before the data is loaded
 	httpResults []chan error   // the result of serving each HTTP listener
@@ -90,7 +92,7 @@ func New(c Config) (*Node, error) {
 	n.denials = newDenials(n.audit)
 	for _, step := range []func() error{
 		n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget,
-		n.makeDelivery, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeHTTP,
+		n.makeDelivery, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory, n.makeHTTP,
 	} {
 		if err := step(); err != nil {
 			n.abandon()
@@ -221,12 +223,14 @@ func (n *Node) makeHTTP() error {
 		Nodes:    nodesAPI{n},
 		Serving:  n.serving,
 		Events:   eventsAPI{n},
+		Patterns: eventsAPI{n},
 		Clusters: n.federation,
 		Settings: n.options.Settings,
 		Flags:    n.options.Flags,
 		Figures:  n.hub,
 		Natives:  n.native,
 		Cluster:  trafficAPI{n},
+		Clients:  n.directory,
 		Apps:     appsFace{n.manager},
 		Log:      n.log.Named("http"),
 

@@ -31,6 +31,7 @@ const (
 
 // serveReports registers the handlers for the other nodes' status requests.
 func (n *Node) serveReports() {
+	n.directory.Serve()
 	n.cluster.Handle(reportMethod, func(context.Context, string, []byte) ([]byte, error) {
 		r := n.report()
 		if n.cluster.View().Version < fsm.Version4 { // older releases do not list backlogs

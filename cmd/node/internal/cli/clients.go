@@ -1,0 +1,225 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+)
+
+const (
+	// clientsPage is the number of clients that one request fetches.
+	clientsPage = 1000
+	// shownSubscriptions limits the subscriptions in a row of the table.
+	shownSubscriptions = 3
+)
+
+func clientCommands() []*command {
+	return []*command{
+		{name: "clients", args: "[CLIENT]", max: 1, hasJSON: true, shell: true,
+			short: "list the clients of all nodes and protocols",
+			long: `List NATS connections, HTTP event streams such as floe sub, Ice connections, Ice
+subscribers and RMR connections. IN/S and OUT/S are the events per second from and
+to a client, and BACKLOG the events that wait for it. An Ice subscriber is listed
+once, with the sums of all nodes. With the id of a CLIENT, print its details.
+
+It needs no leader. Nodes that do not respond are named on stderr, and so is the
+--after for the next page if --limit cuts the list short.`,
+			flags: func(f *pflag.FlagSet) {
+				f.Var(newText(""), "topic", "only the subscribers of this `TOPIC` or subject, also by pattern")
+				f.Var(newText(""), "match", "only clients with a subscription that overlaps this `PATTERN`")
+				f.Var(newText(""), "protocol", "only this `PROTOCOL`: nats, http, ice or rmr")
+				f.Var(newText(""), "node", "only the clients of the node with this `ID`")
+				f.Var(newText("id"), "sort", "`ORDER`: id, or backlog for the largest first")
+				f.Var(newNumber(0, 0, math.MaxInt32), "limit", "list at most this many; 0: all")
+				f.Var(newText(""), "after", "continue a list at this `CURSOR`")
+			},
+			example: "floe clients\nfloe clients --topic A --json\nfloe clients --sort backlog --limit 10",
+			run:     runClients},
+		{name: "disconnect", args: "CLIENT", min: 1, max: 1, shell: true,
+			short: "close the connection of a client",
+			long: `Close the connection of a client, named by its id in floe clients, and drop its
+backlog. Most libraries connect again; to keep a client out, remove its token. An
+Ice subscriber has no connection of its own: use floe unsubscribe.`,
+			example: "floe disconnect n1/nats-2", runBy: "TestDisconnectEachProtocol",
+			run: func(ctx context.Context, s *session, c *call) error {
+				done, err := s.client.Disconnect(ctx, c.args[0])
+				if err == nil {
+					s.linef("%s", done.Message)
+				}
+				return explainOlderNode(err)
+			}},
+	}
+}
+
+func clientsQuery(c *call) (client.ClientsQuery, error) {
+	q := client.ClientsQuery{
+		Match: c.text("match"), Node: c.text("node"), After: c.text("after"), ByBacklog: c.text("sort") == "backlog",
+	}
+	if c.flags.Changed("topic") {
+		q.Topic = new(c.text("topic"))
+	}
+	if len(c.args) > 0 {
+		q.ID = c.args[0]
+	}
+	protocol := c.text("protocol")
+	if protocol != "" {
+		q.Protocols = []string{protocol}
+	}
+	switch {
+	case q.Topic != nil && q.Match != "":
+		return q, usagef("--topic and --match are mutually exclusive")
+	case !q.ByBacklog && c.text("sort") != "id":
+		return q, usagef("--sort %q must be id or backlog", c.text("sort"))
+	case !slices.Contains([]string{"", "nats", "http", "ice", "rmr"}, protocol):
+		return q, usagef("--protocol %q must be nats, http, ice or rmr", protocol)
+	case len(c.args) > 0 && q.ID == "":
+		return q, usagef("the id of a client is not empty")
+	}
+	return q, nil
+}
+
+func runClients(ctx context.Context, s *session, c *call) error {
+	q, err := clientsQuery(c)
+	if err != nil {
+		return err
+	}
+	limit, byBacklog := int(c.number("limit")), q.ByBacklog
+	if limit == 0 && q.After == "" {
+		q.ByBacklog = false // backlogs change between pages, so only the order by id is sure to list every client
+	}
+	list, err := s.listClients(ctx, q, limit)
+	if err != nil {
+		return explainOlderNode(err)
+	}
+	s.warnMissing(list.Missing)
+	all := list.Clients
+	if q.ID != "" && len(all)+len(list.Missing) == 0 {
+		return &api.Error{Kind: api.NoSuchClient, Message: fmt.Sprintf("no client %q is connected", q.ID)}
+	}
+	if byBacklog {
+		slices.SortStableFunc(all, func(a, b api.Client) int { return cmp.Compare(b.Backlog, a.Backlog) })
+	}
+	err = s.print(all, func() {
+		if q.ID != "" && len(all) == 1 {
+			s.printClient(all[0])
+		} else if !s.hintIfEmpty(len(all), "no clients") {
+			s.printClients(all)
+		}
+	})
+	if list.Next != "" {
+		fprintf(s.err, "listed %d of %d clients; for more, add --after %s\n", len(all), list.Total, list.Next)
+	}
+	return err
+}
+
+// listClients fetches pages until it has limit clients, or all if limit is 0, and returns them as one page.
+func (s *session) listClients(ctx context.Context, q client.ClientsQuery, limit int) (api.Clients, error) {
+	out, listed := api.Clients{Clients: []api.Client{}}, map[string]bool{}
+	for limit = cmp.Or(limit, math.MaxInt); ; q.After = out.Next {
+		q.Limit = min(clientsPage, limit-len(out.Clients))
+		page, err := s.client.Clients(ctx, q)
+		if err != nil {
+			return out, err
+		}
+		for _, c := range page.Clients {
+			if !listed[c.ID] { // its backlog has shrunk since an earlier page
+				listed[c.ID], out.Clients = true, append(out.Clients, c)
+			}
+		}
+		out.Total, out.Next, out.Missing = page.Total, page.Next, addMissing(out.Missing, page.Missing)
+		if out.Next == "" || len(out.Clients) >= limit {
+			return out, nil
+		}
+	}
+}
+
+func addMissing(all, more []api.MissingNode) []api.MissingNode {
+	for _, m := range more {
+		if !slices.ContainsFunc(all, func(known api.MissingNode) bool { return known.Node == m.Node }) {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+func (s *session) warnMissing(all []api.MissingNode) {
+	for _, m := range all {
+		s.warn("warning", &api.Error{Message: fmt.Sprintf("the clients of node %s are missing: %s", m.Node, m.Reason)})
+	}
+}
+
+// lacksEndpoint reports whether err comes from a node whose release does not have the requested endpoint.
+func lacksEndpoint(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Kind == api.NotFound
+}
+
+func explainOlderNode(err error) error {
+	if lacksEndpoint(err) {
+		return &api.Error{Kind: api.NotBuilt,
+			Message: "the node at --addr runs an older version, which does not list clients: upgrade it, or use another"}
+	}
+	return err
+}
+
+func (s *session) printClients(all []api.Client) {
+	w := s.columns("CLIENT\tADDRESS\tNAME\tPRINCIPAL\tIN/S\tOUT/S\tBACKLOG\tSUBSCRIPTIONS")
+	for _, c := range all {
+		counters := verbatim(sprintf("%.1f\t%.1f\t%d", c.PublishRate, c.DeliverRate, c.Backlog))
+		if c.CountersHidden {
+			counters = "-\t-\t-"
+		}
+		fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", c.ID, cmp.Or(c.Address, "-"), cmp.Or(c.Name, "-"),
+			cmp.Or(c.Principal, "-"), counters, cmp.Or(subscriptionsText(c, shownSubscriptions), "-"))
+	}
+	_ = w.Flush() // a failed write to stdout has no remedy
+}
+
+// subscriptionsText lists at most limit of a client's subscriptions.
+func subscriptionsText(c api.Client, limit int) string {
+	var parts []string
+	for _, name := range c.Subscriptions[:min(limit, len(c.Subscriptions))] {
+		if groups := c.QueueGroups[name]; len(groups) > 0 {
+			name += " (queue " + strings.Join(groups, ", ") + ")"
+		}
+		parts = append(parts, name)
+	}
+	if more := c.SubscriptionCount - len(parts); more > 0 {
+		parts = append(parts, fmt.Sprintf("%d more", more))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (s *session) printClient(c api.Client) {
+	field := func(name, value string) {
+		if value != "" {
+			s.linef("%-14s %s", name+":", value)
+		}
+	}
+	field("client", c.ID)
+	field("protocol", c.Protocol+" "+c.Kind)
+	field("node", c.Node)
+	field("address", c.Address)
+	field("name", c.Name)
+	field("library", c.Library)
+	field("principal", c.Principal)
+	if !c.Since.IsZero() {
+		field("since", c.Since.Format("2006-01-02T15:04:05Z"))
+	}
+	if !c.CountersHidden {
+		field("published", fmt.Sprintf("%d, %.1f/s", c.Published, c.PublishRate))
+		field("delivered", fmt.Sprintf("%d, %.1f/s", c.Delivered, c.DeliverRate))
+		field("dropped", fmt.Sprint(c.Dropped))
+		field("backlog", fmt.Sprintf("%d, %d bytes, oldest %s", c.Backlog, c.BacklogBytes, backlogAgeText(c.OldestSeconds)))
+	}
+	field("subscriptions", subscriptionsText(c, math.MaxInt))
+}

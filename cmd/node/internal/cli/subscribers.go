@@ -1,0 +1,137 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+	"floe/transport/http/script"
+)
+
+// Without --all, floe subscribers names at most namedConnections NATS and HTTP subscribers for each of the first
+// namedTopics topics that have any. It counts the others.
+const (
+	namedConnections = 10
+	namedTopics      = 20
+)
+
+// subscriberRow is an item of floe subscribers --json. For a NATS or HTTP subscriber, the identity is the client's id.
+type subscriberRow struct {
+	api.Subscriber
+	Client *api.Client `json:"client,omitempty"`
+}
+
+func runSubscribers(ctx context.Context, s *session, c *call) error {
+	replicated, err := s.client.Subscribers(ctx, c.args...)
+	if err != nil {
+		return err
+	}
+	rows, unnamed := []subscriberRow{}, map[string]int{}
+	for _, sub := range replicated {
+		rows = append(rows, subscriberRow{Subscriber: sub})
+	}
+	all := c.bool("all")
+	if all || !s.json {
+		connected, err := s.connectedSubscribers(ctx, c.args, all, unnamed)
+		switch {
+		case err != nil && all:
+			return explainOlderNode(err)
+		case err != nil && !lacksEndpoint(err):
+			s.warn("warning", fmt.Errorf("NATS and HTTP subscribers are missing: %w", err))
+		}
+		rows = append(rows, connected...)
+	}
+	return s.print(rows, func() {
+		s.hintIfEmpty(len(rows), "no subscribers; to see a topic's events, run floe sub TOPIC")
+		s.printByTopic(c.args, rows, unnamed, all)
+	})
+}
+
+// connectedSubscribers returns the NATS and HTTP subscribers of the topics, or of every topic. Unless all is set, it
+// returns only some, and counts the others in unnamed.
+func (s *session) connectedSubscribers(ctx context.Context, topics []string, all bool, unnamed map[string]int,
+) (rows []subscriberRow, err error) {
+	counts, err := s.client.SubscriberCounts(ctx, topics...)
+	if err != nil {
+		return nil, err
+	}
+	missing, limit, named := counts.Missing, namedConnections, 0
+	if all {
+		limit = 0
+	}
+	for _, t := range counts.Topics {
+		count := t.Subscribers - t.Protocols["ice"]
+		if count == 0 {
+			continue
+		}
+		if named++; !all && named > namedTopics {
+			unnamed[t.Name] = count
+			continue
+		}
+		q := client.ClientsQuery{Topic: &t.Name, Protocols: []string{"nats", "http"}, NoRates: !s.json}
+		list, err := s.listClients(ctx, q, limit)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range list.Clients {
+			rows = append(rows, subscriberRow{api.Subscriber{Topic: t.Name, Identity: c.ID}, &c})
+		}
+		if missing = addMissing(missing, list.Missing); list.Next != "" {
+			unnamed[t.Name] = list.Total - len(list.Clients)
+		}
+	}
+	s.warnMissing(missing)
+	return rows, nil
+}
+
+// printByTopic prints subscribers in the format of icestormadmin, with a heading for every requested topic. Unless all
+// is set, whatever icestormadmin would not print goes to stderr.
+func (s *session) printByTopic(requested []string, rows []subscriberRow, unnamed map[string]int, all bool) {
+	by, order := map[string][]subscriberRow{}, requested
+	for _, row := range rows {
+		by[row.Topic] = append(by[row.Topic], row)
+	}
+	if len(requested) == 0 {
+		order = slices.AppendSeq(slices.Collect(maps.Keys(by)), maps.Keys(unnamed))
+		slices.Sort(order)
+		order = slices.Compact(order)
+	}
+	aside := s.err
+	if all {
+		aside = s.out
+	}
+	for _, topic := range order {
+		heading := aside
+		if len(requested) > 0 || len(by[topic]) > 0 && by[topic][0].Client == nil {
+			heading = s.out
+		}
+		fprintf(heading, "%s: subscribers:\n", topic)
+		for _, row := range by[topic] {
+			switch {
+			case row.Client != nil:
+				fprintf(aside, "\t%s\n", connectionText(row.Client))
+			case row.Link:
+				s.linef("\t%s (link)", row.Identity)
+			default:
+				s.linef("\t%s", row.Identity)
+			}
+			s.printBacklog(row.Subscriber)
+		}
+		if n := unnamed[topic]; n > 0 {
+			fprintf(aside, "\t%d more over NATS or HTTP; see floe clients --topic %s\n", n, script.QuoteTopic(topic))
+		}
+	}
+}
+
+// connectionText describes a NATS or HTTP subscriber in one line.
+func connectionText(c *api.Client) string {
+	facts := slices.DeleteFunc([]string{c.Name, c.Address, c.Principal}, func(s string) bool { return s == "" })
+	if !c.CountersHidden {
+		facts = append(facts, fmt.Sprint("backlog ", c.Backlog))
+	}
+	return c.ID + " (" + strings.Join(facts, ", ") + ")"
+}

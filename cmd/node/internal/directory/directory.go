@@ -1,0 +1,340 @@
+// Package directory lists the clients of all nodes and protocols, counts the subscribers of topics, and disconnects
+// clients. It implements http.Clients on top of each node's [clients.Client] values, and keeps no list of its own.
+//
+// A page takes two rounds of peer calls. In the first, each node returns its number of matching clients and the sort
+// keys of at most one page. The requesting node merges these, and in the second round fetches only the rows that are on
+// the page. The cursor is the last key, so no node remembers anything between pages.
+//
+// An Ice subscriber belongs to no node. The requesting node takes its key from the local replica, and adds up the
+// counters of all nodes.
+//
+// Start reading at [Directory.List]. local.go has the other end of the calls, and view.go applies grants.
+package directory
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"floe/cluster"
+	"floe/fsm"
+	"floe/topics/access"
+	"floe/transport/clients"
+	"floe/transport/delivery"
+	"floe/transport/http"
+	"floe/transport/http/api"
+)
+
+const (
+	// callTime is how long a node has to respond, and downTime the same for a node that gossip reports as down.
+	callTime = 2 * time.Second
+	downTime = 200 * time.Millisecond
+)
+
+// Cluster is the part of *cluster.Node that a Directory uses.
+type Cluster interface {
+	ID() string
+	View() *fsm.View
+	Alive(node string) bool
+	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
+	Handle(method string, handler cluster.Handler)
+}
+
+// Config holds the dependencies of a [Directory]. All are required.
+type Config struct {
+	Cluster Cluster
+	// Others returns the ids of the other nodes.
+	Others func() []string
+	// Connections returns this node's clients, without the Ice subscribers.
+	Connections func() []clients.Client
+	// Deliveries returns this node's counters of Ice subscribers.
+	Deliveries func() delivery.Stats
+}
+
+// Directory is one node's access to the cluster's clients. It is safe for concurrent use.
+type Directory struct {
+	config Config
+	meter  meter
+
+	keys       method[keysRequest, keysReply]
+	rows       method[rowsRequest, []api.Client]
+	counts     method[countsRequest, topicCounts]
+	disconnect method[disconnectRequest, disconnectReply]
+}
+
+// New returns a directory.
+func New(config Config) *Directory {
+	d := &Directory{config: config}
+	d.keys = newMethod(config.Cluster, "clients.keys", d.localKeys)
+	d.rows = newMethod(config.Cluster, "clients.rows", d.localRows)
+	d.counts = newMethod(config.Cluster, "clients.counts", d.localCounts)
+	d.disconnect = newMethod(config.Cluster, "clients.disconnect", d.localDisconnect)
+	return d
+}
+
+// Serve starts to serve the calls of other nodes.
+func (d *Directory) Serve() {
+	d.keys.register()
+	d.rows.register()
+	d.counts.register()
+	d.disconnect.register()
+}
+
+// List implements http.Clients.
+func (d *Directory) List(ctx context.Context, q http.ClientQuery) (api.Clients, error) {
+	request, nodes, err := d.plan(q)
+	if err != nil {
+		return api.Clients{}, err
+	}
+	missing := map[string]error{}
+	page, backlogs := newPage(request), map[uint64]uint64{}
+	d.keys.each(ctx, nodes, missing, func(string) keysRequest { return request }, func(reply keysReply) {
+		page.merge(reply)
+		for serial, backlog := range reply.SubscriberBacklogs {
+			backlogs[serial] += backlog
+		}
+	})
+	d.addSubscribers(page, backlogs)
+	keys, more := page.finish()
+
+	out := api.Clients{Protocols: page.Protocols}
+	for _, n := range page.Protocols {
+		out.Total += n
+	}
+	if more {
+		out.Next = keys[len(keys)-1].cursor()
+	}
+	nodes = slices.DeleteFunc(nodes, func(node string) bool { return missing[node] != nil })
+	out.Clients = d.fetch(ctx, rowsRequest{View: request.View, Rates: q.Rates}, keys, nodes, missing)
+	out.Missing = missingNodes(missing)
+	return out, nil
+}
+
+// plan returns the first request for a query, and the nodes to send it to.
+func (d *Directory) plan(q http.ClientQuery) (r keysRequest, nodes []string, err error) {
+	r = keysRequest{View: newView(q.Permissions, q.Match), Protocols: q.Protocols, ByBacklog: q.ByBacklog, Limit: q.Limit}
+	if q.After != "" {
+		if r.After, err = parseCursor(q.After); err != nil {
+			return r, nil, err
+		}
+	}
+	if q.ID != "" {
+		if r.Only, err = parseID(q.ID); err != nil {
+			return r, nil, err
+		}
+		q.Node = cmp.Or(q.Node, r.Only.Node)
+	}
+	if q.Node == "" {
+		return r, d.nodes(), nil
+	}
+	return r, []string{q.Node}, d.checkNode(q.Node)
+}
+
+// fetch returns the rows for keys, in their order. It omits the clients that have disconnected in the meantime.
+func (d *Directory) fetch(ctx context.Context, r rowsRequest, keys []key, nodes []string, missing map[string]error,
+) []api.Client {
+	ids := map[string][]clients.ID{}
+	for _, k := range keys {
+		ids[k.Node] = append(ids[k.Node], k.ID)
+	}
+	subscribers, parts := ids[""], map[string][]api.Client{}
+	nodes = slices.DeleteFunc(nodes, func(node string) bool { return len(ids[node])+len(subscribers) == 0 })
+	d.rows.each(ctx, nodes, missing, func(node string) rowsRequest {
+		return rowsRequest{View: r.View, Rates: r.Rates, IDs: slices.Concat(ids[node], subscribers)}
+	}, func(rows []api.Client) {
+		for _, row := range rows {
+			parts[row.ID] = append(parts[row.ID], row)
+		}
+	})
+	rows := make([]api.Client, 0, len(keys))
+	for _, k := range keys {
+		if of := parts[k.String()]; len(of) > 0 {
+			rows = append(rows, sum(of))
+		}
+	}
+	return rows
+}
+
+// sum combines the rows that several nodes have for one client. The busiest node supplies the other fields.
+func sum(parts []api.Client) api.Client {
+	slices.SortFunc(parts, func(a, b api.Client) int {
+		return cmp.Or(cmp.Compare(b.Backlog, a.Backlog), cmp.Compare(b.Delivered, a.Delivered), cmp.Compare(a.Node, b.Node))
+	})
+	row := parts[0]
+	for _, p := range parts[1:] {
+		row.Delivered += p.Delivered
+		row.Dropped += p.Dropped
+		row.DeliverRate += p.DeliverRate
+		row.Backlog += p.Backlog
+		row.BacklogBytes += p.BacklogBytes
+		row.OldestSeconds = max(row.OldestSeconds, p.OldestSeconds)
+	}
+	return row
+}
+
+// CountSubscribers implements http.Clients.
+func (d *Directory) CountSubscribers(ctx context.Context, topics []string) api.SubscriberCounts {
+	total, missing := topicCounts{}, map[string]error{}
+	d.counts.each(ctx, d.nodes(), missing, func(string) countsRequest { return countsRequest{topics} },
+		func(counts topicCounts) {
+			for topic, protocols := range counts {
+				for protocol, n := range protocols {
+					total.add(topic, protocol, n)
+				}
+			}
+		})
+	for t := range d.topics(topics) {
+		if len(t.Subscriptions) > 0 {
+			total.add(t.Name, protocolOf(clients.IceSubscriber), len(t.Subscriptions))
+		} else if len(topics) > 0 && total[t.Name] == nil {
+			total[t.Name] = map[string]int{}
+		}
+	}
+	out := api.SubscriberCounts{Topics: []api.SubscriberCount{}, Missing: missingNodes(missing)}
+	for _, name := range slices.Sorted(maps.Keys(total)) {
+		count := api.SubscriberCount{Name: name, Protocols: total[name]}
+		for _, n := range count.Protocols {
+			count.Subscribers += n
+		}
+		out.Topics = append(out.Topics, count)
+	}
+	return out
+}
+
+// Disconnect implements http.Clients.
+func (d *Directory) Disconnect(ctx context.Context, id string, p *access.Permissions) (api.Client, error) {
+	k, err := parseID(id)
+	if err != nil {
+		return api.Client{}, err
+	}
+	node := cmp.Or(k.Node, d.config.Cluster.ID())
+	if err := d.checkNode(node); err != nil {
+		return api.Client{}, err
+	}
+	reply, err := d.disconnect.call(ctx, node, disconnectRequest{newView(p, ""), k.ID})
+	switch {
+	case isOlder(err):
+		return api.Client{}, errorf(api.NotBuilt, "node %s cannot disconnect clients: %s", node, reason(err))
+	case err != nil:
+		return api.Client{}, errorf(api.UnknownOutcome, "outcome unknown: node %s: %s", node, reason(err))
+	case reply.Client == nil:
+		return api.Client{}, errorf(api.NoSuchClient, "no client %q is connected", id)
+	case k.ID.Kind == clients.IceSubscriber:
+		return api.Client{}, errorf(api.BadRequest, "%s is an Ice subscriber, which floe would call again; "+
+			"to remove it, unsubscribe %q from topic %q", id, reply.Client.Name, reply.Client.Subscriptions[0])
+	case !reply.Done:
+		return api.Client{}, p.Deny(access.Administer, "disconnecting a client that publishes, or that subscribes "+
+			"to more than the grant manages,")
+	}
+	return *reply.Client, nil
+}
+
+func (d *Directory) nodes() []string { return append(d.config.Others(), d.config.Cluster.ID()) }
+
+func (d *Directory) checkNode(node string) error {
+	if !slices.Contains(d.nodes(), node) {
+		return errorf(api.NoSuchNode, "no node %.100q in this cluster", node)
+	}
+	return nil
+}
+
+func errorf(kind api.Kind, format string, args ...any) error {
+	return &api.Error{Kind: kind, Message: fmt.Sprintf(format, args...)}
+}
+
+// method is a peer call with JSON bodies.
+type method[Request, Reply any] struct {
+	cluster Cluster
+	name    string
+	serve   func(context.Context, Request) Reply
+}
+
+func newMethod[Request, Reply any](c Cluster, name string, serve func(context.Context, Request) Reply,
+) method[Request, Reply] {
+	return method[Request, Reply]{c, name, serve}
+}
+
+// register lets other nodes call the method.
+func (m method[Request, Reply]) register() {
+	m.cluster.Handle(m.name, func(ctx context.Context, _ string, body []byte) ([]byte, error) {
+		var r Request
+		if err := json.Unmarshal(body, &r); err != nil {
+			return nil, err
+		}
+		return json.Marshal(m.serve(ctx, r))
+	})
+}
+
+// call calls one node. It leaves time for a second round before ctx's deadline.
+func (m method[Request, Reply]) call(ctx context.Context, node string, r Request) (reply Reply, err error) {
+	if node == m.cluster.ID() {
+		return m.serve(ctx, r), nil
+	}
+	limit := callTime
+	if !m.cluster.Alive(node) {
+		limit = downTime
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)*2/3)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	body, err := json.Marshal(r)
+	if err == nil {
+		body, err = m.cluster.Call(ctx, node, m.name, body)
+	}
+	if err == nil {
+		err = json.Unmarshal(body, &reply)
+	}
+	return reply, err
+}
+
+// each calls the nodes concurrently. It passes their replies to use, one at a time, and adds their errors to failed.
+func (m method[Request, Reply]) each(ctx context.Context, nodes []string, failed map[string]error,
+	request func(node string) Request, use func(Reply)) {
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for _, node := range nodes {
+		all.Go(func() {
+			reply, err := m.call(ctx, node, request(node))
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				failed[node] = err
+				return
+			}
+			use(reply)
+		})
+	}
+	all.Wait()
+}
+
+func missingNodes(failed map[string]error) []api.MissingNode {
+	out := []api.MissingNode{}
+	for _, node := range slices.Sorted(maps.Keys(failed)) {
+		out = append(out, api.MissingNode{Node: node, Reason: reason(failed[node])})
+	}
+	return out
+}
+
+func isOlder(err error) bool {
+	refused, ok := errors.AsType[*cluster.Refused](err)
+	return ok && refused.Code == cluster.CodeUnknownMethod
+}
+
+// reason explains why a call failed.
+func reason(err error) string {
+	switch {
+	case isOlder(err):
+		return "it runs an older version"
+	case errors.Is(err, context.DeadlineExceeded):
+		return "it did not respond in time"
+	}
+	return "it does not respond: " + err.Error()
+}

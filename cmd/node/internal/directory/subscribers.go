@@ -1,0 +1,88 @@
+package directory
+
+import (
+	"net"
+	"strconv"
+	"sync"
+
+	"floe/topics"
+	"floe/topics/access"
+	"floe/topics/subject"
+	"floe/transport/clients"
+	"floe/transport/delivery"
+	"floe/transport/ice/proto"
+)
+
+// subscriber presents an Ice subscription as a client, with this node's counters.
+type subscriber struct {
+	topic        string
+	subscription *topics.Subscription
+	stats        func() map[uint64]*delivery.ReceiverStats // by serial
+}
+
+// subscribers returns the Ice subscribers of the local replica. Their counters are read together, on first use.
+func (d *Directory) subscribers() (all []clients.Client) {
+	stats := sync.OnceValue(func() map[uint64]*delivery.ReceiverStats {
+		bySerial := map[uint64]*delivery.ReceiverStats{}
+		for _, t := range d.config.Deliveries().Topics {
+			for i := range t.Receivers {
+				bySerial[t.Receivers[i].Serial] = &t.Receivers[i]
+			}
+		}
+		return bySerial
+	})
+	for t := range d.config.Cluster.View().Graph.All() {
+		for i := range t.Subscriptions {
+			all = append(all, subscriber{t.Name, &t.Subscriptions[i], stats})
+		}
+	}
+	return all
+}
+
+// ID implements clients.Client.
+func (s subscriber) ID() clients.ID {
+	return clients.ID{Kind: clients.IceSubscriber, Number: s.subscription.Serial}
+}
+
+// Info implements clients.Client.
+func (s subscriber) Info() clients.Info {
+	return clients.Info{
+		Name: proto.Identity(s.subscription.Identity).String(), Address: s.address(),
+		Principal: access.ParseClient(s.subscription.Owner).Name,
+	}
+}
+
+// address returns the address that this node last called, or else the first one in the proxy, or its adapter id.
+func (s subscriber) address() string {
+	if r := s.stats()[s.subscription.Serial]; r != nil && r.Address != "" {
+		return r.Address
+	}
+	decoder := proto.NewDecoder(s.subscription.Proxy, proto.Encoding11)
+	p := decoder.Proxy()
+	switch {
+	case len(p.Endpoints) > 0:
+		return net.JoinHostPort(p.Endpoints[0].Host, strconv.Itoa(int(p.Endpoints[0].Port)))
+	case p.AdapterID != "":
+		return "@" + p.AdapterID
+	}
+	return ""
+}
+
+// Usage implements clients.Client.
+func (s subscriber) Usage() clients.Usage {
+	r := s.stats()[s.subscription.Serial]
+	if r == nil {
+		return clients.Usage{}
+	}
+	return clients.Usage{
+		Delivered: r.Delivered, Dropped: r.Lost(), Backlog: r.Queued, BacklogBytes: int64(r.QueuedBytes), Oldest: r.Oldest,
+	}
+}
+
+// Subscriptions implements clients.Client.
+func (s subscriber) Subscriptions() []clients.Subscription {
+	return []clients.Subscription{{Pattern: string(subject.Append(nil, s.topic)), ByName: true}}
+}
+
+// Disconnect implements clients.Client. It does nothing, because every node would call the subscriber again.
+func (s subscriber) Disconnect() {}
