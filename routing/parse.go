@@ -11,8 +11,9 @@ import (
 // Options configure [Parse].
 type Options struct {
 	RefuseReserved bool // message types 0 to 99 are errors, not warnings
-	// LeaveOut skips a route or map record with invalid fields, with a warning.
-	// Errors in the structure of the text remain errors.
+	// LeaveOut skips a route or map record with invalid fields, with a warning. Like the RMR library, it also skips a
+	// table or map whose end record has the wrong count, unless nothing else remains. Errors in the structure of the
+	// text remain errors.
 	LeaveOut bool
 	// Program returns the name of the application at an endpoint, or "" if it is unknown. If Program is set, Parse
 	// warns about groups that list one application twice.
@@ -71,6 +72,7 @@ type parser struct {
 	skippable bool // an error drops only the current record
 	firstRTE  line // position and message type of the first rte record
 	rtes      int
+	leftOut   []Finding // why blocks were left out
 }
 
 // openBlock is a block whose end record has not been read yet.
@@ -133,6 +135,11 @@ func (p *parser) finish() {
 	if b := p.open; b != nil {
 		p.line = b.line
 		p.fail(b.at, BadStructure, "unfinished: the %v of this line has no end", b.Kind)
+	}
+	if len(p.out.Update.Blocks) == 0 && len(p.leftOut) > 0 {
+		first := p.leftOut[0]
+		p.line = first.Line
+		p.fail(field{column: first.Column}, BadCount, "%s, and nothing else is left to load", first.Text)
 	}
 	if len(p.out.Update.Blocks) == 0 && p.findings.count[Error] == 0 {
 		p.line = 1
@@ -264,25 +271,39 @@ func (p *parser) end(k Kind) {
 	if k == MapUpdate {
 		counted = b.maps
 	}
-	if len(p.fields) > 2 {
-		p.count(p.fields[2], counted)
-	}
+	keep := len(p.fields) <= 2 || p.count(b, p.fields[2], counted)
 	if k == MapUpdate {
 		p.extra(4) // the fourth field is an MD5 sum, which RMR ignores
 	} else {
 		p.extra(3)
 	}
-	p.out.Update.Blocks = append(p.out.Update.Blocks, b.Block)
+	if keep {
+		p.out.Update.Blocks = append(p.out.Update.Blocks, b.Block)
+	}
 }
 
-func (p *parser) count(f field, counted int) {
+// count checks the count in a block's end record, and reports whether to keep the block.
+func (p *parser) count(b *openBlock, f field, counted int) bool {
 	said, err := strconv.ParseUint(f.text, 10, 31)
-	switch {
-	case err != nil:
-		p.fail(f, BadCount, "counted %d, end record says %s: not a number", counted, quote(f.text))
-	case int(said) != counted:
-		p.fail(f, BadCount, "counted %d, end record says %d", counted, said)
+	text := fmt.Sprintf("counted %d, end record says %d", counted, said)
+	if err != nil {
+		text = fmt.Sprintf("counted %d, end record says %s: not a number", counted, quote(f.text))
 	}
+	switch {
+	case err == nil && int(said) == counted:
+	case !p.options.LeaveOut:
+		p.fail(f, BadCount, "%s", text)
+	case int(atoi(f.text)) == counted:
+		p.warn(f, BadCount, "%s, but RMR reads it as %d", text, counted)
+	default:
+		p.warn(f, BadCount, "the %v of line %d is left out: %s", b.Kind, b.line, text)
+		p.leftOut = append(p.leftOut, Finding{p.line, f.column, Error, BadCount, text})
+		if p.full == b.line {
+			p.full = 0
+		}
+		return false
+	}
+	return true
 }
 
 // extra warns if the record has more than n fields.

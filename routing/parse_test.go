@@ -274,3 +274,26 @@ func TestParseWithLeaveOutOptionSkipsOnlyInvalidRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaveOutSkipsBlocksWithAWrongCountAsRMRDoes(t *testing.T) {
+	const text = "newrt|start\nmse|200|-1|a:1\nnewrt|end|%s\nmeid_map|start\nmme_ar|a:1|x\nmme_del|y\nmeid_map|end|%s\n"
+	for _, c := range []struct {
+		table, meids string
+		want         []routing.Kind
+	}{
+		{"1", "1", []routing.Kind{routing.FullTable}},
+		{"1", "many", []routing.Kind{routing.FullTable}},
+		{"0", "2", []routing.Kind{routing.MapUpdate}},
+		{"1x", "2", []routing.Kind{routing.FullTable, routing.MapUpdate}},
+		{"2", "3", nil},
+	} {
+		p := routing.Parse(fmt.Sprintf(text, c.table, c.meids), routing.Options{LeaveOut: true})
+		var got []routing.Kind
+		for _, b := range p.Update.Blocks {
+			got = append(got, b.Kind)
+		}
+		if fmt.Sprint(got) != fmt.Sprint(c.want) || (p.Err() != nil) != (c.want == nil) || len(p.Findings) == 0 {
+			t.Errorf("counts %s and %s: blocks %v, findings %v; want %v", c.table, c.meids, got, p.Findings, c.want)
+		}
+	}
+}

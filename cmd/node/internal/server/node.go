@@ -71,8 +71,8 @@ type Node struct {
 	stopping  atomic.Bool   // the protocol adapters are shutting down
 	caughtUp  chan struct{} // closed once the node accepts events and messages; see awaitState
 	leaders   atomic.Uint64 // number of leader changes seen
-	// seedProblem holds the reason why the seed routes cannot be loaded, or nil.
-	seedProblem atomic.Pointer[string]
+	// seedProblem holds the reason why the seed routes, or a part of them, were not loaded, or nil.
+	seedProblem atomic.Pointer[seedProblem]
 	changes     *prometheus.HistogramVec
 }
 

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -39,7 +41,10 @@ type seed struct {
 	options routing.Options
 	group   seedGroup
 	log     hclog.Logger
-	problem func(string)
+	// problem reports a problem that lasts while the routes are at the given version.
+	problem func(text string, version uint64)
+
+	leftOut []string // the blocks that were left out, and why
 }
 
 // run loads the seed as soon as possible, or reports why it cannot be loaded. A bad seed does not stop the node.
@@ -64,7 +69,7 @@ func (s *seed) run(ctx context.Context) error {
 
 func (s *seed) fail(err error) {
 	s.log.Warn("cannot load the seed routes", "file", s.path, "error", err)
-	s.problem(fmt.Sprintf("cannot load the seed routes: %s: %v", s.path, err))
+	s.problem(fmt.Sprintf("cannot load the seed routes: %s: %v", s.path, err), 0)
 }
 
 func (s *seed) read() (routing.Update, error) {
@@ -80,6 +85,20 @@ func (s *seed) read() (routing.Update, error) {
 		return routing.Update{}, withoutPath(err)
 	}
 	p := routing.Parse(string(text), s.options)
+	if slices.ContainsFunc(p.Findings, func(f routing.Finding) bool {
+		return f.Severity == routing.Error && f.Code != routing.BadCount
+	}) || p.Err() == nil {
+		return p.Update, p.Err()
+	}
+	// The RMR library rejects only the table or map of a seed file that has a wrong count.
+	options := s.options
+	options.LeaveOut = true
+	p = routing.Parse(string(text), options)
+	for _, f := range p.Findings {
+		if f.Code == routing.BadCount {
+			s.leftOut = append(s.leftOut, fmt.Sprintf("line %d: %s", f.Line, f.Text))
+		}
+	}
 	return p.Update, p.Err()
 }
 
@@ -108,6 +127,10 @@ func (s *seed) try(ctx context.Context, u routing.Update) bool {
 	switch {
 	case err == nil:
 		s.log.Info("seed routes loaded", "file", s.path, "routes", r.Routes, "meids", r.MEIDs, "version", r.Version)
+		if reason := strings.Join(s.leftOut, "; "); reason != "" {
+			s.log.Warn("the seed routes have a wrong count", "file", s.path, "reason", reason)
+			s.problem(fmt.Sprintf("the seed routes have a wrong count: %s: %s", s.path, reason), r.Version)
+		}
 		return true
 	case errors.Is(err, fsm.ErrRoutes):
 		s.fail(err)
@@ -116,21 +139,27 @@ func (s *seed) try(ctx context.Context, u routing.Update) bool {
 	return false // too early, or another node was first; the next attempt finds out
 }
 
+// seedProblem is a problem with the seed routes, which ends when the routes are no longer at this version.
+type seedProblem struct {
+	text    string
+	version uint64
+}
+
 // seedRoutes loads --seed-routes.
 func (n *Node) seedRoutes(ctx context.Context) error {
 	s := &seed{
 		path: n.options.SeedRoutes, options: routing.Options{RefuseReserved: n.options.RefuseReserved},
-		group: n.cluster, log: n.log, problem: func(text string) { n.seedProblem.Store(&text) },
+		group: n.cluster, log: n.log,
+		problem: func(text string, version uint64) { n.seedProblem.Store(&seedProblem{text, version}) },
 	}
 	return s.run(ctx)
 }
 
-// problems returns the node's problems apart from those of the cluster and the hub. A failed seed counts only until
-// routes are loaded.
+// problems returns the node's problems apart from those of the cluster and the hub.
 func (n *Node) problems() []string {
 	all := append(n.tlsProblems(), n.routeProblems()...)
-	if text := n.seedProblem.Load(); text != nil && n.cluster.View().Routes.LoadedAt == 0 {
-		all = append(all, *text)
+	if p := n.seedProblem.Load(); p != nil && n.cluster.View().Routes.LoadedAt == p.version {
+		all = append(all, p.text)
 	}
 	if text := n.prober.Problem(); text != "" {
 		all = append(all, text)
