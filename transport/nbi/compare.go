@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"floe/fsm"
 	"floe/routing/derive"
@@ -24,6 +25,8 @@ type setCodec interface {
 	read(text []byte) (items, []string, error)
 	// change returns the change that replaces this part of the inventory with the given items.
 	change(items) derive.Change
+	// describe names an item for operators.
+	describe(key string) string
 }
 
 // difference is an item on which the replicated state and a manager disagree.
@@ -94,7 +97,12 @@ func (s *Sources) reconciledSource(name, url string, set setCodec) source {
 		logged = leftOut
 		return s.compare(ctx, c, name, set, theirs)
 	}
-	return source{name, poll, func() { *c = comparison{first: true} }}
+	return source{name, poll, func() {
+		*c = comparison{first: true}
+		if set.kind() == derive.SetSubscriptions {
+			s.noteUnlisted(nil)
+		}
+	}}
 }
 
 func (s *Sources) compare(ctx context.Context, c *comparison, name string, set setCodec, theirs items) (bool, error) {
@@ -103,6 +111,21 @@ func (s *Sources) compare(ctx context.Context, c *comparison, name string, set s
 	found := differences(ours, theirs)
 	next, again := c.reconcile(ours, found)
 	c.first, c.unconfirmed = false, found
+	var unlisted []string // keys that the manager has omitted twice
+	for key := range ours {
+		if _, stays := next[key]; !stays {
+			unlisted = append(unlisted, key)
+		}
+	}
+	slices.Sort(unlisted)
+	if set.kind() == derive.SetSubscriptions {
+		// submgr lists nothing after it has lost its database, while its subscriptions are still in use.
+		for _, key := range unlisted {
+			next[key] = ours[key]
+		}
+		s.noteUnlisted(unlisted)
+		unlisted = nil
+	}
 	if maps.Equal(next, ours) {
 		return again, nil
 	}
@@ -112,7 +135,17 @@ func (s *Sources) compare(ctx context.Context, c *comparison, name string, set s
 	if isConflict(err) {
 		return true, nil
 	}
+	if err == nil {
+		s.noteRemoved("e2mgr", describeAll(set, unlisted))
+	}
 	return again, err
+}
+
+func describeAll(set setCodec, keys []string) (names []string) {
+	for _, key := range keys {
+		names = append(names, set.describe(key))
+	}
+	return names
 }
 
 // isConflict reports whether a change was rejected because a REST call modified the same data after the comparison.

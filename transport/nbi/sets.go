@@ -20,6 +20,13 @@ type e2tSet struct{}
 
 func (e2tSet) kind() derive.Kind { return derive.SetE2Ts }
 
+func (e2tSet) describe(key string) string {
+	if address, ok := strings.CutPrefix(key, "e "); ok {
+		return "E2T " + address
+	}
+	return "RAN " + key[2:]
+}
+
 func (e2tSet) current(f *derive.Facts) items {
 	set := items{}
 	for _, t := range f.E2Ts() {
@@ -86,6 +93,8 @@ func (e2tSet) change(set items) derive.Change {
 type subscriptionSet struct{}
 
 func (subscriptionSet) kind() derive.Kind { return derive.SetSubscriptions }
+
+func (subscriptionSet) describe(key string) string { return strings.Replace(key, " ", " of ", 1) }
 
 func (subscriptionSet) current(f *derive.Facts) items {
 	set := items{}

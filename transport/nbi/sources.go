@@ -28,6 +28,8 @@ type Sources struct {
 
 	xapps sync.Mutex // serializes xApp polls, so that responses are applied in order
 	empty bool       // whether the last response was an empty list
+
+	notices notices
 }
 
 // NewSources returns sources; the caller calls Run.

@@ -17,7 +17,7 @@ import (
 )
 
 // startSources runs Sources with short intervals until the test ends.
-func startSources(t testing.TB, g nbi.Group, c nbi.SourcesConfig) {
+func startSources(t testing.TB, g nbi.Group, c nbi.SourcesConfig) *nbi.Sources {
 	c.Group = g
 	c.Client = client(t)
 	if c.Every == 0 {
@@ -34,6 +34,7 @@ func startSources(t testing.TB, g nbi.Group, c nbi.SourcesConfig) {
 			t.Error(err)
 		}
 	})
+	return s
 }
 
 func (g *group) e2ts() []derive.E2T { return g.View().Routes.Facts.E2Ts() }
@@ -134,7 +135,7 @@ func testUnreachableManagerLeavesInventoryUnchanged(t *testing.T) {
 	close(stall)
 }
 
-// An empty list is a valid response, and removes everything once it has been seen twice.
+// An empty list is a valid response, and removes all but the subscriptions once it has been seen twice.
 func TestRepeatedEmptyListsClearInventory(t *testing.T) {
 	memnet.Test(t, testRepeatedEmptyListsClearInventory)
 }
@@ -143,11 +144,22 @@ func testRepeatedEmptyListsClearInventory(t *testing.T) {
 	g := newGroup(t)
 	seedInventory(t, g)
 	_, url := newManager(t, " [ ] ")
-	startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{XApps: url + "/x", E2Ts: url + "/e", Subscriptions: url + "/s"}})
+	subscriptions := g.View().Routes.Facts.Subscriptions()
+	s := startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{XApps: url + "/x", E2Ts: url + "/e", Subscriptions: url + "/s"}})
 	eventually(t, "nothing left", func() bool {
 		f := g.View().Routes.Facts
-		return len(f.XApps())+len(f.E2Ts())+len(f.Subscriptions())+g.View().Routes.State().MEIDs.Len() == 0
+		return len(f.XApps())+len(f.E2Ts())+g.View().Routes.State().MEIDs.Len() == 0
 	})
+	time.Sleep(time.Second)
+	if got := g.View().Routes.Facts.Subscriptions(); len(got) == 0 || len(got) != len(subscriptions) {
+		t.Errorf("subscriptions = %v, want %v", got, subscriptions)
+	}
+	problems := strings.Join(s.Problems(), "\n")
+	for _, want := range []string{"submgr does not list", subscriptions[0].Endpoints[0], "e2mgr no longer lists E2T "} {
+		if !strings.Contains(problems, want) {
+			t.Errorf("problems lack %q:\n%s", want, problems)
+		}
+	}
 }
 
 func TestSingleEmptyListRemovesNoXApps(t *testing.T) {

@@ -61,11 +61,12 @@ func (s *Sources) withRunning(ctx context.Context, list []derive.XApp) []derive.
 	}
 	missing := func() []derive.XApp { return absent(s.config.Group.View().Routes.Facts.XApps(), list) }
 	down := s.unreachable(ctx, missing())
+	var removed []string
+	defer func() { s.noteRemoved("appmgr", removed) }()
 	for _, x := range missing() { // a web hook may have removed some meanwhile
 		for _, in := range x.Instances {
 			if down[in.Endpoint()] {
-				s.log.Info("removing the routes of an xApp that is unreachable and not listed by appmgr",
-					"xapp", x.Name, "endpoint", in.Endpoint())
+				removed = append(removed, "the unreachable xApp "+x.Name+" ("+in.Endpoint()+")")
 				continue
 			}
 			in.Status = unlisted

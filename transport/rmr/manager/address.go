@@ -44,7 +44,7 @@ func (b *addressBook) alias(c *connState) *fsm.App {
 func (m *Manager) Reachable(ctx context.Context, endpoint string) bool {
 	addresses := []string{fsm.ControlAddress(endpoint)}
 	if a, known := m.cfg.Group.View().App(endpoint); known {
-		addresses = a.Control
+		addresses = append(addresses, a.Control...)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

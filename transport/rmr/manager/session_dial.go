@@ -28,6 +28,10 @@ type dialState struct {
 	backoff    wake.Backoff
 	delay      time.Duration // the last value of backoff; 0 if no round has failed since the last acknowledgement
 	portClosed bool          // the app's first address refused the last attempt
+	// roundFailed is set from the end of a failed round until the default address has been considered. probe is that
+	// address while it is being dialed.
+	roundFailed bool
+	probe       string
 }
 
 // connState is the part of a connection that belongs to its session.
@@ -62,6 +66,14 @@ func (s *session) dial(in *inputs) time.Duration {
 	switch {
 	case d.inFlight || !s.mayPush(in) || len(s.control) == 0:
 		return idleWait
+	case d.roundFailed:
+		d.roundFailed = false
+		if d.probe = s.defaultAddress(in); d.probe == "" {
+			return s.dial(in)
+		}
+		d.inFlight = true
+		s.emit(dialApp{d.probe})
+		return idleWait
 	case in.now.Before(d.at):
 		return d.at.Sub(in.now)
 	}
@@ -76,10 +88,45 @@ func (s *session) dial(in *inputs) time.Duration {
 	return idleWait
 }
 
+// defaultAddress returns the address at which rtmgr would dial an unreachable app of the RIC inventory. It returns ""
+// if that address is among the app's own, or belongs to another app.
+func (s *session) defaultAddress(in *inputs) string {
+	address := fsm.ControlAddress(s.name)
+	if s.state != stateDisconnected || s.listenOnly || !isAnnounced(in.view, s.name) ||
+		slices.Contains(s.control, address) || in.book.at(address) != nil {
+		return ""
+	}
+	return address
+}
+
+// isAnnounced reports whether the RIC inventory has an app that receives messages at endpoint.
+func isAnnounced(v *fsm.View, endpoint string) bool {
+	_, found := slices.BinarySearch(v.Routes.Facts.Programs(), endpoint)
+	return found
+}
+
+// onProbeResult forgets the registration of an app that now listens at its default address. It has restarted as a
+// listen-only app, and the state then has one in its place.
+func (s *session) onProbeResult(r dialResult) {
+	if r.err != nil {
+		return
+	}
+	s.emit(closeConn{r.conn, closeNow})
+	if s.state == stateDisconnected {
+		refs := []fsm.AppRef{{Name: s.name, Serial: s.serial}}
+		s.emit(forgetApp{fsm.ForgetApps{Apps: refs, Reason: "it now listens at " + r.address}})
+	}
+}
+
 // onDialResult adopts the new connection if the session has none. It also replaces a suspect connection, if the new
 // connection leads to a different peer.
 func (s *session) onDialResult(in *inputs, r dialResult) {
 	s.dialer.inFlight = false
+	if probe := s.dialer.probe; probe != "" && r.address == probe {
+		s.dialer.probe = ""
+		s.onProbeResult(r)
+		return
+	}
 	if r.err == nil || r.address == first(s.control) {
 		s.dialer.portClosed = errors.Is(r.err, syscall.ECONNREFUSED)
 	}
@@ -122,7 +169,7 @@ func (s *session) onUnreachable(in *inputs, err error) {
 	s.dialer.at = in.now
 	if len(s.control) == 0 || s.dialer.next%len(s.control) == 0 {
 		s.backOff()
-		s.dialer.at = in.now.Add(s.dialer.delay)
+		s.dialer.at, s.dialer.roundFailed = in.now.Add(s.dialer.delay), true
 	}
 }
 

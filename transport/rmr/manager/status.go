@@ -202,3 +202,21 @@ func Problems(v *fsm.View) []string {
 	}
 	return all
 }
+
+// Problems names the apps of the RIC inventory that once requested a table from this node, and are unreachable now.
+func (m *Manager) Problems() []string {
+	v := m.cfg.Group.View()
+	var lost []string
+	for _, endpoint := range v.Routes.Facts.Programs() {
+		a, known := v.App(endpoint)
+		if d := m.driver(endpoint); known && !a.Dialed && a.Node == m.node && d != nil {
+			if s := d.status.Load(); !s.connected && s.err != "" {
+				lost = append(lost, endpoint)
+			}
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	return []string{"RMR applications of the RIC are unreachable (see floe routes apps): " + brief.Join(lost, ", ")}
+}

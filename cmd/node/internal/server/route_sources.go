@@ -39,5 +39,5 @@ func (n *Node) runSources(ctx context.Context) error {
 func (n *Node) routeProblems() []string {
 	v := n.cluster.View()
 	return slices.Concat(n.files.platform.Problems(), n.files.routes.Problems(),
-		nbi.Problems(v.Routes.Facts), manager.Problems(v))
+		nbi.Problems(v.Routes.Facts), n.sources.Problems(), manager.Problems(v), n.manager.Problems())
 }
