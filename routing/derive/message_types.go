@@ -1,5 +1,21 @@
 package derive
 
+import (
+	"cmp"
+	"slices"
+)
+
+// NamedTypes returns the well-known message types and those of the configuration, sorted by number and name.
+func (c Config) NamedTypes() []MessageType {
+	var all []MessageType
+	for name, number := range wellKnown {
+		all = append(all, MessageType{name, number})
+	}
+	all = lastOf(append(all, c.MessageTypes...), func(m MessageType) string { return m.Name })
+	slices.SortStableFunc(all, func(a, b MessageType) int { return cmp.Compare(a.Number, b.Number) })
+	return all
+}
+
 // wellKnown holds the message types from RMR's RIC_message_types.h. A configuration can override their numbers.
 var wellKnown = map[string]int32{
 	"RMRRM_TABLE_DATA":                    20,

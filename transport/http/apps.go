@@ -4,8 +4,10 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"slices"
 
 	"floe/fsm"
+	"floe/routing/derive"
 	"floe/transport/http/api"
 )
 
@@ -34,6 +36,51 @@ func (s *appService) list(ctx context.Context, _ *http.Request) ([]api.App, erro
 		out = append(out, RecordedApp(a))
 	}
 	return out, nil
+}
+
+// forget removes an application's registration and its RIC subscriptions.
+func (s *appService) forget(ctx context.Context, r *http.Request) (api.ForgottenApp, error) {
+	q := queryOf(r)
+	out := api.ForgottenApp{Name: q.Get("name"), Subscriptions: []int32{}}
+	v, err := s.replica.view(ctx)
+	if err != nil {
+		return out, err
+	}
+	app, known := v.App(out.Name)
+	out.Registered = known && !app.Dialed
+	var changes []derive.Change
+	for _, sub := range v.Routes.Facts.Subscriptions() {
+		if slices.Contains(sub.Endpoints, out.Name) {
+			out.Subscriptions = append(out.Subscriptions, sub.SubID)
+			changes = append(changes, derive.Change{Kind: derive.Unsubscribe, SubID: sub.SubID, Endpoint: out.Name})
+		}
+	}
+	switch {
+	case !known && len(changes) == 0:
+		return out, errorf(api.NotFound, "no RMR application is named %q; floe routes apps lists them", out.Name)
+	case !out.Registered && len(changes) == 0:
+		return out, errorf(api.InUse, "%s has no registration or subscription to forget; floe dials it as long as "+
+			"the RIC's managers, --nbi-config or floe routes listeners name it", out.Name)
+	case !q.flag("force") && s.isConnected(ctx, out.Name):
+		return out, errorf(api.InUse, "%s is connected, and would lose its subscriptions and its updates; "+
+			"stop it first, or use --force", out.Name)
+	}
+	if len(changes) > 0 {
+		if _, err := s.replica.propose(ctx, r, fsm.ChangeFacts{Changes: changes}); err != nil {
+			return out, err
+		}
+	}
+	if out.Registered {
+		op := fsm.ForgetApps{Apps: []fsm.AppRef{{Name: app.Name, Serial: app.Serial}}, Reason: "requested"}
+		_, err = s.replica.propose(ctx, r, op)
+	}
+	return out, err
+}
+
+func (s *appService) isConnected(ctx context.Context, name string) bool {
+	return s.apps != nil && slices.ContainsFunc(s.apps.Apps(ctx), func(a api.App) bool {
+		return a.Name == name && a.State != "unreachable" && a.VersionAcked > 0
+	})
 }
 
 // RecordedApp converts an application's record in the replicated state to its API form.

@@ -227,3 +227,11 @@ func (s *routeService) changeMEIDs(ctx context.Context, r *http.Request, record 
 	}
 	return api.MEIDsChanged{Version: result.Version, Changed: result.Count}, nil
 }
+
+func (s *routeService) listTypes(v *fsm.View, _ query) ([]api.MessageType, error) {
+	var all []api.MessageType
+	for _, t := range v.Routes.Facts.Config().NamedTypes() {
+		all = append(all, api.MessageType{MType: t.Number, Name: t.Name})
+	}
+	return all, nil
+}

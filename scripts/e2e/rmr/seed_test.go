@@ -31,8 +31,8 @@ meid_map | end | 1
 // correctedExample is docExample with the right record count.
 var correctedExample = strings.Replace(docExample, "end | 1", "end | 3", 1)
 
-// The example's MEID map declares one record but has three, so floe refuses it as a seed, in a check and in a load.
-func TestRMRDocExampleWithWrongCountIsRefused(t *testing.T) {
+// The example's MEID map declares one record but has three, so the RMR library takes only its route table.
+func TestRMRDocExampleWithWrongCountLoadsOnlyItsTable(t *testing.T) {
 	t.Parallel()
 	file := harness.TempFile(t, docExample)
 	n := floetest.StartNode(t, "n1", "--seed-routes", file)
@@ -41,18 +41,37 @@ func TestRMRDocExampleWithWrongCountIsRefused(t *testing.T) {
 		output := strings.Join(s.Problems, "\n")
 		return strings.Contains(output, file) && strings.Contains(output, "line 14") && strings.Contains(output, finding)
 	})
+	checkTableWithoutMap := func() {
+		t.Helper()
+		if got := routeTable(n); strings.Count(got, "mse|") != 6 || strings.Contains(got, "meid000") {
+			t.Errorf("want the example's six routes and no MEID:\n%s", got)
+		}
+	}
+	checkTableWithoutMap()
 	harness.LoadRoutes(t, n, "newrt|start\nmse|7|-1|a:1\nnewrt|end|1\n")
 	before := routeTable(n)
 	for _, command := range []string{"check", "load"} {
 		o := n.Floe("routes", command, file)
-		if output := o.Stdout + o.Stderr; o.Exit != 1 || !strings.Contains(output, "line 14") || !strings.Contains(output, finding) {
-			t.Errorf("%v, want exit 1 and the finding on line 14", o)
+		if output := o.Stdout + o.Stderr; o.Exit != 1 || !strings.Contains(output, "line 14") || !strings.Contains(output, finding) ||
+			!strings.Contains(output, "--leave-out") {
+			t.Errorf("%v, want exit 1, the finding on line 14 and a hint", o)
 		}
 	}
 	if now := routeTable(n); now != before {
 		t.Errorf("routes after the refusal:\n%swant:\n%s", now, before)
 	}
+	if o := n.Floe("routes", "load", "--leave-out", file); o.Exit != 0 || !strings.Contains(o.Stderr, finding) {
+		t.Errorf("%v, want success and the finding", o)
+	}
+	checkTableWithoutMap()
 	n.Must("routes", "load", harness.TempFile(t, correctedExample))
+
+	n.Stop()
+	for path, want := range map[string]int{file: 1, harness.TempFile(t, correctedExample): 0} {
+		if o := n.Floe("routes", "check", path); o.Exit != want || !strings.Contains(o.Stderr, "not checked") {
+			t.Errorf("without a node: %v, want exit %d", o, want)
+		}
+	}
 }
 
 // example is a cluster that is seeded with correctedExample, plus applications at its endpoints. The endpoints are

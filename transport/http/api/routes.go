@@ -131,3 +131,18 @@ type Listeners struct {
 	// Addresses are control addresses, HOST:PORT. In a request the port defaults to 4561.
 	Addresses []string `json:"addresses"`
 }
+
+// MessageType gives the name of an RMR message type.
+type MessageType struct {
+	MType int32  `json:"mtype"`
+	Name  string `json:"name"`
+}
+
+// ForgottenApp describes what was removed with an RMR application.
+type ForgottenApp struct {
+	Name string `json:"name"`
+	// Registered is true if the application had requested a table.
+	Registered bool `json:"registered"`
+	// Subscriptions lists the ids of its RIC subscriptions, whose routes to it were removed.
+	Subscriptions []int32 `json:"subscriptions"`
+}

@@ -146,3 +146,15 @@ func (c *Client) changeListeners(ctx context.Context, method string, addresses [
 	}
 	return change[api.Listeners](ctx, c, method, listenersPath, nil, api.Listeners{Addresses: addresses})
 }
+
+// MessageTypes returns the names of RMR message types, sorted by number.
+func (c *Client) MessageTypes(ctx context.Context) ([]api.MessageType, error) {
+	return get[[]api.MessageType](ctx, c, "/v1/routes/types", nil)
+}
+
+// ForgetApp removes an RMR application's registration and RIC subscriptions. Unless force is set, it fails with
+// [api.InUse] if the application is connected.
+func (c *Client) ForgetApp(ctx context.Context, name string, force bool) (api.ForgottenApp, error) {
+	q := url.Values{"name": {name}, "force": {strconv.FormatBool(force)}}
+	return change[api.ForgottenApp](ctx, c, http.MethodDelete, "/v1/apps", q, nil)
+}

@@ -26,7 +26,7 @@ table. DATA (- for stdin) is the payload, empty by default. With --call, wait fo
 the reply and print it as floe recv does. RMR has no acknowledgements, so a sent
 message may not have been received.`,
 			flags: func(f *pflag.FlagSet) {
-				addWithoutDefault(f, newNumber(0, math.MinInt32, math.MaxInt32), "mtype", "message type (required)")
+				addWithoutDefault(f, newMessageType(), "mtype", "message type, by number or name (required)")
 				f.Var(newEndpoint(), "to", "`HOST:PORT` of the endpoint (required); routes are not looked up")
 				f.Var(newNumber(proto.NoSubID, math.MinInt32, math.MaxInt32), "subid", "subscription id, -1 for none")
 				f.Var(newMEID(), "meid", "the message's `MEID`")
@@ -47,7 +47,7 @@ input are counted on stderr.`,
 					"`HOST:PORT` or :PORT to listen on (required); port 0 picks a free port and prints it on stderr")
 				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many messages; 0: never")
 				f.Var(newText(""), "reply", "reply to each message with `DATA`")
-				addWithoutDefault(f, newNumber(0, math.MinInt32, math.MaxInt32), "reply-mtype",
+				addWithoutDefault(f, newMessageType(), "reply-mtype",
 					"message type of the replies, if not that of the request")
 			},
 			example: "floe recv --listen :4560\nfloe recv --listen 127.0.0.1:4570 --count 1 --reply pong",
@@ -75,6 +75,9 @@ func newOwnListener() *value {
 
 func runSend(ctx context.Context, s *session, c *call) error {
 	if err := c.needFlags("send", "mtype", "to"); err != nil {
+		return err
+	}
+	if err := s.resolveType(ctx, c, "mtype"); err != nil {
 		return err
 	}
 	m := proto.Message{Type: c.int32("mtype"), SubID: c.int32("subid"), MEID: []byte(c.text("meid"))}
@@ -125,6 +128,9 @@ func runRecv(ctx context.Context, s *session, c *call) error {
 	}
 	if c.flags.Changed("reply-mtype") && !c.flags.Changed("reply") {
 		return usagef("--reply-mtype needs --reply")
+	}
+	if err := s.resolveType(ctx, c, "reply-mtype"); err != nil {
+		return err
 	}
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", c.text("listen"))
 	if err != nil {

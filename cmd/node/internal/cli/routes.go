@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,8 +29,9 @@ loaded stays when its manager withdraws it.`,
 			example: "floe routes show\nfloe routes show --loaded > routes.txt",
 			run:     runShowRoutes},
 		{parent: "routes", shell: true, name: "check", args: "FILE|-", min: 1, max: 1, hasJSON: true, slow: true,
-			short:   "validate a route file",
-			long:    "Print the errors and warnings of a route file, and change nothing. Exits 1 on an error.",
+			short: "validate a route file",
+			long: `Print the errors and warnings of a route file, and change nothing. Exits 1 on an
+error. Without a node it checks all but the topics that the file names.`,
 			example: "floe routes check routes.txt",
 			run:     runCheckRoutes},
 		{parent: "routes", shell: true, name: "diff", args: "FILE|-", min: 1, max: 1, hasJSON: true, hasStale: true,
@@ -47,7 +47,7 @@ stderr.`,
 			flags: func(f *pflag.FlagSet) {
 				addWithoutDefault(f, newNumber(0, 0, math.MaxInt64), "if-version",
 					"load only if the routes are at this version; 0: if nothing was ever loaded")
-				f.Bool("leave-out", false, "skip records with invalid fields and load the rest")
+				f.Bool("leave-out", false, "skip invalid records, and a table or map with a wrong count; load the rest")
 			},
 			example: "floe routes load routes.txt\nfloe routes load --if-version 17 routes.txt",
 			run:     runLoadRoutes},
@@ -55,7 +55,7 @@ stderr.`,
 			short: "explain how a message is routed",
 			long:  "Explain step by step how a message is routed. Exits 1 if it has no destination.",
 			flags: queryFlags,
-			example: "floe routes lookup --mtype 12050 --subid 7\n" +
+			example: "floe routes lookup --mtype RIC_INDICATION --subid 7\n" +
 				"floe routes lookup --mtype 12040 --meid gnb_001_001_0000019b",
 			run: runLookup},
 		{parent: "routes", shell: true, name: "apps", hasJSON: true, hasStale: true,
@@ -65,6 +65,7 @@ address, serving node, versions sent and acknowledged, age of the acknowledgemen
 state (current, behind, no-table or unreachable) and last error.`,
 			example: "floe routes apps",
 			run:     runApps},
+		forgetCommand(),
 		listenersCommand(),
 		{parent: "routes", shell: true, name: "relay", args: "[on|off]", max: 1, hasJSON: true,
 			short: "show or set whether floe relays messages",
@@ -73,7 +74,7 @@ messages. With off (the default), RMR applications send directly to each other.
 --mtype limits the change to one message type. Without an argument, print the
 current setting.`,
 			flags: func(f *pflag.FlagSet) {
-				addWithoutDefault(f, newNumber(0, math.MinInt32, math.MaxInt32), "mtype", "switch this message type only")
+				addWithoutDefault(f, newMessageType(), "mtype", "switch this message type only")
 			},
 			example: "floe routes relay on --mtype 12050\nfloe routes relay",
 			run:     runRelay},
@@ -81,7 +82,7 @@ current setting.`,
 }
 
 func queryFlags(f *pflag.FlagSet) {
-	addWithoutDefault(f, newNumber(0, math.MinInt32, math.MaxInt32), "mtype", "message type (required)")
+	addWithoutDefault(f, newMessageType(), "mtype", "message type, by number or name (required)")
 	f.Var(newNumber(int64(routing.AnySubID), math.MinInt32, math.MaxInt32), "subid", "subscription id, -1 for none")
 	f.Var(newText(""), "meid", "the message's `MEID`")
 	f.Var(newText(""), "sender", "the sender's `HOST:PORT`, as floe routes apps shows it")
@@ -116,6 +117,10 @@ func runCheckRoutes(ctx context.Context, s *session, c *call) error {
 
 func (s *session) checkRoutes(ctx context.Context, text string) error {
 	checked, err := s.client.CheckRoutes(ctx, text)
+	if noNode(err) {
+		defer s.warn("warning", fmt.Errorf("%w; not checked: whether topics exist, and --refuse-reserved", err))
+		checked, err = checkRoutesOffline(text)
+	}
 	if err != nil {
 		return err
 	}
@@ -127,7 +132,7 @@ func (s *session) checkRoutes(ctx context.Context, text string) error {
 			s.linef("the route file is valid: %s, %s",
 				api.Plural(checked.Routes, "route"), api.Plural(checked.MEIDs, "MEID"))
 		} else {
-			if routing.Parse(text, routing.Options{LeaveOut: true}).Err() == nil {
+			if loadsInPart(text) {
 				s.linef("routes load --leave-out skips the invalid records and loads the rest")
 			}
 			s.linef("the route file would be refused")
@@ -137,6 +142,26 @@ func (s *session) checkRoutes(ctx context.Context, text string) error {
 		return &exitError{api.ExitRefused}
 	}
 	return err
+}
+
+func checkRoutesOffline(text string) (api.Checked, error) {
+	parsed := routing.Parse(text, routing.Options{})
+	checked := api.Checked{Findings: append([]routing.Finding{}, parsed.Findings...)}
+	if parsed.Err() != nil {
+		return checked, nil
+	}
+	made, _, err := routing.State{}.Apply(parsed.Update)
+	if err != nil {
+		return checked, err
+	}
+	checked.OK, checked.Routes, checked.MEIDs = true, made.Table.Len(), made.MEIDs.Len()
+	return checked, nil
+}
+
+// loadsInPart reports whether a route file has errors that --leave-out skips, and no others.
+func loadsInPart(text string) bool {
+	return routing.Parse(text, routing.Options{}).Err() != nil &&
+		routing.Parse(text, routing.Options{LeaveOut: true}).Err() == nil
 }
 
 func runDiffRoutes(ctx context.Context, s *session, c *call) error {
@@ -198,6 +223,11 @@ func (s *session) withCheckHint(path string, err error) error {
 // loadRoutes loads the route file text, read from path. If at is not nil, the routes must be at that version.
 func (s *session) loadRoutes(ctx context.Context, path, text string, at *uint64) error {
 	loaded, err := s.client.LoadRoutes(ctx, text, at)
+	if refused, ok := errors.AsType[*api.Error](s.withCheckHint(path, err)); ok && refused.Line > 0 && loadsInPart(text) {
+		hinted := *refused
+		hinted.Message += "; routes load --leave-out skips what is invalid and loads the rest"
+		return &hinted
+	}
 	return s.printLoaded(path, loaded, err)
 }
 
@@ -229,6 +259,9 @@ func (s *session) explainRoute(ctx context.Context, c *call, command string,
 	if err := c.needFlags(command, "mtype"); err != nil {
 		return err
 	}
+	if err := s.resolveType(ctx, c, "mtype"); err != nil {
+		return err
+	}
 	found, err := query(ctx, api.RouteQuery{
 		MType: c.int32("mtype"), SubID: c.int32("subid"), MEID: c.text("meid"), Sender: c.text("sender"),
 	})
@@ -240,25 +273,6 @@ func (s *session) explainRoute(ctx context.Context, c *call, command string,
 		return fmt.Errorf("the message has no destination: %s", found.Reason)
 	}
 	return err
-}
-
-func runApps(ctx context.Context, s *session, _ *call) error {
-	apps, err := s.client.Apps(ctx)
-	if err != nil {
-		return err
-	}
-	return s.print(apps, func() {
-		if hinted := s.hintIfEmpty(len(apps), "no RMR application has requested a table yet; "+
-			"set RMR_RTG_SVC to the rtg listener of a node, which floe status shows"); hinted {
-			return
-		}
-		w := s.columns("NAME\tADDRESS\tNODE\tSENT\tACKED\tAGE\tSTATE\tERROR")
-		for _, a := range apps {
-			fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1fs\t%s\t%s\n",
-				a.Name, a.Address, cmp.Or(a.Node, "-"), a.VersionSent, a.VersionAcked, a.AgeSeconds, a.State, a.Error)
-		}
-		_ = w.Flush()
-	})
 }
 
 func runRelay(ctx context.Context, s *session, c *call) error {
@@ -286,42 +300,12 @@ func (s *session) switchRelay(ctx context.Context, c *call) (api.Relay, error) {
 	if c.args[0] != "on" && c.args[0] != "off" {
 		return api.Relay{}, usagef("`routes relay' takes on or off, not %q", c.args[0])
 	}
+	if err := s.resolveType(ctx, c, "mtype"); err != nil {
+		return api.Relay{}, err
+	}
 	req := api.SetRelay{On: c.args[0] == "on"}
 	if c.flags.Changed("mtype") {
 		req.MType = new(c.int32("mtype"))
 	}
 	return s.client.SetRelay(ctx, req)
-}
-
-func listenersCommand() *command {
-	return &command{parent: "routes", shell: true, name: "listeners", args: "[add|remove HOST[:PORT]...]", max: -1,
-		hasJSON: true, hasStale: true,
-		short: "list, add or remove RMR applications that wait for floe to connect",
-		long: `List, add or remove the control addresses of RMR applications that do not request
-a route table (RMR_RTG_SVC=4561). The default port is 4561. Those known through
---nbi and --nbi-config need no entry. floe routes apps shows the state of all.`,
-		example: "floe routes listeners add 10.0.1.5 10.0.1.6:4571\n" +
-			"floe routes listeners remove 10.0.1.5\nfloe routes listeners",
-		run: runListeners}
-}
-
-func runListeners(ctx context.Context, s *session, c *call) (err error) {
-	var list api.Listeners
-	switch {
-	case len(c.args) == 0:
-		list, err = s.client.Listeners(ctx)
-	case len(c.args) > 1 && c.args[0] == "add":
-		list, err = s.client.AddListeners(ctx, c.args[1:])
-	case len(c.args) > 1 && c.args[0] == "remove":
-		list, err = s.client.RemoveListeners(ctx, c.args[1:])
-	default:
-		return usagef("`routes listeners' takes add or remove, and at least one address")
-	}
-	if err != nil {
-		return err
-	}
-	return s.print(list, func() {
-		s.hintIfEmpty(len(list.Addresses), "no listeners; add one with floe routes listeners add HOST")
-		s.printEach("%s", list.Addresses)
-	})
 }

@@ -140,6 +140,9 @@ func (s *session) traceMessages(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+	if err := s.resolveType(ctx, c, "mtype"); err != nil {
+		return err
+	}
 	f := api.MessageFilter{MEID: c.text("meid"), Sender: c.text("sender")}
 	for name, into := range map[string]**int32{"mtype": &f.MType, "subid": &f.SubID} {
 		if c.flags.Changed(name) {
