@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,8 +17,8 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// maxSkippedBlocks limits how many command blocks may be marked as skipped, so that most of the manual stays tested.
-const maxSkippedBlocks = 25
+// maxSkippedBlocks limits how many command blocks no test runs, so that most of the manual stays tested.
+const maxSkippedBlocks = 15
 
 // TestManualCommandBlocksSucceed runs the command blocks of README.md and of each page in docs, in order, as a reader
 // would: in one shell per page, with floe on the PATH. To skip a block, put one of these markers before it:
@@ -38,9 +39,12 @@ func TestManualCommandBlocksSucceed(t *testing.T) {
 	skipped := 0
 	for _, name := range files {
 		blocks := shellBlocks(t, read(t, filepath.Join(root, name)))
-		all := len(blocks)
-		blocks = slices.DeleteFunc(blocks, func(b shellBlock) bool { return b.skipped })
-		skipped += all - len(blocks)
+		for _, b := range blocks {
+			if b.marker == "not run" {
+				skipped++
+			}
+		}
+		blocks = slices.DeleteFunc(blocks, func(b shellBlock) bool { return b.marker != "" })
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runPage(t, name, blocks)
@@ -81,7 +85,7 @@ func runPage(t *testing.T, name string, blocks []shellBlock) {
 type shellBlock struct {
 	lines     []string
 	file      string
-	skipped   bool   // a marker excludes the block from the run
+	marker    string // "not run" or "run by" if a marker excludes the block from the run
 	wantError string // the error that the page shows for the command, if it is meant to fail
 }
 
@@ -95,12 +99,14 @@ var (
 // shellBlocks returns a page's blocks in order: those fenced as sh, indented ones, and files.
 func shellBlocks(t *testing.T, page string) (all []shellBlock) {
 	t.Helper()
-	lines, marked, markedAll, afterCommands := strings.Split(page, "\n"), false, false, false
+	lines, marked, markedAll, afterCommands := strings.Split(page, "\n"), "", "", false
 	for i := 0; i < len(lines); i++ {
 		line := lines[i]
 		if m := marker.FindStringSubmatch(line); m != nil {
 			checkMarker(t, m)
-			marked, markedAll = true, markedAll || m[3] != ""
+			if marked = m[1]; m[3] != "" {
+				markedAll = marked
+			}
 			continue
 		}
 		m := fence.FindStringSubmatch(line)
@@ -115,7 +121,9 @@ func shellBlocks(t *testing.T, page string) (all []shellBlock) {
 				code = append(code, strings.TrimSpace(lines[i]))
 			}
 		default:
-			marked, afterCommands = marked && strings.TrimSpace(line) == "", afterCommands && strings.TrimSpace(line) == ""
+			if strings.TrimSpace(line) != "" {
+				marked, afterCommands = "", false
+			}
 			continue
 		}
 		if m != nil && m[1] == "" {
@@ -124,12 +132,12 @@ func shellBlocks(t *testing.T, page string) (all []shellBlock) {
 		if f := named.FindStringSubmatch(code[0]); f != nil {
 			all = append(all, shellBlock{lines: code, file: f[1]})
 		} else if m == nil || m[1] == "sh" {
-			all = append(all, shellBlock{lines: code, skipped: marked || markedAll})
+			all = append(all, shellBlock{lines: code, marker: cmp.Or(marked, markedAll)})
 		} else if i := slices.IndexFunc(code, func(l string) bool { return strings.HasPrefix(l, "error: ") }); i >= 0 && afterCommands {
 			all[len(all)-1].wantError = code[i]
 		}
 		afterCommands = m != nil && m[1] == "sh"
-		marked = false
+		marked = ""
 	}
 	return all
 }
@@ -233,9 +241,10 @@ func (r *pageShell) write(name, text string) {
 
 var (
 	startsNode     = regexp.MustCompile(`^(?:\w+=\S+ )*(?:\./)?floe start\b|^scripts/run\b`)
+	startsDev      = regexp.MustCompile(`^(?:\./)?floe dev\b`)
 	announcesReady = regexp.MustCompile(`^(?:\./)?floe (?:sub|recv|trace)\b`) // these print a line once they are ready
 	longRunning    = regexp.MustCompile(`^(?:\./)?floe (?:watch|sub|recv)\b|^(?:\./)?floe trace .*--next\b|^curl -N`)
-	flagsOf        = regexp.MustCompile(`--(data|bind)[ =](\S+)`)
+	flagsOf        = regexp.MustCompile(`--(data|bind|port-offset)[ =](\S+)`)
 	stops          = regexp.MustCompile(`^stop (\S+)$`) // only in fixtures: stops the node with this --data
 	kills          = regexp.MustCompile(`^kill -9 \$\(cat (\S+)/lock\)$`)
 )
@@ -259,6 +268,8 @@ func (r *pageShell) runLines(lines string) {
 			r.stop(func(n *backgroundCommand) bool { return strings.HasPrefix(n.line, "floe sub ") })
 		case kills.MatchString(line):
 			r.kill(line, kills.FindStringSubmatch(line)[1])
+		case startsDev.MatchString(line):
+			r.startDev(line)
 		case longRunning.MatchString(line):
 			r.start(&backgroundCommand{line: line})
 		case line != "":
@@ -268,14 +279,32 @@ func (r *pageShell) runLines(lines string) {
 	r.startAll(nodes)
 }
 
+// startDev starts floe dev, and waits until its cluster is ready.
+func (r *pageShell) startDev(line string) {
+	r.t.Helper()
+	r.stop(func(*backgroundCommand) bool { return true }) // it is to get the usual ports
+	dev := &backgroundCommand{line: "TMPDIR=" + r.t.TempDir() + " " + line}
+	r.start(dev)
+	r.t.Cleanup(func() { r.stop(func(n *backgroundCommand) bool { return n == dev }) })
+	floetest.Eventually(r.t, floetest.Patience, func() error {
+		if output := read(r.t, dev.outputPath); !strings.Contains(output, "Ctrl-C") {
+			return fmt.Errorf("%s is not ready:\n%s", line, output)
+		}
+		return nil
+	})
+}
+
 // node parses a command line that starts a node.
 func (r *pageShell) node(line string) *backgroundCommand {
 	n := &backgroundCommand{line: line, data: "floe-data", bind: "127.0.0.1"}
 	for _, m := range flagsOf.FindAllStringSubmatch(line, -1) {
-		if m[1] == "data" {
+		switch m[1] {
+		case "data":
 			n.data = m[2]
-		} else {
+		case "bind":
 			n.bind = m[2]
+		default:
+			n.bind += "+" + m[2]
 		}
 	}
 	return n

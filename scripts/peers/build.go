@@ -106,6 +106,12 @@ func Node(t testing.TB) string {
 }
 
 // must skips the test if a program is not installed, and fails it if the program cannot be built.
+// PythonWithIce returns the path of a Python interpreter that has the Ice module.
+func PythonWithIce(t testing.TB) string {
+	t.Helper()
+	return must(t, python)
+}
+
 func must(t testing.TB, find func() (string, error)) string {
 	t.Helper()
 	needs.Time(t)
