@@ -82,6 +82,9 @@ func authenticatedHandler(config Config) http.Handler {
 
 func statusOf(h http.Handler, pattern, secret string, with ...func(*http.Request)) int {
 	method, path, _ := strings.Cut(pattern, " ")
+	if strings.HasPrefix(path, "/debug/pprof/") {
+		path += "?seconds=0" // rejected after access control, so that no profile starts
+	}
 	r := httptest.NewRequest(method, path, strings.NewReader("{}"))
 	if secret != "" {
 		r.Header.Set("Authorization", "Bearer "+secret)

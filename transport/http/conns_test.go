@@ -59,7 +59,7 @@ func TestNonHTTPClientIsDisconnectedImmediately(t *testing.T) {
 			want  string
 		}{
 			{[]string{"IceP\x01\x00\x01\x00\x03\x00\x0e\x00\x00\x00"}, ""},
-			{[]string{"\x16\x03\x01\x02\x00\x01"}, ""}, // TLS
+			{[]string{"\x16\x03\x01\x02\x00\x01"}, "HTTP/1.1 400 Bad Request"}, // TLS
 			{[]string{"get / HTTP/1.0"}, ""},
 			{[]string{"GE", "T /healthz HTTP/1.0\r\n\r\n"}, "HTTP/1.0 200 OK"},
 		} {
