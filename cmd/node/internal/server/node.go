@@ -130,12 +130,13 @@ func (n *Node) Info() Info {
 	return Info{n.cluster.ID(), n.listening, o.plainRanges(), address, o.encrypted("http"), warnings}
 }
 
-// Reconfigure applies the log level, the queue limits and the snapshot threshold
+// Reconfigure applies the log level, the queue limits, the stop wait and the snapshot threshold
 // of c to a running node. Calls must not overlap.
 func (n *Node) Reconfigure(c Config) error {
 	n.log.SetLevel(hclog.LevelFromString(c.LogLevel))
 	n.hub.SetQueue(queueLimits(c.QueueEvents, c.QueueBytes, c.QueuePolicy))
 	n.native.SetQueue(c.QueueEvents, c.QueueBytes)
+	n.options.stopWait.Store(int64(c.StopWait))
 	if c.SnapshotThreshold == n.options.SnapshotThreshold {
 		return nil
 	}
