@@ -37,7 +37,8 @@ func TestSubFollowsPatternsAcrossNodes(t *testing.T) {
 
 	for command, want := range map[string]string{
 		"sub|orders.*": "use --match", "sub|orders.new": "use --match", "pub|orders.new": "use --subject",
-		"sub|--match|a..b": "must be a pattern", "sub|--match|a b": "is not a pattern",
+		"sub|--match|" + strings.Repeat("a", 4001): "at most 4000 bytes",
+		"sub|--match|a..b":                         "must be a pattern", "sub|--match|a b": "is not a pattern",
 		"pub|--subject|orders.*": "is not a subject", "pub|--subject|a\r\nPING": "is not a subject",
 	} {
 		if o := n1.Floe(strings.Split(command, "|")...); o.Exit != 1 || !strings.Contains(o.Stderr, want) {
