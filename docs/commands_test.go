@@ -58,7 +58,7 @@ func (h *helpCache) of(words ...string) string {
 func (h *helpCache) command(words []string) (path []string, help string) {
 	help = h.of()
 	for _, w := range words {
-		if !listsCommand(help, w) {
+		if !slices.Contains(listedCommands(help), w) {
 			break
 		}
 		path = append(path, w)
@@ -67,9 +67,19 @@ func (h *helpCache) command(words []string) (path []string, help string) {
 	return path, help
 }
 
-// listsCommand reports whether word is in one of the lists of commands in a help text.
-func listsCommand(help, word string) bool {
-	return regexp.MustCompile(`Commands:\n(.+\n)*  ` + regexp.QuoteMeta(word) + ` `).MatchString(help)
+var (
+	commandList = regexp.MustCompile(`Commands:\n(?:.+\n)+`)
+	commandName = regexp.MustCompile(`(?m)^  (\S+) `)
+)
+
+// listedCommands returns the names in all lists of commands of a help text.
+func listedCommands(help string) (names []string) {
+	for _, list := range commandList.FindAllString(help, -1) {
+		for _, m := range commandName.FindAllStringSubmatch(list, -1) {
+			names = append(names, m[1])
+		}
+	}
+	return names
 }
 
 func hasFlag(help, name string) bool {
@@ -166,12 +176,8 @@ func TestDocumentedFlagsExist(t *testing.T) {
 // recursive returns the concatenated help of a command and all its subcommands.
 func (h *helpCache) recursive(path []string) string {
 	help := h.of(path...)
-	_, list, _ := strings.Cut(help, "\nCommands:\n")
-	list, _, _ = strings.Cut(list, "\n\n")
-	for line := range strings.Lines(list) {
-		if words := strings.Fields(line); len(words) > 1 && strings.HasPrefix(line, "  ") {
-			help += h.recursive(append(path[:len(path):len(path)], words[0]))
-		}
+	for _, name := range listedCommands(help) {
+		help += h.recursive(append(slices.Clip(path), name))
 	}
 	return help
 }
