@@ -34,6 +34,8 @@ const (
 	pollTimeout = time.Second
 	// maxBackoff limits the random interval between two polls.
 	maxBackoff = time.Second
+	// electionPatience is how long a node waits for a majority that responds but has no leader.
+	electionPatience = time.Minute
 )
 
 // intent is how far a node has come in stopping. The numbers are sent to other nodes.
@@ -86,10 +88,10 @@ func (g *Gate) Await(ctx context.Context, requested <-chan struct{}) {
 	if !wake.On(ctx, requested) {
 		return
 	}
-	// An election or a late response must not be mistaken for a lost majority.
+	// A late response must not be mistaken for a lost majority.
 	settle := max(5*time.Second, 8*g.config.Timing.Election)
 	log, start := g.config.Log, time.Now()
-	lastNeeded, logged := start, ""
+	lastNeeded, lastLeader, logged := start, start, ""
 	for time.Since(start) < g.config.Limit() {
 		g.declare(waiting)
 		count := g.poll(ctx)
@@ -100,7 +102,10 @@ func (g *Gate) Await(ctx context.Context, requested <-chan struct{}) {
 			}
 			g.declare(waiting)
 		}
-		if !count.futile() {
+		if count.withLeader >= count.majority() {
+			lastLeader = time.Now()
+		}
+		if !count.futile() && time.Since(lastLeader) < electionPatience {
 			lastNeeded = time.Now()
 			if absent := strings.Join(count.absent, ","); absent != logged {
 				log.Warn("waiting to stop, because the cluster would lose its majority; "+
@@ -137,8 +142,9 @@ type tally struct {
 	// ready counts the other voters that are ready and not leaving. absent lists the rest of them.
 	ready  int
 	absent []string
-	// withLeader counts the voters that have a leader and are not leaving, including this node.
-	withLeader int
+	// active counts the voters that responded and are not leaving, and withLeader those of them that know a leader.
+	// Both include this node.
+	active, withLeader int
 	// staying counts the other voters that responded and have not been asked to stop.
 	staying int
 }
@@ -149,7 +155,7 @@ func (t tally) majority() int { return t.voters/2 + 1 }
 func (t tally) canSpare() bool { return !t.votes || t.voters < 3 || t.ready >= t.majority() }
 
 // futile reports whether waiting preserves nothing: this node is in no majority, or the cluster is being shut down.
-func (t tally) futile() bool { return t.withLeader < t.majority() || t.staying == 0 }
+func (t tally) futile() bool { return t.active < t.majority() || t.staying == 0 }
 
 func (g *Gate) poll(ctx context.Context) (t tally) {
 	node := g.config.Node
@@ -177,13 +183,18 @@ func (g *Gate) poll(ctx context.Context) (t tally) {
 		} else {
 			t.absent = append(t.absent, id)
 		}
-		if active && r.HasLeader {
+		if !active {
+			continue
+		}
+		t.active++
+		if r.HasLeader {
 			t.withLeader++
 		}
-		if active && r.Intent == staying {
+		if r.Intent == staying {
 			t.staying++
 		}
 	}
+	t.active++
 	if node.LeaderID() != "" {
 		t.withLeader++
 	}

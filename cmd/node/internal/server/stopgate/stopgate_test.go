@@ -103,6 +103,17 @@ func TestVoterWaitsThroughAnElection(t *testing.T) {
 	})
 }
 
+func TestVoterWaitsAMinuteForAMajorityWithoutLeader(t *testing.T) {
+	withCluster(t, 3, 3, func(c *gatedCluster) {
+		c.Nodes[2].Kill()
+		c.Network.Cut("n1", "n2", clustertest.Raft)
+		c.Network.Cut("n2", "n1", clustertest.Raft)
+		c.askToStop(1)
+		c.wantRunningAfter(50*time.Second, 2)
+		c.wantRunningAfter(30*time.Second, 1)
+	})
+}
+
 func TestVotersThatStopTogetherLeaveAMajority(t *testing.T) {
 	withCluster(t, 5, 5, func(c *gatedCluster) {
 		c.Network.Silence(c.Nodes[4].Address) // makes each poll last until its timeout
