@@ -16,6 +16,8 @@ allowFrom: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 100.64.0.0/10]
 rejoin: true
 # Members that are silent for this long are removed, down to three voters. At least 1m, or "off".
 autoRemove: 2m
+# How long a pod that is updated, evicted or deleted keeps running while the majority depends on it. 0 turns this off.
+stopWaitSeconds: 3600
 
 # Names of existing Secrets.
 secrets:
@@ -23,7 +25,8 @@ secrets:
   tls: ""
   # Key "key": the gossip encryption key in base64. Required with tls.
   gossip: ""
-  # One key for each pod that joins an existing cluster with TLS or tokens. Leave it empty at the first install.
+  # One key for each pod that joins an existing cluster with TLS or tokens. If empty, the pods watch the Secret
+  # NAME-join, which need not exist. If set, a pod that is not a member does not start without its key.
   joinTokens: ""
 
 # An RMR route table (--set-file routes=FILE). Pods reload it without a restart.
@@ -44,6 +47,7 @@ nats: false
 extraArgs: []
 extraEnv: []
 
+# Fixed at install; docs/kubernetes.md shows how to grow the volumes.
 storage:
   size: 10Gi
   # Empty for the default class.
@@ -65,3 +69,6 @@ serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
+
+# For helm template only: the pod whose volume templates/recover.yaml recovers the cluster from.
+recover: ""

@@ -30,3 +30,44 @@ labelSelector:
   matchLabels:
     {{- include "floe.labels" . | nindent 4 }}
 {{- end }}
+
+{{- define "floe.image" -}}
+{{ .Values.image.repository }}:{{ .Values.image.tag }}
+{{- end }}
+
+{{/* The fields that all pods of the chart share. */}}
+{{- define "floe.podSettings" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  {{- if semverCompare ">=1.20-0" .Capabilities.KubeVersion.Version }}
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+  {{- end }}
+{{- end }}
+
+{{/* The fields that all containers of the chart share. */}}
+{{- define "floe.containerSettings" -}}
+image: {{ include "floe.image" . | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* The metadata of a Job's pod, which the Services and the disruption budget must not select. */}}
+{{- define "floe.jobPodMetadata" -}}
+labels:
+  app.kubernetes.io/name: floe-job
+  app.kubernetes.io/instance: {{ .Release.Name | quote }}
+  # A sidecar would keep the Job from completing.
+  sidecar.istio.io/inject: "false"
+{{- end }}

@@ -1,5 +1,8 @@
 {{- $name := include "floe.name" . }}
 {{- $secrets := .Values.secrets }}
+{{- $mounted := merge (dict "joinTokens" ($secrets.joinTokens | default (print $name "-join"))) $secrets }}
+{{- /* After helm upgrade --reuse-values, the values that chart 0.1.0 lacks are absent. */}}
+{{- $stopWait := hasKey .Values "stopWaitSeconds" | ternary .Values.stopWaitSeconds 3600 | int }}
 {{- $scheme := empty $secrets.tls | ternary "HTTP" "HTTPS" }}
 {{- if and $secrets.tls (not $secrets.gossip) }}
 {{- fail "secrets.tls requires secrets.gossip" }}
@@ -11,7 +14,8 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-peers
-  # No pod of a new cluster is ready before the others run.
+  # No pod of a new cluster is ready before the others run. With this policy an update does not wait for pods that are
+  # down, so a pod that the majority depends on delays its own stop: see FLOE_STOP_WAIT.
   podManagementPolicy: Parallel
   {{- if semverCompare ">=1.23-0" .Capabilities.KubeVersion.Version }}
   minReadySeconds: 10
@@ -33,21 +37,8 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: 30
-      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        {{- if semverCompare ">=1.20-0" .Capabilities.KubeVersion.Version }}
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-        {{- end }}
+      {{- include "floe.podSettings" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add $stopWait 30 }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
@@ -61,8 +52,7 @@ spec:
           {{- end }}
       containers:
         - name: floe
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "floe.containerSettings" . | nindent 10 }}
           args:
             - start
             - --id=$(POD_NAME)
@@ -102,6 +92,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            # In the environment, because floe v0.3.0 ignores unknown variables but refuses unknown flags.
+            - {name: FLOE_STOP_WAIT, value: {{ eq $stopWait 0 | ternary "off" (printf "%ds" $stopWait) | quote }}}
+            - {name: FLOE_JOIN_TOKEN_DIR, value: /secrets/join-tokens}
             {{- if $secrets.tls }}
             # In the environment, so that commands under kubectl exec use them too.
             - {name: FLOE_TLS_CA, value: /secrets/tls/ca.crt}
@@ -131,20 +124,20 @@ spec:
             httpGet: {path: /healthz, port: api, scheme: {{ $scheme }}}
             timeoutSeconds: 5
             failureThreshold: 6
+            {{- if semverCompare ">=1.25-0" .Capabilities.KubeVersion.Version }}
+            # A hung process must not get the pod's long grace period.
+            terminationGracePeriodSeconds: 30
+            {{- end }}
           # /readyz would take every pod out of the Services when quorum is lost.
           readinessProbe:
             httpGet: {path: /readyz/traffic, port: api, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
           resources: {{ toJson .Values.resources }}
-          securityContext:
-            readOnlyRootFilesystem: true
-            allowPrivilegeEscalation: false
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
-            {{- range $kind, $secret := $secrets }}
+            {{- range $kind, $secret := $mounted }}
             {{- if $secret }}
             - {name: {{ kebabcase $kind }}, mountPath: /secrets/{{ kebabcase $kind }}, readOnly: true}
             {{- end }}
@@ -157,10 +150,10 @@ spec:
             {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
-        {{- range $kind, $secret := $secrets }}
+        {{- range $kind, $secret := $mounted }}
         {{- if $secret }}
         - name: {{ kebabcase $kind }}
-          secret: {secretName: {{ quote $secret }}, defaultMode: 0440}
+          secret: {secretName: {{ quote $secret }}, defaultMode: 0440, optional: {{ eq $kind "joinTokens" }}}
         {{- end }}
         {{- end }}
         {{- if .Values.routes }}

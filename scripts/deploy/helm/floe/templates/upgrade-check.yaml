@@ -1,0 +1,45 @@
+{{- /*
+Refuses an upgrade unless every pod has caught up with a leader. It runs if the image changes or the installed chart is
+0.1.0, because the running pods may then be unable to delay their stop. It also proves that the new image can be pulled.
+*/}}
+{{- $name := include "floe.name" . }}
+{{- $installed := dict }}
+{{- if .Release.IsUpgrade }}
+{{- $installed = lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- end }}
+{{- with $installed }}
+{{- $container := first .spec.template.spec.containers }}
+{{- $canWait := toJson $container.env | contains "FLOE_STOP_WAIT" }}
+{{- if and (ge (int .spec.replicas) 3) (or (not $canWait) (ne $container.image (include "floe.image" $))) }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- include "floe.metadata" (list $ (print $name "-check")) | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  activeDeadlineSeconds: 240
+  ttlSecondsAfterFinished: 3600
+  template:
+    metadata:
+      {{- include "floe.jobPodMetadata" $ | nindent 6 }}
+    spec:
+      {{- include "floe.podSettings" $ | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        {{- range until (int .spec.replicas) }}
+        {{- $pod := printf "%s-%d" $name . }}
+        {{- /* DNS caches keep the old IP of a pod that has just restarted. */}}
+        {{- $status := (lookup "v1" "Pod" $.Release.Namespace $pod).status | default dict }}
+        {{- $host := $status.podIP | default (printf "%s.%s" $pod (include "floe.domain" $)) }}
+        - name: {{ $pod }}
+          {{- include "floe.containerSettings" $ | nindent 10 }}
+          # Port 7481 needs neither a certificate nor a token.
+          args: [ready, "--addr={{ contains ":" $host | ternary (printf "[%s]" $host) $host }}:7481"]
+          resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
+        {{- end }}
+{{- end }}
+{{- end }}
