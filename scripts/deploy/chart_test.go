@@ -1,14 +1,12 @@
 package deploy
 
 import (
-	"os/exec"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"floe/scripts/floetest/needs"
 )
 
 var everyOption = []string{"-f", chart + "/values-ric.yaml", "--set", "ric.config=x,routes=x,antiAffinity=required,storage.className=fast," +
@@ -16,27 +14,31 @@ var everyOption = []string{"-f", chart + "/values-ric.yaml", "--set", "ric.confi
 	"podAnnotations.a=b,extraArgs[0]=--timing=wan,extraEnv[0].name=A,extraEnv[0].value=b"}
 
 func TestChartLints(t *testing.T) {
-	needs.Soak(t, "chart")
+	t.Parallel()
 	for _, flags := range [][]string{nil, {"-f", chart + "/values-ric.yaml"}, everyOption} {
-		run(t, "../helm", append([]string{"lint", "--strict", chart}, flags...)...)
+		_, err := helm(t, append([]string{"lint", "--strict", chart}, flags...)...)
+		must(t, err)
 	}
 }
 
 func TestChartRefusesBadValues(t *testing.T) {
-	needs.Soak(t, "chart")
+	t.Parallel()
 	for value, want := range map[string]string{
 		"replicas=0": "replicas", "replicaCount=5": "replicaCount", "autoRemove=5s": "autoRemove",
 		"secrets.tls=a": "requires secrets.gossip", "ric.config=x": "requires ric.enabled",
+		"stopWaitSeconds=-1": "stopWaitSeconds", "recover=floe-0": "helm template only", "recover=other-0": "must name a pod",
 	} {
-		out, err := exec.Command("../helm", "template", chart, "--set", value).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), want) {
-			t.Errorf("%s: got %v, want an error with %q:\n%s", value, err, want, out)
+		upgrade := fmt.Sprint("--is-upgrade=", value == "recover=floe-0")
+		_, err := helm(t, "template", chart, upgrade, "--set", value)
+		// The first line of the error is the command, which has the value's name.
+		if _, stderr, _ := strings.Cut(fmt.Sprint(err), "\n"); !strings.Contains(stderr, want) {
+			t.Errorf("%s: got %v, want an error with %q", value, err, want)
 		}
 	}
 }
 
 func TestChartSelectorsAndPortsMatchPods(t *testing.T) {
-	needs.Soak(t, "chart")
+	t.Parallel()
 	objects := render(t, everyOption...)
 	pod, monitor := objects["StatefulSet/floe"].Spec.Template, objects["ServiceMonitor/floe"]
 	var scraped []int
@@ -66,11 +68,45 @@ func TestChartSelectorsAndPortsMatchPods(t *testing.T) {
 	}
 }
 
-func TestScalingAndNewRoutesRestartNoPod(t *testing.T) {
-	needs.Soak(t, "chart")
+func TestChartScalingAndNewRoutesRestartNoPod(t *testing.T) {
+	t.Parallel()
 	before := render(t, "--set", "replicas=5,routes=a")["StatefulSet/floe"]
 	after := render(t, "--set", "replicas=3,routes=b")["StatefulSet/floe"]
 	if diff := cmp.Diff(before.Spec.Template, after.Spec.Template); diff != "" {
 		t.Errorf("the pod template changes:\n%s", diff)
+	}
+}
+
+func TestChartGracePeriodOutlastsTheStopWait(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		value, wait string
+		grace       int
+	}{
+		{"null", "3600s", 3630}, // absent, as after --reuse-values from chart 0.1.0
+		{"0", "off", 30},
+		{"2592000", "2592000s", 2592030},
+	} {
+		pod := render(t, "--set-json", "stopWaitSeconds="+test.value)["StatefulSet/floe"].Spec.Template.Spec
+		if env := pod.Containers[0].Env; !slices.Contains(env, variable{"FLOE_STOP_WAIT", test.wait}) {
+			t.Errorf("%s: environment = %v, want FLOE_STOP_WAIT=%s", test.value, env, test.wait)
+		}
+		if got := pod.TerminationGracePeriodSeconds; got != test.grace {
+			t.Errorf("%s: grace period = %d, want %d", test.value, got, test.grace)
+		}
+	}
+}
+
+func TestChartKeepsJobsOutOfServicesAndTheBudget(t *testing.T) {
+	t.Parallel()
+	objects := render(t, "-f", chart+"/values-ric.yaml", "--set", "recover=floe-1")
+	labels := objects["Job/floe-recover"].Spec.Template.Metadata.Labels
+	if len(labels) == 0 {
+		t.Fatal("the chart renders no Job with labels")
+	}
+	for name, o := range objects {
+		if o.selects(labels) {
+			t.Errorf("%s selects the Job's pod", name)
+		}
 	}
 }

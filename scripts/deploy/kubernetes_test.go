@@ -2,116 +2,314 @@ package deploy
 
 import (
 	"fmt"
-	"maps"
-	"path/filepath"
-	"syscall"
+	"strings"
+	"sync"
 	"testing"
-	"time"
+
+	"floe/scripts/floetest/needs"
 )
 
-// ricValues returns Helm flags that install floe in place of rtmgr, with the message type LOAD_HINT set to loadHint.
-func ricValues(t *testing.T, replicas, loadHint int) []string {
-	config := write(t, t.TempDir(), "rtmgr-config.yaml", fmt.Sprintf(`
-PlatformComponents: [{name: E2MAN, fqdn: %s, port: 3801}]
-messagetypes: [LOAD_HINT=%d]
-PlatformRoutes:
-  - {messagetype: RIC_E2_SETUP_REQ, subscriptionid: -1, endpoint: E2MAN}
-  - {messagetype: LOAD_HINT, subscriptionid: -1, endpoint: E2MAN}
-`, e2mgr, loadHint))
-	return []string{"-f", chart + "/values-ric.yaml", "--set-file", "ric.config=" + config, "--set", fmt.Sprint("replicas=", replicas)}
-}
-
-func TestChartSurvivesUpgradeCrashAndScaling(t *testing.T) {
-	if !isolated(t) {
+// TestKubernetes runs docs/kubernetes.md on a real cluster. Each subtest installs its own release, and they all run at
+// once. A step needs only that install, so -run TestKubernetes/faults/eviction works.
+func TestKubernetes(t *testing.T) {
+	needs.Soak(t, "kubernetes")
+	k := useKubernetes(t)
+	if k == nil {
 		return
 	}
-	k, since := newKube(t), time.Now()
-	k.upgrade(ricValues(t, 3, 40000)...)
-	k.awaitCluster()
-	ice, rmr, mtype := startIce(t, "floe.ricplt", maps.Values(k.pods)), startRMR(t), int32(50000)
-	survived := func(step string) {
-		t.Helper()
-		k.awaitCluster()
-		mtype++
-		rmr.learnsRoute(t, mtype)
-		rmr.flows(t)
-		ice.flows(t)
-		t.Logf("%s: %.1f s", step, time.Since(since).Seconds())
-		since = time.Now()
+	var all sync.WaitGroup // t.Parallel would allow one subtest per CPU, but they mostly wait
+	for name, test := range map[string]func(*testing.T, *namespace){
+		"faults": testFaults, "data": testData, "tls": testTLS, "old-release": testOldRelease, "ric": testRIC,
+	} {
+		all.Go(func() { t.Run(name, func(t *testing.T) { test(t, k.newNamespace(t)) }) })
 	}
-	survived("install")
-
-	k.upgrade(ricValues(t, 3, 40001)...)
-	awaitRoute(t, rmr.requester, 40001)
-	survived("rolling upgrade")
-
-	for i := range 3 {
-		k.stop(i, syscall.SIGKILL)
-	}
-	k.start(0)
-	k.awaitProbes(k.pods[0])
-	if _, err := k.pods[0].floe("ready"); err == nil {
-		t.Error("floe ready succeeded with one pod of three, want an error")
-	}
-	rmr.flows(t)
-	ice.flows(t)
-	k.reconcile()
-	survived("no quorum, then all pods on new IPs")
-
-	k.stop(0, syscall.SIGKILL)
-	delete(k.volumes, "data-floe-0")
-	k.reconcile()
-	survived("lost volume")
-	if got := k.pods[0].must("topics", "--stale"); got != "A\n" {
-		t.Errorf("topics on the new volume = %q, want A", got)
-	}
-
-	k.upgrade(ricValues(t, 5, 40001)...)
-	survived("3 to 5")
-
-	k.upgrade(ricValues(t, 3, 40001)...)
-	survived("5 to 3") // autoRemove takes two minutes
-
-	k.upgrade(ricValues(t, 5, 40001)...)
-	survived("3 to 5 on the volumes of removed members")
+	all.Wait()
 }
 
-func TestChartWithTLS(t *testing.T) {
-	if !isolated(t) {
-		return
-	}
-	k, dir := newKube(t), t.TempDir()
-	floe := filepath.Join(k.root, "bin/floe")
-	run(t, floe, "cert", "ca", "--dir", dir, "--cluster", "floe")
-	certs := map[string]string{"ca.crt": read(t, dir, "ca.crt")}
-	for _, pod := range []string{"floe-0", "floe-1", "floe-2"} {
-		run(t, floe, "cert", "node", "--dir", dir, "--id", pod)
-		certs[pod+".crt"], certs[pod+".key"] = read(t, dir, pod+".crt"), read(t, dir, pod+".key")
-	}
-	k.secrets = map[string]map[string]string{"floe-tls": certs, "floe-gossip": {"key": "AAECAwQFBgcICQoLDA0ODw=="}}
-	values := []string{"--set", "secrets.tls=floe-tls,secrets.gossip=floe-gossip", "--set-file", "routes=" + write(t, dir, "routes", routeTable(1000))}
-	k.upgrade(values...)
-	k.awaitCluster()
-	if plain := k.pods[0].status().Plain; plain["peer"] != nil || plain["http"] != nil {
-		t.Errorf("plaintext listeners: %v", plain)
-	}
-	eventually(t, func() error { return k.probe(k.pods[0], httpGet{Scheme: "http", Port: "metrics", Path: "/metrics"}) })
-
-	k.secrets["floe-join"] = map[string]string{"floe-2": k.pods[0].must("token", "join")}
-	k.stop(2, syscall.SIGKILL)
-	delete(k.volumes, "data-floe-2")
-	k.upgrade(append(values, "--set", "secrets.joinTokens=floe-join")...)
-	k.awaitCluster()
-	k.pods[2].must("routes", "lookup", "--mtype", "1000")
+func (n *namespace) install() {
+	n.t.Helper()
+	status := n.page("Install").run("helm install", "floe ready", "floe status")
+	wantText(n.t, "floe status", status, "leader     floe-")
 }
 
-func TestChartGrowsFromOnePod(t *testing.T) {
-	if !isolated(t) {
-		return
+// wantUpgradeRefused runs an upgrade, which the chart's check must refuse because of the pod down.
+func (n *namespace) wantUpgradeRefused(command, down string) {
+	n.t.Helper()
+	before, generation := n.pods(), n.get("statefulset/floe", "{.metadata.generation}")
+	_, err := n.shell(command)
+	wantText(n.t, "the error of the upgrade", fmt.Sprint(err), "pre-upgrade hooks failed")
+	wantText(n.t, "the log of the check", n.must("logs", "job/floe-check", "-c", down), "error: ")
+	if now := n.get("statefulset/floe", "{.metadata.generation}"); now != generation {
+		n.t.Fatalf("generation of the StatefulSet = %s, want %s", now, generation)
 	}
-	k := newKube(t)
-	k.upgrade("--set", "replicas=1")
-	k.awaitCluster()
-	k.upgrade()
-	k.awaitCluster()
+	n.wantPods(before)
+}
+
+func (n *namespace) evict(pod string) error {
+	cmd := n.kubectl("create", "--raw", "/api/v1/namespaces/"+n.name+"/pods/"+pod+"/eviction", "-f", "-")
+	cmd.Stdin = strings.NewReader(fmt.Sprintf(`{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}}`, pod))
+	_, err := output(cmd)
+	return err
+}
+
+func testFaults(_ *testing.T, n *namespace) {
+	n.install()
+	n.awaitVoters(3)
+	n.startIce()
+	n.step("update", testUpdateWhileFrozen)
+	n.step("eviction", testEvictionWhileCutOff)
+	n.step("no-quorum", testTrafficWithoutQuorum)
+}
+
+func testUpdateWhileFrozen(t *testing.T, n *namespace) {
+	if !n.local {
+		t.Skip("needs to signal a container")
+	}
+	container := strings.TrimPrefix(n.get("pod/floe-0", "{.status.containerStatuses[0].containerID}"), "containerd://")
+	ctr(t, "tasks", "kill", "--signal", "SIGSTOP", container)
+	n.must("wait", "--for=condition=Ready=false", "pod/floe-0", "--timeout=2m")
+	changes := n.startChanges("floe")
+	n.wantUpgradeRefused(n.page("Upgrade").take("helm upgrade"), "floe-0")
+
+	// No check precedes this update, as if floe-0 had failed in the middle of one.
+	n.must("rollout", "restart", "statefulset/floe")
+	n.awaitLog("floe-2", "waiting to stop")
+	changes.await(5)
+	n.awaitVoters(3) // the liveness probe restarts floe-0
+	n.ice.check(t, "update while a pod is frozen", eventsPerSecond)
+}
+
+func testEvictionWhileCutOff(t *testing.T, n *namespace) {
+	n.cutOff("floe-2")
+	changes := n.startChanges("floe-0.floe-peers")
+	_, err := n.floe("floe-0", "status", "--check")
+	wantText(t, "the error of status --check", fmt.Sprint(err), "floe-2 can't be reached")
+	must(t, n.evict("floe-1"))
+	n.awaitLog("floe-1", "waiting to stop")
+	wantText(t, "the error of a second eviction", fmt.Sprint(n.evict("floe-0")), "disruption budget")
+	changes.await(35) // outlasts the usual grace period
+	n.reconnect("floe-2")
+	n.awaitVoters(3)
+	n.ice.check(t, "eviction while a pod is cut off", 0)
+}
+
+func testTrafficWithoutQuorum(t *testing.T, n *namespace) {
+	n.cutOff("floe-2")
+	n.must("delete", "pod", "floe-1", "--wait=false")
+	n.awaitLog("floe-1", "waiting to stop")
+	page := n.page("Updates and evictions")
+	wantText(t, "the log", page.run("kubectl logs"), "unavailable=floe-2")
+	uid := n.get("pod/floe-1", "{.metadata.uid}")
+	page.run("stop-wait off")
+	n.awaitReplaced("floe-1", uid)
+
+	n.cutOff("floe-1")
+	uid = n.get("pod/floe-0", "{.metadata.uid}")
+	n.must("delete", "pod", "floe-0", "--timeout=2m") // it is in no majority, so it does not wait
+	n.awaitReplaced("floe-0", uid)
+	_, err := n.floe("floe-0", "create", "B")
+	wantText(t, "the error of a change", fmt.Sprint(err), "no quorum")
+	if ready := n.get("statefulset/floe", "{.status.readyReplicas}"); ready != "3" {
+		t.Errorf("ready pods without quorum = %s, want 3", ready)
+	}
+	n.ice.check(t, "no quorum", 0)
+	n.reconnect("floe-1")
+	n.reconnect("floe-2")
+	n.awaitVoters(3)
+}
+
+// awaitReplaced waits until a pod with another UID is ready.
+func (n *namespace) awaitReplaced(pod, uid string) {
+	n.t.Helper()
+	patiently(n.t, func() error {
+		text, err := n.try("get", "pod", pod, "-o", `jsonpath={.metadata.uid} {.status.conditions[?(@.type=="Ready")].status}`)
+		if err == nil && (strings.HasPrefix(text, uid) || !strings.HasSuffix(text, " True")) {
+			return fmt.Errorf("%s is not replaced and ready: %s", pod, text)
+		}
+		return err
+	})
+}
+
+func testData(_ *testing.T, n *namespace) {
+	n.install()
+	id := n.awaitVoters(3)
+	n.startIce()
+	wantSameCluster := func(n *namespace, step string) {
+		n.t.Helper()
+		if got := n.awaitVoters(3); got != id {
+			n.t.Fatalf("cluster id = %s, want %s", got, id)
+		}
+		n.wantTopic("floe-0")
+		n.ice.check(n.t, step, 0)
+	}
+	n.step("lost-volume", func(_ *testing.T, n *namespace) {
+		n.startChanges("floe")
+		n.replaceVolume()
+		wantSameCluster(n, "lost volume")
+	})
+	n.step("lost-majority", func(t *testing.T, n *namespace) {
+		for _, pod := range []string{"floe-0", "floe-1"} { // or one would wait until the other has rejoined
+			_, err := n.floe(pod, "settings", "stop-wait", "off")
+			must(t, err)
+		}
+		n.must("delete", "pvc", "data-floe-0", "data-floe-1", "--wait=false")
+		n.must("delete", "pod", "floe-0", "floe-1")
+		n.awaitLog("floe-0", "problem")
+		page := n.page("Recover from a lost majority")
+		log := page.run("delete statefulset", "helm template", "kubectl wait", "kubectl logs")
+		wantText(t, "the log of the recovery", log, "recovered;")
+		page.run("delete job", "helm upgrade")
+		wantSameCluster(n, "lost majority")
+	})
+	n.step("reinstall", func(_ *testing.T, n *namespace) {
+		n.mustShell("helm uninstall floe --cascade foreground --wait")
+		n.install()
+		wantSameCluster(n, "new install on the old volumes")
+	})
+	n.step("restore", func(t *testing.T, n *namespace) {
+		n.page("Back up").run("floe backup -")
+		n.page("Uninstall").run("helm uninstall", "delete pvc", "delete secret")
+		n.install()
+		if n.awaitVoters(3) == id {
+			t.Fatal("the new cluster has the old one's id")
+		}
+		n.page("Restore").run("floe restore")
+		n.wantTopic("floe-2")
+		n.ice.check(t, "restore", 0)
+	})
+}
+
+// replaceVolume gives floe-0 a new volume, and checks that no other pod restarts.
+func (n *namespace) replaceVolume() {
+	n.t.Helper()
+	before, claim := n.pods(), n.get("pvc/data-floe-0", "{.metadata.uid}")
+	n.page("Replace a lost volume").run("delete pvc", "delete pod")
+	patiently(n.t, func() error {
+		uid, err := n.try("get", "pvc/data-floe-0", "-o", "jsonpath={.metadata.uid}")
+		if uid == claim {
+			return fmt.Errorf("the claim %s is still there", uid)
+		}
+		return err
+	})
+	n.wantPods(before, "floe-0")
+}
+
+func testTLS(t *testing.T, n *namespace) {
+	n.page("TLS").run("cert ca", "cert node", "mv ", "floe-tls", "floe-gossip", "helm install")
+	n.awaitVoters(3)
+	n.startIce()
+	var flags []string
+	for flag, file := range map[string]string{"--tls-ca": "ca.crt", "--tls-cert": "floe-4.crt", "--tls-key": "floe-4.key"} {
+		n.must("exec", "tools", "--", "bash", "-c", `echo "$1" >/dev/shm/`+file, "-", read(t, n.dir, "certs", file))
+		flags = append(flags, flag, "/dev/shm/"+file)
+	}
+	n.step("names", func(t *testing.T, n *namespace) {
+		for _, host := range []string{"floe", "floe." + n.name, "floe." + n.name + ".svc.cluster.local"} {
+			got := n.must("exec", "tools", "--", "curl", "-sS", "--cacert", "/dev/shm/ca.crt", "https://"+host+":7480/healthz")
+			wantText(t, "the response of "+host, got, "ok")
+		}
+	})
+	n.step("lost-volume", func(t *testing.T, n *namespace) {
+		before := n.pods()
+		n.startChanges("floe", flags...)
+		n.replaceVolume()
+		n.awaitLog("floe-0", "requires a join token")
+		n.page("Join tokens").run("token join")
+		n.awaitVoters(3)
+		n.page("Join tokens").run("token join") // the second time, in the page's order
+		n.replaceVolume()
+		n.awaitVoters(3)
+		n.wantTopic("floe-0")
+		n.wantPods(before, "floe-0")
+		n.ice.check(t, "two lost volumes", 0)
+	})
+	n.step("scale", func(t *testing.T, n *namespace) {
+		for _, pod := range []string{"floe-3", "floe-4"} {
+			n.mustShell(strings.ReplaceAll(n.page("Join tokens").take("token join"), "floe-0", pod))
+		}
+		n.page("Scale").run("replicas=5")
+		n.awaitVoters(5)
+		n.ice.check(t, "3 to 5", 0)
+	})
+	n.step("grow", func(t *testing.T, n *namespace) {
+		before := n.pods()
+		n.page("Grow the volumes").run("kubectl patch", "delete statefulset", "helm upgrade")
+		n.awaitVoters(strings.Count(before, "\n"))
+		wantText(t, "the claim", n.get("pvc/data-floe-2", "{.spec.resources}"), "20Gi")
+		wantText(t, "the claim template", n.get("statefulset/floe", "{.spec.volumeClaimTemplates}"), "20Gi")
+		n.wantPods(before)
+	})
+}
+
+func testOldRelease(_ *testing.T, n *namespace) {
+	n.copyChart(kubernetesFiles("old/scripts/deploy/"+chart), "old")
+	n.mustShell("helm install floe ./old --set-string image.repository=$REGISTRY/floe,image.tag=old --wait")
+	n.awaitVoters(3)
+	n.startIce()
+	n.step("cut-off", func(_ *testing.T, n *namespace) {
+		n.cutOff("floe-0")
+		n.wantUpgradeRefused("helm upgrade floe scripts/deploy/helm/floe --reuse-values", "floe-0")
+		n.reconnect("floe-0")
+		n.awaitVoters(3)
+	})
+	n.step("upgrade", func(t *testing.T, n *namespace) {
+		n.startChanges("floe")
+		n.upgrade("--wait") // the new chart with the old image
+		n.awaitVoters(3)
+		n.page("Upgrade").run("helm upgrade")
+		n.awaitVoters(3)
+		wantText(t, "the image of floe-0", n.get("pod/floe-0", "{.spec.containers[0].image}"), "/floe:2")
+		n.ice.check(t, "upgrade of the chart, then of the image", 0)
+	})
+}
+
+// testRIC installs one pod in place of rtmgr, and scales it.
+func testRIC(t *testing.T, n *namespace) {
+	write(t, n.dir, "rtmgr/Chart.yaml", "apiVersion: v2\nname: rtmgr\nversion: 1.0.0\n")
+	write(t, n.dir, "rtmgr/templates/config.yaml", fmt.Sprintf(`apiVersion: v1
+kind: ConfigMap
+metadata: {name: configmap-ricplt-rtmgr-rtmgrcfg}
+data:
+  rtmgrcfg: |
+    PlatformComponents: [{name: E2MAN, fqdn: %s, port: 3801}]
+    PlatformRoutes: [{messagetype: RIC_E2_SETUP_REQ, subscriptionid: -1, endpoint: E2MAN}]
+`, e2mgrIP))
+	n.mustShell("helm install r4-rtmgr ./rtmgr")
+	page := n.page("Replace rtmgr in a RIC")
+	for i, command := range page.commands {
+		command = strings.Replace(command, "-n ricplt", "-n "+n.name, 1)
+		page.commands[i] = strings.Replace(command, " --wait", " --wait --set replicas=1", 1)
+	}
+	page.run("get configmap", "uninstall r4-rtmgr", "install floe", "routes apps")
+	var rmr *rmrTraffic
+	if n.local {
+		rmr = startRMR(t, n.get("service/service-ricplt-rtmgr-rmr", "{.spec.clusterIP}"),
+			n.get("service/service-ricplt-rtmgr-http", "{.spec.clusterIP}"))
+	}
+	id := n.awaitVoters(1)
+	n.startIce()
+	survived := func(n *namespace, step string, voters int) {
+		n.t.Helper()
+		if got := n.awaitVoters(voters); got != id {
+			n.t.Fatalf("cluster id = %s, want %s", got, id)
+		}
+		if rmr != nil {
+			rmr.check(n.t)
+		}
+		n.ice.check(n.t, step, 0)
+	}
+	n.upgrade("--set replicas=3")
+	survived(n, "1 to 3", 3)
+	n.step("all-pods", func(_ *testing.T, n *namespace) {
+		n.must("delete", "pods", "-l", "app.kubernetes.io/name=floe", "--timeout=3m")
+		survived(n, "deletion of all pods", 3)
+	})
+	n.step("scale", func(_ *testing.T, n *namespace) {
+		before := n.pods()
+		for _, size := range []int{5, 3, 5} { // the last time on the volumes of removed members
+			n.upgrade(fmt.Sprint("--set replicas=", size))
+			survived(n, fmt.Sprint("scaling to ", size), size)
+		}
+		n.wantPods(before)
+	})
 }

@@ -8,12 +8,10 @@ import (
 	"runtime"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"floe/scripts/floetest"
-	"floe/scripts/floetest/needs"
 )
 
 // imageArchive builds the image once, unless FLOE_TEST_IMAGE names one.
@@ -24,43 +22,6 @@ var imageArchive = sync.OnceValues(func() (string, error) {
 	archive, err := output(exec.Command("../image", "--arch", runtime.GOARCH, "--out", "../../out/test/image.tar"))
 	return strings.TrimSpace(archive), err
 })
-
-// isolated reruns the calling test in new network, mount and PID namespaces, and returns true only in that inner run.
-// No packet can leave the namespaces, and all their mounts and processes disappear when the test exits.
-func isolated(t *testing.T) bool {
-	t.Helper()
-	if os.Getenv("ISOLATED_TEST") == t.Name() {
-		releaseLabDisks(t)
-		return true
-	}
-	needs.Soak(t, "chart")
-	needs.Root(t, "namespaces")
-	needs.Tool(t, "docker-compose")
-	t.Parallel()
-	archive, err := imageArchive()
-	must(t, err)
-	run(t, "../helm", "version") // installing it needs the network
-	cmd := exec.Command("unshare", "--net", "--mount-proc", "--propagation=private", "--pid", "--kill-child",
-		os.Args[0], "-test.v", "-test.timeout=15m", "-test.run=^"+t.Name()+"$")
-	cmd.Env = append(os.Environ(), "ISOLATED_TEST="+t.Name(), "FLOE_TEST_IMAGE="+archive, "TMPDIR="+t.TempDir(),
-		"PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	out, err := cmd.CombinedOutput()
-	t.Logf("\n%s", out)
-	must(t, err)
-	return false
-}
-
-// releaseLabDisks unmounts this namespace's copies of the disks that scripts/suite/lab has mounted. The copies would
-// keep a disk busy after a test in another package has unmounted it.
-func releaseLabDisks(t *testing.T) {
-	t.Helper()
-	for line := range strings.Lines(read(t, "/proc/self/mounts")) {
-		if at := strings.Fields(line)[1]; strings.Contains(at, "/floe-lab") {
-			_ = syscall.Unmount(at, syscall.MNT_DETACH) // may already be unmounted with its parent
-		}
-	}
-}
 
 // scratch makes a directory for an isolated test. The outer test removes it, once the mounts in it are gone.
 func scratch(t *testing.T) string {

@@ -4,30 +4,29 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
+	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"floe/scripts/floetest/needs"
 )
 
 const chart = "helm/floe"
 
-// object has the fields of Kubernetes objects that the tests act on.
+// object has the fields of Kubernetes objects that the tests check.
 type object struct {
 	Kind     string
 	Metadata metadata
-	Data     map[string]string
 	Spec     struct {
 		Selector map[string]any
 
-		ClusterIP                string
-		PublishNotReadyAddresses bool
-		Ports                    []port
+		Ports []port
 
-		Replicas                         int
-		ServiceName, PodManagementPolicy string
-		VolumeClaimTemplates             []struct{ Metadata metadata }
-		Template                         struct {
+		Template struct {
 			Metadata metadata
 			Spec     podSpec
 		}
@@ -47,39 +46,19 @@ type port struct {
 }
 
 type podSpec struct {
-	SecurityContext struct{ RunAsUser, RunAsGroup, FSGroup int }
-	Containers      []containerSpec
-	Volumes         []volumeSpec
+	TerminationGracePeriodSeconds int
+	Containers                    []containerSpec
+	Volumes                       []map[string]any
 }
 
 type containerSpec struct {
-	Image   string
-	Args    []string
-	EnvFrom []struct{ ConfigMapRef struct{ Name string } }
-	Env     []struct {
-		Name, Value string
-		ValueFrom   struct{ FieldRef struct{ FieldPath string } }
-	}
-	Ports                         []port
-	LivenessProbe, ReadinessProbe struct{ HTTPGet httpGet }
-	SecurityContext               struct{ ReadOnlyRootFilesystem bool }
-	VolumeMounts                  []struct{ Name, MountPath string }
+	Image string
+	Args  []string
+	Env   []variable
+	Ports []port
 }
 
-type httpGet struct{ Path, Port, Scheme string }
-
-type volumeSpec struct {
-	Name     string
-	EmptyDir *struct{}
-	Secret   *struct {
-		SecretName  string
-		DefaultMode uint32
-	}
-	ConfigMap struct {
-		Name  string
-		Items []struct{ Key, Path string }
-	}
-}
+type variable struct{ Name, Value string }
 
 func (c containerSpec) port(name string) port {
 	for _, p := range c.Ports {
@@ -104,10 +83,26 @@ func (o object) selects(labels map[string]string) bool {
 	return len(selector) > 0
 }
 
+var installHelm = sync.OnceValue(func() error {
+	_, err := output(exec.Command("../helm", "version"))
+	return err
+})
+
+// helm runs a Helm command that needs no cluster, and gives it none.
+func helm(t *testing.T, args ...string) (string, error) {
+	t.Helper()
+	needs.Time(t)
+	if err := installHelm(); err != nil {
+		needs.Missing(t, "Helm: "+err.Error())
+	}
+	return output(exec.Command("../helm", append(args, "--kubeconfig", os.DevNull)...))
+}
+
 // render returns the objects of release floe in namespace ricplt, by KIND/NAME.
 func render(t *testing.T, flags ...string) map[string]object {
 	t.Helper()
-	text := run(t, "../helm", append([]string{"template", "floe", chart, "--namespace", "ricplt"}, flags...)...)
+	text, err := helm(t, append([]string{"template", "floe", chart, "--namespace", "ricplt"}, flags...)...)
+	must(t, err)
 	objects := map[string]object{}
 	for documents := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var document any
