@@ -22,7 +22,7 @@ func nodeCommands() []*command {
 				f.Bool("all", false, fmt.Sprintf("list every node and problem, also with more than %d nodes", largeCluster))
 				f.Bool("check", false, "exit with code 1 if there is a problem; warnings do not count")
 			},
-			example: "floe status\nfloe status --json\nfloe status --check",
+			example: "floe status\nfloe status --json\nfloe status --check || echo floe needs attention",
 			run:     runStatus},
 		{name: "ready", args: "[ID]", node: firstArg, max: 1, hasJSON: true, singleNode: true,
 			short: "check that a node is ready, for container health checks",
