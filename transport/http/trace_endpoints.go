@@ -9,7 +9,9 @@ import (
 // traceEndpoints returns the rows of the endpoint table for traces and incoming links, and registers their peer calls.
 func traceEndpoints(c Config, r *replica, streams *streamer) []endpoint {
 	incoming := newIncomingService(c, r)
-	traces := &traceService{replica: r, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints, incoming: incoming}
+	traces := &traceService{
+		replica: r, incoming: incoming, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints, clients: c.Clients,
+	}
 	live := &liveTraceService{replica: r, streams: streams, peers: c.Peers, tracer: &localTracer{
 		replica: r, explainer: traces, events: c.EventTraces, messages: c.MessageTraces,
 		slots: make(chan struct{}, maxTraces),
@@ -35,7 +37,8 @@ func traceEndpoints(c Config, r *replica, streams *streamer) []endpoint {
 		{pattern: "GET /v1/trace/topic", id: "traceTopic", role: fsm.RoleRead, grant: seeing,
 			handler: call(traces.traceTopic),
 			summary: "Show who would receive an event, which links would filter it, and which links lead to the topic.",
-			params: []param{topic.require(), anInt32.named("cost", "the event's cost"),
+			params: []param{aString.named("topic", "a topic name, or a subject that has subscribers").require(),
+				anInt32.named("cost", "the event's cost"),
 				aPair.named("context", "a context entry, `KEY=VALUE`").repeat()}},
 		{pattern: "GET /v1/trace/topic/next", id: "traceEvents", role: fsm.RoleRead, grant: receiving,
 			handler: stream(live.events, linesType, api.TraceLine{}),

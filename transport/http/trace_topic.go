@@ -38,6 +38,7 @@ type traceService struct {
 	figures   Figures
 	natives   Natives
 	endpoints Endpoints
+	clients   Clients
 }
 
 // traceTopic predicts which subscribers would receive an event.
@@ -50,15 +51,19 @@ func (s *traceService) traceTopic(ctx context.Context, r *http.Request) (api.Top
 	name := q.Get("topic")
 	cost, text := eventCost(q)
 	t := v.Graph.Topic(name)
-	if t == nil {
-		return api.TopicTrace{}, noTopic(name)
-	}
 	trace := &topicTrace{service: s, view: v, figures: newStatsLookup(s.figures), out: api.TopicTrace{
 		Topic: name, Cost: cost, Node: s.replica.node.ID(), Receivers: []api.TraceReceiver{},
 		Links: []api.TraceLink{}, Native: []api.TraceNative{},
 	}}
+	if t == nil {
+		err := trace.subject(ctx, name)
+		return trace.out, err
+	}
 	trace.why("event cost %d%s", cost, text)
 	trace.topic(t, "")
+	if err := trace.nameClients(ctx, t); err != nil {
+		return api.TopicTrace{}, err
+	}
 	for _, hop := range v.Graph.Plan(t.ID).Hops {
 		trace.hop(t, hop)
 	}

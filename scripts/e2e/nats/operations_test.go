@@ -165,6 +165,28 @@ func TestNATSBacklogIsSpooledAndCounted(t *testing.T) {
 	}
 }
 
+func TestTraceListsSubscriptionsOfSubjectWithoutTopic(t *testing.T) {
+	t.Parallel()
+	c := floetest.StartCluster(t, 2, withNATS)
+	n := c.Nodes[0]
+	billing := connectNATS(t, c.Nodes[1], nats.Name("billing"))
+	billing.sub("orders.*")
+	billing.sub("other")
+	const client = `NATS client "billing" at node n2: matches orders.*` + "\n"
+	if got := n.Must("trace", "topic", "orders.new"); !strings.HasSuffix(got, "\norders.new -> "+client) {
+		t.Errorf("trace of a subject = %q, want it to end with the subscription", got)
+	}
+	for _, name := range []string{"orders.new.eu", "orders.*", "a b"} {
+		if o := n.Floe("trace", "topic", name); o.Exit != 1 || !strings.Contains(o.Stderr, "no such topic") {
+			t.Errorf("trace of %s = %+v, want no such topic", name, o)
+		}
+	}
+	n.Must("create", "orders.new")
+	if got := n.Must("trace", "topic", "orders.new"); !strings.HasSuffix(got, "\n  "+client) {
+		t.Errorf("trace of a topic = %q, want it to name the client", got)
+	}
+}
+
 func TestNATSEventsAreTraced(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1", withNATS)

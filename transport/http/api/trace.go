@@ -16,6 +16,10 @@ type TopicTrace struct {
 	Links []TraceLink `json:"links"`
 	// Incoming are the links that lead to the topic.
 	Incoming []IncomingLink `json:"incoming,omitempty"`
+	// Clients lists up to 20 of the NATS and HTTP clients, on any node, that subscribe to the topic itself.
+	Clients []Client `json:"clients,omitempty"`
+	// NoTopic is true if Topic is a subject without a topic, which only Clients receive.
+	NoTopic bool `json:"no_topic,omitempty"`
 	// Native lists the connection-scoped subscribers of the topics that the event would reach.
 	Native []TraceNative `json:"native"`
 	// Why is a human-readable explanation, one step per line.

@@ -23,7 +23,8 @@ func traceCommands() []*command {
 			short: "explain who would receive an event, or trace live events",
 			long: `Explain what would happen to an event published on a topic at the queried node:
 one line for each link and subscriber, with drops so far and their reasons, and
-then the links that lead to the topic.
+then the links that lead to the topic. For a subject without a topic, list the
+subscriptions that match it.
 
 With --next, trace live events on all nodes instead. Events that cross a link
 within the cluster are reported at their source topic. Each report names its node
