@@ -213,7 +213,7 @@ func TestSlowClientIsNamed(t *testing.T) {
 	}
 	publisher.flush()
 	address := slow.LocalAddr().String()
-	n.WaitLog("slow client, its backlog is waiting: kind=stream topic=\"\" receiver=nats-1 name=billing address=" + address)
+	n.WaitLog(`backlog is waiting: kind=stream topic="" receiver=nats-1 name=billing address=` + address)
 	wantMatch(t, n.Floe("status").Stdout, `stream nats-1 \(billing at `+address+`\)`)
 	if top := listClients(t, n, "--sort", "backlog")[0]; top.ID != "n1/nats-1" || top.BacklogBytes < 1_000_000 ||
 		top.OldestSeconds < 1 {

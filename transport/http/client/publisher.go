@@ -31,8 +31,8 @@ func (c *Client) NewPublisher(ctx context.Context, like api.Publish) (*Publisher
 		return nil, err
 	}
 	p := &Publisher{client: c, shared: len(like.Operation)}
-	p.batch = api.PublishBatch{Topic: like.Topic, Operation: like.Operation, Context: like.Context, AsString: like.AsString,
-		Subject: like.Subject, Cost: like.Cost}
+	p.batch = api.PublishBatch{Topic: like.Topic, Operation: like.Operation, Context: like.Context,
+		AsString: like.AsString, Subject: like.Subject, Cost: like.Cost}
 	for key, value := range like.Context {
 		p.shared += len(key) + len(value)
 	}

@@ -3,7 +3,7 @@ package server
 import (
 	"slices"
 
-	"floe/cmd/node/internal/directory"
+	"floe/cmd/node/internal/server/directory"
 	"floe/transport/clients"
 )
 

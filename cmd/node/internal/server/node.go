@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"floe/cluster"
-	"floe/cmd/node/internal/directory"
 	"floe/cmd/node/internal/metrics"
+	"floe/cmd/node/internal/server/directory"
 	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/federation"
