@@ -351,7 +351,13 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	do("DELETE", "/v1/subscribers?topic=A&identity=nobody")
 	do("GET", "/v1/clients?sort=backlog&limit=10&protocol=ice&protocol=rmr&rates=false")
 	do("GET", "/v1/subscribers/counts?topic=A")
-	do("DELETE", "/v1/clients?id=n1/nats-1")
+	stream, err := n.Client(floetest.Patience).Subscribe(a.t.Context(), []string{"A"})
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	defer stream.Close()
+	streams := regexp.MustCompile(`n1/http-\d+`).FindAllString(do("GET", "/v1/clients?protocol=http&rates=false"), -1)
+	do("DELETE", "/v1/clients?id="+streams[len(streams)-1]) // earlier streams may be closing
 	do("POST", "/v1/routes/diff", read(a.t, filepath.Join(a.dir, "other.txt")))
 	do("POST", "/v1/routes/listeners", `{"addresses":["127.0.0.1:1"]}`)
 	do("GET", "/v1/routes/listeners", "")
