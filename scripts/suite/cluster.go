@@ -76,7 +76,11 @@ func clusterAwait(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	if err := startNodes(ctx, l.Nodes); err != nil {
+	nodes, err := labNodes(l, len(l.Nodes))
+	if err == nil {
+		err = startNodes(ctx, l, nodes)
+	}
+	if err != nil {
 		return errors.Join(fmt.Errorf("%w (the logs end with:\n%s)", err, logTails(l)), l.Remove())
 	}
 	printCluster(l)

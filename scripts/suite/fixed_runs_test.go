@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"floe/scripts/suite/nemesis"
 	"floe/scripts/suite/schedule"
 )
 
@@ -36,7 +37,7 @@ func TestFixedRunsCoverEveryFault(t *testing.T) {
 		}
 		nodes[o.Nodes] = true
 	}
-	for _, k := range schedule.Kinds {
+	for _, k := range nemesis.Kinds() {
 		if !seen[k] {
 			t.Errorf("no run injects %s", k)
 		}

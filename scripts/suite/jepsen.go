@@ -7,12 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"floe/scripts/suite/lab"
-	"floe/scripts/suite/schedule"
+	"floe/scripts/suite/nemesis"
 )
 
 // jepsen implements scripts/jepsen: it starts a failure run, or checks an earlier one.
@@ -39,38 +38,43 @@ func jepsen(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if o.external() {
+		return runOutside(ctx, o)
+	}
 	if o.Lab == 0 {
 		return begin(o)
 	}
 	return runInLab(ctx, o)
 }
 
-// begin prints the schedule, creates the lab and re-executes this program inside it.
-func begin(o options) error {
-	if o.Binary == "" {
-		return errors.New("--binary is missing: use scripts/jepsen")
+// begin prints the schedule, builds floe, creates the lab and re-executes this program inside it.
+func begin(o options) (err error) {
+	if err := o.checkPossible(); err != nil && !o.Plan {
+		return err
 	}
 	announce(o)
 	if o.Plan {
+		printOmissions("not possible here", o.impossible())
 		return nil
 	}
-	if err := emptyReport(o.Report); err != nil {
+	printOmissions("left out", o.impossible())
+	if o.Binary == "" {
+		if o.Binary, err = buildFloe(); err != nil {
+			return err
+		}
+	}
+	if err := emptyReport(o); err != nil {
 		return err
 	}
-	disks := slices.ContainsFunc(o.Nemesis, schedule.Kind.NeedsDisk)
-	nodes := o.size()
-	if o.Workload.has("members") {
-		nodes++ // the spare node that joins and leaves
+	for _, name := range []string{"FLOE_TOKEN", "FLOE_TOKEN_FILE", "FLOE_TLS_CA", "FLOE_TLS_CERT", "FLOE_TLS_KEY"} {
+		if err := os.Unsetenv(name); err != nil { // these are the credentials for another cluster
+			return err
+		}
 	}
-	l, err := lab.Create(lab.Config{Nodes: nodes, NonVoters: o.nonVoters(), Binary: o.Binary,
-		OtherBinary: o.OtherBinary, OtherNodes: o.Nodes, NATS: o.Workload.has("nats"),
-		Disks: disks, Clocks: slices.ContainsFunc(o.Nemesis, schedule.Kind.NeedsClock)})
+	o.Started = time.Now().UnixNano()
+	l, err := createLab(o)
 	if err != nil {
 		return err
-	}
-	if !l.Namespaces {
-		fmt.Println("without root, the nodes listen on loopback and only these faults are injected: " +
-			schedule.List(schedule.Possible(o.Nemesis)))
 	}
 	argv := o.arguments(l.Number)
 	if argv[0], err = os.Executable(); err == nil {
@@ -79,24 +83,38 @@ func begin(o options) error {
 	return errors.Join(err, l.Remove()) // reached only if Enter failed
 }
 
-// announce prints the seed and the schedule.
-func announce(o options) {
-	fmt.Printf("seed %d\nrepeat with: %s\n", o.Seed, o.command())
-	if o.injects(schedule.Bootstrap) {
-		fmt.Println("first: a voter is killed while the cluster forms, and the leader after the first change")
+// buildFloe returns the path of FLOE_TEST_BINARY, or of a new build. It runs at the top of the repository.
+func buildFloe() (string, error) {
+	if path := os.Getenv("FLOE_TEST_BINARY"); path != "" {
+		return path, nil
 	}
-	steps := o.schedule()
-	fmt.Printf("schedule, from when the cluster is up: %d faults in %s\n", len(steps), o.faultTime())
-	for _, s := range steps {
-		fmt.Println("  " + s.String())
+	path := filepath.Join("out", "suite", "floe")
+	cmd := exec.Command("go", "build", "-o", path, "./cmd/node")
+	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
+	if err := cmd.Run(); err != nil {
+		return "", fmt.Errorf("build floe: %w", err)
 	}
-	if s, ok := o.lasting(); ok {
-		fmt.Println("then, until the final heal:", s.What())
-	}
+	return filepath.Abs(path)
 }
 
-// emptyReport creates the report directory and deletes any earlier report in it.
-func emptyReport(dir string) error {
+func createLab(o options) (*lab.Lab, error) {
+	c := lab.Config{Nodes: o.size(), NonVoters: o.nonVoters(), Binary: o.Binary, OtherBinary: o.OtherBinary,
+		OtherNodes: o.Nodes, NATS: o.Workload.has("nats"), Flags: o.NodeFlags, TLS: o.TLS,
+		Disks: o.needs(nemesis.Disks), Clocks: o.needs(nemesis.Clocks)}
+	if o.Workload.has("members") {
+		c.Nodes++ // the spare node that joins and leaves
+	}
+	l, err := lab.Create(c)
+	if err != nil && os.Geteuid() == 0 && !o.needs(nemesis.Root) { // root in a container may not create namespaces
+		c.Loopback = true
+		return lab.Create(c)
+	}
+	return l, err
+}
+
+// emptyReport creates the report directory, deletes any earlier report in it and writes the run's scenario there.
+func emptyReport(o options) error {
+	dir := o.Report
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -111,7 +129,7 @@ func emptyReport(dir string) error {
 			}
 		}
 	}
-	return nil
+	return os.WriteFile(filepath.Join(dir, scenarioCopy), []byte(o.scenarioText()), 0o644)
 }
 
 // runInLab performs the run in the lab that begin created, checks the result and removes the lab.
@@ -121,7 +139,11 @@ func runInLab(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, keepLogs(l, o.Report), l.Remove()) }()
-	r, err := newRun(o, l)
+	nodes, err := labNodes(l, o.size())
+	if err != nil {
+		return err
+	}
+	r, err := newRun(o, l, nodes)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
+	"floe/scripts/suite/nemesis"
 	"floe/scripts/suite/report"
 	"floe/scripts/suite/schedule"
 	"floe/scripts/suite/workload"
@@ -129,7 +130,7 @@ func shownFaults(recorded, actual []check.Fault) []check.Fault {
 
 // faultsNotTried lists each kind of fault that the run never injected, with the reason.
 func faultsNotTried(f runInfo, ops []history.Op) (all []check.Omission) {
-	for _, kind := range schedule.Kinds {
+	for _, kind := range nemesis.Kinds() {
 		name, reason := string(kind), "Selected, but not reached in this run"
 		tried := kind == schedule.Bootstrap && check.Bootstrap(ops).Result != check.NotTested
 		if !f.injects(kind) {

@@ -13,8 +13,8 @@ import (
 	"floe/fsm"
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
+	"floe/scripts/suite/nemesis"
 	"floe/scripts/suite/replay"
-	"floe/scripts/suite/schedule"
 )
 
 // writeRun writes the files of a run that created one topic through each of three nodes and published one event to a
@@ -43,7 +43,7 @@ func writeRun(t *testing.T, finalTopics map[string]uint64, deliveries int) strin
 		got.Write(check.Got{Subscriber: "s", Topic: "ev-A", Origin: "ev-A", Publisher: "p", Seq: 1, Cost: 3, Context: "3"})
 	}
 	f := runInfo{options: options{Workload: workloads{"graph", "events"}, Nodes: 3, Seed: 5, Time: time.Minute,
-		Nemesis: schedule.Kinds}, QuietFrom: 1, Calm: check.Span{Start: 1},
+		Nemesis: nemesis.Kinds()}, QuietFrom: 1, Calm: check.Span{Start: 1},
 		Subscribers: []check.Subscriber{{Name: "s", Topic: "ev-A", Node: "n2", Ordered: true}},
 		Faults:      []check.Fault{{Kind: "kill", Nodes: []string{"n1"}, Start: 1, End: 2}}}
 	if err := f.save(dir); err != nil {

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"floe/scripts/suite/lab"
+	"floe/scripts/suite/nemesis"
 )
 
 // Exit codes.
@@ -26,12 +27,19 @@ const (
 // errUsage is wrapped by errors in the command line.
 var errUsage = errors.New("usage")
 
+// inputError is a mistake in a scenario or in another input, to which the usage text would add nothing.
+type inputError struct{ error }
+
+func (e *inputError) Unwrap() error { return e.error }
+
 // errBroken means that a check failed. The report names the broken guarantee.
 var errBroken = errors.New("a guarantee is broken")
 
 func main() {
 	lab.ServeWire()
 	lab.ServeTracer()
+	// Ctrl-C also ends the reader of a pipeline. Writing to it must not kill this process before it has cleaned up.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	err := dispatch(ctx, os.Args[1:])
 	interrupted := ctx.Err() != nil
@@ -61,11 +69,16 @@ func dispatch(ctx context.Context, args []string) error {
 // help returns the command's usage text, and whether the arguments request it.
 func help(args []string) (text string, asked bool) {
 	asked = slices.ContainsFunc(args[1:min(len(args), 4)], func(a string) bool { return a == "-h" || a == "--help" })
-	return map[string]string{"jepsen": jepsenUsage, "cluster": clusterUsage, "fault": faultUsage}[args[0]], asked
+	return map[string]string{"jepsen": jepsenHelp(), "cluster": clusterUsage, "fault": faultUsage}[args[0]], asked
 }
 
 func exitCode(err error, interrupted bool) int {
+	leftBehind := cleanupErrors(err)
+	_, badInput := errors.AsType[*inputError](err)
 	switch {
+	case interrupted && leftBehind != nil:
+		fmt.Fprintln(os.Stderr, "interrupted;", leftBehind)
+		return exitInterrupted
 	case interrupted:
 		fmt.Fprintln(os.Stderr, "interrupted; everything is healed and removed")
 		return exitInterrupted
@@ -78,5 +91,23 @@ func exitCode(err error, interrupted bool) int {
 		return exitUsage
 	}
 	fmt.Fprintln(os.Stderr, "error:", err)
+	if badInput {
+		return exitUsage
+	}
 	return exitBroken
+}
+
+// cleanupErrors returns the parts of err that tell what is left behind in a user's cluster, or nil.
+func cleanupErrors(err error) error {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		var errs []error
+		for _, part := range joined.Unwrap() {
+			errs = append(errs, cleanupErrors(part))
+		}
+		return errors.Join(errs...)
+	}
+	if left, ok := errors.AsType[*nemesis.CleanupError](err); ok {
+		return left
+	}
+	return nil
 }

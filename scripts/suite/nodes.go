@@ -2,69 +2,99 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"floe/scripts/suite/lab"
-	"floe/scripts/suite/schedule"
 	"floe/scripts/suite/workload"
+	"floe/transport/certs"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
-func (r *run) listen(node string) (net.Listener, error) {
-	n, err := r.lab.Node(node)
-	if err != nil {
-		return nil, err
-	}
-	return n.Listen()
-}
-
-// steps returns the schedule without the faults that this machine cannot inject.
-func (r *run) steps() []schedule.Step {
-	return slices.DeleteFunc(r.options.schedule(), func(s schedule.Step) bool { return !r.possible(s) })
-}
-
-func (r *run) possible(s schedule.Step) bool {
-	return (r.lab.Namespaces || !s.Kind.NeedsRoot()) && (r.lab.Clocks || !s.Kind.NeedsClock())
-}
-
-// lasting returns the lasting fault, if the run has one and this machine can inject it.
-func (r *run) lasting() (schedule.Step, bool) {
-	s, ok := r.options.lasting()
-	return s, ok && r.possible(s)
-}
-
-// startNodes starts the nodes and waits until they are all ready members of one cluster.
-func startNodes(ctx context.Context, all []*lab.Node) error {
+// labNodes returns the first count nodes of a lab for the clients. With TLS, they have the administrator's certificate.
+func labNodes(l *lab.Lab, count int) ([]workload.Node, error) {
 	var nodes []workload.Node
-	for _, n := range all {
+	for _, n := range l.Nodes[:count] {
+		node := workload.Node{Name: n.Name, NonVoter: n.NonVoter, HTTP: n.HTTP(), IceHost: n.Host, IcePort: lab.IcePort,
+			RMR: n.RMR(), RTG: n.RTG(), NATS: n.NATS(), Local: n.Host, Within: n.Within}
+		if l.TLS {
+			var err error
+			if node.TLS, err = certs.Client(l.Admin()); err != nil {
+				return nil, err
+			}
+		}
+		nodes = append(nodes, node)
+	}
+	return nodes, nil
+}
+
+// useToken creates an access token, and makes the clients present it instead of a certificate.
+func (r *run) useToken(ctx context.Context) error {
+	c := r.nodes[0].Client(client.Config{})
+	defer c.Close()
+	token, err := c.AddToken(ctx, api.NewToken{Name: "suite", Role: "cluster"})
+	if err != nil {
+		return fmt.Errorf("create a token: %w", err)
+	}
+	config, err := certs.Client(certs.Files{CA: r.lab.Admin().CA})
+	for i := range r.nodes {
+		r.nodes[i].TLS, r.nodes[i].Token = config, token.Secret
+	}
+	return err
+}
+
+// startNodes starts the first nodes of a lab and waits until they are all ready members of one cluster.
+func startNodes(ctx context.Context, l *lab.Lab, nodes []workload.Node) error {
+	for i, n := range l.Nodes[:len(nodes)] {
+		if i > 0 && !n.Running() {
+			err := pollWhileRunning(ctx, l.Nodes[:i], "a join token", func() error { return n.Invite(ctx) })
+			if err != nil {
+				return err
+			}
+		}
 		if err := n.Start(); err != nil {
 			return err
 		}
-		nodes = append(nodes, workload.Node{Name: n.Name, HTTP: n.HTTP(), NonVoter: n.NonVoter})
 	}
-	if err := awaitReady(ctx, nodes); err != nil {
-		return err
-	}
-	return poll(ctx, "all nodes to be voters", func() error { return allVote(ctx, nodes) })
+	return pollWhileRunning(ctx, l.Nodes[:len(nodes)], "the cluster to form", func() error {
+		if err := allReady(ctx, nodes); err != nil {
+			return err
+		}
+		return allVote(ctx, nodes)
+	})
+}
+
+// pollWhileRunning is like poll, but fails at once if one of the nodes has exited, as it does for a bad flag.
+func pollWhileRunning(ctx context.Context, nodes []*lab.Node, what string, f func() error) error {
+	var exited error
+	err := poll(ctx, what, func() error {
+		i := slices.IndexFunc(nodes, func(n *lab.Node) bool { return !n.Running() })
+		if i < 0 {
+			return f()
+		}
+		output, err := nodes[i].LogTail(5)
+		exited = errors.Join(err, &lab.StartError{Node: nodes[i].Name, Output: strings.TrimSpace(output)})
+		return nil
+	})
+	return errors.Join(err, exited)
 }
 
 // awaitReady waits until every node passes its readiness probe.
 func awaitReady(ctx context.Context, nodes []workload.Node) error {
-	return poll(ctx, "all nodes to be ready", func() error {
-		for _, n := range nodes {
-			if err := ready(ctx, n); err != nil {
-				return fmt.Errorf("%s: %w", n.Name, err)
-			}
+	return poll(ctx, "all nodes to be ready", func() error { return allReady(ctx, nodes) })
+}
+
+func allReady(ctx context.Context, nodes []workload.Node) error {
+	for _, n := range nodes {
+		if err := ready(ctx, n); err != nil {
+			return fmt.Errorf("%s: %w", n.Name, err)
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // poll calls f until it returns nil. If ctx is done first, poll returns f's last error.
@@ -85,22 +115,9 @@ func poll(ctx context.Context, what string, f func() error) error {
 }
 
 func ready(ctx context.Context, n workload.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP+"/readyz", nil)
-	if err != nil {
-		return err
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // the body only adds detail to the status
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", response.Status, strings.TrimSpace(string(text)))
-	}
-	return nil
+	c := n.Client(client.Config{Timeout: time.Second})
+	defer c.Close()
+	return c.Ready(ctx)
 }
 
 // allVote returns an error unless every node lists every node as a member in its intended role. All nodes are queried,
@@ -127,7 +144,7 @@ func allVote(ctx context.Context, nodes []workload.Node) error {
 }
 
 func membersReportedBy(ctx context.Context, n workload.Node) ([]api.Member, error) {
-	c := client.New(client.Config{Addresses: []string{n.HTTP}})
+	c := n.Client(client.Config{})
 	defer c.Close()
 	return c.Members(ctx)
 }

@@ -1,30 +1,63 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"floe/scripts/suite/nemesis"
+	"floe/scripts/suite/scenario"
 	"floe/scripts/suite/schedule"
 )
 
-const jepsenUsage = `usage: scripts/jepsen run [--workload WORKLOAD,...|all] [--nemesis KIND,...|all]
-                          [--nodes 3|5] [--non-voters 0|1|2] [--time 120s] [--seed N] [--report DIR] [--plan]
-                          [--other-binary PATH]
-                          --plan: print the fault schedule and exit
-                          --other-binary: an older release that the voters start on; mixed upgrades them
-       scripts/jepsen check DIR      check the history of an earlier run again
-       scripts/jepsen planted NAME   build floe with a bug and catch it; --list lists the bugs, all runs each
-                                     in turn, today runs the one for the current date
-workloads: graph, routes, meids, events, members, bursts, bulk, backlogs, nats
-kinds: kill, pause, churn, damage, move, bootstrap, rollback, zombie, orphans, mixed; as root also partition, oneway,
-       bridge, delay, loss, corrupt, power, diskfull, diskhang, diskerror, diskslow, clock, drift, depose, bandwidth, silent`
+const jepsenUsage = `usage: scripts/jepsen run [FLAGS]                   random faults on a new cluster
+       scripts/jepsen run --scenario FILE [FLAGS]   the steps of a file; see scripts/scenarios
+       scripts/jepsen run --addr HOST:PORT,... [--hook COMMAND] [FLAGS]   on a cluster that you started
+       scripts/jepsen check DIR                     check the history of an earlier run again
+       scripts/jepsen planted NAME                  build floe with a bug and catch it; --list lists the bugs,
+                                                    all runs each in turn, today picks one by date
+       scripts/jepsen --help                        list the flags and the faults`
+
+func jepsenHelp() string {
+	return jepsenUsage + `
+
+Flags:
+  --workload NAME,...|all   ` + strings.Join(allWorkloads, ", ") + `
+  --nemesis KIND,...|all    ` + wrapKinds() + `
+  --time 120s, --seed N     the length and the seed of a random run
+  --report DIR              where the report goes (out/jepsen)
+  --plan                    check the arguments, print the faults and exit
+For a new cluster:
+  --nodes 3|5, --non-voters 0|1|2
+  --node-flag FLAG          a flag of floe start for every node, such as --node-flag=--timing=wan; may be repeated
+  --tls                     use certificates, a gossip key, an access token and join tokens
+  --other-binary PATH       an older release that the voters start on; mixed upgrades them
+With --addr:
+  --hook COMMAND            injects the faults; see scripts/hooks. Without it, inject them by hand
+  --client-host IP          the address at which the nodes reach this machine
+  --token-file FILE, --tls-ca FILE, --tls-cert FILE, --tls-key FILE   as for floe, as are FLOE_TOKEN and FLOE_TLS_CA
+
+A step of a scenario is "TIME VERB [for TIME]". A node is n1, leader, follower or all. * needs root.
+` + nemesis.Help(func(nemesis.Mode) bool { return true }) + "    " +
+		strings.Replace(scenario.ExpectationSyntax, ", or ", "\n    ", 1) + "\n\nSee docs/failure-testing.md."
+}
+
+// wrapKinds lists the kinds of fault in the second column of the help text.
+func wrapKinds() string {
+	var lines []string
+	for kinds := range slices.Chunk(nemesis.Kinds(), 10) {
+		lines = append(lines, strings.ReplaceAll(schedule.List(kinds), ",", ", "))
+	}
+	return strings.Join(lines, ",\n"+strings.Repeat(" ", 28))
+}
 
 // options are the settings of a run.
 type options struct {
@@ -34,6 +67,8 @@ type options struct {
 	NonVoters int             `json:"non_voters,omitempty"`
 	Time      time.Duration   `json:"time_ns"`
 	Seed      uint64          `json:"seed"`
+	NodeFlags []string        `json:"node_flags,omitempty"`
+	TLS       bool            `json:"tls,omitempty"`
 	Report    string          `json:"-"`
 	Binary    string          `json:"-"`
 	Plan      bool            `json:"-"`
@@ -42,63 +77,169 @@ type options struct {
 
 	// OtherBinary is the release that the voters run until a mixed fault upgrades them, or empty.
 	OtherBinary string `json:"-"`
+
+	// scenarioPath is the argument of --scenario, and file its content. compile sets scenario.
+	scenarioPath string
+	file         *scenario.File
+	scenario     *scenario.Scenario
+	// user describes the cluster of --addr.
+	user userCluster
+	// given holds the names of the flags on the command line, and args the command line itself.
+	given map[string]bool
+	args  []string
 }
 
-// minRunTime is the shortest run that has time for a fault.
+// minRunTime is the shortest random run that has time for a fault.
 const minRunTime = 20 * time.Second
 
-// parseOptions parses the arguments of scripts/jepsen run.
-func parseOptions(args []string) (options, error) {
-	o := options{}
+// labFlags apply only to a new cluster, and userFlags only to that of --addr.
+var (
+	labFlags  = []string{"nodes", "non-voters", "node-flag", "tls", "other-binary"}
+	userFlags = []string{"hook", "client-host", "token-file", "tls-ca", "tls-cert", "tls-key"}
+)
+
+func (o *options) flags() *flag.FlagSet {
 	f := flag.NewFlagSet("run", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
-	workload := f.String("workload", "all", "")
-	nemesis := f.String("nemesis", "all", "")
+	f.Func("workload", "", func(text string) (err error) {
+		o.Workload, err = parseWorkloads(text)
+		return err
+	})
+	f.Func("nemesis", "", func(text string) (err error) {
+		o.Nemesis, err = nemesis.ParseKinds(text)
+		return err
+	})
 	f.IntVar(&o.Nodes, "nodes", 3, "")
 	f.IntVar(&o.NonVoters, "non-voters", 0, "")
-	f.DurationVar(&o.Time, "time", 120*time.Second, "")
-	f.Uint64Var(&o.Seed, "seed", 0, "")
+	f.DurationVar(&o.Time, "time", 0, "")
+	f.Uint64Var(&o.Seed, "seed", rand.Uint64N(1_000_000_000), "")
 	f.StringVar(&o.Report, "report", filepath.Join("out", "jepsen"), "")
 	f.BoolVar(&o.Plan, "plan", false, "")
+	f.StringVar(&o.scenarioPath, "scenario", "", "")
+	f.Func("node-flag", "", o.addNodeFlag)
+	f.BoolVar(&o.TLS, "tls", false, "")
 	f.StringVar(&o.Binary, "binary", "", "")
 	f.StringVar(&o.OtherBinary, "other-binary", "", "")
 	f.IntVar(&o.Lab, "lab", 0, "")
 	f.Int64Var(&o.Started, "started", time.Now().UnixNano(), "")
+	o.user.declare(f)
+	return f
+}
+
+// parseOptions parses the arguments of scripts/jepsen run, and the scenario that they name.
+func parseOptions(args []string) (options, error) {
+	o := options{args: args, given: map[string]bool{}}
+	f := o.flags()
 	if err := f.Parse(args); err != nil {
 		return o, usage(jepsenUsage, "%v", err)
 	}
-	kinds, err := schedule.ParseKinds(*nemesis)
-	chosen, unknown := parseWorkloads(*workload)
-	switch {
-	case f.NArg() > 0:
+	if f.NArg() > 0 {
 		return o, usage(jepsenUsage, "unexpected %q", f.Arg(0))
-	case err != nil:
+	}
+	f.Visit(func(x *flag.Flag) { o.given[x.Name] = true })
+	if err := errors.Join(o.checkCombination(), o.checkRanges()); err != nil {
 		return o, usage(jepsenUsage, "%v", err)
-	case unknown != nil:
-		return o, usage(jepsenUsage, "%v", unknown)
-	case o.Nodes != 3 && o.Nodes != 5:
-		return o, usage(jepsenUsage, "--nodes %d: want 3 or 5", o.Nodes)
-	case o.NonVoters < 0 || o.NonVoters > 2:
-		return o, usage(jepsenUsage, "--non-voters %d: want 0, 1 or 2", o.NonVoters)
-	case o.Time < minRunTime:
-		return o, usage(jepsenUsage, "--time %s: want at least %s", o.Time, minRunTime)
-	case o.Report == "":
-		return o, usage(jepsenUsage, "--report needs a directory")
-	case o.OtherBinary != "" && !slices.Contains(kinds, schedule.Mixed):
+	}
+	var err error
+	if o.Report, err = filepath.Abs(o.Report); err != nil {
+		return o, err
+	}
+	if o.given["scenario"] {
+		if err := o.readScenario(f); err != nil {
+			return o, err
+		}
+	}
+	o.setDefaults()
+	if o.external() {
+		return o, nil // the rest depends on the cluster
+	}
+	if err := o.compile(); err != nil {
+		return o, err
+	}
+	if o.OtherBinary != "" && !o.injects(schedule.Mixed) {
 		return o, usage(jepsenUsage, "--other-binary needs the nemesis mixed")
 	}
-	o.Nemesis, o.Workload = kinds, chosen
-	if !flagIsSet(f, "seed") {
-		o.Seed = rand.Uint64N(1_000_000_000)
-	}
-	o.Report, err = filepath.Abs(o.Report)
-	return o, err
+	return o, nil
 }
 
-func flagIsSet(f *flag.FlagSet, name string) bool {
-	found := false
-	f.Visit(func(x *flag.Flag) { found = found || x.Name == name })
-	return found
+func (o *options) checkCombination() error {
+	for _, name := range labFlags {
+		if o.given[name] && o.external() {
+			return fmt.Errorf("--%s applies to a new cluster, not to that of --addr", name)
+		}
+	}
+	for _, name := range userFlags {
+		if o.given[name] && !o.external() {
+			return fmt.Errorf("--%s needs --addr", name)
+		}
+	}
+	switch {
+	case o.given["scenario"] && o.given["nemesis"]:
+		return errors.New("--nemesis selects random faults, so it cannot be used with --scenario")
+	case o.given["nemesis"] && o.external() && o.user.hook.Command == "":
+		return errors.New("--nemesis with --addr needs --hook")
+	case o.given["time"] && !o.given["scenario"] && o.Time < minRunTime:
+		return fmt.Errorf("--time %s: want at least %s", o.Time, minRunTime)
+	case o.given["scenario"] && o.scenarioPath == "":
+		return errors.New("--scenario needs a file")
+	case o.Report == "":
+		return errors.New("--report needs a directory")
+	}
+	return nil
+}
+
+// checkRanges checks the values that a scenario can set too.
+func (o *options) checkRanges() error {
+	switch {
+	case o.Nodes != 3 && o.Nodes != 5:
+		return fmt.Errorf("nodes %d: want 3 or 5", o.Nodes)
+	case o.NonVoters < 0 || o.NonVoters > 2:
+		return fmt.Errorf("non-voters %d: want 0, 1 or 2", o.NonVoters)
+	case o.Time < 0:
+		return fmt.Errorf("time %s: want a positive time", o.Time)
+	}
+	return nil
+}
+
+func (o *options) setDefaults() {
+	switch {
+	case o.Workload != nil:
+	case o.file != nil || o.external():
+		o.Workload = basicWorkloads
+	default:
+		o.Workload = allWorkloads
+	}
+	if o.file != nil {
+		return
+	}
+	if o.Nemesis == nil {
+		o.Nemesis = nemesis.Kinds()
+	}
+	if o.Time == 0 {
+		o.Time = 2 * time.Minute
+	}
+}
+
+var nodeFlagSyntax = regexp.MustCompile(`^(?:--)?([a-z][a-z0-9-]*)(?:(=|\s+)(.*))?$`)
+
+// reservedNodeFlags are the flags of floe start on which the lab and the clients depend.
+var reservedNodeFlags = []string{"id", "data", "bind", "advertise", "peer", "http", "ice", "nats", "rmr", "rtg",
+	"port-offset", "join", "bootstrap-expect", "non-voter", "tls-ca", "tls-cert", "tls-key"}
+
+// addNodeFlag accepts a flag with or without its dashes, and with "=" or a space before its value.
+func (o *options) addNodeFlag(text string) error {
+	m := nodeFlagSyntax.FindStringSubmatch(strings.TrimSpace(text))
+	switch {
+	case m == nil:
+		return errors.New("want one flag of floe start, such as --timing=wan")
+	case slices.Contains(reservedNodeFlags, m[1]):
+		return fmt.Errorf("the suite sets --%s itself", m[1])
+	case m[2] == "":
+		o.NodeFlags = append(o.NodeFlags, "--"+m[1])
+	default:
+		o.NodeFlags = append(o.NodeFlags, "--"+m[1]+"="+m[3])
+	}
+	return nil
 }
 
 func usage(text, format string, args ...any) error {
@@ -107,62 +248,82 @@ func usage(text, format string, args ...any) error {
 
 // command returns the command line that repeats the run.
 func (o options) command() string {
-	if o.OtherBinary != "" {
-		return o.baseCommand() + " --other-binary " + o.OtherBinary
+	words := []string{"scripts/jepsen", "run"}
+	add := func(name string, value any) { words = append(words, "--"+name, shellQuote(fmt.Sprint(value))) }
+	if o.file != nil {
+		add("scenario", o.scenarioPath)
 	}
-	return o.baseCommand()
+	add("workload", o.Workload)
+	if o.file == nil && len(o.Nemesis) > 0 {
+		add("nemesis", schedule.List(o.Nemesis))
+	}
+	if !o.external() {
+		add("nodes", o.Nodes)
+	}
+	if o.file == nil || o.given["time"] {
+		add("time", o.Time)
+	}
+	add("seed", o.Seed)
+	if o.external() {
+		o.user.repeat(add)
+		return strings.Join(words, " ")
+	}
+	if o.NonVoters > 0 {
+		add("non-voters", o.NonVoters)
+	}
+	for _, nodeFlag := range o.NodeFlags {
+		add("node-flag", nodeFlag)
+	}
+	if o.OtherBinary != "" {
+		add("other-binary", o.OtherBinary)
+	}
+	if o.TLS {
+		words = append(words, "--tls")
+	}
+	return strings.Join(words, " ")
 }
 
-// baseCommand is the command without paths, which may contain spaces.
-func (o options) baseCommand() string {
-	text := fmt.Sprintf("scripts/jepsen run --workload %s --nemesis %s --nodes %d --time %s --seed %d",
-		o.Workload, schedule.List(o.Nemesis), o.Nodes, o.Time, o.Seed)
-	if o.NonVoters > 0 {
-		text += fmt.Sprintf(" --non-voters %d", o.NonVoters)
+var plainWord = regexp.MustCompile(`^[\w%+,./:=@-]+$`)
+
+func shellQuote(word string) string {
+	if plainWord.MatchString(word) {
+		return word
 	}
-	return text
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
+
+// arguments returns the command line with which the run re-executes inside a lab.
+func (o options) arguments(lab int) []string {
+	return slices.Concat([]string{os.Args[0], "jepsen", "run"}, o.args, []string{"--seed", fmt.Sprint(o.Seed),
+		"--report", o.Report, "--binary", o.Binary, "--lab", fmt.Sprint(lab), "--started", fmt.Sprint(o.Started)})
+}
+
+// external reports whether the run tests a cluster that the user started.
+func (o options) external() bool { return o.user.addresses != nil }
 
 // size is the number of permanent members. The voters come first.
 func (o options) size() int { return o.Nodes + o.NonVoters }
 
-func (o options) nonVoters() []string { return nodeNames(o.size())[o.Nodes:] }
+// cluster describes the permanent members.
+func (o options) cluster() nemesis.Cluster {
+	if o.external() {
+		return nemesis.Cluster{Names: o.user.hook.Nodes, Voters: o.Nodes}
+	}
+	return nemesis.Cluster{Names: nodeNames(o.size()), Voters: o.Nodes}
+}
+
+func (o options) nonVoters() []string { return o.cluster().Names[o.Nodes:] }
 
 func (o options) injects(k schedule.Kind) bool { return slices.Contains(o.Nemesis, k) }
-
-// arguments returns the command line with which the run re-executes inside a lab.
-func (o options) arguments(lab int) []string {
-	words := strings.Fields(o.baseCommand())[1:]
-	return append(append([]string{os.Args[0], "jepsen"}, words...),
-		"--report", o.Report, "--binary", o.Binary, "--other-binary", o.OtherBinary, "--lab", fmt.Sprint(lab),
-		"--started", fmt.Sprint(o.Started))
-}
 
 // setUpTime is the time reserved for starting the cluster. It is fixed so that the schedule depends only on the
 // options.
 const setUpTime = 6 * time.Second
 
-// faultTime returns the length of the schedule. The safety phase ends after 70 percent of the run.
+// faultTime returns the length of a random schedule. The safety phase ends after 70 percent of the run.
 func (o options) faultTime() time.Duration { return o.Time*7/10 - setUpTime }
 
-func (o options) schedule() []schedule.Step {
-	return schedule.Make(o.Seed, o.size(), o.Nemesis, o.faultTime())
-}
-
-// minTimeForLasting is the shortest run that includes a lasting fault.
-const minTimeForLasting = 60 * time.Second
-
-// lasting returns the fault that stays in place for the first third of the liveness phase.
-func (o options) lasting() (schedule.Step, bool) {
-	if o.Time < minTimeForLasting {
-		return schedule.Step{}, false
-	}
-	s, ok := schedule.Lasting(o.Seed, o.Nodes, o.Nemesis)
-	s.At, s.Length = o.faultTime(), o.Time*3/10-o.calmTime()
-	return s, ok
-}
-
-// calmTime returns the length of the fault-free period at the end of the run.
+// calmTime returns the length of the fault-free period at the end of a random run.
 func (o options) calmTime() time.Duration { return o.Time / 5 }
 
 // deadline returns the earliest time at which the clients stop.

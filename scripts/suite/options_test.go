@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"floe/scripts/suite/schedule"
+	"floe/scripts/suite/nemesis"
 )
 
 func TestOptionsRoundTripThroughArguments(t *testing.T) {
@@ -33,6 +33,8 @@ func TestBadOptionsAreUsageErrors(t *testing.T) {
 	for _, args := range []string{
 		"--workload fish", "--nemesis murder", "--nemesis", "--nodes 4", "--nodes x", "--non-voters 3", "--non-voters -1", "--time 5s", "--time soon",
 		"--seed -1", "--seed x", "--fast", "extra", "--report=", "--nemesis kill --other-binary floe",
+		"--scenario x --nemesis kill", "--scenario=", "--hook x", "--addr nowhere", "--addr a:1 --tls", "--addr a:1 --nemesis kill",
+		"--node-flag --id=x", "--node-flag=",
 	} {
 		if _, err := parseOptions(strings.Fields(args)); !errors.Is(err, errUsage) {
 			t.Errorf("%s: %v, want a usage error", args, err)
@@ -65,7 +67,7 @@ func TestUntilExtendsDeadlineForLatePhase(t *testing.T) {
 // Even in the shortest run, all faults end within the first 70 percent.
 func TestScheduleLeavesTimeToRecover(t *testing.T) {
 	for seed := range uint64(50) {
-		o := options{Seed: seed, Nodes: 3, Time: minRunTime, Nemesis: schedule.Kinds}
+		o := options{Seed: seed, Nodes: 3, Time: minRunTime, Nemesis: nemesis.Kinds()}
 		for _, s := range o.schedule() {
 			if s.End()+setUpTime > minRunTime*7/10 {
 				t.Errorf("seed %d: %s", seed, s)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,11 +22,14 @@ import (
 // run holds the state of a failure run in progress.
 type run struct {
 	options options
-	lab     *lab.Lab
-	nodes   []workload.Node
-	log     *history.Log
-	sent    *history.Log
-	got     *history.Log
+	// lab is nil if the user started the cluster.
+	lab   *lab.Lab
+	nodes []workload.Node
+	// zero is the time from which progress messages count.
+	zero time.Time
+	log  *history.Log
+	sent *history.Log
+	got  *history.Log
 	// messages is the log of RMR messages.
 	messages *history.Log
 	// backlogLog and natsLog hold the records of the backlogs and nats workloads.
@@ -51,8 +55,12 @@ type run struct {
 	probe    *workload.Probe
 }
 
-func newRun(o options, l *lab.Lab) (*run, error) {
-	r := &run{options: o, lab: l, runInfo: newRunInfo(o, l)}
+func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
+	r := &run{options: o, lab: l, nodes: nodes, runInfo: newRunInfo(o, l), zero: time.Unix(0, o.Started)}
+	r.runInfo.Schedule, r.runInfo.Impossible = o.plan().Steps, o.impossible()
+	if o.scenario != nil {
+		r.runInfo.ScenarioName = filepath.Base(o.scenarioPath)
+	}
 	start := time.Now()
 	for _, f := range []struct {
 		log  **history.Log
@@ -65,11 +73,13 @@ func newRun(o options, l *lab.Lab) (*run, error) {
 		}
 		*f.log = log
 	}
-	for _, n := range l.Nodes[:o.size()] {
-		r.nodes = append(r.nodes, workload.Node{Name: n.Name, NonVoter: n.NonVoter, HTTP: n.HTTP(), IceHost: n.Host,
-			IcePort: lab.IcePort, RMR: n.RMR(), RTG: n.RTG(), NATS: n.NATS(), Within: n.Within})
+	if l != nil {
+		l.OnProcess = r.log.NoteProcess
 	}
 	r.watch = &watcher{log: r.log, nodes: r.nodes}
+	if o.byHand() {
+		r.watch.symptoms = &symptoms{printf: r.printProgress}
+	}
 	r.probe = &workload.Probe{Log: r.log}
 	r.createWorkloads()
 	return r, r.runInfo.save(o.Report)
@@ -105,17 +115,14 @@ func (r *run) execute(ctx context.Context) error {
 	var background sync.WaitGroup
 	watching, stopWatching := context.WithCancel(ctx)
 	background.Go(func() { r.watch.run(watching) })
-	background.Go(func() { r.gather(watching) })
+	background.Go(func() { watchMachine(watching, r.log) })
+	if r.lab != nil {
+		background.Go(func() { r.gather(watching) })
+	}
 	working, stopWorking := context.WithCancel(ctx)
 	r.work(working, &background)
 
-	err := r.safety(ctx)
-	if err == nil {
-		err = r.steady(ctx)
-	}
-	if err == nil {
-		r.liveness(ctx)
-	}
+	err := r.phases(ctx)
 	stopWorking()
 	stopWatching()
 	background.Wait()
@@ -126,48 +133,103 @@ func (r *run) execute(ctx context.Context) error {
 	return errors.Join(err, ctx.Err(), r.runInfo.save(r.options.Report))
 }
 
-// start forms the cluster and sets up the workloads.
+// phases runs the phases during which the workloads are active.
+func (r *run) phases(ctx context.Context) error {
+	if err := r.awaitDeliveries(ctx); err != nil {
+		return err
+	}
+	began := r.log.Now()
+	if err := r.safety(ctx); err != nil || ctx.Err() != nil {
+		return err
+	}
+	if r.options.byHand() {
+		return r.awaitCalm(ctx, began)
+	}
+	if err := r.steady(ctx); err != nil || ctx.Err() != nil {
+		return err
+	}
+	r.liveness(ctx)
+	return nil
+}
+
+// start forms the cluster, unless the user has, and sets up the workloads.
 func (r *run) start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if r.options.injects(schedule.Bootstrap) {
-		if err := r.bootstrap(ctx); err != nil {
+	if r.lab != nil {
+		err := r.formCluster(ctx)
+		if _, exited := errors.AsType[*lab.StartError](err); exited && len(r.options.NodeFlags) > 0 {
+			return &inputError{fmt.Errorf("with the node flags %s, %w", strings.Join(r.options.NodeFlags, " "), err)}
+		}
+		if err != nil {
 			return err
 		}
-	}
-	if err := startNodes(ctx, r.lab.Nodes[:r.options.size()]); err != nil {
-		return err
-	}
-	r.watch.digests(ctx)
-	for i := range r.nodes {
-		r.gatherFrom(i) // before a large change causes the first entries to be compacted
+	} else {
+		r.watch.pollOnce(ctx)
 	}
 	if err := r.setUp(ctx); err != nil {
 		return err
 	}
 	// A slow start must not cut the last faults off the schedule.
 	r.options.Started = max(r.options.Started, time.Now().Add(-setUpTime).UnixNano())
+	if r.options.scenario != nil {
+		r.zero = time.Now()
+	}
 	r.printProgress("the cluster is up: %d nodes, faults begin", len(r.nodes))
 	return r.runInfo.save(r.options.Report)
 }
 
-// safety runs the phase in which the scheduled faults are injected.
-func (r *run) safety(ctx context.Context) error {
-	r.phase("safety")
-	if !r.lab.Namespaces {
-		r.runInfo.Note = "without root, only these faults were injected: " + schedule.List(schedule.Possible(r.options.Nemesis))
+func (r *run) formCluster(ctx context.Context) error {
+	if r.options.injects(schedule.Bootstrap) {
+		if err := r.bootstrap(ctx); err != nil {
+			return err
+		}
 	}
-	n := r.nemesis()
-	limit, cancel := context.WithDeadline(ctx, r.options.deadline().Add(-r.options.Time*3/10))
+	if err := startNodes(ctx, r.lab, r.nodes); err != nil {
+		return err
+	}
+	if r.lab.TLS {
+		if err := r.useToken(ctx); err != nil {
+			return err
+		}
+	}
+	r.watch.digests(ctx, r.nodes)
+	for i := range r.nodes {
+		r.gatherFrom(i) // before a large change causes the first entries to be compacted
+	}
+	return nil
+}
+
+// safety runs the phase in which the scheduled faults are injected.
+func (r *run) safety(ctx context.Context) (err error) {
+	r.phase("safety")
+	if r.options.scenario != nil {
+		r.runInfo.Faults, err = r.play(ctx)
+		return err
+	}
+	end := r.options.deadline().Add(-r.options.Time * 3 / 10)
+	limit, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
-	faults, err := n.Run(limit, r.steps())
-	r.runInfo.Faults = faults
+	if r.options.byHand() {
+		r.printProgress("inject your faults during the next %s", time.Until(end).Round(time.Second))
+		<-limit.Done()
+		return nil
+	}
+	r.runInfo.Faults, err = r.nemesis().Run(limit, r.options.plan().Steps)
 	return err
 }
 
 func (r *run) nemesis() *nemesis.Nemesis {
-	return &nemesis.Nemesis{Lab: nemesis.Of(r.lab, r.options.size()), Log: r.log, Leader: r.watch.leader,
-		NonVoters: r.options.nonVoters(), Clients: r}
+	n := &nemesis.Nemesis{Log: r.log, Leader: r.watch.leader, NonVoters: r.options.nonVoters(), Clients: r}
+	if r.lab != nil {
+		n.Lab = nemesis.InLab(r.lab, r.options.size())
+	} else {
+		n.Hook = &r.options.user.hook
+	}
+	if r.options.scenario != nil || r.lab == nil {
+		n.Progress = r.printProgress
+	}
+	return n
 }
 
 // minTimeLeft is how much of the steady phase must remain for the lasting fault to be injected.
@@ -184,12 +246,12 @@ func minSteadyTime(k schedule.Kind) time.Duration {
 
 // steady runs the first third of the liveness phase, in which a fault stays on a minority and the majority must serve.
 func (r *run) steady(ctx context.Context) error {
-	s, ok := r.lasting()
-	if !ok {
+	s := r.options.plan().Lasting
+	if s == nil {
 		return nil
 	}
 	end := r.options.deadline().Add(-r.options.calmTime())
-	if time.Until(end) < minTimeLeft {
+	if r.options.scenario == nil && time.Until(end) < minTimeLeft {
 		r.printProgress("no time is left for the lasting fault")
 		return nil
 	}
@@ -199,14 +261,18 @@ func (r *run) steady(ctx context.Context) error {
 		r.printProgress("skipping the lasting fault: %v", err)
 		return nil
 	}
+	if r.options.scenario != nil {
+		end = time.Now().Add(s.Length)
+	}
 	r.phase("steady fault")
 	limit, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
-	faults, err := r.nemesis().Hold(limit, s, func(victims []string) {
+	faults, err := r.nemesis().Hold(limit, *s, func(victims []string) {
 		r.printProgress("lasting fault: %s", s.What())
 		if left := time.Until(end); left > minSteadyTime(s.Kind) { // otherwise too short to check
 			r.runInfo.Steady = check.Span{Start: r.log.Now(), End: r.log.Now() + int64(left)}
-			r.runInfo.Majority = r.lab.Others(victims)
+			r.runInfo.Majority = slices.DeleteFunc(slices.Clone(r.options.cluster().Names),
+				func(name string) bool { return slices.Contains(victims, name) })
 		}
 	})
 	r.runInfo.Faults = append(r.runInfo.Faults, faults...)
@@ -268,8 +334,8 @@ func (r *run) finish(ctx context.Context) error {
 	}
 	routes := ""
 	for _, step := range []func(context.Context){
-		func(ctx context.Context) { routes = workload.Final(ctx, r.log, r.nodes) },
-		r.watch.digests,
+		func(ctx context.Context) { routes = workload.Final(ctx, r.log, r.serving()) },
+		func(ctx context.Context) { r.watch.digests(ctx, r.serving()) },
 		func(ctx context.Context) {
 			if r.apps != nil {
 				r.apps.Finish(ctx, routes)
@@ -308,5 +374,5 @@ func (r *run) natsComplete() bool {
 func (r *run) phase(name string) { r.log.Note("phase", "", name, nil) }
 
 func (r *run) printProgress(format string, args ...any) {
-	fmt.Printf("%6.1fs  %s\n", time.Since(time.Unix(0, r.options.Started)).Seconds(), fmt.Sprintf(format, args...))
+	fmt.Printf("%6.1fs  %s\n", time.Since(r.zero).Seconds(), fmt.Sprintf(format, args...))
 }

@@ -16,6 +16,8 @@ import (
 type watcher struct {
 	log   *history.Log
 	nodes []workload.Node
+	// symptoms is nil unless the user injects the faults by hand.
+	symptoms *symptoms
 
 	mu      sync.Mutex
 	term    uint64
@@ -33,13 +35,15 @@ func (w *watcher) run(ctx context.Context) {
 }
 
 func (w *watcher) follow(ctx context.Context, n workload.Node) {
-	c := client.New(client.Config{Addresses: []string{n.HTTP}, Timeout: time.Second, Stale: true})
+	c := n.Client(client.Config{Timeout: time.Second, Stale: true})
 	defer c.Close()
 	tick := time.NewTicker(check.WatchPace)
 	defer tick.Stop()
 	for {
-		if s, err := w.recordStatus(ctx, c, n); err == nil {
-			w.noteLeader(s)
+		start := w.log.Now()
+		s, err := w.recordStatus(ctx, c, n)
+		if w.symptoms != nil && ctx.Err() == nil {
+			w.symptoms.observe(n.Name, check.Span{Start: start, End: w.log.Now()}, s, err)
 		}
 		select {
 		case <-ctx.Done():
@@ -62,6 +66,7 @@ func (w *watcher) recordStatus(ctx context.Context, c *client.Client, n workload
 	default:
 		p.OK(&history.Value{Index: s.AppliedIndex, Text: s.Digest, Term: s.Term, Owner: s.Leader})
 	}
+	w.noteLeader(s)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.at == nil {
@@ -105,11 +110,11 @@ func (w *watcher) changes() int {
 }
 
 // digests records the nodes' digests until all report the same applied index or ctx is done.
-func (w *watcher) digests(ctx context.Context) {
+func (w *watcher) digests(ctx context.Context, nodes []workload.Node) {
 	_ = poll(ctx, "equal applied indexes", func() error { // the digest check reports a timeout
 		seen := map[uint64]int{}
-		for _, n := range w.nodes {
-			c := client.New(client.Config{Addresses: []string{n.HTTP}, Timeout: time.Second, Stale: true})
+		for _, n := range nodes {
+			c := n.Client(client.Config{Timeout: time.Second, Stale: true})
 			s, err := w.recordStatus(ctx, c, n)
 			c.Close()
 			if err != nil {
@@ -122,4 +127,14 @@ func (w *watcher) digests(ctx context.Context) {
 		}
 		return nil
 	})
+}
+
+// pollOnce records each node's status, so that the leader is known. Unlike digests, it does not wait for a cluster with
+// other clients to stand still.
+func (w *watcher) pollOnce(ctx context.Context) {
+	for _, n := range w.nodes {
+		c := n.Client(client.Config{Timeout: time.Second, Stale: true})
+		_, _ = w.recordStatus(ctx, c, n) // the history has the error
+		c.Close()
+	}
 }

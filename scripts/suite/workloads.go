@@ -17,6 +17,12 @@ type workloads []string
 // allWorkloads lists the workloads in the order shown to users.
 var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk", "backlogs", "nats"}
 
+// basicWorkloads is the default for scenarios and for a user's cluster. They leave routes and members alone.
+var basicWorkloads = workloads{"graph", "events", "nats"}
+
+// all is the argument that selects every workload.
+const all = "all"
+
 // parseWorkloads reads a comma-separated list of workloads, or "all".
 func parseWorkloads(text string) (workloads, error) {
 	if text == all {
@@ -24,6 +30,7 @@ func parseWorkloads(text string) (workloads, error) {
 	}
 	var chosen workloads
 	for word := range strings.SplitSeq(text, ",") {
+		word = strings.TrimSpace(word)
 		if !slices.Contains(allWorkloads, word) {
 			return nil, fmt.Errorf("unknown workload %q: want %s or all", word, allWorkloads)
 		}
@@ -63,7 +70,7 @@ func (r *run) createWorkloads() {
 		r.graph = &workload.Graph{Log: r.log, Nodes: r.nodes, Seed: seed, Admin: admin}
 	}
 	if chosen.has("events") {
-		r.events = &workload.Events{Log: r.log, Sent: r.sent, Got: r.got, Nodes: r.nodes, Seed: seed, Listen: r.listen}
+		r.events = &workload.Events{Log: r.log, Sent: r.sent, Got: r.got, Nodes: r.nodes, Seed: seed}
 	}
 	if chosen.messages() {
 		r.apps = &workload.Apps{Log: r.log, Messages: r.messages, Nodes: r.nodes, Seed: seed,
@@ -76,7 +83,10 @@ func (r *run) createWorkloads() {
 		r.meids = &workload.MEIDs{Log: r.log, Nodes: r.nodes, Seed: seed, Apps: r.apps}
 	}
 	if chosen.has("bursts") {
-		r.bursts = &workload.Bursts{Log: r.log, Nodes: r.nodes, Seed: seed, Host: r.lab.ClientHost()}
+		r.bursts = &workload.Bursts{Log: r.log, Nodes: r.nodes, Seed: seed, Host: r.nodes[0].Local}
+		if r.lab != nil {
+			r.bursts.Host = r.lab.ClientHost()
+		}
 	}
 	if chosen.has("bulk") {
 		r.bulk = &workload.Bulk{Log: r.log, Nodes: r.nodes, Seed: seed}
@@ -180,7 +190,7 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 	if r.nats != nil {
 		all.Go(func() { r.nats.Run(ctx) })
 	}
-	stale := workload.StaleReader{Log: r.log, Nodes: r.nodes}
+	stale := workload.StaleReader{Log: r.log, Nodes: r.nodes, SkipRoutes: r.lab == nil && r.apps == nil}
 	if r.apps != nil {
 		stale.Sinks = r.apps.Sinks()
 	}

@@ -18,6 +18,9 @@ var ErrNotSent = errors.New("not sent")
 // Conn is a connection to an Ice server, with at most one request in flight. It is not safe for concurrent use. After
 // any error that is not an exception in a reply, it must be closed.
 type Conn struct {
+	// Instance is the category of the topic manager's identity, if it is not the default.
+	Instance string
+
 	conn    net.Conn
 	lastID  int32
 	header  [proto.HeaderSize]byte

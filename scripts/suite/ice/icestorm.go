@@ -1,6 +1,7 @@
 package ice
 
 import (
+	"cmp"
 	"time"
 
 	"floe/transport/ice/proto"
@@ -9,11 +10,16 @@ import (
 // Manager is the topic manager's identity.
 var Manager = proto.Identity{Name: "TopicManager", Category: "IceStorm"}
 
+func (c *Conn) manager() proto.Identity {
+	return proto.Identity{Name: Manager.Name, Category: cmp.Or(c.Instance, Manager.Category)}
+}
+
 // TopicProxy calls retrieve on the topic manager.
 func (c *Conn) TopicProxy(name string, limit time.Duration) (proto.Proxy, error) {
 	e := newEncoder()
 	e.b = proto.AppendString(e.b, name)
-	return c.proxy(Request{Identity: Manager, Operation: "retrieve", Mode: proto.ModeIdempotent, Encaps: e.end()}, limit)
+	return c.proxy(Request{Identity: c.manager(), Operation: "retrieve", Mode: proto.ModeIdempotent,
+		Encaps: e.end()}, limit)
 }
 
 // Publisher calls getPublisher on a topic.
@@ -23,7 +29,7 @@ func (c *Conn) Publisher(topic proto.Identity, limit time.Duration) (proto.Proxy
 
 // Ping calls ice_ping on the topic manager. On success, the server has read everything sent earlier on this connection.
 func (c *Conn) Ping(limit time.Duration) error {
-	_, err := c.Call(Request{Identity: Manager, Operation: "ice_ping", Mode: proto.ModeNonmutating}, limit)
+	_, err := c.Call(Request{Identity: c.manager(), Operation: "ice_ping", Mode: proto.ModeNonmutating}, limit)
 	return err
 }
 

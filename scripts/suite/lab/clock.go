@@ -18,8 +18,8 @@ import (
 // ErrNoClock means that this lab cannot change the nodes' clocks.
 var ErrNoClock = errors.New("clock faults need root, amd64 and a lab with clocks")
 
-// clocksSupported reports whether this machine can give a process its own wall clock.
-func clocksSupported() bool { return runtime.GOARCH == "amd64" && os.Geteuid() == 0 }
+// ClocksSupported reports whether this machine can give a process its own wall clock.
+func ClocksSupported() bool { return runtime.GOARCH == "amd64" && os.Geteuid() == 0 }
 
 // A program reads the time with clock_gettime, a function in the vDSO that the kernel maps into each process (vdso(7)).
 // clockCode overwrites that function. It makes the real system call and then adjusts the wall clock, and no other

@@ -22,6 +22,7 @@ func (n *Node) HasAside() bool {
 
 // MoveAside moves the data directory of a stopped node away, so that it starts empty.
 func (n *Node) MoveAside() error {
+	n.tryInvite(context.Background())
 	n.update(func() { n.Replaced = true })
 	return errors.Join(os.Rename(n.Data(), n.aside()), dropSpool(n.aside()))
 }
@@ -51,6 +52,7 @@ func (n *Node) DropAside() error {
 func (n *Node) StartSuccessor() error {
 	next := &Node{Name: n.Name, Number: n.Number, Host: n.movedHost(n.Moves + 1), NonVoter: n.NonVoter, Replaced: true,
 		lab: n.lab, suffix: asideSuffix}
+	n.tryInvite(context.Background())
 	n.successor = next
 	return errors.Join(n.addAddress(next.Host), next.StartWith("--rejoin"))
 }

@@ -35,6 +35,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"floe/scripts/suite/history"
 )
 
 // Lab is a cluster under test. Its methods are not safe for concurrent use, but those of [Node] are.
@@ -53,6 +55,8 @@ type Lab struct {
 	Flags []string `json:"flags,omitempty"`
 	// NATS is set if the nodes have NATS listeners.
 	NATS bool `json:"nats,omitempty"`
+	// TLS is set if the nodes have certificates, and so need join tokens.
+	TLS bool `json:"tls,omitempty"`
 	// Cuts holds the directions in which packets are dropped, by fault name.
 	Cuts map[string][]Cut `json:"cuts,omitempty"`
 	// Lines holds the degraded network paths, by fault name. Wire is the process that emulates them.
@@ -61,6 +65,10 @@ type Lab struct {
 	// Disks and Clocks are set if each node has its own file system and wall clock.
 	Disks  bool `json:"disks"`
 	Clocks bool `json:"clocks"`
+
+	// OnProcess, if not nil, is called when a node's process starts or ends. For a process that exited without a signal
+	// from the lab, output is the end of its log. Set it before the first start.
+	OnProcess func(node string, event history.ProcessEvent, output string) `json:"-"`
 
 	dir    string
 	saving sync.Mutex // guards the fields that save writes, and the state file
@@ -98,6 +106,10 @@ type Config struct {
 	Flags []string
 	// NATS gives each node a NATS listener.
 	NATS bool
+	// TLS gives each node a certificate and a gossip key.
+	TLS bool
+	// Loopback makes a lab without namespaces, even for root.
+	Loopback bool
 	// Stay makes the lab persistent: it outlives this process.
 	Stay bool
 	// Disks and Clocks request a file system and a wall clock for each node. Both need root, and Clocks needs amd64.
@@ -109,9 +121,9 @@ func Create(c Config) (*Lab, error) {
 	if err := Sweep(); err != nil {
 		return nil, err
 	}
-	root := os.Geteuid() == 0
-	l := &Lab{Namespaces: root, Disks: root && c.Disks, Clocks: c.Clocks && clocksSupported(), Flags: c.Flags,
-		NATS: c.NATS, Cuts: map[string][]Cut{}}
+	root := os.Geteuid() == 0 && !c.Loopback
+	l := &Lab{Namespaces: root, Disks: root && c.Disks, Clocks: root && c.Clocks && ClocksSupported(), Flags: c.Flags,
+		NATS: c.NATS, TLS: c.TLS, Cuts: map[string][]Cut{}}
 	if !c.Stay {
 		l.Owner = self()
 	}
@@ -124,7 +136,7 @@ func Create(c Config) (*Lab, error) {
 		n.OtherRelease = c.OtherBinary != "" && i < c.OtherNodes
 		l.Nodes = append(l.Nodes, n)
 	}
-	if err := errors.Join(l.takeBinaries(c), l.save(), l.build(), l.makeDisks()); err != nil {
+	if err := errors.Join(l.takeBinaries(c), l.save(), l.makeCertificates(), l.build(), l.makeDisks()); err != nil {
 		return nil, errors.Join(err, l.Remove())
 	}
 	return l, nil

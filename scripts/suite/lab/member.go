@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 )
@@ -28,7 +29,7 @@ func (n *Node) Replace(ctx context.Context) error {
 	if err := errors.Join(n.Kill(), n.ForceRemove(ctx)); err != nil {
 		return err
 	}
-	return n.wipe()
+	return n.wipe(ctx)
 }
 
 // RemoveAndWipe is like Replace, but removes the node before killing it, so the cluster never has a dead voter.
@@ -39,11 +40,28 @@ func (n *Node) RemoveAndWipe(ctx context.Context) error {
 	if err := n.Kill(); err != nil {
 		return err
 	}
-	return n.wipe()
+	return n.wipe(ctx)
+}
+
+// LoseData simulates a lost volume: it kills the node and deletes its data, without telling the cluster. The node then
+// starts with --rejoin until it has been readmitted.
+func (n *Node) LoseData(ctx context.Context) error {
+	if err := n.Kill(); err != nil {
+		return err
+	}
+	n.setRejoin(true)
+	return n.wipe(ctx)
+}
+
+func (n *Node) setRejoin(rejoin bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.update(func() { n.Rejoin = rejoin })
 }
 
 // wipe deletes the data directory of a stopped node.
-func (n *Node) wipe() error {
+func (n *Node) wipe(ctx context.Context) error {
+	n.tryInvite(ctx)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.update(func() { n.Replaced, n.Damaged = true, false })
@@ -59,7 +77,8 @@ func (n *Node) Readmit(ctx context.Context) error {
 	for {
 		err := n.advanceJoin(ctx)
 		if err == nil {
-			return nil
+			n.setRejoin(false)
+			return n.lab.save()
 		}
 		select {
 		case <-ctx.Done():
@@ -102,6 +121,9 @@ func (n *Node) StartAndWait(ctx context.Context) error {
 
 // advanceJoin takes the next step towards membership. It returns nil once the node is a member.
 func (n *Node) advanceJoin(ctx context.Context) error {
+	if !n.Running() {
+		_ = n.Invite(ctx) // a node that is still a member needs no token, and may be needed for a quorum
+	}
 	if err := n.Start(); err != nil {
 		return err
 	}
@@ -121,9 +143,9 @@ func (n *Node) advanceJoin(ctx context.Context) error {
 			return nil
 		}
 	case "left", "removed":
-		var errs []error
+		errs := []error{n.Invite(ctx)}
 		for _, peer := range n.others((*Node).Peer) {
-			_, err := n.floe(ctx, "join", peer, "--addr", n.HTTP())
+			_, err := n.floe(ctx, append([]string{"join", peer, "--addr", n.HTTP()}, n.tokenFlags()...)...)
 			if err == nil {
 				break
 			}
@@ -134,13 +156,32 @@ func (n *Node) advanceJoin(ctx context.Context) error {
 	return fmt.Errorf("its role is %q", status.Role)
 }
 
+// Leader returns the leader of the highest term that a node reports, or "" if none knows a leader.
+func (l *Lab) Leader(ctx context.Context) (leader string) {
+	term := uint64(0)
+	for _, n := range l.Nodes {
+		if !n.Running() || n.Paused() {
+			continue
+		}
+		var status struct {
+			Leader string
+			Term   uint64
+		}
+		out, err := n.floe(ctx, "status", "--json", "--addr", n.HTTP())
+		if err == nil && json.Unmarshal([]byte(out), &status) == nil && status.Leader != "" && status.Term > term {
+			leader, term = status.Leader, status.Term
+		}
+	}
+	return leader
+}
+
 // commandTimeout limits one floe command. It is longer than floe's own timeout.
 const commandTimeout = 8 * time.Second
 
 func (n *Node) floe(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	return n.lab.Output(ctx, append([]string{n.lab.Binary}, args...)...)
+	return n.lab.Output(ctx, slices.Concat([]string{n.lab.Binary}, args, n.lab.tlsFlags(admin))...)
 }
 
 // others returns an address of each other node.

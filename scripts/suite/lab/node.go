@@ -6,11 +6,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
+
+	"floe/scripts/suite/history"
 )
 
 // Ports of every node: floe's defaults.
@@ -38,6 +42,8 @@ type Node struct {
 	NonVoter bool `json:"non_voter,omitempty"`
 	// Replaced is set once the node has lost its data, so that it must join the others.
 	Replaced bool `json:"replaced,omitempty"`
+	// Rejoin is set while the node must replace its own former incarnation.
+	Rejoin bool `json:"rejoin,omitempty"`
 	// Damaged is set if one of the node's files was corrupted and its data has not been wiped since.
 	Damaged bool `json:"damaged,omitempty"`
 	// OtherRelease makes the node run the lab's OtherBinary.
@@ -55,6 +61,10 @@ type Node struct {
 	next startup
 	// exitCode receives the exit code of the process that was started last.
 	exitCode chan int
+	// signalled is set once the lab has told the latest process to exit. reaped is closed when its exit has been
+	// reported.
+	signalled atomic.Bool
+	reaped    chan struct{}
 	// successor is the second process with this node's id, between StartSuccessor and AdoptSuccessor.
 	successor *Node
 	// suffix distinguishes a successor's data directory and log from its predecessor's.
@@ -101,7 +111,17 @@ func (n *Node) Data() string {
 func (n *Node) arguments() []string {
 	args := []string{"start", "--data", n.Data(), "--id", n.Name, "--bind", n.Host, "--peer", n.Peer()}
 	if n.lab.Namespaces { // floe needs these flags to listen on a non-loopback address
-		args = append(args, "--insecure=peer,http", "--allow-from", n.lab.Network())
+		args = append(args, "--allow-from", n.lab.Network())
+		if !n.lab.TLS {
+			args = append(args, "--insecure=peer,http")
+		}
+	}
+	if n.lab.TLS {
+		args = slices.Concat(args, n.lab.tlsFlags(n.Name), n.tokenFlags(),
+			[]string{"--gossip-key-file", n.lab.secret("gossip.key")})
+	}
+	if n.Rejoin {
+		args = append(args, "--rejoin")
 	}
 	if n.lab.NATS {
 		args = append(args, "--nats", n.NATS())
@@ -125,6 +145,9 @@ func (n *Node) Start() error {
 	defer n.mu.Unlock()
 	if n.Process.alive() {
 		return nil
+	}
+	if n.reaped != nil {
+		<-n.reaped
 	}
 	if err := n.powerOn(); err != nil {
 		return err
@@ -150,13 +173,41 @@ func (n *Node) Start() error {
 		return fmt.Errorf("start %s: %w", n.Name, err)
 	}
 	n.update(func() { n.Process = find(cmd.Process.Pid) })
-	exitCode := make(chan int, 1)
-	n.exitCode = exitCode
+	n.signalled.Store(false)
+	n.report(history.ProcessStarted)
+	exitCode, reaped := make(chan int, 1), make(chan struct{})
+	n.exitCode, n.reaped = exitCode, reaped
 	go func() {
+		defer close(reaped)
 		_ = cmd.Wait() // ProcessState holds the result
+		if n.signalled.Load() {
+			n.report(history.ProcessStopped)
+		} else {
+			n.report(history.ProcessExited)
+		}
 		exitCode <- cmd.ProcessState.ExitCode()
 	}()
 	return errors.Join(n.startTracer(), n.lab.save())
+}
+
+// report calls the lab's OnProcess, unless the node is a successor.
+func (n *Node) report(event history.ProcessEvent) {
+	if n.lab.OnProcess == nil || n.suffix != "" {
+		return
+	}
+	output := ""
+	if event == history.ProcessExited {
+		output, _ = n.LogTail(tailLines) // the exit matters more than its reason
+	}
+	n.lab.OnProcess(n.Name, event, output)
+}
+
+// end sends a signal that ends the node's process.
+func (n *Node) end(s syscall.Signal) error {
+	if n.Process.alive() {
+		n.signalled.Store(true)
+	}
+	return n.Process.signal(s)
 }
 
 // startMark begins the line that Start writes to the node's log.
@@ -211,14 +262,14 @@ const exitTimeout = time.Minute
 func (n *Node) Kill() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return errors.Join(n.Process.signal(syscall.SIGKILL), n.Thaw(), n.Process.await(exitTimeout), n.stopTracer())
+	return errors.Join(n.end(syscall.SIGKILL), n.Thaw(), n.Process.await(exitTimeout), n.stopTracer())
 }
 
 // Stop sends SIGTERM and reports whether the node exited within the limit.
 func (n *Node) Stop(limit time.Duration) (exited bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	err = n.Process.signal(syscall.SIGTERM)
+	err = n.end(syscall.SIGTERM)
 	return n.Process.await(limit) == nil, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"floe/scripts/suite/check"
@@ -13,100 +14,31 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-func stepName(s schedule.Step) string { return fmt.Sprintf("step-%d", s.Number) }
-
-// do injects a fault.
-func (n *Nemesis) do(s schedule.Step, victims []string) error {
-	name := stepName(s)
-	switch s.Kind {
-	case schedule.Kill:
-		return each(victims, func(v string) error { return n.takeDown(v, n.Lab.Kill) })
-	case schedule.Power:
-		return each(victims, func(v string) error { return n.takeDown(v, n.Lab.PowerCut) })
-	case schedule.Pause:
-		return each(victims, n.pause)
-	case schedule.Partition:
-		return n.Lab.Partition(name, victims, s.Apart)
-	case schedule.Oneway:
-		if s.Incoming {
-			return n.Lab.Oneway(name, n.others(victims), victims)
-		}
-		return n.Lab.Oneway(name, victims, n.others(victims))
-	case schedule.Bridge:
-		return n.Lab.Bridge(name, victims[0])
-	case schedule.Delay, schedule.Loss, schedule.Corrupt:
-		return n.Lab.Spoil(name, n.Lab.Names(), victims, quality(s))
-	case schedule.DiskFull:
-		return each(victims, func(v string) error { return n.fill(v, int64(s.Room)<<20) })
-	case schedule.DiskHang:
-		return each(victims, n.freeze)
-	case schedule.Clock:
-		return each(victims, func(v string) error { return n.Lab.SetClock(v, s.Offset) })
-	case schedule.Drift:
-		return each(victims, func(v string) error { return n.Lab.SetDrift(v, s.Percent) })
-	case schedule.Churn:
-		n.removeMember(victims[0], s.Exit)
-		return nil
-	case schedule.DiskError, schedule.DiskSlow:
-		return each(victims, func(v string) error { return n.injectDiskFault(v, s) })
-	case schedule.Damage:
-		return n.damage(victims[0], s)
-	case schedule.Move:
-		for _, v := range victims {
-			n.down[v]++
-		}
-		return n.Lab.Move(victims...)
-	case schedule.Depose:
-		return n.depose(name, victims)
-	case schedule.Bandwidth:
-		return n.throttle(s, victims)
-	case schedule.Silent:
-		return n.startSilent(name, victims[0])
+// stepName is the name under which the lab records a network fault.
+func stepName(s schedule.Step) string {
+	if s.Number == 0 {
+		return s.What()
 	}
-	return fmt.Errorf("unknown fault %q", s.Kind)
+	return fmt.Sprintf("step-%d", s.Number)
 }
 
-// undo ends a fault.
-func (n *Nemesis) undo(s schedule.Step, victims []string) error {
-	switch s.Kind {
-	case schedule.Kill, schedule.Power, schedule.Move:
-		return each(victims, n.start)
-	case schedule.Pause:
-		return each(victims, n.resume)
-	case schedule.DiskFull:
-		return each(victims, n.freeDisk)
-	case schedule.DiskHang:
-		return each(victims, n.thaw)
-	case schedule.Clock:
-		return each(victims, func(v string) error { return n.Lab.SetClock(v, 0) })
-	case schedule.Drift:
-		return each(victims, func(v string) error { return n.Lab.SetDrift(v, 0) })
-	case schedule.Churn:
-		n.readmit(victims[0], n.patience())
-		return nil
-	case schedule.DiskError, schedule.DiskSlow:
-		return each(victims, n.clearDiskFault)
-	case schedule.Damage:
-		return n.repair(victims[0], leaveTimeout, n.patience())
-	case schedule.Silent:
-		return n.stopSilent(stepName(s), victims[0])
+// ends returns the senders and the receivers of the packets that a fault of links affects.
+func (n *Nemesis) ends(t targets, s schedule.Step, victims []string) (from, to []string) {
+	peers := n.resolve(s.Peers, victims)
+	switch {
+	case s.Peers == nil && t == path:
+		peers = n.names()
+	case s.Peers == nil:
+		peers = n.others(victims)
 	}
-	return n.Lab.Heal(stepName(s))
-}
-
-// quality returns the line quality for a delay, loss or corrupt step.
-func quality(s schedule.Step) lab.Quality {
-	switch s.Kind {
-	case schedule.Delay:
-		return lab.Quality{Delay: s.Delay, Jitter: s.Delay / 2}
-	case schedule.Loss:
-		return lab.Quality{Loss: s.Percent, Duplicate: s.Percent / 2, Reorder: s.Percent}
+	if t == path || s.Incoming {
+		return peers, victims
 	}
-	return lab.Quality{Corrupt: s.Percent}
+	return victims, peers
 }
 
 func (n *Nemesis) others(names []string) []string {
-	return slices.DeleteFunc(slices.Clone(n.Lab.Names()), func(x string) bool { return slices.Contains(names, x) })
+	return slices.DeleteFunc(slices.Clone(n.names()), func(x string) bool { return slices.Contains(names, x) })
 }
 
 func each(names []string, f func(string) error) error {
@@ -121,6 +53,18 @@ func each(names []string, f func(string) error) error {
 func (n *Nemesis) takeDown(name string, how func(string) error) error {
 	n.down[name]++
 	return how(name)
+}
+
+// terminateLimit is how long a node may take to exit after SIGTERM.
+const terminateLimit = 40 * time.Second
+
+// terminate stops a node with SIGTERM. Like a service manager, it kills a node that does not exit in time.
+func (n *Nemesis) terminate(name string) error {
+	exited, err := n.Lab.Stop(name, terminateLimit)
+	if !exited {
+		n.printf("%s still runs %s after SIGTERM, and is killed", name, terminateLimit)
+	}
+	return errors.Join(err, n.Lab.Kill(name))
 }
 
 // start starts a node again, unless another step keeps it down.
@@ -190,7 +134,7 @@ func (n *Nemesis) freeDisk(name string) error {
 }
 
 // injectDiskFault makes a node's disk fail or be slow.
-func (n *Nemesis) injectDiskFault(name string, s schedule.Step) error {
+func (n *Nemesis) injectDiskFault(s schedule.Step, name string) error {
 	diskFault := lab.Slow(s.Delay)
 	n.slow[name] = n.slow[name] || s.Kind == schedule.DiskSlow
 	if s.Kind == schedule.DiskError {
@@ -226,12 +170,12 @@ const (
 )
 
 // removeMember takes a node out of the cluster, unless an earlier one is still out. Other faults may make the cluster
-// reject the removal, which is recorded in the history and is not an error.
-func (n *Nemesis) removeMember(name string, exit schedule.Exit) {
+// reject the removal, so the error that it returns does not invalidate the run.
+func (n *Nemesis) removeMember(name string, exit schedule.Exit) error {
 	n.readmitAll()
 	if n.busy(name) || len(n.damaged) > 0 || anyGone(n.gone) {
 		n.noteResult(name, string(exit), errBusy)
-		return
+		return errBusy
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
@@ -242,6 +186,7 @@ func (n *Nemesis) removeMember(name string, exit schedule.Exit) {
 		n.unsureAt = time.Now()
 	}
 	n.noteResult(name, string(exit), err)
+	return err
 }
 
 // readmitAll retries to readmit the nodes that are still out of the cluster.
@@ -295,12 +240,13 @@ func (n *Nemesis) readmit(name string, patience time.Duration) {
 // damage kills a node, corrupts one of its files and restarts it. The node may exit or start normally. Only one node at
 // a time may lose its data, because a majority must keep it. A node with a disk fault is skipped, because its start
 // error would be about that fault, or would come late.
-func (n *Nemesis) damage(name string, s schedule.Step) error {
+func (n *Nemesis) damage(s schedule.Step, name string) error {
 	if err := n.repair(n.unrepaired, leaveTimeout, n.patience()); err != nil {
 		return err
 	}
 	if n.busy(name) || n.diskBusy(name) || len(n.damaged) > 0 || anyGone(n.gone) || time.Since(n.unsureAt) < removalDecided {
 		n.noteResult(name, "damage", errBusy)
+		n.declined = errBusy
 		return nil
 	}
 	if err := n.Lab.Kill(name); err != nil {
@@ -316,6 +262,12 @@ func (n *Nemesis) damage(name string, s schedule.Step) error {
 	err = n.Lab.StartAndWait(ctx, name)
 	n.outcome[s.Number] = outcome(what, err)
 	n.noteResult(name, "damage of "+what, err)
+	if err == nil {
+		n.printf("%s started despite a flipped bit in %s", name, what)
+	} else {
+		text := strings.TrimSpace(err.Error())
+		n.printf("%s cannot start with a flipped bit in %s: %s", name, what, text[strings.LastIndex(text, "\n")+1:])
+	}
 	return nil
 }
 

@@ -9,7 +9,7 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// Lab is the set of operations that a nemesis performs on nodes; see [Of]. Undoing an inactive fault has no effect.
+// Lab is the set of operations that a nemesis performs on nodes; see [InLab]. Undoing an inactive fault has no effect.
 type Lab interface {
 	Names() []string
 	Kill(node string) error
@@ -57,8 +57,8 @@ type Lab interface {
 	AdoptSuccessor(node string) error
 }
 
-// Of returns a [Lab] that consists of the first count nodes of l.
-func Of(l *lab.Lab, count int) Lab { return nodes{l, count} }
+// InLab returns a [Lab] that consists of the first count nodes of l.
+func InLab(l *lab.Lab, count int) Lab { return nodes{l, count} }
 
 type nodes struct {
 	*lab.Lab
@@ -131,6 +131,8 @@ func (l nodes) RemoveMember(ctx context.Context, node string, exit schedule.Exit
 			return n.ForceRemove(ctx)
 		case schedule.Replace:
 			return n.Replace(ctx)
+		case schedule.Wipe:
+			return n.LoseData(ctx)
 		}
 		return fmt.Errorf("unknown exit %q", exit)
 	})

@@ -1,5 +1,6 @@
-// Package nemesis executes a fault schedule on a lab. It injects and undoes each fault at its time, and heals the
-// cluster before it returns. Start reading at [Nemesis.Run].
+// Package nemesis defines the faults and executes schedules of them, on a lab or through a user's hook. It injects and
+// undoes each fault at its time, and heals the cluster before it returns. Start reading at the table in faults.go and
+// at [Nemesis.Run].
 package nemesis
 
 import (
@@ -8,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -19,8 +21,13 @@ import (
 
 // Nemesis executes fault schedules.
 type Nemesis struct {
-	Lab Lab
-	Log *history.Log
+	// Either Lab or Hook injects the faults. A nemesis with a Hook takes only Overlapping faults, and none if the hook
+	// has no command.
+	Lab  Lab
+	Hook *Hook
+	Log  *history.Log
+	// Progress, if not nil, is told what happens in human-readable form.
+	Progress func(format string, args ...any)
 	// Leader returns the leader's name, or "" if none is known.
 	Leader func() string
 	// NonVoters are partitioned together with the leader in a depose step.
@@ -43,23 +50,56 @@ type Nemesis struct {
 	survivedDamage map[string]bool // nodes that started despite a corrupt file
 	outcome        map[int]check.Damage
 	faults         map[int]check.Fault
+	undoneBy       map[int]Remedy // the verb with which the hook ends each step
+	// declined is the reason why the step that is being injected may have had no effect, or nil.
+	declined error
+	// latest describes the most recent line of a scenario that injected a fault.
+	latest struct {
+		line    int
+		victims []string
+		leader  string
+	}
 }
 
-// action is the start or the end of a step.
+// Cue is a call at a given time of a scenario.
+type Cue struct {
+	At time.Duration
+	// Line orders the cue among the steps at the same time.
+	Line  int
+	Nodes []int
+	// Do must not block. It gets the names of Nodes, and of the node that led when the latest fault began.
+	Do func(nodes []string, formerLeader string)
+}
+
+// action is the start or the end of a step, or a cue.
 type action struct {
 	at    time.Duration
+	line  int
 	step  schedule.Step
 	begin bool
+	cue   *Cue
 }
 
 // Run executes the steps, whose times count from now, until all are over or ctx is done. It then heals the cluster and
 // returns the faults with their actual start and end times. An error means that a lab operation failed, which
 // invalidates the run.
 func (n *Nemesis) Run(ctx context.Context, steps []schedule.Step) ([]check.Fault, error) {
+	return n.run(ctx, actions(steps, nil), false)
+}
+
+// Play is like Run for a scenario, which lasts until end. Its clock stops while a step is carried out, so that a slow
+// step does not shorten the intervals between later ones.
+func (n *Nemesis) Play(ctx context.Context, steps []schedule.Step, cues []Cue,
+	end time.Duration) ([]check.Fault, error) {
+	last := Cue{At: end, Line: math.MaxInt, Do: func([]string, string) {}}
+	return n.run(ctx, actions(steps, append(slices.Clip(cues), last)), true)
+}
+
+func (n *Nemesis) run(ctx context.Context, all []action, keepIntervals bool) ([]check.Fault, error) {
 	n.reset()
 	start := time.Now()
 	var errs []error
-	for _, a := range actions(steps) {
+	for _, a := range all {
 		if !await(ctx, start.Add(a.at)) {
 			break
 		}
@@ -67,12 +107,23 @@ func (n *Nemesis) Run(ctx context.Context, steps []schedule.Step) ([]check.Fault
 			errs = append(errs, fmt.Errorf("%s: %w", a.step.What(), err))
 			break
 		}
-		if a.step.Kind.Sequence() {
+		if Of(a.step.Kind).Mode == Sequence {
 			start = start.Add(max(0, time.Since(start)-a.step.End()))
+		} else if keepIntervals {
+			start = time.Now().Add(-a.at)
 		}
 	}
 	errs = append(errs, n.healAll())
 	return n.list(), errors.Join(errs...)
+}
+
+// Inject begins a fault and leaves it in effect, unless it ends by itself.
+func (n *Nemesis) Inject(s schedule.Step) error {
+	n.reset()
+	if err := cmp.Or(n.begin(s), n.declined); err != nil || !VerbOf(s).Timed {
+		return err
+	}
+	return n.end(s)
 }
 
 // Hold injects one fault, calls during with its victims, and heals the cluster once ctx is done.
@@ -94,19 +145,23 @@ func (n *Nemesis) reset() {
 	n.full, n.away, n.gone, n.unsure = map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
 	n.failed, n.slow, n.damaged, n.survivedDamage = map[string]bool{}, map[string]bool{}, map[string]bool{},
 		map[string]bool{}
-	n.outcome, n.unsureAt = map[int]check.Damage{}, time.Time{}
+	n.outcome, n.undoneBy, n.unsureAt = map[int]check.Damage{}, map[int]Remedy{}, time.Time{}
+	n.latest.leader = n.Leader()
 	n.down, n.paused, n.frozen = map[string]int{}, map[string]int{}, map[string]int{}
 }
 
-func actions(steps []schedule.Step) []action {
+func actions(steps []schedule.Step, cues []Cue) []action {
 	var all []action
 	for _, s := range steps {
-		all = append(all, action{s.At, s, true})
-		if !s.Kind.Sequence() {
-			all = append(all, action{s.End(), s, false})
+		all = append(all, action{at: s.At, line: s.Line, step: s, begin: true})
+		if Of(s.Kind).Mode != Sequence {
+			all = append(all, action{at: s.End(), line: s.EndLine, step: s})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b action) int { return int(a.at - b.at) })
+	for _, c := range cues {
+		all = append(all, action{at: c.At, line: c.Line, cue: &c})
+	}
+	slices.SortStableFunc(all, func(a, b action) int { return cmp.Or(cmp.Compare(a.at, b.at), a.line-b.line) })
 	return all
 }
 
@@ -122,42 +177,82 @@ func await(ctx context.Context, at time.Time) bool {
 }
 
 func (n *Nemesis) act(a action) error {
-	if a.step.Kind.Sequence() {
+	switch {
+	case a.cue != nil:
+		a.cue.Do(n.resolve(a.cue.Nodes, nil), n.latest.leader)
+		return nil
+	case Of(a.step.Kind).Mode == Sequence:
 		return n.runSequence(a.step)
-	}
-	if a.begin {
+	case a.begin:
 		return n.begin(a.step)
 	}
 	return n.end(a.step)
 }
 
 func (n *Nemesis) begin(s schedule.Step) error {
-	victims := n.resolve(s.Victims)
+	victims := n.resolve(s.Victims, nil)
 	if s.Kind == schedule.Depose {
 		victims = append(victims, n.NonVoters...)
 	}
-	n.victims[s.Number] = victims
-	n.Log.Note("fault", strings.Join(victims, ","), "begin "+s.What(), nil)
+	n.announce(s, victims)
 	f := check.Fault{Kind: string(s.Kind), Nodes: victims, Apart: s.Apart, Mbit: s.Mbit, Start: n.Log.Now(),
 		End: history.Never}
-	err := n.do(s, victims)
+	inject := Of(s.Kind).inject
+	if n.Hook != nil {
+		inject = (*Nemesis).injectByHook
+	}
+	n.victims[s.Number], n.declined = victims, nil
+	err := inject(n, s, victims)
 	f.Held = check.Span{Start: n.Log.Now(), End: history.Never}
 	if d, ok := n.outcome[s.Number]; ok {
 		f.Damage = &d
+	}
+	if errors.Is(n.declined, errBusy) {
+		f.Skipped = errBusy.Error()
+	}
+	if n.declined != nil {
+		n.printf("%s: %v", s.What(), n.declined)
 	}
 	n.faults[s.Number] = f
 	return err
 }
 
+// announce records that a step begins.
+func (n *Nemesis) announce(s schedule.Step, victims []string) {
+	if s.Line == 0 || s.Line != n.latest.line {
+		n.latest.line, n.latest.victims, n.latest.leader = s.Line, nil, n.Leader()
+	}
+	n.latest.victims = append(n.latest.victims, victims...)
+	n.Log.Note("fault", strings.Join(victims, ","), "begin "+s.What(), nil)
+	n.printf("%s", describe(s, victims))
+}
+
+// describe returns the command of a step, followed by its victims if it names them by their roles.
+func describe(s schedule.Step, victims []string) string {
+	if slices.Min(s.Victims) > 0 {
+		return s.What()
+	}
+	return fmt.Sprintf("%s (%s)", s.What(), strings.Join(victims, ", "))
+}
+
 func (n *Nemesis) end(s schedule.Step) error {
-	victims := n.victims[s.Number]
+	victims, active := n.victims[s.Number]
+	if !active {
+		return nil // a hook's heal has ended it
+	}
 	f := n.faults[s.Number]
 	f.Held.End = n.Log.Now()
 	n.faults[s.Number] = f
-	err := n.undo(s, victims)
+	undo := Of(s.Kind).undo
+	if n.Hook != nil {
+		undo = (*Nemesis).undoByHook
+	}
+	if err := undo(n, s, victims); err != nil {
+		return err
+	}
 	n.settle()
 	if len(n.victims) == 1 && time.Since(n.unsureAt) > removalDecided {
-		for _, name := range n.Lab.Names() {
+		for _, name := range n.names() {
 			if n.prolong(name) {
 				n.readmit(name, returnTimeout)
 				n.unsure[name] = n.gone[name]
@@ -166,7 +261,22 @@ func (n *Nemesis) end(s schedule.Step) error {
 	}
 	delete(n.victims, s.Number)
 	n.Log.Note("fault", strings.Join(victims, ","), "end "+s.What(), nil)
-	return err
+	n.printf("end of %s", describe(s, victims))
+	return nil
+}
+
+func (n *Nemesis) printf(format string, args ...any) {
+	if n.Progress != nil {
+		n.Progress(format, args...)
+	}
+}
+
+// names returns the nodes that faults may target, voters first.
+func (n *Nemesis) names() []string {
+	if n.Hook != nil {
+		return n.Hook.Nodes
+	}
+	return n.Lab.Names()
 }
 
 // prolong reopens a node's last churn fault if the outcome of its removal was unknown: it may have taken effect after
@@ -193,29 +303,72 @@ func (n *Nemesis) settle() {
 	}
 }
 
-// resolve converts victim numbers to node names. If no leader is known, schedule.Leader means the first node.
-func (n *Nemesis) resolve(numbers []int) []string {
+// resolve converts node numbers to names. If no leader is known, schedule.Leader means the first node. A follower is
+// none of the nodes in taken, if possible.
+func (n *Nemesis) resolve(numbers []int, taken []string) []string {
 	var out []string
-	for _, v := range numbers {
-		name := fmt.Sprintf("n%d", v)
-		if v == schedule.Leader {
-			name = cmp.Or(n.Leader(), n.Lab.Names()[0])
+	add := func(names ...string) {
+		for _, name := range names {
+			if !slices.Contains(out, name) {
+				out = append(out, name)
+			}
 		}
-		if v == schedule.Follower {
-			name = n.others([]string{n.Leader()})[0]
+	}
+	leader := cmp.Or(n.Leader(), n.names()[0])
+	taken = slices.Clone(taken)
+	for _, number := range numbers {
+		if number > 0 {
+			taken = append(taken, n.names()[number-1])
 		}
-		if !slices.Contains(out, name) {
-			out = append(out, name)
+	}
+	for _, number := range numbers {
+		switch number {
+		case schedule.Leader:
+			add(leader)
+		case schedule.Follower:
+			add(n.follower(leader, slices.Concat(taken, out)))
+		case schedule.Victims:
+			add(n.latest.victims...)
+		case schedule.Others:
+			add(n.others(n.latest.victims)...)
+		default:
+			add(n.names()[number-1])
 		}
 	}
 	return out
 }
 
+// follower returns a voter other than the leader. It prefers one that is not taken, and then one that has no fault.
+func (n *Nemesis) follower(leader string, taken []string) string {
+	faulty := slices.Concat(slices.Collect(maps.Values(n.victims))...)
+	for _, avoid := range [][]string{slices.Concat(taken, faulty), taken, nil} {
+		if left := n.others(slices.Concat(avoid, n.NonVoters, []string{leader})); len(left) > 0 {
+			return left[0]
+		}
+	}
+	return leader // the only voter
+}
+
 // healAll undoes every fault and brings all nodes back.
 func (n *Nemesis) healAll() error {
+	undoing, heal := n.Log.Now(), n.healLab
+	if n.Hook != nil {
+		heal = n.healByHook
+	}
+	err := heal()
+	for number, f := range n.faults {
+		if f.End == history.Never {
+			f.Held.End, f.End = min(f.Held.End, undoing), n.Log.Now()
+			n.faults[number] = f
+		}
+	}
+	n.Log.Note("fault", "", "all healed", nil)
+	return err
+}
+
+func (n *Nemesis) healLab() error {
 	clear(n.down)
 	clear(n.paused)
-	undoing := n.Log.Now()
 	errs := []error{n.Lab.Heal("")}
 	for _, name := range n.Lab.Names() {
 		errs = append(errs, n.Lab.Thaw(name), n.freeDisk(name), n.Lab.Resume(name),
@@ -226,13 +379,6 @@ func (n *Nemesis) healAll() error {
 		n.prolong(name)
 		n.readmit(name, finalReturnTimeout)
 	}
-	for number, f := range n.faults {
-		if f.End == history.Never {
-			f.Held.End, f.End = min(f.Held.End, undoing), n.Log.Now()
-			n.faults[number] = f
-		}
-	}
-	n.Log.Note("fault", "", "all healed", nil)
 	return errors.Join(errs...)
 }
 

@@ -19,7 +19,7 @@ const (
 	actLimit = 15 * time.Second
 )
 
-// sequence is one running fault of a kind for which [schedule.Kind.Sequence] holds. Each kill, pause and replacement in
+// sequence is one running fault whose mode is [Sequence]. Each kill, pause and replacement in
 // it is recorded as a fault of that basic kind, so the checks know what happened to each node and when.
 type sequence struct {
 	*Nemesis
@@ -38,27 +38,20 @@ func (n *Nemesis) runSequence(step schedule.Step) error {
 	defer release()
 	if err != nil {
 		n.Log.Note("fault", "", fmt.Sprintf("skip %s: %v", step.What(), err), nil)
+		n.printf("%s: skipped: %v", step.What(), err)
+		now := n.Log.Now()
+		n.faults[step.Number] = check.Fault{Kind: string(step.Kind), Start: now, End: now,
+			Held: check.Span{Start: now, End: now}, Skipped: err.Error()}
 		return nil
 	}
-	s := &sequence{Nemesis: n, step: step, victim: n.resolve(step.Victims)[0], stopped: map[string]int{}}
+	s := &sequence{Nemesis: n, step: step, victim: n.resolve(step.Victims, nil)[0], stopped: map[string]int{}}
 	if !slices.Contains(n.Lab.Names(), s.victim) { // the last known leader is the spare node of the members workload
 		s.victim = n.Lab.Names()[0]
 	}
 	n.Clients.GatherLog(s.victim)
-	n.Log.Note("fault", s.victim, "begin "+step.What(), nil)
+	n.announce(step, []string{s.victim})
 	entireStep := s.open(step.Kind, s.victim, noAction)
-	switch {
-	case step.Kind == schedule.Rollback && step.Copy:
-		s.restoreCopy()
-	case step.Kind == schedule.Rollback:
-		s.restorePredecessor()
-	case step.Kind == schedule.Zombie:
-		s.wakeZombie()
-	case step.Kind == schedule.Orphans:
-		s.orphanEntries()
-	case step.Kind == schedule.Mixed:
-		s.mix()
-	}
+	Of(step.Kind).play(s)
 	s.expect("every node is ready again", settleLimit, n.Clients.Settle)
 	s.close(entireStep, noAction)
 	n.Log.Note("fault", s.victim, "end "+step.What(), nil)
@@ -172,7 +165,7 @@ func (s *sequence) expectRejoin() bool {
 
 // replaceByForce is the operator's remedy for a victim that did not rejoin.
 func (s *sequence) replaceByForce(string) error {
-	s.removeMember(s.victim, schedule.Replace)
+	_ = s.removeMember(s.victim, schedule.Replace) // the history has the outcome
 	s.readmit(s.victim, returnTimeout)
 	return nil
 }

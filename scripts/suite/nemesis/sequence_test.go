@@ -114,7 +114,7 @@ func (r *recorder) ReadAcross(node string, others []string, isolate, resume func
 	return errors.Join(isolate(), r.note("change at %v, read at %s", others, node), resume())
 }
 
-func TestScriptedFaultsRunTheirActionsInOrder(t *testing.T) {
+func TestFaultsWithOwnChecksRunTheirActionsInOrder(t *testing.T) {
 	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Depose, Victims: []int{schedule.Leader}},
 		schedule.Step{Number: 2, At: 3 * second, Length: second, Kind: schedule.Bandwidth, Victims: []int{schedule.Follower}, Mbit: 2},

@@ -8,19 +8,30 @@ import (
 	"time"
 )
 
-// Make generates a schedule of the given kinds for nodes numbered from 1. No fault starts in the first second, and all
-// end within length. The schedule is empty if there are no kinds or the first fault does not fit.
-func Make(seed uint64, nodes int, kinds []Kind, length time.Duration) []Step {
-	kinds = slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k == Bootstrap })
-	if len(kinds) == 0 {
+// Source draws the steps of one kind of fault.
+type Source struct {
+	// Draw returns a step without its number and start time. The order of its random draws determines the schedule of a
+	// seed, so new draws belong at the end.
+	Draw func(Dice) Step
+	// Alone is set if the fault must not overlap another. Such a fault is never the lasting one.
+	Alone bool
+	// Single is set if the fault has only one victim.
+	Single bool
+}
+
+// Make generates a schedule for nodes numbered from 1. No fault starts in the first second, and all end within length.
+// The schedule is empty if there are no sources or the first fault does not fit.
+func Make(seed uint64, nodes int, sources []Source, length time.Duration) []Step {
+	if len(sources) == 0 {
 		return nil
 	}
-	d := dice{rand.New(rand.NewPCG(seed, 0x666c6f65))} // "floe": a stream that differs from the clients'
+	d := Dice{rand.New(rand.NewPCG(seed, 0x666c6f65)), nodes} // "floe": a stream that differs from the clients'
 	var steps []Step
 	at, healed := time.Second, time.Duration(0)
 	for {
-		s := d.step(nodes, kinds)
-		if s.Kind.Scripted() {
+		source := sources[d.IntN(len(sources))]
+		s := source.Draw(d)
+		if source.Alone {
 			at = max(at, healed+time.Second)
 		}
 		s.Number, s.At = len(steps)+1, at
@@ -28,21 +39,22 @@ func Make(seed uint64, nodes int, kinds []Kind, length time.Duration) []Step {
 			return steps
 		}
 		steps = append(steps, s)
-		at, healed = d.next(s), max(healed, s.End())
+		at, healed = d.next(s, source.Alone), max(healed, s.End())
 	}
 }
 
 // Lasting draws the fault that stays on a minority during the liveness phase, while the majority must serve. The caller
-// sets the step's number and times. Lasting returns false if none of the kinds is suitable.
-func Lasting(seed uint64, nodes int, kinds []Kind) (Step, bool) {
-	kinds = slices.DeleteFunc(slices.Clone(kinds), Kind.Scripted)
-	if len(kinds) == 0 {
+// sets the step's number and times. Lasting returns false if none of the sources is suitable.
+func Lasting(seed uint64, nodes int, sources []Source) (Step, bool) {
+	sources = slices.DeleteFunc(slices.Clone(sources), func(s Source) bool { return s.Alone })
+	if len(sources) == 0 || nodes < 3 {
 		return Step{}, false
 	}
-	d := dice{rand.New(rand.NewPCG(seed, 0x6c617374))} // "last"
-	s := d.step(nodes, kinds)
+	d := Dice{rand.New(rand.NewPCG(seed, 0x6c617374)), nodes} // "last"
+	source := sources[d.IntN(len(sources))]
+	s := source.Draw(d)
 	most := (nodes - 1) / 2
-	if s.Kind == Bridge || s.Kind == Churn || s.Kind == Damage {
+	if source.Single {
 		most = 1
 	}
 	s.Victims, s.Apart = d.Perm(nodes)[:1+d.IntN(most)], false
@@ -53,44 +65,70 @@ func Lasting(seed uint64, nodes int, kinds []Kind) (Step, bool) {
 	return s, true
 }
 
-// dice is the random source of a schedule.
-type dice struct{ *rand.Rand }
+// Dice is the random source of a schedule for a cluster of a given size.
+type Dice struct {
+	*rand.Rand
+	Nodes int
+}
 
 // next returns the start of the step after s. Usually the cluster gets time to recover, but one step in five overlaps
 // s.
-func (d dice) next(s Step) time.Duration {
-	if d.chance(20) && !s.Kind.Scripted() {
+func (d Dice) next(s Step, alone bool) time.Duration {
+	if d.Chance(20) && !alone {
 		return s.At + s.Length/2
 	}
-	return s.End() + d.between(1500*time.Millisecond, 4*time.Second)
+	return s.End() + d.Between(1500*time.Millisecond, 4*time.Second)
 }
 
-// victims draws a minority, a majority or all nodes. The arguments give the chances of the first two in percent. Half
+// Victims draws a minority, a majority or all nodes. The arguments give the chances of the first two in percent. Half
 // of the minorities include the leader.
-func (d dice) victims(nodes, minority, majority int) []int {
-	order := d.Perm(nodes)
+func (d Dice) Victims(minority, majority int) []int {
+	order := d.Perm(d.Nodes)
 	for i := range order {
 		order[i]++
 	}
-	n := nodes
+	n := d.Nodes
 	switch roll := d.IntN(100); {
 	case roll < minority:
-		n = 1 + d.IntN(max(1, (nodes-1)/2))
-		if d.chance(50) {
+		n = 1 + d.IntN(max(1, (d.Nodes-1)/2))
+		if d.Chance(50) {
 			order[0] = Leader
 		}
 	case roll < minority+majority:
-		n = nodes/2 + 1
+		n = d.Nodes/2 + 1
 	}
 	chosen := order[:n]
 	slices.Sort(chosen)
 	return chosen
 }
 
-func (d dice) chance(percent int) bool { return d.IntN(100) < percent }
+// Voter draws the leader or a voting follower.
+func (d Dice) Voter() []int { return []int{Pick(d, Leader, Follower)} }
 
-// between draws a length in steps of 0.1 s, so that a printed schedule is exact.
-func (d dice) between(low, high time.Duration) time.Duration {
+// One draws a single victim, half of the time the leader.
+func (d Dice) One() []int {
+	if v := 1 + d.IntN(d.Nodes); d.Chance(50) {
+		return []int{v}
+	}
+	return []int{Leader}
+}
+
+// Chance returns true with the given probability.
+func (d Dice) Chance(percent int) bool { return d.IntN(100) < percent }
+
+// Sign draws 1 or -1.
+func (d Dice) Sign() int {
+	if d.Chance(50) {
+		return -1
+	}
+	return 1
+}
+
+// Between draws a length in steps of 0.1 s, so that a printed schedule is exact.
+func (d Dice) Between(low, high time.Duration) time.Duration {
 	const grain = 100 * time.Millisecond
 	return low + time.Duration(d.Int64N(int64((high-low)/grain)+1))*grain
 }
+
+// Pick draws one of the values.
+func Pick[T any](d Dice, values ...T) T { return values[d.IntN(len(values))] }

@@ -9,8 +9,15 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"floe/scripts/suite/nemesis"
 	"floe/scripts/suite/schedule"
 )
+
+func cluster(nodes int) nemesis.Cluster {
+	return nemesis.Cluster{Names: strings.Fields("n1 n2 n3 n4 n5")[:nodes], Voters: nodes}
+}
+
+func alone(k schedule.Kind) bool { return nemesis.Of(k).Mode != nemesis.Overlapping }
 
 // A seed must give the same schedule on every machine and in every release, so that old runs can be repeated.
 func TestScheduleIsAFunctionOfTheSeed(t *testing.T) {
@@ -23,12 +30,12 @@ func TestScheduleIsAFunctionOfTheSeed(t *testing.T) {
 		{"kill,pause,partition,oneway,bridge,delay,loss,corrupt,power,diskfull,diskhang,clock,churn,diskerror,diskslow,damage,move", 2 * time.Minute, goldenMost},
 		{"drift", 20 * time.Second, goldenDrift},
 	} {
-		kinds, err := schedule.ParseKinds(c.kinds)
+		kinds, err := nemesis.ParseKinds(c.kinds)
 		if err != nil {
 			t.Fatal(err)
 		}
-		first := schedule.Make(7, 3, kinds, c.length)
-		if d := cmp.Diff(schedule.Make(7, 3, kinds, c.length), first); d != "" {
+		first := cluster(3).Schedule(7, kinds, c.length)
+		if d := cmp.Diff(cluster(3).Schedule(7, kinds, c.length), first); d != "" {
 			t.Errorf("%s: a second draw differs (-got +want):\n%s", c.kinds, d)
 		}
 		var got []string
@@ -39,7 +46,7 @@ func TestScheduleIsAFunctionOfTheSeed(t *testing.T) {
 		if d := cmp.Diff(got, want); d != "" {
 			t.Errorf("%s: seed 7 (-got +want):\n%s", c.kinds, d)
 		}
-		if cmp.Equal(schedule.Make(8, 3, kinds, c.length), first) {
+		if cmp.Equal(cluster(3).Schedule(8, kinds, c.length), first) {
 			t.Errorf("%s: seeds 7 and 8 give the same schedule", c.kinds)
 		}
 	}
@@ -49,13 +56,15 @@ func TestSchedulesStayWithinTimeAndNodeLimits(t *testing.T) {
 	seen := map[schedule.Kind]int{}
 	for seed := range uint64(500) {
 		for _, nodes := range []int{3, 5} {
-			steps := schedule.Make(seed, nodes, schedule.Kinds, time.Minute)
-			if len(steps) < 4 && !slices.ContainsFunc(steps, func(s schedule.Step) bool { return s.Kind == schedule.Bandwidth || s.Kind.Sequence() }) {
+			steps := cluster(nodes).Schedule(seed, nemesis.Kinds(), time.Minute)
+			if len(steps) < 4 && !slices.ContainsFunc(steps, func(s schedule.Step) bool {
+				return s.Kind == schedule.Bandwidth || nemesis.Of(s.Kind).Mode == nemesis.Sequence
+			}) {
 				t.Errorf("seed %d: only %d steps in a minute", seed, len(steps))
 			}
 			for i, s := range steps {
 				for _, before := range steps[:i] {
-					if (s.Kind.Scripted() || before.Kind.Scripted()) && before.End() > s.At {
+					if (alone(s.Kind) || alone(before.Kind)) && before.End() > s.At {
 						t.Errorf("seed %d: %s overlaps %s", seed, s, before)
 					}
 				}
@@ -64,7 +73,7 @@ func TestSchedulesStayWithinTimeAndNodeLimits(t *testing.T) {
 			}
 		}
 	}
-	for _, k := range schedule.Kinds {
+	for _, k := range nemesis.Kinds() {
 		if seen[k] < 200 && k != schedule.Bootstrap {
 			t.Errorf("%s came %d times in 1000 schedules", k, seen[k])
 		}
@@ -98,8 +107,8 @@ func TestLastingFaultLeavesAMajority(t *testing.T) {
 	seen := map[schedule.Kind]int{}
 	for seed := range uint64(1000) {
 		for _, nodes := range []int{3, 5} {
-			s, ok := schedule.Lasting(seed, nodes, schedule.Kinds)
-			if again, _ := schedule.Lasting(seed, nodes, schedule.Kinds); !ok || !cmp.Equal(s, again) {
+			s, ok := cluster(nodes).Lasting(seed, nemesis.Kinds())
+			if again, _ := cluster(nodes).Lasting(seed, nemesis.Kinds()); !ok || !cmp.Equal(s, again) {
 				t.Fatalf("seed %d: %v, then %v", seed, s, again)
 			}
 			seen[s.Kind]++
@@ -110,19 +119,19 @@ func TestLastingFaultLeavesAMajority(t *testing.T) {
 			}
 		}
 	}
-	for _, k := range schedule.Kinds {
-		if (seen[k] == 0) != k.Scripted() {
+	for _, k := range nemesis.Kinds() {
+		if (seen[k] == 0) != alone(k) {
 			t.Errorf("%s lasts %d times", k, seen[k])
 		}
 	}
-	if _, ok := schedule.Lasting(1, 3, nil); ok {
+	if _, ok := cluster(3).Lasting(1, nil); ok {
 		t.Error("Lasting returned a fault although no kinds were given")
 	}
 }
 
 func TestParseKinds(t *testing.T) {
 	for text, want := range map[string][]schedule.Kind{
-		"all":        schedule.Kinds,
+		"all":        nemesis.Kinds(),
 		"kill":       {schedule.Kill},
 		"pause,kill": {schedule.Pause, schedule.Kill},
 		"kill,kill":  {schedule.Kill},
@@ -130,7 +139,7 @@ func TestParseKinds(t *testing.T) {
 		"kill,":      nil,
 		"murder":     nil,
 	} {
-		got, err := schedule.ParseKinds(text)
+		got, err := nemesis.ParseKinds(text)
 		if (err != nil) != (want == nil) || !slices.Equal(got, want) {
 			t.Errorf("ParseKinds(%q) = %v, %v, want %v", text, got, err, want)
 		}
@@ -139,34 +148,34 @@ func TestParseKinds(t *testing.T) {
 
 const goldenFour = `
  1     1.0s to    7.8s  partition n1
- 2    11.6s to   15.6s  kill the leader
- 3    17.6s to   22.5s  kill n2, n3
+ 2    11.6s to   15.6s  kill leader
+ 3    17.6s to   22.5s  kill n2 n3
 `
 
 const goldenMost = `
  1     1.0s to    5.1s  power n1
- 2     8.9s to   15.7s  partition the leader
- 3    17.7s to   21.3s  damage the leader: a bit of its identity, at 35.4 %
- 4    23.5s to   30.6s  corrupt n2: 5 % of what it hears
- 5    32.3s to   39.1s  delay the leader: hears others 500ms late
- 6    40.6s to   42.7s  diskfull n1, n2, n3: 0 MiB left
- 7    44.6s to   49.5s  loss n1, n2, n3: 27 % of what it hears
+ 2     8.9s to   15.7s  partition leader
+ 3    17.7s to   21.3s  damage leader identity 35.4%
+ 4    23.5s to   30.6s  corrupt all n2 5
+ 5    32.3s to   39.1s  delay all leader 500ms
+ 6    40.6s to   42.7s  diskfull n1 n2 n3 0
+ 7    44.6s to   49.5s  loss all n1,n2,n3 27
  8    51.6s to   52.1s  move n1
- 9    53.7s to   57.1s  pause the leader
-10    59.4s to   62.5s  power n2, n3
-11    64.6s to   71.2s  loss the leader: 40 % of what it hears
-12    67.9s to   73.8s  clock n3: +10 s
-13    75.3s to   79.8s  churn n3: replace
-14    83.1s to   88.0s  power n1, n2, n3
-15    85.5s to   89.5s  diskhang the leader
-16    92.5s to   99.5s  corrupt the leader: 6 % of what it hears
-17    96.0s to   98.8s  pause n2, n3
+ 9    53.7s to   57.1s  pause leader
+10    59.4s to   62.5s  power n2 n3
+11    64.6s to   71.2s  loss all leader 40
+12    67.9s to   73.8s  clock n3 +10s
+13    75.3s to   79.8s  replace n3
+14    83.1s to   88.0s  power n1 n2 n3
+15    85.5s to   89.5s  diskhang leader
+16    92.5s to   99.5s  corrupt all leader 6
+17    96.0s to   98.8s  pause n2 n3
 18   102.3s to  104.8s  kill n3
-19   107.8s to  115.3s  oneway the leader: hears nobody
+19   107.8s to  115.3s  oneway all leader
 `
 
 const goldenDrift = `
- 1     1.0s to    8.0s  drift n1: runs +49 %
- 2     4.5s to    9.2s  drift n1, n2, n3: runs +41 %
- 3    13.0s to   17.8s  drift n1, n2, n3: runs -37 %
+ 1     1.0s to    8.0s  drift n1 49
+ 2     4.5s to    9.2s  drift n1 n2 n3 41
+ 3    13.0s to   17.8s  drift n1 n2 n3 -37
 `

@@ -6,11 +6,16 @@ import (
 	"time"
 )
 
-// Leader is the victim number of the node that leads when a step begins.
-const Leader = 0
-
-// Follower stands for the first voter that does not lead when a step begins.
-const Follower = -1
+// Nodes are numbered from 1. These numbers stand for nodes that are known only during the run.
+const (
+	// Leader is the most recently seen leader.
+	Leader = 0
+	// Follower is the first voter that does not lead and has no other fault.
+	Follower = -1
+	// Victims are the nodes that the latest fault hit, and Others are the rest. Only expectations use them.
+	Victims = -2
+	Others  = -3
+)
 
 // Step is one fault with its start time and duration.
 type Step struct {
@@ -37,6 +42,15 @@ type Step struct {
 	Leaderless bool `json:"leaderless,omitempty"`
 	// Timing is the victim's --timing in a mixed step.
 	Timing string `json:"timing,omitempty"`
+	// Peers limits a fault of the links of the victims to the links with these nodes. If it is nil, all are affected.
+	Peers []int `json:"peers,omitempty"`
+
+	// Verb selects a variant of the kind, such as stop for Kill. Text is the verb with its arguments.
+	Verb string `json:"verb,omitempty"`
+	Text string `json:"text,omitempty"`
+	// Line and EndLine are the lines of a scenario that begin and end the fault. They order simultaneous actions.
+	Line    int `json:"line,omitempty"`
+	EndLine int `json:"-"`
 }
 
 // Exit is the way in which a churn step takes a member out of the cluster.
@@ -47,6 +61,7 @@ const (
 	Leave   Exit = "leave"   // floe leave; the process exits and its data stays
 	Remove  Exit = "remove"  // floe remove while the node is running
 	Replace Exit = "replace" // the node is killed, removed by force and wiped
+	Wipe    Exit = "wipe"    // the node is killed and wiped, but stays a member until it replaces itself
 )
 
 // End is when the fault ends.
@@ -57,70 +72,27 @@ func (s Step) String() string {
 	return fmt.Sprintf("%2d  %6.1fs to %6.1fs  %s", s.Number, s.At.Seconds(), s.End().Seconds(), s.What())
 }
 
-// What returns a human-readable description of the fault and its victims.
+// What returns the fault and its victims in the syntax of a scenario.
 func (s Step) What() string {
-	names := make([]string, len(s.Victims))
-	for i, v := range s.Victims {
-		names[i] = fmt.Sprintf("n%d", v)
-		switch v {
-		case Leader:
-			names[i] = "the leader"
-		case Follower:
-			names[i] = "a follower"
-		}
+	if s.Text != "" {
+		return s.Text
 	}
-	return fmt.Sprintf("%s %s%s", s.Kind, strings.Join(names, ", "), s.detail())
+	words := []string{string(s.Kind)}
+	for _, v := range s.Victims {
+		words = append(words, NodeName(v, nil))
+	}
+	return strings.Join(words, " ")
 }
 
-// detail describes the step's kind-specific parameters.
-func (s Step) detail() string {
-	switch s.Kind {
-	case Partition:
-		if s.Apart {
-			return " from everybody"
-		}
-	case Oneway:
-		if s.Incoming {
-			return ": hears nobody"
-		}
-		return ": nobody hears it"
-	case Bridge:
-		return ": the only way between two halves"
-	case Delay:
-		return fmt.Sprintf(": hears others %s late", s.Delay)
-	case Loss, Corrupt:
-		return fmt.Sprintf(": %d %% of what it hears", s.Percent)
-	case DiskFull:
-		return fmt.Sprintf(": %d MiB left", s.Room)
-	case Clock:
-		return fmt.Sprintf(": %+.0f s", s.Offset.Seconds())
-	case Drift:
-		return fmt.Sprintf(": runs %+d %%", s.Percent)
-	case Churn:
-		return ": " + string(s.Exit)
-	case DiskError:
-		if s.Lasting {
-			return ": every write and sync"
-		}
-		return ": one sync"
-	case DiskSlow:
-		return fmt.Sprintf(": a sync takes %s longer", s.Delay)
-	case Bandwidth:
-		return fmt.Sprintf(": %d Mbit/s, %s of delay", s.Mbit, s.Delay)
-	case Rollback:
-		if s.Copy {
-			return ": an older copy"
-		}
-		return ": a replaced incarnation"
-	case Zombie:
-		if s.Leaderless {
-			return ": resumes without a leader"
-		}
-		return ": resumes under a leader"
-	case Mixed:
-		return ": --timing " + s.Timing
-	case Damage:
-		return fmt.Sprintf(": a bit of its %s, at %.1f %%", s.File, float64(s.Place)/10)
+// NodeName returns the word for a node number in a scenario. Numbers beyond names are written as n1, n2 and so on.
+func NodeName(number int, names []string) string {
+	switch {
+	case number == Leader:
+		return "leader"
+	case number == Follower:
+		return "follower"
+	case number > 0 && number <= len(names):
+		return names[number-1]
 	}
-	return ""
+	return fmt.Sprintf("n%d", number)
 }

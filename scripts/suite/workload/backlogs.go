@@ -171,7 +171,7 @@ type backlogFeed struct {
 }
 
 func (f *backlogFeed) subscribe(host string, delay time.Duration) error {
-	conn, err := ice.Dial(f.node.iceAddress(), Patience)
+	conn, err := f.node.dialIce()
 	if err != nil {
 		return err
 	}
@@ -237,7 +237,7 @@ func (f *backlogFeed) connect() (err error) {
 	if f.conn != nil {
 		return nil
 	}
-	if f.conn, err = ice.Dial(f.node.iceAddress(), Patience); err != nil {
+	if f.conn, err = f.node.dialIce(); err != nil {
 		return err
 	}
 	topic, err := f.conn.TopicProxy(f.topic, Patience)

@@ -71,7 +71,7 @@ func (b *Bulk) change(n Node) {
 			fmt.Fprintf(&script, "link %s %s %d\n", check.BulkTopic(from), check.BulkTopic(to), b.cost)
 		}
 	}
-	c := client.New(client.Config{Addresses: []string{n.HTTP}, Timeout: bulkPatience})
+	c := n.Client(client.Config{Timeout: bulkPatience})
 	defer c.Close()
 	p := b.Log.Invoke("bulk", n.Name, "bulk", "", &history.Value{Cost: b.cost})
 	applied, err := c.Apply(uncancelled, api.Apply{Script: script.String()})

@@ -58,17 +58,17 @@ func (b *Bursts) Setup() error {
 	if !create(b.Log, "setup", b.Nodes[0], burstTopic) {
 		return errors.New("create the topic for bursts: not acknowledged")
 	}
-	conn, err := ice.Dial(b.Nodes[0].iceAddress(), Patience)
+	conn, err := b.Nodes[0].dialIce()
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	topic, err := conn.TopicProxy(burstTopic, Patience)
+	topic, err := conn.TopicProxy(b.Nodes[0].Prefix+burstTopic, Patience)
 	if err != nil {
 		return err
 	}
 	for i, s := range burstSubscribers {
-		l, err := net.Listen("tcp", b.Host+":0")
+		l, err := net.Listen("tcp", net.JoinHostPort(b.Host, "0"))
 		if err != nil {
 			return err
 		}
@@ -146,12 +146,12 @@ func (b *Bursts) arriving(burst *check.Burst) bool {
 
 // publishBurst publishes numbered events, and returns nil once the node has read them all.
 func publishBurst(n Node, first int) error {
-	conn, err := ice.Dial(n.iceAddress(), Patience)
+	conn, err := n.dialIce()
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	topic, err := conn.TopicProxy(burstTopic, Patience)
+	topic, err := conn.TopicProxy(n.Prefix+burstTopic, Patience)
 	if err != nil {
 		return err
 	}

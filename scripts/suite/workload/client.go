@@ -11,33 +11,10 @@ import (
 
 	"floe/scripts/suite/history"
 	"floe/transport/http/api"
-	"floe/transport/http/client"
 )
 
 // Patience is the clients' request timeout.
 const Patience = 5 * time.Second
-
-// Node holds the addresses at which clients reach a node.
-type Node struct {
-	Name string
-	HTTP string // host:port
-	// NonVoter is set if the node never has a vote.
-	NonVoter bool
-	// IceHost and IcePort are the Ice listener.
-	IceHost string
-	IcePort int
-	// RMR is the host:port of the message forwarder, and RTG that of the route manager.
-	RMR, RTG string
-	// NATS is the host:port of the NATS listener, if the run has the nats workload.
-	NATS string
-	// Within calls f in the node's network namespace.
-	Within func(f func() error) error
-}
-
-// newClient returns a client for a single node, so that it never retries on another node after an unknown outcome.
-func newClient(n Node) *client.Client {
-	return client.New(client.Config{Addresses: []string{n.HTTP}, Timeout: Patience})
-}
 
 // stream returns the random source of one client.
 func stream(seed uint64, number int) *rand.Rand {

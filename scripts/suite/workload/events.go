@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,10 +29,12 @@ type Events struct {
 	Log, Sent, Got *history.Log
 	Nodes          []Node
 	Seed           uint64
-	// Listen opens a listener on a node's host.
-	Listen Listen
 
 	subscribers []*subscriber
+
+	mu sync.Mutex
+	// newest holds, for each publisher, the send time of its newest event that a subscriber has received.
+	newest map[string]int64
 }
 
 const (
@@ -86,6 +89,20 @@ func (e *Events) Subscribers() []check.Subscriber {
 		out = append(out, s.Subscriber)
 	}
 	return out
+}
+
+// DeliveredSince reports whether a subscriber has received an event that was published through the node after the given
+// time.
+func (e *Events) DeliveredSince(node string, since int64) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for publisher, sent := range e.newest {
+		through := strings.HasPrefix(publisher, node+"-twoway-") || strings.HasPrefix(publisher, node+"-oneway-")
+		if through && sent >= since {
+			return true
+		}
+	}
+	return false
 }
 
 // Settle waits for deliveries to stop, so that late events are not counted as lost. It returns after 1.5 s without a

@@ -9,7 +9,6 @@ import (
 
 	"floe/scripts/suite/history"
 	"floe/transport/http/api"
-	"floe/transport/http/client"
 )
 
 // Graph is the workload that changes the topic graph.
@@ -59,6 +58,9 @@ func (g *Graph) Run(ctx context.Context) {
 		})
 	}
 	for i, n := range g.Nodes {
+		if n.IceHost == "" {
+			continue
+		}
 		all.Go(func() { g.watchProxies(ctx, n, stream(g.Seed, 1000+i)) })
 		if g.Admin != "" {
 			a := &adminWorker{graph: g, node: n, process: "admin-" + n.Name, random: stream(g.Seed, 2000+i)}
@@ -72,7 +74,7 @@ type worker struct {
 	graph   *Graph
 	process string
 	random  *rand.Rand
-	clients []*client.Client
+	clients []*topicClient
 }
 
 func newWorker(g *Graph, number int) *worker {
@@ -117,7 +119,7 @@ func (w *worker) step() {
 	}
 }
 
-func (w *worker) create(c *client.Client, node string) {
+func (w *worker) create(c *topicClient, node string) {
 	name := w.graph.pool.fresh("t")
 	p := w.invoke(node, "create", name, nil)
 	t, err := c.Create(uncancelled, name)
@@ -126,13 +128,13 @@ func (w *worker) create(c *client.Client, node string) {
 	}
 }
 
-func (w *worker) destroy(c *client.Client, node string) {
+func (w *worker) destroy(c *topicClient, node string) {
 	if name, ok := w.graph.pool.takeTopic(w.random); ok {
 		recordOutcome(w.invoke(node, "destroy", name, nil), "destroy", nil, c.Destroy(uncancelled, name, false))
 	}
 }
 
-func (w *worker) link(c *client.Client, node string) {
+func (w *worker) link(c *topicClient, node string) {
 	from, to, ok := w.graph.pool.newPair(w.random)
 	if !ok {
 		return
@@ -145,14 +147,14 @@ func (w *worker) link(c *client.Client, node string) {
 	}
 }
 
-func (w *worker) unlink(c *client.Client, node string) {
+func (w *worker) unlink(c *topicClient, node string) {
 	if key, ok := w.graph.pool.takeLink(w.random); ok {
 		w.removeLink(c, node, key)
 	}
 }
 
 // contendTopic creates, destroys or reads a topic that other clients use too.
-func (w *worker) contendTopic(c *client.Client, node string) {
+func (w *worker) contendTopic(c *topicClient, node string) {
 	name := w.graph.pool.contended(w.random)
 	switch w.random.IntN(3) {
 	case 0:
@@ -167,7 +169,7 @@ func (w *worker) contendTopic(c *client.Client, node string) {
 }
 
 // contendLink changes or reads a link between two topics that are never destroyed.
-func (w *worker) contendLink(c *client.Client, node string) {
+func (w *worker) contendLink(c *topicClient, node string) {
 	from, to := stableTopic(w.random.IntN(stableTopics)), stableTopic(w.random.IntN(stableTopics))
 	key, cost := from+">"+to, int32(w.random.IntN(1000))
 	switch w.random.IntN(4) {

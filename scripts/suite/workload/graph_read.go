@@ -3,30 +3,30 @@ package workload
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
 	"floe/transport/http/api"
-	"floe/transport/http/client"
 )
 
 func (w *worker) invoke(node, function, key string, v *history.Value) *history.Pending {
 	return w.graph.Log.Invoke(w.process, node, function, key, v)
 }
 
-func (w *worker) removeLink(c *client.Client, node, key string) {
+func (w *worker) removeLink(c *topicClient, node, key string) {
 	from, to := check.Ends(key)
 	recordOutcome(w.invoke(node, "unlink", key, nil), "unlink", nil, c.Unlink(uncancelled, from, to))
 }
 
 // exists reads a topic from the pool, which another client may be destroying.
-func (w *worker) exists(c *client.Client, node string) {
+func (w *worker) exists(c *topicClient, node string) {
 	if name, ok := w.graph.pool.topic(w.random); ok {
 		w.lookUp(c, node, name)
 	}
 }
 
-func (w *worker) lookUp(c *client.Client, node, name string) {
+func (w *worker) lookUp(c *topicClient, node, name string) {
 	p := w.invoke(node, "exists", name, nil)
 	t, err := c.Topic(uncancelled, name)
 	switch {
@@ -39,15 +39,15 @@ func (w *worker) lookUp(c *client.Client, node, name string) {
 	}
 }
 
-func (w *worker) cost(c *client.Client, node, from, to string) {
+func (w *worker) cost(c *topicClient, node, from, to string) {
 	p := w.invoke(node, "cost", from+">"+to, nil)
-	links, err := c.TopicLinks(uncancelled, from)
+	links, err := c.TopicLinks(uncancelled, c.prefix+from)
 	if err != nil {
 		p.Fail(err.Error())
 		return
 	}
 	for _, l := range links {
-		if l.To == to {
+		if l.To == c.prefix+to {
 			p.OK(&history.Value{Cost: l.Cost})
 			return
 		}
@@ -55,7 +55,7 @@ func (w *worker) cost(c *client.Client, node, from, to string) {
 	p.OK(&history.Value{Absent: true})
 }
 
-func (w *worker) topics(c *client.Client, node string) {
+func (w *worker) topics(c *topicClient, node string) {
 	if !w.graph.lists.available() {
 		return
 	}
@@ -66,13 +66,16 @@ func (w *worker) topics(c *client.Client, node string) {
 		return
 	}
 	w.graph.lists.spend(len(all), listCost)
-	p.OK(&history.Value{Topics: topicIDs(all)})
+	p.OK(&history.Value{Topics: topicIDs(all, c.prefix)})
 }
 
-func topicIDs(all []api.Topic) map[string]uint64 {
-	out := make(map[string]uint64, len(all))
+// topicIDs returns the ids of the topics that have the prefix, by their names without it.
+func topicIDs(all []api.Topic, prefix string) map[string]uint64 {
+	out := map[string]uint64{}
 	for _, t := range all {
-		out[t.Name] = t.ID
+		if name, own := strings.CutPrefix(t.Name, prefix); own {
+			out[name] = t.ID
+		}
 	}
 	return out
 }
@@ -93,7 +96,7 @@ func Final(ctx context.Context, log *history.Log, nodes []Node) (routes string) 
 	return routes
 }
 
-func readAll(ctx context.Context, c *client.Client, log *history.Log, node string) (*history.Value, bool) {
+func readAll(ctx context.Context, c *topicClient, log *history.Log, node string) (*history.Value, bool) {
 	p := log.Invoke("final", node, "final", "", nil)
 	g, err := c.Graph(ctx)
 	if err != nil {
@@ -102,9 +105,11 @@ func readAll(ctx context.Context, c *client.Client, log *history.Log, node strin
 	}
 	links := map[string]int32{}
 	for _, l := range g.Links {
-		links[l.From+">"+l.To] = l.Cost
+		if from, own := strings.CutPrefix(l.From, c.prefix); own {
+			links[from+">"+strings.TrimPrefix(l.To, c.prefix)] = l.Cost
+		}
 	}
-	v := &history.Value{Topics: topicIDs(g.Topics), Links: links}
+	v := &history.Value{Topics: topicIDs(g.Topics, c.prefix), Links: links}
 	if err := readRest(ctx, c, v); err != nil {
 		p.Fail(err.Error())
 		return nil, false
@@ -114,7 +119,7 @@ func readAll(ctx context.Context, c *client.Client, log *history.Log, node strin
 }
 
 // readRest adds routes and members to a final read.
-func readRest(ctx context.Context, c *client.Client, v *history.Value) error {
+func readRest(ctx context.Context, c *topicClient, v *history.Value) error {
 	text, err := c.Routes(ctx)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"floe/scripts/suite/history"
+	"floe/scripts/suite/ice"
 )
 
 const (
@@ -42,14 +44,14 @@ func (a *adminWorker) step() {
 
 func (a *adminWorker) create() {
 	name := a.graph.pool.fresh("admin")
-	if a.do("create", name, nil, "create "+name) {
+	if a.do("create", name, nil, "create "+a.node.Prefix+name) {
 		a.topics = append(a.topics, name)
 	}
 }
 
 func (a *adminWorker) destroy() {
 	if name, ok := take(&a.topics, a.random); ok {
-		a.do("destroy", name, nil, "destroy "+name)
+		a.do("destroy", name, nil, "destroy "+a.node.Prefix+name)
 	}
 }
 
@@ -58,7 +60,8 @@ func (a *adminWorker) link() {
 	cost := int32(a.random.IntN(20) - 5)
 	key := from + ">" + to
 	if a.graph.pool.first(key) {
-		a.do("link", key, &history.Value{Cost: cost}, fmt.Sprintf("link %s %s %d", from, to, cost))
+		command := fmt.Sprintf("link %s %s %d", a.node.Prefix+from, a.node.Prefix+to, cost)
+		a.do("link", key, &history.Value{Cost: cost}, command)
 	}
 }
 
@@ -82,7 +85,8 @@ func (a *adminWorker) do(function, key string, v *history.Value, command string)
 func (a *adminWorker) run(command string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), adminLimit) // let an operation in flight outlive the run
 	defer cancel()
-	proxy := fmt.Sprintf("IceStorm/TopicManager:tcp -h %s -p %d", a.node.IceHost, a.node.IcePort)
+	proxy := fmt.Sprintf(`%s/TopicManager:tcp -h "%s" -p %d`, cmp.Or(a.node.Instance, ice.Manager.Category),
+		a.node.IceHost, a.node.IcePort)
 	cmd := exec.CommandContext(ctx, a.graph.Admin, "--IceStormAdmin.TopicManager.Default="+proxy, "-e", command)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.WaitDelay = time.Second

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
 	"floe/transport/http/api"
-	"floe/transport/http/client"
 )
 
 // MEIDs is the workload that moves MEIDs from owner to owner while messages are sent to them.
@@ -47,6 +47,11 @@ func (m *MEIDs) Setup(ctx context.Context) error {
 	return nil
 }
 
+// OwnMEID reports whether the workload uses an MEID of this name.
+func OwnMEID(name string) bool {
+	return strings.HasPrefix(name, "moved-") || strings.HasPrefix(name, "contended-")
+}
+
 func movedMEID(i int) string { return fmt.Sprintf("moved-%d", i) }
 
 // Run runs the clients until ctx is done, and waits for the operations in flight.
@@ -74,7 +79,7 @@ type meidWorker struct {
 	meids   *MEIDs
 	process string
 	random  *rand.Rand
-	clients []*client.Client
+	clients []*topicClient
 	count   int
 }
 
@@ -111,13 +116,13 @@ func (w *meidWorker) contend() {
 	}
 }
 
-func (m *MEIDs) own(c *client.Client, n Node, process, meid, owner string) bool {
+func (m *MEIDs) own(c *topicClient, n Node, process, meid, owner string) bool {
 	p := m.Log.Invoke(process, n.Name, "own", meid, &history.Value{Owner: owner})
 	done, err := c.SetMEIDs(uncancelled, owner, []string{meid})
 	return recordOutcome(p, "own", &history.Value{Version: done.Version}, err)
 }
 
-func (w *meidWorker) read(c *client.Client, n Node, meid string) {
+func (w *meidWorker) read(c *topicClient, n Node, meid string) {
 	p := w.meids.Log.Invoke(w.process, n.Name, "owner", meid, nil)
 	found, err := c.MEID(uncancelled, meid)
 	switch {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"floe/scripts/suite/history"
-	"floe/transport/http/client"
 )
 
 // Spare is an additional node that repeatedly joins and leaves the cluster.
@@ -83,7 +82,7 @@ func (m *Members) Run(ctx context.Context) {
 // witnessPace is how often a change is made through each node, so that an outage shows in the history.
 const witnessPace = 400 * time.Millisecond
 
-func (m *Members) witness(c *client.Client, n Node, name string) {
+func (m *Members) witness(c *topicClient, n Node, name string) {
 	p := m.Log.Invoke("witness-"+n.Name, n.Name, "create", name, nil)
 	t, err := c.Create(uncancelled, name)
 	recordOutcome(p, "create", &history.Value{ID: t.ID}, err)

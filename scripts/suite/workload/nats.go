@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -113,8 +114,8 @@ func (c *natsClient) connect() error {
 	}
 	closed := make(chan struct{})
 	// A removed node closes a connection only when it is next used, so the client pings often.
-	conn, err := nats.Connect(c.node.NATS, nats.NoReconnect(), nats.Timeout(Patience), nats.FlusherTimeout(Patience),
-		nats.PingInterval(time.Second), nats.MaxPingsOutstanding(10),
+	conn, err := c.node.dialNATS(nats.FlusherTimeout(Patience), nats.PingInterval(time.Second),
+		nats.MaxPingsOutstanding(10),
 		nats.ClosedHandler(func(*nats.Conn) { close(closed) }))
 	if err != nil {
 		return err
@@ -152,7 +153,7 @@ func (c *natsClient) publish() {
 	for range natsRounds {
 		for _, subject := range []string{check.NATSTopic, check.NATSPlain, check.NATSQueue} {
 			r := c.next(subject)
-			sent, err = append(sent, r), errors.Join(err, c.conn.Publish(subject, []byte(r.Payload())))
+			sent, err = append(sent, r), errors.Join(err, c.conn.Publish(c.node.Prefix+subject, []byte(r.Payload())))
 		}
 	}
 	err = errors.Join(err, c.conn.FlushTimeout(Patience))
@@ -163,7 +164,7 @@ func (c *natsClient) publish() {
 
 func (c *natsClient) request() {
 	r := c.next(check.NATSRequest)
-	reply, err := c.conn.Request(r.Subject, []byte(r.Payload()), Patience)
+	reply, err := c.conn.Request(c.node.Prefix+r.Subject, []byte(r.Payload()), Patience)
 	if err == nil {
 		r.Reply = string(reply.Data)
 	}
@@ -182,7 +183,7 @@ func (c *natsClient) subscribe() error {
 	for subject, group := range map[string]string{
 		check.NATSTopic: "", check.NATSPlain: "", check.NATSQueue: "workers", check.NATSRequest: "responders",
 	} {
-		_, failed := c.conn.ChanQueueSubscribe(subject, group, c.messages)
+		_, failed := c.conn.ChanQueueSubscribe(c.node.Prefix+subject, group, c.messages)
 		err = errors.Join(err, failed)
 	}
 	if err = errors.Join(err, c.conn.FlushTimeout(Patience)); err != nil {
@@ -215,8 +216,8 @@ func (c *natsClient) receive(ctx context.Context) {
 // arrived records a delivery, and replies to a request with its payload.
 func (c *natsClient) arrived(m *nats.Msg) {
 	now := c.records.Now()
-	r := check.NATSRecord{Subscriber: c.name(), Node: c.node.Name, Subject: m.Subject,
-		Span: check.Span{Start: now, End: now}}
+	r := check.NATSRecord{Subscriber: c.name(), Node: c.node.Name, Span: check.Span{Start: now, End: now},
+		Subject: strings.TrimPrefix(m.Subject, c.node.Prefix)}
 	_, err := fmt.Sscanf(string(m.Data), "%s %d", &r.Publisher, &r.Seq)
 	if err != nil || r.Payload() != string(m.Data) {
 		r.Publisher, r.Seq = string(m.Data), 0 // the check reports this as a message that was never published

@@ -3,23 +3,25 @@ package workload
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"floe/scripts/suite/history"
 	"floe/transport/http/api"
 )
 
-// Probe makes individual changes and reads on behalf of scripted faults. It is not safe for concurrent use.
+// Probe makes individual changes and reads on behalf of faults and expectations. It is safe for concurrent use.
 type Probe struct {
 	Log *history.Log
 
-	count   int
+	count   atomic.Int64
 	pending sync.WaitGroup
 }
 
@@ -32,21 +34,48 @@ const (
 
 // Change creates new topics through the nodes in turn until one is acknowledged or ctx is done.
 func (p *Probe) Change(ctx context.Context, nodes []Node) (topic string, acknowledged bool) {
-	for ; ctx.Err() == nil; sleep(ctx, 20*time.Millisecond) {
-		p.count++
-		topic = fmt.Sprintf("probe-%d", p.count)
-		if create(p.Log, "probe", nodes[p.count%len(nodes)], topic) {
+	for i := 0; ctx.Err() == nil; sleep(ctx, 20*time.Millisecond) {
+		topic, i = p.newTopic(), i+1
+		if create(p.Log, "probe", nodes[i%len(nodes)], topic) {
 			return topic, true
 		}
 	}
 	return "", false
 }
 
+func (p *Probe) newTopic() string { return fmt.Sprintf("probe-%d", p.count.Add(1)) }
+
+// attemptPace is the interval between the attempts of AwaitChange.
+const attemptPace = 100 * time.Millisecond
+
+// AwaitChange reports whether the node acknowledges a change before ctx is done. Attempts overlap, so that one that
+// hangs does not hide a recovery. Their outcomes are recorded in the background; see Wait.
+func (p *Probe) AwaitChange(ctx context.Context, n Node) bool {
+	acknowledged := make(chan struct{}, 1)
+	for ctx.Err() == nil {
+		topic := p.newTopic()
+		p.pending.Go(func() {
+			if create(p.Log, topic, n, topic) && ctx.Err() == nil {
+				select {
+				case acknowledged <- struct{}{}:
+				default:
+				}
+			}
+		})
+		select {
+		case <-acknowledged:
+			return true
+		case <-ctx.Done():
+		case <-time.After(attemptPace):
+		}
+	}
+	return len(acknowledged) > 0
+}
+
 // Flood creates count topics concurrently through a node. The outcomes are recorded in the background; see Wait.
 func (p *Probe) Flood(n Node, count int) {
 	for range count {
-		p.count++
-		topic := fmt.Sprintf("probe-%d", p.count)
+		topic := p.newTopic()
 		p.pending.Go(func() { create(p.Log, topic, n, topic) })
 	}
 }
@@ -57,7 +86,7 @@ func (p *Probe) ReadAcross(n Node, others []Node, isolate, resume func() error) 
 	conns := connect(n, waitingReads)
 	busy := connect(n, busyReaders)
 	for _, conn := range busy {
-		p.pending.Go(func() { readUntilClosed(conn) })
+		p.pending.Go(func() { readUntilClosed(conn, n) })
 	}
 	time.Sleep(50 * time.Millisecond)
 	err := isolate()
@@ -73,7 +102,7 @@ func (p *Probe) ReadAcross(n Node, others []Node, isolate, resume func() error) 
 			continue
 		}
 		read := p.Log.Invoke(fmt.Sprintf("%s-reader-%d", topic, i), n.Name, "exists", topic, nil)
-		askTopic(conn, topic)
+		askTopic(conn, n, topic)
 		p.pending.Go(func() {
 			defer conn.Close()
 			if v, err := readTopic(conn); err != nil {
@@ -96,7 +125,10 @@ func connect(n Node, count int) (conns []net.Conn) {
 		if err != nil {
 			break
 		}
-		askTopic(conn, "none")
+		if n.TLS != nil {
+			conn = tls.Client(conn, n.TLS)
+		}
+		askTopic(conn, n, "none")
 		if _, err := readTopic(conn); err != nil {
 			conn.Close()
 			break
@@ -106,9 +138,9 @@ func connect(n Node, count int) (conns []net.Conn) {
 	return conns
 }
 
-func readUntilClosed(conn net.Conn) {
+func readUntilClosed(conn net.Conn, n Node) {
 	for {
-		askTopic(conn, "none")
+		askTopic(conn, n, "none")
 		if _, err := readTopic(conn); err != nil {
 			return
 		}
@@ -116,9 +148,11 @@ func readUntilClosed(conn net.Conn) {
 }
 
 // askTopic sends a linearizable read. A write error surfaces in readTopic.
-func askTopic(conn net.Conn, name string) {
+func askTopic(conn net.Conn, n Node, name string) {
 	_ = conn.SetDeadline(time.Now().Add(Patience))
-	fmt.Fprintf(conn, "GET /v1/topics?name=%s HTTP/1.1\r\nHost: %s\r\n\r\n", name, conn.RemoteAddr())
+	if request, err := n.request(http.MethodGet, "/v1/topics?name="+n.Prefix+name, nil); err == nil {
+		_ = request.Write(conn)
+	}
 }
 
 func readTopic(conn net.Conn) (*history.Value, error) {

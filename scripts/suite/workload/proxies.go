@@ -3,9 +3,7 @@ package workload
 import (
 	"context"
 	"math/rand/v2"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -22,7 +20,7 @@ func (g *Graph) watchProxies(ctx context.Context, n Node, r *rand.Rand) {
 	var conn *ice.Conn
 	pace(ctx, proxyPace, func() {
 		if conn == nil {
-			conn, _ = ice.Dial(n.iceAddress(), Patience) // on failure, the next tick dials again
+			conn, _ = n.dialIce() // on failure, the next tick dials again
 		}
 		if conn != nil && !g.askProxies(conn, n, stableTopic(r.IntN(stableTopics))) {
 			conn.Close()
@@ -37,7 +35,7 @@ func (g *Graph) watchProxies(ctx context.Context, n Node, r *rand.Rand) {
 // askProxies records the proxies of a topic and of its publisher. It returns false if the connection must be closed.
 func (g *Graph) askProxies(conn *ice.Conn, n Node, name string) bool {
 	p := g.Log.Invoke("proxies-"+n.Name, n.Name, "proxy", name, nil)
-	topic, err := conn.TopicProxy(name, Patience)
+	topic, err := conn.TopicProxy(n.Prefix+name, Patience)
 	if err != nil {
 		p.Fail(err.Error())
 		return false
@@ -58,4 +56,3 @@ func canonical(p proto.Proxy) string {
 	slices.SortFunc(p.Endpoints, func(a, b proto.Endpoint) int { return strings.Compare(a.String(), b.String()) })
 	return p.String()
 }
-func (n Node) iceAddress() string { return net.JoinHostPort(n.IceHost, strconv.Itoa(n.IcePort)) }

@@ -60,13 +60,13 @@ func (p *publisher) name() string { return fmt.Sprintf("%s-%s-%d", p.node.Name, 
 
 // connect connects to the node and fetches the publisher objects. After a failure, the next step tries again.
 func (p *publisher) connect() bool {
-	conn, err := ice.Dial(p.node.iceAddress(), Patience)
+	conn, err := p.node.dialIce()
 	if err != nil {
 		return false
 	}
 	p.conn, p.generation, p.seq, p.objects = conn, p.generation+1, 0, map[string]proto.Identity{}
 	for _, name := range eventTopics {
-		topic, err := conn.TopicProxy(name, Patience)
+		topic, err := conn.TopicProxy(p.node.Prefix+name, Patience)
 		if err != nil {
 			p.dropOn(err)
 			return false

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,7 +29,7 @@ type reader struct {
 func newReader(n Node) *reader {
 	r := &reader{node: n}
 	dialer := &net.Dialer{}
-	transport := &http.Transport{MaxConnsPerHost: 1,
+	transport := &http.Transport{MaxConnsPerHost: 1, TLSClientConfig: n.TLS,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			r.session.Add(1)
 			return dialer.DialContext(ctx, network, address)
@@ -51,7 +50,11 @@ type readResult struct {
 
 func (r *reader) get(path string) (readResult, error) {
 	a := readResult{begun: r.session.Load()}
-	response, err := r.http.Get("http://" + r.node.HTTP + path)
+	request, err := r.node.request(http.MethodGet, path, nil)
+	if err != nil {
+		return a, err
+	}
+	response, err := r.http.Do(request)
 	if err != nil {
 		return a, err
 	}
@@ -108,7 +111,7 @@ func (r *reader) topics(log *history.Log, process string) {
 		return
 	}
 	r.lists.spend(len(all), staleListCost)
-	p.OK(&history.Value{Index: a.index, Text: check.SumTopics(topicIDs(all)), Session: r.sessionOf(a)})
+	p.OK(&history.Value{Index: a.index, Text: check.SumTopics(topicIDs(all, r.node.Prefix)), Session: r.sessionOf(a)})
 }
 
 // sessionOf returns the number of the connection on which a response arrived, or 0 if that is uncertain.
@@ -124,6 +127,8 @@ type StaleReader struct {
 	Log   *history.Log
 	Nodes []Node
 	Sinks check.Sinks
+	// SkipRoutes is set if the route table is not the run's own, and so may be large.
+	SkipRoutes bool
 }
 
 // stalePace is how often each node's local replica is read.
@@ -149,14 +154,10 @@ func (s *StaleReader) follow(ctx context.Context, n Node) {
 			r.topics(s.Log, process)
 			return
 		}
-		r.routes(s.Log, process, s.Sinks, true)
+		if !s.SkipRoutes {
+			r.routes(s.Log, process, s.Sinks, true)
+		}
 	})
-}
-
-// host returns the node's address without a port.
-func (n Node) host() string {
-	host, _, _ := strings.Cut(n.HTTP, ":")
-	return host
 }
 
 // quota spaces out reads of all topics as the topics grow in number. Without it the size of a history, and the time to

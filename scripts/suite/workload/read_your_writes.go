@@ -32,7 +32,7 @@ func (w *OwnWriter) Run(ctx context.Context) {
 	defer all.Wait()
 	for i, n := range w.Nodes {
 		c := &ownClient{log: w.Log, nodes: w.Nodes, node: n, process: "own-" + n.Name, random: stream(w.Seed, 8000+i),
-			http: &http.Client{Timeout: Patience, Transport: &http.Transport{}}}
+			http: &http.Client{Timeout: Patience, Transport: &http.Transport{TLSClientConfig: n.TLS}}}
 		all.Go(func() {
 			pace(ctx, witnessPace, c.step)
 			c.http.CloseIdleConnections()
@@ -56,12 +56,13 @@ func (c *ownClient) step() {
 	c.count++
 	name := fmt.Sprintf("%s-%d", c.process, c.count)
 	var made api.Topic
-	index, err := c.change(http.MethodPost, "", "create", name, fmt.Sprintf(`{"name":%q}`, name), &made)
+	topic := c.node.Prefix + name
+	index, err := c.change(http.MethodPost, "", "create", name, fmt.Sprintf(`{"name":%q}`, topic), &made)
 	if err != nil {
 		return
 	}
 	c.readBack(name, index)
-	if index, err = c.change(http.MethodDelete, "?name="+url.QueryEscape(name), "destroy", name, "", nil); err == nil {
+	if index, err = c.change(http.MethodDelete, "?name="+url.QueryEscape(topic), "destroy", name, "", nil); err == nil {
 		c.readBack(name, index)
 	}
 }
@@ -88,7 +89,7 @@ var errNotMade = errors.New("change not acknowledged")
 func (c *ownClient) readBack(name string, index uint64) {
 	n := c.nodes[c.random.IntN(len(c.nodes))]
 	p := c.log.Invoke(c.process, n.Name, "after", name, &history.Value{Index: index})
-	body, at, err := c.do(n, http.MethodGet, "?stale=1&name="+url.QueryEscape(name), "", index)
+	body, at, err := c.do(n, http.MethodGet, "?stale=1&name="+url.QueryEscape(n.Prefix+name), "", index)
 	var t api.Topic
 	switch {
 	case kindOf(err) == api.NoSuchTopic:
@@ -104,7 +105,7 @@ func (c *ownClient) readBack(name string, index uint64) {
 
 // do sends a request to /v1/topics, with Floe-Index unless index is 0. It returns the response's body and index.
 func (c *ownClient) do(n Node, method, query, body string, index uint64) ([]byte, uint64, error) {
-	request, err := http.NewRequest(method, "http://"+n.HTTP+"/v1/topics"+query, strings.NewReader(body))
+	request, err := n.request(method, "/v1/topics"+query, strings.NewReader(body))
 	if err != nil {
 		return nil, 0, err
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -62,7 +63,6 @@ func (a *Apps) Start() error {
 }
 
 func (a *Apps) startListeners() error {
-	var addresses []string
 	for i, n := range a.Nodes {
 		c := a.config(n, nil)
 		c.NoDeltaAck = i%3 == 2
@@ -70,16 +70,17 @@ func (a *Apps) startListeners() error {
 		if err != nil {
 			return fmt.Errorf("listener on %s: %w", n.Name, err)
 		}
-		a.listeners, addresses = append(a.listeners, listener), append(addresses, listener.ControlAddress())
+		a.listeners = append(a.listeners, listener)
 	}
 	c := newClient(a.Nodes[0])
 	defer c.Close()
-	_, err := c.AddListeners(uncancelled, addresses)
+	_, err := c.AddListeners(uncancelled, a.Listeners())
 	return err
 }
 
 func (a *Apps) config(n Node, handle func(*rmrapp.App, *rmrapp.Received)) rmrapp.Config {
-	return rmrapp.Config{Listen: n.host() + ":0", Control: n.host() + ":0", Within: n.Within, Handle: handle}
+	address := net.JoinHostPort(n.Local, "0")
+	return rmrapp.Config{Listen: address, Control: address, Within: n.Within, Handle: handle}
 }
 
 // Sinks maps endpoints to sides.
@@ -212,6 +213,14 @@ func (a *Apps) currentTable(s *rmrapp.App) *history.Value {
 	v := &history.Value{Text: check.Sum(lines, owners), Owners: owners}
 	v.Table, v.Mixed = a.sides.ReadTable(lines)
 	return v
+}
+
+// Listeners returns the addresses that Start registers with the cluster.
+func (a *Apps) Listeners() (addresses []string) {
+	for _, l := range a.listeners {
+		addresses = append(addresses, l.ControlAddress())
+	}
+	return addresses
 }
 
 // Close stops the applications.

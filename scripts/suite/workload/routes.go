@@ -13,7 +13,6 @@ import (
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
 	"floe/transport/http/api"
-	"floe/transport/http/client"
 )
 
 // Routes is the workload that replaces the route table while messages are routed by it. Each table sends all messages
@@ -71,7 +70,7 @@ type tableWriter struct {
 	routes  *Routes
 	process string
 	random  *rand.Rand
-	clients []*client.Client
+	clients []*topicClient
 	readers []*reader
 }
 

@@ -2,16 +2,12 @@ package workload
 
 import (
 	"fmt"
-	"net"
 	"sync/atomic"
 
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/ice"
 	"floe/transport/ice/proto"
 )
-
-// Listen opens a listener on the named node's host.
-type Listen func(node string) (net.Listener, error)
 
 // subscriber is an Ice object that records the events it receives.
 type subscriber struct {
@@ -44,7 +40,7 @@ func (e *Events) subscribe() error {
 }
 
 func (e *Events) subscribeOn(n Node, other int) error {
-	conn, err := ice.Dial(n.iceAddress(), Patience)
+	conn, err := n.dialIce()
 	if err != nil {
 		return err
 	}
@@ -63,7 +59,7 @@ func (e *Events) add(conn *ice.Conn, n Node, topic string, kind int) error {
 	k := kinds[kind]
 	s := &subscriber{Subscriber: check.Subscriber{Name: fmt.Sprintf("%s-%s-%s", n.Name, topic, k.name), Topic: topic,
 		Node: n.Name, Ordered: k.ordered}}
-	l, err := e.Listen(n.Name)
+	l, err := n.listen()
 	if err != nil {
 		return err
 	}
@@ -75,7 +71,7 @@ func (e *Events) add(conn *ice.Conn, n Node, topic string, kind int) error {
 	if k.ordered {
 		qos["reliability"] = "ordered"
 	}
-	t, err := conn.TopicProxy(topic, Patience)
+	t, err := conn.TopicProxy(n.Prefix+topic, Patience)
 	if err != nil {
 		return err
 	}
@@ -99,4 +95,10 @@ func (e *Events) arrived(s *subscriber, r *proto.Request) {
 	s.age.Store(now - sent.Start)
 	s.last.Store(now)
 	e.Got.Write(g)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.newest == nil {
+		e.newest = map[string]int64{}
+	}
+	e.newest[sent.Publisher] = max(e.newest[sent.Publisher], sent.Start)
 }

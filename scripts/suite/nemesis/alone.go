@@ -10,7 +10,7 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// Clients makes the requests that a scripted fault needs at an exact moment.
+// Clients makes the requests that a fault needs at an exact moment.
 type Clients interface {
 	// ReadAcross connects to a node and calls isolate. It then creates a topic through one of the others, sends reads
 	// of that topic on the open connections, and calls resume.
@@ -35,10 +35,10 @@ type Clients interface {
 
 // depose pauses and partitions the leader, which is the first victim, and resumes it with reads waiting while it still
 // believes that it leads. The partition stays until the step ends.
-func (n *Nemesis) depose(step string, victims []string) error {
+func (n *Nemesis) depose(s schedule.Step, victims []string) error {
 	leader := victims[0]
 	return n.Clients.ReadAcross(leader, n.others(victims),
-		func() error { return errors.Join(n.pause(leader), n.Lab.Partition(step, victims, false)) },
+		func() error { return errors.Join(n.pause(leader), n.Lab.Partition(stepName(s), victims, false)) },
 		func() error { return n.resume(leader) })
 }
 
@@ -58,13 +58,13 @@ const (
 )
 
 // startSilent restarts a node that gets no response from any of its join addresses or from any member.
-func (n *Nemesis) startSilent(step, name string) error {
-	return errors.Join(n.takeDown(name, n.Lab.Kill), n.Lab.Partition(step, []string{name}, false),
+func (n *Nemesis) startSilent(s schedule.Step, name string) error {
+	return errors.Join(n.takeDown(name, n.Lab.Kill), n.Lab.Partition(stepName(s), []string{name}, false),
 		n.Lab.JoinSilent(name, stopTimeout), n.start(name))
 }
 
 // stopSilent records whether the node stops in time, and starts it as usual.
-func (n *Nemesis) stopSilent(step, name string) error {
+func (n *Nemesis) stopSilent(s schedule.Step, name string) error {
 	p := n.Log.Invoke("nemesis", name, "stop", name, nil)
 	exited, err := n.Lab.Stop(name, stopLimit)
 	if exited {
@@ -72,5 +72,5 @@ func (n *Nemesis) stopSilent(step, name string) error {
 	} else {
 		p.Fail(fmt.Sprintf("still running %s after SIGTERM, with --stop-timeout %s", stopLimit, stopTimeout))
 	}
-	return errors.Join(err, n.takeDown(name, n.Lab.Kill), n.Lab.Heal(step), n.start(name))
+	return errors.Join(err, n.takeDown(name, n.Lab.Kill), n.Lab.Heal(stepName(s)), n.start(name))
 }

@@ -50,9 +50,9 @@ func (r *run) bootstrap(ctx context.Context) error {
 
 // firstLeader waits until a voter reports itself as the leader, and returns its position in r.nodes.
 func (r *run) firstLeader(ctx context.Context) (leader int, err error) {
-	err = poll(ctx, "the first leader", func() error {
+	err = pollWhileRunning(ctx, r.lab.Nodes[:r.options.Nodes], "the first leader", func() error {
 		leader = slices.IndexFunc(r.nodes[:r.options.Nodes], func(n workload.Node) bool {
-			c := client.New(client.Config{Addresses: []string{n.HTTP}, Timeout: time.Second, Stale: true})
+			c := n.Client(client.Config{Timeout: time.Second, Stale: true})
 			defer c.Close()
 			s, err := c.Status(ctx)
 			return err == nil && s.Leader == n.Name
@@ -71,7 +71,8 @@ func (r *run) ReadAcross(node string, others []string, isolate, resume func() er
 	if err != nil {
 		return err
 	}
-	return r.probe.ReadAcross(workload.Node{Name: node, HTTP: n.HTTP()}, r.named(others...), isolate, resume)
+	leader := workload.Node{Name: node, HTTP: n.HTTP(), TLS: r.nodes[0].TLS, Token: r.nodes[0].Token}
+	return r.probe.ReadAcross(leader, r.named(others...), isolate, resume)
 }
 
 // LargeChange implements nemesis.Clients. The change goes to the leader.
@@ -137,7 +138,7 @@ func (r *run) Flood(node string, count int) { r.probe.Flood(r.named(node)[0], co
 
 // Lead implements nemesis.Clients.
 func (r *run) Lead(ctx context.Context, node string) error {
-	c := client.New(client.Config{Addresses: []string{r.named(node)[0].HTTP}, Timeout: workload.Patience})
+	c := r.named(node)[0].Client(client.Config{Timeout: workload.Patience})
 	defer c.Close()
 	return poll(ctx, node+" to lead", func() error {
 		s, err := c.Status(ctx)

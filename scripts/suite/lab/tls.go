@@ -1,0 +1,102 @@
+package lab
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"floe/fsm"
+	"floe/transport/certs"
+)
+
+const (
+	// admin is the holder of the client certificate with which the lab runs floe commands.
+	admin = "admin"
+	// certificateMargin is how long before and after now the certificates are valid. It covers the clock faults of a
+	// random schedule.
+	certificateMargin = 25 * 365 * 24 * time.Hour
+)
+
+func (l *Lab) secret(name string) string { return filepath.Join(l.dir, "tls", name) }
+
+// makeCertificates creates the CA, the certificates and the gossip key of a lab with TLS.
+func (l *Lab) makeCertificates() error {
+	if !l.TLS {
+		return nil
+	}
+	from := time.Now().Add(-certificateMargin)
+	ca, err := certs.NewAuthority("lab", from, 2*certificateMargin+24*time.Hour) // it must outlive them
+	if err != nil {
+		return err
+	}
+	issue := func(file string, name certs.Name, hosts ...string) error {
+		pair, err := ca.Issue(name, hosts, from, 2*certificateMargin)
+		if err != nil {
+			return err
+		}
+		return pair.Save(l.secret(file+".crt"), l.secret(file+".key"), false)
+	}
+	key := make([]byte, 32)
+	rand.Read(key)
+	errs := []error{ca.Save(l.secret(""), false), issue(admin, certs.Name{Role: fsm.RoleCluster, Person: admin}),
+		os.WriteFile(l.secret("gossip.key"), []byte(base64.StdEncoding.EncodeToString(key)), 0o600)}
+	for _, n := range l.Nodes {
+		errs = append(errs, issue(n.Name, certs.Name{Node: n.Name}, n.Host))
+	}
+	return errors.Join(errs...)
+}
+
+// Admin returns the files of an administrator in a lab with TLS.
+func (l *Lab) Admin() certs.Files { return l.files(admin) }
+
+func (l *Lab) files(holder string) certs.Files {
+	return certs.Files{CA: l.secret(certs.AuthorityCert), Cert: l.secret(holder + ".crt"),
+		Key: l.secret(holder + ".key")}
+}
+
+// tlsFlags returns the flags with which a node or the administrator presents its certificate, if the lab has TLS.
+func (l *Lab) tlsFlags(holder string) []string {
+	if !l.TLS {
+		return nil
+	}
+	f := l.files(holder)
+	return []string{"--tls-ca", f.CA, "--tls-cert", f.Cert, "--tls-key", f.Key}
+}
+
+// tokenFlags returns the flag that passes the node's latest join token, if it has one.
+func (n *Node) tokenFlags() []string {
+	file := n.lab.secret(n.Name + ".token")
+	if _, err := os.Stat(file); err != nil {
+		return nil
+	}
+	return []string{"--join-token-file", file}
+}
+
+// Invite gets the node a new join token from the other nodes, if the lab has TLS.
+func (n *Node) Invite(ctx context.Context) error {
+	if !n.lab.TLS {
+		return nil
+	}
+	token, err := n.floe(ctx, "token", "join", "--ttl", "10m", "--addr", strings.Join(n.others((*Node).HTTP), ","))
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(n.lab.secret(n.Name+".token"), []byte(token), 0o600)
+}
+
+// inviteTimeout is how long tryInvite waits for a leader.
+const inviteTimeout = 15 * time.Second
+
+// tryInvite prepares the start of a node that has lost its data. If it fails, Readmit invites the node again.
+func (n *Node) tryInvite(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, inviteTimeout)
+	defer cancel()
+	for n.Invite(ctx) != nil && ctx.Err() == nil {
+		time.Sleep(100 * time.Millisecond)
+	}
+}

@@ -1,0 +1,139 @@
+package nemesis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"floe/scripts/suite/schedule"
+)
+
+// Fault is the definition of one kind of fault. All definitions are in faults.go.
+type Fault struct {
+	Kind schedule.Kind
+	// Verbs are the commands that inject the fault. Random steps use the first, unless draw sets another.
+	Verbs []Verb
+	Needs Needs
+	Mode  Mode
+	// ChangesMembers is set if the fault may remove a member or delete its data.
+	ChangesMembers bool
+
+	// draw returns the victims, length and arguments of a random step.
+	draw func(dice) step
+	// inject and undo act on a lab. A Sequence has play instead.
+	inject, undo effect
+	play         func(*sequence)
+}
+
+// Needs is a set of things that a lab must have for a fault.
+type Needs uint8
+
+// What a fault may need.
+const (
+	Root   Needs = 1 << iota
+	Disks        // a file system for each node
+	Clocks       // a wall clock for each node
+	Strace
+)
+
+// Mode describes how a fault fits into a schedule. Only an Overlapping fault can be injected by hand or by a hook, or
+// be the lasting fault.
+type Mode int
+
+// The modes of faults.
+const (
+	// Overlapping faults may be in effect together.
+	Overlapping Mode = iota
+	// Alone is for a fault that has its own check, and overlaps no other.
+	Alone
+	// Sequence is like Alone, for a fault that waits for the cluster between its actions. The length of its step is an
+	// estimate, and later steps are delayed if it takes longer.
+	Sequence
+	// AtStart is for a fault that happens while the cluster forms. It is never part of a schedule.
+	AtStart
+)
+
+// Of returns the definition of a kind, or the zero value if there is none.
+func Of(kind schedule.Kind) Fault {
+	if i := slices.IndexFunc(table, func(f Fault) bool { return f.Kind == kind }); i >= 0 {
+		return table[i]
+	}
+	return Fault{}
+}
+
+// VerbOf returns the verb of a step.
+func VerbOf(s schedule.Step) Verb {
+	verbs := Of(s.Kind).Verbs
+	return verbs[max(0, slices.IndexFunc(verbs, func(v Verb) bool { return v.Name == s.Verb }))]
+}
+
+// Kinds returns all kinds of fault.
+func Kinds() []schedule.Kind {
+	kinds := make([]schedule.Kind, len(table))
+	for i, f := range table {
+		kinds[i] = f.Kind
+	}
+	return kinds
+}
+
+// Summary describes a kind of fault in one line. It returns "" for an unknown kind.
+func Summary(kind schedule.Kind) string {
+	for _, v := range Of(kind).Verbs {
+		return v.Help
+	}
+	return ""
+}
+
+// ParseKinds reads a comma-separated list of kinds, or "all".
+func ParseKinds(text string) ([]schedule.Kind, error) {
+	if text == all {
+		return Kinds(), nil
+	}
+	var kinds []schedule.Kind
+	for word := range strings.SplitSeq(text, ",") {
+		k := schedule.Kind(word)
+		if !slices.Contains(Kinds(), k) {
+			return nil, fmt.Errorf("unknown nemesis %q: want %s or all", word, schedule.List(Kinds()))
+		}
+		if !slices.Contains(kinds, k) {
+			kinds = append(kinds, k)
+		}
+	}
+	return kinds, nil
+}
+
+// Schedule draws the steps of a seed; see [schedule.Make].
+func (c Cluster) Schedule(seed uint64, kinds []schedule.Kind, length time.Duration) []schedule.Step {
+	steps := schedule.Make(seed, len(c.Names), sources(kinds), length)
+	for i, s := range steps {
+		steps[i].Text = c.Format(s)
+	}
+	return steps
+}
+
+// Lasting draws the lasting fault of a seed; see [schedule.Lasting].
+func (c Cluster) Lasting(seed uint64, kinds []schedule.Kind) (schedule.Step, bool) {
+	s, ok := schedule.Lasting(seed, c.Voters, sources(kinds))
+	if ok {
+		s.Text = c.Format(s)
+	}
+	return s, ok
+}
+
+func sources(kinds []schedule.Kind) (out []schedule.Source) {
+	for _, kind := range kinds {
+		f := Of(kind)
+		if f.Mode == AtStart {
+			continue
+		}
+		out = append(out, schedule.Source{Alone: f.Mode != Overlapping, Single: f.Verbs[0].Nodes == one,
+			Draw: func(d dice) step {
+				s := f.draw(d)
+				s.Kind, s.Verb = kind, cmp.Or(s.Verb, f.Verbs[0].Name)
+				return s
+			}})
+	}
+	return out
+}

@@ -1,0 +1,152 @@
+package nemesis
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"floe/scripts/suite/history"
+	"floe/transport/http/api"
+)
+
+// Hook is the user's command that injects faults into a cluster outside a lab. docs/failure-testing.md has the
+// contract.
+type Hook struct {
+	// Command is a shell command, to which each call appends its arguments. It runs in Dir.
+	Command, Dir string
+	// Nodes holds the ids of the cluster's nodes, voters first.
+	Nodes []string
+}
+
+const (
+	hookTimeout = 2 * time.Minute
+	// exitUnsupported is the exit code with which a hook declines a verb.
+	exitUnsupported = 3
+)
+
+var errUnsupported = errors.New("the hook does not support it")
+
+// Verbs returns the verbs of the faults that the hook can inject.
+func (h *Hook) Verbs(ctx context.Context) ([]string, error) {
+	output, err := h.call(ctx, "list")
+	return strings.Fields(output), err
+}
+
+// Address returns the IP address at which this machine reaches a node, or "" if the hook does not know it.
+func (h *Hook) Address(ctx context.Context, node string) (string, error) {
+	output, err := h.call(ctx, "address", node)
+	if errors.Is(err, errUnsupported) || err == nil && output == "" {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	if _, err := netip.ParseAddr(output); err != nil {
+		return "", fmt.Errorf("hook address %s: %q is not an IP address", node, output)
+	}
+	return output, nil
+}
+
+// call runs the hook and returns its output.
+func (h *Hook) call(ctx context.Context, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, hookTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", h.Command + ` "$@"`, "hook"}, args...)...)
+	var stdout, stderr bytes.Buffer
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = h.Dir, &stdout, &stderr, time.Second
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a Ctrl-C must not leave a fault half injected
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	err := cmd.Run()
+	switch {
+	case err == nil, errors.Is(err, exec.ErrWaitDelay): // a node that the hook started may keep its output open
+		return strings.TrimSpace(stdout.String()), nil
+	case ctx.Err() != nil:
+		err = ctx.Err()
+	case cmd.ProcessState.ExitCode() == exitUnsupported:
+		err = errUnsupported
+	}
+	lines := strings.Split(strings.TrimSpace(stderr.String()), "\n")
+	for _, line := range lines[max(0, len(lines)-10):] {
+		if line != "" {
+			err = fmt.Errorf("%w\n  %s", err, api.Printable(line))
+		}
+	}
+	return "", fmt.Errorf("hook %s: %w", strings.Join(args, " "), err)
+}
+
+// do runs a verb to its end, even if the run is interrupted.
+func (h *Hook) do(verb string, args ...string) error {
+	_, err := h.call(context.Background(), append([]string{verb}, args...)...)
+	return err
+}
+
+func (n *Nemesis) injectByHook(s step, victims []string) error {
+	v, args := VerbOf(s), victims
+	if v.Nodes == direction || v.Nodes == path {
+		from, to := n.ends(v.Nodes, s, victims)
+		args = []string{strings.Join(from, ","), strings.Join(to, ",")}
+	}
+	n.undoneBy[s.Number] = v.Undo
+	return n.Hook.do(v.Name, slices.Concat(args, v.values(s))...)
+}
+
+// undoByHook ends a step. A hook's heal ends the other active steps too, except changes of membership.
+func (n *Nemesis) undoByHook(s step, victims []string) error {
+	remedy := n.undoneBy[s.Number]
+	for _, number := range slices.Sorted(maps.Keys(n.victims)) {
+		others := n.victims[number]
+		switch {
+		case number == s.Number:
+		case remedy == Heal && n.undoneBy[number] != Return:
+			f := n.faults[number]
+			f.Held.End = n.Log.Now()
+			n.faults[number] = f
+			delete(n.victims, number)
+			n.printf("the hook's heal also ends %s of %s", f.Kind, strings.Join(others, ", "))
+		case remedy == n.undoneBy[number]: // that step keeps its nodes down or paused
+			victims = slices.DeleteFunc(slices.Clone(victims),
+				func(v string) bool { return slices.Contains(others, v) })
+		}
+	}
+	switch {
+	case remedy == Heal:
+		return n.Hook.do(remedy.String())
+	case len(victims) == 0:
+		return nil
+	}
+	return n.Hook.do(remedy.String(), victims...)
+}
+
+// healByHook ends all faults. Members that are still out return after the heal, because they may need a quorum.
+func (n *Nemesis) healByHook() error {
+	if len(n.faults) == 0 {
+		return nil
+	}
+	errs := []error{n.Hook.do(Heal.String())}
+	for number, f := range n.faults {
+		if n.undoneBy[number] == Return && f.End == history.Never {
+			errs = append(errs, n.Hook.do(Return.String(), f.Nodes...))
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return &CleanupError{fmt.Errorf("faults may still be in effect: %w", err)}
+	}
+	return nil
+}
+
+// CleanupError means that something was left behind in a user's cluster.
+type CleanupError struct{ Err error }
+
+// Error implements error.
+func (e *CleanupError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *CleanupError) Unwrap() error { return e.Err }

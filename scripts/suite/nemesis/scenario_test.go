@@ -1,0 +1,132 @@
+package nemesis_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/virtual"
+	"floe/scripts/suite/nemesis"
+	"floe/scripts/suite/scenario"
+)
+
+var update = flag.Bool("update", false, "rewrite the table of faults in docs/failure-testing.md")
+
+func TestManualListsTheFaults(t *testing.T) {
+	const path = "../../../docs/failure-testing.md"
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := nemesis.Markdown()
+	head, _, _ := strings.Cut(want, "\n")
+	before, rest, found := strings.Cut(string(page), head)
+	_, after, _ := strings.Cut(rest, "\n\n")
+	fresh := before + want + "\n" + after
+	if *update && found {
+		err = os.WriteFile(path, []byte(fresh), 0o644)
+	} else if fresh != string(page) {
+		err = errors.New("the table is outdated; run this test with -update")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+var ids = []string{"n1", "n2", "n3"}
+
+func compile(t *testing.T, text string) *scenario.Scenario {
+	t.Helper()
+	f, err := scenario.Read(strings.NewReader(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := f.Compile(nemesis.Cluster{Names: ids, Voters: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// play runs a scenario in virtual time, in which n2 leads. It returns the calls before the final healing.
+func play(t *testing.T, text string) (calls []string) {
+	t.Helper()
+	virtual.Test(t, func(t *testing.T) {
+		s, r := compile(t, text), &recorder{start: time.Now()}
+		var cues []nemesis.Cue
+		for _, e := range s.Expectations {
+			cues = append(cues, nemesis.Cue{At: e.At, Line: e.Line, Nodes: e.Nodes,
+				Do: func(nodes []string, _ string) { _ = r.note("expect %v", nodes) }})
+		}
+		n := nemesis.Nemesis{Lab: r, Clients: r, Log: newLog(t), Leader: func() string { return "n2" }}
+		if _, err := n.Play(t.Context(), s.Steps, cues, s.End); err != nil {
+			t.Error(err)
+		}
+		calls = r.done[:slices.IndexFunc(r.done, func(call string) bool { return strings.HasSuffix(call, " heal ") })]
+	})
+	return calls
+}
+
+func TestSimultaneousLinesRunInOrder(t *testing.T) {
+	got := play(t, `1s stop follower
+		2s kill follower
+		2s expect ready at victims within 1s
+		2s start follower
+		2s expect ready at others within 1s
+		3s oneway n1 leader for 1s`)
+	checkCalls(t, got, []string{"1s stop n1", "1s kill n1", "2s kill n3", "2s expect [n3]", "2s start n1", "2s start n3",
+		"2s expect [n1 n2]", "3s oneway step-3 [n1]>[n2]", "4s heal step-3"})
+}
+
+// n3 takes 20 s to return.
+func TestSlowStepKeepsLaterIntervals(t *testing.T) {
+	got := play(t, "1s leave n3 for 1s\n3s pause n1 for 2s")
+	checkCalls(t, got, []string{"1s go n3 leave", "23s pause n1", "25s resume n1"})
+}
+
+// playByHook runs a scenario with a hook that logs its arguments and then runs a shell command. The hook is a real
+// process, so the scenario has no tail.
+func playByHook(ctx context.Context, t *testing.T, text, then string) (calls []string, err error) {
+	t.Helper()
+	dir, s := t.TempDir(), compile(t, text)
+	hook := &nemesis.Hook{Command: `f() { echo "$*" >>calls; ` + then + "; }; f", Dir: dir, Nodes: ids}
+	n := nemesis.Nemesis{Hook: hook, Log: newLog(t), Leader: func() string { return "n2" }}
+	_, err = n.Play(ctx, s.Steps, nil, 0)
+	log, readErr := os.ReadFile(filepath.Join(dir, "calls"))
+	if readErr != nil {
+		t.Fatal(readErr)
+	}
+	return strings.Split(strings.TrimSpace(string(log)), "\n"), err
+}
+
+func TestHookGetsResolvedVerbsAndTheirRemedies(t *testing.T) {
+	got, err := playByHook(t.Context(), t, `0s kill leader for 1ms
+		1ms delay all follower 100ms for 2ms
+		2ms pause n3 for 2ms
+		4ms leave n3 for 1ms`, "true")
+	if err != nil {
+		t.Error(err)
+	}
+	checkCalls(t, got, []string{"kill n2", "start n2", "delay n1,n2,n3 n1 100ms", "pause n3", "heal", "leave n3",
+		"return n3", "heal"})
+}
+
+func TestFailedHookStopsTheRunAndHeals(t *testing.T) {
+	got, err := playByHook(t.Context(), t, "0s kill n1 for 1ms\n2ms pause n2 for 1ms",
+		`[ $1 = heal ] || { echo no engine >&2; exit 1; }`)
+	if err == nil || !strings.Contains(err.Error(), "hook kill n1: exit status 1\n  no engine") {
+		t.Errorf("error = %v, want the hook's message", err)
+	}
+	checkCalls(t, got, []string{"kill n1", "heal"})
+
+	_, err = playByHook(t.Context(), t, "0s kill n1 for 1ms", `[ $1 != heal ]`)
+	if _, ok := errors.AsType[*nemesis.CleanupError](err); !ok {
+		t.Errorf("error of a failed heal = %v, want a CleanupError", err)
+	}
+}

@@ -1,0 +1,276 @@
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"floe/scripts/suite/check"
+	"floe/scripts/suite/lab"
+	"floe/scripts/suite/nemesis"
+	"floe/scripts/suite/scenario"
+	"floe/scripts/suite/schedule"
+)
+
+const (
+	// scenarioCopy is the file in the report directory that holds the run's scenario.
+	scenarioCopy = "scenario.txt"
+	// shippedScenarios is the directory of the scenarios that can be named without a path.
+	shippedScenarios = "scripts/scenarios"
+)
+
+// callerDir returns the directory in which the user ran scripts/jepsen, which changes to the top of the repository.
+func callerDir() string { return os.Getenv("JEPSEN_CALLER_DIR") }
+
+// userPath resolves a path that the user gave.
+func userPath(path string) string {
+	if path == "" || filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(callerDir(), path)
+}
+
+func (o *options) openScenario() (*os.File, error) {
+	if o.Lab != 0 {
+		return os.Open(filepath.Join(o.Report, scenarioCopy)) // the original may have been a pipe
+	}
+	for _, path := range []string{userPath(o.scenarioPath), o.scenarioPath, o.scenarioPath + ".txt",
+		filepath.Join(shippedScenarios, o.scenarioPath+".txt")} {
+		if file, err := os.Open(path); !errors.Is(err, os.ErrNotExist) {
+			return file, err
+		}
+	}
+	names, _ := filepath.Glob(filepath.Join(shippedScenarios, "*.txt")) // the pattern is valid
+	for i, name := range names {
+		names[i] = strings.TrimSuffix(filepath.Base(name), ".txt")
+	}
+	return nil, fmt.Errorf("no such file; %s has %s", shippedScenarios, strings.Join(names, ", "))
+}
+
+// readScenario reads the scenario and applies its settings, unless the command line overrides them.
+func (o *options) readScenario(flags *flag.FlagSet) error {
+	file, err := o.openScenario()
+	if err != nil {
+		return o.scenarioError(err)
+	}
+	defer file.Close()
+	if o.file, err = scenario.Read(file); err != nil {
+		return o.scenarioError(err)
+	}
+	fromCommandLine := o.NodeFlags
+	o.NodeFlags = nil
+	for _, s := range o.file.Settings {
+		if o.given[s.Name] && s.Name != "node-flag" || o.external() && slices.Contains(labFlags, s.Name) {
+			continue
+		}
+		if err = flags.Set(s.Name, s.Value); err != nil {
+			err = fmt.Errorf("invalid %s %q: %w", s.Name, s.Value, err)
+		} else {
+			err = o.checkRanges()
+		}
+		if err != nil {
+			return o.scenarioError(&scenario.LineError{Line: s.Line, Err: err})
+		}
+	}
+	fromFile := slices.DeleteFunc(o.NodeFlags, func(f string) bool { return slices.Contains(fromCommandLine, f) })
+	o.NodeFlags = append(fromFile, fromCommandLine...)
+	return nil
+}
+
+func (o *options) scenarioError(err error) error {
+	return &inputError{fmt.Errorf("%s: %w", o.scenarioPath, err)}
+}
+
+// compile checks the steps of the scenario, if the run has one, against the cluster and the workloads.
+func (o *options) compile() (err error) {
+	if o.file == nil {
+		return nil
+	}
+	if o.scenario, err = o.file.Compile(o.cluster()); err != nil {
+		return o.scenarioError(err)
+	}
+	o.Nemesis = o.scenario.Kinds()
+	o.Time = max(o.Time, setUpTime+o.scenario.End+minQuietTime)
+	return o.checkExpectations()
+}
+
+func (o *options) checkExpectations() error {
+	for _, e := range o.scenario.Expectations {
+		if e.Condition == scenario.Events && !o.Workload.has("events") {
+			return o.scenarioError(&scenario.LineError{Line: e.Line,
+				Err: errors.New("this expectation needs the workload events")})
+		}
+	}
+	return nil
+}
+
+// checkPossible returns an error if the scenario has a fault that cannot be injected. Leaving it out would make the
+// expectations meaningless.
+func (o *options) checkPossible() error {
+	if o.scenario == nil {
+		return nil
+	}
+	for _, s := range o.scenario.Faults() {
+		if reason := o.obstacle(s); reason != "" {
+			return o.scenarioError(&scenario.LineError{Line: s.Line, Err: fmt.Errorf("%s %s", s.Verb, reason)})
+		}
+	}
+	return nil
+}
+
+// obstacle returns the reason why a step cannot be injected, or "" if it can.
+func (o options) obstacle(s schedule.Step) string {
+	f := nemesis.Of(s.Kind)
+	if o.external() {
+		switch {
+		case f.Mode != nemesis.Overlapping:
+			return "works only on a cluster that the suite starts"
+		case o.user.hook.Command == "":
+			return "needs --hook"
+		case !slices.Contains(o.user.verbs, nemesis.VerbOf(s).Name):
+			return "is not among the verbs that the hook lists"
+		}
+		return ""
+	}
+	if f.Needs&nemesis.Root != 0 && os.Geteuid() != 0 {
+		return "needs root: run the command with sudo"
+	}
+	if f.Needs&nemesis.Clocks != 0 && !lab.ClocksSupported() {
+		return "needs an amd64 machine"
+	}
+	if _, err := exec.LookPath("strace"); f.Needs&nemesis.Strace != 0 && err != nil {
+		return "needs strace: run scripts/install-deps"
+	}
+	return ""
+}
+
+// impossible lists the selected kinds of which no verb can be injected.
+func (o options) impossible() (omitted []check.Omission) {
+	for _, kind := range o.Nemesis {
+		if !slices.ContainsFunc(nemesis.Of(kind).Verbs, func(v nemesis.Verb) bool {
+			return o.obstacle(schedule.Step{Kind: kind, Verb: v.Name}) == ""
+		}) {
+			omitted = append(omitted, check.Omission{What: string(kind), Reason: o.obstacle(schedule.Step{Kind: kind})})
+		}
+	}
+	return omitted
+}
+
+// needs reports whether one of the selected kinds needs something.
+func (o options) needs(what nemesis.Needs) bool {
+	return slices.ContainsFunc(o.Nemesis, func(k schedule.Kind) bool { return nemesis.Of(k).Needs&what != 0 })
+}
+
+// schedule returns the steps of the scenario or of the seed, including those that cannot be injected.
+func (o options) schedule() []schedule.Step {
+	if o.scenario != nil {
+		return o.scenario.Steps
+	}
+	return o.cluster().Schedule(o.Seed, o.Nemesis, o.faultTime())
+}
+
+// minTimeForLasting is the shortest random run that includes a lasting fault.
+const minTimeForLasting = 60 * time.Second
+
+// lasting returns the fault that a random run keeps in place for the first third of the liveness phase.
+func (o options) lasting() (schedule.Step, bool) {
+	if o.Time < minTimeForLasting {
+		return schedule.Step{}, false
+	}
+	s, ok := o.cluster().Lasting(o.Seed, o.Nemesis)
+	s.At, s.Length = o.faultTime(), o.Time*3/10-o.calmTime()
+	return s, ok
+}
+
+// plan returns what the run injects: the scenario, or those faults of the seed that are possible.
+func (o options) plan() *scenario.Scenario {
+	if o.scenario != nil {
+		return o.scenario
+	}
+	p := &scenario.Scenario{End: o.faultTime()}
+	for _, kind := range o.Nemesis {
+		if nemesis.Of(kind).Mode == nemesis.AtStart {
+			p.AtStart = append(p.AtStart, schedule.Step{Kind: kind})
+		}
+	}
+	for _, s := range o.schedule() {
+		// A hook need not handle one fault on top of another.
+		overlaps := o.external() && len(p.Steps) > 0 && s.At < p.Steps[len(p.Steps)-1].End()
+		if o.obstacle(s) == "" && !overlaps {
+			p.Steps = append(p.Steps, s)
+		}
+	}
+	if s, ok := o.lasting(); ok && o.obstacle(s) == "" {
+		p.Lasting = &s
+	}
+	return p
+}
+
+// scenarioText returns the run's scenario. For a random run, it is a scenario with the same settings and faults.
+func (o options) scenarioText() string {
+	if o.file != nil {
+		return o.file.Text
+	}
+	var settings []scenario.Setting
+	set := func(name string, value any) {
+		settings = append(settings, scenario.Setting{Name: name, Value: fmt.Sprint(value)})
+	}
+	if !o.external() {
+		set("nodes", o.Nodes)
+		set("non-voters", o.NonVoters)
+	}
+	set("workload", o.Workload)
+	set("seed", o.Seed)
+	set("time", o.Time)
+	if o.TLS {
+		set("tls", true)
+	}
+	for _, nodeFlag := range o.NodeFlags {
+		set("node-flag", nodeFlag)
+	}
+	return scenario.Write("The schedule of: "+o.command()+"\nCopy and edit it, and run it with --scenario FILE.",
+		settings, o.plan())
+}
+
+// announce prints the seed and the faults.
+func announce(o options) {
+	fmt.Printf("seed %d\nrepeat with: %s\n", o.Seed, o.command())
+	if o.byHand() && o.scenario == nil {
+		return
+	}
+	p := o.plan()
+	for _, s := range p.AtStart {
+		fmt.Println("first:", nemesis.Summary(s.Kind))
+	}
+	fmt.Printf("schedule, from when the cluster is up: %d faults in %s\n", len(p.Steps), p.End)
+	for _, s := range p.Steps {
+		fmt.Println("  " + s.String())
+	}
+	if p.Lasting != nil {
+		fmt.Println("then, until the final heal:", p.Lasting.What())
+	}
+	if n := len(p.Expectations); n > 0 {
+		fmt.Println("expectations:", n)
+	}
+}
+
+// printOmissions prints each reason once, after what it applies to.
+func printOmissions(title string, omitted []check.Omission) {
+	var reasons []string
+	names := map[string][]string{}
+	for _, x := range omitted {
+		if names[x.Reason] == nil {
+			reasons = append(reasons, x.Reason)
+		}
+		names[x.Reason] = append(names[x.Reason], x.What)
+	}
+	for _, reason := range reasons {
+		fmt.Printf("%s: %s (%s)\n", title, strings.Join(names[reason], ", "), reason)
+	}
+}

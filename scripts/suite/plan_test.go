@@ -1,0 +1,85 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"floe/scripts/suite/schedule"
+)
+
+func writeScenario(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "mine.txt")
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestShippedScenariosAreValidAndShort(t *testing.T) {
+	t.Chdir("../..")
+	paths, err := filepath.Glob(shippedScenarios + "/*")
+	if err != nil || len(paths) < 8 {
+		t.Fatalf("scenarios = %v, %v", paths, err)
+	}
+	for _, path := range paths {
+		o, err := parseOptions([]string{"--scenario", strings.TrimSuffix(filepath.Base(path), ".txt")})
+		if err != nil {
+			t.Error(err)
+		} else if o.Time > 45*time.Second || len(o.scenario.Expectations) == 0 {
+			t.Errorf("%s takes %s and has %d expectations", path, o.Time, len(o.scenario.Expectations))
+		}
+	}
+}
+
+func TestRandomRunIsRepeatedByItsScenario(t *testing.T) {
+	random, err := parseOptions(strings.Fields("--nodes 5 --non-voters 1 --time 5m --seed 7 --tls --node-flag timing=wan"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	again, err := parseOptions([]string{"--scenario", writeScenario(t, random.scenarioText())})
+	if err != nil {
+		t.Fatal(err)
+	}
+	settings := func(o options) []any {
+		return []any{o.Nodes, o.NonVoters, o.Time, o.Seed, o.TLS, o.NodeFlags, o.Workload, o.injects(schedule.Bootstrap)}
+	}
+	if d := cmp.Diff(settings(again), settings(random)); d != "" {
+		t.Errorf("settings (-got +want):\n%s", d)
+	}
+	ignore := cmpopts.IgnoreFields(schedule.Step{}, "Line", "EndLine", "Number")
+	if d := cmp.Diff(again.plan().Steps, random.plan().Steps, ignore); d != "" || len(again.plan().Steps) == 0 {
+		t.Errorf("steps (-got +want):\n%s", d)
+	}
+}
+
+func TestCommandLineOverridesScenario(t *testing.T) {
+	path := writeScenario(t, "nodes 3\nworkload graph\nnode-flag --timing fast\n1s kill n5")
+	o, err := parseOptions([]string{"--scenario", path, "--nodes", "5", "--node-flag", "--timing=wan"})
+	if err != nil || o.Nodes != 5 || o.Workload.String() != "graph" ||
+		!slices.Equal(o.NodeFlags, []string{"--timing=fast", "--timing=wan"}) {
+		t.Errorf("options = %+v, %v", o, err)
+	}
+}
+
+func TestBadScenarioIsAUsageErrorWithItsLine(t *testing.T) {
+	for text, want := range map[string]string{
+		"\nnodes 4\n1s kill n1":                      "mine.txt: line 2: nodes 4: want 3 or 5",
+		"workload fish\n1s kill n1":                  `line 1: invalid workload "fish"`,
+		"node-flag --data=/\n1s kill n1":             "the suite sets --data itself",
+		"workload graph\n1s expect events within 1s": "line 2: this expectation needs the workload events",
+		"1s kill n4": `line 1: unknown node "n4"`,
+	} {
+		err := dispatch(t.Context(), []string{"jepsen", "run", "--plan", "--scenario", writeScenario(t, text)})
+		if exitCode(err, false) != exitUsage || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want exit code 2 and %s", text, err, want)
+		}
+	}
+}

@@ -1,0 +1,106 @@
+package scenario
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"floe/scripts/suite/schedule"
+)
+
+// Expectation is an "expect" line. It is evaluated from At for at most Limit, while the later steps go on.
+type Expectation struct {
+	Line int
+	// Text is the line without its time and the word "expect".
+	Text      string
+	At, Limit time.Duration
+	Condition Condition
+	// Nodes holds the nodes after the word "at", or nil.
+	Nodes []int
+	// Count is the number of Voters.
+	Count int
+}
+
+// Condition is what an expectation tests.
+type Condition string
+
+// The conditions; see docs/failure-testing.md.
+const (
+	Changes   Condition = "changes"
+	NoChanges Condition = "no changes"
+	Events    Condition = "events"
+	Ready     Condition = "ready"
+	Leader    Condition = "leader"
+	NewLeader Condition = "new leader"
+	Voters    Condition = "voters"
+)
+
+// ExpectationSyntax is the help text on expectations.
+const ExpectationSyntax = "expect changes|events|ready|leader|new leader|N voters [at NODE...] within TIME, " +
+	"or expect no changes [at NODE...] for TIME"
+
+func (c *compiler) addExpectation(words []string) error {
+	e := Expectation{Line: c.line, Text: strings.Join(words, " "), At: c.now}
+	if err := c.parseExpectation(words, &e); err != nil {
+		return fmt.Errorf("%w; the syntax is: %s", err, ExpectationSyntax)
+	}
+	if len(c.Steps) == 0 && (slices.Contains(e.Nodes, schedule.Victims) || slices.Contains(e.Nodes, schedule.Others)) {
+		return errors.New("victims and others refer to the latest fault, but none precedes this line")
+	}
+	if slices.Contains(e.Nodes, schedule.Others) && len(c.Steps[len(c.Steps)-1].Victims) == len(c.cluster.Names) {
+		return errors.New("there are no others, because the latest fault hit all nodes")
+	}
+	c.Expectations, c.End = append(c.Expectations, e), max(c.End, e.At+e.Limit)
+	return nil
+}
+
+func (c *compiler) parseExpectation(words []string, e *Expectation) (err error) {
+	if len(words) < 3 {
+		return errors.New("the expectation is incomplete")
+	}
+	words, keyword, limit := words[:len(words)-2], strings.ToLower(words[len(words)-2]), words[len(words)-1]
+	if i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, "at") }); i >= 0 {
+		if e.Nodes, err = c.parseObservers(words[i+1:]); err != nil {
+			return err
+		}
+		words = words[:i]
+	}
+	text := strings.TrimSuffix(strings.ToLower(strings.Join(words, " ")), " resume")
+	e.Condition = Condition(strings.TrimPrefix(text, "a "))
+	if count, found := strings.CutSuffix(text, " "+string(Voters)); found {
+		if e.Count, err = strconv.Atoi(count); err != nil || e.Count < 1 {
+			return fmt.Errorf("invalid number of voters %q", count)
+		}
+		e.Condition = Voters
+	} else if !slices.Contains([]Condition{Changes, NoChanges, Events, Ready, Leader, NewLeader}, e.Condition) {
+		return fmt.Errorf("unknown expectation %q", text)
+	}
+	want := "within"
+	if e.Condition == NoChanges {
+		want = "for"
+	}
+	if keyword != want {
+		return fmt.Errorf("the line must end in %q", want+" TIME")
+	}
+	if e.Limit, err = parseTime(limit); err == nil && e.Limit == 0 {
+		err = errors.New("the time must not be 0")
+	}
+	return err
+}
+
+// parseObservers reads the nodes at which a condition is tested.
+func (c *compiler) parseObservers(words []string) ([]int, error) {
+	if len(words) == 0 {
+		return nil, errors.New(`a node must follow "at"`)
+	}
+	if group, found := map[string]int{"victims": schedule.Victims, "others": schedule.Others}[words[0]]; found {
+		if len(words) > 1 {
+			return nil, fmt.Errorf("unexpected %q after %s", words[1], words[0])
+		}
+		return []int{group}, nil
+	}
+	return c.cluster.ParseNodes(words)
+}
