@@ -78,6 +78,9 @@ var fixtures = map[string]fixture{
 				t.Fatal(output)
 			}
 			storm.Stop()
+			_, at, _ := strings.Cut(storm.Manager, " -p ")
+			port, _, _ := strings.Cut(at, " ")
+			r.served = append(r.served, "10.0.0.5:10000", "127.0.0.1:"+port)
 		},
 		first: `mv var/lib/icestorm/0 var/lib/icestorm/db
 icestormdb --export saved.export --dbpath var/lib/icestorm/db
@@ -101,6 +104,8 @@ printf 'IceBox.Service.IceStorm=IceStormService,37:createIceStorm\nIceStorm.Inst
 				t.Fatal(err)
 			}
 			properties := "IceBox.Service.IceStorm=IceStormService,37:createIceStorm\nIceStorm.InstanceName=IceStorm\nIceStorm.LMDB.Path=" + filepath.Join(dir, "0") + "\n"
+			_, endpoints, _ := strings.Cut(storm.Manager, ":")
+			properties += "IceStorm.TopicManager.Endpoints=" + endpoints + "\n"
 			if err := os.WriteFile(config, []byte(properties), 0o600); err != nil {
 				t.Fatal(err)
 			}

@@ -208,6 +208,9 @@ func (p *importPlan) alreadyPresent(t *topics.Topic, r *api.ImportReceiver, prox
 		switch {
 		case !r.Link:
 			p.keep("topic %q has a link to %q, which subscribes in the IceStorm", t.Name, text)
+		case l.Remote == nil && r.Remote:
+			p.keep("the link from %q to %q stays in this cluster, but leads to %q in the IceStorm",
+				t.Name, topics.TopicName(id), proxy.String())
 		case l.Cost != r.Cost:
 			to, _ := LinkName(p.view, *l)
 			p.keep("the link from %q to %q has cost %d here and %d in the IceStorm", t.Name, to, l.Cost, r.Cost)
@@ -230,11 +233,11 @@ func (p *importPlan) alreadyPresent(t *topics.Topic, r *api.ImportReceiver, prox
 	return true
 }
 
-// link plans a link. The target is a local topic if the proxy has this cluster's instance name, and otherwise remote.
+// link plans a link. The target is a local topic if it has this cluster's instance name and is not marked as remote.
 func (p *importPlan) link(r *api.ImportReceiver, proxy *proto.Proxy) error {
 	op := fsm.Link{From: r.Topic, Cost: r.Cost}
 	name, isTopic := strings.CutPrefix(proxy.Identity.Name, "topic.")
-	if isTopic && proxy.Identity.Category == p.view.Graph.Instance() {
+	if isTopic && !r.Remote && proxy.Identity.Category == p.view.Graph.Instance() {
 		if p.view.Graph.Topic(name) == nil && !p.created[name] {
 			return noTopic(name)
 		}

@@ -57,6 +57,9 @@ type Config struct {
 	Dedupe Dedupe
 	// Leader, if set, returns the leader's id ("" if unknown) and the Raft term.
 	Leader func() (id string, term uint64)
+	// AwaitQuorum, if set, is called before a client is told that a topic does not exist. It may wait for a
+	// leader that can confirm this.
+	AwaitQuorum func(ctx context.Context)
 	// Live reports whether a node is reachable. If it is nil, all nodes count as reachable.
 	Live func(id string) bool
 	// Access restricts operations to certain clients. The zero value allows everything.

@@ -64,6 +64,9 @@ func (f *Face) retrieve(ctx context.Context, c *server.Call) error {
 	if err := f.check(c.Request, access.See, name); err != nil {
 		return err
 	}
+	if f.config.AwaitQuorum != nil && f.group.View().Graph.Topic(name) == nil {
+		f.config.AwaitQuorum(ctx)
+	}
 	if f.group.View().Graph.Topic(name) == nil && f.fresh(ctx).Graph.Topic(name) == nil {
 		c.Request.FailOver(f.impaired())
 		return proto.NoSuchTopic(name)

@@ -2,7 +2,9 @@ package ice
 
 import (
 	"cmp"
+	"context"
 	"net"
+	"strings"
 
 	"floe/fsm"
 	"floe/transport/ice/proto"
@@ -94,6 +96,16 @@ func (o roleObjects) Locate(id proto.Identity) server.Servant {
 		return s
 	}
 	return nil
+}
+
+// Refresh implements [server.Objects]. A call to an unknown topic may wait for a leader, but only on the listeners of
+// the TopicManager adapter: the connection waits with it, and elsewhere that would hold up events.
+func (o roleObjects) Refresh(ctx context.Context, id proto.Identity) bool {
+	if o.role == RoleManager && !o.config.ManagerTakesEvents && o.config.AwaitQuorum != nil &&
+		id.Category == o.group.View().Graph.Instance() && strings.HasPrefix(id.Name, topicPrefix) {
+		o.config.AwaitQuorum(ctx)
+	}
+	return o.Face.Refresh(ctx, id)
 }
 
 // upgrading reports whether other members may run a release that advertises all of this node's endpoints for every

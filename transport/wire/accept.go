@@ -14,7 +14,10 @@ import (
 func (p *Port) accept(next func() (net.Conn, error)) {
 	var last net.Conn
 	counted := func() (_ net.Conn, err error) {
-		if last, err = next(); err != nil || p.cfg.Count == nil {
+		for last, err = next(); err == nil && !p.admits(last.RemoteAddr()); last, err = next() {
+			_ = last.Close()
+		}
+		if err != nil || p.cfg.Count == nil {
 			return last, err
 		}
 		return p.cfg.Count(last), nil
@@ -23,6 +26,10 @@ func (p *Port) accept(next func() (net.Conn, error)) {
 		tcp := last.(tcpConn)
 		p.wg.Go(func() { p.open(nc, tcp, func() { p.gate.Release(nc) }) })
 	})
+}
+
+func (p *Port) admits(from net.Addr) bool {
+	return p.cfg.Admit == nil || p.cfg.Admit(from.(*net.TCPAddr).AddrPort().Addr())
 }
 
 // open performs the handshake on an accepted connection and dispatches it by kind. tcp is the underlying socket.

@@ -176,7 +176,7 @@ func (g *gossip) read() {
 			g.backOff(err)
 			continue
 		}
-		if n > 0 {
+		if admit := g.port.cfg.Admit; n > 0 && (admit == nil || admit(from.Addr())) {
 			g.deliver(&memberlist.Packet{
 				Buf:       slices.Clone(buf[:n]),
 				From:      net.UDPAddrFromAddrPort(netip.AddrPortFrom(from.Addr().Unmap(), from.Port())),

@@ -88,6 +88,9 @@ func Listen(cfg Config) (*Port, error) {
 		_, _ = ln.Close(), udp.Close()
 		return nil, err
 	}
+	if ip := ln.Addr().(*net.TCPAddr).IP; cfg.Admit != nil && !ip.IsUnspecified() {
+		cfg.dial = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: ip}}).DialContext
+	}
 	_ = udp.SetReadBuffer(packetSockBuf) // best effort; the kernel may grant less
 	return startPort(cfg, ln, udp, advertise), nil
 }

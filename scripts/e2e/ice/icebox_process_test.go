@@ -1,6 +1,7 @@
 package ice
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -139,4 +140,28 @@ func TestIceGridShowsLogAndRestartsService(t *testing.T) {
 	grid.Admin(t, "service stop Bus IceStorm; service start Bus IceStorm")
 	awaitTopics(t, bus, "T")
 	contains(t, grid.Admin(t, "server show Bus log"), "floe: stopping", "listening")
+}
+
+func TestCommandsFindNodeByIceConfiguration(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"IceStorm.Transient=0", "IceStorm.Transient=1"} {
+		config := boxConfig(t, floetest.NewIP(t), kind)
+		for i := range 2 {
+			box := startBox(t, floetest.Binary(), config)
+			floetest.Eventually(t, floetest.Patience, func() error {
+				if o := floetest.Floe(t, "status", config); o.Exit != 0 {
+					return fmt.Errorf("%s: %v", kind, o)
+				}
+				return nil
+			})
+			if i == 0 && strings.HasSuffix(kind, "0") {
+				box.Kill() // leaves the record behind
+			} else {
+				box.Stop()
+			}
+			if o := floetest.Floe(t, "status", config); o.Exit != 4 || !strings.Contains(o.Stderr, "no node") {
+				t.Errorf("%s, after the node has gone: %v, want exit 4", kind, o)
+			}
+		}
+	}
 }

@@ -156,13 +156,14 @@ func TestImportOfIceStormDatabaseKeepsGraphAndSubscribers(t *testing.T) {
 	c := harness.StartThreeNodes(t)
 	n := c.Nodes[0]
 	database := filepath.Join(dir, "0")
-	if got := n.Must("import", "icestorm", "--check", database); !strings.HasSuffix(got, "it would make 1011 topics, 1021 links, 1026 subscribers\n") {
+	at := serviceAt(t, storm)
+	if got := n.Must("import", "icestorm", "--check", at, database); !strings.HasSuffix(got, "it would make 1011 topics, 1021 links, 1026 subscribers\n") {
 		t.Fatalf("check: ...%s, want 1011 topics, 1021 links, 1026 subscribers", got[max(0, len(got)-200):])
 	}
 	if got := n.Must("topics"); got != "" {
 		t.Fatalf("--check made topics: %.100q", got)
 	}
-	if got := n.Must("import", "icestorm", database); got != "imported: 1011 topics, 1021 links, 1026 subscribers\n" {
+	if got := n.Must("import", "icestorm", at, database); got != "imported: 1011 topics, 1021 links, 1026 subscribers\n" {
 		t.Fatalf("import: %s, want 1011 topics, 1021 links, 1026 subscribers", got)
 	}
 	c.WaitSame()
@@ -184,9 +185,15 @@ func TestImportOfIceStormDatabaseKeepsGraphAndSubscribers(t *testing.T) {
 			t.Errorf("%s: got events %v, want [0 1 2]", topic, got)
 		}
 	}
-	if o := n.Floe("import", "icestorm", database); o.Exit != 0 || o.Stdout != "no change\n" || o.Stderr != "" {
+	if o := n.Floe("import", "icestorm", at, database); o.Exit != 0 || o.Stdout != "no change\n" || o.Stderr != "" {
 		t.Errorf("a second time: %v", o)
 	}
+}
+
+// serviceAt returns the flag that tells an import which links stay within storm.
+func serviceAt(t *testing.T, storm *peers.Storm) string {
+	e := parseProxy(t, storm.Manager).Endpoints[0]
+	return fmt.Sprintf("--service-at=%s:%d", e.Host, e.Port)
 }
 
 // sameSubscriptions checks that each subscriber kept its original proxy and QoS.
@@ -242,7 +249,7 @@ func TestMigrationWithRunningPublishersLosesNoEvents(t *testing.T) {
 	news.WaitEvents(20)
 
 	n := floetest.StartNode(t, "n1")
-	if got := n.Must("import", "icestorm", filepath.Join(dir, "0")); got != "imported: 2 topics, 1 link, 2 subscribers\n" {
+	if got := n.Must("import", "icestorm", serviceAt(t, storm), filepath.Join(dir, "0")); got != "imported: 2 topics, 1 link, 2 subscribers\n" {
 		t.Fatalf("import: %s, want 2 topics, 1 link, 2 subscribers", got)
 	}
 	s := harness.Service(n)

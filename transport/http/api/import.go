@@ -19,6 +19,9 @@ type ImportReceiver struct {
 	Link  bool   `json:"link,omitempty"`
 	// Cost applies only to a link.
 	Cost int32 `json:"cost,omitempty"`
+	// Remote marks a link to another server with the same instance name. Without it, a target with that instance name
+	// is a topic of this cluster.
+	Remote bool `json:"remote,omitempty"`
 	// Proxy is the proxy of the subscriber or of the link's target, in Ice encoding 1.1. It is base64 in JSON.
 	Proxy []byte            `json:"proxy"`
 	QoS   map[string]string `json:"qos,omitempty"`

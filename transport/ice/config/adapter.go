@@ -24,7 +24,7 @@ func (s *scope) adapter(name string) Adapter {
 		} else if ip.IsMulticast() {
 			a.From.Mark(Refused, "floe cannot listen on the multicast address %s", ip)
 		}
-		a.Endpoints = append(a.Endpoints, Endpoint{e, ip})
+		a.Endpoints = append(a.Endpoints, Endpoint{e, ip, s.ipVersion()})
 	}
 	a.Registration = ice.Adapter{ID: s.text(name + ".AdapterId"), ReplicaGroup: s.text(name + ".ReplicaGroupId"),
 		Locator: s.proxy(name + ".Locator")}
@@ -32,6 +32,16 @@ func (s *scope) adapter(name string) Adapter {
 	a.MessageSizeMax, a.Connections = s.messageSize(name+".MessageSizeMax"), max(0, s.number(name+".MaxConnections", 0))
 	a.Template = s.template(name + ".ProxyOptions")
 	return a
+}
+
+func (s *scope) ipVersion() int {
+	switch {
+	case s.number("Ice.IPv6", 1) <= 0:
+		return 4
+	case s.number("Ice.IPv4", 1) <= 0:
+		return 6
+	}
+	return 0
 }
 
 // template returns a proxy with the default encoding and an adapter's options.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 
 	"floe/transport/certs"
@@ -58,6 +59,10 @@ type Service struct {
 	From *Entry
 	// Database is IceStorm's database directory.
 	Database string
+	// Freeze is an entry that shows the service to be configured for Ice 3.6 or older, or nil. FreezeHome is the
+	// database directory of such a service, unless it also has an LMDB.Path.
+	Freeze     *Entry
+	FreezeHome string
 	// Flags are values for the flags of "floe start". If a flag is repeated, the first value wins.
 	Flags []Flag
 	// Manager and Publish are the two object adapters.
@@ -69,6 +74,11 @@ type Service struct {
 	// UDPBuffer is the receive buffer of udp endpoints in bytes, or 0.
 	UDPBuffer int
 	Communicator
+}
+
+// PathProperty returns the name of the property that sets Database.
+func (s *Service) PathProperty() string {
+	return strings.TrimSuffix(s.Manager.Name, "TopicManager") + "LMDB.Path"
 }
 
 // Communicator holds the connection settings of a service or of IceBox itself.
@@ -101,6 +111,8 @@ type Endpoint struct {
 	proto.Endpoint
 	// IP is the address of Host. It is the zero value if there is no host.
 	IP netip.Addr
+	// IPVersion is 4 or 6 if Ice.IPv6 or Ice.IPv4 turns the other version off, and otherwise 0.
+	IPVersion int
 }
 
 // Secure reports whether the endpoint uses TLS.
@@ -116,8 +128,10 @@ type Replica struct {
 	// Peers and PeerAdapters list all replicas, by address or by the id of their
 	// Node adapter. Both are empty if IceGrid has the list.
 	Peers, PeerAdapters []string
-	// ListedIP is the address that Nodes.N gives for this replica, if any.
-	ListedIP netip.Addr
+	// ListedHost and ListedIP are the host that Nodes.N gives for this replica and its address, if the Node adapter
+	// listens on every interface.
+	ListedHost string
+	ListedIP   netip.Addr
 	// Problem, unless empty, explains why the properties alone cannot form a cluster.
 	Problem string
 }

@@ -54,8 +54,9 @@ func (s *scope) findPeers(r *Replica, nodes []*Entry, managerID string) (problem
 		case i < 0:
 			return e.Name + " needs an endpoint with a port and the protocol of " + r.Node.From.Name
 		default:
-			if e == s.own("Nodes."+strconv.Itoa(r.ID)) && !listeners[0].IP.IsValid() {
-				r.ListedIP, _ = s.resolve(p.Endpoints[i].Host) // on failure, --bind applies
+			if ip := listeners[0].IP; e == s.own("Nodes."+strconv.Itoa(r.ID)) && (!ip.IsValid() || ip.IsUnspecified()) {
+				r.ListedHost = p.Endpoints[i].Host
+				r.ListedIP, _ = s.resolve(r.ListedHost) // the name may appear only after the start
 			}
 			r.Peers = append(r.Peers, net.JoinHostPort(cmp.Or(p.Endpoints[i].Host, "127.0.0.1"), strconv.Itoa(int(p.Endpoints[i].Port))))
 		}

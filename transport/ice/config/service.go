@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -34,6 +35,7 @@ func (s *scope) service() *Service {
 			e.Caution(Honoured, "%s is not an existing directory, so no topics can be imported from it", out.Database)
 		}
 	}
+	s.planFreeze(out)
 	for _, e := range s.under(floePrefix) {
 		if serviceRow(e.Name, s.prefix) == nil { // the service may be named Floe
 			out.set(e.Name[len(floePrefix):], e.Value, e)
@@ -55,6 +57,22 @@ func (s *scope) service() *Service {
 	}
 	s.planReplica(out)
 	return out
+}
+
+// freezeEntryPoint matches the entry point of an IceStorm from before Ice 3.7.
+var freezeEntryPoint = regexp.MustCompile(`IceStormService,3\.?[0-6]\b`)
+
+// planFreeze recognizes the configuration of Ice 3.6 and older, whose database is a Freeze environment that is named
+// after the service.
+func (s *scope) planFreeze(out *Service) {
+	out.Freeze = s.properties["Freeze.DbEnv."+s.name+".DbHome"]
+	switch {
+	case s.own("LMDB.Path") != nil:
+	case out.Freeze != nil:
+		out.FreezeHome = out.Freeze.locate(out.Freeze.Value)
+	case freezeEntryPoint.MatchString(s.from.Value):
+		out.Freeze = s.from
+	}
 }
 
 // own returns one of the service's own properties, or nil.

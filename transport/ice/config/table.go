@@ -24,6 +24,7 @@ var table = []struct {
 	rows  []row
 }{
 	{"floe", []row{
+		{Honoured, "Floe.ServiceAt", "the service's own addresses, for the import of its links; see --service-at of floe import icestorm", nil},
 		{Honoured, "Floe.*", "sets the flag of that name: Floe.AllowFrom is --allow-from", nil},
 	}},
 	{"IceStorm", []row{
@@ -34,7 +35,8 @@ var table = []struct {
 		{Honoured, "SERVICE.Send.{QueueSizeMax,QueueSizeMaxPolicy}", "sets --queue-events and --queue-policy", nil},
 		{Honoured, "SERVICE.Transient", "state is kept in a temporary directory, unless the data directory already has some", nil},
 		{Honoured, "SERVICE.LMDB.Path", "the database to import; in place of icebox, floe keeps its data in a subdirectory", nil},
-		{Honoured, "SERVICE.{NodeId,Nodes.*}", "the replicas form one cluster", nil},
+		{Unsupported, "Freeze.DbEnv.*.DbHome", "floe cannot import a database of Ice 3.6; without LMDB.Path, it keeps its data in a subdirectory", nil},
+		{Honoured, "SERVICE.{NodeId,Nodes.*}", "the replicas form one cluster; in place of icebox, the peer port admits only their hosts", nil},
 		{Honoured, "SERVICE.Node.Endpoints", "sets --peer, which uses the port for both TCP and UDP", nil},
 		{Honoured, "SERVICE.Replicated{TopicManager,Publish}Endpoints", "the endpoints in direct proxies; by default those of up to five voters", nil},
 		{Irrelevant, "SERVICE.Election.{Master,Election,Response}Timeout", "Raft elects the leader; see --timing", nil},
@@ -46,7 +48,7 @@ var table = []struct {
 		{Unsupported, "SERVICE.Node.{PublishedEndpoints,PublishedHost}", "use --advertise", nil},
 		{Irrelevant, "SERVICE.Node.{ProxyOptions,MessageSizeMax,MaxConnections,AllowedOrigins,ACM.*,Connection.*}", "nodes use floe's peer protocol, which has its own limits", nil},
 		{Unsupported, "{Ice.Admin,IceBox.ServiceManager}.{AdapterId,ReplicaGroupId,ProxyOptions,RegisterProcess}", "only the Process facet is registered, with a direct proxy", nil},
-		{Honoured, "ADAPTER.Endpoints", "listens there for this adapter's objects only; without a host, on --bind", nil},
+		{Honoured, "ADAPTER.Endpoints", "listens there for this adapter's objects only; without a host, on --bind or, in place of icebox, on every interface", nil},
 		{Honoured, "ADAPTER.{PublishedEndpoints,PublishedHost,ProxyOptions}", "applies to the proxies that floe hands out", nil},
 		{Honoured, "ADAPTER.{AdapterId,ReplicaGroupId,Locator}", "the adapter is registered at the locator, and its proxies are indirect", nil},
 		{Honoured, "ADAPTER.{MessageSizeMax,MaxConnections}", "limits each of the adapter's endpoints", nil},
@@ -64,7 +66,7 @@ var table = []struct {
 		{Honoured, "IceBox.UseSharedCommunicator.*", "names the service's admin facets; refused if several services share properties this way", nil},
 		{Honoured, "IceBox.InstanceName Ice.Admin.{Enabled,Facets,InstanceName,ServerId}", "configures the admin object", nil},
 		{Irrelevant, "IceBox.LoadOrder Ice.Admin.DelayCreation", "services start together, and the admin object after them", nil},
-		{Unsupported, "Ice.Admin.Logger.*", "there is no Logger facet", nil},
+		{Unsupported, "Ice.Admin.Logger.*", "the Logger facet keeps the last 200 messages of the process", nil},
 		{Unsupported, "IceMX.Metrics.*.RetainDetached", "metrics cover only existing topics and subscribers", off},
 		{Unsupported, "IceMX.Metrics.*.Map.{Connection,ConnectionEstablishment,Dispatch,EndpointLookup,Invocation,Thread}.*", "only the Topic and Subscriber maps exist; see /metrics", nil},
 		{Honoured, "IceMX.Metrics.*.{GroupBy,Disabled,Accept.*,Reject.*}", "defines a view of the Topic and Subscriber maps", nil},
@@ -93,7 +95,7 @@ var table = []struct {
 		{Honoured, "Ice.Default.{EndpointSelection,PreferSecure} Ice.Override.Secure", "selects the endpoints of outgoing connections", nil},
 		{Honoured, "Ice.{Default,Override}.Timeout", "raises --ice-read-timeout, as does -t in the Publish endpoints", nil},
 		{Honoured, "Ice.ACM.{,Client.,Server.}Timeout Ice.Connection.{Client,Server}.IdleTimeout", "lowers --ice-heartbeat to half of it; idle clients stay connected", nil},
-		{Honoured, "Ice.{IPv4,IPv6,PreferIPv6Address}", "selects the address of a listener's host; outgoing connections use either version", nil},
+		{Honoured, "Ice.{IPv4,IPv6,PreferIPv6Address}", "selects the addresses of listeners; outgoing connections use either version", nil},
 		{Honoured, "Ice.UDP.RcvSize", "the receive buffer of udp endpoints", nil},
 		{Honoured, "Ice.{StdOut,StdErr,LogFile,Nohup}", "applies when floe runs in place of icebox", nil},
 		{Honoured, "Ice.ChangeUser", "refused unless floe already runs as that user", nil},

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"unicode/utf8"
 
 	"floe/topics"
@@ -24,6 +23,11 @@ type Contents struct {
 	Receivers []Receiver
 	// Left has one human-readable line for each item that cannot be imported.
 	Left []string
+	// Generation and Iteration are the position of a replica's last update. Each election begins a generation, and each
+	// update an iteration. Generation is 0 unless the service has been in a replica group since it was last started.
+	Generation, Iteration int64
+	// Own has proxies of the service's own topic and link objects, as a running service hands them out.
+	Own struct{ Topic, Link proto.Proxy }
 }
 
 // Receiver is a link of a topic, or a subscriber.
@@ -34,6 +38,9 @@ type Receiver struct {
 	// Proxy is the subscriber's proxy or, for a link, the target topic's proxy.
 	Proxy proto.Proxy
 	QoS   map[string]string // set for a subscriber
+	// LinkObject is the object to which a link sends events, as the target's server named it. [Ask] reads it once for
+	// each server, so only its address is meaningful. It may be null.
+	LinkObject proto.Proxy
 }
 
 const topicPrefix = "topic."
@@ -50,7 +57,7 @@ func (c *Contents) dropUnsupported() {
 		return false
 	})
 	c.Receivers = slices.DeleteFunc(c.Receivers, func(r Receiver) bool {
-		reason := r.skipReason(c.Instance, kept)
+		reason := r.skipReason(kept)
 		if reason != "" {
 			c.skip("%s: %s", r.name(), reason)
 		}
@@ -80,16 +87,12 @@ func (r *Receiver) name() string {
 }
 
 // skipReason returns the reason why r cannot be imported, or "".
-func (r *Receiver) skipReason(instance string, kept map[string]bool) string {
+func (r *Receiver) skipReason(kept map[string]bool) string {
 	if !kept[r.Topic] {
 		return "its topic can't be carried over"
 	}
 	if r.Proxy.IsNull() {
 		return "it has no proxy"
-	}
-	name, isTopic := strings.CutPrefix(r.Proxy.Identity.Name, topicPrefix)
-	if r.Link && isTopic && r.Proxy.Identity.Category == instance && !kept[name] {
-		return "there is no such topic; IceStorm keeps links to topics that were destroyed"
 	}
 	for k, v := range r.QoS {
 		if !utf8.ValidString(k) || !utf8.ValidString(v) {

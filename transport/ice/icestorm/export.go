@@ -39,8 +39,11 @@ func ParseExport(b []byte, instance string) (*Contents, error) {
 	d := proto.NewDecoder(b, proto.Encoding11)
 	_, version := d.Next(len(magic)), d.Int32()
 	const update, smallest = 1 + 16, 2 + 2 + 13 // minimum sizes of a log position and of a record
+	var generation, iteration int64
 	for range d.SeqSize(update) {
-		_, _, _ = d.Bytes(), d.Int64(), d.Int64()
+		if key, g, i := d.String(), d.Int64(), d.Int64(); key == positionKey {
+			generation, iteration = g, i
+		}
 	}
 	records := make([]record, 0, min(d.Left()/smallest, 1024))
 	for range d.SeqSize(smallest) {
@@ -55,8 +58,15 @@ func ParseExport(b []byte, instance string) (*Contents, error) {
 	if err := d.Err(); err != nil {
 		return nil, fmt.Errorf("decode the export (version %d): %w", version, err)
 	}
-	return contents(records, instance)
+	c, err := contents(records, instance)
+	if err == nil {
+		c.Generation, c.Iteration = generation, iteration
+	}
+	return c, err
 }
+
+// positionKey is the key of the service's replication log position.
+const positionKey = "_manager"
 
 // record is an entry of the database.
 type record struct {
@@ -109,7 +119,8 @@ func (c *Contents) add(r *record) {
 	case r.id == proto.Identity{}:
 		c.Topics = append(c.Topics, name)
 	case r.link:
-		c.Receivers = append(c.Receivers, Receiver{Topic: name, Link: true, Cost: r.cost, Proxy: r.target})
+		c.Receivers = append(c.Receivers,
+			Receiver{Topic: name, Link: true, Cost: r.cost, Proxy: r.target, LinkObject: r.receiver})
 	default:
 		c.Receivers = append(c.Receivers, Receiver{Topic: name, Proxy: r.receiver, QoS: r.qos})
 	}

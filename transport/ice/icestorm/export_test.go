@@ -127,7 +127,7 @@ func TestInvalidReceiversAreSkippedAndReported(t *testing.T) {
 		{Topic: "A"},
 	}}
 	c.dropUnsupported()
-	if len(c.Receivers) != 1 || len(c.Left) != 4 {
-		t.Errorf("receivers = %+v, Left = %q, want 1 and 4 items", c.Receivers, c.Left)
+	if len(c.Receivers) != 2 || len(c.Left) != 3 {
+		t.Errorf("receivers = %+v, Left = %q, want 2 and 3 items", c.Receivers, c.Left)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"floe/transport/ice/proto"
 )
@@ -93,7 +94,37 @@ func Ask(ctx context.Context, caller Caller, manager proto.Proxy) (*Contents, er
 		}
 	}
 	c.dropUnsupported()
+	if len(c.Topics) > 0 {
+		c.Own.Topic = all[c.Topics[0]]
+		c.readLinkObjects(ctx, caller)
+	}
 	return c, nil
+}
+
+// readLinkObjects fetches the link objects that tell this service from others with its instance name. A target that has
+// the endpoints of the service's own topics needs no call, and one that fails keeps a null link object.
+func (c *Contents) readLinkObjects(ctx context.Context, caller Caller) {
+	linkObject := func(topic *proto.Proxy) (p proto.Proxy) {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		if invoke(ctx, caller, topic, "getLinkProxy", proto.ModeIdempotent, func(d *proto.Decoder) { p = d.Proxy() }) != nil {
+			return proto.Proxy{}
+		}
+		return p
+	}
+	server := func(p *proto.Proxy) string { return fmt.Sprint(p.AdapterID, p.Endpoints) }
+	c.Own.Link = linkObject(&c.Own.Topic)
+	objects := map[string]proto.Proxy{server(&c.Own.Topic): c.Own.Link} // only their addresses matter
+	for i := range c.Receivers {
+		r := &c.Receivers[i]
+		if r.Proxy.Identity.Category != c.Instance {
+			continue
+		}
+		if _, known := objects[server(&r.Proxy)]; !known {
+			objects[server(&r.Proxy)] = linkObject(&r.Proxy)
+		}
+		r.LinkObject = objects[server(&r.Proxy)]
+	}
 }
 
 func (c *Contents) readTopic(ctx context.Context, caller Caller, name string, topic proto.Proxy) error {

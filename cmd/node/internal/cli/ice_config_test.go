@@ -65,15 +65,17 @@ func TestIcePropertiesSetStartFlags(t *testing.T) {
 // floe config check and floe start give the same reason.
 func TestUnsupportedIceConfigIsRefused(t *testing.T) {
 	for more, want := range map[string]string{
-		"IceSSL.Ciphers=HIGH":                 "line 3: IceSSL.Ciphers",
-		"Ice.Default.Protocol=ssl":            "set IceSSL.CertFile",
-		"Ice.Default.Host=192.0.2.1":          "--allow-from",
-		"Ice.Admin.Endpoints=ws -h 192.0.2.1": "--allow-from",
-		"Floe.AlowFrom=10.0.0.0/8":            "Floe.AlowFrom",
-		"Floe.IcePublished=nat:1":             "PublishedEndpoints",
-		"IceBox.Service.Other=Other:create":   "IceBox.Service.Other",
-		"IceStorm.NodeId=0":                   "--join and --bootstrap-expect",
-		"IceStorm.TopicManager.Endpoints=":    "Endpoints is missing",
+		"IceSSL.Ciphers=HIGH":               "line 3: IceSSL.Ciphers",
+		"Ice.Default.Protocol=ssl":          "set IceSSL.CertFile",
+		"Floe.IceWs=192.0.2.1:3":            "--allow-from",
+		"Floe.Http=192.0.2.1:3":             "--insecure",
+		"Floe.Peer=192.0.2.1:3":             "--insecure",
+		"Floe.ServiceAt=here":               "not HOST:PORT",
+		"Floe.AlowFrom=10.0.0.0/8":          "Floe.AlowFrom",
+		"Floe.IcePublished=nat:1":           "PublishedEndpoints",
+		"IceBox.Service.Other=Other:create": "IceBox.Service.Other",
+		"IceStorm.NodeId=0":                 "--join and --bootstrap-expect",
+		"IceStorm.TopicManager.Endpoints=":  "Endpoints is missing",
 	} {
 		file := writeTemp(t, "config", twoAdapters+more)
 		if code, out, _ := runFloe(t, nil, "config", "check", file); code != 1 || !strings.Contains(out, want) {
@@ -83,9 +85,53 @@ func TestUnsupportedIceConfigIsRefused(t *testing.T) {
 			t.Errorf("start %s: exit %d: %s", more, code, errs)
 		}
 	}
-	file := writeTemp(t, "config", twoAdapters+"Ice.Default.Host=192.0.2.1")
-	if code, out, errs := runFloe(t, nil, "config", "check", file, "--Floe.AllowFrom=192.0.2.0/24"); code != 0 {
-		t.Errorf("exit %d: %s%s", code, out, errs)
+}
+
+func TestOnlyIceBoxModeListensBeyondLoopbackWithoutAllowFrom(t *testing.T) {
+	for _, line := range []string{
+		"Ice.Default.Host=192.0.2.1", "Ice.Default.Host=0.0.0.0", "Ice.Admin.Endpoints=ws -h 192.0.2.1",
+	} {
+		file := writeTemp(t, "config", twoAdapters+line)
+		if code, out, errs := runFloe(t, nil, "config", "check", file); code != 0 {
+			t.Errorf("%s in place of icebox: exit %d: %s%s", line, code, out, errs)
+		}
+		code, _, errs := runFloe(t, nil, "start", "--ice-config", file, "--data", t.TempDir())
+		if code != 2 || !strings.Contains(errs, "--allow-from") {
+			t.Errorf("%s with floe start: exit %d: %s", line, code, errs)
+		}
+	}
+}
+
+func TestDatabaseOfIce36IsReported(t *testing.T) {
+	t.Chdir(t.TempDir())
+	freeze, empty := filepath.Dir(writeTemp(t, "subscribers", "")), t.TempDir()
+	const home = "Freeze.DbEnv.IceStorm.DbHome="
+	for _, tt := range []struct {
+		lines, want string
+		code        int
+	}{
+		{home + freeze, "refused: " + freeze + " holds a database of Ice 3.6", 1},
+		{"IceStorm.LMDB.Path=" + freeze, "icestormdb --import", 1},
+		{"IceStorm.LMDB.Path=" + empty + "\n" + home + freeze, "icestormdb --import", 1},
+		{home + empty, "keeps its data in " + filepath.Join(empty, "floe"), 0},
+		{"IceBox.Service.IceStorm=IceStormService,36:createIceStorm", "Ice 3.6 or older is not imported", 0},
+		{home + freeze + "\nIceStorm.Transient=1", "floe can start", 0},
+	} {
+		code, out, errs := runFloe(t, nil, "config", "check", writeTemp(t, "config", twoAdapters+tt.lines))
+		if code != tt.code || !strings.Contains(out, tt.want) {
+			t.Errorf("%s: exit %d: %s%s, want exit %d and %q", tt.lines, code, out, errs, tt.code, tt.want)
+		}
+	}
+	// v0.3.0 ignored the property, and its node must find its data again.
+	if err := os.MkdirAll("IceStorm", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(filepath.Dir(writeTemp(t, "identity.json", "{}")), "IceStorm/floe"); err != nil {
+		t.Fatal(err)
+	}
+	code, out, _ := runFloe(t, nil, "config", "check", writeTemp(t, "config", twoAdapters+home+freeze))
+	if code != 0 || !strings.Contains(out, "keeps its data in IceStorm/floe") {
+		t.Errorf("with existing data: exit %d: %s", code, out)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
 )
 
@@ -46,7 +48,11 @@ func (l *launch) serviceKey() string {
 }
 
 // recordAddress writes addressFile. The record is valid until the returned file is closed.
-func (l *launch) recordAddress(address string) (io.Closer, error) {
+func (l *launch) recordAddress(node server.Info) (io.Closer, error) {
+	address := node.HTTP
+	if bound, err := netip.ParseAddrPort(firstOf(node.Listeners["http"])); err == nil && bound.Addr().IsLoopback() {
+		address = bound.String() // it cannot be reached at the --advertise address
+	}
 	f, err := os.OpenFile(filepath.Join(l.config.DataDir, addressFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err

@@ -2,22 +2,22 @@ package cli
 
 import (
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/iceimport"
 	"floe/cmd/node/internal/server"
 	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
 )
 
-// newLaunch merges a service with the given flags, which override it.
+// newLaunch merges a service with the given flags, which override it. planAddresses completes the launch.
 func newLaunch(given *pflag.FlagSet, service *iceconfig.Service, icebox bool) *launch {
 	l := &launch{flags: pflag.NewFlagSet("start", pflag.ContinueOnError), service: *service, icebox: icebox}
+	l.location = iceimport.Configured(service)
 	startFlags(l.flags)
 	l.flags.VisitAll(func(f *pflag.Flag) {
 		if from := given.Lookup(f.Name); from.Changed {
@@ -31,10 +31,50 @@ func newLaunch(given *pflag.FlagSet, service *iceconfig.Service, icebox bool) *l
 	l.planRegistration()
 	l.planReplica()
 	l.planData()
-	if icebox || l.service.Replica != nil && !l.flags.Changed("bind") {
+	return l
+}
+
+// planAddresses decides where the node listens. olderData is set if any node of the process has older data.
+func (l *launch) planAddresses(olderData bool) {
+	l.olderData = l.icebox && olderData
+	adapters := []*iceconfig.Adapter{&l.service.Manager, &l.service.Publish}
+	if l.admin != nil {
+		adapters = append(adapters, &l.admin.Object, &l.admin.Manager)
+	}
+	for _, a := range adapters {
+		l.explainEndpoints(a)
+	}
+	if r := l.service.Replica; r != nil && r.Problem == "" {
+		l.listenAsReplica(r)
+	}
+	if l.icebox && !l.olderData { // IceStorm has no limit for one host
+		l.setDefault("max-per-address", l.text("max-connections"))
+	}
+	if l.icebox || l.service.Replica != nil && !l.flags.Changed("bind") {
 		l.avoidDefaultPorts()
 	}
-	return l
+}
+
+// anyHost reports whether an endpoint without a host listens on every interface.
+func (l *launch) anyHost() bool { return l.icebox && !l.olderData && !l.flags.Changed("bind") }
+
+// explainEndpoints adds to an adapter's verdict which hosts it serves, if that may be unexpected.
+func (l *launch) explainEndpoints(a *iceconfig.Adapter) {
+	hostless := slices.ContainsFunc(a.Endpoints, func(e iceconfig.Endpoint) bool { return !e.IP.IsValid() })
+	switch {
+	case !hostless || l.flags.Changed("bind"):
+	case l.anyHost() && l.flags.Changed("allow-from"):
+		a.From.Mark(iceconfig.Honoured, "no host, so floe listens on every interface, as IceStorm does")
+	case l.anyHost():
+		a.From.Mark(iceconfig.Honoured, "no host, so floe listens on every interface and admits any host, "+
+			"as IceStorm does; Floe.Bind and Floe.AllowFrom restrict that")
+	case l.icebox:
+		a.From.Caution(iceconfig.Honoured, "no host, and the data directory was made with such endpoints on %s, "+
+			"so other hosts cannot connect; set Floe.Bind=0.0.0.0 to serve them as IceStorm does", l.text("bind"))
+	default:
+		a.From.Caution(iceconfig.Honoured, "no host, so floe listens on %s only; "+
+			"for other hosts set Floe.Bind and Floe.AllowFrom (--bind, --allow-from)", l.text("bind"))
+	}
 }
 
 func (l *launch) text(flag string) string { return l.flags.Lookup(flag).Value.String() }
@@ -56,6 +96,11 @@ func (l *launch) applyProperty(p iceconfig.Flag) {
 		}
 	})
 	switch {
+	case p.Name == serviceAtProperty:
+		var err error
+		if l.location, err = iceimport.ParseLocation(p.Value); err != nil {
+			p.From.Mark(iceconfig.Refused, "%v", err)
+		}
 	case flag == nil || slices.Contains([]string{"icebox", "ice-config", "ice-property"}, flag.Name):
 		p.From.Mark(iceconfig.Refused, "no flag of floe start can be set by this name")
 	case flag.Changed:
@@ -85,9 +130,6 @@ func (l *launch) planListeners() {
 			if l.flags.Changed(flag) {
 				l.moved = true
 				a.From.Caution(iceconfig.Irrelevant, "overridden by --%s, whose listeners serve both adapters", flag)
-			} else if !e.IP.IsValid() && !l.flags.Changed("bind") {
-				a.From.Caution(iceconfig.Honoured, "no host, so floe listens on %s only; "+
-					"for other hosts set Floe.Bind and Floe.AllowFrom (--bind, --allow-from)", l.text("bind"))
 			}
 			return l.flags.Changed(flag)
 		})
@@ -126,17 +168,6 @@ func (l *launch) planRegistration() {
 	}
 }
 
-// replicaMarker is a file in the data directory of a node whose cluster was bootstrapped from IceStorm's replica
-// properties. A node that has data but no marker ignores those properties and keeps its peer port.
-const replicaMarker = "ice-replica"
-
-func exists(path ...string) bool {
-	_, err := os.Stat(filepath.Join(path...))
-	return err == nil
-}
-
-func (l *launch) hasState() bool { return exists(l.text("data"), "identity.json") }
-
 func (l *launch) planReplica() {
 	s := &l.service
 	r := s.Replica
@@ -159,8 +190,6 @@ func (l *launch) planReplica() {
 		!strings.HasSuffix(l.text("peer"), ":"+strconv.Itoa(int(r.Node.Endpoints[0].Port))):
 		r.From[0].Mark(iceconfig.Refused,
 			"--peer is not the port at which the other replicas expect this one: remove it"+remedy)
-	default:
-		l.listenAsReplica(r)
 	}
 }
 
@@ -168,6 +197,11 @@ func (l *launch) listenAsReplica(r *iceconfig.Replica) {
 	e, host := r.Node.Endpoints[0], ""
 	if e.IP.IsValid() {
 		host = e.IP.String()
+	} else if l.anyHost() { // the server narrows this to one address
+		host = "0.0.0.0"
+		if r.ListedIP.Is6() || e.IPVersion == 6 {
+			host = "::"
+		}
 	} else if r.ListedIP.IsValid() && !l.flags.Changed("bind") {
 		host = r.ListedIP.String()
 	}
@@ -177,23 +211,6 @@ func (l *launch) listenAsReplica(r *iceconfig.Replica) {
 	}
 	if l.text("tls-cert") == "" { // with TLS, the id comes from the node's certificate
 		l.setDefault("id", "node"+strconv.Itoa(r.ID))
-	}
-}
-
-func (l *launch) planData() {
-	s := &l.service
-	if s.Replica != nil {
-		l.setDefault("data", filepath.Join(s.Database, "floe-"+strconv.Itoa(s.Replica.ID)))
-	} else if l.icebox {
-		l.setDefault("data", filepath.Join(s.Database, "floe"))
-	}
-	if l.hasState() {
-		s.Transient.Mark(iceconfig.Unsupported, "%s already holds persistent state, which is served and kept",
-			l.text("data"))
-		s.Transient = nil
-	} else if l.flags.Changed("join") {
-		s.Transient.Mark(iceconfig.Unsupported, "a node that joins a cluster keeps its state on disk")
-		s.Transient = nil
 	}
 }
 

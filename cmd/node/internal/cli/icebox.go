@@ -124,6 +124,10 @@ func planLaunches(c *call, plan *iceconfig.Plan) []*launch {
 		plan.Admin = nil
 	}
 	all[0].admin = plan.Admin
+	olderData := slices.ContainsFunc(all, (*launch).hasOlderData)
+	for _, l := range all {
+		l.planAddresses(olderData)
+	}
 	return all
 }
 

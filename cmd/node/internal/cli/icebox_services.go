@@ -110,7 +110,7 @@ func (p *process) open(l *launch) (in *instance, err error) {
 		return nil, err
 	}
 	if l.icebox {
-		if in.address, err = l.recordAddress(in.node.Info().HTTP); err != nil {
+		if in.address, err = l.recordAddress(in.node.Info()); err != nil {
 			in.node.Log().Warn("cannot record the HTTP address, so commands need --addr", "error", err)
 		}
 	}

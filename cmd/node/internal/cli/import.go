@@ -21,8 +21,8 @@ func importCommands() []*command {
 	return []*command{
 		{name: "import", short: "migrate state from IceStorm or rtmgr",
 			long:    "Migrate state from IceStorm or rtmgr. With --check nothing is changed.",
-			example: "floe import icestorm --check /var/lib/icestorm\nfloe import rtmgr http://rtmgr:3800"},
-		{parent: "import", name: "icestorm", args: "[DIR|FILE]", max: 1, hasJSON: true, slow: true,
+			example: "floe import icestorm --check /etc/icestorm/config\nfloe import rtmgr http://rtmgr:3800"},
+		{parent: "import", name: "icestorm", args: "[DIR|FILE...]", max: -1, hasJSON: true, slow: true,
 			short: "import IceStorm's topics, links and subscribers",
 			long: `Import IceStorm's topics, links with costs, and subscribers with their QoS
 atomically. Existing state is kept, and a repeated import changes nothing. DIR is
@@ -30,11 +30,17 @@ the database (LMDB.Path), which may be in use and is read with icestormdb. FILE 
 the output of icestormdb --export, or the service's properties file. --from
 queries a running service, which reports topics and links but not the subscribers'
 proxies. The cluster must have IceStorm's instance name: bootstrap it with
---ice-instance.`,
+--ice-instance.
+
+Give the databases of all replicas to import the latest. A link may lead to
+another server with the same instance name, so the import needs the service's own
+addresses: from its properties file, from --from, or from --service-at.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("check", false, "only report what would be imported and what cannot be")
 				f.Var(newText(""), "instance", "instance `NAME`, if the database has several")
 				f.Var(newText(""), "from", "topic manager `PROXY` of a running service to query")
+				f.Var(newText(""), "service-at",
+					"`HOST:PORT[,...]` or @ADAPTER of the service's own topic manager in its links, or none")
 				f.Bool("leave-out", false, "skip what cannot be imported")
 				f.Bool("parts", false, "allow several changes if the import exceeds one log entry")
 			},

@@ -1,18 +1,15 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
+	"floe/cmd/node/internal/iceimport"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	"floe/transport/ice/client"
@@ -25,43 +22,69 @@ import (
 const iceReplyLimit = 256 << 20
 
 func runImportIceStorm(ctx context.Context, s *session, c *call) error {
-	contents, err := readIceStorm(ctx, c)
+	planned, err := s.planImport(ctx, c)
 	if err != nil {
 		return err
 	}
-	if err := s.dropBridgeLinks(ctx, contents); err != nil {
-		return err
-	}
 	check := c.bool("check")
-	for _, l := range contents.Left {
+	for _, note := range planned.Notes {
+		fprintf(s.err, "note: %s\n", note)
+	}
+	for _, l := range planned.Left {
 		fprintf(s.err, "cannot be imported: %s\n", l)
 	}
-	left := len(contents.Left) > 0 && !c.bool("leave-out")
+	left := len(planned.Left) > 0 && !c.bool("leave-out")
 	if left && !check {
 		return errNotImportable
 	}
-	req := importRequest(contents)
+	req := planned.Request
 	req.Check, req.Parts = check, c.bool("parts")
 	done, err := s.client.ImportIceStorm(ctx, req)
 	if err != nil {
 		return err
 	}
-	if err := s.printImported(done, contents.Left, check); err != nil || !left {
+	if err := s.printImported(done, planned.Left, check); err != nil || !left {
 		return err
 	}
 	return &exitError{api.ExitRefused}
 }
 
-func importRequest(contents *icestorm.Contents) api.ImportIceStorm {
-	req := api.ImportIceStorm{Instance: contents.Instance, Topics: contents.Topics}
-	for i := range contents.Receivers {
-		r := &contents.Receivers[i]
-		req.Receivers = append(req.Receivers, api.ImportReceiver{
-			Topic: r.Topic, Link: r.Link, Cost: r.Cost, QoS: r.QoS,
-			Proxy: proto.AppendProxy(nil, &r.Proxy, proto.Encoding11),
-		})
+// planImport reads the sources of a call, and decides what to import.
+func (s *session) planImport(ctx context.Context, c *call) (*iceimport.Import, error) {
+	stated, err := iceimport.ParseLocation(c.text("service-at"))
+	if err != nil && c.text("service-at") != "" {
+		return nil, usagef("--service-at: %v", err)
 	}
-	return req
+	var source iceSource
+	switch from := c.text("from"); {
+	case from != "" && len(c.args) > 0:
+		return nil, usagef("`import icestorm' takes only one of DIR, FILE and --from")
+	case from != "":
+		source, err = queryIceStorm(ctx, from)
+	case len(c.args) == 0:
+		return nil, usagef("`import icestorm' needs DIR, FILE or --from")
+	default:
+		source, err = s.readLatest(ctx, c.args, c.text("instance"))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if stated.Stated {
+		source.location = stated
+	}
+	status, err := s.client.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	planned, err := iceimport.Plan(ctx, source.contents, source.location, iceAddresses(status.Members))
+	if err != nil {
+		remedy := "name those that are this service's with --service-at, or give --service-at none"
+		if len(source.location.Manager.Addresses)+len(source.location.Manager.IDs) == 0 {
+			remedy = "import the service's properties file instead, or " + remedy
+		}
+		return nil, fmt.Errorf("nothing was imported: %w; %s", err, remedy)
+	}
+	return planned, nil
 }
 
 func (s *session) printImported(done api.Imported, left []string, check bool) error {
@@ -95,48 +118,91 @@ func (s *session) printImported(done api.Imported, left []string, check bool) er
 	})
 }
 
-// readIceStorm reads IceStorm's state from a running service, a database, an export or a properties file.
-func readIceStorm(ctx context.Context, c *call) (*icestorm.Contents, error) {
-	from := c.text("from")
-	switch {
-	case from != "" && len(c.args) > 0:
-		return nil, usagef("`import icestorm' takes only one of DIR, FILE and --from")
-	case from != "":
-		return queryIceStorm(ctx, from)
-	case len(c.args) == 0:
-		return nil, usagef("`import icestorm' needs DIR, FILE or --from")
+// iceSource is the state of an IceStorm, and what is known of its addresses.
+type iceSource struct {
+	contents *icestorm.Contents
+	location iceimport.Location
+	replica  *iceconfig.Replica // set if a properties file describes a replica
+}
+
+// readLatest reads the databases of a service's replicas, and returns the latest one.
+func (s *session) readLatest(ctx context.Context, paths []string, instance string) (latest iceSource, err error) {
+	var summaries []iceimport.Summary
+	var replica *iceconfig.Replica
+	contents, replicas := map[string]*icestorm.Contents{}, map[int]bool{}
+	for _, path := range paths {
+		source, err := readIceStorm(ctx, path, instance)
+		if err != nil {
+			return latest, err
+		}
+		instance = cmp.Or(instance, source.contents.Instance) // replicas have the same
+		contents[path], summaries = source.contents, append(summaries, iceimport.Summarize(path, source.contents))
+		latest.location.Add(source.location)
+		if source.replica != nil {
+			replica, replicas[source.replica.ID] = source.replica, true
+		}
 	}
-	path, instance := c.args[0], c.text("instance")
+	if replica != nil && len(replicas) < len(replica.Peers) {
+		latest.location.AddReplicaHosts(replica)
+	}
+	chosen, err := iceimport.Latest(summaries)
+	switch {
+	case err != nil:
+		return latest, fmt.Errorf("nothing was imported: %w; give only the one that is right", err)
+	case len(paths) > 1:
+		fprintf(s.err, "note: importing %s, the latest database: %s\n", chosen.Name, iceimport.Describe(summaries))
+	case chosen.Generation > 0 || replica != nil:
+		fprintf(s.err, "note: %s; another replica may be ahead, so give the databases of all to import the latest\n", chosen)
+	}
+	latest.contents = contents[chosen.Name]
+	latest.contents.Instance = instance
+	return latest, nil
+}
+
+// readIceStorm reads IceStorm's state from a database, an export or a properties file.
+func readIceStorm(ctx context.Context, path, instance string) (source iceSource, err error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, err
+		return source, err
 	}
 	if info.IsDir() {
-		return readDatabase(ctx, path, instance)
+		source.contents, err = iceimport.ReadDatabase(ctx, path, instance)
+		return source, err
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return nil, err
+		return source, err
 	}
 	if icestorm.IsExport(b) {
-		contents, err := icestorm.ParseExport(b, instance)
-		return contents, inFile(path, err)
+		source.contents, err = icestorm.ParseExport(b, instance)
+		return source, inFile(path, err)
 	}
 	plan, err := iceconfig.Load(iceconfig.Input{Files: path, Decode: textfile.Normalize})
 	if err != nil {
-		return nil, fmt.Errorf("%s is neither an export of icestormdb nor a properties file: %w", path, err)
+		return source, fmt.Errorf("%s is neither an export of icestormdb nor a properties file: %w", path, err)
 	}
 	i := slices.IndexFunc(plan.Services, func(s *iceconfig.Service) bool { return s.Instance == instance })
 	if i < 0 && len(plan.Services) > 1 {
-		return nil, fmt.Errorf("%s has several IceStorm services: choose one with --instance", path)
+		return source, fmt.Errorf("%s has several IceStorm services: choose one with --instance", path)
 	}
 	service := plan.Services[max(i, 0)]
-	if !exists(service.Database) {
-		return nil, fmt.Errorf("%s: no database at %s (%s.LMDB.Path): pass the database directory instead",
-			path, service.Database, service.Name)
+	dir := cmp.Or(service.FreezeHome, service.Database)
+	if !exists(dir) {
+		return source, fmt.Errorf("%s: no database at %s (%s): pass the database directory instead",
+			path, dir, service.PathProperty())
 	}
-	return readDatabase(ctx, service.Database, cmp.Or(instance, service.Instance))
+	source.location, source.replica = iceimport.Configured(service), service.Replica
+	if i := slices.IndexFunc(service.Flags, func(f iceconfig.Flag) bool { return f.Name == serviceAtProperty }); i >= 0 {
+		if source.location, err = iceimport.ParseLocation(service.Flags[i].Value); err != nil {
+			return source, fmt.Errorf("%s: Floe.%s: %w", path, serviceAtProperty, err)
+		}
+	}
+	source.contents, err = iceimport.ReadDatabase(ctx, dir, cmp.Or(instance, service.Instance))
+	return source, err
 }
+
+// serviceAtProperty is the Floe property that corresponds to --service-at.
+const serviceAtProperty = "ServiceAt"
 
 func inFile(path string, err error) error {
 	if err != nil {
@@ -145,89 +211,32 @@ func inFile(path string, err error) error {
 	return nil
 }
 
-// readDatabase exports a database with icestormdb and parses the export. IceStorm may have the database open.
-func readDatabase(ctx context.Context, dir, instance string) (*icestorm.Contents, error) {
-	if _, err := os.Stat(filepath.Join(dir, "data.mdb")); err != nil {
-		return nil, fmt.Errorf("%s is not an IceStorm database: %w", dir, err)
-	}
-	tool, err := exec.LookPath("icestormdb")
-	if err != nil {
-		return nil, fmt.Errorf("icestormdb is not installed (Debian has it in zeroc-ice-utils); "+
-			"run icestormdb --export FILE --dbpath DIR on a host that has it, and import FILE: %w", err)
-	}
-	temp, err := os.MkdirTemp("", "floe-import-")
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(temp)
-	file := filepath.Join(temp, "export")
-	out, err := exec.CommandContext(ctx, tool, "--export", file, "--dbpath", dir).CombinedOutput()
-	if err != nil {
-		return nil, fmt.Errorf("icestormdb --dbpath %s: %w: %s", dir, err, bytes.TrimSpace(out))
-	}
-	b, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	contents, err := icestorm.ParseExport(b, instance)
-	return contents, inFile(dir, err)
-}
-
-func queryIceStorm(ctx context.Context, from string) (*icestorm.Contents, error) {
+func queryIceStorm(ctx context.Context, from string) (source iceSource, err error) {
 	manager, err := proto.ParseProxy(from)
 	if err != nil {
-		return nil, usagef("--from: %v", err)
+		return source, usagef("--from: %v", err)
 	}
 	caller := client.New(client.Config{MessageSizeMax: iceReplyLimit})
 	defer caller.Close(context.WithoutCancel(ctx))
-	contents, err := icestorm.Ask(ctx, caller, manager)
-	return contents, inFile(manager.String(), err)
+	if source.contents, err = icestorm.Ask(ctx, caller, manager); err != nil {
+		return source, inFile(manager.String(), err)
+	}
+	own := &source.location
+	own.Manager.AddProxy(&manager)
+	own.Manager.AddProxy(&source.contents.Own.Topic)
+	own.Publish.AddProxy(&source.contents.Own.Link)
+	return source, nil
 }
 
-// dropBridgeLinks removes the links that floe import bridge created, which lead from a topic to the topic of the same
-// name in this cluster. If any other link leads to this cluster's addresses, then floe has taken over IceStorm's
-// addresses. The same-name links are then genuine self-links, and are kept.
-func (s *session) dropBridgeLinks(ctx context.Context, contents *icestorm.Contents) error {
-	status, err := s.client.Status(ctx)
-	if err != nil {
-		return err
-	}
-	dropBridgeLinks(contents, iceAddresses(status.Members))
-	return nil
-}
-
-func dropBridgeLinks(contents *icestorm.Contents, own map[string]bool) {
-	leadsHere := func(r *icestorm.Receiver) bool {
-		return r.Link && r.Proxy.Identity.Category == contents.Instance &&
-			slices.ContainsFunc(r.Proxy.Endpoints, func(e proto.Endpoint) bool { return own[hostPort(&e)] })
-	}
-	for i := range contents.Receivers {
-		if r := &contents.Receivers[i]; leadsHere(r) && !r.ToItself() {
-			return
-		}
-	}
-	contents.Receivers = slices.DeleteFunc(contents.Receivers, func(r icestorm.Receiver) bool { return leadsHere(&r) })
-}
-
-func iceAddresses(members []api.Member) map[string]bool {
-	own := map[string]bool{}
+// iceAddresses returns the Ice endpoints of a cluster's members.
+func iceAddresses(members []api.Member) (cluster iceimport.Adapter) {
 	for _, m := range members {
-		for name, list := range m.Addresses {
-			if !strings.HasPrefix(name, "ice") {
-				continue
-			}
-			for _, text := range list {
-				endpoints, err := proto.ParseEndpoints(text)
-				if err != nil {
-					continue // not an Ice endpoint that this release knows, so no link points to it
-				}
-				for i := range endpoints {
-					own[hostPort(&endpoints[i])] = true
-				}
-			}
+		for _, text := range m.Addresses["ice"] {
+			endpoints, _ := proto.ParseEndpoints(text) // no link leads to a transport that this release does not know
+			cluster.AddEndpoints(endpoints)
 		}
 	}
-	return own
+	return cluster
 }
 
 func hostPort(e *proto.Endpoint) string {

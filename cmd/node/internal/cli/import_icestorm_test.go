@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"floe/transport/http/api"
 	"floe/transport/ice/icestorm"
 	"floe/transport/ice/proto"
 )
@@ -24,27 +23,6 @@ func links(t *testing.T, texts ...string) *icestorm.Contents {
 		c.Receivers = append(c.Receivers, icestorm.Receiver{Topic: topic, Link: true, Proxy: p})
 	}
 	return c
-}
-
-func TestImportDropsBridgeLinks(t *testing.T) {
-	own := iceAddresses([]api.Member{{Addresses: map[string][]string{
-		"ice": {"tcp -h 10.0.0.1 -p 10000 -t 60000", "ws -h 10.0.0.1 -p 10001 -r /"}, "rmr": {"10.0.0.1:4560"},
-	}}})
-	for name, tt := range map[string]struct {
-		links []string
-		left  int
-	}{
-		"bridge link":         {[]string{"A I/topic.A:tcp -h 10.0.0.1 -p 10000", "A I/topic.B:tcp -h 10.0.0.9 -p 10000"}, 1},
-		"to itself":           {[]string{"A I/topic.A:tcp -h 10.0.0.9 -p 10000"}, 1},
-		"of another instance": {[]string{"A O/topic.A:tcp -h 10.0.0.1 -p 10000"}, 1},
-		"at the same address": {[]string{"A I/topic.A:tcp -h 10.0.0.1 -p 10000", "A I/topic.B:tcp -h 10.0.0.1 -p 10001"}, 2},
-	} {
-		c := links(t, tt.links...)
-		dropBridgeLinks(c, own)
-		if len(c.Receivers) != tt.left {
-			t.Errorf("%s: %d left of %q", name, len(c.Receivers), tt.links)
-		}
-	}
 }
 
 func TestShareEndpointComparesHostAndPort(t *testing.T) {

@@ -2,17 +2,14 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"os"
-	"path/filepath"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
-	"floe/cluster/logstore"
+	"floe/cmd/node/internal/iceimport"
 	"floe/cmd/node/internal/server"
-	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
 )
 
@@ -24,6 +21,9 @@ type launch struct {
 	icebox      bool   // floe runs in place of icebox
 	moved       bool   // flags replace some of the service's endpoints
 	peerAdapter string // see server.IceConfig
+	olderData   bool   // see server.IceConfig
+	// location is where IceStorm served, whatever flags override.
+	location iceimport.Location
 
 	config    server.Config
 	temporary string // the data directory of a transient service
@@ -33,23 +33,26 @@ type launch struct {
 func (l *launch) configure(std stdio) (err error) {
 	l.config, err = startConfig(l.flags, std, func(c *server.Config) {
 		c.IceService, c.IceAdmin, c.IcePeerAdapter = l.service, l.admin, l.peerAdapter
+		c.IceBox, c.IceAnyHost, c.IceOlderData = l.icebox, l.anyHost(), l.olderData
 	})
-	if l.icebox && l.service.Transient == nil && exists(l.service.Database, "data.mdb") {
-		l.config.IceImport = l.readDatabase
+	if l.icebox && l.service.Transient == nil {
+		l.config.IceImport = &iceimport.Source{Dir: l.service.Database, Instance: l.config.IceInstance, Location: l.location}
 	}
 	return err
 }
 
-func (l *launch) readDatabase(ctx context.Context, log hclog.Logger) (*api.ImportIceStorm, error) {
-	contents, err := readDatabase(ctx, l.service.Database, l.config.IceInstance)
-	if err != nil {
+// readDatabase returns the import of the service's own database, or nil if there is none.
+func (l *launch) readDatabase(ctx context.Context, log hclog.Logger) (*iceimport.Import, error) {
+	contents, err := l.config.IceImport.Read(ctx)
+	if contents == nil {
 		return nil, err
 	}
-	for _, what := range contents.Left {
-		log.Warn("not imported from IceStorm's database", "what", what)
+	planned, err := iceimport.Plan(ctx, contents, l.location, iceimport.Adapter{})
+	if err != nil {
+		return nil, fmt.Errorf("%w; %s", err, iceimport.PropertyRemedy)
 	}
-	req := importRequest(contents)
-	return &req, nil
+	planned.Log(log)
+	return planned, nil
 }
 
 // open creates the node, which listens but does not serve yet.
@@ -82,24 +85,6 @@ func (l *launch) open(ctx context.Context) (*server.Node, error) {
 	}
 }
 
-func (l *launch) prepareData() (err error) {
-	switch dir := l.config.DataDir; {
-	case l.service.Transient != nil:
-		l.temporary, err = os.MkdirTemp("", transientPrefix)
-		l.config.DataDir = l.temporary
-	case l.service.Replica != nil && !exists(dir, replicaMarker):
-		if err := logstore.CheckDir(dir); err != nil {
-			return err
-		}
-		lock, err := logstore.Lock(dir)
-		if err != nil {
-			return err
-		}
-		return errors.Join(os.WriteFile(filepath.Join(dir, replicaMarker), nil, 0o600), lock.Release())
-	}
-	return err
-}
-
 func (s *session) announce(plan *iceconfig.Plan, launches []*launch, nodes []*server.Node) error {
 	names, hints := unknownEnv(s.environ)
 	for i, name := range names {
@@ -110,6 +95,10 @@ func (s *session) announce(plan *iceconfig.Plan, launches []*launch, nodes []*se
 	for i, n := range nodes {
 		logListeners(n.Log(), n.Info())
 		st := startedOf(launches[i].config, n.Info())
+		st.Notes = n.AccessNotes()
+		for _, note := range st.Notes {
+			n.Log().Info("access", "note", note)
+		}
 		if launches[i].icebox && plan.Files != "" && len(nodes) == 1 && st.Status != "" && !n.Info().HTTPS {
 			st.StatusByFile = "floe status --ice-config " + plan.Files
 		}

@@ -24,11 +24,13 @@ unless NO_COLOR is set, or as one line of JSON with --log-format json. With TLS
 or tokens, it warns about each listener that other hosts can use without them.
 
 floe --Ice.Config=FILE, with no command, runs in place of icebox: it is short for
-floe start --icebox --ice-config FILE. floe config check FILE shows what floe does
-with each property.
+floe start --icebox --ice-config FILE. The file's endpoints then listen and admit
+clients as IceStorm's do, without --allow-from. floe config check FILE shows what
+floe does with each property.
 
 SIGTERM or Ctrl-C stops the node. It delivers queued events within --stop-timeout
-and saves the rest for the next start.`
+and saves the rest for the next start. Under systemd, the node reports readiness
+once it serves clients, or after 3 s if it is waiting for other nodes.`
 
 func startCommands() []*command {
 	return []*command{
@@ -99,6 +101,8 @@ type started struct {
 	Plain map[string][]string `json:"plain"`
 	// Warnings describes the listeners that bypass authentication.
 	Warnings []string `json:"warnings,omitempty"`
+	// Notes explains who can reach a node that runs in place of icebox.
+	Notes []string `json:"notes,omitempty"`
 	// Status is the floe status command line for this node. It is empty if the HTTP listener is off.
 	Status string `json:"status,omitempty"`
 	// StatusByFile is a floe status command line that stays valid across restarts, in place of icebox.
@@ -146,6 +150,7 @@ func (s *session) printStarted(st started) error {
 			s.linef("listening for %-10s %s%s", name, blue(at), plainText(st.Plain, name))
 		}
 	}
+	s.printEach("note: %s", st.Notes)
 	for _, w := range st.Warnings {
 		s.linef("%s %s", s.paint("33")("warning:"), w)
 	}

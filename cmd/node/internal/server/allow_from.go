@@ -29,7 +29,8 @@ func newGate(ranges []netip.Prefix, log hclog.Logger) *gate {
 	return &gate{log: log, ranges: ranges, refused: map[string]uint64{}}
 }
 
-// listener wraps l to reject disallowed clients. Without ranges it returns l, which is then bound to loopback.
+// listener wraps l to reject disallowed clients. Without ranges it returns l, which is then bound to loopback or
+// opened by an Ice configuration in place of icebox.
 func (g *gate) listener(name string, l net.Listener) net.Listener {
 	g.register(name)
 	if len(g.ranges) == 0 {

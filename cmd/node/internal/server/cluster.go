@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"net"
 	"time"
 
@@ -50,16 +51,21 @@ func (o *options) checkPeer() error {
 
 func (n *Node) openPort() error {
 	o := n.options
-	advertise := o.Advertise
+	advertise := cmp.Or(o.Advertise, o.peerAdvertise)
 	if advertise != "" {
 		advertise = net.JoinHostPort(advertise, "0")
 	}
 	options := n.peerTLS()
 	options.BulkCall = 32 << 10 // 130 ms at 2 Mbit/s
-	port, err := wire.Listen(wire.Config{
+	config := wire.Config{
 		Options: options, Bind: o.at["peer"][0], Advertise: advertise, Count: n.byPeer["peer"].Count,
 		Log: n.log.Named("peer"),
-	})
+	}
+	if o.admitsOnlyReplicas() {
+		o.replicaHosts = newReplicaHosts(o.Join, n.log.Named("access"))
+		config.Admit = o.replicaHosts.admits
+	}
+	port, err := wire.Listen(config)
 	if err != nil {
 		return err
 	}

@@ -71,6 +71,8 @@ type options struct {
 	messages relay.Access
 	// stopWait is the current value of StopWait, which can change while the node runs.
 	stopWait atomic.Int64
+	// replicaHosts restricts the peer port once that is open. It is nil unless admitsOnlyReplicas is true.
+	replicaHosts *replicaHosts
 }
 
 // readOptions parses c, and checks that its settings are consistent with each other.

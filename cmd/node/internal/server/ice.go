@@ -1,15 +1,12 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"strings"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
+	"floe/cmd/node/internal/iceimport"
 	"floe/transport/certs"
-	"floe/transport/http/api"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
 	iceconfig "floe/transport/ice/config"
@@ -34,8 +31,18 @@ type IceConfig struct {
 	// IcePeerAdapter, if set, names the adapter whose IceSSL rules protect the peer port when the node has no
 	// certificate of its own.
 	IcePeerAdapter string
-	// IceImport, if set, reads the IceStorm database that a new cluster imports.
-	IceImport func(context.Context, hclog.Logger) (*api.ImportIceStorm, error)
+	// IceImport, if set, is the service whose database a new cluster imports.
+	IceImport *iceimport.Source
+
+	// IceBox is set in place of icebox. The endpoints of IceService and IceAdmin then need no --allow-from, and Ice
+	// calls wait for a quorum.
+	IceBox bool
+	// IceAnyHost makes the endpoints without a host listen on every interface, instead of on Bind.
+	IceAnyHost bool
+	// IceOlderData is set if a data directory of the process was made when those endpoints always listened on Bind.
+	IceOlderData bool
+	// peerAdvertise, if set, is the host to advertise for the peer port; see placePeerPort.
+	peerAdvertise string
 }
 
 func (o *options) checkAdapter() error {
@@ -76,12 +83,12 @@ func (n *Node) makeIce() error {
 		serving.Verify = n.iceTLS.VerifyClient
 	}
 	n.ice, err = ice.New(ice.Config{
-		Node: n.cluster.ID(), Group: n.audited(), Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
+		Node: n.cluster.ID(), Group: n.iceGroup(), Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
 		Caller: n.sender, Dedupe: client.NewDedupe(0), Adapter: adapter,
 		PublishEndpoints: n.sockets.published[ice.PublishListener],
 		Manager:          o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
 		Access: o.access, Denied: n.denials.of("ice"), ManagerTakesEvents: shared,
-		Leader: n.cluster.Reign,
+		Leader: n.cluster.Reign, AwaitQuorum: n.awaitIceQuorum,
 		Live:   n.cluster.Alive,
 		Server: serving,
 		Log:    n.log.Named("ice"),

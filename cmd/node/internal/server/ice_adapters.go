@@ -32,8 +32,19 @@ func (o *options) addressOf(e iceconfig.Endpoint) string {
 	host := o.Bind
 	if e.IP.IsValid() {
 		host = e.IP.String()
+	} else if o.IceAnyHost {
+		host = map[int]string{4: "0.0.0.0", 6: "::"}[e.IPVersion] // "" is both, if the system has both
 	}
 	return net.JoinHostPort(host, strconv.Itoa(int(e.Port)))
+}
+
+// networkOf is like network, but also keeps the IPv6 wildcard from accepting IPv4 if Ice.IPv4 is 0.
+func (o *options) networkOf(kind string, e iceconfig.Endpoint) string {
+	at := o.addressOf(e)
+	if e.IPVersion == 6 && strings.HasPrefix(at, "[::]") {
+		return kind + "6"
+	}
+	return network(kind, at)
 }
 
 // addresses returns the bind addresses of a listener flag, and of the adapters' endpoints of the same type.
@@ -126,7 +137,7 @@ func adapterListeners(o *options, manager, publish *iceconfig.Adapter) []adapter
 func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, secure *tls.Config) (net.Addr, error) {
 	at, k := o.addressOf(e), iceKindOf(e.Type)
 	if e.Type == proto.EndpointUDP {
-		p, err := net.ListenPacket(network("udp", at), at)
+		p, err := net.ListenPacket(o.networkOf("udp", e), at)
 		if err != nil {
 			return nil, err
 		}
@@ -136,7 +147,7 @@ func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, 
 		}
 		return p.LocalAddr(), err
 	}
-	l, err := net.Listen(network("tcp", at), at)
+	l, err := net.Listen(o.networkOf("tcp", e), at)
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +162,7 @@ func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, 
 }
 
 // publishedEndpoints returns the endpoints to put in proxies for a bound endpoint. For a wildcard address it uses
-// peerHost or, if that is a loopback address, every interface, as Ice does.
+// every interface, as Ice does. If the node has chosen its address by its own rules, it uses that: peerHost.
 func (o *options) publishedEndpoints(a *iceconfig.Adapter, e iceconfig.Endpoint, bound net.Addr, peerHost string) []proto.Endpoint {
 	name := e.Host
 	if _, err := netip.ParseAddr(name); err == nil {
@@ -159,10 +170,14 @@ func (o *options) publishedEndpoints(a *iceconfig.Adapter, e iceconfig.Endpoint,
 	}
 	addresses := boundAt(bound)
 	if at, _ := netip.ParseAddrPort(addresses[0]); at.Addr().IsUnspecified() {
-		if len(addresses) == 1 || !net.ParseIP(peerHost).IsLoopback() {
-			name = peerHost
+		interfaces := slices.DeleteFunc(slices.Clone(addresses[1:]), func(at string) bool {
+			return e.IPVersion == 6 && !strings.HasPrefix(at, "[")
+		})
+		asIce := o.IceBox && !o.IceOlderData && o.Advertise == "" || net.ParseIP(peerHost).IsLoopback()
+		if asIce && len(interfaces) > 0 {
+			addresses = interfaces
 		} else {
-			addresses = addresses[1:]
+			addresses, name = addresses[:1], peerHost
 		}
 	}
 	var all []proto.Endpoint

@@ -31,7 +31,8 @@ func (o *options) checkAdmin() error {
 			if e.Type == proto.EndpointUDP {
 				return usagef("%s.Endpoints: the admin object does not support udp", adapter.Name)
 			}
-			if at := firstExternal([]string{o.addressOf(e)}); at != "" && !e.Secure() && len(o.AllowFrom) == 0 {
+			if at := firstExternal([]string{o.addressOf(e)}); at != "" && !e.Secure() && !o.IceBox &&
+				len(o.AllowFrom) == 0 {
 				return usagef("%s.Endpoints: %s is reachable from other hosts: set --allow-from CIDR[,...]", adapter.Name, at)
 			}
 		}

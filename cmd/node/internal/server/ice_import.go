@@ -2,15 +2,23 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"floe/cluster/wake"
+	"floe/cmd/node/internal/iceimport"
 	"floe/fsm"
 	"floe/transport/http"
+	"floe/transport/http/api"
+	"floe/transport/ice/icestorm"
 )
 
 // These prefixes mark the last and the earlier parts of an import, in the From field of the change history.
@@ -30,21 +38,147 @@ func needsImport(v *fsm.View) bool {
 	return v.Graph.Serial() == 0
 }
 
-// importDatabase imports IceStorm's database if the cluster needs it. It runs before clients are served, so that none
-// of them finds a topic missing.
-func (n *Node) importDatabase(ctx context.Context) error {
-	if n.options.IceImport == nil || !needsImport(n.cluster.View()) {
+// databaseMethod is the peer call that returns a databaseReport.
+const databaseMethod = "icestorm.database"
+
+// comparedMarker is a file in the data directory, written when the replicas had nothing to import. It holds the digest
+// of this node's database at that time. Without it, every start would need all nodes until a topic is created.
+const comparedMarker = "ice-compared"
+
+// databaseReport describes the IceStorm that a node replaces.
+type databaseReport struct {
+	Summary  iceimport.Summary  `json:"summary"`
+	Location iceimport.Location `json:"location"`
+}
+
+// importer imports IceStorm's database into a new cluster. Every node compares the reports of all nodes, and so comes
+// to the same conclusion. The node with the latest database imports it, and the others wait for that.
+type importer struct {
+	*Node
+	// read returns this node's database, or nil if it has none. It reads only once.
+	read func() (*icestorm.Contents, error)
+}
+
+func (n *Node) newImporter(ctx context.Context) *importer {
+	i := &importer{n, sync.OnceValues(func() (*icestorm.Contents, error) {
+		if n.options.IceImport == nil {
+			return nil, nil
+		}
+		return n.options.IceImport.Read(ctx)
+	})}
+	n.cluster.Handle(databaseMethod, func(context.Context, string, []byte) ([]byte, error) {
+		report, err := i.ownReport()
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(report)
+	})
+	return i
+}
+
+func (i *importer) ownReport() (r databaseReport, err error) {
+	contents, err := i.read()
+	if source := i.options.IceImport; source != nil {
+		r.Location = source.Location
+	}
+	r.Summary = iceimport.Summarize(i.cluster.ID(), contents)
+	return r, err
+}
+
+// run returns once the cluster has what it needs from IceStorm. It runs before clients are served, so that none of them
+// finds a topic missing.
+func (i *importer) run(ctx context.Context) error {
+	if i.options.IceImport == nil || !needsImport(i.cluster.View()) {
 		return nil
 	}
-	db, err := n.options.IceImport(ctx, n.log)
-	if err != nil {
+	if err := i.importLatest(ctx); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("import IceStorm's database: %w", err)
 	}
+	return nil
+}
+
+func (i *importer) importLatest(ctx context.Context) error {
+	own, err := i.ownReport()
+	if err != nil {
+		return err
+	}
+	o, marker := i.options, filepath.Join(i.options.DataDir, comparedMarker)
+	if digest, err := os.ReadFile(marker); err == nil && string(digest) == own.Summary.Digest ||
+		own.Summary.Topics == 0 && (o.IceService.Replica == nil || o.IceOlderData) {
+		return nil
+	}
+	for waiting, since := "", time.Now(); needsImport(i.cluster.View()); {
+		all, location, reason := i.collect(ctx, own)
+		if reason == "" {
+			latest, err := iceimport.Latest(all)
+			switch {
+			case err != nil:
+				wake.After(ctx, 4*comparePeriod) // so that the other nodes get this one's report, and also say why they stop
+				return fmt.Errorf("%w; keep data.mdb only in the LMDB.Path of the replica that is right, and start all again", err)
+			case latest.Topics == 0:
+				return os.WriteFile(marker, []byte(own.Summary.Digest), 0o600)
+			case latest.Name == own.Summary.Name:
+				return i.importOwn(ctx, all, location)
+			}
+			reason = "node " + latest.Name + " imports the latest database: " + iceimport.Describe(all)
+		}
+		if reason != waiting && time.Since(since) > 4*comparePeriod {
+			i.log.Warn("waiting for the import of IceStorm's database", "why", reason)
+			waiting = reason
+		}
+		if !wake.After(ctx, comparePeriod) {
+			break
+		}
+	}
+	return nil
+}
+
+// comparePeriod is how often a node that waits for the import asks for the reports.
+const comparePeriod = 250 * time.Millisecond
+
+// collect returns the databases of all nodes in the order of their names, and the location of the service. If it cannot
+// do so yet, it returns the reason.
+func (i *importer) collect(ctx context.Context, own databaseReport) (all []iceimport.Summary, l iceimport.Location, reason string) {
+	// A current view has all members, and shows whether the import has been made meanwhile.
+	if v, err := i.cluster.Read(ctx); err != nil {
+		return nil, l, err.Error()
+	} else if v.ExpectedVoters > 0 || !needsImport(v) {
+		return nil, l, "the cluster is bootstrapping"
+	}
+	reports, failed := askOthers[databaseReport](ctx, i.Node, databaseMethod)
+	if ids := slices.Sorted(maps.Keys(failed)); len(ids) > 0 {
+		return nil, l, fmt.Sprintf("node %s may have a later database, and does not report it: %s",
+			ids[0], reportFailure(failed[ids[0]]))
+	}
+	reports[i.cluster.ID()] = own
+	for _, id := range slices.Sorted(maps.Keys(reports)) {
+		all = append(all, reports[id].Summary)
+		l.Add(reports[id].Location)
+	}
+	return all, l, ""
+}
+
+func (i *importer) importOwn(ctx context.Context, all []iceimport.Summary, location iceimport.Location) error {
+	contents, _ := i.read() // it has succeeded before
+	planned, err := iceimport.Plan(ctx, contents, location, iceimport.Adapter{})
+	if err != nil {
+		return fmt.Errorf("%w; %s", err, iceimport.PropertyRemedy)
+	}
+	if digest := iceimport.Summarize("", contents).Digest; slices.ContainsFunc(all, func(s iceimport.Summary) bool {
+		return s.Digest != digest
+	}) {
+		i.log.Warn("the replicas' databases differ; importing only this node's, the latest", "databases", iceimport.Describe(all))
+	}
+	planned.Log(i.log)
+	return i.proposeImport(ctx, &planned.Request)
+}
+
+func (n *Node) proposeImport(ctx context.Context, db *api.ImportIceStorm) error {
 	for ctx.Err() == nil {
 		v := n.cluster.View()
 		parts, err := http.PlanImport(v, db)
 		if err != nil {
-			return fmt.Errorf("import IceStorm's database: %w", err)
+			return err
 		}
 		if len(parts) == 0 {
 			n.log.Info("imported IceStorm's database", "topics", len(db.Topics), "subscribers_and_links", len(db.Receivers))
@@ -57,7 +191,7 @@ func (n *Node) importDatabase(ctx context.Context) error {
 		_, err = n.audited().Propose(ctx, parts[0], from+n.options.IceService.Database)
 		if errors.As(err, new(*fsm.Refusal)) {
 			if now, readErr := n.cluster.Read(ctx); readErr == nil && now.Graph.Serial() == v.Graph.Serial() {
-				return fmt.Errorf("import IceStorm's database: %w", err)
+				return err
 			}
 		} else if err != nil {
 			n.log.Warn("cannot import IceStorm's database yet", "error", err)

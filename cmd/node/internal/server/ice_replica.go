@@ -22,8 +22,8 @@ import (
 // locator resolves such entries, never DNS.
 const adapterSuffix = "@locator:1"
 
-// FindReplicas fills in the join list of a replicated service. Like IceStorm, it
-// asks IceGrid if the configuration does not list the replicas.
+// FindReplicas fills in the join list and the peer address of a replicated service. Like IceStorm, it asks IceGrid if
+// the configuration does not list the replicas.
 func (c *Config) FindReplicas(ctx context.Context) (err error) {
 	r := c.IceService.Replica
 	if r == nil {
@@ -40,7 +40,7 @@ func (c *Config) FindReplicas(ctx context.Context) (err error) {
 		c.Join = append(c.Join, url.QueryEscape(id)+adapterSuffix)
 	}
 	c.BootstrapExpect = len(c.Join)
-	return nil
+	return c.placePeerPort(ctx)
 }
 
 // gridReplicas returns the ids of all replicas' Node adapters.
@@ -114,16 +114,24 @@ func (c replicaCaller) Resolve(ctx context.Context, address string) ([]string, e
 	if len(endpoints) == 0 {
 		return nil, fmt.Errorf("adapter %s is not active", id)
 	}
-	return []string{net.JoinHostPort(endpoints[0].Host, strconv.Itoa(int(endpoints[0].Port)))}, nil
+	found := net.JoinHostPort(endpoints[0].Host, strconv.Itoa(int(endpoints[0].Port)))
+	if hosts := c.node.options.replicaHosts; hosts != nil {
+		hosts.learn(ctx, address, found)
+	}
+	return []string{found}, nil
 }
 
 // holdWhileForming delays a new replica's first clients until the cluster has formed. They may have triggered its
 // activation by IceGrid, and would not retry.
 func (n *Node) holdWhileForming() {
 	if n.options.IceService.Replica != nil && n.cluster.Outside() {
+		limit := time.Minute
+		if n.options.IceBox {
+			limit = iceQuorumWait
+		}
 		select {
 		case <-n.caughtUp:
-		case <-time.After(time.Until(n.started.Add(time.Minute))):
+		case <-time.After(time.Until(n.started.Add(limit))):
 		}
 	}
 }

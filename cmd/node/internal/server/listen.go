@@ -68,6 +68,9 @@ func (o *options) selectListeners() error {
 func (o *options) checkReach() error {
 	var errs []error
 	insecure := o.Insecure
+	if o.admitsOnlyReplicas() {
+		insecure = append([]string{"peer"}, insecure...)
+	}
 	for _, name := range []string{"peer", "http"} {
 		if at := firstExternal(o.at[name]); at != "" && !o.protected(name) && !slices.Contains(insecure, name) {
 			errs = append(errs, usagef("--%s %s can be reached from other machines: give --tls-cert, --tls-key and --tls-ca (floe cert makes them), or --insecure=%s to allow plaintext", name, at, name))
@@ -77,12 +80,16 @@ func (o *options) checkReach() error {
 }
 
 // checkAllowFrom requires --allow-from if other machines can reach a listener that it covers. The error also shows how
-// to turn all such listeners off.
+// to turn all such listeners off. In place of icebox, the Ice configuration speaks for its own endpoints.
 func (o *options) checkAllowFrom() error {
+	addresses := o.addresses
+	if o.IceBox {
+		addresses = func(name string) []string { return o.at[name] }
+	}
 	var exposed, rest []string
 	for _, name := range ListenerNames {
 		covered := name != "peer" && name != "http" && !usesIceTLS(name) && !o.encryptedNATS(name)
-		if covered && firstExternal(o.addresses(name)) != "" {
+		if covered && firstExternal(addresses(name)) != "" {
 			exposed = append(exposed, name)
 		} else if len(o.addresses(name)) > 0 {
 			rest = append(rest, name)
@@ -97,7 +104,7 @@ func (o *options) checkAllowFrom() error {
 	}
 	return usagef("--%s %s can be reached from other machines: list the allowed clients with "+
 		"--allow-from CIDR[,...]%s, or close unused listeners with --%s off, or all at once with --listeners %s",
-		first, firstExternal(o.addresses(first)), rules, first, strings.Join(rest, ","))
+		first, firstExternal(addresses(first)), rules, first, strings.Join(rest, ","))
 }
 
 // plainRanges maps each plaintext listener to the remote networks that may use it.
@@ -109,17 +116,27 @@ func (o *options) plainRanges() map[string][]string {
 			continue
 		}
 		plain[name] = []string{}
-		switch {
-		case firstExternal(o.addresses(name)) == "":
-		case name == "peer", name == "http":
-			plain[name] = []string{"0.0.0.0/0", "::/0"}
-		default:
-			for _, p := range o.AllowFrom {
-				plain[name] = append(plain[name], p.String())
-			}
+		if firstExternal(o.addresses(name)) == "" {
+			continue
+		}
+		for _, p := range o.admittedRanges(name) {
+			plain[name] = append(plain[name], p.String())
 		}
 	}
 	return plain
+}
+
+// admittedRanges returns the ranges from which a listener beyond loopback accepts clients.
+func (o *options) admittedRanges(name string) []netip.Prefix {
+	switch {
+	case name == "peer" && o.replicaHosts != nil:
+		return o.replicaHosts.ranges()
+	case name == "peer", name == "http", usesIceTLS(name): // --allow-from does not cover these
+		return everyHost
+	case strings.HasPrefix(name, "ice") && o.admitsEveryHost():
+		return everyHost
+	}
+	return o.AllowFrom
 }
 
 // firstExternal returns the first address that is not a loopback address, or "".

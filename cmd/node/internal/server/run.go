@@ -18,7 +18,9 @@ type part struct {
 // events left undelivered.
 func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	failed := make(chan error, 16)
+	importer := n.newImporter(ctx)
 	core := startPart(failed, n.cluster.Run)
+	replicas := startPart(failed, n.trackReplicaHosts)
 	certs := startPart(failed, n.runTLS)
 	hub := startPart(failed, n.hub.Run)
 	native := startPart(failed, n.native.Run)
@@ -31,7 +33,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	sources := startPart(failed, n.runSources)
 	federation := startPart(failed, n.federation.Run)
 	warnings := startPart(failed, n.logWarnings)
-	state := startPart(failed, n.awaitState)
+	state := startPart(failed, func(ctx context.Context) error { return n.awaitState(ctx, importer) })
 	var listeners sync.WaitGroup
 	n.serveListeners(&listeners, failed)
 
@@ -66,6 +68,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	seed.end()
 	leaders.end()
 	certs.end()
+	replicas.end()
 	deadline, _ := limit.Deadline()
 	n.cluster.StopBy(deadline)
 	core.end()
@@ -111,14 +114,14 @@ func (p *part) end() {
 
 // awaitState makes the node accept events and messages once its replica has caught up. Before that, they would miss the
 // latest subscribers and routes.
-func (n *Node) awaitState(ctx context.Context) error {
+func (n *Node) awaitState(ctx context.Context, importer *importer) error {
 	defer close(n.caughtUp)
 	if err := n.cluster.AwaitCurrent(ctx); err != nil && ctx.Err() == nil {
 		n.log.Warn("forwarding by the local replica, which may lack the latest changes", "why", err)
 	}
 	n.awaitReplicas(ctx)
 	n.awaitSubscriptions(ctx)
-	err := n.importDatabase(ctx)
+	err := importer.run(ctx)
 	if err != nil || ctx.Err() != nil {
 		n.stopping.Store(true)
 		n.ice.Drain(true) // waiting clients must not be told that their topics are gone

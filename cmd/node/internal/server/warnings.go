@@ -144,10 +144,7 @@ var everyHost = remoteRanges{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParse
 
 // remoteClients returns the ranges from which other hosts may connect to a listener.
 func (o *options) remoteClients(name string) remoteRanges {
-	if name == "peer" || name == "http" || usesIceTLS(name) { // --allow-from does not cover these
-		return everyHost
-	}
-	return slices.DeleteFunc(slices.Clone(o.AllowFrom), onlyLoopback)
+	return slices.DeleteFunc(slices.Clone(o.admittedRanges(name)), onlyLoopback)
 }
 
 func onlyLoopback(p netip.Prefix) bool { return p.Addr().IsLoopback() && p.Bits() >= 8 }

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"floe/cluster/logstore"
+	"floe/cmd/node/internal/iceimport"
+	iceconfig "floe/transport/ice/config"
+)
+
+// These empty files in a data directory record how its node was first started.
+const (
+	// replicaMarker means that the cluster was bootstrapped from IceStorm's replica properties. A node that has data
+	// but no marker ignores those properties and keeps its peer port.
+	replicaMarker = "ice-replica"
+	// anyHostMarker means that an endpoint without a host listens on every interface, as in IceStorm. For a node that
+	// has data but no marker, such as one of v0.3.0, it listens on --bind.
+	anyHostMarker = "ice-any-host"
+)
+
+func exists(path ...string) bool {
+	_, err := os.Stat(filepath.Join(path...))
+	return err == nil
+}
+
+func hasState(dir string) bool { return exists(dir, "identity.json") }
+
+func (l *launch) hasState() bool { return hasState(l.text("data")) }
+
+// hasOlderData reports whether the node has run before without anyHostMarker.
+func (l *launch) hasOlderData() bool { return l.hasState() && !exists(l.text("data"), anyHostMarker) }
+
+// planData chooses the data directory.
+func (l *launch) planData() {
+	s := &l.service
+	name := "floe"
+	if s.Replica != nil {
+		name += "-" + strconv.Itoa(s.Replica.ID)
+	}
+	dir := filepath.Join(s.Database, name)
+	if s.Freeze != nil && s.FreezeHome != "" && l.icebox && !hasState(dir) { // v0.3.0 used dir even then
+		dir = filepath.Join(s.FreezeHome, name)
+	}
+	if s.Replica != nil || l.icebox {
+		l.setDefault("data", dir)
+	}
+	if l.hasState() {
+		s.Transient.Mark(iceconfig.Unsupported, "%s already holds persistent state, which is served and kept",
+			l.text("data"))
+		s.Transient = nil
+	} else if l.flags.Changed("join") {
+		s.Transient.Mark(iceconfig.Unsupported, "a node that joins a cluster keeps its state on disk")
+		s.Transient = nil
+	}
+	if l.icebox && s.Transient == nil && !exists(s.Database, "data.mdb") {
+		l.planFreeze()
+	}
+}
+
+// planFreeze handles a service whose database is in the format of Ice 3.6 and older. A new node does not start beside
+// one, because its clients would find their topics and subscriptions gone.
+func (l *launch) planFreeze() {
+	s := &l.service
+	from, dirs := s.Freeze, []string{s.Database}
+	if from == nil {
+		from = s.From
+	} else if from != s.From {
+		dirs = append(dirs, s.FreezeHome, from.Value)
+	}
+	if i := slices.IndexFunc(dirs, iceimport.IsFreezeDatabase); i >= 0 && !l.hasState() {
+		from.Mark(iceconfig.Refused, "%s holds a database of Ice 3.6 or older, which floe cannot read: %s, and set "+
+			"%s=NEW; to start without it, move its files away", dirs[i], iceimport.FreezeRemedy, s.PathProperty())
+	} else {
+		s.Freeze.Mark(iceconfig.Unsupported, "a database of Ice 3.6 or older is not imported: %s, and set %s=NEW; "+
+			"floe keeps its data in %s", iceimport.FreezeRemedy, s.PathProperty(), l.text("data"))
+	}
+}
+
+// prepareData creates the data directory of a transient service, or the markers of a new node.
+func (l *launch) prepareData() (err error) {
+	if l.service.Transient != nil {
+		l.temporary, err = os.MkdirTemp("", transientPrefix)
+		l.config.DataDir = l.temporary
+		return err
+	}
+	dir := l.config.DataDir
+	var missing []string
+	for marker, wanted := range map[string]bool{
+		replicaMarker: l.service.Replica != nil, anyHostMarker: l.icebox && !l.olderData,
+	} {
+		if wanted && !exists(dir, marker) {
+			missing = append(missing, marker)
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	if err := logstore.CheckDir(dir); err != nil {
+		return err
+	}
+	lock, err := logstore.Lock(dir)
+	if err != nil {
+		return err
+	}
+	for _, marker := range missing {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, marker), nil, 0o600))
+	}
+	return errors.Join(err, logstore.SyncDir(dir), lock.Release())
+}

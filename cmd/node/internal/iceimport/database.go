@@ -1,0 +1,73 @@
+// Package iceimport turns the state of an IceStorm into an import request. It makes the two decisions that the state
+// alone does not settle: [Latest] chooses among the databases of replicas, and [Plan] finds out which server each link
+// leads to. Both return an error rather than guess.
+package iceimport
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"floe/transport/ice/icestorm"
+)
+
+// Source describes the IceStorm service that a node replaces.
+type Source struct {
+	// Dir is the database directory, and Instance the service's instance name.
+	Dir, Instance string
+	Location      Location
+}
+
+// Read returns the contents of the service's database, or nil if it has none.
+func (s *Source) Read(ctx context.Context) (*icestorm.Contents, error) {
+	if _, err := os.Stat(filepath.Join(s.Dir, "data.mdb")); os.IsNotExist(err) {
+		return nil, nil
+	}
+	return ReadDatabase(ctx, s.Dir, s.Instance)
+}
+
+// FreezeRemedy says how to convert a database of Ice 3.6 into the directory NEW.
+const FreezeRemedy = "run icestormdb --export FILE --dbhome DIR of Ice 3.6, " +
+	"then icestormdb --import FILE --dbpath NEW of Ice 3.7"
+
+// IsFreezeDatabase reports whether dir holds the Berkeley DB files of IceStorm 3.6 or older.
+func IsFreezeDatabase(dir string) bool {
+	info, err := os.Stat(filepath.Join(dir, "subscribers"))
+	return dir != "" && err == nil && info.Mode().IsRegular()
+}
+
+// ReadDatabase exports a database with icestormdb and parses the export. IceStorm may have the database open.
+func ReadDatabase(ctx context.Context, dir, instance string) (*icestorm.Contents, error) {
+	if _, err := os.Stat(filepath.Join(dir, "data.mdb")); err != nil && IsFreezeDatabase(dir) {
+		return nil, fmt.Errorf("%s holds a database of Ice 3.6 or older: %s, and import NEW", dir, FreezeRemedy)
+	} else if err != nil {
+		return nil, fmt.Errorf("%s is not an IceStorm database: %w", dir, err)
+	}
+	tool, err := exec.LookPath("icestormdb")
+	if err != nil {
+		return nil, fmt.Errorf("icestormdb is not installed (Debian has it in zeroc-ice-utils); "+
+			"run icestormdb --export FILE --dbpath DIR on a host that has it, and import FILE: %w", err)
+	}
+	temp, err := os.MkdirTemp("", "floe-import-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(temp)
+	file := filepath.Join(temp, "export")
+	out, err := exec.CommandContext(ctx, tool, "--export", file, "--dbpath", dir).CombinedOutput()
+	if err != nil {
+		return nil, fmt.Errorf("icestormdb --dbpath %s: %w: %s", dir, err, bytes.TrimSpace(out))
+	}
+	b, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	contents, err := icestorm.ParseExport(b, instance)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	return contents, nil
+}

@@ -1,0 +1,57 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	iceconfig "floe/transport/ice/config"
+)
+
+// admitsEveryHost reports whether the endpoints from the Ice configuration are open to all clients, as IceStorm's are.
+func (o *options) admitsEveryHost() bool { return o.IceBox && len(o.AllowFrom) == 0 }
+
+// adapterNames lists the adapters that have an endpoint for which match returns true, or returns "".
+func adapterNames(adapters []iceconfig.Adapter, match func(iceconfig.Endpoint) bool) string {
+	var names []string
+	for _, a := range adapters {
+		if slices.ContainsFunc(a.Endpoints, match) {
+			names = append(names, a.Name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// AccessNotes explains who can reach a node that runs in place of icebox, where no flag says so.
+func (n *Node) AccessNotes() (notes []string) {
+	o := n.options
+	if !o.IceBox {
+		return nil
+	}
+	note := func(names, format string) {
+		if names != "" {
+			notes = append(notes, fmt.Sprintf(format, names))
+		}
+	}
+	service, admin := []iceconfig.Adapter{o.IceService.Manager, o.IceService.Publish}, []iceconfig.Adapter(nil)
+	if o.IceAdmin != nil {
+		admin = []iceconfig.Adapter{o.IceAdmin.Object, o.IceAdmin.Manager}
+	}
+	external := func(e iceconfig.Endpoint) bool { return firstExternal([]string{o.addressOf(e)}) != "" }
+	open := func(e iceconfig.Endpoint) bool { return external(e) && !e.Secure() && o.admitsEveryHost() }
+	note(adapterNames(service, open),
+		"%s: open to any host, as in IceStorm; Floe.AllowFrom=CIDR[,...] restricts that")
+	note(adapterNames(admin, open),
+		"%s: any host can stop this server, as with icebox; -h 127.0.0.1 or Floe.AllowFrom restricts that")
+	note(adapterNames(slices.Concat(service, admin), func(e iceconfig.Endpoint) bool { return external(e) && e.Secure() }),
+		"%s: open over TLS to any host that the certificate settings accept, as in IceStorm")
+	if o.IceOlderData && o.Bind == loopback.String() {
+		note(adapterNames(slices.Concat(service, admin), func(e iceconfig.Endpoint) bool { return !e.IP.IsValid() }),
+			"%s: other hosts cannot connect, because this data directory was made with endpoints on loopback; "+
+				"Floe.Bind=0.0.0.0 serves them as IceStorm does")
+	}
+	if o.admitsOnlyReplicas() {
+		note(o.IceService.Replica.Node.Name, "%s: the peer port admits only the hosts of the replicas")
+	}
+	return notes
+}
