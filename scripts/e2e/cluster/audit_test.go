@@ -150,7 +150,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 		{"token", "join"}, {"routes", "relay", "on", "--mtype", "7"},
 		{"clusters", "add", "east", other.Peer()}, {"clusters", "remove", "east"}, {"create", "F"},
 		{"access", "grant", "10.0.5.0/24", "--publish", "A"}, {"access", "revoke", "10.0.5.0/24"},
-		{"import", "icestorm", "--leave-out", "--service-at", "127.0.0.1:42005",
+		{"import", "icestorm", "--leave-out", "--service-at", "127.0.0.1:44701",
 			"../../../transport/ice/icestorm/testdata/odd.export"},
 	} {
 		c.Nodes[i%3].Must(args...)

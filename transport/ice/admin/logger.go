@@ -53,7 +53,11 @@ type Log struct {
 // Accept implements hclog.SinkAdapter. Messages below the level warn become traces.
 func (l *Log) Accept(name string, level hclog.Level, message string, pairs ...any) {
 	for i := 0; i+1 < len(pairs); i += 2 {
-		message += fmt.Sprintf(" %v=%q", pairs[i], fmt.Sprint(pairs[i+1]))
+		value := fmt.Sprint(pairs[i+1])
+		if f, is := pairs[i+1].(hclog.Format); is && len(f) > 0 {
+			value = fmt.Sprintf(fmt.Sprint(f[0]), f[1:]...)
+		}
+		message += fmt.Sprintf(" %v=%q", pairs[i], value)
 	}
 	m := logMessage{kind: traceMessage, time: time.Now(), category: name,
 		text: strings.ToValidUTF8(message[:min(len(message), maxMessage)], "")}

@@ -32,6 +32,10 @@ func (o *options) admitsOnlyReplicas() bool {
 
 // replicaHosts holds the IP addresses of a replicated service's hosts. It is safe for concurrent use.
 type replicaHosts struct {
+	// quietUntil is the end of the start under IceGrid, when replicas often call before the registry has their address.
+	// Earlier refusals are not logged.
+	quietUntil time.Time
+
 	log     hclog.Logger
 	logged  seldom.Lines[netip.Addr]
 	refused wake.Broadcast // a client was refused, and may be a replica that has moved
@@ -46,6 +50,9 @@ func (h *replicaHosts) admits(ip netip.Addr) bool {
 		return true
 	}
 	h.refused.Fire()
+	if time.Now().Before(h.quietUntil) {
+		return false
+	}
 	if withheld, ok := h.logged.May("peer", ip, time.Now()); ok {
 		h.log.Warn("the peer port refused a host that is not a replica's", "host", ip, "suppressed", withheld)
 	}
@@ -91,7 +98,9 @@ func newReplicaHosts(join []string, log hclog.Logger) *replicaHosts {
 	defer cancel()
 	var all sync.WaitGroup
 	for _, entry := range join {
-		if !strings.HasSuffix(entry, adapterSuffix) {
+		if strings.HasSuffix(entry, adapterSuffix) {
+			h.quietUntil = time.Now().Add(5 * time.Second)
+		} else {
 			all.Go(func() { h.learn(ctx, entry, entry) })
 		}
 	}
