@@ -1,6 +1,7 @@
 package ice
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -126,12 +127,36 @@ func TestImportTakesLatestReplica(t *testing.T) {
 	contains(t, r.running[1].Stderr(), "databases differ")
 }
 
+func TestImportRefusesDatabasesOfUnknownAge(t *testing.T) {
+	t.Parallel()
+	r := newReplicaSet(t, threeIPs(t))
+	for id, topic := range []string{"A", "B"} { // without a group, the databases get no position
+		box := startBox(t, "icebox", r.configs[id], "--IceStorm.NodeId=-1")
+		call(t, r.each[id], "create", topic)
+		box.Stop()
+	}
+	r.start(floetest.Binary(), 0, 1, 2)
+	floetest.Eventually(t, floetest.Patience, func() error {
+		for _, p := range r.running {
+			if p.Ended() && p.Wait() == 1 && strings.Contains(p.Stderr(), "cannot tell which database is the latest") {
+				return nil
+			}
+		}
+		return errors.New("no node has refused the import")
+	})
+	for _, p := range r.running {
+		if strings.Contains(p.Stderr(), "imported IceStorm's database") {
+			t.Errorf("a node has imported its database:\n%s", p.Stderr())
+		}
+	}
+}
+
 func TestIceCallsWaitForQuorum(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSet(t, threeIPs(t))
 	r.start(floetest.Binary(), 0, 1, 2)
+	awaitTopics(t, r.each[2], "")
 	admin(t, r.each[0], "create T")
-	awaitTopics(t, r.each[2], "T")
 	r.kill(2)
 	createEventually(t, r.each[0], "missed") // replica 2 does not have it
 	r.kill(0, 1)

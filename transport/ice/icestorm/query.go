@@ -107,7 +107,8 @@ func (c *Contents) readLinkObjects(ctx context.Context, caller Caller) {
 	linkObject := func(topic *proto.Proxy) (p proto.Proxy) {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
-		if invoke(ctx, caller, topic, "getLinkProxy", proto.ModeIdempotent, func(d *proto.Decoder) { p = d.Proxy() }) != nil {
+		read := func(d *proto.Decoder) { p = d.Proxy() }
+		if invoke(ctx, caller, topic, "getLinkProxy", proto.ModeIdempotent, read) != nil {
 			return proto.Proxy{}
 		}
 		return p

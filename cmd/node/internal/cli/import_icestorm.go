@@ -152,7 +152,8 @@ func (s *session) readLatest(ctx context.Context, paths []string, instance strin
 	case len(paths) > 1:
 		fprintf(s.err, "note: importing %s, the latest database: %s\n", chosen.Name, iceimport.Describe(summaries))
 	case chosen.Generation > 0 || replica != nil:
-		fprintf(s.err, "note: %s; another replica may be ahead, so give the databases of all to import the latest\n", chosen)
+		fprintf(s.err, "note: %s; another replica may be ahead, so give the databases of all to import the latest\n",
+			chosen)
 	}
 	latest.contents = contents[chosen.Name]
 	latest.contents.Instance = instance

@@ -36,7 +36,9 @@ func (l *launch) configure(std stdio) (err error) {
 		c.IceBox, c.IceAnyHost, c.IceOlderData = l.icebox, l.anyHost(), l.olderData
 	})
 	if l.icebox && l.service.Transient == nil {
-		l.config.IceImport = &iceimport.Source{Dir: l.service.Database, Instance: l.config.IceInstance, Location: l.location}
+		l.config.IceImport = &iceimport.Source{
+			Dir: l.service.Database, Instance: l.config.IceInstance, Location: l.location,
+		}
 	}
 	return err
 }

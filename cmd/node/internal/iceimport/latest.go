@@ -32,7 +32,8 @@ func Summarize(name string, c *icestorm.Contents) Summary {
 	fmt.Fprintf(h, "%q\n", c.Topics)
 	for i := range c.Receivers {
 		r := &c.Receivers[i]
-		fmt.Fprintf(h, "%q %t %d %x %q\n", r.Topic, r.Link, r.Cost, proto.AppendProxy(nil, &r.Proxy, proto.Encoding11), r.QoS)
+		proxy := proto.AppendProxy(nil, &r.Proxy, proto.Encoding11)
+		fmt.Fprintf(h, "%q %t %d %x %q\n", r.Topic, r.Link, r.Cost, proxy, r.QoS)
 	}
 	return Summary{name, fmt.Sprintf("%x", h.Sum(nil)), len(c.Topics), c.Generation, c.Iteration}
 }

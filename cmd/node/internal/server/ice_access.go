@@ -39,11 +39,12 @@ func (n *Node) AccessNotes() (notes []string) {
 	}
 	external := func(e iceconfig.Endpoint) bool { return firstExternal([]string{o.addressOf(e)}) != "" }
 	open := func(e iceconfig.Endpoint) bool { return external(e) && !e.Secure() && o.admitsEveryHost() }
+	secure := func(e iceconfig.Endpoint) bool { return external(e) && e.Secure() }
 	note(adapterNames(service, open),
 		"%s: open to any host, as in IceStorm; Floe.AllowFrom=CIDR[,...] restricts that")
 	note(adapterNames(admin, open),
 		"%s: any host can stop this server, as with icebox; -h 127.0.0.1 or Floe.AllowFrom restricts that")
-	note(adapterNames(slices.Concat(service, admin), func(e iceconfig.Endpoint) bool { return external(e) && e.Secure() }),
+	note(adapterNames(slices.Concat(service, admin), secure),
 		"%s: open over TLS to any host that the certificate settings accept, as in IceStorm")
 	if o.IceOlderData && o.Bind == loopback.String() {
 		note(adapterNames(slices.Concat(service, admin), func(e iceconfig.Endpoint) bool { return !e.IP.IsValid() }),

@@ -113,8 +113,10 @@ func (i *importer) importLatest(ctx context.Context) error {
 			latest, err := iceimport.Latest(all)
 			switch {
 			case err != nil:
-				wake.After(ctx, 4*comparePeriod) // so that the other nodes get this one's report, and also say why they stop
-				return fmt.Errorf("%w; keep data.mdb only in the LMDB.Path of the replica that is right, and start all again", err)
+				// The other nodes need this one's report to say why they stop.
+				wake.After(ctx, 4*comparePeriod)
+				return fmt.Errorf("%w; keep data.mdb only in the LMDB.Path of the replica that is right, "+
+					"and start all again", err)
 			case latest.Topics == 0:
 				return os.WriteFile(marker, []byte(own.Summary.Digest), 0o600)
 			case latest.Name == own.Summary.Name:
@@ -138,7 +140,8 @@ const comparePeriod = 250 * time.Millisecond
 
 // collect returns the databases of all nodes in the order of their names, and the location of the service. If it cannot
 // do so yet, it returns the reason.
-func (i *importer) collect(ctx context.Context, own databaseReport) (all []iceimport.Summary, l iceimport.Location, reason string) {
+func (i *importer) collect(ctx context.Context, own databaseReport) (
+	all []iceimport.Summary, l iceimport.Location, reason string) {
 	// A current view has all members, and shows whether the import has been made meanwhile.
 	if v, err := i.cluster.Read(ctx); err != nil {
 		return nil, l, err.Error()
@@ -167,7 +170,8 @@ func (i *importer) importOwn(ctx context.Context, all []iceimport.Summary, locat
 	if digest := iceimport.Summarize("", contents).Digest; slices.ContainsFunc(all, func(s iceimport.Summary) bool {
 		return s.Digest != digest
 	}) {
-		i.log.Warn("the replicas' databases differ; importing only this node's, the latest", "databases", iceimport.Describe(all))
+		i.log.Warn("the replicas' databases differ; importing only this node's, the latest",
+			"databases", iceimport.Describe(all))
 	}
 	planned.Log(i.log)
 	return i.proposeImport(ctx, &planned.Request)
