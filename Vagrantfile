@@ -1,42 +1,87 @@
-# Virtual machines on a private network that form a floe cluster by themselves:
+# Virtual machines on a private network that form a floe cluster. See docs/install.md.
 #
-#   vagrant up                     three of them; FLOE_NODES=5 vagrant up: five
+#   vagrant up                               three machines; set FLOE_NODES for another number
 #   vagrant ssh n1 -c 'floe status'
-#   floe status --addr 192.168.56.11:7480          from the host
+#   floe status --addr 192.168.56.11:7480    from the host
 #   vagrant destroy -f
 #
-# Needs Vagrant, a provider for the box (VirtualBox, libvirt) and Go on a Linux host.
-#
-# Not run so far: virtual machines, with any provider. Tested: this file with `vagrant validate`, and scripts/provision in a
-# container that boots systemd.
+# Needs Vagrant, a provider for the box (libvirt or VirtualBox) and Go, on a Linux host.
 
 require "fileutils"
+require "json"
+require "open3"
 require "tmpdir"
 
 NODES = Integer(ENV.fetch("FLOE_NODES", "3"))
 NETWORK = "192.168.56.0/24"
 FOLDER = File.join(__dir__, "out", "vagrant")
+UPLOAD = File.join(FOLDER, "upload")
+FLOE = File.join(FOLDER, "floe")
+WAIT_SECONDS = 300
 
-# Vagrant checks that an upload's source exists, so the folder is uploaded and the package is built into it later.
-FileUtils.mkdir_p(FOLDER)
+ips = (1..NODES).to_h { |i| ["n#{i}", "192.168.56.#{10 + i}"] }
 
-# Triggers run for each machine, with some providers in parallel. One build serves all.
-lock = Mutex.new
-built = false
-build_package = proc do
-  lock.synchronize do
-    next if built
+# Vagrant checks that an upload's source exists, so a folder is uploaded and the package is built into it later.
+FileUtils.mkdir_p(UPLOAD)
 
-    Dir.mktmpdir do |dir|
-      system(File.join(__dir__, "scripts", "package"), "--out", dir, out: File::NULL, exception: true)
-      FileUtils.cp(Dir[File.join(dir, "*.deb")].first, File.join(FOLDER, "floe.deb"))
+# Triggers run for each machine, with some providers in parallel. The result of once runs its block only the first time.
+once = lambda do |&block|
+  lock = Mutex.new
+  done = false
+  proc do |env|
+    lock.synchronize do
+      block.call(env) unless done
+      done = true
     end
-    built = true
   end
 end
 
-ip = ->(i) { "192.168.56.#{10 + i}" }
-join = (1..NODES).map { |i| "#{ip.(i)}:7400" }.join(",")
+build_package = once.call do
+  Dir.mktmpdir(nil, FOLDER) do |dir|
+    system(File.join(__dir__, "scripts", "package"), "--out", dir, out: File::NULL, exception: true)
+    FileUtils.mv(Dir[File.join(dir, "*.deb")].first, File.join(UPLOAD, "floe.deb"))
+    FileUtils.mv(File.join(dir, "floe"), FLOE)
+  end
+end
+
+# Runs floe on the host, without the user's FLOE_ settings, and returns its output and whether it succeeded.
+floe = lambda do |name, *args|
+  out, err, status = Open3.capture3(FLOE, *args, "--addr", "#{ips[name]}:7480", unsetenv_others: true)
+  status.success? ? [out, true] : [out + err, false]
+end
+
+# Reports whether a node is ready and sees every node as a working voter.
+settled = lambda do |name|
+  out, ok = floe.call(name, "status", "--json")
+  next false unless ok && floe.call(name, "ready").last
+
+  voters = JSON.parse(out)["members"].to_a.select { |m| m["voter"] && %w[leader follower].include?(m["role"]) }
+  (ips.keys - voters.map { |m| m["id"] }).empty?
+end
+
+await_cluster = lambda do |env|
+  running = env.active_machines.filter_map do |name, provider|
+    name.to_s if ips.key?(name.to_s) && env.machine(name, provider).state.id == :running
+  end
+  next if running.empty?
+
+  complete = true
+  if running.size < NODES
+    env.ui.warn("==> Not waiting for the cluster. Not running: #{(ips.keys - running).join(', ')}")
+  else
+    env.ui.info("==> Waiting until every node votes...")
+    deadline = Time.now + WAIT_SECONDS
+    sleep 1 until (complete = running.all?(&settled)) || Time.now > deadline
+  end
+  env.ui.info(floe.call(running.min, "status").first.chomp)
+  abort "Not every node votes after #{WAIT_SECONDS} s. See `sudo journalctl -u floe` on the machines." unless complete
+end
+
+# A machine's trigger cannot wait for the cluster, because some providers start the next machine only after it. Triggers
+# for a whole command are experimental in Vagrant 2.3, so the wait runs when Vagrant exits without an error.
+await_cluster_at_exit = once.call do |env|
+  at_exit { await_cluster.call(env) if $!.nil? || ($!.is_a?(SystemExit) && $!.success?) }
+end
 
 Vagrant.configure("2") do |config|
   config.vm.box = "debian/bookworm64"
@@ -44,16 +89,21 @@ Vagrant.configure("2") do |config|
 
   config.trigger.before :up, :provision, :reload do |trigger|
     trigger.name = "Build the floe package"
-    trigger.ruby(&build_package)
+    trigger.ruby do |env|
+      next if ARGV.include?("--no-provision")
+
+      build_package.call
+      await_cluster_at_exit.call(env)
+    end
   end
 
-  (1..NODES).each do |i|
-    config.vm.define "n#{i}" do |node|
-      node.vm.hostname = "n#{i}"
-      node.vm.network "private_network", ip: ip.(i)
-      node.vm.provision "file", source: FOLDER, destination: "/tmp/floe"
-      options = ["--id", "n#{i}", "--ip", ip.(i), "--network", NETWORK, "--deb", "/tmp/floe/floe.deb"]
-      options += ["--join", join, "--expect", NODES.to_s] if NODES > 1
+  ips.each do |name, ip|
+    config.vm.define name do |node|
+      node.vm.hostname = name
+      node.vm.network "private_network", ip: ip
+      node.vm.provision "file", source: UPLOAD, destination: "/tmp/floe"
+      options = ["--id", name, "--ip", ip, "--network", NETWORK, "--deb", "/tmp/floe/floe.deb"]
+      options += ["--join", ips.values.map { |peer| "#{peer}:7400" }.join(","), "--expect", NODES.to_s] if NODES > 1
       node.vm.provision "shell", path: "scripts/provision", args: options
     end
   end
