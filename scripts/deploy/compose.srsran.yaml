@@ -4,7 +4,8 @@ services:
     image: localhost/floe:latest
     # An override cannot remove the simulator's build section in every Compose version, so it redirects it.
     build:
-      context: ${FLOE_CLONE:?set FLOE_CLONE to the path of your floe clone}
+      # Only a build needs the variable. Without it, the build's error shows this path.
+      context: ${FLOE_CLONE:-/set/FLOE_CLONE/to/the/path/of/your/floe/clone}
       dockerfile: scripts/deploy/Dockerfile
     command:
       - start

@@ -1,4 +1,6 @@
 # Three floe nodes on one machine, without TLS. See docs/compose.md.
+name: floe
+
 x-node: &node
   image: localhost/floe:latest
   environment:
@@ -40,7 +42,11 @@ networks:
   default:
     name: floe
 
+# Up to v0.3.0 the project was named after this directory. Its volumes keep their names, and so their data.
 volumes:
   floe1:
+    name: ${FLOE_VOLUME_PREFIX:-deploy}_floe1
   floe2:
+    name: ${FLOE_VOLUME_PREFIX:-deploy}_floe2
   floe3:
+    name: ${FLOE_VOLUME_PREFIX:-deploy}_floe3
