@@ -69,13 +69,13 @@ dependencies() {
 }
 
 # run_tests ARGUMENT... is go test, with a line for each package and the output of failed tests. It records each test
-# that this machine cannot run.
+# that this machine cannot run. test_format selects another output format of gotestsum.
 run_tests() {
     local events gotestsum
     events=$(mktemp -p "$records")
     gotestsum=$(CGO_ENABLED=0 go -C scripts/tools tool -n gotestsum)
-    "$gotestsum" --format pkgname --format-hide-empty-pkg --format-icons text --hide-summary skipped --jsonfile "$events" \
-        -- -vet=off -count 1 -timeout 30m "$@"
+    "$gotestsum" --format "${test_format:-pkgname}" --format-hide-empty-pkg --format-icons text --hide-summary skipped \
+        --jsonfile "$events" -- -vet=off -count 1 -timeout 30m "$@"
     sed -nE 's|.*"Package":"floe/([^"]*)","Test":"([^"]*)","Output":" +\w+\.go:[0-9]+: (needs .*)\\n".*|\1 \2: \3|p' \
         "$events" >>"$records/skipped"
 }

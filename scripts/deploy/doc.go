@@ -1,6 +1,7 @@
-// Package deploy holds the Dockerfile, the Helm chart and the compose files.
+// Package deploy holds the Dockerfile, the Helm chart and the compose files, and tests them and the Vagrantfile on real
+// engines.
 //
-// Its tests need no container engine. They unpack the image and run it with the settings that Helm and Compose render,
-// with each container in its own network namespace. Start reading at engine_test.go. FLOE_TEST_IMAGE names an image
-// archive to use instead of building one.
+// The steps docker, kubernetes and vagrant of scripts/soak run those tests. Each runs the commands of a page in docs
+// while an Ice client counts lost events. Unless the user names an engine, the test reruns itself under the script
+// isolate and starts one there. FLOE_TEST_IMAGE names an image archive to use instead of building one.
 package deploy

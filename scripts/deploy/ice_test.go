@@ -13,8 +13,12 @@ import (
 	"floe/scripts/peers"
 )
 
-// eventsPerSecond is the rate at which an iceStream publishes.
-const eventsPerSecond = 20
+const (
+	// eventsPerSecond is the rate at which an iceStream publishes.
+	eventsPerSecond = 20
+	// crashLoss is how many acknowledged events a crash may cost: those that the node had not yet delivered.
+	crashLoss = 2 * eventsPerSecond
+)
 
 // iceClients describes where the clients of an iceStream run.
 type iceClients struct {

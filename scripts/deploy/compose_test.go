@@ -1,0 +1,216 @@
+package deploy
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"floe/scripts/floetest/needs"
+	"floe/scripts/rmrapp"
+	"floe/transport/rmr/proto"
+)
+
+var publishedPorts = httpNodes{"127.0.0.1:7480", "127.0.0.1:7481", "127.0.0.1:7482"}
+
+// composeFiles points Compose at the project in tree, as the page's export does.
+func composeFiles(t *testing.T, tree string) {
+	t.Setenv("COMPOSE_FILE", filepath.Join(tree, "scripts/deploy/compose.yaml"))
+}
+
+func compose(t *testing.T, args ...string) string {
+	t.Helper()
+	return run(t, "docker", append([]string{"compose"}, args...)...)
+}
+
+// inContainer runs an Ice client on the network floe. There may be no registry, so the container is floe's image with
+// this machine's libraries.
+func inContainer(role string, argv []string) *exec.Cmd {
+	name := "floe-soak-" + role
+	args := []string{"run", "--rm", "-i", "--name", name, "--network", "floe", "--entrypoint", "/icepeer",
+		"-v", argv[0] + ":/icepeer:ro"}
+	for _, dir := range []string{"/usr", "/lib", "/lib64"} {
+		if _, err := os.Stat(dir); err == nil {
+			args = append(args, "-v", dir+":"+dir+":ro")
+		}
+	}
+	return exec.Command("docker", append(append(args, imageName), argv[1:]...)...)
+}
+
+func wantTopics(t *testing.T, want string) {
+	t.Helper()
+	for _, service := range []string{"floe1", "floe2", "floe3"} {
+		if got := compose(t, "exec", "-T", service, "floe", "topics"); got != want {
+			t.Fatalf("topics at %s = %q, want %q", service, got, want)
+		}
+	}
+}
+
+func testComposeCluster(t *testing.T, tree string) {
+	page := func(heading string) *manual { return openManual(t, "compose.md", heading, tree) }
+	status := page("Three nodes").run("export COMPOSE_FILE", "up -d --wait", "floe status")
+	composeFiles(t, tree)
+	compose(t, "exec", "-T", "floe1", "floe", "create", "A")
+	id := publishedPorts.await(t).ClusterID
+	wantText(t, "the status", status, id)
+	wantText(t, "the list of containers", run(t, "docker", "ps", "--format={{.Names}}"), "floe-floe1-1")
+
+	ice := startIceStream(t, iceClients{
+		topic: "A", subscriberHost: "floe-soak-subscribe", command: inContainer,
+		endpoints: "tcp -h floe1 -p 10000:tcp -h floe2 -p 10000:tcp -h floe3 -p 10000",
+	})
+	survived := func(step string, mayLose int) {
+		t.Helper()
+		if got := publishedPorts.await(t).ClusterID; got != id {
+			t.Fatalf("%s: cluster = %s, want %s", step, got, id)
+		}
+		wantTopics(t, "A\n")
+		ice.check(t, step, mayLose)
+	}
+	survived("start", 0)
+
+	for _, service := range []string{"floe1", "floe2", "floe3"} {
+		compose(t, "kill", service)
+		ice.check(t, service+" killed", crashLoss)
+		compose(t, "up", "-d", "--wait")
+		survived(service+" started", 0)
+	}
+	for _, service := range []string{"floe1", "floe2", "floe3"} {
+		compose(t, "up", "-d", "--wait", "--force-recreate", service)
+	}
+	survived("each node replaced in turn", 0)
+
+	if os.Getenv("FLOE_SOAK_DOCKER_HOST") == "" { // another engine's process ids may not be ours
+		pid, err := strconv.Atoi(strings.TrimSpace(run(t, "docker", "inspect", "--format={{.State.Pid}}", "floe-floe1-1")))
+		must(t, err)
+		if pid <= 1 {
+			t.Fatalf("floe1 has the process id %d", pid)
+		}
+		must(t, syscall.Kill(pid, syscall.SIGKILL))
+		survived("floe1 crashed and restarted by Docker", crashLoss)
+	}
+
+	page("Replace a lost volume").run("rm --stop", "volume rm", "up -d --wait")
+	survived("one volume lost", 0)
+
+	page("Recover from two lost volumes").run("down", "volume rm", "recover", "up -d --wait")
+	survived("two volumes lost", 0)
+
+	m := page("Back up and restore")
+	m.run("floe backup -")
+	compose(t, "exec", "-T", "floe1", "floe", "create", "NotInTheBackup")
+	m.run("down -v", "up -d --wait", "floe restore")
+	restored := publishedPorts.await(t).ClusterID
+	if restored == id {
+		t.Errorf("down -v has kept the cluster %s", id)
+	}
+	id = restored
+	// Until the restore, the new cluster knows no topic, and so acknowledges no event.
+	survived("backup restored", 0)
+}
+
+// A project that was made with the file of v0.3.0 must keep its data, also under a name of the user's choice.
+func testComposeUpgrade(t *testing.T, tree string) {
+	const release = "a4877b2"
+	needs.Commit(t, release)
+	old := write(t, t.TempDir(), "deploy/compose.yaml", run(t, "git", "show", release+":scripts/deploy/compose.yaml"))
+	composeFiles(t, tree)
+	create := func(project string) string {
+		compose(t, "-f", old, "-p", project, "up", "-d", "--wait")
+		compose(t, "-f", old, "-p", project, "exec", "-T", "floe1", "floe", "create", "Old")
+		return publishedPorts.await(t).ClusterID
+	}
+	kept := func(id string) {
+		t.Helper()
+		if got := publishedPorts.await(t).ClusterID; got != id {
+			t.Fatalf("cluster = %s, want %s", got, id)
+		}
+		wantTopics(t, "Old\n")
+	}
+
+	id := create("deploy")
+	if try("docker", "compose", "up", "-d", "--wait") == nil {
+		t.Fatal("the new project has started beside the old one, on the same volumes")
+	}
+	publishedPorts.await(t)
+	openManual(t, "compose.md", "Upgrade from v0.3.0", tree).run("-p deploy down", "up -d --wait")
+	kept(id)
+	compose(t, "down", "-v")
+	if left := ourObjects(t); len(left) > 0 {
+		t.Errorf("down -v has left %q", left)
+	}
+
+	id = create("floe-soak")
+	compose(t, "-p", "floe-soak", "down")
+	t.Setenv("FLOE_VOLUME_PREFIX", "floe-soak")
+	compose(t, "up", "-d", "--wait")
+	kept(id)
+}
+
+func testSrsRANOverride(t *testing.T, _ string) {
+	const gateway = "10.0.2.1"
+	clone, err := filepath.Abs("../..")
+	must(t, err)
+	ric := filepath.Join(t.TempDir(), "floe-soak-ric")
+	write(t, ric, "docker-compose.yml", `
+services:
+  rtmgr_sim:
+    image: simulator
+    build: {context: .}
+    networks: {ric_network: {ipv4_address: 10.0.2.15}}
+networks:
+  ric_network: {ipam: {config: [{subnet: 10.0.2.0/24}]}}
+`)
+	routes := func(mtype int32) {
+		write(t, ric, "ric/configs/routes.rtg", fmt.Sprintf("newrt|start\nrte|%d|%s:4999\nnewrt|end\n", mtype, gateway))
+	}
+	routes(1100)
+	m := openManual(t, "compose.md", "Replace rtmgr_sim in srsRAN's RIC", ric)
+	m.take("export FLOE_CLONE")
+	t.Setenv("FLOE_CLONE", clone)
+	m.run("cp ", "up -d")
+	unsetenv(t, "FLOE_CLONE") // as in a new terminal
+
+	e2term, err := rmrapp.Start(rmrapp.Config{Listen: gateway + ":38000", Control: gateway + ":4561"})
+	must(t, err)
+	defer e2term.Close()
+	direct := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	eventually(t, func() error {
+		body := strings.NewReader(`{"E2TAddress":"` + e2term.ID() + `"}`)
+		r, err := direct.Post("http://10.0.2.15:12020/ric/v1/handles/e2t", "application/json", body)
+		if err != nil {
+			return err
+		}
+		defer r.Body.Close()
+		if r.StatusCode != http.StatusCreated {
+			return fmt.Errorf("register e2term: %s", r.Status)
+		}
+		return nil
+	})
+	for _, mtype := range []int32{1100, 1102} {
+		routes(mtype)
+		eventually(t, func() error {
+			if e2term.Lookup(mtype, proto.NoSubID, "") == nil {
+				return fmt.Errorf("e2term has no route for type %d; tables: %v", mtype, e2term.History())
+			}
+			return nil
+		})
+	}
+	wantText(t, "the list of applications", m.run("routes apps"), e2term.ID())
+	for _, args := range [][]string{{"ps"}, {"down"}, {"up", "-d", "--wait"}, {"down", "-v"}} {
+		compose(t, append([]string{"--project-directory", ric}, args...)...)
+	}
+}
+
+func testComposeHook(t *testing.T, tree string) {
+	composeFiles(t, tree)
+	compose(t, "up", "-d", "--wait")
+	publishedPorts.await(t)
+	checkHook(t, "compose", publishedPorts, "floe")
+	failureRun(t, "compose", publishedPorts, "--time", "60s", "--seed", "1")
+}

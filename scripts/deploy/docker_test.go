@@ -1,0 +1,191 @@
+package deploy
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"floe/scripts/floetest/needs"
+	"floe/scripts/peers"
+)
+
+const imageName = "localhost/floe"
+
+// useDocker selects the engine that the user names, or else reruns the test in the isolation with an engine of its own.
+// It reports whether the test should go on in this process.
+func useDocker(t *testing.T) bool {
+	t.Helper()
+	needs.Soak(t, "docker")
+	needs.Tool(t, "docker")
+	peers.Program(t)
+	host := os.Getenv("FLOE_SOAK_DOCKER_HOST")
+	if host == "" && !inIsolation(t, func() {
+		needs.Tool(t, "dockerd")
+		linkCompose(t)
+		archive, err := imageArchive()
+		must(t, err)
+		t.Setenv("FLOE_TEST_IMAGE", archive)
+		prepareFailureRun(t)
+	}) {
+		return false
+	}
+	for _, entry := range os.Environ() { // these could select another engine, or another project's data
+		if name, _, _ := strings.Cut(entry, "="); dockerSetting.MatchString(name) {
+			unsetenv(t, name)
+		}
+	}
+	linkCompose(t)
+	if host == "" {
+		host = "unix:///run/docker.sock" // the isolation has its own /run
+		// Where root lacks CAP_SYS_RESOURCE, old engines fail to lower their OOM score. New ones have no such flag.
+		flags := []string{"--host", host, "--dns", isolationIP}
+		if strings.Contains(run(t, "dockerd", "--help"), "--oom-score-adjust") {
+			flags = append(flags, "--oom-score-adjust", "0")
+		}
+		daemon(t, "dockerd", flags...)
+	}
+	t.Setenv("DOCKER_HOST", host)
+	eventually(t, func() error { return try("docker", "version") })
+	if found := ourObjects(t); len(found) > 0 {
+		t.Fatalf("the test would delete what the engine already has: %q", found)
+	}
+	return true
+}
+
+var dockerSetting = regexp.MustCompile(`^(DOCKER_(HOST|CONTEXT)|COMPOSE_.*|FLOE_(VOLUME_PREFIX|CLONE))$`)
+
+func unsetenv(t *testing.T, name string) {
+	t.Setenv(name, "") // restores the value afterwards
+	must(t, os.Unsetenv(name))
+}
+
+// linkCompose makes "docker compose" work, if Compose is installed only as a separate program.
+func linkCompose(t *testing.T) {
+	t.Helper()
+	if try("docker", "compose", "version") == nil {
+		return
+	}
+	plugins := filepath.Join(t.TempDir(), "cli-plugins")
+	must(t, os.Mkdir(plugins, 0o755))
+	must(t, os.Symlink(needs.Tool(t, "docker-compose"), filepath.Join(plugins, "docker-compose")))
+	t.Setenv("DOCKER_CONFIG", filepath.Dir(plugins))
+	if try("docker", "compose", "version") != nil {
+		needs.Missing(t, "Compose 2 or later; see scripts/install-deps")
+	}
+}
+
+func try(name string, args ...string) error {
+	_, err := output(exec.Command(name, args...))
+	return err
+}
+
+// ourNames matches the names of the containers, volumes and networks that the page and the test create.
+var ourNames = regexp.MustCompile(`^(floe|floe-data|(floe|deploy)[-_]floe[123].*|floe-soak.*)$`)
+
+// ourObjects returns the kind and the name of everything in the engine that matches ourNames, containers first.
+func ourObjects(t *testing.T) (found [][2]string) {
+	t.Helper()
+	for _, list := range [][]string{
+		{"container", "ls", "--all", "--format={{.Names}}"},
+		{"volume", "ls", "--format={{.Name}}"},
+		{"network", "ls", "--format={{.Name}}"},
+	} {
+		for name := range strings.FieldsSeq(run(t, "docker", list...)) {
+			if ourNames.MatchString(name) {
+				found = append(found, [2]string{list[0], name})
+			}
+		}
+	}
+	return found
+}
+
+// removeAfterwards empties the engine of the test's objects when the test ends, and logs the containers if it failed.
+func removeAfterwards(t *testing.T) {
+	t.Cleanup(func() {
+		for _, object := range ourObjects(t) {
+			args := []string{object[0], "rm", object[1]}
+			if object[0] == "container" {
+				if t.Failed() {
+					log, _ := exec.Command("docker", "logs", "--tail=25", object[1]).CombinedOutput()
+					t.Logf("%s:\n%s", object[1], log)
+				}
+				args = append(args, "--force", "--volumes")
+			}
+			run(t, "docker", args...)
+		}
+	})
+}
+
+func TestDocker(t *testing.T) {
+	if !useDocker(t) {
+		return
+	}
+	// The page's commands run in a copy of the files that they use, because they write backups there.
+	tree := t.TempDir()
+	write(t, tree, "scripts/deploy/compose.yaml", read(t, "compose.yaml"))
+	archive, err := imageArchive()
+	must(t, err)
+	write(t, tree, "out/floe-image.tar", read(t, archive))
+	m := openManual(t, "compose.md", "Build the image", tree)
+	m.take("scripts/image") // imageArchive has run it, for this machine's architecture only
+	m.run("docker load")
+
+	for _, part := range []struct {
+		name string
+		run  func(*testing.T, string)
+	}{
+		{"OneNode", testOneContainer},
+		{"BuildContext", testBuildContext},
+		{"ThreeNodes", testComposeCluster},
+		{"Upgrade", testComposeUpgrade},
+		{"SrsRAN", testSrsRANOverride},
+		{"FailureRun", testComposeHook},
+	} {
+		t.Run(part.name, func(t *testing.T) {
+			removeAfterwards(t)
+			part.run(t, tree)
+		})
+	}
+}
+
+func testOneContainer(t *testing.T, tree string) {
+	for round := range 2 {
+		m := openManual(t, "compose.md", "One node", tree)
+		m.run("docker run")
+		s := httpNodes{"127.0.0.1:7480"}.await(t)
+		if s.Topics != round {
+			t.Errorf("container %d has %d topics, want %d", round+1, s.Topics, round)
+		}
+		wantText(t, "the status", m.run("floe status"), s.ClusterID)
+		run(t, "docker", "exec", "floe", "floe", "create", fmt.Sprint("T", round))
+		run(t, "docker", "rm", "--force", "floe")
+	}
+}
+
+// Keys, data and build results must not reach a build.
+func testBuildContext(t *testing.T, _ string) {
+	dir := t.TempDir()
+	write(t, dir, ".dockerignore", read(t, "../../.dockerignore"))
+	write(t, dir, "scripts/deploy/Dockerfile", "FROM scratch\nCOPY . /src\nCMD [\"none\"]\n")
+	wanted := []string{"go.mod", ".git/HEAD", "cmd/node/main.go"}
+	unwanted := []string{"out/floe-image.tar", "certs/ca.crt", "n1/raft.db", "floe-data/raft.db", "floe.backup", "root.token"}
+	for _, name := range slices.Concat(wanted, unwanted) {
+		write(t, dir, name, "")
+	}
+	const name = "floe-soak-context"
+	run(t, "docker", "build", "-f", filepath.Join(dir, "scripts/deploy/Dockerfile"), "-t", name, dir)
+	defer run(t, "docker", "image", "rm", "--force", name)
+	run(t, "docker", "create", "--name", name, name)
+	files := strings.Fields(run(t, "sh", "-c", "docker export "+name+" | tar -t"))
+	run(t, "docker", "rm", name)
+	for _, file := range slices.Concat(wanted, unwanted) {
+		if got, want := slices.Contains(files, "src/"+file), slices.Contains(wanted, file); got != want {
+			t.Errorf("%s is in the build's context: %t, want %t", file, got, want)
+		}
+	}
+}
