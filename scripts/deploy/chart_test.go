@@ -26,7 +26,8 @@ func TestChartRefusesBadValues(t *testing.T) {
 	for value, want := range map[string]string{
 		"replicas=0": "replicas", "replicaCount=5": "replicaCount", "autoRemove=5s": "autoRemove",
 		"secrets.tls=a": "requires secrets.gossip", "ric.config=x": "requires ric.enabled",
-		"stopWaitSeconds=-1": "stopWaitSeconds", "recover=floe-0": "helm template only", "recover=other-0": "must name a pod",
+		"stopWaitSeconds=-1": "stopWaitSeconds", "recover=floe-0": "helm template only",
+		"recover=other-0": "must name a pod",
 	} {
 		upgrade := fmt.Sprint("--is-upgrade=", value == "recover=floe-0")
 		_, err := helm(t, "template", chart, upgrade, "--set", value)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -102,8 +103,9 @@ func (k *kubernetes) startControlPlane(t *testing.T, dir string) {
 	// Without a version, kubeadm would look up the latest one on the internet.
 	version := strings.TrimSpace(run(t, "kubeadm", "version", "-o", "short"))
 	common := []string{"--cert-dir", pki, "--kubernetes-version", version, "--apiserver-advertise-address", isolationIP}
-	run(t, "kubeadm", append([]string{"init", "phase", "certs", "all", "--service-cidr", serviceRange}, common...)...)
-	run(t, "kubeadm", append([]string{"init", "phase", "kubeconfig", "super-admin", "--kubeconfig-dir", dir}, common...)...)
+	phase := func(args ...string) { run(t, "kubeadm", slices.Concat([]string{"init", "phase"}, args, common)...) }
+	phase("certs", "all", "--service-cidr", serviceRange)
+	phase("kubeconfig", "super-admin", "--kubeconfig-dir", dir)
 
 	daemon(t, "etcd", "--data-dir", dir+"/etcd", "--unsafe-no-fsync")
 	daemon(t, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--advertise-address="+isolationIP,
@@ -142,7 +144,8 @@ cni = {bin_dir = "/usr/lib/cni", conf_dir = "%s/cni"}
 	}
 
 	// The kubelet sets these for the whole machine unless they already have its values. Show it private files instead.
-	for name, value := range map[string]string{"vm/overcommit_memory": "1", "kernel/panic": "10", "kernel/panic_on_oops": "1"} {
+	settings := map[string]string{"vm/overcommit_memory": "1", "kernel/panic": "10", "kernel/panic_on_oops": "1"}
+	for name, value := range settings {
 		must(t, syscall.Mount(write(t, dir, "sys/"+name, value+"\n"), "/proc/sys/"+name, "", syscall.MS_BIND, ""))
 	}
 	daemon(t, "kubelet", "--kubeconfig", k.kubeconfig, "--node-ip", isolationIP, "--config",
@@ -153,6 +156,7 @@ authentication: {x509: {clientCAFile: %s/pki/ca.crt}, webhook: {enabled: false}}
 authorization: {mode: AlwaysAllow}
 cgroupDriver: cgroupfs
 failSwapOn: false
+failCgroupV1: false
 oomScoreAdj: 0
 maxOpenFiles: 20000
 imageGCHighThresholdPercent: 100

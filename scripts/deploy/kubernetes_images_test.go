@@ -49,8 +49,8 @@ func prepareKubernetesFiles(t *testing.T) {
 	if binary := os.Getenv("FLOE_TEST_OLD_BINARY"); binary != "" {
 		run(t, "install", "-D", binary, old+"/bin/floe")
 	} else {
-		run(t, "env", "CGO_ENABLED=0", "go", "build", "-C", source, "-buildvcs=false", "-trimpath", "-o", old+"/bin/floe",
-			"./cmd/node")
+		run(t, "env", "CGO_ENABLED=0", "go", "build", "-C", source, "-buildvcs=false", "-trimpath",
+			"-o", old+"/bin/floe", "./cmd/node")
 	}
 	packImage(t, old, "old", current)
 
@@ -70,7 +70,8 @@ func prepareKubernetesFiles(t *testing.T) {
 	for library := range libraries {
 		run(t, "install", "-D", library, filepath.Join(tools, library))
 	}
-	packImage(t, tools, "tools", image{User: current.User, Env: []string{"PATH=/bin"}, Cmd: []string{"sleep", "infinity"}})
+	config := image{User: current.User, Env: []string{"PATH=/bin"}, Cmd: []string{"sleep", "infinity"}}
+	packImage(t, tools, "tools", config)
 }
 
 // packImage writes NAME.tar, a Docker archive of the image localhost/NAME:latest with the files below root.

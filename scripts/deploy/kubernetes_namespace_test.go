@@ -264,8 +264,8 @@ func (n *namespace) nft(pod, rules string) {
 	name := "nft-" + randomName()
 	asRoot := write(n.t, n.dir, "root.json", `{"securityContext": {"runAsUser": 0, "runAsNonRoot": false}}`)
 	n.enforce("privileged")
-	n.must("debug", pod, "--container", name, "--image", n.registry+"/tools:1", "--profile=netadmin", "--custom", asRoot,
-		"--", "nft", rules)
+	n.must("debug", pod, "--container", name, "--image", n.registry+"/tools:1", "--profile=netadmin",
+		"--custom", asRoot, "--", "nft", rules)
 	n.enforce("restricted")
 	exitCode := fmt.Sprintf(`{.status.ephemeralContainerStatuses[?(@.name=="%s")].state.terminated.exitCode}`, name)
 	n.must("wait", "pod/"+pod, "--for=jsonpath="+exitCode, "--timeout=3m")
@@ -339,7 +339,8 @@ func (c *changeLoop) await(count int) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.done < want {
-			return fmt.Errorf("changes done = %d, want %d; %d reached no node; refused: %q", c.done, want, c.unreached, c.refused)
+			return fmt.Errorf("changes done = %d, want %d; %d reached no node; refused: %q",
+				c.done, want, c.unreached, c.refused)
 		}
 		return nil
 	})

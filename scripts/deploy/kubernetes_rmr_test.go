@@ -40,7 +40,8 @@ func startRMR(t *testing.T, rmrHost, restHost string) *rmrTraffic {
 	}
 	r := &rmrTraffic{restHost: restHost, lastType: 50000}
 	r.requester = start(rmrapp.Config{
-		Listen: isolationIP + ":4560", Control: isolationIP + ":4561", RouteManager: rmrHost + ":4561", Every: time.Second,
+		Listen: isolationIP + ":4560", Control: isolationIP + ":4561",
+		RouteManager: rmrHost + ":4561", Every: time.Second,
 	})
 	r.listener = start(rmrapp.Config{
 		Listen: e2mgrIP + ":3801", Control: e2mgrIP + ":4561",
@@ -64,9 +65,9 @@ func (r *rmrTraffic) check(t *testing.T) {
 	t.Helper()
 	r.lastType++
 	before := r.received.Load()
-	run(t, "curl", "-fsS", "--noproxy", "*", "--retry", "10", "--retry-all-errors", "-H", "Content-Type: application/json",
-		"-d", fmt.Sprintf(`[{"TargetEndPoint":"%s:4999","MessageType":%d,"SubscriptionID":-1}]`, isolationIP, r.lastType),
-		"http://"+r.restHost+":3800/ric/v1/handles/addrmrroute")
+	route := fmt.Sprintf(`[{"TargetEndPoint":"%s:4999","MessageType":%d,"SubscriptionID":-1}]`, isolationIP, r.lastType)
+	run(t, "curl", "-fsS", "--noproxy", "*", "--retry", "10", "--retry-all-errors", "-d", route,
+		"-H", "Content-Type: application/json", "http://"+r.restHost+":3800/ric/v1/handles/addrmrroute")
 	eventually(t, func() error {
 		for _, app := range []*rmrapp.App{r.requester, r.listener} {
 			if app.Lookup(r.lastType, proto.NoSubID, "") == nil {

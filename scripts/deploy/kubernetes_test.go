@@ -47,7 +47,8 @@ func (n *namespace) wantUpgradeRefused(command, down string) {
 
 func (n *namespace) evict(pod string) error {
 	cmd := n.kubectl("create", "--raw", "/api/v1/namespaces/"+n.name+"/pods/"+pod+"/eviction", "-f", "-")
-	cmd.Stdin = strings.NewReader(fmt.Sprintf(`{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}}`, pod))
+	const eviction = `{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}}`
+	cmd.Stdin = strings.NewReader(fmt.Sprintf(eviction, pod))
 	_, err := output(cmd)
 	return err
 }
@@ -122,7 +123,8 @@ func testTrafficWithoutQuorum(t *testing.T, n *namespace) {
 func (n *namespace) awaitReplaced(pod, uid string) {
 	n.t.Helper()
 	patiently(n.t, func() error {
-		text, err := n.try("get", "pod", pod, "-o", `jsonpath={.metadata.uid} {.status.conditions[?(@.type=="Ready")].status}`)
+		text, err := n.try("get", "pod", pod,
+			"-o", `jsonpath={.metadata.uid} {.status.conditions[?(@.type=="Ready")].status}`)
 		if err == nil && (strings.HasPrefix(text, uid) || !strings.HasSuffix(text, " True")) {
 			return fmt.Errorf("%s is not replaced and ready: %s", pod, text)
 		}
@@ -199,13 +201,15 @@ func testTLS(t *testing.T, n *namespace) {
 	n.awaitVoters(3)
 	n.startIce()
 	var flags []string
-	for flag, file := range map[string]string{"--tls-ca": "ca.crt", "--tls-cert": "floe-4.crt", "--tls-key": "floe-4.key"} {
+	files := map[string]string{"--tls-ca": "ca.crt", "--tls-cert": "floe-4.crt", "--tls-key": "floe-4.key"}
+	for flag, file := range files {
 		n.must("exec", "tools", "--", "bash", "-c", `echo "$1" >/dev/shm/`+file, "-", read(t, n.dir, "certs", file))
 		flags = append(flags, flag, "/dev/shm/"+file)
 	}
 	n.step("names", func(t *testing.T, n *namespace) {
 		for _, host := range []string{"floe", "floe." + n.name, "floe." + n.name + ".svc.cluster.local"} {
-			got := n.must("exec", "tools", "--", "curl", "-sS", "--cacert", "/dev/shm/ca.crt", "https://"+host+":7480/healthz")
+			url := "https://" + host + ":7480/healthz"
+			got := n.must("exec", "tools", "--", "curl", "-sS", "--cacert", "/dev/shm/ca.crt", url)
 			wantText(t, "the response of "+host, got, "ok")
 		}
 	})
@@ -230,11 +234,25 @@ func testTLS(t *testing.T, n *namespace) {
 		n.page("Scale").run("replicas=5")
 		n.awaitVoters(5)
 		n.ice.check(t, "3 to 5", 0)
+
+		// Kubernetes stops both surplus pods at once, but only one can be spared.
+		n.cutOff("floe-2")
+		changes := n.startChanges("floe-0.floe-peers", flags...)
+		n.upgrade("--set replicas=3")
+		changes.await(20)
+		if pods := n.pods(); strings.Count(pods, "\n") != 4 {
+			t.Errorf("want 4 pods while floe-2 is cut off:\n%s", pods)
+		}
+		n.reconnect("floe-2")
+		n.must("wait", "--for=delete", "pod/floe-3", "pod/floe-4", "--timeout=3m")
+		n.mustShell("for pod in floe-3 floe-4; do kubectl exec floe-0 -- floe remove $pod; done")
+		n.awaitVoters(3)
+		n.ice.check(t, "5 to 3 while a pod is cut off", 0)
 	})
 	n.step("grow", func(t *testing.T, n *namespace) {
 		before := n.pods()
 		n.page("Grow the volumes").run("kubectl patch", "delete statefulset", "helm upgrade")
-		n.awaitVoters(strings.Count(before, "\n"))
+		n.awaitVoters(3)
 		wantText(t, "the claim", n.get("pvc/data-floe-2", "{.spec.resources}"), "20Gi")
 		wantText(t, "the claim template", n.get("statefulset/floe", "{.spec.volumeClaimTemplates}"), "20Gi")
 		n.wantPods(before)

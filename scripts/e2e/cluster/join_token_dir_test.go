@@ -11,7 +11,8 @@ import (
 
 func TestNodeJoinsOnceItsTokenAppears(t *testing.T) {
 	t.Parallel()
-	certs, tokens := floetest.Certs(t, "demo", []string{"node", "--id", "n1"}, []string{"node", "--id", "n2"}), t.TempDir()
+	certs := floetest.Certs(t, "demo", []string{"node", "--id", "n1"}, []string{"node", "--id", "n2"})
+	tokens := t.TempDir()
 	c := floetest.NewCluster(t, 2, "--metrics", ":7481", "--join-token-dir", tokens)
 	first, second := c.Nodes[0], c.Nodes[1]
 	first.Start(floetest.WithCerts(certs, first.ID)...)
