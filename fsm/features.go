@@ -33,7 +33,8 @@ const (
 	//   - grants ([SetGrant]), the owners of subscriptions, [Requester], and restoring tokens and grants
 	//   - links from other clusters on the peer port, over mutual TLS
 	//   - requests to another node to slow down the publishers of subjects whose NATS subscribers are behind
-	//   - peer calls for live traces, lists of clients and incoming links; older nodes refuse them as unknown
+	//   - peer calls for live traces, lists of clients, incoming links, delayed stops and comparing IceStorm's
+	//     databases; older nodes refuse them as unknown, so they are used before the cluster has this version
 	Version5 = 5
 
 	// ProgramVersion is the newest cluster version that this binary supports.

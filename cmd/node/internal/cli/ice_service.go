@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"floe/cmd/node/internal/iceimport"
 	"floe/cmd/node/internal/server"
+	"floe/cmd/node/internal/server/iceimport"
 	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
 )

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"floe/cmd/node/internal/iceimport"
+	"floe/cmd/node/internal/server/iceimport"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	"floe/transport/ice/client"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"floe/cmd/node/internal/iceimport"
+	"floe/cmd/node/internal/server/iceimport"
 	"floe/transport/certs"
 	"floe/transport/ice"
 	"floe/transport/ice/client"

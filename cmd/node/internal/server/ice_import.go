@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"floe/cluster/wake"
-	"floe/cmd/node/internal/iceimport"
+	"floe/cmd/node/internal/server/iceimport"
 	"floe/fsm"
 	"floe/transport/http"
 	"floe/transport/http/api"
