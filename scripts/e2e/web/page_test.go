@@ -190,7 +190,9 @@ func TestPageWithTokens(t *testing.T) {
 	root := strings.TrimSpace(n.Must("token", "add", "root", "--role", "cluster"))
 	file := harness.TempFile(t, root)
 	reader := strings.TrimSpace(n.Must("token", "add", "reader", "--role", "read", "--token-file", file))
-	runBrowser(t, "tokens", n, map[string]any{"reader": reader, "root": root})
+	team := strings.TrimSpace(n.Must("token", "add", "team", "--role", "publish", "--publish", "mine",
+		"--subscribe", "mine", "--token-file", file))
+	runBrowser(t, "tokens", n, map[string]any{"reader": reader, "root": root, "team": team})
 }
 
 // TestPageWithManyTopics opens the page of a node with 10 000 topics in trees, one of which has a thousand links.

@@ -28,6 +28,9 @@ export function useToken(text) {
   else sessionStorage.setItem(key, text);
 }
 
+/** @returns {Record<string, string>} the request headers that carry the token */
+export const authorization = () => token() === '' ? {} : { Authorization: 'Bearer ' + token() };
+
 const patience = 8000; // milliseconds
 
 // call makes a call. The query's values may be lists; a body that is no text
@@ -37,8 +40,7 @@ export async function call(method, path, query = {}, body) {
   for (const [name, value] of Object.entries(query)) {
     for (const v of [value].flat()) search.append(name, v);
   }
-  const headers = { 'Floe-Timeout': String(patience) };
-  if (token() !== '') headers.Authorization = 'Bearer ' + token();
+  const headers = { 'Floe-Timeout': String(patience), ...authorization() };
   let answer, text;
   try {
     answer = await fetch(path + (search.size ? '?' + search : ''), {
@@ -49,6 +51,7 @@ export async function call(method, path, query = {}, body) {
   } catch (e) {
     throw new Refused(0, 'unreachable', e.message);
   }
+  /** @type {any} */
   let data = text;
   if ((answer.headers.get('Content-Type') ?? '').startsWith('application/json')) {
     try { data = JSON.parse(text); } catch { data = text; }

@@ -2,9 +2,11 @@
 
 import { look, Refused, token, useToken } from './api.js';
 import { byID, el, fill, lasting, plain, plural, short, write } from './dom.js';
-import { apps, history, nodes } from './cluster.js';
+import { Clients } from './clients.js';
+import { apps, history } from './cluster.js';
 import { createForm } from './change.js';
 import { loadForm } from './load.js';
+import { showNodes } from './nodes.js';
 import { revertForm } from './revert.js';
 import { Rates } from './rates.js';
 import { Routes } from './routes.js';
@@ -14,7 +16,7 @@ const every = 2000; // milliseconds between two questions
 const many = 1000; // of what is asked for each time; more are only every so many times:
 const seldom = 5;
 
-const views = ['topics', 'routes', 'apps', 'nodes', 'history'];
+const views = ['topics', 'clients', 'routes', 'apps', 'nodes', 'history'];
 
 const page = {
   rates: new Rates(),
@@ -91,9 +93,10 @@ async function inSight() {
       page.topics.tick();
       if (due(page.topics.answer?.length ?? 0)) await page.topics.refresh();
       return undefined;
+    case 'clients': return page.clients.refresh();
     case 'routes': return page.routes.refresh();
     case 'apps': return apps(page);
-    case 'nodes': return nodes(page.status);
+    case 'nodes': return showNodes(page.status);
     case 'history': return history(page);
   }
 }
@@ -110,6 +113,8 @@ function problems(all, e) {
   if (e) said.push((e.words ?? 'This page failed: ' + e.message) + (e.status === 0 && page.last ? ` The data shown is ${lasting((performance.now() - page.last) / 1000)} old.` : ''));
   said.push(...all, ...failing());
   const box = byID('problems');
+  const warnings = page.status?.warnings?.length ?? 0;
+  write(byID('tab-nodes').querySelector('.tag'), warnings ? plural(warnings, 'warning') : '');
   const text = said.join('\n');
   if (box.said === text) return;
   box.said = text;
@@ -127,6 +132,8 @@ function failing() {
 
 function open(view) {
   page.view = views.includes(view) ? view : 'topics';
+  document.body.dataset.view = page.view;
+  if (page.view !== 'topics') page.topics.events.stop();
   for (const v of views) {
     const on = v === page.view, tab = byID('tab-' + v);
     tab.setAttribute('aria-selected', on);
@@ -152,7 +159,10 @@ function tabs() {
 function goTo() {
   const [view, name] = location.hash.slice(1).split('/');
   if (name !== undefined) {
-    try { page.topics.select(decodeURIComponent(name), true); } catch { /* no name: nothing to show */ }
+    try {
+      if (view === 'clients') page.clients.filter(decodeURIComponent(name));
+      else page.topics.select(decodeURIComponent(name), true);
+    } catch { /* no name: nothing to show */ }
   }
   open(view);
 }
@@ -197,13 +207,14 @@ async function featureTest() {
 }
 
 async function forever() {
-  for (;;) {
-    await new Promise((done) => setTimeout(done, every));
+  for (let wait = every / 2; ; wait = every) { // the first rates need a second answer
+    await new Promise((done) => setTimeout(done, wait));
     if (!document.hidden) await again();
   }
 }
 
 page.topics = new Topics(page);
+page.clients = new Clients(page);
 page.routes = new Routes(page);
 page.topics.detail();
 tools();

@@ -3,6 +3,7 @@
 
 import { call } from './api.js';
 import { byID, el, fill, plain } from './dom.js';
+import { invalidCost, parseCost } from './view.js';
 
 // says shows how a change went.
 export function says(box, text, bad = false) {
@@ -42,16 +43,18 @@ export function linkForm(from, page) {
   const said = el('p', { class: 'said', role: 'status' });
   const form = el('form', { class: 'change', id: 'link' },
     el('h3', {}, 'New link from here'),
-    el('label', {}, 'To ', el('input', { name: 'to', autocomplete: 'off', spellcheck: 'false', placeholder: 'TOPIC or CLUSTER/TOPIC' })),
-    el('label', {}, 'Cost ', el('input', { name: 'cost', inputmode: 'numeric', value: '0', autocomplete: 'off' })),
-    el('label', { class: 'check' }, el('input', { type: 'checkbox', name: 'messages' }), ' to RMR messages: To is MTYPE or MTYPE/SUBID'),
+    el('div', { class: 'inline' },
+      el('input', { name: 'to', 'aria-label': 'To', autocomplete: 'off', spellcheck: 'false', placeholder: '[CLUSTER/]TOPIC' }),
+      el('label', {}, 'Cost', el('input', { name: 'cost', inputmode: 'numeric', value: '0', autocomplete: 'off' })),
+      el('button', {}, 'Link')),
+    el('label', { class: 'check' }, el('input', { type: 'checkbox', name: 'messages' }), ' to RMR messages, as MTYPE[/SUBID]'),
     el('label', { class: 'check' }, el('input', { type: 'checkbox', name: 'replace' }), ' change the cost of an existing link'),
-    el('button', {}, 'Link'), said);
+    said);
   form.addEventListener('submit', (e) => {
     e.preventDefault();
     const { to, cost, messages, replace } = form.elements;
-    const n = Number(cost.value);
-    if (cost.value.trim() === '' || !Number.isInteger(n) || Math.abs(n + 0.5) > 2147483648) return says(said, 'The cost must be an integer from −2147483648 to 2147483647.', true);
+    const n = parseCost(cost.value);
+    if (n === undefined) return says(said, invalidCost, true);
     make(said, page, `Linked to “${plain(to.value)}”.`, 'POST', '/v1/links', {}, { from, to: to.value, cost: n, messages: messages.checked, replace: replace.checked });
   });
   return form;

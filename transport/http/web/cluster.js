@@ -1,8 +1,8 @@
-// Apps, nodes and the history of changes.
+// Apps and the history of changes.
 
 import { look } from './api.js';
 import { offer } from './revert.js';
-import { byID, bytes, called, el, fill, lasting, plain, table, whole } from './dom.js';
+import { byID, called, el, fill, lasting, plain, table, whole } from './dom.js';
 
 // apps shows the programs that asked for a route table.
 export async function apps(page) {
@@ -34,38 +34,6 @@ const relayed = ({ all, except }) => {
   if (all) return 'All messages go through floe' + but + '.';
   return except.length ? 'Messages of types ' + except.join(', ') + ' go through floe.' : 'Applications send messages directly to each other.';
 };
-
-// nodes shows the members, and more of the node that answers.
-export function nodes(status) {
-  const rows = status.members.map((m) => [
-    el('span', {}, called(m.id), m.id === status.node ? el('span', { class: 'tag' }, 'this page') : null),
-    el('span', { class: m.role === 'leader' ? 'good' : m.role === 'follower' || m.role === 'non-voter' ? '' : 'bad' }, m.role + (m.draining ? ', draining' : '')),
-    m.voter ? 'yes' : 'no', m.version, where(m)]);
-  const facts = [['Cluster', status.cluster_id], ['Leader', status.leader || 'none'], ['Term', status.term], ['Index', whole(status.applied_index) + ' of ' + whole(status.commit_index)],
-    ['State digest', status.digest], ['Ice instance', status.ice_instance], ['Cluster version', status.cluster_version], ['Data', status.data], ['Uptime', lasting(status.uptime_seconds)]];
-  show('nodes', status,
-    el('div', { class: 'card' }, el('h2', {}, 'Nodes ', el('span', { class: 'count' }, whole(rows.length))), table('Nodes', ['Node', 'Role', 'Voter', 'Version', 'Addresses'], rows)),
-    backlogs((status.nodes ?? []).filter((n) => n.queues)),
-    el('div', { class: 'card' }, el('h2', {}, 'Status of node ', called(status.node)),
-      el('dl', { class: 'facts' }, ...facts.flatMap(([name, value]) => [el('dt', {}, name), el('dd', {}, called(String(value ?? '')))]))));
-}
-
-// backlogs shows each node's queue memory and spool, and the largest backlogs.
-function backlogs(reports) {
-  const rows = reports.flatMap((n) => n.queues.backlogs).filter((b) => b.oldest_seconds >= 1 || b.spooled_bytes).sort((a, b) => b.bytes - a.bytes).slice(0, 100)
-    .map((b) => [el('span', {}, b.kind + ' ', called(b.receiver)), b.kind === 'node' || (b.kind === 'stream' && !b.topic) ? '' : called(b.topic), called(b.node),
-      whole(b.events), bytes(b.bytes), bytes(b.spooled_bytes), lasting(b.oldest_seconds)]);
-  return el('div', { class: 'card' }, el('h2', {}, 'Backlogs'),
-    ...reports.map(({ id, queues: q }) => el('p', { class: 'note' }, called(id),
-      ` uses ${bytes(q.memory_bytes)} of ${bytes(q.memory_limit_bytes)} queue memory and ${bytes(q.spool_bytes)} of ${bytes(q.spool_limit_bytes)} spool.`)),
-    rows.length ? table('Backlogs', ['Receiver', 'Topic', 'Node', 'Events', 'Size', 'On disk', 'Age'], rows) : el('p', {}, 'All receivers keep up.'));
-}
-
-// where says where a node listens. Its page is a link: figures are each node's own.
-function where(m) {
-  const listeners = Object.entries({ peer: [m.address], ...m.addresses });
-  return el('span', {}, ...listeners.flatMap(([name, all], i) => [i ? ', ' : '', name + ' ', name === 'http' && /^[\w.:[\]-]+:\d+$/.test(all[0]) ? el('a', { href: `${location.protocol}//${all[0]}/` }, all[0]) : called(all.join(' '))]));
-}
 
 const mostLines = 20; // of a change that are shown
 

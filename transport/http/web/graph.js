@@ -3,9 +3,17 @@
 import { amount, byID, el, fill, plain, rate, short, svg, table, called, write } from './dom.js';
 import { layout } from './layout.js';
 import { linkKey } from './rates.js';
+import { Busiest, neighbourhood } from './subgraph.js';
+
+// A graph of up to this many nodes is always drawn whole. Of a larger one, as much is drawn as fits at a legible zoom.
+const alwaysWhole = 30;
+const legibleZoom = 0.8, largestZoom = 2.5, margin = 20;
+
+// A phone scrolls the graph instead of shrinking it.
+const phone = () => innerWidth < 700;
 
 // limits are how many nodes are drawn at a time, and of how many links of each.
-const limits = () => innerWidth < 700 ? { nodes: 24, links: 6 } : { nodes: 60, links: 12 };
+const limits = () => phone() ? { nodes: 24, links: 6 } : { nodes: 60, links: 12 };
 
 const pen = document.createElement('canvas').getContext('2d');
 const font = '13px system-ui, sans-serif';
@@ -29,32 +37,71 @@ const nodeID = (name, remote) => JSON.stringify([name, remote ?? '']);
 
 export class Graph {
   constructor(box, pick) {
-    Object.assign(this, { box, pick, zoom: 1, drawnAs: '' });
+    Object.assign(this, { box, pick, zoom: 1, drawnAs: '', busiest: new Busiest() });
     byID('zoom-in').addEventListener('click', () => this.scale(this.zoom * 1.25));
     byID('zoom-out').addEventListener('click', () => this.scale(this.zoom / 1.25));
     byID('zoom-fit').addEventListener('click', () => this.fit());
     this.drag();
-    let width = 0;
-    new ResizeObserver(() => {
-      if (box.clientWidth === width || !box.clientWidth) return;
-      width = box.clientWidth;
-      this.drawnAs = '';
-      if (this.model) this.draw(this.model, this.selected, this.rates);
-    }).observe(box);
+    new ResizeObserver(() => this.model && this.draw(this.model, this.selected, this.rates)).observe(box, { box: 'border-box' });
   }
 
-  // draw draws the graph, or what lies around the selected topic.
+  // draw draws the graph, or the part that matters most.
   draw(model, selected, rates) {
     Object.assign(this, { model, selected, rates });
     if (!this.box.clientWidth) return;
-    const part = around(model, selected, limits());
-    const as = JSON.stringify([part.nodes.map((n) => n.id), part.links.map((l) => [l.from, l.to, l.cost, l.remote]), this.box.clientWidth]);
-    if (as !== this.drawnAs) {
-      this.drawnAs = as;
-      this.part = part;
+    const frame = { w: this.box.offsetWidth - 4, h: this.box.offsetHeight - 4 };
+    const whole = model.nodes.size <= limits().nodes;
+    const choice = model.nodes.size > alwaysWhole || !whole ? this.choose() : undefined;
+    const all = whole ? [...model.nodes.values()] : choice.nodes;
+    const signature = () => JSON.stringify([all.map((n) => n.id), cut(model, all).links.map((l) => [l.key, l.cost]),
+      model.links.length, model.nodes.size, this.partial && choice?.nodes.map((n) => n.id), frame]);
+    if (signature() !== this.drawnAs) {
+      this.part = this.arrange(whole ? all : undefined, choice, frame);
+      this.drawnAs = signature();
       this.paint();
       this.write();
     }
+    this.mark();
+    this.flow();
+  }
+
+  // choose returns the candidates for a partial drawing, most important first: the nodes around the selected topic,
+  // or else the busiest topics, or else the nodes around the topic with the most links.
+  choose() {
+    const { model, selected, rates } = this, limit = limits();
+    const around = (name) => ({
+      nodes: neighbourhood(model, [nodeID(name)], limit), centre: nodeID(name),
+      title: `Around “${short(name, 24)}”`, which: `those nearest to “${short(name, 40)}”`,
+    });
+    if (model.names.has(selected)) return around(selected);
+    const busy = this.busiest.names(model.names, rates, limit.nodes).map((name) => nodeID(name));
+    if (busy.length) {
+      return { nodes: neighbourhood(model, busy, { ...limit, links: 2 }), title: 'Busiest topics', which: 'the busiest first' };
+    }
+    if (model.links.length) return around(model.most);
+    return { nodes: [...model.nodes.values()].slice(0, limit.nodes), title: 'Graph', which: 'in order of name' };
+  }
+
+  // arrange lays out all nodes, if given and legible, and otherwise as many of the choice as are.
+  arrange(all, choice, frame) {
+    const legible = (part) => phone() || part.zoom >= legibleZoom;
+    let part = all && place(cut(this.model, all), frame);
+    this.partial = Boolean(choice && !(part && legible(part)));
+    if (!this.partial) return { ...part, title: 'Graph', note: all.length ? '' : 'There are no topics yet.' };
+    const fewestNodes = this.selected === undefined ? 12 : 8; // a selected topic leaves the graph less height
+    for (let n = choice.nodes.length; ; n = Math.max(fewestNodes, Math.floor(n * 0.85))) {
+      part = place(cut(this.model, choice.nodes.slice(0, n)), frame);
+      if (legible(part) || n <= fewestNodes) break;
+    }
+    const note = `${part.nodes.length} of ${this.model.nodes.size} are drawn, ${choice.which}.`;
+    return { ...part, title: choice.title, centre: choice.centre, note };
+  }
+
+  // trace marks the links of a trace, which map linkKey to whether the link forwards the event. Without hops it
+  // removes the marks.
+  trace(hops) {
+    this.hops = hops;
+    if (!this.part) return;
     this.mark();
     this.flow();
   }
@@ -63,24 +110,18 @@ export class Graph {
   names() { return this.part ? this.part.nodes.filter((n) => !n.remote).map((n) => n.name) : []; }
 
   paint() {
-    const { nodes, links } = this.part;
-    const down = this.box.clientWidth < 560;
-    for (const n of nodes) {
-      n.text = short(n.name, down ? 13 : 20);
-      n.w = Math.max(n.more ? 84 : 56, Math.ceil(measure(n.text)) + 26);
-      n.h = 40;
-    }
-    const placed = layout(nodes, links.map((l) => ({ from: l.a, to: l.b, of: l, w: labelWidth(l), h: 31 })), { down, room: this.box.clientWidth * (down ? 1 : 1.15) });
-    this.size = { w: placed.width + 24, h: placed.height + 24 };
+    const { nodes, links, placed, down } = this.part;
+    this.size = { w: placed.width + 2 * margin, h: placed.height + 2 * margin };
     this.edges = [];
     const lines = svg('g', { class: 'lines' });
     const labels = svg('g', { class: 'labels' });
     for (const [line, points] of placed.lines) this.edge(line.of, points, placed.labels.get(line), down, lines, labels);
     const boxes = svg('g', {}, ...nodes.map((n) => this.node(n, placed.place.get(n.id))));
     const about = `${nodes.length} nodes and ${links.length} links drawn; also listed in the table below`;
-    this.picture = svg('svg', { viewBox: `-12 -12 ${this.size.w} ${this.size.h}`, role: 'group', 'aria-label': about }, arrowhead(), lines, labels, boxes);
+    this.picture = svg('svg', { viewBox: `${-margin} ${-margin} ${this.size.w} ${this.size.h}`, role: 'group', 'aria-label': about }, arrowhead(), lines, labels, boxes);
     fill(this.box, this.picture);
-    this.fit();
+    // A whole graph that is too small to read opens enlarged around the selected topic.
+    this.fit(!this.partial && this.selected !== undefined && this.part.zoom < 0.6 ? legibleZoom : 0);
   }
 
   node(n, { x, y }) {
@@ -113,13 +154,18 @@ export class Graph {
       n.group.classList.toggle('selected', n.id === id);
       n.group.classList.toggle('bad', !n.remote && this.rates.topic(n.name).failing > 0);
     }
-    for (const e of this.edges) e.path.classList.toggle('near', e.l.a === id || e.l.b === id);
+    const reached = new Set([id]);
+    for (const e of this.edges) {
+      e.near = e.l.a === id || e.l.b === id;
+      if (this.hops?.get(e.l.key)) reached.add(e.l.a).add(e.l.b);
+    }
+    for (const n of this.part.nodes) n.group.classList.toggle('faded', Boolean(this.hops) && !reached.has(n.id));
   }
 
   // flow shows what goes over the links at the moment.
   flow() {
     const { nodes, missing } = this.rates;
-    write(byID('graph-note'), [this.part.note, nodes ? `Rates from ${plain(nodes)}.` : '', missing?.length ? `${plain(missing.join(', '))} did not answer.` : ''].filter(Boolean).join(' '));
+    write(byID('graph-note'), [this.part.note, this.part.links.length && !this.part.note ? 'Numbers on links are costs.' : '', nodes ? `Rates from ${plain(nodes)}.` : '', missing?.length ? `${plain(missing.join(', '))} did not answer.` : ''].filter(Boolean).join(' '));
     for (const n of this.part.nodes) {
       const events = n.remote ? '' : rate(this.rates.flow(n.name));
       const below = events || (n.more ? `+${n.more} links` : '');
@@ -129,8 +175,10 @@ export class Graph {
     }
     for (const e of this.edges) {
       const r = this.rates.link(e.l).rate;
-      this.label(e, rate(r));
-      e.path.setAttribute('class', (e.path.classList.contains('near') ? 'near ' : '') + (r > 0 ? r < 10 ? 'flow slow' : r < 1000 ? 'flow' : 'flow fast' : ''));
+      const hop = this.hops && { true: 'passes', false: 'filtered', undefined: 'faded' }[this.hops.get(e.l.key)];
+      this.label(e, !hop ? rate(r) : hop === 'faded' ? '' : hop);
+      e.words.parentNode.setAttribute('class', 'label ' + (hop ?? ''));
+      e.path.setAttribute('class', hop ?? (e.near ? 'near ' : '') + (r > 0 ? r < 10 ? 'flow slow' : r < 1000 ? 'flow' : 'flow fast' : ''));
     }
     for (const [e, cell] of this.cells ?? []) write(cell, amount(this.rates.link(e).rate) + '/s');
   }
@@ -163,20 +211,19 @@ export class Graph {
     write(byID('graph-title'), this.part.title);
   }
 
-  fit() {
-    const wide = this.box.clientWidth / this.size.w;
-    this.scale(Math.min(1, Math.max(wide, innerWidth < 700 ? 0.72 : 0.6)));
+  fit(leastZoom = 0) {
+    this.scale(phone() ? Math.min(1, Math.max(this.box.clientWidth / this.size.w, 0.72)) : Math.max(leastZoom, this.part.zoom));
     const id = this.part.centre ?? (this.selected === undefined ? '' : nodeID(this.selected));
     const at = this.part.nodes.find((n) => n.id === id);
     const rect = at?.group.querySelector('rect');
     if (rect) {
-      this.box.scrollLeft = (Number(rect.getAttribute('x')) + at.w / 2 + 12) * this.zoom - this.box.clientWidth / 2;
-      this.box.scrollTop = (Number(rect.getAttribute('y')) + at.h / 2 + 12) * this.zoom - this.box.clientHeight / 2;
+      this.box.scrollLeft = (Number(rect.getAttribute('x')) + at.w / 2 + margin) * this.zoom - this.box.clientWidth / 2;
+      this.box.scrollTop = (Number(rect.getAttribute('y')) + at.h / 2 + margin) * this.zoom - this.box.clientHeight / 2;
     }
   }
 
   scale(z) {
-    this.zoom = Math.min(3, Math.max(0.15, z));
+    this.zoom = Math.min(3, Math.max(0.02, z));
     this.picture.setAttribute('width', this.size.w * this.zoom);
     this.picture.setAttribute('height', this.size.h * this.zoom);
   }
@@ -196,48 +243,51 @@ export class Graph {
   }
 }
 
-// around returns what is drawn: all of a small graph, else what is within a
-// few links of the selected topic, or of the one with the most links.
-function around(model, selected, limit) {
-  const remotes = new Map();
-  for (const l of model.links) if (l.remote) remotes.set(l.b, { id: l.b, name: l.to, remote: l.remote });
-  const all = [...model.topics.map((t) => ({ id: nodeID(t.name), name: t.name })), ...remotes.values()];
-  if (all.length <= limit.nodes) return cut(model, all, 'Graph', all.length ? '' : 'There are no topics yet.');
-  const centre = model.names.has(selected) ? selected : model.most;
-  const near = new Map([[nodeID(centre), { id: nodeID(centre), name: centre }]]);
-  for (const id of near.keys()) { // those that are added come up, too
-    let fresh = 0;
-    for (const l of model.at.get(id) ?? []) {
-      const other = l.a === id ? { id: l.b, name: l.to, remote: l.remote } : { id: l.a, name: l.from };
-      if (near.has(other.id)) continue;
-      if (near.size >= limit.nodes || fresh >= limit.links) break;
-      near.set(other.id, other);
-      fresh++;
-    }
-  }
-  return cut(model, [...near.values()], 'Around “' + short(centre, 24) + '”', `${near.size} of ${all.length} are drawn, those nearest to “${short(centre, 40)}”. “+ links” are not drawn.`, nodeID(centre));
-}
-
-// cut are some nodes with the links among them, and how many more each has.
-function cut(model, nodes, title, note, centre) {
+// cut returns some nodes with the links among them, and how many more each has. The nodes are copies, sorted by id so
+// that their places do not depend on their rank.
+function cut(model, some) {
   const links = new Set();
-  const there = new Set(nodes.map((n) => n.id));
-  for (const n of nodes) {
-    const its = model.at.get(n.id) ?? [], drawn = its.filter((l) => there.has(l.a) && there.has(l.b));
+  const there = new Set(some.map((n) => n.id));
+  const nodes = [...there].sort().map((id) => {
+    const its = model.at.get(id) ?? [], drawn = its.filter((l) => there.has(l.a) && there.has(l.b));
     for (const l of drawn) links.add(l);
-    n.more = its.length - drawn.length;
-  }
-  return { nodes, links: [...links], title, note, centre };
+    return { ...model.nodes.get(id), more: its.length - drawn.length };
+  });
+  return { nodes, links: [...links] };
 }
 
-// modelOf prepares an answer of GET /v1/graph.
-export function modelOf({ topics, links }) {
-  const at = new Map();
+// place lays out a part for a frame, and adds the zoom at which it fits. Links lead to the right, unless downwards
+// fits much better.
+function place({ nodes, links }, frame) {
+  for (const n of nodes) {
+    n.text = short(n.name, phone() ? 13 : 22);
+    n.w = Math.max(n.more ? 84 : 62, Math.ceil(measure(n.text)) + 26);
+    n.h = 40;
+  }
+  const lines = links.map((l) => ({ from: l.a, to: l.b, of: l, w: labelWidth(l), h: 31 }));
+  const attempt = (down) => {
+    const placed = layout(nodes, lines, phone() ? { down, room: frame.w } : { down, frame });
+    const zoom = Math.min(largestZoom, frame.w / (placed.width + 2 * margin), frame.h / (placed.height + 2 * margin));
+    return { nodes, links, placed, down, zoom };
+  };
+  const down = attempt(true);
+  if (phone()) return down;
+  const right = attempt(false);
+  return down.zoom > 1.2 * right.zoom ? down : right;
+}
+
+// modelOf prepares an answer of GET /v1/graph, with some links from other clusters.
+export function modelOf({ topics, links: own }, incoming = []) {
+  const at = new Map(), links = [...own, ...incoming];
+  const nodes = new Map(topics.map(({ name }) => [nodeID(name), { id: nodeID(name), name }]));
   const add = (id, l) => { if (at.has(id)) at.get(id).push(l); else at.set(id, [l]); };
   for (const l of links) {
-    l.a = nodeID(l.from);
+    const origin = l.cluster && 'floe ' + l.cluster;
+    l.a = nodeID(l.from, origin);
     l.b = nodeID(l.to, l.remote);
     l.key = linkKey(l.from, l.to, l.remote);
+    if (origin) nodes.set(l.a, { id: l.a, name: l.from, remote: origin });
+    if (l.remote) nodes.set(l.b, { id: l.b, name: l.to, remote: l.remote });
     add(l.a, l);
     if (l.b !== l.a) add(l.b, l);
   }
@@ -248,7 +298,7 @@ export function modelOf({ topics, links }) {
     if (has > n) { most = t.name; n = has; }
   }
   const of = (name) => at.get(nodeID(name)) ?? [];
-  return { topics, links, at, names, most, out: (name) => of(name).filter((l) => l.from === name), into: (name) => of(name).filter((l) => l.to === name && !l.remote) };
+  return { topics, links, nodes, at, names, most, out: (name) => of(name).filter((l) => l.a === nodeID(name)), into: (name) => of(name).filter((l) => l.to === name && !l.remote) };
 }
 
 // curve is a line through the points that leaves and arrives the way links lead.

@@ -7,11 +7,17 @@ const between = { layers: 16, fan: 96, labels: 6, loop: 14, nodes: 22, parts: 34
 // of their label. It returns width, height, nodes and labels with x and y of
 // their centre, and for each link the points that its line goes through, from
 // border to border. A label lies on its own line and on no other. With down,
-// links lead downwards instead of to the right. Room is the width to fill.
-export function layout(nodes, links, { down = false, room = 900 } = {}) {
+// links lead downwards instead of to the right. Room is the width to fill;
+// with a frame {w, h}, it is the width at which the drawing fits that best.
+export function layout(nodes, links, { down = false, room = 900, frame } = {}) {
   const parts = split(nodes, links).map((p) => arrange(p, down));
   parts.sort((a, b) => b.links.length - a.links.length || b.nodes.length - a.nodes.length);
-  const size = pack(parts, Math.max(room, ...parts.map((p) => p.width)));
+  const widest = Math.max(0, ...parts.map((p) => p.width));
+  if (frame) {
+    const fit = (r) => { const s = pack(parts, r); return Math.min(frame.w / s.width, frame.h / s.height); };
+    room = Array.from({ length: 40 }, (_, i) => widest + i * frame.w / 16).reduce((best, r) => fit(r) > fit(best) ? r : best);
+  }
+  const size = pack(parts, Math.max(room, widest));
   const place = new Map();
   const lines = new Map();
   const labels = new Map();

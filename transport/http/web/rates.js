@@ -1,5 +1,7 @@
 // Rates from counters: what two answers of GET /v1/top, or of GET /v1/traffic, differ by.
 
+import { Timeline } from './chart.js';
+
 const forget = 30000; // milliseconds after which an older figure says nothing
 
 export class Rates {
@@ -9,17 +11,21 @@ export class Rates {
     this.inflow = new Map(); // by name: what comes over links inside the cluster
     this.routes = new Map(); // by routeKey
     this.endpoints = new Map(); // by name
+    this.total = { published: 0, delivered: 0, dropped: 0, queued: 0, rate: 0, out: 0, lost: 0 }; // of all topics
+    this.timeline = new Timeline();
   }
 
   // take takes an answer; all says that it is about all topics.
   take(answer, all, now = performance.now()) {
     const nodes = (answer.nodes ?? [answer.node]).join(', ');
+    const comparable = nodes === this.nodes && now - this.total.at <= forget;
     if (nodes !== this.nodes) for (const m of [this.topics, this.links, this.routes, this.endpoints]) m.clear(); // sums over other nodes tell nothing
     this.nodes = nodes;
     this.missing = answer.missing ?? [];
     for (const t of answer.topics) {
       const was = this.topics.get(t.name);
-      this.topics.set(t.name, { ...t, at: now, rate: pace(was, t, now, (c) => c.published + c.arrived), lost: pace(was, t, now, (c) => c.dropped) });
+      this.topics.set(t.name, { ...t, at: now, rate: pace(was, t, now, (c) => c.published + c.arrived),
+        out: pace(was, t, now, (c) => c.delivered), lost: pace(was, t, now, (c) => c.dropped) });
       for (const l of t.links ?? []) {
         const key = linkKey(t.name, l.to, l.remote);
         this.links.set(key, { ...l, at: now, rate: pace(this.links.get(key), l, now, (c) => c.forwarded) });
@@ -30,12 +36,29 @@ export class Rates {
     if (all) for (const m of [this.topics, this.links]) for (const [key, f] of m) if (f.at !== now) m.delete(key); // they are gone
     this.inflow.clear();
     for (const l of this.links.values()) if (!l.remote && l.rate > 0) this.inflow.set(l.to, (this.inflow.get(l.to) ?? 0) + l.rate);
+    this.record(answer.events, comparable, now);
+  }
+
+  // record updates the totals, and adds the rates to the timeline if they could be computed. events holds the
+  // cluster's counters, which include subjects without a topic, if the answer has them.
+  record(events, comparable, now) {
+    const all = [...this.topics.values()], sum = (of) => all.reduce((n, t) => n + of(t), 0);
+    const was = comparable ? this.total : undefined;
+    const counts = events ?? { delivered: sum((t) => t.delivered), dropped: sum((t) => t.dropped), queued: sum((t) => t.queued) };
+    this.total = {
+      ...counts, at: now, published: sum((t) => t.published + t.arrived), rate: sum((t) => t.rate),
+      out: pace(was, counts, now, (c) => c.delivered), lost: pace(was, counts, now, (c) => c.dropped),
+    };
+    if (!comparable) return;
+    const sample = (f, incoming) => ({ incoming, delivered: f.out, dropped: f.lost, backlog: f.queued });
+    const names = new Set([...this.topics.keys(), ...this.inflow.keys()]);
+    this.timeline.add(now, [...names].map((n) => [n, sample(this.topic(n), this.flow(n))]), sample(this.total, this.total.rate));
   }
 
   // flow is what goes through a topic, published on it or come over links.
   flow(name) { return this.topic(name).rate + (this.inflow.get(name) ?? 0); }
 
-  topic(name) { return this.topics.get(name) ?? { published: 0, arrived: 0, offered: 0, delivered: 0, dropped: 0, queued: 0, failing: 0, rate: 0, lost: 0 }; }
+  topic(name) { return this.topics.get(name) ?? { published: 0, arrived: 0, offered: 0, delivered: 0, dropped: 0, queued: 0, failing: 0, rate: 0, out: 0, lost: 0 }; }
 
   route(r) { return this.routes.get(routeKey(r)) ?? { messages: 0, rate: 0 }; }
 

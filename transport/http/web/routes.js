@@ -8,9 +8,11 @@ export class Routes {
   constructor(page) {
     this.page = page;
     this.state = { routes: [], meids: [] };
+    this.types = new Map(); // the names of message types, by number as text
     this.routes = new Rows(byID('route-list'), {
-      label: 'Routes', height: 30, columns: 'route',
-      draw: (r) => [...[r.mtype, r.subid === '-1' ? 'none' : r.subid, r.sender || 'any', r.endpoints].map(cell), el('span', { class: 'rate' }, rate(this.flow(r).rate))],
+      label: 'Routes', height: (r) => this.height(r), columns: 'route',
+      draw: (r) => [el('span', {}, r.mtype + ' ', el('span', { class: 'type' }, this.typeName(r))), cell(r.subid === '-1' ? 'none' : r.subid),
+        r.sender ? addresses(r.sender) : el('span', { class: 'dim' }, 'any'), addresses(r.endpoints), el('span', { class: 'rate' }, rate(this.flow(r).rate))],
       pick: (r) => { this.chosen = r; this.told(); this.trace(r); },
     });
     this.endpoints = new Rows(byID('endpoint-list'), {
@@ -21,9 +23,27 @@ export class Routes {
       label: 'MEIDs', height: 30, columns: 'meid', draw: (m) => [m.meid, m.owner].map(cell),
       pick: (m) => { this.picked('meid-picked', `${m.meid} belongs to ${m.owner}`); byID('trace').elements.meid.value = m.meid; fill(byID('traced')); },
     });
+    new ResizeObserver(() => this.refill()).observe(byID('route-head'));
     byID('route-search').addEventListener('input', () => this.refill());
     byID('meid-search').addEventListener('input', () => this.refill());
     byID('trace').addEventListener('submit', (e) => { e.preventDefault(); this.ask(); });
+  }
+
+  typeName(r) { return this.types.has(r.mtype) ? plain(this.types.get(r.mtype)) : ''; }
+
+  // measure finds how many characters fit in a line of the columns Sender and Endpoints.
+  measure() {
+    byID('routes').classList.toggle('senders', this.state.routes.some((r) => r.sender));
+    pen.font = '13px ui-monospace, monospace';
+    const [sender, endpoints] = [...byID('route-head').children].slice(2, 4)
+      .map((column) => Math.max(1, Math.floor((column.clientWidth - 1) / pen.measureText('0').width)));
+    this.room = { sender, endpoints };
+  }
+
+  // height returns the height of a row in which each address starts a line, and none is cut off.
+  height(r) {
+    const lines = (text, room) => split(text).reduce((n, part) => n + Math.ceil(plain(part).length / room), 0);
+    return 11 + lineHeight * Math.max(r.sender ? lines(r.sender, this.room.sender) : 1, lines(r.endpoints, this.room.endpoints));
   }
 
   flow(r) { return this.page.rates.route(r); }
@@ -68,7 +88,11 @@ export class Routes {
     this.page.tableVersion = relay.version;
     this.tick();
     if (relay.version === this.version && !this.stale) return;
-    const { data, headers } = await look('/v1/routes');
+    const [{ data, headers }, types] = await Promise.all([look('/v1/routes'), look('/v1/routes/types')]);
+    this.types.clear();
+    for (const { mtype, name } of types.data) this.types.set(String(mtype), [this.types.get(String(mtype)), name].filter(Boolean).join(', '));
+    this.numbers = new Map(types.data.map((t) => [t.name.toUpperCase(), t.mtype]));
+    fill(byID('type-names'), ...types.data.map((t) => el('option', { value: t.name }, String(t.mtype))));
     this.state = parse(data);
     this.version = relay.version;
     this.stale = false;
@@ -82,7 +106,8 @@ export class Routes {
       const words = byID(id).value.toLowerCase().split(/\s+/).filter(Boolean);
       return words.length ? all.filter((x) => words.every((w) => text(x).includes(w))) : all;
     };
-    const r = want('route-search', routes, (x) => (x.record + ' ' + plain(x.record)).toLowerCase()), m = want('meid-search', meids, (x) => (x.meid + ' ' + x.owner).toLowerCase());
+    const r = want('route-search', routes, (x) => `${x.record} ${plain(x.record)} ${this.typeName(x)}`.toLowerCase()), m = want('meid-search', meids, (x) => (x.meid + ' ' + x.owner).toLowerCase());
+    this.measure();
     this.routes.show(r);
     this.meids.show(m);
     const count = (shown, all) => (shown === all ? whole(all) : `${whole(shown)} of ${whole(all)}`) + (shown > most ? `, the first ${whole(most)} listed` : '');
@@ -97,6 +122,7 @@ export class Routes {
       const value = form.elements[name].value;
       if (value !== '' || name === 'mtype') query[name] = value;
     }
+    query.mtype = this.numbers?.get(query.mtype.trim().toUpperCase()) ?? query.mtype;
     const box = byID('traced');
     try {
       fill(box, ...found((await look('/v1/trace/message', query)).data));
@@ -106,6 +132,14 @@ export class Routes {
     }
   }
 }
+
+const pen = document.createElement('canvas').getContext('2d');
+const lineHeight = 19; // of .addresses in style.css
+
+// split cuts a list of addresses after each separator: a comma within a round-robin group, a semicolon between groups.
+const split = (text) => text.split(/(?<=[,;])/);
+
+const addresses = (text) => el('span', { class: 'addresses' }, ...split(text).map((part) => el('span', {}, plain(part))));
 
 const cell = (text) => el('span', {}, plain(text));
 

@@ -7,9 +7,9 @@ export const most = 300000;
 
 export class Rows {
   // The box scrolls; draw(item) returns a row's children, and pick(item) is
-  // called when one is chosen. All rows are of one height, in pixels.
+  // called when one is chosen. The height, in pixels, is a number or a function of the item.
   constructor(box, { label, height = 32, columns = '', draw, pick, key = (item) => item }) {
-    Object.assign(this, { box, height, columns, draw, pick, key, items: [], active: -1, chosen: undefined, sight: [0, 0], drawn: new Map() });
+    Object.assign(this, { box, height, columns, draw, pick, key, items: [], active: -1, chosen: undefined, sight: [0, 0], tops: [0], drawn: new Map() });
     this.inner = el('div', { class: 'inner' });
     box.replaceChildren(this.inner);
     for (const [name, value] of Object.entries({ role: 'listbox', tabindex: '0', 'aria-label': label })) box.setAttribute(name, value);
@@ -24,7 +24,9 @@ export class Rows {
   show(items) {
     this.items = items.length > most ? items.slice(0, most) : items;
     if (this.active >= this.items.length) this.active = -1;
-    this.inner.style.height = this.items.length * this.height + 'px';
+    this.tops = [0]; // where each row begins, and where the last one ends
+    for (const item of this.items) this.tops.push(this.tops.at(-1) + (typeof this.height === 'function' ? this.height(item) : this.height));
+    this.inner.style.height = this.tops.at(-1) + 'px';
     this.paint();
   }
 
@@ -41,9 +43,20 @@ export class Rows {
     return at < 0 ? undefined : at;
   }
 
+  // at returns the index of the row at a distance from the top, or the number of rows if that is below the last.
+  at(y) {
+    let low = 0, high = this.items.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.tops[middle + 1] <= y) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
   paint() {
-    const from = Math.max(0, Math.floor(this.box.scrollTop / this.height) - 4);
-    const to = Math.min(this.items.length, from + Math.ceil(this.box.clientHeight / this.height) + 9);
+    const from = Math.max(0, this.at(this.box.scrollTop) - 4);
+    const to = Math.min(this.items.length, this.at(this.box.scrollTop + this.box.clientHeight) + 5);
     this.sight = [from, to];
     for (const [i, row] of this.drawn) if (i < from || i >= to) { row.remove(); this.drawn.delete(i); }
     for (let i = from; i < to; i++) this.row(i);
@@ -62,11 +75,11 @@ export class Rows {
     let row = this.drawn.get(i);
     if (!row) {
       row = el('div', { id: this.id(i), role: 'option', 'aria-posinset': i + 1 });
-      row.style.top = i * this.height + 'px';
-      row.style.height = this.height + 'px';
       this.drawn.set(i, row);
       this.inner.append(row);
     }
+    row.style.top = this.tops[i] + 'px';
+    row.style.height = this.tops[i + 1] - this.tops[i] + 'px';
     row.className = 'row ' + this.columns + (i === this.active ? ' active' : '');
     row.setAttribute('aria-selected', this.key(item) === this.chosen);
     row.setAttribute('aria-setsize', this.items.length);
@@ -78,7 +91,7 @@ export class Rows {
   id(i) { return this.box.id + '-' + i; }
 
   click(e) {
-    this.active = Math.floor((e.clientY - this.inner.getBoundingClientRect().top) / this.height);
+    this.active = this.at(e.clientY - this.inner.getBoundingClientRect().top);
     this.take();
   }
 
@@ -91,7 +104,7 @@ export class Rows {
   }
 
   press(e) {
-    const page = Math.max(1, Math.floor(this.box.clientHeight / this.height) - 1);
+    const page = Math.max(1, this.at(this.box.scrollTop + this.box.clientHeight) - this.at(this.box.scrollTop) - 1);
     const steps = { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, Home: -this.items.length, End: this.items.length };
     if (e.key in steps) this.go(this.active + steps[e.key]);
     else if (e.key === 'Enter' || e.key === ' ') this.take();
@@ -107,7 +120,7 @@ export class Rows {
   }
 
   reveal(i) {
-    const top = i * this.height, end = top + this.height;
+    const top = this.tops[i], end = this.tops[i + 1];
     if (top < this.box.scrollTop) this.box.scrollTop = top;
     else if (end > this.box.scrollTop + this.box.clientHeight) this.box.scrollTop = end - this.box.clientHeight;
   }

@@ -1,22 +1,33 @@
 // The list of topics, and what one topic is like.
 
 import { look } from './api.js';
+import { charts } from './chart.js';
+import { clientItem, countText, missingNotes } from './clients.js';
 import { byID, bytes, called, el, fill, lasting, plain, rate, whole } from './dom.js';
+import { Events } from './events.js';
 import { Graph, modelOf } from './graph.js';
 import { Rows } from './rows.js';
 import { linkForm, unlink } from './change.js';
+import { Trace } from './trace.js';
+import { patch } from './view.js';
 
 const shownMost = 200; // subscribers that are shown in full
+const shownClients = 20; // NATS and HTTP subscribers that are shown; the Clients tab has all
+const sortedByName = 60; // with more topics, the list starts with the busiest
+const countedTopics = 1000; // GET /v1/top has the counters of this many topics of each node
 
 export class Topics {
   constructor(page) {
     this.page = page;
+    this.incoming = []; // the links from other clusters to the selected topic
     this.model = modelOf({ topics: [], links: [] });
     this.list = new Rows(byID('topic-list'), {
       label: 'Topics', height: 34, columns: 'topic', key: (name) => name,
       draw: (name) => this.row(name), pick: (name) => this.pick(name),
     });
     this.graph = new Graph(byID('graph'), (name) => this.pick(name, true));
+    this.events = new Events(page);
+    this.trace = new Trace(page, (hops) => this.graph.trace(hops));
     byID('topic-search').addEventListener('input', () => this.refill());
     byID('topic-order').addEventListener('change', () => this.refill());
   }
@@ -29,7 +40,10 @@ export class Topics {
 
   // take takes an answer of GET /v1/graph.
   take(graph) {
-    this.model = modelOf(graph);
+    if (!this.own && graph.topics.length > sortedByName) byID('topic-order').value = 'rate';
+    this.own = graph;
+    const exists = (name) => graph.topics.some((t) => t.name === name);
+    this.model = modelOf(graph, this.incoming.filter((l) => exists(l.to)));
     this.refill();
     this.redraw();
   }
@@ -50,6 +64,7 @@ export class Topics {
     if (byID('topic-order').value !== 'name') this.refill();
     else this.list.paint();
     this.redraw();
+    this.detail();
   }
 
   redraw() { this.graph.draw(this.model, this.selected, this.page.rates); }
@@ -64,7 +79,11 @@ export class Topics {
   select(name, into) {
     if (name === this.selected) return;
     this.selected = name;
-    this.answer = undefined;
+    this.answer = this.clients = undefined;
+    this.events.select(name);
+    this.trace.select(name);
+    byID('topic-tools').hidden = name === undefined;
+    this.linkedFrom([]);
     this.list.choose(name, into);
     this.page.remember('topics', name);
     this.redraw();
@@ -76,45 +95,71 @@ export class Topics {
   async refresh() {
     const name = this.selected;
     if (name === undefined) return;
-    let answer;
+    let answer, clients, incoming = [];
     try {
-      answer = (await look('/v1/subscribers', { topic: name })).data;
+      [answer, clients, incoming] = (await Promise.all([
+        look('/v1/subscribers', { topic: name }),
+        look('/v1/clients', { topic: name, sort: 'backlog', limit: shownClients, rates: false }),
+        look('/v1/links/incoming', { topic: name })])).map((response) => response.data);
     } catch (e) {
       answer = e;
     }
     if (name !== this.selected) return;
-    this.answer = answer;
+    Object.assign(this, { answer, clients });
+    this.linkedFrom(incoming.filter((l) => l.cluster));
     this.detail();
   }
 
+  // linkedFrom adds the links from other clusters to the graph, in place of the previous ones.
+  linkedFrom(incoming) {
+    const text = (links) => JSON.stringify(links.map((l) => [l.from, l.to, l.cost]));
+    if (text(incoming) === text(this.incoming)) return;
+    this.incoming = incoming;
+    if (this.own) this.take(this.own);
+  }
+
+  // detail shows the selected topic, or the totals of all. The link form is replaced only when its topic changes.
   detail() {
-    const box = byID('detail'), name = this.selected;
-    if (name === undefined) return fill(box, el('h2', {}, 'Topic'), el('p', { class: 'note' }, 'Choose a topic in the list or the graph.'));
-    const head = el('div', { class: 'bar' }, el('h2', {}, called(name)), el('button', { type: 'button', 'data-key': 'close', onclick: () => this.select(undefined) }, 'Close'));
-    const told = this.answer instanceof Error ? [el('p', { class: 'bad' }, this.answer.kind === 'no_such_topic' ? 'There is no such topic.' : this.answer.words)] : this.told(name);
-    if (!this.form || this.form.name !== name || this.form.on !== this.page.editing) {
-      this.form = { name, on: this.page.editing, element: this.page.editing ? linkForm(name, this.page) : null, said: el('p', { class: 'said', role: 'status' }) };
+    const name = this.selected, on = this.page.editing;
+    this.events.enable(on);
+    if (!this.form || this.form.name !== name || this.form.on !== on) {
+      this.form = { name, on, said: el('p', { class: 'said', role: 'status' }) };
+      fill(byID('detail-form'), on && name !== undefined ? linkForm(name, this.page) : null, this.form.said);
     }
-    if (this.body?.isConnected && this.body.of === this.form) return fill(this.body, ...told);
-    this.body = el('div');
-    this.body.of = this.form;
-    fill(this.body, ...told);
-    fill(box, head, this.body, this.form.element, this.form.said);
+    if (name === undefined) {
+      patch(byID('detail-head'), el('h2', {}, 'All topics'), ...this.counters(this.page.rates.total));
+      return patch(byID('detail-body'), el('p', { class: 'note' }, 'Choose a topic in the list or the graph to see its subscribers, and to watch, publish and trace its events.'));
+    }
+    const close = el('button', { type: 'button', class: 'small', 'data-key': 'close', onclick: () => this.select(undefined) }, 'Close');
+    const failed = this.answer instanceof Error;
+    patch(byID('detail-head'), el('div', { class: 'bar' }, el('h2', {}, called(name)), close), ...failed ? [] : this.counters(this.page.rates.topic(name), name));
+    patch(byID('detail-body'), ...failed ? [el('p', { class: 'bad' }, this.answer.kind === 'no_such_topic' ? 'There is no such topic.' : this.answer.words)] : this.told(name));
+  }
+
+  // counters shows the figures of a topic or of all, which are also the legend of the charts below them.
+  counters(f, name) {
+    const { topics, inflow, timeline } = this.page.rates, over = inflow.get(name);
+    if (name !== undefined && !topics.has(name) && topics.size >= countedTopics) {
+      return [el('p', { class: 'note' }, `Counters are collected for each node’s ${whole(countedTopics)} busiest topics. This is not one of them.`)];
+    }
+    return [el('dl', { class: 'facts counters' },
+      ...fact('Published', 'incoming', whole(f.published), rate(f.rate)), ...f.arrived ? fact('From outside', 'incoming', whole(f.arrived)) : [],
+      ...over ? fact('Over links', 'incoming', '', rate(over)) : [],
+      ...fact('Delivered', 'delivered', whole(f.delivered), rate(f.out)), ...fact('Dropped', 'dropped', whole(f.dropped), rate(f.lost), f.dropped > 0),
+      ...fact('Backlog', 'backlog', whole(f.queued))), charts(timeline.points(name))];
   }
 
   told(name) {
-    const f = this.page.rates.topic(name), over = this.page.rates.inflow.get(name);
-    const facts = el('dl', { class: 'facts' },
-      ...fact('Published', whole(f.published), rate(f.rate)), ...f.arrived ? fact('From outside', whole(f.arrived)) : [],
-      ...over ? fact('Over links', rate(over)) : [],
-      ...fact('Delivered', whole(f.delivered)), ...fact('Queued', whole(f.queued)), ...fact('Dropped', whole(f.dropped), rate(f.lost), f.dropped > 0));
-    if (!this.answer) return [facts, el('p', { class: 'note' }, 'Loading subscribers …')];
+    if (!this.answer) return [el('p', { class: 'note' }, 'Loading subscribers …')];
     const links = this.answer.filter((s) => s.link), subscribers = this.answer.filter((s) => !s.link);
     const out = this.model.out(name), into = this.model.into(name);
     return [
-      facts,
-      el('p', { class: 'note' }, `The counts below cover events published through node ${plain(this.page.status?.node ?? '')}.`),
-      el('h3', {}, 'Subscribers ', el('span', { class: 'count' }, whole(subscribers.length))),
+      el('div', { class: 'bar' }, el('h3', {}, 'Subscribers ', el('span', { class: 'count' }, countText(this.clients))),
+        this.clients.total && name ? el('a', { href: '#clients/' + encodeURIComponent(name) }, 'Show in Clients') : null),
+      ...missingNotes(this.clients),
+      ...this.clients.clients.filter((c) => c.kind !== 'subscriber').map(clientItem),
+      this.clients.next ? el('p', { class: 'note' }, 'Those with the largest backlogs are shown.') : null,
+      subscribers.length ? el('p', { class: 'note' }, `The counts below cover events published through node ${plain(this.page.status?.node ?? '')}.`) : null,
       subscribers.length > shownMost ? el('p', { class: 'note' }, `${shownMost} are shown, those with problems first.`) : null,
       ...worst(subscribers).map(subscriber),
       el('h3', {}, 'Links to ', el('span', { class: 'count' }, whole(out.length))),
@@ -122,7 +167,7 @@ export class Topics {
       ...out.slice(0, shownMost).map((l, i) => this.link(l, links[i])),
       el('h3', {}, 'Links from ', el('span', { class: 'count' }, whole(into.length))),
       few(into),
-      ...into.slice(0, shownMost).map((l) => el('div', { class: 'item' }, el('p', {}, this.jump(l.from), ` cost ${l.cost} `, el('span', { class: 'rate' }, rate(this.page.rates.link(l).rate))))),
+      ...into.slice(0, shownMost).map((l) => el('div', { class: 'item' }, el('p', {}, l.cluster ? el('span', {}, called(l.from), el('span', { class: 'tag' }, 'other cluster')) : this.jump(l.from), ` cost ${l.cost} `, el('span', { class: 'rate' }, rate(this.page.rates.link(l).rate))))),
     ];
   }
 
@@ -132,15 +177,16 @@ export class Topics {
     const r = this.page.rates.link(l);
     return el('div', { class: 'item' },
       el('p', {}, l.remote ? called(l.to) : this.jump(l.to), l.remote ? el('span', { class: 'tag' }, l.remote) : null, ` cost ${l.cost} `,
-        el('span', { class: 'rate' }, rate(r.rate)), this.page.editing ? el('button', { type: 'button', class: 'small', 'data-key': 'unlink ' + l.key, onclick: () => unlink(l, this.page, this.form.said) }, 'Unlink') : null),
-      el('p', { class: 'note' }, `${whole(told?.forwarded ?? r.forwarded)} events forwarded`),
+        el('span', { class: 'rate' }, rate(r.rate)), this.page.editing ? el('button', { type: 'button', class: 'small', 'data-key': `unlink ${l.key} ${l.cost}`, onclick: () => unlink(l, this.page, this.form.said) }, 'Unlink') : null),
+      el('p', { class: 'note' }, `${whole(r.forwarded || (told?.forwarded ?? 0))} events forwarded`),
       told?.state ? state(told) : null);
   }
 }
 
 const few = (links) => links.length > shownMost ? el('p', { class: 'note' }, `The first ${shownMost} are shown.`) : null;
 
-const fact = (name, value, more, bad) => [el('dt', {}, name), el('dd', { class: bad ? 'warn' : '' }, value, more ? el('span', { class: 'rate' }, ' ' + more) : null)];
+const fact = (name, series, value, perSecond = '', bad) => [
+  el('dt', { class: 'key ' + series }, name), el('dd', { class: bad ? 'warn' : '' }, value), el('dd', { class: 'rate' }, perSecond)];
 
 function worst(subscribers) {
   if (subscribers.length <= shownMost) return subscribers;

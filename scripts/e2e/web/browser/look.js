@@ -4,7 +4,7 @@
 
 const path = require('node:path');
 const { chromium } = require('playwright-core');
-const stories = require('./stories');
+const stories = { ...require('./stories'), ...require('./traffic') };
 
 const [story, url, shots, facts] = process.argv.slice(2);
 

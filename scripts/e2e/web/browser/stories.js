@@ -34,6 +34,10 @@ async function inTurn(...stories) {
   await Promise.all([teller(), teller()]);
 }
 
+exports.good = good;
+exports.holds = holds;
+exports.tab = tab;
+
 // page: one of everything.
 exports.page = async (visit, facts) => {
   await inTurn(...sizes.filter((s) => facts.sizes.includes(s.name)).map((s) => () => everyView(visit, facts, s)), () => drawn(visit, facts), () => names(visit, facts), () => shapes(visit), () => keys(visit), () => rights(visit), () => alone(visit), () => crowd(visit));
@@ -202,6 +206,8 @@ async function keys(visit) {
   await holds(page, '#detail h2', 'rome');
   await page.locator('#tab-topics').focus();
   await page.keyboard.press('ArrowRight');
+  await holds(page, '#client-page', 'Page 1');
+  await page.keyboard.press('ArrowRight');
   await holds(page, '#route-list', '1000');
   assert.equal(await page.evaluate(() => document.activeElement.id), 'tab-routes');
   await page.locator('#theme').selectOption('dark');
@@ -340,7 +346,7 @@ async function rights(visit) {
 }
 
 // tokens: a node that wants tokens, one of which may only read.
-exports.tokens = async (visit, { reader, root }) => {
+exports.tokens = async (visit, { reader, root, team }) => {
   const page = await visit.open();
   page.expected = ['401', '403'];
   const use = async (token) => {
@@ -365,6 +371,24 @@ exports.tokens = async (visit, { reader, root }) => {
   await holds(page, '#create', 'Topic “mine” created.');
   await holds(page, '#topic-list', 'mine');
   await good(page, 'with a token');
+
+  await use(team); // its grant covers only “mine”
+  await page.waitForFunction(() => document.getElementById('topic-list').textContent === 'mine');
+  await page.getByRole('button', { name: 'Watch' }).click();
+  await holds(page, '#event-status', 'Watching');
+  await page.getByLabel('Text to publish').fill('granted');
+  await page.getByRole('button', { name: 'Publish' }).click();
+  await holds(page, '#event-list', 'granted');
+  await holds(page, '#detail', 'Subscribers 1');
+  await tab(page, 'Clients');
+  await holds(page, '#client-page', 'Page 1 of 1');
+  await tab(page, 'Nodes');
+  await holds(page, '#nodes', 'leader');
+  await holds(page, '#problems', 'No problems.');
+  await tab(page, 'Topics');
+  await use(reader);
+  await page.getByRole('button', { name: 'Publish' }).click();
+  await holds(page, '#publish', 'Permission denied');
   await visit.done(page);
 };
 

@@ -1,0 +1,161 @@
+// @ts-check
+// The live view of the selected topic's events, and the form that publishes one.
+
+import { call } from './api.js';
+import { says } from './change.js';
+import { bytes, el, plain, plural, whole, write } from './dom.js';
+import { readLines } from './stream.js';
+import { element, errorText, invalidCost, parseCost } from './view.js';
+
+/**
+ * @typedef {{operation: string, cost: number, context: Record<string, string> | null, data: string | null,
+ *   encapsulation?: boolean}} Received
+ * @typedef {{subscribed?: boolean, missed?: number, gap?: string, event?: Received}} Line
+ */
+
+// The view shows the newest events, and the beginning of each payload.
+const shownEvents = 100, shownBytes = 3000;
+// Watching stops at either limit. A browser that cannot keep up with a topic would build a backlog on the node.
+const maxEvents = 10000, maxTransfer = 64 << 20;
+const paintMillis = 250;
+
+export class Events {
+  /** @type {string | undefined} */
+  #topic;
+  /** @type {AbortController | undefined} */
+  #watching;
+  #button = element('watch', HTMLButtonElement);
+  #list = element('event-list', HTMLElement);
+  #status = element('event-status', HTMLElement);
+  #said = element('publish-said', HTMLElement);
+  #page;
+
+  /** @param {import('./view.js').Page} page */
+  constructor(page) {
+    this.#page = page;
+    this.#button.addEventListener('click', () => this.#watching ? this.stop() : this.#watch());
+    element('publish', HTMLFormElement).addEventListener('submit', (e) => {
+      e.preventDefault();
+      this.#publish();
+    });
+  }
+
+  /** @param {string | undefined} topic */
+  select(topic) {
+    this.stop();
+    this.#topic = topic;
+    this.#list.replaceChildren();
+    this.#said.replaceChildren();
+    this.#status.replaceChildren('Watch subscribes to this topic and shows its latest events.');
+  }
+
+  /**
+   * Enables or disables the publish form.
+   * @param {boolean} editing
+   */
+  enable(editing) {
+    element('publish-fields', HTMLFieldSetElement).disabled = !editing;
+    element('publish-hint', HTMLElement).hidden = editing;
+  }
+
+  stop() {
+    this.#watching?.abort();
+    this.#watching = undefined;
+    write(this.#button, 'Watch');
+  }
+
+  async #watch() {
+    const topic = this.#topic;
+    if (topic === undefined) return;
+    const watching = this.#watching = new AbortController();
+    write(this.#button, 'Stop');
+    this.#list.replaceChildren();
+    /** @type {{at: Date, event: Received}[]} */
+    let fresh = [];
+    let state = 'Connecting …', count = 0, missed = 0, transfer = 0, gap = '';
+    const paint = () => {
+      this.#list.prepend(...fresh.slice(-shownEvents).reverse().map(({ at, event }) => row(at, event)));
+      fresh = [];
+      while (this.#list.children.length > shownEvents) this.#list.lastElementChild?.remove();
+      const shown = count > shownEvents ? `, the last ${shownEvents} shown` : '';
+      const lost = missed ? `, ${whole(missed)} missed` : '';
+      write(this.#status, `${state} ${plural(count, 'event')}${shown}${lost}.${gap}`);
+    };
+    const painter = setInterval(paint, paintMillis);
+    let failure;
+    try {
+      await readLines('/v1/events', { topic }, watching.signal, (/** @type {Line} */ line, length) => {
+        if (line.subscribed) state = 'Watching:';
+        if (line.gap) gap = ` Events may be missing: ${plain(line.gap)}`;
+        missed += line.missed ?? 0;
+        transfer += length;
+        if (!line.event) return;
+        fresh.push({ at: new Date(), event: line.event });
+        if (++count >= maxEvents || transfer >= maxTransfer) this.stop();
+      });
+    } catch (error) {
+      failure = error;
+    }
+    clearInterval(painter);
+    if (this.#watching === watching) this.stop();
+    if (this.#topic !== topic || this.#watching) return;
+    state = count >= maxEvents || transfer >= maxTransfer ? 'Stopped at the limit:' : 'Stopped:';
+    paint();
+    if (failure) {
+      says(this.#status, plain(errorText(failure)), true);
+      this.#page.refused(failure);
+    }
+  }
+
+  async #publish() {
+    const cost = parseCost(element('publish-cost', HTMLInputElement).value);
+    if (cost === undefined) return says(this.#said, invalidCost, true);
+    const text = element('publish-text', HTMLInputElement).value;
+    try {
+      await call('POST', '/v1/events', {}, { topic: this.#topic, text, ...cost ? { cost } : {} });
+      says(this.#said, `Published at ${clock(new Date())}.`);
+    } catch (error) {
+      says(this.#said, plain(errorText(error)), true);
+      this.#page.refused(error);
+    }
+  }
+}
+
+/** @param {Date} at */
+const clock = (at) => at.toTimeString().slice(0, 8);
+
+/**
+ * Returns one line for an event, which expands to its details.
+ * @param {Date} at
+ * @param {Received} event
+ */
+function row(at, event) {
+  const { text, size } = payload(event);
+  const context = Object.entries(event.context ?? {}).map(([key, value]) => `${key}=${value}`).join(', ');
+  const about = [`operation ${event.operation}`, `cost ${event.cost}`, bytes(size)];
+  if (event.encapsulation) about.push('Ice encapsulation');
+  if (context) about.push(`context ${context}`);
+  return el('details', { class: 'event' },
+    el('summary', {}, el('span', { class: 'dim' }, clock(at)), el('code', {}, text.slice(0, 200)),
+      el('span', { class: 'dim' }, event.cost ? `cost ${event.cost}` : '')),
+    el('p', { class: 'note' }, plain(about.join(', ').slice(0, shownBytes))),
+    el('code', {}, text, size > shownBytes ? ' …' : ''));
+}
+
+/**
+ * Returns the beginning of a payload, as text if it is UTF-8 and in hexadecimal otherwise, and its size in bytes.
+ * @param {Received} event
+ */
+function payload(event) {
+  const base64 = event.data ?? '';
+  const size = base64.length / 4 * 3 - (base64.endsWith('==') ? 2 : base64.endsWith('=') ? 1 : 0);
+  const data = Uint8Array.from(atob(base64.slice(0, shownBytes / 3 * 4)), (c) => c.charCodeAt(0));
+  const hex = () => 'hex: ' + [...data].map((b) => b.toString(16).padStart(2, '0')).join(' ');
+  if (event.encapsulation) return { text: hex(), size };
+  try { // with stream set, a character that was cut in two is not an error
+    const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+    return { text: plain(decoder.decode(data, { stream: size > shownBytes })), size };
+  } catch {
+    return { text: hex(), size };
+  }
+}

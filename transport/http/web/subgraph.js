@@ -1,0 +1,67 @@
+// @ts-check
+// Chooses the topics to draw when the graph is too large for its frame.
+
+/**
+ * @typedef {{id: string, name: string, remote?: string}} GraphNode
+ * @typedef {{a: string, b: string}} Link A link from the node with the id a to the one with the id b.
+ * @typedef {{nodes: Map<string, GraphNode>, at: Map<string, Link[]>}} Model The nodes and their links, by id.
+ * @typedef {{topics: Map<string, {published: number, arrived: number}>, flow(name: string): number}} Rates
+ */
+
+// A choice of the busiest topics is kept for at least this long.
+const holdMillis = 10000;
+
+/** Ranks the topics by traffic, and keeps the result while it is about right, so that the drawing does not jump. */
+export class Busiest {
+  /** @type {string[]} */
+  #names = [];
+  #chosenAt = -Infinity;
+  #byRate = false;
+
+  /**
+   * Returns up to limit topic names, busiest first. Until there are rates, topics are ranked by their counters.
+   * @param {Set<string>} existing
+   * @param {Rates} rates
+   * @param {number} limit
+   */
+  names(existing, rates, limit) {
+    const known = [...rates.topics.keys()].filter((name) => existing.has(name));
+    const active = known.filter((name) => rates.flow(name) > 0), byRate = active.length > 0;
+    const load = (/** @type {string} */ name) => {
+      const counters = rates.topics.get(name);
+      return byRate || !counters ? rates.flow(name) : counters.published + counters.arrived;
+    };
+    const ranked = (byRate ? active : known).filter((name) => load(name) > 0)
+      .sort((a, b) => load(b) - load(a)).slice(0, limit);
+    const kept = this.#names.filter((name) => existing.has(name)), now = performance.now();
+    const outdated = ranked.some((name, i) => i >= kept.length || load(name) > 2 * load(kept[i]));
+    const first = !kept.length || byRate && !this.#byRate;
+    if (first || byRate && outdated && now - this.#chosenAt > holdMillis) {
+      this.#names = ranked;
+      this.#chosenAt = now;
+      this.#byRate = byRate;
+      return ranked;
+    }
+    return kept;
+  }
+}
+
+/**
+ * Returns up to limit.nodes nodes, most important first: the seeds in their order, and then the nodes nearest to them.
+ * At most limit.links links of each node are followed.
+ * @param {Model} model
+ * @param {string[]} seeds Node ids.
+ * @param {{nodes: number, links: number}} limit
+ * @returns {GraphNode[]}
+ */
+export function neighbourhood(model, seeds, limit) {
+  const ids = new Set(seeds);
+  for (const id of ids) { // also visits the ids that are added
+    const room = Math.min(limit.nodes, ids.size + limit.links);
+    for (const l of model.at.get(id) ?? []) {
+      if (ids.size >= room) break;
+      ids.add(l.a === id ? l.b : l.a);
+    }
+  }
+  return [...ids].slice(0, limit.nodes).flatMap((id) => model.nodes.get(id) ?? []);
+}

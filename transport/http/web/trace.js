@@ -1,0 +1,121 @@
+// @ts-check
+// The trace of an event on the selected topic: a predicted one, or the next real one.
+
+import { look } from './api.js';
+import { el, plain, write } from './dom.js';
+import { linkKey } from './rates.js';
+import { readLines } from './stream.js';
+import { element, errorText, invalidCost, parseCost } from './view.js';
+
+/**
+ * @typedef {{topic: string, cost: number, why: string[], links: {to: string, remote?: string, passes: boolean}[],
+ *   incoming?: {from: string, to: string, cost: number}[]}} Report
+ * @typedef {{event?: Report, ended?: string, coverage?: {untraced?: {node: string, why: string}[]}}} Line
+ * @typedef {Map<string, boolean>} Hops Tells for each link of a trace, by linkKey, whether it forwards the event.
+ */
+
+const shownLines = 500;
+
+export class Trace {
+  /** @type {string | undefined} */
+  #topic;
+  /** Cancels the request in flight. */
+  #request = new AbortController();
+  #output = element('event-traced', HTMLElement);
+  #clear = element('trace-clear', HTMLButtonElement);
+  #page;
+  #draw;
+
+  /**
+   * @param {import('./view.js').Page} page
+   * @param {(hops?: Hops) => void} draw Marks the links on the graph, or removes the marks.
+   */
+  constructor(page, draw) {
+    this.#page = page;
+    this.#draw = draw;
+    element('event-trace', HTMLFormElement).addEventListener('submit', (e) => {
+      e.preventDefault();
+      this.#run((topic, signal) => this.#predict(topic, signal));
+    });
+    element('trace-next', HTMLButtonElement).addEventListener('click', () => {
+      this.#run((topic, signal) => this.#next(topic, signal));
+    });
+    this.#clear.addEventListener('click', () => this.select(this.#topic));
+  }
+
+  /**
+   * Discards the current trace, and sets the topic of the next one.
+   * @param {string | undefined} topic
+   */
+  select(topic) {
+    this.#request.abort();
+    this.#topic = topic;
+    this.#clear.hidden = true;
+    this.#output.replaceChildren(el('p', { class: 'note' },
+      'Predict the path of an event with this cost, or follow the next real one. The graph shows the result.'));
+    this.#draw();
+  }
+
+  /** @param {(topic: string, signal: AbortSignal) => Promise<void>} trace */
+  async #run(trace) {
+    const topic = this.#topic;
+    if (topic === undefined) return;
+    this.select(topic);
+    const { signal } = this.#request = new AbortController();
+    this.#clear.hidden = false;
+    try {
+      await trace(topic, signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      this.#output.replaceChildren(el('p', { class: 'bad' }, plain(errorText(error))));
+      this.#page.refused(error);
+    }
+  }
+
+  /**
+   * @param {string} topic
+   * @param {AbortSignal} signal
+   */
+  async #predict(topic, signal) {
+    const cost = parseCost(element('trace-cost', HTMLInputElement).value);
+    if (cost === undefined) return this.#output.replaceChildren(el('p', { class: 'bad' }, invalidCost));
+    const { data } = await look('/v1/trace/topic', { topic, cost });
+    if (signal.aborted) return;
+    this.#output.replaceChildren();
+    this.#show(data);
+  }
+
+  /**
+   * @param {string} topic
+   * @param {AbortSignal} signal
+   */
+  async #next(topic, signal) {
+    const status = el('p', { class: 'note' }, 'Connecting …');
+    this.#output.replaceChildren(status);
+    await readLines('/v1/trace/topic/next', { topic, stale: '1' }, signal, (/** @type {Line} */ line) => {
+      if (line.coverage) write(status, 'Waiting for an event on any node …');
+      for (const { node, why } of line.coverage?.untraced ?? []) {
+        this.#output.append(el('p', { class: 'warn' }, plain(`Node ${node} is not traced: ${why}.`)));
+      }
+      if (line.ended === 'time') {
+        write(status, 'No event was published within a minute. Trace a linked event at its source topic.');
+      }
+      if (!line.event) return;
+      status.remove();
+      this.#show(line.event);
+    });
+  }
+
+  /** @param {Report} report */
+  #show({ topic, cost, why, links, incoming = [] }) {
+    const lines = why.slice(0, shownLines)
+      .map((text) => el('p', { class: text.startsWith(' ') ? 'hop indented' : 'hop' }, plain(text.trimStart())));
+    if (why.length > shownLines) lines.push(el('p', { class: 'note' }, `and ${why.length - shownLines} more lines`));
+    this.#output.append(...lines);
+    /** @type {Hops} */
+    const hops = new Map();
+    for (const l of incoming) hops.set(linkKey(l.from, l.to), l.cost === 0 || cost <= l.cost);
+    for (const l of links) hops.set(linkKey(topic, l.to, l.remote), l.passes);
+    this.#draw(hops);
+  }
+}
