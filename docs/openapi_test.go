@@ -348,6 +348,12 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 		"/v1/links/incoming", "/v1/meids?meid=none", "/v1/meids?owner=10.0.2.1:38000", "/v1/routes/relay", "/v1/keys", "/v1/watch?from=1", "/v1/topics?name=nothing"} {
 		do("GET", path)
 	}
+	for _, path := range []string{"flags", "pprof/heap?gc=1", "pprof/allocs", "pprof/goroutine", "pprof/profile?seconds=1", "pprof/trace"} {
+		do("GET", "/debug/"+path)
+	}
+	do("GET", "/v1/routes/types")
+	app := regexp.MustCompile(`"name":"([^"]+)"`).FindStringSubmatch(do("GET", "/v1/apps"))
+	do("DELETE", "/v1/apps?force=true&name="+app[1])
 	do("DELETE", "/v1/subscribers?topic=A&identity=nobody")
 	do("GET", "/v1/clients?sort=backlog&limit=10&protocol=ice&protocol=rmr&rates=false")
 	do("GET", "/v1/subscribers/counts?topic=A")

@@ -114,12 +114,16 @@ const maxFindings = 500
 // findings collects the findings of a parser.
 type findings struct {
 	list  []Finding
-	count [2]int
+	count [3]int // by severity, and then the blocks that were left out, which other warnings must not hide
 }
 
 func (f *findings) add(severity Severity, line int, at field, code Code, text string) {
-	f.count[severity]++
-	switch n := f.count[severity]; {
+	count := &f.count[severity]
+	if severity == Warning && code == BadCount {
+		count = &f.count[2]
+	}
+	*count++
+	switch n := *count; {
 	case n > maxFindings+1:
 		return
 	case n == maxFindings+1:

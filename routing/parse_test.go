@@ -297,3 +297,11 @@ func TestLeaveOutSkipsBlocksWithAWrongCountAsRMRDoes(t *testing.T) {
 		}
 	}
 }
+
+func TestManyWarningsDoNotHideABlockThatIsLeftOut(t *testing.T) {
+	text := "newrt|start\n" + strings.Repeat("mse|200|-1|a:1\n", 600) + "newrt|end\nmeid_map|start\nmme_del|y\nmeid_map|end|2\n"
+	findings := routing.Parse(text, routing.Options{LeaveOut: true}).Findings
+	if last := findings[len(findings)-1]; last.Code != routing.BadCount || last.Line != 605 {
+		t.Errorf("last finding = %v, want the map's count", last)
+	}
+}

@@ -79,7 +79,7 @@ func (s *appService) forget(ctx context.Context, r *http.Request) (api.Forgotten
 
 func (s *appService) isConnected(ctx context.Context, name string) bool {
 	return s.apps != nil && slices.ContainsFunc(s.apps.Apps(ctx), func(a api.App) bool {
-		return a.Name == name && a.State != "unreachable" && a.VersionAcked > 0
+		return a.Name == name && a.State != "unreachable"
 	})
 }
 

@@ -14,7 +14,7 @@ func traceEndpoints(c Config, r *replica, streams *streamer) []endpoint {
 	}
 	live := &liveTraceService{replica: r, streams: streams, peers: c.Peers, tracer: &localTracer{
 		replica: r, explainer: traces, events: c.EventTraces, messages: c.MessageTraces,
-		slots: make(chan struct{}, maxTraces),
+		own: make(chan struct{}, maxTraces), remote: make(chan struct{}, maxRemoteTraces),
 	}}
 	if c.Peers != nil {
 		serveTraces(streams.stopping, c.Peers, live.tracer)

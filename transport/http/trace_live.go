@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// maxTraces limits the number of concurrent live traces on a node, including those that other nodes began.
-	maxTraces = 16
+	// maxTraces limits the number of concurrent live traces that a node's clients begin, and maxRemoteTraces the
+	// number that other nodes begin on it.
+	maxTraces       = 16
+	maxRemoteTraces = 64
 	// maxTraceCount limits the number of events or messages in one trace.
 	maxTraceCount = 1000
 	// The default and maximum durations of a trace.
@@ -57,7 +59,7 @@ func (s *liveTraceService) messages(w http.ResponseWriter, r *http.Request) erro
 func (s *liveTraceService) serve(w http.ResponseWriter, r *http.Request, spec traceSpec) error {
 	spec.Count, spec.Client = queryOf(r).count("count", 1), infoOf(r).client
 	wait, _ := time.ParseDuration(queryOf(r).Get("for")) // 0 if absent
-	local, err := s.tracer.begin(spec)
+	local, err := s.tracer.begin(spec, s.tracer.own)
 	if err != nil {
 		return err
 	}

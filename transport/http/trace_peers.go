@@ -192,7 +192,7 @@ func (l *leasedTraces) begin(_ context.Context, c traceCall) (api.TraceLine, err
 		l.byID[c.ID].lease.Reset(traceLease)
 		return api.TraceLine{}, nil
 	}
-	source, err := l.tracer.begin(c.Spec)
+	source, err := l.tracer.begin(c.Spec, l.tracer.remote)
 	if err == nil {
 		l.byID[c.ID] = leasedTrace{source, time.AfterFunc(traceLease, func() { l.end(c.ID) })}
 	}

@@ -82,16 +82,17 @@ type localTracer struct {
 	explainer *traceService
 	events    EventTraces   // may be nil
 	messages  MessageTraces // may be nil
-	slots     chan struct{} // semaphore of size maxTraces
+	// own and remote are the semaphores of the traces that this node's clients and other nodes begin.
+	own, remote chan struct{}
 }
 
-// begin starts a trace, which counts towards maxTraces until it is ended.
-func (t *localTracer) begin(spec traceSpec) (*localSource, error) {
+// begin starts a trace, which holds one of slots until it is ended.
+func (t *localTracer) begin(spec traceSpec, slots chan struct{}) (*localSource, error) {
 	select {
-	case t.slots <- struct{}{}:
+	case slots <- struct{}{}:
 	default:
 		return nil, errorf(api.Limit, "node %s runs %d live traces, which is the limit: stop one, or try again later",
-			t.replica.node.ID(), maxTraces)
+			t.replica.node.ID(), cap(slots))
 	}
 	begin := t.beginEvents
 	if spec.Messages != nil {
@@ -99,13 +100,13 @@ func (t *localTracer) begin(spec traceSpec) (*localSource, error) {
 	}
 	source, err := begin(spec)
 	if err != nil {
-		<-t.slots
+		<-slots
 		return nil, err
 	}
 	stop := source.stop
 	source.node, source.stop = t.replica.node.ID(), sync.OnceFunc(func() {
 		stop()
-		<-t.slots
+		<-slots
 	})
 	return source, nil
 }

@@ -24,6 +24,14 @@ var envAliases = map[string]string{"seed-routes": "FLOE_SEED_RT"}
 // commandLineOnly lists the flags that are not read from the environment or the configuration file.
 var commandLineOnly = []string{"help", "config", "version"}
 
+// notInherited marks a flag that is read only from the command line, because a released command has a flag of that name.
+// An existing variable or key for that one must not change the output of this command.
+const notInherited = "not-inherited"
+
+func markNotInherited(flags *pflag.FlagSet, name string) {
+	flags.Lookup(name).Annotations = map[string][]string{notInherited: {}}
+}
+
 const envPrefix = "FLOE_"
 
 // envName returns the environment variable that sets a flag.
@@ -123,7 +131,7 @@ func configPath(flags *pflag.FlagSet, std stdio) string {
 // fillFlags sets the flags that are not set yet, and returns a usage error for each invalid value.
 func fillFlags(flags *pflag.FlagSet, std stdio, file *settingsFile) (errs []error) {
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Changed || slices.Contains(commandLineOnly, f.Name) {
+		if f.Changed || slices.Contains(commandLineOnly, f.Name) || f.Annotations[notInherited] != nil {
 			return
 		}
 		if err := fillFlag(f, std, file); err != nil {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"archive/tar"
-	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -118,11 +117,13 @@ func (s *session) collectDebug(ctx context.Context, members []api.Member, second
 	for i, m := range members {
 		all.Go(func() {
 			dir := "node-" + url.PathEscape(m.ID)
-			config, err := s.configOfMember(ctx, m)
+			address, err := s.findNode(ctx, m.ID)
 			if err != nil {
 				byNode[i] = []debugFile{{name: dir, err: err}}
 				return
 			}
+			config := s.config
+			config.Addresses = []string{address}
 			config.Timeout += time.Duration(seconds) * time.Second
 			node := client.New(config)
 			defer node.Close()
@@ -141,29 +142,6 @@ func (s *session) collectDebug(ctx context.Context, members []api.Member, second
 		}
 	}
 	return files, nil
-}
-
-// configOfMember returns a client configuration that reaches m: by its published address, or else by one of --addr,
-// which may be a forwarded port.
-func (s *session) configOfMember(ctx context.Context, m api.Member) (client.Config, error) {
-	scheme, _ := client.SplitAddress(s.config.Addresses[0])
-	var candidates []string
-	for _, at := range m.Addresses["http"] {
-		candidates = append(candidates, strings.TrimPrefix(scheme+"://"+at, "://"))
-	}
-	var first error
-	for _, at := range append(candidates, s.config.Addresses...) {
-		config := s.config
-		config.Addresses = []string{at}
-		node := client.New(config)
-		status, err := node.Status(ctx)
-		node.Close()
-		if err == nil && status.Node == m.ID {
-			return config, nil
-		}
-		first = cmp.Or(first, err, fmt.Errorf("node %s answers at %s; add an address of %s to --addr", status.Node, at, m.ID))
-	}
-	return client.Config{}, first
 }
 
 func missingDebugFiles(files []debugFile) (lines []string) {

@@ -21,6 +21,7 @@ func nodeCommands() []*command {
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("all", false, fmt.Sprintf("list every node and problem, also with more than %d nodes", largeCluster))
 				f.Bool("check", false, "exit with code 1 if there is a problem; warnings do not count")
+				markNotInherited(f, "check")
 			},
 			example: "floe status\nfloe status --json\nfloe status --check || echo floe needs attention",
 			run:     runStatus},

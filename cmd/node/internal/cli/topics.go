@@ -36,7 +36,10 @@ and HTTP subscribers of all nodes, including floe sub, go to stderr, at most 10
 per topic; --all lists them all on stdout instead. The backlogs of Ice subscribers
 on the queried node go to stderr too. --json adds that node's counters: state,
 events queued, delivered and dropped, age of the oldest, last error.`,
-			flags:   func(f *pflag.FlagSet) { f.Bool("all", false, "list NATS and HTTP subscribers on stdout too") },
+			flags: func(f *pflag.FlagSet) {
+				f.Bool("all", false, "list NATS and HTTP subscribers on stdout too")
+				markNotInherited(f, "all")
+			},
 			example: "floe subscribers A\nfloe subscribers A --all --json",
 			run:     runSubscribers},
 		{name: "unsubscribe", args: "TOPIC IDENTITY", min: 2, max: 2, shell: true, topic: firstArg,

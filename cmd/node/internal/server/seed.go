@@ -84,16 +84,23 @@ func (s *seed) read() (routing.Update, error) {
 	if err != nil {
 		return routing.Update{}, withoutPath(err)
 	}
-	p := routing.Parse(string(text), s.options)
-	if slices.ContainsFunc(p.Findings, func(f routing.Finding) bool {
-		return f.Severity == routing.Error && f.Code != routing.BadCount
-	}) || p.Err() == nil {
-		return p.Update, p.Err()
+	return s.parse(string(text))
+}
+
+// parse parses a seed. Like the RMR library, it leaves out a map with a wrong count. A route table with a wrong count
+// fails the whole seed: once anything is loaded, the corrected file would be skipped.
+func (s *seed) parse(text string) (routing.Update, error) {
+	strict := routing.Parse(text, s.options)
+	otherError := func(f routing.Finding) bool { return f.Severity == routing.Error && f.Code != routing.BadCount }
+	if strict.Err() == nil || slices.ContainsFunc(strict.Findings, otherError) {
+		return strict.Update, strict.Err()
 	}
-	// The RMR library rejects only the table or map of a seed file that has a wrong count.
 	options := s.options
 	options.LeaveOut = true
-	p = routing.Parse(string(text), options)
+	p := routing.Parse(text, options)
+	if !slices.ContainsFunc(p.Update.Blocks, func(b routing.Block) bool { return b.Kind == routing.FullTable }) {
+		return routing.Update{}, strict.Err()
+	}
 	for _, f := range p.Findings {
 		if f.Code == routing.BadCount {
 			s.leftOut = append(s.leftOut, fmt.Sprintf("line %d: %s", f.Line, f.Text))

@@ -37,6 +37,13 @@ type sight struct {
 	subscriptions []clients.Subscription
 }
 
+// isOwnInbox reports whether a subscription is for the client's own replies, and not for those of other clients.
+func isOwnInbox(sub clients.Subscription) bool {
+	rest, ok := strings.CutPrefix(sub.Pattern, "_INBOX.")
+	owner, _, _ := strings.Cut(rest, ".")
+	return ok && !sub.ByName && owner != "*" && owner != ">"
+}
+
 // see applies the view. A caller with a grant sees only the subscribers of its topics. Their inboxes are neither shown
 // nor counted as other topics.
 func (v view) see(c clients.Client) sight {
@@ -45,7 +52,7 @@ func (v view) see(c clients.Client) sight {
 		all, granted := s.subscriptions, slices.Concat(g.Publish, g.Subscribe, g.Manage)
 		s.subscriptions = nil
 		for _, sub := range all {
-			if strings.HasPrefix(sub.Pattern, "_INBOX.") {
+			if isOwnInbox(sub) {
 				continue
 			}
 			s.managed = s.managed && covers(g.Manage, sub.Pattern)
