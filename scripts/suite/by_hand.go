@@ -107,7 +107,7 @@ func (r *run) awaitCalm(ctx context.Context, began int64) error {
 	r.printProgress("undo your faults now; the run ends once all nodes have been healthy for %s",
 		recoveryMargin+minQuietTime)
 	giveUp := r.options.until(time.Now(), repairPatience)
-	for ; ctx.Err() == nil; time.Sleep(check.WatchPace) {
+	for ; ctx.Err() == nil; time.Sleep(check.PollInterval) {
 		unhealthy, changed := r.watch.symptoms.state()
 		changed = max(changed, began)
 		calm := r.log.Now()-changed > int64(recoveryMargin+minQuietTime) && time.Now().After(r.options.deadline())

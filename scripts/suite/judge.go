@@ -266,20 +266,20 @@ func judgeEvents(p *report.Page, f runInfo, dir string) error {
 	p.Events = &result
 	p.Verdicts = append(p.Verdicts, result.Verdicts...)
 	if !f.Workload.changes() { // no other workload counts operations
-		p.Operations, p.Acknowledged, p.Lost = result.Sent, result.Taken, result.LostInCalm
+		p.Operations, p.Acknowledged, p.Lost = result.Sent, result.Accepted, result.LostAfterFaults
 	}
 	return nil
 }
 
 // eventResult reads and checks the event logs, which may still be growing.
 func eventResult(f runInfo, dir string) (check.EventResult, error) {
-	sent, err := history.Lines[check.Sent](filepath.Join(dir, sentFile))
+	sent, err := history.Lines[check.Publication](filepath.Join(dir, sentFile))
 	if err != nil {
 		return check.EventResult{}, err
 	}
 	run := check.EventRun{Links: workload.EventLinks, Subscribers: f.Subscribers, Sent: sent, Faults: f.Faults,
 		QuietFrom: f.QuietFrom}
-	result := check.Events(run, func(deliver func(check.Got)) { err = history.Scan(filepath.Join(dir, gotFile), deliver) })
+	result := check.Events(run, func(deliver func(check.EventDelivery)) { err = history.Scan(filepath.Join(dir, gotFile), deliver) })
 	return result, err
 }
 

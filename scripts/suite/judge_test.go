@@ -35,12 +35,12 @@ func writeRun(t *testing.T, finalTopics map[string]uint64, deliveries int) strin
 		log.Invoke("c1", node, "create", "t-"+node, nil).OK(&history.Value{ID: uint64(i + 1)})
 	}
 	for _, node := range []string{"n1", "n2", "n3"} {
-		log.Invoke("final", node, "final", "", nil).OK(&history.Value{Topics: finalTopics, Text: check.Sum(nil, nil)})
+		log.Invoke("final", node, "final", "", nil).OK(&history.Value{Topics: finalTopics, Text: check.HashRoutes(nil, nil)})
 		log.Invoke("watch", node, "digest", "", nil).OK(&history.Value{Index: 9, Text: "d"})
 	}
-	sent.Write(check.Sent{Publisher: "p", Seq: 1, Topic: "ev-A", Cost: 3, Node: "n1", Outcome: history.OK, Start: 5, End: 6})
+	sent.Write(check.Publication{Publisher: "p", Seq: 1, Topic: "ev-A", Cost: 3, Node: "n1", Outcome: history.OK, Start: 5, End: 6})
 	for range deliveries {
-		got.Write(check.Got{Subscriber: "s", Topic: "ev-A", Origin: "ev-A", Publisher: "p", Seq: 1, Cost: 3, Context: "3"})
+		got.Write(check.EventDelivery{Subscriber: "s", Topic: "ev-A", Origin: "ev-A", Publisher: "p", Seq: 1, Cost: 3, Context: "3"})
 	}
 	f := runInfo{options: options{Workload: workloads{"graph", "events"}, Nodes: 3, Seed: 5, Time: time.Minute,
 		Nemesis: nemesis.Kinds()}, QuietFrom: 1, Calm: check.Span{Start: 1},

@@ -362,7 +362,7 @@ func (r *run) complete() bool {
 		return false // reading the logs would take longer than waiting for deliveries to stop
 	}
 	result, err := eventResult(r.runInfo, r.options.Report)
-	return err == nil && result.LostInCalm == 0
+	return err == nil && result.LostAfterFaults == 0
 }
 
 // natsComplete reports whether the NATS messages that have arrived so far pass all checks.

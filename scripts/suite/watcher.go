@@ -37,7 +37,7 @@ func (w *watcher) run(ctx context.Context) {
 func (w *watcher) follow(ctx context.Context, n workload.Node) {
 	c := n.Client(client.Config{Timeout: time.Second, Stale: true})
 	defer c.Close()
-	tick := time.NewTicker(check.WatchPace)
+	tick := time.NewTicker(check.PollInterval)
 	defer tick.Stop()
 	for {
 		start := w.log.Now()
@@ -55,7 +55,7 @@ func (w *watcher) follow(ctx context.Context, n workload.Node) {
 
 // recordStatus fetches a node's status and records its digest. The digest and the index describe the same state.
 func (w *watcher) recordStatus(ctx context.Context, c *client.Client, n workload.Node) (api.Status, error) {
-	p := w.log.Invoke(check.Watcher+n.Name, n.Name, "digest", "", nil)
+	p := w.log.Invoke(check.PollerPrefix+n.Name, n.Name, "digest", "", nil)
 	s, err := c.Status(ctx)
 	switch {
 	case err != nil:

@@ -114,7 +114,7 @@ func TestBacklogsDiscountStallsOfTheMachine(t *testing.T) {
 	wantBroken(t, check.Backlogs(run)[0], true)
 	for _, poll := range []check.Span{millis(8900, 8901), millis(9900, 9901)} { // the second is 750 ms late
 		run.Ops = append(run.Ops,
-			history.Op{Func: "digest", Process: check.Watcher + "n1", Start: poll.Start, Ended: poll.End})
+			history.Op{Func: "digest", Process: check.PollerPrefix + "n1", Start: poll.Start, Ended: poll.End})
 	}
 	wantBroken(t, check.Backlogs(run)[0], false)
 }

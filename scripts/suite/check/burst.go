@@ -11,13 +11,13 @@ type Burst struct {
 	Span
 	Node   string `json:"node"`
 	Events int    `json:"events"`
-	// Taken is true if the node read all events from the publisher.
-	Taken   bool    `json:"taken"`
-	Tallies []Tally `json:"tallies"`
+	// Accepted is true if the node read all events from the publisher.
+	Accepted bool          `json:"taken"`
+	Counts   []BurstCounts `json:"tallies"`
 }
 
-// Tally counts one subscriber's deliveries from a burst.
-type Tally struct {
+// BurstCounts counts one subscriber's deliveries from a burst.
+type BurstCounts struct {
 	Subscriber string `json:"subscriber"`
 	Ordered    bool   `json:"ordered"`
 	Received   int    `json:"received"`
@@ -28,10 +28,10 @@ type Tally struct {
 	highest int
 }
 
-// Count records that an event, numbered from 0, reached the subscriber of b.Tallies[tally].
-func (b *Burst) Count(tally, event int, now int64) {
+// Count records that an event, numbered from 0, reached the subscriber of b.Counts[subscriber].
+func (b *Burst) Count(subscriber, event int, now int64) {
 	b.End = now
-	t := &b.Tallies[tally]
+	t := &b.Counts[subscriber]
 	if t.seen == nil {
 		t.seen = make([]bool, b.Events)
 	}
@@ -49,7 +49,7 @@ func (b *Burst) Count(tally, event int, now int64) {
 // Missing counts the outstanding deliveries.
 func (b *Burst) Missing() int {
 	missing := 0
-	for _, t := range b.Tallies {
+	for _, t := range b.Counts {
 		missing += b.Events - t.Received
 	}
 	return missing
@@ -61,14 +61,14 @@ func Bursts(bursts []*Burst, faults []Fault) Verdict {
 	v := newVerdict(BurstsComplete)
 	checked, due, excused, unexplained := 0, 0, 0, 0
 	for _, b := range bursts {
-		required := b.Taken && !b.interrupted(faults)
+		required := b.Accepted && !b.interrupted(faults)
 		if required {
-			checked, due = checked+1, due+b.Events*len(b.Tallies)
+			checked, due = checked+1, due+b.Events*len(b.Counts)
 			unexplained += b.Missing()
-		} else if b.Taken {
+		} else if b.Accepted {
 			excused += b.Missing()
 		}
-		for _, t := range b.Tallies {
+		for _, t := range b.Counts {
 			if required && t.Received < b.Events || t.Duplicates > 0 || t.Ordered && t.Reordered > 0 {
 				v.addViolation("%s got %d of %d events published through %s at %.1f s, %d twice, %d out of order",
 					t.Subscriber, t.Received, b.Events, b.Node, time.Duration(b.Start).Seconds(), t.Duplicates, t.Reordered)

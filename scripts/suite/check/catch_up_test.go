@@ -22,7 +22,7 @@ func TestCaughtUpLimitsCatchUpTimeAfterHeal(t *testing.T) {
 	}
 	poll := func(seconds float64) history.Op { // a watcher's poll of a node outside the cluster
 		start := int64(seconds * float64(second))
-		return history.Op{Process: check.Watcher + "n9", Func: "digest", Node: "n9", Outcome: history.Fail, Start: start, End: start + 1, Ended: start + 1, In: &history.Value{}, Out: &history.Value{}}
+		return history.Op{Process: check.PollerPrefix + "n9", Func: "digest", Node: "n9", Outcome: history.Fail, Start: start, End: start + 1, Ended: start + 1, In: &history.Value{}, Out: &history.Value{}}
 	}
 	fault := func(kind string, from, to int64) check.Fault {
 		return check.Fault{Kind: kind, Nodes: []string{"n2"}, Start: from * second, End: to * second}

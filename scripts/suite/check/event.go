@@ -9,8 +9,8 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Sent is one event as its publisher sent it: one line of published.jsonl.
-type Sent struct {
+// Publication is one event as its publisher sent it: one line of published.jsonl.
+type Publication struct {
 	// Publisher identifies a publisher's connection. Order is guaranteed only within one connection.
 	Publisher string `json:"pub"`
 	Seq       uint64 `json:"seq"`
@@ -26,8 +26,8 @@ type Sent struct {
 	End   int64 `json:"end"`
 }
 
-// Got is one delivery: one line of delivered.jsonl.
-type Got struct {
+// EventDelivery is one delivery: one line of delivered.jsonl.
+type EventDelivery struct {
 	Time       int64  `json:"ns"`
 	Subscriber string `json:"sub"`
 	// Topic is the topic that the subscriber subscribed to. Origin is the topic of publication, from the payload.
@@ -52,7 +52,7 @@ type Subscriber struct {
 type EventRun struct {
 	Links       map[string]int32 // cost by FROM>TO
 	Subscribers []Subscriber
-	Sent        []Sent
+	Sent        []Publication
 	Faults      []Fault
 	// QuietFrom is when all faults were healed and all nodes were ready again, or 0 if that never happened. No event
 	// accepted after it may be lost.
@@ -62,9 +62,9 @@ type EventRun struct {
 // EventResult holds the verdicts and statistics of Events.
 type EventResult struct {
 	Verdicts []Verdict `json:"-"`
-	// Sent counts published events, and Taken those that a node is known to have accepted.
-	Sent  int `json:"sent"`
-	Taken int `json:"taken"`
+	// Sent counts published events, and Accepted those that a node is known to have accepted.
+	Sent     int `json:"sent"`
+	Accepted int `json:"taken"`
 	// Got counts deliveries, and Expected the deliveries that the accepted events should produce.
 	Got      int `json:"deliveries"`
 	Expected int `json:"expected"`
@@ -72,8 +72,8 @@ type EventResult struct {
 	Delay map[string]Latency `json:"delay"`
 	// Lost counts missing deliveries of accepted events by the kind of fault that was near them, or "none".
 	Lost map[string]int `json:"lost"`
-	// LostInCalm counts missing deliveries of events sent after QuietFrom.
-	LostInCalm int `json:"lost_without_fault"`
+	// LostAfterFaults counts missing deliveries of events sent after QuietFrom.
+	LostAfterFaults int `json:"lost_without_fault"`
 	// PerSecond counts the deliveries in each second of the run.
 	PerSecond []int `json:"-"`
 }
@@ -86,7 +86,7 @@ type eventID struct {
 // Events checks that events arrive unchanged, at most once, in order, over at most one link and only if the link's cost
 // allows, and that only a fault causes a loss. scan must call its argument for each delivery. A
 // one-hour run has millions of deliveries, so only a few bytes of each are kept.
-func Events(run EventRun, scan func(func(Got))) EventResult {
+func Events(run EventRun, scan func(func(EventDelivery))) EventResult {
 	c := newEventChecker(run)
 	scan(c.deliver)
 	for _, v := range []*Verdict{c.once, c.hops, c.costs, c.intact} {
@@ -150,7 +150,7 @@ func newEventChecker(run EventRun) *eventChecker {
 }
 
 // deliver checks and records one delivery.
-func (c *eventChecker) deliver(g Got) {
+func (c *eventChecker) deliver(g EventDelivery) {
 	second := int(g.Time / int64(time.Second))
 	for len(c.result.PerSecond) <= second {
 		c.result.PerSecond = append(c.result.PerSecond, 0)
@@ -175,7 +175,7 @@ func (c *eventChecker) deliver(g Got) {
 }
 
 // checkPath checks that an event was delivered on its own topic, or over one link whose cost allows it.
-func (c *eventChecker) checkPath(g Got) {
+func (c *eventChecker) checkPath(g EventDelivery) {
 	if g.Topic == g.Origin {
 		return
 	}
@@ -200,7 +200,7 @@ func costAllows(link, event int32) bool {
 }
 
 // checkContent compares a delivery with the event that was sent.
-func (c *eventChecker) checkContent(g Got, s Sent) {
+func (c *eventChecker) checkContent(g EventDelivery, s Publication) {
 	switch {
 	case s.Topic != g.Origin || s.Cost != g.Cost:
 		c.intact.addViolation("%s got event %s/%d as %s cost %d, want %s cost %d",
@@ -243,7 +243,7 @@ func (c *eventChecker) checkLosses() {
 		if s.Outcome != history.OK {
 			continue
 		}
-		c.result.Taken++
+		c.result.Accepted++
 		faultFree := c.run.QuietFrom > 0 && s.Start >= c.run.QuietFrom
 		for i, sub := range c.run.Subscribers {
 			if !c.expects(sub, s) {
@@ -267,7 +267,7 @@ func (c *eventChecker) checkLosses() {
 			}
 			c.result.Lost[c.lossCause(s, sub)]++
 			if faultFree {
-				c.result.LostInCalm++
+				c.result.LostAfterFaults++
 				verdict = c.afterFaults
 			}
 			if verdict == nil || !faultFree && c.mayHaveBeenQueued(s, sub) {
@@ -316,7 +316,7 @@ func (c *eventChecker) computeDelays() {
 }
 
 // expects reports whether sub should receive the event.
-func (c *eventChecker) expects(sub Subscriber, s Sent) bool {
+func (c *eventChecker) expects(sub Subscriber, s Publication) bool {
 	if sub.Topic == s.Topic {
 		return true
 	}
@@ -329,7 +329,7 @@ const causeMargin = 2_000_000_000
 
 // lossCause returns the kind of fault that affected the publisher's or the subscriber's node around the time of an
 // event. If there is none, it returns a later exit of the publisher's node, where the event may have been queued.
-func (c *eventChecker) lossCause(s Sent, sub Subscriber) string {
+func (c *eventChecker) lossCause(s Publication, sub Subscriber) string {
 	backlog := "none"
 	for _, f := range c.run.Faults {
 		if s.Start > f.End+causeMargin || !slices.Contains(f.Nodes, s.Node) && !slices.Contains(f.Nodes, sub.Node) {

@@ -53,30 +53,30 @@ func withMargins(f Fault) Span {
 }
 
 // sentDuring reports whether the sending of s overlaps one of the sorted spans.
-func sentDuring(spans []Span, s Sent) bool {
+func sentDuring(spans []Span, s Publication) bool {
 	i, _ := slices.BinarySearchFunc(spans, s.Start, func(x Span, t int64) int { return cmp.Compare(x.End, t) })
 	return i < len(spans) && spans[i].Start <= s.End
 }
 
 // noFault reports whether no fault was near the event at the publisher's or the subscriber's node.
-func (n faultWindows) noFault(s Sent, sub Subscriber) bool {
+func (n faultWindows) noFault(s Publication, sub Subscriber) bool {
 	return !n.nodeFault(s, sub) && !sentDuring(n.network[s.Node], s) && !sentDuring(n.network[sub.Node], s) &&
 		!sentDuring(n.network[""], s)
 }
 
 // onlyNetworkFault reports whether the publisher and the subscriber used the same node, and that node had a network
 // fault near the event but no other fault.
-func (n faultWindows) onlyNetworkFault(s Sent, sub Subscriber) bool {
+func (n faultWindows) onlyNetworkFault(s Publication, sub Subscriber) bool {
 	return s.Node == sub.Node && !n.nodeFault(s, sub) && !n.noFault(s, sub)
 }
 
-func (n faultWindows) nodeFault(s Sent, sub Subscriber) bool {
+func (n faultWindows) nodeFault(s Publication, sub Subscriber) bool {
 	return sentDuring(n.node[s.Node], s) || sentDuring(n.node[sub.Node], s)
 }
 
 // mayHaveBeenQueued reports whether an event may still have been queued for sub when the publisher's node next exited.
 // That is ruled out if a later event from the same publisher reached sub before the exit.
-func (c *eventChecker) mayHaveBeenQueued(s Sent, sub Subscriber) bool {
+func (c *eventChecker) mayHaveBeenQueued(s Publication, sub Subscriber) bool {
 	end := int64(-1)
 	for _, f := range c.run.Faults {
 		if slices.Contains(exitFaults, f.Kind) && slices.Contains(f.Nodes, s.Node) && f.End >= s.End &&
@@ -96,7 +96,7 @@ func (c *eventChecker) mayHaveBeenQueued(s Sent, sub Subscriber) bool {
 type lossCounts struct{ crash, spool, connection, unexplained int }
 
 // countExcused counts a loss that a fault excuses. Events wait on the publisher's node, so only its exits matter.
-func (c *eventChecker) countExcused(lost *lossCounts, s Sent, sub Subscriber) {
+func (c *eventChecker) countExcused(lost *lossCounts, s Publication, sub Subscriber) {
 	var exits []Fault
 	for _, f := range c.run.Faults {
 		if f.mayExit() && f.affects(s.Node) && withMargins(f).overlaps(Span{s.Start, s.End}) {

@@ -20,12 +20,12 @@ func faultFreeRun() eventRun {
 			{Name: "b", Topic: "B", Node: "n2", Ordered: true},
 			{Name: "c", Topic: "C", Node: "n3"},
 		},
-		Sent: []check.Sent{
+		Sent: []check.Publication{
 			sent(1, "A", 3), sent(2, "A", 9), sent(3, "B", 9),
 		},
 		QuietFrom: 1,
 	},
-		Got: []check.Got{
+		Got: []check.EventDelivery{
 			got("a", "A", 1, "A", 3), got("b", "B", 1, "A", 3),
 			got("a", "A", 2, "A", 9),
 			got("b", "B", 3, "B", 9), got("c", "C", 3, "B", 9),
@@ -33,13 +33,13 @@ func faultFreeRun() eventRun {
 	}
 }
 
-func sent(seq uint64, topic string, cost int32) check.Sent {
-	return check.Sent{Publisher: "p", Seq: seq, Topic: topic, Cost: cost, Node: "n1", Outcome: history.OK, Start: int64(seq), End: int64(seq)}
+func sent(seq uint64, topic string, cost int32) check.Publication {
+	return check.Publication{Publisher: "p", Seq: seq, Topic: topic, Cost: cost, Node: "n1", Outcome: history.OK, Start: int64(seq), End: int64(seq)}
 }
 
-func got(subscriber, topic string, seq uint64, origin string, cost int32) check.Got {
+func got(subscriber, topic string, seq uint64, origin string, cost int32) check.EventDelivery {
 	context := map[int32]string{3: "3", 9: "9"}[cost]
-	return check.Got{Subscriber: subscriber, Topic: topic, Publisher: "p", Seq: seq, Origin: origin, Cost: cost, Context: context}
+	return check.EventDelivery{Subscriber: subscriber, Topic: topic, Publisher: "p", Seq: seq, Origin: origin, Cost: cost, Context: context}
 }
 
 func TestEventsReportsEachViolationUnderItsGuarantee(t *testing.T) {
@@ -144,22 +144,22 @@ func TestEventsExcusesLossOnlyNearFault(t *testing.T) {
 	const second = int64(1_000_000_000)
 	// complete returns a run in which n1 accepts events at 60 s, 70 s and 500 s. Each reaches a on n1 and b on n2.
 	complete := func() eventRun {
-		at := func(seq uint64, when int64) check.Sent {
+		at := func(seq uint64, when int64) check.Publication {
 			s := sent(seq, "A", 3)
 			s.Start, s.End = when*second, when*second
 			return s
 		}
-		arrival := func(subscriber string, seq uint64, when int64) check.Got {
+		arrival := func(subscriber string, seq uint64, when int64) check.EventDelivery {
 			g := got(subscriber, "A", seq, "A", 3)
 			g.Time = when * second
 			return g
 		}
 		return eventRun{EventRun: check.EventRun{
 			Subscribers: []check.Subscriber{{Name: "a", Topic: "A", Node: "n1"}, {Name: "b", Topic: "A", Node: "n2"}},
-			Sent:        []check.Sent{at(1, 60), at(2, 70), at(3, 500)},
+			Sent:        []check.Publication{at(1, 60), at(2, 70), at(3, 500)},
 			QuietFrom:   500 * second,
 		},
-			Got: []check.Got{
+			Got: []check.EventDelivery{
 				arrival("a", 1, 60), arrival("b", 1, 60), arrival("a", 2, 70), arrival("b", 2, 70), arrival("a", 3, 500), arrival("b", 3, 500),
 			},
 		}
@@ -225,11 +225,11 @@ func TestEventsExcusesLossOnlyNearFault(t *testing.T) {
 // eventRun is a run with its deliveries.
 type eventRun struct {
 	check.EventRun
-	Got []check.Got
+	Got []check.EventDelivery
 }
 
 func (r eventRun) check() check.EventResult {
-	return check.Events(r.EventRun, func(deliver func(check.Got)) {
+	return check.Events(r.EventRun, func(deliver func(check.EventDelivery)) {
 		for _, g := range r.Got {
 			deliver(g)
 		}
@@ -238,7 +238,7 @@ func (r eventRun) check() check.EventResult {
 
 func TestBurstsExcusesLossOnlyAfterNodeExit(t *testing.T) {
 	burst := func(node string, arrivals ...int) *check.Burst {
-		b := &check.Burst{Node: node, Events: 3, Taken: true, Tallies: []check.Tally{{Ordered: true}}}
+		b := &check.Burst{Node: node, Events: 3, Accepted: true, Counts: []check.BurstCounts{{Ordered: true}}}
 		for _, event := range arrivals {
 			b.Count(0, event, 10)
 		}

@@ -79,9 +79,9 @@ func merge(spans []Span) []Span {
 }
 
 const (
-	// WatchPace is the interval at which a watcher polls a node's status. Watcher is the prefix of its process name.
-	WatchPace = 250 * time.Millisecond
-	Watcher   = "watch-"
+	// PollInterval is the interval at which a watcher polls a node's status. PollerPrefix starts its process name.
+	PollInterval = 250 * time.Millisecond
+	PollerPrefix = "watch-"
 	// pollTolerance is how late a poll may start before the delay counts as a stall.
 	pollTolerance = 50 * time.Millisecond
 )
@@ -93,11 +93,11 @@ func stalls(ops []history.Op, until int64) []Span {
 	var late []Span
 	last := map[string]history.Op{}
 	for _, o := range ops {
-		if o.Func != "digest" || !strings.HasPrefix(o.Process, Watcher) || until > 0 && o.Start > until {
+		if o.Func != "digest" || !strings.HasPrefix(o.Process, PollerPrefix) || until > 0 && o.Start > until {
 			continue
 		}
 		if before, known := last[o.Process]; known && before.Ended != history.Never {
-			due := max(before.Ended, before.Start+int64(WatchPace))
+			due := max(before.Ended, before.Start+int64(PollInterval))
 			if o.Start-due > int64(pollTolerance) {
 				late = append(late, Span{due, o.Start})
 			}

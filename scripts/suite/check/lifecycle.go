@@ -52,8 +52,11 @@ func allSucceed(ops []history.Op, function string, id ID) Verdict {
 			v.addViolation("%s failed: %s", describe(o), o.Error)
 		}
 	}
-	v.setTiming("wait for an expected result", NewLatency(times))
-	v.summarize(len(times), "%d expected results", len(times))
+	if len(times) == 0 {
+		return Untested(id, "the run did not reach "+id.Guarantee().Needs)
+	}
+	v.setTiming("wait for the expected result", NewLatency(times))
+	v.summarize(len(times), "results checked: %d", len(times))
 	return *v
 }
 
@@ -61,9 +64,9 @@ func allSucceed(ops []history.Op, function string, id ID) Verdict {
 type Damage struct {
 	// What describes the corrupted byte, such as "byte 7 of /path/to/data/raft.db".
 	What string `json:"what"`
-	// Serves is true if the node started anyway. Words is its output if it exited. If neither is set, the node hung.
-	Serves bool   `json:"serves,omitempty"`
-	Words  string `json:"words,omitempty"`
+	// Started is true if the node started anyway. Output is its output if it exited. If neither is set, the node hung.
+	Started bool   `json:"serves,omitempty"`
+	Output  string `json:"words,omitempty"`
 }
 
 // panicTrace matches a Go crash trace. It is anchored to the start of a line, because floe's own error message may
@@ -85,14 +88,14 @@ func CorruptFiles(faults []Fault) Verdict {
 		}
 		d, node := *f.Damage, strings.Join(f.Nodes, ", ")
 		switch {
-		case d.Serves:
+		case d.Started:
 			served++
-		case d.Words == "":
+		case d.Output == "":
 			v.addTimeout(Span{f.Start, f.Held.Start}, "%s neither served nor exited after %s was corrupted", node, d.What)
-		case panicTrace.MatchString(d.Words):
-			v.addViolation("%s panicked after %s was corrupted: %s", node, d.What, d.Words)
-		case !namesFile(d.Words, d.What):
-			v.addViolation("%s exited without naming the file after %s was corrupted: %s", node, d.What, d.Words)
+		case panicTrace.MatchString(d.Output):
+			v.addViolation("%s panicked after %s was corrupted: %s", node, d.What, d.Output)
+		case !namesFile(d.Output, d.What):
+			v.addViolation("%s exited without naming the file after %s was corrupted: %s", node, d.What, d.Output)
 		default:
 			refused++
 		}

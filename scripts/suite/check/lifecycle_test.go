@@ -26,16 +26,16 @@ func TestCorruptFilesRequiresStartOrErrorNamingFile(t *testing.T) {
 		counts string
 	}{
 		"none":                           {nil, false, "0 files corrupted: 0 nodes started, 0 exited"},
-		"served":                         {&check.Damage{What: what, Serves: true}, false, "1 files corrupted: 1 nodes started, 0 exited"},
-		"named":                          {&check.Damage{What: what, Words: "error: /lab/n2/data/raft.db: checksum of entry 5 is wrong"}, false, "1 files corrupted: 0 nodes started, 1 exited"},
-		"directory named":                {&check.Damage{What: what, Words: "error: the data in /lab/n2/data is damaged"}, false, "1 files corrupted: 0 nodes started, 1 exited"},
+		"served":                         {&check.Damage{What: what, Started: true}, false, "1 files corrupted: 1 nodes started, 0 exited"},
+		"named":                          {&check.Damage{What: what, Output: "error: /lab/n2/data/raft.db: checksum of entry 5 is wrong"}, false, "1 files corrupted: 0 nodes started, 1 exited"},
+		"directory named":                {&check.Damage{What: what, Output: "error: the data in /lab/n2/data is damaged"}, false, "1 files corrupted: 0 nodes started, 1 exited"},
 		"hung":                           {&check.Damage{What: what}, true, "1 files corrupted"},
-		"not named":                      {&check.Damage{What: what, Words: "error: something is wrong"}, true, "1 files corrupted"},
-		"panic trace":                    {&check.Damage{What: what, Words: "panic: /lab/n2/data/raft.db\n\ngoroutine 1 [running]:"}, true, "1 files corrupted"},
-		"error quotes a library panic":   {&check.Damage{What: what, Words: "error: /lab/n2/data/raft.db is damaged: panic: page 5 in goroutine 7"}, false, "1 files corrupted: 0 nodes started, 1 exited"},
-		"a fatal error":                  {&check.Damage{What: what, Words: "starting\nfatal error: fault\n/lab/n2/data/raft.db"}, true, "1 files corrupted"},
-		"named only in the startup line": {&check.Damage{What: what, Words: "data in /lab/n2/data\nerror: something is wrong"}, true, "1 files corrupted"},
-		"truncated trace":                {&check.Damage{What: what, Words: "goroutine 1 [running]:\n/lab/n2/data/raft.db"}, true, "1 files corrupted"},
+		"not named":                      {&check.Damage{What: what, Output: "error: something is wrong"}, true, "1 files corrupted"},
+		"panic trace":                    {&check.Damage{What: what, Output: "panic: /lab/n2/data/raft.db\n\ngoroutine 1 [running]:"}, true, "1 files corrupted"},
+		"error quotes a library panic":   {&check.Damage{What: what, Output: "error: /lab/n2/data/raft.db is damaged: panic: page 5 in goroutine 7"}, false, "1 files corrupted: 0 nodes started, 1 exited"},
+		"a fatal error":                  {&check.Damage{What: what, Output: "starting\nfatal error: fault\n/lab/n2/data/raft.db"}, true, "1 files corrupted"},
+		"named only in the startup line": {&check.Damage{What: what, Output: "data in /lab/n2/data\nerror: something is wrong"}, true, "1 files corrupted"},
+		"truncated trace":                {&check.Damage{What: what, Output: "goroutine 1 [running]:\n/lab/n2/data/raft.db"}, true, "1 files corrupted"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := check.CorruptFiles([]check.Fault{{Kind: "kill"}, {Kind: "damage", Nodes: []string{"n2"}, Damage: c.damage}})

@@ -76,7 +76,7 @@ func TestReviewExcusesOnlyTimeLimitsMissedDuringAnOverload(t *testing.T) {
 func TestCatchUpThatNeededLongStallsIsNotKept(t *testing.T) {
 	report := func(node string, seconds float64, index uint64) history.Op {
 		o := opAt("digest", node, seconds, history.OK)
-		o.Process, o.Out.Index = check.Watcher+node, index
+		o.Process, o.Out.Index = check.PollerPrefix+node, index
 		return o
 	}
 	ops := []history.Op{report("n1", 9, 7), report("n1", 11, 7), report("n2", 11, 3), report("n2", 50, 7)}

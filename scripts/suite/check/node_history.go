@@ -38,7 +38,7 @@ func ReconstructNodes(recorded []Fault, ops []history.Op, notes []history.Event)
 		r.end = max(r.end, o.Start)
 	}
 	for _, f := range r.injected {
-		if f.Damage != nil && !f.Damage.Serves {
+		if f.Damage != nil && !f.Damage.Started {
 			r.addUntilRejoined(f.Nodes[0], f.Held.Start)
 		}
 	}

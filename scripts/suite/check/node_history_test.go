@@ -38,15 +38,15 @@ func TestStaleReadOnNodeThatTheSuiteLeftDownIsNoViolation(t *testing.T) {
 		back   float64
 		broken bool
 	}{
-		"refused to start, replaced late": {damage: &check.Damage{What: file, Words: refusal}, back: 80},
-		"refused to start, replaced soon": {damage: &check.Damage{What: file, Words: refusal}, back: 20, broken: true},
-		"started, and later found the corruption": {damage: &check.Damage{What: file, Serves: true}, back: 80,
+		"refused to start, replaced late": {damage: &check.Damage{What: file, Output: refusal}, back: 80},
+		"refused to start, replaced soon": {damage: &check.Damage{What: file, Output: refusal}, back: 20, broken: true},
+		"started, and later found the corruption": {damage: &check.Damage{What: file, Started: true}, back: 80,
 			notes: []history.Event{processNote(history.ProcessExited, 35, refusal)}},
-		"started, and later exited for another reason": {damage: &check.Damage{What: file, Serves: true}, back: 80,
+		"started, and later exited for another reason": {damage: &check.Damage{What: file, Started: true}, back: 80,
 			notes: []history.Event{processNote(history.ProcessExited, 35, "error: oops")}, broken: true},
-		"started, and later crashed": {damage: &check.Damage{What: file, Serves: true}, back: 80,
+		"started, and later crashed": {damage: &check.Damage{What: file, Started: true}, back: 80,
 			notes: []history.Event{processNote(history.ProcessExited, 35, "panic: "+refusal)}, broken: true},
-		"started and kept running": {damage: &check.Damage{What: file, Serves: true}, back: 80, broken: true},
+		"started and kept running": {damage: &check.Damage{What: file, Started: true}, back: 80, broken: true},
 		"stopped by the suite outside a fault": {back: 80, notes: []history.Event{
 			processNote(history.ProcessStopped, 35, ""), processNote(history.ProcessStarted, 79, "")}},
 	} {
@@ -66,9 +66,9 @@ func TestStaleReadOnNodeThatTheSuiteLeftDownIsNoViolation(t *testing.T) {
 }
 
 func TestSkippedFaultExcusesNothing(t *testing.T) {
-	burst := &check.Burst{Span: check.Span{Start: at(11), End: at(12)}, Node: "n2", Events: 1, Taken: true,
-		Tallies: []check.Tally{{}}}
-	complete := &check.Burst{Node: "n1", Taken: true}
+	burst := &check.Burst{Span: check.Span{Start: at(11), End: at(12)}, Node: "n2", Events: 1, Accepted: true,
+		Counts: []check.BurstCounts{{}}}
+	complete := &check.Burst{Node: "n1", Accepted: true}
 	for skipped, broken := range map[string]bool{"": false, "another fault was active": true} {
 		f := heldFault("churn", 10, 14, "n2")
 		f.Skipped = skipped

@@ -130,7 +130,7 @@ func registerOf(o history.Op, destroyed map[string]bool) (string, bool) {
 	case "create", "destroy", "exists":
 		return "topic " + o.Key, true
 	case "link", "relink", "unlink", "cost":
-		from, to := Ends(o.Key)
+		from, to := SplitLink(o.Key)
 		return "link " + o.Key, !destroyed[from] && !destroyed[to]
 	case "own", "disown", "owner":
 		return "meid " + o.Key, true

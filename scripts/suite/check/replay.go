@@ -162,7 +162,7 @@ func (r *replayer) checkCurrentIndex() {
 	for _, o := range r.unchecked[m.Index] {
 		want := r.tables[m.Version]
 		if o.Key == "topics" {
-			want = SumTopics(m.Topics)
+			want = HashTopics(m.Topics)
 		} else if o.Out.Version != m.Version {
 			r.stale.addViolation("%s at index %d: routes version is %d, want %d",
 				describe(o), m.Index, o.Out.Version, m.Version)
@@ -177,7 +177,7 @@ func (r *replayer) checkCurrentIndex() {
 func (r *replayer) routes() string {
 	lines := r.model.Lines()
 	slices.Sort(lines)
-	return Sum(lines, r.model.Owners)
+	return HashRoutes(lines, r.model.Owners)
 }
 
 // checkAcknowledged checks that the log explains each acknowledged result. It skips changes that precede the base.

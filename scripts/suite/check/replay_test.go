@@ -33,7 +33,7 @@ func table(endpoint string) fsm.ChangeRoutes {
 }
 
 func TestReplayComparesHistoryWithLog(t *testing.T) {
-	atX := check.Sum([]string{"mse|7|-1|x:1"}, nil)
+	atX := check.HashRoutes([]string{"mse|7|-1|x:1"}, nil)
 	final := func(s *builder, topics ids, text string) {
 		s.add(history.Op{Func: "final", Outcome: history.OK, Out: &history.Value{Topics: topics, Text: text}})
 	}
@@ -50,7 +50,7 @@ func TestReplayComparesHistoryWithLog(t *testing.T) {
 		"kept": {build: func(s *builder, _ *replay.Log) {
 			s.created("a", 1)
 			s.load(1, 2)
-			stale(s, "topics", check.SumTopics(ids{"a": 1}), 1, 0, 1)
+			stale(s, "topics", check.HashTopics(ids{"a": 1}), 1, 0, 1)
 			stale(s, "routes", atX, 2, 2, 1)
 			final(s, ids{"a": 1}, atX)
 		}},
@@ -69,22 +69,22 @@ func TestReplayComparesHistoryWithLog(t *testing.T) {
 		"cut short":                 {log: true, build: func(_ *builder, l *replay.Log) { l.Applied = 9 }},
 		"unreadable":                {log: true, build: func(_ *builder, l *replay.Log) { l.Entries[0].Data = []byte{9} }},
 		"a stale read of another index": {stale: true, build: func(s *builder, _ *replay.Log) {
-			stale(s, "topics", check.SumTopics(nil), 1, 0, 1)
+			stale(s, "topics", check.HashTopics(nil), 1, 0, 1)
 		}},
 		"a stale read of another version": {stale: true, build: func(s *builder, _ *replay.Log) {
 			stale(s, "routes", atX, 2, 1, 1)
 		}},
 		"index decreases": {stale: true, build: func(s *builder, _ *replay.Log) {
-			stale(s, "topics", check.SumTopics(ids{"a": 1}), 2, 0, 1)
-			stale(s, "topics", check.SumTopics(ids{"a": 1}), 1, 0, 1)
+			stale(s, "topics", check.HashTopics(ids{"a": 1}), 2, 0, 1)
+			stale(s, "topics", check.HashTopics(ids{"a": 1}), 1, 0, 1)
 		}},
 		"index decreases after the node lost its data": {faults: []check.Fault{{Kind: "churn", Nodes: []string{"n1"}, Start: 5, End: 6}}, build: func(s *builder, _ *replay.Log) {
-			stale(s, "topics", check.SumTopics(ids{"a": 1}), 2, 0, 1)
-			stale(s, "topics", check.SumTopics(ids{"a": 1}), 1, 0, 1)
+			stale(s, "topics", check.HashTopics(ids{"a": 1}), 2, 0, 1)
+			stale(s, "topics", check.HashTopics(ids{"a": 1}), 1, 0, 1)
 		}},
 		"index decreases across sessions": {build: func(s *builder, _ *replay.Log) {
-			stale(s, "topics", check.SumTopics(ids{"a": 1}), 2, 0, 1)
-			stale(s, "topics", check.SumTopics(ids{"a": 1}), 1, 0, 2)
+			stale(s, "topics", check.HashTopics(ids{"a": 1}), 2, 0, 1)
+			stale(s, "topics", check.HashTopics(ids{"a": 1}), 1, 0, 2)
 		}},
 		"index not in the log": {stale: true, build: func(s *builder, _ *replay.Log) { stale(s, "topics", "", 77, 0, 1) }},
 	} {
@@ -117,10 +117,10 @@ func TestReplayFromSnapshotSkipsEarlierOperations(t *testing.T) {
 			s.created("c", c.id)
 			for _, index := range []uint64{1, 3} {
 				s.add(history.Op{Func: "stale", Key: "topics", Process: "p", Outcome: history.OK,
-					Out: &history.Value{Index: index, Session: 1, Text: check.SumTopics(ids{"a": 1, "b": 2, "c": 3})}})
+					Out: &history.Value{Index: index, Session: 1, Text: check.HashTopics(ids{"a": 1, "b": 2, "c": 3})}})
 			}
 			s.final("n1", ids{"a": 1, "b": 2, "c": 3}, nil)
-			s.ops[len(s.ops)-1].Out.Text = check.Sum(nil, nil)
+			s.ops[len(s.ops)-1].Out.Text = check.HashRoutes(nil, nil)
 			r := check.Replay(s.ops, nil, l)
 			wantBroken(t, r.Log, c.broken)
 			wantBroken(t, r.Stale, false)

@@ -86,7 +86,7 @@ func TestTablesDetectsMixedAndMisorderedTables(t *testing.T) {
 func TestReadTableDetectsMixedTables(t *testing.T) {
 	sinks := check.Sinks{"a:1": "A", "b:1": "B"}
 	text := func(first, last uint64, to func(i int) string) []string {
-		lines := []string{"mse|20000|-1|" + check.Mark(first), "mse|29999|-1|" + check.Mark(last)}
+		lines := []string{"mse|20000|-1|" + check.MarkerEndpoint(first), "mse|29999|-1|" + check.MarkerEndpoint(last)}
 		for i := range check.RouteCount {
 			lines = append(lines, "mse|"+strconv.Itoa(check.FirstRoute+i)+"|-1|"+to(i))
 		}

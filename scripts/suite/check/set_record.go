@@ -88,7 +88,7 @@ func (r *record) mustBeAbsent() bool { return r.removed == applied }
 
 // withTopics returns a link's record combined with those of its two topics: destroying a topic removes its links.
 func (r record) withTopics(topics map[string]*record, key string) record {
-	from, to := Ends(key)
+	from, to := SplitLink(key)
 	for _, name := range []string{from, to} {
 		if t := topics[name]; t != nil {
 			r.rewritten = r.rewritten || t.rewritten
@@ -98,8 +98,8 @@ func (r record) withTopics(topics map[string]*record, key string) record {
 	return r
 }
 
-// Ends splits a link's key, FROM>TO.
-func Ends(key string) (from, to string) {
+// SplitLink splits a link's key, FROM>TO.
+func SplitLink(key string) (from, to string) {
 	from, to, _ = strings.Cut(key, ">")
 	return from, to
 }

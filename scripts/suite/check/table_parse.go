@@ -12,8 +12,8 @@ import (
 // Message types in the tables of the routes workload. Every table has the same keys: two marker routes that encode the
 // table's number, routes between them that copy each message to all sinks of one side, and one route by MEID.
 const (
-	// FirstMark and LastMark are the message types of the marker routes.
-	FirstMark, LastMark = 20000, 29999
+	// FirstMarker and LastMarker are the message types of the marker routes.
+	FirstMarker, LastMarker = 20000, 29999
 	// FirstRoute is the first of the RouteCount message types that are routed to the sinks.
 	FirstRoute, RouteCount = 20001, 24
 	// ByMEID is the type of messages that go to the owner of their MEID.
@@ -28,8 +28,8 @@ func Side(table uint64) string {
 	return "B"
 }
 
-// Mark returns the endpoint of a table's marker routes. No message is sent to it.
-func Mark(table uint64) string { return fmt.Sprintf("table-%d:1", table) }
+// MarkerEndpoint returns the endpoint of a table's marker routes. No message is sent to it.
+func MarkerEndpoint(table uint64) string { return fmt.Sprintf("table-%d:1", table) }
 
 // Sinks maps the endpoints of sinks to their sides.
 type Sinks map[string]string
@@ -44,9 +44,9 @@ func (s Sinks) ReadTable(lines []string) (table uint64, mixed string) {
 		mtype, err := strconv.Atoi(key)
 		switch {
 		case !isRoute || err != nil:
-		case mtype == FirstMark:
+		case mtype == FirstMarker:
 			_, _ = fmt.Sscanf(groups, "table-%d:1", &first)
-		case mtype == LastMark:
+		case mtype == LastMarker:
 			_, _ = fmt.Sscanf(groups, "table-%d:1", &last)
 		case mtype >= FirstRoute && mtype < FirstRoute+RouteCount:
 			for _, endpoint := range strings.FieldsFunc(groups, func(r rune) bool { return r == ';' || r == ',' }) {
@@ -86,8 +86,8 @@ func TableLines(text string) (routes []string, owners map[string]string) {
 	return routes, owners
 }
 
-// Sum returns a short hash of route lines and MEID owners.
-func Sum(routes []string, owners map[string]string) string {
+// HashRoutes returns a short hash of route lines and MEID owners.
+func HashRoutes(routes []string, owners map[string]string) string {
 	h := sha256.New()
 	for _, r := range routes {
 		fmt.Fprintln(h, r)
@@ -98,9 +98,9 @@ func Sum(routes []string, owners map[string]string) string {
 	return fmt.Sprintf("%x", h.Sum(nil)[:8])
 }
 
-// SumTopics returns a short hash of topic names and ids. The hash is independent of order, to avoid sorting: a one-hour
-// run makes tens of thousands of reads, each of tens of thousands of topics.
-func SumTopics(topics map[string]uint64) string {
+// HashTopics returns a short hash of topic names and ids. The hash is independent of order, to avoid sorting: a
+// one-hour run makes tens of thousands of reads, each of tens of thousands of topics.
+func HashTopics(topics map[string]uint64) string {
 	var sum uint64
 	var b []byte
 	for name, id := range topics {

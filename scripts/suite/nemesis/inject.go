@@ -289,9 +289,9 @@ func outcome(what string, err error) check.Damage {
 	var startErr *lab.StartError
 	switch {
 	case err == nil:
-		return check.Damage{What: what, Serves: true}
+		return check.Damage{What: what, Started: true}
 	case errors.As(err, &startErr):
-		return check.Damage{What: what, Words: startErr.Output}
+		return check.Damage{What: what, Output: startErr.Output}
 	}
 	return check.Damage{What: what}
 }

@@ -118,7 +118,7 @@ func TestReadStartsCompactedLogFromSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := check.Replay([]history.Op{{Func: "final", Outcome: history.OK, In: &history.Value{},
-		Out: &history.Value{Topics: map[string]uint64{"a": 1, "b": 2, "c": 3}, Text: check.Sum(nil, nil)}}}, nil, log)
+		Out: &history.Value{Topics: map[string]uint64{"a": 1, "b": 2, "c": 3}, Text: check.HashRoutes(nil, nil)}}}, nil, log)
 	if r.Log.Result != check.Kept || r.Stale.Result != check.NotTested {
 		t.Errorf("verdicts = %v, %v, want kept, not tested", r.Log, r.Stale)
 	}

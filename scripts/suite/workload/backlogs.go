@@ -81,7 +81,7 @@ func (b *Backlogs) Run(ctx context.Context) {
 	for _, f := range b.feeds {
 		all.Go(func() { pace(ctx, slowed(backlogPace, b.Nodes), f.step) })
 	}
-	all.Go(func() { pace(ctx, check.WatchPace, b.probeDisk) })
+	all.Go(func() { pace(ctx, check.PollInterval, b.probeDisk) })
 	for sleep(ctx, stopTime); ctx.Err() == nil; sleep(ctx, stopTime) {
 		b.each((*backlogSubscriber).resume)
 		sleep(ctx, catchUpTime)

@@ -118,7 +118,7 @@ func (b *Bursts) Close() {
 func (b *Bursts) burst(n Node) {
 	burst := &check.Burst{Node: n.Name, Events: burstEvents, Span: check.Span{Start: b.Log.Now()}}
 	for _, s := range burstSubscribers {
-		burst.Tallies = append(burst.Tallies, check.Tally{Subscriber: s.name, Ordered: s.reliability != ""})
+		burst.Counts = append(burst.Counts, check.BurstCounts{Subscriber: s.name, Ordered: s.reliability != ""})
 	}
 	b.mu.Lock()
 	first := len(b.bursts) * burstEvents
@@ -131,7 +131,7 @@ func (b *Bursts) burst(n Node) {
 	b.pause.Unlock()
 
 	b.mu.Lock()
-	burst.Taken, burst.End = err == nil, b.Log.Now()
+	burst.Accepted, burst.End = err == nil, b.Log.Now()
 	b.mu.Unlock()
 	for err == nil && b.arriving(burst) {
 		time.Sleep(50 * time.Millisecond)

@@ -57,7 +57,7 @@ func (e *Events) Setup(ctx context.Context) error {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(EventLinks)) {
-		from, to := check.Ends(key)
+		from, to := check.SplitLink(key)
 		p := e.Log.Invoke("setup", e.Nodes[0].Name, "link", key, &history.Value{Cost: EventLinks[key]})
 		_, err := c.Link(ctx, api.NewLink{From: from, To: to, Cost: EventLinks[key]})
 		if !recordOutcome(p, "link", nil, err) {
@@ -151,12 +151,12 @@ func (e *Events) behind() bool {
 }
 
 // payload encodes an event's origin, sequence number, cost and send time.
-func payload(s check.Sent) string {
+func payload(s check.Publication) string {
 	return fmt.Sprintf("%s %s %d %d %d", s.Topic, s.Publisher, s.Seq, s.Cost, s.Start)
 }
 
 // parsePayload decodes a payload. Unreadable fields stay zero, which the check reports.
-func parsePayload(text string) (s check.Sent) {
+func parsePayload(text string) (s check.Publication) {
 	_, _ = fmt.Sscanf(text, "%s %s %d %d %d", &s.Topic, &s.Publisher, &s.Seq, &s.Cost, &s.Start)
 	return s
 }

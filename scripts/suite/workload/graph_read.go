@@ -15,7 +15,7 @@ func (w *worker) invoke(node, function, key string, v *history.Value) *history.P
 }
 
 func (w *worker) removeLink(c *topicClient, node, key string) {
-	from, to := check.Ends(key)
+	from, to := check.SplitLink(key)
 	recordOutcome(w.invoke(node, "unlink", key, nil), "unlink", nil, c.Unlink(uncancelled, from, to))
 }
 
@@ -81,7 +81,7 @@ func topicIDs(all []api.Topic, prefix string) map[string]uint64 {
 }
 
 // Final reads the graph, the routes and the members linearizably from each node, with up to three attempts. It returns
-// the check.Sum of the routes that it read last, or "" if every read failed.
+// the check.HashRoutes of the routes that it read last, or "" if every read failed.
 func Final(ctx context.Context, log *history.Log, nodes []Node) (routes string) {
 	for _, n := range nodes {
 		c := newClient(n)
@@ -125,7 +125,7 @@ func readRest(ctx context.Context, c *topicClient, v *history.Value) error {
 		return err
 	}
 	routes, owners := check.TableLines(string(text))
-	v.Text, v.Owners = check.Sum(routes, owners), owners
+	v.Text, v.Owners = check.HashRoutes(routes, owners), owners
 	members, err := c.Members(ctx)
 	for _, m := range members {
 		if m.Voter {

@@ -23,7 +23,7 @@ type publisher struct {
 	generation int
 	seq        uint64
 	objects    map[string]proto.Identity // the publisher object of each topic
-	pending    []check.Sent              // oneway events the node may not have read yet
+	pending    []check.Publication       // oneway events the node may not have read yet
 }
 
 // pingEvery is how many oneway events are sent between pings, which confirm that the node has read them.
@@ -40,7 +40,7 @@ func (p *publisher) step() {
 	topic := eventTopics[p.random.IntN(len(eventTopics))]
 	cost, context := drawCost(p.random)
 	p.seq++
-	s := check.Sent{Publisher: p.name(), Seq: p.seq, Topic: topic, Cost: cost, Node: p.node.Name, Mode: p.mode,
+	s := check.Publication{Publisher: p.name(), Seq: p.seq, Topic: topic, Cost: cost, Node: p.node.Name, Mode: p.mode,
 		Start: p.events.Sent.Now()}
 	r := ice.Request{Identity: p.objects[topic], Operation: "event", Context: context, Encaps: ice.Text(payload(s))}
 	if p.mode == "twoway" {
@@ -95,7 +95,7 @@ func (p *publisher) confirm() {
 }
 
 // record logs the outcome of publishing an event.
-func (p *publisher) record(s check.Sent, err error) {
+func (p *publisher) record(s check.Publication, err error) {
 	s.End, s.Outcome = p.events.Sent.Now(), history.OK
 	if errors.Is(err, ice.ErrNotSent) {
 		s.Outcome = history.Fail

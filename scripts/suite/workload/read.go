@@ -92,7 +92,8 @@ func (r *reader) routes(log *history.Log, process string, sinks check.Sinks, sta
 		return nil, false
 	}
 	lines, owners := check.TableLines(string(a.body))
-	v := &history.Value{Index: a.index, Version: a.version, Text: check.Sum(lines, owners), Session: r.sessionOf(a)}
+	v := &history.Value{Index: a.index, Version: a.version, Text: check.HashRoutes(lines, owners),
+		Session: r.sessionOf(a)}
 	v.Table, v.Mixed = sinks.ReadTable(lines)
 	p.OK(v)
 	return v, true
@@ -111,7 +112,7 @@ func (r *reader) topics(log *history.Log, process string) {
 		return
 	}
 	r.lists.spend(len(all), staleListCost)
-	p.OK(&history.Value{Index: a.index, Text: check.SumTopics(topicIDs(all, r.node.Prefix)), Session: r.sessionOf(a)})
+	p.OK(&history.Value{Index: a.index, Text: check.HashTopics(topicIDs(all, r.node.Prefix)), Session: r.sessionOf(a)})
 }
 
 // sessionOf returns the number of the connection on which a response arrived, or 0 if that is uncertain.

@@ -166,7 +166,7 @@ func (a *Apps) SinkNodes() map[string]string {
 	return out
 }
 
-// Finish waits until every sender and listener has the table whose check.Sum is last, or until ctx is done. It then
+// Finish waits until every sender and listener has the table whose hash is last, or until ctx is done. It then
 // records each application's table and update history. If last is empty, because the final read failed, the
 // applications only have to agree with each other.
 func (a *Apps) Finish(ctx context.Context, last string) {
@@ -210,7 +210,7 @@ func (a *Apps) currentTable(s *rmrapp.App) *history.Value {
 		return &history.Value{Mixed: err.Error()}
 	}
 	lines, owners := check.TableLines(text)
-	v := &history.Value{Text: check.Sum(lines, owners), Owners: owners}
+	v := &history.Value{Text: check.HashRoutes(lines, owners), Owners: owners}
 	v.Table, v.Mixed = a.sides.ReadTable(lines)
 	return v
 }

@@ -138,17 +138,17 @@ func (w *tableWriter) conditional(i int) {
 // table returns the text of the complete table with the given number.
 func (a *Apps) table(number uint64) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "newrt|start\nmse|%d|-1|%s\n", check.FirstMark, check.Mark(number))
+	fmt.Fprintf(&b, "newrt|start\nmse|%d|-1|%s\n", check.FirstMarker, check.MarkerEndpoint(number))
 	for i := range check.RouteCount {
 		fmt.Fprintf(&b, "mse|%d|-1|%s\n", check.FirstRoute+i, strings.Join(a.endpoints(check.Side(number)), ";"))
 	}
-	fmt.Fprintf(&b, "mse|%d|-1|%%meid\nmse|%d|-1|%s\nnewrt|end|%d\n", check.ByMEID, check.LastMark, check.Mark(number),
-		check.RouteCount+3)
+	fmt.Fprintf(&b, "mse|%d|-1|%%meid\nmse|%d|-1|%s\nnewrt|end|%d\n", check.ByMEID, check.LastMarker,
+		check.MarkerEndpoint(number), check.RouteCount+3)
 	return b.String()
 }
 
 // marks returns an update that changes only the table's marker routes to the given number.
 func marks(number uint64) string {
 	return fmt.Sprintf("updatert|start\nmse|%d|-1|%s\nmse|%d|-1|%s\nupdatert|end|2\n",
-		check.FirstMark, check.Mark(number), check.LastMark, check.Mark(number))
+		check.FirstMarker, check.MarkerEndpoint(number), check.LastMarker, check.MarkerEndpoint(number))
 }

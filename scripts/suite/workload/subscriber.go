@@ -90,7 +90,7 @@ func (e *Events) arrived(s *subscriber, r *proto.Request) {
 	}
 	context, _ := r.Context.Lookup("cost")
 	sent := parsePayload(text)
-	g := check.Got{Time: now, Subscriber: s.Name, Topic: s.Topic, Context: string(context), Origin: sent.Topic,
+	g := check.EventDelivery{Time: now, Subscriber: s.Name, Topic: s.Topic, Context: string(context), Origin: sent.Topic,
 		Publisher: sent.Publisher, Seq: sent.Seq, Cost: sent.Cost}
 	s.age.Store(now - sent.Start)
 	s.last.Store(now)

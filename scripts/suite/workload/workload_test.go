@@ -125,11 +125,11 @@ func TestContendedTopicsAreRotated(t *testing.T) {
 }
 
 func TestPayloadRoundTrip(t *testing.T) {
-	sent := check.Sent{Topic: "ev-A", Publisher: "n1-twoway-3", Seq: 77, Cost: -3, Start: 12_345}
+	sent := check.Publication{Topic: "ev-A", Publisher: "n1-twoway-3", Seq: 77, Cost: -3, Start: 12_345}
 	if got := parsePayload(payload(sent)); got != sent {
 		t.Errorf("read back %+v", got)
 	}
-	if got := parsePayload("unreadable"); got != (check.Sent{Topic: "unreadable"}) {
+	if got := parsePayload("unreadable"); got != (check.Publication{Topic: "unreadable"}) {
 		t.Errorf("garbage is %+v", got)
 	}
 }
