@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
@@ -83,17 +82,14 @@ func (o object) selects(labels map[string]string) bool {
 	return len(selector) > 0
 }
 
-var installHelm = sync.OnceValue(func() error {
-	_, err := output(exec.Command("../helm", "version"))
-	return err
-})
-
 // helm runs a Helm command that needs no cluster, and gives it none.
 func helm(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	needs.Time(t)
-	if err := installHelm(); err != nil {
-		needs.Missing(t, "Helm: "+err.Error())
+	if _, err := os.Stat("../../out/helm/bin/helm"); err != nil {
+		if _, err := exec.LookPath("helm"); err != nil {
+			needs.Missing(t, "Helm, which scripts/helm installs")
+		}
 	}
 	return output(exec.Command("../helm", append(args, "--kubeconfig", os.DevNull)...))
 }

@@ -3,6 +3,7 @@ package http_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -85,10 +86,16 @@ func (c *tracedCluster) fill(t *testing.T) (all []*stream) {
 	return all
 }
 
-// full reports whether a node refuses another trace.
-func (c *tracedCluster) full(t *testing.T, node string) bool {
-	_, body, _ := c.nodes[node].do(t, "GET", "/v1/trace/topic/next?topic=A&for=1ms", nil)
-	return kindOf(body) == api.Limit
+// remoteTraces returns how many traces of other nodes run on a node. It finds out by taking the rest of the 64.
+func (c *tracedCluster) remoteTraces(t *testing.T, node string) int {
+	for free := 0; ; free++ {
+		call := fmt.Appendf(nil, `{"id":"probe%d","spec":{"topic":"A","count":1}}`, free)
+		defer c.ports[node].handlers["trace.end"](t.Context(), "n1", call)
+		if reply, err := c.ports[node].handlers["trace.begin"](t.Context(), "n1", call); err != nil ||
+			strings.Contains(string(reply), string(api.Limit)) || free > 64 {
+			return 64 - free
+		}
+	}
 }
 
 func TestLiveTraceCoversAllNodes(t *testing.T) {
@@ -148,20 +155,24 @@ func TestAbandonedLiveTraceEndsOnAllNodes(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newTracedCluster(t)
 		traces := c.fill(t)
-		if !c.full(t, "n2") || !c.full(t, "n3") {
+		if c.remoteTraces(t, "n2") != 16 || c.remoteTraces(t, "n3") != 16 {
 			t.Fatal("the traces do not run on the other nodes")
 		}
+		if _, body, _ := c.nodes["n2"].do(t, "GET", "/v1/trace/topic/next?topic=A&for=1ms", nil); kindOf(body) != "" {
+			t.Errorf("the traces of n1 leave none for the clients of n2: %s", body)
+		}
+		time.Sleep(100 * time.Millisecond)
 		c.isolated.Store("n3", true)
 		for _, s := range traces {
 			s.end()
 		}
 		time.Sleep(100 * time.Millisecond)
 		virtual.Wait()
-		if c.full(t, "n2") || !c.full(t, "n3") {
+		if c.remoteTraces(t, "n2") != 0 || c.remoteTraces(t, "n3") != 16 {
 			t.Error("want the traces ended at once on n2, and still running on the isolated n3")
 		}
 		time.Sleep(10 * time.Second)
-		if c.full(t, "n3") {
+		if c.remoteTraces(t, "n3") != 0 {
 			t.Error("the traces on the isolated node outlived their lease")
 		}
 	})
