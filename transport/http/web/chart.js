@@ -95,5 +95,6 @@ function chart(title, points, series, { end, minutes }, height) {
  */
 function roundUp(value) {
   const unit = 10 ** Math.floor(Math.log10(Math.max(value, 1)));
-  return unit * ([2, 3, 4, 6, 8].find((step) => step * unit >= value) ?? 10);
+  const steps = unit < 10 ? [2, 4, 6, 8] : [1.2, 1.6, 2, 3, 4, 6, 8];
+  return unit * (steps.find((step) => step * unit >= value) ?? 10);
 }

@@ -184,7 +184,7 @@ export function clientItem(c) {
   return el('div', { class: 'item' },
     el('p', {}, called(c.name || c.id), el('span', { class: 'tag' }, protocolNames[c.protocol] ?? c.protocol), ' ',
       c.backlog && c.oldest_seconds >= 1 ? el('span', { class: 'warn' }, `backlog ${whole(c.backlog)}`) : ''),
-    el('p', { class: 'note' }, plain(`${c.address} at node ${c.node}, ${(c.matching ?? []).join(', ')}`)));
+    el('p', { class: 'note' }, plain(`${c.address} at node ${c.node}, via ${(c.matching ?? []).join(', ')}`)));
 }
 
 /** @param {Client} c */

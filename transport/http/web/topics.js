@@ -159,9 +159,8 @@ export class Topics {
       ...missingNotes(this.clients),
       ...this.clients.clients.filter((c) => c.kind !== 'subscriber').map(clientItem),
       this.clients.next ? el('p', { class: 'note' }, 'Those with the largest backlogs are shown.') : null,
-      subscribers.length ? el('p', { class: 'note' }, `The counts below cover events published through node ${plain(this.page.status?.node ?? '')}.`) : null,
       subscribers.length > shownMost ? el('p', { class: 'note' }, `${shownMost} are shown, those with problems first.`) : null,
-      ...worst(subscribers).map(subscriber),
+      ...worst(subscribers).map((s) => subscriber(s, this.clients.clients.find((c) => c.kind === 'subscriber' && c.name === s.identity), this.page.status?.node)),
       el('h3', {}, 'Links to ', el('span', { class: 'count' }, whole(out.length))),
       few(out),
       ...out.slice(0, shownMost).map((l, i) => this.link(l, links[i])),
@@ -179,7 +178,7 @@ export class Topics {
       el('p', {}, l.remote ? called(l.to) : this.jump(l.to), l.remote ? el('span', { class: 'tag' }, l.remote) : null, ` cost ${l.cost} `,
         el('span', { class: 'rate' }, rate(r.rate)), this.page.editing ? el('button', { type: 'button', class: 'small', 'data-key': `unlink ${l.key} ${l.cost}`, onclick: () => unlink(l, this.page, this.form.said) }, 'Unlink') : null),
       el('p', { class: 'note' }, `${whole(r.forwarded || (told?.forwarded ?? 0))} events forwarded`),
-      told?.state ? state(told) : null);
+      told?.state ? state(told, this.page.status?.node) : null);
   }
 }
 
@@ -196,21 +195,23 @@ function worst(subscribers) {
 
 const dropped = (s) => Object.values(s.dropped ?? {}).reduce((a, b) => a + b, 0);
 
-function subscriber(s) {
+// subscriber shows an Ice subscriber. client, if known, has its counters for the whole cluster.
+function subscriber(s, client, node) {
   const qos = Object.entries(s.qos ?? {});
   return el('div', { class: 'item' },
-    el('p', {}, called(s.identity)),
+    el('p', {}, called(s.identity), el('span', { class: 'tag' }, 'Ice')),
     s.proxy ? el('p', { class: 'note' }, called(s.proxy)) : null,
-    el('p', {}, 'QoS: ', qos.length ? qos.map(([k, v]) => plain(k) + '=' + plain(v)).join(', ') : 'default'),
-    s.state ? state(s) : null);
+    qos.length ? el('p', { class: 'note' }, 'QoS: ', qos.map(([k, v]) => plain(k) + '=' + plain(v)).join(', ')) : null,
+    client && !client.counters_hidden ? el('p', { class: 'note' }, `${whole(client.delivered)} delivered by all nodes, backlog ${whole(client.backlog)}`) : null,
+    s.state && (!client || s.queued || s.last_error || dropped(s)) ? state(s, node) : null);
 }
 
 // state says how a receiver is doing on the node that answers.
-function state(s) {
+function state(s, node = '') {
   const lost = Object.entries(s.dropped ?? {}).map(([why, n]) => `${whole(n)} ${why.replaceAll('_', ' ')}`);
   const waits = s.queued ? ` (${bytes(s.queued_bytes)}${s.spooled_bytes ? `, ${bytes(s.spooled_bytes)} of it on disk` : ''}, the oldest for ${lasting(s.oldest_seconds)})` : '';
   return el('div', {},
-    el('p', {}, el('span', { class: 'state ' + s.state }, s.state === 'retrying' ? 'can’t be reached, retrying' : s.state), ` ${whole(s.delivered)} delivered, ${whole(s.queued)} queued${waits}`),
+    el('p', {}, `At ${plain(node)}: `, el('span', { class: 'state ' + s.state }, s.state === 'retrying' ? 'can’t be reached, retrying' : s.state), ` ${whole(s.delivered)} delivered, ${whole(s.queued)} queued${waits}`),
     lost.length ? el('p', { class: 'warn' }, 'Dropped: ' + lost.join(', ')) : null,
     s.last_error ? el('p', { class: s.state === 'retrying' ? 'bad' : 'note' }, `Last error, ${when(s.last_failure)}: `, called(s.last_error)) : null);
 }

@@ -115,6 +115,7 @@ async function traces(visit, page) {
   const marked = (/** @type {string} */ mark) => page.locator(`#graph .label.${mark} title`).allTextContents();
   await page.locator('#trace-cost').fill('2');
   await click(page, 'Predict');
+  await holds(page, '#event-traced', 'NATS client "billing" at node n1');
   await holds(page, '#event-traced', 'orders -> alerts: filtered, event cost 2 > link cost 1');
   assert.deepStrictEqual(await marked('filtered'), ['orders → alerts, cost 1']);
   assert.deepStrictEqual((await marked('passes')).sort(), ['orders → audit, cost 0', 'orders → shipping, cost 5']);
@@ -217,6 +218,17 @@ exports.largeGraph = async (visit, { busy }) => {
   await checkInWindow(page, '#link');
   await checkGraphFits(page);
   await inspect(visit, page, 'large-hub');
+
+  const event = JSON.stringify({ event: { operation: 'message', cost: 0, context: {}, data: 'eA==' } });
+  await page.route('**/v1/events?*', (route) => route.fulfill({ body: `${event}\n`.repeat(10050) }));
+  await click(page, 'Watch');
+  await holds(page, '#event-status', 'Stopped at the limit: 10\u202f000 events');
+  assert.equal(await page.locator('#event-list .event').count(), 100);
+  await page.route('**/v1/links/incoming*', (route) =>
+    route.fulfill({ json: [{ from: 'east/news', to: busy[0], cost: 3, cluster: 'east' }] }));
+  await page.evaluate((name) => { location.hash = '#topics/' + name; }, busy[0]);
+  await holds(page, '#detail', 'Links from 1', 'east/news');
+  await page.locator('#graph .node.remote[aria-label="floe east east/news"]').waitFor();
   await click(page, 'Close');
   await holds(page, '#graph-title', 'Busiest topics');
   await visit.done(page);
