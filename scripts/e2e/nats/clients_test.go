@@ -131,6 +131,12 @@ func TestClientsOfAllNodesAreListed(t *testing.T) {
 	if o.Exit != 0 || !strings.Contains(o.Stdout, got.ID) {
 		t.Errorf("without n3: %v", o)
 	}
+	for _, only := range []string{"--node=n3", "n3/http-1"} {
+		o = n1.Floe("clients", only, "--json", "--timeout", "60s")
+		if o.Exit != 4 || o.Stdout != "" || !strings.HasPrefix(o.Stderr, "error: the clients of node n3 are missing") {
+			t.Errorf("clients %s without n3: %v", only, o)
+		}
+	}
 }
 
 func TestDisconnectEachProtocol(t *testing.T) {

@@ -100,9 +100,12 @@ func runClients(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return explainOlderNode(err)
 	}
-	s.warnMissing(list.Missing)
 	all := list.Clients
-	if q.ID != "" && len(all)+len(list.Missing) == 0 {
+	if len(all) == 0 && len(list.Missing) > 0 && (q.ID != "" || q.Node != "") { // an empty list would be a guess
+		return &api.Error{Kind: api.Unreachable, Message: missingText(list.Missing[0])}
+	}
+	s.warnMissing(list.Missing)
+	if q.ID != "" && len(all) == 0 {
 		return &api.Error{Kind: api.NoSuchClient, Message: fmt.Sprintf("no client %q is connected", q.ID)}
 	}
 	if byBacklog {
@@ -153,8 +156,12 @@ func addMissing(all, more []api.MissingNode) []api.MissingNode {
 
 func (s *session) warnMissing(all []api.MissingNode) {
 	for _, m := range all {
-		s.warn("warning", &api.Error{Message: fmt.Sprintf("the clients of node %s are missing: %s", m.Node, m.Reason)})
+		s.warn("warning", &api.Error{Message: missingText(m)})
 	}
+}
+
+func missingText(m api.MissingNode) string {
+	return fmt.Sprintf("the clients of node %s are missing: %s", m.Node, m.Reason)
 }
 
 // lacksEndpoint reports whether err comes from a node whose release does not have the requested endpoint.
