@@ -123,7 +123,7 @@ func (s *session) checkOwnFile(ctx context.Context, c *call, path string) error 
 			for _, l := range planLaunches(c, plan) {
 				err := l.configure(s.stdio)
 				if err == nil {
-					err = l.config.CheckFiles()
+					err = errors.Join(l.config.CheckFiles(), l.config.CheckOverlaps(), l.checkJoinToken())
 				}
 				faults = append(faults, err, l.checkData(ctx))
 			}
@@ -192,6 +192,14 @@ func (s *session) printReport(r configReport) {
 	} else {
 		s.linef("floe would not start with this configuration")
 	}
+}
+
+// checkJoinToken returns an error if a new node cannot read its join token. A node that has joined no longer reads it.
+func (l *launch) checkJoinToken() (err error) {
+	if !l.hasState() {
+		_, err = joinToken(l.flags)
+	}
+	return err
 }
 
 // checkData returns an error if the data directory cannot be created or the IceStorm database cannot be imported.

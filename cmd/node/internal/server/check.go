@@ -2,6 +2,8 @@ package server
 
 import (
 	"errors"
+	"fmt"
+	"net/netip"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -16,4 +18,36 @@ func (c Config) CheckFiles() error {
 	n := &Node{options: o, log: hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off})}
 	_, err = oldManagerFile(o.NBIConfig)
 	return errors.Join(n.openTLS(), err)
+}
+
+// CheckOverlaps returns an error for each pair of listeners that would use the same port on one address.
+// c must have passed [Config.Check]. It opens no socket.
+func (c Config) CheckOverlaps() error {
+	o, err := readOptions(c)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for i, first := range ListenerNames {
+		for _, second := range ListenerNames[i+1:] {
+			for _, a := range o.at[first] {
+				for _, b := range o.at[second] {
+					if overlap(a, b) {
+						errs = append(errs, fmt.Errorf("--%s %s and --%s %s use the same port", first, a, second, b))
+					}
+				}
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// overlap reports whether two listen addresses have the same port, and the same IP address or a wildcard.
+func overlap(first, second string) bool {
+	a, errA := netip.ParseAddrPort(first)
+	b, errB := netip.ParseAddrPort(second)
+	if errA != nil || errB != nil || a.Port() == 0 || a.Port() != b.Port() || a.Addr().Is4() != b.Addr().Is4() {
+		return false
+	}
+	return a == b || a.Addr().IsUnspecified() || b.Addr().IsUnspecified()
 }
