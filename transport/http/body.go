@@ -48,7 +48,8 @@ func readJSON(r *http.Request, limit jsonLimit) ([]byte, httpguard.Shape, error)
 	if err := httpguard.Read(&body, r, limit.bytes); err != nil {
 		return nil, httpguard.Shape{}, bodyError(err)
 	}
-	shape := httpguard.ShapeOf(body.Bytes())
+	text := bytes.TrimPrefix(body.Bytes(), []byte("\ufeff")) // as in files saved on Windows; RFC 8259 allows ignoring it
+	shape := httpguard.ShapeOf(text)
 	if shape.Items > limit.items {
 		return nil, shape, errorf(api.TooLarge,
 			"an array or object in the request body has %d items, over the limit of %d", shape.Items, limit.items)
@@ -56,7 +57,7 @@ func readJSON(r *http.Request, limit jsonLimit) ([]byte, httpguard.Shape, error)
 	if shape.Fields > maxFields {
 		return nil, shape, fmt.Errorf("it has more than %d fields", maxFields)
 	}
-	return body.Bytes(), shape, nil
+	return text, shape, nil
 }
 
 // bodyError converts an error from reading a body to an API error, if a kind fits.

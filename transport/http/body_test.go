@@ -50,6 +50,13 @@ func TestOversizedBodyIsRejectedCountedAndLogged(t *testing.T) {
 	}
 }
 
+func TestByteOrderMarkBeforeBodyIsIgnored(t *testing.T) {
+	newFixture(t).run(t, []step{
+		{"POST", "/v1/topics", "\ufeff{\"name\":\"A\"}\r\n", 200, `{"name":"A","id":1}`},
+		{"POST", "/v1/topics", "\ufeff", 400, "bad_request"},
+	})
+}
+
 func TestMissingFieldIsRejectedAndNamed(t *testing.T) {
 	w := newFixture(t)
 	w.upgrade()
