@@ -136,6 +136,9 @@ func readHeader(in io.Reader) (Header, error) {
 	var h Header
 	start := make([]byte, prefix)
 	n, err := io.ReadFull(in, start)
+	if string(start[:2]) == "\x1f\x8b" {
+		return h, fmt.Errorf("%w: it is compressed; unpack it first with gzip -dc", ErrForeign)
+	}
 	if string(start[:min(n, len(magic))]) != magic[:min(n, len(magic))] || n == 0 && isEOF(err) {
 		return h, ErrForeign
 	}

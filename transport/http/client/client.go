@@ -314,7 +314,7 @@ func transportError(address string, r request, err error) error {
 		return &api.Error{Kind: api.Cancelled, Message: "canceled"}
 	}
 	text := err.Error()
-	if strings.Contains(text, "malformed HTTP response") {
+	if strings.Contains(text, "malformed HTTP ") { // response, status code or version; net/http has no type for these
 		text = "the server does not speak HTTP; " + wrongPortHint
 	}
 	if strings.Contains(text, "server gave HTTP response to HTTPS client") {

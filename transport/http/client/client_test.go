@@ -188,6 +188,11 @@ func TestClosedConnectionErrorSuggestsWrongPort(t *testing.T) {
 				}
 			}
 		}
+		for _, greeting := range []string{"INFO {\"server_id\":\"n1\"}\r\n", "SSH-2.0-x\r\n", "hello 200 x\r\n"} {
+			other := ends(func(conn *memnet.Conn) { _, _ = conn.Write([]byte(greeting)) })
+			_, err := newClient(t, 10*time.Second, other).Status(t.Context())
+			wantKind(t, err, api.Unreachable, "the server does not speak HTTP; is it the HTTP port of a node")
+		}
 		secured := &httptest.Server{Listener: memnet.Listen(t), Config: new(http.Server)}
 		secured.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert} // like a peer port
 		secured.Config.ErrorLog = log.New(io.Discard, "", 0)

@@ -24,8 +24,8 @@ var envAliases = map[string]string{"seed-routes": "FLOE_SEED_RT"}
 // commandLineOnly lists the flags that are not read from the environment or the configuration file.
 var commandLineOnly = []string{"help", "config", "version"}
 
-// notInherited marks a flag that is read only from the command line, because a released command has a flag of that name.
-// An existing variable or key for that one must not change the output of this command.
+// notInherited marks a flag that is read only from the command line, because a variable or key of that name may exist
+// for another command or for a wrapper script. It must not change the behavior of this command.
 const notInherited = "not-inherited"
 
 func markNotInherited(flags *pflag.FlagSet, name string) {

@@ -42,6 +42,7 @@ then 3.`,
 				f.Var(newText("message"), "op", "the operation's `NAME`")
 				f.Bool("ice-string", false, "send DATA as one string")
 				f.Bool("subject", false, "publish on a subject, even if it has no topic")
+				markNotInherited(f, "subject")
 				f.Bool("lines", false, "publish each line of stdin as one event")
 			},
 			example: "floe pub A hello --cost 2\ndate | floe pub A -\nseq 1000 | floe pub A --lines\n" +
@@ -61,6 +62,7 @@ without a topic. Quote them for the shell.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many events; 0: never")
 				f.Bool("match", false, "follow patterns, such as 'orders.*' or '>'")
+				markNotInherited(f, "match")
 				f.Var(newText("floe sub"), "name", "`NAME` of this subscriber in floe clients")
 			},
 			example: "floe sub A B --count 10\nfloe sub A --addr 10.0.0.1:7480,10.0.0.2:7480",

@@ -49,7 +49,8 @@ func settingWords(args []string) []string {
 
 func runSettings(ctx context.Context, s *session, c *call) error {
 	id, change := c.args[:len(c.args)%2], c.args[len(c.args)%2:]
-	if len(c.args) == 1 && slices.Contains(runtimeSettings, id[0]) {
+	if n := len(c.args); n > 0 && n < 3 && slices.Contains(runtimeSettings, c.args[n-1]) &&
+		(n == 1 || !slices.Contains(runtimeSettings, c.args[0])) { // a name without its value
 		return usagef("`settings' takes either NAME VALUE or no arguments, after an optional node id")
 	}
 	switch {
