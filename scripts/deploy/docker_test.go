@@ -173,7 +173,7 @@ func testBuildContext(t *testing.T, _ string) {
 	write(t, dir, ".dockerignore", read(t, "../../.dockerignore"))
 	write(t, dir, "scripts/deploy/Dockerfile", "FROM scratch\nCOPY . /src\nCMD [\"none\"]\n")
 	wanted := []string{"go.mod", ".git/HEAD", "cmd/node/main.go"}
-	unwanted := []string{"out/floe-image.tar", "certs/ca.crt", "n1/raft.db", "floe-data/raft.db", "floe.backup", "root.token"}
+	unwanted := []string{"out/floe", "certs/ca.crt", "n1/raft.db", "floe-data/raft.db", "floe.backup", "root.token"}
 	for _, name := range slices.Concat(wanted, unwanted) {
 		write(t, dir, name, "")
 	}

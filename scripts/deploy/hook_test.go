@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -19,13 +18,13 @@ func prepareFailureRun(t *testing.T) {
 func failureRun(t *testing.T, name string, nodes httpNodes, args ...string) {
 	t.Helper()
 	t.Log(run(t, "../jepsen", append([]string{
-		"run", "--addr", strings.Join(nodes, ","), "--hook", "../hooks/" + name, "--report", "../../out/soak-" + name,
+		"run", "--addr", strings.Join(nodes, ","), "--hook", "../hooks/" + name, "--report", "out/soak-" + name,
 	}, args...)...))
 	nodes.await(t)
 }
 
-// checkHook checks that each fault of a hook in scripts/hooks takes effect and is undone. The ids of the three nodes are
-// prefix and a number.
+// checkHook checks that each fault of a hook in scripts/hooks takes effect and is undone. The ids of the three
+// nodes are prefix and a number.
 func checkHook(t *testing.T, name string, nodes httpNodes, prefix string) {
 	t.Helper()
 	hook, first, second, third := "../hooks/"+name, prefix+"1", prefix+"2", prefix+"3"
@@ -48,13 +47,7 @@ func checkHook(t *testing.T, name string, nodes httpNodes, prefix string) {
 		}
 		address := run(t, hook, "address", third)
 		run(t, hook, fault.do...)
-		eventually(t, func() error {
-			s, err := nodeStatus(t, nodes[0])
-			if roles := floetest.Roles(s); err == nil && (roles[third] != "unreachable" || s.Leader == "" || s.Leader == third) {
-				return fmt.Errorf("after %q, %s sees %v", fault.do, first, roles)
-			}
-			return err
-		})
+		awaitUnreachable(t, nodes[0], third)
 		if code, body := floetest.Get(nodes[2], "/healthz"); (code != 0) != fault.answers {
 			t.Errorf("after %q, /healthz of %s: %d %s", fault.do, third, code, body)
 		}

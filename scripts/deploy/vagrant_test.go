@@ -109,6 +109,12 @@ func TestVagrant(t *testing.T) {
 			return nil
 		})
 	}
+	// showsUnreachable runs the page's floe status, once the machine at address has noticed that a node is gone.
+	showsUnreachable := func(address, id string) {
+		t.Helper()
+		awaitUnreachable(t, address, id)
+		wantText(t, "the status", m.run("floe status"), "unreachable")
+	}
 
 	up("vagrant up")
 	change(machines[0], "A")
@@ -120,7 +126,7 @@ func TestVagrant(t *testing.T) {
 
 	m.run("halt --force n2")
 	change(machines[0], "WithoutN2")
-	wantText(t, "the status", m.run("floe status"), "unreachable")
+	showsUnreachable(machines[0], "n2")
 	ice.check(t, "n2 powered off", crashLoss)
 	up("vagrant up n2")
 	ice.check(t, "n2 powered on", 0)
@@ -139,7 +145,7 @@ func TestVagrant(t *testing.T) {
 
 	m.run("table inet cut {")
 	change(machines[1], "WithoutN1")
-	wantText(t, "the status", m.run("floe status"), "unreachable")
+	showsUnreachable(machines[1], "n1")
 	m.run("nft delete")
 	machines.await(t)
 	ice.check(t, "n1 cut off", 0)

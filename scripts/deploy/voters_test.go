@@ -53,6 +53,18 @@ func (nodes httpNodes) await(t *testing.T) (s api.Status) {
 	return s
 }
 
+// awaitUnreachable waits until the node at address cannot reach the node id, and has a leader other than that node.
+func awaitUnreachable(t *testing.T, address, id string) {
+	t.Helper()
+	eventually(t, func() error {
+		s, err := nodeStatus(t, address)
+		if roles := floetest.Roles(s); err == nil && (roles[id] != "unreachable" || s.Leader == "" || s.Leader == id) {
+			return fmt.Errorf("%s sees %v, want %s unreachable and another leader", address, roles, id)
+		}
+		return err
+	})
+}
+
 func wantText(t *testing.T, what, got, want string) {
 	t.Helper()
 	if !strings.Contains(got, want) {

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# What the failure suite's hooks share: the check of their arguments, and network faults. docs/failure-testing.md has the
-# contract. A hook sources this file, defines the functions below, and calls run_hook with its arguments.
+# What the failure suite's hooks share: the check of their arguments, and network faults. docs/failure-testing.md has
+# the contract. A hook sources this file, defines the functions below, and calls run_hook with its arguments.
 #   faults           prints the fault verbs that it supports
 #   all_nodes        prints the ids of the nodes, one per line
 #   running_nodes    prints those whose network exists
