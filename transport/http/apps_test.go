@@ -32,7 +32,7 @@ func TestAppRelayAndMessageTraceEndpoints(t *testing.T) {
 	const direct = `"applications send it directly to the endpoint, using their own route table"`
 	const nosuch = `"type 1002 without sub id: entry for every sender","a copy to topic:none","a copy to topic:nosuch","there is no topic \"none\": what is meant for it is dropped","there is no topic \"nosuch\": what is meant for it is dropped"`
 	const alarms = `"topic \"alarms\" has 0 Ice subscribers; messages are not forwarded over its links",` +
-		`"alarms -\u003e 2 clients at node n1: subscribed over HTTP",` +
+		`"alarms -\u003e 2 subscriptions at node n1: subscribed over HTTP",` +
 		`"alarms -\u003e clients at node n2: subscribed over HTTP"`
 	w.run(t, []step{
 		{"GET", "/v1/apps", nil, 200, `[{"name":"s:1","address":"s:2","node":"n1","version_sent":0,"version_acked":3,"age_seconds":0,"error":""}]`},

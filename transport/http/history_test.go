@@ -362,11 +362,11 @@ func TestTraceTopicExplainsLinksAndReceivers(t *testing.T) {
 	want := []string{
 		"event cost 5",
 		"A -> subscriber s: would be queued (retrying: connection refused); 1 queued ahead of it; 3 dropped so far: queue_full",
-		"A -> 2 clients at node n1: subscribed over HTTP",
+		"A -> 2 subscriptions at node n1: subscribed over HTTP",
 		"A -> clients at node n2: subscribed over HTTP",
 		"A -> B: forwarded, event cost 5 <= link cost 5",
 		"  B -> subscriber t: would be delivered",
-		"  B -> 2 clients at node n1: subscribed over HTTP",
+		"  B -> 2 subscriptions at node n1: subscribed over HTTP",
 		"  B -> clients at node n2: subscribed over HTTP",
 		"  B -> C: not forwarded, an event crosses at most one link",
 		"A -> C: filtered, event cost 5 > link cost 3",
@@ -382,7 +382,7 @@ func TestTraceTopicExplainsLinksAndReceivers(t *testing.T) {
 	}
 	listen := []string{
 		"event cost 0 (the context has no cost)",
-		"C -> 2 clients at node n1: subscribed over HTTP",
+		"C -> 2 subscriptions at node n1: subscribed over HTTP",
 		"C -> clients at node n2: subscribed over HTTP",
 		"2 incoming links to C, for an event that is published on the source:",
 		"A -> C: forwarded, event cost 0 <= link cost 3",

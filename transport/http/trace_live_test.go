@@ -136,7 +136,7 @@ func TestLiveTraceReportsEventOutcomes(t *testing.T) {
 		}
 		got := s.next(t).Event
 		natively := func(topic string) []string {
-			return []string{topic + " -> 2 clients at node n1: subscribed over HTTP",
+			return []string{topic + " -> 2 subscriptions at node n1: subscribed over HTTP",
 				topic + " -> clients at node n2: subscribed over HTTP"}
 		}
 		want := []string{

@@ -262,7 +262,7 @@ func (s *traceService) nativeSubscribers(topic *topics.Topic) (all []api.TraceNa
 	}
 	if self := s.replica.node.ID(); here > 0 {
 		all = append(all, api.TraceNative{Topic: topic.Name, Node: self, Subscribers: here})
-		why = append(why, fmt.Sprintf("%s -> %s at node %s: %s", name, api.Plural(here, "client"), self, how))
+		why = append(why, fmt.Sprintf("%s -> %s at node %s: %s", name, api.Plural(here, "subscription"), self, how))
 	}
 	for _, node := range nodes {
 		all = append(all, api.TraceNative{Topic: topic.Name, Node: node})

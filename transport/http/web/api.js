@@ -13,7 +13,7 @@ export class Refused extends Error {
     if (this.status === 0) return 'This node is not responding.';
     const said = this.message.charAt(0).toUpperCase() + this.message.slice(1);
     if (this.status === 401) return (token() ? 'The token was rejected: ' : 'A token is required (select “Token” above): ') + this.message;
-    if (this.status === 403) return 'Permission denied: ' + this.message;
+    if (this.status === 403) return 'Permission denied: ' + this.message.replace(/^permission denied: /, '');
     return said;
   }
 }

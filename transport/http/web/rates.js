@@ -3,6 +3,7 @@
 import { Timeline } from './chart.js';
 
 const forget = 30000; // milliseconds after which an older figure says nothing
+export const countedTopics = 1000; // GET /v1/top has the counters of this many topics of each node, and as many links
 
 export class Rates {
   constructor() {
@@ -22,13 +23,17 @@ export class Rates {
     if (nodes !== this.nodes) for (const m of [this.topics, this.links, this.routes, this.endpoints]) m.clear(); // sums over other nodes tell nothing
     this.nodes = nodes;
     this.missing = answer.missing ?? [];
+    // An answer omits what has had no traffic. If the last one was complete, what is new in this one was at zero then.
+    const complete = comparable && this.hasAll && Math.max(this.topics.size, this.links.size) < countedTopics;
+    const zero = complete ? { at: this.total.at, published: 0, arrived: 0, delivered: 0, dropped: 0, forwarded: 0 } : undefined;
+    this.hasAll = all;
     for (const t of answer.topics) {
-      const was = this.topics.get(t.name);
+      const was = this.topics.get(t.name) ?? zero;
       this.topics.set(t.name, { ...t, at: now, rate: pace(was, t, now, (c) => c.published + c.arrived),
         out: pace(was, t, now, (c) => c.delivered), lost: pace(was, t, now, (c) => c.dropped) });
       for (const l of t.links ?? []) {
         const key = linkKey(t.name, l.to, l.remote);
-        this.links.set(key, { ...l, at: now, rate: pace(this.links.get(key), l, now, (c) => c.forwarded) });
+        this.links.set(key, { ...l, at: now, rate: pace(this.links.get(key) ?? zero, l, now, (c) => c.forwarded) });
       }
     }
     this.routes = paced(this.routes, answer.routes, now, routeKey, (c) => c.messages);

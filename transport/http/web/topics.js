@@ -6,6 +6,7 @@ import { clientItem, countText, missingNotes } from './clients.js';
 import { byID, bytes, called, el, fill, lasting, plain, rate, whole } from './dom.js';
 import { Events } from './events.js';
 import { Graph, modelOf } from './graph.js';
+import { countedTopics } from './rates.js';
 import { Rows } from './rows.js';
 import { linkForm, unlink } from './change.js';
 import { Trace } from './trace.js';
@@ -14,7 +15,6 @@ import { patch } from './view.js';
 const shownMost = 200; // subscribers that are shown in full
 const shownClients = 20; // NATS and HTTP subscribers that are shown; the Clients tab has all
 const sortedByName = 60; // with more topics, the list starts with the busiest
-const countedTopics = 1000; // GET /v1/top has the counters of this many topics of each node
 
 export class Topics {
   constructor(page) {
