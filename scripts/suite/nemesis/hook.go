@@ -1,12 +1,13 @@
 package nemesis
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/netip"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -27,7 +28,8 @@ type Hook struct {
 }
 
 const (
-	hookTimeout = 2 * time.Minute
+	hookTimeout   = 2 * time.Minute
+	maxHookOutput = 16 << 20
 	// exitUnsupported is the exit code with which a hook declines a verb.
 	exitUnsupported = 3
 )
@@ -60,26 +62,54 @@ func (h *Hook) call(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, hookTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", h.Command + ` "$@"`, "hook"}, args...)...)
-	var stdout, stderr bytes.Buffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = h.Dir, &stdout, &stderr, time.Second
+	stdout, err := outputFile()
+	if err != nil {
+		return "", err
+	}
+	defer stdout.Close()
+	stderr, err := outputFile()
+	if err != nil {
+		return "", err
+	}
+	defer stderr.Close()
+	cmd.Dir, cmd.Stdout, cmd.Stderr = h.Dir, stdout, stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a Ctrl-C must not leave a fault half injected
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	err := cmd.Run()
-	switch {
-	case err == nil, errors.Is(err, exec.ErrWaitDelay): // a node that the hook started may keep its output open
-		return strings.TrimSpace(stdout.String()), nil
+	switch err = cmd.Run(); {
+	case err == nil:
+		return readOutput(stdout)
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	case cmd.ProcessState.ExitCode() == exitUnsupported:
 		err = errUnsupported
 	}
-	lines := strings.Split(strings.TrimSpace(stderr.String()), "\n")
+	reason, _ := readOutput(stderr) // the hook's own failure matters more
+	lines := strings.Split(reason, "\n")
 	for _, line := range lines[max(0, len(lines)-10):] {
 		if line != "" {
 			err = fmt.Errorf("%w\n  %s", err, api.Printable(line))
 		}
 	}
 	return "", fmt.Errorf("hook %s: %w", strings.Join(args, " "), err)
+}
+
+// outputFile returns a nameless file for the output of a hook. A node that the hook starts inherits it, and would die
+// of SIGPIPE at its next log line if it were a pipe.
+func outputFile() (*os.File, error) {
+	file, err := os.CreateTemp("", "floe-hook-")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(file.Name()); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+// readOutput reads an outputFile without moving its offset, at which such a node goes on writing.
+func readOutput(file *os.File) (string, error) {
+	output, err := io.ReadAll(io.NewSectionReader(file, 0, maxHookOutput))
+	return strings.TrimSpace(string(output)), err
 }
 
 // do runs a verb to its end, even if the run is interrupted.
