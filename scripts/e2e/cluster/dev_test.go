@@ -187,6 +187,7 @@ func TestDevExplainsBadFlags(t *testing.T) {
 		"--nodes 0":                 "from 1 to 15",
 		"-- --nat :4222":            "unknown flag",
 		"-- --id x":                 "does not take --id",
+		"-- --help":                 "floe start --help lists",
 		"-- --data x":               "before --",
 		"-- --http off":             "needs --http",
 		"-- --timing slow":          "lan",

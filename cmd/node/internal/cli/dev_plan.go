@@ -66,7 +66,9 @@ func (p *devPlanner) parse(own []string) (*pflag.FlagSet, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmd.ParseFlags(joinOptionalValues(slices.Concat(p.shared, own))); err != nil {
+	if err := cmd.ParseFlags(joinOptionalValues(slices.Concat(p.shared, own))); errors.Is(err, pflag.ErrHelp) {
+		return nil, usagef("floe start --help lists the flags that may follow --")
+	} else if err != nil {
 		return nil, flagError(cmd.Flags(), err)
 	}
 	if rest := cmd.Flags().Args(); len(rest) > 0 {
