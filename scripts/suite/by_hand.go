@@ -56,8 +56,8 @@ func (y *symptoms) observe(node string, poll check.Span, s api.Status, err error
 	open := slices.IndexFunc(y.faults, func(f check.Fault) bool { return f.End == history.Never && f.Nodes[0] == node })
 	switch {
 	case symptom != "" && open < 0:
-		y.faults = append(y.faults, check.Fault{Kind: "observed", Nodes: []string{node}, Start: y.healthy[node],
-			End: history.Never})
+		y.faults = append(y.faults, check.Fault{Kind: check.Observed, Effect: check.ObservedEffect,
+			Nodes: []string{node}, Start: y.healthy[node], End: history.Never})
 		y.printf("%s %s", node, symptom)
 	case symptom == "" && open >= 0:
 		y.faults[open].End = poll.End

@@ -13,6 +13,7 @@ import (
 
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/lab"
+	"floe/scripts/suite/nemesis"
 	"floe/scripts/suite/replay"
 	"floe/scripts/suite/schedule"
 )
@@ -195,5 +196,7 @@ func loadRunInfo(dir string) (runInfo, error) {
 	if err != nil {
 		return f, err
 	}
-	return f, json.Unmarshal(b, &f)
+	err = json.Unmarshal(b, &f)
+	f.Faults = nemesis.WithEffects(f.Faults...)
+	return f, err
 }

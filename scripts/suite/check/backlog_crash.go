@@ -36,18 +36,18 @@ func crashesOf(node string, faults []Fault, machine []Span) nodeCrashes {
 			continue
 		}
 		span := Span{f.Start, f.End}
-		switch f.Kind {
-		case "kill", "power", "move":
-			n.crashes = append(n.crashes, span)
-		case "silent": // the node is killed and started, and later stopped and started
-			n.crashes = append(n.crashes, Span{f.Start, f.Held.Start}, Span{f.Held.End, f.End})
-		case "diskhang": // the node may exit
-			n.crashes, n.slowed = append(n.crashes, span), append(n.slowed, span)
-		case "pause", "depose", "diskslow":
-			n.slowed = append(n.slowed, span)
-		case "churn", "damage", "diskfull", "diskerror", observedFault:
+		switch {
+		case f.has(LosesSpool):
 			n.wipes = append(n.wipes, span)
-		case "rollback":
+		case f.has(Down | ExitsByItself):
+			n.crashes = append(n.crashes, span)
+		case f.has(Restarts): // the node runs while the fault is held
+			n.crashes = append(n.crashes, Span{f.Start, f.Held.Start}, Span{f.Held.End, f.End})
+		}
+		if f.has(Paused | DelaysSync) {
+			n.slowed = append(n.slowed, span)
+		}
+		if f.has(OldData) {
 			n.outdated = append(n.outdated, span)
 		}
 	}

@@ -14,7 +14,7 @@ func millis(start, end int) check.Span {
 
 func faultAt(kind, node string, start, end int) check.Fault {
 	span := millis(start, end)
-	return check.Fault{Kind: kind, Nodes: []string{node}, Start: span.Start, End: span.End, Held: span}
+	return defined(check.Fault{Kind: kind, Nodes: []string{node}, Start: span.Start, End: span.End, Held: span})
 }
 
 func received(first, last, start, end int) check.BacklogRecord {

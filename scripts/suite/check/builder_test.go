@@ -5,6 +5,7 @@ import (
 
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
+	"floe/scripts/suite/nemesis"
 )
 
 // builder builds a history for a test. By default each operation takes 10 ns and starts after the previous one ends.
@@ -85,3 +86,6 @@ func wantBroken(t *testing.T, v check.Verdict, broken bool) {
 		t.Errorf("broken = %v, want %v: %s", v.Result == check.Broken, broken, v)
 	}
 }
+
+// defined gives a fault the effect that its definition states.
+func defined(f check.Fault) check.Fault { return nemesis.WithEffects(f)[0] }

@@ -49,7 +49,7 @@ func TestSlowLinksRequiresChangeBeforeLimitIsLifted(t *testing.T) {
 		s.add(history.Op{Func: "bulk", Outcome: history.OK, Out: &history.Value{Index: 7}, Ended: 10})
 		s.now = int64(c.arrives)
 		s.add(history.Op{Func: "digest", Node: "n2", Outcome: history.OK, Out: &history.Value{Index: 7}})
-		f := check.Fault{Kind: "bandwidth", Nodes: []string{"n2"}, Mbit: 4, End: int64(c.lifted), Held: check.Span{End: int64(c.lifted)}}
+		f := defined(check.Fault{Kind: "bandwidth", Nodes: []string{"n2"}, Mbit: 4, End: int64(c.lifted), Held: check.Span{End: int64(c.lifted)}})
 		if v := check.SlowLinks(s.ops, []check.Fault{f}); v.Result != c.want {
 			t.Errorf("%+v: verdict = %s, want %s", c, v, c.want)
 		}

@@ -89,7 +89,7 @@ func (c catchUpChecker) checkHeal(v *Verdict, f Fault, limit time.Duration) time
 		}
 		slowest = max(slowest, time.Duration(at-f.End))
 		from := f.End
-		if f.Kind == lastFault || slices.Contains(exitFaults, f.Kind) {
+		if f.Kind == lastFault || f.has(Restarts) {
 			from = c.firstReached(n, 0, f.End)
 		}
 		missing := index - min(index, c.lastIndex(n, f.End))

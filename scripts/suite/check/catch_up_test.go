@@ -25,7 +25,7 @@ func TestCaughtUpLimitsCatchUpTimeAfterHeal(t *testing.T) {
 		return history.Op{Process: check.PollerPrefix + "n9", Func: "digest", Node: "n9", Outcome: history.Fail, Start: start, End: start + 1, Ended: start + 1, In: &history.Value{}, Out: &history.Value{}}
 	}
 	fault := func(kind string, from, to int64) check.Fault {
-		return check.Fault{Kind: kind, Nodes: []string{"n2"}, Start: from * second, End: to * second}
+		return defined(check.Fault{Kind: kind, Nodes: []string{"n2"}, Start: from * second, End: to * second})
 	}
 	cut := fault("partition", 1, 5)
 	faultFree := check.Span{Start: 20 * second, End: 30 * second}

@@ -35,12 +35,12 @@ func TestTermsDetectsTwoLeadersAndDecreasingTerms(t *testing.T) {
 			s.reportsLeader("n3", "n2", 3)
 		}},
 		"falling term": {broken: true, build: func(s *builder) { s.reportsLeader("n1", "n1", 5); s.reportsLeader("n1", "", 1) }},
-		"restarted leader keeps its term": {broken: true, faults: []check.Fault{{Kind: "kill", Nodes: []string{"n1"}, Start: 55, Held: check.Span{Start: 56}}}, build: func(s *builder) {
+		"restarted leader keeps its term": {broken: true, faults: []check.Fault{defined(check.Fault{Kind: "kill", Nodes: []string{"n1"}, Start: 55, Held: check.Span{Start: 56}})}, build: func(s *builder) {
 			for range 5 {
 				s.reportsLeader("n1", "n1", 2)
 			}
 		}},
-		"leader keeps its term when a follower restarts": {faults: []check.Fault{{Kind: "kill", Nodes: []string{"n2"}, Start: 55, Held: check.Span{Start: 56}}}, build: func(s *builder) {
+		"leader keeps its term when a follower restarts": {faults: []check.Fault{defined(check.Fault{Kind: "kill", Nodes: []string{"n2"}, Start: 55, Held: check.Span{Start: 56}})}, build: func(s *builder) {
 			for range 5 {
 				s.reportsLeader("n1", "n1", 2)
 			}
@@ -57,8 +57,8 @@ func TestTermsDetectsTwoLeadersAndDecreasingTerms(t *testing.T) {
 
 func TestNoQuorumRequiresPromptFailuresAndWorkingStaleReads(t *testing.T) {
 	const timeout = 5 * time.Second
-	down := check.Fault{Kind: "kill", Nodes: []string{"n2", "n3"}, Start: 90, End: int64(time.Minute), Held: check.Span{Start: 100, End: int64(50 * time.Second)}}
-	apart := check.Fault{Kind: "partition", Apart: true, Nodes: []string{"n1", "n2", "n3"}, Held: down.Held}
+	down := defined(check.Fault{Kind: "kill", Nodes: []string{"n2", "n3"}, Start: 90, End: int64(time.Minute), Held: check.Span{Start: 100, End: int64(50 * time.Second)}})
+	apart := defined(check.Fault{Kind: "partition", Apart: true, Nodes: []string{"n1", "n2", "n3"}, Held: down.Held})
 	op := func(node string, outcome history.Type, took time.Duration) history.Op {
 		o := history.Op{Func: "create", Node: node, Outcome: outcome, In: &history.Value{}, Out: &history.Value{}, Start: 200, End: 200 + int64(took), Ended: 200 + int64(took)}
 		if outcome == history.Info {
@@ -75,11 +75,11 @@ func TestNoQuorumRequiresPromptFailuresAndWorkingStaleReads(t *testing.T) {
 	}
 	early := op("n1", history.OK, time.Millisecond)
 	early.Func = "exists"
-	recent := check.Fault{Kind: "diskfull", Nodes: []string{"n1"}, Start: 90, End: int64(10 * time.Second), Held: check.Span{Start: 95, End: int64(10 * time.Second)}}
+	recent := defined(check.Fault{Kind: "diskfull", Nodes: []string{"n1"}, Start: 90, End: int64(10 * time.Second), Held: check.Span{Start: 95, End: int64(10 * time.Second)}})
 	old := recent
 	old.End, old.Held.End = int64(time.Second), int64(time.Second)
 	paused := func(from time.Duration) check.Fault {
-		return check.Fault{Kind: "pause", Nodes: []string{"n1"}, Start: int64(from), End: int64(from + 2*time.Second), Held: check.Span{Start: int64(from), End: int64(from + 2*time.Second)}}
+		return defined(check.Fault{Kind: "pause", Nodes: []string{"n1"}, Start: int64(from), End: int64(from + 2*time.Second), Held: check.Span{Start: int64(from), End: int64(from + 2*time.Second)}})
 	}
 	for name, c := range map[string]struct {
 		broken             bool
@@ -110,7 +110,7 @@ func TestNoQuorumRequiresPromptFailuresAndWorkingStaleReads(t *testing.T) {
 		"hangs, and was paused afterwards":    {broken: true, asked: 1, more: []check.Fault{paused(6 * time.Second)}, fault: down, op: op("n1", history.Info, time.Duration(history.Never-200))},
 		"acknowledged, and paused afterwards": {broken: true, more: []check.Fault{paused(500 * time.Millisecond)}, fault: down, op: op("n1", history.OK, time.Second)},
 		"a change sent to a dead node":        {fault: down, op: op("n2", history.Info, 5*time.Second)},
-		"with a majority":                     {fault: check.Fault{Kind: "kill", Nodes: []string{"n3"}, Held: down.Held}, op: op("n1", history.OK, time.Second)},
+		"with a majority":                     {fault: defined(check.Fault{Kind: "kill", Nodes: []string{"n3"}, Held: down.Held}), op: op("n1", history.OK, time.Second)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := check.NoQuorum([]history.Op{c.op}, append(c.more, c.fault), []string{"n1", "n2", "n3"}, timeout)

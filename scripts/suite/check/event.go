@@ -338,7 +338,7 @@ func (c *eventChecker) lossCause(s Publication, sub Subscriber) string {
 		if s.End >= f.Start-causeMargin {
 			return f.Kind
 		}
-		if slices.Contains(exitFaults, f.Kind) && slices.Contains(f.Nodes, s.Node) {
+		if f.has(Restarts) && slices.Contains(f.Nodes, s.Node) {
 			backlog = f.Kind + ", later"
 		}
 	}

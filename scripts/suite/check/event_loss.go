@@ -14,27 +14,23 @@ const (
 	marginBeforeFault = 5_000_000_000
 )
 
-// networkFaults lists the kinds of fault that must not lose events within one node. Clock jumps are included, because
-// only log timestamps use the wall clock.
-var networkFaults = []string{"partition", "oneway", "bridge", "delay", "loss", "corrupt", "bandwidth", "clock"}
-
 // faultWindows holds, for each node, the periods in which a fault can excuse the loss of an event.
 type faultWindows struct {
 	node    map[string][]Span // faults of the node itself
-	network map[string][]Span // faults in networkFaults; the key "" applies to every node
+	network map[string][]Span // faults during which it keeps serving; the key "" applies to every node
 }
 
 func newFaultWindows(faults []Fault) faultWindows {
 	n := faultWindows{map[string][]Span{}, map[string][]Span{}}
 	for _, f := range faults {
 		to := n.node
-		if slices.Contains(networkFaults, f.Kind) {
+		if f.has(KeepsServing) {
 			to = n.network
 		}
 		for _, node := range f.Nodes {
 			to[node] = append(to[node], withMargins(f))
 		}
-		if f.Kind == "bridge" { // a bridge cuts off the nodes that it does not list
+		if f.has(CutsOthers) {
 			to[""] = append(to[""], withMargins(f))
 		}
 	}
@@ -79,8 +75,7 @@ func (n faultWindows) nodeFault(s Publication, sub Subscriber) bool {
 func (c *eventChecker) mayHaveBeenQueued(s Publication, sub Subscriber) bool {
 	end := int64(-1)
 	for _, f := range c.run.Faults {
-		if slices.Contains(exitFaults, f.Kind) && slices.Contains(f.Nodes, s.Node) && f.End >= s.End &&
-			(end < 0 || f.Start < end) {
+		if f.has(Restarts) && f.affects(s.Node) && f.End >= s.End && (end < 0 || f.Start < end) {
 			end = f.Start
 		}
 	}
@@ -109,7 +104,7 @@ func (c *eventChecker) countExcused(lost *lossCounts, s Publication, sub Subscri
 		})])
 	}
 	switch {
-	case len(exits) == 0 || slices.ContainsFunc(exits, func(f Fault) bool { return f.Kind == observedFault }):
+	case len(exits) == 0 || slices.ContainsFunc(exits, func(f Fault) bool { return f.Kind == Observed }):
 		lost.connection++
 	case slices.ContainsFunc(exits, func(f Fault) bool { return !f.isCrash() }):
 		lost.spool++

@@ -43,7 +43,7 @@ func got(subscriber, topic string, seq uint64, origin string, cost int32) check.
 }
 
 func TestEventsReportsEachViolationUnderItsGuarantee(t *testing.T) {
-	near := []check.Fault{{Kind: "pause", Nodes: []string{"n1"}, End: 1}}
+	near := []check.Fault{defined(check.Fault{Kind: "pause", Nodes: []string{"n1"}, End: 1})}
 	for name, c := range map[string]struct {
 		change func(*eventRun)
 		broken string // codes of the guarantees that should be broken
@@ -114,8 +114,8 @@ func TestEventsAttributesLossToNearbyFault(t *testing.T) {
 	run.Sent[1].Start, run.Sent[1].End = 10*second, 10*second
 	run.Sent[2].Start, run.Sent[2].End = 50*second, 50*second
 	run.Faults = []check.Fault{
-		{Kind: "kill", Nodes: []string{"n1"}, Start: 9 * second, End: 12 * second},
-		{Kind: "pause", Nodes: []string{"n3"}, Start: 49 * second, End: 50 * second},
+		defined(check.Fault{Kind: "kill", Nodes: []string{"n1"}, Start: 9 * second, End: 12 * second}),
+		defined(check.Fault{Kind: "pause", Nodes: []string{"n3"}, Start: 49 * second, End: 50 * second}),
 	}
 	want := map[string]int{"kill": 1, "pause": 1, "none": 1}
 	if d := cmp.Diff(run.check().Lost, want); d != "" {
@@ -132,7 +132,7 @@ func TestEventsAttributesLossToNearbyFault(t *testing.T) {
 	if d := cmp.Diff(losses, wantLosses); d != "" {
 		t.Errorf("losses (-got +want):\n%s", d)
 	}
-	run.Faults = append(run.Faults, check.Fault{Kind: "kill", Nodes: []string{"n1"}, Start: 80 * second, End: 90 * second})
+	run.Faults = append(run.Faults, defined(check.Fault{Kind: "kill", Nodes: []string{"n1"}, Start: 80 * second, End: 90 * second}))
 	want = map[string]int{"kill": 1, "pause": 1, "kill, later": 1}
 	if d := cmp.Diff(run.check().Lost, want); d != "" {
 		t.Errorf("lost (-got +want):\n%s", d)
@@ -165,7 +165,7 @@ func TestEventsExcusesLossOnlyNearFault(t *testing.T) {
 		}
 	}
 	fault := func(kind string, from, to int64, nodes ...string) check.Fault {
-		return check.Fault{Kind: kind, Nodes: nodes, Start: from * second, End: to * second}
+		return defined(check.Fault{Kind: kind, Nodes: nodes, Start: from * second, End: to * second})
 	}
 	atA, atB := 0, 1 // indexes in Got of the first event's deliveries
 	const during, within = string(check.EventsDuringFaults), string(check.EventsWithinNode)
@@ -184,12 +184,13 @@ func TestEventsExcusesLossOnlyNearFault(t *testing.T) {
 		"a fault just before":                  {lost: atB, tested: during, faults: []check.Fault{fault("kill", 40, 50, "n2")}},
 		"a fault just after":                   {lost: atB, tested: during, faults: []check.Fault{fault("pause", 64, 66, "n2")}},
 		"a fault of a third node":              {lost: atB, broken: during, tested: during, faults: []check.Fault{fault("kill", 55, 65, "n3")}},
-		"a fault that never ended":             {lost: atB, faults: []check.Fault{{Kind: "pause", Nodes: []string{"n1"}, Start: 5, End: history.Never}}},
+		"a fault that never ended":             {lost: atB, faults: []check.Fault{defined(check.Fault{Kind: "pause", Nodes: []string{"n1"}, Start: 5, End: history.Never})}},
 		"a bridge that names neither":          {lost: atB, tested: within, faults: []check.Fault{fault("bridge", 55, 65, "n3")}},
 		"cut off, lost elsewhere":              {lost: atB, tested: within, faults: []check.Fault{fault("partition", 55, 75, "n1")}},
 		"cut off, lost at the same node":       {lost: atA, broken: within, tested: within, faults: []check.Fault{fault("partition", 55, 75, "n1")}},
 		"cut off with slow disk, lost locally": {lost: atA, faults: []check.Fault{fault("partition", 55, 75, "n1"), fault("diskslow", 58, 75, "n1")}},
 		"clock jump, lost at the same node":    {lost: atA, broken: within, tested: within, faults: []check.Fault{fault("clock", 55, 75, "n1")}},
+		"clock drift, lost at the same node":   {lost: atA, broken: within, tested: within, faults: []check.Fault{fault("drift", 55, 75, "n1")}},
 		"possibly queued when the node exits":  {lost: atB, late: true, tested: during, faults: []check.Fault{fault("kill", 200, 210, "n1")}},
 		"later event arrives before the exit":  {lost: atB, broken: during, tested: during, faults: []check.Fault{fault("kill", 200, 210, "n1")}},
 	} {
@@ -258,7 +259,7 @@ func TestBurstsExcusesLossOnlyAfterNodeExit(t *testing.T) {
 		"reordered":           {[]int{0, 2, 1}, "", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			faults := []check.Fault{{Kind: c.fault, Nodes: []string{"n1"}, Start: 5, End: 20}}
+			faults := []check.Fault{defined(check.Fault{Kind: c.fault, Nodes: []string{"n1"}, Start: 5, End: 20})}
 			wantBroken(t, check.Bursts([]*check.Burst{burst("n1", c.arrivals...), burst("n2", 0, 1, 2)}, faults), c.broken)
 		})
 	}

@@ -13,6 +13,8 @@ import (
 type Fault struct {
 	Kind  string   `json:"kind"`
 	Nodes []string `json:"nodes"`
+	// Effect follows from Kind, so it is not stored.
+	Effect Effect `json:"-"`
 	// Apart is true if a partition also isolated Nodes from each other.
 	Apart bool  `json:"apart,omitempty"`
 	Start int64 `json:"start_ns"`
@@ -29,28 +31,7 @@ type Fault struct {
 	Derived bool `json:"derived,omitempty"`
 }
 
-// exitFaults lists the kinds of fault that make a node exit and lose queued events, on injection or on healing.
-var exitFaults = []string{"kill", "power", "move", "diskfull", "diskerror", "damage", "churn", "silent", observedFault}
-
-// observedFault is the kind of a fault that somebody else injected, and of which the suite saw only the symptoms. It excuses
-// whatever any other fault would, and proves nothing.
-const observedFault = "observed"
-
 func (f Fault) affects(node string) bool { return slices.Contains(f.Nodes, node) }
-
-// mayExit reports whether the fault's nodes may exit while it lasts.
-func (f Fault) mayExit() bool { return slices.Contains(exitFaults, f.Kind) || f.Kind == "diskhang" }
-
-// isCrash reports whether the fault may kill a node, but leaves its spool intact.
-func (f Fault) isCrash() bool { return f.takesDown() || f.Kind == "silent" || f.Kind == "diskhang" }
-
-// takesDown reports whether the fault's nodes are down throughout f.Held.
-func (f Fault) takesDown() bool { return slices.Contains([]string{"kill", "power", "move"}, f.Kind) }
-
-// LosesData reports whether a node may restart with an empty data directory after the fault.
-func (f Fault) LosesData() bool {
-	return f.Kind == "churn" || f.Kind == "damage" || f.Kind == observedFault
-}
 
 // Span is a time interval within a run.
 type Span struct {

@@ -38,7 +38,7 @@ func TestCorruptFilesRequiresStartOrErrorNamingFile(t *testing.T) {
 		"truncated trace":                {&check.Damage{What: what, Output: "goroutine 1 [running]:\n/lab/n2/data/raft.db"}, true, "1 files corrupted"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := check.CorruptFiles([]check.Fault{{Kind: "kill"}, {Kind: "damage", Nodes: []string{"n2"}, Damage: c.damage}})
+			v := check.CorruptFiles([]check.Fault{{Kind: "kill"}, defined(check.Fault{Kind: "damage", Nodes: []string{"n2"}, Damage: c.damage})})
 			wantBroken(t, v, c.broken)
 			if !strings.HasPrefix(v.Checked, c.counts) {
 				t.Errorf("Checked = %q, want %q", v.Checked, c.counts)

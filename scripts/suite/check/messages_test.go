@@ -59,7 +59,7 @@ func TestMessagesDetectsMixedDuplicateAndMisroutedMessages(t *testing.T) {
 			r.own("m", "x:1", 3)
 			r.own("m", "y:1", 4)
 			r.reportsIndex(5)
-			r.Faults = []check.Fault{{Kind: "kill", Nodes: []string{"n1"}, Start: r.now, End: r.now + 1}}
+			r.Faults = []check.Fault{defined(check.Fault{Kind: "kill", Nodes: []string{"n1"}, Start: r.now, End: r.now + 1})}
 			r.now += 2
 			send(r, "m", "M n1")
 		}},

@@ -19,9 +19,6 @@ type NodeHistory struct {
 	Exits Verdict
 }
 
-// selfExitFaults lists the kinds of fault during which a node may exit by itself.
-var selfExitFaults = []string{"power", "move", "diskfull", "diskerror", "diskhang", "churn", "rollback", "zombie"}
-
 // errorLines is how many lines at the end of its output a node may need to say why it exits.
 const errorLines = 5
 
@@ -91,7 +88,7 @@ func (r *nodeReconstruction) explainStop(e history.Event) {
 	if last == 0 || restart == r.end || r.covered(e.Node, Span{e.Time, restart}, Fault.mayExit) {
 		return
 	}
-	r.add("kill", e.Node, Span{last, restart}, Span{e.Time, restart})
+	r.add("kill", Killed, e.Node, Span{last, restart}, Span{e.Time, restart})
 }
 
 // explainExit finds the fault that made a process exit, and prolongs it until the node was back.
@@ -111,8 +108,7 @@ func (r *nodeReconstruction) explainExit(e history.Event) {
 		return
 	}
 	i := slices.IndexFunc(r.injected, func(f Fault) bool {
-		return slices.Contains(selfExitFaults, f.Kind) && f.affects(e.Node) && f.Start < e.Time &&
-			e.Time < withMargins(f).End
+		return f.has(ExitsByItself|Replaced) && f.affects(e.Node) && f.Start < e.Time && e.Time < withMargins(f).End
 	})
 	switch down := (Span{e.Time, r.nextStart(e.Node, e.Time)}); {
 	case r.leaves[e.Node]:
@@ -120,7 +116,7 @@ func (r *nodeReconstruction) explainExit(e history.Event) {
 		r.verdict.addViolation("%s exited at %.1f s without a fault that explains it; see %s.log: %s",
 			e.Node, at, e.Node, lines[len(lines)-1])
 	case !r.covered(e.Node, down, func(Fault) bool { return true }):
-		r.add(r.injected[i].Kind, e.Node, Span{r.lastResponse(e.Node, e.Time), down.End}, down)
+		r.add(r.injected[i].Kind, r.injected[i].Effect, e.Node, Span{r.lastResponse(e.Node, e.Time), down.End}, down)
 	}
 }
 
@@ -134,13 +130,13 @@ func (r *nodeReconstruction) addUntilRejoined(node string, at int64) {
 		down.End = r.responses[node][i].End
 	}
 	if !r.covered(node, down, Fault.LosesData) {
-		r.add("damage", node, Span{cmp.Or(r.lastResponse(node, at), at), down.End}, down)
+		r.add("damage", Wiped, node, Span{cmp.Or(r.lastResponse(node, at), at), down.End}, down)
 	}
 }
 
-func (r *nodeReconstruction) add(kind, node string, period, held Span) {
-	r.faults = append(r.faults,
-		Fault{Kind: kind, Nodes: []string{node}, Start: period.Start, End: period.End, Held: held, Derived: true})
+func (r *nodeReconstruction) add(kind string, effect Effect, node string, period, held Span) {
+	r.faults = append(r.faults, Fault{Kind: kind, Effect: effect, Nodes: []string{node}, Start: period.Start,
+		End: period.End, Held: held, Derived: true})
 }
 
 // covered reports whether the node's matching faults cover the entire period.

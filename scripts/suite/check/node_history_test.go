@@ -11,8 +11,8 @@ import (
 func at(seconds float64) int64 { return int64(seconds * float64(time.Second)) }
 
 func heldFault(kind string, from, to float64, nodes ...string) check.Fault {
-	return check.Fault{Kind: kind, Nodes: nodes, Start: at(from), End: at(to),
-		Held: check.Span{Start: at(from + .1), End: at(to - .1)}}
+	return defined(check.Fault{Kind: kind, Nodes: nodes, Start: at(from), End: at(to),
+		Held: check.Span{Start: at(from + .1), End: at(to - .1)}})
 }
 
 func opAt(function, node string, seconds float64, outcome history.Type) history.Op {

@@ -48,7 +48,7 @@ func Terms(ops []history.Op, faults []Fault, replaced bool) Verdict {
 // exitedBetween reports whether a fault stopped the node's process between from and to.
 func exitedBetween(node string, from, to int64, faults []Fault) bool {
 	return slices.ContainsFunc(faults, func(f Fault) bool {
-		return (f.takesDown() || f.Damage != nil) && slices.Contains(f.Nodes, node) && f.Start > from &&
+		return (f.has(Down) || f.Damage != nil) && slices.Contains(f.Nodes, node) && f.Start > from &&
 			f.Held.Start < to
 	})
 }

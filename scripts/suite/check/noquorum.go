@@ -107,8 +107,7 @@ func (c *noQuorum) checkRequest(o history.Op, lost outage) bool {
 func (c *noQuorum) nodeWasStopped(o history.Op) bool {
 	until := min(o.Ended, o.Start+int64(c.timeout))
 	return slices.ContainsFunc(c.faults, func(f Fault) bool {
-		return (f.takesDown() || f.LosesData() || slices.Contains([]string{"pause", "depose", "silent"}, f.Kind)) &&
-			f.affects(o.Node) && f.Start < until && f.End > o.Start
+		return f.has(Down|Paused|Unresponsive|LosesData) && f.affects(o.Node) && f.Start < until && f.End > o.Start
 	})
 }
 
@@ -118,10 +117,7 @@ func cappedLatency(took int64) time.Duration { return time.Duration(min(took, in
 // nodeWasHealthy reports whether o's node had only network or clock faults, from restartTime before o until its end.
 func (c *noQuorum) nodeWasHealthy(o history.Op) bool {
 	return !slices.ContainsFunc(c.faults, func(f Fault) bool {
-		if slices.Contains(networkFaults, f.Kind) || f.Kind == "drift" {
-			return false
-		}
-		return slices.Contains(f.Nodes, o.Node) && f.Start < o.Ended && f.End > o.Start-int64(restartTime)
+		return !f.has(KeepsServing) && f.affects(o.Node) && f.Start < o.Ended && f.End > o.Start-int64(restartTime)
 	})
 }
 
@@ -146,9 +142,9 @@ func outageAt(t int64, faults []Fault, nodes []string) outage {
 			continue
 		}
 		switch {
-		case f.takesDown(), f.Kind == "pause":
+		case f.has(Down | Paused):
 			down = append(down, f.Nodes...)
-		case f.Kind == "partition" && f.Apart && countMissing(nodes, f.Nodes) == 0:
+		case f.Apart && countMissing(nodes, f.Nodes) == 0:
 			partitioned = true
 		default:
 			continue

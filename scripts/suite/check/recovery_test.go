@@ -42,7 +42,7 @@ func TestRecoveredMeasuresRecoveryAndRequiresEveryNode(t *testing.T) {
 		change("n2", 7, 8, history.OK),
 		change("n1", 8, 9, history.OK),
 	}
-	faults := []check.Fault{{Kind: "kill", Start: 1 * second, End: 5 * second}}
+	faults := []check.Fault{defined(check.Fault{Kind: "kill", Start: 1 * second, End: 5 * second})}
 	faultFree := check.Span{Start: 7 * second, End: 20 * second}
 
 	got := check.Recovered(ops, faults, faultFree, []string{"n1", "n2"}, 3*time.Second)
@@ -76,7 +76,7 @@ func TestServicesComputesAvailabilityAndLatencyByPhase(t *testing.T) {
 		op("link", 9*second, 8*ms, history.OK),
 		op("stale", 9*second, ms, history.OK),
 	}
-	got := check.Services(ops, []check.Fault{{Kind: "kill", Start: int64(second), End: int64(2 * second)}}, check.Span{Start: int64(8 * second)})
+	got := check.Services(ops, []check.Fault{defined(check.Fault{Kind: "kill", Start: int64(second), End: int64(2 * second)})}, check.Span{Start: int64(8 * second)})
 	want := []check.Service{
 		{Class: "changes of topics and links", Availability: 0.8, Before: check.Latency{Count: 1, P50: 2 * ms, P99: 2 * ms, Max: 2 * ms},
 			During: check.Latency{Count: 2, P50: 4 * ms, P99: 6 * ms, Max: 6 * ms}, After: check.Latency{Count: 1, P50: 8 * ms, P99: 8 * ms, Max: 8 * ms}},

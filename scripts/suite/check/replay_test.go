@@ -78,7 +78,7 @@ func TestReplayComparesHistoryWithLog(t *testing.T) {
 			stale(s, "topics", check.HashTopics(ids{"a": 1}), 2, 0, 1)
 			stale(s, "topics", check.HashTopics(ids{"a": 1}), 1, 0, 1)
 		}},
-		"index decreases after the node lost its data": {faults: []check.Fault{{Kind: "churn", Nodes: []string{"n1"}, Start: 5, End: 6}}, build: func(s *builder, _ *replay.Log) {
+		"index decreases after the node lost its data": {faults: []check.Fault{defined(check.Fault{Kind: "churn", Nodes: []string{"n1"}, Start: 5, End: 6})}, build: func(s *builder, _ *replay.Log) {
 			stale(s, "topics", check.HashTopics(ids{"a": 1}), 2, 0, 1)
 			stale(s, "topics", check.HashTopics(ids{"a": 1}), 1, 0, 1)
 		}},

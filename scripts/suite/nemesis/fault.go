@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"floe/scripts/suite/check"
 	"floe/scripts/suite/schedule"
 )
 
@@ -15,8 +16,11 @@ type Fault struct {
 	Kind schedule.Kind
 	// Verbs are the commands that inject the fault. Random steps use the first, unless draw sets another.
 	Verbs []Verb
-	Needs Needs
-	Mode  Mode
+	// Effect tells the checks what the fault may cost. A Sequence records the kills and other faults that it consists
+	// of, so it states only what they do not cover.
+	Effect check.Effect
+	Needs  Needs
+	Mode   Mode
 	// ChangesMembers is set if the fault may remove a member or delete its data.
 	ChangesMembers bool
 
@@ -61,6 +65,17 @@ func Of(kind schedule.Kind) Fault {
 		return table[i]
 	}
 	return Fault{}
+}
+
+// WithEffects sets the effect of each recorded fault from its definition, and returns faults.
+func WithEffects(faults ...check.Fault) []check.Fault {
+	for i, f := range faults {
+		faults[i].Effect = Of(schedule.Kind(f.Kind)).Effect
+		if f.Kind == check.Observed {
+			faults[i].Effect = check.ObservedEffect
+		}
+	}
+	return faults
 }
 
 // VerbOf returns the verb of a step.

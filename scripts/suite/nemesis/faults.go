@@ -3,6 +3,7 @@ package nemesis
 import (
 	"time"
 
+	"floe/scripts/suite/check"
 	"floe/scripts/suite/lab"
 	"floe/scripts/suite/schedule"
 )
@@ -14,11 +15,13 @@ type (
 
 const ms, sec, day = time.Millisecond, time.Second, 24 * time.Hour
 
-// table defines every fault. The verbs of scripts/fault and of scenarios, the calls of a hook, both help texts and the
-// table in docs/failure-testing.md follow from it. A seed picks faults by position, so add a new one at the end.
+// table defines every fault. The verbs of scripts/fault and of scenarios, the calls of a hook, both help texts, the
+// table in docs/failure-testing.md and what the checks excuse follow from it. A seed picks faults by position, so add a
+// new one at the end.
 var table = []Fault{
 	{
-		Kind: schedule.Kill,
+		Kind:   schedule.Kill,
+		Effect: check.Killed,
 		Verbs: []Verb{
 			{Name: "kill", Nodes: many, Undo: Start, Help: "kill with SIGKILL"},
 			{Name: "stop", Nodes: many, Undo: Start, Help: "stop with SIGTERM, and wait for the exit"},
@@ -34,6 +37,7 @@ var table = []Fault{
 	},
 	{
 		Kind:   schedule.Pause,
+		Effect: check.Paused,
 		Verbs:  []Verb{{Name: "pause", Nodes: many, Undo: Resume, Help: "suspend with SIGSTOP"}},
 		draw:   func(d dice) step { return step{Victims: d.Victims(75, 20), Length: d.Between(sec, 6*sec)} },
 		inject: onNodes((*Nemesis).pause),
@@ -41,6 +45,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Partition, Needs: Root,
+		Effect: check.KeepsServing,
 		Verbs: []Verb{{Name: "partition", Nodes: many,
 			Help:     "cut these nodes off from the others; if all are named, from each other",
 			complete: func(s *step, nodes int) { s.Apart = len(s.Victims) == nodes }}},
@@ -55,7 +60,8 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Oneway, Needs: Root,
-		Verbs: []Verb{{Name: "oneway", Nodes: direction, Help: "drop packets from FROM to TO, or to all other nodes"}},
+		Effect: check.KeepsServing,
+		Verbs:  []Verb{{Name: "oneway", Nodes: direction, Help: "drop packets from FROM to TO, or to all other nodes"}},
 		draw: func(d dice) step {
 			return step{Victims: d.Victims(100, 0), Length: d.Between(2*sec, 8*sec), Incoming: d.Chance(50)}
 		},
@@ -67,6 +73,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Bridge, Needs: Root,
+		Effect: check.KeepsServing | check.CutsOthers,
 		Verbs:  []Verb{{Name: "bridge", Nodes: one, Help: "split the others into halves that reach only NODE"}},
 		draw:   func(d dice) step { return step{Victims: d.One(), Length: d.Between(3*sec, 8*sec)} },
 		inject: func(n *Nemesis, s step, victims []string) error { return n.Lab.Bridge(stepName(s), victims[0]) },
@@ -74,6 +81,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Delay, Needs: Root,
+		Effect: check.KeepsServing,
 		Verbs: []Verb{{Name: "delay", Nodes: path, args: []arg{delayArg("")},
 			Help: "delay packets by TIME, such as 100ms, with 50 % jitter"}},
 		draw: func(d dice) step {
@@ -84,6 +92,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Loss, Needs: Root,
+		Effect: check.KeepsServing,
 		Verbs: []Verb{{Name: "loss", Nodes: path, args: []arg{percentArg(1, 100)},
 			Help: "drop packets; also duplicate and reorder some"}},
 		draw: func(d dice) step {
@@ -96,6 +105,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Corrupt, Needs: Root,
+		Effect: check.KeepsServing,
 		Verbs: []Verb{{Name: "corrupt", Nodes: path, args: []arg{percentArg(1, 100)},
 			Help: "give peer packets a wrong byte and a valid checksum"}},
 		draw: func(d dice) step {
@@ -106,6 +116,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Power, Needs: Root | Disks,
+		Effect: check.Killed | check.ExitsByItself,
 		Verbs:  []Verb{{Name: "power", Nodes: many, Undo: Start, Help: "cut the power, which loses unsynced writes"}},
 		draw:   func(d dice) step { return step{Victims: d.Victims(50, 20), Length: d.Between(200*ms, 5*sec)} },
 		inject: onNodes(func(n *Nemesis, node string) error { return n.takeDown(node, n.Lab.PowerCut) }),
@@ -113,6 +124,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.DiskFull, Needs: Root | Disks,
+		Effect: check.Restarts | check.ExitsByItself | check.LosesSpool,
 		Verbs: []Verb{{Name: "diskfull", Nodes: many, Help: "fill the disk, leaving MIB free",
 			args: []arg{numberArg("MIB", "0", 0, 1024, func(s *step) *int { return &s.Room })}}},
 		draw: func(d dice) step {
@@ -127,6 +139,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.DiskHang, Needs: Root | Disks,
+		Effect: check.ExitsByItself | check.DelaysSync,
 		Verbs:  []Verb{{Name: "diskhang", Nodes: many, Help: "block all writes to the disk"}},
 		draw:   func(d dice) step { return step{Victims: d.Victims(100, 0), Length: d.Between(sec, 9*sec)} },
 		inject: onNodes((*Nemesis).freeze),
@@ -134,6 +147,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Clock, Needs: Root | Clocks,
+		Effect: check.KeepsServing,
 		Verbs: []Verb{{Name: "clock", Nodes: many, args: []arg{offsetArg},
 			Help: "make the wall clock jump, such as by +1h or -90s"}},
 		draw: func(d dice) step {
@@ -147,6 +161,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Churn, ChangesMembers: true,
+		Effect: check.Wiped | check.ExitsByItself,
 		Verbs: []Verb{
 			exitVerb(schedule.Leave, "leave the cluster with floe leave"),
 			exitVerb(schedule.Remove, "remove the running node with floe remove"),
@@ -170,6 +185,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.DiskError, Needs: Root | Strace,
+		Effect: check.Restarts | check.ExitsByItself | check.LosesSpool,
 		Verbs: []Verb{{Name: "diskerror", Nodes: many, Help: "fail the next sync, or every write and sync",
 			args: []arg{switchArg("once", "always", false, func(s *step) *bool { return &s.Lasting })}}},
 		draw: func(d dice) step {
@@ -180,6 +196,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.DiskSlow, Needs: Root | Strace,
+		Effect: check.DelaysSync,
 		Verbs: []Verb{{Name: "diskslow", Nodes: many, args: []arg{delayArg("")},
 			Help: "delay each sync by TIME, such as 300ms"}},
 		draw: func(d dice) step {
@@ -190,6 +207,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Damage, ChangesMembers: true,
+		Effect: check.Wiped,
 		Verbs: []Verb{{Name: "damage", Nodes: one,
 			Help: "flip a bit in a file and restart; heal replaces a node that cannot start",
 			args: []arg{choiceArg(func(s *step) *string { return &s.File },
@@ -202,7 +220,8 @@ var table = []Fault{
 		undo:   onNodes(func(n *Nemesis, node string) error { return n.repair(node, leaveTimeout, n.patience()) }),
 	},
 	{
-		Kind: schedule.Move,
+		Kind:   schedule.Move,
+		Effect: check.Killed | check.ExitsByItself,
 		Verbs: []Verb{{Name: "move", Nodes: many, Undo: Start, Timed: true,
 			Help: "kill, and restart at another peer address"}},
 		draw: func(d dice) step { return step{Victims: d.Victims(70, 15), Length: d.Between(200*ms, 3*sec)} },
@@ -216,6 +235,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Drift, Needs: Root | Clocks,
+		Effect: check.KeepsServing,
 		Verbs: []Verb{{Name: "drift", Nodes: many, args: []arg{percentArg(-99, 1000)},
 			Help: "make the wall clock run fast or slow, such as by +10 or -50"}},
 		draw: func(d dice) step {
@@ -228,6 +248,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Depose, Needs: Root, Mode: Alone,
+		Effect: check.Unresponsive | check.DelaysSync,
 		Verbs: []Verb{{Name: "depose", Timed: true, Length: 4 * sec,
 			Help:     "pause and isolate the leader, and resume it with reads waiting",
 			complete: func(s *step, _ int) { s.Victims = []int{schedule.Leader} }}},
@@ -237,6 +258,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Bandwidth, Needs: Root, Mode: Alone,
+		Effect: check.KeepsServing,
 		Verbs: []Verb{{Name: "bandwidth", Nodes: one, Timed: true, Length: 20 * sec,
 			Help: "limit and delay the links to NODE while the bulk workload makes a large change",
 			args: []arg{numberArg("MBIT", "", 1, 1000, func(s *step) *int { return &s.Mbit }), delayArg("100ms")}}},
@@ -251,6 +273,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Silent, Needs: Root, Mode: Alone,
+		Effect: check.Restarts | check.Unresponsive,
 		Verbs: []Verb{{Name: "silent", Nodes: one, Timed: true, Length: 3 * sec,
 			Help: "restart while no peer responds; the node must then stop promptly"}},
 		draw:   func(d dice) step { return step{Victims: d.One(), Length: d.Between(2*sec, 4*sec)} },
@@ -264,6 +287,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Rollback, Mode: Sequence,
+		Effect: check.Replaced | check.OldData,
 		Verbs: []Verb{{Name: "rollback", Nodes: voter, Timed: true, Length: 8 * sec,
 			Help: "start on the data of a replaced incarnation, or on an older copy",
 			args: []arg{switchArg("replaced", "copy", true, func(s *step) *bool { return &s.Copy })}}},
@@ -278,6 +302,7 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Zombie, Mode: Sequence,
+		Effect: check.Replaced,
 		Verbs: []Verb{{Name: "zombie", Nodes: one, Timed: true, Length: 10 * sec,
 			Help: "pause the node, replace it at another address, and resume it",
 			args: []arg{switchArg("with-leader", "leaderless", true, func(s *step) *bool { return &s.Leaderless })}}},

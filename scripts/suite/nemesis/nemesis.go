@@ -383,5 +383,6 @@ func (n *Nemesis) healLab() error {
 }
 
 func (n *Nemesis) list() []check.Fault {
-	return slices.SortedFunc(maps.Values(n.faults), func(a, b check.Fault) int { return int(a.Start - b.Start) })
+	byStart := func(a, b check.Fault) int { return int(a.Start - b.Start) }
+	return WithEffects(slices.SortedFunc(maps.Values(n.faults), byStart)...)
 }

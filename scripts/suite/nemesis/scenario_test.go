@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -128,5 +129,34 @@ func TestFailedHookStopsTheRunAndHeals(t *testing.T) {
 	_, err = playByHook(t.Context(), t, "0s kill n1 for 1ms", `[ $1 != heal ]`)
 	if _, ok := errors.AsType[*nemesis.CleanupError](err); !ok {
 		t.Errorf("error of a failed heal = %v, want a CleanupError", err)
+	}
+}
+
+func TestProcessThatAHookStartsCanWriteAfterTheHookHasReturned(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"proceed", "result"} {
+		if err := syscall.Mkfifo(filepath.Join(dir, name), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hook := nemesis.Hook{Dir: dir,
+		Command: `(cat proceed; sh -c 'echo log && echo log >&2'; echo $? >result) & echo kill; :`}
+	if verbs, err := hook.Verbs(t.Context()); err != nil || !slices.Equal(verbs, []string{"kill"}) {
+		t.Fatalf("verbs = %q, %v", verbs, err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "proceed"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if status, err := os.ReadFile(filepath.Join(dir, "result")); string(status) != "0\n" {
+		t.Errorf("exit status of the writer = %q, %v; want 0", status, err)
+	}
+}
+
+// Without an effect, the checks would take the cost of a new fault for a bug in floe.
+func TestEveryInjectedFaultStatesItsEffect(t *testing.T) {
+	for _, kind := range nemesis.Kinds() {
+		if f := nemesis.Of(kind); f.Effect == 0 && f.Mode != nemesis.Sequence && f.Mode != nemesis.AtStart {
+			t.Errorf("%s has no Effect in faults.go", kind)
+		}
 	}
 }
