@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +19,7 @@ import (
 // jepsen implements scripts/jepsen: it starts a failure run, or checks an earlier one.
 func jepsen(ctx context.Context, args []string) error {
 	if len(args) == 2 && args[0] == "check" {
-		return judge(args[1], os.Stdout)
+		return judge(userPath(args[1]), os.Stdout)
 	}
 	if len(args) == 2 && args[0] == "planted" && args[1] == "--list" {
 		fmt.Print(listPlanted())
@@ -112,19 +114,27 @@ func createLab(o options) (*lab.Lab, error) {
 	return l, err
 }
 
+var numberedReportFile = regexp.MustCompile(`^(n[0-9]+\.log|history-.*\.html)$`)
+
+// isReportFile reports whether a run writes a file of that name. The directory may hold files of the user too.
+func isReportFile(name string) bool {
+	return numberedReportFile.MatchString(name) || slices.Contains([]string{historyFile, sentFile, gotFile, messageFile,
+		backlogFile, natsFile, runInfoFile, logFile, "report.html", "report.json"}, name)
+}
+
 // emptyReport creates the report directory, deletes any earlier report in it and writes the run's scenario there.
 func emptyReport(o options) error {
 	dir := o.Report
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	for _, pattern := range []string{"*.jsonl", "report.*", "run.json", "committed.json", "n*.log", "history-*.html"} {
-		old, err := filepath.Glob(filepath.Join(dir, pattern))
-		if err != nil {
-			return err
-		}
-		for _, path := range old {
-			if err := os.Remove(path); err != nil {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if isReportFile(e.Name()) {
+			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
 				return err
 			}
 		}

@@ -133,7 +133,9 @@ func faultsNotTried(f runInfo, ops []history.Op) (all []check.Omission) {
 	for _, kind := range nemesis.Kinds() {
 		name, reason := string(kind), "Selected, but not reached in this run"
 		tried := kind == schedule.Bootstrap && check.Bootstrap(ops).Result != check.NotTested
-		if !f.injects(kind) {
+		if slices.ContainsFunc(f.Faults, func(x check.Fault) bool { return x.Kind == check.Observed }) {
+			reason = "Unless you injected them by hand"
+		} else if !f.injects(kind) {
 			reason = "Not selected"
 		}
 		for _, fault := range f.Faults {
@@ -330,9 +332,9 @@ func nodeNames(n int) []string {
 	return out
 }
 
-// shorten returns dir relative to the working directory if that is shorter.
+// shorten returns dir relative to the user's working directory if that is shorter.
 func shorten(dir string) string {
-	here, err := os.Getwd()
+	here, err := filepath.Abs(callerDir())
 	if err != nil {
 		return dir
 	}

@@ -259,3 +259,10 @@ func TestJudgeRejectsEmptyDirectory(t *testing.T) {
 		t.Errorf("judge(empty directory) = %v, want a read error", err)
 	}
 }
+
+func TestReportDoesNotDenyFaultsThatTheUserInjectedByHand(t *testing.T) {
+	omitted := faultsNotTried(runInfo{Faults: []check.Fault{{Kind: check.Observed}}}, nil)
+	if want := (check.Omission{What: "kill", Reason: "Unless you injected them by hand"}); omitted[0] != want {
+		t.Errorf("first omission = %+v, want %+v", omitted[0], want)
+	}
+}

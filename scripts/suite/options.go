@@ -140,6 +140,9 @@ func parseOptions(args []string) (options, error) {
 	if err := errors.Join(o.checkCombination(), o.checkRanges()); err != nil {
 		return o, usage(jepsenUsage, "%v", err)
 	}
+	if o.given["report"] {
+		o.Report = userPath(o.Report)
+	}
 	var err error
 	if o.Report, err = filepath.Abs(o.Report); err != nil {
 		return o, err

@@ -248,7 +248,11 @@ func announce(o options) {
 	for _, s := range p.AtStart {
 		fmt.Println("first:", nemesis.Summary(s.Kind))
 	}
-	fmt.Printf("schedule, from when the cluster is up: %d faults in %s\n", len(p.Steps), p.End)
+	noun := "faults"
+	if len(p.Steps) == 1 {
+		noun = "fault"
+	}
+	fmt.Printf("schedule, from when the cluster is up: %d %s in %s\n", len(p.Steps), noun, p.End)
 	for _, s := range p.Steps {
 		fmt.Println("  " + s.String())
 	}

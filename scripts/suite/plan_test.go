@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -72,14 +73,50 @@ func TestCommandLineOverridesScenario(t *testing.T) {
 func TestBadScenarioIsAUsageErrorWithItsLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"\nnodes 4\n1s kill n1":                      "mine.txt: line 2: nodes 4: want 3 or 5",
-		"workload fish\n1s kill n1":                  `line 1: invalid workload "fish"`,
+		"workload fish\n1s kill n1":                  `line 1: invalid workload "fish": unknown workload "fish": want graph, routes,`,
+		"tls maybe\n1s kill n1":                      `line 1: invalid tls "maybe": want on or off`,
+		"1s expect new leader within 1s":             "line 1: new leader refers to the leader before the latest fault",
 		"node-flag --data=/\n1s kill n1":             "the suite sets --data itself",
 		"workload graph\n1s expect events within 1s": "line 2: this expectation needs the workload events",
-		"1s kill n4": `line 1: unknown node "n4"`,
+		"1s kill n4":                                 `line 1: unknown node "n4"`,
 	} {
 		err := dispatch(t.Context(), []string{"jepsen", "run", "--plan", "--scenario", writeScenario(t, text)})
 		if exitCode(err, false) != exitUsage || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want exit code 2 and %s", text, err, want)
 		}
+	}
+}
+
+func TestScenarioSwitchesTLSInWords(t *testing.T) {
+	for line, want := range map[string]bool{"tls": true, "tls on": true, "TLS Yes": true, "tls off": false} {
+		o, err := parseOptions([]string{"--scenario", writeScenario(t, line+"\n1s kill n1")})
+		if err != nil || o.TLS != want {
+			t.Errorf("%s: TLS = %t, %v; want %t", line, o.TLS, err, want)
+		}
+	}
+}
+
+func TestReportInTheUsersDirectoryReplacesOnlyAnEarlierReport(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "work [1]")
+	t.Setenv("JEPSEN_CALLER_DIR", dir)
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	others := []string{"nginx.log", "orders.jsonl", "report.pdf"}
+	for _, name := range append([]string{"n5.log", natsFile, "report.html", "history-topic_a.html"}, others...) {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	o, err := parseOptions([]string{"--report", "."})
+	if err != nil || o.Report != dir {
+		t.Fatalf("report directory = %q, %v; want %q", o.Report, err, dir)
+	}
+	if err := emptyReport(o); err != nil {
+		t.Fatal(err)
+	}
+	left, err := fs.Glob(os.DirFS(dir), "*")
+	if want := append(others, scenarioCopy); err != nil || !slices.Equal(left, want) {
+		t.Errorf("files = %q, %v; want %q", left, err, want)
 	}
 }

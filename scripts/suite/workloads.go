@@ -32,7 +32,7 @@ func parseWorkloads(text string) (workloads, error) {
 	for word := range strings.SplitSeq(text, ",") {
 		word = strings.TrimSpace(word)
 		if !slices.Contains(allWorkloads, word) {
-			return nil, fmt.Errorf("unknown workload %q: want %s or all", word, allWorkloads)
+			return nil, fmt.Errorf("unknown workload %q: want %s or all", word, strings.Join(allWorkloads, ", "))
 		}
 		if !chosen.has(word) {
 			chosen = append(chosen, word)

@@ -50,6 +50,9 @@ func (c *compiler) addExpectation(words []string) error {
 	if len(c.Steps) == 0 && (slices.Contains(e.Nodes, schedule.Victims) || slices.Contains(e.Nodes, schedule.Others)) {
 		return errors.New("victims and others refer to the latest fault, but none precedes this line")
 	}
+	if len(c.Steps) == 0 && e.Condition == NewLeader {
+		return errors.New("new leader refers to the leader before the latest fault, but no fault precedes this line")
+	}
 	if slices.Contains(e.Nodes, schedule.Others) && len(c.Steps[len(c.Steps)-1].Victims) == len(c.cluster.Names) {
 		return errors.New("there are no others, because the latest fault hit all nodes")
 	}

@@ -102,8 +102,15 @@ func (f *File) add(number int, text string) error {
 	}
 	value := strings.Join(words[1:], " ")
 	switch {
-	case name == "tls" && value == "":
-		value = "true"
+	case name == "tls":
+		switch strings.ToLower(value) {
+		case "", "on", "yes", "true":
+			value = "true"
+		case "off", "no", "false":
+			value = "false"
+		default:
+			return fmt.Errorf("invalid tls %q: want on or off", value)
+		}
 	case value == "":
 		return fmt.Errorf("the setting %s needs a value", name)
 	case name == "time":
