@@ -16,6 +16,11 @@ func configured(t *testing.T, properties string) Location {
 	if properties == "" {
 		return Location{}
 	}
+	if first, second, is := strings.Cut(properties, " + "); is { // two replicas
+		l := configured(t, first)
+		l.Add(configured(t, second))
+		return l
+	}
 	if text, is := strings.CutPrefix(properties, "at "); is {
 		l, err := ParseLocation(text)
 		if err != nil {
@@ -80,6 +85,9 @@ func TestPlanDecidesWhereLinksLead(t *testing.T) {
 		{"at one:1,@M", "I/topic.B @ M", "", "local"},
 		{"at one:1", "I/topic.B:tcp -h unknown -p 1", "", "remote"},
 		{"at none", "I/topic.B:tcp -h one -p 1", "", "remote"},
+		{"at none + " + fixed, "I/topic.A:tcp -h two -p 1:tcp -h one -p 1", "", "remote"},
+		{fixed + " + at two:3", "I/topic.A:tcp -h two -p 1:tcp -h one -p 1", "o:tcp -h one -p 2", "remote"},
+		{"at one:1 + at two:1", "I/topic.B:tcp -h two -p 1", "", "local"},
 		{fixed, "I/topic.A:tcp -h 198.51.100.9 -p 1", "", "skipped"}, // made by floe import bridge
 		{fixed, "I/topic.B:tcp -h 198.51.100.9 -p 1", "", "local"},
 		{"", "I/topic.A:tcp -h 198.51.100.9 -p 1", "", "ambiguous"},

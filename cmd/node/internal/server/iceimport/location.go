@@ -40,11 +40,15 @@ type Address struct {
 // anyLoopback is a host that stands for every loopback address.
 const anyLoopback = "127.0.0.0/8"
 
-// Add extends l by the location of another replica.
+// Add extends l by the location of another replica. A stated location is complete, so it replaces those that are not.
 func (l *Location) Add(other Location) {
-	l.Manager.add(other.Manager)
-	l.Publish.add(other.Publish)
-	l.Stated = l.Stated || other.Stated
+	if other.Stated && !l.Stated {
+		*l = Location{Stated: true}
+	}
+	if other.Stated == l.Stated {
+		l.Manager.add(other.Manager)
+		l.Publish.add(other.Publish)
+	}
 }
 
 func (a *Adapter) add(other Adapter) {
