@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -182,11 +183,10 @@ func readIceStorm(ctx context.Context, path, instance string) (source iceSource,
 	if err != nil {
 		return source, fmt.Errorf("%s is neither an export of icestormdb nor a properties file: %w", path, err)
 	}
-	i := slices.IndexFunc(plan.Services, func(s *iceconfig.Service) bool { return s.Instance == instance })
-	if i < 0 && len(plan.Services) > 1 {
-		return source, fmt.Errorf("%s has several IceStorm services: choose one with --instance", path)
+	service, err := chooseService(plan.Services, instance)
+	if err != nil {
+		return source, fmt.Errorf("%s has %w", path, err)
 	}
-	service := plan.Services[max(i, 0)]
 	dir := cmp.Or(service.FreezeHome, service.Database)
 	if !exists(dir) {
 		return source, fmt.Errorf("%s: no database at %s (%s): pass the database directory instead",
@@ -200,6 +200,22 @@ func readIceStorm(ctx context.Context, path, instance string) (source iceSource,
 	}
 	source.contents, err = iceimport.ReadDatabase(ctx, dir, cmp.Or(instance, service.Instance))
 	return source, err
+}
+
+// chooseService returns the only service, or the only one with the given instance name.
+func chooseService(all []*iceconfig.Service, instance string) (*iceconfig.Service, error) {
+	if len(all) == 1 {
+		return all[0], nil
+	}
+	named := slices.DeleteFunc(slices.Clone(all), func(s *iceconfig.Service) bool { return s.Instance != instance })
+	switch len(named) {
+	case 0:
+		return nil, errors.New("several IceStorm services: choose one with --instance")
+	case 1:
+		return named[0], nil
+	}
+	return nil, fmt.Errorf("several IceStorm services with the instance name %q: "+
+		"give the properties file or the database directory of one", instance)
 }
 
 // serviceAtProperty is the Floe property that corresponds to --service-at.
