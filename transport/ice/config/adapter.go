@@ -18,13 +18,13 @@ func (s *scope) adapter(name string) Adapter {
 		Published: s.endpoints(name + ".PublishedEndpoints"), PublishedHost: s.text(name + ".PublishedHost"),
 	}
 	for _, e := range s.endpoints(name + ".Endpoints") {
-		ip, err := s.resolve(e.Host)
+		ip, others, err := s.resolve(e.Host)
 		if err != nil {
 			a.From.Mark(Refused, "%v", err)
 		} else if ip.IsMulticast() {
 			a.From.Mark(Refused, "floe cannot listen on the multicast address %s", ip)
 		}
-		a.Endpoints = append(a.Endpoints, Endpoint{e, ip, s.ipVersion()})
+		a.Endpoints = append(a.Endpoints, Endpoint{e, ip, others, s.ipVersion()})
 	}
 	a.Registration = ice.Adapter{ID: s.text(name + ".AdapterId"), ReplicaGroup: s.text(name + ".ReplicaGroupId"),
 		Locator: s.proxy(name + ".Locator")}
@@ -122,27 +122,30 @@ func (s *scope) proxy(name string) proto.Proxy {
 	return p
 }
 
-// resolve returns the address on which to listen for a host.
-func (s *scope) resolve(host string) (netip.Addr, error) {
+// resolve returns the preferred address of a host, and its other addresses.
+func (s *scope) resolve(host string) (preferred netip.Addr, others []netip.Addr, err error) {
 	ip, err := netip.ParseAddr(host)
 	if host == "" || err != nil && s.lookUp == nil {
-		return netip.Addr{}, nil
+		return netip.Addr{}, nil, nil
 	}
 	candidates := []netip.Addr{ip}
 	if err != nil {
 		if candidates, err = s.lookUp(host); err != nil {
-			return netip.Addr{}, err
+			return netip.Addr{}, nil, err
 		}
 	}
 	enabled := map[bool]bool{false: s.number("Ice.IPv4", 1) > 0, true: s.number("Ice.IPv6", 1) > 0}
 	prefer6 := s.number("Ice.PreferIPv6Address", 0) > 0
+	var all []netip.Addr
 	for _, want6 := range []bool{prefer6, !prefer6} {
 		for _, ip := range candidates {
-			ip = ip.Unmap()
-			if ip.Is6() == want6 && enabled[want6] {
-				return ip, nil
+			if ip = ip.Unmap(); ip.Is6() == want6 && enabled[want6] && !slices.Contains(all, ip) {
+				all = append(all, ip)
 			}
 		}
 	}
-	return netip.Addr{}, fmt.Errorf("%s has no address that Ice.IPv4 and Ice.IPv6 allow", host)
+	if len(all) == 0 {
+		return netip.Addr{}, nil, fmt.Errorf("%s has no address that Ice.IPv4 and Ice.IPv6 allow", host)
+	}
+	return all[0], all[1:], nil
 }

@@ -109,8 +109,10 @@ type Adapter struct {
 // Endpoint is an address at which an adapter listens.
 type Endpoint struct {
 	proto.Endpoint
-	// IP is the address of Host. It is the zero value if there is no host.
+	// IP is the preferred address of Host. It is the zero value if there is no host.
 	IP netip.Addr
+	// OtherIPs are the remaining addresses of a host name.
+	OtherIPs []netip.Addr
 	// IPVersion is 4 or 6 if Ice.IPv6 or Ice.IPv4 turns the other version off, and otherwise 0.
 	IPVersion int
 }

@@ -35,9 +35,10 @@ func (s *scope) findPeers(r *Replica, nodes []*Entry, managerID string) (problem
 	if len(listeners) == 0 {
 		return s.prefix + "Node.Endpoints is missing"
 	}
-	r.Node.Endpoints = listeners[:1]
+	listener := s.listedEndpoint(r.ID, listeners)
+	r.Node.Endpoints = []Endpoint{listener}
 	if len(listeners) > 1 {
-		r.Node.From.Caution(Honoured, "only the first endpoint is used")
+		r.Node.From.Caution(Honoured, "only one endpoint is used: %s", listener.String())
 	}
 	if len(nodes) == 0 {
 		if id := r.Node.Registration.ID; id == "" || id != NodeAdapterID(managerID) {
@@ -47,16 +48,16 @@ func (s *scope) findPeers(r *Replica, nodes []*Entry, managerID string) (problem
 	}
 	for _, e := range nodes {
 		p := s.proxy(e.Name)
-		i := slices.IndexFunc(p.Endpoints, func(e proto.Endpoint) bool { return e.Type == listeners[0].Type && e.Port != 0 })
+		i := slices.IndexFunc(p.Endpoints, func(e proto.Endpoint) bool { return e.Type == listener.Type && e.Port != 0 })
 		switch {
 		case p.AdapterID != "":
 			r.PeerAdapters = append(r.PeerAdapters, p.AdapterID)
 		case i < 0:
 			return e.Name + " needs an endpoint with a port and the protocol of " + r.Node.From.Name
 		default:
-			if ip := listeners[0].IP; e == s.own("Nodes."+strconv.Itoa(r.ID)) && (!ip.IsValid() || ip.IsUnspecified()) {
+			if ip := listener.IP; e == s.own("Nodes."+strconv.Itoa(r.ID)) && (!ip.IsValid() || ip.IsUnspecified()) {
 				r.ListedHost = p.Endpoints[i].Host
-				r.ListedIP, _ = s.resolve(r.ListedHost) // the name may appear only after the start
+				r.ListedIP, _, _ = s.resolve(r.ListedHost) // the name may appear only after the start
 			}
 			r.Peers = append(r.Peers, net.JoinHostPort(cmp.Or(p.Endpoints[i].Host, "127.0.0.1"), strconv.Itoa(int(p.Endpoints[i].Port))))
 		}
@@ -68,6 +69,26 @@ func (s *scope) findPeers(r *Replica, nodes []*Entry, managerID string) (problem
 		return "replication requires at least 3 nodes"
 	}
 	return ""
+}
+
+// listedEndpoint returns the first of a replica's listeners that its entry in Nodes.N leads to, or else the first.
+func (s *scope) listedEndpoint(id int, listeners []Endpoint) Endpoint {
+	if len(listeners) == 1 {
+		return listeners[0]
+	}
+	listed := s.proxy(s.prefix + "Nodes." + strconv.Itoa(id)).Endpoints
+	for _, l := range listeners {
+		for _, e := range listed {
+			if e.Type != l.Type || e.Port != l.Port {
+				continue
+			}
+			ip, others, _ := s.resolve(cmp.Or(e.Host, "127.0.0.1")) // a name that does not resolve is no match
+			if !l.IP.IsValid() || l.IP.IsUnspecified() || l.IP == ip || slices.Contains(others, l.IP) {
+				return l
+			}
+		}
+	}
+	return listeners[0]
 }
 
 // MinReplicas is the size of the smallest replicated service, as in IceStorm.

@@ -1,12 +1,18 @@
 package cli
 
 import (
+	"errors"
+	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/server"
+	iceconfig "floe/transport/ice/config"
 )
 
 const (
@@ -41,6 +47,9 @@ func TestIcePropertiesSetStartFlags(t *testing.T) {
 		{twoAdapters + "Ice.Default.Protocol=ssl", "--icebox", "http=off"},
 		{twoAdapters + "IceStorm.Publish.Endpoints=ssl -p 2", "--icebox", "http=off"},
 		{replicaOne, "", "peer=127.0.0.2:4 id=node1 data=db/floe-1 http=127.0.0.1:0"},
+		{replicaOne + "IceStorm.Node.Endpoints=tcp -h 127.0.0.3 -p 4:tcp -h 127.0.0.2 -p 4", "", "peer=127.0.0.2:4"},
+		{replicaOne + "IceStorm.Node.Endpoints=ws -p 4:tcp -p 9:tcp -p 4", "", "peer=127.0.0.2:4"},
+		{replicaOne + "IceStorm.Node.Endpoints=tcp -h 127.0.0.3 -p 4:tcp -h 127.0.0.4 -p 4", "", "peer=127.0.0.3:4"},
 		{replicaOne, "--join=127.0.0.1:7400", "peer=:7400 id= data=./floe-data"},
 		{replicaOne, "--data=" + existing, "peer=:7400 id= http=:7480"},
 	} {
@@ -99,6 +108,67 @@ func TestOnlyIceBoxModeListensBeyondLoopbackWithoutAllowFrom(t *testing.T) {
 		if code != 2 || !strings.Contains(errs, "--allow-from") {
 			t.Errorf("%s with floe start: exit %d: %s", line, code, errs)
 		}
+	}
+}
+
+func TestIceBoxListensOnEveryAddressOfHostName(t *testing.T) {
+	older := filepath.Dir(writeTemp(t, "identity.json", "{}"))
+	lookUp := func(string) ([]netip.Addr, error) { // the second is another machine's
+		return []netip.Addr{
+			netip.MustParseAddr("127.0.0.2"), netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("127.0.0.3"),
+		}, nil
+	}
+	for _, tt := range []struct{ endpoint, args, want string }{
+		{"tcp -h name -p 1", "--icebox", "127.0.0.2 127.0.0.3"},
+		{"tcp -h name", "--icebox", "127.0.0.2"},
+		{"tcp -h name -p 1", "--icebox --data=" + older, "127.0.0.2"},
+		{"tcp -h name -p 1", "", "127.0.0.2"},
+	} {
+		c := &call{flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
+		startFlags(c.flags)
+		plan, err := iceconfig.Load(iceconfig.Input{
+			Args: []string{"--IceStorm.TopicManager.Endpoints=" + tt.endpoint}, LookUp: lookUp,
+		})
+		if err := errors.Join(err, c.flags.Parse(strings.Fields(tt.args))); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, e := range planLaunches(c, plan)[0].service.Manager.Endpoints {
+			got = append(got, e.IP.String())
+		}
+		if strings.Join(got, " ") != tt.want {
+			t.Errorf("%s with %q listens on %s, want %s", tt.endpoint, tt.args, got, tt.want)
+		}
+	}
+}
+
+func TestIceConfigurationLeadsOnlyToItsOwnNode(t *testing.T) {
+	// Each node runs in the directory of its file, and has the same relative data directory.
+	files := []string{writeTemp(t, "config", twoAdapters), writeTemp(t, "config", twoAdapters)}
+	addresses := []string{"127.0.0.1:1", "127.0.0.1:2"}
+	var records []io.Closer
+	for i, file := range files {
+		t.Chdir(filepath.Dir(file))
+		plan, err := iceconfig.Load(iceconfig.Input{Files: "config"})
+		if err := errors.Join(err, os.MkdirAll("IceStorm/floe", 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		l := &launch{service: *plan.Services[0], config: server.Config{DataDir: "IceStorm/floe"}}
+		record, err := l.recordAddress(server.Info{HTTP: addresses[i]})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer record.Close()
+		records = append(records, record)
+	}
+	for i, file := range files {
+		if got, err := findIceNode(t.Context(), stdio{}, file); got != addresses[i] {
+			t.Errorf("file %d leads to %q (%v), want %s", i, got, err, addresses[i])
+		}
+	}
+	records[0].Close()
+	if got, err := findIceNode(t.Context(), stdio{}, files[0]); err == nil {
+		t.Errorf("the file of a stopped node leads to %s", got)
 	}
 }
 

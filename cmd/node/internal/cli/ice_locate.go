@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -17,6 +18,7 @@ import (
 
 	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
+	iceconfig "floe/transport/ice/config"
 )
 
 // addressFile is a file in the data directory of a node that runs in place of icebox, whose HTTP port changes at every
@@ -30,21 +32,27 @@ const transientPrefix = "floe-transient-"
 type addressRecord struct {
 	// HTTP is the address of the API. It is empty if the listener is off.
 	HTTP string `json:"http"`
-	// Service identifies the service; see launch.serviceKey.
-	Service string `json:"service"`
+	// Service is the name of the service, and Files are the files that declare it and set its endpoints.
+	Service string   `json:"service"`
+	Files   []string `json:"files"`
 }
 
-// serviceKey identifies a service on this machine by its name and the file that sets its endpoints.
-func (l *launch) serviceKey() string {
-	from := l.service.Manager.From
-	if from == nil || from.File == "" {
-		return l.service.Name
+// fileOf returns the path of an entry's file in a form that is the same in every working directory, or "".
+func fileOf(e *iceconfig.Entry) string {
+	if e == nil || e.File == "" {
+		return ""
 	}
-	path, _ := filepath.Abs(from.File) // fails only without a working directory
-	if resolved, err := filepath.EvalSymlinks(path); err == nil {
-		path = resolved
+	path, _ := filepath.Abs(e.File) // fails only without a working directory
+	// The file itself may be a link that changes while the node runs, as in a ConfigMap.
+	if dir, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
+		path = filepath.Join(dir, filepath.Base(path))
 	}
-	return l.service.Name + " in " + path
+	return path
+}
+
+// runs reports whether r, which may be nil, is the record of a node that runs the service.
+func (r *addressRecord) runs(s *iceconfig.Service) bool {
+	return r != nil && r.Service == s.Name && slices.Contains(r.Files, fileOf(s.From))
 }
 
 // recordAddress writes addressFile. The record is valid until the returned file is closed.
@@ -57,7 +65,9 @@ func (l *launch) recordAddress(node server.Info) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = json.NewEncoder(f).Encode(addressRecord{HTTP: address, Service: l.serviceKey()})
+	err = json.NewEncoder(f).Encode(addressRecord{
+		HTTP: address, Service: l.service.Name, Files: []string{fileOf(l.service.From), fileOf(l.service.Manager.From)},
+	})
 	if err == nil {
 		err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX)
 	}
@@ -95,18 +105,23 @@ func (l *launch) findRunning() (*addressRecord, error) {
 				continue
 			}
 			// Errors come from the directories of other users.
-			if r, _ := readAddress(filepath.Join(os.TempDir(), e.Name())); r != nil && r.Service == l.serviceKey() {
+			if r, _ := readAddress(filepath.Join(os.TempDir(), e.Name())); r.runs(&l.service) {
 				return r, nil
 			}
 		}
 		return nil, err
 	}
 	dir := l.text("data")
-	record, err := readAddress(dir)
-	if record == nil && err == nil && !filepath.IsAbs(dir) { // the node may have been started beside its file
-		return readAddress(filepath.Join(filepath.Dir(l.service.From.File), dir))
+	if filepath.IsAbs(dir) {
+		return readAddress(dir)
 	}
-	return record, err
+	// The node may have been started here or beside its file. The same path may also lead to another service's node.
+	for _, base := range []string{".", filepath.Dir(l.service.From.File)} {
+		if record, err := readAddress(filepath.Join(base, dir)); err != nil || record.runs(&l.service) {
+			return record, err
+		}
+	}
+	return nil, nil
 }
 
 // findIceNode returns the HTTP address of the node that runs in place of icebox with the given configuration files.

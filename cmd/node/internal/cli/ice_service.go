@@ -2,6 +2,7 @@ package cli
 
 import (
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,6 +44,9 @@ func (l *launch) planAddresses(olderData bool) {
 	}
 	for _, a := range adapters {
 		l.explainEndpoints(a)
+		if l.icebox && !l.olderData {
+			a.Endpoints = onEveryAddress(a.Endpoints)
+		}
 	}
 	if r := l.service.Replica; r != nil && r.Problem == "" {
 		l.listenAsReplica(r)
@@ -53,6 +57,25 @@ func (l *launch) planAddresses(olderData bool) {
 	if l.icebox || l.service.Replica != nil && !l.flags.Changed("bind") {
 		l.avoidDefaultPorts()
 	}
+}
+
+// onEveryAddress repeats an endpoint with a fixed port for each further address of its host name, as Ice does. It skips
+// addresses that this machine does not have, such as ::1 for localhost in many containers.
+func onEveryAddress(endpoints []iceconfig.Endpoint) (all []iceconfig.Endpoint) {
+	for _, e := range endpoints {
+		all = append(all, e)
+		for _, e.IP = range e.OtherIPs {
+			if e.Port != 0 && isOwnAddress(e.IP) {
+				all = append(all, e)
+			}
+		}
+	}
+	return all
+}
+
+func isOwnAddress(ip netip.Addr) bool {
+	probe, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+	return err == nil && probe.Close() == nil
 }
 
 // anyHost reports whether an endpoint without a host listens on every interface.

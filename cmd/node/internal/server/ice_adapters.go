@@ -80,7 +80,9 @@ func (s *sockets) openAdapters(o *options, host string, secure adapterTLS) error
 					return err
 				}
 				e.Host, e.Port = h, int32(port)
-				advertised[a] = append(advertised[a], e.String())
+				if !slices.Contains(advertised[a], e.String()) { // a host name may have several listeners
+					advertised[a] = append(advertised[a], e.String())
+				}
 			}
 		}
 	}
