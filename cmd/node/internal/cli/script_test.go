@@ -350,7 +350,7 @@ func cmdHeard(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 3 {
 		ts.Fatalf("usage: heard AT NAME TOPIC")
 	}
-	at := "http://"+ts.Getenv(args[0]+"_HTTP")+"/v1/trace/topic?topic="+args[2]
+	at := "http://" + ts.Getenv(args[0]+"_HTTP") + "/v1/trace/topic?topic=" + args[2]
 	want := `{"topic":"` + args[2] + `","node":"` + args[1] + `"}` // an entry of "native"
 	await(ts, func() bool { return strings.Contains(body(ts, at), want) })
 }

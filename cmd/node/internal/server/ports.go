@@ -45,7 +45,7 @@ func (c Config) BusyAddresses() []string {
 // withBusyAddresses replaces the error of one listener whose address is in use by an error that names all such
 // listeners. The node must have closed its own sockets.
 func withBusyAddresses(err error, c Config) error {
-	if !errors.Is(err, syscall.EADDRINUSE) {
+	if !errors.Is(err, syscall.EADDRINUSE) || c.IceBox { // in place of icebox, err names a property and not a flag
 		return err
 	}
 	busy := c.BusyAddresses()
