@@ -51,7 +51,7 @@ func (r *run) useToken(ctx context.Context) error {
 func startNodes(ctx context.Context, l *lab.Lab, nodes []workload.Node) error {
 	for i, n := range l.Nodes[:len(nodes)] {
 		if i > 0 && !n.Running() {
-			err := pollWhileRunning(ctx, l.Nodes[:i], "a join token", func() error { return n.Invite(ctx) })
+			err := pollWhileRunning(ctx, l.Nodes[:i], "a join token", func() error { return l.Invite(ctx, n) })
 			if err != nil {
 				return err
 			}

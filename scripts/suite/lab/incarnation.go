@@ -22,7 +22,7 @@ func (n *Node) HasAside() bool {
 
 // MoveAside moves the data directory of a stopped node away, so that it starts empty.
 func (n *Node) MoveAside() error {
-	n.tryInvite(context.Background())
+	n.lab.tryInvite(context.Background(), n)
 	n.update(func() { n.Replaced = true })
 	return errors.Join(os.Rename(n.Data(), n.aside()), dropSpool(n.aside()))
 }
@@ -52,9 +52,9 @@ func (n *Node) DropAside() error {
 func (n *Node) StartSuccessor() error {
 	next := &Node{Name: n.Name, Number: n.Number, Host: n.movedHost(n.Moves + 1), NonVoter: n.NonVoter, Replaced: true,
 		lab: n.lab, suffix: asideSuffix}
-	n.tryInvite(context.Background())
+	n.lab.tryInvite(context.Background(), n)
 	n.successor = next
-	return errors.Join(n.addAddress(next.Host), next.StartWith("--rejoin"))
+	return errors.Join(n.lab.addAddress(n, next.Host), next.StartWith("--rejoin"))
 }
 
 // Current returns the node's successor while it has one, and otherwise the node.
@@ -110,6 +110,6 @@ func (n *Node) Upgrade() error {
 
 // Set changes a runtime setting of the node until it stops.
 func (n *Node) Set(ctx context.Context, name, value string) error {
-	_, err := n.floe(ctx, "settings", name, value, "--addr", n.HTTP())
+	_, err := n.lab.floe(ctx, "settings", name, value, "--addr", n.HTTP())
 	return err
 }

@@ -13,13 +13,13 @@ import (
 
 // Leave runs floe leave against the node, whose process then exits.
 func (n *Node) Leave(ctx context.Context) error {
-	_, err := n.floe(ctx, "leave", "--addr", n.HTTP())
+	_, err := n.lab.floe(ctx, "leave", "--addr", n.HTTP())
 	return err
 }
 
 // ForceRemove runs floe remove --force against the other nodes. The node may be running or down.
 func (n *Node) ForceRemove(ctx context.Context) error {
-	_, err := n.floe(ctx, "remove", n.Name, "--force", "--addr", strings.Join(n.others((*Node).HTTP), ","))
+	_, err := n.lab.floe(ctx, "remove", n.Name, "--force", "--addr", strings.Join(n.lab.others(n, (*Node).HTTP), ","))
 	return err
 }
 
@@ -61,7 +61,7 @@ func (n *Node) setRejoin(rejoin bool) {
 
 // wipe deletes the data directory of a stopped node.
 func (n *Node) wipe(ctx context.Context) error {
-	n.tryInvite(ctx)
+	n.lab.tryInvite(ctx, n)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.update(func() { n.Replaced, n.Damaged = true, false })
@@ -108,7 +108,7 @@ func (n *Node) StartAndWait(ctx context.Context) error {
 			output, err := n.LogTail(tailLines)
 			return errors.Join(err, &StartError{n.Name, output})
 		}
-		if _, err := n.floe(ctx, "status", "--json", "--addr", n.HTTP()); err == nil {
+		if _, err := n.lab.floe(ctx, "status", "--json", "--addr", n.HTTP()); err == nil {
 			return nil
 		}
 		select {
@@ -122,12 +122,12 @@ func (n *Node) StartAndWait(ctx context.Context) error {
 // advanceJoin takes the next step towards membership. It returns nil once the node is a member.
 func (n *Node) advanceJoin(ctx context.Context) error {
 	if !n.Running() {
-		_ = n.Invite(ctx) // a node that is still a member needs no token, and may be needed for a quorum
+		_ = n.lab.Invite(ctx, n) // a node that is still a member needs no token, and may be needed for a quorum
 	}
 	if err := n.Start(); err != nil {
 		return err
 	}
-	out, err := n.floe(ctx, "status", "--json", "--addr", n.HTTP())
+	out, err := n.lab.floe(ctx, "status", "--json", "--addr", n.HTTP())
 	if err != nil {
 		return err
 	}
@@ -143,9 +143,9 @@ func (n *Node) advanceJoin(ctx context.Context) error {
 			return nil
 		}
 	case "left", "removed":
-		errs := []error{n.Invite(ctx)}
-		for _, peer := range n.others((*Node).Peer) {
-			_, err := n.floe(ctx, append([]string{"join", peer, "--addr", n.HTTP()}, n.tokenFlags()...)...)
+		errs := []error{n.lab.Invite(ctx, n)}
+		for _, peer := range n.lab.others(n, (*Node).Peer) {
+			_, err := n.lab.floe(ctx, append([]string{"join", peer, "--addr", n.HTTP()}, n.lab.tokenFlags(n)...)...)
 			if err == nil {
 				break
 			}
@@ -167,7 +167,7 @@ func (l *Lab) Leader(ctx context.Context) (leader string) {
 			Leader string
 			Term   uint64
 		}
-		out, err := n.floe(ctx, "status", "--json", "--addr", n.HTTP())
+		out, err := n.lab.floe(ctx, "status", "--json", "--addr", n.HTTP())
 		if err == nil && json.Unmarshal([]byte(out), &status) == nil && status.Leader != "" && status.Term > term {
 			leader, term = status.Leader, status.Term
 		}
@@ -178,16 +178,16 @@ func (l *Lab) Leader(ctx context.Context) (leader string) {
 // commandTimeout limits one floe command. It is longer than floe's own timeout.
 const commandTimeout = 8 * time.Second
 
-func (n *Node) floe(ctx context.Context, args ...string) (string, error) {
+func (l *Lab) floe(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	return n.lab.Output(ctx, slices.Concat([]string{n.lab.Binary}, args, n.lab.tlsFlags(admin))...)
+	return l.Output(ctx, slices.Concat([]string{l.Binary}, args, l.tlsFlags(admin))...)
 }
 
 // others returns an address of each other node.
-func (n *Node) others(address func(*Node) string) []string {
+func (l *Lab) others(n *Node, address func(*Node) string) []string {
 	var all []string
-	for _, o := range n.lab.Nodes {
+	for _, o := range l.Nodes {
 		if o != n {
 			all = append(all, address(o))
 		}

@@ -59,15 +59,15 @@ func (n *Node) move() error {
 			return fmt.Errorf("move %s: %w", n.Name, err)
 		}
 	}
-	return n.addAddress(n.peerHost())
+	return n.lab.addAddress(n, n.peerHost())
 }
 
 // addAddress gives the node an IP address, unless it has it already.
-func (n *Node) addAddress(host string) error {
-	if !n.lab.Namespaces {
+func (l *Lab) addAddress(n *Node, host string) error {
+	if !l.Namespaces {
 		return nil
 	}
-	return ip("-n", n.lab.namespace(n.Name), "addr", "replace", host+"/24", "dev", "eth0")
+	return ip("-n", l.namespace(n.Name), "addr", "replace", host+"/24", "dev", "eth0")
 }
 
 // hosts returns the IP addresses from which the node may send.

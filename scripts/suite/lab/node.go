@@ -117,7 +117,7 @@ func (n *Node) arguments() []string {
 		}
 	}
 	if n.lab.TLS {
-		args = slices.Concat(args, n.lab.tlsFlags(n.Name), n.tokenFlags(),
+		args = slices.Concat(args, n.lab.tlsFlags(n.Name), n.lab.tokenFlags(n),
 			[]string{"--gossip-key-file", n.lab.secret("gossip.key")})
 	}
 	if n.Rejoin {
@@ -131,7 +131,7 @@ func (n *Node) arguments() []string {
 	}
 	join := n.next.join
 	if join == nil && (n.Number > 1 || n.Replaced || n.Moves > 0) {
-		join = n.others((*Node).Peer)
+		join = n.lab.others(n, (*Node).Peer)
 	}
 	if join != nil {
 		args = append(args, "--join", strings.Join(join, ","))
@@ -174,16 +174,16 @@ func (n *Node) Start() error {
 	}
 	n.update(func() { n.Process = find(cmd.Process.Pid) })
 	n.signalled.Store(false)
-	n.report(history.ProcessStarted)
+	n.lab.report(n, history.ProcessStarted)
 	exitCode, reaped := make(chan int, 1), make(chan struct{})
 	n.exitCode, n.reaped = exitCode, reaped
 	go func() {
 		defer close(reaped)
 		_ = cmd.Wait() // ProcessState holds the result
 		if n.signalled.Load() {
-			n.report(history.ProcessStopped)
+			n.lab.report(n, history.ProcessStopped)
 		} else {
-			n.report(history.ProcessExited)
+			n.lab.report(n, history.ProcessExited)
 		}
 		exitCode <- cmd.ProcessState.ExitCode()
 	}()
@@ -191,15 +191,15 @@ func (n *Node) Start() error {
 }
 
 // report calls the lab's OnProcess, unless the node is a successor.
-func (n *Node) report(event history.ProcessEvent) {
-	if n.lab.OnProcess == nil || n.suffix != "" {
+func (l *Lab) report(n *Node, event history.ProcessEvent) {
+	if l.OnProcess == nil || n.suffix != "" {
 		return
 	}
 	output := ""
 	if event == history.ProcessExited {
 		output, _ = n.LogTail(tailLines) // the exit matters more than its reason
 	}
-	n.lab.OnProcess(n.Name, event, output)
+	l.OnProcess(n.Name, event, output)
 }
 
 // end sends a signal that ends the node's process.
@@ -322,6 +322,6 @@ func (n *Node) JoinSilent(stopTimeout time.Duration) error {
 		// Without a neighbour entry ARP would fail, and the kernel would report that.
 		steps = append(steps, "neigh replace "+n.lab.host(i)+" lladdr 02:00:00:00:00:01 dev eth0 nud permanent")
 	}
-	n.prepare(startup{append(join, n.others((*Node).Peer)...), []string{"--stop-timeout", stopTimeout.String()}})
+	n.prepare(startup{append(join, n.lab.others(n, (*Node).Peer)...), []string{"--stop-timeout", stopTimeout.String()}})
 	return ipAll(steps, "-n", n.lab.namespace(n.Name))
 }

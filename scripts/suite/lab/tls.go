@@ -69,8 +69,8 @@ func (l *Lab) tlsFlags(holder string) []string {
 }
 
 // tokenFlags returns the flag that passes the node's latest join token, if it has one.
-func (n *Node) tokenFlags() []string {
-	file := n.lab.secret(n.Name + ".token")
+func (l *Lab) tokenFlags(n *Node) []string {
+	file := l.secret(n.Name + ".token")
 	if _, err := os.Stat(file); err != nil {
 		return nil
 	}
@@ -78,25 +78,25 @@ func (n *Node) tokenFlags() []string {
 }
 
 // Invite gets the node a new join token from the other nodes, if the lab has TLS.
-func (n *Node) Invite(ctx context.Context) error {
-	if !n.lab.TLS {
+func (l *Lab) Invite(ctx context.Context, n *Node) error {
+	if !l.TLS {
 		return nil
 	}
-	token, err := n.floe(ctx, "token", "join", "--ttl", "10m", "--addr", strings.Join(n.others((*Node).HTTP), ","))
+	token, err := l.floe(ctx, "token", "join", "--ttl", "10m", "--addr", strings.Join(l.others(n, (*Node).HTTP), ","))
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(n.lab.secret(n.Name+".token"), []byte(token), 0o600)
+	return os.WriteFile(l.secret(n.Name+".token"), []byte(token), 0o600)
 }
 
 // inviteTimeout is how long tryInvite waits for a leader.
 const inviteTimeout = 15 * time.Second
 
 // tryInvite prepares the start of a node that has lost its data. If it fails, Readmit invites the node again.
-func (n *Node) tryInvite(ctx context.Context) {
+func (l *Lab) tryInvite(ctx context.Context, n *Node) {
 	ctx, cancel := context.WithTimeout(ctx, inviteTimeout)
 	defer cancel()
-	for n.Invite(ctx) != nil && ctx.Err() == nil {
+	for l.Invite(ctx, n) != nil && ctx.Err() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 }

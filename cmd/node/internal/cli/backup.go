@@ -84,11 +84,11 @@ func runBackup(ctx context.Context, s *session, c *call) error {
 	}
 	return s.print(result, func() {
 		s.linef("%s: %s", streamName(path, "standard output"), sizeText(result.Bytes))
-		s.printBackupContent(result.Header)
+		printBackupContent(s, result.Header)
 	})
 }
 
-func (s *session) printBackupContent(h backup.Header) {
+func printBackupContent(s *session, h backup.Header) {
 	s.linef("cluster %s at index %d, digest %s", h.ClusterID, h.Index, h.Digest)
 	s.linef("%s", contentText(h.Topics, h.Links, h.Subscribers, h.Routes, h.MEIDs))
 	if h.Access {
@@ -155,7 +155,7 @@ type backupFile struct {
 
 // readBackup reads and verifies the backup in a file, or on stdin if path is "-". It keeps the backup in memory,
 // because a pipe cannot be read again and a container may have no writable directory.
-func (s *session) readBackup(ctx context.Context, path string) (backupFile, error) {
+func readBackup(ctx context.Context, s *session, path string) (backupFile, error) {
 	in := s.in
 	if path == "-" && isTerminal(in) {
 		return backupFile{}, usagef("a backup is binary, and standard input is a terminal: redirect it, or name a file")
@@ -207,7 +207,7 @@ func (e *badBackupError) Error() string { return e.name + ": " + e.cause.Error()
 func (e *badBackupError) Unwrap() error { return e.cause }
 
 func runRestore(ctx context.Context, s *session, c *call) error {
-	file, err := s.readBackup(ctx, c.args[0])
+	file, err := readBackup(ctx, s, c.args[0])
 	if errors.As(err, new(*badBackupError)) {
 		return fmt.Errorf("%w; nothing was changed", err)
 	} else if err != nil {

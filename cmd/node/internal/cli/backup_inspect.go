@@ -24,7 +24,7 @@ is 1 if the backup cannot be restored. If FILE is -, it reads standard input.`,
 }
 
 func runInspect(ctx context.Context, s *session, c *call) error {
-	file, err := s.readBackup(ctx, c.args[0])
+	file, err := readBackup(ctx, s, c.args[0])
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func runInspect(ctx context.Context, s *session, c *call) error {
 	return s.print(result, func() {
 		s.linef("%s: %s, valid", name, sizeText(result.Bytes))
 		s.linef("taken at %s on node %s, floe %s, cluster version %d", h.Time, h.Node, h.Program, h.ClusterVersion)
-		s.printBackupContent(h)
+		printBackupContent(s, h)
 	})
 }
 

@@ -96,7 +96,7 @@ func runClients(ctx context.Context, s *session, c *call) error {
 	if limit == 0 && q.After == "" {
 		q.ByBacklog = false // backlogs change between pages, so only the order by id is sure to list every client
 	}
-	list, err := s.listClients(ctx, q, limit)
+	list, err := listClients(ctx, s, q, limit)
 	if err != nil {
 		return explainOlderNode(err)
 	}
@@ -104,7 +104,7 @@ func runClients(ctx context.Context, s *session, c *call) error {
 	if len(all) == 0 && len(list.Missing) > 0 && (q.ID != "" || q.Node != "") { // an empty list would be a guess
 		return &api.Error{Kind: api.Unreachable, Message: missingText(list.Missing[0])}
 	}
-	s.warnMissing(list.Missing)
+	warnMissing(s, list.Missing)
 	if q.ID != "" && len(all) == 0 {
 		return &api.Error{Kind: api.NoSuchClient, Message: fmt.Sprintf("no client %q is connected", q.ID)}
 	}
@@ -113,9 +113,9 @@ func runClients(ctx context.Context, s *session, c *call) error {
 	}
 	err = s.print(all, func() {
 		if q.ID != "" && len(all) == 1 {
-			s.printClient(all[0])
+			printClient(s, all[0])
 		} else if !s.hintIfEmpty(len(all), "no clients") {
-			s.printClients(all)
+			printClients(s, all)
 		}
 	})
 	if list.Next != "" {
@@ -125,7 +125,7 @@ func runClients(ctx context.Context, s *session, c *call) error {
 }
 
 // listClients fetches pages until it has limit clients, or all if limit is 0, and returns them as one page.
-func (s *session) listClients(ctx context.Context, q client.ClientsQuery, limit int) (api.Clients, error) {
+func listClients(ctx context.Context, s *session, q client.ClientsQuery, limit int) (api.Clients, error) {
 	out, listed := api.Clients{Clients: []api.Client{}}, map[string]bool{}
 	for limit = cmp.Or(limit, math.MaxInt); ; q.After = out.Next {
 		q.Limit = min(clientsPage, limit-len(out.Clients))
@@ -154,7 +154,7 @@ func addMissing(all, more []api.MissingNode) []api.MissingNode {
 	return all
 }
 
-func (s *session) warnMissing(all []api.MissingNode) {
+func warnMissing(s *session, all []api.MissingNode) {
 	for _, m := range all {
 		s.warn("warning", &api.Error{Message: missingText(m)})
 	}
@@ -178,7 +178,7 @@ func explainOlderNode(err error) error {
 	return err
 }
 
-func (s *session) printClients(all []api.Client) {
+func printClients(s *session, all []api.Client) {
 	w := s.columns("CLIENT\tADDRESS\tNAME\tPRINCIPAL\tIN/S\tOUT/S\tBACKLOG\tSUBSCRIPTIONS")
 	for _, c := range all {
 		counters := verbatim(sprintf("%.1f\t%.1f\t%d", c.PublishRate, c.DeliverRate, c.Backlog))
@@ -206,7 +206,7 @@ func subscriptionsText(c api.Client, limit int) string {
 	return strings.Join(parts, ", ")
 }
 
-func (s *session) printClient(c api.Client) {
+func printClient(s *session, c api.Client) {
 	field := func(name, value string) {
 		if value != "" {
 			s.linef("%-14s %s", name+":", value)

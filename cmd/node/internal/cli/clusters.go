@@ -55,7 +55,7 @@ func runListClusters(ctx context.Context, s *session, _ *call) error {
 		for _, c := range all {
 			s.linef("%s %s %s", c.Name, c.ID, strings.Join(c.Addresses, ","))
 		}
-		s.noteLinksFromClusters(ctx, "")
+		noteLinksFromClusters(ctx, s, "")
 	})
 }
 

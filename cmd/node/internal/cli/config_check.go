@@ -64,9 +64,9 @@ func runConfigCheck(ctx context.Context, s *session, c *call) error {
 	case len(c.args) == 0 && path == "":
 		return usagef("`config check' needs a FILE")
 	case len(c.args) == 0:
-		return s.checkOwnFile(ctx, c, path)
+		return checkOwnFile(ctx, s, c, path)
 	case len(c.args) == 1 && isOwnFile(c.args[0]):
-		return s.checkOwnFile(ctx, c, c.args[0])
+		return checkOwnFile(ctx, s, c, c.args[0])
 	case slices.ContainsFunc(c.args, isOwnFile):
 		return usagef("floe reads only one TOML file; to check it together with Ice files, name it with --config")
 	}
@@ -87,7 +87,7 @@ func runConfigCheck(ctx context.Context, s *session, c *call) error {
 		report.Needed = append(report.Needed, errorLines(err)...)
 	}
 	report.OK = plan.Err() == nil && len(report.Needed) == 0
-	return s.printVerdict(report)
+	return printVerdict(s, report)
 }
 
 // isOwnFile reports whether path is floe's TOML file rather than Ice's properties, judging by its keys and its name. It
@@ -109,7 +109,7 @@ func isOwnFile(path string) bool {
 }
 
 // checkOwnFile checks floe's TOML file as floe start --config would read it.
-func (s *session) checkOwnFile(ctx context.Context, c *call, path string) error {
+func checkOwnFile(ctx context.Context, s *session, c *call, path string) error {
 	file, err := readSettings(path)
 	if err != nil {
 		return err
@@ -133,7 +133,7 @@ func (s *session) checkOwnFile(ctx context.Context, c *call, path string) error 
 	}
 	report.Errors = errorLines(errors.Join(faults...))
 	report.OK = len(report.Errors) == 0
-	return s.printVerdict(report)
+	return printVerdict(s, report)
 }
 
 // removeInvalidValues removes and reports the values that floe start refuses, or for other keys every command. It does
@@ -167,14 +167,14 @@ func errorLines(err error) []string {
 }
 
 // printVerdict prints a report, and sets the exit code if floe would not start.
-func (s *session) printVerdict(r configReport) error {
-	if err := s.print(r, func() { s.printReport(r) }); err != nil || r.OK {
+func printVerdict(s *session, r configReport) error {
+	if err := s.print(r, func() { printReport(s, r) }); err != nil || r.OK {
 		return err
 	}
 	return &exitError{api.ExitRefused}
 }
 
-func (s *session) printReport(r configReport) {
+func printReport(s *session, r configReport) {
 	for _, e := range r.Properties {
 		verdict := string(e.Verdict)
 		if e.Warn && (e.Verdict == iceconfig.Honoured || e.Verdict == iceconfig.Irrelevant) {

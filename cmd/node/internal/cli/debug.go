@@ -82,7 +82,7 @@ func runDebug(ctx context.Context, s *session, c *call) error {
 		if err != nil {
 			return err
 		}
-		files, err := s.collectDebug(ctx, members, c.number("seconds"))
+		files, err := collectDebug(ctx, s, members, c.number("seconds"))
 		if err != nil {
 			return err
 		}
@@ -111,7 +111,7 @@ func runDebug(ctx context.Context, s *session, c *call) error {
 
 // collectDebug downloads the files of all nodes at the same time, so that their profiles cover the same period. It
 // fails only if the caller lacks the role, or gives up.
-func (s *session) collectDebug(ctx context.Context, members []api.Member, seconds int64) ([]debugFile, error) {
+func collectDebug(ctx context.Context, s *session, members []api.Member, seconds int64) ([]debugFile, error) {
 	byNode := make([][]debugFile, len(members))
 	var all sync.WaitGroup
 	for i, m := range members {

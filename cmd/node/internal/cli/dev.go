@@ -72,7 +72,7 @@ func runDev(ctx context.Context, s *session, c *call) error {
 	if err := cluster.openDir(); err != nil {
 		return err
 	}
-	err = s.serveDev(ctx, c, cluster, planner)
+	err = serveDev(ctx, s, c, cluster, planner)
 	if ctx.Err() != nil {
 		err = nil
 	}
@@ -80,7 +80,7 @@ func runDev(ctx context.Context, s *session, c *call) error {
 }
 
 // serveDev starts the nodes, prints where they are, and returns when ctx is done.
-func (s *session) serveDev(ctx context.Context, c *call, cluster *devCluster, planner *devPlanner) error {
+func serveDev(ctx context.Context, s *session, c *call, cluster *devCluster, planner *devPlanner) error {
 	ids, next, err := devNodeIDs(cluster.dir, int(c.number("nodes")), c.flags.Changed("nodes"))
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func (s *session) serveDev(ctx context.Context, c *call, cluster *devCluster, pl
 	if err := cluster.start(ctx); err != nil {
 		return err
 	}
-	if err := s.printDev(cluster); err != nil {
+	if err := printDev(s, cluster); err != nil {
 		return err
 	}
 	cluster.reportExits(ctx)
@@ -171,7 +171,7 @@ type devNodeSummary struct {
 	Restart []string `json:"restart"`
 }
 
-func (s *session) printDev(cluster *devCluster) error {
+func printDev(s *session, cluster *devCluster) error {
 	summary := devSummary{Data: cluster.dir, Add: cluster.spare.command(cluster.program)}
 	var addresses []string
 	for _, n := range cluster.nodes {
@@ -189,7 +189,7 @@ func (s *session) printDev(cluster *devCluster) error {
 
 	bold, blue, green := s.paint("1"), s.paint("36"), s.paint("32")
 	s.linef("floe %s is ready. Data and logs are in %s\n", binaryVersion(), blue(cluster.dir))
-	if err := s.printDevNodes(cluster.nodes); err != nil {
+	if err := printDevNodes(s, cluster.nodes); err != nil {
 		return err
 	}
 	last := cluster.nodes[len(cluster.nodes)-1]
@@ -207,7 +207,7 @@ func (s *session) printDev(cluster *devCluster) error {
 }
 
 // printDevNodes prints a table with a column for each node and a row for each listener.
-func (s *session) printDevNodes(nodes []*devNode) error {
+func printDevNodes(s *session, nodes []*devNode) error {
 	row := func(title string, cell func(*devNode) string) string {
 		for _, n := range nodes {
 			title += "\t" + cell(n)

@@ -109,7 +109,7 @@ func (s *session) applyGraph(ctx context.Context, c *call, text string) error {
 	}
 	applied, err := s.client.Apply(ctx, api.Apply{Script: text, Prune: c.bool("prune"), Check: check || diff})
 	if check && !diff && noNode(err) {
-		return s.checkScriptOffline(text, err)
+		return checkScriptOffline(s, text, err)
 	}
 	if err != nil {
 		return err
@@ -135,7 +135,7 @@ func noNode(err error) bool {
 }
 
 // checkScriptOffline validates a graph script without a cluster. unreachable is the reason why there is none.
-func (s *session) checkScriptOffline(text string, unreachable error) error {
+func checkScriptOffline(s *session, text string, unreachable error) error {
 	summary, err := http.CheckScript(text)
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ import (
 const iceReplyLimit = 256 << 20
 
 func runImportIceStorm(ctx context.Context, s *session, c *call) error {
-	planned, err := s.planImport(ctx, c)
+	planned, err := planImport(ctx, s, c)
 	if err != nil {
 		return err
 	}
@@ -44,14 +44,14 @@ func runImportIceStorm(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := s.printImported(done, planned.Left, check); err != nil || !left {
+	if err := printImported(s, done, planned.Left, check); err != nil || !left {
 		return err
 	}
 	return &exitError{api.ExitRefused}
 }
 
 // planImport reads the sources of a call, and decides what to import.
-func (s *session) planImport(ctx context.Context, c *call) (*iceimport.Import, error) {
+func planImport(ctx context.Context, s *session, c *call) (*iceimport.Import, error) {
 	stated, err := iceimport.ParseLocation(c.text("service-at"))
 	if err != nil && c.text("service-at") != "" {
 		return nil, usagef("--service-at: %v", err)
@@ -65,7 +65,7 @@ func (s *session) planImport(ctx context.Context, c *call) (*iceimport.Import, e
 	case len(c.args) == 0:
 		return nil, usagef("`import icestorm' needs DIR, FILE or --from")
 	default:
-		source, err = s.readLatest(ctx, c.args, c.text("instance"))
+		source, err = readLatest(ctx, s, c.args, c.text("instance"))
 	}
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (s *session) planImport(ctx context.Context, c *call) (*iceimport.Import, e
 	return planned, nil
 }
 
-func (s *session) printImported(done api.Imported, left []string, check bool) error {
+func printImported(s *session, done api.Imported, left []string, check bool) error {
 	for _, k := range done.Kept {
 		fprintf(s.err, "kept the existing version: %s\n", k)
 	}
@@ -127,7 +127,7 @@ type iceSource struct {
 }
 
 // readLatest reads the databases of a service's replicas, and returns the latest one.
-func (s *session) readLatest(ctx context.Context, paths []string, instance string) (latest iceSource, err error) {
+func readLatest(ctx context.Context, s *session, paths []string, instance string) (latest iceSource, err error) {
 	var summaries []iceimport.Summary
 	var replica *iceconfig.Replica
 	contents, replicas := map[string]*icestorm.Contents{}, map[int]bool{}

@@ -97,7 +97,6 @@ func (s *session) announce(plan *iceconfig.Plan, launches []*launch, nodes []*se
 	for i, n := range nodes {
 		logListeners(n.Log(), n.Info())
 		st := startedOf(launches[i].config, n.Info())
-		st.Notes = n.AccessNotes()
 		for _, note := range st.Notes {
 			n.Log().Info("access", "note", note)
 		}

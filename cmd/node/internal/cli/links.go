@@ -126,7 +126,7 @@ func linkEnds(name string, c *call) (req api.NewLink, rest []string, err error) 
 func runLinks(ctx context.Context, s *session, c *call) error {
 	topic := strings.Join(c.args, "")
 	if c.bool("incoming") {
-		return s.listIncoming(ctx, topic)
+		return listIncoming(ctx, s, topic)
 	}
 	all, err := s.links(ctx, c.args)
 	if err != nil {
@@ -142,11 +142,11 @@ func runLinks(ctx context.Context, s *session, c *call) error {
 			s.linef("%s to %s with cost %d", l.From, l.To, l.Cost)
 		}
 		s.warnUnencrypted(all...)
-		s.noteLinksFromClusters(ctx, topic)
+		noteLinksFromClusters(ctx, s, topic)
 	})
 }
 
-func (s *session) listIncoming(ctx context.Context, topic string) error {
+func listIncoming(ctx context.Context, s *session, topic string) error {
 	all, err := s.client.IncomingLinks(ctx, topic)
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func (s *session) listIncoming(ctx context.Context, topic string) error {
 
 // noteLinksFromClusters names the links from other clusters to a topic, or to any if it is "". It writes to stderr,
 // because scripts parse the lists of links and clusters.
-func (s *session) noteLinksFromClusters(ctx context.Context, topic string) {
+func noteLinksFromClusters(ctx context.Context, s *session, topic string) {
 	all, _ := s.client.IncomingLinks(ctx, topic) // v0.3.0 lacks the endpoint
 	for _, l := range all {
 		if l.Cluster != "" {

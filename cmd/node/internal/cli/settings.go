@@ -59,7 +59,7 @@ func runSettings(ctx context.Context, s *session, c *call) error {
 			return err
 		}
 	case len(s.config.Addresses) > 1 && !s.shell:
-		return s.listSettingsOfEach(ctx)
+		return listSettingsOfEach(ctx, s)
 	}
 	if len(change) > 0 {
 		set := api.Setting{Name: change[0], Value: change[1]}
@@ -80,7 +80,7 @@ func runSettings(ctx context.Context, s *session, c *call) error {
 }
 
 // listSettingsOfEach prints the settings of the nodes in --addr that respond, and returns the errors of the others.
-func (s *session) listSettingsOfEach(ctx context.Context) error {
+func listSettingsOfEach(ctx context.Context, s *session) error {
 	type nodeSetting struct {
 		Address string `json:"address"`
 		api.Setting

@@ -114,7 +114,7 @@ type started struct {
 
 func startedOf(c server.Config, n server.Info) started {
 	st := started{Version: c.Version, Node: n.ID, Data: c.DataDir, Listeners: n.Listeners, Plain: n.Plain,
-		Warnings: n.Warnings, Stop: "Ctrl-C or SIGTERM"}
+		Warnings: n.Warnings, Notes: n.Notes, Stop: "Ctrl-C or SIGTERM"}
 	if n.HTTP != "" {
 		st.Status, st.Page = "floe status --addr "+n.HTTP, "http://"+n.HTTP+"/"
 		if n.HTTPS {

@@ -36,7 +36,7 @@ func runSubscribers(ctx context.Context, s *session, c *call) error {
 	}
 	all := c.bool("all")
 	if all || !s.json {
-		connected, err := s.connectedSubscribers(ctx, c.args, all, unnamed)
+		connected, err := connectedSubscribers(ctx, s, c.args, all, unnamed)
 		switch {
 		case err != nil && all:
 			return explainOlderNode(err)
@@ -47,13 +47,13 @@ func runSubscribers(ctx context.Context, s *session, c *call) error {
 	}
 	return s.print(rows, func() {
 		s.hintIfEmpty(len(rows), "no subscribers; to see a topic's events, run floe sub TOPIC")
-		s.printByTopic(c.args, rows, unnamed, all)
+		printByTopic(s, c.args, rows, unnamed, all)
 	})
 }
 
 // connectedSubscribers returns the NATS and HTTP subscribers of the topics, or of every topic. Unless all is set, it
 // returns only some, and counts the others in unnamed.
-func (s *session) connectedSubscribers(ctx context.Context, topics []string, all bool, unnamed map[string]int,
+func connectedSubscribers(ctx context.Context, s *session, topics []string, all bool, unnamed map[string]int,
 ) (rows []subscriberRow, err error) {
 	counts, err := s.client.SubscriberCounts(ctx, topics...)
 	if err != nil {
@@ -73,7 +73,7 @@ func (s *session) connectedSubscribers(ctx context.Context, topics []string, all
 			continue
 		}
 		q := client.ClientsQuery{Topic: &t.Name, Protocols: []string{"nats", "http"}, NoRates: !s.json}
-		list, err := s.listClients(ctx, q, limit)
+		list, err := listClients(ctx, s, q, limit)
 		if err != nil {
 			return nil, err
 		}
@@ -84,13 +84,13 @@ func (s *session) connectedSubscribers(ctx context.Context, topics []string, all
 			unnamed[t.Name] = list.Total - len(list.Clients)
 		}
 	}
-	s.warnMissing(missing)
+	warnMissing(s, missing)
 	return rows, nil
 }
 
 // printByTopic prints subscribers in the format of icestormadmin, with a heading for every requested topic. Unless all
 // is set, whatever icestormadmin would not print goes to stderr.
-func (s *session) printByTopic(requested []string, rows []subscriberRow, unnamed map[string]int, all bool) {
+func printByTopic(s *session, requested []string, rows []subscriberRow, unnamed map[string]int, all bool) {
 	by, order := map[string][]subscriberRow{}, requested
 	for _, row := range rows {
 		by[row.Topic] = append(by[row.Topic], row)

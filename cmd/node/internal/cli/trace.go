@@ -131,7 +131,7 @@ func (s *session) traceEvents(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	return s.printTrace(ctx, c, trace, "event",
+	return printTrace(ctx, s, c, trace, "event",
 		fmt.Sprintf("no event was published on topic %q", c.args[0]),
 		"; events that cross a link are traced at their source topic")
 }
@@ -154,14 +154,14 @@ func (s *session) traceMessages(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	return s.printTrace(ctx, c, trace, "message", "no matching message arrived", "")
+	return printTrace(ctx, s, c, trace, "message", "no matching message arrived", "")
 }
 
 // printTrace prints live traces until the requested number has been seen or the time is up. what is "event" or
 // "message". If nothing was traced, it returns an error built from none and hint.
-func (s *session) printTrace(ctx context.Context, c *call, trace *client.Trace, what, none, hint string) error {
+func printTrace(ctx context.Context, s *session, c *call, trace *client.Trace, what, none, hint string) error {
 	defer trace.Close()
-	s.printCoverage(api.TraceCoverage{Untraced: trace.Coverage.Untraced})
+	printCoverage(s, api.TraceCoverage{Untraced: trace.Coverage.Untraced})
 	fprintf(s.err, "waiting for %s at %s\n", api.Plural(int(c.number("next")), what), tracedNodes(trace))
 	for n := 0; ; {
 		line, err := trace.Next()
@@ -178,7 +178,7 @@ func (s *session) printTrace(ctx context.Context, c *call, trace *client.Trace, 
 		}
 		if line.Event != nil || line.Message != nil {
 			n++
-			if err := s.printTraced(line); err != nil {
+			if err := printTraced(s, line); err != nil {
 				return err
 			}
 		}
@@ -187,7 +187,7 @@ func (s *session) printTrace(ctx context.Context, c *call, trace *client.Trace, 
 				api.Plural(int(line.Missed), what))
 		}
 		if line.Coverage != nil {
-			s.printCoverage(*line.Coverage)
+			printCoverage(s, *line.Coverage)
 		}
 		switch {
 		case line.Ended == "":
@@ -217,7 +217,7 @@ func tracedNodes(trace *client.Trace) string {
 }
 
 // printCoverage reports the nodes on which a trace has stopped or started.
-func (s *session) printCoverage(c api.TraceCoverage) {
+func printCoverage(s *session, c api.TraceCoverage) {
 	for _, u := range c.Untraced {
 		fprintf(s.err, "warning: node %s is not traced: %s\n", u.Node, u.Why)
 	}
@@ -227,7 +227,7 @@ func (s *session) printCoverage(c api.TraceCoverage) {
 }
 
 // printTraced prints the outcome of one event or message.
-func (s *session) printTraced(line api.TraceLine) error {
+func printTraced(s *session, line api.TraceLine) error {
 	var why []string
 	switch {
 	case line.Event != nil && s.json:

@@ -82,13 +82,16 @@ func (n *Node) makeIce() error {
 	if n.iceTLS != nil {
 		serving.Verify = n.iceTLS.VerifyClient
 	}
+	quorum := iceQuorum{o.IceBox, n.cluster, func() bool { return n.stopping.Load() || n.isRemoved() }}
+	group := n.audited()
+	group.propose = quorum.propose
 	n.ice, err = ice.New(ice.Config{
-		Node: n.cluster.ID(), Group: n.iceGroup(), Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
+		Node: n.cluster.ID(), Group: group, Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
 		Caller: n.sender, Dedupe: client.NewDedupe(0), Adapter: adapter,
 		PublishEndpoints: n.sockets.published[ice.PublishListener],
 		Manager:          o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
 		Access: o.access, Denied: n.denials.of("ice"), ManagerTakesEvents: shared,
-		Leader: n.cluster.Reign, AwaitQuorum: n.awaitIceQuorum,
+		Leader: n.cluster.Reign, AwaitQuorum: quorum.await,
 		Live:   n.cluster.Alive,
 		Server: serving,
 		Log:    n.log.Named("ice"),

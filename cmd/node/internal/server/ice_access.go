@@ -22,9 +22,8 @@ func adapterNames(adapters []iceconfig.Adapter, match func(iceconfig.Endpoint) b
 	return strings.Join(names, ", ")
 }
 
-// AccessNotes explains who can reach a node that runs in place of icebox, where no flag says so.
-func (n *Node) AccessNotes() (notes []string) {
-	o := n.options
+// accessNotes explains who can reach a node that runs in place of icebox, where no flag says so.
+func (o *options) accessNotes() (notes []string) {
 	if !o.IceBox {
 		return nil
 	}

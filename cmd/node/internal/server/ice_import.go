@@ -177,28 +177,29 @@ func (i *importer) importOwn(ctx context.Context, all []iceimport.Summary, locat
 	return i.proposeImport(ctx, &planned.Request)
 }
 
-func (n *Node) proposeImport(ctx context.Context, db *api.ImportIceStorm) error {
+func (i *importer) proposeImport(ctx context.Context, db *api.ImportIceStorm) error {
 	for ctx.Err() == nil {
-		v := n.cluster.View()
+		v := i.cluster.View()
 		parts, err := http.PlanImport(v, db)
 		if err != nil {
 			return err
 		}
 		if len(parts) == 0 {
-			n.log.Info("imported IceStorm's database", "topics", len(db.Topics), "subscribers_and_links", len(db.Receivers))
+			i.log.Info("imported IceStorm's database",
+				"topics", len(db.Topics), "subscribers_and_links", len(db.Receivers))
 			return nil
 		}
 		from := lastImportPart
 		if len(parts) > 1 {
 			from = earlyImportPart
 		}
-		_, err = n.audited().Propose(ctx, parts[0], from+n.options.IceService.Database)
+		_, err = i.audited().Propose(ctx, parts[0], from+i.options.IceService.Database)
 		if errors.As(err, new(*fsm.Refusal)) {
-			if now, readErr := n.cluster.Read(ctx); readErr == nil && now.Graph.Serial() == v.Graph.Serial() {
+			if now, readErr := i.cluster.Read(ctx); readErr == nil && now.Graph.Serial() == v.Graph.Serial() {
 				return err
 			}
 		} else if err != nil {
-			n.log.Warn("cannot import IceStorm's database yet", "error", err)
+			i.log.Warn("cannot import IceStorm's database yet", "error", err)
 			wake.After(ctx, time.Second)
 		}
 	}

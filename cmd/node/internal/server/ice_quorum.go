@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"floe/cluster"
 	"floe/cluster/wake"
 	"floe/fsm"
 )
@@ -11,33 +12,35 @@ import (
 // iceQuorumWait is how long an Ice call waits for a majority of the nodes, in place of icebox. IceStorm has no limit.
 const iceQuorumWait = 5 * time.Minute
 
-// iceGroup returns the cluster as the Ice adapter sees it.
-func (n *Node) iceGroup() audited {
-	group := n.audited()
-	if n.options.IceBox {
-		group.propose = func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
-			return n.cluster.ProposeWhile(ctx, op, from, n.icePatience())
-		}
-	}
-	return group
+// iceQuorum makes Ice calls wait for a quorum, in place of icebox.
+type iceQuorum struct {
+	enabled bool
+	cluster *cluster.Node
+	// leaving reports whether the node is stopping, or is no longer a member.
+	leaving func() bool
 }
 
-// awaitIceQuorum waits for a leader, for as long as a change would.
-func (n *Node) awaitIceQuorum(ctx context.Context) {
-	for patient := n.icePatience(); ; {
-		changed := n.cluster.LeaderChanged()
-		if n.cluster.LeaderID() != "" || !patient() || !wake.After(ctx, time.Second, changed) {
+// propose proposes a change, and repeats that for as long as its client should wait.
+func (q iceQuorum) propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
+	return q.cluster.ProposeWhile(ctx, op, from, q.patience())
+}
+
+// await waits for a leader, for as long as a change would.
+func (q iceQuorum) await(ctx context.Context) {
+	for patient := q.patience(); ; {
+		changed := q.cluster.LeaderChanged()
+		if q.cluster.LeaderID() != "" || !patient() || !wake.After(ctx, time.Second, changed) {
 			return
 		}
 	}
 }
 
-// icePatience returns a function that reports whether a call that begins now should keep waiting for a quorum. It
-// should not if its client is better served by another node, or if there is no other node to wait for.
-func (n *Node) icePatience() func() bool {
+// patience returns a function that reports whether a call that begins now should keep waiting for a quorum. It should
+// not if its client is better served by another node, or if there is no other node to wait for.
+func (q iceQuorum) patience() func() bool {
 	deadline := time.Now().Add(iceQuorumWait)
 	return func() bool {
-		return n.options.IceBox && time.Now().Before(deadline) && len(n.cluster.View().Servers) > 1 &&
-			!n.stopping.Load() && !n.cluster.Draining() && !n.isRemoved() && n.cluster.Impaired() == nil
+		return q.enabled && time.Now().Before(deadline) && len(q.cluster.View().Servers) > 1 &&
+			!q.leaving() && !q.cluster.Draining() && q.cluster.Impaired() == nil
 	}
 }

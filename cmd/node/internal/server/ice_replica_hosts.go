@@ -108,22 +108,21 @@ func newReplicaHosts(join []string, log hclog.Logger) *replicaHosts {
 	return h
 }
 
-// trackReplicaHosts looks each replica up again after a refusal, at most once a second. A replica that was refused
-// because its address is new gets through when it retries.
-func (n *Node) trackReplicaHosts(ctx context.Context) error {
-	h := n.options.replicaHosts
+// track looks each replica up again after a refusal, at most once a second. A replica that was refused
+// because its address is new gets through when it retries. h may be nil.
+func (h *replicaHosts) track(ctx context.Context, join []string, caller replicaCaller) error {
 	if h == nil {
 		return nil
 	}
 	var all sync.WaitGroup
-	for _, entry := range n.options.Join {
+	for _, entry := range join {
 		all.Go(func() {
 			for refused := h.refused.Next(); wake.After(ctx, time.Second); {
 				if strings.HasSuffix(entry, adapterSuffix) {
 					// Only on demand, because the lookup makes IceGrid start that server. Resolve records the result.
 					wake.On(ctx, refused)
 					refused = h.refused.Next()
-					_, _ = replicaCaller{n.port.Client(), n}.Resolve(ctx, entry)
+					_, _ = caller.Resolve(ctx, entry)
 					continue
 				}
 				wake.After(ctx, replicaNamesExpire, refused)

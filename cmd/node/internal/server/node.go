@@ -120,6 +120,8 @@ type Info struct {
 	HTTPS bool
 	// Warnings describes the listeners that bypass authentication.
 	Warnings []string
+	// Notes explains who can reach a node that runs in place of icebox.
+	Notes []string
 }
 
 // Info describes the node's listeners.
@@ -127,7 +129,7 @@ func (n *Node) Info() Info {
 	address := firstOrNone(n.sockets.published["http"])
 	o := n.options
 	warnings := o.listenerWarnings(n.cluster.View())
-	return Info{n.cluster.ID(), n.listening, o.plainRanges(), address, o.encrypted("http"), warnings}
+	return Info{n.cluster.ID(), n.listening, o.plainRanges(), address, o.encrypted("http"), warnings, o.accessNotes()}
 }
 
 // Reconfigure applies the log level, the queue limits, the stop wait and the snapshot threshold

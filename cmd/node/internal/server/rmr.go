@@ -50,7 +50,8 @@ func (n *Node) makeRMR() error {
 	batched := n.audited()
 	batched.propose = manager.BatchProposals(n.cluster)
 	n.manager = manager.New(manager.Config{
-		Group: batched, Member: n.isMember, Lease: timing.Election * 2, Chunk: n.chunk(), Expire: n.options.AppExpire,
+		Group: batched, Member: n.isMember, Lease: timing.Election * 2,
+		Chunk: n.options.chunk(), Expire: n.options.AppExpire,
 		Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
 		Connections: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress,
 	})
@@ -67,8 +68,8 @@ func (n *Node) makeRMR() error {
 func (n *Node) isMember() bool { return n.cluster.Identity().State == logstore.Member }
 
 // chunk returns the value for manager.Config.Chunk.
-func (n *Node) chunk() int {
-	if size := n.options.RTGChunk; size < 16<<20 {
+func (c RMRConfig) chunk() int {
+	if size := c.RTGChunk; size < 16<<20 {
 		return size
 	}
 	return 0
