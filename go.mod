@@ -37,7 +37,6 @@ require (
 require (
 	github.com/dustin/go-humanize v1.1.0 // parses and prints sizes
 	github.com/invopop/jsonschema v0.14.0 // tests: generates the schemas in openapi.json
-	github.com/miekg/dns v1.1.73
 	github.com/nats-io/nats.go v1.56.0 // tests and benchmarks: the real client of the NATS listener
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // tests: validates responses against them
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // encrypted PEM keys for IceSSL
@@ -70,6 +69,7 @@ require (
 	github.com/klauspost/compress v1.20.1 // indirect
 	github.com/mattn/go-colorable v0.1.12 // indirect
 	github.com/mattn/go-runewidth v0.0.31 // indirect
+	github.com/miekg/dns v1.1.73 // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/nats-io/nkeys v0.4.16 // indirect
 	github.com/nats-io/nuid v1.0.1 // indirect
