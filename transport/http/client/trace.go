@@ -18,7 +18,7 @@ type Trace struct {
 	// Node is the id of the node that collects the lines.
 	Node string
 	// Coverage lists the nodes on which the trace runs, and those on which it does not. Next keeps it current.
-	Coverage api.TraceCoverage
+	Coverage *api.TraceCoverage
 	lines    *lineStream
 }
 
@@ -64,7 +64,7 @@ func (c *Client) traceAt(ctx context.Context, address string, r request) (*Trace
 	var first api.TraceLine
 	if err = lines.read(&first); err == nil && first.Tracing != "" {
 		coverage := cmp.Or(first.Coverage, &api.TraceCoverage{Traced: []string{first.Tracing}})
-		return &Trace{Node: first.Tracing, Coverage: *coverage, lines: lines}, nil
+		return &Trace{Node: first.Tracing, Coverage: coverage, lines: lines}, nil
 	}
 	lines.close()
 	if err == nil {
@@ -76,6 +76,15 @@ func (c *Client) traceAt(ctx context.Context, address string, r request) (*Trace
 // Next returns the next line that is not a heartbeat. A line with Ended set is the last. A trace does not fail over,
 // because it would miss the traffic in between.
 func (t *Trace) Next() (api.TraceLine, error) {
+	for {
+		if line, err := t.NextOrCoverage(); err != nil || line.Coverage == nil {
+			return line, err
+		}
+	}
+}
+
+// NextOrCoverage is like Next, but also returns the lines that only report a change of the coverage.
+func (t *Trace) NextOrCoverage() (api.TraceLine, error) {
 	for {
 		var line api.TraceLine
 		err := t.lines.readWithTimeout(&line)
@@ -103,7 +112,7 @@ func (t *Trace) cover(change api.TraceCoverage) {
 		return slices.Contains(change.Traced, node) ||
 			slices.ContainsFunc(change.Untraced, func(u api.UntracedNode) bool { return u.Node == node })
 	}
-	c := &t.Coverage
+	c := t.Coverage
 	c.Traced = append(slices.DeleteFunc(c.Traced, changed), change.Traced...)
 	c.Untraced = append(slices.DeleteFunc(c.Untraced, func(u api.UntracedNode) bool { return changed(u.Node) }),
 		change.Untraced...)

@@ -164,7 +164,7 @@ func printTrace(ctx context.Context, s *session, c *call, trace *client.Trace, w
 	printCoverage(s, api.TraceCoverage{Untraced: trace.Coverage.Untraced})
 	fprintf(s.err, "waiting for %s at %s\n", api.Plural(int(c.number("next")), what), tracedNodes(trace))
 	for n := 0; ; {
-		line, err := trace.Next()
+		line, err := trace.NextOrCoverage()
 		if ctx.Err() != nil && n == 0 { // stopped by the user
 			return fmt.Errorf("stopped: %s at %s, except possibly in the last 2s", none, tracedNodes(trace))
 		}
