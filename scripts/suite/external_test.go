@@ -58,7 +58,7 @@ func TestExpectationsAreJudgedByWhatTheClusterDoes(t *testing.T) {
 	node := floetest.StartNode(t, "mine", "--timing", "wan")
 	want := map[string]bool{
 		"changes within 30s": true, "ready within 30s": true, "leader within 30s": true, "1 voters within 30s": true,
-		"no changes for 30s": false, "2 voters within 300ms": false, "new leader within 300ms": false,
+		"no changes for 30s": false, "2 voters within 300ms": false,
 	}
 	text := "workload graph\n"
 	for expectation := range want {

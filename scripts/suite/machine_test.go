@@ -4,15 +4,15 @@ import (
 	"context"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"floe/scripts/floetest/virtual"
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
 )
 
 func TestWatchMachineCoversTheRun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), historyFile)
 		log, err := history.Create(path, time.Now())
 		if err != nil {

@@ -275,7 +275,7 @@ func TestInvalidJoinsAreRefused(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 2)
 	wantExit(t, c.Nodes[1].Floe("join", c.Nodes[0].Peer()), 1, "node n2 is a member of cluster", "already")
-	wantExit(t, c.Nodes[1].Floe("join", "nowhere"), 2, "nowhere")
+	wantExit(t, c.Nodes[1].Floe("join", "nowhere:x"), 2, "nowhere")
 	wantExit(t, c.Nodes[1].Floe("join"), 2)
 	nobody := floetest.NewIP(t) + ":7400"
 	if o := c.Nodes[1].Floe("join", nobody); o.Exit != 1 && o.Exit != 4 || !strings.Contains(o.Stderr, nobody) {

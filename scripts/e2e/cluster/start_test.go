@@ -224,7 +224,7 @@ func TestMalformedStartFlags(t *testing.T) {
 	t.Parallel()
 	n := floetest.NewNode(t, "bad")
 	for _, flags := range [][]string{
-		{"--join", "nowhere"}, {"--join", "127.0.0.1:"}, {"--join", "127.0.0.1:99999"}, {"--join", ""}, {"--join", "127.0.0.1:7400,,127.0.0.2:7400"},
+		{"--join", "no where"}, {"--join", "127.0.0.1:"}, {"--join", "127.0.0.1:99999"}, {"--join", ""}, {"--join", "127.0.0.1:7400,,127.0.0.2:7400"},
 		{"--join", "::1:7400"}, {"--peer", "x"}, {"--peer", "off"}, {"--http", "127.0.0.1"}, {"--ice", "127.0.0.1:-1"}, {"--bind", "host"},
 		{"--advertise", "0.0.0.0"}, {"--advertise", "name:7400"}, {"--rejoin"}, {"--bootstrap-expect", "3"}, {"--bootstrap-expect", "x", "--join", "127.0.0.1:7400"},
 		{"--bootstrap-expect", "1", "--join", "127.0.0.1:7400"}, {"--timing", "slow"}, {"--queue-events", "0"}, {"--allow-from", "10.0.0.0/33"},

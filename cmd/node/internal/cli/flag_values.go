@@ -177,8 +177,17 @@ func newNodes(text string) *value {
 // bareHost matches a DNS name. Its last label needs a letter, so that a port or a mistyped IP address does not match.
 var bareHost = regexp.MustCompile(`^([\w-]+\.)*[\w-]*[A-Za-z][\w-]*\.?$`)
 
+// endsLikePort matches an address whose last group may be a port, although it is also valid in an IPv6 address.
+var endsLikePort = regexp.MustCompile(`^(.*):(\d{4})$`)
+
 // withDefaultPort validates HOST[:PORT], and returns HOST:PORT. An IPv6 address needs brackets only before a port.
 func withDefaultPort(address, port string) (string, error) {
+	if m := endsLikePort.FindStringSubmatch(address); m != nil {
+		if ip, err := netip.ParseAddr(m[1]); err == nil && ip.Is6() {
+			return "", fmt.Errorf("%q is not HOST:PORT: write [%s]:%s, or [%s] for that address with the default port",
+				address, m[1], m[2], address)
+		}
+	}
 	host := address
 	if strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]") {
 		host = host[1 : len(host)-1]

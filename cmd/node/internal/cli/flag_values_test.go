@@ -13,7 +13,7 @@ func TestAddressesGetDefaultPorts(t *testing.T) {
 		{"fe80::1%eth0", "[fe80::1%eth0]:7400", "[fe80::1%eth0]:7480"},
 		{"https://a", "", "https://a:7480"},
 		{"http://[::1]:9/", "", "http://[::1]:9"},
-		{in: "7480"}, {in: "10.0.0"}, {in: "a:"}, {in: ":1"}, {in: "a,"}, {in: "a b"}, {in: "[a]"}, {in: "[::1"},
+		{in: "::1:7400"}, {in: "7480"}, {in: "10.0.0"}, {in: "a:"}, {in: ":1"}, {in: "a,"}, {in: "a b"}, {in: "[a]"}, {in: "[::1"},
 		{in: "a:0"}, {in: "http://"}, {in: "http://a/v1"}, {in: "nats://a"},
 	} {
 		for want, v := range map[*string]*value{&tt.peer: newAddresses(""), &tt.http: newNodes("")} {
