@@ -45,6 +45,9 @@ var envOnly = []string{"FLOE_CONFIG", "FLOE_TOKEN", "FLOE_GOSSIP_KEY"}
 // kubernetesEnv matches the variables that Kubernetes sets in every container for a service named floe or floe-*.
 var kubernetesEnv = regexp.MustCompile(`^FLOE_(\w+_)?(SERVICE_(HOST|PORT(_\w+)?)|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$`)
 
+// testEnv matches the variables of floe's own test scripts.
+var testEnv = regexp.MustCompile(`^FLOE_(SOAK|TEST)(_|$)`)
+
 // unknownEnv returns the FLOE_ variables in environ that no command uses. hints[i] suggests a similar known variable
 // for names[i], or is empty.
 func unknownEnv(environ []string) (names, hints []string) {
@@ -62,7 +65,7 @@ func unknownEnv(environ []string) (names, hints []string) {
 	for _, variable := range slices.Sorted(slices.Values(environ)) {
 		name, _, _ := strings.Cut(variable, "=")
 		word, is := strings.CutPrefix(name, envPrefix)
-		if !is || known[word] || kubernetesEnv.MatchString(name) {
+		if !is || known[word] || kubernetesEnv.MatchString(name) || testEnv.MatchString(name) {
 			continue
 		}
 		names, hints = append(names, name), append(hints, "")
