@@ -46,6 +46,7 @@ func TestIceBoxAccessBeyondLoopback(t *testing.T) {
 		}
 		t.Run("endpoints", endpointsDecideAccess)
 		t.Run("older data", olderDataStaysOnLoopback)
+		t.Run("transient", transientServiceOpensOnlyWhatItNames)
 		t.Run("replicas", peerPortAdmitsOnlyReplicas)
 	})
 }
@@ -69,6 +70,24 @@ func endpointsDecideAccess(t *testing.T) {
 	box := startBox(t, floetest.Binary(), boxConfig(t, "", "Floe.AllowFrom=10.9.0.2/32"))
 	if admitted(t, stranger, "10.9.0.1:9100", "") || !admitted(t, "10.9.0.2", "10.9.0.1:9100", "") {
 		t.Errorf("Floe.AllowFrom does not restrict the endpoints:\n%s", output(box))
+	}
+}
+
+// A transient service may have run on loopback under v0.3.0, which refused only the endpoints that name another host.
+func transientServiceOpensOnlyWhatItNames(t *testing.T) {
+	for host, want := range map[string]bool{"": false, "0.0.0.0": true, "10.9.0.1": true} {
+		box := startBox(t, floetest.Binary(), boxConfig(t, host, "IceStorm.Transient=1"))
+		c, err := net.Dial("tcp", "10.9.0.1:9101")
+		if err == nil {
+			c.Close()
+		}
+		if got := err == nil && admitted(t, stranger, "10.9.0.1:9101", ""); got != want {
+			t.Errorf("host %q: another host is served: %v, want %v\n%s", host, got, want, output(box))
+		}
+		if !want {
+			contains(t, output(box), "Floe.Bind=0.0.0.0")
+		}
+		box.Stop()
 	}
 }
 

@@ -31,8 +31,11 @@ func hasState(dir string) bool { return exists(dir, "identity.json") }
 
 func (l *launch) hasState() bool { return hasState(l.text("data")) }
 
-// hasOlderData reports whether the node has run before without anyHostMarker.
-func (l *launch) hasOlderData() bool { return l.hasState() && !exists(l.text("data"), anyHostMarker) }
+// hasOlderData reports whether the node may have run before without anyHostMarker. A transient service leaves nothing
+// behind that could tell.
+func (l *launch) hasOlderData() bool {
+	return l.service.Transient != nil || l.hasState() && !exists(l.text("data"), anyHostMarker)
+}
 
 // planData chooses the data directory.
 func (l *launch) planData() {

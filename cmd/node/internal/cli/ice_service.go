@@ -92,7 +92,7 @@ func (l *launch) explainEndpoints(a *iceconfig.Adapter) {
 		a.From.Mark(iceconfig.Honoured, "no host, so floe listens on every interface and admits any host, "+
 			"as IceStorm does; Floe.Bind and Floe.AllowFrom restrict that")
 	case l.icebox:
-		a.From.Caution(iceconfig.Honoured, "no host, and the data directory was made with such endpoints on %s, "+
+		a.From.Caution(iceconfig.Honoured, "no host, and an earlier floe may have kept such endpoints on %s, "+
 			"so other hosts cannot connect; set Floe.Bind=0.0.0.0 to serve them as IceStorm does", l.text("bind"))
 	default:
 		a.From.Caution(iceconfig.Honoured, "no host, so floe listens on %s only; "+

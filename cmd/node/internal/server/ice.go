@@ -40,6 +40,7 @@ type IceConfig struct {
 	// IceAnyHost makes the endpoints without a host listen on every interface, instead of on Bind.
 	IceAnyHost bool
 	// IceOlderData is set if a data directory of the process was made when those endpoints always listened on Bind.
+	// It is also set with a transient service, which has no directory to tell.
 	IceOlderData bool
 	// peerAdvertise, if set, is the host to advertise for the peer port; see placePeerPort.
 	peerAdvertise string

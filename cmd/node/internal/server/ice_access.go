@@ -47,7 +47,7 @@ func (o *options) accessNotes() (notes []string) {
 		"%s: open over TLS to any host that the certificate settings accept, as in IceStorm")
 	if o.IceOlderData && o.Bind == loopback.String() {
 		note(adapterNames(slices.Concat(service, admin), func(e iceconfig.Endpoint) bool { return !e.IP.IsValid() }),
-			"%s: other hosts cannot connect, because this data directory was made with endpoints on loopback; "+
+			"%s: other hosts cannot connect, because an earlier floe may have kept these endpoints on loopback; "+
 				"Floe.Bind=0.0.0.0 serves them as IceStorm does")
 	}
 	if o.admitsOnlyReplicas() {
