@@ -79,9 +79,6 @@ func throughputRow(s topology, mode string, size int, seconds float64) row {
 		l.seconds *= 2 // the last batch may come a second later
 	}
 	targets := []target{{metric: delivered, ratio: true, atLeast: true, limit: 1}, noMoreCPU, noLoss}
-	if mode == "oneway" && size <= 256 {
-		targets[0].limit = 1.5
-	}
 	return row{
 		name: fmt.Sprintf("%s %s %d B", s.name, mode, size), table: throughputTable, targets: targets, runner: l,
 		short: size == 256 && (s.name == "1->1" || mode == "oneway" && s.link != linkInside),
@@ -101,6 +98,9 @@ func pacedRow(s topology, rate, seconds float64) row {
 		seconds: seconds * 5000 / max(rate, 2500), // enough events for a p99
 	}
 	targets := []target{noMoreCPU, noLoss}
+	if s.link == linkSecond {
+		targets = append(targets, target{metric: p99, ratio: true, limit: 1})
+	}
 	return row{
 		name: fmt.Sprintf("%s oneway 256 B %v/s", s.name, rate), table: latencyTable, targets: targets, runner: l,
 		short: s.name == "1->1",

@@ -40,10 +40,10 @@ func TestIceRowsHaveExpectedTargets(t *testing.T) {
 		name string
 		want []string
 	}{
-		{"1->1 oneway 256 B", []string{"delivered/s ≥ 1.5x", "CPU µs/event ≤ 1x", "loss % ≤ 0"}},
+		{"1->1 oneway 256 B", []string{"delivered/s ≥ 1x", "CPU µs/event ≤ 1x", "loss % ≤ 0"}},
 		{"1->1 oneway 65536 B", []string{"delivered/s ≥ 1x", "CPU µs/event ≤ 1x", "loss % ≤ 0"}},
 		{"4->4 batch 256 B", []string{"delivered/s ≥ 1x", "CPU µs/event ≤ 1x", "loss % ≤ 0"}},
-		{"link to 2nd oneway 256 B 10000/s", []string{"CPU µs/event ≤ 1x", "loss % ≤ 0"}},
+		{"link to 2nd oneway 256 B 10000/s", []string{"CPU µs/event ≤ 1x", "loss % ≤ 0", "p99 µs ≤ 1x"}},
 		{"2 GB of 4096 B, 1 paused and 1 healthy", []string{"loss % ≤ 0", "growth MB ≤ 402", "share of rate ≥ 0.7"}},
 		{"create 64 in flight", []string{"creates/s ≥ 2x"}},
 		{"idle", []string{"MB ≤ 30"}},

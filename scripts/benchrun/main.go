@@ -74,6 +74,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		}
 		return 0
 	}
+	if slices.Equal(args, []string{delayLineCommand}) {
+		fmt.Fprintln(stderr, serveDelayLine(stdout))
+		return 1
+	}
 	o, err := parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		fmt.Fprint(stdout, usage())

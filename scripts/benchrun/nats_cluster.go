@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go"
 
 	"floe/scripts/peers"
-	"floe/transport/http/api"
 )
 
 const natsSuite, natsPeer = "nats", "nats-server"
@@ -27,40 +28,75 @@ func (b *bench) prepareNATS(ctx context.Context) (err error) {
 	return err
 }
 
+// natsCluster describes the servers of a row. Both sides get the same conditions, and default settings otherwise.
+type natsCluster struct {
+	nodes int
+	far   bool // the delay line is between the nodes
+	tls   bool // all connections use TLS, and both ends present certificates
+}
+
 // natsFleet is a cluster of floe or nats-server, and the clients connected to it.
 type natsFleet struct {
 	fleet
+	natsCluster
 	clients []*nats.Conn
 }
 
-// withNATS starts a cluster with default settings, calls measure, and stops the cluster. On floe it first creates a
-// topic for each subject.
-func (b *bench) withNATS(ctx context.Context, kind system, nodes int, subjects []string,
+// with starts the cluster, calls measure, and stops the cluster. On floe it first creates a topic for each subject.
+func (c natsCluster) with(ctx context.Context, b *bench, kind system, subjects []string,
 	measure func(*natsFleet) (sample, error)) (s sample, err error) {
-	f := &natsFleet{}
-	if f.dir, err = os.MkdirTemp(b.temp, "data"); err != nil {
-		return nil, err
-	}
-	defer func() {
-		for _, c := range f.clients {
-			c.Close()
+	run := func() (err error) {
+		f := &natsFleet{natsCluster: c}
+		if f.dir, err = os.MkdirTemp(b.temp, "data"); err != nil {
+			return err
 		}
-		err = errors.Join(err, f.close())
-	}()
-	configs, err := localNodes(f.dir, nodes, natsSuite)
-	if err != nil {
-		return nil, err
+		defer func() {
+			for _, c := range f.clients {
+				c.Close()
+			}
+			err = errors.Join(err, f.discard())
+		}()
+		configs, err := f.configure()
+		if err != nil {
+			return err
+		}
+		if kind.name == natsPeer {
+			err = f.startPeer(ctx, configs)
+		} else {
+			err = f.startFloe(ctx, b.floePath, configs, subjects)
+		}
+		if err == nil {
+			s, err = measure(f)
+		}
+		return err
 	}
-	if kind.name == natsPeer {
-		err = f.startPeer(ctx, configs)
+	if c.far {
+		err = withDelayLine(ctx, run)
 	} else {
-		err = f.startFloe(ctx, b.floePath, configs, subjects)
+		err = run()
 	}
+	return s, err
+}
+
+// configure chooses the nodes' addresses and creates their certificates.
+func (f *natsFleet) configure() ([]nodeConfig, error) {
+	nodes, err := localNodes(f.dir, f.nodes, natsSuite)
 	if err != nil {
 		return nil, err
 	}
-	return measure(f)
+	if f.far {
+		for i, n := range nodes {
+			nodes[i].peer = strings.Replace(n.peer, n.ip, nearIP, 1)
+		}
+	}
+	if f.tls {
+		err = makeCertificates(f.dir, nodes)
+	}
+	return nodes, err
 }
+
+// advertised returns the address at which the other nodes reach n.
+func advertised(n nodeConfig) string { return strings.Replace(n.peer, nearIP, farIP, 1) }
 
 func (f *natsFleet) startPeer(ctx context.Context, nodes []nodeConfig) error {
 	binary, err := peers.NATSServerProgram()
@@ -68,36 +104,82 @@ func (f *natsFleet) startPeer(ctx context.Context, nodes []nodeConfig) error {
 		return err
 	}
 	for i, n := range nodes {
-		host, port, _ := strings.Cut(n.nats, ":")
-		command := []string{binary, "--addr", host, "--port", port}
-		if len(nodes) > 1 {
-			command = append(command, "--cluster_name", "bench", "--cluster", "nats://"+n.peer)
+		var tls, routes string
+		if f.tls {
+			files := certificateFiles(f.dir, n.id)
+			tls = fmt.Sprintf("tls {ca_file: %q, cert_file: %q, key_file: %q, verify: true}", files.CA, files.Cert, files.Key)
 		}
 		if i > 0 {
-			command = append(command, "--routes", "nats://"+nodes[0].peer)
+			routes = fmt.Sprintf("routes: [%q]", "nats://"+advertised(nodes[0]))
 		}
-		if err := f.start(ctx, n, command); err != nil {
+		config := fmt.Sprintf("listen: %q\n%s\n", n.nats, tls)
+		if len(nodes) > 1 {
+			config += fmt.Sprintf("cluster {\nname: bench\nlisten: %q\nadvertise: %q\n%s\n%s\n}\n", n.peer, advertised(n), routes, tls)
+		}
+		if err := os.WriteFile(n.dir+".conf", []byte(config), 0o666); err != nil {
+			return err
+		}
+		if err := f.start(ctx, n, []string{binary, "--config", n.dir + ".conf"}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// startFloe starts the nodes one at a time, so that the first becomes the leader, and then creates the topics.
+// startFloe starts the nodes one at a time, so that the first becomes the leader, and then creates the topics through
+// the last. It uses floe's commands, because an HTTP client would dial outside the delay line's namespace.
 func (f *natsFleet) startFloe(ctx context.Context, binary string, nodes []nodeConfig, topics []string) error {
+	// command runs a floe command at the latest node. It retries, because that node may still be starting.
+	command := func(input string, args ...string) (out []byte, err error) {
+		s := f.servers[len(f.servers)-1]
+		err = await(ctx, s.child, func(ctx context.Context, address string) error {
+			cmd := exec.CommandContext(ctx, binary, slices.Concat(args, []string{"--addr", address}, f.tlsFlags(clientName))...)
+			var stderr strings.Builder
+			cmd.Stdin, cmd.Stderr = strings.NewReader(input), &stderr
+			if out, err = cmd.Output(); err != nil {
+				return fmt.Errorf("floe %s: %w: %s", args[0], err, &stderr)
+			}
+			return nil
+		}, s.http)
+		return out, err
+	}
 	for i, n := range nodes {
-		command := n.floeCommand(binary, "--log-level", "warn")
+		flags := append(f.tlsFlags(n.id), "--log-level", "warn")
+		if f.tls {
+			flags = append(flags, "--gossip-key-file", filepath.Join(f.dir, gossipKeyFile))
+		}
+		if f.far {
+			flags = append(flags, "--advertise", farIP, "--insecure=peer")
+		}
 		if i > 0 {
-			command = append(command, "--join", nodes[0].peer)
+			flags = append(flags, "--join", advertised(nodes[0]))
 		}
-		if err := f.start(ctx, n, command); err != nil {
-			return err
+		if i > 0 && f.tls {
+			token, err := command("", "token", "join")
+			if err != nil {
+				return err
+			}
+			flags = append(flags, "--join-token", strings.TrimSpace(string(token)))
 		}
-		if err := await(ctx, f.servers[i].child, readyz, n.http); err != nil {
+		if err := f.start(ctx, n, n.floeCommand(binary, flags...)); err != nil {
 			return err
 		}
 	}
-	return f.create(ctx, topics)
+	for part := range slices.Chunk(topics, 10_000) {
+		if _, err := command("create "+strings.Join(part, " ")+"\n", "apply", "-"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tlsFlags returns the flags with which floe presents the holder's certificate, if the cluster has TLS.
+func (f *natsFleet) tlsFlags(holder string) []string {
+	if !f.tls {
+		return nil
+	}
+	files := certificateFiles(f.dir, holder)
+	return []string{"--tls-ca", files.CA, "--tls-cert", files.Cert, "--tls-key", files.Key}
 }
 
 // start starts a server and waits until it accepts NATS clients.
@@ -108,7 +190,7 @@ func (f *natsFleet) start(ctx context.Context, n nodeConfig, command []string) e
 	}
 	f.servers = append(f.servers, s)
 	return await(ctx, s.child, func(_ context.Context, address string) error {
-		conn, err := nats.Connect(address)
+		conn, err := f.dial(address)
 		if err == nil {
 			conn.Close()
 		}
@@ -116,23 +198,23 @@ func (f *natsFleet) start(ctx context.Context, n nodeConfig, command []string) e
 	}, n.nats)
 }
 
-// create creates the topics through the last node. The first node is the leader, so both have them when it returns.
-func (f *natsFleet) create(ctx context.Context, topics []string) error {
-	client := f.servers[len(f.servers)-1].api()
-	defer client.Close()
-	for part := range slices.Chunk(topics, 10_000) {
-		if _, err := client.Apply(ctx, api.Apply{Script: "create " + strings.Join(part, " ")}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// connect returns a client of one node. withNATS closes it.
+// connect returns a client of one node, which is closed with the cluster.
 func (f *natsFleet) connect(node int) (*nats.Conn, error) {
-	conn, err := nats.Connect(f.servers[node].nats, nats.Timeout(waitTimeout))
+	conn, err := f.dial(f.servers[node].nats)
 	if err == nil {
 		f.clients = append(f.clients, conn)
 	}
 	return conn, err
+}
+
+func (f *natsFleet) dial(address string) (*nats.Conn, error) {
+	options := []nats.Option{nats.Timeout(waitTimeout)}
+	if f.tls {
+		files := certificateFiles(f.dir, clientName)
+		options = append(options, nats.RootCAs(files.CA), nats.ClientCert(files.Cert, files.Key))
+	}
+	if f.far {
+		options = append(options, nats.NoReconnect()) // it would dial outside the namespace
+	}
+	return nats.Connect(address, options...)
 }

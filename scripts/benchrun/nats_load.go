@@ -14,13 +14,14 @@ import (
 )
 
 // natsQuiet is how long to wait after the latest event before the missing events count as lost.
-const natsQuiet = 3 * time.Second
+const natsQuiet = 1500 * time.Millisecond
 
 // natsLoad publishes on the first node at full speed, to the topics in turn. Every subscriber is on the last node and
 // subscribes to every topic. Each client has its own connection.
 type natsLoad struct {
-	nodes, publishers, subscribers, topics int
-	size, events                           int // payload size in bytes; number of events per publisher
+	natsCluster
+	publishers, subscribers, topics int
+	size, events                    int // payload size in bytes; number of events per publisher
 }
 
 func (l natsLoad) run(ctx context.Context, b *bench, kind system) (sample, error) {
@@ -28,7 +29,7 @@ func (l natsLoad) run(ctx context.Context, b *bench, kind system) (sample, error
 	for i := range subjects {
 		subjects[i] = fmt.Sprintf("bench.%d", i)
 	}
-	return b.withNATS(ctx, kind, l.nodes, subjects, func(f *natsFleet) (sample, error) {
+	return l.with(ctx, b, kind, subjects, func(f *natsFleet) (sample, error) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		runtime.GC() // the previous run must not affect this one

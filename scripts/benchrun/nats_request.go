@@ -9,12 +9,15 @@ import (
 )
 
 // natsRequest sends requests one at a time, from the first node to a responder on the last.
-type natsRequest struct{ nodes, size, count int }
+type natsRequest struct {
+	natsCluster
+	size, count int
+}
 
 const natsService = "bench.echo"
 
 func (r natsRequest) run(ctx context.Context, b *bench, kind system) (sample, error) {
-	return b.withNATS(ctx, kind, r.nodes, []string{natsService}, func(f *natsFleet) (sample, error) {
+	return r.with(ctx, b, kind, []string{natsService}, func(f *natsFleet) (sample, error) {
 		responder, err := f.connect(r.nodes - 1)
 		if err != nil {
 			return nil, err

@@ -4,7 +4,9 @@ import "fmt"
 
 func init() {
 	suites[natsSuite] = suite{
-		usage:   "scripts/bench nats: nats.go clients, compared with nats-server; --seconds multiplies the number of events\n",
+		usage: `scripts/bench nats: nats.go clients, compared with nats-server; --seconds multiplies the number of events
+  The rows with 20 ms between the nodes need root.
+`,
 		rows:    natsRows,
 		prepare: (*bench).prepareNATS,
 	}
@@ -21,41 +23,52 @@ var (
 	natsMany    = &table{title: "One subscription to each of many topics", metrics: []metric{natsSubscribed, delivered, cpuEvent, loss, peak}}
 )
 
+// natsLead is the target for every rate, as a multiple of nats-server's.
+const natsLead = 1.1
+
 func natsRows(o *options) []row {
 	scale := o.seconds
 	if o.short {
 		scale /= 10
 	}
-	atLeast := func(m metric, times float64) target {
-		return target{metric: m, ratio: true, atLeast: true, limit: times}
-	}
+	ahead := func(m metric) target { return target{metric: m, ratio: true, atLeast: true, limit: natsLead} }
+	one, two := natsCluster{nodes: 1}, natsCluster{nodes: 2}
+	far, oneTLS, twoTLS := natsCluster{nodes: 2, far: true}, natsCluster{nodes: 1, tls: true}, natsCluster{nodes: 2, tls: true}
 	var all []row
 	for _, s := range []struct {
-		name                           string
-		nodes, publishers, subscribers int
-		share, goal                    float64 // events per publisher relative to 1->1; target ratio to nats-server's rate
+		natsCluster
+		publishers, subscribers int
+		share                   float64 // events per publisher, relative to the first row
 	}{
-		{"1->1", 1, 1, 1, 1, 1},
-		{"1->8", 1, 1, 8, 0.2, 1.2},
-		{"4->4", 1, 4, 4, 0.1, 1.2},
-		{"two nodes", 2, 1, 1, 0.8, 1},
+		{one, 1, 1, 1}, {one, 1, 8, 0.15}, {one, 4, 4, 0.08}, {two, 1, 1, 0.6}, {far, 1, 1, 0.6},
+		{oneTLS, 1, 1, 0.7}, {oneTLS, 1, 8, 0.1}, {twoTLS, 1, 1, 0.5},
 	} {
+		name := clientsText(s.publishers, s.subscribers) + s.conditions()
+		if s.nodes > 1 {
+			name = s.String()
+		}
 		for _, p := range []struct{ size, events int }{{16, 2_000_000}, {256, 1_000_000}, {4096, 150_000}} {
+			if s.tls && p.size == 16 {
+				continue
+			}
 			all = append(all, row{
-				name: fmt.Sprintf("%s %d B", s.name, p.size), table: natsRates, short: p.size == 256,
-				targets: []target{atLeast(delivered, s.goal), noMoreCPU, noLoss},
+				name: name + ", " + sizeText(p.size), table: natsRates, short: p.size == 256 && !s.far,
+				targets: []target{ahead(delivered), noMoreCPU, noLoss},
 				runner: natsLoad{
-					nodes: s.nodes, publishers: s.publishers, subscribers: s.subscribers, topics: 1,
+					natsCluster: s.natsCluster, publishers: s.publishers, subscribers: s.subscribers, topics: 1,
 					size: p.size, events: int(float64(p.events) * s.share * scale),
 				},
 			})
 		}
 	}
-	for _, nodes := range []int{1, 2} {
+	for _, r := range []struct {
+		natsCluster
+		count float64
+	}{{one, 5000}, {two, 3000}, {far, 50}, {oneTLS, 5000}, {twoTLS, 3000}} {
 		all = append(all, row{
-			name: "request 256 B, " + nodesText(nodes), table: natsLatency, short: nodes == 1,
-			targets: []target{atLeast(natsRequests, 1), noMoreCPU},
-			runner:  natsRequest{nodes: nodes, size: 256, count: int(8000 * scale)},
+			name: "request and reply, " + r.String(), table: natsLatency, short: r.natsCluster == one,
+			targets: []target{ahead(natsRequests), noMoreCPU},
+			runner:  natsRequest{natsCluster: r.natsCluster, size: 256, count: max(int(r.count*scale), 1)},
 		})
 	}
 	topics := 100_000
@@ -64,7 +77,19 @@ func natsRows(o *options) []row {
 	}
 	return append(all, row{
 		name: groupDigits(int64(topics)) + " subscriptions", table: natsMany, short: true,
-		targets: []target{atLeast(natsSubscribed, 1), atLeast(delivered, 1), noMoreCPU, noLoss},
-		runner:  natsLoad{nodes: 1, publishers: 1, subscribers: 1, topics: topics, size: 256, events: int(500_000 * scale)},
+		targets: []target{ahead(natsSubscribed), ahead(delivered), noMoreCPU, noLoss},
+		runner:  natsLoad{natsCluster: one, publishers: 1, subscribers: 1, topics: topics, size: 256, events: int(500_000 * scale)},
 	})
+}
+
+func (c natsCluster) String() string { return counted(c.nodes, "node") + c.conditions() }
+
+func (c natsCluster) conditions() string {
+	switch {
+	case c.far:
+		return fmt.Sprintf(" %d ms apart", farRoundTrip.Milliseconds())
+	case c.tls:
+		return ", TLS"
+	}
+	return ""
 }

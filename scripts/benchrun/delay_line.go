@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// The delay line gives servers on one machine a long round trip, without netem, which kernels often lack. It is a TUN
+// device with the address nearIP. A packet to farIP comes back half a round trip later with its two addresses swapped,
+// which leaves its checksums valid. So a server that listens on nearIP and advertises farIP is far away from the other
+// servers, and their TCP sees the real delay. Clients connect to nearIP and have none.
+//
+// The line must not be the bottleneck, so it carries packets of 64 KB without computing checksums, and TCP may buffer
+// more than a round trip of data.
+const (
+	delayLineCommand = "delay-line" // the argument with which benchrun runs itself as the line
+	farRoundTrip     = 20 * time.Millisecond
+	nearIP, farIP    = "10.0.0.1", "10.0.0.2"
+
+	virtioHeaderSize = 10 // precedes each packet, and tells the kernel that the checksum needs no verification
+	maxPackets       = 1 << 14
+)
+
+// withDelayLine calls f in a new network namespace that has the delay line. Only the sockets and processes that f
+// creates on its own goroutine are in the namespace.
+func withDelayLine(ctx context.Context, f func() error) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	inside := func() (err error) {
+		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+			return fmt.Errorf("the delay line needs root to create a network namespace: %w", err)
+		}
+		line, err := startChild(self, delayLineCommand)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, line.kill(), line.stop()) }()
+		if _, err := line.waitLine(ctx, "ready"); err != nil {
+			return err
+		}
+		return f()
+	}
+	done := make(chan error)
+	go func() {
+		runtime.LockOSThread() // never unlocked, so that the thread and its namespace end with the goroutine
+		done <- inside()
+	}()
+	return <-done
+}
+
+// serveDelayLine sets up the current network namespace, prints "ready", and delays packets until it is killed.
+func serveDelayLine(stdout io.Writer) error {
+	device, err := openDelayDevice()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(stdout, "ready")
+	type packet struct {
+		due  time.Time
+		size int
+		data [virtioHeaderSize + 1<<16]byte
+	}
+	free := sync.Pool{New: func() any { return new(packet) }}
+	queue := make(chan *packet, maxPackets)
+	go func() {
+		for p := range queue {
+			time.Sleep(time.Until(p.due))
+			_, _ = device.Write(p.data[:p.size]) // a failed write is a lost packet, as on a real network
+			free.Put(p)
+		}
+	}()
+	for {
+		p := free.Get().(*packet)
+		if p.size, err = device.Read(p.data[:]); err != nil {
+			return err
+		}
+		if ip := p.data[virtioHeaderSize:]; ip[0]>>4 == 4 {
+			source, destination := (*[4]byte)(ip[12:]), (*[4]byte)(ip[16:])
+			*source, *destination = *destination, *source
+			p.due = time.Now().Add(farRoundTrip / 2)
+			queue <- p
+		}
+	}
+}
+
+// openDelayDevice creates the line's device. It refuses a namespace that is in use, because it changes TCP's settings.
+func openDelayDevice() (*os.File, error) {
+	if up, err := exec.Command("ip", "link", "show", "up").Output(); err != nil || len(up) > 0 {
+		return nil, errors.Join(errors.New("the delay line needs a new network namespace"), err)
+	}
+	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("/dev/net/tun: %w", err)
+	}
+	request, err := unix.NewIfreq("line")
+	if err != nil {
+		return nil, err
+	}
+	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI | unix.IFF_VNET_HDR)
+	if err := errors.Join(unix.IoctlIfreq(fd, unix.TUNSETIFF, request),
+		unix.IoctlSetInt(fd, unix.TUNSETOFFLOAD, unix.TUN_F_CSUM), unix.SetNonblock(fd, true)); err != nil {
+		return nil, fmt.Errorf("create the TUN device: %w", err)
+	}
+	setup := exec.Command("ip", "-batch", "-")
+	setup.Stdin = strings.NewReader(fmt.Sprintf(
+		"link set lo up\naddress add %s/24 dev line\nlink set line mtu 65000 txqueuelen %d up\n", nearIP, maxPackets))
+	if out, err := setup.CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("ip: %w: %s", err, out)
+	}
+	return os.NewFile(uintptr(fd), "line"), errors.Join(
+		os.WriteFile("/proc/sys/net/ipv4/tcp_wmem", []byte("4096 16384 33554432"), 0),
+		os.WriteFile("/proc/sys/net/ipv4/tcp_rmem", []byte("4096 131072 33554432"), 0))
+}
