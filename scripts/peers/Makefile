@@ -6,7 +6,7 @@ units := main options lines event stats connect life publish subscribe receiver 
 objects := $(units:%=$(OUT)/%.o)
 
 $(OUT)/icepeer: $(objects)
-	g++ -pthread -o $@.new $^ -lIceStorm++11 -lIce++11
+	g++ -pthread -o $@.new $^ -lIceStorm++11 -lIce++11 -lz
 	mv $@.new $@
 
 $(OUT)/%.o: cpp/%.cpp

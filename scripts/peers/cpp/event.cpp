@@ -1,42 +1,17 @@
 #include "event.h"
-#include <array>
 #include <cstring>
 #include <ctime>
+#include <zlib.h>
 
 using namespace std;
 using Ice::Byte;
 
 namespace
 {
-array<uint32_t, 256> crcTable()
-{
-    array<uint32_t, 256> table{};
-    for(uint32_t i = 0; i < 256; ++i)
-    {
-        uint32_t c = i;
-        for(int bit = 0; bit < 8; ++bit)
-        {
-            c = (c >> 1) ^ (c & 1 ? 0xEDB88320u : 0u);
-        }
-        table[i] = c;
-    }
-    return table;
-}
-
-uint32_t crc(uint32_t sum, const Byte* bytes, size_t n)
-{
-    static const auto table = crcTable();
-    for(size_t i = 0; i < n; ++i)
-    {
-        sum = table[(sum ^ bytes[i]) & 0xFF] ^ (sum >> 8);
-    }
-    return sum;
-}
-
 uint16_t checksum(const vector<Byte>& body)
 {
-    uint32_t sum = crc(0xFFFFFFFFu, body.data(), 14);
-    return static_cast<uint16_t>(~crc(sum, body.data() + Event::headSize, body.size() - Event::headSize));
+    uLong sum = crc32_z(0, body.data(), 14);
+    return static_cast<uint16_t>(crc32_z(sum, body.data() + Event::headSize, body.size() - Event::headSize));
 }
 
 int hexDigit(char c)
