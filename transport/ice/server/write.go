@@ -1,10 +1,12 @@
 package server
 
 import (
+	"net"
 	"time"
 
 	"floe/transport/ice/proto"
 	"floe/transport/internal/monotime"
+	"floe/transport/socket"
 )
 
 // keepReplies is the largest reply buffer that is reused, in bytes.
@@ -35,12 +37,25 @@ func (c *conn) write(b []byte) error {
 }
 
 func (c *conn) writeLocked(b []byte) error {
-	c.stream.SetWriteDeadline(time.Now().Add(c.config.WriteTimeout))
-	_, err := c.stream.Write(b)
+	err := c.send(b)
 	c.wrote.Store(monotime.Of(time.Now()))
 	if err != nil {
 		c.socket.Close()
 	}
+	return err
+}
+
+// send writes b. It sets a deadline only if it has to wait, because the timer costs more than a short write.
+func (c *conn) send(b []byte) error {
+	if plain, ok := c.stream.(*socket.Conn); ok {
+		n, err := plain.Push(net.Buffers{b})
+		if b = b[n:]; err != nil || len(b) == 0 {
+			return err
+		}
+	}
+	c.stream.SetWriteDeadline(time.Now().Add(c.config.WriteTimeout))
+	defer c.stream.SetWriteDeadline(time.Time{})
+	_, err := c.stream.Write(b)
 	return err
 }
 
