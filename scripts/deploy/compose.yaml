@@ -1,6 +1,7 @@
 # Three floe nodes on one machine, without TLS. See docs/compose.md.
-name: floe
-
+#
+# Do not name the project or the volumes here. Compose finds a volume by the name of its project, so an existing
+# project would start on new, empty volumes.
 x-node: &node
   image: localhost/floe:latest
   environment:
@@ -42,11 +43,7 @@ networks:
   default:
     name: floe
 
-# Up to v0.3.0 the project was named after this directory. Its volumes keep their names, and so their data.
 volumes:
   floe1:
-    name: ${FLOE_VOLUME_PREFIX:-deploy}_floe1
   floe2:
-    name: ${FLOE_VOLUME_PREFIX:-deploy}_floe2
   floe3:
-    name: ${FLOE_VOLUME_PREFIX:-deploy}_floe3

@@ -6,10 +6,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+
+	"go.yaml.in/yaml/v3"
 
 	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
@@ -58,7 +62,7 @@ func testComposeCluster(t *testing.T, tree string) {
 	compose(t, "exec", "-T", "floe1", "floe", "create", "A")
 	id := publishedPorts.await(t).ClusterID
 	wantText(t, "the status", status, id)
-	wantText(t, "the list of containers", run(t, "docker", "ps", "--format={{.Names}}"), "floe-floe1-1")
+	wantText(t, "the list of containers", run(t, "docker", "ps", "--format={{.Names}}"), "deploy-floe1-1")
 
 	ice := startIceStream(t, iceClients{
 		topic: "A", subscriberHost: "floe-soak-subscribe", command: inContainer,
@@ -80,13 +84,17 @@ func testComposeCluster(t *testing.T, tree string) {
 		compose(t, "up", "-d", "--wait")
 		survived(service+" started", 0)
 	}
-	for _, service := range []string{"floe1", "floe2", "floe3"} {
-		compose(t, "up", "-d", "--wait", "--force-recreate", service)
+	before := strings.Fields(compose(t, "ps", "--quiet"))
+	page("Upgrade").run("--force-recreate")
+	for id := range strings.FieldsSeq(compose(t, "ps", "--quiet")) {
+		if slices.Contains(before, id) {
+			t.Errorf("the upgrade has kept the container %s", id)
+		}
 	}
 	survived("each node replaced in turn", 0)
 
 	if os.Getenv("FLOE_SOAK_DOCKER_HOST") == "" { // another engine's process ids may not be ours
-		pid, err := strconv.Atoi(strings.TrimSpace(run(t, "docker", "inspect", "--format={{.State.Pid}}", "floe-floe1-1")))
+		pid, err := strconv.Atoi(strings.TrimSpace(run(t, "docker", "inspect", "--format={{.State.Pid}}", "deploy-floe1-1")))
 		must(t, err)
 		if pid <= 1 {
 			t.Fatalf("floe1 has the process id %d", pid)
@@ -114,42 +122,56 @@ func testComposeCluster(t *testing.T, tree string) {
 	survived("backup restored", 0)
 }
 
-// A project that was made with the file of v0.3.0 must keep its data, also under a name of the user's choice.
-func testComposeUpgrade(t *testing.T, tree string) {
+// A project that was made with the file of v0.3.0 must keep its data, wherever its name comes from.
+func testComposeUpgrade(t *testing.T, _ string) {
 	const release = "a4877b2"
 	needs.Commit(t, release)
-	old := write(t, t.TempDir(), "deploy/compose.yaml", run(t, "git", "show", release+":scripts/deploy/compose.yaml"))
-	composeFiles(t, tree)
-	create := func(project string) string {
-		compose(t, "-f", old, "-p", project, "up", "-d", "--wait")
-		compose(t, "-f", old, "-p", project, "exec", "-T", "floe1", "floe", "create", "Old")
-		return publishedPorts.await(t).ClusterID
-	}
-	kept := func(id string) {
-		t.Helper()
-		if got := publishedPorts.await(t).ClusterID; got != id {
-			t.Fatalf("cluster = %s, want %s", got, id)
-		}
-		wantTopics(t, "Old\n")
-	}
+	old := run(t, "git", "show", release+":scripts/deploy/compose.yaml")
+	for _, project := range []struct{ name, dir, variable string }{
+		{name: "Default", dir: "scripts/deploy"},
+		{name: "Named", dir: "scripts/deploy", variable: "floe-soak"},
+		{name: "Copied", dir: "floe-soak-copy"},
+	} {
+		t.Run(project.name, func(t *testing.T) {
+			removeAfterwards(t)
+			tree := t.TempDir()
+			file := filepath.Join(project.dir, "compose.yaml")
+			t.Setenv("COMPOSE_FILE", write(t, tree, file, old))
+			if project.variable != "" {
+				t.Setenv("COMPOSE_PROJECT_NAME", project.variable)
+			}
+			compose(t, "up", "-d", "--wait")
+			compose(t, "exec", "-T", "floe1", "floe", "create", "Old")
+			id := publishedPorts.await(t).ClusterID
+			compose(t, "down") // without containers, only the names lead to the volumes
 
-	id := create("deploy")
-	if try("docker", "compose", "up", "-d", "--wait") == nil {
-		t.Fatal("the new project has started beside the old one, on the same volumes")
+			write(t, tree, file, read(t, "compose.yaml"))
+			compose(t, "up", "-d", "--wait")
+			if got := publishedPorts.await(t).ClusterID; got != id {
+				t.Fatalf("cluster = %s, want %s", got, id)
+			}
+			wantTopics(t, "Old\n")
+			compose(t, "down", "-v")
+			if left := ourObjects(t); len(left) > 0 {
+				t.Errorf("down -v has left %q", left)
+			}
+		})
 	}
-	publishedPorts.await(t)
-	openManual(t, "compose.md", "Upgrade from v0.3.0", tree).run("-p deploy down", "up -d --wait")
-	kept(id)
-	compose(t, "down", "-v")
-	if left := ourObjects(t); len(left) > 0 {
-		t.Errorf("down -v has left %q", left)
-	}
+}
 
-	id = create("floe-soak")
-	compose(t, "-p", "floe-soak", "down")
-	t.Setenv("FLOE_VOLUME_PREFIX", "floe-soak")
-	compose(t, "up", "-d", "--wait")
-	kept(id)
+// Either name would move existing projects to other volumes. testComposeUpgrade shows that on an engine.
+func TestComposeFileLeavesNamesToTheProject(t *testing.T) {
+	var file struct {
+		Name    string
+		Volumes map[string]any
+	}
+	must(t, yaml.Unmarshal([]byte(read(t, "compose.yaml")), &file))
+	if file.Name != "" {
+		t.Errorf("the file names the project %q", file.Name)
+	}
+	if want := map[string]any{"floe1": nil, "floe2": nil, "floe3": nil}; !reflect.DeepEqual(file.Volumes, want) {
+		t.Errorf("volumes = %v, want %v", file.Volumes, want)
+	}
 }
 
 func testSrsRANOverride(t *testing.T, _ string) {

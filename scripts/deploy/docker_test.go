@@ -57,7 +57,7 @@ func useDocker(t *testing.T) bool {
 	return true
 }
 
-var dockerSetting = regexp.MustCompile(`^(DOCKER_(HOST|CONTEXT)|COMPOSE_.*|FLOE_(VOLUME_PREFIX|CLONE))$`)
+var dockerSetting = regexp.MustCompile(`^(DOCKER_(HOST|CONTEXT)|COMPOSE_.*|FLOE_CLONE)$`)
 
 func unsetenv(t *testing.T, name string) {
 	t.Setenv(name, "") // restores the value afterwards
@@ -85,7 +85,7 @@ func try(name string, args ...string) error {
 }
 
 // ourNames matches the names of the containers, volumes and networks that the page and the test create.
-var ourNames = regexp.MustCompile(`^(floe|floe-data|(floe|deploy)[-_]floe[123].*|floe-soak.*)$`)
+var ourNames = regexp.MustCompile(`^(floe|floe-data|deploy[-_]floe[123].*|floe-soak.*)$`)
 
 // ourObjects returns the kind and the name of everything in the engine that matches ourNames, containers first.
 func ourObjects(t *testing.T) (found [][2]string) {
