@@ -122,6 +122,24 @@ func testComposeCluster(t *testing.T, tree string) {
 	survived("backup restored", 0)
 }
 
+func testComposeTokens(t *testing.T, tree string) {
+	composeFiles(t, tree)
+	compose(t, "up", "-d", "--wait")
+	publishedPorts.await(t)
+	compose(t, "exec", "-T", "floe1", "floe", "create", "A")
+	token := compose(t, "exec", "-T", "floe1", "floe", "token", "add", "root", "--role", "cluster")
+	write(t, tree, "root.token", token)
+
+	m := openManual(t, "compose.md", "Replace a lost volume", tree)
+	m.run("rm --stop", "volume rm")
+	m.take("up -d --wait")
+	openManual(t, "compose.md", "With access tokens", tree).run("export FLOE_TOKEN", "token join")
+	t.Setenv("FLOE_TOKEN", strings.TrimSpace(token))
+	if got := compose(t, "exec", "-T", "-e", "FLOE_TOKEN", "floe2", "floe", "topics"); got != "A\n" {
+		t.Errorf("topics at floe2 = %q, want A", got)
+	}
+}
+
 // A project that was made with the file of v0.3.0 must keep its data, wherever its name comes from.
 func testComposeUpgrade(t *testing.T, _ string) {
 	const release = "a4877b2"

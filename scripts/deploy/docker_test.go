@@ -57,7 +57,7 @@ func useDocker(t *testing.T) bool {
 	return true
 }
 
-var dockerSetting = regexp.MustCompile(`^(DOCKER_(HOST|CONTEXT)|COMPOSE_.*|FLOE_CLONE)$`)
+var dockerSetting = regexp.MustCompile(`^(DOCKER_(HOST|CONTEXT)|COMPOSE_.*|FLOE_(CLONE|JOIN_TOKEN))$`)
 
 func unsetenv(t *testing.T, name string) {
 	t.Setenv(name, "") // restores the value afterwards
@@ -142,6 +142,7 @@ func TestDocker(t *testing.T) {
 		{"OneNode", testOneContainer},
 		{"BuildContext", testBuildContext},
 		{"ThreeNodes", testComposeCluster},
+		{"Tokens", testComposeTokens},
 		{"Upgrade", testComposeUpgrade},
 		{"SrsRAN", testSrsRANOverride},
 		{"FailureRun", testComposeHook},
