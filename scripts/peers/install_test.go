@@ -36,7 +36,8 @@ func installDeps(t *testing.T, dpkg, works string) (calls []string, out string, 
 }
 
 const allButOne = `installed zeroc-icebox\ninstalled libzeroc-icestorm3.7\ninstalled zeroc-ice-utils\n` +
-	`installed libzeroc-ice-dev\ninstalled zeroc-ice-compilers\ninstalled zeroc-ice-slice\ninstalled python3-zeroc-ice\n`
+	`installed libzeroc-ice-dev\ninstalled zeroc-ice-compilers\ninstalled zeroc-ice-slice\ninstalled python3-zeroc-ice\n` +
+	`installed zlib1g-dev\n`
 
 func TestInstallDeps(t *testing.T) {
 	for _, c := range []struct {

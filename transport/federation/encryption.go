@@ -33,7 +33,7 @@ func (f *Federation) LinkAddresses(clusterID string) []string {
 	return merge(gateways, peer.Addresses)
 }
 
-// CheckCertificate returns ErrOtherCluster unless name, from a node's verified certificate, is that of the cluster.
+// CheckCertificate returns ErrOtherCluster unless name, from a node's verified certificate, is the cluster's.
 // Another trusted cluster may have taken over one of its addresses.
 func (f *Federation) CheckCertificate(clusterID, name string) error {
 	if want := f.remote(clusterID).certName; name != want {

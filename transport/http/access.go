@@ -79,7 +79,7 @@ func (a *accessControl) report(r *http.Request, err error) {
 	}
 }
 
-// identify authenticates a request and finds its grant. With an error, the caller is that of a request without
+// identify authenticates a request and finds its grant. With an error, the caller is the same as for a request without
 // credentials.
 func (a *accessControl) identify(r *http.Request) (caller, error) {
 	v := a.group.View()

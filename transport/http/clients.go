@@ -24,7 +24,7 @@ type Clients interface {
 
 // ClientQuery selects a page of clients. Filters that are empty select all.
 type ClientQuery struct {
-	// Permissions are those of the caller.
+	// Permissions are the caller's permissions.
 	Permissions *access.Permissions
 	// Match selects the clients with a subscription that overlaps this valid subject or pattern.
 	Match     string

@@ -27,7 +27,7 @@ func (s *traceService) matchingClients(ctx context.Context, name string) (api.Cl
 }
 
 // subject adds the subscriptions that match a subject without a topic. If there are none, the name is probably
-// misspelled, and the error is that of a missing topic.
+// misspelled, and the error reports a missing topic.
 func (t *topicTrace) subject(ctx context.Context, name string) error {
 	if !subject.ValidPattern(name) || !subject.Literal(name) {
 		return noTopic(name)

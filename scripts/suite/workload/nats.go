@@ -101,7 +101,7 @@ type natsClient struct {
 	closed     chan struct{}
 	generation int
 	seq        uint64
-	// messages takes the messages of all subscriptions, so that their order is that of the connection.
+	// messages takes the messages of all subscriptions, so that they keep the connection's order.
 	messages chan *nats.Msg
 }
 

@@ -271,7 +271,7 @@ func encode(body any) (io.Reader, string, error) {
 	return bytes.NewReader(b), "application/json", err
 }
 
-// reportStale calls Config.OnStale if the headers are those of a stale read.
+// reportStale calls Config.OnStale if the headers mark the read as stale.
 func (c *Client) reportStale(h http.Header) {
 	if c.config.OnStale == nil || h.Get("Floe-Node") == "" {
 		return

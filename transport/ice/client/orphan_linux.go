@@ -20,7 +20,7 @@ func limitUnsent(nc net.Conn) {
 }
 
 // lingers reports whether the kernel still waits for the peer to close the
-// connection. The request and the reply are those of sock_diag(7).
+// connection. sock_diag(7) describes the request and the reply.
 func (o orphan) lingers() bool {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
 	if err != nil {

@@ -98,7 +98,7 @@ func (c *Collector) Flush() error {
 // Close removes the temporary file, if there is one.
 func (c *Collector) Close() { c.head.close() }
 
-// Reclaim runs the garbage collector if size is that of a large body. Otherwise the heap would grow to twice the size
+// Reclaim runs the garbage collector after a body of a large size. Otherwise the heap would grow to twice the size
 // of the previous body and its copies.
 func Reclaim(size int) {
 	if size > largeBody {

@@ -6,7 +6,7 @@
 // memory use stays proportional to the input. After an error that wraps [ErrFrame] the connection must be closed,
 // because the next frame cannot be found.
 //
-// The format is that of RMR 4.9.4 (src/rmr/si in ric-plt/lib/rmr). A frame's length is in bytes 0 to 3 in host order,
+// The format follows RMR 4.9.4 (src/rmr/si in ric-plt/lib/rmr). A frame's length is in bytes 0 to 3 in host order,
 // which is little endian wherever RMR runs. It is repeated in bytes 4 to 7 in big endian, marked by a '$' in byte 8.
 // Releases before 3.7.1 omit the second length; their frames are accepted too.
 package proto

@@ -61,7 +61,7 @@ type report struct {
 // Config configures a [Gate].
 type Config struct {
 	Node *cluster.Node
-	// Timing is that of the node.
+	// Timing is the node's timing.
 	Timing cluster.Timing
 	// Limit returns the longest time to wait, which may change during the wait. With 0, the node stops at once.
 	Limit func() time.Duration
