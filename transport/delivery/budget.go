@@ -192,7 +192,8 @@ func (b *Budget) Memory() (used, limit int64) { return b.used.Load(), b.config.M
 
 // Watermarks of memory use, in sixteenths of the limit.
 const (
-	idleMark = 1  // above this, event buffers are not reused
+	idleMark = 1  // above this, the publishers of a topic take turns
+	poolMark = 4  // above this, event buffers are not reused
 	lowMark  = 8  // spooling stops
 	highMark = 14 // spooling starts
 	dropMark = 15 // dropping stops
@@ -233,9 +234,9 @@ func (b *Budget) release(ev *Event) {
 }
 
 // recycle releases all events of d for reuse; their sender must be finished with them. It does nothing while there are
-// backlogs, whose events would bloat the pool.
+// large backlogs, whose events would bloat the pool.
 func (b *Budget) recycle(d *deque) {
-	if b == nil || b.over(idleMark) {
+	if b == nil || b.over(poolMark) {
 		return
 	}
 	freed := 0
