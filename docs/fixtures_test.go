@@ -55,10 +55,9 @@ const (
 )
 
 var fixtures = map[string]fixture{
-	// A benchmark takes 20 s to 45 minutes, and a failure run can take longer, so these pages only list what would run.
-	"docs/benchmarks.md":      {replace: []string{"scripts/bench ice", "scripts/bench ice --list", "scripts/bench rmr", "scripts/bench rmr --list", "scripts/bench outage", "scripts/bench outage --list", "scripts/bench changes", "scripts/bench changes --list"}},
+	// The benchmarks take an hour, and a failure run can take longer, so these pages only list what would run.
+	"docs/benchmarks.md":      {replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list"}},
 	"README.md":               {replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
-	"docs/capacity.md":        {replace: []string{"scripts/bench scale", "scripts/bench scale --list"}},
 	"docs/failure-testing.md": {first: threeNodes, replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
 	"docs/clustering.md":      {before: map[string]string{"floe transfer n2": makeN1Leader}},
 	"docs/federation.md": {

@@ -1,19 +1,22 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
 
-// bench holds the state of one invocation of benchrun.
+// bench holds the state of one suite while it runs.
 type bench struct {
 	options
 	temp string // holds all data directories; removed on exit
@@ -22,76 +25,110 @@ type bench struct {
 	sides                 [2]system
 	eventSides            [2]system // replaces sides in the Ice rows that publish events, to apply --floe-flags
 	peer                  string    // name and version of the second side, for the report; may be empty
-	report                *report
+	saved                 *results  // what --out holds for this suite
 	log                   io.Writer // progress messages
 }
 
-// result is the outcome of all rounds of a row.
-type result struct {
-	row
-	samples [2][]sample // one list for each side, with one sample per round
-	err     error
-}
-
-func (r result) floe(m metric) float64 { return median(column(r.samples[0], m)) }
-func (r result) peer(m metric) float64 { return median(column(r.samples[1], m)) }
-func (r result) ratio(m metric) float64 {
-	return ratio(column(r.samples[0], m), column(r.samples[1], m))
-}
-
-// measure runs and reports the selected rows. The error names the rows that failed.
-func measure(ctx context.Context, o options, stdout, log io.Writer) (err error) {
-	rows, err := o.selected()
+// measure runs and reports the selected rows of one or more suites. It builds everything first, so that no compiler
+// disturbs a measurement and a missing tool shows at once. The error names the rows that failed.
+func measure(ctx context.Context, plan []options, stdout, log io.Writer) (err error) {
+	temp, err := os.MkdirTemp("", "floe-bench")
 	if err != nil {
 		return err
 	}
-	b := &bench{options: o, log: log}
-	if b.temp, err = os.MkdirTemp("", "floe-bench"); err != nil {
+	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
+	base := bench{options: plan[0], temp: temp, log: log}
+	if base.floePath, err = base.floeBinary(ctx); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(b.temp)) }()
-	s := suites[o.suite]
-	if err := s.prepare(b, ctx); err != nil {
+	from, err := base.origin(ctx)
+	if err != nil {
 		return err
 	}
-	if s.run != nil {
-		return s.run(b, ctx, rows, stdout)
+	var saved map[string]*results
+	if base.out != "" {
+		var earlier origin
+		if saved, earlier, err = loadResults(base.out); err == nil && len(saved) > 0 {
+			err, from.Commit = earlier.check(from), earlier.Commit
+		}
+		if err = cmp.Or(err, os.MkdirAll(base.out, 0o777)); err != nil {
+			return fmt.Errorf("--out %s: %w", base.out, err)
+		}
 	}
-	if o.baseline != "" {
-		b.sides[1], b.peer = floe(o.baseline), filepath.Base(o.baseline)
-		b.sides[1].name = "baseline"
-		b.eventSides[1] = b.sides[1]
+	var benches []*bench
+	for _, o := range plan {
+		b := base
+		b.options = o
+		if err := b.prepare(ctx); err != nil {
+			return fmt.Errorf("%s: %w", o.suite, err)
+		}
+		b.saved = cmp.Or(saved[o.suite], &results{origin: from, Date: time.Now().Format(time.DateOnly)})
+		b.saved.Peer, b.saved.Sides = b.peer, [2]string{b.sides[0].name, b.sides[1].name}
+		benches = append(benches, &b)
 	}
-	b.report = newReport(b, stdout)
-	err = b.runAll(ctx, rows)
-	b.report.finish()
-	return errors.Join(err, b.report.save(o.out))
-}
-
-// runAll runs the rows and adds them to the report. It continues after a failed row, and omits an interrupted one.
-func (b *bench) runAll(ctx context.Context, rows []row) error {
 	var errs []error
-	for i, r := range rows {
-		fmt.Fprintf(b.log, "bench: row %d of %d: %s\n", i+1, len(rows), r.name)
-		got := b.runRow(ctx, r)
-		if ctx.Err() != nil {
-			return ctx.Err()
+	for _, b := range benches {
+		if ctx.Err() == nil {
+			errs = append(errs, b.runAll(ctx, b.selected(), stdout))
 		}
-		if got.err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", r.name, got.err))
-		}
-		b.report.add(got)
 	}
 	return errors.Join(errs...)
 }
 
-// floeBinary returns the path given with --floe, or else builds floe from the source.
+func (b *bench) prepare(ctx context.Context) error {
+	if err := suites[b.suite].prepare(b, ctx); err != nil {
+		return err
+	}
+	if b.baseline != "" {
+		b.sides[1], b.peer = floe(b.baseline), filepath.Base(b.baseline)
+		b.sides[1].name = "baseline"
+		b.eventSides[1] = b.sides[1]
+	}
+	return nil
+}
+
+// runAll runs the rows, and prints and saves each as it ends. It continues after a failed row, and omits an interrupted
+// one.
+func (b *bench) runAll(ctx context.Context, rows []row, stdout io.Writer) error {
+	report := newReport(b, stdout)
+	defer report.finish()
+	var errs []error
+	for i, r := range rows {
+		got := b.saved.find(r)
+		if b.resume && len(got.samples[0]) >= b.roundsOf(r) {
+			report.add(got)
+			continue
+		}
+		begin := time.Now()
+		fmt.Fprintf(b.log, "bench: %s %s row %d of %d: %s\n", begin.Format(time.TimeOnly), b.suite, i+1, len(rows), r.name)
+		if got = b.runRow(ctx, r); ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if got.err != nil {
+			fmt.Fprintf(b.log, "bench: failed %v\n", got.err)
+			errs = append(errs, fmt.Errorf("%s: %s: %w", b.suite, r.name, got.err))
+		}
+		report.add(got)
+		if b.out != "" {
+			b.saved.put(got, time.Since(begin))
+			errs = append(errs, b.saved.save(resultsPath(b.out, b.suite)))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// floeBinary returns the absolute path of the binary given with --floe, or else builds floe from the source, once. The
+// same source gives the same binary, whatever the commit and the directory.
 func (b *bench) floeBinary(ctx context.Context) (string, error) {
-	if b.options.floe != "" {
-		return b.options.floe, nil
+	if given := cmp.Or(b.floePath, b.options.floe); given != "" {
+		path, err := exec.LookPath(given)
+		if err != nil {
+			return "", err
+		}
+		return filepath.Abs(path)
 	}
 	path := filepath.Join(b.temp, "floe")
-	return path, b.runTool(ctx, "go", "build", "-o", path, "./cmd/node")
+	return path, b.runTool(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-o", path, "./cmd/node")
 }
 
 // runTool runs a build command. If the command fails, the error includes its output.
@@ -102,20 +139,23 @@ func (b *bench) runTool(ctx context.Context, name string, args ...string) error 
 	return nil
 }
 
+func (b *bench) roundsOf(r row) int {
+	if r.slow {
+		return min(b.rounds, slowRounds)
+	}
+	return b.rounds
+}
+
 // runRow runs all rounds of a row, alternating between the two sides. It stops at the first error.
 func (b *bench) runRow(ctx context.Context, r row) result {
 	out := result{row: r}
-	rounds := b.rounds
-	if r.once {
-		rounds = 1
-	}
 	sides := b.sides
-	if r.table == throughputTable || r.table == latencyTable || r.table == backlogTable {
+	if slices.Contains(eventTables, r.table) {
 		sides = b.eventSides
 	}
-	for range rounds {
+	for range b.roundsOf(r) {
 		for side, kind := range sides {
-			if side == 1 && (r.floeOnly || kind.name == "") {
+			if side == 1 && (r.floeOnly || kind.name == "" || out.gaveUp(side, outageSeconds)) {
 				continue
 			}
 			measured := *b
@@ -123,24 +163,15 @@ func (b *bench) runRow(ctx context.Context, r row) result {
 				measured.floePath = b.baseline
 			}
 			s, err := r.run(ctx, &measured, kind)
-			if errors.Is(err, errSkipRound) {
-				continue
-			}
 			if err != nil {
 				out.err = fmt.Errorf("on %s: %w", kind.name, err)
 				return out
 			}
+			maps.DeleteFunc(s, func(_ metric, v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) }) // not in JSON
 			out.samples[side] = append(out.samples[side], s)
 		}
 	}
 	return out
-}
-
-// clientLimited reports whether the clients were the bottleneck, judging by how idle the servers were. If so, CPU time
-// per event says more about the server than the rate does.
-func (r result) clientLimited(side int) bool {
-	busy := median(column(r.samples[side], cores))
-	return !math.IsNaN(busy) && busy < 0.6
 }
 
 // withTimeout calls f with a context that expires after limit.

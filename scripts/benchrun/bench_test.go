@@ -1,9 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -29,14 +31,14 @@ func TestRunRowAlternatesSides(t *testing.T) {
 		fail int
 		want string
 	}{
-		{"rounds", row{}, 0, "A B A B A B"},
-		{"once", row{once: true}, 0, "A B"},
-		{"alone", row{floeOnly: true}, 0, "A A A"},
+		{"rounds", row{}, 0, "A B A B A B A B"},
+		{"slow", row{slow: true}, 0, "A B A B A B"},
+		{"alone", row{floeOnly: true}, 0, "A A A A"},
 		{"broken on B", row{}, 4, "A B A B"},
 	}
 	for _, tt := range tests {
 		var order []string
-		b := &bench{options: options{rounds: 3}, sides: [2]system{{name: "A"}, {name: "B"}}}
+		b := &bench{options: options{rounds: 4}, sides: [2]system{{name: "A"}, {name: "B"}}}
 		tt.row.runner = recorder{&order, tt.fail}
 		got := b.runRow(t.Context(), tt.row)
 		if s := strings.Join(order, " "); s != tt.want {
@@ -51,35 +53,81 @@ func TestRunRowAlternatesSides(t *testing.T) {
 	}
 }
 
-func TestRunAllContinuesAfterFailedRow(t *testing.T) {
-	var order []string
-	var stdout, log bytes.Buffer
-	b := &bench{options: options{rounds: 1}, temp: t.TempDir(), log: &log}
-	b.sides = [2]system{{name: "A"}, {name: "B"}}
-	b.report = newReport(b, &stdout)
-	err := b.runAll(t.Context(), []row{
-		{name: "first", table: createTable, runner: recorder{&order, 1}},
-		{name: "second", table: createTable, runner: recorder{&order, 0}},
-	})
-	if err == nil || !strings.Contains(err.Error(), "first: on A: injected failure") {
-		t.Errorf("err = %v, want the first row's failure", err)
-	}
-	for _, want := range []string{"| first | - | BROKEN |", "| second | 2.00 : 3.00 = **0.67** |"} {
-		if !strings.Contains(stdout.String(), want) {
-			t.Errorf("no %q in:\n%s", want, stdout.String())
+// fakeSuite replaces all suites with one that has the given rows. It returns a function that runs a command line.
+func fakeSuite(t *testing.T, rows ...row) func(ctx context.Context, binary string, args ...string) (int, string) {
+	realSuites, realOrder := suites, publicationOrder
+	t.Cleanup(func() { suites, publicationOrder = realSuites, realOrder })
+	publicationOrder = []string{"fake"}
+	suites = map[string]suite{"fake": {
+		rows: func(*options) []row { return append([]row(nil), rows...) },
+		prepare: func(b *bench, _ context.Context) error {
+			b.sides = [2]system{{name: "A"}, {name: "B"}}
+			return nil
+		},
+	}}
+	path := filepath.Join(t.TempDir(), "floe")
+	return func(ctx context.Context, binary string, args ...string) (int, string) {
+		if err := os.WriteFile(path, []byte(binary), 0o777); err != nil {
+			t.Fatal(err)
 		}
+		var stderr strings.Builder
+		code := run(ctx, append(args, "--rounds", "1", "--floe", path), io.Discard, &stderr)
+		return code, stderr.String()
 	}
 }
 
-func TestRunAllOmitsInterruptedRow(t *testing.T) {
-	var order []string
-	var stdout, log bytes.Buffer
-	b := &bench{options: options{rounds: 1}, temp: t.TempDir(), log: &log}
-	b.report = newReport(b, &stdout)
+// interrupter is a runner that cancels the run.
+type interrupter context.CancelFunc
+
+func (i interrupter) run(context.Context, *bench, system) (sample, error) {
+	i()
+	return sample{creates: 1}, nil
+}
+
+func TestAllKeepsFinishedRowsAndRunsOnlyTheRestAgain(t *testing.T) {
+	var broken, good []string
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	err := b.runAll(ctx, []row{{name: "first", table: createTable, runner: recorder{&order, 0}}})
-	if !errors.Is(err, context.Canceled) || strings.Contains(stdout.String(), "first") {
-		t.Errorf("err = %v, want context.Canceled and no row in the report:\n%s", err, stdout.String())
+	rows := []row{
+		{name: "broken", table: createTable, runner: recorder{&broken, 1}},
+		{name: "good", table: createTable, runner: recorder{&good, 0}},
+		{name: "interrupted", table: createTable, runner: interrupter(cancel)},
+	}
+	bench, dir := fakeSuite(t, rows...), filepath.Join(t.TempDir(), "new")
+	check := func(want ...string) {
+		t.Helper()
+		saved, _, err := loadResults(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, r := range rows {
+			if got := saved["fake"].find(r).valueText(0, creates); got != want[i] {
+				t.Errorf("%s: saved %s, want %s", r.name, got, want[i])
+			}
+		}
+	}
+	if code, stderr := bench(ctx, "1", "all", "--out", dir); code != 130 || !strings.Contains(stderr,
+		"on A: injected failure") {
+		t.Errorf("exit %d, want 130 and the failure in: %s", code, stderr)
+	}
+	check("-", "1", "-")
+	if code, stderr := bench(t.Context(), "1", "all", "--out", dir); code != 0 {
+		t.Errorf("exit %d, want 0: %s", code, stderr)
+	}
+	check("2", "1", "1")
+	bench(t.Context(), "1", "fake", "--rows", "good", "--out", dir)
+	check("2", "3", "1")
+}
+
+func TestOutRefusesAnotherBinaryOrOtherFlags(t *testing.T) {
+	var order []string
+	bench, dir := fakeSuite(t, row{name: "r", table: createTable, runner: recorder{&order, 0}}), t.TempDir()
+	if code, stderr := bench(t.Context(), "1", "fake", "--out", dir); code != 0 {
+		t.Fatalf("exit %d: %s", code, stderr)
+	}
+	for binary, flags := range map[string][]string{"2": nil, "1": {"--seconds", "2"}} {
+		code, stderr := bench(t.Context(), binary, append([]string{"fake", "--out", dir}, flags...)...)
+		if code != 1 || !strings.Contains(stderr, errMixed.Error()) || len(order) != 2 {
+			t.Errorf("binary %s, flags %v: exit %d after %d runs, want 1 after 2: %s", binary, flags, code, len(order), stderr)
+		}
 	}
 }

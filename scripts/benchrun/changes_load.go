@@ -34,7 +34,7 @@ var (
 		title:   "Changes and linearizable reads",
 		metrics: []metric{changesRate, changesP99, changesCPU, changesClient, changesReadRate, changesReadP99, changesReadCPU},
 	}
-	changesBareTable = &table{title: "Bare hashicorp/raft on raft-boltdb, in place of floe", metrics: []metric{changesRate, changesP99, changesCPU}}
+	changesBareTable = &table{title: "Bare hashicorp/raft on raft-boltdb, in place of floe", subject: "bare Raft", metrics: []metric{changesRate, changesP99, changesCPU}}
 )
 
 func changesRows(*options) []row {

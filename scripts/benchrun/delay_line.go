@@ -33,31 +33,36 @@ const (
 
 // withDelayLine calls f in a new network namespace that has the delay line. Only the sockets and processes that f
 // creates on its own goroutine are in the namespace.
-func withDelayLine(ctx context.Context, f func() error) error {
+func withDelayLine(ctx context.Context, f func() error) (err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	inside := func() (err error) {
-		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("the delay line needs root to create a network namespace: %w", err)
-		}
-		line, err := startChild(self, delayLineCommand)
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, line.kill(), line.stop()) }()
-		if _, err := line.waitLine(ctx, "ready"); err != nil {
-			return err
-		}
-		return f()
+	home, err := os.Open("/proc/thread-self/ns/net")
+	if err != nil {
+		return err
 	}
-	done := make(chan error)
-	go func() {
-		runtime.LockOSThread() // never unlocked, so that the thread and its namespace end with the goroutine
-		done <- inside()
+	defer home.Close()
+	runtime.LockOSThread()
+	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+		runtime.UnlockOSThread()
+		return fmt.Errorf("the delay line needs root to create a network namespace: %w", err)
+	}
+	defer func() {
+		if err := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); err != nil {
+			panic(err) // later rows would run in the wrong namespace
+		}
+		runtime.UnlockOSThread()
 	}()
-	return <-done
+	line, err := startChild(self, delayLineCommand)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, line.kill(), line.stop()) }()
+	if _, err := line.waitLine(ctx, "ready"); err != nil {
+		return err
+	}
+	return f()
 }
 
 // serveDelayLine sets up the current network namespace, prints "ready", and delays packets until it is killed.

@@ -9,16 +9,18 @@ import (
 	"time"
 
 	"floe/transport/delivery"
+	iceclient "floe/transport/ice/client"
 	"floe/transport/ice/proto"
 )
 
 const (
-	keptRate  metric = "share of rate" // the healthy subscriber's rate, relative to a run without the paused one
-	drainRate metric = "drain MB/s"    // how fast the paused subscriber gets its backlog after it resumes
-	growth    metric = "growth MB"     // peak resident memory minus resident memory before the first event
+	keptRate  metric = "share of the usual rate" // the healthy subscriber's, relative to a run without the paused one
+	writeRate metric = "backlog written, MB/s"
+	drainRate metric = "backlog drained, MB/s" // after the paused subscriber resumes
+	growth    metric = "memory growth, MB"     // peak resident memory minus resident memory before the first event
 )
 
-var backlogTable = &table{title: "Backlogs", metrics: []metric{delivered, keptRate, drainRate, loss, growth}}
+var backlogTable = &table{title: "Backlogs", metrics: []metric{delivered, keptRate, loss, writeRate, drainRate, growth}}
 
 func backlogRows() []row {
 	withinBudget := target{metric: growth, limit: delivery.DefaultMemory * 3 / 2 / 1_000_000}
@@ -27,12 +29,12 @@ func backlogRows() []row {
 	}
 	return []row{
 		{
-			name: "2 GB of 4096 B, 1 paused and 1 healthy", table: backlogTable, runner: paused{flow(4096, 2e9)}, once: true,
+			name: "1 GB for a paused subscriber", table: backlogTable, runner: paused{flow(4096, 1e9)}, slow: true,
 			targets: []target{noLoss, withinBudget, {metric: keptRate, atLeast: true, limit: 0.7}},
 		},
 		{
-			name: "0.5 GB of 4096 B, 1000 stalled and 1 healthy", table: backlogTable, runner: stalled{flow(4096, 5e8), 1000},
-			once: true, floeOnly: true,
+			name: "0.5 GB for 1,000 stalled subscribers", table: backlogTable, runner: stalled{flow(4096, 5e8), 1000},
+			slow: true, floeOnly: true,
 			targets: []target{noLoss, withinBudget},
 		},
 	}
@@ -42,7 +44,9 @@ func backlogRows() []row {
 type paused struct{ load }
 
 func (p paused) run(ctx context.Context, b *bench, kind system) (sample, error) {
-	alone, err := p.load.run(ctx, b, kind)
+	usual := p.load
+	usual.count /= 4 // without a backlog, the rate does not change during a run
+	alone, err := usual.run(ctx, b, kind)
 	if err != nil {
 		return nil, err
 	}
@@ -66,6 +70,7 @@ func (p paused) run(ctx context.Context, b *bench, kind system) (sample, error) 
 			return nil, err
 		}
 		s[loss], s[growth], s[keptRate] = (s[loss]+after[loss])/2, after[peak]-idle, s[delivered]/alone[delivered]
+		s[writeRate] = s[delivered] * float64(p.size) / 1e6 // each event for the healthy subscriber joins the backlog
 		s[drainRate] = float64(p.count*p.size) / 1e6 / time.Since(resumed).Seconds()
 		return s, nil
 	})
@@ -79,6 +84,12 @@ type stalled struct {
 
 func (p stalled) run(ctx context.Context, b *bench, kind system) (sample, error) {
 	return p.withServers(ctx, b, kind, func(f *fleet, healthy subscriberGroup) (sample, error) {
+		manager, err := proto.ParseProxy(f.servers[0].manager)
+		if err != nil {
+			return nil, err
+		}
+		ice := iceclient.New(iceclient.Config{})
+		defer ice.Close(ctx)
 		for i := range p.others {
 			l, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
@@ -86,8 +97,11 @@ func (p stalled) run(ctx context.Context, b *bench, kind system) (sample, error)
 			}
 			defer l.Close()
 			go stall(l)
-			proxy := fmt.Sprintf("s%d -o:tcp -h 127.0.0.1 -p %d", i, l.Addr().(*net.TCPAddr).Port)
-			if _, err := admin(ctx, f.servers[0], "publisher", waitTimeout, "subscribe", "from", proxy, "retryCount=-1"); err != nil {
+			proxy, err := proto.ParseProxy(fmt.Sprintf("s%d -o:tcp -h 127.0.0.1 -p %d", i, l.Addr().(*net.TCPAddr).Port))
+			if err == nil {
+				err = addSubscriber(ctx, ice, manager, "from", proxy, map[string]string{"retryCount": "-1"})
+			}
+			if err != nil {
 				return nil, err
 			}
 		}

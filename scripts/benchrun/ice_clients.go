@@ -8,6 +8,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	iceclient "floe/transport/ice/client"
+	"floe/transport/ice/proto"
 )
 
 // icepeer is the C++ Ice client that acts as publisher, subscriber and administrator.
@@ -142,4 +145,15 @@ func parseSummary(line string) (subscriberSummary, error) {
 		return subscriberSummary{}, fmt.Errorf("invalid subscriber summary: %q", line)
 	}
 	return subscriberSummary{count: f["count"], dup: f["dup"], seconds: f["seconds"], p50: f["p50"], p99: f["p99"]}, nil
+}
+
+// addSubscriber subscribes a proxy to a topic of floe without starting a process.
+func addSubscriber(ctx context.Context, ice *iceclient.Client, manager proto.Proxy, topic string,
+	subscriber proto.Proxy, qos map[string]string) error {
+	manager.Identity.Name = "topic." + topic
+	params, start := proto.BeginEncapsulation(nil, proto.Encoding11)
+	params = proto.AppendProxy(proto.AppendStringDict(params, qos), &subscriber, proto.Encoding11)
+	reply, err := ice.Call(ctx, &manager, "subscribeAndGetPublisher", proto.ModeNormal, nil,
+		proto.EndEncapsulation(params, start))
+	return errors.Join(err, reply.Err())
 }

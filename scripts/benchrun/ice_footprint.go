@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"time"
 )
 
@@ -51,9 +50,8 @@ func (f *fleet) measureIdle(ctx context.Context) (sample, error) {
 	return sample{memory: mb, idleCPU: (after - before).Seconds() * 1e3 / idlePeriod.Seconds()}, errors.Join(errC, errM)
 }
 
-// startup measures how long a server takes to start serving, as the median of several starts. If topics is 0, each
-// start has an empty data directory. Otherwise the server restarts with that many topics on disk.
-type startup struct{ topics, times int }
+// startup measures how long a server takes to start serving: with an empty data directory, or with topics on disk.
+type startup struct{ topics int }
 
 func (u startup) run(ctx context.Context, b *bench, kind system) (s sample, err error) {
 	f, err := b.launch(ctx, kind, 1)
@@ -61,34 +59,18 @@ func (u startup) run(ctx context.Context, b *bench, kind system) (s sample, err 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
-	if err := (idle{u.topics}).fill(ctx, f.servers[0]); err != nil {
-		return nil, err
-	}
-	var starts []sample
-	for i := range u.times {
-		if err := f.servers[0].stop(); err != nil {
+	if u.topics > 0 {
+		if err := errors.Join(idle(u).fill(ctx, f.servers[0]), f.servers[0].stop()); err != nil {
 			return nil, err
 		}
-		again, err := kind.start(ctx, u.dataDir(f, i))
+		again, err := kind.start(ctx, f.servers[0].dir)
 		if err != nil {
 			return nil, err
 		}
 		f.servers[0] = again
-		starts = append(starts, sample{replyTime: again.timeToReply.Seconds() * 1e3, readyTime: again.timeToReady.Seconds() * 1e3})
 	}
-	s, err = f.measureIdle(ctx)
-	if err == nil {
-		s[replyTime], s[readyTime] = median(column(starts, replyTime)), median(column(starts, readyTime))
-	}
-	return s, err
-}
-
-// dataDir returns the directory for the i-th start: the first server's if it holds topics, or else a new one.
-func (u startup) dataDir(f *fleet, i int) string {
-	if u.topics > 0 {
-		return filepath.Join(f.dir, "0")
-	}
-	return filepath.Join(f.dir, "empty", string(rune('a'+i)))
+	return sample{replyTime: milliseconds(f.servers[0].timeToReply),
+		readyTime: milliseconds(f.servers[0].timeToReady)}, nil
 }
 
 // createLimit is how long a row may take to create its topics.

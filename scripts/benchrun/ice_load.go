@@ -10,7 +10,7 @@ import (
 const (
 	// drainLimit is how long a server may take to deliver its backlog after the publisher has finished.
 	drainLimit = 60 * time.Second
-	// quietOneway is how long the servers and subscribers must be idle before a run counts as finished.
+	// quietOneway is how long the servers and subscribers must be idle before missing events count as lost.
 	quietOneway = 500 * time.Millisecond
 	// quietBatch replaces quietOneway in batch mode. Both services delay a batch by 1 s, or longer on a busy machine.
 	quietBatch = 2500 * time.Millisecond
@@ -27,8 +27,8 @@ type linkKind string
 
 const (
 	noLink     linkKind = ""
-	linkInside linkKind = "link inside" // to a topic of the same server
-	linkSecond linkKind = "link to 2nd" // to a topic of a second server of the same kind
+	linkInside linkKind = "link within a server"
+	linkSecond linkKind = "link to a second server"
 )
 
 // load is an Ice publish/subscribe workload.
@@ -39,7 +39,7 @@ type load struct {
 	size                    int     // bytes of an event's body
 	rate                    float64 // events per second, all publishers together; 0 means unlimited
 	seconds                 float64
-	count                   int // if not 0, publishers stop early after this many events
+	count                   int // if not 0, each publisher stops early after this many events
 }
 
 // publisherMode returns "batch" for a batch load and "oneway" for all others. Publishers never wait for replies, so
@@ -124,7 +124,7 @@ func (l load) measure(ctx context.Context, f *fleet, subscribers subscriberGroup
 // finish is the part of measure that follows publishing. before is the servers' CPU time at the start of the run.
 func (l load) finish(ctx context.Context, f *fleet, subscribers subscriberGroup,
 	out publishResult, before time.Duration) (sample, error) {
-	after, err := l.drain(ctx, f, subscribers)
+	after, err := l.drain(ctx, f, subscribers, out.events)
 	if err != nil {
 		return nil, err
 	}
@@ -141,14 +141,20 @@ func (l load) finish(ctx context.Context, f *fleet, subscribers subscriberGroup,
 	return s, nil
 }
 
-// drain waits until the servers and subscribers have been idle for a while, and returns the servers' CPU time. It
-// cannot wait for a fixed number of events, because some may be lost.
-func (l load) drain(ctx context.Context, f *fleet, subscribers subscriberGroup) (time.Duration, error) {
+// drain waits until every subscriber has received all events, and returns the servers' CPU time. Some events may be
+// lost, so it also ends when the servers and subscribers have been idle for a while.
+func (l load) drain(ctx context.Context, f *fleet, subscribers subscriberGroup, events float64) (time.Duration, error) {
+	for _, c := range subscribers {
+		if _, err := fmt.Fprintf(c.stdin, "await %.0f\n", events); err != nil {
+			return 0, c.errorWithOutput(err.Error())
+		}
+	}
+	waiting := subscribers
 	limit := time.Now().Add(drainLimit)
 	busy := serverBusyCPU * l.quiet() / quietOneway
 	var server, client time.Duration
 	var since time.Time
-	for {
+	for len(waiting) > 0 {
 		s, errS := cpuTime(f.pids())
 		c, errC := cpuTime(subscribers.pids())
 		if err := errors.Join(errS, errC); err != nil {
@@ -166,9 +172,17 @@ func (l load) drain(ctx context.Context, f *fleet, subscribers subscriberGroup) 
 		select {
 		case <-ctx.Done():
 			return 0, ctx.Err()
+		case line, ok := <-waiting[0].lines:
+			if !ok {
+				return 0, waiting[0].errorWithOutput("exited during the run")
+			}
+			if line == "received" {
+				waiting = waiting[1:]
+			}
 		case <-time.After(pollEvery):
 		}
 	}
+	return f.cpu()
 }
 
 // eventSample computes a run's sample from the publishers' result, the subscribers' summaries and the servers' CPU

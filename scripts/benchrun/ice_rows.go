@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -27,27 +28,37 @@ func init() {
 }
 
 var (
-	throughputTable = &table{title: "Publishers flat out", metrics: []metric{delivered, cpuEvent, loss, peak, cores}, noteClientLimit: true}
-	latencyTable    = &table{title: "Publishers at a fixed rate", metrics: []metric{p50, p99, cpuEvent, loss}}
-	createTable     = &table{title: "Creating topics", metrics: []metric{creates}}
-	footprintTable  = &table{title: "Memory and start", metrics: []metric{memory, idleCPU, replyTime, readyTime}}
+	throughputMetrics = []metric{delivered, cpuEvent, loss, peak, cores}
+	onewayTable       = &table{title: "Oneway subscribers", metrics: throughputMetrics, noteClientLimit: true}
+	batchTable        = &table{title: "Batch subscribers", metrics: throughputMetrics, noteClientLimit: true}
+	orderedTable      = &table{title: "Ordered subscribers", metrics: throughputMetrics, noteClientLimit: true}
+	latencyTable      = &table{title: "Latency at a fixed rate", metrics: []metric{p50, p99, cpuEvent, loss}}
+	createTable       = &table{title: "Creating topics", metrics: []metric{creates}}
+	idleTable         = &table{title: "An idle server", metrics: []metric{memory, idleCPU}}
+	startTable        = &table{title: "Start time", metrics: []metric{replyTime, readyTime}}
+
+	// eventTables are those to whose rows --floe-flags applies.
+	eventTables = []*table{onewayTable, batchTable, orderedTable, latencyTable, backlogTable}
 )
 
 // iceRows returns all Ice rows in table order. seconds is how long the publishers run.
 func iceRows(seconds float64) []row {
 	var all []row
-	for _, s := range topologies {
-		for _, mode := range []string{"oneway", "batch", "ordered"} {
-			for _, size := range []int{16, 256, 4096} {
+	for _, mode := range []string{"oneway", "batch", "ordered"} {
+		for _, s := range topologies {
+			sizes := []int{16, 256, 4096}
+			if mode == "oneway" && s == oneToOne {
+				sizes = append(sizes, 64<<10)
+			} else if mode == "batch" && s != oneToOne {
+				sizes = []int{256} // batch runs are the longest, and the size changes them alike in every topology
+			}
+			for _, size := range sizes {
 				all = append(all, throughputRow(s, mode, size, seconds))
 			}
 		}
 	}
-	all = append(all, throughputRow(topologies[0], "oneway", 64<<10, seconds))
 	for _, s := range topologies {
 		all = append(all, pacedRow(s, 1000, seconds))
-	}
-	for _, s := range topologies {
 		if s.link != noLink {
 			all = append(all, pacedRow(s, 10000, seconds))
 		}
@@ -57,31 +68,34 @@ func iceRows(seconds float64) []row {
 
 // topology is an arrangement of publishers, subscribers and a link.
 type topology struct {
-	name                    string
 	publishers, subscribers int
 	link                    linkKind
 }
 
-var topologies = []topology{
-	{"1->1", 1, 1, noLink},
-	{"1->8", 1, 8, noLink},
-	{"4->4", 4, 4, noLink},
-	{string(linkInside), 1, 1, linkInside},
-	{string(linkSecond), 1, 1, linkSecond},
+var (
+	oneToOne   = topology{1, 1, noLink}
+	topologies = []topology{oneToOne, {1, 8, noLink}, {4, 4, noLink}, {1, 1, linkInside}, {1, 1, linkSecond}}
+)
+
+func (s topology) String() string {
+	return cmp.Or(string(s.link), clientsText(s.publishers, s.subscribers))
 }
 
 func throughputRow(s topology, mode string, size int, seconds float64) row {
 	l := load{publishers: s.publishers, subscribers: s.subscribers, link: s.link, mode: mode, size: size, seconds: seconds}
+	t := onewayTable
 	switch mode {
 	case "ordered":
-		l.seconds /= 2 // IceStorm takes several times as long to deliver ordered events
+		// Publishers outrun ordered subscribers up to tenfold. The limits leave a backlog of about two seconds.
+		t, l.seconds = orderedTable, seconds/2
+		l.count = int(seconds * min(25_000, 120_000/float64(s.subscribers)) / float64(s.publishers))
 	case "batch":
-		l.seconds *= 2 // the last batch may come a second later
+		t, l.seconds = batchTable, seconds*2 // the last batch may come a second later
 	}
-	targets := []target{{metric: delivered, ratio: true, atLeast: true, limit: 1}, noMoreCPU, noLoss}
 	return row{
-		name: fmt.Sprintf("%s %s %d B", s.name, mode, size), table: throughputTable, targets: targets, runner: l,
-		short: size == 256 && (s.name == "1->1" || mode == "oneway" && s.link != linkInside),
+		name: fmt.Sprintf("%s, %s, %s", s, mode, sizeText(size)), table: t, runner: l,
+		targets: []target{{metric: delivered, ratio: true, atLeast: true, limit: 1}, noMoreCPU, noLoss},
+		short:   size == 256 && (s == oneToOne || mode == "oneway" && s.link != linkInside),
 	}
 }
 
@@ -102,16 +116,16 @@ func pacedRow(s topology, rate, seconds float64) row {
 		targets = append(targets, target{metric: p99, ratio: true, limit: 1})
 	}
 	return row{
-		name: fmt.Sprintf("%s oneway 256 B %v/s", s.name, rate), table: latencyTable, targets: targets, runner: l,
-		short: s.name == "1->1",
+		name: fmt.Sprintf("%s, %s events/s", s, format(rate)), table: latencyTable, targets: targets, runner: l,
+		short: s == oneToOne,
 	}
 }
 
 func createRows() []row {
 	return []row{
-		{name: "create alone", table: createTable, runner: creation{count: 500, inflight: 1}},
+		{name: "create one topic at a time", table: createTable, runner: creation{count: 500, inflight: 1}},
 		{
-			name: "create 64 in flight", table: createTable, runner: creation{count: 2000, inflight: 64}, short: true,
+			name: "create 64 topics at a time", table: createTable, runner: creation{count: 2000, inflight: 64}, short: true,
 			targets: []target{{metric: creates, ratio: true, atLeast: true, limit: 2}},
 		},
 	}
@@ -120,30 +134,27 @@ func createRows() []row {
 func footprintRows() []row {
 	atMost := func(m metric, limit float64) []target { return []target{{metric: m, limit: limit}} }
 	return []row{
-		{name: "idle", table: footprintTable, runner: idle{}, targets: atMost(memory, 30), short: true, once: true},
-		{name: "10 000 topics", table: footprintTable, runner: idle{10000}, targets: atMost(memory, 60), once: true},
+		{name: "idle without topics", table: idleTable, runner: idle{}, targets: atMost(memory, 30), short: true, slow: true},
+		{name: "idle with 10,000 topics", table: idleTable, runner: idle{10000}, targets: atMost(memory, 60), slow: true},
 		{
-			name: "start with 10 000 topics on disk", table: footprintTable, runner: startup{topics: 10000, times: 3}, once: true,
-			targets: slices.Concat(atMost(memory, 60), atMost(readyTime, 1000)), floeOnly: true,
+			name: "start of an empty node", table: startTable, runner: startup{}, floeOnly: true, short: true,
+			targets: slices.Concat(atMost(replyTime, 100), atMost(readyTime, 100)),
 		},
 		{
-			name: "start of an empty node", table: footprintTable, runner: startup{times: 5}, once: true,
-			targets: slices.Concat(atMost(replyTime, 100), atMost(readyTime, 100)), floeOnly: true, short: true,
+			name: "start with 10,000 topics on disk", table: startTable, runner: startup{topics: 10000}, floeOnly: true,
+			targets: atMost(readyTime, 1000),
 		},
 	}
 }
 
-// prepareIce installs Ice, and builds the C++ client and floe.
+// prepareIce installs Ice and builds the C++ client.
 func (b *bench) prepareIce(ctx context.Context) error {
 	err := errors.Join(b.runTool(ctx, "scripts/install-deps", "ice"), b.runTool(ctx, "scripts/peers/build"))
 	b.sides = [2]system{iceStorm("IceStorm"), iceStorm("IceStorm")}
 	b.eventSides = b.sides
-	if b.control || err != nil {
-		return err
+	b.peer = iceStormVersion()
+	if !b.control {
+		b.sides[0], b.eventSides[0] = floe(b.floePath), floe(b.floePath, strings.Fields(b.floeFlags)...)
 	}
-	program, err := b.floeBinary(ctx)
-	b.sides[0] = floe(program)
-	b.eventSides = b.sides
-	b.eventSides[0] = floe(program, strings.Fields(b.floeFlags)...)
 	return err
 }

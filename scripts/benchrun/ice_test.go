@@ -9,46 +9,15 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 )
 
-func TestIceRowsHaveUniqueNamesAndValidTargets(t *testing.T) {
-	seen := map[string]bool{}
-	for _, r := range iceRows(1) {
-		if seen[r.name] {
-			t.Errorf("%s: duplicate row name", r.name)
-		}
-		seen[r.name] = true
-		for _, target := range r.targets {
-			if !slices.Contains(r.table.metrics, target.metric) {
-				t.Errorf("%s: target %v is not in its table", r.name, target)
-			}
-			if r.floeOnly && target.ratio {
-				t.Errorf("%s: target %v has nothing to compare with", r.name, target)
-			}
-		}
-	}
-	for _, want := range []string{
-		"1->1 oneway 256 B", "4->4 ordered 4096 B", "link inside batch 16 B", "link to 2nd oneway 256 B 10000/s",
-		"1->8 oneway 256 B 1000/s", "create 64 in flight", "start of an empty node",
-	} {
-		if !seen[want] {
-			t.Errorf("%s: no such row", want)
-		}
-	}
-}
-
 func TestIceRowsHaveExpectedTargets(t *testing.T) {
 	tests := []struct {
 		name string
 		want []string
 	}{
-		{"1->1 oneway 256 B", []string{"delivered/s ≥ 1x", "CPU µs/event ≤ 1x", "loss % ≤ 0"}},
-		{"1->1 oneway 65536 B", []string{"delivered/s ≥ 1x", "CPU µs/event ≤ 1x", "loss % ≤ 0"}},
-		{"4->4 batch 256 B", []string{"delivered/s ≥ 1x", "CPU µs/event ≤ 1x", "loss % ≤ 0"}},
-		{"link to 2nd oneway 256 B 10000/s", []string{"CPU µs/event ≤ 1x", "loss % ≤ 0", "p99 µs ≤ 1x"}},
-		{"2 GB of 4096 B, 1 paused and 1 healthy", []string{"loss % ≤ 0", "growth MB ≤ 402", "share of rate ≥ 0.7"}},
-		{"create 64 in flight", []string{"creates/s ≥ 2x"}},
-		{"idle", []string{"MB ≤ 30"}},
-		{"start with 10 000 topics on disk", []string{"MB ≤ 60", "ms to ready ≤ 1000"}},
-		{"create alone", nil},
+		{"1 publisher, 1 subscriber, oneway, 64 KiB", []string{"deliveries/s ≥ 1x", "CPU µs/event ≤ 1x", "% lost ≤ 0"}},
+		{"link to a second server, 1,000 events/s", []string{"CPU µs/event ≤ 1x", "% lost ≤ 0", "p99 latency, µs ≤ 1x"}},
+		{"1 GB for a paused subscriber", []string{"% lost ≤ 0", "memory growth, MB ≤ 402", "share of the usual rate ≥ 0.7"}},
+		{"create one topic at a time", nil},
 	}
 	for _, tt := range tests {
 		rows := iceRows(1)
@@ -91,5 +60,30 @@ func TestDeliveryRateCoversWholePublishingTime(t *testing.T) {
 	got := eventSample(publishResult{1000, 2}, []subscriberSummary{{count: 10, seconds: 0.001}}, time.Millisecond)
 	if got[delivered] != 5 {
 		t.Errorf("%v delivered/s, want 5", got[delivered])
+	}
+}
+
+func TestDrainWaitsForEverySubscriberAndNotForQuiet(t *testing.T) {
+	for script, wantErr := range map[string]bool{`read line; [ "$line" = "await 7" ] && echo received; cat`: false,
+		"read line": true} {
+		var subscribers subscriberGroup
+		for _, script := range []string{"read line; echo received; cat", script} {
+			c, err := startChild("sh", "-c", script)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.stop()
+			subscribers = append(subscribers, c)
+		}
+		busy, err := startChild("sh", "-c", "while :; do :; done")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = load{mode: "batch"}.drain(t.Context(), &fleet{servers: []*server{{pid: busy.cmd.Process.Pid}}},
+			subscribers, 7)
+		busy.stop()
+		if (err != nil) != wantErr {
+			t.Errorf("%s: err = %v, want an error: %t", script, err, wantErr)
+		}
 	}
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,10 +18,7 @@ type machine struct {
 	MemoryMB   float64 `json:"memory_mb"`
 	Kernel     string  `json:"kernel"`
 	Go         string  `json:"go"`
-	Ice        string  `json:"ice,omitempty"`  // empty if the suite does not use Ice
-	Peer       string  `json:"peer,omitempty"` // the other server, with its version
-	FileSystem string  `json:"file_system"`    // of the servers' data
-	Load       string  `json:"load"`           // one-minute load average before the run
+	FileSystem string  `json:"file_system"` // of the servers' data
 }
 
 // thisMachine describes the local machine. Values that it cannot determine are "unknown".
@@ -27,7 +26,7 @@ func thisMachine(data string) machine {
 	m := machine{
 		CPU: cpuModel(readText("/proc/cpuinfo")), Cores: runtime.NumCPU(),
 		Kernel: firstWord(readText("/proc/sys/kernel/osrelease")),
-		Go:     runtime.Version(), FileSystem: fileSystem(data), Load: firstWord(readText("/proc/loadavg")),
+		Go:     runtime.Version(), FileSystem: fileSystem(data),
 	}
 	if kb, err := parseStatus(readText("/proc/meminfo"), "MemTotal"); err == nil {
 		m.MemoryMB = kb * 1024 / 1e6
@@ -36,15 +35,20 @@ func thisMachine(data string) machine {
 }
 
 func (m machine) String() string {
-	others := ""
-	if m.Ice != "" {
-		others = ", Ice " + m.Ice
+	return fmt.Sprintf("%d cores of %s with %.0f GB, Linux %s, %s and %s",
+		m.Cores, m.CPU, m.MemoryMB/1e3, m.Kernel, m.FileSystem, m.Go)
+}
+
+// origin describes the binary, the flags and the machine of this run.
+func (b *bench) origin(ctx context.Context) (origin, error) {
+	binary, err := os.ReadFile(b.floePath)
+	o := origin{Commit: "unknown", Build: fmt.Sprintf("%x", sha256.Sum256(binary)), Settings: b.settings,
+		Machine: thisMachine(b.temp)}
+	if b.options.floe == "" {
+		commit, _ := exec.CommandContext(ctx, "git", "describe", "--always", "--dirty", "--exclude=*").Output()
+		o.Commit = firstWord(string(commit)) // unknown outside a clone
 	}
-	if m.Peer != "" {
-		others += ", " + m.Peer
-	}
-	return fmt.Sprintf("Machine: %d cores of %s, %.1f GB, Linux %s, data on %s; %s%s; load before the run %s.",
-		m.Cores, m.CPU, m.MemoryMB/1e3, m.Kernel, m.FileSystem, m.Go, others, m.Load)
+	return o, err
 }
 
 func readText(path string) string {
@@ -72,13 +76,10 @@ func cpuModel(cpuinfo string) string {
 	return "unknown"
 }
 
-// iceVersion runs "icebox --version", which prints only the version number, on stderr.
-func iceVersion() string {
-	out, err := exec.Command("icebox", "--version").CombinedOutput()
-	if err != nil {
-		return "unknown"
-	}
-	return firstWord(string(out))
+// iceStormVersion runs "icebox --version", which prints only the version number, on stderr.
+func iceStormVersion() string {
+	out, _ := exec.Command("icebox", "--version").CombinedOutput()
+	return "IceStorm " + firstWord(string(out))
 }
 
 // fileSystem returns the type of the file system that holds path, based on its statfs(2) magic number.

@@ -5,10 +5,13 @@
 // row on fresh servers of one side and then of the other, so the sides never compete for the machine, and slow changes
 // in its performance affect both equally. Only a failed run affects the exit code; a missed target does not.
 //
+// Samples are saved as JSON (results.go), from which page.go and chart.go write docs/benchmarks.md.
+//
 // Start reading at measure in bench.go. The files of each suite have its name as their prefix.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -27,11 +30,14 @@ import (
 
 const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
                           [--floe FILE] [--baseline FILE] [--list] [BENCHMARK FLAGS]
+       scripts/bench all --out DIR    runs every benchmark, in about an hour; skips the rows that DIR already has
+       scripts/bench render DIR       writes the results in DIR into docs/benchmarks.md and its charts
   --short       a smoke test: a few rows, one round, under 90 s
-  --rounds      runs of each row (3); with two sides they alternate, and the ratio is that of the medians
+  --rounds      runs of each row (5; rmr, outage and scale 3); two sides alternate, and each round gives a ratio
   --seconds     how long a publisher or sender runs at full speed (1)
-  --rows        only rows whose name matches: '1->1 oneway', '^start'
-  --out         also writes bench-NAME.json and bench-NAME.md there
+  --rows        only rows whose name matches: 'ordered, 4 KiB', '^start'
+  --out         saves each row in DIR/bench-NAME.json as it ends, in place of an earlier result of that row;
+                refuses a DIR with results of another floe binary, another machine or other flags
   --floe        measures this binary instead of building one from the source
   --baseline    compares with this floe binary instead of the peer; not for scale and outage
   --list        prints the names of the rows and exits
@@ -49,11 +55,13 @@ func usage() string {
 type options struct {
 	suite                string // a key of suites
 	short, control, list bool
+	resume               bool // skip the rows that --out already has
 	rounds               int
 	seconds              float64
 	rows                 *regexp.Regexp
 	out, floe, floeFlags string
 	baseline             string
+	settings             string // the given flags that change what a row measures
 	scale                scaleOptions
 	outageCap            time.Duration
 }
@@ -78,7 +86,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, serveDelayLine(stdout))
 		return 1
 	}
-	o, err := parse(args)
+	command, err := parseCommand(ctx, args, stdout, stderr)
 	if errors.Is(err, flag.ErrHelp) {
 		fmt.Fprint(stdout, usage())
 		return 0
@@ -87,12 +95,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "bench: %v\n%s", err, usage())
 		return 2
 	}
-	if o.list {
-		err = list(o, stdout)
-	} else {
-		err = measure(ctx, o, stdout, stderr)
-	}
-	switch {
+	switch err := command(); {
 	case ctx.Err() != nil:
 		fmt.Fprintln(stderr, "bench: interrupted")
 		return 130
@@ -103,20 +106,60 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
+// parseCommand checks the command line, and returns the function that carries it out.
+func parseCommand(ctx context.Context, args []string, stdout, stderr io.Writer) (func() error, error) {
+	switch {
+	case slices.Contains(args, "-h") || slices.Contains(args, "--help"):
+		return nil, flag.ErrHelp
+	case len(args) == 0 || !slices.Contains(append(suiteNames(), "all", "render"), args[0]):
+		return nil, errors.New("the first argument must be all, render, or one of: " + strings.Join(suiteNames(), ", "))
+	case args[0] == "render" && len(args) != 2:
+		return nil, errors.New("render takes the directory of the results")
+	case args[0] == "render":
+		return func() error { return render(args[1], pagePath) }, nil
+	}
+	names, all := args[:1], args[0] == "all"
+	if all {
+		names = publicationOrder
+	}
+	var plan []options
+	for _, name := range names {
+		o, err := parse(append([]string{name}, args[1:]...))
+		if err != nil {
+			return nil, err
+		}
+		if o.resume = all; all && o.out == "" && !o.list {
+			return nil, errors.New("all needs --out")
+		}
+		if len(o.selected()) > 0 {
+			plan = append(plan, o)
+		}
+	}
+	return func() error {
+		if len(plan) == 0 {
+			return errors.New("--rows matches no row; see --list")
+		}
+		if !plan[0].list {
+			return measure(ctx, plan, stdout, stderr)
+		}
+		for _, o := range plan {
+			for _, r := range o.selected() {
+				fmt.Fprintln(stdout, r.name)
+			}
+		}
+		return nil
+	}, nil
+}
+
+// parse parses the name of a suite and its flags.
 func parse(args []string) (options, error) {
-	if len(args) > 0 && (args[0] == "-h" || args[0] == "--help") {
-		return options{}, flag.ErrHelp
-	}
-	if len(args) == 0 || !slices.Contains(suiteNames(), args[0]) {
-		return options{}, errors.New("the first argument must be one of: " + strings.Join(suiteNames(), ", "))
-	}
 	o := options{suite: args[0]}
 	rows := ""
 	flags := flag.NewFlagSet("bench "+o.suite, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.BoolVar(&o.short, "short", false, "")
 	flags.BoolVar(&o.list, "list", false, "")
-	flags.IntVar(&o.rounds, "rounds", 3, "")
+	flags.IntVar(&o.rounds, "rounds", cmp.Or(suites[o.suite].rounds, defaultRounds), "")
 	flags.Float64Var(&o.seconds, "seconds", 1, "")
 	flags.StringVar(&rows, "rows", "", "")
 	flags.StringVar(&o.out, "out", "", "")
@@ -128,6 +171,11 @@ func parse(args []string) (options, error) {
 	if err := flags.Parse(args[1:]); err != nil {
 		return o, err
 	}
+	flags.Visit(func(f *flag.Flag) {
+		if !slices.Contains([]string{"rounds", "rows", "out", "floe", "list", "nodes"}, f.Name) {
+			o.settings = strings.TrimSpace(fmt.Sprintf("%s --%s=%s", o.settings, f.Name, f.Value))
+		}
+	})
 	return o, o.check(flags.Args(), rows)
 }
 
@@ -145,6 +193,10 @@ func (o *options) check(rest []string, rows string) error {
 		return fmt.Errorf("--rounds %d: must be from 1 to 99", o.rounds)
 	case o.seconds < 0.1 || o.seconds > 600:
 		return fmt.Errorf("--seconds %v: must be from 0.1 to 600", o.seconds)
+	case o.suite == "outage" && (o.outageCap < time.Second || o.outageCap > time.Hour):
+		return fmt.Errorf("--cap %v: must be from 1s to 1h", o.outageCap)
+	case o.scale.idle < 0:
+		return fmt.Errorf("--idle %v: must not be negative", o.scale.idle)
 	}
 	if o.short {
 		o.rounds = 1
@@ -153,25 +205,9 @@ func (o *options) check(rest []string, rows string) error {
 	return nil
 }
 
-// list prints the names of the rows that would run.
-func list(o options, stdout io.Writer) error {
-	rows, err := o.selected()
-	for _, r := range rows {
-		fmt.Fprintln(stdout, r.name)
-	}
-	return err
-}
-
-// selected returns the rows that match --rows and --short, or an error if there are none.
-func (o *options) selected() ([]row, error) {
-	var out []row
-	for _, r := range suites[o.suite].rows(o) {
-		if o.rows.MatchString(r.name) && (!o.short || r.short) {
-			out = append(out, r)
-		}
-	}
-	if len(out) == 0 {
-		return nil, errors.New("--rows matches no row; see --list")
-	}
-	return out, nil
+// selected returns the rows that match --rows and --short.
+func (o *options) selected() []row {
+	return slices.DeleteFunc(suites[o.suite].rows(o), func(r row) bool {
+		return !o.rows.MatchString(r.name) || o.short && !r.short
+	})
 }

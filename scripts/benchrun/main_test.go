@@ -2,17 +2,25 @@ package main
 
 import (
 	"bytes"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if slices.Equal(os.Args[1:], []string{delayLineCommand}) {
+		main()
+	}
+	goleak.VerifyTestMain(m)
+}
 
 func TestInvalidArgumentsPrintUsageAndExit2(t *testing.T) {
 	for _, args := range [][]string{
-		{}, {"all"}, {"rmr", "--control"}, {"ice", "--peer", "x"}, {"rmr", "more"},
+		{}, {"all"}, {"all", "--out", "x", "--baseline", "x"}, {"render"},
+		{"rmr", "--control"}, {"ice", "--peer", "x"}, {"rmr", "more"},
 		{"ice", "--fast"}, {"ice", "more"}, {"ice", "--rounds", "0"}, {"ice", "--rounds", "x"},
 		{"ice", "--seconds", "0"}, {"ice", "--seconds", "1e9"}, {"ice", "--rows", "("}, {"--short", "ice"},
 		{"outage", "--rounds", "0"}, {"outage", "--cap", "1ms"}, {"outage", "--rows", "("}, {"outage", "more"},
@@ -38,7 +46,7 @@ func TestHelpGoesToStdout(t *testing.T) {
 
 func TestListPrintsMatchingRowNames(t *testing.T) {
 	for _, tt := range []struct{ suite, rows, want string }{
-		{"ice", "^1->8 b", "1->8 batch 16 B\n1->8 batch 256 B\n1->8 batch 4096 B\n"},
+		{"all", "64 KiB|103", "1 publisher, 1 subscriber, oneway, 64 KiB\n103 nodes\n"},
 		{"outage", "cut off", "leader cut off\nfollower cut off\n"},
 	} {
 		var stdout, stderr bytes.Buffer
@@ -69,7 +77,37 @@ func TestShortRunsFewRowsOnce(t *testing.T) {
 	if o.rounds != 1 || o.seconds != 0.5 {
 		t.Errorf("got %d rounds of %v s, want 1 of 0.5 s", o.rounds, o.seconds)
 	}
-	if rows, err := o.selected(); err != nil || len(rows) < 5 || len(rows) > 12 {
-		t.Errorf("got %d rows, want a few; %v", len(rows), err)
+	if rows := o.selected(); len(rows) < 5 || len(rows) > 12 {
+		t.Errorf("got %d rows, want a few", len(rows))
 	}
+}
+
+// Results are saved and found by the row's name.
+func TestEverySuiteIsPublishedWithUniqueRowsAndValidTargets(t *testing.T) {
+	if got := slices.Sorted(slices.Values(publicationOrder)); !slices.Equal(got, suiteNames()) {
+		t.Errorf("published suites = %v, want %v", got, suiteNames())
+	}
+	for _, name := range suiteNames() {
+		seen := map[string]bool{}
+		for _, r := range defaultRows(t, name) {
+			if seen[r.name] {
+				t.Errorf("%s: %s: duplicate row name", name, r.name)
+			}
+			seen[r.name] = true
+			for _, target := range r.targets {
+				if !slices.Contains(r.table.metrics, target.metric) || r.floeOnly && target.ratio {
+					t.Errorf("%s: %s: target %v is not in its table, or needs a second side", name, r.name, target)
+				}
+			}
+		}
+	}
+}
+
+func defaultRows(t *testing.T, suite string) []row {
+	t.Helper()
+	o, err := parse([]string{suite})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return o.selected()
 }

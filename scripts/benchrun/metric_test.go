@@ -38,26 +38,6 @@ func TestMedianDoesNotModifyItsArgument(t *testing.T) {
 	}
 }
 
-func TestRatioDividesMedians(t *testing.T) {
-	tests := []struct {
-		name string
-		a, b []float64
-		want float64
-	}{
-		{"none", nil, nil, nan},
-		{"not the median of ratios", []float64{1, 10, 100}, []float64{2, 10, 400}, 1},
-		{"a round that only one side finished", []float64{1, 2, 3}, []float64{2, 6}, 0.5},
-		{"a figure that is missing", []float64{nan, 3}, []float64{1, 1}, 3},
-		{"one round of zero", []float64{1, 3}, []float64{0, 1}, 4},
-		{"nothing at all to divide by", []float64{1}, []float64{0}, nan},
-	}
-	for _, tt := range tests {
-		if got := ratio(tt.a, tt.b); !same(got, tt.want) {
-			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
-		}
-	}
-}
-
 func TestColumnReturnsNaNForMissingMetric(t *testing.T) {
 	got := column([]sample{{loss: 1}, {}, {loss: 0}}, loss)
 	if len(got) != 3 || got[0] != 1 || !math.IsNaN(got[1]) || got[2] != 0 {
@@ -67,7 +47,7 @@ func TestColumnReturnsNaNForMissingMetric(t *testing.T) {
 
 func TestFormatRoundsAndGroupsDigits(t *testing.T) {
 	for v, want := range map[float64]string{
-		0: "0", 0.256: "0.26", 9.5: "9.50", 14.26: "14.3", 999.7: "1 000", 123: "123", 1234567.8: "1 234 568", -5000: "-5 000",
+		0: "0", 0.0256: "0.0256", 9.5: "9.5", 14.26: "14.3", 999.7: "1,000", 1234567.8: "1,230,000", -5000: "-5,000",
 	} {
 		if got := format(v); got != want {
 			t.Errorf("format(%v) = %q, want %q", v, got, want)

@@ -17,14 +17,14 @@ import (
 
 const natsSuite, natsPeer = "nats", "nats-server"
 
-func (b *bench) prepareNATS(ctx context.Context) (err error) {
+func (b *bench) prepareNATS(context.Context) error {
 	b.sides = [2]system{{name: "floe"}, {name: natsPeer}}
 	version, err := peers.NATSServerVersion()
 	if err != nil {
 		return err
 	}
 	b.peer = fmt.Sprintf("%s %s, nats.go %s", natsPeer, version, nats.Version)
-	b.floePath, err = b.floeBinary(ctx)
+	_, err = peers.NATSServerProgram() // builds it
 	return err
 }
 
@@ -114,7 +114,8 @@ func (f *natsFleet) startPeer(ctx context.Context, nodes []nodeConfig) error {
 		}
 		config := fmt.Sprintf("listen: %q\n%s\n", n.nats, tls)
 		if len(nodes) > 1 {
-			config += fmt.Sprintf("cluster {\nname: bench\nlisten: %q\nadvertise: %q\n%s\n%s\n}\n", n.peer, advertised(n), routes, tls)
+			config += fmt.Sprintf("cluster {\nname: bench\nlisten: %q\nadvertise: %q\n%s\n%s\n}\n", n.peer,
+				advertised(n), routes, tls)
 		}
 		if err := os.WriteFile(n.dir+".conf", []byte(config), 0o666); err != nil {
 			return err

@@ -18,7 +18,8 @@ const (
 )
 
 var (
-	natsRates   = &table{title: "Throughput", metrics: []metric{delivered, cpuEvent, loss, peak, cores}, noteClientLimit: true}
+	natsRates = &table{title: "NATS throughput", metrics: []metric{delivered, cpuEvent, loss, peak, cores},
+		noteClientLimit: true}
 	natsLatency = &table{title: "Request and reply", metrics: []metric{natsRequests, p50, p99, cpuEvent}}
 	natsMany    = &table{title: "One subscription to each of many topics", metrics: []metric{natsSubscribed, delivered, cpuEvent, loss, peak}}
 )
@@ -33,7 +34,8 @@ func natsRows(o *options) []row {
 	}
 	ahead := func(m metric) target { return target{metric: m, ratio: true, atLeast: true, limit: natsLead} }
 	one, two := natsCluster{nodes: 1}, natsCluster{nodes: 2}
-	far, oneTLS, twoTLS := natsCluster{nodes: 2, far: true}, natsCluster{nodes: 1, tls: true}, natsCluster{nodes: 2, tls: true}
+	far, oneTLS, twoTLS := natsCluster{nodes: 2, far: true}, natsCluster{nodes: 1, tls: true},
+		natsCluster{nodes: 2, tls: true}
 	var all []row
 	for _, s := range []struct {
 		natsCluster
@@ -78,7 +80,8 @@ func natsRows(o *options) []row {
 	return append(all, row{
 		name: groupDigits(int64(topics)) + " subscriptions", table: natsMany, short: true,
 		targets: []target{ahead(natsSubscribed), ahead(delivered), noMoreCPU, noLoss},
-		runner:  natsLoad{natsCluster: one, publishers: 1, subscribers: 1, topics: topics, size: 256, events: int(500_000 * scale)},
+		runner: natsLoad{natsCluster: one, publishers: 1, subscribers: 1, topics: topics, size: 256,
+			events: int(500_000 * scale)},
 	})
 }
 

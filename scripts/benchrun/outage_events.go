@@ -46,11 +46,6 @@ type eventCounts struct {
 	gap                  time.Duration
 }
 
-func (f *eventCounts) String() string {
-	return fmt.Sprintf("%d events accepted, %d not, %d lost, longest gap %d ms",
-		f.acked, f.refused, f.lost, f.gap.Milliseconds())
-}
-
 const eventTopic = "events"
 
 // startEvents starts the subscribers and the publisher, and waits until events arrive.

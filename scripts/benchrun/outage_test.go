@@ -1,10 +1,9 @@
 package main
 
 import (
-	"errors"
+	"context"
 	"strings"
 	"testing"
-	"time"
 )
 
 // replicaOutput is the shortened output of icestormadmin 3.7's "replica" command for a healthy cluster.
@@ -38,27 +37,24 @@ func TestCoordinatorRequiresAllReplicasToAgree(t *testing.T) {
 	}
 }
 
-func TestOutageTableShowsMediansTotalsAndVerdict(t *testing.T) {
-	at := func(seconds, lost float64) sample {
-		return sample{outageSeconds: seconds, outageLost: lost, outageGap: 1000}
+// givesUp is a runner whose second side reaches --cap.
+type givesUp struct{}
+
+func (givesUp) run(_ context.Context, _ *bench, kind system) (sample, error) {
+	if kind.name == "floe" {
+		return sample{outageSeconds: 1.5}, nil
 	}
-	text := (&options{outageCap: time.Minute}).outageTable([]result{
-		{row: row{name: "leader killed"}, samples: [2][]sample{{at(3, 0), at(1, 1), at(1.5, 2)}, {at(60, 4)}}},
-		{row: row{name: "cold start"}, samples: [2][]sample{{{outageSeconds: 2}}, {{outageSeconds: 4}}}},
-	})
-	for _, want := range []string{
-		"| leader killed | 1.50 s : > 60 s | < 0.025 | 3 : 4 | 0 : 0 | 1000 : 1000 | 3 : 1 | reached |",
-		"| cold start | 2.00 s : 4.00 s | 0.5 | - | - | - | 1 : 1 | NOT reached |",
-	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("no line %q in\n%s", want, text)
-		}
-	}
+	return sample{outageSeconds: 15, outageCapped: 1}, nil
 }
 
-func TestOutageSkipsIceStormRoundsAfterCap(t *testing.T) {
-	b := &bench{sides: [2]system{{name: "floe"}, {name: "IceStorm"}}}
-	if _, err := (&fault{peerCapped: true}).run(t.Context(), b, b.sides[1]); !errors.Is(err, errSkipRound) {
-		t.Errorf("err = %v, want errSkipRound", err)
+func TestCappedOutageRunsOnceAndShowsAsBound(t *testing.T) {
+	b := &bench{options: options{rounds: 3}, sides: [2]system{{name: "floe"}, {name: "IceStorm"}}}
+	got := b.runRow(t.Context(), row{runner: givesUp{}})
+	if len(got.samples[0]) != 3 || len(got.samples[1]) != 1 {
+		t.Errorf("samples = %v, want three of floe and one of IceStorm", got.samples)
+	}
+	if value, ratio := got.valueText(1, outageSeconds),
+		got.ratioText(outageSeconds); value != "over 15" || ratio != "at most 0.10" {
+		t.Errorf("got %q and %q, want over 15 and at most 0.10", value, ratio)
 	}
 }

@@ -1,38 +1,29 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
-	"math"
 	"strings"
 )
 
-// report prints each row in a Markdown table as soon as it finishes, and keeps the results for --out.
+// report prints each row in a Markdown table as soon as it finishes, with its targets. It is for tuning; page.go
+// writes the tables for readers.
 type report struct {
 	out     io.Writer
-	text    strings.Builder
-	suite   string
-	names   [2]string // names of the sides; the second is empty if the suite has no peer
-	machine machine
-	rounds  int
 	current *table
 	results []result
 }
 
 func newReport(b *bench, stdout io.Writer) *report {
-	r := &report{suite: b.suite, names: [2]string{b.sides[0].name, b.sides[1].name}, machine: thisMachine(b.temp), rounds: b.rounds}
-	r.machine.Peer = b.peer
-	if r.suite == iceSuite {
-		r.machine.Ice = iceVersion()
+	fmt.Fprintf(stdout, "\n## %s\n\n%s; load %s.\n", b.suite, b.saved.Machine, firstWord(readText("/proc/loadavg")))
+	if b.sides[1].name == "" {
+		fmt.Fprintf(stdout, "Each cell: the median (and range) of %d rounds.\n", b.rounds)
+	} else {
+		fmt.Fprintf(stdout, "Each cell: %s : %s = ratio (and its range), medians of %d paired rounds.\n",
+			b.sides[0].name, cmp.Or(b.peer, b.sides[1].name), b.rounds)
 	}
-	r.out = io.MultiWriter(stdout, &r.text)
-	fmt.Fprintf(r.out, "%s\n", r.machine)
-	if r.names[1] == "" {
-		fmt.Fprintf(r.out, "Each cell: the median of %d rounds.\n", b.rounds)
-		return r
-	}
-	fmt.Fprintf(r.out, "Each cell: %s : %s = ratio, medians of %d paired rounds.\n", r.names[0], r.names[1], b.rounds)
-	return r
+	return &report{out: stdout}
 }
 
 // add prints a row, preceded by a heading if it is the first row of its table.
@@ -59,22 +50,19 @@ func (r *report) heading(t *table) {
 
 // cell formats both sides' medians and their ratio, omitting what is missing.
 func cell(r result, m metric) string {
-	a, b := r.floe(m), r.peer(m)
-	switch {
-	case math.IsNaN(a) && math.IsNaN(b):
-		return "-"
-	case len(r.samples[1]) == 0:
-		return format(a)
+	if len(r.values(1, m)) == 0 {
+		return r.valueText(0, m)
 	}
-	text := format(a) + " : " + format(b)
-	if q := r.ratio(m); m != loss && m != cores && !math.IsNaN(q) {
-		text += " = **" + ratioText(q) + "**"
+	text := format(r.floe(m)) + " : " + format(r.peer(m))
+	if q := r.ratioText(m); q != "" {
+		text += " = " + q
 	}
 	return text
 }
 
-// ratioText formats a ratio with two decimals. No target has more.
-func ratioText(q float64) string { return fmt.Sprintf("%.2f", q) }
+// clientLimited reports whether the clients were the bottleneck, judging by how idle the servers were. If so, CPU time
+// per event says more about the server than the rate does.
+func (r result) clientLimited(side int) bool { return median(r.values(side, cores)) < 0.6 }
 
 // remark returns a row's last cell: whether the row failed, its target verdicts, and whether the clients limited it.
 func remark(r result) string {

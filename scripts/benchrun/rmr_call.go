@@ -21,7 +21,7 @@ func (t roundTrip) run(ctx context.Context, b *bench, _ system) (s sample, err e
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, f.close()) }()
+	defer func() { err = errors.Join(err, f.discard()) }()
 	callee, err := rmrapp.Start(rmrapp.Config{Keep: 1, Handle: func(a *rmrapp.App, r *rmrapp.Received) {
 		_ = a.Reply(ctx, r, mtype+1, r.Payload) // the caller reports a missing reply
 	}})

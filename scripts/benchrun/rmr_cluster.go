@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -14,13 +13,11 @@ import (
 // requestLimit is the timeout of requests to the HTTP API.
 const requestLimit = 60 * time.Second
 
-// prepareRMR builds floe and the test binary of package routing.
+// prepareRMR builds the test binary of package routing.
 func (b *bench) prepareRMR(ctx context.Context) error {
-	program, err := b.floeBinary(ctx)
 	b.sides[0].name = "floe"
-	b.floePath = program
 	b.routingTest = filepath.Join(b.temp, "routing.test")
-	return errors.Join(err, b.runTool(ctx, "go", "test", "-c", "-o", b.routingTest, "./routing"))
+	return b.runTool(ctx, "go", "test", "-c", "-o", b.routingTest, "./routing")
 }
 
 // launchRMR starts a cluster of n nodes with RMR listeners, and waits until all of them accept changes.

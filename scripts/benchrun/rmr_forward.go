@@ -36,7 +36,7 @@ func (w forward) run(ctx context.Context, b *bench, _ system) (s sample, err err
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, f.close()) }()
+	defer func() { err = errors.Join(err, f.discard()) }()
 	to, err := newSinks(w.receivers)
 	if err != nil {
 		return nil, err

@@ -39,7 +39,7 @@ func (l listeners) run(ctx context.Context, b *bench, _ system) (s sample, err e
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, f.close()) }()
+	defer func() { err = errors.Join(err, f.discard()) }()
 	text, route := routeText(appRoutes)
 	if err := f.servers[0].load(ctx, text); err != nil {
 		return nil, err

@@ -13,35 +13,24 @@ type lookup struct{ name string } // name is a pattern for -test.bench
 
 func (l lookup) run(ctx context.Context, b *bench, _ system) (sample, error) {
 	out, err := exec.CommandContext(ctx, b.routingTest, "-test.run", "^$", "-test.bench", l.name,
-		"-test.benchtime", "200ms", "-test.count", "5").CombinedOutput()
+		"-test.benchtime", "300ms").CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w\n%s", l.name, err, out)
 	}
 	return parseBenchmark(string(out))
 }
 
-// parseBenchmark returns the best values from several runs of a Go benchmark. Other activity on the machine can only
-// make a run slower, so the best run is the most accurate.
+// parseBenchmark returns the time and the allocations in the output of a Go benchmark.
 func parseBenchmark(text string) (sample, error) {
-	best := sample{}
 	for line := range strings.Lines(text) {
 		if !strings.HasPrefix(line, "Benchmark") {
 			continue
 		}
-		s, err := parseBenchmarkLine(line)
-		if err != nil {
-			return nil, err
-		}
-		for m, v := range s {
-			if old, known := best[m]; !known || v < old {
-				best[m] = v
-			}
+		if s, err := parseBenchmarkLine(line); err != nil || len(s) == 2 {
+			return s, err
 		}
 	}
-	if len(best) < 2 {
-		return nil, fmt.Errorf("no benchmark results in:\n%s", text)
-	}
-	return best, nil
+	return nil, fmt.Errorf("no benchmark results in:\n%s", text)
 }
 
 // parseBenchmarkLine reads `BenchmarkX-2  100  12.3 ns/op  0 B/op  0 allocs/op`.

@@ -27,7 +27,7 @@ func (c routeChange) run(ctx context.Context, b *bench, _ system) (s sample, err
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, f.close()) }()
+	defer func() { err = errors.Join(err, f.discard()) }()
 	text, last := routeText(appRoutes)
 	if err := f.servers[0].load(ctx, text); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ func init() {
 		usage:   "scripts/bench rmr: route tables and RMR messages\n",
 		rows:    func(o *options) []row { return rmrRows(o.seconds) },
 		prepare: (*bench).prepareRMR,
+		rounds:  slowRounds,
 	}
 }
 
@@ -18,9 +19,10 @@ var (
 		readable, acked, loadCPU, createDelay, controlDelay, leaderRSS, leaderAnon, followerRSS, followerAnon,
 	}}
 	forwardTable     = &table{title: "Forwarding messages", metrics: []metric{messages, cpuMessage, loss, cores}, noteClientLimit: true}
-	callTable        = &table{title: "Calls", metrics: []metric{p50, p99, directP50, directP99}}
-	routeChangeTable = &table{title: "From a change to the last acknowledgement", metrics: []metric{lastAck, worstAck}}
-	listenerTable    = &table{title: "From a change to listening programs, 10 % of the addresses silent", metrics: []metric{reachP99, failoverP99}}
+	callTable        = &table{title: "RMR calls", metrics: []metric{p50, p99, directP50, directP99}}
+	routeChangeTable = &table{title: "Distributing a route change", metrics: []metric{lastAck, worstAck}}
+	listenerTable    = &table{title: "Distributing a route change to passive applications",
+		metrics: []metric{reachP99, failoverP99}}
 )
 
 // rmrRows returns all RMR rows in table order. seconds is how long each sender runs.
@@ -32,13 +34,14 @@ func rmrRows(seconds float64) []row {
 	all = append(all, forwardRows(seconds)...)
 	for _, size := range []int{16, 256, 4096} {
 		all = append(all, row{
-			name: fmt.Sprintf("call %d B", size), table: callTable, floeOnly: true, short: size == 256,
+			name: "call and reply, " + sizeText(size), table: callTable, floeOnly: true, short: size == 256,
 			runner: roundTrip{size: size, calls: max(100, int(1000*seconds))},
 		})
 	}
 	for _, c := range []routeChange{{1, 100}, {1, 1000}, {3, 100}, {3, 1000}} {
 		r := row{
-			name: fmt.Sprintf("%d applications, %s", c.apps, nodesText(c.nodes)), table: routeChangeTable, floeOnly: true, runner: c,
+			name: counted(c.apps, "application") + ", " + counted(c.nodes, "node"), table: routeChangeTable,
+			floeOnly: true, runner: c,
 			short: c.apps == 100 && c.nodes == 1,
 		}
 		if c.apps == 1000 {
@@ -48,18 +51,11 @@ func rmrRows(seconds float64) []row {
 	}
 	for _, apps := range []int{100, 1000} {
 		all = append(all, row{
-			name: fmt.Sprintf("%d listeners", apps), table: listenerTable, floeOnly: true, runner: listeners{apps},
+			name: counted(apps, "passive application"), table: listenerTable, floeOnly: true, runner: listeners{apps},
 			targets: []target{{metric: reachP99, limit: 1000}, {metric: failoverP99, limit: 3000}},
 		})
 	}
 	return all
-}
-
-func nodesText(n int) string {
-	if n == 1 {
-		return "1 node"
-	}
-	return fmt.Sprintf("%d nodes", n)
 }
 
 func lookupRows() []row {
@@ -69,17 +65,19 @@ func lookupRows() []row {
 		{name: "by type and subscription id", table: lookupTable, targets: types, floeOnly: true, runner: lookup{"^BenchmarkLookupType$/^exact$"}, short: true},
 		{name: "by type alone", table: lookupTable, targets: types, floeOnly: true, runner: lookup{"^BenchmarkLookupType$/^fallback$"}},
 		{name: "by type, with a member of the group", table: lookupTable, targets: types, floeOnly: true, runner: lookup{"^BenchmarkLookupType$/^exact_and_pick$"}},
-		{name: "by MEID among 1 000 000", table: lookupTable, targets: meids, floeOnly: true, runner: lookup{"^BenchmarkLookupMEID$"}, short: true},
+		{name: "by MEID among 1,000,000", table: lookupTable, targets: meids, floeOnly: true,
+			runner: lookup{"^BenchmarkLookupMEID$"}, short: true},
 	}
 }
 
 // loadRows returns the rows that load routes. Only the large tables have targets.
 func loadRows(nodes int) []row {
 	var rows []row
-	for _, entries := range []int{10, 1000, 100_000} {
+	for _, entries := range []int{1000, 100_000} {
 		r := row{
-			name: fmt.Sprintf("%s entries, %s", groupDigits(int64(entries)), nodesText(nodes)), table: loadTable, floeOnly: true,
-			runner: tableLoad{nodes: nodes, entries: entries},
+			name: fmt.Sprintf("%s routes, %s", groupDigits(int64(entries)), counted(nodes, "node")), table: loadTable,
+			floeOnly: true,
+			runner:   tableLoad{nodes: nodes, entries: entries},
 		}
 		if entries == 100_000 {
 			r.short = nodes == 1
@@ -88,7 +86,8 @@ func loadRows(nodes int) []row {
 		rows = append(rows, r)
 	}
 	all := row{
-		name: fmt.Sprintf("%s MEIDs, %s", groupDigits(mapSize), nodesText(nodes)), table: loadTable, floeOnly: true, short: nodes == 3,
+		name: fmt.Sprintf("%s MEIDs, %s", groupDigits(mapSize), counted(nodes, "node")), table: loadTable,
+		floeOnly: true, short: nodes == 3,
 		runner:  tableLoad{nodes: nodes, meids: mapSize},
 		targets: []target{{metric: readable, limit: 3000}, {metric: createDelay, limit: 50}, {metric: leaderRSS, limit: 250}},
 	}
@@ -102,13 +101,16 @@ func forwardRows(seconds float64) []row {
 	var rows []row
 	for _, to := range []int{1, 4} {
 		for _, size := range []int{16, 256, 4096} {
-			rows = append(rows, forwardRow(fmt.Sprintf("1->%d %d B", to, size), forward{size: size, receivers: to, seconds: seconds}))
+			rows = append(rows, forwardRow(counted(to, "receiver")+", "+sizeText(size), forward{size: size,
+				receivers: to, seconds: seconds}))
 		}
 	}
 	return append(rows,
-		forwardRow("1->1 256 B by MEID among 1 000 000", forward{size: 256, receivers: 1, byMEID: true, seconds: seconds}),
-		forwardRow("1->4 256 B by MEID among 1 000 000", forward{size: 256, receivers: 4, byMEID: true, seconds: seconds}),
-		forwardRow("1->1 256 B more than it can take", forward{size: 256, receivers: 1, flood: true, seconds: seconds}),
+		forwardRow("1 receiver, 256 B, by MEID among 1,000,000", forward{size: 256, receivers: 1, byMEID: true,
+			seconds: seconds}),
+		forwardRow("4 receivers, 256 B, by MEID among 1,000,000", forward{size: 256, receivers: 4, byMEID: true,
+			seconds: seconds}),
+		forwardRow("1 receiver, 256 B, overloaded", forward{size: 256, receivers: 1, flood: true, seconds: seconds}),
 	)
 }
 

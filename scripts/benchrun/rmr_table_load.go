@@ -74,7 +74,7 @@ func (s *loadCluster) close() error {
 	if s.app != nil {
 		s.app.Close()
 	}
-	return s.fleet.close()
+	return s.fleet.discard()
 }
 
 // measureLoad measures the duration, CPU time and memory use of a load.
@@ -124,7 +124,7 @@ func (l tableLoad) measureDelay(ctx context.Context, b *bench) (s sample, err er
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, control.close()) }()
+	defer func() { err = errors.Join(err, control.discard()) }()
 	file, last, err := l.write(c.dir)
 	if err != nil {
 		return nil, err

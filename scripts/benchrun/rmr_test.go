@@ -2,36 +2,12 @@ package main
 
 import (
 	"net"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"floe/routing"
 )
-
-func TestRMRRowsHaveUniqueNamesAndValidTargets(t *testing.T) {
-	seen := map[string]bool{}
-	for _, r := range rmrRows(1) {
-		if seen[r.name] {
-			t.Errorf("%s: duplicate row name", r.name)
-		}
-		seen[r.name] = true
-		for _, target := range r.targets {
-			if !slices.Contains(r.table.metrics, target.metric) || target.ratio {
-				t.Errorf("%s: target %v is not in its table, or needs a second side", r.name, target)
-			}
-		}
-	}
-	for _, want := range []string{
-		"by MEID among 1 000 000", "10 entries, 1 node", "100 000 entries, 3 nodes", "1 000 000 MEIDs, 3 nodes", "1->1 256 B",
-		"1->4 4096 B", "call 256 B", "1000 applications, 3 nodes",
-	} {
-		if !seen[want] {
-			t.Errorf("%s: no such row", want)
-		}
-	}
-}
 
 // Each generated table must load, and the query returned with it must match the table's last record.
 func TestGeneratedRouteTablesLoad(t *testing.T) {
@@ -105,11 +81,11 @@ func TestPercentiles(t *testing.T) {
 }
 
 func TestSuiteWithoutPeerRunsAndReportsOnlyFloe(t *testing.T) {
-	b := &bench{options: options{suite: rmrSuite, rounds: 2}, temp: t.TempDir(), sides: [2]system{{name: "floe"}}}
+	b := &bench{options: options{suite: rmrSuite, rounds: 2}, saved: &results{}, sides: [2]system{{name: "floe"}}}
 	var out strings.Builder
 	r := newReport(b, &out)
 	r.add(result{row: row{name: "r", table: forwardTable}, samples: [2][]sample{{{messages: 5, cores: 0.1}}}})
-	for _, want := range []string{"the median of 2 rounds", "| r | 5.00 | - | - | 0.10 | limited by the clients |"} {
+	for _, want := range []string{"of 2 rounds", "| r | 5 | - | - | 0.1 | limited by the clients |"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in:\n%s", want, out.String())
 		}

@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"strconv"
@@ -12,21 +12,20 @@ import (
 
 func init() {
 	suites["scale"] = suite{
-		usage: `scripts/bench scale [--nodes N,...] [--idle D]: three voters plus non-voters, many RMR applications, large state; one round
-  --nodes       cluster sizes (3,13,53,103; with RMR applications 3,13,53)
-  --idle        how long each cluster idles (10m from 100 nodes on, else 10s)
+		usage: `scripts/bench scale [--nodes N,...] [--idle D]: three voters plus non-voters, many RMR applications, large state
+  --nodes       cluster sizes (3,13,53,103; with RMR applications 3,13)
+  --idle        how long each cluster idles while its CPU time and elections are counted (10s)
 `,
 		flags: func(flags *flag.FlagSet, o *options) {
-			o.rounds = 1
 			flags.Func("nodes", "", o.scale.setNodes)
-			flags.Func("idle", "", o.scale.setIdle)
+			flags.DurationVar(&o.scale.idle, "idle", 0, "")
 		},
 		rows: scaleRows,
-		prepare: func(b *bench, ctx context.Context) (err error) {
+		prepare: func(b *bench, _ context.Context) error {
 			b.sides[0].name = "floe"
-			b.floePath, err = b.floeBinary(ctx)
-			return err
+			return nil
 		},
+		rounds: slowRounds,
 	}
 }
 
@@ -48,49 +47,42 @@ func (o *scaleOptions) setNodes(list string) error {
 	return nil
 }
 
-func (o *scaleOptions) setIdle(text string) (err error) {
-	if o.idle, err = time.ParseDuration(text); err != nil || o.idle <= 0 {
-		return errors.New("want a positive duration, such as 30s")
-	}
-	return nil
-}
-
 // Metrics of the scale benchmark.
 const (
-	scaleFormed      metric = "formed s" // from the first start until all nodes are ready and know each other
-	scaleIdled       metric = "idle s"
-	scaleCores       metric = "idle cores"        // all nodes together
-	scaleElections   metric = "elections"         // Raft terms started after the cluster formed and before the failover
-	scaleCommit      metric = "commit ms"         // median, at the leader
-	scaleEverywhere  metric = "everywhere p99 ms" // from a change's request until the last node's watch reports it
-	scaleFailover    metric = "failover ms"       // from killing the leader until a change succeeds
-	scaleStatus      metric = "status ms"         // the slowest of three runs of floe status
+	scaleFormed      metric = "time to form, s" // from the first start until all nodes are ready and know each other
+	scaleCores       metric = "idle CPU of all nodes, cores"
+	scaleElections   metric = "needless elections"           // Raft terms between forming and the failover
+	scaleCommit      metric = "commit, median ms"            // at the leader
+	scaleEverywhere  metric = "applied on all nodes, p99 ms" // until the last node's watch reports a change
+	scaleFailover    metric = "leader killed to next change, ms"
+	scaleStatus      metric = "floe status, ms" // the slowest of three runs
 	scaleStatusLines metric = "status lines"
-	scaleNodeMB      metric = "node MB"          // largest non-voter, or largest follower if there are no non-voters
-	scaleNodeFiles   metric = "node descriptors" // chosen like scaleNodeMB
-	scaleLeaderFiles metric = "leader descriptors"
-	scaleRegistered  metric = "registered s"        // from the applications' start until all have acknowledged a table
-	scaleConfirmed   metric = "worst ms to confirm" // until the cluster lists all applications as up to date
-	scaleRestart     metric = "restart s"           // after SIGKILL, until the node is ready and has all state
-	scaleJoin        metric = "join s"              // the same for a new non-voter
-	scaleBytes       metric = "bytes each"          // growth of RssAnon
-	scalePeakBytes   metric = "peak bytes each"     // growth of VmHWM
+	scaleNodeMB      metric = "node's memory, MB" // the largest non-voter, or else follower
+	scaleNodeFiles   metric = "node's open files" // chosen like scaleNodeMB
+	scaleLeaderFiles metric = "leader's open files"
+	scaleRegistered  metric = "all registered, s"        // from their start until all have acknowledged a table
+	scaleConfirmed   metric = "slowest confirmation, ms" // until the cluster lists all applications as up to date
+	scaleRestart     metric = "restart, s"               // after SIGKILL, until the node is ready and has all state
+	scaleJoin        metric = "join, s"                  // the same for a new non-voter
+	scaleBytes       metric = "bytes per item"           // growth of RssAnon
+	scalePeakBytes   metric = "peak bytes per item"      // growth of VmHWM
 )
 
 var (
 	scaleSizeTable = &table{title: "Cluster size", metrics: []metric{
-		scaleFormed, scaleIdled, scaleCores, scaleElections, scaleCommit, scaleEverywhere, scaleFailover,
-		scaleStatus, scaleStatusLines,
+		scaleFormed, scaleCommit, scaleEverywhere, scaleFailover,
 		scaleNodeMB, leaderRSS, scaleNodeFiles, scaleLeaderFiles,
+		scaleCores, scaleElections, scaleStatus, scaleStatusLines,
 	}}
-	scaleAppTable    = &table{title: "RMR programs", metrics: []metric{scaleRegistered, lastAck, scaleConfirmed, scaleCores, leaderRSS}}
+	scaleAppTable = &table{title: "Many RMR applications", metrics: []metric{scaleRegistered, lastAck,
+		scaleConfirmed, scaleCores, leaderRSS}}
 	scaleStateTable  = &table{title: "Large state", metrics: []metric{scaleRestart, scaleJoin, scaleNodeMB, peak}}
 	scaleMemoryTable = &table{title: "Memory per item", metrics: []metric{scaleBytes, scalePeakBytes}}
 )
 
 // scaleRows returns all scale rows. With --short there is still every kind of row, at a hundredth of the size.
 func scaleRows(o *options) []row {
-	sizes, serving, share, rest := []int{3, 13, 53, 103}, []int{3, 13, 53}, 1, restPeriod
+	sizes, serving, share, rest := []int{3, 13, 53, 103}, []int{3, 13}, 1, restPeriod
 	if o.short {
 		sizes, serving, share, rest = []int{5}, []int{5}, 100, 100*time.Millisecond
 	}
@@ -102,12 +94,13 @@ func scaleRows(o *options) []row {
 		rows = append(rows, row{name: name, table: t, runner: r, targets: targets, short: true})
 	}
 	for _, n := range sizes {
-		size := scaleSize{nodes: n, changes: max(100/share, 5), rest: rest, idle: o.scaleIdle(n)}
-		add(nodesText(n), scaleSizeTable, size, size.targets()...)
+		size := scaleSize{nodes: n, changes: max(100/share, 5), rest: rest, idle: cmp.Or(o.scale.idle, 2*rest)}
+		add(counted(n, "node"), scaleSizeTable, size, size.targets()...)
 	}
 	for _, n := range serving {
 		p := scaleApps{nodes: n, apps: 10_000 / share, rest: rest}
-		add(groupDigits(int64(p.apps))+" programs, "+nodesText(n), scaleAppTable, p, target{metric: scaleConfirmed, limit: 5000})
+		add(groupDigits(int64(p.apps))+" applications, "+counted(n, "node"), scaleAppTable, p,
+			target{metric: scaleConfirmed, limit: 5000})
 	}
 	state := scaleState{topics: 100_000 / share, meids: mapSize / share, rest: rest}
 	add(groupDigits(int64(state.topics))+" topics and "+groupDigits(int64(state.meids))+" MEIDs", scaleStateTable, state,
@@ -118,19 +111,7 @@ func scaleRows(o *options) []row {
 		{"routes", 500_000 / share, (*server).addRoutes, rest},
 		{"MEIDs", mapSize / share, (*server).addMEIDs, rest},
 	} {
-		add("memory of "+groupDigits(int64(m.count))+" "+m.items, scaleMemoryTable, m)
+		add(groupDigits(int64(m.count))+" "+m.items, scaleMemoryTable, m)
 	}
 	return rows
-}
-
-func (o *options) scaleIdle(nodes int) time.Duration {
-	switch {
-	case o.scale.idle > 0:
-		return o.scale.idle
-	case o.short:
-		return 500 * time.Millisecond
-	case nodes >= 100:
-		return 10 * time.Minute
-	}
-	return 10 * time.Second
 }

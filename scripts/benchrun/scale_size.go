@@ -28,17 +28,14 @@ func (z scaleSize) targets() []target {
 	}
 	return []target{
 		{metric: scaleFormed, limit: 60}, {metric: scaleCores, limit: 0.6},
-		{metric: scaleIdled, atLeast: true, limit: 600}, {metric: scaleElections},
+		{metric: scaleElections},
 		{metric: scaleEverywhere, limit: 1000}, {metric: scaleFailover, limit: 2000},
 		{metric: scaleStatus, limit: 1000}, {metric: scaleNodeMB, limit: 40},
 	}
 }
 
 func (z scaleSize) run(ctx context.Context, b *bench, _ system) (sample, error) {
-	return b.onScaleCluster(ctx, z.nodes, func(ctx context.Context, c *scaleCluster, s sample) error {
-		fmt.Fprintf(b.log, "bench: formed in %.1f s; idling for %v; n1 is at %s\n", s[scaleFormed], z.idle, c.servers[0].http)
-		return z.measure(ctx, c, s)
-	})
+	return b.onScaleCluster(ctx, z.nodes, z.measure)
 }
 
 func (z scaleSize) measure(ctx context.Context, c *scaleCluster, s sample) error {
@@ -46,7 +43,6 @@ func (z scaleSize) measure(ctx context.Context, c *scaleCluster, s sample) error
 	if err := errors.Join(err, sleep(ctx, z.rest)); err != nil {
 		return err
 	}
-	s[scaleIdled] = z.idle.Seconds()
 	if s[scaleCores], err = c.idleCores(ctx, z.idle); err != nil {
 		return err
 	}

@@ -134,15 +134,9 @@ func (s *server) addSubscribers(ctx context.Context, count int) error {
 	var wg sync.WaitGroup
 	for t := range topics {
 		wg.Go(func() {
-			topic := manager
-			topic.Identity.Name = "topic." + scaleTopic(t)
 			for i := t; i < count && ctx.Err() == nil; i += topics {
 				subscriber := proto.NewProxy(proto.Identity{Name: fmt.Sprintf("%036d", i)}, endpoint) // as long as a UUID
-				params, start := proto.BeginEncapsulation(nil, proto.Encoding11)
-				params = proto.AppendProxy(proto.AppendStringDict(params, nil), &subscriber, proto.Encoding11)
-				reply, err := ice.Call(ctx, &topic, "subscribeAndGetPublisher", proto.ModeNormal, nil,
-					proto.EndEncapsulation(params, start))
-				if err := errors.Join(err, reply.Err()); err != nil {
+				if err := addSubscriber(ctx, ice, manager, scaleTopic(t), subscriber, nil); err != nil {
 					fail(err)
 				}
 			}

@@ -9,9 +9,9 @@ import (
 
 func TestScaleFlagsSetSizesAndIdleTime(t *testing.T) {
 	for flags, want := range map[string][]time.Duration{
-		"":                        {10 * time.Second, 10 * time.Second, 10 * time.Second, 10 * time.Minute},
+		"":                        {10 * time.Second, 10 * time.Second, 10 * time.Second, 10 * time.Second},
 		"--nodes 4,120 --idle 3s": {3 * time.Second, 3 * time.Second},
-		"--short":                 {500 * time.Millisecond},
+		"--short":                 {200 * time.Millisecond},
 	} {
 		o, err := parse(strings.Fields("scale " + flags))
 		var idle []time.Duration
@@ -20,11 +20,11 @@ func TestScaleFlagsSetSizesAndIdleTime(t *testing.T) {
 				idle = append(idle, size.idle)
 			}
 		}
-		if err != nil || o.rounds != 1 || !slices.Equal(idle, want) {
-			t.Errorf("%q: %d rounds that idle for %v, want one with %v; error: %v", flags, o.rounds, idle, want, err)
+		if err != nil || !slices.Equal(idle, want) {
+			t.Errorf("%q: idle for %v, want %v; error: %v", flags, idle, want, err)
 		}
 	}
-	for _, flag := range []string{"--nodes=2", "--nodes=251", "--nodes=3,", "--idle=0s", "--idle=5"} {
+	for _, flag := range []string{"--nodes=2", "--nodes=251", "--nodes=3,", "--idle=-1s", "--idle=5"} {
 		if _, err := parse([]string{"scale", flag}); err == nil {
 			t.Errorf("%s was accepted", flag)
 		}

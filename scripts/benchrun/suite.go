@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"maps"
 	"math"
 	"slices"
@@ -21,9 +19,14 @@ type suite struct {
 	rows func(*options) []row
 	// prepare builds the binaries and sets bench.sides. If the suite has no peer, the second side's name stays empty.
 	prepare func(*bench, context.Context) error
-	// run, if not nil, runs the selected rows and prints its own report in place of the standard one.
-	run func(b *bench, ctx context.Context, rows []row, stdout io.Writer) error
+	// rounds, if not 0, replaces defaultRounds.
+	rounds int
 }
+
+const defaultRounds, slowRounds = 5, 3
+
+// publicationOrder is the order in which "scripts/bench all" runs the suites.
+var publicationOrder = []string{iceSuite, natsSuite, "changes", "outage", rmrSuite, "scale"}
 
 // suites holds the benchmarks by name. Each registers itself in an init function.
 var suites = map[string]suite{}
@@ -37,7 +40,7 @@ type row struct {
 	targets  []target
 	short    bool // included in --short
 	floeOnly bool // the peer has no comparable workload
-	once     bool // run one round only, because the result is already a median or hardly varies
+	slow     bool // runs at most slowRounds rounds
 	runner
 }
 
@@ -46,14 +49,17 @@ type runner interface {
 	run(ctx context.Context, b *bench, kind system) (sample, error)
 }
 
-// errSkipRound is returned by a runner that leaves out a round on one side. It is not a failure.
-var errSkipRound = errors.New("round skipped")
-
 // table is a group of rows with the same metrics.
 type table struct {
 	title           string
+	subject         string // what the first side runs, if that is not floe
 	metrics         []metric
 	noteClientLimit bool // the report notes the rows in which the clients were the bottleneck
+}
+
+// published returns the metrics that the page shows.
+func (t *table) published() []metric {
+	return slices.DeleteFunc(slices.Clone(t.metrics), metric.isDiagnostic)
 }
 
 // target is a goal for one metric: a limit on floe's value or, if ratio is set, on its ratio to the peer's value.

@@ -27,7 +27,7 @@ subscribe  --topic T[,T...] --mode twoway|oneway|batch|datagram|batchdatagram|or
            --behaviour ok|slow:MS|hang|throw-user|throw-unknown|object-not-exist --expect N --linger MS
            --seconds S (time limit) --print each|summary --threads N --unsubscribe --hold (the adapter waits for activate)
            prints: ready ENDPOINTS; event TOPIC OP MODE COST CONTEXT PUB SEQ LATENCY_NS BYTES TEXT; summary ...
-           reads: behaviour B; activate
+           reads: behaviour B; activate; await N (prints "received" after N events)
 admin      topics | create T... | destroy T... | proxies T | subscribe T PROXY [k=v...] | unsubscribe T PROXY
            links T | link FROM TO|PROXY [COST] | unlink FROM TO|PROXY | subscribers T
            forward T|PROXY COUNT [k=v...] | create-many --count N --inflight K --prefix P | call PROXY OP

@@ -19,9 +19,23 @@ Behaviour Behaviour::parse(const string& text)
 
 void Tally::count()
 {
-    if(++_seen == _expect)
+    uint64_t seen = ++_seen;
+    if(seen == _awaited)
+    {
+        sayLine("received");
+    }
+    if(seen == _expect)
     {
         life().end(Life::done);
+    }
+}
+
+void Tally::await(uint64_t events)
+{
+    _awaited = events;
+    if(_seen >= events)
+    {
+        sayLine("received");
     }
 }
 

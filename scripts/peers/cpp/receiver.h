@@ -22,10 +22,12 @@ class Tally
 public:
     explicit Tally(uint64_t expect) : _expect(expect) {}
     void count();
+    // Prints "received" once that many events have come, and lives on.
+    void await(uint64_t events);
 
 private:
     uint64_t _expect; // 0: never
-    std::atomic<uint64_t> _seen{0};
+    std::atomic<uint64_t> _seen{0}, _awaited{0};
 };
 
 class Receiver : public std::enable_shared_from_this<Receiver>

@@ -129,7 +129,7 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
     auto manager = topicManager(ice, options);
     options.check();
 
-    Tally tally(expect);
+    static Tally tally(expect);
     auto adapter = makeAdapter(ice, endpoints, adapterId);
     static vector<Subscription> subscriptions; // the stdin thread may outlive this call
     for(const auto& name : names)
@@ -154,6 +154,10 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
         if(line == "activate")
         {
             adapter->activate();
+        }
+        if(line.compare(0, 6, "await ") == 0)
+        {
+            tally.await(strtoull(line.c_str() + 6, nullptr, 10));
         }
         takeCommand(line, subscriptions);
     });

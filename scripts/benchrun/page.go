@@ -1,0 +1,211 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+const (
+	// pagePath is the page that "scripts/bench render" fills. The charts are written beside it.
+	pagePath = "docs/benchmarks.md"
+	// maxColumns is how many metrics a table may have and still fit a Git host's page. Wider tables are split.
+	maxColumns = 4
+)
+
+// errIncomplete is returned after a page was written in which some rows are empty.
+var errIncomplete = errors.New("these rows have no result, and are empty on the page")
+
+// section holds the results of all rows of one suite, in table order.
+type section struct {
+	*results
+	suite string
+	rows  []result
+}
+
+// render replaces the generated blocks of the page, and the charts, with the results in dir. It runs no benchmark.
+func render(dir, page string) error {
+	saved, from, err := loadResults(dir)
+	if err != nil {
+		return err
+	}
+	if len(saved) == 0 {
+		return fmt.Errorf("%s holds no results; run scripts/bench all --out %[1]s", dir)
+	}
+	data, err := os.ReadFile(page)
+	if err != nil {
+		return err
+	}
+	var sections []section
+	var missing []string
+	blocks, files := map[string]string{}, map[string]string{}
+	for _, name := range publicationOrder {
+		o, err := parse([]string{name})
+		if err != nil {
+			return err
+		}
+		s := section{results: cmp.Or(saved[name], &results{}), suite: name}
+		for _, r := range suites[name].rows(&o) {
+			got := s.find(r)
+			if len(got.samples[0]) == 0 {
+				missing = append(missing, name+": "+r.name)
+			}
+			s.rows = append(s.rows, got)
+		}
+		sections, blocks[name] = append(sections, s), s.tables()
+		if c, ok := charts[name]; ok {
+			files[filepath.Join(filepath.Dir(page), c.file)] = c.draw(s)
+		}
+	}
+	blocks["origin"], blocks["behind"] = originText(from, sections), behindText(sections)
+	if files[page], err = fill(string(data), blocks); err != nil {
+		return fmt.Errorf("%s: %w", page, err)
+	}
+	for path, text := range files {
+		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
+			return err
+		}
+	}
+	if len(missing) > 0 {
+		return fmt.Errorf("%w:\n%s", errIncomplete, strings.Join(missing, "\n"))
+	}
+	return nil
+}
+
+// fill replaces what stands between the lines "<!-- begin NAME -->" and "<!-- end NAME -->" for each block.
+func fill(page string, blocks map[string]string) (string, error) {
+	for name, text := range blocks {
+		begin, end := "<!-- begin "+name+" -->", "<!-- end "+name+" -->"
+		before, rest, _ := strings.Cut(page, begin)
+		_, after, found := strings.Cut(rest, end)
+		if !found {
+			return "", fmt.Errorf("no %s followed by %s", begin, end)
+		}
+		page = before + begin + "\n\n" + strings.TrimSpace(text) + "\n\n" + end + after
+	}
+	return page, nil
+}
+
+func tableLine(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
+
+func tableHead(cells ...string) string {
+	return tableLine(cells...) + "|" + strings.Repeat(" --- |", len(cells)) + "\n"
+}
+
+// originText describes the run: its commit, machine, peers and rounds.
+func originText(from origin, sections []section) string {
+	text := fmt.Sprintf("Commit %s, on %s.\n", from.Commit, from.Machine)
+	if from.Settings != "" {
+		text += fmt.Sprintf("Measured with `%s`.\n", from.Settings)
+	}
+	text += "\n" + tableHead("Benchmark", "Compared with", "Rounds", "Date")
+	for _, s := range sections {
+		var rounds []float64
+		for _, r := range s.rows {
+			if n := len(r.samples[0]); n > 0 {
+				rounds = append(rounds, float64(n))
+			}
+		}
+		if len(rounds) > 0 {
+			text += tableLine("`"+s.suite+"`", cmp.Or(s.Peer, "-"), format(median(rounds))+rangeText(rounds, format), s.Date)
+		}
+	}
+	return text
+}
+
+// tables returns the section's tables, each under its title.
+func (s section) tables() string {
+	var text strings.Builder
+	var done []*table
+	for _, first := range s.rows {
+		t := first.table
+		if slices.Contains(done, t) {
+			continue
+		}
+		done = append(done, t)
+		rows := slices.DeleteFunc(slices.Clone(s.rows), func(r result) bool { return r.table != t })
+		fmt.Fprintf(&text, "### %s\n\n", t.title)
+		metrics := t.published()
+		parts := (len(metrics) + maxColumns - 1) / maxColumns
+		for columns := range slices.Chunk(metrics, (len(metrics)+parts-1)/parts) {
+			text.WriteString(s.table(rows, columns) + "\n")
+		}
+	}
+	return text.String()
+}
+
+// table formats rows of one table. A row that compares takes three lines: floe, the peer and their ratio.
+func (s section) table(rows []result, columns []metric) string {
+	compares := slices.ContainsFunc(rows, func(r result) bool { return len(r.samples[1]) > 0 })
+	cells := func(name, side string, cell func(metric) string) []string {
+		out := []string{name}
+		if compares {
+			out = append(out, side)
+		}
+		for _, m := range columns {
+			out = append(out, cell(m))
+		}
+		return out
+	}
+	text := tableHead(cells("Workload", "Server", func(m metric) string { return string(m) })...)
+	for _, r := range rows {
+		subject := cmp.Or(r.table.subject, s.Sides[0])
+		text += tableLine(cells(r.name, subject, func(m metric) string { return r.valueText(0, m) })...)
+		if len(r.samples[1]) > 0 {
+			text += tableLine(cells("", s.Sides[1], func(m metric) string { return r.valueText(1, m) })...)
+			text += tableLine(cells("", "ratio", r.ratioText)...)
+		}
+	}
+	return text
+}
+
+// compared returns the rows that compare floe with the peer.
+func (s section) compared() []result {
+	return slices.DeleteFunc(slices.Clone(s.rows), func(r result) bool {
+		return len(r.samples[1]) == 0 || r.table.subject != ""
+	})
+}
+
+// behindText lists every rate, latency and CPU time in which floe is behind, and sums up losses and memory.
+func behindText(sections []section) string {
+	var list, lost, memory string
+	for _, s := range sections {
+		for _, r := range s.compared() {
+			for _, m := range r.table.published() {
+				if m.isLoss() && slices.ContainsFunc(r.values(0, m), func(v float64) bool { return v > 0 }) {
+					lost += fmt.Sprintf("* floe lost events in `%s`, %s: %s %s.\n", s.suite, r.name, r.valueText(0, m), m)
+				}
+				if m.hasRatio() && !m.isMemory() && r.behind(m) {
+					list += tableLine(r.name, string(m), format(r.floe(m)), s.Sides[1]+" "+format(r.peer(m)), r.ratioText(m))
+				}
+			}
+		}
+		memory += s.memoryText()
+	}
+	text := "floe is behind in no rate, latency or CPU time.\n"
+	if list != "" {
+		text = tableHead("Workload", "Measure", "floe", "Peer", "Ratio") + list
+	}
+	return text + "\n" + memory + cmp.Or(lost, "* floe lost no event in any round of a comparison.\n")
+}
+
+// memoryText says in a sentence how floe's memory compares with the peer's.
+func (s section) memoryText() string {
+	var ratios []float64
+	count := map[int]int{}
+	for _, r := range s.compared() {
+		if i := slices.IndexFunc(r.table.metrics, metric.isMemory); i >= 0 && len(r.ratios(r.table.metrics[i])) > 0 {
+			ratios = append(ratios, r.ratio(r.table.metrics[i]))
+			count[r.differs(r.table.metrics[i])]++
+		}
+	}
+	if len(ratios) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("* floe takes more memory than %s in %d of %d workloads, and less in %d: from %s to %s times as much.\n",
+		s.Sides[1], count[+1], len(ratios), count[-1], formatRatio(slices.Min(ratios)), formatRatio(slices.Max(ratios)))
+}

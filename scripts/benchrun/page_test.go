@@ -1,0 +1,154 @@
+package main
+
+import (
+	"encoding/xml"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// rounds returns a result with one metric, and the values of each side by round.
+func rounds(m metric, floe, peer []float64) result {
+	r := result{row: row{name: "r", table: &table{metrics: []metric{m}}}}
+	for side, values := range [][]float64{floe, peer} {
+		for _, v := range values {
+			r.samples[side] = append(r.samples[side], sample{m: v})
+		}
+	}
+	return r
+}
+
+func TestRatioIsPairedAndDiffersOnlyIfItsRangeExcludesOne(t *testing.T) {
+	for _, tt := range []struct {
+		metric     metric
+		floe, peer []float64
+		want       string
+		behind     bool
+	}{
+		{delivered, []float64{2, 30, 40}, []float64{1, 20, 10}, "**2.00** (1.50–4.00)", false}, // the medians give 3
+		{cpuEvent, []float64{2, 30, 40}, []float64{1, 20, 10}, "**2.00** (1.50–4.00)", true},
+		{delivered, []float64{5, 6, 9}, []float64{10, 10, 10}, "**0.60** (0.50–0.90)", true},
+		{delivered, []float64{5, 6, 11}, []float64{10, 10, 10}, "level (0.50–1.10)", false},
+		{p99, []float64{10, 20}, []float64{10, 10}, "level (1.00–2.00)", false},
+		{delivered, []float64{5}, []float64{10}, "0.50", false},
+		{idleCPU, []float64{7, 8}, []float64{0, 1}, "", true},
+		{delivered, []float64{5, 6}, nil, "", false},
+	} {
+		r := rounds(tt.metric, tt.floe, tt.peer)
+		if got, behind := r.ratioText(tt.metric), r.behind(tt.metric); got != tt.want || behind != tt.behind {
+			t.Errorf("%s of %v to %v: %q, behind %t; want %q, %t", tt.metric, tt.floe, tt.peer, got, behind, tt.want, tt.behind)
+		}
+	}
+}
+
+func TestBehindNamesLossesAndSumsUpMemory(t *testing.T) {
+	bare := rounds(p50, []float64{2, 2}, []float64{1, 1})
+	bare.table.subject = "bare Raft"
+	text := behindText([]section{{results: &results{Sides: [2]string{"floe", "peer"}}, suite: "ice", rows: []result{
+		rounds(loss, []float64{0, 0, 4}, []float64{9, 9, 9}), rounds(peak, []float64{6, 6}, []float64{2, 2}), bare,
+	}}})
+	want := "floe is behind in no rate, latency or CPU time.\n\n" +
+		"* floe takes more memory than peer in 1 of 1 workloads, and less in 0: from 3.00 to 3.00 times as much.\n" +
+		"* floe lost events in `ice`, r: 0 (0–4) % lost.\n"
+	if text != want {
+		t.Errorf("got:\n%s\nwant:\n%s", text, want)
+	}
+}
+
+// publication saves three rounds of every row, in which each value of floe is about half the peer's. It returns the
+// directory, and the path of a copy of the real page.
+func publication(t *testing.T) (dir, page string) {
+	dir = t.TempDir()
+	for _, name := range publicationOrder {
+		saved := &results{origin: origin{Commit: "abc1234"}, Sides: [2]string{"floe", "peer"}}
+		for _, r := range defaultRows(t, name) {
+			got := result{row: r}
+			for _, v := range []float64{900, 1000, 1200} {
+				a, b := sample{}, sample{}
+				for _, m := range r.table.metrics {
+					a[m], b[m] = v, 2000
+				}
+				got.samples = [2][]sample{append(got.samples[0], a), append(got.samples[1], b)}
+			}
+			saved.put(got, 0)
+		}
+		if err := saved.save(resultsPath(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	page = filepath.Join(t.TempDir(), "benchmarks.md")
+	if err := os.WriteFile(page, []byte(readText(filepath.Join("..", "..", pagePath))), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	return dir, page
+}
+
+func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
+	dir, page := publication(t)
+	prose, _, _ := strings.Cut(readText(page), "<!-- begin")
+	if err := render(dir, page); err != nil {
+		t.Fatal(err)
+	}
+	text := readText(page)
+	for _, want := range []string{
+		prose, "Commit abc1234,",
+		"| create one topic at a time | floe | 1,000 (900–1,200) |\n|  | peer | 2,000 |\n|  | ratio | **0.50** (0.45–0.60) |\n",
+		"| create one topic at a time | topics created/s | 1,000 | peer 2,000 | **0.50** (0.45–0.60) |\n",
+	} {
+		if strings.Count(text, want) != 1 {
+			t.Errorf("the page does not have this once:\n%s", want)
+		}
+	}
+	for line := range strings.Lines(text) {
+		if strings.Count(line, "|") > maxColumns+3 {
+			t.Errorf("too many columns: %s", line)
+		}
+	}
+	if err := render(dir, page); err != nil || readText(page) != text {
+		t.Errorf("a second rendering changed the page; err = %v", err)
+	}
+	for _, c := range charts {
+		var svg struct {
+			Rects []struct {
+				Width string `xml:"width,attr"`
+			} `xml:"rect"`
+		}
+		err := xml.Unmarshal([]byte(readText(filepath.Join(filepath.Dir(page), c.file))), &svg)
+		if n := len(svg.Rects); err != nil || n < 11 || svg.Rects[n-2].Width != "135" || svg.Rects[n-1].Width != "270" {
+			t.Errorf("%s: rectangles %v, want four or more pairs of 135 and 270; err = %v", c.file, svg.Rects, err)
+		}
+		if !strings.Contains(text, "]("+c.file+")") {
+			t.Errorf("the page does not show %s", c.file)
+		}
+	}
+}
+
+func TestRenderReportsMissingRowsAndRefusesMixedResults(t *testing.T) {
+	dir, page := publication(t)
+	if err := os.Remove(resultsPath(dir, "outage")); err != nil {
+		t.Fatal(err)
+	}
+	if err := render(dir, page); !errors.Is(err, errIncomplete) || !strings.Contains(readText(page),
+		"| leader killed | - |") {
+		t.Errorf("err = %v, want errIncomplete and an empty row", err)
+	}
+	before := readText(page)
+	for _, other := range []origin{{Build: "other"}, {Machine: machine{Cores: 64}}} {
+		if err := (&results{origin: other}).save(resultsPath(dir, "outage")); err != nil {
+			t.Fatal(err)
+		}
+		if err := render(dir, page); !errors.Is(err, errMixed) || readText(page) != before {
+			t.Errorf("%+v: err = %v, want errMixed and an unchanged page", other, err)
+		}
+	}
+}
+
+func TestFillNeedsBothMarkers(t *testing.T) {
+	for _, page := range []string{"", "<!-- begin a -->", "<!-- end a -->\n<!-- begin a -->"} {
+		if got, err := fill(page, map[string]string{"a": "x"}); err == nil {
+			t.Errorf("fill(%q) = %q, want an error", page, got)
+		}
+	}
+}
