@@ -142,73 +142,86 @@ func (ri *raftInstance) sendHintsInTerm(ctx context.Context, term uint64) {
 	}
 }
 
-// servePropose applies a command that another node forwarded.
+// servePropose applies the commands that another node forwarded.
 func (n *Node) servePropose(ctx context.Context, _ string, data []byte) ([]byte, error) {
-	c, err := fsm.DecodeCommand(data)
+	g, err := decodeGroup(data)
 	if err != nil {
 		return nil, rpc.Refuse(rpc.CodeInvalid, "%v", err)
 	}
-	result, err := n.applyAsLeader(ctx, c.Op, data)
+	results, err := n.applyAsLeader(ctx, g)
 	if err != nil {
 		return nil, err
 	}
-	return result.Encode()
+	return encodeResults(results)
 }
 
-// applyAsLeader submits an encoded command to this node's Raft and waits for the result. After an error with
-// rpc.CodeUnknown the command may still take effect. After any other error, it is not in the log.
-func (n *Node) applyAsLeader(ctx context.Context, op fsm.Op, data []byte) (fsm.Result, error) {
+// applyAsLeader submits commands to this node's Raft and waits for their results. After an error with rpc.CodeUnknown
+// any of them may still take effect. After any other error, none is in the log.
+func (n *Node) applyAsLeader(ctx context.Context, g group) ([]fsm.Result, error) {
+	op := g[0].op // a group of several has only changes of clients
 	r := n.raft()
 	if r == nil || r.State() != raft.Leader {
-		return fsm.Result{}, rpc.ErrNotLeader
+		return nil, rpc.ErrNotLeader
 	}
 	followers := r.Gate.Visibility.Load()
 	if fromClient(op) && (followers == nil || !r.Gate.LeadsIn(followers.Term)) {
-		return fsm.Result{}, rpc.ErrNotLeader // just elected, or isolated
+		return nil, rpc.ErrNotLeader // just elected, or isolated
 	}
 	if _, first := op.(fsm.Init); !first && n.View().ClusterID == "" {
-		return fsm.Result{}, rpc.ErrNotLeader // the cluster is not initialized yet
+		return nil, rpc.ErrNotLeader // the cluster is not initialized yet
 	}
 	if halt := n.state.Halted(); halt != nil {
-		return fsm.Result{}, rpc.Refuse(rpc.CodeNotLeader, "node %s leads, but %v", n.ID(), halt)
+		return nil, rpc.Refuse(rpc.CodeNotLeader, "node %s leads, but %v", n.ID(), halt)
 	}
 	if err := membership.CheckBootstrapped(n.View()); err != nil && fromClient(op) {
-		return fsm.Result{}, rpc.Refuse(rpc.CodeNotLeader, "%v", err)
+		return nil, rpc.Refuse(rpc.CodeNotLeader, "%v", err)
 	}
-	if err := n.health.Space.Admit(len(data)); err != nil {
-		return fsm.Result{}, rpc.Refuse(CodeNoSpace, "node %s: %v", n.ID(), err)
+	if err := n.health.Space.Admit(g.size()); err != nil {
+		return nil, rpc.Refuse(CodeNoSpace, "node %s: %v", n.ID(), err)
 	}
 	if err := checkQuorumHasSpace(r); err != nil {
-		return fsm.Result{}, err
+		return nil, err
 	}
-	if _, err := n.View().Try(op); err != nil {
-		return fsm.Result{}, rpc.Refuse(rpc.CodeInvalid, "refused: it would halt every node: %v", err)
+	commands := make([][]byte, len(g))
+	for i, e := range g {
+		if _, err := n.View().Try(e.op); err != nil {
+			return nil, rpc.Refuse(rpc.CodeInvalid, "refused: it would halt every node: %v", err)
+		}
+		commands[i] = e.data
 	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(DefaultTimeout)
 	}
-	future, err := r.Await(ctx, func() raft.Future { return r.Apply(data, max(time.Until(deadline), time.Millisecond)) })
+	applied, err := r.ApplyAll(ctx, commands, deadline)
 	if raftnet.NotAppended(err) {
-		return fsm.Result{}, rpc.ErrNotLeader
+		return nil, rpc.ErrNotLeader
 	}
 	if err != nil {
-		return fsm.Result{}, rpc.Refuse(rpc.CodeUnknown, "%v", err)
+		return nil, rpc.Refuse(rpc.CodeUnknown, "%v", err)
 	}
-	applied := future.(raft.ApplyFuture)
-	switch result := applied.Response().(type) {
-	case *fsm.Halt:
-		return fsm.Result{}, rpc.Refuse(rpc.CodeUnknown, "%v", result)
-	case fsm.Result:
-		// Wait for the followers for only half of the remaining time. An unresponsive follower would otherwise make the
-		// caller time out, and report an unknown outcome for a committed change.
-		if fromClient(op) && !followers.Await(ctx, applied.Index(), time.Until(deadline)/2) {
-			return fsm.Result{}, rpc.Refuse(rpc.CodeUnknown,
-				"it was committed at index %d, but not all nodes confirmed it", result.Index)
+	results := make([]fsm.Result, len(g))
+	for i, future := range applied {
+		switch response := future.Response().(type) {
+		case fsm.Result:
+			results[i] = response
+		case *fsm.Halt:
+			return nil, rpc.Refuse(rpc.CodeUnknown, "%v", response)
+		default:
+			return nil, rpc.Refuse(rpc.CodeUnknown, "no result from the state machine")
 		}
-		return result, nil
 	}
-	return fsm.Result{}, rpc.Refuse(rpc.CodeUnknown, "no result from the state machine")
+	// Wait for the followers for only half of the remaining time. An unresponsive follower would otherwise make the
+	// caller time out, and report an unknown outcome for a committed change.
+	last := len(g) - 1
+	if fromClient(op) && !followers.Await(ctx, applied[last].Index(), time.Until(deadline)/2) {
+		at := fmt.Sprintf("at index %d", results[last].Index)
+		if last > 0 {
+			at = fmt.Sprintf("at or before index %d", applied[last].Index())
+		}
+		return nil, rpc.Refuse(rpc.CodeUnknown, "it was committed %s, but not all nodes confirmed it", at)
+	}
+	return results, nil
 }
 
 // checkQuorumHasSpace refuses a change if so many followers have full disks that it could not be committed.

@@ -60,6 +60,7 @@ type Node struct {
 	joiner   *membership.Joiner
 	member   *membership.Member
 	keys     *gossip.Rotation
+	gatherer gatherer
 
 	instance          atomic.Pointer[raftInstance] // nil while Raft is not running
 	snapshotThreshold atomic.Uint64
@@ -91,6 +92,7 @@ func Open(cfg Config) (_ *Node, err error) {
 		cfg: cfg, log: cfg.Log.Named("cluster"), raftLog: raftnet.NewLog(cfg.Log.Named("raft")),
 		leaders: raftnet.NewLeaderWatch(), current: make(chan struct{}),
 	}
+	n.gatherer.submit = n.submit
 	n.markCurrent = sync.OnceFunc(func() { close(n.current) })
 	n.snapshotThreshold.Store(cfg.SnapshotThreshold)
 	n.listeners.Store(new(maps.Clone(cfg.Addresses)))

@@ -32,23 +32,19 @@ func (n *Node) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result,
 // ProposeWhile is like [Node.Propose], but outlasts the loss of the quorum: after each attempt that ends in a
 // *[NoQuorum] or an *[Unknown], it tries again if patient returns true. The change still takes effect at most once.
 func (n *Node) ProposeWhile(ctx context.Context, op fsm.Op, from string, patient func() bool) (fsm.Result, error) {
-	if elsewhere, err := n.health.CheckSpace(); err != nil { // the local replica could not store the change
-		text := fmt.Sprintf("node %s: %v", n.ID(), err)
-		return fsm.Result{}, &Refused{Code: CodeNoSpace, Text: text, Elsewhere: elsewhere}
-	}
-	if err := n.Impaired(); err != nil && (!changesGraphOnly(op) || n.health.ReplicaFault() != nil) {
+	if err := n.checkProposable(op); err != nil {
 		return fsm.Result{}, err
 	}
-	p, err := n.newProposal(op, from)
+	p, err := n.newProposal(from, op)
 	if err != nil {
 		return fsm.Result{}, err
 	}
 	for {
 		attempt, cancel := p.withDeadline(ctx)
-		result, err := p.run(attempt)
+		results, err := p.run(attempt)
 		if err == nil {
 			defer cancel()
-			return p.finish(attempt, result)
+			return p.finish(attempt, results[0])
 		}
 		cancel()
 		err = publicError(err)
@@ -59,13 +55,84 @@ func (n *Node) ProposeWhile(ctx context.Context, op fsm.Op, from string, patient
 	}
 }
 
+// ProposeEach is like calling [Node.Propose] for one op after the other until one fails, but needs only one commit for
+// many changes of topics, links or subscriptions. Each has its own index and history entry.
+//
+// It returns the results and errors of the first few ops, at least one. The other ops never take effect, and the caller
+// may propose them again. Only the last error can be a definite failure, but several can be an *[Unknown].
+func (n *Node) ProposeEach(ctx context.Context, ops []fsm.Op, from string) (results []fsm.Result, errs []error) {
+	if p := n.newSequence(from, ops); p != nil {
+		if results, errs = p.runSequence(ctx); len(results) > 0 {
+			return results, errs
+		}
+	}
+	if len(ops) == 0 {
+		return nil, nil
+	}
+	result, err := n.Propose(ctx, ops[0], from)
+	return []fsm.Result{result}, []error{err}
+}
+
+// newSequence returns a proposal for as many of the first ops as can form a group, or nil if fewer than two can.
+func (n *Node) newSequence(from string, ops []fsm.Op) *proposal {
+	if len(ops) < 2 || n.View().Version < fsm.Version5 || n.checkProposable(ops[0]) != nil {
+		return nil
+	}
+	p, err := n.newProposal(from, ops[:min(len(ops), maxGroup)]...)
+	if err != nil {
+		return nil
+	}
+	end := slices.IndexFunc(p.group, func(e entry) bool { return !e.groupable() || !changesGraphOnly(e.op) })
+	if end >= 0 {
+		p.commands, p.group = p.commands[:end], p.group[:end]
+	}
+	if len(p.group) < 2 {
+		return nil
+	}
+	return p
+}
+
+// runSequence returns the outcomes for ProposeEach. It returns none if the leader rejects one of the commands.
+func (p *proposal) runSequence(ctx context.Context) (results []fsm.Result, errs []error) {
+	ctx, cancel := p.withDeadline(ctx)
+	defer cancel()
+	all, err := p.run(ctx)
+	switch {
+	case err != nil && p.repeat:
+		return make([]fsm.Result, len(p.group)), slices.Repeat([]error{publicError(err)}, len(p.group))
+	case rpc.CodeOf(err) == rpc.CodeInvalid:
+		return nil, nil
+	case err != nil:
+		return []fsm.Result{{}}, []error{publicError(err)}
+	}
+	for _, result := range all {
+		if errors.Is(result.Err(), fsm.ErrChanged) { // an earlier command has failed
+			break
+		}
+		result, err := p.finish(ctx, result)
+		results, errs = append(results, result), append(errs, err)
+	}
+	return results, errs
+}
+
+// checkProposable returns an error if the state of this node rules out proposing op.
+func (n *Node) checkProposable(op fsm.Op) error {
+	if elsewhere, err := n.health.CheckSpace(); err != nil { // the local replica could not store the change
+		return &Refused{Code: CodeNoSpace, Text: fmt.Sprintf("node %s: %v", n.ID(), err), Elsewhere: elsewhere}
+	}
+	if err := n.Impaired(); err != nil && (!changesGraphOnly(op) || n.health.ReplicaFault() != nil) {
+		return err
+	}
+	return nil
+}
+
 // finish waits until this node's View has a committed change, and returns the outcome.
 func (p *proposal) finish(ctx context.Context, result fsm.Result) (fsm.Result, error) {
 	if errors.Is(result.Err(), fsm.ErrForgotten) {
 		return fsm.Result{}, &Unknown{Cause: result.Err()}
 	}
 	_, err := p.n.awaitApplied(ctx, result.Index)
-	if err == nil || result.Refused != nil || changesGraphOnly(p.command.Op) && errors.As(err, new(*NoQuorum)) {
+	if err == nil || result.Refused != nil || changesGraphOnly(p.op()) && errors.As(err, new(*NoQuorum)) {
 		return result, result.Err()
 	}
 	err = fmt.Errorf("it was committed at index %d, but node %s has not caught up: %w", result.Index, p.n.ID(), err)
@@ -77,25 +144,26 @@ func (p *proposal) finish(ctx context.Context, result fsm.Result) (fsm.Result, e
 func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error) {
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.newProposal(op, from)
+	p, err := n.newProposal(from, op)
 	if err != nil {
 		return fsm.Result{}, err
 	}
 	if r := n.raft(); r == nil || !r.Gate.LeadsIn(term) {
 		return fsm.Result{}, publicError(rpc.ErrNotLeader)
 	}
-	result, err := p.sendToLeader(ctx, n.ID())
+	results, err := n.submit(ctx, n.ID(), p.group)
 	if err != nil {
 		return fsm.Result{}, publicError(err)
 	}
-	return result, result.Err()
+	return results[0], results[0].Err()
 }
 
-// proposal is one change in flight. Once command.Repeat is set, the command may be in some node's log.
+// proposal is one change in flight, or a sequence in which each change depends on the success of the previous one.
 type proposal struct {
-	n       *Node
-	command fsm.Command
-	data    []byte // the encoded command
+	n        *Node
+	commands []fsm.Command
+	group    group // the encoded commands
+	repeat   bool  // the commands may be in some node's log
 
 	lastLeader string    // the target of the last attempt
 	lastErr    error     // the error of the last attempt
@@ -105,15 +173,31 @@ type proposal struct {
 	submitted atomic.Bool
 }
 
-func (n *Node) newProposal(op fsm.Op, from string) (*proposal, error) {
-	p := &proposal{n: n, command: fsm.Command{Base: n.View().Index, Time: time.Now().UnixNano(), From: from, Op: op}}
-	rand.Read(p.command.Request[:]) // never fails
+func (n *Node) newProposal(from string, ops ...fsm.Op) (*proposal, error) {
+	p := &proposal{n: n, commands: make([]fsm.Command, len(ops))}
+	c := fsm.Command{Base: n.View().Index, Time: time.Now().UnixNano(), From: from}
+	for i, op := range ops {
+		c.Op, c.After = op, c.Request
+		rand.Read(c.Request[:]) // never fails
+		p.commands[i] = c
+	}
 	return p, p.encode()
 }
 
-func (p *proposal) encode() (err error) {
-	p.data, err = p.command.EncodeFor(p.n.View().Version)
-	return err
+// op returns the first op. The ops of a sequence are all routed alike.
+func (p *proposal) op() fsm.Op { return p.commands[0].Op }
+
+func (p *proposal) encode() error {
+	p.group = make(group, len(p.commands))
+	for i, c := range p.commands {
+		c.Repeat = p.repeat
+		data, err := c.EncodeFor(p.n.View().Version)
+		if err != nil {
+			return err
+		}
+		p.group[i] = entry{c.Op, data}
+	}
+	return nil
 }
 
 // slowestLink is the rate, in bytes per second, that a proposal's deadline allows for.
@@ -124,12 +208,12 @@ const slowestLink = 32 << 10
 // extra time is enough to cross a slow link, and to replace a leader whose disk hangs.
 func (p *proposal) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	_, given := ctx.Deadline()
-	kind := p.command.Op.Kind()
-	forClient := fromClient(p.command.Op) || kind == fsm.KindStageRoutes || kind == fsm.KindStageRestore
+	kind := p.op().Kind()
+	forClient := fromClient(p.op()) || kind == fsm.KindStageRoutes || kind == fsm.KindStageRestore
 	if given || !forClient || len(p.n.View().Servers) < 2 {
 		return rpc.WithTimeout(ctx)
 	}
-	transfer := time.Duration(len(p.data)) * time.Second / slowestLink
+	transfer := time.Duration(p.group.size()) * time.Second / slowestLink
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout+DefaultDiskStall+transfer)
 	ctx, expire := context.WithCancelCause(ctx)
 	review := time.AfterFunc(DefaultTimeout-replyMargin-p.n.self.PollTimeout, func() {
@@ -140,26 +224,26 @@ func (p *proposal) withDeadline(ctx context.Context) (context.Context, context.C
 	return ctx, func() { review.Stop(); cancel() }
 }
 
-func (p *proposal) run(ctx context.Context) (fsm.Result, error) {
+func (p *proposal) run(ctx context.Context) ([]fsm.Result, error) {
 	ctx, cancel := reservePollTime(ctx, p.n.self.PollTimeout)
 	defer cancel()
 	for start := time.Now(); ; {
 		changed := p.n.leaders.Changed.Next()
 		send, err := p.route(ctx, start)
 		if err != nil {
-			return fsm.Result{}, p.giveUp(ctx, err)
+			return nil, p.giveUp(ctx, err)
 		}
 		p.submitted.Store(true)
-		result, err := send()
+		results, err := send()
 		if err == nil {
-			return result, nil
+			return results, nil
 		}
 		if retry := p.recordFailure(err); !retry {
-			return fsm.Result{}, p.outcome(err)
+			return nil, p.outcome(err)
 		}
-		p.submitted.Store(p.command.Repeat)
+		p.submitted.Store(p.repeat)
 		if !wake.After(ctx, rpc.RetryInterval, changed) {
-			return fsm.Result{}, p.giveUp(ctx, nil)
+			return nil, p.giveUp(ctx, nil)
 		}
 	}
 }
@@ -179,8 +263,8 @@ func (p *proposal) recordFailure(err error) (retry bool) {
 	case code == rpc.CodeInvalid, code == CodeUnknownMethod:
 		return false
 	}
-	if !p.command.Repeat {
-		p.command.Repeat, p.inDoubt = true, err
+	if !p.repeat {
+		p.repeat, p.inDoubt = true, err
 	}
 	return p.encode() == nil
 }
@@ -189,7 +273,7 @@ func (p *proposal) recordFailure(err error) (retry bool) {
 // reached a log, that is an *Unknown, which names the errors of that attempt and of the last one.
 func (p *proposal) outcome(err error) error {
 	switch {
-	case !p.command.Repeat:
+	case !p.repeat:
 		return err
 	case errors.Is(p.inDoubt, err):
 		return &Unknown{Cause: publicError(p.inDoubt)}
@@ -200,24 +284,24 @@ func (p *proposal) outcome(err error) error {
 // giveUp returns the error of a proposal that found no leader or, if err is nil, ran out of time.
 func (p *proposal) giveUp(ctx context.Context, err error) error {
 	switch {
-	case !p.command.Repeat && rpc.CodeOf(p.lastErr) == CodeNoSpace:
+	case !p.repeat && rpc.CodeOf(p.lastErr) == CodeNoSpace:
 		return p.lastErr
-	case !p.command.Repeat && err == nil:
+	case !p.repeat && err == nil:
 		return p.n.timeoutError(ctx, p.lastLeader, p.lastErr)
 	}
 	return p.outcome(cmp.Or(err, context.Cause(ctx)))
 }
 
 // route waits for a path to the leader and returns a function that sends the command along it.
-func (p *proposal) route(ctx context.Context, start time.Time) (send func() (fsm.Result, error), err error) {
+func (p *proposal) route(ctx context.Context, start time.Time) (send func() ([]fsm.Result, error), err error) {
 	n := p.n
-	mayRelay := changesGraphOnly(p.command.Op) && (p.command.Repeat || n.health.ReplicaFault() == nil)
+	mayRelay := changesGraphOnly(p.op()) && (p.repeat || n.health.ReplicaFault() == nil)
 	if d := n.health.Detour(); d != nil && mayRelay && n.LeaderID() == "" {
-		return func() (fsm.Result, error) { return p.sendThroughPeer(ctx, d.Peer) }, nil
+		return func() ([]fsm.Result, error) { return p.sendThroughPeer(ctx, d.Peer) }, nil
 	}
 	leader, err := n.awaitLeader(ctx, start)
 	if err == nil {
-		return func() (fsm.Result, error) { return p.sendToLeader(ctx, leader) }, nil
+		return func() ([]fsm.Result, error) { return p.sendToLeader(ctx, leader) }, nil
 	}
 	if mayRelay && n.AwaitImpaired(ctx) != nil && ctx.Err() == nil {
 		return p.route(ctx, start)
@@ -226,34 +310,20 @@ func (p *proposal) route(ctx context.Context, start time.Time) (send func() (fsm
 }
 
 // sendToLeader makes one attempt, which is cancelled if this node's leader changes.
-func (p *proposal) sendToLeader(ctx context.Context, leader string) (fsm.Result, error) {
+func (p *proposal) sendToLeader(ctx context.Context, leader string) ([]fsm.Result, error) {
 	p.lastLeader = leader
-	ctx, cancel := p.n.leaders.During(ctx, leader)
-	defer cancel()
-	if leader == p.n.ID() {
-		return p.n.applyAsLeader(ctx, p.command.Op, p.data)
+	if len(p.group) == 1 && p.group[0].groupable() && p.n.View().Version >= fsm.Version5 {
+		return p.n.gatherer.send(ctx, leader, &p.group[0])
 	}
-	result, err := p.call(ctx, leader, "cluster.propose")
-	if d := p.n.health.DetourAfter(err); d != nil {
-		return p.call(ctx, d.Peer, "cluster.relay")
-	}
-	return result, err
+	return p.n.submit(ctx, leader, p.group)
 }
 
 // sendThroughPeer makes one attempt, which is cancelled if this node finds a leader.
-func (p *proposal) sendThroughPeer(ctx context.Context, peer string) (fsm.Result, error) {
+func (p *proposal) sendThroughPeer(ctx context.Context, peer string) ([]fsm.Result, error) {
 	p.lastLeader = ""
 	ctx, cancel := p.n.leaders.During(ctx, "")
 	defer cancel()
-	return p.call(ctx, peer, "cluster.relay")
-}
-
-func (p *proposal) call(ctx context.Context, id, method string) (fsm.Result, error) {
-	reply, err := p.n.rpc.Call(ctx, id, method, p.data)
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	return fsm.DecodeResult(reply)
+	return p.n.forward(ctx, peer, "cluster.relay", p.group)
 }
 
 // fromClient reports whether op is a change that a client requested, rather than one that a node makes by itself.

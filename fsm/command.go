@@ -19,6 +19,9 @@ type RequestID [16]byte
 type Command struct {
 	// Request is a random id chosen by the node that received the request.
 	Request RequestID
+	// After, if not zero, is a request that must have succeeded. Otherwise the command is refused with [ErrChanged]. It
+	// needs [Version5].
+	After RequestID
 	// Base is the proposer's applied index when it received the request. A repeated command whose Base precedes the
 	// oldest remembered request is refused with [ErrForgotten].
 	Base uint64
@@ -46,6 +49,7 @@ var ErrCommandSize = fmt.Errorf("over the limit of %d bytes for a log entry; spl
 
 type envelope struct {
 	Request []byte `codec:"q,omitempty"`
+	After   []byte `codec:"a,omitempty"`
 	Base    uint64 `codec:"b,omitempty"`
 	Repeat  bool   `codec:"r,omitempty"`
 	Time    int64  `codec:"t,omitempty"`
@@ -83,6 +87,9 @@ func (c Command) Encode() ([]byte, error) {
 	e := envelope{Base: c.Base, Repeat: c.Repeat, Time: c.Time, From: c.From}
 	if c.Request != (RequestID{}) {
 		e.Request = c.Request[:]
+	}
+	if c.After != (RequestID{}) {
+		e.After = c.After[:]
 	}
 	if err := enc.Encode(e); err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)
@@ -168,6 +175,9 @@ func DecodeCommand(b []byte) (Command, error) {
 	c := Command{Base: e.Base, Repeat: e.Repeat, Time: e.Time, From: e.From}
 	if len(e.Request) != 0 && copy(c.Request[:], e.Request) != len(c.Request) {
 		return Command{}, fmt.Errorf("%w: request id of %d bytes", ErrCommand, len(e.Request))
+	}
+	if len(e.After) != 0 && copy(c.After[:], e.After) != len(c.After) {
+		return Command{}, fmt.Errorf("%w: request id of %d bytes", ErrCommand, len(e.After))
 	}
 	if c.Op, err = decodeOp(dec, true); err != nil {
 		return Command{}, fmt.Errorf("%w: %v", ErrCommand, err)

@@ -31,6 +31,7 @@ const (
 	//   - incarnations in the Raft configuration and in the labels of peer connections, which fence off the old data
 	//     directory of a replaced node; older releases reject a label that has an incarnation
 	//   - grants ([SetGrant]), the owners of subscriptions, [Requester], and restoring tokens and grants
+	//   - forwarding several commands to the leader in one call, and [Command.After]
 	//   - links from other clusters on the peer port, over mutual TLS
 	//   - requests to another node to slow down the publishers of subjects whose NATS subscribers are behind
 	//   - peer calls for live traces, lists of clients, incoming links, delayed stops and comparing IceStorm's

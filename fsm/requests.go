@@ -22,7 +22,8 @@ func newRequestLog() *requestLog {
 	return &requestLog{results: make(map[RequestID]Result)}
 }
 
-// lookup returns the original result of a repeated command. If known is false, the command must be applied.
+// lookup returns the original result of a repeated command, or the refusal of one whose predecessor has not succeeded.
+// That refusal is not remembered, so a retry of both can still succeed. If known is false, the command must be applied.
 func (l *requestLog) lookup(c Command) (result Result, known bool) {
 	if c.Request == (RequestID{}) {
 		return Result{}, false
@@ -32,6 +33,9 @@ func (l *requestLog) lookup(c Command) (result Result, known bool) {
 	}
 	if c.Repeat && c.Base < l.floor {
 		return Result{Refused: &Refusal{Kind: ErrForgotten}}, true
+	}
+	if before, found := l.results[c.After]; c.After != (RequestID{}) && (!found || before.Refused != nil) {
+		return Result{Refused: refusef(ErrChanged, "the preceding change has not succeeded")}, true
 	}
 	return Result{}, false
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -26,6 +27,49 @@ func (r *Raft) Await(ctx context.Context, request func() raft.Future) (raft.Futu
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// ApplyAll appends commands in order, without waiting in between, and then waits like Await until all are applied.
+// [NotAppended] is true for the error only if none of them has entered the log.
+func (r *Raft) ApplyAll(ctx context.Context, commands [][]byte, deadline time.Time) ([]raft.ApplyFuture, error) {
+	all := make(applyFutures, len(commands))
+	_, err := r.Await(ctx, func() raft.Future {
+		for i, data := range commands {
+			all[i] = r.Apply(data, max(time.Until(deadline), time.Millisecond))
+		}
+		for _, future := range all {
+			failOnShutdown(future, r.shutDown)
+		}
+		return all
+	})
+	if err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// applyFutures is the future of several commands.
+type applyFutures []raft.ApplyFuture
+
+var errPartlyAppended = errors.New("the leader stopped accepting changes")
+
+// Error waits for all commands. It prefers an error after which one of them may be in the log.
+func (all applyFutures) Error() (err error) {
+	appended := false
+	for _, future := range all {
+		switch failed := future.Error(); {
+		case failed == nil:
+			appended = true
+		case NotAppended(failed):
+			err = failed
+		default:
+			return failed
+		}
+	}
+	if appended && err != nil {
+		return errPartlyAppended
+	}
+	return err
 }
 
 // failOnShutdown makes a future return once shutDown is closed. Raft v1.8.0 never completes some futures that are

@@ -93,6 +93,9 @@ func NotSent(err error) bool {
 	return errors.As(err, &e) && e.NotSent()
 }
 
+// Unsent returns an error that wraps cause, and for which [NotSent] is true.
+func Unsent(cause error) error { return &notSentError{cause} }
+
 type notSentError struct{ error }
 
 func (e *notSentError) NotSent() bool { return true }
