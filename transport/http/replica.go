@@ -157,8 +157,39 @@ type proposedKey struct{}
 // propose submits op on behalf of r's client.
 func (p *replica) propose(ctx context.Context, r *http.Request, op fsm.Op) (fsm.Result, error) {
 	result, err := p.Propose(ctx, op, source(r))
+	noteProposed(ctx, result)
+	return result, err
+}
+
+func noteProposed(ctx context.Context, result fsm.Result) {
 	if index, ok := ctx.Value(proposedKey{}).(*uint64); ok {
 		*index = max(*index, result.Index)
 	}
-	return result, err
+}
+
+// sequencer is a [Group] that has the method ProposeEach of a cluster.Node.
+type sequencer interface {
+	ProposeEach(ctx context.Context, ops []fsm.Op, from string) ([]fsm.Result, []error)
+}
+
+// proposeEach submits ops in order until one fails, and returns the outcomes of the first few, at least one if there are
+// any. The other ops have no effect.
+func (p *replica) proposeEach(ctx context.Context, r *http.Request, ops []fsm.Op) ([]fsm.Result, []error) {
+	if len(ops) == 0 {
+		return nil, nil
+	}
+	v, permitted := p.View(), 0
+	for permitted < len(ops) && v.Permits(permissionsIn(ctx), ops[permitted]) == nil {
+		permitted++
+	}
+	group, ok := p.Group.(sequencer)
+	if !ok || permitted == 0 {
+		result, err := p.propose(ctx, r, ops[0])
+		return []fsm.Result{result}, []error{err}
+	}
+	results, errs := group.ProposeEach(ctx, ops[:permitted], source(r))
+	for _, result := range results {
+		noteProposed(ctx, result)
+	}
+	return results, errs
 }

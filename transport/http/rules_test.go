@@ -15,7 +15,7 @@ var aboutTopics = []string{
 	"listTopics", "createTopic", "destroyTopic", "listLinks", "link", "unlink", "listSubscribers", "unsubscribe",
 	"graph", "apply", "publish", "publishBatch", "subscribe", "history", "watch", "revert", "traffic", "top",
 	"listIncomingLinks", "traceTopic", "traceEvents", "members", "status",
-	"listClients", "countSubscribers", "disconnect",
+	"createTopics", "listClients", "countSubscribers", "disconnect",
 }
 
 func TestEveryEndpointHasAGrantRule(t *testing.T) {

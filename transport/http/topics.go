@@ -48,6 +48,29 @@ func (s *topicService) create(ctx context.Context, r *http.Request, req api.NewT
 	return api.Topic{Name: req.Name, ID: uint64(result.Topic)}, nil
 }
 
+// createEach creates topics in order until one fails. If the first one does, that is the error of the request, so that
+// a client can turn to another node as usual.
+func (s *topicService) createEach(ctx context.Context, r *http.Request, req api.NewTopics) ([]api.TopicOutcome, error) {
+	ops := make([]fsm.Op, len(req.Names))
+	for i, name := range req.Names {
+		ops[i] = fsm.CreateTopic{Name: name}
+	}
+	results, errs := s.replica.proposeEach(ctx, r, ops)
+	outcomes := make([]api.TopicOutcome, len(results))
+	for i, err := range errs {
+		outcomes[i].Name = req.Names[i]
+		switch {
+		case err == nil:
+			outcomes[i].ID = uint64(results[i].Topic)
+		case i == 0 && wireError(err).Kind != api.UnknownOutcome:
+			return nil, err
+		default:
+			outcomes[i].Error = wireError(err)
+		}
+	}
+	return outcomes, nil
+}
+
 func noTopic(name string) error { return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: name} }
 
 // checkTopic returns an error unless a topic exists. It contacts the leader only if the local replica lacks the topic.

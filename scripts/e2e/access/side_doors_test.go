@@ -116,6 +116,10 @@ func TestScriptsAndRevertChangeOnlyManagedTopics(t *testing.T) {
 		s.refused(team, "permission denied", "apply", harness.TempFile(t, script))
 		s.refused(team, "permission denied", "apply", "--check", harness.TempFile(t, script))
 	}
+	s.refused(team, "line 3: error: permission denied", "admin", "-e",
+		"create lab.c\ncreate lab.d\ncreate other\ncreate lab.e") // lines 2 and 3 can share a request
+	wantText(t, "after the script", s.admin("topics"), "lab.a\nlab.c\nlab.d\nlab.e\nnews\nsecret\n")
+	s.admin("destroy", "lab.c", "lab.d", "lab.e")
 	start := index()
 	s.must(team, "apply", "--prune", harness.TempFile(t, "create lab.b\n"))
 	wantText(t, "after pruning", s.admin("topics"), "lab.b\nnews\nsecret\n")

@@ -16,6 +16,19 @@ type NewTopic struct {
 	Name string `json:"name"`
 }
 
+// NewTopics is a request to create topics in order, until one fails.
+type NewTopics struct {
+	Names []string `json:"names"`
+}
+
+// TopicOutcome is the outcome for one name of a [NewTopics] request.
+type TopicOutcome struct {
+	Name string `json:"name"`
+	// ID is the id of the new topic, unless Error is set.
+	ID    uint64 `json:"id,omitempty"`
+	Error *Error `json:"error,omitempty"`
+}
+
 // Link forwards the events of a topic to a target, subject to its cost.
 type Link struct {
 	From string `json:"from"`

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -43,6 +44,45 @@ func (c *Client) Create(ctx context.Context, name string) (api.Topic, error) {
 		return api.Topic{}, err
 	}
 	return change[api.Topic](ctx, c, http.MethodPost, "/v1/topics", nil, api.NewTopic{Name: name})
+}
+
+// CreateEach creates topics in order until one fails, in a single request. It returns an error or nil for each of the
+// first few names, at least one if there are any. The other topics were not created, and may be sent again. Nodes of
+// v0.3.0 and earlier respond with [api.NotFound].
+func (c *Client) CreateEach(ctx context.Context, names []string) []error {
+	const maxBytes = 128 << 10 // within the limit of a body, even if JSON escapes every byte
+	size := 0
+	if end := slices.IndexFunc(names, func(name string) bool {
+		size += len(name) + 1
+		return size > maxBytes || checkText(name) != nil
+	}); end == 0 {
+		_, err := c.Create(ctx, names[0])
+		return []error{err}
+	} else if end > 0 {
+		names = names[:end]
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	body := api.NewTopics{Names: names}
+	outcomes, err := change[[]api.TopicOutcome](ctx, c, http.MethodPost, "/v1/topics/batch", nil, body)
+	if err == nil && (len(outcomes) == 0 || len(outcomes) > len(names)) {
+		err = errorf(api.UnknownOutcome, "outcome unknown: %d results for %d topics", len(outcomes), len(names))
+	}
+	if e, ok := errors.AsType[*api.Error](err); ok &&
+		slices.Contains([]api.Kind{api.UnknownOutcome, api.Cancelled, api.Internal}, e.Kind) {
+		return slices.Repeat([]error{err}, len(names)) // any of them may have been created
+	}
+	if err != nil {
+		return []error{err}
+	}
+	errs := make([]error, len(outcomes))
+	for i, o := range outcomes {
+		if o.Error != nil {
+			errs[i] = o.Error
+		}
+	}
+	return errs
 }
 
 // Destroy deletes a topic with its links and subscriptions. Without force, a route to the topic causes [api.InUse].

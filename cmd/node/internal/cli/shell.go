@@ -64,6 +64,8 @@ type shell struct {
 	code     int  // exit code of the first error
 	timeout  bool // --timeout was given, so it also applies to slow commands
 	instance string
+	// olderNode is set once a node has turned out to lack the endpoint that creates several topics.
+	olderNode bool
 }
 
 func newShell(s *session, stop, timeout bool) *shell {
@@ -80,45 +82,6 @@ func newShell(s *session, stop, timeout bool) *shell {
 }
 
 var errQuit = errors.New("quit")
-
-// runScript runs a script. Its exit code is that of the first failed command.
-func (sh *shell) runScript(ctx context.Context, in io.Reader) error {
-	r := script.NewReader(in)
-	for ctx.Err() == nil {
-		c, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		sh.session.line = c.Line
-		if bad, ok := errors.AsType[*script.Error](err); ok {
-			sh.session.line = bad.Line
-		}
-		if err == nil {
-			err = sh.execute(ctx, c)
-		}
-		if errors.Is(err, errQuit) {
-			break
-		}
-		if fatal := sh.report(err); fatal != nil {
-			return fatal
-		}
-		if err != nil && sh.stop {
-			break
-		}
-	}
-	if ctx.Err() != nil {
-		stopped := errors.New("stopped: the rest of the script was not run")
-		if sh.code == 0 {
-			return failure{stopped}
-		}
-		sh.session.line = 0
-		sh.session.warn("error", stopped)
-	}
-	if sh.code != 0 {
-		return &exitError{sh.code}
-	}
-	return nil
-}
 
 // report prints a command's error and records its exit code. If err is a failure to read the script, report returns it
 // instead, and the shell must stop.

@@ -44,16 +44,31 @@ func newChanges() *prometheus.HistogramVec {
 // Propose makes a change. A change in several parts is logged only with its last part, and changes that the node makes
 // on its own are not logged.
 func (a audited) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
-	origin := fsm.OriginOf(op)
-	if origin == fsm.OriginNode {
+	if fsm.OriginOf(op) == fsm.OriginNode {
 		return a.propose(ctx, op, from)
 	}
 	begun := time.Now()
 	result, err := a.propose(ctx, op, from)
+	a.record(op, from, begun, result, err)
+	return result, err
+}
+
+// ProposeEach makes a sequence of a client's changes, and logs each one.
+func (a audited) ProposeEach(ctx context.Context, ops []fsm.Op, from string) ([]fsm.Result, []error) {
+	begun := time.Now()
+	results, errs := a.Node.ProposeEach(ctx, ops, from)
+	for i, result := range results {
+		a.record(ops[i], from, begun, result, errs[i])
+	}
+	return results, errs
+}
+
+// record times and logs a change.
+func (a audited) record(op fsm.Op, from string, begun time.Time, result fsm.Result, err error) {
 	a.changes.WithLabelValues(outcome(err)).Observe(time.Since(begun).Seconds())
 	// The route manager itself logs and retries a failed registration.
-	if origin == fsm.OriginPart || origin == fsm.OriginApp && err != nil {
-		return result, err
+	if origin := fsm.OriginOf(op); origin == fsm.OriginPart || origin == fsm.OriginApp && err != nil {
+		return
 	}
 	applied := result.Index
 	if err != nil {
@@ -66,7 +81,6 @@ func (a audited) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Resul
 		pairs = append(pairs, "reason", err)
 	}
 	a.log.Info("change", pairs...)
-	return result, err
 }
 
 // accessFields returns the role and the patterns that op gives a principal. The history does not store them.

@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"floe/transport/http/api"
+	"floe/transport/http/script"
+)
+
+// maxAhead is the number of commands that are read ahead, and so the most that one request holds.
+const maxAhead = 256
+
+// scriptLine is a command of a script, or the error that took its place.
+type scriptLine struct {
+	script.Command
+	err error
+}
+
+// lookahead reads a script in the background, so that the shell can see the following commands without waiting for
+// input that has not been written yet.
+type lookahead struct {
+	read    <-chan scriptLine // closed at the end of the script
+	pending []scriptLine      // received from read, and not run yet
+}
+
+// newLookahead starts reading. It stops once ctx is done and the current read has returned.
+func newLookahead(ctx context.Context, in io.Reader) *lookahead {
+	read := make(chan scriptLine, maxAhead)
+	go func() {
+		defer close(read)
+		for r := script.NewReader(in); ctx.Err() == nil; {
+			c, err := r.Next()
+			if errors.Is(err, io.EOF) {
+				return
+			}
+			bad, syntax := errors.AsType[*script.Error](err)
+			if syntax {
+				c.Line = bad.Line
+			}
+			select {
+			case read <- scriptLine{c, err}:
+			case <-ctx.Done():
+			}
+			if err != nil && !syntax {
+				return
+			}
+		}
+	}()
+	return &lookahead{read: read}
+}
+
+// peek returns up to limit of the next commands, and waits only for the first. It returns none at the end of the
+// script, or if ctx is done.
+func (l *lookahead) peek(ctx context.Context, limit int) []scriptLine {
+	for len(l.pending) == 0 || len(l.pending) < limit && len(l.read) > 0 {
+		select {
+		case line, ok := <-l.read:
+			if !ok {
+				return nil
+			}
+			l.pending = append(l.pending, line)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return l.pending[:min(limit, len(l.pending))]
+}
+
+// runScript runs a script. Its exit code is that of the first failed command.
+func (sh *shell) runScript(ctx context.Context, in io.Reader) error {
+	reading, stopReading := context.WithCancel(ctx)
+	defer stopReading()
+	ahead := newLookahead(reading, in)
+	// The number of commands in a request doubles while they succeed. Those after a failed one are sent in vain.
+	for limit := 1; ctx.Err() == nil && (sh.code == 0 || !sh.stop); {
+		lines := ahead.peek(ctx, limit)
+		if len(lines) == 0 {
+			break
+		}
+		errs := sh.runLines(ctx, lines)
+		if errors.Is(errs[0], errQuit) {
+			break
+		}
+		limit = min(2*len(errs), maxAhead)
+		for i, err := range errs {
+			sh.session.line = lines[i].Line
+			if fatal := sh.report(err); fatal != nil {
+				return fatal
+			}
+			if err != nil {
+				limit = 1
+			}
+		}
+		ahead.pending = ahead.pending[len(errs):]
+	}
+	if ctx.Err() != nil {
+		stopped := errors.New("stopped: the rest of the script was not run")
+		if sh.code == 0 {
+			return failure{stopped}
+		}
+		sh.session.line = 0
+		sh.session.warn("error", stopped)
+	}
+	if sh.code != 0 {
+		return &exitError{sh.code}
+	}
+	return nil
+}
+
+// runLines runs the first few commands, at least one, and returns an error or nil for each. Consecutive commands that
+// create one topic each share a request.
+func (sh *shell) runLines(ctx context.Context, lines []scriptLine) []error {
+	sh.session.line = lines[0].Line
+	if lines[0].err != nil {
+		return []error{lines[0].err}
+	}
+	if names := sh.createdNames(ctx, lines); len(names) > 1 && !sh.olderNode {
+		errs := sh.session.client.CreateEach(ctx, names)
+		refused, ok := errors.AsType[*api.Error](errs[0])
+		sh.olderNode = ok && refused.Kind == api.NotFound
+		if !sh.olderNode {
+			for i, err := range errs {
+				if err != nil {
+					errs[i] = failure{sh.commands["create"].withHint(sh.session, err)}
+				}
+			}
+			return errs
+		}
+	}
+	return []error{sh.execute(ctx, lines[0].Command)}
+}
+
+// createdNames returns the topics of the leading lines that have the form "create TOPIC".
+func (sh *shell) createdNames(ctx context.Context, lines []scriptLine) (names []string) {
+	for _, line := range lines {
+		if len(line.Words) != 2 || line.Words[0] != (script.Word{Text: "create"}) {
+			break
+		}
+		call, _, err := sh.parse(ctx, sh.commands["create"], line.Words[1:])
+		if err != nil {
+			break
+		}
+		names = append(names, call.args[0])
+	}
+	return names
+}
