@@ -243,7 +243,7 @@ func (w *window) adjust(acked int64, now time.Time, idle func() time.Duration) {
 	if acked >= w.probe {
 		w.delay.observe(w.pending.Sub(w.begun), now.Sub(w.begun), w.rtt, w.size)
 		if w.limited && !w.slow {
-			w.grow(queued)
+			w.grow(queued, now.Sub(w.begun))
 		}
 		w.probe, w.rtt = 0, min(w.rtt, now.Sub(w.begun))
 		return
@@ -258,9 +258,16 @@ func (w *window) adjust(acked int64, now time.Time, idle func() time.Duration) {
 }
 
 // grow enlarges the window by up to a quarter. The longer the queueing delay, the less it grows.
-func (w *window) grow(queued time.Duration) {
-	spare := min(max(targetDelay-queued, 0), targetDelay)
-	w.size = min(w.size+int(time.Duration(w.size/4)*spare/targetDelay), windowMax)
+//
+// If the acknowledgement took hardly longer than on an idle path, the window may double. It then grows by what the path
+// delivers in a quarter of targetDelay, which limits the queue that one step can add.
+func (w *window) grow(queued, took time.Duration) {
+	size, spare := time.Duration(w.size), min(max(targetDelay-queued, 0), targetDelay)
+	step := size / 4 * spare / targetDelay
+	if took <= min(w.rtt+w.rtt/4, targetDelay) {
+		step = size * targetDelay / max(4*took, targetDelay)
+	}
+	w.size = min(w.size+int(step), windowMax)
 }
 
 // lateInARow is the number of consecutive late acknowledgements that indicate a changed network path.

@@ -78,6 +78,24 @@ func TestWindowKeepsQueueShortAndPathBusy(t *testing.T) {
 	}
 }
 
+// Between nearby sites, the window opens within a fraction of a second, and does not overshoot on a slower link.
+func TestWindowOpensQuicklyWithoutOvershoot(t *testing.T) {
+	fast := path{125_000_000, 20 * time.Millisecond}
+	if delivered, _ := fast.drive(&window{}, time.Unix(0, 0), time.Second/2); delivered < int64(fast.rate)/4 {
+		t.Errorf("%d bytes delivered in the first half second, want half of the path's capacity", delivered)
+	}
+	for _, rtt := range []time.Duration{10 * time.Millisecond, 20 * time.Millisecond, 40 * time.Millisecond} {
+		for rate := 1_000_000; rate < 50_000_000; rate *= 2 {
+			// drive reports the queue in the second half of a run, so these runs cover the entire start.
+			for d := 100 * time.Millisecond; d < 2*time.Second; d *= 2 {
+				if _, queue := (path{rate, rtt}).drive(&window{}, time.Unix(0, 0), d); queue > targetDelay*4/3 {
+					t.Errorf("%d bytes a second at a round trip of %v: a queue of %v within %v", rate, rtt, queue, d)
+				}
+			}
+		}
+	}
+}
+
 // The window shrinks soon after the path slows down, and grows soon after it speeds up.
 func TestWindowAdaptsToBandwidthChanges(t *testing.T) {
 	fast, slow := path{125_000_000, time.Millisecond}, path{125_000, time.Millisecond}
