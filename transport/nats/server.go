@@ -194,7 +194,7 @@ func (s *Server) greet(tcp net.Conn) *conn {
 	}
 	nc, state := tcp, tls.ConnectionState{}
 	if s.config.TLS != nil {
-		secure := tls.Server(tcp, s.config.TLS)
+		secure := tls.Server(belowTLS(tcp), s.config.TLS)
 		if err := secure.HandshakeContext(s.stopping); err != nil {
 			if err != io.EOF && s.stopping.Err() == nil {
 				s.gate.BadInput(tcp.RemoteAddr(), err)
