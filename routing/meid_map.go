@@ -185,15 +185,6 @@ func (e *mapEdit) assign(k *meidKey, h uint64, meid string, id uint32) {
 	}
 	e.digest = e.digest.Add(hashMEID(meid, e.owners.names[id]))
 	e.owners.counts[id]++
-	e.touch(meid)
-}
-
-// touch records that an MEID changed. It doubles the capacity of the list, because append's slower growth would copy a
-// long list about five times.
-func (e *mapEdit) touch(meid string) {
-	if n := len(e.touched); n == cap(e.touched) {
-		e.touched = slices.Grow(e.touched, n+1)
-	}
 	e.touched = append(e.touched, meid)
 }
 
@@ -220,7 +211,7 @@ func (e *mapEdit) release(meid string) {
 	}
 	e.digest = e.digest.Sub(hashMEID(meid, e.owners.names[old]))
 	e.leave(old)
-	e.touch(meid)
+	e.touched = append(e.touched, meid)
 }
 
 // owner returns the id of an owner, allocating one if necessary.

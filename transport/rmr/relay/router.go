@@ -28,7 +28,6 @@ type router struct {
 
 	origins     map[originKey]*origin
 	appsVersion uint64 // the version of apps that origins was built from
-	last        *origin
 	peer        peerIdentity
 	memo        access.Memo
 
@@ -107,20 +106,15 @@ func (t *router) traceRefused(m *proto.Message, from *inbound) {
 // sender returns the origin that a message's header names. It does not allocate for a cached origin.
 func (t *router) sender(m *proto.Message) *origin {
 	if t.appsVersion != t.snap.apps.version {
-		t.appsVersion, t.last, t.origins = t.snap.apps.version, nil, nil
+		t.appsVersion, t.origins = t.snap.apps.version, nil
 		if own := t.peer.own; own != nil {
 			t.peer.own = t.originOf(originKey{own.Source, own.Address})
 		}
 	}
-	if o := t.last; o != nil && o.Source == string(m.Src) && o.Address == string(m.SrcIP) {
+	if o := t.origins[originKey{string(m.Src), string(m.SrcIP)}]; o != nil {
 		return o
 	}
-	o := t.origins[originKey{string(m.Src), string(m.SrcIP)}]
-	if o == nil {
-		o = t.originOf(originKey{string(m.Src), string(m.SrcIP)})
-	}
-	t.last = o
-	return o
+	return t.originOf(originKey{string(m.Src), string(m.SrcIP)})
 }
 
 func (t *router) originOf(key originKey) *origin {
