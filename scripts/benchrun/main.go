@@ -33,7 +33,7 @@ const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds
        scripts/bench all --out DIR    runs every benchmark, in about an hour; skips the rows that DIR already has
        scripts/bench render DIR       writes the results in DIR into docs/benchmarks.md and its charts
   --short       a smoke test: a few rows, one round, under 90 s
-  --rounds      runs of each row (5; rmr, outage and scale 3); two sides alternate, and each round gives a ratio
+  --rounds      runs of each row (5; rmr and scale 3); two sides alternate, and each round gives a ratio
   --seconds     how long a publisher or sender runs at full speed (1)
   --rows        only rows whose name matches: 'ordered, 4 KiB', '^start'
   --out         saves each row in DIR/bench-NAME.json as it ends, in place of an earlier result of that row;

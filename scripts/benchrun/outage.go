@@ -26,7 +26,6 @@ func init() {
 		flags:   func(flags *flag.FlagSet, o *options) { flags.DurationVar(&o.outageCap, "cap", 15*time.Second, "") },
 		rows:    outageRows,
 		prepare: (*bench).prepareOutage,
-		rounds:  slowRounds,
 	}
 }
 
