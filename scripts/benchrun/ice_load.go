@@ -153,7 +153,7 @@ func (l load) drain(ctx context.Context, f *fleet, subscribers subscriberGroup, 
 	limit := time.Now().Add(drainLimit)
 	busy := serverBusyCPU * l.quiet() / quietOneway
 	var server, client time.Duration
-	var since time.Time
+	since := time.Now()
 	for len(waiting) > 0 {
 		s, errS := cpuTime(f.pids())
 		c, errC := cpuTime(subscribers.pids())

@@ -64,10 +64,10 @@ func TestDeliveryRateCoversWholePublishingTime(t *testing.T) {
 }
 
 func TestDrainWaitsForEverySubscriberAndNotForQuiet(t *testing.T) {
-	for script, wantErr := range map[string]bool{`read line; [ "$line" = "await 7" ] && echo received; cat`: false,
+	for script, wantErr := range map[string]bool{`read line; [ "$line" = "await 7" ] && echo received; exec cat`: false,
 		"read line": true} {
 		var subscribers subscriberGroup
-		for _, script := range []string{"read line; echo received; cat", script} {
+		for _, script := range []string{"read line; echo received; exec cat", script} {
 			c, err := startChild("sh", "-c", script)
 			if err != nil {
 				t.Fatal(err)
