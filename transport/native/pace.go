@@ -106,6 +106,10 @@ func (r *router) requestPause(pause time.Duration) {
 	in.paused.Notify()
 }
 
+// pauseLife is how long a requested pause applies, as a multiple of its length. A node repeats its request about once
+// per pause, so a longer life would only slow the publisher after the backlog is gone.
+const pauseLife = 4
+
 // remotePressure is a pause that another node has requested. It expires unless the request is repeated.
 type remotePressure struct {
 	pause time.Duration
@@ -117,7 +121,7 @@ func (o *outlet) applyPauses(b []byte, now int64) error {
 	return readPatterns(b, func(p pattern, microseconds int64) error {
 		if s := o.patterns[p]; s != nil {
 			pause := min(maxPause, time.Duration(microseconds)*time.Microsecond)
-			s.behind.Store(&remotePressure{pause, now + int64(stalledAfter)})
+			s.behind.Store(&remotePressure{pause, now + int64(pauseLife*pause)})
 		}
 		return nil
 	})
