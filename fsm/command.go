@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"sync"
 
 	"github.com/golang/snappy"
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -68,13 +66,6 @@ var handle = func() *codec.MsgpackHandle {
 	return h
 }()
 
-// Encoders and decoders are pooled because creating one costs more than encoding a small command. One is returned to
-// its pool only after a success, and is first detached from its buffer.
-var (
-	encoders = sync.Pool{New: func() any { return codec.NewEncoder(nil, handle) }}
-	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes(nil, handle) }}
-)
-
 // Encode returns the command's bytes.
 func (c Command) Encode() ([]byte, error) {
 	var buf bytes.Buffer
@@ -82,8 +73,7 @@ func (c Command) Encode() ([]byte, error) {
 		buf.Grow(sizeOf(stage.Blocks) + 1<<10)
 	}
 	buf.WriteByte(formatMsgpack)
-	enc := encoders.Get().(*codec.Encoder)
-	enc.Reset(&buf)
+	enc := codec.NewEncoder(&buf, handle)
 	e := envelope{Base: c.Base, Repeat: c.Repeat, Time: c.Time, From: c.From}
 	if c.Request != (RequestID{}) {
 		e.Request = c.Request[:]
@@ -97,8 +87,6 @@ func (c Command) Encode() ([]byte, error) {
 	if err := encodeOp(enc, c.Op); err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)
 	}
-	enc.Reset(io.Discard)
-	encoders.Put(enc)
 	if buf.Len() > MaxCommand {
 		return nil, fmt.Errorf("encode command: %d bytes are %w", buf.Len(), ErrCommandSize)
 	}
@@ -166,8 +154,7 @@ func DecodeCommand(b []byte) (Command, error) {
 	if err != nil {
 		return Command{}, fmt.Errorf("%w: %v", ErrCommand, err)
 	}
-	dec := decoders.Get().(*codec.Decoder)
-	dec.ResetBytes(b)
+	dec := codec.NewDecoderBytes(b, handle)
 	var e envelope
 	if err := dec.Decode(&e); err != nil {
 		return Command{}, fmt.Errorf("%w: envelope: %v", ErrCommand, err)
@@ -185,8 +172,6 @@ func DecodeCommand(b []byte) (Command, error) {
 	if dec.NumBytesRead() != len(b) {
 		return Command{}, fmt.Errorf("%w: trailing bytes", ErrCommand)
 	}
-	dec.ResetBytes([]byte{})
-	decoders.Put(dec)
 	return c, nil
 }
 
