@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"floe/cluster/internal/rpc"
@@ -48,13 +47,14 @@ func sendInBackground(t *testing.T, g *gatherer, name string, timeout time.Durat
 		}
 		done <- err
 	}()
-	synctest.Wait()
+	time.Sleep(time.Microsecond) // in virtual time, until the goroutine blocks
 	return done, cancel
 }
 
 func TestCancellationAffectsOnlyItsOwnCommand(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, calls := busyGatherer()
+		start := time.Now()
 		early, cancelEarly := sendInBackground(t, g, "a", time.Minute)
 		late, cancelLate := sendInBackground(t, g, "bb", time.Minute)
 		kept, _ := sendInBackground(t, g, "ccc", time.Minute)
@@ -62,7 +62,6 @@ func TestCancellationAffectsOnlyItsOwnCommand(t *testing.T) {
 		if err := <-early; !rpc.NotSent(err) || !errors.Is(err, context.Canceled) {
 			t.Errorf("cancelled while waiting: %v, want not sent", err)
 		}
-		start := time.Now()
 		if sent := <-calls; !slices.Equal(sent, []string{"bb", "ccc"}) || time.Since(start) != maxHold {
 			t.Errorf("sent %v after %v", sent, time.Since(start))
 		}
