@@ -107,7 +107,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			summary: "Create a topic."},
 		{pattern: "POST /v1/topics/batch", id: "createTopics", role: fsm.RoleOperate, grant: byHandler,
 			handler: withBody(s.topics.createEach, bodyLimit, "names"),
-			summary: "Create topics in order, until one fails. Names that the response omits were not created."},
+			summary: "Create topics in order, until one fails. Its outcome then has an `error`."},
 		{pattern: "DELETE /v1/topics", id: "destroyTopic", role: fsm.RoleOperate, grant: needs(access.Manage, "name"),
 			handler: removal(func(q query) fsm.Op { return fsm.DestroyTopic{Name: q.Get("name"), Force: q.flag("force")} }),
 			summary: "Delete a topic with its links and subscriptions.",

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -55,7 +56,13 @@ func (s *topicService) createEach(ctx context.Context, r *http.Request, req api.
 	for i, name := range req.Names {
 		ops[i] = fsm.CreateTopic{Name: name}
 	}
-	results, errs := s.replica.proposeEach(ctx, r, ops)
+	var results []fsm.Result
+	var errs []error
+	for failed := false; !failed && len(results) < len(ops); {
+		more, moreErrs := s.replica.proposeEach(ctx, r, ops[len(results):])
+		results, errs = append(results, more...), append(errs, moreErrs...)
+		failed = cmp.Or(moreErrs...) != nil
+	}
 	outcomes := make([]api.TopicOutcome, len(results))
 	for i, err := range errs {
 		outcomes[i].Name = req.Names[i]

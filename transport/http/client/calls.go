@@ -78,9 +78,13 @@ func (c *Client) CreateEach(ctx context.Context, names []string) []error {
 	}
 	errs := make([]error, len(outcomes))
 	for i, o := range outcomes {
-		if o.Error != nil {
-			errs[i] = o.Error
+		if o.Error == nil {
+			continue
 		}
+		if i > 0 && canFailOver(o.Error) { // as the first name of the next request, it can go to another node
+			return errs[:i]
+		}
+		errs[i] = o.Error
 	}
 	return errs
 }

@@ -23,7 +23,8 @@ func shellCommands() []*command {
 			long: `Start a shell that accepts icestormadmin's commands and grammar, and most floe
 commands; help lists them. On a terminal it has history and completion. A script
 from FILE or stdin prints data only. Errors name the line, and the script
-continues unless --stop-on-error is given.`,
+continues unless --stop-on-error is given. Up to 256 consecutive create lines
+share a request; if its outcome is unknown, each of them reports that.`,
 			flags: func(f *pflag.FlagSet) {
 				f.VarP(&list{kind: "commands"}, "execute", "e", "run these `COMMANDS`; may be repeated")
 				f.Bool("stop-on-error", false, "stop a script at the first error")

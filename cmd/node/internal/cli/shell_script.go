@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
+	"time"
 
 	"floe/transport/http/api"
 	"floe/transport/http/script"
@@ -73,17 +75,22 @@ func (sh *shell) runScript(ctx context.Context, in io.Reader) error {
 	reading, stopReading := context.WithCancel(ctx)
 	defer stopReading()
 	ahead := newLookahead(reading, in)
-	// The number of commands in a request doubles while they succeed. Those after a failed one are sent in vain.
+	// The number of commands in a request doubles while they succeed, because those after a failed one are sent in
+	// vain. It halves after a slow request, because they share one timeout.
 	for limit := 1; ctx.Err() == nil && (sh.code == 0 || !sh.stop); {
 		lines := ahead.peek(ctx, limit)
 		if len(lines) == 0 {
 			break
 		}
+		start := time.Now()
 		errs := sh.runLines(ctx, lines)
 		if errors.Is(errs[0], errQuit) {
 			break
 		}
 		limit = min(2*len(errs), maxAhead)
+		if time.Since(start) > sh.session.config.Timeout/8 {
+			limit = max(len(errs)/2, 1)
+		}
 		for i, err := range errs {
 			sh.session.line = lines[i].Line
 			if fatal := sh.report(err); fatal != nil {
@@ -116,8 +123,9 @@ func (sh *shell) runLines(ctx context.Context, lines []scriptLine) []error {
 	if lines[0].err != nil {
 		return []error{lines[0].err}
 	}
-	if names := sh.createdNames(ctx, lines); len(names) > 1 && !sh.olderNode {
-		errs := sh.session.client.CreateEach(ctx, names)
+	if names := sh.createdNames(ctx, lines); len(names) > 1 {
+		// An interrupt lets the request finish, so that its lines get their true results.
+		errs := sh.session.client.CreateEach(context.WithoutCancel(ctx), names)
 		refused, ok := errors.AsType[*api.Error](errs[0])
 		sh.olderNode = ok && refused.Kind == api.NotFound
 		if !sh.olderNode {
@@ -132,10 +140,15 @@ func (sh *shell) runLines(ctx context.Context, lines []scriptLine) []error {
 	return []error{sh.execute(ctx, lines[0].Command)}
 }
 
-// createdNames returns the topics of the leading lines that have the form "create TOPIC".
+// createdNames returns the topics of the leading lines that have the form "create TOPIC", if they can share a
+// request.
 func (sh *shell) createdNames(ctx context.Context, lines []scriptLine) (names []string) {
+	if len(lines) < 2 || sh.olderNode {
+		return nil
+	}
 	for _, line := range lines {
-		if len(line.Words) != 2 || line.Words[0] != (script.Word{Text: "create"}) {
+		if len(line.Words) != 2 || line.Words[0] != (script.Word{Text: "create"}) ||
+			strings.HasPrefix(line.Words[1].Text, "--") {
 			break
 		}
 		call, _, err := sh.parse(ctx, sh.commands["create"], line.Words[1:])
