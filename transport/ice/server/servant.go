@@ -105,22 +105,14 @@ func badParameters(err error) bool {
 const maxCachedServants = 64
 
 // servantCache holds the [Lasting] servants that a connection has used.
-type servantCache struct {
-	last   Lasting
-	lastID proto.Identity
-	all    map[proto.Identity]Lasting
-}
+type servantCache struct{ all map[proto.Identity]Lasting }
 
 // find returns the cached servant for id if it is still alive, or nil.
 func (k *servantCache) find(id proto.Identity) Servant {
-	if k.last != nil && k.lastID == id && k.last.Alive() {
-		return k.last
-	}
 	s := k.all[id]
 	if s == nil || !s.Alive() {
 		return nil
 	}
-	k.last, k.lastID = s, id
 	return s
 }
 
@@ -129,5 +121,4 @@ func (k *servantCache) add(id proto.Identity, s Lasting) {
 		k.all = make(map[proto.Identity]Lasting)
 	}
 	k.all[id] = s
-	k.last, k.lastID = s, id
 }
