@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 
 	"floe/fsm"
 	"floe/topics"
@@ -52,6 +53,9 @@ func (s *topicService) create(ctx context.Context, r *http.Request, req api.NewT
 // createEach creates topics in order until one fails. If the first one does, that is the error of the request, so that
 // a client can turn to another node as usual.
 func (s *topicService) createEach(ctx context.Context, r *http.Request, req api.NewTopics) ([]api.TopicOutcome, error) {
+	if slices.Contains(req.Names, "") { // null decodes to "" too
+		return nil, errorf(api.BadRequest, `"names" has null or an empty name; for the latter, use POST /v1/topics`)
+	}
 	ops := make([]fsm.Op, len(req.Names))
 	for i, name := range req.Names {
 		ops[i] = fsm.CreateTopic{Name: name}

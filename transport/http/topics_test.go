@@ -1,6 +1,8 @@
 package http_test
 
 import (
+	"encoding/json"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -52,4 +54,30 @@ func TestUnlinkPrefersTopicOverMessageTypeOfSameName(t *testing.T) {
 		t.Errorf("unlink: %d %s", status, body)
 	}
 	links(`[{"from":"A","to":"rmr:7","cost":0,"remote":"rmr"}]`)
+}
+
+func TestBatchCreatesTopicsUntilOneFails(t *testing.T) {
+	many := make([]string, 300) // more than one proposal holds
+	for i := range many {
+		many[i] = strconv.Itoa(i)
+	}
+	for _, c := range []struct {
+		name             string
+		names            any
+		status           int
+		outcomes, topics int
+	}{
+		{"many", many, 200, 300, 300},
+		{"duplicate", []string{"A", "B", "A", "C"}, 200, 3, 2},
+		{"null", []any{"A", nil}, 400, 0, 0},
+		{"empty name", []string{"A", ""}, 400, 0, 0},
+	} {
+		w := newFixture(t)
+		status, body, _ := w.do(t, "POST", "/v1/topics/batch", map[string]any{"names": c.names})
+		var outcomes []api.TopicOutcome
+		_ = json.Unmarshal([]byte(body), &outcomes) // an error response has none
+		if topics := w.group.View().Graph.Len(); status != c.status || len(outcomes) != c.outcomes || topics != c.topics {
+			t.Errorf("%s: status %d, %d outcomes and %d topics: %.200s", c.name, status, len(outcomes), topics, body)
+		}
+	}
 }

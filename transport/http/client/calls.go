@@ -54,7 +54,7 @@ func (c *Client) CreateEach(ctx context.Context, names []string) []error {
 	size := 0
 	if end := slices.IndexFunc(names, func(name string) bool {
 		size += len(name) + 1
-		return size > maxBytes || checkText(name) != nil
+		return size > maxBytes || name == "" || checkText(name) != nil
 	}); end == 0 {
 		_, err := c.Create(ctx, names[0])
 		return []error{err}

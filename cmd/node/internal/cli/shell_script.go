@@ -70,7 +70,7 @@ func (l *lookahead) peek(ctx context.Context, limit int) []scriptLine {
 	return l.pending[:min(limit, len(l.pending))]
 }
 
-// runScript runs a script. Its exit code is that of the first failed command.
+// runScript runs a script. The first failed command decides the exit code.
 func (sh *shell) runScript(ctx context.Context, in io.Reader) error {
 	reading, stopReading := context.WithCancel(ctx)
 	defer stopReading()

@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"testing"
+)
+
+// An interrupt that arrives during a request for several lines must not report them as failed, because the node
+// creates their topics.
+func TestInterruptedScriptReportsNoCreatedTopicAsFailed(t *testing.T) {
+	_, address := start(t)
+	mustRun(t, address, "create", "first", "--timeout", "1m")
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	node.ModifyResponse = func(r *http.Response) error {
+		if r.Request.URL.Path == "/v1/topics/batch" {
+			interrupt()
+		}
+		return nil
+	}
+	proxy := httptest.NewServer(node)
+	defer proxy.Close()
+
+	const lines = 1000
+	var script strings.Builder
+	for i := range lines {
+		fmt.Fprintf(&script, "create t%d\n", i)
+	}
+	var errs safeBuffer
+	args := []string{"admin", "--timeout", "1m", "--addr", proxy.Listener.Addr().String()}
+	code := run(ctx, args, stdio{strings.NewReader(script.String()), io.Discard, &errs, noEnv, nil})
+	if got := errs.String(); code == 0 || strings.Count(got, "\n") != 1 || !strings.Contains(got, "was not run") {
+		t.Errorf("exit %d with %q, want only that the rest was not run", code, got)
+	}
+	_, topics, _ := runFloeAt(t, nil, "topics", "--addr", address)
+	if created := strings.Count(topics, "\n") - 1; created < 3 || created == lines {
+		t.Errorf("%d of %d topics were created, want those up to the first shared request", created, lines)
+	}
+}
