@@ -9,7 +9,7 @@ x-node: &node
     FLOE_JOIN: floe1:7400,floe2:7400,floe3:7400
     FLOE_BOOTSTRAP_EXPECT: "3"
     FLOE_REJOIN: "true"
-    FLOE_JOIN_TOKEN: # from the shell, if it is set there
+    FLOE_JOIN_TOKEN:  # from the shell, if it is set there
     FLOE_INSECURE: peer,http
     FLOE_ALLOW_FROM: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
   healthcheck:
