@@ -88,6 +88,8 @@ func (r result) ratioText(m metric) string {
 		return "at most " + formatRatio(worst)
 	case math.IsInf(slices.Max(q), 1): // the peer measured 0
 		return ""
+	case len(q) == 1 && len(r.values(0, m)) > 1: // one pair would not agree with floe's median
+		return ""
 	case len(q) == 1:
 		return formatRatio(q[0])
 	case r.differs(m) == 0:
