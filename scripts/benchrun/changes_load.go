@@ -44,11 +44,13 @@ func changesRows(*options) []row {
 	}
 	return []row{
 		// One client's changes are to match the row "bare Raft, 1 client", which a target cannot express.
-		{name: "1 client", table: changesTable, runner: changesLoad{clients: 1}, targets: asFastAsEtcd[1:]},
-		{name: "64 clients", table: changesTable, runner: changesLoad{clients: 64}, targets: asFastAsEtcd, short: true},
-		{name: "1 client at a follower", table: changesTable, runner: changesLoad{clients: 1, follower: true}},
-		{name: "64 clients at a follower", table: changesTable, runner: changesLoad{clients: 64, follower: true},
-			targets: asFastAsEtcd[:1]},
+		{name: "3 nodes, 1 client at the leader", table: changesTable, runner: changesLoad{clients: 1},
+			targets: asFastAsEtcd[1:]},
+		{name: "3 nodes, 64 clients at the leader", table: changesTable, runner: changesLoad{clients: 64},
+			targets: asFastAsEtcd, short: true},
+		{name: "3 nodes, 1 client at a follower", table: changesTable, runner: changesLoad{clients: 1, follower: true}},
+		{name: "3 nodes, 64 clients at a follower", table: changesTable,
+			runner: changesLoad{clients: 64, follower: true}, targets: asFastAsEtcd[:1]},
 		{name: "10,000 create lines", table: changesScriptTable, runner: changesScript(10_000), floeOnly: true},
 		{name: "bare Raft, 1 client", table: changesBareTable, runner: changesLoad{clients: 1, bare: true}},
 		{name: "bare Raft, 64 clients", table: changesBareTable, runner: changesLoad{clients: 64, bare: true}, short: true},

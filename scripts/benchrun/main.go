@@ -41,6 +41,7 @@ const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds
   --floe        measures this binary instead of building one from the source
   --baseline    compares with this floe binary instead of the peer; not for scale and outage
   --list        prints the names of the rows and exits
+A run also says which of the project's goals, its targets, each row reaches. They do not affect the exit code.
 `
 
 func usage() string {

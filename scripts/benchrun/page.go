@@ -17,8 +17,8 @@ const (
 	maxColumns = 4
 )
 
-// errIncomplete is returned after a page was written in which some rows are empty.
-var errIncomplete = errors.New("these rows have no result, and are empty on the page")
+// errIncomplete is returned if rows lack results. A page without them could hide where floe is behind.
+var errIncomplete = errors.New("nothing was written, because these rows have no result")
 
 // section holds the results of all rows of one suite, in table order.
 type section struct {
@@ -61,6 +61,9 @@ func render(dir, page string) error {
 			files[filepath.Join(filepath.Dir(page), c.file)] = c.draw(s)
 		}
 	}
+	if len(missing) > 0 {
+		return fmt.Errorf("%w:\n%s", errIncomplete, strings.Join(missing, "\n"))
+	}
 	blocks["origin"], blocks["behind"] = originText(from, sections), behindText(sections)
 	if files[page], err = fill(string(data), blocks); err != nil {
 		return fmt.Errorf("%s: %w", page, err)
@@ -69,9 +72,6 @@ func render(dir, page string) error {
 		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
 			return err
 		}
-	}
-	if len(missing) > 0 {
-		return fmt.Errorf("%w:\n%s", errIncomplete, strings.Join(missing, "\n"))
 	}
 	return nil
 }

@@ -125,16 +125,15 @@ func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
 	}
 }
 
-func TestRenderReportsMissingRowsAndRefusesMixedResults(t *testing.T) {
+func TestRenderRefusesMissingRowsAndMixedResults(t *testing.T) {
 	dir, page := publication(t)
 	if err := os.Remove(resultsPath(dir, "outage")); err != nil {
 		t.Fatal(err)
 	}
-	if err := render(dir, page); !errors.Is(err, errIncomplete) || !strings.Contains(readText(page),
-		"| leader killed | - |") {
-		t.Errorf("err = %v, want errIncomplete and an empty row", err)
-	}
 	before := readText(page)
+	if err := render(dir, page); !errors.Is(err, errIncomplete) || readText(page) != before {
+		t.Errorf("err = %v, want errIncomplete and an unchanged page", err)
+	}
 	for _, other := range []origin{{Build: "other"}, {Machine: machine{Cores: 64}}} {
 		if err := (&results{origin: other}).save(resultsPath(dir, "outage")); err != nil {
 			t.Fatal(err)
