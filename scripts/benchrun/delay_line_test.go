@@ -12,6 +12,7 @@ import (
 )
 
 func TestDelayLineDelaysAndLosesNothing(t *testing.T) {
+	needs.Soak(t, "long") // many containers lack /dev/net/tun
 	needs.Root(t, "a network namespace")
 	const size = 8 << 20
 	err := withDelayLine(t.Context(), func() error {
