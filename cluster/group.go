@@ -1,10 +1,8 @@
 package cluster
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 
 	"floe/fsm"
 )
@@ -82,37 +80,4 @@ func encodeResults(results []fsm.Result) ([]byte, error) {
 		return results[0].Encode()
 	}
 	return fsm.Result{Parts: results}.Encode()
-}
-
-// forward sends g to another node, and returns one result for each command.
-func (n *Node) forward(ctx context.Context, id, method string, g group) ([]fsm.Result, error) {
-	reply, err := n.rpc.Call(ctx, id, method, g.encode())
-	if err != nil {
-		return nil, err
-	}
-	result, err := fsm.DecodeResult(reply)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(g) == 1:
-		return []fsm.Result{result}, nil
-	case len(result.Parts) != len(g):
-		return nil, fmt.Errorf("node %s returned %d results for %d commands", id, len(result.Parts), len(g))
-	}
-	return result.Parts, nil
-}
-
-// submit makes one attempt to have leader, which may be this node, apply g. The attempt is cancelled if this node's
-// leader changes.
-func (n *Node) submit(ctx context.Context, leader string, g group) ([]fsm.Result, error) {
-	ctx, cancel := n.leaders.During(ctx, leader)
-	defer cancel()
-	if leader == n.ID() {
-		return n.applyAsLeader(ctx, g)
-	}
-	results, err := n.forward(ctx, leader, "cluster.propose", g)
-	if d := n.health.DetourAfter(err); d != nil {
-		return n.forward(ctx, d.Peer, "cluster.relay", g)
-	}
-	return results, err
 }

@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,10 +31,10 @@ func (n *Node) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result,
 // ProposeWhile is like [Node.Propose], but outlasts the loss of the quorum: after each attempt that ends in a
 // *[NoQuorum] or an *[Unknown], it tries again if patient returns true. The change still takes effect at most once.
 func (n *Node) ProposeWhile(ctx context.Context, op fsm.Op, from string, patient func() bool) (fsm.Result, error) {
-	if err := n.checkProposable(op); err != nil {
+	if err := n.proposer.checkProposable(op); err != nil {
 		return fsm.Result{}, err
 	}
-	p, err := n.newProposal(from, op)
+	p, err := n.proposer.newProposal(from, op)
 	if err != nil {
 		return fsm.Result{}, err
 	}
@@ -61,7 +60,7 @@ func (n *Node) ProposeWhile(ctx context.Context, op fsm.Op, from string, patient
 // It returns the results and errors of the first few ops, at least one. The other ops never take effect, and the caller
 // may propose them again. Only the last error can be a definite failure, but several can be an *[Unknown].
 func (n *Node) ProposeEach(ctx context.Context, ops []fsm.Op, from string) (results []fsm.Result, errs []error) {
-	if p := n.newSequence(from, ops); p != nil {
+	if p := n.proposer.newSequence(from, ops); p != nil {
 		if results, errs = p.runSequence(ctx); len(results) > 0 {
 			return results, errs
 		}
@@ -71,25 +70,6 @@ func (n *Node) ProposeEach(ctx context.Context, ops []fsm.Op, from string) (resu
 	}
 	result, err := n.Propose(ctx, ops[0], from)
 	return []fsm.Result{result}, []error{err}
-}
-
-// newSequence returns a proposal for as many of the first ops as can form a group, or nil if fewer than two can.
-func (n *Node) newSequence(from string, ops []fsm.Op) *proposal {
-	if len(ops) < 2 || n.View().Version < fsm.Version5 || n.checkProposable(ops[0]) != nil {
-		return nil
-	}
-	p, err := n.newProposal(from, ops[:min(len(ops), maxGroup)]...)
-	if err != nil {
-		return nil
-	}
-	end := slices.IndexFunc(p.group, func(e entry) bool { return !e.groupable() || !changesGraphOnly(e.op) })
-	if end >= 0 {
-		p.commands, p.group = p.commands[:end], p.group[:end]
-	}
-	if len(p.group) < 2 {
-		return nil
-	}
-	return p
 }
 
 // runSequence returns the outcomes for ProposeEach. It returns none if the leader rejects one of the commands.
@@ -115,17 +95,6 @@ func (p *proposal) runSequence(ctx context.Context) (results []fsm.Result, errs 
 	return results, errs
 }
 
-// checkProposable returns an error if the state of this node rules out proposing op.
-func (n *Node) checkProposable(op fsm.Op) error {
-	if elsewhere, err := n.health.CheckSpace(); err != nil { // the local replica could not store the change
-		return &Refused{Code: CodeNoSpace, Text: fmt.Sprintf("node %s: %v", n.ID(), err), Elsewhere: elsewhere}
-	}
-	if err := n.Impaired(); err != nil && (!changesGraphOnly(op) || n.health.ReplicaFault() != nil) {
-		return err
-	}
-	return nil
-}
-
 // finish waits until this node's View has a committed change, and returns the outcome.
 func (p *proposal) finish(ctx context.Context, result fsm.Result) (fsm.Result, error) {
 	if errors.Is(result.Err(), fsm.ErrForgotten) {
@@ -144,14 +113,14 @@ func (p *proposal) finish(ctx context.Context, result fsm.Result) (fsm.Result, e
 func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error) {
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.newProposal(from, op)
+	p, err := n.proposer.newProposal(from, op)
 	if err != nil {
 		return fsm.Result{}, err
 	}
 	if r := n.raft(); r == nil || !r.Gate.LeadsIn(term) {
 		return fsm.Result{}, publicError(rpc.ErrNotLeader)
 	}
-	results, err := n.submit(ctx, n.ID(), p.group)
+	results, err := n.proposer.submit(ctx, n.ID(), p.group)
 	if err != nil {
 		return fsm.Result{}, publicError(err)
 	}
@@ -171,17 +140,6 @@ type proposal struct {
 	fullSince  time.Time // when a leader first refused for lack of disk space
 	// submitted is set during a call to a leader, and stays set if that leader may have received the command.
 	submitted atomic.Bool
-}
-
-func (n *Node) newProposal(from string, ops ...fsm.Op) (*proposal, error) {
-	p := &proposal{n: n, commands: make([]fsm.Command, len(ops))}
-	c := fsm.Command{Base: n.View().Index, Time: time.Now().UnixNano(), From: from}
-	for i, op := range ops {
-		c.Op, c.After = op, c.Request
-		rand.Read(c.Request[:]) // never fails
-		p.commands[i] = c
-	}
-	return p, p.encode()
 }
 
 // op returns the first op. The ops of a sequence are all routed alike.
@@ -313,9 +271,9 @@ func (p *proposal) route(ctx context.Context, start time.Time) (send func() ([]f
 func (p *proposal) sendToLeader(ctx context.Context, leader string) ([]fsm.Result, error) {
 	p.lastLeader = leader
 	if len(p.group) == 1 && p.group[0].groupable() && p.n.View().Version >= fsm.Version5 {
-		return p.n.gatherer.send(ctx, leader, &p.group[0])
+		return p.n.proposer.gatherer.send(ctx, leader, &p.group[0])
 	}
-	return p.n.submit(ctx, leader, p.group)
+	return p.n.proposer.submit(ctx, leader, p.group)
 }
 
 // sendThroughPeer makes one attempt, which is cancelled if this node finds a leader.
@@ -323,7 +281,7 @@ func (p *proposal) sendThroughPeer(ctx context.Context, peer string) ([]fsm.Resu
 	p.lastLeader = ""
 	ctx, cancel := p.n.leaders.During(ctx, "")
 	defer cancel()
-	return p.n.forward(ctx, peer, "cluster.relay", p.group)
+	return p.n.proposer.forward(ctx, peer, "cluster.relay", p.group)
 }
 
 // fromClient reports whether op is a change that a client requested, rather than one that a node makes by itself.
