@@ -9,7 +9,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"sync"
 )
 
 const (
@@ -26,9 +25,9 @@ const (
 	maxCached = 256 << 20
 	// maxFileSyncs is the number of files above which one sync of the file system is cheaper than a sync of each.
 	maxFileSyncs = 64
+	// maxBuffer limits how much is collected for one system call.
+	maxBuffer = 256 << 10
 )
-
-var writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 256<<10) }}
 
 // Allocate returns a span for records of the given size, which the caller then writes with [Spool.Write]. If after is
 // the end of a log, the span continues it; otherwise it starts a new log. A segment grows to at most limit bytes,
@@ -69,7 +68,7 @@ func (s *Spool) Write(span *Span, records iter.Seq[Record]) error {
 		return err
 	}
 	written := Extent{g, span.From.Offset, span.To.Offset}
-	err = writeRecords(io.NewOffsetWriter(out, written.from-g.base.Offset), records)
+	err = writeRecords(io.NewOffsetWriter(out, written.from-g.base.Offset), records, written.size())
 	if err == nil && written.size() >= minPaced {
 		startWriteback(out)
 		s.limitDirty(written)
@@ -80,10 +79,8 @@ func (s *Spool) Write(span *Span, records iter.Seq[Record]) error {
 	return errors.Join(err, out.Close())
 }
 
-func writeRecords(out io.Writer, records iter.Seq[Record]) error {
-	w := writers.Get().(*bufio.Writer)
-	defer writers.Put(w)
-	w.Reset(out)
+func writeRecords(out io.Writer, records iter.Seq[Record], size int64) error {
+	w := bufio.NewWriterSize(out, int(min(size, maxBuffer)))
 	var header [headerSize]byte
 	for r := range records {
 		r.putHeader(&header)
