@@ -42,6 +42,7 @@ type conn struct {
 	settled     func()        // out.releaseLine, bound once so that a PING does not allocate
 
 	// Used only by the reading goroutine.
+	in        io.Reader
 	options   options
 	connected bool
 	replied   bool   // the current read has queued replies in out
@@ -68,9 +69,12 @@ func newConn(s *Server, id uint64, tcp, nc net.Conn, name string) *conn {
 	c := &conn{server: s, id: id, tcp: tcp, options: defaultOptions, written: make(chan struct{})}
 	c.about = clients.Info{Address: tcp.RemoteAddr().String(), Since: time.Now()}
 	c.client = s.config.Native.Connect(name, &c.out)
-	c.out = output{
-		nc: nc, direct: socket.Wrap(nc), client: c.client, timeout: s.config.SendTimeout, ended: c.outputEnded,
+	c.in = nc
+	c.out = output{nc: nc, uncopied: uncopiedTLS, client: c.client, timeout: s.config.SendTimeout, ended: c.outputEnded}
+	if plain := socket.Wrap(nc); plain != nil {
+		c.in, c.out.uncopied = plain, uncopied
 	}
+	c.out.direct, _ = c.in.(pusher)
 	c.out.space.L = &c.out.mu
 	c.settled = c.out.releaseLine
 	return c
@@ -107,14 +111,10 @@ func (c *conn) schedule(timer **time.Timer, d time.Duration, f func()) {
 }
 
 func (c *conn) read() {
-	from := io.Reader(c.out.nc)
-	if c.out.direct != nil {
-		from = c.out.direct
-	}
 	in := readbuf.Buffer{Busy: busyInput}
 	var b []byte
 	for err := error(nil); err == nil; {
-		b, err = in.Read(from, b)
+		b, err = in.Read(c.in, b)
 		c.pings.Store(0)
 		c.refreshGrant()
 		var violation error

@@ -14,7 +14,7 @@ const (
 	// Payloads of at least these sizes are written in place instead of being copied into the buffer. The TLS threshold
 	// is higher, because each separate piece costs a TLS record and a system call.
 	uncopied    = 2 << 10
-	uncopiedTLS = 16 << 10
+	uncopiedTLS = maxRecord
 )
 
 // encoder builds the writes of a connection. Encoders are pooled, so an idle connection holds none.

@@ -26,11 +26,12 @@ const (
 // output writes a client's queued messages and the server's protocol lines. A goroutine that has data to send becomes
 // the writer, unless another one already is. A separate goroutine is started only if the socket would block.
 type output struct {
-	nc      net.Conn
-	direct  *socket.Conn // for non-blocking writes; nil if they are impossible, as with TLS
-	client  *native.Client
-	timeout time.Duration
-	headers atomic.Bool
+	nc       net.Conn
+	direct   pusher // nil if non-blocking writes are impossible
+	uncopied int    // the size from which payloads are written in place
+	client   *native.Client
+	timeout  time.Duration
+	headers  atomic.Bool
 	// ended is called once, after the last line or an error.
 	ended func(error)
 
@@ -45,6 +46,11 @@ type output struct {
 	bytes    int
 	closing  bool      // no more lines are accepted
 	space    sync.Cond // signaled when bytes decreases or closing is set
+}
+
+// pusher is a connection that can write without blocking. Push returns how many bytes of v it wrote, and may modify v.
+type pusher interface {
+	Push(v net.Buffers) (int, error)
 }
 
 // line is a protocol line. It is sent after all messages that precede the queue position mark.
@@ -221,15 +227,11 @@ func (o *output) next() net.Buffers {
 
 // encode returns the buffers of one write, and whether the last line has been encoded.
 func (o *output) encode(e *encoder) (v net.Buffers, last bool) {
-	size := uncopied
-	if o.direct == nil {
-		size = uncopiedTLS
-	}
 	e.reset()
-	e.messages(o.headers.Load(), size)
+	e.messages(o.headers.Load(), o.uncopied)
 	if len(e.buf) == 0 {
 		last = o.take(e)
-		e.messages(o.headers.Load(), size)
+		e.messages(o.headers.Load(), o.uncopied)
 	}
 	return e.finish(), last
 }

@@ -194,14 +194,13 @@ func (s *Server) greet(tcp net.Conn) *conn {
 	}
 	nc, state := tcp, tls.ConnectionState{}
 	if s.config.TLS != nil {
-		secure := tls.Server(belowTLS(tcp), s.config.TLS)
-		if err := secure.HandshakeContext(s.stopping); err != nil {
+		var err error
+		if nc, state, err = acceptTLS(s.stopping, tcp, s.config.TLS); err != nil {
 			if err != io.EOF && s.stopping.Err() == nil {
 				s.gate.BadInput(tcp.RemoteAddr(), err)
 			}
 			return nil
 		}
-		nc, state = secure, secure.ConnectionState()
 	}
 	c := newConn(s, id, tcp, nc, fmt.Sprint("nats-", id))
 	c.info = info
