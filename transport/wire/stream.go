@@ -91,7 +91,7 @@ func newStream(nc *conn, pc *deadlineConn, frames *frameReader, opts Options) *S
 	s := &Stream{opts: opts, nc: nc, pc: pc, frames: frames, stop: make(chan struct{}),
 		onBadInput: func(error) {}, onClose: func() {}}
 	s.w = newFrameWriter(pc, nc.Conn, opts.SendTimeout)
-	s.wrote.Store(monotime.Of(time.Now()))
+	s.wrote.Store(monotime.Now())
 	return s
 }
 
@@ -210,7 +210,7 @@ func (s *Stream) Flush() error {
 }
 
 func (s *Stream) flush() error {
-	s.wrote.Store(monotime.Of(time.Now()))
+	s.wrote.Store(monotime.Now())
 	return s.failOnError(s.w.flush())
 }
 

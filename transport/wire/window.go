@@ -140,7 +140,7 @@ func (c *windowed) await() int {
 		if space > 0 {
 			return space
 		}
-		if d := c.deadline.Load(); d != 0 && monotime.Of(time.Now()) > d {
+		if d := c.deadline.Load(); d != 0 && monotime.Now() > d {
 			return windowMax
 		}
 		time.Sleep(backoff.Next())

@@ -107,10 +107,9 @@ func (c *call) written([]entry) {
 
 func (c *call) unwritten([]entry) {}
 
-func (c *call) reply(r *proto.Reply, _ *delivery.Burst) {
-	own := *r
-	own.Encaps = append([]byte(nil), r.Encaps...)
-	c.result <- callResult{reply: own}
+func (c *call) reply(r proto.Reply, _ *delivery.Burst) {
+	r.Encaps = append([]byte(nil), r.Encaps...)
+	c.result <- callResult{reply: r}
 }
 
 func (c *call) lost(conn *conn, cause error) {

@@ -50,7 +50,7 @@ type conn struct {
 	pendingMu    sync.Mutex
 	pending      map[int32]source
 	nextID       int32
-	pendingSince time.Time // when pending last became non-empty
+	pendingSince int64 // when (see monotime) pending last became non-empty
 
 	// The times (see monotime) of the last read, the last write, and the last request or reply. Heartbeats do not
 	// update lastUse.
@@ -80,7 +80,7 @@ func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 	if conn.direct != nil {
 		conn.nc = conn.direct
 	}
-	now := monotime.Of(time.Now())
+	now := monotime.Now()
 	conn.lastRead.Store(now)
 	conn.lastWrite.Store(now)
 	conn.lastUse.Store(now)
@@ -172,7 +172,7 @@ func (c *conn) addPending(s source) int32 {
 		c.nextID = 1
 	}
 	if len(c.pending) == 0 {
-		c.pendingSince = time.Now()
+		c.pendingSince = monotime.Now()
 	}
 	c.pending[c.nextID] = s
 	return c.nextID
@@ -256,7 +256,7 @@ func (c *conn) check(now time.Time) {
 	since := func(at *atomic.Int64) time.Duration { return time.Duration(monotime.Of(now) - at.Load()) }
 	writing := c.writing.Load()
 	inactive := min(since(&c.lastRead), since(&c.lastUse))
-	if outstanding && !writing && min(inactive, now.Sub(due)) > config.SendTimeout {
+	if outstanding && !writing && min(inactive, time.Duration(monotime.Of(now)-due)) > config.SendTimeout {
 		c.fail(errTimeout)
 		return
 	}

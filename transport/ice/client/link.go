@@ -283,7 +283,7 @@ func (s *link) written([]entry) {
 
 func (s *link) unwritten([]entry) {}
 
-func (s *link) reply(r *proto.Reply, b *delivery.Burst) {
+func (s *link) reply(r proto.Reply, b *delivery.Burst) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.ID != s.id {
@@ -295,7 +295,7 @@ func (s *link) reply(r *proto.Reply, b *delivery.Burst) {
 		s.resend, s.missing = false, 0
 		s.receiver.Done(len(s.inFlight))
 	case r.Status <= proto.StatusOperationNotExist:
-		s.handleNotExist(r)
+		s.handleNotExist(&r)
 		return
 	default:
 		s.resend = false

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"time"
 
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -39,7 +38,7 @@ func (c *conn) readMessage(r *bufio.Reader, buf []byte, b *delivery.Burst) ([]by
 		return nil, err
 	}
 	r.Discard(proto.HeaderSize)
-	c.lastRead.Store(monotime.Of(time.Now()))
+	c.lastRead.Store(monotime.Now())
 	buf, err = readBody(r, buf, h.Size-proto.HeaderSize)
 	if err != nil {
 		return nil, err
@@ -87,7 +86,7 @@ func (c *conn) handleReply(h proto.Header, body []byte, b *delivery.Burst) error
 	}
 	c.lastUse.Store(c.lastRead.Load())
 	if s := c.takePending(r.ID); s != nil {
-		s.reply(&r, b)
+		s.reply(r, b)
 	}
 	return nil
 }

@@ -357,7 +357,7 @@ func (s *subscriber) unwritten(entries []entry) {
 	s.receiver.Return(events)
 }
 
-func (s *subscriber) reply(r *proto.Reply, b *delivery.Burst) {
+func (s *subscriber) reply(r proto.Reply, b *delivery.Burst) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := s.find(r.ID)
@@ -370,7 +370,7 @@ func (s *subscriber) reply(r *proto.Reply, b *delivery.Burst) {
 	}
 	s.outstanding = slices.Delete(s.outstanding, i, i+1)
 	s.losses = 0
-	s.recordOutcome(r, u.event.Foreign())
+	s.recordOutcome(&r, u.event.Foreign())
 	if s.uncached {
 		s.switchConn()
 	} else if s.blocked {

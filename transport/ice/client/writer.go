@@ -144,7 +144,7 @@ func (c *conn) flush(b *batch, sent int) {
 
 // finishWrite records that n bytes of b were written and releases b. An error closes the connection.
 func (c *conn) finishWrite(b *batch, n int, err error) {
-	now := monotime.Of(time.Now())
+	now := monotime.Now()
 	c.lastWrite.Store(now)
 	c.lastUse.Store(now)
 	b.report(n)
@@ -185,7 +185,7 @@ func (c *conn) writeHeartbeat() {
 	if _, err := c.nc.Write(proto.AppendValidate(nil)); err != nil {
 		c.fail(err)
 	}
-	c.lastWrite.Store(monotime.Of(time.Now()))
+	c.lastWrite.Store(monotime.Now())
 }
 
 // FarewellTime is how long [Client.Close] waits for peers to close their connections.

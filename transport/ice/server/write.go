@@ -38,7 +38,7 @@ func (c *conn) write(b []byte) error {
 
 func (c *conn) writeLocked(b []byte) error {
 	err := c.send(b)
-	c.wrote.Store(monotime.Of(time.Now()))
+	c.wrote.Store(monotime.Now())
 	if err != nil {
 		c.socket.Close()
 	}
