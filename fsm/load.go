@@ -164,7 +164,6 @@ func (l load) tombstoneCandidates(r Routes) []string {
 type loadEdit struct {
 	loaded *routing.Edit
 	union  *routing.UnionEdit
-	buf    []routing.Record // scratch space for the records of one part
 
 	busy       chan struct{} // closed when the latest background task is done; nil before the first
 	err        error         // why the load cannot be committed
@@ -201,8 +200,7 @@ func (e *loadEdit) wait() error {
 // part starts applying the blocks of a part, after all earlier parts.
 func (e *loadEdit) part(blocks []RouteBlock, derived routing.State) {
 	e.do(func() error {
-		var u routing.Update
-		u, e.buf = routeUpdate(blocks, e.buf)
+		u := RouteUpdate(blocks)
 		if err := e.loaded.Do(u); err != nil {
 			return err
 		}

@@ -150,10 +150,8 @@ var errShort = errors.New("decode route record: unexpected end of data")
 
 // recordReader decodes records from msgpack. After an error, its methods return zero values.
 type recordReader struct {
-	rest  string
-	err   error
-	names []string   // arena for lists of strings
-	lists [][]string // arena for lists of groups
+	rest string
+	err  error
 }
 
 func (r *recordReader) fail(err error) {
@@ -270,7 +268,7 @@ func (r *recordReader) strings() []string {
 	if n < 0 {
 		return nil
 	}
-	list := carve(&r.names, n)
+	list := make([]string, n)
 	for i := range list {
 		list[i] = r.string()
 	}
@@ -282,26 +280,11 @@ func (r *recordReader) groups() [][]string {
 	if n < 0 {
 		return nil
 	}
-	groups := carve(&r.lists, n)
+	groups := make([][]string, n)
 	for i := range groups {
 		groups[i] = r.strings()
 	}
 	return groups
-}
-
-// carve returns a slice of n elements from arena, which it refills as needed. Most lists have only one or two elements,
-// so this saves many allocations.
-func carve[T any](arena *[]T, n int) []T {
-	const arenaSize = 512
-	if n == 0 || n > arenaSize/8 {
-		return make([]T, n)
-	}
-	if n > len(*arena) {
-		*arena = make([]T, arenaSize)
-	}
-	list := (*arena)[:n:n]
-	*arena = (*arena)[n:]
-	return list
 }
 
 func (r *recordReader) records() RouteRecords {

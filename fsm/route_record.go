@@ -73,26 +73,15 @@ func (r RouteRecord) Equal(o RouteRecord) bool {
 
 // RouteUpdate is the inverse of [RouteBlocks].
 func RouteUpdate(blocks []RouteBlock) routing.Update {
-	u, _ := routeUpdate(blocks, nil)
-	return u
-}
-
-// routeUpdate is like RouteUpdate, but stores the records in buf, which it returns for reuse.
-func routeUpdate(blocks []RouteBlock, buf []routing.Record) (routing.Update, []routing.Record) {
 	u := routing.Update{Blocks: make([]routing.Block, len(blocks))}
-	n := 0
-	for _, b := range blocks {
-		n += len(b.Records)
-	}
-	buf = slices.Grow(buf[:0], n)
 	for i, b := range blocks {
-		from := len(buf)
+		records := make([]routing.Record, len(b.Records))
 		for j := range b.Records {
-			buf = append(buf, b.Records[j].record())
+			records[j] = b.Records[j].record()
 		}
-		u.Blocks[i] = routing.Block{Kind: b.Kind, Records: buf[from:]}
+		u.Blocks[i] = routing.Block{Kind: b.Kind, Records: records}
 	}
-	return u, buf
+	return u
 }
 
 // hasFullTable reports whether any block is a full table.

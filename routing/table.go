@@ -98,17 +98,11 @@ func (t *Table) Keys() []Key {
 	return unpackSorted(packed)
 }
 
-// unpackSorted sorts packed in place and returns the unpacked keys.
+// unpackSorted returns the unpacked keys in order.
 func unpackSorted(packed []uint64) []Key {
-	const signs = 1<<63 | 1<<31 // flipping both sign bits makes unsigned order match Key.Compare
-	for i := range packed {
-		packed[i] ^= signs
-	}
-	slices.Sort(packed)
-	for i := range packed {
-		packed[i] ^= signs
-	}
-	return unpackAll(packed)
+	keys := unpackAll(packed)
+	slices.SortFunc(keys, Key.Compare)
+	return keys
 }
 
 // All yields the entries sorted by key, and within a key by increasing precedence.
