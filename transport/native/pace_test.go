@@ -1,6 +1,7 @@
 package native
 
 import (
+	"encoding/binary"
 	"math"
 	"strings"
 	"testing"
@@ -73,4 +74,24 @@ func TestSlowSubscriberHoldsAPublisherBackOnlyBriefly(t *testing.T) {
 			t.Errorf("paused for %s later on", took)
 		}
 	})
+}
+
+func TestRequestedPauseExpiresInProportionToItsLength(t *testing.T) {
+	p := pattern{subject: "a"}
+	for _, test := range []struct{ requested, applied, ends time.Duration }{
+		{time.Millisecond, time.Millisecond, 4 * time.Millisecond},
+		{time.Second, 12 * time.Millisecond, 48 * time.Millisecond},
+	} {
+		s := newSubscription(p)
+		o := &outlet{patterns: map[pattern]*subscription{p: s}}
+		body := binary.BigEndian.AppendUint32([]byte{0, 1, 0, 0}, uint32(test.requested.Microseconds()))
+		if err := o.applyPauses(append(body, p.subject...), 0); err != nil {
+			t.Fatal(err)
+		}
+		before, after := s.pressure(pressure{}, int64(test.ends)-1), s.pressure(pressure{}, int64(test.ends))
+		if before.pause != test.applied || after.pause != 0 {
+			t.Errorf("a request for %v gives %v until %v and then %v; want %v and then 0",
+				test.requested, before.pause, test.ends, after.pause, test.applied)
+		}
+	}
 }

@@ -92,6 +92,7 @@ func TestTLSStreamIsIntactAfterAFullSocketAndATimeout(t *testing.T) {
 		done <- errors.Join(err, server.CloseWrite())
 	}()
 	got, err := io.ReadAll(client)
+	client.NetConn().Close() // after a corrupt record, the server would wait for space
 	if err = errors.Join(err, <-done); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("received %d bytes that differ from the %d sent, with error %v", len(got), len(want), err)
 	}
