@@ -13,6 +13,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/clients"
 	"floe/transport/internal/readbuf"
+	"floe/transport/internal/tcpinfo"
 	"floe/transport/native"
 	"floe/transport/socket"
 )
@@ -62,7 +63,7 @@ type conn struct {
 	info     string // the last INFO line sent
 	ended    bool
 	// The ping timer also limits the wait for credentials.
-	ping, expiry, closer *time.Timer
+	ping, expiry, closer, lingering *time.Timer
 }
 
 func newConn(s *Server, id uint64, tcp, nc net.Conn, name string) *conn {
@@ -95,7 +96,7 @@ func (c *conn) serve() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ended = true
-	for _, timer := range []**time.Timer{&c.ping, &c.expiry, &c.closer} {
+	for _, timer := range []**time.Timer{&c.ping, &c.expiry, &c.closer, &c.lingering} {
 		c.schedule(timer, 0, nil)
 	}
 }
@@ -229,7 +230,34 @@ func (c *conn) outputEnded(err error) {
 			"peer", c.tcp.RemoteAddr(), "client", c.ID(), "name", c.Info().Name, "timeout", c.out.timeout)
 	}
 	if closer, ok := c.out.nc.(interface{ CloseWrite() error }); ok && err == nil {
-		_ = closer.CloseWrite() // on failure, the read deadline below closes the connection
+		_ = closer.CloseWrite() // on failure, the connection closes after lingering
 	}
-	_ = c.tcp.SetReadDeadline(time.Now().Add(linger))
+	c.lingerFrom(c.unacked())
+}
+
+// lingerFrom ends the reader once the client's host has received nothing more for the linger time. The socket may still
+// hold megabytes of the backlog, which any input after the close would discard.
+func (c *conn) lingerFrom(unacked int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.schedule(&c.lingering, linger, func() {
+		if left := c.unacked(); left < unacked {
+			c.lingerFrom(left)
+		} else {
+			_ = c.tcp.SetReadDeadline(time.Now()) // on a closed connection the read fails too
+		}
+	})
+}
+
+// unacked returns the number of written bytes that the client's host has not received, or 0 if that is unknown.
+func (c *conn) unacked() int {
+	nc := c.tcp
+	if tcp := socket.TCP(nc); tcp != nil {
+		nc = tcp
+	}
+	n, err := tcpinfo.Of(nc).Unacked()
+	if err != nil {
+		return 0
+	}
+	return n
 }

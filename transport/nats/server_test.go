@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -19,6 +20,7 @@ import (
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
+	"floe/transport/internal/tcpinfo"
 	"floe/transport/native"
 )
 
@@ -57,9 +59,25 @@ func (n *node) serve(config Config) {
 	config.MaxPayload, config.SendTimeout = 1<<20, cmp.Or(config.SendTimeout, time.Minute)
 	config.Log, config.Audit = log, log
 	n.server, n.address = New(config), l.Addr().String()
-	go n.server.Serve(l)
+	go n.server.Serve(withSendQueues{l})
 	n.t.Cleanup(func() { n.server.Shutdown(n.t.Context()) })
 }
+
+// withSendQueues lets the server see the send queues of in-memory connections, as it does those of sockets.
+type withSendQueues struct{ net.Listener }
+
+func (l withSendQueues) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if c, ok := nc.(*memnet.Conn); ok {
+		return withSendQueue{c}, err
+	}
+	return nc, err
+}
+
+type withSendQueue struct{ *memnet.Conn }
+
+func (c withSendQueue) Unacked() (int, error)     { return c.Unacknowledged(), nil }
+func (withSendQueue) Info() (tcpinfo.Info, error) { return tcpinfo.Info{}, errors.ErrUnsupported }
 
 type client struct {
 	net.Conn
@@ -173,6 +191,23 @@ func TestBacklogIsWrittenBeforePongAndDrain(t *testing.T) {
 	publisher.info(`"ldm":true`)
 	publisher.talk("", "$")
 	slow.talk("", backlog+"$")
+}
+
+func TestSlowClientMayKeepSendingUntilItsHostHasTheBacklog(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version4, time.Hour)
+		slow, publisher := n.connect(""), n.connect("")
+		slow.SetDeadline(time.Now().Add(time.Hour))
+		slow.talk("SUB a 1|PING|", "PONG|")
+		backlog := strings.ReplaceAll(flood(publisher), "|", "\r\n")
+		n.server.Drain(true)
+		const piece = 8 << 10
+		for ; len(backlog) > memnet.Window; backlog = backlog[piece:] {
+			time.Sleep(linger / 4)
+			slow.talk("PONG|", backlog[:piece])
+		}
+		slow.talk("", backlog+"$")
+	})
 }
 
 func TestClientThatReadsNothingIsClosed(t *testing.T) {

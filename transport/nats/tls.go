@@ -78,12 +78,12 @@ func (c *tlsConn) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-// CloseWrite sends the alert that ends the stream.
+// CloseWrite sends the alert that ends the stream. It waits until that fits in the socket, or the socket is closed.
 func (c *tlsConn) CloseWrite() error {
 	if err := c.Conn.CloseWrite(); err != nil {
 		return err
 	}
-	_ = c.SetWriteDeadline(time.Now().Add(linger)) // on a closed connection the write fails too
+	_ = c.SetWriteDeadline(time.Time{}) // TLS has set one in the past
 	return c.socket.flush()
 }
 
