@@ -108,7 +108,6 @@ func (c *call) written([]entry) {
 func (c *call) unwritten([]entry) {}
 
 func (c *call) reply(r proto.Reply, _ *delivery.Burst) {
-	r.Encaps = append([]byte(nil), r.Encaps...)
 	c.result <- callResult{reply: r}
 }
 

@@ -13,49 +13,35 @@ import (
 // read dispatches replies until the connection closes.
 func (c *conn) read() {
 	r := bufio.NewReaderSize(c.nc, 2<<10)
-	var body []byte
 	var burst delivery.Burst
 	for {
 		if r.Buffered() < proto.HeaderSize { // the next read may block
 			burst.Flush()
 		}
-		var err error
-		if body, err = c.readMessage(r, body, &burst); err != nil {
+		if err := c.readMessage(r, &burst); err != nil {
 			c.fail(err)
 			return
 		}
 	}
 }
 
-// readMessage reads and handles one message. It reuses buf if possible.
-func (c *conn) readMessage(r *bufio.Reader, buf []byte, b *delivery.Burst) ([]byte, error) {
+// readMessage reads and handles one message.
+func (c *conn) readMessage(r *bufio.Reader, b *delivery.Burst) error {
 	head, err := r.Peek(proto.HeaderSize)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	h, err := proto.ParseHeader(head, max(c.limit, proto.DefaultMaxSize))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	r.Discard(proto.HeaderSize)
 	c.lastRead.Store(monotime.Now())
-	buf, err = readBody(r, buf, h.Size-proto.HeaderSize)
-	if err != nil {
-		return nil, err
+	body := make([]byte, h.Size-proto.HeaderSize)
+	if _, err := io.ReadFull(r, body); err != nil {
+		return err
 	}
-	return buf, c.handle(h, buf, b)
-}
-
-// keepBody is the largest read buffer that is reused.
-const keepBody = 16 << 10
-
-func readBody(r io.Reader, buf []byte, n int) ([]byte, error) {
-	if cap(buf) < n || cap(buf) > keepBody {
-		buf = make([]byte, n)
-	}
-	buf = buf[:n]
-	_, err := io.ReadFull(r, buf)
-	return buf, err
+	return c.handle(h, body, b)
 }
 
 func (c *conn) handle(h proto.Header, body []byte, b *delivery.Burst) error {
