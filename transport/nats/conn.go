@@ -24,8 +24,8 @@ const (
 	// A client that leaves maxPings pings unanswered is disconnected as stale.
 	pingInterval = 2 * time.Minute
 	maxPings     = 2
-	// linger is how long a client has to read the last line and close. Closing with unread input would reset the
-	// connection and discard that line.
+	// linger is how long a client has to close after its host last received anything. Closing with unread input would
+	// reset the connection and discard the last line.
 	linger = 2 * time.Second
 	// busyInput is the size up to which the read buffer grows under load.
 	busyInput = 256 << 10
