@@ -4,6 +4,7 @@ Prints `ready ENDPOINTS`, then `event TOPIC OP MODE COST CONTEXT PUB SEQ LATENCY
 '-' for PUB, SEQ and LATENCY_NS), last `summary TOPIC count N`. Ends after --expect events, at SIGTERM, or where
 stdin ends with --until-eof.
 """
+import os
 import signal
 import sys
 import threading
@@ -60,10 +61,25 @@ def end_with_stdin(done):
     done.set()
 
 
+class Done:
+    """An event that a signal sets too. A handler that sets a threading.Event deadlocks if it interrupts the wait."""
+
+    def __init__(self) -> None:
+        self.reader, self.writer = os.pipe()
+        os.set_blocking(self.writer, False)
+        signal.set_wakeup_fd(self.writer)
+        for s in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+            signal.signal(s, lambda *_: None)
+
+    def set(self) -> None:
+        os.write(self.writer, b".")
+
+    def wait(self) -> None:
+        os.read(self.reader, 1)
+
+
 def run(ice, options):
-    done = threading.Event()
-    for s in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-        signal.signal(s, lambda *_: done.set())
+    done = Done()
     receiver = Receiver(options.topic, options.expect, done)
     adapter = ice.createObjectAdapterWithEndpoints("", options.endpoints)
     proxy = peer.in_mode(adapter.add(receiver, Ice.stringToIdentity(options.identity)), options)
@@ -73,8 +89,7 @@ def run(ice, options):
     peer.say("ready " + ":".join(str(e) for e in adapter.getEndpoints()))
     if options.until_eof:
         threading.Thread(target=end_with_stdin, args=(done,), daemon=True).start()
-    while not done.wait(0.2):  # a signal is only seen between waits
-        pass
+    done.wait()
     if options.unsubscribe:
         topic.unsubscribe(proxy)
     adapter.deactivate()
