@@ -367,6 +367,52 @@ func TestShutdownDrains(t *testing.T) {
 	balanced(t, s)
 }
 
+// Messages that have left the queue may still be in the socket, where a reply to a closed connection would discard them.
+func TestShutdownWaitsForSlowApplicationThatReplies(t *testing.T) {
+	l := listen(t)
+	defer l.Close()
+	n := start(t, relay.Config{})
+	n.load(t, "mse | 1 | -1 | "+l.Addr().String())
+	m := proto.Message{Type: 1, SubID: -1, Payload: make([]byte, 4<<10)}
+	sent := 0
+	sendOne := func() {
+		if err := n.Send(&m); err != nil {
+			t.Fatal(err)
+		}
+		sent++
+	}
+	sendOne()
+	slow, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer slow.Close()
+	unacknowledged(t, slow) // skips the test on other systems
+	_ = slow.(*net.TCPConn).SetReadBuffer(32 << 10)
+	_ = slow.SetDeadline(time.Now().Add(patience))
+	for sent < 100 { // more than the receive buffer holds, and less than the send buffer
+		sendOne()
+	}
+
+	stopped := make(chan error, 1)
+	go func() { stopped <- n.Shutdown(within(t)) }()
+	eventually(t, "Shutdown has begun", func() bool { return errors.Is(n.Send(new(text(3, ""))), relay.ErrStopped) })
+	frames := proto.NewReader(slow, 0)
+	for got := range sent {
+		before := n.Stats().Total.Dropped[relay.NoSender]
+		_, _ = slow.Write(frame(t, text(2, "reply"))) // fails once the relay has closed
+		eventually(t, "the relay has read the reply or stopped", func() bool {
+			return len(stopped) > 0 || n.Stats().Total.Dropped[relay.NoSender] > before
+		})
+		if _, err := frames.Next(); err != nil {
+			t.Fatalf("received %d of %d messages: %v", got, sent, err)
+		}
+	}
+	if err := <-stopped; err != nil {
+		t.Error(err)
+	}
+}
+
 // unacknowledged returns the number of bytes in a socket's send queue.
 func unacknowledged(t *testing.T, nc net.Conn) int {
 	t.Helper()

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/transport/internal/tcpinfo"
 	"floe/transport/rmr/proto"
 	"floe/transport/socket"
 )
@@ -50,6 +51,13 @@ func keepAlive(nc net.Conn) {
 }
 
 func (l *link) close() { _ = l.nc.Close() }
+
+// sending reports whether the socket holds data that the peer's host has not acknowledged. After a close, any input from
+// the peer would reset the connection and discard that data.
+func (l *link) sending() bool {
+	n, err := tcpinfo.Of(l.nc).Unacked()
+	return err == nil && n > 0
+}
 
 // Read implements io.Reader for l.frames. It first flushes pending outboxes and updates the frame timer and counter.
 func (l *link) Read(b []byte) (int, error) {

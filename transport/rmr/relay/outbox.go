@@ -266,6 +266,11 @@ func (o *outbox) close(reason Reason) (final Counts) {
 	return o.counts
 }
 
+// empty reports whether every frame has left the queue and the socket. o.mu must be held.
+func (o *outbox) empty() bool {
+	return o.counts.Queued == 0 && (o.link == nil || !o.link.sending())
+}
+
 func (o *outbox) loadCounts() Counts {
 	o.mu.Lock()
 	defer o.mu.Unlock()

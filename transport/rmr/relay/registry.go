@@ -153,7 +153,7 @@ func (r *Relay) retire(e *endpoint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.mu.Lock()
-	idle := e.counts.Queued == 0 && e.idle()
+	idle := e.idle() && e.empty()
 	e.mu.Unlock()
 	if idle && r.endpoints[e.name] == e {
 		r.past.add(e.retire(DeadEndpoint))

@@ -11,8 +11,8 @@ import (
 const drainPoll = 5 * time.Millisecond
 
 // Shutdown stops accepting connections, forwards the messages that this host has already received, waits until the
-// queues are empty, and closes all connections. If ctx is done first, the queued messages are counted as dropped and it
-// returns ctx's error.
+// endpoints' hosts have received them, and closes all connections. If ctx is done first, the queued messages are counted
+// as dropped and it returns ctx's error.
 func (r *Relay) Shutdown(ctx context.Context) error {
 	r.stopListening()
 	err := r.drained(ctx)
@@ -50,12 +50,15 @@ func (r *Relay) drained(ctx context.Context) error {
 	return nil
 }
 
-// empty reports whether all inbound connections are closed and all queues are empty.
+// empty reports whether all inbound connections are closed and the outboxes of all endpoints are empty.
 func (r *Relay) empty() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	for _, e := range r.endpoints {
-		if e.loadCounts().Queued > 0 {
+		e.mu.Lock()
+		empty := e.empty()
+		e.mu.Unlock()
+		if !empty {
 			return false
 		}
 	}
