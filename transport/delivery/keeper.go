@@ -179,9 +179,8 @@ func (b *Budget) spillLargest() error {
 	}
 	loads = largest(loads, inMemory, 0.5)
 	slices.SortFunc(loads, func(a, b load) int { return byGroup(a.queue, b.queue) })
-	var batch []slot
 	for _, l := range loads {
-		if err := b.spill(l.queue, &batch); err != nil || !b.over(lowMark) {
+		if err := b.spill(l.queue); err != nil || !b.over(lowMark) {
 			return err
 		}
 		b.keeper.report()

@@ -62,9 +62,8 @@ func (h *Hub) Save(ctx context.Context) (saved, lost int) {
 	}
 	_, cause := b.measure()
 	var backlogs []spool.Backlog
-	var scratch []slot
 	for _, r := range receivers {
-		if err := b.spillAll(spilling, r.queue, &scratch); err != nil {
+		if err := b.spillAll(spilling, r.queue); err != nil {
 			cause = err
 		}
 	}
@@ -96,7 +95,7 @@ func (h *Hub) backlogged() (receivers []*Receiver, events int) {
 }
 
 // spillAll moves all waiting events of an idle queue to the spool.
-func (b *Budget) spillAll(ctx context.Context, q *Queue, scratch *[]slot) error {
+func (b *Budget) spillAll(ctx context.Context, q *Queue) error {
 	var dropped error
 	for ctx.Err() == nil {
 		q.owner.Lock.Lock()
@@ -107,7 +106,7 @@ func (b *Budget) spillAll(ctx context.Context, q *Queue, scratch *[]slot) error 
 		case head > 0:
 			err = b.spillHead(q)
 		case tail > 0:
-			err = b.spill(q, scratch)
+			err = b.spill(q)
 		default:
 			return dropped
 		}

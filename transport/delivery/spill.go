@@ -8,19 +8,16 @@ import (
 )
 
 // spill moves the oldest events of a queue's tail to the spool, at most one segment's worth. They stay in the queue
-// during the write, so that a hung disk does not delay their delivery. scratch is a reusable buffer. The caller holds
-// b.writing.
-func (b *Budget) spill(q *Queue, scratch *[]slot) error {
+// during the write, so that a hung disk does not delay their delivery. The caller holds b.writing.
+func (b *Budget) spill(q *Queue) error {
 	q.owner.Lock.Lock()
-	*scratch = b.batchOf(&q.tail, (*scratch)[:0])
-	batch, first := *scratch, q.tail.popped
+	batch, first := b.batchOf(&q.tail), q.tail.popped
 	end, private := q.spoolEnd(), q.spooled.sharing.private
 	q.owner.Lock.Unlock()
 
 	for len(batch) > 0 {
 		span, n, err := b.store(q, batch, end, &private)
 		if err != nil {
-			*scratch = nil // a hung write may still read it
 			return err
 		}
 		q.owner.Lock.Lock()
@@ -36,8 +33,8 @@ func (b *Budget) spill(q *Queue, scratch *[]slot) error {
 // segmentSize limits a segment, so that a small spool is still freed in small steps.
 func (b *Budget) segmentSize() int64 { return min(spool.MaxSegment, b.capacity.Load()/16) }
 
-// batchOf appends the oldest events of d to batch: as many as one write should take, and at least one.
-func (b *Budget) batchOf(d *deque, batch []slot) []slot {
+// batchOf returns the oldest events of d: as many as one write should take, and at least one.
+func (b *Budget) batchOf(d *deque) (batch []slot) {
 	space := min(b.segmentSize(), b.config.Memory/16)
 	for s := range d.all() {
 		space -= int64(s.ev.size())

@@ -117,7 +117,6 @@ func (b *Budget) spillOverdue(queues []*Queue) time.Duration {
 		next = earliest(next, b.config.Sync/2) // check again, as spillHead gives up if the head changes
 		defer b.keeper.wake()                  // it watches the free disk space while the spool is in use
 	}
-	var scratch []slot
 	var failed error
 	for began := time.Now(); len(due) > 0; {
 		b.writing.Lock()
@@ -126,7 +125,7 @@ func (b *Budget) spillOverdue(queues []*Queue) time.Duration {
 		due = slices.DeleteFunc(due, func(o overdue) (done bool) {
 			cause := err
 			if cause == nil && !b.syncer.isStopped() {
-				done, cause = b.spillTurn(o, &scratch)
+				done, cause = b.spillTurn(o)
 			}
 			if cause != nil {
 				failed = cause
@@ -145,7 +144,7 @@ func (b *Budget) spillOverdue(queues []*Queue) time.Duration {
 }
 
 // spillTurn makes one write for an overdue queue, and reports whether that was the last.
-func (b *Budget) spillTurn(o overdue, scratch *[]slot) (done bool, err error) {
+func (b *Budget) spillTurn(o overdue) (done bool, err error) {
 	b.writing.Lock()
 	defer b.writing.Unlock()
 	q := o.queue
@@ -153,7 +152,7 @@ func (b *Budget) spillTurn(o overdue, scratch *[]slot) (done bool, err error) {
 		err = b.spillHead(q)
 	}
 	if err == nil {
-		err = b.spill(q, scratch)
+		err = b.spill(q)
 	}
 	q.owner.Lock.Lock()
 	defer q.owner.Lock.Unlock()
