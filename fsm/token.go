@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
-	"encoding/binary"
 	"fmt"
 	"regexp"
 	"slices"
@@ -47,12 +46,9 @@ func HashToken(secret string) []byte {
 func (v *View) Token(secret string) (Token, bool) { return v.tokenOf(HashToken(secret)) }
 
 func (v *View) tokenOf(hash []byte) (Token, bool) {
-	if len(hash) != sha256.Size {
-		return Token{}, false
-	}
-	found, head := -1, binary.LittleEndian.Uint64(hash)
-	for i := range v.Tokens { // comparing one word first keeps this fast with a thousand tokens
-		if h := v.Tokens[i].Hash; binary.LittleEndian.Uint64(h) == head && subtle.ConstantTimeCompare(h, hash) == 1 {
+	found := -1
+	for i := range v.Tokens {
+		if subtle.ConstantTimeCompare(v.Tokens[i].Hash, hash) == 1 {
 			found = i
 		}
 	}
