@@ -40,9 +40,8 @@ func (s *Server) ServePacket(p net.PacketConn, name string) error {
 
 func (p *packets) serve(socket net.PacketConn) error {
 	buf := make([]byte, maxDatagram+1)
-	receive := receiver(socket)
 	for {
-		n, from, err := receive(buf)
+		n, from, err := socket.ReadFrom(buf)
 		if p.server.isClosed() {
 			return nil
 		}
@@ -52,24 +51,10 @@ func (p *packets) serve(socket net.PacketConn) error {
 		if err != nil { // for example, an ICMP error
 			continue
 		}
-		if err := p.datagram(p.server.ctx, buf[:n], from); err != nil {
+		udp, _ := from.(*net.UDPAddr) // nil gives the zero address
+		if err := p.datagram(p.server.ctx, buf[:n], udp.AddrPort()); err != nil {
 			p.gate.BadInput(from.String(), err)
 		}
-	}
-}
-
-// receiver returns a function that reads one datagram. For a *net.UDPConn, that function does not allocate.
-func receiver(socket net.PacketConn) func([]byte) (int, netip.AddrPort, error) {
-	if udp, ok := socket.(*net.UDPConn); ok {
-		return udp.ReadFromUDPAddrPort
-	}
-	return func(b []byte) (int, netip.AddrPort, error) {
-		n, from, err := socket.ReadFrom(b)
-		if err != nil {
-			return n, netip.AddrPort{}, err
-		}
-		a, _ := netip.ParseAddrPort(from.String())
-		return n, a, nil
 	}
 }
 
