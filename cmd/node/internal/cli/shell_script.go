@@ -75,8 +75,6 @@ func (sh *shell) runScript(ctx context.Context, in io.Reader) error {
 	reading, stopReading := context.WithCancel(ctx)
 	defer stopReading()
 	ahead := newLookahead(reading, in)
-	// The number of commands in a request doubles while they succeed, because those after a failed one are sent in
-	// vain. It halves after a slow request, because they share one timeout.
 	for limit := 1; ctx.Err() == nil && (sh.code == 0 || !sh.stop); {
 		lines := ahead.peek(ctx, limit)
 		if len(lines) == 0 {
@@ -87,10 +85,7 @@ func (sh *shell) runScript(ctx context.Context, in io.Reader) error {
 		if errors.Is(errs[0], errQuit) {
 			break
 		}
-		limit = min(2*len(errs), maxAhead)
-		if time.Since(start) > sh.session.config.Timeout/8 {
-			limit = max(len(errs)/2, 1)
-		}
+		limit = nextLimit(len(errs), time.Since(start), sh.session.config.Timeout)
 		for i, err := range errs {
 			sh.session.line = lines[i].Line
 			if fatal := sh.report(err); fatal != nil {
@@ -114,6 +109,16 @@ func (sh *shell) runScript(ctx context.Context, in io.Reader) error {
 		return &exitError{sh.code}
 	}
 	return nil
+}
+
+// nextLimit returns how many commands the next request may hold, after one that ran the given number. The limit grows
+// gradually, because the commands after a failed one are sent in vain. It halves after a slow request, because the
+// commands share one timeout.
+func nextLimit(ran int, took, timeout time.Duration) int {
+	if took > timeout/8 {
+		return max(ran/2, 1)
+	}
+	return min(2*ran, maxAhead)
 }
 
 // runLines runs the first few commands, at least one, and returns an error or nil for each. Consecutive commands that

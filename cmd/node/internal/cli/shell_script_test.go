@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 )
 
 // An interrupt that arrives during a request for several lines must not report them as failed, because the node
@@ -43,5 +44,31 @@ func TestInterruptedScriptReportsNoCreatedTopicAsFailed(t *testing.T) {
 	_, topics, _ := runFloeAt(t, nil, "topics", "--addr", address)
 	if created := strings.Count(topics, "\n") - 1; created < 3 || created == lines {
 		t.Errorf("%d of %d topics were created, want those up to the first shared request", created, lines)
+	}
+}
+
+// However slow the node is, a request for several lines stays well within the timeout that one line would have.
+func TestScriptRequestsFitTheTimeout(t *testing.T) {
+	const timeout = 10 * time.Second
+	for _, c := range []struct {
+		perLine     time.Duration
+		wantLargest int
+	}{
+		{time.Millisecond, maxAhead},
+		{100 * time.Millisecond, 16},
+		{time.Second, 2},
+		{9 * time.Second, 1},
+	} {
+		limit, largest := 1, 1
+		for range 20 {
+			limit = nextLimit(limit, time.Duration(limit)*c.perLine, timeout)
+			if limit < 1 {
+				t.Fatalf("%v per line: a request for %d lines", c.perLine, limit)
+			}
+			largest = max(largest, limit)
+		}
+		if largest != c.wantLargest {
+			t.Errorf("%v per line: up to %d lines in a request, want %d", c.perLine, largest, c.wantLargest)
+		}
 	}
 }
