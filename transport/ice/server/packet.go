@@ -71,7 +71,7 @@ func (p *packets) datagram(ctx context.Context, b []byte, from netip.AddrPort) e
 	if err != nil {
 		return err
 	}
-	p.request.addr = from
+	p.request.addr = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
 	switch h.Type {
 	case proto.MessageRequest:
 		return p.single(ctx, body)

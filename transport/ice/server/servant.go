@@ -48,7 +48,7 @@ type client struct {
 // From returns the client's IP address, or the zero value if it has none.
 func (r *Request) From() netip.Addr {
 	if r.addr.IsValid() {
-		return r.addr.Addr().Unmap().WithZone("")
+		return r.addr.Addr().WithZone("")
 	}
 	return r.client.addr.WithZone("")
 }
