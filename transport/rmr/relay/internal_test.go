@@ -90,6 +90,22 @@ func TestReplyTableIsBounded(t *testing.T) {
 	}
 }
 
+// A full queue of requests for one endpoint must not evict each other.
+func TestReplyTableKeepsTenThousandPendingRequests(t *testing.T) {
+	const pending = 10_000
+	m := newReplyTable(Config{}.withDefaults().Replies, 1)
+	for i := range pending {
+		k := key(fmt.Sprint(i), 1, 0)
+		k.inbound = 1
+		m.put(&k)
+	}
+	for i := range pending {
+		if k := key(fmt.Sprint(i), 1, 0); m.find(&k, 0) == 0 {
+			t.Errorf("request %d was evicted", i)
+		}
+	}
+}
+
 func TestRoutingAllocatesNothing(t *testing.T) {
 	g := fakecluster.New(fsm.New(fsm.Config{}))
 	update := routing.Parse("newrt | start\nmse | 1 | -1 | a:1,b:1;c:1,d:1\nmse | 2 | 5 | %meid\nmme_ar | e:1 | gnb_001_001_00019b\nnewrt | end\n", routing.Options{})

@@ -19,7 +19,8 @@ type replyTable struct {
 
 const (
 	replyShards = 16
-	bucketSlots = 4
+	// bucketSlots is large enough that a bucket hardly ever overflows before a quarter of the table is in use.
+	bucketSlots = 16
 )
 
 type replyShard struct {
