@@ -3,13 +3,16 @@ package rmr
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/scripts/rmrapp"
+	"floe/transport/rmr/proto"
 )
 
 // Message types. relayedType is relayed through floe, while directType goes straight to the receiver.
@@ -189,4 +192,37 @@ func TestLargeMessagesAreRelayedUpToLimit(t *testing.T) {
 	n.WaitLog("length 17826126, want")
 	harness.SendTo(t, harness.StartApp(t, n, rmrapp.Config{}), harness.RMRAddr(n), harness.Message(relayedType, "after it"))
 	harness.Receive(t, sink, "after it")
+}
+
+func TestDrainWaitsForRelayedMessages(t *testing.T) {
+	t.Parallel()
+	n := floetest.StartNode(t, "n1")
+	l, err := net.Listen("tcp", floetest.NewIP(t)+":0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	harness.LoadRoutes(t, n, "newrt|start\nmse|1000|-1|"+l.Addr().String()+"\nnewrt|end|1\n")
+	sender := harness.StartApp(t, n, rmrapp.Config{})
+	waitTables(t, rmrapp.Fleet{sender}, routeTable(n))
+	payload := strings.Repeat("x", 12<<20) // more than a receive buffer holds
+	harness.SendTo(t, sender, harness.RMRAddr(n), harness.Message(relayedType, payload))
+	_ = l.(*net.TCPListener).SetDeadline(time.Now().Add(floetest.Patience))
+	slow, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer slow.Close()
+
+	floetest.Eventually(t, floetest.Patience, func() error { // on a busy machine, an earlier step can time out
+		if o := n.Floe("drain", "--timeout", "1s"); !strings.Contains(o.Stderr, "drained except for 1 slow RMR application") {
+			return fmt.Errorf("drain before the application reads: %v", o)
+		}
+		return nil
+	})
+	_ = slow.SetDeadline(time.Now().Add(floetest.Patience))
+	if frame, err := proto.NewReader(slow, 0).Next(); len(frame) < len(payload) {
+		t.Errorf("received %d bytes, %v; want the whole message", len(frame), err)
+	}
+	n.Must("drain")
 }

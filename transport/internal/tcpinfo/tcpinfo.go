@@ -25,6 +25,8 @@ type Info struct {
 	SinceAck, SinceSend time.Duration
 	// MinRTT is the shortest round-trip time of the last few minutes, or 0 if it is unknown.
 	MinRTT time.Duration
+	// Unsent is the number of written bytes that still wait for room in the peer's window.
+	Unsent int
 }
 
 // Of returns the Socket of nc. If nc is not a TCP connection, its methods return an error.

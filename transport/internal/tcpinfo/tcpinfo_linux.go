@@ -34,6 +34,7 @@ func (k kernel) Info() (Info, error) {
 	info := Info{
 		Retransmits: int(raw.Retransmits),
 		Probes:      int(raw.Probes),
+		Unsent:      int(raw.Notsent_bytes),
 		SinceAck:    time.Duration(raw.Last_ack_recv) * time.Millisecond,
 		SinceSend:   time.Duration(raw.Last_data_sent) * time.Millisecond,
 	}

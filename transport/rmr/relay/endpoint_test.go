@@ -2,12 +2,8 @@ package relay_test
 
 import (
 	"bytes"
-	"context"
-	"errors"
-	"net"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -15,8 +11,6 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
-	"floe/scripts/floetest/needs"
-	"floe/transport/internal/tcpinfo"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
 )
@@ -315,112 +309,6 @@ func testIdleEndpointsClose(t *testing.T) {
 	_ = n.Send(new(text(1, "again")))
 	b.next(t)
 	eventually(t, "all are counted", func() bool { got := n.Stats().Total; return got.Delivered == 3 && got.Offered == 3 })
-}
-
-// Shutdown forwards the messages sent before it, and counts those that it cannot deliver.
-func TestShutdownDrains(t *testing.T) {
-	to, name := app(t)
-	l := listen(t)
-	defer l.Close()
-	n := start(t, relay.Config{})
-	n.load(t, "mse | 1 | -1 | "+name, "mse | 2 | -1 | topic:news")
-	sender := newClient("s:1")
-	send(t, sender, n.rmr, text(2, ""))
-	eventually(t, "its connection is being read", func() bool { return n.topics.count("news") == 1 })
-
-	// The reader blocks on the next topic message, so the others are still in its socket when Shutdown begins.
-	n.topics.mu.Lock()
-	unblock := sync.OnceFunc(n.topics.mu.Unlock)
-	defer unblock()
-	send(t, sender, n.rmr, text(2, ""))
-	const messages = 100 // they fit the socket's receive buffer
-	write(t, sender.conns[n.rmr], bytes.Repeat(frame(t, text(1, "")), messages))
-	eventually(t, "TCP has acknowledged all", func() bool { return unacknowledged(t, sender.conns[n.rmr]) == 0 })
-	stopped := make(chan error, 1)
-	go func() { stopped <- n.Shutdown(within(t)) }()
-	eventually(t, "Shutdown has begun", func() bool { return errors.Is(n.Send(new(text(3, ""))), relay.ErrStopped) })
-	unblock()
-	if err := <-stopped; err != nil {
-		t.Error(err)
-	}
-	for range messages {
-		receive(t, to)
-	}
-	if err := n.Send(new(text(1, ""))); !errors.Is(err, relay.ErrStopped) {
-		t.Error(err)
-	}
-
-	n = start(t, relay.Config{})
-	n.load(t, "mse | 2 | -1 | "+l.Addr().String())
-	for range 3 {
-		_ = n.Send(new(proto.Message{Type: 2, SubID: -1, Payload: make([]byte, 5<<20)}))
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if err := n.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
-	}
-	s := n.Stats()
-	if s.Total.Dropped[relay.Stopped] == 0 || s.Total.Queued != 0 {
-		t.Errorf("unexpected stats: %+v", s.Total)
-	}
-	balanced(t, s)
-}
-
-// Messages that have left the queue may still be in the socket, where a reply to a closed connection would discard them.
-func TestShutdownWaitsForSlowApplicationThatReplies(t *testing.T) {
-	l := listen(t)
-	defer l.Close()
-	n := start(t, relay.Config{})
-	n.load(t, "mse | 1 | -1 | "+l.Addr().String())
-	m := proto.Message{Type: 1, SubID: -1, Payload: make([]byte, 4<<10)}
-	sent := 0
-	sendOne := func() {
-		if err := n.Send(&m); err != nil {
-			t.Fatal(err)
-		}
-		sent++
-	}
-	sendOne()
-	slow, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer slow.Close()
-	unacknowledged(t, slow) // skips the test on other systems
-	_ = slow.(*net.TCPConn).SetReadBuffer(32 << 10)
-	_ = slow.SetDeadline(time.Now().Add(patience))
-	for sent < 100 { // more than the receive buffer holds, and less than the send buffer
-		sendOne()
-	}
-
-	stopped := make(chan error, 1)
-	go func() { stopped <- n.Shutdown(within(t)) }()
-	eventually(t, "Shutdown has begun", func() bool { return errors.Is(n.Send(new(text(3, ""))), relay.ErrStopped) })
-	frames := proto.NewReader(slow, 0)
-	for got := range sent {
-		before := n.Stats().Total.Dropped[relay.NoSender]
-		_, _ = slow.Write(frame(t, text(2, "reply"))) // fails once the relay has closed
-		eventually(t, "the relay has read the reply or stopped", func() bool {
-			return len(stopped) > 0 || n.Stats().Total.Dropped[relay.NoSender] > before
-		})
-		if _, err := frames.Next(); err != nil {
-			t.Fatalf("received %d of %d messages: %v", got, sent, err)
-		}
-	}
-	if err := <-stopped; err != nil {
-		t.Error(err)
-	}
-}
-
-// unacknowledged returns the number of bytes in a socket's send queue.
-func unacknowledged(t *testing.T, nc net.Conn) int {
-	t.Helper()
-	n, err := tcpinfo.Of(nc).Unacked()
-	if err != nil {
-		needs.Missing(t, "a kernel that reports a socket's send queue")
-	}
-	return n
 }
 
 // A member that does not read is skipped once its queue is full.

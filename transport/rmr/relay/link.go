@@ -52,11 +52,17 @@ func keepAlive(nc net.Conn) {
 
 func (l *link) close() { _ = l.nc.Close() }
 
-// sending reports whether the socket holds data that the peer's host has not acknowledged. After a close, any input from
-// the peer would reset the connection and discard that data.
-func (l *link) sending() bool {
-	n, err := tcpinfo.Of(l.nc).Unacked()
-	return err == nil && n > 0
+// unacked returns the number of bytes in the socket that the peer's host has not acknowledged, or 0 if that is unknown.
+// After a close, any input from the peer would reset the connection and discard them.
+func (l *link) unacked() int {
+	n, _ := tcpinfo.Of(l.nc).Unacked()
+	return n
+}
+
+// unsent returns the part of unacked that the peer has no room for. Unlike unacked, it is 0 for a busy but healthy peer.
+func (l *link) unsent() int {
+	info, _ := tcpinfo.Of(l.nc).Info()
+	return info.Unsent
 }
 
 // Read implements io.Reader for l.frames. It first flushes pending outboxes and updates the frame timer and counter.

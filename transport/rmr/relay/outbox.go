@@ -260,6 +260,9 @@ func (o *outbox) close(reason Reason) (final Counts) {
 	o.release(int(o.counts.Queued), int(o.bytes))
 	o.closed = true
 	if o.link != nil {
+		if n := o.link.unsent(); n > 0 && reason == Stopped {
+			o.relay.cfg.Log.Warn("RMR application is too slow, the rest of its socket may be lost", "to", o.to, "bytes", n)
+		}
 		o.link.close()
 		o.link = nil
 	}
@@ -268,7 +271,14 @@ func (o *outbox) close(reason Reason) (final Counts) {
 
 // empty reports whether every frame has left the queue and the socket. o.mu must be held.
 func (o *outbox) empty() bool {
-	return o.counts.Queued == 0 && (o.link == nil || !o.link.sending())
+	return o.counts.Queued == 0 && (o.link == nil || o.link.unacked() == 0)
+}
+
+// backlogged reports whether frames wait for a connected peer, in the queue or in the socket.
+func (o *outbox) backlogged() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.link != nil && (o.counts.Queued > 0 || o.link.unsent() > 0)
 }
 
 func (o *outbox) loadCounts() Counts {

@@ -7,12 +7,38 @@ import (
 	"floe/cluster/wake"
 )
 
-// drainPoll is how often Shutdown checks whether the queues are empty.
+// drainPoll is how often Drain and Shutdown check the queues.
 const drainPoll = 5 * time.Millisecond
 
+// Drain waits until no connection has a backlog, or ctx is done. It returns the number of those that still have one.
+// The relay keeps running.
+func (r *Relay) Drain(ctx context.Context) (left int) {
+	for {
+		if left = r.backlogs(); left == 0 || !wake.After(ctx, drainPoll) {
+			return left
+		}
+	}
+}
+
+func (r *Relay) backlogs() (n int) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, e := range r.endpoints {
+		if e.backlogged() {
+			n++
+		}
+	}
+	for _, c := range r.inbound {
+		if c.backlogged() {
+			n++
+		}
+	}
+	return n
+}
+
 // Shutdown stops accepting connections, forwards the messages that this host has already received, waits until the
-// endpoints' hosts have received them, and closes all connections. If ctx is done first, the queued messages are counted
-// as dropped and it returns ctx's error.
+// applications have them, and closes all connections. If ctx is done first, the queued messages are counted as dropped
+// and it returns ctx's error.
 func (r *Relay) Shutdown(ctx context.Context) error {
 	r.stopListening()
 	err := r.drained(ctx)
@@ -25,8 +51,6 @@ func (r *Relay) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// stopListening closes the listeners, and makes the readers of inbound connections stop once they have read the
-// buffered data.
 func (r *Relay) stopListening() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -34,20 +58,27 @@ func (r *Relay) stopListening() {
 	for _, ln := range r.listeners {
 		_ = ln.socket.Close()
 	}
-	for _, c := range r.inbound {
-		if tcp, ok := c.in.nc.(interface{ CloseRead() error }); ok {
-			_ = tcp.CloseRead()
-		}
-	}
 }
 
 func (r *Relay) drained(ctx context.Context) error {
-	for !r.empty() {
+	for r.stopReading(); !r.empty(); r.stopReading() {
 		if !wake.After(ctx, drainPoll) {
 			return ctx.Err()
 		}
 	}
 	return nil
+}
+
+// stopReading makes the readers of inbound connections close them once they have read the buffered data. A connection
+// with a backlog of replies is served until that has drained.
+func (r *Relay) stopReading() {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, c := range r.inbound {
+		if tcp, ok := c.in.nc.(interface{ CloseRead() error }); ok && !c.backlogged() {
+			_ = tcp.CloseRead()
+		}
+	}
 }
 
 // empty reports whether all inbound connections are closed and the outboxes of all endpoints are empty.
@@ -74,7 +105,8 @@ func (r *Relay) close() {
 		r.past.add(e.retire(Stopped))
 		delete(r.endpoints, name)
 	}
-	for _, c := range r.inbound {
-		c.in.close() // its reading goroutine cleans up
+	for id, c := range r.inbound {
+		r.past.add(c.close(Stopped))
+		delete(r.inbound, id)
 	}
 }

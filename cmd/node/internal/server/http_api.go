@@ -140,6 +140,9 @@ func (f nodesAPI) Drain(ctx context.Context, undo bool, from string) error {
 		text := fmt.Sprintf("drained except for %d events of unreachable subscribers", left)
 		return &api.Error{Kind: api.Timeout, Message: text}
 	}
+	if left := f.relay.Drain(ctx); left > 0 {
+		return &api.Error{Kind: api.Timeout, Message: "drained except for " + api.Plural(left, "slow RMR application")}
+	}
 	return nil
 }
 
