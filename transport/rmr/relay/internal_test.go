@@ -90,18 +90,18 @@ func TestReplyTableIsBounded(t *testing.T) {
 	}
 }
 
-// A full queue of requests for one endpoint must not evict each other.
-func TestReplyTableKeepsTenThousandPendingRequests(t *testing.T) {
-	const pending = 10_000
+// Answered requests stay in the table, so it is full under load. The clock is coarse, so they may all have the same time.
+func TestFullReplyTableKeepsTheLatestTenThousandRequests(t *testing.T) {
+	const total, pending = 200_000, 10_000
 	m := newReplyTable(Config{}.withDefaults().Replies, 1)
-	for i := range pending {
+	for i := range total {
 		k := key(fmt.Sprint(i), 1, 0)
 		k.inbound = 1
 		m.put(&k)
 	}
-	for i := range pending {
+	for i := total - pending; i < total; i++ {
 		if k := key(fmt.Sprint(i), 1, 0); m.find(&k, 0) == 0 {
-			t.Errorf("request %d was evicted", i)
+			t.Fatalf("request %d of %d was evicted", i, total)
 		}
 	}
 }

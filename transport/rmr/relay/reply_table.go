@@ -25,7 +25,7 @@ const (
 
 type replyShard struct {
 	mu      sync.Mutex
-	buckets [][bucketSlots]request // allocated on first use
+	buckets [][bucketSlots]request // allocated on first use; the newest request of a bucket comes first
 }
 
 // request identifies a forwarded message that may get a reply. It holds ids instead of pointers, so that the garbage
@@ -65,17 +65,12 @@ func (m *replyTable) put(k *request) {
 		s.buckets = make([][bucketSlots]request, m.size)
 	}
 	b := &s.buckets[at]
-	slot := &b[0]
-	for i := range b {
-		if b[i].matches(k) {
-			slot = &b[i]
-			break
-		}
-		if b[i].inbound == 0 || slot.inbound != 0 && b[i].at < slot.at {
-			slot = &b[i]
-		}
+	evicted := 0
+	for evicted < len(b)-1 && !b[evicted].matches(k) {
+		evicted++
 	}
-	*slot = *k
+	copy(b[1:], b[:evicted])
+	b[0] = *k
 }
 
 // find returns the id of the connection that a request came from, or 0 if it is unknown. The entry stays, since a
