@@ -65,8 +65,8 @@ func (c chart) draw(s section) string {
 		for side := range s.Sides {
 			v, y := r.values(side, c.metric), y+side*(bar+1)
 			label, end := format(median(v)), left+scale*slices.Max(v)
-			if lost := median(r.values(side, loss)); lost > 0 {
-				label += ", " + format(lost) + " % lost"
+			if lost := slices.Max(append(r.values(side, loss), 0)); lost > 0 {
+				label += ", up to " + format(lost) + " % lost"
 			}
 			add(`<rect class="side%d" x="%d" y="%d" width="%.0f" height="%d"/>`, side, left, y, scale*median(v), bar)
 			add(`<line x1="%.0f" x2="%.0f" y1="%d" y2="%[3]d"/>`, left+scale*slices.Min(v), end, y+bar/2)

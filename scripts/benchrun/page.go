@@ -193,19 +193,22 @@ func behindText(sections []section) string {
 	return text + "\n" + memory + cmp.Or(lost, "* floe lost no event in any round of a comparison.\n")
 }
 
-// memoryText says in a sentence how floe's memory compares with the peer's.
+// memoryText says how floe's memory compares with the peer's, and names the workload with the highest ratio.
 func (s section) memoryText() string {
 	var ratios []float64
+	var names []string
 	count := map[int]int{}
 	for _, r := range s.compared() {
 		if i := slices.IndexFunc(r.table.metrics, metric.isMemory); i >= 0 && len(r.ratios(r.table.metrics[i])) > 0 {
-			ratios = append(ratios, r.ratio(r.table.metrics[i]))
+			ratios, names = append(ratios, r.ratio(r.table.metrics[i])), append(names, r.name)
 			count[r.differs(r.table.metrics[i])]++
 		}
 	}
 	if len(ratios) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("* floe takes more memory than %s in %d of %d workloads, and less in %d: from %s to %s times as much.\n",
-		s.Sides[1], count[+1], len(ratios), count[-1], formatRatio(slices.Min(ratios)), formatRatio(slices.Max(ratios)))
+	highest := slices.Max(ratios)
+	return fmt.Sprintf("* floe takes more memory than %s in %d of %d workloads, and less in %d.\n"+
+		"  The ratio ranges from %s to %s (%s).\n", s.Sides[1], count[+1], len(ratios), count[-1],
+		formatRatio(slices.Min(ratios)), formatRatio(highest), names[slices.Index(ratios, highest)])
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -46,14 +47,25 @@ func TestRatioIsPairedAndDiffersOnlyIfItsRangeExcludesOne(t *testing.T) {
 func TestBehindNamesLossesAndSumsUpMemory(t *testing.T) {
 	bare := rounds(p50, []float64{2, 2}, []float64{1, 1})
 	bare.table.subject = "bare Raft"
+	small := rounds(peak, []float64{1, 1}, []float64{2, 2})
+	small.name = "small"
 	text := behindText([]section{{results: &results{Sides: [2]string{"floe", "peer"}}, suite: "ice", rows: []result{
-		rounds(loss, []float64{0, 0, 4}, []float64{9, 9, 9}), rounds(peak, []float64{6, 6}, []float64{2, 2}), bare,
+		rounds(loss, []float64{0, 0, 4}, []float64{9, 9, 9}), small, rounds(peak, []float64{6, 6}, []float64{2, 2}), bare,
 	}}})
 	want := "floe is behind in no rate, latency or CPU time.\n\n" +
-		"* floe takes more memory than peer in 1 of 1 workloads, and less in 0: from 3.00 to 3.00 times as much.\n" +
+		"* floe takes more memory than peer in 1 of 2 workloads, and less in 1.\n  The ratio ranges from 0.50 to 3.00 (r).\n" +
 		"* floe lost events in `ice`, r: 0 (0–4) % lost.\n"
 	if text != want {
 		t.Errorf("got:\n%s\nwant:\n%s", text, want)
+	}
+}
+
+func TestChartNotesLossInAnyRound(t *testing.T) {
+	r := rounds(delivered, []float64{2, 2, 2}, []float64{1, 1, 1})
+	r.samples[1][2][loss] = 70
+	got := chart{metric: delivered, rows: regexp.MustCompile(``)}.draw(section{results: &results{}, rows: []result{r}})
+	if !strings.Contains(got, ">1, up to 70 % lost<") || strings.Count(got, "lost") != 1 {
+		t.Errorf("want a loss beside the peer's bar only:\n%s", got)
 	}
 }
 
