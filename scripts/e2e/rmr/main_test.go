@@ -31,6 +31,9 @@ func waitTables(t testing.TB, f rmrapp.Fleet, text string) {
 func hasTable(text string) func(*rmrapp.App) bool {
 	want := map[*rmrapp.App]string{}
 	return func(a *rmrapp.App) bool {
+		if a.Open() {
+			return false // Text blocks the application, which would delay every message of a split table
+		}
 		if _, ok := want[a]; !ok {
 			fresh, err := a.TextOf(text)
 			if err != nil {
