@@ -27,7 +27,7 @@ const (
 	//   - placement of route managers in large clusters
 	Version4 = 4
 
-	// Version5 adds:
+	// Version5 is the cluster version of release v0.4.0. It adds:
 	//   - incarnations in the Raft configuration and in the labels of peer connections, which fence off the old data
 	//     directory of a replaced node; older releases reject a label that has an incarnation
 	//   - grants ([SetGrant]), the owners of subscriptions, [Requester], and restoring tokens and grants
@@ -38,8 +38,11 @@ const (
 	//     databases; older nodes refuse them as unknown, so they are used before the cluster has this version
 	Version5 = 5
 
+	// Version6 is the cluster version of the next release.
+	Version6 = 6
+
 	// ProgramVersion is the newest cluster version that this binary supports.
-	ProgramVersion = Version5
+	ProgramVersion = Version6
 
 	// HistoryVersion is the first cluster version that records the change history.
 	HistoryVersion = Version3
