@@ -45,7 +45,7 @@ type gathering struct {
 	err     error
 }
 
-// send is like proposer.submit for one command, but may send it together with others.
+// send is like Node.submit for one command, but may send it together with others.
 func (g *gatherer) send(ctx context.Context, leader string, e *entry) ([]fsm.Result, error) {
 	s := g.join(ctx, leader, e)
 	if s == nil {

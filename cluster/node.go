@@ -60,7 +60,7 @@ type Node struct {
 	joiner   *membership.Joiner
 	member   *membership.Member
 	keys     *gossip.Rotation
-	proposer proposer
+	gatherer gatherer
 
 	instance          atomic.Pointer[raftInstance] // nil while Raft is not running
 	snapshotThreshold atomic.Uint64
@@ -92,7 +92,7 @@ func Open(cfg Config) (_ *Node, err error) {
 		cfg: cfg, log: cfg.Log.Named("cluster"), raftLog: raftnet.NewLog(cfg.Log.Named("raft")),
 		leaders: raftnet.NewLeaderWatch(), current: make(chan struct{}),
 	}
-	n.proposer.n, n.proposer.gatherer.submit = n, n.proposer.submit
+	n.gatherer.submit = n.submit
 	n.markCurrent = sync.OnceFunc(func() { close(n.current) })
 	n.snapshotThreshold.Store(cfg.SnapshotThreshold)
 	n.listeners.Store(new(maps.Clone(cfg.Addresses)))

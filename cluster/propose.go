@@ -22,6 +22,8 @@ import (
 // A node that is [Node.Impaired] still accepts changes of topics, links or subscriptions. It forwards them through a
 // peer, and returns without waiting for its own View.
 //
+// An op that needs a higher cluster version is refused with [fsm.ErrVersion], and never reaches the log.
+//
 // Errors: after a *fsm.Refusal, a *[NoQuorum] or a *[Refused] with [CodeNoSpace], the change will never take effect.
 // After an *[Unknown] it may. Other errors (from encoding, or from ctx) occur before anything is sent.
 func (n *Node) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
@@ -31,10 +33,10 @@ func (n *Node) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result,
 // ProposeWhile is like [Node.Propose], but outlasts the loss of the quorum: after each attempt that ends in a
 // *[NoQuorum] or an *[Unknown], it tries again if patient returns true. The change still takes effect at most once.
 func (n *Node) ProposeWhile(ctx context.Context, op fsm.Op, from string, patient func() bool) (fsm.Result, error) {
-	if err := n.proposer.checkProposable(op); err != nil {
+	if err := n.checkProposable(op); err != nil {
 		return fsm.Result{}, err
 	}
-	p, err := n.proposer.newProposal(from, op)
+	p, err := n.newProposal(from, op)
 	if err != nil {
 		return fsm.Result{}, err
 	}
@@ -60,7 +62,7 @@ func (n *Node) ProposeWhile(ctx context.Context, op fsm.Op, from string, patient
 // It returns the results and errors of the first few ops, at least one. The other ops never take effect, and the caller
 // may propose them again. Only the last error can be a definite failure, but several can be an *[Unknown].
 func (n *Node) ProposeEach(ctx context.Context, ops []fsm.Op, from string) (results []fsm.Result, errs []error) {
-	if p := n.proposer.newSequence(from, ops); p != nil {
+	if p := n.newSequence(from, ops); p != nil {
 		if results, errs = p.runSequence(ctx); len(results) > 0 {
 			return results, errs
 		}
@@ -113,14 +115,17 @@ func (p *proposal) finish(ctx context.Context, result fsm.Result) (fsm.Result, e
 func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error) {
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.proposer.newProposal(from, op)
+	p, err := n.newProposal(from, op)
 	if err != nil {
 		return fsm.Result{}, err
 	}
 	if r := n.raft(); r == nil || !r.Gate.LeadsIn(term) {
 		return fsm.Result{}, publicError(rpc.ErrNotLeader)
 	}
-	results, err := n.proposer.submit(ctx, n.ID(), p.group)
+	if err := n.checkVersion(ctx, op); err != nil {
+		return fsm.Result{}, err
+	}
+	results, err := n.submit(ctx, n.ID(), p.group)
 	if err != nil {
 		return fsm.Result{}, publicError(err)
 	}
@@ -183,6 +188,9 @@ func (p *proposal) withDeadline(ctx context.Context) (context.Context, context.C
 }
 
 func (p *proposal) run(ctx context.Context) ([]fsm.Result, error) {
+	if err := p.n.checkVersion(ctx, p.op()); err != nil {
+		return nil, p.outcome(err)
+	}
 	ctx, cancel := reservePollTime(ctx, p.n.self.PollTimeout)
 	defer cancel()
 	for start := time.Now(); ; {
@@ -271,9 +279,9 @@ func (p *proposal) route(ctx context.Context, start time.Time) (send func() ([]f
 func (p *proposal) sendToLeader(ctx context.Context, leader string) ([]fsm.Result, error) {
 	p.lastLeader = leader
 	if len(p.group) == 1 && p.group[0].groupable() && p.n.View().Version >= fsm.Version5 {
-		return p.n.proposer.gatherer.send(ctx, leader, &p.group[0])
+		return p.n.gatherer.send(ctx, leader, &p.group[0])
 	}
-	return p.n.proposer.submit(ctx, leader, p.group)
+	return p.n.submit(ctx, leader, p.group)
 }
 
 // sendThroughPeer makes one attempt, which is cancelled if this node finds a leader.
@@ -281,7 +289,7 @@ func (p *proposal) sendThroughPeer(ctx context.Context, peer string) ([]fsm.Resu
 	p.lastLeader = ""
 	ctx, cancel := p.n.leaders.During(ctx, "")
 	defer cancel()
-	return p.n.proposer.forward(ctx, peer, "cluster.relay", p.group)
+	return p.n.forward(ctx, peer, "cluster.relay", p.group)
 }
 
 // fromClient reports whether op is a change that a client requested, rather than one that a node makes by itself.

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -95,4 +96,37 @@ func bootstrapWithOldVoter(t *testing.T, version uint32) (c *clustertest.Cluster
 	startAll(c.Nodes[1], c.Nodes[0])
 	c.WaitVoters(3)
 	return c, old
+}
+
+func TestOpOfAHigherVersionNeverReachesTheLog(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, _ := bootstrapWithOldVoter(t, fsm.Version4)
+		c.WaitReady()
+		time.Sleep(3 * time.Second) // for the leader's own commands
+		leader, op := c.Leader(), fsm.DropGrant{}
+		before := leader.Figures().LastIndex
+		_, each := c.Follower().ProposeEach(t.Context(), []fsm.Op{op, op}, "test")
+		for name, err := range map[string]error{
+			"Propose":       second(c.Follower().Propose(t.Context(), op, "test")),
+			"in a batch":    second(leader.Propose(t.Context(), fsm.Batch{Ops: []fsm.Op{create("a"), op}}, "test")),
+			"ProposeInTerm": second(leader.ProposeInTerm(t.Context(), leader.Term(), op, "test")),
+			"ProposeEach":   each[0],
+		} {
+			if !errors.Is(err, fsm.ErrVersion) {
+				t.Errorf("%s: error = %v, want ErrVersion", name, err)
+			}
+		}
+		if got := leader.Figures().LastIndex; got != before {
+			t.Errorf("the log grew from %d to %d entries", before, got)
+		}
+	})
+}
+
+func TestOpIsNotRefusedForTheVersionOfAClusterThatIsStarting(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		n := clustertest.Empty(t).Add()
+		if r, err := n.Propose(t.Context(), fsm.DropGrant{}, "test"); r.Index == 0 || errors.Is(err, fsm.ErrVersion) {
+			t.Errorf("index = %d, error = %v, want the op to be applied", r.Index, err)
+		}
+	})
 }

@@ -10,15 +10,10 @@ import (
 	"floe/fsm"
 )
 
-// proposer builds a node's proposals, and sends their commands to the leader.
-type proposer struct {
-	n        *Node
-	gatherer gatherer
-}
+// This file checks and builds proposals, and sends their commands to the leader.
 
 // checkProposable returns an error if the state of this node rules out proposing op.
-func (pr *proposer) checkProposable(op fsm.Op) error {
-	n := pr.n
+func (n *Node) checkProposable(op fsm.Op) error {
 	if elsewhere, err := n.health.CheckSpace(); err != nil { // the local replica could not store the change
 		return &Refused{Code: CodeNoSpace, Text: fmt.Sprintf("node %s: %v", n.ID(), err), Elsewhere: elsewhere}
 	}
@@ -28,8 +23,28 @@ func (pr *proposer) checkProposable(op fsm.Op) error {
 	return nil
 }
 
-func (pr *proposer) newProposal(from string, ops ...fsm.Op) (*proposal, error) {
-	n := pr.n
+// checkVersion refuses an op that needs a higher cluster version. The state would refuse it too, but only on the nodes
+// that know the op: an older release halts at an unknown kind, and ignores unknown fields.
+func (n *Node) checkVersion(ctx context.Context, op fsm.Op) error {
+	if supports(n.View(), op) {
+		return nil
+	}
+	view, err := n.Read(ctx) // the local replica may lag
+	// A new cluster gets its version together with its id.
+	for err == nil && view.ClusterID == "" {
+		view, err = n.awaitApplied(ctx, view.Index+1)
+	}
+	if err != nil || supports(view, op) {
+		return err
+	}
+	return &fsm.Refusal{Kind: fsm.ErrVersion, Detail: fmt.Sprintf(
+		"this needs cluster version %d, but the cluster is at %d; upgrade all nodes first",
+		fsm.MinVersion(op), view.Version)}
+}
+
+func supports(view *fsm.View, op fsm.Op) bool { return fsm.MinVersion(op) <= max(view.Version, 1) }
+
+func (n *Node) newProposal(from string, ops ...fsm.Op) (*proposal, error) {
 	p := &proposal{n: n, commands: make([]fsm.Command, len(ops))}
 	c := fsm.Command{Base: n.View().Index, Time: time.Now().UnixNano(), From: from}
 	for i, op := range ops {
@@ -41,15 +56,17 @@ func (pr *proposer) newProposal(from string, ops ...fsm.Op) (*proposal, error) {
 }
 
 // newSequence returns a proposal for as many of the first ops as can form a group, or nil if fewer than two can.
-func (pr *proposer) newSequence(from string, ops []fsm.Op) *proposal {
-	if len(ops) < 2 || pr.n.View().Version < fsm.Version5 || pr.checkProposable(ops[0]) != nil {
+func (n *Node) newSequence(from string, ops []fsm.Op) *proposal {
+	if len(ops) < 2 || n.View().Version < fsm.Version5 || n.checkProposable(ops[0]) != nil {
 		return nil
 	}
-	p, err := pr.newProposal(from, ops[:min(len(ops), maxGroup)]...)
+	p, err := n.newProposal(from, ops[:min(len(ops), maxGroup)]...)
 	if err != nil {
 		return nil
 	}
-	end := slices.IndexFunc(p.group, func(e entry) bool { return !e.groupable() || !changesGraphOnly(e.op) })
+	end := slices.IndexFunc(p.group, func(e entry) bool {
+		return !e.groupable() || !changesGraphOnly(e.op) || !supports(n.View(), e.op)
+	})
 	if end >= 0 {
 		p.commands, p.group = p.commands[:end], p.group[:end]
 	}
@@ -61,23 +78,22 @@ func (pr *proposer) newSequence(from string, ops []fsm.Op) *proposal {
 
 // submit makes one attempt to have leader, which may be this node, apply g. The attempt is cancelled if this node's
 // leader changes.
-func (pr *proposer) submit(ctx context.Context, leader string, g group) ([]fsm.Result, error) {
-	n := pr.n
+func (n *Node) submit(ctx context.Context, leader string, g group) ([]fsm.Result, error) {
 	ctx, cancel := n.leaders.During(ctx, leader)
 	defer cancel()
 	if leader == n.ID() {
 		return n.applyAsLeader(ctx, g)
 	}
-	results, err := pr.forward(ctx, leader, "cluster.propose", g)
+	results, err := n.forward(ctx, leader, "cluster.propose", g)
 	if d := n.health.DetourAfter(err); d != nil {
-		return pr.forward(ctx, d.Peer, "cluster.relay", g)
+		return n.forward(ctx, d.Peer, "cluster.relay", g)
 	}
 	return results, err
 }
 
 // forward sends g to another node, and returns one result for each command.
-func (pr *proposer) forward(ctx context.Context, id, method string, g group) ([]fsm.Result, error) {
-	reply, err := pr.n.rpc.Call(ctx, id, method, g.encode())
+func (n *Node) forward(ctx context.Context, id, method string, g group) ([]fsm.Result, error) {
+	reply, err := n.rpc.Call(ctx, id, method, g.encode())
 	if err != nil {
 		return nil, err
 	}
