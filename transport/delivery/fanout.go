@@ -153,8 +153,12 @@ func (t *Topic) externalLink(g *topics.Topic, l *topics.Link) *Receiver {
 	return r
 }
 
-// sameTarget reports whether two link targets with the same identity have the same address.
+// sameTarget reports whether two link targets with the same identity can use the same sender. The sender of a link to a
+// floe cluster looks up the current target itself.
 func sameTarget(a, b *topics.Remote) bool {
+	if a.Cluster != "" && b.Cluster != "" {
+		return true
+	}
 	return a == b || bytes.Equal(a.Proxy, b.Proxy) && a.Cluster == b.Cluster && a.Topic == b.Topic &&
 		(a.Messages == nil) == (b.Messages == nil)
 }
