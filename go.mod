@@ -44,6 +44,7 @@ require (
 	golang.org/x/term v0.48.0 // terminal detection and size
 	golang.org/x/text v0.42.0 // decodes UTF-16 configuration files
 	golang.org/x/time v0.16.0 // limits the rate of RMR registrations
+	golang.org/x/tools v0.51.0 // tests: loads packages for the mutation tester
 	software.sslmate.com/src/go-pkcs12 v0.7.4 // PKCS#12 files for IceSSL
 )
 
@@ -83,7 +84,6 @@ require (
 	golang.org/x/mod v0.41.0 // indirect
 	golang.org/x/perf v0.0.0-20260908200009-22c9c6c9d4da // indirect
 	golang.org/x/sync v0.23.0 // indirect
-	golang.org/x/tools v0.51.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 	honnef.co/go/tools v0.8.2 // indirect
 )
