@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"floe/cmd/node/internal/server/peercall"
 	"floe/transport/delivery"
 	"floe/transport/ice/client"
 	"floe/transport/native"
@@ -50,9 +51,7 @@ func (n *Node) makeDelivery() error {
 		Interval: o.DiscardInterval,
 	})
 	n.bridge.deliver, n.bridge.limit = n.hub.DeliverMessage, o.MessageSizeMax
-	n.cluster.Handle(reachMethod, func(ctx context.Context, _ string, proxy []byte) ([]byte, error) {
-		return json.Marshal(n.sender.Probe(ctx, proxy))
-	})
+	reachMethod.Serve(n.cluster, n.sender.Probe)
 	return nil
 }
 
@@ -65,38 +64,25 @@ func queueLimits(events, bytes int, policy string) delivery.Limits {
 }
 
 // reachMethod is the peer call that makes another node probe an Ice proxy.
-const reachMethod = "delivery.reach"
+var reachMethod = peercall.Method[[]byte, bool]{Name: "delivery.reach"}
 
 // confirm implements delivery.Confirm. It calls all other voters concurrently and uses the first response.
 func (n *Node) confirm(ctx context.Context, proxy []byte) (reachable, asked bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan *bool)
-	waiting := 0
+	var voters []string
 	for _, s := range n.cluster.View().Servers {
-		if !s.Voter || s.ID == n.cluster.ID() {
-			continue
-		}
-		waiting++
-		go func() { answers <- n.askReach(ctx, s.ID, proxy) }()
-	}
-	for ; waiting > 0; waiting-- {
-		if answer := <-answers; answer != nil && !asked {
-			reachable, asked = *answer, true
-			cancel() // the loop still waits for the canceled calls
+		if s.Voter && s.ID != n.cluster.ID() {
+			voters = append(voters, s.ID)
 		}
 	}
+	reachMethod.Each(ctx, n.cluster, voters, func(string) []byte { return proxy }, func(_ string, reply bool) {
+		if !asked {
+			reachable, asked = reply, true
+			cancel()
+		}
+	})
 	return reachable, asked
-}
-
-// askReach makes one node probe a proxy. It returns nil if the node does not respond.
-func (n *Node) askReach(ctx context.Context, id string, proxy []byte) *bool {
-	answer, err := n.cluster.Call(ctx, id, reachMethod, proxy)
-	var reachable bool
-	if err != nil || json.Unmarshal(answer, &reachable) != nil {
-		return nil
-	}
-	return &reachable
 }
 
 // eventStream names the peer streams that carry events for native (connection-scoped) subscribers.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/cluster"
+	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/http"
@@ -42,7 +43,7 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 	var by map[string]api.NodeReport
 	var failed map[string]error
 	var asking sync.WaitGroup
-	asking.Go(func() { by, failed = askOthers[api.NodeReport](ctx, f.Node, reportMethod) })
+	asking.Go(func() { by, failed = reportMethod.Gather(ctx, f.cluster, f.others(), peercall.None{}) })
 	st := f.cluster.Status(ctx)
 	asking.Wait()
 	view := f.cluster.View()

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,6 +14,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/server/iceimport"
+	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
 	"floe/transport/http"
 	"floe/transport/http/api"
@@ -39,7 +39,7 @@ func needsImport(v *fsm.View) bool {
 }
 
 // databaseMethod is the peer call that returns a databaseReport.
-const databaseMethod = "icestorm.database"
+var databaseMethod = peercall.Method[peercall.None, databaseReport]{Name: "icestorm.database", Timeout: askTime}
 
 // comparedMarker is a file in the data directory, written when the replicas had nothing to import. It holds the digest
 // of this node's database at that time. Without it, every start would need all nodes until a topic is created.
@@ -66,12 +66,8 @@ func (n *Node) newImporter(ctx context.Context) *importer {
 		}
 		return n.options.IceImport.Read(ctx)
 	})}
-	n.cluster.Handle(databaseMethod, func(context.Context, string, []byte) ([]byte, error) {
-		report, err := i.ownReport()
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(report)
+	databaseMethod.Handle(n.cluster, func(context.Context, string, peercall.None) (databaseReport, error) {
+		return i.ownReport()
 	})
 	return i
 }
@@ -148,7 +144,7 @@ func (i *importer) collect(ctx context.Context, own databaseReport) (
 	} else if v.ExpectedVoters > 0 || !needsImport(v) {
 		return nil, l, "the cluster is bootstrapping"
 	}
-	reports, failed := askOthers[databaseReport](ctx, i.Node, databaseMethod)
+	reports, failed := databaseMethod.Gather(ctx, i.cluster, i.others(), peercall.None{})
 	if ids := slices.Sorted(maps.Keys(failed)); len(ids) > 0 {
 		return nil, l, fmt.Sprintf("node %s may have a later database, and does not report it: %s",
 			ids[0], reportFailure(failed[ids[0]]))

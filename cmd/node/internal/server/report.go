@@ -3,16 +3,14 @@ package server
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"floe/cluster"
 	"floe/cmd/node/internal/metrics"
+	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
 	"floe/transport/delivery"
 	"floe/transport/http"
@@ -21,27 +19,26 @@ import (
 	"floe/transport/rmr/relay"
 )
 
+// askTime is how long the other nodes have to respond to a request for their status.
+const askTime = time.Second
+
 // The peer calls that collect cluster-wide status.
-const (
-	reportMethod  = "node.report"
-	trafficMethod = "node.traffic"
-	// askTime is how long the other nodes have to respond.
-	askTime = time.Second
+var (
+	reportMethod  = peercall.Method[peercall.None, api.NodeReport]{Name: "node.report", Timeout: askTime}
+	trafficMethod = peercall.Method[peercall.None, http.NodeTraffic]{Name: "node.traffic", Timeout: askTime}
 )
 
 // serveReports registers the handlers for the other nodes' status requests.
 func (n *Node) serveReports() {
 	n.directory.Serve()
-	n.cluster.Handle(reportMethod, func(context.Context, string, []byte) ([]byte, error) {
+	reportMethod.Serve(n.cluster, func(context.Context, peercall.None) api.NodeReport {
 		r := n.report()
 		if n.cluster.View().Version < fsm.Version4 { // older releases do not list backlogs
 			r.Queues = nil
 		}
-		return json.Marshal(r)
+		return r
 	})
-	n.cluster.Handle(trafficMethod, func(context.Context, string, []byte) ([]byte, error) {
-		return json.Marshal(n.nodeTraffic())
-	})
+	trafficMethod.Serve(n.cluster, func(context.Context, peercall.None) http.NodeTraffic { return n.nodeTraffic() })
 }
 
 // report returns this node's own status. The requesting node adds the fields that come from cluster membership.
@@ -107,36 +104,9 @@ type trafficAPI struct{ *Node }
 
 // Traffic returns the counters of each node, and the ids of the nodes that did not respond.
 func (f trafficAPI) Traffic(ctx context.Context) (by map[string]http.NodeTraffic, missing []string) {
-	by, failed := askOthers[http.NodeTraffic](ctx, f.Node, trafficMethod)
+	by, failed := trafficMethod.Gather(ctx, f.cluster, f.others(), peercall.None{})
 	by[f.cluster.ID()] = f.nodeTraffic()
 	return by, slices.Sorted(maps.Keys(failed))
-}
-
-// askOthers calls a method on all other nodes concurrently.
-func askOthers[Reply any](ctx context.Context, n *Node, method string) (by map[string]Reply, failed map[string]error) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
-	defer cancel()
-	by, failed = map[string]Reply{}, map[string]error{}
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	for _, id := range n.others() {
-		all.Go(func() {
-			var reply Reply
-			b, err := n.cluster.Call(ctx, id, method, nil)
-			if err == nil {
-				err = json.Unmarshal(b, &reply)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				failed[id] = err
-				return
-			}
-			by[id] = reply
-		})
-	}
-	all.Wait()
-	return by, failed
 }
 
 // others returns the ids of all other known nodes.
@@ -189,9 +159,8 @@ func (f nodesAPI) addReports(out *api.Status, members []cluster.MemberInfo, by m
 
 // reportFailure explains why a reachable node sent no report.
 func reportFailure(err error) string {
-	var refused *cluster.Refused
-	if errors.As(err, &refused) && refused.Code == cluster.CodeUnknownMethod {
-		return "it runs an older version"
+	if peercall.Older(err) {
+		return peercall.Reason(err)
 	}
 	return err.Error()
 }

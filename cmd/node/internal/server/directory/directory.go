@@ -14,15 +14,12 @@ package directory
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
-	"floe/cluster"
+	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/clients"
@@ -39,11 +36,8 @@ const (
 
 // Cluster is the part of *cluster.Node that a Directory uses.
 type Cluster interface {
-	ID() string
+	peercall.Peers
 	View() *fsm.View
-	Alive(node string) bool
-	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
-	Handle(method string, handler cluster.Handler)
 }
 
 // Config holds the dependencies of a [Directory]. All are required.
@@ -62,28 +56,28 @@ type Directory struct {
 	config Config
 	meter  meter
 
-	keys       method[keysRequest, keysReply]
-	rows       method[rowsRequest, []api.Client]
-	counts     method[countsRequest, topicCounts]
-	disconnect method[disconnectRequest, disconnectReply]
+	keys       peercall.Method[keysRequest, keysReply]
+	rows       peercall.Method[rowsRequest, []api.Client]
+	counts     peercall.Method[countsRequest, topicCounts]
+	disconnect peercall.Method[disconnectRequest, disconnectReply]
 }
 
 // New returns a directory.
 func New(config Config) *Directory {
 	d := &Directory{config: config}
-	d.keys = newMethod(config.Cluster, "clients.keys", d.localKeys)
-	d.rows = newMethod(config.Cluster, "clients.rows", d.localRows)
-	d.counts = newMethod(config.Cluster, "clients.counts", d.localCounts)
-	d.disconnect = newMethod(config.Cluster, "clients.disconnect", d.localDisconnect)
+	d.keys = newMethod("clients.keys", d.localKeys)
+	d.rows = newMethod("clients.rows", d.localRows)
+	d.counts = newMethod("clients.counts", d.localCounts)
+	d.disconnect = newMethod("clients.disconnect", d.localDisconnect)
 	return d
 }
 
 // Serve starts to serve the calls of other nodes.
 func (d *Directory) Serve() {
-	d.keys.register()
-	d.rows.register()
-	d.counts.register()
-	d.disconnect.register()
+	d.keys.Serve(d.config.Cluster, d.keys.Local)
+	d.rows.Serve(d.config.Cluster, d.rows.Local)
+	d.counts.Serve(d.config.Cluster, d.counts.Local)
+	d.disconnect.Serve(d.config.Cluster, d.disconnect.Local)
 }
 
 // List implements http.Clients.
@@ -92,9 +86,9 @@ func (d *Directory) List(ctx context.Context, q http.ClientQuery) (api.Clients, 
 	if err != nil {
 		return api.Clients{}, err
 	}
-	missing := map[string]error{}
 	page, backlogs := newPage(request), map[uint64]uint64{}
-	d.keys.each(ctx, nodes, missing, func(string) keysRequest { return request }, func(reply keysReply) {
+	same := func(string) keysRequest { return request }
+	missing := d.keys.Each(ctx, d.config.Cluster, nodes, same, func(_ string, reply keysReply) {
 		page.merge(reply)
 		for serial, backlog := range reply.SubscriberBacklogs {
 			backlogs[serial] += backlog
@@ -145,13 +139,14 @@ func (d *Directory) fetch(ctx context.Context, r rowsRequest, keys []key, nodes 
 	}
 	subscribers, parts := ids[""], map[string][]api.Client{}
 	nodes = slices.DeleteFunc(nodes, func(node string) bool { return len(ids[node])+len(subscribers) == 0 })
-	d.rows.each(ctx, nodes, missing, func(node string) rowsRequest {
+	failed := d.rows.Each(ctx, d.config.Cluster, nodes, func(node string) rowsRequest {
 		return rowsRequest{View: r.View, Rates: r.Rates, IDs: slices.Concat(ids[node], subscribers)}
-	}, func(rows []api.Client) {
+	}, func(_ string, rows []api.Client) {
 		for _, row := range rows {
 			parts[row.ID] = append(parts[row.ID], row)
 		}
 	})
+	maps.Copy(missing, failed)
 	rows := make([]api.Client, 0, len(keys))
 	for _, k := range keys {
 		if of := parts[k.String()]; len(of) > 0 {
@@ -180,9 +175,9 @@ func sum(parts []api.Client) api.Client {
 
 // CountSubscribers implements http.Clients.
 func (d *Directory) CountSubscribers(ctx context.Context, topics []string) api.SubscriberCounts {
-	total, missing := topicCounts{}, map[string]error{}
-	d.counts.each(ctx, d.nodes(), missing, func(string) countsRequest { return countsRequest{topics} },
-		func(counts topicCounts) {
+	total := topicCounts{}
+	missing := d.counts.Each(ctx, d.config.Cluster, d.nodes(), func(string) countsRequest { return countsRequest{topics} },
+		func(_ string, counts topicCounts) {
 			for topic, protocols := range counts {
 				for protocol, n := range protocols {
 					total.add(topic, protocol, n)
@@ -217,12 +212,12 @@ func (d *Directory) Disconnect(ctx context.Context, id string, p *access.Permiss
 	if err := d.checkNode(node); err != nil {
 		return api.Client{}, err
 	}
-	reply, err := d.disconnect.call(ctx, node, disconnectRequest{newView(p, ""), k.ID})
+	reply, err := d.disconnect.Call(ctx, d.config.Cluster, node, disconnectRequest{newView(p, ""), k.ID})
 	switch {
-	case isOlder(err):
-		return api.Client{}, errorf(api.NotBuilt, "node %s cannot disconnect clients: %s", node, reason(err))
+	case peercall.Older(err):
+		return api.Client{}, errorf(api.NotBuilt, "node %s cannot disconnect clients: %s", node, peercall.Reason(err))
 	case err != nil:
-		return api.Client{}, errorf(api.UnknownOutcome, "outcome unknown: node %s: %s", node, reason(err))
+		return api.Client{}, errorf(api.UnknownOutcome, "outcome unknown: node %s: %s", node, peercall.Reason(err))
 	case reply.Client == nil:
 		return api.Client{}, errorf(api.NoSuchClient, "no client %q is connected", id)
 	case k.ID.Kind == clients.IceSubscriber:
@@ -248,93 +243,14 @@ func errorf(kind api.Kind, format string, args ...any) error {
 	return &api.Error{Kind: kind, Message: fmt.Sprintf(format, args...)}
 }
 
-// method is a peer call with JSON bodies.
-type method[Request, Reply any] struct {
-	cluster Cluster
-	name    string
-	serve   func(context.Context, Request) Reply
-}
-
-func newMethod[Request, Reply any](c Cluster, name string, serve func(context.Context, Request) Reply,
-) method[Request, Reply] {
-	return method[Request, Reply]{c, name, serve}
-}
-
-// register lets other nodes call the method.
-func (m method[Request, Reply]) register() {
-	m.cluster.Handle(m.name, func(ctx context.Context, _ string, body []byte) ([]byte, error) {
-		var r Request
-		if err := json.Unmarshal(body, &r); err != nil {
-			return nil, err
-		}
-		return json.Marshal(m.serve(ctx, r))
-	})
-}
-
-// call calls one node. It leaves time for a second round before ctx's deadline.
-func (m method[Request, Reply]) call(ctx context.Context, node string, r Request) (reply Reply, err error) {
-	if node == m.cluster.ID() {
-		return m.serve(ctx, r), nil
-	}
-	limit := callTime
-	if !m.cluster.Alive(node) {
-		limit = downTime
-	}
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)*2/3)
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	body, err := json.Marshal(r)
-	if err == nil {
-		body, err = m.cluster.Call(ctx, node, m.name, body)
-	}
-	if err == nil {
-		err = json.Unmarshal(body, &reply)
-	}
-	return reply, err
-}
-
-// each calls the nodes concurrently. It passes their replies to use, one at a time, and adds their errors to failed.
-func (m method[Request, Reply]) each(ctx context.Context, nodes []string, failed map[string]error,
-	request func(node string) Request, use func(Reply)) {
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	for _, node := range nodes {
-		all.Go(func() {
-			reply, err := m.call(ctx, node, request(node))
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				failed[node] = err
-				return
-			}
-			use(reply)
-		})
-	}
-	all.Wait()
+func newMethod[Request, Reply any](name string, serve func(context.Context, Request) Reply) peercall.Method[Request, Reply] {
+	return peercall.Method[Request, Reply]{Name: name, Timeout: callTime, DownTimeout: downTime, Local: serve}
 }
 
 func missingNodes(failed map[string]error) []api.MissingNode {
 	out := []api.MissingNode{}
 	for _, node := range slices.Sorted(maps.Keys(failed)) {
-		out = append(out, api.MissingNode{Node: node, Reason: reason(failed[node])})
+		out = append(out, api.MissingNode{Node: node, Reason: peercall.Reason(failed[node])})
 	}
 	return out
-}
-
-func isOlder(err error) bool {
-	refused, ok := errors.AsType[*cluster.Refused](err)
-	return ok && refused.Code == cluster.CodeUnknownMethod
-}
-
-// reason explains why a call failed.
-func reason(err error) string {
-	switch {
-	case isOlder(err):
-		return "it runs an older version"
-	case errors.Is(err, context.DeadlineExceeded):
-		return "it did not respond in time"
-	}
-	return "it does not respond: " + err.Error()
 }
