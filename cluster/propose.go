@@ -91,6 +91,9 @@ func (p *proposal) runSequence(ctx context.Context) (results []fsm.Result, errs 
 		if errors.Is(result.Err(), fsm.ErrChanged) { // an earlier command has failed
 			break
 		}
+		if p.baseTooOld(result) {
+			break
+		}
 		result, err := p.finish(ctx, result)
 		results, errs = append(results, result), append(errs, err)
 	}
@@ -138,6 +141,8 @@ type proposal struct {
 	commands []fsm.Command
 	group    group // the encoded commands
 	repeat   bool  // the commands may be in some node's log
+	// unchecked exempts the first copy from the check of its Base, below cluster version 6; see rebase.
+	unchecked bool
 
 	lastLeader string    // the target of the last attempt
 	lastErr    error     // the error of the last attempt
@@ -153,7 +158,7 @@ func (p *proposal) op() fsm.Op { return p.commands[0].Op }
 func (p *proposal) encode() error {
 	p.group = make(group, len(p.commands))
 	for i, c := range p.commands {
-		c.Repeat = p.repeat
+		c.Repeat = p.repeat || !p.unchecked // the first copy can be the last to arrive
 		data, err := c.EncodeFor(p.n.View().Version)
 		if err != nil {
 			return err
@@ -201,6 +206,13 @@ func (p *proposal) run(ctx context.Context) ([]fsm.Result, error) {
 		}
 		p.submitted.Store(true)
 		results, err := send()
+		if err == nil && p.baseTooOld(results[0]) {
+			p.submitted.Store(false)
+			if err := p.rebase(results[0].Index); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if err == nil {
 			return results, nil
 		}
@@ -212,6 +224,21 @@ func (p *proposal) run(ctx context.Context) ([]fsm.Result, error) {
 			return nil, p.giveUp(ctx, nil)
 		}
 	}
+}
+
+// baseTooOld reports whether the only copy of a command was refused because this node's replica lags. The command has
+// then certainly not taken effect.
+func (p *proposal) baseTooOld(r fsm.Result) bool {
+	return !p.repeat && errors.Is(r.Err(), fsm.ErrForgotten)
+}
+
+// rebase prepares another attempt after the refusal at index. Below cluster version 6, a refusal has no index.
+func (p *proposal) rebase(index uint64) error {
+	p.unchecked = index == 0
+	for i := range p.commands {
+		p.commands[i].Base = max(p.commands[i].Base, index)
+	}
+	return p.encode()
 }
 
 // recordFailure reports whether to retry after err. If the attempt may have reached a log, it marks the command as a

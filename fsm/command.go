@@ -20,10 +20,10 @@ type Command struct {
 	// After, if not zero, is a request that must have succeeded. Otherwise the command is refused with [ErrChanged]. It
 	// needs [Version5].
 	After RequestID
-	// Base is the proposer's applied index when it received the request. A repeated command whose Base precedes the
-	// oldest remembered request is refused with [ErrForgotten].
+	// Base is an index up to which no copy of the command was applied, such as the proposer's applied index when it
+	// received the request. A command whose Base precedes the oldest remembered request is refused with [ErrForgotten].
 	Base uint64
-	// Repeat is true if the command was submitted to Raft before.
+	// Repeat is true if the command may have other copies. Below [Version6], Base is checked only then.
 	Repeat bool
 	// Time is the proposer's clock in Unix nanoseconds. It is for display only.
 	Time int64

@@ -2,8 +2,14 @@ package fsm
 
 import "slices"
 
-// maxFileVersions is how many applied versions of a file are remembered.
-const maxFileVersions = 64
+// maxFileVersions returns how many applied versions of a file are remembered. Only its modification time distinguishes
+// an older version from an edit.
+func maxFileVersions(clusterVersion uint32) int {
+	if clusterVersion < Version6 {
+		return 64
+	}
+	return 4096
+}
 
 // File is the history of a configuration file of which each node has a local copy. It lets a node distinguish an edit
 // from an outdated copy.
@@ -58,7 +64,7 @@ func (o NoteFile) apply(d *draft) (Result, error) {
 	f.Copies = put(f.Copies, o.Copy, func(c FileCopy) string { return c.Node })
 	if o.Applied {
 		f.Applied = append(without(f.Applied, []string{o.Copy.Sum}), o.Copy.Sum)
-		f.Applied = f.Applied[max(0, len(f.Applied)-maxFileVersions):]
+		f.Applied = f.Applied[max(0, len(f.Applied)-maxFileVersions(d.Version)):]
 	}
 	d.Files = put(d.Files, f, func(f File) string { return f.Name })
 	return Result{}, nil

@@ -1,7 +1,8 @@
 package fsm
 
-// maxRequests is the number of results that a requestLog keeps.
-const maxRequests = 8192
+// maxRequests is the number of results that a requestLog keeps. It is a variable only so that the simulations of
+// package cluster can shrink it.
+var maxRequests = 8192
 
 // requestLog keeps the results of the latest requests, so that a repeated request takes effect only once. It evicts by
 // count rather than by time, so that all nodes evict the same requests.
@@ -22,17 +23,23 @@ func newRequestLog() *requestLog {
 	return &requestLog{results: make(map[RequestID]Result)}
 }
 
-// lookup returns the original result of a repeated command, or the refusal of one whose predecessor has not succeeded.
-// That refusal is not remembered, so a retry of both can still succeed. If known is false, the command must be applied.
-func (l *requestLog) lookup(c Command) (result Result, known bool) {
+// lookup returns the original result of a repeated command, or the refusal of one that is too old or whose predecessor
+// has not succeeded. Those refusals are not remembered, so a retry can still succeed. If known is false, the command
+// must be applied.
+func (l *requestLog) lookup(c Command, version uint32, index uint64) (result Result, known bool) {
 	if c.Request == (RequestID{}) {
 		return Result{}, false
 	}
 	if r, found := l.results[c.Request]; found {
 		return r, true
 	}
-	if c.Repeat && c.Base < l.floor {
-		return Result{Refused: &Refusal{Kind: ErrForgotten}}, true
+	if c.Base < l.floor { // another copy may have been applied and evicted
+		switch {
+		case version >= Version6: // the first copy can be the last to arrive
+			return Result{Index: index, Refused: &Refusal{Kind: ErrForgotten}}, true
+		case c.Repeat:
+			return Result{Refused: &Refusal{Kind: ErrForgotten}}, true
+		}
 	}
 	if before, found := l.results[c.After]; c.After != (RequestID{}) && (!found || before.Refused != nil) {
 		return Result{Refused: refusef(ErrChanged, "the preceding change has not succeeded")}, true
@@ -53,7 +60,7 @@ func (l *requestLog) remember(id RequestID, r Result) {
 	l.floor = max(l.floor, l.results[old].Index)
 	delete(l.results, old)
 	l.order[l.next] = id
-	l.next = (l.next + 1) % maxRequests
+	l.next = (l.next + 1) % len(l.order)
 }
 
 // list returns the remembered requests, oldest first.

@@ -89,8 +89,8 @@ const (
 	ErrLockout topics.Kind = "this would lock out the last administrator"
 	// ErrDenied means that the owner of a new subscription may not subscribe to the topic.
 	ErrDenied topics.Kind = "permission denied"
-	// ErrForgotten means that a command was repeated after its result may have been evicted. Whether it was applied is
-	// unknown.
+	// ErrForgotten means that a command arrived after the result of another copy may have been evicted. Whether such a
+	// copy was applied is unknown. From [Version6] on, the result's Index is that of the refused copy.
 	ErrForgotten topics.Kind = "outcome unknown: repeated too late"
 )
 

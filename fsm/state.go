@@ -162,7 +162,7 @@ func (s *State) applyEntry(d *draft, l *raft.Log) any {
 
 // applyCommand applies one command to the draft. It returns an error only if the op panics.
 func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, err error) {
-	if r, known := s.requests.lookup(c); known {
+	if r, known := s.requests.lookup(c, d.Version, index); known {
 		return r, nil
 	}
 	at := index + d.Shift
