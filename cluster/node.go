@@ -292,7 +292,7 @@ func (n *Node) raft() *raftnet.Raft {
 	return nil
 }
 
-func (n *Node) voters() []string { return raftnet.Latest(n.raft(), n.View()).Voters() }
+func (n *Node) voters() []string { return n.peers.Voters() }
 
 func peerAddresses(view *fsm.View) map[string]string {
 	addresses := map[string]string{}

@@ -123,7 +123,8 @@ func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
 	voters := n.voters()
 	q := &NoQuorum{LastLeader: last, Voters: len(voters)}
 	for id, h := range n.peers.Poll(ctx, voters...) {
-		if h.Role != discovery.RoleOutOfService && (id != n.ID() || n.raft() != nil) {
+		runsRaft := id != n.ID() || n.raft() != nil
+		if runsRaft && h.Role != discovery.RoleOutOfService && !h.Idle() {
 			q.Reachable++
 		}
 	}

@@ -102,6 +102,9 @@ func (n *Node) hello() discovery.Hello {
 		Problems: n.recordedProblems(), Addresses: n.peers.VoterAddresses(), Marks: n.marks.List(),
 		Full: n.health.Space.Full.Load(), Halted: n.state.Halted() != nil, Unverified: !n.peers.Verified(),
 	}
+	if leader == "" {
+		h.Electorate = n.peers.Electorate()
+	}
 	if r := n.raft(); r != nil {
 		if v := r.Gate.Visibility.Load(); v != nil {
 			h.Slow = v.Slow(time.Now())

@@ -43,6 +43,8 @@ type Hello struct {
 	Unverified  bool           `json:"unproven,omitempty"` // see Service.Verified
 	VoteTerm    uint64         `json:"vote_term,omitempty"`
 	Problems    []string       `json:"problems,omitempty"`
+	// Electorate is set if the sender has no leader, or responds to a node that has none.
+	Electorate *Electorate `json:"electorate,omitempty"`
 	// Seen is set in a response. It is the progress that the responding node has recorded for the caller; see Witness.
 	Seen *logstore.Sight `json:"seen,omitempty"`
 	// Admitted is set in a response. It is the newest incarnation with the caller's id that the cluster has admitted,
@@ -92,6 +94,7 @@ type Service struct {
 	LivenessChanged wake.Broadcast
 
 	verified atomic.Bool
+	reported electorates
 	// votersDownSince is when the voters stopped responding to hellos. It is nil while one of them responds.
 	votersDownSince atomic.Pointer[time.Time]
 }
@@ -109,6 +112,9 @@ func (s *Service) ServeHello(_ context.Context, caller string, from Hello) (Hell
 		return reply, nil
 	}
 	reply.Admitted = s.newestIncarnation(from.ID)
+	if from.Leader == "" {
+		reply.Electorate = s.Electorate()
+	}
 	if seen, ok := s.Witness.Of(from.ID); ok {
 		reply.Seen = &seen
 	}
@@ -139,6 +145,7 @@ func (s *Service) learn(from Hello) {
 		s.Book.Heard(from.ID, from.Address)
 		seen := logstore.Sight{Incarnation: from.Incarnation, Index: from.Applied, VoteTerm: from.VoteTerm}
 		s.Witness.Observe(from.ID, seen)
+		s.reported.record(from.ID, from.Electorate)
 	}
 	s.Book.Told(from.Addresses)
 	s.checkOutdated(from)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -53,8 +54,12 @@ func (s *Service) checkOutdated(from Hello) {
 // Verified reports whether enough other nodes have confirmed that the data directory is current.
 func (s *Service) Verified() bool { return s.verified.Load() }
 
-// ResetVerified clears Verified. It is called after the node's Raft data was deleted.
-func (s *Service) ResetVerified() { s.verified.Store(false) }
+// ResetVerified clears Verified, and the voters that other nodes have reported. It is called after the node's Raft data
+// was deleted.
+func (s *Service) ResetVerified() {
+	s.verified.Store(false)
+	s.reported.reset()
+}
 
 // MayVote returns an error until the node is [Service.Verified].
 func (s *Service) MayVote() error {
@@ -78,21 +83,38 @@ func (s *Service) VerifyDataIsCurrent(ctx context.Context) {
 
 // tryVerify polls the other voters once, and sets Verified if they and this node form a majority. Each response counts
 // as a confirmation, because checkOutdated stops the process if one contradicts the local data. Waiting for a majority
-// costs nothing, since no election can succeed without one.
+// costs nothing, since no election can succeed without one. For that reason a majority of any configuration in which a
+// candidate could get this node's vote is enough.
 func (s *Service) tryVerify(ctx context.Context) {
-	servers := s.servers()
-	others := servers.Without(s.ID).Voters()
-	soleVoter := s.Life.State() == lifecycle.Bootstrapping || servers.IsVoter(s.ID)
-	if len(others) == 0 && !soleVoter || s.LogPredatesJoin() {
+	votersKnown := s.Life.State() == lifecycle.Bootstrapping || len(s.servers().Voters()) > 0
+	if !votersKnown || s.LogPredatesJoin() {
 		return // the voters are unknown until more entries arrive
 	}
-	needed, responded := (len(others)+1)/2, len(s.Poll(ctx, others...))
-	if responded < needed || len(s.Life.Failed()) > 0 || ctx.Err() != nil {
+	electorates := s.possibleElectorates()
+	var voters []string
+	for _, e := range electorates {
+		voters = append(voters, e.Voters...)
+	}
+	slices.Sort(voters)
+	hellos := s.Poll(ctx, slices.Compact(voters)...)
+	confirms := func(e Electorate) bool {
+		others, responded := 0, 0
+		for _, id := range e.Voters {
+			if id == s.ID {
+				continue
+			}
+			others++
+			if _, ok := hellos[id]; ok {
+				responded++
+			}
+		}
+		return 2*responded >= others
+	}
+	if !slices.ContainsFunc(electorates, confirms) || len(s.Life.Failed()) > 0 || ctx.Err() != nil {
 		return
 	}
-	if already := s.verified.Swap(true); !already && needed > 0 {
-		s.Log.Debug("other nodes confirmed that the data directory is current", "answered", responded)
-	}
+	s.verified.Store(true)
+	s.Log.Debug("the data directory is current", "answered", len(hellos))
 }
 
 // LogPredatesJoin reports whether the local log ends before the point at which this incarnation joined. If such a log

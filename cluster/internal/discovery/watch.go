@@ -82,7 +82,7 @@ func (s *Service) Watch(ctx context.Context, w Watch) {
 // the addresses in join. A non-voter includes other members only after the voters have been unresponsive for a while.
 // Otherwise every election would make all non-voters connect to each other.
 func (s *Service) SearchTargets(join []string) []string {
-	ids := s.servers().Voters()
+	ids := s.Voters()
 	voters, since := s.Book.Of(ids), s.votersDownSince.Load()
 	if len(voters) > 0 && !slices.Contains(ids, s.ID) && (since == nil || time.Since(*since) < 2*MaxInterval) {
 		return s.distinct(voters, join)

@@ -98,6 +98,10 @@ func (g *Gate) forward() {
 				if g.answerKnownSnapshot(call, r) {
 					continue
 				}
+			case *raft.RequestPreVoteRequest:
+				g.admitCandidate(&r.RPCHeader, Position{r.LastLogTerm, r.LastLogIndex})
+			case *raft.RequestVoteRequest:
+				g.admitCandidate(&r.RPCHeader, Position{r.LastLogTerm, r.LastLogIndex})
 			}
 			select {
 			case g.rpcs <- call:
@@ -186,6 +190,9 @@ func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress,
 	heartbeat := r.PrevLogEntry == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0
 	if heartbeat && !g.awaitHeartbeat(string(id), r.Term) {
 		return net.ErrClosed // raftLog does not log this error as a warning
+	}
+	if hasPendingRemoval(r, id) {
+		return net.ErrClosed
 	}
 	sent := time.Now()
 	if heartbeat {
