@@ -79,14 +79,14 @@ func TestFollowerThatLacksChangesIsNotReady(t *testing.T) {
 		leader, full := c.Leader(), c.Follower()
 		spaces[full.Name].free.Store(0)
 		waitProblem(c, full, "no space")
-		if err := full.Ready(); err != nil {
-			t.Errorf("Ready = %v, want nil while it lacks nothing", err)
+		if err := full.Ready(); err == nil || !strings.Contains(err.Error(), "no space") {
+			t.Errorf("Ready = %v, want no space even while it lacks nothing", err)
 		}
 		mustPropose(t, leader, create("a"))
 		time.Sleep(2 * time.Second)
 		for range 30 {
-			if err := full.Ready(); err == nil || !strings.Contains(err.Error(), "catching up with leader "+leader.Name+": it ") {
-				t.Fatalf("Ready = %v, want an error that the node is catching up", err)
+			if err := full.Ready(); err == nil || !strings.Contains(err.Error(), "no space") {
+				t.Fatalf("Ready = %v, want no space", err)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
@@ -99,6 +99,24 @@ func TestFollowerThatLacksChangesIsNotReady(t *testing.T) {
 		if took := time.Since(roomy); took > 2*catchUpLimit {
 			t.Errorf("it took %v to catch up once there was disk space", took)
 		}
+	})
+}
+
+// The follower receives its leader's heartbeats, but an entry takes long to arrive.
+func TestFollowerThatWaitsForAnEntryIsNotReady(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		leader, slow := c.Leader(), c.Follower()
+		c.Network.Throttle(slow.Name, 40_000)
+		stage(t, leader, 1, 400<<10)
+		time.Sleep(2 * time.Second)
+		for range 30 {
+			if err := slow.Ready(); err == nil || !strings.Contains(err.Error(), "catching up with leader "+leader.Name+": it ") {
+				t.Fatalf("Ready = %v, want an error that the node is catching up", err)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		c.WaitReady()
 	})
 }
 

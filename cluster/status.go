@@ -93,6 +93,7 @@ func (n *Node) hello() discovery.Hello {
 	if leader != n.LeaderID() { // Raft knows the leader, but the rest of this node does not yet
 		leader = ""
 	}
+	cannotStore := n.checkStoring() // also measures the free space for Full
 	h := discovery.Hello{
 		ID: n.ID(), Nonce: n.self.Nonce, Cluster: id.ClusterID, State: id.State,
 		Incarnation: lifecycle.IncarnationOf(id),
@@ -101,6 +102,9 @@ func (n *Node) hello() discovery.Hello {
 		Role: n.role(), Leader: leader, Term: term, Applied: n.View().Index, VoteTerm: id.VoteTerm,
 		Problems: n.recordedProblems(), Addresses: n.peers.VoterAddresses(), Marks: n.marks.List(),
 		Full: n.health.Space.Full.Load(), Halted: n.state.Halted() != nil, Unverified: !n.peers.Verified(),
+	}
+	if cannotStore != nil {
+		h.CannotStore = cannotStore.Error()
 	}
 	if leader == "" {
 		h.Electorate = n.peers.Electorate()
@@ -192,8 +196,8 @@ func (n *Node) recordedProblems() []string {
 	return all
 }
 
-// Ready returns nil if this node is a member that has a leader, has caught up with it, and is neither slow nor
-// draining. Otherwise it returns a human-readable reason.
+// Ready returns nil if this node can store a change (see [Node.CanStore]), is neither slow nor draining, and its
+// cluster has bootstrapped. Otherwise it returns a human-readable reason.
 func (n *Node) Ready() error {
 	if n.Draining() {
 		return errors.New("draining")
@@ -203,12 +207,28 @@ func (n *Node) Ready() error {
 
 // checkFollowing is like Ready, but ignores whether the node is slow or draining.
 func (n *Node) checkFollowing() error {
+	return cmp.Or(n.checkStoring(), membership.CheckBootstrapped(n.View()))
+}
+
+// CanStore returns nil if the node with that id, which may be this one, can store a change now: it responds, is a
+// member that keeps up with a leader, and has a working disk with space. A node that is slow or draining can. Otherwise
+// CanStore returns a human-readable reason.
+func (n *Node) CanStore(ctx context.Context, id string) error {
+	h, err := n.peers.HelloTo(ctx, id)
+	if err != nil {
+		return publicError(err)
+	}
+	return h.CanStore()
+}
+
+// checkStoring is CanStore for this node. Other nodes get its result in hellos.
+func (n *Node) checkStoring() error {
 	ri := n.instance.Load()
 	if ri == nil {
 		return n.errNoRaft()
 	}
-	if halt := n.state.Halted(); halt != nil {
-		return halt
+	if err := n.health.ReplicaFault(); err != nil {
+		return err
 	}
 	switch leader := n.LeaderID(); {
 	case !n.life.State().IsMember():
@@ -225,7 +245,7 @@ func (n *Node) checkFollowing() error {
 			return fmt.Errorf("catching up with leader %s: %w", leader, err)
 		}
 	}
-	return membership.CheckBootstrapped(n.View())
+	return nil
 }
 
 // Alive reports whether gossip considers a node alive; without gossip, all nodes are. It contacts no node, so a failure

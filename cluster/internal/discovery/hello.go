@@ -43,6 +43,8 @@ type Hello struct {
 	Unverified  bool           `json:"unproven,omitempty"` // see Service.Verified
 	VoteTerm    uint64         `json:"vote_term,omitempty"`
 	Problems    []string       `json:"problems,omitempty"`
+	// CannotStore is why the sender could not store a change now, or ""; see CanStore.
+	CannotStore string `json:"cannot_store,omitempty"`
 	// Electorate is set if the sender has no leader, or responds to a node that has none.
 	Electorate *Electorate `json:"electorate,omitempty"`
 	// Seen is set in a response. It is the progress that the responding node has recorded for the caller; see Witness.
@@ -68,6 +70,24 @@ func (h Hello) CanAdmit() bool { return h.State == logstore.Member && h.Leader !
 // Serves reports whether the sender is a member of cluster and takes part in Raft.
 func (h Hello) Serves(cluster string) bool {
 	return h.Cluster == cluster && h.State == logstore.Member && h.Role != RoleOutOfService
+}
+
+// CanStore returns nil if the sender can store a change now, and otherwise the reason. Whatever relies on a voter for a
+// majority uses this check. Releases up to v0.4.0 do not set CannotStore, and are judged by the other fields.
+func (h Hello) CanStore() error {
+	switch {
+	case h.CannotStore != "":
+		return errors.New(h.CannotStore)
+	case h.Halted:
+		return errors.New("it stopped applying entries")
+	case h.Full:
+		return errors.New("it has no disk space")
+	case h.Role == RoleOutOfService, h.Idle():
+		return errors.New("it is out of service")
+	case h.Role == "candidate":
+		return errors.New("no leader")
+	}
+	return nil
 }
 
 // Idle reports whether the sender has left its cluster or was removed.

@@ -178,7 +178,7 @@ func (l *Leader) promote(ctx context.Context, id string) {
 	view := l.View()
 	member, known := view.Member(id)
 	h := l.Peers.Poll(ctx, id)[id]
-	caughtUp := h.Applied > 0 && h.Applied+maxPromotionLag >= view.Index
+	caughtUp := h.Applied > 0 && h.Applied+maxPromotionLag >= view.Index && h.CanStore() == nil
 	if !known || !caughtUp || h.Unverified || h.Incarnation != member.Incarnation || h.Supports < view.Version {
 		return
 	}

@@ -3,8 +3,9 @@ package membership
 import (
 	"context"
 	"errors"
-	"maps"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -87,57 +88,77 @@ func unknownNode(id string) error {
 	return rpc.Refuse(rpc.CodeUnknownNode, "node %s is not in the cluster; floe members lists those that are", id)
 }
 
-// forcedWait is how long a forced removal waits for enough voters to respond.
-const forcedWait = 3 * time.Second
+const (
+	// forcedWait is how long a forced removal waits for enough voters to respond.
+	forcedWait = 3 * time.Second
+	// settleWait is how long any removal waits for voters that respond but cannot store a change. That is normal just
+	// after a start or an election.
+	settleWait = 1500 * time.Millisecond
+)
 
 // pollQuorum polls the voters and the node to remove, and checks that a quorum would remain.
 func (l *Leader) pollQuorum(ctx context.Context, r RemoveRequest) (live map[string]discovery.Hello, err error) {
-	for until := time.Now().Add(forcedWait); ; {
+	for start := time.Now(); ; {
 		live = l.Peers.Poll(ctx, append(l.Raft.Servers().Without(r.ID).Voters(), r.ID)...)
 		err = l.checkQuorum(r, live)
-		if err == nil || !r.Force || time.Now().After(until) || !wake.After(ctx, rpc.RetryInterval) {
+		var wait time.Duration
+		if r.Force {
+			wait = forcedWait
+		} else if voters := l.Raft.Servers().Without(r.ID).Voters(); 2*countIn(live, voters) > len(voters) {
+			wait = settleWait
+		}
+		if err == nil || time.Since(start) >= wait || !wake.After(ctx, rpc.RetryInterval) {
 			return live, err
 		}
 	}
 }
 
-// checkQuorum refuses a removal after which no majority of the voters would be reachable. Force does not override this,
-// because the remaining voters could not commit the change. Waiting for the missing voters may not help either: a voter
-// that was down while another node joined may never vote for that node.
-func (l *Leader) checkQuorum(r RemoveRequest, live map[string]discovery.Hello) error {
-	voters, alive := l.Raft.Servers().Without(r.ID).Voters(), 0
-	for _, id := range voters {
+// countIn returns how many of the nodes have responded.
+func countIn(live map[string]discovery.Hello, ids []string) (count int) {
+	for _, id := range ids {
 		if _, ok := live[id]; ok {
-			alive++
+			count++
 		}
 	}
+	return count
+}
+
+// checkQuorum refuses a removal after which no majority of the voters could store a change. Force does not override
+// this, because the remaining voters could not commit the removal.
+func (l *Leader) checkQuorum(r RemoveRequest, live map[string]discovery.Hello) error {
+	voters := l.Raft.Servers().Without(r.ID).Voters()
 	if len(voters) == 0 {
 		return rpc.Refuse(rpc.CodeLastNode, "node %s is the last voter of its cluster and cannot be removed", r.ID)
 	}
-	needed := len(voters)/2 + 1
-	if alive >= needed {
+	var unable []string
+	for _, id := range voters {
+		if h, ok := live[id]; ok && h.CanStore() != nil {
+			unable = append(unable, fmt.Sprintf("node %s cannot: %v", id, h.CanStore()))
+		}
+	}
+	alive, needed := countIn(live, voters), len(voters)/2+1
+	if alive-len(unable) >= needed {
 		return nil
+	}
+	if alive >= needed {
+		return rpc.Refuse(rpc.CodeQuorum, "without node %s the cluster would have %d voters, and needs %d that can "+
+			"store changes: it would lose quorum; %s", r.ID, len(voters), needed, strings.Join(unable, "; "))
 	}
 	alternative := "remove --force, which waits longer for them to answer"
 	if r.Force {
-		alternative = "see floe recover if they are permanently lost"
+		alternative = "remove those that are permanently lost"
 	}
 	return rpc.Refuse(rpc.CodeQuorum, "without node %s the cluster would have %d voters, %d of them reachable, "+
 		"and needs %d: it would lose quorum; bring nodes back first, or %s",
 		r.ID, len(voters), alive, needed, alternative)
 }
 
-// checkReplaceable refuses to replace a member that still responds, or whose removal would leave no majority of healthy
-// voters.
+// checkReplaceable refuses to replace a member that still responds.
 func (l *Leader) checkReplaceable(r RemoveRequest, live map[string]discovery.Hello) error {
 	if _, responds := live[r.ID]; responds || !l.Followers.Lost(r.ID) {
 		return rpc.Refuse(rpc.CodeDuplicate, "node %s is a member, which still answers", r.ID)
 	}
-	healthy := maps.Clone(live)
-	maps.DeleteFunc(healthy, func(_ string, h discovery.Hello) bool {
-		return h.Halted || h.Full || h.Role == discovery.RoleOutOfService
-	})
-	return l.checkQuorum(r, healthy)
+	return nil
 }
 
 // AutoRemove removes nodes that have been unresponsive for longer than the after parameter, until ctx is done. It keeps

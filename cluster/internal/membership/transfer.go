@@ -58,12 +58,12 @@ func (l *Leader) TransferToBest(ctx context.Context) error {
 	return l.transferTo(ctx, best.ID)
 }
 
-// Yield transfers leadership if another voter has disk space and its state machine has not halted.
+// Yield transfers leadership if another voter can store changes.
 func (l *Leader) Yield(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.PollTimeout+2*l.Election)
 	defer cancel()
 	best, err := l.successor(ctx)
-	if err != nil || best.Full || best.Halted {
+	if err != nil || best.CanStore() != nil {
 		return
 	}
 	if err := l.transferTo(ctx, best.ID); err != nil {
@@ -93,26 +93,32 @@ func (l *Leader) transferTo(ctx context.Context, id string) (err error) {
 	return rpc.Refuse(rpc.CodeUnchanged, "leadership stays with %s: %v", l.ID, err)
 }
 
-// awaitCaughtUp waits until a node has reached this node's current applied index. After a failed transfer, it also
-// waits until replication to that node has made progress, because replication stalls while the leader's disk hangs.
+// awaitCaughtUp waits until a node has reached this node's current applied index and can store changes. After a failed
+// transfer, it also waits until replication to that node has made progress, because replication stalls while the
+// leader's disk hangs.
 func (l *Leader) awaitCaughtUp(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, transferAttempts*l.Election)
 	defer cancel()
 	index, applied := l.View().Index, uint64(0)
+	var unable error
 	for l.Raft.Leads() {
 		h, ok := l.Peers.Poll(ctx, id)[id]
 		if ok {
-			applied = h.Applied
+			applied, unable = h.Applied, h.CanStore()
 		}
 		if h.Halted {
 			return rpc.Refuse(rpc.CodeLagging, "node %s stopped applying entries and cannot lead", id)
 		}
 		failed := l.transferFailed.Load()
-		if applied >= index && (failed == nil || l.Followers.ReplicatedAfter(id, *failed)) {
+		replicates := failed == nil || l.Followers.ReplicatedAfter(id, *failed)
+		if applied >= index && unable == nil && replicates {
 			break
 		}
 		if wake.After(ctx, 10*time.Millisecond) {
 			continue
+		}
+		if applied >= index && unable != nil {
+			return rpc.Refuse(rpc.CodeLagging, "node %s cannot store changes and can't lead now: %v", id, unable)
 		}
 		if applied >= index {
 			return rpc.Refuse(rpc.CodeUnchanged, "leadership stays with %s: replication to node %s makes no progress",
@@ -142,7 +148,9 @@ func (l *Leader) successor(ctx context.Context) (best discovery.Hello, err error
 
 // betterSuccessor prefers healthy nodes that are not draining, and among those the highest applied index.
 func betterSuccessor(a, b discovery.Hello) bool {
-	switch {
+	switch aStores, bStores := a.CanStore() == nil, b.CanStore() == nil; {
+	case aStores != bStores:
+		return aStores
 	case a.Halted != b.Halted:
 		return b.Halted
 	case a.Unverified != b.Unverified:

@@ -1,7 +1,7 @@
 // Package stopgate delays the shutdown of a voter for as long as the cluster needs it for its majority.
 //
 // Kubernetes stops a pod for an update or an eviction without knowing which members can vote. With a gate, the node
-// that it chose keeps running until enough other voters are ready.
+// that it chose keeps running until enough other voters are ready, which here means [cluster.Node.CanStore].
 //
 // Several nodes may want to stop at once, and each could count on the others. So a node first declares that it is
 // leaving, then polls the others, and stops only if a majority of all voters is ready and not leaving. Otherwise it
@@ -53,7 +53,7 @@ const (
 // report is what a voter tells a node that wants to stop.
 type report struct {
 	Intent intent `json:"intent"`
-	// HasLeader is true if the voter knows a leader, and Ready if it also keeps up with it.
+	// HasLeader is true if the voter knows a leader, and Ready if it can store a change.
 	HasLeader bool `json:"has_leader"`
 	Ready     bool `json:"ready"`
 }
@@ -77,7 +77,9 @@ type Gate struct {
 // New returns a gate that responds to the polls of other nodes. A node needs one even if it never waits itself.
 func New(c Config) *Gate {
 	g := &Gate{config: c}
-	c.Node.Handle(method, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(g.report()) })
+	c.Node.Handle(method, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+		return json.Marshal(g.report(ctx))
+	})
 	return g
 }
 
@@ -127,11 +129,11 @@ func (g *Gate) Await(ctx context.Context, requested <-chan struct{}) {
 
 func (g *Gate) declare(i intent) { g.intent.Store(int32(i)) }
 
-func (g *Gate) report() report {
+func (g *Gate) report(ctx context.Context) report {
 	node := g.config.Node
-	r := report{Intent: intent(g.intent.Load()), HasLeader: node.LeaderID() != ""}
-	r.Ready = r.HasLeader && (node.Draining() || node.Ready() == nil) // a drained node still votes
-	return r
+	return report{
+		Intent: intent(g.intent.Load()), HasLeader: node.LeaderID() != "", Ready: node.CanStore(ctx, node.ID()) == nil,
+	}
 }
 
 // tally is the result of one poll of the voters.
@@ -147,6 +149,8 @@ type tally struct {
 	active, withLeader int
 	// staying counts the other voters that responded and have not been asked to stop.
 	staying int
+	// useless is true if this node cannot store changes, and the others keep their leader without it.
+	useless bool
 }
 
 func (t tally) majority() int { return t.voters/2 + 1 }
@@ -154,8 +158,9 @@ func (t tally) majority() int { return t.voters/2 + 1 }
 // canSpare reports whether the node may stop now. One or two voters never keep their majority through a restart.
 func (t tally) canSpare() bool { return !t.votes || t.voters < 3 || t.ready >= t.majority() }
 
-// futile reports whether waiting preserves nothing: this node is in no majority, or the cluster is being shut down.
-func (t tally) futile() bool { return t.active < t.majority() || t.staying == 0 }
+// futile reports whether waiting preserves nothing: this node is in no majority or adds nothing to one, or the cluster
+// is being shut down.
+func (t tally) futile() bool { return t.active < t.majority() || t.useless || t.staying == 0 }
 
 func (g *Gate) poll(ctx context.Context) (t tally) {
 	node := g.config.Node
@@ -194,8 +199,10 @@ func (g *Gate) poll(ctx context.Context) (t tally) {
 			t.staying++
 		}
 	}
+	own := g.report(ctx)
+	t.useless = !own.Ready && t.withLeader >= t.majority()
 	t.active++
-	if node.LeaderID() != "" {
+	if own.HasLeader {
 		t.withLeader++
 	}
 	return t
@@ -203,22 +210,14 @@ func (g *Gate) poll(ctx context.Context) (t tally) {
 
 // gather polls the voters concurrently. The report of a voter that does not respond is nil.
 func (g *Gate) gather(ctx context.Context, ids []string) map[string]*report {
-	node := g.config.Node
-	members := sync.OnceValue(func() []cluster.MemberInfo { return node.Members(ctx) })
-	call, cancel := context.WithTimeout(ctx, pollTimeout)
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	reports := map[string]*report{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, id := range ids {
 		all.Go(func() {
-			r := new(report)
-			body, err := node.Call(call, id, method, nil)
-			if refused, ok := errors.AsType[*cluster.Refused](err); ok && refused.Code == cluster.CodeUnknownMethod {
-				r = reportByRole(members(), id)
-			} else if err != nil || json.Unmarshal(body, r) != nil {
-				r = nil
-			}
+			r := g.ask(ctx, id)
 			mu.Lock()
 			defer mu.Unlock()
 			reports[id] = r
@@ -228,10 +227,18 @@ func (g *Gate) gather(ctx context.Context, ids []string) map[string]*report {
 	return reports
 }
 
-// reportByRole estimates the report of a voter whose release has no gate.
-func reportByRole(members []cluster.MemberInfo, id string) *report {
-	active := slices.ContainsFunc(members, func(m cluster.MemberInfo) bool {
-		return m.ID == id && (m.Role == "leader" || m.Role == "follower")
-	})
-	return &report{HasLeader: active, Ready: active}
+// ask returns a voter's report, or nil. It checks readiness itself too, because v0.4.0 reports a full disk as ready.
+func (g *Gate) ask(ctx context.Context, id string) *report {
+	node := g.config.Node
+	var r report
+	body, err := node.Call(ctx, id, method, nil)
+	if refused, ok := errors.AsType[*cluster.Refused](err); ok && refused.Code == cluster.CodeUnknownMethod {
+		ready := node.CanStore(ctx, id) == nil
+		return &report{HasLeader: ready, Ready: ready}
+	}
+	if err != nil || json.Unmarshal(body, &r) != nil {
+		return nil
+	}
+	r.Ready = r.Ready && node.CanStore(ctx, id) == nil
+	return &r
 }
