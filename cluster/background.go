@@ -97,9 +97,9 @@ func (ri *raftInstance) catchUp(ctx context.Context) {
 	n := ri.n
 	for ctx.Err() == nil {
 		elected, self := n.leaders.Changed.Next(), n.life.Changed.Next()
-		if n.LeaderID() != "" && n.life.State().IsMember() {
-			if _, err := n.Read(ctx); err == nil {
-				n.life.CaughtUp()
+		if n.LeaderID() != "" && n.life.State().IsMember() && ri.settleRejoin(ctx) {
+			// A leader serves reads to former members too, and its last entries may reach one.
+			if view, err := n.Read(ctx); err == nil && raftnet.Applied(view).Has(n.ID()) {
 				ri.caughtUp.Store(true)
 				n.markCurrent()
 				n.life.Changed.Fire()
@@ -109,6 +109,20 @@ func (ri *raftInstance) catchUp(ctx context.Context) {
 		}
 		wake.After(ctx, discovery.MaxInterval, elected, self)
 	}
+}
+
+// settleRejoin finds out whether a node that would rejoin was removed before it started. It reports whether the node
+// is past that point, so that a removal of a ready node is final.
+func (ri *raftInstance) settleRejoin(ctx context.Context) bool {
+	n := ri.n
+	if !n.life.MayRejoin() {
+		return true
+	}
+	if _, err := n.readIndex(ctx); err != nil { // waits until a new leader serves
+		return false
+	}
+	n.member.CheckRemoved(ctx, ri.requestStop)
+	return !n.life.MayRejoin()
 }
 
 // commitDelay is how long saveCommitIndex waits before it writes. An append during that time stores the commit index

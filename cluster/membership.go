@@ -82,8 +82,8 @@ func (n *Node) UseJoinToken(token string) { n.joiner.UseToken(token) }
 func (n *Node) Outside() bool { return n.View().Index == 0 && !n.joiner.WillBootstrap() }
 
 // Leave takes this node out of its cluster. The node transfers leadership if it has it, is removed, and then idles with
-// its data intact. Leave returns a *[Refused] on the last node, or if no majority of the remaining voters is reachable.
-// The from parameter names the requester in the history.
+// its data intact. Leave returns a *[Refused] on the last node, or if no majority of the remaining voters can store
+// changes. The from parameter names the requester in the history.
 func (n *Node) Leave(ctx context.Context, from string) error {
 	ri := n.instance.Load()
 	if ri == nil || !n.life.State().IsMember() {
@@ -109,7 +109,7 @@ type Removal struct {
 }
 
 // Remove takes a node out of the cluster, whether it is running or not. It returns a *[Refused] if the node is unknown,
-// or if no majority of the remaining voters is reachable. With force, it waits up to 3 s for those voters. Without
+// or if no majority of the remaining voters can store changes. With force, it waits up to 3 s for those voters. Without
 // force, removing this node itself is the same as Leave. The from parameter names the requester in the history.
 func (n *Node) Remove(ctx context.Context, id string, force bool, from string) (Removal, error) {
 	if n.raft() == nil {
@@ -118,7 +118,11 @@ func (n *Node) Remove(ctx context.Context, id string, force bool, from string) (
 	if id == n.ID() && !force {
 		return Removal{Online: true, Voter: true}, n.Leave(ctx, from)
 	}
-	removal, err := n.member.Remove(ctx, membership.RemoveRequest{ID: id, Force: force, From: from})
+	request := membership.RemoveRequest{ID: id, Force: force, From: from}
+	if member, known := n.View().Member(id); known && n.checkStoring() == nil { // otherwise the record may be old
+		request.Incarnation = member.Incarnation
+	}
+	removal, err := n.member.Remove(ctx, request)
 	return Removal(removal), publicError(err)
 }
 

@@ -110,12 +110,12 @@ func (m *Machine) State() State {
 }
 
 // MayRejoin reports whether a node that has left or was removed joins its former cluster again automatically
-// (--rejoin). It turns false once this process has caught up as a member, has been accepted by a cluster, or has tried
-// to leave. Otherwise a running node would rejoin right after an operator removed it.
+// (--rejoin). It turns false once a leader has confirmed this process as a member, or the process has been accepted by
+// a cluster or has tried to leave. Otherwise a running node would rejoin right after an operator removed it.
 func (m *Machine) MayRejoin() bool { return m.mayRejoin.Load() }
 
-// CaughtUp records that the node has caught up as a member, which clears MayRejoin.
-func (m *Machine) CaughtUp() { m.mayRejoin.Store(false) }
+// Confirm records that a leader has confirmed this process as a member, which clears MayRejoin.
+func (m *Machine) Confirm() { m.mayRejoin.Store(false) }
 
 // Bootstrap moves from New to Bootstrapping, as the first node of a cluster.
 func (m *Machine) Bootstrap(cluster string) error {

@@ -60,6 +60,7 @@ type Leader struct {
 	Changing chan struct{}
 
 	transferFailed atomic.Pointer[time.Time] // when an attempt to transfer leadership last failed
+	removing       atomic.Pointer[string]    // the id of the node whose removal is in progress
 }
 
 func (l *Leader) lock(ctx context.Context) error {

@@ -92,7 +92,8 @@ func (m *Member) Leave(ctx context.Context, from string) error {
 		return rpc.Refuse(rpc.CodeNotMember, "%v", err)
 	}
 	defer end()
-	if _, err := m.Remove(ctx, RemoveRequest{ID: m.ID, Leave: true, From: from}); err != nil {
+	request := RemoveRequest{ID: m.ID, Incarnation: m.Life.Incarnation(), Leave: true, From: from}
+	if _, err := m.Remove(ctx, request); err != nil {
 		return err
 	}
 	if err := m.Life.Leave(); err != nil {
@@ -218,6 +219,8 @@ type outlivedRequest struct {
 
 type belongsReply struct {
 	Member bool `json:"member"`
+	// Removing is set for a member whose removal has begun.
+	Removing bool `json:"removing,omitempty"`
 }
 
 // ServeBelongs reports whether a node is still a member. The leader responds after a quorum has confirmed its
@@ -241,7 +244,11 @@ func (m *Member) ServeBelongs(ctx context.Context, _ string, r belongsRequest) (
 	view := l.View()
 	member, known := view.Member(r.ID)
 	listed := raftnet.Applied(view).Has(r.ID) || running.Servers().Has(r.ID)
-	return belongsReply{Member: listed && (!known || member.Incarnation <= r.Incarnation)}, nil
+	replaced := known && member.Incarnation > r.Incarnation
+	if !listed || replaced {
+		return belongsReply{}, nil
+	}
+	return belongsReply{Member: true, Removing: l.isRemoving(r.ID)}, nil
 }
 
 // ServeOutlived is like ServeBelongs, for a caller that still belongs to this cluster as it was before a recovery.
@@ -253,7 +260,8 @@ func (m *Member) ServeOutlived(ctx context.Context, from string, r outlivedReque
 }
 
 // CheckRemoved asks other nodes whether this node is still a member. If the leader replies that it is not, CheckRemoved
-// moves to the state Removed and calls stopRaft, because a removed node must never start an election.
+// moves to the state Removed and calls stopRaft, because a removed node must never start an election. If it is
+// a member and its removal has not begun, any later removal applies to this process, which then does not rejoin.
 func (m *Member) CheckRemoved(ctx context.Context, stopRaft func()) {
 	if !m.Life.State().IsMember() {
 		return
@@ -261,11 +269,20 @@ func (m *Member) CheckRemoved(ctx context.Context, stopRaft func()) {
 	ctx, cancel := context.WithTimeout(ctx, m.PollTimeout)
 	defer cancel()
 	request := belongsRequest{ID: m.ID, Incarnation: m.Life.Incarnation()}
+	if m.leading() != nil { // a sole voter has no other node to ask
+		if reply, err := m.ServeBelongs(ctx, m.ID, request); err == nil && reply.Member {
+			m.Life.Confirm()
+			return
+		}
+	}
 	// The join list is not needed here, because its nodes are in the address book once they have responded to a hello.
 	denials := rpc.Parallel(m.Peers.SearchTargets(nil), func(address string) bool {
 		reply, err := rpc.Invoke[belongsReply](ctx, m.CallAddress, address, "cluster.belongs", request)
 		if err == nil {
 			cancel() // one reply is enough
+		}
+		if err == nil && reply.Member && !reply.Removing {
+			m.Life.Confirm()
 		}
 		return err == nil && !reply.Member
 	})

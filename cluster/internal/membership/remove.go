@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -22,8 +23,11 @@ type RemoveRequest struct {
 	Force bool   `json:"force,omitempty"`
 	Leave bool   `json:"leave,omitempty"` // the node itself is the caller
 	From  string `json:"from,omitempty"`
+	// Incarnation, unless it is 0, keeps a late or repeated request from removing a node that has since joined again.
+	Incarnation uint64 `json:"incarnation,omitempty"`
 
-	replace bool // a new node with the same id is waiting to join; see checkReplaceable
+	replace   bool // a new node with the same id is waiting to join; see checkReplaceable
+	automatic bool // the node is removed only because it does not respond
 }
 
 // Removal is the reply to a RemoveRequest. See cluster.Removal.
@@ -36,21 +40,30 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 	if !l.Raft.Leads() {
 		return Removal{}, rpc.ErrNotLeader
 	}
-	servers := l.Raft.Servers()
-	if !servers.Has(r.ID) {
-		if _, known := l.View().Member(r.ID); !known {
-			return Removal{}, unknownNode(r.ID)
-		}
-		_, err := l.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From) // Raft has removed it, but the state still lists it
-		return Removal{}, err
-	}
 	// Without the lock, two concurrent removals could each count the other's node toward the remaining quorum, and a
 	// concurrent promotion could add the removed node again.
 	if err := l.lock(ctx); err != nil {
 		return Removal{}, err
 	}
 	defer l.unlock()
+	servers := l.Raft.Servers()
+	switch member, known := l.View().Member(r.ID); {
+	case r.Incarnation != 0 && member.Incarnation > r.Incarnation:
+		return Removal{}, rpc.Refuse(rpc.CodeUnknownNode, "node %s has joined again since this request was made", r.ID)
+	case servers.Has(r.ID):
+	case known: // Raft has removed it, but the state still lists it
+		_, err := l.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From)
+		return Removal{}, err
+	default:
+		return Removal{}, unknownNode(r.ID)
+	}
+	l.removing.Store(&r.ID)
+	defer l.removing.Store(nil)
 	live, err := l.pollQuorum(ctx, r)
+	removed, online := live[r.ID]
+	if online && r.automatic {
+		return Removal{}, fmt.Errorf("node %s responds again", r.ID)
+	}
 	if err == nil && r.replace {
 		err = l.checkReplaceable(r, live)
 	}
@@ -69,7 +82,6 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 		}
 		return Removal{}, err
 	}
-	removed, online := live[r.ID]
 	l.Log.Info("node removed", "node", r.ID, "online", online, "forced", r.Force, "from", r.From)
 	if _, err := l.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From); err != nil {
 		l.Log.Warn("cannot delete the record of a removed node", "node", r.ID, "error", err)
@@ -82,6 +94,12 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 		}
 	}
 	return Removal{Online: online, Voter: servers.IsVoter(r.ID)}, nil
+}
+
+// isRemoving reports whether the removal of a node has begun. It may yet fail.
+func (l *Leader) isRemoving(id string) bool {
+	current := l.removing.Load()
+	return current != nil && *current == id || !l.Raft.Servers().Has(id)
 }
 
 func unknownNode(id string) error {
@@ -173,6 +191,7 @@ func (l *Leader) AutoRemove(ctx context.Context, after time.Duration, minVoters 
 			continue
 		}
 		servers := l.Raft.Servers()
+		maps.DeleteFunc(heard, func(id string, _ time.Time) bool { return !servers.Has(id) })
 		live := l.Peers.Poll(ctx, slices.DeleteFunc(servers.IDs(), l.Followers.Follows)...)
 		now := time.Now()
 		for _, s := range servers {
@@ -191,7 +210,7 @@ func (l *Leader) removeUnresponsive(ctx context.Context, id string, down time.Du
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
 	l.Log.Warn("removing an unreachable node", "node", id, "silent", down.Round(time.Second))
-	request := RemoveRequest{ID: id, From: "node " + l.ID + " by itself, as " + id + " was silent"}
+	request := RemoveRequest{ID: id, From: "node " + l.ID + " by itself, as " + id + " was silent", automatic: true}
 	if _, err := l.remove(ctx, request); err != nil {
 		l.Log.Warn("cannot remove the unreachable node", "node", id, "error", err)
 	}
