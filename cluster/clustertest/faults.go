@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"floe/cluster"
 )
 
 // Throttle limits each Raft connection to the named host to a rate in bytes per second. Zero lifts the limit.
@@ -132,4 +134,36 @@ func (c *holdingConn) Write(b []byte) (int, error) {
 		<-*held
 	}
 	return c.Conn.Write(b)
+}
+
+// DelayCalls holds each call for the time that delay returns for its method, unless that is 0. The caller sees a broken
+// connection at once, and the call is served later all the same. A nil function ends the fault for new calls.
+func (n *Network) DelayCalls(delay func(method string) time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.delay = delay
+}
+
+// serveLate reports whether DelayCalls holds a call to this host. If so, it runs serve later, unless the host is down.
+func (h *Host) serveLate(method string, serve func(context.Context)) bool {
+	h.network.mu.Lock()
+	delay := h.network.delay
+	h.network.mu.Unlock()
+	if delay == nil {
+		return false
+	}
+	wait := delay(method)
+	if wait == 0 {
+		return false
+	}
+	go func() {
+		select {
+		case <-h.down:
+		case <-time.After(wait):
+			ctx, cancel := context.WithTimeout(context.Background(), cluster.DefaultTimeout)
+			defer cancel()
+			serve(ctx)
+		}
+	}()
+	return true
 }

@@ -35,6 +35,8 @@ type Network struct {
 	rates  map[string]int      // by host name; see Throttle
 	silent map[string]int      // attempts by address; see Silence
 	names  map[string][]string // see SetName
+
+	delay func(method string) time.Duration // see DelayCalls
 }
 
 // Layer is a class of traffic between nodes.
@@ -243,13 +245,17 @@ func (h *Host) Call(ctx context.Context, address, method string, body []byte) ([
 	if handler == nil {
 		return nil, notSent{fmt.Errorf("%s: nothing is served", address)}
 	}
+	body = bytes.Clone(body)
+	if to.serveLate(method, func(ctx context.Context) { _, _ = handler(ctx, addr(h.address), method, body) }) {
+		return nil, errLost
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	done := make(chan struct{})
 	var reply []byte
 	go func() {
 		defer close(done)
-		reply, err = handler(ctx, addr(h.address), method, bytes.Clone(body))
+		reply, err = handler(ctx, addr(h.address), method, body)
 	}()
 	select {
 	case <-done:

@@ -19,6 +19,13 @@ import (
 	"floe/fsm"
 )
 
+var errLateJoin = rpc.Refuse(rpc.CodeNoQuorum, "the cluster has changed since the join was requested")
+
+// predatesRemoval reports whether this leader has removed a node since r was sent.
+func (l *Leader) predatesRemoval(r JoinRequest) bool {
+	return r.Applied != 0 && r.Applied < l.lastRemoval.Load()
+}
+
 // admit accepts or refuses a join request.
 func (l *Leader) admit(ctx context.Context, r JoinRequest) (JoinReply, error) {
 	view := l.View()
@@ -69,6 +76,9 @@ func (l *Leader) admit(ctx context.Context, r JoinRequest) (JoinReply, error) {
 	if known && member.Incarnation > r.Incarnation {
 		return JoinReply{}, rpc.Refuse(rpc.CodeDuplicate, "a newer incarnation of node %s is known", r.ID)
 	}
+	if l.predatesRemoval(r) {
+		return JoinReply{}, errLateJoin
+	}
 	if err := l.add(ctx, r); err != nil {
 		return JoinReply{}, err
 	}
@@ -110,6 +120,9 @@ func (l *Leader) add(ctx context.Context, r JoinRequest) error {
 func (l *Leader) removePredecessor(ctx context.Context, r JoinRequest) error {
 	if err := cmp.Or(l.checkKeys(r), l.checkToken(r)); err != nil {
 		return err
+	}
+	if l.predatesRemoval(r) {
+		return errLateJoin
 	}
 	_, err := l.remove(ctx, RemoveRequest{ID: r.ID, From: r.origin(l.View()) + ", which lost its data", replace: true})
 	return err

@@ -54,6 +54,10 @@ type JoinRequest struct {
 	From string `json:"from,omitempty"`
 	// Replace asks the leader to remove a dead member with this id. It is ignored before cluster version 4.
 	Replace bool `json:"replace,omitempty"`
+	// Term and Applied, unless they are 0, date the request: a member reported them just before it was sent. A copy that
+	// arrives after a later removal is refused, because it could undo that removal.
+	Term    uint64 `json:"term,omitempty"`
+	Applied uint64 `json:"applied,omitempty"`
 }
 
 // claim returns the text that a joining node signs with its gossip keys. It names the process and its address, so an
@@ -159,7 +163,7 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 		if h.Cluster == "" || h.State != logstore.Member {
 			continue
 		}
-		accepted, err := j.request(ctx, h.Address, 0, "")
+		accepted, err := j.request(ctx, h.Address, JoinRequest{Term: h.Term, Applied: h.Applied})
 		switch code := rpc.CodeOf(err); {
 		case err == nil:
 			return true, j.accept(accepted)
@@ -207,7 +211,7 @@ func (j *Joiner) Idle(ctx context.Context) error {
 // reply to Enter to join.
 func (j *Joiner) Apply(ctx context.Context, address, requester string) (JoinReply, error) {
 	j.requester.Store(&requester)
-	accepted, err := j.request(ctx, address, 0, "")
+	accepted, err := j.request(ctx, address, JoinRequest{})
 	if rpc.CodeOf(err) == rpc.CodeDuplicate {
 		err = rpc.Refuse(rpc.CodeDuplicate, "%v; if it is permanently gone, run `floe remove %s` there first",
 			err, j.ID)
@@ -278,7 +282,8 @@ func (j *Joiner) requestFromMembers(ctx context.Context, incarnation uint64) (re
 			err = p.Err
 			continue
 		}
-		if reply, err = j.request(ctx, p.Address, incarnation, cluster); err == nil {
+		r := JoinRequest{Cluster: cluster, Incarnation: incarnation, Term: p.Hello.Term, Applied: p.Hello.Applied}
+		if reply, err = j.request(ctx, p.Address, r); err == nil {
 			j.Peers.Book.Told(reply.Addresses)
 			break
 		}
@@ -289,15 +294,14 @@ func (j *Joiner) requestFromMembers(ctx context.Context, incarnation uint64) (re
 	return reply, err
 }
 
-func (j *Joiner) request(ctx context.Context, address string, incarnation uint64, cluster string) (JoinReply, error) {
+// request adds the description of this node to r, and sends it.
+func (j *Joiner) request(ctx context.Context, address string, r JoinRequest) (JoinReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.Timeout)
 	defer cancel()
-	r := JoinRequest{
-		ID: j.ID, Nonce: j.Nonce, Cluster: cluster, Incarnation: incarnation, Address: j.Address,
-		NonVoter: j.NonVoter, Program: j.Program, Supports: fsm.ProgramVersion,
-		Token: *cmp.Or(j.token.Load(), &j.JoinToken), From: *cmp.Or(j.requester.Load(), new("")),
-		Replace: j.Rejoin && j.Life.State() == lifecycle.New,
-	}
+	r.ID, r.Nonce, r.Address = j.ID, j.Nonce, j.Address
+	r.NonVoter, r.Program, r.Supports = j.NonVoter, j.Program, fsm.ProgramVersion
+	r.Token, r.From = *cmp.Or(j.token.Load(), &j.JoinToken), *cmp.Or(j.requester.Load(), new(""))
+	r.Replace = j.Rejoin && j.Life.State() == lifecycle.New
 	r.Keys = j.Keys.Proofs(r.claim())
 	reply, err := rpc.Invoke[JoinReply](ctx, j.CallAddress, address, "cluster.join", r)
 	if rpc.CodeOf(err) == rpc.CodeKeys {

@@ -53,7 +53,10 @@ func (m *Member) ServeJoin(ctx context.Context, caller string, r JoinRequest) (J
 	case !lifecycle.ValidID(r.ID) || discovery.CheckAddress(r.Address) != nil:
 		return JoinReply{}, rpc.Refuse(rpc.CodeInvalid, "invalid id or address in the join request of node %q at %q", r.ID, r.Address)
 	}
-	if l := m.leading(); l != nil {
+	if running, l := m.Running(); running != nil && running.Leads() {
+		if r.Term != 0 && r.Term < running.CurrentTerm() { // a leader knows only its own removals
+			return JoinReply{}, errLateJoin
+		}
 		return l.admit(ctx, r)
 	}
 	leader := m.Leaders.ID()

@@ -76,7 +76,9 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 		}
 		return Removal{}, rpc.ErrNotLeader // the caller retries at the new leader
 	}
-	if err := l.Raft.Reconfigure(ctx, raft.RemoveServer, raft.ServerAddress(r.ID)); err != nil {
+	err = l.Raft.Reconfigure(ctx, raft.RemoveServer, raft.ServerAddress(r.ID))
+	l.lastRemoval.Store(l.View().Index)
+	if err != nil {
 		if unknown, ok := errors.AsType[*rpc.UnknownOutcome](err); ok {
 			err = rpc.Refuse(rpc.CodeUnknown, "%v", unknown.Cause) // a remote caller needs a code
 		}
