@@ -15,8 +15,11 @@ import (
 // step performs the next random step.
 func (s *simulation) step() {
 	steps := []func(){s.cut, s.cut, s.isolate, s.healNetwork, s.powerOff, s.powerOff, s.restart, s.restart, s.stop, s.move, s.add, s.remove, s.leave, s.enter, s.enter, s.transfer}
-	if s.plan.IntN(5) == 0 {
+	switch s.plan.IntN(10) {
+	case 0, 1:
 		steps = []func(){func() { s.replace() }, s.replaceAndFail, s.replaceAndFail, s.bringBackAny, s.bringBackAny, s.orphan, s.retime}
+	case 2:
+		steps = []func(){s.delayCalls, s.delayCalls, s.missChanges, s.removeAndRejoin}
 	}
 	s.checkRunning()
 	steps[s.plan.IntN(len(steps))]()
@@ -87,9 +90,12 @@ func (s *simulation) move() {
 }
 
 func (s *simulation) add() {
-	if len(s.c.Nodes) == maxNodes {
-		return
+	if len(s.c.Nodes) < maxNodes {
+		s.addNode()
 	}
+}
+
+func (s *simulation) addNode() {
 	n := s.prepare()
 	s.note("%s joins", n.Name)
 	s.start(n)
@@ -122,6 +128,10 @@ func (s *simulation) leave() {
 	if n == nil || len(n.View().Servers) < 3 {
 		return
 	}
+	s.leaveNode(n)
+}
+
+func (s *simulation) leaveNode(n *clustertest.Node) {
 	s.left[n.Name] = true
 	err := n.Leave(s.Context(), "simulation")
 	s.note("%s leaves: %v", n.Name, err)
@@ -218,8 +228,8 @@ func (s *simulation) bringBackAny() {
 func (s *simulation) replaceAndFail() {
 	s.healNetwork()
 	old, next := s.replace()
-	votes := func() bool { return slices.Contains(next.View().Servers, fsm.Server{ID: next.ID(), Voter: true}) }
-	if old == nil || !s.until(5*time.Second, votes) || next.View().Version < fsm.ProgramVersion {
+	promoted := func() bool { return slices.Contains(next.View().Servers, fsm.Server{ID: next.ID(), Voter: true}) }
+	if old == nil || !s.until(5*time.Second, promoted) || next.View().Version < fsm.ProgramVersion {
 		return
 	}
 	time.Sleep(time.Second)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 	"time"
+	_ "unsafe" // for go:linkname
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
@@ -23,13 +24,28 @@ var (
 	simulationSeed  = flag.Uint64("seed", 1, "the seed of the first simulation; the others count up")
 )
 
+// rememberedRequests is the number of requests by which the state recognizes a repeat.
+//
+//go:linkname rememberedRequests floe/fsm.maxRequests
+var rememberedRequests int
+
+// rememberFewRequests lets a few seconds of changes overflow the table of requests. It affects all nodes in the
+// process, so t must not be parallel, although its subtests may be.
+func rememberFewRequests(t *testing.T) {
+	usual := rememberedRequests
+	rememberedRequests = 16
+	t.Cleanup(func() { rememberedRequests = usual })
+}
+
 // TestSimulations runs clusters in virtual time through seeded sequences of network cuts, power cuts, restarts, changes
-// of membership and timing, and returns of replaced nodes, while clients make changes. It checks that
+// of membership and timing, late calls, and returns of replaced nodes, while clients make changes. It checks that
 //
 //   - no term has two leaders,
-//   - acknowledged changes are applied and refused ones are not,
+//   - acknowledged changes are applied once and refused ones are not,
 //   - all nodes have the same state at the same index, also across restarts,
 //   - a removed node is never elected,
+//   - a running majority elects a leader, even if one of its voters has missed joins and leaves,
+//   - a node that was removed while it was down rejoins with Config.Rejoin,
 //   - no node stops by itself, unless it was replaced,
 //   - after all faults are healed, all nodes are ready and no election occurs.
 //
@@ -38,6 +54,7 @@ var (
 //	go test ./cluster -run 'TestSimulations$' -simulations 1 -seed N -count 20
 func TestSimulations(t *testing.T) {
 	needs.Time(t)
+	rememberFewRequests(t)
 	for i := range *simulationCount {
 		seed := *simulationSeed + uint64(i)
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -64,6 +81,7 @@ func simulate(t *testing.T, seed uint64) {
 	s.end()
 }
 
+// maxNodes is the number of nodes from which only missChanges adds more.
 const maxNodes = 5
 
 // simulation is one run of a cluster through a seeded plan.
@@ -84,10 +102,13 @@ type simulation struct {
 	generations int
 	// slowest is the longest election timeout that a node has had.
 	slowest time.Duration
+	// lastArrival is when all calls that delayCalls has held have arrived.
+	lastArrival time.Time
 
 	mu             sync.Mutex
 	running        []*cluster.Node // the nodes that the writers may use
 	acked, refused []string
+	destroyed      []string // topics whose creation and destruction were both acknowledged
 }
 
 // note logs a step, which is shown if the simulation fails.
@@ -209,7 +230,8 @@ func (s *simulation) updateRunning() {
 	}
 }
 
-// write starts two writers, which create topics until stop is called.
+// write starts two writers, which create topics until stop is called. They destroy some again, and create some of those
+// once more, so that a change that takes effect twice leaves a trace.
 func (s *simulation) write(seed uint64) (stop func()) {
 	ctx, cancel := context.WithCancel(s.Context())
 	plan := rand.New(rand.NewPCG(seed, 3))
@@ -235,20 +257,29 @@ func (s *simulation) writeOne(plan *rand.Rand, name string) {
 	}
 	node := s.running[plan.IntN(len(s.running))]
 	pause := time.Duration(plan.IntN(200)) * time.Millisecond
+	ops := []fsm.Op{create(name), fsm.DestroyTopic{Name: name}, create(name)}[:max(1, plan.IntN(4))]
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(s.Context(), 2*time.Second)
 	defer cancel()
-	_, err := node.Propose(ctx, create(name), "simulation")
-	var none *cluster.NoQuorum
+	var err error
+	done := 0
+	for ; done < len(ops); done++ {
+		if _, err = node.Propose(ctx, ops[done], "simulation"); err != nil {
+			break
+		}
+	}
 	s.mu.Lock()
 	switch {
-	case err == nil:
-		s.acked = append(s.acked, name)
-	case errors.As(err, &none):
+	case err != nil && !errors.As(err, new(*cluster.NoQuorum)): // the outcome is unknown
+	case done == 0:
 		s.refused = append(s.refused, name)
+	case done == 2:
+		s.destroyed = append(s.destroyed, name)
+	default:
+		s.acked = append(s.acked, name)
 	}
 	s.mu.Unlock()
-	time.Sleep(pause)
+	time.Sleep(pause * time.Duration(len(ops)))
 }
 
 // pick returns a random node for which the kind function returns true, or nil.
@@ -285,6 +316,7 @@ func (s *simulation) working() int {
 // heal removes all cuts and starts all nodes. A node that reports ready soon afterwards must have every acknowledged
 // change. A new node gets all current addresses, because the nodes that it knew may have moved or left.
 func (s *simulation) heal() {
+	time.Sleep(time.Until(s.lastArrival))
 	s.note("heal all faults")
 	s.mu.Lock()
 	before := s.acked[:len(s.acked):len(s.acked)]
@@ -300,7 +332,7 @@ func (s *simulation) heal() {
 			s.start(n)
 		}
 	}
-	time.Sleep(catchUpLimit * (s.slowest / cluster.LAN.Election))
+	time.Sleep(s.scaled(catchUpLimit))
 	for _, n := range s.c.Nodes {
 		if n.Ready() == nil && len(before) > 0 && n.View().Graph.Topic(before[len(before)-1]) == nil {
 			s.Errorf("%s is ready, but lacks %s", n.Name, before[len(before)-1])
@@ -387,6 +419,11 @@ func (s *simulation) agree() {
 	for _, name := range s.acked {
 		if view.Graph.Topic(name) == nil {
 			s.Errorf("%s was acknowledged and is lost", name)
+		}
+	}
+	for _, name := range s.destroyed {
+		if view.Graph.Topic(name) != nil {
+			s.Errorf("%s was destroyed and is back", name)
 		}
 	}
 	for _, name := range s.refused {
