@@ -91,13 +91,10 @@ func (p *devPlanner) plan(dir string, ids []string) ([]*devNode, error) {
 			break // a port would exceed 65535
 		}
 		config := configOf(flags)
-		if busy = config.BusyAddresses(); len(busy) > 0 {
-			continue
-		}
-		if err := p.claim(listenerAddress(config, "http")); errors.Is(err, syscall.EADDRINUSE) {
-			continue
-		} else if err != nil {
+		if busy, err = p.claim(config); err != nil {
 			return nil, err
+		} else if len(busy) > 0 {
+			continue
 		}
 		n := &devNode{id: ids[len(nodes)], listeners: map[string]string{}}
 		n.dir = filepath.Join(dir, n.id)
@@ -154,20 +151,38 @@ func (p *devPlanner) portFlags(offset int) []string {
 }
 
 // claim reserves a node's ports against other floe dev processes, which may start at the same moment or while that node
-// is down. It binds the UDP port with the number of the HTTP port, which nothing else uses.
-func (p *devPlanner) claim(http string) error {
-	socket, err := net.ListenPacket("udp", http)
-	if err != nil {
-		return fmt.Errorf("listen on %s: %w", http, err)
+// is down, or returns those that are in use. For each listener without UDP it binds the UDP port of the same number.
+// Only then does it probe the node's own ports: a probe holds them for a moment, which would fail the start of another
+// floe dev's node.
+func (p *devPlanner) claim(config server.Config) (busy []string, err error) {
+	held := len(p.claims)
+	for _, name := range server.ListenerNames {
+		at := listenerAddress(config, name)
+		if at == "" || name == "peer" || name == "ice" {
+			continue
+		}
+		socket, err := net.ListenPacket("udp", at)
+		if errors.Is(err, syscall.EADDRINUSE) {
+			p.releaseFrom(held)
+			return []string{"--" + name + " " + at}, nil
+		} else if err != nil {
+			return nil, fmt.Errorf("listen on %s: %w", at, err)
+		}
+		p.claims = append(p.claims, socket)
 	}
-	p.claims = append(p.claims, socket)
-	return nil
+	if busy = config.BusyAddresses(); len(busy) > 0 {
+		p.releaseFrom(held)
+	}
+	return busy, nil
 }
 
-func (p *devPlanner) release() {
-	for _, socket := range p.claims {
+func (p *devPlanner) release() { p.releaseFrom(0) }
+
+func (p *devPlanner) releaseFrom(first int) {
+	for _, socket := range p.claims[first:] {
 		_ = socket.Close()
 	}
+	p.claims = p.claims[:first]
 }
 
 // listenerAddress returns the address at which this machine reaches a listener, or "" if the listener is off.
