@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
 )
 
@@ -33,7 +34,7 @@ func TestBashCompletionQuotesNames(t *testing.T) {
 	if err := os.WriteFile(rc, []byte(bashrc), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	bash := startOnPTY(t, []string{"FLOE_ADDR=" + address, "TERM=dumb", "INPUTRC=/dev/null", "HOME=" + dir, "LC_ALL=C.UTF-8"}, "bash", "--rcfile", rc, "-i")
+	bash := startOnPTY(t, []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=" + floetest.Patience.String(), "TERM=dumb", "INPUTRC=/dev/null", "HOME=" + dir, "LC_ALL=C.UTF-8"}, "bash", "--rcfile", rc, "-i")
 	bash.expect(`\$ $`)
 	bash.send("cd\r")
 	bash.expect(`\n\$ $`)
@@ -64,7 +65,7 @@ func TestBashCompletionQuotesNames(t *testing.T) {
 	}
 	bash.send("floe meid owner gnb\t\t")
 	bash.expect(`\ngnb:002 +gnb_001 +\r\n\$ floe meid owner gnb$`)
-	bash.send("\x03")
+	bash.send("\x15\r") // not Ctrl-C, which bash can lose if it arrives just after a list of completions
 	bash.expect(`\n\$ $`)
 	bash.send("floe pub net:\t\t")
 	bash.expect(`\none +two +\r\n`)
