@@ -25,6 +25,7 @@ func TestPackage(t *testing.T) {
 	}
 	deb := build(t, "1.2.3")
 	t.Run("contents", func(t *testing.T) { checkContents(t, deb) })
+	t.Run("archives", func(t *testing.T) { checkArchives(t, filepath.Dir(deb)) })
 	t.Run("service lifecycle", func(t *testing.T) { checkServiceLifecycle(t, deb) })
 }
 
@@ -58,6 +59,24 @@ func checkContents(t *testing.T, deb string) {
 	out := run(t, "man", append([]string{"--local-file", "--warnings=w"}, pages...)...)
 	if n := strings.Count(out, "\nSYNOPSIS\n"); n != len(pages) || strings.Contains(out, "warning:") {
 		t.Errorf("man rendered %d of %d pages, want all and no warning:\n%s", n, len(pages), out)
+	}
+}
+
+// checkArchives checks the checksums, and that each archive has the manual and a static binary for its processor.
+func checkArchives(t *testing.T, dir string) {
+	listed := run(t, "env", "-C", dir, "sha256sum", "--check", "SHA256SUMS")
+	for arch, processor := range map[string]string{"amd64": "x86-64", "arm64": "aarch64"} {
+		name, files := "floe_1.2.3_linux_"+arch, t.TempDir()
+		run(t, "tar", "-x", "-C", files, "-f", filepath.Join(dir, name+".tar.gz"))
+		checked := listed + run(t, "env", "-C", filepath.Join(files, name), "sha256sum", "--check", "SHA256SUMS")
+		for _, file := range []string{name + ".tar.gz", "floe", "LICENSE", "README.md", "docs/install.md", "man/man1/floe.1.gz"} {
+			if !strings.Contains(checked, "\n"+file+": OK\n") {
+				t.Errorf("%s: no checksum of %s in\n%s", arch, file, checked)
+			}
+		}
+		if out := run(t, "file", filepath.Join(files, name, "floe")); !strings.Contains(out, processor) || !strings.Contains(out, "statically linked") {
+			t.Errorf("want a static binary for %s: %s", arch, out)
+		}
 	}
 }
 

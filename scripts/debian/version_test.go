@@ -1,9 +1,7 @@
 package debian
 
 import (
-	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -15,12 +13,11 @@ import (
 func TestEveryBuildReportsReleaseAndCommit(t *testing.T) {
 	needs.Soak(t, "package")
 	needs.Commit(t, "HEAD")
-	releases, err := os.ReadFile("../e2e/cluster/testdata/releases/releases.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	fields := strings.Fields(string(releases))
-	release, commit := fields[len(fields)-2], run(t, "git", "rev-parse", "HEAD")[:7]
+	t.Setenv("TZ", "UTC")
+	t.Setenv("GOARCH", runtime.GOARCH)
+	release := strings.TrimSpace(run(t, "sed", "-n", `s/^version: \(.*\)-dev$/\1/p`, "../deploy/helm/floe/Chart.yaml"))
+	build := run(t, "git", "log", "-1", "--date=format-local:%Y%m%d%H%M%S", "--format=format:dev.%cd+g") + run(t, "git", "rev-parse", "HEAD")[:7]
+	t.Setenv("TZ", "Asia/Tokyo") // the version must not depend on it
 
 	dir := t.TempDir()
 	run(t, "git", "clone", "--quiet", "--no-tags", "../..", filepath.Join(dir, "clone"))
@@ -32,12 +29,12 @@ func TestEveryBuildReportsReleaseAndCommit(t *testing.T) {
 		run(t, tree+"/scripts/package", "--out", out)
 		run(t, "go", "build", "-C", tree, "-buildvcs=auto", "-o", filepath.Join(out, "plain"), "./cmd/node")
 		for _, binary := range []string{"bin/floe", "floe", "plain"} {
-			if got, want := run(t, filepath.Join(out, binary), "version"), "floe "+release+"+g"+commit+","; !strings.HasPrefix(got, want) {
+			if got, want := run(t, filepath.Join(out, binary), "version"), "floe v"+release+"-"+build+","; !strings.HasPrefix(got, want) {
 				t.Errorf("%s, %s: version = %q, want %q", tree, binary, got, want)
 			}
 		}
-		want := regexp.MustCompile("/floe_" + release[1:] + `\+\d{14}\.g` + commit + "_" + runtime.GOARCH + ".deb$")
-		if debs, _ := filepath.Glob(filepath.Join(out, "*.deb")); len(debs) != 1 || !want.MatchString(debs[0]) {
+		want := filepath.Join(out, "floe_"+release+"~"+build+"_"+runtime.GOARCH+".deb")
+		if debs, _ := filepath.Glob(filepath.Join(out, "*.deb")); len(debs) != 1 || debs[0] != want {
 			t.Errorf("%s: packages = %q, want %s", tree, debs, want)
 		}
 	}

@@ -3,6 +3,7 @@ package floetest
 import (
 	"cmp"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,6 +25,8 @@ type Node struct {
 	Program string
 	// User is the user that the process runs as. If it is nil, that is the user of the test.
 	User *syscall.Credential
+	// TokenFile, if set, holds the token for the commands and API requests of the test.
+	TokenFile string
 
 	t           testing.TB
 	p           *process
@@ -135,6 +138,9 @@ func (n *Node) Floe(args ...string) Output {
 
 // withAddr inserts --addr right after the command name, so that it precedes any "--".
 func (n *Node) withAddr(args []string) []string {
+	if n.TokenFile != "" {
+		args = slices.Concat(args[:1], []string{"--token-file", n.TokenFile}, args[1:])
+	}
 	return append([]string{args[0], "--addr", n.HTTP()}, args[1:]...)
 }
 
@@ -154,9 +160,14 @@ func (n *Node) Must(args ...string) string {
 
 // Client returns a client for the node's HTTP API, which is closed when the test ends.
 func (n *Node) Client(timeout time.Duration) *client.Client {
-	c := client.New(client.Config{Addresses: []string{n.HTTP()}, Timeout: timeout})
+	c := n.newClient(timeout)
 	n.t.Cleanup(c.Close)
 	return c
+}
+
+func (n *Node) newClient(timeout time.Duration) *client.Client {
+	token, _ := os.ReadFile(n.TokenFile) // no file, no token
+	return client.New(client.Config{Addresses: []string{n.HTTP()}, Timeout: timeout, Token: strings.TrimSpace(string(token))})
 }
 
 // RSS is the process's resident memory in bytes.

@@ -11,7 +11,6 @@ import (
 
 	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
-	"floe/transport/http/client"
 )
 
 // poll is the interval between two checks of a condition.
@@ -55,7 +54,7 @@ func wait(limit time.Duration, ok func() error) error {
 
 // Status requests the node's status over HTTP.
 func (n *Node) Status() (api.Status, error) {
-	c := client.New(client.Config{Addresses: []string{n.HTTP()}, Timeout: 15 * time.Second})
+	c := n.newClient(15 * time.Second)
 	defer c.Close()
 	return c.Status(context.Background())
 }

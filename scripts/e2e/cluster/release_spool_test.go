@@ -3,11 +3,14 @@ package cluster
 import (
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
@@ -19,12 +22,16 @@ const (
 	// spoolHost is the address of the subscribers and of the linked cluster. It is stored in the fixtures, so it is
 	// fixed, and outside the range of floetest.NewIP.
 	spoolHost = "127.254.0.3"
-	// spoolEvents is the length of each saved backlog. With the memory budget of writeSpool, most of the events are
-	// spooled while the node runs and the rest when it stops.
-	spoolEvents = 1500
+	// spoolEvents is the number of events that writeSpool publishes. With its memory budget, most of them are spooled
+	// while the node runs and the rest when it stops.
+	spoolEvents = 4000
 )
 
 func (r release) spool() string { return filepath.Join(releaseDir, r.name+".spool.tar.gz") }
+
+func (r release) killedSpool() string {
+	return filepath.Join(releaseDir, r.name+".killed.spool.tar.gz")
+}
 
 func spoolPayload(i int) string { return fmt.Sprint(i, strings.Repeat(".", 1000)) }
 
@@ -35,9 +42,9 @@ func spoolNodes(t *testing.T) (west, east *floetest.Node) {
 	return west, east
 }
 
-// writeSpool creates the spool fixture. It builds up two backlogs, for an unreachable subscriber and for a link to a
-// stopped cluster. It then stops the node cleanly, which saves them to disk.
-func (r release) writeSpool(t *testing.T) {
+// writeSpool creates a spool fixture with three backlogs: west's for subscriber A and for the link, and east's for
+// subscriber B. Each node ends while its subscriber is receiving.
+func (r release) writeSpool(t *testing.T, archive string, end func(*floetest.Node)) {
 	west, east := spoolNodes(t)
 	for n, topic := range map[*floetest.Node]string{west: "A", east: "B"} {
 		n.Program = floetest.BuildRelease(t, r.commit)
@@ -49,9 +56,23 @@ func (r release) writeSpool(t *testing.T) {
 	west.Must("clusters", "add", "east", east.Peer())
 	west.Must("link", "A", "east/B")
 	east.Stop()
-	publishNumbered(t, west, 0, spoolEvents)
-	west.Stop()
-	pack(t, r.spool(), fmt.Sprintf("%d events for subscriber A, and for the link to east/B\n", spoolEvents), west, east)
+	publishNumbered(t, west, 0, spoolEvents-500)
+	east.Start()
+	t.Run("interrupt", func(t *testing.T) {
+		received := serveSubscribers(t, 20*time.Millisecond)
+		awaitMore := func(subscriber string) { // this takes several times --spool-sync
+			awaitNumber(t, received, subscriber, len(received(subscriber))+333)
+		}
+		awaitMore("B")
+		end(east)
+		publishNumbered(t, west, spoolEvents-500, spoolEvents)
+		awaitMore("A")
+		end(west)
+	})
+	pack(t, archive, nil, west, east)
+	dir := t.TempDir()
+	unpack(t, archive, dir)
+	pack(t, archive, map[string]string{"delivered.txt": deliverSpool(t, dir, west.Program)}, west, east)
 }
 
 // publishNumbered publishes the events with numbers in the range [from, to) on topic A.
@@ -77,58 +98,84 @@ func publishNumbered(t *testing.T, n *floetest.Node, from, to int) {
 // Backlogs that a release saved are delivered once and in order, before an event that is published after the upgrade.
 func TestReleaseSpoolIsDelivered(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases(t)[2:] { // earlier releases have no spool
-		t.Run(r.name, func(t *testing.T) {
-			received := serveSubscribers(t)
+	archives, err := filepath.Glob(filepath.Join(releaseDir, "*.spool.tar.gz"))
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("no fixtures: %v", err)
+	}
+	for _, archive := range archives {
+		t.Run(filepath.Base(archive), func(t *testing.T) {
 			dir := t.TempDir()
-			unpack(t, r.spool(), dir)
-			west, east := spoolNodes(t)
-			for _, n := range []*floetest.Node{east, west} {
-				n.Dir = filepath.Join(dir, n.ID)
-				n.Start()
-				n.WaitReady()
+			unpack(t, archive, dir)
+			want, err := os.ReadFile(filepath.Join(dir, "delivered.txt"))
+			if err != nil { // v0.3.0 had delivered nothing yet
+				want = []byte("A: 0-1499 4000-4000\nB: 0-1499 4000-4000\n")
 			}
-			publishNumbered(t, west, spoolEvents, spoolEvents+1)
-			var want []string
-			for i := range spoolEvents + 1 {
-				want = append(want, fmt.Sprintf("event %d %s", i, spoolPayload(i)))
-			}
-			for _, subscriber := range []string{"A", "B"} {
-				floetest.Eventually(t, floetest.Patience, func() error {
-					if got := received(subscriber); !slices.Contains(got, want[spoolEvents]) {
-						return fmt.Errorf("subscriber %s has %d events and not the last one", subscriber, len(got))
-					}
-					return nil
-				})
-				if got := received(subscriber); !slices.Equal(got, want) {
-					t.Errorf("subscriber %s got %d events, want %d, unchanged and in order", subscriber, len(got), len(want))
-				}
+			if got := deliverSpool(t, dir, ""); got != string(want) {
+				t.Errorf("the subscribers got\n%swant\n%s", got, want)
 			}
 		})
 	}
 }
 
-// serveSubscribers serves the subscribers of the fixtures, and returns a function that lists the events of one.
-func serveSubscribers(t *testing.T) func(name string) []string {
+// deliverSpool runs a program on the fixture in dir and publishes one more event. It returns the numbers of the events
+// that each subscriber got, as ranges in the order of arrival.
+func deliverSpool(t *testing.T, dir, program string) string {
+	received := serveSubscribers(t, 0)
+	west, east := spoolNodes(t)
+	for _, n := range []*floetest.Node{east, west} {
+		n.Dir, n.Program = filepath.Join(dir, n.ID), program
+		n.Start()
+		n.WaitReady()
+	}
+	publishNumbered(t, west, spoolEvents, spoolEvents+1)
+	var text strings.Builder
+	for _, subscriber := range []string{"A", "B"} {
+		awaitNumber(t, received, subscriber, spoolEvents)
+		got := received(subscriber)
+		fmt.Fprintf(&text, "%s: %d", subscriber, got[0])
+		for i, next := range got[1:] {
+			if next != got[i]+1 {
+				fmt.Fprintf(&text, "-%d %d", got[i], next)
+			}
+		}
+		fmt.Fprintf(&text, "-%d\n", got[len(got)-1])
+	}
+	return text.String()
+}
+
+func awaitNumber(t *testing.T, received func(string) []int, subscriber string, number int) {
+	t.Helper()
+	floetest.Eventually(t, floetest.Patience, func() error {
+		if got := received(subscriber); !slices.Contains(got, number) {
+			return fmt.Errorf("subscriber %s has %d events and not number %d", subscriber, len(got), number)
+		}
+		return nil
+	})
+}
+
+// serveSubscribers serves the subscribers of the fixtures, which check each event and take the time work for it. It
+// returns a function that lists the event numbers of one.
+func serveSubscribers(t *testing.T, work time.Duration) func(name string) []int {
 	var l net.Listener
 	floetest.Eventually(t, floetest.Patience, func() (err error) { // another run of this test may hold the address
 		l, err = net.Listen("tcp", spoolHost+":10001")
 		return err
 	})
 	var mu sync.Mutex
-	events := map[string][]string{}
+	events := map[string][]int{}
 	server := ice.Serve(l, func(r *proto.Request) {
-		text, err := ice.ReadText(r.Encaps)
-		if err != nil {
-			text = err.Error()
+		time.Sleep(work)
+		label, _ := r.Context.Lookup("n")
+		number, badLabel := strconv.Atoi(string(label))
+		if text, err := ice.ReadText(r.Encaps); err != nil || badLabel != nil || string(r.Operation) != "event" || text != spoolPayload(number) {
+			t.Errorf("event %q was changed: %s %.20q, %v", label, r.Operation, text, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		n, _ := r.Context.Lookup("n")
-		events[r.Identity.Name] = append(events[r.Identity.Name], fmt.Sprintf("%s %s %s", r.Operation, n, text))
+		events[r.Identity.Name] = append(events[r.Identity.Name], number)
 	})
 	t.Cleanup(server.Close)
-	return func(name string) []string {
+	return func(name string) []int {
 		mu.Lock()
 		defer mu.Unlock()
 		return slices.Clone(events[name])

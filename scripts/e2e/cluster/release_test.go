@@ -54,10 +54,11 @@ func TestReleaseFixturesExist(t *testing.T) {
 	for i, r := range releases(t) {
 		if r.name == *keep {
 			r.write(t)
-			r.writeSpool(t)
+			t.Run("stopped", func(t *testing.T) { r.writeSpool(t, r.spool(), (*floetest.Node).Stop) })
+			t.Run("killed", func(t *testing.T) { r.writeSpool(t, r.killedSpool(), (*floetest.Node).Kill) })
 		}
-		files := []string{r.archive(), r.backup(), r.spool()}
-		for _, file := range files[:min(i+1, len(files))] { // the first two releases have fewer fixtures
+		files := []string{r.archive(), r.backup(), r.spool(), r.killedSpool()}
+		for _, file := range files[:min(i+1, len(files))] { // the first three releases have fewer fixtures
 			if _, err := os.Stat(file); err != nil {
 				t.Errorf("%v; see %s/README.md", err, releaseDir)
 			}
@@ -79,6 +80,7 @@ func TestReleaseDataLoads(t *testing.T) {
 		for _, n := range c.Nodes {
 			n.Dir = filepath.Join(dir, n.ID)
 		}
+		useToken(c, dir)
 		c.Restart()
 		c.WaitVoters(3)
 		for _, n := range c.Nodes {
@@ -87,6 +89,7 @@ func TestReleaseDataLoads(t *testing.T) {
 			}
 			n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
 		}
+		checkGrantHolds(t, c.Nodes[2], dir)
 		c.Nodes[1].Must("create", "made-today")
 		c.WaitSame()
 	}
@@ -103,13 +106,38 @@ func TestReleaseBackupRestores(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := floetest.StartCluster(t, 3)
-		c.Nodes[1].Must("restore", r.backup())
+		c.Nodes[1].Must("restore", "--with-access", r.backup())
+		useToken(c, dir)
 		_, want, _ := strings.Cut(string(held), "\n") // the first line is the cluster's id
 		for _, n := range c.Nodes {
 			if _, got, _ := strings.Cut(stateText(t, n), "\n"); got != want {
 				t.Errorf("%s, node %s: restored\n%s\nwant\n%s", r.name, n.ID, got, want)
 			}
 		}
+		checkGrantHolds(t, c.Nodes[2], dir)
+	}
+}
+
+// useToken makes the test use the token root of the fixture in dir, if it has one.
+func useToken(c *floetest.Cluster, dir string) {
+	path := filepath.Join(dir, "root.token")
+	if _, err := os.Stat(path); err == nil {
+		for _, n := range c.Nodes {
+			n.TokenFile = path
+		}
+	}
+}
+
+// checkGrantHolds checks that the token sensors of the fixture in dir, if it has tokens, may publish on A and not on B.
+func checkGrantHolds(t *testing.T, n *floetest.Node, dir string) {
+	t.Helper()
+	if n.TokenFile == "" {
+		return
+	}
+	token := filepath.Join(dir, "sensors.token")
+	n.Must("pub", "A", "x", "--token-file", token)
+	if o := n.Floe("pub", "B", "x", "--token-file", token); o.Exit == 0 || !strings.Contains(o.Stderr, "lacks publish") {
+		t.Errorf("want a denial: %v", o)
 	}
 }
 
@@ -122,7 +150,9 @@ func stateText(t *testing.T, n *floetest.Node) string {
 	subscribers, err3 := c.Subscribers(t.Context())
 	clusters, err4 := c.Clusters(t.Context())
 	routes, err5 := c.Routes(t.Context())
-	if err := errors.Join(err, err2, err3, err4, err5); err != nil {
+	tokens, err6 := c.Tokens(t.Context())
+	grants, err7 := c.Grants(t.Context())
+	if err := errors.Join(err, err2, err3, err4, err5, err6, err7); err != nil {
 		t.Fatal(err)
 	}
 	var b strings.Builder
@@ -138,6 +168,12 @@ func stateText(t *testing.T, n *floetest.Node) string {
 	}
 	for _, x := range clusters {
 		fmt.Fprintf(&b, "other cluster %s %s\n", x.Name, x.ID)
+	}
+	for _, x := range tokens {
+		fmt.Fprintf(&b, "token %s %s %d\n", x.Name, x.Role, x.Made.Unix())
+	}
+	for _, x := range grants {
+		fmt.Fprintf(&b, "grant %s %q %q %q\n", x.Who, x.Publish, x.Subscribe, x.Manage)
 	}
 	return b.String() + string(routes)
 }
@@ -158,6 +194,13 @@ func (r release) write(t *testing.T) {
 	}
 	c.WaitVoters(3)
 	n := c.Nodes[0]
+	files := map[string]string{"root.token": n.Must("token", "add", "root", "--role", "cluster")}
+	for _, n := range c.Nodes {
+		n.TokenFile = harness.TempFile(t, files["root.token"])
+	}
+	files["sensors.token"] = n.Must("token", "add", "sensors", "--publish", "A", "--subscribe", "plant.*.temp")
+	n.Must("access", "grant", "127.0.0.0/8", "--subscribe", ">")
+	n.Must("access", "grant", "cert:gone")
 	n.Must("create", "A", "B", "C", "gone", "")
 	n.Must("link", "A", "B")
 	n.Must("link", "B", "C", "-3")
@@ -183,17 +226,19 @@ func (r release) write(t *testing.T) {
 		}
 	}
 	n.Must("create", "after the snapshot")
+	n.Must("access", "grant", "cert:lab", "--manage", "lab.>")
+	n.Must("access", "revoke", "cert:gone")
 	c.WaitSame()
-	text := stateText(t, n)
-	if out, err := exec.Command(program, "backup", "--addr", n.HTTP(), r.backup()).CombinedOutput(); err != nil {
+	files["content.txt"] = stateText(t, n)
+	if out, err := exec.Command(program, "backup", "--addr", n.HTTP(), "--token-file", n.TokenFile, r.backup()).CombinedOutput(); err != nil {
 		t.Fatalf("backup: %v\n%s", err, out)
 	}
 	c.Kill()
-	pack(t, r.archive(), text, c.Nodes...)
+	pack(t, r.archive(), files, c.Nodes...)
 }
 
-// pack writes an archive with the data directory of each node under its id, and with text as content.txt.
-func pack(t *testing.T, archive, text string, nodes ...*floetest.Node) {
+// pack writes an archive with the data directory of each node under its id, and with further files.
+func pack(t *testing.T, archive string, files map[string]string, nodes ...*floetest.Node) {
 	t.Helper()
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
@@ -207,7 +252,9 @@ func pack(t *testing.T, archive, text string, nodes ...*floetest.Node) {
 			t.Fatal(err)
 		}
 	}
-	add("content.txt", []byte(text))
+	for name, text := range files {
+		add(name, []byte(text))
+	}
 	for _, n := range nodes {
 		err := filepath.WalkDir(n.Dir, func(path string, d os.DirEntry, err error) error {
 			if err != nil || d.IsDir() || d.Name() == "lock" {

@@ -6,19 +6,21 @@ import (
 	"io"
 	"runtime"
 	"runtime/debug"
+	"strconv"
 	"strings"
+	"time"
 
 	"floe/fsm"
 )
 
 const (
-	// lastRelease is the newest release that this source includes. scripts/build.sh reads it from here.
-	lastRelease = "v0.3.0"
-	// archivedCommit is filled in by git archive: see .gitattributes.
-	archivedCommit = "$Format:%H$"
+	// nextRelease is the release that this source leads to. scripts/build.sh reads it from here.
+	nextRelease = "v0.5.0"
+	// archivedCommit is the commit and its Unix time. git archive fills it in: see .gitattributes.
+	archivedCommit = "$Format:%H %ct$"
 )
 
-// binaryVersion returns the version of this binary, such as v0.3.0+g0123abc.
+// binaryVersion returns the version of this binary, such as v0.5.0-dev.20261227091500+g0123abc.
 func binaryVersion() string {
 	var settings []debug.BuildSetting
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -27,29 +29,34 @@ func binaryVersion() string {
 	return formatVersion(version, settings, archivedCommit)
 }
 
-// formatVersion returns the version that was given to the linker, or else the last release and the commit. The commit
-// is unknown after go run, with -buildvcs=false and in a linked git worktree. scripts/build.sh uses the same format.
+// formatVersion returns the version that was given to the linker, or else a pre-release of the next release, which
+// sorts by the time of the commit. The commit is unknown after go run, with -buildvcs=false and in a linked git
+// worktree. scripts/build.sh uses the same format.
 func formatVersion(linked string, settings []debug.BuildSetting, archived string) string {
 	if linked != "" {
 		return linked
 	}
-	commit, dirty := "", ""
+	var commit, dirty string
+	var committed time.Time
 	for _, s := range settings {
 		switch {
 		case s.Key == "vcs.revision":
 			commit = s.Value
+		case s.Key == "vcs.time":
+			committed, _ = time.Parse(time.RFC3339, s.Value) // the go command wrote it
 		case s.Key == "vcs.modified" && s.Value == "true":
 			dirty = ".dirty"
 		}
 	}
 	// An archive may be unpacked inside another repository, whose commit the go command would record.
-	if !strings.HasPrefix(archived, "$") {
-		commit, dirty = archived, ""
+	hash, unix, _ := strings.Cut(archived, " ")
+	if seconds, err := strconv.ParseInt(unix, 10, 64); err == nil {
+		commit, committed, dirty = hash, time.Unix(seconds, 0), ""
 	}
 	if commit == "" {
-		return lastRelease + "+unknown"
+		return nextRelease + "-dev+unknown"
 	}
-	return lastRelease + "+g" + commit[:min(7, len(commit))] + dirty
+	return fmt.Sprintf("%s-dev.%s+g%.7s%s", nextRelease, committed.UTC().Format("20060102150405"), commit, dirty)
 }
 
 // version is the release that was passed to Main.
