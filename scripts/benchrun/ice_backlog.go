@@ -3,14 +3,10 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net"
 	"syscall"
 	"time"
 
 	"floe/transport/delivery"
-	iceclient "floe/transport/ice/client"
-	"floe/transport/ice/proto"
 )
 
 const (
@@ -84,26 +80,13 @@ type stalled struct {
 
 func (p stalled) run(ctx context.Context, b *bench, kind system) (sample, error) {
 	return p.withServers(ctx, b, kind, func(f *fleet, healthy subscriberGroup) (sample, error) {
-		manager, err := proto.ParseProxy(f.servers[0].manager)
+		crowd, err := newCrowd(f.servers[0])
 		if err != nil {
 			return nil, err
 		}
-		ice := iceclient.New(iceclient.Config{})
-		defer ice.Close(ctx)
-		for i := range p.others {
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				return nil, err
-			}
-			defer l.Close()
-			go stall(l)
-			proxy, err := proto.ParseProxy(fmt.Sprintf("s%d -o:tcp -h 127.0.0.1 -p %d", i, l.Addr().(*net.TCPAddr).Port))
-			if err == nil {
-				err = addSubscriber(ctx, ice, manager, "from", proxy, map[string]string{"retryCount": "-1"})
-			}
-			if err != nil {
-				return nil, err
-			}
+		defer crowd.close(ctx)
+		if _, err := crowd.stall(ctx, p.others, "-o"); err != nil {
+			return nil, err
 		}
 		idle, err := memoryOf(f.pids(), "VmRSS")
 		if err != nil {
@@ -115,16 +98,4 @@ func (p stalled) run(ctx context.Context, b *bench, kind system) (sample, error)
 		}
 		return s, err
 	})
-}
-
-// stall accepts connections, sends Ice's ValidateConnection on each, and holds them until the listener is closed.
-func stall(l net.Listener) {
-	for {
-		c, err := l.Accept()
-		if err != nil {
-			return
-		}
-		defer c.Close()
-		c.Write(proto.AppendValidate(nil)) // the server reconnects if this fails
-	}
 }

@@ -150,10 +150,25 @@ func parseSummary(line string) (subscriberSummary, error) {
 // addSubscriber subscribes a proxy to a topic of floe without starting a process.
 func addSubscriber(ctx context.Context, ice *iceclient.Client, manager proto.Proxy, topic string,
 	subscriber proto.Proxy, qos map[string]string) error {
+	_, err := subscribeProxy(ctx, ice, manager, topic, subscriber, qos)
+	return err
+}
+
+// subscribeProxy is like addSubscriber, and returns the publisher that reaches only this subscriber.
+func subscribeProxy(ctx context.Context, ice *iceclient.Client, manager proto.Proxy, topic string,
+	subscriber proto.Proxy, qos map[string]string) (proto.Proxy, error) {
 	manager.Identity.Name = "topic." + topic
 	params, start := proto.BeginEncapsulation(nil, proto.Encoding11)
 	params = proto.AppendProxy(proto.AppendStringDict(params, qos), &subscriber, proto.Encoding11)
 	reply, err := ice.Call(ctx, &manager, "subscribeAndGetPublisher", proto.ModeNormal, nil,
 		proto.EndEncapsulation(params, start))
-	return errors.Join(err, reply.Err())
+	if err = errors.Join(err, reply.Err()); err != nil {
+		return proto.Proxy{}, err
+	}
+	d, err := proto.OpenEncapsulation(reply.Encaps)
+	if err != nil {
+		return proto.Proxy{}, err
+	}
+	publisher := d.Proxy()
+	return publisher, d.Finish()
 }

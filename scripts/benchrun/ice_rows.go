@@ -38,7 +38,7 @@ var (
 	startTable        = &table{title: "Start time", metrics: []metric{replyTime, readyTime}}
 
 	// eventTables are those to whose rows --floe-flags applies.
-	eventTables = []*table{onewayTable, batchTable, orderedTable, latencyTable, backlogTable}
+	eventTables = []*table{onewayTable, batchTable, orderedTable, latencyTable, backlogTable, stalledTable, diskTable}
 )
 
 // iceRows returns all Ice rows in table order. seconds is how long the publishers run.
@@ -63,7 +63,7 @@ func iceRows(seconds float64) []row {
 			all = append(all, pacedRow(s, 10000, seconds))
 		}
 	}
-	return slices.Concat(all, backlogRows(), createRows(), footprintRows())
+	return slices.Concat(all, backlogRows(), stalledRows(), createRows(), footprintRows())
 }
 
 // topology is an arrangement of publishers, subscribers and a link.
@@ -92,10 +92,13 @@ func throughputRow(s topology, mode string, size int, seconds float64) row {
 	case "batch":
 		t, l.seconds = batchTable, seconds*2 // the last batch may come a second later
 	}
+	targets := []target{{metric: delivered, ratio: true, atLeast: true, limit: 1}, noMoreCPU, noLoss}
+	if mode == "ordered" && s.subscribers == 4 && size == 4096 { // the row with the largest backlog
+		targets = append(targets, target{metric: peak, ratio: true, limit: 3})
+	}
 	return row{
-		name: fmt.Sprintf("%s, %s, %s", s, mode, sizeText(size)), table: t, runner: l,
-		targets: []target{{metric: delivered, ratio: true, atLeast: true, limit: 1}, noMoreCPU, noLoss},
-		short:   size == 256 && (s == oneToOne || mode == "oneway" && s.link != linkInside),
+		name: fmt.Sprintf("%s, %s, %s", s, mode, sizeText(size)), table: t, runner: l, targets: targets,
+		short: size == 256 && (s == oneToOne || mode == "oneway" && s.link != linkInside),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -43,7 +44,10 @@ func (s *server) readIceStormOutput(ctx context.Context) error {
 }
 
 // floe returns a system of one-node floe clusters that start with the given additional flags.
-func floe(binary string, flags ...string) system {
+func floe(binary string, flags ...string) system { return floeUnder(nil, binary, flags...) }
+
+// floeUnder is like floe, with a wrapper command that executes the node in its own process.
+func floeUnder(wrapper []string, binary string, flags ...string) system {
 	flags = append([]string{"--log-level", "warn"}, flags...)
 	return system{name: "floe", start: func(ctx context.Context, dir string) (*server, error) {
 		nodes, err := localNodes(dir, 1, iceSuite)
@@ -53,7 +57,7 @@ func floe(binary string, flags ...string) system {
 		n := nodes[0]
 		n.id, n.dir = "", dir
 		begin := time.Now()
-		s, err := startServer(n, n.floeCommand(binary, flags...))
+		s, err := startServer(n, slices.Concat(wrapper, n.floeCommand(binary, flags...)))
 		if err != nil {
 			return nil, err
 		}
