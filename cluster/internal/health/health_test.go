@@ -1,6 +1,8 @@
 package health
 
 import (
+	"io"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -8,6 +10,7 @@ import (
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/storage"
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 )
 
 func TestSpaceKeepsItsReserve(t *testing.T) {
@@ -16,14 +19,47 @@ func TestSpaceKeepsItsReserve(t *testing.T) {
 	for _, step := range []struct {
 		mib      uint64
 		hasSpace bool
-	}{{100, true}, {17, true}, {15, false}, {17, false}, {20, true}} {
+	}{{100, true}, {16, true}, {15, false}, {19, false}, {20, true}} {
 		free = step.mib
 		if err := s.CheckNow(); (err == nil) != step.hasSpace {
 			t.Errorf("CheckNow with %d MiB free = %v, want the opposite", free, err)
 		}
 	}
-	if s.Admit(3<<20) != nil || s.Check() == nil {
-		t.Error("writes since the last measurement do not count twice")
+}
+
+func TestWritesCountTwiceUntilTheNextMeasurement(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var failure error
+		s := NewSpace("dir", func(string) (uint64, uint64, error) { return 700, 10_000, failure })
+		if s.Usable() != 200 {
+			t.Errorf("Usable = %d, want the 200 bytes beyond 5 %%", s.Usable())
+		}
+		if s.Admit(100) != nil || s.Admit(1) != nil {
+			t.Error("a write was refused before the reserve was reached")
+		}
+		if time.Sleep(spacePoll - 1); s.Admit(1) == nil {
+			t.Error("a write was admitted into the reserve")
+		}
+		if time.Sleep(1); s.Check() != nil {
+			t.Error("the measurement did not expire")
+		}
+		failure = io.EOF
+		if s.Measure(); s.Admit(1000) != nil || s.Check() != nil || s.Usable() != math.MaxInt64 {
+			t.Error("a file system that cannot be measured counts as full")
+		}
+	})
+}
+
+func TestOnlyAReclaimingSnapshotMayUseTheReserve(t *testing.T) {
+	for _, test := range []struct {
+		kib                 uint64
+		reclaiming, allowed bool
+	}{{16 << 10, false, true}, {1280, false, false}, {1280, true, true}, {1279, true, false}} {
+		s := NewSpace("dir", func(string) (uint64, uint64, error) { return test.kib << 10, 1 << 40, nil })
+		s.Reclaiming.Store(test.reclaiming)
+		if err := s.CheckForSnapshot(); (err == nil) != test.allowed {
+			t.Errorf("%+v: %v", test, err)
+		}
 	}
 }
 
