@@ -2,6 +2,7 @@ package topics_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -129,7 +130,7 @@ func TestPasses(t *testing.T) {
 }
 
 func TestInvalidGraphChangesAreRefused(t *testing.T) {
-	g := build(t).create("A", "B").link("A", "B", 1).subscribe("A", "s").g
+	g := build(t).create("A", "B", strings.Repeat("x", topics.MaxName)).link("A", "B", 1).subscribe("A", "s").g
 	try := func(_ *topics.Graph, err error) error { return err }
 	try3 := func(_ *topics.Graph, _ uint64, err error) error { return err }
 	create := func(name string) error { _, _, err := g.Create(name); return err }
@@ -147,6 +148,9 @@ func TestInvalidGraphChangesAreRefused(t *testing.T) {
 		"link to unknown":          {try3(g.Link("A", "Y", 0, false)), topics.ErrNoTopic, `"Y"`},
 		"link twice":               {try3(g.Link("A", "B", 7, false)), topics.ErrLinkExists, `"B": link exists`},
 		"remote of equal identity": {try3(g.LinkRemote("A", topics.Remote{Identity: b}, 0, false)), topics.ErrLinkExists, `"B"`},
+		"link to a subscriber":     {try3(g.LinkRemote("A", topics.Remote{Identity: topics.Identity{Name: "s"}}, 0, false)), topics.ErrLinkExists, `"s"`},
+		"long name in full":        {try(g.Destroy(strings.Repeat("x", 64))), topics.ErrNoTopic, `x": no such topic`},
+		"long name shortened":      {try(g.Destroy(strings.Repeat("x", 65))), topics.ErrNoTopic, `x...": no such topic`},
 		"unlink unknown":           {try(g.Unlink("B", b)), topics.ErrNoLink, `"B": no such link`},
 		"unlink from unknown":      {try(g.Unlink("Z", b)), topics.ErrNoTopic, `"Z"`},
 		"subscribe twice":          {try3(g.Subscribe("A", topics.Subscription{Identity: topics.Identity{Name: "s"}})), topics.ErrSubscribed, `"s"`},
@@ -201,7 +205,11 @@ func TestDestroyRemovesIncomingAndOutgoingLinks(t *testing.T) {
 // modify the original graph, not even its digest.
 func TestChangesDoNotModifyOriginalGraph(t *testing.T) {
 	b := build(t).create("A", "B", "C").link("A", "B", 0).subscribe("C", "s").subscribe("A", "s")
-	g, before := b.g, b.g.Digest()
+	g := b.g
+	content := func() string {
+		return fmt.Sprint(g.Digest(), g.Serial(), g.Len(), g.Topic("A"), g.Topic("B"), g.Topic("C"))
+	}
+	before := content()
 	for name, change := range map[string]func() error{
 		"create":           func() error { _, _, err := g.Create("D"); return err },
 		"destroy":          func() error { _, err := g.Destroy("C"); return err },
@@ -220,8 +228,8 @@ func TestChangesDoNotModifyOriginalGraph(t *testing.T) {
 		if err := change(); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		if got := g.Digest(); got != before {
-			t.Errorf("%s: the digest was %v, now %v", name, before, got)
+		if got := content(); got != before {
+			t.Errorf("%s: the graph was %v, now %v", name, before, got)
 			before = got
 		}
 	}
@@ -246,15 +254,18 @@ func TestUnsubscribeIgnoresOutdatedSerial(t *testing.T) {
 }
 
 func TestQoSIsCanonical(t *testing.T) {
-	g, _, err := build(t).create("A").g.Subscribe("A", topics.Subscription{
-		QoS: []topics.Setting{{Key: "b", Value: "1"}, {Key: "a", Value: "2"}, {Key: "b", Value: "3"}},
-	})
+	given := []topics.Setting{{Key: "b", Value: "1"}, {Key: "a", Value: "2"}, {Key: "b", Value: "3"}}
+	g, _, err := build(t).create("A").g.Subscribe("A", topics.Subscription{QoS: given})
+	clear(given) // the graph has its own copy
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := []topics.Setting{{Key: "a", Value: "2"}, {Key: "b", Value: "1"}}
 	if diff := cmp.Diff(g.Topic("A").Subscriptions[0].QoS, want); diff != "" {
 		t.Errorf("QoS (-got +want):\n%s", diff)
+	}
+	if s := g.Topic("A").Subscriptions[0]; s.Setting("b") != "1" || s.Setting("c") != "" {
+		t.Errorf("settings b and c = %q, %q", s.Setting("b"), s.Setting("c"))
 	}
 }
 
@@ -271,6 +282,10 @@ func TestAllIsSortedBytewise(t *testing.T) {
 
 func TestPlanIsInvalidatedOnlyByRelevantChanges(t *testing.T) {
 	b := build(t).create("A", "B", "C").link("A", "B", 0)
+	b.g, _, _ = b.g.LinkRemote("A", topics.Remote{}, 0, false)
+	if b.g.Plan(99) != nil {
+		t.Error("an unknown topic has a plan")
+	}
 	p := b.g.Plan(b.g.Topic("A").ID)
 	steps := map[string]struct {
 		g    *topics.Graph
@@ -305,4 +320,38 @@ func TestGraphAfterYieldsRemainingTopicsInOrder(t *testing.T) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 	})
+}
+
+func TestRestoreRefusesInconsistentTopics(t *testing.T) {
+	for name, second := range map[string]topics.Topic{
+		"invalid name":   {ID: 2, Name: "\xff"},
+		"same name":      {ID: 2, Name: "A"},
+		"same id":        {ID: 1, Name: "B"},
+		"no id":          {Name: "B"},
+		"missing target": {ID: 2, Name: "B", Links: []topics.Link{{To: 3}}},
+	} {
+		if _, err := topics.Restore("IceStorm", 3, []topics.Topic{{ID: 1, Name: "A"}, second}); err == nil {
+			t.Errorf("%s: no error", name)
+		}
+	}
+}
+
+// Nodes of different releases compare their digests, and a node that differs from the majority stops.
+func TestDigestOfEveryFieldMatchesReleasedVersions(t *testing.T) {
+	id := topics.Identity{Name: "n", Category: "c"}
+	g, err := topics.Restore("IceStorm", 5, []topics.Topic{{
+		ID: 1, Name: "A",
+		Links: []topics.Link{
+			{To: 1, Cost: -2},
+			{Remote: &topics.Remote{Identity: id, Proxy: []byte("p"), Cluster: "east", Topic: 7}},
+			{Remote: new(topics.ToMessages(topics.Messages{MType: 0, SubID: 3}))},
+		},
+		Subscriptions: []topics.Subscription{{Identity: id, Proxy: []byte("q"), QoS: []topics.Setting{{Key: "k", Value: "v"}}}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := g.Digest().String(), "630af086443884f83ee6e339d100b54d"; got != want {
+		t.Errorf("digest = %s, want %s", got, want)
+	}
 }

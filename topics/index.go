@@ -12,8 +12,7 @@ const indexDegree = 4
 
 // index is an immutable sorted map of topics. Its versions share their B-tree nodes.
 //
-//	It holds the tree by value, because the tree's Clone method writes to its receiver. Cloning a copy of the value
-//
+// It holds the tree by value, because the tree's Clone method writes to its receiver. Cloning a copy of the value
 // leaves the original, which other goroutines read, untouched.
 type index[K cmp.Ordered] struct{ tree btree.BTreeG[indexed[K]] }
 

@@ -59,13 +59,10 @@ func (g *Graph) addLink(t *Topic, l Link) *Graph {
 	return next
 }
 
-// rememberSource adds source to the From list of target.
+// rememberSource adds source to the From list of target. It is not there yet, because links are unique.
 func (g *Graph) rememberSource(target, source ID) *Graph {
 	t := g.ByID(target)
-	i, found := slices.BinarySearch(t.From, source)
-	if found {
-		return g
-	}
+	i, _ := slices.BinarySearch(t.From, source)
 	t = t.clone()
 	t.From = slices.Insert(slices.Clone(t.From), i, source)
 	return g.put(t)

@@ -92,6 +92,8 @@ func TestInconsistentMessagesTargetIsRefused(t *testing.T) {
 		"other category": {Identity: topics.Identity{Name: "7"}, Messages: &topics.Messages{MType: 7, SubID: -1}},
 		"negative type":  topics.ToMessages(topics.Messages{MType: -7, SubID: -1}),
 		"negative id":    topics.ToMessages(topics.Messages{MType: 7, SubID: -2}),
+		"a proxy, too":   {Identity: topics.Messages{}.Identity(), Messages: new(topics.Messages), Proxy: []byte{1}},
+		"an id, too":     {Identity: topics.Messages{}.Identity(), Messages: new(topics.Messages), Topic: 1},
 		"a topic, too":   {Identity: topics.Identity{Name: "7", Category: "rmr"}, Messages: &topics.Messages{MType: 7, SubID: -1}, Cluster: "c"},
 	} {
 		if _, _, err := g.LinkRemote("A", r, 0, false); !errors.Is(err, topics.ErrTarget) {

@@ -107,7 +107,13 @@ func TestGraphMatchesModel(t *testing.T) {
 			"link": func(t *rapid.T) {
 				a, b, c, replace := name.Draw(t, "from"), name.Draw(t, "to"), cost.Draw(t, "cost"), rapid.Bool().Draw(t, "replace")
 				_, linked := m.links[[2]string{a, b}]
-				next, _, err := g.Link(a, b, c, replace)
+				if found := g.FindLink(a, topics.Identity{Name: "topic." + b, Category: "IceStorm"}); (found != nil) != linked {
+					t.Fatalf("FindLink = %v, want a link: %v", found, linked)
+				}
+				next, serial, err := g.Link(a, b, c, replace)
+				if err == nil && !linked && (serial <= g.Serial() || serial != next.Serial()) {
+					t.Fatalf("new link has serial %d; the graph's went from %d to %d", serial, g.Serial(), next.Serial())
+				}
 				same(err, m.topics[a] && m.topics[b] && (replace || !linked))
 				if err == nil {
 					m.links[[2]string{a, b}] = c
@@ -135,7 +141,8 @@ func TestGraphMatchesModel(t *testing.T) {
 				n, s := name.Draw(t, "topic"), rapid.SampledFrom([]string{"s1", "s2"}).Draw(t, "subscriber")
 				next, removed, err := g.Unsubscribe(n, topics.Identity{Name: s}, 0)
 				same(err, m.topics[n])
-				if removed != m.subs[[2]string{n, s}] {
+				found := m.topics[n] && g.Topic(n).Subscription(topics.Identity{Name: s}) != nil
+				if removed != m.subs[[2]string{n, s}] || found != removed {
 					t.Fatalf("unsubscribe %s from %s: removed = %v", s, n, removed)
 				}
 				delete(m.subs, [2]string{n, s})
@@ -162,12 +169,13 @@ func check(t *rapid.T, g *topics.Graph, m *model) {
 	var all []topics.Topic
 	for t := range g.All() {
 		all = append(all, *t)
+		all[len(all)-1].From = []topics.ID{99} // Restore computes it
 	}
 	again, err := topics.Restore("IceStorm", g.Serial(), all)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again.Digest() != g.Digest() || !slices.Equal(dump(again), dump(g)) {
+	if again.Digest() != g.Digest() || again.Serial() != g.Serial() || !slices.Equal(dump(again), dump(g)) {
 		t.Fatalf("restored: digest %v, want %v", again.Digest(), g.Digest())
 	}
 	for topic := range g.All() {
