@@ -76,3 +76,30 @@ func TestControlResponsesAreSharedFromVersion4(t *testing.T) {
 	check(fresh, "[[a:1] [b:1]] [[a:1]]")
 	wantDialed(t, fresh, "a:1>a:4561 b:1>b:4561 c:1>c:4561")
 }
+
+func TestDialedAppChangesInTheSameCommandAsItsCause(t *testing.T) {
+	n := nodeAt(fsm.Version5)
+	for _, step := range []struct {
+		op   fsm.Op
+		want string
+	}{
+		{fsm.ChangeListeners{Add: []string{"e:1", "a:1"}}, "a:1>a:1 e:1>e:1"},
+		{facts(derive.Change{Kind: derive.PutE2T, E2T: "e:1"}), "a:1>a:1 e:1>e:4561"},
+		{fsm.RegisterApp{Name: fsm.ReplicaName("e:1", "x:1")}, "a:1>a:1"},
+		{fsm.ForgetApps{Apps: []fsm.AppRef{{Name: "e:1@x:1", Serial: 4}}}, "a:1>a:1 e:1>e:4561"},
+		{fsm.ChangeListeners{Remove: []string{"e:1", "a:1"}}, "e:1>e:4561"},
+		{facts(derive.Change{Kind: derive.DropE2T, E2T: "e:1"}), ""},
+	} {
+		n.mustAll(t, step.op)
+		wantDialed(t, n, step.want)
+	}
+}
+
+func TestOnlyADialedAppCanWithdrawItsAcknowledgement(t *testing.T) {
+	n := nodeAt(fsm.Version5)
+	n.mustAll(t, batchOf(fsm.ChangeListeners{Add: []string{"dialed:1"}}, fsm.RegisterApp{Name: "registered:1"}))
+	for _, version := range []uint64{7, 0} {
+		n.mustAll(t, fsm.AckApps{Acks: []fsm.AppAck{{Name: "dialed:1", Serial: 2, Version: version}, {Name: "registered:1", Serial: 2, Version: version}}})
+		wantEqual(t, "acknowledged", []uint64{n.View().Apps[0].Acked, n.View().Apps[1].Acked}, []uint64{version, 7})
+	}
+}

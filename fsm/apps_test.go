@@ -190,3 +190,13 @@ func TestUpdateApps(t *testing.T) {
 		}
 	}
 }
+
+func TestOldTombstoneWaitsForTheSlowestApp(t *testing.T) {
+	n := nodeAt(fsm.Version5)
+	deleted := n.mustAll(t, fsm.RegisterApp{Name: "a:1"}, meidChange("mme_ar|e:1|g"), meidChange("mme_del|g")).Version
+	n.index += 100_000
+	for _, version := range []uint64{deleted - 1, deleted} {
+		n.mustAll(t, fsm.AckApps{Acks: []fsm.AppAck{{Name: "a:1", Serial: 2, Version: version}}})
+		wantEqual(t, "tombstone kept", n.View().Routes.Gone.Has("g"), version < deleted)
+	}
+}

@@ -250,7 +250,9 @@ func TestPermitsCoversIndirectAccess(t *testing.T) {
 	}
 	for want, ops := range map[bool][]fsm.Op{
 		true: {fsm.Link{From: "lab.a", To: "lab.b"}, remote("e", "IceStorm", "lab.b"), messages(7),
-			object("lab.b.publish"), unsubscribe("10.0.5.1")},
+			object("lab.b.publish"), object("other"), fsm.Unsubscribe{Topic: "lab.a"}, unsubscribe("unknown"),
+			fsm.Subscribe{Topic: "news", Subscription: topics.Subscription{Identity: topics.Identity{Name: "TopicManager"}}},
+			unsubscribe("10.0.5.1")},
 		false: {fsm.Link{From: "lab.a", To: "news"}, fsm.Link{From: "news", To: "lab.a"},
 			remote("e", "IceStorm", "news"),
 			remote("", "lab.x", "lab.b"), messages(8),
@@ -264,4 +266,57 @@ func TestPermitsCoversIndirectAccess(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestPermitsTreatsNamesAsText(t *testing.T) {
+	n, oneToken := protectedNode(), []string{"*"}
+	v, p := n.View(), permissionsOf(t, access.Grant{Manage: oneToken, Publish: oneToken, Subscribe: []string{"x.y"}})
+	own := func(name string) fsm.Op {
+		return fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: name, Category: "IceStorm"}}}
+	}
+	for name, test := range map[string]struct {
+		op        fsm.Op
+		permitted bool
+	}{
+		"link to the topic named >":  {fsm.Link{From: "a", To: ">"}, true},
+		"link to an external server": {fsm.Link{From: "a", Remote: new(topics.Remote)}, false},
+		"own object, no subscribe":   {own("b.publish"), false},
+		"leave a missing topic":      {fsm.Unsubscribe{Topic: "x.y"}, true},
+		"administration":             {fsm.DropToken{}, false},
+	} {
+		wantEqual(t, name, v.Permits(p, test.op) == nil, test.permitted)
+		wantRefusal(t, name+", without a grant", v.Permits(nil, test.op), nil)
+	}
+	n.mustAll(t, own("TopicManager")) // its owner has no grant
+}
+
+func TestSubscriberRemovesOnlyWhatMayBeItsOwn(t *testing.T) {
+	n, subscribers := protectedNode(), []string{"", "10.0.5.1", "cert:c", "token:ci", "token:root"}
+	for _, owner := range subscribers {
+		n.mustAll(t, subscribeAs(owner, "a"))
+	}
+	n.mustAll(t, mayOnlySubscribe("cert:c", "a"))
+	v := n.View()
+	for p, want := range map[*access.Permissions][]string{
+		v.Grants.Of("10.0.5.0/24"): {"", "10.0.5.1", "token:ci", "token:root"},
+		v.Grants.Of("cert:c"):      {"cert:c"},
+		v.Grants.Of("token:ci"):    {"token:ci"},
+		v.Grants.Of("token:root").WithinRole("token:root", "read", false): {"token:root"},
+	} {
+		wantEqual(t, "owners for "+p.Grant().Who, slices.DeleteFunc(slices.Clone(subscribers), func(owner string) bool {
+			return v.Permits(p, fsm.Unsubscribe{Topic: "a", Identity: subscribeAs(owner, "").Subscription.Identity}) != nil
+		}), want)
+	}
+}
+
+func TestAddAccessSkipsWhatTheClusterHas(t *testing.T) {
+	n := nodeAt(fsm.Version5)
+	n.mustAll(t, fsm.SetToken{Token: token("renamed", fsm.RoleRead, "ci", 0)}, mayOnlySubscribe("10.0.5.0/24", "own"))
+	next, skipped, err := n.View().AddAccess(protectedNode().View())
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantEqual(t, "skipped", skipped, []string{"token:ci", "10.0.5.0/24"})
+	wantEqual(t, "grants", next.Grants.Grants(), n.View().Grants.Grants())
+	wantEqual(t, "tokens", len(next.Tokens), 2)
 }

@@ -74,3 +74,12 @@ func TestPanicInTryReturnsErrorAndChangesNothing(t *testing.T) {
 		t.Error("Try changed the state")
 	}
 }
+
+func TestPanicInTheBackgroundOfALoadReachesItsCommit(t *testing.T) {
+	l := Routes{}.beginLoad(1, 0)
+	l.edit.do(func() error { panic("in the background") })
+	d := &draft{View: View{ClusterID: "c", Version: Version5, Routes: Routes{loads: []load{l}}}}
+	if _, _, err := d.try(CommitRoutes{Load: 1}); err == nil || !strings.Contains(err.Error(), "in the background") {
+		t.Errorf("error = %v, want the panic", err)
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"floe/fsm"
 	"floe/topics"
+	"floe/topics/access"
 )
 
 // refusal returns the error with which v would refuse op, or nil.
@@ -85,5 +86,36 @@ func TestFullTopicRefusesABatch(t *testing.T) {
 	var refused *fsm.Refusal
 	if !errors.As(err, &refused) || refused.Kind != topics.ErrLimit || refused.Part != 3 {
 		t.Errorf("unexpected error = %v", err)
+	}
+}
+
+func TestListenersAreRefusedBeyondMaxApps(t *testing.T) {
+	v := *nodeAt(fsm.Version5).View()
+	for i := range fsm.MaxApps - 1 {
+		v.Listeners = append(v.Listeners, fmt.Sprintf("h%05d:1", i))
+	}
+	wantRefusal(t, "at the limit", refusal(v, fsm.ChangeListeners{Add: []string{"x:1"}}), nil)
+	wantRefusal(t, "beyond it", refusal(v, fsm.ChangeListeners{Add: []string{"x:1", "y:1"}}), fsm.ErrRoutes)
+}
+
+func TestRestoredAccessIsRefusedBeyondTheLimits(t *testing.T) {
+	for _, test := range []struct {
+		tokens, grants int
+		want           error
+	}{{fsm.MaxTokens - 1, 0, nil}, {fsm.MaxTokens, 0, fsm.ErrBackup}, {0, access.MaxGrants, fsm.ErrBackup}} {
+		backup, grants := *nodeAt(fsm.Version5).View(), make([]access.Grant, test.grants)
+		for i := range test.tokens {
+			backup.Tokens = append(backup.Tokens, token(fmt.Sprintf("t%04d", i), fsm.RoleRead, fmt.Sprint(i), 0))
+		}
+		for i := range grants {
+			grants[i].Who = fmt.Sprint("cert:", i)
+		}
+		backup.Grants, _ = access.NewTable(grants)
+		n := nodeAt(fsm.Version5)
+		n.mustAll(t, fsm.SetToken{Token: token("own", fsm.RoleRead, "own", 0), Grant: new(access.Grant)}, fsm.StageRestore{Data: backupOf(t, &backup)})
+		wantRefusal(t, fmt.Sprint(test), n.op(fsm.CommitRestore{Parts: 1, Access: true}).Err(), test.want)
+		if test.want == nil {
+			restored(t, snapshotOf(t, n.State))
+		}
 	}
 }

@@ -3,6 +3,8 @@ package fsm_test
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -116,5 +118,58 @@ func TestInvalidPartFailsRestOfLoad(t *testing.T) {
 		if r := n.op(op); !errors.Is(r.Err(), fsm.ErrRoutes) {
 			t.Errorf("%T: %v", op, r.Err())
 		}
+	}
+}
+
+func TestLoadKeepsTombstonesAndDerivedRoutesDespiteDryRuns(t *testing.T) {
+	for position := range 3 { // of the change to the inventory
+		n := nodeAt(fsm.Version5)
+		n.mustAll(t, meidChange("mme_ar|e:1|deleted back"), meidChange("mme_del|back"))
+		var result fsm.Result
+		for i, op := range []fsm.Op{
+			fsm.StageRoutes{Blocks: meidChange("mme_ar|e:1|back brief").Blocks, MEIDs: 4},
+			fsm.StageRoutes{Part: 1, Blocks: meidChange("mme_del|deleted brief").Blocks},
+			fsm.CommitRoutes{Parts: 2},
+		} {
+			if i == position {
+				added := n.mustAll(t, facts(derive.Change{Kind: derive.PutE2T, E2T: "d:1", RANs: []string{"derived"}}))
+				wantEqual(t, "derived changes", added.Count, n.View().Routes.State().Table.Len()+1)
+			}
+			wantRefusal(t, "dry run", refusal(*n.View(), op), nil)
+			if i < 2 {
+				wantRefusal(t, "dry run", refusal(*n.View(), fsm.StageRoutes{Part: i, Blocks: meidChange("mme_ar|e:1|tried").Blocks}), nil)
+			}
+			result = n.mustAll(t, op)
+		}
+		routes := n.View().Routes
+		wantEqual(t, "changes", result.Count, 4)
+		wantEqual(t, "MEIDs", maps.Collect(routes.State().MEIDs.All()), map[string]string{"back": "e:1", "derived": "d:1"})
+		wantEqual(t, "tombstones", maps.Collect(routes.Gone.All()), map[string]uint64{"deleted": n.index})
+	}
+}
+
+func TestRoutePartsAreFullAndKeepEveryRecord(t *testing.T) {
+	route := func(size int) fsm.RouteRecord {
+		return fsm.RouteRecord{Groups: [][]string{{strings.Repeat("x", size-31)}}}
+	}
+	meids := func(n int) fsm.RouteRecord { return fsm.RouteRecord{MEIDs: make([]string, n)} }
+	const table, delta, update, half = routing.FullTable, routing.TableDelta, routing.MapUpdate, 48 << 10
+	type part struct {
+		kind           routing.Kind
+		records, meids int
+	}
+	for name, test := range map[string]struct {
+		records fsm.RouteRecords
+		want    []part
+	}{
+		"full parts":       {fsm.RouteRecords{route(half), route(half), route(half), route(half + 1)}, []part{{table, 2, 0}, {delta, 1, 0}, {delta, 1, 0}}},
+		"oversized record": {fsm.RouteRecords{route(3 * half), meids(1000)}, []part{{update, 1, 0}, {update, 1, 1000}}},
+		"long lists":       {fsm.RouteRecords{meids(2000), meids(1001)}, []part{{update, 4, 3001}}},
+	} {
+		var got []part
+		for _, p := range fsm.RouteParts([]fsm.RouteBlock{{Kind: test.want[0].kind, Records: test.records}}) {
+			got = append(got, part{p[0].Kind, len(p[0].Records), fsm.MEIDsNamed(p)})
+		}
+		wantEqual(t, name, got, test.want)
 	}
 }

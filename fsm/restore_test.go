@@ -7,8 +7,10 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/raft"
 
 	"floe/fsm"
+	"floe/routing/derive"
 	"floe/topics"
 )
 
@@ -233,5 +235,32 @@ func TestReformedReplacesMembersAndKeepsData(t *testing.T) {
 func TestReadBackupRejectsEmptyInput(t *testing.T) {
 	if _, err := fsm.ReadBackup(io.LimitReader(bytes.NewReader(nil), 0)); !errors.Is(err, fsm.ErrBackup) {
 		t.Errorf("error = %v, want ErrBackup", err)
+	}
+}
+
+func TestRestoreContinuesAboveTheBackupsLogicalIndex(t *testing.T) {
+	source, n := appNode(), nodeAt(fsm.Version5)
+	source.mustAll(t, fsm.StageRestore{}, fsm.CreateTopic{Name: "a"}, facts(derive.Change{Kind: derive.PutE2T, E2T: "e:1"}), fsm.StageRoutes{})
+	source.View().Shift = 1000 // it was restored itself
+	wantRefusal(t, "Restorable", n.View().Restorable(source.View()), nil)
+	wantRefusal(t, "Restorable into a used cluster", source.View().Restorable(source.View()), fsm.ErrNotEmpty)
+	n.mustAll(t, fsm.StageRestore{Data: snapshotOf(t, source.State)}, fsm.CommitRestore{Parts: 1})
+	wantEqual(t, "logical index", n.index+n.View().Shift, source.index+1000)
+	wantEqual(t, "serial of the app that the restore adds", n.View().Apps[0].Serial, source.index+1000)
+	wantRefusal(t, "the source's load", n.op(fsm.CommitRoutes{Parts: 1}).Err(), fsm.ErrNoLoad)
+}
+
+func TestHaltEndsWithASnapshotOrAReset(t *testing.T) {
+	for name, resume := range map[string]func(*node){
+		"reset":    func(n *node) { n.Reset() },
+		"snapshot": func(n *node) { _ = n.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, emptyNode().State)))) },
+	} {
+		n := graphNode()
+		n.Apply(&raft.Log{Index: 99, Data: []byte("corrupt")})
+		_, err := n.Reformed(nil, "n1")
+		wantRefusal(t, "recovery of a halted state", err, n.Halted())
+		if resume(n); n.Halted() != nil || n.View().Index != 0 {
+			t.Errorf("after a %s: halt = %v, index = %d", name, n.Halted(), n.View().Index)
+		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"pgregory.net/rapid"
 
 	"floe/routing"
-	"floe/scripts/floetest/needs"
 )
 
 // byCodec decodes records with the generic codec.
@@ -66,10 +65,9 @@ func TestRouteRecordsMatchGenericCodec(t *testing.T) {
 
 // The sizes cover every msgpack encoding of an integer and of a length.
 func TestRouteRecordsRoundTripAtSizeBoundaries(t *testing.T) {
-	needs.Time(t)
 	for _, n := range []int{0, 1, 15, 16, 31, 32, 127, 128, 255, 256, 32767, 32768, 65535, 65536} {
 		names := slices.Repeat([]string{"a"}, n)
-		want := slices.Repeat([]RouteRecord{{Verb: routing.Verb(n), MType: int32(n), SubID: int32(-n - 1)}}, n)
+		want := slices.Repeat([]RouteRecord{{Verb: routing.Verb(n), MType: int32(n), SubID: int32(-n - 1)}}, min(n, 16))
 		want = append(want, RouteRecord{MEIDs: names, Groups: [][]string{names, nil}, Owner: strings.Repeat("x", n)})
 		b := encoded(t, RouteRecords(want))
 		if plain := encoded(t, want); string(plain) != string(b) {
@@ -93,14 +91,19 @@ func TestRouteRecordsSkipUnknownFields(t *testing.T) {
 func TestRouteRecordsRejectInvalidFields(t *testing.T) {
 	invalidField := regexp.MustCompile(`decode route record: (unexpected msgpack type|.* is not between|.* is too large)`)
 	for name, records := range map[string]any{
-		"a verb too large":   []any{[]any{256}},
-		"a type too large":   []any{[]any{1, int64(1) << 31}},
-		"type beyond int64":  []any{[]any{1, uint64(1) << 63}},
-		"number as owner":    []any{[]any{1, 20, -1, nil, false, nil, 7}},
-		"number as flag":     []any{[]any{1, 20, -1, nil, 7}},
-		"text for a type":    []any{[]any{1, "20"}},
-		"text for a record":  []any{"x"},
-		"map as extra field": []any{[]any{1, 20, -1, nil, false, nil, "", nil, map[string]int{"a": 1}}},
+		"a verb too large":      []any{[]any{256}},
+		"a type too large":      []any{[]any{1, int64(1) << 31}},
+		"type beyond int64":     []any{[]any{1, uint64(1) << 63}},
+		"a negative verb":       []any{[]any{-1}},
+		"type that wraps to -1": []any{[]any{1, uint64(1<<64 - 1)}},
+		"map for a type":        []any{[]any{1, map[string]int{}}},
+		"long text for a type":  []any{[]any{1, strings.Repeat("x", 32)}},
+		"long list as owner":    []any{[]any{1, 20, -1, nil, false, nil, make([]int, 16)}},
+		"number as owner":       []any{[]any{1, 20, -1, nil, false, nil, 7}},
+		"number as flag":        []any{[]any{1, 20, -1, nil, 7}},
+		"text for a type":       []any{[]any{1, "20"}},
+		"text for a record":     []any{"x"},
+		"map as extra field":    []any{[]any{1, 20, -1, nil, false, nil, "", nil, map[string]int{"a": 1}}},
 	} {
 		b := encoded(t, map[string]any{"k": 1, "r": records})
 		var block RouteBlock
@@ -124,4 +127,23 @@ func FuzzRecords(f *testing.F) {
 			t.Errorf("%x: %+v; the codec says %+v, %v", b, got, want, err)
 		}
 	})
+}
+
+func TestRecordReaderConsumesExactlyOneValueOfEachType(t *testing.T) {
+	const one32, zero64 = "\x00\x00\x00\x01", "\x00\x00\x00\x00\x00\x00\x00\x00"
+	for _, value := range []string{
+		"\x00", "\xff", "\xc0", "\xc2", "\xc3", "\xcc\x00", "\xcf" + zero64, "\xd0\x00", "\xd3" + zero64,
+		"\xa0", "\xa1x", "\xd9\x01x", "\xdb" + one32 + "x", "\xc4\x01x", "\xc6" + one32 + "x",
+		"\x91\x01", "\xdc\x00\x01\x01", "\xdd" + one32 + "\x01",
+	} {
+		for n := range len(value) + 1 {
+			r := recordReader{rest: value[:n]}
+			if r.skip(); r.rest != "" || (r.err == nil) != (n == len(value)) {
+				t.Errorf("%d bytes of %q: rest = %q, error = %v", n, value, r.rest, r.err)
+			}
+		}
+	}
+	if r := (recordReader{rest: "\xdc\xff\xffx"}); r.strings() != nil || r.err == nil || r.rest != "" {
+		t.Error("a list that is longer than its input was allocated")
+	}
 }

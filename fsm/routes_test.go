@@ -243,3 +243,25 @@ func TestChangeRoutesRequiresVersion2(t *testing.T) {
 		t.Errorf("at version 2: %v", r.Err())
 	}
 }
+
+func TestRoutesAreMapOnlyUntilTheFirstTableOrRoute(t *testing.T) {
+	meid, empty := meidChange("mme_ar|e:1|g"), fsm.ChangeRoutes{Blocks: blocks("newrt|start\nnewrt|end\n")}
+	for name, test := range map[string]struct {
+		cluster uint32
+		ops     []fsm.Op
+		mapOnly bool
+		version uint64
+	}{
+		"MEIDs":                  {4, []fsm.Op{meid, meidChange("mme_del|g")}, true, 3},
+		"MEIDs before version 4": {3, []fsm.Op{meid}, false, 2},
+		"same MEID again":        {4, []fsm.Op{meid, meid}, true, 2},
+		"then a route":           {4, []fsm.Op{meid, routeTo("a:1")}, false, 3},
+		"then empty tables":      {4, []fsm.Op{meid, empty, empty}, false, 3},
+		"after an empty table":   {4, []fsm.Op{empty, meid}, false, 3},
+	} {
+		n := nodeAt(test.cluster)
+		n.mustAll(t, test.ops...)
+		r := restored(t, snapshotOf(t, n.State)).View().Routes
+		wantEqual(t, name, []any{r.MapOnly, r.Version}, []any{test.mapOnly, test.version})
+	}
+}

@@ -1,0 +1,60 @@
+package fsm_test
+
+import (
+	"fmt"
+	"testing"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/topics/access"
+)
+
+func permissionsOf(t *testing.T, g access.Grant) *access.Permissions {
+	g.Who = "cert:c"
+	table, err := access.NewTable([]access.Grant{g})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return table.Of(g.Who)
+}
+
+func TestClientSeesOnlyTheTopicsAndLinksOfItsGrant(t *testing.T) {
+	n, all := nodeAt(fsm.Version5), []string{">"}
+	remote := func(from, cluster, topic string) fsm.Op {
+		return fsm.Link{From: from, Remote: &topics.Remote{Identity: topics.Identity{Name: "topic." + topic}, Cluster: cluster}}
+	}
+	n.mustAll(t, fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "e"}}, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "b.b"},
+		fsm.Link{From: "a", To: "a"}, fsm.Link{From: "a", To: "b.b"}, fsm.Link{From: "b.b", To: "a"},
+		remote("a", "e", "x"), remote("a", "e", "y.y"), remote("a", "", "external"), remote("b.b", "e", "x"),
+		subscribeAs("cert:s", "a"), subscribeAs("cert:s", "b.b"), mayOnlySubscribe("cert:s"),
+		routeTo("h:1"), fsm.SetToken{Token: token("t", fsm.RoleRead, "t", 0)})
+	v, a := n.View(), n.View().Graph.Topic("a")
+
+	part := v.VisibleTo(permissionsOf(t, access.Grant{Subscribe: []string{"*"}})) // names without a dot
+	wantEqual(t, "topics", part.Graph.Len(), 1)
+	wantEqual(t, "links", part.Graph.Topic("a").Links, []topics.Link{a.Links[0], a.Links[2]})
+	wantEqual(t, "partial, without tokens and routes", part.Partial() && part.Tokens == nil && part.Routes.Version == 0, true)
+	var history []string
+	changes, _ := part.History.After(0)
+	for _, c := range changes {
+		op, text := c.Describe()
+		history = append(history, op+text+" "+effects(c))
+	}
+	wantEqual(t, "history", history, []string{"create +a", "link +a>a", "link +a>", "subscribe +a:of cert:s", "unsubscribe -a:of cert:s"})
+
+	for _, g := range []access.Grant{{Publish: all}, {Subscribe: all}, {Manage: all}} {
+		wantEqual(t, fmt.Sprintf("links for %+v", g), v.VisibleLinks(permissionsOf(t, g), a), a.Links)
+	}
+	wantEqual(t, "without a grant, nothing is hidden", v.VisibleTo(nil) == v && v.VisibleChange(nil, n.last()) == n.last(), true)
+}
+
+func TestTruncatedChangeIsVisibleUnlessItIsOnlyAboutRoutes(t *testing.T) {
+	for c, want := range map[*fsm.Change]bool{
+		{Cut: true, Kind: fsm.KindDestroyTopic}:              true,
+		{Cut: true, Kind: fsm.KindBatch, NRoutes: 1}:         true,
+		{Cut: true, Kind: fsm.KindChangeRoutes, NRoutes: 1}:  false,
+		{Cut: true, Kind: fsm.KindCommitRestore, NRoutes: 1}: true,
+	} {
+		wantEqual(t, fmt.Sprintf("%+v is visible", c), new(fsm.View).VisibleChange(permissionsOf(t, access.Grant{}), c) != nil, want)
+	}
+}
