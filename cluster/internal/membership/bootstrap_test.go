@@ -45,6 +45,22 @@ func TestPromisesAreExclusive(t *testing.T) {
 			t.Error("a promise did not expire, or was given while collecting")
 		}
 		n.setCollecting(false)
+		if ask("n5", "twin") {
+			t.Error("the node gave its promise to a node with its own id")
+		}
+		if n.BootstrapExpect = 0; ask("n1", "1") {
+			t.Error("a node without --bootstrap-expect gave a promise")
+		}
+		n.BootstrapExpect = 3
+		if n.sawCluster.Store(true); ask("n1", "1") {
+			t.Error("a node that has seen a cluster gave a promise")
+		}
+		n.sawCluster.Store(false)
+		first := ask("n1", "1")
+		if time.Sleep(promiseTTL + 1); !first || !ask("n2", "2") {
+			t.Error("an expired promise blocks the next one")
+		}
+		time.Sleep(promiseTTL + 1)
 		n.Life = lifeIn(logstore.Member)
 		if ask("n1", "1") {
 			t.Error("a member gave a promise")
@@ -77,4 +93,65 @@ func TestBootstrapAndJoinRespectTheVersionOfOlderReleases(t *testing.T) {
 			t.Errorf("version %d joins a recovered cluster: error = %v", version, err)
 		}
 	}
+}
+
+func TestSmallestOfTheExpectedNodesBootstraps(t *testing.T) {
+	n6, n7, given := newHello("n6", 3), newHello("n7", 3), promiseReply{Given: true}
+	for name, test := range map[string]struct {
+		hellos     []any
+		arrange    func(*node)
+		requests   int
+		bootstraps bool
+	}{
+		"all found":          {[]any{n6, n7, errDown, newHello("n1", 5)}, nil, 2, true},
+		"one missing":        {[]any{n6, errDown}, nil, 0, false},
+		"smaller id":         {[]any{n6, n7, newHello("n4", 3)}, nil, 0, false},
+		"a cluster exists":   {[]any{n6, n7, discovery.Hello{Cluster: "c", State: logstore.Joining}}, nil, 0, false},
+		"--rejoin":           {[]any{n6, n7}, func(n *node) { n.Rejoin = true }, 2, true},
+		"--rejoin, one down": {[]any{n6, n7, errDown}, func(n *node) { n.Rejoin = true }, 0, false},
+		"saw a cluster":      {[]any{n6, n7}, func(n *node) { n.sawCluster.Store(true) }, 0, false},
+		"promise refused":    {[]any{n6, n7}, func(n *node) { n.replies = []any{given, promiseReply{}} }, 2, false},
+		"promise too late": {[]any{n6, n7}, func(n *node) {
+			n.replies = []any{given, respond(func(context.Context) any { time.Sleep(promiseTTL); return given })}
+		}, 2, false},
+		"has promised": {[]any{n6, n7}, func(n *node) {
+			_, _ = n.ServePromise(n.t.Context(), "n1", promiseRequest{"n1", "1"})
+		}, 0, false},
+	} {
+		run(t, name, func(t *testing.T) {
+			n := newNode(t, logstore.New, false, given).meet(test.hellos...)
+			if n.BootstrapExpect = 3; test.arrange != nil {
+				test.arrange(n)
+			}
+			n.Problems.Set("join", "from an earlier attempt")
+			done, err := n.tryBegin(t.Context(), quietAttempts)
+			wantError(t, err, "")
+			equal(t, "done", done, test.bootstraps)
+			equal(t, "WillBootstrap", n.WillBootstrap(), test.bootstraps)
+			equal(t, "problem cleared", len(n.Problems.Texts()) == 0, test.bootstraps)
+			equal(t, "requests", len(n.targets), test.requests)
+			equal(t, "still collecting", n.promise.collecting, false)
+			if done {
+				equal(t, "version", n.InitCommand().Version, n6.Supports)
+				pinned := [3]bool{n.PinsVersion(2), n.PinsVersion(3), n.PinsVersion(2)}
+				equal(t, "version pinned with 2, 3 and 2 members", pinned, [3]bool{true})
+			}
+		})
+	}
+}
+
+func TestNewNodeWithoutAJoinListBootstraps(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNode(t, logstore.New, false)
+		equal(t, "WillBootstrap", n.WillBootstrap(), true)
+		wantError(t, n.Begin(within(t, time.Second)), "")
+		equal(t, "state", n.Life.State(), lifecycle.Bootstrapping)
+		wantText(t, "log", n.log.String(), n.Life.Cluster())
+		equal(t, "WillBootstrap after leaving", newNode(t, logstore.Left, false).WillBootstrap(), false)
+	})
+}
+
+func TestClusterIsNotBootstrappedWhileItExpectsVoters(t *testing.T) {
+	wantError(t, CheckBootstrapped(&fsm.View{}), "")
+	wantError(t, CheckBootstrapped(&fsm.View{ExpectedVoters: 3, Servers: []fsm.Server{{Voter: true}, {}}}), "1 of the 3 voters")
 }

@@ -1,105 +1,98 @@
 package membership
 
 import (
-	"context"
-	"slices"
+	"io"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
-
-	"floe/cluster/internal/discovery"
-	"floe/cluster/internal/gossip"
-	"floe/cluster/internal/lifecycle"
-	"floe/cluster/internal/raftnet"
-	"floe/cluster/internal/rpc"
-	"floe/cluster/logstore"
 	"floe/fsm"
 )
 
-// fakeCluster implements Raft and Peers for the leader n1. The nodes in its down field do not respond.
-type fakeCluster struct {
-	Raft
-	Followers
-	Peers
-	servers raftnet.Servers
-	down    []string
-}
-
-func (c *fakeCluster) Leads() bool              { return true }
-func (c *fakeCluster) Servers() raftnet.Servers { return c.servers }
-func (c *fakeCluster) Lost(id string) bool      { return slices.Contains(c.down, id) }
-
-func (c *fakeCluster) Reconfigure(_ context.Context, _ raft.ConfigurationChangeCommand, member raft.ServerAddress) error {
-	c.servers = c.servers.Without(string(member))
-	return nil
-}
-
-func (c *fakeCluster) Poll(_ context.Context, ids ...string) map[string]discovery.Hello {
-	hellos := map[string]discovery.Hello{}
-	for _, id := range slices.DeleteFunc(ids, c.Lost) {
-		hellos[id] = discovery.Hello{ID: id}
-	}
-	return hellos
-}
-
-func TestRemoveKeepsALiveQuorum(t *testing.T) {
+func TestMaintainFencesVotersAndPromotesJoiners(t *testing.T) {
+	const promoted = "AddVoter n2:7"
+	bare := func(c *fakeCluster) { c.bare = map[string]bool{"n1": true, "n3": true} }
 	for name, test := range map[string]struct {
-		request RemoveRequest
-		code    string
+		nodes               string
+		arrange             func(*fakeCluster)
+		done                bool
+		steps, log, problem string
 	}{
-		"dead voter":             {RemoveRequest{ID: "n3"}, ""},
-		"live voter":             {RemoveRequest{ID: "n2"}, rpc.CodeQuorum},
-		"unknown node":           {RemoveRequest{ID: "n9"}, rpc.CodeUnknownNode},
-		"replace live non-voter": {RemoveRequest{ID: "n4", replace: true}, rpc.CodeDuplicate},
+		"nothing to do":  {nodes: "vvn", done: true},
+		"bare voters":    {nodes: "vvv", arrange: bare, steps: "AddVoter n1:7, AddVoter n3:7", done: true},
+		"bare non-voter": {nodes: "vvn", arrange: bare, steps: "AddVoter n1:7", done: true},
+		"bare sole node": {nodes: "v", arrange: bare, done: true},
+		"bare and busy":  {nodes: "vv", arrange: func(c *fakeCluster) { bare(c); busy(c) }},
+		"bare voter without a record": {nodes: "vvv", steps: "AddVoter n3:7",
+			arrange: func(c *fakeCluster) { bare(c); c.apply(fsm.DropMember{ID: "n1"}) }},
+		"fencing fails": {nodes: "vvv", steps: "AddVoter n1:7",
+			arrange: func(c *fakeCluster) { bare(c); failing("AddVoter", io.EOF)(c) }},
+
+		"two joiners": {nodes: "vjj", steps: promoted + ", AddVoter n3:7", log: "promoted to voter"},
+		"lag at the limit": {nodes: "vj", steps: promoted, log: "promoted to voter",
+			arrange: func(c *fakeCluster) { c.hellos["n2"].Applied -= maxPromotionLag }},
+		"lag beyond the limit":            {nodes: "vj", arrange: func(c *fakeCluster) { c.hellos["n2"].Applied -= maxPromotionLag + 1 }},
+		"empty joiner of a young cluster": {nodes: "vj", arrange: func(c *fakeCluster) { c.View().Index, c.hellos["n2"].Applied = 5, 0 }},
+		"joiner down":                     {nodes: "vJ"},
+		"joiner full":                     {nodes: "vj", arrange: func(c *fakeCluster) { c.hellos["n2"].Full = true }},
+		"unverified":                      {nodes: "vj", arrange: func(c *fakeCluster) { c.hellos["n2"].Unverified = true }},
+		"other incarnation":               {nodes: "vj", arrange: func(c *fakeCluster) { c.hellos["n2"].Incarnation++ }},
+		"older release":                   {nodes: "vj", arrange: func(c *fakeCluster) { c.hellos["n2"].Supports-- }},
+		"removal appended":                {nodes: "vj", arrange: func(c *fakeCluster) { c.servers = c.servers[:1] }},
+		"promotion appended":              {nodes: "vj", arrange: func(c *fakeCluster) { c.servers[1].Voter = true }},
+		"deposed":                         {nodes: "vj", arrange: func(c *fakeCluster) { c.deposed = true }},
+		"busy":                            {nodes: "vj", arrange: busy},
+		"no record":                       {nodes: "vj", arrange: func(c *fakeCluster) { c.apply(fsm.DropMember{ID: "n2"}) }, done: true},
+		"promotion fails":                 {nodes: "vj", arrange: failing("AddVoter", io.EOF), steps: promoted, log: "not promoted"},
+		"1 of 3 voters down":              {nodes: "vjvV", steps: promoted, log: "promoted to voter"},
+		"2 of 5 voters down":              {nodes: "vjvvVV", problem: "voters n5, n6 don't answer"},
+		"2 of 6 voters down":              {nodes: "vjvvvVV", steps: promoted, log: "promoted to voter"},
 	} {
-		c := &fakeCluster{down: []string{"n3"}}
-		c.servers = raftnet.Servers{{ID: "n1", Voter: true}, {ID: "n2", Voter: true}, {ID: "n3", Voter: true}, {ID: "n4"}}
-		l := &Leader{
-			Process: lifecycle.Process{ID: "n1", Log: hclog.NewNullLogger()}, Raft: c, Followers: c, Peers: c,
-			View: fsm.New(fsm.Config{}).View, Changing: make(chan struct{}, 1),
-			Propose: func(context.Context, fsm.Op, string) (fsm.Result, error) { return fsm.Result{}, nil },
-		}
-		_, err := l.remove(t.Context(), test.request)
-		if rpc.CodeOf(err) != test.code || (len(c.servers) == 3) != (test.code == "") {
-			t.Errorf("%s: error = %v, servers = %v, want code %q", name, err, c.servers, test.code)
-		}
+		run(t, name, func(t *testing.T) {
+			c := newCluster(t, fsm.ProgramVersion, test.nodes).arrange(test.arrange)
+			c.Problems.Set("promotion", "from an earlier round")
+			equal(t, "work left", c.Maintain(t.Context(), c.View(), nil), !test.done)
+			c.wantSteps(test.steps)
+			wantText(t, "log", c.log.String(), test.log)
+			wantText(t, "problem", c.Problems.Texts()["promotion"], test.problem)
+		})
 	}
 }
 
-func TestJoinOnBehalfOfAnotherNodeIsRefused(t *testing.T) {
-	m := &Member{Life: lifeIn(logstore.Member)}
-	if _, err := m.ServeJoin(t.Context(), "n2", JoinRequest{ID: "n3", Address: "h:3"}); rpc.CodeOf(err) != rpc.CodeInvalid {
-		t.Errorf("error = %v, want code invalid", err)
+func TestIncarnationsEnterTheConfigurationFromVersion5(t *testing.T) {
+	for version, want := range map[uint32]string{4: "AddVoter n2", 5: "AddVoter n1:7, AddVoter n2:7"} {
+		c := newCluster(t, version, "vj")
+		c.bare["n1"] = true
+		c.Maintain(t.Context(), c.View(), func(int) bool { return true })
+		c.wantSteps(want)
 	}
 }
 
-// A key proof is valid only for the id, process and address that it was made for.
-func TestKeyProofCannotBeReusedByAnotherNode(t *testing.T) {
-	load := func(key string) *gossip.Ring {
-		ring, err := gossip.LoadRing("n", t.TempDir(), []byte(key), nil)
-		if err == nil {
-			err = ring.Change(gossip.KeyRequest{Action: "add", Key: []byte("fedcba9876543210")})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		return ring
+func TestVersionRisesToWhatAllVotersAndReachableNodesSupport(t *testing.T) {
+	const old, newest = 3, fsm.ProgramVersion
+	recordedOld := func(c *fakeCluster) {
+		c.apply(fsm.SetMember{Member: fsm.Member{ID: "n2", Incarnation: 7, Supports: old}})
 	}
-	n := &Leader{Keys: load("0123456789abcdef")}
-	r := JoinRequest{ID: "n4", Nonce: "4", Address: "h:4"}
-	r.Keys = load("another secret..").Proofs(r.claim())
-	if err := n.checkKeys(r); err != nil {
-		t.Errorf("checkKeys with one shared key = %v, want nil", err)
-	}
-	for what, change := range map[string]func(*JoinRequest){
-		"another id": func(r *JoinRequest) { r.ID = "n5" }, "another address": func(r *JoinRequest) { r.Address = "h:5" },
-		"another process": func(r *JoinRequest) { r.Nonce = "5" }, "the id alone": func(r *JoinRequest) { r.Keys = []gossip.KeyProof{{ID: n.Keys.IDs()[0]}} },
+	for name, test := range map[string]struct {
+		nodes   string
+		arrange func(*fakeCluster)
+		want    uint32
+		log     string
+	}{
+		"all upgraded":           {"vvn", nil, newest, ""},
+		"non-voter in between":   {"vn", func(c *fakeCluster) { c.hellos["n2"].Supports = 4 }, 4, ""},
+		"voter downgraded":       {"vv", func(c *fakeCluster) { c.hellos["n2"].Supports = old }, old, ""},
+		"voter without a hello":  {"vvv", func(c *fakeCluster) { delete(c.hellos, "n2") }, old, ""},
+		"voter does not follow":  {"vvv", func(c *fakeCluster) { c.lost["n2"] = true }, old, ""},
+		"voter without a record": {"vv", func(c *fakeCluster) { c.apply(fsm.DropMember{ID: "n2"}) }, newest, ""},
+		"voter recorded as old":  {"vv", recordedOld, old, ""},
+		"old non-voter down":     {"vN", recordedOld, newest, ""},
+		"proposal fails":         {"v", failing("RaiseVersion", io.EOF), old, "not raised"},
 	} {
-		stolen := r
-		change(&stolen)
-		if err := n.checkKeys(stolen); rpc.CodeOf(err) != rpc.CodeKeys {
-			t.Errorf("%s: got %v", what, err)
-		}
+		run(t, name, func(t *testing.T) {
+			c := newCluster(t, old, test.nodes).arrange(test.arrange)
+			equal(t, "work left", c.Maintain(t.Context(), c.View(), func(int) bool { return false }), true)
+			equal(t, "version", c.View().Version, test.want)
+			equal(t, "proposed", len(c.steps) > 0, test.want != old || test.log != "")
+			wantText(t, "log", c.log.String(), test.log)
+		})
 	}
 }
