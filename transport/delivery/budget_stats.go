@@ -32,20 +32,31 @@ type Backlog struct {
 
 // Stats returns the budget's current usage.
 func (b *Budget) Stats() BudgetStats {
-	s := BudgetStats{Spool: b.spool.Used(), SpoolLimit: b.capacity.Load(), SpoolErrors: b.health.errors.Load()}
+	s := BudgetStats{SpoolErrors: b.health.errors.Load()}
 	s.Memory, s.MemoryLimit = b.Memory()
+	s.Spool, s.SpoolLimit = b.store.Spool()
 	now := b.Now()
-	for _, q := range b.all() {
+	for _, q := range b.backlogged() {
 		q.owner.Lock.Lock()
 		at, found := q.Oldest()
 		backlog := Backlog{
 			Kind: q.owner.Kind, Topic: q.owner.Topic, Name: q.owner.Name,
-			Events: q.Waiting(), Bytes: q.Bytes(), SpooledBytes: q.spooled.bytes, Age: time.Duration(max(0, now-at)),
+			Events: q.Waiting(), Bytes: q.Bytes(), SpooledBytes: q.cursor.SpooledBytes(),
+			Age: time.Duration(max(0, now-at)),
 		}
 		q.owner.Lock.Unlock()
 		if found {
 			backlog.Client, backlog.Address = q.owner.client()
 			s.Backlogs = append(s.Backlogs, backlog)
+		}
+	}
+	for _, saved := range b.savedBacklogs() {
+		if at, found := saved.cursor.Oldest(); found {
+			whose, state := saved.describe(), saved.cursor.State()
+			s.Backlogs = append(s.Backlogs, Backlog{
+				Kind: whose.Kind, Topic: whose.Topic, Name: whose.Name,
+				Events: state.Events, Bytes: state.Bytes, SpooledBytes: state.Bytes, Age: time.Duration(max(0, now-at)),
+			})
 		}
 	}
 	slices.SortFunc(s.Backlogs, func(a, b Backlog) int {

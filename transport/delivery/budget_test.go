@@ -3,14 +3,12 @@ package delivery
 import (
 	"cmp"
 	"encoding/binary"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -18,6 +16,8 @@ import (
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
+	"floe/transport/delivery/internal/spool"
+	"floe/transport/delivery/internal/spool/crashfs"
 )
 
 const testMemory = 1 << 20
@@ -27,8 +27,13 @@ func openBudget(t *testing.T, c BudgetConfig) *Budget {
 	if c.SpoolDir == "" {
 		c.SpoolDir = filepath.Join(t.TempDir(), "spool")
 	}
+	return openBudgetOn(t, c, spool.Dir(c.SpoolDir))
+}
+
+func openBudgetOn(t *testing.T, c BudgetConfig, dir spool.FS) *Budget {
+	t.Helper()
 	c.Memory, c.Stall = cmp.Or(c.Memory, testMemory), cmp.Or(c.Stall, time.Minute)
-	b := NewBudget(c)
+	b := newBudget(c, dir)
 	if err := b.Open(); err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +146,7 @@ func flood(t *testing.T, b *Budget, events int, stalled ...*reader) {
 			t.Fatalf("%d bytes in memory, the limit is %d", used, limit)
 		}
 		healthy.Lock()
-		if healthy.q.spooled.events > 0 {
+		if healthy.q.cursor.SpooledBytes() > 0 {
 			t.Error("a receiver that keeps up has events on disk")
 		}
 		healthy.Unlock()
@@ -230,20 +235,21 @@ func TestBudgetLosesNoEventsUnderRandomLoad(t *testing.T) {
 
 func TestLargestBacklogDropsEventsWhenSpoolIsUnavailable(t *testing.T) {
 	for name, test := range map[string]struct {
-		config   BudgetConfig
-		sabotage func(t *testing.T, dir string)
-		kept     int
-		problem  string
+		config  BudgetConfig
+		disk    func(t *testing.T) spool.FS
+		kept    int
+		problem string
 	}{
 		"off":     {kept: 700, problem: "the spool is off"},
 		"full":    {config: BudgetConfig{SpoolBytes: 2 << 20}, kept: 2400, problem: "the spool are full"},
-		"failing": {BudgetConfig{SpoolBytes: 1 << 30}, func(_ *testing.T, dir string) { os.WriteFile(dir, nil, 0o600) }, 700, "not a directory"},
-		"hung":    {BudgetConfig{SpoolBytes: 1 << 30, Stall: 500 * time.Millisecond}, hang, 700, "does not respond"},
+		"failing": {BudgetConfig{SpoolBytes: 1 << 30}, fileInPlaceOfDir, 700, "not a directory"},
+		"hung":    {BudgetConfig{SpoolBytes: 1 << 30, Stall: 500 * time.Millisecond}, hungDisk, 700, "does not respond"},
 	} {
 		overflow := func(t *testing.T) {
 			b := openBudget(t, test.config)
-			if test.sabotage != nil {
-				test.sabotage(t, b.config.SpoolDir)
+			if test.disk != nil {
+				b = newBudget(b.config, test.disk(t))
+				defer b.Close()
 			}
 			small, large := newReader(b, "small", Limits{}), readers(b, 2)
 			for i := range 30 {
@@ -263,30 +269,23 @@ func TestLargestBacklogDropsEventsWhenSpoolIsUnavailable(t *testing.T) {
 			}
 			checkProblem(t, b, test.problem)
 		}
-		t.Run(name, func(t *testing.T) {
-			if name == "hung" { // virtual time stands still during a system call
-				needs.Time(t)
-				overflow(t)
-			} else {
-				virtual.Test(t, overflow)
-			}
-		})
+		memnet.Run(t, name, overflow)
 	}
 }
 
-// hang blocks the spool's first write until the test ends, by making its file a FIFO without a reader.
-func hang(t *testing.T, dir string) {
-	path := filepath.Join(dir, "0000000000000001.events")
-	os.Mkdir(dir, 0o700)
-	if err := syscall.Mkfifo(path, 0o600); err != nil {
+// hungDisk blocks all writes until the test ends.
+func hungDisk(t *testing.T) spool.FS {
+	disk := crashfs.New()
+	disk.On(crashfs.Write, func(string) error { <-t.Context().Done(); return nil })
+	return disk
+}
+
+func fileInPlaceOfDir(t *testing.T) spool.FS {
+	path := filepath.Join(t.TempDir(), "spool")
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if pipe, err := os.Open(path); err == nil {
-			io.Copy(io.Discard, pipe)
-			pipe.Close()
-		}
-	})
+	return spool.Dir(path)
 }
 
 func TestCorruptSpoolLosesOnlyWhatIsCorrupt(t *testing.T) {
@@ -355,7 +354,7 @@ func TestEventsBeingSentLeaveMemoryForOthers(t *testing.T) {
 		for i := range 100 {
 			offer(b, numbered(i, 1024), r)
 		}
-		b.keeper.await()
+		virtual.Wait()
 		if lost := r.drain(t); lost > 0 {
 			t.Errorf("%d events lost", lost)
 		}

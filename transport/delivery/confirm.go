@@ -52,7 +52,7 @@ func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, suspects
 		if asked && (reachable || partitioned) {
 			p.hub.log.Info("unreachable receiver is not removed", "topic", r.name, "receiver", r.label(),
 				"reachable_from_another_node", reachable, "this_node_is_partitioned", partitioned)
-			r.pardon()
+			r.acquit()
 			continue
 		}
 		p.markConfirmed(r, suspects[r])
@@ -149,16 +149,16 @@ func (r *Receiver) appendIfDown(problems []string) []string {
 		return problems
 	}
 	return append(problems, fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
-		r.name, r.linkName(), r.down.UTC().Format(time.RFC3339), r.lastErr))
+		r.name, linkName(r.id), r.down.UTC().Format(time.RFC3339), r.lastErr))
 }
 
 // linkName returns a link's target as link listings show it.
-func (r *Receiver) linkName() string {
-	name := topics.TopicName(r.id)
-	if r.id.Category == "" {
+func linkName(id topics.Identity) string {
+	name := topics.TopicName(id)
+	if id.Category == "" {
 		return name
 	}
-	return r.id.Category + "/" + name
+	return id.Category + "/" + name
 }
 
 // addressOrLabel returns the receiver's address, or its label if the address is not known yet.
@@ -191,4 +191,12 @@ func (r *Receiver) isCondemned() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.state == condemned
+}
+
+// acquit is pardon for a receiver whose removal is no longer wanted.
+func (r *Receiver) acquit() {
+	r.mu.Lock()
+	r.verdict = nil
+	r.mu.Unlock()
+	r.pardon()
 }

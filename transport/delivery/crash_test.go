@@ -14,6 +14,8 @@ import (
 	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
+	"floe/transport/delivery/internal/spool"
+	"floe/transport/delivery/internal/spool/crashfs"
 )
 
 // pollingOpener opens senders that take events only when the test tells them to.
@@ -60,8 +62,12 @@ func syncedConfig(t *testing.T) BudgetConfig {
 }
 
 func startSynced(t *testing.T, g *fakeGroup, c BudgetConfig) syncedRun {
+	return startOn(t, g, c, spool.Dir(c.SpoolDir))
+}
+
+func startOn(t *testing.T, g Group, c BudgetConfig, dir spool.FS) syncedRun {
 	o := &pollingOpener{}
-	h := start(t, Config{Group: g, Opener: o, Budget: openBudget(t, c)})
+	h := start(t, Config{Group: g, Opener: o, Budget: openBudgetOn(t, c, dir)})
 	h.Resume()
 	return syncedRun{h, t, o}
 }
@@ -98,7 +104,7 @@ func (s syncedRun) take(key string, limit int) (got []int) {
 		if misses++; misses > 10_000 {
 			s.t.Fatalf("%s: %d events wait, but none can be taken", key, r.Waiting())
 		}
-		time.Sleep(time.Microsecond)
+		time.Sleep(time.Duration(misses) * time.Microsecond)
 	}
 	return got
 }
@@ -119,7 +125,7 @@ func (s syncedRun) expect(key string, from, to int) {
 func TestCrashLosesNoBacklogOlderThanTheSyncPeriod(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, c := retryForeverGroup("s", "other"), syncedConfig(t)
-		for life := range 12 { // more restarts than a queue may start spans
+		for life := range 12 {
 			run := startSynced(t, g, c)
 			run.publish("a", life*100, life*100+100, 1000)
 			time.Sleep(c.Sync)
@@ -157,7 +163,8 @@ func TestCrashesKeepOrderAndTheLossLimit(t *testing.T) {
 			}
 			for range 5 {
 				run := startSynced(t, g, c)
-				var accepted, delivered [ticksPerSecond]int
+				var accepted [ticksPerSecond]int
+				var delivered [2 * ticksPerSecond]int
 				var in, out int
 				lastServed := -1 << 30
 				ticks := ticksPerSecond + random.IntN(4*ticksPerSecond)
@@ -168,7 +175,7 @@ func TestCrashesKeepOrderAndTheLossLimit(t *testing.T) {
 					run.publish("a", published, published+in, 8)
 					got := run.take("a/s", out)
 					receive(got)
-					published, accepted[i%ticksPerSecond], delivered[i%ticksPerSecond] = published+in, in, len(got)
+					published, accepted[i%ticksPerSecond], delivered[i%len(delivered)] = published+in, in, len(got)
 					if len(got) > 0 {
 						lastServed = i
 					}
@@ -177,7 +184,7 @@ func TestCrashesKeepOrderAndTheLossLimit(t *testing.T) {
 				run.crash()
 				allowed += sum(accepted[:])
 				if ticks-lastServed < 2*ticksPerSecond {
-					allowed += max(1000, sum(delivered[:]))
+					allowed += sum(delivered[:])
 				}
 			}
 			receive(startSynced(t, g, c).take("a/s", 1<<30))
@@ -311,8 +318,8 @@ func TestStalledSubscribersTakeConstantMemory(t *testing.T) {
 					run.publish(strconv.Itoa(topic), round*events, (round+1)*events, 200)
 				}
 				time.Sleep(c.Sync)
-				if used, _ := run.budget.Memory(); used != int64(subscribers)*spanBytes {
-					t.Fatalf("%d topics, round %d: memory = %d bytes, want one span per subscriber", topicCount, round, used)
+				if used, _ := run.budget.Memory(); used != 0 {
+					t.Fatalf("%d topics, round %d: memory = %d bytes, want none", topicCount, round, used)
 				}
 			}
 			if files := len(spoolFiles(run.budget)); files != topicCount {
@@ -350,7 +357,7 @@ func TestSubscribersOfATopicShareOneLog(t *testing.T) {
 			publishers.Wait()
 			time.Sleep(c.Sync)
 		}
-		const copies = 2 + 2 + 3 // the log of a, that of its subscriber 0, and that of b
+		const copies = 2 + 3 // the logs of a and b
 		if used, want := run.budget.Stats().Spool, int64(copies*rounds*events*(size+50)*11/10); used > want {
 			t.Errorf("spool = %d bytes, want at most %d", used, want)
 		}
@@ -366,47 +373,30 @@ func TestIntermittentSubscriberDoesNotEndTheSharingOfOthers(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, c := retryForeverGroup("0", "stalled1", "stalled2"), syncedConfig(t)
 		run := startSynced(t, g, c)
-		const rounds = 2 * minBreaks
+		const rounds = 16
 		for n := range rounds {
 			run.publish("a", n, n+1, 8)
 			time.Sleep(c.Sync)
 			run.expect("a/0", n, n+1)
 		}
-		if spans := run.budget.spans.Load(); spans != 2 {
-			t.Errorf("two stalled subscribers have %d spans, want 2", spans)
+		if files := spoolFiles(run.budget); len(files) != 1 {
+			t.Errorf("the spool has the files %v, want one", files)
 		}
 	})
 }
 
-func TestReservationOutrunsTheDropsOfAFullQueue(t *testing.T) {
-	const dropsPerWindow = 10_000
-	var c cursor
-	var counts Counts
-	now := int64(time.Hour)
-	for range 3 {
-		c.requested = true
-		c.limit = c.nextLimit(now, &counts)
-		now, counts.Dropped[QueueFull] = now+int64(rateWindow/2), counts.Dropped[QueueFull]+dropsPerWindow/2
-	}
-	if got := c.limit - c.front; got <= dropsPerWindow/2 {
-		t.Errorf("reservation = %d events, want more than the %d that are dropped until the next", got, dropsPerWindow/2)
-	}
-}
-
 func TestFailingDiskAtTheStartKeepsTheBacklog(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g, c := retryForeverGroup("s"), syncedConfig(t)
-		run := startSynced(t, g, c)
+		g, c, disk := retryForeverGroup("s"), syncedConfig(t), crashfs.New()
+		run := startOn(t, g, c, disk)
 		run.publish("a", 0, 100, 8)
 		time.Sleep(c.Sync)
-		run.crash()
-		b, o := openBudget(t, c), &pollingOpener{}
-		go b.syncs.do(func() error { time.Sleep(time.Minute); return nil }, nil)
-		virtual.Wait()
-		h := start(t, Config{Group: g, Opener: o, Budget: b})
-		h.Resume()
+		disk = disk.Crash(nil)
+		disk.On(crashfs.Sync, func(string) error { time.Sleep(90 * time.Second); return nil })
+		run = startOn(t, g, c, disk)
+		disk.On(crashfs.Sync, nil)
 		time.Sleep(2 * time.Minute)
-		syncedRun{h, t, o}.expect("a/s", 0, 100)
+		run.expect("a/s", 0, 100)
 	})
 }
 
@@ -425,7 +415,7 @@ func TestSegmentDamagedByACrashLosesOnlyItsEvents(t *testing.T) {
 				run.crash()
 				files := spoolFiles(run.budget)
 				info, _ := os.Stat(files[file])
-				want := 720 - int(info.Size()/numberedEvent(0, 1000).recordSize().Offset)
+				want := 720 - int(info.Size()/spool.Size(len(numberedEvent(0, 1000).Tail)))
 				if err := damage(files[file]); err != nil || len(files) != 3 {
 					t.Fatal(files, err)
 				}
@@ -442,36 +432,43 @@ func TestSegmentDamagedByACrashLosesOnlyItsEvents(t *testing.T) {
 
 func TestDeliveryContinuesWhenTheManifestCannotBeWritten(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g, c := retryForeverGroup("s"), syncedConfig(t)
-		run := startSynced(t, g, c)
+		g, c, disk := retryForeverGroup("s"), syncedConfig(t), crashfs.New()
+		run := startOn(t, g, c, disk)
 		run.publish("a", 0, 2000, 8)
 		time.Sleep(c.Sync)
-		if err := os.MkdirAll(filepath.Join(c.SpoolDir, "manifest.new", "in the way"), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		disk.On(crashfs.Write, func(name string) error { return fmt.Errorf("no space for %s", name) })
 		if got := run.take("a/s", 700); len(got) != 700 || got[699] != 699 {
 			t.Errorf("got %d events, want the first 700", len(got))
 		}
 		checkProblem(t, run.budget, "manifest.new")
-		run.crash()
-		startSynced(t, g, c).expect("a/s", 0, 0) // better lost than repeated
+		startOn(t, g, c, disk.Crash(nil)).expect("a/s", 0, 0) // better lost than repeated
+
+		disk.On(crashfs.Write, nil)
+		time.Sleep(2 * c.Sync)
+		startOn(t, g, c, disk.Crash(nil)).expect("a/s", 700, 2000)
 	})
 }
 
 func TestSlowDeletionDelaysNeitherWritesNorAStop(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g, c := retryForeverGroup("s"), syncedConfig(t)
-		run := startSynced(t, g, c)
-		go run.budget.deletes.do(func() error { <-t.Context().Done(); return nil }, nil)
+		g, c, disk := retryForeverGroup("s"), syncedConfig(t), crashfs.New()
+		disk.On(crashfs.Remove, func(name string) error {
+			if name != "manifest" {
+				<-t.Context().Done()
+			}
+			return nil
+		})
+		run := startOn(t, g, c, disk)
 		run.publish("a", 0, 2000, 1000)
 		run.expect("a/s", 0, 2000)
+		time.Sleep(2 * time.Second)
 		run.publish("a", 2000, 4000, 1000)
 		run.Suspend()
 		if saved, lost := run.Save(t.Context()); saved != 2000 || lost != 0 {
 			t.Errorf("saved %d events and lost %d, want 2000 and 0", saved, lost)
 		}
-		run = startSynced(t, g, c)
-		run.expect("a/s", 2000, 4000)
-		checkReleased(t, run.budget)
+		disk = disk.Crash(nil)
+		startOn(t, g, c, disk).expect("a/s", 2000, 4000)
+		eventually(t, "the spool is empty", func() bool { files, _ := disk.List(); return len(files) == 0 })
 	})
 }

@@ -3,10 +3,10 @@ package delivery
 import (
 	"fmt"
 	"slices"
-	"sync/atomic"
-	"unsafe"
 
 	"floe/topics"
+	"floe/transport/delivery/internal/backlog"
+	"floe/transport/delivery/internal/spool"
 	"floe/transport/ice/proto"
 )
 
@@ -14,38 +14,22 @@ import (
 //
 // Events are kept in Ice's encoding, so that they pass from one Ice application to another byte for byte. The other
 // protocol adapters translate.
-type Event struct {
-	// Tail is the end of an Ice request: operation, mode, context and parameter encapsulation.
-	Tail []byte
-	// Cost is the numeric value of the context entry "cost", or 0 if there is none.
-	Cost int32
+//
+// It has two fields. Tail is the end of an Ice request: operation, mode, context and parameter encapsulation. Cost is the
+// numeric value of the context entry "cost", or 0 if there is none.
+type Event backlog.Event
 
-	// refs counts the queue slots that hold the event, and has the flags defined in reuse.go. The first reference
-	// charges the budget. flags has the bits below. Both are accessed atomically.
-	refs, flags int32
-	// bundled is the number of events in a bundle, otherwise 0; see bundle.go.
-	bundled int32
-	// stored lists the event's copies in the spool. It is guarded by Budget.writing.
-	stored *location
-}
-
-// The bits of Event.flags.
-const (
-	congested = 1 << iota // the event joined a backlog while the budget was exceeded
-	foreign               // see MarkForeign
-)
-
-func (e *Event) has(flag int32) bool { return atomic.LoadInt32(&e.flags)&flag != 0 }
+func (e *Event) core() *backlog.Event { return (*backlog.Event)(e) }
 
 // MarkForeign records that the publisher is not an Ice client, and so may not know the interface of the topic's Ice
 // subscribers. It returns e. A subscriber that rejects such an event has not failed.
 func (e *Event) MarkForeign() *Event {
-	atomic.OrInt32(&e.flags, foreign)
+	e.core().MarkForeign()
 	return e
 }
 
 // Foreign reports whether [Event.MarkForeign] was called.
-func (e *Event) Foreign() bool { return e.has(foreign) }
+func (e *Event) Foreign() bool { return e.core().Foreign() }
 
 // NewEvent returns an event with a copy of the given Ice request tail. It fails if the tail is malformed.
 func NewEvent(tail []byte) (*Event, error) {
@@ -89,7 +73,30 @@ func (e *Event) Parts() proto.Event {
 // size returns the bytes that the event counts against a queue's limit: its tail plus a fixed overhead.
 func (e *Event) size() int { return len(e.Tail) + eventOverhead }
 
-const eventOverhead = 64
+const eventOverhead = spool.Overhead
 
-// memory returns the event's size on the heap.
-func (e *Event) memory() int { return cap(e.Tail) + int(unsafe.Sizeof(*e)) }
+// BorrowEvent is like [NewEvent] for an already parsed request, and may reuse an earlier event's memory. The caller
+// publishes the event, calls [Event.Release] and must not use it again. A [Sender] must not read it after
+// [Receiver.Done].
+func BorrowEvent(r *proto.Request) *Event {
+	ev := backlog.Borrow(0, len(r.Tail))
+	ev.Tail, ev.Cost = append(ev.Tail, r.Tail...), costOf(r.Context)
+	return (*Event)(ev)
+}
+
+// Release ends the publisher's use of a borrowed event.
+func (e *Event) Release() { e.core().Release() }
+
+// Keep prevents the event from being recycled.
+func (e *Event) Keep() { e.core().Keep() }
+
+// BorrowBundle returns a bundle of count events with an empty Tail, to which the caller appends at most size bytes, in
+// a format that only the queue's owner knows. The caller offers it with [Queue.OfferTagged], never to a [Topic], and then
+// calls [Event.Release]. Counts and limits are in events, but a bundle is queued and dropped as a unit.
+func BorrowBundle(count, size int) *Event { return (*Event)(backlog.Borrow(count, size)) }
+
+// IsBundle reports whether the event was made by [BorrowBundle].
+func (e *Event) IsBundle() bool { return e.core().IsBundle() }
+
+// Count returns the number of events in a bundle, and 1 for any other event.
+func (e *Event) Count() int { return e.core().Count() }

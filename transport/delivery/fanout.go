@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"floe/fsm"
 	"floe/topics"
 )
 
@@ -25,7 +26,6 @@ type hop struct {
 	cost      int32
 	receivers []*Receiver
 	target    topics.ID // 0 if the target is outside the cluster
-	topic     *Topic    // the target's handle, or nil
 	passed    *atomic.Uint64
 }
 
@@ -53,18 +53,23 @@ func (t *Topic) compile() *fanout {
 	h := t.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	v := h.group.View()
-	if v.ClusterID != h.cluster {
-		h.closeOpen(Removed)
-		h.cluster = v.ClusterID
-	}
+	v := h.view()
+	h.resumeSaved(v) // before the receivers can get newer events
+	f := t.build(v)
+	t.fanout.Store(f)
+	return f
+}
+
+// build opens the topic's receivers in a view, and returns its fan-out. The hub's lock must be held.
+func (t *Topic) build(v *fsm.View) *fanout {
+	h := t.hub
 	f := &fanout{graph: v.Graph, plan: v.Graph.Plan(t.id)}
 	if f.plan != nil && f.plan.Topic.Name != t.name {
 		f.plan = nil
 	}
 	if f.plan != nil && !h.stopped {
-		f.own = t.subscribers(f.plan.Topic)
-		f.hops = t.hopsOf(f.plan)
+		f.own = t.subscribers(v, f.plan.Topic)
+		f.hops = t.hopsOf(v, f.plan)
 	}
 	own := f.own // the closure must not keep f alive
 	f.byIdentity = sync.OnceValue(func() map[topics.Identity]*Receiver {
@@ -74,21 +79,19 @@ func (t *Topic) compile() *fanout {
 		}
 		return m
 	})
-	t.fanout.Store(f)
 	return f
 }
 
-func (t *Topic) hopsOf(plan *topics.Plan) []hop {
+func (t *Topic) hopsOf(v *fsm.View, plan *topics.Plan) []hop {
 	hops := make([]hop, len(plan.Hops))
 	for i := range plan.Hops {
 		h := &plan.Hops[i]
 		hops[i] = hop{cost: h.Link.Cost, passed: t.passedCounter(h.Link.Serial)}
 		if h.Target == nil {
-			hops[i].receivers = []*Receiver{t.externalLink(plan.Topic, &h.Link)}
+			hops[i].receivers = []*Receiver{t.externalLink(v, plan.Topic, &h.Link)}
 			continue
 		}
-		hops[i].target, hops[i].topic = h.Target.ID, t.hub.handle(h.Target)
-		hops[i].receivers = hops[i].topic.subscribers(h.Target)
+		hops[i].target, hops[i].receivers = h.Target.ID, t.hub.handle(h.Target).subscribers(v, h.Target)
 	}
 	return hops
 }
@@ -103,8 +106,13 @@ func (t *Topic) passedCounter(serial uint64) *atomic.Uint64 {
 	return t.passed[serial]
 }
 
-// subscribers returns the receivers of the topic's own subscriptions, and opens any that are new.
-func (t *Topic) subscribers(g *topics.Topic) []*Receiver {
+// subscribers returns the receivers of the topic's own subscriptions, and opens any that are new. It closes those that
+// were removed, since they would get the next event through the topic's log.
+func (t *Topic) subscribers(v *fsm.View, g *topics.Topic) []*Receiver {
+	t.sweep(v)
+	if t.events == nil && len(g.Subscriptions) > 0 {
+		t.events = t.hub.budget.store.NewLog(true)
+	}
 	list := make([]*Receiver, len(g.Subscriptions))
 	for i := range g.Subscriptions {
 		s := &g.Subscriptions[i]
@@ -112,11 +120,10 @@ func (t *Topic) subscribers(g *topics.Topic) []*Receiver {
 		if list[i] != nil {
 			continue
 		}
-		r := t.newReceiver(s.Identity, s.Serial, s.Proxy)
+		r := t.newReceiver(v, s.Identity, s.Serial, s.Proxy)
 		r.rules.Retry = retries(s)
-		r.openQueue(*t.hub.limits.Load())
 		r.sender = t.hub.config.Opener.Subscriber(r, g, s)
-		r.adaptToSender()
+		r.openQueue(*t.hub.limits.Load(), t.events)
 		t.add(r)
 		list[i] = r
 	}
@@ -134,20 +141,25 @@ func retries(s *topics.Subscription) int {
 }
 
 // externalLink returns the receiver of a link that leaves the cluster, and opens it if it is new.
-func (t *Topic) externalLink(g *topics.Topic, l *topics.Link) *Receiver {
-	if r := t.receivers[l.Serial]; r != nil {
-		if sameTarget(r.remote, l.Remote) {
-			return r
-		}
-		t.drop(l.Serial, r, Removed) // the link's address changed
+// If the link's address has changed, a new receiver takes over its backlog.
+func (t *Topic) externalLink(v *fsm.View, g *topics.Topic, l *topics.Link) *Receiver {
+	old := t.receivers[l.Serial]
+	if old != nil && sameTarget(old.remote, l.Remote) {
+		return old
 	}
-	r := t.newReceiver(l.Remote.Identity, l.Serial, l.Remote.Proxy)
+	r := t.newReceiver(v, l.Remote.Identity, l.Serial, l.Remote.Proxy)
 	r.link, r.remote, r.rules.Retry = true, l.Remote, -1
-	r.openQueue(t.hub.config.LinkQueue)
 	if m := l.Remote.Messages; m != nil {
 		r.toRMR, r.sender = &messageLink{to: *m, send: t.hub.config.Messages}, noSender{}
 	} else {
 		r.sender = t.hub.config.Opener.Link(r, g, l)
+	}
+	r.openQueue(t.hub.config.LinkQueue, t.hub.budget.store.NewLog(true))
+	if old != nil {
+		if r.toRMR == nil {
+			r.succeed(old)
+		}
+		t.drop(old, ErrReceiverGone)
 	}
 	t.add(r)
 	return r
@@ -163,10 +175,11 @@ func sameTarget(a, b *topics.Remote) bool {
 		(a.Messages == nil) == (b.Messages == nil)
 }
 
-func (t *Topic) newReceiver(id topics.Identity, serial uint64, proxy []byte) *Receiver {
+func (t *Topic) newReceiver(v *fsm.View, id topics.Identity, serial uint64, proxy []byte) *Receiver {
 	c := &t.hub.config
 	return &Receiver{
-		hub: t.hub, log: c.Log, topic: t.id, name: t.name, id: id, serial: serial, proxy: proxy, cluster: t.hub.cluster,
+		hub: t.hub, log: c.Log, topic: t.id, name: t.name, id: id, serial: serial, proxy: proxy,
+		cluster: v.ClusterID, index: v.Index,
 		rules: Rules{Interval: c.Interval, FirstDelay: c.FirstDelay, MaxDelay: c.MaxDelay},
 	}
 }
@@ -179,15 +192,28 @@ func (t *Topic) add(r *Receiver) {
 	t.hub.open[t] = struct{}{}
 }
 
-// drop closes a receiver and adds its counts to the hub's total.
-func (t *Topic) drop(serial uint64, r *Receiver, reason Reason) {
-	delete(t.receivers, serial)
-	t.hub.reaper.withdraw(r)
-	t.hub.gone.add(r.close(reason))
+// drop closes a receiver and adds its counts to the hub's total. cause is nil if the hub stops.
+func (t *Topic) drop(r *Receiver, cause error) {
+	h := t.hub
+	delete(t.receivers, r.serial)
+	h.reaper.withdraw(r)
+	if cause == nil {
+		h.gone.add(r.close(Stopped))
+		return
+	}
+	r.mu.Lock()
+	if cause == ErrReceiverGone && r.verdict != nil {
+		cause = r.verdict
+	}
+	r.mu.Unlock()
+	counts := r.close(Removed)
+	h.gone.add(counts)
+	h.discard(new(r.identify()), int(counts.Dropped[Removed]), cause)
 }
 
-// sweep closes the receivers that are missing from g, the topic's current state. g is nil if it was destroyed.
-func (t *Topic) sweep(g *topics.Topic) {
+// sweep closes the receivers whose removal the view proves.
+func (t *Topic) sweep(v *fsm.View) {
+	g := v.Graph.ByID(t.id)
 	if g != nil && g == t.seen && g.Name == t.name {
 		return
 	}
@@ -202,10 +228,16 @@ func (t *Topic) sweep(g *topics.Topic) {
 		}
 	}
 	for serial, r := range t.receivers {
-		if !keep[serial] {
-			t.drop(serial, r, Removed)
-			t.hub.log.Debug("receiver closed", "topic", t.name, "receiver", r.label())
+		if keep[serial] {
+			continue
 		}
+		cause := new(r.identify()).goneFrom(v)
+		if cause == nil {
+			t.seen = nil // a later view may prove it without changing the topic
+			continue
+		}
+		t.drop(r, cause)
+		t.hub.log.Debug("receiver closed", "topic", t.name, "receiver", r.label())
 	}
 	for serial := range t.passed {
 		if g == nil || !hasLink(g, serial) {

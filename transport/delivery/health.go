@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -52,12 +51,8 @@ func (h *health) failed(err error) {
 	h.warn("spool operation failed", "error", err)
 }
 
-// unsynced records that backlogs could not be moved to the spool, and so would not survive a crash. Disk errors are
-// recorded by failed instead.
-func (h *health) unsynced(cause error) {
-	if !errors.Is(cause, errSpoolFull) && !errors.Is(cause, errDiskFull) && !errors.Is(cause, errNoFit) {
-		return
-	}
+// full records that backlogs do not fit in the spool, and so would not survive a crash.
+func (h *health) full() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.failure = incident{"the spool is full, so the newest queued events would not survive a crash", time.Now()}

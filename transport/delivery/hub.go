@@ -66,6 +66,12 @@ type Config struct {
 	// FirstDelay and MaxDelay limit the backoff during an outage. The defaults are 50 ms and 5 s. MaxDelay is capped at
 	// a quarter of Interval.
 	FirstDelay, MaxDelay time.Duration
+	// ResumeGrace is how long a receiver with a saved backlog may be unreachable after [Hub.Resume] before its failures
+	// count. The default is 60 s.
+	ResumeGrace time.Duration
+	// Discarded is called for each backlog that is dropped with its receiver. It must not block or call the hub. If it is
+	// nil, the hub logs a warning.
+	Discarded func(Discard)
 }
 
 func (c Config) withDefaults() Config {
@@ -77,6 +83,7 @@ func (c Config) withDefaults() Config {
 	}
 	c.LinkQueue.Policy = DropOldest
 	c.Interval = cmp.Or(max(c.Interval, 0), time.Minute)
+	c.ResumeGrace = cmp.Or(max(c.ResumeGrace, 0), time.Minute)
 	c.ReapEvery = cmp.Or(max(c.ReapEvery, 0), 100*time.Millisecond)
 	c.FirstDelay = cmp.Or(max(c.FirstDelay, 0), 50*time.Millisecond)
 	c.MaxDelay = max(c.FirstDelay, min(cmp.Or(max(c.MaxDelay, 0), 5*time.Second), c.Interval/4))
@@ -99,10 +106,15 @@ type Hub struct {
 	open    map[*Topic]struct{} // topics that have receivers
 	cluster string              // id of the cluster that the receivers belong to
 	gone    Counts              // total counts of closed receivers
-	stopped bool
-	pruned  time.Time // time of the last pruneTopics
+	pruned  time.Time           // time of the last pruneTopics
 
-	limits atomic.Pointer[Limits] // limits of the subscribers' queues
+	resumed, suspended, stopped bool
+	adoptions                   int // see awaitAdoptions
+	adopted                     sync.Cond
+
+	paused           atomic.Int32
+	peeked, released atomic.Pointer[peeked]
+	limits           atomic.Pointer[Limits] // limits of the subscribers' queues
 }
 
 var errQueueLimit = errors.New("queue limit reached")
@@ -114,6 +126,7 @@ func New(config Config) *Hub {
 		config: config, log: config.Log, group: config.Group, budget: config.Budget, sink: noSink{},
 		open: make(map[*Topic]struct{}),
 	}
+	h.adopted.L = &h.mu
 	h.limits.Store(&config.Queue)
 	h.reaper = newReaper(h)
 	return h
@@ -187,6 +200,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	}
 	wg.Wait()
 	h.closeAll()
+	h.awaitAdoptions()
 	return nil
 }
 
@@ -197,13 +211,10 @@ const sweepEvery = 20 * time.Millisecond
 func (h *Hub) sweep() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	v := h.group.View()
-	if v.ClusterID != h.cluster {
-		h.closeOpen(Removed)
-		h.cluster = v.ClusterID
-	}
+	v := h.view()
+	h.resumeSaved(v)
 	for t := range h.open {
-		t.sweep(v.Graph.ByID(t.id))
+		t.sweep(v)
 		if len(t.receivers) == 0 {
 			delete(h.open, t)
 		}
@@ -212,6 +223,16 @@ func (h *Hub) sweep() {
 		h.pruned = now
 		h.pruneTopics(v)
 	}
+}
+
+// view returns the current view, after closing the receivers of any other cluster. h.mu must be held.
+func (h *Hub) view() *fsm.View {
+	v := h.group.View()
+	if v.ClusterID != h.cluster && v.ClusterID != "" {
+		h.closeOpen(ErrOtherCluster)
+		h.cluster = v.ClusterID
+	}
+	return v
 }
 
 const pruneEvery = 5 * time.Second
@@ -230,13 +251,13 @@ func (h *Hub) closeAll() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.stopped = true
-	h.closeOpen(Stopped)
+	h.closeOpen(nil)
 }
 
-func (h *Hub) closeOpen(reason Reason) {
+func (h *Hub) closeOpen(cause error) {
 	for t := range h.open {
-		for serial, r := range t.receivers {
-			t.drop(serial, r, reason)
+		for _, r := range t.receivers {
+			t.drop(r, cause)
 		}
 	}
 	clear(h.open)

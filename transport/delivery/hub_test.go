@@ -542,8 +542,8 @@ func TestRetryCount(t *testing.T) {
 func TestLinkIsReopenedWhenItsAddressChanges(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
-	link := func(cluster string, cost int32) {
-		remote := topics.Remote{Identity: topics.Identity{Name: "topic.x"}, Cluster: cluster}
+	link := func(address string, cost int32) {
+		remote := topics.Remote{Identity: topics.Identity{Name: "topic.x"}, Proxy: []byte(address)}
 		g.Commit(fsm.Link{From: "a", Remote: &remote, Cost: cost, Replace: true})
 	}
 	h := start(t, Config{Group: g, Opener: o})

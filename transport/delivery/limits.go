@@ -1,5 +1,12 @@
 package delivery
 
+import (
+	"cmp"
+	"math"
+
+	"floe/transport/delivery/internal/backlog"
+)
+
 // Policy selects what happens when a receiver's queue is full.
 type Policy int
 
@@ -25,49 +32,54 @@ func (l Limits) exceeded(events, bytes int) bool {
 	return events > 1 && (l.Events > 0 && events > l.Events || l.Bytes > 0 && bytes > l.Bytes)
 }
 
+func (l Limits) set() bool { return l.Events > 0 || l.Bytes > 0 }
+
+// orUnlimited returns the limits, with a huge number for none.
+func (l Limits) orUnlimited() (events, bytes int) {
+	const huge = math.MaxInt / 2
+	return min(cmp.Or(max(0, l.Events), huge), huge), min(cmp.Or(max(0, l.Bytes), huge), huge)
+}
+
 // SetLimits changes the limits, and drops the oldest events that no longer fit.
 func (q *Queue) SetLimits(l Limits) {
+	q.enforce()
 	q.limits = l
+	q.setAside()
 	q.trim()
+}
+
+// setAside returns the size of the events that the sender would have taken if its connection were up. As in IceStorm,
+// the limits do not apply to them.
+func (q *Queue) setAside() backlog.State {
+	if !q.limits.set() {
+		return q.cursor.SetAside(0)
+	}
+	return q.cursor.SetAside(q.window - q.inFlight)
 }
 
 // full reports whether adding ev would exceed a limit.
 func (q *Queue) full(ev *Event) bool {
-	over := func() bool { return q.limits.exceeded(q.Waiting()+1, q.Bytes()+ev.size()) }
-	if !over() {
+	exempt, s := q.setAside(), q.read()
+	return q.limits.exceeded(s.Events-exempt.Events+1, s.Bytes-exempt.Bytes+ev.size())
+}
+
+// trim drops the oldest events until the queue is within its limits, and reports whether it dropped any.
+func (q *Queue) trim() bool {
+	if !q.limits.set() {
 		return false
 	}
-	defer q.putBack(q.setAside(make([]slot, 0, 8)))
-	return over()
+	n := q.cursor.Trim(q.window-q.inFlight, q.limits.Events, q.limits.Bytes)
+	if n > 0 {
+		q.outcomes.Dropped[QueueFull] += uint64(n)
+		q.read()
+	}
+	return n > 0
 }
 
-// trim drops the oldest events until the queue is within its limits.
-func (q *Queue) trim() {
-	if !q.limits.exceeded(q.Waiting(), q.Bytes()) {
-		return
-	}
-	defer q.putBack(q.setAside(make([]slot, 0, 8)))
-	for q.limits.exceeded(q.Waiting(), q.Bytes()) {
-		if d := q.next(); d != nil {
-			q.dropFront(d, QueueFull)
-		} else {
-			q.dropSpooled(1, QueueFull)
-		}
-	}
-}
-
-// setAside removes the events that the sender would have taken if its connection were up. As in IceStorm, the limits do
-// not apply to them.
-func (q *Queue) setAside(aside []slot) []slot {
-	for d := q.next(); d != nil && len(aside)+q.sent.n < q.window; d = q.next() {
-		aside = append(aside, q.pop(d))
-	}
-	return aside
-}
-
-func (q *Queue) putBack(aside []slot) {
-	for i := len(aside) - 1; i >= 0; i-- {
-		q.head.pushFront(aside[i])
+// enforce applies the limits to the events that publishers have added to a receiver's log since the last call.
+func (q *Queue) enforce() {
+	if q.limits.set() && q.receiver != nil && q.trim() && q.limits.Policy == RemoveSubscriber {
+		q.overrun = true
 	}
 }
 
@@ -75,7 +87,6 @@ func (q *Queue) putBack(aside []slot) {
 const urgeBytes = 256 << 10
 
 // shouldFlush reports whether a batching sender should send now, because the queue is half full or holds urgeBytes.
-func (q *Queue) shouldFlush() bool {
-	bytes := q.Bytes()
-	return bytes >= urgeBytes || q.limits.exceeded(2*q.Waiting()+1, 2*bytes+1)
+func (l Limits) shouldFlush(s backlog.State) bool {
+	return s.Bytes >= urgeBytes || l.exceeded(2*s.Events+1, 2*s.Bytes+1)
 }

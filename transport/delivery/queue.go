@@ -1,5 +1,14 @@
 package delivery
 
+import (
+	"encoding/json"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"floe/transport/delivery/internal/backlog"
+)
+
 // Queue holds the events of one receiver. An event is either waiting or in flight, which means taken and not yet
 // delivered, lost or returned. The limits apply to waiting events; the sender limits those in flight. A Queue is not
 // safe for concurrent use, and none of its methods touches the disk.
@@ -7,26 +16,84 @@ type Queue struct {
 	limits Limits
 	window int     // see Windowed
 	budget *Budget // if nil, only the limits apply
+	store  *backlog.Store
 	owner  Owner
-	order  int // creation order within the budget
-	// receiver is set if the queue belongs to a Hub, and so is saved across a restart.
+	// receiver is set if the queue belongs to a Hub. Publishers then append to its log without calling the queue.
 	receiver *Receiver
 
-	// The events, from the oldest to the newest.
-	sent    deque // in flight; kept to account for their memory
-	head    deque // returned, or exempt from the limits
-	spooled spooled
-	tail    deque
+	// The waiting events are those after the cursor.
+	log    *backlog.Log
+	cursor *backlog.Cursor
+	ref    *queueRef
 
-	counts Counts
-	// overrun is set when the budget has dropped events under the policy RemoveSubscriber.
+	sent     *[]backlog.Entry // in flight, kept to account for their memory; nil if there are none
+	inFlight int
+	outcomes Counts // only Delivered and Dropped, without what the budget dropped
+	// overrun is set when events were dropped under the policy RemoveSubscriber.
 	overrun bool
 
 	followed map[*Event]*followed // traced events; usually nil
 }
 
+// sentLists holds the arrays of Queue.sent, so that an idle queue has none.
+var sentLists = sync.Pool{New: func() any { return new([]backlog.Entry) }}
+
+// queueRef implements [backlog.Reader] for the queue that currently has a cursor.
+type queueRef struct{ atomic.Pointer[Queue] }
+
+func (r *queueRef) Changed() { r.Load().owner.Changed() }
+
+func (r *queueRef) Owner() json.RawMessage { return r.Load().receiver.savedOwner() }
+
+func (r *queueRef) Lost(events int, cause error) {
+	q := r.Load()
+	q.owner.Lock.Lock()
+	if q.limits.Policy == RemoveSubscriber {
+		q.overrun, events = true, events+q.Waiting()
+		q.Clear(QueueFull)
+	}
+	q.read()
+	q.owner.Lock.Unlock()
+	q.budget.health.dropped(&q.owner, events, cause)
+}
+
 // NewQueue returns an empty queue outside any budget; see [Budget.NewQueue].
-func NewQueue(l Limits) *Queue { return &Queue{limits: l} }
+func NewQueue(l Limits) *Queue {
+	q := &Queue{limits: l}
+	q.attach(q.store.NewLog(false))
+	return q
+}
+
+// attach gives the queue a cursor at the end of a log.
+func (q *Queue) attach(log *backlog.Log) {
+	q.log, q.ref = log, new(queueRef)
+	q.ref.Store(q)
+	q.cursor = log.Follow(q.ref)
+	q.itemize()
+}
+
+// itemize makes the cursor list dropped events while the owner or a trace wants to know them.
+func (q *Queue) itemize() { q.cursor.Itemize(q.owner.Dropped != nil || q.followed != nil) }
+
+// read returns the cursor's state, after passing on the events that were dropped for lack of space.
+func (q *Queue) read() backlog.State { return q.readAfter(QueueFull) }
+
+func (q *Queue) readAfter(reason Reason) backlog.State {
+	s := q.cursor.State()
+	for _, e := range s.Dropped {
+		q.markDropped((*Event)(e.Event), reason)
+		for n := e.Event.Count(); n > 0 && q.owner.Dropped != nil; n-- {
+			q.owner.Dropped(e.Tag)
+		}
+	}
+	return s
+}
+
+// state is read with the limits applied.
+func (q *Queue) state() backlog.State {
+	q.enforce()
+	return q.read()
+}
 
 // Offer adds an event with its arrival time in nanoseconds, taken from [Budget.Now] if the queue has a budget. If the
 // queue is full and the policy is RemoveSubscriber, it drops the event and returns false.
@@ -34,71 +101,13 @@ func (q *Queue) Offer(ev *Event, at int64) bool { return q.OfferTagged(ev, at, 0
 
 // OfferTagged is like Offer, and stores a tag below 1<<63 that [Queue.TakeTagged] returns.
 func (q *Queue) OfferTagged(ev *Event, at int64, tag uint64) bool {
-	q.countOffered(ev.Count())
 	if q.limits.Policy == RemoveSubscriber && q.full(ev) {
-		q.markDropped(ev, QueueFull)
-		q.drop(ev.Count(), QueueFull)
+		q.outcomes.Dropped[QueueFull] += uint64(ev.Count())
 		return false
 	}
-	q.tail.pushBack(slot{ev, at, tag})
-	q.budget.admit(ev, q)
+	q.log.Append(backlog.Entry{Event: ev.core(), At: at, Tag: tag}, nil)
 	q.trim()
-	q.watch()
 	return true
-}
-
-// countOffered counts n events as offered and queued.
-func (q *Queue) countOffered(n int) {
-	q.counts.Offered += uint64(n)
-	q.counts.Queued += uint64(n)
-}
-
-// watch makes sure that the events which now wait in memory reach the disk if they keep waiting.
-func (q *Queue) watch() {
-	if q.synced() {
-		q.budget.watchBacklogs()
-	}
-}
-
-// next returns the deque that holds the oldest waiting event. It returns nil if no event is waiting, or if that event
-// has yet to be read from the spool or reserved.
-func (q *Queue) next() *deque {
-	switch s := &q.spooled; {
-	case q.head.n > 0:
-		return &q.head
-	case q.tail.n > 0 && s.events == 0:
-		return &q.tail
-	case s.cache.n > 0 && q.reserved():
-		return &s.cache
-	}
-	return nil
-}
-
-// pop removes the oldest event of head, tail or the spool's cache.
-func (q *Queue) pop(d *deque) slot {
-	if d == &q.spooled.cache {
-		return q.popCached()
-	}
-	return d.popFront()
-}
-
-// drop counts n waiting or in-flight events as dropped.
-func (q *Queue) drop(n int, reason Reason) {
-	q.counts.Queued -= uint64(n)
-	q.counts.Dropped[reason] += uint64(n)
-}
-
-// dropFront drops the oldest event of d.
-func (q *Queue) dropFront(d *deque, reason Reason) {
-	s := q.pop(d)
-	q.markDropped(s.ev, reason)
-	q.drop(s.ev.Count(), reason)
-	q.budget.release(s.ev)
-	if q.owner.Dropped != nil {
-		for range s.ev.Count() {
-			q.owner.Dropped(s.tag)
-		}
-	}
 }
 
 // Take appends the oldest waiting events to dst and marks them as in flight. It takes at most maxEvents, with at most
@@ -106,16 +115,9 @@ func (q *Queue) dropFront(d *deque, reason Reason) {
 // [Owner.Changed] is called once they have been read.
 func (q *Queue) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	had := len(dst)
-	for d := q.next(); d != nil && len(dst)-had < maxEvents; d = q.next() {
-		maxBytes -= len(d.front().ev.Tail)
-		if maxBytes < 0 && len(dst) > had {
-			break
-		}
-		s := q.pop(d)
-		q.sent.pushBack(s)
-		dst = append(dst, s.ev)
+	for _, e := range q.take(maxEvents, maxBytes) {
+		dst = append(dst, (*Event)(e.Event))
 	}
-	q.readAhead()
 	if q.followed != nil {
 		q.markMoved(dst[had:], Sent)
 	}
@@ -124,22 +126,38 @@ func (q *Queue) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 
 // TakeTagged takes one event and returns it with its tag. ev is nil if no event is available now.
 func (q *Queue) TakeTagged() (ev *Event, tag uint64) {
-	if d := q.next(); d != nil {
-		tag = d.front().tag
+	if taken := q.take(1, 0); len(taken) > 0 {
+		return (*Event)(taken[0].Event), taken[0].Tag
 	}
-	var one [1]*Event
-	q.Take(one[:0], 1, 0)
-	return one[0], tag
+	return nil, 0
+}
+
+func (q *Queue) take(maxEvents, maxBytes int) []backlog.Entry {
+	q.enforce()
+	if q.sent == nil {
+		q.sent = sentLists.Get().(*[]backlog.Entry)
+	}
+	had := len(*q.sent)
+	*q.sent = q.cursor.Take(*q.sent, maxEvents, maxBytes)
+	taken := (*q.sent)[had:]
+	for _, e := range taken {
+		q.inFlight += e.Event.Count()
+	}
+	q.setSent(*q.sent)
+	return taken
+}
+
+func (q *Queue) setSent(entries []backlog.Entry) {
+	if *q.sent = entries; len(entries) == 0 {
+		sentLists.Put(q.sent)
+		q.sent = nil
+	}
 }
 
 // Done counts n in-flight events as delivered.
 func (q *Queue) Done(n int) {
-	if n == q.sent.events {
-		q.budget.recycle(&q.sent)
-	}
-	q.releaseSent(n)
-	q.counts.Queued -= uint64(n)
-	q.counts.Delivered += uint64(n)
+	q.finish(n, n == q.inFlight)
+	q.outcomes.Delivered += uint64(n)
 	if q.followed != nil {
 		q.markReported(n, true, 0)
 	}
@@ -147,80 +165,91 @@ func (q *Queue) Done(n int) {
 
 // Lose counts n in-flight events as dropped.
 func (q *Queue) Lose(n int, reason Reason) {
-	q.releaseSent(n)
-	q.drop(n, reason)
+	q.finish(n, false)
+	q.outcomes.Dropped[reason] += uint64(n)
 	if q.followed != nil {
 		q.markReported(n, false, reason)
 	}
 }
 
-// releaseSent refunds the memory of n in-flight events. Senders do not say which events they mean, so it releases the
-// oldest.
-func (q *Queue) releaseSent(n int) {
-	for n > 0 && q.sent.n > 0 {
-		ev := q.sent.popFront().ev
-		n -= ev.Count()
-		q.budget.release(ev)
+// finish releases n in-flight events. Senders do not say which events they mean, so it releases the oldest. They may be
+// reused only if the sender is known to be finished with all.
+func (q *Queue) finish(n int, reuse bool) {
+	q.enforce() // before the window opens
+	q.inFlight -= n
+	if q.sent == nil {
+		return
 	}
+	sent, i := *q.sent, 0
+	for ; n > 0 && i < len(sent); i++ {
+		ev := sent[i].Event
+		if n -= ev.Count(); !reuse {
+			ev.Keep()
+		}
+		q.store.Release(ev)
+	}
+	q.setSent(slices.Delete(sent, 0, i))
 }
 
 // Return puts in-flight events back at the front of the queue. They must be in the order in which they were taken. They
 // keep their arrival times; at is used if a time is unknown.
 func (q *Queue) Return(events []*Event, at int64) {
-	for i := len(events) - 1; i >= 0; i-- {
-		q.budget.retain(events[i])
-		s := slot{at: at}
-		if q.sent.n > 0 {
-			s = q.sent.popBack()
-			q.budget.release(s.ev)
+	q.enforce()
+	entries := make([]backlog.Entry, len(events))
+	for i, ev := range slices.Backward(events) {
+		q.store.Retain(ev.core())
+		entries[i].At = at
+		if q.sent != nil {
+			last := len(*q.sent) - 1
+			entries[i] = (*q.sent)[last]
+			entries[i].Event.Keep()
+			q.store.Release(entries[i].Event)
+			q.setSent(slices.Delete(*q.sent, last, last+1))
 		}
-		s.ev = events[i]
-		q.head.pushFront(s)
+		entries[i].Event = ev.core()
+		q.inFlight -= ev.Count()
 	}
+	q.cursor.Return(entries)
 	if q.followed != nil {
 		q.markMoved(events, Waiting)
 	}
 	q.trim()
-	q.watch()
 }
 
 // Clear drops all waiting events.
-func (q *Queue) Clear(reason Reason) {
-	if q.spooled.events > 0 {
-		q.dropAllSpooled(reason)
-		q.budget.manifestChanged()
-	}
-	for d := q.next(); d != nil; d = q.next() {
-		q.dropFront(d, reason)
-	}
+func (q *Queue) Clear(reason Reason) { q.dropAll(q.cursor.Clear, reason) }
+
+func (q *Queue) dropAll(drop func() int, reason Reason) {
+	q.state()
+	q.outcomes.Dropped[reason] += uint64(drop())
+	q.readAfter(reason)
 }
 
 // Close drops all waiting and in-flight events, and removes the queue from its budget. Nothing may be offered
 // afterwards.
 func (q *Queue) Close(reason Reason) {
-	q.Clear(reason)
-	q.Lose(int(q.counts.Queued), reason)
-	q.budget.remove(q)
+	q.dropAll(q.cursor.Close, reason)
+	q.Lose(q.inFlight, reason)
 }
 
 // Waiting returns the number of waiting events.
-func (q *Queue) Waiting() int {
-	return q.head.events + q.spooled.events + q.tail.events
-}
+func (q *Queue) Waiting() int { return q.state().Events }
 
 // Bytes returns the size of the waiting events, as [Limits] counts it.
-func (q *Queue) Bytes() int { return q.head.bytes + q.spooled.bytes + q.tail.bytes }
+func (q *Queue) Bytes() int { return q.state().Bytes }
 
 // Oldest returns the arrival time of the oldest waiting event, if there is one.
 func (q *Queue) Oldest() (at int64, found bool) {
-	if d := q.next(); d != nil {
-		return d.front().at, true
-	}
-	if q.spooled.events > 0 {
-		return q.spooled.spans[0].At, true
-	}
-	return 0, false
+	q.enforce()
+	return q.cursor.Oldest()
 }
 
 // Counts returns the counters.
-func (q *Queue) Counts() Counts { return q.counts }
+func (q *Queue) Counts() Counts {
+	s := q.state()
+	c := q.outcomes
+	c.Dropped[QueueFull] += s.Lost
+	c.Queued = uint64(s.Events + q.inFlight)
+	c.Offered = c.Delivered + c.Lost() + c.Queued
+	return c
+}

@@ -3,12 +3,12 @@ package delivery
 import (
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"floe/topics"
+	"floe/transport/delivery/internal/backlog"
 )
 
 // Receiver holds the queue, retry state and sender of one subscription, or of one link that leaves the cluster.
@@ -30,6 +30,9 @@ type Receiver struct {
 	window int // see Windowed
 
 	cluster    string        // id of the cluster whose topic this is
+	index      uint64        // of the view in which it was opened
+	events     *backlog.Log  // shared by the subscribers of a topic
+	batches    bool          // the sender may need Urge
 	flushDelay time.Duration // see batcher
 
 	mu       sync.Mutex
@@ -45,6 +48,11 @@ type Receiver struct {
 	lastOK   time.Time
 	lastFail time.Time
 	down     time.Time // start of the outage
+	verdict  error     // why this node wants the receiver removed
+
+	resuming   *savedOwner // set from adopt until start
+	graceUntil time.Time   // see rulesFor
+	final      *savedOwner // set by Hub.Save
 }
 
 // state is a receiver's delivery state. DESIGN.md has the transitions.
@@ -66,98 +74,51 @@ func (r *Receiver) Address(address string) {
 	r.mu.Unlock()
 }
 
-func (r *Receiver) openQueue(l Limits) {
+// openQueue gives a receiver that has its sender a cursor in a log.
+func (r *Receiver) openQueue(l Limits, events *backlog.Log) {
 	owner := Owner{Kind: "subscriber", Topic: r.name, Name: r.label(), Lock: &r.mu, Changed: r.queueChanged}
 	if r.link {
-		owner.Kind, owner.Name = "link", r.linkName()
+		owner.Kind, owner.Name = "link", linkName(r.id)
 	}
 	owner.Client = func() (name, address string) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return "", r.address
 	}
-	r.queue = r.hub.budget.newQueue(l, owner, r)
-}
-
-// adaptToSender takes over the window and the flush delay of a new subscriber's sender.
-func (r *Receiver) adaptToSender() {
-	r.mu.Lock() // the budget's workers already know the queue
-	defer r.mu.Unlock()
-	if w, ok := r.sender.(Windowed); ok {
+	r.events, r.batches = events, !r.link
+	if w, ok := r.sender.(Windowed); ok && !r.link {
 		r.window = w.Window()
-		r.queue.window = r.window
 	}
 	if b, ok := r.sender.(batcher); ok {
 		r.flushDelay = b.FlushDelay()
+		r.batches = r.flushDelay > 0
 	}
+	r.mu.Lock() // publishers and the budget know the queue as soon as it has its cursor
+	defer r.mu.Unlock()
+	b := r.hub.budget
+	r.queue = &Queue{limits: l, window: r.window, budget: b, store: b.store, owner: owner, receiver: r}
+	r.queue.attach(events)
+	r.queue.cursor.SetDelay(r.flushDelay)
 }
 
-// queueChanged is called after the budget read events back or dropped some.
-func (r *Receiver) queueChanged() {
+// succeed gives a new link the waiting events of one that is about to be closed, in exchange for its own empty log.
+func (r *Receiver) succeed(old *Receiver) {
+	old.mu.Lock()
+	defer old.mu.Unlock()
 	r.mu.Lock()
-	ready := r.state == active && !r.notified
-	r.notified = r.notified || ready
-	fits, full := !r.queue.overrun, r.queue.counts.Dropped[QueueFull] > r.episode
-	r.mu.Unlock()
-	if ready {
-		r.sender.Ready(nil)
-	}
-	r.handlePressure(fits, full)
+	defer r.mu.Unlock()
+	a, b := r.queue, old.queue
+	a.log, a.cursor, a.ref, b.log, b.cursor, b.ref = b.log, b.cursor, b.ref, a.log, a.cursor, a.ref
+	a.ref.Store(a)
+	b.ref.Store(b)
+	r.events, r.episode = a.log, a.read().Lost
+	a.cursor.SetAlarm(0, 0)
+	time.AfterFunc(0, r.wakeIfQueued) // the sender must not be called under the hub's lock
 }
 
-// offer queues an event, or sends it as an RMR message.
-func (r *Receiver) offer(ev *Event, now int64, b *Burst, t *Traced) {
-	if r.toRMR != nil {
-		r.sendAsMessage(ev, t)
-		return
-	}
-	r.mu.Lock()
-	if t != nil {
-		ev = t.beginOffer(ev, r)
-	}
-	if r.state == closed {
-		r.mu.Unlock()
-		return
-	}
-	fits := r.queue.OfferTagged(ev, now, uint64(atomic.LoadInt32(&ev.flags)&foreign)) // the tag survives the spool
-	ready := r.state == active && !r.notified
-	r.notified = r.notified || ready
-	full := r.queue.counts.Dropped[QueueFull] > r.episode
-	urge := full || !fits || r.queue.shouldFlush()
-	if t != nil {
-		t.endOffer(r)
-	}
-	r.mu.Unlock()
-	if ready {
-		r.sender.Ready(b)
-	}
-	if urge {
-		r.handlePressure(fits, full)
-	}
-}
-
-// handlePressure makes the sender flush a queue that is at least half full, and handles an overflow.
-func (r *Receiver) handlePressure(fits, full bool) {
-	r.sender.Urge()
-	if !fits {
-		r.Fail(Failure{Class: Hard, Err: errQueueLimit})
-	}
-	if full {
-		r.startEpisode()
-	}
-}
-
-// startEpisode logs the first drop since the queue was last empty.
-func (r *Receiver) startEpisode() {
-	r.mu.Lock()
-	first := r.episode != inEpisode
-	r.episode = inEpisode
-	err, address := r.lastErr, r.address
-	r.mu.Unlock()
-	if first {
-		r.log.Warn("queue full, events are dropped",
-			"topic", r.name, "receiver", r.label(), "last_error", err, "address", address)
-	}
+// sending reports whether the sender may take events. r.mu must be held.
+func (r *Receiver) sending() bool {
+	return r.state == active && r.resuming == nil && r.hub.paused.Load() == 0
 }
 
 // inEpisode is the value of Receiver.episode from the first overflow until the queue is empty. At other times that
@@ -168,7 +129,7 @@ const inEpisode = ^uint64(0)
 func (r *Receiver) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state != active {
+	if !r.sending() {
 		return dst
 	}
 	return r.queue.Take(dst, maxEvents, maxBytes)
@@ -181,12 +142,14 @@ func (r *Receiver) Rest() bool {
 	if r.state != active {
 		return true
 	}
-	if r.queue.next() != nil {
+	if r.sending() && !r.queue.cursor.Rest() {
+		if r.batches {
+			r.setAlarm(true)
+		}
 		return false
 	}
 	r.notified = false
-	r.queue.readAhead()
-	if r.queue.Waiting() == 0 {
+	if r.episode == inEpisode && r.queue.Waiting() == 0 {
 		r.endEpisode()
 	}
 	return true
@@ -201,10 +164,7 @@ func (r *Receiver) Waiting() int {
 
 // endEpisode logs the total number of drops once an overflowed queue is empty again.
 func (r *Receiver) endEpisode() {
-	if r.episode != inEpisode {
-		return
-	}
-	r.episode = r.queue.counts.Dropped[QueueFull]
+	r.episode = r.queue.Counts().Dropped[QueueFull]
 	r.log.Info("queue no longer full", "topic", r.name, "receiver", r.label(), "dropped", r.episode)
 }
 
@@ -216,10 +176,10 @@ func (r *Receiver) Done(n int) {
 		return
 	}
 	r.queue.Done(n)
-	r.lastOK = time.Now()
+	r.lastOK, r.graceUntil = time.Now(), time.Time{}
 	if !r.outage.Over() && r.state == active {
 		r.outage.Success()
-		r.queue.window = r.window
+		r.queue.window, r.verdict = r.window, nil
 		r.hub.reaper.withdraw(r)
 		r.log.Info("receiver recovered", "topic", r.name, "receiver", r.label(), "link", r.link)
 	}
@@ -247,6 +207,7 @@ func (r *Receiver) Return(events []*Event) {
 	defer r.mu.Unlock()
 	if r.state != closed {
 		r.queue.Return(events, r.hub.budget.Now())
+		r.setAlarm(true)
 	}
 }
 
@@ -256,7 +217,7 @@ func (r *Receiver) Fail(f Failure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
-	neverConnected := errors.Is(f.Err, errQueueLimit) && r.queue.sent.n == 0 && r.address == ""
+	neverConnected := errors.Is(f.Err, errQueueLimit) && r.queue.inFlight == 0 && r.address == ""
 	f.Err = truncateError(f.Err)
 	r.lastErr, r.lastFail = f.Err, now
 	if r.state >= condemned || r.state == waiting && f.Class != Hard {
@@ -265,9 +226,14 @@ func (r *Receiver) Fail(f Failure) {
 	if f.Class != Hard && r.queue.limits.Policy == DropOldest {
 		r.queue.window = 0 // nothing is in flight, so the limits now cover the oldest events too
 		r.queue.trim()
+		r.setAlarm(false)
 	}
 	first := r.outage.Over()
-	next, remove := r.outage.Fail(now, f.Class == Hard, r.rules)
+	rules := r.rulesFor(f, now)
+	next, remove := r.outage.Fail(now, f.Class == Hard, rules)
+	if remove && r.hub.paused.Load() > 0 {
+		next, remove = r.outage.Pardon(now, rules), false
+	}
 	if remove {
 		r.finish = neverConnected && first
 		r.condemn(f)
@@ -282,7 +248,7 @@ func (r *Receiver) Fail(f Failure) {
 
 func (r *Receiver) condemn(f Failure) {
 	r.stopTimer()
-	r.state = condemned
+	r.state, r.verdict = condemned, f.Err
 	r.notified = true
 	r.hub.reaper.condemn(r, f)
 }
@@ -304,16 +270,21 @@ func (r *Receiver) stopTimer() {
 // resume ends a pause.
 func (r *Receiver) resume() {
 	r.mu.Lock()
-	if r.state != waiting {
-		r.mu.Unlock()
-		return
+	if r.state == waiting {
+		r.state, r.notified = active, false
 	}
-	r.state = active
-	r.notified = r.queue.counts.Queued > 0 // includes events that the sender holds for resending
-	ready := r.notified
 	r.mu.Unlock()
-	if ready {
-		r.sender.Ready(nil)
+	r.wakeIfQueued()
+}
+
+// wakeIfQueued wakes an idle sender that has work, including events that it holds for resending. Otherwise the next
+// event wakes it.
+func (r *Receiver) wakeIfQueued() {
+	r.mu.Lock()
+	queued := !r.queue.cursor.Rest() || r.queue.inFlight > 0
+	r.mu.Unlock()
+	if queued {
+		r.notice(nil, false)
 	}
 }
 
@@ -339,7 +310,7 @@ func (r *Receiver) close(reason Reason) Counts {
 		last = r.takeWindow()
 	}
 	r.queue.Close(reason)
-	counts := r.acks.final(r.queue.counts)
+	counts := r.acks.final(r.queue.Counts())
 	r.mu.Unlock()
 	if len(last) > 0 {
 		finisher.Finish(last)
@@ -352,7 +323,7 @@ func (r *Receiver) close(reason Reason) Counts {
 func (r *Receiver) unsent() (n int, sending bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return int(r.queue.counts.Queued), r.state == active
+	return int(r.queue.Counts().Queued), r.sending()
 }
 
 // label formats the receiver's identity as Ice tools do.

@@ -2,137 +2,212 @@ package delivery
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"slices"
+	"sort"
+	"time"
 
-	"floe/transport/delivery/internal/spool"
+	"floe/fsm"
+	"floe/topics"
+	"floe/transport/delivery/internal/backlog"
 )
 
-// resumed is a backlog of the previous process whose receiver still exists.
-type resumed struct {
-	receiver *Receiver
-	owner    savedOwner
+// savedOwner identifies a receiver across a restart. It is stored as JSON.
+type savedOwner struct {
+	Cluster string
+	Topic   topics.ID
+	Serial  uint64
+	// Label guards against a serial that was reused after a cluster recovery.
+	Label []byte
+	// Index is a Raft index at which the receiver existed. Releases up to v0.4.0 store neither it nor Link.
+	Index uint64 `json:",omitempty"`
+	Link  bool   `json:",omitempty"`
+	// Held and Note are the results of [Resumable.Suspend]. While the node runs, Note is from a crashNoter.
+	Held []*Event `json:",omitempty"`
+	Note []byte   `json:",omitempty"`
 }
+
+func parseOwner(text []byte) (o savedOwner) {
+	if json.Unmarshal(text, &o) != nil {
+		return savedOwner{} // it belongs to no cluster
+	}
+	return o
+}
+
+func (r *Receiver) identify() savedOwner {
+	label := []byte(r.name + "\x00" + r.label())
+	return savedOwner{Cluster: r.cluster, Topic: r.topic, Serial: r.serial, Label: label, Index: r.index, Link: r.link}
+}
+
+// savedOwner returns the receiver's entry in the manifest.
+func (r *Receiver) savedOwner() json.RawMessage {
+	o := r.identify()
+	r.mu.Lock()
+	last := r.final
+	r.mu.Unlock()
+	if last != nil {
+		o = *last
+	} else if s, ok := r.sender.(crashNoter); ok {
+		o.Note = s.CrashNote()
+	}
+	text, _ := json.Marshal(o) // cannot fail
+	return text
+}
+
+// describe returns the receiver as operators see it.
+func (o *savedOwner) describe() *Owner {
+	topic, name, _ := bytes.Cut(o.Label, []byte{0})
+	if !o.Link {
+		return &Owner{Kind: "subscriber", Topic: string(topic), Name: string(name)}
+	}
+	id := topics.Identity{Name: string(name)}
+	if category, rest, found := bytes.Cut(name, []byte("/")); found {
+		id = topics.Identity{Category: string(category), Name: string(rest)}
+	}
+	return &Owner{Kind: "link", Topic: string(topic), Name: linkName(id)}
+}
+
+// savedBacklog is a backlog of the previous process whose receiver is not open.
+type savedBacklog struct {
+	savedOwner
+	cursor *backlog.Cursor
+}
+
+func (s *savedBacklog) events() int { return s.cursor.State().Events + len(s.Held) }
 
 // Resume queues the backlogs that the previous process left in the spool. Call it once the replicated state is current,
-// before the first event is published. Backlogs of receivers that were removed meanwhile are dropped.
+// before the first event is published. Backlogs of receivers that were removed meanwhile are dropped. If the state is
+// empty or too old to tell, they are kept until it has caught up.
 func (h *Hub) Resume() {
-	b := h.budget
-	b.committing.Lock()
-	defer b.committing.Unlock()
-	if len(b.saved) == 0 {
-		return
-	}
-	var all []resumed
-	var queues []*Queue
-	kept, dropped := 0, 0
-	for _, backlog := range b.saved {
-		var owner savedOwner
-		known := json.Unmarshal(backlog.Owner, &owner) == nil
-		events := len(owner.Held)
-		for _, span := range backlog.Spans {
-			events += span.Events()
-		}
-		r := h.find(&owner)
-		restored := known && r != nil && r.restore(backlog.Spans, events)
-		if restored {
-			if len(owner.Held) == 0 { // the new manifest has to keep the note, for the case of another crash
-				r.resumeSender(owner)
-			}
-			all, queues, kept = append(all, resumed{r, owner}), append(queues, r.queue), kept+events
-			continue
-		}
-		dropped += events
-		for _, span := range backlog.Spans {
-			span.Release()
-		}
-	}
-	b.saved = nil
-	h.log.Info("delivering the events saved at the last stop", "events", kept, "receivers", len(all))
-	if dropped > 0 {
-		h.log.Warn("dropping saved events because their receivers no longer exist", "dropped", dropped)
-		h.mu.Lock()
-		h.gone.Offered += uint64(dropped)
-		h.gone.Dropped[Removed] += uint64(dropped)
-		h.mu.Unlock()
-	}
-
-	// The old manifest has to be replaced before anything that it lists is sent. With syncing, reservations see to that
-	// for the spans, so a failure costs only the events that senders held.
-	var err error
-	if b.config.Sync == 0 {
-		err = b.deleteManifest()
-	} else if err = b.commit(b.planCommit(queues)); err != nil {
-		b.manifestChanged()
-	}
-	if err != nil && b.config.Sync == 0 {
-		b.health.lost(err)
-	}
-	for _, one := range all {
-		one.start(err == nil)
-	}
+	h.mu.Lock()
+	h.resumed = true
+	h.mu.Unlock()
+	h.sweep()
+	h.awaitAdoptions()
 }
 
-// start wakes the receiver's sender. If the old manifest was not replaced, it first drops what could be sent twice.
-func (s resumed) start(replaced bool) {
-	r := s.receiver
-	if replaced && len(s.owner.Held) > 0 {
-		r.resumeSender(s.owner)
-	}
-	if !replaced {
-		r.Lose(len(s.owner.Held), QueueFull)
-	}
-	if !replaced && !r.queue.synced() {
-		r.mu.Lock()
-		r.queue.Clear(QueueFull)
-		r.mu.Unlock()
-	}
-	r.queueChanged()
-}
-
-func (r *Receiver) resumeSender(owner savedOwner) {
-	if sender, ok := r.sender.(Resumable); ok && owner.Note != nil {
-		sender.Resume(owner.Held, owner.Note)
-	}
-}
-
-// unresumed returns the backlogs of the previous process, until [Hub.Resume] has queued them.
-func (b *Budget) unresumed() (backlogs []spool.Backlog) {
-	for _, loaded := range b.saved {
-		backlog := spool.Backlog{Owner: loaded.Owner}
-		for _, span := range loaded.Spans {
-			backlog.Ranges = append(backlog.Ranges, span.Range)
-		}
-		backlogs = append(backlogs, backlog)
-	}
-	return backlogs
-}
-
-// find opens the receiver that owns a saved backlog. It returns nil if that receiver no longer exists.
-func (h *Hub) find(owner *savedOwner) *Receiver {
-	t := h.TopicByID(owner.Topic)
-	if t == nil || h.group.View().ClusterID != owner.Cluster {
-		return nil
-	}
-	t.current()
+// awaitAdoptions waits until the backlogs that are being resumed or handed over have reached their receivers.
+func (h *Hub) awaitAdoptions() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if r := t.receivers[owner.Serial]; r != nil && r.toRMR == nil && bytes.Equal(r.savedLabel(), owner.Label) {
+	for h.adoptions > 0 {
+		h.adopted.Wait()
+	}
+}
+
+func (h *Hub) endAdoption() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.adoptions--
+	h.adopted.Broadcast()
+}
+
+// resumeSaved gives the saved backlogs to their receivers, as far as the view has those. h.mu must be held.
+func (h *Hub) resumeSaved(v *fsm.View) {
+	saved := h.budget.savedBacklogs()
+	if !h.resumed || h.stopped || h.suspended || len(saved) == 0 {
+		return
+	}
+	var started []*Receiver
+	events := 0
+	h.budget.setSaved(slices.DeleteFunc(slices.Clone(saved), func(s *savedBacklog) bool {
+		n := s.events()
+		if r := h.find(v, &s.savedOwner); r != nil {
+			r.adopt(s)
+			started, events = append(started, r), events+n
+			return true
+		}
+		cause := s.goneFrom(v)
+		if cause != nil {
+			s.cursor.Close()
+			h.discardUnqueued(&s.savedOwner, n, cause)
+		}
+		return cause != nil
+	}))
+	if len(started) == 0 {
+		return
+	}
+	h.log.Info("delivering the events saved at the last stop", "events", events, "receivers", len(started))
+	h.adoptions++
+	go func() {
+		defer h.endAdoption()
+		err := h.budget.store.Commit()
+		for _, r := range started {
+			r.start(err)
+		}
+	}()
+}
+
+// find opens the receiver that owns a backlog. It returns nil if the view lacks that receiver. h.mu must be held.
+func (h *Hub) find(v *fsm.View, owner *savedOwner) *Receiver {
+	t := h.handle(v.Graph.ByID(owner.Topic))
+	if t == nil || v.ClusterID != owner.Cluster {
+		return nil
+	}
+	if t.receivers[owner.Serial] == nil && inTopic(v.Graph.ByID(t.id), owner.Serial) {
+		t.build(v)
+	}
+	if r := t.receivers[owner.Serial]; r != nil && r.toRMR == nil && bytes.Equal(r.identify().Label, owner.Label) {
 		return r
 	}
 	return nil
 }
 
-// restore queues a saved backlog. It reports false if the receiver is closed.
-func (r *Receiver) restore(spans []*spool.Span, events int) bool {
+func inTopic(g *topics.Topic, serial uint64) bool {
+	_, found := sort.Find(len(g.Subscriptions), func(i int) int { return cmp.Compare(serial, g.Subscriptions[i].Serial) })
+	return found || hasLink(g, serial)
+}
+
+// adopt queues a saved backlog. The receiver sends nothing until start.
+func (r *Receiver) adopt(s *savedBacklog) {
+	if len(s.Held) == 0 { // the new manifest has to keep the note, for the case of another crash
+		r.resumeSender(&s.savedOwner)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state == closed {
-		return false
-	}
-	r.queue.countOffered(events)
-	for _, span := range spans {
-		r.queue.appendSpan(span)
-	}
+	r.resuming, r.graceUntil = &s.savedOwner, time.Now().Add(r.hub.config.ResumeGrace)
+	r.queue.inFlight += len(s.Held)
+	r.queue.cursor.Adopt(s.cursor)
 	r.queue.trim()
-	return true
+}
+
+// start wakes the sender of an adopted backlog. The events that it held may be sent only once the old manifest, which
+// lists them, has been replaced. err is the result of that.
+func (r *Receiver) start(err error) {
+	r.mu.Lock()
+	owner := r.resuming
+	r.mu.Unlock()
+	switch {
+	case owner == nil || len(owner.Held) == 0:
+	case err == nil:
+		r.resumeSender(owner)
+	default:
+		r.Lose(len(owner.Held), QueueFull)
+		r.hub.budget.health.dropped(&r.queue.owner, len(owner.Held), err)
+	}
+	r.mu.Lock()
+	r.resuming = nil
+	r.mu.Unlock()
+	r.queueChanged()
+}
+
+func (r *Receiver) resumeSender(owner *savedOwner) {
+	if sender, ok := r.sender.(Resumable); ok && owner.Note != nil {
+		sender.Resume(owner.Held, owner.Note)
+	}
+}
+
+// rulesFor returns the retry rules for a failure. A receiver with a saved backlog may have been restarted together with
+// this node, so it is not removed as unreachable before it has had time to appear. r.mu must be held.
+func (r *Receiver) rulesFor(f Failure, now time.Time) Rules {
+	rules := r.rules
+	switch {
+	case r.graceUntil.IsZero() || rules.Retry < 0:
+	case f.Class == Unreachable && now.Before(r.graceUntil):
+		rules.Retry = -1
+	default:
+		r.graceUntil, r.outage = time.Time{}, Outage{}
+	}
+	return rules
 }

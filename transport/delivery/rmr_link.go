@@ -36,13 +36,14 @@ func (r *Receiver) sendAsMessage(ev *Event, t *Traced) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	var offer *Offer
 	if t != nil {
-		t.beginOffer(ev, r)
+		offer = t.addOffer(r)
 	}
 	if r.state == closed {
 		return
 	}
-	r.queue.countOffered(1)
+	r.queue.inFlight++
 	reason := Refused
 	if err == nil {
 		r.queue.Done(1)
@@ -54,8 +55,8 @@ func (r *Receiver) sendAsMessage(ev *Event, t *Traced) {
 		r.queue.Lose(1, reason)
 		r.lastErr, r.lastFail = truncateError(err), time.Now()
 	}
-	if t != nil {
-		t.endMessageOffer(r, err, reason)
+	if offer != nil {
+		offer.endMessage(err, reason)
 	}
 }
 

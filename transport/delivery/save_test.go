@@ -145,12 +145,12 @@ func TestFullBudgetRemovesTheSubscriberByPolicy(t *testing.T) {
 
 func TestMessagesDoNotWaitForTheSpool(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		l := startRun(t, retryForeverGroup("away"), BudgetConfig{SpoolBytes: 1 << 30, Stall: time.Hour}, "away")
-		hang(t, l.budget.config.SpoolDir)
+		l := startOn(t, retryForeverGroup("away"), BudgetConfig{SpoolDir: "spool", SpoolBytes: 1 << 30, Stall: time.Hour}, hungDisk(t))
+		began := time.Now()
 		for i := range 3000 {
 			l.DeliverMessage("a", event(fmt.Sprintf("%01000d", i), nil))
 		}
-		if used, limit := l.budget.Memory(); used > limit*5/4 || l.Stats().Total.Lost() == 0 {
+		if used, limit := l.budget.Memory(); used > limit*5/4 || l.Stats().Total.Lost() == 0 || time.Since(began) > 0 {
 			t.Errorf("%d bytes in memory, %+v", used, l.Stats().Total)
 		}
 	})

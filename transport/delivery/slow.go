@@ -28,11 +28,11 @@ func (b *Budget) logSlow(ctx context.Context) {
 
 // checkSlow takes and returns the queues that were logged and have not been empty since.
 func (b *Budget) checkSlow(logged map[*Queue]bool) map[*Queue]bool {
-	if b.used.Load() == 0 && b.spooling.Load() == 0 {
+	if spooled, _ := b.store.Spool(); spooled == 0 && b.store.Memory() == 0 {
 		return nil
 	}
 	still, lines, now := map[*Queue]bool{}, 0, b.Now()
-	for _, q := range b.all() {
+	for _, q := range b.backlogged() {
 		if q.owner.Client == nil {
 			continue
 		}
@@ -57,5 +57,5 @@ func (b *Budget) checkSlow(logged map[*Queue]bool) map[*Queue]bool {
 // isSlow reports whether a backlog of that age is due to the receiver's speed, and not to batching or to an outage,
 // which has its own log lines. r.mu must be held.
 func (r *Receiver) isSlow(age time.Duration) bool {
-	return r.state == active && r.outage.Over() && age >= slowAge+r.flushDelay
+	return r.sending() && r.outage.Over() && age >= slowAge+r.flushDelay
 }

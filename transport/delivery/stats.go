@@ -93,7 +93,7 @@ func (r *Receiver) stats(now int64) ReceiverStats {
 	defer r.mu.Unlock()
 	s := ReceiverStats{
 		Identity: r.id, Serial: r.serial, Link: r.link, Counts: r.acks.current(r.queue.Counts()),
-		QueuedBytes: r.queue.Bytes(), SpooledBytes: r.queue.spooled.bytes,
+		QueuedBytes: r.queue.Bytes(), SpooledBytes: r.queue.cursor.SpooledBytes(),
 		State: r.stateName(), Address: r.address, LastFailure: r.lastFail,
 	}
 	if at, found := r.queue.Oldest(); found {
@@ -113,7 +113,7 @@ func (r *Receiver) stateName() string {
 		return "removing"
 	case r.state == closed:
 		return "removed"
-	case r.queue.counts.Queued > 0:
+	case r.queue.Counts().Queued > 0:
 		return "active"
 	}
 	return "idle"
@@ -124,6 +124,7 @@ func (r *Receiver) setLimits(l Limits) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.queue.SetLimits(l)
+	r.setAlarm(true)
 }
 
 // TopicStats returns one topic's part of [Hub.Stats] without visiting the other topics. It is empty if this node has

@@ -2,10 +2,10 @@ package delivery
 
 import (
 	"math"
-	"sync"
 	"sync/atomic"
 
 	"floe/topics"
+	"floe/transport/delivery/internal/backlog"
 	"floe/transport/trace"
 )
 
@@ -16,13 +16,13 @@ type Topic struct {
 	id     topics.ID
 	name   string
 	fanout atomic.Pointer[fanout]
-	order  sync.Mutex // see lockOrder
 
 	published atomic.Uint64
 	arrived   atomic.Uint64
 	watches   trace.Watches[struct{}, *Traced]
 
 	// Guarded by hub.mu.
+	events    *backlog.Log         // for the subscribers; nil until there is one
 	receivers map[uint64]*Receiver // subscribers and external links, by serial
 	seen      *topics.Topic        // the topic's state at the last sweep
 	passed    map[uint64]*atomic.Uint64
@@ -116,12 +116,7 @@ func (t *Topic) PublishTo(id topics.Identity, ev *Event, b *Burst) bool {
 }
 
 func (t *Topic) deliver(f *fanout, ev *Event, now int64, b *Burst, record *Traced) {
-	if locked := t.lockOrder(); locked {
-		defer t.order.Unlock()
-	}
-	for _, r := range f.own {
-		r.offer(ev, now, b, record)
-	}
+	offerToAll(f.own, ev, now, b, record)
 	if f.plan != nil {
 		t.hub.tap(t.id, ev)
 	}
@@ -130,12 +125,7 @@ func (t *Topic) deliver(f *fanout, ev *Event, now int64, b *Burst, record *Trace
 // pass forwards an event over one link.
 func (t *Topic) pass(hop *hop, ev *Event, now int64, b *Burst, record *Traced) {
 	hop.passed.Add(1)
-	if locked := hop.topic != nil && hop.topic.lockOrder(); locked {
-		defer hop.topic.order.Unlock()
-	}
-	for _, r := range hop.receivers {
-		r.offer(ev, now, b, record)
-	}
+	offerToAll(hop.receivers, ev, now, b, record)
 	if hop.target != 0 {
 		t.hub.tap(hop.target, ev)
 	}

@@ -52,9 +52,8 @@ type Traced struct {
 	Offers []*Offer
 	More   int
 
-	hop     int    // index of the link being crossed, or -1
-	current *Offer // the offer in progress; nil if it only counts in More
-	lost    uint64 // the current receiver's drops before the offer
+	hop     int // index of the link being crossed, or -1
+	current int // index of the first of the offers in progress
 	watches []*trace.Watch[struct{}, *Traced]
 }
 

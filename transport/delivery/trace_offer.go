@@ -1,7 +1,7 @@
 package delivery
 
 import (
-	"sync/atomic"
+	"slices"
 	"time"
 
 	"floe/topics"
@@ -51,55 +51,70 @@ type Offer struct {
 
 	r      *Receiver
 	follow *followed // nil once the outcome is final
+	full   uint64    // the receiver's drops for its limits before the offer
 }
 
-// beginOffer starts the record for r, and returns the event to offer. If r's queue already follows ev, that is a copy,
-// so that the two can be told apart. r.mu must be held.
-func (t *Traced) beginOffer(ev *Event, r *Receiver) *Event {
-	t.current = nil
+// addOffer starts the record for r. It returns nil if r only counts in More. r.mu must be held.
+func (t *Traced) addOffer(r *Receiver) *Offer {
 	if len(t.Offers) >= maxOffers {
 		t.More++
-		return ev
+		return nil
 	}
 	o := &Offer{
-		Topic: r.name, Identity: r.id, Link: r.link, Hop: t.hop, Before: r.queue.counts.Queued,
+		Topic: r.name, Identity: r.id, Link: r.link, Hop: t.hop, Before: r.queue.Counts().Queued,
 		State: r.stateName(), r: r,
 	}
-	switch {
-	case r.state == closed:
+	if r.state == closed {
 		o.Fate = Gone
-	case r.toRMR == nil:
-		if r.queue.followed[ev] != nil {
-			ev = &Event{Tail: ev.Tail, Cost: ev.Cost, flags: atomic.LoadInt32(&ev.flags) & foreign}
-		}
-		o.follow = r.queue.follow(ev, len(t.watches))
 	}
-	t.Offers, t.current, t.lost = append(t.Offers, o), o, r.queue.counts.Lost()
+	t.Offers = append(t.Offers, o)
+	return o
+}
+
+// beginOffers starts the records for receivers that share a log, and returns the event to append. If one of their
+// queues already follows ev, that is a copy, so that the two can be told apart.
+func (t *Traced) beginOffers(ev *Event, receivers []*Receiver) *Event {
+	follows := func(r *Receiver) bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return r.queue.followed[ev] != nil
+	}
+	if original := ev; slices.ContainsFunc(receivers, follows) {
+		if ev = (&Event{Tail: ev.Tail, Cost: ev.Cost}); original.Foreign() {
+			ev.MarkForeign()
+		}
+	}
+	t.current = len(t.Offers)
+	for _, r := range receivers {
+		r.mu.Lock()
+		if o, q := t.addOffer(r), r.queue; o != nil && o.Fate != Gone {
+			o.follow, o.full = q.follow(ev, len(t.watches)), q.outcomes.Dropped[QueueFull]
+			if q.limits.Policy == RemoveSubscriber && q.full(ev) { // it removes the receiver, and is never sent
+				q.markDropped(ev, QueueFull)
+			}
+		}
+		r.mu.Unlock()
+	}
 	return ev
 }
 
-// endOffer completes the record after the event was queued or rejected. r.mu must be held.
-func (t *Traced) endOffer(r *Receiver) {
-	o := t.current
-	if o == nil {
-		return
-	}
-	o.Room = r.queue.counts.Lost() - t.lost
-	if o.follow != nil && o.follow.fate == Dropped {
-		o.Room--
+// endOffers completes the records after the event was appended.
+func (t *Traced) endOffers() {
+	for _, o := range t.Offers[t.current:] {
+		o.r.mu.Lock()
+		if q := o.r.queue; o.follow != nil && q.limits.Policy == DropOldest {
+			q.enforce()
+			o.Room = q.outcomes.Dropped[QueueFull] - o.full
+		}
+		o.r.mu.Unlock()
 	}
 }
 
-// endMessageOffer completes the record of an event for an RMR link. err is the result of sending it. r.mu must be held.
-func (t *Traced) endMessageOffer(r *Receiver, err error, reason Reason) {
-	o := t.current
-	switch {
-	case o == nil:
-	case err == nil:
-		o.Fate = Delivered
-	default:
+// endMessage completes the record of an event for an RMR link. err is the result of sending it. r.mu must be held.
+func (o *Offer) endMessage(err error, reason Reason) {
+	if o.Fate = Delivered; err != nil {
 		o.Fate, o.Dropped[reason] = Dropped, 1
-		o.copyState(r, true)
+		o.copyState(o.r, true)
 	}
 }
 
@@ -118,6 +133,7 @@ func (o *Offer) poll(came time.Time) bool {
 	}
 	o.r.mu.Lock()
 	defer o.r.mu.Unlock()
+	o.r.queue.state() // applies the drops since the last use
 	o.Fate, o.Delivered, o.Dropped = o.follow.fate, o.follow.delivered, o.follow.dropped
 	o.copyState(o.r, !o.r.outage.Over() || o.r.lastFail.After(came))
 	return o.Fate > Sent

@@ -14,6 +14,7 @@ type followed struct {
 func (q *Queue) follow(ev *Event, traces int) *followed {
 	if q.followed == nil {
 		q.followed = make(map[*Event]*followed)
+		q.itemize()
 	}
 	f := &followed{ev: ev, traces: traces}
 	q.followed[ev] = f
@@ -32,6 +33,7 @@ func (q *Queue) unfollow(f *followed) {
 	delete(q.followed, f.ev)
 	if len(q.followed) == 0 {
 		q.followed = nil
+		q.itemize()
 	}
 }
 
@@ -70,7 +72,7 @@ func (q *Queue) markReported(n int, delivered bool, reason Reason) {
 
 // resolveSent decides the outcome of the sent events, if nothing is in flight any more.
 func (q *Queue) resolveSent() {
-	if q.counts.Queued > uint64(q.Waiting()) {
+	if q.inFlight > 0 {
 		return
 	}
 	for _, f := range q.followed {

@@ -1,11 +1,11 @@
 package ice
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"syscall"
 	"testing"
 
@@ -18,12 +18,21 @@ import (
 // the given number of events.
 func waitListed(t *testing.T, parent string, backlogs, atLeast int) {
 	t.Helper()
-	end := regexp.MustCompile(`"To":\{"Offset":\d+,"Events":(\d+)\}`)
 	floetest.Eventually(t, floetest.Patience, func() error {
 		manifest, err := os.ReadFile(filepath.Join(parent, "spool-n1", "manifest"))
+		var state struct {
+			Backlogs map[int]struct {
+				Parts []struct{ Main struct{ Log int } }
+			}
+			Ends map[int]struct{ To struct{ Events int } }
+		}
+		for line := range bytes.Lines(manifest) {
+			_, change, _ := bytes.Cut(line, []byte(":"))
+			_ = json.Unmarshal(change, &state) // the header and a partial line change nothing
+		}
 		found := 0
-		for _, m := range end.FindAllSubmatch(manifest, -1) {
-			if n, _ := strconv.Atoi(string(m[1])); n >= atLeast {
+		for _, b := range state.Backlogs {
+			if len(b.Parts) > 0 && state.Ends[b.Parts[0].Main.Log].To.Events >= atLeast {
 				found++
 			}
 		}

@@ -1,134 +1,154 @@
 package spool
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"hash/crc32"
-	"os"
-	"path/filepath"
+	"iter"
+	"maps"
+	"slices"
 )
 
 const (
 	manifestName = "manifest"
-	// manifestHead is the first line: the format version, and the CRC-32C of the JSON that follows.
-	manifestHead = "floe spool %d %08x\n"
-	format       = 2
 	// maxValue limits the numbers in a manifest or file name, so that sums of them cannot overflow.
 	maxValue = 1 << 60
 )
 
-// Manifest lists the backlogs that survive a restart. It is replaced atomically.
-type Manifest struct {
-	// Clean is set if the manifest was written at a clean stop, and so lacks no event.
-	Clean    bool
-	Backlogs []Backlog
+var errCorrupt = errors.New("corrupt, or of an unknown format")
+
+// Change is an atomic change of the manifest. The manifest itself is the sum of its changes.
+type Change struct {
+	// Clean is set in the last change before a clean stop, after which the manifest lacks no event.
+	Clean bool `json:",omitempty"`
+	// Backlogs replaces backlogs, by id. A nil value deletes one.
+	Backlogs map[uint64]*Backlog `json:",omitempty"`
+	// Ends sets the ends of logs, by id. It must have the log of each open range in Backlogs.
+	Ends map[uint64]End `json:",omitempty"`
 }
 
-// Backlog is the stored part of one queue.
+// NewChange returns a change that changes nothing.
+func NewChange() Change { return Change{Backlogs: map[uint64]*Backlog{}, Ends: map[uint64]End{}} }
+
+// Backlog is the stored events of one reader.
 type Backlog struct {
-	// Owner is JSON that identifies the queue.
-	Owner  json.RawMessage
-	Ranges []Range
+	// Owner is JSON that identifies the reader.
+	Owner json.RawMessage
+	Parts []Part
 }
 
-// Save durably replaces the manifest. A manifest without backlogs is stored as no file.
-func (s *Spool) Save(m Manifest) error {
-	path := filepath.Join(s.dir, manifestName)
-	var err error
-	if len(m.Backlogs) == 0 {
-		err = removeIfExists(path)
-	} else {
-		err = s.replace(path, m)
-	}
-	if err != nil {
-		return err
-	}
-	if err := syncPath(s.dir); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
+// Part is a range of a shared log, merged with a range of events for one reader alone.
+type Part struct {
+	Main Range
+	Own  *Range `json:",omitempty"`
+	// Skip is the number of events, in merged order, that are no longer part of the backlog.
+	Skip int64 `json:",omitempty"`
 }
 
-func (s *Spool) replace(path string, m Manifest) error {
-	body, err := json.Marshal(m)
-	if err = errors.Join(err, s.acquire()); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(seal(format, body))
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		_ = os.Remove(f.Name()) // the next attempt overwrites it
-		return err
-	}
-	return os.Rename(f.Name(), path)
+// Range is consecutive events of one log.
+type Range struct {
+	Log uint64
+	// From is a record boundary.
+	From Pos
+	End
+	// Open means that the range reaches to the end of its log, so that it grows without being written again.
+	Open bool `json:",omitempty"`
+	// Skip is the distance from From to the first event. It lets events be removed without reading them.
+	Skip int64 `json:",omitempty"`
+	// Bytes is the size of the events. Only format 2 needs it.
+	Bytes int `json:",omitempty"`
+	// At is the arrival time of the first event, or a little earlier.
+	At int64
 }
 
-func seal(version int, body []byte) []byte {
-	return append(fmt.Appendf(nil, manifestHead, version, crc32.Checksum(body, castagnoli)), body...)
+// End is the record boundary at which a range ends, with the gaps before it in order.
+type End struct {
+	To   Pos   `json:",omitzero"`
+	Gaps []Gap `json:",omitempty"`
 }
 
-func parseManifest(text []byte) (m Manifest, err error) {
-	switch body := text[min(len(text), len(seal(format, nil))):]; string(text) {
-	case string(seal(format, body)):
-		err = json.Unmarshal(body, &m)
-	case string(seal(1, body)):
-		m, err = parseFormat1(body)
-	default:
-		err = errors.New("corrupt, or of an unknown format")
+// Gap is events that were dropped before they could be written, and belong to no range.
+type Gap struct{ From, To Pos }
+
+func (r *Range) empty() bool { return r.From.Events+r.Skip >= r.To.Events }
+
+func (c *Change) apply(next Change) {
+	c.Clean = next.Clean
+	maps.Copy(c.Ends, next.Ends)
+	for id, b := range next.Backlogs {
+		if c.Backlogs[id] = b; b == nil {
+			delete(c.Backlogs, id)
+		}
 	}
-	if err != nil {
-		return Manifest{}, err
-	}
-	for _, b := range m.Backlogs {
-		for _, r := range b.Ranges {
-			if !r.valid() {
-				return Manifest{}, errors.New("invalid range of records")
+}
+
+func (c Change) ranges() iter.Seq[*Range] {
+	return func(yield func(*Range) bool) {
+		for _, b := range c.Backlogs {
+			for i := range b.Parts {
+				if p := &b.Parts[i]; !yield(&p.Main) || p.Own != nil && !yield(p.Own) {
+					return
+				}
 			}
 		}
 	}
+}
+
+// closeRanges ends the open ranges at the ends of their logs, and removes the empty ones.
+func (c Change) closeRanges() {
+	for r := range c.ranges() {
+		if r.Open {
+			r.Open, r.End = false, c.Ends[r.Log]
+		}
+	}
+	clear(c.Ends)
+	for _, b := range c.Backlogs {
+		for i := range b.Parts {
+			switch p := &b.Parts[i]; {
+			case p.Own == nil || p.Own.empty():
+				p.Own = nil
+			case p.Main.empty():
+				p.Main, p.Own = *p.Own, nil
+			}
+		}
+		b.Parts = slices.DeleteFunc(b.Parts, func(p Part) bool { return p.Main.empty() })
+	}
+}
+
+// parseManifest reads a manifest of any format. The result has no open or empty range.
+func parseManifest(text []byte) (Change, error) {
+	parse := parseSnapshot
+	if bytes.HasPrefix(text, []byte(journalMagic)) {
+		parse = parseJournal
+	}
+	m, err := parse(text)
+	if err != nil {
+		return NewChange(), err
+	}
+	m.closeRanges()
+	for id, b := range m.Backlogs {
+		if id > maxValue || slices.ContainsFunc(b.Parts, func(p Part) bool { return !p.valid() }) {
+			return NewChange(), errors.New("invalid range of records")
+		}
+	}
 	return m, nil
 }
 
-func (p Pos) valid() bool { return min(p.Offset, p.Events) >= 0 && max(p.Offset, p.Events) <= maxValue }
+func inRange(n int64) bool { return n >= 0 && n <= maxValue }
+
+func (p Pos) valid() bool { return inRange(p.Offset) && inRange(p.Events) }
+
+func (p Part) valid() bool {
+	return inRange(p.Skip) && p.Main.valid() && (p.Own == nil || p.Own.valid())
+}
 
 func (r *Range) valid() bool {
-	return r.Log <= maxValue && r.From.valid() && r.To.valid() && r.From.Offset < r.To.Offset &&
-		r.Skip >= 0 && r.Skip <= maxValue && r.Events() > 0 && r.Bytes >= 0
-}
-
-// parseFormat1 reads a manifest of v0.3.0. Each of its files is a log with a single segment, in today's record format.
-func parseFormat1(body []byte) (Manifest, error) {
-	var backlogs []struct {
-		Owner json.RawMessage
-		Files []uint64 // one for each run
-		Runs  []struct {
-			From, To, Skip, Events, At int64
-			Bytes                      int
+	last := int64(0)
+	for _, g := range r.Gaps {
+		if !g.From.valid() || !g.To.valid() || g.From.Events < last || g.To.Events <= g.From.Events {
+			return false
 		}
+		last = g.To.Events
 	}
-	if err := json.Unmarshal(body, &backlogs); err != nil {
-		return Manifest{}, err
-	}
-	m := Manifest{Clean: true}
-	for _, old := range backlogs {
-		if len(old.Files) != len(old.Runs) {
-			return Manifest{}, errors.New("the numbers of files and ranges differ")
-		}
-		b := Backlog{Owner: old.Owner}
-		for i, r := range old.Runs {
-			b.Ranges = append(b.Ranges, Range{
-				Log: old.Files[i], From: Pos{Offset: r.From}, To: Pos{r.To, r.Skip + r.Events},
-				Skip: r.Skip, Bytes: r.Bytes, At: r.At,
-			})
-		}
-		m.Backlogs = append(m.Backlogs, b)
-	}
-	return m, nil
+	return r.Log <= maxValue && r.From.valid() && r.To.valid() && r.From.Offset < r.To.Offset && inRange(r.Skip)
 }

@@ -39,15 +39,12 @@ func claimedSize(b []byte) int64 {
 	return headerSize + int64(binary.LittleEndian.Uint32(b[4:]))
 }
 
-// parse returns the intact records at the start of b. Their data aliases b.
-func parse(b []byte) (records []Record) {
+// parse appends the intact records at the start of b. Their data aliases b.
+func parse(records []Record, b []byte) []Record {
 	for {
 		n := claimedSize(b)
 		if n > int64(len(b)) || crc32.Checksum(b[4:n], castagnoli) != binary.LittleEndian.Uint32(b) {
 			return records
-		}
-		if records == nil {
-			records = make([]Record, 0, int64(len(b))/n)
 		}
 		records = append(records, Record{
 			At: int64(binary.LittleEndian.Uint64(b[8:])), Tag: binary.LittleEndian.Uint64(b[16:]),

@@ -1,22 +1,19 @@
-// Package spool stores event backlogs on disk. Start with [Span] and [Manifest].
+// Package spool defines the files that hold event backlogs. Start with [Log] and [Change].
 //
-// A spool is a directory of logs. A log is an append-only sequence of checksummed records, split into segment files. A
-// backlog is a list of spans, each a range of one log, and the receivers of a topic share a log. A segment is deleted
-// when no span covers it any more. The manifest lists the spans of each backlog that is to survive a restart.
+// A spool is a directory of logs and a manifest. A log is an append-only sequence of checksummed records, split into
+// segment files. The manifest is a journal that lists where each backlog begins and where each log ends. All file
+// operations go through an [FS], which tests replace.
 //
 // Methods that touch the disk block for as long as the disk does. There may be one concurrent caller for each of
-// writing, reading, deleting and syncing.
+// writing, syncing, committing and deleting, and any number for reading.
 package spool
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
+	"bufio"
+	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 )
 
 const (
@@ -30,33 +27,70 @@ const (
 
 // Spool is one spool directory.
 type Spool struct {
-	dir      string
-	released func()
-	used     atomic.Int64
+	fs      FS
+	used    atomic.Int64
+	lastLog atomic.Uint64
 
 	// These belong to the writer.
-	lastLog uint64
-	dirty   []Extent // written, and possibly still in the page cache
+	buffer *bufio.Writer
+	dirty  []Extent // written, and possibly only in the page cache
 
-	dirMu sync.Mutex // may be held during disk operations
-	lock  *os.File   // the locked directory; nil until it exists
+	journal journal // belongs to the committer
 
-	mu       sync.Mutex
-	trash    []*Segment // released, and not deleted yet
-	unsynced map[*Segment]struct{}
+	mu       sync.Mutex        // also guards all logs and segments; never held during a disk operation
+	logs     map[*Log]struct{} // those that have segments
+	trash    []*segment        // released, and not deleted yet
+	unsynced map[*segment]struct{}
 }
 
-// New returns the spool in dir without touching the disk. The first write creates the directory. released is called
-// when [Spool.DeleteOne] has work; it must not block.
-func New(dir string, released func()) *Spool {
-	return &Spool{dir: dir, released: released, unsynced: map[*Segment]struct{}{}}
+// New returns a spool without touching the disk. The first write creates the directory.
+func New(fs FS) *Spool {
+	s := &Spool{fs: fs, logs: map[*Log]struct{}{}, unsynced: map[*segment]struct{}{}}
+	s.journal.state = NewChange()
+	return s
 }
+
+// Close unlocks the directory.
+func (s *Spool) Close() { s.fs.Unlock() }
 
 // Footprint returns the disk space that a file of the given size takes.
 func Footprint(size int64) int64 { return (size + blockSize - 1) / blockSize * blockSize }
 
-// Used returns the disk space of the segments that are part of a span.
+// Used returns the disk space of the segments that are not released.
 func (s *Spool) Used() int64 { return s.used.Load() }
+
+// Interval is the events of a log from number From up to, but not including, number To.
+type Interval struct{ From, To int64 }
+
+// Sweep releases the segments that hold none of the needed events, and reports whether [Spool.DeleteOne] has work. It
+// does not touch the disk.
+func (s *Spool) Sweep(needed map[*Log][]Interval) bool {
+	for _, list := range needed {
+		slices.SortFunc(list, func(a, b Interval) int { return cmp.Compare(a.From, b.From) })
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for l := range s.logs {
+		list, reach := needed[l], int64(0)
+		l.segments = slices.DeleteFunc(l.segments, func(g *segment) bool {
+			for ; len(list) > 0 && list[0].From < g.end.Events; list = list[1:] {
+				reach = max(reach, list[0].To)
+			}
+			if reach > g.base.Events || g.writing {
+				return false
+			}
+			s.trash = append(s.trash, g)
+			delete(s.unsynced, g)
+			s.used.Add(-Footprint(g.size))
+			return true
+		})
+		if len(l.segments) == 0 {
+			l.segments = nil
+			delete(s.logs, l)
+		}
+	}
+	return len(s.trash) > 0
+}
 
 // DeleteOne deletes one released segment, and reports whether there was one.
 func (s *Spool) DeleteOne() (found bool, err error) {
@@ -66,23 +100,16 @@ func (s *Spool) DeleteOne() (found bool, err error) {
 		s.mu.Unlock()
 		return false, nil
 	}
-	segment := s.trash[0]
+	g := s.trash[0]
 	s.mu.Unlock()
-	err = removeIfExists(segment.path())
+	err = unlessMissing(s.fs.Remove(g.name()))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.trash = s.trash[1:]
 	if err != nil {
-		s.trash = append(s.trash, segment) // try again after the others
+		s.trash = append(s.trash, g) // try again after the others
 	}
 	return true, err
-}
-
-func removeIfExists(path string) error {
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
-		return err
-	}
-	return nil
 }
 
 // Space describes what the file system can give to the spool.
@@ -95,67 +122,21 @@ type Space struct {
 
 // Space measures the file system.
 func (s *Spool) Space() (Space, error) {
-	// Counted before statfs, so that a deletion in between makes the result larger and causes no drop.
+	// Counted first, so that a deletion in between makes the result larger and causes no drop.
 	s.mu.Lock()
 	ours := s.Used()
-	for _, segment := range s.trash {
-		ours += segment.footprint()
+	for _, g := range s.trash {
+		ours += Footprint(g.size)
 	}
 	s.mu.Unlock()
-	var st syscall.Statfs_t
-	err := syscall.Statfs(s.dir, &st)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = syscall.Statfs(filepath.Dir(s.dir), &st)
-	}
+	u, err := s.fs.Usage()
 	if err != nil {
-		return Space{}, fmt.Errorf("free space of %s: %w", s.dir, err)
+		return Space{}, err
 	}
-	free, total := int64(st.Bavail)*int64(st.Bsize), int64(st.Blocks)*int64(st.Bsize)
-	space := Space{Bytes: free - min(reservedBytes, total/10), Files: free}
-	space.Allowed = max(0, min((free+ours)/2, space.Bytes+ours))
-	if st.Files > 0 { // some file systems have no fixed number of inodes
-		space.Files = int64(st.Ffree) - int64(min(reservedInodes, st.Files/10))
+	space := Space{Bytes: u.FreeBytes - min(reservedBytes, u.Bytes/10), Files: u.FreeBytes}
+	space.Allowed = max(0, min((u.FreeBytes+ours)/2, space.Bytes+ours))
+	if u.Files > 0 {
+		space.Files = u.FreeFiles - min(reservedInodes, u.Files/10)
 	}
 	return space, nil
-}
-
-// acquire creates the directory if it is missing, and locks it.
-func (s *Spool) acquire() error {
-	s.dirMu.Lock()
-	defer s.dirMu.Unlock()
-	switch err := os.Mkdir(s.dir, 0o700); {
-	case err == nil:
-		s.unlock() // an existing lock is on a directory that was deleted
-		if err := syncPath(filepath.Dir(s.dir)); err != nil {
-			return err
-		}
-	case !errors.Is(err, fs.ErrExist):
-		return err
-	case s.lock != nil:
-		return nil
-	}
-	dir, err := os.Open(s.dir)
-	if err != nil {
-		return err
-	}
-	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
-		dir.Close()
-		return fmt.Errorf("%s is in use by another process", s.dir)
-	}
-	s.lock = dir
-	return nil
-}
-
-// Close unlocks the directory.
-func (s *Spool) Close() {
-	s.dirMu.Lock()
-	defer s.dirMu.Unlock()
-	s.unlock()
-}
-
-func (s *Spool) unlock() {
-	if s.lock != nil {
-		s.lock.Close()
-		s.lock = nil
-	}
 }

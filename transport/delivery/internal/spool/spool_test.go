@@ -17,68 +17,104 @@ const (
 	goldenFormat1 = "floe spool 1 d4fff1f6\n" + `[{"Owner":{"Serial":3},"Runs":[{"From":0,"To":30,"Events":1,"Bytes":66,"At":7}],"Files":[1]}]`
 	goldenFormat2 = "floe spool 2 da5b8a52\n" + `{"Clean":true,"Backlogs":[{"Owner":{"Serial":3},"Ranges":[` +
 		`{"Log":1,"From":{"Offset":0,"Events":0},"To":{"Offset":60,"Events":2},"Skip":1,"Bytes":66,"At":7}]}]}`
+	goldenFormat3 = `floe spool 3 000000000000011f 000000000000011f
+1bfb929f:{"Backlogs":{"1":{"Owner":{"Serial":3},"Parts":[{"Main":{"Log":1,"From":{"Offset":0,"Events":0},"Open":true,"Skip":1,"At":7}}]}},"Ends":{"1":{"To":{"Offset":30,"Events":1}}}}
+b3439d54:{"Ends":{"1":{"To":{"Offset":60,"Events":2}}}}
+`
 	firstFile  = "0000000000000001.events"
 	secondFile = "0000000000000001-000000000000001e-0000000000000001.events"
 )
 
 var record = Record{At: 7, Tag: 8, Cost: -9, Data: []byte("hi")}
 
-// appendRecord writes record after the given location, in a segment of its own.
-func appendRecord(t *testing.T, s *Spool, after Location) *Span {
-	t.Helper()
-	span, _ := s.Allocate(after, Pos{Size(len(record.Data)), 1}, 1)
-	if err := s.Write(span, slices.Values([]Record{record})); err != nil {
-		t.Fatal(err)
-	}
-	return span
-}
+func after(records int64) Pos { return Pos{Offset: records * Size(len(record.Data)), Events: records} }
 
 func TestWrittenFilesMatchTheGoldenFormat(t *testing.T) {
 	dir := t.TempDir()
-	s := New(dir, func() {})
+	s := New(Dir(dir))
 	defer s.Close()
-	span := appendRecord(t, s, Location{})
-	if !span.Join(appendRecord(t, s, span.End())) {
-		t.Fatal("the second record does not continue the log")
-	}
-	span.Skip, span.Bytes, span.At = 1, 66, 7
-	if err := s.Save(Manifest{true, []Backlog{{[]byte(`{"Serial":3}`), []Range{span.Range}}}}); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{firstFile, secondFile} {
+	l := s.NewLog(true)
+	for i, name := range []string{firstFile, secondFile} {
+		if _, err := l.Write(after(int64(i)), after(int64(i+1)), 1, slices.Values([]Record{record})); err != nil {
+			t.Fatal(err)
+		}
 		if got, _ := os.ReadFile(filepath.Join(dir, name)); hex.EncodeToString(got) != goldenRecord {
 			t.Errorf("%s = %x, want %s", name, got, goldenRecord)
 		}
 	}
-	if got, _ := os.ReadFile(filepath.Join(dir, manifestName)); string(got) != goldenFormat2 {
-		t.Errorf("manifest = %s, want %s", got, goldenFormat2)
+	backlog := &Backlog{[]byte(`{"Serial":3}`), []Part{{Main: Range{Log: 1, Open: true, Skip: 1, At: 7}}}}
+	for _, step := range []struct {
+		change Change
+		want   string
+	}{
+		{Change{Backlogs: map[uint64]*Backlog{1: backlog}, Ends: map[uint64]End{1: {To: after(1)}}}, ""},
+		{Change{Ends: map[uint64]End{1: {To: after(2)}}}, goldenFormat3},
+		{Change{Clean: true}, goldenFormat2},
+	} {
+		if err := s.Commit(step.change); err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := os.ReadFile(filepath.Join(dir, manifestName)); step.want != "" && string(got) != step.want {
+			t.Errorf("manifest = %s, want %s", got, step.want)
+		}
 	}
-	if _, err := New(dir, func() {}).Load(); err == nil || !strings.Contains(err.Error(), "in use") {
+	if _, err := New(Dir(dir)).Load(); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("Load by a second user = %v, want an error", err)
 	}
 }
 
 func TestLoadReadsEveryFormat(t *testing.T) {
 	data, _ := hex.DecodeString(goldenRecord)
-	for manifest, file := range map[string]string{goldenFormat1: firstFile, goldenFormat2: secondFile} {
+	for manifest, file := range map[string]string{goldenFormat1: firstFile, goldenFormat2: secondFile, goldenFormat3: secondFile} {
 		dir := t.TempDir()
 		for name, content := range map[string][]byte{manifestName: []byte(manifest), file: data, "0000000000000009.events": data} {
 			if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
-		s := New(dir, func() {})
+		s := New(Dir(dir))
 		defer s.Close()
 		found, err := s.Load()
-		if err != nil || !found.Clean || len(found.Backlogs) != 1 || found.Discarded != int64(len(data)) {
-			t.Fatalf("Load of %.12s = %+v, %v; want one backlog and one discarded file", manifest, found, err)
+		if err != nil || found.Clean != (manifest != goldenFormat3) || len(found.Backlogs) != 1 {
+			t.Fatalf("Load of %.12s = %+v, %v; want one backlog", manifest, found, err)
 		}
-		span := found.Backlogs[0].Spans[0]
-		if got, err := span.Extent(span.From.Offset).Read(0); span.Events() != 1 || !reflect.DeepEqual(got, []Record{record}) {
+		r := found.Backlogs[1].Parts[0].Main
+		got, err := found.Logs[r.Log].Locate(r.From.Events+r.Skip, r.From, r.To).Read(new(Buffer), 1000)
+		if !reflect.DeepEqual(got, []Record{record}) {
 			t.Errorf("records of %.12s = %v, %v; want %v", manifest, got, err, record)
 		}
-		if next := appendRecord(t, s, span.End()); next.Log != 10 {
-			t.Errorf("a new record went to log %d, want 10", next.Log)
+		if id := s.NewLog(true).ID(); id != 10 {
+			t.Errorf("a new log has id %d, want 10", id)
+		}
+	}
+}
+
+// An older state would deliver events again. The header may lag by one change after a power loss.
+func TestDamagedJournalNeverReadsAsAnOlderState(t *testing.T) {
+	want, _ := parseManifest([]byte(goldenFormat3))
+	check := func(text []byte) {
+		t.Helper()
+		if got, err := parseManifest(text); err == nil && !reflect.DeepEqual(got, want) {
+			t.Errorf("%q reads as %+v", text, got)
+		}
+	}
+	lastLine := strings.LastIndexByte(goldenFormat3[:len(goldenFormat3)-1], '\n') + 1
+	lagging := string(head(int64(lastLine))) + goldenFormat3[headSize:]
+	for i := range goldenFormat3 {
+		check([]byte(goldenFormat3[:i]))
+		for bit := range 8 {
+			for _, text := range [][]byte{[]byte(goldenFormat3), []byte(lagging)} {
+				text[i] ^= 1 << bit
+				check(text)
+			}
+		}
+		if i < lastLine {
+			continue
+		}
+		for _, torn := range []string{lagging[:i], lagging[:i] + "\x00" + lagging[i+1:]} {
+			if _, err := parseManifest([]byte(torn)); err != nil {
+				t.Errorf("the torn append %q is an error: %v", torn, err)
+			}
 		}
 	}
 }
@@ -88,7 +124,7 @@ func FuzzRecords(f *testing.F) {
 	f.Add(slices.Repeat(record, 2))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var again []byte
-		for _, r := range parse(b) {
+		for _, r := range parse(nil, b) {
 			var h [headerSize]byte
 			r.putHeader(&h)
 			again = append(append(again, h[:]...), r.Data...)
@@ -104,20 +140,21 @@ func FuzzManifest(f *testing.F) {
 		_, body, _ := strings.Cut(manifest, "\n")
 		f.Add(version+1, []byte(body), secondFile)
 	}
-	f.Fuzz(func(t *testing.T, version int, body []byte, name string) {
-		s := New("", func() {})
-		var segments []*Segment
-		if g := s.parseName(name); g != nil {
-			segments = append(segments, g)
+	f.Add(3, []byte(strings.Split(goldenFormat3, "\n")[1][checksumSize:]), firstFile)
+	f.Add(0, []byte(goldenFormat3), firstFile)
+	f.Fuzz(func(t *testing.T, version int, text []byte, name string) {
+		if version == 3 {
+			text = append(head(0), frame(text)...)
+		} else if version != 0 {
+			text = seal(version, text)
 		}
-		m, _ := parseManifest(seal(version, body))
-		for _, b := range m.Backlogs {
-			for _, r := range b.Ranges {
-				span := s.open(r, segments)
-				if e := span.Extent(span.From.Offset); span.Events() != r.Events() || span.Events() <= 0 || e.size() <= 0 {
-					t.Errorf("range %+v opens as %+v", r, span.Range)
-				}
-				span.Release()
+		s := New(nil)
+		s.journal.state, _ = parseManifest(text)
+		logs := s.loadLogs(map[string]int64{name: 30})
+		for r := range s.journal.state.ranges() {
+			first := r.From.Events + r.Skip
+			if e := logs[r.Log].Locate(first, r.From, r.To); r.Open || e.From.Events > first || e.To.Events <= first {
+				t.Errorf("the first event of %+v is located in %+v", r, e)
 			}
 		}
 	})

@@ -4,11 +4,8 @@ import (
 	"bufio"
 	"errors"
 	"io"
-	"io/fs"
 	"iter"
-	"maps"
 	"os"
-	"slices"
 )
 
 const (
@@ -23,72 +20,83 @@ const (
 	// maxCached is the size above which the spool leaves the page cache, which a cgroup is charged for. A smaller one is
 	// likely to be read back soon.
 	maxCached = 256 << 20
-	// maxFileSyncs is the number of files above which one sync of the file system is cheaper than a sync of each.
-	maxFileSyncs = 64
 	// maxBuffer limits how much is collected for one system call.
 	maxBuffer = 256 << 10
 )
 
-// Allocate returns a span for records of the given size, which the caller then writes with [Spool.Write]. If after is
-// the end of a log, the span continues it; otherwise it starts a new log. A segment grows to at most limit bytes,
-// unless a single span is larger. Allocate does not touch the disk.
-func (s *Spool) Allocate(after Location, size Pos, limit int64) (span *Span, newFile bool) {
-	g := after.segment
-	switch {
-	case !after.AtEnd():
-		s.lastLog++
-		g, newFile = &Segment{spool: s, log: s.lastLog}, true
-	case g.end.Offset-g.base.Offset+size.Offset > min(limit, max(minSegment, g.end.Offset/8)) || !g.retain():
-		g.next = &Segment{spool: s, log: g.log, base: g.end, end: g.end}
-		g, newFile = g.next, true
+// Write stores records as the range between two positions, which must not begin before [Log.End]. A segment grows to at
+// most limit bytes, unless a single write is larger. After a failure the log is unchanged.
+func (l *Log) Write(from, to Pos, limit int64, records iter.Seq[Record]) (newFile bool, err error) {
+	s := l.spool
+	g, newFile := l.segmentFor(from, to, limit)
+	err = s.write(Extent{From: from, To: to, segment: g}, newFile, records)
+	if err != nil && newFile {
+		_ = s.fs.Remove(g.name()) // otherwise the next attempt overwrites it, or the next start deletes it
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g.writing, g.sealed = false, err != nil
+	if err != nil {
+		return false, err
 	}
 	if newFile {
-		g.refs.Store(1)
+		l.segments, s.logs[l] = append(l.segments, g), struct{}{}
 	}
-	span, before := g.span(g.end, size), g.footprint()
-	g.end = span.To
-	s.used.Add(g.footprint() - before)
-	return span, newFile
+	size := to.Offset - g.base.Offset
+	s.used.Add(Footprint(size) - Footprint(g.size))
+	g.size, g.end, l.end = size, to, to
+	if l.durable {
+		s.unsynced[g] = struct{}{}
+	}
+	return newFile, nil
 }
 
-// Seal ends the log after a write of the span has failed. The caller must still release the span.
-func (s *Span) Seal() { s.last.sealed = true }
+func (l *Log) segmentFor(from, to Pos, limit int64) (g *segment, isNew bool) {
+	l.spool.mu.Lock()
+	defer l.spool.mu.Unlock()
+	if len(l.segments) > 0 {
+		g = l.segments[len(l.segments)-1]
+		limit = min(limit, max(minSegment, (from.Offset-l.segments[0].base.Offset)/8))
+		if g.end == from && !g.sealed && to.Offset-g.base.Offset <= limit {
+			g.writing = true
+			return g, false
+		}
+	}
+	return &segment{log: l.id, base: from}, true
+}
 
-// Write stores the records of a span from [Spool.Allocate].
-func (s *Spool) Write(span *Span, records iter.Seq[Record]) error {
-	g, flags := span.first, os.O_WRONLY
-	if span.From == g.base {
-		if err := s.acquire(); err != nil {
+func (s *Spool) write(e Extent, create bool, records iter.Seq[Record]) error {
+	flags := os.O_WRONLY
+	if create {
+		if err := s.fs.Lock(); err != nil {
 			return err
 		}
 		flags |= os.O_CREATE | os.O_TRUNC
 	}
-	out, err := os.OpenFile(g.path(), flags, 0o600)
+	out, err := s.fs.Open(e.segment.name(), flags)
 	if err != nil {
 		return err
 	}
-	written := Extent{g, span.From.Offset, span.To.Offset}
-	err = writeRecords(io.NewOffsetWriter(out, written.from-g.base.Offset), records, written.size())
-	if err == nil && written.size() >= minPaced {
-		startWriteback(out)
-		s.limitDirty(written)
+	if s.buffer == nil {
+		s.buffer = bufio.NewWriterSize(nil, maxBuffer)
 	}
-	s.mu.Lock()
-	s.unsynced[g] = struct{}{}
-	s.mu.Unlock()
-	return errors.Join(err, out.Close())
-}
-
-func writeRecords(out io.Writer, records iter.Seq[Record], size int64) error {
-	w := bufio.NewWriterSize(out, int(min(size, maxBuffer)))
+	s.buffer.Reset(io.NewOffsetWriter(out, e.fileOffset()))
 	var header [headerSize]byte
 	for r := range records {
 		r.putHeader(&header)
-		w.Write(header[:]) // Flush reports errors
-		w.Write(r.Data)
+		s.buffer.Write(header[:]) // Flush reports errors
+		s.buffer.Write(r.Data)
 	}
-	return w.Flush()
+	if err = s.buffer.Flush(); err == nil && e.size() >= minPaced {
+		out.StartWriteback()
+		s.limitDirty(e)
+	}
+	return errors.Join(err, out.Close())
 }
+
+func (e Extent) size() int64 { return e.To.Offset - e.From.Offset }
+
+func (e Extent) fileOffset() int64 { return e.From.Offset - e.segment.base.Offset }
 
 // limitDirty waits until all but the most recent writes are on the disk.
 func (s *Spool) limitDirty(written Extent) {
@@ -97,56 +105,19 @@ func (s *Spool) limitDirty(written Extent) {
 	for _, e := range s.dirty {
 		total += e.size()
 	}
-	for total > maxDirty {
+	for ; total > maxDirty; s.dirty = s.dirty[1:] {
 		e := s.dirty[0]
-		if in, err := os.Open(e.segment.path()); err == nil { // the file may have been deleted already
-			awaitWriteback(in, e.from-e.segment.base.Offset, e.size(), s.Used() > maxCached)
-			in.Close()
-		}
 		total -= e.size()
-		s.dirty = s.dirty[1:]
-	}
-}
-
-// SyncSegments makes the records that were written so far durable. After a failure, the next call tries them again.
-func (s *Spool) SyncSegments() error {
-	s.mu.Lock()
-	segments := slices.Collect(maps.Keys(s.unsynced))
-	clear(s.unsynced)
-	s.mu.Unlock()
-	err := s.sync(segments)
-	if err != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for _, g := range segments {
-			if g.refs.Load() > 0 {
-				s.unsynced[g] = struct{}{}
-			}
+		in, err := s.fs.Open(e.segment.name(), os.O_RDONLY)
+		if err != nil { // the file may have been deleted already
+			continue
 		}
-	}
-	return err
-}
-
-func (s *Spool) sync(segments []*Segment) error {
-	if len(segments) > maxFileSyncs {
-		if err := syncFileSystem(s.dir); !errors.Is(err, errors.ErrUnsupported) {
-			return err
+		if err := in.AwaitWriteback(e.fileOffset(), e.size(), s.Used() > maxCached); err != nil {
+			s.mu.Lock()
+			e.segment.failed, s.unsynced[e.segment] = err, struct{}{}
+			e.segment.synced = min(e.segment.synced, e.fileOffset())
+			s.mu.Unlock()
 		}
+		in.Close()
 	}
-	var failed error
-	for _, g := range segments {
-		if err := syncPath(g.path()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			failed = err
-		}
-	}
-	return failed
-}
-
-func syncPath(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return f.Sync()
 }

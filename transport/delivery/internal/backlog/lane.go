@@ -1,4 +1,4 @@
-package delivery
+package backlog
 
 import (
 	"errors"
@@ -63,3 +63,10 @@ func (l *lane) do(op func() error, cleanup func()) error {
 	}
 	return errHung
 }
+
+// turn is a mutex for the users of a lane. It is a channel with one slot, so that virtual time passes while a test waits
+// for it.
+type turn chan struct{}
+
+func (t turn) Lock()   { t <- struct{}{} }
+func (t turn) Unlock() { <-t }

@@ -1,0 +1,156 @@
+package backlog
+
+import (
+	"math/bits"
+	"sync"
+	"sync/atomic"
+	"unsafe"
+
+	"floe/transport/delivery/internal/spool"
+)
+
+// Event is an immutable event, or a bundle of several. It is counted once, however many logs and readers hold it.
+type Event struct {
+	// Tail is the end of an Ice request: operation, mode, context and parameter encapsulation.
+	Tail []byte
+	// Cost is the numeric value of the context entry "cost", or 0 if there is none.
+	Cost int32
+
+	refs, flags int32     // accessed atomically
+	bundled     int32     // the number of events in a bundle, otherwise 0
+	stored      *location // guarded by Store.writing
+}
+
+// The bit fields of Event.refs. The first holder charges the store. A reusable event is recycled after the last, which
+// reduces garbage and keeps the memory in the CPU cache.
+const (
+	holders  = 1<<29 - 1
+	reusable = 1 << 29
+	borrowed = 1 << 30 // the publisher has not released the event
+)
+
+// The bits of Event.flags.
+const (
+	congested = 1 << iota // the event joined a backlog while memory was full
+	foreign
+)
+
+// The tag of a record in a kept log has the flag foreign, and in a cursor's own log also the number of the shared event
+// that follows it. In other logs it is the caller's. bundleTag marks a bundle, whose Cost is then its number of events.
+const (
+	placeShift = 2
+	bundleTag  = 1 << 63
+)
+
+// spare holds unused events by size class.
+var spare [8 * bits.UintSize]sync.Pool
+
+// sizeClass rounds a size up by at most an eighth.
+func sizeClass(size int) (class, capacity int) {
+	size = max(size, 32) - 1
+	shift := bits.Len(uint(size)) - 4
+	return 8*shift + size>>shift&7, (size>>shift + 1) << shift
+}
+
+// Borrow returns an event with an empty Tail, to which the caller appends at most size bytes. If bundled is not 0, it is
+// a bundle of that many events. The caller ends its use with [Event.Release].
+func Borrow(bundled, size int) *Event {
+	class, capacity := sizeClass(size)
+	ev, _ := spare[class].Get().(*Event)
+	if ev == nil || cap(ev.Tail) < size {
+		ev = &Event{Tail: make([]byte, 0, capacity)}
+	}
+	*ev = Event{Tail: ev.Tail[:0], bundled: int32(bundled), refs: reusable | borrowed}
+	return ev
+}
+
+// Release ends the use of a borrowed event.
+func (e *Event) Release() { e.unref(borrowed) }
+
+// Keep leaves the event to the garbage collector.
+func (e *Event) Keep() {
+	if atomic.LoadInt32(&e.refs)&reusable != 0 {
+		atomic.AndInt32(&e.refs, ^reusable)
+	}
+}
+
+// unref drops a reference, and returns the number of holders left.
+func (e *Event) unref(ref int32) int32 {
+	left := atomic.AddInt32(&e.refs, -ref)
+	if left == reusable {
+		class, _ := sizeClass(cap(e.Tail))
+		spare[class].Put(e)
+	}
+	return left & holders
+}
+
+func (e *Event) has(flag int32) bool { return atomic.LoadInt32(&e.flags)&flag != 0 }
+
+// MarkForeign sets a mark that kept logs store with the event.
+func (e *Event) MarkForeign() { atomic.OrInt32(&e.flags, foreign) }
+
+// Foreign reports whether [Event.MarkForeign] was called.
+func (e *Event) Foreign() bool { return e.has(foreign) }
+
+// IsBundle reports whether the event is a bundle.
+func (e *Event) IsBundle() bool { return e.bundled > 0 }
+
+// Count returns the number of events in a bundle, and 1 for any other event.
+func (e *Event) Count() int { return max(1, int(e.bundled)) }
+
+// memory returns the event's size on the heap.
+func (e *Event) memory() int { return cap(e.Tail) + int(unsafe.Sizeof(*e)) }
+
+// size returns the space that the event takes in a log.
+func (e *Event) size() spool.Pos { return sizeOf(len(e.Tail), e.Count()) }
+
+func sizeOf(bytes, events int) spool.Pos {
+	return spool.Pos{Offset: spool.Size(bytes), Events: int64(events), Extra: int64(events - 1)}
+}
+
+// Entry is an event in a log.
+type Entry struct {
+	Event *Event
+	// At is the arrival time; see [Store.Now].
+	At int64
+	// Tag is below 1<<63. Kept logs use it themselves.
+	Tag uint64
+}
+
+func totalSize(entries []Entry) (size spool.Pos) {
+	for _, e := range entries {
+		size = size.Add(e.Event.size())
+	}
+	return size
+}
+
+func (e Entry) record(kept bool) spool.Record {
+	r := spool.Record{At: e.At, Tag: e.Tag, Cost: e.Event.Cost, Data: e.Event.Tail}
+	if kept && e.Event.Foreign() {
+		r.Tag |= foreign
+	}
+	if e.Event.IsBundle() {
+		r.Tag, r.Cost = r.Tag|bundleTag, e.Event.bundled
+	}
+	return r
+}
+
+func bundledIn(r *spool.Record) int {
+	if r.Tag&bundleTag == 0 {
+		return 0
+	}
+	return int(r.Cost)
+}
+
+// entryOf returns a borrowed copy of a record.
+func entryOf(r *spool.Record, kept bool) Entry {
+	ev, tag := Borrow(bundledIn(r), len(r.Data)), r.Tag&^bundleTag
+	ev.Tail = append(ev.Tail, r.Data...)
+	if !ev.IsBundle() {
+		ev.Cost = r.Cost
+	}
+	if kept {
+		ev.flags, tag = int32(tag&foreign), tag&^foreign
+	}
+	return Entry{ev, r.At, tag}
+}

@@ -1,0 +1,287 @@
+package backlog
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"floe/transport/delivery/internal/spool"
+)
+
+// To keep backlogs through a crash, the keeper reviews the logs that are in use, and writes those with a cursor that is
+// behind. Events wait for half of Config.Sync, which leaves the other half to the syncer and the committer.
+
+const (
+	// farBehind is the size of a backlog that is written without waiting, unless its reader gets a good part of the
+	// events. It would be overdue soon anyway, and its memory can take the next events.
+	farBehind = 16 << 20
+	// writeBehind is how much a log grows between two such checks, and so between two such writes.
+	writeBehind = 2 << 20
+)
+
+// watch makes the keeper review the log until nothing in it can become due. It is cheap to call per event.
+func (l *Log) watch() {
+	if l.watched || !l.protected {
+		return
+	}
+	l.watched = true
+	l.store.watched.add(l)
+	l.store.scheduleReview()
+}
+
+func (s *Store) scheduleReview() {
+	if !s.reviewScheduled.Swap(true) {
+		time.AfterFunc(min(s.config.Sync/8, keepReserved/2), func() {
+			s.reviewDue.Store(true)
+			s.keeper.wake()
+		})
+	}
+}
+
+func (t *tape) watchSize() {
+	if t.end.Offset-t.inspectedUntil < writeBehind {
+		return
+	}
+	t.inspectedUntil = t.end.Offset
+	if s := t.log.store; t.onDisk > 0 || t.memory() >= farBehind {
+		s.swollen.add(t)
+		s.keeper.wake()
+	}
+}
+
+// overdue reports whether a crash could soon lose more of the cursor's events than it takes in a second, apart from
+// those that arrived recently.
+func (c *Cursor) overdue(now int64) bool {
+	if len(c.parts) > 0 || c.pinned || c.headOverdue(now) {
+		return true
+	}
+	allowed := c.rate(now)
+	if !c.live.main.empty() && !c.live.own.empty() {
+		allowed /= 2
+	}
+	for s := range c.live.spans {
+		if !s.inMemory() {
+			return true
+		}
+		if first := s.at.Events + allowed; first < s.end().Events && c.isOld(s.tape.slot(s.tape.seek(first)).At, now) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Cursor) isOld(at, now int64) bool {
+	return time.Duration(now-at) >= c.log.store.config.Sync/2+c.delay
+}
+
+func (c *Cursor) headOverdue(now int64) bool {
+	return len(c.head) > c.aside && c.rate(now) == 0 && c.isOld(c.head[0].At, now)
+}
+
+// flush lists what has to reach the disk.
+type flush struct {
+	tapes []flushedTape
+	heads []*Cursor
+}
+
+type flushedTape struct {
+	*tape
+	until, bytes int64
+}
+
+func (f *flush) add(t *tape) {
+	f.tapes = append(f.tapes, flushedTape{t, t.end.Events, t.end.Offset - t.written.Offset})
+}
+
+// review decides which cursors are behind, and adds their events to f. It reports whether a cursor has just fallen behind.
+func (l *Log) review(now int64, f *flush) (fell bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var anyBehind, outdated, again bool
+	for _, c := range l.cursors {
+		behind := c.overdue(now)
+		fell, c.behind = fell || behind && !c.behind, behind
+		anyBehind, outdated = anyBehind || behind, outdated || c.outdated(now)
+		if c.headOverdue(now) {
+			f.heads = append(f.heads, c)
+		}
+		if own := c.live.own; behind && own != nil && own.tape.synced != own.tape.end {
+			f.add(own.tape)
+			again = true
+		}
+		reserving := c.listed && c.limit > c.passed
+		mayFallBehind := !behind && c.live.size().Events > 0
+		again = again || reserving || mayFallBehind || len(c.head) > c.aside
+	}
+	if anyBehind && l.tape.synced != l.tape.end {
+		f.add(&l.tape)
+		again = true
+	}
+	if outdated {
+		l.markDirty()
+	}
+	if l.watched = false; again {
+		l.watch()
+	}
+	return fell
+}
+
+// protect is the keeper's part in keeping backlogs through a crash.
+func (s *Store) protect() {
+	var swollen flush
+	for _, t := range s.swollen.take() {
+		t.inspect(s.Now(), &swollen)
+	}
+	s.reportUnsynced(s.flush(swollen, s.keeper.isStopped))
+	if !s.reviewDue.Swap(false) {
+		return
+	}
+	s.reviewScheduled.Store(false)
+	var f flush
+	now := s.Now()
+	due := time.Duration(now-s.flushedAt) >= s.config.Sync/2
+	for _, l := range s.watched.take() {
+		due = l.review(now, &f) || due
+	}
+	if s.dirty.len() > 0 {
+		s.committer.wake()
+	}
+	if due && len(f.tapes)+len(f.heads) > 0 {
+		s.flushedAt = now
+		s.reportUnsynced(s.flush(f, s.keeper.isStopped))
+		s.syncer.wake()
+	}
+}
+
+// inspect adds the tape to f if one of its cursors is far behind.
+func (t *tape) inspect(now int64, f *flush) {
+	t.log.mu.Lock()
+	defer t.log.mu.Unlock()
+	found := t.onDisk > 0
+	for c, s := range t.spans {
+		if size := t.end.Sub(s.at); s.inMemory() && size.Offset >= farBehind && size.Events > 2*c.taken.sum(now) {
+			c.behind, found = true, true
+		}
+	}
+	if found {
+		f.add(t)
+	}
+}
+
+// reportUnsynced reports a lack of space. Disk errors have been reported where they occurred.
+func (s *Store) reportUnsynced(err error) {
+	if errors.Is(err, errSpoolFull) || errors.Is(err, errDiskFull) || errors.Is(err, errNoFit) {
+		s.config.Full()
+	}
+}
+
+var errInterrupted = errors.New("the stop timeout expired")
+
+// flush writes heads and tapes, the smallest tape first, and leaves them to the syncer. It returns the last error.
+func (s *Store) flush(f flush, interrupted func() bool) (failed error) {
+	if len(f.tapes)+len(f.heads) == 0 {
+		return nil
+	}
+	if _, err := s.measure(); err != nil {
+		return err
+	}
+	for _, c := range f.heads {
+		if interrupted() {
+			return errInterrupted
+		}
+		failed = cmp.Or(s.writeHead(c), failed)
+	}
+	slices.SortFunc(f.tapes, func(a, b flushedTape) int { return cmp.Compare(a.bytes, b.bytes) })
+	handedOver := time.Now()
+	for _, t := range f.tapes {
+		for more := true; more; {
+			if interrupted() {
+				return errInterrupted
+			}
+			var err error
+			more, err = s.writeTape(t.tape, t.until)
+			failed = cmp.Or(err, failed)
+			t.log.mu.Lock()
+			t.evictFor(t.firstKeepingUp())
+			t.needSync()
+			t.log.mu.Unlock()
+			s.keeper.report()
+			if time.Since(handedOver) > s.config.Sync/4 { // a long round must not delay the syncs of its first writes
+				handedOver = time.Now()
+				s.syncer.wake()
+			}
+		}
+	}
+	return failed
+}
+
+// firstKeepingUp returns the number of the first event that a cursor needs which is not behind.
+func (t *tape) firstKeepingUp() int64 {
+	first := int64(math.MaxInt64)
+	if t.onDisk < len(t.log.cursors) {
+		for c, s := range t.spans {
+			if !c.behind && s.inMemory() {
+				first = min(first, s.at.Events)
+			}
+		}
+	}
+	return first
+}
+
+// evictFor is evict, and first lets the spans note the age of their events.
+func (t *tape) evictFor(before int64) {
+	if t.trim(); t.first.Events >= min(before, t.written.Events) {
+		return
+	}
+	for _, s := range t.spans {
+		if s.inMemory() && !s.empty() {
+			s.since = s.oldest()
+		}
+	}
+	t.evict(before)
+	t.log.watch()
+}
+
+func (t *tape) needSync() {
+	if !t.syncing && t.synced != t.written {
+		t.syncing = true
+		t.log.store.unsynced.add(t)
+	}
+}
+
+func (s *Store) syncStep() time.Duration {
+	if s.sync() != nil {
+		return recheck
+	}
+	return noWork
+}
+
+// sync makes what is written durable, and then has the new ends of the logs recorded.
+func (s *Store) sync() error {
+	s.syncing.Lock()
+	defer s.syncing.Unlock()
+	tapes := s.unsynced.take()
+	ends := make([]spool.Pos, len(tapes))
+	for i, t := range tapes {
+		t.log.mu.Lock()
+		ends[i], t.syncing = t.written, false
+		t.log.mu.Unlock()
+	}
+	err := s.syncs.do(s.spool.Sync, nil)
+	for i, t := range tapes {
+		t.log.mu.Lock()
+		if err == nil {
+			t.synced = ends[i]
+			t.log.markDirty()
+		}
+		t.needSync()
+		t.log.mu.Unlock()
+	}
+	if err != nil {
+		s.config.Failed(err)
+	}
+	s.committer.wake()
+	return err
+}

@@ -1,0 +1,167 @@
+package backlog
+
+import (
+	"time"
+
+	"floe/transport/delivery/internal/spool"
+)
+
+// An event may be taken only while the manifest on disk does not list it. Otherwise it would be delivered again after a
+// crash. So the manifest runs ahead of a cursor by a reservation, which a crash loses. A reservation is as large as what
+// the cursor took in the last second. It starts at one event, and can double with each commit.
+
+const (
+	// keepReserved is how long a cursor that takes nothing counts as moving.
+	keepReserved = 250 * time.Millisecond
+	// slowCommit is the duration of a commit above which waiting for it distorts a cursor's rate.
+	slowCommit = 250 * time.Millisecond
+)
+
+// reservation is a cursor's relation to the manifest.
+type reservation struct {
+	behind   bool     // the manifest should list the cursor
+	pinned   bool     // even without events
+	listed   bool     // the manifest on disk may list it
+	changed  bool     // its entry is outdated in more than its position
+	replaces []uint64 // entries of an earlier process that have become part of it
+	adopted  uint64   // counts those changes, each of which voids a pending reservation
+
+	// passed counts the events that have left the parts. While the cursor is listed, it may pass up to limit.
+	passed, limit int64
+	droppedUntil  int64 // passed, after the last drop of events that the manifest may list
+	reserved      int64 // size of the last reservation
+	requested     bool
+	needed        int64 // the rate at which it last ran out, until it takes an event again
+	exported      int64 // see Export
+
+	taken, trimmed     meter
+	takenAt, grantedAt int64
+	delay              time.Duration // see SetDelay
+}
+
+// SetDelay declares that the reader holds events back for that long on purpose. They are not overdue meanwhile.
+func (c *Cursor) SetDelay(d time.Duration) {
+	defer c.lock().mu.Unlock()
+	c.delay = d
+}
+
+// mayPass reports whether the first event, which is in s, is certainly not in the manifest. Dropped events must have
+// left it too, or a crash would bring them back after later ones.
+func (c *Cursor) mayPass(s *span) bool {
+	return !c.listed || c.passed < c.limit || s.at.Events >= s.recordedEnd().Events && c.droppedUntil <= c.limit
+}
+
+// noteDrop follows a drop, before which the cursor had that many recordedEvents.
+func (c *Cursor) noteDrop(recorded int64) {
+	if c.recordedEvents() < recorded {
+		c.droppedUntil = c.passed
+	}
+}
+
+// recordedEnd returns the position from which the manifest lists none of the span's events.
+func (s *span) recordedEnd() spool.Pos {
+	if s.tape != nil {
+		return s.tape.recorded
+	}
+	return s.fixed.To
+}
+
+// recordedEvents returns the number of waiting events that can be taken only with a reservation.
+func (c *Cursor) recordedEvents() int64 {
+	return c.closedSize().Events + c.live.sizeUntil((*span).recordedEnd).Events
+}
+
+// reserveAhead counts taken events, and requests the next reservation once half of the current one is used.
+func (c *Cursor) reserveAhead(taken int64) {
+	l := c.log
+	if l.protected && taken > 0 {
+		c.takenAt, c.needed = l.store.Now(), 0
+		c.taken.add(c.takenAt, taken)
+	}
+	if !c.listed {
+		return
+	}
+	l.watch()
+	left := max(0, c.limit-c.passed)
+	if c.starved && left == 0 {
+		c.needed = max(c.needed, 1, c.taken.sum(l.store.Now()))
+	}
+	low := left <= c.reserved/2 && (c.starved || c.reserved > 1)
+	if low && !c.requested && (left < c.recordedEvents() || c.droppedUntil > c.limit) {
+		c.requested = true
+		l.needCommit()
+	}
+}
+
+func (c *Cursor) countDrops(n int64) {
+	if c.listed {
+		c.trimmed.add(c.log.store.Now(), n)
+	}
+}
+
+// rate returns the number of events that the cursor took in the last second, or 0 if it has stopped.
+func (c *Cursor) rate(now int64) int64 {
+	if time.Duration(now-c.takenAt) >= keepReserved {
+		return 0
+	}
+	return c.taken.sum(now)
+}
+
+// wanted returns the size that the reservation should have.
+func (c *Cursor) wanted(now int64) int64 {
+	if !c.requested && time.Duration(now-c.grantedAt) >= keepReserved {
+		c.needed = 0
+	}
+	size := max(c.rate(now), c.needed)
+	if c.log.store.slowCommits.Load() {
+		size *= 2
+	}
+	if size > 0 { // a full queue drops events at its front, which would use up the reservation before it is granted
+		size += c.trimmed.sum(now) / 2
+	}
+	return max(size, c.exported)
+}
+
+// outdated reports whether the manifest has to change for the cursor.
+func (c *Cursor) outdated(now int64) bool {
+	if !c.behind || !c.listed {
+		return c.behind != c.listed
+	}
+	left := c.limit - c.passed
+	unused := left > 0 && time.Duration(now-c.grantedAt) >= keepReserved && left > c.wanted(now)
+	return c.changed || c.requested || left < 0 || unused
+}
+
+const (
+	meterBuckets = 8
+	meterBucket  = int64(time.Second / meterBuckets)
+)
+
+// meter counts the events of the last second.
+type meter struct {
+	last    int64 // number of the newest bucket
+	buckets [meterBuckets]int32
+}
+
+func (m *meter) add(now, n int64) {
+	current := now / meterBucket
+	for i := max(m.last, current-meterBuckets) + 1; i <= current; i++ {
+		m.buckets[i%meterBuckets] = 0
+	}
+	m.last = max(m.last, current)
+	m.buckets[m.last%meterBuckets] += int32(n)
+}
+
+// undo takes back up to n of the newest events.
+func (m *meter) undo(n int64) {
+	newest := &m.buckets[m.last%meterBuckets]
+	*newest -= int32(min(n, int64(*newest)))
+}
+
+func (m *meter) sum(now int64) (n int64) {
+	m.add(now, 0)
+	for _, count := range m.buckets {
+		n += int64(count)
+	}
+	return n
+}

@@ -1,0 +1,222 @@
+package delivery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"floe/topics"
+	"floe/transport/delivery/internal/backlog"
+)
+
+// Parcel is consecutive events of one topic on their way from one node's backlogs to another's.
+type Parcel struct {
+	Cluster string
+	Topic   topics.ID
+	Events  []*Event
+	// Times has the arrival time of each event in Unix nanoseconds, or is empty.
+	Times  []int64
+	Shares []Share
+}
+
+// Share gives Events[From:To] of a [Parcel] to one subscriber or link.
+type Share struct {
+	Serial   uint64
+	Label    []byte
+	From, To int
+}
+
+// Pause gives senders no further events, and begins no removal, until resume is called. Events in flight may still be
+// delivered or returned.
+func (h *Hub) Pause() (resume func()) {
+	h.paused.Add(1)
+	return sync.OnceFunc(func() {
+		if h.paused.Add(-1) == 0 {
+			for _, r := range h.receivers() {
+				r.wakeIfQueued()
+			}
+		}
+	})
+}
+
+// Backlog counts the events of all subscribers and links, including saved ones that are not resumed.
+func (h *Hub) Backlog() (waiting, inFlight int) {
+	for _, r := range h.receivers() {
+		r.mu.Lock()
+		waiting, inFlight = waiting+r.queue.Waiting(), inFlight+r.queue.inFlight
+		r.mu.Unlock()
+	}
+	for _, s := range h.budget.savedBacklogs() {
+		waiting, inFlight = waiting+s.cursor.State().Events, inFlight+len(s.Held)
+	}
+	return waiting, inFlight
+}
+
+// source is a backlog that has events to hand over.
+type source struct {
+	savedOwner
+	receiver *Receiver // nil if the backlog is not resumed
+}
+
+// peeked is the result of a Peek.
+type peeked struct {
+	*backlog.Export
+	sources map[*backlog.Cursor]source
+}
+
+func (h *Hub) sources() map[*backlog.Cursor]source {
+	all := map[*backlog.Cursor]source{}
+	for _, s := range h.budget.savedBacklogs() {
+		all[s.cursor] = source{savedOwner: s.savedOwner}
+	}
+	for _, r := range h.receivers() {
+		r.mu.Lock()
+		if r.queue.Waiting() > 0 {
+			all[r.queue.cursor] = source{r.identify(), r}
+		}
+		r.mu.Unlock()
+	}
+	return all
+}
+
+// Peek returns the oldest waiting events of a paused hub without removing them: about maxEvents for each topic or link,
+// and about maxBytes in all. A receiver gets its shares in the order of the parcels. The result is empty only if no
+// event waits.
+func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parcel, err error) {
+	h.peeked.Store(nil)
+	h.released.Store(nil)
+	h.closeEmptySaved()
+	p := &peeked{h.budget.store.NewExport(maxBytes), h.sources()}
+	type group struct {
+		cluster string
+		topic   topics.ID
+		link    uint64
+	}
+	groups := map[group][]*backlog.Cursor{}
+	for c, s := range p.sources {
+		g := group{cluster: s.Cluster, topic: s.Topic}
+		if s.Link {
+			g.link = s.Serial
+		}
+		groups[g] = append(groups[g], c)
+	}
+	for g, cursors := range groups {
+		runs, err := p.Add(ctx, cursors, maxEvents)
+		if err != nil {
+			return nil, err
+		}
+		for _, run := range runs {
+			parcel := Parcel{Cluster: g.cluster, Topic: g.topic}
+			for _, e := range run.Entries {
+				parcel.Events, parcel.Times = append(parcel.Events, (*Event)(e.Event)), append(parcel.Times, e.At)
+			}
+			for _, share := range run.Shares {
+				s := p.sources[share.Cursor]
+				parcel.Shares = append(parcel.Shares, Share{s.Serial, s.Label, share.From, share.To})
+			}
+			parcels = append(parcels, parcel)
+		}
+	}
+	if h.peeked.Store(p); len(parcels) == 0 {
+		err = h.Release(ctx) // any events that remain are corrupt
+	}
+	return parcels, err
+}
+
+// Release removes the events of the last [Hub.Peek] from their backlogs, so that no crash brings them back. They count
+// as delivered. After an error they all stay, and the caller may peek again.
+func (h *Hub) Release(ctx context.Context) error {
+	p := h.peeked.Swap(nil)
+	if p == nil || ctx.Err() != nil {
+		return cmp.Or(ctx.Err(), errors.New("no events were peeked"))
+	}
+	removed, err := p.Remove()
+	for c, n := range removed {
+		if r := p.sources[c].receiver; r != nil {
+			r.mu.Lock()
+			r.queue.outcomes.Delivered += uint64(n)
+			r.Acked(n)
+			r.mu.Unlock()
+		}
+	}
+	if err == nil {
+		h.released.Store(p)
+	}
+	return err
+}
+
+// PutBack returns the events of the last [Hub.Release] to the front of their backlogs, because no other node took them.
+// They count as offered again. It does nothing after another [Hub.Peek].
+func (h *Hub) PutBack() {
+	if p := h.released.Swap(nil); p != nil {
+		p.PutBack()
+	}
+}
+
+// closeEmptySaved forgets the saved backlogs that were handed over completely.
+func (h *Hub) closeEmptySaved() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var left []*savedBacklog
+	for _, s := range h.budget.savedBacklogs() {
+		if s.events() > 0 {
+			left = append(left, s)
+		} else {
+			s.cursor.Close()
+		}
+	}
+	h.budget.setSaved(left)
+}
+
+// Adopt adds the parcels of another node to the backlogs of their receivers, and returns once they would survive a
+// crash. If the spool is off or fails, they wait in memory. The view must be current: gone counts the events that were
+// discarded because it lacks their receivers. After an error, nothing was added.
+func (h *Hub) Adopt(ctx context.Context, parcels []Parcel) (gone int, err error) {
+	if slices.ContainsFunc(parcels, Parcel.malformed) {
+		return 0, errors.New("malformed parcel of events")
+	}
+	h.sweep()
+	h.mu.Lock()
+	if h.stopped || h.suspended || ctx.Err() != nil {
+		h.mu.Unlock()
+		return 0, cmp.Or(ctx.Err(), errors.New("the node is stopping"))
+	}
+	v, now := h.view(), h.budget.Now()
+	runs := make([]backlog.Run, len(parcels))
+	for i, p := range parcels {
+		runs[i].Entries = p.entries(now)
+		for _, share := range p.Shares {
+			owner := savedOwner{Cluster: p.Cluster, Topic: p.Topic, Serial: share.Serial, Label: share.Label}
+			r := h.find(v, &owner)
+			if r == nil {
+				gone += share.To - share.From
+				h.discardUnqueued(&owner, share.To-share.From, cmp.Or(owner.goneFrom(v), ErrReceiverGone))
+				continue
+			}
+			runs[i].Shares = append(runs[i].Shares, backlog.Share{Cursor: r.queue.cursor, From: share.From, To: share.To})
+		}
+	}
+	h.adoptions++
+	defer h.endAdoption()
+	h.mu.Unlock()
+	h.budget.store.Import(runs)
+	return gone, nil
+}
+
+func (p Parcel) malformed() bool {
+	outside := func(s Share) bool { return s.From < 0 || s.From >= s.To || s.To > len(p.Events) }
+	badTimes := len(p.Times) > 0 && len(p.Times) != len(p.Events)
+	return badTimes || slices.Contains(p.Events, nil) || slices.ContainsFunc(p.Shares, outside)
+}
+
+func (p Parcel) entries(now int64) []backlog.Entry {
+	entries := make([]backlog.Entry, len(p.Events))
+	for i, ev := range p.Events {
+		if entries[i] = (backlog.Entry{Event: ev.core(), At: now}); len(p.Times) > 0 {
+			entries[i].At = min(now, p.Times[i]) // the other node's clock may be ahead
+		}
+	}
+	return entries
+}
