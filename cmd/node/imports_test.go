@@ -53,6 +53,8 @@ var allowed = map[string]string{
 	"cluster/clustertest": "cluster cluster/logstore/...",
 	"cluster/logstore":    "cluster/logstore cluster/wake",
 
+	"cluster/internal/raftnet/rafttest": "fsm cluster/internal/raftnet scripts/floetest/memnet", // only tests import it
+
 	"fsm":            "topics/... routing/...",
 	"topics/access":  "topics/subject",
 	"routing/derive": "routing",
