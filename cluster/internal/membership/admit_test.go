@@ -158,3 +158,19 @@ func TestKeyProofCannotBeReusedByAnotherNode(t *testing.T) {
 		}
 	}
 }
+
+func TestJoinSentBeforeARemovalIsRefused(t *testing.T) {
+	for _, r := range []JoinRequest{{ID: "n2", Incarnation: 7}, {ID: "n3", Replace: true}} {
+		c := newCluster(t, 5, "vNN")
+		r.Supports, r.Applied = 5, c.LastIndex()
+		_, err := c.remove(t.Context(), RemoveRequest{ID: "n2"})
+		wantError(t, err, "")
+		_, err = c.admit(t.Context(), r)
+		wantError(t, err, errLateJoin.Error())
+		c.wantSteps(removed)
+		equal(t, "an undated request is late", c.predatesRemoval(JoinRequest{}), false)
+		r.Applied++
+		_, err = c.admit(t.Context(), r)
+		wantError(t, err, "")
+	}
+}

@@ -189,7 +189,7 @@ func TestEnterReplacesTheDataOfAWaitingNode(t *testing.T) {
 
 func TestApplySendsCredentialsAndAddsARemedy(t *testing.T) {
 	n := newNode(t, logstore.Left, false, refusal(rpc.CodeKeys), refusal(rpc.CodeKeys), refusal(rpc.CodeDuplicate))
-	n.JoinToken, n.Keys = "configured", keyring(t, "key")
+	n.JoinToken, n.Keys, n.NonVoter, n.Program = "configured", keyring(t, "key"), true, "p"
 	for _, step := range []struct{ token, ending string }{
 		{"configured", "(gossip_keys)"}, {"given", "remove that file first"}, {"given", "`floe remove n5` there first"},
 	} {
@@ -198,6 +198,7 @@ func TestApplySendsCredentialsAndAddsARemedy(t *testing.T) {
 		}
 		wantText(t, "request", n.last, `"token":"`+step.token+`","keys":[{`)
 		wantText(t, "request", n.last, `"from":"user"`)
+		wantText(t, "request", n.last, `{"id":"n5","nonce":"n5","address":"n5:1","non_voter":true,"program":"p",`)
 		n.UseToken("given")
 		wantError(t, logstore.WriteKeys(n.Dir, logstore.Keys{Keys: [][]byte{make([]byte, 16)}}), "")
 	}

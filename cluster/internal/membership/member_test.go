@@ -66,6 +66,10 @@ func TestOnlyTheLeaderServesChanges(t *testing.T) {
 			for _, err := range []error{transfer, join, remove} {
 				wantError(t, err, []string{"", rpc.CodeNotLeader}[i])
 			}
+			for term, want := range map[uint64]string{r.CurrentTerm(): "", r.CurrentTerm() - 1: errLateJoin.Error()} {
+				_, err := n.member.ServeJoin(t.Context(), "n4", JoinRequest{ID: "n4", Address: "h:4", Supports: fsm.ProgramVersion, Term: term})
+				wantError(t, err, []string{want, rpc.CodeNotLeader}[i])
+			}
 			c.wantSteps([]string{"Offer n3, " + removed, ""}[i])
 			equal(t, "origin", c.from, []string{"node n2", ""}[i])
 			wantText(t, "log", n.log.String(), []string{`to=n3 from="node n2"`, ""}[i])

@@ -3,6 +3,7 @@ package raftnet
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -290,4 +291,16 @@ func TestGateFiltersRequestsByNodeState(t *testing.T) {
 	check("the other halted", "timeout")
 	near.State.Apply(&raft.Log{Index: 8, Data: []byte("corrupt")})
 	check("both halted", "vote", "prevote", "timeout")
+}
+
+func TestRefusalCountsAndConsumesTheRequestsBytes(t *testing.T) {
+	g := &Gate{HasSpace: func(bytes int) error { return fmt.Errorf("%d bytes", bytes) }}
+	err := g.checkIncoming(&raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: []byte("ab")}, {Data: []byte("c")}}})
+	if !strings.HasSuffix(fmt.Sprint(err), ": 3 bytes") {
+		t.Errorf("error = %v, want a refusal of 3 bytes", err)
+	}
+	body := strings.NewReader("snapshot")
+	if respondDirectly(raft.RPC{Reader: body, RespChan: make(chan raft.RPCResponse, 1)}, nil, err); body.Len() > 0 {
+		t.Error("the body remains on the connection")
+	}
 }

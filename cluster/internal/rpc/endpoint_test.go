@@ -2,9 +2,12 @@ package rpc
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -12,6 +15,7 @@ import (
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/logstore"
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 )
 
 func request(node, cluster string, body []byte) []byte {
@@ -89,4 +93,37 @@ func TestIsNotLeaderIgnoresOtherRefusalsWithTheSameCode(t *testing.T) {
 			t.Errorf("IsNotLeader(%q) = %v, want %v", text, got, want)
 		}
 	}
+}
+
+func TestJSONCallIsLimitedInBothDirections(t *testing.T) {
+	appendDot := JSON(func(_ context.Context, _, text string) (string, error) {
+		if text == "" {
+			return "", ErrNotLeader
+		}
+		return text + ".", nil
+	})
+	call := func(ctx context.Context, _, _ string, body []byte) ([]byte, error) { return appendDot(ctx, "n1", body) }
+	ofSize := func(n int) string { return strings.Repeat("x", n-len(`""`)) }
+	for want, request := range map[string]any{
+		"<nil>": ofSize(maxJSONBytes - 1), "reply is too large": ofSize(maxJSONBytes), "request is too large": ofSize(maxJSONBytes + 1),
+		"decode request": 7, "unsupported type": call, textNotLeader: "",
+	} {
+		if _, err := Invoke[string](t.Context(), call, "n2", "m", request); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("error = %v, want %s", err, want)
+		}
+	}
+}
+
+func TestGatherSeparatesRepliesFromTimeouts(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		replies, failed := Gather(t.Context(), time.Second, []string{"hangs", "n2"}, func(ctx context.Context, id string) (string, error) {
+			if id == "hangs" {
+				<-ctx.Done()
+			}
+			return id, ctx.Err()
+		})
+		if got := fmt.Sprint(replies, failed); got != "map[n2:n2] map[hangs:context deadline exceeded]" {
+			t.Errorf("replies and errors = %s", got)
+		}
+	})
 }
