@@ -1,0 +1,13 @@
+package http
+
+import (
+	"floe/cluster"
+	"floe/transport/native"
+)
+
+// These optional interfaces are found by type assertion.
+var (
+	_ sequencer     = (*cluster.Node)(nil)
+	_ meteredStream = (*native.Subscriber)(nil)
+	_ meteredStream = (*native.Follower)(nil)
+)

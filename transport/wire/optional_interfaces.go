@@ -1,0 +1,8 @@
+package wire
+
+// These optional interfaces are found by type assertion.
+var (
+	_ tcpConn                       = (*windowed)(nil)
+	_ tcpConn                       = (*recordConn)(nil)
+	_ interface{ WrongPort() bool } = httpPortError{}
+)
