@@ -115,7 +115,14 @@ func (g *Graph) FindLink(from string, target Identity) *Link {
 
 // findLink returns the position in t.Links of the link to target, or -1.
 func (g *Graph) findLink(t *Topic, target Identity) int {
-	return slices.IndexFunc(t.Links, func(l Link) bool { return g.TargetIdentity(l) == target })
+	local := g.Topic(TopicName(target))
+	isLocal := local != nil && g.Identity(local) == target
+	return slices.IndexFunc(t.Links, func(l Link) bool {
+		if l.Remote != nil {
+			return l.Remote.Identity == target
+		}
+		return isLocal && l.To == local.ID
+	})
 }
 
 // TopicName returns the name of the topic with that Ice identity. Like IceStorm, it strips the prefix "topic.".

@@ -197,7 +197,6 @@ func TestPageWithTokens(t *testing.T) {
 
 // TestPageWithManyTopics opens the page of a node with 10 000 topics in trees, one of which has a thousand links.
 func TestPageWithManyTopics(t *testing.T) {
-	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	var b strings.Builder
 	const topics = 10_000
@@ -214,6 +213,7 @@ func TestPageWithManyTopics(t *testing.T) {
 	if _, err := n.Client(floetest.Patience).Apply(t.Context(), api.Apply{Script: b.String()}); err != nil {
 		t.Fatal(err)
 	}
+	t.Parallel() // only now, because the browsers of the other tests would leave the node little CPU for the script
 	runBrowser(t, "many", n, nil)
 }
 
