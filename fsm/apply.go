@@ -186,33 +186,6 @@ func (o DropMember) apply(d *draft) (Result, error) {
 	return Result{Count: removed}, nil
 }
 
-func (o SetCluster) apply(d *draft) (Result, error) {
-	if o.Cluster.ID == d.ClusterID {
-		return Result{}, &Refusal{Kind: ErrCluster, Name: o.Cluster.Name, Detail: "its addresses lead to this very cluster"}
-	}
-	if old, known := d.Cluster(o.Cluster.Name); known && old.ID != o.Cluster.ID {
-		return Result{}, refuse(ErrCluster, o.Cluster.Name)
-	}
-	d.Clusters = put(d.Clusters, o.Cluster, func(p Peer) string { return p.Name })
-	return Result{}, nil
-}
-
-func (o DropCluster) apply(d *draft) (Result, error) {
-	peer, known := d.Cluster(o.Name)
-	if !known {
-		return Result{}, refuse(ErrNoCluster, o.Name)
-	}
-	for t := range d.Graph.All() {
-		for _, l := range t.Links {
-			if l.Remote != nil && l.Remote.Cluster == peer.ID {
-				return Result{}, &Refusal{Kind: ErrInUse, Name: o.Name, Detail: "topic " + t.Name + " has a link there; unlink it first"}
-			}
-		}
-	}
-	d.Clusters = slices.DeleteFunc(slices.Clone(d.Clusters), func(p Peer) bool { return p.Name == o.Name })
-	return Result{Count: 1}, nil
-}
-
 func (o RaiseVersion) apply(d *draft) (Result, error) {
 	if o.Version < d.Version {
 		return Result{}, &Refusal{Kind: ErrVersion, Detail: "the cluster version never falls"}

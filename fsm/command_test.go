@@ -51,6 +51,9 @@ func golden() map[string]fsm.Command {
 		"drop-member":      fsm.DropMember{ID: "n1"},
 		"set-cluster":      fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "6e1d", Instance: "IceStorm", Addresses: []string{"10.0.0.1:7400"}}},
 		"drop-cluster":     fsm.DropCluster{Name: "east"},
+		"set-gateways":     fsm.SetGateways{ClusterID: "6e1d", Gateways: []string{"10.0.0.2:7400"}},
+		"set-cluster-gw":   fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "6e1d", Gateways: []string{"10.0.0.2:7400"}}},
+		"replace-cluster":  fsm.ReplaceCluster{Cluster: fsm.Peer{Name: "east", ID: "6e1e"}, Topics: map[string]topics.ID{"a": 3, "b": 7}},
 		"raise-version":    fsm.RaiseVersion{Version: 2},
 
 		"stage-restore":  fsm.StageRestore{Restore: 7, Part: 1, Data: []byte{1, 2}},

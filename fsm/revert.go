@@ -171,10 +171,14 @@ func (p *revertPlan) linkOps() (ops, made []Op, err error) {
 		case c.Was == nil && now != nil:
 			ops = append(ops, Unlink{From: key.from, Target: key.target})
 		case c.Was != nil && (now == nil || !sameLink(c.Was, now)):
+			to := c.Was.Remote
 			if err := p.reachable(c); err != nil {
-				return nil, nil, err
+				if now == nil || now.Remote == nil || now.Remote.Cluster == "" {
+					return nil, nil, err
+				}
+				to = now.Remote // the cluster was replaced, so only the cost is reverted
 			}
-			made = append(made, Link{From: key.from, To: c.To, Remote: c.Was.Remote, Cost: c.Was.Cost, Replace: now != nil})
+			made = append(made, Link{From: key.from, To: c.To, Remote: to, Cost: c.Was.Cost, Replace: now != nil})
 		}
 	}
 	return ops, made, nil
@@ -185,8 +189,8 @@ func (p *revertPlan) reachable(c LinkChange) error {
 	if r == nil || r.Cluster == "" || slices.ContainsFunc(p.view.Clusters, func(o Peer) bool { return o.ID == r.Cluster }) {
 		return nil
 	}
-	return refusef(ErrNoRevert, "topic %q had a link to cluster %s, which was removed; "+
-		"add it again with floe clusters add", c.From, r.Cluster)
+	return refusef(ErrNoRevert, "topic %q had a link to cluster %s, which was removed or replaced; "+
+		"add it again with floe clusters add, or link to its successor", c.From, r.Cluster)
 }
 
 // blocks returns the route blocks that revert the routes and MEIDs.

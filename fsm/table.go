@@ -49,6 +49,8 @@ const (
 	KindUpdateApps
 	KindSetGrant
 	KindDropGrant
+	KindSetGateways
+	KindReplaceCluster
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -80,7 +82,11 @@ var commands = [...]spec{
 	KindBatch:       {name: "apply", since: 1, origin: OriginClient, content: true}, // see decodeBatch
 	KindRevert:      {name: "revert", decode: read[Revert], since: Version3, origin: OriginClient, content: true},
 	KindSetCluster: {name: "cluster", decode: read[SetCluster], since: 1, origin: OriginClient, content: true,
-		text: "add cluster %q", subject: of(func(o SetCluster) string { return o.Cluster.Name })},
+		text: "add cluster %q", subject: of(func(o SetCluster) string { return o.Cluster.Name }),
+		needs: of(func(o SetCluster) uint32 { return versionIf(len(o.Cluster.Gateways) > 0, Version6) })},
+	KindSetGateways: {name: "gateways", decode: read[SetGateways], since: Version6, origin: OriginNode},
+	KindReplaceCluster: {name: "cluster_replaced", decode: read[ReplaceCluster], since: Version6, origin: OriginClient,
+		content: true, text: "replace cluster %q", subject: of(func(o ReplaceCluster) string { return o.Cluster.Name })},
 	KindDropCluster: {name: "cluster_gone", decode: read[DropCluster], since: 1, origin: OriginClient, content: true,
 		text: "remove cluster %q", subject: of(func(o DropCluster) string { return o.Name })},
 

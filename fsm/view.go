@@ -108,6 +108,8 @@ type Peer struct {
 	Instance string `codec:"ice,omitempty"`
 	// Addresses are the peer addresses (host:port) of some of its nodes, from which the others are discovered.
 	Addresses []string `codec:"addr,omitempty"`
+	// Gateways are the sorted peer addresses that it last reported; see [SetGateways]. They need [Version6].
+	Gateways []string `codec:"gw,omitempty"`
 }
 
 // Member returns the node of that id and whether it is known.

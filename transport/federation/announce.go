@@ -76,13 +76,7 @@ func (f *Federation) Announce(ctx context.Context) {
 			continue
 		}
 		for _, address := range f.addresses(peer) {
-			calls.Go(func() {
-				var h hello
-				err := f.callAny(ctx, []string{address}, announceMethod, a, &h)
-				if err == nil && h.ClusterID == peer.ID && len(h.Addresses) > 0 {
-					f.update(peer.ID, func(r *remote) { r.addresses = h.Addresses })
-				}
-			})
+			calls.Go(func() { _, _ = f.call(ctx, address, peer.ID, announceMethod, a) })
 		}
 	}
 }
@@ -131,8 +125,7 @@ func (f *Federation) keepAnnouncing(ctx context.Context) {
 		case <-ticker.C:
 		}
 		v := f.config.Group.View()
-		if len(v.Clusters) > 0 && slices.ContainsFunc(Gateways(v, func(fsm.Member) bool { return true }),
-			func(m fsm.Member) bool { return m.ID == f.config.Node }) {
+		if len(v.Clusters) > 0 && f.isGateway(v) {
 			f.Announce(ctx)
 		}
 	}

@@ -25,12 +25,12 @@ const (
 func (f *Federation) AcceptsLinks(clusterID string) bool { return f.remote(clusterID).certName != "" }
 
 // LinkAddresses returns a cluster's peer addresses: its gateways in random order, which spreads the load, and then the
-// other registered addresses.
+// other known addresses.
 func (f *Federation) LinkAddresses(clusterID string) []string {
 	gateways := slices.Clone(f.remote(clusterID).addresses)
 	rand.Shuffle(len(gateways), func(i, j int) { gateways[i], gateways[j] = gateways[j], gateways[i] })
 	peer, _ := clusterByID(f.config.Group.View(), clusterID)
-	return merge(gateways, peer.Addresses)
+	return merge(gateways, f.addresses(peer))
 }
 
 // CheckCertificate returns ErrOtherCluster unless name, from a node's verified certificate, is the cluster's.
@@ -76,14 +76,15 @@ func (f *Federation) check(ctx context.Context, clusterID string, topic topics.I
 	}
 }
 
-// Run announces this cluster's links and watches for upgrades of the linked clusters. It returns when ctx is done.
+// Run announces this cluster's links, and tracks the addresses and upgrades of other clusters, until ctx is done.
 func (f *Federation) Run(ctx context.Context) error {
-	var announcer sync.WaitGroup
-	announcer.Go(func() { f.keepAnnouncing(ctx) })
+	var workers sync.WaitGroup
+	workers.Go(func() { f.trackClusters(ctx) })
+	workers.Go(func() { f.keepAnnouncing(ctx) })
 	if f.config.CertName != "" {
 		f.awaitUpgrades(ctx)
 	}
-	announcer.Wait()
+	workers.Wait()
 	return nil
 }
 

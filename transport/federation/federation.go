@@ -2,12 +2,13 @@
 //
 // A link stores the other cluster's id and the topic's id, never an address. Before each new connection,
 // [Federation.LinkProxy] requests the current address from any node of the other cluster, so links survive when nodes
-// move. The replicated state (fsm.Peer) lists the nodes to contact. The addresses in their responses are cached too, so
-// one node that is still at its old address is enough to find the others.
+// move. The replicated state (fsm.Peer) has the addresses that the operator gave, and those that the cluster last
+// reported, which [Federation.Run] keeps current. One that still leads to a member is enough to find the others.
 //
-// Four RPCs on the peer port exchange small JSON documents: "federation.hello" returns the cluster's id and addresses,
+// Five RPCs on the peer port exchange small JSON documents: "federation.hello" returns the cluster's id and addresses,
 // "federation.topic" the id of a named topic, and "federation.link" the Ice proxy that receives events for a topic id.
-// "federation.links" tells a cluster which links lead to it; see [Federation.Announce].
+// "federation.links" tells a cluster which links lead to it; see [Federation.Announce]. "federation.node" reports
+// whether a node still runs; see [Federation.Receives].
 //
 // A cluster with TLS also accepts events on its peer ports, from cluster version 5 on, and says so in each response.
 // The responses arrive over mutual TLS, so a third party cannot suppress that. Other clusters receive events only at
@@ -16,12 +17,9 @@ package federation
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -30,9 +28,6 @@ import (
 	"floe/fsm"
 	"floe/topics"
 )
-
-// rpcTimeout limits one request to one address.
-const rpcTimeout = 2 * time.Second
 
 // Group gives access to the local cluster.
 type Group interface {
@@ -56,6 +51,18 @@ type Config struct {
 	MessageSizeMax int
 	// Secure, if set, reports whether events to another cluster's marshalled Ice proxy would be encrypted.
 	Secure func(proxy []byte) bool
+	// Propose, if set, replicates the addresses of other clusters.
+	Propose func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
+	// LookupHost, if set, returns the IP addresses of a host name.
+	LookupHost func(ctx context.Context, host string) ([]string, error)
+	// IceAddresses, if set, returns the host:port of each Ice endpoint at which a member receives events.
+	IceAddresses func(m fsm.Member) []string
+	// Alive, if set, reports whether this node's failure detector considers a member alive.
+	Alive func(id string) bool
+	// Drained, if set, reports whether links should move from this node to another.
+	Drained func() bool
+	// Removed, if set, reports whether this node is no longer a member, although it still has its replica.
+	Removed func() bool
 }
 
 // Federation queries other clusters and responds to their queries. It is safe for concurrent use.
@@ -78,6 +85,10 @@ type remote struct {
 	failed time.Time
 	// addresses are the peer addresses that the cluster last reported.
 	addresses []string
+	// responder is the address that last responded.
+	responder string
+	// displaced is set while the cluster's addresses lead only to another cluster.
+	displaced error
 	// certName is the cluster name in its certificates if it accepts links at its peer ports, and empty otherwise.
 	certName string
 	// secureProxy is set if its last link proxy had only encrypted endpoints.
@@ -121,8 +132,11 @@ type topicRequest struct {
 	ID        topics.ID `json:"id,omitempty"`
 }
 
-type topicResponse struct {
+// response is the response to any request. Found refers to the requested topic or node.
+type response struct {
 	hello
+	from string // the address that responded
+
 	Found bool      `json:"found"`
 	Name  string    `json:"name,omitempty"`
 	ID    topics.ID `json:"id,omitempty"`
@@ -132,11 +146,15 @@ type topicResponse struct {
 // Discover contacts peer addresses to learn which cluster they belong to. It returns that cluster under the given name,
 // with its gateways' addresses added. It changes nothing: to register the cluster, propose fsm.SetCluster.
 func (f *Federation) Discover(ctx context.Context, name string, addresses []string) (fsm.Peer, error) {
-	var h hello
-	if err := f.callAny(ctx, addresses, methodPrefix+"hello", struct{}{}, &h); err != nil {
-		return fsm.Peer{}, fmt.Errorf("cluster %q: %w", name, err)
+	h, failed := f.callAny(ctx, addresses, "", methodPrefix+"hello", struct{}{})
+	if failed != nil {
+		return fsm.Peer{}, fmt.Errorf("cluster %q: %w: %w", name, ErrUnreachable, errors.Join(failed...))
 	}
-	return fsm.Peer{Name: name, ID: h.ClusterID, Instance: h.Instance, Addresses: merge(addresses, h.Addresses)}, nil
+	peer := fsm.Peer{Name: name, ID: h.ClusterID, Instance: h.Instance, Addresses: merge(addresses), Gateways: h.gateways()}
+	if f.config.Group.View().Version < fsm.Version6 {
+		peer.Addresses, peer.Gateways = merge(addresses, peer.Gateways), nil
+	}
+	return peer, nil
 }
 
 // Topic returns the link target for a topic of a registered cluster. It fails with fsm.ErrNoCluster, ErrNoTopic,
@@ -173,69 +191,28 @@ func (f *Federation) LinkProxy(ctx context.Context, clusterID string, topic topi
 // MessageSizeMax returns the message size limit that a cluster announced in its last response, or 0.
 func (f *Federation) MessageSizeMax(clusterID string) int { return f.remote(clusterID).messageSizeMax }
 
-func clusterByID(v *fsm.View, id string) (fsm.Peer, bool) {
-	if i := slices.IndexFunc(v.Clusters, func(p fsm.Peer) bool { return p.ID == id }); i >= 0 {
-		return v.Clusters[i], true
+// clusterByID returns a registered cluster, with the addresses that were given under any of its names.
+func clusterByID(v *fsm.View, id string) (peer fsm.Peer, known bool) {
+	for _, p := range slices.Backward(v.Clusters) {
+		if p.ID == id {
+			p.Addresses = merge(p.Addresses, peer.Addresses)
+			peer, known = p, true
+		}
 	}
-	return fsm.Peer{}, false
+	return peer, known
 }
 
 // queryTopic sends a topic request to any node of a cluster.
-func (f *Federation) queryTopic(ctx context.Context, peer fsm.Peer, method string, q topicRequest) (topicResponse, error) {
-	var a topicResponse
-	if err := f.callAny(ctx, f.addresses(peer), method, q, &a); err != nil {
+func (f *Federation) queryTopic(ctx context.Context, peer fsm.Peer, method string, q topicRequest) (response, error) {
+	a, err := f.callCluster(ctx, peer, method, q)
+	if err != nil {
 		return a, err
-	}
-	if a.ClusterID != peer.ID {
-		return a, fmt.Errorf("%w (id %s, not %s); run floe clusters add %s with its new addresses",
-			ErrOtherCluster, a.ClusterID, peer.ID, peer.Name)
 	}
 	f.learn(a)
 	if !a.Found {
 		return a, ErrNoTopic
 	}
 	return a, nil
-}
-
-// callAny tries the addresses in order until one responds.
-func (f *Federation) callAny(ctx context.Context, addresses []string, method string, request, response any) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return err
-	}
-	failed := make([]error, 0, len(addresses))
-	for _, addr := range addresses {
-		rpcCtx, cancel := context.WithTimeout(ctx, rpcTimeout)
-		reply, err := f.config.Group.Ask(rpcCtx, addr, method, body)
-		cancel()
-		if err == nil {
-			err = json.Unmarshal(reply, response)
-		}
-		if err == nil {
-			return nil
-		}
-		failed = append(failed, fmt.Errorf("%s: %w", addr, explainTrust(err)))
-	}
-	return fmt.Errorf("%w: %w", ErrUnreachable, errors.Join(failed...))
-}
-
-// explainTrust replaces an error that means that either side has rejected the other's certificate with its cause and
-// the remedy. It returns other errors unchanged.
-func explainTrust(err error) error {
-	if ours, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		if !errors.As(ours, new(x509.UnknownAuthorityError)) { // expired, or for another host
-			return fmt.Errorf("its certificate is not valid: %w", ours.Err)
-		}
-		return fmt.Errorf("this node does not trust it (%w); add that cluster's CA to --clusters-ca here", ours.Err)
-	}
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" { // a TLS alert
-		return fmt.Errorf("it does not trust this node (%w); add this cluster's CA to --clusters-ca there", op.Err)
-	}
-	return err
-}
-
-func (f *Federation) addresses(peer fsm.Peer) []string {
-	return merge(f.remote(peer.ID).addresses, peer.Addresses)
 }
 
 func (f *Federation) remote(clusterID string) remote {
@@ -253,12 +230,12 @@ func (f *Federation) update(clusterID string, change func(*remote)) {
 }
 
 // learn records what a cluster reported about itself.
-func (f *Federation) learn(a topicResponse) {
+func (f *Federation) learn(a response) {
 	secure := a.Found && f.config.Secure != nil && f.config.Secure(a.Proxy)
 	f.update(a.ClusterID, func(r *remote) {
 		r.responded, r.messageSizeMax = true, a.MessageSizeMax
 		if len(a.Addresses) > 0 {
-			r.addresses = a.Addresses
+			r.addresses = a.gateways()
 		}
 		if a.Found {
 			r.secureProxy = secure
@@ -267,17 +244,6 @@ func (f *Federation) learn(a topicResponse) {
 			r.certName = a.TLSLinks
 		}
 	})
-}
-
-// merge returns a, followed by the elements of b that are not in a.
-func merge(a, b []string) []string {
-	out := slices.Clone(a)
-	for _, s := range b {
-		if !slices.Contains(out, s) {
-			out = append(out, s)
-		}
-	}
-	return out
 }
 
 // Asks reports whether method is one of the RPCs that clusters send to each other.
@@ -291,10 +257,14 @@ func (f *Federation) Register(handle func(method string, serve func(ctx context.
 	handle(methodPrefix+"hello", func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(f.hello()) })
 	handle(methodPrefix+"topic", f.serveTopic)
 	handle(methodPrefix+"link", f.serveTopic)
+	handle(nodeMethod, f.serveNode)
 	handle(announceMethod, f.serveAnnouncement)
 }
 
 func (f *Federation) hello() hello {
+	if f.config.Removed != nil && f.config.Removed() {
+		return hello{}
+	}
 	v := f.config.Group.View()
 	h := hello{ClusterID: v.ClusterID, Instance: v.Graph.Instance()}
 	if v.Version >= fsm.Version5 {
@@ -313,7 +283,7 @@ func (f *Federation) serveTopic(ctx context.Context, _ string, body []byte) ([]b
 	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, fmt.Errorf("decode federation request: %w", err)
 	}
-	a := topicResponse{hello: f.hello()}
+	a := response{hello: f.hello()}
 	if q.ClusterID != "" && q.ClusterID != a.ClusterID {
 		return json.Marshal(a)
 	}
@@ -336,23 +306,4 @@ func find(v *fsm.View, q topicRequest) *topics.Topic {
 		return v.Graph.ByID(q.ID)
 	}
 	return v.Graph.Topic(q.Name)
-}
-
-// enoughGateways is the number of gateways up to which non-voters are added to the voters.
-const enoughGateways = 7
-
-// Gateways returns the members whose addresses are advertised to other clusters: all eligible voters, plus eligible
-// non-voters up to a total of seven.
-func Gateways(v *fsm.View, eligible func(fsm.Member) bool) []fsm.Member {
-	var voters, others []fsm.Member
-	for _, m := range v.Members {
-		switch {
-		case !eligible(m):
-		case slices.Contains(v.Servers, fsm.Server{ID: m.ID, Voter: true}):
-			voters = append(voters, m)
-		default:
-			others = append(others, m)
-		}
-	}
-	return append(voters, others[:min(len(others), max(0, enoughGateways-len(voters)))]...)
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"floe/fsm"
 	"floe/topics"
+	"floe/transport/federation"
 	"floe/transport/http/api"
 )
 
@@ -37,14 +39,39 @@ func (s *clusterService) add(ctx context.Context, r *http.Request, req api.Clust
 		return api.Cluster{}, &fsm.Refusal{Kind: fsm.ErrCluster, Name: req.Name,
 			Detail: fmt.Sprintf("the addresses lead to cluster %s, not to %s", peer.ID, req.ID)}
 	}
-	if _, err := s.replica.propose(ctx, r, fsm.SetCluster{Cluster: peer}); err != nil {
+	op, err := s.addOp(ctx, peer, req.Replace)
+	if err != nil {
+		return api.Cluster{}, err
+	}
+	if _, err := s.replica.propose(ctx, r, op); err != nil {
 		return api.Cluster{}, err
 	}
 	return clusterValue(peer), nil
 }
 
+// clusterReplacer is implemented by a [Clusters] that can point links at the successor of a cluster.
+type clusterReplacer interface {
+	Replacement(ctx context.Context, successor fsm.Peer) (fsm.ReplaceCluster, error)
+}
+
+var _ clusterReplacer = (*federation.Federation)(nil)
+
+// addOp returns the op that registers a cluster, or with replace the successor of one.
+func (s *clusterService) addOp(ctx context.Context, peer fsm.Peer, replace bool) (fsm.Op, error) {
+	v := s.replica.View()
+	if old, known := v.Cluster(peer.Name); !known || old.ID == peer.ID || peer.ID == v.ClusterID {
+		return fsm.SetCluster{Cluster: peer}, nil
+	}
+	if replacer, ok := s.clusters.(clusterReplacer); ok && replace {
+		return replacer.Replacement(ctx, peer)
+	}
+	return nil, &fsm.Refusal{Kind: fsm.ErrCluster, Name: peer.Name,
+		Detail: "if the addresses lead to its restored successor, add --replace"}
+}
+
 func clusterValue(p fsm.Peer) api.Cluster {
-	return api.Cluster{Name: p.Name, ID: p.ID, Addresses: p.Addresses}
+	learned := slices.DeleteFunc(slices.Clone(p.Gateways), func(a string) bool { return slices.Contains(p.Addresses, a) })
+	return api.Cluster{Name: p.Name, ID: p.ID, Addresses: slices.Concat(p.Addresses, learned)}
 }
 
 // noClusters replaces a nil Config.Clusters.

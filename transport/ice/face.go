@@ -55,6 +55,8 @@ type Config struct {
 	Caller Caller
 	// Dedupe, if set, detects duplicate forward requests.
 	Dedupe Dedupe
+	// Removed, if set, reports whether this node is no longer a member. Links from other clusters then leave it.
+	Removed func() bool
 	// Leader, if set, returns the leader's id ("" if unknown) and the Raft term.
 	Leader func() (id string, term uint64)
 	// AwaitQuorum, if set, is called before a client is told that a topic does not exist. It may wait for a
@@ -92,6 +94,8 @@ type Face struct {
 	locator   server.Servant
 	topicType *server.Interface[*topic]
 	refusals  refusals
+	// forwarding serializes the forward requests of each origin, by its hash.
+	forwarding [256]sync.Mutex
 
 	running     context.Context // canceled by Shutdown
 	registering sync.WaitGroup

@@ -2,8 +2,10 @@ package ice
 
 import (
 	"context"
+	"hash/crc32"
 
 	"floe/transport/delivery"
+	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )
@@ -25,6 +27,16 @@ var linkType = &server.Interface[*linkObject]{
 
 // forward delivers the events to the topic's own subscribers. If any event is malformed, none is delivered.
 func (l *linkObject) forward(_ context.Context, c *server.Call) error {
+	if id, named := c.Context.Lookup(linkkey.Cluster); named && !l.face.memberOf(string(id)) {
+		return objectNotExist(c.Request)
+	}
+	if origin, named := c.Context.Lookup(linkkey.Origin); named {
+		// A duplicate on a new connection must not be acknowledged while the first copy is still being delivered, or the
+		// next batch would overtake it.
+		turn := &l.face.forwarding[crc32.ChecksumIEEE(origin)%uint32(len(l.face.forwarding))]
+		turn.Lock()
+		defer turn.Unlock()
+	}
 	var failed error
 	decided, wanted := false, false
 	err := proto.ForEachEvent(c.Encaps, func(e proto.Event) {
@@ -54,4 +66,10 @@ func (l *linkObject) deliver(e *proto.Event, b *delivery.Burst) error {
 func (l *linkObject) isNew(c *server.Call) bool {
 	d := l.face.config.Dedupe
 	return d == nil || !d.Repeated(c.Context)
+}
+
+// memberOf reports whether this node is a member of the cluster with that id. A node of another cluster may have taken
+// over a member's address, and have a topic of the same name.
+func (f *Face) memberOf(clusterID string) bool {
+	return f.group.View().ClusterID == clusterID && (f.config.Removed == nil || !f.config.Removed())
 }

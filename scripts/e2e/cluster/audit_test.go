@@ -68,6 +68,7 @@ var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindBatch:           {`http.*: create D, create E, link D to E with cost 7$`},
 	fsm.KindRevert:          {`http.*: back to index \d+: destroy G$`},
 	fsm.KindSetCluster:      {`http.*: add cluster \\"east\\"$`},
+	fsm.KindReplaceCluster:  {`http.*: replace cluster \\"east\\"$`},
 	fsm.KindDropCluster:     {`http.*: remove cluster \\"east\\"$`},
 	fsm.KindChangeRoutes:    {`http.*: 1 MEID changed: gnb deleted$`},
 	fsm.KindCommitRoutes:    {`http.*: 3 routes changed: .*, 12000 MEIDs changed`},
@@ -148,7 +149,8 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 		{"routes", "load", file("many", manyRoutes(12_000))},
 		{"meid", "set", "10.0.0.1:38000", "gnb"}, {"meid", "del", "gnb"}, {"destroy", "E"},
 		{"token", "join"}, {"routes", "relay", "on", "--mtype", "7"},
-		{"clusters", "add", "east", other.Peer()}, {"clusters", "remove", "east"}, {"create", "F"},
+		{"clusters", "add", "east", other.Peer()}, {"clusters", "add", "east", floetest.StartNode(t, "next").Peer(), "--replace"},
+		{"clusters", "remove", "east"}, {"create", "F"},
 		{"access", "grant", "10.0.5.0/24", "--publish", "A"}, {"access", "revoke", "10.0.5.0/24"},
 		{"import", "icestorm", "--leave-out", "--service-at", "127.0.0.1:44701",
 			"../../../transport/ice/icestorm/testdata/odd.export"},
@@ -182,7 +184,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].WaitLog(`what="destroy I"`)
 	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
-	const changes = 32
+	const changes = 33
 	done := map[uint64]auditRecord{}
 	for i, n := range c.Nodes {
 		refused := 0

@@ -130,6 +130,9 @@ type Cluster struct {
 	Name      string   `json:"name"`
 	ID        string   `json:"id"`
 	Addresses []string `json:"addresses"`
+	// Replace, in a request, lets the addresses lead to a successor of the cluster that has this name, such as one that
+	// was restored from its backup. Links keep their costs and backlogs, and lead to its topics of the same names.
+	Replace bool `json:"replace,omitempty"`
 }
 
 // ParseCost parses a link cost, which is a signed 32-bit decimal integer.

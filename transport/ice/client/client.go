@@ -42,6 +42,9 @@ type Client struct {
 	locator *locator
 	opened  wake.Signal // notified when a connection is added
 
+	federation Federation
+	homes      homes
+
 	// dialContext opens a connection. Tests replace it.
 	dialContext func(ctx context.Context, network, address string) (net.Conn, error)
 
@@ -66,6 +69,7 @@ func New(config Config) *Client {
 	c := &Client{config: config, log: config.Log, ctx: ctx, stop: stop,
 		slots: make(map[address]*slot), conns: make(map[*conn]struct{})}
 	c.locator, c.opened = newLocator(c), wake.NewSignal()
+	c.openFederation()
 	dialer := &net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true}}
 	c.dialContext = dialer.DialContext
 	c.wg.Go(c.housekeep)

@@ -2,22 +2,32 @@ package client
 
 import (
 	"container/list"
+	"crypto/sha256"
 	"strconv"
 	"sync"
 
+	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
 )
 
 // Context keys of a forward request between floe clusters. They identify the sender and the request's sequence number,
 // and stay the same when the request is retried.
 const (
-	KeyOrigin   = "floe.origin"
-	KeySequence = "floe.seq"
+	KeyOrigin   = linkkey.Origin
+	KeySequence = linkkey.Sequence
 )
 
-func dedupeContext(origin string, seq uint64) proto.Context {
-	return proto.NewContext(map[string]string{KeyOrigin: origin, KeySequence: strconv.FormatUint(seq, 10)})
+func dedupeContext(origin string, seq uint64, cluster string) proto.Context {
+	return proto.NewContext(map[string]string{
+		KeyOrigin: origin, KeySequence: strconv.FormatUint(seq, 10), linkkey.Cluster: cluster,
+	})
 }
+
+// defaultOrigins limits a Dedupe to about 40 MB. Each link of each sending node is an origin.
+const defaultOrigins = 1 << 18
+
+// originKey is a hash of an origin, so that the size of an entry does not depend on the sender.
+type originKey [16]byte
 
 // dedupeWindow is the number of recent sequence numbers that are tracked for each origin.
 const dedupeWindow = 64
@@ -27,22 +37,22 @@ const dedupeWindow = 64
 type Dedupe struct {
 	mu      sync.Mutex
 	max     int
-	origins map[string]*list.Element
+	origins map[originKey]*list.Element
 	recent  *list.List // *window values, most recently used first
 }
 
 type window struct {
-	origin  string
+	origin  originKey
 	highest uint64
 	seen    uint64 // bit n is set if highest-n was seen
 }
 
-// NewDedupe returns a Dedupe that tracks up to the given number of origins, or 4096 if that is 0.
+// NewDedupe returns a Dedupe that tracks up to the given number of origins, or 262,144 if that is 0.
 func NewDedupe(origins int) *Dedupe {
 	if origins <= 0 {
-		origins = 4096
+		origins = defaultOrigins
 	}
-	return &Dedupe{max: origins, origins: make(map[string]*list.Element), recent: list.New()}
+	return &Dedupe{max: origins, origins: make(map[originKey]*list.Element), recent: list.New()}
 }
 
 // Repeated records a forward request by its context and reports whether it is a duplicate. A request without an origin
@@ -62,11 +72,13 @@ const maxOrigin = 512
 
 // Seen records seq for origin and reports whether it was seen before. Numbers older than the window count as seen.
 func (d *Dedupe) Seen(origin string, seq uint64) bool {
+	sum := sha256.Sum256([]byte(origin))
+	key := originKey(sum[:])
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	e, known := d.origins[origin]
+	e, known := d.origins[key]
 	if !known {
-		d.add(&window{origin: origin, highest: seq, seen: 1})
+		d.add(&window{origin: key, highest: seq, seen: 1})
 		return false
 	}
 	d.recent.MoveToFront(e)

@@ -18,25 +18,27 @@ const (
 	// forwardEvents and forwardBytes limit the size of one forward request.
 	forwardEvents = 1000
 	forwardBytes  = 128 << 10
-	// stickyRetry is how long a batch with an unknown outcome is retried at the node that may already have it, before
-	// other nodes are tried.
-	stickyRetry = 3 * time.Second
 )
 
 // link forwards events to a topic on another server. It uses twoway requests, with at most one in flight.
 type link struct {
 	sender
 	remoteLimit int // the other cluster's message size limit, or 0 if it is unknown
-	remote      topics.Remote
-	origin      string // identifies this sender to another floe cluster; empty if the peer is an IceStorm
+	from        topics.ID
+	serial      uint64
+	remote      topics.Remote // only resolve changes it
+	origin      string        // identifies this sender to another floe cluster; empty if the peer is an IceStorm
 
-	inFlight     []*delivery.Event // the events of the current request
-	id           int32             // id of the request in flight, or 0
-	wrote        bool
-	resend       bool // whether inFlight must be resent with the same sequence number
-	seq          uint64
-	last         address // where inFlight was last sent
-	unknownSince time.Time
+	inFlight []*delivery.Event // the events of the current request
+	id       int32             // id of the request in flight, or 0
+	wrote    bool
+	resend   bool // whether inFlight must be resent with the same sequence number
+	seq      uint64
+	last     address // where inFlight was last sent
+	// homeLost is since when the home has been unreachable while its cluster could not tell why. Only resolve uses it.
+	homeLost time.Time
+	// disownedBy is the node whose last reply was that it lacks the link object.
+	disownedBy address
 	// preferred is the host and port of the node that inFlight was sent to before a restart.
 	preferred string
 	// unregistered is when the locator first reported the topic as not registered, or zero.
@@ -45,8 +47,8 @@ type link struct {
 }
 
 // Link returns the sender for a link that leaves the cluster.
-func (c *Client) Link(r *delivery.Receiver, _ *topics.Topic, l *topics.Link) delivery.Sender {
-	s := &link{remote: *l.Remote}
+func (c *Client) Link(r *delivery.Receiver, t *topics.Topic, l *topics.Link) delivery.Sender {
+	s := &link{from: t.ID, serial: l.Serial, remote: *l.Remote}
 	s.sender = sender{client: c, receiver: r, self: s}
 	s.resolve = s.locateTopic
 	if s.remote.Cluster != "" {
@@ -130,41 +132,6 @@ func (s *link) countMissing(err error) error {
 	return rejectedError{err}
 }
 
-// resolveCluster looks up the current addresses of a topic in another floe cluster.
-func (s *link) resolveCluster(ctx context.Context) (route, error) {
-	if s.client.config.Clusters == nil {
-		return route{}, errors.New("no other clusters are known")
-	}
-	p, err := s.client.config.Clusters.LinkProxy(ctx, s.remote.Cluster, s.remote.Topic)
-	if err != nil {
-		return route{}, err
-	}
-	var r route
-	viaPeer := s.usesPeerPort()
-	if viaPeer {
-		r, err = s.peerRoute()
-	} else {
-		r, err = s.client.route(ctx, &p, 0, failFast)
-	}
-	if err != nil {
-		return r, err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if c, ok := s.client.config.Clusters.(sizeAnnouncer); ok {
-		s.remoteLimit = c.MessageSizeMax(s.remote.Cluster)
-	}
-	preferNode(r.addresses, s.preferred)
-	if s.resend && s.wrote && time.Since(s.unknownSince) < stickyRetry {
-		if viaPeer == (s.last.kind == endpointPeer) {
-			r.addresses = []address{s.last}
-		} else {
-			preferNode(r.addresses, s.last.hostPort())
-		}
-	}
-	return r, nil
-}
-
 // LinkProxy calls getLinkProxy on topic. A null result is an error.
 func (c *Client) LinkProxy(ctx context.Context, topic *proto.Proxy) (proto.Proxy, error) {
 	r, err := c.Call(ctx, topic, "getLinkProxy", proto.ModeIdempotent, nil, nil)
@@ -200,7 +167,7 @@ func (s *link) fill(b *batch) (more bool) {
 	if s.closed || s.conn != b.conn || s.id != 0 {
 		return false
 	}
-	if b.conn.address.kind != endpointPeer && s.usesPeerPort() { // the other cluster was upgraded
+	if s.origin != "" && s.misdirected(b.conn.address) {
 		s.detach()
 		s.schedule(nil)
 		return false
@@ -272,7 +239,7 @@ func (s *link) context() proto.Context {
 	if s.origin == "" {
 		return nil
 	}
-	return dedupeContext(s.origin, s.seq)
+	return dedupeContext(s.origin, s.seq, s.remote.Cluster)
 }
 
 func (s *link) written([]entry) {
@@ -289,7 +256,7 @@ func (s *link) reply(r proto.Reply, b *delivery.Burst) {
 	if r.ID != s.id {
 		return
 	}
-	s.id, s.losses = 0, 0
+	s.id, s.losses, s.preferred, s.disownedBy = 0, 0, "", address{}
 	switch {
 	case r.Status <= proto.StatusUserException:
 		s.resend, s.missing = false, 0
@@ -310,6 +277,7 @@ func (s *link) reply(r proto.Reply, b *delivery.Burst) {
 // handleNotExist handles a reply that says that the link object does not exist. Nothing was executed, so the events are
 // requeued and the destination is resolved again.
 func (s *link) handleNotExist(r *proto.Reply) {
+	s.disownedBy = s.last
 	s.requeue()
 	s.detach()
 	err := error(rejectedError{r.Err()})
@@ -360,7 +328,7 @@ func (s *link) lost(c *conn, cause error) {
 func (s *link) handleUnknownOutcome(cause error) {
 	s.id = 0
 	if s.origin != "" {
-		s.resend, s.unknownSince = true, time.Now()
+		s.resend = true
 	} else {
 		s.receiver.Lose(len(s.inFlight), delivery.Doubtful)
 		s.receiver.LogDoubtful(len(s.inFlight), cause)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"floe/transport/http/api"
 )
 
@@ -12,10 +14,13 @@ func clusterCommands() []*command {
 		{name: "clusters", shell: true, short: "register other floe clusters for federation",
 			long: `Register other floe clusters. floe link A NAME/B then links a topic to one of
 theirs. If all nodes of a cluster change address at once, add it again; links are
-kept.`,
+kept. If it was restored from a backup, add it with --replace.`,
 			example: "floe clusters add east 10.1.0.1:7400,10.1.0.2:7400\nfloe link A east/B 5"},
 		{parent: "clusters", shell: true, name: "add", args: "NAME HOST[:PORT][,...]", min: 2, max: 2, hasJSON: true,
-			short:   "register a cluster by the peer addresses of some of its nodes",
+			short: "register a cluster by the peer addresses of some of its nodes",
+			flags: func(f *pflag.FlagSet) {
+				f.Bool("replace", false, "point NAME at its restored successor; links keep their costs and backlogs")
+			},
 			example: "floe clusters add east 10.1.0.1:7400,10.1.0.2:7400",
 			run:     runAddCluster},
 		{parent: "clusters", shell: true, name: "list", hasJSON: true, hasStale: true,
@@ -38,7 +43,9 @@ func runAddCluster(ctx context.Context, s *session, c *call) error {
 	if err := addresses.Set(c.args[1]); err != nil {
 		return usagef("`clusters add': %v", err)
 	}
-	added, err := s.client.AddCluster(ctx, api.Cluster{Name: c.args[0], Addresses: strings.Split(addresses.text, ",")})
+	added, err := s.client.AddCluster(ctx, api.Cluster{
+		Name: c.args[0], Addresses: strings.Split(addresses.text, ","), Replace: c.bool("replace"),
+	})
 	if err != nil {
 		return err
 	}

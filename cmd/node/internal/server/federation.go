@@ -1,11 +1,16 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
+	"strconv"
+	"sync"
+	"time"
 
 	"floe/fsm"
 	"floe/topics"
@@ -17,12 +22,14 @@ import (
 )
 
 // EncryptLinksHint says how to encrypt the links to another cluster.
-const EncryptLinksHint = "encryption needs TLS, --clusters-ca and a release after v0.3.0 on all nodes of both clusters"
+const EncryptLinksHint = "encryption needs TLS, --clusters-ca and v0.4.0 or later on all nodes of both clusters"
 
 func (n *Node) makeFederation() error {
 	config := federation.Config{
 		Group: n.cluster, Node: n.cluster.ID(), LinkProxy: n.linkProxy, Secure: n.secureProxy,
 		MessageSizeMax: n.options.MessageSizeMax,
+		Propose:        n.cluster.Propose, LookupHost: net.DefaultResolver.LookupHost,
+		IceAddresses: iceAddresses, Alive: n.cluster.Alive, Drained: n.drainedOfLinks(), Removed: n.isRemoved,
 	}
 	if n.options.encrypted("peer") {
 		config.CertName = n.tls.Name().Cluster
@@ -30,6 +37,40 @@ func (n *Node) makeFederation() error {
 	n.federation = federation.New(config)
 	n.federation.Register(n.cluster.HandleOpen)
 	return nil
+}
+
+// holdLinksFor limits how long the slow subscribers of a draining node delay the links from other clusters.
+const holdLinksFor = time.Minute
+
+// drainedOfLinks returns a function that reports whether links should move to another node. A draining node first
+// delivers what it has, so that newer events do not overtake that.
+func (n *Node) drainedOfLinks() func() bool {
+	var mu sync.Mutex
+	var first, last time.Time // the calls during the current drain
+	return func() bool {
+		if !n.cluster.Draining() {
+			return false
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(last) > holdLinksFor/2 {
+			first = time.Now()
+		}
+		last = time.Now()
+		return time.Since(first) > holdLinksFor || !n.deliversLinkedEvents()
+	}
+}
+
+// deliversLinkedEvents reports whether a reachable subscriber may still have events from a link in its queue.
+func (n *Node) deliversLinkedEvents() bool {
+	for _, t := range n.hub.Stats().Topics {
+		for _, r := range t.Receivers {
+			if t.Arrived > 0 && !r.Link && r.Queued > 0 && r.State == "active" {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // serveLinks receives the events that other clusters send to the peer port. That needs node certificates.
@@ -52,10 +93,28 @@ func decodeProxy(encoded []byte) (proto.Proxy, error) {
 	return p, d.Err()
 }
 
-// remoteTopics implements client.Clusters and client.PeerPorts.
+// remoteTopics implements client.Federation and client.PeerPorts.
 type remoteTopics struct {
 	*federation.Federation
 	node *Node
+}
+
+var _ client.Federation = remoteTopics{}
+
+// HomeFile implements client.Federation.
+func (f remoteTopics) HomeFile() string { return filepath.Join(f.node.options.DataDir, "links.json") }
+
+// Target implements client.Federation.
+func (f remoteTopics) Target(from topics.ID, serial uint64) *topics.Remote {
+	t := f.node.cluster.View().Graph.ByID(from)
+	if t == nil {
+		return nil
+	}
+	i, found := slices.BinarySearchFunc(t.Links, serial, func(l topics.Link, s uint64) int { return cmp.Compare(l.Serial, s) })
+	if !found {
+		return nil
+	}
+	return t.Links[i].Remote
 }
 
 // LinkProxy requests a topic's link proxy from its cluster.
@@ -70,7 +129,7 @@ func (f remoteTopics) LinkProxy(ctx context.Context, clusterID string, id topics
 	p, err := decodeProxy(b)
 	if err == nil && len(p.Endpoints) == 0 && !f.AcceptsLinks(clusterID) {
 		err = fmt.Errorf("cluster %s has no Ice listener: turn on its --ice, "+
-			"or use TLS and a release after v0.3.0 in both clusters", clusterName(f.node.cluster.View(), clusterID))
+			"or use TLS and v0.4.0 or later in both clusters", clusterName(f.node.cluster.View(), clusterID))
 	}
 	return p, err
 }
@@ -99,17 +158,24 @@ func (n *Node) linkProxy(t *topics.Topic) []byte {
 	v := n.cluster.View()
 	p := proto.NewProxy(proto.Identity{Name: t.Name + ".link", Category: v.Graph.Instance()})
 	for _, m := range federation.Gateways(v, func(m fsm.Member) bool { return len(ice.EventEndpoints(m)) > 0 }) {
-		for _, text := range ice.EventEndpoints(m) {
-			endpoints, err := proto.ParseEndpoints(text)
-			if err != nil {
-				continue // written by a newer release
-			}
-			for _, e := range endpoints {
-				if e.Type != proto.EndpointUDP {
-					p.Endpoints = append(p.Endpoints, e)
-				}
-			}
-		}
+		p.Endpoints = append(p.Endpoints, linkEndpoints(m)...)
 	}
 	return proto.AppendProxy(nil, &p, proto.Encoding11)
+}
+
+// linkEndpoints returns the Ice endpoints at which a member receives the events of other clusters.
+func linkEndpoints(m fsm.Member) (all []proto.Endpoint) {
+	for _, text := range ice.EventEndpoints(m) {
+		if endpoints, err := proto.ParseEndpoints(text); err == nil { // otherwise written by a newer release
+			all = append(all, endpoints...)
+		}
+	}
+	return slices.DeleteFunc(all, func(e proto.Endpoint) bool { return e.Type == proto.EndpointUDP })
+}
+
+func iceAddresses(m fsm.Member) (all []string) {
+	for _, e := range linkEndpoints(m) {
+		all = append(all, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+	}
+	return all
 }

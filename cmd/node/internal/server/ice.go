@@ -88,7 +88,7 @@ func (n *Node) makeIce() error {
 	group.propose = quorum.propose
 	n.ice, err = ice.New(ice.Config{
 		Node: n.cluster.ID(), Group: group, Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
-		Caller: n.sender, Dedupe: client.NewDedupe(0), Adapter: adapter,
+		Caller: n.sender, Dedupe: client.NewDedupe(0), Removed: n.isRemoved, Adapter: adapter,
 		PublishEndpoints: n.sockets.published[ice.PublishListener],
 		Manager:          o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
 		Access: o.access, Denied: n.denials.of("ice"), ManagerTakesEvents: shared,

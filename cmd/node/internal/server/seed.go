@@ -165,6 +165,7 @@ func (n *Node) seedRoutes(ctx context.Context) error {
 // problems returns the node's problems apart from those of the cluster and the hub.
 func (n *Node) problems() []string {
 	all := append(n.tlsProblems(), n.routeProblems()...)
+	all = append(all, n.federation.Problems()...)
 	if p := n.seedProblem.Load(); p != nil && n.cluster.View().Routes.LoadedAt == p.version {
 		all = append(all, p.text)
 	}

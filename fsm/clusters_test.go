@@ -1,0 +1,91 @@
+package fsm_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"floe/fsm"
+	"floe/topics"
+)
+
+func linkToCluster(name, id string, cost int32) fsm.Link {
+	to := topics.Remote{Identity: topics.Identity{Name: "topic.b", Category: name}, Cluster: id, Topic: 7}
+	return fsm.Link{From: "a", Remote: &to, Cost: cost, Replace: true}
+}
+
+// federatedNode has links to the cluster e under two names, to the cluster w, and to a local topic.
+func federatedNode(t *testing.T) *node {
+	n := nodeAt(fsm.Version6)
+	n.must(t, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "local"})
+	for _, p := range []fsm.Peer{{Name: "alias", ID: "e"}, {Name: "east", ID: "e"}, {Name: "west", ID: "w"}} {
+		p.Addresses = []string{"name:1"}
+		n.must(t, fsm.SetCluster{Cluster: p}, linkToCluster(p.Name, p.ID, 5))
+	}
+	n.must(t, fsm.Link{From: "a", To: "local"})
+	return n
+}
+
+var replaceEast = fsm.ReplaceCluster{Cluster: fsm.Peer{Name: "east", ID: "e2"}, Topics: map[string]topics.ID{"b": 9}}
+
+func TestSetGatewaysKeepsGivenAddressesAndHistory(t *testing.T) {
+	n := federatedNode(t)
+	before := n.View()
+	n.must(t, fsm.SetGateways{ClusterID: "e", Gateways: []string{"g:1"}})
+	v := restored(t, snapshotOf(t, n.State)).View()
+	for i, p := range v.Clusters {
+		if !slices.Equal(p.Addresses, []string{"name:1"}) || (len(p.Gateways) == 1) != (p.ID == "e") || before.Clusters[i].Gateways != nil {
+			t.Errorf("cluster = %+v, and %+v in the earlier view", p, before.Clusters[i])
+		}
+	}
+	if v.History.Len() != before.History.Len() {
+		t.Error("the history has grown")
+	}
+}
+
+func TestReplaceClusterKeepsSerialsAndCostsOfItsLinks(t *testing.T) {
+	n := federatedNode(t)
+	before := n.View()
+	if r := n.op(replaceEast); r.Err() != nil || r.Count != 2 {
+		t.Fatalf("result = %+v", r)
+	}
+	for i, want := range []topics.Remote{{Cluster: "e2", Topic: 9}, {Cluster: "e2", Topic: 9}, {Cluster: "w", Topic: 7}} {
+		was, is, p := before.Graph.Topic("a").Links[i], n.View().Graph.Topic("a").Links[i], n.View().Clusters[i]
+		if is.Serial != was.Serial || is.Cost != 5 || is.Remote.Cluster != want.Cluster || is.Remote.Topic != want.Topic {
+			t.Errorf("link = %+v to %+v", is, is.Remote)
+		}
+		if p.ID != want.Cluster || p.Name != is.Remote.Identity.Category {
+			t.Errorf("cluster = %+v", p)
+		}
+		if was.Remote.Topic != 7 || before.Clusters[i].ID == "e2" {
+			t.Error("the earlier view has changed")
+		}
+	}
+}
+
+func TestReplaceClusterRefusesUnknownNameOwnIDAndUncoveredLink(t *testing.T) {
+	n := federatedNode(t)
+	for want, p := range map[error]fsm.Peer{
+		fsm.ErrNoCluster: {Name: "north", ID: "e2"},
+		fsm.ErrCluster:   {Name: "east", ID: n.View().ClusterID},
+		fsm.ErrChanged:   {Name: "east", ID: "e2"},
+	} {
+		if err := n.op(fsm.ReplaceCluster{Cluster: p}).Err(); !errors.Is(err, want) || n.View().Clusters[1].ID != "e" {
+			t.Errorf("%+v: error = %v, want %v and no change", p, err, want)
+		}
+	}
+}
+
+func TestRevertAcrossReplacementRestoresOnlyTheCost(t *testing.T) {
+	n := federatedNode(t)
+	index := n.index
+	n.must(t, linkToCluster("east", "e", 6), replaceEast)
+	op, err := n.View().RevertTo(index)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.must(t, op)
+	if l := n.View().Graph.Topic("a").Links[1]; l.Cost != 5 || l.Remote.Cluster != "e2" {
+		t.Errorf("link = %+v to %+v", l, l.Remote)
+	}
+}

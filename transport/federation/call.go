@@ -1,0 +1,160 @@
+package federation
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"floe/fsm"
+)
+
+const (
+	// rpcTimeout limits one request to one address.
+	rpcTimeout = 2 * time.Second
+	// nextAfter is how long an unresponsive address delays the request to the next one.
+	nextAfter = 250 * time.Millisecond
+)
+
+var errNoMember = errors.New("the node is not a member of a cluster")
+
+// otherClusterError means that the node at an address belongs to an unexpected cluster.
+type otherClusterError struct{ address, id string }
+
+func (e *otherClusterError) Error() string { return "the node belongs to cluster " + e.id }
+
+// call sends a request to one address. It fails unless the node there is a member of the cluster with that id, or of
+// any cluster if the id is empty.
+func (f *Federation) call(ctx context.Context, address, clusterID, method string, request any) (r response, err error) {
+	body, err := json.Marshal(request)
+	if err != nil {
+		return r, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
+	defer cancel()
+	reply, err := f.config.Group.Ask(ctx, address, method, body)
+	if err == nil {
+		err = json.Unmarshal(reply, &r)
+	}
+	switch {
+	case err != nil:
+		err = explainTrust(err)
+	case r.ClusterID == "":
+		err = errNoMember
+	case clusterID != "" && r.ClusterID != clusterID:
+		err = &otherClusterError{address, r.ClusterID}
+	default:
+		r.from = address
+		return r, nil
+	}
+	return response{}, fmt.Errorf("%s: %w", address, err)
+}
+
+// callAny returns the first successful call, or else the errors of all addresses. It tries them in order, and moves on
+// when one fails or is slow. A name may stand for several nodes, so if it fails, each of its IP addresses is tried too.
+func (f *Federation) callAny(ctx context.Context, addresses []string, clusterID, method string, request any) (response, []error) {
+	if len(addresses) == 0 {
+		return response{}, []error{errors.New("no address is known")}
+	}
+	type attempt struct {
+		response response
+		err      error
+		more     []string
+	}
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results, returned := make(chan attempt), make(chan struct{})
+	defer close(returned)
+
+	var failed []error
+	for started := 0; len(failed) < len(addresses); {
+		if started < len(addresses) {
+			address := addresses[started]
+			started++
+			calls.Go(func() {
+				var a attempt
+				if a.response, a.err = f.call(ctx, address, clusterID, method, request); a.err != nil {
+					a.more = f.resolve(ctx, address)
+				}
+				select {
+				case results <- a:
+				case <-returned:
+				}
+			})
+		}
+		select {
+		case a := <-results:
+			if a.err == nil {
+				return a.response, nil
+			}
+			failed, addresses = append(failed, a.err), merge(addresses, a.more)
+		case <-time.After(nextAfter):
+		}
+	}
+	return response{}, failed
+}
+
+// resolve returns the IP addresses, with the port, of an address that has a host name.
+func (f *Federation) resolve(ctx context.Context, address string) (all []string) {
+	host, port, err := net.SplitHostPort(address)
+	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil || f.config.LookupHost == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
+	defer cancel()
+	ips, _ := f.config.LookupHost(ctx, host) // the call to the name has reported any error
+	for _, ip := range ips[:min(len(ips), maxAddresses)] {
+		all = append(all, net.JoinHostPort(ip, port))
+	}
+	return all
+}
+
+// callCluster sends a request to any member of a registered cluster. It fails with ErrUnreachable or ErrOtherCluster.
+func (f *Federation) callCluster(ctx context.Context, peer fsm.Peer, method string, request any) (response, error) {
+	r, failed := f.callAny(ctx, f.addresses(peer), peer.ID, method, request)
+	if failed != nil {
+		return r, explainFailure(peer, failed)
+	}
+	f.update(peer.ID, func(known *remote) { known.responder = r.from })
+	return r, nil
+}
+
+// addresses returns all known peer addresses of a cluster, the most promising first.
+func (f *Federation) addresses(peer fsm.Peer) []string {
+	r := f.remote(peer.ID)
+	return merge([]string{r.responder}, r.addresses, peer.Gateways, peer.Addresses)
+}
+
+// merge concatenates lists of addresses, without duplicates and empty strings.
+func merge(lists ...[]string) (out []string) {
+	for _, s := range slices.Concat(lists...) {
+		if s != "" && !slices.Contains(out, s) {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// explainTrust replaces an error that means that either side has rejected the other's certificate with its cause and
+// the remedy. It returns other errors unchanged.
+func explainTrust(err error) error {
+	if ours, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		if !errors.As(ours, new(x509.UnknownAuthorityError)) { // expired, or for another host
+			return fmt.Errorf("its certificate is not valid: %w", ours.Err)
+		}
+		return fmt.Errorf("this node does not trust it (%w); add that cluster's CA to --clusters-ca here", ours.Err)
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" { // a TLS alert
+		return fmt.Errorf("it does not trust this node (%w); add this cluster's CA to --clusters-ca there", op.Err)
+	}
+	return err
+}

@@ -1,0 +1,253 @@
+package federation_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
+	"floe/scripts/floetest/virtual"
+	"floe/topics"
+	"floe/transport/federation"
+)
+
+type handler = func(context.Context, string, []byte) ([]byte, error)
+
+// world maps the peer addresses ID:1 to nodes, of which several may share a state. A nil node never responds.
+type world struct {
+	t     *testing.T
+	nodes sync.Map
+}
+
+type replica struct {
+	*fakecluster.Cluster
+	*world
+}
+
+func (w *world) Ask(ctx context.Context, addr, method string, body []byte) ([]byte, error) {
+	node, listens := w.nodes.Load(addr)
+	if !listens {
+		return nil, syscall.ECONNREFUSED
+	}
+	if node == nil {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return node.(map[string]handler)[method](ctx, "", body)
+}
+
+// replica returns the state of a cluster, or an empty one if id is "".
+func (w *world) replica(id string, version uint32, members ...string) replica {
+	r := replica{fakecluster.New(fsm.New(fsm.Config{})), w}
+	if id != "" {
+		r.do(fsm.Init{ClusterID: id, Instance: "IceStorm", Version: version})
+	}
+	r.join(members...)
+	return r
+}
+
+func (r replica) do(ops ...fsm.Op) {
+	r.t.Helper()
+	for _, op := range ops {
+		if _, err := r.Commit(op); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+}
+
+func (r replica) join(ids ...string) {
+	for _, id := range ids {
+		r.do(fsm.SetMember{Member: fsm.Member{ID: id, Addresses: map[string][]string{"peer": {id + ":1"}}}})
+	}
+}
+
+// start runs a node until the test ends.
+func (r replica) start(id string, c federation.Config) *federation.Federation {
+	c.Group, c.Node, c.Propose = r, id, r.Propose
+	c.LinkProxy = func(*topics.Topic) []byte { return []byte(id) }
+	c.IceAddresses = func(m fsm.Member) []string { return []string{m.ID + ":2"} }
+	f, handlers := federation.New(c), map[string]handler{}
+	f.Register(func(method string, serve handler) { handlers[method] = serve })
+	r.nodes.Store(id+":1", handlers)
+	var running sync.WaitGroup
+	running.Go(func() { _ = f.Run(r.t.Context()) })
+	r.t.Cleanup(running.Wait)
+	return f
+}
+
+var plain federation.Config
+
+// twoClusters returns west, which knows east by the given addresses. East has the topic b, and its node e1 runs.
+func twoClusters(t *testing.T, version uint32, addresses ...string) (west, east replica) {
+	w := &world{t: t}
+	west, east = w.replica("W", version, "w1"), w.replica("E", version, "e1")
+	west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "E", Addresses: addresses}})
+	east.do(fsm.CreateTopic{Name: "b"})
+	east.start("e1", plain)
+	return west, east
+}
+
+func wantResponder(t *testing.T, f *federation.Federation, want string) {
+	t.Helper()
+	if got, err := f.LinkProxy(t.Context(), "E", 1); string(got) != want {
+		t.Errorf("LinkProxy = %q, %v, want that of %s", got, err, want)
+	}
+}
+
+func yes() bool { return true }
+
+func TestWrongEmptyRemovedAndSilentNodesCostOneAttempt(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version6, "empty:1", "wrong:1", "removed:1", "silent:1", "e1:1")
+		west.replica("", 0).start("empty", plain)
+		west.replica("X", 1).start("wrong", plain)
+		east.start("removed", federation.Config{Removed: yes})
+		west.nodes.Store("silent:1", nil)
+		f, start := west.start("w1", plain), time.Now()
+		wantResponder(t, f, "e1")
+		wantResponder(t, f, "e1")
+		if took := time.Since(start); took != 250*time.Millisecond {
+			t.Errorf("two requests took %v", took)
+		}
+		if p, err := f.Discover(t.Context(), "east", []string{"empty:1", "e1:1"}); p.ID != "E" || len(p.Gateways) != 1 {
+			t.Errorf("Discover = %+v, %v", p, err)
+		}
+	})
+}
+
+func TestEachAddressOfANameIsTried(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version6, "name:1")
+		west.replica("", 0).start("name", plain)
+		east.start("127.0.0.3", plain)
+		wantResponder(t, west.start("w1", federation.Config{LookupHost: func(context.Context, string) ([]string, error) {
+			return []string{"127.0.0.2", "127.0.0.3"}, nil
+		}}), "127.0.0.3")
+	})
+}
+
+func TestGatewaysAreReplicatedOncePerChangeFromVersion6(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version5, "e1:1")
+		west.start("w1", plain)
+		other := west.start("no gateway", plain)
+		wantResponder(t, other, "e1")
+		after := func(wait time.Duration, proposals int, gateways ...string) {
+			t.Helper()
+			time.Sleep(wait)
+			virtual.Wait()
+			p := west.View().Clusters[0]
+			if got := len(west.Proposals()); got != proposals || !slices.Equal(p.Gateways, gateways) || p.Addresses[0] != "e1:1" {
+				t.Fatalf("%+v after %d proposals, want %v after %d", p, got, gateways, proposals)
+			}
+		}
+		after(time.Minute, 0)
+		west.do(fsm.RaiseVersion{Version: fsm.Version6})
+		after(10*time.Second, 1, "e1:1")
+		east.join("e2")
+		east.start("e2", plain)
+		after(10*time.Second, 2, "e1:1", "e2:1")
+
+		// e1 is removed without noticing, and keeps its outdated replica.
+		outdated := west.replica("E", fsm.Version5, "e1", "e2")
+		outdated.do(fsm.CreateTopic{Name: "b"})
+		outdated.Fail(errors.New("no quorum"))
+		outdated.start("e1", plain)
+		east.do(fsm.DropMember{ID: "e1"})
+		after(10*time.Second, 3, "e2:1")
+		wantResponder(t, other, "e2")
+		wantResponder(t, west.start("restarted", plain), "e2")
+		west.nodes.Delete("e2:1")
+		after(time.Minute, 3, "e2:1")
+	})
+}
+
+func TestReceivesDistinguishesDeathFromSilence(t *testing.T) {
+	dead := federation.Config{Alive: func(string) bool { return false }}
+	silence := func(e replica) { e.nodes.Store("e2:1", nil) }
+	isolate := func(e replica) { e.Fail(errors.New("no quorum")) }
+	drop := fsm.DropMember{ID: "e2"}
+	for name, tt := range map[string]struct {
+		change          func(east replica)
+		receives, known bool
+	}{
+		"running":                {func(replica) {}, true, true},
+		"running, though failed": {func(e replica) { e.start("e1", dead) }, true, true},
+		"exited":                 {func(e replica) { e.nodes.Delete("e2:1") }, false, true},
+		"drained":                {func(e replica) { e.start("e2", federation.Config{Drained: yes}) }, false, true},
+		"emptied":                {func(e replica) { e.replica("", 0).start("e2", plain) }, false, true},
+		"in another cluster":     {func(e replica) { e.replica("X", 1).start("e2", plain) }, false, true},
+		"no member":              {func(e replica) { e.do(drop) }, false, true},
+		"unknown to a minority":  {func(e replica) { e.do(drop); isolate(e) }, false, false},
+		"silent":                 {silence, false, false},
+		"silent and failed":      {func(e replica) { silence(e); e.start("e1", dead) }, false, true},
+		"failed for a minority":  {func(e replica) { silence(e); e.start("e1", dead); isolate(e) }, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				west, east := twoClusters(t, fsm.Version6, "e1:1")
+				east.join("e2")
+				east.start("e2", plain)
+				tt.change(east)
+				f := west.start("no gateway", plain)
+				for _, address := range []string{"e2:1", "e2:2"} {
+					if receives, known := f.Receives(t.Context(), "E", address); receives != tt.receives || known != tt.known {
+						t.Errorf("Receives(%s) = %t, %t", address, receives, known)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestSuccessorIsReportedAndItsTopicsAreMatchedByName(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, _ := twoClusters(t, fsm.Version6, "dead:1", "e1:1")
+		f := west.start("w1", plain)
+		to, _ := f.Topic(t.Context(), "east", "b")
+		elsewhere := topics.Remote{Identity: federation.Identity("north", "c"), Cluster: "N", Topic: 1}
+		west.do(fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: &to}, fsm.Link{From: "a", Remote: &elsewhere})
+		next := west.replica("E2", fsm.Version6, "e1")
+		next.do(fsm.CreateTopic{Name: "has the id of b"})
+		next.start("e1", plain)
+		time.Sleep(5 * time.Second)
+		if got := fmt.Sprint(f.Problems()); !strings.Contains(got, "`floe clusters add east e1:1 --replace`") {
+			t.Errorf("problems = %s", got)
+		}
+		peer, _ := f.Discover(t.Context(), "east", []string{"e1:1"})
+		if _, err := f.Replacement(t.Context(), peer); !errors.Is(err, federation.ErrNoTopic) || !strings.Contains(err.Error(), `"b"`) {
+			t.Errorf("without the topic: %v", err)
+		}
+		next.Fail(errors.New("no quorum"))
+		if _, err := f.Replacement(t.Context(), peer); !errors.Is(err, federation.ErrUnreachable) {
+			t.Errorf("without quorum: %v", err)
+		}
+		next.do(fsm.CreateTopic{Name: "b"})
+		op, err := f.Replacement(t.Context(), peer)
+		if err != nil || op.Topics["b"] != next.View().Graph.Topic("b").ID {
+			t.Fatalf("Replacement = %+v, %v", op, err)
+		}
+		west.do(op)
+		if got := f.Problems(); got != nil {
+			t.Errorf("problems = %s", got)
+		}
+	})
+}
+
+func TestSuggestedCommandQuotesTheName(t *testing.T) {
+	west := (&world{t: t}).replica("W", fsm.Version6)
+	f := west.start("w1", plain)
+	for name, want := range map[string]string{"it's $x": `add 'it'\''s $x' HOST:PORT --replace`, "-x": "add --replace -- -x HOST:PORT"} {
+		west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: name, ID: "E"}})
+		if _, err := f.Topic(t.Context(), name, "b"); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("error = %v, want %s", err, want)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"floe/fsm"
+	"floe/topics"
+)
+
+const (
+	// concurrentLookups limits the topic requests that are in flight to a successor.
+	concurrentLookups = 64
+	// maxListed limits the addresses or topics that an error lists.
+	maxListed = 5
+)
+
+// Replacement returns the op that points the cluster registered under the successor's name at the successor, which is a
+// result of [Federation.Discover]. It fails with ErrNoTopic if a linked topic does not exist there.
+func (f *Federation) Replacement(ctx context.Context, successor fsm.Peer) (fsm.ReplaceCluster, error) {
+	op := fsm.ReplaceCluster{Cluster: successor, Topics: map[string]topics.ID{}}
+	v := f.config.Group.View()
+	old, known := v.Cluster(successor.Name)
+	if !known || successor.ID == v.ClusterID {
+		return op, nil // it will be refused
+	}
+	for t := range v.Graph.All() {
+		for _, l := range t.Links {
+			if l.Remote != nil && l.Remote.Cluster != "" && l.Remote.Cluster == old.ID {
+				op.Topics[topics.TopicName(l.Remote.Identity)] = 0
+			}
+		}
+	}
+	var missing []string
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(op.Topics)), concurrentLookups) {
+		found, errs := make([]response, len(names)), make([]error, len(names))
+		var lookups sync.WaitGroup
+		for i, name := range names {
+			lookups.Go(func() {
+				found[i], errs[i] = f.queryTopic(ctx, successor, methodPrefix+"topic", topicRequest{ClusterID: successor.ID, Name: name})
+			})
+		}
+		lookups.Wait()
+		for i, name := range names {
+			if errors.Is(errs[i], ErrNoTopic) {
+				missing = append(missing, fmt.Sprintf("%q", name))
+			} else if errs[i] != nil {
+				return op, fmt.Errorf("topic %q of cluster %q: %w", name, successor.Name, errs[i])
+			}
+			op.Topics[name] = found[i].ID
+		}
+	}
+	if more := len(missing) - maxListed; more > 0 {
+		missing = append(missing[:maxListed], fmt.Sprintf("and %d more", more))
+	}
+	if len(missing) > 0 {
+		return op, fmt.Errorf("%w: %s; nothing was changed: restore or create each linked topic there, or unlink it here",
+			ErrNoTopic, strings.Join(missing, ", "))
+	}
+	return op, nil
+}
+
+// explainFailure turns the errors of all addresses of a cluster into one. The remedy precedes the details, because the
+// status truncates long errors.
+func explainFailure(peer fsm.Peer, failed []error) error {
+	var id string
+	var addresses []string
+	for _, err := range failed {
+		if other, ok := errors.AsType[*otherClusterError](err); ok && (id == "" || id == other.id) {
+			id, addresses = other.id, append(addresses, other.address)
+		}
+	}
+	if id == "" {
+		return fmt.Errorf("%w (if it has moved or was restored, run `%s`): %w",
+			ErrUnreachable, replaceCommand(peer.Name, "HOST:PORT"), errors.Join(failed...))
+	}
+	given := slices.DeleteFunc(slices.Clone(peer.Addresses), func(a string) bool { return !slices.Contains(addresses, a) })
+	if len(given) > 0 {
+		addresses = given
+	}
+	return fmt.Errorf("%w (id %s, not %s); if that is its restored successor, run `%s`", ErrOtherCluster, id, peer.ID,
+		replaceCommand(peer.Name, strings.Join(addresses[:min(len(addresses), maxListed)], ",")))
+}
+
+func replaceCommand(name, addresses string) string {
+	if strings.HasPrefix(name, "-") {
+		return fmt.Sprintf("floe clusters add --replace -- %s %s", shellWord(name), shellWord(addresses))
+	}
+	return fmt.Sprintf("floe clusters add %s %s --replace", shellWord(name), shellWord(addresses))
+}
+
+var plainWord = regexp.MustCompile(`^[\w.,:-]+$`)
+
+func shellWord(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// Problems lists the registered clusters whose addresses lead to another cluster, whether or not events wait for them.
+func (f *Federation) Problems() (problems []string) {
+	for _, peer := range f.config.Group.View().Clusters {
+		if err := f.remote(peer.ID).displaced; err != nil {
+			problems = append(problems, fmt.Sprintf("cluster %q: %v", peer.Name, err))
+		}
+	}
+	return problems
+}

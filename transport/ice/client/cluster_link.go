@@ -1,0 +1,199 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"syscall"
+	"time"
+
+	"floe/topics"
+	"floe/transport/ice/proto"
+)
+
+// Federation is a [Clusters] that also lets links keep their receiving node and follow a replaced cluster.
+type Federation interface {
+	Clusters
+	// Receives reports whether a running member of a cluster still receives events at hostPort. known is false if the
+	// cluster cannot tell.
+	Receives(ctx context.Context, cluster, hostPort string) (receives, known bool)
+	// Target returns the current target of a link, or nil if the link does not exist. It must not block.
+	Target(from topics.ID, serial uint64) *topics.Remote
+	// HomeFile returns the path of the file that records the receiving nodes, or "".
+	HomeFile() string
+}
+
+// plainClusters makes a Federation of any other Clusters.
+type plainClusters struct{ Clusters }
+
+func (plainClusters) Receives(context.Context, string, string) (_, _ bool) { return false, false }
+func (plainClusters) Target(topics.ID, uint64) *topics.Remote              { return nil }
+func (plainClusters) HomeFile() string                                     { return "" }
+
+func (c *Client) openFederation() {
+	var ok bool
+	if c.federation, ok = c.config.Clusters.(Federation); !ok {
+		c.federation = plainClusters{c.config.Clusters}
+	}
+	if err := c.homes.load(c.federation.HomeFile()); err != nil {
+		c.log.Warn("links choose their receiving nodes again", "file", c.homes.path, "error", err)
+	}
+}
+
+// refusedFor is how long a home must refuse a link before that moves, if its cluster cannot tell whether it runs.
+const refusedFor = 2 * time.Second
+
+var errNoLinkObject = errors.New("it does not have the topic")
+
+// currentTarget returns the link's target, whose ids change when its cluster is replaced.
+func (s *link) currentTarget() *topics.Remote {
+	if to := s.client.federation.Target(s.from, s.serial); to != nil && to.Cluster != "" {
+		return to
+	}
+	return &s.remote
+}
+
+func (s *link) retargeted() bool {
+	to := s.currentTarget()
+	return to.Cluster != s.remote.Cluster || to.Topic != s.remote.Topic
+}
+
+// misdirected reports whether a link to another cluster must leave its connection to a. The caller holds mu.
+func (s *link) misdirected(a address) bool {
+	upgraded := a.kind != endpointPeer && s.usesPeerPort()
+	moved := a != s.client.homes.get(s.remote.Cluster) && a.hostPort() != s.preferred
+	return upgraded || moved || s.retargeted()
+}
+
+// resolveCluster returns the route to a topic of another floe cluster, with the one address that the link must use.
+func (s *link) resolveCluster(ctx context.Context) (route, error) {
+	s.mu.Lock()
+	s.remote = *s.currentTarget()
+	s.mu.Unlock()
+	r, err := s.lookUpCluster(ctx)
+	if s.retargeted() { // above all, ErrGone must not remove the link now
+		return s.resolveCluster(ctx)
+	}
+	if err != nil {
+		s.homeLost = time.Time{} // the silence of a whole cluster says nothing about one node
+		return r, err
+	}
+	a, err := s.chooseNode(ctx, r.addresses)
+	r.addresses = []address{a}
+	return r, err
+}
+
+// lookUpCluster returns the route through all gateways of the other cluster.
+func (s *link) lookUpCluster(ctx context.Context) (route, error) {
+	clusters := s.client.config.Clusters
+	if clusters == nil {
+		return route{}, errors.New("no other clusters are known")
+	}
+	p, err := clusters.LinkProxy(ctx, s.remote.Cluster, s.remote.Topic)
+	if err != nil {
+		return route{}, err
+	}
+	if c, ok := clusters.(sizeAnnouncer); ok {
+		s.mu.Lock()
+		s.remoteLimit = c.MessageSizeMax(s.remote.Cluster)
+		s.mu.Unlock()
+	}
+	if s.usesPeerPort() {
+		return s.peerRoute()
+	}
+	return s.client.route(ctx, &p, 0, failFast)
+}
+
+// chooseNode returns the home, and first chooses a new one among the gateways if it is gone. Only the home can detect
+// a duplicate, and only its queues keep the order, so the link rather fails than leaves a home that still runs.
+func (s *link) chooseNode(ctx context.Context, gateways []address) (address, error) {
+	c, cluster := s.client, s.remote.Cluster
+	s.mu.Lock()
+	preferred, disowned := s.preferred, s.disownedBy
+	s.mu.Unlock()
+	home := c.homes.get(cluster)
+	preferNode(gateways, cmp.Or(preferred, home.hostPort()))
+
+	// The kind differs if there is no home yet, or if the link switches to TLS.
+	if slices.ContainsFunc(gateways, func(a address) bool { return a.kind == home.kind }) {
+		if a := gateways[0]; a != home && a.hostPort() == preferred {
+			if _, err := c.reach(ctx, gateways[:1], failFast); err == nil {
+				return a, nil
+			}
+		}
+		if gone, err := s.checkHome(ctx, home, gateways, disowned == home); !gone {
+			return home, err
+		}
+		gateways = moveToEnd(gateways, home)
+	}
+	conn, err := c.reach(ctx, moveToEnd(gateways, disowned), failFast)
+	if err != nil {
+		return address{}, err
+	}
+	s.homeLost = time.Time{}
+	if c.homes.move(cluster, home, conn.address) {
+		c.log.Info("links have a new receiving node", "cluster", s.remote.Identity.Category, "address", conn.address.hostPort())
+		c.wg.Go(func() { // a slow disk must not delay the link
+			if err := c.homes.save(); err != nil {
+				c.log.Warn("links may reorder events at the next restart", "error", err)
+			}
+		})
+	}
+	return c.homes.get(cluster), nil
+}
+
+// checkHome reports whether the home is gone. If it is not, an error means that the link has to wait for it.
+func (s *link) checkHome(ctx context.Context, home address, gateways []address, disowned bool) (gone bool, err error) {
+	c, cluster := s.client, s.remote.Cluster
+	if !slices.Contains(gateways, home) { // a member need not stay a gateway
+		if receives, _ := c.federation.Receives(ctx, cluster, home.hostPort()); !receives {
+			return true, nil
+		}
+	} else if len(gateways) == 1 {
+		return false, nil
+	}
+	if disowned {
+		err = errNoLinkObject
+	} else {
+		limit, cancel := context.WithTimeout(ctx, c.config.SendTimeout/3) // leave time for the other nodes
+		_, err = c.reach(limit, []address{home}, failFast)
+		cancel()
+	}
+	if err == nil {
+		s.homeLost = time.Time{}
+		return false, nil
+	}
+	receives, known := c.federation.Receives(ctx, cluster, home.hostPort())
+	switch {
+	case known && !receives:
+		return true, nil
+	case known:
+		if s.homeLost = (time.Time{}); disowned {
+			return false, nil // its replica lags
+		}
+		return false, fmt.Errorf("waiting for the receiving node, which still runs (to use another, drain it): %w", err)
+	case s.homeLost.IsZero():
+		s.homeLost = time.Now()
+	}
+	patience := c.config.SendTimeout
+	if disowned || isRefusal(err) {
+		patience = min(patience, refusedFor)
+	}
+	return time.Since(s.homeLost) >= patience, fmt.Errorf("waiting up to %v for the receiving node: %w", patience, err)
+}
+
+// isRefusal reports whether the peer's host responded to a connection attempt that failed.
+func isRefusal(err error) bool {
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) ||
+		errors.Is(err, proto.ErrProtocol)
+}
+
+func moveToEnd(list []address, a address) []address {
+	if i := slices.Index(list, a); i >= 0 {
+		return append(slices.Delete(list, i, i+1), a)
+	}
+	return list
+}
