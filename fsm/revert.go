@@ -142,7 +142,7 @@ func (p *revertPlan) ops() ([]Op, error) {
 	for _, name := range slices.Sorted(maps.Keys(p.topics)) {
 		switch was, is := p.topics[name], p.view.Graph.Topic(name) != nil; {
 		case is && !was:
-			ops = append(ops, DestroyTopic{Name: name})
+			ops = append(ops, DestroyTopic{Name: name, Force: true}) // a route may have named it before it existed
 		case was && !is:
 			back = append(back, name)
 			ops = append(ops, CreateTopic{Name: name})
