@@ -17,13 +17,17 @@ import (
 	"floe/transport/http/client"
 )
 
-// play executes the scenario, and records the results of its expectations.
-func (r *run) play(ctx context.Context) ([]check.Fault, error) {
-	s := r.options.scenario
+// play executes the plan, and records the results of its expectations.
+func (r *run) play(ctx context.Context) error {
+	s := r.options.plan()
 	results := make([]check.Expectation, len(s.Expectations))
 	var cues []nemesis.Cue
 	var evaluating sync.WaitGroup
 	for i, e := range s.Expectations {
+		if e.Condition == scenario.Lost { // the report decides it
+			results[i] = check.Expectation{Line: e.Line, Text: e.Text, MaxLost: &e.Count}
+			continue
+		}
 		begin := func(names []string, former string) {
 			t := trial{run: r, Expectation: e, formerLeader: former, start: r.log.Now(), nodes: r.nodes}
 			if e.Nodes != nil {
@@ -37,10 +41,11 @@ func (r *run) play(ctx context.Context) ([]check.Fault, error) {
 		}
 		cues = append(cues, nemesis.Cue{At: e.At, Line: e.Line, Nodes: e.Nodes, Do: begin})
 	}
-	faults, err := r.nemesis().Play(ctx, s.Steps, cues, s.End)
+	outcome, err := r.nemesis().Play(ctx, s.Steps, cues, s.End)
 	evaluating.Wait()
 	r.runInfo.Expectations = slices.DeleteFunc(results, func(e check.Expectation) bool { return e.Line == 0 })
-	return faults, err
+	r.runInfo.add(outcome)
+	return err
 }
 
 // trial is an expectation that is being evaluated.
@@ -60,26 +65,22 @@ type sighting struct {
 
 // evaluate tests the expectation until it is decided or ctx is done.
 func (t trial) evaluate(ctx context.Context) check.Expectation {
-	// If the line names no nodes, one that serves is enough, because the others may be down on purpose.
-	needed := 1
-	if t.Nodes != nil && t.Condition != scenario.NoChanges || t.Condition == scenario.Ready {
-		needed = max(1, len(t.nodes))
-	}
-	held, failures, end := t.observe(ctx, needed)
-	result := check.Expectation{Line: t.Line, Text: t.Text, Span: check.Span{Start: t.start, End: end}}
-	after := time.Duration(end - t.start).Round(time.Millisecond)
-	switch reached := len(held) == needed; {
+	result := check.Expectation{Line: t.Line, Text: t.Text, Span: check.Span{Start: t.start}}
+	var negated bool
+	switch t.Condition, negated = t.Condition.Positive(); {
 	case len(t.nodes) == 0:
 		result.Observed = "it names no permanent member"
-	case t.Condition == scenario.NoChanges && reached:
-		result.Observed = fmt.Sprintf("%s acknowledged a change after %s", held[0], after)
-	case t.Condition == scenario.NoChanges:
-		result.Met, result.Observed = true, strings.Join(failures, "; ")
-	case reached:
-		result.Met, result.Observed = true, fmt.Sprintf("after %s at %s", after, strings.Join(held, ", "))
+	case negated:
+		t.Throughout = false // one sighting at any time refutes it
+		result.Met, result.Observed = t.never(ctx)
+	case t.Throughout:
+		result.Met, result.Observed = t.always(ctx)
+		result.TimedOut = !result.Met
 	default:
-		result.TimedOut, result.Observed = true, strings.Join(failures, "; ")
+		result.Met, result.Observed = t.observe(ctx, t.needed())
+		result.TimedOut = !result.Met
 	}
+	result.End = t.log.Now()
 	word := "met"
 	if !result.Met {
 		word = "NOT MET"
@@ -90,8 +91,59 @@ func (t trial) evaluate(ctx context.Context) check.Expectation {
 	return result
 }
 
+// needed returns the number of nodes that must meet the condition. If the line names no nodes, one that serves is
+// enough, because the others may be down on purpose.
+func (t trial) needed() int {
+	if t.Nodes != nil || t.Condition == scenario.Ready {
+		return len(t.nodes)
+	}
+	return 1
+}
+
+// never reports whether the condition holds at no node until ctx is done.
+func (t trial) never(ctx context.Context) (met bool, observed string) {
+	held, observed := t.observe(ctx, 1)
+	if held {
+		observed = fmt.Sprintf("%s %s", t.Condition, observed)
+	}
+	return !held, observed
+}
+
+const (
+	// maxGap is how long continuous service may keep a change or an event waiting. floe waits up to a second for a
+	// follower that has died.
+	maxGap = 1500 * time.Millisecond
+	// samplePace is the pause between two tests of a condition.
+	samplePace = 50 * time.Millisecond
+)
+
+// always tests the condition again and again until ctx is done, and reports whether it held each time.
+func (t trial) always(ctx context.Context) (met bool, observed string) {
+	began := t.start
+	for samples := 0; ; samples++ {
+		t.start = t.log.Now()
+		sample, cancel := context.WithTimeout(ctx, maxGap)
+		held, observed := t.observe(sample, t.needed())
+		cancel()
+		switch {
+		case expired(ctx) && samples > 0:
+			return true, fmt.Sprintf("in all %d samples", samples)
+		case !held:
+			return false, fmt.Sprintf("after %s: %s", time.Duration(t.start-began).Round(time.Millisecond), observed)
+		}
+		time.Sleep(samplePace)
+	}
+}
+
+// expired is like a test of ctx.Err, but does not depend on whether the context's timer or that of a socket fires first.
+func expired(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	return ctx.Err() != nil || limited && time.Until(deadline) <= 0
+}
+
 // observe waits until the condition has held at the needed number of nodes, or ctx is done.
-func (t trial) observe(ctx context.Context, needed int) (held, failures []string, end int64) {
+func (t trial) observe(ctx context.Context, needed int) (met bool, observed string) {
+	var held, failures []string
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -109,26 +161,32 @@ func (t trial) observe(ctx context.Context, needed int) (held, failures []string
 	}
 	slices.Sort(held)
 	slices.Sort(failures)
-	return held, failures, t.log.Now()
+	if len(held) < needed {
+		return false, strings.Join(failures, "; ")
+	}
+	after := time.Duration(t.log.Now() - t.start).Round(time.Millisecond)
+	return true, fmt.Sprintf("after %s at %s", after, strings.Join(held, ", "))
 }
 
-// await returns nil once the condition holds at a node, or the reason why it did not before ctx was done.
+// await returns nil once the condition holds at a node, or the reason why it did not before ctx was done. A state that
+// must hold throughout gets one attempt.
 func (t trial) await(ctx context.Context, n workload.Node) error {
-	if t.Condition == scenario.Changes || t.Condition == scenario.NoChanges {
+	if t.Condition == scenario.Changes {
 		if !t.probe.AwaitChange(ctx, n) {
 			return errors.New("no change was acknowledged")
 		}
 		return nil
 	}
-	c := n.Client(client.Config{Timeout: time.Second, Stale: true})
+	c := n.Client(client.Config{Timeout: maxGap, Stale: true})
 	defer c.Close()
+	once := t.Throughout && t.Condition != scenario.Events
 	reason := errors.New("no response")
-	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+	for ; ctx.Err() == nil; time.Sleep(samplePace) {
 		err := t.test(ctx, c, n)
 		if ctx.Err() != nil {
 			break
 		}
-		if reason = err; err == nil {
+		if reason = err; err == nil || once {
 			break
 		}
 	}
@@ -139,7 +197,10 @@ func (t trial) await(ctx context.Context, n workload.Node) error {
 func (t trial) test(ctx context.Context, c *client.Client, n workload.Node) error {
 	switch t.Condition {
 	case scenario.Ready:
-		return ready(ctx, n)
+		if err := ready(ctx, n); err != nil {
+			return err
+		}
+		return confirmQuorum(ctx, n)
 	case scenario.Events:
 		if !t.events.DeliveredSince(n.Name, t.start) {
 			return errors.New("no new event was delivered")
@@ -162,13 +223,20 @@ func (t trial) test(ctx context.Context, c *client.Client, n workload.Node) erro
 	case t.Condition == scenario.NewLeader && s.Leader == t.formerLeader:
 		return fmt.Errorf("its leader is still %s", s.Leader)
 	}
-	// A node goes on naming a dead leader for a while, so the leader must prove itself with a linearizable read.
-	confirm := n.Client(client.Config{Timeout: time.Second})
-	defer confirm.Close()
-	if _, err := confirm.Topic(ctx, n.Prefix+"none"); !isKind(err, api.NoSuchTopic) && err != nil {
-		return fmt.Errorf("its leader %s has no quorum: %w", s.Leader, err)
+	if err := confirmQuorum(ctx, n); err != nil {
+		return err
 	}
 	t.watch.noteLeader(s) // so that the next step hits this leader
+	return nil
+}
+
+// confirmQuorum makes a linearizable read. A node stays ready and names its leader for a while after that has died.
+func confirmQuorum(ctx context.Context, n workload.Node) error {
+	c := n.Client(client.Config{Timeout: time.Second})
+	defer c.Close()
+	if _, err := c.Topic(ctx, n.Prefix+"none"); !isKind(err, api.NoSuchTopic) && err != nil {
+		return fmt.Errorf("it reaches no leader with a quorum: %w", err)
+	}
 	return nil
 }
 

@@ -52,46 +52,6 @@ func TestInterruptedRunLeavesUsersClusterAsItWas(t *testing.T) {
 	}
 }
 
-func TestExpectationsAreJudgedByWhatTheClusterDoes(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
-	node := floetest.StartNode(t, "mine", "--timing", "wan")
-	want := map[string]bool{
-		"changes within 30s": true, "ready within 30s": true, "leader within 30s": true, "1 voters within 30s": true,
-		"no changes for 30s": false, "2 voters within 300ms": false,
-	}
-	text := "workload graph\n"
-	for expectation := range want {
-		text += "0s expect " + expectation + "\n"
-	}
-	o, err := parseOptions([]string{"--addr", node.HTTP(), "--scenario", writeScenario(t, text), "--report", t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	x := externalRun{options: o}
-	if err := x.prepare(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	x.scenario.End = 0 // play returns once the expectations are decided
-	r, err := newRun(x.options, nil, x.user.nodes)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.watch.pollOnce(t.Context())
-	_, err = r.play(t.Context())
-	r.probe.Wait()
-	if err := errors.Join(err, r.close()); err != nil {
-		t.Fatal(err)
-	}
-	got := map[string]bool{}
-	for _, e := range r.runInfo.Expectations {
-		got[e.Text] = e.Met
-	}
-	if d := cmp.Diff(got, want); d != "" {
-		t.Errorf("met (-got +want):\n%s", d)
-	}
-}
-
 func TestSymptomsBecomeFaultsFromTheLastHealthyPoll(t *testing.T) {
 	y := symptoms{printf: t.Logf}
 	healthy := func(uptime float64) api.Status {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -10,18 +11,21 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// Together, the failure runs with fixed seeds in scripts/test and scripts/soak must inject every kind of fault, cause a
+// Together, the failure runs with fixed seeds and the shipped scenarios must inject every kind of fault, cause a
 // loss of quorum, and use every workload and a non-voter.
 func TestFixedRunsCoverEveryFault(t *testing.T) {
 	seen := map[schedule.Kind]bool{}
 	nodes := map[int]bool{}
 	var used workloads
 	lost, nonVoters := false, 0
-	inTest := fixedRuns(t, "../test")
-	if len(inTest) != 1 {
-		t.Errorf("scripts/test has %d runs with a fixed seed, want 1", len(inTest))
+	t.Chdir("../..")
+	inTest := fixedRuns(t, "scripts/test")
+	for _, verb := range []string{"kill", "partition", "power", "leave"} {
+		if !slices.ContainsFunc(inTest[0].schedule(), func(s schedule.Step) bool { return s.Verb == verb }) {
+			t.Errorf("the first run of scripts/test has no %s", verb)
+		}
 	}
-	for _, o := range append(inTest, fixedRuns(t, "../soak")...) {
+	for _, o := range slices.Concat(inTest, fixedRuns(t, "scripts/soak"), shippedRuns(t)) {
 		used, nonVoters = append(used, o.Workload...), nonVoters+o.NonVoters
 		seen[schedule.Bootstrap] = seen[schedule.Bootstrap] || o.injects(schedule.Bootstrap)
 		steps := o.schedule()
@@ -74,6 +78,23 @@ func fixedRuns(t *testing.T, script string) []options {
 		o, err := parseOptions(strings.Fields(args))
 		if err != nil {
 			t.Fatalf("%s: %s%v", script, line, err)
+		}
+		runs = append(runs, o)
+	}
+	return runs
+}
+
+// shippedRuns returns the runs of scripts/soak scenarios.
+func shippedRuns(t *testing.T) (runs []options) {
+	t.Helper()
+	paths, err := filepath.Glob(shippedScenarios + "/*")
+	if err != nil || len(paths) < 8 {
+		t.Fatalf("scenarios = %v, %v", paths, err)
+	}
+	for _, path := range paths {
+		o, err := parseOptions([]string{"--scenario", strings.TrimSuffix(filepath.Base(path), ".txt")})
+		if err != nil {
+			t.Fatal(err)
 		}
 		runs = append(runs, o)
 	}

@@ -68,11 +68,6 @@ func begin(o options) (err error) {
 	if err := emptyReport(o); err != nil {
 		return err
 	}
-	for _, name := range []string{"FLOE_TOKEN", "FLOE_TOKEN_FILE", "FLOE_TLS_CA", "FLOE_TLS_CERT", "FLOE_TLS_KEY"} {
-		if err := os.Unsetenv(name); err != nil { // these are the credentials for another cluster
-			return err
-		}
-	}
 	o.Started = time.Now().UnixNano()
 	l, err := createLab(o)
 	if err != nil {

@@ -33,6 +33,9 @@ const (
 // errTooBusy means that a time limit was missed on an overloaded machine, and that nothing else failed.
 var errTooBusy = errors.New("the machine was too busy to judge the run; repeat it when the machine is idle")
 
+// errInconclusive means that the run did not do what its plan says, and that no guarantee was broken.
+var errInconclusive = errors.New("the run is inconclusive")
+
 // judge checks the histories in dir, writes the report there and prints it.
 func judge(dir string, out io.Writer) error {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(checkMemory))
@@ -50,6 +53,8 @@ func judge(dir string, out io.Writer) error {
 	switch p.Result {
 	case check.Broken:
 		return brokenError{p.Problems()}
+	case check.Inconclusive:
+		return errInconclusive
 	case check.TooBusy:
 		return errTooBusy
 	}
@@ -81,7 +86,7 @@ func makeReport(dir string) (*report.Page, error) {
 		Network: f.Network, Note: f.Note, Seed: f.Seed, Schedule: f.Schedule, LeaderChanges: f.LeaderChanges,
 		Scenario: f.ScenarioName, ScenarioText: string(scenario), External: f.External, Unchecked: f.Unchecked,
 		Outcomes: report.Count(ops), Faults: shownFaults(f.Faults, nodes.Faults), NotTried: faultsNotTried(f, ops),
-		Machine: check.MeasureMachine(notes)}
+		Flaws: f.Flaws, Machine: check.MeasureMachine(notes)}
 	f.Faults = nodes.Faults
 	var replayed check.Replayed
 	if f.External {
@@ -140,7 +145,7 @@ func faultsNotTried(f runInfo, ops []history.Op) (all []check.Omission) {
 		}
 		for _, fault := range f.Faults {
 			if fault.Kind == name {
-				tried, reason = tried || fault.Skipped == "", "Skipped ("+fault.Skipped+")"
+				tried, reason = tried || fault.Skipped == "" && fault.Symptom != check.Absent, "Attempted without effect"
 			}
 		}
 		if i := slices.IndexFunc(f.Impossible, func(o check.Omission) bool { return o.What == name }); i >= 0 {

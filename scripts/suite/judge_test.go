@@ -45,7 +45,8 @@ func writeRun(t *testing.T, finalTopics map[string]uint64, deliveries int) strin
 	f := runInfo{options: options{Workload: workloads{"graph", "events"}, Nodes: 3, Seed: 5, Time: time.Minute,
 		Nemesis: nemesis.Kinds()}, QuietFrom: 1, Calm: check.Span{Start: 1},
 		Subscribers: []check.Subscriber{{Name: "s", Topic: "ev-A", Node: "n2", Ordered: true}},
-		Faults:      []check.Fault{{Kind: "kill", Nodes: []string{"n1"}, Start: 1, End: 2}}}
+		Faults: []check.Fault{{Kind: "kill", Nodes: []string{"n1"}, Start: 1, End: 2, Line: 4,
+			Sighting: check.Sighting{Symptom: check.Seen}}}}
 	if err := f.save(dir); err != nil {
 		t.Fatal(err)
 	}
@@ -121,11 +122,11 @@ func TestJudgeOpensWithVerdictAndLosses(t *testing.T) {
 		summary    []string
 		lost       int
 	}{
-		"kept": {allTopics, 1, "", []string{passed, "3 acknowledged, 0 of them lost", "no delivery was lost"}, 0},
+		"kept": {allTopics, 1, "", []string{passed, "3 acknowledged, 0 of them lost", "0 of 1 delivery lost"}, 0},
 		"lost change": {map[string]uint64{"t-n1": 1, "t-n2": 2}, 1, check.Durability,
 			[]string{failed, "3 acknowledged, 1 of them lost"}, 1},
 		"lost event": {allTopics, 0, check.EventsAfterFaults,
-			[]string{failed, "0 of them lost", "1 delivery lost, 1 of them beyond the documented bounds"}, 0},
+			[]string{failed, "0 of them lost", "1 of 1 delivery lost, 1 of them beyond the documented bounds"}, 0},
 		"duplicate": {allTopics, 2, check.EventsOnce, []string{"Failed: 1 guarantee was broken"}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -264,5 +265,46 @@ func TestReportDoesNotDenyFaultsThatTheUserInjectedByHand(t *testing.T) {
 	omitted := faultsNotTried(runInfo{Faults: []check.Fault{{Kind: check.Observed}}}, nil)
 	if want := (check.Omission{What: "kill", Reason: "Unless you injected them by hand"}); omitted[0] != want {
 		t.Errorf("first omission = %+v, want %+v", omitted[0], want)
+	}
+}
+
+func TestRunPassesOnlyWithWhatWasObserved(t *testing.T) {
+	for name, c := range map[string]struct {
+		edit   func(*runInfo)
+		err    error
+		text   []string
+		tested bool
+	}{
+		"observed":    {func(*runInfo) {}, nil, []string{"Passed", "1 observed fault", "tested only with: kill"}, true},
+		"no fault":    {func(f *runInfo) { f.Faults = nil }, nil, []string{"Passed", "no fault was observed"}, false},
+		"other fault": {func(f *runInfo) { f.Faults[0].Kind = "clock" }, nil, []string{"Passed"}, false},
+		"unconfirmed": {func(f *runInfo) { f.Faults[0].Symptom = check.Unconfirmable }, nil,
+			[]string{"Passed", "1 fault is unconfirmed", "line 4: kill n1"}, false},
+		"absent": {func(f *runInfo) { f.Faults[0].Symptom = check.Absent }, errInconclusive,
+			[]string{"Inconclusive", "0 observed faults", "line 4: kill n1"}, false},
+		"stopped": {func(f *runInfo) { f.add(nemesis.Outcome{Stopped: &check.Omission{What: "line 5: leave n1"}}) },
+			errInconclusive, []string{"Inconclusive", "line 5: leave n1"}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := writeRun(t, allTopics, 1)
+			editRun(t, dir, c.edit)
+			text, page, err := judged(t, dir)
+			if tested := strings.Contains(text, check.Durability.Guarantee().Name); !errors.Is(err, c.err) || tested != c.tested {
+				t.Errorf("error = %v, durability tested = %t; want %v and %t", err, tested, c.err, c.tested)
+			}
+			wantInOrder(t, text, c.text...)
+			wantInOrder(t, page, c.text...)
+		})
+	}
+}
+
+func TestJudgeDecidesLimitOnLostEvents(t *testing.T) {
+	for want, c := range map[string]struct{ limit, deliveries int }{
+		"  met         line 2": {0, 1}, "NOT MET     line 2": {0, 0}, "1 expectation checked nothing": {1, 1},
+	} {
+		dir := writeRun(t, allTopics, c.deliveries)
+		editRun(t, dir, func(f *runInfo) { f.Expectations = []check.Expectation{{Line: 2, MaxLost: &c.limit}} })
+		text, _, _ := judged(t, dir)
+		wantInOrder(t, text, want, fmt.Sprintf("%d of 1 deliveries were lost", 1-c.deliveries))
 	}
 }

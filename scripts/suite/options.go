@@ -47,7 +47,7 @@ With --addr:
 
 A step of a scenario is "TIME VERB [for TIME]". A node is n1, leader, follower or all. * needs root.
 ` + nemesis.Help(func(nemesis.Mode) bool { return true }) + "    " +
-		strings.Replace(scenario.ExpectationSyntax, ", or ", "\n    ", 1) + "\n\nSee docs/failure-testing.md."
+		strings.ReplaceAll(scenario.ExpectationSyntax, ", or ", "\n    ") + "\n\nSee docs/failure-testing.md."
 }
 
 // wrapKinds lists the kinds of fault in the second column of the help text.

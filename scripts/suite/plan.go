@@ -95,14 +95,36 @@ func (o *options) compile() (err error) {
 	if o.scenario, err = o.file.Compile(o.cluster()); err != nil {
 		return o.scenarioError(err)
 	}
+	for i, s := range o.scenario.Steps {
+		if o.awaitsUpgrade(s, o.scenario.Steps[:i]) {
+			return o.scenarioError(&scenario.LineError{Line: s.Line,
+				Err: fmt.Errorf("with --other-binary, %d mixed steps must precede %s", upgradeSteps, s.Verb)})
+		}
+	}
 	o.Nemesis = o.scenario.Kinds()
 	o.Time = max(o.Time, setUpTime+o.scenario.End+minQuietTime)
 	return o.checkExpectations()
 }
 
+// upgradeSteps is the number of mixed steps that upgrade all voters, a minority at a time.
+const upgradeSteps = 3
+
+// awaitsUpgrade reports whether a step is a sequence that would meet nodes of the other release.
+func (o options) awaitsUpgrade(s schedule.Step, before []schedule.Step) bool {
+	if o.OtherBinary == "" || s.Kind == schedule.Mixed || nemesis.Of(s.Kind).Mode != nemesis.Sequence {
+		return false
+	}
+	upgrades := slices.DeleteFunc(slices.Clone(before), func(s schedule.Step) bool { return s.Kind != schedule.Mixed })
+	return len(upgrades) < upgradeSteps
+}
+
 func (o *options) checkExpectations() error {
 	for _, e := range o.scenario.Expectations {
-		if e.Condition == scenario.Events && !o.Workload.has("events") {
+		if e.Condition == scenario.Lost && !slices.ContainsFunc(eventWorkloads, o.Workload.has) {
+			return o.scenarioError(&scenario.LineError{Line: e.Line,
+				Err: fmt.Errorf("this expectation needs one of the workloads %s", eventWorkloads)})
+		}
+		if positive, _ := e.Condition.Positive(); positive == scenario.Events && !o.Workload.has("events") {
 			return o.scenarioError(&scenario.LineError{Line: e.Line,
 				Err: errors.New("this expectation needs the workload events")})
 		}
@@ -120,6 +142,10 @@ func (o *options) checkPossible() error {
 		if reason := o.obstacle(s); reason != "" {
 			return o.scenarioError(&scenario.LineError{Line: s.Line, Err: fmt.Errorf("%s %s", s.Verb, reason)})
 		}
+	}
+	if s, by, found := nemesis.HealedEarly(o.scenario.Steps); found && o.external() {
+		return o.scenarioError(&scenario.LineError{Line: by.EndLine, Err: fmt.Errorf(
+			"a hook ends %s with heal, which would also end %q of line %d", by.Verb, s.Text, s.Line)})
 	}
 	return nil
 }
@@ -202,7 +228,7 @@ func (o options) plan() *scenario.Scenario {
 	for _, s := range o.schedule() {
 		// A hook need not handle one fault on top of another.
 		overlaps := o.external() && len(p.Steps) > 0 && s.At < p.Steps[len(p.Steps)-1].End()
-		if o.obstacle(s) == "" && !overlaps {
+		if o.obstacle(s) == "" && !overlaps && !o.awaitsUpgrade(s, p.Steps) {
 			p.Steps = append(p.Steps, s)
 		}
 	}

@@ -26,16 +26,9 @@ func writeScenario(t *testing.T, text string) string {
 
 func TestShippedScenariosAreValidAndShort(t *testing.T) {
 	t.Chdir("../..")
-	paths, err := filepath.Glob(shippedScenarios + "/*")
-	if err != nil || len(paths) < 8 {
-		t.Fatalf("scenarios = %v, %v", paths, err)
-	}
-	for _, path := range paths {
-		o, err := parseOptions([]string{"--scenario", strings.TrimSuffix(filepath.Base(path), ".txt")})
-		if err != nil {
-			t.Error(err)
-		} else if o.Time > 45*time.Second || len(o.scenario.Expectations) == 0 {
-			t.Errorf("%s takes %s and has %d expectations", path, o.Time, len(o.scenario.Expectations))
+	for _, o := range shippedRuns(t) {
+		if o.Time > 45*time.Second || len(o.scenario.Expectations) == 0 {
+			t.Errorf("%s takes %s and has %d expectations", o.scenarioPath, o.Time, len(o.scenario.Expectations))
 		}
 	}
 }

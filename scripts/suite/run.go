@@ -16,6 +16,7 @@ import (
 	"floe/scripts/suite/nemesis"
 	"floe/scripts/suite/replay"
 	"floe/scripts/suite/schedule"
+	"floe/scripts/suite/symptom"
 	"floe/scripts/suite/workload"
 )
 
@@ -170,7 +171,7 @@ func (r *run) start(ctx context.Context) error {
 	if err := r.setUp(ctx); err != nil {
 		return err
 	}
-	// A slow start must not cut the last faults off the schedule.
+	// A slow start must not shorten the fault-free phase.
 	r.options.Started = max(r.options.Started, time.Now().Add(-setUpTime).UnixNano())
 	if r.options.scenario != nil {
 		r.zero = time.Now()
@@ -200,27 +201,23 @@ func (r *run) formCluster(ctx context.Context) error {
 	return nil
 }
 
-// safety runs the phase in which the scheduled faults are injected.
-func (r *run) safety(ctx context.Context) (err error) {
+// safety runs the phase in which the planned faults are injected.
+func (r *run) safety(ctx context.Context) error {
 	r.phase("safety")
-	if r.options.scenario != nil {
-		r.runInfo.Faults, err = r.play(ctx)
-		return err
+	if r.options.scenario != nil || !r.options.byHand() {
+		return r.play(ctx)
 	}
 	end := r.options.deadline().Add(-r.options.Time * 3 / 10)
 	limit, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
-	if r.options.byHand() {
-		r.printProgress("inject your faults during the next %s", time.Until(end).Round(time.Second))
-		<-limit.Done()
-		return nil
-	}
-	r.runInfo.Faults, err = r.nemesis().Run(limit, r.options.plan().Steps)
-	return err
+	r.printProgress("inject your faults during the next %s", time.Until(end).Round(time.Second))
+	<-limit.Done()
+	return nil
 }
 
 func (r *run) nemesis() *nemesis.Nemesis {
-	n := &nemesis.Nemesis{Log: r.log, Leader: r.watch.leader, NonVoters: r.options.nonVoters(), Clients: r}
+	n := &nemesis.Nemesis{Log: r.log, Leader: r.watch.leader, NonVoters: r.options.nonVoters(), Clients: r,
+		Witness: &symptom.Witness{Nodes: r.nodes, Lab: r.lab}}
 	if r.lab != nil {
 		n.Lab = nemesis.InLab(r.lab, r.options.size())
 	} else {
@@ -231,9 +228,6 @@ func (r *run) nemesis() *nemesis.Nemesis {
 	}
 	return n
 }
-
-// minTimeLeft is how much of the steady phase must remain for the lasting fault to be injected.
-const minTimeLeft = 2 * time.Second
 
 // minSteadyTime returns how long a lasting fault must be in place for the majority's service to be checked. Disk faults
 // need longer: floe takes a while to give up on a hung disk, and a slow disk may be the leader's.
@@ -247,44 +241,28 @@ func minSteadyTime(k schedule.Kind) time.Duration {
 // steady runs the first third of the liveness phase, in which a fault stays on a minority and the majority must serve.
 func (r *run) steady(ctx context.Context) error {
 	s := r.options.plan().Lasting
-	if s == nil {
-		return nil
-	}
-	end := r.options.deadline().Add(-r.options.calmTime())
-	if r.options.scenario == nil && time.Until(end) < minTimeLeft {
-		r.printProgress("no time is left for the lasting fault")
+	if s == nil || r.runInfo.Flaws != nil {
 		return nil
 	}
 	// A replaced node is ready before it votes. Until it votes, a fault on a minority of the nodes could cost the
 	// quorum.
-	if err := r.allVote(ctx, end); err != nil {
-		r.printProgress("skipping the lasting fault: %v", err)
+	waiting, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	if err := poll(waiting, "all nodes to be voters", func() error { return allVote(waiting, r.nodes) }); err != nil {
+		r.runInfo.Flaws = []check.Omission{{What: "lasting " + s.What(), Reason: "could not run: " + err.Error()}}
 		return nil
 	}
-	if r.options.scenario != nil {
-		end = time.Now().Add(s.Length)
-	}
 	r.phase("steady fault")
-	limit, cancel := context.WithDeadline(ctx, end)
-	defer cancel()
-	faults, err := r.nemesis().Hold(limit, *s, func(victims []string) {
+	outcome, err := r.nemesis().Hold(ctx, *s, func(victims []string) {
 		r.printProgress("lasting fault: %s", s.What())
-		if left := time.Until(end); left > minSteadyTime(s.Kind) { // otherwise too short to check
-			r.runInfo.Steady = check.Span{Start: r.log.Now(), End: r.log.Now() + int64(left)}
+		if s.Length >= minSteadyTime(s.Kind) { // otherwise too short to check
+			r.runInfo.Steady = check.Span{Start: r.log.Now(), End: r.log.Now() + int64(s.Length)}
 			r.runInfo.Majority = slices.DeleteFunc(slices.Clone(r.options.cluster().Names),
 				func(name string) bool { return slices.Contains(victims, name) })
 		}
 	})
-	r.runInfo.Faults = append(r.runInfo.Faults, faults...)
+	r.runInfo.add(outcome)
 	return err
-}
-
-// allVote waits until every node has its intended role. It allows a sixth of the remaining time, and at least 5 s,
-// because a replaced node may have a long log to catch up on.
-func (r *run) allVote(ctx context.Context, end time.Time) error {
-	ctx, cancel := context.WithTimeout(ctx, max(5*time.Second, time.Until(end)/6))
-	defer cancel()
-	return poll(ctx, "all nodes to be voters", func() error { return allVote(ctx, r.nodes) })
 }
 
 // minQuietTime is how long the workloads continue, at least, after all nodes are ready again.
@@ -300,6 +278,7 @@ func (r *run) liveness(ctx context.Context) {
 	defer cancel()
 	if err := awaitReady(waiting, r.nodes); err != nil {
 		r.log.Note("phase", "", err.Error(), nil) // the checks report the failure
+		r.runInfo.Flaws = append(r.runInfo.Flaws, check.Omission{What: "the final heal", Reason: err.Error()})
 		return
 	}
 	r.runInfo.QuietFrom = r.log.Now()

@@ -63,6 +63,8 @@ type runInfo struct {
 	// ScenarioName is the file name of the scenario, if the run followed one.
 	ScenarioName string              `json:"scenario_name,omitempty"`
 	Expectations []check.Expectation `json:"expectations,omitempty"`
+	// Flaws lists the steps that could not run.
+	Flaws []check.Omission `json:"flaws,omitempty"`
 	// External is set if the user started the cluster. Such a run has no committed log and no notes about processes.
 	External bool `json:"external,omitempty"`
 	// Names holds the ids of the nodes that must serve at the end, and Voters those of all voters. If they are empty,
@@ -101,6 +103,14 @@ func commit() string {
 		id += " with changes"
 	}
 	return id
+}
+
+// add records what a nemesis did.
+func (f *runInfo) add(o nemesis.Outcome) {
+	f.Faults = append(f.Faults, o.Faults...)
+	if o.Stopped != nil {
+		f.Flaws = append(f.Flaws, *o.Stopped)
+	}
 }
 
 func (f runInfo) save(dir string) error {

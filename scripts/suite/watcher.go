@@ -41,7 +41,7 @@ func (w *watcher) follow(ctx context.Context, n workload.Node) {
 	defer tick.Stop()
 	for {
 		start := w.log.Now()
-		s, err := w.recordStatus(ctx, c, n)
+		s, err := w.recordStatus(context.WithoutCancel(ctx), c, n) // a cancelled poll would pass for an outage
 		if w.symptoms != nil && ctx.Err() == nil {
 			w.symptoms.observe(n.Name, check.Span{Start: start, End: w.log.Now()}, s, err)
 		}

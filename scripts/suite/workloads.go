@@ -20,6 +20,9 @@ var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "b
 // basicWorkloads is the default for scenarios and for a user's cluster. They leave routes and members alone.
 var basicWorkloads = workloads{"graph", "events", "nats"}
 
+// eventWorkloads lists the workloads that count their lost deliveries.
+var eventWorkloads = workloads{"events", "bursts", "backlogs", "nats"}
+
 // all is the argument that selects every workload.
 const all = "all"
 

@@ -79,8 +79,8 @@ func Backlogs(run BacklogRun) []Verdict {
 		c.rested.backlogs, c.rested.events)
 	c.draining.summarize(c.drained.backlogs, "%d backlogs of %d events at a crash; the largest loss was %d",
 		c.drained.backlogs, c.drained.events, c.largestLoss)
-	c.draining.Losses = []Loss{crashLoss("backlogs", c.lost.crash, c.crashLimit), spoolLoss("backlogs", c.lost.spool),
-		unexplainedLoss("backlogs", c.lost.unexplained)}
+	c.draining.Losses = lossesOf("backlogs", c.expected, crashLoss(c.lost.crash, c.crashLimit),
+		spoolLoss(c.lost.spool), unexplainedLoss(c.lost.unexplained))
 	c.once.summarize(c.deliveries, "%d deliveries", c.deliveries)
 	return []Verdict{*c.resting, *c.draining, *c.once}
 }
@@ -88,9 +88,9 @@ func Backlogs(run BacklogRun) []Verdict {
 type backlogChecker struct {
 	resting, draining, once *Verdict
 	// rested and drained count the backlogs whose complete loss in a crash would have been a violation.
-	rested, drained         struct{ backlogs, events int }
-	deliveries, largestLoss int
-	lost                    lossCounts
+	rested, drained                   struct{ backlogs, events int }
+	expected, deliveries, largestLoss int
+	lost                              lossCounts
 	// crashLimit is the number of deliveries that the crashes were allowed to lose.
 	crashLimit int
 }
@@ -186,11 +186,14 @@ func (c *backlogChecker) checkGaps(s *backlogSubscriber) {
 	allowed := make([]int, len(s.crashes))
 	for i := range s.crashes {
 		allowed[i] = s.allowedLoss(i)
-		c.crashLimit += allowed[i]
+		c.crashLimit += min(allowed[i], s.backlogAt(s.crashes[i].Start))
 	}
 	var missing []int
 	since := int64(0)
 	for number, b := range s.events {
+		if b != nil && b.Kind == Accepted {
+			c.expected++
+		}
 		if b != nil && b.Kind == Accepted && !b.durable {
 			c.crashLimit++
 			if s.arrivals[number] == nil {

@@ -9,6 +9,8 @@ import (
 const (
 	// spoolSync is the default of --spool-sync. A crash may lose the events that were accepted in that time before it.
 	spoolSync = time.Second
+	// flushInterval is the default of --flush-interval, which a batch subscriber adds to spoolSync.
+	flushInterval = time.Second
 	// servedLoss is how many more events a crash may lose for a subscriber that was being served, unless it received
 	// more in one second.
 	servedLoss = 1000

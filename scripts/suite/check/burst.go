@@ -59,8 +59,11 @@ func (b *Burst) Missing() int {
 // subscriber may receive a duplicate, and ordered subscribers must receive events in order.
 func Bursts(bursts []*Burst, faults []Fault) Verdict {
 	v := newVerdict(BurstsComplete)
-	checked, due, excused, unexplained := 0, 0, 0, 0
+	checked, due, excused, unexplained, total := 0, 0, 0, 0, 0
 	for _, b := range bursts {
+		if b.Accepted {
+			total += b.Events * len(b.Counts)
+		}
 		required := b.Accepted && !b.interrupted(faults)
 		if required {
 			checked, due = checked+1, due+b.Events*len(b.Counts)
@@ -78,7 +81,7 @@ func Bursts(bursts []*Burst, faults []Fault) Verdict {
 	if checked == 0 {
 		v.addViolation("no node accepted a complete burst")
 	}
-	v.Losses = []Loss{burstLoss(excused), unexplainedLoss("bursts", unexplained)}
+	v.Losses = lossesOf("bursts", total, burstLoss(excused), unexplainedLoss(unexplained))
 	v.summarize(checked, "%d of %d bursts accepted by a node that kept running, %d deliveries expected",
 		checked, len(bursts), due)
 	return *v

@@ -282,12 +282,12 @@ func (c *eventChecker) checkLosses() {
 	if afterFaults == 0 {
 		c.afterFaults.addViolation("no event was accepted after the faults were over")
 	}
-	crashes := crashLoss("events", lost.crash, c.crashLimit())
+	crashes := crashLoss(lost.crash, c.crashLimit())
 	if crashes.Exceeded() {
 		c.duringFaults.addViolation("crashes lost %d deliveries; the limit is %d", crashes.Lost, *crashes.Limit)
 	}
-	c.duringFaults.Losses = []Loss{crashes, spoolLoss("events", lost.spool), connectionLoss("events", lost.connection),
-		unexplainedLoss("events", lost.unexplained)}
+	c.duringFaults.Losses = lossesOf("events", c.result.Expected, crashes, spoolLoss(lost.spool),
+		connectionLoss(lost.connection), unexplainedLoss(lost.unexplained))
 	c.afterFaults.summarize(afterFaults, "%d deliveries expected after the faults", afterFaults)
 	c.duringFaults.summarize(duringFaults, "%d deliveries expected with no fault near their nodes", duringFaults)
 	c.withinNode.summarize(withinNode, "%d deliveries expected within a node that had such a fault", withinNode)

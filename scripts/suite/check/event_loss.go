@@ -56,8 +56,16 @@ func sentDuring(spans []Span, s Publication) bool {
 
 // noFault reports whether no fault was near the event at the publisher's or the subscriber's node.
 func (n faultWindows) noFault(s Publication, sub Subscriber) bool {
-	return !n.nodeFault(s, sub) && !sentDuring(n.network[s.Node], s) && !sentDuring(n.network[sub.Node], s) &&
-		!sentDuring(n.network[""], s)
+	return !n.nodeFault(s, sub) && !n.networkFault(s, sub)
+}
+
+func (n faultWindows) networkFault(s Publication, sub Subscriber) bool {
+	return sentDuring(n.network[s.Node], s) || sentDuring(n.network[sub.Node], s) || sentDuring(n.network[""], s)
+}
+
+// pathFault reports whether the event had to cross the network while it was faulty.
+func (n faultWindows) pathFault(s Publication, sub Subscriber) bool {
+	return s.Node != sub.Node && n.networkFault(s, sub)
 }
 
 // onlyNetworkFault reports whether the publisher and the subscriber used the same node, and that node had a network
@@ -108,32 +116,62 @@ func (c *eventChecker) countExcused(lost *lossCounts, s Publication, sub Subscri
 		lost.connection++
 	case slices.ContainsFunc(exits, func(f Fault) bool { return !f.isCrash() }):
 		lost.spool++
+	case c.near.pathFault(s, sub): // a connection holds any number of oneway events
+		lost.connection++
 	default:
 		lost.crash++
 	}
 }
 
-// crashLimit returns how many deliveries the run's crashes may lose, according to docs/delivery.md.
+// crashLimit returns how many deliveries the run's crashes may lose, according to docs/delivery.md. Only events that
+// were recent, or had not reached their subscriber yet, count.
 func (c *eventChecker) crashLimit() (limit int) {
-	crashes := map[string][]Span{}
-	for _, f := range c.run.Faults {
-		if !f.isCrash() {
-			continue
-		}
-		for _, node := range f.Nodes {
-			crashes[node] = append(crashes[node], Span{f.Start - int64(spoolSync), f.End})
-			limit += servedLoss * len(c.run.Subscribers)
+	byNode := map[string][]int{}
+	for event, s := range c.run.Sent {
+		if s.Outcome == history.OK {
+			byNode[s.Node] = append(byNode[s.Node], event)
 		}
 	}
-	for _, s := range c.run.Sent {
-		if s.Outcome != history.OK || !overlapsAny(crashes[s.Node], Span{s.Start, s.End}) {
-			continue
-		}
+	for node, events := range byNode {
+		n := crashesOf(node, c.run.Faults, nil)
 		for _, sub := range c.run.Subscribers {
-			if c.expects(sub, s) {
-				limit++
+			limit += c.crashLimitFor(sub, n, events)
+		}
+	}
+	return limit
+}
+
+// crashLimitFor is the part of crashLimit for one subscriber and the events that one node accepted.
+func (c *eventChecker) crashLimitFor(sub Subscriber, n nodeCrashes, events []int) (limit int) {
+	arrived := map[int]int64{}
+	for k, deliveries := range c.arrivals {
+		if k.subscriber == sub.Name {
+			for _, d := range deliveries {
+				arrived[d.event] = d.time
 			}
 		}
+	}
+	waiting := make([]int, len(n.crashes))
+	// A lost event waited at most until a later one of its publisher and topic arrived.
+	passed := map[[2]string]int64{}
+	for _, event := range slices.Backward(events) {
+		s := c.run.Sent[event]
+		if !c.expects(sub, s) {
+			continue
+		}
+		key := [2]string{s.Publisher, s.Topic}
+		passed[key] = cmp.Or(arrived[event], passed[key], history.Never)
+		i := slices.IndexFunc(n.crashes, func(crash Span) bool { return crash.End >= s.Start })
+		switch {
+		case i < 0:
+		case s.End >= n.before(n.crashes[i].Start, spoolSync+flushInterval):
+			limit++
+		case passed[key] >= n.crashes[i].Start:
+			waiting[i]++
+		}
+	}
+	for _, count := range waiting {
+		limit += min(count, servedLoss)
 	}
 	return limit
 }

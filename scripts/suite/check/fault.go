@@ -13,7 +13,13 @@ import (
 type Fault struct {
 	Kind  string   `json:"kind"`
 	Nodes []string `json:"nodes"`
-	// Effect follows from Kind, so it is not stored.
+	// Verb is the command that injected the fault, and Line its line in a scenario, if any.
+	Verb string `json:"verb,omitempty"`
+	Line int    `json:"line,omitempty"`
+	// Lasting is set for the fault that stayed on a minority after the others were healed.
+	Lasting bool `json:"lasting,omitempty"`
+	Sighting
+	// Effect follows from Kind and Verb, so it is not stored.
 	Effect Effect `json:"-"`
 	// Apart is true if a partition also isolated Nodes from each other.
 	Apart bool  `json:"apart,omitempty"`
@@ -25,7 +31,7 @@ type Fault struct {
 	Held Span `json:"held"`
 	// Damage is the result of corrupting a file, or nil if no file was corrupted.
 	Damage *Damage `json:"damage,omitempty"`
-	// Skipped is the reason why nothing was done to the nodes, or "" if the fault was injected.
+	// Skipped is the reason why the step could not run and nothing was done to the nodes, or "" if the fault was injected.
 	Skipped string `json:"skipped,omitempty"`
 	// Derived is set if the fault was not injected, but stands for a period in which a node really was down.
 	Derived bool `json:"derived,omitempty"`

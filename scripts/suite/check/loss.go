@@ -5,6 +5,8 @@ type Loss struct {
 	Workload string `json:"workload"`
 	Cause    string `json:"cause"`
 	Lost     int    `json:"lost"`
+	// Total is the number of deliveries that the workload should have made.
+	Total int `json:"total"`
 	// Limit is the number that Rule allows in this run. It is nil if the rule gives no number.
 	Limit *int `json:"limit"`
 	// Rule states what may be lost, and Source is the page that says so.
@@ -15,34 +17,55 @@ type Loss struct {
 // Exceeded reports whether more was lost than the documentation allows.
 func (l Loss) Exceeded() bool { return l.Limit != nil && l.Lost > *l.Limit }
 
-func crashLoss(workload string, lost, limit int) Loss {
-	return Loss{workload, "crash or power cut", lost, &limit,
-		"the events of the last second, and 1,000 or one second's more for each subscriber being served",
-		"docs/delivery.md#crashes"}
+// Bounded reports whether the run could have exceeded the limit.
+func (l Loss) Bounded() bool { return l.Limit != nil && *l.Limit < l.Total }
+
+// SumLosses returns the lost and the expected deliveries of all workloads.
+func SumLosses(losses []Loss) (lost, total int) {
+	counted := map[string]bool{}
+	for _, l := range losses {
+		lost += l.Lost
+		if !counted[l.Workload] {
+			counted[l.Workload], total = true, total+l.Total
+		}
+	}
+	return lost, total
 }
 
-func spoolLoss(workload string, lost int) Loss {
-	return Loss{workload, "removed node or faulty disk", lost, nil,
-		"the events that were waiting on that node", "docs/delivery.md#when-events-are-dropped"}
+// lossesOf completes the losses of a workload that should have made total deliveries.
+func lossesOf(name string, total int, losses ...Loss) []Loss {
+	for i := range losses {
+		losses[i].Workload, losses[i].Total = name, total
+	}
+	return losses
 }
 
-func connectionLoss(workload string, lost int) Loss {
-	return Loss{workload, "broken connection", lost, nil,
-		"the events that were sent to a subscriber but not confirmed", "docs/icestorm.md"}
+func crashLoss(lost, limit int) Loss {
+	return Loss{Cause: "crash or power cut", Lost: lost, Limit: &limit, Source: "docs/delivery.md#crashes",
+		Rule: "the events of the last second, and the next ones that waited for each subscriber being served"}
+}
+
+func spoolLoss(lost int) Loss {
+	return Loss{Cause: "removed node or faulty disk", Lost: lost, Source: "docs/delivery.md#when-events-are-dropped",
+		Rule: "the events that were waiting on that node"}
+}
+
+func connectionLoss(lost int) Loss {
+	return Loss{Cause: "broken connection", Lost: lost, Source: "docs/icestorm.md",
+		Rule: "the events that were sent to a subscriber but not confirmed"}
 }
 
 func burstLoss(lost int) Loss {
-	return Loss{"bursts", "node exit", lost, nil,
-		"the events of the last second, and those sent to a paused subscriber but not yet read",
-		"docs/delivery.md#crashes"}
+	return Loss{Cause: "node exit", Lost: lost, Source: "docs/delivery.md#crashes",
+		Rule: "the events of the last second, and those sent to a paused subscriber but not yet read"}
 }
 
-func natsLoss(lost int) Loss {
-	return Loss{"nats", "node or network fault", lost, nil,
-		"the messages published while a subscriber reconnects or its node is unreachable",
-		"docs/nats.md#failover-and-drain"}
+func natsLoss(lost, limit int) Loss {
+	return Loss{Cause: "node or network fault", Lost: lost, Limit: &limit, Source: "docs/nats.md#failover-and-drain",
+		Rule: "the messages published while a subscriber reconnects or its node is unreachable"}
 }
 
-func unexplainedLoss(workload string, lost int) Loss {
-	return Loss{workload, "no fault explains it", lost, new(0), "nothing", "docs/guarantees.md#delivery"}
+func unexplainedLoss(lost int) Loss {
+	return Loss{Cause: "no fault explains it", Lost: lost, Limit: new(0), Source: "docs/guarantees.md#delivery",
+		Rule: "nothing"}
 }

@@ -85,6 +85,8 @@ func (m Machine) Review(v Verdict) Verdict {
 // Judge returns the result of a scenario's expectation.
 func (m Machine) Judge(e Expectation) Result {
 	switch {
+	case e.Vacuous:
+		return NotTested
 	case e.Met:
 		return Kept
 	case e.TimedOut && m.busyDuring(e.Span):

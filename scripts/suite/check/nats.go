@@ -134,7 +134,8 @@ func (c *natsChecker) checkLosses() {
 	for _, f := range c.run.Faults {
 		near = append(near, withMargins(f))
 	}
-	checked, excused, unexplained := 0, 0, 0
+	outages := c.outages()
+	checked, excused, unexplained, limit, total := 0, 0, 0, 0, 0
 	for _, r := range c.run.Records {
 		if r.Subscriber != "" {
 			continue
@@ -148,11 +149,11 @@ func (c *natsChecker) checkLosses() {
 		faultFree := c.run.QuietFrom > 0 && r.Start >= c.run.QuietFrom+int64(resubscribeTime)
 		if !faultFree && overlapsAny(near, r.Span) {
 			if r.Outcome == history.OK {
-				excused += missing
+				excused, limit, total = excused+missing, limit+min(want, c.atRisk(r, outages)), total+want
 			}
 			continue
 		}
-		checked++
+		checked, total = checked+1, total+want
 		switch at := time.Duration(r.Start).Seconds(); {
 		case missing > 0:
 			unexplained += missing
@@ -163,6 +164,46 @@ func (c *natsChecker) checkLosses() {
 				r.Payload(), r.Subject, at)
 		}
 	}
-	c.lossless.Losses = []Loss{natsLoss(excused), unexplainedLoss("nats", unexplained)}
+	if excused > limit {
+		c.lossless.addViolation("%d deliveries were lost near faults, but only %d were due while their nodes had one",
+			excused, limit)
+	}
+	c.lossless.Losses = lossesOf("nats", total, natsLoss(excused, limit), unexplainedLoss(unexplained))
 	c.lossless.summarize(checked, "%d messages with no fault nearby", checked)
+}
+
+// outages returns, for each node, the periods in which a message to or from it may be lost: from a second before a
+// fault until its clients have had resubscribeTime since it accepted a message again.
+func (c *natsChecker) outages() map[string][]Span {
+	accepted := map[string][]int64{}
+	for _, r := range c.run.Records {
+		if r.Subscriber == "" && r.Outcome == history.OK {
+			accepted[r.Node] = append(accepted[r.Node], r.Start)
+		}
+	}
+	all := map[string][]Span{}
+	for _, node := range c.run.Nodes {
+		slices.Sort(accepted[node])
+		for _, f := range c.run.Faults {
+			if !f.affects(node) && !f.has(CutsOthers) {
+				continue
+			}
+			span := Span{f.Start - int64(time.Second), withMargins(f).End}
+			if i, _ := slices.BinarySearch(accepted[node], f.End); i < len(accepted[node]) {
+				span.End = min(span.End, accepted[node][i]+int64(resubscribeTime))
+			}
+			all[node] = append(all[node], span)
+		}
+	}
+	return all
+}
+
+// atRisk counts the subscribers that a message may miss because of an outage.
+func (c *natsChecker) atRisk(r NATSRecord, outages map[string][]Span) (subscribers int) {
+	for _, node := range c.run.Nodes {
+		if overlapsAny(outages[r.Node], r.Span) || overlapsAny(outages[node], r.Span) {
+			subscribers++
+		}
+	}
+	return subscribers
 }

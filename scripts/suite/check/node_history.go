@@ -56,14 +56,15 @@ func ReconstructNodes(recorded []Fault, ops []history.Op, notes []history.Event)
 	return NodeHistory{r.faults, *r.verdict}
 }
 
-// injectedFaults removes the skipped faults. A skipped churn stays if its node had an earlier one, because the nemesis
-// prolongs a node's last churn when the outcome of a removal is unknown.
+// injectedFaults removes the faults that could not run. One whose symptom was absent may have hit some of its nodes,
+// so it still excuses losses, but proves no outage.
 func injectedFaults(recorded []Fault) []Fault {
 	var injected []Fault
 	for _, f := range recorded {
-		if f.Skipped == "" || f.Kind == "churn" && slices.ContainsFunc(injected, func(g Fault) bool {
-			return g.Kind == "churn" && slices.Equal(g.Nodes, f.Nodes)
-		}) {
+		if f.Symptom == Absent {
+			f.Effect, f.Apart = f.Effect&^(Down|Paused)|Unresponsive, false
+		}
+		if f.Skipped == "" {
 			injected = append(injected, f)
 		}
 	}
@@ -115,7 +116,7 @@ func (r *nodeReconstruction) explainExit(e history.Event) {
 	case i < 0:
 		r.verdict.addViolation("%s exited at %.1f s without a fault that explains it; see %s.log: %s",
 			e.Node, at, e.Node, lines[len(lines)-1])
-	case !r.covered(e.Node, down, func(Fault) bool { return true }):
+	case !r.covered(e.Node, down, anyFault):
 		r.add(r.injected[i].Kind, r.injected[i].Effect, e.Node, Span{r.lastResponse(e.Node, e.Time), down.End}, down)
 	}
 }

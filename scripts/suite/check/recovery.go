@@ -52,7 +52,7 @@ func Recovered(ops []history.Op, faults []Fault, faultFree Span, nodes []string,
 func MajorityServes(ops []history.Op, span Span, nodes []string) Verdict {
 	v := newVerdict(MinorityFault)
 	if len(nodes) == 0 {
-		v.summarize(0, "needs a random run of a minute or more, with time left for a lasting fault")
+		v.summarize(0, "needs a lasting fault, as in a random run of a minute or more")
 		return *v
 	}
 	requested, served := 0, 0

@@ -15,6 +15,8 @@ type Verdict struct {
 	Result    Result `json:"verdict"`
 	// Checked summarizes the data that the check examined, or says why it did not run.
 	Checked string `json:"checked"`
+	// Under lists the observed faults under which a guarantee about faults was kept.
+	Under []string `json:"under,omitempty"`
 	// Timing is set if the check measures a time.
 	Timing *Timing `json:"timing,omitempty"`
 	// Violations describes the first 20 violations, and Total counts all of them.
@@ -40,6 +42,8 @@ const (
 	NotTested Result = "not tested"
 	// TooBusy means that only time limits were missed, and only while the machine was overloaded.
 	TooBusy Result = "too busy to judge"
+	// Inconclusive is the result of a whole run in which a step could not run or a fault had no effect.
+	Inconclusive Result = "inconclusive"
 )
 
 // Timing is the distribution of a time that a check measured.

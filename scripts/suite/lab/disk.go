@@ -166,6 +166,21 @@ func fill(f *os.File, leave int64) error {
 	return nil
 }
 
+// FreeSpace returns the number of free bytes on the node's disk.
+func (n *Node) FreeSpace() (uint64, error) {
+	var s unix.Statfs_t
+	err := unix.Statfs(n.disk(), &s)
+	return s.Bavail * uint64(s.Bsize), err
+}
+
+// TouchDisk begins a write to the node's disk, which ends when the disk is thawed at the latest. Another process makes
+// the write, because one that is blocked on a frozen disk cannot exit.
+func (n *Node) TouchDisk() <-chan error {
+	done := make(chan error, 1)
+	go func() { done <- run("", "touch", "-c", n.disk()) }()
+	return done
+}
+
 // Filled reports whether Fill is in effect.
 func (n *Node) Filled() bool {
 	_, err := os.Stat(filepath.Join(n.disk(), fillName))

@@ -8,8 +8,10 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -33,7 +35,7 @@ const (
 func Slow(delay time.Duration) DiskFault { return DiskFault("slow " + delay.String()) }
 
 // syncs are the system calls that make files durable.
-const syncs = "fsync,fdatasync"
+const syncs = "fsync,fdatasync,syncfs"
 
 // injection returns strace's inject expression for the fault, or "" for NoDiskFault.
 func (t DiskFault) injection() (string, error) {
@@ -64,7 +66,7 @@ func (n *Node) InjectDiskFault(t DiskFault) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if err := n.stopTracer(); err != nil {
+	if err := errors.Join(n.stopTracer(), ignoreMissing(os.Remove(n.hitMark()))); err != nil {
 		return err
 	}
 	n.update(func() { n.DiskFault, n.Failed = t, n.Failed || t == FailsOnce || t == Fails })
@@ -72,6 +74,15 @@ func (n *Node) InjectDiskFault(t DiskFault) error {
 		return n.lab.save()
 	}
 	return errors.Join(n.startTracer(), n.lab.save())
+}
+
+// hitMark is the file that the tracer creates when it first fails or delays a system call.
+func (n *Node) hitMark() string { return filepath.Join(n.lab.dir, n.Name+".hit") }
+
+// DiskFaultHit reports whether the latest disk fault has failed or delayed a system call of the node.
+func (n *Node) DiskFaultHit() bool {
+	_, err := os.Stat(n.hitMark())
+	return err == nil
 }
 
 // ClearDiskFault undoes InjectDiskFault. A node that saw a disk error still needs a restart to recover.
@@ -97,7 +108,7 @@ func (n *Node) startTracer() error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(program, tracerArgument, strconv.Itoa(n.Process.PID), string(n.DiskFault))
+	cmd := exec.Command(program, tracerArgument, strconv.Itoa(n.Process.PID), string(n.DiskFault), n.hitMark())
 	cmd.Dir = n.lab.dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if n.lab.Owner.PID != 0 {
@@ -159,10 +170,10 @@ func (n *Node) Traced() bool {
 // ServeTracer runs the tracer and exits if this process was started as one. Otherwise it returns at once. Programs that
 // use [Node.InjectDiskFault] must call it first.
 func ServeTracer() {
-	if len(os.Args) != 4 || os.Args[1] != tracerArgument {
+	if len(os.Args) != 5 || os.Args[1] != tracerArgument {
 		return
 	}
-	if err := serveTracer(os.Args[2], DiskFault(os.Args[3])); err != nil {
+	if err := serveTracer(os.Args[2], DiskFault(os.Args[3]), os.Args[4]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -170,7 +181,7 @@ func ServeTracer() {
 }
 
 // serveTracer runs strace on a process until that process exits, this one gets SIGTERM, or FailsOnce has been injected.
-func serveTracer(pid string, t DiskFault) error {
+func serveTracer(pid string, t DiskFault, hitMark string) error {
 	injection, err := t.injection()
 	if err != nil {
 		return err
@@ -192,7 +203,12 @@ func serveTracer(pid string, t DiskFault) error {
 		<-end
 		detach()
 	}()
-	attached, first := watchTracer(pipe, t == FailsOnce, detach)
+	attached, first := watchTracer(pipe, sync.OnceFunc(func() {
+		if t == FailsOnce {
+			detach()
+		}
+		_ = os.WriteFile(hitMark, nil, 0o644) // without the mark, the fault counts as unconfirmed
+	}))
 	err = cmd.Wait()
 	if !attached {
 		return fmt.Errorf("strace: %w: %s", err, first)
@@ -200,9 +216,9 @@ func serveTracer(pid string, t DiskFault) error {
 	return nil // strace's exit status does not matter once it has attached
 }
 
-// watchTracer reads strace's output until it exits, and prints wireReady when strace has attached. If once is set, it
-// calls enough after the first injected error. It also returns any output from before strace attached.
-func watchTracer(pipe io.Reader, once bool, enough func()) (attached bool, first string) {
+// watchTracer reads strace's output until it exits, and prints wireReady when strace has attached. It calls hit for
+// each injected error or delay. It also returns any output from before strace attached.
+func watchTracer(pipe io.Reader, hit func()) (attached bool, first string) {
 	lines := bufio.NewScanner(pipe)
 	for lines.Scan() {
 		switch text := lines.Text(); {
@@ -211,9 +227,8 @@ func watchTracer(pipe io.Reader, once bool, enough func()) (attached bool, first
 			fmt.Print(wireReady)
 		case !attached:
 			first += text + "\n"
-		case once && strings.Contains(text, "(INJECTED)"):
-			once = false
-			enough()
+		case strings.Contains(text, "(INJECTED)") || strings.Contains(text, "(DELAYED)"):
+			hit()
 		}
 	}
 	return attached, first

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,10 +24,45 @@ func (n *Node) ForceRemove(ctx context.Context) error {
 	return err
 }
 
+// TakeOut repeats a removal, such as Leave or ForceRemove, until the node is no longer a member or ctx is done. There
+// may be no leader at first, and an attempt with an unknown outcome may have succeeded.
+func (n *Node) TakeOut(ctx context.Context, remove func(context.Context) error) error {
+	var first error
+	for {
+		err := remove(ctx)
+		if err == nil {
+			return nil
+		}
+		first = cmp.Or(first, err)
+		select {
+		case <-ctx.Done():
+			return first
+		case <-time.After(500 * time.Millisecond):
+		}
+		if n.unlisted(ctx) {
+			return nil
+		}
+	}
+}
+
+// unlisted reports whether a leader lists its members without the node.
+func (n *Node) unlisted(ctx context.Context) bool {
+	type member struct{ ID string }
+	return slices.ContainsFunc(n.lab.others(n, (*Node).HTTP), func(address string) bool {
+		var status struct {
+			Role    string
+			Members []member
+		}
+		out, err := n.lab.floe(ctx, "status", "--json", "--addr", address)
+		return err == nil && json.Unmarshal([]byte(out), &status) == nil && status.Role == "leader" &&
+			!slices.Contains(status.Members, member{n.Name})
+	})
+}
+
 // Replace simulates replacing a machine: it kills the node, removes it from the cluster and deletes its data. The data
 // is kept if the removal fails.
 func (n *Node) Replace(ctx context.Context) error {
-	if err := errors.Join(n.Kill(), n.ForceRemove(ctx)); err != nil {
+	if err := errors.Join(n.Kill(), n.TakeOut(ctx, n.ForceRemove)); err != nil {
 		return err
 	}
 	return n.wipe(ctx)

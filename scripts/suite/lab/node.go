@@ -162,7 +162,7 @@ func (n *Node) Start() error {
 		binary = n.lab.OtherBinary
 	}
 	cmd := exec.Command(binary, n.arguments()...)
-	n.next = startup{}
+	n.next, cmd.Env = startup{}, environment()
 	cmd.Dir, cmd.Stdout, cmd.Stderr = n.lab.dir, log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a Ctrl-C must reach only the harness
 	if n.lab.Owner.PID != 0 {
@@ -188,6 +188,11 @@ func (n *Node) Start() error {
 		exitCode <- cmd.ProcessState.ExitCode()
 	}()
 	return errors.Join(n.startTracer(), n.lab.save())
+}
+
+// environment returns the environment of this process without the settings of floe, which are for another cluster.
+func environment() []string {
+	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "FLOE_") })
 }
 
 // report calls the lab's OnProcess, unless the node is a successor.

@@ -40,15 +40,21 @@ func (l *Lab) Oneway(name string, from, to []string) error {
 
 // Bridge splits the nodes other than over into two halves that can reach over but not each other.
 func (l *Lab) Bridge(name, over string) error {
-	others := l.Others([]string{over})
-	half := others[:(len(others)+1)/2]
+	first, second := l.Halves(over)
 	var cuts []Cut
-	for _, a := range half {
-		for _, b := range others[len(half):] {
+	for _, a := range first {
+		for _, b := range second {
 			cuts = append(cuts, Cut{a, b}, Cut{b, a})
 		}
 	}
 	return l.cut(name, cuts)
+}
+
+// Halves returns the two groups that Bridge separates.
+func (l *Lab) Halves(over string) (first, second []string) {
+	others := l.Others([]string{over})
+	middle := (len(others) + 1) / 2
+	return others[:middle], others[middle:]
 }
 
 // Others returns the nodes that are not named.

@@ -14,6 +14,11 @@ import (
 
 // Reaches reports whether this node can open a TCP connection to another within the limit.
 func (n *Node) Reaches(other *Node, limit time.Duration) (bool, error) {
+	return n.ReachesContext(context.Background(), other, limit)
+}
+
+// ReachesContext is like Reaches, but reports false as soon as ctx is done.
+func (n *Node) ReachesContext(ctx context.Context, other *Node, limit time.Duration) (bool, error) {
 	listener, err := other.Listen()
 	if err != nil {
 		return false, err
@@ -22,7 +27,7 @@ func (n *Node) Reaches(other *Node, limit time.Duration) (bool, error) {
 	var conn net.Conn
 	var failed error
 	err = n.lab.within(n.Name, func() error {
-		conn, failed = net.DialTimeout("tcp", listener.Addr().String(), limit)
+		conn, failed = (&net.Dialer{Timeout: limit}).DialContext(ctx, "tcp", listener.Addr().String())
 		return nil
 	})
 	if err != nil {
@@ -71,9 +76,23 @@ type Packet struct {
 // Send sends count UDP packets to another node's peer port, which must be free, and returns those that arrive, in order
 // of arrival. It waits until count have arrived, or for limit after the last one was sent.
 func (n *Node) Send(to *Node, count int, limit time.Duration) ([]Packet, error) {
+	return n.sendTo(to, to.Peer(), count, limit)
+}
+
+// Loses sends count UDP packets to a free port of another node, and returns how many do not arrive promptly.
+func (n *Node) Loses(to *Node, count int) (int, error) {
+	packets, err := n.sendTo(to, to.Host+":0", count, 200*time.Millisecond)
+	arrived := map[int]bool{}
+	for _, p := range packets {
+		arrived[p.Number] = true
+	}
+	return count - len(arrived), err
+}
+
+func (n *Node) sendTo(to *Node, address string, count int, limit time.Duration) ([]Packet, error) {
 	var in net.PacketConn
 	err := to.lab.within(to.Name, func() (err error) {
-		in, err = net.ListenPacket("udp", to.Peer())
+		in, err = net.ListenPacket("udp", address)
 		return err
 	})
 	if err != nil {
@@ -141,6 +160,7 @@ func probeBytes(number int) []byte {
 // Output runs a command in the hub namespace and returns its stdout. An error includes its stderr.
 func (l *Lab) Output(ctx context.Context, argv ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd.Env = environment()
 	var out, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &stderr, time.Second
 	if err := l.within(hub, cmd.Start); err != nil {

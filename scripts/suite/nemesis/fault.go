@@ -9,6 +9,7 @@ import (
 
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/schedule"
+	"floe/scripts/suite/symptom"
 )
 
 // Fault is the definition of one kind of fault. All definitions are in faults.go.
@@ -24,6 +25,8 @@ type Fault struct {
 	// ChangesMembers is set if the fault may remove a member or delete its data.
 	ChangesMembers bool
 
+	// symptom looks for the fault's effect, unless its verb has a probe. Without either, the fault is unconfirmed.
+	symptom symptom.Probe
 	// draw returns the victims, length and arguments of a random step.
 	draw func(dice) step
 	// inject and undo act on a lab. A Sequence has play instead.
@@ -144,6 +147,7 @@ func sources(kinds []schedule.Kind) (out []schedule.Source) {
 			continue
 		}
 		out = append(out, schedule.Source{Alone: f.Mode != Overlapping, Single: f.Verbs[0].Nodes == one,
+			NeedsQuorum: f.ChangesMembers,
 			Draw: func(d dice) step {
 				s := f.draw(d)
 				s.Kind, s.Verb = kind, cmp.Or(s.Verb, f.Verbs[0].Name)

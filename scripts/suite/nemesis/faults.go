@@ -6,6 +6,7 @@ import (
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/lab"
 	"floe/scripts/suite/schedule"
+	"floe/scripts/suite/symptom"
 )
 
 type (
@@ -20,8 +21,9 @@ const ms, sec, day = time.Millisecond, time.Second, 24 * time.Hour
 // new one at the end.
 var table = []Fault{
 	{
-		Kind:   schedule.Kill,
-		Effect: check.Killed,
+		Kind:    schedule.Kill,
+		Effect:  check.Killed,
+		symptom: symptom.Silent,
 		Verbs: []Verb{
 			{Name: "kill", Nodes: many, Undo: Start, Help: "kill with SIGKILL"},
 			{Name: "stop", Nodes: many, Undo: Start, Help: "stop with SIGTERM, and wait for the exit"},
@@ -36,16 +38,18 @@ var table = []Fault{
 		undo: onNodes((*Nemesis).start),
 	},
 	{
-		Kind:   schedule.Pause,
-		Effect: check.Paused,
-		Verbs:  []Verb{{Name: "pause", Nodes: many, Undo: Resume, Help: "suspend with SIGSTOP"}},
-		draw:   func(d dice) step { return step{Victims: d.Victims(75, 20), Length: d.Between(sec, 6*sec)} },
-		inject: onNodes((*Nemesis).pause),
-		undo:   onNodes((*Nemesis).resume),
+		Kind:    schedule.Pause,
+		Effect:  check.Paused,
+		symptom: symptom.Silent,
+		Verbs:   []Verb{{Name: "pause", Nodes: many, Undo: Resume, Help: "suspend with SIGSTOP"}},
+		draw:    func(d dice) step { return step{Victims: d.Victims(75, 20), Length: d.Between(sec, 6*sec)} },
+		inject:  onNodes((*Nemesis).pause),
+		undo:    onNodes((*Nemesis).resume),
 	},
 	{
 		Kind: schedule.Partition, Needs: Root,
-		Effect: check.KeepsServing,
+		Effect:  check.KeepsServing,
+		symptom: symptom.Cut,
 		Verbs: []Verb{{Name: "partition", Nodes: many,
 			Help:     "cut these nodes off from the others; if all are named, from each other",
 			complete: func(s *step, nodes int) { s.Apart = len(s.Victims) == nodes }}},
@@ -60,8 +64,9 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Oneway, Needs: Root,
-		Effect: check.KeepsServing,
-		Verbs:  []Verb{{Name: "oneway", Nodes: direction, Help: "drop packets from FROM to TO, or to all other nodes"}},
+		Effect:  check.KeepsServing,
+		symptom: symptom.Cut,
+		Verbs:   []Verb{{Name: "oneway", Nodes: direction, Help: "drop packets from FROM to TO, or to all other nodes"}},
 		draw: func(d dice) step {
 			return step{Victims: d.Victims(100, 0), Length: d.Between(2*sec, 8*sec), Incoming: d.Chance(50)}
 		},
@@ -73,15 +78,17 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Bridge, Needs: Root,
-		Effect: check.KeepsServing | check.CutsOthers,
-		Verbs:  []Verb{{Name: "bridge", Nodes: one, Help: "split the others into halves that reach only NODE"}},
-		draw:   func(d dice) step { return step{Victims: d.One(), Length: d.Between(3*sec, 8*sec)} },
-		inject: func(n *Nemesis, s step, victims []string) error { return n.Lab.Bridge(stepName(s), victims[0]) },
-		undo:   healNetwork,
+		Effect:  check.KeepsServing | check.CutsOthers,
+		symptom: symptom.Cut,
+		Verbs:   []Verb{{Name: "bridge", Nodes: one, Help: "split the others into halves that reach only NODE"}},
+		draw:    func(d dice) step { return step{Victims: d.One(), Length: d.Between(3*sec, 8*sec)} },
+		inject:  func(n *Nemesis, s step, victims []string) error { return n.Lab.Bridge(stepName(s), victims[0]) },
+		undo:    healNetwork,
 	},
 	{
 		Kind: schedule.Delay, Needs: Root,
-		Effect: check.KeepsServing,
+		Effect:  check.KeepsServing,
+		symptom: symptom.Delayed,
 		Verbs: []Verb{{Name: "delay", Nodes: path, args: []arg{delayArg("")},
 			Help: "delay packets by TIME, such as 100ms, with 50 % jitter"}},
 		draw: func(d dice) step {
@@ -92,7 +99,8 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Loss, Needs: Root,
-		Effect: check.KeepsServing,
+		Effect:  check.KeepsServing,
+		symptom: symptom.Lossy,
 		Verbs: []Verb{{Name: "loss", Nodes: path, args: []arg{percentArg(1, 100)},
 			Help: "drop packets; also duplicate and reorder some"}},
 		draw: func(d dice) step {
@@ -116,15 +124,17 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Power, Needs: Root | Disks,
-		Effect: check.Killed | check.ExitsByItself,
-		Verbs:  []Verb{{Name: "power", Nodes: many, Undo: Start, Help: "cut the power, which loses unsynced writes"}},
-		draw:   func(d dice) step { return step{Victims: d.Victims(50, 20), Length: d.Between(200*ms, 5*sec)} },
-		inject: onNodes(func(n *Nemesis, node string) error { return n.takeDown(node, n.Lab.PowerCut) }),
-		undo:   onNodes((*Nemesis).start),
+		Effect:  check.Killed | check.ExitsByItself,
+		symptom: symptom.Silent,
+		Verbs:   []Verb{{Name: "power", Nodes: many, Undo: Start, Help: "cut the power, which loses unsynced writes"}},
+		draw:    func(d dice) step { return step{Victims: d.Victims(50, 20), Length: d.Between(200*ms, 5*sec)} },
+		inject:  onNodes(func(n *Nemesis, node string) error { return n.takeDown(node, n.Lab.PowerCut) }),
+		undo:    onNodes((*Nemesis).start),
 	},
 	{
 		Kind: schedule.DiskFull, Needs: Root | Disks,
-		Effect: check.Restarts | check.ExitsByItself | check.LosesSpool,
+		Effect:  check.Restarts | check.ExitsByItself | check.LosesSpool,
+		symptom: symptom.FullDisk,
 		Verbs: []Verb{{Name: "diskfull", Nodes: many, Help: "fill the disk, leaving MIB free",
 			args: []arg{numberArg("MIB", "0", 0, 1024, func(s *step) *int { return &s.Room })}}},
 		draw: func(d dice) step {
@@ -139,15 +149,17 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.DiskHang, Needs: Root | Disks,
-		Effect: check.ExitsByItself | check.DelaysSync,
-		Verbs:  []Verb{{Name: "diskhang", Nodes: many, Help: "block all writes to the disk"}},
-		draw:   func(d dice) step { return step{Victims: d.Victims(100, 0), Length: d.Between(sec, 9*sec)} },
-		inject: onNodes((*Nemesis).freeze),
-		undo:   onNodes((*Nemesis).thaw),
+		Effect:  check.ExitsByItself | check.DelaysSync,
+		symptom: symptom.HungDisk,
+		Verbs:   []Verb{{Name: "diskhang", Nodes: many, Help: "block all writes to the disk"}},
+		draw:    func(d dice) step { return step{Victims: d.Victims(100, 0), Length: d.Between(sec, 9*sec)} },
+		inject:  onNodes((*Nemesis).freeze),
+		undo:    onNodes((*Nemesis).thaw),
 	},
 	{
 		Kind: schedule.Clock, Needs: Root | Clocks,
-		Effect: check.KeepsServing,
+		Effect:  check.KeepsServing,
+		symptom: symptom.WrongClock,
 		Verbs: []Verb{{Name: "clock", Nodes: many, args: []arg{offsetArg},
 			Help: "make the wall clock jump, such as by +1h or -90s"}},
 		draw: func(d dice) step {
@@ -161,7 +173,8 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Churn, ChangesMembers: true,
-		Effect: check.Wiped | check.ExitsByItself,
+		Effect:  check.Wiped | check.ExitsByItself,
+		symptom: symptom.Unlisted,
 		Verbs: []Verb{
 			exitVerb(schedule.Leave, "leave the cluster with floe leave"),
 			exitVerb(schedule.Remove, "remove the running node with floe remove"),
@@ -174,18 +187,13 @@ var table = []Fault{
 			s.Verb = string(s.Exit)
 			return s
 		},
-		inject: perNode(func(n *Nemesis, s step, node string) error {
-			n.declined = n.removeMember(node, s.Exit)
-			return nil
-		}),
-		undo: onNodes(func(n *Nemesis, node string) error {
-			n.readmit(node, n.patience())
-			return nil
-		}),
+		inject: perNode((*Nemesis).removeMember),
+		undo:   onNodes((*Nemesis).readmit),
 	},
 	{
 		Kind: schedule.DiskError, Needs: Root | Strace,
-		Effect: check.Restarts | check.ExitsByItself | check.LosesSpool,
+		Effect:  check.Restarts | check.ExitsByItself | check.LosesSpool,
+		symptom: symptom.FaultyCalls,
 		Verbs: []Verb{{Name: "diskerror", Nodes: many, Help: "fail the next sync, or every write and sync",
 			args: []arg{switchArg("once", "always", false, func(s *step) *bool { return &s.Lasting })}}},
 		draw: func(d dice) step {
@@ -196,7 +204,8 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.DiskSlow, Needs: Root | Strace,
-		Effect: check.DelaysSync,
+		Effect:  check.DelaysSync,
+		symptom: symptom.FaultyCalls,
 		Verbs: []Verb{{Name: "diskslow", Nodes: many, args: []arg{delayArg("")},
 			Help: "delay each sync by TIME, such as 300ms"}},
 		draw: func(d dice) step {
@@ -209,7 +218,7 @@ var table = []Fault{
 		Kind: schedule.Damage, ChangesMembers: true,
 		Effect: check.Wiped,
 		Verbs: []Verb{{Name: "damage", Nodes: one,
-			Help: "flip a bit in a file and restart; heal replaces a node that cannot start",
+			Help: "flip a bit in that file, or else in the log, and restart; heal replaces a node that cannot start",
 			args: []arg{choiceArg(func(s *step) *string { return &s.File },
 				"log", "snapshot", "meta", "identity", "spool"), placeArg}}},
 		draw: func(d dice) step {
@@ -217,11 +226,12 @@ var table = []Fault{
 				File: schedule.Pick(d, "log", "log", "spool", "snapshot", "meta", "identity"), Place: d.IntN(1000)}
 		},
 		inject: perNode((*Nemesis).damage),
-		undo:   onNodes(func(n *Nemesis, node string) error { return n.repair(node, leaveTimeout, n.patience()) }),
+		undo:   onNodes((*Nemesis).repair),
 	},
 	{
-		Kind:   schedule.Move,
-		Effect: check.Killed | check.ExitsByItself,
+		Kind:    schedule.Move,
+		Effect:  check.Killed | check.ExitsByItself,
+		symptom: symptom.Silent,
 		Verbs: []Verb{{Name: "move", Nodes: many, Undo: Start, Timed: true,
 			Help: "kill, and restart at another peer address"}},
 		draw: func(d dice) step { return step{Victims: d.Victims(70, 15), Length: d.Between(200*ms, 3*sec)} },
@@ -235,7 +245,8 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Drift, Needs: Root | Clocks,
-		Effect: check.KeepsServing,
+		Effect:  check.KeepsServing,
+		symptom: symptom.WrongClock,
 		Verbs: []Verb{{Name: "drift", Nodes: many, args: []arg{percentArg(-99, 1000)},
 			Help: "make the wall clock run fast or slow, such as by +10 or -50"}},
 		draw: func(d dice) step {
@@ -248,7 +259,8 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Depose, Needs: Root, Mode: Alone,
-		Effect: check.Unresponsive | check.DelaysSync,
+		Effect:  check.Unresponsive | check.DelaysSync,
+		symptom: symptom.Cut,
 		Verbs: []Verb{{Name: "depose", Timed: true, Length: 4 * sec,
 			Help:     "pause and isolate the leader, and resume it with reads waiting",
 			complete: func(s *step, _ int) { s.Victims = []int{schedule.Leader} }}},
@@ -258,7 +270,8 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Bandwidth, Needs: Root, Mode: Alone,
-		Effect: check.KeepsServing,
+		Effect:  check.KeepsServing,
+		symptom: symptom.Delayed,
 		Verbs: []Verb{{Name: "bandwidth", Nodes: one, Timed: true, Length: 20 * sec,
 			Help: "limit and delay the links to NODE while the bulk workload makes a large change",
 			args: []arg{numberArg("MBIT", "", 1, 1000, func(s *step) *int { return &s.Mbit }), delayArg("100ms")}}},
@@ -273,7 +286,8 @@ var table = []Fault{
 	},
 	{
 		Kind: schedule.Silent, Needs: Root, Mode: Alone,
-		Effect: check.Restarts | check.Unresponsive,
+		Effect:  check.Restarts | check.Unresponsive,
+		symptom: symptom.Cut,
 		Verbs: []Verb{{Name: "silent", Nodes: one, Timed: true, Length: 3 * sec,
 			Help: "restart while no peer responds; the node must then stop promptly"}},
 		draw:   func(d dice) step { return step{Victims: d.One(), Length: d.Between(2*sec, 4*sec)} },
@@ -351,6 +365,10 @@ func spoil(quality func(step) lab.Quality) effect {
 func healNetwork(n *Nemesis, s step, _ []string) error { return n.Lab.Heal(stepName(s)) }
 
 func exitVerb(exit schedule.Exit, help string) Verb {
-	return Verb{Name: string(exit), Nodes: one, Undo: Return, Help: help,
+	v := Verb{Name: string(exit), Nodes: one, Undo: Return, Help: help,
 		complete: func(s *step, _ int) { s.Exit = exit }}
+	if exit == schedule.Wipe { // the node stays a member
+		v.symptom = symptom.Silent
+	}
+	return v
 }

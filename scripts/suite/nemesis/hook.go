@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"floe/scripts/suite/history"
+	"floe/scripts/suite/schedule"
 	"floe/transport/http/api"
 )
 
@@ -128,7 +129,8 @@ func (n *Nemesis) injectByHook(s step, victims []string) error {
 	return n.Hook.do(v.Name, slices.Concat(args, v.values(s))...)
 }
 
-// undoByHook ends a step. A hook's heal ends the other active steps too, except changes of membership.
+// undoByHook ends a step. A hook's heal ends the other active steps too, except changes of membership, so
+// a plan must end them at the same time; see [HealedEarly].
 func (n *Nemesis) undoByHook(s step, victims []string) error {
 	remedy := n.undoneBy[s.Number]
 	for _, number := range slices.Sorted(maps.Keys(n.victims)) {
@@ -136,14 +138,12 @@ func (n *Nemesis) undoByHook(s step, victims []string) error {
 		switch {
 		case number == s.Number:
 		case remedy == Heal && n.undoneBy[number] != Return:
-			f := n.faults[number]
-			f.Held.End = n.Log.Now()
-			n.faults[number] = f
+			n.conclude(others)
+			n.faults[number].Held.End = n.Log.Now()
+			defer func() { n.faults[number].End = n.Log.Now() }()
 			delete(n.victims, number)
-			n.printf("the hook's heal also ends %s of %s", f.Kind, strings.Join(others, ", "))
 		case remedy == n.undoneBy[number]: // that step keeps its nodes down or paused
-			victims = slices.DeleteFunc(slices.Clone(victims),
-				func(v string) bool { return slices.Contains(others, v) })
+			victims = without(victims, others)
 		}
 	}
 	switch {
@@ -153,6 +153,18 @@ func (n *Nemesis) undoByHook(s step, victims []string) error {
 		return nil
 	}
 	return n.Hook.do(remedy.String(), victims...)
+}
+
+// HealedEarly finds a step that a hook would end before its time, and the step whose heal would do so.
+func HealedEarly(steps []schedule.Step) (early, by schedule.Step, found bool) {
+	for _, by := range steps {
+		for _, s := range steps {
+			if VerbOf(by).Undo == Heal && VerbOf(s).Undo != Return && s.Spans(by.End(), by.EndLine) && s.End() > by.End() {
+				return s, by, true
+			}
+		}
+	}
+	return early, by, false
 }
 
 // healByHook ends all faults. Members that are still out return after the heal, because they may need a quorum.

@@ -1,15 +1,10 @@
 package nemesis
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
-	"floe/scripts/suite/check"
 	"floe/scripts/suite/lab"
 	"floe/scripts/suite/schedule"
 )
@@ -37,9 +32,7 @@ func (n *Nemesis) ends(t targets, s schedule.Step, victims []string) (from, to [
 	return victims, peers
 }
 
-func (n *Nemesis) others(names []string) []string {
-	return slices.DeleteFunc(slices.Clone(n.names()), func(x string) bool { return slices.Contains(names, x) })
-}
+func (n *Nemesis) others(names []string) []string { return without(n.names(), names) }
 
 func each(names []string, f func(string) error) error {
 	var errs []error
@@ -77,8 +70,11 @@ func (n *Nemesis) start(name string) error {
 }
 
 // launch starts a node, and pauses it at once if a pause step is active on it. The checks assume that the node is
-// paused for the whole of that step.
+// paused for the whole of that step. A node that exited with its membership stays down until it returns.
 func (n *Nemesis) launch(name string) error {
+	if n.out[name].EndsProcess() {
+		return nil
+	}
 	if err := n.Lab.Start(name); err != nil || n.paused[name] <= 0 {
 		return err
 	}
@@ -136,7 +132,6 @@ func (n *Nemesis) freeDisk(name string) error {
 // injectDiskFault makes a node's disk fail or be slow.
 func (n *Nemesis) injectDiskFault(s schedule.Step, name string) error {
 	diskFault := lab.Slow(s.Delay)
-	n.slow[name] = n.slow[name] || s.Kind == schedule.DiskSlow
 	if s.Kind == schedule.DiskError {
 		diskFault, n.failed[name] = lab.FailsOnce, true
 		if s.Lasting {
@@ -149,7 +144,6 @@ func (n *Nemesis) injectDiskFault(s schedule.Step, name string) error {
 // clearDiskFault ends a disk fault. If the disk had failed, it restarts the node, as an operator would.
 func (n *Nemesis) clearDiskFault(name string) error {
 	err := n.Lab.ClearDiskFault(name)
-	delete(n.slow, name)
 	if !n.failed[name] {
 		return err
 	}
@@ -158,188 +152,6 @@ func (n *Nemesis) clearDiskFault(name string) error {
 		return err
 	}
 	return errors.Join(n.Lab.Kill(name), n.launch(name))
-}
-
-const (
-	// leaveTimeout is how long a node may take to leave the cluster.
-	leaveTimeout = 6 * time.Second
-	// returnTimeout limits the wait for a node to rejoin at the end of its step, if no other step is active. Later
-	// steps wait meanwhile. finalReturnTimeout is the limit after all faults have been healed.
-	returnTimeout      = 20 * time.Second
-	finalReturnTimeout = 40 * time.Second
-)
-
-// removeMember takes a node out of the cluster, unless an earlier one is still out. Other faults may make the cluster
-// reject the removal, so the error that it returns does not invalidate the run.
-func (n *Nemesis) removeMember(name string, exit schedule.Exit) error {
-	n.readmitAll()
-	if n.busy(name) || len(n.damaged) > 0 || anyGone(n.gone) {
-		n.noteResult(name, string(exit), errBusy)
-		return errBusy
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
-	defer cancel()
-	n.gone[name] = true
-	err := n.Lab.RemoveMember(ctx, name, exit)
-	n.away[name], n.unsure[name] = true, n.unsure[name] || err != nil
-	if err != nil {
-		n.unsureAt = time.Now()
-	}
-	n.noteResult(name, string(exit), err)
-	return err
-}
-
-// readmitAll retries to readmit the nodes that are still out of the cluster.
-func (n *Nemesis) readmitAll() {
-	for _, name := range n.Lab.Names() {
-		if n.gone[name] {
-			n.readmit(name, leaveTimeout)
-		}
-	}
-}
-
-// errBusy means that an action was skipped, because another fault affects the node or a second node would lose its
-// data.
-var errBusy = errors.New("skipped because of another fault")
-
-func (n *Nemesis) busy(name string) bool { return n.down[name] > 0 || n.paused[name] > 0 }
-
-// diskBusy reports whether another fault affects the node's disk.
-func (n *Nemesis) diskBusy(name string) bool {
-	return n.frozen[name] > 0 || n.full[name] || n.failed[name] || n.slow[name]
-}
-
-// patience returns how long to wait for a node to rejoin when its step ends. The wait is short while other steps are
-// active: they may prevent a quorum, and cannot end during the wait. The node is readmitted later in that case.
-func (n *Nemesis) patience() time.Duration {
-	if len(n.victims) > 1 { // the node's own step is counted too
-		return leaveTimeout
-	}
-	return returnTimeout
-}
-
-// readmit brings a removed node back into the cluster. If the removal's outcome was unknown, the node is checked again
-// at the end, because the removal may take effect late.
-func (n *Nemesis) readmit(name string, patience time.Duration) {
-	if !n.away[name] {
-		return
-	}
-	if n.busy(name) {
-		n.noteResult(name, "rejoin", errBusy)
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	err := n.Lab.Readmit(ctx, name)
-	n.gone[name] = err != nil
-	n.away[name] = err != nil || n.unsure[name]
-	n.settle()
-	n.noteResult(name, "rejoin", err)
-}
-
-// damage kills a node, corrupts one of its files and restarts it. The node may exit or start normally. Only one node at
-// a time may lose its data, because a majority must keep it. A node with a disk fault is skipped, because its start
-// error would be about that fault, or would come late.
-func (n *Nemesis) damage(s schedule.Step, name string) error {
-	if err := n.repair(n.unrepaired, leaveTimeout, n.patience()); err != nil {
-		return err
-	}
-	if n.busy(name) || n.diskBusy(name) || len(n.damaged) > 0 || anyGone(n.gone) || time.Since(n.unsureAt) < removalDecided {
-		n.noteResult(name, "damage", errBusy)
-		n.declined = errBusy
-		return nil
-	}
-	if err := n.Lab.Kill(name); err != nil {
-		return err
-	}
-	what, err := n.Lab.Damage(name, s.File, s.Place)
-	if err != nil {
-		return err
-	}
-	n.damaged[name] = true
-	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
-	defer cancel()
-	err = n.Lab.StartAndWait(ctx, name)
-	n.outcome[s.Number] = outcome(what, err)
-	n.noteResult(name, "damage of "+what, err)
-	if err == nil {
-		n.printf("%s started despite a flipped bit in %s", name, what)
-	} else {
-		text := strings.TrimSpace(err.Error())
-		n.printf("%s cannot start with a flipped bit in %s: %s", name, what, text[strings.LastIndex(text, "\n")+1:])
-	}
-	return nil
-}
-
-// anyGone reports whether any node is not known to be a member.
-func anyGone(gone map[string]bool) bool {
-	return slices.Contains(slices.Collect(maps.Values(gone)), true)
-}
-
-// removalDecided is the time after which a removal with an unknown outcome has either taken effect or never will. It
-// reaches Raft within a few seconds, and later entries then commit or overwrite it.
-const removalDecided = time.Minute
-
-// startTimeout is how long a node may take to serve or to exit. It first reads all of its data, possibly on a busy
-// machine.
-const startTimeout = 15 * time.Second
-
-// outcome converts the result of starting a damaged node into its record for the checks.
-func outcome(what string, err error) check.Damage {
-	var startErr *lab.StartError
-	switch {
-	case err == nil:
-		return check.Damage{What: what, Started: true}
-	case errors.As(err, &startErr):
-		return check.Damage{What: what, Output: startErr.Output}
-	}
-	return check.Damage{What: what}
-}
-
-// repair replaces a damaged node that cannot start with an empty one, as an operator would. A node that does start is
-// kept, and checked once more at the end. If the removal does not succeed within removeTimeout, the node is left as it
-// is. The patience limits the wait for it to rejoin.
-func (n *Nemesis) repair(name string, removeTimeout, patience time.Duration) error {
-	if !n.damaged[name] && !n.survivedDamage[name] {
-		return nil
-	}
-	n.unrepaired = name
-	if n.busy(name) {
-		n.noteResult(name, "repair", errBusy)
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
-	defer cancel()
-	if err := n.Lab.StartAndWait(ctx, name); err == nil {
-		delete(n.damaged, name)
-		n.unrepaired, n.survivedDamage[name] = "", true
-		return nil
-	}
-	ctx, cancel = context.WithTimeout(context.Background(), removeTimeout)
-	defer cancel()
-	err := n.Lab.RemoveMember(ctx, name, schedule.Replace)
-	for err != nil && pause(ctx, time.Second) { // there may be no leader right after a fault
-		err = n.Lab.RemoveMember(ctx, name, schedule.Replace)
-	}
-	if err != nil {
-		n.noteResult(name, "replace", err)
-		return nil
-	}
-	n.unrepaired = ""
-	delete(n.damaged, name)
-	delete(n.survivedDamage, name)
-	n.away[name] = true
-	n.readmit(name, patience)
-	return nil
-}
-
-// pause sleeps for d and reports whether ctx is still live.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 // noteResult records the outcome of an action on a node in the history.

@@ -36,6 +36,7 @@ type Lab interface {
 	Partition(name string, victims []string, apart bool) error
 	Oneway(name string, from, to []string) error
 	Bridge(name, over string) error
+	Halves(over string) (first, second []string)
 	Spoil(name string, from, to []string, q lab.Quality) error
 	Heal(name string) error
 	// RemoveMember takes a node out of the cluster, and Readmit brings it back.
@@ -126,9 +127,9 @@ func (l nodes) RemoveMember(ctx context.Context, node string, exit schedule.Exit
 	return l.on(node, func(n *lab.Node) error {
 		switch exit {
 		case schedule.Leave:
-			return n.Leave(ctx)
+			return n.TakeOut(ctx, n.Leave)
 		case schedule.Remove:
-			return n.ForceRemove(ctx)
+			return n.TakeOut(ctx, n.ForceRemove)
 		case schedule.Replace:
 			return n.Replace(ctx)
 		case schedule.Wipe:

@@ -1,6 +1,6 @@
 // Package nemesis defines the faults and executes schedules of them, on a lab or through a user's hook. It injects and
 // undoes each fault at its time, and heals the cluster before it returns. Start reading at the table in faults.go and
-// at [Nemesis.Run].
+// at [Nemesis.Play].
 package nemesis
 
 import (
@@ -17,6 +17,7 @@ import (
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
 	"floe/scripts/suite/schedule"
+	"floe/scripts/suite/symptom"
 )
 
 // Nemesis executes fault schedules.
@@ -33,26 +34,20 @@ type Nemesis struct {
 	// NonVoters are partitioned together with the leader in a depose step.
 	NonVoters []string
 	Clients   Clients
+	// Witness looks for the symptoms of the faults. It may be nil.
+	Witness *symptom.Witness
 
-	victims        map[int][]string // the victims of each active step
-	down           map[string]int   // down, paused and frozen count the active steps with that effect on each node
-	paused         map[string]int
-	frozen         map[string]int
-	full           map[string]bool // nodes that may have run out of disk space
-	away           map[string]bool // nodes that may not be members
-	gone           map[string]bool // removed nodes that have not been seen to rejoin
-	unsure         map[string]bool // nodes whose removal had an unknown outcome
-	unsureAt       time.Time       // the time of the latest such removal
-	failed         map[string]bool // nodes whose disk may have failed
-	slow           map[string]bool // nodes whose disk is slow
-	damaged        map[string]bool // nodes with a corrupt file that have not started successfully since
-	unrepaired     string          // a damaged node that could not be replaced when its step ended, or ""
-	survivedDamage map[string]bool // nodes that started despite a corrupt file
-	outcome        map[int]check.Damage
-	faults         map[int]check.Fault
-	undoneBy       map[int]Remedy // the verb with which the hook ends each step
-	// declined is the reason why the step that is being injected may have had no effect, or nil.
-	declined error
+	victims  map[int][]string // the victims of each active step
+	down     map[string]int   // down, paused and frozen count the active steps with that effect on each node
+	paused   map[string]int
+	frozen   map[string]int
+	full     map[string]bool          // nodes that may have run out of disk space
+	failed   map[string]bool          // nodes whose disk may have failed
+	damaged  map[string]bool          // nodes with a corrupt file
+	out      map[string]schedule.Exit // how each node that has not returned was taken out of the cluster
+	faults   map[int]*check.Fault
+	watches  map[int]func() check.Sighting // the symptoms that are being looked for, by step
+	undoneBy map[int]Remedy                // the verb with which the hook ends each step
 	// latest describes the most recent line of a scenario that injected a fault.
 	latest struct {
 		line    int
@@ -80,74 +75,112 @@ type action struct {
 	cue   *Cue
 }
 
-// Run executes the steps, whose times count from now, until all are over or ctx is done. It then heals the cluster and
-// returns the faults with their actual start and end times. An error means that a lab operation failed, which
-// invalidates the run.
-func (n *Nemesis) Run(ctx context.Context, steps []schedule.Step) ([]check.Fault, error) {
-	return n.run(ctx, actions(steps, nil), false)
+// refusal means that the state of the cluster did not allow an action, as opposed to a failure of the lab or the hook.
+type refusal struct {
+	error
+	// untouched is set if nothing was done to the nodes.
+	untouched bool
 }
 
-// Play is like Run for a scenario, which lasts until end. Its clock stops while a step is carried out, so that a slow
-// step does not shorten the intervals between later ones.
-func (n *Nemesis) Play(ctx context.Context, steps []schedule.Step, cues []Cue,
-	end time.Duration) ([]check.Fault, error) {
-	last := Cue{At: end, Line: math.MaxInt, Do: func([]string, string) {}}
-	return n.run(ctx, actions(steps, append(slices.Clip(cues), last)), true)
+// Outcome is what a nemesis did.
+type Outcome struct {
+	// Faults holds the faults with their actual times and their symptoms.
+	Faults []check.Fault
+	// Stopped, if not nil, names the step that could not run. Later steps were not tried.
+	Stopped *check.Omission
 }
 
-func (n *Nemesis) run(ctx context.Context, all []action, keepIntervals bool) ([]check.Fault, error) {
+// Play executes the steps and cues, whose times count from now, until end or until ctx is done. It then heals the
+// cluster. It adds, reorders and skips nothing: a step that cannot run ends the play. The clock stops while a step is
+// carried out, so that a slow step does not shorten the intervals between later ones. An error means that the lab or the
+// hook failed, which invalidates the run.
+func (n *Nemesis) Play(ctx context.Context, steps []schedule.Step, cues []Cue, end time.Duration) (Outcome, error) {
 	n.reset()
+	last := Cue{At: end, Line: math.MaxInt, Do: func([]string, string) {}}
 	start := time.Now()
-	var errs []error
-	for _, a := range all {
+	for _, a := range actions(steps, append(slices.Clip(cues), last)) {
 		if !await(ctx, start.Add(a.at)) {
 			break
 		}
 		if err := n.act(a); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", a.step.What(), err))
-			break
+			return n.finish(a, err)
 		}
 		if Of(a.step.Kind).Mode == Sequence {
 			start = start.Add(max(0, time.Since(start)-a.step.End()))
-		} else if keepIntervals {
+		} else {
 			start = time.Now().Add(-a.at)
 		}
 	}
-	errs = append(errs, n.healAll())
-	return n.list(), errors.Join(errs...)
+	return n.finish(action{}, nil)
+}
+
+// finish heals the cluster after the last action, which may have failed with err.
+func (n *Nemesis) finish(last action, err error) (o Outcome, _ error) {
+	if _, refused := errors.AsType[*refusal](err); refused {
+		o.Stopped = &check.Omission{What: last.String(), Reason: "could not run: " + strings.TrimSpace(err.Error())}
+		n.printf("%s %s", o.Stopped.What, o.Stopped.Reason)
+		err = nil
+	} else if err != nil {
+		err = fmt.Errorf("%s: %w", last, err)
+	}
+	err = errors.Join(err, n.healAll())
+	for _, f := range n.faults {
+		o.Faults = append(o.Faults, *f)
+	}
+	slices.SortFunc(WithEffects(o.Faults...), func(a, b check.Fault) int { return cmp.Compare(a.Start, b.Start) })
+	return o, err
 }
 
 // Inject begins a fault and leaves it in effect, unless it ends by itself.
 func (n *Nemesis) Inject(s schedule.Step) error {
 	n.reset()
-	if err := cmp.Or(n.begin(s), n.declined); err != nil || !VerbOf(s).Timed {
+	if err := n.begin(s); err != nil || !VerbOf(s).Timed {
 		return err
 	}
 	return n.end(s)
 }
 
-// Hold injects one fault, calls during with its victims, and heals the cluster once ctx is done.
-func (n *Nemesis) Hold(ctx context.Context, s schedule.Step, during func(victims []string)) ([]check.Fault, error) {
+// Hold injects the lasting fault, calls during with its victims, and heals the cluster after the step's length.
+func (n *Nemesis) Hold(ctx context.Context, s schedule.Step, during func(victims []string)) (Outcome, error) {
 	n.reset()
 	err := n.begin(s)
 	if err == nil {
+		n.faults[s.Number].Lasting = true
 		during(n.victims[s.Number])
-		<-ctx.Done()
-	} else {
-		err = fmt.Errorf("%s: %w", s.What(), err)
+		await(ctx, time.Now().Add(s.Length))
 	}
-	err = errors.Join(err, n.healAll())
-	return n.list(), err
+	return n.finish(action{line: s.Line, step: s, begin: true}, err)
 }
 
 func (n *Nemesis) reset() {
-	n.victims, n.faults = map[int][]string{}, map[int]check.Fault{}
-	n.full, n.away, n.gone, n.unsure = map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
-	n.failed, n.slow, n.damaged, n.survivedDamage = map[string]bool{}, map[string]bool{}, map[string]bool{},
-		map[string]bool{}
-	n.outcome, n.undoneBy, n.unsureAt = map[int]check.Damage{}, map[int]Remedy{}, time.Time{}
-	n.latest.leader = n.Leader()
+	n.victims, n.faults, n.undoneBy = map[int][]string{}, map[int]*check.Fault{}, map[int]Remedy{}
+	n.full, n.failed, n.damaged = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	n.down, n.paused, n.frozen = map[string]int{}, map[string]int{}, map[string]int{}
+	n.out, n.watches = map[string]schedule.Exit{}, map[int]func() check.Sighting{}
+	n.latest.leader = n.Leader()
+}
+
+// String names the action in messages.
+func (a action) String() string {
+	text := a.step.What()
+	if !a.begin {
+		text = "the end of " + text
+	}
+	if a.step.Line == 0 {
+		return fmt.Sprintf("step %d: %s", a.step.Number, text)
+	}
+	if a.line == schedule.AfterLastLine {
+		a.line = a.step.Line
+	}
+	return fmt.Sprintf("line %d: %s", a.line, text)
+}
+
+// rank orders the actions of one line, such as a heal. Members return last, because they need a quorum.
+func (a action) rank() int {
+	if !a.begin && Of(a.step.Kind).ChangesMembers {
+		return 1
+	}
+	return 0
 }
 
 func actions(steps []schedule.Step, cues []Cue) []action {
@@ -161,7 +194,9 @@ func actions(steps []schedule.Step, cues []Cue) []action {
 	for _, c := range cues {
 		all = append(all, action{at: c.At, line: c.Line, cue: &c})
 	}
-	slices.SortStableFunc(all, func(a, b action) int { return cmp.Or(cmp.Compare(a.at, b.at), a.line-b.line) })
+	slices.SortStableFunc(all, func(a, b action) int {
+		return cmp.Or(cmp.Compare(a.at, b.at), a.line-b.line, a.rank()-b.rank())
+	})
 	return all
 }
 
@@ -190,31 +225,40 @@ func (n *Nemesis) act(a action) error {
 }
 
 func (n *Nemesis) begin(s schedule.Step) error {
-	victims := n.resolve(s.Victims, nil)
-	if s.Kind == schedule.Depose {
-		victims = append(victims, n.NonVoters...)
-	}
+	victims := n.victimsOf(s)
+	n.conclude(victims)
 	n.announce(s, victims)
-	f := check.Fault{Kind: string(s.Kind), Nodes: victims, Apart: s.Apart, Mbit: s.Mbit, Start: n.Log.Now(),
-		End: history.Never}
+	f := &check.Fault{Kind: string(s.Kind), Verb: VerbOf(s).Name, Line: s.Line, Nodes: victims, Apart: s.Apart,
+		Mbit: s.Mbit, Start: n.Log.Now(), End: history.Never}
 	inject := Of(s.Kind).inject
 	if n.Hook != nil {
 		inject = (*Nemesis).injectByHook
 	}
-	n.victims[s.Number], n.declined = victims, nil
+	n.victims[s.Number], n.faults[s.Number] = victims, f
+	from, to := n.paths(s, victims) // before the fault moves the leadership
 	err := inject(n, s, victims)
 	f.Held = check.Span{Start: n.Log.Now(), End: history.Never}
-	if d, ok := n.outcome[s.Number]; ok {
-		f.Damage = &d
+	if r, ok := errors.AsType[*refusal](err); ok && r.untouched {
+		f.Skipped = r.Error()
 	}
-	if errors.Is(n.declined, errBusy) {
-		f.Skipped = errBusy.Error()
+	if err == nil && n.Witness != nil {
+		n.watch(s, victims, from, to)
 	}
-	if n.declined != nil {
-		n.printf("%s: %v", s.What(), n.declined)
-	}
-	n.faults[s.Number] = f
 	return err
+}
+
+// victimsOf returns the nodes that a step hits. The spare node of the members workload comes and goes by itself, so
+// the first node stands in if the spare one leads and the step depends on its membership.
+func (n *Nemesis) victimsOf(s schedule.Step) []string {
+	victims, f := n.resolve(s.Victims, nil), Of(s.Kind)
+	needsMember := f.ChangesMembers || f.Mode == Sequence
+	switch {
+	case s.Kind == schedule.Depose:
+		return append(victims, n.NonVoters...)
+	case needsMember && !slices.Contains(n.names(), victims[0]):
+		return n.names()[:1]
+	}
+	return victims
 }
 
 // announce records that a step begins.
@@ -240,9 +284,9 @@ func (n *Nemesis) end(s schedule.Step) error {
 	if !active {
 		return nil // a hook's heal has ended it
 	}
+	n.conclude(victims)
 	f := n.faults[s.Number]
 	f.Held.End = n.Log.Now()
-	n.faults[s.Number] = f
 	undo := Of(s.Kind).undo
 	if n.Hook != nil {
 		undo = (*Nemesis).undoByHook
@@ -250,15 +294,7 @@ func (n *Nemesis) end(s schedule.Step) error {
 	if err := undo(n, s, victims); err != nil {
 		return err
 	}
-	n.settle()
-	if len(n.victims) == 1 && time.Since(n.unsureAt) > removalDecided {
-		for _, name := range n.names() {
-			if n.prolong(name) {
-				n.readmit(name, returnTimeout)
-				n.unsure[name] = n.gone[name]
-			}
-		}
-	}
+	f.End = n.Log.Now()
 	delete(n.victims, s.Number)
 	n.Log.Note("fault", strings.Join(victims, ","), "end "+s.What(), nil)
 	n.printf("end of %s", describe(s, victims))
@@ -277,30 +313,6 @@ func (n *Nemesis) names() []string {
 		return n.Hook.Nodes
 	}
 	return n.Lab.Names()
-}
-
-// prolong reopens a node's last churn fault if the outcome of its removal was unknown: it may have taken effect after
-// the node was last seen as a member.
-func (n *Nemesis) prolong(name string) bool {
-	for _, number := range slices.Backward(slices.Sorted(maps.Keys(n.faults))) {
-		if f := n.faults[number]; n.unsure[name] && f.Kind == string(schedule.Churn) && slices.Contains(f.Nodes, name) {
-			f.End = history.Never
-			n.faults[number] = f
-			return true
-		}
-	}
-	return false
-}
-
-// settle sets the end time of each fault that has been undone, once all of its victims are members again.
-func (n *Nemesis) settle() {
-	for number, f := range n.faults {
-		if f.Held.End != history.Never && f.End == history.Never &&
-			!slices.ContainsFunc(f.Nodes, func(name string) bool { return n.gone[name] }) {
-			f.End = n.Log.Now()
-			n.faults[number] = f
-		}
-	}
 }
 
 // resolve converts node numbers to names. If no leader is known, schedule.Leader means the first node. A follower is
@@ -351,15 +363,15 @@ func (n *Nemesis) follower(leader string, taken []string) string {
 
 // healAll undoes every fault and brings all nodes back.
 func (n *Nemesis) healAll() error {
+	n.concludeAll()
 	undoing, heal := n.Log.Now(), n.healLab
 	if n.Hook != nil {
 		heal = n.healByHook
 	}
 	err := heal()
-	for number, f := range n.faults {
+	for _, f := range n.faults {
 		if f.End == history.Never {
 			f.Held.End, f.End = min(f.Held.End, undoing), n.Log.Now()
-			n.faults[number] = f
 		}
 	}
 	n.Log.Note("fault", "", "all healed", nil)
@@ -375,14 +387,7 @@ func (n *Nemesis) healLab() error {
 			n.Lab.SetClock(name, 0), n.Lab.SetDrift(name, 0), n.clearDiskFault(name), n.Lab.Start(name))
 	}
 	for _, name := range n.Lab.Names() {
-		errs = append(errs, n.repair(name, finalReturnTimeout, finalReturnTimeout))
-		n.prolong(name)
-		n.readmit(name, finalReturnTimeout)
+		_, _ = n.readmit(name), n.repair(name) // the history has the outcome, and the run waits for every node
 	}
 	return errors.Join(errs...)
-}
-
-func (n *Nemesis) list() []check.Fault {
-	byStart := func(a, b check.Fault) int { return int(a.Start - b.Start) }
-	return WithEffects(slices.SortedFunc(maps.Values(n.faults), byStart)...)
 }

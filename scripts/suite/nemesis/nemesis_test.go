@@ -21,9 +21,8 @@ import (
 
 // recorder is a fake lab that records each call and its time.
 type recorder struct {
-	start        time.Time
-	done         []string
-	replaceTried bool // set after the first attempt to replace n1
+	start time.Time
+	done  []string
 }
 
 func (r *recorder) note(format string, args ...any) error {
@@ -69,27 +68,21 @@ func (r *recorder) SetClock(node string, offset time.Duration) error {
 func (r *recorder) SetDrift(node string, percent int) error {
 	return r.note("drift %s %d", node, percent)
 }
-func (r *recorder) Bridge(name, over string) error { return r.note("bridge %s %s", name, over) }
+func (r *recorder) Bridge(name, over string) error         { return r.note("bridge %s %s", name, over) }
+func (r *recorder) Halves(string) (first, second []string) { return nil, nil }
 func (r *recorder) Spoil(name string, from, to []string, q lab.Quality) error {
 	return r.note("spoil %s %v>%v %+v", name, from, to, q)
 }
 func (r *recorder) RemoveMember(_ context.Context, node string, exit schedule.Exit) error {
 	err := r.note("go %s %s", node, exit)
-	since := time.Since(r.start)
-	switch {
-	case exit == schedule.Replace && since >= 20*second && since < 30*second:
-		err = errors.New("no quorum for ten seconds")
-	case node == "n2": // removals of n2 have an unknown outcome
+	if node == "n2" && exit == schedule.Remove {
 		err = errors.New("outcome unknown")
-	case node == "n1" && exit == schedule.Replace && !r.replaceTried: // the first attempt finds no leader
-		r.replaceTried, err = true, errors.New("no quorum")
 	}
 	return err
 }
-func (r *recorder) Readmit(ctx context.Context, node string) error {
-	if node == "n3" && time.Since(r.start) < time.Minute { // n3 cannot rejoin during the first minute
-		<-ctx.Done()
-		return ctx.Err()
+func (r *recorder) Readmit(_ context.Context, node string) error {
+	if node == "n3" {
+		time.Sleep(20 * second)
 	}
 	return r.note("return %s", node)
 }
@@ -110,9 +103,10 @@ func simulate(t *testing.T, limit time.Duration, steps ...schedule.Step) (done [
 		n := nemesis.Nemesis{Lab: r, Clients: r, NonVoters: []string{"n3"}, Log: log, Leader: func() string { return "n2" }}
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
-		all, err := n.Run(ctx, steps)
-		if err != nil {
-			t.Error(err)
+		outcome, err := n.Play(ctx, steps, nil, 0)
+		all := outcome.Faults
+		if err != nil || outcome.Stopped != nil {
+			t.Error(err, outcome.Stopped)
 		}
 		healing := slices.IndexFunc(r.done, func(text string) bool { return strings.HasSuffix(text, " heal ") })
 		end := strings.Join(r.done[healing:], "\n")
@@ -247,76 +241,6 @@ func TestDiskAndClockFaultsAreInjectedAndUndone(t *testing.T) {
 	checkCalls(t, got, want)
 }
 
-// The wait for a node that does not rejoin is limited, and repeated at the end. No other node is removed meanwhile, and
-// a killed node is never removed.
-func TestChurnRemovesOneMemberAtATime(t *testing.T) {
-	got, _, healed := simulate(t, time.Minute,
-		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Churn, Victims: []int{1}, Exit: schedule.Leave},
-		schedule.Step{Number: 2, At: 3 * second, Length: second, Kind: schedule.Churn, Victims: []int{2}, Exit: schedule.Remove},
-		schedule.Step{Number: 3, At: 6 * second, Length: 3 * second, Kind: schedule.Kill, Victims: []int{2}},
-		schedule.Step{Number: 4, At: 7 * second, Length: second, Kind: schedule.Churn, Victims: []int{2}, Exit: schedule.Remove},
-		schedule.Step{Number: 5, At: 10 * second, Length: second, Kind: schedule.Churn, Victims: []int{3}, Exit: schedule.Replace},
-		schedule.Step{Number: 6, At: 40 * second, Length: second, Kind: schedule.Churn, Victims: []int{1}, Exit: schedule.Remove},
-	)
-	want := []string{"1s go n1 leave", "2s return n1", "3s go n2 remove", "4s return n2", "6s kill n2", "9s start n2", "10s go n3 replace"}
-	checkCalls(t, got, want)
-	if slices.ContainsFunc(healed, func(text string) bool { return strings.HasSuffix(text, "return n1") }) {
-		t.Errorf("n1 was readmitted again after it had rejoined: %q", healed)
-	}
-	if !slices.ContainsFunc(healed, func(text string) bool { return strings.HasSuffix(text, "return n2") }) {
-		t.Errorf("n2, whose removal had an unknown outcome, was not readmitted at the end: %q", healed)
-	}
-}
-
-// An active step may be what keeps a node from rejoining, so the wait for that node must not delay its end for long.
-func TestFailedRejoinDelaysOtherStepsOnlyBriefly(t *testing.T) {
-	got, _, _ := simulate(t, time.Minute,
-		schedule.Step{Number: 1, At: second, Length: 3 * second, Kind: schedule.Churn, Victims: []int{3}, Exit: schedule.Leave},
-		schedule.Step{Number: 2, At: 3 * second, Length: 3 * second, Kind: schedule.Kill, Victims: []int{1, 2}},
-	)
-	checkCalls(t, got, []string{"1s go n3 leave", "3s kill n1", "3s kill n2", "10s start n1", "10s start n2"})
-}
-
-func TestDamageIsSkippedDuringDiskFault(t *testing.T) {
-	got, _, _ := simulate(t, time.Minute,
-		schedule.Step{Number: 1, At: second, Length: 4 * second, Kind: schedule.DiskSlow, Victims: []int{1}, Delay: 200 * time.Millisecond},
-		schedule.Step{Number: 2, At: 2 * second, Length: second, Kind: schedule.Damage, Victims: []int{1}, File: "log", Place: 7},
-		schedule.Step{Number: 3, At: 6 * second, Length: second, Kind: schedule.Damage, Victims: []int{2}, File: "log", Place: 7},
-	)
-	checkCalls(t, got, []string{"1s diskfault n1 slow 200ms", "5s cleardisk n1", "6s kill n2", "6s damage n2 log 7", "6s await n2", "7s await n2"})
-}
-
-// A node that failed to rejoin is readmitted before the next removal. The faults that affected it end only then.
-func TestLateRejoinExtendsFaults(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		start := time.Now()
-		log := newLog(t)
-		r := &recorder{start: start}
-		n := nemesis.Nemesis{Lab: r, Log: log, Leader: func() string { return "n2" }}
-		faults, err := n.Run(t.Context(), []schedule.Step{
-			{Number: 1, At: 10 * second, Length: second, Kind: schedule.Churn, Victims: []int{3}, Exit: schedule.Replace},
-			{Number: 2, At: 40 * second, Length: 3 * second, Kind: schedule.Partition, Victims: []int{1, 2, 3}, Apart: true},
-			{Number: 3, At: 70 * second, Length: second, Kind: schedule.Churn, Victims: []int{1}, Exit: schedule.Remove},
-			{Number: 4, At: 80 * second, Length: second, Kind: schedule.Kill, Victims: []int{3}},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		var got []string
-		for _, f := range faults {
-			got = append(got, fmt.Sprintf("%s held until %v, over at %v", f.Kind, time.Duration(f.Held.End), time.Duration(f.End)))
-		}
-		want := []string{"churn held until 11s, over at 1m10s", "partition held until 43s, over at 1m10s",
-			"churn held until 1m11s, over at 1m11s", "kill held until 1m21s, over at 1m21s"}
-		if d := cmp.Diff(got, want); d != "" {
-			t.Errorf("faults (-got +want):\n%s", d)
-		}
-		if text := strings.Join(r.done, "\n"); !strings.Contains(text, "1m10s return n3\n1m10s go n1 remove") {
-			t.Errorf("done:\n%s", text)
-		}
-	})
-}
-
 func TestDiskErrorRestartsNodeButSlowDiskDoesNot(t *testing.T) {
 	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.DiskError, Victims: []int{1, 2}},
@@ -343,8 +267,7 @@ func TestMoveRestartsNodesUnlessKilled(t *testing.T) {
 	checkCalls(t, got, []string{"1s move [n1 n3]", "2s kill n1", "3s start n3", "5s start n1"})
 }
 
-// A node that exits on a corrupt file is replaced. One that starts is kept, and checked again at the end. Damage and
-// churn steps are skipped while another node may have lost its data.
+// A node that exits on a corrupt file is replaced. One that starts is kept, and checked again at the end.
 func TestDamageReplacesOnlyNodesThatCannotStart(t *testing.T) {
 	damage := func(number int, at time.Duration, victim int) schedule.Step {
 		return schedule.Step{Number: number, At: at, Length: 2 * second, Kind: schedule.Damage, Victims: []int{victim}, File: "log", Place: 7}
@@ -352,44 +275,17 @@ func TestDamageReplacesOnlyNodesThatCannotStart(t *testing.T) {
 	got, _, healed := simulate(t, time.Minute,
 		damage(1, second, 2),
 		damage(2, 4*second, 1),
-		schedule.Step{Number: 3, At: 5 * second, Length: 500 * time.Millisecond, Kind: schedule.Churn, Victims: []int{3}, Exit: schedule.Replace},
-		damage(4, 5*second, 3),
 		damage(5, 8*second, 3),
 	)
 	want := []string{
 		"1s kill n2", "1s damage n2 log 7", "1s await n2", "3s await n2",
-		"4s kill n1", "4s damage n1 log 7", "4s await n1", "6s await n1", "6s go n1 replace", "7s go n1 replace", "7s return n1",
-		"8s kill n3", "8s damage n3 log 7", "8s await n3", "23s await n3", "38s go n3 replace",
+		"4s kill n1", "4s damage n1 log 7", "4s await n1", "6s await n1", "6s go n1 replace", "6s return n1",
+		"8s kill n3", "8s damage n3 log 7", "8s await n3", "25s await n3", "40s go n3 replace", "1m0s return n3",
 	}
 	checkCalls(t, got, want)
 	text := strings.Join(healed, "\n")
 	if !strings.Contains(text, "await n2") || strings.Contains(text, "return n1") {
 		t.Errorf("at the end:\n%s", text)
-	}
-}
-
-// After a removal with an unknown outcome, no node is damaged until the removal must have been decided.
-func TestDamageIsSkippedWhileRemovalIsUndecided(t *testing.T) {
-	damage := func(number int, at time.Duration) schedule.Step {
-		return schedule.Step{Number: number, At: at, Length: second, Kind: schedule.Damage, Victims: []int{1}, File: "log", Place: 7}
-	}
-	got, _, _ := simulate(t, 2*time.Minute,
-		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Churn, Victims: []int{2}, Exit: schedule.Remove},
-		damage(2, 4*second), damage(3, 59*second), damage(4, 63*second),
-	)
-	checkCalls(t, got[:5], []string{"1s go n2 remove", "2s return n2", "1m3s kill n1", "1m3s damage n1 log 7", "1m3s await n1"})
-}
-
-// A damaged node that could not be removed when its step ended is replaced before the next one is damaged.
-func TestDamagedNodeIsReplacedBeforeNextDamage(t *testing.T) {
-	damage := func(number int, at time.Duration, victim int) schedule.Step {
-		return schedule.Step{Number: number, At: at, Length: 2 * second, Kind: schedule.Damage, Victims: []int{victim}, File: "log", Place: 7}
-	}
-	got, _, _ := simulate(t, time.Minute, damage(1, 21*second, 1), damage(2, 40*second, 2))
-	text := strings.Join(got, "\n")
-	want := "\n40s await n1\n40s go n1 replace\n41s go n1 replace\n41s return n1\n41s kill n2\n"
-	if early, _, found := strings.Cut(text, want); !found || strings.Contains(early, "return n1") {
-		t.Errorf("done, want%s:\n%s", want, text)
 	}
 }
 
@@ -403,15 +299,13 @@ func TestInterruptedRunFreesFullDiskAndRestartsNode(t *testing.T) {
 	}
 }
 
-func TestHoldKeepsFaultUntilContextIsDone(t *testing.T) {
+func TestHoldKeepsFaultForItsLength(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		log := newLog(t)
 		r := &recorder{start: time.Now()}
 		n := nemesis.Nemesis{Lab: r, Log: log, Leader: func() string { return "n2" }}
-		ctx, cancel := context.WithTimeout(t.Context(), 5*second)
-		defer cancel()
-		faults, err := n.Hold(ctx, schedule.Step{Number: 9, Kind: schedule.Pause, Victims: []int{3}}, func(victims []string) { _ = r.note("held %v", victims) })
-		if err != nil || len(faults) != 1 || faults[0].End-faults[0].Start != int64(5*second) {
+		outcome, err := n.Hold(t.Context(), schedule.Step{Number: 9, Length: 5 * second, Kind: schedule.Pause, Victims: []int{3}}, func(victims []string) { _ = r.note("held %v", victims) })
+		if faults := outcome.Faults; err != nil || len(faults) != 1 || !faults[0].Lasting || faults[0].End-faults[0].Start != int64(5*second) {
 			t.Errorf("faults %v, %v", faults, err)
 		}
 		checkCalls(t, r.done[:3], []string{"0s pause n3", "0s held [n3]", "5s heal "})

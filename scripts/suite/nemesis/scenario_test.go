@@ -55,7 +55,8 @@ func compile(t *testing.T, text string) *scenario.Scenario {
 	return s
 }
 
-// play runs a scenario in virtual time, in which n2 leads. It returns the calls before the final healing.
+// play runs a scenario in virtual time, in which n2 leads. It returns the calls before the final healing, followed
+// by the step that could not run, if any.
 func play(t *testing.T, text string) (calls []string) {
 	t.Helper()
 	virtual.Test(t, func(t *testing.T) {
@@ -66,10 +67,14 @@ func play(t *testing.T, text string) (calls []string) {
 				Do: func(nodes []string, _ string) { _ = r.note("expect %v", nodes) }})
 		}
 		n := nemesis.Nemesis{Lab: r, Clients: r, Log: newLog(t), Leader: func() string { return "n2" }}
-		if _, err := n.Play(t.Context(), s.Steps, cues, s.End); err != nil {
+		outcome, err := n.Play(t.Context(), s.Steps, cues, s.End)
+		if err != nil {
 			t.Error(err)
 		}
 		calls = r.done[:slices.IndexFunc(r.done, func(call string) bool { return strings.HasSuffix(call, " heal ") })]
+		if s := outcome.Stopped; s != nil {
+			calls = append(calls, s.What+" "+s.Reason)
+		}
 	})
 	return calls
 }
@@ -88,7 +93,47 @@ func TestSimultaneousLinesRunInOrder(t *testing.T) {
 // n3 takes 20 s to return.
 func TestSlowStepKeepsLaterIntervals(t *testing.T) {
 	got := play(t, "1s leave n3 for 1s\n3s pause n1 for 2s")
-	checkCalls(t, got, []string{"1s go n3 leave", "23s pause n1", "25s resume n1"})
+	checkCalls(t, got, []string{"1s go n3 leave", "22s return n3", "23s pause n1", "25s resume n1"})
+}
+
+func TestMembersChangeExactlyAsWritten(t *testing.T) {
+	for text, want := range map[string][]string{
+		"1s leave n1\n2s leave n2\n3s join n2\n4s join n1": {"1s go n1 leave", "2s go n2 leave", "3s return n2", "4s return n1"},
+		"1s kill n1 for 2s\n2s remove n1 for 2s":           {"1s kill n1", "2s go n1 remove", "3s start n1", "4s return n1"},
+		"1s wipe n1 for 3s\n2s kill n1 for 1s":             {"1s go n1 wipe", "2s kill n1", "4s return n1"},
+		"1s leave n1\n2s kill n2\n3s heal":                 {"1s go n1 leave", "2s kill n2", "3s start n2", "3s return n1"},
+		"1s leave n1\n2s kill n2":                          {"1s go n1 leave", "2s kill n2", "4s start n2", "4s return n1"},
+	} {
+		checkCalls(t, play(t, text), want)
+	}
+}
+
+func TestStepThatCannotRunEndsThePlayWithItsLine(t *testing.T) {
+	for text, want := range map[string][]string{
+		"1s kill leader\n2s leave n2":    {"1s kill n2", "line 2: leave n2 could not run: another fault keeps n2 down or paused"},
+		"1s leave leader\n2s replace n2": {"1s go n2 leave", "line 2: replace n2 could not run: n2 has not returned from leave"},
+		"1s remove n2":                   {"1s go n2 remove", "line 1: remove n2 could not run: outcome unknown"},
+		"1s diskhang n1\n2s damage n1 log": {"1s freeze n1",
+			"line 2: damage n1 log 50% could not run: another fault of its disk keeps n1 from starting"},
+		"1s leave n2\n2s pause leader\n3s join n2": {"1s go n2 leave", "2s pause n2",
+			"line 3: the end of leave n2 could not run: another fault keeps n2 down or paused"},
+	} {
+		checkCalls(t, play(t, text+"\n9s kill n3"), want)
+	}
+}
+
+func TestHealOfAHookMustNotEndAnotherFaultEarly(t *testing.T) {
+	for text, want := range map[string]bool{
+		"1s kill n1 for 5s\n2s partition n2 for 1s":  true,
+		"1s kill n1\n2s partition n2\n3s heal":       false,
+		"1s leave n1 for 5s\n2s partition n2 for 1s": false,
+		"1s partition n2 for 1s\n2s kill n1":         false,
+		"1s partition n2 for 5s\n2s kill n1 for 1s":  false,
+	} {
+		if _, _, got := nemesis.HealedEarly(compile(t, text).Steps); got != want {
+			t.Errorf("%q: healed early = %t, want %t", text, got, want)
+		}
+	}
 }
 
 // playByHook runs a scenario with a hook that logs its arguments and then runs a shell command. The hook is a real

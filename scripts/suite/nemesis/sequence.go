@@ -10,6 +10,7 @@ import (
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
 	"floe/scripts/suite/schedule"
+	"floe/scripts/suite/symptom"
 )
 
 const (
@@ -27,53 +28,46 @@ type sequence struct {
 	victim string
 	// stopped maps each node that is down to the key of its kill in faults.
 	stopped map[string]int
+	// sighting tells whether the sequence reached the state that it tests.
+	sighting check.Sighting
 	// err collects the errors of the lab, which invalidate the run.
 	err error
 }
 
-// runSequence executes a whole step. It skips the step unless the cluster is healthy, because a sequence stops as many
-// nodes as the cluster can tolerate.
+// runSequence executes a whole step. It needs a healthy cluster, because a sequence stops as many nodes as the cluster
+// can tolerate.
 func (n *Nemesis) runSequence(step schedule.Step) error {
-	release, err := n.prepareSequence(step.Kind)
+	release, err := n.prepareSequence()
 	defer release()
 	if err != nil {
-		n.Log.Note("fault", "", fmt.Sprintf("skip %s: %v", step.What(), err), nil)
-		n.printf("%s: skipped: %v", step.What(), err)
-		now := n.Log.Now()
-		n.faults[step.Number] = check.Fault{Kind: string(step.Kind), Start: now, End: now,
-			Held: check.Span{Start: now, End: now}, Skipped: err.Error()}
-		return nil
+		return &refusal{err, true}
 	}
-	s := &sequence{Nemesis: n, step: step, victim: n.resolve(step.Victims, nil)[0], stopped: map[string]int{}}
-	if !slices.Contains(n.Lab.Names(), s.victim) { // the last known leader is the spare node of the members workload
-		s.victim = n.Lab.Names()[0]
-	}
+	s := &sequence{Nemesis: n, step: step, victim: n.victimsOf(step)[0], stopped: map[string]int{},
+		sighting: check.Sighting{Symptom: check.Seen, Evidence: "each of its actions took effect"}}
 	n.Clients.GatherLog(s.victim)
 	n.announce(step, []string{s.victim})
 	entireStep := s.open(step.Kind, s.victim, noAction)
 	Of(step.Kind).play(s)
 	s.expect("every node is ready again", settleLimit, n.Clients.Settle)
 	s.close(entireStep, noAction)
+	s.faults[entireStep].Sighting = s.sighting
 	n.Log.Note("fault", s.victim, "end "+step.What(), nil)
 	return s.err
 }
 
 // prepareSequence waits for a healthy cluster, whose membership then stays fixed until release is called.
-func (n *Nemesis) prepareSequence(kind schedule.Kind) (release func(), err error) {
-	release = func() {}
-	n.readmitAll()
-	switch {
-	case len(n.damaged) > 0 || anyGone(n.gone) || time.Since(n.unsureAt) < removalDecided:
-		return release, errBusy
-	case kind != schedule.Mixed && len(n.notUpgraded()) > 0:
-		return release, errors.New("the upgrade is not complete")
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), settleLimit)
+func (n *Nemesis) prepareSequence() (release func(), err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*settleLimit)
 	defer cancel()
 	if release, err = n.Clients.HoldMembers(ctx); err != nil {
 		return release, err
 	}
 	return release, n.Clients.Settle(ctx)
+}
+
+// miss records that the sequence did not reach the state that it is meant to test.
+func (s *sequence) miss(format string, args ...any) {
+	s.sighting = check.Sighting{Symptom: check.Unconfirmable, Evidence: fmt.Sprintf(format, args...)}
 }
 
 func (n *Nemesis) notUpgraded() []string {
@@ -92,7 +86,8 @@ func (s *sequence) try(errs ...error) { s.err = errors.Join(s.err, errors.Join(e
 
 // open begins a fault on one node and returns its key in faults. The keys are negative, unlike the numbers of steps.
 func (s *sequence) open(kind schedule.Kind, node string, do func(string) error) int {
-	f := check.Fault{Kind: string(kind), Nodes: []string{node}, Start: s.Log.Now(), End: history.Never}
+	f := &check.Fault{Kind: string(kind), Line: s.step.Line, Nodes: []string{node}, Start: s.Log.Now(),
+		End: history.Never}
 	s.try(do(node))
 	f.Held = check.Span{Start: s.Log.Now(), End: history.Never}
 	key := -1 - len(s.faults)
@@ -104,14 +99,16 @@ func (s *sequence) open(kind schedule.Kind, node string, do func(string) error) 
 func (s *sequence) close(key int, undo func(string) error) {
 	f := s.faults[key]
 	f.Held.End = s.Log.Now()
-	s.faults[key] = f
 	s.try(undo(f.Nodes[0]))
-	s.settle()
+	f.End = s.Log.Now()
 }
 
 func (s *sequence) kill(nodes ...string) {
 	for _, node := range nodes {
 		s.stopped[node] = s.open(schedule.Kill, node, s.Lab.Kill)
+		if s.Witness != nil {
+			s.faults[s.stopped[node]].Sighting = s.Witness.Watch(symptom.Silent, symptom.Scene{Victims: []string{node}})()
+		}
 	}
 }
 
@@ -163,16 +160,12 @@ func (s *sequence) expectRejoin() bool {
 	return s.expect("the empty node replaces its predecessor", settleLimit, s.Clients.Settle)
 }
 
-// replaceByForce is the operator's remedy for a victim that did not rejoin.
-func (s *sequence) replaceByForce(string) error {
-	_ = s.removeMember(s.victim, schedule.Replace) // the history has the outcome
-	s.readmit(s.victim, returnTimeout)
-	return nil
-}
-
-// lead makes a voter the leader, and reports whether that worked. A sequence is valid without it, but tests less.
+// lead makes a voter the leader, and reports whether that worked.
 func (s *sequence) lead(node string) bool {
 	err := within(actLimit, func(ctx context.Context) error { return s.Clients.Lead(ctx, node) })
 	s.noteResult(node, "take the leadership", err)
+	if err != nil {
+		s.miss("%s did not become the leader", node)
+	}
 	return err == nil
 }

@@ -69,12 +69,12 @@ func TestSequencesReportEachNodesFaults(t *testing.T) {
 			r := &recorder{start: time.Now()}
 			n := nemesis.Nemesis{Lab: r, Clients: r, Log: log, Leader: func() string { return "n2" }}
 			c.step.Number, c.step.Victims = 1, []int{3}
-			faults, err := n.Run(t.Context(), []schedule.Step{c.step})
+			outcome, err := n.Play(t.Context(), []schedule.Step{c.step}, nil, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
 			var got []string
-			for _, f := range faults {
+			for _, f := range outcome.Faults {
 				got = append(got, fmt.Sprintf("%s %s %v-%v", f.Kind, f.Nodes[0], time.Duration(f.Start), time.Duration(f.End)))
 			}
 			slices.Sort(got)
@@ -92,14 +92,6 @@ func TestLongSequenceDelaysLaterSteps(t *testing.T) {
 	)
 	want := []string{"1s kill n1", "1s start n1 --timing fast", "6s kill n1", "6s start n1", "7s pause n2", "8s resume n2"}
 	checkCalls(t, got, want)
-}
-
-func TestSequenceIsSkippedWhileARemovalIsUndecided(t *testing.T) {
-	got, _, _ := simulate(t, time.Minute,
-		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Churn, Victims: []int{2}, Exit: schedule.Remove},
-		schedule.Step{Number: 2, At: 4 * second, Length: second, Kind: schedule.Rollback, Victims: []int{1}},
-	)
-	checkCalls(t, got, []string{"1s go n2 remove", "2s return n2"})
 }
 
 func (r *recorder) JoinSilent(node string, _ time.Duration) error { return r.note("silent %s", node) }

@@ -21,7 +21,7 @@ func (s *sequence) restorePredecessor() {
 	s.try(s.Lab.MoveAside(victim), s.Lab.StartWith(victim, "--rejoin"))
 	if !s.expectRejoin() {
 		s.try(s.Lab.DropAside(victim))
-		s.close(replacement, s.replaceByForce)
+		s.close(replacement, s.replace)
 		return
 	}
 	s.close(replacement, noAction)
@@ -53,6 +53,7 @@ func (s *sequence) restoreCopy() {
 	s.revive([]string{victim})
 	current := s.expect("the restarted node is ready", settleLimit, s.Clients.Settle) && s.expectCommit(victim)
 	if !current || s.Leader() == victim {
+		s.miss("%s leads or lags, so no leader could detect its older copy", victim)
 		s.try(s.Lab.DropAside(victim))
 		return
 	}
@@ -80,7 +81,7 @@ func (s *sequence) wakeZombie() {
 	s.try(s.Lab.StartSuccessor(victim))
 	if !s.expectRejoin() {
 		s.close(frozen, s.Lab.AdoptSuccessor)
-		s.close(replacement, s.replaceByForce)
+		s.close(replacement, s.replace)
 		return
 	}
 	if s.step.Leaderless {
@@ -144,8 +145,7 @@ func (s *sequence) orphanEntries() {
 	s.Clients.GatherLog(rest[0])
 
 	s.revive([]string{victim})
-	s.noteResult(victim, "return", within(startTimeout,
-		func(ctx context.Context) error { return s.Lab.StartAndWait(ctx, victim) }))
+	s.noteResult(victim, "return", s.startAndWait(victim))
 	down := rest[:s.tolerated()]
 	s.kill(down...)
 	s.expectCommit(s.voters(down...)...)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"floe/scripts/suite/schedule"
+	"floe/scripts/suite/symptom"
 )
 
 // Verb is a command that injects a fault, in scripts/fault and in scenarios.
@@ -23,6 +24,8 @@ type Verb struct {
 	Timed  bool
 	Length time.Duration
 
+	// symptom, if not nil, replaces that of the fault.
+	symptom symptom.Probe
 	// args follow the nodes.
 	args []arg
 	// complete, if not nil, sets the fields of a parsed step that follow from the verb and the size of the cluster.
@@ -84,6 +87,13 @@ func (c Cluster) Parse(words []string) (schedule.Step, error) {
 	if i := slices.Index(words, "--oneway"); name == "partition" && i >= 0 {
 		name, words = "oneway", slices.Delete(slices.Clone(words), i, i+1)
 	}
+	if name == "partition" && len(words) > 1 && slices.ContainsFunc(words, isList) {
+		if !c.areTwoSides(words) {
+			return step{}, errors.New(`partition takes the nodes of one side, as in "partition n1 n2", or two lists ` +
+				"that name every node once")
+		}
+		words = words[:1]
+	}
 	for _, f := range table {
 		for _, v := range f.Verbs {
 			if v.Name != name {
@@ -98,6 +108,18 @@ func (c Cluster) Parse(words []string) (schedule.Step, error) {
 		}
 	}
 	return step{}, fmt.Errorf("%w %q: want one of %s", ErrUnknownVerb, name, strings.Join(verbNames(), ", "))
+}
+
+// isList reports whether a word names a group of nodes.
+func isList(word string) bool { return strings.Contains(strings.Trim(word, ","), ",") }
+
+// areTwoSides reports whether the words are two groups that name each node once.
+func (c Cluster) areTwoSides(words []string) bool {
+	first, _ := c.ParseNodes(words[:1]) // a bad name fails below too
+	second, _ := c.ParseNodes(words[1:])
+	both, err := c.ParseNodes(words)
+	return err == nil && len(words) == 2 && len(both) == len(c.Names) && len(first)+len(second) == len(both) &&
+		slices.Min(both) > 0
 }
 
 // ParseRemedy reads a command that ends faults. It returns an error that wraps ErrUnknownVerb for any other command.

@@ -117,7 +117,7 @@ func (c *chart) period(s check.Span, color, label, tooltip string) {
 func (c *chart) faults(faults []check.Fault, overloads []check.Span) {
 	rows := map[string][]check.Fault{}
 	for _, f := range faults {
-		if f.Skipped == "" {
+		if f.Skipped == "" && f.Symptom != check.Absent {
 			rows[f.Kind] = append(rows[f.Kind], f)
 		}
 	}

@@ -17,6 +17,7 @@ var pageText string
 
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"duration": duration,
+	"bound":    bound,
 	"number":   number,
 	"percent":  percent,
 	"at":       func(ns int64) string { return fmt.Sprintf("%.1f s", time.Duration(ns).Seconds()) },

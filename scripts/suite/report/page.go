@@ -17,8 +17,9 @@ import (
 
 // Page is the content of a report.
 type Page struct {
-	// Result is Broken if a guarantee was broken or an expectation was not met, otherwise TooBusy if one could not be
-	// judged, and otherwise Kept. Headline says the same in a sentence. Conclude sets both.
+	// Result is Broken if a guarantee was broken or an expectation was not met, otherwise Inconclusive if the run has
+	// Flaws, otherwise TooBusy if something could not be judged, and otherwise Kept.
+	// Headline says the same in a sentence. Conclude sets both.
 	Result   check.Result `json:"result"`
 	Headline string       `json:"headline"`
 
@@ -62,6 +63,8 @@ type Page struct {
 	// NotTried lists the kinds of fault that the run did not inject, and Unchecked what it had no means to check.
 	NotTried  []check.Omission `json:"faults_not_tried,omitempty"`
 	Unchecked []check.Omission `json:"unchecked,omitempty"`
+	// Flaws lists the steps that could not run and the faults whose symptom was absent.
+	Flaws []check.Omission `json:"flaws,omitempty"`
 	// External is set if the user started the cluster.
 	External bool `json:"external,omitempty"`
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -15,11 +16,13 @@ import (
 func (p *Page) Conclude(expectations []check.Expectation) {
 	p.Verdicts = check.Complete(p.Verdicts)
 	for i, v := range p.Verdicts {
-		p.Verdicts[i] = p.Machine.Review(v)
+		p.Verdicts[i] = p.Machine.Review(check.RequireFaults(v, p.Faults))
 		p.Losses = append(p.Losses, v.Losses...)
 	}
-	unmet, unjudged := 0, len(p.verdictsWith(check.TooBusy))
+	p.Flaws = append(p.Flaws, p.faultsWith(check.Absent)...)
+	unmet, vacuous, unjudged := 0, 0, len(p.verdictsWith(check.TooBusy))
 	for _, e := range expectations {
+		e = e.JudgeLosses(p.Losses)
 		result := p.Machine.Judge(e)
 		p.Expectations = append(p.Expectations, Expectation{e, result})
 		switch result {
@@ -27,6 +30,8 @@ func (p *Page) Conclude(expectations []check.Expectation) {
 			unmet++
 		case check.TooBusy:
 			unjudged++
+		case check.NotTested:
+			vacuous++
 		}
 	}
 	var failures []string
@@ -37,6 +42,9 @@ func (p *Page) Conclude(expectations []check.Expectation) {
 		failures = append(failures, count(unmet, "expectation was", "expectations were")+" not met")
 	}
 	switch {
+	case len(p.Flaws) > 0 && len(p.verdictsWith(check.Broken)) == 0: // the expectations presuppose the steps
+		p.Result = check.Inconclusive
+		p.Headline = "Inconclusive: " + count(len(p.Flaws), "step", "steps") + " could not run or had no effect"
 	case len(failures) > 0:
 		p.Result, p.Headline = check.Broken, "Failed: "+strings.Join(failures, ", and ")
 	case unjudged > 0:
@@ -46,13 +54,38 @@ func (p *Page) Conclude(expectations []check.Expectation) {
 	default:
 		p.Result = check.Kept
 		p.Headline = fmt.Sprintf("Passed: all %d tested guarantees were kept", len(p.verdictsWith(check.Kept)))
-		if len(expectations) > 0 {
+		if vacuous > 0 {
+			p.Headline += "; " + count(vacuous, "expectation", "expectations") + " checked nothing"
+		} else if len(expectations) > 0 {
 			p.Headline += ", and every expectation was met"
 		}
 		if p.Machine.TooBusy {
 			p.Headline += ", but the machine was too busy to judge the latencies"
 		}
+		if n := len(p.Unconfirmed()); n > 0 {
+			p.Headline += "; " + count(n, "fault is", "faults are") + " unconfirmed"
+		} else if !slices.ContainsFunc(p.Faults, check.Fault.WasSeen) {
+			p.Headline += "; no fault was observed"
+		}
 	}
+}
+
+// Unconfirmed lists the faults whose symptom the suite could not look for.
+func (p *Page) Unconfirmed() []check.Omission { return p.faultsWith(check.Unconfirmable) }
+
+func (p *Page) faultsWith(s check.Symptom) (all []check.Omission) {
+	for _, f := range p.Faults {
+		if f.Symptom != s {
+			continue
+		}
+		where := "at " + duration(time.Duration(f.Start))
+		if f.Line > 0 {
+			where = fmt.Sprintf("line %d", f.Line)
+		}
+		all = append(all, check.Omission{Reason: f.Evidence,
+			What: fmt.Sprintf("%s: %s %s", where, cmp.Or(f.Verb, f.Kind), strings.Join(f.Nodes, " "))})
+	}
+	return all
 }
 
 func (p *Page) verdictsWith(r check.Result) []check.Verdict {
@@ -82,13 +115,14 @@ func (p *Page) Facts() []Fact {
 	if len(p.Losses) > 0 {
 		facts = append(facts, p.eventsFact())
 	}
-	injected := 0
+	observed := 0
 	for _, f := range p.Faults {
-		if f.Skipped == "" && !f.Derived {
-			injected++
+		if f.WasSeen() {
+			observed++
 		}
 	}
-	text := count(injected, "fault", "faults") + " and " + count(p.LeaderChanges, "leader change", "leader changes")
+	text := count(observed, "observed fault", "observed faults") + " and " +
+		count(p.LeaderChanges, "leader change", "leader changes")
 	if p.Progress != nil {
 		text += fmt.Sprintf("; changes succeeded in %s of all seconds", percent(p.Progress.Availability))
 	}
@@ -103,22 +137,25 @@ func (p *Page) Facts() []Fact {
 }
 
 func (p *Page) eventsFact() Fact {
-	lost, excess := 0, 0
+	lost, total := check.SumLosses(p.Losses)
+	excess, unbounded := 0, 0
 	for _, l := range p.Losses {
-		lost += l.Lost
 		if l.Exceeded() {
 			excess += l.Lost - *l.Limit
+		} else if !l.Bounded() {
+			unbounded += l.Lost
 		}
 	}
+	text := number(lost) + " of " + count(total, "delivery", "deliveries") + " lost"
 	switch {
-	case lost == 0:
-		return Fact{Label: "Events", Text: "no delivery was lost"}
-	case excess == 0:
-		return Fact{Label: "Events",
-			Text: count(lost, "delivery", "deliveries") + " lost to faults, within the documented bounds"}
+	case excess > 0:
+		text += fmt.Sprintf(", %s of them beyond the documented bounds", number(excess))
+	case unbounded > 0:
+		text += fmt.Sprintf(" to faults; no numeric bound checks %s of them", number(unbounded))
+	case lost > 0:
+		text += " to faults, within the documented bounds"
 	}
-	return Fact{"Events", fmt.Sprintf("%s lost, %s of them beyond the documented bounds",
-		count(lost, "delivery", "deliveries"), number(excess)), true}
+	return Fact{"Events", text, excess > 0}
 }
 
 func (p *Page) machineFact() Fact {
@@ -139,6 +176,17 @@ func (p *Page) ShownLosses() []check.Loss {
 	return slices.DeleteFunc(slices.Clone(p.Losses), func(l check.Loss) bool {
 		return l.Lost == 0 && (l.Limit == nil || *l.Limit == 0)
 	})
+}
+
+// bound describes the limit of a loss.
+func bound(l check.Loss) string {
+	switch {
+	case l.Limit == nil:
+		return "no number"
+	case !l.Bounded():
+		return "all, which checks nothing"
+	}
+	return number(*l.Limit)
 }
 
 // Section holds the verdicts under one heading of docs/guarantees.md.

@@ -15,13 +15,15 @@ func (p *Page) Text() string {
 	for _, f := range p.Facts() {
 		t.line("  %-10s  %s", f.Label, f.Text)
 	}
+	t.list("Steps that could not run or had no effect", p.Flaws)
+	t.list("Faults that are unconfirmed", p.Unconfirmed())
 	for i, l := range p.ShownLosses() {
 		t.heading(i, "Lost deliveries and their documented bounds")
-		bound := l.Rule
+		allowed := l.Rule
 		if l.Limit != nil {
-			bound = fmt.Sprintf("%s in this run (%s)", number(*l.Limit), l.Source)
+			allowed = fmt.Sprintf("%s (%s)", bound(l), l.Source)
 		}
-		t.line("  %10s  %s, %s; may be lost: %s", number(l.Lost), l.Workload, l.Cause, bound)
+		t.line("  %10s  of %s: %s, %s; may be lost: %s", number(l.Lost), number(l.Total), l.Workload, l.Cause, allowed)
 	}
 	for i, e := range p.Expectations {
 		t.heading(i, "Expectations")
@@ -37,10 +39,7 @@ func (p *Page) Text() string {
 			}
 		}
 	}
-	for i, o := range p.Unchecked {
-		t.heading(i, p.UncheckedHeading())
-		t.line("  %s: %s", o.What, o.Reason)
-	}
+	t.list(p.UncheckedHeading(), p.Unchecked)
 	for i, o := range p.NotTriedByReason() {
 		t.heading(i, "Faults not tried")
 		t.line("  %s: %s", o.Reason, o.What)
@@ -72,6 +71,13 @@ func (t *terminal) heading(item int, text string) {
 	}
 }
 
+func (t *terminal) list(heading string, items []check.Omission) {
+	for i, o := range items {
+		t.heading(i, heading)
+		t.line("  %s: %s", o.What, o.Reason)
+	}
+}
+
 func (t *terminal) result(r check.Result, label, text string) {
 	switch r {
 	case check.Broken:
@@ -84,6 +90,9 @@ func (t *terminal) result(r check.Result, label, text string) {
 
 func (t *terminal) verdict(v check.Verdict) {
 	t.result(v.Result, string(v.Result), v.Guarantee)
+	if v.Under != nil {
+		t.line("%16stested only with: %s", "", strings.Join(v.Under, ", "))
+	}
 	if v.Timing != nil {
 		t.line("%16s%s: p50 %s, p99 %s", "", v.Timing.What, duration(v.Timing.P50), duration(v.Timing.P99))
 	}

@@ -73,13 +73,19 @@ func (f *File) Compile(cluster nemesis.Cluster) (*Scenario, error) {
 	for i := range c.Steps {
 		s := &c.Steps[i]
 		if s.Number = i + 1; s.EndLine == 0 {
-			s.Length, s.EndLine = c.End-s.At, s.Line
+			s.Length, s.EndLine = c.End-s.At, schedule.AfterLastLine
 		}
+	}
+	if err := c.checkMembers(); err != nil {
+		return nil, err
 	}
 	return &c.Scenario, nil
 }
 
 func (c *compiler) add(words []string) error {
+	if strings.EqualFold(words[0], "expect") && strings.EqualFold(words[len(words)-1], "lost") {
+		return c.addExpectation(words[1:]) // it covers the whole run, and so needs no time
+	}
 	if c.Lasting != nil {
 		return fmt.Errorf("nothing may follow the lasting fault of line %d", c.Lasting.Line)
 	}

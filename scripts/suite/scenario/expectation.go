@@ -1,8 +1,10 @@
 package scenario
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +22,9 @@ type Expectation struct {
 	Condition Condition
 	// Nodes holds the nodes after the word "at", or nil.
 	Nodes []int
-	// Count is the number of Voters.
+	// Throughout is set if the condition must hold for all of Limit, instead of once within it.
+	Throughout bool
+	// Count is the number of Voters, or the most deliveries that may be Lost.
 	Count int
 }
 
@@ -36,11 +40,25 @@ const (
 	Leader    Condition = "leader"
 	NewLeader Condition = "new leader"
 	Voters    Condition = "voters"
+	NoEvents  Condition = "no events"
+	NoLeader  Condition = "no leader"
+	NotReady  Condition = "not ready"
+	Lost      Condition = "events lost"
 )
 
+// opposites maps each condition that denies another to that one.
+var opposites = map[Condition]Condition{NoChanges: Changes, NoEvents: Events, NoLeader: Leader, NotReady: Ready}
+
+// Positive returns the condition without its negation, and whether it had one.
+func (c Condition) Positive() (positive Condition, negated bool) {
+	positive, negated = opposites[c]
+	return cmp.Or(positive, c), negated
+}
+
 // ExpectationSyntax is the help text on expectations.
-const ExpectationSyntax = "expect changes|events|ready|leader|new leader|N voters [at NODE...] within TIME, " +
-	"or expect no changes [at NODE...] for TIME"
+const ExpectationSyntax = "expect changes|events|ready|leader|new leader|N voters [at NODE...] within|for TIME, " +
+	"or expect no changes|no events|no leader|not ready [at NODE...] for TIME, " +
+	"or expect no|at most N events lost"
 
 func (c *compiler) addExpectation(words []string) error {
 	e := Expectation{Line: c.line, Text: strings.Join(words, " "), At: c.now}
@@ -64,6 +82,9 @@ func (c *compiler) parseExpectation(words []string, e *Expectation) (err error) 
 	if len(words) < 3 {
 		return errors.New("the expectation is incomplete")
 	}
+	if slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, "lost") }) {
+		return parseLoss(words, e)
+	}
 	words, keyword, limit := words[:len(words)-2], strings.ToLower(words[len(words)-2]), words[len(words)-1]
 	if i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, "at") }); i >= 0 {
 		if e.Nodes, err = c.parseObservers(words[i+1:]); err != nil {
@@ -78,20 +99,35 @@ func (c *compiler) parseExpectation(words []string, e *Expectation) (err error) 
 			return fmt.Errorf("invalid number of voters %q", count)
 		}
 		e.Condition = Voters
-	} else if !slices.Contains([]Condition{Changes, NoChanges, Events, Ready, Leader, NewLeader}, e.Condition) {
+	} else if p, _ := e.Condition.Positive(); !slices.Contains([]Condition{Changes, Events, Ready, Leader, NewLeader}, p) {
 		return fmt.Errorf("unknown expectation %q", text)
 	}
-	want := "within"
-	if e.Condition == NoChanges {
-		want = "for"
-	}
-	if keyword != want {
-		return fmt.Errorf("the line must end in %q", want+" TIME")
+	e.Throughout = keyword == "for"
+	switch _, negated := e.Condition.Positive(); {
+	case negated && !e.Throughout:
+		return errors.New(`the line must end in "for TIME"`)
+	case keyword != "within" && !e.Throughout:
+		return errors.New(`the line must end in "within TIME" or "for TIME"`)
 	}
 	if e.Limit, err = parseTime(limit); err == nil && e.Limit == 0 {
 		err = errors.New("the time must not be 0")
 	}
 	return err
+}
+
+var lossSyntax = regexp.MustCompile(`^(?:no|at most (\d+|\d{1,3}(?:,\d{3})+)) events? lost$`)
+
+// parseLoss reads a limit on the lost events.
+func parseLoss(words []string, e *Expectation) (err error) {
+	m := lossSyntax.FindStringSubmatch(strings.ToLower(strings.Join(words, " ")))
+	if m == nil {
+		return errors.New("a limit on lost events takes a whole number, and covers all nodes and the whole run")
+	}
+	e.Condition = Lost
+	if e.Count, err = strconv.Atoi(cmp.Or(strings.ReplaceAll(m[1], ",", ""), "0")); err != nil {
+		return fmt.Errorf("invalid number of events %q", m[1])
+	}
+	return nil
 }
 
 // parseObservers reads the nodes at which a condition is tested.

@@ -15,6 +15,9 @@ type Source struct {
 	Draw func(Dice) Step
 	// Alone is set if the fault must not overlap another. Such a fault is never the lasting one.
 	Alone bool
+	// NeedsQuorum is set if the fault can begin and end only in a working cluster. Other faults may happen within it,
+	// but none is in effect at its start or its end.
+	NeedsQuorum bool
 	// Single is set if the fault has only one victim.
 	Single bool
 }
@@ -28,18 +31,29 @@ func Make(seed uint64, nodes int, sources []Source, length time.Duration) []Step
 	d := Dice{rand.New(rand.NewPCG(seed, 0x666c6f65)), nodes} // "floe": a stream that differs from the clients'
 	var steps []Step
 	at, healed := time.Second, time.Duration(0)
+	outer := -1 // the index of the latest step that needs a quorum
 	for {
 		source := sources[d.IntN(len(sources))]
 		s := source.Draw(d)
-		if source.Alone {
+		if source.Alone || source.NeedsQuorum {
 			at = max(at, healed+time.Second)
 		}
 		s.Number, s.At = len(steps)+1, at
-		if s.End() > length {
+		end, inside := s.End(), outer >= 0 && at <= steps[outer].End()
+		if inside {
+			end = max(end+time.Second, steps[outer].End())
+		}
+		if end > length {
 			return steps
 		}
+		if inside {
+			steps[outer].Length = end - steps[outer].At
+		}
+		if source.NeedsQuorum {
+			outer = len(steps)
+		}
 		steps = append(steps, s)
-		at, healed = d.next(s, source.Alone), max(healed, s.End())
+		at, healed = d.next(s, source.Alone), max(healed, end)
 	}
 }
 

@@ -68,6 +68,12 @@ func TestSchedulesStayWithinTimeAndNodeLimits(t *testing.T) {
 						t.Errorf("seed %d: %s overlaps %s", seed, s, before)
 					}
 				}
+				for _, other := range steps {
+					crosses := other.Spans(s.At, 0) || other.Spans(s.End(), 0)
+					if nemesis.Of(s.Kind).ChangesMembers && crosses {
+						t.Errorf("seed %d: %s may find no quorum because of %s", seed, s, other)
+					}
+				}
 				seen[s.Kind]++
 				checkStep(t, seed, nodes, s)
 			}

@@ -1,7 +1,9 @@
 package schedule
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 )
@@ -53,6 +55,9 @@ type Step struct {
 	EndLine int `json:"-"`
 }
 
+// AfterLastLine is the EndLine of a fault that no line of its scenario ends.
+const AfterLastLine = math.MaxInt32
+
 // Exit is the way in which a churn step takes a member out of the cluster.
 type Exit string
 
@@ -64,8 +69,16 @@ const (
 	Wipe    Exit = "wipe"    // the node is killed and wiped, but stays a member until it replaces itself
 )
 
+// EndsProcess reports whether the node is down until it returns.
+func (e Exit) EndsProcess() bool { return e != "" && e != Remove }
+
 // End is when the fault ends.
 func (s Step) End() time.Duration { return s.At + s.Length }
+
+// Spans reports whether the fault begins before and ends after the action of a scenario's line at the given time.
+func (s Step) Spans(at time.Duration, line int) bool {
+	return cmp.Or(cmp.Compare(s.At, at), s.Line-line) < 0 && cmp.Or(cmp.Compare(s.End(), at), s.EndLine-line) > 0
+}
 
 // String is the step's line in a printed schedule.
 func (s Step) String() string {

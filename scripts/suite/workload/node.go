@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -70,6 +71,22 @@ func (n Node) request(method, path string, body io.Reader) (*http.Request, error
 		r.Header.Set("Authorization", "Bearer "+n.Token)
 	}
 	return r, err
+}
+
+// Clock returns the node's wall clock, in whole seconds. It fails unless the node responds on a new connection within
+// the limit.
+func (n Node) Clock(ctx context.Context, limit time.Duration) (time.Time, error) {
+	request, err := n.request(http.MethodGet, "/healthz", nil)
+	if err != nil {
+		return time.Time{}, err
+	}
+	c := http.Client{Timeout: limit, Transport: &http.Transport{TLSClientConfig: n.TLS, DisableKeepAlives: true}}
+	response, err := c.Do(request.WithContext(ctx))
+	if err != nil {
+		return time.Time{}, err
+	}
+	defer response.Body.Close()
+	return http.ParseTime(response.Header.Get("Date"))
 }
 
 func (n Node) dialIce() (*ice.Conn, error) {

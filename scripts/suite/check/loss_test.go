@@ -1,0 +1,77 @@
+package check_test
+
+import (
+	"testing"
+	"time"
+
+	"floe/scripts/suite/check"
+	"floe/scripts/suite/history"
+)
+
+func TestLimitOnLostEventsCountsAllWorkloads(t *testing.T) {
+	losses := []check.Loss{{Workload: "events", Lost: 2, Total: 50}, {Workload: "events", Lost: 1, Total: 50},
+		{Workload: "nats", Lost: 4, Total: 10}}
+	for limit, want := range map[int]check.Result{0: check.Broken, 6: check.Broken, 7: check.Kept, 59: check.Kept,
+		60: check.NotTested} {
+		if got := (check.Machine{}).Judge(check.Expectation{MaxLost: &limit}.JudgeLosses(losses)); got != want {
+			t.Errorf("at most %d of 60 with 7 lost: %s, want %s", limit, got, want)
+		}
+	}
+	if (check.Expectation{MaxLost: new(0)}).JudgeLosses(nil).Met {
+		t.Error("a run without deliveries met a limit on losses")
+	}
+}
+
+// n1 accepts ten events a second, except while it is down from 10 to 12 s.
+func TestCrashLimitCountsOnlyEventsThatWereRecentOrWaiting(t *testing.T) {
+	for name, c := range map[string]struct {
+		firstLost, lastLost uint64
+		limit               int
+		exceeded            bool
+	}{
+		"just before the crash": {95, 99, 20, false},
+		"waiting at the crash":  {70, 99, 30, false},
+		"after the restart":     {121, 150, 20, true},
+	} {
+		run := eventRun{EventRun: check.EventRun{Subscribers: []check.Subscriber{{Name: "a", Topic: "A", Node: "n1"}},
+			Faults: []check.Fault{faultAt("kill", "n1", 10_000, 12_000)}}}
+		for seq := uint64(1); seq < 200; seq++ {
+			if seq >= 100 && seq <= 120 {
+				continue
+			}
+			s, g := sent(seq, "A", 3), got("a", "A", seq, "A", 3)
+			s.Start = int64(seq) * int64(100*time.Millisecond)
+			s.End, g.Time = s.Start, s.Start
+			if run.Sent = append(run.Sent, s); seq < c.firstLost || seq > c.lastLost {
+				run.Got = append(run.Got, g)
+			}
+		}
+		v := run.check().Verdicts[2]
+		if l := v.Losses[0]; *l.Limit != c.limit || v.IsBroken() != c.exceeded || l.Total != len(run.Sent) {
+			t.Errorf("%s: lost %d of %d with the limit %d, want %d: %s", name, l.Lost, l.Total, *l.Limit, c.limit, v)
+		}
+	}
+}
+
+// n2 is down from 10 to 12 s. Each node publishes once a second while it is up.
+func TestNATSLossNearAFaultIsBounded(t *testing.T) {
+	for deafUntil, broken := range map[int]bool{14: false, 26: true} {
+		run := check.NATSRun{Nodes: []string{"n1", "n2"}, Faults: []check.Fault{faultAt("kill", "n2", 10_000, 12_000)}}
+		for second := range 30 {
+			for _, node := range run.Nodes {
+				if node == "n2" && second >= 10 && second < 12 {
+					continue
+				}
+				r := check.NATSRecord{Publisher: node, Node: node, Seq: uint64(second), Subject: check.NATSPlain,
+					Outcome: history.OK, Span: millis(1000*second, 1000*second)}
+				run.Records = append(run.Records, r)
+				for _, r.Node = range run.Nodes {
+					if r.Subscriber = r.Node; r.Node == "n1" || second < 10 || second > deafUntil {
+						run.Records = append(run.Records, r)
+					}
+				}
+			}
+		}
+		wantBroken(t, check.NATS(run)[4], broken)
+	}
+}

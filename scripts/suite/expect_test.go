@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
+	"floe/scripts/suite/check"
+)
+
+// playOn plays a scenario on a real cluster, with a hook that runs a shell command for each fault.
+func playOn(t *testing.T, node *floetest.Node, hook, text string) runInfo {
+	t.Helper()
+	o, err := parseOptions([]string{"--addr", node.HTTP(), "--scenario", writeScenario(t, "workload events\n"+text),
+		"--report", t.TempDir(), "--hook", `f() { case $1 in list) echo kill pause power partition oneway leave wipe ` +
+			`clock diskfull diskslow;; address) ;; *) ` + hook + `;; esac; }; f`})
+	if err != nil {
+		t.Fatal(err)
+	}
+	x := externalRun{options: o}
+	if err := errors.Join(x.prepare(t.Context()), x.tryListeners(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	x.scenario.End = 0 // play returns once the steps are over and the expectations are decided
+	r, err := newRun(x.options, nil, x.user.nodes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.watch.pollOnce(t.Context())
+	ctx, stop := context.WithCancel(t.Context())
+	var working sync.WaitGroup
+	err = r.setUp(ctx)
+	r.work(ctx, &working)
+	err = errors.Join(err, r.play(ctx))
+	stop()
+	working.Wait()
+	r.probe.Wait()
+	if err := errors.Join(err, r.close()); err != nil {
+		t.Fatal(err)
+	}
+	return r.runInfo
+}
+
+// expectLines returns a line at the given time for each expectation.
+func expectLines(at string, want map[string]bool) (text string) {
+	for expectation := range want {
+		text += at + " expect " + expectation + "\n"
+	}
+	return text
+}
+
+func wantMet(t *testing.T, info runInfo, want map[string]bool) {
+	t.Helper()
+	for text, met := range want {
+		i := slices.IndexFunc(info.Expectations, func(e check.Expectation) bool { return e.Text == text })
+		if i < 0 {
+			t.Errorf("%s was not evaluated", text)
+		} else if e := info.Expectations[i]; e.Met != met {
+			t.Errorf("%s: met = %t, want %t: %s", text, e.Met, met, e.Observed)
+		}
+	}
+}
+
+func TestHookThatDoesNothingShowsNoSymptomAndAHealthyCluster(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	c := floetest.StartCluster(t, 3, "--timing", "wan")
+	want := map[string]bool{
+		"changes within 30s": true, "events within 30s": true, "ready within 30s": true, "leader within 30s": true,
+		"3 voters within 30s": true, "changes for 2s": true, "events for 2s": true, "ready for 2s": true,
+		"leader for 2s": true, "3 voters for 2s": true,
+		"no changes for 30s": false, "no events for 30s": false, "no leader for 30s": false, "not ready for 30s": false,
+		"2 voters within 1s": false, "2 voters for 30s": false, "new leader within 1s": false, "new leader for 30s": false,
+	}
+	info := playOn(t, c.Nodes[0], ":", "0s kill n1 for 1s\n0s partition n2 for 1s\n0s clock n3 +1h for 1s\n"+
+		expectLines("0s", want)+"1s leave n1 for 1s\n1s diskfull n2 for 1s\n1s diskslow n3 1s for 1s")
+	wantMet(t, info, want)
+	got := map[string]check.Symptom{}
+	for _, f := range info.Faults {
+		got[f.Verb] = f.Symptom
+	}
+	if d := cmp.Diff(got, map[string]check.Symptom{"kill": check.Absent, "partition": check.Absent, "clock": check.Absent,
+		"leave": check.Absent, "diskfull": check.Absent, "diskslow": check.Unconfirmable}); d != "" {
+		t.Errorf("symptoms (-got +want):\n%s", d)
+	}
+}
+
+// With --timing wan, the survivor passes its readiness probe for seconds after the others have died.
+func TestExpectationsFailOnceTheQuorumIsGone(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	c := floetest.StartCluster(t, 3, "--timing", "wan")
+	before := map[string]bool{"changes for 30s": false, "leader for 30s": false, "ready at n1 for 30s": false,
+		"events at n2 for 30s": false, "3 voters at all for 30s": false}
+	after := map[string]bool{"ready at n1 within 1s": false, "changes within 1s": false, "leader within 1s": false,
+		"events at n2 within 1s": false, "events at all within 1s": false, "events within 30s": true,
+		"no changes for 1s": true, "no leader for 1s": true, "not ready for 1s": true, "no events at victims for 1s": true}
+	hook := fmt.Sprintf(`[ $1 != kill ] || kill -9 %d %d`, c.Nodes[1].PID(), c.Nodes[2].PID())
+	info := playOn(t, c.Nodes[0], hook, expectLines("0s", before)+"0.5s kill n2 n3 for 1s\n"+expectLines("0.6s", after))
+	wantMet(t, info, before)
+	wantMet(t, info, after)
+	if f := info.Faults[0]; !f.WasSeen() {
+		t.Errorf("the kill is %s: %s", f.Symptom, f.Evidence)
+	}
+}
