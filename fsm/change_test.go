@@ -122,6 +122,8 @@ func TestChangeIsDescribedByItsOp(t *testing.T) {
 	}
 	n.mustAll(t, join, batchOf(spend, fsm.SetMember{Member: fsm.Member{ID: "n2"}}))
 	wantEqual(t, "subject of a join by token", n.last().Name, "n2")
+	n.mustAll(t, batchOf(fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "b"}))
+	wantEqual(t, "effects of another batch of two", effects(n.last()), "+a +b")
 	n.mustAll(t, join, batchOf(spend))
 	n.voters()
 	wantEqual(t, "last change after two without an effect", n.last().Kind, fsm.KindSetToken)

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"errors"
 	"testing"
 )
@@ -37,5 +38,36 @@ func TestStageRestoreIsRefusedBeyondMaxBackup(t *testing.T) {
 		if got := r.Err(); err != nil || !errors.Is(got, want) {
 			t.Errorf("%d bytes more: %v (%v), want %v", size, got, err, want)
 		}
+	}
+}
+
+func TestRequestLogForgetsExactlyTheOldest(t *testing.T) {
+	l, id := newRequestLog(), func(index int) RequestID { return RequestID{byte(index), byte(index >> 8)} }
+	for index := 1; index <= maxRequests+2; index++ {
+		l.remember(id(index), Result{Index: uint64(index)})
+	}
+	for name, test := range map[string]struct {
+		c     Command
+		known bool
+		want  error
+	}{
+		"oldest remembered":         {Command{Request: id(3)}, true, nil},
+		"evicted":                   {Command{Request: id(2), Base: 1}, true, ErrForgotten},
+		"based on the last evicted": {Command{Request: id(-1), Base: 2}, false, nil},
+		"without an id":             {Command{}, false, nil},
+	} {
+		if r, known := l.lookup(test.c, Version6, 0); known != test.known || !errors.Is(r.Err(), test.want) {
+			t.Errorf("%s: known = %v, error = %v", name, known, r.Err())
+		}
+	}
+}
+
+func TestSnapshotKeepsWhichRequestsWereForgotten(t *testing.T) {
+	var b bytes.Buffer
+	if err := (&snapshot{view: New(Config{}).View(), floor: 7}).write(&b); err != nil {
+		t.Fatal(err)
+	}
+	if _, requests, err := readSnapshot(&b); err != nil || requests.floor != 7 {
+		t.Errorf("requests = %+v, error = %v, want the floor 7", requests, err)
 	}
 }

@@ -173,3 +173,13 @@ func TestRoutePartsAreFullAndKeepEveryRecord(t *testing.T) {
 		wantEqual(t, name, got, test.want)
 	}
 }
+
+func TestLoadContinuesAfterADryRunOfItsCommit(t *testing.T) {
+	n := nodeAt(fsm.Version5)
+	n.mustAll(t, fsm.StageRoutes{Blocks: meidChange("mme_ar|e:1|g1").Blocks})
+	tried, err := n.View().Try(fsm.CommitRoutes{Parts: 1})
+	wantRefusal(t, "dry run", err, nil)
+	wantEqual(t, "result of the dry run", tried, fsm.Result{})
+	done := n.mustAll(t, fsm.StageRoutes{Part: 1, Blocks: meidChange("mme_ar|e:1|g2").Blocks}, fsm.CommitRoutes{Parts: 2})
+	wantEqual(t, "MEIDs", done.MEIDs, 2)
+}

@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -44,7 +45,7 @@ func TestOpIsRefusedExactlyIfItBreaksARule(t *testing.T) {
 		"load at another version":         {[]fsm.Op{fsm.StageRoutes{}, fsm.CommitRoutes{Parts: 1, If: fsm.AtVersion(9)}}, fsm.ErrRoutesChanged},
 		"empty load committed twice":      {[]fsm.Op{fsm.StageRoutes{}, fsm.CommitRoutes{Parts: 1}, fsm.CommitRoutes{Parts: 1}}, fsm.ErrNoLoad},
 		"drop an unknown grant":           {[]fsm.Op{fsm.DropGrant{Who: "anonymous"}}, fsm.ErrNoGrant},
-		"grant for a join token":          {[]fsm.Op{join, reader, mayOnlySubscribe("token:j")}, fsm.ErrNoToken},
+		"grant for a join token":          {[]fsm.Op{reader, join, mayOnlySubscribe("token:j")}, fsm.ErrNoToken},
 		"name of an expired join token":   {[]fsm.Op{join, later("j")}, nil},
 		"name of an expired access token": {[]fsm.Op{reader, later("r")}, fsm.ErrTokenExists},
 		"limit the requester's own token": {[]fsm.Op{reader,
@@ -95,4 +96,10 @@ func TestStagedPartsExpireAfter4096Entries(t *testing.T) {
 func TestRefusalNamesOnlyThePartAndSubjectThatItHas(t *testing.T) {
 	wantEqual(t, "text", (&fsm.Refusal{Kind: fsm.ErrGrant, Detail: "why"}).Error(), "invalid grant: why")
 	wantEqual(t, "text", (&fsm.Refusal{Kind: fsm.ErrNoToken, Name: "t", Part: 1}).Error(), `part 1: "t": no such token`)
+}
+
+func TestAskedListsOnlyTheOpsOfClients(t *testing.T) {
+	for kind, want := range map[fsm.Kind]bool{fsm.KindCreateTopic: true, fsm.KindStageRoutes: false, fsm.KindSetMember: false} {
+		wantEqual(t, fmt.Sprint("kind ", kind), slices.Contains(fsm.Asked(), kind), want)
+	}
 }

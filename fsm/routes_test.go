@@ -265,3 +265,8 @@ func TestRoutesAreMapOnlyUntilTheFirstTableOrRoute(t *testing.T) {
 		wantEqual(t, name, []any{r.MapOnly, r.Version}, []any{test.mapOnly, test.version})
 	}
 }
+
+func TestMEIDThatChangesTwiceCountsOnce(t *testing.T) {
+	twice := fsm.ChangeRoutes{Blocks: append(meidChange("mme_ar|a:1|g").Blocks, meidChange("mme_ar|b:1|g").Blocks...)}
+	wantEqual(t, "count", nodeAt(fsm.Version5).mustAll(t, twice).Count, 1)
+}

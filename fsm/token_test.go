@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -98,4 +99,21 @@ func TestSetTokenIsRefusedBeyondMaxTokens(t *testing.T) {
 	if r := n.op(fsm.SetToken{Token: late}); r.Err() != nil || len(n.View().Tokens) != 1 {
 		t.Errorf("after join tokens expired: error = %v with %d tokens, want nil and 1", r.Err(), len(n.View().Tokens))
 	}
+}
+
+func TestTokenIsCheckedForSyntaxExpiryAndVersion(t *testing.T) {
+	hash, now := fsm.HashToken("s"), time.Unix(0, 9)
+	for want, invalid := range map[string]fsm.Token{
+		"a name has": {}, "a hash of 0 bytes": {Name: "t"}, `no role "x"`: {Name: "t", Hash: hash, Role: "x"}, "has to end": {Name: "t", Hash: hash},
+	} {
+		if err := nodeAt(3).op(fsm.SetToken{Token: invalid}).Err(); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("error = %v, want %q", err, want)
+		}
+	}
+	for ends, want := range map[int64]bool{0: false, 9: true, 10: false} {
+		wantEqual(t, fmt.Sprint("expired with Ends ", ends), fsm.Token{Ends: ends}.Ended(now), want)
+	}
+	role, _ := fsm.ParseRole("read")
+	wantEqual(t, "parsed role", role, fsm.RoleRead)
+	wantEqual(t, "tokens begin at version 3", nodeAt(3).View().TakesTokens() && !nodeAt(2).View().TakesTokens(), true)
 }

@@ -2,12 +2,15 @@ package fsm_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
 	"testing"
+	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 )
 
 func wantEqual[T any](t *testing.T, what string, got, want T) {
@@ -124,9 +127,23 @@ func TestFileKeepsRecentVersionsAndTheCopiesOfMembers(t *testing.T) {
 	note("n2", 99, false)
 	f := n.View().File("f")
 	wantEqual(t, "number, oldest and newest of the versions", []any{len(f.Applied), f.Applied[0], f.Applied[63]}, []any{64, "2", "1"})
+	n.mustAll(t, fsm.RaiseVersion{Version: fsm.Version6})
+	note("n1", 65, true)
+	wantEqual(t, "versions at cluster version 6", len(n.View().File("f").Applied), 65)
 	for node, want := range map[string]string{"n1": "64", "n2": "99", "removed": ""} {
 		if got, known := f.Copy(node); got.Sum != want || known != (want != "") {
 			t.Errorf("copy of %s = %+v, %v, want %q", node, got, known, want)
 		}
 	}
+}
+
+func TestWaiterWakesAtExactlyItsIndex(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNode()
+		time.AfterFunc(time.Second, func() { n.op(fsm.Barrier{}) })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := n.Wait(ctx, 2)
+		wantRefusal(t, "Wait", err, nil)
+	})
 }
