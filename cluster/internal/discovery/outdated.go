@@ -143,8 +143,11 @@ func LoadWitness(dir, cluster string, log hclog.Logger) *Witness {
 
 // SaveWitness stores the records if they have changed and the disk is writable.
 func (s *Service) SaveWitness(writable bool) {
+	if !writable || s.Life.Cluster() == "" {
+		return
+	}
 	nodes, dirty := s.Witness.Take()
-	if !dirty || !writable || s.Life.Cluster() == "" {
+	if !dirty {
 		return
 	}
 	if err := logstore.WriteWitness(s.Dir, logstore.Witness{ClusterID: s.Life.Cluster(), Nodes: nodes}); err != nil {

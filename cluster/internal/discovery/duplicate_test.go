@@ -1,0 +1,147 @@
+package discovery
+
+import (
+	"testing"
+
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/logstore"
+)
+
+// twin returns the hello of an older process with n1's id and incarnation, with changes.
+func twin(changes ...func(*Hello)) Hello {
+	older := func(h *Hello) { h.Nonce, h.Address, h.Uptime = "z", "twin:1", 1001 }
+	return helloOf("n1", append([]func(*Hello){older}, changes...)...)
+}
+
+func TestYoungerOfTwoProcessesStopsHoweverItMeetsTheOther(t *testing.T) {
+	bound := func(err error) bool {
+		duplicate, ok := err.(*DuplicateIDError)
+		return ok && duplicate.Bound
+	}
+	meetings := map[string]func(*fixture, Hello) (stops bool){
+		"join list": func(f *fixture, h Hello) bool {
+			f.Join = []string{h.Address}
+			return bound(f.CheckStart(f.t.Context()))
+		},
+		"recorded address": func(f *fixture, h Hello) bool {
+			f.Address, f.hellos["n1:1"] = "moved:1", h
+			return bound(f.CheckStart(f.t.Context()))
+		},
+		"its hello": func(f *fixture, h Hello) bool {
+			f.checkDuplicates(f.t.Context(), []Hello{helloOf("n3"), h})
+			return f.stops()
+		},
+		"another node's hello": func(f *fixture, h Hello) bool {
+			f.checkDuplicates(f.t.Context(), []Hello{{Cluster: "c", Addresses: map[string]string{"n1": h.Address}}})
+			return f.stops()
+		},
+	}
+	for name, test := range map[string]struct {
+		change func(*Hello)
+		stops  bool
+	}{
+		"older":                 {unchanged, true},
+		"younger":               {func(h *Hello) { h.Uptime, h.Nonce = 999, "a" }, false},
+		"as old, smaller nonce": {func(h *Hello) { h.Uptime, h.Nonce = 1000, "a" }, true},
+		"as old, larger nonce":  {func(h *Hello) { h.Uptime = 1000 }, false},
+		"this process":          {func(h *Hello) { h.Nonce = "n1" }, false},
+		"another id":            {func(h *Hello) { h.ID = "n9" }, false},
+		"another cluster":       {inCluster("d"), false},
+		"another incarnation":   {func(h *Hello) { h.Incarnation = 4 }, false},
+		"left":                  {func(h *Hello) { h.State = logstore.Left }, false},
+	} {
+		for how, meet := range meetings {
+			run(t, name+"/"+how, func(f *fixture) {
+				f.serve(twin(test.change))
+				f.want("stops", meet(f, twin(test.change)), test.stops)
+			})
+		}
+	}
+}
+
+func TestOnlyAnotherAddressInTheOwnClusterIsCheckedForADuplicate(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		f.checkDuplicates(f.t.Context(), []Hello{helloOf("n1"), helloOf("n2"), twin(inCluster("d"))})
+		f.want("error", f.CheckStart(f.t.Context()), nil)
+		f.want("calls", f.callsDuring(0), "[n2:1 n3:1]")
+	})
+}
+
+func TestNewNodeYieldsItsIDToAMemberOrAnOlderProcess(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		for _, test := range []struct {
+			other Hello
+			taken bool
+		}{
+			{Hello{ID: "n1", State: logstore.Member}, true},
+			{Hello{ID: "n1", State: logstore.New, Uptime: 1001}, true},
+			{Hello{ID: "n1", State: logstore.New}, false},
+			{Hello{ID: "n1", State: logstore.Removed, Uptime: 1001}, false},
+			{Hello{ID: "n2", State: logstore.Member, Uptime: 1001}, false},
+		} {
+			err, taken := f.CheckIDUnused([]Hello{test.other}).(*DuplicateIDError)
+			if taken != test.taken || taken && err.Bound {
+				f.t.Errorf("%+v: error = %#v", test.other, err)
+			}
+		}
+	})
+}
+
+func TestStartFailsIfOnlyAnotherClusterResponds(t *testing.T) {
+	for name, test := range map[string]struct {
+		clusters     map[string]string // by node; j1 and j2 are in the join list, and n2 is in the address book
+		fails, warns bool
+	}{
+		"no response":           {nil, false, false},
+		"a new node":            {map[string]string{"j1": ""}, false, false},
+		"an earlier generation": {map[string]string{"j1": "c"}, false, false},
+		"another cluster":       {map[string]string{"j1": "d", "n2": "d"}, true, false},
+		"both in the join list": {map[string]string{"j1": "d", "j2": "c#1-a"}, false, true},
+		"its own in the book":   {map[string]string{"j1": "d", "n2": "c#1-a"}, false, true},
+		"a later generation":    {map[string]string{"j1": "c#2-b", "n2": "c#1-a"}, true, false},
+	} {
+		run(t, name, func(f *fixture) {
+			f.setIdentity(func(id *logstore.Identity) { id.ClusterID = "c#1-a" })
+			f.Join = []string{"j1:1", "j2:1"}
+			for id, cluster := range test.clusters {
+				// Nodes that have left stay out of the address book.
+				f.serve(helloOf(id, inCluster(cluster), func(h *Hello) { h.State = logstore.Left }))
+			}
+			var want error
+			if test.fails {
+				want = &OtherClusterError{Theirs: test.clusters["j1"], Address: "j1:1"}
+			}
+			f.want("error", f.CheckStart(f.t.Context()), want)
+			f.want("warning", f.logged("another cluster") == 1, test.warns)
+		})
+	}
+}
+
+func TestActiveNodeStopsOnceANewerIncarnationIsAdmitted(t *testing.T) {
+	for name, test := range map[string]struct {
+		state    logstore.Phase
+		rejoin   bool
+		cluster  string
+		admitted uint64
+		stops    bool
+	}{
+		"replaced":           {logstore.Member, false, "c", 6, true},
+		"current":            {logstore.Member, false, "c", 5, false},
+		"in another cluster": {logstore.Member, false, "d", 6, false},
+		"removed":            {logstore.Removed, false, "c", 6, false},
+		"rejoining":          {logstore.Removed, true, "c", 6, true},
+		"new":                {logstore.New, true, "c", 6, false},
+	} {
+		for how, contact := range map[string]func(*fixture){
+			"probe":           func(f *fixture) { f.Probe(f.t.Context(), []string{"n2:1"}, nil) },
+			"duplicate check": func(f *fixture) { f.want("error", f.CheckDuplicateAt(f.t.Context(), "n2:1"), nil) },
+		} {
+			run(t, name+"/"+how, func(f *fixture) {
+				f.Life = lifecycle.NewMachine("", logstore.Identity{ClusterID: "c", State: test.state, Incarnation: "5"}, test.rejoin)
+				f.serve(helloOf("n2", inCluster(test.cluster), func(h *Hello) { h.Admitted = test.admitted }))
+				contact(f)
+				f.want("stops", f.stops(), test.stops)
+			})
+		}
+	}
+}
