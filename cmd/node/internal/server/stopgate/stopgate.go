@@ -11,8 +11,6 @@ package stopgate
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -25,11 +23,13 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/wake"
+	"floe/cmd/node/internal/server/peercall"
 )
 
+// getReport returns a voter's report. Releases up to v0.3.0 refuse it as unknown.
+var getReport = peercall.Method[peercall.None, report]{Name: "node.stop"}
+
 const (
-	// method is the peer call that returns a voter's report. Releases up to v0.3.0 refuse it as unknown.
-	method = "node.stop"
 	// pollTimeout is how long the other voters have to respond.
 	pollTimeout = time.Second
 	// maxBackoff limits the random interval between two polls.
@@ -77,9 +77,7 @@ type Gate struct {
 // New returns a gate that responds to the polls of other nodes. A node needs one even if it never waits itself.
 func New(c Config) *Gate {
 	g := &Gate{config: c}
-	c.Node.Handle(method, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
-		return json.Marshal(g.report(ctx))
-	})
+	getReport.Serve(c.Node, func(ctx context.Context, _ peercall.None) report { return g.report(ctx) })
 	return g
 }
 
@@ -230,13 +228,12 @@ func (g *Gate) gather(ctx context.Context, ids []string) map[string]*report {
 // ask returns a voter's report, or nil. It checks readiness itself too, because v0.4.0 reports a full disk as ready.
 func (g *Gate) ask(ctx context.Context, id string) *report {
 	node := g.config.Node
-	var r report
-	body, err := node.Call(ctx, id, method, nil)
-	if refused, ok := errors.AsType[*cluster.Refused](err); ok && refused.Code == cluster.CodeUnknownMethod {
+	r, err := getReport.Call(ctx, node, id, peercall.None{})
+	if peercall.Older(err) {
 		ready := node.CanStore(ctx, id) == nil
 		return &report{HasLeader: ready, Ready: ready}
 	}
-	if err != nil || json.Unmarshal(body, &r) != nil {
+	if err != nil {
 		return nil
 	}
 	r.Ready = r.Ready && node.CanStore(ctx, id) == nil
