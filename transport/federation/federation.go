@@ -87,6 +87,9 @@ type remote struct {
 	addresses []string
 	// responder is the address that last responded.
 	responder string
+	// running is the address of the node that was last reported to run, at runningAt.
+	running   string
+	runningAt time.Time
 	// displaced is set while the cluster's addresses lead only to another cluster.
 	displaced error
 	// certName is the cluster name in its certificates if it accepts links at its peer ports, and empty otherwise.

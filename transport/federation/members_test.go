@@ -251,3 +251,30 @@ func TestSuggestedCommandQuotesTheName(t *testing.T) {
 		}
 	}
 }
+
+func TestRecentReportOfRunningNodeOutlastsFailedRequests(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version6, "e1:1")
+		f := west.start("w1", plain)
+		want := func(address, result string) {
+			t.Helper()
+			if got := fmt.Sprint(f.Receives(t.Context(), "E", address)); got != result {
+				t.Errorf("Receives(%s) = %s, want %s", address, got, result)
+			}
+		}
+		want("e1:2", "true true")
+		west.nodes.Delete("e1:1")
+		time.Sleep(9 * time.Second)
+		want("e1:2", "true true")
+		want("e2:2", "false false")
+		time.Sleep(time.Second)
+		want("e1:2", "false false")
+
+		east.start("e1", plain)
+		want("e1:2", "true true")
+		east.start("e1", federation.Config{Drained: yes})
+		want("e1:2", "false true")
+		west.nodes.Delete("e1:1")
+		want("e1:2", "false false")
+	})
+}

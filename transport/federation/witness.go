@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"syscall"
+	"time"
 
 	"floe/fsm"
 )
@@ -14,6 +15,10 @@ import (
 // A sender that cannot reach its receiving node does not know whether that node has died or the path to it is cut. The
 // other nodes of the receiving cluster do.
 const nodeMethod = methodPrefix + "node"
+
+// runningFor is how long a report that a node runs stands in for failed requests. When thousands of links ask at once,
+// some requests are refused, and one link that gives up the node would move them all.
+const runningFor = 10 * time.Second
 
 // nodeRequest selects a member by an address at which it receives events.
 type nodeRequest struct {
@@ -28,7 +33,18 @@ type nodeRequest struct {
 func (f *Federation) Receives(ctx context.Context, clusterID, address string) (receives, known bool) {
 	peer, _ := clusterByID(f.config.Group.View(), clusterID)
 	r, err := f.callCluster(ctx, peer, nodeMethod, nodeRequest{ClusterID: clusterID, Address: address})
-	return r.Found, err == nil
+	receives, known = r.Found, err == nil
+	f.update(clusterID, func(r *remote) {
+		switch {
+		case receives:
+			r.running, r.runningAt = address, time.Now()
+		case known:
+			r.running = ""
+		case r.running == address && time.Since(r.runningAt) < runningFor:
+			receives, known = true, true
+		}
+	})
+	return receives, known
 }
 
 // serveNode fails if this node cannot tell, so that the sender tries another.
