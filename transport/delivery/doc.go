@@ -2,7 +2,7 @@
 // implements fan-out, queues, retries and the removal of dead receivers. Network I/O is left to the protocol adapters,
 // which supply an [Opener]. Start with [Hub] and [Topic.Publish]; DESIGN.md has the invariants and state diagrams.
 //
-// [Topic.Publish] appends an event to the queue of each receiver of the topic. It takes only per-receiver locks and
+// [Topic.Publish] appends an event to the topic's log, in which the queue of each subscriber is a cursor. It
 // never waits for a receiver. [Sender.Ready] notifies the adapter that a queue is no longer empty, and the adapter
 // takes events when its connection can write:
 //

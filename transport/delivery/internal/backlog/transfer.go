@@ -130,7 +130,8 @@ func (p place) before(q place) bool {
 	if p.own != q.own {
 		return p.own
 	}
-	return cmp.Or(cmp.Compare(p.disk.ID(), q.disk.ID()), cmp.Compare(p.at, q.at)) < 0
+	moreParts := cmp.Compare(len(q.parts), len(p.parts))
+	return cmp.Or(moreParts, cmp.Compare(p.disk.ID(), q.disk.ID()), cmp.Compare(p.at, q.at)) < 0
 }
 
 // step moves the walker that is furthest behind, with those that it catches up with. The run is empty if it had to read.

@@ -1,0 +1,111 @@
+package delivery
+
+import (
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/virtual"
+	"floe/topics"
+	"floe/transport/delivery/internal/spool/crashfs"
+)
+
+func (s syncedRun) release(events int) []Parcel {
+	s.t.Helper()
+	parcels, err := s.Peek(s.t.Context(), events, 1<<20)
+	if err == nil && len(parcels) > 0 {
+		err = s.Release(s.t.Context())
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return parcels
+}
+
+func TestHandOverMovesEachEventOnceAndInOrder(t *testing.T) {
+	for _, mode := range []string{"running", "not resumed", "spool off"} {
+		virtual.Test(t, func(t *testing.T) {
+			g, c := retryForeverGroup("s", "ahead", "gone"), syncedConfig(t)
+			if mode == "spool off" {
+				c.SpoolBytes = 0
+			}
+			fromDisk, toDisk := crashfs.New(), crashfs.New()
+			fromGroup := &replayingGroup{fakeGroup: g}
+			fromGroup.shown.Store(g.View())
+			from, to := startOn(t, fromGroup, c, fromDisk), startOn(t, g, c, toDisk)
+			from.publish("a", 0, 300, 1000)
+			from.Topic("a").PublishTo(topics.Identity{Name: "s"}, numberedEvent(300, 8), nil)
+			from.take("a/ahead", 120)
+			time.Sleep(2 * time.Second)
+			if mode == "not resumed" {
+				fromGroup.shown.Store(fsm.New(fsm.Config{}).View())
+				fromDisk = fromDisk.Crash(nil)
+				from = startOn(t, fromGroup, c, fromDisk)
+			}
+			g.unsubscribe("a", "gone")
+			g.subscribe("a", "new")
+
+			from.Pause()
+			from.release(30)
+			from.PutBack()
+			time.Sleep(time.Second)
+			gone := 0
+			for parcels := from.release(50); len(parcels) > 0; parcels = from.release(50) {
+				waiting, _ := from.Backlog()
+				if back, _ := startOn(t, fromGroup, c, fromDisk.Crash(nil)).Backlog(); back > waiting {
+					t.Fatalf("%s: %d events wait, but a crash brings back %d", mode, waiting, back)
+				}
+				n, err := to.Adopt(t.Context(), parcels)
+				if gone += n; err != nil {
+					t.Fatal(err)
+				}
+			}
+			if used := to.budget.Stats().Spool; gone != 300 || used > 360_000 || from.Stats().Total.Lost() > 0 {
+				t.Errorf("%s: %d events are gone and the spool has %d bytes, want 300 and one copy", mode, gone, used)
+			}
+			if mode != "spool off" {
+				to = startOn(t, g, c, toDisk.Crash(nil))
+			}
+			to.expect("a/s", 0, 301)
+			to.expect("a/ahead", 120, 300)
+			to.expect("a/new", 0, 0)
+			eventually(t, "the spool is empty", func() bool { files, _ := fromDisk.List(); return len(files) == 0 })
+		})
+	}
+}
+
+func TestPausedHubDeliversOnlyAfterItResumes(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		run := startRun(t, retryForeverGroup("s"), syncedConfig(t))
+		resume := run.Pause()
+		want := run.publish(0, 10)
+		time.Sleep(2 * time.Second)
+		if waiting, _ := run.Backlog(); waiting != 10 {
+			t.Errorf("%d events wait, want 10", waiting)
+		}
+		resume()
+		run.expect(t, "s", want)
+
+		resume = run.Pause()
+		run.publish(10, 20)
+		syncedRun{Hub: run.Hub, t: t}.release(10)
+		resume()
+		run.expect(t, "s", append(want, run.publish(20, 21)...))
+	})
+}
+
+func TestAdoptRefusesMalformedParcelsAndAStoppingHub(t *testing.T) {
+	h, one := New(Config{Group: retryForeverGroup("s"), Opener: newOpener()}), []*Event{event("x", nil)}
+	for _, p := range []Parcel{
+		{Events: one, Shares: []Share{{From: -1, To: 1}}}, {Events: one, Shares: []Share{{From: 1, To: 1}}},
+		{Events: one, Shares: []Share{{To: 2}}}, {Events: one, Times: []int64{1, 2}}, {Events: []*Event{nil}},
+	} {
+		if _, err := h.Adopt(t.Context(), []Parcel{p}); err == nil {
+			t.Errorf("Adopt accepted %+v", p)
+		}
+	}
+	h.Suspend()
+	if _, err := h.Adopt(t.Context(), []Parcel{{Events: one}}); err == nil {
+		t.Error("a suspended hub accepted a parcel")
+	}
+}
