@@ -173,7 +173,7 @@ func TestOnlyACursorThatIsFarBehindMovesToDiskAtOnce(t *testing.T) {
 					t.Fatalf("a reader that keeps up had to wait for the disk in round %d", round)
 				}
 			}
-			if inMemory := g.Memory() > 2*writeBehind; inMemory != (perRound > 0) {
+			if inMemory := g.Memory() > 2*writeBehind; inMemory != (perRound > 0) || inMemory && g.disk.Written() > 0 {
 				t.Errorf("with a reader that takes %d of 16 events, memory = %d", perRound, g.Memory())
 			}
 		})
@@ -205,4 +205,22 @@ func TestAlarmWakesACursorOnceAtItsThreshold(t *testing.T) {
 	if want := []string{"0 at 1", "1 at 1", "0 at 4", "1 at 6"}; !slices.Equal(woken, want) {
 		t.Errorf("woken = %q, want %q", woken, want)
 	}
+}
+
+func TestWrittenEventsStayInSpareMemoryWhileTheirReaderMoves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const memory = 1 << 20
+		g := open(t, crashfs.New(), 1, Config{Memory: memory})
+		g.publish(0, 500, 1000)
+		for range 20 {
+			g.readers[0].take(1)
+			time.Sleep(100 * time.Millisecond)
+		}
+		if used := g.Memory(); used < memory/16*(cacheMark-2) || used > memory/16*(cacheMark+1) {
+			t.Errorf("memory = %d while the reader moves", used)
+		}
+		if time.Sleep(time.Second); g.readers[0].SpooledBytes() != g.readers[0].State().Bytes {
+			t.Errorf("memory = %d after the reader has stalled", g.Memory())
+		}
+	})
 }

@@ -217,7 +217,7 @@ func (c *Cursor) Take(dst []Entry, maxEntries, maxBytes int) []Entry {
 	}
 	if c.passed > passed || c.starved {
 		c.readAhead()
-		c.reserveAhead(c.passed - passed)
+		c.reserveAhead(c.passed-passed, int64(maxEntries-(len(dst)-had)))
 	}
 	return dst
 }

@@ -218,7 +218,7 @@ func (s *Store) spillLargest() error {
 		t := l.tape
 		_, err := s.writeTape(t, math.MaxInt64)
 		t.log.mu.Lock()
-		t.evictFor(l.middle) // the newer half may be what a reader that keeps up is about to take
+		t.evict(l.middle) // the newer half may be what a reader that keeps up is about to take
 		t.log.mu.Unlock()
 		if err != nil || !s.over(lowMark) {
 			return err

@@ -4,12 +4,13 @@ import "sync/atomic"
 
 // Watermarks of memory use, in sixteenths of the limit.
 const (
-	poolMark = 4  // above this, events are not recycled, as those of large backlogs would bloat the pool
-	lowMark  = 8  // spooling stops
-	highMark = 14 // spooling starts
-	dropMark = 15 // dropping stops
-	fullMark = 16 // publishers wait for the spool; if it accepts nothing, dropping starts
-	hardMark = 18 // dropping starts for publishers that cannot wait
+	cacheMark = 3  // above this, written events leave memory although their readers move
+	poolMark  = 4  // above this, events are not recycled, as those of large backlogs would bloat the pool
+	lowMark   = 8  // spooling stops
+	highMark  = 14 // spooling starts
+	dropMark  = 15 // dropping stops
+	fullMark  = 16 // publishers wait for the spool; if it accepts nothing, dropping starts
+	hardMark  = 18 // dropping starts for publishers that cannot wait
 )
 
 func (s *Store) mark(sixteenths int64) int64 { return s.config.Memory/16*sixteenths + s.excess.Load() }

@@ -144,7 +144,7 @@ func (m *model) checkImages(bounded bool) {
 					lost++
 				}
 			}
-			const inFlight = 1
+			const inFlight = 5
 			old, _ := slices.BinarySearchFunc(image.taken[i], image.at.Add(-2*time.Second), time.Time.Compare)
 			if allowed := len(image.taken[i]) - old + inFlight; len(rest) > 0 || lost > allowed {
 				m.t.Fatalf("after a crash at %v, reader %d got %s of %s; it lost %d old events and may lose %d",

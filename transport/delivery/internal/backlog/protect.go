@@ -3,7 +3,6 @@ package backlog
 import (
 	"cmp"
 	"errors"
-	"math"
 	"slices"
 	"time"
 
@@ -113,11 +112,14 @@ func (l *Log) review(now int64, f *flush) (fell bool) {
 		}
 		reserving := c.listed && c.limit > c.passed
 		mayFallBehind := !behind && c.live.size().Events > 0
-		again = again || reserving || mayFallBehind || len(c.head) > c.aside
+		again = again || reserving || behind && c.moving(now) || mayFallBehind || len(c.head) > c.aside
 	}
 	if anyBehind && l.tape.synced != l.tape.end {
 		f.add(&l.tape)
 		again = true
+	}
+	for t := range l.tapes {
+		t.evictBehind(now)
 	}
 	if outdated {
 		l.markDirty()
@@ -204,7 +206,7 @@ func (s *Store) flush(f flush, interrupted func() bool) (failed error) {
 			more, err = s.writeTape(t.tape, t.until)
 			failed = cmp.Or(err, failed)
 			t.log.mu.Lock()
-			t.evictFor(t.firstKeepingUp())
+			t.evictBehind(s.Now())
 			t.needSync()
 			t.log.mu.Unlock()
 			s.keeper.report()
@@ -217,31 +219,25 @@ func (s *Store) flush(f flush, interrupted func() bool) (failed error) {
 	return failed
 }
 
-// firstKeepingUp returns the number of the first event that a cursor needs which is not behind.
-func (t *tape) firstKeepingUp() int64 {
-	first := int64(math.MaxInt64)
-	if t.onDisk < len(t.log.cursors) {
-		for c, s := range t.spans {
-			if !c.behind && s.inMemory() {
-				first = min(first, s.at.Events)
-			}
-		}
-	}
-	return first
-}
-
-// evictFor is evict, and first lets the spans note the age of their events.
-func (t *tape) evictFor(before int64) {
-	if t.trim(); t.first.Events >= min(before, t.written.Events) {
+// evictBehind frees written events, except those of cursors that keep up. While memory is plentiful it also leaves the
+// newest for cursors that move, which saves each of them reading its own copy.
+func (t *tape) evictBehind(now int64) {
+	if t.first == t.written {
 		return
 	}
-	for _, s := range t.spans {
-		if s.inMemory() && !s.empty() {
-			s.since = s.oldest()
+	before, moving := t.written.Events, false
+	for c, s := range t.spans {
+		if !c.behind && s.inMemory() {
+			before = min(before, s.at.Events)
+		} else {
+			moving = moving || c.moving(now)
 		}
 	}
+	if s := t.log.store; moving {
+		offset := t.first.Offset + s.used.Load() - s.mark(cacheMark)
+		before = min(before, t.search(func(p spool.Pos) bool { return p.Offset >= offset }).Events)
+	}
 	t.evict(before)
-	t.log.watch()
 }
 
 func (t *tape) needSync() {

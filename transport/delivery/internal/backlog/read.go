@@ -13,6 +13,9 @@ const (
 	// minRead and maxRead limit how much of one backlog is read at once.
 	minRead = 1 << 10
 	maxRead = 512 << 10
+	// firstRead is the size of a cursor's first read. Each further one may double, so that a reader which stalls again at
+	// once costs little.
+	firstRead = 32 << 10
 	// readPatience is how long the read of a large event waits for free memory. It then proceeds anyway, since stalled
 	// connections may hold that memory for a long time.
 	readPatience = 100 * time.Millisecond
@@ -26,6 +29,7 @@ const (
 type readState struct {
 	requested bool
 	at        int64 // time of the last read
+	size      int64 // its size
 	failures  int   // consecutive ones
 }
 
@@ -42,7 +46,7 @@ func (c *Cursor) toRead() *span {
 		return nil
 	case len(s.cache) == 0:
 		return s
-	case s.damaged || s.cacheEnd.Events >= s.diskEnd().Events || s.cacheEnd.Offset-s.at.Offset >= s.store.readSize()/2:
+	case s.damaged || s.cacheEnd.Events >= s.diskEnd().Events || s.cacheEnd.Offset-s.at.Offset >= c.reads.size/2:
 		return nil
 	}
 	return s
@@ -56,6 +60,7 @@ func (c *Cursor) readAhead() {
 }
 
 func (c *Cursor) discardCaches() {
+	c.reads.size = 0
 	for s := range c.front().spans {
 		s.discardCache()
 	}
@@ -91,8 +96,10 @@ func (s *Store) readFor(c *Cursor) {
 		result = c.lose(nil, func() {})
 	} else {
 		event, extent := from.unread()
+		size := min(max(firstRead, 2*c.reads.size), s.readSize())
+		c.reads.size = size
 		l.mu.Unlock()
-		b, err := s.read(extent, event, s.readSize(), l.kept)
+		b, err := s.read(extent, event, size, l.kept)
 		defer b.release()
 		l.mu.Lock()
 		if c.retries(from, extent, err) {
@@ -103,7 +110,7 @@ func (s *Store) readFor(c *Cursor) {
 		}
 		result = c.finishRead(from, extent, b, err)
 	}
-	c.reads = readState{at: s.Now()}
+	c.reads = readState{at: s.Now(), size: c.reads.size}
 	l.mu.Unlock()
 	report(result)
 }

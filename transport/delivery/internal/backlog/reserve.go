@@ -8,9 +8,11 @@ import (
 
 // An event may be taken only while the manifest on disk does not list it. Otherwise it would be delivered again after a
 // crash. So the manifest runs ahead of a cursor by a reservation, which a crash loses. A reservation is as large as what
-// the cursor took in the last second. It starts at one event, and can double with each commit.
+// the cursor took in the last second. It starts small, and can double with each commit.
 
 const (
+	// firstReserved limits the reservation of a cursor without a rate. It gets what it is about to have in flight.
+	firstReserved = 5
 	// keepReserved is how long a cursor that takes nothing counts as moving.
 	keepReserved = 250 * time.Millisecond
 	// slowCommit is the duration of a commit above which waiting for it distorts a cursor's rate.
@@ -71,8 +73,9 @@ func (c *Cursor) recordedEvents() int64 {
 	return c.closedSize().Events + c.live.sizeUntil((*span).recordedEnd).Events
 }
 
-// reserveAhead counts taken events, and requests the next reservation once half of the current one is used.
-func (c *Cursor) reserveAhead(taken int64) {
+// reserveAhead counts taken events, and requests the next reservation once half of the current one is used. The reader
+// had room for more events.
+func (c *Cursor) reserveAhead(taken, room int64) {
 	l := c.log
 	if l.protected && taken > 0 {
 		c.takenAt, c.needed = l.store.Now(), 0
@@ -84,9 +87,9 @@ func (c *Cursor) reserveAhead(taken int64) {
 	l.watch()
 	left := max(0, c.limit-c.passed)
 	if c.starved && left == 0 {
-		c.needed = max(c.needed, 1, c.taken.sum(l.store.Now()))
+		c.needed = max(c.needed, min(room, firstReserved), c.taken.sum(l.store.Now()))
 	}
-	low := left <= c.reserved/2 && (c.starved || c.reserved > 1)
+	low := left <= c.reserved/2 && (c.starved || c.reserved > firstReserved)
 	if low && !c.requested && (left < c.recordedEvents() || c.droppedUntil > c.limit) {
 		c.requested = true
 		l.needCommit()
@@ -99,9 +102,11 @@ func (c *Cursor) countDrops(n int64) {
 	}
 }
 
+func (c *Cursor) moving(now int64) bool { return time.Duration(now-c.takenAt) < keepReserved }
+
 // rate returns the number of events that the cursor took in the last second, or 0 if it has stopped.
 func (c *Cursor) rate(now int64) int64 {
-	if time.Duration(now-c.takenAt) >= keepReserved {
+	if !c.moving(now) {
 		return 0
 	}
 	return c.taken.sum(now)

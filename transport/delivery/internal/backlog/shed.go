@@ -34,7 +34,7 @@ func (t *tape) shed(cause error) (losses []loss) {
 	offset := t.first.Offset + (t.end.Offset-t.first.Offset)/16
 	gap := spool.Gap{From: t.first, To: t.search(func(p spool.Pos) bool { return p.Offset > offset })}
 	if t.first != t.written || t.len() == 0 {
-		t.evictFor(gap.To.Events)
+		t.evict(gap.To.Events)
 		return nil
 	}
 	oldest := t.end.Events

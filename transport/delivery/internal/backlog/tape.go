@@ -93,22 +93,27 @@ func (t *tape) count(p spool.Pos, n int) {
 	}
 }
 
-// trim frees the events that no span will read from memory.
+// trim frees the events that all spans have passed.
 func (t *tape) trim() {
-	for t.first.Events < t.end.Events && t.slot(t.first).readers == 0 {
-		if unwritten := t.first.Events == t.written.Events; unwritten && t.onDisk > 0 {
-			return
-		}
+	for t.onDisk == 0 && t.first.Events < t.end.Events && t.slot(t.first).readers == 0 {
 		t.pop()
 	}
 }
 
 // evict frees the written events before the given number. Their spans continue from disk.
 func (t *tape) evict(before int64) {
-	for t.first.Events < min(before, t.written.Events) {
+	if before = min(before, t.written.Events); t.first.Events >= before {
+		return
+	}
+	for _, s := range t.spans {
+		if s.inMemory() && !s.empty() {
+			s.since = s.oldest()
+		}
+	}
+	for t.first.Events < before {
 		t.pop()
 	}
-	t.trim()
+	t.log.watch()
 }
 
 func (t *tape) pop() {

@@ -38,7 +38,7 @@ func (w *worker) wake() {
 func (w *worker) wakeLocked() {
 	w.woken = true
 	if !w.running && !w.stopped {
-		w.running = true
+		w.running, w.woken = true, false
 		w.ended.Go(func() {
 			for w.finishStep(w.step()) {
 			}

@@ -111,7 +111,12 @@ func (s *Spool) replace(text []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(writeSynced(f, text, 0), f.Close()); err != nil {
+	// Linux caches a large write in large units, and overwriting the header would dirty a whole one at each commit.
+	n, err := f.WriteAt(text[:min(len(text), blockSize)], 0)
+	if err == nil {
+		err = writeSynced(f, text[n:], int64(n))
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
 		_ = s.fs.Remove(name) // the next attempt overwrites it
 		return err
 	}
