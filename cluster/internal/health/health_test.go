@@ -40,7 +40,7 @@ func TestWritesCountTwiceUntilTheNextMeasurement(t *testing.T) {
 		if time.Sleep(spacePoll - 1); s.Admit(1) == nil {
 			t.Error("a write was admitted into the reserve")
 		}
-		if time.Sleep(1); s.Check() != nil {
+		if time.Sleep(time.Nanosecond); s.Check() != nil {
 			t.Error("the measurement did not expire")
 		}
 		failure = io.EOF
