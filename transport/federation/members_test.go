@@ -278,3 +278,17 @@ func TestRecentReportOfRunningNodeOutlastsFailedRequests(t *testing.T) {
 		want("e1:2", "false false")
 	})
 }
+
+func TestOnlyGatewaysReplicateAddressesWithinLimits(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version6, "e1:1")
+		east.join(strings.Repeat("x", 300))
+		for id, want := range []string{"[]", "[e1:1]"} {
+			west.start(fmt.Sprint("w", id), plain) // w0 is no gateway
+			time.Sleep(5 * time.Second)
+			if got := fmt.Sprint(west.View().Clusters[0].Gateways); got != want {
+				t.Errorf("with w%d: gateways = %s, want %s", id, got, want)
+			}
+		}
+	})
+}

@@ -78,7 +78,7 @@ func (s *link) resolveCluster(ctx context.Context) (route, error) {
 		return s.resolveCluster(ctx)
 	}
 	if err != nil {
-		s.homeLost = time.Time{} // the silence of a whole cluster says nothing about one node
+		s.outage = homeOutage{} // the silence of a whole cluster says nothing about one node
 		return r, err
 	}
 	a, err := s.chooseNode(ctx, r.addresses)
@@ -133,7 +133,7 @@ func (s *link) chooseNode(ctx context.Context, gateways []address) (address, err
 	if err != nil {
 		return address{}, err
 	}
-	s.homeLost = time.Time{}
+	s.outage = homeOutage{}
 	if c.homes.move(cluster, home, conn.address) {
 		c.log.Info("links have a new receiving node", "cluster", s.remote.Identity.Category, "address", conn.address.hostPort())
 		c.wg.Go(func() { // a slow disk must not delay the link
@@ -163,7 +163,7 @@ func (s *link) checkHome(ctx context.Context, home address, gateways []address, 
 		cancel()
 	}
 	if err == nil {
-		s.homeLost = time.Time{}
+		s.outage = homeOutage{}
 		return false, nil
 	}
 	receives, known := c.federation.Receives(ctx, cluster, home.hostPort())
@@ -171,18 +171,34 @@ func (s *link) checkHome(ctx context.Context, home address, gateways []address, 
 	case known && !receives:
 		return true, nil
 	case known:
-		if s.homeLost = (time.Time{}); disowned {
+		s.outage = homeOutage{}
+		if disowned {
 			return false, nil // its replica lags
 		}
 		return false, fmt.Errorf("waiting for the receiving node, which still runs (to use another, drain it): %w", err)
-	case s.homeLost.IsZero():
-		s.homeLost = time.Now()
 	}
-	patience := c.config.SendTimeout
-	if disowned || isRefusal(err) {
-		patience = min(patience, refusedFor)
+	gone = s.outage.fail(disowned || isRefusal(err), c.config.SendTimeout)
+	return gone, fmt.Errorf("waiting up to %v for the receiving node: %w", c.config.SendTimeout, err)
+}
+
+// homeOutage is a period in which a home is unreachable, and its cluster responds but cannot tell why.
+type homeOutage struct {
+	since        time.Time
+	refusedSince time.Time // the first of the current series of refusals, or zero
+}
+
+// fail records a failed attempt, and reports whether to give up the home.
+func (o *homeOutage) fail(refused bool, timeout time.Duration) bool {
+	if o.since.IsZero() {
+		o.since = time.Now()
 	}
-	return time.Since(s.homeLost) >= patience, fmt.Errorf("waiting up to %v for the receiving node: %w", patience, err)
+	if !refused {
+		o.refusedSince = time.Time{}
+	} else if o.refusedSince.IsZero() {
+		o.refusedSince = time.Now()
+	}
+	keepsRefusing := refused && time.Since(o.refusedSince) >= refusedFor
+	return keepsRefusing || time.Since(o.since) >= timeout
 }
 
 // isRefusal reports whether the peer's host responded to a connection attempt that failed.

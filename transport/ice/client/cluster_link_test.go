@@ -202,3 +202,38 @@ func TestDefaultDedupeRemembersManyLinks(t *testing.T) {
 		t.Error("the first origin was forgotten")
 	}
 }
+
+func TestFirstLinkToChooseAHomeDecidesForAll(t *testing.T) {
+	h := homes{byCluster: map[string]address{}}
+	first, second := address{host: "a"}, address{host: "b"}
+	if !h.move("c", address{}, first) || h.move("c", address{}, second) || h.get("c") != first {
+		t.Errorf("home = %v, want %v", h.get("c"), first)
+	}
+}
+
+func TestEachOutageOfAHomeGetsTheFullTimeout(t *testing.T) {
+	withHome(t, false, func(f *farCluster) {
+		for _, want := range []string{"[a b] []", "[a b b] []"} {
+			f.silenceHome()
+			f.publish("b")
+			time.Sleep(30 * time.Second)
+			f.home.set(func(s *server) { s.skipValidate = false })
+			f.home.cut()
+			f.after(5*time.Minute, want)
+		}
+	})
+}
+
+func TestHomeFileIsSyncedBeforeAndItsDirectoryAfterTheRename(t *testing.T) {
+	var h homes
+	dir := t.TempDir()
+	wantEqual(t, h.load(filepath.Join(dir, "f")), nil)
+	renamed := map[string]bool{}
+	h.sync = func(path string) error {
+		_, err := os.Stat(h.path)
+		renamed[path] = err == nil
+		return syncPath(path)
+	}
+	wantEqual(t, h.save(), nil)
+	wantEqual(t, renamed, map[string]bool{h.path + ".tmp": false, dir: true})
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"sync"
 
 	"floe/transport/ice/proto"
@@ -15,6 +16,8 @@ import (
 type homes struct {
 	path   string     // empty if there is no file
 	saving sync.Mutex // held while the file is written
+	// sync flushes a file or directory. Tests replace it.
+	sync func(path string) error
 
 	mu        sync.Mutex
 	byCluster map[string]address
@@ -30,7 +33,7 @@ type savedHome struct {
 
 // load reads the file. After an error there are no homes.
 func (h *homes) load(path string) error {
-	h.path, h.byCluster = path, map[string]address{}
+	h.path, h.sync, h.byCluster = path, syncPath, map[string]address{}
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -66,7 +69,7 @@ func (h *homes) move(cluster string, from, to address) bool {
 	return true
 }
 
-// save replaces the file. It does not sync, because a crash of the host loses events anyway.
+// save replaces the file durably.
 func (h *homes) save() error {
 	if h.path == "" {
 		return nil
@@ -83,5 +86,19 @@ func (h *homes) save() error {
 	if err := os.WriteFile(h.path+".tmp", b, 0o600); err != nil {
 		return err
 	}
-	return os.Rename(h.path+".tmp", h.path)
+	if err := h.sync(h.path + ".tmp"); err != nil {
+		return err
+	}
+	if err := os.Rename(h.path+".tmp", h.path); err != nil {
+		return err
+	}
+	return h.sync(filepath.Dir(h.path))
+}
+
+func syncPath(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }

@@ -34,9 +34,8 @@ type link struct {
 	wrote    bool
 	resend   bool // whether inFlight must be resent with the same sequence number
 	seq      uint64
-	last     address // where inFlight was last sent
-	// homeLost is since when the home has been unreachable while its cluster could not tell why. Only resolve uses it.
-	homeLost time.Time
+	last     address    // where inFlight was last sent
+	outage   homeOutage // only resolve uses it
 	// disownedBy is the node whose last reply was that it lacks the link object.
 	disownedBy address
 	// preferred is the host and port of the node that inFlight was sent to before a restart.
