@@ -44,11 +44,6 @@ type part struct {
 }
 
 const (
-	// The size of one write is allWrites divided by the number of connections, clamped to [minWrite, maxWrite]. A
-	// stalled connection holds that much memory outside the queues' budget.
-	minWrite  = 4 << 10
-	maxWrite  = 128 << 10
-	allWrites = 8 << 20
 	// shareEvents and shareBytes limit what one sender may add to a batch per turn.
 	shareEvents = 256
 	shareBytes  = 32 << 10

@@ -31,6 +31,7 @@ type conn struct {
 	direct      *socket.Conn // for non-blocking writes; if nil, only the connection's goroutine writes
 	partial     *batch       // the batch that Flush could not write completely, or nil
 	partialSent int          // number of bytes of partial that are already written
+	recent      throughput
 
 	writing atomic.Bool // set during a batch write, which has its own timeout
 	unacked unacked

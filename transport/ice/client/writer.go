@@ -110,7 +110,7 @@ func (c *conn) abandonPartial() {
 // gather fills a batch from the ready sources, starting with s.
 func (c *conn) gather(s source) *batch {
 	b := newBatch(c, c.limit)
-	b.fullAt = min(max(allWrites/max(1, int(c.client.connected.Load())), minWrite), maxWrite)
+	b.fullAt = c.recent.writeSize(int(c.client.connected.Load()))
 	for ; s != nil; s = c.next() {
 		n := len(b.entries)
 		more := s.fill(b)
@@ -145,6 +145,7 @@ func (c *conn) flush(b *batch, sent int) {
 // finishWrite records that n bytes of b were written and releases b. An error closes the connection.
 func (c *conn) finishWrite(b *batch, n int, err error) {
 	now := monotime.Now()
+	c.recent.add(now, n)
 	c.lastWrite.Store(now)
 	c.lastUse.Store(now)
 	b.report(n)

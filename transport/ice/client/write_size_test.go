@@ -1,0 +1,19 @@
+package client
+
+import (
+	"testing"
+	"time"
+)
+
+func TestOnlyABusyConnectionKeepsLargeWritesAmongMany(t *testing.T) {
+	var recent throughput
+	for _, step := range []struct {
+		at                       time.Duration
+		bytes, connections, want int
+	}{{0, 0, 1, maxWrite}, {0, 400 << 10, 9000, minWrite}, {0, 64 << 20, 9000, maxWrite}, {time.Minute, 1, 9000, minWrite}} {
+		recent.add(int64(step.at), step.bytes)
+		if got := recent.writeSize(step.connections); got != step.want {
+			t.Errorf("%+v: write size = %d", step, got)
+		}
+	}
+}
