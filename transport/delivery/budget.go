@@ -110,7 +110,7 @@ func (b *Budget) Open() error {
 		b.health.lost(found.Corrupt)
 	case !found.Clean && len(saved) > 0:
 		b.config.Log.Warn("the node did not stop cleanly, so its backlogs may lack the events of the last moments")
-	case found.Discarded > 0:
+	case found.Discarded > 0 && !found.Clean && b.config.Sync == 0: // otherwise they were delivered, or were for streams
 		b.config.Log.Warn("discarding spooled events that were not saved for a receiver", "bytes", found.Discarded)
 	}
 	return nil

@@ -87,6 +87,6 @@ func (q *Queue) enforce() {
 const urgeBytes = 256 << 10
 
 // shouldFlush reports whether a batching sender should send now, because the queue is half full or holds urgeBytes.
-func (l Limits) shouldFlush(s backlog.State) bool {
+func (l Limits) shouldFlush(s *backlog.State) bool {
 	return s.Bytes >= urgeBytes || l.exceeded(2*s.Events+1, 2*s.Bytes+1)
 }

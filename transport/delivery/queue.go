@@ -25,6 +25,10 @@ type Queue struct {
 	log    *backlog.Log
 	cursor *backlog.Cursor
 	ref    *queueRef
+	// A queue with a log of its own keeps known up to date through offers and takes, which saves locking the log. stale
+	// is set when anything else has changed the cursor.
+	known backlog.State
+	stale atomic.Bool
 
 	sent     *[]backlog.Entry // in flight, kept to account for their memory; nil if there are none
 	inFlight int
@@ -41,7 +45,11 @@ var sentLists = sync.Pool{New: func() any { return new([]backlog.Entry) }}
 // queueRef implements [backlog.Reader] for the queue that currently has a cursor.
 type queueRef struct{ atomic.Pointer[Queue] }
 
-func (r *queueRef) Changed() { r.Load().owner.Changed() }
+func (r *queueRef) Changed() {
+	q := r.Load()
+	q.stale.Store(true)
+	q.owner.Changed()
+}
 
 func (r *queueRef) Owner() json.RawMessage { return r.Load().receiver.savedOwner() }
 
@@ -79,7 +87,9 @@ func (q *Queue) itemize() { q.cursor.Itemize(q.owner.Dropped != nil || q.followe
 func (q *Queue) read() backlog.State { return q.readAfter(QueueFull) }
 
 func (q *Queue) readAfter(reason Reason) backlog.State {
+	q.stale.Store(false)
 	s := q.cursor.State()
+	q.known = backlog.State{Events: s.Events, Bytes: s.Bytes, Lost: s.Lost}
 	for _, e := range s.Dropped {
 		q.markDropped((*Event)(e.Event), reason)
 		for n := e.Event.Count(); n > 0 && q.owner.Dropped != nil; n-- {
@@ -89,10 +99,17 @@ func (q *Queue) readAfter(reason Reason) backlog.State {
 	return s
 }
 
-// state is read with the limits applied.
-func (q *Queue) state() backlog.State {
+// state returns the size of the waiting events, with the limits applied.
+func (q *Queue) state() *backlog.State {
+	if q.receiver != nil || q.stale.Load() {
+		q.refresh()
+	}
+	return &q.known
+}
+
+func (q *Queue) refresh() {
 	q.enforce()
-	return q.read()
+	q.read()
 }
 
 // Offer adds an event with its arrival time in nanoseconds, taken from [Budget.Now] if the queue has a budget. If the
@@ -106,6 +123,7 @@ func (q *Queue) OfferTagged(ev *Event, at int64, tag uint64) bool {
 		return false
 	}
 	q.log.Append(backlog.Entry{Event: ev.core(), At: at, Tag: tag}, nil)
+	q.known.Events, q.known.Bytes = q.known.Events+ev.Count(), q.known.Bytes+ev.size()
 	q.trim()
 	return true
 }
@@ -141,7 +159,12 @@ func (q *Queue) take(maxEvents, maxBytes int) []backlog.Entry {
 	*q.sent = q.cursor.Take(*q.sent, maxEvents, maxBytes)
 	taken := (*q.sent)[had:]
 	for _, e := range taken {
-		q.inFlight += e.Event.Count()
+		ev := (*Event)(e.Event)
+		q.inFlight += ev.Count()
+		q.known.Events, q.known.Bytes = q.known.Events-ev.Count(), q.known.Bytes-ev.size()
+	}
+	if q.known.Events == 0 {
+		q.known.Bytes = 0 // the sizes of events that were dropped unread are estimates
 	}
 	q.setSent(*q.sent)
 	return taken
@@ -210,6 +233,7 @@ func (q *Queue) Return(events []*Event, at int64) {
 		q.inFlight -= ev.Count()
 	}
 	q.cursor.Return(entries)
+	q.stale.Store(true)
 	if q.followed != nil {
 		q.markMoved(events, Waiting)
 	}
@@ -220,7 +244,7 @@ func (q *Queue) Return(events []*Event, at int64) {
 func (q *Queue) Clear(reason Reason) { q.dropAll(q.cursor.Clear, reason) }
 
 func (q *Queue) dropAll(drop func() int, reason Reason) {
-	q.state()
+	q.refresh()
 	q.outcomes.Dropped[reason] += uint64(drop())
 	q.readAfter(reason)
 }
@@ -245,11 +269,14 @@ func (q *Queue) Oldest() (at int64, found bool) {
 }
 
 // Counts returns the counters.
-func (q *Queue) Counts() Counts {
+func (q *Queue) Counts() (c Counts) {
 	s := q.state()
-	c := q.outcomes
+	c = q.outcomes
 	c.Dropped[QueueFull] += s.Lost
 	c.Queued = uint64(s.Events + q.inFlight)
-	c.Offered = c.Delivered + c.Lost() + c.Queued
+	c.Offered = c.Delivered + c.Queued
+	for _, n := range &c.Dropped {
+		c.Offered += n
+	}
 	return c
 }

@@ -133,7 +133,7 @@ func (o *Offer) poll(came time.Time) bool {
 	}
 	o.r.mu.Lock()
 	defer o.r.mu.Unlock()
-	o.r.queue.state() // applies the drops since the last use
+	o.r.queue.refresh() // applies the drops since the last use
 	o.Fate, o.Delivered, o.Dropped = o.follow.fate, o.follow.delivered, o.follow.dropped
 	o.copyState(o.r, !o.r.outage.Over() || o.r.lastFail.After(came))
 	return o.Fate > Sent

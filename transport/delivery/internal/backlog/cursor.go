@@ -196,6 +196,14 @@ func (c *Cursor) Take(dst []Entry, maxEntries, maxBytes int) []Entry {
 	l := c.lock()
 	defer l.mu.Unlock()
 	had, passed := len(dst), c.passed
+	if keepsUp := !c.listed && len(c.head)+len(c.parts) == 0 && c.live.own.empty() && c.live.main.inMemory(); keepsUp {
+		from := c.live.main.at.Events
+		dst = l.tape.take(&c.live.main, dst, maxEntries, maxBytes)
+		if c.passed, c.starved = c.passed+c.live.main.at.Events-from, false; l.protected {
+			c.reserveAhead(c.passed-passed, 0)
+		}
+		return dst
+	}
 	fits := func(e *Entry) bool {
 		maxBytes -= len(e.Event.Tail)
 		return maxBytes >= 0 || len(dst) == had

@@ -205,3 +205,21 @@ func TestFailedRemoveLeavesTheExportedEvents(t *testing.T) {
 		r.expect(sequence(0, 10))
 	})
 }
+
+func TestLackOfDescriptorsOrMemoryNeverDropsASegment(t *testing.T) {
+	for _, lack := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
+		spooled(t, 10, 8, func(t *testing.T, g *rig, r *testReader) {
+			g.disk.On(crashfs.Read, func(string) error { return lack })
+			time.AfterFunc(2*maxUnreadable, func() { g.disk.On(crashfs.Read, nil) })
+			r.expect(sequence(0, 10))
+		})
+	}
+}
+
+func TestStopRightAfterADrainLeavesNoFile(t *testing.T) {
+	spooled(t, 10, 8, func(t *testing.T, g *rig, r *testReader) {
+		r.drain()
+		g.Save(t.Context())
+		g.expectEmpty()
+	})
+}

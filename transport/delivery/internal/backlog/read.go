@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"syscall"
 	"time"
 
 	"floe/transport/delivery/internal/spool"
@@ -104,8 +105,10 @@ func (s *Store) readFor(c *Cursor) {
 		l.mu.Lock()
 		if c.retries(from, extent, err) {
 			l.mu.Unlock()
-			s.config.Failed(err)
-			time.AfterFunc(retryRead, func() { s.requestRead(c) })
+			if !s.reads.isAborted() {
+				s.config.Failed(err)
+				time.AfterFunc(retryRead, func() { s.requestRead(c) })
+			}
 			return
 		}
 		result = c.finishRead(from, extent, b, err)
@@ -119,6 +122,9 @@ func (s *Store) readFor(c *Cursor) {
 func (c *Cursor) retries(s *span, extent spool.Extent, err error) bool {
 	if _, proven := errors.AsType[*spool.CorruptError](err); err == nil || proven || s.at.Events >= extent.To.Events {
 		return false
+	}
+	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
+		return true // these say nothing about the file
 	}
 	c.reads.failures++
 	return c.reads.failures <= int(maxUnreadable/retryRead)

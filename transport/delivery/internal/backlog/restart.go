@@ -150,7 +150,22 @@ func (s *Store) Save(ctx context.Context) (saved int, committed bool, cause erro
 	if err := s.syncs.do(s.spool.Sync, nil); err != nil && saved > 0 {
 		s.config.Failed(err)
 	}
+	s.deleteDrained()
 	return saved, true, cause
+}
+
+// deleteDrained deletes drained segments for a moment. The next start deletes the rest.
+func (s *Store) deleteDrained() {
+	const limit = 100 * time.Millisecond
+	if s.sweep(); s.deletes.busy.Load() {
+		return
+	}
+	_ = newLane(limit).do(func() (err error) {
+		for began, found := time.Now(), true; found && err == nil && time.Since(began) < limit; {
+			found, err = s.spool.DeleteOne()
+		}
+		return err
+	}, nil)
 }
 
 // flushAll writes all waiting events of kept logs. If the spool is full, the oldest of the largest backlogs make room.

@@ -93,6 +93,34 @@ func (t *tape) count(p spool.Pos, n int) {
 	}
 }
 
+// take is the fast path of [Cursor.Take], for a span in memory that needs no reservation.
+func (t *tape) take(s *span, dst []Entry, maxEntries, maxBytes int) []Entry {
+	at := s.at
+	for n := 0; n < maxEntries && at.Events < t.end.Events; n++ {
+		slot := t.slot(at)
+		if maxBytes -= len(slot.Event.Tail); n == 0 {
+			slot.readers--
+		} else if maxBytes < 0 {
+			break
+		}
+		dst = append(dst, slot.Entry)
+		if lastReader := t.onDisk == 0 && slot.readers == 0 && at.Events == t.first.Events; lastReader {
+			t.remove(slot)
+			at = t.first
+		} else {
+			t.log.store.Retain(slot.Event)
+			at = at.Add(slot.Event.size())
+		}
+	}
+	if at.Events > s.at.Events {
+		s.at, s.boundary = at, at
+		if t.count(at, 1); t.disk != nil {
+			t.log.store.needSweep()
+		}
+	}
+	return dst
+}
+
 // trim frees the events that all spans have passed.
 func (t *tape) trim() {
 	for t.onDisk == 0 && t.first.Events < t.end.Events && t.slot(t.first).readers == 0 {
@@ -117,12 +145,19 @@ func (t *tape) evict(before int64) {
 }
 
 func (t *tape) pop() {
-	s, c := t.slot(t.first), t.chunks[0]
+	s := t.slot(t.first)
+	ev := s.Event
+	t.remove(s)
+	t.log.store.Release(ev)
+}
+
+// remove takes the first slot out of memory, and makes the caller the holder of its event.
+func (t *tape) remove(s *slot) {
+	c := t.chunks[0]
 	t.first, t.onDisk = t.first.Add(s.Event.size()), t.onDisk+s.readers
 	if t.first.Events > t.written.Events {
 		t.written = t.first
 	}
-	t.log.store.Release(s.Event)
 	s.Event = nil
 	if t.first.Events < t.end.Events && s != &c.slots[chunkSlots-1] {
 		return

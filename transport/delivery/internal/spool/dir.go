@@ -130,7 +130,19 @@ func (d *dir) Rename(from, to string) error { return os.Rename(d.Path(from), d.P
 
 func (d *dir) Remove(name string) error { return os.Remove(d.Path(name)) }
 
-func (d *dir) SyncDir() error { return syncPath(d.path) }
+// SyncDir needs no new descriptor, so that the manifest can be deleted when the process has run out of them.
+func (d *dir) SyncDir() error {
+	if locked := d.descriptor(); locked != nil {
+		return locked.Sync()
+	}
+	return syncPath(d.path)
+}
+
+func (d *dir) descriptor() *os.File {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.locked
+}
 
 func (d *dir) Usage() (Usage, error) {
 	var st syscall.Statfs_t

@@ -22,9 +22,7 @@ var syncfsReportsErrors = sync.OnceValue(func() bool {
 // SyncAll uses the descriptor of the lock, which is older than all writes. A new one would miss an error that another
 // process has already been told of.
 func (d *dir) SyncAll() error {
-	d.mu.Lock()
-	locked := d.locked
-	d.mu.Unlock()
+	locked := d.descriptor()
 	if locked == nil || !syncfsReportsErrors() {
 		return errors.ErrUnsupported
 	}
