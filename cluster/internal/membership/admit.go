@@ -49,7 +49,7 @@ func (l *Leader) admit(ctx context.Context, r JoinRequest) (JoinReply, error) {
 	member, known := view.Member(r.ID)
 	repeated := known && member.Incarnation == r.Incarnation
 	if l.Raft.Servers().Has(r.ID) {
-		if r.Incarnation != 0 && repeated {
+		if repeated {
 			return l.acceptance(r.Incarnation), nil
 		}
 		address, _ := l.Peers.AddressOf(r.ID)

@@ -160,7 +160,7 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 		}
 	}()
 	for _, h := range hellos {
-		if h.Cluster == "" || h.State != logstore.Member {
+		if h.State != logstore.Member {
 			continue
 		}
 		accepted, err := j.request(ctx, h.Address, JoinRequest{Term: h.Term, Applied: h.Applied})
@@ -279,7 +279,9 @@ func (j *Joiner) requestFromMembers(ctx context.Context, incarnation uint64) (re
 	canAdmit := func(h discovery.Hello) bool { return h.CanAdmit() && h.Cluster == cluster }
 	for _, p := range j.Peers.Probe(ctx, j.Peers.SearchTargets(j.Join), canAdmit) {
 		if p.Err != nil {
-			err = p.Err
+			if rpc.CodeOf(err) == "" { // a member's refusal explains more
+				err = p.Err
+			}
 			continue
 		}
 		r := JoinRequest{Cluster: cluster, Incarnation: incarnation, Term: p.Hello.Term, Applied: p.Hello.Applied}

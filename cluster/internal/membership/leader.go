@@ -178,10 +178,10 @@ const maxPromotionLag = 64
 // promote makes a joiner a voter if it has caught up and is still a member. The caller holds the lock.
 func (l *Leader) promote(ctx context.Context, id string) {
 	view := l.View()
-	member, known := view.Member(id)
+	member, _ := view.Member(id)
 	h := l.Peers.Poll(ctx, id)[id]
 	caughtUp := h.Applied > 0 && h.Applied+maxPromotionLag >= view.Index && h.CanStore() == nil
-	if !known || !caughtUp || h.Unverified || h.Incarnation != member.Incarnation || h.Supports < view.Version {
+	if !caughtUp || h.Unverified || h.Incarnation != member.Incarnation || h.Supports < view.Version {
 		return
 	}
 	if servers := l.Raft.Servers(); servers.IsVoter(id) || !servers.Has(id) || !l.Raft.Leads() {
