@@ -10,7 +10,7 @@ func TestBookPrefersDirectAndWorkingAddresses(t *testing.T) {
 	b := NewBook("self")
 	check := func(what, want string) {
 		t.Helper()
-		if got, _ := b.Pick("n"); got != want {
+		if got, ok := b.Pick("n"); got != want || ok != (want != "") {
 			t.Errorf("%s: got %q, want %q", what, got, want)
 		}
 	}
@@ -89,5 +89,12 @@ func TestCheckAddressRequiresAHostAndAPort(t *testing.T) {
 		if err := CheckAddress(text); (err == nil) != valid {
 			t.Errorf("CheckAddress(%q) = %v", text, err)
 		}
+	}
+}
+
+func TestSampleLeavesItsInputUnchanged(t *testing.T) {
+	list := []string{"a", "b", "c", "d", "e", "f", "g", "h"}
+	if got := Sample(list, 2); len(got) != 2 || fmt.Sprint(list) != "[a b c d e f g h]" {
+		t.Errorf("sample = %v, list = %v", got, list)
 	}
 }

@@ -16,7 +16,7 @@ func twin(changes ...func(*Hello)) Hello {
 func TestYoungerOfTwoProcessesStopsHoweverItMeetsTheOther(t *testing.T) {
 	bound := func(err error) bool {
 		duplicate, ok := err.(*DuplicateIDError)
-		return ok && duplicate.Bound
+		return ok && duplicate.Bound && duplicate.Address != ""
 	}
 	meetings := map[string]func(*fixture, Hello) (stops bool){
 		"join list": func(f *fixture, h Hello) bool {

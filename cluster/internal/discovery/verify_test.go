@@ -55,8 +55,12 @@ func TestOneContradictionOutweighsAMajority(t *testing.T) {
 	for _, seen := range []logstore.Sight{{Incarnation: 5, Index: 101}, {Incarnation: 5, VoteTerm: 4}} {
 		run(t, fmt.Sprint(seen), func(f *fixture) {
 			f.startRaft()
+			f.Address = "moved:1" // a check for a duplicate comes first
 			f.serve(helloOf("n2"), helloOf("n3", func(h *Hello) { h.Seen = &seen }))
-			f.want("error", f.CheckStart(f.t.Context()), &OutdatedError{Witness: "n3"})
+			want := OutdatedError{Witness: "n3", Seen: seen, Index: 100, VoteTerm: 3}
+			if err, ok := f.CheckStart(f.t.Context()).(*OutdatedError); !ok || *err != want {
+				f.t.Errorf("error = %#v, want %#v", err, want)
+			}
 			f.want("verified", f.Verified(), false)
 		})
 	}
@@ -111,7 +115,9 @@ func TestVerificationRetriesUntilItSucceedsOrIsCancelled(t *testing.T) {
 		clear(f.delays)
 		start := time.Now()
 		time.AfterFunc(time.Minute, func() { f.serve(helloOf("n2")) })
-		f.VerifyDataIsCurrent(f.t.Context())
+		ctx, cancel = context.WithTimeout(f.t.Context(), 2*time.Minute)
+		defer cancel()
+		f.VerifyDataIsCurrent(ctx)
 		f.want("verified within a second", f.Verified() && time.Since(start) <= 61*time.Second, true)
 	})
 }
