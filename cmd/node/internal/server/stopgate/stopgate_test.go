@@ -279,6 +279,7 @@ func TestNonVoterNeitherCountsNorWaits(t *testing.T) {
 		c.Nodes[2].Kill()
 		c.askToStop(1)
 		c.wantRunningAfter(10*time.Second, 3)
+		c.fill("n2") // no majority is ready
 		c.askToStop(3)
 		c.wantRunningAfter(4*time.Second, 2)
 	})
