@@ -143,6 +143,7 @@ func (s *simulation) enter() {
 	if n == nil || through == nil {
 		return
 	}
+	n.RewriteHello(func(*cluster.Hello) {}) // a node that poses as an older release would never be promoted
 	delete(s.out, n.Name)
 	s.watch.forgetRemoval(n.Name)
 	ctx, cancel := context.WithTimeout(s.Context(), 5*time.Second)

@@ -131,7 +131,7 @@ func (s *simulation) bootstrap() {
 	for i, n := range s.c.Nodes {
 		s.start(n)
 		if i == 0 && s.plan.IntN(4) == 0 {
-			s.note("%s poses as the previous release until it restarts", n.Name)
+			s.note("%s poses as the previous release until it restarts or joins again", n.Name)
 			n.RewriteHello(func(h *cluster.Hello) { h.Supports = fsm.ProgramVersion - 1 })
 		}
 	}
