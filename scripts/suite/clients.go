@@ -154,3 +154,13 @@ func (r *run) Lead(ctx context.Context, node string) error {
 func (r *run) GatherLog(node string) {
 	r.gatherFrom(slices.Index(r.lab.Names(), node))
 }
+
+// Recreate implements nemesis.Clients.
+func (r *run) Recreate(follower, leader string, cut func()) (func(context.Context) error, error) {
+	return r.probe.Recreate(r.named(follower)[0], r.named(leader)[0], cut)
+}
+
+// Bury implements nemesis.Clients.
+func (r *run) Bury(ctx context.Context, node string, count int) error {
+	return r.probe.Bury(ctx, r.named(node)[0], count)
+}

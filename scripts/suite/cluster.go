@@ -76,7 +76,7 @@ func clusterAwait(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	nodes, err := labNodes(l, len(l.Nodes))
+	nodes, err := labNodes(l, l.Nodes)
 	if err == nil {
 		err = startNodes(ctx, l, nodes)
 	}

@@ -31,7 +31,9 @@ func (r *run) play(ctx context.Context) error {
 		begin := func(names []string, former string) {
 			t := trial{run: r, Expectation: e, formerLeader: former, start: r.log.Now(), nodes: r.nodes}
 			if e.Nodes != nil {
-				t.nodes = r.named(names...)
+				t.nodes = slices.DeleteFunc(r.everyNode(), func(n workload.Node) bool { return !slices.Contains(names, n.Name) })
+			} else if t.concernsAll() {
+				t.nodes = r.everyNode()
 			}
 			ctx, cancel := context.WithTimeout(ctx, e.Limit)
 			evaluating.Go(func() {
@@ -94,10 +96,15 @@ func (t trial) evaluate(ctx context.Context) check.Expectation {
 // needed returns the number of nodes that must meet the condition. If the line names no nodes, one that serves is
 // enough, because the others may be down on purpose.
 func (t trial) needed() int {
-	if t.Nodes != nil || t.Condition == scenario.Ready {
+	if t.Nodes != nil || t.concernsAll() {
 		return len(t.nodes)
 	}
 	return 1
+}
+
+// concernsAll reports whether the condition applies to every node if the line names none.
+func (t trial) concernsAll() bool {
+	return t.Condition == scenario.Ready || t.Condition == scenario.Links
 }
 
 // never reports whether the condition holds at no node until ctx is done.
@@ -179,7 +186,7 @@ func (t trial) await(ctx context.Context, n workload.Node) error {
 	}
 	c := n.Client(client.Config{Timeout: maxGap, Stale: true})
 	defer c.Close()
-	once := t.Throughout && t.Condition != scenario.Events
+	once := t.Throughout && t.Condition != scenario.Events && t.Condition != scenario.Links
 	reason := errors.New("no response")
 	for ; ctx.Err() == nil; time.Sleep(samplePace) {
 		err := t.test(ctx, c, n)
@@ -201,8 +208,14 @@ func (t trial) test(ctx context.Context, c *client.Client, n workload.Node) erro
 			return err
 		}
 		return confirmQuorum(ctx, n)
+	case scenario.Links:
+		return t.federation.CarriedSince(t.start, n)
 	case scenario.Events:
-		if !t.events.DeliveredSince(n.Name, t.start) {
+		events := t.events
+		if t.isFar(n) {
+			events = &t.federation.Events
+		}
+		if !events.DeliveredSince(n.Name, t.start) {
 			return errors.New("no new event was delivered")
 		}
 		return nil
@@ -226,7 +239,9 @@ func (t trial) test(ctx context.Context, c *client.Client, n workload.Node) erro
 	if err := confirmQuorum(ctx, n); err != nil {
 		return err
 	}
-	t.watch.noteLeader(s) // so that the next step hits this leader
+	if !t.isFar(n) {
+		t.watch.noteLeader(s) // so that the next step hits this leader
+	}
 	return nil
 }
 

@@ -4,15 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/check"
+	"floe/scripts/suite/history"
+	"floe/scripts/suite/lab"
+	"floe/scripts/suite/scenario"
+	"floe/scripts/suite/workload"
 )
 
 // playOn plays a scenario on a real cluster, with a hook that runs a shell command for each fault.
@@ -108,5 +114,23 @@ func TestExpectationsFailOnceTheQuorumIsGone(t *testing.T) {
 	wantMet(t, info, after)
 	if f := info.Faults[0]; !f.WasSeen() {
 		t.Errorf("the kill is %s: %s", f.Symptom, f.Evidence)
+	}
+}
+
+func TestLinksAreNotMetWithoutDeliveries(t *testing.T) {
+	log, err := history.Create(os.DevNull, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	nodes := []workload.Node{{Name: "n1"}}
+	r := &run{log: log, federation: &workload.Federation{Sites: [2]workload.Site{{Name: lab.HomeSite, Nodes: nodes}}}}
+	for _, throughout := range []bool{false, true} {
+		ctx, cancel := context.WithTimeout(t.Context(), samplePace)
+		defer cancel()
+		e := scenario.Expectation{Condition: scenario.Links, Throughout: throughout}
+		if result := (trial{run: r, Expectation: e, nodes: nodes}).evaluate(ctx); result.Met {
+			t.Errorf("met: %s", result.Observed)
+		}
 	}
 }

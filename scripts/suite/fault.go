@@ -116,7 +116,7 @@ func printIfOK(err error, format string, args ...any) error {
 func heal(l *lab.Lab) error {
 	errs := []error{l.Heal("")}
 	for _, n := range l.Nodes {
-		errs = append(errs, n.Thaw(), freeDisk(n), n.Resume(), clearDiskFault(n), n.Start())
+		errs = append(errs, n.Thaw(), freeDisk(n), n.Resume(), clearDiskFault(n), n.SetEmpty(false), n.Start())
 		if n.Offset != 0 {
 			errs = append(errs, n.SetClock(0))
 		}

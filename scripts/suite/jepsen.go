@@ -97,8 +97,8 @@ func buildFloe() (string, error) {
 func createLab(o options) (*lab.Lab, error) {
 	c := lab.Config{Nodes: o.size(), NonVoters: o.nonVoters(), Binary: o.Binary, OtherBinary: o.OtherBinary,
 		OtherNodes: o.Nodes, NATS: o.Workload.has("nats"), Flags: o.NodeFlags, TLS: o.TLS,
-		Disks: o.needs(nemesis.Disks), Clocks: o.needs(nemesis.Clocks)}
-	if o.Workload.has("members") {
+		FarNodes: len(o.farNames()), Disks: o.needs(nemesis.Disks), Clocks: o.needs(nemesis.Clocks)}
+	if o.hasSpare() {
 		c.Nodes++ // the spare node that joins and leaves
 	}
 	l, err := lab.Create(c)
@@ -109,12 +109,12 @@ func createLab(o options) (*lab.Lab, error) {
 	return l, err
 }
 
-var numberedReportFile = regexp.MustCompile(`^(n[0-9]+\.log|history-.*\.html)$`)
+var numberedReportFile = regexp.MustCompile(`^([nw][0-9]+\.log|history-.*\.html)$`)
 
 // isReportFile reports whether a run writes a file of that name. The directory may hold files of the user too.
 func isReportFile(name string) bool {
 	return numberedReportFile.MatchString(name) || slices.Contains([]string{historyFile, sentFile, gotFile, messageFile,
-		backlogFile, natsFile, runInfoFile, logFile, "report.html", "report.json"}, name)
+		backlogFile, natsFile, linkSentFile, linkGotFile, runInfoFile, logFile, "report.html", "report.json"}, name)
 }
 
 // emptyReport creates the report directory, deletes any earlier report in it and writes the run's scenario there.
@@ -144,7 +144,7 @@ func runInLab(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, keepLogs(l, o.Report), l.Remove()) }()
-	nodes, err := labNodes(l, o.size())
+	nodes, err := labNodes(l, l.Nodes[:o.size()])
 	if err != nil {
 		return err
 	}

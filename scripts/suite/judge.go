@@ -88,6 +88,13 @@ func makeReport(dir string) (*report.Page, error) {
 		Outcomes: report.Count(ops), Faults: shownFaults(f.Faults, nodes.Faults), NotTried: faultsNotTried(f, ops),
 		Flaws: f.Flaws, Machine: check.MeasureMachine(notes)}
 	f.Faults = nodes.Faults
+	allOps := ops
+	if f.Workload.has(federation) {
+		if f.Faults, ops, err = judgeFederation(p, f, ops, dir); err != nil {
+			return nil, err
+		}
+	}
+	p.HomeFaults = f.Faults
 	var replayed check.Replayed
 	if f.External {
 		skipLabChecks(p)
@@ -104,7 +111,7 @@ func makeReport(dir string) (*report.Page, error) {
 		judgeChanges(p, f, ops, dir)
 		p.Lost = max(p.Lost, replayed.Lost) // both counts include the lost topic changes
 	}
-	if err := errors.Join(judgeDelivery(p, f, ops, notes, dir), draw(p, ops, notes, dir)); err != nil {
+	if err := errors.Join(judgeDelivery(p, f, ops, notes, dir), draw(p, allOps, notes, dir)); err != nil {
 		return nil, err
 	}
 	p.Conclude(f.Expectations)
@@ -231,7 +238,8 @@ func judgeFaults(f runInfo, ops []history.Op) (verdicts []check.Verdict) {
 			verdicts = append(verdicts, check.Stops(ops))
 		case schedule.Bootstrap:
 			verdicts = append(verdicts, check.Bootstrap(ops))
-		case schedule.Rollback, schedule.Zombie, schedule.Orphans, schedule.Mixed:
+		}
+		if nemesis.Of(k).Mode == nemesis.Sequence {
 			verdicts = append(verdicts, check.Sequences(ops, string(k)))
 		}
 	}

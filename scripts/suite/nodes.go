@@ -15,15 +15,15 @@ import (
 	"floe/transport/http/client"
 )
 
-// labNodes returns the first count nodes of a lab for the clients. With TLS, they have the administrator's certificate.
-func labNodes(l *lab.Lab, count int) ([]workload.Node, error) {
+// labNodes returns nodes of a lab for the clients. With TLS, they have the administrator's certificate.
+func labNodes(l *lab.Lab, members []*lab.Node) ([]workload.Node, error) {
 	var nodes []workload.Node
-	for _, n := range l.Nodes[:count] {
+	for _, n := range members {
 		node := workload.Node{Name: n.Name, NonVoter: n.NonVoter, HTTP: n.HTTP(), IceHost: n.Host, IcePort: lab.IcePort,
-			RMR: n.RMR(), RTG: n.RTG(), NATS: n.NATS(), Local: n.Host, Within: n.Within}
+			RMR: n.RMR(), RTG: n.RTG(), NATS: n.NATS(), Local: n.Host, Within: n.Within, IceNow: n.Ice}
 		if l.TLS {
 			var err error
-			if node.TLS, err = certs.Client(l.Admin()); err != nil {
+			if node.TLS, err = certs.Client(n.Admin()); err != nil {
 				return nil, err
 			}
 		}
@@ -40,18 +40,19 @@ func (r *run) useToken(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("create a token: %w", err)
 	}
-	config, err := certs.Client(certs.Files{CA: r.lab.Admin().CA})
+	config, err := certs.Client(certs.Files{CA: r.lab.Nodes[0].Admin().CA})
 	for i := range r.nodes {
 		r.nodes[i].TLS, r.nodes[i].Token = config, token.Secret
 	}
 	return err
 }
 
-// startNodes starts the first nodes of a lab and waits until they are all ready members of one cluster.
+// startNodes starts the first nodes of one of a lab's clusters and waits until they are all ready members.
 func startNodes(ctx context.Context, l *lab.Lab, nodes []workload.Node) error {
-	for i, n := range l.Nodes[:len(nodes)] {
+	site := l.Site(nodes[0].Name != l.Nodes[0].Name)[:len(nodes)]
+	for i, n := range site {
 		if i > 0 && !n.Running() {
-			err := pollWhileRunning(ctx, l.Nodes[:i], "a join token", func() error { return l.Invite(ctx, n) })
+			err := pollWhileRunning(ctx, site[:i], "a join token", func() error { return l.Invite(ctx, n) })
 			if err != nil {
 				return err
 			}
@@ -60,7 +61,7 @@ func startNodes(ctx context.Context, l *lab.Lab, nodes []workload.Node) error {
 			return err
 		}
 	}
-	return pollWhileRunning(ctx, l.Nodes[:len(nodes)], "the cluster to form", func() error {
+	return pollWhileRunning(ctx, site, "the cluster to form", func() error {
 		if err := allReady(ctx, nodes); err != nil {
 			return err
 		}

@@ -30,7 +30,8 @@ func jepsenHelp() string {
 	return jepsenUsage + `
 
 Flags:
-  --workload NAME,...|all   ` + strings.Join(allWorkloads, ", ") + `
+  --workload NAME,...|all   ` + strings.Join(allWorkloads, ", ") + `;
+                            federation, which all omits, adds a second cluster
   --nemesis KIND,...|all    ` + wrapKinds() + `
   --time 120s, --seed N     the length and the seed of a random run
   --report DIR              where the report goes (out/jepsen)
@@ -46,6 +47,7 @@ With --addr:
   --token-file FILE, --tls-ca FILE, --tls-cert FILE, --tls-key FILE   as for floe, as are FLOE_TOKEN and FLOE_TLS_CA
 
 A step of a scenario is "TIME VERB [for TIME]". A node is n1, leader, follower or all. * needs root.
+With the workload federation, w1 to w3 are the far nodes, and east and west the two clusters.
 ` + nemesis.Help(func(nemesis.Mode) bool { return true }) + "    " +
 		strings.ReplaceAll(scenario.ExpectationSyntax, ", or ", "\n    ") + "\n\nSee docs/failure-testing.md."
 }
@@ -153,6 +155,12 @@ func parseOptions(args []string) (options, error) {
 		}
 	}
 	o.setDefaults()
+	switch linked := o.Workload.has(federation); {
+	case linked && o.external():
+		return o, usage(jepsenUsage, "the workload federation starts its own clusters, so it cannot be used with --addr")
+	case linked && o.Workload.has("members"):
+		return o, usage(jepsenUsage, "the workloads federation and members cannot run together; use --nemesis churn")
+	}
 	if o.external() {
 		return o, nil // the rest depends on the cluster
 	}
@@ -214,6 +222,9 @@ func (o *options) setDefaults() {
 	}
 	if o.file != nil {
 		return
+	}
+	if o.Nemesis == nil && o.Workload.has(federation) {
+		o.Nemesis = nemesis.SiteKinds
 	}
 	if o.Nemesis == nil {
 		o.Nemesis = nemesis.Kinds()
@@ -312,10 +323,10 @@ func (o options) cluster() nemesis.Cluster {
 	if o.external() {
 		return nemesis.Cluster{Names: o.user.hook.Nodes, Voters: o.Nodes}
 	}
-	return nemesis.Cluster{Names: nodeNames(o.size()), Voters: o.Nodes}
+	return nemesis.Cluster{Names: append(nodeNames(o.size()), o.farNames()...), Voters: o.Nodes, Far: len(o.farNames())}
 }
 
-func (o options) nonVoters() []string { return o.cluster().Names[o.Nodes:] }
+func (o options) nonVoters() []string { return o.cluster().Names[o.Nodes:o.size()] }
 
 func (o options) injects(k schedule.Kind) bool { return slices.Contains(o.Nemesis, k) }
 

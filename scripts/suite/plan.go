@@ -124,6 +124,10 @@ func (o *options) checkExpectations() error {
 			return o.scenarioError(&scenario.LineError{Line: e.Line,
 				Err: fmt.Errorf("this expectation needs one of the workloads %s", eventWorkloads)})
 		}
+		if e.Condition == scenario.Links && !o.Workload.has(federation) {
+			return o.scenarioError(&scenario.LineError{Line: e.Line,
+				Err: errors.New("this expectation needs the workload federation")})
+		}
 		if positive, _ := e.Condition.Positive(); positive == scenario.Events && !o.Workload.has("events") {
 			return o.scenarioError(&scenario.LineError{Line: e.Line,
 				Err: errors.New("this expectation needs the workload events")})

@@ -26,6 +26,8 @@ type run struct {
 	// lab is nil if the user started the cluster.
 	lab   *lab.Lab
 	nodes []workload.Node
+	// far holds the nodes of the second cluster, if there is one.
+	far []workload.Node
 	// zero is the time from which progress messages count.
 	zero time.Time
 	log  *history.Log
@@ -35,6 +37,8 @@ type run struct {
 	messages *history.Log
 	// backlogLog and natsLog hold the records of the backlogs and nats workloads.
 	backlogLog, natsLog *history.Log
+	// linkSent and linkGot are like sent and got, for the federation workload.
+	linkSent, linkGot *history.Log
 
 	watch   *watcher
 	runInfo runInfo
@@ -43,17 +47,18 @@ type run struct {
 	// gathering guards gathered and the scratch directory for copies of logs.
 	gathering sync.Mutex
 
-	graph    *workload.Graph
-	routes   *workload.Routes
-	meids    *workload.MEIDs
-	apps     *workload.Apps
-	events   *workload.Events
-	members  *workload.Members
-	bursts   *workload.Bursts
-	bulk     *workload.Bulk
-	backlogs *workload.Backlogs
-	nats     *workload.NATS
-	probe    *workload.Probe
+	graph      *workload.Graph
+	routes     *workload.Routes
+	meids      *workload.MEIDs
+	apps       *workload.Apps
+	events     *workload.Events
+	members    *workload.Members
+	bursts     *workload.Bursts
+	bulk       *workload.Bulk
+	backlogs   *workload.Backlogs
+	nats       *workload.NATS
+	probe      *workload.Probe
+	federation *workload.Federation
 }
 
 func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
@@ -67,7 +72,7 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 		log  **history.Log
 		name string
 	}{{&r.log, historyFile}, {&r.sent, sentFile}, {&r.got, gotFile}, {&r.messages, messageFile},
-		{&r.backlogLog, backlogFile}, {&r.natsLog, natsFile}} {
+		{&r.backlogLog, backlogFile}, {&r.natsLog, natsFile}, {&r.linkSent, linkSentFile}, {&r.linkGot, linkGotFile}} {
 		log, err := history.Create(filepath.Join(o.Report, f.name), start)
 		if err != nil {
 			return nil, err
@@ -76,6 +81,10 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 	}
 	if l != nil {
 		l.OnProcess = r.log.NoteProcess
+		var err error
+		if r.far, err = labNodes(l, l.Site(true)); err != nil {
+			return nil, err
+		}
 	}
 	r.watch = &watcher{log: r.log, nodes: r.nodes}
 	if o.byHand() {
@@ -91,6 +100,9 @@ func (r *run) close() error {
 	if r.events != nil {
 		r.events.Close()
 	}
+	if r.federation != nil {
+		r.federation.Events.Close()
+	}
 	if r.bursts != nil {
 		r.bursts.Close()
 	}
@@ -104,7 +116,7 @@ func (r *run) close() error {
 		r.nats.Close()
 	}
 	return errors.Join(r.log.Close(), r.sent.Close(), r.got.Close(), r.messages.Close(), r.backlogLog.Close(),
-		r.natsLog.Close())
+		r.natsLog.Close(), r.linkSent.Close(), r.linkGot.Close())
 }
 
 // execute starts the cluster and runs the safety and liveness phases. An error means that the run is invalid and the
@@ -116,6 +128,7 @@ func (r *run) execute(ctx context.Context) error {
 	var background sync.WaitGroup
 	watching, stopWatching := context.WithCancel(ctx)
 	background.Go(func() { r.watch.run(watching) })
+	background.Go(func() { (&watcher{log: r.log, nodes: r.far}).run(watching) })
 	background.Go(func() { watchMachine(watching, r.log) })
 	if r.lab != nil {
 		background.Go(func() { r.gather(watching) })
@@ -138,6 +151,11 @@ func (r *run) execute(ctx context.Context) error {
 func (r *run) phases(ctx context.Context) error {
 	if err := r.awaitDeliveries(ctx); err != nil {
 		return err
+	}
+	if r.federation != nil {
+		if err := r.awaitLinks(ctx); err != nil {
+			return err
+		}
 	}
 	began := r.log.Now()
 	if err := r.safety(ctx); err != nil || ctx.Err() != nil {
@@ -176,7 +194,7 @@ func (r *run) start(ctx context.Context) error {
 	if r.options.scenario != nil {
 		r.zero = time.Now()
 	}
-	r.printProgress("the cluster is up: %d nodes, faults begin", len(r.nodes))
+	r.printProgress("the cluster is up: %d nodes, faults begin", len(r.everyNode()))
 	return r.runInfo.save(r.options.Report)
 }
 
@@ -188,6 +206,11 @@ func (r *run) formCluster(ctx context.Context) error {
 	}
 	if err := startNodes(ctx, r.lab, r.nodes); err != nil {
 		return err
+	}
+	if r.far != nil {
+		if err := startNodes(ctx, r.lab, r.far); err != nil {
+			return err
+		}
 	}
 	if r.lab.TLS {
 		if err := r.useToken(ctx); err != nil {
@@ -217,9 +240,12 @@ func (r *run) safety(ctx context.Context) error {
 
 func (r *run) nemesis() *nemesis.Nemesis {
 	n := &nemesis.Nemesis{Log: r.log, Leader: r.watch.leader, NonVoters: r.options.nonVoters(), Clients: r,
-		Witness: &symptom.Witness{Nodes: r.nodes, Lab: r.lab}}
+		Far: r.options.farNames(), Witness: &symptom.Witness{Nodes: r.everyNode(), Lab: r.lab}}
 	if r.lab != nil {
 		n.Lab = nemesis.InLab(r.lab, r.options.size())
+		if r.options.hasSpare() {
+			n.Spare = r.lab.Nodes[r.options.size()].Name
+		}
 	} else {
 		n.Hook = &r.options.user.hook
 	}
@@ -257,7 +283,7 @@ func (r *run) steady(ctx context.Context) error {
 		r.printProgress("lasting fault: %s", s.What())
 		if s.Length >= minSteadyTime(s.Kind) { // otherwise too short to check
 			r.runInfo.Steady = check.Span{Start: r.log.Now(), End: r.log.Now() + int64(s.Length)}
-			r.runInfo.Majority = slices.DeleteFunc(slices.Clone(r.options.cluster().Names),
+			r.runInfo.Majority = slices.DeleteFunc(slices.Clone(r.runInfo.servingNodes()),
 				func(name string) bool { return slices.Contains(victims, name) })
 		}
 	})
@@ -276,7 +302,7 @@ func (r *run) liveness(ctx context.Context) {
 	r.printProgress("all faults are healed")
 	waiting, cancel := context.WithDeadline(ctx, r.options.until(time.Now(), recoveryLimit))
 	defer cancel()
-	if err := awaitReady(waiting, r.nodes); err != nil {
+	if err := awaitReady(waiting, r.everyNode()); err != nil {
 		r.log.Note("phase", "", err.Error(), nil) // the checks report the failure
 		r.runInfo.Flaws = append(r.runInfo.Flaws, check.Omission{What: "the final heal", Reason: err.Error()})
 		return
@@ -289,6 +315,10 @@ func (r *run) liveness(ctx context.Context) {
 	}
 	quiet, cancel := context.WithDeadline(ctx, r.options.until(time.Now(), minQuietTime))
 	defer cancel()
+	if r.federation != nil {
+		r.federation.Release()
+		_ = r.awaitLinks(ctx) // the checks report a link that stays down
+	}
 	<-quiet.Done()
 }
 
@@ -310,6 +340,11 @@ func (r *run) finish(ctx context.Context) error {
 		settling, cancel := context.WithTimeout(ctx, settleTime)
 		defer cancel()
 		r.events.Settle(settling, r.complete)
+	}
+	if r.federation != nil {
+		settling, cancel := context.WithTimeout(ctx, settleTime)
+		defer cancel()
+		r.federation.Events.Settle(settling, r.linksComplete)
 	}
 	routes := ""
 	for _, step := range []func(context.Context){

@@ -20,14 +20,16 @@ import (
 
 // Files of a report.
 const (
-	historyFile = "history.jsonl"
-	sentFile    = "published.jsonl"
-	gotFile     = "delivered.jsonl"
-	messageFile = "messages.jsonl"
-	backlogFile = "backlogs.jsonl"
-	natsFile    = "nats.jsonl"
-	runInfoFile = "run.json"
-	logFile     = "committed.json"
+	historyFile  = "history.jsonl"
+	sentFile     = "published.jsonl"
+	gotFile      = "delivered.jsonl"
+	messageFile  = "messages.jsonl"
+	backlogFile  = "backlogs.jsonl"
+	natsFile     = "nats.jsonl"
+	linkSentFile = "links-published.jsonl"
+	linkGotFile  = "links-delivered.jsonl"
+	runInfoFile  = "run.json"
+	logFile      = "committed.json"
 )
 
 // otherRelease is the key of --other-binary in runInfo.Versions.
@@ -51,6 +53,8 @@ type runInfo struct {
 	Subscribers []check.Subscriber `json:"subscribers"`
 	Faults      []check.Fault      `json:"faults"`
 	Bursts      []*check.Burst     `json:"bursts,omitempty"`
+	// LinkSubscribers holds the subscribers of the federation workload.
+	LinkSubscribers []check.Subscriber `json:"link_subscribers,omitempty"`
 	// MEIDSinks maps each endpoint that owns MEIDs to the node on whose host it runs.
 	MEIDSinks map[string]string `json:"meid_sinks,omitempty"`
 	Calm      check.Span        `json:"calm"`

@@ -14,16 +14,16 @@ import (
 // workloads is a list of workload names.
 type workloads []string
 
-// allWorkloads lists the workloads in the order shown to users.
+// allWorkloads lists the workloads of one cluster, in the order shown to users.
 var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk", "backlogs", "nats"}
 
 // basicWorkloads is the default for scenarios and for a user's cluster. They leave routes and members alone.
 var basicWorkloads = workloads{"graph", "events", "nats"}
 
 // eventWorkloads lists the workloads that count their lost deliveries.
-var eventWorkloads = workloads{"events", "bursts", "backlogs", "nats"}
+var eventWorkloads = workloads{"events", "bursts", "backlogs", "nats", federation}
 
-// all is the argument that selects every workload.
+// all is the argument that selects allWorkloads.
 const all = "all"
 
 // parseWorkloads reads a comma-separated list of workloads, or "all".
@@ -34,8 +34,9 @@ func parseWorkloads(text string) (workloads, error) {
 	var chosen workloads
 	for word := range strings.SplitSeq(text, ",") {
 		word = strings.TrimSpace(word)
-		if !slices.Contains(allWorkloads, word) {
-			return nil, fmt.Errorf("unknown workload %q: want %s or all", word, strings.Join(allWorkloads, ", "))
+		if !allWorkloads.has(word) && word != federation {
+			return nil, fmt.Errorf("unknown workload %q: want %s, %s or all", word, strings.Join(allWorkloads, ", "),
+				federation)
 		}
 		if !chosen.has(word) {
 			chosen = append(chosen, word)
@@ -46,7 +47,7 @@ func parseWorkloads(text string) (workloads, error) {
 
 // String writes workloads as parseWorkloads reads them.
 func (w workloads) String() string {
-	if len(w) == len(allWorkloads) {
+	if len(w) == len(allWorkloads) && !w.has(federation) {
 		return all
 	}
 	return strings.Join(w, ",")
@@ -101,6 +102,9 @@ func (r *run) createWorkloads() {
 	if chosen.has("nats") {
 		r.nats = &workload.NATS{Log: r.log, Records: r.natsLog, Nodes: r.nodes}
 	}
+	if chosen.has(federation) {
+		r.federation = r.newFederation()
+	}
 	if chosen.has("members") {
 		n := r.lab.Nodes[r.options.size()]
 		r.members = &workload.Members{Log: r.log, Nodes: r.nodes, Seed: seed, Holds: make(chan chan struct{}),
@@ -111,6 +115,12 @@ func (r *run) createWorkloads() {
 
 // setUp sets up each workload in turn. The cluster must be healthy.
 func (r *run) setUp(ctx context.Context) error {
+	if r.federation != nil {
+		if err := r.federation.Setup(ctx); err != nil {
+			return err
+		}
+		r.runInfo.LinkSubscribers = r.federation.Events.Subscribers()
+	}
 	if r.backlogs != nil {
 		if err := r.backlogs.Setup(); err != nil {
 			return err
@@ -192,6 +202,9 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 	}
 	if r.nats != nil {
 		all.Go(func() { r.nats.Run(ctx) })
+	}
+	if r.federation != nil {
+		all.Go(func() { r.federation.Run(ctx) })
 	}
 	stale := workload.StaleReader{Log: r.log, Nodes: r.nodes, SkipRoutes: r.lab == nil && r.apps == nil}
 	if r.apps != nil {

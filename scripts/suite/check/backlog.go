@@ -49,6 +49,7 @@ func Backlogs(run BacklogRun) []Verdict {
 	c := backlogChecker{
 		resting:  newVerdict(BacklogAtRest),
 		draining: newVerdict(BacklogInDelivery),
+		handed:   newVerdict(BacklogHandedOver),
 		once:     newVerdict(BacklogOnce),
 	}
 	machine := stalls(run.Ops, 0)
@@ -68,9 +69,11 @@ func Backlogs(run BacklogRun) []Verdict {
 		topic := newBacklogTopic(node, byNode[node], run.Faults, machine)
 		for _, name := range run.Subscribers {
 			s := newBacklogSubscriber(topic, name, byNode[node])
+			s.findHandovers()
 			c.checkArrivals(s)
 			if !run.OtherRelease {
 				c.checkGaps(s)
+				c.checkHandovers(s, run.Faults)
 				c.countCases(s)
 			}
 		}
@@ -82,13 +85,14 @@ func Backlogs(run BacklogRun) []Verdict {
 	c.draining.Losses = lossesOf("backlogs", c.expected, crashLoss(c.lost.crash, c.crashLimit),
 		spoolLoss(c.lost.spool), unexplainedLoss(c.lost.unexplained))
 	c.once.summarize(c.deliveries, "%d deliveries", c.deliveries)
-	return []Verdict{*c.resting, *c.draining, *c.once}
+	c.handed.summarize(c.moved.backlogs, "%d backlogs of %d events at a departure", c.moved.backlogs, c.moved.events)
+	return []Verdict{*c.resting, *c.draining, *c.once, *c.handed}
 }
 
 type backlogChecker struct {
-	resting, draining, once *Verdict
-	// rested and drained count the backlogs whose complete loss in a crash would have been a violation.
-	rested, drained                   struct{ backlogs, events int }
+	resting, draining, once, handed *Verdict
+	// rested, drained and moved count the backlogs whose complete loss would have been a violation.
+	rested, drained, moved            struct{ backlogs, events int }
 	expected, deliveries, largestLoss int
 	lost                              lossCounts
 	// crashLimit is the number of deliveries that the crashes were allowed to lose.
@@ -136,7 +140,8 @@ type backlogSubscriber struct {
 	name            string
 	receipts, stops []BacklogRecord
 	// arrivals holds the receipt of each event, by its number, or nil if the event never arrived.
-	arrivals []*BacklogRecord
+	arrivals  []*BacklogRecord
+	handovers []handover
 }
 
 func newBacklogSubscriber(t *backlogTopic, name string, records []BacklogRecord) *backlogSubscriber {
@@ -167,6 +172,7 @@ func (c *backlogChecker) checkArrivals(s *backlogSubscriber) {
 			case s.arrivals[number] != nil:
 				repeated++
 				continue
+			case s.wasHandedOver(number):
 			case s.events[number].ordered && number < highest:
 				late++
 			case s.events[number].ordered:
@@ -201,6 +207,7 @@ func (c *backlogChecker) checkGaps(s *backlogSubscriber) {
 			}
 		}
 		switch r := s.arrivals[number]; {
+		case s.wasHandedOver(number):
 		case r == nil && b != nil && b.durable:
 			missing = append(missing, number)
 		case r != nil && b.ordered:
@@ -244,8 +251,15 @@ func (s *backlogSubscriber) allowedLoss(i int) int {
 	if s.atRest(i) {
 		return 0
 	}
-	crash := s.crashes[i]
-	return max(servedLoss, s.receivedIn(Span{s.before(crash.Start, time.Second), crash.End}))
+	return s.servedLoss(s.crashes[i])
+}
+
+// servedLoss returns what a crash may cost a subscriber that is being served. A node judges by the rate at its latest
+// sync, so the faster of two periods counts.
+func (s *backlogSubscriber) servedLoss(crash Span) int {
+	synced := s.before(crash.Start, spoolSync)
+	return inFlight + max(s.receivedIn(Span{s.before(crash.Start, servedTime), crash.End}),
+		s.receivedIn(Span{s.before(synced, servedTime), synced}))
 }
 
 // atRest reports whether the subscriber was stalled or unreachable at crash i, and had been for restTime.
@@ -276,9 +290,10 @@ func (c *backlogChecker) countCases(s *backlogSubscriber) {
 	for i, crash := range s.crashes {
 		backlog := s.backlogAt(crash.Start)
 		switch {
-		case s.atRest(i) && backlog > servedLoss:
+		case s.atRest(i) && backlog > largeBacklog:
 			c.rested.backlogs, c.rested.events = c.rested.backlogs+1, c.rested.events+backlog
-		case backlog > 2*s.allowedLoss(i) && s.receivedIn(Span{s.before(crash.Start, time.Second), crash.Start}) > 1:
+		case backlog > max(largeBacklog, 2*s.allowedLoss(i)) &&
+			s.receivedIn(Span{s.before(crash.Start, time.Second), crash.Start}) > 1:
 			c.drained.backlogs, c.drained.events = c.drained.backlogs+1, c.drained.events+backlog
 		}
 	}

@@ -11,9 +11,12 @@ const (
 	spoolSync = time.Second
 	// flushInterval is the default of --flush-interval, which a batch subscriber adds to spoolSync.
 	flushInterval = time.Second
-	// servedLoss is how many more events a crash may lose for a subscriber that was being served, unless it received
-	// more in one second.
-	servedLoss = 1000
+	// For a subscriber that was being served, a crash may also lose inFlight events, and as many as it received in
+	// servedTime.
+	inFlight   = 5
+	servedTime = 2 * time.Second
+	// largeBacklog is the size above which a backlog counts as a test.
+	largeBacklog = 1000
 	// restTime is how long after its last event a subscriber still counts as being served.
 	restTime = 2 * time.Second
 )
@@ -24,6 +27,8 @@ type nodeCrashes struct {
 	crashes []Span
 	// wipes holds the periods in which the node may have lost its spool, or had to drop what is in it.
 	wipes []Span
+	// departures holds the periods in which the node was out of the cluster with its disk intact.
+	departures []Span
 	// outdated holds the periods in which a process may have run on an earlier data directory.
 	outdated []Span
 	// slowed holds the periods in which the node could not sync at its normal speed, merged and in order.
@@ -41,6 +46,8 @@ func crashesOf(node string, faults []Fault, machine []Span) nodeCrashes {
 		switch {
 		case f.has(LosesSpool):
 			n.wipes = append(n.wipes, span)
+		case f.has(HandsOver):
+			n.departures = append(n.departures, span)
 		case f.has(Down | ExitsByItself):
 			n.crashes = append(n.crashes, span)
 		case f.has(Restarts): // the node runs while the fault is held

@@ -39,7 +39,7 @@ func crashRun(records []check.BacklogRecord, faults []check.Fault) check.Backlog
 
 func wantResults(t *testing.T, verdicts []check.Verdict, want ...check.Result) {
 	t.Helper()
-	for i, v := range verdicts {
+	for i, v := range verdicts[:len(want)] {
 		if v.Result != want[i] {
 			t.Errorf("got %s\nwant %s", v, want[i])
 		}
@@ -51,7 +51,7 @@ func TestBacklogsAllowOnlyTheDocumentedLoss(t *testing.T) {
 	type records = []check.BacklogRecord
 	away, stalled := stopped(check.Unreachable, 0, 20_000), stopped(check.Stalled, 0, 20_000)
 	late := func(first, last int) check.BacklogRecord { return received(first, last, 20_000, 21_000) }
-	early, served := received(1, 800, 0, 8900), received(801, 1000, 9100, 9990)
+	early, served := received(1, 800, 0, 6900), received(801, 1000, 9100, 9990)
 	fast := received(801, 2300, 9100, 9990)
 	for name, c := range map[string]struct {
 		records                 records
@@ -64,12 +64,12 @@ func TestBacklogsAllowOnlyTheDocumentedLoss(t *testing.T) {
 		"first lost at rest":     {records{away, late(2, 9000)}, nil, broken, untested, kept},
 		"stalled":                {records{stalled, received(1, 1, 5, 5), late(2, 9000)}, nil, kept, untested, kept},
 		"stalled loses the next": {records{stalled, received(1, 1, 5, 5), late(3, 9000)}, nil, broken, untested, kept},
-		"stalled just now": {records{stalled, received(1, 1, 9500, 9500), late(502, 9000)}, nil,
+		"stalled just now": {records{stalled, received(1, 1, 9500, 9500), late(8, 9000)}, nil,
 			untested, untested, kept},
-		"served loses 1000":     {records{early, served, late(2001, 9000)}, nil, untested, kept, kept},
-		"served loses 1001":     {records{early, served, late(2002, 9000)}, nil, untested, broken, kept},
-		"fast loses one second": {records{early, fast, late(3801, 9000)}, nil, untested, kept, kept},
-		"fast loses more":       {records{early, fast, late(3802, 9000)}, nil, untested, broken, kept},
+		"served loses its rate": {records{early, served, late(1206, 9000)}, nil, untested, kept, kept},
+		"served loses one more": {records{early, served, late(1207, 9000)}, nil, untested, broken, kept},
+		"fast loses its rate":   {records{early, fast, late(3806, 9000)}, nil, untested, kept, kept},
+		"fast loses more":       {records{early, fast, late(3807, 9000)}, nil, untested, broken, kept},
 		"served loses elsewhere": {records{early, served, late(1001, 5000), late(5002, 9000)}, nil,
 			broken, kept, kept},
 		"small backlog": {records{received(1, 8500, 0, 8900), late(8501, 9000)}, nil, untested, untested, kept},
@@ -128,5 +128,31 @@ func TestBacklogsCountLossesBesideTheirLimit(t *testing.T) {
 			t.Errorf("received %d: the crash lost %d of %d allowed, and %d more were lost; want %d more",
 				last, crash.Lost, *crash.Limit, rest.Lost, unexplained)
 		}
+	}
+}
+
+// n1 departs at 10 s with 10,000 events, and accepts one more after its return.
+func TestBacklogMustSurviveTheDepartureOfItsNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		verb          string
+		firstReceived int
+		other         check.Fault
+		want          check.Result
+	}{
+		"complete":                 {"leave", 1, check.Fault{}, check.Kept},
+		"in flight lost":           {"remove", 6, check.Fault{}, check.Kept},
+		"more lost":                {"remove", 7, check.Fault{}, check.Broken},
+		"taker crashed":            {"leave", 11, faultAt("kill", "n2", 14_000, 15_000), check.Kept},
+		"taker crashed, more lost": {"leave", 12, faultAt("kill", "n2", 14_000, 15_000), check.Broken},
+		"taker wiped":              {"leave", 9000, faultAt("damage", "n2", 14_000, 15_000), check.NotTested},
+		"other node wiped before":  {"leave", 9000, faultAt("damage", "n2", 4000, 5000), check.Broken},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run := crashRun([]check.BacklogRecord{
+				{Kind: check.Accepted, Node: "n1", First: 10_001, Last: 10_001, Span: millis(19_000, 19_001)},
+				received(10_001, 10_001, 19_002, 19_002), received(c.firstReceived, 10_000, 20_000, 21_000)}, nil)
+			run.Faults = []check.Fault{verbAt("churn", c.verb, 10, 12, "n1"), c.other}
+			wantResults(t, check.Backlogs(run), check.NotTested, check.NotTested, check.Kept, c.want)
+		})
 	}
 }

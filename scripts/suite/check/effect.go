@@ -31,12 +31,18 @@ const (
 	Replaced
 	// OldData means that a process may run on an earlier data directory.
 	OldData
+	// Clean means that the node saves its backlogs before it exits.
+	Clean
+	// HandsOver means that the node passes its backlogs to another member, or keeps them until it returns.
+	HandsOver
 )
 
 // Combinations of effects.
 const (
 	// Killed is the effect of a crash.
 	Killed = Restarts | Down
+	// Departed is the effect of taking a node out of its cluster with its disk intact.
+	Departed = Restarts | ExitsByItself | LosesData | HandsOver
 	// Wiped is the effect of replacing a node with an empty one.
 	Wiped = Restarts | LosesSpool | LosesData
 )
@@ -55,7 +61,7 @@ func (f Fault) has(effects Effect) bool { return f.Effect&effects != 0 }
 func (f Fault) mayExit() bool { return f.has(Restarts | ExitsByItself) }
 
 // isCrash reports whether the fault may kill a node, but leaves its spool intact.
-func (f Fault) isCrash() bool { return f.mayExit() && !f.has(LosesSpool) }
+func (f Fault) isCrash() bool { return f.mayExit() && !f.has(LosesSpool|HandsOver) }
 
 // LosesData reports whether a node may restart with an empty data directory after the fault.
 func (f Fault) LosesData() bool { return f.has(LosesData) }

@@ -26,6 +26,11 @@ type Publication struct {
 	End   int64 `json:"end"`
 }
 
+// String names the event in a violation.
+func (s Publication) String() string {
+	return fmt.Sprintf("%s/%d (%s, %.1f s)", s.Publisher, s.Seq, s.Topic, time.Duration(s.Start).Seconds())
+}
+
 // EventDelivery is one delivery: one line of delivered.jsonl.
 type EventDelivery struct {
 	Time       int64  `json:"ns"`

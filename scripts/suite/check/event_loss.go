@@ -151,7 +151,7 @@ func (c *eventChecker) crashLimitFor(sub Subscriber, n nodeCrashes, events []int
 			}
 		}
 	}
-	waiting := make([]int, len(n.crashes))
+	waiting, served := make([]int, len(n.crashes)), make([]int, len(n.crashes))
 	// A lost event waited at most until a later one of its publisher and topic arrived.
 	passed := map[[2]string]int64{}
 	for _, event := range slices.Backward(events) {
@@ -169,9 +169,12 @@ func (c *eventChecker) crashLimitFor(sub Subscriber, n nodeCrashes, events []int
 		case passed[key] >= n.crashes[i].Start:
 			waiting[i]++
 		}
+		if at, ok := arrived[event]; ok && i >= 0 && at < n.crashes[i].End && at >= n.before(n.crashes[i].Start, servedTime) {
+			served[i]++
+		}
 	}
-	for _, count := range waiting {
-		limit += min(count, servedLoss)
+	for i, count := range waiting {
+		limit += min(count, inFlight+served[i])
 	}
 	return limit
 }

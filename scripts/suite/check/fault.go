@@ -25,6 +25,9 @@ type Fault struct {
 	Apart bool  `json:"apart,omitempty"`
 	Start int64 `json:"start_ns"`
 	End   int64 `json:"end_ns"`
+	// Between is set if the fault affects only packets between two clusters, and Severs if it cuts every path there.
+	Between bool `json:"between,omitempty"`
+	Severs  bool `json:"severs,omitempty"`
 	// Mbit is the limit of a bandwidth fault, in Mbit/s.
 	Mbit int `json:"mbit,omitempty"`
 	// Held is the period in which the fault was fully in effect: after its injection and before healing started.

@@ -20,6 +20,7 @@ const (
 	Membership         ID = "membership"
 	CorruptionDetected ID = "corruption-detected"
 	OutdatedData       ID = "outdated-data"
+	LateCopy           ID = "late-copy"
 	Recovery           ID = "recovery"
 	MinorityFault      ID = "minority-fault"
 	WithoutQuorum      ID = "without-quorum"
@@ -31,6 +32,8 @@ const (
 	ReplacedProcess    ID = "replaced-process"
 	FormerLeader       ID = "former-leader"
 	MixedNodes         ID = "mixed-nodes"
+	StaleVoter         ID = "stale-voter"
+	RemovedRejoins     ID = "removed-rejoins"
 	EventsOnce         ID = "events-once"
 	EventsOrdered      ID = "events-ordered"
 	EventsUnchanged    ID = "events-unchanged"
@@ -43,6 +46,12 @@ const (
 	BacklogAtRest      ID = "backlog-at-rest"
 	BacklogInDelivery  ID = "backlog-in-delivery"
 	BacklogOnce        ID = "backlog-once"
+	BacklogHandedOver  ID = "backlog-handed-over"
+	LinksPath          ID = "links-path"
+	LinksOnce          ID = "links-once"
+	LinksOrdered       ID = "links-ordered"
+	LinksNoLoss        ID = "links-no-loss"
+	LinksResume        ID = "links-resume"
 	NATSOnce           ID = "nats-once"
 	NATSOrdered        ID = "nats-ordered"
 	NATSQueueGroups    ID = "nats-queue-groups"
@@ -104,6 +113,8 @@ var Guarantees = []Guarantee{
 		"A node with a corrupt file either starts with correct data or exits with an error that names the file"},
 	{OutdatedData, Consistency, "the fault rollback",
 		"A node that starts on replaced data, or on an older copy while the others run, exits"},
+	{LateCopy, Consistency, "the fault late",
+		"A copy of a change that arrives after its retry has no effect"},
 	{Recovery, Availability, anyChanges,
 		"Every node accepts changes again once the faults are over"},
 	{MinorityFault, Availability, anyChanges,
@@ -126,6 +137,10 @@ var Guarantees = []Guarantee{
 		"A former leader with uncommitted entries catches up from a snapshot"},
 	{MixedNodes, Availability, "the fault mixed",
 		"Nodes with different timing or releases work together"},
+	{StaleVoter, Availability, "the fault turnover",
+		"A running majority elects a leader, even if a voter missed a join and a leave"},
+	{RemovedRejoins, Availability, "the fault rejoin",
+		"A node that was removed while it was down can rejoin by itself"},
 	{EventsOnce, Delivery, "--workload events",
 		"No event reaches a subscriber twice"},
 	{EventsOrdered, Delivery, "--workload events",
@@ -150,6 +165,18 @@ var Guarantees = []Guarantee{
 		"A crash loses only the documented part of an Ice backlog that is being delivered"},
 	{BacklogOnce, Delivery, "--workload backlogs",
 		"Backlogs arrive unchanged, in order and never twice"},
+	{BacklogHandedOver, Delivery, "--workload backlogs",
+		"Backlogs survive when their node leaves, or is removed and joins again"},
+	{LinksPath, Delivery, "--workload federation",
+		"Events reach another cluster unchanged, over one link, and only if its cost allows that"},
+	{LinksOnce, Delivery, "--workload federation",
+		"A link between clusters duplicates no event unless a receiving node fails"},
+	{LinksOrdered, Delivery, "--workload federation",
+		"A link between clusters keeps each publisher's order unless a receiving node fails or the sending node leaves"},
+	{LinksNoLoss, Delivery, "--workload federation",
+		"A link between clusters loses events only to a crash or a lost disk"},
+	{LinksResume, Delivery, "--workload federation",
+		"A link between clusters carries events again after a fault, with no command from the operator"},
 	{NATSOnce, Delivery, "--workload nats",
 		"NATS messages arrive unchanged and never twice"},
 	{NATSOrdered, Delivery, "--workload nats",

@@ -25,6 +25,9 @@ var sequenceGuarantees = map[string]ID{
 	"zombie":   ReplacedProcess,
 	"orphans":  FormerLeader,
 	"mixed":    MixedNodes,
+	"turnover": StaleVoter,
+	"rejoin":   RemovedRejoins,
+	"late":     LateCopy,
 }
 
 // Sequences checks that the cluster met every expectation that the faults of one kind recorded.
@@ -46,7 +49,7 @@ func allSucceed(ops []history.Op, function string, id ID) Verdict {
 		times = append(times, took)
 		switch {
 		case o.Outcome == history.OK:
-		case took >= minWait && id != OutdatedData: // a node that keeps running on outdated data is unsafe
+		case took >= minWait && id.Guarantee().Group != Consistency: // no load excuses what is unsafe
 			v.addTimeout(Span{o.Start, o.Start + int64(took)}, "%s failed: %s", describe(o), o.Error)
 		default:
 			v.addViolation("%s failed: %s", describe(o), o.Error)

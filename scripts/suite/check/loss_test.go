@@ -29,9 +29,10 @@ func TestCrashLimitCountsOnlyEventsThatWereRecentOrWaiting(t *testing.T) {
 		limit               int
 		exceeded            bool
 	}{
-		"just before the crash": {95, 99, 20, false},
-		"waiting at the crash":  {70, 99, 30, false},
-		"after the restart":     {121, 150, 20, true},
+		"just before the crash":    {95, 99, 20, false},
+		"waiting at the crash":     {75, 99, 25, false},
+		"more than were in flight": {74, 99, 25, true},
+		"after the restart":        {121, 150, 20, true},
 	} {
 		run := eventRun{EventRun: check.EventRun{Subscribers: []check.Subscriber{{Name: "a", Topic: "A", Node: "n1"}},
 			Faults: []check.Fault{faultAt("kill", "n1", 10_000, 12_000)}}}

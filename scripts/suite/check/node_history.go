@@ -62,7 +62,7 @@ func injectedFaults(recorded []Fault) []Fault {
 	var injected []Fault
 	for _, f := range recorded {
 		if f.Symptom == Absent {
-			f.Effect, f.Apart = f.Effect&^(Down|Paused)|Unresponsive, false
+			f.Effect, f.Apart, f.Severs = f.Effect&^(Down|Paused)|Unresponsive, false, false
 		}
 		if f.Skipped == "" {
 			injected = append(injected, f)

@@ -51,6 +51,12 @@ var testedBy = map[ID]func(Fault) bool{
 	EventsAfterFaults:  anyFault,
 	EventsDuringFaults: anyFault,
 	EventsWithinNode:   func(f Fault) bool { return f.has(KeepsServing) },
+	LateCopy:           ofKind("late"),
+	StaleVoter:         ofKind("turnover"),
+	RemovedRejoins:     ofKind("rejoin"),
+	LinksNoLoss:        anyFault,
+	LinksResume:        anyFault,
+	BacklogHandedOver:  func(f Fault) bool { return f.has(HandsOver) },
 	BacklogAtRest:      Fault.isCrash,
 	BacklogInDelivery:  Fault.isCrash,
 }

@@ -29,6 +29,8 @@ const (
 	FailsOnce DiskFault = "once"
 	// Fails makes every pwrite and every sync fail.
 	Fails DiskFault = "always"
+	// FailsReads makes every pread fail. Only the spool reads that way while a node runs.
+	FailsReads DiskFault = "reads"
 )
 
 // Slow returns the fault that delays each sync. The delay must be at least a microsecond.
@@ -50,13 +52,15 @@ func (t DiskFault) injection() (string, error) {
 		return "", nil
 	case t == FailsOnce:
 		return syncs + ":error=EIO", nil
+	case t == FailsReads:
+		return "pread64:error=EIO", nil
 	case t == Fails:
 		return syncs + ",pwrite64:error=EIO", nil
 	}
 	return "", fmt.Errorf("unknown disk fault %q", string(t))
 }
 
-// InjectDiskFault injects a disk fault until ClearDiskFault. The fault survives restarts of the node.
+// InjectDiskFault injects a disk fault until ClearDiskFault. Fails and Slow survive restarts of the node.
 func (n *Node) InjectDiskFault(t DiskFault) error {
 	if _, err := exec.LookPath("strace"); err != nil || os.Geteuid() != 0 {
 		return ErrNoTracer
@@ -71,6 +75,9 @@ func (n *Node) InjectDiskFault(t DiskFault) error {
 	}
 	n.update(func() { n.DiskFault, n.Failed = t, n.Failed || t == FailsOnce || t == Fails })
 	if !n.Process.alive() {
+		if t == FailsReads { // it would keep the node from opening its database
+			n.update(func() { n.DiskFault = NoDiskFault })
+		}
 		return n.lab.save()
 	}
 	return errors.Join(n.startTracer(), n.lab.save())
@@ -133,7 +140,7 @@ func (n *Node) startTracer() error {
 	}
 	n.update(func() {
 		n.Tracer = find(cmd.Process.Pid)
-		if n.DiskFault == FailsOnce { // do not inject it again after a restart
+		if n.DiskFault == FailsOnce || n.DiskFault == FailsReads { // do not inject it again after a restart
 			n.DiskFault = NoDiskFault
 		}
 	})

@@ -110,6 +110,6 @@ func (n *Node) Upgrade() error {
 
 // Set changes a runtime setting of the node until it stops.
 func (n *Node) Set(ctx context.Context, name, value string) error {
-	_, err := n.lab.floe(ctx, "settings", name, value, "--addr", n.HTTP())
+	_, err := n.floe(ctx, "settings", name, value, "--addr", n.HTTP())
 	return err
 }

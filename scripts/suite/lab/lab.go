@@ -95,6 +95,8 @@ func root() string {
 // Config describes the lab to create.
 type Config struct {
 	Nodes int
+	// FarNodes is the size of a second cluster, whose nodes follow the others.
+	FarNodes int
 	// NonVoters names the nodes that join without a vote.
 	NonVoters []string
 	// Binary is the floe program, which is copied.
@@ -134,6 +136,11 @@ func Create(c Config) (*Lab, error) {
 		n := l.newNode(i + 1)
 		n.NonVoter = slices.Contains(c.NonVoters, n.Name)
 		n.OtherRelease = c.OtherBinary != "" && i < c.OtherNodes
+		l.Nodes = append(l.Nodes, n)
+	}
+	for _, name := range FarNames(c.FarNodes) {
+		n := l.newNode(len(l.Nodes) + 1)
+		n.Name, n.Far = name, true
 		l.Nodes = append(l.Nodes, n)
 	}
 	if err := errors.Join(l.takeBinaries(c), l.save(), l.makeCertificates(), l.build(), l.makeDisks()); err != nil {

@@ -14,13 +14,13 @@ import (
 
 // Leave runs floe leave against the node, whose process then exits.
 func (n *Node) Leave(ctx context.Context) error {
-	_, err := n.lab.floe(ctx, "leave", "--addr", n.HTTP())
+	_, err := n.floe(ctx, "leave", "--addr", n.HTTP())
 	return err
 }
 
 // ForceRemove runs floe remove --force against the other nodes. The node may be running or down.
 func (n *Node) ForceRemove(ctx context.Context) error {
-	_, err := n.lab.floe(ctx, "remove", n.Name, "--force", "--addr", strings.Join(n.lab.others(n, (*Node).HTTP), ","))
+	_, err := n.floe(ctx, "remove", n.Name, "--force", "--addr", strings.Join(n.lab.others(n, (*Node).HTTP), ","))
 	return err
 }
 
@@ -53,7 +53,7 @@ func (n *Node) unlisted(ctx context.Context) bool {
 			Role    string
 			Members []member
 		}
-		out, err := n.lab.floe(ctx, "status", "--json", "--addr", address)
+		out, err := n.floe(ctx, "status", "--json", "--addr", address)
 		return err == nil && json.Unmarshal([]byte(out), &status) == nil && status.Role == "leader" &&
 			!slices.Contains(status.Members, member{n.Name})
 	})
@@ -144,7 +144,7 @@ func (n *Node) StartAndWait(ctx context.Context) error {
 			output, err := n.LogTail(tailLines)
 			return errors.Join(err, &StartError{n.Name, output})
 		}
-		if _, err := n.lab.floe(ctx, "status", "--json", "--addr", n.HTTP()); err == nil {
+		if _, err := n.floe(ctx, "status", "--json", "--addr", n.HTTP()); err == nil {
 			return nil
 		}
 		select {
@@ -163,7 +163,7 @@ func (n *Node) advanceJoin(ctx context.Context) error {
 	if err := n.Start(); err != nil {
 		return err
 	}
-	out, err := n.lab.floe(ctx, "status", "--json", "--addr", n.HTTP())
+	out, err := n.floe(ctx, "status", "--json", "--addr", n.HTTP())
 	if err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (n *Node) advanceJoin(ctx context.Context) error {
 	case "left", "removed":
 		errs := []error{n.lab.Invite(ctx, n)}
 		for _, peer := range n.lab.others(n, (*Node).Peer) {
-			_, err := n.lab.floe(ctx, append([]string{"join", peer, "--addr", n.HTTP()}, n.lab.tokenFlags(n)...)...)
+			_, err := n.floe(ctx, append([]string{"join", peer, "--addr", n.HTTP()}, n.lab.tokenFlags(n)...)...)
 			if err == nil {
 				break
 			}
@@ -203,7 +203,7 @@ func (l *Lab) Leader(ctx context.Context) (leader string) {
 			Leader string
 			Term   uint64
 		}
-		out, err := n.lab.floe(ctx, "status", "--json", "--addr", n.HTTP())
+		out, err := n.floe(ctx, "status", "--json", "--addr", n.HTTP())
 		if err == nil && json.Unmarshal([]byte(out), &status) == nil && status.Leader != "" && status.Term > term {
 			leader, term = status.Leader, status.Term
 		}
@@ -214,17 +214,21 @@ func (l *Lab) Leader(ctx context.Context) (leader string) {
 // commandTimeout limits one floe command. It is longer than floe's own timeout.
 const commandTimeout = 8 * time.Second
 
-func (l *Lab) floe(ctx context.Context, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
-	defer cancel()
-	return l.Output(ctx, slices.Concat([]string{l.Binary}, args, l.tlsFlags(admin))...)
+// floe runs a command as the administrator of the node's cluster.
+func (n *Node) floe(ctx context.Context, args ...string) (string, error) {
+	if args[0] != "leave" { // which takes as long as it has backlogs to hand over
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, commandTimeout)
+		defer cancel()
+	}
+	return n.lab.Output(ctx, slices.Concat([]string{n.lab.Binary}, args, n.tlsFlags(admin))...)
 }
 
-// others returns an address of each other node.
+// others returns an address of each other node of the same cluster.
 func (l *Lab) others(n *Node, address func(*Node) string) []string {
 	var all []string
 	for _, o := range l.Nodes {
-		if o != n {
+		if o != n && o.Far == n.Far {
 			all = append(all, address(o))
 		}
 	}

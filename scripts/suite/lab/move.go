@@ -27,7 +27,7 @@ func (n *Node) movedHost(moves int) string {
 const MaxNodes = 20
 
 // Move kills the nodes and gives each a new peer address. Nothing listens at the old one afterwards. The client
-// addresses do not change. Call Start to restart the nodes.
+// addresses do not change, except as [Node.Ice] says. Call Start to restart the nodes.
 func (l *Lab) Move(names ...string) error {
 	var errs []error
 	for _, name := range names {

@@ -38,6 +38,10 @@ type Node struct {
 	Offset time.Duration `json:"clock_ns,omitempty"`
 	// Drift is the rate error of the node's wall clock.
 	Drift Drift `json:"drift,omitzero"`
+	// Far is set for a node of the second cluster.
+	Far bool `json:"far,omitempty"`
+	// Empty is set while the node runs without its data; see SetEmpty.
+	Empty bool `json:"empty,omitempty"`
 	// NonVoter makes the node join without a vote.
 	NonVoter bool `json:"non_voter,omitempty"`
 	// Replaced is set once the node has lost its data, so that it must join the others.
@@ -89,8 +93,14 @@ func (n *Node) RTG() string { return fmt.Sprintf("%s:%d", n.Host, RTGPort) }
 // NATS is the address of the NATS listener, if the lab has them.
 func (n *Node) NATS() string { return fmt.Sprintf("%s:%d", n.Host, NATSPort) }
 
-// Ice is the address of the Ice listener.
-func (n *Node) Ice() string { return fmt.Sprintf("%s:%d", n.Host, IcePort) }
+// Ice is the address of the Ice listener. Links without TLS send their events there, so that of a far node moves with
+// its peer address.
+func (n *Node) Ice() string {
+	if n.Far {
+		return fmt.Sprintf("%s:%d", n.peerHost(), IcePort)
+	}
+	return fmt.Sprintf("%s:%d", n.Host, IcePort)
+}
 
 // Peer is the address of the peer listener, which Move changes.
 func (n *Node) Peer() string { return fmt.Sprintf("%s:%d", n.peerHost(), PeerPort) }
@@ -109,7 +119,14 @@ func (n *Node) Data() string {
 // arguments returns the arguments of floe start. The first node bootstraps the cluster and the others join it. Restarts
 // rely on the data directory and on the other nodes' current peer addresses.
 func (n *Node) arguments() []string {
-	args := []string{"start", "--data", n.Data(), "--id", n.Name, "--bind", n.Host, "--peer", n.Peer()}
+	data, join := n.Data(), n.next.join
+	switch {
+	case n.Empty:
+		data, join = n.emptyData(), []string{fmt.Sprintf("%s:%d", n.Host, PeerPort+1)}
+	case join == nil && (n != n.lab.Site(n.Far)[0] || n.Replaced || n.Moves > 0):
+		join = n.lab.others(n, (*Node).Peer)
+	}
+	args := []string{"start", "--data", data, "--id", n.Name, "--bind", n.Host, "--peer", n.Peer()}
 	if n.lab.Namespaces { // floe needs these flags to listen on a non-loopback address
 		args = append(args, "--allow-from", n.lab.Network())
 		if !n.lab.TLS {
@@ -117,8 +134,14 @@ func (n *Node) arguments() []string {
 		}
 	}
 	if n.lab.TLS {
-		args = slices.Concat(args, n.lab.tlsFlags(n.Name), n.lab.tokenFlags(n),
-			[]string{"--gossip-key-file", n.lab.secret("gossip.key")})
+		args = slices.Concat(args, n.tlsFlags(n.Name), n.lab.tokenFlags(n),
+			[]string{"--gossip-key-file", n.secret("gossip.key")})
+		if other := n.lab.Site(!n.Far); len(other) > 0 {
+			args = append(args, "--clusters-ca", other[0].Admin().CA)
+		}
+	}
+	if n.Far {
+		args = append(args, "--ice", n.Ice())
 	}
 	if n.Rejoin {
 		args = append(args, "--rejoin")
@@ -128,10 +151,6 @@ func (n *Node) arguments() []string {
 	}
 	if n.NonVoter {
 		args = append(args, "--non-voter")
-	}
-	join := n.next.join
-	if join == nil && (n.Number > 1 || n.Replaced || n.Moves > 0) {
-		join = n.lab.others(n, (*Node).Peer)
 	}
 	if join != nil {
 		args = append(args, "--join", strings.Join(join, ","))
@@ -302,6 +321,12 @@ func (n *Node) prepare(s startup) {
 // StartWith starts a stopped node with additional flags, which apply to this start only.
 func (n *Node) StartWith(flags ...string) error {
 	n.prepare(startup{flags: flags})
+	return n.Start()
+}
+
+// StartJoining is like StartWith, and names all other nodes in --join even for the node that formed the cluster.
+func (n *Node) StartJoining(flags ...string) error {
+	n.prepare(startup{n.lab.others(n, (*Node).Peer), flags})
 	return n.Start()
 }
 

@@ -52,7 +52,11 @@ func (l *Lab) Bridge(name, over string) error {
 
 // Halves returns the two groups that Bridge separates.
 func (l *Lab) Halves(over string) (first, second []string) {
-	others := l.Others([]string{over})
+	n, err := l.Node(over)
+	if err != nil {
+		return nil, nil
+	}
+	others := l.others(n, func(n *Node) string { return n.Name })
 	middle := (len(others) + 1) / 2
 	return others[:middle], others[middle:]
 }

@@ -15,6 +15,11 @@ type Clients interface {
 	// ReadAcross connects to a node and calls isolate. It then creates a topic through one of the others, sends reads
 	// of that topic on the open connections, and calls resume.
 	ReadAcross(node string, others []string, isolate, resume func() error) error
+	// Recreate creates a topic through a follower and calls cut. It then destroys the topic through the follower, and
+	// creates it again at the leader. stays fails if the topic disappears before its context is done.
+	Recreate(follower, leader string, cut func()) (stays func(context.Context) error, err error)
+	// Bury makes count changes through a node, which leave nothing behind and are not in the history.
+	Bury(ctx context.Context, node string, count int) error
 	// LargeChange begins a change of several megabytes and does not wait for it.
 	LargeChange()
 	// Change returns once a change through one of the nodes is acknowledged.

@@ -24,11 +24,15 @@ type Fault struct {
 	Mode   Mode
 	// ChangesMembers is set if the fault may remove a member or delete its data.
 	ChangesMembers bool
+	// Brief is set if floe need not withstand the fault for long, so that no seed draws it as the lasting one.
+	Brief bool
 
 	// symptom looks for the fault's effect, unless its verb has a probe. Without either, the fault is unconfirmed.
 	symptom symptom.Probe
 	// draw returns the victims, length and arguments of a random step.
 	draw func(dice) step
+	// plot, if not nil, may replace that step in a run with two clusters; see [schedule.Source].
+	plot func(Cluster, dice) ([]step, time.Duration)
 	// inject and undo act on a lab. A Sequence has play instead.
 	inject, undo effect
 	play         func(*sequence)
@@ -43,6 +47,7 @@ const (
 	Disks        // a file system for each node
 	Clocks       // a wall clock for each node
 	Strace
+	Spare // a node that is not a permanent member
 )
 
 // Mode describes how a fault fits into a schedule. Only an Overlapping fault can be injected by hand or by a hook, or
@@ -74,6 +79,11 @@ func Of(kind schedule.Kind) Fault {
 func WithEffects(faults ...check.Fault) []check.Fault {
 	for i, f := range faults {
 		faults[i].Effect = Of(schedule.Kind(f.Kind)).Effect
+		for _, v := range Of(schedule.Kind(f.Kind)).Verbs {
+			if v.Name == f.Verb && v.Effect != 0 {
+				faults[i].Effect = v.Effect
+			}
+		}
 		if f.Kind == check.Observed {
 			faults[i].Effect = check.ObservedEffect
 		}
@@ -124,7 +134,7 @@ func ParseKinds(text string) ([]schedule.Kind, error) {
 
 // Schedule draws the steps of a seed; see [schedule.Make].
 func (c Cluster) Schedule(seed uint64, kinds []schedule.Kind, length time.Duration) []schedule.Step {
-	steps := schedule.Make(seed, len(c.Names), sources(kinds), length)
+	steps := schedule.Make(seed, c.home(), c.sources(kinds), length)
 	for i, s := range steps {
 		steps[i].Text = c.Format(s)
 	}
@@ -133,26 +143,36 @@ func (c Cluster) Schedule(seed uint64, kinds []schedule.Kind, length time.Durati
 
 // Lasting draws the lasting fault of a seed; see [schedule.Lasting].
 func (c Cluster) Lasting(seed uint64, kinds []schedule.Kind) (schedule.Step, bool) {
-	s, ok := schedule.Lasting(seed, c.Voters, sources(kinds))
+	home := Cluster{Names: c.Names[:c.home()], Voters: c.Voters}
+	kinds = slices.DeleteFunc(slices.Clone(kinds), func(k schedule.Kind) bool { return Of(k).Brief })
+	s, ok := schedule.Lasting(seed, c.Voters, home.sources(kinds))
 	if ok {
 		s.Text = c.Format(s)
 	}
 	return s, ok
 }
 
-func sources(kinds []schedule.Kind) (out []schedule.Source) {
+func (c Cluster) sources(kinds []schedule.Kind) (out []schedule.Source) {
 	for _, kind := range kinds {
 		f := Of(kind)
 		if f.Mode == AtStart {
 			continue
 		}
-		out = append(out, schedule.Source{Alone: f.Mode != Overlapping, Single: f.Verbs[0].Nodes == one,
-			NeedsQuorum: f.ChangesMembers,
-			Draw: func(d dice) step {
-				s := f.draw(d)
-				s.Kind, s.Verb = kind, cmp.Or(s.Verb, f.Verbs[0].Name)
-				return s
-			}})
+		source := schedule.Source{Alone: f.Mode != Overlapping, Single: f.Verbs[0].Nodes == one,
+			NeedsQuorum: f.ChangesMembers}
+		source.Draw = func(d dice) (s step) {
+			if c.Far > 0 {
+				s = c.drawAtSites(f, d)
+			} else {
+				s = f.draw(d)
+			}
+			s.Kind, s.Verb = kind, cmp.Or(s.Verb, f.Verbs[0].Name)
+			return s
+		}
+		if c.Far > 0 && f.plot != nil {
+			source.Plot = func(d dice) ([]step, time.Duration) { return f.plot(c, d) }
+		}
+		out = append(out, source)
 	}
 	return out
 }

@@ -26,12 +26,14 @@ var table = []Fault{
 		symptom: symptom.Silent,
 		Verbs: []Verb{
 			{Name: "kill", Nodes: many, Undo: Start, Help: "kill with SIGKILL"},
-			{Name: "stop", Nodes: many, Undo: Start, Help: "stop with SIGTERM, and wait for the exit"},
+			{Name: "stop", Nodes: many, Undo: Start, Help: "stop with SIGTERM, and wait for the exit",
+				Effect: check.Killed | check.Clean},
 		},
 		draw: func(d dice) step { return step{Victims: d.Victims(60, 25), Length: d.Between(200*ms, 5*sec)} },
+		plot: plotRestarts,
 		inject: perNode(func(n *Nemesis, s step, node string) error {
 			if s.Verb == "stop" {
-				return n.takeDown(node, n.terminate)
+				return n.takeDown(node, func(node string) error { return n.terminate(s, node) })
 			}
 			return n.takeDown(node, n.Lab.Kill)
 		}),
@@ -180,6 +182,7 @@ var table = []Fault{
 			exitVerb(schedule.Remove, "remove the running node with floe remove"),
 			exitVerb(schedule.Replace, "kill and remove the node, and delete its data"),
 			exitVerb(schedule.Wipe, "kill the node and delete its data; it returns with --rejoin"),
+			exitVerb(schedule.Renew, "leave the cluster; the node returns empty, at another address"),
 		},
 		draw: func(d dice) step {
 			s := step{Victims: d.One(), Length: d.Between(2*sec, 5*sec)}
@@ -187,6 +190,7 @@ var table = []Fault{
 			s.Verb = string(s.Exit)
 			return s
 		},
+		plot:   plotRenewal,
 		inject: perNode((*Nemesis).removeMember),
 		undo:   onNodes((*Nemesis).readmit),
 	},
@@ -235,6 +239,7 @@ var table = []Fault{
 		Verbs: []Verb{{Name: "move", Nodes: many, Undo: Start, Timed: true,
 			Help: "kill, and restart at another peer address"}},
 		draw: func(d dice) step { return step{Victims: d.Victims(70, 15), Length: d.Between(200*ms, 3*sec)} },
+		plot: plotMove,
 		inject: func(n *Nemesis, _ step, victims []string) error {
 			for _, v := range victims {
 				n.down[v]++
@@ -340,6 +345,47 @@ var table = []Fault{
 		},
 		play: (*sequence).mix,
 	},
+	{
+		Kind:    schedule.Empty,
+		Effect:  check.Killed,
+		symptom: symptom.Empty,
+		Verbs: []Verb{{Name: "empty", Nodes: one,
+			Help: "restart on an empty directory and wait to join; heal brings the data back"}},
+		draw:   func(d dice) step { return step{Victims: d.One(), Length: d.Between(2*sec, 6*sec)} },
+		plot:   plotVacancy,
+		inject: onNodes(func(n *Nemesis, node string) error { return n.countEmpty(node, 1) }),
+		undo:   onNodes(func(n *Nemesis, node string) error { return n.countEmpty(node, -1) }),
+	},
+	{
+		Kind: schedule.ReadError, Needs: Root | Strace, Brief: true,
+		Effect:  check.DelaysSync,
+		symptom: symptom.FaultyCalls,
+		Verbs:   []Verb{{Name: "readerror", Nodes: many, Help: "fail every read of the spool"}},
+		draw:    func(d dice) step { return step{Victims: d.Victims(50, 20), Length: d.Between(sec, 3*sec)} },
+		inject:  onNodes(func(n *Nemesis, node string) error { return n.Lab.InjectDiskFault(node, lab.FailsReads) }),
+		undo:    onNodes((*Nemesis).clearDiskFault),
+	},
+	{
+		Kind: schedule.Turnover, Needs: Spare, Mode: Sequence,
+		Verbs: []Verb{{Name: "turnover", Nodes: voter, Timed: true, Length: 10 * sec,
+			Help: "keep the node down while one member joins and one leaves; it is then needed for a majority"}},
+		draw: func(d dice) step { return step{Victims: d.Voter(), Length: 10 * sec} },
+		play: (*sequence).turnOver,
+	},
+	{
+		Kind: schedule.Rejoin, Mode: Sequence,
+		Verbs: []Verb{{Name: "rejoin", Nodes: voter, Timed: true, Length: 10 * sec,
+			Help: "kill and remove the node, and start it with --rejoin while the others are down"}},
+		draw: func(d dice) step { return step{Victims: d.Voter(), Length: 10 * sec} },
+		play: (*sequence).rejoinFirst,
+	},
+	{
+		Kind: schedule.Late, Needs: Root, Mode: Sequence,
+		Verbs: []Verb{{Name: "late", Nodes: voter, Timed: true, Length: 12 * sec,
+			Help: "hold a change that the node forwards until its retry and 8,500 other changes are done"}},
+		draw: func(d dice) step { return step{Victims: []int{schedule.Follower}, Length: 12 * sec} },
+		play: (*sequence).deliverLate,
+	},
 }
 
 // effect injects or undoes a step.
@@ -367,7 +413,10 @@ func healNetwork(n *Nemesis, s step, _ []string) error { return n.Lab.Heal(stepN
 func exitVerb(exit schedule.Exit, help string) Verb {
 	v := Verb{Name: string(exit), Nodes: one, Undo: Return, Help: help,
 		complete: func(s *step, _ int) { s.Exit = exit }}
-	if exit == schedule.Wipe { // the node stays a member
+	switch exit {
+	case schedule.Leave, schedule.Remove, schedule.Renew:
+		v.Effect = check.Departed
+	case schedule.Wipe: // the node stays a member
 		v.symptom = symptom.Silent
 	}
 	return v

@@ -52,9 +52,10 @@ func (n *Nemesis) takeDown(name string, how func(string) error) error {
 const terminateLimit = 40 * time.Second
 
 // terminate stops a node with SIGTERM. Like a service manager, it kills a node that does not exit in time.
-func (n *Nemesis) terminate(name string) error {
+func (n *Nemesis) terminate(s step, name string) error {
 	exited, err := n.Lab.Stop(name, terminateLimit)
 	if !exited {
+		n.faults[s.Number].Verb = string(schedule.Kill)
 		n.printf("%s still runs %s after SIGTERM, and is killed", name, terminateLimit)
 	}
 	return errors.Join(err, n.Lab.Kill(name))
@@ -92,6 +93,15 @@ func (n *Nemesis) resume(name string) error {
 		return nil
 	}
 	return n.Lab.Resume(name)
+}
+
+// countEmpty adds to the number of steps that keep a node empty, and restarts the node if that changes its directory.
+func (n *Nemesis) countEmpty(name string, steps int) error {
+	n.empty[name] += steps
+	if err := n.Lab.SetEmpty(name, n.empty[name] > 0); err != nil || n.down[name] > 0 {
+		return err
+	}
+	return n.launch(name)
 }
 
 func (n *Nemesis) freeze(name string) error {

@@ -46,6 +46,9 @@ type Lab interface {
 	Running(node string) bool
 	// The remaining methods are described at [lab.Node].
 	StartWith(node string, flags ...string) error
+	StartJoining(node string, flags ...string) error
+	SetEmpty(node string, empty bool) error
+	Invite(ctx context.Context, node string) error
 	Set(ctx context.Context, node, name, value string) error
 	AwaitRefusal(ctx context.Context, node, reason string) error
 	OtherRelease(node string) bool
@@ -58,7 +61,7 @@ type Lab interface {
 	AdoptSuccessor(node string) error
 }
 
-// InLab returns a [Lab] that consists of the first count nodes of l.
+// InLab returns a [Lab] that consists of the first count nodes of l, and its far nodes.
 func InLab(l *lab.Lab, count int) Lab { return nodes{l, count} }
 
 type nodes struct {
@@ -67,7 +70,9 @@ type nodes struct {
 }
 
 // Names returns the nodes that faults may target.
-func (l nodes) Names() []string { return l.Lab.Names()[:l.count] }
+func (l nodes) Names() []string {
+	return append(l.Lab.Names()[:l.count], lab.FarNames(len(l.Site(true)))...)
+}
 
 func (l nodes) on(name string, f func(*lab.Node) error) error {
 	n, err := l.Node(name)
@@ -132,6 +137,8 @@ func (l nodes) RemoveMember(ctx context.Context, node string, exit schedule.Exit
 			return n.TakeOut(ctx, n.ForceRemove)
 		case schedule.Replace:
 			return n.Replace(ctx)
+		case schedule.Renew:
+			return n.Renew(ctx)
 		case schedule.Wipe:
 			return n.LoseData(ctx)
 		}
@@ -157,6 +164,18 @@ func (l nodes) Stop(node string, limit time.Duration) (exited bool, err error) {
 
 func (l nodes) StartWith(node string, flags ...string) error {
 	return l.on(node, func(n *lab.Node) error { return n.StartWith(flags...) })
+}
+
+func (l nodes) StartJoining(node string, flags ...string) error {
+	return l.on(node, func(n *lab.Node) error { return n.StartJoining(flags...) })
+}
+
+func (l nodes) SetEmpty(node string, empty bool) error {
+	return l.on(node, func(n *lab.Node) error { return n.SetEmpty(empty) })
+}
+
+func (l nodes) Invite(ctx context.Context, node string) error {
+	return l.on(node, func(n *lab.Node) error { return l.Lab.Invite(ctx, n) })
 }
 
 func (l nodes) Set(ctx context.Context, node, name, value string) error {

@@ -23,7 +23,7 @@ const (
 
 // requireUp returns a refusal if another step keeps the node down or paused.
 func (n *Nemesis) requireUp(name string) error {
-	if n.down[name] > 0 || n.paused[name] > 0 {
+	if n.down[name] > 0 || n.paused[name] > 0 || n.empty[name] > 0 {
 		return &refusal{fmt.Errorf("another fault keeps %s down or paused", name), true}
 	}
 	return nil
@@ -61,7 +61,9 @@ func (n *Nemesis) removeMember(s step, name string) error {
 }
 
 // NeedsProcess reports whether a step can begin only while its victim is running.
-func NeedsProcess(s schedule.Step) bool { return s.Exit == schedule.Leave || s.Kind == schedule.Damage }
+func NeedsProcess(s schedule.Step) bool {
+	return s.Exit == schedule.Leave || s.Exit == schedule.Renew || s.Kind == schedule.Damage
+}
 
 // readmit brings a node back into the cluster, if it is out.
 func (n *Nemesis) readmit(name string) error {

@@ -33,13 +33,17 @@ type Nemesis struct {
 	Leader func() string
 	// NonVoters are partitioned together with the leader in a depose step.
 	NonVoters []string
-	Clients   Clients
+	// Far names the nodes of the second cluster, and Spare the node that is no permanent member, if the lab has them.
+	Far     []string
+	Spare   string
+	Clients Clients
 	// Witness looks for the symptoms of the faults. It may be nil.
 	Witness *symptom.Witness
 
 	victims  map[int][]string // the victims of each active step
-	down     map[string]int   // down, paused and frozen count the active steps with that effect on each node
+	down     map[string]int   // down, paused, empty and frozen count the active steps with that effect on each node
 	paused   map[string]int
+	empty    map[string]int
 	frozen   map[string]int
 	full     map[string]bool          // nodes that may have run out of disk space
 	failed   map[string]bool          // nodes whose disk may have failed
@@ -155,7 +159,7 @@ func (n *Nemesis) Hold(ctx context.Context, s schedule.Step, during func(victims
 func (n *Nemesis) reset() {
 	n.victims, n.faults, n.undoneBy = map[int][]string{}, map[int]*check.Fault{}, map[int]Remedy{}
 	n.full, n.failed, n.damaged = map[string]bool{}, map[string]bool{}, map[string]bool{}
-	n.down, n.paused, n.frozen = map[string]int{}, map[string]int{}, map[string]int{}
+	n.down, n.paused, n.empty, n.frozen = map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}
 	n.out, n.watches = map[string]schedule.Exit{}, map[int]func() check.Sighting{}
 	n.latest.leader = n.Leader()
 }
@@ -236,6 +240,7 @@ func (n *Nemesis) begin(s schedule.Step) error {
 	}
 	n.victims[s.Number], n.faults[s.Number] = victims, f
 	from, to := n.paths(s, victims) // before the fault moves the leadership
+	f.Between, f.Severs = n.crossing(s, from, to)
 	err := inject(n, s, victims)
 	f.Held = check.Span{Start: n.Log.Now(), End: history.Never}
 	if r, ok := errors.AsType[*refusal](err); ok && r.untouched {
@@ -251,7 +256,7 @@ func (n *Nemesis) begin(s schedule.Step) error {
 // the first node stands in if the spare one leads and the step depends on its membership.
 func (n *Nemesis) victimsOf(s schedule.Step) []string {
 	victims, f := n.resolve(s.Victims, nil), Of(s.Kind)
-	needsMember := f.ChangesMembers || f.Mode == Sequence
+	needsMember := f.ChangesMembers || f.Mode == Sequence || s.Kind == schedule.Empty
 	switch {
 	case s.Kind == schedule.Depose:
 		return append(victims, n.NonVoters...)
@@ -354,7 +359,7 @@ func (n *Nemesis) resolve(numbers []int, taken []string) []string {
 func (n *Nemesis) follower(leader string, taken []string) string {
 	faulty := slices.Concat(slices.Collect(maps.Values(n.victims))...)
 	for _, avoid := range [][]string{slices.Concat(taken, faulty), taken, nil} {
-		if left := n.others(slices.Concat(avoid, n.NonVoters, []string{leader})); len(left) > 0 {
+		if left := n.others(slices.Concat(avoid, n.NonVoters, n.Far, []string{leader})); len(left) > 0 {
 			return left[0]
 		}
 	}
@@ -381,10 +386,12 @@ func (n *Nemesis) healAll() error {
 func (n *Nemesis) healLab() error {
 	clear(n.down)
 	clear(n.paused)
+	clear(n.empty)
 	errs := []error{n.Lab.Heal("")}
 	for _, name := range n.Lab.Names() {
 		errs = append(errs, n.Lab.Thaw(name), n.freeDisk(name), n.Lab.Resume(name),
-			n.Lab.SetClock(name, 0), n.Lab.SetDrift(name, 0), n.clearDiskFault(name), n.Lab.Start(name))
+			n.Lab.SetClock(name, 0), n.Lab.SetDrift(name, 0), n.clearDiskFault(name), n.Lab.SetEmpty(name, false),
+			n.Lab.Start(name))
 	}
 	for _, name := range n.Lab.Names() {
 		_, _ = n.readmit(name), n.repair(name) // the history has the outcome, and the run waits for every node

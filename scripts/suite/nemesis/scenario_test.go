@@ -66,7 +66,7 @@ func play(t *testing.T, text string) (calls []string) {
 			cues = append(cues, nemesis.Cue{At: e.At, Line: e.Line, Nodes: e.Nodes,
 				Do: func(nodes []string, _ string) { _ = r.note("expect %v", nodes) }})
 		}
-		n := nemesis.Nemesis{Lab: r, Clients: r, Log: newLog(t), Leader: func() string { return "n2" }}
+		n := nemesis.Nemesis{Lab: r, Clients: r, Spare: "n4", Log: newLog(t), Leader: func() string { return "n2" }}
 		outcome, err := n.Play(t.Context(), s.Steps, cues, s.End)
 		if err != nil {
 			t.Error(err)

@@ -30,7 +30,7 @@ type sequence struct {
 	stopped map[string]int
 	// sighting tells whether the sequence reached the state that it tests.
 	sighting check.Sighting
-	// err collects the errors of the lab, which invalidate the run.
+	// err collects the errors of the lab and the refusals of the cluster, which end the play.
 	err error
 }
 
@@ -48,6 +48,9 @@ func (n *Nemesis) runSequence(step schedule.Step) error {
 	n.announce(step, []string{s.victim})
 	entireStep := s.open(step.Kind, s.victim, noAction)
 	Of(step.Kind).play(s)
+	if s.err != nil {
+		return s.err
+	}
 	s.expect("every node is ready again", settleLimit, n.Clients.Settle)
 	s.close(entireStep, noAction)
 	s.faults[entireStep].Sighting = s.sighting
@@ -76,7 +79,7 @@ func (n *Nemesis) notUpgraded() []string {
 
 // voters returns the voters apart from those named.
 func (s *sequence) voters(except ...string) []string {
-	return s.others(slices.Concat(s.NonVoters, except))
+	return s.others(slices.Concat(s.NonVoters, s.Far, except))
 }
 
 // tolerated returns how many voters may fail.

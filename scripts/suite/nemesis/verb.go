@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"floe/scripts/suite/check"
+	"floe/scripts/suite/lab"
 	"floe/scripts/suite/schedule"
 	"floe/scripts/suite/symptom"
 )
@@ -18,6 +20,8 @@ type Verb struct {
 	Name  string
 	Nodes targets
 	Help  string
+	// Effect, if not 0, replaces that of the fault.
+	Effect check.Effect
 	// Undo is the remedy that ends the fault. Heal ends every fault.
 	Undo Remedy
 	// Timed is set if the fault ends by itself, after Length unless a scenario gives another time.
@@ -73,6 +77,8 @@ type Cluster struct {
 	// Names holds the ids of the nodes, numbered from 1. The first Voters of them vote.
 	Names  []string
 	Voters int
+	// Far is the number of nodes, at the end of Names, that form a second cluster.
+	Far int
 }
 
 // Errors that a bad command may wrap.
@@ -103,6 +109,9 @@ func (c Cluster) Parse(words []string) (schedule.Step, error) {
 			if err := c.parseArguments(v, words, &s); err != nil {
 				return s, fmt.Errorf("%w; the syntax is: %s", err, v.usage())
 			}
+			if f.Mode != Overlapping && slices.ContainsFunc(s.Victims, c.IsFar) {
+				return s, fmt.Errorf("%s works only on the nodes of %s", name, lab.HomeSite)
+			}
 			s.Text = c.Format(s)
 			return s, nil
 		}
@@ -111,7 +120,11 @@ func (c Cluster) Parse(words []string) (schedule.Step, error) {
 }
 
 // isList reports whether a word names a group of nodes.
-func isList(word string) bool { return strings.Contains(strings.Trim(word, ","), ",") }
+func isList(word string) bool { return strings.Contains(strings.Trim(word, ","), ",") || isSite(word) }
+
+func isSite(word string) bool {
+	return strings.EqualFold(word, lab.HomeSite) || strings.EqualFold(word, lab.FarSite)
+}
 
 // areTwoSides reports whether the words are two groups that name each node once.
 func (c Cluster) areTwoSides(words []string) bool {
@@ -245,6 +258,9 @@ func (c Cluster) ParseNodes(words []string) (numbers []int, err error) {
 	followers := 0
 	for _, name := range names {
 		found := c.lookUp(name)
+		if found == nil && isSite(name) {
+			return nil, fmt.Errorf("%w %q: it needs the workload federation", ErrUnknownNode, name)
+		}
 		if found == nil {
 			return nil, fmt.Errorf("%w %q: want %s, leader, follower or all", ErrUnknownNode, name,
 				strings.Join(c.Names, ", "))
@@ -275,6 +291,9 @@ func (c Cluster) lookUp(word string) (numbers []int) {
 			return []int{role}
 		}
 	}
+	if c.Far > 0 && isSite(word) {
+		return c.site(word == lab.FarSite)
+	}
 	byPosition := !slices.ContainsFunc(c.Names, numbered.MatchString)
 	for i, name := range c.Names {
 		if word == all || word == name || byPosition && word == schedule.NodeName(i+1, nil) {
@@ -288,6 +307,11 @@ func (c Cluster) lookUp(word string) (numbers []int) {
 func (c Cluster) Format(s schedule.Step) string {
 	v := VerbOf(s)
 	list := func(numbers []int, separator string) string {
+		for name, far := range map[string]bool{lab.HomeSite: false, lab.FarSite: true} {
+			if c.Far > 0 && slices.Equal(numbers, c.site(far)) {
+				return name
+			}
+		}
 		names := make([]string, len(numbers))
 		for i, number := range numbers {
 			names[i] = schedule.NodeName(number, c.Names)

@@ -60,6 +60,10 @@ func (n *Nemesis) paths(s step, victims []string) (from, to []string) {
 	switch t := VerbOf(s).Nodes; {
 	case t == direction || t == path:
 		return n.ends(t, s, victims)
+	case s.Kind == schedule.Churn && slices.Contains(n.Far, victims[0]):
+		return without(n.Far, victims), victims
+	case s.Kind == schedule.Churn:
+		return without(others, n.Far), victims
 	case s.Apart:
 		return victims, victims
 	case s.Kind == schedule.Bridge && (n.Hook != nil || len(others) < 2): // a hook chooses its own halves
@@ -68,6 +72,17 @@ func (n *Nemesis) paths(s step, victims []string) (from, to []string) {
 		return n.Lab.Halves(victims[0])
 	}
 	return others, victims
+}
+
+// crossing reports whether a step affects only packets between the two clusters, and whether it cuts all paths there.
+func (n *Nemesis) crossing(s step, from, to []string) (between, severs bool) {
+	cuts := s.Kind == schedule.Partition || s.Kind == schedule.Oneway
+	if n.Far == nil || !cuts && VerbOf(s).Nodes != path {
+		return false, false
+	}
+	homeFrom, homeTo := len(without(from, n.Far)), len(without(to, n.Far))
+	between = homeFrom == 0 && homeTo == len(to) || homeTo == 0 && homeFrom == len(from)
+	return between, between && cuts && len(from)+len(to) == len(n.names())
 }
 
 func without(names, except []string) []string {

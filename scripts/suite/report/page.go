@@ -33,6 +33,8 @@ type Page struct {
 	Seed       uint64            `json:"seed"`
 	Schedule   []schedule.Step   `json:"schedule"`
 	Faults     []check.Fault     `json:"faults"`
+	// HomeFaults holds the faults of the first cluster. The others test only the links.
+	HomeFaults []check.Fault `json:"-"`
 	// Scenario is the name of the scenario that the run followed, and ScenarioText is the content of scenario.txt.
 	Scenario     string `json:"scenario,omitempty"`
 	ScenarioText string `json:"-"`

@@ -16,7 +16,11 @@ import (
 func (p *Page) Conclude(expectations []check.Expectation) {
 	p.Verdicts = check.Complete(p.Verdicts)
 	for i, v := range p.Verdicts {
-		p.Verdicts[i] = p.Machine.Review(check.RequireFaults(v, p.Faults))
+		faults := p.HomeFaults
+		if v.Check == check.LinksNoLoss || v.Check == check.LinksResume {
+			faults = p.Faults
+		}
+		p.Verdicts[i] = p.Machine.Review(check.RequireFaults(v, faults))
 		p.Losses = append(p.Losses, v.Losses...)
 	}
 	p.Flaws = append(p.Flaws, p.faultsWith(check.Absent)...)

@@ -69,6 +69,11 @@ func (f *File) Compile(cluster nemesis.Cluster) (*Scenario, error) {
 	for _, s := range c.Steps {
 		c.End = max(c.End, s.End())
 	}
+	if slices.ContainsFunc(c.Steps, func(s schedule.Step) bool { return s.EndLine == 0 }) {
+		for _, e := range c.Expectations { // the final heal must not help to meet one
+			c.End = max(c.End, e.At+e.Limit)
+		}
+	}
 	c.End = max(c.End, c.now) + tail
 	for i := range c.Steps {
 		s := &c.Steps[i]
@@ -244,6 +249,8 @@ func (c *compiler) addLasting(words []string) error {
 		return fmt.Errorf("%s cannot be the lasting fault", s.Verb)
 	case s.Length == 0:
 		return errors.New(`a lasting fault needs a length, such as "for 10s"`)
+	case slices.ContainsFunc(s.Victims, c.cluster.IsFar):
+		return errors.New("a lasting fault cannot hit the far cluster")
 	case slices.Min(s.Victims) < 1 || 2*len(s.Victims) >= c.cluster.Voters:
 		return errors.New("a lasting fault must name a minority of the nodes by their ids")
 	}

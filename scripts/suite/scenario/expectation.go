@@ -43,6 +43,7 @@ const (
 	NoEvents  Condition = "no events"
 	NoLeader  Condition = "no leader"
 	NotReady  Condition = "not ready"
+	Links     Condition = "links"
 	Lost      Condition = "events lost"
 )
 
@@ -56,7 +57,7 @@ func (c Condition) Positive() (positive Condition, negated bool) {
 }
 
 // ExpectationSyntax is the help text on expectations.
-const ExpectationSyntax = "expect changes|events|ready|leader|new leader|N voters [at NODE...] within|for TIME, " +
+const ExpectationSyntax = "expect changes|events|links|ready|leader|new leader|N voters [at NODE...] within|for TIME, " +
 	"or expect no changes|no events|no leader|not ready [at NODE...] for TIME, " +
 	"or expect no|at most N events lost"
 
@@ -74,7 +75,7 @@ func (c *compiler) addExpectation(words []string) error {
 	if slices.Contains(e.Nodes, schedule.Others) && len(c.Steps[len(c.Steps)-1].Victims) == len(c.cluster.Names) {
 		return errors.New("there are no others, because the latest fault hit all nodes")
 	}
-	c.Expectations, c.End = append(c.Expectations, e), max(c.End, e.At+e.Limit)
+	c.Expectations = append(c.Expectations, e)
 	return nil
 }
 
@@ -99,7 +100,7 @@ func (c *compiler) parseExpectation(words []string, e *Expectation) (err error) 
 			return fmt.Errorf("invalid number of voters %q", count)
 		}
 		e.Condition = Voters
-	} else if p, _ := e.Condition.Positive(); !slices.Contains([]Condition{Changes, Events, Ready, Leader, NewLeader}, p) {
+	} else if p, _ := e.Condition.Positive(); !slices.Contains([]Condition{Changes, Events, Links, Ready, Leader, NewLeader}, p) {
 		return fmt.Errorf("unknown expectation %q", text)
 	}
 	e.Throughout = keyword == "for"

@@ -32,7 +32,11 @@ func (c *compiler) checkMembers() error {
 // checkExit returns the reason why a step cannot take its victim out.
 func (c *compiler) checkExit(s schedule.Step) error {
 	victim := s.Victims[0]
-	voters, wiped, stopped := c.cluster.Voters, 0, map[int]bool{}
+	size, votes := c.cluster.Voters, func(node int) bool { return node <= c.cluster.Voters }
+	if c.cluster.IsFar(victim) {
+		size, votes = c.cluster.Far, c.cluster.IsFar
+	}
+	voters, wiped, stopped := size, 0, map[int]bool{}
 	for _, other := range c.Steps {
 		if !other.Spans(s.At, s.Line) {
 			continue
@@ -43,7 +47,7 @@ func (c *compiler) checkExit(s schedule.Step) error {
 		}
 		for _, v := range other.Victims {
 			switch {
-			case v > c.cluster.Voters:
+			case !votes(v):
 			case other.Exit == schedule.Wipe:
 				wiped++
 			case other.Kind == schedule.Churn:
@@ -54,13 +58,13 @@ func (c *compiler) checkExit(s schedule.Step) error {
 		}
 	}
 	switch {
-	case s.Kind != schedule.Churn || victim > c.cluster.Voters:
+	case s.Kind != schedule.Churn || !votes(victim):
 	case s.Exit == schedule.Wipe && 2*(wiped+1) >= voters:
 		return fmt.Errorf("%d of %d voters would have lost their data, and no majority would be left to readmit them",
 			wiped+1, voters)
 	case voters == 1:
 		return errors.New("it is the last voter")
-	case s.Exit != schedule.Wipe && 2*len(stopped) >= c.cluster.Voters:
+	case s.Exit != schedule.Wipe && 2*len(stopped) >= size:
 		return errors.New("no majority of the voters is running")
 	}
 	return nil

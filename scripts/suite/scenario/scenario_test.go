@@ -144,8 +144,9 @@ func TestFileReadsTheSameHoweverItWasSaved(t *testing.T) {
 
 func TestWrittenRandomScheduleReadsBackUnchanged(t *testing.T) {
 	seven := nemesis.Cluster{Names: strings.Fields("n1 n2 n3 n4 n5 n6 n7"), Voters: 5}
+	sites := nemesis.Cluster{Names: strings.Fields("n1 n2 n3 w1 w2 w3"), Voters: 3, Far: 3}
 	for seed := range uint64(100) {
-		for _, c := range []nemesis.Cluster{three, seven} {
+		for _, c := range []nemesis.Cluster{three, seven, sites} {
 			want := &scenario.Scenario{Steps: c.Schedule(seed, nemesis.Kinds(), 3*time.Minute)}
 			lasting, _ := c.Lasting(seed, nemesis.Kinds())
 			lasting.Length, want.Lasting = 12*time.Second, &lasting

@@ -34,6 +34,11 @@ const (
 	Zombie    Kind = "zombie"
 	Orphans   Kind = "orphans"
 	Mixed     Kind = "mixed"
+	Empty     Kind = "empty"
+	ReadError Kind = "readerror"
+	Turnover  Kind = "turnover"
+	Rejoin    Kind = "rejoin"
+	Late      Kind = "late"
 )
 
 // List returns the kinds separated by commas.

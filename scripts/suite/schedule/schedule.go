@@ -13,6 +13,9 @@ type Source struct {
 	// Draw returns a step without its number and start time. The order of its random draws determines the schedule of a
 	// seed, so new draws belong at the end.
 	Draw func(Dice) Step
+	// Plot, if not nil, may return several steps instead, whose times count from the first. No other fault happens
+	// until length has passed.
+	Plot func(Dice) (steps []Step, length time.Duration)
 	// Alone is set if the fault must not overlap another. Such a fault is never the lasting one.
 	Alone bool
 	// NeedsQuorum is set if the fault can begin and end only in a working cluster. Other faults may happen within it,
@@ -32,8 +35,19 @@ func Make(seed uint64, nodes int, sources []Source, length time.Duration) []Step
 	var steps []Step
 	at, healed := time.Second, time.Duration(0)
 	outer := -1 // the index of the latest step that needs a quorum
-	for {
+	for at < length {
 		source := sources[d.IntN(len(sources))]
+		if plot, takes := source.plot(d); plot != nil {
+			if at = max(at, healed) + time.Second; at+takes > length {
+				continue
+			}
+			for _, s := range plot {
+				s.Number, s.At = len(steps)+1, at+s.At
+				steps = append(steps, s)
+			}
+			at, healed = at+takes+time.Second, at+takes
+			continue
+		}
 		s := source.Draw(d)
 		if source.Alone || source.NeedsQuorum {
 			at = max(at, healed+time.Second)
@@ -55,6 +69,14 @@ func Make(seed uint64, nodes int, sources []Source, length time.Duration) []Step
 		steps = append(steps, s)
 		at, healed = d.next(s, source.Alone), max(healed, end)
 	}
+	return steps
+}
+
+func (s Source) plot(d Dice) ([]Step, time.Duration) {
+	if s.Plot == nil {
+		return nil, 0
+	}
+	return s.Plot(d)
 }
 
 // Lasting draws the fault that stays on a minority during the liveness phase, while the majority must serve. The caller

@@ -54,7 +54,7 @@ func TestScheduleIsAFunctionOfTheSeed(t *testing.T) {
 
 func TestSchedulesStayWithinTimeAndNodeLimits(t *testing.T) {
 	seen := map[schedule.Kind]int{}
-	for seed := range uint64(500) {
+	for seed := range uint64(750) {
 		for _, nodes := range []int{3, 5} {
 			steps := cluster(nodes).Schedule(seed, nemesis.Kinds(), time.Minute)
 			if len(steps) < 4 && !slices.ContainsFunc(steps, func(s schedule.Step) bool {
@@ -81,7 +81,7 @@ func TestSchedulesStayWithinTimeAndNodeLimits(t *testing.T) {
 	}
 	for _, k := range nemesis.Kinds() {
 		if seen[k] < 200 && k != schedule.Bootstrap {
-			t.Errorf("%s came %d times in 1000 schedules", k, seen[k])
+			t.Errorf("%s came %d times in 1500 schedules", k, seen[k])
 		}
 	}
 }
@@ -126,7 +126,7 @@ func TestLastingFaultLeavesAMajority(t *testing.T) {
 		}
 	}
 	for _, k := range nemesis.Kinds() {
-		if (seen[k] == 0) != alone(k) {
+		if (seen[k] == 0) != (alone(k) || nemesis.Of(k).Brief) {
 			t.Errorf("%s lasts %d times", k, seen[k])
 		}
 	}

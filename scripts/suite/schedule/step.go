@@ -66,6 +66,7 @@ const (
 	Leave   Exit = "leave"   // floe leave; the process exits and its data stays
 	Remove  Exit = "remove"  // floe remove while the node is running
 	Replace Exit = "replace" // the node is killed, removed by force and wiped
+	Renew   Exit = "renew"   // the node leaves, and returns empty at another address
 	Wipe    Exit = "wipe"    // the node is killed and wiped, but stays a member until it replaces itself
 )
 

@@ -136,3 +136,18 @@ func FaultyCalls(_ context.Context, w *Witness, s Scene) check.Sighting {
 		return unconfirmed("%s made no system call that the fault affects", n.Name)
 	})
 }
+
+// Empty is the symptom of a node that runs without its data.
+func Empty(ctx context.Context, w *Witness, s Scene) check.Sighting {
+	return w.each(s.Victims, func(n workload.Node) check.Sighting {
+		c := n.Client(client.Config{Timeout: 2 * time.Second, Stale: true})
+		defer c.Close()
+		switch status, err := c.Status(ctx); {
+		case err != nil:
+			return unconfirmed("%s does not report its status", n.Name)
+		case status.ClusterID != "":
+			return absent("%s still belongs to a cluster", n.Name)
+		}
+		return seen("%s belongs to no cluster", n.Name)
+	})
+}

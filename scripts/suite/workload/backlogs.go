@@ -130,7 +130,7 @@ func (b *Backlogs) Finish(ctx context.Context) {
 		}
 	}
 	for behind, since := 0, time.Now(); ctx.Err() == nil && time.Since(since) < drainPatience; sleep(ctx, backlogPace) {
-		now := 0
+		now := b.queued(ctx)
 		for _, f := range b.feeds {
 			for _, s := range f.subscribers {
 				now += f.published - s.position()
@@ -143,6 +143,23 @@ func (b *Backlogs) Finish(ctx context.Context) {
 			behind, since = now, time.Now()
 		}
 	}
+}
+
+// queued counts the events that wait on any node. Those that were handed over may arrive after the newest one.
+func (b *Backlogs) queued(ctx context.Context) (events int) {
+	for _, n := range b.Nodes {
+		c := newClient(n)
+		for _, f := range b.feeds {
+			subscribers, _ := c.Subscribers(ctx, f.topic) // the checks report a node that does not respond
+			for _, s := range subscribers {
+				if s.Figures != nil {
+					events += int(s.Queued)
+				}
+			}
+		}
+		c.Close()
+	}
+	return events
 }
 
 // Close stops the subscribers and writes their last records.

@@ -73,7 +73,7 @@ func (e *Events) Run(ctx context.Context) {
 	defer all.Wait()
 	for i, n := range e.Nodes {
 		for j, mode := range []string{"twoway", "oneway"} {
-			p := &publisher{events: e, node: n, mode: mode, random: stream(e.Seed, 3000+2*i+j)}
+			p := &publisher{events: e, node: n, mode: mode, topics: eventTopics, random: stream(e.Seed, 3000+2*i+j)}
 			all.Go(func() {
 				pace(ctx, slowed(eventPace, e.Nodes), p.step)
 				p.disconnect()

@@ -105,7 +105,7 @@ func readAll(ctx context.Context, c *topicClient, log *history.Log, node string)
 	}
 	links := map[string]int32{}
 	for _, l := range g.Links {
-		if from, own := strings.CutPrefix(l.From, c.prefix); own {
+		if from, own := strings.CutPrefix(l.From, c.prefix); own && l.Remote == "" {
 			links[from+">"+strings.TrimPrefix(l.To, c.prefix)] = l.Cost
 		}
 	}

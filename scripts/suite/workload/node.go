@@ -25,6 +25,8 @@ type Node struct {
 	// IceHost and IcePort are the Ice listener. IceHost is "" if the clients cannot use Ice.
 	IceHost string
 	IcePort int
+	// IceNow, if not nil, returns the host:port of an Ice listener that may have moved since.
+	IceNow func() string
 	// Instance is the category of the cluster's Ice identities, or "" for the default.
 	Instance string
 	// RMR is the host:port of the message forwarder, and RTG that of the route manager.
@@ -58,6 +60,9 @@ func (n Node) URL() string {
 
 // Ice returns the host:port of the Ice listener, or "" if the clients cannot use Ice.
 func (n Node) Ice() string {
+	if n.IceNow != nil {
+		return n.IceNow()
+	}
 	if n.IceHost == "" {
 		return ""
 	}

@@ -18,6 +18,10 @@ type publisher struct {
 	node   Node
 	mode   string
 	random *rand.Rand
+	topics []string
+	// steady keeps the name and the numbers across connections. Acknowledged twoway events through one node stay in
+	// order even so.
+	steady bool
 
 	conn       *ice.Conn
 	generation int
@@ -37,7 +41,7 @@ func (p *publisher) step() {
 	if p.conn == nil && !p.connect() {
 		return
 	}
-	topic := eventTopics[p.random.IntN(len(eventTopics))]
+	topic := p.topics[p.random.IntN(len(p.topics))]
 	cost, context := drawCost(p.random)
 	p.seq++
 	s := check.Publication{Publisher: p.name(), Seq: p.seq, Topic: topic, Cost: cost, Node: p.node.Name, Mode: p.mode,
@@ -64,8 +68,11 @@ func (p *publisher) connect() bool {
 	if err != nil {
 		return false
 	}
-	p.conn, p.generation, p.seq, p.objects = conn, p.generation+1, 0, map[string]proto.Identity{}
-	for _, name := range eventTopics {
+	p.conn, p.objects = conn, map[string]proto.Identity{}
+	if !p.steady {
+		p.generation, p.seq = p.generation+1, 0
+	}
+	for _, name := range p.topics {
 		topic, err := conn.TopicProxy(p.node.Prefix+name, Patience)
 		if err != nil {
 			p.dropOn(err)

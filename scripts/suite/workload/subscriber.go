@@ -78,10 +78,10 @@ func (e *Events) add(conn *ice.Conn, n Node, topic string, kind int) error {
 	return conn.Subscribe(t.Identity, qos, proxy, Patience)
 }
 
-// arrived records one delivery.
-func (e *Events) arrived(s *subscriber, r *proto.Request) {
+// arrived records one delivery, and returns the event as its payload describes it.
+func (e *Events) arrived(s *subscriber, r *proto.Request) check.Publication {
 	if string(r.Operation) != "event" {
-		return // a liveness ping from floe
+		return check.Publication{} // a liveness ping from floe
 	}
 	now := e.Got.Now() // read the clock first, because the rest may be descheduled
 	text, err := ice.ReadText(r.Encaps)
@@ -101,4 +101,5 @@ func (e *Events) arrived(s *subscriber, r *proto.Request) {
 		e.newest = map[string]int64{}
 	}
 	e.newest[sent.Publisher] = max(e.newest[sent.Publisher], sent.Start)
+	return sent
 }

@@ -1,0 +1,90 @@
+package check
+
+import (
+	"slices"
+	"time"
+)
+
+// handover is the backlog that a subscriber had when its node departed. Those events then wait on an unknown member,
+// so newer ones may overtake them, and a fault of any node may hit them.
+type handover struct {
+	Span
+	first, last int
+	// since is when the event before first arrived.
+	since int64
+}
+
+// maxDrainTime is how long after a hand-over its events may still wait. Each subscriber catches up once a minute.
+const maxDrainTime = 3 * time.Minute
+
+// findHandovers sets s.handovers, whose ranges do not overlap.
+func (s *backlogSubscriber) findHandovers() {
+	next := 1
+	for _, departure := range s.departures {
+		h := handover{Span: departure, first: next}
+		for _, r := range s.receipts {
+			if r.End < h.Start && r.Last >= h.first {
+				h.first, h.since = r.Last+1, r.Start
+			}
+		}
+		for number, b := range s.events {
+			if b != nil && b.Start <= h.End {
+				h.last = number
+			}
+		}
+		if h.first <= h.last {
+			s.handovers, next = append(s.handovers, h), h.last+1
+		}
+	}
+}
+
+func (s *backlogSubscriber) wasHandedOver(number int) bool {
+	return slices.ContainsFunc(s.handovers, func(h handover) bool { return h.first <= number && number <= h.last })
+}
+
+// checkHandovers reports the handed-over events whose loss no crash or lost disk explains.
+func (c *backlogChecker) checkHandovers(s *backlogSubscriber, faults []Fault) {
+	for _, h := range s.handovers {
+		due, missing, waited := 0, 0, h.Span
+		for number := h.first; number <= h.last; number++ {
+			switch b, r := s.events[number], s.arrivals[number]; {
+			case b == nil || !b.durable:
+			case r != nil:
+				due, waited.End = due+1, max(waited.End, r.End)
+			case overlapsAny(s.wipes, Span{b.Start, h.End}):
+				c.lost.spool++
+			default:
+				due, missing, waited.End = due+1, missing+1, max(waited.End, h.End+int64(maxDrainTime))
+			}
+		}
+		allowed, wiped := s.exposure(h, waited, faults)
+		if wiped {
+			c.lost.spool += missing
+			continue
+		}
+		c.lost.crash, c.crashLimit = c.lost.crash+min(missing, allowed), c.crashLimit+min(due, allowed)
+		if missing > allowed {
+			c.lost.unexplained += missing - allowed
+			c.handed.addViolation("%s never got %d of events %d to %d, which waited on %s when it departed at %.1f s; "+
+				"%d may be lost", s.name, missing, h.first, h.last, s.node, time.Duration(h.Start).Seconds(), allowed)
+		}
+		if due > max(largeBacklog, 2*allowed) {
+			c.moved.backlogs, c.moved.events = c.moved.backlogs+1, c.moved.events+due
+		}
+	}
+}
+
+// exposure returns how many events of a hand-over the crashes may have lost while they waited, and whether a node lost
+// its spool then.
+func (s *backlogSubscriber) exposure(h handover, waited Span, faults []Fault) (allowed int, wiped bool) {
+	allowed = inFlight
+	for _, f := range faults {
+		span := Span{f.Start, f.End}
+		earlier := f.affects(s.node) && span.overlaps(Span{h.since - int64(time.Second), h.Start})
+		if f.isCrash() && (earlier || span.overlaps(waited)) {
+			allowed += s.servedLoss(span)
+		}
+		wiped = wiped || f.has(LosesSpool) && span.overlaps(waited)
+	}
+	return allowed, wiped
+}
