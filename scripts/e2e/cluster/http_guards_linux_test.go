@@ -83,7 +83,7 @@ func repeated(head, item string, n int, tail string) (body io.Reader, size int) 
 }
 
 func TestSmallNodeSurvivesOversizedInput(t *testing.T) {
-	t.Parallel()
+	// Not parallel: one request takes seconds of CPU, which the clusters of other tests would not leave it.
 	n := floetest.StartNode(t, "n1", "--nbi", ":3800")
 	const million, table = 1_000_000, "newrt|start\n"
 	for _, c := range []struct {

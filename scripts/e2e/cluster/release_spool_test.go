@@ -143,14 +143,18 @@ func deliverSpool(t *testing.T, dir, program string) string {
 	return text.String()
 }
 
+// awaitNumber waits until the subscriber has an event, for as long as events keep arriving.
 func awaitNumber(t *testing.T, received func(string) []int, subscriber string, number int) {
 	t.Helper()
-	floetest.Eventually(t, floetest.Patience, func() error {
-		if got := received(subscriber); !slices.Contains(got, number) {
-			return fmt.Errorf("subscriber %s has %d events and not number %d", subscriber, len(got), number)
-		}
-		return nil
-	})
+	for got := []int{}; !slices.Contains(got, number); {
+		before := len(got)
+		floetest.Eventually(t, floetest.Patience, func() error {
+			if got = received(subscriber); len(got) == before || len(got) > spoolEvents+1 {
+				return fmt.Errorf("subscriber %s has %d events while it waits for number %d", subscriber, len(got), number)
+			}
+			return nil
+		})
+	}
 }
 
 // serveSubscribers serves the subscribers of the fixtures, which check each event and take the time work for it. It
