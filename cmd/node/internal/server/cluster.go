@@ -24,7 +24,7 @@ type ClusterConfig struct {
 	AutoRemove        time.Duration
 	AutoRemoveMin     int
 	GossipKey         []byte
-	// JoinToken, if set, is called only while the node is not a member of a cluster.
+	// JoinToken, if set, is called only while the node is not a member of a cluster, or with Rejoin.
 	JoinToken    func() (string, error)
 	JoinTokenDir string
 	StopWait     time.Duration
@@ -113,12 +113,17 @@ func (n *Node) openCluster() error {
 		Program:           n.options.Version,
 		Log:               n.log,
 	})
-	if err != nil || o.JoinToken == nil || n.isMember() { // a restarting member needs no token
+	if err != nil || o.JoinToken == nil {
 		return err
+	}
+	if n.isMember() && !o.Rejoin { // a restarting member needs no token, unless it was removed while it was down
+		return nil
 	}
 	token, err := o.JoinToken()
 	if err == nil {
 		n.cluster.UseJoinToken(token)
+	} else if n.isMember() { // the file of a spent token may be gone
+		return nil
 	}
 	return err
 }
