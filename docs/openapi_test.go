@@ -416,6 +416,7 @@ func (a *apiChecker) membership(n *floetest.Node) {
 			}
 			continue
 		}
+		a.call(apiRequest{method: "GET", url: other.HTTP() + "/v1/handover?node=" + other.ID})
 		a.call(apiRequest{method: "POST", url: other.HTTP() + "/v1/leave"})
 	}
 }

@@ -122,6 +122,8 @@ type Config struct {
 	OldManager func(now *derive.Facts, texts []string) (OldManager, error)
 	// Figures provides delivery stats. If nil, responses omit them.
 	Figures Figures
+	// Backlogs counts the events that a removal discards or moves. If nil, responses omit them.
+	Backlogs Backlogs
 	// Natives reports connection-scoped subscribers. If nil, traces omit them.
 	Natives Natives
 	// Endpoints reports which RMR endpoints this node avoids. If nil, traces omit that.

@@ -55,9 +55,10 @@ type services struct {
 
 func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *services {
 	clusters := cmp.Or[Clusters](c.Clusters, noClusters{})
+	backlogs := cmp.Or[Backlogs](c.Backlogs, noBacklogs{})
 	return &services{
-		topics:   &topicService{replica: r, figures: c.Figures},
-		links:    &linkService{replica: r, clusters: clusters, figures: c.Figures},
+		topics:   &topicService{replica: r, figures: c.Figures, backlogs: backlogs},
+		links:    &linkService{replica: r, clusters: clusters, figures: c.Figures, backlogs: backlogs},
 		clusters: &clusterService{replica: r, clusters: clusters},
 		scripts:  &applyService{replica: r, clusters: clusters},
 		imports:  &importService{replica: r, readOldManager: c.OldManager},
@@ -71,7 +72,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, cluster: c.Cluster},
 		debug:    debugEndpoints(c.Flags),
 		traces:   traceEndpoints(c, r, streams),
-		members:  &memberService{replica: r, nodes: c.Nodes},
+		members:  &memberService{replica: r, nodes: c.Nodes, backlogs: backlogs},
 		settings: &settingService{settings: c.Settings},
 		tokens:   &tokenService{replica: r, tls: c.TLS != nil},
 		grants:   &grantService{replica: r, tls: c.TLS != nil},
@@ -109,7 +110,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: withBody(s.topics.createEach, bodyLimit, "names"),
 			summary: "Create topics in order, until one fails. Its outcome then has an `error`."},
 		{pattern: "DELETE /v1/topics", id: "destroyTopic", role: fsm.RoleOperate, grant: needs(access.Manage, "name"),
-			handler: removal(func(q query) fsm.Op { return fsm.DestroyTopic{Name: q.Get("name"), Force: q.flag("force")} }),
+			handler: call(s.topics.destroy),
 			summary: "Delete a topic with its links and subscriptions.",
 			params:  []param{name, aBool.named("force", "delete it even if a route leads to it")}},
 		{pattern: "GET /v1/links", id: "listLinks", role: fsm.RoleRead, grant: seeing,
@@ -276,7 +277,11 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			summary: "Make this node join a cluster."},
 		{pattern: "POST /v1/leave", id: "leave", role: fsm.RoleCluster, grant: ungranted, audited: true,
 			handler: call(s.members.leave),
-			summary: "Make this node leave its cluster and exit."},
+			summary: "Make this node leave its cluster, hand over its backlogs and exit."},
+		{pattern: "GET /v1/handover", id: "getHandover", role: fsm.RoleRead, grant: ungranted,
+			handler: call(s.members.handover),
+			summary: "Show how far a node that left or was removed has handed over its backlogs.",
+			params:  []param{aString.named("node", "the node's id").require()}},
 		{pattern: "POST /v1/remove", id: "remove", role: fsm.RoleCluster, grant: ungranted, audited: true,
 			handler: withBody(s.members.remove, bodyLimit, "id"),
 			summary: "Remove a node from the cluster."},
@@ -326,7 +331,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "GET /healthz", id: "healthz", role: public, probe: true, handler: raw(healthz, textType),
 			summary: "Liveness: 200 while the process is working."},
 		{pattern: "GET /readyz", id: "readyz", role: public, probe: true, handler: raw(s.health.readyz, textType),
-			summary: "Readiness: 200 while caught up with a leader and not draining, otherwise 503 with the reason."},
+			summary: "Readiness: 200 while caught up with a leader, able to store changes and not draining, otherwise 503 with the reason."},
 		{pattern: "GET /readyz/traffic", id: "readyzTraffic", role: public, probe: true,
 			handler: raw(s.health.readyzTraffic, textType),
 			summary: "200 while the node accepts events and messages, even without quorum; otherwise 503 with the reason."},

@@ -20,6 +20,7 @@ type linkService struct {
 	replica  *replica
 	clusters Clusters
 	figures  Figures // may be nil
+	backlogs Backlogs
 }
 
 // list returns links, sorted by source and then by creation. Links that leave the graph include this node's stats.
@@ -169,14 +170,18 @@ func (s *linkService) unlink(ctx context.Context, r *http.Request) (api.Removed,
 	if err != nil {
 		return api.Removed{}, err
 	}
-	link := s.replica.View().Graph.FindLink(from, target)
+	graph, removed := s.replica.View().Graph, api.Removed{Removed: 1}
+	link := graph.FindLink(from, target)
+	if link != nil {
+		removed.Discarded = s.backlogs.Queued(ctx, graph.Topic(from), link.Serial)
+	}
 	if _, err := s.replica.propose(ctx, r, fsm.Unlink{From: from, Target: target}); err != nil {
 		return api.Removed{}, err
 	}
 	if link != nil && link.Remote != nil && link.Remote.Cluster != "" {
 		s.announce(ctx)
 	}
-	return api.Removed{Removed: 1}, nil
+	return removed, nil
 }
 
 // unlinkTarget resolves the target name in an unlink request to an identity.

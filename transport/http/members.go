@@ -12,8 +12,9 @@ import (
 
 // memberService serves cluster membership, status and the gossip encryption keys.
 type memberService struct {
-	replica *replica
-	nodes   Nodes
+	replica  *replica
+	nodes    Nodes
+	backlogs Backlogs
 }
 
 func (s *memberService) list(ctx context.Context, r *http.Request) ([]api.Member, error) {
@@ -43,7 +44,8 @@ func (s *memberService) join(ctx context.Context, r *http.Request, req api.Join)
 
 func (s *memberService) leave(ctx context.Context, r *http.Request) (api.Done, error) {
 	setAuditDetail(r, "leave the cluster")
-	return api.Done{Message: "left"}, s.nodes.Leave(ctx, source(r))
+	done := api.Done{Message: "left", Handover: s.pendingHandover(ctx, s.nodes.ID())}
+	return done, s.nodes.Leave(ctx, source(r))
 }
 
 func (s *memberService) remove(ctx context.Context, r *http.Request, req api.Remove) (api.Done, error) {
@@ -52,8 +54,8 @@ func (s *memberService) remove(ctx context.Context, r *http.Request, req api.Rem
 	}
 	how := map[bool]string{true: " by force"}[req.Force]
 	setAuditDetail(r, "remove node %q%s", req.ID, how)
-	return api.Done{Message: "removed " + req.ID}, s.suggestNode(ctx,
-		s.nodes.Remove(ctx, req.ID, req.Force, source(r)), req.ID)
+	done := api.Done{Message: "removed " + req.ID, Handover: s.pendingHandover(ctx, req.ID)}
+	return done, s.suggestNode(ctx, s.nodes.Remove(ctx, req.ID, req.Force, source(r)), req.ID)
 }
 
 func (s *memberService) transfer(ctx context.Context, r *http.Request, req api.Transfer) (api.Done, error) {

@@ -14,8 +14,9 @@ import (
 
 // topicService serves topics and their subscribers.
 type topicService struct {
-	replica *replica
-	figures Figures // may be nil
+	replica  *replica
+	figures  Figures // may be nil
+	backlogs Backlogs
 }
 
 // list returns a single topic, or the topics sorted by name with optional paging.
@@ -80,6 +81,15 @@ func (s *topicService) createEach(ctx context.Context, r *http.Request, req api.
 		}
 	}
 	return outcomes, nil
+}
+
+func (s *topicService) destroy(ctx context.Context, r *http.Request) (api.Removed, error) {
+	q, removed := queryOf(r), api.Removed{Removed: 1}
+	if t := s.replica.View().Graph.Topic(q.Get("name")); t != nil {
+		removed.Discarded = s.backlogs.Queued(ctx, t, 0)
+	}
+	_, err := s.replica.propose(ctx, r, fsm.DestroyTopic{Name: q.Get("name"), Force: q.flag("force")})
+	return removed, err
 }
 
 func noTopic(name string) error { return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: name} }
@@ -186,6 +196,13 @@ func (s *topicService) unsubscribe(ctx context.Context, r *http.Request) (api.Re
 	if err != nil {
 		return api.Removed{}, errorf(api.BadRequest, "%v", err)
 	}
+	var discarded *api.Discarded
+	if t := s.replica.View().Graph.Topic(topic); t != nil {
+		named := func(sub topics.Subscription) bool { return sub.Identity == topics.Identity(id) }
+		if i := slices.IndexFunc(t.Subscriptions, named); i >= 0 {
+			discarded = s.backlogs.Queued(ctx, t, t.Subscriptions[i].Serial)
+		}
+	}
 	result, err := s.replica.propose(ctx, r, fsm.Unsubscribe{Topic: topic, Identity: topics.Identity(id)})
 	if err != nil {
 		return api.Removed{}, err
@@ -193,5 +210,5 @@ func (s *topicService) unsubscribe(ctx context.Context, r *http.Request) (api.Re
 	if result.Count == 0 {
 		return api.Removed{}, errorf(api.NoSubscriber, "topic %q has no subscriber %q", topic, text)
 	}
-	return api.Removed{Removed: result.Count}, nil
+	return api.Removed{Removed: result.Count, Discarded: discarded}, nil
 }

@@ -31,7 +31,8 @@ type Status struct {
 	// Problems lists current problems in human-readable form.
 	Problems []string `json:"problems"`
 	// Warnings lists the settings that leave the cluster less protected than it appears: listeners that bypass
-	// authentication, and unencrypted links. Unlike problems, they may be intended and permanent.
+	// authentication, and unencrypted links. Unlike problems, they may be intended and permanent. It also lists the
+	// backlogs that were recently discarded, or left on a former member.
 	Warnings []string `json:"warnings"`
 	// Nodes holds each node's own report, sorted by id.
 	Nodes []NodeReport `json:"nodes"`
@@ -97,6 +98,8 @@ type Drain struct {
 // Done is the response to a request that has no result other than a human-readable confirmation.
 type Done struct {
 	Message string `json:"message"`
+	// Handover is set if a node that left or was removed had queued events. GET /v1/handover follows its progress.
+	Handover *Handover `json:"handover,omitempty"`
 }
 
 // Setting is a value that can be changed at runtime. A change lasts until the node stops.

@@ -184,6 +184,6 @@ type NodeReport struct {
 	Queues *Queues `json:"queues,omitempty"`
 	// Problems lists the node's problems in human-readable form.
 	Problems []string `json:"problems"`
-	// Warnings lists the node's listeners that bypass authentication.
+	// Warnings lists the node's listeners that bypass authentication, and discarded or stranded backlogs.
 	Warnings []string `json:"warnings,omitempty"`
 }

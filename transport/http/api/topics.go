@@ -85,6 +85,8 @@ type Subscriber struct {
 // Removed reports the number of items that a request removed.
 type Removed struct {
 	Removed int `json:"removed"`
+	// Discarded is set if events were queued for a removed topic, link or subscriber.
+	Discarded *Discarded `json:"discarded,omitempty"`
 }
 
 // Graph holds all topics and links.

@@ -95,8 +95,7 @@ func (c *Client) Destroy(ctx context.Context, name string, force bool) error {
 	if force {
 		query.Set("force", "true")
 	}
-	_, err := change[api.Removed](ctx, c, http.MethodDelete, "/v1/topics", query, nil)
-	return err
+	return c.discard(ctx, "/v1/topics", query)
 }
 
 // Links returns all links sorted by source.
@@ -119,16 +118,20 @@ func (c *Client) Link(ctx context.Context, l api.NewLink) (api.Link, error) {
 
 // Unlink removes a link. to is the target's name as in [api.Link].
 func (c *Client) Unlink(ctx context.Context, from, to string) error {
-	return c.unlink(ctx, url.Values{"from": {from}, "to": {to}})
+	return c.discard(ctx, "/v1/links", url.Values{"from": {from}, "to": {to}})
 }
 
 // UnlinkMessages removes a link to an RMR message type, given as MTYPE or MTYPE/SUBID.
 func (c *Client) UnlinkMessages(ctx context.Context, from, messages string) error {
-	return c.unlink(ctx, url.Values{"from": {from}, "to": {messages}, "messages": {"true"}})
+	return c.discard(ctx, "/v1/links", url.Values{"from": {from}, "to": {messages}, "messages": {"true"}})
 }
 
-func (c *Client) unlink(ctx context.Context, query url.Values) error {
-	_, err := change[api.Removed](ctx, c, http.MethodDelete, "/v1/links", query, nil)
+// discard deletes something that may have queued events.
+func (c *Client) discard(ctx context.Context, path string, query url.Values) error {
+	removed, err := change[api.Removed](ctx, c, http.MethodDelete, path, query, nil)
+	if removed.Discarded != nil && c.config.OnDiscard != nil {
+		c.config.OnDiscard(*removed.Discarded)
+	}
 	return err
 }
 
@@ -145,8 +148,7 @@ func (c *Client) Subscribers(ctx context.Context, topics ...string) ([]api.Subsc
 // Unsubscribe removes a subscription, named by its Ice identity.
 func (c *Client) Unsubscribe(ctx context.Context, topic, identity string) error {
 	query := url.Values{"topic": {topic}, "identity": {identity}}
-	_, err := change[api.Removed](ctx, c, http.MethodDelete, "/v1/subscribers", query, nil)
-	return err
+	return c.discard(ctx, "/v1/subscribers", query)
 }
 
 // Graph returns a consistent snapshot of all topics and links.
@@ -204,6 +206,11 @@ func (c *Client) Leave(ctx context.Context) (api.Done, error) {
 // Remove removes a node from the cluster.
 func (c *Client) Remove(ctx context.Context, id string, force bool) (api.Done, error) {
 	return change[api.Done](ctx, c, http.MethodPost, "/v1/remove", nil, api.Remove{ID: id, Force: force})
+}
+
+// Handover returns how far a node that left or was removed has handed over its backlogs.
+func (c *Client) Handover(ctx context.Context, node string) (api.Handover, error) {
+	return get[api.Handover](ctx, c, "/v1/handover", url.Values{"node": {node}})
 }
 
 // Transfer transfers leadership to the node with the given id. If id is empty, the leader chooses.

@@ -53,6 +53,8 @@ type Config struct {
 	Stale bool
 	// OnStale, if not nil, is called for each stale response with a description of the replica that served it.
 	OnStale func(Copy)
+	// OnDiscard, if not nil, is called when the removal of a topic, link or subscriber has discarded queued events.
+	OnDiscard func(api.Discarded)
 	// Sending, if not nil, wraps each uploaded route file or backup, for example to show progress. size is in bytes.
 	Sending func(body io.Reader, size int64) io.Reader
 	// Receiving, if not nil, wraps each backup that is downloaded. size is in bytes, or negative if it is unknown.

@@ -27,8 +27,8 @@ func nodeCommands() []*command {
 			run:     runStatus},
 		{name: "ready", args: "[ID]", node: firstArg, max: 1, hasJSON: true, singleNode: true,
 			short: "check that a node is ready, for container health checks",
-			long: `Exit 0 if the node has caught up with a leader, or 4 with the reason. Without ID,
-check every node that --addr lists; this needs no token.`,
+			long: `Exit 0 if the node has caught up with a leader and has disk space, or 4 with the
+reason. Without ID, check every node that --addr lists; this needs no token.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("traffic", false, "only check that it accepts events and messages, which needs no quorum")
 			},
@@ -52,15 +52,17 @@ or been removed from its cluster, or be a single-node cluster without changes.`,
 		{name: "leave", args: "[ID]", node: firstArg, max: 1, hasJSON: true, singleNode: true,
 			short: "remove a running node from its cluster and stop it",
 			long: `The node ID, or else the node at --addr, transfers leadership, leaves its cluster,
-delivers queued events and exits; the command waits for that. Its data is kept. If
-restarted, it idles until floe join. The last node of a cluster cannot leave.`,
+hands its queued events to another member and exits; the command waits for that.
+Events that no member can take stay with its data, which is kept. If restarted, it
+idles until floe join. The last node of a cluster cannot leave.`,
 			example: "floe leave n3",
 			run:     runLeave},
 		{name: "remove", args: "ID", node: firstArg, min: 1, max: 1, hasJSON: true,
 			short: "remove a node from the cluster",
-			long: `Remove a node from the cluster, whether it is running or not. A running node then
-idles until floe join. The removal is refused if the remaining voters would have
-no quorum.`,
+			long: `Remove a node from the cluster, whether it is running or not. A running node hands
+its queued events to another member, which the command waits for, and then idles
+until floe join. For a node that is down, it prints how many events that last had.
+The removal is refused if the remaining voters would have no quorum.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("force", false, "wait longer (3s) for the remaining voters")
 			},
@@ -137,7 +139,8 @@ func runLeave(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	done, err := s.client.Leave(ctx)
-	if err == nil && !awaitClosed(ctx, portsOf(s.config.Addresses[0], st.Listeners), exitTimeout) {
+	s.followHandover(ctx, done.Handover, s.client.Handover)
+	if err == nil && !awaitClosed(ctx, portsOf(s.config.Addresses[0], st.Listeners), exitTimeout) && ctx.Err() == nil {
 		fprintf(s.err, "the node left, but its process did not exit within %s\n", exitTimeout)
 	}
 	return s.printDone(done, err)
@@ -190,7 +193,9 @@ func runRemove(ctx context.Context, s *session, c *call) error {
 	if c.args[0] == "" {
 		return usagef("`remove' needs the id of a node")
 	}
-	return s.printDone(s.client.Remove(ctx, c.args[0], c.bool("force")))
+	done, err := s.client.Remove(ctx, c.args[0], c.bool("force"))
+	s.followHandover(ctx, done.Handover, s.client.Handover)
+	return s.printDone(done, err)
 }
 
 func runTransfer(ctx context.Context, s *session, c *call) error {

@@ -52,6 +52,7 @@ func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
 		Timeout:   timeout,
 		Stale:     flagBool(flags, "stale", false),
 		OnStale:   func(c client.Copy) { fprintf(std.err, "stale: %s\n", c) },
+		OnDiscard: func(d api.Discarded) { fprintf(std.err, "warning: %s\n", d.String()) },
 	}
 	if s.config.TLS, err = clientTLS(flags); err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"golang.org/x/sys/unix"
 
+	"floe/fsm"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/ice/client"
@@ -84,15 +85,16 @@ func (n *Node) queues() *api.Queues {
 // deliver.
 type Undelivered struct{ Events, Saved int }
 
-// finishDelivery delivers queued events for part of the time until ctx's deadline, closes the connections, and saves
-// the remaining events. Publishing must have stopped. Events for other nodes cannot be saved, so they are sent until
-// the peer port closes and are not counted here.
-func (n *Node) finishDelivery(ctx context.Context) Undelivered {
+// stopSending delivers queued events for part of the time until ctx's deadline, and closes the connections.
+// It returns how many events were dropped with them. Publishing must have stopped. Events for other nodes cannot be
+// saved, so they are sent until the peer port closes and are not counted here.
+func (n *Node) stopSending(ctx context.Context) int {
 	deadline, _ := ctx.Deadline()
 	left := time.Until(deadline)
 	farewell := min(left/5, client.FarewellTime)
 	sending := left - 2*farewell
-	if n.options.SpoolBytes > 0 && n.isMember() {
+	keeps := n.isMember() || n.cluster.View().Version >= fsm.Version6 // the rest is delivered later, here or elsewhere
+	if n.options.SpoolBytes > 0 && keeps {
 		sending = left * 2 / 5
 	}
 	draining, cancel := context.WithTimeout(ctx, sending)
@@ -105,7 +107,5 @@ func (n *Node) finishDelivery(ctx context.Context) Undelivered {
 	closing, cancel := context.WithTimeout(ctx, farewell)
 	defer cancel()
 	n.sender.Close(closing)
-	dropped = n.hub.Stats().Total.Lost() - dropped
-	saved, lost := n.hub.Save(ctx)
-	return Undelivered{Events: int(dropped) + saved + lost, Saved: saved}
+	return int(n.hub.Stats().Total.Lost() - dropped)
 }

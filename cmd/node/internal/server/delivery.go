@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"floe/cmd/node/internal/server/discard"
 	"floe/cmd/node/internal/server/peercall"
 	"floe/transport/delivery"
 	"floe/transport/ice/client"
@@ -43,12 +44,13 @@ func (n *Node) makeDelivery() error {
 		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval,
 		MessageSizeMax: o.MessageSizeMax,
 	})
+	n.discards = discard.NewJournal(n.cluster.View, n.log.Named("delivery"))
 	n.hub = delivery.New(delivery.Config{
 		Group: n.cluster, Opener: n.sender, Confirm: n.confirm, Messages: n.bridge.sendAsMessage,
 		Log:      n.log.Named("delivery"),
 		Budget:   n.budget,
 		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
-		Interval: o.DiscardInterval,
+		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout, Discarded: n.discards.Add,
 	})
 	n.bridge.deliver, n.bridge.limit = n.hub.DeliverMessage, o.MessageSizeMax
 	reachMethod.Serve(n.cluster, n.sender.Probe)

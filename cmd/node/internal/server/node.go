@@ -14,6 +14,8 @@ import (
 	"floe/cluster"
 	"floe/cmd/node/internal/metrics"
 	"floe/cmd/node/internal/server/directory"
+	"floe/cmd/node/internal/server/discard"
+	"floe/cmd/node/internal/server/handover"
 	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/federation"
@@ -47,7 +49,10 @@ type Node struct {
 	federation  *federation.Federation
 	sender      *client.Client
 	budget      *delivery.Budget
+	discards    *discard.Journal
 	hub         *delivery.Hub
+	handover    *handover.Service
+	counter     *discard.Counter
 	ice         *ice.Face
 	native      *native.Native
 	nats        *nats.Server
@@ -92,7 +97,8 @@ func New(c Config) (*Node, error) {
 	n.denials = newDenials(n.audit)
 	for _, step := range []func() error{
 		n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget,
-		n.makeDelivery, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory, n.makeHTTP,
+		n.makeDelivery, n.makeHandover, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
+		n.makeHTTP,
 	} {
 		if err := step(); err != nil {
 			n.abandon()
@@ -231,6 +237,7 @@ func (n *Node) makeHTTP() error {
 		Settings: n.options.Settings,
 		Flags:    n.options.Flags,
 		Figures:  n.hub,
+		Backlogs: backlogsAPI{n},
 		Natives:  n.native,
 		Cluster:  trafficAPI{n},
 		Clients:  n.directory,

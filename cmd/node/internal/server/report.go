@@ -47,7 +47,8 @@ func (n *Node) report() api.NodeReport {
 		ID: n.cluster.ID(), Answers: true, AppliedIndex: n.cluster.View().Index, ContactAge: -1,
 		Connections: map[string]int{}, UptimeSeconds: time.Since(n.started).Seconds(),
 		Problems: append(append(n.cluster.Problems(), n.hub.Problems()...), n.problems()...),
-		Warnings: n.options.listenerWarnings(n.cluster.View()),
+		Warnings: slices.Concat(n.options.listenerWarnings(n.cluster.View()), n.discards.Warnings(n.cluster.ID()),
+			n.handover.Warnings()),
 	}
 	if age, ever := n.cluster.LastContact(); ever {
 		r.ContactAge = age.Seconds()

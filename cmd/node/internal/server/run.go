@@ -24,7 +24,10 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 		return n.options.replicaHosts.track(ctx, n.options.Join, replicaCaller{n.port.Client(), n})
 	})
 	certs := startPart(failed, n.runTLS)
+	discards := startPart(failed, n.discards.Run)
 	hub := startPart(failed, n.hub.Run)
+	reports := startPart(failed, n.handover.Report)
+	departure := startPart(failed, n.handover.Watch)
 	native := startPart(failed, n.native.Run)
 	leaders := startPart(failed, n.countLeaders)
 	seed := startPart(failed, n.seedRoutes)
@@ -41,16 +44,19 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	var listeners sync.WaitGroup
 	n.serveListeners(&listeners, failed)
 
+	leaving := false
 	select {
 	case <-gate.done:
 		n.log.Info("stopping")
 	case <-n.leave:
+		leaving = true
 		n.log.Info("stopping because the node left its cluster")
 	case err = <-failed:
 		n.log.Error("stopping because a component failed") // the caller prints the error
 	}
 	gate.end()
 	joinToken.end()
+	departure.end()
 
 	// Stop in reverse order: close the listeners, deliver what is queued, and only then stop Raft and close the data.
 	timeout := n.options.StopTimeout
@@ -58,9 +64,26 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	defer cancel()
 	before := n.native.Stats()
 	state.end()
-	n.stopListeners(limit)
-	listeners.Wait()
-	left = n.finishDelivery(limit)
+	var dropped int
+	if leaving { // HTTP stays open to report the progress, and the hand-over does not count towards the timeout
+		n.handover.Begin()
+		n.stopListeners(limit, n.stopRMR, n.nats.Shutdown, n.stopIce)
+		dropped = n.stopSending(limit)
+		deadline, _ := limit.Deadline()
+		rest := time.Until(deadline)
+		n.handover.Give(ctx)
+		limit, cancel = context.WithTimeout(context.Background(), rest)
+		defer cancel()
+		n.stopListeners(limit, n.stopHTTP)
+		listeners.Wait()
+	} else {
+		n.stopListeners(limit, n.stopRMR, n.nats.Shutdown, n.stopIce, n.stopHTTP)
+		listeners.Wait()
+		dropped = n.stopSending(limit)
+	}
+	reports.end()
+	saved, lost := n.hub.Save(limit)
+	left = Undelivered{Events: dropped + saved + lost, Saved: saved}
 	left.Events += int(n.native.Stats().Dropped - before.Dropped)
 	warnings.end()
 	federation.end()
@@ -69,6 +92,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	manager.end()
 	native.end()
 	hub.end()
+	discards.end()
 	seed.end()
 	leaders.end()
 	certs.end()
@@ -192,27 +216,30 @@ func (a *awaited) Accept() (net.Conn, error) {
 	}
 }
 
-// stopListeners shuts down all protocol adapters within half of the remaining time. A stalled client must not use up
+// stopListeners shuts down protocol adapters within half of the remaining time. A stalled client must not use up
 // the time needed to deliver queued events.
-func (n *Node) stopListeners(ctx context.Context) {
+func (n *Node) stopListeners(ctx context.Context, stops ...func(context.Context)) {
 	n.stopping.Store(true) // from now on an error from Serve is expected
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
 	var all sync.WaitGroup
-	all.Go(func() { n.stopRMR(ctx) })
-	all.Go(func() { n.nats.Shutdown(ctx) })
-	all.Go(func() {
-		if err := n.http.Shutdown(ctx); err != nil {
-			n.log.Warn("http shutdown timed out", "error", err)
-		}
-	})
-	all.Go(func() {
-		if err := n.ice.Shutdown(ctx); err != nil {
-			n.log.Warn("ice shutdown timed out", "error", err)
-		}
-	})
+	for _, stop := range stops {
+		all.Go(func() { stop(ctx) })
+	}
 	all.Wait()
+}
+
+func (n *Node) stopHTTP(ctx context.Context) {
+	if err := n.http.Shutdown(ctx); err != nil {
+		n.log.Warn("http shutdown timed out", "error", err)
+	}
+}
+
+func (n *Node) stopIce(ctx context.Context) {
+	if err := n.ice.Shutdown(ctx); err != nil {
+		n.log.Warn("ice shutdown timed out", "error", err)
+	}
 }
 
 // leftCluster makes Run stop the node.

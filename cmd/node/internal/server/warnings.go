@@ -229,7 +229,8 @@ func (n *Node) logWarnings(ctx context.Context) error {
 	}
 }
 
-// mergeWarnings lists each distinct warning of the nodes once. It names the nodes unless all that responded have it.
+// mergeWarnings lists each distinct warning of the nodes once. It names the nodes unless all that responded have it,
+// or it begins with the node that it is about.
 func mergeWarnings(nodes []api.NodeReport) []string {
 	responded, by := 0, map[string][]string{}
 	for _, r := range nodes {
@@ -242,7 +243,7 @@ func mergeWarnings(nodes []api.NodeReport) []string {
 	}
 	warnings := []string{}
 	for _, w := range slices.Sorted(maps.Keys(by)) {
-		if ids := by[w]; len(ids) < responded {
+		if ids := by[w]; len(ids) < responded && !strings.HasPrefix(w, "node ") {
 			w = nameSome("node", ids) + ": " + w
 		}
 		warnings = append(warnings, w)

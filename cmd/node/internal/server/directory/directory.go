@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"floe/cmd/node/internal/server/peercall"
-	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/clients"
 	"floe/transport/delivery"
@@ -35,10 +34,7 @@ const (
 )
 
 // Cluster is the part of *cluster.Node that a Directory uses.
-type Cluster interface {
-	peercall.Peers
-	View() *fsm.View
-}
+type Cluster = peercall.Peers
 
 // Config holds the dependencies of a [Directory]. All are required.
 type Config struct {

@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"floe/cluster"
+	"floe/fsm"
 )
 
 // Peers is the part of *cluster.Node that carries calls.
 type Peers interface {
 	ID() string
+	View() *fsm.View
 	Alive(node string) bool
 	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
 	Handle(method string, handler cluster.Handler)
@@ -27,6 +29,8 @@ type None struct{}
 // Method describes a peer call. Bodies are JSON, except that a []byte is sent unchanged.
 type Method[Request, Reply any] struct {
 	Name string
+	// Since is the cluster version below which no other node is called. The error then satisfies [Older].
+	Since uint32
 	// Timeout, if not 0, is how long a node has to respond. A call then also leaves a third of the time until its
 	// context's deadline to the caller.
 	Timeout time.Duration
@@ -60,6 +64,9 @@ func (m Method[Request, Reply]) Serve(p Peers, serve func(context.Context, Reque
 func (m Method[Request, Reply]) Call(ctx context.Context, p Peers, node string, r Request) (reply Reply, err error) {
 	if m.Local != nil && node == p.ID() {
 		return m.Local(ctx, r), nil
+	}
+	if node != p.ID() && p.View().Version < m.Since {
+		return reply, &cluster.Refused{Code: cluster.CodeUnknownMethod, Text: fmt.Sprintf("%s needs cluster version %d", m.Name, m.Since)}
 	}
 	if limit := m.Timeout; limit > 0 {
 		if m.DownTimeout > 0 && !p.Alive(node) {
@@ -133,7 +140,7 @@ func decode(body []byte, to any) error {
 	return json.Unmarshal(body, to)
 }
 
-// Older reports whether a call failed because the node runs a release without the method.
+// Older reports whether a call failed because the node, or the cluster version, lacks the method.
 func Older(err error) bool {
 	refused, ok := errors.AsType[*cluster.Refused](err)
 	return ok && refused.Code == cluster.CodeUnknownMethod

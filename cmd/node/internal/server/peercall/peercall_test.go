@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"floe/cluster"
+	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 )
 
@@ -14,6 +15,7 @@ import (
 type peers struct{ handler cluster.Handler }
 
 func (*peers) ID() string                           { return "self" }
+func (*peers) View() *fsm.View                      { return &fsm.View{Version: 5} }
 func (*peers) Alive(node string) bool               { return node != "down" }
 func (p *peers) Handle(_ string, h cluster.Handler) { p.handler = h }
 
@@ -75,5 +77,31 @@ func TestBytesAndEmptyBodiesAreNotJSON(t *testing.T) {
 	Method[None, int]{}.Serve(p, func(context.Context, None) int { return 1 })
 	if got, err := p.handler(t.Context(), "old", nil); string(got) != "1" || err != nil {
 		t.Errorf("an empty request got %q: %v", got, err)
+	}
+}
+
+func TestMethodReachesNoOtherNodeBeforeItsClusterVersion(t *testing.T) {
+	for since, want := range map[uint32]int{5: 2, 6: 1} {
+		p, m := &peers{}, Method[None, None]{Since: since}
+		m.Serve(p, func(context.Context, None) None { return None{} })
+		replies, failed := m.Gather(t.Context(), p, []string{"self", "new"}, None{})
+		if len(replies) != want || Older(failed["new"]) != (since == 6) {
+			t.Errorf("since %d: %v, %v", since, replies, failed)
+		}
+	}
+}
+
+type sendError bool
+
+func (sendError) Error() string   { return "failed" }
+func (e sendError) NotSent() bool { return bool(e) }
+
+func TestErrorsOfAHandlerKeepTheirMeaning(t *testing.T) {
+	for cause, want := range map[error]bool{sendError(true): true, sendError(false): false, &cluster.Refused{}: false} {
+		p, m := &peers{}, Method[None, None]{}
+		m.Handle(p, func(context.Context, string, None) (None, error) { return None{}, cause })
+		if _, err := m.Call(t.Context(), p, "new", None{}); NotSent(err) != want || Reason(err) != "it does not respond: "+cause.Error() {
+			t.Errorf("%#v became %#v", cause, err)
+		}
 	}
 }

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/transport/http/api"
+)
+
+const (
+	handoverPoll = 200 * time.Millisecond
+	// handoverLines is the time between two lines of progress if stderr is not a terminal.
+	handoverLines = 2 * time.Second
+	// handoverSilence is how long polls may fail, and handoverStart how long a removed node may take to begin.
+	handoverSilence = 5 * time.Second
+	handoverStart   = 20 * time.Second
+)
+
+// followHandover shows the progress of a former member's hand-over on stderr, and updates h until it has ended. h may
+// be nil. The node is out of the cluster already, so nothing here fails the command.
+func (s *session) followHandover(ctx context.Context, h *api.Handover,
+	poll func(context.Context, string) (api.Handover, error)) {
+	if h == nil {
+		return
+	}
+	terminal, begun := writesToTerminal(s.err), time.Now()
+	heard, shown := begun, time.Time{}
+	pending := func() bool {
+		return h.State == api.HandoverRunning || h.State == api.HandoverIdle && time.Since(begun) < handoverStart
+	}
+	for pending() {
+		const progress = "node %s is handing over its queued events: %d moved, %d to go"
+		if terminal {
+			fprintf(s.err, "\r\x1b[K"+progress, h.Node, h.Moved, h.Remaining)
+		} else if time.Since(shown) >= handoverLines {
+			fprintf(s.err, progress+"\n", h.Node, h.Moved, h.Remaining)
+			shown = time.Now()
+		}
+		if !wake.After(ctx, handoverPoll) {
+			break
+		}
+		if latest, err := poll(ctx, h.Node); err == nil {
+			*h, heard = latest, time.Now()
+		} else if time.Since(heard) > handoverSilence {
+			h.State = api.HandoverSilent
+		}
+	}
+	if terminal {
+		fprintf(s.err, "\r\x1b[K")
+	}
+	if h.Moved > 0 {
+		fprintf(s.err, "node %s handed %s to %s\n", h.Node, api.Plural(h.Moved, "queued event"), strings.Join(h.To, ", "))
+	}
+	for _, w := range h.Warnings() {
+		s.warn("warning", errors.New(w))
+	}
+}

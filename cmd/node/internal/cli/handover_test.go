@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/virtual"
+	"floe/transport/http/api"
+)
+
+func TestFollowHandoverShowsProgressAndAlwaysEnds(t *testing.T) {
+	for want, last := range map[string]api.Handover{
+		"node n3 handed 9 queued events to n1":               {State: api.HandoverFinished, Moved: 9, To: []string{"n1"}},
+		"could not hand over 5 queued events (x); they stay": {State: api.HandoverFinished, Remaining: 5, Reason: "x"},
+		"so they are lost with its process":                  {State: api.HandoverFinished, Remaining: 5, NoSpool: true},
+		"warning: 5 events of node n3 may be lost":           {State: api.HandoverFinished, Unconfirmed: 5},
+		"still has 5 queued events to hand over":             {State: api.HandoverIdle, Remaining: 5},
+		"does not respond; it last reported 5 queued events": {},
+	} {
+		virtual.Test(t, func(t *testing.T) {
+			var stderr strings.Builder
+			s, begin := &session{stdio: stdio{err: &stderr}}, time.Now()
+			h := &api.Handover{Node: "n3", State: api.HandoverIdle, Remaining: 9}
+			s.followHandover(t.Context(), h, func(_ context.Context, node string) (api.Handover, error) {
+				switch since := time.Since(begin); {
+				case since == 30*time.Second, since >= time.Minute && last.State == "":
+					return api.Handover{}, io.EOF
+				case since < time.Minute:
+					return api.Handover{Node: node, State: api.HandoverRunning, Moved: 4, Remaining: 5}, nil
+				}
+				last.Node = node
+				return last, nil
+			})
+			if lines := strings.Count(stderr.String(), "4 moved, 5 to go\n"); lines < 29 || lines > 32 || !strings.Contains(stderr.String(), want) {
+				t.Errorf("want a line every 2 s and %q, got:\n%s", want, &stderr)
+			}
+		})
+	}
+}

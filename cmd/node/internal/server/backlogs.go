@@ -1,0 +1,82 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"floe/cmd/node/internal/server/discard"
+	"floe/cmd/node/internal/server/handover"
+	"floe/cmd/node/internal/server/peercall"
+	"floe/topics"
+	"floe/transport/http/api"
+)
+
+// makeHandover creates the parts that move and count backlogs across nodes.
+func (n *Node) makeHandover() error {
+	n.handover = handover.New(handover.Config{
+		Cluster: n.cluster, Store: n.hub, Departed: n.hasDeparted, Serving: n.serving, Room: n.backlogRoom,
+		NoSpool: n.options.SpoolBytes == 0, Log: n.log.Named("delivery"),
+		QueuedOnOlder: func(ctx context.Context, node string) int {
+			return discard.Sum(n.listedQueues(ctx, []string{node})[node], func(api.Backlog) bool { return true })
+		},
+	})
+	n.counter = &discard.Counter{
+		Peers: n.cluster, Others: n.others, Stats: n.hub.TopicStats, Listed: n.listedQueues,
+		HadBacklog: n.handover.HadBacklog,
+	}
+	n.counter.Serve()
+	return nil
+}
+
+// hasDeparted reports whether this node is a former member that stays outside. With --rejoin, a node that was removed
+// while it was down joins again, and delivers its backlogs itself.
+func (n *Node) hasDeparted() bool {
+	_, hadLeader := n.cluster.LastContact()
+	return n.isRemoved() && (hadLeader || !n.options.Rejoin)
+}
+
+// backlogRoom returns how many bytes of events this node can take without dropping any. It first updates the replica,
+// so that the node knows all their receivers.
+func (n *Node) backlogRoom(ctx context.Context) (int64, error) {
+	if _, err := n.cluster.Read(ctx); err != nil {
+		return 0, err
+	}
+	s := n.budget.Stats()
+	if n.options.SpoolBytes == 0 {
+		return (s.MemoryLimit*3/4 - s.Memory) / 4, nil // a small event takes several times its size in memory
+	}
+	return (s.SpoolLimit*7/8 - s.Spool) / 2, nil // the margins are for its own publishers and for record headers
+}
+
+// listedQueues returns the backlogs that other nodes list in their status.
+func (n *Node) listedQueues(ctx context.Context, nodes []string) map[string]*api.Queues {
+	reports, _ := reportMethod.Gather(ctx, n.cluster, nodes, peercall.None{})
+	queues := map[string]*api.Queues{}
+	for node, r := range reports {
+		queues[node] = r.Queues
+	}
+	return queues
+}
+
+// backlogsAPI implements http.Backlogs.
+type backlogsAPI struct{ *Node }
+
+func (f backlogsAPI) Queued(ctx context.Context, t *topics.Topic, serial uint64) *api.Discarded {
+	ctx, cancel := countingTime(ctx)
+	defer cancel()
+	return f.counter.Queued(ctx, t, serial)
+}
+
+func (f backlogsAPI) Handover(ctx context.Context, node string) api.Handover {
+	ctx, cancel := countingTime(ctx)
+	defer cancel()
+	return f.handover.Lookup(ctx, node)
+}
+
+// countingTime leaves most of a request's time for the change that follows the count.
+func countingTime(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		return context.WithTimeout(ctx, time.Until(deadline)/5)
+	}
+	return context.WithCancel(ctx)
+}

@@ -1,0 +1,94 @@
+package handover
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"floe/topics"
+	"floe/transport/delivery"
+)
+
+// wireParcel is a [delivery.Parcel] in the peer protocol. A batch is a MessagePack array of them.
+type wireParcel struct {
+	Cluster string      `codec:"c"`
+	Topic   topics.ID   `codec:"t"`
+	Events  []wireEvent `codec:"e"`
+	Shares  []wireShare `codec:"s"`
+}
+
+type wireEvent struct {
+	Tail    []byte `codec:"b"`
+	Time    int64  `codec:"t"`
+	Foreign bool   `codec:"f,omitempty"`
+}
+
+type wireShare struct {
+	Serial uint64 `codec:"s"`
+	Label  []byte `codec:"l"`
+	From   int    `codec:"f"`
+	To     int    `codec:"t"`
+}
+
+var msgpack codec.MsgpackHandle
+
+func pack(v any) (data []byte) {
+	codec.NewEncoderBytes(&data, &msgpack).MustEncode(v) // cannot fail for this package's types
+	return data
+}
+
+func unpack(data []byte, to any) error { return codec.NewDecoderBytes(data, &msgpack).Decode(to) }
+
+func encode(parcels []delivery.Parcel) []byte {
+	all := make([]wireParcel, len(parcels))
+	for i, p := range parcels {
+		w := wireParcel{Cluster: p.Cluster, Topic: p.Topic}
+		for j, e := range p.Events {
+			w.Events = append(w.Events, wireEvent{e.Tail, p.Times[j], e.Foreign()})
+		}
+		for _, s := range p.Shares {
+			w.Shares = append(w.Shares, wireShare(s))
+		}
+		all[i] = w
+	}
+	return pack(all)
+}
+
+func decode(data []byte) (parcels []delivery.Parcel, err error) {
+	var all []wireParcel
+	if err := unpack(data, &all); err != nil {
+		return nil, fmt.Errorf("decode the batch: %w", err)
+	}
+	for _, w := range all {
+		p := delivery.Parcel{Cluster: w.Cluster, Topic: w.Topic}
+		for _, e := range w.Events {
+			event, err := delivery.NewEvent(e.Tail)
+			if err != nil {
+				return nil, fmt.Errorf("decode the batch: %w", err)
+			}
+			if e.Foreign {
+				event.MarkForeign()
+			}
+			p.Events, p.Times = append(p.Events, event), append(p.Times, e.Time)
+		}
+		for _, s := range w.Shares {
+			if s.From < 0 || s.From > s.To || s.To > len(p.Events) {
+				return nil, errors.New("decode the batch: a share is out of range")
+			}
+			p.Shares = append(p.Shares, delivery.Share(s))
+		}
+		parcels = append(parcels, p)
+	}
+	return parcels, nil
+}
+
+// count returns the number of events in a batch, once for each receiver.
+func count(parcels []delivery.Parcel) (events int) {
+	for _, p := range parcels {
+		for _, s := range p.Shares {
+			events += s.To - s.From
+		}
+	}
+	return events
+}

@@ -1,0 +1,265 @@
+package handover
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/cmd/node/internal/server/peercall"
+	"floe/fsm"
+	"floe/transport/delivery"
+	"floe/transport/http/api"
+)
+
+const (
+	// The first batch has up to firstBatch events of each topic, and each further one a quarter more, up to maxBatch.
+	// batchBytes limits the size of a batch, unless it is a single event.
+	firstBatch, maxBatch = 64, 16384
+	batchBytes           = 4 << 20
+	// pieceBytes is the size of one upload call, which takes a second at 2 Mbit/s.
+	pieceBytes = 256 << 10
+	// A failed step is tried up to attempts times, retryDelay apart, which outlasts an election.
+	attempts   = 5
+	retryDelay = 750 * time.Millisecond
+	// settleTime limits the wait for the events in flight, which the moved ones would otherwise overtake.
+	settleTime = 2 * time.Second
+	// commitTime is how long a commit with an unknown outcome is repeated, and stopGrace the same once the node stops.
+	commitTime = 15 * time.Second
+	stopGrace  = 2 * time.Second
+)
+
+var (
+	errVersion     = errors.New("not all nodes have been upgraded")
+	errStopped     = errors.New("it was stopped")
+	errJoined      = errors.New("it has joined a cluster again")
+	errUnconfirmed = errors.New("the commit was not confirmed")
+)
+
+// giver is the state of one hand-over.
+type giver struct {
+	*Service
+	// target takes all batches for as long as it can, because two takers would deliver side by side, out of order.
+	target string
+	// failures counts each member's failed batches since the last one that was taken.
+	failures map[string]int
+}
+
+// give moves the events that are queued now, for as long as departed holds. The error explains why some remain.
+func (s *Service) give(ctx context.Context, departed func() bool) error {
+	s.giving.Lock()
+	defer s.giving.Unlock()
+	s.taker.awaitCommit()
+	store, g, own := s.config.Store, &giver{Service: s, failures: map[string]int{}}, s.own()
+	if waiting, _ := store.Backlog(); waiting == 0 {
+		return nil
+	}
+	if s.config.Cluster.View().Version < fsm.Version6 {
+		return errVersion
+	}
+	if len(own.To) > 0 {
+		g.target = own.To[len(own.To)-1]
+	}
+	if err := retry(ctx, func() error { return g.choose(ctx, 1) }); err != nil {
+		return err // before the pause, so that the node keeps delivering
+	}
+	s.Begin()
+	defer store.Pause()()
+	left := g.settle(ctx)
+	s.config.Log.Info("handing over backlogs", "events", left, "to", g.target)
+	for size := firstBatch; left > 0; size = min(size+size/4, maxBatch) {
+		if !departed() {
+			return errJoined
+		}
+		moved, err := g.move(ctx, size)
+		if err != nil || moved == 0 {
+			return err
+		}
+		left -= moved
+	}
+	return nil
+}
+
+// retry calls step until it succeeds or has used up its attempts.
+func retry(ctx context.Context, step func() error) error {
+	for n := 1; ctx.Err() == nil; n++ {
+		if err := step(); err == nil || n == attempts {
+			return err
+		}
+		wake.After(ctx, retryDelay)
+	}
+	return errStopped
+}
+
+// settle waits for the events in flight, and returns the number of events that are still queued.
+func (g *giver) settle(ctx context.Context) int {
+	ctx, cancel := context.WithTimeout(ctx, settleTime)
+	defer cancel()
+	for {
+		waiting, inFlight := g.config.Store.Backlog()
+		if inFlight == 0 || !wake.After(ctx, 20*time.Millisecond) {
+			return waiting + inFlight
+		}
+	}
+}
+
+// choose sets the target to a member that has room for size bytes: the current one if possible, or else the one with
+// the most room.
+func (g *giver) choose(ctx context.Context, size int) error {
+	var members []string
+	refusals := map[string]string{}
+	for _, s := range g.config.Cluster.View().Servers {
+		switch {
+		case s.ID == g.config.Cluster.ID():
+		case g.failures[s.ID] > 1:
+			refusals[s.ID] = "it failed during the hand-over"
+		default:
+			members = append(members, s.ID)
+		}
+	}
+	replies, failed := roomMethod.Gather(ctx, g.config.Cluster, members, size)
+	best := ""
+	for _, id := range members {
+		switch reply := replies[id]; {
+		case failed[id] != nil:
+			refusals[id] = peercall.Reason(failed[id])
+		case reply.Refusal != "":
+			refusals[id] = reply.Refusal
+		case id == g.target:
+			return nil
+		case reply.Room > replies[best].Room:
+			best = id
+		}
+	}
+	if best == "" {
+		return noTaker(refusals)
+	}
+	g.target = best
+	return nil
+}
+
+// noTaker returns an error with the reasons of the first few members.
+func noTaker(refusals map[string]string) error {
+	var parts []string
+	for _, id := range slices.Sorted(maps.Keys(refusals))[:min(len(refusals), 5)] {
+		parts = append(parts, "node "+id+": "+refusals[id])
+	}
+	return errors.New(cmp.Or(strings.Join(parts, "; "), "it knows no member"))
+}
+
+// move moves one batch, and returns the number of its events, or 0 if none are left.
+func (g *giver) move(ctx context.Context, size int) (int, error) {
+	// Once its release has begun, the batch may exist only in memory, so the last steps outlast ctx.
+	finishing, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })()
+
+	var parcels []delivery.Parcel
+	var id string
+	err := retry(ctx, func() (err error) {
+		if parcels, err = g.config.Store.Peek(ctx, size, batchBytes); err != nil || len(parcels) == 0 {
+			return err
+		}
+		if id, err = g.upload(ctx, parcels); err != nil {
+			return err
+		}
+		return g.config.Store.Release(finishing)
+	})
+	if err != nil || len(parcels) == 0 {
+		return 0, err
+	}
+	return count(parcels), g.place(finishing, id, parcels)
+}
+
+// place commits a batch that is uploaded and released. If no member takes it, it returns to this node's backlogs.
+func (g *giver) place(ctx context.Context, id string, parcels []delivery.Parcel) error {
+	events := count(parcels)
+	err := retry(ctx, func() (err error) {
+		if id == "" {
+			if id, err = g.upload(ctx, parcels); err != nil {
+				return err
+			}
+		}
+		switch gone, err := g.commit(ctx, id); {
+		case err == nil:
+			g.taken(events-gone, gone)
+		case errors.Is(err, errUnconfirmed):
+			g.failures[g.target]++
+			g.unconfirmed(events, err)
+		default:
+			id = ""
+			return g.failed(err)
+		}
+		return nil
+	})
+	if err != nil {
+		g.config.Store.PutBack()
+	}
+	return err
+}
+
+func (g *giver) taken(moved, gone int) {
+	clear(g.failures)
+	g.update(func(h *api.Handover) {
+		h.Moved, h.Discarded = h.Moved+moved, h.Discarded+gone
+		h.To = append(slices.DeleteFunc(slices.Clone(h.To), func(id string) bool { return id == g.target }), g.target)
+	})
+}
+
+func (g *giver) unconfirmed(events int, cause error) {
+	g.config.Log.Warn("events may be lost in the hand-over", "events", events, "to", g.target, "error", cause)
+	g.update(func(h *api.Handover) { h.Unconfirmed += events })
+}
+
+// failed counts a failure of the target, and adds its name to the error.
+func (g *giver) failed(err error) error {
+	g.failures[g.target]++
+	return fmt.Errorf("node %s: %w", g.target, err)
+}
+
+// upload sends a batch to the target, which it first chooses again after a failure. It returns the id for the commit.
+func (g *giver) upload(ctx context.Context, parcels []delivery.Parcel) (string, error) {
+	data := encode(parcels)
+	if g.failures[g.target] > 0 {
+		if err := g.choose(ctx, len(data)); err != nil {
+			return "", err
+		}
+	}
+	p := piece{ID: rand.Text(), Size: len(data)}
+	for p.Data = range slices.Chunk(data, pieceBytes) {
+		if _, err := uploadMethod.Call(ctx, g.config.Cluster, g.target, pack(p)); err != nil {
+			return "", g.failed(err)
+		}
+		p.Offset += len(p.Data)
+	}
+	return p.ID, nil
+}
+
+// commit makes the target take an uploaded batch. After any error but errUnconfirmed, it has not and never will.
+func (g *giver) commit(ctx context.Context, id string) (gone int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, commitTime)
+	defer cancel()
+	for first := true; ; first = false {
+		reply, err := commitMethod.Call(ctx, g.config.Cluster, g.target, id)
+		switch {
+		case first && peercall.NotSent(err):
+			return 0, err
+		case err != nil:
+			if !wake.After(ctx, retryDelay) {
+				return 0, fmt.Errorf("%w: %w", errUnconfirmed, err)
+			}
+		case reply.Outcome == taken:
+			return reply.Gone, nil
+		case reply.Outcome == refused, first && reply.Outcome == unknown:
+			return 0, errors.New(reply.Reason)
+		default: // it has restarted since an earlier attempt
+			return 0, fmt.Errorf("%w: %s", errUnconfirmed, reply.Reason)
+		}
+	}
+}

@@ -1,0 +1,168 @@
+// Package handover moves the backlogs of a node that has left its cluster, or was removed, to a member.
+//
+// The giver pauses its senders and moves the oldest events first, one batch at a time:
+//
+//  1. It uploads the batch. The taker keeps it in memory and delivers nothing.
+//  2. It releases the batch from its own spool, durably.
+//  3. It commits. The taker adds the batch to its backlogs, syncs them, and replies.
+//
+// An event is thus never in two spools, and a crash on either side doubles nothing. No state of the hand-over is stored,
+// so neither node needs the other after a restart. The price is that a crash between steps 2 and 3 loses that batch.
+// Batches therefore start small and grow with the events already moved. A commit can be repeated, so a broken connection
+// loses nothing, and a batch that has certainly not been taken goes to another member.
+//
+// A node with a backlog also reports its size to the voters every second. That is how the cluster knows the progress of
+// a removed node, and what a dead node held.
+//
+// Start reading at [Service.Give]. take.go has the other end, and reports.go the reports.
+package handover
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/cluster/wake"
+	"floe/cmd/node/internal/server/peercall"
+	"floe/transport/delivery"
+	"floe/transport/http/api"
+)
+
+// Store holds a node's backlogs. *delivery.Hub implements it and documents the methods.
+type Store interface {
+	Backlog() (waiting, inFlight int)
+	Drain(ctx context.Context) (left int)
+	Pause() (resume func())
+	Peek(ctx context.Context, maxEvents, maxBytes int) ([]delivery.Parcel, error)
+	Release(ctx context.Context) error
+	PutBack()
+	Adopt(ctx context.Context, parcels []delivery.Parcel) (gone int, err error)
+}
+
+// Config holds the dependencies of a [Service]. All are required.
+type Config struct {
+	Cluster peercall.Peers
+	Store   Store
+	// Departed reports whether this node has left its cluster or was removed, and is not about to join again.
+	Departed func() bool
+	// Serving returns why this node cannot take backlogs, or nil.
+	Serving func() error
+	// Room brings the local replica up to date, and returns how many bytes of events this node can take.
+	Room func(ctx context.Context) (int64, error)
+	// QueuedOnOlder counts the queued events of a member below cluster version 6, which has no reports.
+	QueuedOnOlder func(ctx context.Context, node string) int
+	NoSpool       bool
+	Log           hclog.Logger
+}
+
+// Service is one node's part in hand-overs, as giver, taker and observer. It is safe for concurrent use.
+type Service struct {
+	config Config
+	taker  *taker
+	seen   wake.Broadcast // fires when a client has read the result of this node's hand-over
+
+	giving sync.Mutex
+
+	mu       sync.Mutex
+	progress api.Handover // of this node; own fills in the rest
+	followed bool         // a client was told that this node has a backlog
+	records  map[string]*record
+}
+
+// New returns a service, which serves the calls of other nodes at once.
+func New(c Config) *Service {
+	s := &Service{
+		config: c, taker: newTaker(c), progress: api.Handover{State: api.HandoverIdle},
+		records: map[string]*record{},
+	}
+	reportMethod.Handle(c.Cluster, s.serveReport)
+	lookupMethod.Serve(c.Cluster, func(_ context.Context, node string) *report { return s.known(node) })
+	return s
+}
+
+const (
+	// watchInterval is the time between checks whether the node is still a member.
+	watchInterval = 500 * time.Millisecond
+	// retryInterval is the time between two hand-overs of a former member that keeps running.
+	retryInterval = 5 * time.Second
+	// drainTime is how long such a node first delivers by itself, which suffices for subscribers that keep up.
+	drainTime = time.Second
+)
+
+// Watch hands the backlogs over whenever this node is a former member, until ctx is done.
+func (s *Service) Watch(ctx context.Context) error {
+	var next time.Time
+	for wake.After(ctx, watchInterval) {
+		if !s.config.Departed() {
+			s.update(func(h *api.Handover) { *h = api.Handover{State: api.HandoverIdle} })
+			next = time.Time{}
+			continue
+		}
+		if time.Now().Before(next) {
+			continue
+		}
+		draining, cancel := context.WithTimeout(ctx, drainTime)
+		s.config.Store.Drain(draining)
+		cancel()
+		if err := s.give(ctx, s.config.Departed); ctx.Err() == nil {
+			s.finish(err)
+		}
+		next = time.Now().Add(retryInterval)
+	}
+	return nil
+}
+
+// Begin reports the hand-over as running while the node prepares for [Service.Give]. Watch must have returned.
+func (s *Service) Begin() { s.update(func(h *api.Handover) { h.State = api.HandoverRunning }) }
+
+// resultTime is how long a node that is about to exit waits for a client to read the result.
+const resultTime = 2 * time.Second
+
+// Give hands over the backlogs of a node that has left and is about to exit. If ctx ends, it completes the current
+// batch and keeps the rest.
+func (s *Service) Give(ctx context.Context) {
+	s.finish(s.give(ctx, func() bool { return true }))
+	s.mu.Lock()
+	followed, seen := s.followed, s.seen.Next()
+	s.mu.Unlock()
+	if followed {
+		wake.After(ctx, resultTime, seen)
+	}
+}
+
+func (s *Service) update(change func(*api.Handover)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.progress)
+}
+
+// finish records the end of a hand-over, and logs it unless it repeats the last one.
+func (s *Service) finish(err error) {
+	before, reason := s.own(), "they were sent and not yet acknowledged, or arrived later"
+	if err != nil {
+		reason = err.Error()
+	}
+	s.update(func(h *api.Handover) { h.State, h.Reason = api.HandoverFinished, reason })
+	switch h := s.own(); {
+	case before.State == api.HandoverFinished:
+	case h.Remaining > 0:
+		s.config.Log.Warn("queued events stay on this node", "events", h.Remaining, "moved", h.Moved, "cause", reason)
+	case h.Moved > 0:
+		s.config.Log.Info("backlogs handed over", "events", h.Moved, "to", h.To)
+	}
+}
+
+// own returns this node's report.
+func (s *Service) own() api.Handover {
+	s.mu.Lock()
+	h := s.progress
+	s.mu.Unlock()
+	waiting, inFlight := s.config.Store.Backlog() // read last, so that it is final if the state is
+	h.Node, h.Remaining, h.NoSpool = s.config.Cluster.ID(), waiting+inFlight, s.config.NoSpool
+	if h.Remaining == 0 || h.State != api.HandoverFinished {
+		h.Reason = ""
+	}
+	return h
+}

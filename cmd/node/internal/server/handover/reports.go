@@ -1,0 +1,212 @@
+package handover
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/cmd/node/internal/server/peercall"
+	"floe/fsm"
+	"floe/transport/http/api"
+)
+
+const (
+	reportInterval = time.Second
+	// reportRepeats is how often a node without a backlog tries to say so to a voter that does not respond.
+	reportRepeats = 30
+	// silentAfter is the age at which a report shows that its node has stopped.
+	silentAfter = 5 * time.Second
+	// warningTime is how long the status warns of what a former member has left behind.
+	warningTime = 10 * time.Minute
+
+	callTime, downTime = 500 * time.Millisecond, 100 * time.Millisecond
+)
+
+var (
+	reportMethod = peercall.Method[api.Handover, peercall.None]{
+		Name: "backlog.report", Since: fsm.Version6, Timeout: callTime, DownTimeout: downTime,
+	}
+	// lookupMethod returns the latest report of the node with the given id, or nil.
+	lookupMethod = peercall.Method[string, *report]{
+		Name: "backlog.lookup", Since: fsm.Version6, Timeout: callTime, DownTimeout: downTime,
+	}
+)
+
+type report struct {
+	api.Handover
+	Age time.Duration `json:"age"`
+}
+
+// record is the latest report of another node.
+type record struct {
+	api.Handover
+	at       time.Time
+	departed time.Time // when the node was first seen not to be a member after this report, or zero
+	logged   bool
+}
+
+func (r *record) report() *report {
+	out := &report{r.Handover, time.Since(r.at)}
+	if out.Age > silentAfter && out.State != api.HandoverFinished {
+		out.State = api.HandoverSilent
+	}
+	return out
+}
+
+// Report tells the voters of this node's backlog, and reviews the reports of other nodes, until ctx is done. A node
+// without a backlog says so once.
+func (s *Service) Report(ctx context.Context) error {
+	var last api.Handover
+	var pending []string
+	for repeats := 0; wake.After(ctx, reportInterval); repeats++ {
+		s.review()
+		h, voters := s.own(), s.voters()
+		if news := h.Remaining > 0 || !reflect.DeepEqual(h, last); news && len(voters) > 0 {
+			last, pending, repeats = h, voters, 0
+		}
+		if repeats < reportRepeats {
+			_, failed := reportMethod.Gather(ctx, s.config.Cluster, pending, h)
+			pending = slices.DeleteFunc(pending, func(id string) bool { return failed[id] == nil })
+		}
+	}
+	if h := s.own(); h.Remaining+h.Moved+last.Remaining > 0 {
+		reportMethod.Gather(context.WithoutCancel(ctx), s.config.Cluster, s.voters(), h)
+	}
+	return nil
+}
+
+// voters returns the ids of the other voters.
+func (s *Service) voters() (ids []string) {
+	for _, server := range s.config.Cluster.View().Servers {
+		if server.Voter && server.ID != s.config.Cluster.ID() {
+			ids = append(ids, server.ID)
+		}
+	}
+	return ids
+}
+
+// isFormer reports whether a node is known not to be a member.
+func (s *Service) isFormer(node string) bool {
+	servers := s.config.Cluster.View().Servers
+	return len(servers) > 0 && !slices.ContainsFunc(servers, func(server fsm.Server) bool { return server.ID == node })
+}
+
+func (s *Service) serveReport(_ context.Context, from string, h api.Handover) (peercall.None, error) {
+	h.Node = from
+	s.remember(h)
+	return peercall.None{}, nil
+}
+
+func (s *Service) remember(h api.Handover) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old := s.records[h.Node]
+	s.records[h.Node] = &record{Handover: h, at: time.Now(), logged: old != nil && old.logged && old.State == h.State}
+}
+
+// review logs what former members have left behind, and forgets them after warningTime.
+func (s *Service) review() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for node, r := range s.records {
+		switch {
+		case !s.isFormer(node):
+			continue
+		case r.departed.IsZero():
+			r.departed = time.Now()
+		case time.Since(r.departed) > warningTime:
+			delete(s.records, node)
+		}
+		h := r.report()
+		if ended := h.State == api.HandoverFinished || h.State == api.HandoverSilent; ended && !r.logged {
+			r.logged = true
+			for _, w := range h.Warnings() {
+				s.config.Log.Warn("a former member has left events undelivered", "node", node, "what", w)
+			}
+		}
+	}
+}
+
+// Warnings describes the events that former members, including this node, have not handed over.
+func (s *Service) Warnings() (warnings []string) {
+	if h := s.own(); h.State != api.HandoverIdle {
+		return h.Warnings()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for node, r := range s.records {
+		if s.isFormer(node) {
+			warnings = append(warnings, r.report().Warnings()...)
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
+}
+
+// known returns what this node knows about a node's backlog, or nil.
+func (s *Service) known(node string) *report {
+	if node == s.config.Cluster.ID() {
+		return &report{Handover: s.own()}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.records[node]; r != nil {
+		return r.report()
+	}
+	return nil
+}
+
+// HadBacklog reports whether a node had queued events when it last reported to this one.
+func (s *Service) HadBacklog(node string) bool {
+	r := s.known(node)
+	return r != nil && r.Remaining > 0
+}
+
+// Lookup returns the latest report of a node. A member is asked directly, and the voters speak for any other node.
+func (s *Service) Lookup(ctx context.Context, node string) api.Handover {
+	if node == s.config.Cluster.ID() {
+		return s.follow()
+	}
+	asked, member := s.voters(), !s.isFormer(node)
+	if member && !slices.Contains(asked, node) {
+		asked = append(asked, node)
+	}
+	replies, failed := lookupMethod.Gather(ctx, s.config.Cluster, asked, node)
+	if r := replies[node]; r != nil {
+		s.remember(r.Handover) // it may be removed before its first report
+		return r.Handover
+	}
+	if peercall.Older(failed[node]) {
+		return api.Handover{Node: node, State: api.HandoverFinished, Reason: errVersion.Error(),
+			Remaining: s.config.QueuedOnOlder(ctx, node)}
+	}
+	latest := s.known(node)
+	for _, r := range replies {
+		if r != nil && (latest == nil || r.Age < latest.Age) {
+			latest = r
+		}
+	}
+	if latest == nil {
+		return api.Handover{Node: node, State: api.HandoverSilent}
+	}
+	if peercall.NotSent(failed[node]) {
+		latest.State = api.HandoverSilent
+	}
+	return latest.Handover
+}
+
+// follow returns this node's report to a client, for which [Service.Give] then waits.
+func (s *Service) follow() api.Handover {
+	h := s.own()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if h.State != api.HandoverFinished {
+		s.followed = s.followed || h.Remaining > 0
+	} else if s.followed {
+		s.followed = false
+		s.seen.Fire()
+	}
+	return h
+}

@@ -1,0 +1,40 @@
+package http
+
+import (
+	"context"
+	"net/http"
+
+	"floe/topics"
+	"floe/transport/http/api"
+)
+
+// Backlogs reports on the events that all nodes have queued for Ice subscribers and links. Its methods use only a part
+// of the time until their context's deadline.
+type Backlogs interface {
+	// Queued counts the events of a topic's subscription or link with the given serial, or of all if that is 0. It
+	// returns nil if none are known.
+	Queued(ctx context.Context, t *topics.Topic, serial uint64) *api.Discarded
+	// Handover returns the latest report of a current or former member.
+	Handover(ctx context.Context, node string) api.Handover
+}
+
+// noBacklogs implements Backlogs for a server that has none.
+type noBacklogs struct{}
+
+func (noBacklogs) Queued(context.Context, *topics.Topic, uint64) *api.Discarded { return nil }
+
+func (noBacklogs) Handover(_ context.Context, node string) api.Handover {
+	return api.Handover{Node: node, State: api.HandoverSilent}
+}
+
+func (s *memberService) handover(ctx context.Context, r *http.Request) (api.Handover, error) {
+	return s.backlogs.Handover(ctx, queryOf(r).Get("node")), nil
+}
+
+// pendingHandover returns the backlogs of a node that is about to stop being a member, or nil if it has none.
+func (s *memberService) pendingHandover(ctx context.Context, node string) *api.Handover {
+	if h := s.backlogs.Handover(ctx, node); h.Remaining > 0 {
+		return &h
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+package http_test
+
+import (
+	"context"
+	"testing"
+
+	"floe/fsm"
+	"floe/topics"
+	floehttp "floe/transport/http"
+	"floe/transport/http/api"
+)
+
+// serialBacklogs has 100 events more than the serial that it is asked for, and a backlog on every node but "empty".
+type serialBacklogs struct{}
+
+func (serialBacklogs) Queued(_ context.Context, t *topics.Topic, serial uint64) *api.Discarded {
+	return &api.Discarded{Topic: t.Name, Events: 100 + int(serial)}
+}
+
+func (serialBacklogs) Handover(_ context.Context, node string) api.Handover {
+	if node == "empty" {
+		return api.Handover{}
+	}
+	return api.Handover{Node: node, State: api.HandoverIdle, Remaining: 1}
+}
+
+func TestRemovalsReportTheirBacklogs(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.Backlogs = serialBacklogs{} })
+	for _, op := range []fsm.Op{
+		fsm.CreateTopic{Name: "A"}, fsm.Link{From: "A", To: "A"},
+		fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}, Proxy: []byte{1}}},
+	} {
+		if _, err := w.group.Propose(t.Context(), op, ""); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const handover = `{"node":"n1","state":"idle","remaining":1,"moved":0}`
+	w.run(t, []step{
+		{"DELETE", "/v1/links?from=A&to=A", nil, 200, `{"removed":1,"discarded":{"topic":"A","events":102}}`},
+		{"DELETE", "/v1/subscribers?topic=A&identity=s", nil, 200, `{"removed":1,"discarded":{"topic":"A","events":103}}`},
+		{"DELETE", "/v1/topics?name=A", nil, 200, `{"removed":1,"discarded":{"topic":"A","events":100}}`},
+		{"DELETE", "/v1/topics?name=A", nil, 404, string(api.NoSuchTopic)},
+		{"POST", "/v1/remove", api.Remove{ID: "empty"}, 200, `{"message":"removed empty"}`},
+		{"POST", "/v1/remove", api.Remove{ID: "n1"}, 200, `{"message":"removed n1","handover":` + handover + "}"},
+		{"POST", "/v1/leave", nil, 200, `{"message":"left","handover":` + handover + "}"},
+		{"GET", "/v1/handover?node=n1", nil, 200, handover},
+	})
+}
