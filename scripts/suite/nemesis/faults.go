@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"errors"
 	"time"
 
 	"floe/scripts/suite/check"
@@ -31,12 +32,13 @@ var table = []Fault{
 		},
 		draw: func(d dice) step { return step{Victims: d.Victims(60, 25), Length: d.Between(200*ms, 5*sec)} },
 		plot: plotRestarts,
-		inject: perNode(func(n *Nemesis, s step, node string) error {
+		inject: func(n *Nemesis, s step, victims []string) error {
+			var err error
 			if s.Verb == "stop" {
-				return n.takeDown(node, func(node string) error { return n.terminate(s, node) })
+				err = n.terminate(s, victims)
 			}
-			return n.takeDown(node, n.Lab.Kill)
-		}),
+			return errors.Join(err, each(victims, func(node string) error { return n.takeDown(node, n.Lab.Kill) }))
+		},
 		undo: onNodes((*Nemesis).start),
 	},
 	{

@@ -3,6 +3,7 @@ package nemesis
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"floe/scripts/suite/lab"
@@ -51,14 +52,22 @@ func (n *Nemesis) takeDown(name string, how func(string) error) error {
 // terminateLimit is how long a node may take to exit after SIGTERM.
 const terminateLimit = 40 * time.Second
 
-// terminate stops a node with SIGTERM. Like a service manager, it kills a node that does not exit in time.
-func (n *Nemesis) terminate(s step, name string) error {
-	exited, err := n.Lab.Stop(name, terminateLimit)
-	if !exited {
-		n.faults[s.Number].Verb = string(schedule.Kill)
-		n.printf("%s still runs %s after SIGTERM, and is killed", name, terminateLimit)
+// terminate sends the nodes SIGTERM at once, and waits for their exits. Like a service manager, the caller kills a node
+// that does not exit in time, and the step then counts as a kill.
+func (n *Nemesis) terminate(s step, names []string) error {
+	exited, errs := make([]bool, len(names)), make([]error, len(names))
+	var stopping sync.WaitGroup
+	for i, name := range names {
+		stopping.Go(func() { exited[i], errs[i] = n.Lab.Stop(name, terminateLimit) })
 	}
-	return errors.Join(err, n.Lab.Kill(name))
+	stopping.Wait()
+	for i, name := range names {
+		if !exited[i] {
+			n.faults[s.Number].Verb = string(schedule.Kill)
+			n.printf("%s still runs %s after SIGTERM, and is killed", name, terminateLimit)
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // start starts a node again, unless another step keeps it down.
