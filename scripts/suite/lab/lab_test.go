@@ -207,3 +207,13 @@ func TestMain(m *testing.M) {
 	}
 	os.Exit(m.Run())
 }
+
+func TestNodesAndCommandsInheritNoSettingOfFloe(t *testing.T) {
+	t.Setenv("FLOE_CONFIG", "admin.toml")
+	l := newLabOf(t, lab.Config{Nodes: 1, Loopback: true}, "#!/bin/sh\necho \"config=$FLOE_CONFIG.\"\nexit 1\n")
+	must(t, l.Nodes[0].Start())
+	must(t, l.Nodes[0].AwaitRefusal(t.Context(), "config=."))
+	if out, err := l.Output(t.Context(), "sh", "-c", "echo $FLOE_CONFIG"); out != "\n" {
+		t.Errorf("a command sees %q, %v", out, err)
+	}
+}

@@ -110,7 +110,8 @@ func (s *sequence) kill(nodes ...string) {
 	for _, node := range nodes {
 		s.stopped[node] = s.open(schedule.Kill, node, s.Lab.Kill)
 		if s.Witness != nil {
-			s.faults[s.stopped[node]].Sighting = s.Witness.Watch(symptom.Silent, symptom.Scene{Victims: []string{node}})()
+			s.faults[s.stopped[node]].Sighting = symptom.Silent(context.Background(), s.Witness,
+				symptom.Scene{Victims: []string{node}})
 		}
 	}
 }
