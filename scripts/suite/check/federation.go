@@ -10,13 +10,9 @@ import (
 	"floe/scripts/suite/history"
 )
 
-const (
-	// LinkLimit is how long a link may carry nothing while no fault blocks it. It allows for the backoff of floe and of
-	// TCP, and for finding out that a node is dead.
-	LinkLimit = 25 * time.Second
-	// MaxHalt is the longest time for which a subscriber of the federation workload delays a reply.
-	MaxHalt = 1800 * time.Millisecond
-)
+// LinkLimit is how long a link may carry nothing while no fault blocks it. It allows for the backoff of floe and of TCP,
+// and for finding out that a node is dead.
+const LinkLimit = 25 * time.Second
 
 // SiteOf returns the cluster of a topic of the federation workload.
 func SiteOf(topic string) string {

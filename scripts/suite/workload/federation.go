@@ -53,9 +53,9 @@ type linkFrom struct{ link, node string }
 
 const (
 	federationPace = 25 * time.Millisecond
-	// The halting subscribers take events only in the last quarter of each haltCycle. Events thus wait on the
-	// receiving node, and newer ones would overtake them if the link chose another.
-	haltCycle = check.MaxHalt * 4 / 3
+	// The halting subscribers of the two clusters take turns, of haltTime each. Events thus wait on the receiving node
+	// while the sender restarts, and newer ones would overtake them if the link chose another.
+	haltTime = 2800 * time.Millisecond
 )
 
 // Setup creates the topics, subscriptions and links. Both clusters must be healthy.
@@ -104,10 +104,14 @@ func (f *Federation) subscribe(site Site, topic string, halts bool) error {
 	if err != nil {
 		return err
 	}
+	turn := time.Duration(0)
+	if site.Name == f.Sites[1].Name {
+		turn = haltTime
+	}
 	s.server = ice.Serve(l, func(r *proto.Request) {
 		f.noteCarried(f.Events.arrived(s, r), topic)
 		if halts && !f.released.Load() {
-			time.Sleep(check.MaxHalt - time.Duration(f.Events.Got.Now())%haltCycle)
+			time.Sleep(haltTime - (time.Duration(f.Events.Got.Now())+turn)%(2*haltTime))
 		}
 	})
 	f.Events.subscribers = append(f.Events.subscribers, s)
