@@ -101,6 +101,7 @@ func (r *run) close() error {
 		r.events.Close()
 	}
 	if r.federation != nil {
+		r.federation.Release()
 		r.federation.Events.Close()
 	}
 	if r.bursts != nil {

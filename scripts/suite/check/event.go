@@ -51,6 +51,8 @@ type Subscriber struct {
 	Topic   string `json:"topic"`
 	Node    string `json:"node"`
 	Ordered bool   `json:"ordered"`
+	// Halt is the longest time for which the subscriber delays a reply on purpose.
+	Halt time.Duration `json:"halt_ns,omitempty"`
 }
 
 // EventRun is the input of Events. The links must not change during the run.

@@ -50,7 +50,7 @@ func Federation(run FederationRun, scan func(func(EventDelivery))) EventResult {
 				continue
 			}
 			for _, node := range run.Sites[site] {
-				route := newLinkRoute(node, run.Sites[site], run.Sites[SiteOf(sub.Topic)], run.Faults, machine)
+				route := newLinkRoute(node, sub.Halt, run.Sites[site], run.Sites[SiteOf(sub.Topic)], run.Faults, machine)
 				c.checkRoute(route, sub, accepted[node])
 			}
 		}
@@ -94,7 +94,9 @@ func (c *federationChecker) checkRoute(route linkRoute, sub Subscriber, accepted
 	deliveries := c.arrivals[stream{sub.Name, c.run.Sent[due[0]].Publisher}]
 	slices.SortStableFunc(deliveries, func(a, b delivery) int { return cmp.Compare(a.time, b.time) })
 	c.checkMissing(route, sub, due, c.checkSequence(route, sub, deliveries))
-	c.checkFlow(route, sub, deliveries)
+	if sub.Halt == 0 {
+		c.checkFlow(route, sub, deliveries)
+	}
 }
 
 // checkSequence reports duplicates and reordering, and returns the time of each event's first arrival.

@@ -11,6 +11,8 @@ import (
 // suite does not know which node receives them, so a fault of any of those counts.
 type linkRoute struct {
 	sender string
+	// transit is transitTime plus the time for which the subscriber may halt.
+	transit time.Duration
 	// failovers holds the periods in which a receiving node exited or may have passed for dead. departures holds those
 	// in which the sender's backlog may have gone to another process.
 	failovers, departures []Span
@@ -43,8 +45,8 @@ const (
 // transitTime is how long an event that no fault delays may take to arrive, on a busy machine.
 const transitTime = 5 * time.Second
 
-func newLinkRoute(sender string, here, there []string, faults []Fault, machine []Span) linkRoute {
-	r := linkRoute{sender: sender}
+func newLinkRoute(sender string, halt time.Duration, here, there []string, faults []Fault, machine []Span) linkRoute {
+	r := linkRoute{sender: sender, transit: transitTime + halt}
 	delays := nodeCrashes{slowed: slices.Clone(machine)}
 	for _, f := range faults {
 		span, receives := Span{f.Start, f.End}, slices.ContainsFunc(there, f.affects)
@@ -73,7 +75,7 @@ func newLinkRoute(sender string, here, there []string, faults []Fault, machine [
 			continue
 		}
 		h := hazard{Span: Span{f.Start, f.End}, wipe: f.has(LosesSpool), recent: syncs.before(f.Start, spoolSync),
-			oldest: delays.before(f.Start, transitTime)}
+			oldest: delays.before(f.Start, r.transit)}
 		if f.has(Down) { // a node that is down takes no more events
 			h.End = f.Held.Start
 		}
@@ -112,7 +114,7 @@ func (r linkRoute) exposure(s Publication, until int64) (crash, wipe bool) {
 	for _, moves := range [][]Span{r.failovers, r.departures} {
 		for _, move := range moves {
 			if move.overlaps(travel) { // the event may have stayed behind while later ones took another way
-				pending.End = max(pending.End, move.End, move.End+int64(transitTime))
+				pending.End = max(pending.End, move.End, move.End+int64(r.transit))
 			}
 		}
 	}

@@ -29,7 +29,7 @@ const (
 	FailsOnce DiskFault = "once"
 	// Fails makes every pwrite and every sync fail.
 	Fails DiskFault = "always"
-	// FailsReads makes every pread fail. Only the spool reads that way while a node runs.
+	// FailsReads makes every pread fail. The spool reads that way, while the Raft log is mapped into memory.
 	FailsReads DiskFault = "reads"
 )
 
@@ -194,7 +194,7 @@ func serveTracer(pid string, t DiskFault, hitMark string) error {
 		return err
 	}
 	calls, _, _ := strings.Cut(injection, ":")
-	cmd := exec.Command("strace", "-f", "-p", pid, "-e", "trace="+calls, "-e", "signal=none", "-e", "inject="+injection)
+	cmd := exec.Command("strace", "-fy", "-p", pid, "-e", "trace="+calls, "-e", "signal=none", "-e", "inject="+injection)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	pipe, err := cmd.StderrPipe()
 	if err != nil {
@@ -234,6 +234,10 @@ func watchTracer(pipe io.Reader, hit func()) (attached bool, first string) {
 			fmt.Print(wireReady)
 		case !attached:
 			first += text + "\n"
+		case strings.Contains(text, "pread64"): // Go's runtime reads its CPU limit that way too
+			if strings.Contains(text, "/spool") {
+				hit()
+			}
 		case strings.Contains(text, "(INJECTED)") || strings.Contains(text, "(DELAYED)"):
 			hit()
 		}

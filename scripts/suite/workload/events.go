@@ -146,7 +146,7 @@ func (e *Events) Close() {
 func (e *Events) behind() bool {
 	now := e.Got.Now()
 	return slices.ContainsFunc(e.subscribers, func(s *subscriber) bool {
-		return s.age.Load() > int64(maxLatency) && now-s.last.Load() < int64(time.Second)
+		return s.age.Load() > int64(maxLatency+s.Halt) && now-s.last.Load() < int64(time.Second)
 	})
 }
 

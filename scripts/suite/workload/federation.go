@@ -55,7 +55,7 @@ const (
 	federationPace = 25 * time.Millisecond
 	// The halting subscribers of the two clusters take turns, of haltTime each. Events thus wait on the receiving node
 	// while the sender restarts, and newer ones would overtake them if the link chose another.
-	haltTime = 2800 * time.Millisecond
+	haltTime = 8 * time.Second
 )
 
 // Setup creates the topics, subscriptions and links. Both clusters must be healthy.
@@ -98,7 +98,7 @@ func (f *Federation) link(ctx context.Context, here, there Site) error {
 func (f *Federation) subscribe(site Site, topic string, halts bool) error {
 	s := &subscriber{Subscriber: check.Subscriber{Name: topic + "-prompt", Topic: topic, Ordered: true}}
 	if halts {
-		s.Name = topic + "-halting"
+		s.Name, s.Halt = topic+"-halting", haltTime
 	}
 	l, err := Node{Local: f.Host}.listen()
 	if err != nil {
@@ -110,8 +110,8 @@ func (f *Federation) subscribe(site Site, topic string, halts bool) error {
 	}
 	s.server = ice.Serve(l, func(r *proto.Request) {
 		f.noteCarried(f.Events.arrived(s, r), topic)
-		if halts && !f.released.Load() {
-			time.Sleep(haltTime - (time.Duration(f.Events.Got.Now())+turn)%(2*haltTime))
+		for halts && !f.released.Load() && (time.Duration(f.Events.Got.Now())+turn)%(2*haltTime) < haltTime {
+			time.Sleep(federationPace)
 		}
 	})
 	f.Events.subscribers = append(f.Events.subscribers, s)
