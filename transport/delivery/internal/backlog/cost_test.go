@@ -224,3 +224,12 @@ func TestWrittenEventsStayInSpareMemoryWhileTheirReaderMoves(t *testing.T) {
 		}
 	})
 }
+
+func TestCopyFromDiskIsRecycledOnlyIfTheOriginalCouldBe(t *testing.T) {
+	for original, want := range map[*Event]bool{Borrow(0, 8): true, new(Event): false} {
+		copied := entryOf(new(Entry{Event: original}.record(true)), true)
+		if got := copied.Event.refs&reusable != 0; got != want || copied.Tag != 0 {
+			t.Errorf("reusable = %t with tag %d, want %t and 0", got, copied.Tag, want)
+		}
+	}
+}

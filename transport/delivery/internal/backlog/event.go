@@ -35,11 +35,13 @@ const (
 	foreign
 )
 
-// The tag of a record in a kept log has the flag foreign, and in a cursor's own log also the number of the shared event
-// that follows it. In other logs it is the caller's. bundleTag marks a bundle, whose Cost is then its number of events.
+// The tag of a record in a kept log has the flags foreign and reusableTag, and in a cursor's own log also the number of
+// the shared event that follows it. In other logs it is the caller's. bundleTag marks a bundle, whose Cost is then its
+// number of events.
 const (
-	placeShift = 2
-	bundleTag  = 1 << 63
+	reusableTag = 1
+	placeShift  = 2
+	bundleTag   = 1 << 63
 )
 
 // spare holds unused events by size class.
@@ -129,6 +131,9 @@ func (e Entry) record(kept bool) spool.Record {
 	if kept && e.Event.Foreign() {
 		r.Tag |= foreign
 	}
+	if kept && atomic.LoadInt32(&e.Event.refs)&reusable != 0 {
+		r.Tag |= reusableTag
+	}
 	if e.Event.IsBundle() {
 		r.Tag, r.Cost = r.Tag|bundleTag, e.Event.bundled
 	}
@@ -142,15 +147,19 @@ func bundledIn(r *spool.Record) int {
 	return int(r.Cost)
 }
 
-// entryOf returns a borrowed copy of a record.
+// entryOf returns a borrowed copy of a record. It is recycled only if the original could be, since a reader may use any
+// other event for as long as it likes.
 func entryOf(r *spool.Record, kept bool) Entry {
 	ev, tag := Borrow(bundledIn(r), len(r.Data)), r.Tag&^bundleTag
 	ev.Tail = append(ev.Tail, r.Data...)
 	if !ev.IsBundle() {
 		ev.Cost = r.Cost
 	}
+	if wasReusable := ev.IsBundle() || kept && tag&reusableTag != 0; !wasReusable {
+		ev.Keep()
+	}
 	if kept {
-		ev.flags, tag = int32(tag&foreign), tag&^foreign
+		ev.flags, tag = int32(tag&foreign), tag&^(foreign|reusableTag)
 	}
 	return Entry{ev, r.At, tag}
 }
