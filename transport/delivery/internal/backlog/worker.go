@@ -8,14 +8,6 @@ import (
 // noWork is returned by a worker's step when nothing is left to do.
 const noWork time.Duration = -1
 
-// earliest returns the shorter of two delays, either of which may be noWork.
-func earliest(a, b time.Duration) time.Duration {
-	if a == noWork || b == noWork {
-		return max(a, b)
-	}
-	return min(a, b)
-}
-
 // worker calls step in a goroutine that exists only while there is work.
 type worker struct {
 	// step returns the delay until the next call, or noWork.
