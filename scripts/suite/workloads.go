@@ -98,6 +98,9 @@ func (r *run) createWorkloads() {
 	if chosen.has("backlogs") {
 		r.backlogs = &workload.Backlogs{Log: r.log, Records: r.backlogLog, Nodes: r.nodes, Host: r.lab.ClientHost(),
 			Dir: r.lab.Dir()}
+		for _, n := range r.lab.Site(false)[r.options.size():] {
+			r.backlogs.Spares = append(r.backlogs.Spares, workload.Node{Name: n.Name, HTTP: n.HTTP(), TLS: r.nodes[0].TLS})
+		}
 	}
 	if chosen.has("nats") {
 		r.nats = &workload.NATS{Log: r.log, Records: r.natsLog, Nodes: r.nodes}

@@ -52,7 +52,7 @@ func Backlogs(run BacklogRun) []Verdict {
 		handed:   newVerdict(BacklogHandedOver),
 		once:     newVerdict(BacklogOnce),
 	}
-	machine := stalls(run.Ops, 0)
+	machine, everywhere := stalls(run.Ops, 0), slices.Concat(run.Faults, spareWipes(run.Ops))
 	byNode := map[string][]BacklogRecord{}
 	var nodes []string
 	for _, r := range run.Records {
@@ -73,7 +73,7 @@ func Backlogs(run BacklogRun) []Verdict {
 			c.checkArrivals(s)
 			if !run.OtherRelease {
 				c.checkGaps(s)
-				c.checkHandovers(s, run.Faults)
+				c.checkHandovers(s, everywhere)
 				c.countCases(s)
 			}
 		}

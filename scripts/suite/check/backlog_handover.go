@@ -3,6 +3,8 @@ package check
 import (
 	"slices"
 	"time"
+
+	"floe/scripts/suite/history"
 )
 
 // handover is the backlog that a subscriber had when its node departed. Those events then wait on an unknown member,
@@ -87,4 +89,15 @@ func (s *backlogSubscriber) exposure(h handover, waited Span, faults []Fault) (a
 		wiped = wiped || f.has(LosesSpool) && span.overlaps(waited)
 	}
 	return allowed, wiped
+}
+
+// spareWipes returns a fault for each time that the members workload deleted the data of its node, which may have
+// taken over a backlog.
+func spareWipes(ops []history.Op) (wipes []Fault) {
+	for _, o := range ops {
+		if o.Func == "renew" && o.Outcome != history.Fail {
+			wipes = append(wipes, Fault{Effect: Wiped, Nodes: []string{o.Node}, Start: o.Start, End: o.Ended})
+		}
+	}
+	return wipes
 }

@@ -156,3 +156,12 @@ func TestBacklogMustSurviveTheDepartureOfItsNode(t *testing.T) {
 		})
 	}
 }
+
+func TestBacklogMayBeLostWithTheSpareNodeThatTookIt(t *testing.T) {
+	for function, broken := range map[string]bool{"renew": false, "leave": true} {
+		run := crashRun(nil, nil)
+		run.Faults = []check.Fault{verbAt("churn", "leave", 10, 12, "n1")}
+		run.Ops = []history.Op{opAt(function, "n4", 14, history.OK)}
+		wantBroken(t, check.Backlogs(run)[3], broken)
+	}
+}

@@ -106,7 +106,7 @@ func (w *Witness) each(names []string, look func(workload.Node) check.Sighting) 
 			return all[i]
 		}
 	}
-	return unconfirmed("it hit no running, permanent member")
+	return unconfirmed("its nodes were already down, or are not permanent members")
 }
 
 // inLab is like each for a symptom that only a lab shows.

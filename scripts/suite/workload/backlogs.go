@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +21,8 @@ type Backlogs struct {
 	// Log is the history, and Records takes the values of [check.BacklogRecord].
 	Log, Records *history.Log
 	Nodes        []Node
+	// Spares holds the other nodes to which a backlog may be handed.
+	Spares []Node
 	// Host is the subscribers' address. It is the clients' host, so that no network fault can explain a lost event.
 	Host string
 	// Dir is a directory on the disk that holds the nodes' data.
@@ -147,7 +150,7 @@ func (b *Backlogs) Finish(ctx context.Context) {
 
 // queued counts the events that wait on any node. Those that were handed over may arrive after the newest one.
 func (b *Backlogs) queued(ctx context.Context) (events int) {
-	for _, n := range b.Nodes {
+	for _, n := range slices.Concat(b.Nodes, b.Spares) {
 		c := newClient(n)
 		for _, f := range b.feeds {
 			subscribers, _ := c.Subscribers(ctx, f.topic) // the checks report a node that does not respond
