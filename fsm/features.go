@@ -38,7 +38,13 @@ const (
 	//     databases; older nodes refuse them as unknown, so they are used before the cluster has this version
 	Version5 = 5
 
-	// Version6 is the cluster version of the next release.
+	// Version6 adds:
+	//   - refusing any copy of a command whose [Command.Base] is too old
+	//   - replicated addresses of other clusters ([SetGateways]), and [ReplaceCluster]
+	//   - 4,096 remembered versions of a synchronized file, instead of 64
+	//   - peer calls that hand over backlogs, report their size, and count the events that a removal discards
+	//   - the peer call federation.node, and optional fields in hellos, joins and removals; older nodes refuse the call
+	//     and ignore the fields, so they are used before the cluster has this version
 	Version6 = 6
 
 	// ProgramVersion is the newest cluster version that this binary supports.
