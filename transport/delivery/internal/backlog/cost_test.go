@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery/internal/spool/crashfs"
 )
 
 func TestStalledCursorsCostNoVisitsAndNoWrites(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		const readers, events, size = 300, 50, 100
 		g, visits := open(t, crashfs.New(), readers, Config{}), 0
 		add := func(e Entry) { g.log.Append(e, func(Reader) { visits++ }) }
@@ -33,7 +33,7 @@ func TestStalledCursorsCostNoVisitsAndNoWrites(t *testing.T) {
 }
 
 func TestEventsForOneCursorCopyNoSharedEvents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		const readers, rounds, size = 10, 300, 2000
 		g := open(t, crashfs.New(), readers, Config{})
 		for n := 0; n < 2*rounds; n += 2 {
@@ -59,7 +59,7 @@ func TestEventsForOneCursorCopyNoSharedEvents(t *testing.T) {
 }
 
 func TestEventsReturnedByManyCursorsAreStoredOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		g := open(t, crashfs.New(), 20, Config{})
 		g.publish(0, 5, 4000)
 		for _, r := range g.readers {
@@ -74,7 +74,7 @@ func TestEventsReturnedByManyCursorsAreStoredOnce(t *testing.T) {
 }
 
 func TestStreamsThatStallAtDifferentTimesShareTheirEvents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		g := open(t, crashfs.New(), 0, Config{Memory: 1 << 20})
 		starts := []int{100, 0, 1500}
 		for range starts {
@@ -129,7 +129,7 @@ func TestSlowSyncsAndOtherBacklogsDoNotLimitAReader(t *testing.T) {
 
 func TestCrashCostsASlowReaderAtMostTwoSecondsOfItsEvents(t *testing.T) {
 	for _, burst := range []int{0, 2000} {
-		synctest.Test(t, func(t *testing.T) {
+		virtual.Test(t, func(t *testing.T) {
 			g := open(t, crashfs.New(), 1, Config{})
 			g.publish(0, burst+450, 8)
 			g.readers[0].take(burst)
@@ -163,11 +163,11 @@ func TestReservationOutrunsTheDropsOfAFullQueue(t *testing.T) {
 
 func TestOnlyACursorThatIsFarBehindMovesToDiskAtOnce(t *testing.T) {
 	for _, perRound := range []int{0, 8} {
-		synctest.Test(t, func(t *testing.T) {
+		virtual.Test(t, func(t *testing.T) {
 			g := open(t, crashfs.New(), 2, Config{})
 			for round := range 40 {
 				g.publish(16*round, 16*round+16, 64<<10)
-				synctest.Wait()
+				virtual.Wait()
 				g.readers[0].poll(perRound)
 				if got := g.readers[1].poll(16); len(got) != 16 {
 					t.Fatalf("a reader that keeps up had to wait for the disk in round %d", round)
@@ -208,7 +208,7 @@ func TestAlarmWakesACursorOnceAtItsThreshold(t *testing.T) {
 }
 
 func TestWrittenEventsStayInSpareMemoryWhileTheirReaderMoves(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		const memory = 1 << 20
 		g := open(t, crashfs.New(), 1, Config{Memory: memory})
 		g.publish(0, 500, 1000)

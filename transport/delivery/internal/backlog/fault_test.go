@@ -7,16 +7,16 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery/internal/spool/crashfs"
 )
 
 // spooled runs a test with one reader that has that many events on disk.
 func spooled(t *testing.T, events, size int, test func(*testing.T, *rig, *testReader)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		g := open(t, crashfs.New(), 1, Config{})
 		g.publish(0, events, size)
 		time.Sleep(time.Second)
@@ -66,7 +66,7 @@ func TestOnlyASegmentThatStaysUnreadableIsDropped(t *testing.T) {
 			return nil
 		})
 		r.expect(sequence(100, 200))
-		synctest.Wait()
+		virtual.Wait()
 		if lost, cause := r.losses(); lost != 100 || !errors.Is(cause, syscall.EIO) {
 			t.Errorf("reported loss = %d, %v; want 100 and the read error", lost, cause)
 		}
@@ -136,7 +136,7 @@ func TestDroppedEventsDoNotComeBackAfterLaterOnes(t *testing.T) {
 }
 
 func TestEventsShedFromMemoryLeaveTheSpooledOnesThroughRestarts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		g := open(t, crashfs.New(), 2, Config{Memory: 64 << 10})
 		g.publish(0, 10, 1000)
 		time.Sleep(time.Second)

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery/internal/spool/crashfs"
 )
 
@@ -21,7 +21,7 @@ func eachSeed(t *testing.T, seeds uint64, test func(*testing.T, *rand.Rand)) {
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { test(t, rand.New(rand.NewPCG(seed, 0))) })
+			virtual.Test(t, func(t *testing.T) { test(t, rand.New(rand.NewPCG(seed, 0))) })
 		})
 	}
 }
@@ -123,7 +123,7 @@ func (m *model) run(ticks, maxSize int, extra func()) {
 func (m *model) checkImages(bounded bool) {
 	m.Close()
 	m.disk.On(crashfs.Changed, nil)
-	synctest.Wait()
+	virtual.Wait()
 	for _, image := range m.images {
 		after := open(m.t, image.disk, len(m.owed), Config{Sync: -1})
 		for i, r := range after.readers {
@@ -221,7 +221,7 @@ func TestFaultsRepeatNothingAndCountEveryLoss(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		for i, r := range m.readers {
 			m.receive(i, r.drain())
-			synctest.Wait()
+			virtual.Wait()
 			reported, _ := r.losses()
 			if missing := m.skipped[i] + len(m.owed[i]) - trimmed[i]; missing != reported || missing != int(r.State().Lost) {
 				t.Errorf("reader %d misses %d events; %d are reported and %d counted", i, missing, reported, r.State().Lost)
