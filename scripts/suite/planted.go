@@ -40,7 +40,7 @@ var bugs = []bug{
 		[]check.ID{check.EventsLinkCost}},
 	{"id-reused", "a new topic gets the id of a destroyed one", workloads{"graph"}, schedule.Kill, 1,
 		[]check.ID{check.StableIdentities}},
-	{"checksum-ignored", "corrupt peer traffic is accepted", workloads{"graph", "routes"}, schedule.Corrupt, 1,
+	{"checksum-ignored", "corrupt peer traffic is accepted", workloads{"graph", "routes"}, schedule.Corrupt, 35,
 		[]check.ID{check.EqualReplicas, check.LogReplay, check.Durability, check.StaleReads,
 			check.Linearizability, check.NoCrash}},
 	{"vote-forgotten", "a restarted node forgets its term and its vote", workloads{"graph"}, schedule.Kill, 1100,
