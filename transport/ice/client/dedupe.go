@@ -18,9 +18,11 @@ const (
 )
 
 func dedupeContext(origin string, seq uint64, cluster string) proto.Context {
-	return proto.NewContext(map[string]string{
-		KeyOrigin: origin, KeySequence: strconv.FormatUint(seq, 10), linkkey.Cluster: cluster,
-	})
+	entries := map[string]string{KeyOrigin: origin, KeySequence: strconv.FormatUint(seq, 10)}
+	if cluster != "" {
+		entries[linkkey.Cluster] = cluster
+	}
+	return proto.NewContext(entries)
 }
 
 // defaultOrigins limits a Dedupe to about 40 MB. Each link of each sending node is an origin.

@@ -190,7 +190,10 @@ func (s *link) fill(b *batch) (more bool) {
 	for _, ev := range s.inFlight {
 		b.forward = append(b.forward, ev.Parts())
 	}
-	b.buf = proto.AppendForward(b.buf, s.id, s.target, s.context(), b.forward)
+	b.buf = proto.AppendForward(b.buf, s.id, s.target, s.context(s.remote.Cluster), b.forward)
+	if len(b.buf)-n > limit { // the cluster's id is optional, and must not lower the size limit of events
+		b.buf = proto.AppendForward(b.buf[:n], s.id, s.target, s.context(""), b.forward)
+	}
 	b.addGrowth(n)
 	b.entries = append(b.entries, entry{id: s.id, end: b.size})
 	return false
@@ -206,7 +209,7 @@ func (s *link) MaxTail() int {
 	defer s.mu.Unlock()
 	const slack = 32 // for the rest of the target, a growing sequence number, and the event's size prefix
 	target := max(len(s.target), len(s.remote.Identity.Category)+len(s.remote.Identity.Name))
-	return s.client.maxTail(forwardOverhead + target + len(s.context()) + slack)
+	return s.client.maxTail(forwardOverhead + target + len(s.context("")) + slack)
 }
 
 // takeNext moves the next events from the queue to inFlight, and reports whether there were any.
@@ -222,7 +225,7 @@ func (s *link) takeNext(limit int) bool {
 
 // dropTooLarge drops the events of inFlight that would not fit in a message even alone.
 func (s *link) dropTooLarge(limit int) {
-	overhead := forwardOverhead + len(s.target) + len(s.context())
+	overhead := forwardOverhead + len(s.target) + len(s.context(""))
 	s.inFlight = slices.DeleteFunc(s.inFlight, func(ev *delivery.Event) bool {
 		e := ev.Parts()
 		if proto.EventSize(&e)+overhead <= limit {
@@ -234,11 +237,11 @@ func (s *link) dropTooLarge(limit int) {
 }
 
 // context returns the request context, by which another floe cluster detects duplicates.
-func (s *link) context() proto.Context {
+func (s *link) context(cluster string) proto.Context {
 	if s.origin == "" {
 		return nil
 	}
-	return dedupeContext(s.origin, s.seq, s.remote.Cluster)
+	return dedupeContext(s.origin, s.seq, cluster)
 }
 
 func (s *link) written([]entry) {
