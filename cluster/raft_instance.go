@@ -109,6 +109,7 @@ func newRaftInstance(n *Node) (_ *raftInstance, err error) {
 		FreeBytes: space.Usable, Reclaiming: &space.Reclaiming,
 	}
 	ri.leader = &membership.Leader{
+		Halted:  func() bool { return n.state.Halted() != nil },
 		Process: n.self, Settings: n.cfg.membership(), Cluster: n.life.Cluster(), Raft: ri.raft, Followers: gate,
 		Peers: n.peers, Book: n.peers.Book, Keys: n.keys.Ring, Problems: n.problems, CallAddress: n.rpc.CallAddress,
 		View: n.state.View, Propose: n.Propose, Changing: make(chan struct{}, 1),

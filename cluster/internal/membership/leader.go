@@ -58,6 +58,8 @@ type Leader struct {
 	Propose     func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 	// Changing is a semaphore that allows one membership change at a time. It must have a capacity of 1.
 	Changing chan struct{}
+	// Halted, if set, reports whether the local state has stopped applying entries.
+	Halted func() bool
 
 	transferFailed atomic.Pointer[time.Time] // when an attempt to transfer leadership last failed
 	removing       atomic.Pointer[string]    // the id of the node whose removal is in progress

@@ -63,12 +63,21 @@ func (l *Leader) Yield(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.PollTimeout+2*l.Election)
 	defer cancel()
 	best, err := l.successor(ctx)
-	if err != nil || best.CanStore() != nil {
+	if err != nil || l.canSucceed(best) != nil {
 		return
 	}
 	if err := l.transferTo(ctx, best.ID); err != nil {
 		l.Log.Info("leadership transfer failed", "reason", err)
 	}
+}
+
+// canSucceed returns nil if a node can store changes once it leads. A halted leader serves no reads, so no follower
+// can report that it keeps up; its space, halt and role decide then.
+func (l *Leader) canSucceed(h discovery.Hello) error {
+	if l.Halted != nil && l.Halted() {
+		h.CannotStore = ""
+	}
+	return h.CanStore()
 }
 
 // transferTo transfers leadership to a node, and waits before each attempt until that node has caught up. The wait is
@@ -104,7 +113,7 @@ func (l *Leader) awaitCaughtUp(ctx context.Context, id string) error {
 	for l.Raft.Leads() {
 		h, ok := l.Peers.Poll(ctx, id)[id]
 		if ok {
-			applied, unable = h.Applied, h.CanStore()
+			applied, unable = h.Applied, l.canSucceed(h)
 		}
 		if h.Halted {
 			return rpc.Refuse(rpc.CodeLagging, "node %s stopped applying entries and cannot lead", id)
