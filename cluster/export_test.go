@@ -75,3 +75,6 @@ func (n *Node) InterceptProposals(f func(commands int, serve func() ([]byte, err
 		return f(len(g), func() ([]byte, error) { return n.servePropose(ctx, from, body) })
 	})
 }
+
+// ForgetCaughtUp makes a follower distrust its replica, as it does just after a start.
+func (n *Node) ForgetCaughtUp() { n.instance.Load().caughtUp.Store(false) }

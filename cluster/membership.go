@@ -6,7 +6,9 @@ import (
 	"maps"
 	"time"
 
+	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/membership"
+	"floe/cluster/internal/rpc"
 	"floe/cluster/wake"
 	"floe/fsm"
 )
@@ -118,12 +120,25 @@ func (n *Node) Remove(ctx context.Context, id string, force bool, from string) (
 	if id == n.ID() && !force {
 		return Removal{Online: true, Voter: true}, n.Leave(ctx, from)
 	}
-	request := membership.RemoveRequest{ID: id, Force: force, From: from}
-	if member, known := n.View().Member(id); known && n.checkStoring() == nil { // otherwise the record may be old
-		request.Incarnation = member.Incarnation
+	incarnation, err := n.newestIncarnation(ctx, id)
+	if err != nil {
+		return Removal{}, publicError(err)
 	}
-	removal, err := n.member.Remove(ctx, request)
+	removal, err := n.member.Remove(ctx, membership.RemoveRequest{ID: id, Incarnation: incarnation, Force: force, From: from})
 	return Removal(removal), publicError(err)
+}
+
+// newestIncarnation returns a bound that a node's current incarnation does not exceed, and any later one does. If the
+// local record may be old, the bound comes from the leader's commit index.
+func (n *Node) newestIncarnation(ctx context.Context, id string) (uint64, error) {
+	member, known := n.View().Member(id)
+	if known && (n.checkStoring() == nil || n.LeaderID() == n.ID()) {
+		return member.Incarnation, nil
+	}
+	ctx, cancel := rpc.WithTimeout(ctx)
+	defer cancel()
+	index, err := n.readIndex(ctx)
+	return max(member.Incarnation, lifecycle.MaxIncarnation(index)), err
 }
 
 // serveRecheck makes this node check its membership. The leader calls it on a node that it has just removed.

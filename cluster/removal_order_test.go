@@ -104,6 +104,22 @@ func TestLateCopyOfARemovalSparesTheNodeThatJoinedAgain(t *testing.T) {
 	}
 }
 
+func TestLateCopyOfARemovalThroughALaggingNodeSparesTheNodeThatJoinedAgain(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		leader, lagging := c.Leader(), c.Follower()
+		n := c.Add()
+		c.WaitVoters(4)
+		lagging.ForgetCaughtUp()
+		await := delayCall(c, "cluster.remove", 1)
+		must(t, second(lagging.Remove(t.Context(), n.Name, false, "test")))
+		waitFor(c, "the node to idle", func() bool { return idles(n) })
+		must(t, n.Join(t.Context(), leader.Address, "test"))
+		await()
+		must(t, n.Ready())
+	})
+}
+
 func TestLateCopyOfAJoinDoesNotUndoARemoval(t *testing.T) {
 	for _, newLeader := range []bool{false, true} {
 		t.Run(fmt.Sprint("new leader=", newLeader), func(t *testing.T) {

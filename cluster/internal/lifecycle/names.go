@@ -45,6 +45,10 @@ func NewIncarnation(lastIndex uint64) uint64 {
 	return (lastIndex+1)<<incarnationBits | binary.BigEndian.Uint64(b[:])&(1<<incarnationBits-1)
 }
 
+// MaxIncarnation returns the highest incarnation that a log can have admitted by index. All that are issued from then
+// on are higher.
+func MaxIncarnation(index uint64) uint64 { return (index+1)<<incarnationBits - 1 }
+
 // IssuedAfter reports whether an incarnation was issued when the leader's log was longer than lastIndex.
 func IssuedAfter(incarnation, lastIndex uint64) bool {
 	return lastIndex+1 < incarnation>>incarnationBits

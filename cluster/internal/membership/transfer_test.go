@@ -65,6 +65,15 @@ func TestYieldNeedsASuccessorThatCanStoreChanges(t *testing.T) {
 		"down":    {failing("Poll", io.EOF), "", ""},
 		"full":    {func(c *fakeCluster) { c.hellos["n2"].Full = true }, "", ""},
 		"behind":  {func(c *fakeCluster) { c.hellos["n2"].Applied-- }, "", "transfer failed"},
+		"not caught up": {func(c *fakeCluster) {
+			c.hellos["n2"].CannotStore, c.Halted = "catching up", func() bool { return false }
+		}, "", ""},
+		"not caught up with a halted leader": {func(c *fakeCluster) {
+			c.hellos["n2"].CannotStore, c.Halted = "catching up", func() bool { return true }
+		}, "Offer n2", ""},
+		"full, with a halted leader": {func(c *fakeCluster) {
+			c.hellos["n2"].Full, c.Halted = true, func() bool { return true }
+		}, "", ""},
 	} {
 		run(t, name, func(t *testing.T) {
 			c := newCluster(t, fsm.ProgramVersion, "vv").arrange(test.arrange)
