@@ -110,6 +110,34 @@ func CheckDir(dir string) error {
 	return checkWritable(dir)
 }
 
+// ProbeDir returns an error if [CheckDir] would fail, as far as that is known without writing anything.
+func ProbeDir(dir string) error {
+	const writeAndSearch = 0o3
+	dir = filepath.Clean(dir)
+	nearest := dir
+	_, err := os.Lstat(nearest)
+	for errors.Is(err, fs.ErrNotExist) && nearest != filepath.Dir(nearest) {
+		nearest = filepath.Dir(nearest)
+		_, err = os.Lstat(nearest)
+	}
+	switch info, err := os.Stat(nearest); {
+	case err != nil:
+		return fmt.Errorf("data directory %s: %w", dir, err)
+	case !info.IsDir():
+		return fmt.Errorf("data directory %s: is a file, not a directory", dir)
+	}
+	if err := syscall.Access(nearest, writeAndSearch); err != nil {
+		return fmt.Errorf("data directory %s: cannot write to %s: %w", dir, nearest, err)
+	}
+	if nearest == dir {
+		return checkOurs(dir)
+	}
+	if _, size, err := FreeSpace(nearest); err == nil && size == 0 { // such as /sys, which root may write to
+		return fmt.Errorf("data directory %s: the file system of %s stores no files", dir, nearest)
+	}
+	return nil
+}
+
 func makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("create data directory %s: %w", dir, err)

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
+	"floe/cluster/logstore"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
@@ -22,9 +22,10 @@ const configCheckHelp = `Check a configuration without starting a node. The exit
 start with it.
 
 For floe's own TOML file, report every unknown key and invalid value, the settings
-that contradict each other, and the certificates and keys that cannot be read. Run
-it as the node's user and in its working directory. Without FILE, check the file of
---config or FLOE_CONFIG.
+that contradict each other, and a data directory, certificates and keys that cannot
+be used. Warn about keys that have no effect on a node, and route files that would
+not load. Run it as the node's user and in its working directory. Without FILE,
+check the file of --config or FLOE_CONFIG.
 
 An IceBox or IceStorm configuration is read as floe --Ice.Config=FILE would. Print a
 verdict for each property (honoured, irrelevant, unsupported or refused) and the
@@ -56,6 +57,8 @@ type configReport struct {
 	Needed     []string           `json:"needed"`
 	// Errors lists the faults of floe's own file.
 	Errors []string `json:"errors,omitempty"`
+	// Warnings lists the settings that a node would start with, but not use.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func runConfigCheck(ctx context.Context, s *session, c *call) error {
@@ -81,7 +84,7 @@ func runConfigCheck(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
-	report := configReport{Properties: plan.Entries, Needed: []string{}}
+	report := configReport{Properties: plan.Entries, Needed: []string{}, Warnings: ignoredKeyWarnings(c.flags)}
 	for _, l := range planLaunches(c, plan) {
 		err := errors.Join(l.configure(s.stdio), l.config.CheckIceCertificates(), l.checkData(ctx))
 		report.Needed = append(report.Needed, errorLines(err)...)
@@ -116,7 +119,7 @@ func checkOwnFile(ctx context.Context, s *session, c *call, path string) error {
 	}
 	faults := slices.Concat(file.invalid, file.removeInvalidValues(), fillFlags(c.flags, s.stdio, file))
 	s.json = c.bool("json")
-	report := configReport{Properties: []*iceconfig.Entry{}, Needed: []string{}}
+	report := configReport{Properties: []*iceconfig.Entry{}, Needed: []string{}, Warnings: file.ignoredByNode()}
 	if len(faults) == 0 { // otherwise the missing settings would cause misleading errors
 		plan, err := loadIceConfig(ctx, s.stdio, c, c.text("ice-config"))
 		if faults = append(faults, err); err == nil {
@@ -124,6 +127,7 @@ func checkOwnFile(ctx context.Context, s *session, c *call, path string) error {
 				err := l.configure(s.stdio)
 				if err == nil {
 					err = errors.Join(l.config.CheckFiles(), l.config.CheckOverlaps(), l.checkJoinToken())
+					report.Warnings = append(report.Warnings, errorLines(l.config.CheckRouteFiles())...)
 				}
 				faults = append(faults, err, l.checkData(ctx))
 			}
@@ -183,6 +187,7 @@ func printReport(s *session, r configReport) {
 		s.linef("%s: %s: %s: %s", e.Where(), e.Name, verdict, e.Reason)
 	}
 	s.printEach("%s", r.Errors)
+	s.printEach("warning: %s", r.Warnings)
 	s.printEach("needed: %s", r.Needed)
 	if len(r.Needed) > 0 {
 		s.linef("%s", propertyHint)
@@ -202,9 +207,9 @@ func (l *launch) checkJoinToken() (err error) {
 	return err
 }
 
-// checkData returns an error if the data directory cannot be created or the IceStorm database cannot be imported.
+// checkData returns an error if the data directory cannot be used or the IceStorm database cannot be imported.
 func (l *launch) checkData(ctx context.Context) (err error) {
-	if _, err := os.Stat(l.config.DataDir); errors.Is(err, syscall.ENOTDIR) && l.service.Transient == nil {
+	if err := logstore.ProbeDir(l.config.DataDir); err != nil && l.service.Transient == nil {
 		return err
 	}
 	if l.config.IceImport != nil && !l.hasState() {

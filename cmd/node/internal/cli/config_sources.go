@@ -119,6 +119,9 @@ func applySettings(flags *pflag.FlagSet, std stdio) (*settingsFile, error) {
 	if len(file.invalid) > 0 {
 		return nil, usagef("--config %v", errors.Join(file.invalid...))
 	}
+	if flags.Lookup("bootstrap-expect") != nil { // the flags of a node
+		_ = flags.SetAnnotation("config", ignoredKeys, file.ignoredByNode())
+	}
 	return file, errors.Join(fillFlags(flags, std, file)...)
 }
 

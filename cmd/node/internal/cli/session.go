@@ -35,6 +35,8 @@ type session struct {
 	selected *client.Client
 	// meter shows the progress of a slow command. It is nil unless stderr is a terminal.
 	meter *meter
+	// configWarnings are printed when a node has started.
+	configWarnings []string
 }
 
 // newSession creates a session from a command's flags.

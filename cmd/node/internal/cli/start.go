@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
@@ -45,6 +46,7 @@ func startCommands() []*command {
 
 // runStart runs the configured nodes until ctx is done.
 func runStart(ctx context.Context, s *session, c *call) error {
+	s.configWarnings = ignoredKeyWarnings(c.flags)
 	err := s.start(ctx, c)
 	if err != nil {
 		_ = s.notify(statusAssignment(string(errorText(err)))) // the error is also printed
@@ -99,7 +101,7 @@ type started struct {
 	Listeners map[string]string `json:"listeners"`
 	// Plain maps each plaintext listener to the remote address ranges that may use it.
 	Plain map[string][]string `json:"plain"`
-	// Warnings describes the listeners that bypass authentication.
+	// Warnings describes the listeners that bypass authentication, and the keys of --config that have no effect.
 	Warnings []string `json:"warnings,omitempty"`
 	// Notes explains who can reach a node that runs in place of icebox.
 	Notes []string `json:"notes,omitempty"`
@@ -139,6 +141,7 @@ func logListeners(log hclog.Logger, n server.Info) {
 
 // printStarted prints the summary: as one line of JSON if the log format is JSON, and in colour on a terminal.
 func (s *session) printStarted(st started) error {
+	st.Warnings = slices.Concat(st.Warnings, s.configWarnings)
 	if s.json {
 		return s.printJSONLine(st)
 	}

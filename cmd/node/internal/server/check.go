@@ -6,6 +6,9 @@ import (
 	"net/netip"
 
 	"github.com/hashicorp/go-hclog"
+
+	"floe/cmd/node/internal/server/filesync"
+	"floe/routing"
 )
 
 // CheckFiles reads the certificates, keys and other files that a node needs in order to start with c, which must have
@@ -18,6 +21,23 @@ func (c Config) CheckFiles() error {
 	n := &Node{options: o, log: hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off})}
 	_, err = oldManagerFile(o.NBIConfig)
 	return errors.Join(n.openTLS(), err)
+}
+
+// CheckRouteFiles returns an error for each route file that would not load. A node starts nevertheless.
+func (c Config) CheckRouteFiles() error {
+	var errs []error
+	log, options := hclog.NewNullLogger(), routing.Options{RefuseReserved: c.RefuseReserved}
+	if c.SeedRoutes != "" {
+		if _, err := (&seed{path: c.SeedRoutes, options: options}).read(); err != nil {
+			errs = append(errs, fmt.Errorf("seed-routes %s would not load: %w", c.SeedRoutes, err))
+		}
+	}
+	if c.RoutesFile != "" {
+		if err := (&filesync.Routes{Path: c.RoutesFile, Limit: RoutesLimit, Options: options, Log: log}).Check(); err != nil {
+			errs = append(errs, fmt.Errorf("routes-file %s would not load: %w", c.RoutesFile, withoutPath(err)))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // CheckOverlaps returns an error for each pair of listeners that would use the same port on one address.

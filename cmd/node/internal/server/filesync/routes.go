@@ -87,6 +87,14 @@ func (r *Routes) report(err error) {
 	}
 }
 
+// Check reads and parses the file, and loads nothing. It must not be called beside Run.
+func (r *Routes) Check() error {
+	if err := r.read(); err != nil {
+		return err
+	}
+	return r.file.err
+}
+
 func (r *Routes) read() error {
 	info, err := os.Stat(r.Path)
 	switch f := r.file; {
