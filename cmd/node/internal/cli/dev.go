@@ -93,7 +93,7 @@ func serveDev(ctx context.Context, s *session, c *call, cluster *devCluster, pla
 	if err := cluster.start(ctx); err != nil {
 		return err
 	}
-	if err := printDev(s, cluster); err != nil {
+	if err := printDev(s, cluster, planner.avoided); err != nil {
 		return err
 	}
 	cluster.reportExits(ctx)
@@ -171,7 +171,7 @@ type devNodeSummary struct {
 	Restart []string `json:"restart"`
 }
 
-func printDev(s *session, cluster *devCluster) error {
+func printDev(s *session, cluster *devCluster, avoided string) error {
 	summary := devSummary{Data: cluster.dir, Add: cluster.spare.command(cluster.program)}
 	var addresses []string
 	for _, n := range cluster.nodes {
@@ -191,6 +191,10 @@ func printDev(s *session, cluster *devCluster) error {
 	s.linef("floe %s is ready. Data and logs are in %s\n", binaryVersion(), blue(cluster.dir))
 	if err := printDevNodes(s, cluster.nodes); err != nil {
 		return err
+	}
+	if avoided != "" {
+		s.linef("\n%s %s is in use, perhaps by another floe, so this cluster moved to other ports than usual.",
+			s.paint("33")("Note:"), avoided)
 	}
 	last := cluster.nodes[len(cluster.nodes)-1]
 	s.linef("\nWeb UI:\n  %s", blue("http://"+addresses[0]+"/"))

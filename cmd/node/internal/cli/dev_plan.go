@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -30,6 +31,8 @@ type devPlanner struct {
 	flags  *pflag.FlagSet
 	// claims holds the sockets that reserve the chosen ports; see claim.
 	claims []io.Closer
+	// avoided is the first listener that was in use, so that a node has other ports than usual.
+	avoided string
 }
 
 // newDevPlanner validates the user's flags of floe start.
@@ -94,6 +97,7 @@ func (p *devPlanner) plan(dir string, ids []string) ([]*devNode, error) {
 		if busy, err = p.claim(config); err != nil {
 			return nil, err
 		} else if len(busy) > 0 {
+			p.avoided = cmp.Or(p.avoided, busy[0])
 			continue
 		}
 		n := &devNode{id: ids[len(nodes)], listeners: map[string]string{}}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"floe/transport/http/api"
 	"floe/transport/http/client"
@@ -117,6 +118,34 @@ func (s *session) identify(ctx context.Context, address, cluster string) identit
 	defer node.Close()
 	status, err := node.Status(ctx)
 	return identity{address, status, err, cluster}
+}
+
+// identifyTimeout limits how long an unresponsive address delays a command that does not need it.
+const identifyTimeout = 2 * time.Second
+
+// checkOneCluster returns an error if the nodes in --addr belong to different clusters. Commands would then change
+// whichever responds first.
+func (s *session) checkOneCluster(ctx context.Context) error {
+	addresses := s.config.Addresses
+	if len(addresses) < 2 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
+	defer cancel()
+	clusters := make([]string, len(addresses))
+	var asking sync.WaitGroup
+	for i, address := range addresses {
+		asking.Go(func() { clusters[i] = s.identify(ctx, address, "").status.ClusterID })
+	}
+	asking.Wait()
+	first := slices.IndexFunc(clusters, func(id string) bool { return id != "" })
+	for i, id := range clusters {
+		if id != "" && id != clusters[first] {
+			return fmt.Errorf("--addr (or FLOE_ADDR) names nodes of different clusters: %s is in %s, and %s in %s",
+				addresses[first], clusters[first], addresses[i], id)
+		}
+	}
+	return nil
 }
 
 // addressesOf returns the HTTP addresses that a node in --addr knows for the member id, with the scheme of that node.

@@ -102,6 +102,9 @@ func runReady(ctx context.Context, s *session, c *call) error {
 		}
 		return struct{}{}, node.Ready(ctx)
 	})
+	if err == nil {
+		err = s.checkOneCluster(ctx)
+	}
 	return s.printDone(api.Done{Message: "ready"}, err)
 }
 

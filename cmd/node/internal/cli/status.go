@@ -100,7 +100,12 @@ func briefStatus(st api.Status) (brief api.Status, rest string) {
 }
 
 func runStatus(ctx context.Context, s *session, c *call) error {
+	checked := make(chan error, 1)
+	go func() { checked <- s.checkOneCluster(ctx) }()
 	st, err := s.client.Status(ctx)
+	if mixed := <-checked; mixed != nil {
+		st.Problems = slices.Insert(st.Problems, 0, mixed.Error())
+	}
 	if err != nil {
 		return err
 	}
