@@ -208,6 +208,10 @@ func (t *Topic) drop(r *Receiver, cause error) {
 	r.mu.Unlock()
 	counts := r.close(Removed)
 	h.gone.add(counts)
+	if t.gone == nil {
+		t.gone = new(Counts)
+	}
+	t.gone.add(counts)
 	h.discard(new(r.identify()), int(counts.Dropped[Removed]), cause)
 }
 

@@ -106,7 +106,10 @@ type Hub struct {
 	open    map[*Topic]struct{} // topics that have receivers
 	cluster string              // id of the cluster that the receivers belong to
 	gone    Counts              // total counts of closed receivers
-	pruned  time.Time           // time of the last pruneTopics
+
+	goneIncoming uint64 // the events that destroyed topics had received
+
+	pruned time.Time // time of the last pruneTopics
 
 	resumed, suspended, stopped bool
 	adoptions                   int // see awaitAdoptions
@@ -242,6 +245,7 @@ func (h *Hub) pruneTopics(v *fsm.View) {
 	h.topics.Range(func(id, t any) bool {
 		if _, open := h.open[t.(*Topic)]; !open && v.Graph.ByID(id.(topics.ID)) == nil {
 			h.topics.CompareAndDelete(id, t)
+			h.goneIncoming += t.(*Topic).published.Load() + t.(*Topic).arrived.Load()
 		}
 		return true
 	})

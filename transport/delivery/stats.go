@@ -14,6 +14,8 @@ type Stats struct {
 	Topics []TopicStats
 	// Total is the sum over all receivers, including closed ones.
 	Total Counts
+	// Incoming is the sum of Published and Arrived over all topics, including destroyed ones.
+	Incoming uint64
 }
 
 // TopicStats holds the counters of one topic on this node.
@@ -26,6 +28,8 @@ type TopicStats struct {
 	Arrived uint64
 	// Receivers lists the topic's subscribers and its links that leave the cluster, in order of creation.
 	Receivers []ReceiverStats
+	// Closed is the sum over the topic's former receivers.
+	Closed Counts
 	// Passed counts the events that crossed each link, keyed by the link's serial.
 	Passed map[uint64]uint64
 }
@@ -56,7 +60,7 @@ type ReceiverStats struct {
 func (h *Hub) Stats() Stats {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := Stats{Total: h.gone}
+	s := Stats{Total: h.gone, Incoming: h.goneIncoming}
 	now := h.budget.Now()
 	h.topics.Range(func(_, t any) bool {
 		s.add(t.(*Topic).stats(now))
@@ -68,6 +72,7 @@ func (h *Hub) Stats() Stats {
 
 func (s *Stats) add(t TopicStats) {
 	s.Topics = append(s.Topics, t)
+	s.Incoming += t.Published + t.Arrived
 	for i := range t.Receivers {
 		s.Total.add(t.Receivers[i].Counts)
 	}
@@ -75,6 +80,9 @@ func (s *Stats) add(t TopicStats) {
 
 func (t *Topic) stats(now int64) TopicStats {
 	s := TopicStats{ID: t.id, Name: t.name, Published: t.published.Load(), Arrived: t.arrived.Load()}
+	if t.gone != nil {
+		s.Closed = *t.gone
+	}
 	for _, r := range t.receivers {
 		s.Receivers = append(s.Receivers, r.stats(now))
 	}

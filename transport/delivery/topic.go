@@ -26,6 +26,7 @@ type Topic struct {
 	receivers map[uint64]*Receiver // subscribers and external links, by serial
 	seen      *topics.Topic        // the topic's state at the last sweep
 	passed    map[uint64]*atomic.Uint64
+	gone      *Counts // total counts of closed receivers; nil until there is one
 }
 
 // ID returns the topic's id.

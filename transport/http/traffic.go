@@ -67,7 +67,8 @@ func allTraffic(v *fsm.View, stats delivery.Stats, natives Natives) (out []api.T
 
 func topicTraffic(v *fsm.View, t *topics.Topic, counted delivery.TopicStats, streams delivery.Counts) api.TopicTraffic {
 	out := api.TopicTraffic{Name: t.Name, Published: counted.Published, Arrived: counted.Arrived,
-		Offered: streams.Offered, Delivered: streams.Delivered, Dropped: streams.Lost(), Queued: streams.Queued}
+		Offered: streams.Offered + counted.Closed.Offered, Delivered: streams.Delivered + counted.Closed.Delivered,
+		Dropped: streams.Lost() + counted.Closed.Lost(), Queued: streams.Queued}
 	for _, r := range counted.Receivers {
 		out.Offered += r.Offered
 		out.Delivered += r.Delivered
@@ -99,6 +100,9 @@ type NodeTraffic struct {
 	Topics    []api.TopicTraffic    `json:"topics"`
 	Endpoints []api.EndpointTraffic `json:"endpoints"`
 	Routes    []api.RouteTraffic    `json:"routes"`
+	// Published and Subjects are as in [api.Top]. Nodes below cluster version 6 may omit them.
+	Published uint64             `json:"published,omitempty"`
+	Subjects  api.SubjectTraffic `json:"subjects,omitzero"`
 }
 
 // top sums the counters of all nodes. It needs no leader.
@@ -114,9 +118,14 @@ func (s *trafficService) top(ctx context.Context, _ *http.Request) (api.Top, err
 		n := visibleTraffic(permissionsIn(ctx), by[id])
 		out.Nodes = append(out.Nodes, id)
 		out.Events, out.Messages = sum(out.Events, n.Events), sum(out.Messages, n.Messages)
+		var listed uint64
 		for _, t := range n.Topics {
 			addTopic(topics, t)
+			listed += t.Published + t.Arrived
 		}
+		out.Published += cmp.Or(n.Published, listed)
+		out.Subjects.Published += n.Subjects.Published
+		out.Subjects.Counts = sum(out.Subjects.Counts, n.Subjects.Counts)
 		for _, e := range n.Endpoints {
 			old, known := endpoints[e.Name]
 			if !known {

@@ -71,6 +71,7 @@ func (c *Client) Close() {
 	c.queue.close()
 	if _, subscribed := n.clients[c]; subscribed {
 		delete(n.clients, c)
+		c.queue.addTo(n.closed)
 		n.notifyChanged()
 	}
 }

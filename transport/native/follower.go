@@ -187,6 +187,7 @@ func (n *Native) PublishSubject(ctx context.Context, name string, m Message) err
 	r := eventRouters.Get().(*eventRouter)
 	r.subject = append(r.subject[:0], name...)
 	r.route(n, 0, ev, nil, true)
+	n.counts.withoutTopic.Add(1)
 	return nil
 }
 

@@ -108,8 +108,14 @@ const pruneInterval = 10 * time.Second
 func (n *Native) pruneTallies() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	g := n.config.Group.View().Graph
 	for c := range n.clients {
-		c.queue.forgetDestroyed(n.config.Group.View().Graph)
+		c.queue.forgetDestroyed(g)
+	}
+	for id := range n.closed {
+		if id != 0 && g.ByID(id) == nil {
+			delete(n.closed, id)
+		}
 	}
 }
 

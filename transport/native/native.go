@@ -99,6 +99,8 @@ type Native struct {
 	groups   map[pattern]*subscription // the index entries of the local queue group members
 	waiters  waiters
 	resumed  chan struct{} // closed and replaced when an inlet is acknowledged, fails or stops
+
+	closed map[topics.ID]delivery.Counts // the counters of former subscribers
 }
 
 // interest maps each topic to the subscribers and nodes that want its events. It is immutable; see rebuildInterest.
@@ -107,7 +109,7 @@ type interest struct {
 	remote map[topics.ID][]*outlet
 }
 
-type counts struct{ offered, delivered, dropped, between atomic.Uint64 }
+type counts struct{ offered, delivered, dropped, between, withoutTopic atomic.Uint64 }
 
 // Stats holds the counters since this node started. An event counts once for each native subscriber of this node.
 type Stats struct {
@@ -120,13 +122,15 @@ type Stats struct {
 	DroppedBetween uint64
 	// Subscriptions counts the subscriptions by subject. Their events are included above.
 	Subscriptions int
+	// PublishedWithoutTopic counts the events published through this node on subjects that name no topic.
+	PublishedWithoutTopic uint64
 }
 
 // New returns a Native without subscribers. Register it as a tap of the hub, pass the streams that other nodes open to
 // Serve, and call Run.
 func New(config Config) *Native {
 	n := &Native{
-		config: config, log: config.Log,
+		config: config, log: config.Log, closed: map[topics.ID]delivery.Counts{},
 		local: map[*Subscriber]struct{}{}, outlets: map[*outlet]struct{}{}, inlets: map[string]*inlet{},
 		clients: map[*Client]struct{}{}, groups: map[pattern]*subscription{},
 		changed: make(chan struct{}), resumed: make(chan struct{}),
@@ -270,6 +274,7 @@ func (n *Native) Stats() Stats {
 	s := Stats{
 		Offered: n.counts.offered.Load(), Delivered: n.counts.delivered.Load(), Dropped: n.counts.dropped.Load(),
 		Subscribers: len(n.local), Topics: len(n.wants.Load().local), DroppedBetween: n.counts.between.Load(),
+		PublishedWithoutTopic: n.counts.withoutTopic.Load(),
 	}
 	for sub := range n.local {
 		s.Queued += sub.queue.len()
@@ -281,11 +286,12 @@ func (n *Native) Stats() Stats {
 	return s
 }
 
-// ByTopic returns the counters of this node's current subscribers, summed by topic.
+// ByTopic returns the counters of this node's current and former subscribers, summed by topic. Subjects that name
+// no topic have the id 0.
 func (n *Native) ByTopic() map[topics.ID]delivery.Counts {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	all := map[topics.ID]delivery.Counts{}
+	all := maps.Clone(n.closed)
 	for s := range n.local {
 		s.queue.addTo(all)
 	}

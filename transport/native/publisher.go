@@ -95,7 +95,11 @@ func (n *Native) lookUp(name string) (t *delivery.Topic, events bool) {
 
 // Commit moves the published messages into the queues of their subscribers.
 func (p *publisher) Commit() {
-	if p.topic != nil && p.uncounted > 0 {
+	switch {
+	case p.uncounted == 0:
+	case p.topic == nil:
+		p.router.native.counts.withoutTopic.Add(uint64(p.uncounted))
+	default:
 		p.topic.CountPublished(p.uncounted)
 	}
 	p.router.commit()

@@ -262,10 +262,12 @@ func (q *queue) unsent() int {
 func (q *queue) addTo(all map[topics.ID]delivery.Counts) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.countDrops()
+	if !q.closed { // close has counted what it dropped
+		q.countDrops()
+	}
 	waiting := uint64(q.events.Waiting())
 	for id, t := range q.byTopic {
-		if t.put == 0 || id == 0 {
+		if t.put == 0 {
 			continue
 		}
 		queued := (t.put - t.taken - t.dropped) * waiting / max(1, waiting+q.untallied)
@@ -285,7 +287,7 @@ func (q *queue) forgetDestroyed(g *topics.Graph) {
 	defer q.mu.Unlock()
 	if len(q.byTopic) > 2*g.Len()+1 {
 		maps.DeleteFunc(q.byTopic, func(id topics.ID, t *tally) bool {
-			return t.put == t.taken+t.dropped && g.ByID(id) == nil
+			return t.put == t.taken+t.dropped && id != 0 && g.ByID(id) == nil
 		})
 	}
 }

@@ -114,6 +114,7 @@ func (s *Subscriber) Close() {
 	n.seq++
 	n.rebuildInterest()
 	s.queue.close()
+	s.queue.addTo(n.closed)
 }
 
 // noteLoss tells all subscribers and followers of dropped events or of a gap. n.mu must be held.

@@ -80,7 +80,8 @@ type TopicTraffic struct {
 	// outside the cluster, or as RMR messages.
 	Published uint64 `json:"published"`
 	Arrived   uint64 `json:"arrived"`
-	// Offered, Delivered, Dropped and Queued are summed over current subscribers and links that leave the cluster.
+	// Offered, Delivered, Dropped and Queued are summed over subscribers and links that leave the cluster, including
+	// former ones.
 	Offered   uint64 `json:"offered"`
 	Delivered uint64 `json:"delivered"`
 	Dropped   uint64 `json:"dropped"`
@@ -110,11 +111,21 @@ type Top struct {
 	// Events and Messages are totals over all receivers, including removed ones.
 	Events   Counts `json:"events"`
 	Messages Counts `json:"messages"`
+	// Published counts all events that were published, on a topic or not, or that arrived from outside the cluster.
+	Published uint64 `json:"published"`
+	// Subjects sums the counters of all subjects that name no topic.
+	Subjects SubjectTraffic `json:"subjects"`
 	// Topics holds the busiest topics of each node, sorted by name. Endpoints holds the destinations of RMR messages.
 	// Routes holds the busiest routes of each node, sorted by message type and subscription id.
 	Topics    []TopicTraffic    `json:"topics"`
 	Endpoints []EndpointTraffic `json:"endpoints"`
 	Routes    []RouteTraffic    `json:"routes"`
+}
+
+// SubjectTraffic holds the counters of subjects that name no topic.
+type SubjectTraffic struct {
+	Published uint64 `json:"published"`
+	Counts
 }
 
 // RouteTraffic counts the messages that nodes forwarded by the routes of one message type and subscription id. Messages

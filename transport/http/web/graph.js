@@ -145,7 +145,7 @@ export class Graph {
     const flow = svg('text', { class: 'rate', x: spot.x, y: spot.y + 11, 'text-anchor': 'middle' });
     const plate = svg('rect', { x: spot.x - measure(cost) / 2 - 5, y: spot.y - 9, width: measure(cost) + 10, height: 17, rx: 5 });
     labels.append(svg('g', { class: 'label' }, svg('title', {}, `${plain(l.from)} → ${plain(l.to)}, cost ${l.cost}`), plate, words, flow));
-    this.edges.push({ l, path, words, flow, plate, spot });
+    this.edges.push({ l, path, words, flow, plate, spot, down });
   }
 
   mark() {
@@ -183,10 +183,12 @@ export class Graph {
     for (const [e, cell] of this.cells ?? []) write(cell, amount(this.rates.link(e).rate) + '/s');
   }
 
-  // label writes a rate below a link's cost, on a plate that keeps the line off both.
-  label({ l, words, flow, plate, spot }, text) {
+  // label writes text below a link's cost. A plate keeps the line off the cost, and off the text only if the line runs
+  // down through it. A plate as wide as the text would hide most of a short horizontal arrow.
+  label({ l, words, flow, plate, spot, down }, text) {
     if (flow.textContent === text) return;
     write(flow, text);
+    if (!down) return flow.setAttribute('y', spot.y + 18);
     const width = Math.max(measure(costText(l.cost)), measure(text)) + 10;
     plate.setAttribute('width', width);
     plate.setAttribute('x', spot.x - width / 2);

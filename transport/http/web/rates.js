@@ -41,17 +41,19 @@ export class Rates {
     if (all) for (const m of [this.topics, this.links]) for (const [key, f] of m) if (f.at !== now) m.delete(key); // they are gone
     this.inflow.clear();
     for (const l of this.links.values()) if (!l.remote && l.rate > 0) this.inflow.set(l.to, (this.inflow.get(l.to) ?? 0) + l.rate);
-    this.record(answer.events, comparable, now);
+    this.record(answer, comparable, now);
   }
 
-  // record updates the totals, and adds the rates to the timeline if they could be computed. events holds the
-  // cluster's counters, which include subjects without a topic, if the answer has them.
-  record(events, comparable, now) {
+  // record updates the totals, and adds the rates to the timeline if they could be computed. The totals of GET /v1/top
+  // include subjects without a topic.
+  record({ events, published, subjects }, comparable, now) {
     const all = [...this.topics.values()], sum = (of) => all.reduce((n, t) => n + of(t), 0);
     const was = comparable ? this.total : undefined;
     const counts = events ?? { delivered: sum((t) => t.delivered), dropped: sum((t) => t.dropped), queued: sum((t) => t.queued) };
     this.total = {
-      ...counts, at: now, published: sum((t) => t.published + t.arrived), rate: sum((t) => t.rate),
+      ...counts, at: now, published: published ?? sum((t) => t.published + t.arrived),
+      rate: published === undefined ? sum((t) => t.rate) : pace(was, { published }, now, (c) => c.published),
+      subjects: subjects && { ...subjects, at: now, rate: pace(was?.subjects, subjects, now, (c) => c.published) },
       out: pace(was, counts, now, (c) => c.delivered), lost: pace(was, counts, now, (c) => c.dropped),
     };
     if (!comparable) return;

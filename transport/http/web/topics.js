@@ -144,6 +144,7 @@ export class Topics {
     }
     return [el('dl', { class: 'facts counters' },
       ...fact('Published', 'incoming', whole(f.published), rate(f.rate)), ...f.arrived ? fact('From outside', 'incoming', whole(f.arrived)) : [],
+      ...f.subjects?.published ? fact('Without a topic', 'incoming', whole(f.subjects.published), rate(f.subjects.rate)) : [],
       ...over ? fact('Over links', 'incoming', '', rate(over)) : [],
       ...fact('Delivered', 'delivered', whole(f.delivered), rate(f.out)), ...fact('Dropped', 'dropped', whole(f.dropped), rate(f.lost), f.dropped > 0),
       ...fact('Backlog', 'backlog', whole(f.queued))), charts(timeline.points(name))];

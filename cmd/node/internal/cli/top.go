@@ -57,6 +57,7 @@ type topRates struct {
 	Events    rates          `json:"events"`
 	Messages  rates          `json:"messages"`
 	Topics    []topicRate    `json:"topics"`
+	Subjects  subjectRate    `json:"subjects"`
 	Links     []linkRate     `json:"links"`
 	Endpoints []endpointRate `json:"endpoints"`
 	Routes    []routeRate    `json:"routes"`
@@ -77,6 +78,12 @@ type topicRate struct {
 	Arrived   float64 `json:"arrived"`
 	rates
 	Failing int `json:"failing"`
+}
+
+// subjectRate sums the subjects that name no topic.
+type subjectRate struct {
+	Published float64 `json:"published"`
+	rates
 }
 
 type linkRate struct {
@@ -173,6 +180,7 @@ func ratesOf(prev, now api.Top, elapsed time.Duration) topRates {
 	out := topRates{Seconds: elapsed.Seconds(), Nodes: now.Nodes, Missing: now.Missing,
 		Events: counts(prev.Events, now.Events), Messages: counts(prev.Messages, now.Messages),
 		Topics: []topicRate{}, Links: []linkRate{}, Endpoints: []endpointRate{}, Routes: []routeRate{}}
+	out.Subjects = subjectRate{per(prev.Subjects.Published, now.Subjects.Published), counts(prev.Subjects.Counts, now.Subjects.Counts)}
 	topics, links, endpoints := map[string]api.TopicTraffic{}, map[[2]string]uint64{}, map[string]api.Counts{}
 	for _, t := range prev.Topics {
 		topics[t.Name] = t
@@ -321,6 +329,10 @@ func (r *topRates) write(to io.Writer) {
 		func(t topicRate) string {
 			return sprintf("%.1f\t%.1f\t%s%d\t  %s", t.Published, t.Arrived, t.cells(), t.Failing, script.QuoteTopic(t.Name))
 		})
+	if r.Subjects != (subjectRate{}) {
+		table(to, "\nPUBLISHED\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\t  SUBJECTS", []subjectRate{r.Subjects},
+			func(s subjectRate) string { return sprintf("%.1f\t%s  all that name no topic", s.Published, s.cells()) })
+	}
 	writeBacklogs(to, r.Backlogs)
 	table(to, "\nFORWARDED\t  LINK", r.Links, func(l linkRate) string {
 		return sprintf("%.1f\t  %s to %s", l.Forwarded, script.QuoteTopic(l.From), l.To)

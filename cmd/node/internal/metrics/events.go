@@ -23,6 +23,8 @@ var (
 	topicArrived   = counter("floe_topic_arrived_total", "Events that reached a topic over links from outside the cluster, or as RMR messages.", "topic")
 	topicFailing   = gauge("floe_topic_receivers_failing", "Receivers of a topic that can't be reached now.", "topic")
 
+	subjectsPublished = counter("floe_subjects_published_total", "Events published through this node on subjects that name no topic.")
+
 	linkForwarded = counter("floe_link_forwarded_total", "Events forwarded by a link, including links within the cluster.", "topic", "target")
 
 	nativeTopics      = gauge("floe_native_topics", "Topics that this node's event streams subscribe to.")
@@ -52,6 +54,7 @@ func (s samples) native(stats native.Stats) {
 	s.put(eventsDelivered, float64(stats.Delivered), "native")
 	s.put(eventsDropped, float64(stats.Dropped), "native", delivery.QueueFull.String())
 	s.put(eventsQueued, float64(offered-past), "native")
+	s.put(subjectsPublished, float64(stats.PublishedWithoutTopic))
 	s.put(nativeTopics, float64(stats.Topics))
 	s.put(nativeSubscribers, float64(stats.Subscribers))
 	s.put(natsSubscriptions, float64(stats.Subscriptions))

@@ -80,9 +80,13 @@ func messageCounts(c relay.Counts) api.Counts {
 
 // nodeTraffic returns this node's counters for its busiest topics, endpoints and routes.
 func (n *Node) nodeTraffic() http.NodeTraffic {
-	events, messages := n.hub.Stats(), n.relay.Stats()
-	t := http.NodeTraffic{Events: eventCounts(events, n.native.Stats()), Messages: messageCounts(messages.Total),
+	events, messages, streams := n.hub.Stats(), n.relay.Stats(), n.native.Stats()
+	t := http.NodeTraffic{Events: eventCounts(events, streams), Messages: messageCounts(messages.Total),
 		Topics: http.TopicFigures(n.cluster.View(), events, n.native, metrics.MaxTopics)}
+	c := n.native.ByTopic()[0]
+	t.Published = events.Incoming + streams.PublishedWithoutTopic
+	t.Subjects = api.SubjectTraffic{Published: streams.PublishedWithoutTopic,
+		Counts: api.Counts{Offered: c.Offered, Delivered: c.Delivered, Dropped: c.Lost(), Queued: c.Queued}}
 	links := 0
 	for i := range t.Topics {
 		of := &t.Topics[i]

@@ -1,0 +1,53 @@
+package cli
+
+import (
+	"errors"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+)
+
+func TestTopCountsEveryPublishAndNeverFalls(t *testing.T) {
+	_, address := start(t, "--nats", "127.0.0.1:0")
+	node := client.New(client.Config{Addresses: []string{address}, Timeout: time.Minute})
+	defer node.Close()
+	top := func() api.Top {
+		top, err := node.Top(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return top
+	}
+	mustRun(t, address, "create", "A")
+	conn, err := nats.Connect(statusOf(t, address).Listeners["nats"], nats.Timeout(time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_, err = conn.SubscribeSync(">")
+	for _, subject := range []string{"A", "orders.new", "orders.new", "A", "orders.old"} {
+		err = errors.Join(err, conn.Publish(subject, nil))
+	}
+	if err := errors.Join(err, conn.FlushTimeout(time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	mustRun(t, address, "pub", "--subject", "orders.new", "text")
+	waitFor(t, func() bool { return top().Events.Delivered == 6 })
+	conn.Close()
+	waitFor(t, func() bool { return statusOf(t, address).Nodes[0].Connections["nats"] == 0 })
+
+	got := top()
+	want := api.SubjectTraffic{Published: 4, Counts: api.Counts{Offered: 4, Delivered: 4}}
+	if got.Published != 6 || got.Subjects != want || got.Topics[0].Delivered != 2 || got.Topics[0].Offered != 2 {
+		t.Errorf("after the subscriber has left: %+v", got)
+	}
+	rates := ratesOf(api.Top{}, got, 2*time.Second)
+	if text := rates.text(); !regexp.MustCompile(`2.0 +2.0 +2.0 +0.0 +0 +all that name no topic`).MatchString(text) {
+		t.Errorf("no row for subjects in\n%s", text)
+	}
+}
