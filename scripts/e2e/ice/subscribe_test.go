@@ -178,9 +178,15 @@ func TestFrozenSubscriberUsesBoundedMemory(t *testing.T) {
 	s := harness.Service(n)
 	admin(t, s, "create A")
 	sub := peers.Subscribe(t, s, peers.CPP, "A", "--qos", "retryCount=-1", "--print", "summary")
-	fast := peers.Subscribe(t, s, peers.CPP, "A", "--mode", "oneway", "--print", "summary")
+	fast := peers.Subscribe(t, s, peers.CPP, "A", "--mode", "oneway", "--print", "summary", "--expect", fmt.Sprint(events))
 	sub.Signal(syscall.SIGSTOP)
-	peers.Publish(t, s, peers.CPP, "A", "--count", fmt.Sprint(events), "--size", fmt.Sprint(size))
+	// The limit applies to the other subscriber too, so each round fits into its queue.
+	const round = 750
+	for sent := 0; sent < events; sent += round {
+		peers.Publish(t, s, peers.CPP, "A", "--count", fmt.Sprint(round), "--seq-start", fmt.Sprint(sent), "--size", fmt.Sprint(size))
+		harness.WaitMetricEqual(t, n, float64(sent+round), "floe_events_delivered_total", `face="ice"`)
+	}
+	fast.Wait()
 	harness.WaitMetricEqual(t, n, 2*events, "floe_events_offered_total", `face="ice"`)
 	harness.WaitMetric(t, n, func(v float64) bool { return v <= bound/size }, "floe_events_queued", `face="ice"`)
 	// Allow twice the queue limit for the garbage collector, plus some overhead. All events together would take 117

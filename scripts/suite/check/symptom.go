@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Symptom tells whether the effect of a fault was visible.
+// Symptom reports whether the effect of a fault was visible.
 type Symptom string
 
 // The results of looking for a symptom.

@@ -28,7 +28,7 @@ type sequence struct {
 	victim string
 	// stopped maps each node that is down to the key of its kill in faults.
 	stopped map[string]int
-	// sighting tells whether the sequence reached the state that it tests.
+	// sighting reports whether the sequence reached the state that it tests.
 	sighting check.Sighting
 	// err collects the errors of the lab and the refusals of the cluster, which end the play.
 	err error
