@@ -9,10 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
-	"floe/cluster/logstore"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
@@ -86,7 +84,7 @@ func runConfigCheck(ctx context.Context, s *session, c *call) error {
 	}
 	report := configReport{Properties: plan.Entries, Needed: []string{}, Warnings: ignoredKeyWarnings(c.flags)}
 	for _, l := range planLaunches(c, plan) {
-		err := errors.Join(l.configure(s.stdio), l.config.CheckIceCertificates(), l.checkData(ctx))
+		err := errors.Join(l.configure(s.stdio), l.Config.CheckIceCertificates(), l.CheckData(ctx))
 		report.Needed = append(report.Needed, errorLines(err)...)
 	}
 	report.OK = plan.Err() == nil && len(report.Needed) == 0
@@ -126,10 +124,10 @@ func checkOwnFile(ctx context.Context, s *session, c *call, path string) error {
 			for _, l := range planLaunches(c, plan) {
 				err := l.configure(s.stdio)
 				if err == nil {
-					err = errors.Join(l.config.CheckFiles(), l.config.CheckOverlaps(), l.checkJoinToken())
-					report.Warnings = append(report.Warnings, errorLines(l.config.CheckRouteFiles())...)
+					err = errors.Join(l.Config.CheckFiles(), l.Config.CheckOverlaps(), l.checkJoinToken())
+					report.Warnings = append(report.Warnings, errorLines(l.Config.CheckRouteFiles())...)
 				}
-				faults = append(faults, err, l.checkData(ctx))
+				faults = append(faults, err, l.CheckData(ctx))
 			}
 			faults = append(faults, plan.Err())
 			report.Properties = append(report.Properties, plan.Entries...)
@@ -200,20 +198,9 @@ func printReport(s *session, r configReport) {
 }
 
 // checkJoinToken returns an error if a new node cannot read its join token. A node that has joined no longer reads it.
-func (l *launch) checkJoinToken() (err error) {
-	if !l.hasState() {
-		_, err = joinToken(l.flags)
-	}
-	return err
-}
-
-// checkData returns an error if the data directory cannot be used or the IceStorm database cannot be imported.
-func (l *launch) checkData(ctx context.Context) (err error) {
-	if err := logstore.ProbeDir(l.config.DataDir); err != nil && l.service.Transient == nil {
-		return err
-	}
-	if l.config.IceImport != nil && !l.hasState() {
-		_, err = l.readDatabase(ctx, hclog.NewNullLogger())
+func (l launch) checkJoinToken() (err error) {
+	if !l.HasState() {
+		_, err = joinToken(l.Flags)
 	}
 	return err
 }

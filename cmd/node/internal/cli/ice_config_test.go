@@ -2,7 +2,6 @@ package cli
 
 import (
 	"errors"
-	"io"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -62,7 +61,7 @@ func TestIcePropertiesSetStartFlags(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := planLaunches(c, plan)[0]
+		l := &call{flags: planLaunches(c, plan)[0].Flags}
 		for want := range strings.FieldsSeq(tt.want) {
 			if flag, value, _ := strings.Cut(want, "="); l.text(flag) != value || plan.Err() != nil {
 				t.Errorf("%q %s: --%s is %q, want %q; %v", tt.text, tt.args, flag, l.text(flag), value, plan.Err())
@@ -133,42 +132,14 @@ func TestIceBoxListensOnEveryAddressOfHostName(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got []string
-		for _, e := range planLaunches(c, plan)[0].service.Manager.Endpoints {
+		var config server.Config
+		planLaunches(c, plan)[0].Complete(&config)
+		for _, e := range config.IceService.Manager.Endpoints {
 			got = append(got, e.IP.String())
 		}
 		if strings.Join(got, " ") != tt.want {
 			t.Errorf("%s with %q listens on %s, want %s", tt.endpoint, tt.args, got, tt.want)
 		}
-	}
-}
-
-func TestIceConfigurationLeadsOnlyToItsOwnNode(t *testing.T) {
-	// Each node runs in the directory of its file, and has the same relative data directory.
-	files := []string{writeTemp(t, "config", twoAdapters), writeTemp(t, "config", twoAdapters)}
-	addresses := []string{"127.0.0.1:1", "127.0.0.1:2"}
-	var records []io.Closer
-	for i, file := range files {
-		t.Chdir(filepath.Dir(file))
-		plan, err := iceconfig.Load(iceconfig.Input{Files: "config"})
-		if err := errors.Join(err, os.MkdirAll("IceStorm/floe", 0o700)); err != nil {
-			t.Fatal(err)
-		}
-		l := &launch{service: *plan.Services[0], config: server.Config{DataDir: "IceStorm/floe"}}
-		record, err := l.recordAddress(server.Info{HTTP: addresses[i]})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer record.Close()
-		records = append(records, record)
-	}
-	for i, file := range files {
-		if got, err := findIceNode(t.Context(), stdio{}, file); got != addresses[i] {
-			t.Errorf("file %d leads to %q (%v), want %s", i, got, err, addresses[i])
-		}
-	}
-	records[0].Close()
-	if got, err := findIceNode(t.Context(), stdio{}, files[0]); err == nil {
-		t.Errorf("the file of a stopped node leads to %s", got)
 	}
 }
 

@@ -9,13 +9,15 @@ import (
 	"net/netip"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/icebox"
 	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
@@ -99,51 +101,12 @@ func loadIceConfig(ctx context.Context, std stdio, c *call, files string) (*icec
 	return &iceconfig.Plan{}, nil
 }
 
-// planLaunches returns the nodes to run. It updates the verdicts of the plan's entries that flags override.
-func planLaunches(c *call, plan *iceconfig.Plan) []*launch {
-	if len(plan.Services) == 0 {
-		return []*launch{{flags: c.flags}}
-	}
-	icebox := c.text("icebox") == "true"
-	if !icebox {
-		limitToOneNode(plan)
-	}
-	for _, e := range plan.Others {
-		e.Mark(iceconfig.Refused,
-			"floe runs only IceStorm; move this service to another IceBox, or leave it out with --%s=", e.Name)
-	}
-	var all []*launch
-	for _, service := range plan.Services {
-		all = append(all, newLaunch(c.flags, service, icebox))
-	}
-	if a := plan.Admin; a != nil && all[0].moved && !icebox {
-		for _, e := range []*iceconfig.Entry{a.Object.From, a.Manager.From} {
-			e.Mark(iceconfig.Unsupported,
-				"not opened: flags replace the service's endpoints, so IceBox may still be running")
-		}
-		plan.Admin = nil
-	}
-	all[0].admin = plan.Admin
-	olderData := slices.ContainsFunc(all, (*launch).hasOlderData)
-	for _, l := range all {
-		l.planAddresses(olderData)
+// planLaunches returns the nodes to run.
+func planLaunches(c *call, plan *iceconfig.Plan) (all []launch) {
+	for _, l := range icebox.Launches(plan, c.flags, newStartFlags) {
+		all = append(all, launch{l})
 	}
 	return all
-}
-
-// limitToOneNode reduces the plan to its first IceStorm service, and drops the settings that need --icebox.
-func limitToOneNode(plan *iceconfig.Plan) {
-	for _, e := range plan.Others {
-		e.Mark(iceconfig.Unsupported, "floe runs only IceStorm; this service is not started")
-	}
-	for _, s := range plan.Services[1:] {
-		s.From.Mark(iceconfig.Unsupported,
-			"service %s is not started; floe --Ice.Config=FILE runs every IceStorm service", s.Name)
-	}
-	for _, e := range []*iceconfig.Entry{plan.Stdout, plan.Log} {
-		e.Mark(iceconfig.Unsupported, "applies only to floe --Ice.Config=FILE")
-	}
-	plan.Services, plan.Others, plan.Stdout, plan.Log, plan.IgnoreHangup = plan.Services[:1], nil, nil, nil, false
 }
 
 // prepareProcess applies the plan's process settings. Files stay open until exit.
@@ -177,15 +140,23 @@ func withPropertyHint(err error, plan *iceconfig.Plan) error {
 	return err
 }
 
-func logVerdicts(log hclog.Logger, plan *iceconfig.Plan) {
-	for _, e := range plan.Entries {
-		level := hclog.Debug
-		if e.Warn {
-			level = hclog.Warn
-		} else if e.Verdict == iceconfig.Irrelevant {
-			level = hclog.Info
-		}
-		log.Log(level, "Ice configuration: "+e.Reason, "property", e.Name, "file", e.File, "line", e.Line, "verdict",
-			string(e.Verdict))
+// findIceNode returns the HTTP address of the node that runs in place of icebox with the given configuration files.
+func findIceNode(ctx context.Context, std stdio, files string) (string, error) {
+	c := &call{flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
+	startFlags(c.flags)
+	_ = c.flags.Set("icebox", "true") // cannot fail
+	plan, err := loadIceConfig(ctx, std, c, files)
+	if err != nil {
+		return "", usagef("--ice-config: %v", err)
 	}
+	address, err := icebox.Find(icebox.Launches(plan, c.flags, newStartFlags), files)
+	if errors.Is(err, icebox.ErrSeveral) {
+		return "", usagef("%v", err)
+	}
+	return address, err
+}
+
+func exists(path ...string) bool {
+	_, err := os.Stat(filepath.Join(path...))
+	return err == nil
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"floe/cmd/node/internal/icebox"
 	"floe/cmd/node/internal/server/iceimport"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
@@ -193,9 +194,9 @@ func readIceStorm(ctx context.Context, path, instance string) (source iceSource,
 			path, dir, service.PathProperty())
 	}
 	source.location, source.replica = iceimport.Configured(service), service.Replica
-	if i := slices.IndexFunc(service.Flags, func(f iceconfig.Flag) bool { return f.Name == serviceAtProperty }); i >= 0 {
+	if i := slices.IndexFunc(service.Flags, func(f iceconfig.Flag) bool { return f.Name == icebox.ServiceAtProperty }); i >= 0 {
 		if source.location, err = iceimport.ParseLocation(service.Flags[i].Value); err != nil {
-			return source, fmt.Errorf("%s: Floe.%s: %w", path, serviceAtProperty, err)
+			return source, fmt.Errorf("%s: Floe.%s: %w", path, icebox.ServiceAtProperty, err)
 		}
 	}
 	source.contents, err = iceimport.ReadDatabase(ctx, dir, cmp.Or(instance, service.Instance))
@@ -217,9 +218,6 @@ func chooseService(all []*iceconfig.Service, instance string) (*iceconfig.Servic
 	return nil, fmt.Errorf("several IceStorm services with the instance name %q: "+
 		"give the properties file or the database directory of one", instance)
 }
-
-// serviceAtProperty is the Floe property that corresponds to --service-at.
-const serviceAtProperty = "ServiceAt"
 
 func inFile(path string, err error) error {
 	if err != nil {

@@ -1,4 +1,4 @@
-package cli
+package icebox
 
 import (
 	"net"
@@ -16,11 +16,10 @@ import (
 )
 
 // newLaunch merges a service with the given flags, which override it. planAddresses completes the launch.
-func newLaunch(given *pflag.FlagSet, service *iceconfig.Service, icebox bool) *launch {
-	l := &launch{flags: pflag.NewFlagSet("start", pflag.ContinueOnError), service: *service, icebox: icebox}
+func newLaunch(given, own *pflag.FlagSet, service *iceconfig.Service, icebox bool) *Launch {
+	l := &Launch{Flags: own, service: *service, InPlace: icebox}
 	l.location = iceimport.Configured(service)
-	startFlags(l.flags)
-	l.flags.VisitAll(func(f *pflag.Flag) {
+	l.Flags.VisitAll(func(f *pflag.Flag) {
 		if from := given.Lookup(f.Name); from.Changed {
 			f.Changed, _ = true, f.Value.Set(from.Value.String()) // already validated
 		}
@@ -36,25 +35,25 @@ func newLaunch(given *pflag.FlagSet, service *iceconfig.Service, icebox bool) *l
 }
 
 // planAddresses decides where the node listens. olderData is set if any node of the process has older data.
-func (l *launch) planAddresses(olderData bool) {
-	l.olderData = l.icebox && olderData
+func (l *Launch) planAddresses(olderData bool) {
+	l.olderData = l.InPlace && olderData
 	adapters := []*iceconfig.Adapter{&l.service.Manager, &l.service.Publish}
 	if l.admin != nil {
 		adapters = append(adapters, &l.admin.Object, &l.admin.Manager)
 	}
 	for _, a := range adapters {
 		l.explainEndpoints(a)
-		if l.icebox && !l.olderData {
+		if l.InPlace && !l.olderData {
 			a.Endpoints = onEveryAddress(a.Endpoints)
 		}
 	}
 	if r := l.service.Replica; r != nil && r.Problem == "" {
 		l.listenAsReplica(r)
 	}
-	if l.icebox && !l.olderData { // IceStorm has no limit for one host
+	if l.InPlace && !l.olderData { // IceStorm has no limit for one host
 		l.setDefault("max-per-address", l.text("max-connections"))
 	}
-	if l.icebox || l.service.Replica != nil && !l.flags.Changed("bind") {
+	if l.InPlace || l.service.Replica != nil && !l.Flags.Changed("bind") {
 		l.avoidDefaultPorts()
 	}
 }
@@ -79,19 +78,19 @@ func isOwnAddress(ip netip.Addr) bool {
 }
 
 // anyHost reports whether an endpoint without a host listens on every interface.
-func (l *launch) anyHost() bool { return l.icebox && !l.olderData && !l.flags.Changed("bind") }
+func (l *Launch) anyHost() bool { return l.InPlace && !l.olderData && !l.Flags.Changed("bind") }
 
 // explainEndpoints adds to an adapter's verdict which hosts it serves, if that may be unexpected.
-func (l *launch) explainEndpoints(a *iceconfig.Adapter) {
+func (l *Launch) explainEndpoints(a *iceconfig.Adapter) {
 	hostless := slices.ContainsFunc(a.Endpoints, func(e iceconfig.Endpoint) bool { return !e.IP.IsValid() })
 	switch {
-	case !hostless || l.flags.Changed("bind"):
-	case l.anyHost() && l.flags.Changed("allow-from"):
+	case !hostless || l.Flags.Changed("bind"):
+	case l.anyHost() && l.Flags.Changed("allow-from"):
 		a.From.Mark(iceconfig.Honoured, "no host, so floe listens on every interface, as IceStorm does")
 	case l.anyHost():
 		a.From.Mark(iceconfig.Honoured, "no host, so floe listens on every interface and admits any host, "+
 			"as IceStorm does; Floe.Bind and Floe.AllowFrom restrict that")
-	case l.icebox:
+	case l.InPlace:
 		a.From.Caution(iceconfig.Honoured, "no host, and an earlier floe may have kept such endpoints on %s, "+
 			"so other hosts cannot connect; set Floe.Bind=0.0.0.0 to serve them as IceStorm does", l.text("bind"))
 	default:
@@ -100,26 +99,26 @@ func (l *launch) explainEndpoints(a *iceconfig.Adapter) {
 	}
 }
 
-func (l *launch) text(flag string) string { return l.flags.Lookup(flag).Value.String() }
+func (l *Launch) text(flag string) string { return l.Flags.Lookup(flag).Value.String() }
 
 // setDefault sets a flag unless it is already set. value must be valid.
-func (l *launch) setDefault(flag, value string) {
-	if !l.flags.Changed(flag) {
-		_ = l.flags.Set(flag, value)
+func (l *Launch) setDefault(flag, value string) {
+	if !l.Flags.Changed(flag) {
+		_ = l.Flags.Set(flag, value)
 	}
 }
 
 var withoutPunctuation = strings.NewReplacer("-", "", "_", "", ".", "")
 
-func (l *launch) applyProperty(p iceconfig.Flag) {
+func (l *Launch) applyProperty(p iceconfig.Flag) {
 	var flag *pflag.Flag
-	l.flags.VisitAll(func(f *pflag.Flag) {
+	l.Flags.VisitAll(func(f *pflag.Flag) {
 		if strings.EqualFold(withoutPunctuation.Replace(f.Name), withoutPunctuation.Replace(p.Name)) {
 			flag = f
 		}
 	})
 	switch {
-	case p.Name == serviceAtProperty:
+	case p.Name == ServiceAtProperty:
 		var err error
 		if l.location, err = iceimport.ParseLocation(p.Value); err != nil {
 			p.From.Mark(iceconfig.Refused, "%v", err)
@@ -142,7 +141,7 @@ func (l *launch) applyProperty(p iceconfig.Flag) {
 }
 
 // planListeners removes the service's endpoints of each transport for which a listener flag is given.
-func (l *launch) planListeners() {
+func (l *Launch) planListeners() {
 	s := &l.service
 	for _, a := range []*iceconfig.Adapter{&s.Manager, &s.Publish} {
 		if s.Manager.From == nil || s.Publish.From == nil {
@@ -150,24 +149,24 @@ func (l *launch) planListeners() {
 		}
 		a.Endpoints = slices.DeleteFunc(a.Endpoints, func(e iceconfig.Endpoint) bool {
 			flag := server.IceListener(e.Type)
-			if l.flags.Changed(flag) {
+			if l.Flags.Changed(flag) {
 				l.moved = true
 				a.From.Caution(iceconfig.Irrelevant, "overridden by --%s, whose listeners serve both adapters", flag)
 			}
-			return l.flags.Changed(flag)
+			return l.Flags.Changed(flag)
 		})
 	}
-	byFlag := slices.ContainsFunc([]string{"ice", "ice-ssl", "ice-ws", "ice-wss"}, l.flags.Changed)
+	byFlag := slices.ContainsFunc([]string{"ice", "ice-ssl", "ice-ws", "ice-wss"}, l.Flags.Changed)
 	switch {
-	case s.Manager.From == nil && !byFlag && l.icebox:
+	case s.Manager.From == nil && !byFlag && l.InPlace:
 		s.From.Mark(iceconfig.Refused, "%s.Endpoints is missing", s.Manager.Name)
-	case s.Manager.From != nil || s.Publish.From != nil || l.icebox:
+	case s.Manager.From != nil || s.Publish.From != nil || l.InPlace:
 		l.setDefault("ice", "off")
 	}
 }
 
 // planRegistration decides with which locator, if any, each adapter registers its adapter id.
-func (l *launch) planRegistration() {
+func (l *Launch) planRegistration() {
 	s := &l.service
 	locator, _ := proto.ParseProxy(l.text("ice-locator")) // the server reports an invalid one
 	adapters := []*iceconfig.Adapter{&s.Manager, &s.Publish}
@@ -184,23 +183,23 @@ func (l *launch) planRegistration() {
 			a.IDFrom.Mark(iceconfig.Unsupported,
 				"without Ice.Default.Locator the adapter is not registered, and its proxies are direct")
 			r.ID = ""
-		case l.flags.Changed("ice-adapter-id") && i < 2:
+		case l.Flags.Changed("ice-adapter-id") && i < 2:
 			a.IDFrom.Caution(iceconfig.Irrelevant, "overridden by --ice-adapter-id")
 			r.ID = ""
 		}
 	}
 }
 
-func (l *launch) planReplica() {
+func (l *Launch) planReplica() {
 	s := &l.service
 	r := s.Replica
 	if r == nil {
 		return
 	}
 	const remedy = "; or form the cluster with --join and --bootstrap-expect"
-	ownData := !l.icebox || l.flags.Changed("data")
+	ownData := !l.InPlace || l.Flags.Changed("data")
 	switch {
-	case l.flags.Changed("join") || ownData && l.hasState() && !exists(l.text("data"), replicaMarker):
+	case l.Flags.Changed("join") || ownData && l.HasState() && !exists(l.text("data"), replicaMarker):
 		for _, e := range r.From {
 			e.Caution(iceconfig.Irrelevant, "--join or the existing data directory decides this node's cluster")
 		}
@@ -209,14 +208,14 @@ func (l *launch) planReplica() {
 		r.From[0].Mark(iceconfig.Refused, "%s", r.Problem+remedy)
 	case (len(r.Peers) == 0 || len(r.PeerAdapters) > 0) && r.Node.Registration.Locator.IsNull():
 		r.From[0].Mark(iceconfig.Refused, "set Ice.Default.Locator to find the other replicas"+remedy)
-	case len(r.Peers) > 0 && l.flags.Changed("peer") &&
+	case len(r.Peers) > 0 && l.Flags.Changed("peer") &&
 		!strings.HasSuffix(l.text("peer"), ":"+strconv.Itoa(int(r.Node.Endpoints[0].Port))):
 		r.From[0].Mark(iceconfig.Refused,
 			"--peer is not the port at which the other replicas expect this one: remove it"+remedy)
 	}
 }
 
-func (l *launch) listenAsReplica(r *iceconfig.Replica) {
+func (l *Launch) listenAsReplica(r *iceconfig.Replica) {
 	e, host := r.Node.Endpoints[0], ""
 	if e.IP.IsValid() {
 		host = e.IP.String()
@@ -225,7 +224,7 @@ func (l *launch) listenAsReplica(r *iceconfig.Replica) {
 		if r.ListedIP.Is6() || e.IPVersion == 6 {
 			host = "::"
 		}
-	} else if r.ListedIP.IsValid() && !l.flags.Changed("bind") {
+	} else if r.ListedIP.IsValid() && !l.Flags.Changed("bind") {
 		host = r.ListedIP.String()
 	}
 	l.setDefault("peer", net.JoinHostPort(host, strconv.Itoa(int(e.Port))))
@@ -239,17 +238,17 @@ func (l *launch) listenAsReplica(r *iceconfig.Replica) {
 
 // avoidDefaultPorts moves listeners off their default ports, so that several services can share a host. If an adapter
 // requires TLS, no plaintext listener may offer a way around it.
-func (l *launch) avoidDefaultPorts() {
+func (l *Launch) avoidDefaultPorts() {
 	for _, a := range []*iceconfig.Adapter{&l.service.Publish, &l.service.Manager} { // the last one wins
 		if len(a.Endpoints) == 0 || slices.ContainsFunc(a.Endpoints, func(e iceconfig.Endpoint) bool { return !e.Secure() }) {
 			continue
 		}
 		l.setDefault("http", "off")
-		if !l.flags.Changed("peer") && !l.flags.Changed("join") && l.service.SSL != nil {
+		if !l.Flags.Changed("peer") && !l.Flags.Changed("join") && l.service.SSL != nil {
 			l.peerAdapter = a.Name
 		}
 	}
-	if !l.flags.Changed("join") { // with --join, other nodes expect the default port
+	if !l.Flags.Changed("join") { // with --join, other nodes expect the default port
 		l.setDefault("peer", "127.0.0.1:0")
 	}
 	l.setDefault("http", "127.0.0.1:0")
@@ -257,3 +256,6 @@ func (l *launch) avoidDefaultPorts() {
 		l.setDefault(name, "off")
 	}
 }
+
+// ServiceAtProperty is the Floe property that corresponds to --service-at.
+const ServiceAtProperty = "ServiceAt"

@@ -1,4 +1,4 @@
-package cli
+package icebox
 
 import (
 	"cmp"
@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/hashicorp/go-hclog"
+
 	"floe/cmd/node/internal/server"
 	iceadmin "floe/transport/ice/admin"
 	iceconfig "floe/transport/ice/config"
@@ -18,10 +20,10 @@ import (
 // process runs the nodes of floe start: one, or one for each IceStorm service. The Ice admin object can stop a service
 // and start it again. A node that stops for any other reason shuts the process down.
 type process struct {
-	session  *session
+	host     Host
 	ctx      context.Context // done once the process shuts down
 	shutdown context.CancelFunc
-	launches []*launch
+	launches []*Launch
 	admin    *server.Admin // nil without an admin object
 
 	// starting is held while a service starts again, so that wait sees every node.
@@ -29,14 +31,14 @@ type process struct {
 	running  sync.WaitGroup
 
 	mu        sync.Mutex
-	instances map[*launch]*instance // the latest of each launch
+	instances map[*Launch]*instance // the latest of each launch
 	left      server.Undelivered
 	err       error
 }
 
 // instance is one run of a launch.
 type instance struct {
-	*launch
+	*Launch
 	node    *server.Node
 	address io.Closer // keeps addressFile valid; may be nil
 	stop    context.CancelCauseFunc
@@ -46,9 +48,24 @@ type instance struct {
 // errServiceStopped is the cause with which the admin object stops a single service.
 var errServiceStopped = errors.New("the service was stopped")
 
-// runLaunches runs the nodes until ctx is done, one of them stops, or the Ice admin object requests a shutdown.
-func (s *session) runLaunches(ctx context.Context, plan *iceconfig.Plan, launches []*launch) error {
-	p := &process{session: s, launches: launches, instances: map[*launch]*instance{}}
+// Host is what the command line does for a process.
+type Host struct {
+	Stdout, Stderr io.Writer
+	// Open creates a node from l.Config.
+	Open func(ctx context.Context, l *Launch) (*server.Node, error)
+	// Announce is called when all nodes listen.
+	Announce func(nodes []*server.Node) error
+	// Restarted is called when the node of a stopped service listens again.
+	Restarted func(log hclog.Logger, node server.Info)
+	// Notify reports the status to a service manager while the nodes run.
+	Notify func(ctx context.Context, log hclog.Logger, nodes []*server.Node, status func() string)
+	// Stopped is called when all nodes have stopped.
+	Stopped func(left server.Undelivered) error
+}
+
+// Run runs the nodes until ctx is done, one of them stops, or the Ice admin object requests a shutdown.
+func Run(ctx context.Context, host Host, plan *iceconfig.Plan, launches []*Launch) error {
+	p := &process{host: host, launches: launches, instances: map[*Launch]*instance{}}
 	p.ctx, p.shutdown = context.WithCancel(ctx)
 	defer p.shutdown()
 	var opened []*instance
@@ -75,7 +92,7 @@ func (s *session) runLaunches(ctx context.Context, plan *iceconfig.Plan, launche
 		defer p.admin.Close()
 	}
 	if err == nil {
-		err = s.announce(plan, launches, nodes)
+		err = host.Announce(nodes)
 	}
 	if err != nil {
 		p.shutdown()
@@ -86,30 +103,36 @@ func (s *session) runLaunches(ctx context.Context, plan *iceconfig.Plan, launche
 		p.run(in)
 	}
 	p.starting.Unlock()
-	s.notifyState(p.ctx, nodes[0].Log(), nodes, p.status)
+	host.Notify(p.ctx, nodes[0].Log(), nodes, p.status)
 	p.wait()
-	return cmp.Or(p.err, s.printStopped(p.left))
+	return cmp.Or(p.err, host.Stopped(p.left))
 }
 
 func (p *process) startAdmin(plan *iceconfig.Plan, nodes []*server.Node) (err error) {
 	if plan.Admin != nil {
 		p.admin, err = server.StartAdmin(nodes, iceadmin.Process{
 			Shutdown: p.shutdown, StartService: p.startService, StopService: p.stopService,
-			Stdout: p.session.out, Stderr: p.session.err,
+			Stdout: p.host.Stdout, Stderr: p.host.Stderr,
 		})
 	}
 	return err
 }
 
 // open creates a node, which listens but does not serve yet.
-func (p *process) open(l *launch) (in *instance, err error) {
-	l.config.LogOutput = p.session.err
-	in = &instance{launch: l, done: make(chan struct{})}
-	if in.node, err = l.open(p.ctx); err != nil {
+func (p *process) open(l *Launch) (in *instance, err error) {
+	l.Config.LogOutput = p.host.Stderr
+	in = &instance{Launch: l, done: make(chan struct{})}
+	if err := l.Config.FindReplicas(p.ctx); err != nil {
+		return nil, err
+	}
+	if err := l.prepareData(); err != nil {
+		return nil, err
+	}
+	if in.node, err = p.host.Open(p.ctx, l); err != nil {
 		in.release()
 		return nil, err
 	}
-	if l.icebox {
+	if l.InPlace {
 		if in.address, err = l.recordAddress(in.node.Info()); err != nil {
 			in.node.Log().Warn("cannot record the HTTP address, so commands need --addr", "error", err)
 		}
@@ -132,7 +155,7 @@ func (p *process) run(in *instance) {
 	ctx, in.stop = context.WithCancelCause(p.ctx)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.instances[in.launch] = in
+	p.instances[in.Launch] = in
 	p.running.Go(func() {
 		defer close(in.done)
 		left, err := in.node.Run(ctx)
@@ -158,11 +181,11 @@ func (p *process) wait() {
 }
 
 // launchOf returns the launch of a service. The admin object passes only the names of existing services.
-func (p *process) launchOf(service string) *launch {
-	return p.launches[slices.IndexFunc(p.launches, func(l *launch) bool { return l.service.Name == service })]
+func (p *process) launchOf(service string) *Launch {
+	return p.launches[slices.IndexFunc(p.launches, func(l *Launch) bool { return l.service.Name == service })]
 }
 
-func (p *process) latest(l *launch) *instance {
+func (p *process) latest(l *Launch) *instance {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.instances[l]
@@ -191,7 +214,7 @@ func (p *process) startService(service string) error {
 		return err
 	}
 	p.admin.Attach(in.node)
-	logListeners(in.node.Log(), in.node.Info())
+	p.host.Restarted(in.node.Log(), in.node.Info())
 	in.node.AwaitRegistration()
 	p.run(in)
 	return nil

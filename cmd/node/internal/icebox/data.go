@@ -1,11 +1,15 @@
-package cli
+package icebox
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+
+	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/server/iceimport"
@@ -29,44 +33,45 @@ func exists(path ...string) bool {
 
 func hasState(dir string) bool { return exists(dir, "identity.json") }
 
-func (l *launch) hasState() bool { return hasState(l.text("data")) }
+// HasState reports whether the node has run before.
+func (l *Launch) HasState() bool { return hasState(l.text("data")) }
 
 // hasOlderData reports whether the node may have run before without anyHostMarker. A transient service leaves nothing
 // behind that could tell.
-func (l *launch) hasOlderData() bool {
-	return l.service.Transient != nil || l.hasState() && !exists(l.text("data"), anyHostMarker)
+func (l *Launch) hasOlderData() bool {
+	return l.service.Transient != nil || l.HasState() && !exists(l.text("data"), anyHostMarker)
 }
 
 // planData chooses the data directory.
-func (l *launch) planData() {
+func (l *Launch) planData() {
 	s := &l.service
 	name := "floe"
 	if s.Replica != nil {
 		name += "-" + strconv.Itoa(s.Replica.ID)
 	}
 	dir := filepath.Join(s.Database, name)
-	if s.Freeze != nil && s.FreezeHome != "" && l.icebox && !hasState(dir) { // v0.3.0 used dir even then
+	if s.Freeze != nil && s.FreezeHome != "" && l.InPlace && !hasState(dir) { // v0.3.0 used dir even then
 		dir = filepath.Join(s.FreezeHome, name)
 	}
-	if s.Replica != nil || l.icebox {
+	if s.Replica != nil || l.InPlace {
 		l.setDefault("data", dir)
 	}
-	if l.hasState() {
+	if l.HasState() {
 		s.Transient.Mark(iceconfig.Unsupported, "%s already holds persistent state, which is served and kept",
 			l.text("data"))
 		s.Transient = nil
-	} else if l.flags.Changed("join") {
+	} else if l.Flags.Changed("join") {
 		s.Transient.Mark(iceconfig.Unsupported, "a node that joins a cluster keeps its state on disk")
 		s.Transient = nil
 	}
-	if l.icebox && s.Transient == nil && !exists(s.Database, "data.mdb") {
+	if l.InPlace && s.Transient == nil && !exists(s.Database, "data.mdb") {
 		l.planFreeze()
 	}
 }
 
 // planFreeze handles a service whose database is in the format of Ice 3.6 and older. A new node does not start beside
 // one, because its clients would find their topics and subscriptions gone.
-func (l *launch) planFreeze() {
+func (l *Launch) planFreeze() {
 	s := &l.service
 	from, dirs := s.Freeze, []string{s.Database}
 	if from == nil {
@@ -74,7 +79,7 @@ func (l *launch) planFreeze() {
 	} else if from != s.From {
 		dirs = append(dirs, s.FreezeHome, from.Value)
 	}
-	if i := slices.IndexFunc(dirs, iceimport.IsFreezeDatabase); i >= 0 && !l.hasState() {
+	if i := slices.IndexFunc(dirs, iceimport.IsFreezeDatabase); i >= 0 && !l.HasState() {
 		from.Mark(iceconfig.Refused, "%s holds a database of Ice 3.6 or older, which floe cannot read: %s, and set "+
 			"%s=NEW; to start without it, move its files away", dirs[i], iceimport.FreezeRemedy, s.PathProperty())
 	} else {
@@ -84,16 +89,16 @@ func (l *launch) planFreeze() {
 }
 
 // prepareData creates the data directory of a transient service, or the markers of a new node.
-func (l *launch) prepareData() (err error) {
+func (l *Launch) prepareData() (err error) {
 	if l.service.Transient != nil {
 		l.temporary, err = os.MkdirTemp("", transientPrefix)
-		l.config.DataDir = l.temporary
+		l.Config.DataDir = l.temporary
 		return err
 	}
-	dir := l.config.DataDir
+	dir := l.Config.DataDir
 	var missing []string
 	for marker, wanted := range map[string]bool{
-		replicaMarker: l.service.Replica != nil, anyHostMarker: l.icebox && !l.olderData,
+		replicaMarker: l.service.Replica != nil, anyHostMarker: l.InPlace && !l.olderData,
 	} {
 		if wanted && !exists(dir, marker) {
 			missing = append(missing, marker)
@@ -113,4 +118,29 @@ func (l *launch) prepareData() (err error) {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, marker), nil, 0o600))
 	}
 	return errors.Join(err, logstore.SyncDir(dir), lock.Release())
+}
+
+// CheckData returns an error if the data directory cannot be used or the IceStorm database cannot be imported.
+func (l *Launch) CheckData(ctx context.Context) (err error) {
+	if err := logstore.ProbeDir(l.Config.DataDir); err != nil && l.service.Transient == nil {
+		return err
+	}
+	if l.Config.IceImport != nil && !l.HasState() {
+		_, err = l.readDatabase(ctx, hclog.NewNullLogger())
+	}
+	return err
+}
+
+// readDatabase returns the import of the service's own database, or nil if there is none.
+func (l *Launch) readDatabase(ctx context.Context, log hclog.Logger) (*iceimport.Import, error) {
+	contents, err := l.Config.IceImport.Read(ctx)
+	if contents == nil {
+		return nil, err
+	}
+	planned, err := iceimport.Plan(ctx, contents, l.location, iceimport.Adapter{})
+	if err != nil {
+		return nil, fmt.Errorf("%w; %s", err, iceimport.PropertyRemedy)
+	}
+	planned.Log(log)
+	return planned, nil
 }

@@ -1,7 +1,6 @@
-package cli
+package icebox
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,8 +12,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-
-	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
@@ -56,12 +53,13 @@ func (r *addressRecord) runs(s *iceconfig.Service) bool {
 }
 
 // recordAddress writes addressFile. The record is valid until the returned file is closed.
-func (l *launch) recordAddress(node server.Info) (io.Closer, error) {
+func (l *Launch) recordAddress(node server.Info) (io.Closer, error) {
 	address := node.HTTP
-	if bound, err := netip.ParseAddrPort(firstOf(node.Listeners["http"])); err == nil && bound.Addr().IsLoopback() {
+	first, _, _ := strings.Cut(node.Listeners["http"], " ")
+	if bound, err := netip.ParseAddrPort(first); err == nil && bound.Addr().IsLoopback() {
 		address = bound.String() // it cannot be reached at the --advertise address
 	}
-	f, err := os.OpenFile(filepath.Join(l.config.DataDir, addressFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(filepath.Join(l.Config.DataDir, addressFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +95,7 @@ func readAddress(dir string) (*addressRecord, error) {
 }
 
 // findRunning returns the record of the node that runs l's service, or nil.
-func (l *launch) findRunning() (*addressRecord, error) {
+func (l *Launch) findRunning() (*addressRecord, error) {
 	if l.service.Transient != nil {
 		entries, err := os.ReadDir(os.TempDir())
 		for _, e := range entries {
@@ -124,16 +122,11 @@ func (l *launch) findRunning() (*addressRecord, error) {
 	return nil, nil
 }
 
-// findIceNode returns the HTTP address of the node that runs in place of icebox with the given configuration files.
-func findIceNode(ctx context.Context, std stdio, files string) (string, error) {
-	c := &call{flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
-	startFlags(c.flags)
-	_ = c.flags.Set("icebox", "true") // cannot fail
-	plan, err := loadIceConfig(ctx, std, c, files)
-	if err != nil {
-		return "", usagef("--ice-config: %v", err)
-	}
-	launches := planLaunches(c, plan)
+// ErrSeveral means that a configuration does not lead to a single node.
+var ErrSeveral = errors.New("several services")
+
+// Find returns the HTTP address of the running node among launches. files names their configuration in errors.
+func Find(launches []*Launch, files string) (string, error) {
 	var address string
 	var running []string
 	for _, l := range launches {
@@ -154,7 +147,7 @@ func findIceNode(ctx context.Context, std stdio, files string) (string, error) {
 	case len(running) == 1:
 		return address, nil
 	case len(running) > 1:
-		return "", usagef("%s runs several services; choose one: %s", files, strings.Join(running, ", "))
+		return "", fmt.Errorf("%s runs %w; choose one: %s", files, ErrSeveral, strings.Join(running, ", "))
 	case launches[0].service.Transient != nil:
 		return "", noIceNode("no node of this user runs %s with its data in %s", files, os.TempDir())
 	case filepath.IsAbs(dir):
