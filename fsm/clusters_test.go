@@ -89,3 +89,11 @@ func TestRevertAcrossReplacementRestoresOnlyTheCost(t *testing.T) {
 		t.Errorf("link = %+v to %+v", l, l.Remote)
 	}
 }
+
+func TestDropClusterRemovesOnlyThatCluster(t *testing.T) {
+	n := federatedNode(t)
+	n.must(t, fsm.SetCluster{Cluster: fsm.Peer{Name: "north", ID: "n"}}, fsm.DropCluster{Name: "north"})
+	wantEqual(t, "clusters", len(n.View().Clusters), 3)
+	refused := n.op(fsm.DropCluster{Name: "west"}).Refused
+	wantEqual(t, "refusal", refused.Name+": "+refused.Detail, "west: topic a has a link there; unlink it first")
+}

@@ -102,6 +102,7 @@ func wantResponder(t *testing.T, f *federation.Federation, want string) {
 }
 
 func yes() bool { return true }
+func no() bool  { return false }
 
 func TestWrongEmptyRemovedAndSilentNodesCostOneAttempt(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
@@ -116,7 +117,8 @@ func TestWrongEmptyRemovedAndSilentNodesCostOneAttempt(t *testing.T) {
 		if took := time.Since(start); took != 250*time.Millisecond {
 			t.Errorf("two requests took %v", took)
 		}
-		if p, err := f.Discover(t.Context(), "east", []string{"empty:1", "e1:1"}); p.ID != "E" || len(p.Gateways) != 1 {
+		if p, err := f.Discover(t.Context(), "east", []string{"empty:1", "e1:1"}); p.ID != "E" || len(p.Gateways) != 1 ||
+			p.Instance != "IceStorm" || !slices.Equal(p.Addresses, []string{"empty:1", "e1:1"}) {
 			t.Errorf("Discover = %+v, %v", p, err)
 		}
 	})
@@ -187,8 +189,17 @@ func TestReceivesDistinguishesDeathFromSilence(t *testing.T) {
 		"no member":              {func(e replica) { e.do(drop) }, false, true},
 		"unknown to a minority":  {func(e replica) { e.do(drop); isolate(e) }, false, false},
 		"silent":                 {silence, false, false},
-		"silent and failed":      {func(e replica) { silence(e); e.start("e1", dead) }, false, true},
-		"failed for a minority":  {func(e replica) { silence(e); e.start("e1", dead); isolate(e) }, false, false},
+		"silent, but alive": {func(e replica) {
+			silence(e)
+			e.start("e1", federation.Config{Alive: func(string) bool { return true }})
+		}, false, false},
+		"neither drained nor removed": {func(e replica) { e.start("e2", federation.Config{Drained: no, Removed: no}) }, true, true},
+		"another member at its address": {func(e replica) {
+			e1, _ := e.nodes.Load("e1:1")
+			e.nodes.Store("e2:1", e1)
+		}, false, true},
+		"silent and failed":     {func(e replica) { silence(e); e.start("e1", dead) }, false, true},
+		"failed for a minority": {func(e replica) { silence(e); e.start("e1", dead); isolate(e) }, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
@@ -289,6 +300,55 @@ func TestOnlyGatewaysReplicateAddressesWithinLimits(t *testing.T) {
 			if got := fmt.Sprint(west.View().Clusters[0].Gateways); got != want {
 				t.Errorf("with w%d: gateways = %s, want %s", id, got, want)
 			}
+		}
+	})
+}
+
+func TestAddressesOfEveryNameAreTriedAndTheResponderComesFirst(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version6, "dead:1")
+		west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "second name", ID: "E", Addresses: []string{"e1:1"}}})
+		east.join("a")
+		west.nodes.Store("a:1", nil) // the first of the gateways
+		f, start := west.start("w1", plain), time.Now()
+		wantResponder(t, f, "e1")
+		wantResponder(t, f, "e1")
+		if took := time.Since(start); took != 0 {
+			t.Errorf("two requests took %v", took)
+		}
+	})
+}
+
+func TestTrackingAnUnreachableClusterKeepsItsAddressesAndProposesNothing(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		for version, proposals := range map[uint32]int{fsm.Version5: 0, fsm.Version6: 1} {
+			west, east := twoClusters(t, version, "e1:1")
+			west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "north", ID: "N", Addresses: []string{"dead:1"}}})
+			east.join("e2")
+			f := west.start("w1", plain)
+			time.Sleep(9 * time.Second)
+			west.nodes.Delete("e1:1")
+			time.Sleep(10 * time.Second)
+			if got := len(west.Proposals()); got != proposals || f.Problems() != nil {
+				t.Errorf("version %d: %d proposals, problems %q", version, got, f.Problems())
+			}
+			east.start("e2", plain)
+			wantResponder(t, f, "e2")
+		}
+	})
+}
+
+func TestReplacementListsAFewMissingTopicsAndIgnoresLocalLinks(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, _ := twoClusters(t, fsm.Version6, "e1:1")
+		west.do(fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "local"}, fsm.Link{From: "a", To: "local"})
+		for i := range 7 {
+			west.do(fsm.Link{From: "a", Remote: &topics.Remote{Identity: federation.Identity("east", fmt.Sprint(i)), Cluster: "E", Topic: 1}})
+		}
+		west.replica("E2", fsm.Version6, "e1").start("e1", plain)
+		_, err := west.start("w1", plain).Replacement(t.Context(), fsm.Peer{Name: "east", ID: "E2", Addresses: []string{"e1:1"}})
+		if want := `: "0", "1", "2", "3", "4", and 2 more; nothing was changed`; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("error = %v, want %s", err, want)
 		}
 	})
 }

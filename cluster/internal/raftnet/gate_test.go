@@ -304,3 +304,16 @@ func TestRefusalCountsAndConsumesTheRequestsBytes(t *testing.T) {
 		t.Error("the body remains on the connection")
 	}
 }
+
+func TestGateCountsEntriesButNotHeartbeatsAsReplication(t *testing.T) {
+	near, far, _, _ := gates(t)
+	send, start := requestSenders(near, far), time.Now()
+	for _, kind := range []string{"heartbeat", "entries"} {
+		if err := send[kind](); err != nil {
+			t.Fatal(err)
+		}
+		if got := near.ReplicatedAfter("far", start); got != (kind == "entries") {
+			t.Errorf("replicated after %s: %v", kind, got)
+		}
+	}
+}
