@@ -21,6 +21,7 @@ type Change struct {
 	// ByNode is true if a node made the change without a client request.
 	ByNode bool `codec:"n,omitempty"`
 	// Name is the subject of an op that changes neither the graph nor the routes, such as a node id or token name.
+	// For a batch, it describes the changes of policies.
 	Name string `codec:"a,omitempty"`
 	// Was is the target index of a revert, or 0 for any other change.
 	Was uint64 `codec:"w,omitempty"`
@@ -109,7 +110,7 @@ func (c *Change) OfContent() bool {
 
 // Touches reports whether the change involves the topic. If Cut is set, it may miss some topics.
 func (c *Change) Touches(topic string) bool {
-	return slices.ContainsFunc(c.Topics, func(t TopicChange) bool { return t.Name == topic }) ||
+	return c.setsPolicyOf(topic) || slices.ContainsFunc(c.Topics, func(t TopicChange) bool { return t.Name == topic }) ||
 		slices.ContainsFunc(c.Links, func(l LinkChange) bool {
 			return l.From == topic || l.To == topic && l.Target().Remote == nil
 		}) ||
@@ -143,6 +144,8 @@ func (c *Change) Describe() (op, text string) {
 	switch {
 	case c.Was != 0:
 		return KindRevert.spec().name, fmt.Sprintf("back to index %d", c.Was)
+	case c.Kind == KindBatch:
+		return spec.name, c.Name
 	case spec.subject != nil:
 		return spec.name, fmt.Sprintf(spec.text, c.Name)
 	case (c.Kind == KindChangeRoutes || c.Kind == KindCommitRoutes) && c.Index != 0 && c.NRoutes+c.NMEIDs == 0:

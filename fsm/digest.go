@@ -8,7 +8,7 @@ import (
 	"floe/topics/access"
 )
 
-// Digest returns a digest of the topics, links, subscriptions, routes, MEIDs, tombstones, apps, grants and
+// Digest returns a digest of the topics, links, subscriptions, routes, MEIDs, tombstones, apps, grants, policies and
 // distribution settings. The RIC inventory contributes only through the routes derived from it. The cost is linear in
 // the number of apps, grants and withdrawn endpoints.
 func (v *View) Digest() topics.Digest { return new(Digester).Digest(v) }
@@ -20,6 +20,9 @@ func (v *View) digestWithoutApps() topics.Digest {
 	}
 	for _, g := range v.Grants.Grants() {
 		d = d.Add(hashGrant(&g))
+	}
+	for _, p := range v.Policies {
+		d = d.Add(topics.Hash("policy", func(w *topics.RecordWriter) { w.Text(p.String()) }))
 	}
 	return d.Add(v.Distribution.digest())
 }

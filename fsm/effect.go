@@ -24,7 +24,7 @@ func (e *effect) isNoOp(op Op) bool {
 	case ChangeRoutes, CommitRoutes, ChangeFacts:
 		return e.before.Routes.Version == e.after.Routes.Version
 	case Unsubscribe, Batch, Link, Reap:
-		return !e.change.OfContent()
+		return !e.change.OfContent() && slices.Equal(e.before.Policies, e.after.Policies)
 	}
 	return false
 }

@@ -41,6 +41,7 @@ const (
 	// Version6 adds:
 	//   - refusing any copy of a command whose [Command.Base] is too old
 	//   - replicated addresses of other clusters ([SetGateways]), and [ReplaceCluster]
+	//   - delivery policies ([SetPolicy]), and with them durable topics
 	//   - 4,096 remembered versions of a synchronized file, instead of 64
 	//   - peer calls that hand over backlogs, report their size, and count the events that a removal discards
 	//   - the peer call federation.node, and optional fields in hellos, joins and removals; older nodes refuse the call

@@ -130,6 +130,8 @@ func ChangeOf(op Op) *Change {
 	c.Cut = op.Kind() == KindCommitRestore
 	if spec.subject != nil {
 		c.Name = spec.subject(op)
+	} else if b, ok := op.(Batch); ok {
+		c.Name = policyChanges(b)
 	}
 	return c
 }

@@ -23,14 +23,16 @@ import (
 // remembered requests (oldest first), the apps, the history, the routes, and a SHA-256 of all preceding bytes. Two
 // nodes at the same index write identical bytes. A snapshot uses the oldest format that can hold the state, so that
 // older binaries can read it if possible. Format 2 added routes. Format 3 added apps, distribution settings, restored
-// backups, tokens and the history. Format 4 added grants, which an older binary would silently drop.
+// backups, tokens and the history. Format 4 added grants, which an older binary would silently drop. Format 5 added
+// the state of cluster version 6, such as policies.
 const (
 	snapshotMagic  = "floesnap"
 	formatGraph    = 1
 	formatRoutes   = 2
 	formatApps     = 3
 	formatGrants   = 4
-	snapshotFormat = formatGrants
+	formatVersion6 = 5
+	snapshotFormat = formatVersion6
 )
 
 // ErrSnapshot is wrapped by the error for a snapshot that cannot be decoded.
@@ -67,6 +69,8 @@ type snapshotHeader struct {
 
 	// Added in format 4.
 	Grants []access.Grant `codec:"gr,omitempty"`
+	// Added in format 5.
+	Policies []Policy `codec:"po,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -135,7 +139,7 @@ func (p *snapshot) encode(enc *recordEncoder) {
 		head.Distribution = &v.Distribution
 	}
 	head.Apps, head.Shift, head.Restore = len(v.Apps), v.Shift, v.restore
-	head.Tokens, head.Grants = v.Tokens, v.Grants.Grants()
+	head.Tokens, head.Grants, head.Policies = v.Tokens, v.Grants.Grants(), v.Policies
 	head.Changes, head.Begin = v.History.Len(), v.History.Floor()
 	if !v.Routes.Facts.Empty() {
 		facts := v.Routes.Facts.Export()
@@ -172,6 +176,8 @@ func (h *snapshotHeader) facts() (facts *derive.Facts, err error) {
 
 func (h *snapshotHeader) format() uint16 {
 	switch {
+	case len(h.Policies) > 0:
+		return formatVersion6
 	case len(h.Grants) > 0:
 		return formatGrants
 	case h.Distribution != nil || h.Apps > 0 || h.Facts != nil || h.Shift > 0 || h.Restore != nil ||
@@ -274,13 +280,13 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: routes: %v", ErrSnapshot, err)
 	}
-	if err := checkTokens(head.Tokens); err != nil {
+	if err := errors.Join(checkTokens(head.Tokens), checkPolicies(head.Policies)); err != nil {
 		return nil, nil, err
 	}
 	view := &View{
 		Index: head.Index, ClusterID: head.ClusterID, Version: head.Version, Graph: graph, UserChanges: head.UserChanges,
 		ExpectedVoters: head.ExpectedVoters, Listeners: head.Listeners, Files: head.Files,
-		Members: head.Members, Clusters: head.Clusters, Servers: head.Servers,
+		Members: head.Members, Clusters: head.Clusters, Servers: head.Servers, Policies: head.Policies,
 		Routes: routes, Apps: apps, Shift: head.Shift, restore: head.Restore, Tokens: head.Tokens, History: history,
 	}
 	if view.Grants, err = access.NewTable(head.Grants); err != nil {

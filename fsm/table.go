@@ -51,6 +51,8 @@ const (
 	KindDropGrant
 	KindSetGateways
 	KindReplaceCluster
+	KindSetPolicy
+	KindDropPolicy
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -127,6 +129,11 @@ var commands = [...]spec{
 		text: "set the grant of %s", subject: of(func(o SetGrant) string { return o.Grant.Who })},
 	KindDropGrant: {name: "grant_gone", decode: read[DropGrant], since: Version5, origin: OriginClient,
 		text: "revoke the grant of %s", subject: of(func(o DropGrant) string { return o.Who })},
+
+	KindSetPolicy: {name: "policy", decode: read[SetPolicy], since: Version6, origin: OriginClient, content: true,
+		text: "set policy %s", subject: of(func(o SetPolicy) string { return o.Policy.String() })},
+	KindDropPolicy: {name: "policy_gone", decode: read[DropPolicy], since: Version6, origin: OriginClient, content: true,
+		text: "remove policy %s", subject: of(func(o DropPolicy) string { return o.Pattern })},
 }
 
 // spec is a row of the command table.

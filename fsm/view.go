@@ -36,6 +36,8 @@ type View struct {
 	Tokens []Token
 	// Grants limit principals to certain topics. It is nil if there are none.
 	Grants *access.Table
+	// Policies are the delivery policies, sorted by pattern.
+	Policies []Policy
 	// History lists the recent changes.
 	History History
 	// Servers are the nodes in the Raft configuration, sorted by id.

@@ -17,7 +17,7 @@ func (v *View) VisibleTo(p *access.Permissions) *View {
 	out := &View{
 		Index: v.Index, ClusterID: v.ClusterID, Version: v.Version, Graph: v.visibleGraph(p), Grants: v.Grants,
 		Members: v.Members, Servers: v.Servers, Clusters: v.Clusters, History: History{floor: v.History.floor},
-		partial: true,
+		Policies: v.visiblePolicies(p), partial: true,
 	}
 	for _, c := range v.History.changes {
 		if c = v.VisibleChange(p, c); c != nil {

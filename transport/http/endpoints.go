@@ -239,6 +239,16 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: withBody(s.imports.routeManager, bulkLimit, "texts"),
 			summary: "Import rtmgr's configuration file, its `getdebuginfo` response, or both. `check` is a dry run."},
 
+		{pattern: "GET /v1/policies", id: "listPolicies", role: fsm.RoleRead, grant: byHandler,
+			handler: read(s.topics.listPolicies),
+			summary: "List the delivery policies, sorted by pattern."},
+		{pattern: "POST /v1/policies", id: "setPolicy", role: fsm.RoleOperate, grant: ungranted,
+			handler: withBody(s.topics.setPolicy, bodyLimit, "pattern"),
+			summary: "Make the topics that match a pattern durable, or limit the age of their events."},
+		{pattern: "DELETE /v1/policies", id: "removePolicy", role: fsm.RoleOperate, grant: ungranted,
+			handler: call(s.topics.removePolicy),
+			summary: "Remove a policy.", params: []param{aString.named("pattern", "the policy's pattern").require()}},
+
 		{pattern: "GET /v1/history", id: "history", role: fsm.RoleRead, grant: seeing,
 			handler: read(s.history.list),
 			summary: "List the latest changes (100 by default), with who requested them and when.",

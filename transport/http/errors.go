@@ -45,6 +45,8 @@ var kinds = map[topics.Kind]api.Kind{
 	fsm.ErrNoToken:       api.NoSuchToken,
 	fsm.ErrGrant:         api.BadRequest,
 	fsm.ErrNoGrant:       api.NoSuchGrant,
+	fsm.ErrPolicy:        api.BadRequest,
+	fsm.ErrNoPolicy:      api.NoSuchPolicy,
 	fsm.ErrLockout:       api.InUse,
 	fsm.ErrDenied:        api.Forbidden,
 	fsm.ErrRoutes:        api.BadRequest,

@@ -12,7 +12,7 @@ import (
 // aboutTopics lists the endpoints that a caller with a grant may use. Before adding one, make sure that it reveals and
 // changes nothing beyond the grant, and add it to TestGrantsOnEveryProtocol in scripts/e2e/access.
 var aboutTopics = []string{
-	"listTopics", "createTopic", "destroyTopic", "listLinks", "link", "unlink", "listSubscribers", "unsubscribe",
+	"listTopics", "listPolicies", "createTopic", "destroyTopic", "listLinks", "link", "unlink", "listSubscribers", "unsubscribe",
 	"graph", "apply", "publish", "publishBatch", "subscribe", "history", "watch", "revert", "traffic", "top",
 	"listIncomingLinks", "traceTopic", "traceEvents", "members", "status",
 	"createTopics", "listClients", "countSubscribers", "disconnect",

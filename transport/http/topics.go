@@ -26,7 +26,7 @@ func (s *topicService) list(v *fsm.View, q query) (any, error) {
 		if t == nil {
 			return nil, noTopic(q.Get("name"))
 		}
-		return topicValue(t), nil
+		return topicValue(v, t), nil
 	}
 	limit := q.count("limit", v.Graph.Len())
 	rest := v.Graph.All()
@@ -38,7 +38,7 @@ func (s *topicService) list(v *fsm.View, q query) (any, error) {
 		if len(page) == limit {
 			break
 		}
-		page = append(page, topicValue(t))
+		page = append(page, topicValue(v, t))
 	}
 	return page, nil
 }
@@ -48,7 +48,7 @@ func (s *topicService) create(ctx context.Context, r *http.Request, req api.NewT
 	if err != nil {
 		return api.Topic{}, err
 	}
-	return api.Topic{Name: req.Name, ID: uint64(result.Topic)}, nil
+	return api.Topic{Name: req.Name, ID: uint64(result.Topic), Policy: policyValue(s.replica.View().PolicyOf(req.Name))}, nil
 }
 
 // createEach creates topics in order until one fails. If the first one does, that is the error of the request, so that
@@ -106,19 +106,21 @@ func (p *replica) checkTopic(ctx context.Context, name string) error {
 	return err
 }
 
-func topicValue(t *topics.Topic) api.Topic { return api.Topic{Name: t.Name, ID: uint64(t.ID)} }
+func topicValue(v *fsm.View, t *topics.Topic) api.Topic {
+	return api.Topic{Name: t.Name, ID: uint64(t.ID), Policy: policyValue(v.PolicyOf(t.Name))}
+}
 
-func topicValues(g *topics.Graph) []api.Topic {
-	out := make([]api.Topic, 0, g.Len())
-	for t := range g.All() {
-		out = append(out, topicValue(t))
+func topicValues(v *fsm.View) []api.Topic {
+	out := make([]api.Topic, 0, v.Graph.Len())
+	for t := range v.Graph.All() {
+		out = append(out, topicValue(v, t))
 	}
 	return out
 }
 
 // graph returns all topics and links at a single index.
 func (s *topicService) graph(v *fsm.View, _ query) (api.Graph, error) {
-	return api.Graph{Topics: topicValues(v.Graph), Links: linkValues(v, nil)}, nil
+	return api.Graph{Topics: topicValues(v), Links: linkValues(v, nil)}, nil
 }
 
 // listSubscribers returns the subscribers and links of the named topics, or of all topics, with this node's stats.

@@ -79,6 +79,8 @@ var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindSetToken:        {`http.*: add token \\".*\\"$`},
 	fsm.KindSetGrant:        {`http.*: set the grant of 10.0.5.0/24$`},
 	fsm.KindDropGrant:       {`http.*: revoke the grant of 10.0.5.0/24$`},
+	fsm.KindSetPolicy:       {`http.*: set policy a.> --durable$`},
+	fsm.KindDropPolicy:      {`http.*: remove policy a.>$`},
 	fsm.KindDropToken:       {`http.*: remove token \\".*\\"$`},
 }
 
@@ -151,6 +153,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 		{"token", "join"}, {"routes", "relay", "on", "--mtype", "7"},
 		{"clusters", "add", "east", other.Peer()}, {"clusters", "add", "east", floetest.StartNode(t, "next").Peer(), "--replace"},
 		{"clusters", "remove", "east"}, {"create", "F"},
+		{"policy", "set", "a.>", "--durable"}, {"policy", "remove", "a.>"},
 		{"access", "grant", "10.0.5.0/24", "--publish", "A"}, {"access", "revoke", "10.0.5.0/24"},
 		{"import", "icestorm", "--leave-out", "--service-at", "127.0.0.1:44701",
 			"../../../transport/ice/icestorm/testdata/odd.export"},

@@ -47,6 +47,7 @@ const (
 	TokenExists    Kind = "token_exists"
 	NoSuchToken    Kind = "no_such_token"
 	NoSuchGrant    Kind = "no_such_grant"
+	NoSuchPolicy   Kind = "no_such_policy"
 	QuorumAtRisk   Kind = "would_lose_quorum"
 	Changed        Kind = "changed_meanwhile"
 	NotBuilt       Kind = "later_version"
@@ -102,6 +103,7 @@ var meanings = map[Kind]meaning{
 	TokenExists:    {http.StatusConflict, ExitRefused},
 	NoSuchToken:    {http.StatusNotFound, ExitRefused},
 	NoSuchGrant:    {http.StatusNotFound, ExitRefused},
+	NoSuchPolicy:   {http.StatusNotFound, ExitRefused},
 	NoSuchMEID:     {http.StatusNotFound, ExitRefused},
 	QuorumAtRisk:   {http.StatusConflict, ExitRefused},
 	Changed:        {http.StatusConflict, ExitRefused},

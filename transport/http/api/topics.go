@@ -9,6 +9,8 @@ import (
 type Topic struct {
 	Name string `json:"name"`
 	ID   uint64 `json:"id"`
+	// Policy combines the policies that match the topic. It is absent if none does.
+	Policy Policy `json:"policy,omitzero"`
 }
 
 // NewTopic is a request to create a topic.

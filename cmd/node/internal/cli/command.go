@@ -124,7 +124,7 @@ func commandTable() []*command {
 		startCommands(), devCommands(), debugCommands(),
 		configCommands(), topicCommands(), linkCommands(), eventCommands(), graphCommands(),
 		routeCommands(), meidCommands(), messageCommands(), traceCommands(), historyCommands(), topCommands(),
-		clientCommands(),
+		clientCommands(), policyCommands(),
 		nodeCommands(), settingCommands(), backupCommands(), recoverCommands(), clusterCommands(), importCommands(),
 		certCommands(), tokenCommands(), accessCommands(), keyCommands(), shellCommands(), binaryCommands(),
 	)

@@ -54,6 +54,7 @@ var commandSynonyms = map[string]string{
 	"cert":           "tls certificate",
 	"cert show":      "cert/inspect cert/info",
 	"token":          "auth user users",
+	"policy":         "durable persistent retention ttl policies",
 	"access":         "acl permissions grant",
 	"access grant":   "access/add access/allow access/set",
 	"keys":           "keyring",

@@ -1,0 +1,182 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"floe/topics"
+	"floe/topics/access"
+	"floe/topics/subject"
+)
+
+// Replicas must agree on these limits, so they can change only with the cluster version.
+const (
+	// DefaultKeep is the Keep of a durable policy that sets none.
+	DefaultKeep = time.Hour
+
+	maxPolicies   = 1024
+	minPolicyTime = time.Millisecond
+	maxPolicyTime = 87600 * time.Hour
+)
+
+// Reasons for refusing a change of the policies.
+const (
+	// ErrPolicy means that the policy is invalid or there are too many.
+	ErrPolicy topics.Kind = "invalid policy"
+	// ErrNoPolicy means that no policy has the pattern.
+	ErrNoPolicy topics.Kind = "no such policy"
+)
+
+// Policy sets how the events of the topics that match a NATS pattern are delivered.
+type Policy struct {
+	Pattern string `codec:"p"`
+	// Durable selects at-least-once delivery. An unreachable subscriber is then kept for Keep.
+	Durable bool          `codec:"d,omitempty"`
+	Keep    time.Duration `codec:"k,omitempty"`
+	// MaxAge, unless 0, is how long an event may wait before it is dropped.
+	MaxAge time.Duration `codec:"a,omitempty"`
+}
+
+// String returns the pattern, if any, and the flags of floe policy set.
+func (p Policy) String() string {
+	text := p.Pattern
+	if p.Durable {
+		text += " --durable"
+	}
+	if p.Keep != 0 {
+		text += " --keep " + durationText(p.Keep)
+	}
+	if p.MaxAge != 0 {
+		text += " --max-age " + durationText(p.MaxAge)
+	}
+	return strings.TrimPrefix(text, " ")
+}
+
+func durationText(d time.Duration) string {
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
+}
+
+// Check returns a *[Refusal] if the policy is invalid.
+func (p Policy) Check() error {
+	outOfRange := func(d time.Duration) bool { return d != 0 && (d < minPolicyTime || d > maxPolicyTime) }
+	var problem string
+	switch err := (&access.Grant{Who: access.Anonymous, Publish: []string{p.Pattern}}).Check(); {
+	case err != nil:
+		problem = errors.Unwrap(err).Error()
+	case p.Keep != 0 && !p.Durable:
+		problem = "--keep needs --durable"
+	case !p.Durable && p.MaxAge == 0:
+		problem = "it needs --durable or --max-age"
+	case outOfRange(p.Keep) || outOfRange(p.MaxAge):
+		problem = fmt.Sprintf("a duration must be from %v to %s", minPolicyTime, durationText(maxPolicyTime))
+	default:
+		return nil
+	}
+	return &Refusal{Kind: ErrPolicy, Name: fmt.Sprintf("%.100s", p.Pattern), Detail: problem}
+}
+
+// PolicyOf combines the policies that match a topic, which need not exist. It is durable if any is, and has the longest
+// Keep and the shortest MaxAge. The result has no pattern, and is zero if no policy matches.
+func (v *View) PolicyOf(topic string) (all Policy) {
+	if len(v.Policies) == 0 {
+		return all
+	}
+	name := subject.Append(make([]byte, 0, 128), topic)
+	for _, p := range v.Policies {
+		if !subject.Matches(p.Pattern, name) {
+			continue
+		}
+		all.Durable, all.Keep = all.Durable || p.Durable, max(all.Keep, p.Keep)
+		if p.MaxAge > 0 && (all.MaxAge == 0 || p.MaxAge < all.MaxAge) {
+			all.MaxAge = p.MaxAge
+		}
+	}
+	return all
+}
+
+// SetPolicy adds a policy, or replaces the one that has its pattern.
+type SetPolicy struct {
+	Policy Policy `codec:"p"`
+}
+
+// DropPolicy removes the policy that has a pattern.
+type DropPolicy struct {
+	Pattern string `codec:"p"`
+}
+
+// Kind implements [Op].
+func (SetPolicy) Kind() Kind { return KindSetPolicy }
+
+// Kind implements [Op].
+func (DropPolicy) Kind() Kind { return KindDropPolicy }
+
+// WithDefaults returns the policy as [SetPolicy] stores it.
+func (p Policy) WithDefaults() Policy {
+	if p.Durable && p.Keep == 0 {
+		p.Keep = DefaultKeep
+	}
+	return p
+}
+
+func (o SetPolicy) apply(d *draft) (Result, error) {
+	if err := o.Policy.Check(); err != nil {
+		return Result{}, err
+	}
+	d.Policies = put(d.Policies, o.Policy.WithDefaults(), func(p Policy) string { return p.Pattern })
+	if len(d.Policies) > maxPolicies {
+		return Result{}, &Refusal{Kind: ErrPolicy, Name: o.Policy.Pattern,
+			Detail: fmt.Sprintf("a cluster has at most %d policies", maxPolicies)}
+	}
+	return Result{}, nil
+}
+
+func (o DropPolicy) apply(d *draft) (Result, error) {
+	rest := filter(d.Policies, func(p *Policy) bool { return p.Pattern != o.Pattern })
+	if len(rest) == len(d.Policies) {
+		return Result{}, refuse(ErrNoPolicy, fmt.Sprintf("%.100s", o.Pattern))
+	}
+	d.Policies = rest
+	return Result{Count: 1}, nil
+}
+
+// checkPolicies validates the policies of a snapshot.
+func checkPolicies(all []Policy) error {
+	for i, p := range all {
+		if p.Check() != nil || i > 0 && all[i-1].Pattern >= p.Pattern {
+			return fmt.Errorf("%w: policy %d is invalid or out of order", ErrSnapshot, i+1)
+		}
+	}
+	return nil
+}
+
+// visiblePolicies returns those that can match a topic which a client with the permissions p may see.
+func (v *View) visiblePolicies(p *access.Permissions) []Policy {
+	return filter(v.Policies, func(policy *Policy) bool {
+		return slices.ContainsFunc([]access.Action{access.Publish, access.Subscribe, access.Manage},
+			func(a access.Action) bool { return len(p.Narrow(a, policy.Pattern)) > 0 })
+	})
+}
+
+// policyChanges describes the first few changes of policies in a batch, for the history.
+func policyChanges(b Batch) string {
+	const most = 20
+	var texts []string
+	for _, op := range b.Ops {
+		if spec := op.Kind().spec(); op.Kind() == KindSetPolicy || op.Kind() == KindDropPolicy {
+			texts = append(texts, fmt.Sprintf(spec.text, spec.subject(op)))
+		}
+	}
+	if len(texts) > most {
+		texts = append(texts[:most], fmt.Sprintf("change %d more policies", len(texts)-most))
+	}
+	return strings.Join(texts, ", ")
+}
+
+// setsPolicyOf reports whether the change set or removed a policy that matches a topic.
+func (c *Change) setsPolicyOf(topic string) bool {
+	pattern, _, _ := strings.Cut(c.Name, " ")
+	return (c.Kind == KindSetPolicy || c.Kind == KindDropPolicy) && subject.Matches(pattern, subject.Append(nil, topic))
+}

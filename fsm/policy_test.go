@@ -1,0 +1,106 @@
+package fsm_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"floe/fsm"
+)
+
+func setPolicy(pattern string, durable bool, keep, maxAge time.Duration) fsm.SetPolicy {
+	return fsm.SetPolicy{Policy: fsm.Policy{Pattern: pattern, Durable: durable, Keep: keep, MaxAge: maxAge}}
+}
+
+func TestMatchingPoliciesCombine(t *testing.T) {
+	n := nodeAt(fsm.Version6)
+	n.mustAll(t, setPolicy("a.>", true, 0, 0), setPolicy("*.b", true, 24*time.Hour, time.Minute),
+		setPolicy("a.b", false, 0, time.Second), setPolicy("a.*", true, time.Minute, time.Hour),
+		setPolicy("x%20y", true, 0, 0), setPolicy("x%20y", false, 0, 2*time.Second))
+	for topic, want := range map[string]string{
+		"a": "", "a.b.c": "--durable --keep 1h", "a.c": "--durable --keep 1h --max-age 1h",
+		"a.b": "--durable --keep 24h --max-age 1s", "x y": "--max-age 2s",
+	} {
+		if got := n.View().PolicyOf(topic).String(); got != want {
+			t.Errorf("policy of %q = %q, want %q", topic, got, want)
+		}
+	}
+}
+
+func TestInvalidPoliciesAreRefused(t *testing.T) {
+	n := nodeAt(fsm.Version6)
+	refused := func(op fsm.Op, want error) {
+		t.Helper()
+		if err := n.op(op).Err(); !errors.Is(err, want) {
+			t.Errorf("%v: got %v, want %v", op, err, want)
+		}
+	}
+	for _, op := range []fsm.SetPolicy{
+		setPolicy("", true, 0, 0), setPolicy("a b", true, 0, 0), setPolicy(">.a", true, 0, 0), setPolicy("a", false, 0, 0),
+		setPolicy("a", false, time.Hour, time.Hour), setPolicy("a", true, -time.Hour, 0), setPolicy("a", true, 0, 1<<62),
+	} {
+		refused(op, fsm.ErrPolicy)
+	}
+	refused(fsm.DropPolicy{Pattern: "a"}, fsm.ErrNoPolicy)
+	for i := range 1024 {
+		n.mustAll(t, setPolicy(fmt.Sprint(i), true, 0, 0))
+	}
+	refused(setPolicy("more", true, 0, 0), fsm.ErrPolicy)
+	n.mustAll(t, setPolicy("7", true, time.Second, 0), fsm.DropPolicy{Pattern: "8"}, setPolicy("more", true, 0, 0))
+	n = nodeAt(fsm.Version5)
+	refused(setPolicy("a", true, 0, 0), fsm.ErrVersion)
+}
+
+func TestPoliciesAreInDigestsSnapshotsAndBackups(t *testing.T) {
+	n := nodeAt(fsm.Version6)
+	before := n.View().Digest()
+	n.mustAll(t, setPolicy("a.>", true, 0, time.Second))
+	if n.View().Digest() == before {
+		t.Error("the digest ignores policies")
+	}
+	var backup bytes.Buffer
+	if err := n.View().WriteBackup(&backup); err != nil {
+		t.Fatal(err)
+	}
+	if format := backup.Bytes()[len("floesnap")]; format != 5 {
+		t.Errorf("format %d, want 5, which older binaries refuse", format)
+	}
+	other := nodeAt(fsm.Version6)
+	other.mustAll(t, fsm.StageRestore{Restore: 1, Data: backup.Bytes()}, fsm.CommitRestore{Restore: 1, Parts: 1})
+	for _, copied := range []*node{other, restored(t, snapshotOf(t, n.State))} {
+		if got := copied.View().Policies; !slices.Equal(got, n.View().Policies) {
+			t.Errorf("policies = %v", got)
+		}
+	}
+}
+
+func TestHistoryRecordsPolicies(t *testing.T) {
+	n := nodeAt(fsm.Version6)
+	from := n.View().Index
+	n.mustAll(t, setPolicy("a.>", true, 0, 0),
+		fsm.Batch{Ops: []fsm.Op{fsm.DropPolicy{Pattern: "a.>"}, setPolicy("b", false, 0, time.Second)}})
+	changes, _ := n.View().History.After(from)
+	var got []string
+	for _, c := range changes {
+		_, text := c.Describe()
+		got = append(got, text)
+	}
+	if want := []string{"set policy a.> --durable", "remove policy a.>, set policy b --max-age 1s"}; !slices.Equal(got, want) {
+		t.Fatalf("history = %q, want %q", got, want)
+	}
+	if !changes[0].Touches("a.b") || changes[0].Touches("b") {
+		t.Error("a policy must be in the history of exactly the topics that it matches")
+	}
+}
+
+func TestGrantHidesPoliciesOfOtherTopics(t *testing.T) {
+	n := nodeAt(fsm.Version6)
+	n.mustAll(t, setPolicy("a.>", true, 0, 0), setPolicy("b.>", true, 0, 0), mayOnlySubscribe("cert:x", "a.b"))
+	v := n.View()
+	if got := v.VisibleTo(v.Grants.Of("cert:x")).Policies; !slices.Equal(got, v.Policies[:1]) {
+		t.Errorf("visible policies = %v", got)
+	}
+}
