@@ -7,6 +7,10 @@
 // Two rules govern delivery. An event crosses at most one link, and a link with cost c carries an event with cost e if
 // c is 0 or e <= c ([Passes]). [Graph.Plan] lists the possible recipients of an event that is published on a topic.
 //
+// Changing or finding one link or subscription takes logarithmic time. The slices of a [Topic] with many of them are
+// built when it is first read after a change. Code that runs for each change therefore uses [Graph.ID], [Graph.Name],
+// [Graph.FindLink], [Graph.FindSubscription] and [Graph.Difference], which do not build them.
+//
 // Start reading at [Graph] and [Topic].
 package topics
 
@@ -28,17 +32,19 @@ const (
 // Graph holds all topics with their links and subscriptions. It is immutable and safe to share. Create one with [New];
 // the zero value is not usable.
 type Graph struct {
-	instance string
-	byName   index[string]
-	byID     index[ID]
-	serial   uint64
-	digest   Digest
+	instance  string
+	byName    index[string, *record]
+	byID      index[ID, *record]
+	receiving index[string, ID] // see WithReceivers
+	serial    uint64
+	digest    Digest
 }
 
 // New returns an empty graph. instance is the category of its topics' Ice
 // identities ("IceStorm" unless the cluster was given another).
 func New(instance string) *Graph {
-	return &Graph{instance: instance, byName: newIndex[string](), byID: newIndex[ID]()}
+	return &Graph{instance: instance, byName: newIndex[string, *record](), byID: newIndex[ID, *record](),
+		receiving: newIndex[string, ID]()}
 }
 
 // Instance returns the category of the topics' Ice identities.
@@ -51,16 +57,45 @@ func (g *Graph) Len() int { return g.byName.tree.Len() }
 func (g *Graph) Serial() uint64 { return g.serial }
 
 // Topic returns the topic with that name, or nil.
-func (g *Graph) Topic(name string) *Topic { return g.byName.get(name) }
+func (g *Graph) Topic(name string) *Topic { return g.byName.get(name).topic() }
 
 // ByID returns the topic with that id, or nil.
-func (g *Graph) ByID(id ID) *Topic { return g.byID.get(id) }
+func (g *Graph) ByID(id ID) *Topic { return g.byID.get(id).topic() }
+
+// ID returns the id of the topic with that name, or 0.
+func (g *Graph) ID(name string) ID {
+	if r := g.byName.get(name); r != nil {
+		return r.short.ID
+	}
+	return 0
+}
+
+// Name returns the name of the topic with that id, and whether there is one.
+func (g *Graph) Name(id ID) (string, bool) {
+	if r := g.byID.get(id); r != nil {
+		return r.short.Name, true
+	}
+	return "", false
+}
 
 // All yields the topics sorted by name, bytewise.
-func (g *Graph) All() iter.Seq[*Topic] { return g.byName.from("") }
+func (g *Graph) All() iter.Seq[*Topic] { return g.from("") }
 
 // After yields the topics whose names sort after the given one, in the order of All.
-func (g *Graph) After(name string) iter.Seq[*Topic] { return g.byName.from(name + "\x00") }
+func (g *Graph) After(name string) iter.Seq[*Topic] { return g.from(name + "\x00") }
+
+func (g *Graph) from(name string) iter.Seq[*Topic] {
+	return func(yield func(*Topic) bool) {
+		g.byName.from(name)(func(r *record) bool { return yield(r.topic()) })
+	}
+}
+
+// WithReceivers yields the topics that have a subscription or a link that leaves the graph, in the order of All.
+func (g *Graph) WithReceivers() iter.Seq[*Topic] {
+	return func(yield func(*Topic) bool) {
+		g.receiving.from("")(func(id ID) bool { return yield(g.ByID(id)) })
+	}
+}
 
 // Identity returns the Ice identity of a topic of this graph.
 func (g *Graph) Identity(t *Topic) Identity { return g.identity(t.Name) }
@@ -74,7 +109,8 @@ func (g *Graph) TargetIdentity(l Link) Identity {
 	if l.Remote != nil {
 		return l.Remote.Identity
 	}
-	return g.Identity(g.ByID(l.To))
+	name, _ := g.Name(l.To)
+	return g.identity(name)
 }
 
 // CheckName returns an [Error] of kind ErrName unless name is valid UTF-8 of at most MaxName bytes. The empty name is
@@ -86,17 +122,24 @@ func CheckName(name string) error {
 	return nil
 }
 
-// put returns a graph in which the given topics are added, or replace those with the same ids.
-func (g *Graph) put(changed ...*Topic) *Graph {
-	next := *g
-	for _, t := range changed {
-		next.byName, next.byID = next.byName.with(t.Name, t), next.byID.with(t.ID, t)
-	}
-	return &next
+// put adds or replaces a topic in a graph that is not shared yet.
+func (g *Graph) put(p parts) {
+	r := new(p.record())
+	g.byName, g.byID = g.byName.with(p.name, r), g.byID.with(p.id, r)
+	g.setReceiving(p, p.hasReceivers())
 }
 
-func (g *Graph) drop(t *Topic) *Graph {
-	next := *g
-	next.byName, next.byID = g.byName.without(t.Name), g.byID.without(t.ID)
-	return &next
+// drop removes a topic from a graph that is not shared yet.
+func (g *Graph) drop(p parts) {
+	g.byName, g.byID = g.byName.without(p.name), g.byID.without(p.id)
+	g.setReceiving(p, false)
+}
+
+func (g *Graph) setReceiving(p parts, receiving bool) {
+	switch listed := g.receiving.get(p.name) != 0; {
+	case receiving && !listed:
+		g.receiving = g.receiving.with(p.name, p.id)
+	case listed && !receiving:
+		g.receiving = g.receiving.without(p.name)
+	}
 }

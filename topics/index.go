@@ -10,47 +10,47 @@ import (
 // indexDegree keeps B-tree nodes small, because each change copies one node per level.
 const indexDegree = 4
 
-// index is an immutable sorted map of topics. Its versions share their B-tree nodes.
+// index is an immutable sorted map. Its versions share their B-tree nodes.
 //
 // It holds the tree by value, because the tree's Clone method writes to its receiver. Cloning a copy of the value
 // leaves the original, which other goroutines read, untouched.
-type index[K cmp.Ordered] struct{ tree btree.BTreeG[indexed[K]] }
+type index[K cmp.Ordered, V any] struct{ tree btree.BTreeG[indexed[K, V]] }
 
-type indexed[K cmp.Ordered] struct {
+type indexed[K cmp.Ordered, V any] struct {
 	key   K
-	topic *Topic
+	value V
 }
 
-func newIndex[K cmp.Ordered]() index[K] {
-	return index[K]{*btree.NewG(indexDegree, func(a, b indexed[K]) bool { return a.key < b.key })}
+func newIndex[K cmp.Ordered, V any]() index[K, V] {
+	return index[K, V]{*btree.NewG(indexDegree, func(a, b indexed[K, V]) bool { return a.key < b.key })}
 }
 
-func (x index[K]) get(key K) *Topic {
-	found, _ := x.tree.Get(indexed[K]{key: key})
-	return found.topic
+func (x index[K, V]) get(key K) V {
+	found, _ := x.tree.Get(indexed[K, V]{key: key})
+	return found.value
 }
 
-// from yields the topics whose keys are not less than key, in order.
-func (x index[K]) from(key K) iter.Seq[*Topic] {
-	return func(yield func(*Topic) bool) {
-		x.tree.AscendGreaterOrEqual(indexed[K]{key: key}, func(e indexed[K]) bool { return yield(e.topic) })
+// from yields the values whose keys are not less than key, in order.
+func (x index[K, V]) from(key K) iter.Seq[V] {
+	return func(yield func(V) bool) {
+		x.tree.AscendGreaterOrEqual(indexed[K, V]{key: key}, func(e indexed[K, V]) bool { return yield(e.value) })
 	}
 }
 
-func (x index[K]) with(key K, t *Topic) index[K] {
+func (x index[K, V]) with(key K, v V) index[K, V] {
 	x.tree = *x.tree.Clone()
-	x.set(key, t)
+	x.set(key, v)
 	return x
 }
 
-func (x index[K]) without(key K) index[K] {
+func (x index[K, V]) without(key K) index[K, V] {
 	x.tree = *x.tree.Clone()
-	x.tree.Delete(indexed[K]{key: key})
+	x.tree.Delete(indexed[K, V]{key: key})
 	return x
 }
 
 // set changes an index that is not shared yet, and reports whether it had the key.
-func (x *index[K]) set(key K, t *Topic) (replaced bool) {
-	_, replaced = x.tree.ReplaceOrInsert(indexed[K]{key, t})
+func (x *index[K, V]) set(key K, v V) (replaced bool) {
+	_, replaced = x.tree.ReplaceOrInsert(indexed[K, V]{key, v})
 	return replaced
 }

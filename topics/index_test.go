@@ -12,10 +12,10 @@ import (
 // applies other commands to the same graph.
 func TestVersionsOfAnIndexAreIndependent(t *testing.T) {
 	type version struct {
-		index[ID]
+		index[ID, *Topic]
 		want map[ID]*Topic
 	}
-	base := version{newIndex[ID](), map[ID]*Topic{}}
+	base := version{newIndex[ID, *Topic](), map[ID]*Topic{}}
 	for id := range ID(200) {
 		base.want[id] = &Topic{ID: id}
 		base.set(id, base.want[id])

@@ -1,21 +1,18 @@
 package topics
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // Link adds a link between two local topics and returns its serial. If replace is set, an existing link gets the new
 // cost. Errors: ErrNoTopic, ErrLinkExists, ErrLimit.
 func (g *Graph) Link(from, to string, cost int32, replace bool) (*Graph, uint64, error) {
-	target := g.Topic(to)
-	if target == nil {
-		if g.Topic(from) == nil {
+	target := g.ID(to)
+	if target == 0 {
+		if g.ID(from) == 0 {
 			return g, 0, refuse(ErrNoTopic, from)
 		}
 		return g, 0, refuse(ErrNoTopic, to)
 	}
-	return g.link(from, to, Link{To: target.ID, Cost: cost}, g.Identity(target), replace)
+	return g.link(from, to, Link{To: target, Cost: cost}, g.identity(to), replace)
 }
 
 // LinkRemote is like [Graph.Link] for a target outside the graph. It can also fail with ErrTarget.
@@ -27,102 +24,97 @@ func (g *Graph) LinkRemote(from string, to Remote, cost int32, replace bool) (*G
 }
 
 func (g *Graph) link(from, name string, l Link, target Identity, replace bool) (*Graph, uint64, error) {
-	t := g.Topic(from)
-	if t == nil {
+	r := g.byName.get(from)
+	if r == nil {
 		return g, 0, refuse(ErrNoTopic, from)
 	}
-	if i := g.findLink(t, target); i >= 0 {
-		if !replace {
-			return g, 0, refuse(ErrLinkExists, name)
-		}
-		return g.relink(t, i, l), t.Links[i].Serial, nil
-	}
-	if t.subscription(target) >= 0 {
+	old, next := g.findLink(r, target), new(*g)
+	switch {
+	case old != nil && replace:
+		l.Serial = old.Serial // and so its position
+	case old != nil, r.findSubscription(target) != nil:
 		return g, 0, refuse(ErrLinkExists, name)
-	}
-	if len(t.Links) >= MaxFanout {
+	case r.parts().links.len() >= MaxFanout:
 		return g, 0, &Error{Kind: ErrLimit, Name: from, Detail: "a topic has at most 10000 links"}
+	default:
+		next.serial++
+		l.Serial = next.serial
 	}
-	l.Serial = g.serial + 1
-	return g.addLink(t, l), l.Serial, nil
+	next.replaceLink(r, old, &l)
+	return next, l.Serial, nil
 }
 
-func (g *Graph) addLink(t *Topic, l Link) *Graph {
-	source := t.clone()
-	source.Links = with(t.Links, l)
-	next := g.put(source)
-	if l.Remote == nil {
-		next = next.rememberSource(l.To, t.ID)
+// replaceLink replaces a link of source in a graph that is not shared yet. Either was or is may be nil.
+func (g *Graph) replaceLink(source *record, was, is *Link) {
+	p := source.parts()
+	var oldTarget, newTarget ID
+	if was != nil {
+		g.digest = g.digest.sub(hashLink(&source.short, *was))
+		if oldTarget = was.To; was.Remote != nil {
+			p.remotes--
+		}
 	}
-	next.serial = max(next.serial, l.Serial)
-	next.digest = next.digest.add(hashLink(t, l))
-	return next
+	if is != nil {
+		g.digest = g.digest.add(hashLink(&source.short, *is))
+		if newTarget = is.To; is.Remote != nil {
+			p.remotes++
+		}
+	}
+	p.links = p.links.replace(was, is)
+	g.put(p)
+	if oldTarget != newTarget {
+		id := new(p.id)
+		g.replaceSource(oldTarget, id, nil)
+		g.replaceSource(newTarget, nil, id)
+	}
 }
 
-// rememberSource adds source to the From list of target. It is not there yet, because links are unique.
-func (g *Graph) rememberSource(target, source ID) *Graph {
-	t := g.ByID(target)
-	i, _ := slices.BinarySearch(t.From, source)
-	t = t.clone()
-	t.From = slices.Insert(slices.Clone(t.From), i, source)
-	return g.put(t)
-}
-
-// relink gives link i of t the cost and remote address of l. The link keeps its serial and position.
-func (g *Graph) relink(t *Topic, i int, l Link) *Graph {
-	old := t.Links[i]
-	l.Serial = old.Serial
-	source := t.clone()
-	source.Links = slices.Clone(t.Links)
-	source.Links[i] = l
-	next := g.put(source)
-	next.digest = next.digest.sub(hashLink(t, old)).add(hashLink(t, l))
-	return next
+// replaceSource changes the From list of target, if that is a topic, in a graph that is not shared yet.
+func (g *Graph) replaceSource(target ID, was, is *ID) {
+	if r := g.byID.get(target); r != nil {
+		p := r.parts()
+		p.from = p.from.replace(was, is)
+		g.put(p)
+	}
 }
 
 // Unlink removes the link from a topic to the target with that identity. Errors: ErrNoTopic, ErrNoLink.
 func (g *Graph) Unlink(from string, target Identity) (*Graph, error) {
-	t := g.Topic(from)
-	if t == nil {
+	r := g.byName.get(from)
+	if r == nil {
 		return g, refuse(ErrNoTopic, from)
 	}
-	i := g.findLink(t, target)
-	if i < 0 {
+	l := g.findLink(r, target)
+	if l == nil {
 		return g, refuse(ErrNoLink, TopicName(target))
 	}
-	return g.unlinkAt(t, i), nil
-}
-
-func (g *Graph) unlinkAt(t *Topic, i int) *Graph {
-	l := t.Links[i]
-	source := t.clone()
-	source.Links = without(t.Links, i)
-	if l.To == t.ID {
-		source.From = slices.DeleteFunc(slices.Clone(t.From), func(id ID) bool { return id == t.ID })
-	}
-	return g.put(source).dropLink(t, l)
+	next := new(*g)
+	next.replaceLink(r, l, nil)
+	return next, nil
 }
 
 // FindLink returns a topic's link to that identity, or nil. Do not modify it.
 func (g *Graph) FindLink(from string, target Identity) *Link {
-	if t := g.Topic(from); t != nil {
-		if i := g.findLink(t, target); i >= 0 {
-			return &t.Links[i]
-		}
+	if r := g.byName.get(from); r != nil {
+		return g.findLink(r, target)
 	}
 	return nil
 }
 
-// findLink returns the position in t.Links of the link to target, or -1.
-func (g *Graph) findLink(t *Topic, target Identity) int {
-	local := g.Topic(TopicName(target))
-	isLocal := local != nil && g.Identity(local) == target
-	return slices.IndexFunc(t.Links, func(l Link) bool {
-		if l.Remote != nil {
-			return l.Remote.Identity == target
+// findLink looks for both kinds of link, because a remote target can have the identity of a local topic.
+func (g *Graph) findLink(r *record, target Identity) *Link {
+	links := r.parts().links
+	if r.remotes > 0 {
+		if l := links.find(listKey{identity: target}); l != nil {
+			return l
 		}
-		return isLocal && l.To == local.ID
-	})
+	}
+	if name, isTopic := strings.CutPrefix(target.Name, "topic."); isTopic && target.Category == g.instance {
+		if id := g.ID(name); id != 0 {
+			return links.find(id.key())
+		}
+	}
+	return nil
 }
 
 // TopicName returns the name of the topic with that Ice identity. Like IceStorm, it strips the prefix "topic.".

@@ -11,25 +11,35 @@ func Restore(instance string, serial uint64, all []Topic) (*Graph, error) {
 	g := New(instance)
 	g.serial = serial
 	for i := range all {
-		t := &all[i]
+		r := &record{short: all[i]}
+		t := &r.short
 		t.From = nil
 		if err := CheckName(t.Name); err != nil {
 			return nil, err
 		}
-		if g.byName.set(t.Name, t) || t.ID == 0 || g.byID.set(t.ID, t) {
+		if g.byName.set(t.Name, r) || t.ID == 0 || g.byID.set(t.ID, r) {
 			return nil, fmt.Errorf("topic %q with id %d is there twice", t.Name, t.ID)
 		}
 	}
 	for i := range all {
-		if err := g.adopt(&all[i]); err != nil {
+		if err := g.adopt(g.byID.get(all[i].ID)); err != nil {
 			return nil, err
+		}
+	}
+	for r := range g.byID.from(0) {
+		t, p := &r.short, r.parts()
+		slices.Sort(t.From)
+		p.links, p.from, p.subscriptions = newList(t.Links), newList(slices.Compact(t.From)), newList(t.Subscriptions)
+		if *r = p.record(); p.hasReceivers() {
+			g.receiving.set(p.name, p.id)
 		}
 	}
 	return g, nil
 }
 
-// adopt adds t to the digest and to the From lists of its link targets.
-func (g *Graph) adopt(t *Topic) error {
+// adopt adds a topic to the digest and to the From lists of its link targets.
+func (g *Graph) adopt(r *record) error {
+	t := &r.short
 	g.digest = g.digest.add(hashTopic(t))
 	for i := range t.Subscriptions {
 		g.digest = g.digest.add(hashSubscription(t, &t.Subscriptions[i]))
@@ -40,15 +50,14 @@ func (g *Graph) adopt(t *Topic) error {
 			if err := l.Remote.check(); err != nil {
 				return fmt.Errorf("link of topic %q: %w", t.Name, err)
 			}
+			r.remotes++
 			continue
 		}
 		target := g.ByID(l.To)
 		if target == nil {
 			return fmt.Errorf("topic %q has a link to topic id %d, which does not exist", t.Name, l.To)
 		}
-		if i, found := slices.BinarySearch(target.From, t.ID); !found {
-			target.From = slices.Insert(target.From, i, t.ID)
-		}
+		target.From = append(target.From, t.ID)
 	}
 	return nil
 }

@@ -8,23 +8,24 @@ import (
 // Subscribe adds a subscription to a topic and returns its serial; s.Serial is ignored. Errors: ErrNoTopic,
 // ErrSubscribed (the identity subscribes to the topic already, or the topic has a link to it), ErrLimit.
 func (g *Graph) Subscribe(topic string, s Subscription) (*Graph, uint64, error) {
-	t := g.Topic(topic)
-	if t == nil {
+	r := g.byName.get(topic)
+	if r == nil {
 		return g, 0, refuse(ErrNoTopic, topic)
 	}
-	if t.subscription(s.Identity) >= 0 || g.findLink(t, s.Identity) >= 0 {
+	if r.findSubscription(s.Identity) != nil || g.findLink(r, s.Identity) != nil {
 		return g, 0, refuse(ErrSubscribed, s.Identity.Name)
 	}
-	if len(t.Subscriptions) >= MaxFanout {
+	p := r.parts()
+	if p.subscriptions.len() >= MaxFanout {
 		return g, 0, &Error{Kind: ErrLimit, Name: topic, Detail: "a topic has at most 10000 subscriptions"}
 	}
 	s.Serial = g.serial + 1
 	s.QoS = canonicalQoS(s.QoS)
-	changed := t.clone()
-	changed.Subscriptions = with(t.Subscriptions, s)
-	next := g.put(changed)
+	p.subscriptions = p.subscriptions.replace(nil, &s)
+	next := new(*g)
+	next.put(p)
 	next.serial++
-	next.digest = next.digest.add(hashSubscription(t, &s))
+	next.digest = next.digest.add(hashSubscription(&r.short, &s))
 	return next, s.Serial, nil
 }
 
@@ -32,19 +33,31 @@ func (g *Graph) Subscribe(topic string, s Subscription) (*Graph, uint64, error) 
 // 0, it must match as well. This keeps a delayed removal of a dead subscriber from removing a newer subscription with
 // the same identity. Error: ErrNoTopic.
 func (g *Graph) Unsubscribe(topic string, id Identity, serial uint64) (*Graph, bool, error) {
-	t := g.Topic(topic)
-	if t == nil {
+	r := g.byName.get(topic)
+	if r == nil {
 		return g, false, refuse(ErrNoTopic, topic)
 	}
-	i := t.subscription(id)
-	if i < 0 || serial != 0 && t.Subscriptions[i].Serial != serial {
+	s := r.findSubscription(id)
+	if s == nil || serial != 0 && s.Serial != serial {
 		return g, false, nil
 	}
-	changed := t.clone()
-	changed.Subscriptions = without(t.Subscriptions, i)
-	next := g.put(changed)
-	next.digest = next.digest.sub(hashSubscription(t, &t.Subscriptions[i]))
+	p, next := r.parts(), new(*g)
+	p.subscriptions = p.subscriptions.replace(s, nil)
+	next.put(p)
+	next.digest = next.digest.sub(hashSubscription(&r.short, s))
 	return next, true, nil
+}
+
+// FindSubscription returns a topic's subscription with that identity, or nil. Do not modify it.
+func (g *Graph) FindSubscription(topic string, id Identity) *Subscription {
+	if r := g.byName.get(topic); r != nil {
+		return r.findSubscription(id)
+	}
+	return nil
+}
+
+func (r *record) findSubscription(id Identity) *Subscription {
+	return r.parts().subscriptions.find(listKey{identity: id})
 }
 
 // canonicalQoS sorts qos by key. Of duplicate keys it keeps the first, as Ice does when it decodes a dictionary.

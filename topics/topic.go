@@ -1,7 +1,5 @@
 package topics
 
-import "slices"
-
 // ID identifies a topic. It is never reused, even for a later topic with the same name. 0 is not a valid ID.
 type ID uint64
 
@@ -83,33 +81,8 @@ func (s *Subscription) Setting(key string) string {
 	return ""
 }
 
-// Subscription returns the subscription of that identity, nil if there is none.
+// Subscription returns the subscription of that identity, nil if there is none. It reads them all;
+// [Graph.FindSubscription] does not.
 func (t *Topic) Subscription(id Identity) *Subscription {
-	i := t.subscription(id)
-	if i < 0 {
-		return nil
-	}
-	return &t.Subscriptions[i]
-}
-
-func (t *Topic) subscription(id Identity) int {
-	return slices.IndexFunc(t.Subscriptions, func(s Subscription) bool { return s.Identity == id })
-}
-
-// clone returns a shallow copy. Its slices may be replaced but not modified.
-func (t *Topic) clone() *Topic {
-	c := *t
-	return &c
-}
-
-// without returns a copy of s without element i.
-func without[E any](s []E, i int) []E {
-	out := make([]E, 0, len(s)-1)
-	return append(append(out, s[:i]...), s[i+1:]...)
-}
-
-// with returns a copy of s with e appended.
-func with[E any](s []E, e E) []E {
-	out := make([]E, 0, len(s)+1)
-	return append(append(out, s...), e)
+	return list[Subscription]{short: t.Subscriptions}.find(listKey{identity: id})
 }
