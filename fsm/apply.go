@@ -61,8 +61,8 @@ func (o CreateTopic) apply(d *draft) (Result, error) {
 }
 
 func (o DestroyTopic) apply(d *draft) (Result, error) {
-	if !o.Force && d.Version >= Version3 && d.Graph.Topic(o.Name) != nil {
-		if key, used := d.Routes.usesTopic(o.Name); used {
+	if !o.Force && d.Version >= Version3 && d.Graph.ID(o.Name) != 0 {
+		if key, used := d.Routes.union.Table.RouteToTopic(o.Name); used {
 			return Result{}, &Refusal{Kind: ErrInUse, Name: o.Name,
 				Detail: fmt.Sprintf("route %v leads to it; change the route first, or force it", key)}
 		}
@@ -116,19 +116,17 @@ func (o Reap) apply(d *draft) (Result, error) {
 
 // reap removes the subscription or link that v names, and reports whether it still existed.
 func (d *draft) reap(v Verdict) bool {
-	t := d.Graph.ByID(v.Topic)
-	if t == nil {
+	name, exists := d.Graph.Name(v.Topic)
+	if !exists {
 		return false
 	}
-	if g, removed, err := d.Graph.Unsubscribe(t.Name, v.Identity, v.Serial); err == nil && removed {
+	if g, removed, err := d.Graph.Unsubscribe(name, v.Identity, v.Serial); err == nil && removed {
 		d.Graph = g
 		return true
 	}
-	for _, l := range t.Links {
-		if l.Serial == v.Serial && l.Remote != nil && l.Remote.Identity == v.Identity {
-			d.Graph, _ = d.Graph.Unlink(t.Name, v.Identity)
-			return true
-		}
+	if l := d.Graph.FindLink(name, v.Identity); l != nil && l.Serial == v.Serial && l.Remote != nil {
+		d.Graph, _ = d.Graph.Unlink(name, v.Identity)
+		return true
 	}
 	return false
 }
@@ -141,7 +139,7 @@ func count(yes bool) int {
 }
 
 func (o Batch) apply(d *draft) (Result, error) {
-	var all Result
+	all := Result{Parts: slices.Grow([]Result(nil), len(o.Ops))}
 	for i, op := range o.Ops {
 		part, err := Result{}, error(errNotInBatch)
 		if !op.Kind().spec().alone {

@@ -55,7 +55,7 @@ func (o ReplaceCluster) apply(d *draft) (Result, error) {
 		}
 	}
 	var result Result
-	for t := range d.Graph.All() {
+	for t := range d.Graph.WithReceivers() {
 		for _, l := range t.Links {
 			if l.Remote == nil || l.Remote.Cluster == "" || l.Remote.Cluster != old.ID {
 				continue
@@ -97,7 +97,7 @@ func (o DropCluster) apply(d *draft) (Result, error) {
 	if !known {
 		return Result{}, refuse(ErrNoCluster, o.Name)
 	}
-	for t := range d.Graph.All() {
+	for t := range d.Graph.WithReceivers() {
 		for _, l := range t.Links {
 			if l.Remote != nil && l.Remote.Cluster == peer.ID {
 				return Result{}, &Refusal{Kind: ErrInUse, Name: o.Name, Detail: "topic " + t.Name + " has a link there; unlink it first"}

@@ -46,7 +46,8 @@ func (e *effect) graph(op Op) {
 	names := e.names(op)
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		e.topic(name, e.before.Graph.Topic(name), e.after.Graph.Topic(name))
+		was, is := e.after.Graph.Difference(e.before.Graph, name)
+		e.topic(name, was, is)
 	}
 }
 
@@ -59,7 +60,8 @@ func (e *effect) names(op Op) []string {
 		names := []string{o.Name}
 		if t := e.before.Graph.Topic(o.Name); t != nil {
 			for _, id := range t.From {
-				names = append(names, e.before.Graph.ByID(id).Name)
+				source, _ := e.before.Graph.Name(id)
+				names = append(names, source)
 			}
 		}
 		return names
@@ -74,14 +76,14 @@ func (e *effect) names(op Op) []string {
 	case Reap:
 		var names []string
 		for _, v := range o.Verdicts {
-			if t := e.before.Graph.ByID(v.Topic); t != nil {
-				names = append(names, t.Name)
+			if name, exists := e.before.Graph.Name(v.Topic); exists {
+				names = append(names, name)
 			}
 		}
 		return names
 	case SetGrant, DropGrant, SetToken:
 		var names []string
-		for t := range e.before.Graph.All() {
+		for t := range e.before.Graph.WithReceivers() {
 			if e.after.Graph.Topic(t.Name) != t {
 				names = append(names, t.Name)
 			}
@@ -154,7 +156,7 @@ func sameLink(a, b *topics.Link) bool {
 func (e *effect) link(from string, v *View, was, is *topics.Link) {
 	c := LinkChange{From: from, Was: copied(was), Is: copied(is)}
 	if target := c.Target(); target.Remote == nil {
-		c.To = v.Graph.ByID(target.To).Name
+		c.To, _ = v.Graph.Name(target.To)
 	}
 	if e.reserve(c.size()) {
 		e.change.Links = append(e.change.Links, c)

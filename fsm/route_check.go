@@ -57,17 +57,3 @@ func checkRecord(r *RouteRecord, own map[string]string) error {
 	}
 	return nil
 }
-
-// usesTopic returns the key of a route that names a topic.
-func (r Routes) usesTopic(name string) (routing.Key, bool) {
-	for e := range r.union.Table.All() {
-		for _, g := range e.Groups {
-			for _, m := range g {
-				if topic, ok := routing.Topic(m); ok && topic == name {
-					return e.Key, true
-				}
-			}
-		}
-	}
-	return routing.Key{}, false
-}

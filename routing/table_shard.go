@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math/bits"
 	"slices"
+	"sync/atomic"
 )
 
 const tableShards = 1024
@@ -13,6 +14,8 @@ const tableShards = 1024
 type tableShard struct {
 	slots []tableSlot
 	used  int
+	// topics caches the result of topicRoutes.
+	topics atomic.Pointer[map[string]Key]
 }
 
 type tableSlot struct {

@@ -1,0 +1,47 @@
+package routing
+
+// RouteToTopic returns the lowest key with an entry that leads to a topic, and whether there is one. It reads only the
+// shards that have changed since the last call.
+func (t *Table) RouteToTopic(name string) (lowest Key, found bool) {
+	if t.Len() == 0 {
+		return Key{}, false
+	}
+	for _, s := range &t.shards {
+		if s == nil {
+			continue
+		}
+		if key, ok := s.topicRoutes()[name]; ok && (!found || key.Compare(lowest) < 0) {
+			lowest, found = key, true
+		}
+	}
+	return lowest, found
+}
+
+// topicRoutes returns the lowest key that leads to each topic. The shard must belong to a committed table.
+func (s *tableShard) topicRoutes() map[string]Key {
+	if cached := s.topics.Load(); cached != nil {
+		return *cached
+	}
+	lowest := map[string]Key{}
+	for _, r := range s.all() {
+		for _, e := range r.entries {
+			e.noteTopics(lowest)
+		}
+	}
+	s.topics.Store(&lowest)
+	return lowest
+}
+
+func (e *Entry) noteTopics(lowest map[string]Key) {
+	for _, group := range e.Groups {
+		for _, member := range group {
+			name, isTopic := Topic(member)
+			if !isTopic {
+				continue
+			}
+			if key, known := lowest[name]; !known || e.Key.Compare(key) < 0 {
+				lowest[name] = e.Key
+			}
+		}
+	}
+}

@@ -1,0 +1,29 @@
+package routing
+
+import "testing"
+
+func TestRouteToTopicReturnsTheLowestKeyOfEachVersion(t *testing.T) {
+	apply := func(s State, records ...Record) State {
+		s, _, err := s.Apply(Update{Blocks: []Block{{Kind: TableDelta, Records: records}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	var records []Record
+	for mtype := range int32(5 * tableShards) {
+		records = append(records, Record{Verb: Route, Key: Key{1000 + mtype, -1}, Groups: [][]string{{"h:1"}, {"topic:A"}}})
+	}
+	s := apply(State{}, records...)
+	for _, r := range records[:20] {
+		if key, found := s.Table.RouteToTopic("A"); !found || key != r.Key {
+			t.Fatalf("found %v, %v; want %v", key, found, r.Key)
+		}
+		s = apply(s, Record{Verb: Unroute, Key: r.Key})
+	}
+	for _, table := range []*Table{nil, s.Table} {
+		if key, found := table.RouteToTopic("h:1"); found {
+			t.Errorf("found %v for an endpoint", key)
+		}
+	}
+}
