@@ -287,6 +287,9 @@ func (n *Node) Reign() (leader string, term uint64) {
 	return "", 0
 }
 
+// MayRejoin reports whether this process would join its cluster again by itself if it is no member; see Config.Rejoin.
+func (n *Node) MayRejoin() bool { return n.life.MayRejoin() }
+
 // LastContact returns how long ago this node heard from a leader, and whether it ever has. On the leader it is 0.
 func (n *Node) LastContact() (time.Duration, bool) {
 	r := n.raft()

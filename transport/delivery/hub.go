@@ -116,6 +116,7 @@ type Hub struct {
 	adopted                     sync.Cond
 
 	paused           atomic.Int32
+	held             atomic.Pointer[map[uint64]bool]
 	peeked, released atomic.Pointer[peeked]
 	limits           atomic.Pointer[Limits] // limits of the subscribers' queues
 }

@@ -118,7 +118,7 @@ func (r *Receiver) succeed(old *Receiver) {
 
 // sending reports whether the sender may take events. r.mu must be held.
 func (r *Receiver) sending() bool {
-	return r.state == active && r.resuming == nil && r.hub.paused.Load() == 0
+	return r.state == active && r.resuming == nil && !r.hub.holds(r.serial)
 }
 
 // inEpisode is the value of Receiver.episode from the first overflow until the queue is empty. At other times that
@@ -231,7 +231,7 @@ func (r *Receiver) Fail(f Failure) {
 	first := r.outage.Over()
 	rules := r.rulesFor(f, now)
 	next, remove := r.outage.Fail(now, f.Class == Hard, rules)
-	if remove && r.hub.paused.Load() > 0 {
+	if remove && r.hub.holds(r.serial) {
 		next, remove = r.outage.Pardon(now, rules), false
 	}
 	if remove {

@@ -45,6 +45,9 @@ func TestHandOverMovesEachEventOnceAndInOrder(t *testing.T) {
 			g.unsubscribe("a", "gone")
 			g.subscribe("a", "new")
 
+			if c := from.Progress()[g.View().Graph.Topic("a").Subscriptions[0].Serial]; c.Queued != 301 || c.Offered != 301 {
+				t.Errorf("%s: progress %+v", mode, c)
+			}
 			from.Pause()
 			from.release(30)
 			from.PutBack()
@@ -91,6 +94,21 @@ func TestPausedHubDeliversOnlyAfterItResumes(t *testing.T) {
 		syncedRun{Hub: run.Hub, t: t}.release(10)
 		resume()
 		run.expect(t, "s", append(want, run.publish(20, 21)...))
+	})
+}
+
+func TestHoldStopsOnlyItsReceiversUntilItEnds(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := retryForeverGroup("s", "free")
+		run, serial := startRun(t, g, syncedConfig(t)), g.View().Graph.Topic("a").Subscriptions[0].Serial
+		run.Hold(map[uint64]bool{serial: true})
+		want := run.publish(0, 10)
+		time.Sleep(2 * time.Second)
+		if c := run.Progress(); c[serial].Queued != 10 || c[serial+1].Delivered != 10 {
+			t.Errorf("the receivers have %+v", c)
+		}
+		run.Hold(nil)
+		run.expect(t, "s", want)
 	})
 }
 

@@ -85,6 +85,43 @@ func TestShrinkingToOneNodeLosesNoBacklog(t *testing.T) {
 	harness.WaitMetricEqual(t, n1, 2100, "floe_events_delivered_total")
 }
 
+func TestRemovedNodeHandsOverAlthoughItWasStartedWithRejoin(t *testing.T) {
+	t.Parallel()
+	c := floetest.NewCluster(t, 2)
+	n1, n2 := c.Nodes[0], c.Nodes[1]
+	n1.Start()
+	n1.WaitReady()
+	n2.Start("--join", n1.Peer(), "--rejoin")
+	c.WaitVoters(2)
+	n1.Must("create", "A")
+	sub := pausedSubscriber(t, c, "ordered", 2000)
+	publishKiB(t, n2, 0, 1000)
+	mustSay(t, n1, "remove n2", "removed n2\n", "node n2 handed 1000 queued events to n1")
+	n2.Stop()
+	n2.Start("--join", n1.Peer(), "--rejoin")
+	c.WaitVoters(2)
+	publishKiB(t, n2, 1000, 2000)
+	waitWarning(n2, "node n2 holds 1000 events until node n1", "")
+	sub.Signal(syscall.SIGCONT)
+	checkComplete(t, sub, "A", 2000)
+}
+
+func TestRemovedNodeHandsOverWhenItIsStopped(t *testing.T) {
+	t.Parallel()
+	c := floetest.StartCluster(t, 2, "--stop-timeout", "4s")
+	n1, n2 := c.Nodes[0], c.Nodes[1]
+	n1.Must("create", "A")
+	sub := pausedSubscriber(t, c, "ordered", 100)
+	publishKiB(t, n2, 0, 100)
+	if _, err := n1.Client(floetest.Patience).Remove(t.Context(), "n2", false); err != nil {
+		t.Fatal(err)
+	}
+	n2.WaitLog("this node was removed")
+	n2.Stop()
+	sub.Signal(syscall.SIGCONT)
+	checkComplete(t, sub, "A", 100)
+}
+
 func TestRemovalsReportWhatTheyDiscardOnAllNodes(t *testing.T) {
 	t.Parallel()
 	west, east := harness.StartThreeNodes(t), startOneNode(t)

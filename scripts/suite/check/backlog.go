@@ -103,6 +103,8 @@ type backlogChecker struct {
 type backlogTopic struct {
 	nodeCrashes
 	node string
+	// lapses is the result of orderLapses.
+	lapses []Span
 	// events holds the batch of each event, by its number. It is nil for a number that was never published.
 	events []*batch
 }
@@ -117,7 +119,7 @@ type batch struct {
 }
 
 func newBacklogTopic(node string, records []BacklogRecord, faults []Fault, machine []Span) *backlogTopic {
-	t := &backlogTopic{node: node, nodeCrashes: crashesOf(node, faults, machine)}
+	t := &backlogTopic{node: node, lapses: orderLapses(node, faults), nodeCrashes: crashesOf(node, faults, machine)}
 	for _, r := range records {
 		if r.Kind != Accepted && r.Kind != Unconfirmed {
 			continue
@@ -172,7 +174,7 @@ func (c *backlogChecker) checkArrivals(s *backlogSubscriber) {
 			case s.arrivals[number] != nil:
 				repeated++
 				continue
-			case s.wasHandedOver(number):
+			case number < highest && s.mayBeOvertaken(number, r.End):
 			case s.events[number].ordered && number < highest:
 				late++
 			case s.events[number].ordered:

@@ -8,7 +8,7 @@ import (
 )
 
 // handover is the backlog that a subscriber had when its node departed. Those events then wait on an unknown member,
-// so newer ones may overtake them, and a fault of any node may hit them.
+// so a fault of any node may hit them.
 type handover struct {
 	Span
 	first, last int
@@ -42,6 +42,37 @@ func (s *backlogSubscriber) findHandovers() {
 
 func (s *backlogSubscriber) wasHandedOver(number int) bool {
 	return slices.ContainsFunc(s.handovers, func(h handover) bool { return h.first <= number && number <= h.last })
+}
+
+// orderPatience is how long a node holds newer events for a taker that does not respond, less the time to find a node
+// again after a fault.
+const orderPatience = 15 * time.Second
+
+// orderLapses returns the periods in which a node may have stopped holding newer events for those that it handed over:
+// it lost its data directory, or faults followed each other for so long that it may have given up on the taker.
+func orderLapses(node string, faults []Fault) (lapses []Span) {
+	var outages []Span
+	for _, f := range faults {
+		if f.affects(node) && f.has(LosesSpool|OldData|Replaced) {
+			lapses = append(lapses, Span{f.Start, f.End})
+		}
+		if away := f.affects(node) && len(f.Nodes) == 1 && f.has(Down|HandsOver); !away && !f.Between {
+			outages = append(outages, failover(f))
+		}
+	}
+	for _, s := range merge(outages) {
+		if s.length() > orderPatience {
+			lapses = append(lapses, Span{s.Start + int64(orderPatience), s.End})
+		}
+	}
+	return lapses
+}
+
+// mayBeOvertaken reports whether newer events may have arrived before one that arrived at the given time.
+func (s *backlogSubscriber) mayBeOvertaken(number int, arrival int64) bool {
+	return slices.ContainsFunc(s.handovers, func(h handover) bool {
+		return h.first <= number && number <= h.last && overlapsAny(s.lapses, Span{h.Start, arrival})
+	})
 }
 
 // checkHandovers reports the handed-over events whose loss no crash or lost disk explains.

@@ -150,10 +150,25 @@ func TestBacklogMustSurviveTheDepartureOfItsNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			run := crashRun([]check.BacklogRecord{
 				{Kind: check.Accepted, Node: "n1", First: 10_001, Last: 10_001, Span: millis(19_000, 19_001)},
-				received(10_001, 10_001, 19_002, 19_002), received(c.firstReceived, 10_000, 20_000, 21_000)}, nil)
+				received(c.firstReceived, 10_000, 20_000, 21_000), received(10_001, 10_001, 21_002, 21_002)}, nil)
 			run.Faults = []check.Fault{verbAt("churn", c.verb, 10, 12, "n1"), c.other}
 			wantResults(t, check.Backlogs(run), check.NotTested, check.NotTested, check.Kept, c.want)
 		})
+	}
+}
+
+func TestHandedOverBacklogMayBeOvertakenOnlyAfterALongOutageOrALostDisk(t *testing.T) {
+	for _, c := range []struct {
+		other  check.Fault
+		broken bool
+	}{
+		{check.Fault{}, true}, {faultAt("kill", "n2", 13_000, 25_000), true}, {faultAt("kill", "n2", 13_000, 27_000), false},
+		{faultAt("kill", "n1", 13_000, 27_000), true}, {faultAt("damage", "n1", 13_000, 14_000), false},
+		{faultAt("damage", "n2", 13_000, 14_000), true}, {faultAt("kill", "n2", 32_000, 60_000), true},
+	} {
+		run := crashRun([]check.BacklogRecord{received(5001, 10_000, 29_000, 30_000), received(1, 5000, 30_000, 31_000)}, nil)
+		run.Faults = []check.Fault{verbAt("churn", "remove", 10, 12, "n1"), c.other}
+		wantBroken(t, check.Backlogs(run)[2], c.broken)
 	}
 }
 

@@ -113,7 +113,7 @@ func (c *federationChecker) checkSequence(route linkRoute, sub Subscriber, deliv
 		case again:
 			c.single.addViolation("%s got %s again at %.1f s", sub.Name, s, time.Duration(d.time).Seconds())
 		case s.Seq > highest || s.Outcome != history.OK: // an unanswered call may be read after the next one
-		case overlapsAny(route.failovers, travel) || overlapsAny(route.departures, travel):
+		case overlapsAny(route.failovers, travel) || route.mayStayBehind(travel, sub):
 			c.overtaken++
 		default:
 			c.inOrder.addViolation("%s got %s after event %d, at %.1f s", sub.Name, s, highest,

@@ -16,6 +16,10 @@ type linkRoute struct {
 	// failovers holds the periods in which a receiving node exited or may have passed for dead. departures holds those
 	// in which the sender's backlog may have gone to another process.
 	failovers, departures []Span
+	// lapses is the result of orderLapses for the faults of the sender's cluster.
+	lapses []Span
+	// stalls holds the times at which a network fault may have left a request unacknowledged.
+	stalls []int64
 	// blocked holds the periods in which the link need not carry events, and severed those in which it cannot. Both are
 	// merged.
 	blocked, severed []Span
@@ -47,6 +51,9 @@ const transitTime = 5 * time.Second
 
 func newLinkRoute(sender string, halt time.Duration, here, there []string, faults []Fault, machine []Span) linkRoute {
 	r := linkRoute{sender: sender, transit: transitTime + halt}
+	r.lapses = orderLapses(sender, slices.DeleteFunc(slices.Clone(faults), func(f Fault) bool {
+		return !slices.ContainsFunc(here, f.affects)
+	}))
 	delays := nodeCrashes{slowed: slices.Clone(machine)}
 	for _, f := range faults {
 		span, receives := Span{f.Start, f.End}, slices.ContainsFunc(there, f.affects)
@@ -56,6 +63,9 @@ func newLinkRoute(sender string, halt time.Duration, here, there []string, fault
 		}
 		if f.affects(sender) && f.has(HandsOver|OldData|Replaced) {
 			r.departures = append(r.departures, span)
+		}
+		if f.Between || f.affects(sender) && f.has(KeepsServing) {
+			r.stalls = append(r.stalls, f.Start)
 		}
 		down, held := downAt(f.Held.Start, there, faults)
 		if f.Severs {
@@ -138,4 +148,15 @@ func (r linkRoute) atRest(s Publication, h hazard) bool {
 	return slices.ContainsFunc(r.severed, func(cut Span) bool {
 		return s.Start > cut.Start+int64(servedTime+spoolSync) && h.End <= cut.End
 	})
+}
+
+// mayStayBehind reports whether a departure of the sender may have let newer events overtake one.
+func (r linkRoute) mayStayBehind(travel Span, sub Subscriber) bool {
+	// The taker may use another receiving node, and each of those has its own queue for a subscriber that halts.
+	twoQueues := sub.Halt > 0
+	// An unacknowledged request stays on its node. It has the events from just before and after the link stalled.
+	unacknowledged := slices.ContainsFunc(r.stalls, func(start int64) bool {
+		return time.Duration(travel.Start-start).Abs() < transitTime
+	})
+	return overlapsAny(r.departures, travel) && (twoQueues || unacknowledged || overlapsAny(r.lapses, travel))
 }

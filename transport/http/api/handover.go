@@ -51,7 +51,7 @@ func (h Handover) Warnings() (warnings []string) {
 	if h.Remaining == 0 {
 		return warnings
 	}
-	events, fate := Plural(h.Remaining, "queued event"), "they stay in its directory, and are delivered if it joins again"
+	events, fate := Plural(h.Remaining, "queued event"), "they stay in its directory, and are handed over while it runs, or delivered if it joins again"
 	if h.NoSpool {
 		fate = "its spool is off, so they are lost with its process"
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"path/filepath"
 	"time"
 
 	"floe/cmd/node/internal/server/discard"
@@ -16,6 +17,7 @@ func (n *Node) makeHandover() error {
 	n.handover = handover.New(handover.Config{
 		Cluster: n.cluster, Store: n.hub, Departed: n.hasDeparted, Serving: n.serving, Room: n.backlogRoom,
 		NoSpool: n.options.SpoolBytes == 0, Log: n.log.Named("delivery"),
+		OrderFile: filepath.Join(n.options.DataDir, "handover.json"),
 		QueuedOnOlder: func(ctx context.Context, node string) int {
 			return discard.Sum(n.listedQueues(ctx, []string{node})[node], func(api.Backlog) bool { return true })
 		},
@@ -30,10 +32,7 @@ func (n *Node) makeHandover() error {
 
 // hasDeparted reports whether this node is a former member that stays outside. With --rejoin, a node that was removed
 // while it was down joins again, and delivers its backlogs itself.
-func (n *Node) hasDeparted() bool {
-	_, hadLeader := n.cluster.LastContact()
-	return n.isRemoved() && (hadLeader || !n.options.Rejoin)
-}
+func (n *Node) hasDeparted() bool { return n.isRemoved() && !n.cluster.MayRejoin() }
 
 // backlogRoom returns how many bytes of events this node can take without dropping any. It first updates the replica,
 // so that the node knows all their receivers.

@@ -27,6 +27,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	discards := startPart(failed, n.discards.Run)
 	hub := startPart(failed, n.hub.Run)
 	reports := startPart(failed, n.handover.Report)
+	order := startPart(failed, n.handover.KeepOrder)
 	departure := startPart(failed, n.handover.Watch)
 	native := startPart(failed, n.native.Run)
 	leaders := startPart(failed, n.countLeaders)
@@ -65,12 +66,17 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	before := n.native.Stats()
 	state.end()
 	var dropped int
-	if leaving { // HTTP stays open to report the progress, and the hand-over does not count towards the timeout
+	if leaving || n.hasDeparted() { // HTTP stays open to report the progress, and the hand-over does not count towards the timeout
 		n.handover.Begin()
 		n.stopListeners(limit, n.stopRMR, n.nats.Shutdown, n.stopIce)
 		dropped = n.stopSending(limit)
 		deadline, _ := limit.Deadline()
 		rest := time.Until(deadline)
+		if !leaving { // a removed node may have accepted events since its last hand-over
+			ctx, cancel = context.WithTimeout(context.Background(), rest/4)
+			defer cancel()
+			rest -= rest / 4
+		}
 		n.handover.Give(ctx)
 		limit, cancel = context.WithTimeout(context.Background(), rest)
 		defer cancel()
@@ -81,6 +87,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 		listeners.Wait()
 		dropped = n.stopSending(limit)
 	}
+	order.end()
 	reports.end()
 	saved, lost := n.hub.Save(limit)
 	left = Undelivered{Events: dropped + saved + lost, Saved: saved}

@@ -3,6 +3,7 @@ package handover
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
@@ -81,6 +82,17 @@ func decode(data []byte) (parcels []delivery.Parcel, err error) {
 		parcels = append(parcels, p)
 	}
 	return parcels, nil
+}
+
+// serials returns the receivers of a batch.
+func serials(parcels []delivery.Parcel) (all []uint64) {
+	for _, p := range parcels {
+		for _, s := range p.Shares {
+			all = append(all, s.Serial)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // count returns the number of events in a batch, once for each receiver.

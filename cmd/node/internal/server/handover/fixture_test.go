@@ -3,6 +3,7 @@ package handover
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +24,7 @@ import (
 type world struct {
 	mu      sync.Mutex // guards the world and its nodes
 	view    fsm.View
+	dir     string
 	a, b, g *node
 	// around, if set, runs in place of each call and of Release, so that it can add a fault before or after it.
 	around func(step, node string, do func() error) error
@@ -38,7 +40,8 @@ type node struct {
 
 	events, released []*delivery.Event
 	peeked, inFlight int
-	pauses           int
+	pauses, passed   int
+	held             bool
 	room             int64
 	paused, down     bool
 	member, lacksSub bool
@@ -56,7 +59,7 @@ func (notSent) NotSent() bool { return true }
 
 func inWorld(t *testing.T, test func(*testing.T, *world)) {
 	virtual.Test(t, func(t *testing.T) {
-		w := &world{view: fsm.View{Version: fsm.Version6, Servers: []fsm.Server{{ID: "a", Voter: true}, {ID: "b"}}}}
+		w := &world{dir: t.TempDir(), view: fsm.View{Version: fsm.Version6, Servers: []fsm.Server{{ID: "a", Voter: true}, {ID: "b"}}}}
 		w.a, w.b, w.g = &node{world: w, id: "a", room: 2 << 30}, &node{world: w, id: "b", room: 1 << 30}, &node{world: w, id: "g"}
 		for _, n := range []*node{w.a, w.b, w.g} {
 			n.restart()
@@ -106,9 +109,10 @@ func (w *world) at(step string, nth int, fault func(do func() error) error) {
 }
 
 func (n *node) restart() {
-	n.handlers = map[string]cluster.Handler{}
+	n.handlers, n.held, n.passed = map[string]cluster.Handler{}, false, 0
 	n.service = New(Config{
 		Cluster: n, Store: n, Log: hclog.New(&hclog.LoggerOptions{Output: &n.log, Mutex: &n.mu}),
+		OrderFile:     filepath.Join(n.dir, n.id),
 		Departed:      func() (yes bool) { n.locked(func() { yes = !n.member }); return yes },
 		Serving:       func() error { return n.refusal },
 		Room:          func(context.Context) (int64, error) { return n.room, n.readErr },
@@ -177,6 +181,14 @@ func (n *node) Pause() func() {
 	return func() { n.locked(func() { n.paused = false }) }
 }
 
+func (n *node) Hold(serials map[uint64]bool) { n.locked(func() { n.held = serials[0] }) }
+
+func (n *node) Progress() map[uint64]delivery.Counts {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return map[uint64]delivery.Counts{0: {Offered: uint64(n.passed + len(n.events)), Queued: uint64(len(n.events))}}
+}
+
 func (n *node) Peek(_ context.Context, maxEvents, _ int) ([]delivery.Parcel, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -194,7 +206,7 @@ func (n *node) Peek(_ context.Context, maxEvents, _ int) ([]delivery.Parcel, err
 func (n *node) Release(context.Context) error {
 	return n.step("release", n.id, func() error {
 		if n.diskErr == nil {
-			n.locked(func() { n.released, n.events = n.events[:n.peeked], n.events[n.peeked:] })
+			n.locked(func() { n.released, n.events, n.passed = n.events[:n.peeked], n.events[n.peeked:], n.passed+n.peeked })
 		}
 		return n.diskErr
 	})

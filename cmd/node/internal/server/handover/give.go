@@ -45,7 +45,7 @@ var (
 // giver is the state of one hand-over.
 type giver struct {
 	*Service
-	// target takes all batches for as long as it can, because two takers would deliver side by side, out of order.
+	// target takes all batches for as long as it can, because a second taker has to wait for the first.
 	target string
 	// failures counts each member's failed batches since the last one that was taken.
 	failures map[string]int
@@ -71,6 +71,7 @@ func (s *Service) give(ctx context.Context, departed func() bool) error {
 	}
 	s.Begin()
 	defer store.Pause()()
+	defer s.order.suspend()()
 	left := g.settle(ctx)
 	s.config.Log.Info("handing over backlogs", "events", left, "to", g.target)
 	for size := firstBatch; left > 0; size = min(size+size/4, maxBatch) {
@@ -109,8 +110,7 @@ func (g *giver) settle(ctx context.Context) int {
 	}
 }
 
-// choose sets the target to a member that has room for size bytes: the current one if possible, or else the one with
-// the most room.
+// choose sets the target to a member that has room for size bytes: the current one if possible, or else the best.
 func (g *giver) choose(ctx context.Context, size int) error {
 	var members []string
 	refusals := map[string]string{}
@@ -133,7 +133,7 @@ func (g *giver) choose(ctx context.Context, size int) error {
 			refusals[id] = reply.Refusal
 		case id == g.target:
 			return nil
-		case reply.Room > replies[best].Room:
+		case best == "" || reply.betterThan(replies[best]):
 			best = id
 		}
 	}
@@ -179,14 +179,16 @@ func (g *giver) move(ctx context.Context, size int) (int, error) {
 
 // place commits a batch that is uploaded and released. If no member takes it, it returns to this node's backlogs.
 func (g *giver) place(ctx context.Context, id string, parcels []delivery.Parcel) error {
-	events := count(parcels)
+	events, receivers := count(parcels), serials(parcels)
 	err := retry(ctx, func() (err error) {
 		if id == "" {
 			if id, err = g.upload(ctx, parcels); err != nil {
 				return err
 			}
 		}
-		switch gone, err := g.commit(ctx, id); {
+		request := commitRequest{id, g.order.after(receivers)}
+		undo := g.order.follow(ahead{g.target: receivers})
+		switch gone, err := g.commit(ctx, request); {
 		case err == nil:
 			g.taken(events-gone, gone)
 		case errors.Is(err, errUnconfirmed):
@@ -194,6 +196,7 @@ func (g *giver) place(ctx context.Context, id string, parcels []delivery.Parcel)
 			g.unconfirmed(events, err)
 		default:
 			id = ""
+			undo()
 			return g.failed(err)
 		}
 		return nil
@@ -242,11 +245,11 @@ func (g *giver) upload(ctx context.Context, parcels []delivery.Parcel) (string, 
 }
 
 // commit makes the target take an uploaded batch. After any error but errUnconfirmed, it has not and never will.
-func (g *giver) commit(ctx context.Context, id string) (gone int, err error) {
+func (g *giver) commit(ctx context.Context, r commitRequest) (gone int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, commitTime)
 	defer cancel()
 	for first := true; ; first = false {
-		reply, err := commitMethod.Call(ctx, g.config.Cluster, g.target, id)
+		reply, err := commitMethod.Call(ctx, g.config.Cluster, g.target, r)
 		switch {
 		case first && peercall.NotSent(err):
 			return 0, err

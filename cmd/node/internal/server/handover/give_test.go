@@ -217,7 +217,7 @@ func TestTakerAcceptsOnlyACompleteCurrentBatch(t *testing.T) {
 		}
 		commit := func(id, want string) {
 			t.Helper()
-			if got, _ := taker.commit(t.Context(), "g", id); got.Outcome != want {
+			if got, _ := taker.commit(t.Context(), "g", commitRequest{ID: id}); got.Outcome != want {
 				t.Errorf("commit of %s: %+v, want %s", id, got, want)
 			}
 		}

@@ -6,10 +6,14 @@
 //  2. It releases the batch from its own spool, durably.
 //  3. It commits. The taker adds the batch to its backlogs, syncs them, and replies.
 //
-// An event is thus never in two spools, and a crash on either side doubles nothing. No state of the hand-over is stored,
+// An event is thus never in two spools, and a crash on either side doubles nothing. No state of a batch is stored,
 // so neither node needs the other after a restart. The price is that a crash between steps 2 and 3 loses that batch.
 // Batches therefore start small and grow with the events already moved. A commit can be repeated, so a broken connection
 // loses nothing, and a batch that has certainly not been taken goes to another member.
+//
+// A backlog can end up in parts: the giver accepts newer events, joins again, or needs a second taker. Each node with a
+// later part therefore holds that receiver until the nodes with earlier parts have delivered them (order.go). A node has
+// one queue for a receiver, so it cannot keep the order of two parts that have a third between them.
 //
 // A node with a backlog also reports its size to the voters every second. That is how the cluster knows the progress of
 // a removed node, and what a dead node held.
@@ -35,6 +39,8 @@ type Store interface {
 	Backlog() (waiting, inFlight int)
 	Drain(ctx context.Context) (left int)
 	Pause() (resume func())
+	Hold(serials map[uint64]bool)
+	Progress() map[uint64]delivery.Counts
 	Peek(ctx context.Context, maxEvents, maxBytes int) ([]delivery.Parcel, error)
 	Release(ctx context.Context) error
 	PutBack()
@@ -53,14 +59,17 @@ type Config struct {
 	Room func(ctx context.Context) (int64, error)
 	// QueuedOnOlder counts the queued events of a member below cluster version 6, which has no reports.
 	QueuedOnOlder func(ctx context.Context, node string) int
-	NoSpool       bool
-	Log           hclog.Logger
+	// OrderFile is where the node records which receivers wait for other nodes.
+	OrderFile string
+	NoSpool   bool
+	Log       hclog.Logger
 }
 
 // Service is one node's part in hand-overs, as giver, taker and observer. It is safe for concurrent use.
 type Service struct {
 	config Config
 	taker  *taker
+	order  *order
 	seen   wake.Broadcast // fires when a client has read the result of this node's hand-over
 
 	giving sync.Mutex
@@ -73,8 +82,9 @@ type Service struct {
 
 // New returns a service, which serves the calls of other nodes at once.
 func New(c Config) *Service {
+	o := newOrder(c)
 	s := &Service{
-		config: c, taker: newTaker(c), progress: api.Handover{State: api.HandoverIdle},
+		config: c, order: o, taker: newTaker(c, o), progress: api.Handover{State: api.HandoverIdle},
 		records: map[string]*record{},
 	}
 	reportMethod.Handle(c.Cluster, s.serveReport)

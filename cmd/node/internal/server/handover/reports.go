@@ -63,7 +63,8 @@ func (s *Service) Report(ctx context.Context) error {
 	for repeats := 0; wake.After(ctx, reportInterval); repeats++ {
 		s.review()
 		h, voters := s.own(), s.voters()
-		if news := h.Remaining > 0 || !reflect.DeepEqual(h, last); news && len(voters) > 0 {
+		busy := h.Remaining > 0 || h.State == api.HandoverRunning
+		if news := busy || !reflect.DeepEqual(h, last); news && len(voters) > 0 {
 			last, pending, repeats = h, voters, 0
 		}
 		if repeats < reportRepeats {
@@ -129,10 +130,12 @@ func (s *Service) review() {
 	}
 }
 
-// Warnings describes the events that former members, including this node, have not handed over.
+// Warnings describes the events that former members, including this node, have not handed over, and those that
+// wait for a taker.
 func (s *Service) Warnings() (warnings []string) {
+	warnings = s.order.warnings()
 	if h := s.own(); h.State != api.HandoverIdle {
-		return h.Warnings()
+		return append(h.Warnings(), warnings...)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

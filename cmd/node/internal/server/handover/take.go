@@ -11,17 +11,26 @@ import (
 	"floe/transport/delivery"
 )
 
-// The calls of a giver. The request of roomMethod is a size in bytes, that of uploadMethod a piece in MessagePack, and
-// that of commitMethod the id of a batch.
+// The calls of a giver. The request of roomMethod is a size in bytes, and that of uploadMethod a piece in MessagePack.
 var (
 	roomMethod   = peercall.Method[int, roomReply]{Name: "backlog.room", Since: fsm.Version6, Timeout: 2 * time.Second}
 	uploadMethod = peercall.Method[[]byte, peercall.None]{Name: "backlog.upload", Since: fsm.Version6, Timeout: 10 * time.Second}
-	commitMethod = peercall.Method[string, commitReply]{Name: "backlog.commit", Since: fsm.Version6, Timeout: 5 * time.Second}
+	commitMethod = peercall.Method[commitRequest, commitReply]{Name: "backlog.commit", Since: fsm.Version6, Timeout: 5 * time.Second}
 )
 
 type roomReply struct {
 	Room    int64  `json:"room"`
 	Refusal string `json:"refusal,omitempty"`
+	// Follows is true if the member has events that wait for the caller's.
+	Follows bool `json:"follows,omitempty"`
+}
+
+// betterThan prefers a member that would not get two parts of a backlog, and then the one with more room.
+func (r roomReply) betterThan(other roomReply) bool {
+	if r.Follows != other.Follows {
+		return other.Follows
+	}
+	return r.Room > other.Room
 }
 
 // piece is a part of an encoded batch of Size bytes.
@@ -30,6 +39,12 @@ type piece struct {
 	Size   int    `codec:"size"`
 	Offset int    `codec:"offset"`
 	Data   []byte `codec:"data"`
+}
+
+type commitRequest struct {
+	ID string `json:"id"`
+	// After names the nodes that have older events than the batch.
+	After ahead `json:"after,omitempty"`
 }
 
 type commitReply struct {
@@ -54,6 +69,7 @@ var errPiece = errors.New("the piece does not continue the current batch")
 // taker receives the backlogs of other nodes.
 type taker struct {
 	config Config
+	order  *order
 
 	mu      sync.Mutex        // held during a commit, so that a repeated one waits for the outcome
 	batches map[string]*batch // the latest of each giver
@@ -68,9 +84,13 @@ type batch struct {
 	lease   *time.Timer
 }
 
-func newTaker(c Config) *taker {
-	t := &taker{config: c, batches: map[string]*batch{}}
-	roomMethod.Serve(c.Cluster, t.room)
+func newTaker(c Config, o *order) *taker {
+	t := &taker{config: c, order: o, batches: map[string]*batch{}}
+	roomMethod.Handle(c.Cluster, func(ctx context.Context, from string, size int) (roomReply, error) {
+		reply := t.room(ctx, size)
+		reply.Follows = o.waits()[from] != nil
+		return reply, nil
+	})
 	uploadMethod.Handle(c.Cluster, func(ctx context.Context, from string, body []byte) (peercall.None, error) {
 		var p piece
 		if err := unpack(body, &p); err != nil {
@@ -138,21 +158,21 @@ func (t *taker) begin(from string, p piece) *batch {
 	return b
 }
 
-func (t *taker) commit(ctx context.Context, from, id string) (commitReply, error) {
+func (t *taker) commit(ctx context.Context, from string, r commitRequest) (commitReply, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	b := t.batches[from]
-	if b == nil || b.id != id {
+	if b == nil || b.id != r.ID {
 		return commitReply{Outcome: unknown, Reason: "it no longer has the batch"}, nil
 	}
 	if b.reply == nil {
-		b.reply = new(t.adopt(context.WithoutCancel(ctx), b.parcels)) // a broken connection must not interrupt it
+		b.reply = new(t.adopt(context.WithoutCancel(ctx), b.parcels, r.After)) // a broken connection must not interrupt it
 		b.parcels = nil
 	}
 	return *b.reply, nil
 }
 
-func (t *taker) adopt(ctx context.Context, parcels []delivery.Parcel) commitReply {
+func (t *taker) adopt(ctx context.Context, parcels []delivery.Parcel, after ahead) commitReply {
 	if parcels == nil {
 		return commitReply{Outcome: refused, Reason: "the batch is incomplete"}
 	}
@@ -161,6 +181,7 @@ func (t *taker) adopt(ctx context.Context, parcels []delivery.Parcel) commitRepl
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitTime)
 	defer cancel()
+	t.order.follow(after)
 	gone, err := t.config.Store.Adopt(ctx, parcels)
 	if err != nil {
 		return commitReply{Outcome: refused, Reason: err.Error()}

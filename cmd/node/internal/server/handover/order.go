@@ -1,0 +1,273 @@
+package handover
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/cmd/node/internal/server/peercall"
+	"floe/fsm"
+	"floe/transport/http/api"
+)
+
+const (
+	orderInterval = 250 * time.Millisecond
+	// orderPatience is how long events wait for older ones on a member that does not respond. It outlasts a restart.
+	orderPatience = 20 * time.Second
+)
+
+// progressMethod reports how far a node has delivered the backlogs with the given serials.
+var progressMethod = peercall.Method[[]uint64, progress]{
+	Name: "backlog.progress", Since: fsm.Version6, Timeout: 2 * time.Second, DownTimeout: callTime,
+}
+
+type progress struct {
+	// Epoch changes whenever the counts stop being comparable with earlier ones. It is empty during a hand-over.
+	Epoch string `json:"epoch"`
+	// Backlogs lacks the receivers without queued events.
+	Backlogs map[uint64]position `json:"backlogs,omitempty"`
+	// After is what those receivers wait for in turn.
+	After ahead `json:"after,omitempty"`
+}
+
+// position counts the events that have left a backlog, and all that have entered it.
+type position struct {
+	Passed uint64 `json:"passed"`
+	End    uint64 `json:"end"`
+}
+
+// ahead lists, for each node, the serials of the receivers for which it has older events.
+type ahead map[string][]uint64
+
+// mark is the end of another node's backlog at the first poll. Later events do not prolong the wait.
+type mark struct {
+	epoch string
+	end   uint64
+}
+
+// predecessor is a node that has older events than this one.
+type predecessor struct {
+	marks       map[uint64]*mark // by serial
+	silentSince time.Time
+}
+
+// order holds a receiver's events on this node until other nodes have delivered the older parts of its backlog.
+type order struct {
+	config Config
+
+	changing sync.Mutex // held until a change is stored and in effect
+	stored   orderFile
+
+	mu      sync.Mutex
+	cluster string
+	epoch   string
+	nodes   map[string]*predecessor
+}
+
+func newOrder(c Config) *order {
+	o := &order{config: c, epoch: rand.Text(), nodes: map[string]*predecessor{}}
+	o.load()
+	progressMethod.Serve(c.Cluster, o.progress)
+	return o
+}
+
+// follow makes receivers wait for all events that the nodes have for them at the next poll. undo ends the waits that
+// are new.
+func (o *order) follow(a ahead) (undo func()) {
+	var added ahead
+	o.change(func() { added = o.add(a, true) })
+	return func() {
+		o.change(func() {
+			for node, serials := range added {
+				for _, serial := range serials {
+					o.remove(node, serial)
+				}
+			}
+		})
+	}
+}
+
+// add returns the waits that are new. With renew, the others get a new mark. The caller holds mu.
+func (o *order) add(a ahead, renew bool) ahead {
+	added := ahead{}
+	for node, serials := range a {
+		if node == o.config.Cluster.ID() || len(serials) == 0 {
+			continue
+		}
+		if o.nodes[node] == nil {
+			o.nodes[node] = &predecessor{marks: map[uint64]*mark{}}
+		}
+		marks := o.nodes[node].marks
+		for _, serial := range serials {
+			if marks[serial] == nil {
+				added[node] = append(added[node], serial)
+			} else if !renew {
+				continue
+			}
+			marks[serial] = &mark{}
+		}
+	}
+	return added
+}
+
+// remove ends a wait. The caller holds mu.
+func (o *order) remove(node string, serial uint64) {
+	if p := o.nodes[node]; p != nil {
+		if delete(p.marks, serial); len(p.marks) == 0 {
+			delete(o.nodes, node)
+		}
+	}
+}
+
+// waits returns a copy of all marks, by node and serial.
+func (o *order) waits() map[string]map[uint64]*mark {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	all := map[string]map[uint64]*mark{}
+	for node, p := range o.nodes {
+		all[node] = maps.Clone(p.marks)
+	}
+	return all
+}
+
+// after returns what some receivers wait for.
+func (o *order) after(serials []uint64) ahead {
+	a := ahead{}
+	for node, marks := range o.waits() {
+		for _, serial := range serials {
+			if marks[serial] != nil {
+				a[node] = append(a[node], serial)
+			}
+		}
+	}
+	return a
+}
+
+// suspend reports no progress until resume is called, because events that are handed over count as delivered.
+func (o *order) suspend() (resume func()) {
+	set := func(epoch string) {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.epoch = epoch
+	}
+	set("")
+	return func() { set(rand.Text()) }
+}
+
+func (o *order) progress(_ context.Context, serials []uint64) progress {
+	counts := o.config.Store.Progress()
+	p := progress{Backlogs: map[uint64]position{}, After: o.after(serials)}
+	for _, serial := range serials {
+		if c := counts[serial]; c.Queued > 0 {
+			p.Backlogs[serial] = position{c.Offered - c.Queued, c.Offered}
+		}
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	p.Epoch = o.epoch // read last, in case a hand-over has just begun
+	return p
+}
+
+// KeepOrder polls the nodes that have older events, until ctx is done.
+func (s *Service) KeepOrder(ctx context.Context) error {
+	for wake.After(ctx, orderInterval) {
+		if !s.giving.TryLock() { // a taker may be empty only because the next batch is still on its way
+			continue
+		}
+		waits := s.order.waits()
+		s.giving.Unlock()
+		var polls sync.WaitGroup
+		for node, marks := range waits {
+			polls.Go(func() { s.poll(ctx, node, marks) })
+		}
+		polls.Wait()
+	}
+	return nil
+}
+
+func (s *Service) poll(ctx context.Context, node string, marks map[uint64]*mark) {
+	o := s.order
+	reply, err := progressMethod.Call(ctx, s.config.Cluster, node, slices.Collect(maps.Keys(marks)))
+	var last api.Handover
+	if err != nil {
+		last = s.Lookup(ctx, node)
+	}
+	o.change(func() {
+		p := o.nodes[node]
+		if p == nil {
+			return
+		}
+		maps.DeleteFunc(marks, func(serial uint64, m *mark) bool { return p.marks[serial] != m }) // renewed meanwhile
+		if err == nil {
+			p.silentSince = time.Time{}
+			o.advance(node, marks, reply)
+		} else if p.isOver(last, s.isFormer(node)) {
+			o.passOver(last, slices.Collect(maps.Keys(marks)))
+		}
+	})
+}
+
+// advance ends the waits that a node has satisfied. The caller holds mu.
+func (o *order) advance(node string, marks map[uint64]*mark, reply progress) {
+	if reply.Epoch == "" {
+		return
+	}
+	// The node may have passed the events on. Inheriting its waits also reduces any cycle to one of two nodes.
+	o.add(reply.After, false)
+	for _, serial := range reply.After[o.config.Cluster.ID()] {
+		o.remove(node, serial)
+	}
+	for serial, m := range marks {
+		at, queued := reply.Backlogs[serial]
+		if m.epoch != reply.Epoch {
+			*m = mark{reply.Epoch, at.End}
+		}
+		if !queued || at.Passed >= m.end {
+			o.remove(node, serial)
+		}
+	}
+}
+
+// isOver reports whether to stop waiting for a node that did not respond, given its last report to the voters.
+func (p *predecessor) isOver(last api.Handover, former bool) bool {
+	if p.silentSince.IsZero() || last.State == api.HandoverRunning {
+		p.silentSince = time.Now()
+	}
+	if departed := former || last.State == api.HandoverFinished; departed && last.Remaining == 0 {
+		return time.Since(p.silentSince) > 2*reportInterval // by then the report is current
+	}
+	return time.Since(p.silentSince) > orderPatience
+}
+
+// passOver replaces a node with those that took its backlogs, if any. The caller holds mu.
+func (o *order) passOver(last api.Handover, serials []uint64) {
+	for _, taker := range last.To {
+		o.add(ahead{taker: serials}, true)
+	}
+	for _, serial := range serials {
+		o.remove(last.Node, serial)
+	}
+	if last.Remaining > 0 {
+		o.config.Log.Warn("events no longer wait for older ones on a node that does not respond", "node", last.Node)
+	}
+}
+
+// warnings describes the events that are held.
+func (o *order) warnings() (warnings []string) {
+	for node, marks := range o.waits() {
+		events, counts := 0, o.config.Store.Progress()
+		for serial := range marks {
+			events += int(counts[serial].Queued)
+		}
+		if events > 0 {
+			warnings = append(warnings, fmt.Sprintf("node %s holds %s until node %s has delivered the older ones that it took over",
+				o.config.Cluster.ID(), api.Plural(events, "event"), node))
+		}
+	}
+	return warnings
+}

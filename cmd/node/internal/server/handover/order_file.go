@@ -1,0 +1,87 @@
+package handover
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"floe/cluster/logstore"
+)
+
+// orderFile is the content of Config.OrderFile, which exists only while a receiver waits. Its loss costs no events.
+type orderFile struct {
+	Cluster string `json:"cluster"`
+	After   ahead  `json:"after"`
+}
+
+func (o *order) load() {
+	var f orderFile
+	data, err := os.ReadFile(o.config.OrderFile)
+	if err == nil {
+		err = json.Unmarshal(data, &f)
+	}
+	if err == nil {
+		o.stored, o.cluster = f, f.Cluster
+		o.add(f.After, false)
+		o.hold()
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		o.config.Log.Warn("events may overtake those that were handed over", "file", o.config.OrderFile, "error", err)
+	}
+}
+
+// change calls edit with mu held, and then applies and stores the waits.
+func (o *order) change(edit func()) {
+	o.changing.Lock()
+	defer o.changing.Unlock()
+	o.mu.Lock()
+	f := orderFile{cmp.Or(o.config.Cluster.View().ClusterID, o.cluster), ahead{}}
+	if f.Cluster != o.cluster { // the serials now mean other receivers
+		o.cluster = f.Cluster
+		clear(o.nodes)
+	}
+	edit()
+	for node, p := range o.nodes {
+		f.After[node] = slices.Sorted(maps.Keys(p.marks))
+	}
+	o.mu.Unlock()
+	if maps.EqualFunc(f.After, o.stored.After, slices.Equal) {
+		return
+	}
+	o.stored = f
+	o.hold()
+	if err := f.write(o.config.OrderFile); err != nil {
+		o.config.Log.Warn("after a restart, events may overtake those that were handed over", "error", err)
+	}
+}
+
+func (o *order) hold() {
+	held := map[uint64]bool{}
+	for _, serials := range o.stored.After {
+		for _, serial := range serials {
+			held[serial] = true
+		}
+	}
+	o.config.Store.Hold(held)
+}
+
+func (f orderFile) write(path string) error {
+	if len(f.After) == 0 {
+		return os.RemoveAll(path)
+	}
+	file, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(json.NewEncoder(file).Encode(f), file.Sync(), file.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(file.Name(), path); err != nil {
+		return err
+	}
+	return logstore.SyncDir(filepath.Dir(path))
+}

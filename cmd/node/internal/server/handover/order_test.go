@@ -1,0 +1,165 @@
+package handover
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/fsm"
+)
+
+// deliver lets each node that is not held send ten events a second, for that long, and returns their numbers.
+func (w *world) deliver(t *testing.T, d time.Duration) (got []int) {
+	nodes := []*node{w.g, w.b, w.a}
+	for _, n := range nodes {
+		defer background(t, n.service.KeepOrder)()
+	}
+	for range d / (100 * time.Millisecond) {
+		for _, n := range nodes {
+			queued := numbers(n)
+			w.locked(func() {
+				if len(queued) > 0 && !n.held && !n.paused && !n.down {
+					got, n.events, n.passed = append(got, queued[0]), n.events[1:], n.passed+1
+				}
+			})
+		}
+		pass(100 * time.Millisecond)
+	}
+	return got
+}
+
+func (n *node) accept(first, events int) {
+	for i := range events {
+		n.events = append(n.events, event(first+i, 0))
+	}
+}
+
+func TestEventsArriveInOrderWhereverTheirBacklogIsSplit(t *testing.T) {
+	for name, split := range map[string]func(*testing.T, *world){
+		"newer events on the giver": func(t *testing.T, w *world) { w.give(t.Context()) },
+		"join during the hand-over": func(t *testing.T, w *world) {
+			w.g.service.give(t.Context(), func() bool { return len(w.a.events) == 0 })
+		},
+		"second taker": func(t *testing.T, w *world) {
+			w.at("release", 2, func(do func() error) error { w.a.room = 10; return do() })
+			w.give(t.Context())
+		},
+		"slow commit": func(t *testing.T, w *world) {
+			w.g.events = w.g.events[:firstBatch]
+			defer background(t, w.g.service.KeepOrder)()
+			w.at(commitMethod.Name, 1, func(do func() error) error { time.Sleep(time.Second); return do() })
+			w.give(t.Context())
+		},
+		"taker leaves and returns": func(t *testing.T, w *world) {
+			w.give(t.Context())
+			w.a.service.Give(t.Context())
+		},
+		"taker leaves while the giver is a member again": func(t *testing.T, w *world) {
+			w.give(t.Context())
+			w.g.accept(backlog, 1)
+			w.view.Servers, w.g.room = []fsm.Server{{ID: "b", Voter: true}, {ID: "g"}}, 8<<30
+			stop := background(t, w.a.service.Report)
+			w.a.service.Give(t.Context())
+			stop()
+			w.a.down = true
+			defer background(t, w.g.service.KeepOrder)()
+			pass(5 * time.Second)
+		},
+	} {
+		for _, restart := range []bool{false, true} {
+			inWorld(t, func(t *testing.T, w *world) {
+				split(t, w)
+				w.g.accept(1000, 5)
+				want, got := w.distinct(t), w.deliver(t, 3*time.Second)
+				if restart {
+					w.a.restart()
+					w.b.restart()
+					w.g.restart()
+				}
+				if got = append(got, w.deliver(t, 50*time.Second)...); len(got) != want || !slices.IsSorted(got) {
+					t.Errorf("%s, restart %v: got %d of %d: %v", name, restart, len(got), want, got)
+				}
+				if _, err := os.Stat(w.g.service.config.OrderFile); err == nil {
+					t.Errorf("%s: the file remains", name)
+				}
+			})
+		}
+	}
+}
+
+func TestWaitForOlderEventsEnds(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*world)
+		after  time.Duration
+	}{
+		"taker has newer events": {func(w *world) { w.a.accept(2000, 500) }, 49 * time.Second},
+		"taker restarts":         {func(w *world) { w.a.accept(2000, 50); w.a.restart() }, 54 * time.Second},
+		"taker is down":          {func(w *world) { w.a.down = true }, orderPatience},
+		"taker is gone":          {func(w *world) { w.a.down, w.view.Servers = true, w.view.Servers[1:] }, 2 * time.Second},
+		"another cluster":        {func(w *world) { w.view.ClusterID = "other" }, 0},
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.give(t.Context())
+			w.g.accept(1000, 1)
+			w.deliver(t, time.Second)
+			c.change(w)
+			w.deliver(t, c.after-time.Second)
+			if warnings := strings.Join(w.g.service.Warnings(), "\n"); !strings.Contains(warnings, "node g holds 1 event until node a") {
+				t.Errorf("%s: the wait ended early: %q", name, warnings)
+			}
+			if w.deliver(t, 3*time.Second); len(w.g.events) > 0 {
+				t.Errorf("%s: the event still waits", name)
+			}
+		})
+	}
+}
+
+func TestNodesThatWaitForEachOtherStillDeliver(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		for n, next := range map[*node]string{w.a: "b", w.b: "g", w.g: "a"} {
+			n.events = nil
+			n.accept(0, 5)
+			n.service.order.follow(ahead{next: {0}})
+		}
+		if got := w.deliver(t, 10*time.Second); len(got) != 15 {
+			t.Errorf("got %v", got)
+		}
+	})
+}
+
+func TestNothingWaitsForAMemberThatTookNothing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.at("release", 1, func(do func() error) error { w.a.down = true; return do() })
+		if w.give(t.Context()); w.b.held || len(w.b.events) != backlog {
+			t.Errorf("b has %d events; held: %v", len(w.b.events), w.b.held)
+		}
+	})
+}
+
+func TestWaitOutlastsALongHandOverOfTheTaker(t *testing.T) {
+	for _, callable := range []bool{true, false} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.give(t.Context())
+			w.view.Servers = []fsm.Server{{ID: "b", Voter: true}}
+			w.around = func(step, node string, do func() error) error {
+				if node == "a" && step != "release" && !callable {
+					return errBroken
+				}
+				if step == "release" {
+					defer time.Sleep(orderPatience)
+				}
+				return do()
+			}
+			background(t, w.a.service.Report)
+			stop := background(t, w.g.service.KeepOrder)
+			w.a.service.Give(t.Context())
+			pass(5 * time.Second)
+			stop()
+			if waits := w.g.service.order.waits(); len(waits) != 1 || waits["b"][0].end != backlog {
+				t.Errorf("callable %v: g waits for %v", callable, waits)
+			}
+		})
+	}
+}

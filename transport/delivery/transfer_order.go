@@ -1,0 +1,37 @@
+package delivery
+
+// Hold is like [Hub.Pause] for the receivers with these serials, whether they are open or not. It replaces the previous
+// set. The caller must not change the map afterwards.
+func (h *Hub) Hold(serials map[uint64]bool) {
+	old := h.held.Swap(&serials)
+	for _, r := range h.receivers() {
+		if old != nil && (*old)[r.serial] && !serials[r.serial] {
+			r.wakeIfQueued()
+		}
+	}
+}
+
+// holds reports whether a receiver is paused or held.
+func (h *Hub) holds(serial uint64) bool {
+	held := h.held.Load()
+	return h.paused.Load() > 0 || held != nil && (*held)[serial]
+}
+
+// Progress returns the counts of all backlogs by serial, including saved ones that are not resumed.
+func (h *Hub) Progress() map[uint64]Counts {
+	all := map[uint64]Counts{}
+	h.mu.Lock() // a backlog that is being resumed is in neither place
+	for _, s := range h.budget.savedBacklogs() {
+		all[s.Serial] = Counts{Offered: uint64(s.events()), Queued: uint64(s.events())}
+	}
+	h.mu.Unlock()
+	for _, r := range h.receivers() {
+		r.mu.Lock()
+		counts := r.queue.Counts()
+		r.mu.Unlock()
+		counts = r.acks.current(counts)
+		counts.add(all[r.serial])
+		all[r.serial] = counts
+	}
+	return all
+}
