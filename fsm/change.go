@@ -193,7 +193,7 @@ func (c *LinkChange) size() int {
 func (c *SubscriptionChange) size() int {
 	n := 60 + len(c.Topic) + len(c.Identity.Name) + len(c.Identity.Category)
 	if s := c.Was; s != nil {
-		n += 60 + len(s.Proxy) + len(s.Owner)
+		n += 60 + len(s.Proxy) + len(s.Owner) + 160*len(s.Credentials)
 		for _, q := range s.QoS {
 			n += 32 + len(q.Key) + len(q.Value)
 		}

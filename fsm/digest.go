@@ -24,7 +24,7 @@ func (v *View) digestWithoutApps() topics.Digest {
 	for _, p := range v.Policies {
 		d = d.Add(topics.Hash("policy", func(w *topics.RecordWriter) { w.Text(p.String()) }))
 	}
-	return d.Add(v.Distribution.digest())
+	return d.Add(hashPolicy(v.Grants.Policy())).Add(v.Distribution.digest())
 }
 
 func hashGrant(g *access.Grant) topics.Digest {

@@ -23,7 +23,7 @@ func (e *effect) isNoOp(op Op) bool {
 		return known && was.Equal(o.Member)
 	case ChangeRoutes, CommitRoutes, ChangeFacts:
 		return e.before.Routes.Version == e.after.Routes.Version
-	case Unsubscribe, Batch, Link, Reap:
+	case Unsubscribe, Batch, Link, EndSubscriptions, Reap:
 		return !e.change.OfContent() && slices.Equal(e.before.Policies, e.after.Policies)
 	}
 	return false
@@ -81,7 +81,7 @@ func (e *effect) names(op Op) []string {
 			}
 		}
 		return names
-	case SetGrant, DropGrant, SetToken:
+	case SetGrant, DropGrant, SetToken, SetAccessDefault, RevokeCertificate, EndSubscriptions:
 		var names []string
 		for t := range e.before.Graph.WithReceivers() {
 			if e.after.Graph.Topic(t.Name) != t {

@@ -43,6 +43,7 @@ const (
 	//   - replicated addresses of other clusters ([SetGateways]), and [ReplaceCluster]
 	//   - delivery policies ([SetPolicy]), and with them durable topics
 	//   - 4,096 remembered versions of a synchronized file, instead of 64
+	//   - [SetAccessDefault], [RevokeCertificate], the certificates of subscriptions, and expired tokens that make room
 	//   - peer calls that hand over backlogs, report their size, and count the events that a removal discards
 	//   - the peer call federation.node, and optional fields in hellos, joins and removals; older nodes refuse the call
 	//     and ignore the fields, so they are used before the cluster has this version

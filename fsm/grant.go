@@ -63,17 +63,32 @@ func (v *View) hasAccessToken(name string) bool {
 
 // mayReceive reports whether the owner of a subscription may subscribe to a topic. An unknown owner is anonymous.
 func (v *View) mayReceive(topic string, s *topics.Subscription) bool {
-	return v.Grants == nil || v.checkSubscription(v.Grants.For(access.ParseClient(s.Owner)), topic, s) == nil
+	if v.Grants == nil {
+		return true
+	}
+	owner := access.ParseClient(s.Owner)
+	owner.Admin = s.ByAdmin
+	revoked := len(s.Credentials) > 0 && v.revoked(s.Credentials[0])
+	return !revoked && v.checkSubscription(v.Grants.For(owner), topic, s) == nil
 }
 
-// removeUnpermitted removes the subscriptions whose owners may not subscribe, and returns their number.
+// removeUnpermitted removes the subscriptions whose owners may not subscribe, and returns their number. It removes
+// revoked renewals from the others.
 func (d *draft) removeUnpermitted() (removed int) {
 	if d.Grants == nil {
 		return 0
 	}
-	for t := range d.Graph.All() {
+	removed = d.removeSubscriptions(func(topic string, s *topics.Subscription) bool { return !d.mayReceive(topic, s) })
+	if len(d.Grants.Policy().Revoked) > 0 {
+		d.updateCredentials(func(s *topics.Subscription) bool { return slices.ContainsFunc(s.Credentials, d.revoked) }, d.unrevoked)
+	}
+	return removed
+}
+
+func (d *draft) removeSubscriptions(match func(topic string, s *topics.Subscription) bool) (removed int) {
+	for t := range d.Graph.WithReceivers() {
 		for i := range t.Subscriptions {
-			if s := &t.Subscriptions[i]; !d.mayReceive(t.Name, s) {
+			if s := &t.Subscriptions[i]; match(t.Name, s) {
 				d.Graph, _, _ = d.Graph.Unsubscribe(t.Name, s.Identity, s.Serial) // cannot fail: the topic exists
 				removed++
 			}
@@ -109,7 +124,8 @@ func (v *View) canAdminister(by *Requester) bool {
 }
 
 // AddAccess returns v with the access tokens and grants of backup added, and the principals that it skipped. What v has
-// takes precedence, so a restore never replaces the credentials of the operator who runs it.
+// takes precedence, so a restore never replaces the credentials of the operator who runs it. The restrictions of both
+// policies apply.
 func (v *View) AddAccess(backup *View) (next *View, skipped []string, err error) {
 	next = new(*v)
 	for _, t := range backup.Tokens {
@@ -133,10 +149,21 @@ func (v *View) AddAccess(backup *View) (next *View, skipped []string, err error)
 			grants = append(grants, g)
 		}
 	}
-	if next.Grants, err = access.NewTable(grants); err != nil {
+	own, saved := v.Grants.Policy(), backup.Grants.Policy()
+	policy := access.Policy{Deny: own.Deny || saved.Deny, Revoked: slices.Concat(own.Revoked, saved.Revoked)}
+	if next.Grants, err = newTable(grants, &policy); err != nil {
 		return nil, nil, refusef(ErrBackup, "%v", err)
 	}
 	return next, skipped, nil
+}
+
+// newTable returns the table of the grants and of the policy, which may be nil.
+func newTable(grants []access.Grant, policy *access.Policy) (*access.Table, error) {
+	t, err := access.NewTable(grants)
+	if err != nil || policy == nil {
+		return t, err
+	}
+	return t.WithPolicy(*policy)
 }
 
 // Preview returns the history entry that op would leave, without changing anything. It lists only the changes to the

@@ -28,25 +28,40 @@ type History struct {
 	changes []*Change
 	bytes   int
 	floor   uint64
+	// visible, if set, returns the part of a change that the reader may see, or nil; see [View.VisibleTo].
+	visible func(*Change) *Change
 }
 
 // Floor returns the index after which the history is complete.
 func (h History) Floor() uint64 { return h.floor }
 
 // Len returns the number of changes.
-func (h History) Len() int { return len(h.changes) }
+func (h History) Len() int { return len(h.shown(h.changes)) }
+
+// shown returns what the reader may see of some changes.
+func (h History) shown(all []*Change) (part []*Change) {
+	if h.visible == nil {
+		return all
+	}
+	for _, c := range all {
+		if c = h.visible(c); c != nil {
+			part = append(part, c)
+		}
+	}
+	return part
+}
 
 // After returns the changes after index, oldest first, and whether the list is complete. The caller must not modify the
 // slice.
 func (h History) After(index uint64) (changes []*Change, complete bool) {
 	i, _ := slices.BinarySearchFunc(h.changes, index+1, func(c *Change, x uint64) int { return cmp.Compare(c.Index, x) })
-	return h.changes[i:], index >= h.floor
+	return h.shown(h.changes[i:]), index >= h.floor
 }
 
 // Last returns the index of the last change to the graph or routes, or Floor if the history has none.
 func (h History) Last() uint64 {
 	for i := len(h.changes) - 1; i >= 0; i-- {
-		if h.changes[i].OfContent() {
+		if h.changes[i].OfContent() && len(h.shown(h.changes[i:i+1])) > 0 {
 			return h.changes[i].Index
 		}
 	}

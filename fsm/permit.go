@@ -50,6 +50,9 @@ func (v *View) checkLink(p *access.Permissions, o Link) error {
 	if target == anyTarget && o.Remote != nil && !p.AllowsAll(access.Publish) {
 		return p.Deny(access.Publish, anyTarget)
 	}
+	if o.Remote != nil && o.Remote.Messages == nil && p.AllowsRemote(access.Publish, target) {
+		return nil
+	}
 	return p.Check(access.Publish, target)
 }
 

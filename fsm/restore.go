@@ -147,6 +147,9 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 	if err := d.upgradeFacts(); err != nil {
 		return Result{}, err
 	}
+	if d.Grants.Policy().Deny {
+		d.markAdministrators(o.By)
+	}
 	d.removeUnpermitted()
 	return Result{Count: d.Graph.Len(), Version: d.TableVersion()}, d.checkAdministrator(o.By)
 }

@@ -152,6 +152,7 @@ func (p *revertPlan) ops() ([]Op, error) {
 	for _, name := range back {
 		for _, s := range p.subscribers[name] {
 			if p.view.mayReceive(name, &s) {
+				s.Credentials, _ = p.view.unrevoked(&s)
 				ops = append(ops, Subscribe{Topic: name, Subscription: s})
 			}
 		}

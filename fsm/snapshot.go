@@ -69,8 +69,11 @@ type snapshotHeader struct {
 
 	// Added in format 4.
 	Grants []access.Grant `codec:"gr,omitempty"`
-	// Added in format 5.
-	Policies []Policy `codec:"po,omitempty"`
+
+	// Added in format 5. Credentials is set if a subscription records its credentials.
+	Access      *access.Policy `codec:"ap,omitempty"`
+	Credentials bool           `codec:"cr,omitempty"`
+	Policies    []Policy       `codec:"po,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -140,6 +143,10 @@ func (p *snapshot) encode(enc *recordEncoder) {
 	}
 	head.Apps, head.Shift, head.Restore = len(v.Apps), v.Shift, v.restore
 	head.Tokens, head.Grants, head.Policies = v.Tokens, v.Grants.Grants(), v.Policies
+	if policy := v.Grants.Policy(); !policy.IsZero() {
+		head.Access = &policy
+	}
+	head.Credentials = v.hasCredentials()
 	head.Changes, head.Begin = v.History.Len(), v.History.Floor()
 	if !v.Routes.Facts.Empty() {
 		facts := v.Routes.Facts.Export()
@@ -176,7 +183,7 @@ func (h *snapshotHeader) facts() (facts *derive.Facts, err error) {
 
 func (h *snapshotHeader) format() uint16 {
 	switch {
-	case len(h.Policies) > 0:
+	case h.Access != nil, h.Credentials, len(h.Policies) > 0:
 		return formatVersion6
 	case len(h.Grants) > 0:
 		return formatGrants
@@ -289,7 +296,7 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 		Members: head.Members, Clusters: head.Clusters, Servers: head.Servers, Policies: head.Policies,
 		Routes: routes, Apps: apps, Shift: head.Shift, restore: head.Restore, Tokens: head.Tokens, History: history,
 	}
-	if view.Grants, err = access.NewTable(head.Grants); err != nil {
+	if view.Grants, err = newTable(head.Grants, head.Access); err != nil {
 		return nil, nil, fmt.Errorf("%w: grants: %v", ErrSnapshot, err)
 	}
 	if head.Distribution != nil {

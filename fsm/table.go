@@ -53,6 +53,11 @@ const (
 	KindReplaceCluster
 	KindSetPolicy
 	KindDropPolicy
+	KindSetAccessDefault
+	KindRevokeCertificate
+	KindRenewSubscriptions
+	KindResubscribe
+	KindEndSubscriptions
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -78,7 +83,9 @@ var commands = [...]spec{
 		})},
 	KindUnlink: {name: "unlink", decode: read[Unlink], since: 1, origin: OriginClient, content: true},
 	KindSubscribe: {name: "subscribe", decode: read[Subscribe], since: 1, origin: OriginClient, content: true,
-		needs: of(func(o Subscribe) uint32 { return versionIf(o.Subscription.Owner != "", Version5) })},
+		needs: of(func(o Subscribe) uint32 {
+			return max(versionIf(o.Subscription.Owner != "", Version5), versionIf(recordsCredentials(o.Subscription), Version6))
+		})},
 	KindUnsubscribe: {name: "unsubscribe", decode: read[Unsubscribe], since: 1, origin: OriginClient, content: true},
 	KindReap:        {name: "reap", decode: read[Reap], since: 1, origin: OriginNode, history: true, text: "found dead"},
 	KindBatch:       {name: "apply", since: 1, origin: OriginClient, content: true}, // see decodeBatch
@@ -129,6 +136,14 @@ var commands = [...]spec{
 		text: "set the grant of %s", subject: of(func(o SetGrant) string { return o.Grant.Who })},
 	KindDropGrant: {name: "grant_gone", decode: read[DropGrant], since: Version5, origin: OriginClient,
 		text: "revoke the grant of %s", subject: of(func(o DropGrant) string { return o.Who })},
+	KindSetAccessDefault: {name: "access_default", decode: read[SetAccessDefault], since: Version6, origin: OriginClient,
+		text: "set the access default to %s", subject: of(SetAccessDefault.subject)},
+	KindRevokeCertificate: {name: "cert_revoked", decode: read[RevokeCertificate], since: Version6, origin: OriginClient,
+		text: "revoke the certificate %s", subject: of(RevokeCertificate.subject)},
+	KindRenewSubscriptions: {name: "cert_renewed", decode: read[RenewSubscriptions], since: Version6, origin: OriginNode},
+	KindResubscribe:        {name: "resubscribe", decode: read[Resubscribe], since: Version6, origin: OriginNode},
+	KindEndSubscriptions: {name: "cert_lapsed", decode: read[EndSubscriptions], since: Version6, origin: OriginNode,
+		history: true, text: "a certificate expired or lost its CA"},
 
 	KindSetPolicy: {name: "policy", decode: read[SetPolicy], since: Version6, origin: OriginClient, content: true,
 		text: "set policy %s", subject: of(func(o SetPolicy) string { return o.Policy.String() })},

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
 	"fmt"
@@ -68,7 +69,7 @@ func (v *View) HasRights() bool {
 }
 
 // SetToken adds a token, and is refused if the name is taken. It also drops the join tokens that had expired when the
-// new token was created.
+// new token was created. From [Version6] on, an expired access token makes room at the limit.
 type SetToken struct {
 	Token Token `codec:"t"`
 	// Grant, if set, limits the token from the start. Its principal is ignored.
@@ -122,6 +123,9 @@ func (o SetToken) apply(d *draft) (Result, error) {
 	if slices.ContainsFunc(kept, func(t Token) bool { return t.Name == o.Token.Name || bytes.Equal(t.Hash, o.Token.Hash) }) {
 		return Result{}, refuse(ErrTokenExists, o.Token.Name)
 	}
+	if len(kept) >= MaxTokens && d.Version >= Version6 {
+		kept = d.dropLongestExpired(kept, made)
+	}
 	if len(kept) >= MaxTokens {
 		return Result{}, &Refusal{Kind: ErrToken, Name: o.Token.Name, Detail: fmt.Sprintf("there are %d, which is the limit", MaxTokens)}
 	}
@@ -132,6 +136,18 @@ func (o SetToken) apply(d *draft) (Result, error) {
 	grant := *o.Grant
 	grant.Who = access.Token(o.Token.Name)
 	return SetGrant{Grant: grant, By: o.By}.apply(d)
+}
+
+// dropLongestExpired removes from all the access token that expired first, if any has, and drops its grant. It keeps the
+// last access token, which keeps authentication on.
+func (d *draft) dropLongestExpired(all []Token, now time.Time) []Token {
+	expired := filter(all, func(t *Token) bool { return t.Ended(now) })
+	if len(expired) == 0 || len(filter(all, func(t *Token) bool { return !t.Joins() })) == 1 {
+		return all
+	}
+	name := slices.MinFunc(expired, func(a, b Token) int { return cmp.Compare(a.Ends, b.Ends) }).Name
+	d.Grants = d.Grants.Without(access.Token(name))
+	return slices.DeleteFunc(all, func(t Token) bool { return t.Name == name })
 }
 
 func (o DropToken) apply(d *draft) (Result, error) {

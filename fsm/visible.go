@@ -1,50 +1,33 @@
 package fsm
 
 import (
-	"fmt"
-
 	"floe/topics"
 	"floe/topics/access"
 )
 
 // VisibleTo returns the part of the state that a client with the permissions p may read: the topics that it may see,
 // the links between them, and their history. It has no routes and no tokens. Fields are copied one by one, so that new
-// state is hidden until it is added here. The cost is linear in the size of the graph, unless p is nil.
+// state is hidden until it is added here. The graph and the history are filtered when they are read.
 func (v *View) VisibleTo(p *access.Permissions) *View {
 	if p == nil {
 		return v
 	}
-	out := &View{
-		Index: v.Index, ClusterID: v.ClusterID, Version: v.Version, Graph: v.visibleGraph(p), Grants: v.Grants,
-		Members: v.Members, Servers: v.Servers, Clusters: v.Clusters, History: History{floor: v.History.floor},
+	graph := v.Graph.Part(topics.Filter{
+		Topic:    func(name string) bool { return p.Allows(access.See, name) },
+		Remote:   func(r *topics.Remote) bool { return v.SeesTarget(p, topics.Link{Remote: r}) },
+		Prefixes: p.Prefixes(),
+	})
+	history := v.History
+	history.visible = func(c *Change) *Change { return v.VisibleChange(p, c) }
+	return &View{
+		Index: v.Index, ClusterID: v.ClusterID, Version: v.Version, Graph: graph, Grants: v.Grants,
+		Members: v.Members, Servers: v.Servers, Clusters: v.Clusters, History: history,
 		Policies: v.visiblePolicies(p), partial: true,
 	}
-	for _, c := range v.History.changes {
-		if c = v.VisibleChange(p, c); c != nil {
-			out.History.changes = append(out.History.changes, c)
-		}
-	}
-	return out
 }
 
 // Partial reports whether [View.VisibleTo] has hidden a part of the state.
 func (v *View) Partial() bool { return v.partial }
-
-func (v *View) visibleGraph(p *access.Permissions) *topics.Graph {
-	var all []topics.Topic
-	for t := range v.Graph.All() {
-		if p.Allows(access.See, t.Name) {
-			visible := *t
-			visible.Links = v.VisibleLinks(p, t)
-			all = append(all, visible)
-		}
-	}
-	g, err := topics.Restore(v.Graph.Instance(), v.Graph.Serial(), all)
-	if err != nil {
-		panic(fmt.Sprintf("a part of a valid graph is invalid: %v", err))
-	}
-	return g
-}
 
 // VisibleLinks returns the links of t whose targets a client with the permissions p may see.
 func (v *View) VisibleLinks(p *access.Permissions, t *topics.Topic) []topics.Link {
@@ -60,7 +43,7 @@ func (v *View) SeesTarget(p *access.Permissions, l topics.Link) bool {
 		return p.Allows(access.See, v.Graph.ByID(l.To).Name)
 	}
 	if name := v.remoteName(l.Remote); name != anyTarget {
-		return p.Allows(access.See, name)
+		return p.AllowsRemote(access.See, name)
 	}
 	return p.AllowsAll(access.Publish) || p.AllowsAll(access.Subscribe) || p.AllowsAll(access.Manage)
 }

@@ -38,6 +38,7 @@ type Graph struct {
 	receiving index[string, ID] // see WithReceivers
 	serial    uint64
 	digest    Digest
+	part      *part // nil unless Part returned the graph
 }
 
 // New returns an empty graph. instance is the category of its topics' Ice
@@ -51,20 +52,25 @@ func New(instance string) *Graph {
 func (g *Graph) Instance() string { return g.instance }
 
 // Len returns the number of topics.
-func (g *Graph) Len() int { return g.byName.tree.Len() }
+func (g *Graph) Len() int {
+	if g.part != nil {
+		return g.byName.tree.Len() - g.part.hidden()
+	}
+	return g.byName.tree.Len()
+}
 
 // Serial returns the last number assigned to a topic, link or subscription.
 func (g *Graph) Serial() uint64 { return g.serial }
 
 // Topic returns the topic with that name, or nil.
-func (g *Graph) Topic(name string) *Topic { return g.byName.get(name).topic() }
+func (g *Graph) Topic(name string) *Topic { return g.read(g.byName.get(name)) }
 
 // ByID returns the topic with that id, or nil.
-func (g *Graph) ByID(id ID) *Topic { return g.byID.get(id).topic() }
+func (g *Graph) ByID(id ID) *Topic { return g.read(g.byID.get(id)) }
 
 // ID returns the id of the topic with that name, or 0.
 func (g *Graph) ID(name string) ID {
-	if r := g.byName.get(name); r != nil {
+	if r := g.byName.get(name); g.shows(r) {
 		return r.short.ID
 	}
 	return 0
@@ -72,7 +78,7 @@ func (g *Graph) ID(name string) ID {
 
 // Name returns the name of the topic with that id, and whether there is one.
 func (g *Graph) Name(id ID) (string, bool) {
-	if r := g.byID.get(id); r != nil {
+	if r := g.byID.get(id); g.shows(r) {
 		return r.short.Name, true
 	}
 	return "", false
@@ -86,14 +92,17 @@ func (g *Graph) After(name string) iter.Seq[*Topic] { return g.from(name + "\x00
 
 func (g *Graph) from(name string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		g.byName.from(name)(func(r *record) bool { return yield(r.topic()) })
+		g.records(name)(func(r *record) bool { return yield(g.withoutHiddenLinks(r.topic())) })
 	}
 }
 
 // WithReceivers yields the topics that have a subscription or a link that leaves the graph, in the order of All.
 func (g *Graph) WithReceivers() iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		g.receiving.from("")(func(id ID) bool { return yield(g.ByID(id)) })
+		g.receiving.from("")(func(id ID) bool {
+			t := g.ByID(id)
+			return t == nil || yield(t)
+		})
 	}
 }
 

@@ -95,8 +95,10 @@ func (g *Graph) Unlink(from string, target Identity) (*Graph, error) {
 
 // FindLink returns a topic's link to that identity, or nil. Do not modify it.
 func (g *Graph) FindLink(from string, target Identity) *Link {
-	if r := g.byName.get(from); r != nil {
-		return g.findLink(r, target)
+	if r := g.byName.get(from); g.shows(r) {
+		if l := g.findLink(r, target); l != nil && !g.hidesLink(*l) {
+			return l
+		}
 	}
 	return nil
 }

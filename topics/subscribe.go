@@ -50,7 +50,7 @@ func (g *Graph) Unsubscribe(topic string, id Identity, serial uint64) (*Graph, b
 
 // FindSubscription returns a topic's subscription with that identity, or nil. Do not modify it.
 func (g *Graph) FindSubscription(topic string, id Identity) *Subscription {
-	if r := g.byName.get(topic); r != nil {
+	if r := g.byName.get(topic); g.shows(r) {
 		return r.findSubscription(id)
 	}
 	return nil

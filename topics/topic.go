@@ -69,6 +69,11 @@ type Subscription struct {
 	// Owner is the client that subscribed: the name of its credentials, or else its IP address. It is empty if that is
 	// unknown. It is opaque to this package, and not part of the digest.
 	Owner string `codec:"o,omitempty"`
+	// ByAdmin is set if the owner had the role cluster.
+	ByAdmin bool `codec:"a,omitempty"`
+	// Credentials holds the certificate with which the owner subscribed, if any, followed by its renewals. Like ByAdmin,
+	// it is not part of the digest.
+	Credentials []Credential `codec:"c,omitempty"`
 }
 
 // Setting returns the value of a QoS key, or "" if it is absent.

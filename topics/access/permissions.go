@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"floe/topics/subject"
 )
@@ -11,9 +12,12 @@ import (
 // Permissions are the compiled form of one grant, and are immutable. A nil *Permissions belongs to a principal without
 // a grant, and permits everything. The pointer stays the same until the grant changes.
 type Permissions struct {
-	grant  Grant
-	within netip.Prefix // valid if the principal is an address range
-	role   string       // set by WithinRole
+	grant    Grant
+	prefixes []string
+	within   netip.Prefix // valid if the principal is an address range
+	role     string       // set by WithinRole
+	// byDefault is set for the empty permissions of a principal that has no grant under [Policy.Deny].
+	byDefault bool
 }
 
 func compile(g Grant) (*Permissions, error) {
@@ -22,7 +26,7 @@ func compile(g Grant) (*Permissions, error) {
 	}
 	p := &Permissions{grant: g.clone()}
 	p.within, _ = netip.ParsePrefix(g.Who) // fails for the other kinds of principal
-	return p, nil
+	return p.withPrefixes(), nil
 }
 
 // Grant returns the grant. p must not be nil, and the caller must not modify the patterns.
@@ -38,8 +42,11 @@ func (p *Permissions) WithinRole(who, role string, publishes bool) *Permissions 
 	if !publishes {
 		g.Publish = nil
 	}
-	return &Permissions{grant: g, role: role}
+	return (&Permissions{grant: g, role: role, byDefault: p.ByDefault()}).withPrefixes()
 }
+
+// ByDefault reports whether the principal has no grant, and no access because of [Policy.Deny].
+func (p *Permissions) ByDefault() bool { return p != nil && p.byDefault }
 
 // None reports whether the grant lists nothing, so that its principal has no access at all.
 func (p *Permissions) None() bool {
@@ -48,7 +55,7 @@ func (p *Permissions) None() bool {
 
 // Allows reports whether an action is permitted on a topic. The topic need not exist.
 func (p *Permissions) Allows(a Action, topic string) bool {
-	return p == nil || p.AllowsSubject(a, subject.Append(make([]byte, 0, 128), topic))
+	return p == nil || p.hasPrefixOf(topic) && p.AllowsSubject(a, subject.Append(make([]byte, 0, 128), topic))
 }
 
 // AllowsSubject reports whether an action is permitted on a NATS subject. Wildcards in name have no special meaning.
@@ -67,6 +74,59 @@ func (p *Permissions) AllowsSubject(a Action, name []byte) bool {
 	return false
 }
 
+// AllowsRemote is like Allows for the name CLUSTER/TOPIC of another cluster's topic. A wildcard may then follow the
+// slash, so that west/> stands for all topics of west.
+func (p *Permissions) AllowsRemote(a Action, name string) bool {
+	if p.Allows(a, name) {
+		return true
+	}
+	cluster, topic, remote := strings.Cut(name, "/")
+	return remote && slices.ContainsFunc(p.patterns(a), func(pattern string) bool {
+		rest, ok := strings.CutPrefix(pattern, cluster+"/")
+		return ok && subject.Matches(rest, subject.Append(nil, topic))
+	})
+}
+
+// patterns is like [Grant.Patterns], and also covers [See].
+func (p *Permissions) patterns(a Action) []string {
+	if a == See {
+		return slices.Concat(p.grant.Publish, p.grant.Subscribe, p.grant.Manage)
+	}
+	return p.grant.Patterns(a)
+}
+
+// Covers reports whether one pattern of the grant permits the action on every subject that pattern matches.
+func (p *Permissions) Covers(a Action, pattern string) bool {
+	return p == nil || slices.ContainsFunc(p.patterns(a), func(outer string) bool { return contains(outer, pattern) })
+}
+
+// Prefixes returns the beginnings of the names of all topics that p may see. They are sorted, and none begins with
+// another. p must not be nil, and the caller must not modify the list.
+func (p *Permissions) Prefixes() []string { return p.prefixes }
+
+// withPrefixes completes p, which is not shared yet.
+func (p *Permissions) withPrefixes() *Permissions {
+	all := p.patterns(See)
+	for i, pattern := range all {
+		if end := strings.IndexAny(pattern, "*>%"); end >= 0 { // up to its first escape, a subject equals the name
+			all[i] = pattern[:end]
+		}
+	}
+	slices.Sort(all)
+	for _, prefix := range all {
+		if n := len(p.prefixes); n == 0 || !strings.HasPrefix(prefix, p.prefixes[n-1]) {
+			p.prefixes = append(p.prefixes, prefix)
+		}
+	}
+	return p
+}
+
+// hasPrefixOf reports whether a topic's name begins with one of the prefixes. That is cheaper than trying each pattern.
+func (p *Permissions) hasPrefixOf(topic string) bool {
+	i, found := slices.BinarySearch(p.prefixes, topic)
+	return found || i > 0 && strings.HasPrefix(topic, p.prefixes[i-1])
+}
+
 // AllowsAll reports whether an action is permitted on every topic.
 func (p *Permissions) AllowsAll(a Action) bool {
 	return p == nil || slices.Contains(p.grant.Patterns(a), ">")
@@ -82,7 +142,7 @@ func (p *Permissions) Check(a Action, topic string) error {
 
 // Deny returns the *[Denial] of an action on a topic, pattern or, for [Administer], an operation. p must not be nil.
 func (p *Permissions) Deny(a Action, what string) error {
-	return &Denial{Who: p.grant.Who, Action: a, What: what, role: p.role}
+	return &Denial{Who: p.grant.Who, Action: a, What: what, role: p.role, byDefault: p.byDefault}
 }
 
 // Narrow returns patterns that together match exactly the subjects that match pattern and on which the action is
@@ -105,14 +165,25 @@ func (p *Permissions) Narrow(a Action, pattern string) []string {
 // Denial is the error for something that a grant does not permit.
 type Denial struct {
 	// Who is the principal whose grant lacks the permission Action on What.
-	Who    string
-	Action Action
-	What   string
-	role   string
+	Who       string
+	Action    Action
+	What      string
+	role      string
+	byDefault bool
 }
 
 // Error names the principal and the missing permission.
 func (d *Denial) Error() string {
+	switch {
+	case !d.byDefault:
+		return d.lack()
+	case d.Action == Administer:
+		return fmt.Sprintf("permission denied: the access default is deny, so %s needs the role cluster, which %s lacks", d.What, d.Who)
+	}
+	return d.lack() + ": it has no grant, and the access default is deny"
+}
+
+func (d *Denial) lack() string {
 	who := d.Who
 	if d.role != "" {
 		who += ", with the role " + d.role + ","

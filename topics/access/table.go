@@ -15,6 +15,8 @@ type Client struct {
 	Name string
 	// Addr is the address of its connection. It matters only if Name is empty.
 	Addr netip.Addr
+	// Admin is set if its credentials have the role cluster, which exempts it from [Policy.Deny].
+	Admin bool `json:",omitempty"`
 }
 
 // String returns the client's name, or else its address, or else "". Subscriptions store this form.
@@ -33,11 +35,12 @@ func ParseClient(text string) Client {
 	return Client{Name: text}
 }
 
-// Table holds the grants of a cluster. It is immutable, and a table without grants is nil.
+// Table holds the grants and the policy of a cluster. It is immutable, and a table that restricts nothing is nil.
 type Table struct {
 	all    []*Permissions // sorted by principal
 	ranges map[netip.Prefix]*Permissions
 	bits   []int // the lengths of the prefixes in ranges, longest first
+	policy Policy
 }
 
 // NewTable returns the table of the given grants, or an error if one is invalid or two have the same principal.
@@ -56,7 +59,7 @@ func NewTable(grants []Grant) (*Table, error) {
 			return nil, fmt.Errorf("%s has two grants", who)
 		}
 	}
-	return index(all), checkSize(len(all))
+	return index(all, Policy{}), checkSize(len(all))
 }
 
 func checkSize(n int) error {
@@ -66,11 +69,11 @@ func checkSize(n int) error {
 	return nil
 }
 
-func index(all []*Permissions) *Table {
-	if len(all) == 0 {
+func index(all []*Permissions, policy Policy) *Table {
+	if len(all) == 0 && policy.IsZero() {
 		return nil
 	}
-	t := &Table{all: all, ranges: map[netip.Prefix]*Permissions{}}
+	t := &Table{all: all, policy: policy, ranges: map[netip.Prefix]*Permissions{}}
 	for _, p := range all {
 		if p.within.IsValid() {
 			t.ranges[p.within] = p
@@ -107,7 +110,7 @@ func (t *Table) With(g Grant) (*Table, error) {
 	} else {
 		all = slices.Insert(all, i, p)
 	}
-	return index(all), checkSize(len(all))
+	return index(all, t.Policy()), checkSize(len(all))
 }
 
 // Without returns a table that has no grant for the principal.
@@ -116,7 +119,7 @@ func (t *Table) Without(who string) *Table {
 	if !found {
 		return t
 	}
-	return index(slices.Delete(slices.Clone(t.all), i, i+1))
+	return index(slices.Delete(slices.Clone(t.all), i, i+1), t.policy)
 }
 
 // Len returns the number of grants.
@@ -139,14 +142,17 @@ func (t *Table) Of(who string) *Permissions {
 	return nil
 }
 
-// For returns the permissions of a client, or nil if no grant limits it. A client with credentials is the principal
+// For returns the permissions of a client, or nil if nothing limits it. A client with credentials is the principal
 // that they name. Any other is the narrowest range that contains its address and has a grant, or else [Anonymous].
 func (t *Table) For(c Client) *Permissions {
 	if t == nil {
 		return nil
 	}
-	if c.Name != "" {
+	if c.Admin {
 		return t.Of(c.Name)
+	}
+	if c.Name != "" {
+		return t.orDefault(c.Name)
 	}
 	addr := c.Addr.Unmap()
 	within, _ := addr.Prefix(addr.BitLen()) // cannot fail; an unknown address gives a range that nothing contains
@@ -167,7 +173,7 @@ func (t *Table) ForRange(within netip.Prefix) *Permissions {
 			return p
 		}
 	}
-	return t.Of(Anonymous)
+	return t.orDefault(Anonymous)
 }
 
 // Reachable returns the principals of the clients without credentials in the given ranges that may perform an action
@@ -194,6 +200,8 @@ func (t *Table) Reachable(ranges []netip.Prefix, a Action, skip func(netip.Prefi
 
 // Memo remembers the latest decision for one connection, so that a stream of events costs a few comparisons each,
 // however many grants there are. The zero value is ready for use. It is not safe for concurrent use.
+//
+// Deprecated: use [Table.For] and [Permissions.Check].
 type Memo struct {
 	table       *Table
 	client      Client

@@ -1,0 +1,176 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"floe/topics"
+	"floe/topics/access"
+)
+
+// SetAccessDefault decides whether a principal without a grant has access, and removes the subscriptions that are no
+// longer permitted. The result's Count is their number.
+type SetAccessDefault struct {
+	Deny bool       `codec:"d,omitempty"`
+	By   *Requester `codec:"by,omitempty"`
+}
+
+// RevokeCertificate withdraws a certificate, and removes the subscriptions that were made with it. The result's Count is
+// their number. If the list is full, it forgets the certificates that have expired at Now, in Unix seconds.
+type RevokeCertificate struct {
+	Certificate access.Revocation `codec:"c"`
+	Now         int64             `codec:"t"`
+}
+
+// RenewSubscriptions adds a certificate to those subscriptions of its principal, Owner, that it makes last longer.
+type RenewSubscriptions struct {
+	Owner      string            `codec:"o"`
+	Credential topics.Credential `codec:"c"`
+}
+
+// Resubscribe gives an existing subscription the credentials of Subscription, if identity, proxy and owner are equal.
+// The subscription then no longer depends on the certificate that made it.
+type Resubscribe Subscribe
+
+// EndSubscriptions removes the subscriptions whose certificates have lapsed; see [topics.Subscription.Lapsed]. The
+// result's Count is their number.
+type EndSubscriptions struct {
+	Now  int64    `codec:"t"`
+	Lost []string `codec:"l,omitempty"`
+}
+
+// Kind implements [Op].
+func (SetAccessDefault) Kind() Kind { return KindSetAccessDefault }
+
+// Kind implements [Op].
+func (RevokeCertificate) Kind() Kind { return KindRevokeCertificate }
+
+// Kind implements [Op].
+func (RenewSubscriptions) Kind() Kind { return KindRenewSubscriptions }
+
+// Kind implements [Op].
+func (Resubscribe) Kind() Kind { return KindResubscribe }
+
+// Kind implements [Op].
+func (EndSubscriptions) Kind() Kind { return KindEndSubscriptions }
+
+func (o SetAccessDefault) subject() string {
+	if o.Deny {
+		return "deny"
+	}
+	return "allow"
+}
+
+func (o SetAccessDefault) apply(d *draft) (Result, error) {
+	policy := d.Grants.Policy()
+	policy.Deny = o.Deny
+	d.Grants, _ = d.Grants.WithPolicy(policy) // cannot fail: the list is unchanged
+	d.markAdministrators(o.By)
+	return Result{Count: d.removeUnpermitted()}, d.checkAdministrator(o.By)
+}
+
+// markAdministrators sets ByAdmin in the subscriptions that an administrator imported before [Version6] recorded that.
+func (d *draft) markAdministrators(by *Requester) {
+	admins := map[string]bool{}
+	for _, t := range d.Tokens {
+		admins[access.Token(t.Name)] = t.Role == RoleCluster
+	}
+	if by != nil && by.Name != "" {
+		admins[by.Name] = true
+	}
+	d.updateCredentials(func(s *topics.Subscription) bool { return admins[s.Owner] && len(s.Credentials) == 0 },
+		func(*topics.Subscription) ([]topics.Credential, bool) { return nil, true })
+}
+
+func (o RevokeCertificate) subject() string {
+	if o.Certificate.Who == "" {
+		return o.Certificate.ID
+	}
+	return o.Certificate.ID + " of " + o.Certificate.Who
+}
+
+func (o RevokeCertificate) apply(d *draft) (Result, error) {
+	policy := d.Grants.Policy()
+	full := len(policy.Revoked) >= access.MaxRevoked
+	kept := filter(policy.Revoked, func(r *access.Revocation) bool { return !full || r.Ends == 0 || r.Ends > o.Now })
+	policy.Revoked = append(kept, o.Certificate)
+	grants, err := d.Grants.WithPolicy(policy)
+	if err != nil {
+		return Result{}, &Refusal{Kind: topics.ErrLimit, Name: o.Certificate.ID, Detail: err.Error()}
+	}
+	d.Grants = grants
+	return Result{Count: d.removeUnpermitted()}, nil
+}
+
+func (v *View) revoked(c topics.Credential) bool { return v.Grants.Revoked(c.ID) }
+
+// unrevoked returns the credentials of s without the revoked ones, and its ByAdmin.
+func (v *View) unrevoked(s *topics.Subscription) ([]topics.Credential, bool) {
+	return slices.DeleteFunc(slices.Clone(s.Credentials), v.revoked), s.ByAdmin
+}
+
+// maxCredentials limits the certificates of one subscription. The renewal that ends first makes room for a new one.
+const maxCredentials = 4
+
+func (o RenewSubscriptions) apply(d *draft) (Result, error) {
+	d.updateCredentials(func(s *topics.Subscription) bool {
+		return s.Owner == o.Owner && s.RenewedBy(o.Credential) && !d.revoked(o.Credential)
+	}, func(s *topics.Subscription) ([]topics.Credential, bool) {
+		all := slices.Clone(s.Credentials)
+		slices.SortStableFunc(all[1:], func(a, b topics.Credential) int { return cmp.Compare(b.Ends, a.Ends) })
+		return append(all[:min(len(all), maxCredentials-1)], o.Credential), s.ByAdmin
+	})
+	return Result{}, nil
+}
+
+func (o Resubscribe) apply(d *draft) (Result, error) {
+	again := &o.Subscription
+	s := d.Graph.FindSubscription(o.Topic, again.Identity)
+	// With another proxy, the caller is not the receiver that it would vouch for.
+	if s != nil && s.Owner == again.Owner && bytes.Equal(s.Proxy, again.Proxy) && d.mayReceive(o.Topic, again) {
+		d.Graph = d.Graph.WithCredentials(o.Topic, s.Identity, again.Credentials, again.ByAdmin)
+	}
+	return Result{}, nil
+}
+
+func (o EndSubscriptions) apply(d *draft) (Result, error) {
+	lapsed := func(_ string, s *topics.Subscription) bool { return s.Lapsed(o.Now, o.Lost) }
+	return Result{Count: d.removeSubscriptions(lapsed)}, nil
+}
+
+// updateCredentials gives each subscription that matches the Credentials and ByAdmin that update returns.
+func (d *draft) updateCredentials(match func(*topics.Subscription) bool,
+	update func(*topics.Subscription) ([]topics.Credential, bool)) {
+	for t := range d.Graph.WithReceivers() {
+		for i := range t.Subscriptions {
+			if s := &t.Subscriptions[i]; match(s) {
+				credentials, byAdmin := update(s)
+				d.Graph = d.Graph.WithCredentials(t.Name, s.Identity, credentials, byAdmin)
+			}
+		}
+	}
+}
+
+// recordsCredentials reports whether s has fields that need [Version6].
+func recordsCredentials(s topics.Subscription) bool { return s.ByAdmin || len(s.Credentials) > 0 }
+
+// hasCredentials reports whether any subscription has such fields.
+func (v *View) hasCredentials() bool {
+	for t := range v.Graph.WithReceivers() {
+		if slices.ContainsFunc(t.Subscriptions, recordsCredentials) {
+			return true
+		}
+	}
+	return false
+}
+
+func hashPolicy(p access.Policy) (sum topics.Digest) {
+	if p.Deny {
+		sum = topics.Hash("deny", func(*topics.RecordWriter) {})
+	}
+	for _, r := range p.Revoked {
+		sum = sum.Add(topics.Hash("revoked", func(w *topics.RecordWriter) { w.Text(r.ID) }))
+	}
+	return sum
+}

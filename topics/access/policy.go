@@ -1,0 +1,66 @@
+package access
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// MaxRevoked is the maximum number of revoked certificates. Replicas must agree on it.
+const MaxRevoked = 10_000
+
+// Policy holds the rules of a [Table] that are not grants.
+type Policy struct {
+	// Deny takes all access from the principals without a grant, unless they have the role cluster.
+	Deny bool `codec:"d,omitempty"`
+	// Revoked lists the revoked certificates, sorted by id.
+	Revoked []Revocation `codec:"r,omitempty"`
+}
+
+// Revocation withdraws one certificate.
+type Revocation struct {
+	// ID identifies the certificate.
+	ID string `codec:"i"`
+	// Who is its principal, for display, and Ends its expiry in Unix seconds. Both are zero if they are unknown.
+	Who  string `codec:"w,omitempty"`
+	Ends int64  `codec:"e,omitempty"`
+}
+
+// IsZero reports whether the policy restricts nothing.
+func (p Policy) IsZero() bool { return !p.Deny && len(p.Revoked) == 0 }
+
+// Policy returns the table's policy. The caller must not modify its list.
+func (t *Table) Policy() Policy {
+	if t == nil {
+		return Policy{}
+	}
+	return t.policy
+}
+
+// WithPolicy returns a table with the same grants and the policy p. Of several revocations of one certificate it keeps
+// the first.
+func (t *Table) WithPolicy(p Policy) (*Table, error) {
+	p.Revoked = slices.Clone(p.Revoked)
+	slices.SortStableFunc(p.Revoked, func(a, b Revocation) int { return strings.Compare(a.ID, b.ID) })
+	p.Revoked = slices.CompactFunc(p.Revoked, func(a, b Revocation) bool { return a.ID == b.ID })
+	if len(p.Revoked) > MaxRevoked {
+		return nil, fmt.Errorf("a cluster has at most %d revoked certificates; replace the CA instead", MaxRevoked)
+	}
+	return index(t.list(), p), nil
+}
+
+// Revoked reports whether the certificate with that id is revoked.
+func (t *Table) Revoked(id string) bool {
+	_, found := slices.BinarySearchFunc(t.Policy().Revoked, id, func(r Revocation, id string) int {
+		return strings.Compare(r.ID, id)
+	})
+	return found
+}
+
+// orDefault returns the permissions of a principal that lacks the role cluster.
+func (t *Table) orDefault(who string) *Permissions {
+	if p := t.Of(who); p != nil || !t.policy.Deny {
+		return p
+	}
+	return &Permissions{grant: Grant{Who: who}, byDefault: true}
+}
