@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -94,13 +95,28 @@ const (
 	ErrForgotten topics.Kind = "outcome unknown: repeated too late"
 )
 
-// Error returns the refusal as one line.
-func (r *Refusal) Error() string {
-	text := (&topics.Error{Kind: r.Kind, Name: r.Name, Detail: r.Detail}).Error()
+// displayTexts has plainer wording for some kinds, whose own values are stored and cannot change.
+var displayTexts = map[topics.Kind]topics.Kind{
+	ErrInitialised: "the cluster is already bootstrapped",
+	ErrUnnamed:     "the cluster is still bootstrapping",
+	ErrCluster:     "the name refers to another cluster",
+	ErrRoutes:      "invalid routes",
+	ErrNoLoad:      "the route load is incomplete",
+	ErrApp:         "cannot register the app",
+	ErrToken:       "cannot add the token",
+	ErrBackup:      "cannot restore the backup",
+	ErrNoRevert:    "cannot revert",
+}
+
+// Error returns the refusal as one line, for display. The line must not be stored in a result.
+func (r *Refusal) Error() string { return r.text(cmp.Or(displayTexts[r.Kind], r.Kind)) }
+
+func (r *Refusal) text(kind topics.Kind) string {
+	text := (&topics.Error{Kind: kind, Name: r.Name, Detail: r.Detail}).Error()
 	switch r.Kind {
 	// These kinds have no Name.
 	case ErrRoutes, ErrRoutesChanged, ErrNoLoad, ErrNotEmpty, ErrBackup, ErrNoRevert, ErrChanged, ErrGrant, ErrLockout:
-		text = string(r.Kind) + ": " + r.Detail
+		text = string(kind) + ": " + r.Detail
 	}
 	if r.Part > 0 {
 		return fmt.Sprintf("part %d: %s", r.Part, text)

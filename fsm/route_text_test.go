@@ -36,3 +36,15 @@ func TestHistoryToleratesTopicsThatExistOnlyWithinAChange(t *testing.T) {
 	n.must(t, fsm.Reap{Verdicts: []fsm.Verdict{{Topic: 1, Serial: 9}, {Topic: a.ID, Identity: a.Subscriptions[0].Identity, Serial: a.Subscriptions[0].Serial}}})
 	wantEqual(t, "kind", n.last().Kind, fsm.KindReap)
 }
+
+func TestRefusalsAreDisplayedPlainlyAndKeepTheirStoredKind(t *testing.T) {
+	for stored, display := range map[topics.Kind]string{
+		"routes can't hold this": "invalid routes", "the load is not whole": "the route load is incomplete",
+		"not a token": "cannot add the token", "can't be brought back": "cannot revert", "no such topic": "no such topic",
+	} {
+		r := &fsm.Refusal{Kind: stored, Name: "x", Detail: "why"}
+		if wantRefusal(t, display, r, stored); !strings.Contains(r.Error(), display) {
+			t.Errorf("%q is displayed as %q", stored, r)
+		}
+	}
+}

@@ -178,7 +178,7 @@ func checkTokens(all []Token) error {
 	}
 	for _, t := range all {
 		if err := t.check(); err != nil {
-			return fmt.Errorf("%w: token: %v", ErrSnapshot, err)
+			return fmt.Errorf("%w: token: %s", ErrSnapshot, refusal(err).text(ErrToken)) // a restore stores this text
 		}
 	}
 	return nil
