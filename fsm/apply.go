@@ -49,6 +49,7 @@ func (o Init) apply(d *draft) (Result, error) {
 		d.ExpectedVoters = o.ExpectedVoters
 	}
 	d.Graph = topics.New(o.Instance)
+	d.setStandby(o.Standby && o.Version >= Version6)
 	return Result{}, d.upgradeFacts()
 }
 

@@ -192,9 +192,17 @@ func (d *draft) acknowledge(acks []AppAck) {
 // MEID back.
 const tombstoneGrace = 16_384
 
+// keptTombstones is the number of tombstones up to which none is dropped, from [Version6]. They serve applications that
+// keep running while they are not in the list of apps, and are dialed again later. Every full table carries them.
+const keptTombstones = 10_000
+
 // pruneTombstones drops the tombstones that every app has acknowledged and that are older than tombstoneGrace.
 func (d *draft) pruneTombstones() {
 	if d.Routes.Gone.Len() == 0 || d.at <= tombstoneGrace {
+		return
+	}
+	before := d.Routes.Gone.Len()
+	if d.Version >= Version6 && before <= keptTombstones {
 		return
 	}
 	acked := d.at - tombstoneGrace
@@ -202,6 +210,9 @@ func (d *draft) pruneTombstones() {
 		acked = min(acked, a.Acked)
 	}
 	d.Routes.Gone = d.Routes.Gone.Prune(acked)
+	if d.Version >= Version6 && d.Routes.Gone.Len() < before {
+		d.Routes.FirstPruned = cmp.Or(d.Routes.FirstPruned, d.at)
+	}
 }
 
 func (o SetServing) apply(d *draft) (Result, error) {

@@ -74,6 +74,8 @@ func golden() map[string]fsm.Command {
 		"forget-apps":          fsm.ForgetApps{Apps: []fsm.AppRef{{Name: "app1:4560", Serial: 9}}, Reason: "silent for 24h"},
 		"ack-apps":             fsm.AckApps{Acks: []fsm.AppAck{{Name: "app1:4560", Serial: 9, Version: 8}}},
 		"set-serving":          fsm.SetServing{Out: []string{"n2"}, In: []string{"n3"}, Assign: []fsm.Assignment{{Name: "app1:4560", Serial: 9, Node: "n1"}}},
+		"set-standby":          fsm.SetStandby{On: true},
+		"change-exceptions":    facts(derive.Change{Kind: derive.SetE2Ts, Exceptions: []derive.Exception{withheldRAN}}),
 		"set-relay":            fsm.SetRelay{On: true, MType: &mtype},
 		"change-facts": fsm.ChangeFacts{Changes: []derive.Change{
 			{Kind: derive.SetConfig, Config: &derive.Config{Components: []derive.Component{{Name: "SUBMAN", FQDN: "sub", Port: 4560}}}},

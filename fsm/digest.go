@@ -58,6 +58,9 @@ func (d *Distribution) digest() topics.Digest {
 	add := func(kind, text string) {
 		sum = sum.Add(topics.Hash(kind, func(w *topics.RecordWriter) { w.Text(text) }))
 	}
+	if d.Standby {
+		add("standby", "")
+	}
 	if d.Relay.All {
 		add("relay", "")
 	}

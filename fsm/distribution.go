@@ -19,6 +19,10 @@ type Distribution struct {
 	Out []string `codec:"o,omitempty"`
 	// Dead lists the endpoints that were detected as dead, sorted.
 	Dead []string `codec:"d,omitempty"`
+	// Standby is true while no app may get a table, because another route manager serves them.
+	Standby bool `codec:"sb,omitempty"`
+	// Switched is the index of the last change to Standby, or 0 if there was none.
+	Switched uint64 `codec:"sw,omitempty"`
 }
 
 // IsOut reports whether the node was detected as dead.

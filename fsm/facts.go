@@ -17,6 +17,10 @@ type ChangeFacts struct {
 // Kind implements [Op].
 func (ChangeFacts) Kind() Kind { return KindChangeFacts }
 
+func (o ChangeFacts) needs() uint32 {
+	return versionIf(slices.ContainsFunc(o.Changes, derive.Change.NeedsExceptions), Version6)
+}
+
 func (o ChangeFacts) apply(d *draft) (Result, error) {
 	next, changes, err := d.Routes.Facts.ApplyAll(o.Changes)
 	switch {
@@ -50,6 +54,9 @@ func (d *draft) setFacts(next *derive.Facts, changes routing.Changes) {
 func factsAt(version uint32, f *derive.Facts) (*derive.Facts, routing.Changes, error) {
 	if version < Version4 {
 		return f, routing.Changes{}, nil
+	}
+	if version >= Version6 {
+		f = f.WithExceptions()
 	}
 	return f.WithSharedAnswers()
 }

@@ -20,6 +20,8 @@ type Init struct {
 	Version uint32 `codec:"v"`
 	// ExpectedVoters is the number of voters that completes the bootstrap. It needs a Version of at least [Version4].
 	ExpectedVoters int `codec:"ev,omitempty"`
+	// Standby starts the cluster in standby mode; see [Distribution.Standby]. It needs [Version6].
+	Standby bool `codec:"sb,omitempty"`
 }
 
 // Barrier changes nothing. A leader proposes it so that every node persists the fact that earlier entries are

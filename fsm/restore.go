@@ -141,9 +141,10 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 		}
 		d.View = *next
 	}
-	index := d.at - d.Shift
+	index, standby := d.at-d.Shift, d.Distribution.Standby
 	d.View = backup.restoreInto(&d.View, d.at)
 	d.at = index + d.Shift
+	d.setStandby(standby || d.Distribution.Standby) // a restore never ends standby mode
 	if err := d.upgradeFacts(); err != nil {
 		return Result{}, err
 	}

@@ -17,6 +17,9 @@ type Routes struct {
 	// Gone holds each deleted MEID with the index of its deletion. An RMR application keeps an MEID until it receives
 	// an explicit deletion.
 	Gone *routing.Tombstones
+	// FirstPruned is the index at which tombstones were first dropped, or 0. An app that was added later, and already had
+	// a table, may hold MEIDs that floe can no longer name. It is maintained from cluster version 6.
+	FirstPruned uint64
 	// MapOnly is true if MEIDs were set but there has never been a route or a loaded table. It is maintained from
 	// cluster version 4.
 	MapOnly bool

@@ -16,6 +16,8 @@ type routesHeader struct {
 	LoadedAt *uint64 `codec:"la,omitempty"`
 	Loads    int     `codec:"nl,omitempty"`
 	MapOnly  bool    `codec:"mo,omitempty"`
+
+	FirstPruned uint64 `codec:"fp,omitempty"`
 }
 
 // tablesHeader counts the records that follow it: route entries sorted by key, sorted owners, MEIDs, and tombstones.
@@ -48,7 +50,7 @@ func headerOf(r Routes) *routesHeader {
 	if r.empty() {
 		return nil
 	}
-	h := &routesHeader{Version: r.Version, Loads: len(r.loads), MapOnly: r.MapOnly}
+	h := &routesHeader{Version: r.Version, Loads: len(r.loads), MapOnly: r.MapOnly, FirstPruned: r.FirstPruned}
 	if r.LoadedAt != r.Version {
 		h.LoadedAt = &r.LoadedAt
 	}
@@ -100,6 +102,7 @@ func decodeRoutes(dec *codec.Decoder, head *routesHeader, facts *derive.Facts) (
 		return Routes{Facts: facts}.withUnion(), nil
 	}
 	r := Routes{Version: head.Version, LoadedAt: head.Version, Facts: facts, MapOnly: head.MapOnly}
+	r.FirstPruned = head.FirstPruned
 	if head.LoadedAt != nil {
 		r.LoadedAt = *head.LoadedAt
 	}

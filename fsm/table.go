@@ -58,6 +58,7 @@ const (
 	KindRenewSubscriptions
 	KindResubscribe
 	KindEndSubscriptions
+	KindSetStandby
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -103,7 +104,9 @@ var commands = [...]spec{
 	KindStageRoutes:  {name: "routes_part", decode: read[StageRoutes], since: 2, origin: OriginPart, content: true, alone: true},
 	KindCommitRoutes: {name: "routes", decode: read[CommitRoutes], since: 2, origin: OriginClient, content: true, alone: true},
 	KindChangeFacts: {name: "facts", decode: read[ChangeFacts], since: Version3, origin: OriginClient, content: true,
-		text: "update derived routes"},
+		text: "update derived routes", needs: of(ChangeFacts.needs)},
+	KindSetStandby: {name: "standby", decode: read[SetStandby], since: Version6, origin: OriginClient,
+		text: "route manager standby %s", subject: of(SetStandby.subject)},
 	KindSetRelay: {name: "relay", decode: read[SetRelay], since: Version3, origin: OriginClient, content: true,
 		text: "relay %s", subject: of(SetRelay.subject)},
 	KindRegisterApp: {name: "app", decode: read[RegisterApp], since: Version3, origin: OriginApp,

@@ -40,6 +40,10 @@ const (
 	PutXApps Kind = 14
 	// DropXApps removes the xApps that have the names of XApps.
 	DropXApps Kind = 15
+	// Register records that the xApp at Endpoint has registered, which restores its routes and its subscriptions'.
+	Register Kind = 16
+	// Forget makes the subscriptions of the application at Endpoint [Orphaned], and deletes its other [Withheld] items.
+	Forget Kind = 17
 )
 
 // String returns a human-readable name for the subject of the change.
@@ -47,7 +51,7 @@ func (k Kind) String() string {
 	switch k {
 	case SetConfig:
 		return "configuration"
-	case SetXApps, PutXApps, DropXApps:
+	case SetXApps, PutXApps, DropXApps, Register, Forget:
 		return "xApps"
 	case Subscribe, Unsubscribe, SetSubscription:
 		return "subscription"
@@ -85,6 +89,13 @@ type Change struct {
 	// them, and the change fails with [ErrMoved] if they have changed since. If Base is empty, the change always
 	// applies.
 	Base string `codec:"b,omitempty"`
+	// Exceptions replace those of the part of the inventory that SetXApps, SetE2Ts or SetSubscriptions replaces.
+	Exceptions []Exception `codec:"ex,omitempty"`
+}
+
+// NeedsExceptions reports whether c is meant only for facts that keep exceptions; see [Facts.WithExceptions].
+func (c Change) NeedsExceptions() bool {
+	return c.Kind == Register || c.Kind == Forget || len(c.Exceptions) > 0
 }
 
 // Subscription lists the xApps that share a subscription id.

@@ -14,8 +14,8 @@ func (f *Facts) deriveRules(was *Facts) (*Facts, error) {
 	for _, p := range f.config.Routes {
 		r.platform(p)
 	}
-	r.e2ts(f.e2ts)
-	r.xapps(f.xapps, f.sharedAnswers)
+	r.e2ts(f.routedE2Ts())
+	r.xapps(f.routedXApps(), f.sharedAnswers)
 	f.rules, f.omitted, f.programs = r.records, r.omitted, f.listPrograms()
 	keys := slices.Collect(maps.Keys(f.rules))
 	return f.derive(slices.AppendSeq(keys, maps.Keys(was.rules)))

@@ -187,8 +187,11 @@ func (f *Facts) E2Ts() []E2T {
 	return list
 }
 
-// Mark returns a hash of the current E2Ts (if k is SetE2Ts) or subscriptions (if k is SetSubscriptions), for use as
-// [Change.Base]. No other kind is valid.
+// E2TAddresses returns the sorted addresses of the known E2Ts. The caller must not modify the list.
+func (f *Facts) E2TAddresses() []string { return f.orEmpty().e2ts }
+
+// Mark returns a hash of the part of the inventory that a change of kind k replaces, for use as [Change.Base]. k is
+// SetE2Ts, SetSubscriptions or, for facts that keep exceptions, SetXApps.
 func (f *Facts) Mark(k Kind) string {
 	f = f.orEmpty()
 	h := newHash()
@@ -202,6 +205,13 @@ func (f *Facts) Mark(k Kind) string {
 		for _, s := range f.subs {
 			h.add(fmt.Sprint(s.SubID))
 			h.add(s.Endpoints...)
+		}
+	case SetXApps:
+		h.add(keysOf(endpointsOf(f.xapps))...)
+	}
+	for _, e := range f.exceptions {
+		if it := e.Item; it.Kind.Part() == k {
+			h.add(it.RAN, it.Endpoint, fmt.Sprintf("%d %d", it.SubID, e.State))
 		}
 	}
 	return h.String()

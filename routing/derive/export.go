@@ -16,18 +16,22 @@ type Export struct {
 	// Owners lists every address that owns RANs, sorted, whether or not it is a known E2T.
 	Owners []E2T   `codec:"o,omitempty"`
 	Routes []Route `codec:"r,omitempty"`
+
+	Exceptions []Exception `codec:"ex,omitempty"`
 }
 
 // Empty reports whether the inventory is empty.
 func (f *Facts) Empty() bool {
 	f = f.orEmpty()
-	return f.config.equal(Config{}) && len(f.xapps)+len(f.subs)+len(f.e2ts)+len(f.manual)+f.state.MEIDs.Len() == 0
+	return f.config.equal(Config{}) &&
+		len(f.exceptions)+len(f.xapps)+len(f.subs)+len(f.e2ts)+len(f.manual)+f.state.MEIDs.Len() == 0
 }
 
 // Export returns the complete inventory. The caller must not modify its lists.
 func (f *Facts) Export() Export {
 	f = f.orEmpty()
 	x := Export{Config: f.config, XApps: f.xapps, Subscriptions: clone(f.subs), E2Ts: clone(f.e2ts), Routes: clone(f.manual)}
+	x.Exceptions = clone(f.exceptions)
 	owned := map[string][]string{}
 	for ran, owner := range f.state.MEIDs.Sorted() {
 		owned[owner] = append(owned[owner], ran)
@@ -43,6 +47,9 @@ func Import(x Export) (*Facts, error) {
 	f := &Facts{config: x.Config.own(), xapps: ownXApps(x.XApps), e2ts: sorted(x.E2Ts)}
 	var err error
 	if f.subs, err = ownSubscriptions(x.Subscriptions); err != nil {
+		return nil, err
+	}
+	if f.exceptions, err = ownExceptions(x.Exceptions); err != nil {
 		return nil, err
 	}
 	for _, r := range x.Routes {

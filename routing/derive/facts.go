@@ -39,6 +39,9 @@ type Facts struct {
 
 	programs      []string // see Programs
 	sharedAnswers bool     // see WithSharedAnswers
+
+	exceptions      []Exception // sorted by item
+	keepsExceptions bool        // see WithExceptions
 }
 
 var emptyFacts = &Facts{}
@@ -110,13 +113,25 @@ func changeError(list []Change, i int, err error) error {
 
 // apply returns the facts after one change, or nil if the change has no effect.
 func (f *Facts) apply(c *Change) (*Facts, error) {
+	if f.keepsExceptions {
+		return f.applyWithExceptions(c)
+	}
+	return f.applyToLists(c)
+}
+
+// applyToLists is apply for everything but the exceptions.
+func (f *Facts) applyToLists(c *Change) (*Facts, error) {
 	switch c.Kind {
+	case Register, Forget:
+		if f.keepsExceptions {
+			return nil, nil
+		}
 	case SetConfig:
 		return f.setConfig(c.Config)
 	case SetXApps:
 		return f.setXApps(c.XApps)
 	case PutXApps, DropXApps:
-		return f.changeXApps(c)
+		return f.setXApps(f.xappsAfter(c))
 	case Subscribe, Unsubscribe:
 		return f.subscribe(c)
 	case SetSubscription:
@@ -150,8 +165,8 @@ func (f *Facts) setConfig(c *Config) (*Facts, error) {
 	return next.deriveAll(f)
 }
 
-// changeXApps applies a PutXApps or DropXApps change.
-func (f *Facts) changeXApps(c *Change) (*Facts, error) {
+// xappsAfter returns the xApps after a PutXApps or DropXApps change.
+func (f *Facts) xappsAfter(c *Change) []XApp {
 	named := map[string]bool{}
 	for _, x := range c.XApps {
 		named[x.Name] = true
@@ -160,7 +175,7 @@ func (f *Facts) changeXApps(c *Change) (*Facts, error) {
 	if c.Kind == PutXApps {
 		list = append(list, c.XApps...)
 	}
-	return f.setXApps(list)
+	return list
 }
 
 func (f *Facts) setXApps(list []XApp) (*Facts, error) {

@@ -141,7 +141,10 @@ func (f *Facts) subscriptionRecords(key routing.Key) []routing.Record {
 		return nil
 	}
 	r := ruleBuilder{config: f.config, records: map[routing.Key][]routing.Record{}}
-	groups := each(f.subs[i].Endpoints)
+	groups := each(f.routedSubscribers(f.subs[i]))
+	if len(groups) == 0 {
+		return nil
+	}
 	for _, m := range fromSubmgr {
 		if n, _ := f.config.number(m); n != key.MType {
 			continue
