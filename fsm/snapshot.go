@@ -183,7 +183,7 @@ func (h *snapshotHeader) facts() (facts *derive.Facts, err error) {
 
 func (h *snapshotHeader) format() uint16 {
 	switch {
-	case h.Access != nil, h.Credentials, len(h.Policies) > 0:
+	case h.Access != nil, h.Credentials, len(h.Policies) > 0 || h.hasVersion6Routing():
 		return formatVersion6
 	case len(h.Grants) > 0:
 		return formatGrants
