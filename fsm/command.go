@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"sync"
 
 	"github.com/golang/snappy"
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -66,14 +68,22 @@ var handle = func() *codec.MsgpackHandle {
 	return h
 }()
 
+// A codec is larger than most commands, so those that have succeeded are reused.
+var (
+	encoders = sync.Pool{New: func() any { return codec.NewEncoder(io.Discard, handle) }}
+	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes([]byte{}, handle) }}
+)
+
 // Encode returns the command's bytes.
 func (c Command) Encode() ([]byte, error) {
 	var buf bytes.Buffer
 	if stage, large := c.Op.(StageRoutes); large {
 		buf.Grow(sizeOf(stage.Blocks) + 1<<10)
 	}
+	buf.Grow(128)
 	buf.WriteByte(formatMsgpack)
-	enc := codec.NewEncoder(&buf, handle)
+	enc := encoders.Get().(*codec.Encoder)
+	enc.Reset(&buf)
 	e := envelope{Base: c.Base, Repeat: c.Repeat, Time: c.Time, From: c.From}
 	if c.Request != (RequestID{}) {
 		e.Request = c.Request[:]
@@ -87,6 +97,8 @@ func (c Command) Encode() ([]byte, error) {
 	if err := encodeOp(enc, c.Op); err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)
 	}
+	enc.Reset(io.Discard)
+	encoders.Put(enc)
 	if buf.Len() > MaxCommand {
 		return nil, fmt.Errorf("encode command: %d bytes are %w", buf.Len(), ErrCommandSize)
 	}
@@ -154,7 +166,8 @@ func DecodeCommand(b []byte) (Command, error) {
 	if err != nil {
 		return Command{}, fmt.Errorf("%w: %v", ErrCommand, err)
 	}
-	dec := codec.NewDecoderBytes(b, handle)
+	dec := decoders.Get().(*codec.Decoder)
+	dec.ResetBytes(b)
 	var e envelope
 	if err := dec.Decode(&e); err != nil {
 		return Command{}, fmt.Errorf("%w: envelope: %v", ErrCommand, err)
@@ -172,6 +185,8 @@ func DecodeCommand(b []byte) (Command, error) {
 	if dec.NumBytesRead() != len(b) {
 		return Command{}, fmt.Errorf("%w: trailing bytes", ErrCommand)
 	}
+	dec.ResetBytes([]byte{}) // it ignores nil
+	decoders.Put(dec)
 	return c, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"sync"
 )
 
 // Digest is the sum of the hashes of a set of records. It does not depend on their order, so it can be updated
@@ -57,6 +58,8 @@ func hashSubscription(t *Topic, s *Subscription) Digest {
 // unambiguous.
 type RecordWriter struct{ record *[]byte } // a pointer keeps the type comparable
 
+var recordWriters = sync.Pool{New: func() any { return &RecordWriter{new([]byte)} }}
+
 // Uint adds a number.
 func (w *RecordWriter) Uint(v uint64) { *w.record = binary.BigEndian.AppendUint64(*w.record, v) }
 
@@ -78,7 +81,9 @@ func (w *RecordWriter) identity(id Identity) { w.Text(id.Name); w.Text(id.Catego
 
 // Hash returns the digest of one record of the given kind.
 func Hash(kind string, fields func(*RecordWriter)) Digest {
-	w := &RecordWriter{new(make([]byte, 0, 128))}
+	w := recordWriters.Get().(*RecordWriter)
+	defer recordWriters.Put(w)
+	*w.record = (*w.record)[:0]
 	w.Text(kind)
 	fields(w)
 	sum := sha256.Sum256(*w.record)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -134,7 +133,7 @@ func decodeOne(body []byte, into any) error {
 	if err := d.Decode(into); err != nil {
 		return explain(err, into)
 	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+	if len(bytes.TrimLeft(body[d.InputOffset():], " \t\r\n")) > 0 {
 		return errors.New("more than one value")
 	}
 	return nil
@@ -176,7 +175,7 @@ func parseEscape(b []byte) (rune, bool) {
 
 // requireFields returns an error if one of the needed fields is missing or null.
 func requireFields(body []byte, needed []string) error {
-	if len(needed) == 0 {
+	if len(needed) == 0 || len(needed) == 1 && hasOnlyText(body, needed[0]) {
 		return nil
 	}
 	var fields map[string]nonNull
@@ -190,6 +189,12 @@ func requireFields(body []byte, needed []string) error {
 		}
 	}
 	return nil
+}
+
+// hasOnlyText reports whether valid JSON is compact and has one field, a string with that name. Most changes have such a
+// body, and need no second pass of the decoder.
+func hasOnlyText(body []byte, name string) bool {
+	return bytes.HasPrefix(body, []byte(`{"`+name+`":"`)) && !bytes.Contains(body, []byte(","))
 }
 
 // hasField reports whether a field is present and not null. Like the JSON decoder, it ignores case.
