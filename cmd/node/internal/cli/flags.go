@@ -40,9 +40,30 @@ func newStartFlags() *pflag.FlagSet {
 	return flags
 }
 
+// settingGroup holds the flags of floe start that share a heading in the reference.
+type settingGroup struct {
+	title    string
+	settings []setting
+}
+
+func startGroups(c *server.Config) []settingGroup {
+	return []settingGroup{
+		{"Node, listeners and TLS", nodeSettings(c)},
+		{"Cluster and storage", clusterSettings(c)},
+		{"Delivery", deliverySettings(c)},
+		{"Ice", iceSettings(c)},
+		{"RMR and routes", rmrSettings(c)},
+		{"NATS", natsSettings(&c.NATS)},
+	}
+}
+
 // startSettings lists the flags of floe start with their defaults.
 func startSettings(c *server.Config) []setting {
-	return slices.Concat(nodeSettings(c), clusterSettings(c), deliverySettings(c), iceSettings(c), rmrSettings(c), natsSettings(&c.NATS))
+	var all []setting
+	for _, group := range startGroups(c) {
+		all = append(all, group.settings...)
+	}
+	return all
 }
 
 // configOf converts the flags, which were validated when set, to a Config. Words such as off and auto become zero.

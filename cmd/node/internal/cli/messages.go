@@ -31,7 +31,7 @@ message may not have been received.`,
 				f.Var(newNumber(proto.NoSubID, math.MinInt32, math.MaxInt32), "subid", "subscription id, -1 for none")
 				f.Var(newMEID(), "meid", "the message's `MEID`")
 				f.Bool("call", false, "wait for a reply and print it")
-				f.Var(newDuration(5*time.Second), "timeout", "connection timeout; with --call, reply timeout (default 1s)")
+				f.Var(newDuration(5*time.Second), "timeout", "time limit; --call lowers the default to 1s")
 			},
 			example: "floe send --mtype 1000 --to 10.0.1.1:4560 hello\n" +
 				"floe send --mtype 1002 --meid gnb_001_001_0000019b --call --to 10.0.2.1:38000 -",

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/server"
 )
 
 // manual is the documentation of one command, from which its reference section and its manual page are generated.
@@ -30,6 +32,8 @@ type manualFlag struct {
 	name, letter, value, defaultText, help string
 	// shared is true for the connection flags of every command that contacts a node.
 	shared bool
+	// common is true for a switch that means the same in every command that has it.
+	common bool
 }
 
 // manuals returns the documentation of all runnable commands, sorted by path.
@@ -64,6 +68,7 @@ func (c *command) manualFlags() []manualFlag {
 		}
 		m := manualFlag{name: f.Name, letter: f.Shorthand, value: value, defaultText: f.DefValue,
 			help: help, shared: own.Lookup(f.Name) == nil}
+		m.common = (f.Name == "json" && c.hasJSON) || (f.Name == "stale" && c.hasStale)
 		if m.defaultText == "false" || strings.Contains(help, "(required)") {
 			m.defaultText = ""
 		}
@@ -92,48 +97,73 @@ const referenceHead = `# The command line
 Flags may appear anywhere. Put arguments that begin with a dash after ` + "`--`" + `; negative numbers need no separator.
 %s is a shell with the commands marked *also in the shell*; ` + "`floe COMMAND --help`" + ` prints the same text as this page.
 
-## Flags of commands that talk to nodes
+## Shared flags
+
+Every command that contacts a node takes these:
+
+%s
+A command takes these if its usage line shows them:
 
 %s
 `
 
 // writeReference writes the reference of all commands, as Markdown.
 func writeReference(to io.Writer) error {
-	all := manuals()
-	var shared strings.Builder
-	for _, f := range all[0].flags {
+	var shared, common strings.Builder
+	for _, f := range (&command{hasJSON: true, hasStale: true}).manualFlags() {
 		if f.shared {
 			f.markdown(&shared)
+		} else {
+			f.markdown(&common)
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, referenceHead, prose(rootHelp), "[`floe admin`](#floe-admin)", shared.String())
-	for _, m := range all {
-		fmt.Fprintf(&b, "## %s\n\n%s\n\n```text\n%s\n```\n\n", m.path, prose(m.long), m.usage)
-		m.notes(&b)
+	fmt.Fprintf(&b, referenceHead, prose(rootHelp), "[`floe admin`](#floe-admin)", shared.String(), common.String())
+	for _, m := range manuals() {
+		fmt.Fprintf(&b, "## %s\n\n%s\n\n```text\n%s\n```\n\n", m.path, prose(m.long), m.usageWithSwitches())
+		if about := m.about(); about != "" {
+			fmt.Fprintf(&b, "%s\n\n", about)
+		}
 		if m.runBy != "" {
 			fmt.Fprintf(&b, "<!-- run by %s -->\n", m.runBy)
 		}
 		fmt.Fprintf(&b, "```sh\n%s\n```\n\n", m.example)
+		m.writeOwnFlags(&b)
 	}
 	_, err := io.WriteString(to, strings.TrimRight(b.String(), "\n")+"\n")
 	return err
 }
 
-// notes writes a command's own flags, followed by the remarks from m.about.
-func (m *manual) notes(b *strings.Builder) {
-	about, empty := m.about(), true
+// usageWithSwitches returns the usage line, followed by the common switches that the command has.
+func (m *manual) usageWithSwitches() string {
+	usage := m.usage
 	for _, f := range m.flags {
-		if !f.shared {
-			f.markdown(b)
-			empty = false
+		if f.common {
+			usage += " [--" + f.name + "]"
 		}
 	}
-	if !empty {
-		b.WriteString("\n")
+	return usage
+}
+
+// writeOwnFlags lists the flags that the head of the reference does not explain. Those of floe start get headings.
+func (m *manual) writeOwnFlags(b *strings.Builder) {
+	headings := map[string]string{} // by the first flag of each group
+	if m.path == "floe start" {
+		for _, group := range startGroups(new(server.Config)) {
+			headings[group.settings[0].name] = group.title
+		}
 	}
-	if about != "" {
-		fmt.Fprintf(b, "%s\n\n", about)
+	var list strings.Builder
+	for _, f := range m.flags {
+		if title, ok := headings[f.name]; ok {
+			fmt.Fprintf(&list, "\n### %s\n\n", title)
+		}
+		if !f.shared && !f.common {
+			f.markdown(&list)
+		}
+	}
+	if list.Len() > 0 {
+		fmt.Fprintf(b, "%s\n\n", strings.TrimSpace(list.String()))
 	}
 }
 

@@ -35,6 +35,33 @@ func TestReferencePageIsUpToDate(t *testing.T) {
 	}
 }
 
+func TestReferenceExplainsSharedFlagsOnceAndGroupsStartFlags(t *testing.T) {
+	var b strings.Builder
+	if err := writeReference(&b); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"* `--json`: print JSON\n", "* `--stale`: read", "* `--token-file FILE`", "\nfloe status [--json]\n",
+		"\n\n### Node, listeners and TLS\n\n* `--data ", "\n\n### NATS\n\n* `--nats ",
+	} {
+		if n := strings.Count(b.String(), want); n != 1 {
+			t.Errorf("%q occurs %d times, want once", want, n)
+		}
+	}
+	for _, m := range manuals() {
+		_, section, _ := strings.Cut(b.String(), "\n## "+m.path+"\n")
+		section, _, _ = strings.Cut(section, "\n## ")
+		for _, f := range m.flags {
+			if !f.shared && !strings.Contains(section, "--"+f.name) {
+				t.Errorf("the section of %s lacks --%s", m.path, f.name)
+			}
+			if f.defaultText != "" && strings.Contains(f.help, "(default") {
+				t.Errorf("%s --%s shows two defaults", m.path, f.name)
+			}
+		}
+	}
+}
+
 func TestManualsHaveAllFlags(t *testing.T) {
 	pages := map[string]manual{}
 	for _, m := range manuals() {
