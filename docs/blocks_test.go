@@ -32,8 +32,8 @@ func TestManualCommandBlocksSucceed(t *testing.T) {
 	t.Parallel()
 	files := []string{"README.md"}
 	for name := range pages(t) {
-		if filepath.Dir(name) == filepath.Join(root, "docs") {
-			files = append(files, filepath.Join("docs", filepath.Base(name)))
+		if strings.HasPrefix(name, docs+"/") {
+			files = append(files, strings.TrimPrefix(name, root+"/"))
 		}
 	}
 	skipped := 0
@@ -45,7 +45,10 @@ func TestManualCommandBlocksSucceed(t *testing.T) {
 			}
 		}
 		blocks = slices.DeleteFunc(blocks, func(b shellBlock) bool { return b.marker != "" })
-		t.Run(name, func(t *testing.T) {
+		if len(blocks) == 0 {
+			continue
+		}
+		t.Run(filepath.Base(name), func(t *testing.T) {
 			t.Parallel()
 			runPage(t, name, blocks)
 		})

@@ -14,7 +14,7 @@ import (
 func TestClientExamplesPrintDocumentedOutput(t *testing.T) {
 	t.Parallel()
 	python := peers.PythonWithIce(t)
-	blocks := fenced.FindAllStringSubmatch(read(t, "writing-clients.md"), -1)
+	blocks := fenced.FindAllStringSubmatch(readPage(t, "writing-clients.md"), -1)
 	source, err := filepath.Abs(root)
 	if err != nil {
 		t.Fatal(err)

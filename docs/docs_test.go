@@ -18,6 +18,22 @@ func TestMain(m *testing.M) { os.Exit(floetest.Main(m)) }
 // root is the relative path of the repository root.
 const root = ".."
 
+// docs is the relative path of the manual.
+const docs = root + "/docs"
+
+// pagePath finds a page of the manual by its file name, in whichever folder it is.
+func pagePath(name string) string {
+	if paths, _ := filepath.Glob(filepath.Join(docs, "*", name)); len(paths) > 0 {
+		return paths[0]
+	}
+	return filepath.Join(docs, name)
+}
+
+func readPage(t *testing.T, name string) string {
+	t.Helper()
+	return read(t, pagePath(name))
+}
+
 // pages returns the text of the project's Markdown files, by path.
 func pages(t *testing.T) map[string]string {
 	t.Helper()
@@ -80,6 +96,32 @@ func TestMarkdownLinksResolve(t *testing.T) {
 	}
 }
 
+// Messages, comments, scripts and the chart cite pages by their path from the repository root.
+func TestCitedPagesExist(t *testing.T) {
+	cited := regexp.MustCompile(`[\s"(](docs/[a-z/-]+\.md(?:#[a-z0-9-]+)?)`)
+	walk(t, func(path string) {
+		switch filepath.Ext(path) {
+		case ".go", ".html", ".json", ".md", ".sh", ".xml", ".yaml", ".yml":
+		default:
+			if filepath.Dir(path) != filepath.Join(root, "scripts") {
+				return
+			}
+		}
+		for line := range strings.Lines(read(t, path)) {
+			if !strings.Contains(line, "docs/") { // much faster than the pattern
+				continue
+			}
+			for _, m := range cited.FindAllStringSubmatch(line, -1) {
+				target, err := filepath.Rel(filepath.Dir(path), filepath.Join(root, m[1]))
+				if err != nil {
+					t.Fatal(err)
+				}
+				checkLink(t, path, "", target)
+			}
+		}
+	})
+}
+
 func checkLink(t *testing.T, path, text, target string) {
 	t.Helper()
 	file, anchor, _ := strings.Cut(target, "#")
@@ -109,7 +151,7 @@ func anchors(text string) map[string]bool {
 
 func TestGuaranteesCiteExistingTests(t *testing.T) {
 	known := testNames(t)
-	named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(read(t, "guarantees.md"), -1)
+	named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(readPage(t, "guarantees.md"), -1)
 	if len(named) < 20 {
 		t.Errorf("guarantees.md names %d tests, want at least 20", len(named))
 	}
@@ -136,7 +178,7 @@ func testNames(t *testing.T) map[string]bool {
 
 func TestEveryLimitNamesAnExistingTest(t *testing.T) {
 	known, rows := testNames(t), 0
-	tables := read(t, "limits.md") + read(t, "internal-limits.md")
+	tables := readPage(t, "limits.md") + readPage(t, "internal-limits.md")
 	for _, row := range regexp.MustCompile(`(?m)^\| .* \|$`).FindAllString(tables, -1) {
 		if strings.HasPrefix(row, "| Item |") || strings.HasPrefix(row, "| --- |") {
 			continue

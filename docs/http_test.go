@@ -34,9 +34,9 @@ func uniqueMatches(pattern, text string) []string {
 }
 
 func TestHTTPErrorTableMatchesAPIErrorKinds(t *testing.T) {
-	page := read(t, "http.md")
+	page := readPage(t, "http.md")
 	got := uniqueMatches("(?m)^\\| `([a-z_]+)` \\| \\d{3} \\|", page)
-	want := uniqueMatches(`\bKind += "([a-z_]+)"`, read(t, "../transport/http/api/errors.go"))
+	want := uniqueMatches(`\bKind += "([a-z_]+)"`, read(t, root+"/transport/http/api/errors.go"))
 	if diff := cmp.Diff(got, want); diff != "" || len(want) == 0 {
 		t.Errorf("kinds in http.md (-) and in the API (+):\n%s", diff)
 	}

@@ -46,16 +46,16 @@ func TestMetricsReference(t *testing.T) {
 	floetest.Eventually(t, floetest.Patience, func() error {
 		page := metricsPage(t, n.HTTP(), secured)
 		if *update {
-			return os.WriteFile("metrics.md", []byte(page), 0o644)
+			return os.WriteFile(pagePath("metrics.md"), []byte(page), 0o644)
 		}
-		if diff := cmp.Diff(read(t, "metrics.md"), page); diff != "" {
+		if diff := cmp.Diff(readPage(t, "metrics.md"), page); diff != "" {
 			return fmt.Errorf("metrics.md (-) and the nodes (+) differ; run this test with -update:\n%s", diff)
 		}
 		return nil
 	})
 
 	_, text := floetest.Get(n.HTTP(), "/metrics")
-	_, listeners, _ := strings.Cut(read(t, "monitoring.md"), "\n`listener` is ")
+	_, listeners, _ := strings.Cut(readPage(t, "monitoring.md"), "\n`listener` is ")
 	listeners, _, _ = strings.Cut(listeners, "\n\n")
 	for _, name := range uniqueMatches(`listener="([^"]*)"`, text) {
 		if !strings.Contains(listeners, "`"+name+"`") {
@@ -91,7 +91,7 @@ func metricsPage(t *testing.T, addresses ...string) string {
 
 func TestDocumentedMetricsExist(t *testing.T) {
 	const metric = "`(floe_[a-z_]+)[`{]"
-	known := uniqueMatches(metric, read(t, "metrics.md"))
+	known := uniqueMatches(metric, readPage(t, "metrics.md"))
 	for path, text := range pages(t) {
 		for _, name := range uniqueMatches(metric, text) {
 			if !slices.Contains(known, name) {

@@ -13,7 +13,7 @@ import (
 func TestNATSExamplesPrintDocumentedOutput(t *testing.T) {
 	t.Parallel()
 	node := peers.Node(t)
-	blocks := fenced.FindAllStringSubmatch(read(t, "nats.md"), -1)
+	blocks := fenced.FindAllStringSubmatch(readPage(t, "nats.md"), -1)
 	r := newPageShell(t, "docs/nats.md")
 	r.runLines(blocks[0][2])
 	ran := 0

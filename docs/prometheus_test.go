@@ -24,7 +24,7 @@ import (
 func promtool(t *testing.T, stdin string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), needs.Tool(t, "promtool"), args...)
-	cmd.Dir, cmd.Stdin = "prometheus", strings.NewReader(stdin)
+	cmd.Dir, cmd.Stdin = docs+"/prometheus", strings.NewReader(stdin)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
@@ -36,8 +36,8 @@ func TestAlertRulesPassPromtoolTests(t *testing.T) {
 	promtool(t, "", "check", "rules", "floe.rules.yml")
 	promtool(t, "", "check", "config", "prometheus.yml")
 	promtool(t, "", "test", "rules", "floe.test.yml")
-	tests := read(t, "prometheus/floe.test.yml")
-	for _, alert := range uniqueMatches(`(?m)- alert: (\w+)`, read(t, "prometheus/floe.rules.yml")) {
+	tests := read(t, docs+"/prometheus/floe.test.yml")
+	for _, alert := range uniqueMatches(`(?m)- alert: (\w+)`, read(t, docs+"/prometheus/floe.rules.yml")) {
 		if !regexp.MustCompile(`alertname(: |=")` + alert + `\b`).MatchString(tests) {
 			t.Errorf("floe.test.yml has no test for alert %s", alert)
 		}
@@ -64,7 +64,7 @@ type dashboard struct {
 func grafana(t *testing.T) dashboard {
 	t.Helper()
 	var d dashboard
-	if err := json.Unmarshal([]byte(read(t, "grafana/floe.json")), &d); err != nil {
+	if err := json.Unmarshal([]byte(read(t, docs+"/grafana/floe.json")), &d); err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -114,7 +114,7 @@ func expressions(t *testing.T) (panels []string, rules string) {
 			panels = append(panels, values.Replace(labels[1]))
 		}
 	}
-	for _, m := range regexp.MustCompile(`(?ms)^\s+expr: (.*?)^\s+(?:for|labels):`).FindAllStringSubmatch(read(t, "prometheus/floe.rules.yml"), -1) {
+	for _, m := range regexp.MustCompile(`(?ms)^\s+expr: (.*?)^\s+(?:for|labels):`).FindAllStringSubmatch(read(t, docs+"/prometheus/floe.rules.yml"), -1) {
 		rules += m[1] + "\n"
 	}
 	return panels, rules
@@ -131,7 +131,7 @@ type prometheus struct {
 func startPrometheus(t *testing.T, targets []string) prometheus {
 	t.Helper()
 	dir := t.TempDir()
-	rules := regexp.MustCompile(`for: \w+`).ReplaceAllString(read(t, "prometheus/floe.rules.yml"), "for: 1s")
+	rules := regexp.MustCompile(`for: \w+`).ReplaceAllString(read(t, docs+"/prometheus/floe.rules.yml"), "for: 1s")
 	config := "global: {scrape_interval: 500ms, scrape_timeout: 500ms, evaluation_interval: 500ms}\nrule_files: [floe.rules.yml]\n" +
 		"scrape_configs: [{job_name: floe, static_configs: [{targets: ['" + strings.Join(targets, "', '") + "']}]}]\n"
 	for name, text := range map[string]string{"floe.rules.yml": rules, "prometheus.yml": config} {

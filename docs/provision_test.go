@@ -59,8 +59,8 @@ func TestVagrantfileIsValid(t *testing.T) {
 	needs.Tool(t, "vagrant")
 	dir := t.TempDir()
 	for to, from := range map[string]string{
-		"Vagrantfile":       "../Vagrantfile",
-		"scripts/provision": "../scripts/provision",
+		"Vagrantfile":       root + "/Vagrantfile",
+		"scripts/provision": root + "/scripts/provision",
 	} {
 		to = filepath.Join(dir, to)
 		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
@@ -88,7 +88,7 @@ func TestVagrantfileIsValid(t *testing.T) {
 func provision(t *testing.T, flags ...string) string {
 	t.Helper()
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "../scripts/provision", append(flags, "--root", dir)...)
+	cmd := exec.CommandContext(t.Context(), root+"/scripts/provision", append(flags, "--root", dir)...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("provision: %v\n%s", err, out)
 	}

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -22,7 +23,11 @@ var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)\n```")
 // openManual reads the section that has the heading, up to the next heading. Its commands will run in dir.
 func openManual(t *testing.T, page, heading, dir string) *manual {
 	t.Helper()
-	_, section, found := strings.Cut(read(t, "../../docs", page), "# "+heading+"\n")
+	folder := "../../docs"
+	if paths, _ := filepath.Glob(filepath.Join(folder, "*", page)); len(paths) > 0 {
+		folder = filepath.Dir(paths[0])
+	}
+	_, section, found := strings.Cut(read(t, folder, page), "# "+heading+"\n")
 	if !found {
 		t.Fatalf("%s has no section %q", page, heading)
 	}
