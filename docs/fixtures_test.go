@@ -150,7 +150,6 @@ floe start --id east --bind 10.1.0.1 --data east
 		first:   inputFiles + "floe start\nfloe create A\necho > request.bin\n",
 		replace: []string{"--if-version 17", ifCurrentVersion, "--listen :4560", "--listen 10.0.1.1:4560"},
 	},
-	"docs/tracing.md":         {first: linkedTopics},
 	"docs/monitoring.md":      {first: linkedTopics},
 	"docs/troubleshooting.md": {first: linkedTopics},
 	"docs/history.md": {
