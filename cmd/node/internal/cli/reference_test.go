@@ -41,7 +41,7 @@ func TestReferenceExplainsSharedFlagsOnceAndGroupsStartFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"* `--json`: print JSON\n", "* `--stale`: read", "* `--token-file FILE`", "\nfloe status [--json]\n",
+		"* `--json`: print JSON\n", "* `--stale`: read", "* `--token-file FILE`", "\nfloe status [--json] [--stale]\n",
 		"\n\n### Node, listeners and TLS\n\n* `--data ", "\n\n### NATS\n\n* `--nats ",
 	} {
 		if n := strings.Count(b.String(), want); n != 1 {
