@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -102,13 +103,17 @@ func (b *Budget) Open() error {
 	}
 	var saved []*savedBacklog
 	for _, s := range found.Saved {
-		saved = append(saved, &savedBacklog{parseOwner(s.Owner), s.Cursor})
+		if next := (&savedBacklog{parseOwner(s.Owner), s.Cursor}); next.Durable && next.events() == 0 {
+			s.Cursor.Close()
+		} else {
+			saved = append(saved, next)
+		}
 	}
 	b.setSaved(saved)
 	switch {
 	case found.Corrupt != nil:
 		b.health.lost(found.Corrupt)
-	case !found.Clean && len(saved) > 0:
+	case !found.Clean && slices.ContainsFunc(saved, func(s *savedBacklog) bool { return !s.Durable }):
 		b.config.Log.Warn("the node did not stop cleanly, so its backlogs may lack the events of the last moments")
 	case found.Discarded > 0 && !found.Clean && b.config.Sync == 0: // otherwise they were delivered, or were for streams
 		b.config.Log.Warn("discarding spooled events that were not saved for a receiver", "bytes", found.Discarded)

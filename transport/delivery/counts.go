@@ -2,16 +2,34 @@ package delivery
 
 import "floe/transport/internal/tally"
 
-// Counts holds the event counters of a receiver since it was opened: Offered, Delivered, Dropped (indexed by [Reason])
-// and Queued (waiting or in flight). Offered = Delivered + Lost() + Queued always holds.
-type Counts tally.Counts[[reasons]uint64]
+// Counts holds the event counters of a receiver since it was opened. Offered = Delivered + Lost() + Queued always holds.
+type Counts struct {
+	Offered, Delivered uint64
+	// Dropped is indexed by [Reason].
+	Dropped [reasons]uint64
+	// Queued counts the events that are waiting or in flight.
+	Queued uint64
+	// Expired counts the events that were dropped for the maximum age of a policy.
+	Expired uint64
+}
 
-type sharedCounts = tally.Counts[[reasons]uint64]
+// ExpiredLabel is the label of Counts.Expired among those of the reasons.
+const ExpiredLabel = "expired"
 
-// Lost returns the sum of Dropped.
-func (c Counts) Lost() uint64 { return sharedCounts(c).Lost() }
+// Lost returns the sum of Dropped and Expired.
+func (c Counts) Lost() uint64 {
+	return tally.Counts[[reasons]uint64]{Dropped: c.Dropped}.Lost() + c.Expired
+}
 
-func (c *Counts) add(other Counts) { (*sharedCounts)(c).Add(sharedCounts(other)) }
+func (c *Counts) add(other Counts) {
+	c.Offered += other.Offered
+	c.Delivered += other.Delivered
+	c.Queued += other.Queued
+	c.Expired += other.Expired
+	for i, n := range &other.Dropped {
+		c.Dropped[i] += n
+	}
+}
 
 // Reason is the reason why an event was dropped.
 type Reason int

@@ -19,6 +19,12 @@ type fanout struct {
 	hops  []hop
 	// byIdentity returns the topic's own subscribers. The map is built on first use.
 	byIdentity func() map[topics.Identity]*Receiver
+
+	policies *fsm.Policy // see policiesOf
+	ownLogs  durableLogs
+	durable  bool // events have to pass Topic.admit
+	stamps   bool // the topic itself is durable
+	gone     bool // the topic or the hub has ended
 }
 
 // hop is one link out of the topic.
@@ -27,6 +33,7 @@ type hop struct {
 	receivers []*Receiver
 	target    topics.ID // 0 if the target is outside the cluster
 	passed    *atomic.Uint64
+	logs      durableLogs
 }
 
 func (f *fanout) subscriber(id topics.Identity) *Receiver { return f.byIdentity()[id] }
@@ -34,14 +41,18 @@ func (f *fanout) subscriber(id topics.Identity) *Receiver { return f.byIdentity(
 // current returns the fan-out for the current graph.
 func (t *Topic) current() *fanout {
 	f := t.fanout.Load()
-	g := t.hub.group.View().Graph
-	if f != nil && f.graph == g {
+	v := t.hub.group.View()
+	if f == nil || f.policies != policiesOf(v) {
+		return t.compile()
+	}
+	g := v.Graph
+	if f.graph == g {
 		return f
 	}
-	if f != nil && f.plan != nil && f.plan.Current(g) {
+	if f.plan != nil && f.plan.Current(g) {
 		same := *f
 		same.graph = g
-		t.fanout.Store(&same)
+		t.fanout.CompareAndSwap(f, &same)
 		return &same
 	}
 	return t.compile()
@@ -71,6 +82,7 @@ func (t *Topic) build(v *fsm.View) *fanout {
 		f.own = t.subscribers(v, f.plan.Topic)
 		f.hops = t.hopsOf(v, f.plan)
 	}
+	t.noteDurable(f, v)
 	own := f.own // the closure must not keep f alive
 	f.byIdentity = sync.OnceValue(func() map[topics.Identity]*Receiver {
 		m := make(map[topics.Identity]*Receiver, len(own))
@@ -113,7 +125,7 @@ func (t *Topic) subscribers(v *fsm.View, g *topics.Topic) []*Receiver {
 	if t.events == nil && len(g.Subscriptions) > 0 {
 		t.events = t.hub.budget.store.NewLog(true)
 	}
-	list := make([]*Receiver, len(g.Subscriptions))
+	list, policy := make([]*Receiver, len(g.Subscriptions)), v.PolicyOf(t.name)
 	for i := range g.Subscriptions {
 		s := &g.Subscriptions[i]
 		list[i] = t.receivers[s.Serial]
@@ -124,6 +136,7 @@ func (t *Topic) subscribers(v *fsm.View, g *topics.Topic) []*Receiver {
 		r.rules.Retry = retries(s)
 		r.sender = t.hub.config.Opener.Subscriber(r, g, s)
 		r.openQueue(*t.hub.limits.Load(), t.events)
+		r.setPolicy(policy)
 		t.add(r)
 		list[i] = r
 	}
@@ -157,10 +170,14 @@ func (t *Topic) externalLink(v *fsm.View, g *topics.Topic, l *topics.Link) *Rece
 	r.openQueue(t.hub.config.LinkQueue, t.hub.budget.store.NewLog(true))
 	if old != nil {
 		if r.toRMR == nil {
+			if old.Durable() {
+				r.makeDurable(0, old.durableUntil)
+			}
 			r.succeed(old)
 		}
 		t.drop(old, ErrReceiverGone)
 	}
+	r.setPolicy(v.PolicyOf(t.name))
 	t.add(r)
 	return r
 }

@@ -16,6 +16,7 @@ const (
 	// failure is recorded again every second.
 	lossShown    = 10 * time.Minute
 	failureShown = 10 * time.Second
+	refusalShown = time.Minute
 )
 
 // health records a budget's failures and drops, for the log and the status.
@@ -27,6 +28,8 @@ type health struct {
 	mu            sync.Mutex
 	failure, loss incident
 	events        int // events dropped in the current series of losses
+	refusal       incident
+	refusals      int // in the current series
 }
 
 // incident is the latest problem of one kind.
@@ -57,6 +60,19 @@ func (h *health) full() {
 	defer h.mu.Unlock()
 	h.failure = incident{"the spool is full, so the newest queued events would not survive a crash", time.Now()}
 	h.warn("the spool is full, so the newest queued events are kept only in memory")
+}
+
+// refused records that a durable topic did not accept a publish. A oneway publisher does not learn of that.
+func (h *health) refused(topic string, cause error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if time.Since(h.refusal.at) > refusalShown {
+		h.refusals = 0
+	}
+	h.refusals++
+	h.refusal = incident{fmt.Sprintf("%d publishes were refused, most recently at %s on topic %q: %v",
+		h.refusals, time.Now().UTC().Format(time.RFC3339), topic, cause), time.Now()}
+	h.warn("refusing events of a durable topic", "topic", topic, "refused", h.refusals, "cause", cause)
 }
 
 // lost records that the saved backlogs cannot be delivered.
@@ -116,6 +132,9 @@ func (h *health) problems() (problems []string) {
 	}
 	if time.Since(h.loss.at) < lossShown {
 		problems = append(problems, h.loss.text)
+	}
+	if time.Since(h.refusal.at) < refusalShown {
+		problems = append(problems, h.refusal.text)
 	}
 	return problems
 }

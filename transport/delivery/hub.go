@@ -3,6 +3,7 @@ package delivery
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"maps"
 	"slices"
@@ -102,12 +103,18 @@ type Hub struct {
 	topics sync.Map // topics.ID -> *Topic
 	names  nameCache
 
+	idPrefix   string // random; see stamp
+	lastID     atomic.Uint64
+	policyWork wake.Signal // see checkPolicies
+
 	mu      sync.Mutex
 	open    map[*Topic]struct{} // topics that have receivers
 	cluster string              // id of the cluster that the receivers belong to
 	gone    Counts              // total counts of closed receivers
 
 	goneIncoming uint64 // the events that destroyed topics had received
+
+	policies *fsm.Policy // those that the receivers follow; see policiesOf
 
 	pruned time.Time // time of the last pruneTopics
 
@@ -128,7 +135,7 @@ func New(config Config) *Hub {
 	config = config.withDefaults()
 	h := &Hub{
 		config: config, log: config.Log, group: config.Group, budget: config.Budget, sink: noSink{},
-		open: make(map[*Topic]struct{}),
+		open: make(map[*Topic]struct{}), idPrefix: rand.Text()[:16] + "-", policyWork: wake.NewSignal(),
 	}
 	h.adopted.L = &h.mu
 	h.limits.Store(&config.Queue)
@@ -195,6 +202,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { h.reaper.run(ctx) })
 	wg.Go(func() { h.budget.logSlow(ctx) })
+	wg.Go(func() { h.checkPolicies(ctx) })
 	for ctx.Err() == nil {
 		changed := h.group.Changed()
 		h.sweep()
@@ -236,6 +244,7 @@ func (h *Hub) view() *fsm.View {
 		h.closeOpen(ErrOtherCluster)
 		h.cluster = v.ClusterID
 	}
+	h.followPolicies(v)
 	return v
 }
 
@@ -257,6 +266,7 @@ func (h *Hub) closeAll() {
 	defer h.mu.Unlock()
 	h.stopped = true
 	h.closeOpen(nil)
+	h.dropFanouts()
 }
 
 func (h *Hub) closeOpen(cause error) {

@@ -78,6 +78,7 @@ func (q *Queue) trim() bool {
 
 // enforce applies the limits to the events that publishers have added to a receiver's log since the last call.
 func (q *Queue) enforce() {
+	q.expire()
 	if q.limits.set() && q.receiver != nil && q.trim() && q.limits.Policy == RemoveSubscriber {
 		q.overrun = true
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"floe/transport/delivery/internal/backlog"
 )
@@ -35,6 +36,8 @@ type Queue struct {
 	outcomes Counts // only Delivered and Dropped, without what the budget dropped
 	// overrun is set when events were dropped under the policy RemoveSubscriber.
 	overrun bool
+	durable bool
+	maxAge  time.Duration
 
 	followed map[*Event]*followed // traced events; usually nil
 }
@@ -89,8 +92,11 @@ func (q *Queue) read() backlog.State { return q.readAfter(QueueFull) }
 func (q *Queue) readAfter(reason Reason) backlog.State {
 	q.stale.Store(false)
 	s := q.cursor.State()
-	q.known = backlog.State{Events: s.Events, Bytes: s.Bytes, Lost: s.Lost}
+	q.known = backlog.State{Events: s.Events, Bytes: s.Bytes, Lost: s.Lost, Expired: s.Expired}
 	for _, e := range s.Dropped {
+		if q.tooOld(e) {
+			q.markExpired((*Event)(e.Event))
+		}
 		q.markDropped((*Event)(e.Event), reason)
 		for n := e.Event.Count(); n > 0 && q.owner.Dropped != nil; n-- {
 			q.owner.Dropped(e.Tag)
@@ -195,7 +201,7 @@ func (q *Queue) Lose(n int, reason Reason) {
 	}
 }
 
-// finish releases n in-flight events. Senders do not say which events they mean, so it releases the oldest. They may be
+// finish releases n in-flight events. They are the oldest, unless moveToFront has chosen one. They may be
 // reused only if the sender is known to be finished with all.
 func (q *Queue) finish(n int, reuse bool) {
 	q.enforce() // before the window opens
@@ -204,6 +210,9 @@ func (q *Queue) finish(n int, reuse bool) {
 		return
 	}
 	sent, i := *q.sent, 0
+	if q.durable {
+		q.cursor.Confirm(sent[:min(n, len(sent))])
+	}
 	for ; n > 0 && i < len(sent); i++ {
 		ev := sent[i].Event
 		if n -= ev.Count(); !reuse {
@@ -212,6 +221,37 @@ func (q *Queue) finish(n int, reuse bool) {
 		q.store.Release(ev)
 	}
 	q.setSent(slices.Delete(sent, 0, i))
+}
+
+// moveToFront makes the next report apply to an in-flight event, and reports whether the queue has its entry.
+func (q *Queue) moveToFront(ev *Event) bool {
+	i := q.indexOfSent(ev)
+	if i > 0 {
+		sent := *q.sent
+		e := sent[i]
+		copy(sent[1:], sent[:i])
+		sent[0] = e
+	}
+	return i >= 0
+}
+
+func (q *Queue) indexOfSent(ev *Event) int {
+	if q.sent == nil {
+		return -1
+	}
+	return slices.IndexFunc(*q.sent, func(e backlog.Entry) bool { return e.Event == ev.core() })
+}
+
+// recall returns all in-flight events.
+func (q *Queue) recall() {
+	if q.sent == nil {
+		return
+	}
+	var events []*Event
+	for _, e := range *q.sent {
+		events = append(events, (*Event)(e.Event))
+	}
+	q.Return(events, 0)
 }
 
 // Return puts in-flight events back at the front of the queue. They must be in the order in which they were taken. They
@@ -224,6 +264,9 @@ func (q *Queue) Return(events []*Event, at int64) {
 		entries[i].At = at
 		if q.sent != nil {
 			last := len(*q.sent) - 1
+			if (*q.sent)[last].Event != ev.core() && q.moveToFront(ev) {
+				last = 0
+			}
 			entries[i] = (*q.sent)[last]
 			entries[i].Event.Keep()
 			q.store.Release(entries[i].Event)
@@ -274,7 +317,8 @@ func (q *Queue) Counts() (c Counts) {
 	c = q.outcomes
 	c.Dropped[QueueFull] += s.Lost
 	c.Queued = uint64(s.Events + q.inFlight)
-	c.Offered = c.Delivered + c.Queued
+	c.Expired += s.Expired
+	c.Offered = c.Delivered + c.Queued + c.Expired
 	for _, n := range &c.Dropped {
 		c.Offered += n
 	}

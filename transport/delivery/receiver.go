@@ -35,6 +35,8 @@ type Receiver struct {
 	batches    bool          // the sender may need Urge
 	flushDelay time.Duration // see batcher
 
+	receiverPolicy
+
 	mu       sync.Mutex
 	queue    *Queue
 	outage   Outage
@@ -108,6 +110,10 @@ func (r *Receiver) succeed(old *Receiver) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a, b := r.queue, old.queue
+	if b.durable {
+		b.recall()
+		old.state = closed // its sender must not report on those events
+	}
 	a.log, a.cursor, a.ref, b.log, b.cursor, b.ref = b.log, b.cursor, b.ref, a.log, a.cursor, a.ref
 	a.ref.Store(a)
 	b.ref.Store(b)
@@ -176,6 +182,36 @@ func (r *Receiver) Done(n int) {
 		return
 	}
 	r.queue.Done(n)
+	r.reached()
+}
+
+// DoneWith is like Done for one event, which need not be the oldest in flight.
+func (r *Receiver) DoneWith(ev *Event) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.state != closed {
+		r.queue.moveToFront(ev)
+		r.queue.Done(1)
+		r.reached()
+	}
+}
+
+// Drop is like Lose for one event, which need not be the oldest in flight. A refusal ends a durable receiver's outage.
+func (r *Receiver) Drop(ev *Event, reason Reason) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.state == closed {
+		return
+	}
+	r.queue.moveToFront(ev)
+	if r.lose(1, reason); reason == Refused && r.Durable() {
+		r.hub.budget.health.warn("a subscriber of a durable topic refused an event", "topic", r.name, "receiver", r.label())
+		r.reached()
+	}
+}
+
+// reached ends an outage. r.mu must be held.
+func (r *Receiver) reached() {
 	r.lastOK, r.graceUntil = time.Now(), time.Time{}
 	if !r.outage.Over() && r.state == active {
 		r.outage.Success()
@@ -189,16 +225,20 @@ func (r *Receiver) Done(n int) {
 func (r *Receiver) Lose(n int, reason Reason) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state == closed {
-		return
+	if r.state != closed {
+		r.lose(n, reason)
 	}
+}
+
+func (r *Receiver) lose(n int, reason Reason) {
 	r.queue.Lose(n, reason)
 	if reason == TooLarge {
 		r.hub.budget.health.warn("dropping an event that is too large for a receiver", "topic", r.name, "receiver", r.label())
 	}
 }
 
-// Return puts events that were certainly not executed back at the front of the queue. Pass them oldest first.
+// Return puts events that were certainly not executed, or are durable, back at the front of the queue.
+// Pass them oldest first.
 func (r *Receiver) Return(events []*Event) {
 	if len(events) == 0 {
 		return
@@ -220,6 +260,10 @@ func (r *Receiver) Fail(f Failure) {
 	neverConnected := errors.Is(f.Err, errQueueLimit) && r.queue.inFlight == 0 && r.address == ""
 	f.Err = truncateError(f.Err)
 	r.lastErr, r.lastFail = f.Err, now
+	kept := r.Durable() && !r.link
+	if kept && f.Class == Hard { // a subscriber that restarts may not have added or registered its object yet
+		f.Class = Unwilling
+	}
 	if r.state >= condemned || r.state == waiting && f.Class != Hard {
 		return
 	}
@@ -229,8 +273,14 @@ func (r *Receiver) Fail(f Failure) {
 		r.setAlarm(false)
 	}
 	first := r.outage.Over()
+	if first {
+		r.down = now
+	}
 	rules := r.rulesFor(f, now)
 	next, remove := r.outage.Fail(now, f.Class == Hard, rules)
+	if remove && kept {
+		next, remove = r.keepAfter(now, rules)
+	}
 	if remove && r.hub.holds(r.serial) {
 		next, remove = r.outage.Pardon(now, rules), false
 	}
@@ -240,7 +290,6 @@ func (r *Receiver) Fail(f Failure) {
 		return
 	}
 	if first {
-		r.down = now
 		r.log.Info("delivery failed, retrying", "topic", r.name, "receiver", r.label(), "link", r.link, "error", f.Err)
 	}
 	r.pause(next.Sub(now))
@@ -309,7 +358,9 @@ func (r *Receiver) close(reason Reason) Counts {
 	if finishes && r.finish && reason == Removed {
 		last = r.takeWindow()
 	}
-	r.queue.Close(reason)
+	if staysInSpool := reason == Stopped && r.Durable(); !staysInSpool {
+		r.queue.Close(reason)
+	}
 	counts := r.acks.final(r.queue.Counts())
 	r.mu.Unlock()
 	if len(last) > 0 {

@@ -23,6 +23,9 @@ type savedOwner struct {
 	// Index is a Raft index at which the receiver existed. Releases up to v0.4.0 store neither it nor Link.
 	Index uint64 `json:",omitempty"`
 	Link  bool   `json:",omitempty"`
+	// Durable and Keep are from the policy under which the events were acknowledged.
+	Durable bool          `json:",omitempty"`
+	Keep    time.Duration `json:",omitempty"`
 	// Held and Note are the results of [Resumable.Suspend]. While the node runs, Note is from a crashNoter.
 	Held []*Event `json:",omitempty"`
 	Note []byte   `json:",omitempty"`
@@ -37,7 +40,8 @@ func parseOwner(text []byte) (o savedOwner) {
 
 func (r *Receiver) identify() savedOwner {
 	label := []byte(r.name + "\x00" + r.label())
-	return savedOwner{Cluster: r.cluster, Topic: r.topic, Serial: r.serial, Label: label, Index: r.index, Link: r.link}
+	return savedOwner{Cluster: r.cluster, Topic: r.topic, Serial: r.serial, Label: label, Index: r.index, Link: r.link,
+		Durable: r.Durable(), Keep: time.Duration(r.keep.Load())}
 }
 
 // savedOwner returns the receiver's entry in the manifest.
@@ -161,6 +165,9 @@ func inTopic(g *topics.Topic, serial uint64) bool {
 
 // adopt queues a saved backlog. The receiver sends nothing until start.
 func (r *Receiver) adopt(s *savedBacklog) {
+	if s.Durable {
+		r.inheritDurable(s.Keep)
+	}
 	if len(s.Held) == 0 { // the new manifest has to keep the note, for the case of another crash
 		r.resumeSender(&s.savedOwner)
 	}

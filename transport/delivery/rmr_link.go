@@ -74,7 +74,6 @@ func (h *Hub) DeliverMessage(topic string, ev *Event) error {
 	if t == nil {
 		return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: topic}
 	}
-	t.arrive(ev, nil, AsMessage)
-	h.budget.Enforce(ev) // RMR senders get no backpressure
+	h.budget.Enforce(t.arrive(ev, nil, AsMessage)) // RMR senders get no backpressure
 	return nil
 }

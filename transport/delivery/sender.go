@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"floe/topics"
+	"floe/transport/delivery/internal/backlog"
 )
 
 // Sender writes the events of one receiver to the network. Protocol adapters implement it. Publishers and timers call
@@ -122,7 +123,13 @@ type Flusher interface{ Flush() }
 // sending a single event.
 //
 // The zero value is ready for use by one goroutine. With a nil *Burst, each connection wakes its own goroutine.
-type Burst struct{ due []Flusher }
+type Burst struct {
+	due []Flusher
+
+	// For durable topics; see Accepted.
+	last               receipt
+	unstarted, awaited backlog.Ticket
+}
 
 // Later adds a connection to be flushed. If b is nil it returns false, and the connection must flush itself.
 func (b *Burst) Later(f Flusher) bool {
@@ -135,6 +142,8 @@ func (b *Burst) Later(f Flusher) bool {
 
 // Flush flushes the collected connections.
 func (b *Burst) Flush() {
+	b.unstarted.Start()
+	b.unstarted = backlog.Ticket{}
 	for i, f := range b.due {
 		b.due[i] = nil
 		f.Flush()

@@ -131,8 +131,10 @@ func (r *Receiver) stateName() string {
 func (r *Receiver) setLimits(l Limits) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.queue.SetLimits(l)
-	r.setAlarm(true)
+	if !r.Durable() {
+		r.queue.SetLimits(l)
+		r.setAlarm(true)
+	}
 }
 
 // TopicStats returns one topic's part of [Hub.Stats] without visiting the other topics. It is empty if this node has

@@ -27,6 +27,8 @@ type Topic struct {
 	seen      *topics.Topic        // the topic's state at the last sweep
 	passed    map[uint64]*atomic.Uint64
 	gone      *Counts // total counts of closed receivers; nil until there is one
+
+	wasDurable bool // the last fan-out was durable; guarded by hub.mu
 }
 
 // ID returns the topic's id.
@@ -40,12 +42,22 @@ func (t *Topic) Alive() bool { return t.current().plan != nil }
 
 // Publish delivers an event to the topic's subscribers, and to those of each linked topic whose link admits the event's
 // cost. It never waits for a receiver, but may wait for the spool; see [Budget.Pace]. Connections that need a flush are
-// added to b; see [Burst].
+// added to b; see [Burst]. A durable topic may refuse the event; see [Burst.Accepted].
 func (t *Topic) Publish(ev *Event, b *Burst) { t.PublishVia(ev, b, t.hub.sink) }
 
 // PublishVia is like Publish, but uses the given sink instead of the hub's.
-func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) {
-	f, now := t.current(), t.hub.budget.Now()
+func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) { t.publish(t.current(), ev, b, sink) }
+
+func (t *Topic) publish(f *fanout, ev *Event, b *Burst, sink Sink) {
+	if f.durable {
+		var outcome receipt
+		ev, outcome = t.admit(f, ev, Published)
+		defer b.note(outcome)
+		if outcome.refusal != nil {
+			return
+		}
+	}
+	now := t.hub.budget.Now()
 	t.published.Add(1)
 	record := t.beginRecord(f, ev, Published)
 	t.deliver(f, ev, now, b, record)
@@ -88,18 +100,26 @@ func maxTailOf(receivers []*Receiver) int {
 
 // Deliver delivers an event that arrived over a link to the topic's subscribers. The event crosses no further link.
 func (t *Topic) Deliver(ev *Event, b *Burst) {
-	t.arrive(ev, b, OverLink)
-	t.hub.budget.Pace(ev, b)
+	t.hub.budget.Pace(t.arrive(ev, b, OverLink), b)
 }
 
-// arrive delivers an event from a link or an RMR message to the topic's own subscribers.
-func (t *Topic) arrive(ev *Event, b *Burst, came Came) {
-	t.arrived.Add(1)
+// arrive delivers an event from a link or an RMR message to the topic's own subscribers. It returns the event as queued.
+func (t *Topic) arrive(ev *Event, b *Burst, came Came) *Event {
 	f := t.current()
+	if f.durable {
+		var outcome receipt
+		ev, outcome = t.admit(f, ev, came)
+		defer b.note(outcome)
+		if outcome.refusal != nil {
+			return ev
+		}
+	}
+	t.arrived.Add(1)
 	record := t.beginRecord(f, ev, came)
 	t.deliver(f, ev, t.hub.budget.Now(), b, record)
 	t.hub.sink.Put(t.id, t.name, ev, b, came != AsMessage)
 	record.end()
+	return ev
 }
 
 // PublishTo delivers an event to one subscriber only, and reports whether that subscriber exists.
@@ -108,6 +128,14 @@ func (t *Topic) PublishTo(id topics.Identity, ev *Event, b *Burst) bool {
 	r := f.subscriber(id)
 	if r == nil {
 		return false
+	}
+	if f.durable {
+		var outcome receipt
+		ev, outcome = t.admit(f, ev, ToOne)
+		defer b.note(outcome)
+		if outcome.refusal != nil {
+			return true
+		}
 	}
 	record := t.beginRecord(f, ev, ToOne)
 	r.offer(ev, t.hub.budget.Now(), b, record)

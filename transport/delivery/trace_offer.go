@@ -45,6 +45,8 @@ type Offer struct {
 	// they count only the event itself.
 	Delivered uint64
 	Dropped   [reasons]uint64
+	// Expired is 1 if the event was dropped for its age.
+	Expired uint64
 	// State is as in [ReceiverStats], or "removed". LastError is the receiver's last failure, if that happened after
 	// the event arrived or the receiver is in an outage.
 	State, LastError string
@@ -135,6 +137,9 @@ func (o *Offer) poll(came time.Time) bool {
 	defer o.r.mu.Unlock()
 	o.r.queue.refresh() // applies the drops since the last use
 	o.Fate, o.Delivered, o.Dropped = o.follow.fate, o.follow.delivered, o.follow.dropped
+	if o.follow.expired {
+		o.Expired = 1
+	}
 	o.copyState(o.r, !o.r.outage.Over() || o.r.lastFail.After(came))
 	return o.Fate > Sent
 }

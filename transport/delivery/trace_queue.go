@@ -8,6 +8,7 @@ type followed struct {
 	fate      Fate
 	delivered uint64
 	dropped   [reasons]uint64
+	expired   bool
 }
 
 // follow starts to track an event that is about to be offered. The event must not be followed already.
@@ -52,6 +53,14 @@ func (q *Queue) markDropped(ev *Event, reason Reason) {
 	if f := q.followed[ev]; f != nil {
 		f.fate = Dropped
 		f.dropped[reason]++
+		q.unfollow(f)
+	}
+}
+
+// markExpired records that an event was dropped for its age.
+func (q *Queue) markExpired(ev *Event) {
+	if f := q.followed[ev]; f != nil {
+		f.fate, f.expired = Dropped, true
 		q.unfollow(f)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"floe/routing"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/transport/delivery"
 	"floe/transport/federation"
 	"floe/transport/http/api"
 	"floe/transport/routeload"
@@ -119,6 +120,12 @@ func kindOf(err error) api.Kind {
 		return api.Timeout
 	case errors.As(err, &unknown): // takes precedence over the errors that it wraps
 		return api.UnknownOutcome
+	case errors.Is(err, delivery.ErrNotSynced):
+		return api.UnknownOutcome
+	case errors.Is(err, delivery.ErrNotAccepted):
+		return api.NoSpace
+	case errors.Is(err, delivery.ErrTooLarge):
+		return api.TooLarge
 	case errors.As(err, new(*access.Denial)):
 		return api.Forbidden
 	case errors.As(err, &quorum):

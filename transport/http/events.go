@@ -14,6 +14,7 @@ import (
 	"floe/topics"
 	"floe/topics/access"
 	"floe/topics/subject"
+	"floe/transport/delivery"
 	"floe/transport/http/api"
 )
 
@@ -137,7 +138,16 @@ func (s *eventService) publishBatch(ctx context.Context, _ *http.Request, batch 
 			return api.Done{}, publishHint(err)
 		}
 	}
-	for i, payload := range batch.Payloads {
+	var burst delivery.Burst // the events of a durable topic share a sync
+	err := s.sendEach(delivery.WithBurst(ctx, &burst), event, batch.Payloads)
+	if unsynced := burst.Confirm(ctx); unsynced != nil {
+		err = unsynced
+	}
+	return api.Done{Message: "published " + api.Plural(len(batch.Payloads), "event")}, err
+}
+
+func (s *eventService) sendEach(ctx context.Context, event api.Publish, payloads [][]byte) error {
+	for i, payload := range payloads {
 		event.Data = payload
 		err := ctx.Err()
 		if err == nil {
@@ -146,10 +156,10 @@ func (s *eventService) publishBatch(ctx context.Context, _ *http.Request, batch 
 		if err != nil {
 			refused := *wireError(err)
 			refused.Line = i + 1
-			return api.Done{}, &refused
+			return &refused
 		}
 	}
-	return api.Done{Message: "published " + api.Plural(len(batch.Payloads), "event")}, nil
+	return nil
 }
 
 // streaming is the grant rule of an event stream. Each topic must be permitted, and some part of each pattern.

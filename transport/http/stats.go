@@ -63,15 +63,18 @@ func (f statsLookup) passed(t *topics.Topic, serial uint64) uint64 {
 
 func toFigures(r delivery.ReceiverStats) *api.Figures {
 	return &api.Figures{
-		State: r.State, Offered: r.Offered, Delivered: r.Delivered, Dropped: dropsByReason(r.Dropped[:]),
+		State: r.State, Offered: r.Offered, Delivered: r.Delivered, Dropped: dropsByReason(r.Dropped[:], r.Expired),
 		Queued: r.Queued, QueuedBytes: r.QueuedBytes, SpooledBytes: r.SpooledBytes, OldestSeconds: r.Oldest.Seconds(),
 		Address: r.Address, LastError: r.LastError, LastFailure: r.LastFailure.UTC(),
 	}
 }
 
 // dropsByReason converts counters indexed by delivery.Reason to a map. It omits those that are 0.
-func dropsByReason(dropped []uint64) map[string]uint64 {
+func dropsByReason(dropped []uint64, expired uint64) map[string]uint64 {
 	out := map[string]uint64{}
+	if expired > 0 {
+		out[delivery.ExpiredLabel] = expired
+	}
 	for _, reason := range delivery.Reasons() {
 		if n := dropped[reason]; n > 0 {
 			out[reason.String()] = n

@@ -133,7 +133,7 @@ func (t *eventTrace) topic(topic *topics.Topic, hop int, indent string) {
 func offerOutcome(o *delivery.Offer) api.Outcome {
 	return api.Outcome{
 		Outcome: o.Fate.String(), QueuedBefore: o.Before, MadeRoom: o.Room, Delivered: o.Delivered,
-		Dropped: dropsByReason(o.Dropped[:]), State: o.State, LastError: o.LastError,
+		Dropped: dropsByReason(o.Dropped[:], o.Expired), State: o.State, LastError: o.LastError,
 	}
 }
 

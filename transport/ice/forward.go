@@ -1,6 +1,7 @@
 package ice
 
 import (
+	"cmp"
 	"context"
 	"hash/crc32"
 
@@ -30,6 +31,12 @@ func (l *linkObject) forward(_ context.Context, c *server.Call) error {
 	if id, named := c.Context.Lookup(linkkey.Cluster); named && !l.face.memberOf(string(id)) {
 		return objectNotExist(c.Request)
 	}
+	if t, ours := l.topic.(*delivery.Topic); ours { // first, so that a refused message is never taken for a duplicate
+		t.AdmitBatch(len(c.Encaps), burst(c.Request))
+	}
+	if err := checkAccepted(c.Request); err != nil {
+		return err
+	}
 	if origin, named := c.Context.Lookup(linkkey.Origin); named {
 		// A duplicate on a new connection must not be acknowledged while the first copy is still being delivered, or the
 		// next batch would overtake it.
@@ -47,10 +54,7 @@ func (l *linkObject) forward(_ context.Context, c *server.Call) error {
 			failed = l.deliver(&e, burst(c.Request))
 		}
 	})
-	if err != nil {
-		return err
-	}
-	return failed
+	return cmp.Or(err, failed, checkAccepted(c.Request))
 }
 
 func (l *linkObject) deliver(e *proto.Event, b *delivery.Burst) error {

@@ -88,9 +88,23 @@ func badEvent(err error) error {
 	return &proto.UnknownError{Status: proto.StatusUnknownLocalException, Text: err.Error()}
 }
 
+var _ server.Confirmer = (*delivery.Burst)(nil)
+
+// checkAccepted returns the refusal of a durable topic, or else makes the reply wait for the sync.
+func checkAccepted(r *server.Request) error {
+	provisional, err := burst(r).Accepted(!r.Oneway())
+	if provisional {
+		r.Provisional()
+	}
+	return err
+}
+
 // appendAccepted appends the reply to an accepted event. As in IceStorm, an unsupported encoding gets an error reply
 // even though the event is delivered.
 func appendAccepted(dst []byte, r *server.Request) []byte {
+	if err := checkAccepted(r); err != nil {
+		return server.AppendError(dst, r, err)
+	}
 	if r.Oneway() {
 		return dst
 	}

@@ -233,8 +233,7 @@ func (n *Native) Publish(ctx context.Context, topic string, m Message) error {
 			return &TooLarge{Size: size, Limit: limit}
 		}
 	}
-	t.Publish(ev, nil)
-	return nil
+	return t.PublishAndConfirm(ctx, ev)
 }
 
 // newEvent encodes a message. Its errors are *TooLarge and *Invalid.

@@ -51,6 +51,9 @@ func (p *publisher) Publish(name []byte, m *Msg) bool {
 	return !request || p.router.reached
 }
 
+// Burst returns the burst of the client's messages, which has their outcome on durable topics.
+func (p *publisher) Burst() *delivery.Burst { return p.router.burst }
+
 // Fits reports whether the Ice subscribers and links that a message would reach can take an event of its size.
 func (p *publisher) Fits(name []byte, m *Msg) bool {
 	n := p.router.native

@@ -33,6 +33,8 @@ const (
 
 // conn is the connection of one client.
 type conn struct {
+	confirmation // used only by the reader
+
 	server      *Server
 	id          uint64
 	tcp         net.Conn // the raw socket, without TLS
@@ -120,6 +122,9 @@ func (c *conn) read() {
 		c.refreshGrant()
 		var violation error
 		b, violation = c.process(b)
+		if err := c.sendPongs(); err != nil {
+			violation = err
+		}
 		c.flush()
 		if text, ok := violation.(protocolError); ok {
 			c.server.logViolation(c.tcp, text)

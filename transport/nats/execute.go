@@ -47,6 +47,11 @@ func (c *conn) execute(op *operation) error {
 			return err
 		}
 	}
+	if c.pongsDue > 0 && op.verb != verbPub && op.verb != verbHPub && op.verb != verbPing {
+		if err := c.sendPongs(); err != nil {
+			return err
+		}
+	}
 	switch op.verb {
 	case verbPub, verbHPub:
 		if op.verb == verbHPub && !c.options.Headers {
@@ -56,13 +61,14 @@ func (c *conn) execute(op *operation) error {
 			return errPayload
 		}
 		c.publish(op)
+		return c.checkAccepted()
 	case verbSub:
 		c.subscribe(op)
 	case verbUnsub:
 		c.client.Unsubscribe(string(op.id), uint64(op.after))
 		c.acknowledge()
 	case verbPing:
-		c.pong()
+		return c.answerPing()
 	case verbInfo:
 		if json.Unmarshal(op.options, new(struct{})) != nil {
 			return errSyntax

@@ -7,7 +7,8 @@
 // A message is resent only if it was certainly not executed: it was not completely handed to the kernel, or the peer
 // closed the connection gracefully without replying. The exception is a batch for another floe cluster, which detects
 // duplicates with [Dedupe]. A oneway event counts as delivered once the peer's host has acknowledged it, and as dropped
-// if its connection closes before that.
+// if its connection closes before that. The events of a durable receiver are all sent twoway, and again until they have
+// a reply.
 //
 // A link to another floe cluster goes to its peer port if [PeerPorts] offers that. Only the handshake differs.
 //

@@ -176,6 +176,7 @@ func (s *link) fill(b *batch) (more bool) {
 		limit = min(limit, s.remoteLimit)
 	}
 	if s.resend {
+		s.inFlight = s.receiver.DropExpired(s.inFlight)
 		s.dropTooLarge(limit) // the limit may have been unknown, or higher, when the events were taken
 		s.resend = len(s.inFlight) > 0
 	}
@@ -231,7 +232,7 @@ func (s *link) dropTooLarge(limit int) {
 		if proto.EventSize(&e)+overhead <= limit {
 			return false
 		}
-		s.receiver.Lose(1, delivery.TooLarge)
+		s.receiver.Drop(ev, delivery.TooLarge)
 		return true
 	})
 }
@@ -266,6 +267,9 @@ func (s *link) reply(r proto.Reply, b *delivery.Burst) {
 	case r.Status <= proto.StatusOperationNotExist:
 		s.handleNotExist(&r)
 		return
+	case s.receiver.Durable(): // the other side may lack space or a grant for a while
+		s.requeue()
+		s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()})
 	default:
 		s.resend = false
 		s.receiver.Lose(len(s.inFlight), delivery.Refused)
@@ -290,14 +294,12 @@ func (s *link) handleNotExist(r *proto.Reply) {
 }
 
 // requeue returns the in-flight events to the queue. For another floe cluster it keeps them instead, to resend them
-// with the same sequence number.
+// with the same sequence number. Durable events always return, where a stop or a hand-over finds them.
 func (s *link) requeue() {
 	s.id = 0
-	if s.origin != "" {
-		s.resend = true
-		return
+	if s.resend = s.origin != "" && !s.receiver.Durable(); !s.resend {
+		s.receiver.Return(s.inFlight)
 	}
-	s.receiver.Return(s.inFlight)
 }
 
 func (s *link) lost(c *conn, cause error) {
@@ -326,11 +328,11 @@ func (s *link) lost(c *conn, cause error) {
 }
 
 // handleUnknownOutcome handles a connection that broke before the reply arrived. Another floe cluster detects
-// duplicates, so the events are resent. An IceStorm does not, so they are counted as dropped.
+// duplicates, so the events are resent. An IceStorm does not, so they are counted as dropped unless they are durable.
 func (s *link) handleUnknownOutcome(cause error) {
 	s.id = 0
-	if s.origin != "" {
-		s.resend = true
+	if s.origin != "" || s.receiver.Durable() {
+		s.requeue()
 	} else {
 		s.receiver.Lose(len(s.inFlight), delivery.Doubtful)
 		s.receiver.LogDoubtful(len(s.inFlight), cause)

@@ -28,6 +28,8 @@ type sender struct {
 	connecting bool
 	closed     bool
 	losses     int // number of connections lost since the last successful send
+
+	outstanding []unanswered // of a subscriber
 }
 
 // route is a destination: an encoded identity and facet, and the addresses to try.
@@ -44,7 +46,7 @@ func (s *sender) schedule(b *delivery.Burst) {
 		return
 	}
 	if s.conn != nil {
-		if s.conn.enqueue(s.self, b) {
+		if s.conn.enqueue(s.self, b) || len(s.outstanding) > 0 { // lost has to settle those first
 			return
 		}
 		s.detach()

@@ -17,6 +17,9 @@ import (
 // twowayWindow is the maximum number of events in flight to a twoway subscriber.
 const twowayWindow = 5
 
+// durableWindow is that number for a oneway or batch subscriber of a durable topic.
+const durableWindow = 128
+
 // subscriber sends one subscription's events.
 type subscriber struct {
 	sender
@@ -25,8 +28,7 @@ type subscriber struct {
 	batch    bool // whether events are buffered for the flush interval
 	uncached bool // whether each message may use a different endpoint
 
-	outstanding []unanswered
-	blocked     bool // whether the window is full
+	blocked bool // whether the window is full
 
 	timer        *time.Timer // the flush timer, or nil if no flush is scheduled
 	due          int         // number of events that remain to be sent in the current flush
@@ -104,7 +106,7 @@ func (c *Client) route(ctx context.Context, p *proto.Proxy, ttl time.Duration, w
 func (s *subscriber) Ready(b *delivery.Burst) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.batch {
+	if s.batching() {
 		s.arm()
 		return
 	}
@@ -112,6 +114,37 @@ func (s *subscriber) Ready(b *delivery.Burst) {
 		s.detach()
 	}
 	s.schedule(b)
+}
+
+// batching reports whether events wait for the flush interval.
+func (s *subscriber) batching() bool { return s.batch && !s.receiver.Durable() }
+
+// Datagram reports whether the subscriber cannot reply, and so cannot be durable.
+func (s *subscriber) Datagram() bool {
+	return s.proxy.Mode == proto.Datagram || s.proxy.Mode == proto.BatchDatagram
+}
+
+// replyWindow returns how many events may await a reply, or 0 if they are sent without requesting one.
+func (s *subscriber) replyWindow() int {
+	switch {
+	case s.window > 0 || !s.receiver.Durable():
+		return s.window
+	case s.uncached:
+		return 1
+	case s.receiver.MaxAge() > 0: // events in flight cannot expire
+		return twowayWindow
+	}
+	return durableWindow
+}
+
+// takeOneway takes events that need no reply. The receiver may just have become durable.
+func (s *subscriber) takeOneway(b *batch, maxEvents, maxBytes int) bool {
+	b.events = s.receiver.Take(b.events[:0], maxEvents, maxBytes)
+	if s.receiver.Durable() {
+		s.receiver.Return(b.events)
+		return false
+	}
+	return true
 }
 
 // burstTail is the flush interval after an early flush, so that the end of a burst does not arrive a full interval
@@ -124,6 +157,9 @@ func (s *subscriber) arm() {
 		return
 	}
 	interval := s.client.config.FlushInterval
+	if age := s.receiver.MaxAge(); age > 0 {
+		interval = min(interval, age/2)
+	}
 	if s.flushedEarly {
 		interval, s.flushedEarly = min(interval, burstTail), false
 	}
@@ -219,11 +255,11 @@ func (s *subscriber) fill(b *batch) (more bool) {
 }
 
 func (s *subscriber) fillByMode(b *batch) (more bool) {
-	switch {
+	switch window := s.replyWindow(); {
+	case window > 0 || len(s.outstanding) > 0:
+		return s.fillTwoway(b, window)
 	case s.batch:
 		return s.fillBatch(b)
-	case s.window > 0:
-		return s.fillTwoway(b)
 	}
 	return s.fillOneway(b)
 }
@@ -233,7 +269,9 @@ func (s *subscriber) fillOneway(b *batch) (more bool) {
 	if s.uncached {
 		share = 1
 	}
-	b.events = s.receiver.Take(b.events[:0], share, min(shareBytes, b.fullAt))
+	if !s.takeOneway(b, share, min(shareBytes, b.fullAt)) {
+		return true
+	}
 	for _, ev := range b.events {
 		if s.fits(b, ev) {
 			b.request(0, s.target, ev)
@@ -247,12 +285,12 @@ func (s *subscriber) fits(b *batch, ev *delivery.Event) bool {
 	if requestSize(s.target, ev) <= b.limit {
 		return true
 	}
-	s.receiver.Lose(1, delivery.TooLarge)
+	s.receiver.Drop(ev, delivery.TooLarge)
 	return false
 }
 
-func (s *subscriber) fillTwoway(b *batch) (more bool) {
-	room := s.window - len(s.outstanding)
+func (s *subscriber) fillTwoway(b *batch, window int) (more bool) {
+	room := max(0, window-len(s.outstanding))
 	b.events = s.receiver.Take(b.events[:0], room, min(shareBytes, b.fullAt))
 	for _, ev := range b.events {
 		if !s.fits(b, ev) {
@@ -262,7 +300,7 @@ func (s *subscriber) fillTwoway(b *batch) (more bool) {
 		s.outstanding = append(s.outstanding, unanswered{id: id, event: ev})
 		b.request(id, s.target, ev)
 	}
-	if len(s.outstanding) == s.window {
+	if len(s.outstanding) >= window {
 		s.blocked = true
 		return false
 	}
@@ -279,7 +317,9 @@ func (s *subscriber) fillBatch(b *batch) (more bool) {
 	}
 	half := (b.limit - batchHead) / 2
 	half = min(half, b.fullAt)
-	b.events = s.receiver.Take(b.events[:0], max(1, min(s.due, half/len(s.target))), half)
+	if !s.takeOneway(b, max(1, min(s.due, half/len(s.target))), half) {
+		return true
+	}
 	s.due -= len(b.events)
 	if len(b.events) == 0 { // the remaining events were dropped from the queue in the meantime
 		s.due = 0
@@ -321,20 +361,28 @@ func (b *batch) batchRequest(target []byte) {
 func (s *subscriber) written(entries []entry) {
 	s.mu.Lock()
 	s.losses = 0
-	s.markWritten(entries)
-	if s.uncached && s.window == 0 {
+	oneway := countOneway(entries)
+	if oneway < len(entries) {
+		s.markWritten(entries)
+	} else if s.uncached {
 		s.switchConn()
 	}
 	s.mu.Unlock()
-	if s.window == 0 {
-		s.receiver.Done(len(entries))
+	if oneway > 0 {
+		s.receiver.Done(oneway)
 	}
 }
 
-func (s *subscriber) markWritten(entries []entry) {
-	if s.window == 0 {
-		return
+func countOneway(entries []entry) (n int) {
+	for i := range entries {
+		if entries[i].id == 0 {
+			n++
+		}
 	}
+	return n
+}
+
+func (s *subscriber) markWritten(entries []entry) {
 	for _, e := range entries {
 		if i := s.find(e.id); i >= 0 {
 			s.outstanding[i].written = true
@@ -347,12 +395,11 @@ func (s *subscriber) find(id int32) int {
 }
 
 func (s *subscriber) unwritten(entries []entry) {
-	if s.window > 0 {
-		return // lost requeues the events from s.outstanding
-	}
-	events := make([]*delivery.Event, len(entries))
-	for i, e := range entries {
-		events[i] = e.event
+	var events []*delivery.Event
+	for _, e := range entries {
+		if e.id == 0 { // lost requeues the others from s.outstanding
+			events = append(events, e.event)
+		}
 	}
 	s.receiver.Return(events)
 }
@@ -364,13 +411,18 @@ func (s *subscriber) reply(r proto.Reply, b *delivery.Burst) {
 	if i < 0 {
 		return
 	}
+	if absent := r.Status == proto.StatusObjectNotExist || r.Status == proto.StatusFacetNotExist; absent && s.receiver.Durable() {
+		s.abandonRequests()
+		s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()})
+		return
+	}
 	u := s.outstanding[i]
 	if !u.written {
 		u.event.Keep() // the reply arrived while the writer still uses the event
 	}
 	s.outstanding = slices.Delete(s.outstanding, i, i+1)
 	s.losses = 0
-	s.recordOutcome(&r, u.event.Foreign())
+	s.recordOutcome(&r, u.event)
 	if s.uncached {
 		s.switchConn()
 	} else if s.blocked {
@@ -379,15 +431,32 @@ func (s *subscriber) reply(r proto.Reply, b *delivery.Burst) {
 	}
 }
 
+// abandonRequests requeues all outstanding events, which keeps their order. It leaves the connection, since the object may
+// come back at another address. The reader of that connection calls it, so no other reply is being handled.
+func (s *subscriber) abandonRequests() {
+	for _, u := range s.outstanding {
+		if s.conn != nil {
+			s.conn.takePending(u.id)
+		}
+	}
+	s.requeueUnexecuted(true)
+	s.detach()
+}
+
 // recordOutcome reports a reply to the receiver. As in IceStorm, a user exception counts as a success. A
 // subscriber that exists but rejects a foreign event loses only that event, or any NATS client could have it removed.
-func (s *subscriber) recordOutcome(r *proto.Reply, foreign bool) {
-	if r.Status <= proto.StatusUserException {
-		s.receiver.Done(1)
+// For a durable subscriber, any exception is a refusal and no failure.
+func (s *subscriber) recordOutcome(r *proto.Reply, ev *delivery.Event) {
+	durable, foreign := s.receiver.Durable() || s.window == 0, ev.Foreign()
+	if r.Status == proto.StatusOK || r.Status == proto.StatusUserException && !durable {
+		if s.awaitsAcks {
+			s.receiver.Acked(1)
+		}
+		s.receiver.DoneWith(ev)
 		return
 	}
-	s.receiver.Lose(1, delivery.Refused)
-	if foreign && r.Status >= proto.StatusOperationNotExist {
+	s.receiver.Drop(ev, delivery.Refused)
+	if durable || foreign && r.Status >= proto.StatusOperationNotExist {
 		return
 	}
 	class := delivery.Unwilling
@@ -407,8 +476,14 @@ func (s *subscriber) lost(c *conn, cause error) {
 	if errors.Is(cause, ErrClosed) {
 		s.orphan = orphanOf(c)
 	}
-	doubtful := s.requeueUnexecuted(errors.Is(cause, errPeerClosed))
+	graceful := errors.Is(cause, errPeerClosed)
+	repeats := s.receiver.Durable() && len(s.outstanding) > 0
+	doubtful := s.requeueUnexecuted(graceful || repeats)
 	if s.closed {
+		return
+	}
+	if repeats {
+		s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: cause})
 		return
 	}
 	if doubtful > 0 {
@@ -423,11 +498,11 @@ func (s *subscriber) lost(c *conn, cause error) {
 	}
 }
 
-// requeueUnexecuted requeues the outstanding events that were certainly not executed, and counts the others.
-func (s *subscriber) requeueUnexecuted(graceful bool) (doubtful int) {
+// requeueUnexecuted requeues the outstanding events that were certainly not executed, or all, and counts the others.
+func (s *subscriber) requeueUnexecuted(all bool) (doubtful int) {
 	var back []*delivery.Event
 	for _, u := range s.outstanding {
-		if graceful || !u.written {
+		if all || !u.written {
 			back = append(back, u.event)
 		} else {
 			doubtful++

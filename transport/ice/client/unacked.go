@@ -44,8 +44,8 @@ func (u *unacked) add(b *batch, n int) {
 		for p.to > p.from && b.entries[p.to-1].end > n {
 			p.to--
 		}
-		if p.to > p.from {
-			u.runs = append(u.runs, run{s.receiver, p.to - p.from, u.written + int64(b.entries[p.to-1].end)})
+		if events := countOneway(b.entries[p.from:p.to]); events > 0 {
+			u.runs = append(u.runs, run{s.receiver, events, u.written + int64(b.entries[p.to-1].end)})
 		}
 	}
 	u.written += int64(n)

@@ -20,7 +20,11 @@ func (s *subscriber) fillOne(b *batch) (more bool) {
 func (s *subscriber) switchConn() {
 	s.blocked = false
 	s.detach()
-	hasWork := s.batch && s.due > 0 || !s.batch && !s.receiver.Rest()
+	batching := s.batching()
+	if batching && s.due <= 0 && !s.receiver.Rest() {
+		s.arm()
+	}
+	hasWork := batching && s.due > 0 || !batching && !s.receiver.Rest()
 	if hasWork {
 		s.schedule(nil)
 	}

@@ -42,6 +42,8 @@ type conn struct {
 	events    uint64
 	published atomic.Uint64
 
+	provisional []int32 // ids of the buffered replies that await confirm
+
 	slots chan struct{} // semaphore for the requests that run in their own goroutine
 	tasks sync.WaitGroup
 
@@ -75,7 +77,7 @@ func newConn(ln *listener, socket net.Conn) *conn {
 	}
 	c.request.peer, c.request.client.addr = c.peer, c.addr
 	if c.config.NewSession != nil {
-		c.request.session = c.config.NewSession()
+		c.request.session, c.request.provisional = c.config.NewSession(), &c.provisional
 	}
 	return c
 }

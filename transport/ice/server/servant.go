@@ -33,7 +33,8 @@ type Request struct {
 	addr    netip.AddrPort // set for a datagram
 	client  client         // set for a connection
 
-	failOver error // see FailOver
+	failOver    error    // see FailOver
+	provisional *[]int32 // see Provisional; set for the inline requests of a connection
 }
 
 // client identifies the remote end of a connection.

@@ -15,6 +15,9 @@ const keepReplies = 16 << 10
 // flush flushes the session and writes the buffered replies.
 func (c *conn) flush() error {
 	c.published.Store(c.events)
+	if len(c.provisional) > 0 {
+		c.confirm()
+	}
 	if s := c.request.session; s != nil {
 		s.Flush()
 	}

@@ -43,6 +43,7 @@ func (s samples) events(stats delivery.Stats) {
 	for _, reason := range delivery.Reasons() {
 		s.put(eventsDropped, float64(total.Dropped[reason]), "ice", reason.String())
 	}
+	s.put(eventsDropped, float64(total.Expired), "ice", delivery.ExpiredLabel)
 }
 
 // native exports the totals of native (connection-scoped) subscribers. Their counters are not read atomically, so the

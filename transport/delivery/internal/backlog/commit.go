@@ -50,11 +50,12 @@ type plan struct {
 }
 
 type grant struct {
-	cursor  *Cursor
-	entry   *spool.Backlog // nil if the cursor leaves the manifest
-	limit   int64
-	adopted uint64
-	awaited bool
+	cursor   *Cursor
+	entry    *spool.Backlog // nil if the cursor leaves the manifest
+	limit    int64
+	adopted  uint64
+	awaited  bool
+	retained []need
 }
 
 func (s *Store) commitStep() time.Duration {
@@ -74,7 +75,7 @@ func (s *Store) Commit() error {
 	if !s.commits.busy.Load() {
 		err = s.commit(p)
 	}
-	if err == nil {
+	if s.commitsFail.Store(err != nil); err == nil {
 		s.failingSince, s.stuckSince = time.Time{}, time.Time{}
 		p.grant()
 		if p.frozen {
@@ -137,11 +138,11 @@ func (p *plan) addLog(l *Log) {
 			continue
 		}
 		own := c.live.own
-		ownGrew := c.behind && own != nil && own.tape.synced != own.tape.recorded
+		ownGrew := (c.behind || c.durable) && own != nil && own.tape.synced != own.tape.recorded
 		if ownGrew || c.outdated(p.now) {
 			p.addCursor(c)
 		}
-		listed = listed || c.behind
+		listed = listed || c.behind || c.durable
 	}
 	if listed {
 		p.addEnd(&l.tape)
@@ -159,7 +160,11 @@ func (p *plan) addEnd(t *tape) {
 func (p *plan) addCursor(c *Cursor) {
 	g := grant{cursor: c, adopted: c.adopted, awaited: c.requested}
 	p.deleted, c.replaces, c.changed = append(p.deleted, c.replaces...), nil, false
-	if c.behind {
+	switch {
+	case c.durable && (c.behind || !p.Clean):
+		g.entry = c.durableEntry()
+		g.retained = slices.Collect(c.needs)
+	case c.behind:
 		if c.reserved = c.wanted(p.now); p.Clean {
 			c.reserved = 0
 		}
@@ -167,9 +172,9 @@ func (p *plan) addCursor(c *Cursor) {
 		if !c.listed || g.limit < c.limit {
 			c.listed, c.limit = true, g.limit
 		}
-		if c.live.own != nil {
-			p.addEnd(c.live.own.tape)
-		}
+	}
+	if g.entry != nil && c.live.own != nil {
+		p.addEnd(c.live.own.tape)
 	}
 	p.Backlogs[c.id], p.grants = g.entry, append(p.grants, g)
 }
@@ -193,7 +198,7 @@ func (p *plan) grant() {
 		c := g.cursor
 		l := c.lock()
 		if g.adopted == c.adopted {
-			c.listed, c.limit = g.entry != nil, g.limit
+			c.listed, c.limit, c.retained = g.entry != nil, g.limit, g.retained
 		}
 		if c.requested || g.awaited {
 			c.grantedAt = l.store.Now()
@@ -232,7 +237,7 @@ func (s *Store) unblock(cause error) {
 	}
 	var losses []loss
 	s.eachCursor(func(c *Cursor) {
-		if !c.starved || !c.listed || c.passed < c.limit {
+		if c.durable || !c.starved || !c.listed || c.passed < c.limit {
 			return
 		}
 		listed := c.recordedEvents()

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"math"
 	"slices"
+	"time"
 
 	"floe/transport/delivery/internal/spool"
 )
@@ -34,6 +35,8 @@ type Cursor struct {
 	aside                int       // a head of this length stays in memory while the store runs
 	reordered            uint64    // counts the changes other than appending, returning and passing events
 
+	maxAge   time.Duration
+	expired  uint64
 	lost     uint64
 	itemized bool
 	dropped  []Entry
@@ -45,6 +48,7 @@ type Cursor struct {
 
 	reads readState
 	reservation
+	durability
 }
 
 func (c *Cursor) lock() *Log {
@@ -103,8 +107,8 @@ func (c *Cursor) diskSize() spool.Pos { return c.closedSize().Add(c.live.sizeUnt
 // State describes the waiting events of a cursor.
 type State struct {
 	Events, Bytes int
-	// Lost counts all events that the store has dropped.
-	Lost uint64
+	// Lost counts all events that the store has dropped, apart from those in Expired.
+	Lost, Expired uint64
 	// Dropped lists the entries that were dropped from memory since the last call; see [Cursor.Itemize].
 	Dropped []Entry
 }
@@ -112,10 +116,10 @@ type State struct {
 // State returns the cursor's state.
 func (c *Cursor) State() State {
 	l := c.lock()
-	size, dropped, lost := c.size(), c.dropped, c.lost
+	size, dropped, lost, expired := c.size(), c.dropped, c.lost, c.expired
 	c.dropped = nil
 	l.mu.Unlock()
-	return State{int(size.Events), size.Bytes(), lost, dropped}
+	return State{int(size.Events), size.Bytes(), lost, expired, dropped}
 }
 
 // Itemize sets whether [State] lists dropped entries. Dropping then takes time for each.
@@ -155,6 +159,9 @@ func (c *Cursor) appendOwn(e Entry) {
 	}
 	if c.live.own == nil {
 		c.live.own, c.changed = new((&tape{log: c.log, owner: c}).open()), true
+		if c.durable {
+			c.needListing()
+		}
 	}
 	e.Tag = uint64(c.log.tape.end.Events) << placeShift
 	c.live.own.tape.append(e)
@@ -174,6 +181,9 @@ func (c *Cursor) pass(first *Entry, s *span) Entry {
 	e := *first
 	c.log.store.Retain(e.Event)
 	size := e.Event.size()
+	if c.durable {
+		c.loans = append(c.loans, loan{e, s.stored(), s.at, s.at.Add(size)})
+	}
 	s.moveTo(s.at.Add(size))
 	c.passed += size.Events
 	if len(c.parts) > 0 {
@@ -195,6 +205,7 @@ func (c *Cursor) popHead() Entry {
 func (c *Cursor) Take(dst []Entry, maxEntries, maxBytes int) []Entry {
 	l := c.lock()
 	defer l.mu.Unlock()
+	c.expire()
 	had, passed := len(dst), c.passed
 	if keepsUp := !c.listed && len(c.head)+len(c.parts) == 0 && c.live.own.empty() && c.live.main.inMemory(); keepsUp {
 		from := c.live.main.at.Events
@@ -210,7 +221,7 @@ func (c *Cursor) Take(dst []Entry, maxEntries, maxBytes int) []Entry {
 	}
 	c.starved = false
 	for len(dst)-had < maxEntries {
-		if len(c.head) > 0 {
+		if c.expire(); len(c.head) > 0 {
 			if !fits(&c.head[0]) {
 				break
 			}
@@ -222,6 +233,9 @@ func (c *Cursor) Take(dst []Entry, maxEntries, maxBytes int) []Entry {
 			break
 		}
 		dst = append(dst, c.pass(e, s))
+	}
+	if c.durable && c.starved {
+		c.awaitSync()
 	}
 	if c.passed > passed || c.starved {
 		c.readAhead()
@@ -237,6 +251,9 @@ func (c *Cursor) Return(entries []Entry) {
 	if c.closed {
 		l.store.releaseAll(entries)
 		return
+	}
+	if len(c.loans) > 0 {
+		entries = c.returnLoans(entries)
 	}
 	c.head, c.headSize = slices.Concat(entries, c.head), c.headSize.Add(totalSize(entries))
 	c.taken.undo(int64(len(entries)))
@@ -327,6 +344,9 @@ func (c *Cursor) detach() (ids []uint64) {
 	for s := range c.live.spans {
 		s.close()
 	}
+	if c.durable {
+		c.setDurable(false)
+	}
 	c.closed = true
 	c.log.remove(c)
 	if c.listed {
@@ -376,6 +396,7 @@ func (c *Cursor) drop(n int64) {
 		n, c.passed = n-gone, c.passed+gone
 		c.settle()
 	}
+	c.noteProgress()
 	c.log.watch()
 }
 
@@ -404,6 +425,7 @@ func (c *Cursor) lostSince(before int64, cause error) loss {
 	if n > 0 {
 		c.lost, c.passed, c.changed = c.lost+uint64(n), c.passed+n, true
 		c.reordered++
+		c.noteProgress()
 		c.log.watch()
 	}
 	return loss{c, n, cause}

@@ -109,21 +109,17 @@ func (s *Store) sweep() {
 		return
 	}
 	needed := map[*spool.Log][]spool.Interval{}
+	add := func(n need) bool {
+		if list := needed[n.disk]; list == nil || list[len(list)-1] != n.Interval {
+			needed[n.disk] = append(list, n.Interval)
+		}
+		return true
+	}
+	retain := !s.commitsFail.Load() // the manifest may need the space
 	s.adopting.Lock()
 	s.eachCursor(func(c *Cursor) {
-		for p := range c.allParts {
-			for sp := range p.spans {
-				disk, need := sp.disk, spool.Interval{From: sp.at.Events, To: sp.fixed.To.Events}
-				if sp.tape != nil {
-					disk, need.To = sp.tape.disk, math.MaxInt64
-				}
-				if sp == p.own && c.listed {
-					need.From = min(need.From, p.ownListed)
-				}
-				if list := needed[disk]; disk != nil && need.From < need.To && (list == nil || list[len(list)-1] != need) {
-					needed[disk] = append(list, need)
-				}
-			}
+		if c.needs(add); retain {
+			slices.Values(c.retained)(add)
 		}
 	})
 	s.adopting.Unlock()
@@ -170,7 +166,7 @@ func (s *Store) survey() (loads []load) {
 			spooled = spooled || len(c.parts) > 0
 		}
 		for t := range l.tapes {
-			if t.len() == 0 {
+			if awaitsSecurer := l.durables > 0 && t.first == t.written; awaitsSecurer || t.len() == 0 {
 				continue
 			}
 			late := spooled || t.onDisk > 0 || time.Duration(now-t.slot(t.first).At) > lagging

@@ -24,6 +24,9 @@ type Log struct {
 	alarmed     []*Cursor
 	nextAlarm   alarm // no cursor's alarm is earlier
 
+	durables int       // number of durable cursors
+	awaiting []*Cursor // the durable cursors that the next sync may wake
+
 	watched, dirty bool       // the log is in Store.watched, Store.dirty
 	imports        *spool.Log // see Import; guarded by Store.writing
 }
@@ -127,7 +130,7 @@ func (c *Cursor) Rest() bool {
 	if len(c.head) > 0 {
 		return false
 	}
-	if s, _ := c.front().next(); s != nil {
+	if s, run := c.front().next(); s != nil && (!c.durable || run == 0 || s.synced()) {
 		return c.starved
 	}
 	c.rest()
@@ -135,7 +138,9 @@ func (c *Cursor) Rest() bool {
 }
 
 func (c *Cursor) rest() {
-	if !c.resting && !c.closed {
+	if c.durable {
+		c.awaitSync()
+	} else if !c.resting && !c.closed {
 		c.resting, c.log.idle = true, append(c.log.idle, c)
 	}
 }

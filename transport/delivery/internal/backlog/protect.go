@@ -102,7 +102,7 @@ func (l *Log) review(now int64, f *flush) (fell bool) {
 	for _, c := range l.cursors {
 		behind := c.overdue(now)
 		fell, c.behind = fell || behind && !c.behind, behind
-		anyBehind, outdated = anyBehind || behind, outdated || c.outdated(now)
+		anyBehind, outdated = anyBehind || behind, outdated || !c.durable && c.outdated(now)
 		if c.headOverdue(now) {
 			f.heads = append(f.heads, c)
 		}
@@ -110,7 +110,7 @@ func (l *Log) review(now int64, f *flush) (fell bool) {
 			f.add(own.tape)
 			again = true
 		}
-		reserving := c.listed && c.limit > c.passed
+		reserving := c.listed && !c.durable && c.limit > c.passed
 		mayFallBehind := !behind && c.live.size().Events > 0
 		again = again || reserving || behind && c.moving(now) || mayFallBehind || len(c.head) > c.aside
 	}
@@ -248,6 +248,7 @@ func (t *tape) needSync() {
 }
 
 func (s *Store) syncStep() time.Duration {
+	defer s.committer.wake() // heads may have been written
 	if s.sync() != nil {
 		return recheck
 	}
@@ -266,18 +267,30 @@ func (s *Store) sync() error {
 		t.log.mu.Unlock()
 	}
 	err := s.syncs.do(s.spool.Sync, nil)
+	if err != nil {
+		s.lastFailure.Store(new(err))
+		s.config.Failed(err)
+	}
+	var woken []*Cursor
+	urgent := false // a restart finds the end of a durable log by itself
 	for i, t := range tapes {
 		t.log.mu.Lock()
 		if err == nil {
 			t.synced = ends[i]
 			t.log.markDirty()
+			woken = t.log.appendSynced(woken)
 		}
 		t.needSync()
+		urgent = urgent || t.log.durables == 0
 		t.log.mu.Unlock()
 	}
-	if err != nil {
-		s.config.Failed(err)
+	for _, c := range woken {
+		c.reader.Changed()
 	}
-	s.committer.wake()
+	if urgent {
+		s.committer.wake()
+	} else if len(tapes) > 0 {
+		s.scheduleCheckpoint()
+	}
 	return err
 }

@@ -123,6 +123,9 @@ func (c *Cursor) retries(s *span, extent spool.Extent, err error) bool {
 	if _, proven := errors.AsType[*spool.CorruptError](err); err == nil || proven || s.at.Events >= extent.To.Events {
 		return false
 	}
+	if c.durable {
+		return true
+	}
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
 		return true // these say nothing about the file
 	}

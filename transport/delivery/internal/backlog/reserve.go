@@ -48,8 +48,11 @@ func (c *Cursor) SetDelay(d time.Duration) {
 }
 
 // mayPass reports whether the first event, which is in s, is certainly not in the manifest. Dropped events must have
-// left it too, or a crash would bring them back after later ones.
+// left it too, or a crash would bring them back after later ones. A durable cursor needs the event on disk instead.
 func (c *Cursor) mayPass(s *span) bool {
+	if c.durable {
+		return s.synced()
+	}
 	return !c.listed || c.passed < c.limit || s.at.Events >= s.recordedEnd().Events && c.droppedUntil <= c.limit
 }
 
@@ -81,7 +84,7 @@ func (c *Cursor) reserveAhead(taken, room int64) {
 		c.takenAt, c.needed = l.store.Now(), 0
 		c.taken.add(c.takenAt, taken)
 	}
-	if !c.listed {
+	if !c.listed || c.durable {
 		return
 	}
 	l.watch()
@@ -129,6 +132,9 @@ func (c *Cursor) wanted(now int64) int64 {
 
 // outdated reports whether the manifest has to change for the cursor.
 func (c *Cursor) outdated(now int64) bool {
+	if c.durable {
+		return c.changed
+	}
 	if !c.behind || !c.listed {
 		return c.behind != c.listed
 	}

@@ -39,7 +39,7 @@ func (absentReader) Changed()                       {}
 func (r absentReader) Lost(events int, cause error) { r.store.config.LostSaved(r.owner, events, cause) }
 func (r absentReader) Owner() json.RawMessage       { return r.owner }
 
-// Open loads the spool. It reads no events.
+// Open loads the spool.
 func (s *Store) Open() (Found, error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -52,6 +52,10 @@ func (s *Store) Open() (Found, error) {
 		b := loaded.Backlogs[id]
 		c := s.NewLog(true).Follow(absentReader{s, b.Owner})
 		c.id, c.behind, c.pinned, c.listed = id, true, true, true
+		if b.Durable {
+			c.setDurable(true)
+			defer s.syncer.wake()
+		}
 		c.setParts(s.loadParts(b.Parts, loaded.Logs))
 		s.lastID.Store(max(s.lastID.Load(), id))
 		found.Saved = append(found.Saved, Saved{b.Owner, c})
@@ -135,6 +139,7 @@ func (s *Store) Save(ctx context.Context) (saved int, committed bool, cause erro
 			sp.tape.synced = sp.tape.written
 		}
 		events := c.closedSize().Add(c.live.sizeUntil(func(sp *span) spool.Pos { return sp.tape.written })).Events
+		events += int64(len(c.loans))
 		if _, absent := c.reader.(absentReader); !absent {
 			saved += int(events)
 		}

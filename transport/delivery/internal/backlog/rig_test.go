@@ -21,6 +21,7 @@ type rig struct {
 	disk    *crashfs.FS
 	log     *Log
 	readers []*testReader
+	saved   []Saved
 
 	failures, corrupt, full atomic.Int64
 }
@@ -75,12 +76,17 @@ func open(t *testing.T, disk *crashfs.FS, readers int, c Config) *rig {
 	for range readers {
 		g.follow(g.log)
 	}
-	for _, saved := range found.Saved {
-		if name, _ := strconv.Atoi(string(saved.Owner)); name < readers {
+	g.saved = found.Saved
+	g.adoptSaved()
+	return g
+}
+
+func (g *rig) adoptSaved() {
+	for _, saved := range g.saved {
+		if name, _ := strconv.Atoi(string(saved.Owner)); name < len(g.readers) {
 			g.readers[name].Adopt(saved.Cursor)
 		}
 	}
-	return g
 }
 
 func (g *rig) follow(l *Log) *testReader {
@@ -127,6 +133,7 @@ func sequence(from, to int) (numbers []int) {
 func (r *testReader) poll(n int) []int {
 	entries := r.Take(nil, n, 1<<30)
 	defer r.rig.releaseAll(entries)
+	r.Confirm(entries)
 	return numbersOf(entries)
 }
 

@@ -33,7 +33,7 @@ func (t *tape) shed(cause error) (losses []loss) {
 	defer t.log.mu.Unlock()
 	offset := t.first.Offset + (t.end.Offset-t.first.Offset)/16
 	gap := spool.Gap{From: t.first, To: t.search(func(p spool.Pos) bool { return p.Offset > offset })}
-	if t.first != t.written || t.len() == 0 {
+	if t.first != t.written || t.len() == 0 || t.log.durables > 0 {
 		t.evict(gap.To.Events)
 		return nil
 	}
@@ -80,8 +80,8 @@ func (s *Store) makeRoom() bool {
 	return s.dropSegments(s.segmentSize()/2, errSpoolFull)
 }
 
-// dropSegments drops the oldest segment of each of the largest backlogs, until about that many bytes are dropped. It
-// reports whether it dropped anything. The caller holds s.writing.
+// dropSegments drops the oldest segment of each of the largest ordinary backlogs, until about that many bytes are
+// dropped. It reports whether it dropped anything. The caller holds s.writing.
 func (s *Store) dropSegments(bytes int64, cause error) bool {
 	type backlog struct {
 		cursor *Cursor
@@ -89,8 +89,11 @@ func (s *Store) dropSegments(bytes int64, cause error) bool {
 	}
 	var all []backlog
 	s.eachCursor(func(c *Cursor) {
+		if c.durable {
+			return
+		}
 		size := c.size()
-		if cause == errDiskLow { // events in memory are no part of that problem
+		if cause != errSpoolFull { // events in memory are no part of that problem
 			size = c.diskSize()
 		}
 		all = append(all, backlog{c, size.Bytes()})
@@ -107,7 +110,7 @@ func (s *Store) dropSegments(bytes int64, cause error) bool {
 	for _, b := range all {
 		c := b.cursor
 		l := c.lock()
-		if sp := c.front().mostOnDisk(); sp != nil {
+		if sp := c.front().mostOnDisk(); sp != nil && !c.durable {
 			extent := sp.locate(sp.at.Events, sp.boundary)
 			id := segment{sp.stored(), extent.To.Events}
 			if !dropped[id] && bytes > 0 {

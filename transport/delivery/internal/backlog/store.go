@@ -2,8 +2,8 @@
 //
 // A log holds each event once, and a reader is a cursor in it, so a reader that does not move costs neither time nor
 // writes. The logs of a [Store] share a limit of memory and one spool. The backlogs of kept logs survive a restart, and
-// no crash brings back an event that was taken. The package does not know who its readers are or how they deliver.
-// ../../DESIGN.md has the argument.
+// no crash brings back an event that was taken, unless its cursor is durable. The package does not know who its readers
+// are or how they deliver. ../../DESIGN.md has the argument.
 package backlog
 
 import (
@@ -63,6 +63,8 @@ type Store struct {
 
 	reviewScheduled, reviewDue, sweepDue, slowCommits atomic.Bool
 
+	securing
+
 	// Guarded by writing.
 	draining           bool        // the keeper is spooling until usage falls to lowMark
 	space              spool.Space // as last measured, less what was written since
@@ -84,7 +86,7 @@ type Store struct {
 func New(c Config) *Store {
 	s := &Store{config: c, start: time.Now(), spool: spool.New(c.FS), logs: map[*Log]struct{}{}}
 	s.keeper.step, s.syncer.step, s.committer.step = s.keep, s.syncStep, s.commitStep
-	s.reader.step, s.deleter.step = s.readStep, s.deleteStep
+	s.reader.step, s.deleter.step, s.securer.step = s.readStep, s.deleteStep, s.secureStep
 	for _, l := range []**lane{&s.writes, &s.syncs, &s.commits, &s.reads, &s.deletes} {
 		*l = newLane(c.Stall)
 	}
@@ -105,9 +107,10 @@ func (s *Store) Close() {
 func (s *Store) stopWorkers() {
 	s.reads.abort()
 	s.deletes.abort()
-	for _, w := range []*worker{&s.keeper, &s.syncer, &s.committer, &s.reader, &s.deleter} {
+	for _, w := range []*worker{&s.securer, &s.keeper, &s.syncer, &s.committer, &s.reader, &s.deleter} {
 		w.stop()
 	}
+	s.endRound(s.beginRound(true), ErrStopped)
 }
 
 // Now is the clock of the logs. It returns Unix nanoseconds, and is monotonic.

@@ -45,6 +45,7 @@ type tape struct {
 	onDisk, atEnd  int   // the numbers of spans that begin before first, and at end
 	inspectedUntil int64 // end.Offset when the keeper was last told of the tape's size
 	syncing        bool  // the tape is in Store.unsynced
+	securing       bool  // the tape is in Store.unsecured
 }
 
 func (t *tape) stored() *spool.Log {
@@ -75,6 +76,9 @@ func (t *tape) append(e Entry) {
 	*t.slot(t.end) = slot{e, t.atEnd}
 	t.end, t.atEnd = t.end.Add(e.Event.size()), 0
 	t.log.store.admit(e.Event, t)
+	if t.log.durables > 0 {
+		t.needSecuring(e.Event.size().Offset)
+	}
 	if t.log.protected {
 		t.log.watch()
 		t.watchSize()

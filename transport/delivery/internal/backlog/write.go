@@ -21,7 +21,11 @@ func (s *Store) batchSize() int { return int(min(s.segmentSize(), s.config.Memor
 func (s *Store) writeTape(t *tape, until int64) (more bool, err error) {
 	l := t.log
 	l.mu.Lock()
-	from, disk := t.written, t.stored()
+	from, disk, write := t.written, t.stored(), s.write
+	if l.durables > 0 {
+		disk.Pad()
+		write = s.writeAdmitted
+	}
 	batch := t.entries(from, until, s.batchSize())
 	defer s.releaseAll(batch)
 	if !l.kept && len(batch) > 0 {
@@ -32,7 +36,7 @@ func (s *Store) writeTape(t *tape, until int64) (more bool, err error) {
 		return false, nil
 	}
 	to := from.Add(totalSize(batch))
-	err = s.write(disk, from, batch, func() {
+	err = write(disk, from, batch, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if to.Events > t.written.Events {
@@ -47,9 +51,20 @@ func (s *Store) writeTape(t *tape, until int64) (more bool, err error) {
 
 // write stores entries in a log. It calls written once they are stored, even if that is after it has timed out.
 func (s *Store) write(disk *spool.Log, from spool.Pos, batch []Entry, written func()) error {
-	size := totalSize(batch)
-	if err := s.room(size.Offset); err != nil {
+	if err := s.room(totalSize(batch).Offset); err != nil {
 		return err
+	}
+	return s.writeAdmitted(disk, from, batch, written)
+}
+
+// writeAdmitted is write without the limit of the spool.
+func (s *Store) writeAdmitted(disk *spool.Log, from spool.Pos, batch []Entry, written func()) error {
+	size := totalSize(batch)
+	if spool.Footprint(size.Offset) > s.space.Bytes || s.space.Files <= 0 {
+		return errDiskFull
+	}
+	if time.Now().Before(s.retryAt) {
+		return s.writeErr
 	}
 	for _, e := range batch {
 		s.Retain(e.Event) // a hung write outlives this call
@@ -84,7 +99,7 @@ func (s *Store) write(disk *spool.Log, from spool.Pos, batch []Entry, written fu
 	return nil
 }
 
-// room returns the reason why that many bytes cannot be written now, if there is one.
+// room returns the reason why that many bytes do not fit in the spool, if there is one.
 func (s *Store) room(bytes int64) error {
 	switch need, capacity := spool.Footprint(bytes), s.capacity.Load(); {
 	case s.config.SpoolBytes == 0:
@@ -93,10 +108,6 @@ func (s *Store) room(bytes int64) error {
 		return errNoFit
 	case need > capacity-s.spool.Used() || s.space.Files <= 0 && s.spool.Used() > 0:
 		return errSpoolFull
-	case need > s.space.Bytes || s.space.Files <= 0:
-		return errDiskFull
-	case time.Now().Before(s.retryAt):
-		return s.writeErr
 	}
 	return nil
 }

@@ -51,3 +51,15 @@ func (f file) AwaitWriteback(offset, size int64, evict bool) error {
 	}
 	return nil
 }
+
+// Sync leaves out the file's times. fdatasync(2) covers its size.
+func (f file) Sync() error {
+	err := unix.Fdatasync(int(f.Fd()))
+	for errors.Is(err, unix.EINTR) {
+		err = unix.Fdatasync(int(f.Fd()))
+	}
+	if err != nil {
+		return &os.PathError{Op: "sync", Path: f.Name(), Err: err}
+	}
+	return nil
+}

@@ -49,8 +49,13 @@ func (s *Spool) Commit(c Change) error {
 	return err
 }
 
-// Forget durably deletes the manifest's file. The next [Spool.Commit] restores it.
+// Forget durably deletes the manifest's file. The next [Spool.Commit] restores it. It fails if a backlog is durable.
 func (s *Spool) Forget() error {
+	for _, b := range s.journal.state.Backlogs {
+		if b.Durable {
+			return errors.New("the manifest lists durable backlogs")
+		}
+	}
 	s.journal.limit = 0
 	if err := unlessMissing(s.fs.Remove(manifestName)); err != nil {
 		return err

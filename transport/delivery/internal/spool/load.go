@@ -22,7 +22,8 @@ type Found struct {
 	Corrupt error
 }
 
-// Load reads the manifest and lists the segments. It reads no records. It must be the first call.
+// Load reads the manifest and lists the segments. It reads only the newest records of durable backlogs.
+// It must be the first call.
 func (s *Spool) Load() (found Found, err error) {
 	if _, err := s.fs.List(); errors.Is(err, fs.ErrNotExist) {
 		return found, nil
@@ -46,7 +47,7 @@ func (s *Spool) Load() (found Found, err error) {
 	}
 	found.Clean, found.Backlogs = s.journal.state.Clean, maps.Clone(s.journal.state.Backlogs)
 	found.Logs = s.loadLogs(files)
-	return found, nil
+	return found, s.recoverEnds(found.Logs)
 }
 
 func (s *Spool) readFile(name string, size int64) ([]byte, error) {

@@ -3,6 +3,7 @@ package spool
 import (
 	"fmt"
 	"sort"
+	"sync/atomic"
 )
 
 // Pos is a position in a log, given as the bytes and events before it. It also serves as the size of a range.
@@ -34,6 +35,7 @@ type Log struct {
 	spool    *Spool
 	id       uint64
 	durable  bool
+	padded   atomic.Bool
 	segments []*segment // in order
 	end      Pos        // of the last write
 }
@@ -63,7 +65,7 @@ type segment struct {
 	base, end    Pos
 	size, synced int64 // bytes of the file
 	writing      bool
-	sealed       bool  // an append has failed
+	sealed       bool  // an append or a sync has failed
 	failed       error // why the bytes after synced have to be written again
 }
 

@@ -35,6 +35,8 @@ type Backlog struct {
 	// Owner is JSON that identifies the reader.
 	Owner json.RawMessage
 	Parts []Part
+	// Durable makes the open ranges reach beyond the recorded ends of their logs, to the last intact record.
+	Durable bool `json:",omitempty"`
 }
 
 // Part is a range of a shared log, merged with a range of events for one reader alone.
@@ -70,7 +72,7 @@ type End struct {
 // Gap is events that were dropped before they could be written, and belong to no range.
 type Gap struct{ From, To Pos }
 
-func (r *Range) empty() bool { return r.From.Events+r.Skip >= r.To.Events }
+func (r *Range) empty() bool { return !r.Open && r.From.Events+r.Skip >= r.To.Events }
 
 func (c *Change) apply(next Change) {
 	c.Clean = next.Clean
@@ -85,8 +87,8 @@ func (c *Change) apply(next Change) {
 func (c Change) ranges() iter.Seq[*Range] {
 	return func(yield func(*Range) bool) {
 		for _, b := range c.Backlogs {
-			for i := range b.Parts {
-				if p := &b.Parts[i]; !yield(&p.Main) || p.Own != nil && !yield(p.Own) {
+			for r := range b.ranges {
+				if !yield(r) {
 					return
 				}
 			}
@@ -94,14 +96,29 @@ func (c Change) ranges() iter.Seq[*Range] {
 	}
 }
 
-// closeRanges ends the open ranges at the ends of their logs, and removes the empty ones.
+func (b *Backlog) ranges(yield func(*Range) bool) {
+	for i := range b.Parts {
+		if p := &b.Parts[i]; !yield(&p.Main) || p.Own != nil && !yield(p.Own) {
+			return
+		}
+	}
+}
+
+// closeRanges ends the open ranges at the ends of their logs, and removes the empty ones. After a crash, those of durable
+// backlogs stay open for recoverEnds.
 func (c Change) closeRanges() {
-	for r := range c.ranges() {
-		if r.Open {
-			r.Open, r.End = false, c.Ends[r.Log]
+	for _, b := range c.Backlogs {
+		for r := range b.ranges {
+			if r.Open {
+				r.Open, r.End = b.Durable && !c.Clean, c.Ends[r.Log]
+			}
 		}
 	}
 	clear(c.Ends)
+	c.removeEmpty()
+}
+
+func (c Change) removeEmpty() {
 	for _, b := range c.Backlogs {
 		for i := range b.Parts {
 			switch p := &b.Parts[i]; {
@@ -115,7 +132,7 @@ func (c Change) closeRanges() {
 	}
 }
 
-// parseManifest reads a manifest of any format. The result has no open or empty range.
+// parseManifest reads a manifest of any format. The result has no empty range, and only durable backlogs have open ones.
 func parseManifest(text []byte) (Change, error) {
 	parse := parseSnapshot
 	if bytes.HasPrefix(text, []byte(journalMagic)) {
@@ -150,5 +167,6 @@ func (r *Range) valid() bool {
 		}
 		last = g.To.Events
 	}
-	return r.Log <= maxValue && r.From.valid() && r.To.valid() && r.From.Offset < r.To.Offset && inRange(r.Skip)
+	ordered := r.Open || r.From.Offset < r.To.Offset
+	return r.Log <= maxValue && r.From.valid() && r.To.valid() && ordered && inRange(r.Skip)
 }

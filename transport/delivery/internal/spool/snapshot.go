@@ -19,8 +19,9 @@ type snapshot struct {
 }
 
 type snapshotBacklog struct {
-	Owner  json.RawMessage
-	Ranges []Range
+	Owner   json.RawMessage
+	Ranges  []Range
+	Durable bool `json:",omitempty"`
 }
 
 func seal(format int, body []byte) []byte {
@@ -31,7 +32,7 @@ func seal(format int, body []byte) []byte {
 func (c Change) asSnapshot() []byte {
 	m := snapshot{Clean: c.Clean}
 	for _, id := range slices.Sorted(maps.Keys(c.Backlogs)) {
-		b := snapshotBacklog{Owner: c.Backlogs[id].Owner}
+		b := snapshotBacklog{Owner: c.Backlogs[id].Owner, Durable: c.Backlogs[id].Durable}
 		for _, p := range c.Backlogs[id].Parts {
 			r := p.Main
 			if p.Own != nil || len(r.Gaps) > 0 {
@@ -64,7 +65,7 @@ func parseSnapshot(text []byte) (c Change, err error) {
 	c = NewChange()
 	c.Clean = m.Clean
 	for i, old := range m.Backlogs {
-		b := &Backlog{Owner: old.Owner}
+		b := &Backlog{Owner: old.Owner, Durable: old.Durable}
 		for _, r := range old.Ranges {
 			b.Parts = append(b.Parts, Part{Main: r})
 		}

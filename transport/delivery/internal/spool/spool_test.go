@@ -42,7 +42,7 @@ func TestWrittenFilesMatchTheGoldenFormat(t *testing.T) {
 			t.Errorf("%s = %x, want %s", name, got, goldenRecord)
 		}
 	}
-	backlog := &Backlog{[]byte(`{"Serial":3}`), []Part{{Main: Range{Log: 1, Open: true, Skip: 1, At: 7}}}}
+	backlog := &Backlog{Owner: []byte(`{"Serial":3}`), Parts: []Part{{Main: Range{Log: 1, Open: true, Skip: 1, At: 7}}}}
 	for _, step := range []struct {
 		change Change
 		want   string

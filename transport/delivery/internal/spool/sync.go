@@ -44,6 +44,7 @@ func (s *Spool) Sync() error {
 	}
 	for _, r := range ranges {
 		if r.failed = err; err != nil {
+			r.sealed = true // damage would hide the records after it
 			continue
 		}
 		if r.synced = r.to; r.synced == r.size {
@@ -69,13 +70,15 @@ func (s *Spool) sync(ranges []unsyncedRange) error {
 	}
 	var workers sync.WaitGroup
 	var errs [parallelSyncs]error
-	for w := range min(parallelSyncs, len(ranges)) {
-		workers.Go(func() {
-			for i := w; i < len(ranges); i += parallelSyncs {
-				errs[w] = cmp.Or(errs[w], s.withSegment(ranges[i].segment, File.Sync))
-			}
-		})
+	work := func(w int) {
+		for i := w; i < len(ranges); i += parallelSyncs {
+			errs[w] = cmp.Or(errs[w], s.withSegment(ranges[i].segment, File.Sync))
+		}
 	}
+	for w := 1; w < min(parallelSyncs, len(ranges)); w++ {
+		workers.Go(func() { work(w) })
+	}
+	work(0)
 	workers.Wait()
 	err := cmp.Or(errs[:]...)
 	if created := slices.ContainsFunc(ranges, func(r unsyncedRange) bool { return r.from == 0 }); created {

@@ -29,13 +29,13 @@ const (
 func (l *Log) Write(from, to Pos, limit int64, records iter.Seq[Record]) (newFile bool, err error) {
 	s := l.spool
 	g, newFile := l.segmentFor(from, to, limit)
-	err = s.write(Extent{From: from, To: to, segment: g}, newFile, records)
+	err = s.write(Extent{From: from, To: to, log: l, segment: g}, newFile, records)
 	if err != nil && newFile {
 		_ = s.fs.Remove(g.name()) // otherwise the next attempt overwrites it, or the next start deletes it
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g.writing, g.sealed = false, err != nil
+	g.writing, g.sealed = false, g.sealed || err != nil
 	if err != nil {
 		return false, err
 	}
@@ -50,6 +50,12 @@ func (l *Log) Write(from, to Pos, limit int64, records iter.Seq[Record]) (newFil
 	}
 	return newFile, nil
 }
+
+// Pad makes later writes fill their last block with zeros. Most syncs of small writes then change no file size, which
+// saves a commit of the file system's journal.
+func (l *Log) Pad() { l.padded.Store(true) }
+
+var zeros [blockSize]byte
 
 func (l *Log) segmentFor(from, to Pos, limit int64) (g *segment, isNew bool) {
 	l.spool.mu.Lock()
@@ -86,6 +92,9 @@ func (s *Spool) write(e Extent, create bool, records iter.Seq[Record]) error {
 		r.putHeader(&header)
 		s.buffer.Write(header[:]) // Flush reports errors
 		s.buffer.Write(r.Data)
+	}
+	if end := e.fileOffset() + e.size(); e.log.padded.Load() && end > Footprint(e.fileOffset()) {
+		s.buffer.Write(zeros[:Footprint(end)-end])
 	}
 	if err = s.buffer.Flush(); err == nil && e.size() >= minPaced {
 		out.StartWriteback()

@@ -1,0 +1,222 @@
+package delivery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/transport/delivery/internal/backlog"
+	"floe/transport/delivery/internal/spool"
+	"floe/transport/ice/proto"
+)
+
+// The errors for an event that reaches a durable topic wrap one of these.
+var (
+	// ErrNotAccepted means that no receiver gets the event, because it cannot be stored.
+	ErrNotAccepted = errors.New("a durable topic cannot accept the event")
+	// ErrTooLarge means that no receiver gets the event, because it would not fit in a message to one of them.
+	ErrTooLarge = errors.New("the event is too large for a receiver of a durable topic")
+	// ErrNotSynced means that the event may be delivered or not.
+	ErrNotSynced = errors.New("the event of a durable topic could not be synced, and may be lost")
+)
+
+var errNoTopic = errors.New("this node no longer has the topic")
+
+// keyID is the context entry that identifies an event of a durable topic.
+const keyID = "floe.id"
+
+// durableLogs describes the logs with durable receivers that an event reaches.
+type durableLogs struct{ count, maxTail int }
+
+// durableLogsOf needs the hub's lock. The receivers share one log.
+func durableLogsOf(receivers []*Receiver) durableLogs {
+	d := durableLogs{maxTail: math.MaxInt}
+	for _, r := range receivers {
+		if r.Durable() {
+			d = durableLogs{1, min(d.maxTail, r.maxTail)}
+		}
+	}
+	return d
+}
+
+// noteDurable completes a new fan-out. The hub's lock must be held.
+func (t *Topic) noteDurable(f *fanout, v *fsm.View) {
+	f.policies, f.ownLogs = policiesOf(v), durableLogsOf(f.own)
+	f.stamps = v.PolicyOf(t.name).Durable
+	f.durable = f.stamps || f.ownLogs.count > 0
+	for i := range f.hops {
+		f.hops[i].logs = durableLogsOf(f.hops[i].receivers)
+		f.durable = f.durable || f.hops[i].logs.count > 0
+	}
+	if f.gone = f.plan == nil || t.hub.stopped; f.gone {
+		f.durable = f.durable || t.wasDurable
+	}
+	t.wasDurable = f.durable
+}
+
+func (f *fanout) logsReached(came Came, cost int32) durableLogs {
+	d := f.ownLogs
+	for i := range f.hops {
+		if hop := &f.hops[i]; came == Published && topics.Passes(hop.cost, cost) {
+			d = durableLogs{d.count + hop.logs.count, min(d.maxTail, hop.logs.maxTail)}
+		}
+	}
+	return d
+}
+
+// receipt is the outcome of publishing one event. The zero value means that it can be acknowledged at once.
+type receipt struct {
+	ticket  backlog.Ticket
+	refusal error
+}
+
+// admit returns the event to deliver on a durable fan-out. Afterwards the caller passes the receipt to Burst.note.
+func (t *Topic) admit(f *fanout, ev *Event, came Came) (*Event, receipt) {
+	logs := f.logsReached(came, ev.Cost)
+	if f.stamps || logs.count > 0 {
+		ev = t.hub.stamp(ev, came == OverLink)
+	}
+	switch {
+	case came == OverLink && logs.count > 0: // see AdmitBatch
+		return ev, receipt{ticket: t.hub.budget.store.Ticket()}
+	case len(ev.Tail) > logs.maxTail:
+		return ev, t.refuse(fmt.Errorf("%w: it has %d bytes with its %s, and the limit is %d",
+			ErrTooLarge, len(ev.Tail), keyID, logs.maxTail))
+	}
+	return ev, t.reserve(f, int64(logs.count)*spool.Size(len(ev.Tail)), came != AsMessage)
+}
+
+func (t *Topic) reserve(f *fanout, bytes int64, mayWait bool) receipt {
+	store, err := t.hub.budget.store, errNoTopic
+	switch {
+	case f.gone:
+	case bytes == 0:
+		return receipt{}
+	default:
+		err = store.Admit(bytes, mayWait)
+	}
+	if err != nil {
+		return t.refuse(fmt.Errorf("%w: %w", ErrNotAccepted, err))
+	}
+	return receipt{ticket: store.Ticket()}
+}
+
+func (t *Topic) refuse(err error) receipt {
+	t.hub.budget.health.refused(t.name, err)
+	return receipt{refusal: err}
+}
+
+// AdmitBatch precedes the calls of [Topic.Deliver] for a link's message of the given size, which is accepted or refused
+// as a unit. It counts as a publish for [Burst.Accepted].
+func (t *Topic) AdmitBatch(bytes int, b *Burst) {
+	if f := t.current(); f.durable {
+		b.note(t.reserve(f, int64(f.ownLogs.count*bytes), true))
+	}
+}
+
+// stamp returns a copy of an event with a new id. An id from a publisher is replaced, because a subscriber may pass the
+// context of one event on to several new ones.
+func (h *Hub) stamp(ev *Event, keepID bool) *Event {
+	parts, entries := ev.Parts(), 1
+	for key := range parts.Context.All() {
+		if string(key) != keyID {
+			entries++
+		} else if keepID {
+			return ev
+		}
+	}
+	stamped := proto.AppendSize(make([]byte, 0, 256), entries)
+	for key, value := range parts.Context.All() {
+		if string(key) != keyID {
+			stamped = proto.AppendString(proto.AppendString(stamped, key), value)
+		}
+	}
+	id := strconv.AppendUint(append(make([]byte, 0, 48), h.idPrefix...), h.lastID.Add(1), 10)
+	stamped = proto.AppendString(proto.AppendString(stamped, keyID), id)
+	tail := make([]byte, 0, len(ev.Tail)-len(parts.Context)+len(stamped))
+	out := &Event{Tail: proto.AppendTail(tail, parts.Operation, parts.Mode, stamped, parts.Encaps), Cost: ev.Cost}
+	if ev.Foreign() {
+		out.MarkForeign()
+	}
+	return out
+}
+
+// note records the outcome of a publish. The sync begins at the end of the burst, so that its events share it.
+func (b *Burst) note(r receipt) {
+	if b == nil {
+		r.ticket.Start()
+		return
+	}
+	b.last, b.unstarted = r, cmp.Or(b.unstarted, r.ticket)
+}
+
+// Accepted follows each publish with the burst, and returns an error if the event was refused. If the publisher expects
+// an acknowledgement and provisional is true, it must not get one before [Burst.Confirm] has succeeded.
+func (b *Burst) Accepted(expectsAck bool) (provisional bool, err error) {
+	if b == nil || b.last.refusal == nil && b.last.ticket == (backlog.Ticket{}) {
+		return false, nil
+	}
+	last := b.last
+	if b.last = (receipt{}); expectsAck {
+		b.awaited = cmp.Or(b.awaited, last.ticket)
+	}
+	return expectsAck && last.refusal == nil, last.refusal
+}
+
+// Confirm flushes the burst, and waits until the events that were accepted provisionally would survive a crash.
+func (b *Burst) Confirm(ctx context.Context) error {
+	ticket := b.awaited
+	if ticket != (backlog.Ticket{}) {
+		b.awaited, b.unstarted = backlog.Ticket{}, backlog.Ticket{}
+	}
+	b.Flush()
+	if err := ticket.Wait(ctx); err != nil {
+		return fmt.Errorf("%w: %v", ErrNotSynced, err)
+	}
+	return nil
+}
+
+type burstKey struct{}
+
+// WithBurst makes [Topic.PublishAndConfirm] leave the call of [Burst.Confirm] to the owner of b.
+func WithBurst(ctx context.Context, b *Burst) context.Context {
+	return context.WithValue(ctx, burstKey{}, b)
+}
+
+// PublishAndConfirm is like [Topic.Publish], and returns nil once the event may be acknowledged.
+func (t *Topic) PublishAndConfirm(ctx context.Context, ev *Event) error {
+	f := t.current()
+	if !f.durable {
+		t.publish(f, ev, nil, t.hub.sink)
+		return nil
+	}
+	b, shared := ctx.Value(burstKey{}).(*Burst)
+	if !shared {
+		b = new(Burst)
+	}
+	t.publish(f, ev, b, t.hub.sink)
+	if _, err := b.Accepted(true); err != nil || shared {
+		return err
+	}
+	return b.Confirm(ctx)
+}
+
+// durableProblems explains why durable topics refuse events for lack of a spool or of space in it.
+func (h *Hub) durableProblems() []string {
+	isDurable := func(p fsm.Policy) bool { return p.Durable }
+	if h.budget.config.SpoolBytes == 0 && slices.ContainsFunc(h.group.View().Policies, isDurable) {
+		return []string{"the spool is off, so durable topics refuse events; set --spool-bytes"}
+	}
+	owner, held := h.budget.store.Full()
+	if owner == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("the spool is full, so durable topics refuse events: %s holds %d events in %d bytes; "+
+		"bring it back or remove it", new(parseOwner(owner)).describe().describe(), held.Events, held.Bytes)}
+}

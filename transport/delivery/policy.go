@@ -1,0 +1,201 @@
+package delivery
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"floe/fsm"
+	"floe/transport/delivery/internal/backlog"
+)
+
+// receiverPolicy is the policy of a receiver's topic, as far as it applies. Changes need the locks of hub and receiver.
+type receiverPolicy struct {
+	durable atomic.Bool
+	keep    atomic.Int64 // a time.Duration
+	maxAge  atomic.Int64 // a time.Duration
+	// durableUntil is set if the topic is no longer durable. The receiver stays so for the events up to that time.
+	durableUntil int64
+	maxTail      int // of a durable receiver
+}
+
+// datagramSender is a [Sender] that may be unable to get replies.
+type datagramSender interface{ Datagram() bool }
+
+// Durable reports whether the receiver gets its events at least once. Its sender must then request a reply for each, and
+// return those that have none. Once a taken event is durable, the result stays true until the sender has reported on it.
+func (r *Receiver) Durable() bool { return r.durable.Load() }
+
+// MaxAge returns how long the receiver's events may wait, or 0 if there is no limit.
+func (r *Receiver) MaxAge() time.Duration { return time.Duration(r.maxAge.Load()) }
+
+// policiesOf identifies the policies of a view. Each change copies the list.
+func policiesOf(v *fsm.View) *fsm.Policy {
+	if len(v.Policies) == 0 {
+		return nil
+	}
+	return &v.Policies[0]
+}
+
+// followPolicies applies changed policies to the open receivers. h.mu must be held.
+func (h *Hub) followPolicies(v *fsm.View) {
+	if h.policies == policiesOf(v) || v.ClusterID == "" {
+		return
+	}
+	h.policies = policiesOf(v)
+	for t := range h.open {
+		p := v.PolicyOf(t.name)
+		for _, r := range t.receivers {
+			r.setPolicy(p)
+		}
+	}
+}
+
+// setPolicy needs the hub's lock.
+func (r *Receiver) setPolicy(p fsm.Policy) {
+	if unaffected := p == (fsm.Policy{}) && !r.Durable() && r.MaxAge() == 0; unaffected || r.toRMR != nil {
+		return
+	}
+	if s, ok := r.sender.(datagramSender); p.Durable && (!ok || !s.Datagram()) {
+		r.makeDurable(p.Keep, 0)
+	} else if r.Durable() && r.durableUntil == 0 {
+		r.durableUntil = r.hub.budget.Now()
+		r.endDurable()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.maxAge.Store(int64(p.MaxAge))
+	r.queue.maxAge = p.MaxAge
+	r.queue.cursor.SetMaxAge(p.MaxAge)
+	r.hub.policyWork.Notify()
+}
+
+// makeDurable needs the hub's lock.
+func (r *Receiver) makeDurable(keep time.Duration, until int64) {
+	r.maxTail, r.durableUntil = maxTailOf([]*Receiver{r}), until
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.keep.Store(int64(keep)); !r.link && r.verdict != nil { // the next failure is judged by the new policy
+		r.hub.reaper.withdraw(r)
+		if r.verdict, r.finish = nil, false; r.state == condemned {
+			r.pause(0)
+		}
+	}
+	r.durable.Store(true)
+	q := r.queue
+	q.SetLimits(Limits{})
+	q.durable, q.overrun = true, false
+	q.cursor.MakeDurable()
+}
+
+// inheritDurable prepares the receiver for a backlog that was acknowledged under a policy which may be gone by now. The
+// hub's lock must be held.
+func (r *Receiver) inheritDurable(keep time.Duration) {
+	if h := r.hub; !r.Durable() || r.durableUntil != 0 {
+		r.makeDurable(keep, h.budget.Now())
+		h.dropFanouts()
+		h.policyWork.Notify()
+	}
+}
+
+// endDurable makes the receiver an ordinary one if it has no acknowledged event left. The hub's lock must be held.
+func (r *Receiver) endDurable() bool {
+	h := r.hub
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if h.adoptions > 0 || !r.queue.cursor.EndDurable(r.durableUntil) {
+		return false
+	}
+	r.durable.Store(false)
+	r.durableUntil, r.queue.durable = 0, false
+	if r.link {
+		r.queue.SetLimits(h.config.LinkQueue)
+	} else {
+		r.queue.SetLimits(*h.limits.Load())
+	}
+	r.setAlarm(true)
+	time.AfterFunc(0, r.wakeIfQueued) // the sender must not be called under the hub's lock
+	return true
+}
+
+// dropFanouts makes publishers notice that a receiver has changed. h.mu must be held.
+func (h *Hub) dropFanouts() {
+	h.topics.Range(func(_, t any) bool {
+		t.(*Topic).fanout.Store(nil)
+		return true
+	})
+}
+
+// policyCheck is how often the events of stalled receivers expire.
+const policyCheck = time.Second
+
+// checkPolicies does what is due as time passes, until ctx is done. It sleeps while no receiver needs that.
+func (h *Hub) checkPolicies(ctx context.Context) {
+	h.policyWork.Repeat(ctx.Done(), policyCheck, func(time.Time) (again bool) {
+		ended := false
+		for _, r := range h.receivers() {
+			r.mu.Lock()
+			r.queue.expire()
+			r.mu.Unlock()
+			h.mu.Lock()
+			ended = r.durableUntil != 0 && r.endDurable() || ended
+			again = again || r.durableUntil != 0 || r.MaxAge() > 0
+			h.mu.Unlock()
+		}
+		if ended {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			h.dropFanouts()
+		}
+		return again
+	})
+}
+
+// keepAfter postpones the removal of a durable subscriber. It returns the next attempt, unless the time is up. r.mu must be
+// held.
+func (r *Receiver) keepAfter(now time.Time, rules Rules) (next time.Time, remove bool) {
+	end := r.down.Add(time.Duration(r.keep.Load()))
+	if !now.Before(end) {
+		return next, true
+	}
+	r.outage.counted = max(1, r.outage.counted)
+	if next = r.outage.nextAttempt(now, rules); next.After(end) {
+		next = end
+	}
+	return next, false
+}
+
+// DropExpired drops those of the taken events that have become too old to be sent again, and returns the others.
+func (r *Receiver) DropExpired(events []*Event) []*Event {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	q := r.queue
+	if q.maxAge == 0 || r.state == closed {
+		return events
+	}
+	return slices.DeleteFunc(events, func(ev *Event) bool {
+		e := backlog.Entry{At: math.MinInt64} // it was held through a restart
+		if q.moveToFront(ev) {
+			e = (*q.sent)[0]
+		}
+		expired := q.tooOld(e)
+		if expired {
+			q.markExpired(ev)
+			q.finish(1, false)
+			q.outcomes.Expired++
+		}
+		return expired
+	})
+}
+
+func (q *Queue) tooOld(e backlog.Entry) bool {
+	return q.maxAge > 0 && e.At < q.store.Now()-int64(q.maxAge)
+}
+
+func (q *Queue) expire() {
+	if q.maxAge > 0 {
+		q.cursor.Expire()
+	}
+}

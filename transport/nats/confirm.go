@@ -1,0 +1,59 @@
+package nats
+
+import (
+	"context"
+	"strings"
+)
+
+// confirmation is the state by which a PONG acknowledges the earlier messages of durable topics. NATS cannot refuse one
+// message and go on, as the next PONG would acknowledge it. A failure therefore closes the connection.
+type confirmation struct {
+	usedDurable bool // the client has published on a durable topic
+	unconfirmed bool // and has done so since the last sync
+	pongsDue    int
+}
+
+// checkAccepted follows each publish.
+func (c *conn) checkAccepted() error {
+	provisional, err := c.client.Burst().Accepted(true)
+	if provisional {
+		c.usedDurable, c.unconfirmed = true, true
+	}
+	return asProtocolError(err)
+}
+
+// answerPing postpones the PONG to the end of a run of publishes and pings, so that they share a sync.
+func (c *conn) answerPing() error {
+	if c.pongsDue++; c.unconfirmed && !c.options.Verbose {
+		return nil
+	}
+	return c.sendPongs()
+}
+
+func (c *conn) sendPongs() error {
+	due := c.pongsDue
+	if c.pongsDue = 0; due == 0 {
+		return nil
+	}
+	if c.unconfirmed {
+		c.unconfirmed = false
+		c.client.Commit()
+		if err := c.client.Burst().Confirm(context.Background()); err != nil { // a hung disk times out
+			return asProtocolError(err)
+		}
+	}
+	if removed := c.server.config.Removed; c.usedDurable && removed != nil && removed() {
+		return nil // the node has no topics any more, and is about to close the connection
+	}
+	for range due {
+		c.pong()
+	}
+	return nil
+}
+
+func asProtocolError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return protocolError(strings.NewReplacer("'", "", "\r", " ", "\n", " ").Replace(err.Error()))
+}
