@@ -1,0 +1,189 @@
+package slice
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"floe/transport/ice/proto"
+)
+
+const codecTypes = `enum E { a, b = 2 } struct P { short x; float y; } sequence<P> Ps; sequence<byte> Bytes; sequence<bool> Bools;
+dictionary<byte, string> D; class N(1) { N next; } class M(2) extends N {} class O(3) {}
+interface I { void set(int n); void flag(bool b); void say(string s); void pick(E e); void path(Ps ps); void map(D d);
+	void maybe(optional(1) P p); void node(N n); void any(Value v); void blob(Bytes b); void call(I* p); void bits(Bools b);
+	void maybeNode(optional(1) N n); }`
+
+func encapsulate(hexadecimal string) []byte {
+	data, err := hex.AppendDecode([]byte{0, 0, 0, 0, 1, 1}, []byte(strings.ReplaceAll(hexadecimal, " ", "")))
+	if err != nil {
+		panic(err)
+	}
+	return proto.EndEncapsulation(data, 0)
+}
+
+func expectText(t *testing.T, defs *Definitions, operation, data, want string) {
+	t.Helper()
+	if got, err := defs.Text(operation, encapsulate(data)); got != want {
+		t.Errorf("got %s, want %s: %v", got, want, err)
+	}
+}
+
+var decodable = [][3]string{
+	{"set", "03000000", "set(n=3)"},
+	{"say", "03 610a1b", `say(s="a\n\x1b")`},
+	{"path", "03 ffff cdcccc3d 0000 00000000 0000 ffff7f7f", "path(ps=[{x=-1, y=0.1}, {x=0, y=0}, {x=0, y=3.4028235e+38}])"},
+	{"map", "02 ff0161 0100", `map(d={255: "a", 1: ""})`},
+	{"blob", "02 00ff", "blob(b=hex:00ff)"},
+	{"maybe", "", "maybe()"},
+	{"maybe", "0d 06 0100 0000c07f", "maybe(p={x=1, y=NaN})"},
+	{"maybeNode", "0f 01 23 01 00", `maybeNode(n={@type="::N", next=null})`},
+	{"call", "0161 00 00 00 00 0100 0101 00 0162", `call(p="a -t -e 1.1 @ b")`},
+	{"node", "01 23 01 02", `node(n={@type="::N", @id=1, next={@ref=1}})`},
+	{"node", "01 19 0158 05000000 01 01 02  33 01 05000000 00", `node(n={@type="::N", @sliced=["X"], next=null})`},
+	{"any", "01 31 0158 04000000", `any(v={@type="::Ice::Object", @sliced=["X"]})`},
+}
+
+func TestTextShowsACall(t *testing.T) {
+	defs := mustParse(t, codecTypes)
+	for _, c := range decodable {
+		expectText(t, defs, c[0], c[1], c[2])
+	}
+}
+
+func TestDecoderNeverGuesses(t *testing.T) {
+	defs := mustParse(t, codecTypes)
+	for _, c := range [][3]string{
+		{"other", "", `no operation "other"`},
+		{"set", "0300", "does not match ::I::set: n: data ends too early"},
+		{"set", "03000000 00000000", "data follows the known parameters at byte 10"}, // Ice would skip two optional bytes
+		{"flag", "02", "2 is not a bool"},
+		{"say", "01 ff", "not UTF-8"},
+		{"pick", "01", "1 is not a value of ::E"},
+		{"pick", "03", "out of range"},
+		{"path", "ff ffffff7f", "sequence longer than the data"},
+		{"map", "02 0100 0100", "entry 1 repeats a key"},
+		{"maybe", "0a 00000000", "has another type"},
+		{"maybe", "0d 05 0100 00000000", "has another length"},
+		{"maybe", "10 00", "data follows"},
+		{"node", "02", "instance that does not exist"},
+		{"node", "01 33 01 05000000 01", "instance that does not exist"},
+		{"node", "01 3b 01 05000000 01 01 00", "instance that does not exist"},
+		{"node", "01 22 01", "type id that does not exist"},
+		{"node", "01 22 00", "type id that does not exist"},
+		{"node", "01 21 0158", `the class "X" is not defined`},
+		{"node", "01 31 0158 04000000", `the class "X" is not defined`},
+		{"node", "01 23 03", "::O does not derive from ::N"},
+		{"node", "01 23 02", "other base classes"},
+		{"node", "01 03 01 00 20", "other base classes"},
+		{"node", "01 03 02 23 03 00", "other base classes"},
+		{"node", "01 03 02 23 09 00", "other base classes"},
+		{"node", "01 33 01 06000000 0000", "other members"},
+		{"node", "01 27 01 00 0801 ff", "other optional members"},
+		{"node", strings.Repeat("01 23 01", maxDepth), "nested more than"},
+		{"node", strings.Repeat("01 3b 01 05000000 01 01", maxDepth+1), "nested more than"},
+		{"bits", "ff 00004000" + strings.Repeat("00", maxValues), "more than 4194304 values"},
+	} {
+		_, err := defs.JSON(c[0], encapsulate(c[1]))
+		expectError(t, err, c[2])
+	}
+	_, err := defs.JSON("node", []byte{7, 0, 0, 0, 1, 0, 0})
+	expectError(t, err, "classes in encoding 1.0")
+	_, err = defs.JSON("maybe", []byte{14, 0, 0, 0, 1, 0, 0x0d, 6, 0, 0, 0, 0, 0, 0})
+	expectError(t, err, "data follows")
+	_, err = defs.JSON("maybe", []byte{6, 0, 0, 0, 2, 0})
+	expectError(t, err, "unsupported encoding")
+}
+
+func TestSmallInputCannotCauseHugeOutput(t *testing.T) {
+	defs := mustParse(t, fmt.Sprintf(`enum E { %s } sequence<E> Es; struct S { string s = "%s"; } sequence<S> Ss;
+		interface I { void f(Es e); void g(Ss s); }`, strings.Repeat("x", 900), strings.Repeat("x", 1<<20)))
+	_, err := defs.Text("f", encapsulate("ff 00000100"+strings.Repeat("00", 1<<16)))
+	expectError(t, err, "take more than")
+	_, err = defs.Encode("g", []byte(`{"s":[{}`+strings.Repeat(",{}", 32)+"]}"))
+	expectError(t, err, "take more than")
+}
+
+var unencodable = [][3]string{
+	{"other", `{}`, "no operation"},
+	{"set", `{}`, `"n" (int) is missing`},
+	{"set", `[1]`, "expected an object, found an array"},
+	{"set", `{"n":1} 2`, "not JSON"},
+	{"set", `{"N":1}`, `unknown name "N"; expected {n}`},
+	{"set", `{"n":1,"n":2}`, "given twice"},
+	{"set", `{"n":2147483648}`, "n: expected an integer from -2147483648 to 2147483647, found 2147483648"},
+	{"set", `{"n":-2147483649}`, "expected an integer"},
+	{"set", `{"n":1.5}`, "expected an integer"},
+	{"set", `{"n":null}`, "found null"},
+	{"flag", `{"b":1}`, "true or false"},
+	{"say", "{\"s\":\"\xff\"}", "not UTF-8"},
+	{"pick", `{"e":"c"}`, `expected one of a, b, found "c"`},
+	{"path", `{"ps":[{"x":1,"y":1},{"x":1,"y":1e39}]}`, "ps[1].y: expected a number in the range of a float"},
+	{"path", `{"ps":"AA=="}`, "expected an array"},
+	{"map", `{"d":{"1":"","01":""}}`, "given twice"},
+	{"map", `{"d":{"-1":""}}`, "from 0 to 255"},
+	{"blob", `{"b":"?"}`, "base64 or an array"},
+	{"call", `{"p":"a -x"}`, "p: "},
+	{"node", `{"n":{}}`, "cannot encode an instance"},
+}
+
+func TestEncoderNamesTheWrongValue(t *testing.T) {
+	defs := mustParse(t, codecTypes)
+	for _, c := range unencodable {
+		_, err := defs.Encode(c[0], []byte(c[1]))
+		expectError(t, err, c[2])
+	}
+}
+
+func TestEncoderAcceptsOtherSpellings(t *testing.T) {
+	defs := mustParse(t, codecTypes)
+	for _, c := range [][3]string{{"blob", `{"b":[0,255]}`, "02 00ff"}, {"maybe", `{"p":null}`, ""}, {"maybeNode", `{"n":null}`, "0f 00"}} {
+		if got, err := defs.Encode(c[0], []byte(c[1])); !bytes.Equal(got, encapsulate(c[2])) {
+			t.Errorf("%s: got %x, want %s: %v", c[1], got, c[2], err)
+		}
+	}
+}
+
+// checkDecoding checks that whatever is decoded is JSON and one line of text. It returns the JSON, or nil.
+func checkDecoding(t *testing.T, defs *Definitions, operation string, encaps []byte) []byte {
+	args, err := defs.JSON(operation, encaps)
+	if err != nil {
+		return nil
+	}
+	if text, err := defs.Text(operation, encaps); err != nil || strings.ContainsAny(text, "\n\t\x1b") || !json.Valid(args) {
+		t.Fatalf("JSON %s, text %q: %v", args, text, err)
+	}
+	return args
+}
+
+func FuzzDecode(f *testing.F) {
+	defs := mustParse(f, codecTypes)
+	for _, c := range decodable {
+		f.Add(c[0], encapsulate(c[1])[5:])
+	}
+	f.Fuzz(func(t *testing.T, operation string, data []byte) {
+		args := checkDecoding(t, defs, operation, proto.EndEncapsulation(append([]byte{0, 0, 0, 0, 1}, data...), 0))
+		if args == nil || operation == "call" || bytes.Contains(args, []byte("@type")) { // not every proxy has a valid string
+			return
+		}
+		encoded, err := defs.Encode(operation, args)
+		if again := checkDecoding(t, defs, operation, encoded); !bytes.Equal(again, args) {
+			t.Fatalf("%s became %s: %v", args, again, err)
+		}
+	})
+}
+
+func FuzzEncode(f *testing.F) {
+	defs := mustParse(f, codecTypes)
+	for _, c := range unencodable {
+		f.Add(c[0], []byte(c[1]))
+	}
+	f.Fuzz(func(t *testing.T, operation string, args []byte) {
+		if encoded, err := defs.Encode(operation, args); err == nil && operation != "call" && checkDecoding(t, defs, operation, encoded) == nil {
+			t.Fatalf("cannot decode %x", encoded)
+		}
+	})
+}
