@@ -337,6 +337,7 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	generateRMRTraffic(a.t, n)
 	do("POST", "/v1/events", `{"topic":"A","data":"aGVsbG8="}`)
 	do("POST", "/v1/topics/batch", `{"names":["batched","A"]}`)
+	do("POST", "/v1/events/lines", `{"topic":"A","text":"hello"}`)
 	do("POST", "/v1/events/batch", `{"topic":"A","payloads":["aGVsbG8=",""]}`)
 	do("POST", "/v1/clusters", fmt.Sprintf(`{"name":"west","addresses":[%q]}`, west.Peer()))
 	west.Must("create", "News")

@@ -41,22 +41,21 @@ var (
 	importLimit = jsonLimit{bulkBytes, bulkBytes / minReceiver}
 )
 
-// readJSON reads a body and checks its limits without decoding it.
-func readJSON(r *http.Request, limit jsonLimit) ([]byte, httpguard.Shape, error) {
-	var body bytes.Buffer
-	if err := httpguard.Read(&body, r, limit.bytes); err != nil {
-		return nil, httpguard.Shape{}, bodyError(err)
-	}
-	text := bytes.TrimPrefix(body.Bytes(), []byte("\ufeff")) // as in files saved on Windows; RFC 8259 allows ignoring it
+// decodeJSON checks the limits and the text of a single JSON value, and then decodes it.
+func decodeJSON(text []byte, limit jsonLimit, into any) error {
 	shape := httpguard.ShapeOf(text)
-	if shape.Items > limit.items {
-		return nil, shape, errorf(api.TooLarge,
+	switch {
+	case shape.Items > limit.items:
+		return errorf(api.TooLarge,
 			"an array or object in the request body has %d items, over the limit of %d", shape.Items, limit.items)
+	case shape.Fields > maxFields:
+		return fmt.Errorf("it has more than %d fields", maxFields)
+	case !utf8.Valid(text): // the decoder would silently substitute U+FFFD
+		return errors.New("it is not UTF-8")
+	case hasLoneSurrogate(text):
+		return errors.New(`a \u escape is an unpaired surrogate`)
 	}
-	if shape.Fields > maxFields {
-		return nil, shape, fmt.Errorf("it has more than %d fields", maxFields)
-	}
-	return text, shape, nil
+	return decodeBody(text, shape, into)
 }
 
 // bodyError converts an error from reading a body to an API error, if a kind fits.
@@ -103,28 +102,24 @@ func (p *nonNull) UnmarshalJSON(value []byte) error {
 // decode reads a request body that must be a single JSON value without unknown fields. The needed fields are checked
 // for presence, because a zero value such as an empty topic name can be valid.
 func decode(r *http.Request, limit jsonLimit, into any, needed ...string) error {
-	body, shape, err := readJSON(r, limit)
-	defer httpguard.Reclaim(len(body))
-	var refused *api.Error
-	if errors.As(err, &refused) {
+	var body bytes.Buffer
+	if err := httpguard.Read(&body, r, limit.bytes); err != nil {
+		return invalidBody(bodyError(err))
+	}
+	defer httpguard.Reclaim(body.Len())
+	text := bytes.TrimPrefix(body.Bytes(), []byte("\ufeff")) // as in files saved on Windows; RFC 8259 allows ignoring it
+	if err := decodeJSON(text, limit, into); err != nil {
+		return invalidBody(err)
+	}
+	return invalidBody(requireFields(text, needed))
+}
+
+// invalidBody converts an error that has no kind to a bad request.
+func invalidBody(err error) error {
+	if err == nil || errors.As(err, new(*api.Error)) {
 		return err
 	}
-	if err == nil && !utf8.Valid(body) { // the decoder would silently substitute U+FFFD
-		err = errors.New("it is not UTF-8")
-	}
-	if err == nil && hasLoneSurrogate(body) {
-		err = errors.New(`a \u escape is an unpaired surrogate`)
-	}
-	if err == nil {
-		err = decodeBody(body, shape, into)
-	}
-	if err == nil {
-		err = requireFields(body, needed)
-	}
-	if err != nil {
-		return errorf(api.BadRequest, "invalid request body: %v", err)
-	}
-	return nil
+	return errorf(api.BadRequest, "invalid request body: %v", err)
 }
 
 func decodeOne(body []byte, into any) error {

@@ -112,6 +112,8 @@ type Config struct {
 	// Patterns serves event streams by pattern, and Clients the list of clients. If one is nil, its requests fail.
 	Patterns Patterns
 	Clients  Clients
+	// Describe returns an event's values as text. If nil, streams omit them.
+	Describe func(*api.Received) (string, error)
 	// Serving returns why the node does not accept events and messages, or nil.
 	// If unset, Nodes.Ready is used.
 	Serving func() error

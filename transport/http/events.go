@@ -26,6 +26,8 @@ type eventService struct {
 	patterns Patterns // may be nil
 	open     openStreams
 	sizeMax  int // largest event in bytes; 0 if unknown
+
+	describe func(*api.Received) (string, error) // may be nil
 }
 
 // eventLimit returns a body limit that admits every publishable event. JSON escaping expands a byte to at most six.
@@ -55,12 +57,12 @@ var (
 // its data.
 func prepare(ctx context.Context, event *api.Publish) error {
 	p := permissionsIn(ctx)
-	switch name, _ := subject.TopicName([]byte(event.Subject)); {
+	switch {
 	case event.Subject == "":
 		if err := p.Check(access.Publish, event.Topic); err != nil {
 			return err
 		}
-	case event.Topic != "" && event.Topic != name: // a received event has both
+	case event.Topic != "" && event.Topic != topicOf(event.Subject): // a received event has both
 		return errorf(api.BadRequest, `"topic" and "subject" are mutually exclusive`)
 	case !p.AllowsSubject(access.Publish, []byte(event.Subject)):
 		return p.Deny(access.Publish, event.Subject)
@@ -71,7 +73,25 @@ func prepare(ctx context.Context, event *api.Publish) error {
 		}
 		event.Data, event.Text = []byte(event.Text), ""
 	}
+	if event.Args != nil && event.Data == nil {
+		return errorf(api.BadRequest, `"args" cannot replace "data"; floe pub --slice encodes values`)
+	}
+	if event.Encapsulation && event.AsString {
+		return errorf(api.BadRequest, `"encapsulation" and "as_string" are mutually exclusive`)
+	}
+	if err := useRawContext(event); err != nil {
+		return err
+	}
+	return moveCost(event)
+}
+
+func moveCost(event *api.Publish) error {
 	if event.Cost == nil {
+		return nil
+	}
+	received := event.Mode != nil || event.Encapsulation
+	if received && *event.Cost == topics.ParseCost([]byte(event.Context["cost"])) {
+		event.Cost = nil
 		return nil
 	}
 	cost := strconv.Itoa(int(*event.Cost))
@@ -83,6 +103,14 @@ func prepare(ctx context.Context, event *api.Publish) error {
 	}
 	event.Context["cost"], event.Cost = cost, nil
 	return nil
+}
+
+// topicOf returns the topic of an event that was received on a subject.
+func topicOf(name string) string {
+	if topic, ok := subject.TopicName([]byte(name)); ok {
+		return topic
+	}
+	return name
 }
 
 // hintIfSubject adds advice to the error for a missing topic, if its name looks like a subject or a pattern.
@@ -232,8 +260,18 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 	if err := lines.write(api.Event{Subscribed: true}); err != nil {
 		return
 	}
+	q := queryOf(r)
+	copies, withValues := newCopyMarker(q.Values["topic"], q.Values["match"]), q.flag("values") && s.describe != nil
+	noWait, cancel := context.WithCancel(ctx)
+	cancel()
 	for {
-		ev, err := nextLine(ctx, stream)
+		ev, err := stream.Next(noWait)
+		if errors.Is(err, context.Canceled) { // flush only when no further event is queued
+			if err := lines.control.Flush(); err != nil {
+				return
+			}
+			ev, err = nextLine(ctx, stream)
+		}
 		if s.streams.stopping.Err() != nil && (err != nil || lines.graceNearlyOver()) {
 			err = errorf(api.NotReady, "this node is shutting down")
 		}
@@ -251,7 +289,11 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 			_ = lines.write(api.Event{Error: wireError(err)}) // best effort: the client may be gone
 			return
 		}
-		if err := lines.write(ev); err != nil {
+		copies.mark(ev, s.replica.View().Graph)
+		if withValues && ev.Received != nil {
+			s.addCall(&ev)
+		}
+		if err := lines.buffer(ev); err != nil {
 			return
 		}
 	}

@@ -43,11 +43,16 @@ type lineWriter struct {
 
 // write sends and flushes one line. A client that reads nothing for bodyTimeout is disconnected.
 func (l *lineWriter) write(line any) error {
-	l.setDeadline()
-	if err := l.enc.Encode(line); err != nil {
+	if err := l.buffer(line); err != nil {
 		return err
 	}
 	return l.control.Flush()
+}
+
+// buffer is like write, but leaves the flush to the caller.
+func (l *lineWriter) buffer(line any) error {
+	l.setDeadline()
+	return l.enc.Encode(line)
 }
 
 func (l *lineWriter) setDeadline() {

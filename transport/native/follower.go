@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -130,12 +129,7 @@ func (f *Follower) nextEvent() *Received {
 		r := received(topic, ev)
 		r.Subject, r.Data = string(d.Subject), append([]byte{}, r.Data...)
 		ev.Release()
-		for _, name := range slices.Collect(maps.Keys(r.Context)) {
-			if key := contextKey(name); key != name {
-				r.Context[key] = r.Context[name]
-				delete(r.Context, name)
-			}
-		}
+		r.restoreContext(m.Data[:m.Header])
 		return &r
 	}
 	return nil

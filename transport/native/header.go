@@ -74,9 +74,9 @@ func parseHeader(block []byte) map[string]string {
 	fields := map[string]string{}
 	_, lines, _ := bytes.Cut(block, []byte("\n")) // skip the version and status line
 	for line := range strings.Lines(strings.ToValidUTF8(string(lines), "\uFFFD")) {
-		name, value, ok := strings.Cut(line, ":")
+		name, value, ok := splitHeader(line)
 		if _, repeated := fields[name]; ok && !repeated {
-			fields[name] = strings.Trim(value, " \t\r\n")
+			fields[name] = value
 		}
 	}
 	return fields
@@ -97,9 +97,7 @@ func (c *converter) message(ev *delivery.Event) Msg {
 	if !plain {
 		b, payload = append(b, headerEncapsulation+": true\r\n"...), parts.Encaps
 	}
-	for name, value := range parts.Context.All() {
-		b = appendValue(appendName(b, name), value)
-	}
+	b = appendContext(b, parts.Context)
 	if len(b) == len(version) {
 		c.keep(b)
 		return Msg{Data: payload}

@@ -22,6 +22,10 @@ type Message struct {
 	Data []byte
 	// Text declares that Data is a string, which must be valid UTF-8.
 	Text bool
+	// Encapsulation declares that Data is a complete Ice encapsulation, which is sent unchanged.
+	Encapsulation bool
+	// Mode is the Ice operation mode.
+	Mode byte
 }
 
 // Payload returns an Ice encapsulation (encoding 1.1) that contains only data, as one sequence<byte>.
@@ -54,8 +58,17 @@ func (m Message) tail() ([]byte, error) {
 	if m.Text && !utf8.Valid(m.Data) {
 		return nil, fmt.Errorf("the data is not UTF-8 text and cannot be sent as a string")
 	}
+	if m.Mode > proto.ModeIdempotent {
+		return nil, fmt.Errorf("the mode is %d, but must be 0 (normal), 1 (nonmutating) or 2 (idempotent)", m.Mode)
+	}
+	encaps := m.Data
+	if !m.Encapsulation {
+		encaps = Payload(m.Data)
+	} else if !isEncapsulation(encaps) {
+		return nil, fmt.Errorf("the data is not an Ice encapsulation, which starts with its own size and an encoding")
+	}
 	operation := cmp.Or(m.Operation, DefaultOperation)
-	return proto.AppendTail(nil, operation, proto.ModeNormal, proto.NewContext(m.Context), Payload(m.Data)), nil
+	return proto.AppendTail(nil, operation, m.Mode, proto.NewContext(m.Context), encaps), nil
 }
 
 // Received is an event as delivered to a subscriber.
@@ -70,15 +83,22 @@ type Received struct {
 	Data []byte
 	// Encapsulation is true if Data is a complete encapsulation.
 	Encapsulation bool
+	Mode          byte
+	// RawContext is the encoded context, if Context is not exact or not UTF-8.
+	RawContext []byte
 }
 
 func received(topic string, ev *delivery.Event) Received {
 	parts := ev.Parts()
-	r := Received{Topic: topic, Operation: string(parts.Operation), Cost: ev.Cost, Context: map[string]string{}}
+	r := Received{Topic: topic, Operation: string(parts.Operation), Mode: parts.Mode, Cost: ev.Cost,
+		Context: map[string]string{}}
 	for k, v := range parts.Context.All() {
 		if _, twice := r.Context[string(k)]; !twice {
 			r.Context[string(k)] = string(v)
 		}
+	}
+	if !isUTF8(r.Context) {
+		r.RawContext = proto.NewContext(r.Context)
 	}
 	data, plain := Data(parts.Encaps)
 	if !plain {

@@ -59,7 +59,7 @@ func TestGrantsOnEveryProtocol(t *testing.T) {
 		protocols string
 		want      [3]string
 	}{
-		{"token with a grant", s.addToken("team", each...), "http nats", own},
+		{"token with a grant", s.addToken("team", each...), "http lines nats", own},
 		{"token without", s.addToken("free", "--role", "operate"), "http nats", unlimited},
 		{"grant beyond the token's role", s.addToken("reader", append(each, "--role", "read")...),
 			"http nats", reading},
@@ -132,7 +132,7 @@ func (s *site) driver(protocol string, p principal) *observed {
 	observer, admin := s.nats(s.root), s.http(s.root)
 	all := observer.subscribe(">", "")
 	drivers := map[string]func(principal, natsClient) driver{
-		"http": s.httpDriver, "nats": s.natsDriver, "ice": s.iceDriver, "rmr": s.rmrDriver}
+		"http": s.httpDriver, "lines": s.linesDriver, "nats": s.natsDriver, "ice": s.iceDriver, "rmr": s.rmrDriver}
 	return &observed{
 		driver:  drivers[protocol](p, observer),
 		events:  func() []string { return observer.received(all) },
@@ -156,6 +156,17 @@ func (s *site) httpDriver(p principal, admin natsClient) driver {
 			return ev.Received != nil, err
 		},
 	}
+}
+
+// linesDriver publishes as floe pub --replay does.
+func (s *site) linesDriver(p principal, _ natsClient) driver {
+	return driver{publish: func(topic string) error {
+		publisher, err := s.http(p).NewEventPublisher(s.t.Context())
+		if err == nil {
+			_, err = publisher.Publish(s.t.Context(), []api.Publish{{Topic: topic}})
+		}
+		return err
+	}}
 }
 
 func (s *site) natsDriver(p principal, admin natsClient) driver {

@@ -1,6 +1,11 @@
 package api
 
-// Publish is a request to publish one event.
+import (
+	"encoding/json"
+	"time"
+)
+
+// Publish is a request to publish one event. It has all fields of [Received], and of a line of floe sub --json.
 type Publish struct {
 	Topic string `json:"topic"`
 	// Subject, in place of Topic, is a NATS subject that need not name a topic. If it names none, the event reaches only
@@ -10,13 +15,28 @@ type Publish struct {
 	Operation string `json:"operation,omitempty"`
 	// Context reaches subscribers unchanged. Its entry "cost" is the event's cost.
 	Context map[string]string `json:"context,omitempty"`
-	// Cost, if not nil, sets that entry.
+	// Cost, if not nil, sets that entry. In an event with a Mode, such as a received one, a context that already has this
+	// cost stays unchanged.
 	Cost *int32 `json:"cost,omitempty"`
 	// Text is the payload as text, in place of Data.
 	Text string `json:"text,omitempty"`
 	// Data is the payload. Ice subscribers receive it as one sequence<byte>, or as one string if AsString is set.
 	Data     []byte `json:"data,omitempty"`
 	AsString bool   `json:"as_string,omitempty"`
+	// Encapsulation is true if Data is a complete Ice encapsulation, which subscribers receive unchanged.
+	Encapsulation bool `json:"encapsulation,omitempty"`
+	// Mode is the Ice operation mode: 0 for normal, which is the default, 1 for nonmutating or 2 for idempotent.
+	Mode *uint8 `json:"mode,omitempty"`
+	// RawContext, if not empty, replaces Context. It is in Ice's encoding.
+	RawContext []byte `json:"raw_context,omitempty"`
+
+	// Time is ignored. It lets a recorded event be published unchanged, as do the following fields.
+	Time      time.Time       `json:"time,omitzero"`
+	Via       *string         `json:"via,omitempty"`
+	Args      json.RawMessage `json:"args,omitempty"`
+	Undecoded string          `json:"undecoded,omitempty"`
+	Missed    uint64          `json:"missed,omitempty"`
+	Gap       string          `json:"gap,omitempty"`
 }
 
 // Event is one line of an event stream. The first line confirms the subscription. Each later line carries an event,
@@ -32,6 +52,10 @@ type Event struct {
 	Received *Received `json:"event,omitempty"`
 	// Error is set in the last line if the stream fails.
 	Error *Error `json:"error,omitempty"`
+	// Call shows the event's values as text of about 16 KiB at most, if they were requested and the node has Slice files.
+	Call string `json:"call,omitempty"`
+	// Undecoded, in place of Call, is the reason why those files do not describe the event.
+	Undecoded string `json:"undecoded,omitempty"`
 }
 
 // Received is an event as delivered on an event stream.
@@ -46,6 +70,15 @@ type Received struct {
 	Data []byte `json:"data"`
 	// Encapsulation is true if Data is a complete Ice encapsulation.
 	Encapsulation bool `json:"encapsulation,omitempty"`
+	// Mode is as in [Publish]. Nodes of older releases send neither it nor the following fields.
+	Mode *uint8 `json:"mode,omitempty"`
+	// Time is when the node wrote the event to this stream.
+	Time time.Time `json:"time,omitzero"`
+	// Via is set if the stream has already carried this event on the named topic, from which a link copied it.
+	Via *string `json:"via,omitempty"`
+	// RawContext is the context in Ice's encoding. It is set only if Context is not exact: JSON holds only UTF-8, and a
+	// stream by pattern escapes control characters.
+	RawContext []byte `json:"raw_context,omitempty"`
 }
 
 // PublishBatch is a request to publish one event per payload, in order. The other fields are as in [Publish]. If a

@@ -329,7 +329,10 @@ func checkScript(text string) error {
 
 // checkEvent is checkText for every field of an event except its data, which may be any bytes.
 func checkEvent(p api.Publish) error {
-	texts := slices.Concat([]string{p.Topic, p.Subject, p.Operation, p.Text}, slices.Collect(maps.Keys(p.Context)),
-		slices.Collect(maps.Values(p.Context)))
-	return checkText(texts...)
+	for key, value := range p.Context {
+		if err := checkText(key, value); err != nil {
+			return err
+		}
+	}
+	return checkText(p.Topic, p.Subject, p.Operation, p.Text)
 }

@@ -30,17 +30,16 @@ func (c *Client) NewPublisher(ctx context.Context, like api.Publish) (*Publisher
 	if err := checkEvent(like); err != nil {
 		return nil, err
 	}
+	if like.Encapsulation || like.Mode != nil || like.RawContext != nil {
+		return nil, errorf(api.BadRequest, "an event with an encapsulation, a mode or a raw context needs an EventPublisher")
+	}
 	p := &Publisher{client: c, shared: len(like.Operation)}
 	p.batch = api.PublishBatch{Topic: like.Topic, Operation: like.Operation, Context: like.Context,
 		AsString: like.AsString, Subject: like.Subject, Cost: like.Cost}
 	for key, value := range like.Context {
 		p.shared += len(key) + len(value)
 	}
-	err := c.failover(ctx, func(_ string, left int) error {
-		p.rotation.next = len(c.config.Addresses) - left
-		return p.send(ctx, nil)
-	})
-	if err != nil {
+	if err := c.selectNode(ctx, &p.rotation, p.request(nil)); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -50,15 +49,28 @@ func (c *Client) NewPublisher(ctx context.Context, like api.Publish) (*Publisher
 // number. With an error of kind [api.UnknownOutcome], that many may or may not have
 // been published, and the next call goes to the next node.
 func (p *Publisher) Publish(ctx context.Context, payloads [][]byte) (int, error) {
+	n := p.batchLen(payloads)
+	return p.client.publishBatch(ctx, &p.rotation, p.request(nil), p.request(payloads[:n]), n)
+}
+
+// selectNode moves r to the first node that accepts an empty batch.
+func (c *Client) selectNode(ctx context.Context, r *rotation, empty request) error {
+	return c.failover(ctx, func(_ string, left int) error {
+		r.next = len(c.config.Addresses) - left
+		return c.sendBatch(ctx, r, empty)
+	})
+}
+
+// publishBatch implements [Publisher.Publish] for a batch of n events.
+func (c *Client) publishBatch(ctx context.Context, r *rotation, empty, batch request, n int) (int, error) {
 	// An empty batch goes first, so that no event is sent to a node that has already failed.
-	for err := p.send(ctx, nil); err != nil; err = p.send(ctx, nil) {
-		if retry := p.client.advance(ctx, &p.rotation, err); !retry {
+	for err := c.sendBatch(ctx, r, empty); err != nil; err = c.sendBatch(ctx, r, empty) {
+		if retry := c.advance(ctx, r, err); !retry {
 			return 0, err
 		}
 	}
-	p.rotation.succeeded()
-	n := p.batchLen(payloads)
-	err := p.send(ctx, payloads[:n])
+	r.succeeded()
+	err := c.sendBatch(ctx, r, batch)
 	var refused *api.Error
 	switch {
 	case err == nil:
@@ -66,10 +78,10 @@ func (p *Publisher) Publish(ctx context.Context, payloads [][]byte) (int, error)
 	case !errors.As(err, &refused):
 		return 0, err
 	case refused.Kind == api.UnknownOutcome:
-		p.rotation.next++
+		r.next++
 		return n, err
 	case errors.Is(err, errNoResponse): // the node failed just now and received nothing
-		return p.Publish(ctx, payloads)
+		return c.publishBatch(ctx, r, empty, batch, n)
 	}
 	return min(max(refused.Line-1, 0), n), err
 }
@@ -85,20 +97,23 @@ func (p *Publisher) batchLen(payloads [][]byte) int {
 	return len(payloads)
 }
 
-func (p *Publisher) send(ctx context.Context, payloads [][]byte) error {
-	c, batch := p.client, p.batch
+func (p *Publisher) request(payloads [][]byte) request {
+	batch := p.batch
 	batch.Payloads = payloads
-	address, limit := c.currentAddress(&p.rotation), c.config.Timeout
-	if len(payloads) == 0 {
+	return request{method: http.MethodPost, path: "/v1/events/batch", body: batch, change: len(payloads) > 0}
+}
+
+func (c *Client) sendBatch(ctx context.Context, r *rotation, batch request) error {
+	address, limit := c.currentAddress(r), c.config.Timeout
+	if !batch.change {
 		limit = c.attemptTimeout()
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	r := request{method: http.MethodPost, path: "/v1/events/batch", body: batch, change: len(payloads) > 0}
-	err := c.send(ctx, address, r, nil)
+	err := c.send(ctx, address, batch, nil)
 	if refused := (*api.Error)(nil); errors.As(err, &refused) && refused.Kind == api.NotFound {
 		return &api.Error{Kind: api.NotBuilt, Elsewhere: true,
-			Message: address + " runs a version of floe that cannot publish batches: upgrade it"}
+			Message: address + " runs a version of floe that cannot publish batches of this kind: upgrade it"}
 	}
 	return err
 }

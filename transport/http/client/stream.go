@@ -78,7 +78,7 @@ func (s *lineStream) read(into any) error {
 func (s *lineStream) readWithTimeout(into any) error {
 	s.timer.Reset(streamIdleTimeout)
 	err := s.read(into)
-	if err != nil && !s.timer.Stop() {
+	if expired := !s.timer.Stop(); expired && err != nil { // the caller's time between reads does not count
 		err = errorf(api.Unreachable, "%s sent nothing for %v", s.what, streamIdleTimeout)
 	}
 	return err

@@ -10,7 +10,8 @@ import { element, errorText, invalidCost, parseCost } from './view.js';
 /**
  * @typedef {{operation: string, cost: number, context: Record<string, string> | null, data: string | null,
  *   encapsulation?: boolean}} Received
- * @typedef {{subscribed?: boolean, missed?: number, gap?: string, event?: Received}} Line
+ * @typedef {{subscribed?: boolean, missed?: number, gap?: string, event?: Received, call?: string,
+ *   undecoded?: string}} Line
  */
 
 // The view shows the newest events, and the beginning of each payload.
@@ -70,11 +71,11 @@ export class Events {
     const watching = this.#watching = new AbortController();
     write(this.#button, 'Stop');
     this.#list.replaceChildren();
-    /** @type {{at: Date, event: Received}[]} */
+    /** @type {{at: Date, event: Received, line: Line}[]} */
     let fresh = [];
     let state = 'Connecting …', count = 0, missed = 0, transfer = 0, gap = '';
     const paint = () => {
-      this.#list.prepend(...fresh.slice(-shownEvents).reverse().map(({ at, event }) => row(at, event)));
+      this.#list.prepend(...fresh.slice(-shownEvents).reverse().map(({ at, event, line }) => row(at, event, line)));
       fresh = [];
       while (this.#list.children.length > shownEvents) this.#list.lastElementChild?.remove();
       const shown = count > shownEvents ? `, the last ${shownEvents} shown` : '';
@@ -84,13 +85,13 @@ export class Events {
     const painter = setInterval(paint, paintMillis);
     let failure;
     try {
-      await readLines('/v1/events', { topic }, watching.signal, (/** @type {Line} */ line, length) => {
+      await readLines('/v1/events', { topic, values: 'true' }, watching.signal, (/** @type {Line} */ line, length) => {
         if (line.subscribed) state = 'Watching:';
         if (line.gap) gap = ` Events may be missing: ${plain(line.gap)}`;
         missed += line.missed ?? 0;
         transfer += length;
         if (!line.event) return;
-        fresh.push({ at: new Date(), event: line.event });
+        fresh.push({ at: new Date(), event: line.event, line });
         if (++count >= maxEvents || transfer >= maxTransfer) this.stop();
       });
     } catch (error) {
@@ -128,34 +129,60 @@ const clock = (at) => at.toTimeString().slice(0, 8);
  * Returns one line for an event, which expands to its details.
  * @param {Date} at
  * @param {Received} event
+ * @param {Line} line
  */
-function row(at, event) {
-  const { text, size } = payload(event);
+function row(at, event, { call: values, undecoded }) {
+  const { text, size, typed } = payload(event);
+  const named = event.operation !== 'message';
+  const raw = typed ? `${plain(event.operation)}, ${bytes(size)}` : named ? `${plain(event.operation)}, ${bytes(size)}: ${text}` : text;
+  const title = values ? plain(values) : raw;
   const context = Object.entries(event.context ?? {}).map(([key, value]) => `${key}=${value}`).join(', ');
   const about = [`operation ${event.operation}`, `cost ${event.cost}`, bytes(size)];
-  if (event.encapsulation) about.push('Ice encapsulation');
+  if (typed) about.push('Ice encapsulation');
+  if (undecoded && (typed || named)) about.push(`not decoded: ${undecoded}`);
   if (context) about.push(`context ${context}`);
   return el('details', { class: 'event' },
-    el('summary', {}, el('span', { class: 'dim' }, clock(at)), el('code', {}, text.slice(0, 200)),
+    el('summary', {}, el('span', { class: 'dim' }, clock(at)), el('code', {}, title.slice(0, 200)),
       el('span', { class: 'dim' }, event.cost ? `cost ${event.cost}` : '')),
     el('p', { class: 'note' }, plain(about.join(', ').slice(0, shownBytes))),
-    el('code', {}, text, size > shownBytes ? ' …' : ''));
+    values ? el('code', {}, title) : el('code', {}, text, size > shownBytes ? ' …' : ''));
 }
 
 /**
- * Returns the beginning of a payload, as text if it is UTF-8 and in hexadecimal otherwise, and its size in bytes.
+ * Returns the beginning of a payload, as text if it is UTF-8 and in hexadecimal otherwise, and its size in bytes. The
+ * parameters of a typed call are shown as their complete encapsulation, even if they look like one sequence<byte>.
  * @param {Received} event
  */
 function payload(event) {
   const base64 = event.data ?? '';
   const size = base64.length / 4 * 3 - (base64.endsWith('==') ? 2 : base64.endsWith('=') ? 1 : 0);
   const data = Uint8Array.from(atob(base64.slice(0, shownBytes / 3 * 4)), (c) => c.charCodeAt(0));
-  const hex = () => 'hex: ' + [...data].map((b) => b.toString(16).padStart(2, '0')).join(' ');
-  if (event.encapsulation) return { text: hex(), size };
-  try { // with stream set, a character that was cut in two is not an error
-    const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-    return { text: plain(decoder.decode(data, { stream: size > shownBytes })), size };
+  if (event.encapsulation) return { text: hex([...data]), size, typed: true };
+  const text = utf8(data, size > shownBytes);
+  const readable = text && !data.some((b) => b < 32 && !'\t\r\n'.includes(String.fromCharCode(b)));
+  if (event.operation === 'message' || readable) {
+    return { text: text === undefined ? hex([...data]) : plain(text), size, typed: false };
+  }
+  const length = size < 255 ? [size] : [255, ...int32(size)];
+  const total = 6 + length.length + size;
+  return { text: hex([...int32(total), 1, 1, ...length, ...data]), size: total, typed: true };
+}
+
+/** @param {number[]} data */
+const hex = (data) => 'hex: ' + data.map((b) => b.toString(16).padStart(2, '0')).join(' ');
+
+/** @param {number} n */
+const int32 = (n) => [0, 8, 16, 24].map((shift) => n >> shift & 255);
+
+/**
+ * Returns data as text, or undefined if it is not UTF-8.
+ * @param {Uint8Array} data
+ * @param {boolean} cut whether the last character may be incomplete
+ */
+function utf8(data, cut) {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(data, { stream: cut });
   } catch {
-    return { text: hex(), size };
+    return undefined;
   }
 }

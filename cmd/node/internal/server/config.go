@@ -29,6 +29,7 @@ type Config struct {
 	AllowFrom   []netip.Prefix
 	AllowHosts  []string
 	Insecure    []string
+	Slice       []string
 	LogLevel    string
 	LogFormat   string
 	StopTimeout time.Duration

@@ -163,7 +163,11 @@ func (f eventsAPI) Publish(ctx context.Context, p api.Publish) error {
 			return ctx.Err()
 		}
 	}
-	m := native.Message{Operation: p.Operation, Context: p.Context, Data: p.Data, Text: p.AsString}
+	m := native.Message{Operation: p.Operation, Context: p.Context, Data: p.Data, Text: p.AsString,
+		Encapsulation: p.Encapsulation}
+	if p.Mode != nil {
+		m.Mode = *p.Mode
+	}
 	if p.Subject != "" {
 		return eventError(f.native.PublishSubject(ctx, p.Subject, m))
 	}
@@ -227,7 +231,8 @@ func eventLine(line native.Line, err error) (api.Event, error) {
 	ev := api.Event{Missed: line.Missed, Gap: line.Gap}
 	if r := line.Event; r != nil {
 		ev.Received = &api.Received{Topic: r.Topic, Operation: r.Operation, Cost: r.Cost, Context: r.Context,
-			Data: r.Data, Encapsulation: r.Encapsulation, Subject: r.Subject}
+			Data: r.Data, Encapsulation: r.Encapsulation, Subject: r.Subject, Mode: &r.Mode,
+			RawContext: r.RawContext, Time: time.Now().UTC()}
 	}
 	return ev, nil
 }

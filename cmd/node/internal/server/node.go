@@ -65,6 +65,7 @@ type Node struct {
 	files       routeFiles
 	directory   *directory.Directory
 	http        *http.Server
+	describe    describer
 	starting    *http.Starting // serves the HTTP listeners, even before the data is loaded
 	httpResults []chan error   // the result of serving each HTTP listener
 
@@ -96,7 +97,7 @@ func New(c Config) (*Node, error) {
 	n.log, n.audit = newLoggers(o)
 	n.denials = newDenials(n.audit)
 	for _, step := range []func() error{
-		n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget,
+		n.loadSlice, n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget,
 		n.makeDelivery, n.makeHandover, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
 		n.makeHTTP,
 	} {
@@ -233,6 +234,7 @@ func (n *Node) makeHTTP() error {
 		Serving:  n.serving,
 		Events:   eventsAPI{n},
 		Patterns: eventsAPI{n},
+		Describe: n.describe,
 		Clusters: n.federation,
 		Settings: n.options.Settings,
 		Flags:    n.options.Flags,

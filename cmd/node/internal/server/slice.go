@@ -1,0 +1,33 @@
+package server
+
+import (
+	"fmt"
+
+	"floe/cmd/node/internal/slice"
+	"floe/transport/http/api"
+	"floe/transport/native"
+)
+
+// describer is the type of http.Config.Describe.
+type describer = func(*api.Received) (string, error)
+
+// loadSlice reads the Slice files, with which the web UI shows the values of events.
+func (n *Node) loadSlice() error {
+	if len(n.options.Slice) == 0 {
+		return nil
+	}
+	definitions, err := slice.Load(n.options.Slice)
+	if err != nil {
+		return fmt.Errorf("--slice: %w", err)
+	}
+	n.describe = func(ev *api.Received) (string, error) { return definitions.Text(ev.Operation, Encapsulation(ev)) }
+	return nil
+}
+
+// Encapsulation returns the parameters of an event as an Ice subscriber receives them.
+func Encapsulation(ev *api.Received) []byte {
+	if ev.Encapsulation {
+		return ev.Data
+	}
+	return native.Payload(ev.Data)
+}

@@ -1,0 +1,50 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"strings"
+
+	"floe/transport/http/api"
+)
+
+// EventPublisher is like [Publisher] for events that may differ in every field, such as those of a recording.
+type EventPublisher struct {
+	client   *Client
+	rotation rotation
+}
+
+// NewEventPublisher returns a publisher that uses the first node that accepts it.
+func (c *Client) NewEventPublisher(ctx context.Context) (*EventPublisher, error) {
+	p := &EventPublisher{client: c}
+	if err := c.selectNode(ctx, &p.rotation, linesRequest("")); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// Publish is like [Publisher.Publish].
+func (p *EventPublisher) Publish(ctx context.Context, events []api.Publish) (int, error) {
+	var body strings.Builder
+	lines := json.NewEncoder(&body)
+	n, size := 0, 0
+	for ; n < len(events); n++ {
+		err := checkEvent(events[n])
+		if err == nil {
+			err = lines.Encode(&events[n])
+		}
+		if n > 0 && (err != nil || body.Len() > batchBytes) {
+			break // this event starts the next batch
+		}
+		if err != nil {
+			return 0, err
+		}
+		size = body.Len()
+	}
+	return p.client.publishBatch(ctx, &p.rotation, linesRequest(""), linesRequest(body.String()[:size]), n)
+}
+
+func linesRequest(body string) request {
+	return request{method: http.MethodPost, path: "/v1/events/lines", body: body, change: body != ""}
+}

@@ -1,0 +1,80 @@
+package http
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"strings"
+
+	"floe/transport/http/api"
+	"floe/transport/ice/proto"
+	"floe/transport/internal/httpguard"
+)
+
+// publishLines publishes a body with one api.Publish per line. It decodes one line at a time, because a decoded event can
+// be a hundred times as large as its JSON.
+func (s *eventService) publishLines(ctx context.Context, r *http.Request) (api.Done, error) {
+	var body bytes.Buffer
+	err := httpguard.Read(&body, r, s.eventLimit().bytes)
+	defer httpguard.Reclaim(body.Len())
+	if err != nil {
+		return api.Done{}, invalidBody(bodyError(err))
+	}
+	number, published := 0, 0
+	for line := range bytes.Lines(bytes.TrimPrefix(body.Bytes(), []byte("\ufeff"))) {
+		if number++; len(bytes.TrimSpace(line)) == 0 {
+			continue
+		}
+		if err := s.publishLine(ctx, line); err != nil {
+			refused := *wireError(err)
+			refused.Line = number
+			return api.Done{}, &refused
+		}
+		published++
+	}
+	return api.Done{Message: "published " + api.Plural(published, "event")}, nil
+}
+
+func (s *eventService) publishLine(ctx context.Context, line []byte) error {
+	var event api.Publish
+	err := decodeJSON(line, s.eventLimit(), &event)
+	if err == nil && event.Topic == "" && event.Subject == "" {
+		err = requireFields(line, []string{"topic"})
+	}
+	if err != nil {
+		return invalidBody(err)
+	}
+	if err := prepare(ctx, &event); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return publishHint(s.send(ctx, event))
+}
+
+// useRawContext moves an event's raw context, if it has one, into its context.
+func useRawContext(event *api.Publish) error {
+	if len(event.RawContext) == 0 {
+		return nil
+	}
+	d := proto.NewDecoder(event.RawContext, proto.Encoding11)
+	if event.Context, event.RawContext = d.StringDict(), nil; d.Err() != nil || d.Left() > 0 {
+		return errorf(api.BadRequest, `"raw_context" is not an encoded Ice context`)
+	}
+	return nil
+}
+
+// maxCall limits [api.Event.Call], in bytes.
+const maxCall = 16 << 10
+
+// addCall adds the decoded values to a line with an event.
+func (s *eventService) addCall(line *api.Event) {
+	var err error
+	if line.Call, err = s.describe(line.Received); err != nil {
+		line.Undecoded = err.Error()
+	}
+	if len(line.Call) > maxCall {
+		line.Call = strings.ToValidUTF8(line.Call[:maxCall], "") + " …"
+	}
+}

@@ -1,0 +1,131 @@
+package http_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"floe/fsm"
+	floehttp "floe/transport/http"
+	"floe/transport/http/api"
+)
+
+func TestReceivedEventIsPublishedWithItsContext(t *testing.T) {
+	fake := &events{}
+	w := newFixture(t, func(c *floehttp.Config) { c.Events = fake })
+	for fields, want := range map[string]string{
+		`"topic":"A","cost":0`:                                     "map[cost:0]",
+		`"topic":"A","cost":0,"mode":0`:                            "map[]",
+		`"topic":"A","cost":0,"encapsulation":true`:                "map[]",
+		`"topic":"A","cost":2,"mode":0`:                            "map[cost:2]",
+		`"topic":"A","cost":2,"mode":0,"context":{"cost":"02x"}`:   "map[cost:02x]",
+		`"topic":"A","context":{"k":"?"},"raw_context":"AQFrAf8="`: "map[k:\xff]",
+		`"topic":"%41","subject":"%41"`:                            "map[]",
+		`"topic":"","data":"","args":{},"time":"2026-01-01T00:00:00Z","via":"B","missed":1,"gap":"g","undecoded":"u"`: "map[]",
+	} {
+		for _, path := range []string{"/v1/events", "/v1/events/lines"} {
+			fake.published = nil
+			if status, body, _ := w.do(t, "POST", path, "{"+fields+"}"); status != 200 || fmt.Sprint(fake.published[0].Context) != want {
+				t.Errorf("%s %s: %s, published %+v", path, fields, body, fake.published)
+			}
+		}
+	}
+}
+
+func TestLinesArePublishedUpToTheFirstBadOne(t *testing.T) {
+	fake := &events{}
+	w := newFixture(t, func(c *floehttp.Config) { c.Events, c.EventSizeMax = fake, 100 })
+	const good = "\ufeff{\"topic\":\"A\"}\r\n\r\n{\"subject\":\"b\"}\n"
+	for bad, want := range map[string]string{
+		`{"text":"x"}`: "is missing", `{"topic":"A","x":1}`: "unknown field", "{\"topic\":\"\xff\"}": "not UTF-8",
+		`{"topic":"A","args":{}}`: "cannot replace", `{"topic":"A","encapsulation":true,"as_string":true}`: "mutually exclusive",
+		`{"topic":"A","raw_context":"AQ=="}`: "not an encoded", `{"topic":"A","raw_context":"AAA="}`: "not an encoded",
+	} {
+		fake.published = nil
+		status, body, _ := w.do(t, "POST", "/v1/events/lines", good+bad+"\n"+`{"topic":"A"}`)
+		if status != 400 || !strings.Contains(body, want) || !strings.Contains(body, `"line":4`) || len(fake.published) != 2 {
+			t.Errorf("%s: %d %s after %d events", bad, status, body, len(fake.published))
+		}
+	}
+	w.run(t, []step{
+		{"POST", "/v1/events/lines", good, 200, `{"message":"published 2 events"}`},
+		{"POST", "/v1/events/lines", strings.Repeat("\n", 2<<20), 413, string(api.TooLarge)},
+	})
+}
+
+// scriptedEvents streams the same lines to each subscriber.
+type scriptedEvents struct {
+	events
+	lines []api.Event
+}
+
+func (e *scriptedEvents) Subscribe(context.Context, []string) (floehttp.Stream, error) {
+	return &fakeStream{all: e.lines}, nil
+}
+
+func TestStreamMarksTheCopiesOfLinks(t *testing.T) {
+	fake := &scriptedEvents{}
+	w := newFixture(t, func(c *floehttp.Config) { c.Events = fake })
+	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "C"},
+		fsm.Link{From: "A", To: "B", Cost: 5}, fsm.Link{From: "B", To: "A"}, fsm.Link{From: "B", To: "C"})
+	// An event is its topic, a letter for what is special about it, and the expected source after "<".
+	for _, script := range []string{
+		"A- B-<A C-", "B- A-<B C-<B", "A- A- B-<A B-<A B-", "Ad A- B-<A Bd<A", "A- Bd Bo Bk B-<A", "A$ B$",
+		"A- idle B-", "A- Bm", "A- Bg", "A- X- B-<A",
+	} {
+		fake.lines = nil
+		words := strings.Fields(script)
+		for _, word := range words {
+			ev := &api.Received{Topic: word[:1]}
+			line := api.Event{Received: ev}
+			switch word[1] {
+			case 'd':
+				ev.Data = []byte("d")
+			case 'o':
+				ev.Operation = "o"
+			case 'k':
+				ev.Context = map[string]string{"k": "v"}
+			case '$':
+				ev.Cost = 6
+			case 'm':
+				line.Missed = 1
+			case 'g':
+				line.Gap = "gap"
+			}
+			if word == "idle" {
+				line = api.Event{}
+			}
+			fake.lines = append(fake.lines, line)
+		}
+		_, body, _ := w.do(t, "GET", "/v1/events?topic=A&topic=B&topic=C", nil)
+		for i, text := range strings.Split(body, "\n")[1 : 1+len(words)] {
+			var line struct{ Event struct{ Via string } }
+			if _, want, _ := strings.Cut(words[i], "<"); json.Unmarshal([]byte(text), &line) != nil || line.Event.Via != want {
+				t.Errorf("%s: event %d is %s", script, i+1, text)
+			}
+		}
+	}
+}
+
+func TestStreamAddsValuesOnRequest(t *testing.T) {
+	fake := &scriptedEvents{lines: []api.Event{{}, {Received: &api.Received{Operation: "f"}}, {Received: &api.Received{}}}}
+	describe := func(ev *api.Received) (string, error) {
+		if ev.Operation == "" {
+			return "", errors.New("why")
+		}
+		return "f" + strings.Repeat("ü", 10_000), nil
+	}
+	with := newFixture(t, func(c *floehttp.Config) { c.Events, c.Describe = fake, describe })
+	without := newFixture(t, func(c *floehttp.Config) { c.Events = fake })
+	if _, body, _ := with.do(t, "GET", "/v1/events?topic=A&values=true", nil); !strings.Contains(body, `ü …"`) || !strings.Contains(body, `"undecoded":"why"`) {
+		t.Errorf("got %s", body)
+	}
+	for w, query := range map[*fixture]string{with: "", without: "&values=true"} {
+		if _, body, _ := w.do(t, "GET", "/v1/events?topic=A"+query, nil); strings.Contains(body, "call") || !strings.Contains(body, "over") {
+			t.Errorf("%q: got %.200s", query, body)
+		}
+	}
+}
