@@ -95,7 +95,7 @@ type shellBlock struct {
 var (
 	fence    = regexp.MustCompile("^ *```(\\w*)$")
 	marker   = regexp.MustCompile(`^ *<!-- (not run|run by) *(Test\w+)?(?:: )?(all)?(?:: )?(.*?) *-->$`)
-	named    = regexp.MustCompile(`^# ([a-z]+\.(?:toml|conf|txt))$`)
+	named    = regexp.MustCompile(`^(?:#|//) (\w+\.(?:toml|conf|txt|ice))$`)
 	isScript = regexp.MustCompile(`(?m)^ *\./scripts/|^scripts/`)
 )
 

@@ -60,6 +60,12 @@ var fixtures = map[string]fixture{
 	"README.md":               {replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
 	"docs/failure-testing.md": {first: threeNodes, replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
 	"docs/clustering.md":      {before: map[string]string{"floe transfer n2": makeN1Leader}},
+	"docs/record-and-replay.md": {
+		first: "floe start",
+		before: map[string]string{
+			"floe pub --replay": "floe pub weather hello\nuntil test -s run.jsonl; do sleep 0.1; done\nstop floe sub",
+		},
+	},
 	"docs/federation.md": {
 		serve: func(t *testing.T, r *pageShell) {
 			storm := peers.IceStorm(t, "--instance", "Other")

@@ -63,7 +63,7 @@ func iceRows(seconds float64) []row {
 			all = append(all, pacedRow(s, 10000, seconds))
 		}
 	}
-	return slices.Concat(all, backlogRows(), stalledRows(), createRows(), footprintRows())
+	return slices.Concat(all, backlogRows(), stalledRows(), createRows(), footprintRows(), replayRows(seconds))
 }
 
 // topology is an arrangement of publishers, subscribers and a link.

@@ -6,12 +6,12 @@ import (
 	"io"
 	"math"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/slice"
+	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
-	"floe/transport/http/client"
 )
 
 // payloadLimit is the size limit of a payload read from stdin, in bytes.
@@ -19,8 +19,8 @@ const payloadLimit = 16 << 20
 
 func eventCommands() []*command {
 	return []*command{
-		{name: "pub", args: "TOPIC [DATA|-]", min: 1, max: 2, topic: firstArg, shell: true,
-			short: "publish an event",
+		{name: "pub", args: "TOPIC [DATA|-]", max: 2, topic: firstArg, shell: true,
+			short: "publish an event, or replay a recording",
 			long: `Publish an event. DATA (- for stdin) reaches Ice subscribers as one
 sequence<byte>, or with --ice-string as one string. Without DATA the payload is
 empty.
@@ -34,7 +34,15 @@ mark are removed, UTF-16 becomes UTF-8, and an empty line is an empty event.
 A refused line stops the command, and the error names it.
 If the node fails, the command continues with the next one in --addr. Lines
 that were in flight are named on stderr and not sent again; the exit code is
-then 3.`,
+then 3.
+
+With --slice, DATA or each line is a JSON object with the parameters of the
+operation that --op names.
+
+With --replay, the events that floe sub --json recorded are published again, at
+their original pace and on their original topics. TOPIC is then optional, and
+redirects them all. An event that was recorded at both ends of a link is
+published once. Errors are handled as with --lines.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newNumber(0, math.MinInt32, math.MaxInt32), "cost",
 					"the event's cost; links with a lower cost do not carry it")
@@ -44,6 +52,11 @@ then 3.`,
 				f.Bool("subject", false, "publish on a subject, even if it has no topic")
 				markNotInherited(f, "subject")
 				f.Bool("lines", false, "publish each line of stdin as one event")
+				f.Var(newText(""), "replay", "publish the recording in `FILE`; - for stdin")
+				f.Var(newSpeed(), "speed", "`FACTOR` by which to speed up --replay, or max")
+				markNotInherited(f, "replay")
+				markNotInherited(f, "speed")
+				sliceFlags(f)
 			},
 			example: "floe pub A hello --cost 2\ndate | floe pub A -\nseq 1000 | floe pub A --lines\n" +
 				"floe pub --subject orders.new hello",
@@ -58,12 +71,19 @@ says so on stderr; events published meanwhile are lost. In the shell it needs
 
 With --match, the arguments are NATS patterns: * is one part between dots, and >
 is all the rest. They match all topics, including later ones, and subjects
-without a topic. Quote them for the shell.`,
+without a topic. Quote them for the shell.
+
+The output of --json is a recording, which floe pub --replay publishes again.
+
+With --slice, the parameters of Ice events are shown as values, with --json in
+"args". An event that does not match is shown raw, with the reason. If several
+interfaces define an operation differently, select one with --interface.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many events; 0: never")
 				f.Bool("match", false, "follow patterns, such as 'orders.*' or '>'")
 				markNotInherited(f, "match")
 				f.Var(newText("floe sub"), "name", "`NAME` of this subscriber in floe clients")
+				sliceFlags(f)
 			},
 			example: "floe sub A B --count 10\nfloe sub A --addr 10.0.0.1:7480,10.0.0.2:7480",
 			run:     runSub},
@@ -71,13 +91,24 @@ without a topic. Quote them for the shell.`,
 }
 
 func runPub(ctx context.Context, s *session, c *call) error {
-	p := api.Publish{Topic: c.args[0], Operation: c.text("op"), AsString: c.bool("ice-string")}
-	if c.bool("subject") {
-		if p.Topic, p.Subject = "", p.Topic; p.Subject == "" {
-			return usagef("--subject needs a subject that is not empty")
-		}
+	definitions, err := loadSlice(c)
+	switch {
+	case err != nil:
+		return err
+	case c.flags.Changed("replay"):
+		return runReplay(ctx, s, c, definitions)
+	case c.flags.Changed("speed"):
+		return usagef("--speed needs --replay")
+	case definitions != nil && !c.flags.Changed("op"):
+		return usagef("--slice needs --op, the operation to call")
+	case definitions != nil && c.bool("ice-string"):
+		return usagef("--slice and --ice-string are mutually exclusive")
 	}
-	var err error
+	p, err := targetOf(c)
+	if err != nil {
+		return err
+	}
+	p.Operation, p.AsString = c.text("op"), c.bool("ice-string")
 	if p.Context, err = contextOf(c); err != nil {
 		return err
 	}
@@ -87,6 +118,8 @@ func runPub(ctx context.Context, s *session, c *call) error {
 			return usagef("--lines is not available in the shell: stdin holds the commands")
 		case len(c.args) == 2 && c.args[1] != "-":
 			return usagef("--lines reads stdin and takes no DATA")
+		case definitions != nil:
+			return s.publishCalls(ctx, p, definitions)
 		}
 		return s.publishLines(ctx, p)
 	}
@@ -95,7 +128,39 @@ func runPub(ctx context.Context, s *session, c *call) error {
 			return err
 		}
 	}
+	if definitions != nil {
+		if err := setArgs(&p, definitions, []byte(textfile.Normalize(string(p.Data)))); err != nil {
+			return err
+		}
+	}
 	return s.client.Publish(ctx, p)
+}
+
+// targetOf returns an event for the topic or subject that the first argument names.
+func targetOf(c *call) (api.Publish, error) {
+	switch {
+	case len(c.args) == 0 && c.bool("subject"):
+		return api.Publish{}, usagef("--subject needs a subject as the argument")
+	case len(c.args) == 0:
+		return api.Publish{}, usagef("`pub' takes `TOPIC [DATA|-]', not 0 arguments")
+	case !c.bool("subject"):
+		return api.Publish{Topic: c.args[0]}, nil
+	case c.args[0] == "":
+		return api.Publish{}, usagef("--subject needs a subject that is not empty")
+	}
+	return api.Publish{Subject: c.args[0]}, nil
+}
+
+// publishCalls publishes one event for each line of stdin, which has its arguments.
+func (s *session) publishCalls(ctx context.Context, template api.Publish, definitions *slice.Definitions) error {
+	if err := setMode(&template, definitions); err != nil {
+		return err
+	}
+	r := replay{session: s}
+	return r.connectAndRun(ctx, s.in, func(args []byte) (replayStep, error) {
+		ev := template
+		return replayStep{event: &ev}, setArgs(&ev, definitions, args)
+	})
 }
 
 // contextOf builds an event's context from --context and --cost.
@@ -130,79 +195,4 @@ func (s *session) payload(arg string) ([]byte, error) {
 		err = fmt.Errorf("more than %d bytes on stdin", payloadLimit)
 	}
 	return b, err
-}
-
-func runSub(ctx context.Context, s *session, c *call) error {
-	limit := int(c.number("count"))
-	if s.shell && limit == 0 {
-		return usagef("in the shell `sub' needs --count, as it would never end")
-	}
-	to := client.Subscription{Topics: c.args, Name: c.text("name")}
-	if c.bool("match") {
-		to.Topics, to.Patterns = nil, c.args
-	}
-	stream, err := s.client.SubscribeTo(ctx, to)
-	if err != nil {
-		return err
-	}
-	defer stream.Close()
-	fprintf(s.err, "subscribed to %s\n", strings.Join(c.args, ", "))
-	return s.printEvents(ctx, stream, limit)
-}
-
-func (s *session) printEvents(ctx context.Context, stream *client.Stream, limit int) error {
-	var missed uint64
-	defer func() {
-		if missed > 0 {
-			fprintf(s.err, "missed %s in all\n", api.Plural(int(missed), "event"))
-		}
-	}()
-	for n := 0; limit == 0 || n < limit; {
-		ev, err := stream.Next()
-		if ctx.Err() != nil {
-			return nil // stopped by the user
-		}
-		if err != nil {
-			return err
-		}
-		if ev.Missed > 0 {
-			missed += ev.Missed
-			fprintf(s.err, "missed %s\n", api.Plural(int(ev.Missed), "event"))
-		}
-		if ev.Gap != "" {
-			fprintf(s.err, "events may be missing: %s\n", ev.Gap)
-		}
-		if ev.Received != nil {
-			n++
-			if err := s.printEvent(ev.Received); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (s *session) printEvent(ev *api.Received) error {
-	if s.json {
-		return s.printJSONLine(ev)
-	}
-	_, err := fprintf(s.out, "%s\t%s\t%d\t%s\t%s\n",
-		ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), s.data(payloadText(ev)))
-	return err
-}
-
-// payloadText formats an event's payload as one line.
-func payloadText(ev *api.Received) string {
-	if ev.Encapsulation {
-		return fmt.Sprintf("encapsulation:%x", ev.Data)
-	}
-	return lineText(ev.Data)
-}
-
-// lineText returns b unchanged if it is a single line of text, and in hexadecimal otherwise.
-func lineText(b []byte) string {
-	if !utf8.Valid(b) || strings.ContainsFunc(string(b), func(r rune) bool { return r < ' ' && r != '\t' }) {
-		return fmt.Sprintf("hex:%x", b)
-	}
-	return string(b)
 }

@@ -143,6 +143,8 @@ func nodeSettings(c *server.Config) []setting {
 		{name: "insecure", to: &c.Insecure, value: newInsecure(), bare: insecureByDefault,
 			help: "allow peer, http or both (without a value) to listen beyond loopback without TLS; " +
 				"nats keeps --nats in plaintext"},
+		{name: "slice", to: &c.Slice, value: &list{kind: "paths"},
+			help: "Slice files or directories, `PATH[,...]`, with which the web UI shows the values of events"},
 		{name: "log-level", to: &c.LogLevel, value: newChoice("info", "trace", "debug", "info", "warn", "error"),
 			help: "trace, debug, info, warn or error"},
 		{name: "log-format", to: &c.LogFormat, value: newChoice("text", "text", "json"), help: "text or json"},

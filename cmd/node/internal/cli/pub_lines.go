@@ -77,7 +77,7 @@ func readLines(ctx context.Context, in io.Reader) (next func() ([][]byte, error)
 		case err := <-end:
 			return nil, err
 		case <-ctx.Done():
-			return nil, errors.New("interrupted")
+			return nil, errInterrupted
 		}
 	}
 }

@@ -146,6 +146,10 @@ async function publishing(visit, page) {
   await holds(page, '#event-list', '<img src=x> grüße\\u202e', 'cost 77');
   await page.evaluate(() => fetch('/v1/events', { method: 'POST', body: '{"topic":"alerts","data":"/wAB"}' }));
   await holds(page, '#event-list', 'hex: ff 00 01');
+  await page.evaluate(() => fetch('/v1/events/lines', {
+    method: 'POST', body: '{"topic":"alerts","operation":"say","text":"<img>"}\n{"topic":"alerts","operation":"set","data":"AAAA"}',
+  }));
+  await holds(page, '#event-list', 'say(text="<img>")', 'set, 10 B');
   assert.equal(await page.locator('main img').count(), 0);
   await inspect(visit, page, 'five-publish');
 }

@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"floe/cmd/node/internal/slice"
+	"floe/transport/http/api"
+)
+
+// maxSources limits the topics that a recording remembers. Beyond it, every copy is assumed to have its original.
+const maxSources = 10_000
+
+// recording converts the lines of floe sub --json to events, in order.
+type recording struct {
+	speed       float64
+	redirect    *api.Publish       // has the topic or subject of all events; may be nil
+	definitions *slice.Definitions // may be nil
+
+	sources map[string]bool // the topics so far
+	latest  time.Time
+	due     float64 // of the latest event, in nanoseconds
+}
+
+// recordedLine tells a missing topic from the topic whose name is empty.
+type recordedLine struct {
+	api.Publish
+	Topic *string `json:"topic"`
+}
+
+func (r *recording) parse(text []byte) (replayStep, error) {
+	if text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))); len(text) == 0 { // files may be concatenated
+		return replayStep{}, nil
+	}
+	line, err := decodeRecorded(text)
+	if err != nil {
+		return replayStep{}, err
+	}
+	ev, step := &line.Publish, replayStep{losses: losses{line.Missed, line.Gap}}
+	hasPayload := ev.Data != nil || ev.Text != ""
+	switch isEvent := hasPayload || ev.Args != nil || ev.Operation != ""; {
+	case line.Topic != nil:
+		ev.Topic = *line.Topic
+	case ev.Subject != "", isEvent && r.redirect != nil:
+	case !isEvent && step.losses != (losses{}):
+		return step, nil
+	default:
+		return step, errors.New(`the field "topic" is missing`)
+	}
+	if step.isCopy = r.isCopy(ev); step.isCopy {
+		return step, nil
+	}
+	if ev.Args != nil && !hasPayload {
+		if r.definitions == nil {
+			return step, errors.New(`a line with "args" and without "data" needs --slice`)
+		}
+		if err := setArgs(ev, r.definitions, ev.Args); err != nil {
+			return step, err
+		}
+	}
+	if r.redirect != nil {
+		ev.Topic, ev.Subject = r.redirect.Topic, r.redirect.Subject
+	}
+	step.event, step.due = ev, r.dueAt(ev.Time)
+	ev.Mode = cmp.Or(ev.Mode, new(uint8)) // keeps the context of a line from an older release; see api.Publish.Cost
+	ev.Time, ev.Via, ev.Args, ev.Undecoded, ev.Missed, ev.Gap = time.Time{}, nil, nil, "", 0, ""
+	return step, nil
+}
+
+// isCopy reports whether an event is a copy from a link whose source was not filtered out of the recording.
+func (r *recording) isCopy(ev *api.Publish) bool {
+	full := len(r.sources) >= maxSources
+	if ev.Via != nil {
+		return full || r.sources[*ev.Via]
+	}
+	if !full {
+		r.sources[ev.Topic] = true
+	}
+	return false
+}
+
+// dueAt returns when to publish an event, from the start of the replay. A time that is missing or goes back, as after a
+// failover or in concatenated recordings, adds no pause.
+func (r *recording) dueAt(t time.Time) time.Duration {
+	if !t.IsZero() {
+		r.due += float64(max(0, t.Sub(cmp.Or(r.latest, t)))) / r.speed
+		r.latest = t
+	}
+	return time.Duration(min(r.due, math.MaxInt64/2))
+}
+
+func decodeRecorded(text []byte) (*recordedLine, error) {
+	if text[0] != '{' {
+		return nil, errors.New("the line is not a JSON object; record with floe sub --json")
+	}
+	if !utf8.Valid(text) { // the decoder would silently substitute U+FFFD
+		return nil, errors.New("the line is not UTF-8")
+	}
+	line, d := new(recordedLine), json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	err := d.Decode(line)
+	switch wrong, isWrong := errors.AsType[*json.UnmarshalTypeError](err); {
+	case isWrong:
+		return nil, fmt.Errorf("the field %q cannot be a JSON %.40s", strings.TrimPrefix(wrong.Field, "Publish."), wrong.Value)
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return nil, errors.New("the JSON object is incomplete")
+	case err != nil:
+		return nil, fmt.Errorf("%.200s", strings.TrimPrefix(err.Error(), "json: "))
+	case d.InputOffset() < int64(len(text)):
+		return nil, errors.New("text follows the JSON object")
+	}
+	return line, nil
+}

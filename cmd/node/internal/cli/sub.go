@@ -1,0 +1,226 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"floe/cmd/node/internal/server"
+	"floe/cmd/node/internal/slice"
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+	"floe/transport/native"
+)
+
+func runSub(ctx context.Context, s *session, c *call) error {
+	limit := int(c.number("count"))
+	if s.shell && limit == 0 {
+		return usagef("in the shell `sub' needs --count, as it would never end")
+	}
+	definitions, err := loadSlice(c)
+	if err != nil {
+		return err
+	}
+	to := client.Subscription{Topics: c.args, Name: c.text("name")}
+	if c.bool("match") {
+		to.Topics, to.Patterns = nil, c.args
+	}
+	stream, err := s.client.SubscribeTo(ctx, to)
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	fprintf(s.err, "subscribed to %s\n", strings.Join(c.args, ", "))
+	p := eventPrinter{session: s, definitions: definitions, terminal: writesToTerminal(s.out),
+		lines: &lineBuffer{to: s.out, failed: stream.Close}}
+	err = p.copy(ctx, stream, limit)
+	return cmp.Or(p.finish(), err)
+}
+
+// recordedEvent is a line of floe sub --json. api.Publish has the same fields.
+type recordedEvent struct {
+	*api.Received
+	Args      json.RawMessage `json:"args,omitempty"`
+	Undecoded string          `json:"undecoded,omitempty"`
+	losses
+}
+
+// losses are written on the line of the next event, because programs expect each line to be an event.
+type losses struct {
+	Missed uint64 `json:"missed,omitempty"`
+	Gap    string `json:"gap,omitempty"`
+}
+
+type eventPrinter struct {
+	*session
+	definitions *slice.Definitions // may be nil
+	lines       *lineBuffer
+	terminal    bool
+	unwritten   losses
+	missed      uint64
+}
+
+// copy prints events until it has reached the limit, if that is not 0.
+func (p *eventPrinter) copy(ctx context.Context, stream *client.Stream, limit int) error {
+	for n := 0; limit == 0 || n < limit; {
+		ev, err := stream.Next()
+		if ctx.Err() != nil {
+			return nil // stopped by the user
+		}
+		if err != nil {
+			return err
+		}
+		if ev.Missed > 0 {
+			p.missed += ev.Missed
+			p.unwritten.Missed += ev.Missed
+			p.notice("missed " + api.Plural(int(ev.Missed), "event"))
+		}
+		if ev.Gap != "" {
+			p.unwritten.Gap = cmp.Or(p.unwritten.Gap, ev.Gap)
+			p.notice("events may be missing: " + ev.Gap)
+		}
+		if ev.Received != nil {
+			n++
+			if err := p.event(ev.Received); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// notice writes to stderr, after the events that precede it.
+func (p *eventPrinter) notice(text string) {
+	_ = p.lines.flush() // finish returns the error
+	fprintf(p.err, "%s\n", text)
+}
+
+// finish writes the losses that no event followed.
+func (p *eventPrinter) finish() (err error) {
+	if p.json && p.unwritten != (losses{}) {
+		err = p.record(recordedEvent{})
+	}
+	if p.missed > 0 {
+		p.notice("missed " + api.Plural(int(p.missed), "event") + " in all")
+	}
+	return cmp.Or(err, p.lines.flush())
+}
+
+func (p *eventPrinter) event(ev *api.Received) (err error) {
+	if !p.json {
+		_, err = fprintf(p.lines, "%s\t%s\t%d\t%s\t%s\n", ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), p.text(ev))
+		return err
+	}
+	if ev.Time.IsZero() { // from a node of an older release
+		ev.Time = time.Now().UTC()
+	}
+	line := recordedEvent{Received: ev}
+	if p.definitions != nil {
+		if line.Args, err = p.definitions.JSON(ev.Operation, server.Encapsulation(ev)); err != nil {
+			line.Undecoded = err.Error()
+		}
+	}
+	return p.record(line)
+}
+
+func (p *eventPrinter) record(line recordedEvent) error {
+	line.losses, p.unwritten = p.unwritten, losses{}
+	b, err := json.Marshal(line)
+	if err != nil {
+		return err
+	}
+	if p.terminal {
+		b = []byte(api.Printable(string(b)))
+	}
+	_, err = p.lines.Write(append(b, '\n'))
+	return err
+}
+
+// text returns an event's values, or its payload and the reason why it has no values.
+func (p *eventPrinter) text(ev *api.Received) verbatim {
+	if p.definitions == nil {
+		return p.data(payloadText(ev))
+	}
+	text, err := p.definitions.Text(ev.Operation, server.Encapsulation(ev))
+	if err != nil {
+		return verbatim(sprintf("%s\tnot decoded: %v", p.data(payloadText(ev)), err))
+	}
+	return p.data(text)
+}
+
+// payloadText formats an event's payload as one line. The parameters of an operation can look like one sequence<byte>
+// by chance: the int 3 is a length and three bytes. They are therefore shown complete, unless they are text.
+func payloadText(ev *api.Received) string {
+	mayBeTyped := ev.Operation != native.DefaultOperation && (len(ev.Data) == 0 || !isText(ev.Data, "\t\r\n"))
+	if ev.Encapsulation || mayBeTyped {
+		return fmt.Sprintf("encapsulation:%x", server.Encapsulation(ev))
+	}
+	return lineText(ev.Data)
+}
+
+// lineText returns b unchanged if it is a single line of text, and in hexadecimal otherwise.
+func lineText(b []byte) string {
+	if !isText(b, "\t") {
+		return fmt.Sprintf("hex:%x", b)
+	}
+	return string(b)
+}
+
+// isText reports whether b is UTF-8 without control characters other than the given ones.
+func isText(b []byte, controls string) bool {
+	return utf8.Valid(b) && !strings.ContainsFunc(string(b), func(r rune) bool {
+		return r < ' ' && !strings.ContainsRune(controls, r)
+	})
+}
+
+// A lineBuffer is flushed at this size, or after this delay.
+const (
+	lineBufferSize  = 64 << 10
+	lineBufferDelay = time.Millisecond
+)
+
+// lineBuffer saves system calls. Unlike bufio.Writer it never splits a line, so a process that is killed leaves a
+// recording that can be replayed.
+type lineBuffer struct {
+	to     io.Writer
+	failed func() // called when a write fails
+
+	mu    sync.Mutex
+	buf   []byte
+	timer *time.Timer
+	err   error
+}
+
+// Write takes one line.
+func (b *lineBuffer) Write(line []byte) (int, error) {
+	b.mu.Lock()
+	if len(b.buf) == 0 {
+		b.timer = time.AfterFunc(lineBufferDelay, func() { _ = b.flush() }) // the error is kept
+	}
+	b.buf = append(b.buf, line...)
+	full := len(b.buf) >= lineBufferSize
+	b.mu.Unlock()
+	if full {
+		return len(line), b.flush()
+	}
+	return len(line), nil
+}
+
+func (b *lineBuffer) flush() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.buf) > 0 && b.err == nil {
+		b.timer.Stop()
+		if _, b.err = b.to.Write(b.buf); b.err != nil {
+			b.failed()
+		}
+	}
+	b.buf = b.buf[:0]
+	return b.err
+}
