@@ -40,7 +40,7 @@ var allowed = map[string]string{
 	"transport/internal":     "transport/internal/... transport/seldom cluster/wake",
 	"transport/native":       state + support + "transport/delivery",
 	"transport/nats":         state + support + "transport/certs transport/delivery transport/native",
-	"transport/nbi":          state + support,
+	"transport/nbi":          state + support + "transport/nbi/internal/...",
 	"transport/rmr":          state + support,
 	"transport/rmr/probe":    state + "cluster/wake",
 	"transport/rmr/proto":    "",

@@ -1,155 +1,131 @@
 package nbi
 
 import (
-	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
-	"floe/fsm"
-	"floe/routing/derive"
-	"floe/transport/internal/brief"
+	"floe/routing"
 )
 
-// items is part of the RIC inventory, flattened into key/value pairs so that two versions can be compared item by item.
-// See e2tSet and subscriptionSet for the keys.
-type items map[string]string
-
-// setCodec converts one part of the inventory, either E2Ts or subscriptions, to and from items.
-type setCodec interface {
-	kind() derive.Kind
-	// current returns the items in the replicated state.
-	current(*derive.Facts) items
-	// read decodes a manager's response. It also returns the reasons for any items that it skipped.
-	read(text []byte) (items, []string, error)
-	// change returns the change that replaces this part of the inventory with the given items.
-	change(items) derive.Change
-	// describe names an item for operators.
-	describe(key string) string
+// Comparison shows how floe's tables differ from rtmgr's.
+type Comparison struct {
+	// Apps has the routes of each application, sorted by name.
+	Apps []Difference `json:"apps"`
+	// MEIDs has the MEID map, which is the same for all applications.
+	MEIDs Difference `json:"meids"`
+	// Notes name rtmgr's invalid records, which are not compared.
+	Notes []string `json:"notes"`
 }
 
-// difference is an item on which the replicated state and a manager disagree.
-type difference struct {
-	ours, theirs     string
-	inOurs, inTheirs bool // whether each side has the item
+// Difference lists the records that an application would lose and gain under floe.
+type Difference struct {
+	Name    string   `json:"name,omitempty"`
+	Removed []string `json:"removed"`
+	Added   []string `json:"added"`
 }
 
-// comparison holds the differences that a manager's previous response showed.
-type comparison struct {
-	first       bool // true until the first response
-	unconfirmed map[string]difference
+// Compare compares rtmgr's response to getdebuginfo with floe's route table, as the RMR library would read them. It
+// covers the given applications, those that rtmgr knows, and every sender in either table.
+func Compare(debugText, table string, apps []string) (Comparison, error) {
+	dump, ok := readDebugInfo(debugText)
+	if !ok {
+		return Comparison{}, errors.New("not a response to getdebuginfo")
+	}
+	known, err := dump.programs()
+	if err != nil {
+		return Comparison{}, err
+	}
+	found := Found{Notes: []string{}}
+	_, theirs, err := found.table(strings.Join(dump.RouteTable, "\n"))
+	if err != nil {
+		return Comparison{}, err
+	}
+	_, ours, err := found.table(table)
+	if err != nil {
+		return Comparison{}, err
+	}
+	names := slices.Concat(apps, known)
+	for _, t := range []*routing.Table{theirs.Table, ours.Table} {
+		for e := range t.All() {
+			names = append(names, e.Senders...)
+		}
+	}
+	slices.Sort(names)
+	c := Comparison{Apps: []Difference{}, Notes: found.Notes}
+	keys := routing.DiffTables(theirs.Table, ours.Table)
+	slices.SortFunc(keys, routing.Key.Compare)
+	for _, name := range slices.Compact(names) {
+		d := Difference{name, []string{}, []string{}}
+		for _, key := range keys {
+			d.add(routeFor(theirs.Table, key, name), routeFor(ours.Table, key, name))
+		}
+		c.Apps = append(c.Apps, d)
+	}
+	c.MEIDs = Difference{"", []string{}, []string{}}
+	for _, meid := range slices.Sorted(slices.Values(routing.DiffMEIDs(theirs.MEIDs, ours.MEIDs))) {
+		c.MEIDs.add(ownerRecord(theirs.MEIDs, meid), ownerRecord(ours.MEIDs, meid))
+	}
+	return c, nil
 }
 
-// differences returns the items that differ, by key.
-func differences(ours, theirs items) map[string]difference {
-	found := map[string]difference{}
-	for key, value := range ours {
-		if other, ok := theirs[key]; !ok || other != value {
-			found[key] = difference{ours: value, theirs: other, inOurs: true, inTheirs: ok}
-		}
+func (d *Difference) add(theirs, ours string) {
+	if theirs != ours && theirs != "" {
+		d.Removed = append(d.Removed, theirs)
 	}
-	for key, value := range theirs {
-		if _, ok := ours[key]; !ok {
-			found[key] = difference{theirs: value, inTheirs: true}
-		}
+	if theirs != ours && ours != "" {
+		d.Added = append(d.Added, ours)
 	}
-	return found
 }
 
-// reconcile returns the items that the state should have, and whether any difference is still unconfirmed. A RIC
-// manager (e2mgr or submgr) calls floe before it updates its own store, so its response to a poll may be older than
-// floe's state. A difference is therefore applied only after two consecutive responses show it. As an exception, the
-// first response may add items immediately, so that a new cluster does not have to wait.
-func (c *comparison) reconcile(ours items, found map[string]difference) (set items, again bool) {
-	set = maps.Clone(ours)
-	for key, d := range found {
-		switch {
-		case !(c.first && !d.inOurs) && c.unconfirmed[key] != d:
-			again = true
-		case d.inTheirs:
-			set[key] = d.theirs
-		default:
-			delete(set, key)
+// configs decodes the inventory in a response.
+func (d debugInfo) configs() (c routeConfigs, err error) {
+	if err := checkItems(d.RouteConfigs); err != nil {
+		return c, fmt.Errorf("RouteConfigs: %w", err)
+	}
+	if d.RouteConfigs != "" {
+		if err := json.Unmarshal([]byte(d.RouteConfigs), &c); err != nil {
+			return c, fmt.Errorf("RouteConfigs is invalid: %w", describeJSONError(err))
 		}
 	}
-	return set, again
+	return c, nil
 }
 
-// reconciledSource returns a source that polls for E2Ts or subscriptions. The RIC's managers also change these through
-// REST calls, so each response goes through comparison.reconcile.
-func (s *Sources) reconciledSource(name, url string, set setCodec) source {
-	c := &comparison{first: true}
-	logged := ""
-	poll := func(ctx context.Context) (bool, error) {
-		text, err := s.get(ctx, url)
-		if err != nil {
-			return false, err
-		}
-		theirs, unusable, err := set.read(text)
-		if err != nil {
-			return false, fmt.Errorf("%s: %w", url, err)
-		}
-		leftOut := brief.Join(unusable, "; ")
-		if leftOut != logged && leftOut != "" {
-			s.log.Warn("skipped invalid items in a manager's response", "source", name, "reason", leftOut)
-		}
-		logged = leftOut
-		return s.compare(ctx, c, name, set, theirs)
+// programs returns the endpoints of the applications in a response.
+func (d debugInfo) programs() ([]string, error) {
+	c, err := d.configs()
+	all := slices.Collect(maps.Keys(c.E2Ts))
+	for _, p := range c.Pcs {
+		all = append(all, p.Endpoint())
 	}
-	return source{name, poll, func() {
-		*c = comparison{first: true}
-		if set.kind() == derive.SetSubscriptions {
-			s.noteUnlisted(nil)
-		}
-	}}
+	for it := range instancesOf(c.XApps) {
+		all = append(all, it.Endpoint)
+	}
+	return all, err
 }
 
-func (s *Sources) compare(ctx context.Context, c *comparison, name string, set setCodec, theirs items) (bool, error) {
-	facts := s.config.Group.View().Routes.Facts
-	ours := set.current(facts)
-	found := differences(ours, theirs)
-	next, again := c.reconcile(ours, found)
-	c.first, c.unconfirmed = false, found
-	var unlisted []string // keys that the manager has omitted twice
-	for key := range ours {
-		if _, stays := next[key]; !stays {
-			unlisted = append(unlisted, key)
+// routeFor returns the record that is in force for a key in an application, or "". Its groups are sorted, because
+// rtmgr writes them in random order.
+func routeFor(t *routing.Table, key routing.Key, app string) string {
+	for _, e := range slices.Backward(t.Entries(key)) {
+		if !e.General() && !slices.Contains(e.Senders, app) {
+			continue
 		}
-	}
-	slices.Sort(unlisted)
-	if set.kind() == derive.SetSubscriptions {
-		// submgr lists nothing after it has lost its database, while its subscriptions are still in use.
-		for _, key := range unlisted {
-			next[key] = ours[key]
+		if e.Hidden {
+			break
 		}
-		s.noteUnlisted(unlisted)
-		unlisted = nil
+		groups := slices.SortedFunc(slices.Values(e.Groups), slices.Compare)
+		return recordText(&routing.Record{Key: key, ByMEID: e.ByMEID, Groups: groups})
 	}
-	if maps.Equal(next, ours) {
-		return again, nil
-	}
-	change := set.change(next)
-	change.Base = facts.Mark(set.kind())
-	err := s.commit(ctx, name, change)
-	if isConflict(err) {
-		return true, nil
-	}
-	if err == nil {
-		s.noteRemoved("e2mgr", describeAll(set, unlisted))
-	}
-	return again, err
+	return ""
 }
 
-func describeAll(set setCodec, keys []string) (names []string) {
-	for _, key := range keys {
-		names = append(names, set.describe(key))
+func ownerRecord(m *routing.MEIDMap, meid string) string {
+	if owner, ok := m.Owner(meid); ok {
+		return "mme_ar|" + owner + "|" + meid
 	}
-	return names
-}
-
-// isConflict reports whether a change was rejected because a REST call modified the same data after the comparison.
-func isConflict(err error) bool {
-	var refusal *fsm.Refusal
-	return errors.Is(err, derive.ErrMoved) || errors.As(err, &refusal) && refusal.Kind == fsm.ErrRoutesChanged
+	return ""
 }

@@ -31,6 +31,12 @@ type Config struct {
 	// XApps fetches appmgr's complete list after each notification. If it is nil, only the content of the notification
 	// is applied.
 	XApps XApps
+	// Reachable is like [SourcesConfig.Reachable]. An undeployed xApp that appmgr still lists stays only if it is
+	// running. If Reachable is nil, it always stays.
+	Reachable func(ctx context.Context, endpoint string) bool
+	// AwaitE2Ts returns once the connected E2Ts have a table version, or ctx is done. If it is nil, the response to a
+	// subscription does not wait for them.
+	AwaitE2Ts func(ctx context.Context, version uint64)
 	// CommitWithin limits how long a request waits for its commit. The default is 1.8 s, because submgr waits 2 s and
 	// does not retry.
 	CommitWithin time.Duration
@@ -87,14 +93,17 @@ type SourcesConfig struct {
 	// LeaderChanged returns a channel that is closed when the result of Leads may have changed. It is called before
 	// Leads. It may be nil.
 	LeaderChanged func() <-chan struct{}
-	// Reachable reports whether the xApp at a data endpoint is still running. A running xApp keeps its routes when
-	// appmgr stops listing it. If Reachable is nil, no xApp counts as running.
+	// Reachable reports whether the application at a data endpoint is running. A running application keeps its routes
+	// when a manager stops listing it. If Reachable is nil, none counts as running.
 	Reachable func(ctx context.Context, endpoint string) bool
+	// Expire is how long an unlisted item without routes stays in the inventory (24 h).
+	Expire time.Duration
 	// Every is the polling interval (one minute).
 	Every time.Duration
-	// Retry is the interval after a failed poll, up to 10 consecutive failures (2 s).
+	// Retry is the interval after a failed poll, up to 10 consecutive failures, and between the probes of an
+	// application whose routes are withheld (2 s).
 	Retry time.Duration
-	// Confirm is the interval after a poll that found an unconfirmed difference (10 s).
+	// Confirm is the interval after a poll that found a difference (10 s).
 	Confirm time.Duration
 	// Timeout limits one poll (10 s).
 	Timeout time.Duration
@@ -105,6 +114,7 @@ type SourcesConfig struct {
 }
 
 func (c SourcesConfig) withDefaults() SourcesConfig {
+	c.Expire = cmp.Or(c.Expire, 24*time.Hour)
 	c.Every = cmp.Or(c.Every, time.Minute)
 	c.Retry = cmp.Or(c.Retry, 2*time.Second)
 	c.Confirm = cmp.Or(c.Confirm, 10*time.Second)

@@ -10,6 +10,7 @@ import (
 
 	"floe/routing"
 	"floe/routing/derive"
+	"floe/transport/nbi/internal/inventory"
 )
 
 // Found is the result of importing rtmgr's configuration and state.
@@ -98,14 +99,9 @@ func (f *Found) note(format string, args ...any) {
 }
 
 func (f *Found) read(now *derive.Facts, config derive.Config, dump *debugInfo) error {
-	if err := checkItems(dump.RouteConfigs); err != nil {
-		return fmt.Errorf("RouteConfigs: %w", err)
-	}
-	var old routeConfigs
-	if dump.RouteConfigs != "" {
-		if err := json.Unmarshal([]byte(dump.RouteConfigs), &old); err != nil {
-			return fmt.Errorf("RouteConfigs is invalid: %w", describeJSONError(err))
-		}
+	old, err := dump.configs()
+	if err != nil {
+		return err
 	}
 	records, state, err := f.table(strings.Join(dump.RouteTable, "\n"))
 	if err != nil {
@@ -115,7 +111,7 @@ func (f *Found) read(now *derive.Facts, config derive.Config, dump *debugInfo) e
 	f.change(derive.Change{Kind: derive.SetXApps, XApps: old.XApps})
 	f.found("%d xApps", len(old.XApps))
 	f.e2ts(now, old.E2Ts, state.MEIDs)
-	f.subscriptions(now, config, records)
+	f.subscriptions(now, config, records, instancesOf(old.XApps))
 	next, _, err := now.ApplyAll(f.Changes)
 	if err != nil {
 		return err
@@ -216,7 +212,7 @@ const (
 	subscriptionResponseType = 12011
 )
 
-func (f *Found) subscriptions(now *derive.Facts, config derive.Config, records []routing.Record) {
+func (f *Found) subscriptions(now *derive.Facts, config derive.Config, records []routing.Record, xapps inventory.List) {
 	mtype := int32(subscriptionResponseType)
 	for _, m := range config.MessageTypes {
 		if m.Name == subscriptionResponse {
@@ -231,13 +227,27 @@ func (f *Found) subscriptions(now *derive.Facts, config derive.Config, records [
 			}
 		}
 	}
-	c := derive.Change{Kind: derive.SetSubscriptions, Base: now.Mark(derive.SetSubscriptions)}
+	c := derive.Change{Kind: derive.SetSubscriptions}
+	if next, _, err := now.ApplyAll(f.Changes); err == nil { // the xApps affect the mark; the caller reports an error
+		c.Base = next.Mark(c.Kind)
+	}
 	for _, id := range slices.Sorted(maps.Keys(endpoints)) {
 		list := slices.Sorted(slices.Values(endpoints[id]))
 		c.Subscriptions = append(c.Subscriptions, derive.Subscription{SubID: id, Endpoints: slices.Compact(list)})
 	}
-	f.change(c)
 	f.found("%d subscriptions", len(c.Subscriptions))
+	// submgr goes on listing the subscriptions of an undeployed xApp. If they were deleted here, a poll would route them.
+	for _, sub := range now.Subscriptions() {
+		for _, endpoint := range sub.Endpoints {
+			if now.KeepsExceptions() && !xapps[xappItem(endpoint)] && !slices.Contains(endpoints[sub.SubID], endpoint) {
+				it := subscriberItem(sub.SubID, endpoint)
+				c.Subscriptions = append(c.Subscriptions, derive.Subscription{SubID: sub.SubID, Endpoints: []string{endpoint}})
+				c.Exceptions = append(c.Exceptions, derive.Exception{Item: it, State: derive.Orphaned})
+				f.note("%v gets no routes, because rtmgr does not know that xApp", it)
+			}
+		}
+	}
+	f.change(c)
 }
 
 // entryFor returns the entry for exactly that sender. An empty sender selects the entry that applies to all senders.

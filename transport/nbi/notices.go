@@ -1,73 +1,124 @@
 package nbi
 
 import (
+	"maps"
 	"slices"
 	"sync"
-	"time"
 
+	"floe/routing/derive"
 	"floe/transport/internal/brief"
+	"floe/transport/nbi/internal/inventory"
 )
 
-// removalNotice is how long the status reports that a poll removed routes.
-const removalNotice = time.Hour
-
-// notices holds what this node's polls found that an operator should know.
+// notices holds what this node's polls found that an operator should know, by source.
 type notices struct {
-	mu sync.Mutex
-	// unlisted holds the keys of the subscriptions that submgr does not list.
-	unlisted []string
-	// removed holds the latest removal for each manager that had one.
-	removed []removal
+	mu       sync.Mutex
+	kept     map[string][]derive.Item // the items that have routes although the manager does not list them
+	failures map[string]string
 }
 
-type removal struct {
-	manager string
-	items   []string
-	at      time.Time
+func describe(items []derive.Item) string {
+	names := make([]string, len(items))
+	for i, it := range slices.SortedFunc(slices.Values(items), derive.Item.Compare) {
+		names[i] = it.String()
+	}
+	return brief.Join(names, ", ")
 }
 
-// noteUnlisted records the subscriptions that keep their routes although submgr does not list them.
-func (s *Sources) noteUnlisted(keys []string) {
+func (s *Sources) noteKept(manager string, items []derive.Item) {
 	s.notices.mu.Lock()
 	defer s.notices.mu.Unlock()
-	if len(keys) > 0 && !slices.Equal(keys, s.notices.unlisted) {
-		s.log.Warn("subscriptions that submgr does not list keep their routes",
-			"subscriptions", brief.Join(describeAll(subscriptionSet{}, keys), ", "))
+	if len(items) > 0 && !slices.Equal(items, s.notices.kept[manager]) {
+		s.log.Warn("keeping the routes of what a manager does not list", "manager", manager, "what", describe(items))
 	}
-	s.notices.unlisted = keys
+	s.notices.kept[manager] = items
 }
 
-// noteRemoved records that items lose their routes because a manager no longer lists them.
-func (s *Sources) noteRemoved(manager string, items []string) {
-	if len(items) == 0 {
-		return
-	}
-	s.log.Warn("removing the routes of what a manager no longer lists", "manager", manager, "what", brief.Join(items, ", "))
+// noteFailure records a lasting failure of a source. An empty text clears it.
+func (s *Sources) noteFailure(source, text string) {
 	s.notices.mu.Lock()
 	defer s.notices.mu.Unlock()
-	others := slices.DeleteFunc(s.notices.removed, func(r removal) bool { return r.manager == manager })
-	s.notices.removed = append(others, removal{manager, items, time.Now()})
+	s.notices.failures[source] = text
 }
 
-// Problems describes where the managers' lists differed from their calls: subscriptions that are kept, and routes that
-// were removed in the last hour.
+func (f *follower) logTransitions(before, after inventory.Items) {
+	var withheld, restored, dropped []derive.Item
+	for it, r := range before {
+		switch now := after[it].State; {
+		case now == r.State:
+		case now == derive.Withheld:
+			withheld = append(withheld, it)
+		case now == derive.Active && r.State == derive.Withheld:
+			restored = append(restored, it)
+		case now == derive.Absent && r.State.Held():
+			dropped = append(dropped, it)
+		}
+	}
+	if len(withheld) > 0 {
+		f.log.Warn("withholding the routes of what is unlisted and unreachable", "manager", f.manager, "what", describe(withheld))
+	}
+	if len(restored) > 0 {
+		f.log.Info("restored withheld routes", "manager", f.manager, "what", describe(restored))
+	}
+	if len(dropped) > 0 {
+		f.log.Info("dropped what has expired or was replaced", "manager", f.manager, "what", describe(dropped))
+	}
+}
+
+// Problems names the managers whose requests keep failing, and the items that keep their routes although a manager does
+// not list them.
 func (s *Sources) Problems() []string {
 	s.notices.mu.Lock()
 	defer s.notices.mu.Unlock()
 	var all []string
-	if len(s.notices.unlisted) > 0 {
-		current := subscriptionSet{}.current(s.config.Group.View().Routes.Facts)
-		kept := slices.DeleteFunc(slices.Clone(s.notices.unlisted), func(key string) bool { return current[key] == "" })
-		if len(kept) > 0 {
-			all = append(all, "subscriptions that submgr does not list keep their routes until it deletes them, "+
-				"or until floe routes forget: "+brief.Join(describeAll(subscriptionSet{}, kept), ", "))
+	for _, source := range slices.Sorted(maps.Keys(s.notices.failures)) {
+		if text := s.notices.failures[source]; text != "" {
+			all = append(all, text)
 		}
 	}
-	for _, r := range s.notices.removed {
-		if time.Since(r.at) < removalNotice {
-			all = append(all, "routes were removed at "+r.at.UTC().Format(time.RFC3339)+", because "+r.manager+
-				" no longer lists "+brief.Join(r.items, ", "))
+	for _, f := range s.followers() {
+		if len(s.notices.kept[f.manager]) == 0 {
+			continue
 		}
+		current := itemsOf(s.config.Group.View().Routes.Facts, f.part) // a call may have settled some since the poll
+		kept := slices.DeleteFunc(slices.Clone(s.notices.kept[f.manager]), func(it derive.Item) bool {
+			return current[it].State != derive.Active && current[it].State != derive.Merged
+		})
+		if len(kept) > 0 {
+			all = append(all, "what "+f.manager+" does not list keeps its routes while it is reachable, "+
+				"or until a call deletes it: "+describe(kept))
+		}
+	}
+	return all
+}
+
+// Problems describes what an operator should know about the derived routes.
+func Problems(f *derive.Facts) []string {
+	var all, running []string
+	for _, x := range f.XApps() {
+		for _, in := range x.Instances {
+			if in.Status == unlisted && !f.Is(xappItem(in.Endpoint()), derive.Withheld) {
+				running = append(running, x.Name+" ("+in.Endpoint()+")")
+			}
+		}
+	}
+	if len(running) > 0 {
+		all = append(all, "xApps that appmgr no longer lists keep their routes while they are reachable; "+
+			"register them again: "+brief.Join(running, ", "))
+	}
+	var withheld []derive.Item
+	for _, e := range f.Exceptions() {
+		if e.State == derive.Withheld {
+			withheld = append(withheld, e.Item)
+		}
+	}
+	if len(withheld) > 0 {
+		all = append(all, "routes are withheld from what is unlisted and unreachable, until it returns; "+
+			"if it will not, run floe routes forget HOST:PORT: "+describe(withheld))
+	}
+	// Without a configuration, the platform's routes come from a route file, so omissions are expected.
+	if omitted := f.Omitted(); len(omitted) > 0 && !f.Config().Empty() {
+		all = append(all, "routes are left out: "+brief.Join(omitted, "; "))
 	}
 	return all
 }

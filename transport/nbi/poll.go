@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-
-	"floe/routing/derive"
 )
 
 // get fetches url and returns the body. Any status other than 200 is an error.
@@ -35,42 +33,6 @@ func (s *Sources) get(ctx context.Context, url string) ([]byte, error) {
 	return text, nil
 }
 
-// PullXApps fetches appmgr's list of xApps and commits it. appmgr is the only source of xApps, so its list applies
-// immediately, with two exceptions. An empty list that would remove all xApps must be seen twice in a row. An instance
-// that is missing from the list stays while it is reachable.
-func (s *Sources) PullXApps(ctx context.Context) error {
-	again, err := s.pollXApps(ctx, s.propose)
-	if err == nil && again {
-		return fmt.Errorf("%s unexpectedly lists no xApps", s.config.URLs.XApps)
-	}
-	return err
-}
-
-func (s *Sources) pollXApps(ctx context.Context,
-	put func(context.Context, string, derive.Change) error) (again bool, err error) {
-	url := s.config.URLs.XApps
-	if url == "" {
-		return false, errNotConfigured
-	}
-	s.xapps.Lock()
-	defer s.xapps.Unlock()
-	text, err := s.get(ctx, url)
-	if err != nil {
-		return false, err
-	}
-	list, err := xappList(text)
-	if err != nil {
-		return false, fmt.Errorf("%s: %w", url, err)
-	}
-	if len(list) > 0 {
-		s.empty = false
-	} else if len(s.config.Group.View().Routes.Facts.XApps()) > 0 && !s.empty {
-		s.empty = true
-		return true, nil
-	}
-	return false, put(ctx, "appmgr", derive.Change{Kind: derive.SetXApps, XApps: s.withRunning(ctx, list)})
-}
-
 // hook is the request that registers a web hook with appmgr. It must be sent periodically, because appmgr drops a hook
 // that it could not reach. Repeating the request is safe, because appmgr recognizes a hook with the same target and
 // events.
@@ -86,6 +48,8 @@ type hookData struct {
 }
 
 func (s *Sources) registerHook(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
+	defer cancel()
 	text, err := json.Marshal(hook{hookData{TargetURL: s.config.URLs.Target, EventType: "all", MaxRetries: 5, RetryTimer: 10}})
 	if err != nil {
 		return false, err

@@ -5,135 +5,163 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
 	"floe/routing"
 	"floe/routing/derive"
+	"floe/transport/nbi/internal/inventory"
 )
 
-// present is the value of an item that has no data besides its key.
-const present = "+"
-
-// e2tSet has one item per E2T, with the key "e ADDRESS", and one per RAN, with the key "r NAME" and the owner as value.
-type e2tSet struct{}
-
-func (e2tSet) kind() derive.Kind { return derive.SetE2Ts }
-
-func (e2tSet) describe(key string) string {
-	if address, ok := strings.CutPrefix(key, "e "); ok {
-		return "E2T " + address
-	}
-	return "RAN " + key[2:]
+// response is a manager's decoded list. The zero value stands for no response.
+type response struct {
+	list    inventory.List
+	xapps   []derive.XApp // only from appmgr
+	skipped []string      // why invalid items were left out
 }
 
-func (e2tSet) current(f *derive.Facts) items {
-	set := items{}
-	for _, t := range f.E2Ts() {
-		set["e "+t.Address] = present
+// itemsOf returns the part of the inventory that a change of kind part replaces.
+func itemsOf(f *derive.Facts, part derive.Kind) inventory.Items {
+	items, active := inventory.Items{}, inventory.Record{State: derive.Active}
+	switch part {
+	case derive.SetXApps:
+		for it := range instancesOf(f.XApps()) {
+			items[it] = active
+		}
+	case derive.SetE2Ts:
+		for _, address := range f.E2TAddresses() {
+			items[derive.Item{Kind: derive.E2TItem, Endpoint: address}] = active
+		}
+		for ran, owner := range f.State().MEIDs.All() {
+			items[derive.Item{Kind: derive.RANItem, RAN: ran, Endpoint: owner}] = active
+		}
+	case derive.SetSubscriptions:
+		for _, sub := range f.Subscriptions() {
+			for _, endpoint := range sub.Endpoints {
+				items[subscriberItem(sub.SubID, endpoint)] = active
+			}
+		}
 	}
-	for ran, owner := range f.State().MEIDs.All() {
-		set["r "+ran] = owner
+	for _, e := range f.Exceptions() {
+		if e.Item.Kind.Part() == part {
+			items[e.Item] = inventory.Record{State: e.State, Since: e.Since}
+		}
 	}
-	return set
+	return items
 }
 
-func (e2tSet) read(text []byte) (items, []string, error) {
+func xappItem(endpoint string) derive.Item {
+	return derive.Item{Kind: derive.XAppItem, Endpoint: endpoint}
+}
+
+func subscriberItem(id int32, endpoint string) derive.Item {
+	return derive.Item{Kind: derive.SubscriptionItem, SubID: id, Endpoint: endpoint}
+}
+
+func instancesOf(xapps []derive.XApp) inventory.List {
+	list := inventory.List{}
+	for _, x := range xapps {
+		for _, in := range x.Instances {
+			list[xappItem(in.Endpoint())] = true
+		}
+	}
+	return list
+}
+
+// changeTo returns the change that replaces a part of the inventory f with items.
+func changeTo(f *derive.Facts, part derive.Kind, items inventory.Items, r response) derive.Change {
+	c := derive.Change{Kind: part, Base: f.Mark(part)}
+	if part == derive.SetXApps {
+		c.XApps = mergeXApps(f.XApps(), r, items)
+	}
+	instances, rans := instancesOf(c.XApps), map[string][]string{}
+	for _, it := range slices.SortedFunc(maps.Keys(items), derive.Item.Compare) {
+		state := items[it].State
+		if it.Kind == derive.XAppItem && state.Held() && !instances[it] {
+			continue // the instance has moved to another endpoint
+		}
+		if state.Exceptional() {
+			c.Exceptions = append(c.Exceptions, derive.Exception{Item: it, State: state, Since: items[it].Since})
+		}
+		switch {
+		case !state.Held():
+		case it.Kind == derive.E2TItem:
+			c.E2Ts = append(c.E2Ts, derive.E2T{Address: it.Endpoint})
+		case it.Kind == derive.RANItem && state != derive.Withheld:
+			rans[it.Endpoint] = append(rans[it.Endpoint], it.RAN)
+		case it.Kind == derive.SubscriptionItem:
+			c.Subscriptions = append(c.Subscriptions, derive.Subscription{SubID: it.SubID, Endpoints: []string{it.Endpoint}})
+		}
+	}
+	for _, owner := range slices.Sorted(maps.Keys(rans)) {
+		c.Owners = append(c.Owners, derive.E2T{Address: owner, RANs: rans[owner]})
+	}
+	return c
+}
+
+func readXApps(text []byte) (response, error) {
+	xapps, err := xappList(text)
+	if err != nil {
+		return response{}, err
+	}
+	return response{list: instancesOf(xapps), xapps: xapps}, nil
+}
+
+func readE2Ts(text []byte) (response, error) {
 	var list []struct {
 		Address *string  `json:"e2tAddress"`
 		RANs    []string `json:"ranNames"`
 	}
 	if err := decodeArray(text, &list); err != nil {
-		return nil, nil, err
+		return response{}, err
 	}
-	set := items{}
-	var unusable []string
+	r := response{list: inventory.List{}}
+	owners := map[string]string{} // of two E2Ts that list a RAN, the later one wins
 	for i, t := range list {
 		if t.Address == nil {
-			return nil, nil, fmt.Errorf("E2T %d has no e2tAddress", i+1)
+			return response{}, fmt.Errorf("E2T %d has no e2tAddress", i+1)
 		}
 		if err := routing.CheckOwner(*t.Address); err != nil {
-			return nil, nil, fmt.Errorf("E2T %d: %w", i+1, err)
+			return response{}, fmt.Errorf("E2T %d: %w", i+1, err)
 		}
-		set["e "+*t.Address] = present
+		r.list[derive.Item{Kind: derive.E2TItem, Endpoint: *t.Address}] = true
 		for _, ran := range t.RANs {
 			if err := routing.CheckMEID(ran); err != nil {
-				unusable = append(unusable, err.Error())
+				r.skipped = append(r.skipped, err.Error())
 				continue
 			}
-			set["r "+ran] = *t.Address
+			owners[ran] = *t.Address
 		}
 	}
-	return set, unusable, nil
+	for ran, owner := range owners {
+		r.list[derive.Item{Kind: derive.RANItem, RAN: ran, Endpoint: owner}] = true
+	}
+	return r, nil
 }
 
-func (e2tSet) change(set items) derive.Change {
-	rans := map[string][]string{}
-	known := map[string]bool{}
-	for _, key := range slices.Sorted(maps.Keys(set)) {
-		if address, ok := strings.CutPrefix(key, "e "); ok {
-			known[address] = true
-		} else {
-			rans[set[key]] = append(rans[set[key]], key[2:])
-		}
-	}
-	c := derive.Change{Kind: derive.SetE2Ts}
-	for _, address := range slices.Sorted(maps.Keys(known)) {
-		c.E2Ts = append(c.E2Ts, derive.E2T{Address: address, RANs: rans[address]})
-	}
-	for _, owner := range slices.Sorted(maps.Keys(rans)) {
-		if !known[owner] {
-			c.Owners = append(c.Owners, derive.E2T{Address: owner, RANs: rans[owner]})
-		}
-	}
-	return c
-}
-
-// subscriptionSet has one item per xApp in each subscription, with the key "ID ENDPOINT".
-type subscriptionSet struct{}
-
-func (subscriptionSet) kind() derive.Kind { return derive.SetSubscriptions }
-
-func (subscriptionSet) describe(key string) string { return strings.Replace(key, " ", " of ", 1) }
-
-func (subscriptionSet) current(f *derive.Facts) items {
-	set := items{}
-	for _, sub := range f.Subscriptions() {
-		for _, e := range sub.Endpoints {
-			set[subscriptionKey(sub.SubID, e)] = present
-		}
-	}
-	return set
-}
-
-func subscriptionKey(id int32, endpoint string) string { return strconv.Itoa(int(id)) + " " + endpoint }
-
-func (subscriptionSet) read(text []byte) (items, []string, error) {
+func readSubscriptions(text []byte) (response, error) {
 	var list []struct {
 		ID        *int32   `json:"SubscriptionId"`
 		Endpoints []string `json:"ClientEndpoint"`
 	}
 	if err := decodeArray(text, &list); err != nil {
-		return nil, nil, err
+		return response{}, err
 	}
-	set := items{}
-	var unusable []string
+	r := response{list: inventory.List{}}
 	for i, sub := range list {
 		if sub.ID == nil {
-			return nil, nil, fmt.Errorf("subscription %d has no SubscriptionId", i+1)
+			return response{}, fmt.Errorf("subscription %d has no SubscriptionId", i+1)
 		}
 		if *sub.ID < 0 {
-			return nil, nil, fmt.Errorf("subscription %d has the id %d", i+1, *sub.ID)
+			return response{}, fmt.Errorf("subscription %d has the id %d", i+1, *sub.ID)
 		}
-		for _, e := range sub.Endpoints {
-			if err := checkXApp(e); err != nil {
-				unusable = append(unusable, err.Error())
+		for _, endpoint := range sub.Endpoints {
+			if err := checkXApp(endpoint); err != nil {
+				r.skipped = append(r.skipped, err.Error())
 				continue
 			}
-			set[subscriptionKey(*sub.ID, e)] = present
+			r.list[subscriberItem(*sub.ID, endpoint)] = true
 		}
 	}
-	return set, unusable, nil
+	return r, nil
 }
 
 func checkXApp(endpoint string) error {
@@ -141,18 +169,4 @@ func checkXApp(endpoint string) error {
 		return errors.New("a topic cannot be an xApp")
 	}
 	return routing.CheckEndpoint(endpoint)
-}
-
-func (subscriptionSet) change(set items) derive.Change {
-	endpoints := map[int32][]string{}
-	for _, key := range slices.Sorted(maps.Keys(set)) {
-		id, endpoint, _ := strings.Cut(key, " ")
-		n, _ := strconv.ParseInt(id, 10, 32) // subscriptionKey wrote a valid number
-		endpoints[int32(n)] = append(endpoints[int32(n)], endpoint)
-	}
-	c := derive.Change{Kind: derive.SetSubscriptions}
-	for _, id := range slices.Sorted(maps.Keys(endpoints)) {
-		c.Subscriptions = append(c.Subscriptions, derive.Subscription{SubID: id, Endpoints: endpoints[id]})
-	}
-	return c
 }

@@ -3,18 +3,18 @@ package nbi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/wake"
-	"floe/fsm"
 	"floe/routing/derive"
 	"floe/transport/internal/brief"
 )
 
-// fastRetries is the number of consecutive failures after which polling returns to the normal interval.
+// fastRetries is the number of consecutive failures after which polling slows down.
 const fastRetries = 10
 
 // errNotConfigured means that the manager's URL is not set.
@@ -26,23 +26,23 @@ type Sources struct {
 	config SourcesConfig
 	log    hclog.Logger
 
-	xapps sync.Mutex // serializes xApp polls, so that responses are applied in order
-	empty bool       // whether the last response was an empty list
-
 	notices notices
 }
 
 // NewSources returns sources; the caller calls Run.
 func NewSources(config SourcesConfig) *Sources {
 	config = config.withDefaults()
-	return &Sources{config: config, log: config.Log}
+	return &Sources{config: config, log: config.Log,
+		notices: notices{kept: map[string][]derive.Item{}, failures: map[string]string{}}}
 }
 
 // source is one periodic request to a manager.
 type source struct {
 	name string
-	// poll makes the request and commits the result. again is true if a difference needs to be confirmed soon.
+	// poll makes the request and commits the result. again is true if the next poll should come soon.
 	poll func(ctx context.Context) (again bool, err error)
+	// recheck does the work between two polls, and reports whether there will be more.
+	recheck func(ctx context.Context) (again bool)
 	// forget discards the results of earlier polls. It is called while this node is not the leader.
 	forget func()
 }
@@ -60,53 +60,66 @@ func (s *Sources) Run(ctx context.Context) error {
 }
 
 func (s *Sources) sources() []source {
-	u := s.config.URLs
 	var list []source
-	if u.XApps != "" {
-		poll := func(ctx context.Context) (bool, error) { return s.pollXApps(ctx, s.commit) }
-		list = append(list, source{"xApps of " + u.XApps, poll, func() {}})
+	for _, f := range s.followers() {
+		list = append(list, source{f.manager, f.poll, f.recheck, f.forget})
 	}
-	if u.E2Ts != "" {
-		list = append(list, s.reconciledSource("E2Ts of "+u.E2Ts, u.E2Ts, e2tSet{}))
-	}
-	if u.Subscriptions != "" {
-		list = append(list, s.reconciledSource("subscriptions of "+u.Subscriptions, u.Subscriptions, subscriptionSet{}))
-	}
-	if u.Hooks != "" && u.Target != "" {
-		list = append(list, source{"web hook at " + u.Hooks, s.registerHook, func() {}})
+	if u := s.config.URLs; u.Hooks != "" && u.Target != "" {
+		list = append(list, source{"appmgr's web hook", s.registerHook, func(context.Context) bool { return false }, func() {}})
 	}
 	return list
 }
 
 func (s *Sources) run(ctx context.Context, src source) {
-	failures := 0
+	idle := s.config.Retry // the signal may arrive before Leads reports the change
+	if s.config.URLs.XApps+s.config.URLs.E2Ts+s.config.URLs.Subscriptions+s.config.URLs.Hooks == "" {
+		idle = s.config.Every
+	}
+	failures, failingSince := 0, time.Time{}
 	for ctx.Err() == nil {
 		changed := s.config.LeaderChanged()
 		if !s.config.Leads() {
 			src.forget()
+			s.noteFailure(src.name, "")
 			failures = 0
-			wake.After(ctx, s.config.Retry, changed) // the signal may arrive before Leads reports the change
+			wake.After(ctx, idle, changed)
 			continue
 		}
-		again, err := s.pollOnce(ctx, src)
+		if failures == 0 {
+			failingSince = time.Now()
+		}
+		again, err := src.poll(ctx)
 		if err != nil && ctx.Err() == nil {
 			failures++
 			s.logFailure(src.name, failures, err)
-		} else if err == nil {
-			if failures > 0 {
-				s.log.Info("a manager is responding again", "source", src.name)
+			if time.Since(failingSince) >= s.config.Confirm {
+				s.noteFailure(src.name, fmt.Sprintf("%s is unreachable or failing since %s, and its last data stays in force: %v",
+					src.name, failingSince.UTC().Format(time.RFC3339), err))
 			}
+		} else if err == nil && failures > 0 {
+			s.log.Info("a manager is responding again", "source", src.name)
+			s.noteFailure(src.name, "")
 			failures = 0
 		}
-		wake.After(ctx, s.delay(again, failures), changed)
+		s.awaitPoll(ctx, src, time.Now().Add(s.delay(again, failures)), changed)
 	}
 }
 
-// pollOnce polls a source within the timeout.
-func (s *Sources) pollOnce(ctx context.Context, src source) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
-	defer cancel()
-	return src.poll(ctx)
+// awaitPoll rechecks a source until its next poll is due, or the leader has changed.
+func (s *Sources) awaitPoll(ctx context.Context, src source, due time.Time, changed <-chan struct{}) {
+	for time.Until(due) > s.config.Retry {
+		select {
+		case <-changed:
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(s.config.Retry):
+		}
+		if again := src.recheck(ctx); !again {
+			break
+		}
+	}
+	wake.After(ctx, time.Until(due), changed)
 }
 
 func (s *Sources) logFailure(name string, failures int, err error) {
@@ -121,46 +134,10 @@ func (s *Sources) delay(again bool, failures int) time.Duration {
 	switch {
 	case failures > 0 && failures < fastRetries:
 		return s.config.Retry
-	case failures == 0 && again:
+	case failures > 0 || again:
 		return s.config.Confirm
 	}
 	return s.config.Every
-}
-
-// commit proposes a change, unless it would have no effect on the local replica.
-func (s *Sources) commit(ctx context.Context, from string, c derive.Change) error {
-	was := s.config.Group.View().Routes.Facts
-	if next, err := was.Apply(c); err != nil || next == was {
-		return err
-	}
-	return s.propose(ctx, from, c)
-}
-
-// propose proposes a change without consulting the local replica, which may be stale.
-func (s *Sources) propose(ctx context.Context, from string, c derive.Change) error {
-	_, err := s.config.Group.Propose(ctx, fsm.ChangeFacts{Changes: []derive.Change{c}}, from)
-	return err
-}
-
-// Problems describes what an operator should know about the derived routes.
-func Problems(f *derive.Facts) []string {
-	var all, running []string
-	for _, x := range f.XApps() {
-		for _, in := range x.Instances {
-			if in.Status == unlisted {
-				running = append(running, x.Name+" ("+in.Endpoint()+")")
-			}
-		}
-	}
-	if len(running) > 0 {
-		all = append(all, "xApps that appmgr no longer lists keep their routes while they are reachable; "+
-			"register them again: "+brief.Join(running, ", "))
-	}
-	// Without a configuration, the platform's routes come from a route file, so omissions are expected.
-	if omitted := f.Omitted(); len(omitted) > 0 && !f.Config().Empty() {
-		all = append(all, "routes are left out: "+brief.Join(omitted, "; "))
-	}
-	return all
 }
 
 // logOmitted logs the omitted routes whenever that list changes, but at most once per polling interval.

@@ -135,58 +135,6 @@ func testUnreachableManagerLeavesInventoryUnchanged(t *testing.T) {
 	close(stall)
 }
 
-// An empty list is a valid response, and removes all but the subscriptions once it has been seen twice.
-func TestRepeatedEmptyListsClearInventory(t *testing.T) {
-	memnet.Test(t, testRepeatedEmptyListsClearInventory)
-}
-
-func testRepeatedEmptyListsClearInventory(t *testing.T) {
-	g := newGroup(t)
-	seedInventory(t, g)
-	_, url := newManager(t, " [ ] ")
-	subscriptions := g.View().Routes.Facts.Subscriptions()
-	s := startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{XApps: url + "/x", E2Ts: url + "/e", Subscriptions: url + "/s"}})
-	eventually(t, "nothing left", func() bool {
-		f := g.View().Routes.Facts
-		return len(f.XApps())+len(f.E2Ts())+g.View().Routes.State().MEIDs.Len() == 0
-	})
-	time.Sleep(time.Second)
-	if got := g.View().Routes.Facts.Subscriptions(); len(got) == 0 || len(got) != len(subscriptions) {
-		t.Errorf("subscriptions = %v, want %v", got, subscriptions)
-	}
-	problems := strings.Join(s.Problems(), "\n")
-	for _, want := range []string{"submgr does not list", subscriptions[0].Endpoints[0], "e2mgr no longer lists E2T "} {
-		if !strings.Contains(problems, want) {
-			t.Errorf("problems lack %q:\n%s", want, problems)
-		}
-	}
-}
-
-func TestSingleEmptyListRemovesNoXApps(t *testing.T) {
-	memnet.Test(t, testSingleEmptyListRemovesNoXApps)
-}
-
-func testSingleEmptyListRemovesNoXApps(t *testing.T) {
-	g := newGroup(t)
-	want := seedInventory(t, g)
-	m, url := newManager(t, "[]")
-	s := nbi.NewSources(nbi.SourcesConfig{Group: g, URLs: nbi.URLs{XApps: url}, Client: client(t)})
-	if err := s.PullXApps(t.Context()); err == nil || !strings.Contains(err.Error(), "unexpectedly lists no xApps") {
-		t.Errorf("PullXApps = %v, want an error about the empty list", err)
-	}
-	m.respondWith(200, "["+hw+"]")
-	if err := s.PullXApps(t.Context()); err != nil || len(g.View().Routes.Facts.XApps()) != 1 {
-		t.Errorf("PullXApps = %v, want success and one xApp", err)
-	}
-	m.respondWith(200, "[]")
-	if err := s.PullXApps(t.Context()); err == nil || g.View().Routes.Facts.XApps()[0].Name != "hw" || want == nil {
-		t.Errorf("PullXApps = %v, want an error and hw kept", err)
-	}
-	if err := s.PullXApps(t.Context()); err != nil || len(g.View().Routes.Facts.XApps()) != 0 {
-		t.Errorf("second empty list: %v", err)
-	}
-}
-
 // A stale response from a manager does not undo a REST call.
 func TestPolledDifferenceAppliesOnlyAfterTwoResponses(t *testing.T) {
 	memnet.Test(t, testPolledDifferenceAppliesOnlyAfterTwoResponses)
@@ -318,9 +266,9 @@ func testNotificationAppliesIfListIsUnavailable(t *testing.T) {
 	f.want(200, "POST", "/handles/xapp-handle/", announce("deployed", hw))
 	want("hw")
 	close(stall)
-	appmgr.respondWith(200, "["+kpimon+"]")
+	appmgr.respondWith(200, "["+strings.ReplaceAll(kpimon, "kpimon", "other")+"]")
 	f.want(200, "POST", "/handles/xapp-handle/", announce("deployed", hw))
-	want("kpimon")
+	want("hw", "other")
 }
 
 // Invalid RAN names and endpoints are skipped, and the rest of the response is applied.
@@ -343,12 +291,12 @@ func testInvalidItemsInResponseAreSkipped(t *testing.T) {
 	}
 }
 
-// A RAN whose E2T is missing from e2mgr's list is removed only after the second response.
-func TestRANOfUnlistedE2TIsRemovedAfterTwoResponses(t *testing.T) {
-	memnet.Test(t, testRANOfUnlistedE2TIsRemovedAfterTwoResponses)
+// A RAN whose E2T is missing from e2mgr's list and unreachable loses its owner only after the second response.
+func TestRANOfUnlistedE2TIsWithheldAfterTwoResponses(t *testing.T) {
+	memnet.Test(t, testRANOfUnlistedE2TIsWithheldAfterTwoResponses)
 }
 
-func testRANOfUnlistedE2TIsRemovedAfterTwoResponses(t *testing.T) {
+func testRANOfUnlistedE2TIsWithheldAfterTwoResponses(t *testing.T) {
 	g := newGroup(t)
 	g.facts(t, derive.Change{Kind: derive.Associate, E2T: "e9:1", RANs: []string{"a"}})
 	m, url := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["b"]}]`)

@@ -49,13 +49,40 @@ func (s *Server) applyHook(r *http.Request, list []derive.XApp, removed bool) (e
 			return err
 		}
 	}
-	switch known := s.config.Group.View().Routes.Facts.XApps(); {
-	case removed:
-		_, err = s.commit(r, undeployment(known, list, pulled)...)
-	case !pulled:
-		_, err = s.commit(r, deployment(known, list))
+	facts := s.config.Group.View().Routes.Facts
+	var changes []derive.Change
+	if removed {
+		ctx, cancel := context.WithTimeout(r.Context(), s.config.CommitWithin/4)
+		defer cancel()
+		// appmgr repeats a notification that failed, so it can arrive after the xApp's next registration.
+		changes = undeployment(facts.XApps(), list, func(in derive.Instance) bool {
+			listed := pulled && in.Status != unlisted
+			return listed && (s.config.Reachable == nil || s.config.Reachable(ctx, in.Endpoint()))
+		})
+	} else {
+		changes = registration(facts, list, pulled)
+	}
+	if len(changes) > 0 {
+		_, err = s.commit(r, changes...)
 	}
 	return err
+}
+
+// registration returns the changes for a deployment notification. If appmgr's list was just committed (pulled), it
+// leaves out those that the list has made unnecessary.
+func registration(facts *derive.Facts, announced []derive.XApp, pulled bool) (changes []derive.Change) {
+	if known := facts.XApps(); !pulled || len(absent(withNames(known, announced), known)) > 0 {
+		changes = append(changes, deployment(known, announced))
+	}
+	for _, x := range announced {
+		for _, in := range x.Instances {
+			concerns := func(e derive.Exception) bool { return e.Item.Endpoint == in.Endpoint() }
+			if facts.KeepsExceptions() && (!pulled || slices.ContainsFunc(facts.Exceptions(), concerns)) {
+				changes = append(changes, derive.Change{Kind: derive.Register, Endpoint: in.Endpoint()})
+			}
+		}
+	}
+	return changes
 }
 
 // tryPull fetches and commits appmgr's list, and reports whether that succeeded. It uses at most half of the commit

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"strconv"
+	"time"
 
 	"floe/fsm"
 	"floe/routing/derive"
@@ -31,6 +32,31 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, status int, list
 	return nil
 }
 
+// routeWait is how long after its start a subscription call stops waiting for the E2Ts. The response then arrives within
+// 500 ms, well before submgr gives up.
+const routeWait = 450 * time.Millisecond
+
+// changeSubscription commits the changes, and responds once the E2Ts can route the subscription's first indication.
+func (s *Server) changeSubscription(w http.ResponseWriter, r *http.Request, list ...derive.Change) error {
+	ctx, cancel := context.WithTimeout(r.Context(), routeWait)
+	defer cancel()
+	wait, err := parseWait(r, s.config.AppliedWithin)
+	if err != nil {
+		return err
+	}
+	result, err := s.commit(r, list...)
+	if err != nil {
+		return err
+	}
+	if s.config.AwaitE2Ts != nil {
+		s.config.AwaitE2Ts(ctx, result.Version)
+	}
+	s.respond(w, r, http.StatusCreated, wait)
+	return nil
+}
+
+// subscribe makes an xApp the only subscriber of an id. submgr posts only the first xApp of a subscription, and reuses
+// ids after a restart.
 func (s *Server) subscribe(w http.ResponseWriter, r *http.Request) error {
 	var b subscription
 	if err := s.readBody(w, r, &b); err != nil {
@@ -40,7 +66,8 @@ func (s *Server) subscribe(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return s.change(w, r, http.StatusCreated, c)
+	only := derive.Change{Kind: derive.SetSubscription, SubID: c.SubID, Endpoints: []string{c.Endpoint}}
+	return s.changeSubscription(w, r, only, c) // c counts as a new subscription even if the xApp had this id before
 }
 
 // unsubscribe responds with 204 if the subscription did not exist.
@@ -87,7 +114,7 @@ func (s *Server) setSubscription(w http.ResponseWriter, r *http.Request) error {
 		}
 		c.Endpoints = append(c.Endpoints, endpoint)
 	}
-	return s.change(w, r, http.StatusCreated, c)
+	return s.changeSubscription(w, r, c)
 }
 
 func (s *Server) putE2T(w http.ResponseWriter, r *http.Request) error {

@@ -2,16 +2,13 @@ package nbi
 
 import (
 	"cmp"
-	"context"
 	"slices"
-	"sync"
-	"time"
 
 	"floe/routing/derive"
+	"floe/transport/nbi/internal/inventory"
 )
 
-// unlisted is the status of an instance that runs although appmgr no longer
-// lists it. appmgr forgets most xApps when it restarts.
+// unlisted is the status of an instance that appmgr no longer lists. appmgr forgets most xApps when it restarts.
 const unlisted = "unlisted"
 
 // sameInstance reports whether two records of one xApp describe one instance.
@@ -54,53 +51,29 @@ func withInstance(list []derive.XApp, x derive.XApp, in derive.Instance) []deriv
 	return append(list, x)
 }
 
-// withRunning adds the known instances that are still running to appmgr's list.
-func (s *Sources) withRunning(ctx context.Context, list []derive.XApp) []derive.XApp {
-	if s.config.Reachable == nil {
-		return list
+// mergeXApps returns the xApps for the instances that items holds. Their details come from the response, or else from
+// the known xApps.
+func mergeXApps(known []derive.XApp, r response, items inventory.Items) (out []derive.XApp) {
+	gone := func(in derive.Instance) bool { return !items[xappItem(in.Endpoint())].State.Held() }
+	listed := r.xapps
+	if r.list == nil {
+		listed = known
 	}
-	missing := func() []derive.XApp { return absent(s.config.Group.View().Routes.Facts.XApps(), list) }
-	down := s.unreachable(ctx, missing())
-	var removed []string
-	defer func() { s.noteRemoved("appmgr", removed) }()
-	for _, x := range missing() { // a web hook may have removed some meanwhile
+	for _, x := range listed {
+		had := len(x.Instances)
+		if x.Instances = slices.DeleteFunc(slices.Clone(x.Instances), gone); len(x.Instances) > 0 || had == 0 {
+			out = append(out, x)
+		}
+	}
+	for _, x := range absent(known, out) {
 		for _, in := range x.Instances {
-			if down[in.Endpoint()] {
-				removed = append(removed, "the unreachable xApp "+x.Name+" ("+in.Endpoint()+")")
-				continue
+			if !gone(in) && checkXApp(in.Endpoint()) == nil {
+				in.Status = unlisted
+				out = withInstance(out, x, in)
 			}
-			in.Status = unlisted
-			list = withInstance(list, x, in)
 		}
 	}
-	return list
-}
-
-// unreachable probes the instances, and returns the endpoints that are certainly down. It uses at most half of the time
-// until ctx's deadline. A probe that times out does not count as down.
-func (s *Sources) unreachable(ctx context.Context, list []derive.XApp) map[string]bool {
-	limit := s.config.Timeout
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = time.Until(deadline)
-	}
-	end := time.Now().Add(limit / 2)
-	ctx, cancel := context.WithDeadline(ctx, end)
-	defer cancel()
-	down := map[string]bool{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, x := range list {
-		for _, in := range x.Instances {
-			wg.Go(func() {
-				failed := !s.config.Reachable(ctx, in.Endpoint()) && time.Now().Before(end)
-				mu.Lock()
-				defer mu.Unlock()
-				down[in.Endpoint()] = failed
-			})
-		}
-	}
-	wg.Wait()
-	return down
+	return out
 }
 
 // withNames fills in the xApp names that a notification omits. An instance goes to the known xApp that contains it, or
@@ -137,9 +110,8 @@ func deployment(known, announced []derive.XApp) derive.Change {
 }
 
 // undeployment returns the changes for an undeployment notification. They remove the announced instances, or all
-// instances of an xApp that is announced by name. If appmgr's list was just read (listRead), the instances on that list
-// stay, because they have registered again since the notification.
-func undeployment(known, announced []derive.XApp, listRead bool) []derive.Change {
+// instances of an xApp that is announced by name. The instances for which registeredAgain returns true stay.
+func undeployment(known, announced []derive.XApp, registeredAgain func(derive.Instance) bool) []derive.Change {
 	leaving := withNames(known, announced)
 	var staying []derive.XApp
 	for _, x := range known {
@@ -150,7 +122,7 @@ func undeployment(known, announced []derive.XApp, listRead bool) []derive.Change
 		}
 		for _, in := range x.Instances {
 			meant := slices.ContainsFunc(announced, isX) || hasInstance(leaving[i].Instances, in)
-			if !meant || listRead && in.Status != unlisted {
+			if !meant || registeredAgain(in) {
 				staying = withInstance(staying, x, in)
 			}
 		}

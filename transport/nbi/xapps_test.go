@@ -54,7 +54,7 @@ func testRunningXAppsOutliveARestartOfAppmgr(t *testing.T) {
 	wantPrograms(t, g, "hw:4560")
 	stopped.Store(true)
 	pull("[]")
-	wantPrograms(t, g)
+	wantPrograms(t, g, "hw:4560") // floe keeps dialing it
 }
 
 func TestWebHookWithoutXAppNameUpdatesSingleInstance(t *testing.T) {
