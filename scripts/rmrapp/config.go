@@ -51,7 +51,7 @@ type Config struct {
 }
 
 // Network is an in-memory network, such as a *memnet.Network. Its connections must
-// also have the AtEOF and WaitWritable methods of a *memnet.Conn.
+// also have the AtEOF, Unread and WaitWritable methods of a *memnet.Conn.
 type Network interface {
 	Listen(network, address string) (net.Listener, error)
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)

@@ -29,6 +29,7 @@ type conn struct {
 // memoryConn is a connection of a [Network]. Its methods replace system calls.
 type memoryConn interface {
 	AtEOF() bool
+	Unread() int
 	WaitWritable(timeout time.Duration) bool
 }
 
@@ -83,6 +84,7 @@ func (c *conn) read(ctx context.Context) {
 
 func (c *conn) drop() {
 	_ = c.nc.Close()
+	defer c.port.turns.leave(c)
 	c.port.mu.Lock()
 	delete(c.port.conns, c)
 	c.port.mu.Unlock()
@@ -107,6 +109,9 @@ func (g *gatedReader) Read(b []byte) (int, error) {
 	for {
 		if err := g.c.pass(g.ctx); err != nil {
 			return 0, err
+		}
+		if limited := g.c.port.turns.next(g.ctx, g.c); limited {
+			b = b[:min(len(b), turnSize)]
 		}
 		n, err := g.c.nc.Read(b)
 		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {

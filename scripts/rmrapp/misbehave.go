@@ -13,11 +13,13 @@ func (a *App) Pause(on bool) { a.setGate(&a.running, on) }
 func (a *App) StopReading(on bool) { a.setGate(&a.reading, on) }
 
 func (a *App) setGate(g *gate, on bool) {
-	g.setClosed(on)
+	r := a.current()
 	if !on {
+		r.control.startTurns()
+		g.setClosed(false)
 		return
 	}
-	r := a.current()
+	g.setClosed(true)
 	for _, p := range []*port{r.data, r.control} {
 		p.each(func(c *conn) { _ = c.nc.SetReadDeadline(time.Unix(1, 0)) }) // interrupt blocked reads
 	}

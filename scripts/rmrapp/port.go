@@ -24,6 +24,7 @@ type port struct {
 	deliver     func(ctx context.Context, c *conn, m *proto.Message)
 	address     string // the listener's address
 	src, srcIP  []byte // the source fields of outgoing messages
+	turns       turns
 
 	mu        sync.Mutex
 	closed    bool

@@ -43,3 +43,10 @@ func (c *Conn) WaitWritable(timeout time.Duration) bool {
 	}
 	return true
 }
+
+// Unread returns the number of bytes that have arrived and were not read yet.
+func (c *Conn) Unread() int {
+	c.changed.L.Lock()
+	defer c.changed.L.Unlock()
+	return c.received.Len()
+}
