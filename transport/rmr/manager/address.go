@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,12 +11,15 @@ import (
 	"floe/fsm"
 )
 
-// addressBook finds apps by control address. It builds its index on first use.
+// addressBook finds apps by control address or data endpoint. It builds each index on first use.
 type addressBook struct {
 	apps      []fsm.App
 	homes     homes
 	index     sync.Once
 	byAddress map[string]*fsm.App
+
+	indexEndpoints sync.Once
+	byEndpoint     map[string][]string
 }
 
 func (b *addressBook) at(address string) *fsm.App {
@@ -40,20 +44,43 @@ func (b *addressBook) alias(c *connState) *fsm.App {
 	return b.at(c.remote)
 }
 
-// Reachable reports whether the app that receives messages at endpoint accepts connections on a control address.
+// receiving returns the names of the apps that receive the messages for a data endpoint.
+func (b *addressBook) receiving(endpoint string) []string {
+	b.indexEndpoints.Do(func() {
+		b.byEndpoint = map[string][]string{}
+		for _, a := range b.apps {
+			for _, e := range slices.Compact(slices.Sorted(slices.Values(endpointsOf(a.Name, a.Control)))) {
+				b.byEndpoint[e] = append(b.byEndpoint[e], a.Name)
+			}
+		}
+	})
+	return b.byEndpoint[endpoint]
+}
+
+// Reachable reports whether the app that receives messages at endpoint is running: it is connected to the node that
+// serves it, or it accepts connections on its data port or a control port. A paused app is connected, but soon accepts
+// no more connections.
 func (m *Manager) Reachable(ctx context.Context, endpoint string) bool {
-	addresses := []string{fsm.ControlAddress(endpoint)}
-	if a, known := m.cfg.Group.View().App(endpoint); known {
+	v, book := m.cfg.Group.View(), m.addresses.Load()
+	addresses := []string{endpoint}
+	if control := fsm.ControlAddress(endpoint); book.at(control) == nil {
+		addresses = append(addresses, control)
+	}
+	for _, name := range book.receiving(endpoint) {
+		a, _ := v.App(name)
+		if m.isConnected(ctx, a) {
+			return true
+		}
 		addresses = append(addresses, a.Control...)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var reached atomic.Bool
 	var wg sync.WaitGroup
-	for _, address := range addresses {
+	for _, address := range slices.DeleteFunc(addresses, m.isManagerAddress) {
 		wg.Go(func() {
-			if r := m.dial(ctx, address); r.err == nil {
-				_ = r.conn.nc.Close()
+			if nc, err := m.connect(ctx, address); err == nil {
+				_ = nc.Close()
 				reached.Store(true)
 				cancel()
 			}
@@ -61,6 +88,19 @@ func (m *Manager) Reachable(ctx context.Context, endpoint string) bool {
 	}
 	wg.Wait()
 	return reached.Load()
+}
+
+func (m *Manager) isConnected(ctx context.Context, a fsm.App) bool {
+	ctx, cancel := context.WithTimeout(ctx, gatherTimeout/4)
+	defer cancel()
+	list, _ := m.appsOf(ctx, a.Node) // if the node does not respond, dialing decides
+	return slices.ContainsFunc(list, func(s AppStatus) bool { return s.Name == a.Name && s.Connected })
+}
+
+func (m *Manager) connect(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.DialTimeout)
+	defer cancel()
+	return m.cfg.Dial(ctx, "tcp", address)
 }
 
 // dial connects to a control address. It refuses a node's own listener and an app's data port, where a table would do
@@ -73,9 +113,7 @@ func (m *Manager) dial(ctx context.Context, address string) dialResult {
 		const hint = "set RMR_CTL_PORT and RMR_RTG_SVC so that the app requests its table"
 		return dialResult{address, nil, fmt.Errorf("%s is a data port: %s", address, hint)}
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.cfg.DialTimeout)
-	defer cancel()
-	nc, err := m.cfg.Dial(ctx, "tcp", address)
+	nc, err := m.connect(ctx, address)
 	if err != nil {
 		return dialResult{address, nil, err}
 	}

@@ -201,6 +201,13 @@ func TestRefusalOfIncompleteTableCountsOnlyForSameID(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer nc.Close()
+			for range 2 { // the checks that the app is reading
+				check, err := l.Accept()
+				if err != nil {
+					t.Fatal(err)
+				}
+				_ = check.Close()
+			}
 			a, answers := newActor(t, nc), recording(t, "table-push-chunked")
 			table, id := a.begins("newrt")
 			if (id == incomplete) != same {

@@ -39,6 +39,9 @@ type Config struct {
 	// Chunk is the size in bytes above which a table is split into several messages, for apps that use a library older
 	// than release 3.8. If zero, only tables over 16 MiB are split.
 	Chunk int
+	// KnownOnly ignores the requests of apps that are neither in the RIC inventory nor listeners, which therefore keep
+	// their seed tables.
+	KnownOnly bool
 	// Expire is how long an app may show no sign of life before it is forgotten, 24 h if zero.
 	Expire time.Duration
 	// Connections limits the open accepted connections, 4096 if zero. Further ones are closed at once.

@@ -194,8 +194,8 @@ func (cc *contentCache) encodeUpdate(from, to *snapshot, d *difference, who audi
 }
 
 func newContent(snap *snapshot, enc *routing.Encoder, full bool, texts [][]byte) *content {
-	c := &content{id: enc.ID, snapshot: snap, full: full, texts: texts}
-	for _, t := range texts {
+	c := &content{id: enc.ID, snapshot: snap, full: full, texts: withoutCount(texts)}
+	for _, t := range c.texts {
 		c.size += len(t)
 	}
 	return c

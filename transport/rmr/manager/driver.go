@@ -12,14 +12,18 @@ import (
 // performs the actions that the session returns. It blocks only on its own app's socket, so a slow app does not delay
 // other apps.
 type driver struct {
-	m       *Manager
-	session *session
-	status  atomic.Pointer[status] // published after each step
+	m         *Manager
+	session   *session
+	status    atomic.Pointer[status] // published after each step
+	published wake.Broadcast         // fires when status has changed
+	// promptAcksNeeded is the value that status.promptAcks must reach before a caller waits for the app again.
+	promptAcksNeeded atomic.Uint64
 
 	requests    chan *tableRequest // holds only the latest request
 	acks        chan ack           // on overflow acknowledgements are dropped, as if the app had not sent them
 	changed     wake.Signal        // the state or the lease has changed
 	overwritten wake.Signal
+	drained     chan *conn // the results of checkDrained
 	done        chan struct{}
 
 	dials  chan dialResult // nil unless a dial is in flight
@@ -32,7 +36,7 @@ func newDriver(m *Manager, name string) *driver {
 	d := &driver{
 		m: m, session: &session{name: name, node: m.node, cfg: &m.cfg, cache: m.cache, lastSeen: time.Now()},
 		requests: make(chan *tableRequest, 1), acks: make(chan ack, 16), done: make(chan struct{}),
-		changed: wake.NewSignal(), overwritten: wake.NewSignal(),
+		changed: wake.NewSignal(), overwritten: wake.NewSignal(), drained: make(chan *conn),
 	}
 	d.status.Store(&status{})
 	return d
@@ -81,6 +85,8 @@ func (d *driver) wait(timer <-chan time.Time) {
 		d.step(registrationCommitted{serial})
 	case <-d.overwritten:
 		d.step(overwritten{})
+	case c := <-d.drained:
+		d.step(drained{c})
 	case <-d.changed:
 	case <-timer:
 	case <-d.m.ctx.Done():
@@ -116,6 +122,7 @@ func (d *driver) step(ev event) {
 	actions := d.session.step(d.inputs(), ev)
 	if d.session.status != *d.status.Load() {
 		d.status.Store(new(d.session.status))
+		d.published.Fire()
 	}
 	for _, a := range actions {
 		d.perform(a)
@@ -149,6 +156,8 @@ func (d *driver) perform(a action) {
 		if started := m.spawn(func() { dials <- m.dial(m.ctx, a.address) }); started {
 			d.dials = dials
 		}
+	case checkDrained:
+		m.spawn(func() { d.checkDrained(a.conn) })
 	case attachConn:
 		a.conn.setOwner(d)
 		if a.startReader {
@@ -184,6 +193,8 @@ func (d *driver) perform(a action) {
 	case reportRefusal:
 		m.counters.refusals.Add(1)
 		m.warnings.WarnOf(name, "app refused a table", "app", name, "what", a.what, "answer", a.text)
+	case reportLostTombstones:
+		m.log.Warn(deletedMEIDsHint, "app", name)
 	case reportMove:
 		m.warnings.WarnOf(name, "app requests from another address: its earlier process is served while it stays connected",
 			"app", name, "peer", a.request.conn.remote, "address", a.request.control, "before", a.before)

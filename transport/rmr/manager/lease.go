@@ -18,6 +18,7 @@ const (
 	renewMethod  = "rtg.renew"   // to the leader: renew my lease; returns the leader's applied index
 	resignMethod = "rtg.resign"  // to the leader: I have stopped pushing
 	resendMethod = "rtg.again"   // to an app's node: send the app the full table
+	awaitMethod  = "rtg.await"   // to an app's node: return once the app has acknowledged this version
 	batchMethod  = "apps.update" // to the leader: commit this batch with yours
 	appsMethod   = "rtg.apps"    // to any node: return the status of your apps
 )

@@ -47,7 +47,8 @@ type Manager struct {
 	acks          ackQueue
 	cache         *contentCache
 	snapshot      atomic.Pointer[snapshot] // nil until there is a table
-	snapshotIndex atomic.Uint64            // log index of the view that snapshot was built from
+	snapshotIndex atomic.Uint64            // snapshot was built from a view of at least this log index
+	refreshing    sync.Mutex               // held while a snapshot is built
 	counters      counters
 
 	leased      atomic.Bool // this node is one of the leaseholders
@@ -91,6 +92,7 @@ func New(cfg Config) *Manager {
 	cfg.Group.Handle(renewMethod, m.handleRenew)
 	cfg.Group.Handle(resignMethod, m.handleResign)
 	cfg.Group.Handle(resendMethod, m.handleResend)
+	cfg.Group.Handle(awaitMethod, m.handleAwait)
 	cfg.Group.Handle(appsMethod, m.handleApps)
 	return m
 }

@@ -347,7 +347,7 @@ func TestVersionWithoutVisibleChangeIsNotPushed(t *testing.T) {
 // deleted, and their tombstones dropped.
 func TestMEIDDeletedBeforeRegistrationIsRemovedFromApp(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newFakeNode(t)
+		g := newFakeCluster(t, fsm.Version5, 1) // which drops even a single tombstone
 		m := serve(t, g, func(c *Config) { c.AckTimeout, c.Lease = 100*time.Millisecond, shortLease })
 		g.load(t, "mse|100|-1|a:1", "mme_ar|o:1|m1 m2")
 		g.setQuorum(false)

@@ -51,9 +51,19 @@ func (m *Manager) handleRequest(c *conn, frame []byte, msg *proto.Message) error
 		_ = c.nc.Close() // the app's next connection may resolve to another node
 		return fmt.Errorf("table request from %s: this node belongs to no cluster", name)
 	}
+	v, control, repeated := m.cfg.Group.View(), controlAddresses(c, msg), c.app != ""
 	c.app = name
+	switch {
+	case v.Distribution.Standby:
+		_ = c.nc.Close() // the app's next connection may lead to the route manager in charge
+		return nil
+	case m.cfg.KnownOnly && !isKnown(v, name, control):
+		if !repeated {
+			m.warnings.WarnOf(name, "app is not registered, and stays on its seed table until it is", "app", name)
+		}
+		return nil
+	}
 	m.counters.requests.Add(1)
-	control := controlAddresses(c, msg)
 	posted := m.post(m.sessionName(name, control), &tableRequest{c, control})
 	if !posted {
 		return fmt.Errorf("table request from %s: %d apps are already served", name, m.cfg.Apps)

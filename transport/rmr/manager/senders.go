@@ -2,7 +2,6 @@ package manager
 
 import (
 	"maps"
-	"net"
 	"slices"
 
 	"floe/fsm"
@@ -78,30 +77,12 @@ func (s *senders) lostAny(old *senders) bool {
 	return false
 }
 
-// matching returns the sender names that refer to an app. A sender matches if it is the app's name, or if it combines
-// the host of a control address with the port in the app's name.
+// matching returns the sender names that refer to an app.
 func (s *senders) matching(name string, control []string) []string {
 	if len(s.all) == 0 {
 		return nil
 	}
-	var out []string
-	add := func(sender string) {
-		if s.all[sender] {
-			out = append(out, sender)
-		}
-	}
-	name = endpointOf(name)
-	add(name)
-	_, port, err := net.SplitHostPort(name)
-	if err != nil {
-		return out
-	}
-	for _, c := range control {
-		if host, _, err := net.SplitHostPort(c); err == nil {
-			add(net.JoinHostPort(host, port))
-		}
-	}
-	return out
+	return slices.DeleteFunc(endpointsOf(name, control), func(sender string) bool { return !s.all[sender] })
 }
 
 // restricts reports whether key has sender-restricted entries.

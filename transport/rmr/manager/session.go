@@ -31,6 +31,7 @@ type session struct {
 	// handedOver is the app's fsm.App.Assigned value at the time when this node began to hand the app over. The session
 	// does not push while that assignment is current. See returnHome.
 	handedOver uint64
+	switched   uint64 // the last fsm.Distribution.Switched that the session has seen
 
 	// These flags record pushes that may have overwritten a table from the app's next node. See onStop.
 	pushedWithoutLease bool // a table was sent without a committed registration or a valid lease
@@ -136,6 +137,7 @@ type (
 		written int
 		err     error
 	}
+	drained               struct{ conn *conn } // the outcome of checkDrained
 	connLost              struct{}
 	overwritten           struct{} // another node may have pushed to the app
 	registrationStored    struct{}
@@ -152,6 +154,8 @@ type (
 	// exit reports that this node no longer serves the app.
 	exit    struct{}
 	dialApp struct{ address string }
+	// checkDrained waits until the peer of a dialed connection has emptied its other sockets.
+	checkDrained struct{ conn *conn }
 	// attachConn directs a connection's acknowledgements to this session. A newly dialed one also needs a reader.
 	attachConn struct {
 		conn        *conn
@@ -195,8 +199,9 @@ type (
 		app fsm.App
 		to  string
 	}
-	reportTimeout struct{}
-	reportRefusal struct{ what, text string }
+	reportTimeout        struct{}
+	reportLostTombstones struct{}
+	reportRefusal        struct{ what, text string }
 	// reportMove logs that the app has requested from other control addresses than before.
 	reportMove struct {
 		request *tableRequest
@@ -237,6 +242,10 @@ func (s *session) step(in *inputs, ev event) []action {
 		s.onDialResult(in, ev)
 	case writeResult:
 		s.onWriteResult(in, ev)
+	case drained:
+		if ev.conn == s.conn {
+			s.conn.drain = drainState{done: true}
+		}
 	case connLost:
 		s.disconnect(in, closeNow, "connection lost")
 	case overwritten:
@@ -304,7 +313,13 @@ func (s *session) takeOver(in *inputs) {
 	s.progress = progress{partialTablePossible: s.cfg.Chunk > 0, lateTablePossible: a.Before != ""}
 	s.retry = retryState{}
 	s.dialer = dialState{inFlight: s.dialer.inFlight, next: s.dialer.next}
-	s.status = status{address: first(a.Control), acked: a.Acked}
+	s.status = status{address: first(a.Control), acked: a.Acked, promptAcks: s.status.promptAcks}
+	s.switched = in.view.Distribution.Switched
+	// Tombstones wait only for the apps in the state, and this process may have got a table before it was added.
+	if pruned := in.view.Routes.FirstPruned; pruned != 0 && pruned < a.Serial && a.Acked == 0 {
+		s.status.mayHoldDeleted = true
+		s.emit(reportLostTombstones{})
+	}
 }
 
 // onRequest handles a table request. A request on a new connection may come from a restarted process, so the session
@@ -323,7 +338,8 @@ func (s *session) onRequest(in *inputs, r *tableRequest) {
 	s.serial, s.control, s.listenOnly = 0, r.control, false
 	s.pushedOnDialedConn, s.dialer.portClosed = false, false
 	s.progress, s.retry = progress{}, retryState{}
-	s.status = status{address: first(r.control), connected: true}
+	s.status = status{address: first(r.control), connected: true, promptAcks: s.status.promptAcks}
+	s.switched = in.view.Distribution.Switched
 	s.register(in)
 }
 
@@ -400,7 +416,7 @@ func (s *session) disconnect(in *inputs, mode closeMode, reason string) {
 	s.becomeDisconnected()
 	s.dialer.at = in.now.Add(s.dialer.delay)
 	s.retry.timeouts, s.retry.repeatAt = 0, time.Time{}
-	s.status.connected, s.status.err = false, reason
+	s.status.connected, s.status.err, s.status.alias = false, reason, ""
 	if s.reg != nil && s.progress.lastSent == nil {
 		s.endRegistration() // the app has no table, so it will request again
 	}

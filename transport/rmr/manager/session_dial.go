@@ -46,6 +46,7 @@ type connState struct {
 	ackDue    time.Time // the deadline of the oldest unacknowledged table, or zero
 	source    ackSource // from the last acknowledgement
 	deltas    deltaTrial
+	drain     drainState
 }
 
 // ackSource holds the two source fields of an acknowledgement, which name the app's control port.
@@ -64,7 +65,7 @@ func (c *connState) confirm() { c.confirmed, c.missedAck, c.ackDue = true, false
 func (s *session) dial(in *inputs) time.Duration {
 	d := &s.dialer
 	switch {
-	case d.inFlight || !s.mayPush(in) || len(s.control) == 0:
+	case d.inFlight || !s.mayPush(in) || len(s.control) == 0 || s.unwanted(in):
 		return idleWait
 	case d.roundFailed:
 		d.roundFailed = false
@@ -129,6 +130,7 @@ func (s *session) onDialResult(in *inputs, r dialResult) {
 	}
 	if r.err == nil || r.address == first(s.control) {
 		s.dialer.portClosed = errors.Is(r.err, syscall.ECONNREFUSED)
+		s.status.mayHoldDeleted = s.status.mayHoldDeleted && !s.dialer.portClosed // the process has ended
 	}
 	if r.err != nil {
 		if s.state == stateDisconnected {
@@ -193,6 +195,8 @@ func (s *session) forgetIfGone(in *inputs) {
 	switch {
 	case in.now.Sub(s.lastSeen) >= s.cfg.Expire:
 		reason = "no sign of life for " + s.cfg.Expire.String()
+	case s.unwanted(in):
+		reason = "it is not in the RIC inventory"
 	case s.dialer.delay > 0 && s.superseded(in): // all its addresses have been tried
 		reason = "unreachable, and another process has its name"
 	default:

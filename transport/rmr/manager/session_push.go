@@ -97,6 +97,11 @@ type deltaTrial struct {
 func (t *deltaTrial) open() bool { return t.id != "" && !t.passed }
 
 func (s *session) onTick(in *inputs, t tick) {
+	if switched := in.view.Distribution.Switched; switched != s.switched {
+		// In standby another route manager sends tables, and floe does not look for signs of life.
+		s.switched, s.lastSeen, s.progress.lateTablePossible = switched, in.now, true
+		s.invalidate()
+	}
 	next := idleWait
 	for p := &s.progress; len(p.resendAt) > 0; p.resendAt = p.resendAt[1:] {
 		if in.now.Before(p.resendAt[0]) {
@@ -122,6 +127,9 @@ func (s *session) onTick(in *inputs, t tick) {
 func (s *session) invalidate() {
 	s.progress.base, s.retry.repeatAt = nil, time.Time{}
 	s.progress.partialTablePossible = s.progress.partialTablePossible || s.cfg.Chunk > 0
+	if s.conn != nil {
+		s.conn.drain.done = false
+	}
 	switch s.state {
 	case stateSynced:
 		s.becomeStale()
@@ -132,6 +140,9 @@ func (s *session) invalidate() {
 
 // sendIfDue dials or pushes if the app needs a table and may get one. It returns the time until the next check.
 func (s *session) sendIfDue(in *inputs) time.Duration {
+	if in.view.Distribution.Standby {
+		return idleWait
+	}
 	s.forgetIfGone(in)
 	snap, requested := in.snapshot, s.state == stateRequested
 	switch {
@@ -147,6 +158,7 @@ func (s *session) sendIfDue(in *inputs) time.Duration {
 			s.mirror(other)
 			return idleWait
 		}
+		s.status.alias = ""
 	}
 	if requested {
 		if delay := s.reg.responseDelay(in); delay > 0 {
@@ -174,6 +186,7 @@ func (s *session) sendIfDue(in *inputs) time.Duration {
 // mirror copies the acknowledged version of another app to this listen-only app, because both names refer to the same
 // process.
 func (s *session) mirror(other *fsm.App) {
+	s.status.alias = other.Name
 	// A table that this session has already sent may have overwritten a newer table from the other app's session.
 	if s.progress.lastSent != nil {
 		s.progress.lastSent = nil
@@ -224,7 +237,12 @@ func (s *session) send(in *inputs, c *content) time.Duration {
 		// An app with an incomplete table sends a refusal for it when the next table starts. The app can respond only
 		// once per message, so the start record is sent separately, and the rest can then be acknowledged.
 		end := bytes.IndexByte(texts[0], '\n') + 1
-		texts = [][]byte{texts[0][:end], texts[0][end:]}
+		texts = withoutCount([][]byte{texts[0][:end], texts[0][end:]})
+	}
+	if len(texts) > 1 || s.cfg.Chunk > 0 {
+		if wait := s.awaitDrain(in); wait > 0 {
+			return wait
+		}
 	}
 	// An app that was redialed may have restarted, and may be about to send a request. Wait for that request, because
 	// the messages of this table must not interleave with those of the response.
@@ -383,6 +401,9 @@ func (s *session) onAck(in *inputs, a ack) {
 	}
 	s.retry.refusals, s.dialer.delay = 0, 0
 	s.dialer.backoff.Reset()
+	if in.now.Sub(s.status.sentAt) <= promptAck {
+		s.status.promptAcks++
+	}
 	if p.overwritten {
 		s.becomeStale()
 	} else {

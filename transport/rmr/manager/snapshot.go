@@ -51,16 +51,24 @@ const (
 	maxSnapshotInterval = time.Second
 )
 
+// refreshSnapshot brings the snapshot up to the current view, and returns both.
+func (m *Manager) refreshSnapshot() (*fsm.View, *snapshot) {
+	m.refreshing.Lock()
+	defer m.refreshing.Unlock()
+	v := m.cfg.Group.View()
+	snap := newSnapshot(m.snapshot.Load(), v, m.node)
+	m.snapshot.Store(snap)
+	return v, snap
+}
+
 // follow updates the snapshot and the sessions whenever the state changes, until ctx is done.
 func (m *Manager) follow(ctx context.Context) {
 	last := &fsm.View{}
+	var old *snapshot
 	for ctx.Err() == nil {
 		changed := m.cfg.Group.Changed()
 		began := time.Now()
-		v := m.cfg.Group.View()
-		old := m.snapshot.Load()
-		snap := newSnapshot(old, v, m.node)
-		m.snapshot.Store(snap)
+		v, snap := m.refreshSnapshot()
 		before, from := m.snapshotIndex.Swap(v.Index), m.lease.start()
 		switch {
 		case v.Index < before:
@@ -72,7 +80,7 @@ func (m *Manager) follow(ctx context.Context) {
 			m.applyPlacement(v)
 			m.resendAfterReturn(v, last.Distribution.Out)
 		}
-		last = v
+		last, old = v, snap
 		rest := idleWait
 		cached := m.cache.sweep(snap, began)
 		if cached || m.Stats().Sessions > 0 {

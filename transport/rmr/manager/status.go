@@ -28,7 +28,7 @@ type AppStatus struct {
 	Error string `json:"error"`
 	// Connected reports whether the serving node has a connection to the app.
 	Connected bool `json:"connected"`
-	// State is "current", "behind", "no-table" or "unreachable". Only AllApps sets it.
+	// State is "current", "behind", "no-table", "unreachable" or "standby". Only AllApps sets it.
 	State string `json:"state,omitempty"`
 	// SentAt and AckedAt are the times of the last push and acknowledgement, or zero if this node has seen none.
 	SentAt  time.Time `json:"sent_at,omitzero"`
@@ -42,6 +42,10 @@ type status struct {
 	sent, acked     uint64
 	sentAt, ackedAt time.Time
 	err             string
+
+	alias          string // the app whose progress this listen-only app mirrors
+	promptAcks     uint64 // the number of tables that were acknowledged within promptAck
+	mayHoldDeleted bool   // the app may hold deleted MEIDs whose tombstones were dropped
 }
 
 // Apps returns the apps that this node serves, sorted by name.
@@ -84,13 +88,15 @@ func (a *AppStatus) merge(s status, now time.Time) {
 	}
 }
 
-func (a *AppStatus) state(version uint64) string {
+func (a *AppStatus) state(v *fsm.View) string {
 	switch {
+	case v.Distribution.Standby:
+		return "standby"
 	case !a.Connected && a.Error != "":
 		return "unreachable"
 	case a.VersionAcked == 0:
 		return "no-table"
-	case a.VersionAcked < version:
+	case a.VersionAcked < v.TableVersion():
 		return "behind"
 	}
 	return "current"
@@ -123,7 +129,7 @@ func (m *Manager) AllApps(ctx context.Context) []AppStatus {
 				st.Error = fmt.Sprintf("node %s does not answer: %v", a.Node, err)
 			}
 		}
-		st.State = st.state(v.TableVersion())
+		st.State = st.state(v)
 		out = append(out, st)
 	}
 	slices.SortFunc(out, func(a, b AppStatus) int { return strings.Compare(a.Name, b.Name) })
@@ -141,11 +147,7 @@ func (m *Manager) gather(ctx context.Context, v *fsm.View) (reported map[string]
 		}
 		called[a.Node] = true
 		wg.Go(func() {
-			var list []AppStatus
-			b, err := m.cfg.Group.Call(ctx, a.Node, appsMethod, nil)
-			if err == nil {
-				err = json.Unmarshal(b, &list)
-			}
+			list, err := m.appsOf(ctx, a.Node)
 			mu.Lock()
 			defer mu.Unlock()
 			failed[a.Node] = err
@@ -156,6 +158,15 @@ func (m *Manager) gather(ctx context.Context, v *fsm.View) (reported map[string]
 	}
 	wg.Wait()
 	return reported, failed
+}
+
+// appsOf returns the status of the apps that a node serves.
+func (m *Manager) appsOf(ctx context.Context, node string) (list []AppStatus, err error) {
+	b, err := m.cfg.Group.Call(ctx, node, appsMethod, nil)
+	if err == nil {
+		err = json.Unmarshal(b, &list)
+	}
+	return list, err
 }
 
 type counters struct {
@@ -193,7 +204,7 @@ func Problems(v *fsm.View) []string {
 		all = append(all, "there are RANs but no routes, so no table is sent: use --nbi-config, --routes-file or floe routes load")
 	}
 	for _, a := range v.Apps {
-		if a.Dialed && a.Acked == 0 {
+		if a.Dialed && a.Acked == 0 && !v.Distribution.Standby {
 			waiting = append(waiting, a.Name)
 		}
 	}
@@ -215,7 +226,7 @@ func (m *Manager) Problems() []string {
 			}
 		}
 	}
-	if len(lost) == 0 {
+	if len(lost) == 0 || v.Distribution.Standby {
 		return nil
 	}
 	return []string{"RMR applications of the RIC are unreachable (see floe routes apps): " + brief.Join(lost, ", ")}

@@ -1,0 +1,110 @@
+package manager
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/fsm"
+)
+
+const (
+	// maxAwait limits how long a node waits for the acknowledgements of its apps on behalf of a caller.
+	maxAwait = 500 * time.Millisecond
+	// promptAck is how soon an app that missed a wait must acknowledge a table to be awaited again.
+	promptAck = 250 * time.Millisecond
+)
+
+// awaitRequest is the body of awaitMethod.
+type awaitRequest struct {
+	Apps    []string      `json:"apps"`
+	Version uint64        `json:"version"`
+	Within  time.Duration `json:"within"`
+	// Aliased is set if the apps stand in for listen-only apps. It prevents a loop.
+	Aliased bool `json:"aliased,omitempty"`
+}
+
+// AwaitE2Ts returns once the connected E2 terminations have acknowledged a table version, when ctx is done, or after
+// 500 ms. One that is too slow is not awaited again until it has acknowledged a table promptly.
+func (m *Manager) AwaitE2Ts(ctx context.Context, version uint64) {
+	v, book := m.cfg.Group.View(), m.addresses.Load()
+	if v.Distribution.Standby {
+		return
+	}
+	var apps []string
+	for _, endpoint := range v.Routes.Facts.E2TAddresses() {
+		apps = append(apps, book.receiving(endpoint)...)
+	}
+	m.await(ctx, v, awaitRequest{Apps: apps, Version: version})
+}
+
+// await passes a request to the nodes that serve its apps.
+func (m *Manager) await(ctx context.Context, v *fsm.View, r awaitRequest) {
+	ctx, cancel := context.WithTimeout(ctx, maxAwait)
+	defer cancel()
+	deadline, _ := ctx.Deadline()
+	byNode := map[string][]string{}
+	for _, name := range r.Apps {
+		if a, _ := v.App(name); a.Node != "" {
+			byNode[a.Node] = append(byNode[a.Node], name)
+		}
+	}
+	var wg sync.WaitGroup
+	for node, apps := range byNode {
+		// The other node gives up a little earlier, so that it has noted a slow app before the caller's next request.
+		body, _ := json.Marshal(awaitRequest{apps, r.Version, time.Until(deadline) * 19 / 20, r.Aliased})
+		wg.Go(func() {
+			if _, err := m.cfg.Group.Call(ctx, node, awaitMethod, body); err != nil {
+				m.log.Debug("could not wait for acknowledgements", "node", node, "error", err)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// handleAwait handles awaitMethod.
+func (m *Manager) handleAwait(ctx context.Context, _ string, body []byte) ([]byte, error) {
+	var r awaitRequest
+	if err := json.Unmarshal(body, &r); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(r.Within, maxAwait))
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, name := range r.Apps {
+		d := m.driver(name)
+		if d == nil {
+			continue
+		}
+		if alias := d.status.Load().alias; alias != "" && !r.Aliased {
+			other := awaitRequest{Apps: []string{alias}, Version: r.Version, Aliased: true}
+			wg.Go(func() { m.await(ctx, m.cfg.Group.View(), other) })
+		} else {
+			wg.Go(func() { d.await(ctx, r.Version) })
+		}
+	}
+	wg.Wait()
+	return nil, nil
+}
+
+// await waits for the app to acknowledge version. The app's table does not wait for the next regular snapshot.
+func (d *driver) await(ctx context.Context, version uint64) {
+	for pushed := false; ; {
+		published, changed := d.published.Next(), d.m.cfg.Group.Changed()
+		s := d.status.Load()
+		if s.acked >= version || !s.connected || s.promptAcks < d.promptAcksNeeded.Load() {
+			return
+		}
+		if !pushed && d.m.cfg.Group.View().TableVersion() >= version {
+			pushed = true
+			d.m.refreshSnapshot()
+			d.changed.Notify()
+		}
+		if !wake.On(ctx, published, changed) {
+			d.promptAcksNeeded.Store(s.promptAcks + 1)
+			return
+		}
+	}
+}

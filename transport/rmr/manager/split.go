@@ -1,0 +1,102 @@
+package manager
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"floe/cluster/wake"
+)
+
+// This file protects apps from split tables that arrive on two connections at once. See "Split tables" in DESIGN.md.
+
+const (
+	// drainTime is how long a running app is given to empty its other sockets. The library's reader thread only copies
+	// messages to a queue, so a full socket takes it a few milliseconds.
+	drainTime = 250 * time.Millisecond
+	// libraryQueue is the number of messages that this queue holds. The library drops further ones.
+	libraryQueue = 4095
+)
+
+// withoutCount removes the count from the end record of a split table. If another table has interrupted this one, the
+// library ignores an end record without a count, and crashes on one with a count. Only updatert is safe either way.
+//
+// A table that could overflow the library's queue keeps its count, which alone would show that messages were dropped.
+func withoutCount(texts [][]byte) [][]byte {
+	n := len(texts)
+	if n < 2 || n > libraryQueue || bytes.HasPrefix(texts[0], []byte("updatert")) {
+		return texts
+	}
+	last := texts[n-1]
+	return append(texts[:n-1:n-1], slices.Concat(last[:bytes.LastIndexByte(last, '|')], []byte("\n")))
+}
+
+// drainState records whether the app on a dialed connection has read what earlier connections sent to it.
+type drainState struct {
+	done     bool
+	checking bool
+	overdue  time.Time // when the check has taken so long that the peer may not be the app
+}
+
+// awaitDrain returns how long a table must still wait for the app to empty its other sockets.
+func (s *session) awaitDrain(in *inputs) time.Duration {
+	c := s.conn
+	switch d := &c.drain; {
+	case c.accepted || d.done:
+		return 0
+	case !d.checking:
+		d.checking, d.overdue = true, in.now.Add(s.cfg.AckTimeout)
+		s.emit(checkDrained{c})
+		return s.cfg.AckTimeout
+	case in.now.Before(d.overdue):
+		return d.overdue.Sub(in.now)
+	}
+	s.status.err = "it is not reading, so its table is held back"
+	if c.missedAck = true; c.suspect() {
+		return s.dial(in)
+	}
+	return idleWait
+}
+
+// checkDrained sends c to d.drained once its peer has been reading for drainTime. It gives up when c closes.
+func (d *driver) checkDrained(c *conn) {
+	ctx, cancel := context.WithCancel(d.m.ctx)
+	defer cancel()
+	d.m.spawn(func() {
+		wake.On(ctx, c.done, d.done)
+		cancel()
+	})
+	for ; ctx.Err() == nil; wake.After(ctx, readTime) {
+		if d.m.isReading(ctx, c.remote) && wake.After(ctx, drainTime) && d.m.isReading(ctx, c.remote) {
+			select {
+			case d.drained <- c:
+			case <-ctx.Done():
+			}
+			return
+		}
+	}
+}
+
+// isReading opens a connection, closes its sending side, and waits for the peer to close the other. The kernel of a
+// paused app accepts connections and data, but only a running app closes. No message is sent, because any table record
+// would disturb an open table, and some apps cannot acknowledge.
+func (m *Manager) isReading(ctx context.Context, address string) bool {
+	nc, err := m.connect(ctx, address)
+	if err != nil {
+		return false
+	}
+	defer nc.Close()
+	defer context.AfterFunc(ctx, func() { _ = nc.Close() })()
+	half, ok := nc.(interface{ CloseWrite() error })
+	if !ok {
+		return true // the connections of a custom Config.Dial may offer no way to find out
+	}
+	if half.CloseWrite() != nil {
+		return false
+	}
+	_, err = nc.Read(make([]byte, 1))
+	return errors.Is(err, io.EOF)
+}

@@ -1,0 +1,118 @@
+package manager
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/routing"
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/rmrapp"
+)
+
+func routesTo(endpoint string, count int) (lines []string) {
+	for i := range count {
+		lines = append(lines, fmt.Sprintf("mse|%d|-1|%s", 1000+i, endpoint))
+	}
+	return lines
+}
+
+func splitAt4KiB(c *Config) { c.Chunk = 4096 }
+
+func TestPausedAppSurvivesTakeoverWithSplitTableInItsSocket(t *testing.T) {
+	for _, pause := range []time.Duration{5 * time.Second, 16 * time.Second, 5 * time.Minute} {
+		memnet.Run(t, pause.String(), func(t *testing.T) {
+			g, long := newFakeNode(t), strings.Repeat("x", 40)
+			g.load(t, routesTo(long+":1", 600)...)
+			old := serve(t, g, splitAt4KiB)
+			a := start(t, old.address, func(c *rmrapp.Config) { c.Forgiving = false })
+			routed(t, a, 1000, long+":1")
+			time.Sleep(time.Second)
+			a.Pause(true)
+			g.load(t, routesTo(long+":2", 600)...)
+			time.Sleep(time.Second / 2)
+			old.halt()
+			g.load(t, routesTo(long+":3", 600)...)
+			next := serve(t, g, splitAt4KiB, func(c *Config) { c.Expire = time.Minute })
+			time.Sleep(pause)
+			if got := next.Apps()[0].Error; strings.Contains(got, "not reading") != (pause > 10*time.Second) {
+				t.Errorf("error while paused: %q", got)
+			}
+			a.Pause(false)
+			time.Sleep(time.Second)
+			for mtype := range int32(600) {
+				if got := routeOf(a, 1000+mtype); got != long+":3" {
+					t.Errorf("type %d goes to %q", 1000+mtype, got)
+					break
+				}
+			}
+			noFaults(t, a)
+		})
+	}
+}
+
+func TestSplitTableFindsTheAppBehindAnAddressThatNeverReads(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, a := newFakeNode(t), start(t, "")
+		g.load(t, "mse|100|-1|a:1")
+		g.must(t, fsm.RegisterApp{Name: a.ID(), Node: "n1", Control: []string{memnet.Listen(t).Addr().String(), a.ControlAddress()}})
+		serve(t, g, splitAt4KiB)
+		routed(t, a, 100, "a:1")
+	})
+}
+
+// interleave calls f with every merge of a and b that keeps their order.
+func interleave(done, a, b [][]byte, f func([][]byte)) {
+	if len(a) == 0 || len(b) == 0 {
+		f(slices.Concat(done, a, b))
+		return
+	}
+	interleave(append(slices.Clip(done), a[0]), a[1:], b, f)
+	interleave(append(slices.Clip(done), b[0]), a, b[1:], f)
+}
+
+// A network can deliver the rest of a dead node's table at any time.
+func TestNoInterleavingOfTwoTablesCrashesTheLibrary(t *testing.T) {
+	g, cache := newFakeNode(t), newContentCache("n1", 48)
+	load := func(lines ...string) *snapshot { g.load(t, lines...); return newSnapshot(nil, g.View(), "n1") }
+	first, second := load(routesTo("a:1", 3)...), load(routesTo("b:1", 4)...)
+	third := load("updatert|start", "mme_ar|o:1|m1", "mme_ar|o:2|m2", "mme_ar|o:3|m3")
+	tables := [][][]byte{
+		newContentCache("n2", 0).table(first, audience{}, nil).texts,
+		cache.table(third, audience{}, nil).texts,
+		cache.update(first, second, audience{}).texts,
+		cache.update(second, third, audience{}).texts,
+	}
+	h := sessionIn(t, stateStale) // this one sends its start record separately
+	h.progress.partialTablePossible, h.conn.drain.done = true, true
+	tables = append(tables, h.step(&h.in, tick{})[0].(writeTable).texts)
+	for _, a := range tables {
+		for _, b := range tables {
+			interleave(tables[0], a, b, func(texts [][]byte) {
+				var r routing.Reader
+				for _, text := range texts {
+					if _, err := r.Push(string(text)); errors.As(err, new(*routing.CrashError)) {
+						t.Fatalf("%v in %q", err, texts)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestCountStaysIfItIsSafeOrMessagesCouldBeDropped(t *testing.T) {
+	for _, c := range []struct {
+		word     string
+		messages int
+		want     string
+	}{{"newrt", 1, "|7"}, {"newrt", libraryQueue, ""}, {"newrt", libraryQueue + 1, "|7"}, {"updatert", 2, "|7"}} {
+		texts := withoutCount(slices.Repeat([][]byte{[]byte(c.word + "|end|7\n")}, c.messages))
+		if got := string(texts[c.messages-1]); got != c.word+"|end"+c.want+"\n" {
+			t.Errorf("%+v: ends with %q", c, got)
+		}
+	}
+}
