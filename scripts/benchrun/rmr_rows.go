@@ -55,6 +55,12 @@ func rmrRows(seconds float64) []row {
 			targets: []target{{metric: reachP99, limit: 1000}, {metric: failoverP99, limit: 3000}},
 		})
 	}
+	for _, apps := range []int{5, 50} {
+		all = append(all, row{
+			name: "subscriptions, " + counted(apps, "application"), table: subscriptionTable, floeOnly: true,
+			runner: ricSubscriptions{apps}, targets: []target{{metric: lostIndications}},
+		})
+	}
 	return all
 }
 
