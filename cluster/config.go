@@ -137,6 +137,8 @@ type Config struct {
 	NonVoter bool
 	// Instance is the IceStorm instance name (the category of Ice identities), used if this node bootstraps a cluster.
 	Instance string
+	// RouteStandby sets [fsm.Init.Standby] if this node bootstraps a cluster.
+	RouteStandby bool
 
 	// Timing is LAN when zero.
 	Timing Timing
@@ -186,6 +188,7 @@ func (c Config) membership() membership.Settings {
 	return membership.Settings{
 		Join: c.Join, BootstrapExpect: c.BootstrapExpect, Rejoin: c.Rejoin, NonVoter: c.NonVoter,
 		JoinByToken: c.JoinByToken, JoinToken: c.JoinToken, Program: c.Program, Instance: c.Instance,
+		RouteStandby: c.RouteStandby,
 	}
 }
 

@@ -370,6 +370,8 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	do("POST", "/v1/routes/listeners", `{"addresses":["127.0.0.1:1"]}`)
 	do("GET", "/v1/routes/listeners", "")
 	do("DELETE", "/v1/routes/listeners", `{"addresses":["127.0.0.1:1"]}`)
+	do("POST", "/v1/routes/standby", `{"on":false}`)
+	do("GET", "/v1/routes/standby", "")
 	do("POST", "/v1/routes/relay", `{"on":true,"mtype":7}`)
 	do("POST", "/v1/revert", `{"to":5,"check":true}`)
 	do("POST", "/v1/import/icestorm", `{"instance":"IceStorm","topics":["Old"],"receivers":[],"check":true}`)

@@ -27,7 +27,7 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"replicas=0": "replicas", "replicaCount=5": "replicaCount", "autoRemove=5s": "autoRemove",
 		"secrets.tls=a": "requires secrets.gossip", "ric.config=x": "requires ric.enabled",
 		"stopWaitSeconds=-1": "stopWaitSeconds", "recover=floe-0": "helm template only",
-		"recover=other-0": "must name a pod",
+		"recover=other-0": "must name a pod", "ric.standby=true": "requires ric.enabled",
 	} {
 		upgrade := fmt.Sprint("--is-upgrade=", value == "recover=floe-0")
 		_, err := helm(t, "template", chart, upgrade, "--set", value)
@@ -108,6 +108,19 @@ func TestChartKeepsJobsOutOfServicesAndTheBudget(t *testing.T) {
 	for name, o := range objects {
 		if o.selects(labels) {
 			t.Errorf("%s selects the Job's pod", name)
+		}
+	}
+}
+
+func TestChartInStandbyTakesNoNameOfRtmgr(t *testing.T) {
+	t.Parallel()
+	text, err := helm(t, "template", chart, "-f", chart+"/values-ric.yaml", "--set", "ric.config=x,ric.standby=true,ric.knownOnly=true")
+	must(t, err)
+	for part, want := range map[string]int{
+		"- --rtg-standby\n": 1, "- --rtg-known-only\n": 1, "service-ricplt-rtmgr": 0, "configmap-ricplt-rtmgr-rtmgrcfg-standby": 2,
+	} {
+		if got := strings.Count(text, part); got != want {
+			t.Errorf("%q appears %d times, want %d", part, got, want)
 		}
 	}
 }

@@ -296,11 +296,14 @@ data:
 	page := n.page("Replace rtmgr in a RIC")
 	for i, command := range page.commands {
 		command = strings.Replace(command, "-n ricplt", "-n "+n.name, 1)
-		page.commands[i] = strings.Replace(command, " --wait", " --wait --set replicas=1", 1)
+		command = strings.Replace(command, "service-ricplt-rtmgr-http", "127.0.0.1", 1) // this rtmgr has no pod
+		page.commands[i] = strings.Replace(command, "install floe", "install floe --set replicas=1", 1)
 	}
-	page.run("get configmap", "uninstall r4-rtmgr", "install floe", "routes apps")
+	page.run("get configmap", "install floe", "import rtmgr", "routes compare",
+		"uninstall r4-rtmgr", "standby off", "upgrade floe", "routes apps")
 	var rmr *rmrTraffic
 	if n.local {
+		n.must("exec", "floe-0", "--", "floe", "routes", "listeners", "add", isolationIP) // no appmgr knows the requester
 		rmr = startRMR(t, n.get("service/service-ricplt-rtmgr-rmr", "{.spec.clusterIP}"),
 			n.get("service/service-ricplt-rtmgr-http", "{.spec.clusterIP}"))
 	}

@@ -41,7 +41,7 @@ func (s *appService) list(ctx context.Context, _ *http.Request) ([]api.App, erro
 // forget removes an application's registration and its RIC subscriptions.
 func (s *appService) forget(ctx context.Context, r *http.Request) (api.ForgottenApp, error) {
 	q := queryOf(r)
-	out := api.ForgottenApp{Name: q.Get("name"), Subscriptions: []int32{}}
+	out := api.ForgottenApp{Name: q.Get("name")}
 	v, err := s.replica.view(ctx)
 	if err != nil {
 		return out, err
@@ -49,12 +49,7 @@ func (s *appService) forget(ctx context.Context, r *http.Request) (api.Forgotten
 	app, known := v.App(out.Name)
 	out.Registered = known && !app.Dialed
 	var changes []derive.Change
-	for _, sub := range v.Routes.Facts.Subscriptions() {
-		if slices.Contains(sub.Endpoints, out.Name) {
-			out.Subscriptions = append(out.Subscriptions, sub.SubID)
-			changes = append(changes, derive.Change{Kind: derive.Unsubscribe, SubID: sub.SubID, Endpoint: out.Name})
-		}
-	}
+	changes, out.Subscriptions = forgetting(v.Routes.Facts, out.Name)
 	switch {
 	case !known && len(changes) == 0:
 		return out, errorf(api.NotFound, "no RMR application is named %q; floe routes apps lists them", out.Name)
@@ -77,9 +72,27 @@ func (s *appService) forget(ctx context.Context, r *http.Request) (api.Forgotten
 	return out, err
 }
 
+// forgetting returns the changes that make the RIC inventory forget an application, and its subscription ids.
+func forgetting(f *derive.Facts, endpoint string) (changes []derive.Change, ids []int32) {
+	for _, sub := range f.Subscriptions() {
+		it := derive.Item{Kind: derive.SubscriptionItem, SubID: sub.SubID, Endpoint: endpoint}
+		if slices.Contains(sub.Endpoints, endpoint) && !f.Is(it, derive.Orphaned) {
+			ids = append(ids, sub.SubID)
+			changes = append(changes, derive.Change{Kind: derive.Unsubscribe, SubID: sub.SubID, Endpoint: endpoint})
+		}
+	}
+	withheld := slices.ContainsFunc(f.Exceptions(), func(e derive.Exception) bool {
+		return e.Item.Endpoint == endpoint && e.State == derive.Withheld
+	})
+	if f.KeepsExceptions() && (withheld || len(ids) > 0) {
+		changes = []derive.Change{{Kind: derive.Forget, Endpoint: endpoint}}
+	}
+	return changes, nonNil(ids)
+}
+
 func (s *appService) isConnected(ctx context.Context, name string) bool {
 	return s.apps != nil && slices.ContainsFunc(s.apps.Apps(ctx), func(a api.App) bool {
-		return a.Name == name && a.State != "unreachable"
+		return a.Name == name && a.State != "unreachable" && a.State != "standby"
 	})
 }
 
@@ -107,6 +120,15 @@ func (s *appService) setRelay(ctx context.Context, r *http.Request, req api.SetR
 		return api.Relay{}, err
 	}
 	return relayOf(s.replica.View()), nil
+}
+
+func (s *appService) showStandby(v *fsm.View, _ query) (api.Standby, error) {
+	return api.Standby{On: v.Distribution.Standby}, nil
+}
+
+func (s *appService) setStandby(ctx context.Context, r *http.Request, req api.Standby) (api.Standby, error) {
+	_, err := s.replica.propose(ctx, r, fsm.SetStandby{On: req.On})
+	return req, err
 }
 
 func (s *appService) listListeners(v *fsm.View, _ query) (api.Listeners, error) {

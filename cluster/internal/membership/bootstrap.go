@@ -128,7 +128,7 @@ func (j *Joiner) WillBootstrap() bool {
 // InitCommand returns the first command of a cluster that this node bootstraps.
 func (j *Joiner) InitCommand() fsm.Init {
 	version := cmp.Or(j.initialVersion.Load(), fsm.ProgramVersion)
-	op := fsm.Init{ClusterID: j.Life.Cluster(), Instance: j.Instance, Version: version}
+	op := fsm.Init{ClusterID: j.Life.Cluster(), Instance: j.Instance, Version: version, Standby: j.RouteStandby}
 	if version >= fsm.Version4 {
 		op.ExpectedVoters = j.BootstrapExpect
 	}

@@ -32,6 +32,7 @@ type Settings struct {
 	Join                          []string
 	BootstrapExpect               int
 	Rejoin, NonVoter, JoinByToken bool
+	RouteStandby                  bool
 	JoinToken, Program, Instance  string
 }
 

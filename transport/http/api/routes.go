@@ -105,7 +105,7 @@ type App struct {
 	AgeSeconds float64 `json:"age_seconds"`
 	// Error is the latest failure, or empty if it has since recovered.
 	Error string `json:"error"`
-	// State is current, behind, no-table or unreachable.
+	// State is current, behind, no-table, unreachable or standby.
 	State string `json:"state,omitempty"`
 }
 

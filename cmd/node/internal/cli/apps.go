@@ -65,8 +65,8 @@ func forgetCommand() *command {
 		short: "forget an RMR application and its RIC subscriptions",
 		long: `Forget the RMR application NAME, as floe routes apps shows it: its registration,
 with the control address that it once reported, and the routes of its RIC
-subscriptions. Loaded routes stay. What appmgr or submgr still list returns with
-their next poll.`,
+subscriptions. Those stay away until it registers with appmgr or subscribes again.
+Loaded routes stay, and so does an xApp or E2 termination that its manager lists.`,
 		flags:   func(f *pflag.FlagSet) { f.Bool("force", false, "forget it even if it is connected") },
 		example: "floe routes forget xapp.example:4560", runBy: "TestForgetRemovesRegistrationAndSubscriptions",
 		run: runForget}
@@ -80,6 +80,9 @@ func runForget(ctx context.Context, s *session, c *call) error {
 	return s.print(gone, func() {
 		if gone.Registered {
 			s.linef("forgot the registration of %s", gone.Name)
+		}
+		if !gone.Registered && len(gone.Subscriptions) == 0 {
+			s.linef("forgot %s", gone.Name)
 		}
 		for _, id := range gone.Subscriptions {
 			s.linef("removed the routes of subscription %d to %s", id, gone.Name)

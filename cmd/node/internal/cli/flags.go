@@ -307,6 +307,10 @@ func rmrSettings(c *server.Config) []setting {
 			help: "refuse routes for message types 0 to 99, which RMR reserves"},
 		{name: "rtg-chunk", to: &c.RTGChunk, value: newSize("16MiB", 1<<10),
 			help: "largest route table message; use 4KiB for RMR older than 3.8"},
+		{name: "rtg-standby", to: &c.RTGStandby, value: newBool(), bare: "true",
+			help: "a new cluster sends no route tables until floe routes standby off"},
+		{name: "rtg-known-only", to: &c.RTGKnownOnly, value: newBool(), bare: "true",
+			help: "leave xApps that appmgr does not know on their seed files, as rtmgr does"},
 		{name: "app-expire", to: &c.AppExpire, value: newDuration(24 * time.Hour),
 			help: "forget an RMR application that is unreachable for this long"},
 	}

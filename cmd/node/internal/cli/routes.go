@@ -67,6 +67,8 @@ state (current, behind, no-table or unreachable) and last error.`,
 			run:     runApps},
 		forgetCommand(),
 		listenersCommand(),
+		standbyCommand(),
+		compareCommand(),
 		{parent: "routes", shell: true, name: "relay", args: "[on|off]", max: 1, hasJSON: true,
 			short: "show or set whether floe relays messages",
 			long: `With on, route tables point at floe's --rmr listeners and floe relays the

@@ -103,6 +103,7 @@ func (n *Node) openCluster() error {
 		BootstrapExpect:   o.BootstrapExpect,
 		NonVoter:          o.NonVoter,
 		Instance:          o.IceInstance,
+		RouteStandby:      o.RTGStandby,
 		Timing:            timing,
 		SnapshotThreshold: uint64(o.SnapshotThreshold),
 		SnapshotInterval:  o.SnapshotInterval,

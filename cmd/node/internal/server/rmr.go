@@ -30,6 +30,8 @@ type RMRConfig struct {
 	RoutesFile     string
 	Probe          bool
 	RefuseReserved bool
+	RTGStandby     bool
+	RTGKnownOnly   bool
 	RTGChunk       int
 	AppExpire      time.Duration
 }
@@ -51,7 +53,7 @@ func (n *Node) makeRMR() error {
 	batched.propose = manager.BatchProposals(n.cluster)
 	n.manager = manager.New(manager.Config{
 		Group: batched, Member: n.isMember, Lease: timing.Election * 2,
-		Chunk: n.options.chunk(), Expire: n.options.AppExpire,
+		Chunk: n.options.chunk(), Expire: n.options.AppExpire, KnownOnly: n.options.RTGKnownOnly,
 		Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
 		Connections: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress,
 	})
@@ -102,7 +104,7 @@ func (n *Node) makeNBI() error {
 	}
 	n.sources = nbi.NewSources(nbi.SourcesConfig{
 		Group: n.audited(), URLs: urls, Leads: n.cluster.IsLeader, LeaderChanged: n.cluster.LeaderChanged,
-		Reachable: n.manager.Reachable, Log: n.log.Named("nbi"),
+		Reachable: n.manager.Reachable, Expire: n.options.AppExpire, Log: n.log.Named("nbi"),
 	})
 	config := nbi.Config{Group: n.audited(), Ready: n.cluster.Ready, Hosts: n.options.allowedHosts(), Log: n.log.Named("nbi")}
 	if target, err := url.Parse(urls.Target); err == nil {
@@ -112,6 +114,7 @@ func (n *Node) makeNBI() error {
 		config.XApps = n.sources
 	}
 	config.Connections, config.PerAddress = n.options.MaxConnections, n.options.MaxPerAddress
+	config.Reachable, config.AwaitE2Ts = n.manager.Reachable, n.manager.AwaitE2Ts
 	n.nbi = nbi.New(config)
 	return nil
 }

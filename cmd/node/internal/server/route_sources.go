@@ -41,3 +41,13 @@ func (n *Node) routeProblems() []string {
 	return slices.Concat(n.files.platform.Problems(), n.files.routes.Problems(),
 		nbi.Problems(v.Routes.Facts), n.sources.Problems(), manager.Problems(v), n.manager.Problems())
 }
+
+// routeWarnings describes how route distribution may differ from what the operator expects.
+func (n *Node) routeWarnings() []string {
+	all := n.manager.Warnings()
+	if v := n.cluster.View(); n.options.RTGStandby && v.ClusterID != "" && v.Distribution.Switched == 0 {
+		all = append(all, "--rtg-standby has no effect, because the cluster was bootstrapped without it; "+
+			"run floe routes standby on to stop sending tables")
+	}
+	return all
+}

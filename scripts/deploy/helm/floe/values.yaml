@@ -39,6 +39,10 @@ ric:
   name: ricplt-rtmgr
   # rtmgr's configuration (--set-file ric.config=FILE). If empty, configmap-NAME-rtmgrcfg must exist.
   config: ""
+  # Run beside rtmgr: leave its Services and ConfigMap alone, and start a new cluster with --rtg-standby.
+  standby: false
+  # Leave xApps that appmgr does not know on their seed files (--rtg-known-only).
+  knownOnly: false
 
 # Serve NATS clients on port 4222.
 nats: false

@@ -71,3 +71,8 @@ labels:
   # A sidecar would keep the Job from completing.
   sidecar.istio.io/inject: "false"
 {{- end }}
+
+{{/* The ConfigMap with rtmgr's configuration. In standby, rtmgr's release still owns the usual name. */}}
+{{- define "floe.ricConfigMap" -}}
+configmap-{{ .Values.ric.name }}-rtmgrcfg{{ if and .Values.ric.standby .Values.ric.config }}-standby{{ end }}
+{{- end }}

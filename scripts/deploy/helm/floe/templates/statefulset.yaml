@@ -81,6 +81,12 @@ spec:
             {{- if .Values.ric.enabled }}
             - --nbi=:3800
             - --nbi-config=/cfg/rtmgr-config.yaml
+            {{- if .Values.ric.standby }}
+            - --rtg-standby
+            {{- end }}
+            {{- if .Values.ric.knownOnly }}
+            - --rtg-known-only
+            {{- end }}
             {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
@@ -163,7 +169,7 @@ spec:
         {{- if .Values.ric.enabled }}
         - name: rtmgrcfg
           configMap:
-            name: configmap-{{ .Values.ric.name }}-rtmgrcfg
+            name: {{ include "floe.ricConfigMap" . }}
             items: [{key: rtmgrcfg, path: rtmgr-config.yaml}]
         {{- end }}
   volumeClaimTemplates:
