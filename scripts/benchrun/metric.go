@@ -56,7 +56,9 @@ func (m metric) isMemory() bool { return strings.HasSuffix(string(m), "MB") }
 func (m metric) isLoss() bool   { return m == loss || m == outageLost }
 
 // hasRatio reports whether dividing the sides' values makes sense.
-func (m metric) hasRatio() bool { return !m.isLoss() && m != outageRefused && m != cores }
+func (m metric) hasRatio() bool {
+	return !m.isLoss() && m != outageRefused && m != cores && m != diskSyncs
+}
 
 // isDiagnostic reports whether m only helps to tune or to judge a run. The page leaves such metrics out.
 func (m metric) isDiagnostic() bool {

@@ -33,6 +33,8 @@ type natsCluster struct {
 	nodes int
 	far   bool // the delay line is between the nodes
 	tls   bool // all connections use TLS, and both ends present certificates
+	// jetStream gives nats-server a file store that syncs before each acknowledgement.
+	jetStream bool
 }
 
 // natsFleet is a cluster of floe or nats-server, and the clients connected to it.
@@ -113,6 +115,9 @@ func (f *natsFleet) startPeer(ctx context.Context, nodes []nodeConfig) error {
 			routes = fmt.Sprintf("routes: [%q]", "nats://"+advertised(nodes[0]))
 		}
 		config := fmt.Sprintf("listen: %q\n%s\n", n.nats, tls)
+		if f.jetStream {
+			config += fmt.Sprintf("jetstream {store_dir: %q, sync_interval: always}\n", n.dir)
+		}
 		if len(nodes) > 1 {
 			config += fmt.Sprintf("cluster {\nname: bench\nlisten: %q\nadvertise: %q\n%s\n%s\n}\n", n.peer,
 				advertised(n), routes, tls)

@@ -5,7 +5,7 @@ import "fmt"
 func init() {
 	suites[natsSuite] = suite{
 		usage: `scripts/bench nats: nats.go clients, compared with nats-server; --seconds multiplies the number of events
-  The rows with 20 ms between the nodes need root.
+  The rows with 20 ms between the nodes need root. The durable rows compare Ice clients with JetStream.
 `,
 		rows:    natsRows,
 		prepare: (*bench).prepareNATS,
@@ -73,6 +73,7 @@ func natsRows(o *options) []row {
 			runner:  natsRequest{natsCluster: r.natsCluster, size: 256, count: max(int(r.count*scale), 1)},
 		})
 	}
+	all = append(all, durableRows(scale)...)
 	topics := 100_000
 	if o.short {
 		topics = 1000
