@@ -82,6 +82,13 @@ func (r *run) LargeChange() {
 	}
 }
 
+// DrawBacklog implements nemesis.Clients.
+func (r *run) DrawBacklog(node string) {
+	if r.backlogs != nil {
+		r.backlogs.Draw(node)
+	}
+}
+
 func (r *run) named(names ...string) []workload.Node {
 	return slices.DeleteFunc(slices.Clone(r.nodes), func(n workload.Node) bool { return !slices.Contains(names, n.Name) })
 }
@@ -161,6 +168,6 @@ func (r *run) Recreate(follower, leader string, cut func()) (func(context.Contex
 }
 
 // Bury implements nemesis.Clients.
-func (r *run) Bury(ctx context.Context, node string, count int) error {
+func (r *run) Bury(ctx context.Context, node string, count int) (func(context.Context) error, error) {
 	return r.probe.Bury(ctx, r.named(node)[0], count)
 }

@@ -28,6 +28,7 @@ func (r *run) play(ctx context.Context) error {
 			results[i] = check.Expectation{Line: e.Line, Text: e.Text, MaxLost: &e.Count}
 			continue
 		}
+		results[i] = check.Expectation{Line: e.Line, Text: e.Text, Vacuous: true, Observed: "the run ended before this line"}
 		begin := func(names []string, former string) {
 			t := trial{run: r, Expectation: e, formerLeader: former, start: r.log.Now(), nodes: r.nodes}
 			if e.Nodes != nil {
@@ -45,7 +46,7 @@ func (r *run) play(ctx context.Context) error {
 	}
 	outcome, err := r.nemesis().Play(ctx, s.Steps, cues, s.End)
 	evaluating.Wait()
-	r.runInfo.Expectations = slices.DeleteFunc(results, func(e check.Expectation) bool { return e.Line == 0 })
+	r.runInfo.Expectations = results
 	r.runInfo.add(outcome)
 	return err
 }
@@ -75,6 +76,9 @@ func (t trial) evaluate(ctx context.Context) check.Expectation {
 	case negated:
 		t.Throughout = false // one sighting at any time refutes it
 		result.Met, result.Observed = t.never(ctx)
+		if result.Vacuous = result.Met && t.Limit < minDenial; result.Vacuous {
+			result.Observed = fmt.Sprintf("a healthy cluster may need %s to show the opposite", minDenial)
+		}
 	case t.Throughout:
 		result.Met, result.Observed = t.always(ctx)
 		result.TimedOut = !result.Met
@@ -86,6 +90,8 @@ func (t trial) evaluate(ctx context.Context) check.Expectation {
 	word := "met"
 	if !result.Met {
 		word = "NOT MET"
+	} else if result.Vacuous {
+		word = string(check.NotTested)
 	}
 	if !errors.Is(ctx.Err(), context.Canceled) {
 		t.printProgress("expect %s: %s (%s)", t.Text, word, api.Printable(result.Observed))
@@ -120,6 +126,11 @@ const (
 	// maxGap is how long continuous service may keep a change or an event waiting. floe waits up to a second for a
 	// follower that has died.
 	maxGap = 1500 * time.Millisecond
+	// minDenial is the shortest time for which the lack of a response says anything.
+	minDenial = time.Second
+	// lastSample is how long before the end of its period a condition is last tested, so that a fault which follows the
+	// period does not hit the test.
+	lastSample = 250 * time.Millisecond
 	// samplePace is the pause between two tests of a condition.
 	samplePace = 50 * time.Millisecond
 )
@@ -127,25 +138,19 @@ const (
 // always tests the condition again and again until ctx is done, and reports whether it held each time.
 func (t trial) always(ctx context.Context) (met bool, observed string) {
 	began := t.start
-	for samples := 0; ; samples++ {
+	for samples := 1; ; samples++ {
 		t.start = t.log.Now()
-		sample, cancel := context.WithTimeout(ctx, maxGap)
+		sample, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxGap) // the last one gets its time too
 		held, observed := t.observe(sample, t.needed())
 		cancel()
-		switch {
-		case expired(ctx) && samples > 0:
-			return true, fmt.Sprintf("in all %d samples", samples)
-		case !held:
+		if !held {
 			return false, fmt.Sprintf("after %s: %s", time.Duration(t.start-began).Round(time.Millisecond), observed)
 		}
 		time.Sleep(samplePace)
+		if end, _ := ctx.Deadline(); ctx.Err() != nil || time.Until(end) < lastSample {
+			return true, fmt.Sprintf("in all %d samples", samples)
+		}
 	}
-}
-
-// expired is like a test of ctx.Err, but does not depend on whether the context's timer or that of a socket fires first.
-func expired(ctx context.Context) bool {
-	deadline, limited := ctx.Deadline()
-	return ctx.Err() != nil || limited && time.Until(deadline) <= 0
 }
 
 // observe waits until the condition has held at the needed number of nodes, or ctx is done.

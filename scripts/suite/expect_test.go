@@ -86,8 +86,11 @@ func TestHookThatDoesNothingShowsNoSymptomAndAHealthyCluster(t *testing.T) {
 		"2 voters within 1s": false, "2 voters for 30s": false, "new leader within 1s": false, "new leader for 30s": false,
 	}
 	info := playOn(t, c.Nodes[0], ":", "0s kill n1 for 1s\n0s partition n2 for 1s\n0s clock n3 +1h for 1s\n"+
-		expectLines("0s", want)+"1s leave n1 for 1s\n1s diskfull n2 for 1s\n1s diskslow n3 1s for 1s")
+		"0s expect no changes for 1ms\n"+expectLines("0s", want)+"1s leave n1 for 1s\n1s diskfull n2 for 1s\n1s diskslow n3 1s for 1s")
 	wantMet(t, info, want)
+	if e := info.Expectations[0]; !e.Vacuous {
+		t.Errorf("%+v proves something", e)
+	}
 	got := map[string]check.Symptom{}
 	for _, f := range info.Faults {
 		got[f.Verb] = f.Symptom
@@ -103,7 +106,7 @@ func TestExpectationsFailOnceTheQuorumIsGone(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
 	c := floetest.StartCluster(t, 3, "--timing", "wan")
-	before := map[string]bool{"changes for 30s": false, "leader for 30s": false, "ready at n1 for 30s": false,
+	before := map[string]bool{"changes for 1.9s": false, "changes for 30s": false, "leader for 30s": false, "ready at n1 for 30s": false,
 		"events at n2 for 30s": false, "3 voters at all for 30s": false}
 	after := map[string]bool{"ready at n1 within 1s": false, "changes within 1s": false, "leader within 1s": false,
 		"events at n2 within 1s": false, "events at all within 1s": false, "events within 30s": true,
@@ -118,6 +121,7 @@ func TestExpectationsFailOnceTheQuorumIsGone(t *testing.T) {
 }
 
 func TestLinksAreNotMetWithoutDeliveries(t *testing.T) {
+	t.Parallel()
 	log, err := history.Create(os.DevNull, time.Now())
 	if err != nil {
 		t.Fatal(err)

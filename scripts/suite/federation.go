@@ -87,7 +87,7 @@ func federationResult(f runInfo, ops []history.Op, dir string) (check.EventResul
 func judgeFederation(p *report.Page, f runInfo, ops []history.Op, dir string) ([]check.Fault, []history.Op, error) {
 	result, err := federationResult(f, ops, dir)
 	p.Events, p.Verdicts = &result, append(p.Verdicts, result.Verdicts...)
-	p.Operations, p.Acknowledged, p.Lost = result.Sent, result.Accepted, result.LostAfterFaults
+	p.Operations, p.Acknowledged, p.Lost = p.Operations+result.Sent, p.Acknowledged+result.Accepted, p.Lost+result.LostAfterFaults
 	farNames := f.farNames()
 	far := func(name string) bool { return slices.Contains(farNames, name) }
 	var faults []check.Fault

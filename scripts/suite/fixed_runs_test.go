@@ -55,7 +55,7 @@ func TestFixedRunsCoverEveryFault(t *testing.T) {
 	if nonVoters == 0 {
 		t.Error("no run has a non-voter")
 	}
-	for _, w := range append(workloads{federation}, allWorkloads...) {
+	for _, w := range append(workloads{durable, federation}, allWorkloads...) {
 		if !used.has(w) {
 			t.Errorf("no run has the workload %s", w)
 		}

@@ -96,7 +96,7 @@ func buildFloe() (string, error) {
 
 func createLab(o options) (*lab.Lab, error) {
 	c := lab.Config{Nodes: o.size(), NonVoters: o.nonVoters(), Binary: o.Binary, OtherBinary: o.OtherBinary,
-		OtherNodes: o.Nodes, NATS: o.Workload.has("nats"), Flags: o.NodeFlags, TLS: o.TLS,
+		OtherNodes: o.Nodes, NATS: o.Workload.has("nats") || o.Workload.has(durable), Flags: o.NodeFlags, TLS: o.TLS,
 		FarNodes: len(o.farNames()), Disks: o.needs(nemesis.Disks), Clocks: o.needs(nemesis.Clocks)}
 	if o.hasSpare() {
 		c.Nodes++ // the spare node that joins and leaves

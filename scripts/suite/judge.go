@@ -89,6 +89,11 @@ func makeReport(dir string) (*report.Page, error) {
 		Flaws: f.Flaws, Machine: check.MeasureMachine(notes)}
 	f.Faults = nodes.Faults
 	allOps := ops
+	if f.Workload.has(durable) {
+		if err := judgeDurable(p, f, ops, dir); err != nil {
+			return nil, err
+		}
+	}
 	if f.Workload.has(federation) {
 		if f.Faults, ops, err = judgeFederation(p, f, ops, dir); err != nil {
 			return nil, err

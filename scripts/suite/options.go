@@ -31,7 +31,7 @@ func jepsenHelp() string {
 
 Flags:
   --workload NAME,...|all   ` + strings.Join(allWorkloads, ", ") + `;
-                            federation, which all omits, adds a second cluster
+                            all omits durable, and federation, which adds a second cluster
   --nemesis KIND,...|all    ` + wrapKinds() + `
   --time 120s, --seed N     the length and the seed of a random run
   --report DIR              where the report goes (out/jepsen)
@@ -158,6 +158,8 @@ func parseOptions(args []string) (options, error) {
 	switch linked := o.Workload.has(federation); {
 	case linked && o.external():
 		return o, usage(jepsenUsage, "the workload federation starts its own clusters, so it cannot be used with --addr")
+	case o.Workload.has(durable) && o.external():
+		return o, usage(jepsenUsage, "the workload durable must know which disks were lost, so it cannot be used with --addr")
 	case linked && o.Workload.has("members"):
 		return o, usage(jepsenUsage, "the workloads federation and members cannot run together; use --nemesis churn")
 	}
@@ -222,6 +224,9 @@ func (o *options) setDefaults() {
 	}
 	if o.file != nil {
 		return
+	}
+	if o.Nemesis == nil && o.Workload.has(durable) {
+		o.Nemesis = nemesis.DiskKeepingKinds()
 	}
 	if o.Nemesis == nil && o.Workload.has(federation) {
 		o.Nemesis = nemesis.SiteKinds
@@ -323,7 +328,8 @@ func (o options) cluster() nemesis.Cluster {
 	if o.external() {
 		return nemesis.Cluster{Names: o.user.hook.Nodes, Voters: o.Nodes}
 	}
-	return nemesis.Cluster{Names: append(nodeNames(o.size()), o.farNames()...), Voters: o.Nodes, Far: len(o.farNames())}
+	return nemesis.Cluster{Names: append(nodeNames(o.size()), o.farNames()...), Voters: o.Nodes, Far: len(o.farNames()),
+		KeepDisks: o.Workload.has(durable)}
 }
 
 func (o options) nonVoters() []string { return o.cluster().Names[o.Nodes:o.size()] }

@@ -35,8 +35,8 @@ type run struct {
 	got  *history.Log
 	// messages is the log of RMR messages.
 	messages *history.Log
-	// backlogLog and natsLog hold the records of the backlogs and nats workloads.
-	backlogLog, natsLog *history.Log
+	// backlogLog, natsLog and durableLog hold the records of those workloads.
+	backlogLog, natsLog, durableLog *history.Log
 	// linkSent and linkGot are like sent and got, for the federation workload.
 	linkSent, linkGot *history.Log
 
@@ -57,6 +57,7 @@ type run struct {
 	bulk       *workload.Bulk
 	backlogs   *workload.Backlogs
 	nats       *workload.NATS
+	durable    *workload.Durable
 	probe      *workload.Probe
 	federation *workload.Federation
 }
@@ -72,7 +73,8 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 		log  **history.Log
 		name string
 	}{{&r.log, historyFile}, {&r.sent, sentFile}, {&r.got, gotFile}, {&r.messages, messageFile},
-		{&r.backlogLog, backlogFile}, {&r.natsLog, natsFile}, {&r.linkSent, linkSentFile}, {&r.linkGot, linkGotFile}} {
+		{&r.backlogLog, backlogFile}, {&r.natsLog, natsFile}, {&r.linkSent, linkSentFile}, {&r.linkGot, linkGotFile},
+		{&r.durableLog, durableFile}} {
 		log, err := history.Create(filepath.Join(o.Report, f.name), start)
 		if err != nil {
 			return nil, err
@@ -116,8 +118,11 @@ func (r *run) close() error {
 	if r.nats != nil {
 		r.nats.Close()
 	}
+	if r.durable != nil {
+		r.durable.Close()
+	}
 	return errors.Join(r.log.Close(), r.sent.Close(), r.got.Close(), r.messages.Close(), r.backlogLog.Close(),
-		r.natsLog.Close(), r.linkSent.Close(), r.linkGot.Close())
+		r.natsLog.Close(), r.linkSent.Close(), r.linkGot.Close(), r.durableLog.Close())
 }
 
 // execute starts the cluster and runs the safety and liveness phases. An error means that the run is invalid and the
@@ -314,6 +319,9 @@ func (r *run) liveness(ctx context.Context) {
 	if r.backlogs != nil {
 		r.backlogs.Release()
 	}
+	if r.durable != nil {
+		r.durable.Release()
+	}
 	quiet, cancel := context.WithDeadline(ctx, r.options.until(time.Now(), minQuietTime))
 	defer cancel()
 	if r.federation != nil {
@@ -346,6 +354,9 @@ func (r *run) finish(ctx context.Context) error {
 		settling, cancel := context.WithTimeout(ctx, settleTime)
 		defer cancel()
 		r.federation.Events.Settle(settling, r.linksComplete)
+	}
+	if r.durable != nil {
+		r.durable.Finish(ctx)
 	}
 	routes := ""
 	for _, step := range []func(context.Context){

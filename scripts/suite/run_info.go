@@ -26,6 +26,7 @@ const (
 	messageFile  = "messages.jsonl"
 	backlogFile  = "backlogs.jsonl"
 	natsFile     = "nats.jsonl"
+	durableFile  = "durable.jsonl"
 	linkSentFile = "links-published.jsonl"
 	linkGotFile  = "links-delivered.jsonl"
 	runInfoFile  = "run.json"
@@ -53,6 +54,8 @@ type runInfo struct {
 	Subscribers []check.Subscriber `json:"subscribers"`
 	Faults      []check.Fault      `json:"faults"`
 	Bursts      []*check.Burst     `json:"bursts,omitempty"`
+	// DurableSubscribers holds the subscribers of the durable workload.
+	DurableSubscribers []check.DurableSubscriber `json:"durable_subscribers,omitempty"`
 	// LinkSubscribers holds the subscribers of the federation workload.
 	LinkSubscribers []check.Subscriber `json:"link_subscribers,omitempty"`
 	// MEIDSinks maps each endpoint that owns MEIDs to the node on whose host it runs.

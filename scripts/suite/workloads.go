@@ -21,7 +21,7 @@ var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "b
 var basicWorkloads = workloads{"graph", "events", "nats"}
 
 // eventWorkloads lists the workloads that count their lost deliveries.
-var eventWorkloads = workloads{"events", "bursts", "backlogs", "nats", federation}
+var eventWorkloads = workloads{"events", "bursts", "backlogs", "nats", durable, federation}
 
 // all is the argument that selects allWorkloads.
 const all = "all"
@@ -34,9 +34,9 @@ func parseWorkloads(text string) (workloads, error) {
 	var chosen workloads
 	for word := range strings.SplitSeq(text, ",") {
 		word = strings.TrimSpace(word)
-		if !allWorkloads.has(word) && word != federation {
-			return nil, fmt.Errorf("unknown workload %q: want %s, %s or all", word, strings.Join(allWorkloads, ", "),
-				federation)
+		if !allWorkloads.has(word) && word != federation && word != durable {
+			return nil, fmt.Errorf("unknown workload %q: want %s, %s, %s or all", word, strings.Join(allWorkloads, ", "),
+				durable, federation)
 		}
 		if !chosen.has(word) {
 			chosen = append(chosen, word)
@@ -47,7 +47,7 @@ func parseWorkloads(text string) (workloads, error) {
 
 // String writes workloads as parseWorkloads reads them.
 func (w workloads) String() string {
-	if len(w) == len(allWorkloads) && !w.has(federation) {
+	if len(w) == len(allWorkloads) && !w.has(federation) && !w.has(durable) {
 		return all
 	}
 	return strings.Join(w, ",")
@@ -108,6 +108,9 @@ func (r *run) createWorkloads() {
 	if chosen.has(federation) {
 		r.federation = r.newFederation()
 	}
+	if chosen.has(durable) {
+		r.durable = r.newDurable()
+	}
 	if chosen.has("members") {
 		n := r.lab.Nodes[r.options.size()]
 		r.members = &workload.Members{Log: r.log, Nodes: r.nodes, Seed: seed, Holds: make(chan chan struct{}),
@@ -123,6 +126,12 @@ func (r *run) setUp(ctx context.Context) error {
 			return err
 		}
 		r.runInfo.LinkSubscribers = r.federation.Events.Subscribers()
+	}
+	if r.durable != nil {
+		if err := r.durable.Setup(ctx); err != nil {
+			return err
+		}
+		r.runInfo.DurableSubscribers = r.durable.Subscribers()
 	}
 	if r.backlogs != nil {
 		if err := r.backlogs.Setup(); err != nil {
@@ -208,6 +217,9 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 	}
 	if r.federation != nil {
 		all.Go(func() { r.federation.Run(ctx) })
+	}
+	if r.durable != nil {
+		all.Go(func() { r.durable.Run(ctx) })
 	}
 	stale := workload.StaleReader{Log: r.log, Nodes: r.nodes, SkipRoutes: r.lab == nil && r.apps == nil}
 	if r.apps != nil {

@@ -83,7 +83,7 @@ func Backlogs(run BacklogRun) []Verdict {
 	c.draining.summarize(c.drained.backlogs, "%d backlogs of %d events at a crash; the largest loss was %d",
 		c.drained.backlogs, c.drained.events, c.largestLoss)
 	c.draining.Losses = lossesOf("backlogs", c.expected, crashLoss(c.lost.crash, c.crashLimit),
-		spoolLoss(c.lost.spool), unexplainedLoss(c.lost.unexplained))
+		spoolLoss(c.lost), unexplainedLoss(c.lost.unexplained))
 	c.once.summarize(c.deliveries, "%d deliveries", c.deliveries)
 	c.handed.summarize(c.moved.backlogs, "%d backlogs of %d events at a departure", c.moved.backlogs, c.moved.events)
 	return []Verdict{*c.resting, *c.draining, *c.once, *c.handed}
@@ -213,6 +213,9 @@ func (c *backlogChecker) checkGaps(s *backlogSubscriber) {
 		case r == nil && b != nil && b.durable:
 			missing = append(missing, number)
 		case r != nil && b.ordered:
+			if overlapsAny(s.wipes, Span{b.Start, r.End}) {
+				c.lost.addWiped(0, 1)
+			}
 			c.checkGap(s, missing, Span{since, r.End}, allowed)
 			missing, since = missing[:0], r.Start
 		}
@@ -226,7 +229,7 @@ func (c *backlogChecker) checkGap(s *backlogSubscriber, missing []int, between S
 	missing = slices.DeleteFunc(missing, func(number int) bool {
 		return overlapsAny(s.wipes, Span{s.events[number].Start, between.End})
 	})
-	c.lost.spool += all - len(missing)
+	c.lost.addWiped(all-len(missing), all-len(missing))
 	if len(missing) == 0 {
 		return
 	}

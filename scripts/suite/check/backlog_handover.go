@@ -85,14 +85,14 @@ func (c *backlogChecker) checkHandovers(s *backlogSubscriber, faults []Fault) {
 			case r != nil:
 				due, waited.End = due+1, max(waited.End, r.End)
 			case overlapsAny(s.wipes, Span{b.Start, h.End}):
-				c.lost.spool++
+				c.lost.addWiped(1, 1)
 			default:
 				due, missing, waited.End = due+1, missing+1, max(waited.End, h.End+int64(maxDrainTime))
 			}
 		}
 		allowed, wiped := s.exposure(h, waited, faults)
 		if wiped {
-			c.lost.spool += missing
+			c.lost.addWiped(missing, due)
 			continue
 		}
 		c.lost.crash, c.crashLimit = c.lost.crash+min(missing, allowed), c.crashLimit+min(due, allowed)

@@ -14,7 +14,11 @@ type Burst struct {
 	// Accepted is true if the node read all events from the publisher.
 	Accepted bool          `json:"taken"`
 	Counts   []BurstCounts `json:"tallies"`
+	// Progress holds the time of every progressStep-th delivery.
+	Progress []int64 `json:"progress,omitempty"`
 }
+
+const progressStep = 1000
 
 // BurstCounts counts one subscriber's deliveries from a burst.
 type BurstCounts struct {
@@ -44,6 +48,9 @@ func (b *Burst) Count(subscriber, event int, now int64) {
 	}
 	t.seen[event], t.highest = true, max(t.highest, event)
 	t.Received++
+	if (b.Events*len(b.Counts)-b.Missing())%progressStep == 0 {
+		b.Progress = append(b.Progress, now)
+	}
 }
 
 // Missing counts the outstanding deliveries.
@@ -59,7 +66,7 @@ func (b *Burst) Missing() int {
 // subscriber may receive a duplicate, and ordered subscribers must receive events in order.
 func Bursts(bursts []*Burst, faults []Fault) Verdict {
 	v := newVerdict(BurstsComplete)
-	checked, due, excused, unexplained, total := 0, 0, 0, 0, 0
+	checked, due, excused, limit, unexplained, total := 0, 0, 0, 0, 0, 0
 	for _, b := range bursts {
 		if b.Accepted {
 			total += b.Events * len(b.Counts)
@@ -69,7 +76,7 @@ func Bursts(bursts []*Burst, faults []Fault) Verdict {
 			checked, due = checked+1, due+b.Events*len(b.Counts)
 			unexplained += b.Missing()
 		} else if b.Accepted {
-			excused += b.Missing()
+			excused, limit = excused+b.Missing(), limit+b.queuedAtExit(faults)
 		}
 		for _, t := range b.Counts {
 			if required && t.Received < b.Events || t.Duplicates > 0 || t.Ordered && t.Reordered > 0 {
@@ -81,10 +88,22 @@ func Bursts(bursts []*Burst, faults []Fault) Verdict {
 	if checked == 0 {
 		v.addViolation("no node accepted a complete burst")
 	}
-	v.Losses = lossesOf("bursts", total, burstLoss(excused), unexplainedLoss(unexplained))
+	v.enforce(burstLoss(excused, limit))
+	v.Losses = lossesOf("bursts", total, burstLoss(excused, limit), unexplainedLoss(unexplained))
 	v.summarize(checked, "%d of %d bursts accepted by a node that kept running, %d deliveries expected",
 		checked, len(bursts), due)
 	return *v
+}
+
+// queuedAtExit counts the deliveries that were outstanding when the node first may have exited.
+func (b *Burst) queuedAtExit(faults []Fault) (queued int) {
+	for _, f := range faults {
+		if b.interrupted([]Fault{f}) && (failover(f).End >= b.Start || f.LosesData()) {
+			steps, _ := slices.BinarySearch(b.Progress, f.Start)
+			queued = max(queued, b.Events*len(b.Counts)-steps*progressStep)
+		}
+	}
+	return queued
 }
 
 // interrupted reports whether the node may have exited with part of the burst queued. The margins cover a node that was

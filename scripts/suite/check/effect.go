@@ -65,3 +65,6 @@ func (f Fault) isCrash() bool { return f.mayExit() && !f.has(LosesSpool|HandsOve
 
 // LosesData reports whether a node may restart with an empty data directory after the fault.
 func (f Fault) LosesData() bool { return f.has(LosesData) }
+
+// LosesDisk reports whether the fault may destroy events that a node has synced.
+func (f Fault) LosesDisk() bool { return f.Effect&Wiped == Wiped || f.has(OldData|Replaced) }

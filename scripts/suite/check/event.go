@@ -289,12 +289,10 @@ func (c *eventChecker) checkLosses() {
 	if afterFaults == 0 {
 		c.afterFaults.addViolation("no event was accepted after the faults were over")
 	}
-	crashes := crashLoss(lost.crash, c.crashLimit())
-	if crashes.Exceeded() {
-		c.duringFaults.addViolation("crashes lost %d deliveries; the limit is %d", crashes.Lost, *crashes.Limit)
-	}
-	c.duringFaults.Losses = lossesOf("events", c.result.Expected, crashes, spoolLoss(lost.spool),
-		connectionLoss(lost.connection), unexplainedLoss(lost.unexplained))
+	crashes := crashLoss(lost.crash, c.crashLimit(&lost))
+	excused := []Loss{crashes, spoolLoss(lost), connectionLoss(lost)}
+	c.duringFaults.enforce(excused...)
+	c.duringFaults.Losses = lossesOf("events", c.result.Expected, append(excused, unexplainedLoss(lost.unexplained))...)
 	c.afterFaults.summarize(afterFaults, "%d deliveries expected after the faults", afterFaults)
 	c.duringFaults.summarize(duringFaults, "%d deliveries expected with no fault near their nodes", duringFaults)
 	c.withinNode.summarize(withinNode, "%d deliveries expected within a node that had such a fault", withinNode)

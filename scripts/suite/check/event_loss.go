@@ -96,7 +96,16 @@ func (c *eventChecker) mayHaveBeenQueued(s Publication, sub Subscriber) bool {
 }
 
 // lossCounts counts missing deliveries by their cause.
-type lossCounts struct{ crash, spool, connection, unexplained int }
+type lossCounts struct {
+	crash, spool, connection, unexplained int
+	// spoolLimit and connectionLimit count the deliveries that were queued or in flight at such a fault.
+	spoolLimit, connectionLimit int
+}
+
+// addWiped counts deliveries that waited on a node when it may have lost its spool, and those that never arrived.
+func (c *lossCounts) addWiped(lost, waiting int) {
+	c.spool, c.spoolLimit = c.spool+lost, c.spoolLimit+waiting
+}
 
 // countExcused counts a loss that a fault excuses. Events wait on the publisher's node, so only its exits matter.
 func (c *eventChecker) countExcused(lost *lossCounts, s Publication, sub Subscriber) {
@@ -124,8 +133,8 @@ func (c *eventChecker) countExcused(lost *lossCounts, s Publication, sub Subscri
 }
 
 // crashLimit returns how many deliveries the run's crashes may lose, according to docs/delivery.md. Only events that
-// were recent, or had not reached their subscriber yet, count.
-func (c *eventChecker) crashLimit() (limit int) {
+// were recent, or had not reached their subscriber yet, count. It also sets the other limits in lost.
+func (c *eventChecker) crashLimit(lost *lossCounts) (limit int) {
 	byNode := map[string][]int{}
 	for event, s := range c.run.Sent {
 		if s.Outcome == history.OK {
@@ -135,14 +144,31 @@ func (c *eventChecker) crashLimit() (limit int) {
 	for node, events := range byNode {
 		n := crashesOf(node, c.run.Faults, nil)
 		for _, sub := range c.run.Subscribers {
-			limit += c.crashLimitFor(sub, n, events)
+			limit += c.crashLimitFor(sub, n, events, lost)
 		}
 	}
 	return limit
 }
 
+// hazards returns the merged periods in which a node may have lost its queue for a subscriber, and its connection.
+func (c *eventChecker) hazards(node string, sub Subscriber) (exits, breaks []Span) {
+	for _, f := range c.run.Faults {
+		span := failover(f)
+		if f.Kind == Observed { // its times are estimates
+			span = withMargins(f)
+		}
+		if f.affects(node) && f.mayExit() && !f.isCrash() {
+			exits = append(exits, span)
+		}
+		if f.affects(node) || f.affects(sub.Node) || f.has(CutsOthers) {
+			breaks = append(breaks, span)
+		}
+	}
+	return merge(exits), merge(breaks)
+}
+
 // crashLimitFor is the part of crashLimit for one subscriber and the events that one node accepted.
-func (c *eventChecker) crashLimitFor(sub Subscriber, n nodeCrashes, events []int) (limit int) {
+func (c *eventChecker) crashLimitFor(sub Subscriber, n nodeCrashes, events []int, lost *lossCounts) (limit int) {
 	arrived := map[int]int64{}
 	for k, deliveries := range c.arrivals {
 		if k.subscriber == sub.Name {
@@ -151,6 +177,7 @@ func (c *eventChecker) crashLimitFor(sub Subscriber, n nodeCrashes, events []int
 			}
 		}
 	}
+	exits, breaks := c.hazards(c.run.Sent[events[0]].Node, sub)
 	waiting, served := make([]int, len(n.crashes)), make([]int, len(n.crashes))
 	// A lost event waited at most until a later one of its publisher and topic arrived.
 	passed := map[[2]string]int64{}
@@ -161,6 +188,13 @@ func (c *eventChecker) crashLimitFor(sub Subscriber, n nodeCrashes, events []int
 		}
 		key := [2]string{s.Publisher, s.Topic}
 		passed[key] = cmp.Or(arrived[event], passed[key], history.Never)
+		travel := Publication{Start: s.Start, End: passed[key]}
+		if sentDuring(exits, travel) {
+			lost.spoolLimit++
+		}
+		if sentDuring(breaks, travel) {
+			lost.connectionLimit++
+		}
 		i := slices.IndexFunc(n.crashes, func(crash Span) bool { return crash.End >= s.Start })
 		switch {
 		case i < 0:

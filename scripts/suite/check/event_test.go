@@ -181,7 +181,7 @@ func TestEventsExcusesLossOnlyNearFault(t *testing.T) {
 		"nothing near, lost at another node":   {lost: atB, broken: during, tested: during},
 		"nothing near, lost at the same node":  {lost: atA, broken: during, tested: during},
 		"a fault long before":                  {lost: atB, broken: during, tested: during, faults: []check.Fault{fault("kill", 10, 20, "n2")}},
-		"a fault just before":                  {lost: atB, tested: during, faults: []check.Fault{fault("kill", 40, 50, "n2")}},
+		"a fault just before":                  {lost: atB, tested: during, faults: []check.Fault{fault("kill", 40, 59, "n2")}},
 		"a fault just after":                   {lost: atB, tested: during, faults: []check.Fault{fault("pause", 64, 66, "n2")}},
 		"a fault of a third node":              {lost: atB, broken: during, tested: during, faults: []check.Fault{fault("kill", 55, 65, "n3")}},
 		"a fault that never ended":             {lost: atB, faults: []check.Fault{defined(check.Fault{Kind: "pause", Nodes: []string{"n1"}, Start: 5, End: history.Never})}},

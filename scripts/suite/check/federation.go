@@ -62,7 +62,7 @@ func Federation(run FederationRun, scan func(func(EventDelivery))) EventResult {
 	c.inOrder.Checked += fmt.Sprintf("; %d overtaken after a node failed or left", c.overtaken)
 	c.lossless.summarize(c.safe, "%d of %d deliveries were exposed to no crash or lost disk", c.safe, c.result.Expected)
 	c.lossless.Losses = lossesOf("federation", c.result.Expected, crashLoss(c.lost.crash, c.exposed),
-		spoolLoss(c.lost.spool), unexplainedLoss(c.lost.unexplained))
+		spoolLoss(c.lost), unexplainedLoss(c.lost.unexplained))
 	c.resumes.setTiming("first delivery once no fault blocks a link", NewLatency(c.waits))
 	c.resumes.summarize(len(c.waits), "%d periods in which a link had to carry events; the limit is %s",
 		len(c.waits), LinkLimit)
@@ -138,7 +138,7 @@ func (c *federationChecker) checkMissing(route linkRoute, sub Subscriber, due []
 		}
 		switch crash, wipe := route.exposure(c.run.Sent[event], until); {
 		case wipe:
-			c.lost.spool += lost
+			c.lost.addWiped(lost, 1)
 		case crash:
 			c.exposed, c.lost.crash = c.exposed+1, c.lost.crash+lost
 		case ok:

@@ -120,14 +120,7 @@ func downAt(at int64, nodes []string, faults []Fault) (down int, period Span) {
 // exposure reports whether a crash or a lost disk may have hit an event that was on its way until the given time.
 func (r linkRoute) exposure(s Publication, until int64) (crash, wipe bool) {
 	travel := Span{s.Start, until}
-	pending, handedOver := travel, overlapsAny(r.departures, travel)
-	for _, moves := range [][]Span{r.failovers, r.departures} {
-		for _, move := range moves {
-			if move.overlaps(travel) { // the event may have stayed behind while later ones took another way
-				pending.End = max(pending.End, move.End, move.End+int64(r.transit))
-			}
-		}
-	}
+	pending, handedOver := r.pending(travel), overlapsAny(r.departures, travel)
 	for _, h := range r.hazards {
 		switch atRest := h.overlaps(pending) && r.atRest(s, h); {
 		case !h.overlaps(pending) || h.at == neighbour && !handedOver:
@@ -159,4 +152,17 @@ func (r linkRoute) mayStayBehind(travel Span, sub Subscriber) bool {
 		return time.Duration(travel.Start-start).Abs() < transitTime
 	})
 	return overlapsAny(r.departures, travel) && (twoQueues || unacknowledged || overlapsAny(r.lapses, travel))
+}
+
+// pending extends the period until a later event arrived to that in which an event may have been on its way.
+func (r linkRoute) pending(travel Span) Span {
+	pending := travel
+	for _, moves := range [][]Span{r.failovers, r.departures} {
+		for _, move := range moves {
+			if move.overlaps(travel) { // the event may have stayed behind while later ones took another way
+				pending.End = max(pending.End, move.End, move.End+int64(r.transit))
+			}
+		}
+	}
+	return pending
 }

@@ -47,6 +47,9 @@ const (
 	BacklogInDelivery  ID = "backlog-in-delivery"
 	BacklogOnce        ID = "backlog-once"
 	BacklogHandedOver  ID = "backlog-handed-over"
+	DurableNoLoss      ID = "durable-no-loss"
+	DurableRepeats     ID = "durable-repeats"
+	DurableOrdered     ID = "durable-ordered"
 	LinksPath          ID = "links-path"
 	LinksOnce          ID = "links-once"
 	LinksOrdered       ID = "links-ordered"
@@ -167,6 +170,12 @@ var Guarantees = []Guarantee{
 		"Backlogs arrive unchanged, in order and never twice"},
 	{BacklogHandedOver, Delivery, "--workload backlogs",
 		"Backlogs survive when their node leaves, or is removed and joins again"},
+	{DurableNoLoss, Delivery, "--workload durable",
+		"An acknowledged event of a durable topic reaches each Ice subscriber, also over a link, unless a disk is lost"},
+	{DurableRepeats, Delivery, "--workload durable",
+		"A durable event arrives unchanged, keeps its id, and is repeated only after a fault"},
+	{DurableOrdered, Delivery, "--workload durable",
+		"Durable events and their repeats keep an ordered subscriber's order"},
 	{LinksPath, Delivery, "--workload federation",
 		"Events reach another cluster unchanged, over one link, and only if its cost allows that"},
 	{LinksOnce, Delivery, "--workload federation",

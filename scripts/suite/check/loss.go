@@ -20,6 +20,15 @@ func (l Loss) Exceeded() bool { return l.Limit != nil && l.Lost > *l.Limit }
 // Bounded reports whether the run could have exceeded the limit.
 func (l Loss) Bounded() bool { return l.Limit != nil && *l.Limit < l.Total }
 
+// enforce adds a violation for each loss that exceeds its limit.
+func (v *Verdict) enforce(losses ...Loss) {
+	for _, l := range losses {
+		if l.Exceeded() {
+			v.addViolation("%s: %d deliveries were lost; the limit is %d", l.Cause, l.Lost, *l.Limit)
+		}
+	}
+}
+
 // SumLosses returns the lost and the expected deliveries of all workloads.
 func SumLosses(losses []Loss) (lost, total int) {
 	counted := map[string]bool{}
@@ -45,19 +54,19 @@ func crashLoss(lost, limit int) Loss {
 		Rule: "the events of the last second, and the next ones that waited for each subscriber being served"}
 }
 
-func spoolLoss(lost int) Loss {
-	return Loss{Cause: "removed node or faulty disk", Lost: lost, Source: "docs/delivery.md#when-events-are-dropped",
+func spoolLoss(c lossCounts) Loss {
+	return Loss{Cause: "removed node or faulty disk", Lost: c.spool, Limit: &c.spoolLimit, Source: "docs/delivery.md#when-events-are-dropped",
 		Rule: "the events that were waiting on that node"}
 }
 
-func connectionLoss(lost int) Loss {
-	return Loss{Cause: "broken connection", Lost: lost, Source: "docs/icestorm.md",
-		Rule: "the events that were sent to a subscriber but not confirmed"}
+func connectionLoss(c lossCounts) Loss {
+	return Loss{Cause: "broken connection", Lost: c.connection, Limit: &c.connectionLimit, Source: "docs/icestorm.md",
+		Rule: "the events that were on their way to a subscriber during the fault"}
 }
 
-func burstLoss(lost int) Loss {
-	return Loss{Cause: "node exit", Lost: lost, Source: "docs/delivery.md#crashes",
-		Rule: "the events of the last second, and those sent to a paused subscriber but not yet read"}
+func burstLoss(lost, limit int) Loss {
+	return Loss{Cause: "node exit", Lost: lost, Limit: &limit, Source: "docs/delivery.md#crashes",
+		Rule: "the events of a burst that had not arrived when its node exited"}
 }
 
 func natsLoss(lost, limit int) Loss {

@@ -76,3 +76,38 @@ func TestNATSLossNearAFaultIsBounded(t *testing.T) {
 		wantBroken(t, check.NATS(run)[4], broken)
 	}
 }
+
+// n1 accepts ten events a second for a subscriber beside n2, and has a fault from 10 to 12 s.
+func TestOtherLimitsCountOnlyEventsThatWereOnTheirWay(t *testing.T) {
+	for kind, row := range map[string]int{"damage": 1, "partition": 2} {
+		for lastLost, exceeded := range map[uint64]bool{140: false, 141: true} {
+			run := eventRun{EventRun: check.EventRun{Subscribers: []check.Subscriber{{Name: "a", Topic: "A", Node: "n2"}},
+				Faults: []check.Fault{faultAt(kind, "n1", 10_000, 12_000), faultAt(kind, "n3", 1000, 2000)}}}
+			for seq := uint64(1); seq < 200; seq++ {
+				s, g := sent(seq, "A", 3), got("a", "A", seq, "A", 3)
+				s.Start = int64(seq) * int64(100*time.Millisecond)
+				s.End, g.Time = s.Start, s.Start
+				if run.Sent = append(run.Sent, s); seq < 100 || seq > lastLost {
+					run.Got = append(run.Got, g)
+				}
+			}
+			if v := run.check().Verdicts[2]; *v.Losses[row].Limit != 41 || v.IsBroken() != exceeded {
+				t.Errorf("%s: the limit is %d, want 41: %s", kind, *v.Losses[row].Limit, v)
+			}
+		}
+	}
+}
+
+// Of a burst of 5,000 events, one arrives each millisecond from 10 s on, except for the last.
+func TestBurstLimitCountsTheEventsThatHadNotArrived(t *testing.T) {
+	b := &check.Burst{Span: millis(10_000, 0), Node: "n1", Events: 5000, Accepted: true, Counts: make([]check.BurstCounts, 1)}
+	for i := range b.Events - 1 {
+		b.Count(0, i, millis(0, 10_000+i).End)
+	}
+	for killed, limit := range map[int]int{6000: 0, 9000: 5000, 13_500: 2000} {
+		v := check.Bursts([]*check.Burst{b, {Accepted: true}}, []check.Fault{faultAt("kill", "n1", killed, killed+100)})
+		if *v.Losses[0].Limit != limit || v.IsBroken() != (limit == 0) {
+			t.Errorf("killed at %d ms: the limit is %d, want %d: %s", killed, *v.Losses[0].Limit, limit, v)
+		}
+	}
+}

@@ -54,6 +54,7 @@ var testedBy = map[ID]func(Fault) bool{
 	LateCopy:           ofKind("late"),
 	StaleVoter:         ofKind("turnover"),
 	RemovedRejoins:     ofKind("rejoin"),
+	DurableNoLoss:      anyFault,
 	LinksNoLoss:        anyFault,
 	LinksResume:        anyFault,
 	BacklogHandedOver:  func(f Fault) bool { return f.has(HandsOver) },

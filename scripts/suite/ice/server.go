@@ -15,7 +15,7 @@ type Handler func(r *proto.Request)
 // Server passes every request to its handler, and then replies with success.
 type Server struct {
 	listener net.Listener
-	handler  Handler
+	handler  func(*proto.Request) error
 
 	mu     sync.Mutex
 	conns  map[net.Conn]bool
@@ -25,6 +25,14 @@ type Server struct {
 
 // Serve starts a server on a listener, which it then owns.
 func Serve(l net.Listener, h Handler) *Server {
+	return ServeOrBreak(l, func(r *proto.Request) error {
+		h(r)
+		return nil
+	})
+}
+
+// ServeOrBreak is like Serve, but closes the connection without a reply if the handler fails.
+func ServeOrBreak(l net.Listener, h func(*proto.Request) error) *Server {
 	s := &Server{listener: l, handler: h, conns: map[net.Conn]bool{}}
 	s.done.Go(s.accept)
 	return s
@@ -114,7 +122,9 @@ func (s *Server) handle(h proto.Header, body, out []byte) ([]byte, error) {
 		if err := proto.ParseRequest(body, &r); err != nil {
 			return out, err
 		}
-		s.handler(&r)
+		if err := s.handler(&r); err != nil {
+			return out, err
+		}
 		if !r.Oneway() {
 			out = proto.AppendEmptyReply(out, r.ID, proto.Encoding11)
 		}
@@ -125,7 +135,9 @@ func (s *Server) handle(h proto.Header, body, out []byte) ([]byte, error) {
 		}
 		var r proto.Request
 		for batch.Next(&r) {
-			s.handler(&r)
+			if err := s.handler(&r); err != nil {
+				return out, err
+			}
 		}
 		return out, batch.Err()
 	case proto.MessageCloseConnection:

@@ -18,8 +18,10 @@ type Clients interface {
 	// Recreate creates a topic through a follower and calls cut. It then destroys the topic through the follower, and
 	// creates it again at the leader. stays fails if the topic disappears before its context is done.
 	Recreate(follower, leader string, cut func()) (stays func(context.Context) error, err error)
-	// Bury makes count changes through a node, which leave nothing behind and are not in the history.
-	Bury(ctx context.Context, node string, count int) error
+	// Bury creates count topics through a node, which are not in the history. remove, which is never nil, destroys them.
+	Bury(ctx context.Context, node string, count int) (remove func(context.Context) error, err error)
+	// DrawBacklog makes subscribers take events that wait in the spool of a node, and does not wait for that.
+	DrawBacklog(node string)
 	// LargeChange begins a change of several megabytes and does not wait for it.
 	LargeChange()
 	// Change returns once a change through one of the nodes is acknowledged.

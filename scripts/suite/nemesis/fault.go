@@ -106,6 +106,13 @@ func Kinds() []schedule.Kind {
 	return kinds
 }
 
+// DiskKeepingKinds returns the kinds of fault that lose no disk in a cluster with KeepDisks.
+func DiskKeepingKinds() []schedule.Kind {
+	return slices.DeleteFunc(Kinds(), func(k schedule.Kind) bool {
+		return k != schedule.Churn && check.Fault{Effect: Of(k).Effect}.LosesDisk()
+	})
+}
+
 // Summary describes a kind of fault in one line. It returns "" for an unknown kind.
 func Summary(kind schedule.Kind) string {
 	for _, v := range Of(kind).Verbs {
@@ -134,16 +141,35 @@ func ParseKinds(text string) ([]schedule.Kind, error) {
 
 // Schedule draws the steps of a seed; see [schedule.Make].
 func (c Cluster) Schedule(seed uint64, kinds []schedule.Kind, length time.Duration) []schedule.Step {
-	steps := schedule.Make(seed, c.home(), c.sources(kinds), length)
-	for i, s := range steps {
-		steps[i].Text = c.Format(s)
+	var steps []schedule.Step
+	for _, s := range schedule.Make(seed, c.home(), c.sources(kinds), length) {
+		if _, masked := c.Masking(steps, s); !masked {
+			s.Number, s.Text = len(steps)+1, c.Format(s)
+			steps = append(steps, s)
+		}
 	}
 	return steps
 }
 
+// Masking returns an earlier step that certainly keeps all victims of s down for as long as s acts on their processes.
+func (c Cluster) Masking(earlier []schedule.Step, s schedule.Step) (schedule.Step, bool) {
+	if !slices.Contains([]schedule.Kind{schedule.Kill, schedule.Pause, schedule.Move}, s.Kind) {
+		return schedule.Step{}, false
+	}
+	for _, other := range earlier {
+		spared := func(node int) bool { return node < 1 || !slices.Contains(other.Victims, node) }
+		covers := len(other.Victims) == len(c.Names) || !slices.ContainsFunc(s.Victims, spared)
+		down := Of(other.Kind).Effect&check.Down != 0 && other.Kind != schedule.Empty
+		if down && covers && other.End() > s.At && other.End() >= s.End() {
+			return other, true
+		}
+	}
+	return schedule.Step{}, false
+}
+
 // Lasting draws the lasting fault of a seed; see [schedule.Lasting].
 func (c Cluster) Lasting(seed uint64, kinds []schedule.Kind) (schedule.Step, bool) {
-	home := Cluster{Names: c.Names[:c.home()], Voters: c.Voters}
+	home := Cluster{Names: c.Names[:c.home()], Voters: c.Voters, KeepDisks: c.KeepDisks}
 	kinds = slices.DeleteFunc(slices.Clone(kinds), func(k schedule.Kind) bool { return Of(k).Brief })
 	s, ok := schedule.Lasting(seed, c.Voters, home.sources(kinds))
 	if ok {
@@ -165,6 +191,9 @@ func (c Cluster) sources(kinds []schedule.Kind) (out []schedule.Source) {
 				s = c.drawAtSites(f, d)
 			} else {
 				s = f.draw(d)
+			}
+			if c.KeepDisks && s.Exit == schedule.Replace {
+				s.Exit, s.Verb = schedule.Leave, string(schedule.Leave)
 			}
 			s.Kind, s.Verb = kind, cmp.Or(s.Verb, f.Verbs[0].Name)
 			return s

@@ -364,8 +364,13 @@ var table = []Fault{
 		symptom: symptom.FaultyCalls,
 		Verbs:   []Verb{{Name: "readerror", Nodes: many, Help: "fail every read of the spool"}},
 		draw:    func(d dice) step { return step{Victims: d.Victims(50, 20), Length: d.Between(sec, 3*sec)} },
-		inject:  onNodes(func(n *Nemesis, node string) error { return n.Lab.InjectDiskFault(node, lab.FailsReads) }),
-		undo:    onNodes((*Nemesis).clearDiskFault),
+		inject: onNodes(func(n *Nemesis, node string) error {
+			if n.Clients != nil {
+				defer n.Clients.DrawBacklog(node)
+			}
+			return n.Lab.InjectDiskFault(node, lab.FailsReads)
+		}),
+		undo: onNodes((*Nemesis).clearDiskFault),
 	},
 	{
 		Kind: schedule.Turnover, Needs: Spare, Mode: Sequence,

@@ -121,9 +121,12 @@ func TestFaultsWithOwnChecksRunTheirActionsInOrder(t *testing.T) {
 	checkCalls(t, got, want)
 }
 
-func (r *recorder) Invite(context.Context, string) error             { return nil }
-func (r *recorder) SetEmpty(node string, empty bool) error           { return r.note("empty %s %t", node, empty) }
-func (r *recorder) Bury(_ context.Context, node string, _ int) error { return r.note("bury %s", node) }
+func (r *recorder) DrawBacklog(string)                     {}
+func (r *recorder) Invite(context.Context, string) error   { return nil }
+func (r *recorder) SetEmpty(node string, empty bool) error { return r.note("empty %s %t", node, empty) }
+func (r *recorder) Bury(_ context.Context, node string, _ int) (func(context.Context) error, error) {
+	return func(context.Context) error { return r.note("remove") }, r.note("bury %s", node)
+}
 
 func (r *recorder) StartJoining(node string, flags ...string) error {
 	return r.StartWith(node, append(flags, "--join")...)
@@ -141,7 +144,7 @@ func TestFaultsOfSeveralPartsRunThemInOrder(t *testing.T) {
 		"0s rejoin n1": {"0s kill n1", "0s go n1 remove", "0s kill n2", "0s kill n3", "0s start n1 --rejoin --join",
 			"3s start n2", "3s start n3", "3s return n1"},
 		"0s rejoin n2":                          {"0s kill n2", "0s go n2 remove", "line 1: rejoin n2 could not run: outcome unknown"},
-		"0s late n3":                            {"0s lead n1", "0s oneway step-1 [n3 n1]>[n3 n1]", "0s recreate n3", "0s bury n1", "0s heal step-1", "0s stays"},
+		"0s late n3":                            {"0s lead n1", "0s oneway step-1 [n3 n1]>[n3 n1]", "0s recreate n3", "0s bury n1", "0s heal step-1", "0s stays", "0s remove"},
 		"0s empty n1 for 2s\n1s kill n1 for 2s": {"0s empty n1 true", "0s start n1", "1s kill n1", "2s empty n1 false", "3s start n1"},
 	} {
 		checkCalls(t, play(t, text), want)

@@ -90,7 +90,11 @@ func (s *sequence) deliverLate() {
 		cut = s.open(schedule.Oneway, victim, func(string) error { return s.Lab.Oneway(stepName(s.step), pair, pair) })
 	})
 	if err == nil {
-		err = within(actLimit, func(ctx context.Context) error { return s.Clients.Bury(ctx, leader, forgottenAfter) })
+		ctx, cancel := context.WithTimeout(context.Background(), actLimit)
+		defer cancel()
+		var remove func(context.Context) error
+		remove, err = s.Clients.Bury(ctx, leader, forgottenAfter)
+		defer s.expect("the other topics are destroyed", 4*settleLimit, remove)
 	}
 	if cut != 0 {
 		s.close(cut, func(string) error { return s.Lab.Heal(stepName(s.step)) })

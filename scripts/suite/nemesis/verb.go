@@ -79,6 +79,8 @@ type Cluster struct {
 	Voters int
 	// Far is the number of nodes, at the end of Names, that form a second cluster.
 	Far int
+	// KeepDisks makes a seed draw leave in place of replace.
+	KeepDisks bool
 }
 
 // Errors that a bad command may wrap.
@@ -211,6 +213,8 @@ func (c Cluster) parseTargets(t targets, words []string, s *step) (err error) {
 		return err
 	case (t == one || t == voter) && len(s.Victims) > 1:
 		return errors.New("too many nodes")
+	case t == voter && c.IsFar(s.Victims[0]):
+		return errors.New("this fault cannot hit the far cluster")
 	case t == voter && s.Victims[0] > c.Voters:
 		return fmt.Errorf("%s is not a voter", c.Names[s.Victims[0]-1])
 	}

@@ -81,6 +81,11 @@ func (f *File) Compile(cluster nemesis.Cluster) (*Scenario, error) {
 			s.Length, s.EndLine = c.End-s.At, schedule.AfterLastLine
 		}
 	}
+	for i, s := range c.Steps {
+		if other, found := c.cluster.Masking(c.Steps[:i], s); found {
+			return nil, &LineError{s.Line, fmt.Errorf("%s would have no effect: %w", s.Text, inEffect(other))}
+		}
+	}
 	if err := c.checkMembers(); err != nil {
 		return nil, err
 	}

@@ -96,7 +96,7 @@ func (c *compiler) parseExpectation(words []string, e *Expectation) (err error) 
 	text := strings.TrimSuffix(strings.ToLower(strings.Join(words, " ")), " resume")
 	e.Condition = Condition(strings.TrimPrefix(text, "a "))
 	if count, found := strings.CutSuffix(text, " "+string(Voters)); found {
-		if e.Count, err = strconv.Atoi(count); err != nil || e.Count < 1 {
+		if e.Count, err = strconv.Atoi(count); err != nil || e.Count < 1 || e.Count > len(c.cluster.Names)+1 { // with a spare node
 			return fmt.Errorf("invalid number of voters %q", count)
 		}
 		e.Condition = Voters

@@ -115,6 +115,9 @@ func TestBadLineIsReportedWithNumberAndCause(t *testing.T) {
 		"1s expect at most -1 events lost":                   "line 1: a limit on lost events takes a whole number",
 		"1s expect no events lost for 2s":                    "line 1: a limit on lost events",
 		"1s expect ready until 2s":                           `line 1: the line must end in "within TIME" or`,
+		"1s kill n1\n2s move n1":                             `line 2: move n1 would have no effect: "kill n1" of line 1`,
+		"1s power all\n2s pause leader":                      "line 2: pause leader would have no effect",
+		"1s expect 5 voters within 1s":                       "line 1: invalid number of voters",
 		"# nothing":                                          "the scenario has no steps",
 	} {
 		if _, err := compile(text, three); err == nil || !strings.HasPrefix(err.Error(), want) {

@@ -28,12 +28,13 @@ type backlogSubscriber struct {
 	node, name string
 	server     *ice.Server
 
-	mu        sync.Mutex
-	delay     time.Duration
-	resumed   chan struct{} // nil unless the subscriber is stopped
-	stoppedAt int64
-	receipt   check.BacklogRecord // the arrivals that are not written yet
-	highest   int
+	mu           sync.Mutex
+	delay        time.Duration
+	hurriesUntil int64
+	resumed      chan struct{} // nil unless the subscriber is stopped
+	stoppedAt    int64
+	receipt      check.BacklogRecord // the arrivals that are not written yet
+	highest      int
 }
 
 // newBacklogSubscriber starts a subscriber. The slow one replies after the delay, and the others are stopped.
@@ -89,6 +90,9 @@ func (s *backlogSubscriber) arrived(r *proto.Request) {
 	}
 	s.receipt.Last, s.receipt.End, s.highest = number, now, max(s.highest, number)
 	delay, resumed := s.delay, s.resumed
+	if now < s.hurriesUntil {
+		delay = 0
+	}
 	s.mu.Unlock()
 
 	time.Sleep(delay)
@@ -130,6 +134,13 @@ func (s *backlogSubscriber) resume() {
 		Span: check.Span{Start: s.stoppedAt, End: s.records.Now()}})
 	close(s.resumed)
 	s.resumed = nil
+}
+
+// hurry suspends the delay for a time.
+func (s *backlogSubscriber) hurry(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hurriesUntil = s.records.Now() + int64(d)
 }
 
 // release resumes the subscriber and ends its delay.

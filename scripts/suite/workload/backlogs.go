@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"floe/scripts/suite/check"
@@ -28,8 +29,9 @@ type Backlogs struct {
 	// Dir is a directory on the disk that holds the nodes' data.
 	Dir string
 
-	feeds     []*backlogFeed
-	syncProbe *os.File
+	feeds      []*backlogFeed
+	syncProbe  *os.File
+	catchingUp atomic.Bool
 
 	mu       sync.Mutex
 	released bool
@@ -86,10 +88,38 @@ func (b *Backlogs) Run(ctx context.Context) {
 	}
 	all.Go(func() { pace(ctx, check.PollInterval, b.probeDisk) })
 	for sleep(ctx, stopTime); ctx.Err() == nil; sleep(ctx, stopTime) {
+		b.catchingUp.Store(true)
 		b.each((*backlogSubscriber).resume)
 		sleep(ctx, catchUpTime)
+		b.catchingUp.Store(false)
 		b.each((*backlogSubscriber).stop)
 	}
+}
+
+// drawTime is long enough to take more events than a node has read ahead.
+const drawTime = time.Second
+
+// Draw lets the slow and the stalled subscriber of a node take events at full speed for a moment, so that the node has
+// to read its spool.
+func (b *Backlogs) Draw(node string) {
+	b.each(func(s *backlogSubscriber) {
+		if s.node == node {
+			s.hurry(drawTime)
+		}
+	})
+	stalled := func(f func(*backlogSubscriber)) {
+		b.each(func(s *backlogSubscriber) {
+			if s.node == node && s.name == string(check.Stalled) {
+				f(s)
+			}
+		})
+	}
+	stalled((*backlogSubscriber).resume)
+	time.AfterFunc(drawTime, func() {
+		if !b.catchingUp.Load() {
+			stalled((*backlogSubscriber).stop)
+		}
+	})
 }
 
 // each calls f for every subscriber, unless they have been released.

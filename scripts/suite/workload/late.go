@@ -1,12 +1,12 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"floe/transport/http/api"
 )
@@ -26,8 +26,7 @@ func (p *Probe) Recreate(follower, leader Node, cut func()) (stays func(context.
 		c := newClient(leader)
 		defer c.Close()
 		for ; ctx.Err() == nil; sleep(ctx, attemptPace) {
-			_, err := c.Topic(ctx, topic)
-			if e, ok := errors.AsType[*api.Error](err); ok && e.Kind == api.NoSuchTopic {
+			if _, err := c.Topic(ctx, topic); isMissing(err) {
 				return err
 			}
 		}
@@ -42,34 +41,44 @@ func (p *Probe) destroy(n Node, topic string) bool {
 	return recordOutcome(op, "destroy", nil, c.Destroy(uncancelled, topic, false))
 }
 
-// Bury makes count changes through a node, as fast as it can. They change the cost of one link, whose topic is then
-// destroyed, and are too many for the history.
-func (p *Probe) Bury(ctx context.Context, n Node, count int) error {
-	const clients = 128
-	topic := p.newTopic()
-	if !create(p.Log, "probe", n, topic) {
-		return fmt.Errorf("%s did not create a topic", n.Name)
+// Bury creates count topics through a node, each with its own change, as fast as it can. They are too many for the
+// history, so the caller must call remove, which destroys them, even after an error.
+func (p *Probe) Bury(ctx context.Context, n Node, count int) (remove func(context.Context) error, err error) {
+	prefix, names := p.newTopic(), make([]string, count)
+	for i := range names {
+		names[i] = fmt.Sprintf("%s-%d", prefix, i)
 	}
-	var cost, done atomic.Int32
+	c := newClient(n)
+	defer c.Close()
+	for left := names; len(left) > 0 && err == nil; {
+		errs := c.CreateEach(ctx, left)
+		left, err = left[len(errs):], cmp.Or(errs...)
+	}
+	return func(ctx context.Context) error { return destroyAll(ctx, n, names) }, err
+}
+
+// destroyAll destroys topics concurrently, and retries until they are gone or ctx is done.
+func destroyAll(ctx context.Context, n Node, names []string) error {
+	const perClient = 128
 	var all sync.WaitGroup
-	for range clients {
+	for part := range slices.Chunk(names, perClient) {
 		all.Go(func() {
 			c := newClient(n)
 			defer c.Close()
-			for int(done.Load()) < count && ctx.Err() == nil {
-				link := api.NewLink{From: topic, To: topic, Cost: cost.Add(1), Replace: true}
-				if _, err := c.Link(uncancelled, link); err == nil {
-					done.Add(1)
+			for len(part) > 0 && ctx.Err() == nil {
+				if err := c.Destroy(ctx, part[0], false); err == nil || isMissing(err) {
+					part = part[1:]
+				} else {
+					sleep(ctx, attemptPace)
 				}
 			}
 		})
 	}
 	all.Wait()
-	for attempt := 0; attempt < 5 && !p.destroy(n, topic); attempt++ {
-		time.Sleep(time.Second)
-	}
-	if int(done.Load()) < count {
-		return fmt.Errorf("only %d of %d changes were made in time", done.Load(), count)
-	}
-	return nil
+	return ctx.Err()
+}
+
+func isMissing(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Kind == api.NoSuchTopic
 }

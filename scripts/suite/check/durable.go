@@ -1,0 +1,223 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"floe/scripts/suite/history"
+)
+
+// DurableRecord is one line of durable.jsonl: a delivery if it has a subscriber, and otherwise a publish call. Each
+// publisher numbers its events from 1.
+type DurableRecord struct {
+	Publisher    string `json:"pub"`
+	Seq          int    `json:"seq"`
+	Node         string `json:"node,omitempty"`
+	Acknowledged bool   `json:"ack,omitempty"`
+	Subscriber   string `json:"sub,omitempty"`
+	// ID is the context entry floe.id.
+	ID string `json:"id,omitempty"`
+	Span
+}
+
+// String names the event in a violation.
+func (r DurableRecord) String() string {
+	return fmt.Sprintf("%s/%d at %.2f s", r.Publisher, r.Seq, time.Duration(r.End).Seconds())
+}
+
+// DurableSubscriber is a subscriber that is due all events of all clusters.
+type DurableSubscriber struct {
+	Name    string `json:"name"`
+	Site    string `json:"site"`
+	Ordered bool   `json:"ordered"`
+	// Crashes is set if the subscriber hangs and breaks its connections every few seconds.
+	Crashes bool `json:"crashes"`
+}
+
+// DurableRun is the input of [Durable].
+type DurableRun struct {
+	Subscribers []DurableSubscriber
+	// Sites holds the nodes of each cluster.
+	Sites  map[string][]string
+	Faults []Fault
+	// Ops shows when the members workload deleted the data of its node.
+	Ops []history.Op
+}
+
+// Durable checks that acknowledged events arrive at least once. It calls scan twice, to read the records in the order
+// in which they were written. The result has the verdicts and the counts of events.
+func Durable(run DurableRun, scan func(func(DurableRecord))) EventResult {
+	c := durableChecker{DurableRun: run, lossless: newVerdict(DurableNoLoss), repeats: newVerdict(DurableRepeats),
+		inOrder: newVerdict(DurableOrdered), sent: map[string][]DurableRecord{}, ids: map[string]bool{},
+		streams: map[stream]*durableStream{}}
+	c.Faults = slices.Concat(run.Faults, spareWipes(run.Ops))
+	scan(func(r DurableRecord) {
+		if r.Subscriber == "" {
+			c.sent[r.Publisher] = append(c.sent[r.Publisher], r)
+			if c.result.Sent++; r.Acknowledged {
+				c.result.Accepted++
+			}
+		}
+	})
+	var all []*durableStream
+	for _, publisher := range sortedKeys(c.sent) {
+		if !slices.ContainsFunc(c.sent[publisher], func(r DurableRecord) bool { return r.Acknowledged }) {
+			c.lossless.addViolation("no event of %s was acknowledged", publisher)
+		}
+		for _, sub := range run.Subscribers {
+			s := c.newStream(sub, c.sent[publisher])
+			c.streams[stream{sub.Name, publisher}], all = s, append(all, s)
+		}
+	}
+	scan(func(r DurableRecord) {
+		if r.Subscriber != "" {
+			c.deliver(r)
+		}
+	})
+	for _, s := range all {
+		c.checkMissing(s)
+	}
+	safe := c.result.Expected - c.lost.spoolLimit
+	c.lossless.summarize(safe, "%d acknowledged events; %d of their %d deliveries were exposed to no lost disk",
+		c.result.Accepted, safe, c.result.Expected)
+	c.lossless.Losses = lossesOf("durable", c.result.Expected, spoolLoss(c.lost), unexplainedLoss(c.lost.unexplained))
+	c.repeats.summarize(c.result.Got, "%d deliveries, of which %d were repeats", c.result.Got, c.repeated)
+	c.inOrder.summarize(c.ordered, "%d deliveries; %d overtaken after a node failed or left", c.ordered, c.overtaken)
+	c.result.Verdicts, c.result.LostAfterFaults = []Verdict{*c.lossless, *c.repeats, *c.inOrder}, c.lost.unexplained
+	return c.result
+}
+
+type durableChecker struct {
+	DurableRun
+	lossless, repeats, inOrder *Verdict
+	// sent holds the calls of each publisher. An event gets its ID from its first delivery.
+	sent    map[string][]DurableRecord
+	ids     map[string]bool
+	streams map[stream]*durableStream
+
+	result                       EventResult
+	lost                         lossCounts
+	repeated, ordered, overtaken int
+}
+
+// durableStream is the way from one publisher to one subscriber.
+type durableStream struct {
+	DurableSubscriber
+	route linkRoute
+	far   bool
+	// wipes holds the periods in which a node on the way lost its disk, and otherWipes those of any other node.
+	wipes, otherWipes []Span
+
+	sent []DurableRecord
+	// arrived holds the time of each event's first arrival, or 0.
+	arrived []int64
+	// latest and highest are numbers of acknowledged events that have arrived.
+	latest, highest int
+}
+
+func (c *durableChecker) newStream(sub DurableSubscriber, sent []DurableRecord) *durableStream {
+	node := sent[0].Node
+	s := &durableStream{DurableSubscriber: sub, sent: sent, arrived: make([]int64, len(sent)),
+		far: !slices.Contains(c.Sites[sub.Site], node)}
+	var here, there []string
+	for name, nodes := range c.Sites {
+		if slices.Contains(nodes, node) {
+			here = nodes
+		} else if name == sub.Site {
+			there = nodes
+		}
+	}
+	s.route = newLinkRoute(node, 0, here, there, c.Faults, nil)
+	for _, f := range c.Faults {
+		switch span := (Span{f.Start, f.End}); {
+		case !f.LosesDisk():
+		case f.affects(node) || slices.ContainsFunc(there, f.affects):
+			s.wipes = append(s.wipes, span)
+		default:
+			s.otherWipes = append(s.otherWipes, span)
+		}
+	}
+	return s
+}
+
+func (c *durableChecker) deliver(r DurableRecord) {
+	c.result.Got++
+	second := int(r.End / int64(time.Second))
+	c.result.PerSecond = append(c.result.PerSecond, make([]int, max(0, second+1-len(c.result.PerSecond)))...)
+	c.result.PerSecond[second]++
+	s := c.streams[stream{r.Subscriber, r.Publisher}]
+	if s == nil || r.Seq < 1 || r.Seq > len(s.sent) {
+		c.repeats.addViolation("%s got %s, which was never sent", r.Subscriber, r)
+		return
+	}
+	sent, again := &s.sent[r.Seq-1], s.arrived[r.Seq-1] != 0
+	if sent.ID == "" && !c.ids[r.ID] {
+		sent.ID, c.ids[r.ID] = r.ID, true
+	}
+	if r.ID == "" || r.ID != sent.ID {
+		c.repeats.addViolation("%s got %s with the floe.id %q, which is not its own", s.Name, r, r.ID)
+	}
+	near := func(f Fault) bool { return failover(f).overlaps(Span{sent.Start, r.End}) }
+	if !again {
+		s.arrived[r.Seq-1] = r.End
+	} else if c.repeated++; !s.Crashes && !slices.ContainsFunc(c.Faults, near) {
+		c.repeats.addViolation("%s got %s again without a fault", s.Name, r)
+	}
+	if s.Ordered && sent.Acknowledged { // an unanswered call may be read after the next one
+		c.checkOrder(s, r, again)
+	}
+}
+
+// checkOrder reports an event that first arrives after a later one, and a repeat that is not followed by its successors.
+func (c *durableChecker) checkOrder(s *durableStream, r DurableRecord, again bool) {
+	c.ordered++
+	late, oldest := !again && r.Seq < s.highest, r.Seq
+	skips := s.latest < r.Seq && slices.ContainsFunc(s.sent[s.latest:r.Seq-1], func(e DurableRecord) bool {
+		return e.Acknowledged && s.arrived[e.Seq-1] != 0
+	})
+	if skips && !late {
+		oldest = s.latest
+	}
+	travel := Span{s.sent[oldest-1].Start, r.End}
+	switch moved := overlapsAny(s.route.departures, travel); {
+	case !late && !skips:
+	case overlapsAny(s.route.failovers, travel) || overlapsAny(s.wipes, travel),
+		moved && (s.far || !late || overlapsAny(s.route.lapses, travel)): // two nodes had parts of the backlog
+		if late {
+			c.overtaken++
+		}
+	default:
+		c.inOrder.addViolation("%s got %s after event %d; the highest was %d", s.Name, r, s.latest, s.highest)
+	}
+	s.latest, s.highest = r.Seq, max(s.highest, r.Seq)
+}
+
+func (c *durableChecker) checkMissing(s *durableStream) {
+	until, missing := history.Never, []DurableRecord(nil)
+	for i, sent := range slices.Backward(s.sent) {
+		if !sent.Acknowledged {
+			continue
+		}
+		c.result.Expected++
+		lost := s.arrived[i] == 0
+		if !lost {
+			until = s.arrived[i] // a lost event was on its way until the next one arrived
+		}
+		travel := Span{sent.Start, until}
+		if lost {
+			travel = s.route.pending(travel)
+		}
+		if overlapsAny(s.wipes, travel) || overlapsAny(s.otherWipes, travel) && overlapsAny(s.route.departures, travel) {
+			if c.lost.spoolLimit++; lost {
+				c.lost.spool++
+			}
+		} else if lost {
+			missing = append(missing, sent)
+		}
+	}
+	if c.lost.unexplained += len(missing); missing != nil {
+		c.lossless.addViolation("%s never got %d acknowledged events, from %s to %s", s.Name, len(missing),
+			missing[len(missing)-1], missing[0])
+	}
+}

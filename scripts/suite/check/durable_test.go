@@ -1,0 +1,75 @@
+package check_test
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"floe/scripts/suite/check"
+)
+
+// checkDurable judges a run in which n1 is sent event k at second k, for k from 1 to 5, and acknowledges all but the
+// last. The events in got arrive at 40 s, each with its number as its floe.id unless another follows a colon.
+func checkDurable(sub check.DurableSubscriber, got string, faults ...check.Fault) check.EventResult {
+	run := check.DurableRun{Subscribers: []check.DurableSubscriber{sub}, Faults: faults,
+		Sites: map[string][]string{"east": {"n1", "n2"}, "west": {"w1"}}}
+	return check.Durable(run, func(record func(check.DurableRecord)) {
+		for word := range strings.FieldsSeq(got) {
+			parts := strings.Split(word, ":")
+			seq, _ := strconv.Atoi(parts[0])
+			record(check.DurableRecord{Publisher: "p", Seq: seq, Subscriber: "s", ID: parts[len(parts)-1], Span: millis(40_000, 40_000)})
+		}
+		for k := 1; k <= 5; k++ {
+			record(check.DurableRecord{Publisher: "p", Seq: k, Node: "n1", Acknowledged: k < 5, Span: millis(1000*k, 1000*k)})
+		}
+	})
+}
+
+func TestDurableEventsAreLostOnlyWithADisk(t *testing.T) {
+	type faults = []check.Fault
+	near, far := check.DurableSubscriber{Name: "s", Site: "east", Ordered: true}, check.DurableSubscriber{Name: "s", Site: "west", Ordered: true}
+	crashing := check.DurableSubscriber{Name: "s", Site: "east", Crashes: true}
+	on := func(kind, node string) check.Fault { return heldFault(kind, 10, 11, node) }
+	leave := verbAt("churn", "leave", 8, 9, "n1")
+	for name, c := range map[string]struct {
+		sub    check.DurableSubscriber
+		got    string
+		faults faults
+		broken check.ID
+	}{
+		"complete":                    {near, "1 2 3 4", nil, ""},
+		"unacknowledged comes first":  {near, "5 1 2 3 4", nil, ""},
+		"lost in a power cut":         {near, "1 2 3", faults{on("power", "n1")}, check.DurableNoLoss},
+		"lost on a full disk":         {near, "2 3 4", faults{on("diskfull", "n1"), on("diskerror", "n1")}, check.DurableNoLoss},
+		"lost in a leave":             {near, "1 3 4", faults{leave}, check.DurableNoLoss},
+		"lost with the disk":          {near, "1 4", faults{on("damage", "n1")}, ""},
+		"lost with another disk":      {near, "1 4", faults{on("damage", "n2")}, check.DurableNoLoss},
+		"lost with the taker's disk":  {near, "1 4", faults{leave, on("damage", "n2")}, ""},
+		"lost with a far disk":        {far, "1 4", faults{on("damage", "w1")}, ""},
+		"lost beside a far disk":      {near, "1 4", faults{on("damage", "w1")}, check.DurableNoLoss},
+		"lost before the disk":        {near, "1 4", faults{heldFault("damage", 50, 51, "n1")}, check.DurableNoLoss},
+		"repeated after a crash":      {near, "1 2 3 2 3 4", faults{on("kill", "n1")}, ""},
+		"repeated without a fault":    {near, "1 2 2 3 4", faults{heldFault("kill", 50, 51, "n1")}, check.DurableRepeats},
+		"repeated to one that failed": {crashing, "2 1 2 3 4", nil, ""},
+		"repeated with a new id":      {crashing, "1 2 2:x 3 4", nil, check.DurableRepeats},
+		"id of another event":         {near, "1 2:1 3 4", nil, check.DurableRepeats},
+		"no id":                       {near, "1 2: 3 4", nil, check.DurableRepeats},
+		"never sent":                  {near, "0 1 2 3 4 6", nil, check.DurableRepeats},
+		"repeat out of order":         {near, "1 2 3 2 4", faults{on("kill", "n1")}, check.DurableOrdered},
+		"repeat from the giver":       {near, "1 2 3 2 4", faults{leave}, ""},
+		"late after a leave":          {near, "1 2 4 3", faults{leave}, check.DurableOrdered},
+		"late with a dead taker":      {near, "1 2 4 3", faults{leave, heldFault("kill", 10, 39, "n2")}, ""},
+		"late over a link":            {far, "1 2 4 3", faults{on("kill", "n1")}, check.DurableOrdered},
+		"late after a far crash":      {far, "1 2 4 3", faults{on("kill", "w1")}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, v := range checkDurable(c.sub, c.got, c.faults...).Verdicts {
+				wantBroken(t, v, v.Check == c.broken)
+			}
+		})
+	}
+	r := checkDurable(near, "1 4", heldFault("damage", 2.2, 2.5, "n1"))
+	if l := r.Verdicts[0].Losses; l[0].Lost != 1 || *l[0].Limit != 2 || l[1].Lost != 1 || l[1].Total != 4 || r.Sent != 5 || r.Accepted != 4 {
+		t.Errorf("%+v", r)
+	}
+}
