@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"floe/topics"
 	"floe/transport/delivery/internal/backlog"
@@ -19,6 +21,9 @@ type Parcel struct {
 	// Times has the arrival time of each event in Unix nanoseconds, or is empty.
 	Times  []int64
 	Shares []Share
+	// Durable is set if the receivers get the events at least once. Keep is then from their policy.
+	Durable bool
+	Keep    time.Duration
 }
 
 // Share gives Events[From:To] of a [Parcel] to one subscriber or link.
@@ -54,6 +59,44 @@ func (h *Hub) Backlog() (waiting, inFlight int) {
 	return waiting, inFlight
 }
 
+// DurableBacklog counts the events of durable receivers, including those in flight, and estimates the size of one copy.
+func (h *Hub) DurableBacklog() (events, bytes int) {
+	largest := map[sourceGroup]int{}
+	add := func(o savedOwner, s backlog.State, inFlight int) {
+		events, largest[o.group()] = events+s.Events+inFlight, max(largest[o.group()], s.Bytes)
+	}
+	for _, s := range h.budget.savedBacklogs() {
+		if s.Durable {
+			add(s.savedOwner, s.cursor.State(), 0)
+		}
+	}
+	for _, r := range h.receivers() {
+		if r.Durable() {
+			r.mu.Lock()
+			add(r.identify(), r.queue.read(), r.queue.inFlight)
+			r.mu.Unlock()
+		}
+	}
+	for _, size := range largest {
+		bytes += size
+	}
+	return events, bytes
+}
+
+// sourceGroup identifies the receivers that share a log.
+type sourceGroup struct {
+	cluster string
+	topic   topics.ID
+	link    uint64
+}
+
+func (o savedOwner) group() sourceGroup {
+	if o.Link {
+		return sourceGroup{o.Cluster, o.Topic, o.Serial}
+	}
+	return sourceGroup{o.Cluster, o.Topic, 0}
+}
+
 // source is a backlog that has events to hand over.
 type source struct {
 	savedOwner
@@ -66,6 +109,7 @@ type peeked struct {
 	sources map[*backlog.Cursor]source
 }
 
+// sources returns the durable backlogs, or the others if there are none.
 func (h *Hub) sources() map[*backlog.Cursor]source {
 	all := map[*backlog.Cursor]source{}
 	for _, s := range h.budget.savedBacklogs() {
@@ -73,34 +117,30 @@ func (h *Hub) sources() map[*backlog.Cursor]source {
 	}
 	for _, r := range h.receivers() {
 		r.mu.Lock()
-		if r.queue.Waiting() > 0 {
+		// A durable event in flight may have to be repeated, and the later ones must follow it.
+		if mayReturn := r.Durable() && r.queue.inFlight > 0; r.queue.Waiting() > 0 && !mayReturn {
 			all[r.queue.cursor] = source{r.identify(), r}
 		}
 		r.mu.Unlock()
+	}
+	durable := maps.Clone(all)
+	if maps.DeleteFunc(durable, func(_ *backlog.Cursor, s source) bool { return !s.Durable }); len(durable) > 0 {
+		return durable
 	}
 	return all
 }
 
 // Peek returns the oldest waiting events of a paused hub without removing them: about maxEvents for each topic or link,
-// and about maxBytes in all. A receiver gets its shares in the order of the parcels. The result is empty only if no
-// event waits.
+// and about maxBytes in all. A receiver gets its shares in the order of the parcels. Either all of those are durable or
+// none. The result is empty only if no event can be moved.
 func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parcel, err error) {
 	h.peeked.Store(nil)
 	h.released.Store(nil)
 	h.closeEmptySaved()
 	p := &peeked{h.budget.store.NewExport(maxBytes), h.sources()}
-	type group struct {
-		cluster string
-		topic   topics.ID
-		link    uint64
-	}
-	groups := map[group][]*backlog.Cursor{}
+	groups := map[sourceGroup][]*backlog.Cursor{}
 	for c, s := range p.sources {
-		g := group{cluster: s.Cluster, topic: s.Topic}
-		if s.Link {
-			g.link = s.Serial
-		}
-		groups[g] = append(groups[g], c)
+		groups[s.group()] = append(groups[s.group()], c)
 	}
 	for g, cursors := range groups {
 		runs, err := p.Add(ctx, cursors, maxEvents)
@@ -114,6 +154,7 @@ func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parc
 			}
 			for _, share := range run.Shares {
 				s := p.sources[share.Cursor]
+				parcel.Durable, parcel.Keep = s.Durable, max(parcel.Keep, s.Keep)
 				parcel.Shares = append(parcel.Shares, Share{s.Serial, s.Label, share.From, share.To})
 			}
 			parcels = append(parcels, parcel)
@@ -126,7 +167,7 @@ func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parc
 }
 
 // Release removes the events of the last [Hub.Peek] from their backlogs, so that no crash brings them back. They count
-// as delivered. After an error they all stay, and the caller may peek again.
+// as delivered. After an error they all stay, and the caller may peek again. Durable events must have been adopted first.
 func (h *Hub) Release(ctx context.Context) error {
 	p := h.peeked.Swap(nil)
 	if p == nil || ctx.Err() != nil {
@@ -173,6 +214,8 @@ func (h *Hub) closeEmptySaved() {
 // Adopt adds the parcels of another node to the backlogs of their receivers, and returns once they would survive a
 // crash. If the spool is off or fails, they wait in memory. The view must be current: gone counts the events that were
 // discarded because it lacks their receivers. After an error, nothing was added.
+//
+// Durable parcels fail instead of waiting in memory, and may be delivered even after an error.
 func (h *Hub) Adopt(ctx context.Context, parcels []Parcel) (gone int, err error) {
 	if slices.ContainsFunc(parcels, Parcel.malformed) {
 		return 0, errors.New("malformed parcel of events")
@@ -195,12 +238,18 @@ func (h *Hub) Adopt(ctx context.Context, parcels []Parcel) (gone int, err error)
 				h.discardUnqueued(&owner, share.To-share.From, cmp.Or(owner.goneFrom(v), ErrReceiverGone))
 				continue
 			}
+			if p.Durable {
+				r.inheritDurable(p.Keep)
+			}
 			runs[i].Shares = append(runs[i].Shares, backlog.Share{Cursor: r.queue.cursor, From: share.From, To: share.To})
 		}
 	}
 	h.adoptions++
 	defer h.endAdoption()
 	h.mu.Unlock()
+	if slices.ContainsFunc(parcels, func(p Parcel) bool { return p.Durable }) {
+		return gone, h.budget.store.ImportDurable(runs)
+	}
 	h.budget.store.Import(runs)
 	return gone, nil
 }

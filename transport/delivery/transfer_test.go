@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"io"
 	"testing"
 	"time"
 
@@ -73,6 +74,49 @@ func TestHandOverMovesEachEventOnceAndInOrder(t *testing.T) {
 			to.expect("a/ahead", 120, 300)
 			to.expect("a/new", 0, 0)
 			eventually(t, "the spool is empty", func() bool { files, _ := fromDisk.List(); return len(files) == 0 })
+		})
+	}
+}
+
+func TestDurableHandOverSurvivesPowerCutsAndFailsWithTheDisk(t *testing.T) {
+	for _, op := range []crashfs.Op{crashfs.Write, crashfs.Sync} {
+		virtual.Test(t, func(t *testing.T) {
+			g, c := retryForeverGroup("s"), syncedConfig(t)
+			g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Keep: time.Hour}})
+			fromDisk, toDisk := crashfs.New(), crashfs.New()
+			from := startOn(t, g, c, fromDisk)
+			from.publish("a", 0, 100, 1000)
+			time.Sleep(time.Second)
+			r := from.receivers()[0]
+			var taken []*Event
+			eventually(t, "an event is taken", func() bool { taken = r.Take(nil, 1, 1<<20); return len(taken) > 0 })
+			from.Pause()
+			if events, bytes := from.DurableBacklog(); events != 100 || bytes < 99_000 || len(from.release(10)) > 0 {
+				t.Fatalf("%d events in %d bytes; want 100, which stay behind the one in flight", events, bytes)
+			}
+			r.Return(taken)
+			parcels, err := from.Peek(t.Context(), 60, 1<<20)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			plain := retryForeverGroup("s") // the policy is gone
+			to := startOn(t, plain, c, toDisk)
+			toDisk.On(op, func(string) error { return io.ErrShortWrite })
+			if _, err := to.Adopt(t.Context(), parcels); err == nil {
+				t.Fatal("adopted on a failing disk")
+			}
+			toDisk.On(op, nil)
+			time.Sleep(5 * time.Second)
+			if _, err := to.Adopt(t.Context(), parcels); err != nil {
+				t.Fatal(err)
+			}
+			to = startOn(t, plain, c, toDisk.Crash(nil))
+			if events, _ := to.DurableBacklog(); events != 60 || from.Release(t.Context()) != nil {
+				t.Fatalf("the taker has %d durable events, want 60", events)
+			}
+			startOn(t, g, c, fromDisk.Crash(nil)).expect("a/s", 60, 100)
+			to.expect("a/s", 0, 60)
 		})
 	}
 }

@@ -16,6 +16,8 @@ type Backlogs interface {
 	Queued(ctx context.Context, t *topics.Topic, serial uint64) *api.Discarded
 	// Handover returns the latest report of a current or former member.
 	Handover(ctx context.Context, node string) api.Handover
+	// CheckLeave returns an error if this node has durable events that no member could take.
+	CheckLeave(ctx context.Context) error
 }
 
 // noBacklogs implements Backlogs for a server that has none.
@@ -23,12 +25,25 @@ type noBacklogs struct{}
 
 func (noBacklogs) Queued(context.Context, *topics.Topic, uint64) *api.Discarded { return nil }
 
+func (noBacklogs) CheckLeave(context.Context) error { return nil }
+
 func (noBacklogs) Handover(_ context.Context, node string) api.Handover {
 	return api.Handover{Node: node, State: api.HandoverSilent}
 }
 
 func (s *memberService) handover(ctx context.Context, r *http.Request) (api.Handover, error) {
 	return s.backlogs.Handover(ctx, queryOf(r).Get("node")), nil
+}
+
+// checkLeave refuses a departure of this node that would strand durable events.
+func (s *memberService) checkLeave(ctx context.Context, force bool) error {
+	if force {
+		return nil
+	}
+	if err := s.backlogs.CheckLeave(ctx); err != nil {
+		return errorf(api.InUse, "%v; with --force it leaves anyway, and they stay in its directory", err)
+	}
+	return nil
 }
 
 // pendingHandover returns the backlogs of a node that is about to stop being a member, or nil if it has none.

@@ -2,6 +2,7 @@ package http_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"floe/fsm"
@@ -11,7 +12,9 @@ import (
 )
 
 // serialBacklogs has 100 events more than the serial that it is asked for, and a backlog on every node but "empty".
-type serialBacklogs struct{}
+type serialBacklogs struct{ stranded error }
+
+func (b serialBacklogs) CheckLeave(context.Context) error { return b.stranded }
 
 func (serialBacklogs) Queued(_ context.Context, t *topics.Topic, serial uint64) *api.Discarded {
 	return &api.Discarded{Topic: t.Name, Events: 100 + int(serial)}
@@ -22,6 +25,15 @@ func (serialBacklogs) Handover(_ context.Context, node string) api.Handover {
 		return api.Handover{}
 	}
 	return api.Handover{Node: node, State: api.HandoverIdle, Remaining: 1}
+}
+
+func TestLeaveThatWouldStrandDurableEventsNeedsForce(t *testing.T) {
+	newFixture(t, func(c *floehttp.Config) { c.Backlogs = serialBacklogs{errors.New("no room")} }).run(t, []step{
+		{"POST", "/v1/leave", nil, 409, string(api.InUse)},
+		{"POST", "/v1/remove", api.Remove{ID: "n1"}, 409, string(api.InUse)},
+		{"POST", "/v1/remove", api.Remove{ID: "empty"}, 200, `{"message":"removed empty"}`},
+		{"POST", "/v1/leave?force=true", nil, 200, `{"message":"left","handover":{"node":"n1","state":"idle","remaining":1,"moved":0}}`},
+	})
 }
 
 func TestRemovalsReportTheirBacklogs(t *testing.T) {

@@ -43,7 +43,11 @@ func (s *memberService) join(ctx context.Context, r *http.Request, req api.Join)
 }
 
 func (s *memberService) leave(ctx context.Context, r *http.Request) (api.Done, error) {
-	setAuditDetail(r, "leave the cluster")
+	force := queryOf(r).flag("force")
+	setAuditDetail(r, "leave the cluster%s", map[bool]string{true: " by force"}[force])
+	if err := s.checkLeave(ctx, force); err != nil {
+		return api.Done{}, err
+	}
 	done := api.Done{Message: "left", Handover: s.pendingHandover(ctx, s.nodes.ID())}
 	return done, s.nodes.Leave(ctx, source(r))
 }
@@ -54,6 +58,11 @@ func (s *memberService) remove(ctx context.Context, r *http.Request, req api.Rem
 	}
 	how := map[bool]string{true: " by force"}[req.Force]
 	setAuditDetail(r, "remove node %q%s", req.ID, how)
+	if req.ID == s.nodes.ID() { // it exits, as after a leave
+		if err := s.checkLeave(ctx, req.Force); err != nil {
+			return api.Done{}, err
+		}
+	}
 	done := api.Done{Message: "removed " + req.ID, Handover: s.pendingHandover(ctx, req.ID)}
 	return done, s.suggestNode(ctx, s.nodes.Remove(ctx, req.ID, req.Force, source(r)), req.ID)
 }

@@ -53,7 +53,7 @@ const orderPatience = 15 * time.Second
 func orderLapses(node string, faults []Fault) (lapses []Span) {
 	var outages []Span
 	for _, f := range faults {
-		if f.affects(node) && f.has(LosesSpool|OldData|Replaced) {
+		if forgets := f.has(LosesSpool|OldData|Replaced) || f.Verb == "renew"; forgets && f.affects(node) {
 			lapses = append(lapses, Span{f.Start, f.End})
 		}
 		if away := f.affects(node) && len(f.Nodes) == 1 && f.has(Down|HandsOver); !away && !f.Between {

@@ -58,6 +58,7 @@ func TestDurableEventsAreLostOnlyWithADisk(t *testing.T) {
 		"repeat out of order":         {near, "1 2 3 2 4", faults{on("kill", "n1")}, check.DurableOrdered},
 		"repeat from the giver":       {near, "1 2 3 2 4", faults{leave}, ""},
 		"late after a leave":          {near, "1 2 4 3", faults{leave}, check.DurableOrdered},
+		"late after a new node came":  {near, "1 2 4 3", faults{verbAt("churn", "renew", 8, 9, "n1")}, ""},
 		"late with a dead taker":      {near, "1 2 4 3", faults{leave, heldFault("kill", 10, 39, "n2")}, ""},
 		"late over a link":            {far, "1 2 4 3", faults{on("kill", "n1")}, check.DurableOrdered},
 		"late after a far crash":      {far, "1 2 4 3", faults{on("kill", "w1")}, ""},

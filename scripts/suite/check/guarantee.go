@@ -145,7 +145,7 @@ var Guarantees = []Guarantee{
 	{RemovedRejoins, Availability, "the fault rejoin",
 		"A node that was removed while it was down can rejoin by itself"},
 	{EventsOnce, Delivery, "--workload events",
-		"No event reaches a subscriber twice"},
+		"Within a cluster, no event of an ordinary topic reaches a subscriber twice by one path"},
 	{EventsOrdered, Delivery, "--workload events",
 		"An ordered subscriber receives each publisher's events in order"},
 	{EventsUnchanged, Delivery, "--workload events",

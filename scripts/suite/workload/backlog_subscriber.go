@@ -28,13 +28,13 @@ type backlogSubscriber struct {
 	node, name string
 	server     *ice.Server
 
-	mu           sync.Mutex
-	delay        time.Duration
-	hurriesUntil int64
-	resumed      chan struct{} // nil unless the subscriber is stopped
-	stoppedAt    int64
-	receipt      check.BacklogRecord // the arrivals that are not written yet
-	highest      int
+	mu         sync.Mutex
+	delay      time.Duration
+	restsUntil int64
+	resumed    chan struct{} // nil unless the subscriber is stopped
+	stoppedAt  int64
+	receipt    check.BacklogRecord // the arrivals that are not written yet
+	highest    int
 }
 
 // newBacklogSubscriber starts a subscriber. The slow one replies after the delay, and the others are stopped.
@@ -90,8 +90,8 @@ func (s *backlogSubscriber) arrived(r *proto.Request) {
 	}
 	s.receipt.Last, s.receipt.End, s.highest = number, now, max(s.highest, number)
 	delay, resumed := s.delay, s.resumed
-	if now < s.hurriesUntil {
-		delay = 0
+	if rest := time.Duration(s.restsUntil - now); s.restsUntil > 0 && rest > -hurryTime {
+		delay = rest
 	}
 	s.mu.Unlock()
 
@@ -136,11 +136,10 @@ func (s *backlogSubscriber) resume() {
 	s.resumed = nil
 }
 
-// hurry suspends the delay for a time.
-func (s *backlogSubscriber) hurry(d time.Duration) {
+func (s *backlogSubscriber) restAndHurry() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.hurriesUntil = s.records.Now() + int64(d)
+	s.restsUntil = s.records.Now() + int64(restTime)
 }
 
 // release resumes the subscriber and ends its delay.

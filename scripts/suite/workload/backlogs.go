@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"floe/scripts/suite/check"
@@ -29,9 +28,8 @@ type Backlogs struct {
 	// Dir is a directory on the disk that holds the nodes' data.
 	Dir string
 
-	feeds      []*backlogFeed
-	syncProbe  *os.File
-	catchingUp atomic.Bool
+	feeds     []*backlogFeed
+	syncProbe *os.File
 
 	mu       sync.Mutex
 	released bool
@@ -88,36 +86,21 @@ func (b *Backlogs) Run(ctx context.Context) {
 	}
 	all.Go(func() { pace(ctx, check.PollInterval, b.probeDisk) })
 	for sleep(ctx, stopTime); ctx.Err() == nil; sleep(ctx, stopTime) {
-		b.catchingUp.Store(true)
 		b.each((*backlogSubscriber).resume)
 		sleep(ctx, catchUpTime)
-		b.catchingUp.Store(false)
 		b.each((*backlogSubscriber).stop)
 	}
 }
 
-// drawTime is long enough to take more events than a node has read ahead.
-const drawTime = time.Second
+// A node drops a backlog from memory once its subscribers have rested for restTime. In hurryTime, a subscriber takes
+// more events than the node has read ahead.
+const restTime, hurryTime = 600 * time.Millisecond, time.Second
 
-// Draw lets the slow and the stalled subscriber of a node take events at full speed for a moment, so that the node has
-// to read its spool.
+// Draw makes a node read its spool: the slow subscriber rests, and then takes events at full speed for a moment.
 func (b *Backlogs) Draw(node string) {
 	b.each(func(s *backlogSubscriber) {
-		if s.node == node {
-			s.hurry(drawTime)
-		}
-	})
-	stalled := func(f func(*backlogSubscriber)) {
-		b.each(func(s *backlogSubscriber) {
-			if s.node == node && s.name == string(check.Stalled) {
-				f(s)
-			}
-		})
-	}
-	stalled((*backlogSubscriber).resume)
-	time.AfterFunc(drawTime, func() {
-		if !b.catchingUp.Load() {
-			stalled((*backlogSubscriber).stop)
+		if s.node == node && s.name == slowSubscriber {
+			s.restAndHurry()
 		}
 	})
 }

@@ -25,6 +25,8 @@ type Handover struct {
 	State string `json:"state"`
 	// Remaining counts the events that the node still has.
 	Remaining int `json:"remaining"`
+	// Durable counts those of them that belong to durable topics.
+	Durable int `json:"durable,omitempty"`
 	// Moved counts the events that the members in To have taken.
 	Moved int      `json:"moved"`
 	To    []string `json:"to,omitempty"`

@@ -203,6 +203,11 @@ func (c *Client) Leave(ctx context.Context) (api.Done, error) {
 	return change[api.Done](ctx, c, http.MethodPost, "/v1/leave", nil, nil)
 }
 
+// ForceLeave is like Leave, even if no member can take the node's durable events.
+func (c *Client) ForceLeave(ctx context.Context) (api.Done, error) {
+	return change[api.Done](ctx, c, http.MethodPost, "/v1/leave", url.Values{"force": {"true"}}, nil)
+}
+
 // Remove removes a node from the cluster.
 func (c *Client) Remove(ctx context.Context, id string, force bool) (api.Done, error) {
 	return change[api.Done](ctx, c, http.MethodPost, "/v1/remove", nil, api.Remove{ID: id, Force: force})

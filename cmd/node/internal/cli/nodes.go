@@ -53,8 +53,12 @@ or been removed from its cluster, or be a single-node cluster without changes.`,
 			short: "remove a running node from its cluster and stop it",
 			long: `The node ID, or else the node at --addr, transfers leadership, leaves its cluster,
 hands its queued events to another member and exits; the command waits for that.
-Events that no member can take stay with its data, which is kept. If restarted, it
-idles until floe join. The last node of a cluster cannot leave.`,
+Events that no member can take stay with its data, which is kept; for durable events,
+that needs --force. If restarted, it idles until floe join. The last node of a cluster
+cannot leave.`,
+			flags: func(f *pflag.FlagSet) {
+				f.Bool("force", false, "leave even if no member can take its durable events")
+			},
 			example: "floe leave n3",
 			run:     runLeave},
 		{name: "remove", args: "ID", node: firstArg, min: 1, max: 1, hasJSON: true,
@@ -141,10 +145,18 @@ func runLeave(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
-	done, err := s.client.Leave(ctx)
+	leave := s.client.Leave
+	if c.bool("force") {
+		leave = s.client.ForceLeave
+	}
+	done, err := leave(ctx)
 	s.followHandover(ctx, done.Handover, s.client.Handover)
 	if err == nil && !awaitClosed(ctx, portsOf(s.config.Addresses[0], st.Listeners), exitTimeout) && ctx.Err() == nil {
 		fprintf(s.err, "the node left, but its process did not exit within %s\n", exitTimeout)
+	}
+	if h := done.Handover; h != nil && h.Durable > 0 && !c.bool("force") {
+		return fmt.Errorf("node %s left, but has not handed over %s; keep its directory, and start it again",
+			h.Node, api.Plural(h.Durable, "durable event"))
 	}
 	return s.printDone(done, err)
 }

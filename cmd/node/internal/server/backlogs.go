@@ -72,6 +72,8 @@ func (f backlogsAPI) Handover(ctx context.Context, node string) api.Handover {
 	return f.handover.Lookup(ctx, node)
 }
 
+func (f backlogsAPI) CheckLeave(ctx context.Context) error { return f.handover.CheckLeave(ctx) }
+
 // countingTime leaves most of a request's time for the change that follows the count.
 func countingTime(ctx context.Context) (context.Context, context.CancelFunc) {
 	if deadline, ok := ctx.Deadline(); ok {

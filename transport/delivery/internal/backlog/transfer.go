@@ -220,7 +220,12 @@ func (x *Export) Remove() (map[*Cursor]int, error) {
 		c.exported, c.changed = w.start+w.moved-c.passed, true
 		c.log.markDirty()
 	})
-	err := s.Commit()
+	var err error
+	if slices.ContainsFunc(x.walkers, func(w *walker) bool { return !w.cursor.Durable() }) {
+		err = s.Commit()
+	} else {
+		defer func() { _ = s.Commit() }() // a durable entry trails its cursor, and a failure only repeats events
+	}
 	s.shedding.Lock()
 	defer s.shedding.Unlock()
 	x.each(func(w *walker, c *Cursor) {
@@ -240,6 +245,7 @@ func (x *Export) Remove() (map[*Cursor]int, error) {
 		c.itemized = false
 		c.dropHead(max(0, len(c.head)-w.head), len(c.head)) // later returns are in front of them
 		c.drop(w.start + w.moved - c.passed)
+		c.noteProgress()
 		gone := before - c.size().Events
 		bad := min(w.bad, gone)
 		c.itemized, c.lost, removed[c] = itemized, c.lost+uint64(bad), int(gone-bad)
@@ -302,7 +308,63 @@ func (s *Store) Import(runs []Run) {
 	s.AwaitMemory()
 }
 
-func (s *Store) importRun(run Run) {
+// ImportDurable is like Import for durable cursors. It fails unless the events would survive a crash.
+func (s *Store) ImportDurable(runs []Run) error {
+	runs = slices.DeleteFunc(runs, func(run Run) bool { return len(run.Shares) == 0 })
+	var size spool.Pos
+	for _, run := range runs {
+		size = size.Add(totalSize(run.Entries))
+	}
+	if err := s.Admit(size.Offset, true); err != nil {
+		return err
+	}
+	defer s.keeper.wake()
+	if err := s.importSynced(runs); err != nil {
+		return err
+	}
+	err := s.Commit()
+	for _, run := range runs {
+		for _, share := range run.Shares {
+			share.Cursor.reader.Changed()
+		}
+	}
+	return err
+}
+
+// importSynced adds the runs once all are synced, so that a failure leaves no gap in a backlog.
+func (s *Store) importSynced(runs []Run) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	_, _ = s.measure() // measure reports its errors, and the writes fail too
+	failure, positions := s.lastFailure.Load(), make([][]spool.Pos, len(runs))
+	for i, run := range runs {
+		var disk *spool.Log
+		disk, positions[i] = s.importLog(run)
+		if err := s.writeAdmitted(disk, positions[i][0], run.Entries, func() {}); err != nil {
+			return err
+		}
+	}
+	if s.sync() != nil || s.lastFailure.Load() != failure { // see Ticket.Wait
+		return *s.lastFailure.Load()
+	}
+	for i, run := range runs {
+		disk := run.Shares[0].Cursor.log.imports
+		for _, share := range run.Shares {
+			c := share.Cursor
+			l := c.lock()
+			if !c.closed {
+				c.appendClosed(s.closedSpan(disk, positions[i][share.From], positions[i][share.To], run.Entries[share.From].At))
+				c.behind, c.starved = l.protected, false
+				l.markDirty()
+			}
+			l.mu.Unlock()
+		}
+	}
+	return nil
+}
+
+// importLog returns the log for a run, and the positions that its events and its end will have there.
+func (s *Store) importLog(run Run) (*spool.Log, []spool.Pos) {
 	first := run.Shares[0].Cursor.log
 	if first.imports == nil {
 		first.imports = s.spool.NewLog(true)
@@ -312,6 +374,11 @@ func (s *Store) importRun(run Run) {
 	for i, e := range run.Entries {
 		positions = append(positions, positions[i].Add(e.Event.size()))
 	}
+	return disk, positions
+}
+
+func (s *Store) importRun(run Run) {
+	disk, positions := s.importLog(run)
 	err := s.write(disk, positions[0], run.Entries, func() {})
 	for _, share := range run.Shares {
 		c := share.Cursor

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
@@ -13,10 +14,12 @@ import (
 
 // wireParcel is a [delivery.Parcel] in the peer protocol. A batch is a MessagePack array of them.
 type wireParcel struct {
-	Cluster string      `codec:"c"`
-	Topic   topics.ID   `codec:"t"`
-	Events  []wireEvent `codec:"e"`
-	Shares  []wireShare `codec:"s"`
+	Cluster string        `codec:"c"`
+	Topic   topics.ID     `codec:"t"`
+	Events  []wireEvent   `codec:"e"`
+	Shares  []wireShare   `codec:"s"`
+	Durable bool          `codec:"d,omitempty"`
+	Keep    time.Duration `codec:"k,omitempty"`
 }
 
 type wireEvent struct {
@@ -44,7 +47,7 @@ func unpack(data []byte, to any) error { return codec.NewDecoderBytes(data, &msg
 func encode(parcels []delivery.Parcel) []byte {
 	all := make([]wireParcel, len(parcels))
 	for i, p := range parcels {
-		w := wireParcel{Cluster: p.Cluster, Topic: p.Topic}
+		w := wireParcel{Cluster: p.Cluster, Topic: p.Topic, Durable: p.Durable, Keep: p.Keep}
 		for j, e := range p.Events {
 			w.Events = append(w.Events, wireEvent{e.Tail, p.Times[j], e.Foreign()})
 		}
@@ -62,7 +65,7 @@ func decode(data []byte) (parcels []delivery.Parcel, err error) {
 		return nil, fmt.Errorf("decode the batch: %w", err)
 	}
 	for _, w := range all {
-		p := delivery.Parcel{Cluster: w.Cluster, Topic: w.Topic}
+		p := delivery.Parcel{Cluster: w.Cluster, Topic: w.Topic, Durable: w.Durable, Keep: w.Keep}
 		for _, e := range w.Events {
 			event, err := delivery.NewEvent(e.Tail)
 			if err != nil {

@@ -41,7 +41,7 @@ type node struct {
 	events, released []*delivery.Event
 	peeked, inFlight int
 	pauses, passed   int
-	held             bool
+	held, durable    bool
 	room             int64
 	paused, down     bool
 	member, lacksSub bool
@@ -176,6 +176,13 @@ func (n *node) Backlog() (waiting, inFlight int) {
 	return waiting, inFlight
 }
 
+func (n *node) DurableBacklog() (events, bytes int) {
+	if n.durable {
+		events, _ = n.Backlog()
+	}
+	return events, 100 * events
+}
+
 func (n *node) Pause() func() {
 	n.locked(func() { n.paused, n.pauses = true, n.pauses+1 })
 	return func() { n.locked(func() { n.paused = false }) }
@@ -200,6 +207,7 @@ func (n *node) Peek(_ context.Context, maxEvents, _ int) ([]delivery.Parcel, err
 	}
 	return []delivery.Parcel{{
 		Events: slices.Clone(n.events[:n.peeked]), Times: make([]int64, n.peeked), Shares: []delivery.Share{{To: n.peeked}},
+		Durable: n.durable,
 	}}, nil
 }
 

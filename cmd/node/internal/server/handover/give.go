@@ -87,6 +87,19 @@ func (s *Service) give(ctx context.Context, departed func() bool) error {
 	return nil
 }
 
+// CheckLeave returns an error if this node has durable events that no member could take now.
+func (s *Service) CheckLeave(ctx context.Context) error {
+	events, bytes := s.config.Store.DurableBacklog()
+	if events == 0 || len(s.config.Cluster.View().Servers) < 2 { // the last node cannot leave anyway
+		return nil
+	}
+	if err := (&giver{Service: s}).choose(ctx, bytes); err != nil {
+		return fmt.Errorf("node %s has %s that no member can take (%w)", s.config.Cluster.ID(),
+			api.Plural(events, "durable event"), err)
+	}
+	return nil
+}
+
 // retry calls step until it succeeds or has used up its attempts.
 func retry(ctx context.Context, step func() error) error {
 	for n := 1; ctx.Err() == nil; n++ {
@@ -125,12 +138,15 @@ func (g *giver) choose(ctx context.Context, size int) error {
 	}
 	replies, failed := roomMethod.Gather(ctx, g.config.Cluster, members, size)
 	best := ""
+	durable, _ := g.config.Store.DurableBacklog()
 	for _, id := range members {
 		switch reply := replies[id]; {
 		case failed[id] != nil:
 			refusals[id] = peercall.Reason(failed[id])
 		case reply.Refusal != "":
 			refusals[id] = reply.Refusal
+		case reply.NoSpool && durable > 0:
+			refusals[id] = "its spool is off"
 		case id == g.target:
 			return nil
 		case best == "" || reply.betterThan(replies[best]):
@@ -169,26 +185,40 @@ func (g *giver) move(ctx context.Context, size int) (int, error) {
 		if id, err = g.upload(ctx, parcels); err != nil {
 			return err
 		}
+		if parcels[0].Durable {
+			return g.copy(finishing, id, parcels)
+		}
 		return g.config.Store.Release(finishing)
 	})
-	if err != nil || len(parcels) == 0 {
-		return 0, err
+	if err != nil || len(parcels) == 0 || parcels[0].Durable {
+		return count(parcels), err
 	}
 	return count(parcels), g.place(finishing, id, parcels)
 }
 
+// copy commits an uploaded batch of durable events, and releases it once the target has confirmed that.
+func (g *giver) copy(ctx context.Context, id string, parcels []delivery.Parcel) error {
+	gone, err := g.commit(ctx, id, parcels)
+	if err != nil {
+		return g.failed(err)
+	}
+	if err := g.config.Store.Release(ctx); err != nil {
+		return err
+	}
+	g.taken(count(parcels)-gone, gone)
+	return nil
+}
+
 // place commits a batch that is uploaded and released. If no member takes it, it returns to this node's backlogs.
 func (g *giver) place(ctx context.Context, id string, parcels []delivery.Parcel) error {
-	events, receivers := count(parcels), serials(parcels)
+	events := count(parcels)
 	err := retry(ctx, func() (err error) {
 		if id == "" {
 			if id, err = g.upload(ctx, parcels); err != nil {
 				return err
 			}
 		}
-		request := commitRequest{id, g.order.after(receivers)}
-		undo := g.order.follow(ahead{g.target: receivers})
-		switch gone, err := g.commit(ctx, request); {
+		switch gone, err := g.commit(ctx, id, parcels); {
 		case err == nil:
 			g.taken(events-gone, gone)
 		case errors.Is(err, errUnconfirmed):
@@ -196,7 +226,6 @@ func (g *giver) place(ctx context.Context, id string, parcels []delivery.Parcel)
 			g.unconfirmed(events, err)
 		default:
 			id = ""
-			undo()
 			return g.failed(err)
 		}
 		return nil
@@ -245,7 +274,15 @@ func (g *giver) upload(ctx context.Context, parcels []delivery.Parcel) (string, 
 }
 
 // commit makes the target take an uploaded batch. After any error but errUnconfirmed, it has not and never will.
-func (g *giver) commit(ctx context.Context, r commitRequest) (gone int, err error) {
+func (g *giver) commit(ctx context.Context, id string, parcels []delivery.Parcel) (gone int, err error) {
+	receivers := serials(parcels)
+	r := commitRequest{id, g.order.after(receivers)}
+	undo := g.order.follow(ahead{g.target: receivers})
+	defer func() {
+		if err != nil && !errors.Is(err, errUnconfirmed) {
+			undo()
+		}
+	}()
 	ctx, cancel := context.WithTimeout(ctx, commitTime)
 	defer cancel()
 	for first := true; ; first = false {

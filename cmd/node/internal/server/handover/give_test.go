@@ -80,6 +80,52 @@ func TestFaultsDoubleNothingAndLoseOnlyWhatIsReported(t *testing.T) {
 	}
 }
 
+func TestDurableEventsAreInASpoolAtEveryStep(t *testing.T) {
+	for name, fault := range map[string]func(*world, func() error) error{
+		"none":           func(_ *world, do func() error) error { return do() },
+		"restart before": func(w *world, _ func() error) error { w.a.restart(); return errBroken },
+		"death before":   func(w *world, _ func() error) error { w.a.down = true; return errBroken },
+		"death during":   func(w *world, do func() error) error { do(); w.a.down = true; return errBroken },
+		"failed sync":    func(w *world, do func() error) error { w.a.diskErr = errBroken; return do() },
+	} {
+		for _, step := range []string{commitMethod.Name, "release"} {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.g.durable = true
+				w.at(step, 2, func(do func() error) error { return fault(w, do) })
+				faulty := w.around
+				w.around = func(step, node string, do func() error) error {
+					err := faulty(step, node, do)
+					if n := len(slices.Compact(slices.Sorted(slices.Values(numbers(w.a, w.b, w.g))))); n != backlog {
+						t.Errorf("%s: only %d events are stored after %s", name, n, step)
+					}
+					return err
+				}
+				h := w.give(t.Context())
+				if h.Remaining+h.Unconfirmed > 0 || name == "none" && w.distinct(t) != h.Moved {
+					t.Errorf("%s at %s: %+v", name, step, h)
+				}
+			})
+		}
+	}
+}
+
+func TestCheckLeaveRefusesOnlyToStrandDurableEvents(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.a.service.taker.config.NoSpool, w.b.down = true, true
+		if w.a.down = true; w.g.service.CheckLeave(t.Context()) != nil {
+			t.Error("ordinary events prevent a leave")
+		}
+		w.g.durable, w.a.down, w.b.down, w.b.room = true, false, false, 100*backlog-1
+		const want = "node g has 500 durable events that no member can take (node a: its spool is off; node b: it has no room for more events)"
+		if err := w.g.service.CheckLeave(t.Context()); err == nil || err.Error() != want || w.g.service.own().Durable != backlog {
+			t.Errorf("got %v", err)
+		}
+		if w.b.room++; w.g.service.CheckLeave(t.Context()) != nil {
+			t.Error("refused although b has room")
+		}
+	})
+}
+
 func TestEventsStayIfTheyCannotBeMoved(t *testing.T) {
 	for reason, prepare := range map[string]func(*world){
 		"node a: it does not respond: broken; node b: it has no room for more events": func(w *world) { w.a.down, w.b.room = true, 0 },
@@ -204,7 +250,7 @@ func TestGiveEndsAlthoughEventsStayInFlightOrKeepArriving(t *testing.T) {
 
 func sampleBatch() []delivery.Parcel {
 	return []delivery.Parcel{{
-		Cluster: "c", Topic: 3, Events: []*delivery.Event{event(0, 1), event(1, 2).MarkForeign()}, Times: []int64{5, 6},
+		Durable: true, Keep: time.Hour, Cluster: "c", Topic: 3, Events: []*delivery.Event{event(0, 1), event(1, 2).MarkForeign()}, Times: []int64{5, 6},
 		Shares: []delivery.Share{{Serial: 8, Label: []byte("\xff"), From: 1, To: 2}},
 	}}
 }

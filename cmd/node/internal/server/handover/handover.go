@@ -11,6 +11,8 @@
 // Batches therefore start small and grow with the events already moved. A commit can be repeated, so a broken connection
 // loses nothing, and a batch that has certainly not been taken goes to another member.
 //
+// Durable events have batches of their own, with steps 2 and 3 swapped. A crash may then double a batch, but loses none.
+//
 // A backlog can end up in parts: the giver accepts newer events, joins again, or needs a second taker. Each node with a
 // later part therefore holds that receiver until the nodes with earlier parts have delivered them (order.go). A node has
 // one queue for a receiver, so it cannot keep the order of two parts that have a third between them.
@@ -37,6 +39,7 @@ import (
 // Store holds a node's backlogs. *delivery.Hub implements it and documents the methods.
 type Store interface {
 	Backlog() (waiting, inFlight int)
+	DurableBacklog() (events, bytes int)
 	Drain(ctx context.Context) (left int)
 	Pause() (resume func())
 	Hold(serials map[uint64]bool)
@@ -171,6 +174,7 @@ func (s *Service) own() api.Handover {
 	s.mu.Unlock()
 	waiting, inFlight := s.config.Store.Backlog() // read last, so that it is final if the state is
 	h.Node, h.Remaining, h.NoSpool = s.config.Cluster.ID(), waiting+inFlight, s.config.NoSpool
+	h.Durable, _ = s.config.Store.DurableBacklog()
 	if h.Remaining == 0 || h.State != api.HandoverFinished {
 		h.Reason = ""
 	}

@@ -21,6 +21,7 @@ var (
 type roomReply struct {
 	Room    int64  `json:"room"`
 	Refusal string `json:"refusal,omitempty"`
+	NoSpool bool   `json:"no_spool,omitempty"`
 	// Follows is true if the member has events that wait for the caller's.
 	Follows bool `json:"follows,omitempty"`
 }
@@ -115,7 +116,7 @@ func (t *taker) room(ctx context.Context, size int) roomReply {
 	case room < int64(size):
 		return roomReply{Refusal: "it has no room for more events"}
 	}
-	return roomReply{Room: room}
+	return roomReply{Room: room, NoSpool: t.config.NoSpool}
 }
 
 func (t *taker) upload(ctx context.Context, from string, p piece) (err error) {
