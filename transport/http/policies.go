@@ -44,3 +44,11 @@ func policyDuration(seconds float64) time.Duration {
 func policyValue(p fsm.Policy) api.Policy {
 	return api.Policy{Pattern: p.Pattern, Durable: p.Durable, KeepSeconds: p.Keep.Seconds(), MaxAgeSeconds: p.MaxAge.Seconds()}
 }
+
+// appendPolicy adds a topic's policy, if it has one, to the lines of a trace.
+func appendPolicy(lines []string, p fsm.Policy, topic string) []string {
+	if p == (fsm.Policy{}) {
+		return lines
+	}
+	return append(lines, topic+": policy "+p.String())
+}

@@ -117,6 +117,7 @@ func (t *eventTrace) offers(hop int, to, name string) {
 // topic adds the subscribers of the topic that hop leads to, or of the event's own topic if hop is -1.
 func (t *eventTrace) topic(topic *topics.Topic, hop int, indent string) {
 	name := script.QuoteTopic(topic.Name)
+	t.out.Why = appendPolicy(t.out.Why, t.seen.View.PolicyOf(topic.Name), indent+name)
 	natives, nativeLines := t.service.nativeSubscribers(topic)
 	if t.seen.Came == delivery.ToOne {
 		natives, nativeLines = nil, nil

@@ -233,6 +233,7 @@ func remoteReceiver(to string, r *topics.Remote) string {
 // topic adds the subscribers of a topic that the event reaches.
 func (t *topicTrace) topic(topic *topics.Topic, indent string) {
 	name := script.QuoteTopic(topic.Name)
+	t.out.Why = appendPolicy(t.out.Why, t.view.PolicyOf(topic.Name), indent+name)
 	natives, nativeLines := t.service.nativeSubscribers(topic)
 	if len(topic.Subscriptions)+len(nativeLines) == 0 {
 		t.why("%s%s: no subscribers", indent, name)

@@ -155,6 +155,7 @@ export class Topics {
     const links = this.answer.filter((s) => s.link), subscribers = this.answer.filter((s) => !s.link);
     const out = this.model.out(name), into = this.model.into(name);
     return [
+      policyNote(this.own?.topics.find((t) => t.name === name)?.policy),
       el('div', { class: 'bar' }, el('h3', {}, 'Subscribers ', el('span', { class: 'count' }, countText(this.clients))),
         this.clients.total && name ? el('a', { href: '#clients/' + encodeURIComponent(name) }, 'Show in Clients') : null),
       ...missingNotes(this.clients),
@@ -218,3 +219,12 @@ function state(s, node = '') {
 }
 
 const when = (t) => t ? new Date(t).toLocaleString() : 'some time ago';
+
+// policyNote describes a topic's delivery policy, if it has one.
+function policyNote(p) {
+  if (!p) return null;
+  const time = (s) => s % 3600 === 0 ? `${s / 3600} h` : s % 60 === 0 ? `${s / 60} min` : `${s} s`;
+  return el('p', { class: 'note' },
+    p.durable ? `Durable: delivered at least once. An unreachable subscriber is kept for ${time(p.keep_seconds)}. ` : '',
+    p.max_age_seconds ? `Events expire after ${time(p.max_age_seconds)}.` : '');
+}
