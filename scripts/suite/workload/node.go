@@ -102,14 +102,14 @@ func (n Node) dialIce() (*ice.Conn, error) {
 	return conn, err
 }
 
-// dialNATS connects without reconnecting. It uses TLS if the node requires that.
+// dialNATS connects to this node only, without reconnecting. It uses TLS if the node requires that.
 func (n Node) dialNATS(options ...nats.Option) (*nats.Conn, error) {
 	withTLS := func(o *nats.Options) error {
 		o.TLSConfig = n.TLS
 		return nil
 	}
 	return nats.Connect(n.NATS, append(options, nats.NoReconnect(), nats.Timeout(Patience), nats.Token(n.Token),
-		withTLS)...)
+		nats.IgnoreDiscoveredServers(), withTLS)...)
 }
 
 // CheckIce returns an error unless the node's Ice address serves the given topic.

@@ -163,6 +163,9 @@ func (f eventsAPI) Publish(ctx context.Context, p api.Publish) error {
 			return ctx.Err()
 		}
 	}
+	if f.aborted.Load() {
+		return &api.Error{Kind: api.NotReady, Message: "the node is stopping"}
+	}
 	m := native.Message{Operation: p.Operation, Context: p.Context, Data: p.Data, Text: p.AsString,
 		Encapsulation: p.Encapsulation}
 	if p.Mode != nil {

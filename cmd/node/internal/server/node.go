@@ -76,6 +76,7 @@ type Node struct {
 	leaveOnce sync.Once
 	stopping  atomic.Bool   // the protocol adapters are shutting down
 	caughtUp  chan struct{} // closed once the node accepts events and messages; see awaitState
+	aborted   atomic.Bool   // set before that if the node stops first: new events would overtake its saved ones
 	leaders   atomic.Uint64 // number of leader changes seen
 	// seedProblem holds the reason why the seed routes, or a part of them, were not loaded, or nil.
 	seedProblem atomic.Pointer[seedProblem]

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/transport/http/api"
 )
 
 func TestNodeStartsFromAConfig(t *testing.T) {
@@ -38,6 +40,26 @@ func TestNodeStartsFromAConfig(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestNodeThatStopsBeforeItHasResumedItsBacklogsAcceptsNoEvent(t *testing.T) {
+	n, err := New(Config{
+		DataDir: t.TempDir(), Bind: "127.0.0.1", Listen: map[string]string{"peer": ":0", "http": ":0"},
+		ClusterConfig: ClusterConfig{Timing: "lan"}, LogOutput: io.Discard,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	if err := n.awaitState(stopped, n.newImporter(stopped)); err != nil {
+		t.Fatal(err)
+	}
+	err = eventsAPI{Node: n}.Publish(t.Context(), api.Publish{Subject: "a"})
+	if e, ok := errors.AsType[*api.Error](err); !ok || e.Kind != api.NotReady {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestQueueMemoryFollowsTheCgroupLimit(t *testing.T) {

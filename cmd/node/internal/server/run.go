@@ -159,6 +159,7 @@ func (n *Node) awaitState(ctx context.Context, importer *importer) error {
 	err := importer.run(ctx)
 	if err != nil || ctx.Err() != nil {
 		n.stopping.Store(true)
+		n.aborted.Store(true)
 		n.ice.Drain(true) // waiting clients must not be told that their topics are gone
 	} else {
 		n.hub.Resume()
@@ -216,8 +217,9 @@ func (a *awaited) Accept() (net.Conn, error) {
 		}
 		a.node.holdWhileForming()
 		if !a.node.cluster.Outside() && !a.node.isRemoved() {
-			<-a.node.caughtUp
-			return c, nil
+			if <-a.node.caughtUp; !a.node.aborted.Load() {
+				return c, nil
+			}
 		}
 		_ = c.Close()
 	}
