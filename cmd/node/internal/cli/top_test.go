@@ -25,7 +25,7 @@ func TestRatesOfComputesAndSortsRates(t *testing.T) {
 		Links:     []linkRate{{From: "A", To: "C", Forwarded: 10}, {From: "A", To: "B", Forwarded: 2}},
 		Endpoints: []endpointRate{{Name: "x:1", rates: rates{Offered: 1, Dropped: 1}, Dead: true}, {Name: "w:1"}},
 		Routes:    []routeRate{{MType: 7, SubID: 3, Messages: 3}, {MType: 7, SubID: -1, Messages: 2}}}
-	if diff := cmp.Diff(got, want, cmp.AllowUnexported(topicRate{}, endpointRate{}), cmpopts.EquateEmpty()); diff != "" {
+	if diff := cmp.Diff(got, want, cmp.AllowUnexported(topicRate{}, subjectRate{}, endpointRate{}), cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("(-got +want):\n%s", diff)
 	}
 	got.cut(1)
