@@ -123,6 +123,7 @@ type Hub struct {
 	adopted                     sync.Cond
 
 	paused           atomic.Int32
+	failing          atomic.Int64 // receivers in an outage
 	held             atomic.Pointer[map[uint64]bool]
 	peeked, released atomic.Pointer[peeked]
 	limits           atomic.Pointer[Limits] // limits of the subscribers' queues

@@ -62,3 +62,28 @@ func (o *Outage) Success() { *o = Outage{} }
 
 // Over reports whether the receiver is healthy.
 func (o *Outage) Over() bool { return o.counted == 0 }
+
+// Each failing receiver beyond unpacedFailing adds retryPace to the shortest delay between a subscriber's attempts. A node
+// with thousands of dead subscribers thus dials a few hundred times per second.
+const (
+	unpacedFailing = 1000
+	retryPace      = 3 * time.Millisecond
+)
+
+func (r *Receiver) paced(rules Rules) Rules {
+	if least := time.Duration(r.hub.failing.Load()-unpacedFailing) * retryPace; !r.link {
+		rules.FirstDelay, rules.MaxDelay = max(rules.FirstDelay, least), max(rules.MaxDelay, least)
+	}
+	return rules
+}
+
+// setFailing needs r.mu.
+func (r *Receiver) setFailing(failing bool) {
+	switch {
+	case failing && !r.failing:
+		r.hub.failing.Add(1)
+	case !failing && r.failing:
+		r.hub.failing.Add(-1)
+	}
+	r.failing = failing
+}

@@ -42,6 +42,7 @@ type Receiver struct {
 	outage   Outage
 	state    state
 	notified bool // Ready was called, and Rest has not returned true since
+	failing  bool // it counts in Hub.failing
 	finish   bool // see Finisher
 	episode  uint64
 	timer    *time.Timer
@@ -215,6 +216,7 @@ func (r *Receiver) reached() {
 	r.lastOK, r.graceUntil = time.Now(), time.Time{}
 	if !r.outage.Over() && r.state == active {
 		r.outage.Success()
+		r.setFailing(false)
 		r.queue.window, r.verdict = r.window, nil
 		r.hub.reaper.withdraw(r)
 		r.log.Info("receiver recovered", "topic", r.name, "receiver", r.label(), "link", r.link)
@@ -276,7 +278,8 @@ func (r *Receiver) Fail(f Failure) {
 	if first {
 		r.down = now
 	}
-	rules := r.rulesFor(f, now)
+	r.setFailing(true)
+	rules := r.paced(r.rulesFor(f, now))
 	next, remove := r.outage.Fail(now, f.Class == Hard, rules)
 	if remove && kept {
 		next, remove = r.keepAfter(now, rules)
@@ -353,6 +356,7 @@ func (r *Receiver) close(reason Reason) Counts {
 	r.mu.Lock()
 	r.stopTimer()
 	r.state = closed
+	r.setFailing(false)
 	var last [][]byte
 	finisher, finishes := r.sender.(Finisher)
 	if finishes && r.finish && reason == Removed {

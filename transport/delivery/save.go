@@ -60,15 +60,14 @@ func (r *Receiver) suspendSender() int {
 // Drain waits until all reachable receivers have empty queues, or ctx is done. It returns the number of events left,
 // including those of receivers in an outage. Drain does not stop publishers; the caller should do that first.
 func (h *Hub) Drain(ctx context.Context) (left int) {
-	ticker := time.NewTicker(drainEvery)
-	defer ticker.Stop()
 	for {
+		began := time.Now()
 		left, sending := h.flushSenders()
 		if !sending {
 			return left
 		}
 		select {
-		case <-ticker.C:
+		case <-time.After(drainEvery + 4*time.Since(began)): // checking thousands of receivers must not starve them
 		case <-ctx.Done():
 			return left
 		}

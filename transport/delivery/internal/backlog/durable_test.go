@@ -343,3 +343,14 @@ func TestOldEventsExpireInMemoryAndOnDisk(t *testing.T) {
 		})
 	}
 }
+
+func TestSavedBacklogStaysDurableThroughACleanStop(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := openDurable(t, crashfs.New(), 1, Config{})
+		g.mustStore(0, 3, 100)
+		g.readers[0].Take(nil, 2, 1<<20)
+		if saved, _, err := g.Save(t.Context()); saved != 3 || !open(t, g.disk, 0, Config{}).saved[0].Cursor.Durable() {
+			t.Errorf("%d events were saved, or not as durable: %v", saved, err)
+		}
+	})
+}

@@ -4,7 +4,7 @@ import "sync/atomic"
 
 // Watermarks of memory use, in sixteenths of the limit.
 const (
-	cacheMark = 3  // above this, written events leave memory although their readers move
+	cacheMark = 2  // above this, written events leave memory although their readers move
 	poolMark  = 4  // above this, events are not recycled, as those of large backlogs would bloat the pool
 	lowMark   = 8  // spooling stops
 	highMark  = 14 // spooling starts

@@ -118,12 +118,17 @@ func (d *dir) List() (map[string]int64, error) {
 	return sizes, nil
 }
 
+// Open avoids os.OpenFile, whose attempt to add the file to the poller costs several system calls per write and sync.
 func (d *dir) Open(name string, flag int) (File, error) {
-	f, err := os.OpenFile(d.Path(name), flag, 0o600)
-	if err != nil {
-		return nil, err
+	path := d.Path(name)
+	for {
+		switch fd, err := syscall.Open(path, flag|syscall.O_CLOEXEC, 0o600); {
+		case err == nil:
+			return file{os.NewFile(uintptr(fd), path)}, nil
+		case !errors.Is(err, syscall.EINTR):
+			return nil, &os.PathError{Op: "open", Path: path, Err: err}
+		}
 	}
-	return file{f}, nil
 }
 
 func (d *dir) Rename(from, to string) error { return os.Rename(d.Path(from), d.Path(to)) }

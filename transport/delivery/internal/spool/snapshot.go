@@ -19,9 +19,8 @@ type snapshot struct {
 }
 
 type snapshotBacklog struct {
-	Owner   json.RawMessage
-	Ranges  []Range
-	Durable bool `json:",omitempty"`
+	Owner  json.RawMessage
+	Ranges []Range
 }
 
 func seal(format int, body []byte) []byte {
@@ -32,10 +31,10 @@ func seal(format int, body []byte) []byte {
 func (c Change) asSnapshot() []byte {
 	m := snapshot{Clean: c.Clean}
 	for _, id := range slices.Sorted(maps.Keys(c.Backlogs)) {
-		b := snapshotBacklog{Owner: c.Backlogs[id].Owner, Durable: c.Backlogs[id].Durable}
+		b := snapshotBacklog{Owner: c.Backlogs[id].Owner}
 		for _, p := range c.Backlogs[id].Parts {
 			r := p.Main
-			if p.Own != nil || len(r.Gaps) > 0 {
+			if p.Own != nil || len(r.Gaps) > 0 || c.Backlogs[id].Durable {
 				return nil
 			}
 			if r.Skip += p.Skip; !r.empty() {
@@ -65,7 +64,7 @@ func parseSnapshot(text []byte) (c Change, err error) {
 	c = NewChange()
 	c.Clean = m.Clean
 	for i, old := range m.Backlogs {
-		b := &Backlog{Owner: old.Owner, Durable: old.Durable}
+		b := &Backlog{Owner: old.Owner}
 		for _, r := range old.Ranges {
 			b.Parts = append(b.Parts, Part{Main: r})
 		}
