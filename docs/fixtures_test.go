@@ -59,6 +59,8 @@ var fixtures = map[string]fixture{
 	"docs/benchmarks.md":      {replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list"}},
 	"README.md":               {replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
 	"docs/failure-testing.md": {first: threeNodes, replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
+	"docs/delivery.md":        {first: "floe start"},
+	"docs/durable.md":         {first: "floe start"},
 	"docs/clustering.md":      {before: map[string]string{"floe transfer n2": makeN1Leader}},
 	"docs/record-and-replay.md": {
 		first: "floe start",

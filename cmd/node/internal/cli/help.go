@@ -24,7 +24,7 @@ type helpGroup struct {
 var commandGroups = []helpGroup{
 	{"Node Commands", "start dev config settings ready drain"},
 	{"Topic Commands", "create destroy topics link unlink links graph apply admin"},
-	{"Event Commands", "pub sub subscribers unsubscribe"},
+	{"Event Commands", "pub sub subscribers unsubscribe policy"},
 	{"RMR Commands", "routes meid send recv"},
 	{"Monitoring Commands", "status top clients disconnect trace watch debug"},
 	{"Cluster Commands", "members join leave remove transfer clusters"},

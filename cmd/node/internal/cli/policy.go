@@ -41,7 +41,7 @@ are lost with its disk.`,
 			short: "list the policies", example: "floe policy list", run: runPolicyList},
 		{name: "remove", parent: "policy", args: "PATTERN", min: 1, max: 1,
 			short:   "remove the policy of a pattern",
-			example: "floe policy set 'orders.>' --durable\nfloe policy remove 'orders.>'",
+			example: "floe policy remove 'orders.>'",
 			run:     func(ctx context.Context, s *session, c *call) error { return s.client.RemovePolicy(ctx, c.args[0]) }},
 	}
 }
