@@ -26,7 +26,7 @@ func TestOpenListenerIsReportedOnceTokensExist(t *testing.T) {
 	token := strings.TrimSpace(first.Must("token", "add", "root", "--role", "cluster"))
 	second.WaitLog(warning)
 	status := func() (st api.Status) {
-		admin := client.New(client.Config{Addresses: []string{first.HTTP()}, Token: token})
+		admin := client.New(client.Config{Addresses: []string{first.HTTP()}, Token: token, Timeout: floetest.Patience})
 		defer admin.Close()
 		st, _ = admin.Status(t.Context()) // the caller polls
 		return st

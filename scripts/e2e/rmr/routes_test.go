@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"floe/scripts/e2e/internal/harness"
+	"floe/scripts/floetest"
 	"floe/transport/http/client"
 )
 
@@ -70,7 +71,7 @@ func TestRouteListingIsConsistentDuringChanges(t *testing.T) {
 	var readers sync.WaitGroup
 	for i := range 4 {
 		readers.Go(func() {
-			reader := client.New(client.Config{Addresses: []string{c.Nodes[i%3].HTTP()}, Stale: i == 3})
+			reader := client.New(client.Config{Addresses: []string{c.Nodes[i%3].HTTP()}, Stale: i == 3, Timeout: floetest.Patience})
 			defer reader.Close()
 			for n := 0; ; n++ {
 				got, err := reader.Routes(t.Context())
@@ -86,7 +87,7 @@ func TestRouteListingIsConsistentDuringChanges(t *testing.T) {
 			}
 		})
 	}
-	writer := client.New(client.Config{Addresses: []string{c.Nodes[1].HTTP()}})
+	writer := client.New(client.Config{Addresses: []string{c.Nodes[1].HTTP()}, Timeout: floetest.Patience})
 	defer writer.Close()
 	for i := range 100 {
 		if _, err := writer.LoadRoutes(t.Context(), texts[(i+1)%2], nil); err != nil {
