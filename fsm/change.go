@@ -21,7 +21,7 @@ type Change struct {
 	// ByNode is true if a node made the change without a client request.
 	ByNode bool `codec:"n,omitempty"`
 	// Name is the subject of an op that changes neither the graph nor the routes, such as a node id or token name.
-	// For a batch, it describes the changes of policies.
+	// For a batch, it describes the changes of policies, clusters and grants.
 	Name string `codec:"a,omitempty"`
 	// Was is the target index of a revert, or 0 for any other change.
 	Was uint64 `codec:"w,omitempty"`

@@ -95,6 +95,8 @@ func golden() map[string]fsm.Command {
 		"end-subscriptions":   fsm.EndSubscriptions{Now: 5, Lost: []string{"ca"}},
 
 		"drop-grant": fsm.DropGrant{Who: "anonymous"},
+		"change-access": fsm.ChangeAccess{Set: []access.Grant{{Who: "token:ci", Publish: []string{"a.>"}}},
+			Drop: []string{"anonymous"}, Default: "deny"},
 		"set-token-granted": fsm.SetToken{Token: fsm.Token{Name: "ci", Role: fsm.RolePublish, Hash: fsm.HashToken("secret")},
 			Grant: &access.Grant{Publish: []string{"a.>"}}},
 		"drop-token-by":         fsm.DropToken{Name: "ci", By: &fsm.Requester{Address: "10.0.0.1"}},

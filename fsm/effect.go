@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
@@ -24,9 +25,14 @@ func (e *effect) isNoOp(op Op) bool {
 	case ChangeRoutes, CommitRoutes, ChangeFacts:
 		return e.before.Routes.Version == e.after.Routes.Version
 	case Unsubscribe, Batch, Link, EndSubscriptions, Reap:
-		return !e.change.OfContent() && slices.Equal(e.before.Policies, e.after.Policies)
+		return !e.change.OfContent() && (e.change.Name == "" || e.sameSettings())
 	}
 	return false
+}
+
+func (e *effect) sameSettings() bool {
+	a, b := e.before, e.after
+	return slices.Equal(a.Policies, b.Policies) && a.Grants == b.Grants && reflect.DeepEqual(a.Clusters, b.Clusters)
 }
 
 // reserve takes size bytes from the budget. If they do not fit, it marks the change as truncated and returns false.
@@ -81,7 +87,7 @@ func (e *effect) names(op Op) []string {
 			}
 		}
 		return names
-	case SetGrant, DropGrant, SetToken, SetAccessDefault, RevokeCertificate, EndSubscriptions:
+	case ChangeAccess, SetGrant, DropGrant, SetToken, SetAccessDefault, RevokeCertificate, EndSubscriptions:
 		var names []string
 		for t := range e.before.Graph.WithReceivers() {
 			if e.after.Graph.Topic(t.Name) != t {

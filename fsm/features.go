@@ -43,6 +43,7 @@ const (
 	//   - replicated addresses of other clusters ([SetGateways]), and [ReplaceCluster]
 	//   - delivery policies ([SetPolicy]), and with them durable topics
 	//   - standby mode ([SetStandby]), exceptions in the RIC inventory, and keeping acknowledged MEID tombstones
+	//   - [ChangeAccess], the clusters of a batch in the history, and results of large batches without their parts
 	//   - 4,096 remembered versions of a synchronized file, instead of 64
 	//   - [SetAccessDefault], [RevokeCertificate], the certificates of subscriptions, and expired tokens that make room
 	//   - peer calls that hand over backlogs, report their size, and count the events that a removal discards

@@ -127,6 +127,9 @@ func (v View) withHistory(before *View, c Command, index uint64, t touched) View
 	}
 	change := ChangeOf(op)
 	change.Index, change.Time, change.From = index, c.Time, c.From
+	if change.Kind == KindBatch && before.Version < Version6 {
+		change.Name = "" // as older binaries record it
+	}
 	e := effect{change: change, before: before, after: &v, budget: maxChange}
 	e.graph(op)
 	e.routes(before.Routes.Loaded, v.Routes.Loaded, t.loaded, false)
@@ -146,7 +149,7 @@ func ChangeOf(op Op) *Change {
 	if spec.subject != nil {
 		c.Name = spec.subject(op)
 	} else if b, ok := op.(Batch); ok {
-		c.Name = policyChanges(b)
+		c.Name = settingChanges(b)
 	}
 	return c
 }

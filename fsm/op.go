@@ -82,7 +82,8 @@ type Verdict struct {
 	Reason   string          `codec:"r,omitempty"`
 }
 
-// Batch applies its ops in order and atomically, at one index. The result has one part for each op.
+// Batch applies its ops in order and atomically, at one index. The result has one part for each op; from
+// [Version6] on, only if there are at most 16.
 type Batch struct {
 	Ops []Op
 }

@@ -160,17 +160,18 @@ func (v *View) visiblePolicies(p *access.Permissions) []Policy {
 	})
 }
 
-// policyChanges describes the first few changes of policies in a batch, for the history.
-func policyChanges(b Batch) string {
+// settingChanges describes the first few changes of policies, clusters and grants in a batch, for the history.
+func settingChanges(b Batch) string {
 	const most = 20
 	var texts []string
 	for _, op := range b.Ops {
-		if spec := op.Kind().spec(); op.Kind() == KindSetPolicy || op.Kind() == KindDropPolicy {
+		switch spec := op.Kind().spec(); op.Kind() {
+		case KindSetPolicy, KindDropPolicy, KindSetCluster, KindDropCluster, KindChangeAccess:
 			texts = append(texts, fmt.Sprintf(spec.text, spec.subject(op)))
 		}
 	}
 	if len(texts) > most {
-		texts = append(texts[:most], fmt.Sprintf("change %d more policies", len(texts)-most))
+		texts = append(texts[:most], fmt.Sprintf("change %d more settings", len(texts)-most))
 	}
 	return strings.Join(texts, ", ")
 }

@@ -4,6 +4,10 @@ package fsm
 // package cluster can shrink it.
 var maxRequests = 8192
 
+// maxResultParts is the size of the largest batch whose result has parts. Remembering those of each large script would
+// add up to gigabytes, in memory and in snapshots.
+const maxResultParts = 16
+
 // requestLog keeps the results of the latest requests, so that a repeated request takes effect only once. It evicts by
 // count rather than by time, so that all nodes evict the same requests.
 type requestLog struct {

@@ -209,7 +209,7 @@ func (p *revertPlan) blocks() (blocks []RouteBlock) {
 	for _, meid := range slices.Sorted(maps.Keys(p.meids)) {
 		is, _ := loaded.MEIDs.Owner(meid)
 		if was := p.meids[meid]; was != is {
-			owners.Records = append(owners.Records, ownerRecord(meid, was))
+			owners.Records = append(owners.Records, ownerRecord(was, meid))
 		}
 	}
 	for _, b := range []RouteBlock{table, owners} {
@@ -220,9 +220,9 @@ func (p *revertPlan) blocks() (blocks []RouteBlock) {
 	return blocks
 }
 
-func ownerRecord(meid, owner string) RouteRecord {
+func ownerRecord(owner string, meids ...string) RouteRecord {
 	if owner == "" {
-		return RouteRecord{Verb: routing.Release, MEIDs: []string{meid}}
+		return RouteRecord{Verb: routing.Release, MEIDs: meids}
 	}
-	return RouteRecord{Verb: routing.Assign, Owner: owner, MEIDs: []string{meid}}
+	return RouteRecord{Verb: routing.Assign, Owner: owner, MEIDs: meids}
 }

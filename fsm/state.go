@@ -173,6 +173,9 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 		return Result{}, err
 	}
 	result.Index = index
+	if len(result.Parts) > maxResultParts && d.Version >= Version6 {
+		result.Parts = nil
+	}
 	if result.Refused == nil {
 		next.UserChanges = d.UserChanges
 		if changesUserData(c.Op) {

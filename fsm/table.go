@@ -59,6 +59,7 @@ const (
 	KindResubscribe
 	KindEndSubscriptions
 	KindSetStandby
+	KindChangeAccess
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -137,6 +138,8 @@ var commands = [...]spec{
 
 	KindSetGrant: {name: "grant", decode: read[SetGrant], since: Version5, origin: OriginClient,
 		text: "set the grant of %s", subject: of(func(o SetGrant) string { return o.Grant.Who })},
+	KindChangeAccess: {name: "access", decode: read[ChangeAccess], since: Version6, origin: OriginClient,
+		text: "access %s", subject: of(ChangeAccess.subject)},
 	KindDropGrant: {name: "grant_gone", decode: read[DropGrant], since: Version5, origin: OriginClient,
 		text: "revoke the grant of %s", subject: of(func(o DropGrant) string { return o.Who })},
 	KindSetAccessDefault: {name: "access_default", decode: read[SetAccessDefault], since: Version6, origin: OriginClient,

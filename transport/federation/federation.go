@@ -168,11 +168,16 @@ func (f *Federation) Topic(ctx context.Context, cluster, topic string) (topics.R
 		return topics.Remote{}, &fsm.Refusal{Kind: fsm.ErrNoCluster, Name: cluster,
 			Detail: "floe clusters add " + cluster + " HOST:PORT registers it"}
 	}
+	return f.TopicOf(ctx, peer, topic)
+}
+
+// TopicOf is like Topic for a result of [Federation.Discover], which need not be registered.
+func (f *Federation) TopicOf(ctx context.Context, peer fsm.Peer, topic string) (topics.Remote, error) {
 	a, err := f.queryTopic(ctx, peer, methodPrefix+"topic", topicRequest{ClusterID: peer.ID, Name: topic})
 	if err != nil {
-		return topics.Remote{}, fmt.Errorf("topic %q of cluster %q: %w", topic, cluster, err)
+		return topics.Remote{}, fmt.Errorf("topic %q of cluster %q: %w", topic, peer.Name, err)
 	}
-	return topics.Remote{Identity: Identity(cluster, topic), Cluster: peer.ID, Topic: a.ID}, nil
+	return topics.Remote{Identity: Identity(peer.Name, topic), Cluster: peer.ID, Topic: a.ID}, nil
 }
 
 // Identity returns the identity Ice tools show for a topic of another cluster.

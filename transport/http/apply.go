@@ -4,302 +4,198 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/maphash"
-	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"floe/fsm"
+	"floe/routing"
 	"floe/topics"
+	"floe/topics/subject"
+	"floe/transport/federation"
 	"floe/transport/http/api"
-	"floe/transport/http/script"
 )
 
 // applyAttempts limits the attempts of an apply or an import whose plan is invalidated by concurrent changes.
 const applyAttempts = 5
 
-// applyService applies graph scripts.
+var filesLimit = jsonLimit{routesLimit, 10_000}
+
+// applyService exports the configuration, and applies scripts, route files and undo files.
 type applyService struct {
 	replica  *replica
+	routes   *routeService
 	clusters Clusters
+	backlogs Backlogs
+	clients  Clients // may be nil
+	tls      bool
 }
 
 // apply changes the graph to match a script, atomically.
 func (s *applyService) apply(ctx context.Context, r *http.Request, req api.Apply) (api.Applied, error) {
-	if len(req.Script) > smallBytes {
-		v, err := s.replica.Read(ctx)
-		if err == nil {
-			err = checkScriptSize(req.Script, v.Graph)
-		}
-		if err != nil {
-			return api.Applied{}, err
-		}
+	return s.applyFiles(ctx, r, api.ApplyFiles{
+		Files: []api.File{{Name: "the script", Text: req.Script}}, Prune: req.Prune, AllowEmpty: req.AllowEmpty, Check: req.Check,
+	})
+}
+
+func (s *applyService) applyFiles(ctx context.Context, r *http.Request, req api.ApplyFiles) (api.Applied, error) {
+	if err := checkApply(req); err != nil {
+		return api.Applied{}, err
 	}
-	desired, err := parseGraph(req.Script)
+	d, err := parseFiles(req.Files, func(text string) error {
+		v, err := s.replica.Read(ctx)
+		if err != nil {
+			return err
+		}
+		return checkScriptSize(text, v.Graph)
+	})
 	if err != nil {
 		return api.Applied{}, err
 	}
 	for range applyAttempts {
-		applied, err := s.applyOnce(ctx, r, desired, req)
-		if !isConflict(err) {
-			return applied, err
+		p, err := s.plan(ctx, r, d, req)
+		if err == nil && !req.Check {
+			err = p.offerUndo(r, p.permissions)
+		}
+		if err != nil {
+			return api.Applied{}, err
+		}
+		if s.countLosses(ctx, p); req.Check {
+			return p.out, nil
+		}
+		if err := s.commit(ctx, r, p); !isConflict(err) {
+			return p.out, err
 		}
 	}
 	return api.Applied{}, errorf(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
 }
 
-func (s *applyService) applyOnce(ctx context.Context, r *http.Request, desired *desiredGraph, req api.Apply) (api.Applied, error) {
-	v, err := s.replica.Read(ctx)
-	if err != nil {
-		return api.Applied{}, err
+func checkApply(req api.ApplyFiles) error {
+	if len(req.Files) == 0 {
+		return errorf(api.BadRequest, "there is no file to apply")
 	}
-	remote := func(cluster, name string) (topics.Remote, error) { return remoteTopic(ctx, s.clusters, cluster, name) }
-	plan := &graphPlan{view: v, changes: []api.Change{}, remote: remote, permissions: permissionsIn(ctx)}
-	if err := plan.compare(desired, req.Prune); err != nil {
-		return api.Applied{}, err
+	if !req.Prune && len(req.Only)+len(req.Match) > 0 {
+		return errorf(api.BadRequest, `"only" and "match" need "prune"`)
 	}
-	if err := v.Permits(plan.permissions, fsm.Batch{Ops: plan.ops}); err != nil { // also for a dry run
-		return api.Applied{}, err
+	if unknown := linesNotIn(pruneKinds, req.Only); len(unknown) > 0 {
+		return errorf(api.BadRequest, "cannot prune %.100q; the kinds are %s", unknown[0], strings.Join(pruneKinds, ", "))
 	}
-	applied := api.Applied{Changes: plan.changes, Index: v.Index, Applied: !req.Check}
-	if req.Check || len(plan.ops) == 0 {
-		return applied, nil
+	for _, pattern := range req.Match {
+		if !subject.ValidPattern(pattern) {
+			return errorf(api.BadRequest, "%.100q is not %s", pattern, aPattern.expected)
+		}
 	}
-	result, err := s.replica.propose(ctx, r, fsm.Batch{Ops: plan.ops})
-	applied.Index = result.Index
-	return applied, err
+	return nil
 }
 
-// isConflict reports whether a batch was rejected because the graph changed after the batch was planned.
-func isConflict(err error) bool {
-	var refused *fsm.Refusal
-	if !errors.As(err, &refused) || refused.Part == 0 {
+// peerTopics is implemented by a [Clusters] that can query a cluster before it is registered.
+type peerTopics interface {
+	TopicOf(ctx context.Context, peer fsm.Peer, topic string) (topics.Remote, error)
+}
+
+var _ peerTopics = (*federation.Federation)(nil)
+
+func (s *applyService) plan(ctx context.Context, r *http.Request, d *desired, req api.ApplyFiles) (*plan, error) {
+	v, err := s.replica.Group.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := &plan{req: req, all: v, view: v.VisibleTo(permissionsIn(ctx)), permissions: permissionsIn(ctx),
+		peers: map[string]fsm.Peer{}, destroyed: map[string]bool{}, pruned: map[string]int{},
+		out: api.Applied{Changes: []api.Change{}, Index: v.Index, Applied: !req.Check, Warnings: slices.Clone(d.warnings)}}
+	if isAdministrator(r) {
+		p.requester = requester(r, s.tls)
+	}
+	p.discover = func(name string, addresses []string) (fsm.Peer, error) {
+		return s.clusters.Discover(ctx, name, addresses)
+	}
+	found := map[[2]string]topics.Remote{}
+	p.remote = func(cluster, name string) (to topics.Remote, err error) {
+		to, known := found[[2]string{cluster, name}]
+		switch early, ok := s.clusters.(peerTopics); {
+		case known:
+		case ok && p.peers[cluster].ID != "":
+			to, err = early.TopicOf(ctx, p.peers[cluster], name)
+		default:
+			to, err = remoteTopic(ctx, s.clusters, cluster, name)
+		}
+		found[[2]string{cluster, name}] = to // an error ends the plan
+		return to, err
+	}
+	if err := p.compare(d, s.routes.refuseReserved); err != nil {
+		return nil, err
+	}
+	if err := p.verify(); err != nil {
+		return nil, err
+	}
+	p.out.NeedsUndoFile = req.Check && len(p.undoOps(p.permissions)) > 0
+	return p, p.describe()
+}
+
+// commit proposes the steps of a plan.
+func (s *applyService) commit(ctx context.Context, r *http.Request, p *plan) error {
+	var first uint64
+	for i, op := range p.steps {
+		result, err := s.propose(ctx, r, p, op)
+		if err != nil && i > 0 {
+			e := *wireError(withoutPart(err))
+			e.Message = fmt.Sprintf("%d of %d steps were applied, and the same command finishes the rest; step %d failed: %s",
+				i, len(p.steps), i+1, e.Message)
+			return &e
+		}
+		if err != nil {
+			return err
+		}
+		if p.out.Index = result.Index; i == 0 {
+			first = result.Index
+		}
+	}
+	if len(p.pruned) > 0 && p.revertible && s.canRevert(ctx, first-1) {
+		p.out.RevertTo = first - 1
+	}
+	return nil
+}
+
+func (s *applyService) propose(ctx context.Context, r *http.Request, p *plan, op fsm.Op) (fsm.Result, error) {
+	routes, ok := op.(fsm.ChangeRoutes)
+	if !ok {
+		return s.replica.propose(ctx, r, op)
+	}
+	var unchanged fsm.Condition
+	if p.req.IfPlan != "" { // a full table would also replace routes that the diff did not show
+		now := s.replica.View().Routes
+		if now.LoadedAt != p.all.Routes.LoadedAt {
+			now = p.all.Routes
+		}
+		unchanged = fsm.AtVersion(now.Version)
+	}
+	result, err := s.routes.loader.Load(ctx, fsm.RouteUpdate(routes.Blocks), unchanged, source(r))
+	noteProposed(ctx, result)
+	p.out.Routes = &api.Loaded{Version: result.Version, Routes: result.Routes, MEIDs: result.MEIDs, Changed: true,
+		Findings: []routing.Finding{}}
+	return result, err
+}
+
+// canRevert reports whether the caller's revert to index would succeed now.
+func (s *applyService) canRevert(ctx context.Context, index uint64) bool {
+	v, err := s.replica.Group.Read(ctx)
+	if err != nil {
 		return false
 	}
-	switch refused.Kind {
-	case topics.ErrExists, topics.ErrNoTopic, topics.ErrLinkExists, topics.ErrNoLink, topics.ErrSubscribed:
-		return true
+	batch, err := v.VisibleTo(permissionsIn(ctx)).RevertTo(index)
+	if err != nil || len(batch.Ops) == 0 || v.Permits(permissionsIn(ctx), batch) != nil {
+		return false
 	}
-	return false
+	_, err = simulate(v, batch.Ops[1:])
+	return err == nil
 }
 
-// desiredGraph holds the topics and links of a script, in script order.
-type desiredGraph struct {
-	topics    []string
-	named     map[string]bool
-	links     []desiredLink
-	linkIndex map[api.NewLink]int // index into links, keyed by the link with its cost set to 0
-}
-
-type desiredLink struct {
-	req  api.NewLink
-	line int
-}
-
-// parseGraph reads a graph script: create and link commands.
-func parseGraph(text string) (*desiredGraph, error) {
-	g := newDesiredGraph()
-	return g, eachCommand(text, g.add)
-}
-
-func newDesiredGraph() *desiredGraph {
-	return &desiredGraph{named: map[string]bool{}, linkIndex: map[api.NewLink]int{}}
-}
-
-// eachCommand calls do for each command of a script. It stops at the first error.
-func eachCommand(text string, do func(script.Command) error) error {
-	for r := script.NewReader(strings.NewReader(text)); ; {
-		c, err := r.Next()
-		var bad *script.Error
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case errors.As(err, &bad):
-			return lineError(bad.Line, bad.Text)
-		case err != nil:
-			return err
-		}
-		if err := do(c); err != nil {
-			return err
-		}
+// isConflict reports whether a change was rejected because the state changed after it was planned.
+func isConflict(err error) bool {
+	refused, ok := errors.AsType[*fsm.Refusal](err)
+	if !ok {
+		return false
 	}
-}
-
-func lineError(line int, text string) error {
-	return &api.Error{Kind: api.BadRequest, Line: line, Message: fmt.Sprintf("line %d: %s", line, text)}
-}
-
-func (g *desiredGraph) add(c script.Command) error {
-	words := c.Texts()
-	switch words[0] {
-	case "create":
-		return g.addTopics(c.Line, words[1:])
-	case "link":
-		return g.addLink(c.Line, c.Words[1:])
-	}
-	return lineError(c.Line, fmt.Sprintf("%q is not allowed in a graph script, which holds create and link commands",
-		words[0]))
-}
-
-func (g *desiredGraph) addTopics(line int, words []string) error {
-	if len(words) == 0 {
-		return lineError(line, "create needs the name of a topic")
-	}
-	for _, w := range words {
-		instance, name, err := script.TopicWord(w)
-		if err == nil && instance != "" {
-			err = fmt.Errorf("a script can only create topics in this cluster, not %q", w)
-		}
-		if err == nil {
-			err = topics.CheckName(name)
-		}
-		if err != nil {
-			return lineError(line, err.Error())
-		}
-		if !g.named[name] {
-			g.topics = append(g.topics, name)
-		}
-		g.named[name] = true
-		if len(g.topics) > topics.MaxTopics {
-			return errTooManyTopics
-		}
-	}
-	return nil
-}
-
-func (g *desiredGraph) addLink(line int, words []script.Word) error {
-	req, err := parseLink(words)
-	if err != nil {
-		return lineError(line, err.Error())
-	}
-	key := req
-	key.Cost = 0
-	if i, twice := g.linkIndex[key]; twice {
-		if g.links[i].req.Cost != req.Cost {
-			return lineError(line, fmt.Sprintf("the link from %q to %q already has cost %d on line %d",
-				req.From, req.To, g.links[i].req.Cost, g.links[i].line))
-		}
-		return nil
-	}
-	g.linkIndex[key] = len(g.links)
-	g.links = append(g.links, desiredLink{req: req, line: line})
-	return nil
-}
-
-// parseLink parses the arguments of a link command.
-func parseLink(words []script.Word) (api.NewLink, error) {
-	messages, texts, err := cutMessages(words)
-	if err != nil {
-		return api.NewLink{}, err
-	}
-	targets := 1
-	if messages != nil {
-		targets = 0
-	}
-	if len(texts) < 1+targets || len(texts) > 2+targets {
-		return api.NewLink{}, errors.New("link needs two topics, or one and --to-messages, and an optional cost")
-	}
-	instance, from, err := script.TopicWord(texts[0])
-	if err == nil && instance != "" {
-		err = fmt.Errorf("a link's source must be a topic of this cluster, not %q", texts[0])
-	}
-	req := api.NewLink{From: from, Messages: messages != nil}
-	switch {
-	case err != nil:
-		return req, err
-	case req.Messages:
-		req.To = messages.String()
-	default:
-		req.Cluster, req.To, err = script.TopicWord(texts[1])
-	}
-	if cost := texts[1+targets:]; err == nil && len(cost) == 1 {
-		req.Cost, err = api.ParseCost(cost[0])
-	}
-	return req, err
-}
-
-// cutMessages removes --to-messages MTYPE[/SUBID] from a link command's arguments. to is nil if the option is absent.
-func cutMessages(words []script.Word) (to *topics.Messages, rest []string, err error) {
-	const name = "--to-messages"
-	for i := 0; i < len(words); i++ {
-		option, text, joined := strings.Cut(words[i].Text, "=")
-		if words[i].Quoted || option != name {
-			rest = append(rest, words[i].Text)
-			continue
-		}
-		if !joined && i+1 < len(words) {
-			i++
-			text = words[i].Text
-		}
-		m, err := topics.ParseMessages(text)
-		if err == nil && to != nil {
-			err = errors.New(name + " is given twice")
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		to = &m
-	}
-	return to, rest, nil
-}
-
-var errTooManyTopics = errorf(api.Limit, "limit reached: a cluster holds at most %d topics; nothing was changed",
-	topics.MaxTopics)
-
-func errTooManyLinks(topic string) error {
-	return errorf(api.Limit, "limit reached: topic %.255q would have more than %d links; nothing was changed",
-		topic, topics.MaxFanout)
-}
-
-// minLinkOp is the minimum encoded size of a link op in bytes, not counting the topic names.
-const minLinkOp = 7
-
-// scriptSize tracks the size of a large script while it is parsed. A script that exceeds the limits of the graph or of
-// a log entry is thus rejected before its links and a plan are held in memory.
-type scriptSize struct {
-	graph  *topics.Graph
-	fanout map[string]int // number of links in the script, by source topic
-	seed   maphash.Seed
-	links  map[uint64]struct{} // hashes of the links seen; a collision merely undercounts
-	bytes  int                 // lower bound on the encoded size of the new links
-}
-
-func checkScriptSize(text string, graph *topics.Graph) error {
-	size := &scriptSize{graph: graph, fanout: map[string]int{}, seed: maphash.MakeSeed(), links: map[uint64]struct{}{}}
-	rest := newDesiredGraph()
-	return eachCommand(text, func(c script.Command) error {
-		if c.Words[0].Text != "link" {
-			return rest.add(c)
-		}
-		link, err := parseLink(c.Words[1:])
-		if err != nil {
-			return lineError(c.Line, err.Error())
-		}
-		return size.add(link)
-	})
-}
-
-func (s *scriptSize) add(link api.NewLink) error {
-	link.Cost = 0
-	if link.Cluster == s.graph.Instance() {
-		link.Cluster = ""
-	}
-	hash := maphash.Comparable(s.seed, link)
-	if _, seen := s.links[hash]; seen {
-		return nil
-	}
-	s.links[hash] = struct{}{}
-	s.fanout[link.From]++
-	if t := s.graph.Topic(link.From); t == nil || s.fanout[link.From] > len(t.Links) {
-		s.bytes += minLinkOp + len(link.From) + len(link.To)
-	}
-	switch {
-	case len(s.fanout) > topics.MaxTopics:
-		return errTooManyTopics
-	case s.fanout[link.From] > topics.MaxFanout:
-		return errTooManyLinks(link.From)
-	case s.bytes > fsm.MaxCommand:
-		return fmt.Errorf("the script's new links are %w", fsm.ErrCommandSize)
-	}
-	return nil
+	stale := slices.Contains(alreadyDone, refused.Kind) || refused.Kind == topics.ErrLinkExists || refused.Kind == fsm.ErrInUse
+	return refused.Part > 0 && stale || refused.Kind == fsm.ErrRoutesChanged
 }

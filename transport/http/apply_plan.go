@@ -1,174 +1,242 @@
 package http
 
 import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
-	"maps"
+	"fmt"
+	"slices"
+	"strings"
 
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/topics/subject"
 	"floe/transport/http/api"
 )
 
-// graphPlan computes the ops that turn the current graph into the desired one.
-type graphPlan struct {
-	view    *fsm.View
-	remote  func(cluster, topic string) (topics.Remote, error)
-	changes []api.Change
-	ops     []fsm.Op
-	// permissions limit what is pruned. view holds only what they may see.
+// The kinds of things that can be pruned.
+const (
+	kindTopics   = "topics"
+	kindLinks    = "links"
+	kindMEIDs    = "meids"
+	kindClusters = "clusters"
+	kindPolicies = "policies"
+	kindGrants   = "grants"
+)
+
+var pruneKinds = []string{kindTopics, kindLinks, kindMEIDs, kindClusters, kindPolicies, kindGrants}
+
+const (
+	// maxWarnings limits the warnings about scripts.
+	maxWarnings = 100
+	// maxBatch is the largest encoded batch in bytes. The rest of a log entry is for the command's metadata.
+	maxBatch = fsm.MaxCommand - 1<<10
+	// noChange identifies a plan without changes.
+	noChange = "none"
+)
+
+// plan holds the changes that make the state match some files. A dry run and a real apply build it in the same way, and
+// that includes trying the changes on the state machine.
+type plan struct {
+	req api.ApplyFiles
+	// view holds the part of all that permissions may see.
+	all, view   *fsm.View
 	permissions *access.Permissions
+	requester   *fsm.Requester // nil unless the caller may change grants
+	discover    func(cluster string, addresses []string) (fsm.Peer, error)
+	remote      func(cluster, topic string) (topics.Remote, error)
+
+	peers     map[string]fsm.Peer // the clusters that it registers
+	destroyed map[string]bool     // topics
+	pruned    map[string]int      // by kind
+	losses    map[string]*loss    // by topic
+	groups    [][]fsm.Op          // all ops but the routes; each group must be atomic
+	routes    *fsm.ChangeRoutes
+	// routesFirst is set if the routes decide whether a topic can be destroyed. Otherwise they follow their topics.
+	routesFirst bool
+
+	simulation
+	steps []fsm.Op // what is proposed: batches, and the routes
+	out   api.Applied
 }
 
-// shownLink identifies a link by the names that [api.Link] uses.
-type shownLink struct{ from, to, remote string }
+func (p *plan) warn(format string, args ...any) {
+	if len(p.out.Warnings) < maxWarnings {
+		p.out.Warnings = append(p.out.Warnings, fmt.Sprintf(format, args...))
+	}
+}
 
-// compare plans the changes: it adds missing topics and links, updates costs that differ and, with prune, removes
-// everything that the script does not mention.
-func (p *graphPlan) compare(desired *desiredGraph, prune bool) error {
-	for _, name := range desired.topics {
-		if p.view.Graph.Topic(name) == nil {
-			p.step(api.Change{Op: "create", From: name}, fsm.CreateTopic{Name: name})
+// prunes reports whether something that the files do not name is removed, and if so counts it. topic is a topic's
+// name, or the source of a link.
+func (p *plan) prunes(kind, topic string) bool {
+	if !p.req.Prune || len(p.req.Only) > 0 && !slices.Contains(p.req.Only, kind) {
+		return false
+	}
+	if len(p.req.Match) > 0 {
+		name, inGraph := subject.Append(nil, topic), kind == kindTopics || kind == kindLinks
+		if !inGraph || !slices.ContainsFunc(p.req.Match, func(pattern string) bool { return subject.Matches(pattern, name) }) {
+			return false
 		}
 	}
-	kept := map[shownLink]bool{}
-	for _, l := range desired.links {
-		shown, err := p.link(l, desired.named)
-		if err != nil {
-			return err
-		}
-		kept[shown] = true
+	p.pruned[kind]++
+	return true
+}
+
+// compare plans the ops for the files.
+func (p *plan) compare(d *desired, refuseReserved bool) error {
+	if d.undo != nil {
+		return p.undo(d.undo)
 	}
-	if prune {
-		p.prune(desired, kept)
+	first, last, err := p.settings(&d.desiredSettings)
+	if err != nil {
+		return err
+	}
+	files, removals, err := p.graph(d)
+	if err != nil {
+		return err
+	}
+	// Removals come first, so that a script can replace the links of a topic that is at the limit.
+	p.groups = slices.Concat([][]fsm.Op{first}, slices.Collect(slices.Chunk(removals, 1000)), files, [][]fsm.Op{last})
+	if len(d.scripts) == 1 {
+		p.groups = [][]fsm.Op{slices.Concat(p.groups...)}
+	}
+	if err := p.planRoutes(d, refuseReserved); err != nil {
+		return err
+	}
+	return p.checkEmpty(d.empty)
+}
+
+// checkEmpty refuses to prune what a file without commands might have named: its generator has probably failed.
+func (p *plan) checkEmpty(empty []*inputFile) error {
+	for _, f := range empty {
+		var affected []string
+		for _, kind := range pruneKinds {
+			if p.pruned[kind] > 0 && (kind == kindTopics || kind == kindLinks || !f.standsForGraph()) {
+				affected = append(affected, kind)
+			}
+		}
+		switch {
+		case p.req.AllowEmpty:
+		case len(affected) > 0:
+			return errorf(api.BadRequest, "%s is empty or has only comments, and pruning would remove %s; "+
+				"nothing was changed, --allow-empty permits it", f.name, strings.Join(affected, " and "))
+		case f.alone || p.view.Graph.Len() > 0: // the export of a cluster without topics has such a file
+			p.warn("%s is empty or has only comments", f.name)
+		}
 	}
 	return nil
 }
 
-func (p *graphPlan) step(c api.Change, op fsm.Op) {
-	p.changes = append(p.changes, c)
-	p.ops = append(p.ops, op)
-}
-
-// link plans the creation of a link or a change of its cost, unless it already matches. It returns the link's names.
-func (p *graphPlan) link(l desiredLink, declared map[string]bool) (shownLink, error) {
-	req := l.req
-	if req.Cluster == p.view.Graph.Instance() {
-		req.Cluster = ""
-	}
-	for _, name := range localTopics(req) {
-		if err := p.permissions.Check(access.See, name); err != nil {
-			return shownLink{}, err
-		}
-		if p.view.Graph.Topic(name) == nil && !declared[name] {
-			return shownLink{}, lineError(l.line, (&topics.Error{Kind: topics.ErrNoTopic, Name: name}).Error())
-		}
-	}
-	shown := shownAs(req)
-	old, exists := p.existing(shown)
-	if exists && old.Cost == req.Cost {
-		return shown, nil
-	}
-	op, err := p.linkOp(req, old, exists)
-	if errors.As(err, new(*access.Denial)) {
-		return shown, err
-	}
+// verify tries the ops, and divides them into steps.
+func (p *plan) verify() error {
+	ops := p.withRoutes(slices.Concat(p.groups...))
+	err := p.all.Permits(p.permissions, fsm.Batch{Ops: ops})
 	if err != nil {
-		return shown, lineError(l.line, err.Error())
+		return err
 	}
-	if exists {
-		p.step(api.Change{Op: "cost", From: req.From, To: shown.to, Cost: req.Cost, Was: old.Cost}, op)
-	} else {
-		p.step(api.Change{Op: "link", From: req.From, To: shown.to, Cost: req.Cost}, op)
+	if p.simulation, err = simulate(p.all, ops); err != nil {
+		return err
 	}
-	return shown, nil
+	if p.after.Routes.Loaded.Digest() == p.all.Routes.Loaded.Digest() {
+		p.routes = nil
+	}
+	batches, err := pack(p.groups)
+	p.steps = p.withRoutes(batches)
+	return err
 }
 
-// localTopics returns the ends of a link that are topics of this cluster.
-func localTopics(req api.NewLink) []string {
-	if req.Cluster != "" || req.Messages {
-		return []string{req.From}
-	}
-	return []string{req.From, req.To}
-}
-
-// shownAs returns the names that a requested link will have once it exists.
-func shownAs(req api.NewLink) shownLink {
+func (p *plan) withRoutes(ops []fsm.Op) []fsm.Op {
 	switch {
-	case req.Messages:
-		return shownLink{req.From, api.ToMessages + ":" + req.To, api.ToMessages}
-	case req.Cluster != "":
-		return shownLink{req.From, req.Cluster + "/" + req.To, "floe " + req.Cluster}
+	case p.routes == nil:
+		return ops
+	case p.routesFirst:
+		return slices.Insert(ops, 0, fsm.Op(*p.routes))
 	}
-	return shownLink{from: req.From, to: req.To}
+	return append(ops, *p.routes)
 }
 
-func (p *graphPlan) linkOp(req api.NewLink, old topics.Link, exists bool) (fsm.Op, error) {
-	op := fsm.Link{From: req.From, To: req.To, Cost: req.Cost, Replace: exists}
-	if req.Cluster == "" && !req.Messages {
-		return op, nil
+// pack joins groups into batches that each fit in a log entry, and into one if possible.
+func pack(groups [][]fsm.Op) ([]fsm.Op, error) {
+	all := fsm.Batch{Ops: slices.Concat(groups...)}
+	if len(all.Ops) == 0 {
+		return nil, nil
 	}
-	op.To = ""
-	if exists {
-		op.Remote = old.Remote
-		return op, nil
+	b, err := fsm.Command{Op: all}.Encode()
+	if len(b) > maxBatch {
+		err = fmt.Errorf("the change is %w", fsm.ErrCommandSize)
 	}
-	var err error
-	var remote topics.Remote
-	if req.Messages {
-		remote, err = toMessages(req)
-	} else {
-		remote, err = p.remote(req.Cluster, req.To)
+	if !errors.Is(err, fsm.ErrCommandSize) || len(groups) == 1 {
+		return []fsm.Op{all}, err
 	}
-	op.Remote = &remote
-	return op, err
+	first, err := pack(groups[:len(groups)/2])
+	if err != nil {
+		return nil, err
+	}
+	second, err := pack(groups[len(groups)/2:])
+	return append(first, second...), err
 }
 
-func (p *graphPlan) existing(shown shownLink) (topics.Link, bool) {
-	t := p.view.Graph.Topic(shown.from)
-	if t == nil {
-		return topics.Link{}, false
+// withoutPart rewords the refusal of a batch that a node has planned. The position of the op means nothing to the
+// caller, who also cannot force a destroy.
+func withoutPart(err error) error {
+	refused, ok := errors.AsType[*fsm.Refusal](err)
+	if !ok {
+		return err
 	}
-	for _, l := range t.Links {
-		if to, remote := LinkName(p.view, l); to == shown.to && remote == shown.remote {
-			return l, true
-		}
-	}
-	return topics.Link{}, false
+	plain := *refused
+	plain.Part, plain.Detail = 0, strings.Replace(plain.Detail, "or force it", "or keep the topic", 1)
+	return &plain
 }
 
-// prune plans the removal of links and topics that the script does not mention. A link to an external IceStorm is kept
-// as long as its topic is, because scripts cannot express such links.
-func (p *graphPlan) prune(desired *desiredGraph, kept map[shownLink]bool) {
-	named := maps.Clone(desired.named)
-	for _, l := range desired.links {
-		req := l.req
-		if req.Cluster == p.view.Graph.Instance() {
-			req.Cluster = ""
-		}
-		for _, name := range localTopics(req) {
-			named[name] = true
+// describe completes the diff, and checks it against the one that the caller has reviewed.
+//
+// A plan's id has one part for the routes and one for the rest. A part that is done is no longer compared, so the same
+// id still holds after an interruption between the two.
+func (p *plan) describe() error {
+	out := &p.out
+	if slices.ContainsFunc(p.batch.Ops, isSetting) {
+		was, is := settingLines(p.all), settingLines(p.after)
+		out.Removed, out.Added = linesNotIn(is, was), linesNotIn(was, is)
+	}
+	for _, op := range p.batch.Ops {
+		if o, ok := op.(fsm.ChangeAccess); ok {
+			p.warnAboutAccess(o)
 		}
 	}
-	for t := range p.view.Graph.All() {
-		if p.permissions.Allows(access.Manage, t.Name) {
-			p.pruneLinks(t, kept)
+	p.findLosses()
+	if !p.req.Check && p.req.IfPlan == "" {
+		return nil
+	}
+	var parts []string
+	if len(out.Changes)+len(out.Removed)+len(out.Added) > 0 {
+		parts = append(parts, fingerprint(p.all.ClusterID, out.Changes, out.Removed, out.Added, p.listLosses()))
+	}
+	if p.routes != nil {
+		diff := p.routesDiff()
+		if parts = append(parts, diff.Plan()); p.req.Check {
+			out.Removed, out.Added = append(out.Removed, diff.Removed...), append(out.Added, diff.Added...)
 		}
 	}
-	for t := range p.view.Graph.All() {
-		if !named[t.Name] && p.permissions.Allows(access.Manage, t.Name) {
-			p.step(api.Change{Op: "destroy", From: t.Name}, fsm.DestroyTopic{Name: t.Name})
-		}
+	out.Plan = cmp.Or(strings.Join(parts, "-"), noChange)
+	if p.req.IfPlan != "" && len(linesNotIn(strings.Split(p.req.IfPlan, "-"), parts)) > 0 {
+		return errorf(api.Changed, "the changes are not those of plan %.40s; nothing was changed, review the diff again", p.req.IfPlan)
 	}
+	return nil
 }
 
-func (p *graphPlan) pruneLinks(t *topics.Topic, kept map[shownLink]bool) {
-	for _, l := range t.Links {
-		shown, remote := LinkName(p.view, l)
-		if kept[shownLink{t.Name, shown, remote}] || remote == "icestorm" {
-			continue
-		}
-		p.step(api.Change{Op: "unlink", From: t.Name, To: shown},
-			fsm.Unlink{From: t.Name, Target: p.view.Graph.TargetIdentity(l)})
+func fingerprint(values ...any) string {
+	hash := sha256.New()
+	_ = json.NewEncoder(hash).Encode(values) // cannot fail: they are strings and API types
+	return fmt.Sprintf("%.8x", hash.Sum(nil))
+}
+
+// linesNotIn returns the lines that other lacks.
+func linesNotIn(other, lines []string) []string {
+	has := make(map[string]bool, len(other))
+	for _, line := range other {
+		has[line] = true
 	}
+	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return has[line] })
 }

@@ -63,7 +63,7 @@ func TestApplyPlansAndPrunesChanges(t *testing.T) {
 		{"prune only the links to messages", api.Apply{Script: "create A B; link A B; link A rmr:7; link A east/X 4", Prune: true}, "unlink A rmr:7 0 0; unlink A rmr:7/1 0 0"},
 		{"to messages again", api.Apply{Script: "link A --to-messages 7 4"}, "link A rmr:7 4 0"},
 		{"prune only the topic rmr:7", api.Apply{Script: "create A B; link A B; link A --to-messages 7 4; link A east/X 4", Prune: true}, "unlink A rmr:7 0 0; destroy rmr:7  0 0"},
-		{"prune all", api.Apply{Prune: true}, "unlink A B 0 0; unlink A east/X 0 0; unlink A rmr:7 0 0; destroy A  0 0; destroy B  0 0"},
+		{"prune all", api.Apply{Prune: true, AllowEmpty: true}, "unlink A B 0 0; unlink A east/X 0 0; unlink A rmr:7 0 0; destroy A  0 0; destroy B  0 0"},
 	}
 	w.group.must(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "22222222-0000-0000-0000-000000000000"}})
 	for _, s := range tests {

@@ -56,16 +56,17 @@ type services struct {
 func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *services {
 	clusters := cmp.Or[Clusters](c.Clusters, noClusters{})
 	backlogs := cmp.Or[Backlogs](c.Backlogs, noBacklogs{})
+	routes := &routeService{replica: r, loader: routeload.New(c.Group), refuseReserved: c.RefuseReserved}
 	return &services{
 		topics:   &topicService{replica: r, figures: c.Figures, backlogs: backlogs},
 		links:    &linkService{replica: r, clusters: clusters, figures: c.Figures, backlogs: backlogs},
 		clusters: &clusterService{replica: r, clusters: clusters},
-		scripts:  &applyService{replica: r, clusters: clusters},
+		scripts:  &applyService{replica: r, routes: routes, clusters: clusters, backlogs: backlogs, clients: c.Clients, tls: c.TLS != nil},
 		imports:  &importService{replica: r, readOldManager: c.OldManager},
 		events: &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, describe: c.Describe,
 			sizeMax: c.EventSizeMax},
 		clients:  &clientService{replica: r, clients: c.Clients},
-		routes:   &routeService{replica: r, loader: routeload.New(c.Group), refuseReserved: c.RefuseReserved},
+		routes:   routes,
 		apps:     &appService{replica: r, apps: c.Apps},
 		history:  &historyService{replica: r, streams: streams},
 		backups:  &backupService{replica: r, program: c.Program, tls: c.TLS != nil, log: log},
@@ -119,6 +120,9 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "POST /v1/links", id: "link", role: fsm.RoleOperate, grant: byHandler,
 			handler: withBody(s.links.link, bodyLimit, "from", "to"),
 			summary: "Create a link, or change its cost with `replace`."},
+		{pattern: "POST /v1/links/batch", id: "changeLinks", role: fsm.RoleOperate, grant: byHandler,
+			handler: withBody(s.links.changeEach, bodyLimit, "changes"),
+			summary: "Link and unlink local topics in order, until one change fails. Its outcome then has an `error`."},
 		{pattern: "DELETE /v1/links", id: "unlink", role: fsm.RoleOperate, grant: needs(access.Manage, "from"),
 			handler: call(s.links.unlink),
 			summary: "Delete a link.",
@@ -144,6 +148,12 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "POST /v1/apply", id: "apply", role: fsm.RoleOperate, grant: byHandler,
 			handler: withBody(s.scripts.apply, bulkLimit, "script"),
 			summary: "Apply a graph script atomically."},
+		{pattern: "POST /v1/apply/files", id: "applyFiles", role: fsm.RoleOperate, grant: byHandler,
+			handler: withBody(s.scripts.applyFiles, filesLimit, "files"),
+			summary: "Validate scripts and route files together, and apply each atomically. Grants need the role `cluster`."},
+		{pattern: "GET /v1/export", id: "export", role: fsm.RoleRead, grant: byHandler,
+			handler: call(s.scripts.export),
+			summary: "Return the configuration as sorted text files. Grants need the role `cluster`."},
 		{pattern: "POST /v1/import/icestorm", id: "importIceStorm", role: fsm.RoleOperate, grant: ungranted,
 			handler: withBody(s.imports.iceStorm, importLimit, "instance"),
 			summary: "Import topics, links and subscribers from IceStorm. `check` is a dry run."},

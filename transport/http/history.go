@@ -177,6 +177,9 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Re
 		return out, nil
 	}
 	batch.Ops[0] = fsm.Revert{To: req.To, Seen: all.History.Last()} // the state machine sees the complete history
+	if err := s.replica.offerUndo(ctx, r, batch.Ops...); err != nil {
+		return api.Reverted{}, err
+	}
 	result, err := s.replica.propose(ctx, r, batch)
 	if err != nil {
 		return api.Reverted{}, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
@@ -68,6 +69,9 @@ func (s *linkService) withEncryption(v *fsm.View, links []api.Link) []api.Link {
 
 // remoteFloe precedes the cluster's name in api.Link.Remote.
 const remoteFloe = "floe "
+
+// remoteIceStorm is api.Link.Remote for a topic of an external IceStorm.
+const remoteIceStorm = "icestorm"
 
 func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink) (api.Link, error) {
 	op, err := s.linkOp(ctx, s.replica.View(), req)
@@ -152,7 +156,7 @@ func remoteTarget(v *fsm.View, req api.NewLink) (cluster, name string, other boo
 	if req.Cluster != "" {
 		return req.Cluster, req.To, true
 	}
-	if v.Graph.Topic(req.To) != nil {
+	if v.Graph.ID(req.To) != 0 {
 		return "", "", false
 	}
 	cluster, name, other = strings.Cut(req.To, "/")
@@ -173,7 +177,8 @@ func (s *linkService) unlink(ctx context.Context, r *http.Request) (api.Removed,
 	graph, removed := s.replica.View().Graph, api.Removed{Removed: 1}
 	link := graph.FindLink(from, target)
 	if link != nil {
-		removed.Discarded = s.backlogs.Queued(ctx, graph.Topic(from), link.Serial)
+		only := &topics.Topic{ID: graph.ID(from), Name: from, Links: []topics.Link{*link}}
+		removed.Discarded = s.backlogs.Queued(ctx, only, link.Serial)
 	}
 	if _, err := s.replica.propose(ctx, r, fsm.Unlink{From: from, Target: target}); err != nil {
 		return api.Removed{}, err
@@ -204,18 +209,24 @@ func (s *linkService) unlinkTarget(ctx context.Context, r *http.Request, from, t
 
 // linkTarget returns the identity of the link target with the display name to. If several match, a local topic wins.
 func linkTarget(v *fsm.View, from, to string) (topics.Identity, bool) {
-	none := topics.Identity{Name: "topic." + to, Category: v.Graph.Instance()}
-	t := v.Graph.Topic(from)
-	if t == nil {
-		return none, false
+	local := localIdentity(v.Graph, to)
+	cluster, name, _ := strings.Cut(to, "/")
+	messages := topics.Identity{Name: strings.TrimPrefix(to, api.ToMessages+":"), Category: topics.MessageCategory}
+	named := func(l topics.Link) bool {
+		shown, _ := LinkName(v, l)
+		return shown == to
 	}
-	target, found := none, false
-	for _, l := range t.Links {
-		if shown, remote := LinkName(v, l); shown == to && (!found || remote == "") {
-			target, found = v.Graph.TargetIdentity(l), true
+	for _, likely := range []topics.Identity{local, federation.Identity(cluster, name), messages} {
+		if l := v.Graph.FindLink(from, likely); l != nil && named(*l) {
+			return likely, true
 		}
 	}
-	return target, found
+	if t := v.Graph.Topic(from); t != nil {
+		if i := slices.IndexFunc(t.Links, named); i >= 0 {
+			return v.Graph.TargetIdentity(t.Links[i]), true
+		}
+	}
+	return local, false
 }
 
 func linkValues(v *fsm.View, figures statsLookup) []api.Link {
@@ -242,14 +253,15 @@ func topicLinks(out []api.Link, v *fsm.View, t *topics.Topic, figures statsLooku
 // To and Remote fields of [api.Link].
 func LinkName(v *fsm.View, l topics.Link) (to, remote string) {
 	if l.Remote == nil {
-		return v.Graph.ByID(l.To).Name, ""
+		to, _ = v.Graph.Name(l.To)
+		return to, ""
 	}
 	if l.Remote.Messages != nil {
 		return messagesName(l.Remote.Messages), api.ToMessages
 	}
 	name := topics.TopicName(l.Remote.Identity)
 	if l.Remote.Cluster == "" {
-		return l.Remote.Identity.Category + "/" + name, "icestorm"
+		return l.Remote.Identity.Category + "/" + name, remoteIceStorm
 	}
 	for _, p := range v.Clusters {
 		if p.ID == l.Remote.Cluster {

@@ -42,6 +42,10 @@ func (p *replica) respond(w http.ResponseWriter, r *http.Request, call func(cont
 	}
 	var proposed uint64
 	v, err := call(context.WithValue(ctx, proposedKey{}, &proposed))
+	if undo, needed := err.(*undoNeeded); needed {
+		undo.write(w)
+		return nil
+	}
 	if err != nil {
 		return err
 	}

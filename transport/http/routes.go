@@ -78,7 +78,7 @@ func (s *routeService) load(ctx context.Context, r *http.Request) (api.Loaded, e
 	if err != nil {
 		return api.Loaded{}, err
 	}
-	result, err := s.loader.Load(ctx, p.Update, condition(r), source(r))
+	result, err := s.change(ctx, r, p.Update)
 	if err != nil {
 		return api.Loaded{}, err
 	}
@@ -86,6 +86,16 @@ func (s *routeService) load(ctx context.Context, r *http.Request) (api.Loaded, e
 		Version: result.Version, Routes: result.Routes, MEIDs: result.MEIDs,
 		Changed: result.Version == result.Index+s.replica.View().Shift, Findings: nonNil(p.Findings),
 	}, nil
+}
+
+// change loads an update, after the client has saved an undo file if it needs one.
+func (s *routeService) change(ctx context.Context, r *http.Request, u routing.Update) (fsm.Result, error) {
+	if r.Header.Get(undoHeader) != "" {
+		if err := s.replica.offerUndo(ctx, r, fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(u), If: condition(r)}); err != nil {
+			return fsm.Result{}, err
+		}
+	}
+	return s.loader.Load(ctx, u, condition(r), source(r))
 }
 
 // condition returns the request's if_version precondition.
@@ -103,6 +113,11 @@ func (s *routeService) check(_ context.Context, r *http.Request) (api.Checked, e
 	checked := api.Checked{Findings: nonNil(p.Findings)}
 	if p.Err() != nil {
 		return checked, nil
+	}
+	if v := s.replica.View(); v.ClusterID != "" {
+		if _, err := simulate(v, []fsm.Op{fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(p.Update)}}); err != nil {
+			return api.Checked{}, err
+		}
 	}
 	made, _, err := routing.State{}.Apply(p.Update)
 	if err != nil {
@@ -122,16 +137,11 @@ func (s *routeService) diff(ctx context.Context, r *http.Request) (api.RoutesDif
 	if err != nil {
 		return api.RoutesDiff{}, err
 	}
-	was := v.Routes.Loaded
-	next, changes, err := was.Apply(p.Update)
+	tried, err := simulate(v, []fsm.Op{fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(p.Update)}})
 	if err != nil {
-		return api.RoutesDiff{}, &fsm.Refusal{Kind: fsm.ErrRoutes, Detail: err.Error()}
+		return api.RoutesDiff{}, err
 	}
-	return api.RoutesDiff{
-		Version: v.Routes.Version,
-		Removed: diffRecords(was, next, changes),
-		Added:   diffRecords(next, was, changes),
-	}, nil
+	return tried.routesDiff(), nil
 }
 
 // diffRecords returns s's records for the route keys and MEIDs that differ in other. It lists all entries of a changed
@@ -221,7 +231,7 @@ func (s *routeService) changeMEIDs(ctx context.Context, r *http.Request, record 
 		return api.MEIDsChanged{}, errorf(api.BadRequest, "%v", err)
 	}
 	u := routing.Update{Blocks: []routing.Block{{Kind: routing.MapUpdate, Records: []routing.Record{record}}}}
-	result, err := s.loader.Load(ctx, u, condition(r), source(r))
+	result, err := s.change(ctx, r, u)
 	if err != nil {
 		return api.MEIDsChanged{}, err
 	}

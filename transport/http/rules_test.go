@@ -13,7 +13,7 @@ import (
 // changes nothing beyond the grant, and add it to TestGrantsOnEveryProtocol in scripts/e2e/access.
 var aboutTopics = []string{
 	"listTopics", "listPolicies", "createTopic", "destroyTopic", "listLinks", "link", "unlink", "listSubscribers", "unsubscribe",
-	"graph", "apply", "publish", "publishBatch", "publishLines", "subscribe", "history", "watch", "revert", "traffic", "top",
+	"graph", "apply", "applyFiles", "export", "changeLinks", "publish", "publishBatch", "publishLines", "subscribe", "history", "watch", "revert", "traffic", "top",
 	"listIncomingLinks", "traceTopic", "traceEvents", "members", "status",
 	"createTopics", "listClients", "countSubscribers", "disconnect",
 }

@@ -1,7 +1,6 @@
 package http
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -51,8 +50,7 @@ func (s *topicService) create(ctx context.Context, r *http.Request, req api.NewT
 	return api.Topic{Name: req.Name, ID: uint64(result.Topic), Policy: policyValue(s.replica.View().PolicyOf(req.Name))}, nil
 }
 
-// createEach creates topics in order until one fails. If the first one does, that is the error of the request, so that
-// a client can turn to another node as usual.
+// createEach creates topics in order until one fails.
 func (s *topicService) createEach(ctx context.Context, r *http.Request, req api.NewTopics) ([]api.TopicOutcome, error) {
 	if slices.Contains(req.Names, "") { // null decodes to "" too
 		return nil, errorf(api.BadRequest, `"names" has null or an empty name; for the latter, use POST /v1/topics`)
@@ -61,34 +59,24 @@ func (s *topicService) createEach(ctx context.Context, r *http.Request, req api.
 	for i, name := range req.Names {
 		ops[i] = fsm.CreateTopic{Name: name}
 	}
-	var results []fsm.Result
-	var errs []error
-	for failed := false; !failed && len(results) < len(ops); {
-		more, moreErrs := s.replica.proposeEach(ctx, r, ops[len(results):])
-		results, errs = append(results, more...), append(errs, moreErrs...)
-		failed = cmp.Or(moreErrs...) != nil
+	results, outcomes, err := s.replica.proposeUntilFailure(ctx, r, ops)
+	created := make([]api.TopicOutcome, len(outcomes))
+	for i, o := range outcomes {
+		created[i] = api.TopicOutcome{Name: req.Names[i], ID: uint64(results[i].Topic), Error: o.Error}
 	}
-	outcomes := make([]api.TopicOutcome, len(results))
-	for i, err := range errs {
-		outcomes[i].Name = req.Names[i]
-		switch {
-		case err == nil:
-			outcomes[i].ID = uint64(results[i].Topic)
-		case i == 0 && wireError(err).Kind != api.UnknownOutcome:
-			return nil, err
-		default:
-			outcomes[i].Error = wireError(err)
-		}
-	}
-	return outcomes, nil
+	return created, err
 }
 
 func (s *topicService) destroy(ctx context.Context, r *http.Request) (api.Removed, error) {
 	q, removed := queryOf(r), api.Removed{Removed: 1}
+	op := fsm.DestroyTopic{Name: q.Get("name"), Force: q.flag("force")}
+	if err := s.replica.offerUndo(ctx, r, op); err != nil {
+		return api.Removed{}, err
+	}
 	if t := s.replica.View().Graph.Topic(q.Get("name")); t != nil {
 		removed.Discarded = s.backlogs.Queued(ctx, t, 0)
 	}
-	_, err := s.replica.propose(ctx, r, fsm.DestroyTopic{Name: q.Get("name"), Force: q.flag("force")})
+	_, err := s.replica.propose(ctx, r, op)
 	return removed, err
 }
 
@@ -96,7 +84,7 @@ func noTopic(name string) error { return &fsm.Refusal{Kind: topics.ErrNoTopic, N
 
 // checkTopic returns an error unless a topic exists. It contacts the leader only if the local replica lacks the topic.
 func (p *replica) checkTopic(ctx context.Context, name string) error {
-	if p.View().Graph.Topic(name) != nil {
+	if p.View().Graph.ID(name) != 0 {
 		return nil
 	}
 	v, err := p.Read(ctx)
@@ -199,11 +187,10 @@ func (s *topicService) unsubscribe(ctx context.Context, r *http.Request) (api.Re
 		return api.Removed{}, errorf(api.BadRequest, "%v", err)
 	}
 	var discarded *api.Discarded
-	if t := s.replica.View().Graph.Topic(topic); t != nil {
-		named := func(sub topics.Subscription) bool { return sub.Identity == topics.Identity(id) }
-		if i := slices.IndexFunc(t.Subscriptions, named); i >= 0 {
-			discarded = s.backlogs.Queued(ctx, t, t.Subscriptions[i].Serial)
-		}
+	graph := s.replica.View().Graph
+	if sub := graph.FindSubscription(topic, topics.Identity(id)); sub != nil {
+		only := &topics.Topic{ID: graph.ID(topic), Name: topic, Subscriptions: []topics.Subscription{*sub}}
+		discarded = s.backlogs.Queued(ctx, only, sub.Serial)
 	}
 	result, err := s.replica.propose(ctx, r, fsm.Unsubscribe{Topic: topic, Identity: topics.Identity(id)})
 	if err != nil {

@@ -18,14 +18,14 @@ func TestDestroyingRoutedTopicRequiresForce(t *testing.T) {
 		Records: []fsm.RouteRecord{{Verb: routing.Route, MType: 20, SubID: -1, Groups: [][]string{{"topic:A"}}}}}}})
 	refused := func(what, body string) {
 		t.Helper()
-		if kind(body) != api.InUse || !strings.Contains(body, "leads to it; change the route first, or force it") || w.group.View().Graph.Len() != 2 {
+		if kind(body) != api.InUse || !strings.Contains(body, "leads to it; change the route first, or "+what) || w.group.View().Graph.Len() != 2 {
 			t.Errorf("%s: got %s", what, body)
 		}
 	}
 	_, body, _ := w.do(t, "DELETE", "/v1/topics?name=A", nil)
-	refused("destroy", body)
-	_, _, body = w.apply(t, api.Apply{Prune: true})
-	refused("apply", body)
+	refused("force it", body)
+	_, _, body = w.apply(t, api.Apply{Prune: true, AllowEmpty: true})
+	refused("keep the topic", body)
 	if status, body, _ := w.do(t, "DELETE", "/v1/topics?name=A&force=x", nil); status != 400 {
 		t.Errorf("force=x: got %d %s", status, body)
 	}

@@ -79,6 +79,7 @@ var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindCommitRestore:   {`http.*: restore a backup$`},
 	fsm.KindSetToken:        {`http.*: add token \\".*\\"$`},
 	fsm.KindSetGrant:        {`http.*: set the grant of 10.0.5.0/24$`},
+	fsm.KindChangeAccess:    {`http.*: access grant cert:file publish A$`},
 	fsm.KindDropGrant:       {`http.*: revoke the grant of 10.0.5.0/24$`},
 	fsm.KindSetPolicy:       {`http.*: set policy a.> --durable$`},
 	fsm.KindDropPolicy:      {`http.*: remove policy a.>$`},
@@ -171,6 +172,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	}
 	c.Nodes[2].Must("token", "remove", tokens[0].Name)
 	c.Nodes[0].Must("routes", "listeners", "add", c.Nodes[0].IP+":9")
+	c.Nodes[0].Must("apply", file("access", "access grant cert:file --publish A"))
 	c.Nodes[1].Must("create", "G")
 	c.Nodes[2].Must("revert", "--to", strconv.FormatUint(h.Changes[0].Index, 10), "--yes")
 	answer, err := http.Post("http://"+c.Nodes[1].IP+":3800/ric/v1/handles/e2t", "application/json", strings.NewReader(`{"E2TAddress":"`+floetest.NewIP(t)+`:38000","ranNamelist":["gnb1"]}`))
@@ -188,7 +190,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].WaitLog(`what="destroy I"`)
 	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
-	const changes = 37
+	const changes = 38
 	done := map[uint64]auditRecord{}
 	for i, n := range c.Nodes {
 		refused := 0

@@ -103,18 +103,34 @@ type Apply struct {
 	Script string `json:"script"`
 	// Prune removes topics and links that the script does not name.
 	Prune bool `json:"prune,omitempty"`
+	// AllowEmpty permits Prune although the script has no command.
+	AllowEmpty bool `json:"allow_empty,omitempty"`
 	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`
 }
 
-// Applied is the response to [Apply].
+// Applied is the response to [Apply] and [ApplyFiles].
 type Applied struct {
-	// Changes lists the changes in the order in which they were, or would be, made.
+	// Changes lists the changes of the graph that were, or would be, made.
 	Changes []Change `json:"changes"`
 	// Applied is true if the changes were made, or if none were needed.
 	Applied bool `json:"applied"`
 	// Index is the Raft index that the response reflects.
 	Index uint64 `json:"index"`
+	// Removed and Added are lines of an export: clusters, policies, grants and, in a dry run, routes and MEIDs.
+	Removed []string `json:"removed,omitempty"`
+	Added   []string `json:"added,omitempty"`
+	// Routes is set if routes or MEIDs were changed.
+	Routes *Loaded `json:"routes,omitempty"`
+	// Losses lists the subscribers and backlogs that go.
+	Losses []Loss `json:"losses,omitempty"`
+	// Plan identifies the changes of a dry run.
+	Plan string `json:"plan,omitempty"`
+	// NeedsUndoFile is true in a dry run if the change removes or replaces something that a revert cannot restore.
+	NeedsUndoFile bool `json:"needs_undo_file,omitempty"`
+	// RevertTo is set if something was pruned, and a revert to this index undoes it.
+	RevertTo uint64   `json:"revert_to,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Change is a single change to the graph.

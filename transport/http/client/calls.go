@@ -50,28 +50,34 @@ func (c *Client) Create(ctx context.Context, name string) (api.Topic, error) {
 // first few names, at least one if there are any. The other topics were not created, and may be sent again. Nodes of
 // v0.3.0 and earlier respond with [api.NotFound].
 func (c *Client) CreateEach(ctx context.Context, names []string) []error {
-	const maxBytes = 128 << 10 // within the limit of a body, even if JSON escapes every byte
 	size := 0
 	if end := slices.IndexFunc(names, func(name string) bool {
 		size += len(name) + 1
-		return size > maxBytes || name == "" || checkText(name) != nil
+		return size > maxBatchBytes || name == "" || checkText(name) != nil
 	}); end == 0 {
 		_, err := c.Create(ctx, names[0])
 		return []error{err}
 	} else if end > 0 {
 		names = names[:end]
 	}
-	if len(names) == 0 {
+	return c.changeEach(ctx, "/v1/topics/batch", api.NewTopics{Names: names}, len(names))
+}
+
+// maxBatchBytes keeps the names of a request within the limit of a body, even if JSON escapes every byte.
+const maxBatchBytes = 128 << 10
+
+// changeEach sends a request for n changes, and returns the outcomes of the first few.
+func (c *Client) changeEach(ctx context.Context, path string, body any, n int) []error {
+	if n == 0 {
 		return nil
 	}
-	body := api.NewTopics{Names: names}
-	outcomes, err := change[[]api.TopicOutcome](ctx, c, http.MethodPost, "/v1/topics/batch", nil, body)
-	if err == nil && (len(outcomes) == 0 || len(outcomes) > len(names)) {
-		err = errorf(api.UnknownOutcome, "outcome unknown: %d results for %d topics", len(outcomes), len(names))
+	outcomes, err := change[[]api.ChangeOutcome](ctx, c, http.MethodPost, path, nil, body)
+	if err == nil && (len(outcomes) == 0 || len(outcomes) > n) {
+		err = errorf(api.UnknownOutcome, "outcome unknown: %d results for %d changes", len(outcomes), n)
 	}
 	if e, ok := errors.AsType[*api.Error](err); ok &&
 		slices.Contains([]api.Kind{api.UnknownOutcome, api.Cancelled, api.Internal}, e.Kind) {
-		return slices.Repeat([]error{err}, len(names)) // any of them may have been created
+		return slices.Repeat([]error{err}, n) // any of them may have been made
 	}
 	if err != nil {
 		return []error{err}
@@ -81,7 +87,7 @@ func (c *Client) CreateEach(ctx context.Context, names []string) []error {
 		if o.Error == nil {
 			continue
 		}
-		if i > 0 && canFailOver(o.Error) { // as the first name of the next request, it can go to another node
+		if i > 0 && canFailOver(o.Error) { // as the first change of the next request, it can go to another node
 			return errs[:i]
 		}
 		errs[i] = o.Error

@@ -57,6 +57,9 @@ type Config struct {
 	OnDiscard func(api.Discarded)
 	// Sending, if not nil, wraps each uploaded route file or backup, for example to show progress. size is in bytes.
 	Sending func(body io.Reader, size int64) io.Reader
+	// SaveUndo, if not nil, is called before a change that removes or replaces what a revert cannot restore. It gets a
+	// file for [Client.ApplyFiles] that undoes the change. If it fails, nothing is changed.
+	SaveUndo func(file []byte) error
 	// Receiving, if not nil, wraps each backup that is downloaded. size is in bytes, or negative if it is unknown.
 	Receiving func(body io.Reader, size int64) io.Reader
 }
@@ -100,6 +103,7 @@ type request struct {
 	header       http.Header // may be nil
 	body         any         // may be nil; a string or an upload is sent unchanged, anything else as JSON
 	change       bool
+	undo         string // the value of undoHeader, if any
 }
 
 // call sends r, with failover, and decodes the response into out.
@@ -137,7 +141,7 @@ func (c *Client) try(ctx context.Context, address string, r request, left int, o
 	if err := c.send(share, address, request{method: http.MethodGet, path: "/healthz"}, nil); err != nil {
 		return err
 	}
-	return c.send(ctx, address, r, out)
+	return c.sendChange(ctx, address, r, out)
 }
 
 // share returns one node's share of the time until ctx's deadline.
@@ -191,6 +195,9 @@ func (c *Client) start(ctx context.Context, address string, r request) (*http.Re
 	}
 	if response.StatusCode/100 != 2 {
 		defer response.Body.Close()
+		if response.StatusCode == http.StatusPreconditionRequired && response.Header.Get(undoHeader) != "" {
+			return nil, c.readUndo(address, response)
+		}
 		return nil, responseError(address, response)
 	}
 	c.reportStale(response.Header)
@@ -223,6 +230,9 @@ func (c *Client) build(ctx context.Context, address string, r request) (*http.Re
 		return nil, err
 	}
 	maps.Copy(req.Header, r.header)
+	if r.undo != "" {
+		req.Header.Set(undoHeader, r.undo)
+	}
 	if size > 0 {
 		req.ContentLength = size
 	}

@@ -23,7 +23,7 @@ type helpGroup struct {
 // commandGroups arranges the top-level commands by task.
 var commandGroups = []helpGroup{
 	{"Node Commands", "start dev config settings ready drain"},
-	{"Topic Commands", "create destroy topics link unlink links graph apply admin"},
+	{"Topic Commands", "create destroy topics link unlink links graph export apply admin"},
 	{"Event Commands", "pub sub subscribers unsubscribe policy"},
 	{"RMR Commands", "routes meid send recv"},
 	{"Monitoring Commands", "status top clients disconnect trace watch debug"},

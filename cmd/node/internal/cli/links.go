@@ -46,26 +46,38 @@ it, links from other clusters are noted on stderr.`,
 }
 
 func runLink(ctx context.Context, s *session, c *call) error {
-	req, rest, err := linkEnds("link", c)
+	req, err := linkRequest(c)
 	if err != nil {
 		return err
+	}
+	link, err := s.client.Link(ctx, req)
+	if err == nil {
+		s.warnUnencrypted(link)
+	}
+	return withReplaceHint(err)
+}
+
+func linkRequest(c *call) (api.NewLink, error) {
+	req, rest, err := linkEnds("link", c)
+	if err != nil {
+		return req, err
 	}
 	req.Replace = c.bool("replace")
 	switch len(rest) {
 	case 0:
 	case 1:
 		if req.Cost, err = api.ParseCost(rest[0]); err != nil {
-			return usagef("%v", err)
+			return req, usagef("%v", err)
 		}
 	default:
-		return usagef("`link' takes TO or --to-messages, not both")
+		return req, usagef("`link' takes TO or --to-messages, not both")
 	}
-	link, err := s.client.Link(ctx, req)
+	return req, nil
+}
+
+func withReplaceHint(err error) error {
 	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.LinkExists {
 		return &api.Error{Kind: refused.Kind, Message: refused.Message + "; --replace changes its cost"}
-	}
-	if err == nil {
-		s.warnUnencrypted(link)
 	}
 	return err
 }

@@ -184,7 +184,7 @@ func TestCommandsAcceptBOMAndAnyLineEnding(t *testing.T) {
 		for _, command := range []string{"admin", "apply"} {
 			mustRun(t, address, command, writeTemp(t, "graph", strings.ReplaceAll("\ufeffcreate A B\n// S\xfcd\nlink A B 2\n", "\n", end)))
 			checkLinks()
-			_, warning = mustRun(t, address, "apply", "--prune", writeTemp(t, "empty", ""))
+			_, warning = mustRun(t, address, "apply", "--prune", "--allow-empty", writeTemp(t, "empty", ""))
 		}
 	}
 	_, undo, found := strings.Cut(warning, "to undo: floe ")

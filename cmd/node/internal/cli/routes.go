@@ -171,15 +171,16 @@ func runDiffRoutes(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
-	return s.diffRoutes(ctx, c.args[0], text)
+	_, err = s.diffRoutes(ctx, c.args[0], text)
+	return err
 }
 
-func (s *session) diffRoutes(ctx context.Context, path, text string) error {
+func (s *session) diffRoutes(ctx context.Context, path, text string) (api.RoutesDiff, error) {
 	diff, err := s.client.DiffRoutes(ctx, text)
 	if err != nil {
-		return s.withCheckHint(path, err)
+		return diff, s.withCheckHint(path, err)
 	}
-	return s.print(diff, func() {
+	return diff, s.print(diff, func() {
 		s.printRouteDiff(diff.Removed, diff.Added, "")
 		if len(diff.Removed)+len(diff.Added) == 0 {
 			s.linef("no change")

@@ -90,7 +90,7 @@ func clientTLS(flags *pflag.FlagSet) (*tls.Config, error) {
 
 // connect creates the client from s.config.
 func (s *session) connect() {
-	s.config.Sending, s.config.Receiving = nil, nil
+	s.config.Sending, s.config.Receiving, s.config.SaveUndo = nil, nil, s.saveUndo
 	if s.meter != nil {
 		s.config.Sending, s.config.Receiving = s.meter.sending, s.meter.receiving
 	}

@@ -66,7 +66,8 @@ type shell struct {
 	timeout  bool // --timeout was given, so it also applies to slow commands
 	instance string
 	// olderNode is set once a node has turned out to lack the endpoint that creates several topics.
-	olderNode bool
+	olderNode   bool
+	singleLinks bool // the node cannot change several links in one request
 }
 
 func newShell(s *session, stop, timeout bool) *shell {

@@ -112,14 +112,3 @@ func TestShellExitsOnSignalAtPrompt(t *testing.T) {
 	s.send("\x03")
 	s.expectExit(before)
 }
-
-func TestPruneWithEmptyFileAsksForConfirmation(t *testing.T) {
-	_, address := start(t)
-	mustRun(t, address, "create", "A")
-	for _, step := range [][2]string{{"n\r", "nothing was changed"}, {"y\r", "- topic A"}} {
-		s := startOnPTY(t, []string{"FLOE_ADDR=" + address}, "floe-bin", "apply", "--prune", writeTemp(t, "empty", ""))
-		s.expect(`destroy every topic\? \[y/N\]`)
-		s.send(step[0])
-		s.expect(step[1])
-	}
-}

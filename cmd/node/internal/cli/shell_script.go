@@ -122,27 +122,57 @@ func nextLimit(ran int, took, timeout time.Duration) int {
 }
 
 // runLines runs the first few commands, at least one, and returns an error or nil for each. Consecutive commands that
-// create one topic each share a request.
+// create one topic each share a request, and so do those that link and unlink local topics.
 func (sh *shell) runLines(ctx context.Context, lines []scriptLine) []error {
 	sh.session.line = lines[0].Line
 	if lines[0].err != nil {
 		return []error{lines[0].err}
 	}
+	// An interrupt lets the request finish, so that its lines get their true results.
+	var errs []error
 	if names := sh.createdNames(ctx, lines); len(names) > 1 {
-		// An interrupt lets the request finish, so that its lines get their true results.
-		errs := sh.session.client.CreateEach(context.WithoutCancel(ctx), names)
-		refused, ok := errors.AsType[*api.Error](errs[0])
-		sh.olderNode = ok && refused.Kind == api.NotFound
-		if !sh.olderNode {
-			for i, err := range errs {
-				if err != nil {
-					errs[i] = failure{sh.commands["create"].withHint(sh.session, err)}
-				}
-			}
-			return errs
+		errs = sh.session.client.CreateEach(context.WithoutCancel(ctx), names)
+		sh.olderNode = isOlderNode(errs[0])
+	} else if changes := sh.linkChanges(ctx, lines); len(changes) > 1 {
+		errs = sh.session.client.ChangeLinks(context.WithoutCancel(ctx), changes)
+		sh.singleLinks = isOlderNode(errs[0])
+	}
+	if errs == nil || isOlderNode(errs[0]) {
+		return []error{sh.execute(ctx, lines[0].Command)}
+	}
+	for i, err := range errs {
+		if err != nil {
+			errs[i] = failure{sh.commands[lines[i].Words[0].Text].withHint(sh.session, withReplaceHint(err))}
 		}
 	}
-	return []error{sh.execute(ctx, lines[0].Command)}
+	return errs
+}
+
+// linkChanges returns the changes of the leading link and unlink lines, if they can share a request.
+func (sh *shell) linkChanges(ctx context.Context, lines []scriptLine) (changes []api.Change) {
+	if len(lines) < 2 || sh.singleLinks {
+		return nil
+	}
+	for _, line := range lines {
+		if line.err != nil || line.Words[0] != (script.Word{Text: "link"}) && line.Words[0] != (script.Word{Text: "unlink"}) {
+			break
+		}
+		op := line.Words[0].Text
+		call, _, err := sh.parse(ctx, sh.commands[op], line.Words[1:])
+		if err != nil {
+			break
+		}
+		req, err := linkRequest(call)
+		mayBeRemote := strings.Contains(req.To, "/") || strings.HasPrefix(req.To, api.ToMessages+":")
+		if err != nil || req.Messages || req.Cluster != "" || mayBeRemote {
+			break
+		}
+		if req.Replace {
+			op = "cost"
+		}
+		changes = append(changes, api.Change{Op: op, From: req.From, To: req.To, Cost: req.Cost})
+	}
+	return changes
 }
 
 // createdNames returns the topics of the leading lines that have the form "create TOPIC", if they can share a

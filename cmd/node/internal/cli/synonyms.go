@@ -26,7 +26,7 @@ var commandSynonyms = map[string]string{
 	"topics":         "list ls topic subjects topics/list topics/ls",
 	"link":           "connect links/add links/create",
 	"unlink":         "links/delete links/remove links/rm",
-	"graph":          "export dump",
+	"graph":          "dump",
 	"apply":          "load",
 	"admin":          "shell repl console",
 	"pub":            "publish produce emit",

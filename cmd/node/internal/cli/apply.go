@@ -1,0 +1,284 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/server"
+	"floe/transport/http"
+	"floe/transport/http/api"
+	"floe/transport/http/script"
+)
+
+func applyCommand() *command {
+	return &command{name: "apply", args: "FILE|DIR|-...", min: 1, max: -1, hasJSON: true, slow: true,
+		short: "apply graph scripts, route files or an export",
+		long: `Validate files together, and then apply each atomically. After an interruption, the
+same command finishes the job. A directory stands for its *.txt and *.rt files.
+
+A script has create, link, clusters add, policy set, access grant and access
+default commands. A file that begins with newrt, updatert or meid_map is a route
+file. Only --prune removes what the files do not name, and only of the kinds that
+they contain.
+
+If no node can be reached, --check validates the files by themselves, and names on
+standard error what only a cluster can check.`,
+		flags: func(f *pflag.FlagSet) {
+			f.Bool("prune", false, "remove what the files do not name")
+			f.Var(&list{kind: "kind"}, "only", "prune only this `KIND`: links, topics, meids, clusters, policies or grants; repeatable")
+			f.Var(&list{kind: "pattern"}, "match", "prune only the topics that match `PATTERN`, and their links; repeatable")
+			f.Bool("allow-empty", false, "prune even if a file has no command")
+			f.Bool("check", false, "only validate the files; also works without a node")
+			f.Bool("diff", false, "only print what would change")
+			f.Bool("exit-code", false, "with --diff, exit 1 if anything would change")
+			f.Var(newText(""), "if-plan", "apply only the changes for which --diff printed this `ID`")
+			for _, name := range []string{"only", "match", "allow-empty", "exit-code", "if-plan"} {
+				markNotInherited(f, name)
+			}
+		},
+		example: "floe apply --diff graph.txt\nfloe apply --prune --only links graph.txt routes.txt",
+		run:     runApply}
+}
+
+func runApply(ctx context.Context, s *session, c *call) error {
+	req, err := applyRequest(c)
+	if err == nil {
+		req.Files, err = s.inputFiles(c.args)
+	}
+	if err != nil {
+		return err
+	}
+	diff := c.bool("diff")
+	if text := req.Files[0].Content(); len(req.Files) == 1 && !req.Prune && req.IfPlan == "" && script.IsRouteFile(text) {
+		return s.applyRoutes(ctx, c, req.Files[0].Name, text)
+	}
+	applied, err := s.client.ApplyFiles(ctx, req)
+	if isOlderNode(err) {
+		applied, err = s.applyOnOlderNode(ctx, req)
+	}
+	if req.Check && !diff && noNode(err) {
+		return checkOffline(s, req, err)
+	}
+	if err != nil {
+		return err
+	}
+	changes := len(applied.Changes) + len(applied.Removed) + len(applied.Added)
+	err = s.print(applied, func() {
+		if req.Check && !diff {
+			s.linef("%s would make %s", validText(req.Files), api.Plural(changes, "change"))
+		} else {
+			s.printApplied(applied)
+		}
+	})
+	s.printWarnings(applied.Warnings)
+	if applied.NeedsUndoFile {
+		fprintf(s.err, "note: revert cannot undo this change, so apply will first save an undo file\n")
+	}
+	if applied.RevertTo != 0 {
+		fprintf(s.err, "to undo: floe revert --to %d\n", applied.RevertTo)
+	}
+	if err != nil || !diff || changes == 0 {
+		return err
+	}
+	return s.reportDrift(c, applied.Plan)
+}
+
+func applyRequest(c *call) (api.ApplyFiles, error) {
+	req := api.ApplyFiles{Prune: c.bool("prune"), Match: c.list("match"), AllowEmpty: c.bool("allow-empty"),
+		Check: c.bool("check") || c.bool("diff"), IfPlan: c.text("if-plan")}
+	for _, kinds := range c.list("only") {
+		req.Only = append(req.Only, strings.Split(kinds, ",")...)
+	}
+	switch {
+	case !req.Prune && len(req.Only)+len(req.Match) > 0:
+		return req, usagef("--only and --match limit --prune, and need it")
+	case c.bool("exit-code") && !c.bool("diff"):
+		return req, usagef("--exit-code needs --diff")
+	case c.flags.Changed("if-plan") && req.IfPlan == "":
+		return req, usagef("--if-plan needs the id that --diff printed")
+	}
+	return req, nil
+}
+
+func validText(files []api.File) string {
+	if len(files) > 1 {
+		return "the files are valid; applying them"
+	}
+	return "the script is valid; it"
+}
+
+// reportDrift ends a diff that has changes. An older node sends no plan.
+func (s *session) reportDrift(c *call, plan string) error {
+	if plan != "" {
+		fprintf(s.err, "to apply exactly this, replace --diff with --if-plan %s\n", plan)
+	}
+	if c.bool("exit-code") {
+		return &exitError{api.ExitRefused}
+	}
+	return nil
+}
+
+// applyRoutes handles a single route file as floe routes does, with its output.
+func (s *session) applyRoutes(ctx context.Context, c *call, path, text string) error {
+	switch {
+	case c.bool("diff"):
+		diff, err := s.diffRoutes(ctx, path, text)
+		if err != nil || len(diff.Removed)+len(diff.Added) == 0 {
+			return err
+		}
+		return s.reportDrift(c, diff.Plan())
+	case c.bool("check"):
+		return s.checkRoutes(ctx, text)
+	}
+	return s.loadRoutes(ctx, path, text, nil)
+}
+
+// inputFiles reads the files and directories that args name.
+func (s *session) inputFiles(args []string) (files []api.File, err error) {
+	seen, size := map[string]bool{}, 0
+	for _, arg := range args {
+		paths := []string{arg}
+		if info, err := os.Stat(arg); err == nil && info.IsDir() && arg != "-" {
+			if paths, err = s.filesIn(arg); err != nil {
+				return nil, err
+			}
+		}
+		for _, path := range paths {
+			if seen[filepath.Clean(path)] {
+				continue
+			}
+			seen[filepath.Clean(path)] = true
+			text, err := s.file(path, server.RoutesLimit)
+			if err != nil {
+				return nil, err
+			}
+			if size += len(text); size > server.RoutesLimit {
+				return nil, fmt.Errorf("the files have more than %d bytes together", server.RoutesLimit)
+			}
+			if path == "-" && len(args) > 1 {
+				path = "standard input"
+			}
+			files = append(files, api.NewFile(path, text))
+		}
+	}
+	return files, nil
+}
+
+// filesIn lists the files of a directory that apply reads. It names the others, because pruning would remove what
+// they contain.
+func (s *session) filesIn(dir string) (paths []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		switch path, ext := filepath.Join(dir, e.Name()), strings.ToLower(filepath.Ext(e.Name())); {
+		case strings.HasPrefix(e.Name(), "."), ext == ".md":
+		case ext == ".txt", ext == ".rt":
+			paths = append(paths, path)
+		default:
+			fprintf(s.err, "warning: skipped %s, which is no *.txt or *.rt file\n", path)
+		}
+	}
+	if err == nil && len(paths) == 0 {
+		err = fmt.Errorf("%s has no *.txt or *.rt file", dir)
+	}
+	return paths, err
+}
+
+var errOlderNode = errors.New("the node runs an older release, which cannot do this; upgrade it, or name another with --addr")
+
+// isOlderNode reports whether err means that the node lacks the endpoint.
+func isOlderNode(err error) bool {
+	refused, ok := errors.AsType[*api.Error](err)
+	return ok && refused.Kind == api.NotFound
+}
+
+// applyOnOlderNode applies a single graph script through the endpoint that all releases have.
+func (s *session) applyOnOlderNode(ctx context.Context, req api.ApplyFiles) (api.Applied, error) {
+	text := req.Files[0].Content()
+	if len(req.Files) > 1 || len(req.Only)+len(req.Match) > 0 || req.IfPlan != "" || script.IsRouteFile(text) {
+		return api.Applied{}, errOlderNode
+	}
+	commands, invalid := script.All(text) // the node reports an invalid script
+	notUTF8 := func(c script.Command) bool { return !utf8.ValidString(strings.Join(c.Texts(), " ")) }
+	if !slices.ContainsFunc(commands, notUTF8) {
+		text = strings.ToValidUTF8(text, "?") // the invalid bytes are only in comments
+	}
+	if req.Prune && !req.AllowEmpty && invalid == nil && len(commands) == 0 {
+		return api.Applied{}, fmt.Errorf("%s is empty or has only comments; nothing was changed, --allow-empty permits pruning",
+			req.Files[0].Name)
+	}
+	if req.Prune {
+		s.printWarnings([]string{"the node runs an older release, which lists no subscribers and makes no undo file"})
+	}
+	return s.client.Apply(ctx, api.Apply{Script: text, Prune: req.Prune, Check: req.Check})
+}
+
+// checkOffline validates files without a cluster. unreachable is the reason why there is none.
+func checkOffline(s *session, req api.ApplyFiles, unreachable error) error {
+	summary, err := http.CheckFiles(req)
+	if err != nil {
+		return err
+	}
+	var unchecked []string
+	if len(summary.Required) > 0 {
+		unchecked = append(unchecked, "whether these topics exist: "+briefList(summary.Required))
+	}
+	unchecked = append(unchecked, "your permissions", "what would change")
+	result := struct {
+		api.Applied
+		Unchecked []string `json:"unchecked"`
+	}{api.Applied{Changes: []api.Change{}, Warnings: summary.Warnings}, unchecked}
+	defer s.warn("warning", fmt.Errorf("%w; not checked: %s", unreachable, strings.Join(unchecked, "; ")))
+	defer s.printWarnings(summary.Warnings)
+	return s.print(result, func() {
+		valid := "the script is valid; it has"
+		if len(req.Files) > 1 {
+			valid = "the files are valid; they have"
+		}
+		s.linef("%s %s and %s", valid, api.Plural(summary.Topics, "topic"), api.Plural(summary.Links, "link"))
+	})
+}
+
+func (s *session) printWarnings(warnings []string) {
+	for _, text := range warnings {
+		fprintf(s.err, "warning: %s\n", text)
+	}
+}
+
+func (s *session) printApplied(a api.Applied) {
+	if len(a.Changes)+len(a.Removed)+len(a.Added) == 0 && a.Routes == nil {
+		s.linef("no change")
+	}
+	for _, c := range a.Changes {
+		s.linef("%s", changeText(c))
+	}
+	s.printRouteDiff(a.Removed, a.Added, "")
+	for _, l := range a.Losses {
+		s.printLostReceivers(l)
+	}
+	if a.Routes != nil {
+		_ = s.printLoaded("", *a.Routes, nil) // cannot fail without --json
+	}
+}
+
+func (s *session) printLostReceivers(l api.Loss) {
+	for _, to := range l.Links {
+		s.linef("%s", changeText(api.Change{Op: "unlink", From: l.Topic, To: to}))
+	}
+	for _, name := range slices.Concat(l.Subscribers, l.Clients) {
+		s.linef("%s", changeText(api.Change{Op: "unsubscribe", From: l.Topic, To: name}))
+	}
+	if more := l.Connected - len(l.Clients); more > 0 {
+		s.linef("- %s of %s", api.Plural(more, "unlisted NATS or HTTP subscriber"), l.Topic)
+	}
+	if d := l.Discarded; d != nil {
+		s.linef("- backlog: %s", strings.TrimPrefix(d.String(), "discarded "))
+	}
+}

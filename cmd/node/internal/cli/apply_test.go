@@ -1,0 +1,154 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// applier returns a function that runs floe with a state directory, and fails unless it ends with the given code.
+func applier(t *testing.T, address, state string) func(code int, stdin string, args ...string) (stdout, stderr string) {
+	env := func(name string) (string, bool) {
+		value, set := map[string]string{"XDG_STATE_HOME": state}[name]
+		return value, set
+	}
+	return func(code int, stdin string, args ...string) (string, string) {
+		t.Helper()
+		var out, errs safeBuffer
+		args = append(args, "--addr", address, "--timeout", "1m")
+		if got := run(t.Context(), args, stdio{strings.NewReader(stdin), &out, &errs, env, nil}); got != code {
+			t.Fatalf("%v: exit %d, want %d: %.500s%s", args, got, code, out.String(), errs.String())
+		}
+		return out.String(), errs.String()
+	}
+}
+
+func lastWord(text string) string { return text[strings.LastIndex(text, " ")+1 : len(text)-1] }
+
+func TestPrintedUndoRestoresAGraphTooLargeForRevert(t *testing.T) {
+	_, address := start(t)
+	state := t.TempDir()
+	floe := applier(t, address, state)
+	var script strings.Builder
+	for i := range 2000 {
+		fmt.Fprintf(&script, "create %0250d\n", i)
+	}
+	floe(0, script.String(), "apply", "-")
+	floe(1, "", "apply", "--prune", "-")
+	_, note := floe(0, "", "apply", "--prune", "--allow-empty", "-")
+	if strings.Contains(note, "floe revert") || !strings.Contains(note, "to undo: floe apply "+state) {
+		t.Fatalf("stderr: %s", note)
+	}
+	if out, _ := floe(0, "", "apply", lastWord(note)); strings.Count(out, "+ topic") != 2000 {
+		t.Errorf("the undo printed %.500s", out)
+	}
+
+	gone := t.TempDir()
+	t.Chdir(gone)
+	t.Setenv("TMPDIR", os.DevNull)
+	if err := os.Remove(gone); err != nil {
+		t.Fatal(err)
+	}
+	_, note = applier(t, address, os.DevNull)(1, "", "apply", "--prune", "--allow-empty", "-")
+	if graph, _ := floe(0, "", "graph"); graph != script.String() || !strings.Contains(note, "cannot be saved") {
+		t.Errorf("without a place for the undo file: %d bytes of the graph are left; %s", len(graph), note)
+	}
+}
+
+func TestOldUndoFilesAreRemovedByAgeAndSize(t *testing.T) {
+	dir, old := t.TempDir(), time.Now().Add(-undoAge-time.Hour)
+	for _, name := range []string{"floe-1.undo", "floe-2.undo", "floe-3.undo", "floe-4.undo", "a-copy.undo"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("x"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Chtimes(filepath.Join(dir, "floe-3.undo"), old, old); err != nil {
+		t.Fatal(err)
+	}
+	removeOldUndoFiles(dir, 3)
+	left, _ := filepath.Glob(dir + "/*")
+	if want := []string{dir + "/a-copy.undo", dir + "/floe-2.undo", dir + "/floe-4.undo"}; !slices.Equal(left, want) {
+		t.Errorf("left %v", left)
+	}
+}
+
+func TestExportedDirectoryDetectsDriftAndAppliesTheReviewedDiff(t *testing.T) {
+	_, address := start(t)
+	floe, dir := applier(t, address, t.TempDir()), t.TempDir()
+	floe(1, "", "apply", "--prune", dir)
+	for _, name := range []string{"graph_002.txt", "README.md", ".hidden.txt", "notes"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("create stale"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	floe(0, "create A B; link A B 1; policy set A --durable", "apply", "-")
+	floe(0, "", "export", dir)
+	if _, note := floe(0, "", "apply", "--prune", "--diff", "--exit-code", dir, dir+"/routes.txt"); strings.Count(note, "skipped") != 1 {
+		t.Errorf("stderr: %s", note)
+	}
+	floe(0, "create C; meid set h:1 m", "admin")
+	stream, err := http.Get("http://" + address + "/v1/events?topic=C")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Body.Close()
+	diff, note := floe(1, "", "apply", "--prune", "--diff", "--exit-code", dir)
+	if !strings.HasPrefix(diff, "- topic C\n- mme_ar|h:1|m\n- subscriber ") || !strings.HasSuffix(diff, " of C\n") {
+		t.Errorf("diff: %s", diff)
+	}
+	for _, misuse := range []string{"--if-plan=", "--exit-code", "--only=links"} {
+		floe(2, "", "apply", misuse, dir)
+	}
+	floe(1, "", "apply", "--prune", "--if-plan", "other", dir)
+	floe(0, "", "apply", "--prune", "--if-plan", lastWord(note), dir)
+	floe(0, "", "apply", "--prune", "--diff", "--exit-code", dir)
+	const table = "newrt|start\nmse|1000|-1|h:1\nnewrt|end|1\n"
+	_, note = floe(1, table, "apply", "--diff", "--exit-code", "-")
+	floe(1, table, "apply", "--if-plan", "other", "-")
+	floe(0, table, "apply", "--if-plan", lastWord(note), "-")
+	floe(0, table, "apply", "--diff", "--exit-code", "-")
+}
+
+func TestLinkLinesShareRequestsAndScriptsWorkOnAnOlderNode(t *testing.T) {
+	_, address := start(t)
+	var older atomic.Bool
+	var requests atomic.Int32
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if older.Load() && (r.URL.Path == "/v1/links/batch" || r.URL.Path == "/v1/apply/files") {
+			r.URL.Path = "/v1/unknown"
+		}
+		if strings.HasPrefix(r.URL.Path, "/v1/links") {
+			requests.Add(1)
+		}
+		node.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+	floe := applier(t, proxy.Listener.Addr().String(), t.TempDir())
+	script := strings.Repeat("link A B 1\nunlink A B\n", 25) +
+		"link A B 2\nlink A B 3\nlink A B 4 --replace\nlink A --to-messages 7\nunlink A rmr:7\nlink B A\n"
+	for _, old := range []bool{false, true} {
+		older.Store(old)
+		floe(0, "create A B", "apply", "--prune", "-")
+		_, errs := floe(1, script, "admin")
+		if want := "line 52: error: \"B\": link exists; --replace changes its cost\n"; errs != want || !old && requests.Load() > 28 {
+			t.Errorf("older %v: %d requests, stderr %q", old, requests.Load(), errs)
+		}
+		if links, _ := floe(0, "", "links"); links != "A to B with cost 4\nB to A with cost 0\n" {
+			t.Errorf("older %v: %s", old, links)
+		}
+	}
+	floe(1, "create A", "apply", "--prune", "--only", "links", "-")
+	if _, errs := floe(1, "", "apply", "--prune", "-"); !strings.Contains(errs, "--allow-empty permits pruning") {
+		t.Errorf("stderr: %s", errs)
+	}
+}

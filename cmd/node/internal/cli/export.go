@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"floe/transport/http/api"
+)
+
+func exportCommand() *command {
+	return &command{name: "export", args: "DIR", min: 1, max: 1, hasStale: true, slow: true,
+		short: "write the configuration as text files for floe apply",
+		long: `Write the graph, federated clusters, routes, MEIDs, policies and grants as sorted
+text files, replacing those of an earlier export. They hold no secrets, no
+subscriptions and no derived routes. The grants need the role cluster.`,
+		example: "floe export config",
+		run:     runExport}
+}
+
+func runExport(ctx context.Context, s *session, c *call) error {
+	return s.exportFiles(ctx, c.args[0])
+}
+
+// graphPart matches the files in which a large exported graph continues.
+var graphPart = regexp.MustCompile(`^graph_\d{3,}\.txt$`)
+
+func (s *session) exportFiles(ctx context.Context, dir string) error {
+	export, err := s.client.Export(ctx)
+	if isOlderNode(err) {
+		return errOlderNode
+	}
+	if err != nil {
+		return err
+	}
+	s.meter.stop()
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return err
+	}
+	old, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, f := range export.Files {
+		if err := writeExported(filepath.Join(dir, filepath.Base(f.Name)), f.Content()); err != nil {
+			return err
+		}
+	}
+	for _, e := range old {
+		written := slices.ContainsFunc(export.Files, func(f api.File) bool { return f.Name == e.Name() })
+		if graphPart.MatchString(e.Name()) && !written {
+			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
+				return err
+			}
+		}
+	}
+	s.printWarnings(export.Warnings)
+	s.linef("wrote %s to %s, at index %d", api.Plural(len(export.Files), "file"), dir, export.Index)
+	return nil
+}
+
+// writeExported replaces a file atomically. It keeps the file's permissions; a new file gets those of its directory.
+func writeExported(path, content string) error {
+	like, err := os.Stat(path)
+	if err != nil {
+		like, err = os.Stat(filepath.Dir(path))
+	}
+	if err == nil {
+		err = writeAtomically(path, func(w io.Writer) error {
+			_, err := io.WriteString(w, content)
+			return err
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return os.Chmod(path, like.Mode()&0o664)
+}

@@ -1,0 +1,86 @@
+package api
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"unicode/utf8"
+)
+
+// File is a script, a route file or an undo file.
+type File struct {
+	Name string `json:"name"`
+	// Text is the content. Data takes its place if the content is not UTF-8.
+	Text string `json:"text,omitempty"`
+	Data []byte `json:"data,omitempty"`
+}
+
+// NewFile returns a file with that content.
+func NewFile(name, content string) File {
+	if utf8.ValidString(content) {
+		return File{Name: name, Text: content}
+	}
+	return File{Name: name, Data: []byte(content)}
+}
+
+// Content returns Text or Data.
+func (f File) Content() string { return f.Text + string(f.Data) }
+
+// Export holds the configuration of a cluster at one index.
+type Export struct {
+	Files []File `json:"files"`
+	Index uint64 `json:"index"`
+	// Warnings name what the files leave out.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// ApplyFiles is a request to validate several files together, and then apply them.
+type ApplyFiles struct {
+	Files []File `json:"files"`
+	// Prune removes what the files do not name, of each kind that they contain.
+	Prune bool `json:"prune,omitempty"`
+	// Only limits Prune to these kinds: topics, links, meids, clusters, policies or grants.
+	Only []string `json:"only,omitempty"`
+	// Match limits Prune to the topics that match one of these NATS patterns, and to their outgoing links.
+	Match []string `json:"match,omitempty"`
+	// AllowEmpty permits Prune although a file has no command.
+	AllowEmpty bool `json:"allow_empty,omitempty"`
+	// Check requests a dry run, which only reports the changes.
+	Check bool `json:"check,omitempty"`
+	// IfPlan is the Plan of a dry run. The request fails if it would make other changes than that listed.
+	IfPlan string `json:"if_plan,omitempty"`
+}
+
+// Plan identifies the changes, for the IfPlan of [ApplyFiles].
+func (d RoutesDiff) Plan() string {
+	hash := sha256.New()
+	for side, records := range [][]string{d.Removed, d.Added} {
+		for _, record := range records {
+			fmt.Fprintln(hash, side, record)
+		}
+	}
+	return fmt.Sprintf("%.8x", hash.Sum(nil))
+}
+
+// Loss describes the subscribers and queued events that a topic loses.
+type Loss struct {
+	Topic string `json:"topic"`
+	// Subscribers are the identities of Ice subscribers, and Links the targets of links to an external IceStorm.
+	Subscribers []string `json:"subscribers,omitempty"`
+	Links       []string `json:"links,omitempty"`
+	// Connected counts the NATS and HTTP subscribers of a destroyed topic. Clients describes the first few.
+	Connected int      `json:"connected,omitempty"`
+	Clients   []string `json:"clients,omitempty"`
+	// Discarded is set if events are queued for what is removed.
+	Discarded *Discarded `json:"discarded,omitempty"`
+}
+
+// LinkChanges is a request to change links between local topics in order, until one change fails.
+type LinkChanges struct {
+	// Changes have the Op link, cost or unlink. cost also creates a missing link.
+	Changes []Change `json:"changes"`
+}
+
+// ChangeOutcome is the outcome of one of [LinkChanges].
+type ChangeOutcome struct {
+	Error *Error `json:"error,omitempty"`
+}

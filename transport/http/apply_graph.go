@@ -1,0 +1,177 @@
+package http
+
+import (
+	"errors"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/topics/access"
+	"floe/transport/federation"
+	"floe/transport/http/api"
+)
+
+// graphPlan computes the ops that turn the current graph into the desired one.
+type graphPlan struct {
+	*plan
+	desired *desired
+	ops     []fsm.Op
+	named   map[string]bool // the topics that the commands so far create or link
+	kept    map[uint64]bool // the serials of the links that they name
+}
+
+// graph adds missing topics and links, updates costs that differ, and prunes. It returns the ops of each file, and the
+// removals. A file also creates the topics that it links and a later file declares.
+func (p *plan) graph(d *desired) (files [][]fsm.Op, removals []fsm.Op, err error) {
+	g := &graphPlan{plan: p, desired: d, named: map[string]bool{}, kept: map[uint64]bool{}}
+	names, links := d.topics, d.links
+	for _, f := range d.scripts {
+		for g.ops = nil; len(names) > 0 && names[0].file == f; names = names[1:] {
+			g.topic(names[0].name)
+		}
+		for ; len(links) > 0 && links[0].file == f; links = links[1:] {
+			if err := g.link(links[0].req); errors.As(err, new(*access.Denial)) {
+				return nil, nil, err
+			} else if err != nil {
+				return nil, nil, links[0].error(err)
+			}
+		}
+		files = append(files, g.ops)
+	}
+	if g.ops = nil; p.req.Prune && d.hasGraph {
+		g.prune()
+	}
+	return files, g.ops, nil
+}
+
+func (g *graphPlan) step(c api.Change, op fsm.Op) {
+	g.out.Changes = append(g.out.Changes, c)
+	g.ops = append(g.ops, op)
+}
+
+func (g *graphPlan) topic(name string) {
+	if !g.named[name] && g.view.Graph.ID(name) == 0 {
+		g.step(api.Change{Op: "create", From: name}, fsm.CreateTopic{Name: name})
+	}
+	g.named[name] = true
+}
+
+// link plans the creation of a link or a change of its cost, unless it already matches.
+func (g *graphPlan) link(req api.NewLink) error {
+	if req.Cluster == g.view.Graph.Instance() {
+		req.Cluster = ""
+	}
+	for _, name := range localTopics(req) {
+		if err := g.permissions.Check(access.See, name); err != nil {
+			return err
+		}
+		if !g.desired.named[name] && g.view.Graph.ID(name) == 0 {
+			return &topics.Error{Kind: topics.ErrNoTopic, Name: name}
+		}
+		g.topic(name)
+	}
+	change := api.Change{Op: "link", From: req.From, To: shownAs(req), Cost: req.Cost}
+	op, old := fsm.Link{From: req.From, Cost: req.Cost}, g.existing(req)
+	if old != nil {
+		if g.kept[old.Serial] = true; old.Cost == req.Cost {
+			return nil
+		}
+		change.Op, change.Was, op.Replace, op.Remote = "cost", old.Cost, true, old.Remote
+	}
+	var err error
+	switch {
+	case op.Remote != nil:
+	case req.Messages:
+		op.Remote = new(topics.Remote)
+		*op.Remote, err = toMessages(req)
+	case req.Cluster != "":
+		op.Remote = new(topics.Remote)
+		*op.Remote, err = g.remote(req.Cluster, req.To)
+	default:
+		op.To = req.To
+	}
+	g.step(change, op)
+	return err
+}
+
+// localTopics returns the ends of a link that are topics of this cluster.
+func localTopics(req api.NewLink) []string {
+	if req.Cluster != "" || req.Messages {
+		return []string{req.From}
+	}
+	return []string{req.From, req.To}
+}
+
+// shownAs returns the name that the target of a requested link will have.
+func shownAs(req api.NewLink) string {
+	switch {
+	case req.Messages:
+		return api.ToMessages + ":" + req.To
+	case req.Cluster != "":
+		return req.Cluster + "/" + req.To
+	}
+	return req.To
+}
+
+// existing returns the requested link, with any cost, or nil.
+func (g *graphPlan) existing(req api.NewLink) *topics.Link {
+	graph := g.view.Graph
+	switch {
+	case req.Messages:
+		l := graph.FindLink(req.From, topics.Identity{Name: req.To, Category: topics.MessageCategory})
+		if l != nil && l.Remote != nil && l.Remote.Messages != nil {
+			return l
+		}
+	case req.Cluster == "":
+		if l := graph.FindLink(req.From, localIdentity(graph, req.To)); l != nil && l.Remote == nil {
+			return l
+		}
+	default: // a cluster may be registered under several names
+		peer, _ := g.view.Cluster(req.Cluster)
+		for _, alias := range g.view.Clusters {
+			if alias.ID != peer.ID {
+				continue
+			}
+			l := graph.FindLink(req.From, federation.Identity(alias.Name, req.To))
+			if l != nil && l.Remote != nil && l.Remote.Cluster == peer.ID {
+				return l
+			}
+		}
+	}
+	return nil
+}
+
+func localIdentity(g *topics.Graph, name string) topics.Identity {
+	return g.Identity(&topics.Topic{Name: name})
+}
+
+// prune plans the removal of links and topics that the scripts do not mention. A link to an external IceStorm is kept
+// as long as its topic is, because scripts cannot express such links.
+func (g *graphPlan) prune() {
+	var gone []string
+	for t := range g.view.Graph.All() {
+		if !g.named[t.Name] && g.permissions.Allows(access.Manage, t.Name) && g.prunes(kindTopics, t.Name) {
+			gone, g.destroyed[t.Name] = append(gone, t.Name), true
+		}
+	}
+	for t := range g.view.Graph.All() {
+		for _, l := range t.Links {
+			if !g.kept[l.Serial] {
+				g.pruneLink(t.Name, l)
+			}
+		}
+	}
+	for _, name := range gone {
+		g.step(api.Change{Op: "destroy", From: name}, fsm.DestroyTopic{Name: name})
+	}
+}
+
+func (g *graphPlan) pruneLink(from string, l topics.Link) {
+	to, remote := LinkName(g.view, l)
+	switch change := (api.Change{Op: "unlink", From: from, To: to}); {
+	case remote == remoteIceStorm:
+	case g.destroyed[from], remote == "" && g.destroyed[to]: // it goes with the topic
+		g.out.Changes = append(g.out.Changes, change)
+	case g.permissions.Allows(access.Manage, from) && g.prunes(kindLinks, from):
+		g.step(change, fsm.Unlink{From: from, Target: g.view.Graph.TargetIdentity(l)})
+	}
+}

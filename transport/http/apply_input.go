@@ -1,0 +1,162 @@
+package http
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"floe/routing"
+	"floe/transport/http/api"
+	"floe/transport/http/script"
+)
+
+// desired holds what the files of one apply contain.
+type desired struct {
+	desiredGraph
+	desiredSettings
+	// hasGraph is true if the files describe the graph, so that it can be pruned.
+	hasGraph   bool
+	scripts    []*inputFile
+	routeFiles []*inputFile
+	empty      []*inputFile // those without a command
+	undo       *undoFile
+	warnings   []string
+}
+
+type inputFile struct {
+	name, text string
+	alone      bool // it is the only file, so messages need not name it
+}
+
+func (f *inputFile) prefix() string {
+	if f.alone {
+		return ""
+	}
+	return f.name + ": "
+}
+
+// wrap adds the file's name to an error.
+func (f *inputFile) wrap(err error) error {
+	e := *wireError(err)
+	e.Message = f.prefix() + e.Message
+	return &e
+}
+
+// standsForGraph reports whether the file, if it has no command, describes an empty graph.
+func (f *inputFile) standsForGraph() bool {
+	return f.alone || strings.HasPrefix(path.Base(f.name), "graph")
+}
+
+// place is the position of a command.
+type place struct {
+	file *inputFile
+	line int
+}
+
+func (p place) String() string {
+	if p.file.alone {
+		return fmt.Sprintf("line %d", p.line)
+	}
+	return fmt.Sprintf("line %d of %s", p.line, p.file.name)
+}
+
+func (p place) error(err error) error { return p.file.wrap(lineError(p.line, err.Error())) }
+
+func findingText(f routing.Finding) string { return strings.Replace(f.String(), "warning: ", "", 1) }
+
+// parseFiles parses scripts and undo files, and sets route files aside. If size is not nil, it first checks large
+// scripts with it.
+func parseFiles(files []api.File, size func(text string) error) (*desired, error) {
+	d := &desired{desiredGraph: *newDesiredGraph()}
+	for _, file := range files {
+		f := &inputFile{name: file.Name, text: file.Content(), alone: len(files) == 1}
+		var err error
+		switch isUndo := strings.HasPrefix(f.text, undoMagic); {
+		case isUndo && !f.alone:
+			err = errorf(api.BadRequest, "an undo file must be applied by itself")
+		case isUndo:
+			d.undo, err = parseUndo(f.text)
+		case script.IsRouteFile(f.text):
+			d.routeFiles = append(d.routeFiles, f)
+		default:
+			err = d.addScript(f, size)
+		}
+		if err != nil {
+			return nil, f.wrap(err)
+		}
+	}
+	return d, nil
+}
+
+func (d *desired) addScript(f *inputFile, size func(text string) error) error {
+	if size != nil && len(f.text) > smallBytes {
+		if err := size(f.text); err != nil {
+			return err
+		}
+	}
+	d.scripts = append(d.scripts, f)
+	empty := true
+	err := eachCommand(f.text, func(c script.Command) error {
+		empty = false
+		return d.add(place{f, c.Line}, c)
+	})
+	if empty {
+		d.empty, d.hasGraph = append(d.empty, f), d.hasGraph || f.standsForGraph()
+	}
+	return err
+}
+
+func (d *desired) add(at place, c script.Command) (err error) {
+	switch words := c.Texts(); words[0] {
+	case "create":
+		d.hasGraph = true
+		d.warnAboutComments(at, c.Words[1:])
+		return d.addTopics(at, words[1:])
+	case "link":
+		d.hasGraph = true
+		return d.addLink(at, c.Words[1:])
+	case "clusters":
+		err = d.addCluster(at, words[1:])
+	case "policy":
+		err = d.addPolicy(at, words[1:])
+	case "access":
+		err = d.addAccess(at, words[1:])
+	default:
+		err = fmt.Errorf("%.100q is not allowed in a graph script, which holds create and link commands, "+
+			"or clusters, policy and access%s", words[0], commentHint(words[0]))
+	}
+	if err != nil {
+		return lineError(at.line, err.Error())
+	}
+	return nil
+}
+
+// commentHint returns an addition to an error if one of the words looks like the start of a comment.
+func commentHint(words ...string) string {
+	if slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "#") }) {
+		return "; # starts no comment, use /* */"
+	}
+	return ""
+}
+
+// warnAboutComments warns if a create command seems to have swallowed a comment or the next command. An export has one
+// topic per command, and so gets no warning.
+func (d *desired) warnAboutComments(at place, names []script.Word) {
+	for i, w := range names {
+		var problem string
+		switch {
+		case w.Quoted || len(names) == 1 || len(d.warnings) == maxWarnings:
+			continue
+		case strings.HasPrefix(w.Text, "#"):
+			problem = "# starts no comment"
+		case i > 0 && (w.Text == "create" || w.Text == "link"):
+			problem = "a // comment joins the next line to its command"
+		default:
+			continue
+		}
+		d.warnings = append(d.warnings, fmt.Sprintf("%sline %d: %.100q and the words after it are topics: %s; use /* */, or quote the name",
+			at.file.prefix(), at.line, w.Text, problem))
+		return
+	}
+}

@@ -1,0 +1,66 @@
+package http
+
+import (
+	"errors"
+	"slices"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/transport/http/api"
+)
+
+// undo plans those ops of an undo file that still have an effect, so that it can be applied again.
+func (p *plan) undo(u *undoFile) error {
+	if u.cluster != p.all.ClusterID {
+		return errorf(api.OtherCluster, "the undo file belongs to cluster %.40s, and this is %s", u.cluster, p.all.ClusterID)
+	}
+	if len(u.routes) > 0 {
+		p.routes = &fsm.ChangeRoutes{Blocks: u.routes}
+	}
+	v := p.all
+	for _, op := range u.ops {
+		op, err := p.admit(v, op)
+		if err != nil {
+			return err
+		}
+		next, change, err := v.Simulate(op)
+		refused, _ := errors.AsType[*fsm.Refusal](err)
+		switch {
+		case err == nil:
+			if isSetting(op) && !slices.Equal(settingLines(v), settingLines(next)) || change.OfContent() {
+				p.out.Changes = append(p.out.Changes, requestedSteps(v, op)...)
+				p.groups, v = append(p.groups, []fsm.Op{op}), next
+			}
+		case refused == nil:
+			return err
+		case refused.Kind == fsm.ErrDenied, refused.Kind == fsm.ErrInUse, refused.Kind == topics.ErrNoTopic && restores(op):
+			p.warn("not undone: %v", err)
+		case !slices.Contains(alreadyDone, refused.Kind):
+			return err
+		}
+	}
+	return nil
+}
+
+var alreadyDone = []topics.Kind{
+	topics.ErrExists, topics.ErrNoTopic, topics.ErrNoLink, topics.ErrSubscribed, fsm.ErrNoCluster, fsm.ErrNoPolicy,
+}
+
+// admit checks an op of an undo file, which the caller may have written, and replaces the fields that a node must set.
+func (p *plan) admit(v *fsm.View, op fsm.Op) (fsm.Op, error) {
+	if err := checkUndo(v, p.permissions, op); err != nil {
+		return nil, err
+	}
+	switch o := op.(type) {
+	case fsm.ChangeAccess:
+		o.By = p.requester
+		return o, p.checkAdministrator()
+	case fsm.Link:
+		if p.permissions != nil && o.Remote != nil && o.Remote.Cluster != "" { // a grant covers the name, not the id
+			to, err := p.remote(o.Remote.Identity.Category, topics.TopicName(o.Remote.Identity))
+			o.Remote = &to
+			return o, err
+		}
+	}
+	return op, nil
+}

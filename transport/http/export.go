@@ -1,0 +1,130 @@
+package http
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"floe/fsm"
+	"floe/topics/access"
+	"floe/transport/http/api"
+	"floe/transport/http/draw"
+)
+
+// maxGraphFile is the size in bytes at which an exported graph continues in another file. Each file must fit in one log
+// entry, where a link to another cluster takes several times the size of its line.
+const maxGraphFile = 1 << 20
+
+// export returns the configuration as files that depend on nothing else, such as ids or the order of creation.
+func (s *applyService) export(ctx context.Context, r *http.Request) (api.Export, error) {
+	v, err := s.replica.view(ctx)
+	if err != nil {
+		return api.Export{}, err
+	}
+	out := exportGraph(v)
+	if v.Partial() {
+		out.Warnings = append(out.Warnings, "with a grant, the export has only the topics and links that it lets you see")
+		return out, nil
+	}
+	add := func(name, none string, lines []string) {
+		out.Files = append(out.Files, api.NewFile(name, cmp.Or(strings.Join(lines, "\n"), none)+"\n"))
+	}
+	routes := string(v.Routes.Loaded.AppendText(nil))
+	meids := strings.Index(routes, "\nmeid_map|") + 1
+	out.Files = append(out.Files, api.NewFile("routes.txt", routes[:meids]), api.NewFile("meids.txt", routes[meids:]))
+	add("clusters.txt", "clusters none", clusterLines(v))
+	add("policies.txt", "policy none", policyLines(v))
+	if isAdministrator(r) {
+		add("access.txt", "", accessLines(v))
+	} else {
+		out.Warnings = append(out.Warnings, "the grants are left out, because reading them needs the role cluster")
+	}
+	return out, nil
+}
+
+func isAdministrator(r *http.Request) bool { return infoOf(r).role.Includes(fsm.RoleCluster) }
+
+func exportGraph(v *fsm.View) api.Export {
+	out, all := api.Export{Index: v.Index}, linkValues(v, nil)
+	links := slices.DeleteFunc(all, func(l api.Link) bool { return l.Remote == remoteIceStorm })
+	if n := len(all) - len(links); n > 0 {
+		out.Warnings = []string{"left out, because scripts cannot express it: " + api.Plural(n, "link") + " to an external IceStorm"}
+	}
+	slices.SortFunc(links, func(a, b api.Link) int {
+		return cmp.Or(strings.Compare(a.From, b.From), strings.Compare(a.To, b.To), strings.Compare(a.Remote, b.Remote))
+	})
+	text, name := draw.Script(api.Graph{Topics: topicValues(v), Links: links}), "graph.txt"
+	for len(text) > maxGraphFile {
+		end := maxGraphFile + strings.IndexByte(text[maxGraphFile-1:], '\n')
+		if end == len(text) {
+			break
+		}
+		out.Files = append(out.Files, api.NewFile(name, text[:end]))
+		text, name = text[end:], fmt.Sprintf("graph_%03d.txt", len(out.Files)+1)
+	}
+	out.Files = append(out.Files, api.NewFile(name, text))
+	return out
+}
+
+// settingLines returns the commands that recreate the clusters, policies and grants.
+func settingLines(v *fsm.View) []string {
+	return slices.Concat(clusterLines(v), policyLines(v), accessLines(v))
+}
+
+func clusterLines(v *fsm.View) (lines []string) {
+	for _, p := range v.Clusters {
+		lines = append(lines, clusterLine(p))
+	}
+	return lines
+}
+
+func clusterLine(p fsm.Peer) string {
+	addresses := slices.Compact(slices.Sorted(slices.Values(p.Addresses)))
+	return "clusters add " + quoteWord(p.Name) + " " + quoteWord(strings.Join(addresses, ","))
+}
+
+func policyLines(v *fsm.View) (lines []string) {
+	for _, p := range v.Policies {
+		p.Pattern = quoteWord(p.Pattern)
+		lines = append(lines, "policy set "+p.String())
+	}
+	return lines
+}
+
+func accessLines(v *fsm.View) []string {
+	lines := []string{"access default " + accessDefault(v)}
+	for _, g := range v.Grants.Grants() {
+		lines = append(lines, grantLine(g))
+	}
+	return lines
+}
+
+func accessDefault(v *fsm.View) string {
+	if v.Grants.Policy().Deny {
+		return "deny"
+	}
+	return "allow"
+}
+
+func grantLine(g access.Grant) string {
+	words := []string{"access grant", quoteWord(g.Who)}
+	for _, a := range []access.Action{access.Publish, access.Subscribe, access.Manage} {
+		for _, pattern := range slices.Compact(slices.Sorted(slices.Values(g.Patterns(a)))) {
+			words = append(words, "--"+string(a), quoteWord(pattern))
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+var wordEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
+// quoteWord returns text as one word of a script. It also quotes wildcards, so that a line can be pasted into a shell.
+func quoteWord(text string) string {
+	if text != "" && text[0] != '/' && !strings.ContainsAny(text, " \t\r\n\v\f;'\"\\*>") {
+		return text
+	}
+	return `"` + wordEscaper.Replace(text) + `"`
+}

@@ -1,0 +1,220 @@
+package http
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"floe/fsm"
+	"floe/routing"
+	"floe/topics/access"
+	"floe/transport/http/api"
+)
+
+// An undo file has the line undoMagic followed by the cluster id, then one encoded command per line in base64, and then
+// the line undoEnd. It holds ops and not a script, because scripts express neither removals nor subscriptions.
+const (
+	undoMagic = "floe-undo 1 "
+	undoEnd   = "end"
+)
+
+// undoHeader, in a request, says that the client saves undo files. Its value is "ask", or the receipt that came in the
+// same header with an undo file.
+const undoHeader = "Floe-Undo"
+
+// undoNeeded takes the place of a change whose undo file the client has not saved yet.
+type undoNeeded struct {
+	file    []byte
+	receipt string // the index of the state, and the hash of the file
+}
+
+func (*undoNeeded) Error() string { return "the client must first save an undo file" }
+
+func (u *undoNeeded) write(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", textType)
+	w.Header().Set(undoHeader, u.receipt)
+	w.WriteHeader(http.StatusPreconditionRequired)
+	_, _ = w.Write(u.file) // fails only if the client is gone
+}
+
+// offerUndo returns an *undoNeeded if the client should save an undo file before ops are proposed.
+func (p *replica) offerUndo(ctx context.Context, r *http.Request, ops ...fsm.Op) error {
+	if r.Header.Get(undoHeader) == "" {
+		return nil
+	}
+	v, err := p.Group.Read(ctx)
+	if err != nil || hasCurrentUndo(r, v) {
+		return err
+	}
+	if len(ops) == 1 && ops[0].Kind() == fsm.KindChangeRoutes && v.Routes.LoadedAt == 0 {
+		return nil // a first load replaces nothing
+	}
+	s, err := simulate(v, ops)
+	if err != nil {
+		return nil // the proposal gets the same refusal, and an audit line
+	}
+	return s.offerUndo(r, permissionsIn(ctx))
+}
+
+// hasCurrentUndo reports whether r has a receipt, and nothing has changed since.
+func hasCurrentUndo(r *http.Request, v *fsm.View) bool {
+	text, _, _ := strings.Cut(r.Header.Get(undoHeader), "-")
+	index, err := strconv.ParseUint(text, 10, 63)
+	changes, complete := v.History.After(index)
+	return err == nil && complete && len(changes) == 0
+}
+
+// simulation is the result of trying ops on the complete state.
+type simulation struct {
+	batch         fsm.Batch
+	before, after *fsm.View
+	// revertible is true if the history would hold all that a revert needs.
+	revertible bool
+}
+
+func simulate(v *fsm.View, ops []fsm.Op) (simulation, error) {
+	s := simulation{batch: fsm.Batch{Ops: ops}, before: v}
+	after, change, err := v.Simulate(s.batch)
+	if err != nil {
+		return s, withoutPart(err)
+	}
+	s.after, s.revertible = after, !change.Cut && v.Version >= fsm.HistoryVersion && !slices.ContainsFunc(ops, isSetting)
+	return s, nil
+}
+
+func isSetting(op fsm.Op) bool {
+	switch op.(type) {
+	case fsm.SetCluster, fsm.DropCluster, fsm.SetPolicy, fsm.DropPolicy, fsm.ChangeAccess:
+		return true
+	}
+	return false
+}
+
+// undoOps returns the content of the undo file for a caller with the permissions p, or nil if none is needed.
+func (s simulation) undoOps(p *access.Permissions) []fsm.Op {
+	if s.revertible {
+		return nil
+	}
+	denied := func(op fsm.Op) bool { return checkUndo(s.before, p, op) != nil }
+	if ops := slices.DeleteFunc(s.before.Inverse(s.batch, s.after), denied); slices.ContainsFunc(ops, restores) {
+		return ops
+	}
+	return nil
+}
+
+func (s simulation) offerUndo(r *http.Request, p *access.Permissions) error {
+	if r.Header.Get(undoHeader) == "" || hasCurrentUndo(r, s.before) {
+		return nil
+	}
+	ops := s.undoOps(p)
+	if ops == nil {
+		return nil
+	}
+	file, err := encodeUndo(s.before.ClusterID, ops)
+	if err != nil {
+		return err
+	}
+	hash := fmt.Sprintf("-%.16x", sha256.Sum256(file))
+	if strings.HasSuffix(r.Header.Get(undoHeader), hash) {
+		return nil
+	}
+	return &undoNeeded{file, fmt.Sprint(s.before.Index, hash)}
+}
+
+// restores reports whether an op of an undo brings something back. If none does, the change only adds.
+func restores(op fsm.Op) bool {
+	switch o := op.(type) {
+	case fsm.DestroyTopic, fsm.Unlink, fsm.DropCluster, fsm.DropPolicy:
+		return false
+	case fsm.ChangeAccess:
+		return len(o.Set) > 0
+	case fsm.ChangeRoutes:
+		return slices.ContainsFunc(o.Blocks, func(b fsm.RouteBlock) bool {
+			return slices.ContainsFunc(b.Records, func(r fsm.RouteRecord) bool {
+				return r.Verb == routing.Route || r.Verb == routing.Assign
+			})
+		})
+	}
+	return true
+}
+
+// checkUndo returns a denial unless the undo file of a caller with the permissions p may hold op. A subscription names
+// its owner, so a caller with a grant could use it to act as another.
+func checkUndo(v *fsm.View, p *access.Permissions, op fsm.Op) error {
+	if p != nil && op.Kind() == fsm.KindSubscribe {
+		return p.Deny(access.Administer, "restoring subscriptions")
+	}
+	return v.Permits(p, op)
+}
+
+func encodeUndo(cluster string, ops []fsm.Op) ([]byte, error) {
+	var commands []fsm.Op
+	for _, op := range ops {
+		routes, ok := op.(fsm.ChangeRoutes)
+		if !ok {
+			commands = append(commands, op)
+			continue
+		}
+		for _, part := range fsm.RouteParts(routes.Blocks) {
+			commands = append(commands, fsm.StageRoutes{Blocks: part}) // which is compressed
+		}
+	}
+	file := bytes.NewBufferString(undoMagic + cluster + "\n")
+	for _, op := range commands {
+		b, err := fsm.Command{Op: op}.EncodeFor(fsm.ProgramVersion)
+		if err != nil {
+			return nil, err
+		}
+		file.Write(append(base64.StdEncoding.AppendEncode(file.AvailableBuffer(), b), '\n'))
+	}
+	file.WriteString(undoEnd + "\n")
+	if file.Len()+len(commands)+smallBytes > routesLimit { // JSON takes two bytes for a line end
+		return nil, errorf(api.TooLarge, "this change is too large to be undone; nothing was changed, make it in parts")
+	}
+	return file.Bytes(), nil
+}
+
+// undoFile is a parsed undo file.
+type undoFile struct {
+	cluster string
+	ops     []fsm.Op // without the routes
+	routes  []fsm.RouteBlock
+}
+
+func parseUndo(text string) (*undoFile, error) {
+	head, body, _ := strings.Cut(text, "\n")
+	body, complete := strings.CutSuffix(strings.TrimSpace(body), "\n"+undoEnd)
+	if !complete {
+		return nil, errorf(api.BadRequest, "the undo file is incomplete")
+	}
+	u, line := &undoFile{cluster: strings.TrimSpace(strings.TrimPrefix(head, undoMagic))}, 1
+	for encoded := range strings.Lines(body) {
+		line++
+		var c fsm.Command
+		b, err := base64.StdEncoding.DecodeString(encoded)
+		if err == nil {
+			c, err = fsm.DecodeCommand(b)
+		}
+		if err != nil {
+			return nil, lineError(line, "the undo file is damaged: "+err.Error())
+		}
+		switch o := c.Op.(type) {
+		case fsm.StageRoutes:
+			u.routes = append(u.routes, o.Blocks...)
+			continue
+		case fsm.CreateTopic, fsm.DestroyTopic, fsm.Link, fsm.Unlink, fsm.Subscribe:
+		default:
+			if !isSetting(o) {
+				return nil, lineError(line, "an undo file cannot hold this kind of change")
+			}
+		}
+		u.ops = append(u.ops, c.Op)
+	}
+	return u, nil
+}

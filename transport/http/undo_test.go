@@ -1,0 +1,122 @@
+package http_test
+
+import (
+	"encoding/base64"
+	"net/http"
+	"strings"
+	"testing"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/transport/http/api"
+)
+
+// longName makes a few links too large for the history.
+var longName = strings.Repeat("x", 240)
+
+func TestChangeThatRevertCannotUndoWaitsForAnUndoFileThatRestoresAll(t *testing.T) {
+	hub := "lab.hub" + longName
+	links := func(cost string) string { return numbered("link "+hub+" %d"+longName+" "+cost, 1000) }
+	table := func(port string) string {
+		return "newrt|start\n" + numbered("mse|1000|%d|"+longName+port, 1000) + "newrt|end|1000\n"
+	}
+	w := configured(t)
+	small := w.group.View().Index
+	w.applyFiles(t, files("g", "create "+hub+"\n"+numbered("create %d"+longName, 1000)))
+	half := strings.Index(links("1"), "link "+hub+" 500x")
+	w.applyFiles(t, files("g", links("1")[:half]))
+	w.applyFiles(t, files("g", links("1")[half:], "r", table(":1")))
+	w.group.must(subscribeOp(hub, "screen", "cert:a"))
+	before := w.export(t)
+	for _, c := range []step{
+		{method: "POST", path: "/v1/revert", body: api.Revert{To: small}},
+		{method: "POST", path: "/v1/apply", body: api.Apply{Prune: true, AllowEmpty: true}},
+		{method: "POST", path: "/v1/apply", body: api.Apply{Script: links("2") + "create N; link A N; link B A"}},
+		{method: "DELETE", path: "/v1/topics?name=" + hub, body: ""},
+		{method: "POST", path: "/v1/routes", body: table(":2")},
+		{method: "POST", path: "/v1/apply/files", body: pruning(files("m", strings.Replace(twoMEIDs, "m2", "m3", 1),
+			"s", "create A; clusters none; policy set b --durable; access grant cert:a"))},
+	} {
+		index := w.group.View().Index
+		offer := w.send(t, c.method, c.path, c.body, "Floe-Undo", "ask")
+		if offer.Code != http.StatusPreconditionRequired || w.group.View().Index != index {
+			t.Fatalf("%.30s: got %d %.200s", c.path, offer.Code, offer.Body)
+		}
+		done := w.send(t, c.method, c.path, c.body, "Floe-Undo", offer.Header().Get("Floe-Undo"))
+		if done.Code != http.StatusOK || w.group.View().Index == index || strings.Contains(done.Body.String(), "revert_to") {
+			t.Fatalf("%.30s with the receipt: got %d %.200s", c.path, done.Code, done.Body)
+		}
+		undo := files("undo", offer.Body.String())
+		if first, second := w.applyFiles(t, undo), w.applyFiles(t, undo); second.Index != first.Index || second.Warnings != nil {
+			t.Errorf("%.30s: a second undo: %+v", c.path, second)
+		}
+		w.wantExport(t, before)
+		if s := w.group.View().Graph.Topic(hub).Subscriptions; len(s) != 1 || s[0].Owner != "cert:a" {
+			t.Errorf("%.30s: subscriptions %v", c.path, s)
+		}
+	}
+}
+
+func TestUndoFileIsOfferedAgainOnlyIfItsContentChanges(t *testing.T) {
+	w, req := configured(t), pruning(files("s", "create A B; policy none"))
+	send := func(receipt string, want int) string {
+		t.Helper()
+		response := w.send(t, "POST", "/v1/apply/files", req, "Floe-Undo", receipt)
+		if response.Code != want {
+			t.Fatalf("got %d, want %d", response.Code, want)
+		}
+		return response.Header().Get("Floe-Undo")
+	}
+	if !w.applyFiles(t, checking(req)).NeedsUndoFile {
+		t.Error("the dry run does not announce the undo file")
+	}
+	receipt := send("ask", 428)
+	w.group.must(fsm.CreateTopic{Name: "also pruned"})
+	receipt = send(receipt, 428)
+	w.group.must(subscribeOp("A", "unaffected", ""))
+	send(receipt, 200)
+	req = files("s", "policy set only.added --durable; access grant cert:new; link A B\n"+numbered("create %d"+longName, 2000),
+		"r", "updatert|start\nmse|2000|-1|h:2\nupdatert|end|1\n")
+	send("ask", 200)
+}
+
+func TestRevertIsNamedOnlyIfTheCallerCanRunIt(t *testing.T) {
+	w := configured(t)
+	before := w.export(t)
+	to := w.applyFiles(t, pruning(files("g", "create A", "r", routeOut))).RevertTo
+	mustCall[api.Reverted](t, w, "POST", "/v1/revert", api.Revert{To: to})
+	w.wantExport(t, before)
+	w.group.must(fsm.Subscribe{Topic: "lab.y", // which no grant permits
+		Subscription: topics.Subscription{Identity: topics.Identity{Name: "TopicManager", Category: "IceStorm"}}})
+	w.addTokens()
+	body := w.send(t, "POST", "/v1/apply/files", pruning(files("g", "create lab.x")), "Authorization", "Bearer team").Body.String()
+	if !strings.Contains(body, "destroy") || strings.Contains(body, "revert_to") {
+		t.Errorf("got %s", body)
+	}
+}
+
+func TestUndoFileGivesNoMoreAccessThanItsCallerHas(t *testing.T) {
+	w := configured(t)
+	undo := func(op fsm.Op) string {
+		b, _ := fsm.Command{Op: op}.Encode()
+		return "floe-undo 1 " + w.group.View().ClusterID + "\n" + base64.StdEncoding.EncodeToString(b) + "\nend\n"
+	}
+	valid := undo(fsm.CreateTopic{Name: "A"})
+	w.refuses(t, files("u", undo(fsm.DropMember{ID: "n1"})), "cannot hold")
+	w.refuses(t, files("u", undo(fsm.ChangeAccess{Default: "deny"})), "lock out")
+	w.refuses(t, files("u", strings.TrimSuffix(valid, "end\n")), "incomplete")
+	w.refuses(t, files("u", strings.Replace(valid, "\n", "\n?", 1)), "damaged")
+	w.refuses(t, files("u", strings.Replace(valid, "1111", "3333", 1)), "belongs to cluster")
+	w.refuses(t, files("u", valid, "g", "create N"), "by itself")
+	w.addTokens()
+	w.refuses(t, files("u", undo(fsm.ChangeAccess{Drop: []string{"token:team"}})), "role cluster", "Authorization", "Bearer operator")
+	for _, text := range []string{valid, undo(subscribeOp("lab.x", "s", "cert:other"))} {
+		w.refuses(t, files("u", text), "forbidden", "Authorization", "Bearer team")
+	}
+	to, _ := remoteCluster{}.Topic(t.Context(), "east", "X")
+	to.Topic++
+	w.send(t, "POST", "/v1/apply/files", files("u", undo(fsm.Link{From: "lab.x", Remote: &to})), "Authorization", "Bearer team")
+	if l := w.group.View().Graph.FindLink("lab.x", to.Identity); l == nil || l.Remote.Topic == to.Topic {
+		t.Errorf("the link is %+v, want it to have the id of its name", l)
+	}
+}
