@@ -158,6 +158,7 @@ floe start --id east --bind 10.1.0.1 --data east
 		first:   inputFiles + "floe start\nfloe create A\necho > request.bin\n",
 		replace: []string{"--if-version 17", ifCurrentVersion, "--listen :4560", "--listen 10.0.1.1:4560"},
 	},
+	"docs/graph-scripts.md":   {first: "floe start\n"},
 	"docs/monitoring.md":      {first: linkedTopics},
 	"docs/troubleshooting.md": {first: linkedTopics},
 	"docs/history.md": {
