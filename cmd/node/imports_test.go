@@ -25,7 +25,7 @@ var allowed = map[string]string{
 	"cmd/node":          "cmd/node/internal/...",
 	"cmd/node/internal": state + "cluster cluster/logstore cluster/wake transport/... cmd/node/internal/...",
 
-	"transport/certs":        "fsm topics/access",
+	"transport/certs":        "fsm topics topics/access",
 	"transport/delivery":     state + support + "transport/delivery/internal/...",
 	"transport/federation":   state,
 	"transport/http":         state + support + "cluster transport/http/... transport/certs transport/delivery transport/federation transport/routeload",
@@ -48,6 +48,8 @@ var allowed = map[string]string{
 	"transport/socket":       "transport/internal/...",
 	"transport/trace":        "cluster/wake",
 	"transport/wire":         "transport/internal/... transport/seldom transport/socket cluster/wake",
+
+	"transport/internal/auth": "fsm topics/access transport/certs",
 
 	"cluster":             "fsm cluster/logstore cluster/wake cluster/internal/...",
 	"cluster/clustertest": "cluster cluster/logstore/...",

@@ -57,7 +57,7 @@ func NewAuthority(cluster string, now time.Time, life time.Duration) (*Authority
 }
 
 // Issue creates a certificate for name. hosts are the host names and IP addresses that browsers and Ice applications
-// verify. Nodes and the CLI verify the node id instead.
+// verify. Nodes and the CLI verify the node id instead. A client with hosts can also be an Ice subscriber over ssl.
 func (a *Authority) Issue(name Name, hosts []string, now time.Time, life time.Duration) (*Pair, error) {
 	name.Cluster = a.Cluster
 	if err := name.Check(); err != nil {
@@ -71,6 +71,8 @@ func (a *Authority) Issue(name Name, hosts []string, now time.Time, life time.Du
 	}
 	if name.Node != "" {
 		template.Subject.CommonName = name.Node
+	}
+	if name.Node != "" || len(hosts) > 0 {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	}
 	for _, h := range hosts {

@@ -62,7 +62,7 @@ func (s *Source) Dialled(nc net.Conn, _ string) net.Conn {
 		// A peer port ignores ALPN. An HTTP port that was named by mistake reveals itself by selecting HTTP.
 		NextProtos: []string{"floe", "http/1.1"},
 		VerifyConnection: func(state tls.ConnectionState) error {
-			return c.verifyPeer(h, state, x509.ExtKeyUsageServerAuth)
+			return s.admitPeer(c, h, state, x509.ExtKeyUsageServerAuth)
 		},
 	})
 	return c
@@ -78,7 +78,7 @@ func (s *Source) Accepted(nc net.Conn) net.Conn {
 		ClientCAs:              h.known,
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
-			return c.verifyPeer(h, state, x509.ExtKeyUsageClientAuth)
+			return s.admitPeer(c, h, state, x509.ExtKeyUsageClientAuth)
 		},
 	})
 	return c

@@ -17,15 +17,21 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/hashicorp/go-hclog"
+
+	"floe/fsm"
 )
 
 // WarnBefore is how long before its expiry a certificate is reported as a problem.
 const WarnBefore = 14 * 24 * time.Hour
 
 // pollEvery is the interval at which the files are checked for changes.
-const pollEvery = 2 * time.Second
+const pollEvery = 500 * time.Millisecond
+
+// settleTime is how long invalid files must stay unchanged before they are reported.
+const settleTime = 2 * time.Second
 
 // Files holds the paths of the PEM files with a certificate, its key, and the cluster's CAs. Clusters is optional; it
 // holds the CAs of other clusters that may list topics and link to them.
@@ -39,12 +45,20 @@ type Source struct {
 	icessl  *IceSSL // see OpenIceSSL
 	log     hclog.Logger
 	current atomic.Pointer[bundle]
-	poll    time.Duration
+	view    atomic.Pointer[func() *fsm.View] // see UseState
+
+	node      *Source // see Follow
+	needsName bool
+
+	seenMu  sync.Mutex // guards holders and peers
+	holders map[string]Holder
+	peers   map[weak.Pointer[Conn]]*openPeer
 
 	mu        sync.Mutex // guards the fields below
 	read      stamps     // file stamps at the last reload
 	reloadErr error      // why the last reload failed, or nil
 	pending   stamps     // file stamps at the last attempt, to detect a stable mismatch
+	since     time.Time  // when pending last changed
 }
 
 // bundle is an immutable snapshot of the files' contents.
@@ -53,8 +67,12 @@ type bundle struct {
 	name        Name
 	authorities []*x509.Certificate
 	pool        *x509.CertPool
-	foreign     *x509.CertPool // CAs of other clusters; may be empty
-	known       *x509.CertPool // the union of pool and foreign
+	foreign     *x509.CertPool       // CAs of other clusters; may be empty
+	known       *x509.CertPool       // the union of pool and foreign
+	trusted     map[string]time.Time // the expiry of each CA in pool, by authorityID
+	// rejected is why the CAs do not accept a node's own certificate, apart from its expiry, or nil.
+	rejected error
+	replaced chan struct{} // closed when another bundle becomes current
 }
 
 // Open reads a node's certificate files. The certificate must name a node.
@@ -70,7 +88,8 @@ func open(s *Source, log hclog.Logger) (*Source, error) {
 	if log == nil {
 		log = hclog.NewNullLogger()
 	}
-	s.log, s.poll, s.read = log, pollEvery, s.files.stamps()
+	s.log, s.read = log, s.files.stamps()
+	s.holders, s.peers = map[string]Holder{}, map[weak.Pointer[Conn]]*openPeer{}
 	h, err := s.load()
 	if err != nil {
 		return nil, err
@@ -82,6 +101,7 @@ func open(s *Source, log hclog.Logger) (*Source, error) {
 // load reads the files. Only an Ice source may omit files or use a certificate without a floe URI.
 func (s *Source) load() (*bundle, error) {
 	h, f := &bundle{pool: x509.NewCertPool(), foreign: x509.NewCertPool(), known: x509.NewCertPool()}, s.files
+	h.trusted, h.replaced = map[string]time.Time{}, make(chan struct{})
 	var err error
 	if f.Cert != "" || !s.ice {
 		if h.pair, err = readKeyPair(f.Cert, f.Key, s.icessl.password()); err != nil {
@@ -98,7 +118,7 @@ func (s *Source) load() (*bundle, error) {
 			return nil, err
 		}
 	}
-	if f.CA == "" && s.icessl != nil && s.icessl.PlatformCAs {
+	if s.usesPlatformCAs() {
 		if h.pool, err = x509.SystemCertPool(); err != nil {
 			return nil, err
 		}
@@ -107,6 +127,12 @@ func (s *Source) load() (*bundle, error) {
 	for _, cert := range h.authorities {
 		h.pool.AddCert(cert)
 		h.known.AddCert(cert)
+		if id := authorityID(cert); cert.NotAfter.After(h.trusted[id]) {
+			h.trusted[id] = cert.NotAfter
+		}
+	}
+	if !s.ice {
+		h.rejected = h.checkOwn(f)
 	}
 	if f.Clusters == "" {
 		return h, nil
@@ -120,6 +146,20 @@ func (s *Source) load() (*bundle, error) {
 		h.known.AddCert(cert)
 	}
 	return h, nil
+}
+
+// checkOwn returns an error if a node with the same CAs would reject the bundle's certificate before it expires.
+func (h *bundle) checkOwn(f Files) error {
+	chain, err := x509.ParseCertificates(slices.Concat(h.pair.Certificate...))
+	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		if err == nil {
+			_, err = chainsWhileValid(h.pool, chain, usage)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("the CAs in %s do not accept %s: %w", f.CA, f.Cert, err)
+	}
+	return nil
 }
 
 // Name returns the certificate's holder.
@@ -151,8 +191,16 @@ func (s *Source) Problems(now time.Time) []string {
 	return out
 }
 
-// expiryWarnings describes the certificates that have expired or will expire within WarnBefore.
+// expiryWarnings describes the certificates that have expired or will expire within WarnBefore, and one that the node
+// started with although peers refuse it.
 func (s *Source) expiryWarnings(now time.Time) (out []string) {
+	err := s.checkRevoked(s.ID())
+	if h := s.current.Load(); h.rejected != nil {
+		err = h.checkOwn(s.files) // it may have become valid
+	}
+	if err != nil {
+		out = append(out, fmt.Sprintf("other nodes cannot connect to this one: %v", err))
+	}
 	cert, authority := s.Ends()
 	for _, x := range []struct {
 		what string
@@ -169,10 +217,10 @@ func (s *Source) expiryWarnings(now time.Time) (out []string) {
 	return out
 }
 
-// Run reloads changed files every two seconds, and immediately on a signal from again, until ctx is done. It logs
-// certificates that have expired or are about to.
+// Run reloads changed files twice a second, and immediately on a signal from again, until ctx is done. It logs
+// certificates that have expired or are about to, and closes the peer connections that have lost their validity.
 func (s *Source) Run(ctx context.Context, again <-chan os.Signal) {
-	tick := time.NewTicker(s.poll)
+	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	var logged []string
 	for {
@@ -183,6 +231,7 @@ func (s *Source) Run(ctx context.Context, again <-chan os.Signal) {
 			}
 		}
 		logged = warnings
+		s.closeLapsedPeers(ctx)
 		select {
 		case <-ctx.Done():
 			return
@@ -195,13 +244,17 @@ func (s *Source) Run(ctx context.Context, again <-chan os.Signal) {
 }
 
 // reloadIfChanged reloads the files if they have changed or force is set. Certificate and key are replaced one after
-// the other, so a failure is reported only if the files are still the same at the next poll, or if force is set.
+// the other, so a failure is reported only if the files stay the same for settleTime, or if force is set. Files that
+// failed are tried again, because a certificate may not have been valid yet.
 func (s *Source) reloadIfChanged(force bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.files.stamps()
-	if now == s.read && !force {
+	if now == s.read && !force && s.reloadErr == nil {
 		return
+	}
+	if now != s.pending {
+		s.pending, s.since = now, time.Now()
 	}
 	err := s.reload()
 	switch {
@@ -210,25 +263,45 @@ func (s *Source) reloadIfChanged(force bool) {
 		cert, _ := s.Ends()
 		s.log.Info("certificate files reloaded", "certificate", s.files.Cert, "authorities", s.files.CA,
 			"ends", cert.UTC().Format(time.RFC3339))
-	case force || now == s.pending:
+	case force, now != s.read && time.Since(s.since) >= settleTime:
 		s.read, s.reloadErr = now, err
 		s.log.Error("new certificate files can't be used, the old ones stay in use", "error", err)
 	}
-	s.pending = now
 }
 
-// reload loads the files and makes them current, provided that they still name the same node and cluster.
+// reload makes the files current if they are usable.
 func (s *Source) reload() error {
+	if n := s.node; n != nil && (n.files.Cert == s.files.Cert || n.files.CA == s.files.CA) {
+		if _, err := n.loadNext(); err != nil {
+			return err
+		}
+	}
+	h, err := s.loadNext()
+	if err == nil {
+		close(s.current.Swap(h).replaced)
+	}
+	return err
+}
+
+// loadNext loads the files, and returns an error if they name another node or cluster, or peers would refuse them.
+func (s *Source) loadNext() (*bundle, error) {
 	h, err := s.load()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if old := s.Name(); h.name.Cluster != old.Cluster || h.name.Node != old.Node {
-		return fmt.Errorf("%s is for %s of cluster %s, this is %s of cluster %s",
-			s.files.Cert, h.name, h.name.Cluster, old, old.Cluster)
+	switch old, leaf := s.current.Load(), h.pair.Leaf; {
+	case h.name.Cluster != old.name.Cluster || h.name.Node != old.name.Node:
+		return nil, fmt.Errorf("%s is for %s of cluster %s, this is %s of cluster %s",
+			s.files.Cert, h.name, h.name.Cluster, old.name, old.name.Cluster)
+	case h.rejected != nil && old.rejected == nil:
+		return nil, h.rejected
+	case leaf.Equal(old.pair.Leaf):
+		return h, nil
+	case time.Now().After(leaf.NotAfter) || time.Now().Before(leaf.NotBefore):
+		return nil, fmt.Errorf("%s is valid only from %s to %s", s.files.Cert,
+			leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
-	s.current.Store(h)
-	return nil
+	return h, s.checkRevoked(ID(h.pair.Leaf))
 }
 
 // stamps holds the modification times and sizes of the four files, to detect changes.
@@ -265,6 +338,19 @@ func verify(roots *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUs
 
 func verifiedChains(roots *x509.CertPool, chain []*x509.Certificate,
 	usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+	return chainsAt(time.Now(), roots, chain, usage)
+}
+
+// chainsWhileValid is like verifiedChains, but verifies an expired certificate as of its last moment.
+func chainsWhileValid(roots *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+	at := time.Now()
+	if len(chain) > 0 && at.After(chain[0].NotAfter) {
+		at = chain[0].NotAfter
+	}
+	return chainsAt(at, roots, chain, usage)
+}
+
+func chainsAt(at time.Time, roots *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	if len(chain) == 0 {
 		return nil, errors.New("no certificate was sent")
 	}
@@ -273,5 +359,6 @@ func verifiedChains(roots *x509.CertPool, chain []*x509.Certificate,
 		intermediates.AddCert(cert)
 	}
 	options := x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}}
+	options.CurrentTime = at
 	return chain[0].Verify(options)
 }

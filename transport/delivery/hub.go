@@ -125,6 +125,7 @@ type Hub struct {
 	paused           atomic.Int32
 	failing          atomic.Int64 // receivers in an outage
 	held             atomic.Pointer[map[uint64]bool]
+	withheld         atomic.Pointer[map[uint64]bool] // see Withhold
 	peeked, released atomic.Pointer[peeked]
 	limits           atomic.Pointer[Limits] // limits of the subscribers' queues
 }

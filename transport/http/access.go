@@ -1,24 +1,23 @@
 package http
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"floe/fsm"
 	"floe/topics/access"
-	"floe/transport/certs"
 	"floe/transport/http/api"
+	"floe/transport/internal/auth"
 )
 
-// accessControl authenticates requests and checks their roles against the local replica.
+// accessControl gives the credentials of requests to the authorizer, and words its denials.
 type accessControl struct {
-	group  interface{ View() *fsm.View }
-	tls    bool
+	*auth.Authorizer
 	denied func(peer string, denial error) // may be nil
 }
 
@@ -29,9 +28,7 @@ type caller struct {
 	role   fsm.Role
 	// permissions are nil unless a grant limits the caller.
 	permissions *access.Permissions
-	// view is the state from which all this was derived, and expires is when the credentials do, if ever.
-	view    *fsm.View
-	expires time.Time
+	session     *auth.Session
 }
 
 // source identifies r's client for the history and the audit log: its address and, if authenticated, its identity.
@@ -43,33 +40,66 @@ func source(r *http.Request) string {
 	return from
 }
 
+// identify opens the session of a request.
+func (a *accessControl) identify(r *http.Request) *auth.Session {
+	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // an unknown address is anonymous
+	credentials := auth.Credentials{Addr: peer.Addr()}
+	if secret, presented := bearer(r); presented {
+		credentials.Token = &secret
+	}
+	return a.Open(credentials, r.TLS)
+}
+
 // authorize identifies the caller, and returns an error unless the caller's role includes need.
 func (a *accessControl) authorize(r *http.Request, need fsm.Role) (caller, error) {
-	who, err := a.identify(r)
-	if err == nil && !who.role.Includes(need) {
-		err = permissionError(who, need, a.tls)
-	}
-	return who, err
+	session := a.identify(r)
+	d := session.Current()
+	return caller{d.Client, d.Role, d.Permissions, session}, a.checkRole(d, need)
 }
 
 // recheck authorizes a request again, and returns its current permissions. Streams call it before each write, as they
-// can outlive a token, a certificate or a grant. It does no work while the state is unchanged.
+// can outlive a token, a certificate or a grant. It does no work while the caller's access is unchanged.
 func (a *accessControl) recheck(r *http.Request) (*access.Permissions, error) {
 	info := infoOf(r)
-	if last := info.checked.Load(); last != nil && last.view == a.group.View() &&
-		(last.expires.IsZero() || time.Now().Before(last.expires)) {
-		return last.permissions, nil
+	d := info.session.Current()
+	if d != info.passed.Load() {
+		if err := a.checkRequest(d, r); err != nil {
+			a.report(r, err)
+			return d.Permissions, err
+		}
+		info.passed.Store(d)
 	}
-	who, err := a.authorize(r, info.need)
-	if err == nil {
-		err = info.rule.check(who.permissions, r)
+	return d.Permissions, nil
+}
+
+// checkRequest applies the role and the rule of r's endpoint.
+func (a *accessControl) checkRequest(d *auth.Decision, r *http.Request) error {
+	return cmp.Or(a.checkRole(d, infoOf(r).need), infoOf(r).rule.check(d.Permissions, r))
+}
+
+// follow applies each change of the caller's access to an event stream, and calls end if the caller may no longer read
+// it. It does so until stop is called.
+func (a *accessControl) follow(r *http.Request, stream Stream, end func(error)) (stop func()) {
+	return infoOf(r).session.Watch(func(d *auth.Decision) {
+		if patterns, ok := stream.(PatternStream); ok {
+			patterns.Limit(d.Permissions)
+		}
+		if err := a.checkRequest(d, r); err != nil {
+			end(accessLost{err})
+		}
+	})
+}
+
+// accessLost is the cause with which a stream ends when its caller has lost access.
+type accessLost struct{ error }
+
+// publicPermissions returns the caller's permissions at a public endpoint, where invalid credentials count as none.
+func (a *accessControl) publicPermissions(r *http.Request) *access.Permissions {
+	d := a.identify(r).Current()
+	if d.Err != nil {
+		d = a.Anonymous(nil, d.Client.Addr).Current()
 	}
-	if err != nil {
-		a.report(r, err)
-		return nil, err
-	}
-	info.checked.Store(&who)
-	return who.permissions, nil
+	return d.Permissions
 }
 
 // report passes err to Config.Denied if it is the denial of a grant.
@@ -77,53 +107,6 @@ func (a *accessControl) report(r *http.Request, err error) {
 	if a.denied != nil && errors.As(err, new(*access.Denial)) {
 		a.denied(r.RemoteAddr, err)
 	}
-}
-
-// identify authenticates a request and finds its grant. With an error, the caller is the same as for a request without
-// credentials.
-func (a *accessControl) identify(r *http.Request) (caller, error) {
-	v := a.group.View()
-	who, err := a.authenticate(v, r)
-	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // an unknown address is anonymous
-	who.client.Addr = peer.Addr()
-	who.view, who.permissions = v, v.Grants.For(who.client)
-	return who, err
-}
-
-// authenticate checks a request's credentials. Without TLS and without any access token in the cluster, authentication
-// is off and every caller has the highest role.
-func (a *accessControl) authenticate(v *fsm.View, r *http.Request) (caller, error) {
-	if !a.tls && !v.HasRights() {
-		return caller{role: fsm.RoleCluster}, nil
-	}
-	if secret, presented := bearer(r); presented {
-		t, known := v.Token(secret)
-		if !known || t.Joins() {
-			return caller{}, errorf(api.Unauthorized, "unknown token")
-		}
-		if t.Ended(time.Now()) {
-			return caller{}, errorf(api.Unauthorized, "the token %s expired %s",
-				t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339))
-		}
-		who := caller{client: access.Client{Name: access.Token(t.Name)}, role: t.Role}
-		if t.Ends != 0 {
-			who.expires = time.Unix(0, t.Ends)
-		}
-		return who, nil
-	}
-	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 { // the handshake verified it, but it may have expired since
-		cert := r.TLS.PeerCertificates[0]
-		if time.Now().After(cert.NotAfter) {
-			return caller{}, errorf(api.Unauthorized, "the certificate expired %s", cert.NotAfter.UTC().Format(time.RFC3339))
-		}
-		name, err := certs.NameOf(cert)
-		if err != nil {
-			return caller{}, errorf(api.Unauthorized, "%v", err)
-		}
-		client := access.Client{Name: name.Principal()}
-		return caller{client: client, role: name.Rights(), expires: cert.NotAfter}, nil
-	}
-	return caller{}, nil
 }
 
 // bearer returns a request's bearer token, if it has one.
@@ -135,13 +118,18 @@ func bearer(r *http.Request) (secret string, presented bool) {
 	return strings.TrimSpace(secret), true
 }
 
-// permissionError returns the error for a caller whose role does not include need.
-func permissionError(who caller, need fsm.Role, tls bool) error {
-	if who.client.Name != "" {
-		return errorf(api.Forbidden, "this needs the role %s, and %s has %s", need, who.client.Name, who.role)
+// checkRole returns an error unless the caller's credentials are valid and their role includes need.
+func (a *accessControl) checkRole(d *auth.Decision, need fsm.Role) error {
+	switch {
+	case d.Role.Includes(need):
+		return nil
+	case d.Err != nil:
+		return errorf(api.Unauthorized, "%v", d.Err)
+	case d.Client.Name != "":
+		return errorf(api.Forbidden, "this needs the role %s, and %s has %s", need, d.Client.Name, d.Role)
 	}
 	how := "provide a token (--token-file, FLOE_TOKEN)"
-	if tls {
+	if a.TLS {
 		how += " or a certificate (--tls-cert, --tls-key)"
 	}
 	return errorf(api.Unauthorized, "this needs the role %s: %s", need, how)
@@ -149,11 +137,11 @@ func permissionError(who caller, need fsm.Role, tls bool) error {
 
 // requestInfo is stored in the context of an authorized request.
 type requestInfo struct {
-	caller  // at the start of the request
-	need    fsm.Role
-	rule    rule
-	checked atomic.Pointer[caller] // the result of the last successful recheck
-	what    string                 // the requested action, for the audit line; empty if the request was malformed
+	caller // at the start of the request
+	need   fsm.Role
+	rule   rule
+	passed atomic.Pointer[auth.Decision] // the last one that passed recheck
+	what   string                        // the requested action, for the audit line; empty if the request was malformed
 }
 
 type requestInfoKey struct{}

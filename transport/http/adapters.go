@@ -40,12 +40,17 @@ func call[T any](f func(context.Context, *http.Request) (T, error)) handler {
 
 // read adapts a function that computes its response from the replicated state.
 func read[T any](f func(*fsm.View, query) (T, error)) handler {
+	return readIn(func(_ context.Context, v *fsm.View, q query) (T, error) { return f(v, q) })
+}
+
+// readIn is like read, for a function that also needs the request's context.
+func readIn[T any](f func(context.Context, *fsm.View, query) (T, error)) handler {
 	return jsonHandler(func(ctx context.Context, p *replica, r *http.Request) (none T, err error) {
 		v, err := p.view(ctx)
 		if err != nil {
 			return none, err
 		}
-		return f(v, queryOf(r))
+		return f(ctx, v, queryOf(r))
 	})
 }
 

@@ -55,7 +55,7 @@ func (s *backupService) backup(w http.ResponseWriter, r *http.Request) error {
 		v.Tokens, v.Grants = nil, nil
 	}
 	header := s.header(v)
-	header.Tokens, header.Grants, header.Access = tokens, grants, withAccess && tokens+grants > 0
+	header.Tokens, header.Grants, header.Access = tokens, grants, withAccess && (tokens > 0 || v.Grants != nil)
 	size, err := backup.Size(ctx, header, v.WriteBackup)
 	if err != nil {
 		return fmt.Errorf("compute backup size: %w", err)
@@ -112,7 +112,7 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 		if added, err = s.addedAccess(header, v); err != nil {
 			return api.Restored{}, err
 		}
-		if added.Tokens+added.Grants > 0 {
+		if added.Tokens+added.Grants > 0 || !v.Grants.Policy().IsZero() {
 			commit.Access, commit.By = true, requester(r, s.tls)
 		}
 	}

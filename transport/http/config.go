@@ -12,6 +12,7 @@ import (
 	"floe/routing/derive"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 )
@@ -150,6 +151,10 @@ type Config struct {
 	Program string
 	// TLS, if set, makes Serve use TLS. It must verify client certificates, because the server does not do so again.
 	TLS *tls.Config
+	// Certificates, if set, has the CAs that must keep vouching for the certificates of open connections.
+	Certificates *certs.Source
+	// Principals tells which certificates and clusters exist. If nil, only tokens and connected clients are known.
+	Principals Principals
 	// Log receives messages for operators. If nil, they are discarded.
 	Log hclog.Logger
 	// Audit receives a line for each request that is denied, and for each request that changes the cluster outside the

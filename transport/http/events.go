@@ -7,9 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 
-	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
@@ -208,17 +206,13 @@ func (s *eventService) subscribe(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer stream.Close()
 	s.streams.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) {
-		var following sync.WaitGroup
-		defer following.Wait()
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		defer s.open.add(r, stream, func() {
 			cancel(errDisconnected)
 			lines.beginShutdown()
 		})()
-		if patterns, ok := stream.(PatternStream); ok {
-			following.Go(func() { s.followGrant(ctx, r, patterns) })
-		}
+		defer s.streams.access.follow(r, stream, cancel)()
 		s.copyLines(ctx, r, lines, stream)
 	})
 	return nil
@@ -240,18 +234,6 @@ func (s *eventService) openStream(r *http.Request) (Stream, error) {
 		return nil, errorf(api.BadRequest, `the parameter "topic" is missing; for a pattern, give "match"`)
 	}
 	return nil, errNoEvents
-}
-
-// followGrant applies each change of the caller's grant to a stream, until ctx is done.
-func (s *eventService) followGrant(ctx context.Context, r *http.Request, stream PatternStream) {
-	for applied := permissionsIn(ctx); ctx.Err() == nil; {
-		changed := s.replica.Changed()
-		if who, err := s.streams.access.identify(r); err == nil && who.permissions != applied {
-			applied = who.permissions
-			stream.Limit(applied)
-		}
-		wake.On(ctx, changed)
-	}
 }
 
 // copyLines copies events to the client until it disconnects, the subscription fails or the server shuts down. On
@@ -278,12 +260,16 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 		if errors.Is(context.Cause(ctx), errDisconnected) {
 			err = errDisconnected
 		}
+		if lost, ok := context.Cause(ctx).(accessLost); ok {
+			err = lost.error
+			s.streams.access.report(r, err)
+		}
 		var p *access.Permissions
 		if err == nil {
 			p, err = s.streams.access.recheck(r)
 		}
 		if e := ev.Received; e != nil && e.Subject != "" && !p.AllowsSubject(access.Subscribe, []byte(e.Subject)) {
-			ev.Received = nil // followGrant has yet to apply the change
+			ev.Received = nil // the stream has yet to learn of the change
 		}
 		if err != nil {
 			_ = lines.write(api.Event{Error: wireError(err)}) // best effort: the client may be gone

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"time"
+	"strings"
 
 	"floe/fsm"
 	"floe/topics"
@@ -19,8 +19,10 @@ const maxListedLinks = 100
 
 // grantService lists, changes and explains grants.
 type grantService struct {
-	replica *replica
-	tls     bool
+	replica    *replica
+	tls        bool
+	principals Principals // may be nil
+	clients    Clients    // may be nil
 }
 
 func (s *grantService) list(v *fsm.View, _ query) ([]api.Grant, error) {
@@ -63,9 +65,16 @@ func (s *grantService) set(ctx context.Context, r *http.Request, req api.Grant) 
 	if err != nil {
 		return api.GrantChanged{}, errorf(api.BadRequest, "%v", err)
 	}
+	before := s.replica.View()
 	out, err := s.change(ctx, r, who, fsm.SetGrant{Grant: grant, By: requester(r, s.tls)})
-	out.Links = widerLinks(s.replica.View().Graph, alone.Of(who))
-	return out, err
+	if err != nil {
+		return out, err
+	}
+	v := s.replica.View()
+	out.Links = widerLinks(v.Graph, alone.Of(who))
+	out.Widens = widening(who, applying(before.Grants, who, ""), alone.Of(who))
+	out.Warnings = s.census(ctx, v).warnings(grant)
+	return out, nil
 }
 
 func (s *grantService) revoke(ctx context.Context, r *http.Request) (api.GrantChanged, error) {
@@ -73,7 +82,14 @@ func (s *grantService) revoke(ctx context.Context, r *http.Request) (api.GrantCh
 	if err != nil {
 		return api.GrantChanged{}, err
 	}
-	return s.change(ctx, r, who, fsm.DropGrant{Who: who})
+	before, err := s.replica.Read(ctx)
+	if err != nil {
+		return api.GrantChanged{}, err
+	}
+	out, err := s.change(ctx, r, who, fsm.DropGrant{Who: who})
+	role, _ := s.census(ctx, before).role(who)
+	out.Widens = widening(who, before.Grants.Of(who), applying(before.Grants.Without(who), who, role))
+	return out, err
 }
 
 // change proposes op, or only previews it, and lists the subscriptions that it removes.
@@ -118,56 +134,48 @@ func widerLinks(g *topics.Graph, p *access.Permissions) []api.Change {
 	return out
 }
 
-// roleFor is the role that each action needs.
-var roleFor = map[access.Action]fsm.Role{
-	access.Subscribe: fsm.RoleRead, access.Publish: fsm.RolePublish, access.Manage: fsm.RoleOperate,
-}
-
-// check explains whether a principal may perform an action on a topic.
-func (s *grantService) check(v *fsm.View, q query) (api.Decision, error) {
-	who, err := parsePrincipal(q.Get("who"))
-	if err != nil {
-		return api.Decision{}, err
-	}
-	action, topic := access.Action(q.Get("action")), q.Get("topic")
-	p, note := v.Grants.Of(who), ""
+// applying returns the permissions that apply to a principal, or to the clients in a range.
+func applying(t *access.Table, who string, role fsm.Role) *access.Permissions {
 	if within, err := netip.ParsePrefix(who); err == nil {
-		p = v.Grants.ForRange(within)
+		return t.ForRange(within)
 	}
-	switch name, isToken := access.TokenName(who); {
-	case isToken:
-		if reason, err := tokenDenial(v, name, action); reason != "" || err != nil {
-			return api.Decision{Reason: reason}, err
-		}
-	case access.IsCertificate(who):
-		note = fmt.Sprintf("; the certificate also needs the role %s", roleFor[action])
-	case access.IsCluster(who):
-		note = "; a cluster only publishes, over its links"
-	case s.tls || v.HasRights():
-		note = "; only over Ice and RMR, because HTTP and NATS need credentials"
-	}
-	if p == nil {
-		return api.Decision{Allowed: true, Reason: "no grant limits " + who + note}, nil
-	}
-	out := api.Decision{Grant: p.Grant().Who, Allowed: p.Allows(action, topic)}
-	out.Reason = fmt.Sprintf("%s lacks %s on %q", out.Grant, action, topic)
-	if out.Allowed {
-		out.Reason = fmt.Sprintf("%s has %s on %q%s", out.Grant, action, topic, note)
-	}
-	return out, nil
+	return t.For(access.Client{Name: who, Admin: role == fsm.RoleCluster})
 }
 
-// tokenDenial returns why a token cannot perform an action whatever its grant, or "".
-func tokenDenial(v *fsm.View, name string, action access.Action) (string, error) {
-	i := slices.IndexFunc(v.Tokens, func(t fsm.Token) bool { return t.Name == name && !t.Joins() })
+var grantActions = []access.Action{access.Publish, access.Subscribe, access.Manage}
+
+// widening describes what who gains when the permissions is replace those of a grant, was. It returns "" for no gain.
+func widening(who string, was, is *access.Permissions) string {
 	switch {
-	case i < 0:
-		return "", &fsm.Refusal{Kind: fsm.ErrNoToken, Name: name}
-	case v.Tokens[i].Ended(time.Now()):
-		return fmt.Sprintf("the token %s has expired", name), nil
-	case !v.Tokens[i].Role.Includes(roleFor[action]):
-		return fmt.Sprintf("%s needs the role %s, and token:%s has %s",
-			action, roleFor[action], name, v.Tokens[i].Role), nil
+	case was == nil || was.ByDefault():
+		return ""
+	case is == nil:
+		return who + " gains access to all topics, within its role; floe access grant " + who + " takes all access away"
 	}
-	return "", nil
+	var gains []string
+	for _, a := range grantActions {
+		for _, pattern := range new(is.Grant()).Patterns(a) {
+			if !was.Covers(a, pattern) {
+				gains = append(gains, fmt.Sprintf("%s on %s", a, pattern))
+			}
+		}
+	}
+	if len(gains) == 0 {
+		return ""
+	}
+	return who + " gains " + strings.Join(gains, ", ")
+}
+
+// linkAccess returns the principal of another cluster's links, and whether it is certain to lack publish on a topic.
+// Without a name in certificates, the cluster is a client at an unknown address.
+func linkAccess(v *fsm.View, certName, topic string) (principal string, denied bool) {
+	if certName != "" {
+		principal = access.Cluster(certName)
+	}
+	mayBeSender := func(g access.Grant) bool {
+		_, err := netip.ParsePrefix(g.Who)
+		return err == nil && v.Grants.Of(g.Who).Allows(access.Publish, topic)
+	}
+	denied = !v.Grants.For(access.Client{Name: principal}).Allows(access.Publish, topic)
+	return principal, denied && (principal != "" || !slices.ContainsFunc(v.Grants.Grants(), mayBeSender))
 }

@@ -44,6 +44,7 @@ func (s *importService) iceStormOnce(ctx context.Context, r *http.Request, req *
 	p := &importPlan{view: v, created: map[string]bool{}, result: api.Imported{Kept: []string{}, Applied: !req.Check}}
 	if v.Version >= fsm.Version5 {
 		p.owner = infoOf(r).client.Name
+		p.byAdmin = v.Version >= fsm.Version6 && infoOf(r).client.Admin
 	}
 	if err := p.compare(req); err != nil {
 		return api.Imported{}, err
@@ -128,6 +129,7 @@ type importPlan struct {
 	view    *fsm.View
 	created map[string]bool // topics that the plan creates
 	owner   string          // of the subscriptions
+	byAdmin bool            // the owner has the role cluster
 	ops     []fsm.Op
 	result  api.Imported
 }
@@ -185,7 +187,7 @@ func (p *importPlan) receiver(r *api.ImportReceiver, seen map[string]bool) error
 		return p.link(r, &proxy)
 	}
 	sub := topics.Subscription{Identity: topics.Identity(proxy.Identity), Proxy: r.Proxy,
-		QoS: qosSettings(r.QoS), Owner: p.owner}
+		QoS: qosSettings(r.QoS), Owner: p.owner, ByAdmin: p.byAdmin}
 	p.ops = append(p.ops, fsm.Subscribe{Topic: r.Topic, Subscription: sub})
 	return nil
 }

@@ -81,8 +81,10 @@ func (s *incomingService) links(ctx context.Context, v *fsm.View, to *topics.Top
 		}
 		for _, l := range a.Links {
 			from, target := name+"/"+l.From, v.Graph.ByID(l.To)
-			if target != nil && (to == nil || l.To == to.ID) && permissionsIn(ctx).Allows(access.See, from) {
-				out = append(out, api.IncomingLink{From: from, To: target.Name, Cost: l.Cost, Cluster: name})
+			if target != nil && (to == nil || l.To == to.ID) && permissionsIn(ctx).AllowsRemote(access.See, from) {
+				link := api.IncomingLink{From: from, To: target.Name, Cost: l.Cost, Cluster: name}
+				link.Principal, link.Denied = linkAccess(v, a.Name, target.Name)
+				out = append(out, link)
 			}
 		}
 	}

@@ -44,8 +44,7 @@ func newMetrics(extra []prometheus.Collector, callers *accessControl,
 			return
 		}
 		setWriteTimeout(w, bodyTimeout)
-		who, _ := callers.identify(r) // the endpoint is public, so invalid credentials count as none
-		promhttp.HandlerFor(visibleMetrics{registry, who.permissions}, options).ServeHTTP(w, r)
+		promhttp.HandlerFor(visibleMetrics{registry, callers.publicPermissions(r)}, options).ServeHTTP(w, r)
 	})
 }
 

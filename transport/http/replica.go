@@ -22,7 +22,8 @@ const (
 // state, so a handler that calls it must apply the grant itself.
 type replica struct {
 	Group
-	node localNode
+	node    localNode
+	visible fsm.TopicCounter
 }
 
 // localNode is the part of [Nodes] that describes this node.

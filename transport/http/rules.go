@@ -3,6 +3,7 @@ package http
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"floe/topics"
 	"floe/topics/access"
@@ -34,9 +35,11 @@ func needs(a access.Action, parameter string) rule {
 	}
 }
 
-// check applies the rule. A missing rule, like an empty grant, denies everything.
+// check applies the rule. A missing rule, like an empty grant, denies everything. The access default leaves the
+// reduced status and the members open, since they name no topic.
 func (f rule) check(p *access.Permissions, r *http.Request) error {
-	if p == nil {
+	aboutNodes := r.Pattern == "GET /v1/status" || r.Pattern == "GET /v1/members"
+	if p == nil || p.ByDefault() && aboutNodes {
 		return nil
 	}
 	if f == nil {
@@ -55,8 +58,8 @@ func permissionsIn(ctx context.Context) *access.Permissions {
 
 // remoteTopic looks up a topic of another cluster. A caller learns whether it exists only if it may link to it.
 func remoteTopic(ctx context.Context, clusters Clusters, cluster, topic string) (topics.Remote, error) {
-	if err := permissionsIn(ctx).Check(access.Publish, cluster+"/"+topic); err != nil {
-		return topics.Remote{}, err
+	if p, name := permissionsIn(ctx), cluster+"/"+topic; !p.AllowsRemote(access.Publish, name) {
+		return topics.Remote{}, p.Deny(access.Publish, name)
 	}
 	return clusters.Topic(ctx, cluster, topic)
 }
@@ -76,7 +79,7 @@ func (s *memberService) visibleStatus(ctx context.Context, r *http.Request) (api
 		ClusterID: st.ClusterID, Node: st.Node, Leader: st.Leader, Term: st.Term, AppliedIndex: st.AppliedIndex,
 		Members: st.Members, Problems: hideProblems(st.Problems), Role: st.Role, CommitIndex: st.CommitIndex,
 		ContactAge: st.ContactAge, Version: st.Version, ClusterVersion: st.ClusterVersion, Instance: st.Instance,
-		Topics: s.replica.View().VisibleTo(p).Graph.Len(), Listeners: st.Listeners, UptimeSeconds: st.UptimeSeconds,
+		Topics: s.replica.visible.Count(s.replica.View(), p), Listeners: st.Listeners, UptimeSeconds: st.UptimeSeconds,
 		Warnings: []string{},
 	}
 	for _, n := range st.Nodes {
@@ -109,7 +112,7 @@ func visibleTraffic(p *access.Permissions, all NodeTraffic) (out NodeTraffic) {
 		links := t.Links
 		t.Links = nil
 		for _, l := range links {
-			if p.Allows(access.See, l.To) {
+			if p.Allows(access.See, l.To) || strings.HasPrefix(l.Remote, remoteFloe) && p.AllowsRemote(access.See, l.To) {
 				t.Links = append(t.Links, l)
 			}
 		}

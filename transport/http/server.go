@@ -28,6 +28,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/transport/http/api"
+	"floe/transport/internal/auth"
 	"floe/transport/internal/httpguard"
 	"floe/transport/internal/listen"
 )
@@ -59,9 +60,10 @@ type Server struct {
 func New(config Config) *Server {
 	log := cmp.Or(config.Log, hclog.NewNullLogger())
 	stopping, stopStreams := context.WithCancel(context.Background())
+	authorizer := &auth.Authorizer{Group: config.Group, Certificates: config.Certificates, TLS: config.TLS != nil}
 	rt := &router{
 		replica:  &replica{Group: config.Group, node: config.Nodes},
-		access:   &accessControl{group: config.Group, tls: config.TLS != nil, denied: config.Denied},
+		access:   &accessControl{authorizer, config.Denied},
 		failures: newErrorCounter(log),
 		audit:    cmp.Or(config.Audit, log),
 		hosts:    config.Hosts,

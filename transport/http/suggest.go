@@ -29,7 +29,7 @@ func suggestNames(group Group, p *access.Permissions, err error) error {
 		fallthrough
 	case topics.ErrNoTopic:
 		all := names(v.Graph.All(), func(t *topics.Topic) string { return t.Name })
-		known = routing.NearCandidates(refusal.Name, v.Graph.Len(), all,
+		known = routing.NearCandidates(refusal.Name, group.View().Graph.Len(), all,
 			func(name string) bool { return v.Graph.Topic(name) != nil })
 	case fsm.ErrNoCluster:
 		known = names(slices.Values(v.Clusters), func(p fsm.Peer) string { return p.Name })

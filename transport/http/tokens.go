@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
+	"errors"
 	"net/http"
 	"time"
 
@@ -45,6 +46,9 @@ func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToke
 		op.Grant = new(grantOf(access.Token(t.Name), *req.Grant))
 	}
 	if _, err := s.replica.propose(ctx, r, op); err != nil {
+		if refusal, ok := errors.AsType[*fsm.Refusal](err); ok && refusal.Kind == fsm.ErrToken {
+			err = errorf(api.BadRequest, "cannot add the token %q: %s", refusal.Name, refusal.Detail)
+		}
 		return api.Token{}, err
 	}
 	value := tokenValue(t)

@@ -21,13 +21,13 @@ type topicService struct {
 // list returns a single topic, or the topics sorted by name with optional paging.
 func (s *topicService) list(v *fsm.View, q query) (any, error) {
 	if q.Has("name") {
-		t := v.Graph.Topic(q.Get("name"))
-		if t == nil {
+		t := &topics.Topic{ID: v.Graph.ID(q.Get("name")), Name: q.Get("name")} // without reading its links
+		if t.ID == 0 {
 			return nil, noTopic(q.Get("name"))
 		}
 		return topicValue(v, t), nil
 	}
-	limit := q.count("limit", v.Graph.Len())
+	limit := q.count("limit", topics.MaxTopics)
 	rest := v.Graph.All()
 	if q.Has("after") {
 		rest = v.Graph.After(q.Get("after"))

@@ -67,11 +67,19 @@ func (s *traceService) traceTopic(ctx context.Context, r *http.Request) (api.Top
 	for _, hop := range v.Graph.Plan(t.ID).Hops {
 		trace.hop(t, hop)
 	}
-	if len(trace.out.Receivers)+len(trace.out.Native) == 0 {
+	if s.hasHiddenLinks(ctx, t.ID) {
+		trace.why("%s has links to targets that your grant hides, where the event may have receivers", script.QuoteTopic(name))
+	} else if len(trace.out.Receivers)+len(trace.out.Native) == 0 {
 		trace.why("the event has no receivers")
 	}
 	trace.incoming(t, s.incoming.links(ctx, v, t))
 	return trace.out, nil
+}
+
+func (s *traceService) hasHiddenLinks(ctx context.Context, id topics.ID) bool {
+	all := s.replica.View()
+	t := all.Graph.ByID(id)
+	return t != nil && len(all.VisibleLinks(permissionsIn(ctx), t)) < len(t.Links)
 }
 
 // eventCost returns the event cost that the query gives, and its costNote.
@@ -153,6 +161,10 @@ func (t *topicTrace) incoming(to *topics.Topic, links []api.IncomingLink) {
 	behind := sourcesBehind(t.view.Graph, to)
 	for _, l := range links[:min(len(links), maxIncomingLines)] {
 		link := api.TraceLink{To: l.To, Cost: l.Cost, Passes: topics.Passes(l.Cost, t.out.Cost)}
+		if l.Denied && link.Passes {
+			t.why("%s -> %s: dropped, %s lacks publish on it", l.From, name, cmp.Or(l.Principal, "the sender"))
+			continue
+		}
 		t.why("%s", linkText(targetText(l.From, l.Cluster), link, t.out.Cost))
 		if l.Cluster == "" {
 			t.secondHops(len(behind[l.From]), func(i int) string {

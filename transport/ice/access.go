@@ -163,8 +163,8 @@ func (f *Face) allow(r *server.Request, s server.Servant) error {
 
 // caller identifies the client of r in audit logs and error messages.
 func caller(r *server.Request) string {
-	if name, shown := r.Certificate(); shown {
-		return r.Peer() + " cert:" + strings.ReplaceAll(name, " ", "-")
+	if who := r.Access().Current().Client.Name; who != "" {
+		return r.Peer() + " " + who
 	}
 	return r.Peer()
 }

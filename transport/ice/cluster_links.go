@@ -51,7 +51,7 @@ func (o clusterLinks) Locate(id proto.Identity) server.Servant {
 	if t == nil || t.ID() != known.ID {
 		return nil
 	}
-	return linkServant{linkType.Bind(&linkObject{face: o.face, topic: t}), known.Name, o.sender}
+	return linkServant{linkType.Bind(&linkObject{face: o.face, topic: t}), known.Name}
 }
 
 // Refresh implements [server.Objects].

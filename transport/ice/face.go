@@ -30,9 +30,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
+	"floe/transport/internal/auth"
 )
 
 // Config configures a [Face]. Group, Hub, Node and Endpoints are required.
@@ -66,6 +68,8 @@ type Config struct {
 	Live func(id string) bool
 	// Access restricts operations to certain clients. The zero value allows everything.
 	Access Access
+	// Certificates, if set, has the CAs that must keep vouching for the certificates of open connections.
+	Certificates *certs.Source
 	// Denied, if set, is told of each request that a grant denies.
 	Denied func(peer string, denial error)
 	// Adapter configures registration at an IceGrid registry.
@@ -126,6 +130,7 @@ func New(config Config) (*Face, error) {
 	f.topicType = newTopicType()
 	config.Server.Objects, config.Server.Log = f, f.log
 	config.Server.Allow = f.authorize
+	config.Server.Authorizer = &auth.Authorizer{Group: config.Group, Certificates: config.Certificates, Optional: true}
 	config.Server.NewSession = func() server.Session { return new(delivery.Burst) }
 	f.servers[RoleAll] = server.New(config.Server)
 	f.servers[RoleManager] = f.newRoleServer(config.Server, RoleManager, &config.Manager)

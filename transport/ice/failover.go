@@ -32,7 +32,7 @@ func (f *Face) impaired() error {
 // next events.
 func (f *Face) change(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
 	v := f.group.View()
-	if err := f.denied(r, v.Permits(permissions(v, r), op)); err != nil {
+	if err := f.denied(r, v.Permits(permissions(r), op)); err != nil {
 		return fsm.Result{}, err
 	}
 	reason := f.impaired()

@@ -1,10 +1,13 @@
 package ice
 
 import (
+	"cmp"
+	"context"
+	"reflect"
+
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
-	"floe/transport/certs"
 	"floe/transport/ice/server"
 )
 
@@ -32,30 +35,30 @@ var sharedOperations = map[string]bool{
 	"findObjectById": true, "findAdapterById": true, "getRegistry": true, "nodes": true, "query": true,
 }
 
-// clientOf returns what grants know about the sender of r.
-func clientOf(r *server.Request) access.Client {
-	if name, shown := r.Certificate(); shown {
-		return access.Client{Name: access.Certificate(name)}
+// permissions returns the permissions of r's client, or nil if nothing limits it.
+func permissions(r *server.Request) *access.Permissions { return r.Access().Current().Permissions }
+
+// ownedBy returns s with r's client as its owner, as far as the cluster version records that.
+func ownedBy(v *fsm.View, r *server.Request, s topics.Subscription) (topics.Subscription, error) {
+	d := r.Access().Current()
+	if v.Version >= fsm.Version5 {
+		s.Owner = d.Client.String()
 	}
-	return access.Client{Addr: r.From()}
+	if v.Version >= fsm.Version6 && d.Certificate != nil {
+		s.Credentials, s.ByAdmin = []topics.Credential{d.Certificate.Credential}, d.Client.Admin
+	}
+	return s, d.Err
 }
 
-// permissions returns the permissions of r's client, or nil if no grant limits it.
-func permissions(v *fsm.View, r *server.Request) *access.Permissions {
-	if v.Grants == nil {
+// renew moves an existing subscription to the certificate with which its owner subscribes again.
+func (f *Face) renew(ctx context.Context, r *server.Request, op fsm.Subscribe) error {
+	again := op.Subscription
+	s := f.group.View().Graph.FindSubscription(op.Topic, again.Identity)
+	if s == nil || len(again.Credentials) == 0 || reflect.DeepEqual(s.Credentials, again.Credentials) {
 		return nil
 	}
-	client := clientOf(r)
-	p := v.Grants.For(client)
-	if r.Leaf() == nil || p == nil && v.Grants.For(access.Client{Addr: r.From()}) == nil {
-		return p
-	}
-	// Ice ignores roles while anyone may call it. Here the certificate makes a difference, and so does its role.
-	name, err := certs.NameOf(r.Leaf())
-	if role := name.Rights(); err == nil && !role.Includes(fsm.RoleOperate) {
-		return p.WithinRole(client.Name, string(role), role.Includes(fsm.RolePublish))
-	}
-	return p
+	_, err := f.group.Propose(ctx, fsm.Resubscribe(op), "ice "+caller(r))
+	return err
 }
 
 // authorize implements server.Config.Allow: both the node's rules and the cluster's grants must permit r.
@@ -65,29 +68,15 @@ func (f *Face) authorize(r *server.Request, s server.Servant) error {
 			return err
 		}
 	}
-	v := f.group.View()
-	if v.Grants == nil {
-		return nil
+	if p, ok := s.(*publisher); ok { // it runs inline, on the connection's goroutine
+		return f.denied(r, r.Access().CheckPublish(p.name))
 	}
-	if p, ok := s.(*publisher); ok {
-		// A publisher belongs to one connection or datagram socket and runs inline, so it can keep its last decision.
-		if from := r.From(); p.grants != v.Grants || p.from != from {
-			p.grants, p.from, p.denial = v.Grants, from, permissions(v, r).Check(access.Publish, p.name)
-		}
-		if p.denial == nil {
-			return nil
-		}
-		return f.denied(r, p.denial)
-	}
-	return f.denied(r, checkGrant(v, r, s))
+	d := r.Access().Current()
+	return f.denied(r, cmp.Or(d.Err, checkGrant(d.Permissions, r, s)))
 }
 
-// checkGrant returns an *access.Denial unless the grants let r's client call a servant other than a publisher.
-func checkGrant(v *fsm.View, r *server.Request, s server.Servant) error {
-	p := permissions(v, r)
-	if link, ok := s.(linkServant); ok && link.sender != "" {
-		p = v.Grants.Of(access.Cluster(link.sender))
-	}
+// checkGrant returns an *access.Denial unless p lets r's client call a servant other than a publisher.
+func checkGrant(p *access.Permissions, r *server.Request, s server.Servant) error {
 	if p == nil {
 		return nil
 	}
@@ -124,7 +113,7 @@ func topicOf(s server.Servant) (name string, ok bool) {
 
 // check returns the exception for r's client unless it may perform the action on the topic.
 func (f *Face) check(r *server.Request, a access.Action, topic string) error {
-	return f.denied(r, permissions(f.group.View(), r).Check(a, topic))
+	return f.denied(r, permissions(r).Check(a, topic))
 }
 
 // denied reports a denial and converts it to an exception. It returns nil for nil.
@@ -140,5 +129,5 @@ func (f *Face) denied(r *server.Request, denial error) error {
 
 // visibleLinks returns the links of the topic that r's client may see.
 func (t *topic) visibleLinks(r *server.Request) []topics.Link {
-	return t.view.VisibleLinks(permissions(t.view, r), t.Topic)
+	return t.view.VisibleLinks(permissions(r), t.Topic)
 }

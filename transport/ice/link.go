@@ -55,7 +55,7 @@ func (t *topic) checkTarget(r *server.Request, target *proto.Proxy) error {
 	if t.face.ours(t.view, target) {
 		op.To, op.Remote = topics.TopicName(op.Remote.Identity), nil
 	}
-	return t.face.denied(r, t.view.Permits(permissions(t.view, r), op))
+	return t.face.denied(r, t.view.Permits(permissions(r), op))
 }
 
 func isMissing(err error, name string) bool {

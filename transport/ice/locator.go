@@ -80,7 +80,7 @@ func (f *Face) findObjectByID(ctx context.Context, c *server.Call) error {
 	}
 	s := f.locateFresh(ctx, id)
 	topic, ofTopic := topicOf(s)
-	if s == nil || ofTopic && !permissions(f.group.View(), c.Request).Allows(access.See, topic) {
+	if s == nil || ofTopic && !permissions(c.Request).Allows(access.See, topic) {
 		return &proto.UserException{TypeID: typeObjectNotFound}
 	}
 	p := proto.NewProxy(id, f.endpointsFor(id, s)...)

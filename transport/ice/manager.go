@@ -92,7 +92,7 @@ func (f *Face) retrieveAll(_ context.Context, c *server.Call) error {
 	}
 	v := f.group.View()
 	p := f.topicProxy(v, "")
-	v = v.VisibleTo(permissions(v, c.Request))
+	v = v.VisibleTo(permissions(c.Request))
 	endpoints, overhead := p.Endpoints, resultOverhead+v.Graph.Len()*len(p.AdapterID)
 	n := maxEndpoints(v, endpoints, min(f.sizeMax, proto.DefaultMaxSize)-overhead, c.In.Encoding())
 	if n < 0 {

@@ -95,7 +95,7 @@ func (f *Face) locatePublisher(name string) server.Servant {
 
 func (f *Face) locateLink(name string) server.Servant {
 	if t := f.hub.Topic(name); t != nil {
-		return linkServant{linkType.Bind(&linkObject{face: f, topic: t}), name, ""}
+		return linkServant{linkType.Bind(&linkObject{face: f, topic: t}), name}
 	}
 	return nil
 }

@@ -2,10 +2,8 @@ package ice
 
 import (
 	"context"
-	"net/netip"
 
 	"floe/topics"
-	"floe/topics/access"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
@@ -15,11 +13,6 @@ import (
 type publisher struct {
 	topic Topic
 	name  string
-
-	// denial is the last decision of Face.authorize, under grants and for the address from.
-	grants *access.Table
-	from   netip.Addr
-	denial error
 }
 
 // Inline returns true, because publishing never blocks.

@@ -118,8 +118,7 @@ func (f *Face) upgrading() bool {
 // linkServant marks the servant of a link object.
 type linkServant struct {
 	server.Servant
-	topic  string
-	sender string // the cluster at the other end of an encrypted link, or "" on an Ice listener
+	topic string
 }
 
 // topicServant marks the servant of a topic.

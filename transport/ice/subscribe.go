@@ -1,7 +1,9 @@
 package ice
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -29,12 +31,16 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 		}
 	}
 	sub := topics.Subscription{Identity: id, Proxy: marshal(&subscriber), QoS: settings(qos)}
-	if t.view.Version >= fsm.Version5 {
-		sub.Owner = clientOf(c.Request).String()
+	if sub, err = ownedBy(t.view, c.Request, sub); err != nil {
+		return err
 	}
 	op := fsm.Subscribe{Topic: t.Name, Subscription: sub}
-	if _, err := t.face.propose(ctx, c.Request, op); err != nil {
-		return err
+	_, err = t.face.change(ctx, c.Request, op)
+	if errors.Is(err, topics.ErrSubscribed) {
+		err = cmp.Or(t.face.renew(ctx, c.Request, op), err)
+	}
+	if err != nil {
+		return wireError(c.Request, err)
 	}
 	return returnProxy(c, t.face.privateProxy(t.face.group.View(), t.Name, id))
 }

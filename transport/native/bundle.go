@@ -76,8 +76,8 @@ type Delivery struct {
 	Subject []byte
 	msgs    []byte
 	read    int
-	// requests, if set, records the reply subjects, which the client may then answer.
-	requests *recent
+	// guard, if set, gives reply subjects the form on which the client may answer.
+	guard *guard
 }
 
 // Next decodes the next message into m, and reports whether there was one.
@@ -94,8 +94,8 @@ func (d *Delivery) Next(m *Msg) bool {
 	end := data + int(size)
 	m.Reply, m.Data, m.Header = b[msgHead:data], b[data:end], int(header)
 	d.read += end
-	if data > msgHead && d.requests != nil {
-		d.requests.add(m.Reply)
+	if data > msgHead && d.guard != nil {
+		m.Reply = d.guard.answerable(m.Reply)
 	}
 	return true
 }

@@ -21,11 +21,10 @@ type Client struct {
 	// NoEcho prevents the client from receiving its own messages.
 	NoEcho bool
 
-	native     *Native
-	writer     Writer
-	queue      *queue
-	guard      atomic.Pointer[guard] // nil unless a grant limits the client
-	hasDormant atomic.Bool
+	native *Native
+	writer Writer
+	queue  *queue
+	guard  atomic.Pointer[guard] // nil until a grant limits the client
 	// toldOfLosses is set, before the first subscription, if the client's protocol can report gaps.
 	toldOfLosses bool
 
@@ -35,16 +34,12 @@ type Client struct {
 	// subscription. Both become 0 once all nodes are known to have acknowledged them.
 	unsettled, subscribed uint64
 	unannounced           bool // the inlets have not been woken to send that change
-	// permitted is the last subject on which the guard permittedBy let the client publish.
-	permitted   []byte
-	permittedBy *guard
 
 	// Guarded by native.mu.
 	subs    map[string]*subscription
 	load    int // see subscription.load
 	held    int // bytes of its waiters
 	leaving bool
-	dormant map[string]map[*subscription]struct{} // by inbox; see routesOf
 
 	// Guarded by queue.mu.
 	slots slots
@@ -79,7 +74,7 @@ func (c *Client) Close() {
 // put queues bundle, which encodes msgs, for s. If s reaches its message limit, only the first messages are queued. It
 // returns the number queued.
 func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Event, now int64) int {
-	if g := c.guard.Load(); g != nil && !g.receives(r.subject) {
+	if g := c.guard.Load(); g != nil && !s.private && !g.receives(r.subject) {
 		return 0
 	}
 	if s.parent != nil {
@@ -130,11 +125,12 @@ func (c *Client) Take(dst []Delivery, mark uint64) []Delivery {
 		d := Delivery{ID: c.slots.ids[tag>>topicBits], Subject: e.subject, msgs: msgs}
 		size += len(ev.Tail)
 		if g := c.guard.Load(); g != nil {
-			if !g.receives(d.Subject) { // it was queued under an earlier grant
+			var permitted bool
+			if d.Subject, permitted = g.open(d.Subject); !permitted { // it was queued under an earlier grant
 				c.writer.Wake() // an empty result must not stop the writer
 				continue
 			}
-			d.requests = g.received
+			d.guard = g
 		}
 		dst = append(dst, d)
 	}

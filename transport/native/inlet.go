@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -32,6 +33,9 @@ type inlet struct {
 	// unsentPauses holds the pauses, in microseconds, that the other node has yet to be asked for.
 	unsentPauses map[pattern]int
 	paused       wake.Signal
+	// lost is why the stream last failed. It has been failing since lostSince, although the node was alive.
+	lost      error
+	lostSince time.Time
 }
 
 // Run keeps a stream open to every other node while there are subscribers. When ctx is done, it closes the streams and
@@ -72,9 +76,7 @@ func (n *Native) addInlets() {
 			continue
 		}
 		in := &inlet{node: m.ID, retry: wake.NewSignal(), paused: wake.NewSignal()}
-		if g, ok := n.config.Group.(interface{ Alive(node string) bool }); ok {
-			in.failing = !g.Alive(m.ID)
-		}
+		in.failing = !n.alive(m.ID)
 		n.inlets[m.ID] = in
 		n.notifyChanged()
 	}
@@ -167,8 +169,37 @@ func (n *Native) streamLost(in *inlet, err error) {
 	} else {
 		n.log.Debug("no event stream from another node", "node", in.node, "error", err)
 	}
+	if in.lost == nil || in.acked > 0 {
+		in.lostSince = time.Now()
+	}
+	if in.lost = err; !n.alive(in.node) {
+		in.lost = nil
+	}
 	in.acked, in.failing, in.unsentPatterns, in.unsentPauses = 0, true, nil, nil
 	n.stopWaiting()
+}
+
+// alive reports whether gossip, if there is any, finds a node alive.
+func (n *Native) alive(node string) bool {
+	g, ok := n.config.Group.(interface{ Alive(node string) bool })
+	return !ok || g.Alive(node)
+}
+
+// reportAfter is how long the stream from a live node must fail to count as a problem.
+const reportAfter = 5 * time.Second
+
+// Problems names the live nodes whose events do not reach this node's subscribers.
+func (n *Native) Problems() (problems []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, in := range n.inlets {
+		if in.acked == 0 && in.lost != nil && time.Since(in.lostSince) >= reportAfter && n.alive(in.node) {
+			problems = append(problems, fmt.Sprintf("events published on node %s do not reach the NATS and HTTP subscribers of node %s: %v",
+				in.node, n.config.Node, in.lost))
+		}
+	}
+	slices.Sort(problems)
+	return problems
 }
 
 // receive opens one stream and reads events until it closes.

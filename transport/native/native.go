@@ -77,11 +77,13 @@ type Config struct {
 // Native serves the connection-scoped subscribers and publishers of one node. It implements delivery.Tap: events reach
 // subscribers and other nodes through Push. It is safe for concurrent use.
 type Native struct {
-	config Config
-	log    hclog.Logger
-	wants  atomic.Pointer[interest]
-	budget *delivery.Budget
-	counts counts
+	config    Config
+	log       hclog.Logger
+	wants     atomic.Pointer[interest]
+	budget    *delivery.Budget
+	counts    counts
+	unclaimed atomic.Uint64 // see UnclaimedReplies
+	signer    *signer
 	// subjects indexes the subscriptions by subject, both local and remote.
 	subjects subject.Index[*subscription]
 	bundles  atomic.Pointer[bundleLimit]
@@ -133,7 +135,7 @@ func New(config Config) *Native {
 		config: config, log: config.Log, closed: map[topics.ID]delivery.Counts{},
 		local: map[*Subscriber]struct{}{}, outlets: map[*outlet]struct{}{}, inlets: map[string]*inlet{},
 		clients: map[*Client]struct{}{}, groups: map[pattern]*subscription{},
-		changed: make(chan struct{}), resumed: make(chan struct{}),
+		changed: make(chan struct{}), resumed: make(chan struct{}), signer: newSigner(),
 	}
 	if n.log == nil {
 		n.log = hclog.NewNullLogger()

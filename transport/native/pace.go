@@ -99,7 +99,9 @@ func (r *router) requestPause(pause time.Duration) {
 		in.unsentPauses = map[pattern]int{}
 	}
 	for _, s := range r.matches {
-		in.unsentPauses[pattern{s.Pattern, s.group}] = int(pause.Microseconds())
+		for p := range s.announced {
+			in.unsentPauses[p] = int(pause.Microseconds())
+		}
 	}
 	n.mu.Unlock()
 	clear(r.matches)

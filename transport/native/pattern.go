@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"maps"
 	"sync"
 
@@ -52,7 +53,9 @@ func (n *Native) allPatterns() map[pattern]int {
 		for c := range n.clients {
 			for _, s := range c.subs {
 				for _, route := range s.routes {
-					n.patterns[pattern{route.Pattern, route.group}]++
+					for p := range route.announced {
+						n.patterns[p]++
+					}
 				}
 			}
 		}
@@ -64,7 +67,7 @@ func (n *Native) allPatterns() map[pattern]int {
 func writePatterns(s Stream, kind byte, counts map[pattern]int) error {
 	var b []byte
 	left := len(counts)
-	for p, count := range counts {
+	for p, count := range removalsLast(counts) {
 		b = binary.BigEndian.AppendUint16(b, uint16(len(p.subject)))
 		b = binary.BigEndian.AppendUint16(b, uint16(len(p.group)))
 		b = binary.BigEndian.AppendUint32(b, uint32(count))
@@ -80,13 +83,26 @@ func writePatterns(s Stream, kind byte, counts map[pattern]int) error {
 	return nil
 }
 
+// removalsLast orders changes so that a pattern that replaces another leaves no gap.
+func removalsLast(counts map[pattern]int) iter.Seq2[pattern, int] {
+	return func(yield func(pattern, int) bool) {
+		for _, removal := range []bool{false, true} {
+			for p, count := range counts {
+				if (count == 0) == removal && !yield(p, count) {
+					return
+				}
+			}
+		}
+	}
+}
+
 var errPattern = fmt.Errorf("%w: invalid pattern", errFrame)
 
 // applyPatterns applies a framePatterns body from the outlet's node.
 func (n *Native) applyPatterns(o *outlet, b []byte) error {
 	return readPatterns(b, func(p pattern, count int64) error {
-		// New patterns may arrive before the removal of those that they replace.
-		if len(o.patterns) > 2*maxNodeSubscriptions {
+		// New patterns may arrive before the removal of those that they replace, and each may have a private route.
+		if len(o.patterns) > 4*maxNodeSubscriptions {
 			return errPattern
 		}
 		n.setPattern(o, p, count)

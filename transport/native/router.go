@@ -89,6 +89,8 @@ func (r *router) commit() {
 	if len(r.msgs) == 0 {
 		return
 	}
+	earlier := r.reached
+	r.reached = false
 	switch {
 	case !r.match():
 	case len(r.msgs) == 1 || !r.overlap():
@@ -99,6 +101,10 @@ func (r *router) commit() {
 			r.offer(r.msgs[i : i+1])
 		}
 	}
+	if !r.reached && isAnyInbox(r.subject) {
+		r.native.unclaimed.Add(uint64(len(r.msgs)))
+	}
+	r.reached = r.reached || earlier
 	if pause := r.pacer.after(r.size); pause > 0 && r.inlet != nil {
 		r.requestPause(pause)
 	} else if pause > 0 {

@@ -3,6 +3,7 @@ package native
 import (
 	"errors"
 	"math"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -42,6 +43,10 @@ type subscription struct {
 	// Guarded by Native.mu.
 	routes []*subscription
 	parent *subscription
+	// parts, if set, are the parts of the pattern that the client's grant permits. Guarded by Native.mu.
+	parts []string
+	// private is set for the route on which a subscription receives its principal's private replies.
+	private bool
 
 	id       string
 	position int // in members.list, if it has a group; guarded by Native.mu
@@ -158,11 +163,20 @@ func (c *Client) setLimit(s *subscription, limit uint64) (ended bool) {
 	return ended
 }
 
-// register makes a subscription receive messages, on all nodes. native.mu must be held.
+// register makes a subscription receive messages, on all nodes. It replaces earlier routes without a gap.
+// native.mu must be held.
 func (c *Client) register(s *subscription) {
+	old := s.routes
 	s.routes = c.routesOf(s)
 	for _, route := range s.routes {
-		c.native.index(route)
+		if !slices.Contains(old, route) {
+			c.native.index(route)
+		}
+	}
+	for _, route := range old {
+		if !slices.Contains(s.routes, route) {
+			c.native.unindex(route)
+		}
 	}
 	c.count(s, 1)
 }
@@ -177,14 +191,17 @@ func (c *Client) unregister(s *subscription) {
 
 // count records that a subscription was added (1) or removed (-1). native.mu must be held.
 func (c *Client) count(s *subscription, change int) {
-	load := change * s.load() * max(1, len(s.routes))
+	entries := len(s.routes)
+	if s.hasPrivateRoute() { // it is free, so that a grant does not lower the limit
+		entries--
+	}
+	load := change * s.load() * max(1, entries, len(s.parts))
 	c.load += load
 	c.native.load += load
 	for _, route := range s.routes {
-		c.native.changePattern(pattern{route.Pattern, route.group}, change)
-	}
-	if len(s.routes) == 0 {
-		c.setDormant(s, change > 0)
+		for p := range route.announced {
+			c.native.changePattern(p, change)
+		}
 	}
 }
 

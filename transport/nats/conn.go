@@ -1,7 +1,7 @@
 package nats
 
 import (
-	"crypto/x509"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"floe/topics/access"
 	"floe/transport/clients"
+	"floe/transport/internal/auth"
 	"floe/transport/internal/readbuf"
 	"floe/transport/internal/tcpinfo"
 	"floe/transport/native"
@@ -35,41 +35,42 @@ const (
 type conn struct {
 	confirmation // used only by the reader
 
-	server      *Server
-	id          uint64
-	tcp         net.Conn // the raw socket, without TLS
-	certificate *x509.Certificate
-	client      *native.Client
-	out         output
-	written     chan struct{} // closed once out has stopped writing
-	settled     func()        // out.releaseLine, bound once so that a PING does not allocate
+	server  *Server
+	id      uint64
+	tcp     net.Conn             // the raw socket, without TLS
+	secure  *tls.ConnectionState // nil unless the client presented a certificate
+	client  *native.Client
+	out     output
+	written chan struct{} // closed once out has stopped writing
+	settled func()        // out.releaseLine, bound once so that a PING does not allocate
 
 	// Used only by the reading goroutine.
 	in        io.Reader
 	options   options
 	connected bool
+	unwatch   func() // ends the watch of access
 	replied   bool   // the current read has queued replies in out
 	accepted  uint64 // messages that the client has published
 
 	published  atomic.Uint64 // the value of accepted at the last flush
 	mayPublish atomic.Bool
-	grants     atomic.Pointer[access.Table] // those that were last applied
-	failed     atomic.Bool                  // set after a fatal error; further input is discarded
+	applied    atomic.Pointer[auth.Decision]
+	failed     atomic.Bool // set after a fatal error; further input is discarded
 	pings      atomic.Int32
 
 	mu       sync.Mutex
 	about    clients.Info
 	admitted bool
-	token    string
-	updates  bool   // the client accepts asynchronous INFO updates
-	info     string // the last INFO line sent
+	access   *auth.Session // set by the reader, which may read it without mu
+	updates  bool          // the client accepts asynchronous INFO updates
+	info     string        // the last INFO line sent
 	ended    bool
 	// The ping timer also limits the wait for credentials.
-	ping, expiry, closer, lingering *time.Timer
+	ping, closer, lingering *time.Timer
 }
 
 func newConn(s *Server, id uint64, tcp, nc net.Conn, name string) *conn {
-	c := &conn{server: s, id: id, tcp: tcp, options: defaultOptions, written: make(chan struct{})}
+	c := &conn{server: s, id: id, tcp: tcp, options: defaultOptions, written: make(chan struct{}), unwatch: func() {}}
 	c.about = clients.Info{Address: tcp.RemoteAddr().String(), Since: time.Now()}
 	c.client = s.config.Native.Connect(name, &c.out)
 	c.in = nc
@@ -95,10 +96,11 @@ func (c *conn) serve() {
 	c.read()
 	c.finish("", linger)
 	<-c.written
+	c.unwatch()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ended = true
-	for _, timer := range []**time.Timer{&c.ping, &c.expiry, &c.closer, &c.lingering} {
+	for _, timer := range []**time.Timer{&c.ping, &c.closer, &c.lingering} {
 		c.schedule(timer, 0, nil)
 	}
 }

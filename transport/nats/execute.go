@@ -57,7 +57,10 @@ func (c *conn) execute(op *operation) error {
 		if op.verb == verbHPub && !c.options.Headers {
 			return errHeaders
 		}
-		if c.mayPublish.Load() && !c.client.Fits(op.subject, &op.msg) {
+		if !c.checkPublish(op) {
+			return nil
+		}
+		if !c.client.Fits(op.subject, &op.msg) {
 			return errPayload
 		}
 		c.publish(op)
@@ -138,7 +141,7 @@ func (c *conn) subscribe(op *operation) {
 	case err == nil:
 		c.acknowledge()
 	case errors.As(err, new(*access.Denial)):
-		c.deny(err, violation("Subscription to", string(op.subject)))
+		c.deny(err, subscriptionViolation(string(op.subject), string(op.group)))
 	case errors.Is(err, native.ErrInvalidSubject):
 		c.reply(errSubject.line())
 	default:
@@ -151,9 +154,6 @@ func (c *conn) subscribe(op *operation) {
 var jetStream = []byte("$JS.API.")
 
 func (c *conn) publish(op *operation) {
-	if !c.checkPublish(op) {
-		return
-	}
 	if c.options.Pedantic && !native.LiteralSubject(string(op.subject)) {
 		c.reply(errPublishSubject.line())
 	}

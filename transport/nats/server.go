@@ -12,7 +12,6 @@ import (
 	"io"
 	"maps"
 	"net"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,7 +21,8 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
-	"floe/topics/access"
+	"floe/transport/certs"
+	"floe/transport/internal/auth"
 	"floe/transport/internal/listen"
 	"floe/transport/native"
 	"floe/transport/seldom"
@@ -71,19 +71,22 @@ type Config struct {
 	Published string
 	// HideAddresses leaves the addresses of the cluster's nodes out of INFO.
 	HideAddresses bool
+	// Certificates has the CAs that must keep vouching for the certificates of open connections.
+	Certificates *certs.Source
 }
 
 // Server serves NATS clients. It is safe for concurrent use.
 type Server struct {
-	config   Config
-	gate     *socket.Gate
-	refusals chan struct{} // semaphore; see maxRefusals
-	denials  seldom.Lines[string]
-	lastID   atomic.Uint64
-	draining atomic.Bool
-	stopping context.Context
-	stop     context.CancelFunc
-	running  sync.WaitGroup
+	config     Config
+	authorizer *auth.Authorizer
+	gate       *socket.Gate
+	refusals   chan struct{} // semaphore; see maxRefusals
+	denials    seldom.Lines[string]
+	lastID     atomic.Uint64
+	draining   atomic.Bool
+	stopping   context.Context
+	stop       context.CancelFunc
+	running    sync.WaitGroup
 
 	mu    sync.Mutex
 	conns map[*conn]chan struct{} // each channel is closed when its connection has closed
@@ -93,6 +96,7 @@ type Server struct {
 func New(config Config) *Server {
 	config.MaxPayload = min(config.MaxPayload, maxPayload)
 	s := &Server{config: config, refusals: make(chan struct{}, maxRefusals), conns: map[*conn]chan struct{}{}}
+	s.authorizer = &auth.Authorizer{Group: config.Group, Certificates: config.Certificates, TLS: config.TLS != nil}
 	limit := cmp.Or(config.MaxConnections, DefaultMaxConnections)
 	s.gate = listen.NewGate(limit, cmp.Or(config.MaxPerAddress, limit), config.Log)
 	s.gate.Refuse = s.refuse
@@ -205,7 +209,7 @@ func (s *Server) greet(tcp net.Conn) *conn {
 	c := newConn(s, id, tcp, nc, fmt.Sprint("nats-", id))
 	c.info = info
 	if len(state.PeerCertificates) > 0 {
-		c.certificate = state.PeerCertificates[0]
+		c.secure = new(state)
 	}
 	return c
 }
@@ -216,19 +220,15 @@ func (s *Server) open() map[*conn]chan struct{} {
 	return maps.Clone(s.conns)
 }
 
-// watchState applies changes of tokens, grants and members to the open connections.
+// watchState tells the open connections about changes of the members.
 func (s *Server) watchState() {
-	var tokens []fsm.Token
-	var grants *access.Table
 	var urls []string
 	for s.stopping.Err() == nil {
 		changed := s.config.Group.Changed()
 		v := s.config.Group.View()
-		if now := s.connectURLs(v); !slices.Equal(now, urls) || v.Grants != grants ||
-			!reflect.DeepEqual(v.Tokens, tokens) {
-			tokens, grants, urls = v.Tokens, v.Grants, now
+		if now := s.connectURLs(v); !slices.Equal(now, urls) {
+			urls = now
 			for c := range s.open() {
-				c.reauthorize()
 				c.sendInfo()
 			}
 		}

@@ -13,9 +13,10 @@ func TestRequestsWorkWithoutOpeningInboxes(t *testing.T) {
 	s := startSite(t)
 	asker := s.nats(s.addToken("asker", "--publish", "svc"))
 	service := s.nats(s.addToken("service", "--subscribe", "svc", "--role", "publish"))
-	spying := s.addToken("spy", "--subscribe", ">", "--subscribe", "_INBOX.>", "--publish", "own")
+	spying := s.addToken("spy", "--subscribe", "svc", "--publish", "own")
 	spy, accomplice := s.nats(spying), s.nats(spying)
 	requests, everything, inboxes := service.subscribe("svc", ""), spy.subscribe(">", ""), spy.subscribe("_INBOX.>", "")
+	inbox := strings.TrimRight(asker.NewRespInbox(), "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz")
 	answered := make(chan error)
 	go func() {
 		_, err := asker.Request("svc", nil, floetest.Patience)
@@ -24,8 +25,10 @@ func TestRequestsWorkWithoutOpeningInboxes(t *testing.T) {
 	request := service.next(requests)
 
 	// The spy has seen the request. Neither of its connections can claim the reply by asking for it too.
-	stolen := accomplice.subscribe(request.Reply, "")
+	s.nats(s.root).subscribe("own", "") // otherwise they get "no responders"
+	stolen := accomplice.subscribe(inbox+"*", "")
 	for _, c := range []natsClient{spy, accomplice} {
+		check(t, c.PublishRequest("own", request.Reply[strings.Index(request.Reply, inbox):], nil))
 		check(t, c.PublishRequest("own", request.Reply, nil))
 		c.flush()
 		wantPart(t, "claiming an inbox", fmt.Sprint(c.LastError()), "Permissions Violation for Publish with Reply")

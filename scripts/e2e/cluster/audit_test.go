@@ -84,6 +84,9 @@ var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindSetPolicy:       {`http.*: set policy a.> --durable$`},
 	fsm.KindDropPolicy:      {`http.*: remove policy a.>$`},
 	fsm.KindDropToken:       {`http.*: remove token \\".*\\"$`},
+
+	fsm.KindSetAccessDefault:  {`http.*: set the access default to allow$`},
+	fsm.KindRevokeCertificate: {`http.*: revoke the certificate 0+$`},
 }
 
 // checkKinds checks that each kind of change produced its expected audit lines.
@@ -157,6 +160,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 		{"clusters", "remove", "east"}, {"create", "F"},
 		{"policy", "set", "a.>", "--durable"}, {"policy", "remove", "a.>"},
 		{"access", "grant", "10.0.5.0/24", "--publish", "A"}, {"access", "revoke", "10.0.5.0/24"},
+		{"access", "default", "allow"}, {"cert", "revoke", strings.Repeat("0", 32)},
 		{"import", "icestorm", "--leave-out", "--service-at", "127.0.0.1:44701",
 			"../../../transport/ice/icestorm/testdata/odd.export"},
 	} {

@@ -1,5 +1,7 @@
 package api
 
+import "time"
+
 // Permissions list, as NATS patterns, the topics on which each action is permitted.
 type Permissions struct {
 	Publish   []string `json:"publish"`
@@ -14,7 +16,7 @@ type Grant struct {
 	Permissions
 }
 
-// GrantChanged is the response to setting or revoking a grant.
+// GrantChanged is the response to a change of a grant or of the access default, and to revoking a certificate.
 type GrantChanged struct {
 	// Who is the principal in its canonical form.
 	Who string `json:"who"`
@@ -27,6 +29,46 @@ type GrantChanged struct {
 	Links []Change `json:"links"`
 	// Applied is false for a dry run.
 	Applied bool `json:"applied"`
+	// Widens describes the access that is gained by lifting a limit, if any.
+	Widens string `json:"widens,omitempty"`
+	// Warnings describe likely mistakes, such as a principal that no node knows.
+	Warnings []string `json:"warnings,omitempty"`
+	// Clients lists the connections that lose their access to topics when the access default becomes deny.
+	Clients []Client `json:"clients,omitempty"`
+}
+
+// AccessDefault decides what a principal without a grant may do.
+type AccessDefault struct {
+	// Default is "allow" for all that its role permits, or "deny" for nothing unless its role is cluster.
+	Default string `json:"default"`
+}
+
+// AccessPolicy describes what decides on access besides the grants.
+type AccessPolicy struct {
+	AccessDefault
+	// Ungranted lists the principals without a grant: tokens, clusters, and the certificates that running nodes have seen.
+	Ungranted []Ungranted  `json:"ungranted"`
+	Revoked   []Revocation `json:"revoked"`
+	// Warnings describe the grants that seem to be mistakes.
+	Warnings []string `json:"warnings"`
+}
+
+// Ungranted is a principal without a grant.
+type Ungranted struct {
+	Who string `json:"who"`
+	// Role is its highest role, if it has one.
+	Role string `json:"role,omitempty"`
+	// Unlimited is true if it may use all topics, and false if it may use none.
+	Unlimited bool `json:"unlimited"`
+}
+
+// Revocation names a revoked certificate.
+type Revocation struct {
+	// ID is the first half of the SHA-256 of the certificate's signed part, in hexadecimal, as floe cert show prints it.
+	ID string `json:"id"`
+	// Who is its principal and Ends its expiry, if they are known. The cluster may forget it after Ends.
+	Who  string    `json:"who,omitempty"`
+	Ends time.Time `json:"ends,omitzero"`
 }
 
 // Decision states whether a principal may perform an action on a topic.

@@ -43,6 +43,10 @@ type IncomingLink struct {
 	// Cluster is set for a link from another cluster: to the name under which that is registered here, or else to the
 	// cluster name in its certificates, or else to its id.
 	Cluster string `json:"cluster,omitempty"`
+	// Principal is the name of that cluster in grants, if it sends over TLS.
+	Principal string `json:"principal,omitempty"`
+	// Denied is true if the link's events are dropped, because its sender lacks publish on the target.
+	Denied bool `json:"denied,omitempty"`
 }
 
 // TraceReceiver is a subscriber or link that would receive the event.

@@ -34,3 +34,20 @@ func (c *Client) RevokeGrant(ctx context.Context, who string, check bool) (api.G
 func (c *Client) CheckAccess(ctx context.Context, who, action, topic string) (api.Decision, error) {
 	return get[api.Decision](ctx, c, "/v1/access/check", url.Values{"who": {who}, "action": {action}, "topic": {topic}})
 }
+
+// AccessPolicy returns the access default, the principals without a grant, and the revoked certificates.
+func (c *Client) AccessPolicy(ctx context.Context) (api.AccessPolicy, error) {
+	return get[api.AccessPolicy](ctx, c, "/v1/access/policy", nil)
+}
+
+// SetAccessDefault sets the access default to "allow" or "deny". With check, it only reports what would change.
+func (c *Client) SetAccessDefault(ctx context.Context, value string, check bool) (api.GrantChanged, error) {
+	q := url.Values{"check": {strconv.FormatBool(check)}}
+	return change[api.GrantChanged](ctx, c, http.MethodPost, "/v1/access/default", q, api.AccessDefault{Default: value})
+}
+
+// RevokeCertificate withdraws a certificate in the whole cluster. With check, it only reports what would change.
+func (c *Client) RevokeCertificate(ctx context.Context, r api.Revocation, check bool) (api.GrantChanged, error) {
+	q := url.Values{"check": {strconv.FormatBool(check)}}
+	return change[api.GrantChanged](ctx, c, http.MethodPost, "/v1/access/revoked", q, r)
+}

@@ -27,6 +27,9 @@ func (c *conn) Info() clients.Info {
 	if c.ready.Load() && c.request.client.certified { // the client does not change after the handshake
 		info.Name = c.request.client.name
 		info.Principal = access.Certificate(info.Name)
+		if s := c.request.client.access; s != nil {
+			info.Principal = s.Current().Client.Name
+		}
 	}
 	return info
 }

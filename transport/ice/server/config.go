@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -8,9 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cmp"
-
 	"floe/transport/ice/proto"
+	"floe/transport/internal/auth"
 	"floe/transport/internal/listen"
 )
 
@@ -23,6 +23,8 @@ type Config struct {
 	// Verify, if set, checks a client certificate that the handshake requested but did not verify. If it returns an
 	// error, the client is served as one without a certificate.
 	Verify func(chain []*x509.Certificate) error
+	// Authorizer, if set, provides [Request.Access]. A connection is closed when its certificate is no longer valid.
+	Authorizer *auth.Authorizer
 	// NewSession, if set, creates the [Session] of each connection.
 	NewSession func() Session
 	// Log may be nil.

@@ -91,6 +91,7 @@ func (c *conn) run() {
 		c.reportBadInput(err)
 		return
 	}
+	defer c.watchCertificate()()
 	ctx := c.listener.server.ctx
 	defer c.flush() // send buffered replies even after a panic
 	err := c.read(ctx)
@@ -129,6 +130,7 @@ func isLost(err error) bool {
 func (c *conn) open() error {
 	t := c.listener.transport
 	c.stream.SetDeadline(time.Now().Add(c.config.FrameTimeout))
+	var verified *tls.ConnectionState
 	if t.TLS != nil {
 		secure := tls.Server(c.stream, t.TLS)
 		if err := secure.HandshakeContext(c.listener.server.ctx); err != nil {
@@ -140,7 +142,11 @@ func (c *conn) open() error {
 			len(chain) > 0 && verify != nil && verify(chain) == nil {
 			from := &c.request.client
 			from.certified, from.name, from.leaf = true, chain[0].Subject.CommonName, chain[0]
+			verified = &state
 		}
+	}
+	if err := c.identify(verified); err != nil {
+		return err
 	}
 	if t.WebSocket {
 		ws, err := websocket.Accept(c.stream)

@@ -72,6 +72,9 @@ func (p *packets) datagram(ctx context.Context, b []byte, from netip.AddrPort) e
 		return err
 	}
 	p.request.addr = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
+	if a := p.server.config.Authorizer; a != nil {
+		p.request.client.access = a.Anonymous(p.request.client.access, p.request.From())
+	}
 	switch h.Type {
 	case proto.MessageRequest:
 		return p.single(ctx, body)

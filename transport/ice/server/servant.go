@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"floe/transport/ice/proto"
+	"floe/transport/internal/auth"
 )
 
 // Servant handles the requests to one object. It must be safe for concurrent use. [Interface.Bind] creates one.
@@ -44,7 +45,11 @@ type client struct {
 	certified bool
 	name      string
 	leaf      *x509.Certificate // nil unless this package saw the handshake
+	access    *auth.Session
 }
+
+// Access returns the client's session with Config.Authorizer, or nil if that is not set.
+func (r *Request) Access() *auth.Session { return r.client.access }
 
 // From returns the client's IP address, or the zero value if it has none.
 func (r *Request) From() netip.Addr {

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"floe/routing"
-	"floe/topics/access"
+	"floe/transport/internal/auth"
 	"floe/transport/rmr/proto"
 )
 
@@ -29,7 +29,8 @@ type router struct {
 	origins     map[originKey]*origin
 	appsVersion uint64 // the version of apps that origins was built from
 	peer        peerIdentity
-	memo        access.Memo
+	authorizer  auth.Authorizer
+	access      *auth.Session // of the last sender to a topic
 
 	// State of the message being routed.
 	snap    *snapshot
@@ -57,7 +58,7 @@ func (d *flushList) flush() {
 type originKey struct{ src, srcIP string }
 
 func newRouter(r *Relay, m mode, d *flushList) *router {
-	t := &router{relay: r, mode: m, flushes: d}
+	t := &router{relay: r, mode: m, flushes: d, authorizer: auth.Authorizer{Group: r.cfg.Group, Optional: true}}
 	t.health = t.memberHealth
 	return t
 }
@@ -232,7 +233,8 @@ func (t *router) publishAll(e *routing.Entry) (served bool) {
 
 func (t *router) publish(topic string) {
 	if t.snap.grants != nil {
-		if err := t.memo.CheckPublish(t.snap.grants, access.Client{Addr: t.from.addr}, topic); err != nil {
+		t.access = t.authorizer.Anonymous(t.access, t.from.addr)
+		if err := t.access.CheckPublish(topic); err != nil {
 			t.record.published(topic, NotAllowed, false)
 			t.relay.dropped[NotAllowed].Add(1)
 			t.relay.cfg.Denied(t.from.to, err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -17,7 +18,8 @@ var actions = []string{"publish", "subscribe", "manage"}
 
 func accessCommands() []*command {
 	dryRun := func(f *pflag.FlagSet) {
-		f.Bool("check", false, "only list the Ice subscriptions that would be removed")
+		addAccessCheckFlag(f)
+		addYesFlag(f)
 	}
 	return []*command{
 		{name: "access", short: "limit tokens, certificates and addresses to certain topics",
@@ -25,7 +27,7 @@ func accessCommands() []*command {
 token:NAME, cert:NAME, or cluster:NAME for another cluster's links over TLS. A
 client without credentials is the narrowest address range that has a grant, such
 as 10.0.5.0/24, or else anonymous. A principal without a grant is limited only by
-its role.`,
+its role, until floe access default deny.`,
 			example: "floe access list"},
 		{name: "grant", parent: "access", args: "WHO", min: 1, max: 1, hasJSON: true,
 			short: "set what a principal may do",
@@ -37,15 +39,25 @@ connections, and removes the Ice subscriptions that it does not permit.`,
 			example: "floe access grant cert:dashboard --subscribe 'plant.*.temp' --subscribe alarms",
 			run:     runAccessGrant},
 		{name: "list", parent: "access", hasJSON: true, hasStale: true,
-			short: "list the grants", example: "floe access list", run: runAccessList},
+			short: "list the grants, and the principals without one", example: "floe access list", run: runAccessList},
 		{name: "revoke", parent: "access", args: "WHO", min: 1, max: 1, hasJSON: true,
 			short: "remove a principal's grant, and with it its limits",
-			long: `Remove the grant of a principal. A token or certificate can then do all that its
-role permits, and an address range falls under a wider range or under anonymous.
+			long: `Remove the grant of a principal. Unless the access default is deny, a token or
+certificate can then do all that its role permits. An address range falls under a
+wider range or under anonymous.
 To take all access away, use floe access grant WHO without a flag.`,
 			flags:   dryRun,
 			example: "floe access revoke cert:dashboard",
 			run:     runAccessRevoke},
+		{name: "default", parent: "access", args: "[allow|deny]", max: 1, hasJSON: true, hasStale: true,
+			short: "show or set whether a principal without a grant has access",
+			long: `With allow, a principal without a grant may do all that its role permits. With
+deny it has no access, unless its role is cluster. Setting deny lists the
+connected clients that lose access and the Ice subscriptions that it removes.`,
+			flags:   dryRun,
+			choices: func([]string) []string { return accessDefaults },
+			example: "floe access default deny --check",
+			run:     runAccessDefault},
 		{name: "check", parent: "access", args: "WHO publish|subscribe|manage TOPIC", min: 3, max: 3,
 			hasJSON: true, hasStale: true,
 			short: "show whether a principal may do something; exit 1 if not",
@@ -71,31 +83,107 @@ func (c *call) permissions() api.Permissions {
 	return api.Permissions{Publish: c.list("publish"), Subscribe: c.list("subscribe"), Manage: c.list("manage")}
 }
 
-func runAccessGrant(ctx context.Context, s *session, c *call) error {
-	changed, err := s.client.SetGrant(ctx, api.Grant{Who: c.args[0], Permissions: c.permissions()}, c.bool("check"))
-	if err != nil {
-		return err
-	}
-	return s.print(changed, func() { s.printGrantChanged(changed) })
-}
+func addAccessCheckFlag(f *pflag.FlagSet) { f.Bool("check", false, "only show what would change") }
 
-func runAccessRevoke(ctx context.Context, s *session, c *call) error {
-	changed, err := s.client.RevokeGrant(ctx, c.args[0], c.bool("check"))
+func addYesFlag(f *pflag.FlagSet) { f.Bool("yes", false, "do not ask for confirmation on a terminal") }
+
+// asks reports whether the command may ask for confirmation.
+func (s *session) asks(c *call) bool { return isTerminal(s.in) && !s.json && !c.bool("yes") }
+
+var errNotConfirmed = failure{errors.New("not confirmed; nothing was changed")}
+
+// changeAccess makes a change of access, and prints its effects after done. On a terminal it first shows them and asks,
+// if the change widens access or if risky, which may be nil, says so.
+func (s *session) changeAccess(c *call, change func(check bool) (api.GrantChanged, error),
+	risky func(api.GrantChanged) bool, done func(api.GrantChanged)) error {
+	if !c.bool("check") && s.asks(c) {
+		plan, err := change(true)
+		if err != nil {
+			return err
+		}
+		if plan.Widens != "" || risky != nil && risky(plan) {
+			s.printGrantChanged(plan)
+			s.warnOfAccess(plan)
+			if !s.confirm("continue?") {
+				return errNotConfirmed
+			}
+		}
+	}
+	changed, err := change(c.bool("check"))
 	if err != nil {
 		return err
 	}
 	return s.print(changed, func() {
-		if changed.Applied {
-			s.linef("%s is no longer limited by a grant of its own", changed.Who)
+		if changed.Applied && done != nil {
+			done(changed)
 		}
 		s.printGrantChanged(changed)
+		s.warnOfAccess(changed)
+		if !changed.Applied {
+			s.linef("nothing was changed")
+		}
 	})
 }
 
+func (s *session) warnOfAccess(changed api.GrantChanged) {
+	if changed.Widens != "" {
+		s.warn("warning", errors.New("this widens access: "+changed.Widens))
+	}
+	for _, text := range changed.Warnings {
+		s.warn("warning", errors.New(text))
+	}
+}
+
+func runAccessGrant(ctx context.Context, s *session, c *call) error {
+	return s.changeAccess(c, func(check bool) (api.GrantChanged, error) {
+		return s.client.SetGrant(ctx, api.Grant{Who: c.args[0], Permissions: c.permissions()}, check)
+	}, nil, nil)
+}
+
+func runAccessRevoke(ctx context.Context, s *session, c *call) error {
+	return s.changeAccess(c, func(check bool) (api.GrantChanged, error) { return s.client.RevokeGrant(ctx, c.args[0], check) },
+		nil, func(changed api.GrantChanged) {
+			if policy, _ := s.client.AccessPolicy(ctx); policy.Default == "deny" && changed.Widens == "" {
+				s.linef("%s no longer has a grant, and the access default is deny", changed.Who)
+			} else {
+				s.linef("%s is no longer limited by a grant of its own", changed.Who)
+			}
+		})
+}
+
+var accessDefaults = []string{"allow", "deny"}
+
+func runAccessDefault(ctx context.Context, s *session, c *call) error {
+	if len(c.args) == 0 {
+		policy, err := s.client.AccessPolicy(ctx)
+		if err != nil {
+			return err
+		}
+		return s.print(policy, func() { s.linef("%s", policy.Default) })
+	}
+	value := c.args[0]
+	if !slices.Contains(accessDefaults, value) {
+		return usagef("the access default %q must be allow or deny", value)
+	}
+	err := s.changeAccess(c, func(check bool) (api.GrantChanged, error) { return s.client.SetAccessDefault(ctx, value, check) },
+		endsAccess, nil)
+	if err == nil && !s.json && !c.bool("check") {
+		s.linef("the access default is %s", value)
+	}
+	return err
+}
+
+func endsAccess(plan api.GrantChanged) bool {
+	return len(plan.Clients)+len(plan.Unsubscribed)+len(plan.Warnings) > 0
+}
+
 func (s *session) printGrantChanged(changed api.GrantChanged) {
-	verb := "unsubscribed"
+	verb, loses := "unsubscribed", "loses"
 	if !changed.Applied {
-		verb = "would unsubscribe"
+		verb, loses = "would unsubscribe", "would lose"
+	}
+	for _, c := range changed.Clients {
+		s.linef("%s %s access to topics: %s from %s", cmp.Or(c.Principal, "anonymous"), loses, c.ID, c.Address)
 	}
 	for _, sub := range changed.Unsubscribed {
 		s.linef("%s %s from %s", verb, sub.To, script.QuoteTopic(sub.From))
@@ -107,9 +195,6 @@ func (s *session) printGrantChanged(changed api.GrantChanged) {
 		s.linef("%s still receives the events of %s, over its link to %s",
 			changed.Who, script.QuoteTopic(l.From), script.QuoteTopic(l.To))
 	}
-	if !changed.Applied {
-		s.linef("nothing was changed")
-	}
 }
 
 func runAccessList(ctx context.Context, s *session, _ *call) error {
@@ -118,7 +203,13 @@ func runAccessList(ctx context.Context, s *session, _ *call) error {
 		return err
 	}
 	return s.print(all, func() {
-		if hinted := s.hintIfEmpty(len(all), "no grants: every principal may use all topics, within its role"); hinted {
+		policy, _ := s.client.AccessPolicy(ctx) // v0.4.0 lacks the endpoint
+		defer s.noteAccessPolicy(policy)
+		hint := "no grants: every principal may use all topics, within its role"
+		if policy.Default == "deny" {
+			hint = "no grants: only the role cluster may use topics"
+		}
+		if hinted := s.hintIfEmpty(len(all), hint); hinted {
 			return
 		}
 		w := s.columns("WHO\tPUBLISH\tSUBSCRIBE\tMANAGE")
@@ -128,6 +219,27 @@ func runAccessList(ctx context.Context, s *session, _ *call) error {
 		}
 		_ = w.Flush()
 	})
+}
+
+// noteAccessPolicy completes the list of grants. It writes to stderr, because scripts parse the list.
+func (s *session) noteAccessPolicy(policy api.AccessPolicy) {
+	if policy.Default != "" {
+		fprintf(s.err, "access default: %s\n", policy.Default)
+	}
+	for _, p := range policy.Ungranted {
+		reach := "no access"
+		if p.Unlimited {
+			reach = "all topics"
+		}
+		if p.Role != "" {
+			reach += ", role " + p.Role
+		}
+		fprintf(s.err, "no grant: %s (%s)\n", p.Who, reach)
+	}
+	for _, r := range policy.Revoked {
+		fprintf(s.err, "revoked: certificate %s\n", strings.TrimSpace(r.ID+" "+r.Who))
+	}
+	s.warnOfAccess(api.GrantChanged{Warnings: policy.Warnings})
 }
 
 // patternsText joins patterns with spaces, which no pattern contains.
@@ -150,4 +262,18 @@ func runAccessCheck(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	return failure{errors.New("denied: " + d.Reason)}
+}
+
+// noteLinkAccess names, on stderr, the principals of incoming links and the links that the grants deny.
+func (s *session) noteLinkAccess(links []api.IncomingLink) {
+	named := map[string]bool{"": true}
+	for _, l := range links {
+		if !named[l.Principal] {
+			named[l.Principal] = true
+			fprintf(s.err, "the cluster %s is the principal %s\n", l.Cluster, l.Principal)
+		}
+		if l.Denied {
+			s.warn("warning", fmt.Errorf("the events from %s are dropped: %s lacks publish on %q", l.From, cmp.Or(l.Principal, "the sender"), l.To))
+		}
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"floe/cluster"
 	"floe/fsm"
 	"floe/transport/certs"
+	"floe/transport/http/api"
 )
 
 func certCommands() []*command {
@@ -25,7 +26,7 @@ func certCommands() []*command {
 		}
 	}
 	return []*command{
-		{name: "cert", short: "create and inspect certificates", example: "floe cert ca --dir certs --cluster demo"},
+		{name: "cert", short: "create, inspect and revoke certificates", example: "floe cert ca --dir certs --cluster demo"},
 		{name: "ca", parent: "cert", local: true,
 			short: "create a cluster's CA",
 			long: `Create a certificate authority (CA) for one cluster: ca.crt, which every node and
@@ -58,10 +59,19 @@ tokens, restore). Each role includes those before it.`,
 			flags: shared(func(f *pflag.FlagSet) {
 				f.Var(newText(""), "name", "`NAME` in the audit log (required)")
 				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "the client's role")
+				f.Var(&list{kind: "host"}, "host", "a `NAME` or address at which the client is an Ice subscriber over ssl; repeatable")
 				f.Var(newDuration(certs.CertificateLife), "valid", "validity period")
 			}),
 			example: "floe cert client --dir certs --name alice --role operate",
 			run:     runCertClient},
+		{name: "revoke", parent: "cert", args: "FILE|ID", min: 1, max: 1, hasJSON: true,
+			short: "withdraw one certificate in the whole cluster",
+			long: `Withdraw a certificate permanently. Name it by its file, or by the id that floe
+cert show prints. Its connections are closed, and the Ice subscriptions that were
+made with it are removed. Other certificates with the same name stay valid.`,
+			flags:   func(f *pflag.FlagSet) { addAccessCheckFlag(f); addYesFlag(f) },
+			example: "floe cert revoke certs/alice.crt",
+			run:     runCertRevoke},
 		{name: "show", parent: "cert", args: "FILE", min: 1, max: 1, hasJSON: true, local: true,
 			short:   "show the subject and validity of certificates",
 			example: "floe cert show certs/n1.crt",
@@ -92,8 +102,7 @@ func runCertNode(_ context.Context, s *session, c *call) error {
 	if err := cluster.CheckID(c.text("id")); err != nil {
 		return err
 	}
-	hosts := strings.FieldsFunc(c.text("host"), func(r rune) bool { return r == ',' || r == ' ' })
-	return issue(s, c, certs.Name{Node: c.text("id")}, c.text("id"), hosts)
+	return issue(s, c, certs.Name{Node: c.text("id")}, c.text("id"))
 }
 
 func runCertClient(_ context.Context, s *session, c *call) error {
@@ -103,11 +112,12 @@ func runCertClient(_ context.Context, s *session, c *call) error {
 	if err := cluster.CheckID(c.text("name")); err != nil {
 		return fmt.Errorf("--name: %w", err)
 	}
-	return issue(s, c, certs.Name{Role: fsm.Role(c.text("role")), Person: c.text("name")}, c.text("name"), nil)
+	return issue(s, c, certs.Name{Role: fsm.Role(c.text("role")), Person: c.text("name")}, c.text("name"))
 }
 
 // issue creates a certificate and writes it and its key to FILE.crt and FILE.key.
-func issue(s *session, c *call, name certs.Name, file string, hosts []string) error {
+func issue(s *session, c *call, name certs.Name, file string) error {
+	hosts := strings.FieldsFunc(c.text("host"), func(r rune) bool { return r == ',' || r == ' ' })
 	dir := c.text("dir")
 	if file == "ca" {
 		return errors.New("the name ca is reserved for the CA's files; choose another")
@@ -128,6 +138,25 @@ func issue(s *session, c *call, name certs.Name, file string, hosts []string) er
 	return nil
 }
 
+func runCertRevoke(ctx context.Context, s *session, c *call) error {
+	r := api.Revocation{ID: c.args[0]}
+	if !certs.ValidID(r.ID) {
+		chain, err := certs.ReadCertificates(c.args[0])
+		if err != nil {
+			return err
+		}
+		if chain[0].IsCA {
+			return fmt.Errorf("%s is a CA; to withdraw it, remove it from the CA file of every node", c.args[0])
+		}
+		h := certs.HolderOf(chain[0], nil)
+		r = api.Revocation{ID: h.ID, Who: h.Principal, Ends: chain[0].NotAfter}
+	}
+	return s.changeAccess(c, func(check bool) (api.GrantChanged, error) { return s.client.RevokeCertificate(ctx, r, check) },
+		endsAccess, func(changed api.GrantChanged) {
+			s.linef("revoked the certificate %s", strings.TrimSuffix(r.ID+" of "+changed.Who, " of "))
+		})
+}
+
 // shownCert is the JSON output of floe cert show.
 type shownCert struct {
 	Subject string    `json:"subject"`
@@ -139,6 +168,7 @@ type shownCert struct {
 	Begins  time.Time `json:"begins"`
 	Ends    time.Time `json:"ends"`
 	Problem string    `json:"problem,omitempty"`
+	ID      string    `json:"id"`
 }
 
 func runCertShow(_ context.Context, s *session, c *call) error {
@@ -160,6 +190,7 @@ func runCertShow(_ context.Context, s *session, c *call) error {
 				}
 			}
 			s.printEach("  host %s", x.Hosts)
+			s.linef("  id %s", x.ID)
 		}
 	})
 }
@@ -167,7 +198,7 @@ func runCertShow(_ context.Context, s *session, c *call) error {
 func showCert(cert *x509.Certificate, now time.Time) shownCert {
 	x := shownCert{
 		Subject: cert.Subject.CommonName, Issuer: cert.Issuer.CommonName, Hosts: cert.DNSNames,
-		Begins: cert.NotBefore.UTC(), Ends: cert.NotAfter.UTC(),
+		Begins: cert.NotBefore.UTC(), Ends: cert.NotAfter.UTC(), ID: certs.ID(cert),
 	}
 	for _, ip := range cert.IPAddresses {
 		x.Hosts = append(x.Hosts, ip.String())

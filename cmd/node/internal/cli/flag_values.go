@@ -258,14 +258,7 @@ func checkListener(s string) error {
 	return nil
 }
 
-// newPrefixes accepts CIDR[,...]. An address without a prefix length matches only itself.
-func newPrefixes(text string) *value {
-	return &value{text: text, kind: "ranges", check: func(s string) (string, error) {
-		_, err := parsePrefixes(s)
-		return s, err
-	}}
-}
-
+// parsePrefixes parses CIDR[,...]. An address without a prefix length matches only itself.
 func parsePrefixes(s string) ([]netip.Prefix, error) {
 	var out []netip.Prefix
 	for _, part := range strings.Split(s, ",") {

@@ -84,7 +84,7 @@ func configOf(flags *pflag.FlagSet) server.Config {
 		case *[]string:
 			*to = strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
 		case *[]netip.Prefix:
-			*to, _ = parsePrefixes(text)
+			*to, c.AllowFromFor, _ = parseAllowFrom(text)
 		case nil:
 			if s.value.Type() == "listener" {
 				c.Listen[s.name] = text
@@ -135,8 +135,9 @@ func nodeSettings(c *server.Config) []setting {
 			help: "limit of connections to each Ice, RMR and HTTP listener"},
 		{name: "max-per-address", to: &c.MaxPerAddress, value: newNumber(256, 1, 10_000_000),
 			help: "limit of connections to each Ice, RMR and HTTP listener from one non-loopback address"},
-		{name: "allow-from", to: &c.AllowFrom, value: newPrefixes(""),
-			help: "remote `CIDR[,...]` allowed to use plaintext Ice, NATS, RMR, --nbi and --metrics"},
+		{name: "allow-from", to: &c.AllowFrom, value: newAllowFrom(),
+			help: "remote `CIDR[,...]` allowed to use plaintext Ice, NATS, RMR, --nbi and --metrics; " +
+				"any listener can have its own list, as in '10.0.0.0/24; nbi=10.0.0.7'"},
 		{name: "allow-host", to: &c.AllowHosts, value: newHostNames(),
 			help: "`NAME[,...]` that --http, --nbi and --metrics on loopback accept as Host, " +
 				"besides this machine's; * for any"},

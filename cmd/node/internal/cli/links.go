@@ -165,6 +165,7 @@ func listIncoming(ctx context.Context, s *session, topic string) error {
 	}
 	return s.print(all, func() {
 		s.hintIfEmpty(len(all), "no incoming links")
+		defer s.noteLinkAccess(all)
 		for _, l := range all {
 			s.linef("%s to %s with cost %d", l.From, l.To, l.Cost)
 		}

@@ -49,6 +49,7 @@ and its role defaults to the lowest one that the grant needs.`,
 			run:     runTokenList},
 		{name: "remove", parent: "token", args: "NAME", min: 1, max: 1, hasJSON: true,
 			short:   "revoke a token",
+			flags:   addYesFlag,
 			example: "floe token remove ci",
 			run:     runTokenRemove},
 	}
@@ -68,7 +69,12 @@ func runTokenAdd(ctx context.Context, s *session, c *call) error {
 			s.warn("warning", fmt.Errorf("the role %s covers only a part of this grant; it needs %s", req.Role, need))
 		}
 	}
-	return s.newToken(ctx, req)
+	if err := s.newToken(ctx, req); err != nil || req.Grant == nil {
+		return err
+	}
+	plan, _ := s.client.SetGrant(ctx, api.Grant{Who: "token:" + req.Name, Permissions: *req.Grant}, true) // only for its warnings
+	s.warnOfAccess(api.GrantChanged{Warnings: plan.Warnings})
+	return nil
 }
 
 // roleFor returns the lowest role that can use all of p.
@@ -130,11 +136,29 @@ func tokenEnd(t api.Token) string {
 }
 
 func runTokenRemove(ctx context.Context, s *session, c *call) error {
+	if s.turnsAuthenticationOff(ctx, c.args[0]) {
+		s.warnOfAccess(api.GrantChanged{Widens: "without its last token, the cluster needs no credentials"})
+		if s.asks(c) && !s.confirm("continue?") {
+			return errNotConfirmed
+		}
+	}
 	removed, err := s.client.RemoveToken(ctx, c.args[0])
 	if err != nil {
 		return err
 	}
 	return s.print(removed, func() {})
+}
+
+// turnsAuthenticationOff reports whether name is the last access token of a cluster whose API has no TLS.
+func (s *session) turnsAuthenticationOff(ctx context.Context, name string) bool {
+	all, _ := s.client.Tokens(ctx) // the removal reports any error
+	all = slices.DeleteFunc(all, func(t api.Token) bool { return t.Join })
+	if len(all) != 1 || all[0].Name != name {
+		return false
+	}
+	status, _ := s.client.Status(ctx)
+	_, plain := status.Plain["http"]
+	return plain
 }
 
 // accessToken returns the token from the file in --token-file, or else from FLOE_TOKEN.

@@ -13,11 +13,45 @@ import (
 	"floe/transport/seldom"
 )
 
+// allowList returns the ranges to which --allow-from restricts a listener, or none if it does not.
+func (o *options) allowList(name string) []netip.Prefix {
+	if own := o.AllowFromFor[name]; len(own) > 0 || !o.needsAllowList(name) {
+		return own
+	}
+	return o.AllowFrom
+}
+
+// needsAllowList reports whether only addresses protect a listener, so that the common list covers it.
+func (o *options) needsAllowList(name string) bool {
+	return name != "peer" && name != "http" && !usesIceTLS(name) && !o.encryptedNATS(name)
+}
+
+// restrict applies --allow-from to l, a socket of the listener with that name. label names it in metrics.
+func (s *sockets) restrict(o *options, name, label string, l net.Listener) net.Listener {
+	if ranges := o.allowList(name); len(ranges) > 0 || o.needsAllowList(name) {
+		return s.gate.listener(label, ranges, l)
+	}
+	return l
+}
+
+// admitPeers applies the peer port's own list, if it has one, in addition to also, which may be nil.
+func (n *Node) admitPeers(also func(netip.Addr) bool) func(netip.Addr) bool {
+	ranges := n.options.allowList("peer")
+	if len(ranges) == 0 {
+		return also
+	}
+	n.gate.register("peer")
+	at, _ := net.ResolveTCPAddr("tcp", n.options.at["peer"][0]) // only logged
+	return func(ip netip.Addr) bool {
+		from := net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))
+		return n.gate.admits("peer", "peer", ranges, at, from) && (also == nil || also(ip))
+	}
+}
+
 // gate enforces --allow-from. It admits clients on this machine and in the allowed ranges, and counts and logs the
 // rest. It is safe for concurrent use.
 type gate struct {
-	log    hclog.Logger
-	ranges []netip.Prefix
+	log hclog.Logger
 
 	logged seldom.Lines[netip.Addr] // rate-limits the log per listener and address
 
@@ -25,27 +59,27 @@ type gate struct {
 	refused map[string]uint64 // keyed by the listener's metric label
 }
 
-func newGate(ranges []netip.Prefix, log hclog.Logger) *gate {
-	return &gate{log: log, ranges: ranges, refused: map[string]uint64{}}
+func newGate(log hclog.Logger) *gate {
+	return &gate{log: log, refused: map[string]uint64{}}
 }
 
-// listener wraps l to reject disallowed clients. Without ranges it returns l, which is then bound to loopback or
-// opened by an Ice configuration in place of icebox.
-func (g *gate) listener(name string, l net.Listener) net.Listener {
+// listener wraps l to reject disallowed clients. Without ranges it returns l, which then has TLS, is bound to loopback,
+// or was opened by an Ice configuration in place of icebox. name is its metric label.
+func (g *gate) listener(name string, ranges []netip.Prefix, l net.Listener) net.Listener {
 	g.register(name)
-	if len(g.ranges) == 0 {
+	if len(ranges) == 0 {
 		return l
 	}
-	return &gatedListener{l, g, name}
+	return &gatedListener{l, g, name, ranges}
 }
 
 // packets is like listener, for datagrams.
-func (g *gate) packets(name string, p net.PacketConn) net.PacketConn {
+func (g *gate) packets(name string, ranges []netip.Prefix, p net.PacketConn) net.PacketConn {
 	g.register(name)
-	if len(g.ranges) == 0 {
+	if len(ranges) == 0 {
 		return p
 	}
-	return &gatedPacketConn{p, g, name}
+	return &gatedPacketConn{p, g, name, ranges}
 }
 
 // register creates a listener's counter, so that its metric exists before the first refusal.
@@ -64,9 +98,9 @@ func (g *gate) counts() map[string]uint64 {
 
 // admits reports whether a client may use a listener, and counts and logs a refusal. what is "connection" or
 // "datagram".
-func (g *gate) admits(listener, what string, at, from net.Addr) bool {
+func (g *gate) admits(listener, what string, ranges []netip.Prefix, at, from net.Addr) bool {
 	ip := ipOf(from)
-	if isAllowed(ip, g.ranges) {
+	if isAllowed(ip, ranges) {
 		return true
 	}
 	g.count(listener)
@@ -85,8 +119,9 @@ func (g *gate) count(listener string) {
 // gatedListener is a net.Listener filtered by a gate.
 type gatedListener struct {
 	net.Listener
-	gate *gate
-	name string
+	gate   *gate
+	name   string
+	ranges []netip.Prefix
 }
 
 // Accept returns the next allowed connection, and closes the others.
@@ -96,7 +131,7 @@ func (a *gatedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if a.gate.admits(a.name, "connection", a.Addr(), c.RemoteAddr()) {
+		if a.gate.admits(a.name, "connection", a.ranges, a.Addr(), c.RemoteAddr()) {
 			return c, nil
 		}
 		_ = c.Close()
@@ -106,15 +141,16 @@ func (a *gatedListener) Accept() (net.Conn, error) {
 // gatedPacketConn is a net.PacketConn filtered by a gate.
 type gatedPacketConn struct {
 	net.PacketConn
-	gate *gate
-	name string
+	gate   *gate
+	name   string
+	ranges []netip.Prefix
 }
 
 // ReadFrom returns the next allowed datagram.
 func (a *gatedPacketConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := a.PacketConn.ReadFrom(b)
-		if err != nil || a.gate.admits(a.name, "datagram", a.LocalAddr(), from) {
+		if err != nil || a.gate.admits(a.name, "datagram", a.ranges, a.LocalAddr(), from) {
 			return n, from, err
 		}
 	}

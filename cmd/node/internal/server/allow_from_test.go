@@ -70,9 +70,9 @@ func (c *fakeConn) Close() error         { c.to.closed++; return nil }
 func TestGateCountsAndLogsRefusedClients(t *testing.T) {
 	ranges := []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}
 	log := &strings.Builder{}
-	g := newGate(ranges, hclog.New(&hclog.LoggerOptions{Output: log}))
+	g := newGate(hclog.New(&hclog.LoggerOptions{Output: log}))
 	in := &fakeSocket{from: []string{"10.9.9.9:1", "10.1.2.3:2", "10.9.9.9:3", "10.9.9.8:4", "127.0.0.1:5", "10.9.9.9:6"}}
-	l, accepted := g.listener("tcp", in), []string{}
+	l, accepted := g.listener("tcp", ranges, in), []string{}
 	for {
 		c, err := l.Accept()
 		if err != nil {
@@ -86,10 +86,10 @@ func TestGateCountsAndLogsRefusedClients(t *testing.T) {
 	if fmt.Sprint(accepted) != "[10.1.2.3:2 127.0.0.1:5]" || in.closed != 4 {
 		t.Errorf("accepted %v and closed %d, want 2 accepted and 4 closed", accepted, in.closed)
 	}
-	if _, from, err := g.packets("udp", &fakeSocket{from: []string{"10.9.9.9:7", "10.1.2.3:8"}}).ReadFrom(nil); err != nil || from.String() != "10.1.2.3:8" {
+	if _, from, err := g.packets("udp", ranges, &fakeSocket{from: []string{"10.9.9.9:7", "10.1.2.3:8"}}).ReadFrom(nil); err != nil || from.String() != "10.1.2.3:8" {
 		t.Errorf("a datagram from %v, %v", from, err)
 	}
-	g.listener("rmr", &fakeSocket{})
+	g.listener("rmr", ranges, &fakeSocket{})
 	if got := fmt.Sprint(g.counts()); got != "map[rmr:0 tcp:4 udp:1]" {
 		t.Errorf("counted %s", got)
 	}

@@ -65,6 +65,7 @@ func (n *Node) openPort() error {
 		o.replicaHosts = newReplicaHosts(o.Join, n.log.Named("access"))
 		config.Admit = o.replicaHosts.admits
 	}
+	config.Admit = n.admitPeers(config.Admit)
 	port, err := wire.Listen(config)
 	if err != nil {
 		return err

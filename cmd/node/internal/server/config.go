@@ -36,6 +36,8 @@ type Config struct {
 	TLS         certs.Files
 	// Listen maps a name in ListenerNames to a comma-separated list of HOST:PORT or :PORT. A missing listener is off.
 	Listen map[string]string
+	// AllowFromFor maps a listener to the ranges that replace AllowFrom for it. They also apply with TLS.
+	AllowFromFor map[string][]netip.Prefix
 	// MaxConnections and MaxPerAddress limit each listener except those for peers and NATS. 0 selects the default.
 	MaxConnections, MaxPerAddress int
 	// Listeners, unless empty, names the only listeners to open.

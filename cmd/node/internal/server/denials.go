@@ -44,3 +44,10 @@ func (d *denials) of(protocol string) func(peer string, denial error) {
 		}
 	}
 }
+
+func unclaimedReplies(count func() uint64) prometheus.Collector {
+	return prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "floe_nats_replies_unclaimed_total",
+		Help: "Messages to an inbox that no subscription received, as when the requester has left or lost its permission.",
+	}, func() float64 { return float64(count()) })
+}

@@ -81,7 +81,7 @@ func (n *Node) makeIce() error {
 		Connections: o.MaxConnections, PerAddress: o.MaxPerAddress,
 	}
 	if n.iceTLS != nil {
-		serving.Verify = n.iceTLS.VerifyClient
+		serving.Verify = n.iceTLS.Recognize
 	}
 	quorum := iceQuorum{o.IceBox, n.cluster, func() bool { return n.stopping.Load() || n.isRemoved() }}
 	group := n.audited()
@@ -91,7 +91,7 @@ func (n *Node) makeIce() error {
 		Caller: n.sender, Dedupe: client.NewDedupe(0), Removed: n.isRemoved, Adapter: adapter,
 		PublishEndpoints: n.sockets.published[ice.PublishListener],
 		Manager:          o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
-		Access: o.access, Denied: n.denials.of("ice"), ManagerTakesEvents: shared,
+		Access: o.access, Certificates: n.iceTLS, Denied: n.denials.of("ice"), ManagerTakesEvents: shared,
 		Leader: n.cluster.Reign, AwaitQuorum: quorum.await,
 		Live:   n.cluster.Alive,
 		Server: serving,

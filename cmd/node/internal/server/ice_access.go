@@ -8,9 +8,6 @@ import (
 	iceconfig "floe/transport/ice/config"
 )
 
-// admitsEveryHost reports whether the endpoints from the Ice configuration are open to all clients, as IceStorm's are.
-func (o *options) admitsEveryHost() bool { return o.IceBox && len(o.AllowFrom) == 0 }
-
 // adapterNames lists the adapters that have an endpoint for which match returns true, or returns "".
 func adapterNames(adapters []iceconfig.Adapter, match func(iceconfig.Endpoint) bool) string {
 	var names []string
@@ -36,8 +33,10 @@ func (o *options) accessNotes() (notes []string) {
 	if o.IceAdmin != nil {
 		admin = []iceconfig.Adapter{o.IceAdmin.Object, o.IceAdmin.Manager}
 	}
-	external := func(e iceconfig.Endpoint) bool { return firstExternal([]string{o.addressOf(e)}) != "" }
-	open := func(e iceconfig.Endpoint) bool { return external(e) && !e.Secure() && o.admitsEveryHost() }
+	external := func(e iceconfig.Endpoint) bool {
+		return firstExternal([]string{o.addressOf(e)}) != "" && len(o.allowList(IceListener(e.Type))) == 0
+	}
+	open := func(e iceconfig.Endpoint) bool { return external(e) && !e.Secure() }
 	secure := func(e iceconfig.Endpoint) bool { return external(e) && e.Secure() }
 	note(adapterNames(service, open),
 		"%s: open to any host, as in IceStorm; Floe.AllowFrom=CIDR[,...] restricts that")

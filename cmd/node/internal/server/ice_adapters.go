@@ -143,7 +143,7 @@ func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, 
 		if err != nil {
 			return nil, err
 		}
-		s.packets = append(s.packets, icePackets{s.gate.packets("udp", p), role})
+		s.packets = append(s.packets, icePackets{s.gate.packets("udp", o.allowList("ice"), p), role})
 		if size := o.IceService.UDPBuffer; size > 0 {
 			err = p.(*net.UDPConn).SetReadBuffer(size)
 		}
@@ -156,9 +156,8 @@ func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, 
 	s.addListening(k.name, l.Addr().String())
 	if k.secure {
 		k.transport.TLS = secure
-	} else {
-		l = s.gate.listener(k.transport.Name, l)
 	}
+	l = s.restrict(o, k.name, k.transport.Name, l)
 	s.ice = append(s.ice, iceSocket{s.byPeer[k.transport.Name].Listener(l), k.transport, role})
 	return l.Addr(), nil
 }

@@ -32,7 +32,7 @@ func (o *options) checkAdmin() error {
 				return usagef("%s.Endpoints: the admin object does not support udp", adapter.Name)
 			}
 			if at := firstExternal([]string{o.addressOf(e)}); at != "" && !e.Secure() && !o.IceBox &&
-				len(o.AllowFrom) == 0 {
+				len(o.allowList(IceListener(e.Type))) == 0 {
 				return usagef("%s.Endpoints: %s is reachable from other hosts: set --allow-from CIDR[,...]", adapter.Name, at)
 			}
 		}
@@ -137,7 +137,7 @@ func (a *Admin) serve(adapter *iceconfig.Adapter, objects server.Objects) (adver
 		a.log.Info("listening", "adapter", adapter.Name, "address", bound)
 	}
 	srv := server.New(server.Config{
-		Objects: objects, Log: a.log, Heartbeat: o.IceAdmin.Heartbeat,
+		Objects: objects, Allow: a.node.allowAdmin, Log: a.log, Heartbeat: o.IceAdmin.Heartbeat,
 		MessageSizeMax: adapter.MessageSizeMax, Connections: adapter.Connections,
 	})
 	a.servers = append(a.servers, srv)

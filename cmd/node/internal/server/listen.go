@@ -88,14 +88,13 @@ func (o *options) checkAllowFrom() error {
 	}
 	var exposed, rest []string
 	for _, name := range ListenerNames {
-		covered := name != "peer" && name != "http" && !usesIceTLS(name) && !o.encryptedNATS(name)
-		if covered && firstExternal(addresses(name)) != "" {
+		if o.needsAllowList(name) && len(o.allowList(name)) == 0 && firstExternal(addresses(name)) != "" {
 			exposed = append(exposed, name)
 		} else if len(o.addresses(name)) > 0 {
 			rest = append(rest, name)
 		}
 	}
-	if len(exposed) == 0 || len(o.AllowFrom) > 0 {
+	if len(exposed) == 0 {
 		return nil
 	}
 	first, rules := exposed[0], ""
@@ -131,12 +130,10 @@ func (o *options) admittedRanges(name string) []netip.Prefix {
 	switch {
 	case name == "peer" && o.replicaHosts != nil:
 		return o.replicaHosts.ranges()
-	case name == "peer", name == "http", usesIceTLS(name): // --allow-from does not cover these
-		return everyHost
-	case strings.HasPrefix(name, "ice") && o.admitsEveryHost():
+	case len(o.allowList(name)) == 0:
 		return everyHost
 	}
-	return o.AllowFrom
+	return o.allowList(name)
 }
 
 // firstExternal returns the first address that is not a loopback address, or "".

@@ -116,7 +116,7 @@ func TestRMRBindAddressesArePublished(t *testing.T) {
 	} {
 		c := Config{Bind: "127.0.0.1", AllowFrom: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, RMRConfig: RMRConfig{RMRPublished: tt.published}}
 		o := optionsOf(t, c, "rmr", tt.rmr, "rmr-topics", tt.topics)
-		s, err := openSockets(o, "10.0.0.1", nil, newGate(o.AllowFrom, hclog.NewNullLogger()), newPeerCounters())
+		s, err := openSockets(o, "10.0.0.1", nil, newGate(hclog.NewNullLogger()), newPeerCounters())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -29,7 +29,7 @@ func (n *Node) makeNATS() error {
 		config.Published = firstOrNone(n.sockets.published[nats.Listener])
 	}
 	if o.encrypted(nats.Listener) {
-		config.TLS = n.tls.Server()
+		config.TLS, config.Certificates = n.tls.Server(), n.tls
 	}
 	n.nats = nats.New(config)
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"floe/cluster"
 	"floe/cmd/node/internal/metrics"
+	"floe/cmd/node/internal/server/credentials"
 	"floe/cmd/node/internal/server/directory"
 	"floe/cmd/node/internal/server/discard"
 	"floe/cmd/node/internal/server/handover"
@@ -38,6 +39,7 @@ type Node struct {
 	log     hclog.InterceptLogger
 	audit   hclog.Logger
 	denials *denials
+	gate    *gate
 	started time.Time
 
 	tls         *certs.Source // nil without certificates
@@ -53,6 +55,7 @@ type Node struct {
 	hub         *delivery.Hub
 	handover    *handover.Service
 	counter     *discard.Counter
+	keeper      *credentials.Keeper
 	ice         *ice.Face
 	native      *native.Native
 	nats        *nats.Server
@@ -97,10 +100,11 @@ func New(c Config) (*Node, error) {
 	}
 	n.log, n.audit = newLoggers(o)
 	n.denials = newDenials(n.audit)
+	n.gate = newGate(n.log.Named("access"))
 	for _, step := range []func() error{
 		n.loadSlice, n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget,
 		n.makeDelivery, n.makeHandover, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
-		n.makeHTTP,
+		n.makeKeeper, n.makeHTTP,
 	} {
 		if err := step(); err != nil {
 			n.abandon()
@@ -201,8 +205,7 @@ func (n *Node) openSockets() error {
 	if err != nil {
 		return err
 	}
-	gate := newGate(n.options.AllowFrom, n.log.Named("access"))
-	n.sockets, err = openSockets(n.options, host, n.iceServerTLS(), gate, n.byPeer)
+	n.sockets, err = openSockets(n.options, host, n.iceServerTLS(), n.gate, n.byPeer)
 	if err != nil {
 		return err
 	}
@@ -251,6 +254,8 @@ func (n *Node) makeHTTP() error {
 		EventTraces:   n.hub,
 		MessageTraces: messageTraces{n.relay}, Endpoints: n.relay,
 
+		Certificates: n.tls, Principals: principalsAPI{n.keeper, n.federation},
+
 		OldManager: readRtmgr,
 
 		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax,
@@ -258,7 +263,8 @@ func (n *Node) makeHTTP() error {
 		RefuseReserved: n.options.RefuseReserved,
 		Program:        n.options.Version,
 
-		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes, n.denials.counts},
+		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes, n.denials.counts,
+			unclaimedReplies(n.native.UnclaimedReplies)},
 	})
 	n.starting.Attach(n.http)
 	return nil

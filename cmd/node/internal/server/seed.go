@@ -166,6 +166,7 @@ func (n *Node) seedRoutes(ctx context.Context) error {
 func (n *Node) problems() []string {
 	all := append(n.tlsProblems(), n.routeProblems()...)
 	all = append(all, n.federation.Problems()...)
+	all = append(all, n.native.Problems()...)
 	if p := n.seedProblem.Load(); p != nil && n.cluster.View().Routes.LoadedAt == p.version {
 		all = append(all, p.text)
 	}

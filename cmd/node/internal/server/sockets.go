@@ -112,9 +112,7 @@ func (s *sockets) openPlain(o *options, name, at, host string) error {
 	if name == "rmr" || name == "rmr-topics" {
 		s.publishBound(name, l.Addr())
 	}
-	if name != "http" && !o.encryptedNATS(name) {
-		l = s.gate.listener(name, l)
-	}
+	l = s.restrict(o, name, name, l)
 	s.plain[name] = append(s.plain[name], s.byPeer[name].Listener(l))
 	return nil
 }
@@ -187,12 +185,10 @@ func (s *sockets) openIce(o *options, name, at, host string, kind proto.Endpoint
 		return err
 	}
 	s.published["ice"] = append(s.published["ice"], endpoint(kind, advertised, port))
-	if kind != proto.EndpointSSL && kind != proto.EndpointWSS {
-		l = s.gate.listener(t.Name, l)
-	}
+	l = s.restrict(o, name, t.Name, l)
 	s.ice = append(s.ice, iceSocket{s.byPeer[t.Name].Listener(l), t, ice.RoleAll})
 	if packets != nil {
-		s.packets = append(s.packets, icePackets{s.gate.packets("udp", packets), ice.RoleAll})
+		s.packets = append(s.packets, icePackets{s.gate.packets("udp", o.allowList("ice"), packets), ice.RoleAll})
 		s.published["ice"] = append(s.published["ice"], endpoint(proto.EndpointUDP, advertised, port))
 	}
 	return nil

@@ -3,7 +3,9 @@ package server
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/signal"
 	"slices"
@@ -11,9 +13,11 @@ import (
 	"syscall"
 	"time"
 
+	"floe/cmd/node/internal/server/credentials"
 	"floe/transport/certs"
 	"floe/transport/federation"
 	"floe/transport/http/api"
+	"floe/transport/ice/server"
 	"floe/transport/wire"
 )
 
@@ -73,7 +77,39 @@ func (n *Node) openTLS() error {
 func (n *Node) openIceTLS() error {
 	c, err := n.options.openCommunicator(n.options.IceService.Communicator, n.log.Named("tls").Named("ice"))
 	n.iceTLS = c.source
+	if n.tls != nil && err == nil && (c.SSL == nil || c.SSL.Files.CA == "") { // IceSSL.CAs means Ice's own rules
+		n.iceTLS.Follow(n.tls, n.options.IceTLS.CA == "")
+	}
 	return err
+}
+
+// makeKeeper connects the certificates to the replicated state.
+func (n *Node) makeKeeper() error {
+	if n.tls != nil {
+		n.tls.UseState(n.cluster.View)
+	}
+	n.keeper = &credentials.Keeper{Cluster: n.cluster, Node: n.tls, Ice: n.iceTLS, Withhold: n.hub.Withhold,
+		Dial: new(net.Dialer).DialContext, Log: n.log.Named("access")}
+	n.keeper.Serve()
+	return nil
+}
+
+// principalsAPI implements http.Principals.
+type principalsAPI struct {
+	*credentials.Keeper
+	federation *federation.Federation
+}
+
+func (p principalsAPI) Clusters(ctx context.Context) map[string]string {
+	return p.federation.CertificateNames(ctx)
+}
+
+// allowAdmin refuses the calls of the Ice admin object whose certificate has expired or is revoked.
+func (n *Node) allowAdmin(r *server.Request, _ server.Servant) error {
+	if c := r.Leaf(); c != nil && (time.Now().After(c.NotAfter) || n.cluster.View().Grants.Revoked(certs.ID(c))) {
+		return errors.New("the certificate has expired or is revoked")
+	}
+	return nil
 }
 
 // nodeID returns the id from the node's certificate or else from --id. It may be empty.
@@ -112,9 +148,10 @@ func (n *Node) httpTLS() *tls.Config {
 	return config
 }
 
-// runTLS reloads the certificate files when they change, and on SIGHUP.
+// runTLS reloads the certificate files when they change, and on SIGHUP, and ends what lapsed certificates made.
 func (n *Node) runTLS(ctx context.Context) error {
 	var all sync.WaitGroup
+	defer all.Wait()
 	for _, source := range []*certs.Source{n.tls, n.iceTLS} {
 		if source == nil {
 			continue
@@ -126,8 +163,7 @@ func (n *Node) runTLS(ctx context.Context) error {
 			source.Run(ctx, again)
 		})
 	}
-	all.Wait()
-	return nil
+	return n.keeper.Run(ctx)
 }
 
 // tlsProblems describes any problems with the certificates.

@@ -32,6 +32,9 @@ func (o *options) listenerWarnings(v *fsm.View) []string {
 			continue
 		}
 		if what, remedy := o.anonymousAccess(v, name, from); what != "" {
+			if strings.HasPrefix(name, "ice") || name == "rmr-topics" {
+				from = from.granted(v)
+			}
 			warnings = append(warnings, fmt.Sprintf("--%s accepts anonymous %s from %s; %s", name, what, from, remedy))
 		}
 	}
@@ -42,6 +45,10 @@ func (o *options) listenerWarnings(v *fsm.View) []string {
 // and the flags or commands that stop them.
 func (o *options) anonymousAccess(v *fsm.View, name string, from remoteRanges) (what, remedy string) {
 	off := "close it with --" + name + " off"
+	ownList := ", or give it its own hosts with --allow-from " + name + "=CIDR"
+	if len(o.AllowFromFor[name]) > 0 {
+		ownList = ""
+	}
 	needsCredentials := o.encrypted(name) || v.HasRights()
 	switch name {
 	case "peer":
@@ -69,9 +76,9 @@ func (o *options) anonymousAccess(v *fsm.View, name string, from remoteRanges) (
 			return "events", off + ", or restrict it with --rmr-allow '*=none'" + grantRemedy(v, open)
 		}
 	case "rtg":
-		return "registrations of RMR applications", off
+		return "registrations of RMR applications", off + ownList
 	case "nbi":
-		return "route changes", off
+		return "route changes", off + ownList
 	}
 	return "", ""
 }
@@ -159,6 +166,23 @@ func (r remoteRanges) permitted(v *fsm.View, a access.Action) []string {
 	return v.Grants.Reachable(r, a, onlyLoopback)
 }
 
+// granted returns the parts of r in which the grants give clients without credentials any access.
+func (r remoteRanges) granted(v *fsm.View) (parts remoteRanges) {
+	for _, within := range r {
+		if !v.Grants.ForRange(within).None() {
+			parts = append(parts, within)
+			continue
+		}
+		for _, g := range v.Grants.Grants() {
+			p, _ := netip.ParsePrefix(g.Who) // invalid for the other kinds of principal
+			if p.Bits() > within.Bits() && (remoteRanges{within}).reaches(p) && !v.Grants.Of(g.Who).None() {
+				parts = append(parts, p)
+			}
+		}
+	}
+	return parts
+}
+
 func (r remoteRanges) String() string {
 	var texts []string
 	for _, p := range r {
@@ -166,6 +190,9 @@ func (r remoteRanges) String() string {
 			return "any host"
 		}
 		texts = append(texts, p.String())
+	}
+	if more := len(texts) - 2*maxNamed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(texts[:2*maxNamed], ", "), more)
 	}
 	return strings.Join(texts, ", ")
 }

@@ -1,0 +1,126 @@
+package certs
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+	"weak"
+
+	"floe/fsm"
+)
+
+// confirmTimeout limits the handshake in which a member shows that it has renewed its certificate.
+const confirmTimeout = time.Second
+
+// UseState gives a node's source the replicated state. It then refuses the peers whose certificates are revoked.
+func (s *Source) UseState(view func() *fsm.View) { s.view.Store(&view) }
+
+func (s *Source) state() *fsm.View {
+	if view := s.view.Load(); view != nil {
+		return (*view)()
+	}
+	return new(fsm.View)
+}
+
+func (s *Source) checkRevoked(id string) error {
+	if s.state().Grants.Revoked(id) {
+		return fmt.Errorf("the certificate %s is revoked", id)
+	}
+	return nil
+}
+
+// openPeer is the certificate of an open connection. After the handshake, only [Source.Run] uses it.
+type openPeer struct {
+	id    string
+	chain []*x509.Certificate
+	usage x509.ExtKeyUsage
+	under *bundle // the files under which it was last accepted
+}
+
+// admitPeer verifies the peer of c, and has the connection checked again for as long as it is open.
+func (s *Source) admitPeer(c *Conn, h *bundle, state tls.ConnectionState, usage x509.ExtKeyUsage) error {
+	if err := c.verifyPeer(h, state, usage); err != nil {
+		return err
+	}
+	p := &openPeer{ID(state.PeerCertificates[0]), state.PeerCertificates, usage, h}
+	if err := s.checkRevoked(p.id); err != nil {
+		return err
+	}
+	s.seenMu.Lock()
+	defer s.seenMu.Unlock()
+	s.peers[weak.Make(c)] = p // weak, because a user may close only the socket below c
+	return nil
+}
+
+// closeLapsedPeers closes the connections whose certificates are revoked or have lost their CA, and those of other
+// clusters whose certificates have expired. A member's expiry closes nothing, because that would stop the cluster. Nor
+// does the loss of a CA if the member has moved to another, because that would lose the events in flight.
+func (s *Source) closeLapsedPeers(ctx context.Context) {
+	s.seenMu.Lock()
+	maps.DeleteFunc(s.peers, func(c weak.Pointer[Conn], _ *openPeer) bool { return c.Value() == nil })
+	peers := maps.Clone(s.peers)
+	s.seenMu.Unlock()
+	h := s.current.Load()
+	var all sync.WaitGroup
+	for pointer, p := range peers {
+		c := pointer.Value()
+		if c == nil {
+			continue
+		}
+		expired := c.Abroad() && time.Now().After(p.chain[0].NotAfter)
+		lapsed := expired || s.checkRevoked(p.id) != nil
+		if !lapsed && p.under == h {
+			continue
+		}
+		all.Go(func() {
+			if p.under = h; !lapsed && s.stillTrusts(ctx, c, p) {
+				return
+			}
+			if c.NetConn().Close() == nil {
+				s.log.Warn("closed a peer's connection, whose certificate is no longer valid", "peer", c.RemoteAddr(), "certificate", p.id)
+			}
+			s.seenMu.Lock()
+			defer s.seenMu.Unlock()
+			delete(s.peers, pointer)
+		})
+	}
+	all.Wait()
+}
+
+func (s *Source) stillTrusts(ctx context.Context, c *Conn, p *openPeer) bool {
+	if c.Abroad() {
+		return verify(p.under.foreign, p.chain, p.usage) == nil
+	}
+	_, err := chainsWhileValid(p.under.pool, p.chain, p.usage)
+	return err == nil || s.hasRenewed(ctx, c)
+}
+
+// hasRenewed reports whether the peer of c is on the host of a member that presents a valid certificate for its id.
+func (s *Source) hasRenewed(ctx context.Context, c *Conn) bool {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	node := c.name.Load().Node
+	member, _ := s.state().Member(node) // without an address, dialing fails
+	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", member.Address("peer"))
+	if err != nil {
+		return false
+	}
+	defer tcp.Close()
+	fresh := s.Dialled(tcp, "").(*Conn)
+	return fresh.HandshakeContext(ctx) == nil && !fresh.Abroad() && fresh.name.Load().Node == node && hostOf(fresh) == hostOf(c)
+}
+
+// hostOf returns the IP address of a connection's peer. All loopback addresses are one host.
+func hostOf(c net.Conn) netip.Addr {
+	at, _ := netip.ParseAddrPort(c.RemoteAddr().String())
+	if at.Addr().IsLoopback() {
+		return netip.IPv6Loopback()
+	}
+	return at.Addr().Unmap()
+}

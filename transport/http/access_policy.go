@@ -1,0 +1,137 @@
+package http
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	"floe/fsm"
+	"floe/topics/access"
+	"floe/transport/certs"
+	"floe/transport/http/api"
+)
+
+func (s *grantService) policy(ctx context.Context, v *fsm.View, _ query) (api.AccessPolicy, error) {
+	out := api.AccessPolicy{Ungranted: []api.Ungranted{}, Revoked: []api.Revocation{}, Warnings: []string{}}
+	if out.Default = "allow"; v.Grants.Policy().Deny {
+		out.Default = "deny"
+	}
+	known := s.census(ctx, v)
+	for _, who := range known.all() {
+		if role, _ := known.role(who); v.Grants.Of(who) == nil {
+			out.Ungranted = append(out.Ungranted, api.Ungranted{Who: who, Role: string(role), Unlimited: applying(v.Grants, who, role) == nil})
+		}
+	}
+	for _, g := range v.Grants.Grants() {
+		if len(out.Warnings) < maxGrantWarnings {
+			out.Warnings = append(out.Warnings, known.warnings(g)...)
+		}
+	}
+	for _, r := range v.Grants.Policy().Revoked {
+		shown := api.Revocation{ID: r.ID, Who: r.Who}
+		if r.Ends != 0 {
+			shown.Ends = time.Unix(r.Ends, 0).UTC()
+		}
+		out.Revoked = append(out.Revoked, shown)
+	}
+	return out, nil
+}
+
+// maxGrantWarnings is the number of warnings after which no further grant is examined.
+const maxGrantWarnings = 100
+
+func (s *grantService) setDefault(ctx context.Context, r *http.Request, req api.AccessDefault) (api.GrantChanged, error) {
+	if req.Default != "allow" && req.Default != "deny" {
+		return api.GrantChanged{}, errorf(api.BadRequest, "the access default %.100q must be allow or deny", req.Default)
+	}
+	v, err := s.replica.Read(ctx)
+	if err != nil {
+		return api.GrantChanged{}, err
+	}
+	op, denied := fsm.SetAccessDefault{Deny: req.Default == "deny", By: requester(r, s.tls)}, v.Grants.Policy().Deny
+	var losing []api.Client
+	var warnings []string
+	if op.Deny && !denied && s.clients != nil {
+		losing, warnings = s.ungrantedClients(ctx, v)
+	}
+	out, err := s.change(ctx, r, "", op)
+	out.Clients, out.Warnings = losing, warnings
+	if denied && !op.Deny {
+		out.Widens = "every principal without a grant gains access to all topics, within its role"
+	}
+	return out, err
+}
+
+// ungrantedClients returns the connections that have access only because the access default is allow. The warnings say
+// why there may be more. It leaves half of the request's time for the change.
+func (s *grantService) ungrantedClients(ctx context.Context, v *fsm.View) (losing []api.Client, warnings []string) {
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
+	defer cancel()
+	known := s.census(ctx, v)
+	for q := (ClientQuery{Limit: maxClients}); ; {
+		page, err := s.clients.List(ctx, q)
+		for _, c := range page.Clients {
+			peer, _ := netip.ParseAddrPort(c.Address) // an unknown address is anonymous
+			usesTopics := c.Kind == "connection" || c.Kind == "stream"
+			if !usesTopics || v.Grants.For(access.Client{Name: c.Principal, Addr: peer.Addr()}) != nil {
+				continue
+			}
+			if role, _ := known.role(c.Principal); role != fsm.RoleCluster {
+				losing = append(losing, c)
+			}
+		}
+		for _, m := range page.Missing {
+			if text := "node " + m.Node + " did not list its clients"; !slices.Contains(warnings, text) {
+				warnings = append(warnings, text)
+			}
+		}
+		if q.After = page.Next; err == nil && q.After == "" {
+			return losing, warnings
+		}
+		if err != nil || ctx.Err() != nil || len(losing) >= maxClients {
+			return losing, append(warnings, "more clients than those listed may lose access")
+		}
+	}
+}
+
+func (s *grantService) revokeCertificate(ctx context.Context, r *http.Request, req api.Revocation) (out api.GrantChanged, err error) {
+	if !certs.ValidID(req.ID) {
+		return out, errorf(api.BadRequest, "%.100q is not the id of a certificate, which floe cert show prints", req.ID)
+	}
+	revoked := access.Revocation{ID: req.ID, Ends: max(0, req.Ends.Unix())}
+	revoked.Who, _ = access.ParsePrincipal(req.Who) // only displayed, and a certificate need not have a name
+	seen, nodes := s.census(ctx, s.replica.View()).certificates()
+	if node := nodes[req.ID]; node != "" {
+		return out, errorf(api.InUse, "node %s uses this certificate; first replace its files, or remove the node", node)
+	}
+	if own := infoOf(r).session.Current().Certificate; own != nil && own.ID == req.ID {
+		return out, errorf(api.InUse, "this request uses that certificate; revoke it with the credentials that replace it")
+	}
+	if i := slices.IndexFunc(seen, func(h certs.Holder) bool { return h.ID == req.ID }); i >= 0 {
+		revoked.Who, revoked.Ends = seen[i].Principal, seen[i].Ends
+	}
+	out, err = s.change(ctx, r, revoked.Who, fsm.RevokeCertificate{Certificate: revoked, Now: time.Now().Unix()})
+	if revoked.Who == "" {
+		out.Warnings = []string{"no running node has seen a certificate with that id"}
+	} else if n := unrecordedSubscriptions(s.replica.View(), revoked.Who); n > 0 {
+		out.Warnings = []string{fmt.Sprintf("%s keeps %s whose certificate was not recorded; floe clients --protocol ice shows the owners",
+			revoked.Who, api.Plural(n, "Ice subscription"))}
+	}
+	return out, err
+}
+
+// unrecordedSubscriptions counts the subscriptions of a principal that were imported, or made by an older release.
+func unrecordedSubscriptions(v *fsm.View, who string) (n int) {
+	for t := range v.Graph.WithReceivers() {
+		for _, s := range t.Subscriptions {
+			if s.Owner == who && len(s.Credentials) == 0 {
+				n++
+			}
+		}
+	}
+	return n
+}

@@ -1,0 +1,35 @@
+package server
+
+import (
+	"crypto/tls"
+
+	"floe/topics/access"
+	"floe/transport/internal/auth"
+)
+
+// identify opens the client's session, and returns an error if its certificate is not valid. verified is nil unless the
+// client presented a certificate that the server recognizes.
+func (c *conn) identify(verified *tls.ConnectionState) error {
+	if c.config.Authorizer == nil {
+		return nil
+	}
+	credentials := auth.Credentials{Addr: c.request.From()}
+	if node, ok := c.socket.RemoteAddr().(interface{ ClusterName() string }); ok {
+		credentials.Principal = access.Cluster(node.ClusterName())
+	}
+	c.request.client.access = c.config.Authorizer.Open(credentials, verified)
+	return c.request.Access().Current().Err
+}
+
+// watchCertificate closes the connection when its certificate stops being valid, until stop is called.
+func (c *conn) watchCertificate() (stop func()) {
+	if c.request.Access() == nil || c.request.Leaf() == nil {
+		return func() {}
+	}
+	return c.request.Access().Watch(func(d *auth.Decision) {
+		if d.Err != nil && !c.closing.Load() {
+			c.listener.gate.Warn("closing a client's connection", "peer", c.peer, "principal", d.Client.Name, "reason", d.Err)
+			c.close()
+		}
+	})
+}
