@@ -3,9 +3,9 @@ package rmrapp
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 )
 
 // The library dies of these two tables even though the first connection was closed before the second was opened.
@@ -23,10 +23,10 @@ func TestSplitTablesThatArriveDuringAPauseCrashTheApp(t *testing.T) {
 			if i == 0 {
 				_ = nc.Close()
 			}
-			synctest.Wait()
+			virtual.Wait()
 		}
 		a.Pause(false)
-		synctest.Wait()
+		virtual.Wait()
 		last, _ := a.Last()
 		if !strings.Contains(kinds(a), "crash") || !strings.Contains(last.Answer, "expected 600 got 1140") {
 			t.Errorf("last answer %q, crashed: %v", last.Answer, strings.Contains(kinds(a), "crash"))
