@@ -15,6 +15,9 @@ const (
 	maxAwait = 500 * time.Millisecond
 	// promptAck is how soon an app that missed a wait must acknowledge a table to be awaited again.
 	promptAck = 250 * time.Millisecond
+	// awaitedDeltaTimeout replaces Config.DeltaTimeout while a caller waits, so that an app whose library does not
+	// acknowledge deltas gets a full table in time.
+	awaitedDeltaTimeout = 100 * time.Millisecond
 )
 
 // awaitRequest is the body of awaitMethod.
@@ -91,6 +94,8 @@ func (m *Manager) handleAwait(ctx context.Context, _ string, body []byte) ([]byt
 
 // await waits for the app to acknowledge version. The app's table does not wait for the next regular snapshot.
 func (d *driver) await(ctx context.Context, version uint64) {
+	d.waiters.Add(1)
+	defer d.waiters.Add(-1)
 	for pushed := false; ; {
 		published, changed := d.published.Next(), d.m.cfg.Group.Changed()
 		s := d.status.Load()
@@ -107,4 +112,12 @@ func (d *driver) await(ctx context.Context, version uint64) {
 			return
 		}
 	}
+}
+
+// deltaTimeout returns how long the app may take to acknowledge its first delta.
+func (s *session) deltaTimeout(in *inputs) time.Duration {
+	if in.awaited {
+		return min(s.cfg.DeltaTimeout, awaitedDeltaTimeout)
+	}
+	return s.cfg.DeltaTimeout
 }

@@ -18,6 +18,7 @@ type driver struct {
 	published wake.Broadcast         // fires when status has changed
 	// promptAcksNeeded is the value that status.promptAcks must reach before a caller waits for the app again.
 	promptAcksNeeded atomic.Uint64
+	waiters          atomic.Int32 // the callers that wait for the app now
 
 	requests    chan *tableRequest // holds only the latest request
 	acks        chan ack           // on overflow acknowledgements are dropped, as if the app had not sent them
@@ -138,6 +139,7 @@ func (d *driver) inputs() *inputs {
 		leaseLeft: m.lease.left(), lastStored: m.storedAt.Load(), connClosed: s.conn != nil && s.conn.closed(),
 	}
 	in.app, in.known = in.view.App(s.name)
+	in.awaited = d.waiters.Load() > 0
 	in.covered = m.lease.covers(in.view.Index, snapshotIndex)
 	return in
 }

@@ -111,6 +111,20 @@ func TestSubscriptionAwaitsE2TThatRequestedUnderAnotherName(t *testing.T) {
 	})
 }
 
+func TestSubscriptionsInARowReachE2TThatAcknowledgesNoDelta(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		m := serve(t, g)
+		a := start(t, m.address, func(c *rmrapp.Config) { c.NoDeltaAck = true })
+		g.must(t, addE2T(a.ID()))
+		time.Sleep(time.Second)
+		for range 3 {
+			timeSubscription(t, m, a)
+		}
+	})
+}
+
 func TestStandbySendsNothingAndEndsWithFullTables(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)

@@ -104,6 +104,7 @@ type inputs struct {
 	covered    bool          // the lease permits a push from this state; see lease.covers
 	lastStored *time.Time    // when any registration was last stored on disk, or nil
 	connClosed bool          // the session's connection has closed, and connLost will follow
+	awaited    bool          // a caller is waiting for the app's acknowledgement
 }
 
 // An event is a *tableRequest or one of the following types.

@@ -88,9 +88,9 @@ type push struct {
 // deltaTrial detects whether the app on a connection acknowledges route deltas. RMR before release 4.4.3 applies deltas
 // without acknowledging them. Until the first delta is acknowledged, later route changes are sent as full tables.
 type deltaTrial struct {
-	id       string // table id of the first delta
-	deadline time.Time
-	passed   bool
+	id     string // table id of the first delta
+	sentAt time.Time
+	passed bool
 }
 
 // open reports whether the first delta is still unacknowledged.
@@ -282,10 +282,10 @@ func (s *session) onWriteResult(in *inputs, r writeResult) {
 			s.conn.ackDue = p.ackDue
 		}
 		if s.conn.deltas.id == "" && p.routeDelta() {
-			s.conn.deltas = deltaTrial{id: p.id, deadline: in.now.Add(scaledBySize(s.cfg.DeltaTimeout, p.size))}
+			s.conn.deltas = deltaTrial{id: p.id, sentAt: in.now}
 		}
 		s.status.sent, s.status.sentAt = p.snapshot.version, in.now
-		s.emit(setTimer{in.now.Add(min(p.timeout, s.cfg.DeltaTimeout, p.untilLeaseCheck(in)))})
+		s.emit(setTimer{in.now.Add(min(p.timeout, s.deltaTimeout(in), p.untilLeaseCheck(in)))})
 	}
 }
 
@@ -312,7 +312,7 @@ func (s *session) checkInflight(in *inputs, t tick) time.Duration {
 	case !in.now.Before(p.ackDue):
 		return s.onTimeout(in, t)
 	case c.deltas.open() && p.routeDelta():
-		if left := c.deltas.deadline.Sub(in.now); left > 0 || t.queued {
+		if left := scaledBySize(s.deltaTimeout(in), p.size) - in.now.Sub(c.deltas.sentAt); left > 0 || t.queued {
 			return min(max(left, readTime/10), p.ackDue.Sub(in.now), p.untilLeaseCheck(in))
 		}
 		s.becomeStale() // an old library never acknowledges a delta
