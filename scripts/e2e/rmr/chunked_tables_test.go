@@ -49,7 +49,7 @@ func TestLargeTableIsSentInChunks(t *testing.T) {
 // a real application never responds again after that.
 func TestApplicationRecoversWhenNodeDiesMidTable(t *testing.T) {
 	t.Parallel()
-	c := harness.StartThreeNodes(t, "--rtg-chunk", "4096")
+	c := harness.StartThreeNodes(t, "--rtg-chunk", "4096", "--timing", "wan") // the large load must cost no lease
 	dies, lives := c.Nodes[0], c.Nodes[1]
 	harness.LoadRoutes(t, lives, "newrt|start\nmse|1|-1|a:1\nnewrt|end|1\n")
 	apps := harness.StartApps(t, 1, func(int) rmrapp.Config { return harness.WithRouteManager(dies, rmrapp.Config{Forgiving: true}) })
