@@ -74,7 +74,7 @@ func (r *incarnation) applyRecord(c *conn, text string) outcome {
 	switch {
 	case after && emptyMember(text):
 		c.fault(EmptyMember, "%q", text)
-	case !before && !after && err == nil && !blank(text):
+	case !before && !after && err == nil && !blank(text) && text != "newrt|end": // floe ends very large tables twice
 		c.fault(Ignored, "%q with no table open", text)
 	}
 	out := outcome{crashed: err != nil}

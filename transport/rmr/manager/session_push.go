@@ -254,6 +254,9 @@ func (s *session) send(in *inputs, c *content) time.Duration {
 	if !s.conn.unconfirmed() {
 		s.emit(setUserTimeout{s.conn, retransmitTime - 5*time.Second}) // the app may be slow to read; see onTimeout
 	}
+	if unchecked := s.progress.lastSent == nil || !c.full; unchecked && len(texts) > libraryQueue {
+		s.progress.lateTablePossible = true // the repeats repair or reveal dropped messages; see withoutCount
+	}
 	s.becomeSending(c)
 	s.progress.lastSent, s.progress.possiblyHeld = c.snapshot, append(s.progress.possiblyHeld, c.snapshot)
 	s.pushedWithoutLease = s.pushedWithoutLease || s.serial == 0

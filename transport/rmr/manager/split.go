@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -24,14 +25,24 @@ const (
 // withoutCount removes the count from the end record of a split table. If another table has interrupted this one, the
 // library ignores an end record without a count, and crashes on one with a count. Only updatert is safe either way.
 //
-// A table that could overflow the library's queue keeps its count, which alone would show that messages were dropped.
+// Only a count shows that the library's queue has dropped routes, so a full table that could overflow it ends twice. The
+// counted end of an updatert closes any open table, but is ignored until the app has had a full one.
 func withoutCount(texts [][]byte) [][]byte {
 	n := len(texts)
-	if n < 2 || n > libraryQueue || bytes.HasPrefix(texts[0], []byte("updatert")) {
+	if n < 2 || bytes.HasPrefix(texts[0], []byte("updatert")) {
 		return texts
 	}
 	last := texts[n-1]
-	return append(texts[:n-1:n-1], slices.Concat(last[:bytes.LastIndexByte(last, '|')], []byte("\n")))
+	count := bytes.LastIndexByte(last, '|')
+	records, full := bytes.CutSuffix(last[:count], []byte("newrt|end"))
+	if !full || n <= libraryQueue {
+		return append(texts[:n-1:n-1], slices.Concat(last[:count], []byte("\n")))
+	}
+	texts = texts[: n-1 : n-1]
+	if len(records) > 0 { // both ends might not fit into their message
+		texts = append(texts, records)
+	}
+	return append(texts, fmt.Appendf(nil, "updatert|end%snewrt|end\n", last[count:]))
 }
 
 // drainState records whether the app on a dialed connection has read what earlier connections sent to it.

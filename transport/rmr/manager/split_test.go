@@ -104,15 +104,23 @@ func TestNoInterleavingOfTwoTablesCrashesTheLibrary(t *testing.T) {
 	}
 }
 
-func TestCountStaysIfItIsSafeOrMessagesCouldBeDropped(t *testing.T) {
-	for _, c := range []struct {
-		word     string
-		messages int
-		want     string
-	}{{"newrt", 1, "|7"}, {"newrt", libraryQueue, ""}, {"newrt", libraryQueue + 1, "|7"}, {"updatert", 2, "|7"}} {
-		texts := withoutCount(slices.Repeat([][]byte{[]byte(c.word + "|end|7\n")}, c.messages))
-		if got := string(texts[c.messages-1]); got != c.word+"|end"+c.want+"\n" {
-			t.Errorf("%+v: ends with %q", c, got)
+func TestTableThatCouldOverflowTheQueueIsCountedWithoutRiskOfACrash(t *testing.T) {
+	g := newFakeNode(t)
+	g.load(t, routesTo("a:1", libraryQueue)...)
+	h := sessionIn(t, stateStale)
+	h.cache, h.in.snapshot, h.conn.drain.done = newContentCache("n1", 31), newSnapshot(nil, g.View(), "n1"), true
+	texts := h.step(&h.in, tick{})[0].(writeTable).texts
+	if !h.progress.lateTablePossible {
+		t.Error("the first table, whose count the library ignores, will not be repeated")
+	}
+	var r routing.Reader
+	for i, c := range []struct {
+		texts [][]byte
+		want  string
+	}{{texts[1:], ""}, {texts, "OK"}, {texts[1:], ""}, {slices.Concat(texts[:5], texts[6:]), "ERR"}, {texts, "OK"}} {
+		answers, err := r.Push(string(slices.Concat(c.texts...)))
+		if got, _, _ := strings.Cut(strings.Join(answers, ""), " "); err != nil || got != c.want || len(answers) > 1 {
+			t.Errorf("table %d: %q, %v; want %q", i, answers, err, c.want)
 		}
 	}
 }
