@@ -147,6 +147,8 @@ func TestCrashesKeepOrderAndTheLossLimit(t *testing.T) {
 	seeds := uint64(3)
 	if needs.Soaking("long") {
 		seeds = 100
+	} else if testing.Short() {
+		seeds = 1
 	}
 	for seed := range seeds {
 		virtual.Test(t, func(t *testing.T) {

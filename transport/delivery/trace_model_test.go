@@ -15,6 +15,8 @@ func TestTraceModel(t *testing.T) {
 	seeds := uint64(60)
 	if needs.Soaking("long") {
 		seeds = 300
+	} else if testing.Short() {
+		seeds = 10
 	}
 	for seed := range seeds {
 		g, o := newGroup(), &manualOpener{}

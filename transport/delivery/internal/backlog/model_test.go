@@ -18,6 +18,8 @@ import (
 func eachSeed(t *testing.T, seeds uint64, test func(*testing.T, *rand.Rand)) {
 	if needs.Soaking("long") {
 		seeds *= 30
+	} else if testing.Short() {
+		seeds = (seeds + 7) / 8
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/clients"
 	"floe/transport/delivery"
@@ -93,6 +94,7 @@ func (n *testNode) mustList(t *testing.T, q http.ClientQuery) api.Clients {
 }
 
 func TestPagesListEachOf50000ClientsOnce(t *testing.T) {
+	needs.Time(t)
 	nodes := newNodes(10_000, 39_999, 1)
 	for _, byBacklog := range []bool{false, true} {
 		q, listed, last := http.ClientQuery{Limit: 1000, ByBacklog: byBacklog}, map[string]bool{}, uint64(100)

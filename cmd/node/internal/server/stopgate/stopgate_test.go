@@ -16,6 +16,7 @@ import (
 	"floe/cluster/clustertest"
 	"floe/cmd/node/internal/server/stopgate"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 )
 
@@ -216,6 +217,7 @@ func ready(intent int) string {
 
 // n1 leads, n2 is asked to stop, and n3 differs.
 func TestVoterWaitsUnlessTheOthersCanStoreChanges(t *testing.T) {
+	needs.Time(t)
 	drain := func(c *gatedCluster) { _ = c.Nodes[2].Drain(c.t.Context(), false, "test") } // cannot fail on a follower
 	fill := func(c *gatedCluster) { c.fill("n3") }
 	gate := func(c *gatedCluster) { c.addGate(2) }
@@ -261,6 +263,7 @@ func TestVoterWaitsUnlessTheOthersCanStoreChanges(t *testing.T) {
 }
 
 func TestFullVoterWaitsOnlyIfTheLeaderNeedsIt(t *testing.T) {
+	needs.Time(t)
 	withCluster(t, 3, 3, func(c *gatedCluster) {
 		c.fill("n2", "n3")
 		c.askToStop(2)
