@@ -135,9 +135,10 @@ func (f *Follower) nextEvent() *Received {
 	return nil
 }
 
-// accepts reports whether the current grant permits d, and no earlier pattern has delivered the same messages.
+// accepts reports whether the current grant permits d, and no earlier pattern has delivered the same messages. A
+// follower makes no requests, so under a grant it gets no replies.
 func (f *Follower) accepts(d *Delivery) bool {
-	if g := f.client.guard.Load(); g != nil && !g.receives(d.Subject) {
+	if g := f.client.guard.Load(); g != nil && g.permissions != nil && (isInbox(d.Subject) || !g.receives(d.Subject)) {
 		return false
 	}
 	position, _ := strconv.Atoi(d.ID) // Follow made it
