@@ -1,5 +1,6 @@
 // The page: its views, and what it asks the node every two seconds.
 
+import { showAccess } from './access.js';
 import { look, Refused, token, useToken } from './api.js';
 import { byID, el, fill, lasting, plain, plural, short, write } from './dom.js';
 import { Clients } from './clients.js';
@@ -16,7 +17,7 @@ const every = 2000; // milliseconds between two questions
 const many = 1000; // of what is asked for each time; more are only every so many times:
 const seldom = 5;
 
-const views = ['topics', 'clients', 'routes', 'apps', 'nodes', 'history'];
+const views = ['topics', 'clients', 'routes', 'apps', 'nodes', 'access', 'history'];
 
 const page = {
   rates: new Rates(),
@@ -97,6 +98,7 @@ async function inSight() {
     case 'routes': return page.routes.refresh();
     case 'apps': return apps(page);
     case 'nodes': return showNodes(page.status);
+    case 'access': return showAccess(page.status.warnings ?? []);
     case 'history': return history(page);
   }
 }

@@ -56,7 +56,7 @@ deny it has no access, unless its role is cluster. Setting deny lists the
 connected clients that lose access and the Ice subscriptions that it removes.`,
 			flags:   dryRun,
 			choices: func([]string) []string { return accessDefaults },
-			example: "floe access default deny --check",
+			example: "floe access default",
 			run:     runAccessDefault},
 		{name: "check", parent: "access", args: "WHO publish|subscribe|manage TOPIC", min: 3, max: 3,
 			hasJSON: true, hasStale: true,

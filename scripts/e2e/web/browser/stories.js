@@ -371,6 +371,11 @@ exports.tokens = async (visit, { reader, root, team }) => {
   await holds(page, '#create', 'Topic “mine” created.');
   await holds(page, '#topic-list', 'mine');
   await good(page, 'with a token');
+  await tab(page, 'Access');
+  await holds(page, '#access', 'token:team');
+  await holds(page, '#access', 'The access default is allow.');
+  await good(page, 'access');
+  await tab(page, 'Topics');
 
   await use(team); // its grant covers only “mine”
   await page.waitForFunction(() => document.getElementById('topic-list').textContent === 'mine');
