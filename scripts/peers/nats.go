@@ -33,10 +33,10 @@ func goInTools(args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// NATSServer starts nats-server at its defaults, on port 4222 of the IP address. It does not wait for it.
-func NATSServer(t testing.TB, ip string) *Process {
+// NATSServer starts nats-server with the flags, on port 4222 of the IP address. It does not wait for it.
+func NATSServer(t testing.TB, ip string, flags ...string) *Process {
 	t.Helper()
-	return start(t, must(t, NATSServerProgram), "--addr", ip)
+	return start(t, must(t, NATSServerProgram), append(flags, "--addr", ip)...)
 }
 
 // NodeJS starts a script from the js directory.

@@ -33,6 +33,11 @@ func Dial(address string, limit time.Duration) (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
+	return Open(conn, limit)
+}
+
+// Open is like Dial, for an established connection.
+func Open(conn net.Conn, limit time.Duration) (*Conn, error) {
 	c := &Conn{conn: conn}
 	_ = conn.SetDeadline(time.Now().Add(limit)) // fails only on a closed connection, as the next read does
 	h, _, err := c.read()
@@ -41,7 +46,7 @@ func Dial(address string, limit time.Duration) (*Conn, error) {
 	}
 	if err != nil {
 		_ = conn.Close() // report the first error
-		return nil, fmt.Errorf("%w: %s: %w", ErrNotSent, address, err)
+		return nil, fmt.Errorf("%w: %s: %w", ErrNotSent, conn.RemoteAddr(), err)
 	}
 	return c, nil
 }
