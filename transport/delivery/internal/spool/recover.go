@@ -63,7 +63,7 @@ func (l *Log) scan(recorded End, b *Buffer) (End, error) {
 
 // intactEnd returns the position after the extent's last record that can be read.
 func (e Extent) intactEnd(b *Buffer) (Pos, error) {
-	for e.From.Events < e.To.Events && e.fileOffset() < e.fileSize {
+	for e.From.Events < e.To.Events && e.fileOffset() >= 0 && e.fileOffset() < e.fileSize {
 		records, err := e.Read(b, maxBuffer)
 		switch corrupt, proven := errors.AsType[*CorruptError](err); {
 		case proven && corrupt.Next == e.To:

@@ -135,12 +135,18 @@ func FuzzRecords(f *testing.F) {
 	})
 }
 
+type noFiles struct{ FS }
+
+func (noFiles) Path(name string) string        { return name }
+func (noFiles) Open(string, int) (File, error) { return nil, os.ErrNotExist }
+
 func FuzzManifest(f *testing.F) {
 	for version, manifest := range []string{goldenFormat1, goldenFormat2} {
 		_, body, _ := strings.Cut(manifest, "\n")
 		f.Add(version+1, []byte(body), secondFile)
 	}
 	f.Add(3, []byte(strings.Split(goldenFormat3, "\n")[1][checksumSize:]), firstFile)
+	f.Add(3, []byte(`{"Backlogs":{"1":{"Durable":true,"Parts":[{"Main":{"Log":1,"Open":true}}]}}}`), firstFile)
 	f.Add(0, []byte(goldenFormat3), firstFile)
 	f.Fuzz(func(t *testing.T, version int, text []byte, name string) {
 		if version == 3 {
@@ -148,9 +154,12 @@ func FuzzManifest(f *testing.F) {
 		} else if version != 0 {
 			text = seal(version, text)
 		}
-		s := New(nil)
+		s := New(noFiles{})
 		s.journal.state, _ = parseManifest(text)
 		logs := s.loadLogs(map[string]int64{name: 30})
+		if err := s.recoverEnds(logs); err != nil {
+			t.Fatal(err)
+		}
 		for r := range s.journal.state.ranges() {
 			first := r.From.Events + r.Skip
 			if e := logs[r.Log].Locate(first, r.From, r.To); r.Open || e.From.Events > first || e.To.Events <= first {
