@@ -53,7 +53,7 @@ var bugs = []bug{
 	{"reply-before-sync", "a durable event is acknowledged before it is synced", workloads{durable}, schedule.Power, 4,
 		[]check.ID{check.DurableNoLoss}},
 	{"cursor-before-reply", "a durable cursor moves on disk before the subscriber has replied", workloads{durable},
-		schedule.Kill, 17, []check.ID{check.DurableNoLoss}},
+		schedule.Kill, 11, []check.ID{check.DurableNoLoss}},
 }
 
 // listPlanted returns the output of planted --list.

@@ -180,3 +180,9 @@ func TestBacklogMayBeLostWithTheSpareNodeThatTookIt(t *testing.T) {
 		wantBroken(t, check.Backlogs(run)[3], broken)
 	}
 }
+
+func TestDepartureWithASmallBacklogTestsNoHandOver(t *testing.T) {
+	run := crashRun([]check.BacklogRecord{received(1, 9500, 0, 9900), received(9501, 10_000, 20_000, 21_000)}, nil)
+	run.Faults = []check.Fault{verbAt("churn", "leave", 10, 12, "n1")}
+	wantResults(t, check.Backlogs(run)[3:], check.NotTested)
+}

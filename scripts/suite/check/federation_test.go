@@ -107,3 +107,15 @@ func checkLink(arrivals map[int][]float64, faults []check.Fault, lastCost int32)
 		}
 	}).Verdicts
 }
+
+func TestLinkThatFallsSilentForGoodIsReported(t *testing.T) {
+	for last, violations := range map[int]int{91: 0, 89: 1, 70: 2} {
+		lost := map[int][]float64{}
+		for k := last + 1; k <= 100; k++ {
+			lost[k] = nil
+		}
+		if v := checkLink(lost, nil, 3)[4]; v.Total != violations {
+			t.Errorf("silent after %d s: %s", last, v)
+		}
+	}
+}

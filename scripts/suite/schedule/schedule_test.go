@@ -185,3 +185,25 @@ const goldenDrift = `
  2     4.5s to    9.2s  drift n1 n2 n3 41
  3    13.0s to   17.8s  drift n1 n2 n3 -37
 `
+
+func TestLinesDecideWhetherAStepSpansAnActionAtItsOwnTimes(t *testing.T) {
+	s := schedule.Step{Line: 2, EndLine: 4}
+	for line := range 6 {
+		if got := s.Spans(0, line); got != (line == 3) {
+			t.Errorf("line %d: %t", line, got)
+		}
+	}
+}
+
+func TestPlotsReplaceStepsAndDoNotOverlap(t *testing.T) {
+	source := schedule.Source{Plot: func(schedule.Dice) ([]schedule.Step, time.Duration) {
+		return []schedule.Step{{}, {At: time.Second}}, 3 * time.Second
+	}}
+	var starts []float64
+	for _, s := range schedule.Make(1, 3, []schedule.Source{source}, 10*time.Second) {
+		starts = append(starts, s.At.Seconds())
+	}
+	if !slices.Equal(starts, []float64{2, 3, 7, 8}) {
+		t.Errorf("the steps start at %v", starts)
+	}
+}
