@@ -80,6 +80,12 @@ func TestChangesMoveItemsAndTheirRoutes(t *testing.T) {
 		"withheld E2T forgotten":  {changes{loseE2T, {Kind: Forget, Endpoint: "e:1"}}, "a:1 a:1 -"},
 		"withheld E2T deleted":    {changes{loseE2T, {Kind: DropE2T, E2T: "e:1"}}, "a:1 a:1 - [E2T e:1 removed] [RAN g at e:1 removed]"},
 		"withheld RAN moves":      {changes{loseE2T, move}, "a:1 a:1 - [E2T e:1 withheld] [RAN g at e:1 removed]"},
+		"RAN associated again":    {changes{{Kind: Associate, E2T: "e:1", RANs: []string{"g"}}}, normal},
+		"one RAN dissociated":     {changes{{Kind: Dissociate, E2T: "e:1", RANs: []string{"h"}}, {Kind: Associate, E2T: "e:1", RANs: []string{"g"}}}, normal + " [RAN h at e:1 removed]"},
+		"others stay withheld":    {changes{loseE2T, forget, {Kind: Dissociate, E2T: "f:1"}, {Kind: Register, Endpoint: "e:1"}}, "- a:1 - [E2T e:1 withheld] [RAN g at e:1 withheld]" + orphan},
+		"removed one forgotten":   {changes{unsubscribe, forget}, "- a:1 e:1 [subscription 1 of a:1 removed]"},
+		"other name undeployed":   {changes{{Kind: DropXApps, XApps: []XApp{{Name: "z", Instances: policyXApp("a")[0].Instances}}}}, normal},
+		"invalid unsubscription":  {changes{{Kind: Unsubscribe, SubID: 1, Endpoint: "no port"}}, normal},
 		"RAN moves":               {changes{move}, normal + " [RAN g at e:1 removed]"},
 		"all RANs dissociated":    {changes{{Kind: Dissociate, E2T: "e:1"}}, normal + " [RAN g at e:1 removed]"},
 	} {
@@ -102,6 +108,17 @@ func TestChangesMoveItemsAndTheirRoutes(t *testing.T) {
 	for _, invalid := range [][]Exception{{e2t, e2t}, {withheld(xappAt("a:1"))}, {{Item: e2t.Item, State: Removed + 1}}} {
 		if _, err := start.Apply(Change{Kind: SetE2Ts, Exceptions: invalid}); err == nil {
 			t.Errorf("%v was accepted", invalid)
+		}
+	}
+}
+
+func TestExceptionsAreKeptOnlyOnRequestAndCountAsContent(t *testing.T) {
+	for _, f := range []*Facts{nil, (*Facts)(nil).WithExceptions()} {
+		if next, err := f.Apply(Change{Kind: DropE2T, E2T: "e:1"}); err != nil || next.Empty() == f.KeepsExceptions() {
+			t.Errorf("keeps exceptions: %v, but got %v, %v", f.KeepsExceptions(), next.Exceptions(), err)
+		}
+		if _, err := f.Apply(Change{Kind: Forget}); (err == nil) != f.KeepsExceptions() {
+			t.Errorf("keeps exceptions: %v, but Forget returned %v", f.KeepsExceptions(), err)
 		}
 	}
 }
