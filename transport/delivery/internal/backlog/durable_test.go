@@ -354,3 +354,14 @@ func TestSavedBacklogStaysDurableThroughACleanStop(t *testing.T) {
 		}
 	})
 }
+
+func TestCrashBeforeAnAdoptionIsCommittedKeepsTheOrder(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := openDurable(t, crashfs.New(), 1, Config{})
+		g.mustStore(0, 3, 100)
+		g = open(t, g.disk.Crash(nil), 0, Config{})
+		g.follow(g.log).MakeDurable()
+		g.mustStore(3, 6, 100)
+		g.afterCrash().readers[0].expect(sequence(0, 6))
+	})
+}

@@ -14,6 +14,8 @@ import (
 
 // Found is what an earlier process left in the spool.
 type Found struct {
+	// Saved has the newest backlog first. A crash during an adoption can leave two for one owner, and each is adopted in
+	// front of the previous one.
 	Saved []Saved
 	// Clean reports whether that process called [Store.Save].
 	Clean bool
@@ -48,7 +50,7 @@ func (s *Store) Open() (Found, error) {
 		return Found{}, err
 	}
 	found := Found{Clean: loaded.Clean, Corrupt: loaded.Corrupt}
-	for _, id := range slices.Sorted(maps.Keys(loaded.Backlogs)) {
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(loaded.Backlogs))) {
 		b := loaded.Backlogs[id]
 		c := s.NewLog(true).Follow(absentReader{s, b.Owner})
 		c.id, c.behind, c.pinned, c.listed = id, true, true, true
