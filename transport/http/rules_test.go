@@ -52,3 +52,17 @@ func TestEveryEndpointHasAGrantRule(t *testing.T) {
 		t.Errorf("status of an endpoint without a rule = %d, want 403", code)
 	}
 }
+
+func TestDefaultDenyLeavesOnlyStatusAndMembersOpen(t *testing.T) {
+	g := readOnlyGroup(fsm.Token{Name: "ops", Role: fsm.RoleOperate, Hash: fsm.HashToken("ops")})
+	g.View().Grants, _ = g.View().Grants.WithPolicy(access.Policy{Deny: true})
+	h := New(Config{Group: g, Nodes: stubNodes{}}).Handler()
+	for _, e := range allEndpoints() {
+		if e.role == public {
+			continue
+		}
+		if code := statusOf(h, e.pattern, "ops"); (code != http.StatusForbidden) != (e.id == "status" || e.id == "members") {
+			t.Errorf("%s without a grant: status %d", e.pattern, code)
+		}
+	}
+}

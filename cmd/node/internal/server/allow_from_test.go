@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+
+	"floe/fsm"
+	"floe/topics/access"
 )
 
 func TestIsAllowed(t *testing.T) {
@@ -102,5 +105,31 @@ func TestGateCountsAndLogsRefusedClients(t *testing.T) {
 		if got := strings.Count(log.String(), line); got != want {
 			t.Errorf("%d lines, want %d, with %q:\n%s", got, want, line, log)
 		}
+	}
+}
+
+func TestOwnListReplacesTheCommonOneOnAnyListener(t *testing.T) {
+	c, own := tlsNode(), []netip.Prefix{netip.MustParsePrefix("10.0.7.0/24")}
+	c.AllowFromFor = map[string][]netip.Prefix{"nbi": own, "http": own, "peer": own}
+	o, g := optionsOf(t, c, "nbi", ":1", "ice", ":2"), newGate(hclog.NewNullLogger())
+	for name, first := range map[string]string{"nats": "10.9.9.9:1", "ice": "10.0.0.1:1", "nbi": "10.0.7.1:1", "http": "10.0.7.1:1"} {
+		l := (&sockets{gate: g}).restrict(o, name, name, &fakeSocket{from: []string{"10.9.9.9:1", "10.0.0.1:1", "10.0.7.1:1"}})
+		if conn, err := l.Accept(); err != nil || conn.RemoteAddr().String() != first {
+			t.Errorf("--%s first admits %v, %v; want %s", name, conn, err, first)
+		}
+	}
+	if admits := (&Node{options: o, gate: g}).admitPeers(nil); !admits(own[0].Addr()) || admits(c.AllowFrom[0].Addr()) {
+		t.Error("the peer port does not apply its list")
+	}
+	if o.AllowFrom = nil; !strings.HasPrefix(fmt.Sprint(o.checkAllowFrom()), "--ice ") {
+		t.Errorf("a plaintext listener without any list gives %v", o.checkAllowFrom())
+	}
+}
+
+func TestWarningNamesOnlyTheRangesThatGrantsLeaveOpen(t *testing.T) {
+	grants, _ := access.NewTable([]access.Grant{{Who: access.Anonymous}, {Who: "10.0.4.0/24"}, {Who: "10.0.5.0/24", Manage: []string{"a"}}})
+	got := optionsOf(t, tlsNode(), "ice-ssl", ":1").listenerWarnings(&fsm.View{Grants: grants})
+	if !strings.Contains(fmt.Sprint(got), "anonymous changes from 10.0.5.0/24;") {
+		t.Errorf("got %q", got)
 	}
 }
