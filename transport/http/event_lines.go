@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"floe/transport/http/api"
+	"floe/transport/http/eventjson"
 	"floe/transport/ice/proto"
 	"floe/transport/internal/httpguard"
 )
@@ -35,12 +36,20 @@ func (s *eventService) publishLines(ctx context.Context, r *http.Request) (api.D
 	return api.Done{Message: "published " + api.Plural(published, "event")}, nil
 }
 
-func (s *eventService) publishLine(ctx context.Context, line []byte) error {
+func (s *eventService) decodeLine(line []byte) (api.Publish, error) {
+	if event, ok := eventjson.Decode(bytes.TrimRight(line, "\r\n")); ok {
+		return event, nil
+	}
 	var event api.Publish
 	err := decodeJSON(line, s.eventLimit(), &event)
 	if err == nil && event.Topic == "" && event.Subject == "" {
 		err = requireFields(line, []string{"topic"})
 	}
+	return event, err
+}
+
+func (s *eventService) publishLine(ctx context.Context, line []byte) error {
+	event, err := s.decodeLine(line)
 	if err != nil {
 		return invalidBody(err)
 	}

@@ -249,7 +249,7 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 	for {
 		ev, err := stream.Next(noWait)
 		if errors.Is(err, context.Canceled) { // flush only when no further event is queued
-			if err := lines.control.Flush(); err != nil {
+			if err := lines.flush(); err != nil {
 				return
 			}
 			ev, err = nextLine(ctx, stream)

@@ -1,8 +1,11 @@
 package http
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"sync"
 	"time"
@@ -23,7 +26,7 @@ type streamer struct {
 // writeLines calls write with a context that is canceled when the client disconnects or the server shuts down.
 func (s *streamer) writeLines(w http.ResponseWriter, r *http.Request, contentType string, write func(context.Context, *lineWriter)) {
 	w.Header().Set("Content-Type", contentType)
-	lines := &lineWriter{enc: json.NewEncoder(w), control: http.NewResponseController(w)}
+	lines := &lineWriter{to: w, control: http.NewResponseController(w)}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.stopping, func() {
@@ -34,7 +37,8 @@ func (s *streamer) writeLines(w http.ResponseWriter, r *http.Request, contentTyp
 }
 
 type lineWriter struct {
-	enc     *json.Encoder
+	to      io.Writer
+	batch   *bufio.Writer // nil unless lines are waiting
 	control *http.ResponseController
 
 	mu  sync.Mutex
@@ -43,16 +47,31 @@ type lineWriter struct {
 
 // write sends and flushes one line. A client that reads nothing for bodyTimeout is disconnected.
 func (l *lineWriter) write(line any) error {
-	if err := l.buffer(line); err != nil {
-		return err
-	}
-	return l.control.Flush()
+	return cmp.Or(l.buffer(line), l.flush())
 }
 
-// buffer is like write, but leaves the flush to the caller.
+// batchBuffers are held only by busy streams. They are larger than the buffers of net/http, which saves system calls.
+var batchBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 32<<10) }}
+
+// buffer is like write, but the line may wait until flush is called.
 func (l *lineWriter) buffer(line any) error {
+	if l.batch == nil {
+		l.batch = batchBuffers.Get().(*bufio.Writer)
+		l.batch.Reset(l.to)
+	}
 	l.setDeadline()
-	return l.enc.Encode(line)
+	return json.NewEncoder(l.batch).Encode(line)
+}
+
+func (l *lineWriter) flush() error {
+	if l.batch == nil {
+		return nil
+	}
+	err := l.batch.Flush()
+	l.batch.Reset(nil)
+	batchBuffers.Put(l.batch)
+	l.batch = nil
+	return cmp.Or(err, l.control.Flush())
 }
 
 func (l *lineWriter) setDeadline() {

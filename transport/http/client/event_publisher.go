@@ -1,10 +1,10 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"net/http"
-	"strings"
 
 	"floe/transport/http/api"
 )
@@ -13,6 +13,7 @@ import (
 type EventPublisher struct {
 	client   *Client
 	rotation rotation
+	body     bytes.Buffer // reused for each batch
 }
 
 // NewEventPublisher returns a publisher that uses the first node that accepts it.
@@ -26,8 +27,9 @@ func (c *Client) NewEventPublisher(ctx context.Context) (*EventPublisher, error)
 
 // Publish is like [Publisher.Publish].
 func (p *EventPublisher) Publish(ctx context.Context, events []api.Publish) (int, error) {
-	var body strings.Builder
-	lines := json.NewEncoder(&body)
+	body := &p.body
+	body.Reset()
+	lines := json.NewEncoder(body)
 	n, size := 0, 0
 	for ; n < len(events); n++ {
 		err := checkEvent(events[n])

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"floe/transport/http/api"
+	"floe/transport/http/eventjson"
 )
 
 // streamIdleTimeout is how long a stream may be quiet before its node is considered dead: several server heartbeats.
@@ -68,10 +70,27 @@ func (s *lineStream) read(into any) error {
 	if !s.lines.Scan() {
 		return streamEndError(s.what, s.lines.Err())
 	}
+	if line, ok := into.(*api.Event); ok {
+		if line.Received = usualEvent(s.lines.Bytes()); line.Received != nil {
+			return nil
+		}
+	}
 	if err := json.Unmarshal(s.lines.Bytes(), into); err != nil {
 		return errorf(api.Internal, "%s: %v", s.what, err)
 	}
 	return nil
+}
+
+// usualEvent quickly decodes a line that has only an event, or returns nil.
+func usualEvent(line []byte) *api.Received {
+	line, starts := bytes.CutPrefix(line, []byte(`{"event":`))
+	line, ends := bytes.CutSuffix(line, []byte("}"))
+	p, ok := eventjson.Decode(line)
+	if !starts || !ends || !ok || p.Cost == nil {
+		return nil
+	}
+	return &api.Received{Topic: p.Topic, Subject: p.Subject, Operation: p.Operation, Cost: *p.Cost, Context: p.Context,
+		Data: p.Data, Encapsulation: p.Encapsulation, Mode: p.Mode, Time: p.Time, Via: p.Via}
 }
 
 // readWithTimeout is like read, but fails if no line arrives within streamIdleTimeout.

@@ -14,6 +14,7 @@ import (
 
 	"floe/cmd/node/internal/slice"
 	"floe/transport/http/api"
+	"floe/transport/http/eventjson"
 )
 
 // maxSources limits the topics that a recording remembers. Beyond it, every copy is assumed to have its original.
@@ -98,6 +99,9 @@ func (r *recording) dueAt(t time.Time) time.Duration {
 }
 
 func decodeRecorded(text []byte) (*recordedLine, error) {
+	if ev, ok := eventjson.Decode(text); ok {
+		return &recordedLine{ev, new(ev.Topic)}, nil
+	}
 	if text[0] != '{' {
 		return nil, errors.New("the line is not a JSON object; record with floe sub --json")
 	}

@@ -204,6 +204,8 @@ func (p *parser) body(d *definition) {
 		mode := proto.ModeNormal
 		if p.accept("idempotent") {
 			mode = proto.ModeIdempotent
+		} else if p.accept("nonmutating") { // a keyword of early Ice releases
+			mode = proto.ModeNonmutating
 		}
 		m := member{tag: p.tag()}
 		if m.tag != required && d.kind == kindStruct {

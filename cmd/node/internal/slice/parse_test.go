@@ -78,7 +78,7 @@ module A {
   local interface L { void f(LocalObject o); }
   interface I { ["amd"] idempotent optional(1) int f(["cpp:array"] Ice::IntSeq a, optional(B::Tag) \struct s, out Later* p) throws E, F; }
   interface Later extends I {}
-  class C(3) implements I, Later { Ice::Context c; void g(); }
+  class C(3) implements I, Later { Ice::Context c; nonmutating void g(); }
   class C;
 }
 #endif`
