@@ -22,18 +22,21 @@ func (s *eventService) publishLines(ctx context.Context, r *http.Request) (api.D
 		return api.Done{}, invalidBody(bodyError(err))
 	}
 	number, published := 0, 0
-	for line := range bytes.Lines(bytes.TrimPrefix(body.Bytes(), []byte("\ufeff"))) {
-		if number++; len(bytes.TrimSpace(line)) == 0 {
-			continue
+	err = withSharedSync(ctx, func(ctx context.Context) error {
+		for line := range bytes.Lines(bytes.TrimPrefix(body.Bytes(), []byte("\ufeff"))) {
+			if number++; len(bytes.TrimSpace(line)) == 0 {
+				continue
+			}
+			if err := s.publishLine(ctx, line); err != nil {
+				refused := *wireError(err)
+				refused.Line = number
+				return &refused
+			}
+			published++
 		}
-		if err := s.publishLine(ctx, line); err != nil {
-			refused := *wireError(err)
-			refused.Line = number
-			return api.Done{}, &refused
-		}
-		published++
-	}
-	return api.Done{Message: "published " + api.Plural(published, "event")}, nil
+		return nil
+	})
+	return api.Done{Message: "published " + api.Plural(published, "event")}, err
 }
 
 func (s *eventService) decodeLine(line []byte) (api.Publish, error) {

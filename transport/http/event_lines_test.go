@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -107,6 +108,35 @@ func TestStreamMarksTheCopiesOfLinks(t *testing.T) {
 				t.Errorf("%s: event %d is %s", script, i+1, text)
 			}
 		}
+	}
+}
+
+// queuedStream has two lines queued, and then waits.
+type queuedStream struct {
+	events
+	fakeStream
+	response *httptest.ResponseRecorder
+	written  []int // lines in the response at each call
+}
+
+func (s *queuedStream) Subscribe(context.Context, []string) (floehttp.Stream, error) { return s, nil }
+
+func (s *queuedStream) Poll() (api.Event, bool) {
+	s.written = append(s.written, strings.Count(s.response.Body.String(), "\n"))
+	return api.Event{Missed: 1}, len(s.written) <= 2
+}
+
+func (s *queuedStream) Next(ctx context.Context) (api.Event, error) {
+	s.Poll()
+	return s.fakeStream.Next(ctx)
+}
+
+func TestQueuedLinesAreWrittenTogetherBeforeTheStreamWaits(t *testing.T) {
+	s := &queuedStream{response: httptest.NewRecorder()}
+	w := newFixture(t, func(c *floehttp.Config) { c.Events = s })
+	w.calls.ServeHTTP(s.response, slowRequest(t, "GET", "/v1/events?topic=A", nil))
+	if got := fmt.Sprint(s.written); got != "[1 1 1 3]" {
+		t.Errorf("lines written at each call: %s", got)
 	}
 }
 

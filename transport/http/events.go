@@ -164,12 +164,18 @@ func (s *eventService) publishBatch(ctx context.Context, _ *http.Request, batch 
 			return api.Done{}, publishHint(err)
 		}
 	}
-	var burst delivery.Burst // the events of a durable topic share a sync
-	err := s.sendEach(delivery.WithBurst(ctx, &burst), event, batch.Payloads)
-	if unsynced := burst.Confirm(ctx); unsynced != nil {
-		err = unsynced
-	}
+	err := withSharedSync(ctx, func(ctx context.Context) error { return s.sendEach(ctx, event, batch.Payloads) })
 	return api.Done{Message: "published " + api.Plural(len(batch.Payloads), "event")}, err
+}
+
+// withSharedSync calls publish, and then waits for one sync of all its events on durable topics.
+func withSharedSync(ctx context.Context, publish func(context.Context) error) error {
+	var burst delivery.Burst
+	err := publish(delivery.WithBurst(ctx, &burst))
+	if unsynced := burst.Confirm(ctx); unsynced != nil {
+		return unsynced
+	}
+	return err
 }
 
 func (s *eventService) sendEach(ctx context.Context, event api.Publish, payloads [][]byte) error {
@@ -244,16 +250,8 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 	}
 	q := queryOf(r)
 	copies, withValues := newCopyMarker(q.Values["topic"], q.Values["match"]), q.flag("values") && s.describe != nil
-	noWait, cancel := context.WithCancel(ctx)
-	cancel()
 	for {
-		ev, err := stream.Next(noWait)
-		if errors.Is(err, context.Canceled) { // flush only when no further event is queued
-			if err := lines.flush(); err != nil {
-				return
-			}
-			ev, err = nextLine(ctx, stream)
-		}
+		ev, err := nextLine(ctx, stream, lines)
 		if s.streams.stopping.Err() != nil && (err != nil || lines.graceNearlyOver()) {
 			err = errorf(api.NotReady, "this node is shutting down")
 		}
@@ -285,8 +283,23 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 	}
 }
 
-// nextLine returns the stream's next line, or an empty line if none arrives within the heartbeat interval.
-func nextLine(ctx context.Context, stream Stream) (api.Event, error) {
+// polledStream is a [Stream] whose queued lines can be written together.
+type polledStream interface {
+	// Poll is like Next, but reports false instead of waiting.
+	Poll() (api.Event, bool)
+}
+
+// nextLine returns the stream's next line, or an empty line if none arrives within the heartbeat interval. It flushes the
+// earlier lines before it waits.
+func nextLine(ctx context.Context, stream Stream, lines *lineWriter) (api.Event, error) {
+	if polled, ok := stream.(polledStream); ok {
+		if ev, queued := polled.Poll(); queued {
+			return ev, nil
+		}
+	}
+	if err := lines.flush(); err != nil {
+		return api.Event{}, err
+	}
 	idle, cancel := context.WithTimeout(ctx, heartbeat)
 	defer cancel()
 	ev, err := stream.Next(idle)

@@ -161,7 +161,9 @@ def receive_bytes(_: Any, data: bytes, current: Any) -> tuple[bool, bytes]:
 
 
 def describe(value: Any) -> Any:
-    """Returns a comparable form of a value. Ice's own repr rounds numbers and fails on some strings."""
+    """Returns a comparable form of a value. Ice's own repr rounds the numbers in a struct, and fails for Unset."""
+    if value is Ice.Unset:
+        return "unset"
     if isinstance(value, (list, tuple)):
         return [describe(v) for v in value]
     if isinstance(value, dict):

@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"reflect"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/slice"
 	"floe/transport/http/api"
 	"floe/transport/http/eventjson"
@@ -59,13 +61,8 @@ func (r *recording) parse(text []byte) (replayStep, error) {
 	if step.isCopy = r.isCopy(ev); step.isCopy {
 		return step, nil
 	}
-	if ev.Args != nil && !hasPayload {
-		if r.definitions == nil {
-			return step, errors.New(`a line with "args" and without "data" needs --slice`)
-		}
-		if err := setArgs(ev, r.definitions, ev.Args); err != nil {
-			return step, err
-		}
+	if err := r.useArgs(ev, hasPayload); err != nil {
+		return step, err
 	}
 	if r.redirect != nil {
 		ev.Topic, ev.Subject = r.redirect.Topic, r.redirect.Subject
@@ -74,6 +71,27 @@ func (r *recording) parse(text []byte) (replayStep, error) {
 	ev.Mode = cmp.Or(ev.Mode, new(uint8)) // keeps the context of a line from an older release; see api.Publish.Cost
 	ev.Time, ev.Via, ev.Args, ev.Undecoded, ev.Missed, ev.Gap = time.Time{}, nil, nil, "", 0, ""
 	return step, nil
+}
+
+// useArgs encodes the values of a line without a payload. Otherwise it checks that they were not edited in vain.
+func (r *recording) useArgs(ev *api.Publish, hasPayload bool) error {
+	switch {
+	case ev.Args == nil, hasPayload && r.definitions == nil:
+		return nil
+	case r.definitions == nil:
+		return errors.New(`a line with "args" and without "data" needs --slice`)
+	case !hasPayload:
+		return setArgs(ev, r.definitions, ev.Args)
+	}
+	recorded, err := r.definitions.JSON(ev.Operation, server.Encapsulation(&api.Received{Data: ev.Data, Encapsulation: ev.Encapsulation}))
+	if err != nil || bytes.Equal(recorded, ev.Args) {
+		return err
+	}
+	var want, got any // with rounded numbers, as a tool such as jq may have left them
+	if json.Unmarshal(recorded, &want) != nil || json.Unmarshal(ev.Args, &got) != nil || !reflect.DeepEqual(want, got) {
+		return errors.New(`"args" and "data" differ; delete the one that should not be published`)
+	}
+	return nil
 }
 
 // isCopy reports whether an event is a copy from a link whose source was not filtered out of the recording.
@@ -114,6 +132,8 @@ func decodeRecorded(text []byte) (*recordedLine, error) {
 	switch wrong, isWrong := errors.AsType[*json.UnmarshalTypeError](err); {
 	case isWrong:
 		return nil, fmt.Errorf("the field %q cannot be a JSON %.40s", strings.TrimPrefix(wrong.Field, "Publish."), wrong.Value)
+	case errors.As(err, new(*time.ParseError)):
+		return nil, errors.New(`the field "time" is not a time such as 2026-01-31T12:00:00.5Z`)
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, errors.New("the JSON object is incomplete")
 	case err != nil:

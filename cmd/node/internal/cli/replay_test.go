@@ -83,7 +83,7 @@ func TestReplaySkipsCopiesAndReportsLosses(t *testing.T) {
 var badRecordedLines = map[string]string{
 	"A\tmessage": "not a JSON object", `{"topic":"A","da`: "incomplete", `{"topic":"A"}{}`: "text follows",
 	`{"topic":"A","contxt":{}}`: `unknown field "contxt"`, `{"topic":"A","mode":"x"}`: `the field "mode" cannot be a JSON string`,
-	`{"topic":"A","data":"?"}`: "base64", `{"topic":"A","time":"noon"}`: "noon", "{\"topic\":\"\xff\"}": "not UTF-8",
+	`{"topic":"A","data":"?"}`: "base64", `{"topic":"A","time":"noon"}`: "not a time such as", "{\"topic\":\"\xff\"}": "not UTF-8",
 	`{}`: `"topic" is missing`, `{"data":"","missed":1}`: `"topic" is missing`, `{"topic":"A","args":{}}`: "needs --slice",
 	`{"topic":"none"}`: "none", `{"topic":"A","mode":3}`: "the mode is 3",
 	`{"topic":"A","data":"AA==","encapsulation":true}`: "not an Ice encapsulation",
@@ -148,6 +148,10 @@ func TestPubReplaysAndEncodesThroughANode(t *testing.T) {
 			t.Errorf("got %+v", ev)
 		}
 	}
+	const set3 = `{"topic":"A","operation":"set","data":"AAAA","args":{"n": 3}}` + "\n"
+	expectRun(t, p.address, set3, "pub --replay -", 0)
+	expectRun(t, p.address, set3+strings.Replace(set3, "3", "9", 1), "pub --replay -"+slice, 1, `line 2: "args" and "data" differ`)
+	p.expect("\x00\x00\x00", "\x00\x00\x00")
 	expectRun(t, p.address, "", "pub A --op ping"+slice, 1, "ambiguous")
 	expectRun(t, p.address, "", "pub A --op ping --interface I"+slice, 0)
 	p.expect("\x06\x00\x00\x00\x01\x01")

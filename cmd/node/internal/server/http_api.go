@@ -227,6 +227,20 @@ func (s patternStream) Next(ctx context.Context) (api.Event, error) {
 	return eventLine(s.Follower.Next(ctx))
 }
 
+// Poll returns the next line if it is already queued.
+func (s stream) Poll() (api.Event, bool) { return pollStream(s) }
+
+// Poll returns the next line if it is already queued.
+func (s patternStream) Poll() (api.Event, bool) { return pollStream(s) }
+
+// pollStream relies on package native, whose streams look at the context only when their queue is empty.
+func pollStream(s http.Stream) (api.Event, bool) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	ev, err := s.Next(ctx)
+	return ev, err == nil
+}
+
 func eventLine(line native.Line, err error) (api.Event, error) {
 	if err != nil {
 		return api.Event{}, err

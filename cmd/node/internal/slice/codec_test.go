@@ -38,6 +38,7 @@ var decodable = [][3]string{
 	{"path", "03 ffff cdcccc3d 0000 00000000 0000 ffff7f7f", "path(ps=[{x=-1, y=0.1}, {x=0, y=0}, {x=0, y=3.4028235e+38}])"},
 	{"map", "02 ff0161 0100", `map(d={255: "a", 1: ""})`},
 	{"blob", "02 00ff", "blob(b=hex:00ff)"},
+	{"maybe", "0d 06 0100 00000080", "maybe(p={x=1, y=-0.0})"},
 	{"maybe", "", "maybe()"},
 	{"maybe", "0d 06 0100 0000c07f", "maybe(p={x=1, y=NaN})"},
 	{"maybeNode", "0f 01 23 01 00", `maybeNode(n={@type="::N", next=null})`},

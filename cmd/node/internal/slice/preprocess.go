@@ -214,7 +214,8 @@ func truth(b bool) int64 {
 	return 0
 }
 
-// dropMetadata removes everything in brackets, which have no other use in Slice.
+// dropMetadata removes everything in brackets, which have no other use in Slice. Only "nonmutating" changes an event,
+// and becomes the keyword that it replaced.
 func dropMetadata(tokens []token) []token {
 	out := tokens[:0]
 	for c := (cursor{rest: tokens}); !c.done(); {
@@ -222,15 +223,18 @@ func dropMetadata(tokens []token) []token {
 			out = append(out, c.next())
 			continue
 		}
-		global := c.accept("[")
+		global, nonmutating := c.accept("["), false
 		if t := c.peek(); !t.isString() && !t.isName() {
 			t.unexpected("metadata")
 		}
 		for !slices.Contains([]string{"]", "[", "{", "}", ";", `"`, ""}, c.peek().text) {
-			c.next()
+			nonmutating = c.next().text == `"nonmutating"` || nonmutating
 		}
 		if c.expect("]"); global {
 			c.expect("]")
+		}
+		if nonmutating && c.peek().text == "idempotent" {
+			c.rest[0].text = "nonmutating"
 		}
 	}
 	return out

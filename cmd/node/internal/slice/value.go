@@ -163,6 +163,8 @@ func (p *printer) float(f float64, bits int) {
 		p.word("Infinity")
 	case math.IsInf(f, -1):
 		p.word("-Infinity")
+	case size == 0 && math.Signbit(f):
+		p.out = append(p.out, "-0.0"...) // some parsers read -0 as the integer 0
 	case size == 0 || 1e-6 <= size && size < 1e15:
 		p.out = strconv.AppendFloat(p.out, f, 'f', -1, bits)
 	default:

@@ -39,7 +39,7 @@ module Values
             optional(8) Point k, optional(9) Label l, optional(10) Bytes m, optional(11) Bools n, optional(12) Flags o,
             optional(13) Points p, optional(14) Smalls q, optional(15) Samples r, optional(16) Labels s,
             optional(17) Object* t, optional(18) Flag u);
-        void compact(Nodes a, Value b);
+        ["nonmutating", "cpp:const"] idempotent void compact(Nodes a, Value b);
         ["format:sliced"] void sliced(Nodes a, Value b);
     }
 }
