@@ -8,6 +8,7 @@ import (
 	"floe/fsm"
 	"floe/transport/certs"
 	"floe/transport/delivery"
+	"floe/transport/http/api"
 	"floe/transport/ice"
 	iceserver "floe/transport/ice/server"
 	"floe/transport/native"
@@ -33,6 +34,9 @@ var (
 	_ interface{ NotSent() bool }     = (*wire.NotSentError)(nil)
 	_ interface{ NotNow() bool }      = (*wire.NotNowError)(nil)
 	_ interface{ Answers() bool }     = (*wire.UnwelcomeError)(nil)
+
+	// Event streams whose queued lines are written together.
+	_ = []interface{ Poll() (api.Event, bool) }{stream{}, patternStream{}}
 
 	// Half-closed connections.
 	_ interface{ CloseWrite() error } = (*certs.Conn)(nil)
