@@ -134,7 +134,8 @@ const clock = (at) => at.toTimeString().slice(0, 8);
 function row(at, event, { call: values, undecoded }) {
   const { text, size, typed } = payload(event);
   const named = event.operation !== 'message';
-  const raw = typed ? `${plain(event.operation)}, ${bytes(size)}` : named ? `${plain(event.operation)}, ${bytes(size)}: ${text}` : text;
+  const heading = `${plain(event.operation)}, ${bytes(size)}`;
+  const raw = typed ? heading : named ? `${heading}: ${text}` : text;
   const title = values ? plain(values) : raw;
   const context = Object.entries(event.context ?? {}).map(([key, value]) => `${key}=${value}`).join(', ');
   const about = [`operation ${event.operation}`, `cost ${event.cost}`, bytes(size)];

@@ -147,7 +147,8 @@ async function publishing(visit, page) {
   await page.evaluate(() => fetch('/v1/events', { method: 'POST', body: '{"topic":"alerts","data":"/wAB"}' }));
   await holds(page, '#event-list', 'hex: ff 00 01');
   await page.evaluate(() => fetch('/v1/events/lines', {
-    method: 'POST', body: '{"topic":"alerts","operation":"say","text":"<img>"}\n{"topic":"alerts","operation":"set","data":"AAAA"}',
+    method: 'POST',
+    body: '{"topic":"alerts","operation":"say","text":"<img>"}\n{"topic":"alerts","operation":"set","data":"AAAA"}',
   }));
   await holds(page, '#event-list', 'say(text="<img>")', 'set, 10 B');
   assert.equal(await page.locator('main img').count(), 0);
