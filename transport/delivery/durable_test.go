@@ -222,3 +222,27 @@ func TestStalledSubscriberGetsOnlyEventsWithinTheMaxAge(t *testing.T) {
 		})
 	}
 }
+
+func TestEventsThatExpireWhileTheNodeIsDownAreCounted(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.setPolicy(fsm.Policy{Durable: true, MaxAge: 3 * time.Second})
+		run.acknowledged("a", 0, 20)
+		run.crash()
+		time.Sleep(4 * time.Second)
+		run.cutPower()
+		if time.Sleep(time.Second); run.Stats().Total != (Counts{Offered: 20, Expired: 20}) {
+			t.Errorf("counts = %+v", run.Stats().Total)
+		}
+	})
+}
+
+func TestDeliveredEventsMakeRoomInTheSpoolAtOnce(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		for n := range 50 {
+			if err := run.Topic("a").PublishAndConfirm(t.Context(), numberedEvent(n, 50_000)); err != nil {
+				t.Fatal(n, err)
+			}
+			run.expect("a/s", n, n+1)
+		}
+	})
+}
