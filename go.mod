@@ -41,7 +41,8 @@ require (
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // tests: validates responses against them
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // encrypted PEM keys for IceSSL
 	golang.org/x/mod v0.41.0 // tests: orders versions
-	golang.org/x/net v0.59.0 // tests: checks that the in-memory network implements net.Conn
+	golang.org/x/net v0.59.0 // multicast for IceDiscovery; tests: checks that the in-memory network implements net.Conn
+	golang.org/x/sync v0.23.0 // concurrent lookups of one name share a query
 	golang.org/x/term v0.48.0 // terminal detection and size
 	golang.org/x/text v0.42.0 // decodes UTF-16 configuration files
 	golang.org/x/time v0.16.0 // limits the rate of RMR registrations
@@ -83,7 +84,6 @@ require (
 	golang.org/x/crypto v0.57.0 // indirect
 	golang.org/x/exp/typeparams v0.0.0-20231108232855-2478ac86f678 // indirect
 	golang.org/x/perf v0.0.0-20260908200009-22c9c6c9d4da // indirect
-	golang.org/x/sync v0.23.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 	honnef.co/go/tools v0.8.2 // indirect
 )

@@ -15,7 +15,7 @@ import (
 const (
 	state = " fsm topics/... routing/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
-	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake transport/clients "
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake transport/clients transport/resolve "
 )
 
 // allowed lists the packages of this module that product code may import. A package
@@ -31,7 +31,7 @@ var allowed = map[string]string{
 	"transport/http":         state + support + "cluster transport/http/... transport/certs transport/delivery transport/federation transport/routeload",
 	"transport/ice":          state + support + "cluster transport/certs transport/delivery transport/ice/server transport/ice/internal/...",
 	"transport/ice/admin":    support + "topics transport/delivery transport/ice transport/ice/server transport/ice/internal/adminconfig",
-	"transport/ice/config":   "transport/certs transport/ice transport/ice/internal/adminconfig transport/ice/client transport/ice/icestorm transport/ice/proto",
+	"transport/ice/config":   "transport/certs transport/ice transport/ice/internal/adminconfig transport/ice/client transport/ice/icestorm transport/ice/proto transport/ice/discovery transport/ice/internal/websocket",
 	"transport/ice/client":   support + "topics transport/delivery transport/ice/internal/...",
 	"transport/ice/icestorm": support + "topics",
 	"transport/ice/internal": support,
@@ -47,7 +47,7 @@ var allowed = map[string]string{
 	"transport/routeload":    state,
 	"transport/socket":       "transport/internal/...",
 	"transport/trace":        "cluster/wake",
-	"transport/wire":         "transport/internal/... transport/seldom transport/socket cluster/wake",
+	"transport/wire":         "transport/internal/... transport/seldom transport/socket transport/resolve cluster/wake",
 
 	"transport/internal/auth": "fsm topics/access transport/certs",
 

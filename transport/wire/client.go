@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"floe/transport/resolve"
 )
 
 // Client makes calls and opens streams to peer ports. Every [Port] has one; a process without a port, such as floe sub,
@@ -261,7 +263,7 @@ func (c *Client) Resolve(ctx context.Context, address string) ([]string, error) 
 	if err != nil {
 		return nil, err
 	}
-	addresses, err := net.DefaultResolver.LookupHost(ctx, host)
+	addresses, err := resolve.Host(ctx, host)
 	for i, ip := range addresses {
 		addresses[i] = net.JoinHostPort(ip, port)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/transport/internal/listen"
+	"floe/transport/resolve"
 )
 
 // Defaults of [Options] and the limits of a listener.
@@ -114,7 +115,7 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.MaxFrame, DefaultMaxFrame)
 	setDefault(&o.MaxInFlight, DefaultMaxInFlight)
 	if o.dial == nil {
-		o.dial = new(net.Dialer).DialContext
+		o.dial = new(resolve.Dialer).DialContext
 	}
 	return o
 }

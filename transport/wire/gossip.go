@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"floe/transport/resolve"
 )
 
 const (
@@ -66,7 +69,7 @@ func (g *gossip) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	if ip != "" {
 		address = net.JoinHostPort(ip, fmt.Sprint(port))
 	}
-	resolved, err := net.ResolveUDPAddr("udp", address)
+	resolved, err := resolveUDP(address)
 	if err != nil {
 		return nil, 0, fmt.Errorf("advertised address %s: %w", address, err)
 	}
@@ -98,11 +101,22 @@ func udpAddress(address string) (netip.AddrPort, error) {
 	if to, err := netip.ParseAddrPort(address); err == nil {
 		return to, nil
 	}
-	to, err := net.ResolveUDPAddr("udp", address)
+	to, err := resolveUDP(address)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
 	return to.AddrPort(), nil
+}
+
+// resolveUDP is net.ResolveUDPAddr, also for names that only the system's resolver knows.
+func resolveUDP(address string) (*net.UDPAddr, error) {
+	to, err := net.ResolveUDPAddr("udp", address)
+	if host, port, _ := net.SplitHostPort(address); errors.As(err, new(*net.DNSError)) {
+		if ips, _ := resolve.Host(context.Background(), host); len(ips) > 0 {
+			return net.ResolveUDPAddr("udp", net.JoinHostPort(ips[0], port))
+		}
+	}
+	return to, err
 }
 
 // PacketCh delivers received packets.

@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"floe/transport/internal/listen"
+	"floe/transport/resolve"
 )
 
 // lastGrace is how long Shutdown waits for handlers after it has cancelled
@@ -89,7 +90,7 @@ func Listen(cfg Config) (*Port, error) {
 		return nil, err
 	}
 	if ip := ln.Addr().(*net.TCPAddr).IP; cfg.Admit != nil && !ip.IsUnspecified() {
-		cfg.dial = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: ip}}).DialContext
+		cfg.dial = (&resolve.Dialer{LocalAddr: &net.TCPAddr{IP: ip}}).DialContext
 	}
 	_ = udp.SetReadBuffer(packetSockBuf) // best effort; the kernel may grant less
 	return startPort(cfg, ln, udp, advertise), nil

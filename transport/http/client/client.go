@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"floe/transport/http/api"
+	"floe/transport/resolve"
 )
 
 const (
@@ -85,7 +86,7 @@ func New(config Config) *Client {
 		config.Timeout = DefaultTimeout
 	}
 	transport := &http.Transport{
-		DialContext:         (&net.Dialer{}).DialContext,
+		DialContext:         (&resolve.Dialer{}).DialContext,
 		MaxIdleConnsPerHost: 2,
 		IdleConnTimeout:     30 * time.Second,
 		TLSClientConfig:     config.TLS,

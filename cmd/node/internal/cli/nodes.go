@@ -12,6 +12,7 @@ import (
 
 	"floe/transport/http/api"
 	"floe/transport/http/client"
+	"floe/transport/resolve"
 )
 
 func nodeCommands() []*command {
@@ -185,7 +186,7 @@ func portsOf(address string, listeners map[string]string) []string {
 func awaitClosed(ctx context.Context, addresses []string, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	var dialer net.Dialer
+	var dialer resolve.Dialer
 	for len(addresses) > 0 {
 		c, err := dialer.DialContext(ctx, "tcp", addresses[0])
 		if ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded) { // the dialer may time out first

@@ -19,6 +19,7 @@ import (
 	"floe/transport/ice"
 	"floe/transport/ice/client"
 	"floe/transport/ice/proto"
+	"floe/transport/resolve"
 )
 
 // EncryptLinksHint says how to encrypt the links to another cluster.
@@ -28,7 +29,7 @@ func (n *Node) makeFederation() error {
 	config := federation.Config{
 		Group: n.cluster, Node: n.cluster.ID(), LinkProxy: n.linkProxy, Secure: n.secureProxy,
 		MessageSizeMax: n.options.MessageSizeMax,
-		Propose:        n.cluster.Propose, LookupHost: net.DefaultResolver.LookupHost,
+		Propose:        n.cluster.Propose, LookupHost: resolve.Host,
 		IceAddresses: iceAddresses, Alive: n.cluster.Alive, Drained: n.drainedOfLinks(), Removed: n.isRemoved,
 	}
 	if n.options.encrypted("peer") {
