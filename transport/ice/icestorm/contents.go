@@ -1,6 +1,6 @@
 // Package icestorm reads the state of a real IceStorm, so that floe can import it. Start with [Contents], which
 // [ParseExport] reads from a database export and [Ask] from a running service. [ParseProperties] reads the service's
-// properties file.
+// properties file. [Contents.Export] is the way back.
 package icestorm
 
 import (
@@ -26,6 +26,8 @@ type Contents struct {
 	// Generation and Iteration are the position of a replica's last update. Each election begins a generation, and each
 	// update an iteration. Generation is 0 unless the service has been in a replica group since it was last started.
 	Generation, Iteration int64
+	// Stamp identifies the export of floe from which the database descends, or is 0.
+	Stamp int64
 	// Own has proxies of the service's own topic and link objects, as a running service hands them out.
 	Own struct{ Topic, Link proto.Proxy }
 }

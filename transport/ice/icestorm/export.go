@@ -19,7 +19,7 @@ const magic = "\x08IceStorm"
 // IsExport reports whether b begins like a database export.
 func IsExport(b []byte) bool { return strings.HasPrefix(string(b[:min(len(b), len(magic))]), magic) }
 
-// ParseExport parses the output of "icestormdb --export" from Ice 3.7. instance selects the topics to read, and may be
+// ParseExport parses the output of "icestormdb --export" from Ice 3.7 or 3.8. instance selects the topics to read, and may be
 // empty if the database holds only one instance.
 //
 // The format was inferred from exports of 3.7.8. It uses encoding 1.1 and consists of the string "IceStorm", an int
@@ -39,10 +39,12 @@ func ParseExport(b []byte, instance string) (*Contents, error) {
 	d := proto.NewDecoder(b, proto.Encoding11)
 	_, version := d.Next(len(magic)), d.Int32()
 	const update, smallest = 1 + 16, 2 + 2 + 13 // minimum sizes of a log position and of a record
-	var generation, iteration int64
+	var generation, iteration, stamp int64
 	for range d.SeqSize(update) {
 		if key, g, i := d.String(), d.Int64(), d.Int64(); key == positionKey {
 			generation, iteration = g, i
+		} else if key == stampKey {
+			stamp = i
 		}
 	}
 	records := make([]record, 0, min(d.Left()/smallest, 1024))
@@ -53,14 +55,14 @@ func ParseExport(b []byte, instance string) (*Contents, error) {
 		records = append(records, readRecord(&d))
 	}
 	if d.Err() == nil && d.Left() > 0 {
-		return nil, fmt.Errorf("the export (version %d) has %d trailing bytes: not from Ice 3.7", version, d.Left())
+		return nil, fmt.Errorf("the export (version %d) has %d trailing bytes: not from Ice 3.7 or 3.8", version, d.Left())
 	}
 	if err := d.Err(); err != nil {
 		return nil, fmt.Errorf("decode the export (version %d): %w", version, err)
 	}
 	c, err := contents(records, instance)
 	if err == nil {
-		c.Generation, c.Iteration = generation, iteration
+		c.Generation, c.Iteration, c.Stamp = generation, iteration, stamp
 	}
 	return c, err
 }

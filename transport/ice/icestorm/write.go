@@ -1,0 +1,94 @@
+package icestorm
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+
+	"floe/topics"
+	"floe/transport/ice/proto"
+)
+
+const (
+	// exportVersion is the Ice version in the header. icestormdb 3.7 and 3.8 read the same format, and ignore it.
+	exportVersion = 30700
+	// stampKey is an entry beside the log position, which IceStorm keeps and never reads.
+	stampKey = "floe"
+	// maxKey is LMDB's limit for a key, in bytes.
+	maxKey = 511
+)
+
+func (c *Contents) topicID(name string) proto.Identity {
+	return proto.Identity{Name: topicPrefix + name, Category: c.Instance}
+}
+
+func (r *record) key() []byte { return proto.AppendIdentity(proto.AppendIdentity(nil, r.topic), r.id) }
+
+// records returns the entries of the database, in IceStorm's order.
+func (c *Contents) records() (all []record) {
+	for _, name := range c.Topics {
+		all = append(all, record{topic: c.topicID(name)})
+	}
+	for _, r := range c.Receivers {
+		entry := record{topic: c.topicID(r.Topic), id: r.Proxy.Identity, receiver: r.Proxy, qos: portableQoS(r.QoS)}
+		if r.Link {
+			entry.link, entry.receiver, entry.cost, entry.target = true, r.LinkObject, r.Cost, r.Proxy
+		}
+		all = append(all, entry)
+	}
+	slices.SortFunc(all, func(a, b record) int {
+		return cmp.Or(cmp.Compare(a.topic.Name, b.topic.Name), cmp.Compare(a.id.Name, b.id.Name),
+			cmp.Compare(a.id.Category, b.id.Category))
+	})
+	return all
+}
+
+// portableQoS replaces the values that only one of IceStorm 3.7 and 3.8 accepts with what they mean.
+func portableQoS(qos map[string]string) map[string]string {
+	qos = maps.Clone(qos)
+	if text, ok := qos["retryCount"]; ok {
+		qos["retryCount"] = strconv.Itoa(int(topics.ParseCost([]byte(text))))
+	}
+	if topics.ParseCost([]byte(qos["locatorCacheTimeout"])) < -1 {
+		qos["locatorCacheTimeout"] = "-1"
+	}
+	return qos
+}
+
+// Export returns a file for "icestormdb --import". Each link needs its LinkObject. Export first removes from c what a
+// database cannot hold, and describes that in Left.
+func (c *Contents) Export() []byte {
+	tooLong := func(what, topic string, id proto.Identity) bool {
+		n := len((&record{topic: c.topicID(topic), id: id}).key())
+		if n > maxKey {
+			c.skip("%s: its key has %d bytes, and IceStorm's limit is %d", what, n, maxKey)
+		}
+		return n > maxKey
+	}
+	c.Topics = slices.DeleteFunc(c.Topics, func(t string) bool { return tooLong("topic "+quoted(t), t, proto.Identity{}) })
+	c.Receivers = slices.DeleteFunc(c.Receivers, func(r Receiver) bool { return tooLong(r.name(), r.Topic, r.Proxy.Identity) })
+
+	b := proto.AppendSize(proto.AppendInt32([]byte(magic), exportVersion), 2)
+	b = proto.AppendInt64(proto.AppendInt64(proto.AppendString(b, positionKey), c.Generation), c.Iteration)
+	b = proto.AppendInt64(proto.AppendInt64(proto.AppendString(b, stampKey), 0), c.Stamp)
+	records := c.records()
+	b = proto.AppendSize(b, len(records))
+	for _, r := range records {
+		name := ""
+		if r.id != (proto.Identity{}) {
+			name = r.topic.Name[len(topicPrefix):]
+		}
+		b = proto.AppendBool(proto.AppendIdentity(proto.AppendString(append(b, r.key()...), name), r.id), r.link)
+		b = proto.AppendStringDict(proto.AppendProxy(b, &r.receiver, proto.Encoding11), r.qos)
+		b = proto.AppendProxy(proto.AppendInt32(b, r.cost), &r.target, proto.Encoding11)
+	}
+	return b
+}
+
+// NeedsSortingImport reports whether an icestormdb before 3.8.3 would store c in the wrong order. It sorts keys as
+// bytes, which begin with a length, whereas the service searches them by name.
+func (c *Contents) NeedsSortingImport() bool {
+	return !slices.IsSortedFunc(c.records(), func(a, b record) int { return bytes.Compare(a.key(), b.key()) })
+}
