@@ -375,6 +375,7 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	do("POST", "/v1/routes/relay", `{"on":true,"mtype":7}`)
 	do("POST", "/v1/revert", `{"to":5,"check":true}`)
 	do("POST", "/v1/import/icestorm", `{"instance":"IceStorm","topics":["Old"],"receivers":[],"check":true}`)
+	do("GET", "/v1/export/icestorm", "")
 	do("POST", "/v1/import/rtmgr", `{"texts":["PlatformComponents:\n- {name: SUBMAN, fqdn: submgr, port: 4560}\nPlatformRoutes:\n- {messagetype: RIC_SUB_RESP, subscriptionid: -1, endpoint: SUBMAN}\n"],"check":true}`)
 	do("POST", "/v1/keys", `{"do":"add","key":"YWJjZGVmMDEyMzQ1Njc4OQ=="}`)
 	a.membership(n)

@@ -21,6 +21,8 @@ type IceSSL struct {
 	// VerifyPeer is 0 to verify no peer, 1 to verify servers and the clients
 	// that present a certificate, and 2 to also require one of every client.
 	VerifyPeer int
+	// VerifyServers verifies servers even if VerifyPeer is 0.
+	VerifyServers bool
 	// CheckName requires a server's certificate to name the host.
 	CheckName bool
 	// DepthMax, if positive, limits the length of a chain, including its root.
@@ -105,7 +107,7 @@ func (s *IceSSLSource) Outgoing(host string) *tls.Config {
 }
 
 func (c *IceSSL) verifyServer(sent []*x509.Certificate, roots *x509.CertPool, host string) ([]*x509.Certificate, error) {
-	if c.VerifyPeer == 0 {
+	if c.VerifyPeer == 0 && !c.VerifyServers {
 		return sent, nil
 	}
 	leaf, options := sent[0], x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}

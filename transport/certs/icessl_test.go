@@ -88,6 +88,7 @@ func TestIceSSLVerification(t *testing.T) {
 		"foreign client":         {false, func(s, c *IceSSL) { c.Files.Cert, s.VerifyPeer = foreign.file, 1 }},
 		"foreign server":         {false, func(s, c *IceSSL) { s.Files.Cert = foreign.file }},
 		"unverified server":      {true, func(s, c *IceSSL) { s.Files.Cert, c.VerifyPeer = foreign.file, 0 }},
+		"server always verified": {false, func(s, c *IceSSL) { s.Files.Cert, c.VerifyPeer, c.VerifyServers = foreign.file, 0, true }},
 		"no CA":                  {false, func(s, c *IceSSL) { c.Files.CA = "" }},
 		"CA directory":           {true, func(s, c *IceSSL) { s.Files.CA = filepath.Dir(ca.file) }},
 		"chain too long":         {false, func(s, c *IceSSL) { s.DepthMax = 1 }},

@@ -210,6 +210,8 @@ func (r *Receiver) resumeSender(owner *savedOwner) {
 func (r *Receiver) rulesFor(f Failure, now time.Time) Rules {
 	rules := r.rules
 	switch {
+	case f.Class == Unsupported:
+		rules.Retry = -1
 	case r.graceUntil.IsZero() || rules.Retry < 0:
 	case f.Class == Unreachable && now.Before(r.graceUntil):
 		rules.Retry = -1

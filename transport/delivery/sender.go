@@ -65,6 +65,8 @@ const (
 	Unwilling
 	// Hard means that the receiver is permanently gone. It is removed without retries.
 	Hard
+	// Unsupported means that this node lacks the means to reach the receiver. It is retried, and never removed for that.
+	Unsupported
 )
 
 // Failure describes a failed delivery attempt.

@@ -123,6 +123,8 @@ type Config struct {
 	// OldManager converts rtmgr's configuration file or getdebuginfo response to changes of the current RIC inventory,
 	// now. If nil, imports from rtmgr fail.
 	OldManager func(now *derive.Facts, texts []string) (OldManager, error)
+	// ExportIceStorm converts a state for an IceStorm whose adapters have the given addresses. If nil, exports fail.
+	ExportIceStorm func(ctx context.Context, v *fsm.View, manager, publish string) (api.IceStormExport, error)
 	// Figures provides delivery stats. If nil, responses omit them.
 	Figures Figures
 	// Backlogs counts the events that a removal discards or moves. If nil, responses omit them.

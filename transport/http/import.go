@@ -23,6 +23,8 @@ const partLimit = fsm.MaxCommand / 2
 type importService struct {
 	replica        *replica
 	readOldManager func(now *derive.Facts, texts []string) (OldManager, error) // may be nil
+	// export may be nil.
+	export func(ctx context.Context, v *fsm.View, manager, publish string) (api.IceStormExport, error)
 }
 
 // iceStorm adds an IceStorm's topics, links and subscribers to the graph.

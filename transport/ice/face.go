@@ -53,6 +53,8 @@ type Config struct {
 	Manager, Publish AdapterOptions
 	// ManagerTakesEvents makes listeners with RoleManager also serve publishers and links.
 	ManagerTakesEvents bool
+	// StrictQoS checks a subscriber's QoS as IceStorm 3.8 does.
+	StrictQoS bool
 	// Caller calls other Ice servers. If it is nil, links to them cannot be created.
 	Caller Caller
 	// Dedupe, if set, detects duplicate forward requests.

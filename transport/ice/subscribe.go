@@ -26,7 +26,7 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	}
 	id := topics.Identity(subscriber.Identity)
 	if t.Subscription(id) == nil { // AlreadySubscribed takes precedence over BadQoS
-		if err := checkQoS(qos, subscriber.Mode); err != nil {
+		if err := checkQoS(qos, subscriber.Mode, t.face.config.StrictQoS); err != nil {
 			return err
 		}
 	}
@@ -53,14 +53,19 @@ func settings(qos map[string]string) []topics.Setting {
 	return out
 }
 
-// checkQoS rejects the same settings as IceStorm 3.7, with the same texts (Subscriber::create in
-// IceStorm/Subscriber.cpp). It never rejects retryCount: a value that is not a number counts as 0.
-func checkQoS(qos map[string]string, mode proto.ProxyMode) error {
+// checkQoS rejects the same settings as IceStorm, with the same texts (Subscriber::create in
+// IceStorm/Subscriber.cpp). Unless strict is set, a retryCount that is not a number counts as 0.
+func checkQoS(qos map[string]string, mode proto.ProxyMode, strict bool) error {
+	if v, ok := qos["retryCount"]; ok && strict {
+		if _, err := parseInt32(v); err != nil {
+			return proto.BadQoS("invalid retry count (numeric value required): " + v)
+		}
+	}
 	reliability := qos["reliability"]
 	if reliability != "" && reliability != "ordered" {
 		return proto.BadQoS("invalid reliability: " + reliability)
 	}
-	if err := checkLocatorCache(qos); err != nil {
+	if err := checkLocatorCache(qos, strict); err != nil {
 		return err
 	}
 	if v, ok := qos["connectionCached"]; ok {
@@ -74,7 +79,7 @@ func checkQoS(qos map[string]string, mode proto.ProxyMode) error {
 	return nil
 }
 
-func checkLocatorCache(qos map[string]string) error {
+func checkLocatorCache(qos map[string]string, anyNegative bool) error {
 	v, ok := qos["locatorCacheTimeout"]
 	if !ok {
 		return nil
@@ -83,7 +88,7 @@ func checkLocatorCache(qos map[string]string) error {
 	if err != nil {
 		return proto.BadQoS("invalid locator cache timeout (numeric value required): " + v)
 	}
-	if n < -1 {
+	if n < -1 && !anyNegative {
 		return fmt.Errorf("locatorCacheTimeout %d: must be -1 or more", n)
 	}
 	return nil

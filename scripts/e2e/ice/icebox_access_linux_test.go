@@ -46,7 +46,7 @@ func TestIceBoxAccessBeyondLoopback(t *testing.T) {
 		}
 		t.Run("endpoints", endpointsDecideAccess)
 		t.Run("older data", olderDataStaysOnLoopback)
-		t.Run("transient", transientServiceOpensOnlyWhatItNames)
+		t.Run("transient", transientServiceFollowsItsFile)
 		t.Run("replicas", peerPortAdmitsOnlyReplicas)
 	})
 }
@@ -73,19 +73,14 @@ func endpointsDecideAccess(t *testing.T) {
 	}
 }
 
-// A transient service may have run on loopback under v0.3.0, which refused only the endpoints that name another host.
-func transientServiceOpensOnlyWhatItNames(t *testing.T) {
-	for host, want := range map[string]bool{"": false, "0.0.0.0": true, "10.9.0.1": true} {
-		box := startBox(t, floetest.Binary(), boxConfig(t, host, "IceStorm.Transient=1"))
-		c, err := net.Dial("tcp", "10.9.0.1:9101")
-		if err == nil {
-			c.Close()
+func transientServiceFollowsItsFile(t *testing.T) {
+	for bind, want := range map[string]bool{"": true, "127.0.0.1": false} {
+		box := startBox(t, floetest.Binary(), boxConfig(t, "", "IceStorm.Transient=1", "Floe.Bind="+bind))
+		if got := admitted(t, stranger, "10.9.0.1:9101", ""); got != want {
+			t.Errorf("Floe.Bind=%s: another host is served: %v, want %v\n%s", bind, got, want, output(box))
 		}
-		if got := err == nil && admitted(t, stranger, "10.9.0.1:9101", ""); got != want {
-			t.Errorf("host %q: another host is served: %v, want %v\n%s", host, got, want, output(box))
-		}
-		if !want {
-			contains(t, output(box), "Floe.Bind=0.0.0.0")
+		if want {
+			contains(t, output(box), "Floe.Bind=127.0.0.1")
 		}
 		box.Stop()
 	}

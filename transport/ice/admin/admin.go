@@ -4,11 +4,9 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
 	"floe/transport/ice"
 	"floe/transport/ice/internal/adminconfig"
@@ -24,9 +22,10 @@ func filter(f *adminconfig.Facets, all facets) facets {
 
 // servants returns the facets of a service, or of IceBox if service is empty.
 func (p *Process) servants(f *adminconfig.Facets, service string) facets {
+	views := newMetrics(f.Views, service, p.Services[service])
 	all := facets{
-		"Properties": propertiesType.Bind(f.Properties),
-		"Metrics":    metricsType.Bind(newMetrics(f.Views, service, p.Services[service])),
+		"Properties": propertiesType.Bind(&properties{current: *f, metrics: views, needsRestart: p.NeedsRestart}),
+		"Metrics":    metricsType.Bind(views),
 	}
 	if p.Log != nil {
 		all["Logger"] = loggerType.Bind(p)
@@ -42,6 +41,8 @@ type Process struct {
 	// StartService and StopService return once the named service has started or stopped. Calls to them do not overlap.
 	// If they are nil, services run for as long as the process does.
 	StartService, StopService func(name string) error
+	// NeedsRestart, if set, is told of each changed property that does not affect the running process.
+	NeedsRestart func(property string)
 	// Log, if set, is shown by the Logger facets.
 	Log *Log
 	// Caller calls service observers and remote loggers.
@@ -96,28 +97,4 @@ func (f facets) Dispatch(ctx context.Context, r *server.Request, dst []byte) []b
 
 func newInterface[S any](id string, operations map[string]server.Operation[S]) *server.Interface[S] {
 	return &server.Interface[S]{ID: id, IDs: slices.Sorted(slices.Values([]string{id, "::Ice::Object"})), Operations: operations}
-}
-
-type properties map[string]string
-
-var propertiesType = newInterface("::Ice::PropertiesAdmin", map[string]server.Operation[properties]{
-	"getProperty":            {Do: properties.get},
-	"getPropertiesForPrefix": {Do: properties.getForPrefix},
-	"setProperties":          {Do: properties.set},
-})
-
-func (p properties) get(_ context.Context, c *server.Call) error {
-	c.Out = proto.AppendString(c.Out, p[c.In.String()])
-	return c.In.Finish()
-}
-
-func (p properties) getForPrefix(_ context.Context, c *server.Call) error {
-	prefix, found := c.In.String(), maps.Clone(p)
-	maps.DeleteFunc(found, func(name, _ string) bool { return !strings.HasPrefix(name, prefix) })
-	c.Out = proto.AppendStringDict(c.Out, found)
-	return c.In.Finish()
-}
-
-func (properties) set(context.Context, *server.Call) error {
-	return errors.New("floe's properties are read-only; change the configuration and restart the server")
 }

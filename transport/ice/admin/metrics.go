@@ -102,3 +102,17 @@ func (m *metrics) failures(_ context.Context, c *server.Call) error {
 	c.Out = proto.AppendSize(proto.AppendString(c.Out, ""), 0)
 	return err
 }
+
+// redefine replaces or removes a view according to defined. The view stays enabled or disabled, unless toggled is set.
+func (m *metrics) redefine(name string, defined map[string]adminconfig.View, toggled bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	view, exists := defined[name]
+	if old, existed := m.views[name]; existed && !toggled {
+		view.Disabled = old.Disabled
+	}
+	m.views[name] = view
+	if !exists {
+		delete(m.views, name)
+	}
+}

@@ -45,7 +45,7 @@ func (s *ackMonitor) observe(now time.Time, state tcpinfo.Info) time.Duration {
 // partitions without losing data.
 func (c *conn) hostUnresponsive(now time.Time) bool {
 	state, _ := c.unacked.socket.Info() // zero if unavailable, which counts as responsive
-	timeout := c.client.config.SendTimeout
+	timeout := c.timeout(c.client.config.Timeouts.Stall)
 	if fast := state.Retransmits > 1; fast != c.fastRetransmit {
 		c.fastRetransmit = fast
 		maxRTO, userTimeout := defaultMaxRTO, time.Duration(0)

@@ -26,6 +26,11 @@ func (c *Client) Call(ctx context.Context, p *proto.Proxy, operation string, mod
 func (c *Client) invoke(ctx context.Context, p *proto.Proxy, tail []byte, wait waitPolicy) (proto.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.SendTimeout)
 	defer cancel()
+	if c.discovers(p) {
+		return c.config.Discovery.Invoke(ctx, tail, func(to *proto.Proxy) (proto.Reply, error) {
+			return c.invoke(ctx, to, tail, failFast) // after a failure, another locator may be found
+		})
+	}
 	for attempt := 0; ; attempt++ {
 		r, err := c.try(ctx, p, tail, wait)
 		if err == nil || attempt > 0 || !errors.Is(err, errNotExecuted) {

@@ -18,17 +18,17 @@ package client
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
-	"maps"
-	"slices"
-
 	"floe/cluster/wake"
+	"floe/transport/resolve"
 )
 
 // Client sends to Ice objects. All methods are safe for concurrent use.
@@ -71,7 +71,7 @@ func New(config Config) *Client {
 		slots: make(map[address]*slot), conns: make(map[*conn]struct{})}
 	c.locator, c.opened = newLocator(c), wake.NewSignal()
 	c.openFederation()
-	dialer := &net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true}}
+	dialer := &resolve.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true}}
 	c.dialContext = dialer.DialContext
 	c.wg.Go(c.housekeep)
 	return c
@@ -89,6 +89,9 @@ func (c *Client) Close(ctx context.Context) {
 		conn.closeGracefully()
 	}
 	c.stop()
+	if c.config.Discovery != nil {
+		c.config.Discovery.Close()
+	}
 	grace := FarewellTime
 	if deadline, ok := ctx.Deadline(); ok {
 		grace = min(grace, max(time.Until(deadline), 100*time.Millisecond))

@@ -34,6 +34,11 @@ type Config struct {
 	Selection Selection
 	// Locator, unless it is the null proxy, resolves proxies that have no endpoints.
 	Locator proto.Proxy
+	// Discovery, if set, takes the calls to its locator. The client closes it.
+	Discovery Discovery
+	// LacksPlugin is set if Ice would load a plug-in that floe cannot. It may provide a locator, so a subscriber that needs
+	// one is kept.
+	LacksPlugin bool
 	// Clusters, if set, resolves links to other floe clusters.
 	Clusters Clusters
 	// PeerPorts, if set, replaces the Ice endpoints of the clusters that accept links at their peer ports.
@@ -46,6 +51,8 @@ type Config struct {
 	// SendTimeout limits how long a subscriber may take to accept a connection, and how long a peer may go without
 	// reading, without acknowledging data, or without sending a reply that is due. The default is 60s.
 	SendTimeout time.Duration
+	// Timeouts replace SendTimeout in particular cases.
+	Timeouts Timeouts
 	// IdleTimeout is the time after which an idle connection is closed. The default is 60s.
 	IdleTimeout time.Duration
 	// FlushInterval is how long events for batch subscribers are buffered. The default is 1s.

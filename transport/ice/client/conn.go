@@ -38,7 +38,8 @@ type conn struct {
 
 	// These fields are only used by check.
 	acks           ackMonitor
-	fastRetransmit bool // whether the retransmission interval is currently capped
+	firstSeen      map[int32]int64 // when (see monotime) expireCalls first saw each pending request
+	fastRetransmit bool            // whether the retransmission interval is currently capped
 
 	mu           sync.Mutex
 	state        connState
@@ -257,10 +258,11 @@ func (c *conn) check(now time.Time) {
 	since := func(at *atomic.Int64) time.Duration { return time.Duration(monotime.Of(now) - at.Load()) }
 	writing := c.writing.Load()
 	inactive := min(since(&c.lastRead), since(&c.lastUse))
-	if outstanding && !writing && min(inactive, time.Duration(monotime.Of(now)-due)) > config.SendTimeout {
+	if outstanding && !writing && min(inactive, time.Duration(monotime.Of(now)-due)) > c.timeout(config.Timeouts.Silence) {
 		c.fail(errTimeout)
 		return
 	}
+	c.expireCalls(now)
 	if c.hostUnresponsive(now) {
 		c.fail(errHostUnresponsive)
 		return

@@ -1,15 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"time"
-
-	"cmp"
 
 	"floe/transport/ice/internal/websocket"
 	"floe/transport/ice/proto"
@@ -26,8 +24,10 @@ func (c *Client) dial(a address) (*conn, error) {
 	}
 	limitUnsent(raw)
 	nc := raw
-	if a.kind != proto.EndpointTCP {
+	if a.kind == endpointPeer {
 		nc = progressConn{raw, c.config.SendTimeout}
+	} else if a.kind != proto.EndpointTCP {
+		nc = progressConn{raw, cmp.Or(c.config.Timeouts.Stall, c.config.SendTimeout)}
 	}
 	// An Ice adapter that is not yet active accepts connections but does not validate them.
 	raw.SetDeadline(time.Now().Add(c.config.SendTimeout))
@@ -85,7 +85,7 @@ func (c *Client) secure(a address, nc net.Conn) (net.Conn, error) {
 	case c.config.TLS != nil:
 		config = c.config.TLS().Clone()
 	default:
-		return nil, errors.New("ssl: no certificates configured")
+		return nil, errNoTLS
 	}
 	if config.ServerName == "" {
 		config.ServerName = a.host

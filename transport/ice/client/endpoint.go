@@ -52,6 +52,9 @@ func (s Selection) usable(p *proto.Proxy) ([]address, error) {
 			list = append(list, a)
 		}
 	}
+	if len(list) == 0 && slices.ContainsFunc(p.Endpoints, func(e proto.Endpoint) bool { return e.Opaque() }) {
+		return nil, fmt.Errorf("proxy %s: %w", p.String(), errTransport)
+	}
 	if len(list) == 0 {
 		return nil, fmt.Errorf("proxy %s: %w", p.String(), ErrNoEndpoint)
 	}

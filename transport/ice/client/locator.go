@@ -10,6 +10,23 @@ import (
 	"floe/transport/ice/proto"
 )
 
+// Discovery is a locator inside the process, as Ice's discovery plug-ins provide.
+type Discovery interface {
+	// Serves reports whether calls to p are for the plug-in.
+	Serves(p *proto.Proxy) bool
+	// Invoke executes a call, given in the form of [proto.Request.Tail]. forward sends the call to another object.
+	Invoke(ctx context.Context, tail []byte, forward func(*proto.Proxy) (proto.Reply, error)) (proto.Reply, error)
+	Close()
+}
+
+func (c *Client) discovers(p *proto.Proxy) bool {
+	return c.config.Discovery != nil && c.config.Discovery.Serves(p)
+}
+
+func (c *Client) hasLocator() bool {
+	return len(c.config.Locator.Endpoints) > 0 || c.discovers(&c.config.Locator)
+}
+
 // locator resolves proxies without endpoints through an Ice locator, such as IceGrid's, and caches the results.
 type locator struct {
 	client *Client
@@ -87,8 +104,11 @@ func (l *locator) reachable(ctx context.Context, p *proto.Proxy, endpoints []pro
 
 // query resolves p at the locator. An object may resolve to an adapter id, which takes a second lookup.
 func (l *locator) query(ctx context.Context, p *proto.Proxy, wait waitPolicy) ([]proto.Endpoint, error) {
-	if l.client.config.Locator.IsNull() {
-		return nil, fmt.Errorf("%w: the proxy has none, and no locator is configured", ErrNoEndpoint)
+	if !l.client.hasLocator() {
+		if l.client.config.LacksPlugin {
+			return nil, unsupportedError{errNoLocator}
+		}
+		return nil, errNoLocator
 	}
 	found := *p
 	for step := 0; step < 2 && !found.IsNull() && len(found.Endpoints) == 0; step++ { // null means inactive

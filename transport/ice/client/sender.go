@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"floe/transport/delivery"
 )
@@ -96,6 +97,9 @@ func (s *sender) find() (*conn, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	deadline, _ := ctx.Deadline()
+	ctx, cancel = context.WithTimeout(s.client.ctx, s.connectTimeout(len(r.addresses), time.Until(deadline)))
+	defer cancel()
 	conn, err := s.client.reach(ctx, r.addresses, s.wait)
 	return conn, r.target, err
 }
@@ -109,6 +113,9 @@ func (u rejectedError) Unwrap() error { return u.error }
 func classOf(err error) delivery.Class {
 	if errors.Is(err, ErrNotRegistered) || errors.Is(err, ErrGone) {
 		return delivery.Hard
+	}
+	if errors.As(err, new(unsupportedError)) {
+		return delivery.Unsupported
 	}
 	if errors.As(err, new(rejectedError)) {
 		return delivery.Unwilling

@@ -135,7 +135,7 @@ func (c *conn) flush(b *batch, sent int) {
 	case proto.EndpointUDP:
 		n, err = c.sendDatagrams(b)
 	case proto.EndpointTCP:
-		n, err = writeAll(c.raw, socket.Rest(b.slices(), sent), c.client.config.SendTimeout)
+		n, err = writeAll(c.raw, socket.Rest(b.slices(), sent), c.timeout(c.client.config.Timeouts.Stall))
 	default:
 		n, err = c.nc.Write(b.flatten())
 	}
@@ -181,7 +181,7 @@ func (s progressConn) Write(p []byte) (int, error) {
 }
 
 func (c *conn) writeHeartbeat() {
-	c.nc.SetWriteDeadline(time.Now().Add(c.client.config.SendTimeout))
+	c.nc.SetWriteDeadline(time.Now().Add(c.timeout(c.client.config.Timeouts.Stall)))
 	defer c.nc.SetWriteDeadline(time.Time{})
 	if _, err := c.nc.Write(proto.AppendValidate(nil)); err != nil {
 		c.fail(err)

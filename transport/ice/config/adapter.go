@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"floe/transport/ice"
+	"floe/transport/ice/internal/websocket"
 	"floe/transport/ice/proto"
 )
 
@@ -31,7 +32,23 @@ func (s *scope) adapter(name string) Adapter {
 	a.IDFrom = s.properties[name+".AdapterId"]
 	a.MessageSizeMax, a.Connections = s.messageSize(name+".MessageSizeMax"), max(0, s.number(name+".MaxConnections", 0))
 	a.Template = s.template(name + ".ProxyOptions")
+	a.Origins, a.OriginsFrom = s.origins(name+".AllowedOrigins"), s.properties[name+".AllowedOrigins"]
 	return a
+}
+
+// origins reads a list of web origins. It returns none if any is allowed.
+func (s *scope) origins(name string) (all []string) {
+	for _, word := range s.list(name) {
+		if word == "*" {
+			return nil
+		}
+		origin := websocket.CanonicalOrigin(word)
+		if origin == "" {
+			s.properties[name].Mark(Refused, "%q is not an origin, such as https://app.example", word)
+		}
+		all = append(all, origin)
+	}
+	return all
 }
 
 func (s *scope) ipVersion() int {

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"crypto/rand"
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -23,7 +24,7 @@ func (l *loader) planAdmin() {
 	}
 	locator := &a.Object.Registration.Locator
 	if locator.IsNull() {
-		*locator = box.proxy("Ice.Default.Locator")
+		*locator, _ = box.defaultLocator()
 	}
 	if a.Object.From != nil && !locator.IsNull() {
 		a.ServerID = box.text("Ice.Admin.ServerId")
@@ -61,7 +62,8 @@ var (
 )
 
 func (s *scope) facets() adminconfig.Facets {
-	f := adminconfig.Facets{Only: s.list("Ice.Admin.Facets"), Properties: map[string]string{}, Views: s.views()}
+	f := adminconfig.Facets{Only: s.list("Ice.Admin.Facets"), Properties: map[string]string{}, Views: s.views(),
+		With: s.facetsWith}
 	for name, e := range s.properties {
 		if strings.HasPrefix(name, servicePrefix) { // the arguments may contain secret properties
 			entryPoint, _, _ := strings.Cut(e.Value, "--")
@@ -71,6 +73,24 @@ func (s *scope) facets() adminconfig.Facets {
 		}
 	}
 	return f
+}
+
+// facetsWith implements adminconfig.Facets.With.
+func (s *scope) facetsWith(changes map[string]string) (adminconfig.Facets, error) {
+	next := scope{properties: properties{}}
+	for name, e := range s.properties {
+		next.add(&Entry{Name: name, Value: e.Value})
+	}
+	for name, value := range changes {
+		next.add(&Entry{Name: name, Value: value})
+	}
+	f := next.facets()
+	for _, e := range next.under("") {
+		if e.Verdict == Refused {
+			return f, fmt.Errorf("%s: %s", e.Name, e.Reason)
+		}
+	}
+	return f, nil
 }
 
 // views reads the metrics views from the IceMX.Metrics properties. If a view configures maps explicitly, it has only

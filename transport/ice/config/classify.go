@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	iceNamespace = regexp.MustCompile(`(?i)^\W*(Ice|IceSSL|IceBox|IceMX|IceStorm|Floe)\.`)
+	iceNamespace = regexp.MustCompile(`(?i)^\W*(Ice|IceSSL|IceBox|IceMX|IceStorm|Ice(Locator)?Discovery|Floe)\.`)
 	// processProperty matches the properties that only IceBox's own communicator can set.
 	processProperty = regexp.MustCompile(`^(IceBox\.|Ice\.(Admin\.|PrintProcessId|Nohup))`)
 	// boxProperty matches further properties that take effect when set in IceBox's configuration, even if no service

@@ -41,6 +41,7 @@ type scope struct {
 	// name is the service's name, and prefix is the prefix of its own properties, including the dot.
 	name, prefix string
 	from         *Entry // see Service.From
+	version      Version
 	lookUp       func(string) ([]netip.Addr, error)
 }
 
@@ -67,9 +68,11 @@ func Load(in Input) (*Plan, error) {
 	if err := l.findServices(); err != nil {
 		return nil, err
 	}
+	l.box.version = l.services[0].version // a process has one Ice run time
 	l.classify()
 	for _, s := range l.services {
 		l.plan.Services = append(l.plan.Services, s.service())
+		s.explainVersion()
 	}
 	l.planAdmin()
 	l.planProcess()
@@ -130,7 +133,9 @@ func (l *loader) findServices() error {
 	}
 	if len(l.services) == 0 { // this may be a service's own file, which has no IceBox entry
 		for _, name := range l.box.serviceNames() {
-			l.services = append(l.services, &scope{l.box.properties, name, name + ".", l.box.under(name + ".")[0], l.LookUp})
+			s := &scope{l.box.properties, name, name + ".", l.box.under(name + ".")[0], ice37, l.LookUp}
+			s.version = s.findVersion()
+			l.services = append(l.services, s)
 		}
 	}
 	source := cmp.Or(strings.Join(slices.Sorted(maps.Keys(l.files)), ", "), "command line")
@@ -157,7 +162,7 @@ func (l *loader) loadService(entry *Entry, words []string) error {
 	}
 	// A service without its own file always inherits, because its properties can only be in IceBox's file.
 	inherit := l.box.number("IceBox.InheritProperties", 0) > 0 || len(own) == len(args)
-	s := &scope{properties{}, name, name + ".", entry, l.LookUp}
+	s := &scope{properties{}, name, name + ".", entry, ice37, l.LookUp}
 	for _, e := range l.box.properties {
 		if inherit && !strings.HasPrefix(e.Name, "Ice.Admin.") || strings.HasPrefix(e.Name, floePrefix) {
 			s.add(e)
@@ -171,9 +176,8 @@ func (l *loader) loadService(entry *Entry, words []string) error {
 			s.add(e)
 		}
 	}
-	if !s.configures(name) && s.configures("IceStorm") { // in Ice 3.8, every service uses this prefix
-		s.prefix = "IceStorm."
-	}
+	s.version = s.findVersion()
+	s.choosePrefix()
 	l.services = append(l.services, s)
 	return nil
 }

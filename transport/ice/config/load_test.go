@@ -75,10 +75,10 @@ func TestLoadRejectsInvalidFiles(t *testing.T) {
 var verdicts = map[Verdict][]string{
 	Honoured:    {"IceSSL.VerifyPeer=1", "IceSSL.Protocols=TLSv1_2,tls1_3", "Ice.MessageSizeMax=-1", "IceStorm.Publish.ProxyOptions=-o -s", "IceMX.Metrics.V.Accept.id=a"},
 	Irrelevant:  {"IceSSL.RevocationCheck=0", "IceStorm.Publish.ThreadPool.Size=4", "App.Colour=red", "IceStorm.Nodes.0=n:tcp"},
-	Unsupported: {"IceStorm.Flush.Timeou=5", "icessl.verifypeer=2", "IceStorm.Send.Timeout=-1", "Ice.ACM.Timeout=soon", "Ice.ServerIdleTime=9", "no equals sign"},
+	Unsupported: {"IceStorm.Flush.Timeou=5", "icessl.verifypeer=2", "IceStorm.Flush.Timeout=-1", "Ice.ACM.Timeout=soon", "Ice.ServerIdleTime=9", "no equals sign"},
 	Refused: {
 		"IceSSL.Ciphers=HIGH", "IceSSL.RevocationCheck=1", "IceSSL.VerifyPeer=3", "IceSSL.TrustOnly=CN", "IceSSL.Protocols=tls1_0",
-		"IceStorm.Publish.AllowedOrigins=https://a", "Ice.Default.Router=r:tcp", "Ice.ChangeUser=no-such-user", "Ice.MessageSizeMax=lots",
+		"IceStorm.Publish.AllowedOrigins=a", "Ice.Default.Router=r:tcp", "Ice.ChangeUser=no-such-user", "Ice.MessageSizeMax=lots",
 		"IceStorm.Publish.Endpoints=tcp -x", "IceStorm.Publish.Endpoints=tcp:bt", "Ice.Admin.Endpoints=:", "Ice.Default.EncodingVersion=2",
 	},
 }

@@ -15,6 +15,7 @@ import (
 	"floe/transport/certs"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
+	"floe/transport/ice/discovery"
 	"floe/transport/ice/internal/adminconfig"
 	"floe/transport/ice/proto"
 )
@@ -59,6 +60,10 @@ type Service struct {
 	From *Entry
 	// Database is IceStorm's database directory.
 	Database string
+	// DatabaseFrom is the entry that sets Database, or nil.
+	DatabaseFrom *Entry
+	// Database37 is the directory that Ice 3.7 would use, if the service has a second set of properties for it.
+	Database37 string
 	// Freeze is an entry that shows the service to be configured for Ice 3.6 or older, or nil. FreezeHome is the
 	// database directory of such a service, unless it also has an LMDB.Path.
 	Freeze     *Entry
@@ -73,6 +78,8 @@ type Service struct {
 	Transient *Entry
 	// UDPBuffer is the receive buffer of udp endpoints in bytes, or 0.
 	UDPBuffer int
+	Version   Version
+	Timeouts  client.Timeouts
 	Communicator
 }
 
@@ -86,6 +93,10 @@ type Communicator struct {
 	// SSL is nil if no IceSSL property is set.
 	SSL       *certs.IceSSL
 	Selection client.Selection
+	// Discovery is nil without a discovery plug-in.
+	Discovery *discovery.Config
+	// LacksPlugin is set if a plug-in cannot be loaded.
+	LacksPlugin bool
 }
 
 // Flag is a flag value that comes from a property. Name may differ from the flag's name in case and punctuation.
@@ -103,6 +114,9 @@ type Adapter struct {
 	// Published replaces the endpoints in proxies. PublishedHost replaces only their host.
 	Published     []proto.Endpoint
 	PublishedHost string
+	// Origins, unless empty, lists the web origins that may open a WebSocket, as set by OriginsFrom.
+	Origins     []string
+	OriginsFrom *Entry
 	ice.AdapterOptions
 }
 

@@ -41,6 +41,9 @@ func (s *scope) findPeers(r *Replica, nodes []*Entry, managerID string) (problem
 		r.Node.From.Caution(Honoured, "only one endpoint is used: %s", listener.String())
 	}
 	if len(nodes) == 0 {
+		if _, plugin := s.discoveryPlugin(); plugin == "IceDiscovery." {
+			return "IceDiscovery cannot list the replicas: set " + s.prefix + "Nodes.N"
+		}
 		if id := r.Node.Registration.ID; id == "" || id != NodeAdapterID(managerID) {
 			return "a replica needs " + s.prefix + "Nodes.N, or the IceGrid adapter ids NAME.TopicManager and NAME.Node"
 		}

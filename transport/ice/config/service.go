@@ -28,7 +28,13 @@ func (s *scope) service() *Service {
 		Manager:  s.adapter(s.prefix + "TopicManager"), Publish: s.adapter(s.prefix + "Publish"),
 		UDPBuffer: s.number("Ice.UDP.RcvSize", 0), Communicator: s.communicator(),
 	}
-	out.From = s.from
+	out.From, out.DatabaseFrom, out.Version, out.Timeouts = s.from, s.own("LMDB.Path"), s.version, s.timeouts()
+	if s.prefix != s.name+"." && s.configures(s.name) {
+		out.Database37 = s.name
+		if e := s.properties[s.name+".LMDB.Path"]; e != nil {
+			out.Database37 = e.locate(e.Value)
+		}
+	}
 	if e := s.own("LMDB.Path"); e != nil {
 		out.Database = e.locate(e.Value)
 		if info, err := os.Stat(out.Database); err != nil || !info.IsDir() {
@@ -37,13 +43,13 @@ func (s *scope) service() *Service {
 	}
 	s.planFreeze(out)
 	for _, e := range s.under(floePrefix) {
-		if serviceRow(e.Name, s.prefix) == nil { // the service may be named Floe
+		if serviceRow(e.Name, s.prefix) == nil && e.Name != versionProperty { // the service may be named Floe
 			out.set(e.Name[len(floePrefix):], e.Value, e)
 		}
 	}
 	out.set("ice-instance", out.Instance, s.own("InstanceName"))
-	if locator := s.proxy("Ice.Default.Locator"); !locator.IsNull() {
-		out.set("ice-locator", locator.String(), s.properties["Ice.Default.Locator"])
+	if locator, from := s.defaultLocator(); !locator.IsNull() {
+		out.set("ice-locator", locator.String(), from)
 	}
 	if s.number(s.prefix+"Transient", 0) > 0 {
 		out.Transient = s.own("Transient")
@@ -97,6 +103,8 @@ func (s *scope) planIntervals(out *Service) {
 	} {
 		if n := s.number(s.prefix+t.property, 0); n > 0 {
 			out.set(t.flag, (time.Duration(n) * t.unit).String(), s.own(t.property))
+		} else if t.flag == "send-timeout" {
+			s.own(t.property).Mark(Honoured, "a send to an Ice subscriber has no time limit")
 		} else {
 			s.own(t.property).Mark(Unsupported, "floe needs a positive integer; --%s keeps its value", t.flag)
 		}

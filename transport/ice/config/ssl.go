@@ -16,10 +16,10 @@ func (s *scope) communicator() Communicator {
 	if order != "Ordered" && order != "Random" {
 		s.properties["Ice.Default.EndpointSelection"].Mark(Refused, "expected Random or Ordered")
 	}
-	return Communicator{SSL: s.ssl(), Selection: client.Selection{
+	return Communicator{SSL: s.ssl(), Discovery: s.discoveryConfig(), Selection: client.Selection{
 		SecureOnly: s.number("Ice.Override.Secure", 0) > 0, PreferSecure: s.number("Ice.Default.PreferSecure", 0) > 0,
 		Ordered: order == "Ordered",
-	}}
+	}, LacksPlugin: slices.ContainsFunc(s.under(pluginPrefix), func(e *Entry) bool { return e.Verdict == Unsupported })}
 }
 
 func (s *scope) ssl() *certs.IceSSL {
@@ -33,7 +33,8 @@ func (s *scope) ssl() *certs.IceSSL {
 		},
 		Password: s.text("IceSSL.Password"), PlatformCAs: s.number("IceSSL.UsePlatformCAs", 0) > 0,
 		VerifyPeer: s.number("IceSSL.VerifyPeer", 2), CheckName: s.number("IceSSL.CheckCertName", 0) > 0,
-		DepthMax: s.number("IceSSL.VerifyDepthMax", 3), Trust: map[string]certs.TrustRules{},
+		DepthMax: s.number("IceSSL.VerifyDepthMax", s.version.verifyDepthMax), Trust: map[string]certs.TrustRules{},
+		VerifyServers: s.version.verifiesServers,
 	}
 	if c.VerifyPeer < 0 || c.VerifyPeer > 2 {
 		s.properties["IceSSL.VerifyPeer"].Mark(Refused, "expected 0, 1 or 2")

@@ -25,6 +25,9 @@ type Config struct {
 	Verify func(chain []*x509.Certificate) error
 	// Authorizer, if set, provides [Request.Access]. A connection is closed when its certificate is no longer valid.
 	Authorizer *auth.Authorizer
+	// Hold, if set, may delay the requests of a new connection, which is validated and gets heartbeats meanwhile. If it
+	// returns false, the connection is closed and its requests are not executed.
+	Hold func(ctx context.Context) bool
 	// NewSession, if set, creates the [Session] of each connection.
 	NewSession func() Session
 	// Log may be nil.
@@ -73,6 +76,9 @@ type Transport struct {
 	TLS *tls.Config
 	// WebSocket selects ws or wss. Any request path is accepted.
 	WebSocket bool
+	// Origins, unless empty, lists the web origins that may open a WebSocket, separated by spaces. They are in lower
+	// case and have no default port.
+	Origins string
 }
 
 func (c Config) withDefaults() Config {

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,6 +94,10 @@ func (c *conn) run() {
 	}
 	defer c.watchCertificate()()
 	ctx := c.listener.server.ctx
+	if c.config.Hold != nil && !c.config.Hold(ctx) {
+		c.turnAway()
+		return
+	}
 	defer c.flush() // send buffered replies even after a panic
 	err := c.read(ctx)
 	c.flush()
@@ -149,7 +154,7 @@ func (c *conn) open() error {
 		return err
 	}
 	if t.WebSocket {
-		ws, err := websocket.Accept(c.stream)
+		ws, err := websocket.Accept(c.stream, strings.Fields(t.Origins)...)
 		if err != nil {
 			return fmt.Errorf("websocket: %w", err)
 		}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"floe/transport/ice/proto"
@@ -80,5 +81,13 @@ func (c *conn) dispatchLate(ctx context.Context) {
 	}
 	if s := c.locate(ctx); s != nil && s.Inline(&c.request) {
 		c.listener.server.execute(ctx, s, &c.request, nil)
+	}
+}
+
+// turnAway closes a connection without executing its requests, in such a way that the client retries them elsewhere.
+func (c *conn) turnAway() {
+	if err := c.write(proto.AppendClose(nil)); err == nil {
+		c.stream.SetReadDeadline(time.Now().Add(c.config.CloseTimeout))
+		_, _ = io.Copy(io.Discard, c.stream) // unread data would reset the connection
 	}
 }

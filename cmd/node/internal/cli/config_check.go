@@ -17,7 +17,7 @@ import (
 )
 
 const configCheckHelp = `Check a configuration without starting a node. The exit code is 1 if floe would not
-start with it.
+start with it, or could not send to a subscriber that it imports.
 
 For floe's own TOML file, report every unknown key and invalid value, the settings
 that contradict each other, and a data directory, certificates and keys that cannot
@@ -53,6 +53,8 @@ type configReport struct {
 	OK         bool               `json:"ok"`
 	Properties []*iceconfig.Entry `json:"properties"`
 	Needed     []string           `json:"needed"`
+	// Undeliverable lists the receivers in IceStorm's database that floe could not send to.
+	Undeliverable []string `json:"undeliverable,omitempty"`
 	// Errors lists the faults of floe's own file.
 	Errors []string `json:"errors,omitempty"`
 	// Warnings lists the settings that a node would start with, but not use.
@@ -86,6 +88,7 @@ func runConfigCheck(ctx context.Context, s *session, c *call) error {
 	for _, l := range planLaunches(c, plan) {
 		err := errors.Join(l.configure(s.stdio), l.Config.CheckIceCertificates(), l.CheckData(ctx))
 		report.Needed = append(report.Needed, errorLines(err)...)
+		report.Undeliverable = append(report.Undeliverable, l.Undeliverable...)
 	}
 	report.OK = plan.Err() == nil && len(report.Needed) == 0
 	return printVerdict(s, report)
@@ -128,6 +131,7 @@ func checkOwnFile(ctx context.Context, s *session, c *call, path string) error {
 					report.Warnings = append(report.Warnings, errorLines(l.Config.CheckRouteFiles())...)
 				}
 				faults = append(faults, err, l.CheckData(ctx))
+				report.Undeliverable = append(report.Undeliverable, l.Undeliverable...)
 			}
 			faults = append(faults, plan.Err())
 			report.Properties = append(report.Properties, plan.Entries...)
@@ -170,13 +174,15 @@ func errorLines(err error) []string {
 
 // printVerdict prints a report, and sets the exit code if floe would not start.
 func printVerdict(s *session, r configReport) error {
-	if err := s.print(r, func() { printReport(s, r) }); err != nil || r.OK {
+	starts := r.OK
+	r.OK = starts && len(r.Undeliverable) == 0
+	if err := s.print(r, func() { printReport(s, r, starts) }); err != nil || r.OK {
 		return err
 	}
 	return &exitError{api.ExitRefused}
 }
 
-func printReport(s *session, r configReport) {
+func printReport(s *session, r configReport, starts bool) {
 	for _, e := range r.Properties {
 		verdict := string(e.Verdict)
 		if e.Warn && (e.Verdict == iceconfig.Honoured || e.Verdict == iceconfig.Irrelevant) {
@@ -190,8 +196,11 @@ func printReport(s *session, r configReport) {
 	if len(r.Needed) > 0 {
 		s.linef("%s", propertyHint)
 	}
+	s.printEach("undeliverable: %s", r.Undeliverable)
 	if r.OK {
 		s.linef("floe can start with this configuration")
+	} else if starts {
+		s.linef("floe would not deliver to every receiver with this configuration")
 	} else {
 		s.linef("floe would not start with this configuration")
 	}

@@ -12,16 +12,25 @@ import (
 )
 
 func exportCommand() *command {
-	return &command{name: "export", args: "DIR", min: 1, max: 1, hasStale: true, slow: true,
+	return &command{name: "export", args: "[DIR]", max: 1, hasStale: true, slow: true,
 		short: "write the configuration as text files for floe apply",
 		long: `Write the graph, federated clusters, routes, MEIDs, policies and grants as sorted
 text files, replacing those of an earlier export. They hold no secrets, no
-subscriptions and no derived routes. The grants need the role cluster.`,
-		example: "floe export config",
+subscriptions and no derived routes. The grants need the role cluster.` + iceStormExportHelp,
+		flags:   iceStormExportFlags,
+		example: "floe export config\nfloe export --icestorm back.export",
 		run:     runExport}
 }
 
 func runExport(ctx context.Context, s *session, c *call) error {
+	switch toIceStorm := c.text("icestorm") != ""; {
+	case toIceStorm == (len(c.args) > 0):
+		return usagef("`export' needs either DIR or --icestorm FILE")
+	case toIceStorm:
+		return s.exportIceStorm(ctx, c)
+	case c.text("manager-at") != "" || c.text("publish-at") != "":
+		return usagef("--manager-at and --publish-at need --icestorm")
+	}
 	return s.exportFiles(ctx, c.args[0])
 }
 

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -84,6 +85,8 @@ func TestUnsupportedIceConfigIsRefused(t *testing.T) {
 		"IceBox.Service.Other=Other:create": "IceBox.Service.Other",
 		"IceStorm.NodeId=0":                 "--join and --bootstrap-expect",
 		"IceStorm.TopicManager.Endpoints=":  "Endpoints is missing",
+
+		"Floe.IceWs=127.0.0.1:3\nIceStorm.Publish.AllowedOrigins=http://a": "do not check origins",
 	} {
 		file := writeTemp(t, "config", twoAdapters+more)
 		if code, out, _ := runFloe(t, nil, "config", "check", file); code != 1 || !strings.Contains(out, want) {
@@ -188,4 +191,41 @@ func TestConfigCheckFindsMistakes(t *testing.T) {
 			t.Errorf("%s: no %q in %s%s", line, want, out, errs)
 		}
 	}
+}
+
+func TestSendTimeoutFlagOverridesTheLimitsOfTheFile(t *testing.T) {
+	for lines, want := range map[string]time.Duration{
+		"": time.Minute, "IceStorm.Send.Timeout=1000": time.Minute, "IceStorm.Send.Timeout=-1\nFloe.SendTimeout=1s": 0,
+	} {
+		if got := completed(t, twoAdapters+lines).IceService.Timeouts.Silence; got != want {
+			t.Errorf("%q: the limit of silence is %v, want %v", lines, got, want)
+		}
+	}
+}
+
+func TestNodeKeepsTheDataDirectoryOfTheOtherPrefix(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const text = twoAdapters + "IceBox.Service.Bus=IceStormService,38:createIceStorm\nBus.LMDB.Path=old"
+	for _, want := range []string{"IceStorm/floe", "old/floe"} {
+		if got := completed(t, text).DataDir; got != want {
+			t.Errorf("data in %s, want %s", got, want)
+		}
+		if err := errors.Join(os.MkdirAll("old/floe", 0o700), os.WriteFile("old/floe/identity.json", nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// completed returns the Config of a node that runs in place of icebox with the given properties.
+func completed(t *testing.T, text string) server.Config {
+	t.Helper()
+	c := &call{flags: newStartFlags()}
+	plan, err := iceconfig.Load(iceconfig.Input{Files: writeTemp(t, "config", text)})
+	if err := errors.Join(err, c.flags.Set("icebox", "true")); err != nil {
+		t.Fatal(err)
+	}
+	l := planLaunches(c, plan)[0]
+	config := configOf(l.Flags)
+	l.Complete(&config)
+	return config
 }

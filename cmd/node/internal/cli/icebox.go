@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/netip"
 	"os"
 	"os/signal"
@@ -22,6 +21,7 @@ import (
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
+	"floe/transport/resolve"
 )
 
 // iceBoxArgs rewrites an icebox command line to floe start --icebox, and Ice property arguments to --ice-property.
@@ -81,7 +81,7 @@ func iceConfigFlags(args []string) []string {
 // loadIceConfig reads the Ice configuration of a call. If there is none, the plan is empty.
 func loadIceConfig(ctx context.Context, std stdio, c *call, files string) (*iceconfig.Plan, error) {
 	in := iceconfig.Input{Files: files, Decode: textfile.Normalize, LookUp: func(host string) ([]netip.Addr, error) {
-		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		return resolve.IP(ctx, host)
 	}}
 	if files == "" && c.text("icebox") == "true" {
 		in.Files, _ = std.env("ICE_CONFIG")

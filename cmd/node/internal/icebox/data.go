@@ -1,15 +1,11 @@
 package icebox
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-
-	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/server/iceimport"
@@ -36,11 +32,8 @@ func hasState(dir string) bool { return exists(dir, "identity.json") }
 // HasState reports whether the node has run before.
 func (l *Launch) HasState() bool { return hasState(l.text("data")) }
 
-// hasOlderData reports whether the node may have run before without anyHostMarker. A transient service leaves nothing
-// behind that could tell.
-func (l *Launch) hasOlderData() bool {
-	return l.service.Transient != nil || l.HasState() && !exists(l.text("data"), anyHostMarker)
-}
+// hasOlderData reports whether the node has run before without anyHostMarker.
+func (l *Launch) hasOlderData() bool { return l.HasState() && !exists(l.text("data"), anyHostMarker) }
 
 // planData chooses the data directory.
 func (l *Launch) planData() {
@@ -52,6 +45,9 @@ func (l *Launch) planData() {
 	dir := filepath.Join(s.Database, name)
 	if s.Freeze != nil && s.FreezeHome != "" && l.InPlace && !hasState(dir) { // v0.3.0 used dir even then
 		dir = filepath.Join(s.FreezeHome, name)
+	}
+	if former := filepath.Join(s.Database37, name); s.Database37 != "" && !hasState(dir) && hasState(former) {
+		dir = former // v0.4.0 read every file as Ice 3.7 does
 	}
 	if s.Replica != nil || l.InPlace {
 		l.setDefault("data", dir)
@@ -118,29 +114,4 @@ func (l *Launch) prepareData() (err error) {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, marker), nil, 0o600))
 	}
 	return errors.Join(err, logstore.SyncDir(dir), lock.Release())
-}
-
-// CheckData returns an error if the data directory cannot be used or the IceStorm database cannot be imported.
-func (l *Launch) CheckData(ctx context.Context) (err error) {
-	if err := logstore.ProbeDir(l.Config.DataDir); err != nil && l.service.Transient == nil {
-		return err
-	}
-	if l.Config.IceImport != nil && !l.HasState() {
-		_, err = l.readDatabase(ctx, hclog.NewNullLogger())
-	}
-	return err
-}
-
-// readDatabase returns the import of the service's own database, or nil if there is none.
-func (l *Launch) readDatabase(ctx context.Context, log hclog.Logger) (*iceimport.Import, error) {
-	contents, err := l.Config.IceImport.Read(ctx)
-	if contents == nil {
-		return nil, err
-	}
-	planned, err := iceimport.Plan(ctx, contents, l.location, iceimport.Adapter{})
-	if err != nil {
-		return nil, fmt.Errorf("%w; %s", err, iceimport.PropertyRemedy)
-	}
-	planned.Log(log)
-	return planned, nil
 }

@@ -26,8 +26,10 @@ type Launch struct {
 	// location is where IceStorm served, whatever flags override.
 	location iceimport.Location
 
-	Config    server.Config // set by the caller, from Flags and Complete
-	temporary string        // the data directory of a transient service
+	Config server.Config // set by the caller, from Flags and Complete
+	// Undeliverable describes the receivers in IceStorm's database that the node could not send to.
+	Undeliverable []string
+	temporary     string // the data directory of a transient service
 }
 
 // Launches returns the nodes to run. It updates the verdicts of the plan's entries that the given flags override.

@@ -122,6 +122,9 @@ func (p *process) startAdmin(plan *iceconfig.Plan, nodes []*server.Node) (err er
 func (p *process) open(l *Launch) (in *instance, err error) {
 	l.Config.LogOutput = p.host.Stderr
 	in = &instance{Launch: l, done: make(chan struct{})}
+	if err := l.checkState(p.ctx); err != nil {
+		return nil, err
+	}
 	if err := l.Config.FindReplicas(p.ctx); err != nil {
 		return nil, err
 	}

@@ -27,6 +27,7 @@ func newLaunch(given, own *pflag.FlagSet, service *iceconfig.Service, icebox boo
 	for _, f := range service.Flags {
 		l.applyProperty(f)
 	}
+	l.planTimeouts()
 	l.planListeners()
 	l.planRegistration()
 	l.planReplica()
@@ -140,12 +141,28 @@ func (l *Launch) applyProperty(p iceconfig.Flag) {
 	}
 }
 
+// planTimeouts lets a --send-timeout that does not come from Send.Timeout override the file's limits.
+func (l *Launch) planTimeouts() {
+	const flag = "send-timeout"
+	byFile := slices.ContainsFunc(l.service.Flags, func(f iceconfig.Flag) bool {
+		return f.Value == l.text(flag) && strings.HasSuffix(f.From.Name, ".Send.Timeout")
+	})
+	if t := &l.service.Timeouts; l.Flags.Changed(flag) && !byFile {
+		t.Stall, t.Silence, t.Connect = 0, 0, 0
+	}
+}
+
 // planListeners removes the service's endpoints of each transport for which a listener flag is given.
 func (l *Launch) planListeners() {
 	s := &l.service
 	for _, a := range []*iceconfig.Adapter{&s.Manager, &s.Publish} {
 		if s.Manager.From == nil || s.Publish.From == nil {
 			a.From.Caution(iceconfig.Honoured, "the other adapter has no endpoints, so these serve both")
+		}
+		for _, flag := range []string{"ice-ws", "ice-wss"} {
+			if len(a.Origins) > 0 && l.Flags.Changed(flag) && l.text(flag) != "off" {
+				a.OriginsFrom.Mark(iceconfig.Refused, "the listeners of --%s do not check origins; use %s.Endpoints", flag, a.Name)
+			}
 		}
 		a.Endpoints = slices.DeleteFunc(a.Endpoints, func(e iceconfig.Endpoint) bool {
 			flag := server.IceListener(e.Type)

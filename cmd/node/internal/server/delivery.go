@@ -42,7 +42,7 @@ func (n *Node) makeDelivery() error {
 		Log: n.log.Named("delivery"), Locator: locator, Clusters: remote, PeerPorts: remote,
 		Origin: n.cluster.ID(), Heartbeat: o.IceHeartbeat,
 		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval,
-		MessageSizeMax: o.MessageSizeMax,
+		MessageSizeMax: o.MessageSizeMax, Timeouts: o.IceService.Timeouts, Discovery: n.newDiscovery(),
 	})
 	n.discards = discard.NewJournal(n.cluster.View, n.log.Named("delivery"))
 	n.hub = delivery.New(delivery.Config{

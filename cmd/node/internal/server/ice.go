@@ -1,7 +1,9 @@
 package server
 
 import (
+	"cmp"
 	"errors"
+	"net"
 	"strings"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"floe/transport/ice"
 	"floe/transport/ice/client"
 	iceconfig "floe/transport/ice/config"
+	"floe/transport/ice/discovery"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )
@@ -40,7 +43,6 @@ type IceConfig struct {
 	// IceAnyHost makes the endpoints without a host listen on every interface, instead of on Bind.
 	IceAnyHost bool
 	// IceOlderData is set if a data directory of the process was made when those endpoints always listened on Bind.
-	// It is also set with a transient service, which has no directory to tell.
 	IceOlderData bool
 	// peerAdvertise, if set, is the host to advertise for the peer port; see placePeerPort.
 	peerAdvertise string
@@ -80,6 +82,9 @@ func (n *Node) makeIce() error {
 		MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout,
 		Connections: o.MaxConnections, PerAddress: o.MaxPerAddress,
 	}
+	if o.IceBox {
+		serving.Hold = n.holdRequests
+	}
 	if n.iceTLS != nil {
 		serving.Verify = n.iceTLS.Recognize
 	}
@@ -94,13 +99,38 @@ func (n *Node) makeIce() error {
 		Access: o.access, Certificates: n.iceTLS, Denied: n.denials.of("ice"), ManagerTakesEvents: shared,
 		Leader: n.cluster.Reign, AwaitQuorum: quorum.await,
 		Live:   n.cluster.Alive,
-		Server: serving,
-		Log:    n.log.Named("ice"),
+		Server: serving, StrictQoS: o.IceService.Version.StrictQoS,
+		Log: n.log.Named("ice"),
 	})
 	if err != nil {
 		return err
 	}
-	return n.registerPeerPort()
+	return errors.Join(n.registerPeerPort(), n.respondToDiscovery())
+}
+
+// newDiscovery creates the service's discovery plug-in, if it has one.
+func (n *Node) newDiscovery() client.Discovery {
+	if n.options.IceService.Discovery == nil {
+		return nil
+	}
+	n.discovery = discovery.New(*n.options.IceService.Discovery)
+	return n.discovery
+}
+
+// respondToDiscovery lets IceDiscovery's clients find the adapters that have an id.
+func (n *Node) respondToDiscovery() error {
+	o := n.options
+	s, manager := &o.IceService, &o.IceService.Manager.Registration
+	hasID := cmp.Or(manager.ID, s.Publish.Registration.ID, o.IceAdapterID) != ""
+	if n.discovery == nil || !hasID && s.Replica == nil {
+		return nil
+	}
+	return n.discovery.Respond(func(id proto.Identity) string {
+		if manager.ID != "" && id == (proto.Identity{Name: "TopicManager", Category: o.IceInstance}) {
+			return cmp.Or(manager.ReplicaGroup, manager.ID) // even before the cluster has formed
+		}
+		return n.ice.AdapterOf(id)
+	}, func(p net.PacketConn) net.PacketConn { return n.sockets.gate.packets("udp", o.allowList("ice"), p) })
 }
 
 func locatorProxy(o *options) (proto.Proxy, error) {

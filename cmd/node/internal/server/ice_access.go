@@ -44,6 +44,10 @@ func (o *options) accessNotes() (notes []string) {
 		"%s: any host can stop this server, as with icebox; -h 127.0.0.1 or Floe.AllowFrom restricts that")
 	note(adapterNames(slices.Concat(service, admin), secure),
 		"%s: open over TLS to any host that the certificate settings accept, as in IceStorm")
+	if o.IceService.Transient != nil && o.IceAnyHost {
+		note(adapterNames(service, func(e iceconfig.Endpoint) bool { return !e.IP.IsValid() }),
+			"%s: a transient service listens on every interface too; Floe.Bind=127.0.0.1 keeps it on loopback")
+	}
 	if o.IceOlderData && o.Bind == loopback.String() {
 		note(adapterNames(slices.Concat(service, admin), func(e iceconfig.Endpoint) bool { return !e.IP.IsValid() }),
 			"%s: other hosts cannot connect, because an earlier floe may have kept these endpoints on loopback; "+

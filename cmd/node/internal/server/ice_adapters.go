@@ -69,7 +69,7 @@ func (s *sockets) openAdapters(o *options, host string, secure adapterTLS) error
 		for _, a := range l.adapters {
 			names = append(names, a.Name)
 		}
-		bound, err := s.openEndpoint(o, l.Endpoint, l.role, secure(names...))
+		bound, err := s.openEndpoint(o, l.Endpoint, l.role, secure(names...), l.adapters...)
 		if err != nil {
 			return fmt.Errorf("%s.Endpoints: %w", names[0], err)
 		}
@@ -136,7 +136,8 @@ func adapterListeners(o *options, manager, publish *iceconfig.Adapter) []adapter
 }
 
 // openEndpoint opens one socket and returns its address.
-func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, secure *tls.Config) (net.Addr, error) {
+func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, secure *tls.Config,
+	adapters ...*iceconfig.Adapter) (net.Addr, error) {
 	at, k := o.addressOf(e), iceKindOf(e.Type)
 	if e.Type == proto.EndpointUDP {
 		p, err := net.ListenPacket(o.networkOf("udp", e), at)
@@ -154,6 +155,7 @@ func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, 
 		return nil, err
 	}
 	s.addListening(k.name, l.Addr().String())
+	k.transport.Origins = commonOrigins(adapters)
 	if k.secure {
 		k.transport.TLS = secure
 	}
@@ -162,9 +164,44 @@ func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, 
 	return l.Addr(), nil
 }
 
+// commonOrigins returns the web origins that all of a listener's adapters allow, for Transport.Origins.
+func commonOrigins(adapters []*iceconfig.Adapter) string {
+	var all []string
+	for _, a := range adapters {
+		all = append(all, a.Origins...)
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	for _, a := range adapters {
+		all = slices.DeleteFunc(all, func(o string) bool { return len(a.Origins) > 0 && !slices.Contains(a.Origins, o) })
+	}
+	return cmp.Or(strings.Join(all, " "), "none") // no origin has this form
+}
+
+// publishedByName is publishedEndpoints by the rule of Ice 3.8: an adapter that other hosts can reach publishes the
+// machine's name, and none of its loopback endpoints.
+func (o *options) publishedByName(a *iceconfig.Adapter, e iceconfig.Endpoint, bound netip.AddrPort, name string) []proto.Endpoint {
+	external := func(e iceconfig.Endpoint) bool { return firstExternal([]string{o.addressOf(e)}) != "" }
+	ip := bound.Addr().Unmap()
+	byBindFlag := !e.IP.IsValid() && !ip.IsUnspecified() // the name may lead to another interface
+	switch {
+	case ip.IsLoopback() && slices.ContainsFunc(a.Endpoints, external):
+		return nil
+	case ip.IsLoopback() || byBindFlag:
+		name = ip.String()
+	}
+	e.Host, e.Port = cmp.Or(a.PublishedHost, name), int32(bound.Port())
+	return []proto.Endpoint{e.Endpoint}
+}
+
 // publishedEndpoints returns the endpoints to put in proxies for a bound endpoint. For a wildcard address it uses
-// every interface, as Ice does. If the node has chosen its address by its own rules, it uses that: peerHost.
+// every interface, as Ice 3.7 does. If the node has chosen its address by its own rules, it uses that: peerHost.
 func (o *options) publishedEndpoints(a *iceconfig.Adapter, e iceconfig.Endpoint, bound net.Addr, peerHost string) []proto.Endpoint {
+	if machine, err := os.Hostname(); err == nil && o.IceService.Version.PublishesHostName && o.Advertise == "" {
+		at, _ := netip.ParseAddrPort(bound.String()) // cannot fail: it is a socket's address
+		return o.publishedByName(a, e, at, machine)
+	}
 	name := e.Host
 	if _, err := netip.ParseAddr(name); err == nil {
 		name = ""

@@ -66,6 +66,9 @@ func StartAdmin(nodes []*Node, process iceadmin.Process) (*Admin, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	a.stop, a.caller = stop, a.comm.newClient(client.Config{Log: a.log, Locator: plan.Object.Registration.Locator})
 	process.Caller, process.Log, process.Services = a.caller, &a.history, map[string]iceadmin.Source{}
+	process.NeedsRestart = func(property string) {
+		a.log.Warn("a changed property takes effect only from the configuration, at the next start", "property", property)
+	}
 	for _, n := range nodes {
 		a.Attach(n)
 		name := n.options.IceService.Name
@@ -123,7 +126,7 @@ func (a *Admin) serve(adapter *iceconfig.Adapter, objects server.Objects) (adver
 	o := a.node.options
 	s := &sockets{gate: a.node.sockets.gate, byPeer: a.node.byPeer, listening: map[string]string{}}
 	for _, e := range adapter.Endpoints {
-		bound, err := s.openEndpoint(o, e, ice.RoleAll, a.comm.incoming(adapter.Name))
+		bound, err := s.openEndpoint(o, e, ice.RoleAll, a.comm.incoming(adapter.Name), adapter)
 		if err != nil {
 			s.close()
 			return nil, fmt.Errorf("%s.Endpoints: %w", adapter.Name, err)

@@ -81,16 +81,48 @@ func (i *importer) ownReport() (r databaseReport, err error) {
 	return r, err
 }
 
-// run returns once the cluster has what it needs from IceStorm. It runs before clients are served, so that none of them
-// finds a topic missing.
+// run returns once the cluster has what it needs from IceStorm, or an error if its state contradicts the configuration
+// or the database. It runs before clients are served, so that none of them finds a topic missing.
 func (i *importer) run(ctx context.Context) error {
-	if i.options.IceImport == nil || !needsImport(i.cluster.View()) {
+	o := i.options
+	if err := o.CheckInstance(i.clusterInstance()); err != nil {
+		return err
+	}
+	for _, w := range i.iceWarnings() {
+		i.log.Warn("--ice-instance has no effect", "why", w)
+	}
+	if o.IceImport == nil {
 		return nil
 	}
-	if err := i.importLatest(ctx); err != nil && ctx.Err() == nil {
-		return fmt.Errorf("import IceStorm's database: %w", err)
+	if needsImport(i.cluster.View()) {
+		// The record comes first, so that no crash leaves an import without one.
+		err := o.IceImport.Remember(o.DataDir, i.read)
+		if err == nil {
+			err = i.importLatest(ctx)
+		}
+		if err != nil {
+			return fmt.Errorf("import IceStorm's database: %w", err)
+		}
 	}
-	return nil
+	if ctx.Err() != nil {
+		return nil
+	}
+	return o.IceImport.Confirm(ctx, o.DataDir, i.clusterInstance(), !needsImport(i.cluster.View()))
+}
+
+// recordFirstTopic waits for the cluster's first topic, and then records that no database can be imported any more.
+func (i *importer) recordFirstTopic(ctx context.Context) {
+	if i.options.IceImport == nil {
+		return
+	}
+	for changed := i.cluster.Changed(); needsImport(i.cluster.View()); changed = i.cluster.Changed() {
+		if !wake.On(ctx, changed) {
+			return
+		}
+	}
+	if err := iceimport.MarkUsed(i.options.DataDir); err != nil {
+		i.log.Warn("floe config check may not notice a change of IceStorm's database", "error", err)
+	}
 }
 
 func (i *importer) importLatest(ctx context.Context) error {
@@ -170,6 +202,9 @@ func (i *importer) importOwn(ctx context.Context, all []iceimport.Summary, locat
 			"databases", iceimport.Describe(all))
 	}
 	planned.Log(i.log)
+	for _, what := range i.options.Undeliverable(ctx, &planned.Request) {
+		i.log.Warn("cannot deliver with this configuration", "to", what)
+	}
 	return i.proposeImport(ctx, &planned.Request)
 }
 

@@ -146,3 +146,51 @@ func (n *Node) awaitReplicas(ctx context.Context) {
 		wake.On(ctx, changed)
 	}
 }
+
+// awaitServing delays a new client until the node has caught up. It reports false if the node is outside a cluster.
+func (n *Node) awaitServing() bool {
+	n.holdWhileForming()
+	if n.cluster.Outside() || n.isRemoved() {
+		return false
+	}
+	<-n.caughtUp
+	return !n.aborted.Load()
+}
+
+func (n *Node) hasCaughtUp() bool {
+	select {
+	case <-n.caughtUp:
+		return true
+	default:
+		return false
+	}
+}
+
+// iceListener is like awaited. But during the first start in place of icebox it passes connections on, and holdRequests
+// delays their requests: no other node could serve them, and an Ice 3.8 client waits only 10 s for a connection.
+type iceListener struct {
+	net.Listener
+	node *Node
+}
+
+func (l iceListener) Accept() (net.Conn, error) {
+	for n := l.node; ; {
+		c, err := l.Listener.Accept()
+		if err != nil || n.inFirstStart() || n.awaitServing() {
+			return c, err
+		}
+		_ = c.Close()
+	}
+}
+
+func (n *Node) inFirstStart() bool {
+	o := n.options
+	joins := o.IceService.Replica == nil && len(o.Join) > 0
+	return o.IceBox && !joins && !n.hasCaughtUp() && !n.isRemoved() && needsImport(n.cluster.View())
+}
+
+// holdRequests implements the Ice server's Config.Hold.
+func (n *Node) holdRequests(ctx context.Context) bool {
+	wake.After(ctx, iceQuorumWait, n.caughtUp)
+	return n.hasCaughtUp() && !n.aborted.Load()
+}

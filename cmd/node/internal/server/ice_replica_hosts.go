@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/wake"
+	"floe/transport/resolve"
 	"floe/transport/seldom"
 )
 
@@ -78,7 +79,7 @@ func (h *replicaHosts) ranges() (all remoteRanges) {
 // learn records that an entry of the join list leads to address. If the lookup fails, the earlier result stays valid.
 func (h *replicaHosts) learn(ctx context.Context, entry, address string) {
 	host, _, _ := net.SplitHostPort(address)
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	ips, err := resolve.IP(ctx, host)
 	if err != nil {
 		h.log.Debug("cannot resolve the host of a replica", "host", host, "error", err)
 		return
@@ -192,7 +193,7 @@ var loopback = netip.MustParseAddr("127.0.0.1")
 // Without such a route it returns the first address of an interface. remote is false if all hosts are on loopback.
 func sourceToward(ctx context.Context, hosts []string) (source netip.Addr, remote bool) {
 	for _, host := range hosts {
-		dialer := net.Dialer{Timeout: lookUpTimeout}
+		dialer := resolve.Dialer{Timeout: lookUpTimeout}
 		conn, err := dialer.DialContext(ctx, "udp", net.JoinHostPort(host, "9")) // selects a route, and sends nothing
 		if err != nil {
 			remote = true

@@ -11,6 +11,7 @@ import (
 	"floe/transport/certs"
 	"floe/transport/ice/client"
 	iceconfig "floe/transport/ice/config"
+	"floe/transport/ice/discovery"
 	"floe/transport/wire"
 )
 
@@ -108,7 +109,10 @@ func (c communicator) incoming(adapters ...string) *tls.Config {
 
 // newClient returns an Ice client with the communicator's TLS and endpoint selection settings.
 func (c communicator) newClient(config client.Config) *client.Client {
-	config.Selection = c.Selection
+	config.Selection, config.LacksPlugin = c.Selection, c.LacksPlugin
+	if c.Discovery != nil && config.Discovery == nil {
+		config.Discovery = discovery.New(*c.Discovery)
+	}
 	if c.SSL != nil {
 		config.TLSFor = c.iceSSL().Outgoing
 	} else if c.options.iceFiles(c.Communicator).CA != "" {

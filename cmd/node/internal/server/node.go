@@ -23,6 +23,7 @@ import (
 	"floe/transport/http"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
+	"floe/transport/ice/discovery"
 	"floe/transport/native"
 	"floe/transport/nats"
 	"floe/transport/nbi"
@@ -49,6 +50,7 @@ type Node struct {
 	sockets     *sockets
 	cluster     *cluster.Node
 	federation  *federation.Federation
+	discovery   *discovery.Plugin // nil without a discovery plug-in
 	sender      *client.Client
 	budget      *delivery.Budget
 	discards    *discard.Journal
@@ -256,7 +258,7 @@ func (n *Node) makeHTTP() error {
 
 		Certificates: n.tls, Principals: principalsAPI{n.keeper, n.federation},
 
-		OldManager: readRtmgr,
+		OldManager: readRtmgr, ExportIceStorm: n.exportIceStorm,
 
 		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax,
 

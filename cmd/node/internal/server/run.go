@@ -41,7 +41,13 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	sources := startPart(failed, n.runSources)
 	federation := startPart(failed, n.federation.Run)
 	warnings := startPart(failed, n.logWarnings)
-	state := startPart(failed, func(ctx context.Context) error { return n.awaitState(ctx, importer) })
+	state := startPart(failed, func(ctx context.Context) error {
+		err := n.awaitState(ctx, importer)
+		if err == nil {
+			importer.recordFirstTopic(ctx)
+		}
+		return err
+	})
 	var listeners sync.WaitGroup
 	n.serveListeners(&listeners, failed)
 
@@ -180,7 +186,7 @@ func (n *Node) serveListeners(wg *sync.WaitGroup, failed chan<- error) {
 		})
 	}
 	for _, l := range n.sockets.ice {
-		serve(func() error { return n.ice.ServeRole(&awaited{l.Listener, n}, l.transport, l.role) })
+		serve(func() error { return n.ice.ServeRole(iceListener{l.Listener, n}, l.transport, l.role) })
 	}
 	for _, p := range n.sockets.packets {
 		serve(func() error {
@@ -215,11 +221,8 @@ func (a *awaited) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		a.node.holdWhileForming()
-		if !a.node.cluster.Outside() && !a.node.isRemoved() {
-			if <-a.node.caughtUp; !a.node.aborted.Load() {
-				return c, nil
-			}
+		if a.node.awaitServing() {
+			return c, nil
 		}
 		_ = c.Close()
 	}

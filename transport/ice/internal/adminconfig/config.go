@@ -23,6 +23,8 @@ type Facets struct {
 	Only       []string
 	Properties map[string]string
 	Views      map[string]View
+	// With returns the facets after changes to the properties. An empty value removes a property.
+	With func(changes map[string]string) (Facets, error)
 }
 
 // Service describes the facets of one service.

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/gobwas/ws"
@@ -18,13 +20,21 @@ const (
 )
 
 // Accept performs the server's side of the opening handshake, for any path.
-// The caller sets the deadline.
-func Accept(nc net.Conn) (*Conn, error) {
+// The caller sets the deadline. If origins are given, a client that sends an Origin header must have one of them.
+func Accept(nc net.Conn, origins ...string) (*Conn, error) {
 	var offered, found bool
 	upgrader := ws.Upgrader{
 		Protocol: func(name []byte) bool {
 			offered, found = true, strings.EqualFold(string(name), subprotocol)
 			return found
+		},
+		OnHeader: func(key, value []byte) error {
+			if len(origins) > 0 && strings.EqualFold(string(key), "Origin") &&
+				!slices.Contains(origins, CanonicalOrigin(string(value))) {
+				return ws.RejectConnectionError(ws.RejectionStatus(http.StatusForbidden),
+					ws.RejectionReason("the origin is not allowed"))
+			}
+			return nil
 		},
 		OnBeforeUpgrade: func() (ws.HandshakeHeader, error) {
 			if offered && !found {
@@ -42,6 +52,17 @@ func Accept(nc net.Conn) (*Conn, error) {
 		return nil, fmt.Errorf("opening request: %w", err)
 	}
 	return c, nil
+}
+
+var originSyntax = regexp.MustCompile(`^([^:/\s]+)://([^/?#@\s]+)/?$`)
+
+// CanonicalOrigin returns a web origin in lower case and without a default port, or "" if text is not an origin.
+func CanonicalOrigin(text string) string {
+	m := originSyntax.FindStringSubmatch(strings.ToLower(text))
+	if m == nil {
+		return ""
+	}
+	return m[1] + "://" + strings.TrimSuffix(m[2], map[string]string{"http": ":80", "https": ":443"}[m[1]])
 }
 
 // Open performs the client's side of the opening handshake. The caller sets

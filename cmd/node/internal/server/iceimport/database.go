@@ -23,7 +23,7 @@ type Source struct {
 
 // Read returns the contents of the service's database, or nil if it has none.
 func (s *Source) Read(ctx context.Context) (*icestorm.Contents, error) {
-	if _, err := os.Stat(filepath.Join(s.Dir, "data.mdb")); os.IsNotExist(err) {
+	if _, err := os.Stat(s.file()); os.IsNotExist(err) {
 		return nil, nil
 	}
 	return ReadDatabase(ctx, s.Dir, s.Instance)

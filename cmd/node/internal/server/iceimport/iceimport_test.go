@@ -52,7 +52,7 @@ func TestPlanDecidesWhereLinksLead(t *testing.T) {
 		}
 		return nil
 	}
-	cluster := Adapter{Addresses: []Address{{"198.51.100.9", 1}}}
+	cluster := Adapter{Addresses: []Address{{Host: "198.51.100.9", Port: 1}}}
 	for _, tt := range []struct{ own, target, object, want string }{
 		{fixed, "I/topic.A:tcp -h 198.51.100.1 -p 1", "", "local"},
 		{fixed, "I/topic.B:ws -h one -p 1", "", "local"},

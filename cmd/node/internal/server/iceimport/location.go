@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,6 +36,8 @@ type Address struct {
 	Host string `json:"host"`
 	// Port is 0 if it is not known, for example because it changes at every start.
 	Port int32 `json:"port"`
+	// Published is set if Host is only what proxies contain. The service need not listen where it resolves to.
+	Published bool `json:"published,omitempty"`
 }
 
 // anyLoopback is a host that stands for every loopback address.
@@ -59,7 +62,7 @@ func (a *Adapter) add(other Adapter) {
 func (a *Adapter) AddEndpoints(endpoints []proto.Endpoint) {
 	for _, e := range endpoints {
 		if !e.Opaque() {
-			a.Addresses = append(a.Addresses, Address{e.Host, e.Port})
+			a.Addresses = append(a.Addresses, Address{Host: e.Host, Port: e.Port})
 		}
 	}
 }
@@ -76,10 +79,15 @@ func (a *Adapter) isEmpty() bool { return len(a.Addresses)+len(a.IDs) == 0 }
 
 // Configured returns the location of a service that runs on this machine with the given configuration.
 func Configured(s *iceconfig.Service) Location {
-	return Location{Manager: configuredAdapter(&s.Manager), Publish: configuredAdapter(&s.Publish)}
+	var machine string
+	if s.Version.PublishesHostName || !s.Version.Named {
+		machine, _ = os.Hostname()
+	}
+	return Location{Manager: configuredAdapter(&s.Manager, machine), Publish: configuredAdapter(&s.Publish, machine)}
 }
 
-func configuredAdapter(c *iceconfig.Adapter) (a Adapter) {
+// configuredAdapter returns the addresses of an adapter. machine is the host that it publishes by default, or "".
+func configuredAdapter(c *iceconfig.Adapter, machine string) (a Adapter) {
 	for _, id := range []string{c.Registration.ID, c.Registration.ReplicaGroup} {
 		if id != "" {
 			a.IDs = append(a.IDs, id)
@@ -90,6 +98,9 @@ func configuredAdapter(c *iceconfig.Adapter) (a Adapter) {
 		if e.Port == 0 && c.Registration.ID != "" { // its proxies are indirect
 			continue
 		}
+		if machine != "" && !e.IP.IsLoopback() {
+			a.Addresses = append(a.Addresses, Address{Host: machine, Port: e.Port, Published: true})
+		}
 		hosts := []string{e.Host, c.PublishedHost}
 		if e.IP.IsValid() {
 			hosts = append(hosts, e.IP.String())
@@ -99,7 +110,7 @@ func configuredAdapter(c *iceconfig.Adapter) (a Adapter) {
 		}
 		for _, host := range hosts {
 			if host != "" {
-				a.Addresses = append(a.Addresses, Address{host, e.Port})
+				a.Addresses = append(a.Addresses, Address{Host: host, Port: e.Port})
 			}
 		}
 	}
@@ -144,7 +155,7 @@ func ParseLocation(text string) (Location, error) {
 		if err != nil || port == 0 || host == "" || strings.ContainsAny(host, " \t") {
 			return Location{}, fmt.Errorf("%q is not HOST:PORT, @ADAPTER or none", item)
 		}
-		l.Manager.Addresses = append(l.Manager.Addresses, Address{host, int32(port)})
+		l.Manager.Addresses = append(l.Manager.Addresses, Address{Host: host, Port: int32(port)})
 	}
 	return l, nil
 }

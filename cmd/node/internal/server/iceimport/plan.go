@@ -18,6 +18,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/ice/icestorm"
 	"floe/transport/ice/proto"
+	"floe/transport/resolve"
 )
 
 // Import is a request together with what the operator should know about it.
@@ -65,7 +66,7 @@ func Plan(ctx context.Context, c *icestorm.Contents, own Location, cluster Adapt
 	return plan(c, own, cluster, func(host string) []netip.Addr {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
-		ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // the caller handles a host without addresses
+		ips, _ := resolve.IP(ctx, host) // the caller handles a host without addresses
 		return ips
 	})
 }
@@ -190,6 +191,9 @@ func (m *matcher) listensAt(a *Adapter, e *proto.Endpoint) (is bool, doubt error
 	}
 	for _, at := range a.Addresses {
 		if at.Port != e.Port && at.Port != 0 {
+			continue
+		}
+		if at.Published && !strings.EqualFold(at.Host, e.Host) {
 			continue
 		}
 		switch same, err := m.sameHost(at.Host, e.Host); {

@@ -1,0 +1,174 @@
+package iceimport
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"floe/cluster/logstore"
+	"floe/transport/ice/icestorm"
+)
+
+// recordFile is the file in a node's data directory that holds its Record.
+const recordFile = "ice-database.json"
+
+// Record describes IceStorm's database as it was when floe took its place. If the database differs later, IceStorm has
+// run in between, and each side may have changes that the other lacks.
+type Record struct {
+	// File is the hash of data.mdb, or "" if there was none. While it matches, icestormdb is not needed.
+	File string `json:"file"`
+	// Contents identifies the topics, links and subscribers, or is "" if they were not read. IceStorm writes to the file
+	// at every start, even if they stay the same.
+	Contents string `json:"contents"`
+	// Instance is the cluster's instance name. Used is set if the cluster has had topics, and so imports nothing more.
+	Instance string `json:"instance"`
+	Used     bool   `json:"used"`
+}
+
+// ReadRecord returns the record in a data directory, or nil if it has none.
+func ReadRecord(dataDir string) (*Record, error) {
+	path := filepath.Join(dataDir, recordFile)
+	b, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	r := new(Record)
+	if err := json.Unmarshal(b, r); err != nil {
+		return nil, fmt.Errorf("%s: %w; remove it if IceStorm has not run since floe did", path, err)
+	}
+	return r, nil
+}
+
+func (r *Record) write(dataDir string) error {
+	if old, _ := ReadRecord(dataDir); old != nil && *old == *r { // a node must be able to restart on a full disk
+		return nil
+	}
+	path := filepath.Join(dataDir, recordFile)
+	f, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(json.NewEncoder(f).Encode(r), f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return errors.Join(os.Rename(f.Name(), path), logstore.SyncDir(dataDir))
+}
+
+func (s *Source) file() string { return filepath.Join(s.Dir, "data.mdb") }
+
+func (s *Source) hashFile() (string, error) {
+	f, err := os.Open(s.file())
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	h := sha256.New()
+	_, err = io.Copy(h, f)
+	return fmt.Sprintf("%x", h.Sum(nil)), err
+}
+
+// identify returns the value of Record.Contents. It includes the stamp of an export, because a database that went back
+// to IceStorm is newer than floe's state even if it has come to equal the imported one.
+func identify(c *icestorm.Contents) string {
+	c = cmp.Or(c, &icestorm.Contents{})
+	return fmt.Sprint(Summarize("", c).Digest, "/", c.Stamp)
+}
+
+// Remember records the database that is about to be imported, which read returns.
+func (s *Source) Remember(dataDir string, read func() (*icestorm.Contents, error)) error {
+	hash, err := s.hashFile()
+	if err != nil {
+		return err
+	}
+	contents, err := read()
+	if old, _ := ReadRecord(dataDir); err != nil || old != nil && old.File == hash {
+		return err
+	}
+	return (&Record{File: hash, Contents: identify(contents)}).write(dataDir)
+}
+
+// Compare returns an error if the database has changed since the record in dataDir was made. Otherwise it returns the
+// record, brought up to date. A missing database is no change: removing it is how an operator chooses floe's state.
+func (s *Source) Compare(ctx context.Context, dataDir string) (*Record, error) {
+	r, err := ReadRecord(dataDir)
+	hash, hashErr := s.hashFile()
+	switch {
+	case err != nil:
+		return nil, err
+	case hashErr != nil && r != nil && r.File != "": // a node without a hash has not needed the file so far
+		return nil, hashErr
+	case r == nil:
+		r = &Record{File: hash}
+		if contents, err := s.Read(ctx); err == nil { // icestormdb may have been removed after the import
+			r.Contents = identify(contents)
+		}
+	case hash != "" && hash != r.File:
+		contents, err := s.Read(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("%w (its contents cannot be compared: %w)", s.changed(dataDir), err)
+		} else if identify(contents) != r.Contents {
+			return nil, s.changed(dataDir)
+		}
+		r.File = hash
+	}
+	return r, nil
+}
+
+// Confirm is Compare for a node that is about to serve. It stores the record.
+func (s *Source) Confirm(ctx context.Context, dataDir, instance string, used bool) error {
+	r, err := s.Compare(ctx, dataDir)
+	if err != nil {
+		return err
+	}
+	r.Instance, r.Used = cmp.Or(instance, r.Instance), r.Used || used
+	return r.write(dataDir)
+}
+
+// CompareTimes is Compare for a data directory without a record. It returns an error if the database was written after
+// the node last ran, and reports whether it was written after the node first ran.
+func (s *Source) CompareTimes(dataDir string) (sinceImport bool, err error) {
+	database, missing := os.Stat(s.file())
+	entries, _ := os.ReadDir(dataDir) // the node reports a directory that it cannot read
+	if missing != nil {
+		return false, nil
+	}
+	const copying = time.Second // a copy of both directories changes all times, in any order
+	sinceLastRun := true
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil {
+			later := database.ModTime().Sub(info.ModTime()) > copying
+			sinceImport, sinceLastRun = sinceImport || later, sinceLastRun && later
+		}
+	}
+	if sinceImport && sinceLastRun {
+		err = s.changed(dataDir)
+	}
+	return sinceImport, err
+}
+
+func (s *Source) changed(dataDir string) error {
+	return fmt.Errorf("IceStorm's database has changed since floe took its place, so choose a side, the same on every "+
+		"replica: to import the database again, move %s away; to keep floe's state, move %s away", dataDir, s.file())
+}
+
+// MarkUsed sets Used in the record of a data directory, if it has one.
+func MarkUsed(dataDir string) error {
+	r, err := ReadRecord(dataDir)
+	if r == nil {
+		return err
+	}
+	r.Used = true
+	return r.write(dataDir)
+}

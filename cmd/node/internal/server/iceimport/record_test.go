@@ -1,0 +1,102 @@
+package iceimport
+
+import (
+	"errors"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/needs"
+	iceconfig "floe/transport/ice/config"
+	"floe/transport/ice/icestorm"
+	"floe/transport/ice/proto"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRecordDetectsOnlyChangesOfTheContents(t *testing.T) {
+	needs.Tool(t, "icestormdb")
+	s, data := &Source{Instance: "I"}, t.TempDir()
+	store := func(c icestorm.Contents) {
+		file := filepath.Join(t.TempDir(), "export")
+		s.Dir, c.Instance = t.TempDir(), "I"
+		must(t, os.WriteFile(file, c.Export(), 0o600))
+		must(t, exec.Command("icestormdb", "--import", file, "--dbpath", s.Dir).Run())
+	}
+	expect := func(what string, refused bool) {
+		t.Helper()
+		if err := s.Confirm(t.Context(), data, "I", false); (err != nil) != refused {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	a := []string{"a"}
+	store(icestorm.Contents{Topics: []string{"earlier"}})
+	expect("no record", false)
+	store(icestorm.Contents{Topics: a})
+	expect("other topics", true)
+	expect("a second start", true)
+	must(t, s.Remember(data, func() (*icestorm.Contents, error) { return s.Read(t.Context()) }))
+	must(t, MarkUsed(data))
+	store(icestorm.Contents{Topics: a, Stamp: 1})
+	expect("an export with the imported contents", true)
+	store(icestorm.Contents{Topics: a, Iteration: 1})
+	expect("only the position differs", false)
+	t.Setenv("PATH", "")
+	expect("the same file, without icestormdb", false)
+	must(t, os.WriteFile(s.file(), nil, 0o600))
+	expect("another file, without icestormdb", true)
+	must(t, os.Remove(s.file()))
+	expect("no database", false)
+	if r, _ := ReadRecord(data); !r.Used || r.Instance != "I" {
+		t.Errorf("got the record %+v", r)
+	}
+	must(t, os.WriteFile(filepath.Join(data, recordFile), []byte("{"), 0o600))
+	expect("a damaged record", true)
+}
+
+func TestWithoutARecordTheTimesDecide(t *testing.T) {
+	s, data := &Source{Dir: t.TempDir()}, t.TempDir()
+	touch := func(path string, at int64) {
+		must(t, errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, time.Time{}, time.Unix(at, 0))))
+	}
+	touch(filepath.Join(data, "a"), 200)
+	touch(filepath.Join(data, "b"), 100)
+	touch(filepath.Join(data, "c"), 150)
+	for _, at := range []int64{50, 101, 102, 201, 202} {
+		touch(s.file(), at)
+		if suspect, err := s.CompareTimes(data); suspect != (at > 101) || (err != nil) != (at > 201) {
+			t.Errorf("written at %d: %t, %v", at, suspect, err)
+		}
+	}
+}
+
+func TestLinkToTheMachinesNameIsLocalUnlessIce37WroteIt(t *testing.T) {
+	machine, _ := os.Hostname()
+	for _, tt := range []struct {
+		version, listens, host string
+		remote                 bool
+	}{
+		{"3.8", "192.0.2.1", machine, false}, {"", "192.0.2.1", machine, false}, {"3.7", "192.0.2.1", machine, true},
+		{"3.8", "192.0.2.1", "127.0.1.1", true}, {"3.8", "127.0.0.1", machine, true},
+	} {
+		p, err := iceconfig.Load(iceconfig.Input{Args: []string{
+			"--IceStorm.TopicManager.Endpoints=tcp -p 1 -h " + tt.listens, "--Floe.IceVersion=" + tt.version}})
+		must(t, err)
+		target, _ := proto.ParseProxy("I/topic.A:tcp -p 1 -h " + tt.host)
+		c := &icestorm.Contents{Instance: "I", Topics: []string{"A"}, Receivers: []icestorm.Receiver{{Topic: "A", Link: true, Proxy: target}}}
+		got, err := plan(c, Configured(p.Services[0]), Adapter{}, func(string) []netip.Addr {
+			return []netip.Addr{netip.MustParseAddr("127.0.1.1")}
+		})
+		if err != nil || got.Request.Receivers[0].Remote != tt.remote {
+			t.Errorf("%+v: got %+v, %v", tt, got, err)
+		}
+	}
+}
