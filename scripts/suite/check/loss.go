@@ -60,7 +60,7 @@ func spoolLoss(c lossCounts) Loss {
 }
 
 func connectionLoss(c lossCounts) Loss {
-	return Loss{Cause: "broken connection", Lost: c.connection, Limit: &c.connectionLimit, Source: "docs/icestorm.md",
+	return Loss{Cause: "broken connection", Lost: c.connection, Limit: &c.connectionLimit, Source: "docs/ice-reference.md",
 		Rule: "the events that were on their way to a subscriber during the fault"}
 }
 
