@@ -30,11 +30,13 @@ export async function showAccess(statusWarnings) {
   patch(tab,
     el('div', { class: 'card', hidden: !warnings.length }, el('h2', {}, 'Warnings'),
       el('ul', {}, ...warnings.map((text) => el('li', {}, plain(text))))),
-    card('Grants', 'A principal may do what its grant lists, within its role.', ['Principal', 'Publish', 'Subscribe', 'Manage'],
-      grants.map((g) => [g.who, ...[g.publish, g.subscribe, g.manage].map((patterns) => patterns.join(' ') || 'none')])),
+    card('Grants', 'A principal may do what its grant lists, within its role.',
+      ['Principal', 'Publish', 'Subscribe', 'Manage'],
+      grants.map((g) => [g.who, ...[g.publish, g.subscribe, g.manage].map((list) => list.join(' ') || 'none')])),
     card('Principals without a grant', `The access default is ${policy.default}.`, ['Principal', 'Role', 'Topics'],
       policy.ungranted.map((p) => [p.who, p.role ?? '', p.unlimited ? 'all' : 'none'])),
-    card('Revoked certificates', 'Every node refuses these.', ['Id', 'Principal'], policy.revoked.map((r) => [r.id, r.who ?? ''])));
+    card('Revoked certificates', 'Every node refuses these.', ['Id', 'Principal'],
+      policy.revoked.map((r) => [r.id, r.who ?? ''])));
 }
 
 /**
@@ -45,5 +47,6 @@ export async function showAccess(statusWarnings) {
  */
 function card(title, note, columns, rows) {
   return el('div', { class: 'card' }, el('h2', {}, title + ' ', el('span', { class: 'count' }, whole(rows.length))),
-    el('p', { class: 'note' }, note), rows.length ? table(title, columns, rows.map((row) => row.map((text) => plain(text)))) : null);
+    el('p', { class: 'note' }, note),
+    rows.length ? table(title, columns, rows.map((row) => row.map((text) => plain(text)))) : null);
 }
