@@ -1,4 +1,4 @@
-# Virtual machines on a private network that form a floe cluster. See docs/install.md.
+# Virtual machines on a private network that form a floe cluster. See docs/start/install.md.
 #
 #   vagrant up                               three machines; set FLOE_NODES for another number
 #   vagrant ssh n1 -c 'floe status'

@@ -1,5 +1,5 @@
 # Alerts on a floe cluster, for Prometheus 2.42 and newer. Every node is a target; what its job is called is free.
-# See ../monitoring.md#alerts.
+# See ../operate/monitoring.md#alerts.
 #
 # critical: somebody has to act now. warning: somebody has to act today.
 groups:

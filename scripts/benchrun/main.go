@@ -5,7 +5,7 @@
 // row on fresh servers of one side and then of the other, so the sides never compete for the machine, and slow changes
 // in its performance affect both equally. Only a failed run affects the exit code; a missed target does not.
 //
-// Samples are saved as JSON (results.go), from which page.go and chart.go write docs/benchmarks.md.
+// Samples are saved as JSON (results.go), from which page.go and chart.go write docs/reference/benchmarks.md.
 //
 // Start reading at measure in bench.go. The files of each suite have its name as their prefix.
 package main
@@ -31,7 +31,7 @@ import (
 const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
                           [--floe FILE] [--baseline FILE] [--list] [BENCHMARK FLAGS]
        scripts/bench all --out DIR    runs every benchmark, in about an hour; skips the rows that DIR already has
-       scripts/bench render DIR       writes the results in DIR into docs/benchmarks.md and its charts
+       scripts/bench render DIR       writes the results in DIR into docs/reference/benchmarks.md and its charts
   --short       a smoke test: a few rows, one round, under 90 s
   --rounds      runs of each row (5; rmr and scale 3); two sides alternate, and each round gives a ratio
   --seconds     how long a publisher or sender runs at full speed (1)

@@ -12,7 +12,7 @@ import (
 
 const (
 	// pagePath is the page that "scripts/bench render" fills. The charts are written beside it.
-	pagePath = "docs/benchmarks.md"
+	pagePath = "docs/reference/benchmarks.md"
 	// maxColumns is how many metrics a table may have and still fit a Git host's page. Wider tables are split.
 	maxColumns = 4
 )

@@ -69,7 +69,7 @@ func checkArchives(t *testing.T, dir string) {
 		name, files := "floe_1.2.3_linux_"+arch, t.TempDir()
 		run(t, "tar", "-x", "-C", files, "-f", filepath.Join(dir, name+".tar.gz"))
 		checked := listed + run(t, "env", "-C", filepath.Join(files, name), "sha256sum", "--check", "SHA256SUMS")
-		for _, file := range []string{name + ".tar.gz", "floe", "LICENSE", "README.md", "docs/install.md", "man/man1/floe.1.gz"} {
+		for _, file := range []string{name + ".tar.gz", "floe", "LICENSE", "README.md", "docs/start/install.md", "man/man1/floe.1.gz"} {
 			if !strings.Contains(checked, "\n"+file+": OK\n") {
 				t.Errorf("%s: no checksum of %s in\n%s", arch, file, checked)
 			}

@@ -1,4 +1,4 @@
-# Replaces rtmgr_sim in srsRAN's oran-sc-ric with one floe node at the same address. See docs/compose.md.
+# Replaces rtmgr_sim in srsRAN's oran-sc-ric with one floe node at the same address. See docs/operate/compose.md.
 services:
   rtmgr_sim:
     image: localhost/floe:latest

@@ -1,4 +1,4 @@
-# Three floe nodes on one machine, without TLS. See docs/compose.md.
+# Three floe nodes on one machine, without TLS. See docs/operate/compose.md.
 #
 # Do not name the project or the volumes here. Compose finds a volume by the name of its project, so an existing
 # project would start on new, empty volumes.

@@ -9,7 +9,7 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// TestKubernetes runs docs/kubernetes.md on a real cluster. Each subtest installs its own release, and they all run at
+// TestKubernetes runs docs/operate/kubernetes.md on a real cluster. Each subtest installs its own release, and they all run at
 // once. A step needs only that install, so -run TestKubernetes/faults/eviction works.
 func TestKubernetes(t *testing.T) {
 	needs.Soak(t, "kubernetes")

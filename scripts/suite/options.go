@@ -49,7 +49,7 @@ With --addr:
 A step of a scenario is "TIME VERB [for TIME]". A node is n1, leader, follower or all. * needs root.
 With the workload federation, w1 to w3 are the far nodes, and east and west the two clusters.
 ` + nemesis.Help(func(nemesis.Mode) bool { return true }) + "    " +
-		strings.ReplaceAll(scenario.ExpectationSyntax, ", or ", "\n    ") + "\n\nSee docs/failure-testing.md."
+		strings.ReplaceAll(scenario.ExpectationSyntax, ", or ", "\n    ") + "\n\nSee docs/operate/failure-testing.md."
 }
 
 // wrapKinds lists the kinds of fault in the second column of the help text.

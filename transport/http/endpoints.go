@@ -14,7 +14,7 @@ import (
 )
 
 // endpoint is a row of the endpoint table. Routing, access control, query
-// validation, openapi.json and docs/http-endpoints.md all derive from that table.
+// validation, openapi.json and docs/reference/http-endpoints.md all derive from that table.
 type endpoint struct {
 	pattern string   // for http.ServeMux
 	id      string   // the OpenAPI operationId

@@ -32,7 +32,7 @@ func document(t *testing.T) []byte {
 	doc := map[string]any{
 		"openapi": "3.1.0",
 		"info": map[string]any{"title": "floe", "version": "1", "license": map[string]any{"name": "Apache License 2.0", "identifier": "Apache-2.0"},
-			"description": "Any node accepts any request. Unknown fields in a request body are rejected; responses may gain fields. See docs/http.md."},
+			"description": "Any node accepts any request. Unknown fields in a request body are rejected; responses may gain fields. See docs/reference/http.md."},
 		"servers":  []any{map[string]any{"url": "/"}},
 		"security": []any{map[string]any{"token": []any{}}, map[string]any{"certificate": []any{}}, map[string]any{}},
 		"paths":    paths,
@@ -101,7 +101,7 @@ const referenceHead = `# HTTP endpoint reference
 
 <!-- Generated from transport/http/endpoints.go: go test ./transport/http -run TestGeneratedFiles -update -->
 
-[The HTTP API](http.md) has conventions, examples and error kinds, and [openapi.json](../transport/http/openapi.json)
+[The HTTP API](http.md) has conventions, examples and error kinds, and [openapi.json](../../transport/http/openapi.json)
 has the schema of every body and response. Required parameters and fields are **bold**. Every endpoint that changes
 nothing also accepts ` + "`stale=1`" + `. The role is the least one that may call the endpoint once authentication is on.
 
@@ -142,7 +142,7 @@ func referencePage() []byte {
 }
 
 func TestGeneratedFiles(t *testing.T) {
-	for file, want := range map[string][]byte{"openapi.json": document(t), "../../docs/http-endpoints.md": referencePage()} {
+	for file, want := range map[string][]byte{"openapi.json": document(t), "../../docs/reference/http-endpoints.md": referencePage()} {
 		if *update {
 			if err := os.WriteFile(file, want, 0o644); err != nil {
 				t.Fatal(err)

@@ -104,7 +104,7 @@ func TestReplicasUnderIceGrid(t *testing.T) {
 	}
 }
 
-// This follows the steps of docs/migrate-from-icestorm.md, with IceGrid's stock template.
+// This follows the steps of docs/migrate/migrate-from-icestorm.md, with IceGrid's stock template.
 func TestMigrationUnderIceGrid(t *testing.T) {
 	t.Parallel()
 	grid := peers.IceGrid(t, "one")

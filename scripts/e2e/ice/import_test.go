@@ -234,7 +234,7 @@ func TestImportFromRunningIceStormOmitsSubscribers(t *testing.T) {
 	}
 }
 
-// Publishers and subscribers migrate one by one, as in docs/migrate-from-icestorm.md. No event is lost or duplicated.
+// Publishers and subscribers migrate one by one, as in docs/migrate/migrate-from-icestorm.md. No event is lost or duplicated.
 func TestMigrationWithRunningPublishersLosesNoEvents(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -321,7 +321,7 @@ func TestNodeReplacesIceStormUsingItsPropertiesFile(t *testing.T) {
 	sub.WaitEvents(1)
 }
 
-// Clients migrate one by one while the topics are linked in both directions, as in docs/migrate-from-icestorm.md. Every
+// Clients migrate one by one while the topics are linked in both directions, as in docs/migrate/migrate-from-icestorm.md. Every
 // event reaches the old instance of a subscriber, the new one, or both.
 func TestMigrationOverBridgeLosesNoEvents(t *testing.T) {
 	t.Parallel()

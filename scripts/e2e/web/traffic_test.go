@@ -70,7 +70,7 @@ func apply(t *testing.T, n *floetest.Node, script string) {
 }
 
 // TestPageWithTraffic opens the page of three nodes with five topics, publishers and subscribers. With FLOE_SCREENSHOTS
-// it first lets the charts fill; five-topic.png is then docs/web-ui.png.
+// it first lets the charts fill; five-topic.png is then docs/operate/web-ui.png.
 func TestPageWithTraffic(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3, withNATS, "--slice=../../peers/slice/Peer.ice")

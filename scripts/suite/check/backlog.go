@@ -44,7 +44,7 @@ type BacklogRun struct {
 }
 
 // Backlogs checks what reaches subscribers that had a backlog when its node crashed. Events must arrive once and in
-// order, and only the losses that docs/delivery.md lists under "Crashes" are allowed.
+// order, and only the losses that docs/use/delivery.md lists under "Crashes" are allowed.
 func Backlogs(run BacklogRun) []Verdict {
 	c := backlogChecker{
 		resting:  newVerdict(BacklogAtRest),

@@ -132,7 +132,7 @@ func (c *eventChecker) countExcused(lost *lossCounts, s Publication, sub Subscri
 	}
 }
 
-// crashLimit returns how many deliveries the run's crashes may lose, according to docs/delivery.md. Only events that
+// crashLimit returns how many deliveries the run's crashes may lose, according to docs/use/delivery.md. Only events that
 // were recent, or had not reached their subscriber yet, count. It also sets the other limits in lost.
 func (c *eventChecker) crashLimit(lost *lossCounts) (limit int) {
 	byNode := map[string][]int{}

@@ -65,7 +65,7 @@ const (
 	RMRApplications    ID = "rmr-applications"
 )
 
-// Group is a heading of docs/guarantees.md.
+// Group is a heading of docs/reference/guarantees.md.
 type Group string
 
 // The groups that have checks.
@@ -75,7 +75,7 @@ const (
 	Delivery     Group = "Delivery"
 )
 
-// Guarantee is a row of docs/guarantees.md that the suite checks.
+// Guarantee is a row of docs/reference/guarantees.md that the suite checks.
 type Guarantee struct {
 	ID    ID
 	Group Group
@@ -87,7 +87,7 @@ type Guarantee struct {
 
 const anyChanges = "a workload that makes changes"
 
-// Guarantees lists every check, in the order of docs/guarantees.md and of the report.
+// Guarantees lists every check, in the order of docs/reference/guarantees.md and of the report.
 var Guarantees = []Guarantee{
 	{Durability, Consistency, anyChanges,
 		"An acknowledged change survives crashes, partitions, membership changes and power loss, even " +

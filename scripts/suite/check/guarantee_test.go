@@ -12,7 +12,7 @@ import (
 )
 
 func TestGuaranteesMatchTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/guarantees.md")
+	page, err := os.ReadFile("../../../docs/reference/guarantees.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -50,31 +50,31 @@ func lossesOf(name string, total int, losses ...Loss) []Loss {
 }
 
 func crashLoss(lost, limit int) Loss {
-	return Loss{Cause: "crash or power cut", Lost: lost, Limit: &limit, Source: "docs/delivery.md#crashes",
+	return Loss{Cause: "crash or power cut", Lost: lost, Limit: &limit, Source: "docs/use/delivery.md#crashes",
 		Rule: "the events of the last second, and the next ones that waited for each subscriber being served"}
 }
 
 func spoolLoss(c lossCounts) Loss {
-	return Loss{Cause: "removed node or faulty disk", Lost: c.spool, Limit: &c.spoolLimit, Source: "docs/delivery.md#when-events-are-dropped",
+	return Loss{Cause: "removed node or faulty disk", Lost: c.spool, Limit: &c.spoolLimit, Source: "docs/use/delivery.md#when-events-are-dropped",
 		Rule: "the events that were waiting on that node"}
 }
 
 func connectionLoss(c lossCounts) Loss {
-	return Loss{Cause: "broken connection", Lost: c.connection, Limit: &c.connectionLimit, Source: "docs/ice-reference.md",
+	return Loss{Cause: "broken connection", Lost: c.connection, Limit: &c.connectionLimit, Source: "docs/reference/ice-reference.md",
 		Rule: "the events that were on their way to a subscriber during the fault"}
 }
 
 func burstLoss(lost, limit int) Loss {
-	return Loss{Cause: "node exit", Lost: lost, Limit: &limit, Source: "docs/delivery.md#crashes",
+	return Loss{Cause: "node exit", Lost: lost, Limit: &limit, Source: "docs/use/delivery.md#crashes",
 		Rule: "the events of a burst that had not arrived when its node exited"}
 }
 
 func natsLoss(lost, limit int) Loss {
-	return Loss{Cause: "node or network fault", Lost: lost, Limit: &limit, Source: "docs/nats.md#failover-and-drain",
+	return Loss{Cause: "node or network fault", Lost: lost, Limit: &limit, Source: "docs/use/nats.md#failover-and-drain",
 		Rule: "the messages published while a subscriber reconnects or its node is unreachable"}
 }
 
 func unexplainedLoss(lost int) Loss {
-	return Loss{Cause: "no fault explains it", Lost: lost, Limit: new(0), Source: "docs/guarantees.md#delivery",
+	return Loss{Cause: "no fault explains it", Lost: lost, Limit: new(0), Source: "docs/reference/guarantees.md#delivery",
 		Rule: "nothing"}
 }

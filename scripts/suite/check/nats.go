@@ -46,7 +46,7 @@ type NATSRun struct {
 // resubscribeTime is how long after QuietFrom the clients and the streams between nodes may need to reconnect.
 const resubscribeTime = 3 * time.Second
 
-// NATS checks the guarantees of docs/nats.md for messages, queue groups and requests.
+// NATS checks the guarantees of docs/use/nats.md for messages, queue groups and requests.
 func NATS(run NATSRun) []Verdict {
 	c := natsChecker{run: run, sent: map[eventID]*natsMessage{}, last: map[stream]uint64{},
 		once:     newVerdict(NATSOnce),

@@ -193,7 +193,7 @@ func bound(l check.Loss) string {
 	return number(*l.Limit)
 }
 
-// Section holds the verdicts under one heading of docs/guarantees.md.
+// Section holds the verdicts under one heading of docs/reference/guarantees.md.
 type Section struct {
 	Group    check.Group
 	Verdicts []check.Verdict

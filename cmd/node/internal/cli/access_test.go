@@ -66,7 +66,7 @@ func wantSame(t *testing.T, before, now api.Status) {
 }
 
 // Without a node certificate of this cluster, forged Raft entries change nothing, and the log names their source
-// address. With such a certificate they are accepted, as docs/security.md states.
+// address. With such a certificate they are accepted, as docs/operate/security.md states.
 func TestRaftEntriesNeedNodeCertificate(t *testing.T) {
 	dir, other := makeCerts(t, "n1", "n2"), makeCerts(t, "n2")
 	if code, _, errs := runFloe(t, nil, "cert", "client", "--dir", dir, "--name", "root", "--role", "cluster"); code != 0 {

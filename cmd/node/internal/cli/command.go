@@ -25,7 +25,7 @@ type command struct {
 	min, max int
 	// short is a one-line summary, long the full help, and example one or more command lines.
 	short, long, example string
-	// runBy names the test that runs the example, if the test of docs/commands.md cannot set it up. It is usually
+	// runBy names the test that runs the example, if the test of docs/reference/commands.md cannot set it up. It is usually
 	// empty.
 	runBy string
 	// flags, if not nil, adds the command's own flags.

@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var update = flag.Bool("update", false, "regenerate docs/commands.md")
+var update = flag.Bool("update", false, "regenerate docs/reference/commands.md")
 
 func TestReferencePageIsUpToDate(t *testing.T) {
-	const page = "../../../../docs/commands.md"
+	const page = "../../../../docs/reference/commands.md"
 	var b bytes.Buffer
 	if err := writeReference(&b); err != nil {
 		t.Fatal(err)
@@ -31,7 +31,7 @@ func TestReferencePageIsUpToDate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(got), b.String()); diff != "" {
-		t.Errorf("docs/commands.md is outdated; run go test ./cmd/node/internal/cli -run TestReference -update:\n%s", diff)
+		t.Errorf("docs/reference/commands.md is outdated; run go test ./cmd/node/internal/cli -run TestReference -update:\n%s", diff)
 	}
 }
 

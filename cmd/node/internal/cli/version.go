@@ -76,7 +76,7 @@ a shell. The bash script needs the package bash-completion.`,
 			run:     runCompletion},
 		{name: "reference", local: true,
 			short: "print the reference of all commands, as Markdown or manual pages",
-			long: `Print the reference of all commands and their flags, as in docs/commands.md.
+			long: `Print the reference of all commands and their flags, as in docs/reference/commands.md.
 With --man, write manual pages instead: floe.1, and one for each command.`,
 			flags:   referenceFlags,
 			example: "floe reference > commands.md\nfloe reference --man man1",

@@ -1,5 +1,5 @@
 // Package metrics turns a snapshot of a node's counters into Prometheus metrics. Start with [NewCollector].
-// docs/metrics.md is generated from the help texts in this package.
+// docs/reference/metrics.md is generated from the help texts in this package.
 package metrics
 
 import (

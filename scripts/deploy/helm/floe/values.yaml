@@ -51,7 +51,7 @@ nats: false
 extraArgs: []
 extraEnv: []
 
-# Fixed at install; docs/kubernetes.md shows how to grow the volumes.
+# Fixed at install; docs/operate/kubernetes.md shows how to grow the volumes.
 storage:
   size: 10Gi
   # Empty for the default class.

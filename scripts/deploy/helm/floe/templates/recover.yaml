@@ -1,8 +1,8 @@
-{{- /* Runs floe recover on the volume of a stopped pod. docs/kubernetes.md has the steps. */}}
+{{- /* Runs floe recover on the volume of a stopped pod. docs/operate/kubernetes.md has the steps. */}}
 {{- with .Values.recover }}
 {{- $name := include "floe.name" $ }}
 {{- if $.Release.IsUpgrade }}
-{{- fail "recover is for helm template only, because the release would keep the value: see docs/kubernetes.md" }}
+{{- fail "recover is for helm template only, because the release would keep the value: see docs/operate/kubernetes.md" }}
 {{- end }}
 {{- if not (regexMatch (printf "^%s-[0-9]+$" $name) .) }}
 {{- fail (printf "recover must name a pod of this release, such as %s-0" $name) }}

@@ -1,0 +1,168 @@
+package doctest_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"floe/scripts/peers"
+)
+
+// fixture sets up what a page assumes but does not show.
+type fixture struct {
+	// serve starts external services, such as IceStorm, and records their addresses in the shell.
+	serve func(*testing.T, *pageShell)
+	// first holds commands to run before the page's first block. before holds commands to run before other blocks,
+	// keyed by a prefix of the block's first line.
+	first  string
+	before map[string]string
+	// replace holds pairs of a placeholder on the page and the text to run in its place.
+	replace []string
+}
+
+// beforeBlock returns the commands to run before the block whose first line is line.
+func (s *fixture) beforeBlock(line string) string {
+	for begin, commands := range s.before {
+		if strings.HasPrefix(line, begin) {
+			return commands
+		}
+	}
+	return ""
+}
+
+const threeNodes = `floe start --id n1 --bind 127.0.0.2 --data n1 --join 127.0.0.2:7400,127.0.0.3:7400,127.0.0.4:7400 --bootstrap-expect 3
+floe start --id n2 --bind 127.0.0.3 --data n2 --join 127.0.0.2:7400,127.0.0.3:7400,127.0.0.4:7400 --bootstrap-expect 3
+floe start --id n3 --bind 127.0.0.4 --data n3 --join 127.0.0.2:7400,127.0.0.3:7400,127.0.0.4:7400 --bootstrap-expect 3
+export FLOE_ADDR=127.0.0.2:7480,127.0.0.3:7480,127.0.0.4:7480
+`
+
+// linkedTopics starts one node with two linked topics.
+const linkedTopics = "floe start\nfloe create A B\nfloe link A B 5\n"
+
+// inputFiles creates routes.txt, changed.txt and graph.txt.
+const inputFiles = `printf 'newrt|start\nmse|1000|-1|10.0.1.1:4560,10.0.1.2:4560;10.0.1.3:4560\nmse|1001,10.0.3.1:4560|7|10.0.1.4:4560\nmse|1002|-1|%%meid\nmse|12040|-1|%%meid\nmse|12050|7|10.0.1.1:4560\nnewrt|end|5\nmeid_map|start\nmme_ar|10.0.2.1:38000|gnb_001_001_0000019b gnb_001_001_0000019c\nmeid_map|end|1\n' > routes.txt
+sed 's/mse|1000|-1|[^,]*,/mse|1000|-1|/' routes.txt > changed.txt
+printf 'create C D\nlink C D 5\n' > graph.txt
+`
+
+const (
+	rtmgrConfig = `printf 'PlatformComponents:\n- {name: SUBMAN, fqdn: 10.0.2.13, port: 4560}\nPlatformRoutes:\n- {messagetype: RIC_SUB_RESP, subscriptionid: -1, endpoint: SUBMAN}\n' > rtmgr-config.yaml
+`
+	makeN1Leader     = `floe status | grep '^leader  *n1 in' || floe transfer n1` // n2 may already be the leader
+	ifCurrentVersion = `--if-version $(floe routes load --json routes.txt | grep -o '"version": *[0-9]*' | tr -dc 0-9)`
+	unusedKey        = `$(floe keys list | awk '/^[0-9a-f]/ && NF == 2 {print $1}')` // the gossip key that no node encrypts with
+)
+
+var fixtures = map[string]fixture{
+	// The benchmarks take an hour, and a failure run can take longer, so these pages only list what would run.
+	"docs/reference/benchmarks.md":    {replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list"}},
+	"README.md":                       {replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
+	"docs/operate/failure-testing.md": {first: threeNodes, replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
+	"docs/use/delivery.md":            {first: "floe start"},
+	"docs/use/durable.md":             {first: "floe start"},
+	"docs/operate/clustering.md":      {before: map[string]string{"floe transfer n2": makeN1Leader}},
+	"docs/use/record-and-replay.md": {
+		first: "floe start",
+		before: map[string]string{
+			"floe pub --replay": "floe pub weather hello\nuntil test -s run.jsonl; do sleep 0.1; done\nstop floe sub",
+		},
+	},
+	"docs/use/federation.md": {
+		serve: func(t *testing.T, r *pageShell) {
+			storm := peers.IceStorm(t, "--instance", "Other")
+			r.served = append(r.served, "Other/TopicManager:tcp -h 127.0.0.1 -p 11000", storm.Manager)
+		},
+	},
+	"docs/migrate/icestorm.md": {
+		first: threeNodes +
+			"floe cert ca --dir certs --cluster demo\nfloe cert node --dir certs --id s1 --host 127.0.0.9\ncat certs/s1.crt certs/ca.crt > cert.pem\ncp certs/s1.key key.pem\n",
+	},
+	"docs/migrate/migrate-from-icestorm.md": {
+		serve: func(t *testing.T, r *pageShell) {
+			dir := filepath.Join(r.dir, "var/lib/icestorm")
+			storm := peers.IceStorm(t, "--dir", dir, "--instance", "Weather")
+			if _, output, exit := peers.Admin(t, storm.Manager, "create Rain Wind", "link Rain Wind 5"); exit != 0 {
+				t.Fatal(output)
+			}
+			storm.Stop()
+			_, at, _ := strings.Cut(storm.Manager, " -p ")
+			port, _, _ := strings.Cut(at, " ")
+			r.served = append(r.served, "10.0.0.5:10000", "127.0.0.1:"+port)
+		},
+		first: `mv var/lib/icestorm/0 var/lib/icestorm/db
+icestormdb --export saved.export --dbpath var/lib/icestorm/db
+mkdir etc
+printf 'IceBox.Service.IceStorm=IceStormService,37:createIceStorm\nIceStorm.InstanceName=Weather\nIceStorm.TopicManager.Endpoints=tcp -p 11000\nIceStorm.Publish.Endpoints=tcp -p 11001\nIceStorm.LMDB.Path=/var/lib/icestorm/db\n' > etc/icestorm.config
+`,
+	},
+	"docs/migrate/migrate-from-rtmgr.md": {first: rtmgrConfig},
+	"docs/operate/backup-and-recovery.md": {
+		first:  "floe start --id n1 --bind 127.0.0.2 --data n1\nexport FLOE_ADDR=127.0.0.2:7480\nfloe create A B\nfloe link A B\n",
+		before: map[string]string{"floe recover --data n1 --members n1=127.0.0.2:7400": "stop n1"},
+	},
+	"docs/reference/commands.md": {
+		serve: func(t *testing.T, r *pageShell) {
+			dir, config := filepath.Join(r.dir, "var/lib/icestorm"), filepath.Join(r.dir, "etc/icestorm/config")
+			storm := peers.IceStorm(t, "--dir", dir)
+			if _, output, exit := peers.Admin(t, storm.Manager, "create Rain Wind", "link Rain Wind 5"); exit != 0 {
+				t.Fatal(output)
+			}
+			if err := os.MkdirAll(filepath.Dir(config), 0o755); err != nil {
+				t.Fatal(err)
+			}
+			properties := "IceBox.Service.IceStorm=IceStormService,37:createIceStorm\nIceStorm.InstanceName=IceStorm\nIceStorm.LMDB.Path=" + filepath.Join(dir, "0") + "\n"
+			_, endpoints, _ := strings.Cut(storm.Manager, ":")
+			properties += "IceStorm.TopicManager.Endpoints=" + endpoints + "\n"
+			if err := os.WriteFile(config, []byte(properties), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			r.served = append(r.served, "IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000", storm.Manager, "icepeer", peers.Program(t))
+		},
+		first: inputFiles + `head -c 32 /dev/urandom | base64 > secret
+cp secret new-secret
+export FLOE_GOSSIP_KEY_FILE=secret
+floe start --id n1
+floe start --id n2 --bind 127.0.0.2 --data n2 --join 127.0.0.1:7400
+floe start --id n3 --bind 10.0.0.3 --data n3 --join 127.0.0.1:7400
+floe start --id far --bind 10.0.0.1 --data far
+floe create A --addr 10.0.0.1:7480
+floe start --id east --bind 10.1.0.1 --data east
+`,
+		before: map[string]string{
+			"floe config check floe.toml":                     `echo 'log-level = "debug"' > floe.toml`,
+			"floe destroy A":                                  "floe create A B",
+			"floe import bridge":                              "floe create Rain",
+			"floe import rtmgr --check":                       rtmgrConfig + "floe start --id old --bind 10.0.0.7 --data old --nbi :3800 --nbi-config rtmgr-config.yaml",
+			"floe join 10.0.0.1:7400":                         "floe start --id j1 --bind 10.0.0.9 --data j1\nexport FLOE_ADDR=10.0.0.9:7480",
+			"floe keys add new-secret":                        "export FLOE_ADDR=127.0.0.1:7480\nhead -c 32 /dev/urandom | base64 > new-secret",
+			"floe keys use 5a0c19e4":                          "floe keys add new-secret",
+			"floe link A B 5":                                 "floe create A B",
+			"floe meid owner gnb_001":                         "floe meid set 10.0.2.1:38000 gnb_001_001_0000019b",
+			"floe remove n3":                                  "floe start --id n3 --bind 10.0.0.3 --data n3\nfloe join 127.0.0.1:7400 --addr 10.0.0.3:7480",
+			"floe restore floe-2026-11-30.backup":             "mv floe-20*.backup kept\nmv kept floe-2026-11-30.backup\nfloe start --id fresh --bind 10.0.0.8 --data fresh\nexport FLOE_ADDR=10.0.0.8:7480",
+			"floe revert --to 1200 --diff":                    "export FLOE_ADDR=127.0.0.1:7480",
+			"floe send --mtype 1000 --to 10.0.1.1:4560 hello": "floe recv --listen 10.0.2.1:38000 --reply ok",
+			"floe transfer n2":                                makeN1Leader,
+			"floe unsubscribe A category/name":                "icepeer admin --manager 'IceStorm/TopicManager:tcp -h 127.0.0.1 -p 10000' subscribe A 'category/name:tcp -h 127.0.0.1 -p 9' retryCount=-1",
+			"floe token add root":                             "stop floe sub", // the subscriber has no token
+			"floe token join --ttl 10m":                       "export FLOE_TOKEN_FILE=root.token",
+		},
+		replace: []string{"--listen :4560", "--listen 10.0.1.1:4560", "--to 1200", `--to $(floe history --limit 2 | sed -n 1p | cut -d' ' -f1)`, "--from 1200", "--from 1", "10.1.0.1:7400,10.1.0.2:7400", "10.1.0.1:7400",
+			"--if-version 17", ifCurrentVersion, "keys use 5a0c19e4", "keys use " + unusedKey, "keys remove 81f3b6aa", "keys remove " + unusedKey, "--interval 10s", "--interval 1s", "http://rtmgr:3800", "http://10.0.0.7:3800"},
+	},
+	"docs/reference/configuration.md": {before: map[string]string{"floe config check node.toml": "export FLOE_BIND=10.0.0.1 FLOE_ADDR=10.0.0.1:7480"}},
+	"docs/operate/access.md":          {first: "floe start\n"},
+	"docs/operate/security.md":        {replace: []string{"keys use 5a0c19e4", "keys use " + unusedKey, "keys remove 81f3b6aa", "keys remove " + unusedKey}},
+	"docs/use/routing.md": {
+		first:   inputFiles + "floe start\nfloe create A\necho > request.bin\n",
+		replace: []string{"--if-version 17", ifCurrentVersion, "--listen :4560", "--listen 10.0.1.1:4560"},
+	},
+	"docs/use/graph-scripts.md":       {first: "floe start\n"},
+	"docs/operate/monitoring.md":      {first: linkedTopics},
+	"docs/operate/troubleshooting.md": {first: linkedTopics},
+	"docs/use/history.md": {
+		first:   linkedTopics + "export INDEX=$(floe history --limit 1 | cut -d' ' -f1)\nfloe destroy B\n",
+		replace: []string{"--to 19", "--to $INDEX", "--from 19", "--from $INDEX", "from=19'", "from='$INDEX"},
+	},
+}
