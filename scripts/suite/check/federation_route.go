@@ -143,10 +143,11 @@ func (r linkRoute) atRest(s Publication, h hazard) bool {
 	})
 }
 
-// mayStayBehind reports whether a departure of the sender may have let newer events overtake one.
-func (r linkRoute) mayStayBehind(travel Span, sub Subscriber) bool {
-	// The taker may use another receiving node, and each of those has its own queue for a subscriber that halts.
-	twoQueues := sub.Halt > 0
+// mayStayBehind reports whether a departure of the sender may have let newer events overtake one at the given time.
+func (r linkRoute) mayStayBehind(travel Span, overtaken int64) bool {
+	// The taker may use another receiving node, in whose queue the event may still have waited.
+	halts := r.transit > transitTime
+	twoQueues := halts || time.Duration(travel.End-overtaken) < transitTime
 	// An unacknowledged request stays on its node. It has the events from just before and after the link stalled.
 	unacknowledged := slices.ContainsFunc(r.stalls, func(start int64) bool {
 		return time.Duration(travel.Start-start).Abs() < transitTime

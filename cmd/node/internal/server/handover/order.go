@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"floe/cluster/wake"
@@ -27,7 +28,8 @@ var progressMethod = peercall.Method[[]uint64, progress]{
 }
 
 type progress struct {
-	// Epoch changes whenever the counts stop being comparable with earlier ones. It is empty during a hand-over.
+	// Epoch changes whenever the counts stop being comparable with earlier ones. It is empty during a hand-over
+	// or a stop.
 	Epoch string `json:"epoch"`
 	// Backlogs lacks the receivers without queued events.
 	Backlogs map[uint64]position `json:"backlogs,omitempty"`
@@ -59,6 +61,9 @@ type predecessor struct {
 // order holds a receiver's events on this node until other nodes have delivered the older parts of its backlog.
 type order struct {
 	config Config
+
+	// stopped is set before the store closes, after which its backlogs look empty.
+	stopped atomic.Bool
 
 	changing sync.Mutex // held until a change is stored and in effect
 	stored   orderFile
@@ -169,12 +174,16 @@ func (o *order) progress(_ context.Context, serials []uint64) progress {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	p.Epoch = o.epoch // read last, in case a hand-over has just begun
+	if !o.stopped.Load() { // read last, in case a hand-over or a stop has just begun
+		p.Epoch = o.epoch
+	}
 	return p
 }
 
-// KeepOrder polls the nodes that have older events, until ctx is done.
+// KeepOrder polls the nodes that have older events, until ctx is done. It must return before the store closes.
 func (s *Service) KeepOrder(ctx context.Context) error {
+	s.order.stopped.Store(false)
+	defer s.order.stopped.Store(true)
 	for wake.After(ctx, orderInterval) {
 		if !s.giving.TryLock() { // a taker may be empty only because the next batch is still on its way
 			continue

@@ -163,3 +163,15 @@ func TestWaitOutlastsALongHandOverOfTheTaker(t *testing.T) {
 		})
 	}
 }
+
+func TestTakerThatHasSavedItsBacklogsDoesNotEndTheWait(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.give(t.Context())
+		background(t, w.a.service.KeepOrder)()
+		w.a.events = nil
+		background(t, w.g.service.KeepOrder)
+		if pass(time.Second); len(w.g.service.order.waits()) == 0 {
+			t.Error("the wait has ended")
+		}
+	})
+}
