@@ -73,7 +73,8 @@ func apply(t *testing.T, n *floetest.Node, script string) {
 // it first lets the charts fill; five-topic.png is then docs/operate/web-ui.png.
 func TestPageWithTraffic(t *testing.T) {
 	t.Parallel()
-	c := floetest.StartCluster(t, 3, withNATS, "--slice=../../peers/slice/Peer.ice")
+	slice := harness.TempFile(t, "module Demo { interface Pager { void say(string text); } }")
+	c := floetest.StartCluster(t, 3, withNATS, "--slice="+slice)
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	apply(t, n1, "create orders payments shipping audit alerts\nlink orders shipping 5\nlink orders audit\n"+
 		"link orders alerts 1\nlink payments audit\n")
