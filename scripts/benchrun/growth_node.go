@@ -1,0 +1,207 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"os/exec"
+	"strings"
+
+	"floe/transport/http/api"
+)
+
+// growthNode is a cluster of one node. After the first error its methods do nothing.
+type growthNode struct {
+	ctx   context.Context
+	b     *bench
+	fleet *fleet
+	err   error
+	// size is the number of items. It leaves room below a limit for those that operations add.
+	size int
+	sink net.PacketConn // where subscribers get their events
+	// token is sent with requests, and tokens holds the secrets by name.
+	token  string
+	tokens map[string]string
+	// turn counts the runs of operations, so that each can set other values. saved and index pass a result between steps.
+	turn  int
+	saved []byte
+	index uint64
+}
+
+func startGrowthNode(ctx context.Context, b *bench, limit int) *growthNode {
+	g := &growthNode{ctx: ctx, b: b, size: limit - 2, tokens: map[string]string{}}
+	g.sink, g.err = net.ListenPacket("udp", "127.0.0.1:0")
+	g.startEmpty()
+	return g
+}
+
+// command turns memory profiling off, so that the heap profile is little more than the allocator's counters.
+func (g *growthNode) command(n nodeConfig, _ []string) []string {
+	return append([]string{"env", "GODEBUG=memprofilerate=0"}, n.floeCommand(g.b.floePath)...)
+}
+
+// startEmpty replaces the node by one without state.
+func (g *growthNode) startEmpty() {
+	if g.err == nil && g.fleet != nil {
+		g.err = g.fleet.discard()
+	}
+	if g.err == nil {
+		g.fleet, g.err = g.b.launchCluster(g.ctx, 1, readyz, g.command)
+	}
+}
+
+// restart kills the node and starts it again.
+func (g *growthNode) restart() {
+	if g.err != nil {
+		return
+	}
+	old := g.fleet.servers[0]
+	if g.err = old.kill(); g.err != nil {
+		return
+	}
+	s, err := startServer(old.nodeConfig, g.command(old.nodeConfig, nil))
+	if g.err = err; err == nil {
+		g.fleet.servers[0] = s
+		g.err = s.eventually(g.ctx, func(ctx context.Context) error { return readyz(ctx, s.http) })
+	}
+}
+
+func (g *growthNode) close() error {
+	if g.sink != nil {
+		defer g.sink.Close()
+	}
+	if g.fleet == nil {
+		return nil
+	}
+	return g.fleet.discard()
+}
+
+// call sends a request, given as "METHOD PATH", that must succeed. A string body is sent verbatim, any other as JSON.
+func (g *growthNode) call(request string, body any) []byte {
+	return g.expect(http.StatusOK, request, body)
+}
+
+func (g *growthNode) expect(status int, request string, body any) (response []byte) {
+	if g.err == nil {
+		response, g.err = g.send(status, request, body)
+	}
+	return response
+}
+
+func (g *growthNode) send(status int, request string, body any) ([]byte, error) {
+	text, isText := body.(string)
+	if !isText && body != nil {
+		b, _ := json.Marshal(body) // cannot fail: it is an API type
+		text = string(b)
+	}
+	method, path, _ := strings.Cut(request, " ")
+	r, err := http.NewRequestWithContext(g.ctx, method, "http://"+g.fleet.servers[0].http+path, strings.NewReader(text))
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Floe-Timeout", fmt.Sprint(scaleLimit.Milliseconds()))
+	if secret := g.tokens[cmp.Or(g.token, growthAdmin)]; secret != "" {
+		r.Header.Set("Authorization", "Bearer "+secret)
+	}
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	got, err := io.ReadAll(response.Body)
+	if err == nil && response.StatusCode != status {
+		err = fmt.Errorf("%s: %s: %.300s", request, response.Status, got)
+	}
+	return got, err
+}
+
+func (g *growthNode) decode(response []byte, into any) {
+	if g.err == nil {
+		g.err = json.Unmarshal(response, into)
+	}
+}
+
+func (g *growthNode) apply(script string, prune bool) {
+	var applied struct{ Index uint64 }
+	g.decode(g.call("POST /v1/apply", api.Apply{Script: script, Prune: prune}), &applied)
+	g.index = applied.Index
+}
+
+// admin runs a script with floe admin.
+func (g *growthNode) admin(script string) {
+	if g.err != nil {
+		return
+	}
+	shell := exec.CommandContext(g.ctx, g.b.floePath, "admin", "--timeout", "1m", "--addr", g.fleet.servers[0].http)
+	shell.Stdin = strings.NewReader(script)
+	if out, err := shell.CombinedOutput(); err != nil {
+		g.err = fmt.Errorf("floe admin: %w: %.300s", err, out)
+	}
+}
+
+// growthCost is CPU time and allocated memory.
+type growthCost struct{ ms, mb float64 }
+
+// allocated returns the MB that the process has allocated since it started.
+func (g *growthNode) allocated() (mb float64) {
+	_, rest, _ := bytes.Cut(g.call("GET /debug/pprof/heap?debug=1", nil), []byte("# TotalAlloc = "))
+	if g.err == nil {
+		_, g.err = fmt.Sscan(string(rest), &mb)
+	}
+	return mb / 1e6
+}
+
+func (g *growthNode) cpu() float64 {
+	if g.err != nil {
+		return 0
+	}
+	used, err := g.fleet.cpu()
+	g.err = err
+	return milliseconds(used)
+}
+
+// measure returns the cost of one run of an operation. It takes the cheapest of up to three batches, because snapshots
+// and garbage collections fall into some by chance. An operation that is long enough to hide them runs once.
+func (g *growthNode) measure(op growthOp) growthCost {
+	const batches, enoughMS = 3, 500
+	best := growthCost{math.Inf(1), math.Inf(1)}
+	for range batches {
+		cost := g.batch(op)
+		if best = (growthCost{min(best.ms, cost.ms), min(best.mb, cost.mb)}); best.ms > enoughMS {
+			break
+		}
+	}
+	return best
+}
+
+// batch repeats an operation for some CPU time, unless it needs other steps in between, and returns the mean cost.
+func (g *growthNode) batch(op growthOp) growthCost {
+	const batchMS = 15
+	if op.before != nil {
+		op.before(g)
+	}
+	start := growthCost{mb: g.allocated()}
+	if start.ms = g.cpu(); g.err != nil {
+		return start
+	}
+	process, runs, end := g.fleet.servers[0], 0.0, 0.0
+	for more := true; more; more = g.err == nil && op.before == nil && op.after == nil && end-start.ms < batchMS {
+		g.turn++
+		op.do(g)
+		if runs, end = runs+1, g.cpu(); g.fleet.servers[0] != process {
+			start = growthCost{}
+			break
+		}
+	}
+	cost := growthCost{(end - start.ms) / runs, (g.allocated() - start.mb) / runs}
+	if op.after != nil {
+		op.after(g)
+	}
+	return cost
+}
