@@ -261,7 +261,7 @@ func (t *Topic) sweep(v *fsm.View) {
 		t.hub.log.Debug("receiver closed", "topic", t.name, "receiver", r.label())
 	}
 	for serial := range t.passed {
-		if g == nil || !hasLink(g, serial) {
+		if _, exists := keep[serial]; !exists {
 			delete(t.passed, serial)
 		}
 	}

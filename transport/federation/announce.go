@@ -90,7 +90,7 @@ func (f *Federation) outgoing(v *fsm.View) map[string][]AnnouncedLink {
 		return links
 	}
 	links = map[string][]AnnouncedLink{}
-	for t := range v.Graph.All() {
+	for t := range v.Graph.WithReceivers() {
 		for _, l := range t.Links {
 			if to := l.Remote; to != nil && to.Cluster != "" && len(links[to.Cluster]) < maxAnnouncedLinks {
 				links[to.Cluster] = append(links[to.Cluster], AnnouncedLink{From: t.Name, To: to.Topic, Cost: l.Cost})

@@ -115,7 +115,7 @@ func (f *Federation) awaitUpgrades(ctx context.Context) {
 // linkTargets returns one linked topic of each cluster that a link leads to, by cluster id.
 func linkTargets(v *fsm.View) map[string]topics.ID {
 	targets := map[string]topics.ID{}
-	for t := range v.Graph.All() {
+	for t := range v.Graph.WithReceivers() {
 		for _, l := range t.Links {
 			if l.Remote != nil && l.Remote.Cluster != "" {
 				targets[l.Remote.Cluster] = l.Remote.Topic

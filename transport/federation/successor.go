@@ -30,7 +30,7 @@ func (f *Federation) Replacement(ctx context.Context, successor fsm.Peer) (fsm.R
 	if !known || successor.ID == v.ClusterID {
 		return op, nil // it will be refused
 	}
-	for t := range v.Graph.All() {
+	for t := range v.Graph.WithReceivers() {
 		for _, l := range t.Links {
 			if l.Remote != nil && l.Remote.Cluster != "" && l.Remote.Cluster == old.ID {
 				op.Topics[topics.TopicName(l.Remote.Identity)] = 0

@@ -145,7 +145,7 @@ func (p *importPlan) compare(req *api.ImportIceStorm) error {
 		if err := topics.CheckName(name); err != nil {
 			return err
 		}
-		if p.view.Graph.Topic(name) == nil && !p.created[name] {
+		if p.view.Graph.ID(name) == 0 && !p.created[name] {
 			p.created[name] = true
 			if p.view.Graph.Len()+len(p.created) > topics.MaxTopics {
 				return errTooManyTopics
@@ -173,8 +173,7 @@ func (p *importPlan) receiver(r *api.ImportReceiver, seen map[string]bool) error
 	if d.Err() != nil || d.Left() > 0 || proxy.IsNull() {
 		return errorf(api.BadRequest, "a receiver of topic %q has no valid proxy in encoding 1.1", r.Topic)
 	}
-	t := p.view.Graph.Topic(r.Topic)
-	if t == nil && !p.created[r.Topic] {
+	if p.view.Graph.ID(r.Topic) == 0 && !p.created[r.Topic] {
 		return noTopic(r.Topic)
 	}
 	key := strconv.Quote(r.Topic) + proxy.Identity.String()
@@ -182,7 +181,7 @@ func (p *importPlan) receiver(r *api.ImportReceiver, seen map[string]bool) error
 		return errorf(api.BadRequest, "topic %q lists receiver %q twice", r.Topic, proxy.Identity.String())
 	}
 	seen[key] = true
-	if t != nil && p.alreadyPresent(t, r, &proxy) {
+	if p.alreadyPresent(r, &proxy) {
 		return nil
 	}
 	if r.Link {
@@ -203,36 +202,36 @@ func qosSettings(qos map[string]string) []topics.Setting {
 	return out
 }
 
-// alreadyPresent reports whether t has a link or subscriber with the proxy's identity. If that receiver differs from
+// alreadyPresent reports whether r's topic has a receiver with the proxy's identity. If that receiver differs from
 // the imported one, the difference is added to the result.
-func (p *importPlan) alreadyPresent(t *topics.Topic, r *api.ImportReceiver, proxy *proto.Proxy) bool {
+func (p *importPlan) alreadyPresent(r *api.ImportReceiver, proxy *proto.Proxy) bool {
 	id := topics.Identity(proxy.Identity)
 	text := proxy.Identity.String()
-	if l := p.view.Graph.FindLink(t.Name, id); l != nil {
+	if l := p.view.Graph.FindLink(r.Topic, id); l != nil {
 		switch {
 		case !r.Link:
-			p.keep("topic %q has a link to %q, which subscribes in the IceStorm", t.Name, text)
+			p.keep("topic %q has a link to %q, which subscribes in the IceStorm", r.Topic, text)
 		case l.Remote == nil && r.Remote:
 			p.keep("the link from %q to %q stays in this cluster, but leads to %q in the IceStorm",
-				t.Name, topics.TopicName(id), proxy.String())
+				r.Topic, topics.TopicName(id), proxy.String())
 		case l.Cost != r.Cost:
 			to, _ := LinkName(p.view, *l)
-			p.keep("the link from %q to %q has cost %d here and %d in the IceStorm", t.Name, to, l.Cost, r.Cost)
+			p.keep("the link from %q to %q has cost %d here and %d in the IceStorm", r.Topic, to, l.Cost, r.Cost)
 		}
 		return true
 	}
-	s := t.Subscription(id)
+	s := p.view.Graph.FindSubscription(r.Topic, id)
 	if s == nil {
 		return false
 	}
 	switch {
 	case r.Link:
-		p.keep("%q subscribes to topic %q, which has a link to it in the IceStorm", text, t.Name)
+		p.keep("%q subscribes to topic %q, which has a link to it in the IceStorm", text, r.Topic)
 	case string(s.Proxy) != string(r.Proxy):
 		p.keep("subscriber %q of topic %q is at %q here and at %q in the IceStorm",
-			text, t.Name, proxyText(s.Proxy), proxy.String())
+			text, r.Topic, proxyText(s.Proxy), proxy.String())
 	case !slices.Equal(s.QoS, qosSettings(r.QoS)):
-		p.keep("subscriber %q of topic %q has different QoS settings here", text, t.Name)
+		p.keep("subscriber %q of topic %q has different QoS settings here", text, r.Topic)
 	}
 	return true
 }
@@ -242,7 +241,7 @@ func (p *importPlan) link(r *api.ImportReceiver, proxy *proto.Proxy) error {
 	op := fsm.Link{From: r.Topic, Cost: r.Cost}
 	name, isTopic := strings.CutPrefix(proxy.Identity.Name, "topic.")
 	if isTopic && !r.Remote && proxy.Identity.Category == p.view.Graph.Instance() {
-		if p.view.Graph.Topic(name) == nil && !p.created[name] {
+		if p.view.Graph.ID(name) == 0 && !p.created[name] {
 			return noTopic(name)
 		}
 		op.To = name

@@ -66,14 +66,7 @@ func (s *incomingService) list(ctx context.Context, r *http.Request) ([]api.Inco
 // links returns the links that lead to a topic, or to any if to is nil: first those of this cluster, then those of
 // others. v is the state that the caller may see.
 func (s *incomingService) links(ctx context.Context, v *fsm.View, to *topics.Topic) []api.IncomingLink {
-	out := []api.IncomingLink{}
-	for from := range v.Graph.All() {
-		for _, l := range from.Links {
-			if l.Remote == nil && (to == nil || l.To == to.ID) {
-				out = append(out, api.IncomingLink{From: from.Name, To: v.Graph.ByID(l.To).Name, Cost: l.Cost})
-			}
-		}
-	}
+	out := localIncoming(v.Graph, to)
 	for _, a := range s.announced(ctx, v) {
 		name := cmp.Or(a.Name, a.ClusterID)
 		if i := slices.IndexFunc(v.Clusters, func(p fsm.Peer) bool { return p.ID == a.ClusterID }); i >= 0 {
@@ -88,6 +81,29 @@ func (s *incomingService) links(ctx context.Context, v *fsm.View, to *topics.Top
 			}
 		}
 	}
+	return out
+}
+
+func localIncoming(g *topics.Graph, to *topics.Topic) []api.IncomingLink {
+	out := []api.IncomingLink{}
+	if to == nil {
+		for from := range g.All() {
+			for _, l := range from.Links {
+				if target, local := g.Name(l.To); local {
+					out = append(out, api.IncomingLink{From: from.Name, To: target, Cost: l.Cost})
+				}
+			}
+		}
+		return out
+	}
+	target := g.Identity(to)
+	for _, id := range to.From {
+		from, _ := g.Name(id)
+		if l := g.FindLink(from, target); l != nil {
+			out = append(out, api.IncomingLink{From: from, To: to.Name, Cost: l.Cost})
+		}
+	}
+	slices.SortFunc(out, func(a, b api.IncomingLink) int { return cmp.Compare(a.From, b.From) })
 	return out
 }
 

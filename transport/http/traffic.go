@@ -34,12 +34,26 @@ func (s *trafficService) traffic(ctx context.Context, r *http.Request) (api.Traf
 	if s.figures == nil {
 		return out, nil
 	}
-	for _, t := range allTraffic(v, s.figures.Stats(), s.natives) {
+	for _, t := range allTraffic(v, s.statsOf(v, named), s.natives) {
 		if len(named) == 0 || named[t.Name] {
 			out.Topics = append(out.Topics, t)
 		}
 	}
 	return out, nil
+}
+
+// statsOf returns the counters of the named topics, or of all if there are none.
+func (s *trafficService) statsOf(v *fsm.View, named map[string]bool) (stats delivery.Stats) {
+	if len(named) == 0 {
+		return s.figures.Stats()
+	}
+	lookup := newStatsLookup(s.figures)
+	for name := range named {
+		if counted := lookup(v.Graph.ID(name)); counted.ID != 0 {
+			stats.Topics = append(stats.Topics, counted)
+		}
+	}
+	return stats
 }
 
 // allTraffic returns a node's counters for the existing topics, sorted by name. They include connection-scoped

@@ -129,5 +129,5 @@ func (f *Face) denied(r *server.Request, denial error) error {
 
 // visibleLinks returns the links of the topic that r's client may see.
 func (t *topic) visibleLinks(r *server.Request) []topics.Link {
-	return t.view.VisibleLinks(permissions(r), t.Topic)
+	return t.view.VisibleLinks(permissions(r), t.view.Graph.ByID(t.ID))
 }

@@ -99,7 +99,7 @@ func (f *Face) ours(v *fsm.View, p *proto.Proxy) bool {
 		return f.ownAdapter(p.AdapterID)
 	}
 	name, ok := strings.CutPrefix(p.Identity.Name, topicPrefix)
-	return ok && v.Graph.Topic(name) != nil
+	return ok && v.Graph.ID(name) != 0
 }
 
 // checkLocal returns the error that getLinkProxy on a local object would return.
@@ -111,7 +111,7 @@ func (f *Face) checkLocal(ctx context.Context, target *proto.Proxy) error {
 		return missingTarget(target, proto.StatusObjectNotExist)
 	case target.Facet != "":
 		return missingTarget(target, proto.StatusFacetNotExist)
-	case !named || f.group.View().Graph.Topic(name) == nil:
+	case !named || f.group.View().Graph.ID(name) == 0:
 		return missingTarget(target, proto.StatusOperationNotExist)
 	}
 	return nil

@@ -46,7 +46,7 @@ func (f *Face) createOrRetrieve(ctx context.Context, c *server.Call) error {
 	if err := f.check(c.Request, access.See, name); err != nil {
 		return err
 	}
-	if f.group.View().Graph.Topic(name) == nil {
+	if f.group.View().Graph.ID(name) == 0 {
 		_, err = f.change(ctx, c.Request, fsm.CreateTopic{Name: name})
 	}
 	if err != nil && !errors.Is(err, topics.ErrExists) {
@@ -64,10 +64,10 @@ func (f *Face) retrieve(ctx context.Context, c *server.Call) error {
 	if err := f.check(c.Request, access.See, name); err != nil {
 		return err
 	}
-	if f.config.AwaitQuorum != nil && f.group.View().Graph.Topic(name) == nil {
+	if f.config.AwaitQuorum != nil && f.group.View().Graph.ID(name) == 0 {
 		f.config.AwaitQuorum(ctx)
 	}
-	if f.group.View().Graph.Topic(name) == nil && f.fresh(ctx).Graph.Topic(name) == nil {
+	if f.group.View().Graph.ID(name) == 0 && f.fresh(ctx).Graph.ID(name) == 0 {
 		c.Request.FailOver(f.impaired())
 		return proto.NoSuchTopic(name)
 	}

@@ -56,8 +56,8 @@ func (f *Face) Locate(id proto.Identity) server.Servant {
 
 // locateTopic finds a topic, or the private publisher of a subscriber.
 func (f *Face) locateTopic(v *fsm.View, rest string) server.Servant {
-	if t := v.Graph.Topic(rest); t != nil {
-		return topicServant{f.topicType.Bind(&topic{face: f, view: v, Topic: t}), t.Name}
+	if id := v.Graph.ID(rest); id != 0 {
+		return topicServant{f.topicType.Bind(&topic{face: f, view: v, ID: id, Name: rest}), rest}
 	}
 	t, subscriber := splitPrivate(v.Graph, rest)
 	if t == nil {
@@ -79,7 +79,7 @@ func splitPrivate(g *topics.Graph, rest string) (*topics.Topic, topics.Identity)
 		}
 		at += i
 		id, err := proto.ParseIdentity(rest[at+len(privateInfix):])
-		if t := g.Topic(rest[:at]); err == nil && t != nil && t.Subscription(topics.Identity(id)) != nil {
+		if t := g.Topic(rest[:at]); err == nil && t != nil && g.FindSubscription(t.Name, topics.Identity(id)) != nil {
 			return t, topics.Identity(id)
 		}
 		at++

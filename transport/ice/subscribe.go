@@ -25,7 +25,7 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 		return proto.InvalidSubscriber("subscriber is a null proxy")
 	}
 	id := topics.Identity(subscriber.Identity)
-	if t.Subscription(id) == nil { // AlreadySubscribed takes precedence over BadQoS
+	if t.view.Graph.FindSubscription(t.Name, id) == nil { // AlreadySubscribed takes precedence over BadQoS
 		if err := checkQoS(qos, subscriber.Mode, t.face.config.StrictQoS); err != nil {
 			return err
 		}

@@ -15,7 +15,9 @@ import (
 type topic struct {
 	face *Face
 	view *fsm.View
-	*topics.Topic
+	// The topic's lists are read from view on demand, so that a call costs the same however long they are.
+	ID   topics.ID
+	Name string
 }
 
 // newTopicType describes the Topic interface. A package variable would form an initialization cycle, because link
@@ -127,7 +129,7 @@ func (t *topic) getSubscribers(_ context.Context, c *server.Call) error {
 		id     proto.Identity
 	}
 	var entries []entry
-	for _, s := range t.Subscriptions {
+	for _, s := range t.view.Graph.ByID(t.ID).Subscriptions {
 		entries = append(entries, entry{s.Serial, proto.Identity(s.Identity)})
 	}
 	for _, l := range t.visibleLinks(c.Request) {

@@ -208,7 +208,7 @@ func (n *Node) linkWarnings() []string {
 	}
 	v := n.cluster.View()
 	var links []string
-	for t := range v.Graph.All() {
+	for t := range v.Graph.WithReceivers() {
 		for _, l := range t.Links {
 			if l.Remote == nil {
 				continue

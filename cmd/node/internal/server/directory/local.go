@@ -31,7 +31,7 @@ func (d *Directory) localKeys(_ context.Context, r keysRequest) keysReply {
 	p.trim()
 	if r.ByBacklog {
 		p.SubscriberBacklogs = map[uint64]uint64{}
-		for _, c := range d.subscribers() {
+		for _, c := range d.subscribers(p.request.View.Match) {
 			if listed, _ := p.match("", c); listed && c.Usage().Backlog > 0 {
 				p.SubscriberBacklogs[c.ID().Number] = c.Usage().Backlog
 			}
@@ -42,14 +42,16 @@ func (d *Directory) localKeys(_ context.Context, r keysRequest) keysReply {
 
 // addSubscribers adds the Ice subscribers to a page, given their backlogs on all nodes.
 func (d *Directory) addSubscribers(p *page, backlogs map[uint64]uint64) {
-	for _, c := range d.subscribers() {
+	for _, c := range d.subscribers(p.request.View.Match) {
 		if listed, _ := p.match("", c); listed {
 			p.add(key{Backlog: backlogs[c.ID().Number], ID: c.ID()})
 		}
 	}
 }
 
-func (d *Directory) all() []clients.Client { return append(d.config.Connections(), d.subscribers()...) }
+func (d *Directory) all() []clients.Client {
+	return append(d.config.Connections(), d.subscribers("")...)
+}
 
 // rowsRequest asks a node to describe some of its clients.
 type rowsRequest struct {
@@ -67,7 +69,7 @@ func (d *Directory) localRows(ctx context.Context, r rowsRequest) (rows []api.Cl
 	for _, id := range r.IDs {
 		wanted[id] = true
 	}
-	for _, c := range d.all() {
+	for _, c := range append(d.config.Connections(), d.subscribers(r.View.Match)...) {
 		if !wanted[c.ID()] {
 			continue
 		}

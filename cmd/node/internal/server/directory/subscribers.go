@@ -20,8 +20,9 @@ type subscriber struct {
 	stats        func() map[uint64]*delivery.ReceiverStats // by serial
 }
 
-// subscribers returns the Ice subscribers of the local replica. Their counters are read together, on first use.
-func (d *Directory) subscribers() (all []clients.Client) {
+// subscribers returns the Ice subscribers of the local replica. It may leave out those that the pattern match does not
+// select. Their counters are read together, on first use.
+func (d *Directory) subscribers(match string) (all []clients.Client) {
 	stats := sync.OnceValue(func() map[uint64]*delivery.ReceiverStats {
 		bySerial := map[uint64]*delivery.ReceiverStats{}
 		for _, t := range d.config.Deliveries().Topics {
@@ -31,7 +32,11 @@ func (d *Directory) subscribers() (all []clients.Client) {
 		}
 		return bySerial
 	})
-	for t := range d.config.Cluster.View().Graph.All() {
+	selected := d.config.Cluster.View().Graph.WithReceivers()
+	if name, isTopic := subject.TopicName([]byte(match)); isTopic && match != "" && subject.Literal(match) {
+		selected = d.topics([]string{name})
+	}
+	for t := range selected {
 		for i := range t.Subscriptions {
 			all = append(all, subscriber{t.Name, &t.Subscriptions[i], stats})
 		}
