@@ -28,14 +28,16 @@ type applyService struct {
 	clusters Clusters
 	backlogs Backlogs
 	clients  Clients // may be nil
-	tls      bool
+	grants   *grantService
 }
 
 // apply changes the graph to match a script, atomically.
 func (s *applyService) apply(ctx context.Context, r *http.Request, req api.Apply) (api.Applied, error) {
-	return s.applyFiles(ctx, r, api.ApplyFiles{
+	applied, err := s.applyFiles(ctx, r, api.ApplyFiles{
 		Files: []api.File{{Name: "the script", Text: req.Script}}, Prune: req.Prune, AllowEmpty: req.AllowEmpty, Check: req.Check,
 	})
+	applied.Plan = "" // this request cannot name one
+	return applied, err
 }
 
 func (s *applyService) applyFiles(ctx context.Context, r *http.Request, req api.ApplyFiles) (api.Applied, error) {
@@ -104,7 +106,8 @@ func (s *applyService) plan(ctx context.Context, r *http.Request, d *desired, re
 		peers: map[string]fsm.Peer{}, destroyed: map[string]bool{}, pruned: map[string]int{},
 		out: api.Applied{Changes: []api.Change{}, Index: v.Index, Applied: !req.Check, Warnings: slices.Clone(d.warnings)}}
 	if isAdministrator(r) {
-		p.requester = requester(r, s.tls)
+		p.requester = requester(r, s.grants.tls)
+		p.census = func() *census { return s.grants.census(ctx, p.after) }
 	}
 	p.discover = func(name string, addresses []string) (fsm.Peer, error) {
 		return s.clusters.Discover(ctx, name, addresses)

@@ -125,7 +125,7 @@ func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 		t.Error("an empty table was loaded")
 	}
 	first := w.applyFiles(t, want)
-	if len(first.Warnings) != 1 || !strings.Contains(first.Warnings[0], "no token ci") {
+	if len(first.Warnings) != 1 || !strings.Contains(first.Warnings[0], "token:ci matches no known") {
 		t.Errorf("warnings: %q", first.Warnings)
 	}
 	w.wantExport(t, want.Files)
@@ -202,7 +202,7 @@ func TestPruneRemovesOnlyTheSelectedKindsAndTopics(t *testing.T) {
 		if text := steps(got) + strings.Join(got.Removed, "; "); text != want {
 			t.Errorf("got %q, want %q", text, want)
 		}
-		if strings.HasPrefix(want, "access") != strings.Contains(fmt.Sprint(got.Warnings), "widen access") {
+		if strings.HasPrefix(want, "access") != strings.Contains(fmt.Sprint(got.Warnings), "widens access") {
 			t.Errorf("%q: warnings %q", want, got.Warnings)
 		}
 	}
@@ -280,6 +280,10 @@ func TestFilesNeedTheRoleAndGrantOfTheirKind(t *testing.T) {
 	w.refuses(t, files("a", "access default allow"), "need the role cluster", "Authorization", "Bearer operator")
 	for _, text := range []string{"clusters none", "policy none", routeToB, "create other"} {
 		w.refuses(t, files("f", text), "forbidden", "Authorization", "Bearer team")
+	}
+	links := api.LinkChanges{Changes: []api.Change{{Op: "link", From: "lab.y", To: "lab.x"}, {Op: "link", From: "lab.y", To: "B"}}}
+	if body := w.send(t, "POST", "/v1/links/batch", links, "Authorization", "Bearer team").Body.String(); !strings.HasPrefix(body, `[{},{"error":{"kind":"forbidden"`) {
+		t.Errorf("a batch of links: %s", body)
 	}
 	for token, hidden := range map[string][]string{"operator": {"access.txt"}, "team": {"create A", "east", "routes.txt"}} {
 		body := w.send(t, "GET", "/v1/export", "", "Authorization", "Bearer "+token).Body.String()

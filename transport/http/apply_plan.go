@@ -45,6 +45,7 @@ type plan struct {
 	all, view   *fsm.View
 	permissions *access.Permissions
 	requester   *fsm.Requester // nil unless the caller may change grants
+	census      func() *census
 	discover    func(cluster string, addresses []string) (fsm.Peer, error)
 	remote      func(cluster, topic string) (topics.Remote, error)
 

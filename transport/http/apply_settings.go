@@ -228,20 +228,27 @@ func (p *plan) checkAdministrator() error {
 	return nil
 }
 
-// warnAboutAccess names what widens access, and the grants that no token has.
+// warnAboutAccess names what widens access, and the grants that seem mistyped.
 func (p *plan) warnAboutAccess(op fsm.ChangeAccess) {
 	if op.Default == "allow" {
 		p.warn("this widens access: a principal without a grant is then limited only by its role")
 	}
-	if !p.after.Grants.Policy().Deny {
-		for _, who := range op.Drop {
-			p.warn("this can widen access: %s is then no longer limited by its grant", who)
+	known := p.census()
+	widens := func(who string) {
+		role, _ := known.role(who)
+		if gain := widening(who, applying(p.all.Grants, who, role), applying(p.after.Grants, who, role)); gain != "" {
+			p.warn("this widens access: %s", gain)
 		}
 	}
+	for _, who := range op.Drop {
+		widens(who)
+	}
 	for _, g := range op.Set {
-		name, isToken := access.TokenName(g.Who)
-		if isToken && !slices.ContainsFunc(p.all.Tokens, func(t fsm.Token) bool { return t.Name == name }) {
-			p.warn("there is no token %s; its grant applies once floe token add creates it", name)
+		widens(g.Who)
+	}
+	for _, g := range op.Set {
+		if len(p.out.Warnings) < maxWarnings {
+			p.out.Warnings = append(p.out.Warnings, known.warnings(g)...)
 		}
 	}
 }

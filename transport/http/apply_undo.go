@@ -27,7 +27,7 @@ func (p *plan) undo(u *undoFile) error {
 		refused, _ := errors.AsType[*fsm.Refusal](err)
 		switch {
 		case err == nil:
-			if isSetting(op) && !slices.Equal(settingLines(v), settingLines(next)) || change.OfContent() {
+			if change.OfContent() || settingsDiffer(v, next) {
 				p.out.Changes = append(p.out.Changes, requestedSteps(v, op)...)
 				p.groups, v = append(p.groups, []fsm.Op{op}), next
 			}
@@ -42,6 +42,13 @@ func (p *plan) undo(u *undoFile) error {
 	return nil
 }
 
+func settingsDiffer(a, b *fsm.View) bool {
+	samePeer := func(x, y fsm.Peer) bool { return x.Name == y.Name && slices.Equal(x.Addresses, y.Addresses) }
+	sameAccess := a.Grants == b.Grants || slices.Equal(accessLines(a), accessLines(b))
+	return !sameAccess || !slices.Equal(a.Policies, b.Policies) || !slices.EqualFunc(a.Clusters, b.Clusters, samePeer)
+}
+
+// alreadyDone lists the refusals of an op whose effect is there already.
 var alreadyDone = []topics.Kind{
 	topics.ErrExists, topics.ErrNoTopic, topics.ErrNoLink, topics.ErrSubscribed, fsm.ErrNoCluster, fsm.ErrNoPolicy,
 }

@@ -57,11 +57,12 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 	clusters := cmp.Or[Clusters](c.Clusters, noClusters{})
 	backlogs := cmp.Or[Backlogs](c.Backlogs, noBacklogs{})
 	routes := &routeService{replica: r, loader: routeload.New(c.Group), refuseReserved: c.RefuseReserved}
+	grants := &grantService{replica: r, tls: c.TLS != nil, principals: c.Principals, clients: c.Clients}
 	return &services{
 		topics:   &topicService{replica: r, figures: c.Figures, backlogs: backlogs},
 		links:    &linkService{replica: r, clusters: clusters, figures: c.Figures, backlogs: backlogs},
 		clusters: &clusterService{replica: r, clusters: clusters},
-		scripts:  &applyService{replica: r, routes: routes, clusters: clusters, backlogs: backlogs, clients: c.Clients, tls: c.TLS != nil},
+		scripts:  &applyService{replica: r, routes: routes, clusters: clusters, backlogs: backlogs, clients: c.Clients, grants: grants},
 		imports:  &importService{replica: r, readOldManager: c.OldManager, export: c.ExportIceStorm},
 		events: &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, describe: c.Describe,
 			sizeMax: c.EventSizeMax},
@@ -76,7 +77,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		members:  &memberService{replica: r, nodes: c.Nodes, backlogs: backlogs},
 		settings: &settingService{settings: c.Settings},
 		tokens:   &tokenService{replica: r, tls: c.TLS != nil},
-		grants:   &grantService{replica: r, tls: c.TLS != nil, principals: c.Principals, clients: c.Clients},
+		grants:   grants,
 		health:   &healthService{nodes: c.Nodes, serving: c.Serving},
 	}
 }
