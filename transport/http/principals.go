@@ -118,7 +118,11 @@ func (c *census) resolve(who string) (principal, note string) {
 
 // warnings describes what seems to be a mistake in a grant.
 func (c *census) warnings(g access.Grant) (all []string) {
-	if _, known := c.role(g.Who); !known {
+	role, known := c.role(g.Who)
+	if _, isToken := access.TokenName(g.Who); isToken && role == "" { // a file may set it before the token exists
+		all = append(all, g.Who+" matches no known principal: its grant applies once floe token add creates it")
+	}
+	if !known {
 		_, why := c.resolve(g.Who)
 		if why == "" {
 			why = "no running node has seen a valid certificate with that name"
