@@ -194,7 +194,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].WaitLog(`what="destroy I"`)
 	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
-	const changes = 38
+	const changes = 40
 	done := map[uint64]auditRecord{}
 	for i, n := range c.Nodes {
 		refused := 0
