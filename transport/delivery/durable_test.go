@@ -246,3 +246,45 @@ func TestDeliveredEventsMakeRoomInTheSpoolAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestBurstReportsAFailedSyncOnce(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		var b Burst
+		run.acknowledged("a", 0, 1)
+		run.disk.On(crashfs.Sync, func(string) error { return errors.New("broken") })
+		for _, want := range []error{ErrNotSynced, nil} {
+			refusal := run.Topic("a").PublishAndConfirm(WithBurst(t.Context(), &b), event("e", nil))
+			if err := b.Confirm(t.Context()); refusal != nil || !errors.Is(err, want) {
+				t.Errorf("got %v and %v, want %v", refusal, err, want)
+			}
+			run.disk.On(crashfs.Sync, nil)
+			time.Sleep(5 * time.Second)
+		}
+	})
+}
+
+func TestReceiverWithoutEventsEndsItsDurabilityWithThePolicy(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.acknowledged("a", 0, 1)
+		run.expect("a/s", 0, 1)
+		if run.g.Commit(fsm.DropPolicy{Pattern: "a"}); run.Topic("a").current().durable {
+			t.Error("the topic is still durable")
+		}
+	})
+}
+
+func TestTakenEventsExpireBeforeTheyAreSentAgain(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.setPolicy(fsm.Policy{MaxAge: 3 * time.Second})
+		var taken []*Event
+		for n := range 2 {
+			run.acknowledged("a", n, n+1)
+			taken = run.subscriber().Take(taken, 1, 1<<20)
+			time.Sleep(2 * time.Second)
+		}
+		left := run.subscriber().DropExpired(slices.Clone(taken))
+		if got := run.Stats().Total; !slices.Equal(left, taken[1:]) || got != (Counts{Offered: 2, Queued: 1, Expired: 1}) {
+			t.Errorf("%d events are left, with the counts %+v", len(left), got)
+		}
+	})
+}

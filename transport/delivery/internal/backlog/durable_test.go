@@ -365,3 +365,44 @@ func TestCrashBeforeAnAdoptionIsCommittedKeepsTheOrder(t *testing.T) {
 		g.afterCrash().readers[0].expect(sequence(0, 6))
 	})
 }
+
+func TestSyncWakesARestingDurableCursorAndKeepsTheFileSize(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := openDurable(t, crashfs.New(), 1, Config{})
+		rested := g.readers[0].Rest()
+		g.mustStore(0, 1, 100)
+		if !rested || len(g.readers[0].changed) == 0 {
+			t.Error("the cursor was not woken")
+		}
+		before, _ := g.disk.List()
+		g.mustStore(1, 2, 100)
+		if after, _ := g.disk.List(); !maps.Equal(before, after) {
+			t.Errorf("the files grew from %v to %v", before, after)
+		}
+	})
+}
+
+func TestEventsTakenBeforeACursorBecameDurableReturnInOrder(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := open(t, crashfs.New(), 1, Config{})
+		r := g.readers[0]
+		g.publish(0, 2, 100)
+		taken := r.Take(nil, 1, 1<<20)
+		r.MakeDurable()
+		g.mustStore(2, 4, 100)
+		r.Return(r.Take(taken, 2, 1<<20))
+		r.expect(sequence(0, 4))
+	})
+}
+
+func TestEventLargerThanTheSpoolDropsNoOrdinaryBacklog(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := open(t, crashfs.New(), 1, Config{SpoolBytes: 1 << 20})
+		g.publish(0, 10, 1000)
+		time.Sleep(2 * time.Second)
+		if err := g.Admit(2<<20, true); !errors.Is(err, ErrFull) {
+			t.Errorf("got %v", err)
+		}
+		g.readers[0].expect(sequence(0, 10))
+	})
+}
