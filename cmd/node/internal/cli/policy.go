@@ -54,12 +54,28 @@ func runPolicySet(ctx context.Context, s *session, c *call) error {
 	if err := p.Check(); err != nil {
 		return usagef("%v", err)
 	}
+	if !c.flags.Changed("durable") {
+		if err := s.checkNotDurable(ctx, p.Pattern); err != nil {
+			return err
+		}
+	}
 	set, err := s.client.SetPolicy(ctx, api.Policy{
 		Pattern: p.Pattern, Durable: p.Durable, KeepSeconds: p.Keep.Seconds(), MaxAgeSeconds: p.MaxAge.Seconds()})
 	if err != nil {
 		return err
 	}
 	return s.print(set, func() {})
+}
+
+// checkNotDurable keeps a user who only means to add --max-age from ending a pattern's durability.
+func (s *session) checkNotDurable(ctx context.Context, pattern string) error {
+	all, err := s.client.Policies(ctx)
+	for _, p := range all {
+		if p.Pattern == pattern && p.Durable {
+			return usagef("this replaces the durable policy of %s: add --durable to keep that, or --durable=false", pattern)
+		}
+	}
+	return err
 }
 
 func runPolicyList(ctx context.Context, s *session, _ *call) error {
