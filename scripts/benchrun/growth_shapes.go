@@ -194,7 +194,7 @@ func meidShape() *growthShape {
 
 func grantShape() *growthShape {
 	build := func(g *growthNode) {
-		g.apply(numberedLines(fmt.Sprint("access grant cert:c%d --publish t.", g.turn), g.size), false)
+		g.apply(numberedLines(fmt.Sprintf("access grant cert:c%%d --publish t.%d", g.turn), g.size), false)
 	}
 	return &growthShape{name: "grants", limit: access.MaxGrants, build: build, ops: slices.Concat(
 		reading(growthItemTable, "/v1/status"), reading(growthWorkTable, "/v1/export"),

@@ -122,7 +122,7 @@ func (a *apiChecker) run(b example) {
 	}
 }
 
-// linePattern turns a response line of the page into a regular expression. Ids, indexes and versions match any value,
+// linePattern turns a response line of the page into a regular expression. Ids, indexes, times and versions match any value,
 // because they differ between runs, and "..." matches any text.
 func linePattern(line string) *regexp.Regexp {
 	p := regexp.QuoteMeta(line)
@@ -131,6 +131,7 @@ func linePattern(line string) *regexp.Regexp {
 	p = regexp.MustCompile(`"digest":"[0-9a-f]+"`).ReplaceAllString(p, `"digest":"[0-9a-f]+"`)
 	p = regexp.MustCompile(`"(id|index|applied_index|version|serial|term)":\d+`).ReplaceAllString(p, `"$1":\d+`)
 	p = regexp.MustCompile(`"version":"[^"]*"`).ReplaceAllString(p, `"version":"[^"]*"`)
+	p = regexp.MustCompile(`"time":"\d[^"]*Z"`).ReplaceAllString(p, `"time":"\d{4}-\d\d-\d\dT[\d:.]+Z"`)
 	p = regexp.MustCompile(`(Floe-\w+: )[\d\\.]+`).ReplaceAllString(p, `$1[\d.]+`)
 	p = regexp.MustCompile(`at version \d+, not`).ReplaceAllString(p, `at version \d+, not`)
 	return regexp.MustCompile(`^` + p + `$`)

@@ -12,10 +12,11 @@ import (
 )
 
 const codecTypes = `enum E { a, b = 2 } struct P { short x; float y; } sequence<P> Ps; sequence<byte> Bytes; sequence<bool> Bools;
-dictionary<byte, string> D; class N(1) { N next; } class M(2) extends N {} class O(3) {}
+dictionary<byte, string> D; class N(1) { N next; } class M(2) : N {} class O(3) {}
+dictionary<string, byte> Names;
 interface I { void set(int n); void flag(bool b); void say(string s); void pick(E e); void path(Ps ps); void map(D d);
 	void maybe(optional(1) P p); void node(N n); void any(Value v); void blob(Bytes b); void call(I* p); void bits(Bools b);
-	void maybeNode(optional(1) N n); }`
+	void names(optional(1) Names d); void maybeNode(optional(1) N n); }`
 
 func encapsulate(hexadecimal string) []byte {
 	data, err := hex.AppendDecode([]byte{0, 0, 0, 0, 1, 1}, []byte(strings.ReplaceAll(hexadecimal, " ", "")))
@@ -39,6 +40,7 @@ var decodable = [][3]string{
 	{"map", "02 ff0161 0100", `map(d={255: "a", 1: ""})`},
 	{"blob", "02 00ff", "blob(b=hex:00ff)"},
 	{"maybe", "0d 06 0100 00000080", "maybe(p={x=1, y=-0.0})"},
+	{"names", "0e 04000000 01 0161 07", `names(d={"a": 7})`},
 	{"maybe", "", "maybe()"},
 	{"maybe", "0d 06 0100 0000c07f", "maybe(p={x=1, y=NaN})"},
 	{"maybeNode", "0f 01 23 01 00", `maybeNode(n={@type="::N", next=null})`},
@@ -53,6 +55,11 @@ func TestTextShowsACall(t *testing.T) {
 	for _, c := range decodable {
 		expectText(t, defs, c[0], c[1], c[2])
 	}
+}
+
+func TestConditionsSelectOneBranch(t *testing.T) {
+	defs := mustParse(t, "#if 1 >= 2\nwrong\n#elif 0\nwrong\n#elif 1 < 2\ninterface I { void f(); }\n#else\nwrong\n#endif\n")
+	expectText(t, defs, "f", "", "f()")
 }
 
 func TestDecoderNeverGuesses(t *testing.T) {
@@ -141,7 +148,8 @@ func TestEncoderNamesTheWrongValue(t *testing.T) {
 
 func TestEncoderAcceptsOtherSpellings(t *testing.T) {
 	defs := mustParse(t, codecTypes)
-	for _, c := range [][3]string{{"blob", `{"b":[0,255]}`, "02 00ff"}, {"maybe", `{"p":null}`, ""}, {"maybeNode", `{"n":null}`, "0f 00"}} {
+	for _, c := range [][3]string{{"blob", `{"b":[0,255]}`, "02 00ff"}, {"maybe", `{"p":null}`, ""},
+		{"names", `{"d":{"true":7}}`, "0e 07000000 01 0474727565 07"}, {"maybeNode", `{"n":null}`, "0f 00"}} {
 		if got, err := defs.Encode(c[0], []byte(c[1])); !bytes.Equal(got, encapsulate(c[2])) {
 			t.Errorf("%s: got %x, want %s: %v", c[1], got, c[2], err)
 		}
