@@ -40,7 +40,7 @@ func TestHistoryHoldsExactly8MiB(t *testing.T) {
 func TestChangeIsCutAtTheFirstDetailThatDoesNotFit(t *testing.T) {
 	after, changes, err := routing.State{}.Apply(RouteUpdate([]RouteBlock{
 		{routing.TableDelta, RouteRecords{{Verb: routing.Route, Groups: [][]string{{"a:1"}}}}},
-		{routing.MapUpdate, RouteRecords{ownerRecord("g", "a:1")}},
+		{routing.MapUpdate, RouteRecords{ownerRecord("a:1", "g")}},
 	}))
 	if err != nil {
 		t.Fatal(err)

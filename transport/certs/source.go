@@ -50,15 +50,20 @@ type Source struct {
 	node      *Source // see Follow
 	needsName bool
 
-	seenMu  sync.Mutex // guards holders and peers
-	holders map[string]Holder
-	peers   map[weak.Pointer[Conn]]*openPeer
+	seenMu     sync.Mutex // guards sightings
+	*sightings            // a pointer keeps the type comparable
 
 	mu        sync.Mutex // guards the fields below
 	read      stamps     // file stamps at the last reload
 	reloadErr error      // why the last reload failed, or nil
 	pending   stamps     // file stamps at the last attempt, to detect a stable mismatch
 	since     time.Time  // when pending last changed
+}
+
+// sightings holds the certificates that clients and peers have presented.
+type sightings struct {
+	holders map[string]Holder
+	peers   map[weak.Pointer[Conn]]*openPeer
 }
 
 // bundle is an immutable snapshot of the files' contents.
@@ -89,7 +94,7 @@ func open(s *Source, log hclog.Logger) (*Source, error) {
 		log = hclog.NewNullLogger()
 	}
 	s.log, s.read = log, s.files.stamps()
-	s.holders, s.peers = map[string]Holder{}, map[weak.Pointer[Conn]]*openPeer{}
+	s.sightings = &sightings{map[string]Holder{}, map[weak.Pointer[Conn]]*openPeer{}}
 	h, err := s.load()
 	if err != nil {
 		return nil, err
