@@ -13,6 +13,7 @@ import (
 	"weak"
 
 	"floe/fsm"
+	"floe/transport/resolve"
 )
 
 // confirmTimeout limits the handshake in which a member shows that it has renewed its certificate.
@@ -107,7 +108,7 @@ func (s *Source) hasRenewed(ctx context.Context, c *Conn) bool {
 	defer cancel()
 	node := c.name.Load().Node
 	member, _ := s.state().Member(node) // without an address, dialing fails
-	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", member.Address("peer"))
+	tcp, err := new(resolve.Dialer).DialContext(ctx, "tcp", member.Address("peer"))
 	if err != nil {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/transport/resolve"
 )
 
 // Group is the part of the cluster that this adapter needs. *cluster.Node implements it.
@@ -126,7 +127,7 @@ func (c SourcesConfig) withDefaults() SourcesConfig {
 		c.LeaderChanged = func() <-chan struct{} { return nil }
 	}
 	if c.Client == nil {
-		c.Client = &http.Client{Transport: http.DefaultTransport.(*http.Transport).Clone()}
+		c.Client = resolve.HTTPClient()
 	}
 	if c.Log == nil {
 		c.Log = hclog.NewNullLogger()

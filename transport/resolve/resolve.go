@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -64,7 +65,36 @@ type Dialer net.Dialer
 
 // DialContext connects to a HOST:PORT.
 func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	return machine.dial(ctx, (*net.Dialer)(d).DialContext, network, address)
+	return Dial((*net.Dialer)(d), ctx, network, address)
+}
+
+// Dial is like d.DialContext, but resolves names like [IP].
+func Dial(d *net.Dialer, ctx context.Context, network, address string) (net.Conn, error) {
+	if d.Timeout > 0 { // it includes the lookup
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, d.Timeout)
+		defer cancel()
+	}
+	return machine.dial(ctx, d.DialContext, network, address)
+}
+
+// HTTPClient returns a client with the default settings, which resolves names like [IP].
+func HTTPClient() *http.Client {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.DialContext = (&Dialer{Timeout: 30 * time.Second}).DialContext
+	return &http.Client{Transport: transport}
+}
+
+// Address prepares a HOST:PORT for a function of package net that uses one address, such as Listen. It replaces a name
+// that only the system knows, and like that package prefers IPv4.
+func Address(ctx context.Context, address string) string {
+	host, port, _ := net.SplitHostPort(address) // package net reports an invalid address or an unknown name
+	if machine.needsSystem(host) {
+		if ips, bySystem, _ := machine.lookUp(ctx, host); bySystem {
+			return net.JoinHostPort(ips[max(0, slices.IndexFunc(ips, netip.Addr.Is4))].String(), port)
+		}
+	}
+	return address
 }
 
 func (r *resolver) needsSystem(host string) bool {

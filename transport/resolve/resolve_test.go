@@ -3,8 +3,13 @@ package resolve
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -74,5 +79,75 @@ func TestGetentListsEachAddressOnce(t *testing.T) {
 	needs.Tool(t, "getent")
 	if got := fmt.Sprint(getent("127.0.0.7")); got != "[127.0.0.7]" {
 		t.Errorf("got %s", got)
+	}
+}
+
+// onMachine makes the system know the name "mdns". A lookup of "slow" never ends.
+func onMachine(t *testing.T) {
+	others, builtIn, system := machine.hasOtherSources, machine.builtIn, machine.system
+	t.Cleanup(func() { machine.hasOtherSources, machine.builtIn, machine.system = others, builtIn, system })
+	machine.hasOtherSources = func() bool { return true }
+	machine.builtIn = func(ctx context.Context, _, host string) ([]netip.Addr, error) {
+		if host == "slow" {
+			<-ctx.Done()
+		}
+		return nil, &net.DNSError{}
+	}
+	machine.system = func(host string) []netip.Addr {
+		return map[string][]netip.Addr{"mdns": {netip.IPv6Loopback(), netip.MustParseAddr("127.0.0.1")}}[host]
+	}
+}
+
+func TestListenersAndHTTPClientsUseTheSystemsNames(t *testing.T) {
+	onMachine(t)
+	for given, want := range map[string]string{"mdns:1": "127.0.0.1:1", "unknown:1": "unknown:1", ":1": ":1", "mdns": "mdns"} {
+		if got := Address(t.Context(), given); got != want {
+			t.Errorf("Address(%q) = %q, want %q", given, got, want)
+		}
+	}
+	if got, err := Host(t.Context(), "mdns"); err != nil || fmt.Sprint(got) != "[::1 127.0.0.1]" {
+		t.Errorf("Host = %v, %v", got, err)
+	}
+	machine.system = func(string) []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.1")} }
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	client := HTTPClient()
+	client.Transport.(*http.Transport).Proxy = nil
+	response, err := client.Get(strings.Replace(server.URL, "127.0.0.1", "mdns", 1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	response.Body.Close()
+}
+
+func TestDialersTimeoutIncludesTheLookup(t *testing.T) {
+	onMachine(t)
+	virtual.Test(t, func(t *testing.T) {
+		start := time.Now()
+		_, err := (&Dialer{Timeout: time.Second}).DialContext(t.Context(), "tcp", "slow:1")
+		if took := time.Since(start); err == nil || took != time.Second {
+			t.Errorf("got %v after %s", err, took)
+		}
+	})
+}
+
+func TestNoPackageResolvesNamesOnItsOwn(t *testing.T) {
+	direct := regexp.MustCompile(`net\.Dialer(\)|\{.*\}\))\.Dial|(var \w+|:=) &?net\.Dialer|(net|tls)\.Dial(Timeout)?\("(tcp|udp)|` +
+		`net\.(Lookup(Host|IP)|DefaultResolver)|http\.(DefaultClient|DefaultTransport|Get\(|Post\()`)
+	tree := os.DirFS("../..")
+	for _, top := range []string{"cluster", "cmd", "transport"} {
+		err := fs.WalkDir(tree, top, func(path string, _ fs.DirEntry, err error) error {
+			if !strings.HasSuffix(path, ".go") || strings.Contains(path, "test") || strings.HasPrefix(path, "transport/resolve/") {
+				return err
+			}
+			text, err := fs.ReadFile(tree, path)
+			if use := direct.Find(text); use != nil {
+				t.Errorf("%s: %s misses the names that only the system knows; use package resolve", path, use)
+			}
+			return err
+		})
+		if err != nil {
+			t.Error(err)
+		}
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/transport/internal/listen"
+	"floe/transport/resolve"
 	"floe/transport/rmr/proto"
 )
 
@@ -64,7 +65,7 @@ func New(cfg Config) *App {
 		peers:  map[string]*peer{},
 		calls:  map[[32]byte]chan *Received{},
 	}
-	a.dialContext = new(net.Dialer).DialContext
+	a.dialContext = new(resolve.Dialer).DialContext
 	a.gate = listen.NewGate(a.cfg.Conns, listen.PerAddress, a.cfg.Log)
 	a.queue = make(chan *Received, a.cfg.Queue)
 	if a.cfg.Listener != nil {

@@ -110,13 +110,7 @@ func udpAddress(address string) (netip.AddrPort, error) {
 
 // resolveUDP is net.ResolveUDPAddr, also for names that only the system's resolver knows.
 func resolveUDP(address string) (*net.UDPAddr, error) {
-	to, err := net.ResolveUDPAddr("udp", address)
-	if host, port, _ := net.SplitHostPort(address); errors.As(err, new(*net.DNSError)) {
-		if ips, _ := resolve.Host(context.Background(), host); len(ips) > 0 {
-			return net.ResolveUDPAddr("udp", net.JoinHostPort(ips[0], port))
-		}
-	}
-	return to, err
+	return net.ResolveUDPAddr("udp", resolve.Address(context.Background(), address))
 }
 
 // PacketCh delivers received packets.

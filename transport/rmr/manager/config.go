@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/transport/resolve"
 )
 
 // Group is the cluster that replicates the state. *cluster.Node implements it.
@@ -59,7 +60,7 @@ type Config struct {
 	AckTimeout time.Duration
 	// WriteTimeout is how long a write may make no progress, 5 s if zero, plus 1 s per MiB.
 	WriteTimeout time.Duration
-	// Dial connects to an app. If nil, a [net.Dialer] is used.
+	// Dial connects to an app. If nil, a [resolve.Dialer] is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// DialTimeout limits connecting to one address of an app, 3 s if zero.
 	DialTimeout time.Duration
@@ -96,7 +97,7 @@ func (c Config) withDefaults() Config {
 		c.Member = func() bool { return true }
 	}
 	if c.Dial == nil {
-		c.Dial = new(net.Dialer).DialContext
+		c.Dial = new(resolve.Dialer).DialContext
 	}
 	if c.sendQueue == nil {
 		c.sendQueue = kernelQueue{}

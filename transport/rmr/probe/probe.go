@@ -13,7 +13,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"slices"
 	"sync"
 	"time"
@@ -22,6 +21,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/transport/resolve"
 )
 
 // Group is the part of the cluster that a [Prober] needs. *cluster.Node implements it.
@@ -86,7 +86,7 @@ func New(config Config) *Prober {
 
 // connect opens a connection to an endpoint and closes it.
 func connect(ctx context.Context, endpoint string) error {
-	var d net.Dialer
+	var d resolve.Dialer
 	c, err := d.DialContext(ctx, "tcp", endpoint)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"floe/cluster/wake"
 	"floe/routing"
 	"floe/transport/internal/listen"
+	"floe/transport/resolve"
 	"floe/transport/rmr/proto"
 	"floe/transport/trace"
 )
@@ -72,7 +73,7 @@ func New(cfg Config) *Relay {
 	r := &Relay{
 		cfg: cfg, source: []byte(cfg.Source), log: listen.Log[string]{Logger: cfg.Log}, begun: time.Now(),
 		calls: newReplyTable(cfg.Replies, int64(replyAge)), others: newReplyTable(cfg.Replies, int64(replyAge)),
-		answering: make(chan struct{}, maxAnswering), used: wake.NewSignal(), dial: (*net.Dialer).DialContext,
+		answering: make(chan struct{}, maxAnswering), used: wake.NewSignal(), dial: resolve.Dial,
 		endpoints: map[string]*endpoint{}, inbound: map[uint64]*inbound{},
 	}
 	r.senders.New = func() any {

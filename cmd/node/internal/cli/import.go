@@ -15,6 +15,7 @@ import (
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	"floe/transport/nbi"
+	"floe/transport/resolve"
 )
 
 func importCommands() []*command {
@@ -126,7 +127,7 @@ func (s *session) readRtmgr(ctx context.Context, from string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := resolve.HTTPClient().Do(request)
 	if err != nil {
 		return "", err
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/signal"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"floe/transport/federation"
 	"floe/transport/http/api"
 	"floe/transport/ice/server"
+	"floe/transport/resolve"
 	"floe/transport/wire"
 )
 
@@ -89,7 +89,7 @@ func (n *Node) makeKeeper() error {
 		n.tls.UseState(n.cluster.View)
 	}
 	n.keeper = &credentials.Keeper{Cluster: n.cluster, Node: n.tls, Ice: n.iceTLS, Withhold: n.hub.Withhold,
-		Dial: new(net.Dialer).DialContext, Log: n.log.Named("access")}
+		Dial: new(resolve.Dialer).DialContext, Log: n.log.Named("access")}
 	n.keeper.Serve()
 	return nil
 }
