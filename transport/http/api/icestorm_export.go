@@ -10,4 +10,6 @@ type IceStormExport struct {
 	// Left describes what the file lacks, and Notes what IceStorm needs in order to serve it.
 	Left  []string `json:"left"`
 	Notes []string `json:"notes"`
+	// NeedsSortingImport is set if an icestormdb before 3.8.3 would store these names in the wrong order.
+	NeedsSortingImport bool `json:"needs_sorting_import"`
 }

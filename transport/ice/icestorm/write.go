@@ -3,6 +3,7 @@ package icestorm
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -91,4 +92,28 @@ func (c *Contents) Export() []byte {
 // bytes, which begin with a length, whereas the service searches them by name.
 func (c *Contents) NeedsSortingImport() bool {
 	return !slices.IsSortedFunc(c.records(), func(a, b record) int { return bytes.Compare(a.key(), b.key()) })
+}
+
+// Database converts an export to the file data.mdb that a correct "icestormdb --import" would make of it.
+func Database(export []byte) ([]byte, error) {
+	if _, err := ParseExport(export, ""); err != nil {
+		return nil, err
+	}
+	// Both files encode keys and values alike, and an export lists the records in the service's order.
+	d := proto.NewDecoder(export[len(magic)+4:], proto.Encoding11)
+	rest := func() []byte { return export[len(export)-d.Left():] }
+	var positions, records []lmdbEntry
+	for range d.SeqSize(1) {
+		positions = append(positions, lmdbEntry{proto.AppendString(nil, d.String()), d.Next(16)})
+	}
+	slices.SortFunc(positions, func(a, b lmdbEntry) int { return bytes.Compare(a.key, b.key) })
+	for range d.SeqSize(1) {
+		b := rest()
+		r := readRecord(&d)
+		records = append(records, lmdbEntry{r.key(), b[len(r.key()) : len(b)-d.Left()]})
+	}
+	if slices.ContainsFunc(slices.Concat(positions, records), func(e lmdbEntry) bool { return len(e.key) > maxKey }) {
+		return nil, fmt.Errorf("a key has more than %d bytes", maxKey)
+	}
+	return encodeLMDB(lmdbTable{"llu", positions}, lmdbTable{"subscribers", records}), nil
 }

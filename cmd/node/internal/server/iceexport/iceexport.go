@@ -38,7 +38,10 @@ const (
 
 // Export returns the export of v.
 func Export(ctx context.Context, v *fsm.View, to Target) api.IceStormExport {
-	c := &icestorm.Contents{Instance: v.Graph.Instance(), Stamp: time.Now().UnixNano()}
+	// Replicas adopt the database with the highest generation, which counts their elections. The time exceeds that of any
+	// database that was left in place.
+	now := time.Now()
+	c := &icestorm.Contents{Instance: v.Graph.Instance(), Generation: now.Unix(), Stamp: now.UnixNano()}
 	out := api.IceStormExport{Notes: []string{}}
 	local := false
 	for t := range v.Graph.All() {
@@ -80,10 +83,7 @@ func Export(ctx context.Context, v *fsm.View, to Target) api.IceStormExport {
 		out.Notes = append(out.Notes, fmt.Sprintf("the links work only if IceStorm's TopicManager adapter is at %q and its "+
 			"Publish adapter at %q", address(&to.Manager), address(&to.Publish)))
 	}
-	if c.NeedsSortingImport() {
-		out.Notes = append(out.Notes, "import this file with icestormdb 3.8.3 or later, also for IceStorm 3.7: an earlier "+
-			"one sorts these names wrongly, and IceStorm may then lose later changes when it restarts")
-	}
+	out.NeedsSortingImport = c.NeedsSortingImport()
 	if len(out.File) > largeExport {
 		out.Notes = append(out.Notes, "the database may need icestormdb --mapsize and LMDB.MapSize")
 	}

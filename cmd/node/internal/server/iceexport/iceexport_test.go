@@ -39,14 +39,14 @@ func TestExportAddressesLinksAndListsTheRest(t *testing.T) {
 	to.Publish, _ = ParseAddress("udp -h h -p 2")
 	out := Export(t.Context(), state.View(), to)
 	c, err := icestorm.ParseExport(out.File, "I")
-	if err != nil || c.Stamp == 0 {
+	if err != nil || c.Stamp == 0 || c.Generation < 1e9 || !out.NeedsSortingImport {
 		t.Fatal(c, err)
 	}
 	got := fmt.Sprintln(out.Topics, out.Links, out.Subscribers, len(out.Left), len(out.Notes))
 	for _, r := range c.Receivers {
 		got += fmt.Sprintln(r.Topic, r.Proxy.Identity, address(&r.Proxy), r.LinkObject.Identity, address(&r.LinkObject), r.Cost, r.QoS)
 	}
-	const want = `2 2 1 1 2
+	const want = `2 2 1 1 1
 aa O/s @Other  @ 0 map[k:v]
 b I/topic.aa @M I/aa.link udp -h h -p 2 7 map[]
 b O/up @Other O/link @Far 0 map[]
