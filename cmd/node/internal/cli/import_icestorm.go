@@ -11,7 +11,7 @@ import (
 	"strconv"
 
 	"floe/cmd/node/internal/icebox"
-	"floe/cmd/node/internal/server/iceimport"
+	"floe/cmd/node/internal/icebox/iceimport"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	"floe/transport/ice/client"

@@ -4,10 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"floe/cluster/logstore"
-	"floe/cmd/node/internal/server/iceimport"
+	"floe/cmd/node/internal/icebox/iceimport"
+	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
+	"floe/transport/ice/proto"
 )
 
 // CheckData returns an error if the node cannot use its data directory or import IceStorm's database. It sets
@@ -16,10 +21,10 @@ func (l *Launch) CheckData(ctx context.Context) error {
 	if err := logstore.ProbeDir(l.Config.DataDir); err != nil && l.service.Transient == nil {
 		return err
 	}
-	if l.Config.IceImport == nil || l.HasState() {
+	if l.source() == nil || l.HasState() {
 		return l.checkState(ctx)
 	}
-	contents, err := l.Config.IceImport.Read(ctx)
+	contents, err := l.source().Read(ctx)
 	if contents == nil {
 		return err
 	}
@@ -27,14 +32,14 @@ func (l *Launch) CheckData(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, iceimport.PropertyRemedy)
 	}
-	l.Undeliverable = l.Config.Undeliverable(ctx, &planned.Request)
+	l.Undeliverable = l.undeliverable(ctx, &planned.Request)
 	return nil
 }
 
 // checkState returns an error if the instance name or IceStorm's database has changed since the node last ran. The node
 // checks both again once it has loaded its state, but by then it has announced itself.
 func (l *Launch) checkState(ctx context.Context) error {
-	source, dir := l.Config.IceImport, l.Config.DataDir
+	source, dir := l.source(), l.Config.DataDir
 	if source == nil || !l.HasState() {
 		return nil
 	}
@@ -61,4 +66,32 @@ func (l *Launch) checkState(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// undeliverable describes the subscribers and links of an import that the node could not send to.
+func (l *Launch) undeliverable(ctx context.Context, db *api.ImportIceStorm) (lines []string) {
+	locator, _ := proto.ParseProxy(l.Config.IceLocator) // the server reports an invalid one
+	sender, err := l.Config.NewIceClient(locator)
+	if err != nil { // the node does not start
+		return nil
+	}
+	defer sender.Close(ctx)
+	const maxNamed = 5
+	byReason := map[string][]string{}
+	for _, r := range db.Receivers {
+		d := proto.NewDecoder(r.Proxy, proto.Encoding11)
+		p := d.Proxy()
+		local := r.Link && !r.Remote && p.Identity.Category == db.Instance
+		if err := sender.Lacks(&p); err != nil && !local {
+			byReason[err.Error()] = append(byReason[err.Error()], fmt.Sprintf("receiver %q of topic %q", p.Identity.String(), r.Topic))
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		names := byReason[reason]
+		if more := len(names) - maxNamed; more > 0 {
+			names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
+		}
+		lines = append(lines, strings.Join(names, ", ")+": "+reason)
+	}
+	return lines
 }

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"floe/cluster/logstore"
-	"floe/cmd/node/internal/server/iceimport"
+	"floe/cmd/node/internal/icebox/iceimport"
 	iceconfig "floe/transport/ice/config"
 )
 

@@ -1,6 +1,9 @@
 // Package icebox runs floe in the place of an IceBox server. [Launches] turns an Ice configuration and the flags of
 // floe start into nodes, [Run] runs them as the services of one process, and [Find] leads a client command to them.
 // Without an Ice configuration there is one node, which only the flags describe.
+//
+// The import of IceStorm's database, the search for replicas and the wait for a quorum reach a node as [server.Hooks].
+// Package server only opens the sockets of the adapters, and decides who may connect to them.
 package icebox
 
 import (
@@ -9,8 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/icebox/iceimport"
 	"floe/cmd/node/internal/server"
-	"floe/cmd/node/internal/server/iceimport"
 	iceconfig "floe/transport/ice/config"
 )
 
@@ -98,7 +101,12 @@ func LogVerdicts(log hclog.Logger, plan *iceconfig.Plan) {
 func (l *Launch) Complete(c *server.Config) {
 	c.IceService, c.IceAdmin, c.IcePeerAdapter = l.service, l.admin, l.peerAdapter
 	c.IceBox, c.IceAnyHost, c.IceOlderData = l.InPlace, l.anyHost(), l.olderData
-	if l.InPlace && l.service.Transient == nil {
-		c.IceImport = &iceimport.Source{Dir: l.service.Database, Instance: c.IceInstance, Location: l.location}
+}
+
+// source returns the service whose database a new cluster imports, or nil.
+func (l *Launch) source() *iceimport.Source {
+	if !l.InPlace || l.service.Transient != nil {
+		return nil
 	}
+	return &iceimport.Source{Dir: l.service.Database, Instance: l.Config.IceInstance, Location: l.location}
 }

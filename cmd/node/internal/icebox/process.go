@@ -24,7 +24,7 @@ type process struct {
 	ctx      context.Context // done once the process shuts down
 	shutdown context.CancelFunc
 	launches []*Launch
-	admin    *server.Admin // nil without an admin object
+	admin    *admin // nil without an admin object
 
 	// starting is held while a service starts again, so that wait sees every node.
 	starting sync.Mutex
@@ -39,10 +39,13 @@ type process struct {
 // instance is one run of a launch.
 type instance struct {
 	*Launch
-	node    *server.Node
-	address io.Closer // keeps addressFile valid; may be nil
-	stop    context.CancelCauseFunc
-	done    chan struct{}
+	node     *server.Node
+	parts    server.Parts
+	importer importer
+	hosts    *replicaHosts // nil unless the peer port admits only the replicas
+	address  io.Closer     // keeps addressFile valid; may be nil
+	stop     context.CancelCauseFunc
+	done     chan struct{}
 }
 
 // errServiceStopped is the cause with which the admin object stops a single service.
@@ -87,9 +90,9 @@ func Run(ctx context.Context, host Host, plan *iceconfig.Plan, launches []*Launc
 		opened, nodes = append(opened, in), append(nodes, in.node)
 	}
 	p.starting.Lock() // the admin object's requests wait until the nodes run
-	err := p.startAdmin(plan, nodes)
+	err := p.startAdmin(plan, opened)
 	if p.admin != nil {
-		defer p.admin.Close()
+		defer p.admin.close()
 	}
 	if err == nil {
 		err = host.Announce(nodes)
@@ -108,9 +111,9 @@ func Run(ctx context.Context, host Host, plan *iceconfig.Plan, launches []*Launc
 	return cmp.Or(p.err, host.Stopped(p.left))
 }
 
-func (p *process) startAdmin(plan *iceconfig.Plan, nodes []*server.Node) (err error) {
+func (p *process) startAdmin(plan *iceconfig.Plan, all []*instance) (err error) {
 	if plan.Admin != nil {
-		p.admin, err = server.StartAdmin(nodes, iceadmin.Process{
+		p.admin, err = startAdmin(plan.Admin, all, iceadmin.Process{
 			Shutdown: p.shutdown, StartService: p.startService, StopService: p.stopService,
 			Stdout: p.host.Stdout, Stderr: p.host.Stderr,
 		})
@@ -125,13 +128,19 @@ func (p *process) open(l *Launch) (in *instance, err error) {
 	if err := l.checkState(p.ctx); err != nil {
 		return nil, err
 	}
-	if err := l.Config.FindReplicas(p.ctx); err != nil {
+	if err := l.findReplicas(p.ctx); err != nil {
 		return nil, err
 	}
 	if err := l.prepareData(); err != nil {
 		return nil, err
 	}
+	l.Config.Hooks = in.hooks()
 	if in.node, err = p.host.Open(p.ctx, l); err != nil {
+		in.release()
+		return nil, err
+	}
+	if err := in.attach(p.ctx); err != nil {
+		in.node.Close()
 		in.release()
 		return nil, err
 	}
@@ -216,7 +225,7 @@ func (p *process) startService(service string) error {
 	if err != nil {
 		return err
 	}
-	p.admin.Attach(in.node)
+	p.admin.attach(in)
 	p.host.Restarted(in.node.Log(), in.node.Info())
 	in.node.AwaitRegistration()
 	p.run(in)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/icebox/iceimport"
 	"floe/cmd/node/internal/server"
-	"floe/cmd/node/internal/server/iceimport"
 	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
 )

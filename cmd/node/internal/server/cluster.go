@@ -51,7 +51,7 @@ func (o *options) checkPeer() error {
 
 func (n *Node) openPort() error {
 	o := n.options
-	advertise := cmp.Or(o.Advertise, o.peerAdvertise)
+	advertise := cmp.Or(o.Advertise, o.PeerAdvertise)
 	if advertise != "" {
 		advertise = net.JoinHostPort(advertise, "0")
 	}
@@ -62,8 +62,8 @@ func (n *Node) openPort() error {
 		Log: n.log.Named("peer"),
 	}
 	if o.admitsOnlyReplicas() {
-		o.replicaHosts = newReplicaHosts(o.Join, n.log.Named("access"))
-		config.Admit = o.replicaHosts.admits
+		o.replicaHosts = o.Hooks.PeerHosts(n.log.Named("access"))
+		config.Admit = o.replicaHosts.Admits
 	}
 	config.Admit = n.admitPeers(config.Admit)
 	port, err := wire.Listen(config)
@@ -81,8 +81,8 @@ func (n *Node) network() cluster.Network {
 	if !o.peerIceSSL() || o.GossipKey != nil { // IceSSL cannot protect datagrams
 		network.Gossip = n.port.GossipTransport()
 	}
-	if o.IceService.Replica != nil {
-		network.Caller = replicaCaller{n.port.Client(), n}
+	if o.Hooks.Resolve != nil {
+		network.Caller = resolvingCaller{n.port.Client(), o.Hooks.Resolve}
 	}
 	return network
 }

@@ -75,7 +75,7 @@ type options struct {
 	// stopWait is the current value of StopWait, which can change while the node runs.
 	stopWait atomic.Int64
 	// replicaHosts restricts the peer port once that is open. It is nil unless admitsOnlyReplicas is true.
-	replicaHosts *replicaHosts
+	replicaHosts Hosts
 }
 
 // readOptions parses c, and checks that its settings are consistent with each other.

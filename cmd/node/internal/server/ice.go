@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"floe/cmd/node/internal/server/iceimport"
 	"floe/transport/certs"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
@@ -34,8 +33,6 @@ type IceConfig struct {
 	// IcePeerAdapter, if set, names the adapter whose IceSSL rules protect the peer port when the node has no
 	// certificate of its own.
 	IcePeerAdapter string
-	// IceImport, if set, is the service whose database a new cluster imports.
-	IceImport *iceimport.Source
 
 	// IceBox is set in place of icebox. The endpoints of IceService and IceAdmin then need no --allow-from, and Ice
 	// calls wait for a quorum.
@@ -44,8 +41,10 @@ type IceConfig struct {
 	IceAnyHost bool
 	// IceOlderData is set if a data directory of the process was made when those endpoints always listened on Bind.
 	IceOlderData bool
-	// peerAdvertise, if set, is the host to advertise for the peer port; see placePeerPort.
-	peerAdvertise string
+	// PeerAdvertise, if set, is the host to advertise for the peer port.
+	PeerAdvertise string
+
+	Hooks Hooks
 }
 
 func (o *options) checkAdapter() error {
@@ -82,22 +81,23 @@ func (n *Node) makeIce() error {
 		MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout,
 		Connections: o.MaxConnections, PerAddress: o.MaxPerAddress,
 	}
-	if o.IceBox {
+	if o.Hooks.FirstStart != nil {
 		serving.Hold = n.holdRequests
 	}
 	if n.iceTLS != nil {
 		serving.Verify = n.iceTLS.Recognize
 	}
-	quorum := iceQuorum{o.IceBox, n.cluster, func() bool { return n.stopping.Load() || n.isRemoved() }}
 	group := n.audited()
-	group.propose = quorum.propose
+	if o.Hooks.Propose != nil {
+		group.propose = o.Hooks.Propose
+	}
 	n.ice, err = ice.New(ice.Config{
 		Node: n.cluster.ID(), Group: group, Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
 		Caller: n.sender, Dedupe: client.NewDedupe(0), Removed: n.isRemoved, Adapter: adapter,
 		PublishEndpoints: n.sockets.published[ice.PublishListener],
 		Manager:          o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
 		Access: o.access, Certificates: n.iceTLS, Denied: n.denials.of("ice"), ManagerTakesEvents: shared,
-		Leader: n.cluster.Reign, AwaitQuorum: quorum.await,
+		Leader: n.cluster.Reign, AwaitQuorum: o.Hooks.AwaitQuorum,
 		Live:   n.cluster.Alive,
 		Server: serving, StrictQoS: o.IceService.Version.StrictQoS,
 		Log: n.log.Named("ice"),
@@ -105,7 +105,7 @@ func (n *Node) makeIce() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(n.registerPeerPort(), n.respondToDiscovery())
+	return n.respondToDiscovery()
 }
 
 // newDiscovery creates the service's discovery plug-in, if it has one.

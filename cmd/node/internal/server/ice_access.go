@@ -48,7 +48,7 @@ func (o *options) accessNotes() (notes []string) {
 		note(adapterNames(service, func(e iceconfig.Endpoint) bool { return !e.IP.IsValid() }),
 			"%s: a transient service listens on every interface too; Floe.Bind=127.0.0.1 keeps it on loopback")
 	}
-	if o.IceOlderData && o.Bind == loopback.String() {
+	if o.IceOlderData && o.Bind == "127.0.0.1" {
 		note(adapterNames(slices.Concat(service, admin), func(e iceconfig.Endpoint) bool { return !e.IP.IsValid() }),
 			"%s: other hosts cannot connect, because an earlier floe may have kept these endpoints on loopback; "+
 				"Floe.Bind=0.0.0.0 serves them as IceStorm does")
@@ -57,4 +57,20 @@ func (o *options) accessNotes() (notes []string) {
 		note(o.IceService.Replica.Node.Name, "%s: the peer port admits only the hosts of the replicas")
 	}
 	return notes
+}
+
+// admitsOnlyReplicas reports whether the peer port is restricted to the hosts of the replicas. Node certificates and
+// --insecure=peer lift the restriction. So does IceSSL for a node of v0.3.0, whose peers may use any source address.
+func (o *options) admitsOnlyReplicas() bool {
+	return o.IceBox && o.IceService.Replica != nil && firstExternal(o.at["peer"]) != "" &&
+		!o.encrypted("peer") && !slices.Contains(o.Insecure, "peer") && !(o.IceOlderData && o.protected("peer"))
+}
+
+// PeerPort returns the address that the peer port would listen on, and whether it would admit only replicas.
+func (c Config) PeerPort() (at string, onlyReplicas bool, err error) {
+	o, err := readOptions(c)
+	if err != nil {
+		return "", false, err
+	}
+	return o.at["peer"][0], o.admitsOnlyReplicas(), nil
 }

@@ -2,16 +2,10 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"floe/cluster"
-	"floe/transport/http/api"
-	"floe/transport/ice/client"
-	"floe/transport/ice/proto"
 )
 
 // instanceMismatch returns an error if the node was given an instance name, and the cluster has another.
@@ -48,29 +42,4 @@ func (n *Node) iceWarnings() []string {
 		return []string{err.Error()}
 	}
 	return nil
-}
-
-// Undeliverable describes the subscribers and links of an import that a node with c could not send to.
-func (c Config) Undeliverable(ctx context.Context, db *api.ImportIceStorm) (lines []string) {
-	o := &options{Config: c}
-	comm, err := o.openCommunicator(c.IceService.Communicator, nil)
-	locator, locatorErr := locatorProxy(o)
-	if err != nil || locatorErr != nil { // the node does not start
-		return nil
-	}
-	sender := comm.newClient(client.Config{Locator: locator})
-	defer sender.Close(ctx)
-	byReason := map[string][]string{}
-	for _, r := range db.Receivers {
-		d := proto.NewDecoder(r.Proxy, proto.Encoding11)
-		p := d.Proxy()
-		local := r.Link && !r.Remote && p.Identity.Category == db.Instance
-		if err := sender.Lacks(&p); err != nil && !local {
-			byReason[err.Error()] = append(byReason[err.Error()], fmt.Sprintf("%q of topic %q", p.Identity.String(), r.Topic))
-		}
-	}
-	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
-		lines = append(lines, nameSome("receiver", byReason[reason])+": "+reason)
-	}
-	return lines
 }

@@ -12,6 +12,7 @@ import (
 	"floe/transport/ice/client"
 	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/discovery"
+	"floe/transport/ice/proto"
 	"floe/transport/wire"
 )
 
@@ -87,6 +88,15 @@ func (c Config) CheckIceCertificates() error {
 		_, err = o.openCommunicator(c.IceAdmin.Communicator, nil)
 	}
 	return err
+}
+
+// NewIceClient returns a client with the Ice settings of a node that does not exist yet.
+func (c Config) NewIceClient(locator proto.Proxy) (*client.Client, error) {
+	comm, err := (&options{Config: c}).openCommunicator(c.IceService.Communicator, nil)
+	if err != nil {
+		return nil, err
+	}
+	return comm.newClient(client.Config{Locator: locator}), nil
 }
 
 func (n *Node) communicator() communicator {

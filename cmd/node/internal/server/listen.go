@@ -131,7 +131,7 @@ func (o *options) plainRanges() map[string][]string {
 func (o *options) admittedRanges(name string) []netip.Prefix {
 	switch {
 	case name == "peer" && o.replicaHosts != nil:
-		return o.replicaHosts.ranges()
+		return o.replicaHosts.Ranges()
 	case len(o.allowList(name)) == 0:
 		return everyHost
 	}
@@ -261,4 +261,17 @@ func (o *options) allowedHosts() []string {
 		names = append(names, e.Host)
 	}
 	return names
+}
+
+// InterfaceAddresses returns the addresses at which other machines can reach this one, IPv4 first.
+func InterfaceAddresses() (all []netip.Addr) {
+	var v6 []netip.Addr
+	for _, address := range boundAt(&net.TCPAddr{IP: net.IPv6unspecified})[1:] {
+		if ip := netip.MustParseAddrPort(address).Addr(); ip.Is4() {
+			all = append(all, ip)
+		} else {
+			v6 = append(v6, ip)
+		}
+	}
+	return append(all, v6...)
 }

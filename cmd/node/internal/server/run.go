@@ -18,11 +18,8 @@ type part struct {
 // events left undelivered.
 func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	failed := make(chan error, 16)
-	importer := n.newImporter(ctx)
 	core := startPart(failed, n.cluster.Run)
-	replicas := startPart(failed, func(ctx context.Context) error {
-		return n.options.replicaHosts.track(ctx, n.options.Join, replicaCaller{n.port.Client(), n})
-	})
+	hook := startPart(failed, n.runHook)
 	certs := startPart(failed, n.runTLS)
 	discards := startPart(failed, n.discards.Run)
 	hub := startPart(failed, n.hub.Run)
@@ -41,13 +38,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	sources := startPart(failed, n.runSources)
 	federation := startPart(failed, n.federation.Run)
 	warnings := startPart(failed, n.logWarnings)
-	state := startPart(failed, func(ctx context.Context) error {
-		err := n.awaitState(ctx, importer)
-		if err == nil {
-			importer.recordFirstTopic(ctx)
-		}
-		return err
-	})
+	state := startPart(failed, n.awaitState)
 	var listeners sync.WaitGroup
 	n.serveListeners(&listeners, failed)
 
@@ -109,7 +100,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	seed.end()
 	leaders.end()
 	certs.end()
-	replicas.end()
+	hook.end()
 	deadline, _ := limit.Deadline()
 	n.cluster.StopBy(deadline)
 	core.end()
@@ -155,14 +146,14 @@ func (p *part) end() {
 
 // awaitState makes the node accept events and messages once its replica has caught up. Before that, they would miss the
 // latest subscribers and routes.
-func (n *Node) awaitState(ctx context.Context, importer *importer) error {
+func (n *Node) awaitState(ctx context.Context) error {
 	defer close(n.caughtUp)
 	if err := n.cluster.AwaitCurrent(ctx); err != nil && ctx.Err() == nil {
 		n.log.Warn("forwarding by the local replica, which may lack the latest changes", "why", err)
 	}
 	n.awaitReplicas(ctx)
 	n.awaitSubscriptions(ctx)
-	err := importer.run(ctx)
+	err := n.prepare(ctx)
 	if err != nil || ctx.Err() != nil {
 		n.stopping.Store(true)
 		n.aborted.Store(true)

@@ -1,4 +1,4 @@
-package server
+package icebox
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/wake"
+	"floe/cmd/node/internal/server"
 	"floe/transport/resolve"
 	"floe/transport/seldom"
 )
@@ -23,13 +24,6 @@ const (
 	// replicaNamesExpire is how often the replicas' host names are resolved again.
 	replicaNamesExpire = time.Minute
 )
-
-// admitsOnlyReplicas reports whether the peer port is restricted to the hosts of the replicas. Node certificates and
-// --insecure=peer lift the restriction. So does IceSSL for a node of v0.3.0, whose peers may use any source address.
-func (o *options) admitsOnlyReplicas() bool {
-	return o.IceBox && o.IceService.Replica != nil && firstExternal(o.at["peer"]) != "" &&
-		!o.encrypted("peer") && !slices.Contains(o.Insecure, "peer") && !(o.IceOlderData && o.protected("peer"))
-}
 
 // replicaHosts holds the IP addresses of a replicated service's hosts. It is safe for concurrent use.
 type replicaHosts struct {
@@ -45,8 +39,8 @@ type replicaHosts struct {
 	byEntry map[string][]netip.Addr // by entry of the join list
 }
 
-// admits reports whether a client is on this machine or on the host of a replica.
-func (h *replicaHosts) admits(ip netip.Addr) bool {
+// Admits reports whether a client is on this machine or on the host of a replica.
+func (h *replicaHosts) Admits(ip netip.Addr) bool {
 	if ip = ip.Unmap().WithZone(""); ip.IsLoopback() || slices.Contains(h.addresses(), ip) {
 		return true
 	}
@@ -66,8 +60,8 @@ func (h *replicaHosts) addresses() []netip.Addr {
 	return slices.Concat(slices.Collect(maps.Values(h.byEntry))...)
 }
 
-// ranges returns the other hosts that are admitted now.
-func (h *replicaHosts) ranges() (all remoteRanges) {
+// Ranges returns the other hosts that are admitted now.
+func (h *replicaHosts) Ranges() (all []netip.Prefix) {
 	for _, ip := range slices.Compact(slices.SortedFunc(slices.Values(h.addresses()), netip.Addr.Compare)) {
 		if !ip.IsLoopback() {
 			all = append(all, netip.PrefixFrom(ip, ip.BitLen()))
@@ -110,20 +104,17 @@ func newReplicaHosts(join []string, log hclog.Logger) *replicaHosts {
 }
 
 // track looks each replica up again after a refusal, at most once a second. A replica that was refused
-// because its address is new gets through when it retries. h may be nil.
-func (h *replicaHosts) track(ctx context.Context, join []string, caller replicaCaller) error {
-	if h == nil {
-		return nil
-	}
+// because its address is new gets through when it retries.
+func (h *replicaHosts) track(ctx context.Context, join []string, locate func(context.Context, string) ([]string, error)) {
 	var all sync.WaitGroup
 	for _, entry := range join {
 		all.Go(func() {
 			for refused := h.refused.Next(); wake.After(ctx, time.Second); {
 				if strings.HasSuffix(entry, adapterSuffix) {
-					// Only on demand, because the lookup makes IceGrid start that server. Resolve records the result.
+					// Only on demand, because the lookup makes IceGrid start that server. locate records the result.
 					wake.On(ctx, refused)
 					refused = h.refused.Next()
-					_, _ = caller.Resolve(ctx, entry)
+					_, _ = locate(ctx, entry)
 					continue
 				}
 				wake.After(ctx, replicaNamesExpire, refused)
@@ -133,26 +124,25 @@ func (h *replicaHosts) track(ctx context.Context, join []string, caller replicaC
 		})
 	}
 	all.Wait()
-	return nil
 }
 
 // placePeerPort chooses the address of a replica's peer port if the configuration says "every interface". Unlike an Ice
 // adapter, the port has one address, which the other replicas must be able to reach.
-func (c *Config) placePeerPort(ctx context.Context) error {
-	o, err := readOptions(*c)
+func placePeerPort(ctx context.Context, c *server.Config) error {
+	address, onlyReplicas, err := c.PeerPort()
 	if err != nil {
 		return err
 	}
-	at, err := netip.ParseAddrPort(o.at["peer"][0])
-	if err != nil || !at.Addr().IsUnspecified() || !o.IceBox || o.Advertise != "" ||
-		o.IceOlderData && !o.admitsOnlyReplicas() {
+	at, err := netip.ParseAddrPort(address)
+	if err != nil || !at.Addr().IsUnspecified() || !c.IceBox || c.Advertise != "" ||
+		c.IceOlderData && !onlyReplicas {
 		return nil
 	}
 	r := c.IceService.Replica
 	ip, advertise := r.ListedIP, ""
 	switch {
 	case ip.IsValid() && !ip.IsLoopback():
-		if !slices.Contains(interfaceAddresses(), ip) { // behind NAT
+		if !slices.Contains(server.InterfaceAddresses(), ip) { // behind NAT
 			advertise = r.ListedHost
 		}
 	case !ip.IsValid() && r.ListedHost != "": // the name does not resolve yet
@@ -183,7 +173,7 @@ func (c *Config) placePeerPort(ctx context.Context) error {
 		ip = loopback
 	}
 	c.Listen = maps.Clone(c.Listen)
-	c.Listen["peer"], c.peerAdvertise = netip.AddrPortFrom(ip, at.Port()).String(), advertise
+	c.Listen["peer"], c.PeerAdvertise = netip.AddrPortFrom(ip, at.Port()).String(), advertise
 	return nil
 }
 
@@ -199,24 +189,11 @@ func sourceToward(ctx context.Context, hosts []string) (source netip.Addr, remot
 			remote = true
 			continue
 		}
-		source = ipOf(conn.LocalAddr())
+		source = conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().WithZone("")
 		_ = conn.Close()
 		if !source.IsLoopback() {
 			return source, true
 		}
 	}
-	return append(interfaceAddresses(), loopback)[0], remote
-}
-
-// interfaceAddresses returns the addresses at which other machines can reach this one, IPv4 first.
-func interfaceAddresses() (all []netip.Addr) {
-	var v6 []netip.Addr
-	for _, address := range boundAt(&net.TCPAddr{IP: net.IPv6unspecified})[1:] {
-		if ip := netip.MustParseAddrPort(address).Addr(); ip.Is4() {
-			all = append(all, ip)
-		} else {
-			v6 = append(v6, ip)
-		}
-	}
-	return append(all, v6...)
+	return append(server.InterfaceAddresses(), loopback)[0], remote
 }

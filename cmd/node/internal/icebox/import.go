@@ -1,4 +1,4 @@
-package server
+package icebox
 
 import (
 	"context"
@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"floe/cluster/wake"
-	"floe/cmd/node/internal/server/iceimport"
+	"floe/cmd/node/internal/icebox/iceimport"
+	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
 	"floe/transport/http"
@@ -39,7 +40,7 @@ func needsImport(v *fsm.View) bool {
 }
 
 // databaseMethod is the peer call that returns a databaseReport.
-var databaseMethod = peercall.Method[peercall.None, databaseReport]{Name: "icestorm.database", Timeout: askTime}
+var databaseMethod = peercall.Method[peercall.None, databaseReport]{Name: "icestorm.database", Timeout: time.Second}
 
 // comparedMarker is a file in the data directory, written when the replicas had nothing to import. It holds the digest
 // of this node's database at that time. Without it, every start would need all nodes until a topic is created.
@@ -54,49 +55,47 @@ type databaseReport struct {
 // importer imports IceStorm's database into a new cluster. Every node compares the reports of all nodes, and so comes
 // to the same conclusion. The node with the latest database imports it, and the others wait for that.
 type importer struct {
-	*Node
+	server.Parts
+	launch    *Launch
+	source    *iceimport.Source // nil if the node replaces no database
+	confirmed chan struct{}     // closed when the node has a record of the database
 	// read returns this node's database, or nil if it has none. It reads only once.
 	read func() (*icestorm.Contents, error)
 }
 
-func (n *Node) newImporter(ctx context.Context) *importer {
-	i := &importer{n, sync.OnceValues(func() (*icestorm.Contents, error) {
-		if n.options.IceImport == nil {
+// attach makes a node report its database. One without an Ice configuration does so too, because it may join replicas.
+func (i *importer) attach(ctx context.Context, l *Launch, node server.Parts) {
+	i.Parts, i.launch, i.source, i.confirmed = node, l, l.source(), make(chan struct{})
+	i.read = sync.OnceValues(func() (*icestorm.Contents, error) {
+		if i.source == nil {
 			return nil, nil
 		}
-		return n.options.IceImport.Read(ctx)
-	})}
-	databaseMethod.Handle(n.cluster, func(context.Context, string, peercall.None) (databaseReport, error) {
+		return i.source.Read(ctx)
+	})
+	databaseMethod.Handle(i.Cluster, func(context.Context, string, peercall.None) (databaseReport, error) {
 		return i.ownReport()
 	})
-	return i
 }
 
 func (i *importer) ownReport() (r databaseReport, err error) {
 	contents, err := i.read()
-	if source := i.options.IceImport; source != nil {
-		r.Location = source.Location
+	if i.source != nil {
+		r.Location = i.source.Location
 	}
-	r.Summary = iceimport.Summarize(i.cluster.ID(), contents)
+	r.Summary = iceimport.Summarize(i.Cluster.ID(), contents)
 	return r, err
 }
 
-// run returns once the cluster has what it needs from IceStorm, or an error if its state contradicts the configuration
-// or the database. It runs before clients are served, so that none of them finds a topic missing.
+// run returns once the cluster has what it needs from IceStorm, or an error if its state contradicts the database.
+// It runs before clients are served, so that none of them finds a topic missing.
 func (i *importer) run(ctx context.Context) error {
-	o := i.options
-	if err := o.CheckInstance(i.clusterInstance()); err != nil {
-		return err
-	}
-	for _, w := range i.iceWarnings() {
-		i.log.Warn("--ice-instance has no effect", "why", w)
-	}
-	if o.IceImport == nil {
+	dir := i.launch.Config.DataDir
+	if i.source == nil {
 		return nil
 	}
-	if needsImport(i.cluster.View()) {
+	if needsImport(i.Cluster.View()) {
 		// The record comes first, so that no crash leaves an import without one.
-		err := o.IceImport.Remember(o.DataDir, i.read)
+		err := i.source.Remember(dir, i.read)
 		if err == nil {
 			err = i.importLatest(ctx)
 		}
@@ -107,21 +106,25 @@ func (i *importer) run(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	return o.IceImport.Confirm(ctx, o.DataDir, i.clusterInstance(), !needsImport(i.cluster.View()))
+	if err := i.source.Confirm(ctx, dir, i.Instance(), !needsImport(i.Cluster.View())); err != nil {
+		return err
+	}
+	close(i.confirmed)
+	return nil
 }
 
 // recordFirstTopic waits for the cluster's first topic, and then records that no database can be imported any more.
 func (i *importer) recordFirstTopic(ctx context.Context) {
-	if i.options.IceImport == nil {
+	if !wake.On(ctx, i.confirmed) {
 		return
 	}
-	for changed := i.cluster.Changed(); needsImport(i.cluster.View()); changed = i.cluster.Changed() {
+	for changed := i.Cluster.Changed(); needsImport(i.Cluster.View()); changed = i.Cluster.Changed() {
 		if !wake.On(ctx, changed) {
 			return
 		}
 	}
-	if err := iceimport.MarkUsed(i.options.DataDir); err != nil {
-		i.log.Warn("floe config check may not notice a change of IceStorm's database", "error", err)
+	if err := iceimport.MarkUsed(i.launch.Config.DataDir); err != nil {
+		i.Log.Warn("floe config check may not notice a change of IceStorm's database", "error", err)
 	}
 }
 
@@ -130,12 +133,12 @@ func (i *importer) importLatest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o, marker := i.options, filepath.Join(i.options.DataDir, comparedMarker)
+	marker := filepath.Join(i.launch.Config.DataDir, comparedMarker)
 	if digest, err := os.ReadFile(marker); err == nil && string(digest) == own.Summary.Digest ||
-		own.Summary.Topics == 0 && (o.IceService.Replica == nil || o.IceOlderData) {
+		own.Summary.Topics == 0 && (i.launch.service.Replica == nil || i.launch.olderData) {
 		return nil
 	}
-	for waiting, since := "", time.Now(); needsImport(i.cluster.View()); {
+	for waiting, since := "", time.Now(); needsImport(i.Cluster.View()); {
 		all, location, reason := i.collect(ctx, own)
 		if reason == "" {
 			latest, err := iceimport.Latest(all)
@@ -153,7 +156,7 @@ func (i *importer) importLatest(ctx context.Context) error {
 			reason = "node " + latest.Name + " imports the latest database: " + iceimport.Describe(all)
 		}
 		if reason != waiting && time.Since(since) > 4*comparePeriod {
-			i.log.Warn("waiting for the import of IceStorm's database", "why", reason)
+			i.Log.Warn("waiting for the import of IceStorm's database", "why", reason)
 			waiting = reason
 		}
 		if !wake.After(ctx, comparePeriod) {
@@ -171,17 +174,20 @@ const comparePeriod = 250 * time.Millisecond
 func (i *importer) collect(ctx context.Context, own databaseReport) (
 	all []iceimport.Summary, l iceimport.Location, reason string) {
 	// A current view has all members, and shows whether the import has been made meanwhile.
-	if v, err := i.cluster.Read(ctx); err != nil {
+	if v, err := i.Cluster.Read(ctx); err != nil {
 		return nil, l, err.Error()
 	} else if v.ExpectedVoters > 0 || !needsImport(v) {
 		return nil, l, "the cluster is bootstrapping"
 	}
-	reports, failed := databaseMethod.Gather(ctx, i.cluster, i.others(), peercall.None{})
+	reports, failed := databaseMethod.Gather(ctx, i.Cluster, i.Others(), peercall.None{})
 	if ids := slices.Sorted(maps.Keys(failed)); len(ids) > 0 {
-		return nil, l, fmt.Sprintf("node %s may have a later database, and does not report it: %s",
-			ids[0], reportFailure(failed[ids[0]]))
+		why := failed[ids[0]].Error()
+		if peercall.Older(failed[ids[0]]) {
+			why = peercall.Reason(failed[ids[0]])
+		}
+		return nil, l, fmt.Sprintf("node %s may have a later database, and does not report it: %s", ids[0], why)
 	}
-	reports[i.cluster.ID()] = own
+	reports[i.Cluster.ID()] = own
 	for _, id := range slices.Sorted(maps.Keys(reports)) {
 		all = append(all, reports[id].Summary)
 		l.Add(reports[id].Location)
@@ -198,25 +204,25 @@ func (i *importer) importOwn(ctx context.Context, all []iceimport.Summary, locat
 	if digest := iceimport.Summarize("", contents).Digest; slices.ContainsFunc(all, func(s iceimport.Summary) bool {
 		return s.Digest != digest
 	}) {
-		i.log.Warn("the replicas' databases differ; importing only this node's, the latest",
+		i.Log.Warn("the replicas' databases differ; importing only this node's, the latest",
 			"databases", iceimport.Describe(all))
 	}
-	planned.Log(i.log)
-	for _, what := range i.options.Undeliverable(ctx, &planned.Request) {
-		i.log.Warn("cannot deliver with this configuration", "to", what)
+	planned.Log(i.Log)
+	for _, what := range i.launch.undeliverable(ctx, &planned.Request) {
+		i.Log.Warn("cannot deliver with this configuration", "to", what)
 	}
 	return i.proposeImport(ctx, &planned.Request)
 }
 
 func (i *importer) proposeImport(ctx context.Context, db *api.ImportIceStorm) error {
 	for ctx.Err() == nil {
-		v := i.cluster.View()
+		v := i.Cluster.View()
 		parts, err := http.PlanImport(v, db)
 		if err != nil {
 			return err
 		}
 		if len(parts) == 0 {
-			i.log.Info("imported IceStorm's database",
+			i.Log.Info("imported IceStorm's database",
 				"topics", len(db.Topics), "subscribers_and_links", len(db.Receivers))
 			return nil
 		}
@@ -224,13 +230,13 @@ func (i *importer) proposeImport(ctx context.Context, db *api.ImportIceStorm) er
 		if len(parts) > 1 {
 			from = earlyImportPart
 		}
-		_, err = i.audited().Propose(ctx, parts[0], from+i.options.IceService.Database)
+		_, err = i.Propose(ctx, parts[0], from+i.launch.service.Database)
 		if errors.As(err, new(*fsm.Refusal)) {
-			if now, readErr := i.cluster.Read(ctx); readErr == nil && now.Graph.Serial() == v.Graph.Serial() {
+			if now, readErr := i.Cluster.Read(ctx); readErr == nil && now.Graph.Serial() == v.Graph.Serial() {
 				return err
 			}
 		} else if err != nil {
-			i.log.Warn("cannot import IceStorm's database yet", "error", err)
+			i.Log.Warn("cannot import IceStorm's database yet", "error", err)
 			wake.After(ctx, time.Second)
 		}
 	}

@@ -1,0 +1,38 @@
+package icebox
+
+import (
+	"context"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/cmd/node/internal/server"
+	"floe/fsm"
+)
+
+// quorum makes Ice calls wait for a majority of the nodes, as they do in IceStorm.
+type quorum struct{ *server.Parts }
+
+// propose proposes a change, and repeats that for as long as its client should wait.
+func (q quorum) propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
+	return q.Cluster.ProposeWhile(ctx, op, from, q.patience())
+}
+
+// await waits for a leader, for as long as a change would.
+func (q quorum) await(ctx context.Context) {
+	for patient := q.patience(); ; {
+		changed := q.Cluster.LeaderChanged()
+		if q.Cluster.LeaderID() != "" || !patient() || !wake.After(ctx, time.Second, changed) {
+			return
+		}
+	}
+}
+
+// patience returns a function that reports whether a call that begins now should keep waiting for a quorum. It should
+// not if its client is better served by another node, or if there is no other node to wait for.
+func (q quorum) patience() func() bool {
+	deadline := time.Now().Add(server.IceQuorumWait)
+	return func() bool {
+		return time.Now().Before(deadline) && len(q.Cluster.View().Servers) > 1 &&
+			!q.Stopping() && !q.Removed() && !q.Cluster.Draining() && q.Cluster.Impaired() == nil
+	}
+}
