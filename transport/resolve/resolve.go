@@ -85,7 +85,7 @@ func HTTPClient() *http.Client {
 	return &http.Client{Transport: transport}
 }
 
-// Address prepares a HOST:PORT for a function of package net that uses one address, such as Listen. It replaces a name
+// Address prepares a HOST:PORT for a function of package net that needs one address. It replaces a name
 // that only the system knows, and like that package prefers IPv4.
 func Address(ctx context.Context, address string) string {
 	host, port, _ := net.SplitHostPort(address) // package net reports an invalid address or an unknown name

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -98,7 +99,7 @@ func onMachine(t *testing.T) {
 	}
 }
 
-func TestListenersAndHTTPClientsUseTheSystemsNames(t *testing.T) {
+func TestAddressAndHTTPClientUseTheSystemsNames(t *testing.T) {
 	onMachine(t)
 	for given, want := range map[string]string{"mdns:1": "127.0.0.1:1", "unknown:1": "unknown:1", ":1": ":1", "mdns": "mdns"} {
 		if got := Address(t.Context(), given); got != want {
@@ -141,8 +142,12 @@ func TestNoPackageResolvesNamesOnItsOwn(t *testing.T) {
 				return err
 			}
 			text, err := fs.ReadFile(tree, path)
-			if use := direct.Find(text); use != nil {
-				t.Errorf("%s: %s misses the names that only the system knows; use package resolve", path, use)
+			for line := range strings.Lines(string(text)) {
+				// The expression is too slow for every line.
+				if slices.ContainsFunc([]string{"net.", "tls.", "http."}, func(p string) bool { return strings.Contains(line, p) }) &&
+					direct.MatchString(line) {
+					t.Errorf("%s: use package resolve, which also knows the system's names: %s", path, line)
+				}
 			}
 			return err
 		})

@@ -1,14 +1,11 @@
 package wire
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
 	"strconv"
 	"syscall"
-
-	"floe/transport/resolve"
 )
 
 // portTries is how many ephemeral TCP ports Listen tries, to find one that is also free for UDP.
@@ -37,8 +34,7 @@ func sockets(cfg Config) (*net.TCPListener, *net.UDPConn, error) {
 }
 
 func listenPair(host string, port int) (*net.TCPListener, *net.UDPConn, error) {
-	address := resolve.Address(context.Background(), net.JoinHostPort(host, strconv.Itoa(port)))
-	host, _, _ = net.SplitHostPort(address)
+	address := net.JoinHostPort(host, strconv.Itoa(port))
 	ln, err := net.Listen(network("tcp", host), address)
 	if err != nil {
 		return nil, nil, err

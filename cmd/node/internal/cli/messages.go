@@ -13,7 +13,6 @@ import (
 
 	"floe/routing"
 	"floe/transport/http/api"
-	"floe/transport/resolve"
 	"floe/transport/rmr"
 	"floe/transport/rmr/proto"
 )
@@ -133,7 +132,7 @@ func runRecv(ctx context.Context, s *session, c *call) error {
 	if err := s.resolveType(ctx, c, "reply-mtype"); err != nil {
 		return err
 	}
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", resolve.Address(ctx, c.text("listen")))
+	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", c.text("listen"))
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -15,7 +14,6 @@ import (
 
 	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
-	"floe/transport/resolve"
 	rmrproto "floe/transport/rmr/proto"
 )
 
@@ -159,7 +157,7 @@ func network(kind, at string) string {
 
 // listen opens a listener for a flag.
 func listen(flag, at string) (net.Listener, error) {
-	l, err := net.Listen(network("tcp", at), resolve.Address(context.Background(), at))
+	l, err := net.Listen(network("tcp", at), at)
 	if err != nil {
 		return nil, fmt.Errorf("--%s %s: %w; another process may be using that address", flag, at, err)
 	}

@@ -53,7 +53,7 @@ func TestNodeThatStopsBeforeItHasResumedItsBacklogsAcceptsNoEvent(t *testing.T) 
 	defer n.Close()
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
-	if err := n.awaitState(stopped, n.newImporter(stopped)); err != nil {
+	if err := n.awaitState(stopped); err != nil {
 		t.Fatal(err)
 	}
 	err = eventsAPI{Node: n}.Publish(t.Context(), api.Publish{Subject: "a"})
