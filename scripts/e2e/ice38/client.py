@@ -120,7 +120,8 @@ class Client:
             return b" 101 " in s.recv(100)
 
     def _facet(self, name: str) -> Any:
-        return self.ice.stringToProxy(f"Box/admin -f IceBox.Service.IceStorm.{name}:tcp -h s1 -p 9999")
+        admin = self.properties.getPropertyWithDefault("Admin", "Box/admin:tcp -h s1 -p 9999")
+        return self.ice.stringToProxy(admin).ice_facet(f"IceBox.Service.IceStorm.{name}")
 
     def change(self, name: str, value: str) -> str:
         facet = Ice.PropertiesAdminPrx.uncheckedCast(self._facet("Properties"))

@@ -80,6 +80,7 @@ type session struct {
 	python, installed string // the interpreter that has Ice, and its version as in an entry point
 	service, version  string
 	properties        string
+	replicas          int
 	hosts             map[string]string // the process id that holds each host's namespaces
 	stops             []func()          // of the servers
 	clients           map[string]*peers.Process
@@ -112,7 +113,8 @@ func newSession(t *testing.T, program string) *session {
 func (s *session) enter(host, command string) []string {
 	source, _ := os.Getwd()
 	return []string{"--target", s.hosts[host], "--net", "--mount", "--uts", "--wd",
-		"env", "SERVER=" + s.program, "SOURCE=" + source, "TMPDIR=" + s.dir, "sh", "-ec", command}
+		"env", "SERVER=" + s.program, "SOURCE=" + source, "TMPDIR=" + s.dir, "INSTALLED=" + s.installed,
+		"sh", "-ec", command}
 }
 
 func (s *session) run(host, command string) *peers.Process {
@@ -134,6 +136,19 @@ func (s *session) do(line string) (result string) {
 		s.properties += rest + "\n"
 	case "service": // its name
 		s.service = rest
+	case "replicate": // later starts are of three replicas, with the files boxN and the databases dbN
+		s.replicas = 3
+		for i := range s.replicas {
+			s.shell("s1", fmt.Sprint("mkdir db", i))
+			s.properties += fmt.Sprintf("IceStorm.Nodes.%d=IceStorm/node%[1]d:tcp -h 10.77.0.1 -p 1%[1]d002\n", i)
+		}
+	case "grid": // a registry and a node of IceGrid on s1, whose servers end with it
+		p := s.run("s1", `mkdir registry node; cp "$SOURCE"/testdata/grid.* .
+			exec unshare --pid --kill-child --mount-proc icegridnode --Ice.Config=grid.config`)
+		s.t.Cleanup(p.Kill)
+		p.WaitLine("IceGrid.Node")
+	case "admin": // a command of icegridadmin
+		s.shell("s1", `icegridadmin -H 10.77.0.1 -P 4061 -u u -p p -e "`+rest+`"`)
 	case "start": // the server under test, with more arguments
 		s.start(`"$SERVER" ` + rest)
 	case "icebox": // the real one in any case; the file then names its version
@@ -174,10 +189,25 @@ func (s *session) do(line string) (result string) {
 }
 
 func (s *session) start(command string) {
-	harness.WriteFile(s.t, filepath.Join(s.dir, "svc"), s.properties)
-	harness.WriteFile(s.t, filepath.Join(s.dir, "box"), fmt.Sprintf(
-		"IceBox.Service.%s=IceStormService,%s:createIceStorm --Ice.Config=svc\nIceBox.PrintServicesReady=Box\n", s.service, s.version))
-	p := s.run("s1", "exec "+command+" --Ice.Config=box")
+	if s.replicas == 0 {
+		s.startOne(command, "", "")
+	}
+	for i := range s.replicas {
+		s.startOne(command, fmt.Sprint(i), fmt.Sprintf(`IceStorm.NodeId=%d
+			IceStorm.LMDB.Path=db%[1]d
+			IceStorm.TopicManager.Endpoints=tcp -p 1%[1]d000
+			IceStorm.Publish.Endpoints=tcp -p 1%[1]d001
+			IceStorm.Node.Endpoints=tcp -p 1%[1]d002`, i))
+	}
+}
+
+// startOne starts a server with more properties. The names of its files end in suffix.
+func (s *session) startOne(command, suffix, more string) {
+	harness.WriteFile(s.t, filepath.Join(s.dir, "svc"+suffix), s.properties+more)
+	harness.WriteFile(s.t, filepath.Join(s.dir, "box"+suffix), fmt.Sprintf(
+		"IceBox.Service.%s=IceStormService,%s:createIceStorm --Ice.Config=svc%s\nIceBox.PrintServicesReady=Box\n",
+		s.service, s.version, suffix))
+	p := s.run("s1", "exec "+command+" --Ice.Config=box"+suffix)
 	p.WaitLine("Box ready")
 	stop := func() { p.Stop() }
 	if command == "icebox" || s.program == "icebox" {
