@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -116,9 +114,6 @@ func (s *subscriber) Ready(b *delivery.Burst) {
 	s.schedule(b)
 }
 
-// batching reports whether events wait for the flush interval.
-func (s *subscriber) batching() bool { return s.batch && !s.receiver.Durable() }
-
 // Datagram reports whether the subscriber cannot reply, and so cannot be durable.
 func (s *subscriber) Datagram() bool {
 	return s.proxy.Mode == proto.Datagram || s.proxy.Mode == proto.BatchDatagram
@@ -147,53 +142,12 @@ func (s *subscriber) takeOneway(b *batch, maxEvents, maxBytes int) bool {
 	return true
 }
 
-// burstTail is the flush interval after an early flush, so that the end of a burst does not arrive a full interval
-// after the rest.
-const burstTail = 20 * time.Millisecond
-
-// arm starts the flush timer, unless it is already running.
-func (s *subscriber) arm() {
-	if s.timer != nil || s.closed {
-		return
-	}
-	interval := s.client.config.FlushInterval
-	if age := s.receiver.MaxAge(); age > 0 {
-		interval = min(interval, age/2)
-	}
-	if s.flushedEarly {
-		interval, s.flushedEarly = min(interval, burstTail), false
-	}
-	s.timer = time.AfterFunc(interval, func() { s.flush(false) })
-}
-
-// flush stops the timer and sends the buffered events.
-func (s *subscriber) flush(early bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.flushedEarly = s.flushedEarly || early
-	if s.timer == nil {
-		return
-	}
-	s.timer.Stop()
-	s.timer = nil
-	s.due = s.receiver.Waiting()
-	s.schedule(nil)
-}
-
 // Window implements [delivery.Windowed] with the same window sizes as IceStorm.
 func (s *subscriber) Window() int {
 	if s.window > 0 || s.batch {
 		return s.window
 	}
 	return twowayWindow
-}
-
-// FlushDelay returns how long events wait for a batch. Package delivery does not count that time as a backlog.
-func (s *subscriber) FlushDelay() time.Duration {
-	if s.batch {
-		return s.client.config.FlushInterval
-	}
-	return 0
 }
 
 // MaxTail returns the longest event tail that fits in a message to the subscriber.
@@ -206,13 +160,6 @@ func (s *subscriber) MaxTail() int {
 func (c *Client) maxTail(overhead int) int {
 	limit := c.config.MessageSizeMax
 	return limit - min(overhead, 1<<10, limit/4)
-}
-
-// Urge implements [delivery.Sender].
-func (s *subscriber) Urge() {
-	if s.batch {
-		s.flush(true)
-	}
 }
 
 // Finish implements [delivery.Finisher].
@@ -305,210 +252,4 @@ func (s *subscriber) fillTwoway(b *batch, window int) (more bool) {
 		return false
 	}
 	return !s.receiver.Rest()
-}
-
-// batchHead is the size of a BatchRequest without its entries.
-const batchHead = proto.HeaderSize + 4
-
-// fillBatch appends one BatchRequest with as many of the due events as fit.
-func (s *subscriber) fillBatch(b *batch) (more bool) {
-	if s.due <= 0 {
-		s.due = s.receiver.Waiting()
-	}
-	half := (b.limit - batchHead) / 2
-	half = min(half, b.fullAt)
-	if !s.takeOneway(b, max(1, min(s.due, half/len(s.target))), half) {
-		return true
-	}
-	s.due -= len(b.events)
-	if len(b.events) == 0 { // the remaining events were dropped from the queue in the meantime
-		s.due = 0
-	}
-	b.events = slices.DeleteFunc(b.events, func(ev *delivery.Event) bool { return !s.fits(b, ev) })
-	if len(b.events) > 0 {
-		b.batchRequest(s.target)
-	}
-	switch {
-	case s.due > 0:
-		return true
-	case !s.receiver.Rest():
-		s.arm()
-	}
-	return false
-}
-
-// batchRequest appends one BatchRequest that contains b.events.
-func (b *batch) batchRequest(target []byte) {
-	n := len(b.buf)
-	var start int
-	b.buf, start = proto.BeginBatch(b.buf)
-	b.addGrowth(n)
-	notCopied := 0 // bytes of the message that are not in buf
-	for _, ev := range b.events {
-		b.buf = append(b.buf, target...)
-		b.size += len(target)
-		b.tail(ev.Tail)
-		if len(ev.Tail) >= largeTail {
-			notCopied += len(ev.Tail)
-		}
-	}
-	b.buf = proto.EndBatch(b.buf, start, len(b.events), notCopied)
-	for _, ev := range b.events {
-		b.entries = append(b.entries, entry{event: ev, end: b.size})
-	}
-}
-
-func (s *subscriber) written(entries []entry) {
-	s.mu.Lock()
-	s.losses = 0
-	oneway := countOneway(entries)
-	if oneway < len(entries) {
-		s.markWritten(entries)
-	} else if s.uncached {
-		s.switchConn()
-	}
-	s.mu.Unlock()
-	if oneway > 0 {
-		s.receiver.Done(oneway)
-	}
-}
-
-func countOneway(entries []entry) (n int) {
-	for i := range entries {
-		if entries[i].id == 0 {
-			n++
-		}
-	}
-	return n
-}
-
-func (s *subscriber) markWritten(entries []entry) {
-	for _, e := range entries {
-		if i := s.find(e.id); i >= 0 {
-			s.outstanding[i].written = true
-		}
-	}
-}
-
-func (s *subscriber) find(id int32) int {
-	return slices.IndexFunc(s.outstanding, func(u unanswered) bool { return u.id == id })
-}
-
-func (s *subscriber) unwritten(entries []entry) {
-	var events []*delivery.Event
-	for _, e := range entries {
-		if e.id == 0 { // lost requeues the others from s.outstanding
-			events = append(events, e.event)
-		}
-	}
-	s.receiver.Return(events)
-}
-
-func (s *subscriber) reply(r proto.Reply, b *delivery.Burst) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	i := s.find(r.ID)
-	if i < 0 {
-		return
-	}
-	if absent := r.Status == proto.StatusObjectNotExist || r.Status == proto.StatusFacetNotExist; absent && s.receiver.Durable() {
-		s.abandonRequests()
-		s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()})
-		return
-	}
-	u := s.outstanding[i]
-	if !u.written {
-		u.event.Keep() // the reply arrived while the writer still uses the event
-	}
-	s.outstanding = slices.Delete(s.outstanding, i, i+1)
-	s.losses = 0
-	s.recordOutcome(&r, u.event)
-	if s.uncached {
-		s.switchConn()
-	} else if s.blocked {
-		s.blocked = false
-		s.schedule(b)
-	}
-}
-
-// abandonRequests requeues all outstanding events, which keeps their order. It leaves the connection, since the object may
-// come back at another address. The reader of that connection calls it, so no other reply is being handled.
-func (s *subscriber) abandonRequests() {
-	for _, u := range s.outstanding {
-		if s.conn != nil {
-			s.conn.takePending(u.id)
-		}
-	}
-	s.requeueUnexecuted(true)
-	s.detach()
-}
-
-// recordOutcome reports a reply to the receiver. As in IceStorm, a user exception counts as a success. A
-// subscriber that exists but rejects a foreign event loses only that event, or any NATS client could have it removed.
-// For a durable subscriber, any exception is a refusal and no failure.
-func (s *subscriber) recordOutcome(r *proto.Reply, ev *delivery.Event) {
-	durable, foreign := s.receiver.Durable() || s.window == 0, ev.Foreign()
-	if r.Status == proto.StatusOK || r.Status == proto.StatusUserException && !durable {
-		if s.awaitsAcks {
-			s.receiver.Acked(1)
-		}
-		s.receiver.DoneWith(ev)
-		return
-	}
-	s.receiver.Drop(ev, delivery.Refused)
-	if durable || foreign && r.Status >= proto.StatusOperationNotExist {
-		return
-	}
-	class := delivery.Unwilling
-	if r.Status == proto.StatusObjectNotExist {
-		class = delivery.Hard
-	}
-	s.receiver.Fail(delivery.Failure{Class: class, Err: r.Err()})
-}
-
-func (s *subscriber) lost(c *conn, cause error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.conn != c {
-		return
-	}
-	s.conn = nil
-	if errors.Is(cause, ErrClosed) {
-		s.orphan = orphanOf(c)
-	}
-	graceful := errors.Is(cause, errPeerClosed)
-	repeats := s.receiver.Durable() && len(s.outstanding) > 0
-	doubtful := s.requeueUnexecuted(graceful || repeats)
-	if s.closed {
-		return
-	}
-	if repeats {
-		s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: cause})
-		return
-	}
-	if doubtful > 0 {
-		s.receiver.Lose(doubtful, delivery.Doubtful)
-		s.receiver.LogDoubtful(doubtful, cause)
-		s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: fmt.Errorf("%w: %w", ErrDoubtful, cause)})
-		return
-	}
-	hasWork := s.timer == nil && !s.receiver.Rest()
-	if hasWork {
-		s.reconnect(cause)
-	}
-}
-
-// requeueUnexecuted requeues the outstanding events that were certainly not executed, or all, and counts the others.
-func (s *subscriber) requeueUnexecuted(all bool) (doubtful int) {
-	var back []*delivery.Event
-	for _, u := range s.outstanding {
-		if all || !u.written {
-			back = append(back, u.event)
-		} else {
-			doubtful++
-		}
-	}
-	s.outstanding, s.blocked = s.outstanding[:0], false
-	s.receiver.Return(back)
-	return doubtful
 }
