@@ -31,6 +31,13 @@ func (e *Event) MarkForeign() *Event {
 // Foreign reports whether [Event.MarkForeign] was called.
 func (e *Event) Foreign() bool { return e.core().Foreign() }
 
+// WithNote returns a copy of a link's event with a note for its [Sender], which stays with it in the spool and through
+// a hand-over. No publisher can set one. The note follows the request in Tail, so use [Event.Parts] to send the event.
+func (e *Event) WithNote(note []byte) *Event { return (*Event)(e.core().WithNote(note)) }
+
+// Split returns the tail without a note, and the note or nil.
+func (e *Event) Split() (tail, note []byte) { return e.core().Split() }
+
 // NewEvent returns an event with a copy of the given Ice request tail. It fails if the tail is malformed.
 func NewEvent(tail []byte) (*Event, error) {
 	e, err := proto.ParseTail(tail)

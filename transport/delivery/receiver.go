@@ -125,7 +125,7 @@ func (r *Receiver) succeed(old *Receiver) {
 
 // sending reports whether the sender may take events. r.mu must be held.
 func (r *Receiver) sending() bool {
-	return !r.isWithheld() && r.state == active && r.resuming == nil && !r.hub.holds(r.serial)
+	return r.state == active && r.resuming == nil && !r.hub.holds(r.serial)
 }
 
 // inEpisode is the value of Receiver.episode from the first overflow until the queue is empty. At other times that

@@ -23,6 +23,8 @@ type savedOwner struct {
 	// Index is a Raft index at which the receiver existed. Releases up to v0.4.0 store neither it nor Link.
 	Index uint64 `json:",omitempty"`
 	Link  bool   `json:",omitempty"`
+	// Target is the id of the floe cluster that a link leads to.
+	Target string `json:",omitempty"`
 	// Durable and Keep are from the policy under which the events were acknowledged.
 	Durable bool          `json:",omitempty"`
 	Keep    time.Duration `json:",omitempty"`
@@ -41,7 +43,14 @@ func parseOwner(text []byte) (o savedOwner) {
 func (r *Receiver) identify() savedOwner {
 	label := []byte(r.name + "\x00" + r.label())
 	return savedOwner{Cluster: r.cluster, Topic: r.topic, Serial: r.serial, Label: label, Index: r.index, Link: r.link,
-		Durable: r.Durable(), Keep: time.Duration(r.keep.Load())}
+		Target: r.targetCluster(), Durable: r.Durable(), Keep: time.Duration(r.keep.Load())}
+}
+
+func (r *Receiver) targetCluster() string {
+	if l, ok := r.sender.(clusterLink); ok {
+		return l.Cluster()
+	}
+	return ""
 }
 
 // savedOwner returns the receiver's entry in the manifest.

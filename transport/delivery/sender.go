@@ -48,6 +48,17 @@ type sizeLimited interface{ MaxTail() int }
 // and returns a note for Resume, or nil.
 type crashNoter interface{ CrashNote() []byte }
 
+// clusterLink is a [Sender] that may lead to another floe cluster.
+type clusterLink interface {
+	// Cluster returns the id of that cluster, or "". It takes no lock.
+	Cluster() string
+	// Recall returns the events in flight to that cluster, unless they are durable. Their notes make a repeat safe.
+	Recall()
+}
+
+// handoverNoter is an [Opener] whose links need a note on each event that another node sends for them.
+type handoverNoter interface{ HandoverNote(cluster string) []byte }
+
 // Opener creates senders. Even an unusable subscription or link gets one, which calls [Receiver.Fail] on Ready. The
 // methods must not block and must not call back into the receiver.
 type Opener interface {

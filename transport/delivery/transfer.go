@@ -24,6 +24,10 @@ type Parcel struct {
 	// Durable is set if the receivers get the events at least once. Keep is then from their policy.
 	Durable bool
 	Keep    time.Duration
+	// Giver names the other node. Older has the serials of the receivers whose events here must wait for the giver's.
+	// Only [Hub.Adopt] uses them.
+	Giver string
+	Older map[uint64]bool
 }
 
 // Share gives Events[From:To] of a [Parcel] to one subscriber or link.
@@ -46,11 +50,16 @@ func (h *Hub) Pause() (resume func()) {
 	})
 }
 
-// Backlog counts the events of all subscribers and links, including saved ones that are not resumed.
+// Backlog counts the events of all subscribers and links, including saved ones that are not resumed. Events in flight
+// count as waiting if they can be handed over.
 func (h *Hub) Backlog() (waiting, inFlight int) {
 	for _, r := range h.receivers() {
 		r.mu.Lock()
-		waiting, inFlight = waiting+r.queue.Waiting(), inFlight+r.queue.inFlight
+		if waiting += r.queue.Waiting(); r.targetCluster() != "" && !r.Durable() {
+			waiting += r.queue.inFlight
+		} else {
+			inFlight += r.queue.inFlight
+		}
 		r.mu.Unlock()
 	}
 	for _, s := range h.budget.savedBacklogs() {
@@ -116,6 +125,9 @@ func (h *Hub) sources() map[*backlog.Cursor]source {
 		all[s.cursor] = source{savedOwner: s.savedOwner}
 	}
 	for _, r := range h.receivers() {
+		if l, ok := r.sender.(clusterLink); ok {
+			l.Recall()
+		}
 		r.mu.Lock()
 		// A durable event in flight may have to be repeated, and the later ones must follow it.
 		if mayReturn := r.Durable() && r.queue.inFlight > 0; r.queue.Waiting() > 0 && !mayReturn {
@@ -157,6 +169,7 @@ func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parc
 				parcel.Durable, parcel.Keep = s.Durable, max(parcel.Keep, s.Keep)
 				parcel.Shares = append(parcel.Shares, Share{s.Serial, s.Label, share.From, share.To})
 			}
+			h.addNotes(parcel.Events, p.sources[cursors[0]].Target)
 			parcels = append(parcels, parcel)
 		}
 	}
@@ -164,6 +177,20 @@ func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parc
 		err = h.Release(ctx) // any events that remain are corrupt
 	}
 	return parcels, err
+}
+
+// addNotes gives the events for another cluster this node's note, unless they have that of an earlier giver.
+func (h *Hub) addNotes(events []*Event, cluster string) {
+	noter, ok := h.config.Opener.(handoverNoter)
+	if !ok || cluster == "" {
+		return
+	}
+	note := noter.HandoverNote(cluster)
+	for i, ev := range events {
+		if _, earlier := ev.Split(); earlier == nil {
+			events[i] = ev.WithNote(note)
+		}
+	}
 }
 
 // Release removes the events of the last [Hub.Peek] from their backlogs, so that no crash brings them back. They count
@@ -229,7 +256,7 @@ func (h *Hub) Adopt(ctx context.Context, parcels []Parcel) (gone int, err error)
 	v, now := h.view(), h.budget.Now()
 	runs := make([]backlog.Run, len(parcels))
 	for i, p := range parcels {
-		runs[i].Entries = p.entries(now)
+		runs[i].Entries, runs[i].Source = p.entries(now), p.Giver
 		for _, share := range p.Shares {
 			owner := savedOwner{Cluster: p.Cluster, Topic: p.Topic, Serial: share.Serial, Label: share.Label}
 			r := h.find(v, &owner)
@@ -241,7 +268,9 @@ func (h *Hub) Adopt(ctx context.Context, parcels []Parcel) (gone int, err error)
 			if p.Durable {
 				r.inheritDurable(p.Keep)
 			}
-			runs[i].Shares = append(runs[i].Shares, backlog.Share{Cursor: r.queue.cursor, From: share.From, To: share.To})
+			runs[i].Shares = append(runs[i].Shares, backlog.Share{
+				Cursor: r.queue.cursor, From: share.From, To: share.To, Older: p.Older[share.Serial],
+			})
 		}
 	}
 	h.adoptions++

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"context"
 	"io"
 	"testing"
 	"time"
@@ -170,4 +171,101 @@ func TestAdoptRefusesMalformedParcelsAndAStoppingHub(t *testing.T) {
 	if _, err := h.Adopt(t.Context(), []Parcel{{Events: one}}); err == nil {
 		t.Error("a suspended hub accepted a parcel")
 	}
+}
+
+func TestOlderEventsGoBeforeThoseThatTheTakerHasOnDisk(t *testing.T) {
+	for _, durable := range []bool{false, true} {
+		virtual.Test(t, func(t *testing.T) {
+			g, c, disk := retryForeverGroup("s"), syncedConfig(t), crashfs.New()
+			if durable {
+				g.setPolicy(fsm.Policy{Durable: true})
+			}
+			to := startOn(t, g, c, disk)
+			for _, part := range []struct {
+				giver string
+				first int
+				older bool
+			}{{"c", 20, false}, {"b", 10, true}, {"d", 30, false}, {"a", 0, true}} {
+				from := startOn(t, g, c, crashfs.New())
+				from.publish("a", part.first, part.first+10, 10)
+				from.Pause()
+				for batch := range 2 {
+					p := from.release(5)[0]
+					p.Giver, p.Older = part.giver, map[uint64]bool{p.Shares[0].Serial: part.older && batch == 0}
+					if _, err := to.Adopt(t.Context(), []Parcel{p}); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			startOn(t, g, c, disk.Crash(nil)).expect("a/s", 0, 40)
+			to.expect("a/s", 0, 40)
+		})
+	}
+}
+
+func TestHandedOverEventsKeepTheirAgeAndTheirNotes(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.setPolicy(fsm.Policy{Durable: true, MaxAge: time.Minute})
+		run.acknowledged("a", 0, 3)
+		resume := run.Pause()
+		p := run.release(3)[0]
+		resume()
+		p.Times[0] -= int64(time.Hour)
+		p.Times[2] += int64(time.Hour) // by a clock that is ahead
+		p.Events[1] = p.Events[1].WithNote([]byte("old")).WithNote([]byte("path"))
+		if _, err := run.Adopt(t.Context(), []Parcel{p}); err != nil {
+			t.Fatal(err)
+		}
+		run.cutPower()
+		var taken []*Event
+		eventually(t, "an event is taken", func() bool { taken = run.subscriber().Take(nil, 1, 1<<20); return len(taken) > 0 })
+		if tail, note := taken[0].Split(); string(note) != "path" || len(tail) != len(p.Events[0].Tail) {
+			t.Errorf("got %q with the note %q", tail, note)
+		}
+		if time.Sleep(2 * time.Minute); run.Stats().Total.Expired != 2 {
+			t.Errorf("counts = %+v", run.Stats().Total)
+		}
+	})
+}
+
+func TestFailedPeekLeavesNothingToRelease(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.acknowledged("a", 0, 3)
+		resume := run.Pause()
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		run.Peek(t.Context(), 3, 1<<20)
+		if run.Release(canceled) == nil {
+			t.Error("released after the cancellation")
+		}
+		run.Peek(t.Context(), 3, 1<<20)
+		if _, err := run.Peek(canceled, 3, 1<<20); err == nil || run.Release(t.Context()) == nil {
+			t.Errorf("released after Peek returned %v", err)
+		}
+		resume()
+		run.expect("a/s", 0, 3)
+	})
+}
+
+func TestDurableBacklogCountsEventsThatAreNotResumed(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.acknowledged("a", 0, 3)
+		empty := &replayingGroup{fakeGroup: run.g}
+		empty.shown.Store(fsm.New(fsm.Config{}).View())
+		if events, _ := startOn(t, empty, syncedConfig(t), run.disk.Crash(nil)).DurableBacklog(); events != 3 {
+			t.Errorf("%d events, want 3", events)
+		}
+	})
+}
+
+func TestHeldReceiverIsNotRemovedForAFailure(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		run := startOn(t, retryForeverGroup("s"), syncedConfig(t), crashfs.New())
+		run.publish("a", 0, 3, 10)
+		resume := run.Pause()
+		run.receivers()[0].Fail(Failure{Class: Hard, Err: io.EOF})
+		time.Sleep(time.Minute)
+		resume()
+		run.expect("a/s", 0, 3)
+	})
 }

@@ -24,10 +24,15 @@ const (
 // stays true, so a link cannot fall back to plaintext while this node runs.
 func (f *Federation) AcceptsLinks(clusterID string) bool { return f.remote(clusterID).certName != "" }
 
+// GatewayAddresses returns the peer addresses of a cluster's gateways.
+func (f *Federation) GatewayAddresses(clusterID string) []string {
+	return slices.Clone(f.remote(clusterID).addresses)
+}
+
 // LinkAddresses returns a cluster's peer addresses: its gateways in random order, which spreads the load, and then the
 // other known addresses.
 func (f *Federation) LinkAddresses(clusterID string) []string {
-	gateways := slices.Clone(f.remote(clusterID).addresses)
+	gateways := f.GatewayAddresses(clusterID)
 	rand.Shuffle(len(gateways), func(i, j int) { gateways[i], gateways[j] = gateways[j], gateways[i] })
 	peer, _ := clusterByID(f.config.Group.View(), clusterID)
 	return merge(gateways, f.addresses(peer))

@@ -22,6 +22,8 @@ type Federation interface {
 	Receives(ctx context.Context, cluster, hostPort string) (receives, known bool)
 	// Target returns the current target of a link, or nil if the link does not exist. It must not block.
 	Target(from topics.ID, serial uint64) *topics.Remote
+	// GatewayAddresses returns those of [PeerPorts.LinkAddresses] that name one current node each. It must not block.
+	GatewayAddresses(cluster string) []string
 	// HomeFile returns the path of the file that records the receiving nodes, or "".
 	HomeFile() string
 }
@@ -31,6 +33,7 @@ type plainClusters struct{ Clusters }
 
 func (plainClusters) Receives(context.Context, string, string) (_, _ bool) { return false, false }
 func (plainClusters) Target(topics.ID, uint64) *topics.Remote              { return nil }
+func (plainClusters) GatewayAddresses(string) []string                     { return nil }
 func (plainClusters) HomeFile() string                                     { return "" }
 
 func (c *Client) openFederation() {
@@ -64,7 +67,7 @@ func (s *link) retargeted() bool {
 // misdirected reports whether a link to another cluster must leave its connection to a. The caller holds mu.
 func (s *link) misdirected(a address) bool {
 	upgraded := a.kind != endpointPeer && s.usesPeerPort()
-	moved := a != s.client.homes.get(s.remote.Cluster) && a.hostPort() != s.preferred
+	moved := a != s.home() && a.hostPort() != s.preferred
 	return upgraded || moved || s.retargeted()
 }
 
@@ -104,7 +107,11 @@ func (s *link) lookUpCluster(ctx context.Context) (route, error) {
 	if s.usesPeerPort() {
 		return s.peerRoute()
 	}
-	return s.client.route(ctx, &p, 0, failFast)
+	r, err := s.client.route(ctx, &p, 0, failFast)
+	if !s.client.config.Selection.Ordered {
+		s.rank(r.addresses)
+	}
+	return r, err
 }
 
 // chooseNode returns the home, and first chooses a new one among the gateways if it is gone. Only the home can detect
@@ -112,9 +119,8 @@ func (s *link) lookUpCluster(ctx context.Context) (route, error) {
 func (s *link) chooseNode(ctx context.Context, gateways []address) (address, error) {
 	c, cluster := s.client, s.remote.Cluster
 	s.mu.Lock()
-	preferred, disowned := s.preferred, s.disownedBy
+	preferred, disowned, home, inherited := s.preferred, s.disownedBy, s.home(), s.path.inherited
 	s.mu.Unlock()
-	home := c.homes.get(cluster)
 	preferNode(gateways, cmp.Or(preferred, home.hostPort()))
 
 	// The kind differs if there is no home yet, or if the link switches to TLS.
@@ -134,6 +140,12 @@ func (s *link) chooseNode(ctx context.Context, gateways []address) (address, err
 		return address{}, err
 	}
 	s.outage = homeOutage{}
+	if inherited {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.pathHome = conn.address
+		return conn.address, nil
+	}
 	if c.homes.move(cluster, home, conn.address) {
 		c.log.Info("links have a new receiving node", "cluster", s.remote.Identity.Category, "address", conn.address.hostPort())
 		c.wg.Go(func() { // a slow disk must not delay the link

@@ -29,6 +29,10 @@ type farCluster struct {
 
 func (f *farCluster) HomeFile() string { return f.file }
 
+func (f *farCluster) GatewayAddresses(string) []string {
+	return []string{f.home.address(), f.other.address()}
+}
+
 func (f *farCluster) Receives(context.Context, string, string) (_, _ bool) {
 	return f.known.Load() && !f.gone.Load(), f.known.Load()
 }

@@ -2,11 +2,9 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"floe/topics"
@@ -29,6 +27,10 @@ type link struct {
 	remote      topics.Remote // only resolve changes it
 	origin      string        // identifies this sender to another floe cluster; empty if the peer is an IceStorm
 
+	firstCluster string   // remote.Cluster when the link was opened
+	path         linkPath // of the events that were taken last
+	pathHome     address  // path.home, or the node that replaces it
+
 	inFlight []*delivery.Event // the events of the current request
 	id       int32             // id of the request in flight, or 0
 	wrote    bool
@@ -47,11 +49,11 @@ type link struct {
 
 // Link returns the sender for a link that leaves the cluster.
 func (c *Client) Link(r *delivery.Receiver, t *topics.Topic, l *topics.Link) delivery.Sender {
-	s := &link{from: t.ID, serial: l.Serial, remote: *l.Remote}
+	s := &link{from: t.ID, serial: l.Serial, remote: *l.Remote, firstCluster: l.Remote.Cluster}
 	s.sender = sender{client: c, receiver: r, self: s}
 	s.resolve = s.locateTopic
 	if s.remote.Cluster != "" {
-		s.origin = c.config.Origin + "/" + strconv.FormatUint(l.Serial, 10) + "/" + rand.Text()
+		s.origin = s.newOrigin()
 		s.resolve = s.resolveCluster
 	}
 	return s
@@ -166,30 +168,32 @@ func (s *link) fill(b *batch) (more bool) {
 	if s.closed || s.conn != b.conn || s.id != 0 {
 		return false
 	}
-	if s.origin != "" && s.misdirected(b.conn.address) {
-		s.detach()
-		s.schedule(nil)
-		return false
-	}
 	limit := b.limit
 	if s.remoteLimit > 0 {
 		limit = min(limit, s.remoteLimit)
 	}
 	if s.resend {
 		s.inFlight = s.receiver.DropExpired(s.inFlight)
-		s.dropTooLarge(limit) // the limit may have been unknown, or higher, when the events were taken
-		s.resend = len(s.inFlight) > 0
+	} else {
+		s.takeNext(limit)
 	}
-	if !s.resend {
-		if took := s.takeNext(limit); !took {
-			return !s.receiver.Rest()
+	if len(s.inFlight) > 0 && s.origin != "" && s.misdirected(b.conn.address) {
+		if !s.resend {
+			s.returnFrom(0)
 		}
+		s.detach()
+		s.schedule(nil)
+		return false
+	}
+	if s.dropTooLarge(limit); len(s.inFlight) == 0 { // the limit may have changed since the first attempt
+		s.resend = false
+		return !s.receiver.Rest()
 	}
 	s.id, s.wrote, s.last = b.conn.addPending(s), false, b.conn.address
 	n := len(b.buf)
 	b.forward = b.forward[:0]
 	for _, ev := range s.inFlight {
-		b.forward = append(b.forward, ev.Parts())
+		b.forward = s.path.appendEvents(b.forward, ev)
 	}
 	b.buf = proto.AppendForward(b.buf, s.id, s.target, s.context(s.remote.Cluster), b.forward)
 	if len(b.buf)-n > limit { // the cluster's id is optional, and must not lower the size limit of events
@@ -213,15 +217,14 @@ func (s *link) MaxTail() int {
 	return s.client.maxTail(forwardOverhead + target + len(s.context("")) + slack)
 }
 
-// takeNext moves the next events from the queue to inFlight, and reports whether there were any.
-func (s *link) takeNext(limit int) bool {
+// takeNext moves the next events from the queue to inFlight.
+func (s *link) takeNext(limit int) {
 	clear(s.inFlight)
 	s.inFlight = s.receiver.Take(s.inFlight[:0], forwardEvents, min(forwardBytes, limit/2))
-	s.dropTooLarge(limit)
 	if len(s.inFlight) > 0 {
+		s.keepOnePath()
 		s.seq++
 	}
-	return len(s.inFlight) > 0
 }
 
 // dropTooLarge drops the events of inFlight that would not fit in a message even alone.
@@ -241,6 +244,9 @@ func (s *link) dropTooLarge(limit int) {
 func (s *link) context(cluster string) proto.Context {
 	if s.origin == "" {
 		return nil
+	}
+	if s.path.origin != "" {
+		return dedupeContext(s.path.origin, s.path.seq, cluster)
 	}
 	return dedupeContext(s.origin, s.seq, cluster)
 }
@@ -274,6 +280,9 @@ func (s *link) reply(r proto.Reply, b *delivery.Burst) {
 		s.resend = false
 		s.receiver.Lose(len(s.inFlight), delivery.Refused)
 		s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()})
+	}
+	if s.path.inherited && s.receiver.Waiting() == 0 { // later events must not wait for a connection to that home
+		s.setPath(linkPath{})
 	}
 	if !s.receiver.Rest() {
 		s.schedule(b)

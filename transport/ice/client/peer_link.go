@@ -33,17 +33,25 @@ func (s *link) usesPeerPort() bool {
 func (s *link) peerRoute() (route, error) {
 	cluster := s.remote.Cluster
 	id := proto.Identity{Category: cluster, Name: strconv.FormatUint(uint64(s.remote.Topic), 10)}
-	r := route{target: proto.AppendTarget(nil, id, "")}
-	for _, text := range s.client.config.PeerPorts.LinkAddresses(cluster) {
-		host, port, _ := net.SplitHostPort(text) // an error leaves port empty
-		if n, err := strconv.ParseUint(port, 10, 16); err == nil {
-			r.addresses = append(r.addresses, address{kind: endpointPeer, host: host, port: int32(n), resource: cluster})
-		}
-	}
+	gateways := appendPeerAddresses(nil, cluster, s.client.federation.GatewayAddresses(cluster))
+	s.rank(gateways)
+	r := route{proto.AppendTarget(nil, id, ""), appendPeerAddresses(gateways, cluster, s.client.config.PeerPorts.LinkAddresses(cluster))}
 	if len(r.addresses) == 0 {
 		return r, fmt.Errorf("peer ports of cluster %s: %w", cluster, ErrNoEndpoint)
 	}
 	return r, nil
+}
+
+// appendPeerAddresses appends the valid addresses that the list lacks.
+func appendPeerAddresses(list []address, cluster string, hostPorts []string) []address {
+	for _, text := range hostPorts {
+		host, port, _ := net.SplitHostPort(text) // an error leaves port empty
+		n, err := strconv.ParseUint(port, 10, 16)
+		if a := (address{endpointPeer, host, int32(n), cluster}); err == nil && !slices.Contains(list, a) {
+			list = append(list, a)
+		}
+	}
+	return list
 }
 
 // preferNode moves the address of the node at hostPort to the front. If the link has switched between the Ice port and
@@ -54,7 +62,9 @@ func preferNode(list []address, hostPort string) {
 		i = slices.IndexFunc(list, func(a address) bool { return a.host == host })
 	}
 	if i > 0 {
-		list[0], list[i] = list[i], list[0]
+		first := list[i]
+		copy(list[1:], list[:i])
+		list[0] = first
 	}
 }
 

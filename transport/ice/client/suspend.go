@@ -21,6 +21,9 @@ type linkNote struct {
 func (s *link) Suspend() (held []*delivery.Event, note []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.path.inherited { // only the spool stores the notes of events
+		s.recall()
+	}
 	if !s.resend {
 		return nil, nil
 	}

@@ -1,7 +1,9 @@
 package backlog
 
 import (
+	"encoding/binary"
 	"math/bits"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"unsafe"
@@ -33,14 +35,16 @@ const (
 const (
 	congested = 1 << iota // the event joined a backlog while memory was full
 	foreign
+	noted // Tail ends with a note and its length
 )
 
-// The tag of a record in a kept log has the flags foreign and reusableTag, and in a cursor's own log also the number of
-// the shared event that follows it. In other logs it is the caller's. bundleTag marks a bundle, whose Cost is then its
-// number of events.
+// The tag of a record in a kept log has the flags foreign, reusableTag and notedTag, and in a cursor's own log also the
+// number of the shared event that follows it. In other logs it is the caller's. bundleTag marks a bundle, whose Cost is
+// then its number of events.
 const (
 	reusableTag = 1
 	placeShift  = 2
+	notedTag    = 1 << 62
 	bundleTag   = 1 << 63
 )
 
@@ -94,6 +98,23 @@ func (e *Event) MarkForeign() { atomic.OrInt32(&e.flags, foreign) }
 // Foreign reports whether [Event.MarkForeign] was called.
 func (e *Event) Foreign() bool { return e.has(foreign) }
 
+// WithNote returns a copy of the event with a note, which replaces any other. Kept logs store it.
+func (e *Event) WithNote(note []byte) *Event {
+	tail, _ := e.Split()
+	length := binary.LittleEndian.AppendUint32(nil, uint32(len(note)))
+	return &Event{Tail: slices.Concat(tail, note, length), Cost: e.Cost, flags: atomic.LoadInt32(&e.flags)&foreign | noted}
+}
+
+// Split returns the original tail, and the note or nil.
+func (e *Event) Split() (tail, note []byte) {
+	if !e.has(noted) {
+		return e.Tail, nil
+	}
+	end := len(e.Tail) - 4
+	start := end - int(binary.LittleEndian.Uint32(e.Tail[end:]))
+	return e.Tail[:start], e.Tail[start:end]
+}
+
 // IsBundle reports whether the event is a bundle.
 func (e *Event) IsBundle() bool { return e.bundled > 0 }
 
@@ -131,6 +152,9 @@ func (e Entry) record(kept bool) spool.Record {
 	if kept && e.Event.Foreign() {
 		r.Tag |= foreign
 	}
+	if kept && e.Event.has(noted) {
+		r.Tag |= notedTag
+	}
 	if kept && atomic.LoadInt32(&e.Event.refs)&reusable != 0 {
 		r.Tag |= reusableTag
 	}
@@ -159,7 +183,10 @@ func entryOf(r *spool.Record, kept bool) Entry {
 		ev.Keep()
 	}
 	if kept {
-		ev.flags, tag = int32(tag&foreign), tag&^(foreign|reusableTag)
+		if ev.flags = int32(tag & foreign); tag&notedTag != 0 {
+			ev.flags |= noted
+		}
+		tag &^= foreign | reusableTag | notedTag
 	}
 	return Entry{ev, r.At, tag}
 }

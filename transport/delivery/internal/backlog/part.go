@@ -18,6 +18,8 @@ type part struct {
 	skip int64
 	// ownListed is where own begins in the manifest. A restart reads from there to apply the manifest's skip.
 	ownListed int64
+	// source is set for an imported part that went before others; see Share.Older.
+	source string
 }
 
 func (p *part) spans(yield func(*span) bool) {

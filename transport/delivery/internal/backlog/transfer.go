@@ -13,12 +13,16 @@ import (
 type Run struct {
 	Entries []Entry
 	Shares  []Share
+	// Source names the store that an imported run comes from.
+	Source string
 }
 
 // Share gives Entries[From:To] of a [Run] to a cursor.
 type Share struct {
 	Cursor   *Cursor
 	From, To int
+	// Older makes an import put the events, and those that follow from their source, before all closed parts.
+	Older bool
 }
 
 // Export copies the first events of cursors, so that they can be removed together and moved to another store. Their
@@ -53,7 +57,8 @@ func (x *Export) Add(ctx context.Context, cursors []*Cursor, maxEvents int) (run
 		}
 		w, head := c.walk()
 		if walkers = append(walkers, w); len(head) > 0 {
-			runs, x.bytes = append(runs, Run{head, []Share{{c, 0, len(head)}}}), x.bytes-totalSize(head).Bytes()
+			runs = append(runs, Run{Entries: head, Shares: []Share{{Cursor: c, To: len(head)}}})
+			x.bytes -= totalSize(head).Bytes()
 		}
 	}
 	x.walkers = append(x.walkers, walkers...)
@@ -163,7 +168,7 @@ func (x *Export) step(walkers []*walker, maxEvents int64) (run Run, more bool, e
 	to := first.span.at.Add(totalSize(run.Entries))
 	for _, p := range places {
 		if p.at < end {
-			run.Shares = append(run.Shares, Share{p.cursor, int(p.at - first.at), len(run.Entries)})
+			run.Shares = append(run.Shares, Share{Cursor: p.cursor, From: int(p.at - first.at), To: len(run.Entries)})
 			l := p.cursor.lock()
 			p.span.moveTo(to)
 			l.mu.Unlock()
@@ -353,7 +358,8 @@ func (s *Store) importSynced(runs []Run) error {
 			c := share.Cursor
 			l := c.lock()
 			if !c.closed {
-				c.appendClosed(s.closedSpan(disk, positions[i][share.From], positions[i][share.To], run.Entries[share.From].At))
+				events := s.closedSpan(disk, positions[i][share.From], positions[i][share.To], run.Entries[share.From].At)
+				c.insertClosed(events, run.Source, share.Older)
 				c.behind, c.starved = l.protected, false
 				l.markDirty()
 			}
@@ -390,7 +396,8 @@ func (s *Store) importRun(run Run) {
 				c.appendOwn(e)
 			}
 		default:
-			c.appendClosed(s.closedSpan(disk, positions[share.From], positions[share.To], run.Entries[share.From].At))
+			events := s.closedSpan(disk, positions[share.From], positions[share.To], run.Entries[share.From].At)
+			c.insertClosed(events, run.Source, share.Older)
 			c.behind = l.protected
 			l.markDirty()
 		}
@@ -399,15 +406,21 @@ func (s *Store) importRun(run Run) {
 	}
 }
 
-// appendClosed adds events between the closed parts and the live one. That only delays events that the manifest lists,
-// so the reservation stays safe.
-func (c *Cursor) appendClosed(s span) {
-	parts := c.parts
-	if n := len(parts); n > 0 && parts[n-1].main.disk == s.disk && parts[n-1].main.fixed.To == s.at {
-		parts[n-1].main.fixed = s.fixed
+// insertClosed adds imported events before the live part. That only delays events that the manifest lists, so the
+// reservation stays safe.
+func (c *Cursor) insertClosed(s span, source string, older bool) {
+	parts, i := c.parts, len(c.parts)
+	for i > 0 && (source == "" || parts[i-1].source != source) {
+		i--
+	}
+	if i == 0 && !older {
+		i, source = len(parts), ""
+	}
+	if i > 0 && parts[i-1].source == source && parts[i-1].main.disk == s.disk && parts[i-1].main.fixed.To == s.at {
+		parts[i-1].main.fixed = s.fixed
 	} else {
 		c.discardCaches()
-		parts = append(parts, &part{main: s})
+		parts = slices.Insert(parts, i, &part{main: s, source: source})
 	}
 	c.setParts(parts)
 	c.changed = true

@@ -26,6 +26,7 @@ type wireEvent struct {
 	Tail    []byte `codec:"b"`
 	Time    int64  `codec:"t"`
 	Foreign bool   `codec:"f,omitempty"`
+	Note    []byte `codec:"n,omitempty"`
 }
 
 type wireShare struct {
@@ -49,7 +50,8 @@ func encode(parcels []delivery.Parcel) []byte {
 	for i, p := range parcels {
 		w := wireParcel{Cluster: p.Cluster, Topic: p.Topic, Durable: p.Durable, Keep: p.Keep}
 		for j, e := range p.Events {
-			w.Events = append(w.Events, wireEvent{e.Tail, p.Times[j], e.Foreign()})
+			tail, note := e.Split()
+			w.Events = append(w.Events, wireEvent{tail, p.Times[j], e.Foreign(), note})
 		}
 		for _, s := range p.Shares {
 			w.Shares = append(w.Shares, wireShare(s))
@@ -73,6 +75,9 @@ func decode(data []byte) (parcels []delivery.Parcel, err error) {
 			}
 			if e.Foreign {
 				event.MarkForeign()
+			}
+			if len(e.Note) > 0 {
+				event = event.WithNote(e.Note)
 			}
 			p.Events, p.Times = append(p.Events, event), append(p.Times, e.Time)
 		}

@@ -41,6 +41,8 @@ type node struct {
 	events, released []*delivery.Event
 	peeked, inFlight int
 	pauses, passed   int
+	olderFrom        string // the giver whose events go first
+	older            int    // their number
 	held, durable    bool
 	room             int64
 	paused, down     bool
@@ -229,6 +231,15 @@ func (n *node) Adopt(_ context.Context, parcels []delivery.Parcel) (int, error) 
 	if n.lacksSub {
 		return count(parcels), nil
 	}
-	n.locked(func() { n.events = append(n.events, parcels[0].Events...) })
+	n.locked(func() {
+		p, at := parcels[0], len(n.events)
+		if p.Older[0] {
+			n.olderFrom, n.older = p.Giver, 0
+		}
+		if p.Giver == n.olderFrom {
+			at, n.older = n.older, n.older+len(p.Events)
+		}
+		n.events = slices.Insert(n.events, at, p.Events...)
+	})
 	return 0, nil
 }

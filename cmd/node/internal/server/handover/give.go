@@ -72,6 +72,7 @@ func (s *Service) give(ctx context.Context, departed func() bool) error {
 	s.Begin()
 	defer store.Pause()()
 	defer s.order.suspend()()
+	defer s.order.endCustody()
 	left := g.settle(ctx)
 	s.config.Log.Info("handing over backlogs", "events", left, "to", g.target)
 	for size := firstBatch; left > 0; size = min(size+size/4, maxBatch) {
@@ -123,7 +124,8 @@ func (g *giver) settle(ctx context.Context) int {
 	}
 }
 
-// choose sets the target to a member that has room for size bytes: the current one if possible, or else the best.
+// choose sets the target to a member that has room for size bytes: the current one if possible, or else the one that
+// best keeps the order, and then the one with the most room.
 func (g *giver) choose(ctx context.Context, size int) error {
 	var members []string
 	refusals := map[string]string{}
@@ -138,6 +140,7 @@ func (g *giver) choose(ctx context.Context, size int) error {
 	}
 	replies, failed := roomMethod.Gather(ctx, g.config.Cluster, members, size)
 	best := ""
+	distance := func(id string) int { return g.order.distance(id, replies[id].Follows) }
 	durable, _ := g.config.Store.DurableBacklog()
 	for _, id := range members {
 		switch reply := replies[id]; {
@@ -149,7 +152,7 @@ func (g *giver) choose(ctx context.Context, size int) error {
 			refusals[id] = "its spool is off"
 		case id == g.target:
 			return nil
-		case best == "" || reply.betterThan(replies[best]):
+		case best == "" || cmp.Or(cmp.Compare(distance(id), distance(best)), cmp.Compare(replies[best].Room, reply.Room)) < 0:
 			best = id
 		}
 	}
@@ -276,7 +279,7 @@ func (g *giver) upload(ctx context.Context, parcels []delivery.Parcel) (string, 
 // commit makes the target take an uploaded batch. After any error but errUnconfirmed, it has not and never will.
 func (g *giver) commit(ctx context.Context, id string, parcels []delivery.Parcel) (gone int, err error) {
 	receivers := serials(parcels)
-	r := commitRequest{id, g.order.after(receivers)}
+	r := commitRequest{id, g.order.after(receivers), g.order.givers(receivers)}
 	undo := g.order.follow(ahead{g.target: receivers})
 	defer func() {
 		if err != nil && !errors.Is(err, errUnconfirmed) {

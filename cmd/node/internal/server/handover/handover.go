@@ -15,7 +15,8 @@
 //
 // A backlog can end up in parts: the giver accepts newer events, joins again, or needs a second taker. Each node with a
 // later part therefore holds that receiver until the nodes with earlier parts have delivered them (order.go). A node has
-// one queue for a receiver, so it cannot keep the order of two parts that have a third between them.
+// one queue for a receiver, so it cannot keep the order of two parts that have a third between them, and the giver
+// avoids such a taker. Takers remember their givers, which may return without a record of their own (custody.go).
 //
 // A node with a backlog also reports its size to the voters every second. That is how the cluster knows the progress of
 // a removed node, and what a dead node held.

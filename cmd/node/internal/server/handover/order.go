@@ -18,8 +18,10 @@ import (
 
 const (
 	orderInterval = 250 * time.Millisecond
-	// orderPatience is how long events wait for older ones on a member that does not respond. It outlasts a restart.
-	orderPatience = 20 * time.Second
+	// orderPatience is how long events wait for older ones on a member that does not respond. It outlasts a reboot.
+	orderPatience = 5 * time.Minute
+	// formerPatience is that time for a former member, which is not expected back.
+	formerPatience = 20 * time.Second
 )
 
 // progressMethod reports how far a node has delivered the backlogs with the given serials.
@@ -72,11 +74,13 @@ type order struct {
 	cluster string
 	epoch   string
 	nodes   map[string]*predecessor
+	custody custody
 }
 
 func newOrder(c Config) *order {
-	o := &order{config: c, epoch: rand.Text(), nodes: map[string]*predecessor{}}
+	o := &order{config: c, epoch: rand.Text(), nodes: map[string]*predecessor{}, custody: custody{}}
 	o.load()
+	custodyMethod.Handle(c.Cluster, o.serveCustody)
 	progressMethod.Serve(c.Cluster, o.progress)
 	return o
 }
@@ -153,6 +157,37 @@ func (o *order) after(serials []uint64) ahead {
 	return a
 }
 
+// distance rates a member, which follows the given nodes, as a taker. It is 0 if this node's events can go after the
+// member's, 1 if they must go just before them, and greater if other nodes have parts between the two.
+func (o *order) distance(member string, follows []string) (d int) {
+	own := o.waits()
+	if own[member] == nil && !slices.Contains(follows, o.config.Cluster.ID()) {
+		return 0
+	}
+	for node := range own {
+		if node != member && !slices.Contains(follows, node) {
+			d += 2
+		}
+	}
+	for _, node := range follows {
+		if own[node] == nil {
+			d++
+		}
+	}
+	return d
+}
+
+// adopted records that a batch was added. It may have gone before events that other nodes wait for, so they need new marks.
+func (o *order) adopted(givers ahead) {
+	o.change(func() {
+		o.custody.add(o.custody.list())
+		o.custody.add(givers)
+		if o.epoch != "" {
+			o.epoch = rand.Text()
+		}
+	})
+}
+
 // suspend reports no progress until resume is called, because events that are handed over count as delivered.
 func (o *order) suspend() (resume func()) {
 	set := func(epoch string) {
@@ -188,6 +223,7 @@ func (s *Service) KeepOrder(ctx context.Context) error {
 		if !s.giving.TryLock() { // a taker may be empty only because the next batch is still on its way
 			continue
 		}
+		s.order.endCustody()
 		waits := s.order.waits()
 		s.giving.Unlock()
 		var polls sync.WaitGroup
@@ -249,6 +285,9 @@ func (p *predecessor) isOver(last api.Handover, former bool) bool {
 	}
 	if departed := former || last.State == api.HandoverFinished; departed && last.Remaining == 0 {
 		return time.Since(p.silentSince) > 2*reportInterval // by then the report is current
+	}
+	if former {
+		return time.Since(p.silentSince) > formerPatience
 	}
 	return time.Since(p.silentSince) > orderPatience
 }

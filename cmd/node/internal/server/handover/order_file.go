@@ -13,10 +13,11 @@ import (
 	"floe/cluster/logstore"
 )
 
-// orderFile is the content of Config.OrderFile, which exists only while a receiver waits. Its loss costs no events.
+// orderFile is the content of Config.OrderFile, which exists only while a backlog is split. Its loss costs no events.
 type orderFile struct {
 	Cluster string `json:"cluster"`
 	After   ahead  `json:"after"`
+	Givers  ahead  `json:"givers,omitempty"`
 }
 
 func (o *order) load() {
@@ -28,6 +29,7 @@ func (o *order) load() {
 	if err == nil {
 		o.stored, o.cluster = f, f.Cluster
 		o.add(f.After, false)
+		o.custody.add(f.Givers)
 		o.hold()
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		o.config.Log.Warn("events may overtake those that were handed over", "file", o.config.OrderFile, "error", err)
@@ -39,17 +41,19 @@ func (o *order) change(edit func()) {
 	o.changing.Lock()
 	defer o.changing.Unlock()
 	o.mu.Lock()
-	f := orderFile{cmp.Or(o.config.Cluster.View().ClusterID, o.cluster), ahead{}}
+	f := orderFile{Cluster: cmp.Or(o.config.Cluster.View().ClusterID, o.cluster), After: ahead{}}
 	if f.Cluster != o.cluster { // the serials now mean other receivers
 		o.cluster = f.Cluster
 		clear(o.nodes)
+		clear(o.custody)
 	}
 	edit()
+	f.Givers = o.custody.list()
 	for node, p := range o.nodes {
 		f.After[node] = slices.Sorted(maps.Keys(p.marks))
 	}
 	o.mu.Unlock()
-	if maps.EqualFunc(f.After, o.stored.After, slices.Equal) {
+	if maps.EqualFunc(f.After, o.stored.After, slices.Equal) && maps.EqualFunc(f.Givers, o.stored.Givers, slices.Equal) {
 		return
 	}
 	o.stored = f
@@ -70,7 +74,7 @@ func (o *order) hold() {
 }
 
 func (f orderFile) write(path string) error {
-	if len(f.After) == 0 {
+	if len(f.After)+len(f.Givers) == 0 {
 		return os.RemoveAll(path)
 	}
 	file, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)

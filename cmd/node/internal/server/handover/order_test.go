@@ -2,12 +2,15 @@ package handover
 
 import (
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"floe/fsm"
+	"floe/transport/delivery"
+	"floe/transport/http/api"
 )
 
 // deliver lets each node that is not held send ten events a second, for that long, and returns their numbers.
@@ -36,6 +39,34 @@ func (n *node) accept(first, events int) {
 	}
 }
 
+func (n *node) returnEmpty(t *testing.T) {
+	if err := os.Remove(n.service.config.OrderFile); err != nil {
+		t.Fatal(err)
+	}
+	n.restart()
+	n.service.FindTakers(t.Context())
+}
+
+func TestGiverThatReturnsEmptyDoesNotWaitForTheTakersOwnEvents(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.give(t.Context())
+		w.deliver(t, time.Second)
+		w.a.accept(2000, 500)
+		w.deliver(t, 50*time.Second)
+		if w.g.service.FindTakers(t.Context()); w.g.held {
+			t.Error("it waits")
+		}
+	})
+}
+
+func TestBatchKeepsTheNotesOfEvents(t *testing.T) {
+	events := []*delivery.Event{event(1, 0).WithNote([]byte("path")), event(2, 0)}
+	got, err := decode(encode([]delivery.Parcel{{Events: events, Times: []int64{1, 2}}}))
+	if err != nil || !reflect.DeepEqual(got[0].Events, events) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
 func TestEventsArriveInOrderWhereverTheirBacklogIsSplit(t *testing.T) {
 	for name, split := range map[string]func(*testing.T, *world){
 		"newer events on the giver": func(t *testing.T, w *world) { w.give(t.Context()) },
@@ -44,6 +75,37 @@ func TestEventsArriveInOrderWhereverTheirBacklogIsSplit(t *testing.T) {
 		},
 		"second taker": func(t *testing.T, w *world) {
 			w.at("release", 2, func(do func() error) error { w.a.room = 10; return do() })
+			w.give(t.Context())
+		},
+		"giver returns empty": func(t *testing.T, w *world) {
+			w.give(t.Context())
+			w.a.restart()
+			w.g.returnEmpty(t)
+		},
+		"giver returns empty after its taker has left": func(t *testing.T, w *world) {
+			w.give(t.Context())
+			w.a.service.Give(t.Context())
+			w.g.returnEmpty(t)
+		},
+		"taker reboots": func(t *testing.T, w *world) {
+			w.give(t.Context())
+			w.a.down = true
+			w.deliver(t, 2*time.Minute)
+			w.a.down = false
+		},
+		"first of three parts joins the second": func(t *testing.T, w *world) {
+			w.at("release", 3, func(do func() error) error { w.a.room = 10; return do() })
+			w.give(t.Context())
+			w.g.accept(backlog, 1)
+			w.view.Servers, w.g.room = []fsm.Server{{ID: "g"}, {ID: "b", Voter: true}}, 8<<30
+			w.a.service.Give(t.Context())
+		},
+		"last of three parts joins the second": func(t *testing.T, w *world) {
+			w.at("release", 2, func(do func() error) error { w.a.room = 10; return do() })
+			w.give(t.Context())
+			w.g.accept(backlog, 1)
+			w.g.restart()
+			w.a.room = 8 << 30
 			w.give(t.Context())
 		},
 		"slow commit": func(t *testing.T, w *world) {
@@ -81,8 +143,8 @@ func TestEventsArriveInOrderWhereverTheirBacklogIsSplit(t *testing.T) {
 				if got = append(got, w.deliver(t, 50*time.Second)...); len(got) != want || !slices.IsSorted(got) {
 					t.Errorf("%s, restart %v: got %d of %d: %v", name, restart, len(got), want, got)
 				}
-				if _, err := os.Stat(w.g.service.config.OrderFile); err == nil {
-					t.Errorf("%s: the file remains", name)
+				if files, _ := os.ReadDir(w.dir); len(files) > 0 && !w.a.down {
+					t.Errorf("%s: the files %v remain", name, files)
 				}
 			})
 		}
@@ -98,7 +160,11 @@ func TestWaitForOlderEventsEnds(t *testing.T) {
 		"taker restarts":         {func(w *world) { w.a.accept(2000, 50); w.a.restart() }, 54 * time.Second},
 		"taker is down":          {func(w *world) { w.a.down = true }, orderPatience},
 		"taker is gone":          {func(w *world) { w.a.down, w.view.Servers = true, w.view.Servers[1:] }, 2 * time.Second},
-		"another cluster":        {func(w *world) { w.view.ClusterID = "other" }, 0},
+		"taker is removed with its events": {func(w *world) {
+			w.a.down, w.view.Servers = true, w.view.Servers[1:]
+			w.g.service.remember(api.Handover{Node: "a", Remaining: 1})
+		}, formerPatience},
+		"another cluster": {func(w *world) { w.view.ClusterID = "other" }, 0},
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.give(t.Context())
@@ -148,7 +214,7 @@ func TestWaitOutlastsALongHandOverOfTheTaker(t *testing.T) {
 					return errBroken
 				}
 				if step == "release" {
-					defer time.Sleep(orderPatience)
+					defer time.Sleep(formerPatience)
 				}
 				return do()
 			}

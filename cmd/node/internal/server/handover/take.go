@@ -3,6 +3,8 @@ package handover
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,16 +24,8 @@ type roomReply struct {
 	Room    int64  `json:"room"`
 	Refusal string `json:"refusal,omitempty"`
 	NoSpool bool   `json:"no_spool,omitempty"`
-	// Follows is true if the member has events that wait for the caller's.
-	Follows bool `json:"follows,omitempty"`
-}
-
-// betterThan prefers a member that would not get two parts of a backlog, and then the one with more room.
-func (r roomReply) betterThan(other roomReply) bool {
-	if r.Follows != other.Follows {
-		return other.Follows
-	}
-	return r.Room > other.Room
+	// Follows names the nodes whose events the member waits for.
+	Follows []string `json:"follows,omitempty"`
 }
 
 // piece is a part of an encoded batch of Size bytes.
@@ -46,6 +40,8 @@ type commitRequest struct {
 	ID string `json:"id"`
 	// After names the nodes that have older events than the batch.
 	After ahead `json:"after,omitempty"`
+	// Givers names the nodes that may have accepted its events.
+	Givers ahead `json:"givers,omitempty"`
 }
 
 type commitReply struct {
@@ -87,9 +83,9 @@ type batch struct {
 
 func newTaker(c Config, o *order) *taker {
 	t := &taker{config: c, order: o, batches: map[string]*batch{}}
-	roomMethod.Handle(c.Cluster, func(ctx context.Context, from string, size int) (roomReply, error) {
+	roomMethod.Handle(c.Cluster, func(ctx context.Context, _ string, size int) (roomReply, error) {
 		reply := t.room(ctx, size)
-		reply.Follows = o.waits()[from] != nil
+		reply.Follows = slices.Sorted(maps.Keys(o.waits()))
 		return reply, nil
 	})
 	uploadMethod.Handle(c.Cluster, func(ctx context.Context, from string, body []byte) (peercall.None, error) {
@@ -167,13 +163,13 @@ func (t *taker) commit(ctx context.Context, from string, r commitRequest) (commi
 		return commitReply{Outcome: unknown, Reason: "it no longer has the batch"}, nil
 	}
 	if b.reply == nil {
-		b.reply = new(t.adopt(context.WithoutCancel(ctx), b.parcels, r.After)) // a broken connection must not interrupt it
+		b.reply = new(t.adopt(context.WithoutCancel(ctx), from, b.parcels, r)) // a broken connection must not interrupt it
 		b.parcels = nil
 	}
 	return *b.reply, nil
 }
 
-func (t *taker) adopt(ctx context.Context, parcels []delivery.Parcel, after ahead) commitReply {
+func (t *taker) adopt(ctx context.Context, from string, parcels []delivery.Parcel, r commitRequest) commitReply {
 	if parcels == nil {
 		return commitReply{Outcome: refused, Reason: "the batch is incomplete"}
 	}
@@ -182,11 +178,19 @@ func (t *taker) adopt(ctx context.Context, parcels []delivery.Parcel, after ahea
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitTime)
 	defer cancel()
-	t.order.follow(after)
+	older := map[uint64]bool{}
+	for _, serial := range t.order.after(serials(parcels))[from] {
+		older[serial] = !contains(r.After[t.config.Cluster.ID()], serial)
+	}
+	for i := range parcels {
+		parcels[i].Giver, parcels[i].Older = from, older
+	}
+	t.order.follow(r.After)
 	gone, err := t.config.Store.Adopt(ctx, parcels)
 	if err != nil {
 		return commitReply{Outcome: refused, Reason: err.Error()}
 	}
+	t.order.adopted(r.Givers)
 	return commitReply{Outcome: taken, Gone: gone}
 }
 

@@ -1,11 +1,24 @@
 package delivery
 
+import (
+	"maps"
+	"sync/atomic"
+)
+
 // Hold is like [Hub.Pause] for the receivers with these serials, whether they are open or not. It replaces the previous
 // set. The caller must not change the map afterwards.
-func (h *Hub) Hold(serials map[uint64]bool) {
-	old := h.held.Swap(&serials)
+func (h *Hub) Hold(serials map[uint64]bool) { h.replaceHolds(&h.held, serials) }
+
+// Withhold is [Hub.Hold] with a separate set, for receivers that have lost their permission.
+func (h *Hub) Withhold(serials map[uint64]bool) { h.replaceHolds(&h.withheld, serials) }
+
+func (h *Hub) replaceHolds(set *atomic.Pointer[map[uint64]bool], serials map[uint64]bool) {
+	old := set.Swap(&serials)
+	if old == nil || maps.Equal(*old, serials) {
+		return
+	}
 	for _, r := range h.receivers() {
-		if old != nil && (*old)[r.serial] && !serials[r.serial] {
+		if (*old)[r.serial] {
 			r.wakeIfQueued()
 		}
 	}
@@ -13,8 +26,8 @@ func (h *Hub) Hold(serials map[uint64]bool) {
 
 // holds reports whether a receiver is paused or held.
 func (h *Hub) holds(serial uint64) bool {
-	held := h.held.Load()
-	return h.paused.Load() > 0 || held != nil && (*held)[serial]
+	in := func(set *map[uint64]bool) bool { return set != nil && len(*set) > 0 && (*set)[serial] }
+	return h.paused.Load() > 0 || in(h.held.Load()) || in(h.withheld.Load())
 }
 
 // Progress returns the counts of all backlogs by serial, including saved ones that are not resumed.

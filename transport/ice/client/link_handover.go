@@ -1,0 +1,176 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"crypto/sha256"
+	"slices"
+	"strconv"
+
+	"floe/transport/delivery"
+	"floe/transport/ice/proto"
+)
+
+// An event that is handed over must reach the same node of the other cluster as those before and after it, so it
+// carries its path in a note. An unanswered request must also stay one unit, wherever its backlog is split. The note of
+// its first event therefore has all its events, and the others are only counted.
+
+// linkPath is the way of a handed-over event. The zero value is that of this node's own events.
+type linkPath struct {
+	inherited bool
+	node      string  // the node that accepted the event
+	home      address // that node's home, if it had one
+	// origin and seq identify the unanswered request that had the event, if any.
+	origin string
+	seq    uint64
+}
+
+// note encodes the path. Events may be appended to it.
+func (p linkPath) note() []byte {
+	b := proto.AppendInt32(proto.AppendString(nil, p.node), int32(p.home.kind))
+	b = proto.AppendInt32(proto.AppendString(b, p.home.host), p.home.port)
+	b = proto.AppendString(proto.AppendString(b, p.home.resource), p.origin)
+	return proto.AppendString(nil, proto.AppendInt64(b, int64(p.seq)))
+}
+
+// encodedPath returns the path in an event's note, or nil.
+func encodedPath(ev *delivery.Event) []byte {
+	_, note := ev.Split()
+	if note == nil {
+		return nil
+	}
+	d := proto.NewDecoder(note, proto.Encoding11)
+	return d.Bytes()
+}
+
+func parsePath(b []byte) linkPath {
+	if b == nil {
+		return linkPath{}
+	}
+	d := proto.NewDecoder(b, proto.Encoding11)
+	text := func() string { return string(d.Bytes()) }
+	p := linkPath{true, text(), address{proto.EndpointType(d.Int32()), text(), d.Int32(), text()}, text(), uint64(d.Int64())}
+	if d.Finish() != nil {
+		return linkPath{}
+	}
+	return p
+}
+
+// appendEvents appends what has to be sent for an event on this path.
+func (p *linkPath) appendEvents(dst []proto.Event, ev *delivery.Event) []proto.Event {
+	if p.origin == "" {
+		return append(dst, ev.Parts())
+	}
+	_, note := ev.Split()
+	d := proto.NewDecoder(note, proto.Encoding11)
+	for d.Bytes(); d.Left() > 0 && d.Err() == nil; {
+		if e := d.Event(); d.Err() == nil {
+			dst = append(dst, e)
+		}
+	}
+	return dst
+}
+
+func (c *Client) ownPath(cluster string) linkPath {
+	return linkPath{node: c.config.Origin, home: c.homes.get(cluster)}
+}
+
+// HandoverNote returns the note for this node's events to another cluster. Package delivery adds it in a hand-over.
+func (c *Client) HandoverNote(cluster string) []byte { return c.ownPath(cluster).note() }
+
+// Cluster returns the id of the floe cluster that the link leads to, or "". It takes no lock.
+func (s *link) Cluster() string {
+	if to := s.client.federation.Target(s.from, s.serial); to != nil {
+		return to.Cluster
+	}
+	return s.firstCluster
+}
+
+func (s *link) newOrigin() string {
+	return s.client.config.Origin + "/" + strconv.FormatUint(s.serial, 10) + "/" + rand.Text()
+}
+
+// Recall returns the events of an unanswered request to the queue, in a form in which any node can repeat it. A reply
+// that still arrives then applies to no event.
+func (s *link) Recall() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.recall()
+}
+
+func (s *link) recall() {
+	pending := s.id != 0 && s.origin != "" && !s.receiver.Durable()
+	if len(s.inFlight) > 0 && (s.resend || pending) {
+		if s.path.origin == "" {
+			s.noteRequest()
+		}
+		s.receiver.Return(s.inFlight)
+		s.inFlight, s.resend, s.preferred = nil, false, ""
+	}
+	s.setPath(linkPath{})
+}
+
+// noteRequest replaces the events in flight with copies that describe their request.
+func (s *link) noteRequest() {
+	note := linkPath{node: s.sendingNode(), home: s.home(), origin: s.origin, seq: s.seq}.note()
+	first := slices.Clone(note)
+	for i, ev := range s.inFlight {
+		first, s.inFlight[i] = proto.AppendEvent(first, new(ev.Parts())), ev.WithNote(note)
+	}
+	s.inFlight[0] = s.inFlight[0].WithNote(first)
+	s.origin = s.newOrigin() // after many later requests, the receiver would take this one for a duplicate
+}
+
+// keepOnePath adopts the path of the first event that was taken, and returns those from the next path on to the queue.
+func (s *link) keepOnePath() {
+	path := encodedPath(s.inFlight[0])
+	s.setPath(parsePath(path))
+	if i := slices.IndexFunc(s.inFlight, func(ev *delivery.Event) bool { return !bytes.Equal(encodedPath(ev), path) }); i > 0 {
+		s.returnFrom(i)
+	}
+}
+
+func (s *link) returnFrom(i int) {
+	s.receiver.Return(s.inFlight[i:])
+	s.inFlight = slices.Delete(s.inFlight, i, len(s.inFlight))
+}
+
+func (s *link) setPath(p linkPath) {
+	if p.node != s.path.node || p.home != s.path.home {
+		s.pathHome = p.home
+	}
+	s.path = p
+}
+
+// sendingNode returns the node that accepted the next events. The caller holds mu.
+func (s *link) sendingNode() string { return cmp.Or(s.path.node, s.client.config.Origin) }
+
+// home returns the node that must receive the next events, or the zero address. The caller holds mu.
+func (s *link) home() address {
+	if !s.path.inherited {
+		return s.client.homes.get(s.remote.Cluster)
+	}
+	home := s.pathHome
+	if home.kind == endpointPeer { // the cluster may have been replaced since the hand-over
+		home.resource = s.remote.Cluster
+	}
+	return home
+}
+
+// rank orders gateways by a hash with the sending node's id. That spreads the load, and a taker that has to choose a home
+// for another node's events picks the one that this node will.
+func (s *link) rank(gateways []address) {
+	selection := s.client.config.Selection
+	s.mu.Lock()
+	node := s.sendingNode()
+	s.mu.Unlock()
+	key := func(a address) []byte {
+		sum := sha256.Sum256([]byte(node + " " + a.hostPort()))
+		if selection.PreferSecure && a.secure() {
+			return append([]byte{0}, sum[:]...)
+		}
+		return append([]byte{1}, sum[:]...)
+	}
+	slices.SortFunc(gateways, func(a, b address) int { return bytes.Compare(key(a), key(b)) })
+}
