@@ -125,30 +125,6 @@ func (ri *raftInstance) settleRejoin(ctx context.Context) bool {
 	return !n.life.MayRejoin()
 }
 
-// commitDelay is how long saveCommitIndex waits before it writes. An append during that time stores the commit index
-// anyway, which saves the write. Either way, an index is on disk within twice this delay.
-const commitDelay = 400 * time.Millisecond
-
-// saveCommitIndex stores the applied index as the commit index, so that a node that restarts without a leader serves
-// the same state as before. Under a steady stream of changes the appends store the index, and it writes nothing.
-func (ri *raftInstance) saveCommitIndex(ctx context.Context) {
-	for {
-		changed := ri.n.Changed()
-		index := ri.n.View().Index
-		if !wake.After(ctx, commitDelay) {
-			return
-		}
-		// If a snapshot from the leader covers the index, the log may hold stale entries up to it, which must not be
-		// marked as committed.
-		if index > ri.disk.Snaps.Newest() {
-			_ = ri.disk.Store.SaveCommitIndex(index) // the store reports a failure through its health
-		}
-		if !wake.On(ctx, changed) {
-			return
-		}
-	}
-}
-
 // forgetFormerMembers closes Raft's connections to former members. While this node follows a leader, it also removes
 // non-members from the address book. Without a leader the node may have missed joins, so it keeps every address.
 func (ri *raftInstance) forgetFormerMembers(ctx context.Context) {

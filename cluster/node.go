@@ -51,6 +51,7 @@ type Node struct {
 	dir      *storage.Dir
 	state    *fsm.State
 	marks    replica.Marks
+	replayed bool // Open has applied the entries that the disk lists as committed
 	leaders  *raftnet.LeaderWatch
 	streams  *raftnet.Streams
 	rpc      *rpc.Endpoint
@@ -126,7 +127,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 		Started: started, Election: cfg.Timing.Election, PollTimeout: cfg.Timing.pollTimeout(), Log: n.log,
 	}
 	n.problems = health.NewProblems(n.log)
-	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), OnHalt: func(h *fsm.Halt) {
+	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), BeforePublish: n.saveCriticalChange, OnHalt: func(h *fsm.Halt) {
 		n.problems.Set("state", h.Error())
 		n.health.Suspect.Fire()
 	}})
@@ -144,6 +145,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 	if err := n.dir.Disk().Load(n.state, n.Identity().CommitIndex); err != nil {
 		return err
 	}
+	n.replayed = true
 	book.SetReplicated(peerAddresses(n.View()))
 	n.marks.SetCurrent(n.View())
 	n.peers = &discovery.Service{

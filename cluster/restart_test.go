@@ -8,6 +8,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/fsm"
 )
 
 // A restarted node may lack the last changes. AwaitCurrent waits until it has caught up, or gives up if there is no
@@ -70,6 +71,43 @@ func TestNodeThatRestartsAloneKeepsWhatItApplied(t *testing.T) {
 				n.Start()
 				if n.View().Graph.Topic("last") == nil {
 					t.Error("the topic is gone after the restart")
+				}
+			})
+		})
+	}
+}
+
+// The leader and a follower lose power the moment a change is acknowledged, and each restarts without the others.
+func TestCriticalChangeSurvivesAnImmediatePowerCut(t *testing.T) {
+	durable := fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}
+	token := fsm.SetToken{Token: fsm.Token{Name: "t", Role: fsm.RoleRead, Hash: fsm.HashToken("secret")}}
+	for name, ops := range map[string][]fsm.Op{
+		"policy":                  {durable},
+		"link of a durable topic": {durable, create("a"), create("b"), fsm.Link{From: "a", To: "b"}},
+		"access default":          {fsm.SetAccessDefault{Deny: true}},
+		"revoked token":           {token, fsm.DropToken{Name: "t"}},
+		"standby":                 {fsm.SetStandby{On: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				disks := map[string]*clustertest.Disk{}
+				c := clustertest.New(t, 3, func(cfg *cluster.Config) {
+					disk := &clustertest.Disk{Delay: func() time.Duration { return time.Millisecond }, Lands: func() bool { return false }}
+					disks[cfg.ID], cfg.Backend = disk, disk.Open
+				})
+				nodes := []*clustertest.Node{c.Leader(), c.Follower()}
+				var last fsm.Result
+				for _, op := range ops {
+					last = mustPropose(t, nodes[0], op)
+				}
+				for _, n := range nodes {
+					c.Network.Isolate(n.Name, c.Names()...)
+					n.PowerOff(disks[n.Name])
+				}
+				for _, n := range nodes {
+					if n.Start(); n.View().Index < last.Index {
+						t.Errorf("%s restarted at index %d, before the change at %d", n.Name, n.View().Index, last.Index)
+					}
 				}
 			})
 		})

@@ -34,6 +34,9 @@ type Config struct {
 	Log hclog.Logger
 	// OnHalt is called once, from Raft's goroutine, when the state halts.
 	OnHalt func(*Halt)
+	// BeforePublish is called from Raft's goroutine with the view that a batch of entries leads to, before any reader
+	// can see it.
+	BeforePublish func(next *View)
 }
 
 // State is the replicated state machine. It implements raft.BatchingFSM and raft.ConfigurationStore. Raft calls Apply,
@@ -136,6 +139,9 @@ func (s *State) ApplyBatch(logs []*raft.Log) []any {
 		responses[i] = s.applyEntry(d, l)
 	}
 	v := d.View
+	if s.config.BeforePublish != nil {
+		s.config.BeforePublish(&v)
+	}
 	s.publish(&v)
 	return responses
 }
