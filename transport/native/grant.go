@@ -15,8 +15,11 @@ type guard struct {
 	signer  *signer
 }
 
-// receives reports whether the client may receive messages on a subject.
+// receives reports whether the grant lets the client receive messages on a subject.
 func (g *guard) receives(name []byte) bool {
+	if g.permissions != nil && isInbox(name) {
+		return g.listsInbox(name)
+	}
 	return g.permissions.AllowsSubject(access.Subscribe, name)
 }
 

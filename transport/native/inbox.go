@@ -63,6 +63,19 @@ func privatePrefixOf(principal string) []byte {
 	return fmt.Appendf(nil, "%s%x.", privatePrefix, sum[:tagBytes])
 }
 
+// listsInbox reports whether the grant opens an inbox subject to the client. No pattern opens a private one. A principal
+// that cannot publish makes no requests, so its > stands for all events, and only a pattern that names inboxes counts.
+func (g *guard) listsInbox(name []byte) bool {
+	if tag, _ := cutTag(name, privatePrefix); tag != nil {
+		return false
+	}
+	grant := g.permissions.Grant()
+	return slices.ContainsFunc(grant.Subscribe, func(pattern string) bool {
+		counts := len(grant.Publish) > 0 || strings.HasPrefix(pattern, inboxPrefix)
+		return counts && subject.Matches(pattern, name)
+	})
+}
+
 // needsPrivateRoute reports whether [Client.ReplySubject] can make a subject private that the pattern matches.
 func (g *guard) needsPrivateRoute(pattern string) bool {
 	switch first, _, _ := strings.Cut(pattern, "."); {
@@ -146,7 +159,13 @@ func (n *Native) namesTopic(name []byte) bool {
 	return ok && n.config.Group.View().Graph.ID(topic) != 0
 }
 
-// UnclaimedReplies returns the number of messages to inboxes that no subscription received.
+// awaitsReplies reports whether s is within one inbox or under a custom inbox prefix, unlike an observer of everything.
+func (s *subscription) awaitsReplies() bool {
+	name := []byte(s.Pattern)
+	return inboxOf(s.Pattern) != "" || isAnyInbox(name) && !isInbox(name)
+}
+
+// UnclaimedReplies returns the number of messages to inboxes that no subscription to their inbox received.
 func (n *Native) UnclaimedReplies() uint64 { return n.unclaimed.Load() }
 
 // signer holds the HMACs with which a node signs reply subjects. Their key lasts as long as the process.

@@ -91,8 +91,10 @@ func (r *router) commit() {
 	}
 	earlier := r.reached
 	r.reached = false
+	matched, reply := r.match(), isAnyInbox(r.subject)
+	onlyObserved := reply && matched && !slices.ContainsFunc(r.matches, (*subscription).awaitsReplies)
 	switch {
-	case !r.match():
+	case !matched:
 	case len(r.msgs) == 1 || !r.overlap():
 		r.offer(r.msgs)
 	default:
@@ -101,7 +103,11 @@ func (r *router) commit() {
 			r.offer(r.msgs[i : i+1])
 		}
 	}
-	if !r.reached && isAnyInbox(r.subject) {
+	unclaimed := reply && !r.reached
+	if onlyObserved {
+		unclaimed = r.hops == 0 // only the publisher's node knows that no other node has the requester
+	}
+	if unclaimed {
 		r.native.unclaimed.Add(uint64(len(r.msgs)))
 	}
 	r.reached = r.reached || earlier

@@ -13,7 +13,7 @@ func TestRequestsWorkWithoutOpeningInboxes(t *testing.T) {
 	s := startSite(t)
 	asker := s.nats(s.addToken("asker", "--publish", "svc"))
 	service := s.nats(s.addToken("service", "--subscribe", "svc", "--role", "publish"))
-	spying := s.addToken("spy", "--subscribe", "svc", "--publish", "own")
+	spying := s.addToken("spy", "--subscribe", ">", "--subscribe", "_INBOX.>", "--publish", "own")
 	spy, accomplice := s.nats(spying), s.nats(spying)
 	requests, everything, inboxes := service.subscribe("svc", ""), spy.subscribe(">", ""), spy.subscribe("_INBOX.>", "")
 	inbox := strings.TrimRight(asker.NewRespInbox(), "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz")
@@ -26,7 +26,7 @@ func TestRequestsWorkWithoutOpeningInboxes(t *testing.T) {
 
 	// The spy has seen the request. Neither of its connections can claim the reply by asking for it too.
 	s.nats(s.root).subscribe("own", "") // otherwise they get "no responders"
-	stolen := accomplice.subscribe(inbox+"*", "")
+	stolen, exact := accomplice.subscribe(inbox+"*", ""), accomplice.subscribe(request.Reply, "")
 	for _, c := range []natsClient{spy, accomplice} {
 		check(t, c.PublishRequest("own", request.Reply[strings.Index(request.Reply, inbox):], nil))
 		check(t, c.PublishRequest("own", request.Reply, nil))
@@ -35,8 +35,8 @@ func TestRequestsWorkWithoutOpeningInboxes(t *testing.T) {
 	}
 	check(t, request.Respond(nil))
 	check(t, <-answered)
-	wantText(t, "the spy's messages",
-		fmt.Sprint(spy.received(everything), spy.received(inboxes), accomplice.received(stolen)), "[svc] [] []")
+	wantText(t, "the spy's messages", fmt.Sprint(spy.received(everything), spy.received(inboxes), accomplice.received(stolen),
+		accomplice.received(exact)), "[svc own own] [] [] []")
 
 	service.publish(request.Reply + "x")
 	wantPart(t, "answering no request", fmt.Sprint(service.LastError()), "Permissions Violation for Publish to")

@@ -48,6 +48,6 @@ func (d *denials) of(protocol string) func(peer string, denial error) {
 func unclaimedReplies(count func() uint64) prometheus.Collector {
 	return prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "floe_nats_replies_unclaimed_total",
-		Help: "Messages to an inbox that no subscription received, as when the requester has left or lost its permission.",
+		Help: "Messages to an inbox that no subscription to that inbox received, as when the requester has left or lost its permission.",
 	}, func() float64 { return float64(count()) })
 }
