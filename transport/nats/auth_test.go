@@ -1,0 +1,119 @@
+package nats
+
+import (
+	"fmt"
+	"io"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/virtual"
+	"floe/topics/access"
+)
+
+// unnotified is a replica whose changes wake no goroutine.
+type unnotified struct{ *node }
+
+func (unnotified) Changed() <-chan struct{} { return nil }
+
+func TestGrantAppliesToTheOperationsThatFollowIt(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var reported atomic.Int32
+		n := startWith(t, fsm.Version6, Config{Denied: func(string, error) { reported.Add(1) }})
+		n.server.authorizer.Group = unnotified{n}
+		c := n.connect("")
+		c.talk("SUB a 1|PUB a 0||PING|", "MSG a 1 0||PONG|")
+		virtual.Wait()
+		n.do(fsm.SetGrant{Grant: access.Grant{Who: "127.0.0.0/8", Publish: []string{"b"}, Subscribe: []string{"a", "b"}}})
+		const denied = "-ERR 'Permissions Violation for "
+		c.talk("SUB b 2|PUB a 0||PUB b c 0||SUB c 3|PING|", denied+`Publish to "a"'|`+denied+`Publish with Reply of "c"'|`+denied+`Subscription to "c"'|PONG|`)
+		if reported.Load() != 3 {
+			t.Errorf("%d denials were reported, want 3", reported.Load())
+		}
+	})
+}
+
+func TestSignedReplySubjectWorksAfterTheGrantWasWidened(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version6, 0)
+		asker, service := n.as("asker", ">", ">"), n.as("service", "", "svc")
+		service.talk("SUB svc 1|PING|", "PONG|")
+		asker.talk("SUB done 1|PUB svc done 0||", "")
+		reply, _, _ := service.message()
+		n.as("service", ">", "svc").talk("PUB "+reply+" 0||", "")
+		asker.talk("", "MSG done 1 0||")
+	})
+}
+
+func TestRevokedClientGetsNoBacklog(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version6, 0)
+		from, to := n.as("from", "a", ""), n.as("to", "", "a")
+		to.talk("SUB a 1|PING|", "PONG|")
+		const events, size = 128, 1 << 16
+		from.talk(strings.Repeat(fmt.Sprintf("PUB a %d|%s|", size, strings.Repeat("x", size)), events)+"PING|", "PONG|")
+		n.do(fsm.DropToken{Name: "to"})
+		virtual.Wait()
+		if got, _ := io.Copy(io.Discard, to.r); got >= events*size {
+			t.Errorf("received all %d bytes", got)
+		}
+	})
+}
+
+func TestRequestsUnderAGrantLeaveNothingOnTheHeap(t *testing.T) {
+	needs.Soak(t, "long")
+	const connections, batches = 60, 65
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version6, 0)
+		service := n.as("service", "", "svc")
+		service.talk("SUB svc 1|PING|", "PONG|")
+		heap := func() int64 {
+			var m runtime.MemStats
+			virtual.Wait()
+			runtime.GC()
+			runtime.GC() // empties the pools
+			runtime.ReadMemStats(&m)
+			return int64(m.HeapAlloc)
+		}
+		exchange := func(c *client, inbox string) {
+			var requests, answers strings.Builder
+			for i := range 1000 {
+				fmt.Fprintf(&requests, "PUB svc %s.%d 0||", inbox, i)
+			}
+			c.talk(requests.String(), "")
+			for range 1000 {
+				reply, _, _ := service.message()
+				answers.WriteString("PUB " + reply + " 0||")
+			}
+			service.talk(answers.String(), "")
+			for range 1000 {
+				c.message()
+			}
+		}
+		var askers []*client
+		for i := range connections {
+			c := n.as(fmt.Sprint("asker", i%2), "svc", []string{"", "_INBOX.>"}[i%2])
+			c.talk(fmt.Sprintf("SUB _INBOX.%d.> 1|", i), "")
+			exchange(c, fmt.Sprintf("_INBOX.%d.first", i))
+			askers = append(askers, c)
+		}
+		time.Sleep(5 * time.Second)
+		before := heap()
+		for i, c := range askers {
+			for batch := range batches {
+				exchange(c, fmt.Sprintf("_INBOX.%d.%d", i, batch))
+			}
+		}
+		time.Sleep(5 * time.Second)
+		after, requests := heap(), int64(connections*batches*1000)
+		t.Logf("heap: %d bytes before and %d after %d requests", before, after, requests)
+		if after-before > requests {
+			t.Error("the heap grows with the requests")
+		}
+	})
+}
