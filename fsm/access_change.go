@@ -23,16 +23,18 @@ type ChangeAccess struct {
 func (ChangeAccess) Kind() Kind { return KindChangeAccess }
 
 func (o ChangeAccess) apply(d *draft) (Result, error) {
-	replaced := map[string]bool{}
-	for _, who := range o.principals() {
-		replaced[who] = true
+	for _, who := range o.principals() { // first, so that only the final number of grants is limited
+		d.Grants = d.Grants.Without(who)
 	}
-	kept := slices.DeleteFunc(d.Grants.Grants(), func(g access.Grant) bool { return replaced[g.Who] })
-	grants, err := newTable(append(kept, o.Set...), new(d.Grants.Policy()))
-	if err != nil {
-		return Result{}, refusef(ErrGrant, "%v", err)
+	for _, g := range o.Set {
+		if d.Grants.Of(g.Who) != nil {
+			return Result{}, refusef(ErrGrant, "%s has two grants", g.Who)
+		}
+		var err error
+		if d.Grants, err = d.Grants.With(g); err != nil {
+			return Result{}, refusef(ErrGrant, "%v", err)
+		}
 	}
-	d.Grants = grants
 	switch o.Default {
 	case "":
 		return Result{Count: d.removeUnpermitted()}, d.checkAdministrator(o.By)

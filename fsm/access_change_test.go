@@ -25,13 +25,14 @@ func TestChangeAccessJudgesSubscriptionsByTheFinalGrants(t *testing.T) {
 	wantEqual(t, "history", n.last().Name, "access default deny, grant 10.0.0.0/8, grant 10.0.0.1/32 subscribe A, grant token:later, revoke cert:old")
 	n.must(t, before.Inverse(batch, n.View())...)
 	wantEqual(t, "digest after the inverse", n.View().Digest(), before.Digest())
-	for _, invalid := range []fsm.ChangeAccess{{Default: "maybe"}, {Set: []access.Grant{{Who: "?"}}}} {
+	for _, invalid := range []fsm.ChangeAccess{{Default: "maybe"}, {Set: []access.Grant{{Who: "?"}}},
+		{Set: []access.Grant{{Who: "cert:twice"}, {Who: "cert:twice"}}}} {
 		wantEqual(t, "refused", errors.Is(n.op(invalid).Err(), fsm.ErrGrant), true)
 	}
 }
 
 func TestBatchesAreRecordedAsBeforeBelowVersion6(t *testing.T) {
-	for version, want := range map[uint32][3]int{fsm.Version5: {16, 17, 0}, fsm.Version6: {16, 0, 1}} {
+	for version, want := range map[uint32][3]int{fsm.Version5: {16, 17, 0}, fsm.Version6: {16, 17, 1}} {
 		n := nodeAt(version)
 		parts := func(count int) int {
 			return len(n.op(fsm.Batch{Ops: slices.Repeat([]fsm.Op{fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "e"}}}, count)}).Parts)

@@ -164,13 +164,3 @@ func (v *View) hasCredentials() bool {
 	}
 	return false
 }
-
-func hashPolicy(p access.Policy) (sum topics.Digest) {
-	if p.Deny {
-		sum = topics.Hash("deny", func(*topics.RecordWriter) {})
-	}
-	for _, r := range p.Revoked {
-		sum = sum.Add(topics.Hash("revoked", func(w *topics.RecordWriter) { w.Text(r.ID) }))
-	}
-	return sum
-}

@@ -140,20 +140,45 @@ func count(yes bool) int {
 }
 
 func (o Batch) apply(d *draft) (Result, error) {
-	all := Result{Parts: slices.Grow([]Result(nil), len(o.Ops))}
-	for i, op := range o.Ops {
-		part, err := Result{}, error(errNotInBatch)
-		if !op.Kind().spec().alone {
+	parts := slices.Grow([]Result(nil), len(o.Ops))
+	var err error
+	more := func() bool { return err == nil && len(parts) < len(o.Ops) }
+	applyNext := func() {
+		var part Result
+		if op := o.Ops[len(parts)]; op.Kind().spec().alone {
+			err = errNotInBatch
+		} else {
 			part, err = op.apply(d)
 		}
-		if err != nil {
-			r := *refusal(err)
-			r.Part = i + 1
-			return Result{}, &r
-		}
-		all.Parts = append(all.Parts, part)
+		parts = append(parts, part)
 	}
-	return all, nil
+	for more() {
+		d.Graph = d.Graph.Edit(func(g *topics.Graph) *topics.Graph {
+			for d.Graph = g; more() && changesGraphOnce(o.Ops[len(parts)]); {
+				applyNext()
+			}
+			return d.Graph
+		})
+		if more() {
+			applyNext()
+		}
+	}
+	if err != nil {
+		r := *refusal(err)
+		r.Part = len(parts)
+		return Result{}, &r
+	}
+	return Result{Parts: parts}, nil
+}
+
+// changesGraphOnce reports whether op can run within [topics.Graph.Edit]. Other ops may change the graph while they
+// iterate over it.
+func changesGraphOnce(op Op) bool {
+	switch op.(type) {
+	case CreateTopic, DestroyTopic, Link, Unlink, Subscribe, Unsubscribe:
+		return true
+	}
+	return false
 }
 
 // Staging or committing a load has effects outside the draft, so it cannot be rolled back with the rest of a batch.

@@ -5,12 +5,11 @@ import (
 	"sync"
 
 	"floe/topics"
-	"floe/topics/access"
 )
 
 // Digest returns a digest of the topics, links, subscriptions, routes, MEIDs, tombstones, apps, grants, policies and
 // distribution settings. The RIC inventory contributes only through the routes derived from it. The cost is linear in
-// the number of apps, grants and withdrawn endpoints.
+// the number of apps, policies and withdrawn endpoints.
 func (v *View) Digest() topics.Digest { return new(Digester).Digest(v) }
 
 func (v *View) digestWithoutApps() topics.Digest {
@@ -18,25 +17,10 @@ func (v *View) digestWithoutApps() topics.Digest {
 	for _, address := range v.Listeners {
 		d = d.Add(topics.Hash("listener", func(w *topics.RecordWriter) { w.Text(address) }))
 	}
-	for _, g := range v.Grants.Grants() {
-		d = d.Add(hashGrant(&g))
-	}
 	for _, p := range v.Policies {
 		d = d.Add(topics.Hash("policy", func(w *topics.RecordWriter) { w.Text(p.String()) }))
 	}
-	return d.Add(hashPolicy(v.Grants.Policy())).Add(v.Distribution.digest())
-}
-
-func hashGrant(g *access.Grant) topics.Digest {
-	return topics.Hash("grant", func(w *topics.RecordWriter) {
-		w.Text(g.Who)
-		for _, patterns := range [][]string{g.Publish, g.Subscribe, g.Manage} {
-			w.Uint(uint64(len(patterns)))
-			for _, p := range patterns {
-				w.Text(p)
-			}
-		}
-	})
+	return d.Add(v.Grants.Digest()).Add(v.Distribution.digest())
 }
 
 func hashApp(a *App) topics.Digest {

@@ -44,7 +44,7 @@ func TestStageRestoreIsRefusedBeyondMaxBackup(t *testing.T) {
 func TestRequestLogForgetsExactlyTheOldest(t *testing.T) {
 	l, id := newRequestLog(), func(index int) RequestID { return RequestID{byte(index), byte(index >> 8)} }
 	for index := 1; index <= maxRequests+2; index++ {
-		l.remember(id(index), Result{Index: uint64(index)})
+		l.remember(id(index), keep(Result{Index: uint64(index)}, Version6))
 	}
 	for name, test := range map[string]struct {
 		c     Command

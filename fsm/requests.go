@@ -4,27 +4,43 @@ package fsm
 // package cluster can shrink it.
 var maxRequests = 8192
 
-// maxResultParts is the size of the largest batch whose result has parts. Remembering those of each large script would
-// add up to gigabytes, in memory and in snapshots.
-const maxResultParts = 16
+// maxPackedBytes limits the packed results of batches in a requestLog, to those of about two million ops. Replicas must
+// agree on it.
+const maxPackedBytes = 4 << 20
 
 // requestLog keeps the results of the latest requests, so that a repeated request takes effect only once. It evicts by
-// count rather than by time, so that all nodes evict the same requests.
+// count and size rather than by time, so that all nodes evict the same requests.
 type requestLog struct {
-	results map[RequestID]Result
-	order   []RequestID // ring buffer of ids, in order of arrival
-	next    int         // position in order of the next id to evict
+	results map[RequestID]keptResult
+	order   []RequestID // oldest first
+	packed  int         // total size of the packed parts
 	floor   uint64      // highest Raft index of any evicted request
+}
+
+// keptResult is a remembered result. From [Version6] on, its parts are in packed; see packParts.
+type keptResult struct {
+	Result
+	packed []byte
+}
+
+// keep returns the form in which a result is remembered at a cluster version.
+func keep(r Result, version uint32) keptResult {
+	kept := keptResult{Result: r}
+	if version >= Version6 {
+		kept.Parts, kept.packed = nil, packParts(r.Parts)
+	}
+	return kept
 }
 
 // savedRequest is a request id and its result, as stored in a snapshot.
 type savedRequest struct {
 	Request []byte `codec:"q"`
 	Result  Result `codec:"r"`
+	Packed  []byte `codec:"p,omitempty"`
 }
 
 func newRequestLog() *requestLog {
-	return &requestLog{results: make(map[RequestID]Result)}
+	return &requestLog{results: make(map[RequestID]keptResult)}
 }
 
 // lookup returns the original result of a repeated command, or the refusal of one that is too old or whose predecessor
@@ -35,7 +51,10 @@ func (l *requestLog) lookup(c Command, version uint32, index uint64) (result Res
 		return Result{}, false
 	}
 	if r, found := l.results[c.Request]; found {
-		return r, true
+		if len(r.packed) > 0 {
+			r.Parts = unpackParts(r.packed)
+		}
+		return r.Result, true
 	}
 	if c.Base < l.floor { // another copy may have been applied and evicted
 		switch {
@@ -51,28 +70,24 @@ func (l *requestLog) lookup(c Command, version uint32, index uint64) (result Res
 	return Result{}, false
 }
 
-func (l *requestLog) remember(id RequestID, r Result) {
+func (l *requestLog) remember(id RequestID, r keptResult) {
 	if id == (RequestID{}) {
 		return
 	}
-	l.results[id] = r
-	if len(l.order) < maxRequests {
-		l.order = append(l.order, id)
-		return
+	l.results[id], l.order, l.packed = r, append(l.order, id), l.packed+len(r.packed)
+	for len(l.order) > maxRequests || l.packed > maxPackedBytes && len(l.order) > 1 {
+		old := l.results[l.order[0]]
+		delete(l.results, l.order[0])
+		l.order, l.packed, l.floor = l.order[1:], l.packed-len(old.packed), max(l.floor, old.Index)
 	}
-	old := l.order[l.next]
-	l.floor = max(l.floor, l.results[old].Index)
-	delete(l.results, old)
-	l.order[l.next] = id
-	l.next = (l.next + 1) % len(l.order)
 }
 
 // list returns the remembered requests, oldest first.
 func (l *requestLog) list() []savedRequest {
 	out := make([]savedRequest, 0, len(l.order))
-	for i := range l.order {
-		id := l.order[(l.next+i)%len(l.order)]
-		out = append(out, savedRequest{Request: id[:], Result: l.results[id]})
+	for _, id := range l.order {
+		r := l.results[id]
+		out = append(out, savedRequest{Request: id[:], Result: r.Result, Packed: r.packed})
 	}
 	return out
 }

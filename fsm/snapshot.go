@@ -241,7 +241,7 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	if err := dec.Decode(&head); err != nil {
 		return nil, nil, fmt.Errorf("%w: header: %v", ErrSnapshot, err)
 	}
-	var all []topics.Topic
+	all := make([]topics.Topic, 0, min(max(head.Topics, 0), topics.MaxTopics))
 	for range head.Topics {
 		var t topics.Topic
 		if err := dec.Decode(&t); err != nil {
@@ -262,7 +262,7 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 		}
 		var id RequestID
 		copy(id[:], p.Request)
-		requests.remember(id, p.Result)
+		requests.remember(id, keptResult{p.Result, p.Packed})
 	}
 	var apps []App
 	for range head.Apps {

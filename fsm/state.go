@@ -179,9 +179,6 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 		return Result{}, err
 	}
 	result.Index = index
-	if len(result.Parts) > maxResultParts && d.Version >= Version6 {
-		result.Parts = nil
-	}
 	if result.Refused == nil {
 		next.UserChanges = d.UserChanges
 		if changesUserData(c.Op) {
@@ -189,7 +186,7 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 		}
 		d.View = next.withHistory(&d.View, c, index, work.touched)
 	}
-	s.requests.remember(c.Request, result)
+	s.requests.remember(c.Request, keep(result, d.Version))
 	return result, nil
 }
 

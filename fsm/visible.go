@@ -40,7 +40,8 @@ func (v *View) VisibleLinks(p *access.Permissions, t *topics.Topic) []topics.Lin
 // SeesTarget reports whether a client with the permissions p may see the target of a link in v.
 func (v *View) SeesTarget(p *access.Permissions, l topics.Link) bool {
 	if l.Remote == nil {
-		return p.Allows(access.See, v.Graph.ByID(l.To).Name)
+		name, _ := v.Graph.Name(l.To)
+		return p.Allows(access.See, name)
 	}
 	if name := v.remoteName(l.Remote); name != anyTarget {
 		return p.AllowsRemote(access.See, name)

@@ -13,6 +13,7 @@ func (g *Graph) Create(name string) (*Graph, ID, error) {
 	}
 	t := &Topic{ID: ID(g.serial + 1), Name: name}
 	next := new(*g)
+	next.byName = g.byName.with(g.editor, name, t.ID)
 	next.put(parts{id: t.ID, name: name})
 	next.serial++
 	next.digest = next.digest.add(hashTopic(t))
@@ -21,10 +22,14 @@ func (g *Graph) Create(name string) (*Graph, ID, error) {
 
 // Destroy removes a topic, its subscriptions and its links in both directions. Error: ErrNoTopic.
 func (g *Graph) Destroy(name string) (*Graph, error) {
-	r := g.byName.get(name)
+	r := g.named(name)
 	if r == nil {
 		return g, refuse(ErrNoTopic, name)
 	}
+	return g.Edit(func(draft *Graph) *Graph { return draft.without(r) }), nil
+}
+
+func (g *Graph) without(r *record) *Graph {
 	t, next := r.topic(), new(*g)
 	next.drop(r.parts())
 	next.digest = next.digest.sub(hashTopic(t))
@@ -41,5 +46,5 @@ func (g *Graph) Destroy(name string) (*Graph, error) {
 	for i := range t.Subscriptions {
 		next.digest = next.digest.sub(hashSubscription(t, &t.Subscriptions[i]))
 	}
-	return next, nil
+	return next
 }

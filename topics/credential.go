@@ -38,11 +38,11 @@ func (s *Subscription) RenewedBy(c Credential) bool {
 
 // WithCredentials returns a graph in which a subscription, which must exist, has other Credentials and ByAdmin.
 func (g *Graph) WithCredentials(topic string, id Identity, credentials []Credential, byAdmin bool) *Graph {
-	r := g.byName.get(topic)
+	r := g.named(topic)
 	p, old, next := r.parts(), r.findSubscription(id), new(*g)
 	s := *old
 	s.Credentials, s.ByAdmin = credentials, byAdmin
-	p.subscriptions = p.subscriptions.replace(old, &s)
+	p.subscriptions = p.subscriptions.replace(g.editor, old, &s)
 	next.put(p)
 	return next
 }

@@ -33,19 +33,19 @@ const (
 // the zero value is not usable.
 type Graph struct {
 	instance  string
-	byName    index[string, *record]
-	byID      index[ID, *record]
+	byName    index[string, ID]
+	byID      *idTree
 	receiving index[string, ID] // see WithReceivers
 	serial    uint64
 	digest    Digest
-	part      *part // nil unless Part returned the graph
+	part      *part   // nil unless Part returned the graph
+	editor    *editor // nil unless the graph is a draft; see Edit
 }
 
 // New returns an empty graph. instance is the category of its topics' Ice
 // identities ("IceStorm" unless the cluster was given another).
 func New(instance string) *Graph {
-	return &Graph{instance: instance, byName: newIndex[string, *record](), byID: newIndex[ID, *record](),
-		receiving: newIndex[string, ID]()}
+	return &Graph{instance: instance, byName: newIndex[string, ID](), receiving: newIndex[string, ID]()}
 }
 
 // Instance returns the category of the topics' Ice identities.
@@ -63,14 +63,16 @@ func (g *Graph) Len() int {
 func (g *Graph) Serial() uint64 { return g.serial }
 
 // Topic returns the topic with that name, or nil.
-func (g *Graph) Topic(name string) *Topic { return g.read(g.byName.get(name)) }
+func (g *Graph) Topic(name string) *Topic { return g.read(g.named(name)) }
+
+func (g *Graph) named(name string) *record { return g.byID.get(g.byName.get(name)) }
 
 // ByID returns the topic with that id, or nil.
 func (g *Graph) ByID(id ID) *Topic { return g.read(g.byID.get(id)) }
 
 // ID returns the id of the topic with that name, or 0.
 func (g *Graph) ID(name string) ID {
-	if r := g.byName.get(name); g.shows(r) {
+	if r := g.named(name); g.shows(r) {
 		return r.short.ID
 	}
 	return 0
@@ -131,24 +133,23 @@ func CheckName(name string) error {
 	return nil
 }
 
-// put adds or replaces a topic in a graph that is not shared yet.
+// put stores a topic, whose name must be in byName, in a graph that is not shared yet.
 func (g *Graph) put(p parts) {
-	r := new(p.record())
-	g.byName, g.byID = g.byName.with(p.name, r), g.byID.with(p.id, r)
+	g.byID = g.byID.with(g.editor, new(p.record()))
 	g.setReceiving(p, p.hasReceivers())
 }
 
 // drop removes a topic from a graph that is not shared yet.
 func (g *Graph) drop(p parts) {
-	g.byName, g.byID = g.byName.without(p.name), g.byID.without(p.id)
+	g.byName, g.byID = g.byName.without(g.editor, p.name), g.byID.without(g.editor, p.id)
 	g.setReceiving(p, false)
 }
 
 func (g *Graph) setReceiving(p parts, receiving bool) {
 	switch listed := g.receiving.get(p.name) != 0; {
 	case receiving && !listed:
-		g.receiving = g.receiving.with(p.name, p.id)
+		g.receiving = g.receiving.with(g.editor, p.name, p.id)
 	case listed && !receiving:
-		g.receiving = g.receiving.without(p.name)
+		g.receiving = g.receiving.without(g.editor, p.name)
 	}
 }

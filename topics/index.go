@@ -14,7 +14,10 @@ const indexDegree = 4
 //
 // It holds the tree by value, because the tree's Clone method writes to its receiver. Cloning a copy of the value
 // leaves the original, which other goroutines read, untouched.
-type index[K cmp.Ordered, V any] struct{ tree btree.BTreeG[indexed[K, V]] }
+type index[K cmp.Ordered, V any] struct {
+	tree  btree.BTreeG[indexed[K, V]]
+	owner *editor // the last to clone the tree
+}
 
 type indexed[K cmp.Ordered, V any] struct {
 	key   K
@@ -22,7 +25,7 @@ type indexed[K cmp.Ordered, V any] struct {
 }
 
 func newIndex[K cmp.Ordered, V any]() index[K, V] {
-	return index[K, V]{*btree.NewG(indexDegree, func(a, b indexed[K, V]) bool { return a.key < b.key })}
+	return index[K, V]{tree: *btree.NewG(indexDegree, func(a, b indexed[K, V]) bool { return a.key < b.key })}
 }
 
 func (x index[K, V]) get(key K) V {
@@ -37,16 +40,22 @@ func (x index[K, V]) from(key K) iter.Seq[V] {
 	}
 }
 
-func (x index[K, V]) with(key K, v V) index[K, V] {
-	x.tree = *x.tree.Clone()
+func (x index[K, V]) with(by *editor, key K, v V) index[K, V] {
+	x.own(by)
 	x.set(key, v)
 	return x
 }
 
-func (x index[K, V]) without(key K) index[K, V] {
-	x.tree = *x.tree.Clone()
+func (x index[K, V]) without(by *editor, key K) index[K, V] {
+	x.own(by)
 	x.tree.Delete(indexed[K, V]{key: key})
 	return x
+}
+
+func (x *index[K, V]) own(by *editor) {
+	if !by.owns(x.owner) {
+		x.tree, x.owner = *x.tree.Clone(), by
+	}
 }
 
 // set changes an index that is not shared yet, and reports whether it had the key.

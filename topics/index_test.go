@@ -28,10 +28,10 @@ func TestVersionsOfAnIndexAreIndependent(t *testing.T) {
 				v, id := version{versions[i].index, maps.Clone(versions[i].want)}, ID(random.IntN(300))
 				if random.IntN(2) == 0 {
 					v.want[id] = &Topic{ID: id}
-					v.index = v.with(id, v.want[id])
+					v.index = v.with(nil, id, v.want[id])
 				} else {
 					delete(v.want, id)
-					v.index = v.without(id)
+					v.index = v.without(nil, id)
 				}
 				versions = append(versions, v)
 			}

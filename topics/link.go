@@ -24,7 +24,7 @@ func (g *Graph) LinkRemote(from string, to Remote, cost int32, replace bool) (*G
 }
 
 func (g *Graph) link(from, name string, l Link, target Identity, replace bool) (*Graph, uint64, error) {
-	r := g.byName.get(from)
+	r := g.named(from)
 	if r == nil {
 		return g, 0, refuse(ErrNoTopic, from)
 	}
@@ -60,7 +60,7 @@ func (g *Graph) replaceLink(source *record, was, is *Link) {
 			p.remotes++
 		}
 	}
-	p.links = p.links.replace(was, is)
+	p.links = p.links.replace(g.editor, was, is)
 	g.put(p)
 	if oldTarget != newTarget {
 		id := new(p.id)
@@ -73,14 +73,14 @@ func (g *Graph) replaceLink(source *record, was, is *Link) {
 func (g *Graph) replaceSource(target ID, was, is *ID) {
 	if r := g.byID.get(target); r != nil {
 		p := r.parts()
-		p.from = p.from.replace(was, is)
+		p.from = p.from.replace(g.editor, was, is)
 		g.put(p)
 	}
 }
 
 // Unlink removes the link from a topic to the target with that identity. Errors: ErrNoTopic, ErrNoLink.
 func (g *Graph) Unlink(from string, target Identity) (*Graph, error) {
-	r := g.byName.get(from)
+	r := g.named(from)
 	if r == nil {
 		return g, refuse(ErrNoTopic, from)
 	}
@@ -95,7 +95,7 @@ func (g *Graph) Unlink(from string, target Identity) (*Graph, error) {
 
 // FindLink returns a topic's link to that identity, or nil. Do not modify it.
 func (g *Graph) FindLink(from string, target Identity) *Link {
-	if r := g.byName.get(from); g.shows(r) {
+	if r := g.named(from); g.shows(r) {
 		if l := g.findLink(r, target); l != nil && !g.hidesLink(*l) {
 			return l
 		}

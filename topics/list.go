@@ -53,7 +53,7 @@ type longList[E element] struct {
 	last   *edit
 }
 
-// listTrees holds its trees by value, for the same reason as index.
+// listTrees holds its trees by value, for the same reason as index. They are cloned together.
 type listTrees[E element] struct {
 	byPosition index[uint64, *E]
 	byKey      btree.BTreeG[*keyed]
@@ -139,9 +139,9 @@ func (l list[E]) find(key listKey) *E {
 }
 
 // replace returns the list without was and with is. Either may be nil; if neither is, they have the same position.
-func (l list[E]) replace(was, is *E) list[E] {
+func (l list[E]) replace(by *editor, was, is *E) list[E] {
 	if l.long != nil {
-		return list[E]{long: l.long.replace(was, is)}
+		return list[E]{long: l.long.replace(by, was, is)}
 	}
 	next := append(make([]E, 0, len(l.short)+1), l.short...)
 	if was != nil {
@@ -158,10 +158,12 @@ func (l list[E]) replace(was, is *E) list[E] {
 	return newList(slices.Clip(next))
 }
 
-func (l *longList[E]) replace(was, is *E) *longList[E] {
+func (l *longList[E]) replace(by *editor, was, is *E) *longList[E] {
 	t, position := l.trees(), (*cmp.Or(was, is)).position()
-	if was == nil || is == nil || (*was).key() != (*is).key() {
+	if !by.owns(t.byPosition.owner) {
 		t.byKey = *t.byKey.Clone()
+	}
+	if was == nil || is == nil || (*was).key() != (*is).key() {
 		if was != nil {
 			t.byKey.Delete(&keyed{listKey: (*was).key()})
 		}
@@ -170,9 +172,9 @@ func (l *longList[E]) replace(was, is *E) *longList[E] {
 		}
 	}
 	if is != nil {
-		t.byPosition = t.byPosition.with(position, is)
+		t.byPosition = t.byPosition.with(by, position, is)
 	} else {
-		t.byPosition = t.byPosition.without(position)
+		t.byPosition = t.byPosition.without(by, position)
 	}
 	length := t.byPosition.tree.Len()
 	last := &edit{position, l.last, l.last.count + 1}

@@ -25,12 +25,12 @@ func TestListMatchesASliceWhileItGrowsAndShrinks(t *testing.T) {
 		case (old != nil) != (i >= 0), old != nil && *old != model[i]:
 			t.Fatalf("step %d: found %v, want element %d", step, old, i)
 		case old != nil && shrinking:
-			l, model = l.replace(old, nil), slices.Delete(model, i, i+1)
+			l, model = l.replace(nil, old, nil), slices.Delete(model, i, i+1)
 		case old != nil:
 			link.Serial = old.Serial
-			l, model[i] = l.replace(old, &link), link
+			l, model[i] = l.replace(nil, old, &link), link
 		case !shrinking:
-			l, model = l.replace(nil, &link), append(model, link)
+			l, model = l.replace(nil, nil, &link), append(model, link)
 		}
 		if l.long != nil && l.long.last.count > l.len() {
 			t.Fatalf("step %d: the journal is longer than the list", step)

@@ -42,12 +42,14 @@ func (g *Graph) Part(f Filter) *Graph {
 
 // records yields the topics that the graph shows and whose names are not less than first.
 func (g *Graph) records(first string) iter.Seq[*record] {
-	if g.part == nil {
-		return g.byName.from(first)
+	prefixes := []string{""}
+	if g.part != nil {
+		prefixes = g.part.Prefixes
 	}
 	return func(yield func(*record) bool) {
-		for _, prefix := range g.part.Prefixes {
-			for r := range g.byName.from(max(first, prefix)) {
+		for _, prefix := range prefixes {
+			for id := range g.byName.from(max(first, prefix)) {
+				r := g.byID.get(id)
 				if !strings.HasPrefix(r.short.Name, prefix) {
 					break
 				}

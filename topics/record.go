@@ -71,7 +71,7 @@ func (r *record) topic() *Topic {
 // topic, and both are if it is unchanged. If the two have the same id, they lack From, and may lack links and
 // subscriptions that are the same in both. If g derives from old, the cost follows the number of changes.
 func (g *Graph) Difference(old *Graph, name string) (was, is *Topic) {
-	a, b := old.byName.get(name), g.byName.get(name)
+	a, b := old.named(name), g.named(name)
 	if a == b {
 		return nil, nil
 	}

@@ -8,7 +8,7 @@ import (
 // Restore builds a graph from the saved results of [Graph.All] and [Graph.Serial], and recomputes Topic.From. It
 // returns an error if the topics are inconsistent, for example if an id or name is duplicated or a link has no target.
 func Restore(instance string, serial uint64, all []Topic) (*Graph, error) {
-	g := New(instance)
+	g, by := New(instance), new(editor)
 	g.serial = serial
 	for i := range all {
 		r := &record{short: all[i]}
@@ -17,16 +17,18 @@ func Restore(instance string, serial uint64, all []Topic) (*Graph, error) {
 		if err := CheckName(t.Name); err != nil {
 			return nil, err
 		}
-		if g.byName.set(t.Name, r) || t.ID == 0 || g.byID.set(t.ID, r) {
+		if g.byName.set(t.Name, t.ID) || t.ID == 0 || g.byID.get(t.ID) != nil {
 			return nil, fmt.Errorf("topic %q with id %d is there twice", t.Name, t.ID)
 		}
+		g.byID = g.byID.with(by, r)
 	}
 	for i := range all {
 		if err := g.adopt(g.byID.get(all[i].ID)); err != nil {
 			return nil, err
 		}
 	}
-	for r := range g.byID.from(0) {
+	for i := range all {
+		r := g.byID.get(all[i].ID)
 		t, p := &r.short, r.parts()
 		slices.Sort(t.From)
 		p.links, p.from, p.subscriptions = newList(t.Links), newList(slices.Compact(t.From)), newList(t.Subscriptions)

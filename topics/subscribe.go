@@ -8,7 +8,7 @@ import (
 // Subscribe adds a subscription to a topic and returns its serial; s.Serial is ignored. Errors: ErrNoTopic,
 // ErrSubscribed (the identity subscribes to the topic already, or the topic has a link to it), ErrLimit.
 func (g *Graph) Subscribe(topic string, s Subscription) (*Graph, uint64, error) {
-	r := g.byName.get(topic)
+	r := g.named(topic)
 	if r == nil {
 		return g, 0, refuse(ErrNoTopic, topic)
 	}
@@ -21,7 +21,7 @@ func (g *Graph) Subscribe(topic string, s Subscription) (*Graph, uint64, error) 
 	}
 	s.Serial = g.serial + 1
 	s.QoS = canonicalQoS(s.QoS)
-	p.subscriptions = p.subscriptions.replace(nil, &s)
+	p.subscriptions = p.subscriptions.replace(g.editor, nil, &s)
 	next := new(*g)
 	next.put(p)
 	next.serial++
@@ -33,7 +33,7 @@ func (g *Graph) Subscribe(topic string, s Subscription) (*Graph, uint64, error) 
 // 0, it must match as well. This keeps a delayed removal of a dead subscriber from removing a newer subscription with
 // the same identity. Error: ErrNoTopic.
 func (g *Graph) Unsubscribe(topic string, id Identity, serial uint64) (*Graph, bool, error) {
-	r := g.byName.get(topic)
+	r := g.named(topic)
 	if r == nil {
 		return g, false, refuse(ErrNoTopic, topic)
 	}
@@ -42,7 +42,7 @@ func (g *Graph) Unsubscribe(topic string, id Identity, serial uint64) (*Graph, b
 		return g, false, nil
 	}
 	p, next := r.parts(), new(*g)
-	p.subscriptions = p.subscriptions.replace(s, nil)
+	p.subscriptions = p.subscriptions.replace(g.editor, s, nil)
 	next.put(p)
 	next.digest = next.digest.sub(hashSubscription(&r.short, s))
 	return next, true, nil
@@ -50,7 +50,7 @@ func (g *Graph) Unsubscribe(topic string, id Identity, serial uint64) (*Graph, b
 
 // FindSubscription returns a topic's subscription with that identity, or nil. Do not modify it.
 func (g *Graph) FindSubscription(topic string, id Identity) *Subscription {
-	if r := g.byName.get(topic); g.shows(r) {
+	if r := g.named(topic); g.shows(r) {
 		return r.findSubscription(id)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // MaxRevoked is the maximum number of revoked certificates. Replicas must agree on it.
@@ -46,7 +47,9 @@ func (t *Table) WithPolicy(p Policy) (*Table, error) {
 	if len(p.Revoked) > MaxRevoked {
 		return nil, fmt.Errorf("a cluster has at most %d revoked certificates; replace the CA instead", MaxRevoked)
 	}
-	return index(t.list(), p), nil
+	next := t.draft()
+	next.policy, next.policyDigest = p, sync.OnceValue(p.digest)
+	return next.finish(), nil
 }
 
 // Revoked reports whether the certificate with that id is revoked.

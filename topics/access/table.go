@@ -1,11 +1,14 @@
 package access
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/google/btree"
+
+	"floe/topics"
 )
 
 // Client is what an adapter knows about the sender of a request. The zero value is an anonymous client at an unknown
@@ -36,11 +39,27 @@ func ParseClient(text string) Client {
 }
 
 // Table holds the grants and the policy of a cluster. It is immutable, and a table that restricts nothing is nil.
+//
+// Its versions share their B-tree nodes. It holds the trees by value, because Clone writes to its receiver.
 type Table struct {
-	all    []*Permissions // sorted by principal
-	ranges map[netip.Prefix]*Permissions
-	bits   []int // the lengths of the prefixes in ranges, longest first
-	policy Policy
+	all     btree.BTreeG[entry[string]] // by principal
+	ranges  btree.BTreeG[entry[netip.Prefix]]
+	bits    []int      // the lengths of the prefixes in ranges, longest first
+	perBits [129]int32 // the number of ranges of each length
+	policy  Policy
+
+	grantsDigest topics.Digest
+	policyDigest func() topics.Digest
+}
+
+type entry[K any] struct {
+	key         K
+	permissions *Permissions
+}
+
+func newTree[K any](compare func(a, b K) int) btree.BTreeG[entry[K]] {
+	const degree = 4 // small, because each change copies one node per level
+	return *btree.NewG(degree, func(a, b entry[K]) bool { return compare(a.key, b.key) < 0 })
 }
 
 // NewTable returns the table of the given grants, or an error if one is invalid or two have the same principal.
@@ -59,7 +78,11 @@ func NewTable(grants []Grant) (*Table, error) {
 			return nil, fmt.Errorf("%s has two grants", who)
 		}
 	}
-	return index(all, Policy{}), checkSize(len(all))
+	t := (*Table)(nil).draft()
+	for _, p := range all {
+		t.add(p)
+	}
+	return t.finish(), checkSize(len(all))
 }
 
 func checkSize(n int) error {
@@ -69,33 +92,56 @@ func checkSize(n int) error {
 	return nil
 }
 
-func index(all []*Permissions, policy Policy) *Table {
-	if len(all) == 0 && policy.IsZero() {
+func (t *Table) isEmpty() bool { return t.Len() == 0 && t.Policy().IsZero() }
+
+// draft returns a copy of the table that add and remove may change.
+func (t *Table) draft() *Table {
+	if t.isEmpty() {
+		return &Table{all: newTree(strings.Compare), ranges: newTree(netip.Prefix.Compare), policyDigest: Policy{}.digest}
+	}
+	next := new(*t)
+	next.all, next.ranges = *next.all.Clone(), *next.ranges.Clone()
+	return next
+}
+
+// finish completes a draft. It returns nil if that restricts nothing.
+func (t *Table) finish() *Table {
+	if t.isEmpty() {
 		return nil
 	}
-	t := &Table{all: all, policy: policy, ranges: map[netip.Prefix]*Permissions{}}
-	for _, p := range all {
-		if p.within.IsValid() {
-			t.ranges[p.within] = p
-			t.bits = append(t.bits, p.within.Bits())
+	t.bits = nil
+	for bits, count := range slices.Backward(t.perBits[:]) {
+		if count > 0 {
+			t.bits = append(t.bits, bits)
 		}
 	}
-	slices.SortFunc(t.bits, func(a, b int) int { return cmp.Compare(b, a) })
-	t.bits = slices.Compact(t.bits)
 	return t
 }
 
-func (t *Table) list() []*Permissions {
-	if t == nil {
-		return nil
+// add adds the grant of a principal that has none.
+func (t *Table) add(p *Permissions) {
+	t.all.ReplaceOrInsert(entry[string]{p.grant.Who, p})
+	t.grantsDigest = t.grantsDigest.Add(p.grant.digest())
+	if p.within.IsValid() {
+		t.ranges.ReplaceOrInsert(entry[netip.Prefix]{p.within, p})
+		t.perBits[p.within.Bits()]++
 	}
-	return t.all
 }
 
-func (t *Table) find(who string) (int, bool) {
-	return slices.BinarySearchFunc(t.list(), who, func(p *Permissions, who string) int {
-		return strings.Compare(p.grant.Who, who)
-	})
+// remove reports whether the principal had a grant.
+func (t *Table) remove(who string) bool {
+	p := t.Of(who)
+	if p == nil {
+		return false
+	}
+	t.all.Delete(entry[string]{key: who})
+	gone := p.grant.digest()
+	t.grantsDigest = t.grantsDigest.Add(topics.Digest{-gone[0], -gone[1]})
+	if p.within.IsValid() {
+		t.ranges.Delete(entry[netip.Prefix]{key: p.within})
+		t.perBits[p.within.Bits()]--
+	}
+	return true
 }
 
 // With returns a table in which g replaces any earlier grant of its principal.
@@ -104,42 +150,54 @@ func (t *Table) With(g Grant) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := slices.Clone(t.list())
-	if i, found := t.find(g.Who); found {
-		all[i] = p
-	} else {
-		all = slices.Insert(all, i, p)
-	}
-	return index(all, t.Policy()), checkSize(len(all))
+	next := t.draft()
+	next.remove(g.Who)
+	next.add(p)
+	return next.finish(), checkSize(next.Len())
 }
 
 // Without returns a table that has no grant for the principal.
 func (t *Table) Without(who string) *Table {
-	i, found := t.find(who)
-	if !found {
-		return t
+	if next := t.draft(); next.remove(who) {
+		return next.finish()
 	}
-	return index(slices.Delete(slices.Clone(t.all), i, i+1), t.policy)
+	return t
 }
 
 // Len returns the number of grants.
-func (t *Table) Len() int { return len(t.list()) }
+func (t *Table) Len() int {
+	if t == nil {
+		return 0
+	}
+	return t.all.Len()
+}
 
 // Grants returns the grants, sorted by principal. The caller must not modify their patterns.
 func (t *Table) Grants() []Grant {
-	var out []Grant
-	for _, p := range t.list() {
-		out = append(out, p.grant)
+	if t.Len() == 0 {
+		return nil
 	}
+	out := make([]Grant, 0, t.Len())
+	t.all.Ascend(func(e entry[string]) bool {
+		out = append(out, e.permissions.grant)
+		return true
+	})
 	return out
+}
+
+func (t *Table) eachRange(yield func(*Permissions) bool) {
+	if t != nil {
+		t.ranges.Ascend(func(e entry[netip.Prefix]) bool { return yield(e.permissions) })
+	}
 }
 
 // Of returns the permissions of exactly that principal, or nil if it has no grant.
 func (t *Table) Of(who string) *Permissions {
-	if i, found := t.find(who); found {
-		return t.all[i]
+	if t == nil {
+		return nil
 	}
-	return nil
+	e, _ := t.all.Get(entry[string]{key: who})
+	return e.permissions
 }
 
 // For returns the permissions of a client, or nil if nothing limits it. A client with credentials is the principal
@@ -169,8 +227,8 @@ func (t *Table) ForRange(within netip.Prefix) *Permissions {
 		if bits > within.Bits() {
 			continue
 		}
-		if p := t.ranges[netip.PrefixFrom(within.Addr(), bits).Masked()]; p != nil {
-			return p
+		if e, found := t.ranges.Get(entry[netip.Prefix]{key: netip.PrefixFrom(within.Addr(), bits).Masked()}); found {
+			return e.permissions
 		}
 	}
 	return t.orDefault(Anonymous)
@@ -188,7 +246,7 @@ func (t *Table) Reachable(ranges []netip.Prefix, a Action, skip func(netip.Prefi
 	}
 	for _, within := range ranges {
 		note(t.ForRange(within))
-		for _, p := range t.list() {
+		for p := range t.eachRange {
 			if p.within.Bits() > within.Bits() && within.Overlaps(p.within) && !skip(p.within) {
 				note(p)
 			}
