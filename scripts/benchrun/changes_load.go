@@ -126,24 +126,22 @@ func changesPhase(ctx context.Context, f *fleet, client *child, phase string) (p
 	}
 }
 
-const (
-	etcdSide = "etcd"
-	// etcdProgram is the path at which "scripts/install-deps etcd" installs etcd.
-	etcdProgram = "out/etcd/usr/bin/etcd"
-)
+const etcdSide = "etcd"
 
-// prepareChanges installs etcd, and builds floe, bareraft and the changeload client.
+func (b *bench) etcdProgram() string { return filepath.Join(b.temp, "etcd") }
+
+// prepareChanges builds floe, bareraft, the changeload client, and the release of etcd that changeload/go.mod names.
 func (b *bench) prepareChanges(ctx context.Context) (err error) {
 	b.sides = [2]system{{name: "floe"}, {name: etcdSide}}
 	b.floePath, err = b.floeBinary(ctx)
 	err = errors.Join(err,
-		b.runTool(ctx, "scripts/install-deps", "etcd"),
+		b.runTool(ctx, "go", "build", "-C", "scripts/benchrun/changeload", "-o", b.etcdProgram(), "go.etcd.io/etcd/server/v3"),
 		b.runTool(ctx, "go", "build", "-o", b.temp, "./scripts/benchrun/bareraft"),
 		b.runTool(ctx, "go", "build", "-C", "scripts/benchrun/changeload", "-o", b.temp, "."))
 	if err != nil {
 		return err
 	}
-	version, err := exec.CommandContext(ctx, etcdProgram, "--version").Output()
+	version, err := exec.CommandContext(ctx, b.etcdProgram(), "--version").Output()
 	b.peer = "etcd " + firstWord(strings.TrimPrefix(string(version), "etcd Version:"))
 	return err
 }
@@ -159,7 +157,7 @@ func (l changesLoad) launch(ctx context.Context, b *bench, etcd bool) (*fleet, e
 		logToFile := []string{"sh", "-c", `exec "$@" 2>"$0"`, n.dir + ".log"}
 		switch {
 		case etcd:
-			return append(logToFile, etcdCommand(n, peers)...)
+			return append(logToFile, b.etcdCommand(n, peers)...)
 		case l.bare:
 			bare := []string{filepath.Join(b.temp, "bareraft"), fmt.Sprint("--no-sync=", l.noSync), n.dir, n.http, n.peer}
 			return slices.Concat(logToFile, bare, peers)
@@ -168,12 +166,12 @@ func (l changesLoad) launch(ctx context.Context, b *bench, etcd bool) (*fleet, e
 	})
 }
 
-func etcdCommand(n nodeConfig, peers []string) []string {
+func (b *bench) etcdCommand(n nodeConfig, peers []string) []string {
 	var members []string
 	for i, peer := range peers {
 		members = append(members, fmt.Sprintf("n%d=http://%s", i+1, peer))
 	}
-	return []string{etcdProgram, "--name", n.id, "--data-dir", n.dir, "--initial-cluster", strings.Join(members, ","),
+	return []string{b.etcdProgram(), "--name", n.id, "--data-dir", n.dir, "--initial-cluster", strings.Join(members, ","),
 		"--listen-client-urls", "http://" + n.http, "--advertise-client-urls", "http://" + n.http,
 		"--listen-peer-urls", "http://" + n.peer, "--initial-advertise-peer-urls", "http://" + n.peer}
 }

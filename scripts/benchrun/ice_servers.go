@@ -10,10 +10,11 @@ import (
 	"time"
 )
 
-// iceStorm returns a system of stock IceStorm servers.
+// iceStorm returns a system of stock IceStorm servers. They have no message size limit, because IceStorm forwards all
+// events that wait for a link in one message, and loses them if the receiver refuses it.
 func iceStorm(name string) system {
 	return system{name: name, start: func(ctx context.Context, dir string) (*server, error) {
-		c, err := startChild(filepath.Join("scripts", "peers", "icestorm"), "--until-eof", "--dir", dir)
+		c, err := startChild(filepath.Join("scripts", "peers", "icestorm"), "--until-eof", "--dir", dir, "Ice.MessageSizeMax=0")
 		if err != nil {
 			return nil, err
 		}
