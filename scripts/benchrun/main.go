@@ -5,7 +5,7 @@
 // row on fresh servers of one side and then of the other, so the sides never compete for the machine, and slow changes
 // in its performance affect both equally. Only a failed run affects the exit code; a missed target does not.
 //
-// Samples are saved as JSON (results.go), from which page.go and chart.go write docs/reference/benchmarks.md.
+// Samples are saved as JSON (results.go), from which page.go and chart.go write the tables and charts of the manual.
 //
 // Start reading at measure in bench.go. The files of each suite have its name as their prefix.
 package main
@@ -30,8 +30,8 @@ import (
 
 const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
                           [--floe FILE] [--baseline FILE] [--list] [BENCHMARK FLAGS]
-       scripts/bench all --out DIR    runs all but growth, in about an hour; skips the rows that DIR already has
-       scripts/bench render DIR       writes the results in DIR into docs/reference/benchmarks.md and its charts
+       scripts/bench all --out DIR    runs all, in about an hour; skips the rows that DIR already has
+       scripts/bench render DIR       writes the results in DIR into the tables and charts of the manual
   --short       a smoke test: a few rows, one round, under 90 s
   --rounds      runs of each row (5; rmr and scale 3); two sides alternate, and each round gives a ratio
   --seconds     how long a publisher or sender runs at full speed (1)
@@ -117,7 +117,7 @@ func parseCommand(ctx context.Context, args []string, stdout, stderr io.Writer) 
 	case args[0] == "render" && len(args) != 2:
 		return nil, errors.New("render takes the directory of the results")
 	case args[0] == "render":
-		return func() error { return render(args[1], pagePath) }, nil
+		return func() error { return render(args[1], "docs") }, nil
 	}
 	names, all := args[:1], args[0] == "all"
 	if all {

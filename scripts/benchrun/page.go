@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// pagePath is the page that "scripts/bench render" fills. The charts are written beside it.
-	pagePath = "docs/reference/benchmarks.md"
+	// These are the pages of the manual that "scripts/bench render" fills. The charts are written beside the summary.
+	tablesPage, summaryPage = "reference/benchmarks.md", "operate/performance.md"
 	// maxColumns is how many metrics a table may have and still fit a Git host's page. Wider tables are split.
 	maxColumns = 4
 )
@@ -27,18 +27,14 @@ type section struct {
 	rows  []result
 }
 
-// render replaces the generated blocks of the page, and the charts, with the results in dir. It runs no benchmark.
-func render(dir, page string) error {
+// render replaces the generated blocks and the charts of the manual with the results in dir. It runs no benchmark.
+func render(dir, manual string) error {
 	saved, from, err := loadResults(dir)
 	if err != nil {
 		return err
 	}
 	if len(saved) == 0 {
 		return fmt.Errorf("%s holds no results; run scripts/bench all --out %[1]s", dir)
-	}
-	data, err := os.ReadFile(page)
-	if err != nil {
-		return err
 	}
 	var sections []section
 	var missing []string
@@ -58,15 +54,22 @@ func render(dir, page string) error {
 		}
 		sections, blocks[name] = append(sections, s), s.tables()
 		if c, ok := charts[name]; ok {
-			files[filepath.Join(filepath.Dir(page), c.file)] = c.draw(s)
+			files[filepath.Join(manual, filepath.Dir(summaryPage), c.file)] = c.draw(s)
 		}
 	}
 	if len(missing) > 0 {
 		return fmt.Errorf("%w:\n%s", errIncomplete, strings.Join(missing, "\n"))
 	}
-	blocks["origin"], blocks["behind"] = originText(from, sections), behindText(sections)
-	if files[page], err = fill(string(data), blocks); err != nil {
-		return fmt.Errorf("%s: %w", page, err)
+	blocks["origin"] = originText(from, sections)
+	for page, blocks := range map[string]map[string]string{tablesPage: blocks, summaryPage: {"behind": behindText(sections)}} {
+		page = filepath.Join(manual, page)
+		data, err := os.ReadFile(page)
+		if err != nil {
+			return err
+		}
+		if files[page], err = fill(string(data), blocks); err != nil {
+			return fmt.Errorf("%s: %w", page, err)
+		}
 	}
 	for path, text := range files {
 		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {

@@ -70,8 +70,8 @@ func TestChartNotesLossInAnyRound(t *testing.T) {
 }
 
 // publication saves three rounds of every row, in which each value of floe is about half the peer's. It returns the
-// directory, and the path of a copy of the real page.
-func publication(t *testing.T) (dir, page string) {
+// directory, and a manual with copies of the real pages.
+func publication(t *testing.T) (dir, manual string) {
 	dir = t.TempDir()
 	for _, name := range publicationOrder {
 		saved := &results{origin: origin{Commit: "abc1234"}, Sides: [2]string{"floe", "peer"}}
@@ -90,20 +90,24 @@ func publication(t *testing.T) (dir, page string) {
 			t.Fatal(err)
 		}
 	}
-	page = filepath.Join(t.TempDir(), "benchmarks.md")
-	if err := os.WriteFile(page, []byte(readText(filepath.Join("..", "..", pagePath))), 0o666); err != nil {
+	manual = t.TempDir()
+	if err := os.CopyFS(manual, os.DirFS("../../docs")); err != nil {
 		t.Fatal(err)
 	}
-	return dir, page
+	return dir, manual
+}
+
+func readPages(manual string) string {
+	return readText(filepath.Join(manual, summaryPage)) + readText(filepath.Join(manual, tablesPage))
 }
 
 func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
-	dir, page := publication(t)
-	prose, _, _ := strings.Cut(readText(page), "<!-- begin")
-	if err := render(dir, page); err != nil {
+	dir, manual := publication(t)
+	prose, _, _ := strings.Cut(readPages(manual), "<!-- begin")
+	if err := render(dir, manual); err != nil {
 		t.Fatal(err)
 	}
-	text := readText(page)
+	text := readPages(manual)
 	for _, want := range []string{
 		prose, "Commit abc1234,",
 		"| create one topic at a time | floe | 1,000 (900–1,200) |\n|  | peer | 2,000 |\n|  | ratio | **0.50** (0.45–0.60) |\n",
@@ -118,7 +122,7 @@ func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
 			t.Errorf("too many columns: %s", line)
 		}
 	}
-	if err := render(dir, page); err != nil || readText(page) != text {
+	if err := render(dir, manual); err != nil || readPages(manual) != text {
 		t.Errorf("a second rendering changed the page; err = %v", err)
 	}
 	for _, c := range charts {
@@ -127,7 +131,7 @@ func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
 				Width string `xml:"width,attr"`
 			} `xml:"rect"`
 		}
-		err := xml.Unmarshal([]byte(readText(filepath.Join(filepath.Dir(page), c.file))), &svg)
+		err := xml.Unmarshal([]byte(readText(filepath.Join(manual, filepath.Dir(summaryPage), c.file))), &svg)
 		if n := len(svg.Rects); err != nil || n < 11 || svg.Rects[n-2].Width != "135" || svg.Rects[n-1].Width != "270" {
 			t.Errorf("%s: rectangles %v, want four or more pairs of 135 and 270; err = %v", c.file, svg.Rects, err)
 		}
@@ -138,19 +142,19 @@ func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
 }
 
 func TestRenderRefusesMissingRowsAndMixedResults(t *testing.T) {
-	dir, page := publication(t)
+	dir, manual := publication(t)
 	if err := os.Remove(resultsPath(dir, "outage")); err != nil {
 		t.Fatal(err)
 	}
-	before := readText(page)
-	if err := render(dir, page); !errors.Is(err, errIncomplete) || readText(page) != before {
+	before := readPages(manual)
+	if err := render(dir, manual); !errors.Is(err, errIncomplete) || readPages(manual) != before {
 		t.Errorf("err = %v, want errIncomplete and an unchanged page", err)
 	}
 	for _, other := range []origin{{Build: "other"}, {Machine: machine{Cores: 64}}} {
 		if err := (&results{origin: other}).save(resultsPath(dir, "outage")); err != nil {
 			t.Fatal(err)
 		}
-		if err := render(dir, page); !errors.Is(err, errMixed) || readText(page) != before {
+		if err := render(dir, manual); !errors.Is(err, errMixed) || readPages(manual) != before {
 			t.Errorf("%+v: err = %v, want errMixed and an unchanged page", other, err)
 		}
 	}

@@ -25,9 +25,8 @@ type suite struct {
 
 const defaultRounds, slowRounds = 5, 3
 
-// publicationOrder is the order in which "scripts/bench all" runs the suites. It lacks growth, which is a check with too
-// many rows for the page.
-var publicationOrder = []string{iceSuite, natsSuite, "changes", "outage", rmrSuite, "scale"}
+// publicationOrder is the order in which "scripts/bench all" runs the suites.
+var publicationOrder = []string{iceSuite, natsSuite, "changes", "outage", rmrSuite, "scale", growthSuite}
 
 // suites holds the benchmarks by name. Each registers itself in an init function.
 var suites = map[string]suite{}
