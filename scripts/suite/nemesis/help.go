@@ -35,7 +35,7 @@ func Help(accept func(Mode) bool) string {
 	return b.String()
 }
 
-// Markdown returns the table of faults for docs/operate/failure-testing.md.
+// Markdown returns the table of faults for docs/reference/failure-suite.md.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString("| Verb | Effect | Ended by | Kind | Needs |\n| --- | --- | --- | --- | --- |\n")

@@ -17,10 +17,10 @@ import (
 	"floe/scripts/suite/scenario"
 )
 
-var update = flag.Bool("update", false, "rewrite the table of faults in docs/operate/failure-testing.md")
+var update = flag.Bool("update", false, "rewrite the table of faults in docs/reference/failure-suite.md")
 
 func TestManualListsTheFaults(t *testing.T) {
-	const path = "../../../docs/operate/failure-testing.md"
+	const path = "../../../docs/reference/failure-suite.md"
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
