@@ -21,6 +21,7 @@ import (
 func (r *run) play(ctx context.Context) error {
 	s := r.options.plan()
 	results := make([]check.Expectation, len(s.Expectations))
+	trials := make([]trial, len(s.Expectations))
 	var cues []nemesis.Cue
 	var evaluating sync.WaitGroup
 	for i, e := range s.Expectations {
@@ -40,12 +41,23 @@ func (r *run) play(ctx context.Context) error {
 			evaluating.Go(func() {
 				defer cancel()
 				results[i] = t.evaluate(ctx)
+				t.leaderStayed = r.watch.leader() == former
+				trials[i] = t
 			})
 		}
 		cues = append(cues, nemesis.Cue{At: e.At, Line: e.Line, Nodes: e.Nodes, Do: begin})
 	}
 	outcome, err := r.nemesis().Play(ctx, s.Steps, cues, s.End)
 	evaluating.Wait()
+	for i, t := range trials {
+		if !results[i].TimedOut {
+			continue
+		}
+		if reason := t.obstacle(outcome.Faults); reason != "" {
+			results[i].TimedOut = false
+			results[i].Observed += "; it cannot be met, because " + reason
+		}
+	}
 	r.runInfo.Expectations = results
 	r.runInfo.add(outcome)
 	return err
@@ -58,6 +70,8 @@ type trial struct {
 	nodes        []workload.Node
 	formerLeader string
 	start        int64
+	// leaderStayed is set if formerLeader still led when the expectation was decided.
+	leaderStayed bool
 }
 
 // sighting is the result of waiting for a condition at one node. err is nil if the condition held in time.

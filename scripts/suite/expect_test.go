@@ -115,6 +115,11 @@ func TestExpectationsFailOnceTheQuorumIsGone(t *testing.T) {
 	info := playOn(t, c.Nodes[0], hook, expectLines("0s", before)+"0.5s kill n2 n3 for 1s\n"+expectLines("0.6s", after))
 	wantMet(t, info, before)
 	wantMet(t, info, after)
+	for _, e := range info.Expectations {
+		if e.Text == "changes within 1s" && e.TimedOut {
+			t.Errorf("a busy machine would excuse %+v", e)
+		}
+	}
 	if f := info.Faults[0]; !f.WasSeen() {
 		t.Errorf("the kill is %s: %s", f.Symptom, f.Evidence)
 	}
