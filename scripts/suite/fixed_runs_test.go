@@ -25,6 +25,9 @@ func TestFixedRunsCoverEveryFault(t *testing.T) {
 			t.Errorf("the first run of scripts/test has no %s", verb)
 		}
 	}
+	if !inTest[0].Workload.has(durable) {
+		t.Error("the power cut of scripts/test hits no durable topic")
+	}
 	for _, o := range slices.Concat(inTest, fixedRuns(t, "scripts/soak"), shippedRuns(t)) {
 		used, nonVoters = append(used, o.Workload...), nonVoters+o.NonVoters
 		seen[schedule.Bootstrap] = seen[schedule.Bootstrap] || o.injects(schedule.Bootstrap)
