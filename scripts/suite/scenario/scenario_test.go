@@ -118,10 +118,42 @@ func TestBadLineIsReportedWithNumberAndCause(t *testing.T) {
 		"1s kill n1\n2s move n1":                             `line 2: move n1 would have no effect: "kill n1" of line 1`,
 		"1s power all\n2s pause leader":                      "line 2: pause leader would have no effect",
 		"1s expect 5 voters within 1s":                       "line 1: invalid number of voters",
-		"# nothing":                                          "the scenario has no steps",
+		"1s expect 0 voters within 1s":                       "line 1: invalid number of voters",
+		"expect changes within 1s":                           `line 1: "expect" is neither a time`,
+		"expect at most 99999999999999999999 events lost":    "line 1: invalid number of events",
+		"# nothing": "the scenario has no steps",
 	} {
 		if _, err := compile(text, three); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
+		}
+	}
+}
+
+func TestChangeOfMembersIsRefusedOnlyIfItCannotWork(t *testing.T) {
+	// n4 does not vote.
+	sites := nemesis.Cluster{Names: strings.Fields("n1 n2 n3 n4 w1 w2 w3"), Voters: 3, Far: 3}
+	for steps, want := range map[string]string{
+		"wipe n1, wipe n4": "", "wipe n4, wipe n1": "", "wipe n1, wipe w1": "",
+		"wipe w1, wipe w2": "2 of 3 voters", "leave n1, wipe n2": "1 of 2 voters",
+		"kill n1 n4 w1, leave n2": "", "kill w1 w2, leave w3": "no majority",
+		"kill n1 n2, wipe n3": "", "kill n1 n2, damage n3 log": "",
+		"clock n1 n2 +1h, leave n1": "", "kill n1 for 2s, remove n1": "",
+		"kill leader n1, leave n2": "", "kill leader, leave leader": "",
+		"remove n1, kill n2, clock n1 +1h, join n1":            "",
+		"expect 1 voters within 1s, expect 8 voters within 1s": "",
+		"heal\nlasting kill w1 for 5s":                         "cannot hit the far cluster",
+	} {
+		_, err := compile("1s "+strings.ReplaceAll(steps, ", ", "\n+1s "), sites)
+		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %q", steps, err, want)
+		}
+	}
+}
+
+func TestFinalHealWaitsForExpectationsOnlyIfAFaultRemains(t *testing.T) {
+	for fault, want := range map[string]time.Duration{"kill n1": 33 * time.Second, "kill n1 for 1s": 4 * time.Second} {
+		if s, err := compile("1s "+fault+"\n1s expect ready within 30s", three); err != nil || s.End != want {
+			t.Errorf("%s: %+v, %v, want the end at %s", fault, s, err, want)
 		}
 	}
 }

@@ -52,6 +52,27 @@ func TestScheduleIsAFunctionOfTheSeed(t *testing.T) {
 	}
 }
 
+func TestPlotsFollowEachOtherAndEndWithinTheSchedule(t *testing.T) {
+	source := schedule.Source{Plot: func(schedule.Dice) ([]schedule.Step, time.Duration) {
+		return []schedule.Step{{At: time.Second}}, 5 * time.Second
+	}}
+	both := []schedule.Step{{Number: 1, At: 3 * time.Second}, {Number: 2, At: 10 * time.Second}}
+	for length, want := range map[time.Duration][]schedule.Step{13 * time.Second: both[:1], 14 * time.Second: both} {
+		if d := cmp.Diff(schedule.Make(1, 3, []schedule.Source{source}, length), want); d != "" {
+			t.Errorf("%s (-got +want):\n%s", length, d)
+		}
+	}
+}
+
+func TestEveryExitButRemoveEndsTheProcess(t *testing.T) {
+	for exit, want := range map[schedule.Exit]bool{"": false, schedule.Remove: false, schedule.Leave: true,
+		schedule.Replace: true, schedule.Renew: true, schedule.Wipe: true} {
+		if exit.EndsProcess() != want {
+			t.Errorf("%q: got %t", exit, !want)
+		}
+	}
+}
+
 func TestSchedulesStayWithinTimeAndNodeLimits(t *testing.T) {
 	seen := map[schedule.Kind]int{}
 	for seed := range uint64(750) {
