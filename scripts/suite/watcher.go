@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 	"floe/transport/http/client"
 )
 
-// watcher polls the status of every node, to record the leader and each node's state digest at its applied index.
+// watcher polls the status of every node, to record the leader, and each node's queues and state digest.
 type watcher struct {
 	log   *history.Log
 	nodes []workload.Node
@@ -64,7 +65,7 @@ func (w *watcher) recordStatus(ctx context.Context, c *client.Client, n workload
 	case s.Digest == "":
 		p.Fail("it has no digest")
 	default:
-		p.OK(&history.Value{Index: s.AppliedIndex, Text: s.Digest, Term: s.Term, Owner: s.Leader})
+		p.OK(&history.Value{Index: s.AppliedIndex, Text: s.Digest, Term: s.Term, Owner: s.Leader, Queues: queuesOf(s)})
 	}
 	w.noteLeader(s)
 	w.mu.Lock()
@@ -74,6 +75,29 @@ func (w *watcher) recordStatus(ctx context.Context, c *client.Client, n workload
 	}
 	w.at[n.Name] = s.AppliedIndex
 	return s, nil
+}
+
+// queuesOf returns what the responding node has queued, or nil if it does not report that.
+func queuesOf(s api.Status) *history.Queues {
+	i := slices.IndexFunc(s.Nodes, func(r api.NodeReport) bool { return r.ID == s.Node })
+	if i < 0 || s.Nodes[i].Queues == nil {
+		return nil
+	}
+	q := &history.Queues{Subscribers: map[string]int{}, Links: map[string]int{}}
+	inFlight := int(s.Nodes[i].Events.Queued)
+	for _, b := range s.Nodes[i].Queues.Backlogs {
+		inFlight -= b.Events
+		switch {
+		case b.Topic == "":
+			q.Other += b.Events
+		case b.Kind == "link":
+			q.Links[b.Topic] += b.Events
+		default:
+			q.Subscribers[b.Topic] += b.Events
+		}
+	}
+	q.Other += max(0, inFlight) // the total lacks saved backlogs that are not resumed yet
+	return q
 }
 
 // noteLeader records the leader in s if its term is newer than any seen so far.

@@ -18,6 +18,9 @@ type BacklogRecord struct {
 	Span
 }
 
+// BacklogTopic, followed by a node's name, is the topic of that node.
+const BacklogTopic = "backlog-"
+
 // BacklogKind is the kind of a [BacklogRecord].
 type BacklogKind string
 
@@ -37,7 +40,7 @@ type BacklogRun struct {
 	// Subscribers names the subscribers that each node's topic has.
 	Subscribers []string
 	Faults      []Fault
-	// Ops contains the status polls, which reveal stalls of the machine.
+	// Ops contains the status polls, which reveal the nodes' queues and stalls of the machine.
 	Ops []history.Op
 	// OtherRelease is set if nodes ran a release that may lose all backlogs in a crash.
 	OtherRelease bool
@@ -51,6 +54,7 @@ func Backlogs(run BacklogRun) []Verdict {
 		draining: newVerdict(BacklogInDelivery),
 		handed:   newVerdict(BacklogHandedOver),
 		once:     newVerdict(BacklogOnce),
+		disks:    newDiskLosses(run.Ops, run.Faults, 1, BacklogTopic),
 	}
 	machine, everywhere := stalls(run.Ops, 0), slices.Concat(run.Faults, spareWipes(run.Ops))
 	byNode := map[string][]BacklogRecord{}
@@ -83,7 +87,7 @@ func Backlogs(run BacklogRun) []Verdict {
 	c.draining.summarize(c.drained.backlogs, "%d backlogs of %d events at a crash; the largest loss was %d",
 		c.drained.backlogs, c.drained.events, c.largestLoss)
 	c.draining.Losses = lossesOf("backlogs", c.expected, crashLoss(c.lost.crash, c.crashLimit),
-		spoolLoss(c.lost), unexplainedLoss(c.lost.unexplained))
+		c.disks.judge(c.resting), unexplainedLoss(c.lost.unexplained))
 	c.once.summarize(c.deliveries, "%d deliveries", c.deliveries)
 	c.handed.summarize(c.moved.backlogs, "%d backlogs of %d events at a departure", c.moved.backlogs, c.moved.events)
 	return []Verdict{*c.resting, *c.draining, *c.once, *c.handed}
@@ -95,6 +99,7 @@ type backlogChecker struct {
 	rested, drained, moved            struct{ backlogs, events int }
 	expected, deliveries, largestLoss int
 	lost                              lossCounts
+	disks                             *diskLosses
 	// crashLimit is the number of deliveries that the crashes were allowed to lose.
 	crashLimit int
 }
@@ -213,8 +218,8 @@ func (c *backlogChecker) checkGaps(s *backlogSubscriber) {
 		case r == nil && b != nil && b.durable:
 			missing = append(missing, number)
 		case r != nil && b.ordered:
-			if overlapsAny(s.wipes, Span{b.Start, r.End}) {
-				c.lost.addWiped(0, 1)
+			if wipes := overlapping(s.wipes, Span{b.Start, r.End}); wipes != nil {
+				c.disks.add(s.node, b.End, wipes, false)
 			}
 			c.checkGap(s, missing, Span{since, r.End}, allowed)
 			missing, since = missing[:0], r.Start
@@ -225,18 +230,26 @@ func (c *backlogChecker) checkGaps(s *backlogSubscriber) {
 
 // checkGap judges the events that are missing between two arrivals, and deducts them from what each crash may lose.
 func (c *backlogChecker) checkGap(s *backlogSubscriber, missing []int, between Span, allowed []int) {
-	all := len(missing)
+	between.Start -= int64(time.Second) // an event that was sent just before a crash may be read after it
+	crashed := 0
+	for i, crash := range s.crashes {
+		if crash.overlaps(between) {
+			crashed += allowed[i]
+		}
+	}
 	missing = slices.DeleteFunc(missing, func(number int) bool {
-		return overlapsAny(s.wipes, Span{s.events[number].Start, between.End})
+		wipes := overlapping(s.wipes, Span{s.events[number].Start, between.End})
+		if wipes != nil {
+			c.addWiped(s.events[number], wipes, &crashed)
+		}
+		return wipes != nil
 	})
-	c.lost.addWiped(all-len(missing), all-len(missing))
 	if len(missing) == 0 {
 		return
 	}
 	verdict, excess := c.resting, len(missing)
 	for i, crash := range s.crashes {
-		// An event that was sent just before the crash may be read after it.
-		if allowed[i] > 0 && crash.overlaps(Span{between.Start - int64(time.Second), between.End}) {
+		if allowed[i] > 0 && crash.overlaps(between) {
 			n := min(excess, allowed[i])
 			verdict, excess, allowed[i] = c.draining, excess-n, allowed[i]-n
 			c.largestLoss, c.lost.crash = max(c.largestLoss, n), c.lost.crash+n
@@ -249,6 +262,14 @@ func (c *backlogChecker) checkGap(s *backlogSubscriber, missing []int, between S
 			s.name, len(missing), first, last, s.node, time.Duration(s.events[first].Start).Seconds(),
 			time.Duration(s.events[last].End).Seconds(), len(missing)-excess)
 	}
+}
+
+// addWiped counts an event that may have been lost with a disk. crashed is how many more a crash may have lost first.
+func (c *backlogChecker) addWiped(b *batch, hazards []Span, crashed *int) {
+	if *crashed > 0 {
+		hazards, *crashed = nil, *crashed-1
+	}
+	c.disks.add(b.Node, b.End, hazards, true)
 }
 
 // allowedLoss returns how many events crash i may lose because the subscriber was being served.

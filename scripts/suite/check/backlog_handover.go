@@ -84,15 +84,12 @@ func (c *backlogChecker) checkHandovers(s *backlogSubscriber, faults []Fault) {
 			case b == nil || !b.durable:
 			case r != nil:
 				due, waited.End = due+1, max(waited.End, r.End)
-			case overlapsAny(s.wipes, Span{b.Start, h.End}):
-				c.lost.addWiped(1, 1)
-			default:
+			case !overlapsAny(s.wipes, Span{b.Start, h.End}):
 				due, missing, waited.End = due+1, missing+1, max(waited.End, h.End+int64(maxDrainTime))
 			}
 		}
 		allowed, wiped := s.exposure(h, waited, faults)
-		if wiped {
-			c.lost.addWiped(missing, due)
+		if c.countWiped(s, h, allowed, wiped); wiped {
 			continue
 		}
 		c.lost.crash, c.crashLimit = c.lost.crash+min(missing, allowed), c.crashLimit+min(due, allowed)
@@ -103,6 +100,28 @@ func (c *backlogChecker) checkHandovers(s *backlogSubscriber, faults []Fault) {
 		}
 		if due > max(largeBacklog, 2*allowed) {
 			c.moved.backlogs, c.moved.events = c.moved.backlogs+1, c.moved.events+due
+		}
+	}
+}
+
+// countWiped counts the events of a hand-over that were exposed to a lost disk: that of their own node or, if
+// takerWiped is set, that of the taker. The taker can lose only what was queued at the departure.
+func (c *backlogChecker) countWiped(s *backlogSubscriber, h handover, crashed int, takerWiped bool) {
+	for number := h.first; number <= h.last; number++ {
+		b := s.events[number]
+		if b == nil || !b.durable {
+			continue
+		}
+		hazards := overlapping(s.wipes, Span{b.Start, h.End})
+		if takerWiped || hazards != nil { // a crash of the taker may have lost what the first fault spared
+			hazards = append(hazards, h.Span)
+		}
+		switch {
+		case hazards == nil:
+		case s.arrivals[number] == nil:
+			c.addWiped(b, hazards, &crashed)
+		default:
+			c.disks.add(s.node, b.End, hazards, false)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package check_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -72,10 +73,12 @@ func TestBacklogsAllowOnlyTheDocumentedLoss(t *testing.T) {
 		"fast loses more":       {records{early, fast, late(3807, 9000)}, nil, untested, broken, kept},
 		"served loses elsewhere": {records{early, served, late(1001, 5000), late(5002, 9000)}, nil,
 			broken, kept, kept},
-		"small backlog": {records{received(1, 8500, 0, 8900), late(8501, 9000)}, nil, untested, untested, kept},
-		"repeated":      {records{early, served, late(1000, 9000)}, nil, untested, kept, broken},
-		"overtaken":     {records{away, late(9500, 9500), late(1, 9000)}, nil, kept, untested, broken},
-		"altered":       {records{away, late(1, 9000), late(0, 0)}, nil, kept, untested, broken},
+		"nearly all may be lost": {records{received(1, 4000, 9100, 9990)}, nil, untested, broken, kept},
+		"too fast to test":       {records{received(1, 4000, 9100, 9990), late(4001, 9000)}, nil, untested, untested, kept},
+		"small backlog":          {records{received(1, 8500, 0, 8900), late(8501, 9000)}, nil, untested, untested, kept},
+		"repeated":               {records{early, served, late(1000, 9000)}, nil, untested, kept, broken},
+		"overtaken":              {records{away, late(9500, 9500), late(1, 9000)}, nil, kept, untested, broken},
+		"altered":                {records{away, late(1, 9000), late(0, 0)}, nil, kept, untested, broken},
 		"slow disk": {records{away, late(1, 7000)}, []check.Fault{faultAt("diskslow", "n1", 7500, 9500)},
 			kept, untested, kept},
 		"slow disk, more lost": {records{away, late(1, 6900)}, []check.Fault{faultAt("diskslow", "n1", 7500, 9500)},
@@ -164,6 +167,8 @@ func TestHandedOverBacklogMayBeOvertakenOnlyAfterALongOutageOrALostDisk(t *testi
 	}{
 		{check.Fault{}, true}, {faultAt("kill", "n2", 13_000, 25_000), true}, {faultAt("kill", "n2", 13_000, 27_000), false},
 		{faultAt("kill", "n1", 13_000, 27_000), true}, {faultAt("damage", "n1", 13_000, 14_000), false},
+		{faultAt("pause", "n1", 13_000, 27_000), false}, {heldFault("kill", 13, 27, "n1", "n2"), false},
+		{faultAt("kill", "n2", 20_000, 60_000), true}, {check.Fault{Between: true, Start: at(13), End: at(30)}, true},
 		{faultAt("damage", "n2", 13_000, 14_000), true}, {faultAt("kill", "n2", 32_000, 60_000), true},
 	} {
 		run := crashRun([]check.BacklogRecord{received(5001, 10_000, 29_000, 30_000), received(1, 5000, 30_000, 31_000)}, nil)
@@ -178,6 +183,10 @@ func TestBacklogMayBeLostWithTheSpareNodeThatTookIt(t *testing.T) {
 		run.Faults = []check.Fault{verbAt("churn", "leave", 10, 12, "n1")}
 		run.Ops = []history.Op{opAt(function, "n4", 14, history.OK)}
 		wantBroken(t, check.Backlogs(run)[3], broken)
+		for _, o := range []history.Op{opAt(function, "n4", 14, history.Fail), opAt(function, "n4", 500, history.OK)} {
+			run.Ops = []history.Op{o}
+			wantBroken(t, check.Backlogs(run)[3], true)
+		}
 	}
 }
 
@@ -185,4 +194,48 @@ func TestDepartureWithASmallBacklogTestsNoHandOver(t *testing.T) {
 	run := crashRun([]check.BacklogRecord{received(1, 9500, 0, 9900), received(9501, 10_000, 20_000, 21_000)}, nil)
 	run.Faults = []check.Fault{verbAt("churn", "leave", 10, 12, "n1")}
 	wantResults(t, check.Backlogs(run)[3:], check.NotTested)
+}
+
+// n1 delivers 1,000 of its 10,000 events at 15 s, departs from 30 to 32 s, and accepts 100 more at 35 s.
+func TestHandOverExcusesOnlyItsOwnEventsAndTheCrashesNearIt(t *testing.T) {
+	type records = []check.BacklogRecord
+	early := func(first, last int) check.BacklogRecord { return received(first, last, 15_000, 15_000) }
+	late := func(first, last int) check.BacklogRecord { return received(first, last, 40_000, 41_000) }
+	tenLost, none := records{early(1, 1000), late(1011, 10_100)}, check.Fault{}
+	for name, c := range map[string]struct {
+		records                  records
+		other                    check.Fault
+		lost, limit, unexplained int
+		broken                   check.ID
+	}{
+		"complete":                  {records{early(1, 1000), late(1001, 10_100)}, none, 0, 5, 0, ""},
+		"its last event lost":       {records{early(1, 1000), late(1001, 9999), late(10_001, 10_100)}, none, 1, 5, 0, ""},
+		"earlier event lost":        {records{early(1, 998), early(1000, 1000), late(1001, 10_100)}, none, 0, 5, 1, check.BacklogAtRest},
+		"later event lost":          {records{early(1, 1000), late(1001, 10_000), late(10_002, 10_100)}, none, 0, 5, 1, check.BacklogAtRest},
+		"too many lost":             {tenLost, none, 5, 5, 5, check.BacklogHandedOver},
+		"giver crashed before":      {tenLost, heldFault("kill", 20, 21, "n1"), 10, 15, 0, ""},
+		"giver crashed long before": {tenLost, heldFault("kill", 12, 13, "n1"), 5, 10, 5, check.BacklogHandedOver},
+		"other node crashed before": {tenLost, heldFault("kill", 20, 21, "n2"), 5, 5, 5, check.BacklogHandedOver},
+		"departed again":            {tenLost, verbAt("churn", "leave", 33, 34, "n1"), 5, 5, 5, check.BacklogHandedOver},
+		"later events reordered": {records{early(1, 1000), late(1001, 10_000), late(10_002, 10_100), late(10_001, 10_001)},
+			heldFault("pause", 20, 39, "n2"), 0, 5, 0, check.BacklogOnce},
+		"earlier events reordered": {records{early(2, 1000), late(1, 1), late(1001, 10_100)},
+			heldFault("pause", 20, 39, "n2"), 0, 5, 0, check.BacklogOnce},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run := crashRun(slices.Concat(c.records, records{
+				{Kind: check.Accepted, Node: "n1", First: 10_001, Last: 10_100, Span: millis(35_000, 35_001)},
+				{Kind: check.Unconfirmed, Node: "n1", First: 10_101, Last: 10_200, Span: millis(36_000, 36_001)}}), nil)
+			run.Faults = []check.Fault{verbAt("churn", "leave", 30, 32, "n1"), c.other}
+			verdicts := check.Backlogs(run)
+			for _, v := range verdicts {
+				wantBroken(t, v, v.Check == c.broken)
+			}
+			wantLoss(t, verdicts[1].Losses[0], c.lost, c.limit, 10_100)
+			wantLoss(t, verdicts[1].Losses[2], c.unexplained, 0, 10_100)
+			if got := verdicts[3].Checked; got != "1 backlogs of 9000 events at a departure" {
+				t.Errorf("checked %s", got)
+			}
+		})
+	}
 }

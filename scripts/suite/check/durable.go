@@ -8,6 +8,9 @@ import (
 	"floe/scripts/suite/history"
 )
 
+// DurableTopic is the topic of the durable workload in each cluster.
+const DurableTopic = "durable"
+
 // DurableRecord is one line of durable.jsonl: a delivery if it has a subscriber, and otherwise a publish call. Each
 // publisher numbers its events from 1.
 type DurableRecord struct {
@@ -41,7 +44,7 @@ type DurableRun struct {
 	// Sites holds the nodes of each cluster.
 	Sites  map[string][]string
 	Faults []Fault
-	// Ops shows when the members workload deleted the data of its node.
+	// Ops shows the nodes' queues, and when the members workload deleted the data of its node.
 	Ops []history.Op
 }
 
@@ -52,6 +55,8 @@ func Durable(run DurableRun, scan func(func(DurableRecord))) EventResult {
 		inOrder: newVerdict(DurableOrdered), sent: map[string][]DurableRecord{}, ids: map[string]bool{},
 		streams: map[stream]*durableStream{}}
 	c.Faults = slices.Concat(run.Faults, spareWipes(run.Ops))
+	c.disks = newDiskLosses(run.Ops, run.Faults, largestGroup(run.Subscribers, func(s DurableSubscriber) string { return s.Site }),
+		DurableTopic)
 	scan(func(r DurableRecord) {
 		if r.Subscriber == "" {
 			c.sent[r.Publisher] = append(c.sent[r.Publisher], r)
@@ -78,10 +83,10 @@ func Durable(run DurableRun, scan func(func(DurableRecord))) EventResult {
 	for _, s := range all {
 		c.checkMissing(s)
 	}
-	safe := c.result.Expected - c.lost.spoolLimit
+	safe := c.result.Expected - c.disks.exposed
 	c.lossless.summarize(safe, "%d acknowledged events; %d of their %d deliveries were exposed to no lost disk",
 		c.result.Accepted, safe, c.result.Expected)
-	c.lossless.Losses = lossesOf("durable", c.result.Expected, spoolLoss(c.lost), unexplainedLoss(c.lost.unexplained))
+	c.lossless.Losses = lossesOf("durable", c.result.Expected, c.disks.judge(c.lossless), unexplainedLoss(c.lost.unexplained))
 	c.repeats.summarize(c.result.Got, "%d deliveries, of which %d were repeats", c.result.Got, c.repeated)
 	c.inOrder.summarize(c.ordered, "%d deliveries; %d overtaken after a node failed or left", c.ordered, c.overtaken)
 	c.result.Verdicts, c.result.LostAfterFaults = []Verdict{*c.lossless, *c.repeats, *c.inOrder}, c.lost.unexplained
@@ -98,6 +103,7 @@ type durableChecker struct {
 
 	result                       EventResult
 	lost                         lossCounts
+	disks                        *diskLosses
 	repeated, ordered, overtaken int
 }
 
@@ -208,10 +214,12 @@ func (c *durableChecker) checkMissing(s *durableStream) {
 		if lost {
 			travel = s.route.pending(travel)
 		}
-		if overlapsAny(s.wipes, travel) || overlapsAny(s.otherWipes, travel) && overlapsAny(s.route.departures, travel) {
-			if c.lost.spoolLimit++; lost {
-				c.lost.spool++
-			}
+		hazards := overlapping(s.wipes, travel)
+		if hazards != nil || overlapsAny(s.otherWipes, travel) { // a taker has what was queued at the departure
+			hazards = append(hazards, overlapping(s.route.departures, travel)...)
+		}
+		if hazards != nil {
+			c.disks.add(sent.Node, sent.End, hazards, lost)
 		} else if lost {
 			missing = append(missing, sent)
 		}

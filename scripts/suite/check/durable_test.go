@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"floe/scripts/suite/check"
 )
 
@@ -37,31 +39,35 @@ func TestDurableEventsAreLostOnlyWithADisk(t *testing.T) {
 		faults faults
 		broken check.ID
 	}{
-		"complete":                    {near, "1 2 3 4", nil, ""},
-		"unacknowledged comes first":  {near, "5 1 2 3 4", nil, ""},
-		"lost in a power cut":         {near, "1 2 3", faults{on("power", "n1")}, check.DurableNoLoss},
-		"lost on a full disk":         {near, "2 3 4", faults{on("diskfull", "n1"), on("diskerror", "n1")}, check.DurableNoLoss},
-		"lost in a leave":             {near, "1 3 4", faults{leave}, check.DurableNoLoss},
-		"lost with the disk":          {near, "1 4", faults{on("damage", "n1")}, ""},
-		"lost with another disk":      {near, "1 4", faults{on("damage", "n2")}, check.DurableNoLoss},
-		"lost with the taker's disk":  {near, "1 4", faults{leave, on("damage", "n2")}, ""},
-		"lost with a far disk":        {far, "1 4", faults{on("damage", "w1")}, ""},
-		"lost beside a far disk":      {near, "1 4", faults{on("damage", "w1")}, check.DurableNoLoss},
-		"lost before the disk":        {near, "1 4", faults{heldFault("damage", 50, 51, "n1")}, check.DurableNoLoss},
-		"repeated after a crash":      {near, "1 2 3 2 3 4", faults{on("kill", "n1")}, ""},
-		"repeated without a fault":    {near, "1 2 2 3 4", faults{heldFault("kill", 50, 51, "n1")}, check.DurableRepeats},
-		"repeated to one that failed": {crashing, "2 1 2 3 4", nil, ""},
-		"repeated with a new id":      {crashing, "1 2 2:x 3 4", nil, check.DurableRepeats},
-		"id of another event":         {near, "1 2:1 3 4", nil, check.DurableRepeats},
-		"no id":                       {near, "1 2: 3 4", nil, check.DurableRepeats},
-		"never sent":                  {near, "0 1 2 3 4 6", nil, check.DurableRepeats},
-		"repeat out of order":         {near, "1 2 3 2 4", faults{on("kill", "n1")}, check.DurableOrdered},
-		"repeat from the giver":       {near, "1 2 3 2 4", faults{leave}, ""},
-		"late after a leave":          {near, "1 2 4 3", faults{leave}, check.DurableOrdered},
-		"late after a new node came":  {near, "1 2 4 3", faults{verbAt("churn", "renew", 8, 9, "n1")}, ""},
-		"late with a dead taker":      {near, "1 2 4 3", faults{leave, heldFault("kill", 10, 39, "n2")}, ""},
-		"late over a link":            {far, "1 2 4 3", faults{on("kill", "n1")}, check.DurableOrdered},
-		"late after a far crash":      {far, "1 2 4 3", faults{on("kill", "w1")}, ""},
+		"complete":                     {near, "1 2 3 4", nil, ""},
+		"unacknowledged comes first":   {near, "5 1 2 3 4", nil, ""},
+		"lost in a power cut":          {near, "1 2 3", faults{on("power", "n1")}, check.DurableNoLoss},
+		"lost on a full disk":          {near, "2 3 4", faults{on("diskfull", "n1"), on("diskerror", "n1")}, check.DurableNoLoss},
+		"lost in a leave":              {near, "1 3 4", faults{leave}, check.DurableNoLoss},
+		"lost with the disk":           {near, "1 4", faults{on("damage", "n1")}, ""},
+		"lost with another disk":       {near, "1 4", faults{on("damage", "n2")}, check.DurableNoLoss},
+		"lost with the taker's disk":   {near, "1 4", faults{leave, on("damage", "n2")}, ""},
+		"lost with a far disk":         {far, "1 4", faults{on("damage", "w1")}, ""},
+		"lost beside a far disk":       {near, "1 4", faults{on("damage", "w1")}, check.DurableNoLoss},
+		"lost before the disk":         {near, "1 4", faults{heldFault("damage", 50, 51, "n1")}, check.DurableNoLoss},
+		"repeated after a crash":       {near, "1 2 3 2 3 4", faults{on("kill", "n1")}, ""},
+		"repeated without a fault":     {near, "1 2 2 3 4", faults{heldFault("kill", 50, 51, "n1")}, check.DurableRepeats},
+		"repeated to one that failed":  {crashing, "2 1 2 3 4", nil, ""},
+		"repeated with a new id":       {crashing, "1 2 2:x 3 4", nil, check.DurableRepeats},
+		"id of another event":          {near, "1 2:1 3 4", nil, check.DurableRepeats},
+		"no id":                        {near, "1 2: 3 4", nil, check.DurableRepeats},
+		"never sent":                   {near, "0 1 2 3 4 6", nil, check.DurableRepeats},
+		"repeat out of order":          {near, "1 2 3 2 4", faults{on("kill", "n1")}, check.DurableOrdered},
+		"repeat from the giver":        {near, "1 2 3 2 4", faults{leave}, ""},
+		"late after a leave":           {near, "1 2 4 3", faults{leave}, check.DurableOrdered},
+		"late after a new node came":   {near, "1 2 4 3", faults{verbAt("churn", "renew", 8, 9, "n1")}, ""},
+		"late with a dead taker":       {near, "1 2 4 3", faults{leave, heldFault("kill", 10, 39, "n2")}, ""},
+		"late after a lost disk":       {near, "1 2 4 3", faults{on("damage", "n1")}, ""},
+		"repeat from an earlier giver": {near, "1 2 3 2 4", faults{verbAt("churn", "leave", 2.2, 2.5, "n1")}, ""},
+		"late long after a far crash":  {far, "1 2 4 3", faults{heldFault("kill", .2, .5, "w1")}, check.DurableOrdered},
+		"lost behind later events":     {near, "1 4", faults{verbAt("churn", "leave", 39, 41, "n1"), heldFault("damage", 42, 43, "n2")}, ""},
+		"late over a link":             {far, "1 2 4 3", faults{on("kill", "n1")}, check.DurableOrdered},
+		"late after a far crash":       {far, "1 2 4 3", faults{on("kill", "w1")}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, v := range checkDurable(c.sub, c.got, c.faults...).Verdicts {
@@ -69,8 +75,21 @@ func TestDurableEventsAreLostOnlyWithADisk(t *testing.T) {
 			}
 		})
 	}
+	// Without reports on the queues, a lost disk has no numeric bound.
 	r := checkDurable(near, "1 4", heldFault("damage", 2.2, 2.5, "n1"))
-	if l := r.Verdicts[0].Losses; l[0].Lost != 1 || *l[0].Limit != 2 || l[1].Lost != 1 || l[1].Total != 4 || r.Sent != 5 || r.Accepted != 4 {
+	if l := r.Verdicts[0].Losses; l[0].Lost != 1 || l[0].Limit != nil || l[1].Lost != 1 || l[1].Total != 4 || r.Sent != 5 || r.Accepted != 4 {
 		t.Errorf("%+v", r)
+	}
+}
+
+func TestDurableCountsWhatItChecked(t *testing.T) {
+	r := checkDurable(check.DurableSubscriber{Name: "s", Site: "west", Ordered: true}, "2 1 3 4 4 5",
+		heldFault("damage", 1.2, 1.5, "n1"), heldFault("kill", 39, 40, "w1"), heldFault("damage", 42, 43, "w1"))
+	if d := cmp.Diff(summaries(r.Verdicts), []string{
+		"kept: 4 acknowledged events; 3 of their 4 deliveries were exposed to no lost disk",
+		"kept: 6 deliveries, of which 1 were repeats",
+		"kept: 5 deliveries; 1 overtaken after a node failed or left",
+	}); d != "" || !cmp.Equal(r.PerSecond[40:], []int{6}) {
+		t.Errorf("deliveries per second: %v; verdicts (-got +want):\n%s", r.PerSecond, d)
 	}
 }

@@ -290,7 +290,7 @@ func (c *eventChecker) checkLosses() {
 		c.afterFaults.addViolation("no event was accepted after the faults were over")
 	}
 	crashes := crashLoss(lost.crash, c.crashLimit(&lost))
-	excused := []Loss{crashes, spoolLoss(lost), connectionLoss(lost)}
+	excused := []Loss{crashes, spoolLoss(lost.spool, lost.spoolLimit), connectionLoss(lost)}
 	c.duringFaults.enforce(excused...)
 	c.duringFaults.Losses = lossesOf("events", c.result.Expected, append(excused, unexplainedLoss(lost.unexplained))...)
 	c.afterFaults.summarize(afterFaults, "%d deliveries expected after the faults", afterFaults)

@@ -102,11 +102,6 @@ type lossCounts struct {
 	spoolLimit, connectionLimit int
 }
 
-// addWiped counts deliveries that waited on a node when it may have lost its spool, and those that never arrived.
-func (c *lossCounts) addWiped(lost, waiting int) {
-	c.spool, c.spoolLimit = c.spool+lost, c.spoolLimit+waiting
-}
-
 // countExcused counts a loss that a fault excuses. Events wait on the publisher's node, so only its exits matter.
 func (c *eventChecker) countExcused(lost *lossCounts, s Publication, sub Subscriber) {
 	var exits []Fault

@@ -25,7 +25,7 @@ type FederationRun struct {
 	EventRun
 	// Sites holds the nodes of each cluster.
 	Sites map[string][]string
-	// Ops contains the status polls, which reveal stalls of the machine.
+	// Ops contains the status polls, which reveal the nodes' queues and stalls of the machine.
 	Ops []history.Op
 }
 
@@ -33,6 +33,8 @@ type FederationRun struct {
 func Federation(run FederationRun, scan func(func(EventDelivery))) EventResult {
 	c := federationChecker{eventChecker: newEventChecker(run.EventRun), single: newVerdict(LinksOnce),
 		inOrder: newVerdict(LinksOrdered), lossless: newVerdict(LinksNoLoss), resumes: newVerdict(LinksResume)}
+	c.disks = newDiskLosses(run.Ops, run.Faults, largestGroup(run.Subscribers, func(s Subscriber) string { return s.Topic }),
+		sortedKeys(run.Sites)...)
 	path := newVerdict(LinksPath)
 	c.hops, c.costs, c.intact = path, path, path
 	scan(c.deliver)
@@ -62,7 +64,7 @@ func Federation(run FederationRun, scan func(func(EventDelivery))) EventResult {
 	c.inOrder.Checked += fmt.Sprintf("; %d overtaken after a node failed or left", c.overtaken)
 	c.lossless.summarize(c.safe, "%d of %d deliveries were exposed to no crash or lost disk", c.safe, c.result.Expected)
 	c.lossless.Losses = lossesOf("federation", c.result.Expected, crashLoss(c.lost.crash, c.exposed),
-		spoolLoss(c.lost), unexplainedLoss(c.lost.unexplained))
+		c.disks.judge(c.lossless), unexplainedLoss(c.lost.unexplained))
 	c.resumes.setTiming("first delivery once no fault blocks a link", NewLatency(c.waits))
 	c.resumes.summarize(len(c.waits), "%d periods in which a link had to carry events; the limit is %s",
 		len(c.waits), LinkLimit)
@@ -81,6 +83,7 @@ type federationChecker struct {
 	// exposed counts the deliveries that a crash may have lost, and safe those that nothing may have.
 	exposed, safe int
 	lost          lossCounts
+	disks         *diskLosses
 	waits         []time.Duration
 }
 
@@ -148,11 +151,12 @@ func (c *federationChecker) checkMissing(route linkRoute, sub Subscriber, due []
 		if ok {
 			until, lost = at, 0 // a lost event was on its way until the next one arrived
 		}
-		switch crash, wipe := route.exposure(c.run.Sent[event], until); {
-		case wipe:
-			c.lost.addWiped(lost, 1)
+		s := c.run.Sent[event]
+		switch crash, wipes := route.exposure(s, until); {
 		case crash:
 			c.exposed, c.lost.crash = c.exposed+1, c.lost.crash+lost
+		case wipes != nil: // a taker has what was queued at the departure
+			c.disks.add(s.Node, s.End, append(wipes, overlapping(route.departures, Span{s.Start, until})...), !ok)
 		case ok:
 			c.safe++
 		default:

@@ -117,8 +117,9 @@ func downAt(at int64, nodes []string, faults []Fault) (down int, period Span) {
 	return down, period
 }
 
-// exposure reports whether a crash or a lost disk may have hit an event that was on its way until the given time.
-func (r linkRoute) exposure(s Publication, until int64) (crash, wipe bool) {
+// exposure reports whether a crash may have hit an event that was on its way until the given time, and returns the
+// periods in which a lost disk may have.
+func (r linkRoute) exposure(s Publication, until int64) (crash bool, wipes []Span) {
 	travel := Span{s.Start, until}
 	pending, handedOver := r.pending(travel), overlapsAny(r.departures, travel)
 	for _, h := range r.hazards {
@@ -126,14 +127,14 @@ func (r linkRoute) exposure(s Publication, until int64) (crash, wipe bool) {
 		case !h.overlaps(pending) || h.at == neighbour && !handedOver:
 		case h.at == receivingNode && atRest:
 		case h.wipe:
-			wipe = true
+			wipes = append(wipes, h.Span)
 		case atRest:
 			crash = crash || s.End >= h.recent
 		default:
 			crash = crash || s.End >= h.oldest
 		}
 	}
-	return crash, wipe
+	return crash, wipes
 }
 
 // atRest reports whether an event cannot have left its cluster before a hazard, nor have been next in line.

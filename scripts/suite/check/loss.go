@@ -54,8 +54,8 @@ func crashLoss(lost, limit int) Loss {
 		Rule: "the events of the last second, and the next ones that waited for each subscriber being served"}
 }
 
-func spoolLoss(c lossCounts) Loss {
-	return Loss{Cause: "removed node or faulty disk", Lost: c.spool, Limit: &c.spoolLimit, Source: "docs/use/delivery.md#when-events-are-dropped",
+func spoolLoss(lost, limit int) Loss {
+	return Loss{Cause: "removed node or faulty disk", Lost: lost, Limit: &limit, Source: "docs/use/delivery.md#when-events-are-dropped",
 		Rule: "the events that were waiting on that node"}
 }
 

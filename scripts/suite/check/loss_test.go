@@ -17,8 +17,18 @@ func TestLimitOnLostEventsCountsAllWorkloads(t *testing.T) {
 			t.Errorf("at most %d of 60 with 7 lost: %s, want %s", limit, got, want)
 		}
 	}
-	if (check.Expectation{MaxLost: new(0)}).JudgeLosses(nil).Met {
-		t.Error("a run without deliveries met a limit on losses")
+	for _, e := range []check.Expectation{{MaxLost: new(0)}, {Text: "unmet"}} {
+		if got := (check.Machine{}).Judge(e.JudgeLosses(nil)); got != check.Broken {
+			t.Errorf("%+v in a run without deliveries: %s", e, got)
+		}
+	}
+}
+
+func TestLimitIsABoundOnlyBelowTheTotal(t *testing.T) {
+	for limit, want := range map[*int]bool{nil: false, new(9): true, new(10): false} {
+		if l := (check.Loss{Limit: limit, Total: 10}); l.Bounded() != want {
+			t.Errorf("%+v: bounded = %t", l, !want)
+		}
 	}
 }
 
@@ -56,7 +66,9 @@ func TestCrashLimitCountsOnlyEventsThatWereRecentOrWaiting(t *testing.T) {
 
 // n2 is down from 10 to 12 s. Each node publishes once a second while it is up.
 func TestNATSLossNearAFaultIsBounded(t *testing.T) {
-	for deafUntil, broken := range map[int]bool{14: false, 26: true} {
+	// n2's outage counts from 9 to 15 s. In it, n1 publishes 7 messages for n2, and n2 publishes 5 for both nodes.
+	const limit = 17
+	for deafUntil, lost := range map[int]int{14: 8, 18: 16, 19: 18, 26: 32} {
 		run := check.NATSRun{Nodes: []string{"n1", "n2"}, Faults: []check.Fault{faultAt("kill", "n2", 10_000, 12_000)}}
 		for second := range 30 {
 			for _, node := range run.Nodes {
@@ -73,7 +85,9 @@ func TestNATSLossNearAFaultIsBounded(t *testing.T) {
 				}
 			}
 		}
-		wantBroken(t, check.NATS(run)[4], broken)
+		v := check.NATS(run)[4]
+		wantBroken(t, v, lost > limit)
+		wantLoss(t, v.Losses[0], lost, limit, 116)
 	}
 }
 
@@ -105,9 +119,44 @@ func TestBurstLimitCountsTheEventsThatHadNotArrived(t *testing.T) {
 		b.Count(0, i, millis(0, 10_000+i).End)
 	}
 	for killed, limit := range map[int]int{6000: 0, 9000: 5000, 13_500: 2000} {
-		v := check.Bursts([]*check.Burst{b, {Accepted: true}}, []check.Fault{faultAt("kill", "n1", killed, killed+100)})
-		if *v.Losses[0].Limit != limit || v.IsBroken() != (limit == 0) {
+		v := check.Bursts([]*check.Burst{b, {Accepted: true}, {Events: 1, Counts: make([]check.BurstCounts, 1)}},
+			[]check.Fault{faultAt("kill", "n1", killed, killed+100), faultAt("kill", "n2", 9000, 11_000)})
+		if *v.Losses[0].Limit != limit || v.Losses[0].Total != 5000 || v.IsBroken() != (limit == 0) {
 			t.Errorf("killed at %d ms: the limit is %d, want %d: %s", killed, *v.Losses[0].Limit, limit, v)
 		}
+	}
+}
+
+// n1 accepts ten events a second until it is killed at 10 s. Its subscriber is 4 s behind, and gets none of those that
+// wait then. The limit is 20 recent events, 5 in flight, and the 5 that arrived in the last 2 s.
+func TestCrashLimitGrowsWithTheSubscribersRate(t *testing.T) {
+	for name, c := range map[string]struct {
+		node, cut         string
+		crash, connection int
+	}{
+		"no network fault":            {"n2", "n3", 55, 0},
+		"subscriber cut off":          {"n2", "n2", 0, 55},
+		"subscriber on the same node": {"n1", "n1", 55, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run := eventRun{EventRun: check.EventRun{Subscribers: []check.Subscriber{{Name: "a", Topic: "A", Node: c.node}},
+				Faults: []check.Fault{faultAt("partition", c.cut, 4000, 9000), faultAt("kill", "n1", 10_000, 12_000)}}}
+			for seq := uint64(1); seq < 100; seq++ {
+				s, g := sent(seq, "A", 3), got("a", "A", seq, "A", 3)
+				s.Start = int64(seq) * int64(100*time.Millisecond)
+				s.End, g.Time = s.Start, s.Start+at(4)
+				unrelated, refused := s, s
+				unrelated.Publisher, unrelated.Topic, refused.Publisher, refused.Outcome = "q", "B", "r", history.Fail
+				if run.Sent = append(run.Sent, s, unrelated, refused); seq < 45 {
+					run.Got = append(run.Got, g)
+				}
+			}
+			v := run.check().Verdicts[2]
+			wantLoss(t, v.Losses[0], c.crash, 30, 99)
+			wantLoss(t, v.Losses[1], 0, 0, 99)
+			if wantBroken(t, v, c.crash > 30); v.Losses[2].Lost != c.connection {
+				t.Errorf("the connection lost %d, want %d", v.Losses[2].Lost, c.connection)
+			}
+		})
 	}
 }

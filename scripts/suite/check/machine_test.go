@@ -85,3 +85,17 @@ func TestCatchUpThatNeededLongStallsIsNotKept(t *testing.T) {
 		t.Errorf("got %s, want %s", got, check.TooBusy)
 	}
 }
+
+func TestOverloadExcusesOnlyASequenceThatTimedOutAndWasSafe(t *testing.T) {
+	for _, c := range []struct {
+		kind string
+		took float64
+		want check.Result
+	}{{"turnover", 5, check.TooBusy}, {"turnover", 4, check.Broken}, {"late", 5, check.Broken}} {
+		o := opAt(c.kind, "n1", 20, history.Fail)
+		o.Ended = at(20 + c.took)
+		if v := machineWith(starved, 0, 60).Review(check.Sequences([]history.Op{o}, c.kind)); v.Result != c.want {
+			t.Errorf("%+v: %s", c, v)
+		}
+	}
+}

@@ -56,12 +56,18 @@ func ReconstructNodes(recorded []Fault, ops []history.Op, notes []history.Event)
 	return NodeHistory{r.faults, *r.verdict}
 }
 
-// injectedFaults removes the faults that could not run. One whose symptom was absent may have hit some of its nodes,
-// so it still excuses losses, but proves no outage.
+// injectedFaults removes the faults that could not run or had no effect. One that hit only some of its nodes excuses
+// losses there, but proves no outage.
 func injectedFaults(recorded []Fault) []Fault {
 	var injected []Fault
 	for _, f := range recorded {
 		if f.Symptom == Absent {
+			if len(f.Hit) == 0 {
+				continue
+			}
+			if !f.has(KeepsServing) { // a network fault shows at the senders, which need not be its nodes
+				f.Nodes = f.Hit
+			}
 			f.Effect, f.Apart, f.Severs = f.Effect&^(Down|Paused)|Unresponsive, false, false
 		}
 		if f.Skipped == "" {

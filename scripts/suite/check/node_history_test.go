@@ -1,6 +1,7 @@
 package check_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -74,6 +75,23 @@ func TestSkippedFaultExcusesNothing(t *testing.T) {
 		f.Skipped = skipped
 		actual := check.ReconstructNodes([]check.Fault{f}, nil, nil).Faults
 		wantBroken(t, check.Bursts([]*check.Burst{burst, complete}, actual), broken)
+	}
+}
+
+func TestFaultWithoutItsSymptomExcusesLossesOnlyWhereItHit(t *testing.T) {
+	burst := &check.Burst{Span: millis(11_000, 12_000), Node: "n2", Events: 1, Accepted: true, Counts: []check.BurstCounts{{}}}
+	for hit, broken := range map[string]bool{"": true, "n3": true, "n2 n3": false} {
+		f := heldFault("kill", 10, 50, "n1", "n2", "n3")
+		f.Sighting = check.Sighting{Symptom: check.Absent, Hit: strings.Fields(hit)}
+		actual := check.ReconstructNodes([]check.Fault{f}, nil, nil).Faults
+		wantBroken(t, check.Bursts([]*check.Burst{burst, {Accepted: true}}, actual), broken)
+		change := []history.Op{opAt("create", "n1", 20, history.OK)}
+		wantBroken(t, check.NoQuorum(change, actual, f.Nodes, 5*time.Second).Verdict, false)
+	}
+	whole, partial := heldFault("partition", 1, 2, "n1"), heldFault("partition", 3, 4, "n2")
+	whole.Symptom, partial.Symptom, partial.Hit = check.Absent, check.Absent, []string{"n3"}
+	if got := check.ReconstructNodes([]check.Fault{whole, partial}, nil, nil).Faults; len(got) != 1 || got[0].Nodes[0] != "n2" {
+		t.Errorf("got %+v, want only the partition of n2", got)
 	}
 }
 

@@ -13,7 +13,7 @@ const (
 	Seen Symptom = "observed"
 	// Unconfirmable means that the suite could not tell. Such a fault excuses losses, but tests no guarantee.
 	Unconfirmable Symptom = "unconfirmed"
-	// Absent means that the fault did not have its effect, which makes the run inconclusive.
+	// Absent means that the fault did not have its effect, which makes the run inconclusive and excuses nothing.
 	Absent Symptom = "absent"
 )
 
@@ -22,6 +22,8 @@ type Sighting struct {
 	Symptom Symptom `json:"symptom,omitempty"`
 	// Evidence describes what was seen, or why nothing could be.
 	Evidence string `json:"evidence,omitempty"`
+	// Hit is set if the symptom was absent at only some nodes, and lists the others.
+	Hit []string `json:"hit,omitempty"`
 }
 
 // WasSeen reports whether the suite observed the fault's symptom.

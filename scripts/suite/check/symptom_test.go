@@ -21,6 +21,7 @@ func TestGuaranteeAboutFaultsIsKeptOnlyUnderOneThatWasObserved(t *testing.T) {
 		{check.Durability, "clock", check.Seen, check.Broken, check.Broken},
 		{check.WithoutQuorum, "pause", check.Seen, check.Kept, check.Kept},
 		{check.WithoutQuorum, "delay", check.Seen, check.Kept, check.NotTested},
+		{check.BacklogAtRest, "pause", check.Seen, check.Kept, check.NotTested},
 		{check.DurableNoLoss, "power", check.Absent, check.Kept, check.NotTested},
 		{check.EqualReplicas, "kill", check.Absent, check.Kept, check.Kept},
 	} {

@@ -66,6 +66,8 @@ type Value struct {
 	Session uint64 `json:"session,omitempty"`
 	// Voters lists the ids of the voting members.
 	Voters []string `json:"voters,omitempty"`
+	// Queues is set in a "digest" result, if the node reports them.
+	Queues *Queues `json:"queues,omitempty"`
 	// Load is set in a [LoadNote].
 	Load *Load `json:"load,omitempty"`
 }

@@ -18,19 +18,21 @@ func Cut(ctx context.Context, w *Witness, s Scene) check.Sighting {
 		return w.noConnectionWithin(ctx, s, silence)
 	}
 	return w.each(s.From, func(n workload.Node) check.Sighting {
-		result := unconfirmed("%s did not report on the other members in time", n.Name)
-		all, _ := members(ctx, n) // without a list, the result stands
-		for _, m := range all {
-			switch {
-			case m.ID == n.Name || !slices.Contains(s.To, m.ID):
-			case m.Role != string(api.Unreachable):
-				return absent("%s still reaches %s", n.Name, m.ID)
-			default:
-				result = seen("%s does not reach %s", n.Name, m.ID)
+		all, _ := members(ctx, n) // without a list, the symptom is unconfirmed
+		return w.each(without(s.To, n.Name), func(to workload.Node) check.Sighting {
+			switch i := slices.IndexFunc(all, func(m api.Member) bool { return m.ID == to.Name }); {
+			case i < 0:
+				return unconfirmed("%s did not report on %s in time", n.Name, to.Name)
+			case all[i].Role != string(api.Unreachable):
+				return absent("%s still reaches %s", n.Name, to.Name)
 			}
-		}
-		return result
+			return seen("%s does not reach %s", n.Name, to.Name)
+		})
 	})
+}
+
+func without(names []string, name string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(other string) bool { return other == name })
 }
 
 // Delayed is the symptom of added latency. Jitter may halve it.
@@ -72,7 +74,6 @@ func Lossy(_ context.Context, w *Witness, s Scene) check.Sighting {
 // onPaths looks at each affected pair of nodes in a lab.
 func (w *Witness) onPaths(s Scene, look func(from, to *lab.Node) check.Sighting) check.Sighting {
 	return w.inLab(s.From, func(from *lab.Node) check.Sighting {
-		others := slices.DeleteFunc(slices.Clone(s.To), func(name string) bool { return name == from.Name })
-		return w.inLab(others, func(to *lab.Node) check.Sighting { return look(from, to) })
+		return w.inLab(without(s.To, from.Name), func(to *lab.Node) check.Sighting { return look(from, to) })
 	})
 }

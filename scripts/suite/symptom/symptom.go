@@ -101,7 +101,16 @@ func (w *Witness) each(names []string, look func(workload.Node) check.Sighting) 
 		}
 	}
 	looking.Wait()
-	for _, want := range []check.Symptom{check.Absent, check.Seen, check.Unconfirmable} {
+	if i := slices.IndexFunc(all, func(s check.Sighting) bool { return s.Symptom == check.Absent }); i >= 0 {
+		result := absent("%s", all[i].Evidence)
+		for i, s := range all {
+			if s.Symptom == check.Seen || s.Symptom == check.Unconfirmable || s.Hit != nil {
+				result.Hit = append(result.Hit, w.Nodes[i].Name)
+			}
+		}
+		return result
+	}
+	for _, want := range []check.Symptom{check.Seen, check.Unconfirmable} {
 		if i := slices.IndexFunc(all, func(s check.Sighting) bool { return s.Symptom == want }); i >= 0 {
 			return all[i]
 		}

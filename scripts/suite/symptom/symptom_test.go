@@ -75,12 +75,46 @@ func TestEveryVictimMustShowTheSymptom(t *testing.T) {
 	await(t, w, symptom.Silent, on("spare"), check.Unconfirmable)
 	await(t, w, symptom.WrongClock, on("ahead", "behind", "dead"), check.Seen)
 	await(t, w, symptom.WrongClock, on("ahead", "right"), check.Absent)
+	await(t, w, symptom.WrongClock, on("dead"), check.Unconfirmable)
+	drift := symptom.Scene{Victims: []string{"right"}, Step: schedule.Step{Percent: 1}, Since: time.Now()}
+	await(t, w, symptom.WrongClock, drift, check.Unconfirmable)
+	drift.Since = drift.Since.Add(-time.Hour)
+	await(t, w, symptom.WrongClock, drift, check.Absent)
 	await(t, w, symptom.HungDisk, on("right"), check.Unconfirmable)
 
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if got := symptom.Silent(ended, w, on("right")); got.Symptom != check.Unconfirmable {
 		t.Errorf("a cancelled probe gives %+v", got)
+	}
+}
+
+// This lab needs no root, and so can have no fault of its network or disks.
+func TestHealthyLabShowsNoSymptom(t *testing.T) {
+	l, err := lab.Create(lab.Config{Nodes: 2, Loopback: true, Binary: os.DevNull})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := l.Remove(); err != nil {
+			t.Error(err)
+		}
+	})
+	w := &symptom.Witness{Lab: l, Nodes: []workload.Node{{Name: "n1"}, {Name: "n2"}, {Name: "stranger"}}}
+	s := symptom.Scene{Victims: []string{"n1"}, From: []string{"n1"}, To: []string{"n2"},
+		Step: schedule.Step{Delay: time.Second, Percent: 10}}
+	for _, probe := range []symptom.Probe{symptom.Cut, symptom.Delayed, symptom.Lossy, symptom.HungDisk} {
+		await(t, w, probe, s, check.Absent)
+	}
+	await(t, w, symptom.FaultyCalls, s, check.Unconfirmable)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if got := symptom.Cut(ended, w, s); got.Symptom != check.Unconfirmable {
+		t.Errorf("a cancelled probe gives %+v", got)
+	}
+	s.Step.Percent, s.Victims = 9, []string{"stranger"}
+	for _, probe := range []symptom.Probe{symptom.Lossy, symptom.FullDisk, symptom.HungDisk} {
+		await(t, w, probe, s, check.Unconfirmable)
 	}
 }
 

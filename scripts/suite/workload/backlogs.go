@@ -57,7 +57,7 @@ func (b *Backlogs) Setup() (err error) {
 		return err
 	}
 	for i, n := range b.Nodes {
-		f := &backlogFeed{records: b.Records, node: n, topic: "backlog-" + n.Name, publishing: i%2 == 0}
+		f := &backlogFeed{records: b.Records, node: n, topic: check.BacklogTopic + n.Name, publishing: i%2 == 0}
 		b.feeds = append(b.feeds, f)
 		if !create(b.Log, "setup", n, f.topic) {
 			return fmt.Errorf("create %s: not acknowledged", f.topic)

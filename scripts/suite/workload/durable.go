@@ -43,7 +43,7 @@ type durableState struct {
 }
 
 const (
-	durableTopic = "durable"
+	durableTopic = check.DurableTopic
 	durablePace  = 100 * time.Millisecond
 	// durablePatience is how long Finish waits without a delivery. It exceeds the time that a link may stay down.
 	durablePatience = check.LinkLimit + 5*time.Second
