@@ -71,7 +71,7 @@ func (t *Topic) compile() *fanout {
 	return f
 }
 
-// build opens the topic's receivers in a view, and returns its fan-out. The hub's lock must be held.
+// build opens the topic's receivers in the view from Hub.view, and returns its fan-out. The hub's lock must be held.
 func (t *Topic) build(v *fsm.View) *fanout {
 	h := t.hub
 	f := &fanout{graph: v.Graph, plan: v.Graph.Plan(t.id)}
@@ -114,14 +114,13 @@ func (t *Topic) passedCounter(serial uint64) *atomic.Uint64 {
 	}
 	if t.passed[serial] == nil {
 		t.passed[serial] = new(atomic.Uint64)
+		t.hub.removals.track(t)
 	}
 	return t.passed[serial]
 }
 
-// subscribers returns the receivers of the topic's own subscriptions, and opens any that are new. It closes those that
-// were removed, since they would get the next event through the topic's log.
+// subscribers returns the receivers of the topic's own subscriptions, and opens any that are new.
 func (t *Topic) subscribers(v *fsm.View, g *topics.Topic) []*Receiver {
-	t.sweep(v)
 	if t.events == nil && len(g.Subscriptions) > 0 {
 		t.events = t.hub.budget.store.NewLog(true)
 	}
@@ -207,12 +206,17 @@ func (t *Topic) add(r *Receiver) {
 	}
 	t.receivers[r.serial] = r
 	t.hub.open[t] = struct{}{}
+	t.hub.removals.track(t)
 }
 
 // drop closes a receiver and adds its counts to the hub's total. cause is nil if the hub stops.
 func (t *Topic) drop(r *Receiver, cause error) {
 	h := t.hub
-	delete(t.receivers, r.serial)
+	if delete(t.receivers, r.serial); len(t.receivers) == 0 {
+		delete(h.open, t)
+	}
+	delete(h.removals.missing, r)
+	h.removals.release(t)
 	h.reaper.withdraw(r)
 	if cause == nil {
 		h.gone.add(r.close(Stopped))
@@ -230,41 +234,6 @@ func (t *Topic) drop(r *Receiver, cause error) {
 	}
 	t.gone.add(counts)
 	h.discard(new(r.identify()), int(counts.Dropped[Removed]), cause)
-}
-
-// sweep closes the receivers whose removal the view proves.
-func (t *Topic) sweep(v *fsm.View) {
-	g := v.Graph.ByID(t.id)
-	if g != nil && g == t.seen && g.Name == t.name {
-		return
-	}
-	t.seen = g
-	keep := make(map[uint64]bool)
-	if g != nil && g.Name == t.name {
-		for i := range g.Subscriptions {
-			keep[g.Subscriptions[i].Serial] = true
-		}
-		for i := range g.Links {
-			keep[g.Links[i].Serial] = g.Links[i].Remote != nil
-		}
-	}
-	for serial, r := range t.receivers {
-		if keep[serial] {
-			continue
-		}
-		cause := new(r.identify()).goneFrom(v)
-		if cause == nil {
-			t.seen = nil // a later view may prove it without changing the topic
-			continue
-		}
-		t.drop(r, cause)
-		t.hub.log.Debug("receiver closed", "topic", t.name, "receiver", r.label())
-	}
-	for serial := range t.passed {
-		if _, exists := keep[serial]; !exists {
-			delete(t.passed, serial)
-		}
-	}
 }
 
 func hasLink(g *topics.Topic, serial uint64) bool {

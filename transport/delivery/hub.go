@@ -112,6 +112,8 @@ type Hub struct {
 	cluster string              // id of the cluster that the receivers belong to
 	gone    Counts              // total counts of closed receivers
 
+	removals removals
+
 	goneIncoming uint64 // the events that destroyed topics had received
 
 	policies *fsm.Policy // those that the receivers follow; see policiesOf
@@ -138,6 +140,7 @@ func New(config Config) *Hub {
 	h := &Hub{
 		config: config, log: config.Log, group: config.Group, budget: config.Budget, sink: noSink{},
 		open: make(map[*Topic]struct{}), idPrefix: rand.Text()[:16] + "-", policyWork: wake.NewSignal(),
+		removals: newRemovals(),
 	}
 	h.adopted.L = &h.mu
 	h.limits.Store(&config.Queue)
@@ -227,19 +230,14 @@ func (h *Hub) sweep() {
 	defer h.mu.Unlock()
 	v := h.view()
 	h.resumeSaved(v)
-	for t := range h.open {
-		t.sweep(v)
-		if len(t.receivers) == 0 {
-			delete(h.open, t)
-		}
-	}
 	if now := time.Now(); now.Sub(h.pruned) > pruneEvery {
 		h.pruned = now
 		h.pruneTopics(v)
 	}
 }
 
-// view returns the current view, after closing the receivers of any other cluster. h.mu must be held.
+// view returns the current view, after closing the receivers that were removed or belong to another cluster. They
+// would get the next event through their topic's log. h.mu must be held.
 func (h *Hub) view() *fsm.View {
 	v := h.group.View()
 	if v.ClusterID != h.cluster && v.ClusterID != "" {
@@ -247,6 +245,7 @@ func (h *Hub) view() *fsm.View {
 		h.cluster = v.ClusterID
 	}
 	h.followPolicies(v)
+	h.removals.follow(v)
 	return v
 }
 
@@ -277,7 +276,6 @@ func (h *Hub) closeOpen(cause error) {
 			t.drop(r, cause)
 		}
 	}
-	clear(h.open)
 }
 
 // receivers returns all open receivers.

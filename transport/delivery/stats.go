@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -62,11 +63,16 @@ func (h *Hub) Stats() Stats {
 	defer h.mu.Unlock()
 	s := Stats{Total: h.gone, Incoming: h.goneIncoming}
 	now := h.budget.Now()
+	var used []*Topic
 	h.topics.Range(func(_, t any) bool {
-		s.add(t.(*Topic).stats(now))
+		used = append(used, t.(*Topic))
 		return true
 	})
-	slices.SortFunc(s.Topics, func(a, b TopicStats) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(used, func(a, b *Topic) int { return cmp.Compare(a.name, b.name) })
+	s.Topics = slices.Grow(s.Topics, len(used))
+	for _, t := range used {
+		s.add(t.stats(now))
+	}
 	return s
 }
 
@@ -83,10 +89,12 @@ func (t *Topic) stats(now int64) TopicStats {
 	if t.gone != nil {
 		s.Closed = *t.gone
 	}
-	for _, r := range t.receivers {
-		s.Receivers = append(s.Receivers, r.stats(now))
+	serials := slices.AppendSeq(make([]uint64, 0, len(t.receivers)), maps.Keys(t.receivers))
+	slices.Sort(serials)
+	s.Receivers = slices.Grow(s.Receivers, len(serials))
+	for _, serial := range serials {
+		s.Receivers = append(s.Receivers, t.receivers[serial].stats(now))
 	}
-	slices.SortFunc(s.Receivers, func(a, b ReceiverStats) int { return cmp.Compare(a.Serial, b.Serial) })
 	if len(t.passed) > 0 {
 		s.Passed = make(map[uint64]uint64, len(t.passed))
 	}
@@ -146,4 +154,39 @@ func (h *Hub) TopicStats(id topics.ID) TopicStats {
 		return t.(*Topic).stats(h.budget.Now())
 	}
 	return TopicStats{}
+}
+
+// Total returns the Total of [Hub.Stats] without listing topics and receivers.
+func (h *Hub) Total() Counts {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	total := h.gone
+	for t := range h.open {
+		for _, r := range t.receivers {
+			total.add(r.currentCounts())
+		}
+	}
+	return total
+}
+
+// Queued counts the events of a topic's subscription or link with the given serial, or of all if that is 0.
+func (h *Hub) Queued(id topics.ID, serial uint64) (events int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, t := range h.removals.handles[id] {
+		if serial == 0 {
+			for _, r := range t.receivers {
+				events += int(r.currentCounts().Queued)
+			}
+		} else if r := t.receivers[serial]; r != nil {
+			events += int(r.currentCounts().Queued)
+		}
+	}
+	return events
+}
+
+func (r *Receiver) currentCounts() Counts {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.acks.current(r.queue.Counts())
 }

@@ -24,7 +24,6 @@ type Topic struct {
 	// Guarded by hub.mu.
 	events    *backlog.Log         // for the subscribers; nil until there is one
 	receivers map[uint64]*Receiver // subscribers and external links, by serial
-	seen      *topics.Topic        // the topic's state at the last sweep
 	passed    map[uint64]*atomic.Uint64
 	gone      *Counts // total counts of closed receivers; nil until there is one
 

@@ -53,16 +53,17 @@ func (p *plan) findLosses() {
 }
 
 func (p *plan) findLoss(name string) {
-	t, l := p.view.Graph.Topic(name), &loss{Loss: api.Loss{Topic: name}}
-	if t == nil {
+	t, _ := p.after.Graph.Difference(p.all.Graph, name)
+	if t == nil || p.view.Graph.ID(name) == 0 {
 		return
 	}
+	l := &loss{Loss: api.Loss{Topic: name}}
 	for _, s := range t.Subscriptions {
 		if p.after.Graph.FindSubscription(name, s.Identity) == nil {
 			l.Subscribers, l.serials = append(l.Subscribers, identityText(s.Identity)), append(l.serials, s.Serial)
 		}
 	}
-	for _, link := range t.Links {
+	for _, link := range p.all.VisibleLinks(p.permissions, t) {
 		if link.Remote == nil || p.after.Graph.FindLink(name, link.Remote.Identity) != nil {
 			continue
 		}

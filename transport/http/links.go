@@ -230,7 +230,11 @@ func linkTarget(v *fsm.View, from, to string) (topics.Identity, bool) {
 }
 
 func linkValues(v *fsm.View, figures statsLookup) []api.Link {
-	out := []api.Link{}
+	count := 0
+	for t := range v.Graph.All() {
+		count += len(t.Links)
+	}
+	out := make([]api.Link, 0, count)
 	for t := range v.Graph.All() {
 		out = topicLinks(out, v, t, figures)
 	}
@@ -238,6 +242,7 @@ func linkValues(v *fsm.View, figures statsLookup) []api.Link {
 }
 
 func topicLinks(out []api.Link, v *fsm.View, t *topics.Topic, figures statsLookup) []api.Link {
+	out = slices.Grow(out, len(t.Links))
 	for _, l := range t.Links {
 		to, remote := LinkName(v, l)
 		link := api.Link{From: t.Name, To: to, Cost: l.Cost, Remote: remote}

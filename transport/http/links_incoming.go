@@ -96,7 +96,7 @@ func localIncoming(g *topics.Graph, to *topics.Topic) []api.IncomingLink {
 		}
 		return out
 	}
-	target := g.Identity(to)
+	out, target := slices.Grow(out, len(to.From)), g.Identity(to)
 	for _, id := range to.From {
 		from, _ := g.Name(id)
 		if l := g.FindLink(from, target); l != nil {

@@ -132,6 +132,7 @@ func (s *topicService) listSubscribers(v *fsm.View, q query) ([]api.Subscriber, 
 }
 
 func topicSubscribers(out []api.Subscriber, v *fsm.View, t *topics.Topic, figures statsLookup) []api.Subscriber {
+	out = slices.Grow(out, len(t.Subscriptions)+len(t.Links))
 	for _, sub := range t.Subscriptions {
 		out = append(out, api.Subscriber{
 			Topic:    t.Name,

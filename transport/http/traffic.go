@@ -26,7 +26,7 @@ func (s *trafficService) traffic(ctx context.Context, r *http.Request) (api.Traf
 	out := api.Traffic{Node: s.replica.node.ID(), Topics: []api.TopicTraffic{}}
 	named, v := map[string]bool{}, s.replica.View().VisibleTo(permissionsIn(ctx))
 	for _, name := range r.URL.Query()["topic"] {
-		if v.Graph.Topic(name) == nil {
+		if v.Graph.ID(name) == 0 {
 			return api.Traffic{}, noTopic(name)
 		}
 		named[name] = true
@@ -34,11 +34,8 @@ func (s *trafficService) traffic(ctx context.Context, r *http.Request) (api.Traf
 	if s.figures == nil {
 		return out, nil
 	}
-	for _, t := range allTraffic(v, s.statsOf(v, named), s.natives) {
-		if len(named) == 0 || named[t.Name] {
-			out.Topics = append(out.Topics, t)
-		}
-	}
+	out.Topics = nonNil(slices.DeleteFunc(allTraffic(v, s.statsOf(v, named), s.natives),
+		func(t api.TopicTraffic) bool { return len(named) > 0 && !named[t.Name] }))
 	return out, nil
 }
 
@@ -63,6 +60,7 @@ func allTraffic(v *fsm.View, stats delivery.Stats, natives Natives) (out []api.T
 	if natives != nil {
 		streams = natives.ByTopic()
 	}
+	out = slices.Grow(out, len(stats.Topics))
 	add := func(counted delivery.TopicStats) {
 		if t := v.Graph.ByID(counted.ID); t != nil {
 			out = append(out, topicTraffic(v, t, counted, streams[t.ID]))
@@ -94,6 +92,9 @@ func topicTraffic(v *fsm.View, t *topics.Topic, counted delivery.TopicStats, str
 	}
 	for _, l := range t.Links {
 		if n := counted.Passed[l.Serial]; n > 0 {
+			if out.Links == nil {
+				out.Links = make([]api.LinkTraffic, 0, len(counted.Passed))
+			}
 			to, remote := LinkName(v, l)
 			out.Links = append(out.Links, api.LinkTraffic{To: to, Remote: remote, Forwarded: n})
 		}

@@ -23,7 +23,7 @@ func (n *Node) makeHandover() error {
 		},
 	})
 	n.counter = &discard.Counter{
-		Peers: n.cluster, Others: n.others, Stats: n.hub.TopicStats, Listed: n.listedQueues,
+		Peers: n.cluster, Others: n.others, Local: n.hub.Queued, Listed: n.listedQueues,
 		HadBacklog: n.handover.HadBacklog,
 	}
 	n.counter.Serve()

@@ -61,17 +61,17 @@ func (n *Node) report() api.NodeReport {
 	}
 	r.Queues = n.queues()
 	r.Peers = metrics.BusiestPeers(listeners)
-	r.Events, r.Messages = eventCounts(n.hub.Stats(), n.native.Stats()), messageCounts(n.relay.Stats().Total)
+	r.Events, r.Messages = eventCounts(n.hub.Total(), n.native.Stats()), messageCounts(n.relay.Stats().Total)
 	return r
 }
 
 // eventCounts sums the counters of Ice and native (connection-scoped) subscribers. The latter are not read atomically,
 // so their queued count is derived from the others.
-func eventCounts(ice delivery.Stats, own native.Stats) api.Counts {
+func eventCounts(ice delivery.Counts, own native.Stats) api.Counts {
 	past := own.Delivered + own.Dropped
 	offered := max(own.Offered, past)
-	return api.Counts{Offered: ice.Total.Offered + offered, Delivered: ice.Total.Delivered + own.Delivered,
-		Dropped: ice.Total.Lost() + own.Dropped, Queued: ice.Total.Queued + offered - past}
+	return api.Counts{Offered: ice.Offered + offered, Delivered: ice.Delivered + own.Delivered,
+		Dropped: ice.Lost() + own.Dropped, Queued: ice.Queued + offered - past}
 }
 
 func messageCounts(c relay.Counts) api.Counts {
@@ -81,7 +81,7 @@ func messageCounts(c relay.Counts) api.Counts {
 // nodeTraffic returns this node's counters for its busiest topics, endpoints and routes.
 func (n *Node) nodeTraffic() http.NodeTraffic {
 	events, messages, streams := n.hub.Stats(), n.relay.Stats(), n.native.Stats()
-	t := http.NodeTraffic{Events: eventCounts(events, streams), Messages: messageCounts(messages.Total),
+	t := http.NodeTraffic{Events: eventCounts(events.Total, streams), Messages: messageCounts(messages.Total),
 		Topics: http.TopicFigures(n.cluster.View(), events, n.native, metrics.MaxTopics)}
 	c := n.native.ByTopic()[0]
 	t.Published = events.Incoming + streams.PublishedWithoutTopic

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"floe/cmd/node/internal/server/peercall"
+	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/clients"
 	"floe/transport/delivery"
@@ -43,8 +44,8 @@ type Config struct {
 	Others func() []string
 	// Connections returns this node's clients, without the Ice subscribers.
 	Connections func() []clients.Client
-	// Deliveries returns this node's counters of Ice subscribers.
-	Deliveries func() delivery.Stats
+	// Deliveries returns this node's counters of a topic's Ice subscribers.
+	Deliveries func(topics.ID) delivery.TopicStats
 }
 
 // Directory is one node's access to the cluster's clients. It is safe for concurrent use.

@@ -14,6 +14,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
+	"floe/topics"
 	"floe/transport/clients"
 	"floe/transport/delivery"
 	"floe/transport/http"
@@ -72,7 +73,7 @@ func newNodes(sizes ...int) map[string]*testNode {
 			n.clients = append(n.clients, &fixedClient{number: number, usage: clients.Usage{Backlog: number * 7919 % 100}})
 		}
 		n.Directory = New(Config{
-			Cluster: n, Deliveries: func() delivery.Stats { return delivery.Stats{} },
+			Cluster: n, Deliveries: func(topics.ID) delivery.TopicStats { return delivery.TopicStats{} },
 			Connections: func() []clients.Client { return slices.Clone(n.clients) },
 			Others: func() []string {
 				return slices.DeleteFunc(slices.Collect(maps.Keys(nodes)), func(id string) bool { return id == n.id })

@@ -1,7 +1,9 @@
 package directory
 
 import (
+	"cmp"
 	"net"
+	"sort"
 	"strconv"
 	"sync"
 
@@ -17,31 +19,32 @@ import (
 type subscriber struct {
 	topic        string
 	subscription *topics.Subscription
-	stats        func() map[uint64]*delivery.ReceiverStats // by serial
+	topicStats   func() []delivery.ReceiverStats
 }
 
 // subscribers returns the Ice subscribers of the local replica. It may leave out those that the pattern match does not
-// select. Their counters are read together, on first use.
+// select. The counters of a topic are read together, on first use.
 func (d *Directory) subscribers(match string) (all []clients.Client) {
-	stats := sync.OnceValue(func() map[uint64]*delivery.ReceiverStats {
-		bySerial := map[uint64]*delivery.ReceiverStats{}
-		for _, t := range d.config.Deliveries().Topics {
-			for i := range t.Receivers {
-				bySerial[t.Receivers[i].Serial] = &t.Receivers[i]
-			}
-		}
-		return bySerial
-	})
 	selected := d.config.Cluster.View().Graph.WithReceivers()
 	if name, isTopic := subject.TopicName([]byte(match)); isTopic && match != "" && subject.Literal(match) {
 		selected = d.topics([]string{name})
 	}
 	for t := range selected {
+		stats := sync.OnceValue(func() []delivery.ReceiverStats { return d.config.Deliveries(t.ID).Receivers })
 		for i := range t.Subscriptions {
 			all = append(all, subscriber{t.Name, &t.Subscriptions[i], stats})
 		}
 	}
 	return all
+}
+
+// stats returns nil if this node has not opened the subscription.
+func (s subscriber) stats() *delivery.ReceiverStats {
+	all := s.topicStats()
+	if i, found := sort.Find(len(all), func(i int) int { return cmp.Compare(s.subscription.Serial, all[i].Serial) }); found {
+		return &all[i]
+	}
+	return nil
 }
 
 // ID implements clients.Client.
@@ -59,7 +62,7 @@ func (s subscriber) Info() clients.Info {
 
 // address returns the address that this node last called, or else the first one in the proxy, or its adapter id.
 func (s subscriber) address() string {
-	if r := s.stats()[s.subscription.Serial]; r != nil && r.Address != "" {
+	if r := s.stats(); r != nil && r.Address != "" {
 		return r.Address
 	}
 	decoder := proto.NewDecoder(s.subscription.Proxy, proto.Encoding11)
@@ -75,7 +78,7 @@ func (s subscriber) address() string {
 
 // Usage implements clients.Client.
 func (s subscriber) Usage() clients.Usage {
-	r := s.stats()[s.subscription.Serial]
+	r := s.stats()
 	if r == nil {
 		return clients.Usage{}
 	}

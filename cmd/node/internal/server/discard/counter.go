@@ -8,7 +8,6 @@ import (
 	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
 	"floe/topics"
-	"floe/transport/delivery"
 	"floe/transport/http/api"
 )
 
@@ -29,8 +28,8 @@ type Counter struct {
 	Peers peercall.Peers
 	// Others returns the ids of the other nodes.
 	Others func() []string
-	// Stats returns this node's counters for a topic.
-	Stats func(topics.ID) delivery.TopicStats
+	// Local counts the events on this node; see delivery.Hub.Queued.
+	Local func(topic topics.ID, serial uint64) int
 	// Listed returns the backlogs in the status of some nodes. Below cluster version 6 there is nothing else.
 	Listed func(ctx context.Context, nodes []string) map[string]*api.Queues
 	// HadBacklog reports whether a node had any queued events when it last responded.
@@ -39,14 +38,7 @@ type Counter struct {
 
 // Serve starts to serve the calls of other nodes.
 func (c *Counter) Serve() {
-	countMethod.Serve(c.Peers, func(_ context.Context, s selection) (events int) {
-		for _, r := range c.Stats(s.Topic).Receivers {
-			if s.includes(r.Serial) {
-				events += int(r.Queued)
-			}
-		}
-		return events
-	})
+	countMethod.Serve(c.Peers, func(_ context.Context, s selection) int { return c.Local(s.Topic, s.Serial) })
 }
 
 // Queued implements a part of http.Backlogs.

@@ -128,11 +128,7 @@ func TestCounterSumsAllNodesAndNamesThoseThatItMissed(t *testing.T) {
 		counter := &Counter{
 			Peers: &peers{version: c.version}, Others: func() []string { return []string{c.other} },
 			HadBacklog: func(string) bool { return c.had },
-			Stats: func(topics.ID) delivery.TopicStats {
-				return delivery.TopicStats{Receivers: []delivery.ReceiverStats{
-					{Serial: 1, Counts: delivery.Counts{Queued: 1}}, {Serial: 3, Counts: delivery.Counts{Queued: 10}},
-				}}
-			},
+			Local:      func(_ topics.ID, serial uint64) int { return map[uint64]int{0: 11, 1: 1, 3: 10}[serial] },
 			Listed: func(_ context.Context, nodes []string) map[string]*api.Queues {
 				queues := map[string]*api.Queues{}
 				for _, node := range nodes {
