@@ -130,7 +130,11 @@ func parseFlags(words []string, define func(*pflag.FlagSet)) error {
 	f.SetOutput(io.Discard)
 	define(f)
 	if err := f.Parse(words); err != nil {
-		return fmt.Errorf("%.200s", err.Error())
+		hint := ""
+		if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok && bad.GetFlag().Value.Type() == "duration" {
+			hint = api.DurationHint(bad.GetValue())
+		}
+		return fmt.Errorf("%.200s%.200s", err.Error(), hint)
 	}
 	if f.NArg() > 0 {
 		return fmt.Errorf("unexpected word %.100q%s", f.Arg(0), commentHint(f.Arg(0)))

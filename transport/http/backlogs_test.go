@@ -3,6 +3,7 @@ package http_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"floe/fsm"
@@ -57,4 +58,20 @@ func TestRemovalsReportTheirBacklogs(t *testing.T) {
 		{"POST", "/v1/leave", nil, 200, `{"message":"left","handover":` + handover + "}"},
 		{"GET", "/v1/handover?node=n1", nil, 200, handover},
 	})
+}
+
+func TestGrantReportsTheBacklogsOfTheSubscriptionsThatItRemoves(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.Backlogs = serialBacklogs{} })
+	w.group.must(fsm.CreateTopic{Name: "A"})
+	for _, owner := range []string{"10.0.5.1", "10.0.6.1", "10.0.5.2"} {
+		w.group.must(fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{
+			Identity: topics.Identity{Name: owner}, Proxy: []byte{1}, Owner: owner,
+		}})
+	}
+	for _, path := range []string{"/v1/access?check=true", "/v1/access"} {
+		_, body, _ := w.do(t, "POST", path, api.Grant{Who: "10.0.5.0/24"})
+		if !strings.Contains(body, `"discarded":[{"topic":"A","events":206}]`) {
+			t.Errorf("%s: %s", path, body)
+		}
+	}
 }

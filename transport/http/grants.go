@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"floe/fsm"
 	"floe/topics"
@@ -20,6 +21,7 @@ const maxListedLinks = 100
 // grantService lists, changes and explains grants.
 type grantService struct {
 	replica    *replica
+	backlogs   Backlogs
 	tls        bool
 	principals Principals // may be nil
 	clients    Clients    // may be nil
@@ -102,9 +104,13 @@ func (s *grantService) change(ctx context.Context, r *http.Request, who string, 
 		}
 		c, err := v.Preview(op)
 		if err == nil {
-			out.Unsubscribed, out.Cut = graphChanges(v, c), c.Cut
+			out.Unsubscribed, out.Cut, out.Discarded = graphChanges(v, c), c.Cut, s.queued(ctx, v.Graph, c)
 		}
 		return out, err
+	}
+	before := s.replica.View()
+	if c, err := before.Preview(op); err == nil { // otherwise the proposal decides
+		out.Discarded = s.queued(ctx, before.Graph, c)
 	}
 	result, err := s.replica.propose(ctx, r, op)
 	if err != nil {
@@ -116,6 +122,30 @@ func (s *grantService) change(ctx context.Context, r *http.Request, who string, 
 	}
 	out.Applied, out.Cut = true, len(out.Unsubscribed) < result.Count
 	return out, nil
+}
+
+// maxGrantCount limits how long counting events delays the loss of a permission.
+const maxGrantCount = time.Second
+
+// queued counts the events of the subscriptions that a change removes. It leaves most of the request's time for that change.
+func (s *grantService) queued(ctx context.Context, g *topics.Graph, c *fsm.Change) (all []api.Discarded) {
+	deadline, _ := ctx.Deadline()
+	stop := time.Now().Add(min(time.Until(deadline)/4, maxGrantCount))
+	for _, removed := range c.Subscriptions {
+		sub := g.FindSubscription(removed.Topic, removed.Identity)
+		if sub == nil || time.Now().After(stop) {
+			continue
+		}
+		only := &topics.Topic{ID: g.ID(removed.Topic), Name: removed.Topic, Subscriptions: []topics.Subscription{*sub}}
+		switch d, last := s.backlogs.Queued(ctx, only, sub.Serial), len(all)-1; {
+		case d == nil:
+		case last >= 0 && all[last].Topic == d.Topic:
+			all[last].Events += d.Events
+		default:
+			all = append(all, *d)
+		}
+	}
+	return all
 }
 
 // widerLinks returns the links that lead from a topic that p may not subscribe to, to one that it may.

@@ -1,5 +1,12 @@
 package api
 
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
 // Policy sets how the events of the topics that match a NATS pattern are delivered.
 type Policy struct {
 	// Pattern is absent in a topic's policy, which combines all that match it.
@@ -10,4 +17,19 @@ type Policy struct {
 	KeepSeconds float64 `json:"keep_seconds,omitempty"`
 	// MaxAgeSeconds, unless 0, is how long an event may wait before it is dropped.
 	MaxAgeSeconds float64 `json:"max_age_seconds,omitempty"`
+}
+
+var daysOrWeeks = regexp.MustCompile(`^(\d{1,5}(?:\.\d+)?) ?(d|days?|w|weeks?)(\d.*)?$`)
+
+// DurationHint returns advice to append to the error for a duration in days or weeks, and otherwise "".
+func DurationHint(text string) string {
+	m := daysOrWeeks.FindStringSubmatch(strings.ToLower(text))
+	if m == nil {
+		return ""
+	}
+	days, _ := strconv.ParseFloat(m[1], 64) // the pattern admits only numbers
+	if m[2][0] == 'w' {
+		days *= 7
+	}
+	return fmt.Sprintf("; the largest unit is h, so write %s%s as %.8gh", m[1], m[2], 24*days)
 }

@@ -126,6 +126,13 @@ func (s *session) changeAccess(c *call, change func(check bool) (api.GrantChange
 }
 
 func (s *session) warnOfAccess(changed api.GrantChanged) {
+	for _, d := range changed.Discarded {
+		text := d.String()
+		if !changed.Applied {
+			text = strings.Replace(text, "discarded", "would discard", 1)
+		}
+		s.warn("warning", errors.New(text))
+	}
 	if changed.Widens != "" {
 		s.warn("warning", errors.New("this widens access: "+changed.Widens))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/pflag"
 
+	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
@@ -53,7 +54,7 @@ func newText(text string) *value {
 func newDuration(d time.Duration) *value {
 	return &value{text: shortDuration(d), kind: "duration", check: func(s string) (string, error) {
 		if d, err := time.ParseDuration(s); err != nil || d <= 0 {
-			return "", fmt.Errorf("%q is not a duration above zero, such as 500ms, 5s or 2m", s)
+			return "", fmt.Errorf("%q is not a duration above zero, such as 500ms, 5s or 2m%s", s, api.DurationHint(s))
 		}
 		return s, nil
 	}}
@@ -75,7 +76,7 @@ func shortDuration(d time.Duration) string {
 func newOffOrLonger(least time.Duration) *value {
 	return &value{text: "off", kind: "duration", check: func(s string) (string, error) {
 		if d, err := time.ParseDuration(s); s != "off" && (err != nil || d < least) {
-			return "", fmt.Errorf("%q is neither off nor a duration of at least %v", s, least)
+			return "", fmt.Errorf("%q is neither off nor a duration of at least %v%s", s, least, api.DurationHint(s))
 		}
 		return s, nil
 	}}

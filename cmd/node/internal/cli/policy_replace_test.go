@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -18,6 +20,22 @@ func TestPolicySetEndsDurabilityOnlyOnRequest(t *testing.T) {
 		code, _, errs := runLive(address, strings.Fields("policy set "+step.args)...)
 		if list, _ := mustRun(t, address, "policy", "list"); code != step.code || strings.Contains(list, "yes") != step.durable {
 			t.Errorf("%+v: exit %d: %s%s", step, code, errs, list)
+		}
+	}
+}
+
+func TestDurationInDaysOrWeeksIsRefusedWithItsHours(t *testing.T) {
+	_, address := start(t)
+	file := filepath.Join(t.TempDir(), "policies.txt")
+	for text, want := range map[string]string{"7d": "7d as 168h", "2W": "2w as 336h", "1.5days": "as 36h", "1d12h": "1d as 24h"} {
+		line := "policy set a --durable --keep " + text
+		if err := os.WriteFile(file, []byte(line), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, args := range [][]string{strings.Fields(line), {"apply", file}} {
+			if code, _, errs := runLive(address, args...); code == 0 || !strings.Contains(errs, want) {
+				t.Errorf("%v: exit %d: %s", args, code, errs)
+			}
 		}
 	}
 }
