@@ -101,6 +101,9 @@ func (l *ledger) work(g *rig, random *rand.Rand, next int) int {
 func TestCrashAfterAnyOperationKeepsUnconfirmedDurableEventsInOrder(t *testing.T) {
 	for seed := range uint64(6) {
 		virtual.Test(t, func(t *testing.T) { crashDurable(t, seed) })
+		if testing.Short() {
+			break
+		}
 	}
 }
 

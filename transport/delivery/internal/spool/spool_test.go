@@ -168,3 +168,21 @@ func FuzzManifest(f *testing.F) {
 		}
 	})
 }
+
+func TestManifestWithAnImpossibleRangeIsCorrupt(t *testing.T) {
+	const valid = `"Log":1,"To":{"Offset":90,"Events":3}`
+	for part, ok := range map[string]bool{
+		`"Main":{` + valid + `}`:                                                  true,
+		`"Main":{` + valid + `},"Skip":-1`:                                        false,
+		`"Main":{` + valid + `,"Skip":-1}`:                                        false,
+		`"Main":{` + valid + `},"Own":{` + valid + `,"Skip":-1}`:                  false,
+		`"Main":{` + valid + `,"From":{"Offset":90}}`:                             false,
+		`"Main":{"Log":1,"To":{"Offset":9223372036854775807,"Events":3}}`:         false,
+		`"Main":{` + valid + `,"Gaps":[{"From":{"Events":1},"To":{"Events":1}}]}`: false,
+	} {
+		_, err := parseManifest(append(head(0), frame([]byte(`{"Backlogs":{"1":{"Parts":[{`+part+`}]}}}`))...))
+		if (err == nil) != ok {
+			t.Errorf("%s: %v", part, err)
+		}
+	}
+}

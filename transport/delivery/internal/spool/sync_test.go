@@ -1,0 +1,135 @@
+package spool_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"floe/transport/delivery/internal/spool"
+	"floe/transport/delivery/internal/spool/crashfs"
+)
+
+func appendRecord(l *spool.Log, size int) error {
+	to := l.End().Add(spool.Pos{Offset: spool.Size(size), Events: 1})
+	_, err := l.Write(l.End(), to, spool.MaxSegment, slices.Values([]spool.Record{{Data: make([]byte, size)}}))
+	return err
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantStored(t *testing.T, disk *crashfs.FS, files int, bytes int64) {
+	t.Helper()
+	sizes, _ := disk.List()
+	for _, size := range sizes {
+		bytes -= size
+	}
+	if len(sizes) != files || bytes != 0 {
+		t.Errorf("the disk has %v, want %d files and %d more bytes", sizes, files, bytes)
+	}
+}
+
+// oldKernel cannot sync a file system reliably.
+type oldKernel struct{ *crashfs.FS }
+
+func (oldKernel) SyncAll() error { return errors.ErrUnsupported }
+
+func TestSyncCoversEveryFileAndItsNameOrFails(t *testing.T) {
+	for _, logs := range []int{1, 9, 70} {
+		for _, old := range []bool{false, true} {
+			disk := crashfs.New()
+			s := spool.New(disk)
+			if old {
+				s = spool.New(oldKernel{disk})
+			}
+			for range logs {
+				must(t, appendRecord(s.NewLog(true), 10))
+			}
+			disk.On(crashfs.Sync, func(string) error { return syscall.EIO })
+			if err := s.Sync(); !errors.Is(err, syscall.EIO) {
+				t.Errorf("%d logs: Sync = %v", logs, err)
+			}
+			disk.On(crashfs.Sync, nil)
+			must(t, s.Sync())
+			wantStored(t, disk.Crash(nil), logs, int64(logs)*spool.Size(10))
+			disk.On(crashfs.Sync, func(string) error { return syscall.EIO })
+			must(t, s.Sync()) // it has nothing to do
+		}
+	}
+}
+
+func TestFailedSyncOfOneFileOrOfTheDirectoryEndsTheSegment(t *testing.T) {
+	for _, failing := range []string{".", "2.events"} {
+		disk := crashfs.New()
+		s := spool.New(disk)
+		first, second := s.NewLog(true), s.NewLog(true)
+		must(t, errors.Join(appendRecord(first, 10), appendRecord(second, 10)))
+		disk.On(crashfs.Sync, func(name string) error {
+			if strings.HasSuffix(name, failing) {
+				return syscall.EIO
+			}
+			return nil
+		})
+		if s.Sync() == nil {
+			t.Errorf("the failure of %s was not reported", failing)
+		}
+		disk.On(crashfs.Sync, nil)
+		must(t, errors.Join(appendRecord(second, 10), s.Sync()))
+		wantStored(t, disk.Crash(nil), 3, 3*spool.Size(10))
+	}
+}
+
+func TestSyncWritesAgainWhatAFailedWritebackDropped(t *testing.T) {
+	disk := crashfs.New()
+	s, failures := spool.New(disk), 0
+	disk.On(crashfs.Writeback, func(string) error { failures++; return syscall.EIO })
+	for range 3 {
+		must(t, appendRecord(s.NewLog(true), 3<<20))
+	}
+	if must(t, s.Sync()); failures != 1 {
+		t.Errorf("waited for %d writes, want 1", failures)
+	}
+	wantStored(t, disk.Crash(nil), 3, 3*spool.Size(3<<20))
+}
+
+func TestFailedWriteDeletesOnlyAFileThatItCreated(t *testing.T) {
+	disk := crashfs.New()
+	l := spool.New(disk).NewLog(true)
+	must(t, appendRecord(l, 10))
+	disk.On(crashfs.Write, func(string) error { return syscall.ENOSPC })
+	for range 2 {
+		if err := appendRecord(l, 10); err == nil || l.End().Events != 1 {
+			t.Errorf("the log ends at %v after the error %v", l.End(), err)
+		}
+		wantStored(t, disk, 1, spool.Size(10))
+	}
+}
+
+func TestCommitThatFailsIsReportedAndTheNextSurvivesACrash(t *testing.T) {
+	for _, op := range []crashfs.Op{crashfs.Write, crashfs.Sync} {
+		disk := crashfs.New()
+		s := spool.New(disk)
+		l := s.NewLog(true)
+		must(t, errors.Join(appendRecord(l, 10), s.Sync()))
+		for id := range uint64(2) { // the first creates the manifest, and the second appends to it
+			list := func() error {
+				part := spool.Part{Main: spool.Range{Log: l.ID(), End: spool.End{To: l.End()}}}
+				return s.Commit(spool.Change{Backlogs: map[uint64]*spool.Backlog{id + 1: {Owner: []byte("0"), Parts: []spool.Part{part}}}})
+			}
+			if disk.On(op, func(string) error { return syscall.EIO }); list() == nil {
+				t.Error("the failure was not reported")
+			}
+			disk.On(op, nil)
+			must(t, list())
+			if found, err := spool.New(disk.Crash(nil)).Load(); err != nil || len(found.Backlogs) != int(id+1) {
+				t.Errorf("Load = %+v, %v", found, err)
+			}
+		}
+	}
+}
