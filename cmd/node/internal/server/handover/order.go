@@ -52,6 +52,9 @@ type ahead map[string][]uint64
 type mark struct {
 	epoch string
 	end   uint64
+	// reversed is set once the other node has handed older events to this one. It then waits in turn, and must not learn of
+	// this wait, or it would end its own to break the cycle.
+	reversed bool
 }
 
 // predecessor is a node that has older events than this one.
@@ -133,6 +136,14 @@ func (o *order) remove(node string, serial uint64) {
 	}
 }
 
+// markOf returns the mark of a wait, or nil. The caller holds mu.
+func (o *order) markOf(node string, serial uint64) *mark {
+	if p := o.nodes[node]; p != nil {
+		return p.marks[serial]
+	}
+	return nil
+}
+
 // waits returns a copy of all marks, by node and serial.
 func (o *order) waits() map[string]map[uint64]*mark {
 	o.mu.Lock()
@@ -178,8 +189,13 @@ func (o *order) distance(member string, follows []string) (d int) {
 }
 
 // adopted records that a batch was added. It may have gone before events that other nodes wait for, so they need new marks.
-func (o *order) adopted(givers ahead) {
+func (o *order) adopted(from string, older map[uint64]bool, givers ahead) {
 	o.change(func() {
+		for serial, isOlder := range older {
+			if m := o.markOf(from, serial); m != nil && isOlder {
+				m.reversed = true
+			}
+		}
 		o.custody.add(o.custody.list())
 		o.custody.add(givers)
 		if o.epoch != "" {
@@ -209,6 +225,12 @@ func (o *order) progress(_ context.Context, serials []uint64) progress {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	for node, waiting := range p.After {
+		p.After[node] = slices.DeleteFunc(waiting, func(serial uint64) bool {
+			m := o.markOf(node, serial)
+			return m == nil || m.reversed
+		})
+	}
 	if !o.stopped.Load() { // read last, in case a hand-over or a stop has just begun
 		p.Epoch = o.epoch
 	}
@@ -270,7 +292,7 @@ func (o *order) advance(node string, marks map[uint64]*mark, reply progress) {
 	for serial, m := range marks {
 		at, queued := reply.Backlogs[serial]
 		if m.epoch != reply.Epoch {
-			*m = mark{reply.Epoch, at.End}
+			m.epoch, m.end = reply.Epoch, at.End
 		}
 		if !queued || at.Passed >= m.end {
 			o.remove(node, serial)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 )
@@ -68,6 +69,7 @@ func TestBatchKeepsTheNotesOfEvents(t *testing.T) {
 }
 
 func TestEventsArriveInOrderWhereverTheirBacklogIsSplit(t *testing.T) {
+	needs.Time(t)
 	for name, split := range map[string]func(*testing.T, *world){
 		"newer events on the giver": func(t *testing.T, w *world) { w.give(t.Context()) },
 		"join during the hand-over": func(t *testing.T, w *world) {
@@ -86,6 +88,19 @@ func TestEventsArriveInOrderWhereverTheirBacklogIsSplit(t *testing.T) {
 			w.give(t.Context())
 			w.a.service.Give(t.Context())
 			w.g.returnEmpty(t)
+		},
+		"giver and taker swap roles": func(t *testing.T, w *world) {
+			w.g.events, w.a.events = nil, w.g.events
+			w.view.Servers, w.g.room = []fsm.Server{{ID: "a", Voter: true}, {ID: "g"}}, 8<<30
+			w.a.service.Give(t.Context())
+			w.a.accept(backlog, 1)
+			w.give(t.Context())
+			for _, n := range []*node{w.g, w.a} { // each waits for the other, and the wrong one notices first
+				stop := background(t, n.service.KeepOrder)
+				pass(time.Second)
+				stop()
+				n.service.order.stopped.Store(false)
+			}
 		},
 		"taker reboots": func(t *testing.T, w *world) {
 			w.give(t.Context())

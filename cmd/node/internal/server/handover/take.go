@@ -190,7 +190,7 @@ func (t *taker) adopt(ctx context.Context, from string, parcels []delivery.Parce
 	if err != nil {
 		return commitReply{Outcome: refused, Reason: err.Error()}
 	}
-	t.order.adopted(r.Givers)
+	t.order.adopted(from, older, r.Givers)
 	return commitReply{Outcome: taken, Gone: gone}
 }
 
