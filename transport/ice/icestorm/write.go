@@ -58,15 +58,24 @@ func portableQoS(qos map[string]string) map[string]string {
 	return qos
 }
 
+// CheckKey returns an error if the names of a topic and its receiver are too long for IceStorm's database.
+func CheckKey(instance, topic string, receiver proto.Identity) error {
+	r := record{topic: (&Contents{Instance: instance}).topicID(topic), id: receiver}
+	if n := len(r.key()); n > maxKey {
+		return fmt.Errorf("its key has %d bytes, and IceStorm's limit is %d", n, maxKey)
+	}
+	return nil
+}
+
 // Export returns a file for "icestormdb --import". Each link needs its LinkObject. Export first removes from c what a
 // database cannot hold, and describes that in Left.
 func (c *Contents) Export() []byte {
 	tooLong := func(what, topic string, id proto.Identity) bool {
-		n := len((&record{topic: c.topicID(topic), id: id}).key())
-		if n > maxKey {
-			c.skip("%s: its key has %d bytes, and IceStorm's limit is %d", what, n, maxKey)
+		err := CheckKey(c.Instance, topic, id)
+		if err != nil {
+			c.skip("%s: %v", what, err)
 		}
-		return n > maxKey
+		return err != nil
 	}
 	c.Topics = slices.DeleteFunc(c.Topics, func(t string) bool { return tooLong("topic "+quoted(t), t, proto.Identity{}) })
 	c.Receivers = slices.DeleteFunc(c.Receivers, func(r Receiver) bool { return tooLong(r.name(), r.Topic, r.Proxy.Identity) })

@@ -2,11 +2,15 @@ package icebox
 
 import (
 	"context"
+	"fmt"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cmd/node/internal/server"
+	"floe/fsm"
+	"floe/transport/ice/icestorm"
+	"floe/transport/ice/proto"
 )
 
 // hooks returns what the service adds to its node. They work once attach has been called.
@@ -28,12 +32,24 @@ func (in *instance) hooks() server.Hooks {
 		}
 	}
 	if in.InPlace {
-		q := quorum{&in.parts}
-		h.Propose, h.AwaitQuorum = q.propose, q.await
+		h.Propose, h.AwaitQuorum = in.propose, quorum{&in.parts}.await
 		joins := in.service.Replica == nil && len(in.Config.Join) > 0
 		h.FirstStart = func() bool { return !joins && needsImport(in.parts.Cluster.View()) }
 	}
 	return h
+}
+
+// propose makes the change of an Ice client. Like IceStorm, a persistent service refuses a new subscriber that the
+// database cannot hold: it would be lost on the way back.
+func (in *instance) propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
+	if s, ok := op.(fsm.Subscribe); ok && in.service.Transient == nil {
+		graph, id := in.parts.Cluster.View().Graph, s.Subscription.Identity
+		err := icestorm.CheckKey(graph.Instance(), s.Topic, proto.Identity(id))
+		if err != nil && graph.FindSubscription(s.Topic, id) == nil {
+			return fsm.Result{}, fmt.Errorf("the subscriber's identity is too long: %w", err)
+		}
+	}
+	return in.parts.Cluster.ProposeWhile(ctx, op, from, quorum{&in.parts}.patience())
 }
 
 // attach connects the hooks to the node, which must not run yet.

@@ -6,16 +6,10 @@ import (
 
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/server"
-	"floe/fsm"
 )
 
 // quorum makes Ice calls wait for a majority of the nodes, as they do in IceStorm.
 type quorum struct{ *server.Parts }
-
-// propose proposes a change, and repeats that for as long as its client should wait.
-func (q quorum) propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
-	return q.Cluster.ProposeWhile(ctx, op, from, q.patience())
-}
 
 // await waits for a leader, for as long as a change would.
 func (q quorum) await(ctx context.Context) {
