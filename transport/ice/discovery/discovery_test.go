@@ -11,7 +11,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// These tests use unicast on loopback. scripts/e2e/ice38 tests multicast, against the real plug-ins.
+// These tests use unicast on loopback. scripts/e2e/ice38 tests against the real plug-ins.
 
 var loopback = proto.Endpoint{Type: proto.EndpointUDP, Host: "127.0.0.1"}
 
@@ -160,4 +160,21 @@ func FuzzDatagram(f *testing.F) {
 			t.Errorf("invalid response %x: %v", message, err)
 		}
 	})
+}
+
+// A null proxy would mean "not registered", and remove the subscriber.
+func TestFailureToAskIsAnErrorAndNoResult(t *testing.T) {
+	for name, spoil := range map[string]func(*Plugin){
+		"no locator responds":   func(p *Plugin) { p.config.FindsLocator = true },
+		"the plug-in is closed": (*Plugin).Close,
+		"no query can be sent":  func(p *Plugin) { p.config.Lookup[0].Host = "" },
+		"the port is in use":    func(p *Plugin) { p.config.Reply = p.config.Lookup[0] },
+	} {
+		p := newPlugin(t, Config{Timeout: time.Millisecond})
+		ownPeer(t, p, func(proto.Identity) {})
+		spoil(p)
+		if _, err := p.Invoke(t.Context(), proto.AppendTail(nil, "findAdapterById", 0, nil, encapsulate(encode("A"))), nil); err == nil {
+			t.Errorf("%s: no error", name)
+		}
+	}
 }
