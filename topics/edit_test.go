@@ -63,6 +63,17 @@ func TestEditEqualsSingleChangesAndKeepsEarlierGraphs(t *testing.T) {
 		if got := contents(g); !slices.Equal(got, lines) {
 			t.Fatalf("got %v\nwant %v", got, lines)
 		}
+		var all []Topic
+		var links, subscriptions int
+		for t := range g.All() {
+			all, links, subscriptions = append(all, *t), links+len(t.Links), subscriptions+len(t.Subscriptions)
+		}
+		restored, _ := Restore("IceStorm", g.Serial(), all)
+		for _, g := range []*Graph{g, restored} {
+			if l, s := g.Totals(); l != links || s != subscriptions {
+				t.Fatalf("totals %d and %d, want %d and %d", l, s, links, subscriptions)
+			}
+		}
 	}
 	if edited.Edit(func(draft *Graph) *Graph { return draft }) != edited {
 		t.Error("an edit without changes returned another graph")

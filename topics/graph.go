@@ -32,14 +32,15 @@ const (
 // Graph holds all topics with their links and subscriptions. It is immutable and safe to share. Create one with [New];
 // the zero value is not usable.
 type Graph struct {
-	instance  string
-	byName    index[string, ID]
-	byID      *idTree
-	receiving index[string, ID] // see WithReceivers
-	serial    uint64
-	digest    Digest
-	part      *part   // nil unless Part returned the graph
-	editor    *editor // nil unless the graph is a draft; see Edit
+	instance             string
+	byName               index[string, ID]
+	byID                 *idTree
+	receiving            index[string, ID] // see WithReceivers
+	serial               uint64
+	digest               Digest
+	links, subscriptions int     // of all topics
+	part                 *part   // nil unless Part returned the graph
+	editor               *editor // nil unless the graph is a draft; see Edit
 }
 
 // New returns an empty graph. instance is the category of its topics' Ice
@@ -58,6 +59,9 @@ func (g *Graph) Len() int {
 	}
 	return g.byName.tree.Len()
 }
+
+// Totals returns the numbers of links and subscriptions.
+func (g *Graph) Totals() (links, subscriptions int) { return g.links, g.subscriptions }
 
 // Serial returns the last number assigned to a topic, link or subscription.
 func (g *Graph) Serial() uint64 { return g.serial }
@@ -135,6 +139,10 @@ func CheckName(name string) error {
 
 // put stores a topic, whose name must be in byName, in a graph that is not shared yet.
 func (g *Graph) put(p parts) {
+	if old := g.byID.get(p.id); old != nil {
+		g.count(old.parts(), -1)
+	}
+	g.count(p, 1)
 	g.byID = g.byID.with(g.editor, new(p.record()))
 	g.setReceiving(p, p.hasReceivers())
 }
@@ -143,6 +151,12 @@ func (g *Graph) put(p parts) {
 func (g *Graph) drop(p parts) {
 	g.byName, g.byID = g.byName.without(g.editor, p.name), g.byID.without(g.editor, p.id)
 	g.setReceiving(p, false)
+	g.count(p, -1)
+}
+
+func (g *Graph) count(p parts, sign int) {
+	g.links += sign * p.links.len()
+	g.subscriptions += sign * p.subscriptions.len()
 }
 
 func (g *Graph) setReceiving(p parts, receiving bool) {

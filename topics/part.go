@@ -26,8 +26,8 @@ type part struct {
 }
 
 // Part returns a graph with only the topics that f selects, and the links between them. It copies nothing, and filters
-// on each read. Its first Len visits all its topics. Digest, Difference and the changes ignore the filter. g must
-// not be a part itself.
+// on each read. Its first Len visits all its topics. Digest, Totals, comparisons and changes ignore the filter.
+// g must not be a part itself.
 func (g *Graph) Part(f Filter) *Graph {
 	out := *g
 	out.part = &part{Filter: f, hidden: sync.OnceValue(func() int {

@@ -32,6 +32,7 @@ func Restore(instance string, serial uint64, all []Topic) (*Graph, error) {
 		t, p := &r.short, r.parts()
 		slices.Sort(t.From)
 		p.links, p.from, p.subscriptions = newList(t.Links), newList(slices.Compact(t.From)), newList(t.Subscriptions)
+		g.count(p, 1)
 		if *r = p.record(); p.hasReceivers() {
 			g.receiving.set(p.name, p.id)
 		}

@@ -132,6 +132,9 @@ func (h *Hub) Problems() []string {
 }
 
 func (h *Hub) downLinks() (problems []string) {
+	if h.failing.Load() == 0 {
+		return nil
+	}
 	for _, r := range h.receivers() {
 		if r.link {
 			problems = r.appendIfDown(problems)

@@ -230,11 +230,10 @@ func linkTarget(v *fsm.View, from, to string) (topics.Identity, bool) {
 }
 
 func linkValues(v *fsm.View, figures statsLookup) []api.Link {
-	count := 0
-	for t := range v.Graph.All() {
-		count += len(t.Links)
+	out := []api.Link{}
+	if count, _ := v.Graph.Totals(); !v.Partial() {
+		out = slices.Grow(out, count)
 	}
-	out := make([]api.Link, 0, count)
 	for t := range v.Graph.All() {
 		out = topicLinks(out, v, t, figures)
 	}

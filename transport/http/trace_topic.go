@@ -59,6 +59,9 @@ func (s *traceService) traceTopic(ctx context.Context, r *http.Request) (api.Top
 		err := trace.subject(ctx, name)
 		return trace.out, err
 	}
+	trace.out.Links = slices.Grow(trace.out.Links, len(t.Links))
+	trace.out.Receivers = slices.Grow(trace.out.Receivers, len(t.Subscriptions))
+	trace.out.Why = make([]string, 0, 4+2*len(t.Links)+len(t.Subscriptions))
 	trace.why("event cost %d%s", cost, text)
 	trace.topic(t, "")
 	if err := trace.nameClients(ctx, t); err != nil {
@@ -158,7 +161,6 @@ func (t *topicTrace) incoming(to *topics.Topic, links []api.IncomingLink) {
 	}
 	name := script.QuoteTopic(to.Name)
 	t.why("%s to %s, for an event that is published on the source:", api.Plural(len(links), "incoming link"), name)
-	behind := sourcesBehind(t.view.Graph, to)
 	for _, l := range links[:min(len(links), maxIncomingLines)] {
 		link := api.TraceLink{To: l.To, Cost: l.Cost, Passes: topics.Passes(l.Cost, t.out.Cost)}
 		if l.Denied && link.Passes {
@@ -167,8 +169,9 @@ func (t *topicTrace) incoming(to *topics.Topic, links []api.IncomingLink) {
 		}
 		t.why("%s", linkText(targetText(l.From, l.Cluster), link, t.out.Cost))
 		if l.Cluster == "" {
-			t.secondHops(len(behind[l.From]), func(i int) string {
-				return script.QuoteTopic(behind[l.From][i]) + " -> " + script.QuoteTopic(l.From) + " -> " + name
+			behind := sourcesBehind(t.view.Graph, l.From, to)
+			t.secondHops(len(behind), func(i int) string {
+				return script.QuoteTopic(behind[i]) + " -> " + script.QuoteTopic(l.From) + " -> " + name
 			})
 		}
 	}
@@ -177,26 +180,16 @@ func (t *topicTrace) incoming(to *topics.Topic, links []api.IncomingLink) {
 	}
 }
 
-// sourcesBehind maps each topic that links to the given one to its own sources, omitting those with a direct link.
-func sourcesBehind(g *topics.Graph, to *topics.Topic) map[string][]string {
-	direct := map[topics.ID]string{}
-	for t := range g.All() {
-		if slices.ContainsFunc(t.Links, func(l topics.Link) bool { return l.Remote == nil && l.To == to.ID }) {
-			direct[t.ID] = t.Name
+// sourcesBehind returns the sorted names of the topics that link to via, and that neither are to nor link to it.
+func sourcesBehind(g *topics.Graph, via string, to *topics.Topic) (names []string) {
+	for _, id := range g.Topic(via).From {
+		if _, direct := slices.BinarySearch(to.From, id); !direct && id != to.ID {
+			name, _ := g.Name(id)
+			names = append(names, name)
 		}
 	}
-	behind := map[string][]string{}
-	for t := range g.All() {
-		if _, linked := direct[t.ID]; linked || t.ID == to.ID {
-			continue
-		}
-		for _, l := range t.Links {
-			if via, ok := direct[l.To]; ok && l.Remote == nil {
-				behind[via] = append(behind[via], t.Name)
-			}
-		}
-	}
-	return behind
+	slices.Sort(names)
+	return names
 }
 
 // message explains the route of an event that a link converts to an RMR message. The message's MEID comes from the

@@ -62,12 +62,13 @@ type LeaderStatus struct {
 	Changes uint64
 }
 
-func (s samples) graph(v *fsm.View, sizes graphSizes, id, version string) {
+func (s samples) graph(v *fsm.View, id, version string) {
 	s.put(nodeInfo, 1, id, v.ClusterID, version)
 	s.put(appliedIndex, float64(v.Index))
 	s.put(topicsCount, float64(v.Graph.Len()))
-	s.put(linksCount, float64(sizes.links))
-	s.put(subscriptions, float64(sizes.subscriptions))
+	links, subscribed := v.Graph.Totals()
+	s.put(linksCount, float64(links))
+	s.put(subscriptions, float64(subscribed))
 	s.put(routesCount, float64(v.Routes.State().Table.Len()))
 	s.put(meidsCount, float64(v.Routes.State().MEIDs.Len()))
 	s.put(routesVersion, float64(v.Routes.Version))

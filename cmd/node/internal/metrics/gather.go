@@ -4,13 +4,11 @@ package metrics
 
 import (
 	"strings"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"floe/cluster"
 	"floe/fsm"
-	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/native"
@@ -65,8 +63,6 @@ type Snapshot struct {
 // gatherer converts a fresh Snapshot to metrics at each scrape. It is safe for concurrent use.
 type gatherer struct {
 	snapshot func() Snapshot
-	// sizes caches the counts for the graph of the last scrape.
-	sizes atomic.Pointer[graphSizes]
 }
 
 // NewCollector returns a collector that calls snapshot once per scrape.
@@ -92,7 +88,7 @@ func (g *gatherer) Collect(out chan<- prometheus.Metric) {
 	s.budget(now.Budget)
 	s.messages(now.Messages)
 	s.apps(now.View, now.Apps)
-	s.graph(now.View, g.measure(now.View.Graph), now.Node, now.Version)
+	s.graph(now.View, now.Node, now.Version)
 	s.raft(now.Cluster, now.LeaderStatus)
 	s.nodes(now.View, now.Cluster.Nodes, now.Node)
 	s.store(now.Cluster)
@@ -121,24 +117,4 @@ func boolValue(b bool) float64 {
 		return 1
 	}
 	return 0
-}
-
-// graphSizes holds the numbers of links and subscriptions in a graph.
-type graphSizes struct {
-	graph                *topics.Graph
-	links, subscriptions int
-}
-
-// measure returns the graph's sizes, and recounts only if the graph has changed.
-func (g *gatherer) measure(graph *topics.Graph) graphSizes {
-	if last := g.sizes.Load(); last != nil && last.graph == graph {
-		return *last
-	}
-	sizes := graphSizes{graph: graph}
-	for t := range graph.All() {
-		sizes.links += len(t.Links)
-		sizes.subscriptions += len(t.Subscriptions)
-	}
-	g.sizes.Store(&sizes)
-	return sizes
 }
