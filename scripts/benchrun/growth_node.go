@@ -1,13 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/http"
 	"os/exec"
@@ -32,6 +31,8 @@ type growthNode struct {
 	turn  int
 	saved []byte
 	index uint64
+
+	hasSnapshot bool
 }
 
 func startGrowthNode(ctx context.Context, b *bench, limit int) *growthNode {
@@ -57,7 +58,7 @@ func (g *growthNode) startEmpty() {
 }
 
 // restart kills the node and starts it again.
-func (g *growthNode) restart() {
+func (g *growthNode) restart(flags ...string) {
 	if g.err != nil {
 		return
 	}
@@ -65,10 +66,33 @@ func (g *growthNode) restart() {
 	if g.err = old.kill(); g.err != nil {
 		return
 	}
-	s, err := startServer(old.nodeConfig, g.command(old.nodeConfig, nil))
+	s, err := startServer(old.nodeConfig, append(g.command(old.nodeConfig, nil), flags...))
 	if g.err = err; err == nil {
 		g.fleet.servers[0] = s
 		g.err = s.eventually(g.ctx, func(ctx context.Context) error { return readyz(ctx, s.http) })
+	}
+}
+
+// snapshot makes sure that a snapshot holds the state. Otherwise chance decides how much of it a start replays.
+func (g *growthNode) snapshot() {
+	if g.err != nil || g.hasSnapshot {
+		return
+	}
+	g.hasSnapshot = true
+	var before map[string]float64
+	before, g.err = g.fleet.servers[0].gauges(g.ctx)
+	covered := func(ctx context.Context) error {
+		now, err := g.fleet.servers[0].gauges(ctx)
+		if err == nil && now["floe_raft_snapshot_index"] < before["floe_applied_index"] {
+			return errors.New("no snapshot has the last change")
+		}
+		return err
+	}
+	if covered(g.ctx) == nil {
+		return
+	}
+	if g.restart("--snapshot-threshold", "1"); g.err == nil {
+		g.err = g.fleet.servers[0].eventually(g.ctx, covered)
 	}
 }
 
@@ -143,65 +167,4 @@ func (g *growthNode) admin(script string) {
 	if out, err := shell.CombinedOutput(); err != nil {
 		g.err = fmt.Errorf("floe admin: %w: %.300s", err, out)
 	}
-}
-
-// growthCost is CPU time and allocated memory.
-type growthCost struct{ ms, mb float64 }
-
-// allocated returns the MB that the process has allocated since it started.
-func (g *growthNode) allocated() (mb float64) {
-	_, rest, _ := bytes.Cut(g.call("GET /debug/pprof/heap?debug=1", nil), []byte("# TotalAlloc = "))
-	if g.err == nil {
-		_, g.err = fmt.Sscan(string(rest), &mb)
-	}
-	return mb / 1e6
-}
-
-func (g *growthNode) cpu() float64 {
-	if g.err != nil {
-		return 0
-	}
-	used, err := g.fleet.cpu()
-	g.err = err
-	return milliseconds(used)
-}
-
-// measure returns the cost of one run of an operation. It takes the cheapest of up to three batches, because snapshots
-// and garbage collections fall into some by chance. An operation that is long enough to hide them runs once.
-func (g *growthNode) measure(op growthOp) growthCost {
-	const batches, enoughMS = 3, 500
-	best := growthCost{math.Inf(1), math.Inf(1)}
-	for range batches {
-		cost := g.batch(op)
-		if best = (growthCost{min(best.ms, cost.ms), min(best.mb, cost.mb)}); best.ms > enoughMS {
-			break
-		}
-	}
-	return best
-}
-
-// batch repeats an operation for some CPU time, unless it needs other steps in between, and returns the mean cost.
-func (g *growthNode) batch(op growthOp) growthCost {
-	const batchMS = 15
-	if op.before != nil {
-		op.before(g)
-	}
-	start := growthCost{mb: g.allocated()}
-	if start.ms = g.cpu(); g.err != nil {
-		return start
-	}
-	process, runs, end := g.fleet.servers[0], 0.0, 0.0
-	for more := true; more; more = g.err == nil && op.before == nil && op.after == nil && end-start.ms < batchMS {
-		g.turn++
-		op.do(g)
-		if runs, end = runs+1, g.cpu(); g.fleet.servers[0] != process {
-			start = growthCost{}
-			break
-		}
-	}
-	cost := growthCost{(end - start.ms) / runs, (g.allocated() - start.mb) / runs}
-	if op.after != nil {
-		op.after(g)
-	}
-	return cost
 }

@@ -51,6 +51,12 @@ type growthShape struct {
 // growthStep acts on a node, which remembers the first error.
 type growthStep func(*growthNode)
 
+func (s growthStep) run(g *growthNode) {
+	if s != nil {
+		s(g)
+	}
+}
+
 // growthOp is one row. Running before, do and after leaves the state as it was, and only do is measured.
 type growthOp struct {
 	name              string
@@ -59,6 +65,9 @@ type growthOp struct {
 	// against is the second operation of a row in growthPairTable.
 	against *growthOp
 }
+
+// repeats reports whether the operation needs no other steps between two runs.
+func (op growthOp) repeats() bool { return op.before == nil && op.after == nil }
 
 func growthRows(o *options) (rows []row) {
 	shapes := growthShapes()
@@ -83,7 +92,7 @@ func growthRows(o *options) (rows []row) {
 			}
 		}
 	}
-	return rows
+	return append(rows, growthFlowRow)
 }
 
 type growthRow struct {
@@ -107,23 +116,24 @@ func (r *growthRow) run(ctx context.Context, b *bench, _ system) (sample, error)
 func (s *growthShape) measure(ctx context.Context, b *bench, samples map[string]sample) (err error) {
 	small, large := startGrowthNode(ctx, b, s.limit/10), startGrowthNode(ctx, b, s.limit)
 	defer func() { err = errors.Join(err, small.close(), large.close()) }()
-	if slices.ContainsFunc(s.ops, func(op growthOp) bool { return op.against == nil }) {
-		s.build(small)
-	}
-	s.build(large)
-	for _, op := range s.ops {
-		var base growthCost
-		if op.against != nil {
-			base = large.measure(*op.against)
-		} else {
-			base = small.measure(op)
+	if s.ops[0].name != buildRow {
+		s.build(large)
+		if s.ops[0].against == nil {
+			s.build(small)
 		}
-		cost := large.measure(op)
+	}
+	for _, op := range s.ops {
+		base := func() growthCost { return small.batch(op, 1) }
+		if op.against != nil {
+			base = func() growthCost { return large.batch(*op.against, 1) }
+		} else if op.table == growthWorkTable && op.repeats() { // the same work, and so a like share of garbage collections
+			base = func() growthCost { return small.batch(op, 10) }
+		}
+		got := compareCosts(base, func() growthCost { return large.batch(op, 1) })
 		if err := errors.Join(small.err, large.err); err != nil {
 			return fmt.Errorf("%s: %w", op.name, err)
 		}
-		samples[op.name] = sample{growthCPU: cost.ms, growthCPUFactor: cost.ms / base.ms,
-			growthMemory: cost.mb, growthMemoryFactor: cost.mb / base.mb}
+		samples[op.name] = got
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func growthShapes() []*growthShape {
 		graphShape("flat", topics.MaxTopics-2, ""),
 		graphShape("hub", topics.MaxFanout, "link hub t.%d"),
 		graphShape("fan-in", topics.MaxTopics-2, "link t.%d hub"),
-		subscriberShape(), routeShape(), meidShape(), grantShape(), linkPairShape(), readerShape(),
+		subscriberShape(), spreadShape(), routeShape(), meidShape(), grantShape(), linkPairShape(), readerShape(),
 	}
 }
 
@@ -72,17 +72,26 @@ func publishing(topic string) growthStep {
 
 var createAndDestroy = inOrder(calling("POST /v1/topics", api.NewTopic{Name: "t.new"}), calling("DELETE /v1/topics?name=t.new", nil))
 
-// withCommonOps surrounds the operations of a shape with those of all shapes. The start comes first, so that it does
-// not replay what the others have logged.
-func withCommonOps(build growthStep, ops ...[]growthOp) []growthOp {
+// buildRow names the row that builds a shape's state.
+const buildRow = "build"
+
+// withCommonOps surrounds the operations of a shape with those of all shapes. open opens its receivers after a start.
+func withCommonOps(build, open growthStep, ops ...[]growthOp) []growthOp {
 	backup := func(g *growthNode) { g.saved = g.call("GET /v1/backup", nil) }
+	beforeRestore := func(g *growthNode) {
+		if g.saved == nil {
+			backup(g)
+		}
+		g.startEmpty()
+	}
 	restore := func(g *growthNode) { g.call("POST /v1/restore", string(g.saved)) }
 	return slices.Concat([]growthOp{
-		allItems("start", nil, (*growthNode).restart, nil),
-		allItems("build", (*growthNode).startEmpty, build, nil),
+		allItems(buildRow, (*growthNode).startEmpty, build, nil),
 		oneItem("create and destroy a topic", createAndDestroy),
-	}, reading(growthWorkTable, "/v1/export", "/v1/backup"), slices.Concat(ops...), []growthOp{
-		allItems("restore", inOrder(backup, (*growthNode).startEmpty), restore, nil),
+		allItems("start", (*growthNode).snapshot, func(g *growthNode) { g.restart() }, open),
+		allItems("GET /v1/backup", nil, backup, nil),
+	}, reading(growthWorkTable, "/v1/export"), slices.Concat(ops...), []growthOp{
+		allItems("restore", beforeRestore, restore, nil),
 	})
 }
 
@@ -93,20 +102,20 @@ func graphOps(hub *table, from, to string) []growthOp {
 		reading(growthItemTable, "/v1/topics?name=hub", "/v1/topics?limit=2", "/v1/links/incoming?topic=spare",
 			"/v1/subscribers?topic=spare", "/v1/subscribers/counts?topic=spare", "/v1/clients?topic=spare&rates=false",
 			"/v1/traffic?topic=spare", "/v1/trace/topic?topic=spare"),
-		reading(hub, "/v1/status", "/metrics", "/v1/top", "/v1/trace/topic?topic=hub", "/v1/subscribers?topic=hub",
-			"/v1/clients?rates=false"),
-		reading(growthWorkTable, "/v1/graph", "/v1/traffic", "/v1/links/incoming?topic=hub", "/v1/history?limit=200"),
+		reading(hub, "/v1/status", "/metrics", "/v1/top", "/v1/subscribers?topic=hub", "/v1/clients?rates=false"),
+		reading(growthWorkTable, "/v1/graph", "/v1/traffic", "/v1/links/incoming?topic=hub", "/v1/history?limit=200",
+			"/v1/trace/topic?topic=hub"),
 		[]growthOp{
 			oneItem("link, change the cost and unlink", inOrder(
 				calling("POST /v1/links", api.NewLink{From: from, To: to}),
 				calling("POST /v1/links", api.NewLink{From: from, To: to, Cost: 1, Replace: true}),
 				calling("DELETE /v1/links?from="+from+"&to="+to, nil))),
 			oneItem("apply and revert a link", inOrder(link, revertLast)),
-			oneItem("subscribe and unsubscribe", inOrder(func(g *growthNode) { g.subscribe("new", 1) },
-				calling("DELETE /v1/subscribers?topic=hub&identity=new0", nil))),
+			oneItem("subscribe and unsubscribe", subscribeAndUnsubscribe),
 			oneItem("set and remove a policy", inOrder(calling("POST /v1/policies", api.Policy{Pattern: "spare", MaxAgeSeconds: 1}),
 				calling("DELETE /v1/policies?pattern=spare", nil))),
-			{name: "publish", table: hub, do: publishing("hub")},
+			{name: "publish", table: hub, do: inOrder(publishing("hub"), (*growthNode).awaitIdle)},
+			{name: "GET /metrics, after a change", table: hub, before: createAndDestroy, do: calling("GET /metrics", nil)},
 		})
 }
 
@@ -126,7 +135,7 @@ func graphShape(name string, limit int, link string) *growthShape {
 	build := inOrder(func(g *growthNode) { g.apply(script(g), false) }, publishing("hub"))
 	ops := graphOps(growthItemTable, "spare", "hub")
 	if name == "hub" {
-		ops = graphOps(growthWorkTable, "hub", "spare")
+		ops = append(graphOps(growthWorkTable, "hub", "spare"), reading(growthItemTable, "/v1/trace/topic?topic=t.0")...)
 	}
 	if link != "" {
 		revertible := func(g *growthNode) { g.turn++; g.apply(links(g, g.size*3000/limit), false) }
@@ -136,11 +145,13 @@ func graphShape(name string, limit int, link string) *growthShape {
 			allItems("destroy the hub", nil, calling("DELETE /v1/topics?name=hub", nil), build))
 	}
 	ops = append(ops, allItems("prune all", nil, func(g *growthNode) { g.apply("create spare", true) }, build))
-	return &growthShape{name: name, limit: limit, build: build, ops: withCommonOps(build, ops)}
+	return &growthShape{name: name, limit: limit, build: build, ops: withCommonOps(build, publishing("hub"), ops)}
 }
 
-// subscribe adds datagram subscribers to the hub.
-func (g *growthNode) subscribe(prefix string, n int) {
+func onHub(int) string { return "hub" }
+
+// subscribe adds n datagram subscribers.
+func (g *growthNode) subscribe(prefix string, n int, topic func(int) string) {
 	if g.err != nil {
 		return
 	}
@@ -149,22 +160,38 @@ func (g *growthNode) subscribe(prefix string, n int) {
 	req := api.ImportIceStorm{Instance: "IceStorm", Topics: []string{"hub", "spare"}}
 	for i := range n {
 		p.Identity.Name = fmt.Sprint(prefix, i)
-		req.Receivers = append(req.Receivers, api.ImportReceiver{Topic: "hub", Proxy: proto.AppendProxy(nil, &p, proto.Encoding11)})
+		req.Receivers = append(req.Receivers, api.ImportReceiver{Topic: topic(i), Proxy: proto.AppendProxy(nil, &p, proto.Encoding11)})
 	}
 	g.call("POST /v1/import/icestorm", req)
 }
 
+var subscribeAndUnsubscribe = inOrder(func(g *growthNode) { g.subscribe("new", 1, onHub) },
+	calling("DELETE /v1/subscribers?topic=hub&identity=new0", nil))
+
 var grantAndRevoke = inOrder(calling("POST /v1/access", api.Grant{Who: "cert:new"}), calling("DELETE /v1/access?who=cert:new", nil))
 
 func subscriberShape() *growthShape {
-	subscribe := func(g *growthNode) { g.subscribe("s", g.size) }
+	subscribe := func(g *growthNode) { g.subscribe("s", g.size, onHub) }
 	build := inOrder(subscribe, publishing("hub"))
 	return &growthShape{name: "subscribers", limit: topics.MaxFanout, build: build,
-		ops: withCommonOps(build, graphOps(growthWorkTable, "hub", "spare"), []growthOp{
+		ops: withCommonOps(build, publishing("hub"), graphOps(growthWorkTable, "hub", "spare"), []growthOp{
 			allItems("import again", nil, subscribe, nil),
 			allItems("check all against a new grant", nil, grantAndRevoke, nil),
 			allItems("destroy the hub", nil, calling("DELETE /v1/topics?name=hub", nil), build),
 		})}
+}
+
+// spreadShape has a subscriber on each topic behind a hub.
+func spreadShape() *growthShape {
+	build := func(g *growthNode) {
+		g.apply(numberedLines("create hub t.%[1]d\nlink hub t.%[1]d", g.size), false)
+		g.subscribe("s", g.size, func(i int) string { return fmt.Sprint("t.", i) })
+		publishing("hub")(g)
+	}
+	return &growthShape{name: "spread subscribers", limit: topics.MaxFanout, build: build, ops: slices.Concat(
+		[]growthOp{oneItem("create and destroy a topic", createAndDestroy), oneItem("subscribe and unsubscribe", subscribeAndUnsubscribe)},
+		reading(growthItemTable, "/v1/subscribers?topic=t.0", "/v1/clients?topic=t.0&rates=false"),
+		reading(growthWorkTable, "/v1/status", "/metrics"))}
 }
 
 func routeShape() *growthShape {
@@ -175,7 +202,7 @@ func routeShape() *growthShape {
 	change := func(g *growthNode) {
 		g.call("POST /v1/routes", routeUpdate(api.RouteQuery{MType: mtype, SubID: -1}, fmt.Sprintf("app%d:4560", g.turn)))
 	}
-	return &growthShape{name: "routes", limit: routing.MaxEntries, build: build, ops: withCommonOps(build,
+	return &growthShape{name: "routes", limit: routing.MaxEntries, build: build, ops: withCommonOps(build, nil,
 		reading(growthItemTable, "/v1/status", "/metrics", "/v1/top", "/v1/apps", fmt.Sprint("/v1/trace/message?mtype=", mtype)),
 		[]growthOp{oneItem("change a route", change)})}
 }
@@ -187,7 +214,7 @@ func meidShape() *growthShape {
 	}
 	change := inOrder(calling("POST /v1/meids", api.SetMEIDs{Owner: "e2term1:38000", MEIDs: []string{"new"}}),
 		calling("DELETE /v1/meids", api.DeleteMEIDs{MEIDs: []string{"new"}}))
-	return &growthShape{name: "MEIDs", limit: routing.MaxMEIDs, build: build, ops: withCommonOps(build,
+	return &growthShape{name: "MEIDs", limit: routing.MaxMEIDs, build: build, ops: withCommonOps(build, nil,
 		reading(growthItemTable, "/v1/status", "/metrics", "/v1/meids?meid="+meidOf(0)),
 		[]growthOp{oneItem("set and delete an MEID", change)})}
 }
