@@ -97,9 +97,11 @@ func (o DropCluster) apply(d *draft) (Result, error) {
 	if !known {
 		return Result{}, refuse(ErrNoCluster, o.Name)
 	}
+	isAlias := func(p Peer) bool { return p.ID == peer.ID && p.Name != o.Name }
+	remains := d.Version >= Version6 && slices.ContainsFunc(d.Clusters, isAlias)
 	for t := range d.Graph.WithReceivers() {
 		for _, l := range t.Links {
-			if l.Remote != nil && l.Remote.Cluster == peer.ID {
+			if l.Remote != nil && l.Remote.Cluster == peer.ID && (!remains || l.Remote.Identity.Category == o.Name) {
 				return Result{}, &Refusal{Kind: ErrInUse, Name: o.Name, Detail: "topic " + t.Name + " has a link there; unlink it first"}
 			}
 		}

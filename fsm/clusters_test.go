@@ -97,3 +97,22 @@ func TestDropClusterRemovesOnlyThatCluster(t *testing.T) {
 	refused := n.op(fsm.DropCluster{Name: "west"}).Refused
 	wantEqual(t, "refusal", refused.Name+": "+refused.Detail, "west: topic a has a link there; unlink it first")
 }
+
+func TestSecondNameOfALinkedClusterCanBeDroppedFromVersion6(t *testing.T) {
+	for _, c := range []struct {
+		version  uint32
+		second   fsm.Peer
+		linkedAs string
+		dropped  bool
+	}{
+		{fsm.Version6, fsm.Peer{Name: "b", ID: "e"}, "b", true}, {fsm.Version5, fsm.Peer{Name: "b", ID: "e"}, "b", false},
+		{fsm.Version6, fsm.Peer{Name: "b", ID: "e"}, "a", false}, {fsm.Version6, fsm.Peer{Name: "b", ID: "other"}, "b", false},
+	} {
+		n, to := nodeAt(c.version), topics.Remote{Identity: topics.Identity{Name: "topic.X", Category: c.linkedAs}, Cluster: "e", Topic: 1}
+		n.must(t, fsm.SetCluster{Cluster: fsm.Peer{Name: "a", ID: "e"}}, fsm.SetCluster{Cluster: c.second},
+			fsm.CreateTopic{Name: "A"}, fsm.Link{From: "A", Remote: &to})
+		if err := n.op(fsm.DropCluster{Name: "a"}).Err(); (err == nil) != c.dropped {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

@@ -105,7 +105,8 @@ type SetCluster struct {
 	Cluster Peer `codec:"c"`
 }
 
-// DropCluster removes a remote floe cluster. It is refused while a link leads to that cluster.
+// DropCluster removes a remote floe cluster. It is refused while a link leads to that cluster. From [Version6] on, if
+// the cluster has another name, only the links that were made under this one count.
 type DropCluster struct {
 	Name string `codec:"n"`
 }

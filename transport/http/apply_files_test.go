@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 	"floe/topics/access"
 	floehttp "floe/transport/http"
@@ -138,6 +139,7 @@ func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 }
 
 func TestGraphLargerThanALogEntryIsExportedInFilesThatApply(t *testing.T) {
+	needs.Time(t)
 	a, b, long := newFixture(t), newFixture(t), strings.Repeat("x", 250)
 	a.applyFiles(t, files("g", numbered("create %d"+long, 130)))
 	for from := range 130 {
@@ -153,6 +155,7 @@ func TestGraphLargerThanALogEntryIsExportedInFilesThatApply(t *testing.T) {
 func TestDryRunGivesTheVerdictOfTheApply(t *testing.T) {
 	w := configured(t)
 	w.group.must(fsm.SetMember{Member: fsm.Member{ID: "n1", Addresses: map[string][]string{"rmr": {"own:1"}}}})
+	w.group.must(fsm.SetCluster{Cluster: fsm.Peer{Name: "replaced", ID: "old"}})
 	loop := strings.Replace(routeOut, "h:1", "own:1", 1)
 	for want, req := range map[string]api.ApplyFiles{
 		`"B\": still in use: route`:     pruning(files("g", "create A")),
@@ -176,6 +179,8 @@ func TestDryRunGivesTheVerdictOfTheApply(t *testing.T) {
 		"would remove topics;":          pruning(files("-", "/* nothing */")),
 		"graph2 is empty":               pruning(files("graph1", "create A B lab.x lab.y", "graph2", "")),
 		"would remove meids":            pruning(files("m", oneMEID, "more", "")),
+		"not meids":                     {Files: files("m", oneMEID).Files, Prune: true, Only: []string{"meids"}, Match: []string{"m2"}},
+		"with --replace":                files("c", "clusters add replaced h"),
 		"no file":                       {Files: []api.File{}},
 		`need \"prune`:                  {Files: files("g", "create N").Files, Only: []string{"links"}},
 		"cannot prune":                  {Files: files("g", "create N").Files, Prune: true, Only: []string{"link"}},
@@ -315,4 +320,34 @@ func FuzzCheckFiles(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestEmptyFileOfAnExportStandsForItsOwnKind(t *testing.T) {
+	w := configured(t)
+	w.applyFiles(t, pruning(files("g", "create A B")))
+	for name, kind := range map[string]string{"meids.txt": "meids", "policies.txt": "policies", "access.txt": "grants",
+		"clusters.txt": "clusters", "routes.txt": "", "site.rt": ""} {
+		for _, req := range []api.ApplyFiles{files("d/"+name, ""), files("d/graph.txt", "create A B", "d/"+name, "")} {
+			if got := w.applyFiles(t, checking(req)); got.Plan != "none" || len(got.Warnings) != 1 {
+				t.Errorf("%s without pruning: %+v", name, got)
+			}
+			if kind != "" {
+				w.refuses(t, pruning(req), "would remove "+kind+";")
+			}
+			req.AllowEmpty = true
+			if got := w.applyFiles(t, checking(pruning(req))); len(got.Changes) > 0 || (len(got.Removed) > 0) != (kind != "") {
+				t.Errorf("%s: %+v", name, got)
+			}
+		}
+	}
+}
+
+func TestLimitedPruneWarnsIfRoutesChange(t *testing.T) {
+	w := configured(t)
+	for table, want := range map[string]int{routeOut: 1, routeToB: 0} {
+		req := api.ApplyFiles{Files: files("r", table).Files, Prune: true, Check: true, Only: []string{"links"}}
+		if got := w.applyFiles(t, req).Warnings; len(got) != want {
+			t.Errorf("%q: warnings %q", table, got)
+		}
+	}
 }

@@ -27,6 +27,7 @@ type desired struct {
 type inputFile struct {
 	name, text string
 	alone      bool // it is the only file, so messages need not name it
+	emptyGraph bool // it has no command, and stands for the graph
 }
 
 func (f *inputFile) prefix() string {
@@ -41,11 +42,6 @@ func (f *inputFile) wrap(err error) error {
 	e := *wireError(err)
 	e.Message = f.prefix() + e.Message
 	return &e
-}
-
-// standsForGraph reports whether the file, if it has no command, describes an empty graph.
-func (f *inputFile) standsForGraph() bool {
-	return f.alone || strings.HasPrefix(path.Base(f.name), "graph")
 }
 
 // place is the position of a command.
@@ -102,9 +98,27 @@ func (d *desired) addScript(f *inputFile, size func(text string) error) error {
 		return d.add(place{f, c.Line}, c)
 	})
 	if empty {
-		d.empty, d.hasGraph = append(d.empty, f), d.hasGraph || f.standsForGraph()
+		d.addEmpty(f)
 	}
 	return err
+}
+
+// addEmpty adds a file without commands. Only its name tells which kind it describes.
+func (d *desired) addEmpty(f *inputFile) {
+	d.empty = append(d.empty, f)
+	switch name := path.Base(f.name); {
+	case name == "clusters.txt":
+		d.clusters = orEmpty(d.clusters)
+	case name == "policies.txt":
+		d.policies = orEmpty(d.policies)
+	case name == "access.txt":
+		d.grants = orEmpty(d.grants)
+	case name == "meids.txt":
+		d.routeFiles = append(d.routeFiles, &inputFile{name: f.name, text: "meid_map|start\nmeid_map|end|0\n"})
+	case name == "routes.txt", path.Ext(name) == ".rt": // routes are replaced by a table, and never pruned
+	case f.alone, strings.HasPrefix(name, "graph"):
+		f.emptyGraph, d.hasGraph = true, true
+	}
 }
 
 func (d *desired) add(at place, c script.Command) (err error) {

@@ -114,7 +114,7 @@ func (p *plan) checkEmpty(empty []*inputFile) error {
 	for _, f := range empty {
 		var affected []string
 		for _, kind := range pruneKinds {
-			if p.pruned[kind] > 0 && (kind == kindTopics || kind == kindLinks || !f.standsForGraph()) {
+			if p.pruned[kind] > 0 && (kind == kindTopics || kind == kindLinks || !f.emptyGraph) {
 				affected = append(affected, kind)
 			}
 		}
@@ -123,7 +123,7 @@ func (p *plan) checkEmpty(empty []*inputFile) error {
 		case len(affected) > 0:
 			return errorf(api.BadRequest, "%s is empty or has only comments, and pruning would remove %s; "+
 				"nothing was changed, --allow-empty permits it", f.name, strings.Join(affected, " and "))
-		case f.alone || p.view.Graph.Len() > 0: // the export of a cluster without topics has such a file
+		case f.alone || !f.emptyGraph || p.view.Graph.Len() > 0: // the export of a cluster without topics has such a file
 			p.warn("%s is empty or has only comments", f.name)
 		}
 	}
@@ -142,6 +142,9 @@ func (p *plan) verify() error {
 	}
 	if p.after.Routes.Loaded.Digest() == p.all.Routes.Loaded.Digest() {
 		p.routes = nil
+	}
+	if p.permissions != nil {
+		p.limitUndo()
 	}
 	batches, err := pack(p.groups)
 	p.steps = p.withRoutes(batches)
@@ -188,6 +191,9 @@ func withoutPart(err error) error {
 	}
 	plain := *refused
 	plain.Part, plain.Detail = 0, strings.Replace(plain.Detail, "or force it", "or keep the topic", 1)
+	if plain.Kind == fsm.ErrCluster && plain.Detail == "" {
+		plain.Detail = "if that is its successor, first run floe clusters add with --replace"
+	}
 	return &plain
 }
 
@@ -205,6 +211,9 @@ func (p *plan) describe() error {
 		if o, ok := op.(fsm.ChangeAccess); ok {
 			p.warnAboutAccess(o)
 		}
+	}
+	if len(p.req.Only)+len(p.req.Match) > 0 && p.after.Routes.Loaded.Table.Digest() != p.all.Routes.Loaded.Table.Digest() {
+		p.warn("--only and --match do not limit route files: a full table (newrt) replaces all loaded routes")
 	}
 	p.findLosses()
 	if !p.req.Check && p.req.IfPlan == "" {

@@ -71,3 +71,24 @@ func (p *plan) admit(v *fsm.View, op fsm.Op) (fsm.Op, error) {
 	}
 	return op, nil
 }
+
+// limitUndo says what a caller with a grant cannot undo. If the grant would refuse the revert, the caller gets an undo
+// file for the rest. Neither depends on links that the caller cannot see.
+func (p *plan) limitUndo() {
+	refused := slices.ContainsFunc(p.all.Inverse(p.batch, p.after), func(op fsm.Op) bool {
+		l, isLink := op.(fsm.Link)
+		target := localIdentity(p.all.Graph, l.To)
+		if l.Remote != nil {
+			target = l.Remote.Identity
+		}
+		hidden := isLink && p.view.Graph.FindLink(l.From, target) == nil
+		return !hidden && p.all.Permits(p.permissions, op) != nil
+	})
+	if refused {
+		p.revertible = false
+		p.warn("your grant cannot undo all of this: subscriptions, and links that you may not create, need an administrator")
+	}
+	if len(p.destroyed) > 0 {
+		p.warn("destroyed topics also lose any links with topics that your grant hides; those are not listed, and your undo does not restore them")
+	}
+}

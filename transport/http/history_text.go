@@ -56,7 +56,9 @@ func changeText(c *fsm.Change, graph []api.Change) string {
 	for _, g := range graph[:min(len(graph), api.ShownSteps)] {
 		parts = append(parts, stepText(g))
 	}
-	if more := len(graph) - api.ShownSteps; more > 0 {
+	if more := len(graph) - api.ShownSteps; more > 0 && c.Cut {
+		parts = append(parts, fmt.Sprintf("and at least %d more", more))
+	} else if more > 0 {
 		parts = append(parts, fmt.Sprintf("and %d more", more))
 	}
 	for _, m := range c.Servers {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 	"floe/transport/http/api"
 )
@@ -15,6 +16,7 @@ import (
 var longName = strings.Repeat("x", 240)
 
 func TestChangeThatRevertCannotUndoWaitsForAnUndoFileThatRestoresAll(t *testing.T) {
+	needs.Time(t)
 	hub := "lab.hub" + longName
 	links := func(cost string) string { return numbered("link "+hub+" %d"+longName+" "+cost, 1000) }
 	table := func(port string) string {
@@ -118,5 +120,27 @@ func TestUndoFileGivesNoMoreAccessThanItsCallerHas(t *testing.T) {
 	w.send(t, "POST", "/v1/apply/files", files("u", undo(fsm.Link{From: "lab.x", Remote: &to})), "Authorization", "Bearer team")
 	if l := w.group.View().Graph.FindLink("lab.x", to.Identity); l == nil || l.Remote.Topic == to.Topic {
 		t.Errorf("the link is %+v, want it to have the id of its name", l)
+	}
+}
+
+func TestCallerWithAGrantGetsAnUndoAndLearnsItsLimits(t *testing.T) {
+	w, req := configured(t), pruning(files("g", "create lab.y"))
+	w.addTokens()
+	diff := func() string {
+		return w.send(t, "POST", "/v1/apply/files", checking(req), "Authorization", "Bearer team").Body.String()
+	}
+	if got := diff(); !strings.Contains(got, "that your grant hides") || strings.Contains(got, "cannot undo all") {
+		t.Errorf("with a hidden link: %s", got)
+	}
+	w.group.must(fsm.Subscribe{Topic: "lab.x", // which no grant permits
+		Subscription: topics.Subscription{Identity: topics.Identity{Name: "TopicManager", Category: "IceStorm"}}})
+	if got := diff(); !strings.Contains(got, "cannot undo all") {
+		t.Errorf("with a subscription: %s", got)
+	}
+	offer := w.send(t, "POST", "/v1/apply/files", req, "Authorization", "Bearer team", "Floe-Undo", "ask")
+	w.send(t, "POST", "/v1/apply/files", req, "Authorization", "Bearer team")
+	undone := w.send(t, "POST", "/v1/apply/files", files("u", offer.Body.String()), "Authorization", "Bearer team")
+	if x := w.group.View().Graph.Topic("lab.x"); x == nil || len(x.Links) != 1 {
+		t.Errorf("after the undo: %+v; %s", x, undone.Body)
 	}
 }

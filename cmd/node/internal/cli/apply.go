@@ -26,8 +26,8 @@ same command finishes the job. A directory stands for its *.txt and *.rt files.
 
 A script has create, link, clusters add, policy set, access grant and access
 default commands. A file that begins with newrt, updatert or meid_map is a route
-file. Only --prune removes what the files do not name, and only of the kinds that
-they contain.
+file, and newrt replaces all loaded routes. Otherwise only --prune removes what the
+files do not name, and only of the kinds that they contain.
 
 If no node can be reached, --check validates the files by themselves, and names on
 standard error what only a cluster can check.`,
@@ -48,7 +48,7 @@ standard error what only a cluster can check.`,
 		run:     runApply}
 }
 
-func runApply(ctx context.Context, s *session, c *call) error {
+func runApply(ctx context.Context, s *session, c *call) (err error) {
 	req, err := applyRequest(c)
 	if err == nil {
 		req.Files, err = s.inputFiles(c.args)
@@ -56,6 +56,12 @@ func runApply(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
+	defer func() {
+		if e, ok := errors.AsType[*api.Error](err); ok && e.Kind == api.Cancelled && !req.Check {
+			err = &api.Error{Kind: api.UnknownOutcome,
+				Message: "outcome unknown: interrupted, and some files may have been applied; the same command finishes the job"}
+		}
+	}()
 	diff := c.bool("diff")
 	if text := req.Files[0].Content(); len(req.Files) == 1 && !req.Prune && req.IfPlan == "" && script.IsRouteFile(text) {
 		return s.applyRoutes(ctx, c, req.Files[0].Name, text)
@@ -83,7 +89,7 @@ func runApply(ctx context.Context, s *session, c *call) error {
 		fprintf(s.err, "note: revert cannot undo this change, so apply will first save an undo file\n")
 	}
 	if applied.RevertTo != 0 {
-		fprintf(s.err, "to undo: floe revert --to %d\n", applied.RevertTo)
+		s.printRevert(applied.RevertTo)
 	}
 	if err != nil || !diff || changes == 0 {
 		return err
@@ -177,11 +183,10 @@ func (s *session) inputFiles(args []string) (files []api.File, err error) {
 func (s *session) filesIn(dir string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		switch path, ext := filepath.Join(dir, e.Name()), strings.ToLower(filepath.Ext(e.Name())); {
-		case strings.HasPrefix(e.Name(), "."), ext == ".md":
-		case ext == ".txt", ext == ".rt":
+		switch path := filepath.Join(dir, e.Name()); {
+		case isApplied(e.Name()):
 			paths = append(paths, path)
-		default:
+		case !strings.HasPrefix(e.Name(), ".") && !strings.EqualFold(filepath.Ext(path), ".md"):
 			fprintf(s.err, "warning: skipped %s, which is no *.txt or *.rt file\n", path)
 		}
 	}
@@ -189,6 +194,11 @@ func (s *session) filesIn(dir string) (paths []string, err error) {
 		err = fmt.Errorf("%s has no *.txt or *.rt file", dir)
 	}
 	return paths, err
+}
+
+// isApplied reports whether apply reads the file of a directory that has this name.
+func isApplied(name string) bool {
+	return !strings.HasPrefix(name, ".") && slices.Contains([]string{".txt", ".rt"}, strings.ToLower(filepath.Ext(name)))
 }
 
 var errOlderNode = errors.New("the node runs an older release, which cannot do this; upgrade it, or name another with --addr")

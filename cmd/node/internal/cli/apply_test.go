@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -48,7 +50,7 @@ func TestPrintedUndoRestoresAGraphTooLargeForRevert(t *testing.T) {
 	if strings.Contains(note, "floe revert") || !strings.Contains(note, "to undo: floe apply "+state) {
 		t.Fatalf("stderr: %s", note)
 	}
-	if out, _ := floe(0, "", "apply", lastWord(note)); strings.Count(out, "+ topic") != 2000 {
+	if out := runPrinted(t, note); strings.Count(out, "+ topic") != 2000 {
 		t.Errorf("the undo printed %.500s", out)
 	}
 
@@ -85,7 +87,7 @@ func TestExportedDirectoryDetectsDriftAndAppliesTheReviewedDiff(t *testing.T) {
 	_, address := start(t)
 	floe, dir := applier(t, address, t.TempDir()), t.TempDir()
 	floe(1, "", "apply", "--prune", dir)
-	for _, name := range []string{"graph_002.txt", "README.md", ".hidden.txt", "notes"} {
+	for _, name := range []string{"README.md", ".hidden.txt", "notes"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("create stale"), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -150,5 +152,55 @@ func TestLinkLinesShareRequestsAndScriptsWorkOnAnOlderNode(t *testing.T) {
 	floe(1, "create A", "apply", "--prune", "--only", "links", "-")
 	if _, errs := floe(1, "", "apply", "--prune", "-"); !strings.Contains(errs, "--allow-empty permits pruning") {
 		t.Errorf("stderr: %s", errs)
+	}
+}
+
+// runPrinted runs the undo command in stderr as it is.
+func runPrinted(t *testing.T, stderr string) string {
+	t.Helper()
+	_, command, _ := strings.Cut(stderr, "to undo: floe ")
+	if !strings.Contains(command, " --addr ") {
+		t.Fatalf("the undo names no cluster: %s", stderr)
+	}
+	var out safeBuffer
+	env := func(name string) (string, bool) {
+		value, set := map[string]string{"FLOE_TIMEOUT": "1m"}[name]
+		return value, set
+	}
+	if code := run(t.Context(), strings.Fields(command), stdio{strings.NewReader(""), &out, &out, env, nil}); code != 0 {
+		t.Fatalf("%s: exit %d: %.500s", command, code, out.String())
+	}
+	return out.String()
+}
+
+func TestExportRemovesOnlyThePartsOfAnEarlierGraph(t *testing.T) {
+	_, address := start(t)
+	dir := t.TempDir()
+	for name, size := range map[string]int{"graph.txt": 1 << 20, "graph_002.txt": 1 << 19, "graph_003.txt": 1, "graph_004.txt": 1, "graph_2024.txt": 1} {
+		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, size), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, note := applier(t, address, "")(0, "", "export", dir)
+	left, _ := filepath.Glob(dir + "/graph_*")
+	if !slices.Equal(left, []string{dir + "/graph_004.txt", dir + "/graph_2024.txt"}) || strings.Count(note, "warning: kept") != 2 {
+		t.Errorf("left %v; stderr: %s", left, note)
+	}
+}
+
+func TestInterruptedApplyHasAnUnknownOutcome(t *testing.T) {
+	for flag, want := range map[string]int{"--prune": 3, "--diff": 1} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		node := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			interrupt()
+			<-r.Context().Done()
+		}))
+		var out safeBuffer
+		std := stdio{strings.NewReader("create A"), &out, &out, func(string) (string, bool) { return "", false }, nil}
+		if got := run(ctx, []string{"apply", flag, "-", "--addr", node.Listener.Addr().String()}, std); got != want {
+			t.Errorf("%s: exit %d, want %d: %s", flag, got, want, out.String())
+		}
+		node.Close()
 	}
 }

@@ -2,10 +2,10 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"floe/transport/http/api"
@@ -34,8 +34,17 @@ func runExport(ctx context.Context, s *session, c *call) error {
 	return s.exportFiles(ctx, c.args[0])
 }
 
-// graphPart matches the files in which a large exported graph continues.
-var graphPart = regexp.MustCompile(`^graph_\d{3,}\.txt$`)
+// graphParts returns the names of the files in which an earlier export's graph continues. Each follows one that was
+// full, so other files with such names are the user's own.
+func graphParts(dir string) (names []string) {
+	const full = 512 << 10 // half of what an export writes, because lines may have been deleted since
+	for name := "graph.txt"; ; names = append(names, name) {
+		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Size() < full {
+			return names
+		}
+		name = fmt.Sprintf("graph_%03d.txt", len(names)+2)
+	}
+}
 
 func (s *session) exportFiles(ctx context.Context, dir string) error {
 	export, err := s.client.Export(ctx)
@@ -53,6 +62,7 @@ func (s *session) exportFiles(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
+	parts := graphParts(dir)
 	for _, f := range export.Files {
 		if err := writeExported(filepath.Join(dir, filepath.Base(f.Name)), f.Content()); err != nil {
 			return err
@@ -60,10 +70,14 @@ func (s *session) exportFiles(ctx context.Context, dir string) error {
 	}
 	for _, e := range old {
 		written := slices.ContainsFunc(export.Files, func(f api.File) bool { return f.Name == e.Name() })
-		if graphPart.MatchString(e.Name()) && !written {
-			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
+		switch path := filepath.Join(dir, e.Name()); {
+		case written:
+		case slices.Contains(parts, e.Name()):
+			if err := os.Remove(path); err != nil {
 				return err
 			}
+		case isApplied(e.Name()):
+			fprintf(s.err, "warning: kept %s, which is not part of this export; apply reads it too\n", path)
 		}
 	}
 	s.printWarnings(export.Warnings)

@@ -187,10 +187,6 @@ func TestCommandsAcceptBOMAndAnyLineEnding(t *testing.T) {
 			_, warning = mustRun(t, address, "apply", "--prune", "--allow-empty", writeTemp(t, "empty", ""))
 		}
 	}
-	_, undo, found := strings.Cut(warning, "to undo: floe ")
-	if !found {
-		t.Fatalf("warning = %q, want an undo command", warning)
-	}
-	mustRun(t, address, append(strings.Fields(undo), "--yes")...)
+	runPrinted(t, warning)
 	checkLinks()
 }

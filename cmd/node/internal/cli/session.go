@@ -31,6 +31,8 @@ type session struct {
 	line  int
 	// config is the configuration of client.
 	config client.Config
+	// connectionFlags take another command to the same cluster; see flagsToConnect.
+	connectionFlags string
 	// selected, if not nil, is the client that selectNode created.
 	selected *client.Client
 	// meter shows the progress of a slow command. It is nil unless stderr is a terminal.
@@ -62,6 +64,7 @@ func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
 	if s.config.Token, err = accessToken(flags, std); err != nil {
 		return nil, err
 	}
+	s.connectionFlags = flagsToConnect(flags)
 	if c.slow {
 		s.startMeter()
 	}

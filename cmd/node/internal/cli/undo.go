@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/spf13/pflag"
 )
 
 // Undo files in the state directory are deleted beyond this age, and beyond this total size in bytes.
@@ -16,6 +18,26 @@ const (
 	undoAge   = 30 * 24 * time.Hour
 	undoBytes = 1 << 30
 )
+
+// flagsToConnect returns the flags that select the cluster and the credentials, each after a space, wherever their values
+// came from. Without them, a printed undo could change another cluster.
+func flagsToConnect(flags *pflag.FlagSet) (text string) {
+	for _, name := range []string{"addr", "token-file", "tls-ca", "tls-cert", "tls-key"} {
+		if f := flags.Lookup(name); f.Changed || f.Value.String() != f.DefValue {
+			text += " --" + name + " " + shellWord(f.Value.String())
+		}
+	}
+	return text
+}
+
+// printRevert prints the command that undoes the changes after index.
+func (s *session) printRevert(index uint64) {
+	flags := s.connectionFlags
+	if s.meter == nil { // without a terminal, revert cannot ask
+		flags += " --yes"
+	}
+	fprintf(s.err, "to undo: floe revert --to %d%s\n", index, flags)
+}
 
 // saveUndo implements client.Config.SaveUndo. Containers often have no home directory, or no temporary one.
 func (s *session) saveUndo(content []byte) error {
@@ -39,7 +61,8 @@ func (s *session) saveUndo(content []byte) error {
 		}
 		if err == nil {
 			s.meter.stop()
-			fprintf(s.err, "saved what this change replaces, which revert cannot restore; to undo: floe apply %s\n", shellWord(path))
+			fprintf(s.err, "saved what this change replaces, which revert cannot restore; to undo: floe apply %s%s\n",
+				shellWord(path), s.connectionFlags)
 			return nil
 		}
 		failures = append(failures, err.Error())
