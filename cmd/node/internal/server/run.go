@@ -152,7 +152,10 @@ func (n *Node) awaitState(ctx context.Context) error {
 		n.log.Warn("forwarding by the local replica, which may lack the latest changes", "why", err)
 	}
 	n.awaitReplicas(ctx)
+	var lookups sync.WaitGroup
+	lookups.Go(func() { n.handover.FindTakers(ctx) })
 	n.awaitSubscriptions(ctx)
+	lookups.Wait()
 	err := n.prepare(ctx)
 	if err != nil || ctx.Err() != nil {
 		n.stopping.Store(true)
