@@ -61,6 +61,7 @@ func (c *Cursor) EndDurable(until int64) bool {
 		return false
 	}
 	c.setDurable(false)
+	c.droppedUntil = c.limit + 1 // until the next commit, a restart would read the log beyond its recorded end
 	c.behind, c.starved = c.behind && l.protected, false
 	l.needCommit()
 	return true

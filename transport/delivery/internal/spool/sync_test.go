@@ -133,3 +133,31 @@ func TestCommitThatFailsIsReportedAndTheNextSurvivesACrash(t *testing.T) {
 		}
 	}
 }
+
+func TestLoadOfADurableBacklogKeepsRecordedGapsAndFailsOnAReadError(t *testing.T) {
+	at := func(n int64) spool.Pos { return spool.Pos{Offset: n * spool.Size(10), Events: n} }
+	disk := crashfs.New()
+	s := spool.New(disk)
+	l := s.NewLog(true)
+	for range 5 {
+		must(t, appendRecord(l, 10))
+	}
+	gaps := []spool.Gap{{From: at(1), To: at(2)}}
+	backlog := &spool.Backlog{Owner: []byte("0"), Durable: true, Parts: []spool.Part{{Main: spool.Range{Log: l.ID(), Open: true}}}}
+	must(t, s.Sync())
+	must(t, s.Commit(spool.Change{Backlogs: map[uint64]*spool.Backlog{1: backlog}, Ends: map[uint64]spool.End{l.ID(): {To: at(3), Gaps: gaps}}}))
+	found, err := spool.New(disk.Crash(nil)).Load()
+	must(t, err)
+	if r := found.Backlogs[1].Parts[0].Main; r.To != at(5) || !slices.Equal(r.Gaps, gaps) {
+		t.Errorf("range = %+v", r)
+	}
+	disk.On(crashfs.Read, func(name string) error {
+		if strings.HasSuffix(name, ".events") {
+			return syscall.EIO
+		}
+		return nil
+	})
+	if _, err := spool.New(disk).Load(); !errors.Is(err, syscall.EIO) {
+		t.Errorf("Load = %v, although acknowledged events may be missing", err)
+	}
+}
