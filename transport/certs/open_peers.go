@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 	"weak"
 
@@ -49,6 +50,39 @@ func (s *Source) admitPeer(c *Conn, h *bundle, state tls.ConnectionState, usage 
 	if err := c.verifyPeer(h, state, usage); err != nil {
 		return err
 	}
+	return s.watchPeer(c, h, state, usage)
+}
+
+// PeerAccepted wraps an incoming connection of a peer port that IceSSL protects like the named adapter.
+func (s *IceSSLSource) PeerAccepted(nc net.Conn, ask bool, adapter string) net.Conn {
+	h, c := s.current.Load(), &Conn{}
+	config, _ := s.Incoming(ask, adapter).GetConfigForClient(nil) // cannot fail
+	c.Conn = tls.Server(nc, s.watching(c, h, config, x509.ExtKeyUsageClientAuth))
+	return c
+}
+
+// PeerDialled wraps an outgoing connection to such a port.
+func (s *IceSSLSource) PeerDialled(nc net.Conn, address string) net.Conn {
+	h, c := s.current.Load(), &Conn{}
+	host, _, _ := net.SplitHostPort(address) // cannot fail: the address was just dialed
+	c.Conn = tls.Client(nc, s.watching(c, h, s.Outgoing(host), x509.ExtKeyUsageServerAuth))
+	return c
+}
+
+// watching adds watchPeer to the checks of config, unless IceSSL verifies no peer.
+func (s *IceSSLSource) watching(c *Conn, h *bundle, config *tls.Config, usage x509.ExtKeyUsage) *tls.Config {
+	verify := config.VerifyConnection
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		if err := verify(state); err != nil || s.icessl.VerifyPeer == 0 || len(state.PeerCertificates) == 0 {
+			return err
+		}
+		return s.watchPeer(c, h, state, usage)
+	}
+	return config
+}
+
+// watchPeer refuses a verified certificate if it is revoked, and otherwise leaves c to closeLapsedPeers.
+func (s *Source) watchPeer(c *Conn, h *bundle, state tls.ConnectionState, usage x509.ExtKeyUsage) error {
 	p := &openPeer{ID(state.PeerCertificates[0]), state.PeerCertificates, usage, h}
 	if err := s.checkRevoked(p.id); err != nil {
 		return err
@@ -102,19 +136,43 @@ func (s *Source) stillTrusts(ctx context.Context, c *Conn, p *openPeer) bool {
 	return err == nil || s.hasRenewed(ctx, c)
 }
 
-// hasRenewed reports whether the peer of c is on the host of a member that presents a valid certificate for its id.
+// hasRenewed reports whether the peer of c is on the host of a member that presents a valid certificate for its id. The
+// certificates of IceSSL have no id, so the host alone counts.
 func (s *Source) hasRenewed(ctx context.Context, c *Conn) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	node := c.name.Load().Node
-	member, _ := s.state().Member(node) // without an address, dialing fails
-	tcp, err := new(resolve.Dialer).DialContext(ctx, "tcp", member.Address("peer"))
+	var renewed atomic.Bool
+	var all sync.WaitGroup
+	for _, member := range s.state().Members {
+		if s.icessl == nil && member.ID != c.name.Load().Node {
+			continue
+		}
+		all.Go(func() {
+			if s.servesValidCertificate(ctx, member, hostOf(c)) {
+				renewed.Store(true)
+			}
+		})
+	}
+	all.Wait()
+	return renewed.Load()
+}
+
+// servesValidCertificate reports whether a member's peer port is on the host, and passes a handshake.
+func (s *Source) servesValidCertificate(ctx context.Context, member fsm.Member, host netip.Addr) bool {
+	address := member.Address("peer")
+	tcp, err := new(resolve.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return false
 	}
 	defer tcp.Close()
-	fresh := s.Dialled(tcp, "").(*Conn)
-	return fresh.HandshakeContext(ctx) == nil && !fresh.Abroad() && fresh.name.Load().Node == node && hostOf(fresh) == hostOf(c)
+	if hostOf(tcp) != host {
+		return false
+	}
+	if s.icessl != nil {
+		return (&IceSSLSource{s}).PeerDialled(tcp, address).(*Conn).HandshakeContext(ctx) == nil
+	}
+	fresh := s.Dialled(tcp, address).(*Conn)
+	return fresh.HandshakeContext(ctx) == nil && !fresh.Abroad() && fresh.name.Load().Node == member.ID
 }
 
 // hostOf returns the IP address of a connection's peer. All loopback addresses are one host.

@@ -34,7 +34,6 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
-	"floe/transport/internal/auth"
 )
 
 // Config configures a [Face]. Group, Hub, Node and Endpoints are required.
@@ -132,7 +131,7 @@ func New(config Config) (*Face, error) {
 	f.topicType = newTopicType()
 	config.Server.Objects, config.Server.Log = f, f.log
 	config.Server.Allow = f.authorize
-	config.Server.Authorizer = &auth.Authorizer{Group: config.Group, Certificates: config.Certificates, Optional: true}
+	config.Server.Authorizer = server.NewAuthorizer(config.Group, config.Certificates)
 	config.Server.NewSession = func() server.Session { return new(delivery.Burst) }
 	f.servers[RoleAll] = server.New(config.Server)
 	f.servers[RoleManager] = f.newRoleServer(config.Server, RoleManager, &config.Manager)

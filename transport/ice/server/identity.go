@@ -4,8 +4,14 @@ import (
 	"crypto/tls"
 
 	"floe/topics/access"
+	"floe/transport/certs"
 	"floe/transport/internal/auth"
 )
+
+// NewAuthorizer returns a Config.Authorizer that follows a replica and the CAs of source, which may be nil.
+func NewAuthorizer(replica auth.Group, source *certs.Source) *auth.Authorizer {
+	return &auth.Authorizer{Group: replica, Certificates: source, Optional: true}
+}
 
 // identify opens the client's session, and returns an error if its certificate is not valid. verified is nil unless the
 // client presented a certificate that the server recognizes.

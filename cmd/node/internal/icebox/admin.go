@@ -9,6 +9,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/server"
+	"floe/fsm"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice"
@@ -29,13 +30,16 @@ type admin struct {
 
 // startAdmin serves the admin objects, and registers the Process facet with IceGrid.
 func startAdmin(plan *iceconfig.Admin, all []*instance, process iceadmin.Process) (*admin, error) {
-	log := all[0].parts.Log.Named("admin")
-	ports, err := all[0].node.NewAdminPorts(log)
+	a, first := &admin{log: all[0].parts.Log.Named("admin")}, all[0].service.Name
+	ports, err := all[0].node.NewAdminPorts(a.log, func() *fsm.View {
+		current, _ := a.current.Load(first)
+		return current.(*server.Parts).Cluster.View()
+	})
 	if err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	a := &admin{ports: ports, log: log, stop: stop}
+	a.ports, a.stop = ports, stop
 	process.Caller, process.Log, process.Services = a.ports.Caller, &a.history, map[string]iceadmin.Source{}
 	process.NeedsRestart = func(property string) {
 		a.log.Warn("a changed property takes effect only from the configuration, at the next start", "property", property)

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/fsm"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
 	iceconfig "floe/transport/ice/config"
@@ -41,6 +43,7 @@ type AdminPorts struct {
 	Caller *client.Client
 
 	node    *Node
+	replica adminReplica
 	log     hclog.Logger
 	comm    communicator
 	servers []*server.Server
@@ -48,15 +51,27 @@ type AdminPorts struct {
 	running sync.WaitGroup
 }
 
-// NewAdminPorts loads the certificates of the admin object.
-func (n *Node) NewAdminPorts(log hclog.Logger) (*AdminPorts, error) {
+// adminReplica is the state of whichever node runs a service now.
+type adminReplica func() *fsm.View
+
+func (r adminReplica) View() *fsm.View { return r() }
+
+// Changed polls, because a node that was replaced reports no more changes.
+func (adminReplica) Changed() <-chan struct{} {
+	changed := make(chan struct{})
+	time.AfterFunc(time.Second, func() { close(changed) })
+	return changed
+}
+
+// NewAdminPorts loads the certificates of the admin object. view supplies the revocations, also after n has stopped.
+func (n *Node) NewAdminPorts(log hclog.Logger, view func() *fsm.View) (*AdminPorts, error) {
 	plan := n.options.IceAdmin
 	comm, err := n.options.openCommunicator(plan.Communicator, log)
 	if err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	a := &AdminPorts{node: n, log: log, comm: comm, stop: stop}
+	a := &AdminPorts{node: n, replica: view, log: log, comm: comm, stop: stop}
 	a.Caller = comm.newClient(client.Config{Log: log, Locator: plan.Object.Registration.Locator})
 	if comm.source != nil {
 		a.running.Go(func() { comm.source.Run(ctx, nil) })
@@ -83,7 +98,9 @@ func (a *AdminPorts) Serve(adapter *iceconfig.Adapter, objects server.Objects) (
 		a.log.Info("listening", "adapter", adapter.Name, "address", bound)
 	}
 	srv := server.New(server.Config{
-		Objects: objects, Allow: a.node.allowAdmin, Log: a.log, Heartbeat: o.IceAdmin.Heartbeat,
+		Authorizer: server.NewAuthorizer(a.replica, a.comm.source),
+		Allow:      func(r *server.Request, _ server.Servant) error { return r.Access().Current().Err }, // grants do not apply
+		Objects:    objects, Log: a.log, Heartbeat: o.IceAdmin.Heartbeat,
 		MessageSizeMax: adapter.MessageSizeMax, Connections: adapter.Connections,
 	})
 	a.servers = append(a.servers, srv)

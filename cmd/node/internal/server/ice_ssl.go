@@ -143,12 +143,9 @@ func (o *options) protected(name string) bool {
 
 // peerOptions protects the peer port as IceSSL would protect an adapter.
 func (c communicator) peerOptions(adapter string) wire.Options {
-	incoming := c.incoming(adapter)
+	source, ask := c.iceSSL(), c.options.access.Certificates()
 	return wire.Options{
-		WrapAccepted: func(conn net.Conn) net.Conn { return tls.Server(conn, incoming) },
-		WrapDialled: func(conn net.Conn, address string) net.Conn {
-			host, _, _ := net.SplitHostPort(address) // cannot fail: the address was just dialed
-			return tls.Client(conn, c.iceSSL().Outgoing(host))
-		},
+		WrapAccepted: func(conn net.Conn) net.Conn { return source.PeerAccepted(conn, ask, adapter) },
+		WrapDialled:  source.PeerDialled,
 	}
 }

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -16,7 +15,6 @@ import (
 	"floe/transport/certs"
 	"floe/transport/federation"
 	"floe/transport/http/api"
-	"floe/transport/ice/server"
 	"floe/transport/resolve"
 	"floe/transport/wire"
 )
@@ -85,10 +83,14 @@ func (n *Node) openIceTLS() error {
 
 // makeKeeper connects the certificates to the replicated state.
 func (n *Node) makeKeeper() error {
-	if n.tls != nil {
-		n.tls.UseState(n.cluster.View)
+	own := n.tls
+	if n.options.peerIceSSL() {
+		own = n.iceTLS
 	}
-	n.keeper = &credentials.Keeper{Cluster: n.cluster, Node: n.tls, Ice: n.iceTLS, Withhold: n.hub.Withhold,
+	if own != nil {
+		own.UseState(n.cluster.View)
+	}
+	n.keeper = &credentials.Keeper{Cluster: n.cluster, Node: n.tls, Ice: n.iceTLS, Own: own, Withhold: n.hub.Withhold,
 		Dial: new(resolve.Dialer).DialContext, Log: n.log.Named("access")}
 	n.keeper.Serve()
 	return nil
@@ -102,14 +104,6 @@ type principalsAPI struct {
 
 func (p principalsAPI) Clusters(ctx context.Context) map[string]string {
 	return p.federation.CertificateNames(ctx)
-}
-
-// allowAdmin refuses the calls of the Ice admin object whose certificate has expired or is revoked.
-func (n *Node) allowAdmin(r *server.Request, _ server.Servant) error {
-	if c := r.Leaf(); c != nil && (time.Now().After(c.NotAfter) || n.cluster.View().Grants.Revoked(certs.ID(c))) {
-		return errors.New("the certificate has expired or is revoked")
-	}
-	return nil
 }
 
 // nodeID returns the id from the node's certificate or else from --id. It may be empty.

@@ -41,11 +41,11 @@ type Cluster interface {
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 }
 
-// Keeper is one node's part of this work. Only Node and Ice may be nil.
+// Keeper is one node's part of this work. Only the sources may be nil.
 type Keeper struct {
 	Cluster Cluster
-	// Node and Ice are the certificates of the node and of its Ice listeners.
-	Node, Ice *certs.Source
+	// Node and Ice are the certificates of the node and of its Ice listeners. Own is the one that its peers see.
+	Node, Ice, Own *certs.Source
 	// Withhold stops the events of the subscriptions with these serials, and resumes all others.
 	Withhold func(serials map[uint64]bool)
 	// Dial connects to a subscriber.
@@ -74,7 +74,7 @@ func (k *Keeper) opinions() peercall.Method[[]string, opinion] {
 
 func (k *Keeper) presented() peercall.Method[peercall.None, presented] {
 	return peercall.Method[peercall.None, presented]{Name: "credentials.presented", Timeout: 2 * callTime, DownTimeout: callTime / 2,
-		Local: func(context.Context, peercall.None) presented { return presented{k.holders(), k.Node.ID()} }}
+		Local: func(context.Context, peercall.None) presented { return presented{k.holders(), k.Own.ID()} }}
 }
 
 // Serve starts to serve the calls of other nodes.
