@@ -9,6 +9,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/testca"
+	"floe/topics"
 	"floe/transport/certs"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
@@ -33,6 +34,9 @@ func TestCertificateIsRecordedAndEndsItsConnection(t *testing.T) {
 		}
 		f.group.must(t, fsm.RaiseVersion{Version: fsm.Version5})
 		expiring, _ := subscribe(first)
+		if s := f.group.View().Graph.Topic("a").Subscriptions; len(s) != 1 || s[0].Credentials != nil {
+			t.Fatalf("at version 5: %+v", s)
+		}
 		f.group.must(t, fsm.RaiseVersion{Version: fsm.Version6})
 		for i, cert := range []tls.Certificate{first, second} {
 			_, err := subscribe(cert)
@@ -40,6 +44,19 @@ func TestCertificateIsRecordedAndEndsItsConnection(t *testing.T) {
 			if err != nil || s.Serial != 2 || s.Owner != "cert:c" || len(s.Credentials) != 1 || s.Credentials[0].ID != certs.ID(cert.Leaf) || s.ByAdmin != (i == 1) {
 				t.Errorf("after subscribing again with certificate %d: %+v, %v", i, s, err)
 			}
+		}
+		f.group.Intercept(func(op fsm.Op) error {
+			if op.Kind() == fsm.KindResubscribe {
+				t.Error("proposed a renewal without a new certificate")
+			}
+			return nil
+		})
+		subscribe(second)
+		subscribe(tls.Certificate{})
+		f.group.Intercept(nil)
+		removed := fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Credentials: []topics.Credential{{}}}}
+		if err := f.renew(t.Context(), nil, removed); err != nil {
+			t.Errorf("renewing a subscription that was just removed: %v", err)
 		}
 		if b, err := readMessage(expiring); err != nil || b[8] != byte(proto.MessageCloseConnection) || !time.Now().Equal(first.Leaf.NotAfter) {
 			t.Errorf("got %x, %v at %v; want CloseConnection at the expiry", b, err, time.Now())

@@ -25,7 +25,10 @@ func grantedGroup(t *testing.T) *fakeGroup {
 func TestGrantIsCheckedAtEveryObject(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var reported atomic.Int32
-		f := startFace(t, grantedGroup(t), func(c *Config) { c.Denied = func(string, error) { reported.Add(1) } })
+		f := startFace(t, grantedGroup(t), func(c *Config) {
+			c.Access, _ = ParseAccess("change=any") // a rule that admits the client must not replace its grant
+			c.Denied = func(string, error) { reported.Add(1) }
+		})
 		c := f.dial(t)
 		subscriber := subscribeParams(nil, proto.NewProxy(obj("s", "x"), proto.Endpoint{Type: proto.EndpointTCP, Host: "h", Port: 1}))
 		linkTo := func(topic string) func([]byte) []byte { return linkParams(f.topicProxy(f.group.View(), topic), 0) }
@@ -54,7 +57,6 @@ func TestGrantIsCheckedAtEveryObject(t *testing.T) {
 			{"TopicManager", "ice_ping", 1, nil, ""},
 			{"TopicManager", "unknown", 0, nil, "the operation unknown"},
 			{"TopicManager", "retrieveAll", 2, nil, ""},
-			{"TopicManager", "retrieve", 2, str("pub"), ""},
 			{"TopicManager", "retrieve", 2, str("hidden"), `manage on "hidden"`},
 			{"TopicManager", "createOrRetrieve", 0, str("hidden"), `manage on "hidden"`},
 			{"TopicManager", "create", 0, str("new"), `lacks manage on "new"`},
@@ -70,6 +72,14 @@ func TestGrantIsCheckedAtEveryObject(t *testing.T) {
 		}
 		if s := f.group.View().Graph.Topic("sub").Subscriptions[0]; s.Owner != "127.0.0.1" {
 			t.Errorf("the subscription belongs to %q", s.Owner)
+		}
+		for operation, mode := range map[string]byte{"retrieve": 2, "createOrRetrieve": 0} {
+			if d := c.result(obj("IceStorm", "TopicManager"), operation, mode, str("pub")); d.Proxy().Identity.Name != "topic.pub" {
+				t.Errorf("%s did not return the topic", operation)
+			}
+		}
+		if links := f.group.View().Graph.Topic("own").Links; len(links) != 2 {
+			t.Errorf("links = %v, want the permitted one added", links)
 		}
 		for name, found := range map[string]bool{"TopicManager": true, "topic.pub": true, "topic.hidden": false, "hidden.publish": false, "x": false} {
 			r := c.call(locatorID, "findObjectById", 2, func(b []byte) []byte { return proto.AppendIdentity(b, obj("IceStorm", name)) })
@@ -97,4 +107,13 @@ func TestGrantLimitsDatagrams(t *testing.T) {
 	if got := f.hub.wait(1); len(got) != 1 || strings.Contains(fmt.Sprint(got), "hidden") {
 		t.Errorf("events = %v, want only the permitted one", got)
 	}
+}
+
+func TestUnknownOperationIsNoDenialWithoutAGrant(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := startFace(t, newGroup(t, "IceStorm"), nil).dial(t)
+		if r := c.call(obj("IceStorm", "TopicManager"), "unknown", 0, nil); r.Status != proto.StatusOperationNotExist {
+			t.Error(r.Err())
+		}
+	})
 }

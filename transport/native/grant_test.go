@@ -103,6 +103,9 @@ func TestWhoReceivesOnAnInbox(t *testing.T) {
 			same(t, row, strings.Join(got, " "), row[3])
 			c.Close()
 		}
+		overlapping := limited(t, n, "me", "|a.* *.b", ">")
+		from.send("a.b", "once")
+		overlapping.expect("0 a.b once")
 	})
 }
 
@@ -124,10 +127,13 @@ func TestObserversDoNotChangeTheCountOfUnclaimedReplies(t *testing.T) {
 				same(t, observer+" "+name, count()-before, want)
 			}
 		}
+		late, left := envelope{subject: []byte("_INBOX.x"), hops: 1}.bundle([]Msg{{}}), newNet(t, newGroup(t)).start("n1")
+		err := (&router{native: left}).receive(0, late.Tail)
+		same(t, "on a node that the requester has left", fmt.Sprint(left.UnclaimedReplies(), err), "1 <nil>")
 	})
 }
 
-// A row has a grant, a subscription, the patterns that other nodes learn of, and the load.
+// A row has a grant, a subscription, and the patterns that other nodes learn of, followed by the load.
 func TestSubscriptionIsAnnouncedAsItsPermittedParts(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := newNet(t, newGroup(t)).start("n1")
@@ -234,7 +240,7 @@ func TestQueuedMessagesFollowTheCurrentGrant(t *testing.T) {
 
 func TestReplySubjectOfARequest(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		n := newNet(t, newGroup(t, "_INBOX_topic")).start("n1")
+		n := newNet(t, newGroup(t, "_INBOX_topic", "_INBOX.topic")).start("n1")
 		connect(t, n, ">")
 		limited(t, n, "me", "a|r", "r")
 		forged := signedPrefix + strings.Repeat("f", 2*tagBytes) + "."
@@ -262,15 +268,15 @@ func TestReplySubjectOfARequest(t *testing.T) {
 			same(t, row, brief(c.ReplySubject([]byte(row[2]))), row[3])
 			c.Close()
 		}
-		lifted := limited(t, n, "me", "a|", "_INBOX.x")
+		lifted := limited(t, n, "me", "a|", "_INBOX.topic")
 		lifted.Limit(nil)
-		same(t, "after the grant was revoked", brief(lifted.ReplySubject([]byte("_INBOX.x"))), "_INBOX.x")
+		same(t, "after the grant was revoked", brief(lifted.ReplySubject([]byte("_INBOX.topic"))), "_INBOX.topic")
 	})
 }
 
 func TestResponderMayAnswerOnlyWhatItWasAsked(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		n := newNet(t, newGroup(t, "topic", "own")).start("n1")
+		n := newNet(t, newGroup(t, "topic", "own", "", "%zz.*")).start("n1")
 		asker, service, other := connect(t, n), limited(t, n, "service", "own|svc", "svc"), limited(t, n, "other", "|svc")
 		for reply, want := range map[string]string{ // as received, then its destination before and at the time limit
 			"own": "own own own", private("own"): "P:own P:own P:own", "topic": "R:topic denied denied", "x": "R:x x denied",
@@ -290,6 +296,7 @@ func TestResponderMayAnswerOnlyWhatItWasAsked(t *testing.T) {
 		prolonged[len(signedPrefix)] = 'f'
 		same(t, "a changed expiry", brief(service.Destination(prolonged)), "denied")
 		same(t, "without a grant", brief(asker.Destination(signed)), "x")
+		same(t, "to a responder without a grant", string(asker.ask(connect(t, n, "svc"), "x")), "x")
 		service.Limit(granted("service", "|"))
 		same(t, "under an empty grant", brief(service.Destination(signed)), "denied")
 	})

@@ -1,6 +1,8 @@
 package nats
 
 import (
+	"bufio"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"runtime"
@@ -9,9 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/testca"
 	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
 )
@@ -35,6 +40,36 @@ func TestGrantAppliesToTheOperationsThatFollowIt(t *testing.T) {
 		if reported.Load() != 3 {
 			t.Errorf("%d denials were reported, want 3", reported.Load())
 		}
+	})
+}
+
+func TestConnectionEndsWithItsCertificate(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		cert := testca.New(t, "demo").Client("c", fsm.RoleRead, pingInterval+time.Minute)
+		n := startWith(t, fsm.Version6, Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequestClientCert}})
+		var audit strings.Builder
+		n.server.config.Audit = hclog.New(&hclog.LoggerOptions{Output: &audit})
+		c, began := n.dial(), time.Now()
+		c.Conn = tls.Client(c.Conn, &tls.Config{Certificates: []tls.Certificate{cert}, InsecureSkipVerify: true})
+		c.r = bufio.NewReader(c.Conn)
+		c.SetDeadline(began.Add(time.Hour))
+		c.talk("PUB a 0||SUB a..b 1|", violation("Publish to", "a")+errSubject.line())
+		who := n.server.Clients()[0].Info().Principal
+		if c.talk("", "PING|"); time.Since(began) != pingInterval || who != "cert:c" {
+			t.Errorf("%q got its first ping after %v", who, time.Since(began))
+		}
+		c.talk("", errExpired.line()+"$")
+		if log := audit.String(); !strings.Contains(log, "needs the role publish") || !strings.Contains(log, string(errExpired)) {
+			t.Errorf("the audit log lacks a denial:\n%s", log)
+		}
+	})
+}
+
+func TestSilentClientIsPingedIfItNeedsNoCredentials(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := start(t, fsm.Version6, 0).dial()
+		c.SetDeadline(time.Now().Add(time.Hour))
+		c.talk("", "PING|")
 	})
 }
 

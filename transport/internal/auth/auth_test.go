@@ -3,7 +3,9 @@ package auth
 import (
 	"crypto/tls"
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -59,6 +61,8 @@ func TestDecide(t *testing.T) {
 	}
 	plain, secure, ice := &Authorizer{}, &Authorizer{TLS: true}, &Authorizer{Optional: true}
 	secret, named := Credentials{Token: new("t"), Certificate: cert(fsm.RoleCluster).Certificate}, Credentials{Principal: "token:t"}
+	inRange := cert(fsm.RoleRead)
+	inRange.Addr = netip.MustParseAddr("10.0.0.1")
 	deny, reader := fsm.SetAccessDefault{Deny: true}, token("t", fsm.RoleRead, 0)
 	for i, c := range []struct {
 		by          *Authorizer
@@ -87,6 +91,7 @@ func TestDecide(t *testing.T) {
 		{ice, cert(""), []fsm.Op{grant("anonymous")}, "cert:c//psm/<nil>"},
 		{ice, cert(fsm.RoleRead), nil, "cert:c/read/psm/<nil>"},
 		{ice, cert(fsm.RoleRead), []fsm.Op{grant("anonymous")}, "cert:c/read/s/<nil>"},
+		{ice, inRange, []fsm.Op{grant("10.0.0.0/8")}, "cert:c/read/s/<nil>"},
 		{ice, cert(fsm.RolePublish), []fsm.Op{grant("cert:c", "a")}, "cert:c/publish/ps/<nil>"},
 		{ice, cert(fsm.RoleOperate), []fsm.Op{grant("cert:c", "a")}, "cert:c/operate/psm/<nil>"},
 	} {
@@ -184,4 +189,66 @@ func TestRememberedPermissionsFollowTheGrant(t *testing.T) {
 	if got := describe(a.Open(Credentials{}, verified).Current()); got != "cert:c/cluster/psm/<nil>" {
 		t.Errorf("a certificate that the caller verified: %s", got)
 	}
+}
+
+func TestSessionRemembersOnlyWhatItsDecisionPermitted(t *testing.T) {
+	g, do := newGroup(t)
+	s := (&Authorizer{Group: g, Optional: true}).Open(Credentials{}, nil)
+	may := func(topics ...string) (permitted string) {
+		for _, topic := range topics {
+			if s.CheckPublish(topic) == nil {
+				permitted += "(" + topic + ")"
+			}
+		}
+		return permitted
+	}
+	if may("a") != "(a)" || !s.MayPublishSubject([]byte("a")) || s.permitted.by != nil {
+		t.Error("a client without a grant needs no memory")
+	}
+	do(grant("anonymous", "a", "b", "c"))
+	may("c")
+	do(grant("anonymous", "a", "b"))
+	may("a", "b")
+	// While the decision permits nothing, only what is remembered passes.
+	d := s.Current()
+	granted, none := d.Permissions, closed.Of(access.Anonymous)
+	if d.Permissions = none; may("a", "b", "c") != "(a)(b)" {
+		t.Errorf("remembered %s", may("a", "b", "c"))
+	}
+	d.Permissions = granted
+	s.MayPublishSubject([]byte("a"))
+	if d.Permissions = none; !s.MayPublishSubject([]byte("a")) || may("") != "" {
+		t.Error("only the latest subject must be remembered")
+	}
+}
+
+// slowGroup takes a second to provide its channel.
+type slowGroup struct{ Group }
+
+func (g slowGroup) Changed() <-chan struct{} {
+	time.Sleep(time.Second)
+	return g.Group.Changed()
+}
+
+func TestWatchIgnoresOtherChangesAndLeavesNothingRunning(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g, do := newGroup(t)
+		do(token("t", fsm.RoleRead, time.Now().Add(time.Hour).UnixNano()))
+		a := &Authorizer{Group: slowGroup{g}}
+		if refused := a.Open(Credentials{Token: new("wrong")}, nil); refused.last.Load() != refused.Current() {
+			t.Error("a refusal is decided again")
+		}
+		var calls atomic.Int32
+		stop := a.Open(Credentials{Token: new("t")}, nil).Watch(func(*Decision) { calls.Add(1) })
+		time.Sleep(2 * time.Second)
+		w, before, began := slices.Collect(maps.Keys(a.watchers.all))[0], calls.Load(), time.Now()
+		do(fsm.CreateTopic{Name: "a"})
+		time.Sleep(2 * time.Second)
+		do(fsm.CreateTopic{Name: "b"})
+		virtual.Wait()
+		stop()
+		if armed := w.expiry.Stop(); armed || calls.Load() != before || time.Since(began) != 3*time.Second {
+			t.Errorf("timer armed: %t; %d more calls; stopped after %v", armed, calls.Load()-before, time.Since(began))
+		}
+	})
 }
