@@ -34,8 +34,9 @@ func TestChangesKeepTheRestOfATable(t *testing.T) {
 	patterns[0] = "changed"
 	third := second.Without("token:a").Without("token:a")
 	same(t, "grants", fmt.Sprint(first.Len(), second.Len(), third.Grants(), third.Policy().Deny), "2 3 [{token:b [x] [] []} {token:c [] [] []}] true")
+	same(t, "removing nothing keeps the table", third.Without("token:a") == third, "true")
 	empty, _ := third.Without("token:b").Without("token:c").WithPolicy(Policy{})
-	if empty != nil || empty.ForRange(netip.Prefix{}) != nil || empty.Revoked("a") {
+	if empty != nil || empty.ForRange(netip.Prefix{}) != nil || empty.Revoked("a") || empty.Of(Anonymous) != nil || empty.Grants() != nil {
 		t.Errorf("a table that restricts nothing is %v", empty)
 	}
 }
@@ -67,6 +68,8 @@ func TestReachablePrincipals(t *testing.T) {
 		}
 		same(t, text, grants.Reachable(ranges, Manage, func(p netip.Prefix) bool { return p.Addr().IsLoopback() }), want)
 	}
+	same(t, "without grants", (*Table)(nil).Reachable([]netip.Prefix{{}}, Manage, nil), "[anonymous]")
+	same(t, "prefix lengths to try", grants.Without("10.1.0.0/16").bits, "[24 8]")
 	same(t, "a range with a narrower one at its start", grants.ForRange(netip.MustParsePrefix("10.1.0.0/16")).Grant().Who, "10.1.0.0/16")
 }
 
@@ -78,5 +81,32 @@ func TestLimitsOfAGrant(t *testing.T) {
 			t.Errorf("%.60q was accepted", g)
 		}
 	}
+	if _, err := NewTable([]Grant{{Who: Anonymous}, {Who: name}, {Who: Anonymous}}); err == nil {
+		t.Error("two grants for one principal were accepted")
+	}
 	same(t, "an unknown client", Client{}, "")
+}
+
+func TestDifferentTablesHaveDifferentDigests(t *testing.T) {
+	revoking := func(id string) *Table {
+		grants, _ := (*Table)(nil).WithPolicy(Policy{Revoked: []Revocation{{ID: id}}})
+		return grants
+	}
+	both, _ := revoking("a").WithPolicy(Policy{Deny: true, Revoked: []Revocation{{ID: "a"}}})
+	x, seen := []string{"x"}, map[any]int{}
+	for i, grants := range []*Table{nil, denying(t, nil), revoking("a"), revoking("b"), both, table(t, Grant{Who: "token:a", Publish: x}),
+		table(t, Grant{Who: "token:b", Publish: x}), table(t, Grant{Who: "token:a", Subscribe: x})} {
+		if j, twice := seen[grants.Digest()]; twice {
+			t.Errorf("the tables %d and %d have one digest", j, i)
+		}
+		seen[grants.Digest()] = i
+	}
+}
+
+func TestMemoDoesNotDecideTwice(t *testing.T) {
+	var m Memo
+	grants, c := table(t, Grant{Who: "token:a", Publish: []string{"x"}}), Client{Name: "token:a"}
+	same(t, "at first", m.CheckPublish(grants, c, "x"), "<nil>")
+	grants.Of(c.Name).grant.Publish = nil
+	same(t, "again", m.CheckPublish(grants, c, "x"), "<nil>")
 }

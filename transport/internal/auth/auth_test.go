@@ -212,7 +212,7 @@ func TestSessionRemembersOnlyWhatItsDecisionPermitted(t *testing.T) {
 	// While the decision permits nothing, only what is remembered passes.
 	d := s.Current()
 	granted, none := d.Permissions, closed.Of(access.Anonymous)
-	if d.Permissions = none; may("a", "b", "c") != "(a)(b)" {
+	if d.Permissions = none; may("a", "b", "c") != "(a)(b)" || s.Current() != d {
 		t.Errorf("remembered %s", may("a", "b", "c"))
 	}
 	d.Permissions = granted
