@@ -16,11 +16,14 @@ type SetAccessDefault struct {
 	By   *Requester `codec:"by,omitempty"`
 }
 
-// RevokeCertificate withdraws a certificate, and removes the subscriptions that were made with it. The result's Count is
+// RevokeCertificate withdraws a certificate, and removes the subscriptions that depend on it. The result's Count is
 // their number. If the list is full, it forgets the certificates that have expired at Now, in Unix seconds.
 type RevokeCertificate struct {
 	Certificate access.Revocation `codec:"c"`
 	Now         int64             `codec:"t"`
+	// Unrecorded also removes the principal's subscriptions that have neither Credentials nor ByAdmin. Before [Version6],
+	// this certificate may have made them.
+	Unrecorded bool `codec:"u,omitempty"`
 }
 
 // RenewSubscriptions adds a certificate to those subscriptions of its principal, Owner, that it makes last longer.
@@ -100,7 +103,14 @@ func (o RevokeCertificate) apply(d *draft) (Result, error) {
 		return Result{}, &Refusal{Kind: topics.ErrLimit, Name: o.Certificate.ID, Detail: err.Error()}
 	}
 	d.Grants = grants
-	return Result{Count: d.removeUnpermitted()}, nil
+	removed := d.removeSubscriptions(func(_ string, s *topics.Subscription) bool {
+		if !recordsCredentials(*s) {
+			return o.Unrecorded && s.Owner == o.Certificate.Who
+		}
+		valid := func(c topics.Credential) bool { return o.Now < c.Ends && !d.revoked(c) }
+		return slices.ContainsFunc(s.Credentials, d.revoked) && !slices.ContainsFunc(s.Credentials, valid)
+	})
+	return Result{Count: removed + d.removeUnpermitted()}, nil
 }
 
 func (v *View) revoked(c topics.Credential) bool { return v.Grants.Revoked(c.ID) }

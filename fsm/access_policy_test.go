@@ -94,6 +94,21 @@ func TestSubscriptionLastsAsLongAsItsCertificates(t *testing.T) {
 	wantEqual(t, "version", fsm.MinVersion(subscribeWith("s", next)), uint32(fsm.Version6))
 }
 
+func TestRevocationRemovesWhatMayDependOnTheCertificate(t *testing.T) {
+	imported, lapsed := subscribeAs("cert:a", "t"), subscribeWith("lapsed", credential("other", 1, "another CA"))
+	imported.Subscription.Identity.Name, imported.Subscription.ByAdmin, lapsed.Subscription.Owner = "imported", true, "cert:b"
+	next := access.Revocation{ID: "next", Who: "cert:a"}
+	for op, removed := range map[fsm.RevokeCertificate]int{
+		{Certificate: next, Now: 9}: 0, {Certificate: next, Now: 10}: 1, {Certificate: next, Unrecorded: true}: 1,
+		{Certificate: access.Revocation{ID: "first", Who: "cert:a"}, Unrecorded: true}: 2,
+	} {
+		n := nodeAt(fsm.Version6)
+		n.mustAll(t, fsm.CreateTopic{Name: "t"}, subscribeAs("cert:a", "t"), subscribeAs("cert:b", "t"), imported, lapsed,
+			subscribeWith("s", credential("first", 10, "ca")), fsm.RenewSubscriptions{Owner: "cert:a", Credential: credential("next", 20, "ca")})
+		wantEqual(t, fmt.Sprint(op), []int{n.mustAll(t, op).Count, len(n.last().Subscriptions)}, []int{removed, removed})
+	}
+}
+
 func TestAccessPolicyIsInBackupAndDigest(t *testing.T) {
 	for _, op := range []fsm.Op{fsm.SetAccessDefault{Deny: true}, revoke("c"), subscribeWith("s", credential("c", 1, "ca"))} {
 		n := nodeAt(fsm.Version6)

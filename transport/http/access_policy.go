@@ -3,6 +3,7 @@ package http
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -29,6 +30,11 @@ func (s *grantService) policy(ctx context.Context, v *fsm.View, _ query) (api.Ac
 		if len(out.Warnings) < maxGrantWarnings {
 			out.Warnings = append(out.Warnings, known.warnings(g)...)
 		}
+	}
+	unrecorded := unrecordedSubscriptions(v)
+	for _, who := range slices.Sorted(maps.Keys(unrecorded))[:min(len(unrecorded), maxGrantWarnings)] {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("%s has %s that would outlast its certificate's expiry or CA; subscribing again "+
+			"records the certificate", who, api.Plural(unrecorded[who], "Ice subscription")))
 	}
 	for _, r := range v.Grants.Policy().Revoked {
 		shown := api.Revocation{ID: r.ID, Who: r.Who}
@@ -104,7 +110,8 @@ func (s *grantService) revokeCertificate(ctx context.Context, r *http.Request, r
 	}
 	revoked := access.Revocation{ID: req.ID, Ends: max(0, req.Ends.Unix())}
 	revoked.Who, _ = access.ParsePrincipal(req.Who) // only displayed, and a certificate need not have a name
-	seen, nodes := s.census(ctx, s.replica.View()).certificates()
+	known := s.census(ctx, s.replica.View())
+	seen, nodes := known.certificates()
 	if node := nodes[req.ID]; node != "" {
 		return out, errorf(api.InUse, "node %s uses this certificate; first replace its files, or remove the node", node)
 	}
@@ -114,24 +121,34 @@ func (s *grantService) revokeCertificate(ctx context.Context, r *http.Request, r
 	if i := slices.IndexFunc(seen, func(h certs.Holder) bool { return h.ID == req.ID }); i >= 0 {
 		revoked.Who, revoked.Ends = seen[i].Principal, seen[i].Ends
 	}
-	out, err = s.change(ctx, r, revoked.Who, fsm.RevokeCertificate{Certificate: revoked, Now: time.Now().Unix()})
+	// An administrator's subscriptions without a certificate are usually other clients', which it has imported.
+	role, _ := known.role(revoked.Who)
+	op := fsm.RevokeCertificate{Certificate: revoked, Now: time.Now().Unix(), Unrecorded: access.IsCertificate(revoked.Who) && role != fsm.RoleCluster}
+	out, err = s.change(ctx, r, revoked.Who, op)
 	if revoked.Who == "" {
 		out.Warnings = []string{"no running node has seen a certificate with that id"}
-	} else if n := unrecordedSubscriptions(s.replica.View(), revoked.Who); n > 0 {
-		out.Warnings = []string{fmt.Sprintf("%s keeps %s whose certificate was not recorded; floe clients --protocol ice shows the owners",
-			revoked.Who, api.Plural(n, "Ice subscription"))}
+	} else if n := unrecordedSubscriptions(known.view)[revoked.Who]; n > 0 && !op.Unrecorded {
+		out.Warnings = []string{fmt.Sprintf("%s keeps %s whose certificate was not recorded; floe clients --protocol ice shows "+
+			"the owners, and floe unsubscribe removes one", revoked.Who, api.Plural(n, "Ice subscription"))}
+	}
+	for _, m := range known.view.Members {
+		if silent := !slices.Contains(slices.Collect(maps.Values(nodes)), m.ID); silent && revoked.Who == (certs.Name{Node: m.ID}).Principal() {
+			out.Warnings = append(out.Warnings, "node "+m.ID+" did not respond; if it uses this certificate, it needs a new one before it can return")
+		}
 	}
 	return out, err
 }
 
-// unrecordedSubscriptions counts the subscriptions of a principal that were imported, or made by an older release.
-func unrecordedSubscriptions(v *fsm.View, who string) (n int) {
+// unrecordedSubscriptions counts, for each certificate's principal, the subscriptions that do not end when a certificate
+// expires, because an older release made them or they were imported. Those marked as an administrator's are left out.
+func unrecordedSubscriptions(v *fsm.View) map[string]int {
+	counts := map[string]int{}
 	for t := range v.Graph.WithReceivers() {
 		for _, s := range t.Subscriptions {
-			if s.Owner == who && len(s.Credentials) == 0 {
-				n++
+			if access.IsCertificate(s.Owner) && len(s.Credentials) == 0 && !s.ByAdmin {
+				counts[s.Owner]++
 			}
 		}
 	}
-	return n
+	return counts
 }

@@ -48,7 +48,7 @@ func (s *backupService) backup(w http.ResponseWriter, r *http.Request) error {
 	if v.ClusterID == "" { // an empty backup could overwrite a good one
 		return errorf(api.NotReady, "node %s is in no cluster, so it has nothing to back up", s.replica.node.ID())
 	}
-	tokens, grants := accessTokens(v), v.Grants.Len()
+	tokens, grants, policy := accessTokens(v), v.Grants.Len(), v.Grants.Policy()
 	withAccess := infoOf(r).role.Includes(fsm.RoleCluster) // no other role may list tokens and grants
 	if !withAccess {
 		v = new(*v)
@@ -56,6 +56,7 @@ func (s *backupService) backup(w http.ResponseWriter, r *http.Request) error {
 	}
 	header := s.header(v)
 	header.Tokens, header.Grants, header.Access = tokens, grants, withAccess && (tokens > 0 || v.Grants != nil)
+	header.Deny, header.Revoked = policy.Deny, len(policy.Revoked)
 	size, err := backup.Size(ctx, header, v.WriteBackup)
 	if err != nil {
 		return fmt.Errorf("compute backup size: %w", err)
@@ -145,7 +146,7 @@ func countSubscriptions(v *fsm.View) (n int) {
 
 // addedAccess returns what restoring the tokens and grants of a backup adds to this cluster.
 func (s *backupService) addedAccess(header backup.Header, content *fsm.View) (*api.RestoredAccess, error) {
-	if !header.Access && header.Tokens+header.Grants > 0 {
+	if restricted := header.Deny || header.Tokens+header.Grants+header.Revoked > 0; restricted && !header.Access {
 		return nil, &fsm.Refusal{Kind: fsm.ErrBackup,
 			Detail: "it lacks its cluster's tokens and grants, because it was not taken with the role cluster"}
 	}

@@ -39,6 +39,10 @@ func (s *applyService) export(ctx context.Context, r *http.Request) (api.Export,
 	add("policies.txt", "policy none", policyLines(v))
 	if isAdministrator(r) {
 		add("access.txt", "", accessLines(v))
+		if n := len(v.Grants.Policy().Revoked); n > 0 {
+			out.Warnings = append(out.Warnings, "left out, because scripts cannot express it: the revocation of "+
+				api.Plural(n, "certificate")+"; floe access list shows the ids for floe cert revoke")
+		}
 	} else {
 		out.Warnings = append(out.Warnings, "the grants are left out, because reading them needs the role cluster")
 	}

@@ -1,6 +1,7 @@
 package http_test
 
 import (
+	"encoding/base64"
 	"context"
 	"fmt"
 	"net/http/httptest"
@@ -14,6 +15,7 @@ import (
 	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/certs"
+	"floe/transport/federation"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 )
@@ -90,6 +92,7 @@ func TestRequestsStayWithinTheGrant(t *testing.T) {
 		{"team", `POST /v1/events {"subject":"b"}`, "denied: token:team lacks publish on 'b'"},
 		{"team", `POST /v1/events {"subject":"a.x","topic":"b"}`, "mutually exclusive"},
 		{"team", `POST /v1/events {"subject":"a.x","topic":"a.x"}`, "20"},
+		{"team", `POST /v1/events {"topic":"a.x","text":"x","data":"eA=="}`, "mutually exclusive"},
 		{"team", `POST /v1/topics {"name":"b"}`, "denied: token:team lacks manage on 'b'"},
 		{"team", `POST /v1/topics {"name":"a.y"}`, "20"},
 		{"team", `POST /v1/links {"from":"a.x","cluster":"west","to":"x"}`, "denied: token:team lacks publish on 'west/x'"},
@@ -109,7 +112,7 @@ func (unnotified) Changed() <-chan struct{} { return nil }
 
 func TestStreamFollowsItsGrant(t *testing.T) {
 	for _, notified := range []bool{true, false} {
-		for _, path := range []string{"/v1/events?topic=a.x", "/v1/events?match=a.*"} {
+		for path, denial := range map[string]string{"/v1/events?topic=a.x": "lacks subscribe on 'a.x'", "/v1/events?match=a.*": "lacks subscribe on 'a.*'"} {
 			virtual.Test(t, func(t *testing.T) {
 				w, events, denials := teamFixture(t, func(c *floehttp.Config) {
 					if !notified {
@@ -134,7 +137,7 @@ func TestStreamFollowsItsGrant(t *testing.T) {
 					then(fsm.Barrier{}, &api.Received{Topic: "a.lost"})
 				}
 				got := <-body
-				complete := strings.Contains(got, `"subject":"a.x"`) && strings.Contains(got, "byName") && strings.Contains(got, "permission denied")
+				complete := strings.Contains(got, `"subject":"a.x"`) && strings.Contains(got, "byName") && strings.Contains(got, denial)
 				if !complete || strings.Contains(got, "a.lost") || time.Since(began) != 0 || denials.Load() != 1 {
 					t.Errorf("%s, notified %t: ended after %v with %d denials:\n%s", path, notified, time.Since(began), denials.Load(), got)
 				}
@@ -201,4 +204,104 @@ func TestAccessCheckGivesTheAuthorizersAnswer(t *testing.T) {
 	w.group.must(fsm.SetAccessDefault{Deny: true})
 	check(w, "anonymous publish a", "false", "anonymous has no grant, and the access default is deny")
 	check(newFixture(t), "anonymous publish a", "true", "no grant limits anonymous")
+}
+
+// announcing is the cluster east, with links to the first three topics, and a cluster that sends without TLS.
+type announcing struct{ remoteCluster }
+
+func (announcing) Announce(context.Context) {}
+
+func (announcing) Announced() []federation.Announcement {
+	return []federation.Announcement{{ClusterID: "plain", Links: []federation.AnnouncedLink{{From: "p", To: 1}, {From: "p", To: 2}}},
+		{Name: "east", Links: []federation.AnnouncedLink{{From: "e", To: 1}, {From: "e", To: 2}, {From: "e", To: 3}}}}
+}
+
+// everyTopicCounted has subscribers on a.x and secret.
+type everyTopicCounted struct{ floehttp.Clients }
+
+func (everyTopicCounted) List(context.Context, floehttp.ClientQuery) (api.Clients, error) {
+	return api.Clients{}, nil
+}
+
+func (everyTopicCounted) CountSubscribers(context.Context, []string) api.SubscriberCounts {
+	return api.SubscriberCounts{Topics: []api.SubscriberCount{{Name: "a.x"}, {Name: "secret"}}}
+}
+
+// pipelined proposes several ops at once, as a real cluster does. Like that, it checks no grant.
+type pipelined struct{ floehttp.Group }
+
+func (g pipelined) ProposeEach(ctx context.Context, ops []fsm.Op, from string) (results []fsm.Result, errs []error) {
+	for _, op := range ops {
+		result, err := g.Propose(ctx, op, from)
+		results, errs = append(results, result), append(errs, err)
+	}
+	return results, errs
+}
+
+func TestHandlersApplyTheGrant(t *testing.T) {
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) {
+		c.Group, c.Clusters, c.Clients = pipelined{c.Group}, announcing{}, everyTopicCounted{}
+	})
+	start := w.group.View().Index
+	w.group.must(fsm.CreateTopic{Name: "seen"}, fsm.Link{From: "seen", To: "a.x"}, fsm.Link{From: "a.x", To: "secret"},
+		grantOn("anonymous"), grantOn("10.0.0.0/8", "secret"), grantOn("cluster:east", "a.x"),
+		fsm.SetGrant{Grant: access.Grant{Who: "token:team", Manage: []string{"a.>"}, Subscribe: []string{"seen", "east/*"}}})
+	for _, row := range [][4]string{ // the token, the request, and texts that the response has and lacks
+		{"team", "GET /v1/subscribers/counts", "a.x", "secret"},
+		{"team", "GET /v1/trace/topic?topic=a.x", "your grant hides", "secret"},
+		{"root", "GET /v1/trace/topic?topic=a.x", "secret", "your grant hides"},
+		{"team", "GET /v1/links/incoming", `"east/e","to":"seen"`, "plain"},
+		{"team", "GET /v1/links/incoming?topic=a.x", "cluster:east", "denied"},
+		{"team", "GET /v1/links/incoming?topic=seen", `"denied":true`, "a.x"},
+		{"root", "GET /v1/links/incoming?topic=a.x", `"plain","denied":true`, "secret"},
+		{"root", "GET /v1/links/incoming?topic=secret", `"plain"}`, "seen"},
+		{"root", `POST /v1/access?check=true {"who":"cert:c","subscribe":["a.x","secret"]}`, `"from":"seen"`, `"to":"secret"`},
+		{"root", `POST /v1/access?check=true {"who":"cert:c"}`, `"links":[]`, "secret"},
+		{"team", fmt.Sprintf(`POST /v1/revert {"to":%d,"check":true}`, start), "403", "secret"},
+		{"team", `POST /v1/topics/batch {"names":["a.1","b","a.2"]}`, "lacks manage on 'b'", "secret"},
+		{"team", `POST /v1/topics/batch {"names":["a.3"]}`, "a.3", "error"},
+		{"team", `POST /v1/apply {"script":"link a.x secret"}`, "subscribe or manage on 'secret'", "exists"},
+		{"team", `POST /v1/apply/files {"files":[{"name":"r","text":"newrt|start\nnewrt|end\n"}]}`, "and routes needs", "secret"},
+		{"team", `POST /v1/apply {"script":"create a.x seen","prune":true}`, "revert_to", "seen"},
+		{"team", `POST /v1/apply {"script":"create a.new","prune":true}`, `"destroy"`, "revert_to"},
+	} {
+		if got := w.withToken(t, row[0], row[1]); !strings.Contains(got, row[2]) || strings.Contains(got, row[3]) {
+			t.Errorf("%q: got %s", row, got)
+		}
+	}
+}
+
+func TestRevokingACertificateCoversUnrecordedSubscriptions(t *testing.T) {
+	admin := certs.Holder{Principal: "cert:admin", Role: fsm.RoleCluster, Credential: topics.Credential{Ends: time.Now().Unix() + 3600}}
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.Principals = seenPrincipals{admin} })
+	w.group.must(fsm.SetMember{Member: fsm.Member{ID: "n2"}})
+	for _, owner := range []string{"", "cert:old", "cert:admin"} {
+		w.group.must(fsm.Subscribe{Topic: "a.x", Subscription: topics.Subscription{Identity: topics.Identity{Name: "of " + owner}, Owner: owner}})
+	}
+	if got := w.withToken(t, "root", "GET /v1/access/policy"); strings.Count(got, "has 1 Ice subscription that would outlast") != 2 {
+		t.Errorf("the policy lacks its warnings: %s", got)
+	}
+	for who, want := range map[string]string{"": "no running node", "cert:old": "of cert:old", "cert:admin": "keeps 1", "cert:node-n2": "n2 did not respond"} {
+		if got := w.withToken(t, "root", fmt.Sprintf(`POST /v1/access/revoked {"id":"%032d","who":%q}`, len(who), who)); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", who, got, want)
+		}
+	}
+	if left := w.group.View().Graph.Topic("a.x").Subscriptions; len(left) != 2 {
+		t.Errorf("subscriptions = %+v", left)
+	}
+}
+
+func TestUndoneLinkIsLookedUpOnlyForAnotherClusterUnderAGrant(t *testing.T) {
+	w, _, _ := teamFixture(t)
+	w.group.must(grantOn("token:team", ">"))
+	gone, _ := remoteCluster{}.Topic(t.Context(), "east", "x")
+	gone.Identity.Name = "topic.missing"
+	external := &topics.Remote{Identity: topics.Identity{Name: "topic.x", Category: "Other"}, Proxy: []byte("p")}
+	for link, token := range map[fsm.Link]string{{From: "a.x", Remote: &gone}: "root", {From: "a.x", Remote: external}: "team", {From: "a.x", To: "secret"}: "team"} {
+		b, _ := fsm.Command{Op: link}.Encode()
+		undo := files("u", "floe-undo 1 "+w.group.View().ClusterID+"\n"+base64.StdEncoding.EncodeToString(b)+"\nend\n")
+		if got := w.send(t, "POST", "/v1/apply/files", undo, "Authorization", "Bearer "+token).Body.String(); kind(got) != "" {
+			t.Errorf("%+v: %s", link, got)
+		}
+	}
 }

@@ -92,9 +92,23 @@ func TestMetricsUnderAGrantNameOnlyVisibleTopics(t *testing.T) {
 	}
 }
 
-func TestDenialUnderTLSMentionsCertificates(t *testing.T) {
+func TestTLSAloneTurnsAuthenticationOn(t *testing.T) {
 	s := New(Config{Group: readOnlyGroup(), Nodes: stubNodes{}, TLS: new(tls.Config)})
 	if got := bodyFor(s, "", "/v1/topics"); !strings.Contains(got, "or a certificate") {
 		t.Error(got)
+	}
+	question := queryOf(httptest.NewRequest("GET", "/?who=anonymous&action=publish&topic=a", nil))
+	if d, err := (&grantService{tls: true}).check(t.Context(), readOnlyGroup().View(), question); !strings.Contains(d.Reason, "only over Ice") {
+		t.Errorf("the check of anonymous: %+v, %v", d, err)
+	}
+}
+
+func TestAuditLineOfAFailedAnonymousRequest(t *testing.T) {
+	info := new(requestInfo)
+	r := httptest.NewRequestWithContext(context.WithValue(t.Context(), requestInfoKey{}, info), "GET", "/", nil)
+	for kind, outcome := range map[api.Kind]string{api.UnknownOutcome: "unknown", api.Internal: "failed", api.Forbidden: "refused"} {
+		if got := info.auditFields(errorf(kind, "why")); got[3] != outcome || source(r) != "http "+r.RemoteAddr {
+			t.Errorf("%s: %q from %q", kind, got, source(r))
+		}
 	}
 }

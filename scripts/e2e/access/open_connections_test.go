@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -41,7 +43,7 @@ func startSecureSite(t *testing.T) *secureSite {
 	check(t, err)
 	s.ca = testca.From(t, authority)
 	testca.Write(t, s.files(s.root).CA, s.ca, s.old)
-	s.Start(append(floetest.WithCerts(s.certs, "n1"), "--nats=:4222", "--ice-ssl=:10001")...)
+	s.Start(append(floetest.WithCerts(s.certs, "n1"), "--nats=:4222", "--ice-ssl=:10001", "--allow-from=nats=198.51.100.0/24")...)
 	floetest.Eventually(t, floetest.Patience, func() error { return s.http(s.root).Ready(t.Context()) })
 	s.admin("create", "publish.x", "subscribe.x")
 	s.observer = s.nats(s.root)
@@ -200,6 +202,9 @@ func TestCommandsPointOutMistakes(t *testing.T) {
 	s.connect(s.ca.Client("dashboard", fsm.RoleRead, time.Hour))
 	team := s.addToken("team", "--manage", "publish.>")
 	s.admin("link", "publish.x", "subscribe.x")
+	backup := filepath.Join(t.TempDir(), "backup")
+	leaf, err := os.ReadFile(s.files(s.root).Cert)
+	check(t, err)
 	wantPart(t, "trace", s.must(team, "trace", "topic", "publish.x"), "targets that your grant hides")
 	for _, step := range [][2]string{
 		{"access grant cert:dashbord", `did you mean "cert:dashboard"?`},
@@ -212,16 +217,24 @@ func TestCommandsPointOutMistakes(t *testing.T) {
 		{"access default deny", "cert:dashboard loses access to topics: n1/nats-"},
 		{"access check token:team subscribe a", "denied: token:team has no grant, and the access default is deny"},
 		{"access check cert:root manage a", "allowed"},
+		{"token add late --role operate", "token:late has no access until"},
 		{"access default allow --check", "widens access"},
 		{"cert revoke " + s.files(s.root).Cert, "this request uses that certificate"},
 		{"cert revoke " + s.files(principal{cert: "n1"}).Cert, "node n1 uses this certificate"},
 		{"cert revoke " + s.ca.File, "is a CA"},
+		{"cert revoke " + harness.TempFile(t, string(leaf)+string(leaf)), "several holders"},
+		{"cert revoke " + strings.Repeat("0", 32), "no running node has seen"},
+		{"export " + t.TempDir(), "the revocation of 1 certificate"},
+		{"status", ":4222  loopback and 198.51.100.0/24"},
+		{"backup " + backup, "--with-access restores"},
 	} {
 		o := s.as(s.root, strings.Fields(step[0])...)
 		if wantPart(t, step[0], o.Stdout+o.Stderr, step[1]); strings.Contains(o.Stdout, "cert:root loses") {
 			t.Errorf("the administrator is listed: %v", o)
 		}
 	}
+	wantPart(t, "a plain restore", floetest.StartNode(t, "fresh").Floe("restore", backup).Stderr,
+		"only --with-access restores the access default deny; only --with-access restores the revocation of 1 certificate")
 	s.must(team, "status")
 	s.refused(team, "the access default is deny", "topics")
 	s.refused(team, "the access default is deny", "routes", "show")

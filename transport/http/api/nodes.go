@@ -51,6 +51,8 @@ type Status struct {
 	Listeners map[string]string `json:"listeners"`
 	// Plain maps each plaintext listener to the remote address ranges that may use it. No ranges means local only.
 	Plain map[string][]string `json:"plain,omitempty"`
+	// AllowFrom maps each listener that has its own list in --allow-from to that list.
+	AllowFrom map[string][]string `json:"allow_from,omitempty"`
 	// IceAllow describes the access rules for Ice clients. If it is empty, every client is allowed.
 	IceAllow string `json:"ice_allow,omitempty"`
 	// RMRAllow describes which addresses may send which RMR message types. If it is empty, all are allowed.

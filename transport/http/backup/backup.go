@@ -58,6 +58,9 @@ type Header struct {
 	Tokens int  `json:"tokens,omitempty"`
 	Grants int  `json:"grants,omitempty"`
 	Access bool `json:"access,omitempty"`
+	// Deny is true if its access default was deny, and Revoked is the number of its revoked certificates.
+	Deny    bool `json:"deny,omitempty"`
+	Revoked int  `json:"revoked,omitempty"`
 }
 
 // Write writes a backup with header h. It calls content to write the content.

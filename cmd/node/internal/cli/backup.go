@@ -243,6 +243,12 @@ func accessWarning(source backup.Header, now *api.RestoredAccess, withAccess boo
 		parts = append(parts, fmt.Sprintf("the source cluster had %s, which were not restored (see --with-access)",
 			accessText(source.Tokens, source.Grants)))
 	}
+	if source.Deny && !withAccess {
+		parts = append(parts, "only --with-access restores the access default deny")
+	}
+	if source.Revoked > 0 && !withAccess {
+		parts = append(parts, "only --with-access restores the revocation of "+api.Plural(source.Revoked, "certificate"))
+	}
 	if now != nil && now.Open {
 		parts = append(parts, "this cluster has no tokens, so its API is open to anyone who reaches it; "+
 			"floe token add NAME --role cluster turns on authentication")

@@ -148,6 +148,11 @@ func runCertRevoke(ctx context.Context, s *session, c *call) error {
 		if chain[0].IsCA {
 			return fmt.Errorf("%s is a CA; to withdraw it, remove it from the CA file of every node", c.args[0])
 		}
+		for _, other := range chain[1:] {
+			if !other.IsCA {
+				return fmt.Errorf("%s has the certificates of several holders; revoke each by the id that floe cert show prints", c.args[0])
+			}
+		}
 		h := certs.HolderOf(chain[0], nil)
 		r = api.Revocation{ID: h.ID, Who: h.Principal, Ends: chain[0].NotAfter}
 	}

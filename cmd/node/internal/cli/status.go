@@ -135,7 +135,11 @@ func (s *session) printStatus(st api.Status, all bool) {
 	}
 	for _, name := range server.ListenerNames {
 		if at := st.Listeners[name]; at != "" {
-			s.linef("%-10s %s%s", name, at, plainText(st.Plain, name))
+			from := plainText(st.Plain, name)
+			if own := st.AllowFrom[name]; from == "" && len(own) > 0 {
+				from = "  loopback and " + strings.Join(own, ", ")
+			}
+			s.linef("%-10s %s%s", name, at, from)
 		}
 	}
 	if st.IceAllow != "" {

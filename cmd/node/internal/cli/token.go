@@ -69,8 +69,17 @@ func runTokenAdd(ctx context.Context, s *session, c *call) error {
 			s.warn("warning", fmt.Errorf("the role %s covers only a part of this grant; it needs %s", req.Role, need))
 		}
 	}
-	if err := s.newToken(ctx, req); err != nil || req.Grant == nil {
+	administrator := req.Grant == nil && req.Role == string(fsm.RoleCluster)
+	if err := s.newToken(ctx, req); err != nil || administrator {
 		return err
+	}
+	if req.Grant == nil {
+		policy, _ := s.client.AccessPolicy(ctx) // only for the warning
+		who := "token:" + req.Name
+		if slices.ContainsFunc(policy.Ungranted, func(p api.Ungranted) bool { return p.Who == who && !p.Unlimited }) {
+			s.warn("warning", fmt.Errorf("the access default is deny, so %s has no access until floe access grant gives it some", who))
+		}
+		return nil
 	}
 	plan, _ := s.client.SetGrant(ctx, api.Grant{Who: "token:" + req.Name, Permissions: *req.Grant}, true) // only for its warnings
 	s.warnOfAccess(api.GrantChanged{Warnings: plan.Warnings})

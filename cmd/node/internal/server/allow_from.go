@@ -21,6 +21,17 @@ func (o *options) allowList(name string) []netip.Prefix {
 	return o.AllowFrom
 }
 
+// ownLists returns the lists that --allow-from gives to single listeners.
+func (o *options) ownLists() map[string][]string {
+	lists := map[string][]string{}
+	for name, ranges := range o.AllowFromFor {
+		for _, p := range ranges {
+			lists[name] = append(lists[name], p.String())
+		}
+	}
+	return lists
+}
+
 // needsAllowList reports whether only addresses protect a listener, so that the common list covers it.
 func (o *options) needsAllowList(name string) bool {
 	return name != "peer" && name != "http" && !usesIceTLS(name) && !o.encryptedNATS(name)

@@ -51,7 +51,7 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 		ClusterID: st.ClusterID, Node: st.Node, Leader: st.Leader, Term: st.Term, AppliedIndex: st.AppliedIndex,
 		Digest: st.Digest, Members: []api.Member{}, Problems: []string{}, ContactAge: -1,
 		Version: f.options.Version, ClusterVersion: st.Version, Instance: view.Graph.Instance(),
-		Topics: view.Graph.Len(), Listeners: f.listening, Plain: f.options.plainRanges(),
+		Topics: view.Graph.Len(), Listeners: f.listening, Plain: f.options.plainRanges(), AllowFrom: f.options.ownLists(),
 		IceAllow: f.options.access.String(), RMRAllow: f.options.messages.String(), Data: f.options.DataDir,
 		UptimeSeconds: time.Since(f.started).Seconds(), Certificate: f.certificate(),
 	}

@@ -113,10 +113,14 @@ func grantRemedy(v *fsm.View, principals []string) string {
 		return ""
 	}
 	principals = slices.Compact(slices.Sorted(slices.Values(principals)))
-	if len(principals) == 1 {
-		return ", or run floe access grant " + principals[0]
+	how := ", or run floe access grant "
+	if slices.ContainsFunc(principals, func(who string) bool { return v.Grants.Of(who) != nil }) {
+		how = ", or take the granted access away with floe access grant "
 	}
-	return ", or run floe access grant for the " + nameSome("principal", principals)
+	if len(principals) == 1 {
+		return how + principals[0]
+	}
+	return how + "for the " + nameSome("principal", principals)
 }
 
 // adminWarnings describes the endpoints of the Ice admin objects, through which a client can stop the process.

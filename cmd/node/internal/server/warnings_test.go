@@ -84,7 +84,7 @@ func TestListenerWarningsFollowGrants(t *testing.T) {
 		"ranges elsewhere": {[]access.Grant{closed, {Who: "10.9.0.0/16", Publish: lab}, {Who: "127.0.0.1/32", Publish: lab}},
 			[]string{"'*=none'"}},
 		"one host manages": {[]access.Grant{closed, {Who: "10.0.0.7/32", Manage: lab}},
-			[]string{"floe access grant 10.0.0.7/32", "'*=none'"}},
+			[]string{"away with floe access grant 10.0.0.7/32", "'*=none'"}},
 	} {
 		grants, err := access.NewTable(tt.grants)
 		if err != nil {
