@@ -141,10 +141,9 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 		}
 		d.View = *next
 	}
-	index, standby := d.at-d.Shift, d.Distribution.Standby
+	index := d.at - d.Shift
 	d.View = backup.restoreInto(&d.View, d.at)
 	d.at = index + d.Shift
-	d.setStandby(standby || d.Distribution.Standby) // a restore never ends standby mode
 	if err := d.upgradeFacts(); err != nil {
 		return Result{}, err
 	}
@@ -177,6 +176,9 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	next.Members, next.Servers, next.UserChanges = cluster.Members, cluster.Servers, cluster.UserChanges
 	next.Tokens, next.History, next.ExpectedVoters = cluster.Tokens, cluster.History, cluster.ExpectedVoters
 	next.Grants = cluster.Grants
+	// Whether another route manager is running now does not depend on when the backup was taken.
+	next.Distribution.Standby, next.Distribution.Switched = cluster.Distribution.Standby, cluster.Distribution.Switched
+	next.Distribution.Version = max(next.Distribution.Version, next.Distribution.Switched) // a snapshot omits version 0
 	for _, a := range cluster.Apps { // these apps are running and will not register again
 		next.Apps = put(next.Apps, a, func(a App) string { return a.Name })
 	}

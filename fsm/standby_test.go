@@ -35,6 +35,16 @@ func TestStandbyLastsUntilItIsSwitchedOff(t *testing.T) {
 	}
 }
 
+func TestRestoreOfABackupTakenInStandbyLeavesStandbyOff(t *testing.T) {
+	old, n := nodeAt(fsm.Version6), nodeAt(fsm.Version6)
+	old.mustAll(t, fsm.SetStandby{On: true})
+	parts, _ := stage(n, 1, backupOf(t, old.View()), 1<<20)
+	n.mustAll(t, fsm.CommitRestore{Restore: 1, Parts: parts})
+	if d := n.View().Distribution; d.Standby || d.Switched != 0 {
+		t.Errorf("after the restore: %+v", d)
+	}
+}
+
 func TestInventoryExceptionsStartAtVersion6(t *testing.T) {
 	n := nodeAt(fsm.Version5)
 	drop := facts(derive.Change{Kind: derive.DropE2T, E2T: "f:1"})
