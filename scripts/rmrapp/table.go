@@ -26,7 +26,7 @@ func (r *incarnation) tableMessage(ctx context.Context, c *conn, m *proto.Messag
 		done := r.applyRecord(c, record)
 		for _, e := range done.events {
 			answered++
-			r.finishTable(ctx, c, m, e, answered)
+			r.finishTable(ctx, c, m, e, answered, kindOf(record))
 		}
 		if done.crashed {
 			return
@@ -68,7 +68,7 @@ func (r *incarnation) applyRecord(c *conn, text string) outcome {
 		c.fault(Crash, "%q: %s", text, crash.Text)
 	}
 	after := r.isOpen()
-	if isStart(text) && after {
+	if ignored := before && len(answers) == 0; isStart(text) && after && !ignored {
 		r.opener, r.opened = c, kindOf(text)
 	}
 	switch {
@@ -88,14 +88,14 @@ func (r *incarnation) applyRecord(c *conn, text string) outcome {
 }
 
 // finishTable records a table that has ended, and acknowledges it.
-func (r *incarnation) finishTable(ctx context.Context, c *conn, m *proto.Message, e Event, nth int) {
+func (r *incarnation) finishTable(ctx context.Context, c *conn, m *proto.Message, e Event, nth int, endedBy routing.Kind) {
 	if e.Applied {
 		r.pruneCounters()
 	}
 	if nth == 2 {
 		c.fault(SecondAnswer, "%q", e.Answer)
 	}
-	if r.app.mode() == Silent || r.mute || r.app.cfg.NoDeltaAck && e.Kind == routing.TableDelta {
+	if r.app.mode() == Silent || r.mute || r.app.cfg.NoDeltaAck && endedBy == routing.TableDelta {
 		e.Unsent = "silent"
 		r.app.addEvent(e)
 		return

@@ -29,11 +29,11 @@ type awaitRequest struct {
 	Aliased bool `json:"aliased,omitempty"`
 }
 
-// AwaitE2Ts returns once the connected E2 terminations have acknowledged a table version, when ctx is done, or after
-// 500 ms. One that is too slow is not awaited again until it has acknowledged a table promptly.
+// AwaitE2Ts returns once the connected E2 terminations have a table version, when ctx is done, or after
+// 500 ms. One that is too slow is not awaited again until it has taken a table promptly.
 func (m *Manager) AwaitE2Ts(ctx context.Context, version uint64) {
 	v, book := m.cfg.Group.View(), m.addresses.Load()
-	if v.Distribution.Standby {
+	if m.inStandby() {
 		return
 	}
 	var apps []string
@@ -92,14 +92,14 @@ func (m *Manager) handleAwait(ctx context.Context, _ string, body []byte) ([]byt
 	return nil, nil
 }
 
-// await waits for the app to acknowledge version. The app's table does not wait for the next regular snapshot.
+// await waits for the app to have version. The app's table does not wait for the next regular snapshot.
 func (d *driver) await(ctx context.Context, version uint64) {
 	d.waiters.Add(1)
 	defer d.waiters.Add(-1)
 	for pushed := false; ; {
 		published, changed := d.published.Next(), d.m.cfg.Group.Changed()
 		s := d.status.Load()
-		if s.acked >= version || !s.connected || s.promptAcks < d.promptAcksNeeded.Load() {
+		if max(s.acked, s.read) >= version || !s.connected || s.promptAcks < d.promptAcksNeeded.Load() {
 			return
 		}
 		if !pushed && d.m.cfg.Group.View().TableVersion() >= version {
@@ -120,4 +120,33 @@ func (s *session) deltaTimeout(in *inputs) time.Duration {
 		return min(s.cfg.DeltaTimeout, awaitedDeltaTimeout)
 	}
 	return s.cfg.DeltaTimeout
+}
+
+// retest schedules one extra table for an app that missed a wait and has caught up. If the app was only paused, it takes
+// that table promptly, and the next subscription call waits for it again.
+type retest struct {
+	at   time.Time
+	miss uint64 // the value of inputs.promptNeeded that has had its extra table
+}
+
+// noteSpeed records how long the app took for the table in flight.
+func (s *session) noteSpeed(in *inputs) {
+	switch {
+	case in.now.Sub(s.status.sentAt) <= promptAck:
+		s.status.promptAcks++
+	case s.status.promptAcks < in.promptNeeded && s.retest.miss != in.promptNeeded:
+		s.retest = retest{in.now.Add(promptAck), in.promptNeeded}
+	}
+}
+
+// retestIfDue returns the time until the next check.
+func (s *session) retestIfDue(in *inputs) time.Duration {
+	if in.now.Before(s.retest.at) {
+		return s.retest.at.Sub(in.now)
+	}
+	if !s.retest.at.IsZero() {
+		s.retest.at = time.Time{}
+		s.invalidate()
+	}
+	return idleWait
 }

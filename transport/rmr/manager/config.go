@@ -43,6 +43,8 @@ type Config struct {
 	// KnownOnly ignores the requests of apps that are neither in the RIC inventory nor listeners, which therefore keep
 	// their seed tables.
 	KnownOnly bool
+	// Standby puts the cluster into standby at the start, unless it was ever switched or already serves apps.
+	Standby bool
 	// Expire is how long an app may show no sign of life before it is forgotten, 24 h if zero.
 	Expire time.Duration
 	// Connections limits the open accepted connections, 4096 if zero. Further ones are closed at once.

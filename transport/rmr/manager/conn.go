@@ -52,6 +52,8 @@ func newConn(m *Manager, nc net.Conn) *conn {
 	if tcp := socket.TCP(nc); tcp != nil {
 		const interval = deadAfter / 3
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: interval, Interval: interval, Count: 2})
+		// If this process dies, its kernel must not deliver the rest of a table while another node sends the next one.
+		_ = tcp.SetLinger(0)
 	}
 	c.setUserTimeout(deadAfter)
 	return c
@@ -148,8 +150,8 @@ func (c *conn) write(head, text []byte, limit time.Duration, left func() time.Du
 	}
 }
 
-// setUserTimeout limits how long the kernel retransmits without progress. The limit holds even after this process has
-// exited. On systems without TCP_USER_TIMEOUT, the kernel's default limit applies.
+// setUserTimeout limits how long the kernel retransmits without progress. The limit holds even while this process is
+// paused. On systems without TCP_USER_TIMEOUT, the kernel's default limit applies.
 func (c *conn) setUserTimeout(d time.Duration) {
 	if tcp := socket.TCP(c.nc); tcp != nil {
 		_ = tcpinfo.SetUserTimeout(tcp, d)
@@ -163,23 +165,20 @@ func (c *conn) queued() (queued bool, sinceAck time.Duration) {
 }
 
 // close closes the connection, at once or after lingerTime, depending on mode. If an acknowledgement arrives while the
-// connection lingers, the node that now serves the app resends the full table.
+// connection lingers, the node that now serves the app resends the full table. No mode leaves data in the send queue.
 func (c *conn) close(mode closeMode) {
 	abort := func() { c.m.cfg.sendQueue.abort(c.nc) }
-	switch mode {
-	case closeNow:
-		_ = c.nc.Close()
-	case closeAbort:
+	switch queued, _ := c.queued(); {
+	case queued || mode == closeAbort:
 		abort()
-	case closeAbortIfQueued:
-		if queued, _ := c.queued(); queued {
-			abort()
-			return
-		}
-		fallthrough
-	case closeLater:
+	case mode == closeLater:
 		c.setOwner(nil)
 		time.AfterFunc(lingerTime, abort)
+	default:
+		if tcp := socket.TCP(c.nc); tcp != nil {
+			_ = tcp.SetLinger(-1) // there is nothing to discard, so the peer gets no reset
+		}
+		_ = c.nc.Close()
 	}
 }
 

@@ -72,3 +72,22 @@ func writable(t *testing.T, nc net.Conn) (yes bool) {
 	})
 	return yes
 }
+
+// The kernel closes the sockets of a killed process as a plain Close does.
+func TestConnectionIsResetAtExitButNotByAnOrderlyClose(t *testing.T) {
+	l := new(socket.Peers).Listener(memnet.Listen(t))
+	for _, want := range []error{syscall.ECONNRESET, nil} {
+		peer := dial(t, l.Addr().String())
+		nc, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c := newConn(&Manager{cfg: Config{}.withDefaults()}, nc); want == nil {
+			c.close(closeNow)
+		}
+		_ = nc.Close()
+		if _, err := io.Copy(io.Discard, peer); !errors.Is(err, want) {
+			t.Errorf("the peer got %v, want %v", err, want)
+		}
+	}
+}

@@ -20,6 +20,9 @@ type content struct {
 	full     bool
 	texts    [][]byte
 	size     int
+
+	padOnce sync.Once
+	padded  paddedRecords // see seal
 }
 
 // singleMessage reports whether the content is one message, which an app receives completely or not at all.
@@ -171,7 +174,7 @@ const maxMessage = proto.DefaultLimit - 4096
 func (cc *contentCache) encoder(snap *snapshot, who audience) *routing.Encoder {
 	enc := snap.encoder(who, nil)
 	enc.ID = fmt.Sprintf("%d.%d.%s", snap.version, cc.lastID.Add(1), cc.node)
-	enc.Chunk = cc.chunk
+	enc.Chunk = max(cc.chunk-sealRoom, min(cc.chunk, sealRoom))
 	return enc
 }
 

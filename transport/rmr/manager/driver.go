@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -24,7 +25,7 @@ type driver struct {
 	acks        chan ack           // on overflow acknowledgements are dropped, as if the app had not sent them
 	changed     wake.Signal        // the state or the lease has changed
 	overwritten wake.Signal
-	drained     chan *conn // the results of checkDrained
+	checked     chan event // the results of checkDrained and checkRead
 	done        chan struct{}
 
 	dials  chan dialResult // nil unless a dial is in flight
@@ -37,7 +38,7 @@ func newDriver(m *Manager, name string) *driver {
 	d := &driver{
 		m: m, session: &session{name: name, node: m.node, cfg: &m.cfg, cache: m.cache, lastSeen: time.Now()},
 		requests: make(chan *tableRequest, 1), acks: make(chan ack, 16), done: make(chan struct{}),
-		changed: wake.NewSignal(), overwritten: wake.NewSignal(), drained: make(chan *conn),
+		changed: wake.NewSignal(), overwritten: wake.NewSignal(), checked: make(chan event),
 	}
 	d.status.Store(&status{})
 	return d
@@ -86,8 +87,8 @@ func (d *driver) wait(timer <-chan time.Time) {
 		d.step(registrationCommitted{serial})
 	case <-d.overwritten:
 		d.step(overwritten{})
-	case c := <-d.drained:
-		d.step(drained{c})
+	case result := <-d.checked:
+		d.step(result)
 	case <-d.changed:
 	case <-timer:
 	case <-d.m.ctx.Done():
@@ -139,7 +140,8 @@ func (d *driver) inputs() *inputs {
 		leaseLeft: m.lease.left(), lastStored: m.storedAt.Load(), connClosed: s.conn != nil && s.conn.closed(),
 	}
 	in.app, in.known = in.view.App(s.name)
-	in.awaited = d.waiters.Load() > 0
+	in.awaited, in.promptNeeded = d.waiters.Load() > 0, d.promptAcksNeeded.Load()
+	in.standby = m.inStandby()
 	in.covered = m.lease.covers(in.view.Index, snapshotIndex)
 	return in
 }
@@ -159,7 +161,9 @@ func (d *driver) perform(a action) {
 			d.dials = dials
 		}
 	case checkDrained:
-		m.spawn(func() { d.checkDrained(a.conn) })
+		d.check(a.conn, drained(a), func(ctx context.Context) bool { return m.hasDrained(ctx, a.conn.remote) })
+	case checkRead:
+		d.check(a.conn, tableRead{a.conn, a.table}, func(ctx context.Context) bool { return m.hasRead(ctx, a) })
 	case attachConn:
 		a.conn.setOwner(d)
 		if a.startReader {
@@ -210,6 +214,9 @@ func (d *driver) write(w writeTable) writeResult {
 	}
 	for i, text := range w.texts {
 		if !w.requested && !d.session.mayPush(d.inputs()) {
+			if i > 0 {
+				return writeResult{i, errLeaseExpired} // the earlier messages may still be in the send queue
+			}
 			return writeResult{i, errNotAllowed}
 		}
 		msg := proto.Message{Type: proto.TypeTable, SubID: proto.NoSubID, Payload: text}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"floe/fsm"
+	"floe/routing/derive"
 	"floe/transport/internal/brief"
 )
 
@@ -42,12 +43,47 @@ func (s *session) unwanted(in *inputs) bool {
 	return s.cfg.KnownOnly && !s.listenOnly && !isKnown(in.view, s.name, s.control)
 }
 
+// noteUndeployed records the apps that have left the inventory between two views. Every node does so, because any may
+// serve them next.
+func (m *Manager) noteUndeployed(old, v *fsm.View) {
+	if slices.Equal(old.Routes.Facts.Programs(), v.Routes.Facts.Programs()) {
+		return
+	}
+	for ref := range m.undeployed.Range {
+		if a, _ := v.App(ref.(fsm.AppRef).Name); ref != refOf(a) {
+			m.undeployed.Delete(ref)
+		}
+	}
+	for _, a := range v.Apps {
+		if !isKnown(v, a.Name, a.Control) && isKnown(old, a.Name, a.Control) {
+			m.undeployed.Store(refOf(a), true)
+		}
+	}
+}
+
+func refOf(a fsm.App) fsm.AppRef { return fsm.AppRef{Name: a.Name, Serial: a.Serial} }
+
+// wasUndeployed reports whether an app was registered earlier, and so does not depend on a seed file. After a restart of
+// this node, only the inventory's exceptions show that.
+func (m *Manager) wasUndeployed(v *fsm.View, a fsm.App) bool {
+	_, seen := m.undeployed.Load(refOf(a))
+	endpoints := endpointsOf(a.Name, a.Control)
+	return seen || slices.ContainsFunc(v.Routes.Facts.Exceptions(), func(e derive.Exception) bool {
+		undeployment := e.Item.Kind == derive.XAppItem || e.State == derive.Orphaned
+		return undeployment && slices.Contains(endpoints, e.Item.Endpoint)
+	})
+}
+
 // Warnings describes states that an operator may have intended, but should know about.
 func (m *Manager) Warnings() (all []string) {
 	v := m.cfg.Group.View()
-	if v.Distribution.Standby {
+	if m.inStandby() {
 		return []string{"the route manager is in standby and sends no tables; " +
 			"check them with floe routes compare, stop rtmgr, and run floe routes standby off"}
+	}
+	if m.cfg.Standby && v.Distribution.Switched == 0 {
+		all = append(all, "--rtg-standby is ignored, because the cluster already served RMR applications; "+
+			"run floe routes standby on to stop sending tables")
 	}
 	inRIC := !v.Routes.Facts.Config().Empty()
 	var unregistered, doubtful []string
@@ -56,7 +92,7 @@ func (m *Manager) Warnings() (all []string) {
 		if d == nil || !d.status.Load().connected {
 			continue
 		}
-		if inRIC && !m.cfg.KnownOnly && !a.Dialed && !isKnown(v, a.Name, a.Control) {
+		if inRIC && !m.cfg.KnownOnly && !a.Dialed && !isKnown(v, a.Name, a.Control) && !m.wasUndeployed(v, a) {
 			unregistered = append(unregistered, a.Name)
 		}
 		if d.status.Load().mayHoldDeleted {

@@ -20,6 +20,7 @@ const (
 	resendMethod = "rtg.again"   // to an app's node: send the app the full table
 	awaitMethod  = "rtg.await"   // to an app's node: return once the app has acknowledged this version
 	batchMethod  = "apps.update" // to the leader: commit this batch with yours
+	modeMethod   = "rtg.mode"    // to any node: return the last switch of standby mode in your replica
 	appsMethod   = "rtg.apps"    // to any node: return the status of your apps
 )
 

@@ -50,6 +50,8 @@ type Manager struct {
 	snapshotIndex atomic.Uint64            // snapshot was built from a view of at least this log index
 	refreshing    sync.Mutex               // held while a snapshot is built
 	counters      counters
+	standby       standbyState
+	undeployed    sync.Map // the fsm.AppRef of each app whose process has outlived its entry in the RIC inventory
 
 	leased      atomic.Bool // this node is one of the leaseholders
 	leaseWake   wake.Signal // wakes keepLease
@@ -83,10 +85,11 @@ func New(cfg Config) *Manager {
 		cache:     newContentCache(cfg.Group.ID(), cfg.Chunk),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},
 		sessions: map[string]*driver{}, resending: map[string]bool{},
-		storing:   make(chan struct{}, 1),
+		storing: make(chan struct{}, 1), standby: standbyState{asking: make(chan struct{}, 1)},
 		leaseWake: wake.NewSignal(), trackerWake: wake.NewSignal(), acks: ackQueue{added: wake.NewSignal()},
 	}
 	m.addresses.Store(&addressBook{})
+	m.standby.entering.Store(cfg.Standby)
 	m.leftPending = m.listPending()
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	cfg.Group.Handle(renewMethod, m.handleRenew)
@@ -94,6 +97,7 @@ func New(cfg Config) *Manager {
 	cfg.Group.Handle(resendMethod, m.handleResend)
 	cfg.Group.Handle(awaitMethod, m.handleAwait)
 	cfg.Group.Handle(appsMethod, m.handleApps)
+	cfg.Group.Handle(modeMethod, m.handleMode)
 	return m
 }
 
@@ -105,7 +109,8 @@ func (m *Manager) Run(ctx context.Context) {
 	defer cancel()
 	defer context.AfterFunc(m.ctx, cancel)()
 	var running sync.WaitGroup
-	for _, work := range []func(context.Context){m.follow, m.keepLease, m.watchLeases, m.commitAcks, m.resumePending} {
+	tasks := []func(context.Context){m.follow, m.keepLease, m.watchLeases, m.commitAcks, m.resumePending, m.enterStandby}
+	for _, work := range tasks {
 		running.Add(1)
 		if started := m.spawn(func() { defer running.Done(); work(ctx) }); !started {
 			running.Done()
@@ -167,7 +172,7 @@ func (m *Manager) stop() {
 	m.lease.decline(true)
 	m.mu.Lock()
 	for c := range m.conns {
-		_ = c.nc.Close()
+		c.close(closeNow)
 	}
 	m.mu.Unlock()
 	m.wg.Wait()
@@ -279,7 +284,7 @@ func (m *Manager) addConn(c *conn) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
-		_ = c.nc.Close()
+		c.close(closeNow)
 		return false
 	}
 	m.conns[c] = struct{}{}
@@ -288,7 +293,7 @@ func (m *Manager) addConn(c *conn) bool {
 }
 
 func (m *Manager) removeConn(c *conn) {
-	_ = c.nc.Close()
+	c.close(closeNow)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, ok := m.conns[c]; ok && c.accepted {

@@ -41,7 +41,7 @@ func timeSubscription(t *testing.T, m *testManager, e2ts ...*rmrapp.App) time.Du
 	m.AwaitE2Ts(t.Context(), r.Version)
 	for i, a := range e2ts {
 		if a.Lookup(12050, id, "") == nil {
-			t.Fatalf("E2T %d has no route for subscription %d", i, id)
+			t.Fatalf("E2T %d has no route for subscription %d after %v: %v", i, id, time.Since(began), a.History())
 		}
 	}
 	return time.Since(began)
@@ -80,15 +80,23 @@ func TestSlowE2TDelaysOneSubscriptionAndOtherAppsNone(t *testing.T) {
 			if took := timeSubscription(t, m, good, slow) + timeSubscription(t, m, good, slow); took != 0 {
 				t.Errorf("two subscriptions in a row waited %v", took)
 			}
+			slow.Pause(true)
 			for i := range 3 { // it acknowledges each table, but late
-				slow.Pause(true)
 				if took := timeSubscription(t, m, good); (took > 0) != (i == 0) || took > maxAwait {
 					t.Errorf("subscription %d waited %v", i, took)
 				}
-				time.Sleep(time.Second)
-				slow.Pause(false)
-				time.Sleep(time.Second)
+				before := len(slow.History())
+				for range 4 {
+					time.Sleep(time.Second)
+					slow.Pause(false)
+					time.Sleep(time.Millisecond)
+					slow.Pause(true)
+				}
+				if extra := len(slow.History()) - before - 1; extra != max(1-i, 0) {
+					t.Errorf("%d extra tables after subscription %d", extra, i)
+				}
 			}
+			slow.Pause(false)
 			timeSubscription(t, m, good) // acknowledged promptly
 		}
 	})
@@ -217,7 +225,25 @@ func TestUnregisteredAppThatIsServedIsNamedInARIC(t *testing.T) {
 		wantWarning(t, m, "")
 		g.must(t, inventory(derive.Change{Kind: derive.SetConfig, Config: &derive.Config{MessageTypes: []derive.MessageType{{Name: "X"}}}}))
 		wantWarning(t, m, "--rtg-known-only and restart them: "+a.ID())
-		g.must(t, addE2T(a.ID()))
+		for _, op := range []fsm.Op{addE2T(a.ID()), inventory(derive.Change{Kind: derive.SetE2Ts}), addE2T("other:1")} {
+			g.must(t, op) // a process that was registered once does not depend on its seed file
+			time.Sleep(time.Second)
+			wantWarning(t, m, "")
+		}
+		if err := a.Restart(); err != nil {
+			t.Fatal(err)
+		}
+		g.must(t, inventory(derive.Change{Kind: derive.Subscribe, Endpoint: "x:1"}, derive.Change{Kind: derive.Forget, Endpoint: "x:1"}))
+		subscribe := derive.Change{Kind: derive.Subscribe, SubID: 1, Endpoint: a.ID()}
+		g.must(t, inventory(subscribe, derive.Change{Kind: derive.Unsubscribe, SubID: 1, Endpoint: a.ID()}))
+		time.Sleep(time.Second)
+		g.must(t, addE2T("other:2"))
+		time.Sleep(time.Second)
+		wantWarning(t, m, "restart them: "+a.ID())
+		for ref := range m.undeployed.Range {
+			t.Errorf("%v is remembered after its restart", ref)
+		}
+		g.must(t, inventory(subscribe, derive.Change{Kind: derive.Forget, Endpoint: a.ID()}))
 		wantWarning(t, m, "")
 	})
 }

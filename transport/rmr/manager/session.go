@@ -21,6 +21,7 @@ type session struct {
 	progress progress
 	retry    retryState
 	dialer   dialState
+	retest   retest
 
 	serial     uint64        // identifies the app's process; 0 until its registration is committed
 	control    []string      // the app's control addresses
@@ -70,8 +71,8 @@ func (s *session) becomeStale() {
 	s.state, s.inflight, s.progress.base = stateStale, nil, nil
 }
 
-func (s *session) becomeSending(c *content) {
-	s.inflight = &push{content: c, requested: s.state == stateRequested}
+func (s *session) becomeSending(c *content, leased bool) {
+	s.inflight = &push{content: c, requested: s.state == stateRequested, leased: leased}
 	s.state, s.progress.base = stateSending, nil
 }
 
@@ -94,17 +95,19 @@ func (s *session) becomeSynced(snap *snapshot) {
 
 // inputs holds the time, the replicated state and the lease, as the driver saw them at the start of one step.
 type inputs struct {
-	now        time.Time
-	view       *fsm.View
-	app        fsm.App // the app's record in view, if known is set
-	known      bool
-	snapshot   *snapshot // nil until there is a table
-	book       *addressBook
-	leaseLeft  time.Duration // zero or negative without a lease
-	covered    bool          // the lease permits a push from this state; see lease.covers
-	lastStored *time.Time    // when any registration was last stored on disk, or nil
-	connClosed bool          // the session's connection has closed, and connLost will follow
-	awaited    bool          // a caller is waiting for the app's acknowledgement
+	now          time.Time
+	view         *fsm.View
+	app          fsm.App // the app's record in view, if known is set
+	known        bool
+	snapshot     *snapshot // nil until there is a table
+	book         *addressBook
+	leaseLeft    time.Duration // zero or negative without a lease
+	covered      bool          // the lease permits a push from this state; see lease.covers
+	lastStored   *time.Time    // when any registration was last stored on disk, or nil
+	connClosed   bool          // the session's connection has closed, and connLost will follow
+	awaited      bool          // a caller is waiting for the app's acknowledgement
+	promptNeeded uint64        // see driver.promptAcksNeeded
+	standby      bool
 }
 
 // An event is a *tableRequest or one of the following types.
@@ -138,6 +141,11 @@ type (
 		written int
 		err     error
 	}
+	// tableRead is the outcome of checkRead.
+	tableRead struct {
+		conn  *conn
+		table *push
+	}
 	drained               struct{ conn *conn } // the outcome of checkDrained
 	connLost              struct{}
 	overwritten           struct{} // another node may have pushed to the app
@@ -157,6 +165,12 @@ type (
 	dialApp struct{ address string }
 	// checkDrained waits until the peer of a dialed connection has emptied its other sockets.
 	checkDrained struct{ conn *conn }
+	// checkRead waits until the process at address has had time to apply a table that TCP has delivered on conn.
+	checkRead struct {
+		conn    *conn
+		table   *push
+		address string
+	}
 	// attachConn directs a connection's acknowledgements to this session. A newly dialed one also needs a reader.
 	attachConn struct {
 		conn        *conn
@@ -213,10 +227,9 @@ type (
 type closeMode int
 
 const (
-	closeNow           closeMode = iota
-	closeAbort                   // discard the send queue
-	closeLater                   // stay open for an acknowledgement
-	closeAbortIfQueued           // closeAbort if the send queue has data, otherwise closeLater
+	closeNow   closeMode = iota // becomes closeAbort if the send queue has data, as does closeLater
+	closeAbort                  // reset the connection, which discards the send queue
+	closeLater                  // stay open for an acknowledgement
 )
 
 // idleWait is the timer delay of a goroutine that has nothing to do until its next event.
@@ -244,9 +257,9 @@ func (s *session) step(in *inputs, ev event) []action {
 	case writeResult:
 		s.onWriteResult(in, ev)
 	case drained:
-		if ev.conn == s.conn {
-			s.conn.drain = drainState{done: true}
-		}
+		s.onDrained(ev.conn)
+	case tableRead:
+		s.onTableRead(in, ev)
 	case connLost:
 		s.disconnect(in, closeNow, "connection lost")
 	case overwritten:
@@ -311,7 +324,7 @@ func (s *session) takeOver(in *inputs) {
 	s.becomeDisconnected()
 	s.serial, s.control, s.listenOnly, s.lastSeen = a.Serial, a.Control, a.Dialed, in.now
 	s.pushedWithoutLease, s.pushedOnDialedConn = false, false
-	s.progress = progress{partialTablePossible: s.cfg.Chunk > 0, lateTablePossible: a.Before != ""}
+	s.progress = progress{partialTablePossible: s.cfg.Chunk > 0, lateTablePossible: a.Before != "" || wasServed(a)}
 	s.retry = retryState{}
 	s.dialer = dialState{inFlight: s.dialer.inFlight, next: s.dialer.next}
 	s.status = status{address: first(a.Control), acked: a.Acked, promptAcks: s.status.promptAcks}
@@ -322,6 +335,9 @@ func (s *session) takeOver(in *inputs) {
 		s.emit(reportLostTombstones{})
 	}
 }
+
+// wasServed reports whether an app has had a table, perhaps from an earlier process of this node.
+func wasServed(a fsm.App) bool { return !a.Dialed || a.Acked > 0 }
 
 // onRequest handles a table request. A request on a new connection may come from a restarted process, so the session
 // assumes that the app has no table.
@@ -372,13 +388,9 @@ func (s *session) release() {
 }
 
 // releaseMode chooses how to close the connection. The connection stays open if an acknowledgement may still arrive on
-// it. The exception is a single-message table that is still in the send queue: it is discarded, because it could arrive
-// after newer tables.
+// it. A table that is still in the send queue is discarded, because it could arrive during or after a newer one.
 func (s *session) releaseMode() closeMode {
-	switch {
-	case s.state == stateAwaitingAck && s.inflight.singleMessage():
-		return closeAbortIfQueued
-	case s.state == stateAwaitingAck || s.conn.missedAck:
+	if s.state == stateAwaitingAck || s.conn.missedAck {
 		return closeLater
 	}
 	return closeNow
@@ -417,7 +429,7 @@ func (s *session) disconnect(in *inputs, mode closeMode, reason string) {
 	s.becomeDisconnected()
 	s.dialer.at = in.now.Add(s.dialer.delay)
 	s.retry.timeouts, s.retry.repeatAt = 0, time.Time{}
-	s.status.connected, s.status.err, s.status.alias = false, reason, ""
+	s.status.connected, s.status.err, s.status.alias, s.status.read = false, reason, "", 0
 	if s.reg != nil && s.progress.lastSent == nil {
 		s.endRegistration() // the app has no table, so it will request again
 	}

@@ -47,6 +47,10 @@ type connState struct {
 	source    ackSource // from the last acknowledgement
 	deltas    deltaTrial
 	drain     drainState
+
+	silentSince  time.Time // when the oldest unacknowledged table was written; valid while there is one
+	needsTrailer bool      // the app did not acknowledge a sealed table without it
+	checkingRead bool      // a checkRead action is running
 }
 
 // ackSource holds the two source fields of an acknowledgement, which name the app's control port.
@@ -157,6 +161,9 @@ func (s *session) onDialResult(in *inputs, r dialResult) {
 func (s *session) abandonSuspect() {
 	if s.state == stateAwaitingAck {
 		s.retry.sendAt = s.inflight.readBy
+		if s.status.read != 0 { // the peer is running, and callers may wait for the next table
+			s.retry.sendAt = s.inflight.deliveredBy
+		}
 	}
 	s.release()
 	s.retry.repeatAt = time.Time{}

@@ -14,7 +14,7 @@ const (
 	readTime = time.Second
 	// requestTime is how long a restarted app may take to send its request.
 	requestTime = time.Second
-	// retransmitTime is how long a kernel keeps retransmitting the data of a process that has exited.
+	// retransmitTime is how long a kernel keeps retransmitting the data of a process that is paused.
 	retransmitTime = 35 * time.Second
 	// probeTime is the least time to wait for a TCP acknowledgement before a host counts as dead. A live host whose
 	// receive window is full acknowledges a zero-window probe within this time.
@@ -75,7 +75,10 @@ func retryDelay(n int, limit time.Duration) time.Duration {
 // push is a table in flight.
 type push struct {
 	*content
-	requested bool // it is the response to a request
+	requested  bool // it is the response to a request
+	leased     bool // what is not delivered when the lease expires is discarded
+	read       bool // the app has read it, and probably cannot acknowledge; see receipt.go
+	trailerDue bool // it is sealed, and gets a trailer unless it is acknowledged soon
 	// overwritten is set if a table from elsewhere may arrive after this one. An acknowledgement then does not prove
 	// that the app holds this table.
 	overwritten bool
@@ -102,7 +105,7 @@ func (s *session) onTick(in *inputs, t tick) {
 		s.switched, s.lastSeen, s.progress.lateTablePossible = switched, in.now, true
 		s.invalidate()
 	}
-	next := idleWait
+	next := s.retestIfDue(in)
 	for p := &s.progress; len(p.resendAt) > 0; p.resendAt = p.resendAt[1:] {
 		if in.now.Before(p.resendAt[0]) {
 			next = p.resendAt[0].Sub(in.now)
@@ -114,10 +117,13 @@ func (s *session) onTick(in *inputs, t tick) {
 	if s.state == stateAwaitingAck {
 		wait = s.checkInflight(in, t)
 	}
+	if s.state == stateAwaitingAck && !s.inflight.trailerDue {
+		wait = min(wait, s.checkReceipt(in, t), s.watchForResume(in))
+	}
 	if s.conn != nil && s.conn.suspect() {
 		next = min(next, s.dial(in)) // try the app's other addresses meanwhile
 	}
-	if s.state != stateAwaitingAck {
+	if s.inflight == nil {
 		wait = s.sendIfDue(in)
 	}
 	s.emit(setTimer{in.now.Add(min(next, wait))})
@@ -140,7 +146,7 @@ func (s *session) invalidate() {
 
 // sendIfDue dials or pushes if the app needs a table and may get one. It returns the time until the next check.
 func (s *session) sendIfDue(in *inputs) time.Duration {
-	if in.view.Distribution.Standby {
+	if in.standby {
 		return idleWait
 	}
 	s.forgetIfGone(in)
@@ -245,8 +251,9 @@ func (s *session) send(in *inputs, c *content) time.Duration {
 		}
 	}
 	// An app that was redialed may have restarted, and may be about to send a request. Wait for that request, because
-	// the messages of this table must not interleave with those of the response.
-	if len(texts) > 1 && !requested && !s.conn.accepted && s.progress.lastSent != nil {
+	// the messages of this table must not interleave with those of the response. A session that only changed the
+	// address of a running app has no such doubt.
+	if len(texts) > 1 && !s.conn.accepted && s.progress.lastSent != nil && s.status.read == 0 {
 		if wait := requestTime - in.now.Sub(s.conn.opened); wait > 0 {
 			return wait
 		}
@@ -257,11 +264,14 @@ func (s *session) send(in *inputs, c *content) time.Duration {
 	if unchecked := s.progress.lastSent == nil || !c.full; unchecked && len(texts) > libraryQueue {
 		s.progress.lateTablePossible = true // the repeats repair or reveal dropped messages; see withoutCount
 	}
-	s.becomeSending(c)
+	s.becomeSending(c, !requested || !c.singleMessage() && s.mayPush(in))
+	if len(texts) > 1 && s.canSeal(c) {
+		texts = s.withTrailer(s.seal(in, c))
+	}
 	s.progress.lastSent, s.progress.possiblyHeld = c.snapshot, append(s.progress.possiblyHeld, c.snapshot)
 	s.pushedWithoutLease = s.pushedWithoutLease || s.serial == 0
 	s.pushedOnDialedConn = s.pushedOnDialedConn || !s.conn.accepted
-	s.emit(writeTable{s.conn, c.id, texts, requested, !requested && c.singleMessage()})
+	s.emit(writeTable{s.conn, c.id, texts, requested, s.inflight.leased})
 	return idleWait
 }
 
@@ -272,30 +282,29 @@ func (s *session) onWriteResult(in *inputs, r writeResult) {
 	}
 	switch {
 	case errors.Is(r.err, errNotAllowed):
-		s.progress.partialTablePossible = s.progress.partialTablePossible || r.written > 0
 		s.becomeStale()
 	case r.err != nil:
-		s.progress.partialTablePossible = s.progress.partialTablePossible || !p.singleMessage()
+		s.progress.partialTablePossible = s.progress.partialTablePossible || r.written > 0
 		s.disconnect(in, closeAbort, "not sent: "+r.err.Error())
 		s.emit(setTimer{in.now})
 	default:
 		s.progress.partialTablePossible = false
 		s.becomeAwaitingAck(in.now)
 		if s.conn.ackDue.IsZero() {
-			s.conn.ackDue = p.ackDue
+			s.conn.ackDue, s.conn.silentSince = p.ackDue, in.now
 		}
 		if s.conn.deltas.id == "" && p.routeDelta() {
 			s.conn.deltas = deltaTrial{id: p.id, sentAt: in.now}
 		}
 		s.status.sent, s.status.sentAt = p.snapshot.version, in.now
-		s.emit(setTimer{in.now.Add(min(p.timeout, s.deltaTimeout(in), p.untilLeaseCheck(in)))})
+		s.emit(setTimer{in.now.Add(min(p.timeout, readTime, s.deltaTimeout(in), p.untilLeaseCheck(in), s.untilReceipt(in)))})
 	}
 }
 
 // untilLeaseCheck returns the time until the lease expires, when the session must check whether this table is still in
-// the send queue. A table that the app requested needs no lease, and so no check.
+// the send queue.
 func (p *push) untilLeaseCheck(in *inputs) time.Duration {
-	if left := max(in.leaseLeft, p.deliveredBy.Sub(in.now)); left > 0 && !p.requested {
+	if left := max(in.leaseLeft, p.deliveredBy.Sub(in.now)); left > 0 && p.leased {
 		return left
 	}
 	return idleWait
@@ -305,13 +314,16 @@ func (p *push) untilLeaseCheck(in *inputs) time.Duration {
 // time until the next check.
 func (s *session) checkInflight(in *inputs, t tick) time.Duration {
 	p, c := s.inflight, s.conn
-	blocksNewer := (c.missedAck || c.unconfirmed()) && (p.overwritten || p.snapshot != in.snapshot) && s.mayPush(in)
+	stuck := t.queued && !in.now.Before(p.ackDue)
+	ackUnlikely := c.missedAck || c.unconfirmed() || p.read || p.overwritten // a late table can mute the app
+	blocksNewer := ackUnlikely && (p.overwritten || p.snapshot != in.snapshot) && s.mayPush(in)
 	switch {
-	case t.queued && in.leaseLeft <= 0 && !p.requested && p.singleMessage() && in.now.After(p.deliveredBy):
-		// The lease has expired, and the rest of this table could arrive after a table from the app's next node. So
-		// discard it. This is safe only for a single message: with several, the messages that the app has not read yet
-		// would interleave with the table on a new connection.
+	case t.queued && in.leaseLeft <= 0 && p.leased && !in.now.Before(p.deliveredBy):
+		// The lease has expired, and the rest of this table could arrive during or after a table from the app's next
+		// node. So discard it.
 		s.disconnect(in, closeAbort, errLeaseExpired.Error())
+	case p.trailerDue && !stuck:
+		return s.sendTrailer(in, t)
 	case !in.now.Before(p.ackDue):
 		return s.onTimeout(in, t)
 	case c.deltas.open() && p.routeDelta():
@@ -321,7 +333,7 @@ func (s *session) checkInflight(in *inputs, t tick) time.Duration {
 		s.becomeStale() // an old library never acknowledges a delta
 	case !blocksNewer:
 		return min(p.ackDue.Sub(in.now), p.untilLeaseCheck(in))
-	case in.now.Before(p.readBy) || t.queued:
+	case t.queued, in.now.Before(p.readBy) && !p.read:
 		return min(max(p.readBy.Sub(in.now), readTime/10), p.untilLeaseCheck(in))
 	case in.now.Before(c.ackDue):
 		s.becomeStale() // the acknowledgement may never come, so the newer table does not wait for it
@@ -348,7 +360,7 @@ func (s *session) onTimeout(in *inputs, t tick) time.Duration {
 		s.status.err = p.describe() + " is not being read"
 		p.timeout = min(2*p.timeout, maxResendDelay)
 		p.ackDue = in.now.Add(p.timeout)
-		return p.timeout
+		return min(p.timeout, p.untilLeaseCheck(in))
 	}
 	return 0
 }
@@ -380,7 +392,7 @@ func (s *session) onAck(in *inputs, a ack) {
 		s.invalidate()
 		return
 	}
-	s.lastSeen = in.now
+	s.lastSeen, s.status.read = in.now, 0
 	if c != nil && c.deltas.open() && a.For(c.deltas.id) {
 		c.deltas.passed = true
 	}
@@ -404,9 +416,7 @@ func (s *session) onAck(in *inputs, a ack) {
 	}
 	s.retry.refusals, s.dialer.delay = 0, 0
 	s.dialer.backoff.Reset()
-	if in.now.Sub(s.status.sentAt) <= promptAck {
-		s.status.promptAcks++
-	}
+	s.noteSpeed(in)
 	if p.overwritten {
 		s.becomeStale()
 	} else {
@@ -415,7 +425,7 @@ func (s *session) onAck(in *inputs, a ack) {
 }
 
 // markApplied records that the app holds snap. If a late table is possible, it schedules two resends. The first
-// overwrites a table that the network delayed. The second overwrites a table that the kernel of a killed node keeps
+// overwrites a table that the network delayed. The second overwrites a table that the kernel of a paused node keeps
 // retransmitting.
 func (s *session) markApplied(in *inputs, snap *snapshot) {
 	s.becomeSynced(snap)

@@ -75,6 +75,9 @@ func TestSessionTransitions(t *testing.T) {
 	const overdue = time.Minute
 	failure, queued := errors.New("failure"), tick{queued: true}
 	timedOut := func(h H) { h.markAckOverdue(&h.in) }
+	awaited := func(h H) { h.in.awaited = true }
+	checking := func(h H) { awaited(h); h.apply(tick{}) }
+	read := func(h H) { checking(h); h.apply(tableRead{h.conn, h.inflight}) }
 	moved := func(h H) { h.in.app.Node, h.in.app.Serial = "n2", 99 }
 	for from, tests := range map[sessionState][]struct {
 		name    string
@@ -122,13 +125,22 @@ func TestSessionTransitions(t *testing.T) {
 			{"host is dead", H.confirm, overdue, tick{true, overdue}, stateDisconnected, "closeConn dialApp"},
 			{"unconfirmed peer is not reading", nil, overdue, queued, stateDisconnected, "reportTimeout closeConn dialApp"},
 			{"lease expires before delivery", H.expireLease, time.Second, queued, stateDisconnected, "closeConn"},
-			{"lease expires after delivery", H.expireLease, time.Second, tick{}, stateAwaitingAck, ""},
+			{"lease expires after delivery", H.expireLease, readTime / 2, tick{}, stateAwaitingAck, ""},
 			{"newer table waits for the read", H.newSnapshot, readTime / 2, tick{}, stateAwaitingAck, ""},
 			{"newer table does not wait for the ack", H.newSnapshot, readTime, tick{}, stateSending, "writeTable"},
+			{"silent peer may be paused", nil, readTime, tick{}, stateAwaitingAck, "checkDrained"},
+			{"confirmed peer has no older table", H.confirm, readTime, tick{}, stateAwaitingAck, ""},
+			{"caller waits for a silent peer", awaited, 0, tick{}, stateAwaitingAck, "checkRead"},
+			{"caller waits for delivery first", awaited, 0, queued, stateAwaitingAck, ""},
+			{"one check at a time", checking, 0, tick{}, stateAwaitingAck, ""},
+			{"one check per table", read, 0, tick{}, stateAwaitingAck, ""},
+			{"newer table follows the read", func(h H) { read(h); h.newSnapshot() }, 0, tick{}, stateSending, "writeTable"},
+			{"repair does not wait for the ack", func(h H) { h.conn.confirmed = true; h.overwrite() }, readTime, tick{}, stateSending, "writeTable"},
 			{"other address replaces a suspect", timedOut, 0, dialed("y:2"), stateStale, "closeConn attachConn"},
 		},
 		stateSynced: {
-			{"is idle", nil, overdue, tick{}, stateSynced, ""},
+			{"repeats the table after a takeover", nil, overdue, tick{}, stateSending, "writeTable"},
+			{"is idle", func(h H) { h.progress.resendAt = nil }, overdue, tick{}, stateSynced, ""},
 			{"change does not affect the app", H.newSnapshot, 0, tick{}, stateSynced, "commitAck"},
 			{"other node has pushed", nil, 0, overwritten{}, stateStale, ""},
 			{"ack on an old connection", nil, 0, ack{conn: &conn{}, carriedTables: true}, stateStale, ""},

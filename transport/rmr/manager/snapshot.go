@@ -80,6 +80,7 @@ func (m *Manager) follow(ctx context.Context) {
 			m.applyPlacement(v)
 			m.resendAfterReturn(v, last.Distribution.Out)
 		}
+		m.noteUndeployed(last, v)
 		last, old = v, snap
 		rest := idleWait
 		cached := m.cache.sweep(snap, began)

@@ -3,9 +3,7 @@ package manager
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -72,42 +70,34 @@ func (s *session) awaitDrain(in *inputs) time.Duration {
 	return idleWait
 }
 
-// checkDrained sends c to d.drained once its peer has been reading for drainTime. It gives up when c closes.
-func (d *driver) checkDrained(c *conn) {
-	ctx, cancel := context.WithCancel(d.m.ctx)
-	defer cancel()
-	d.m.spawn(func() {
-		wake.On(ctx, c.done, d.done)
-		cancel()
-	})
-	for ; ctx.Err() == nil; wake.After(ctx, readTime) {
-		if d.m.isReading(ctx, c.remote) && wake.After(ctx, drainTime) && d.m.isReading(ctx, c.remote) {
-			select {
-			case d.drained <- c:
-			case <-ctx.Done():
-			}
-			return
-		}
+// watchForResume starts the check for an app that got a table without one, and has not acknowledged it. That app may be
+// paused with an older table in another socket, which it may read last. It returns the time until the next check.
+func (s *session) watchForResume(in *inputs) time.Duration {
+	c := s.conn
+	if !c.unconfirmed() || c.drain.done || c.drain.checking {
+		return idleWait
+	}
+	if wait := c.silentSince.Add(readTime).Sub(in.now); wait > 0 {
+		return wait
+	}
+	s.awaitDrain(in)
+	return idleWait
+}
+
+// onDrained repeats any table that was sent before the app had emptied its other sockets.
+func (s *session) onDrained(c *conn) {
+	if c == s.conn {
+		s.invalidate()
+		c.drain = drainState{done: true}
 	}
 }
 
-// isReading opens a connection, closes its sending side, and waits for the peer to close the other. The kernel of a
-// paused app accepts connections and data, but only a running app closes. No message is sent, because any table record
-// would disturb an open table, and some apps cannot acknowledge.
-func (m *Manager) isReading(ctx context.Context, address string) bool {
-	nc, err := m.connect(ctx, address)
-	if err != nil {
+// hasDrained reports whether the app at address has been reading for drainTime. A slow second response means that it was
+// paused again in between.
+func (m *Manager) hasDrained(ctx context.Context, address string) bool {
+	if !m.isReading(ctx, address) || !wake.After(ctx, drainTime) {
 		return false
 	}
-	defer nc.Close()
-	defer context.AfterFunc(ctx, func() { _ = nc.Close() })()
-	half, ok := nc.(interface{ CloseWrite() error })
-	if !ok {
-		return true // the connections of a custom Config.Dial may offer no way to find out
-	}
-	if half.CloseWrite() != nil {
-		return false
-	}
-	_, err = nc.Read(make([]byte, 1))
-	return errors.Is(err, io.EOF)
+	began := time.Now()
+	return m.isReading(ctx, address) && time.Since(began) < readTime
 }

@@ -124,3 +124,87 @@ func TestTableThatCouldOverflowTheQueueIsCountedWithoutRiskOfACrash(t *testing.T
 		}
 	}
 }
+
+// Whatever stays in the send queue could arrive in the middle of the next node's table.
+func TestUndeliveredPartOfASplitTableIsDiscarded(t *testing.T) {
+	for _, size := range []int{memnet.BufferSize * 3 / 4, 2 * memnet.BufferSize} { // queued, and blocking the write
+		for _, cause := range []string{"lease", "lease after a timeout", "stop", "drain"} {
+			memnet.Run(t, fmt.Sprint(cause, " ", size), func(t *testing.T) {
+				g := newFakeNode(t)
+				g.load(t, "mse|100|-1|a:1")
+				m := serve(t, g, splitAt4KiB, func(c *Config) { c.Lease = shortLease })
+				a := start(t, m.address)
+				time.Sleep(time.Second)
+				a.Pause(true)
+				g.load(t, filler(size)...)
+				time.Sleep(time.Second)
+				if m.sendQueuesEmpty() {
+					t.Fatal("nothing is queued")
+				}
+				switch cause {
+				case "lease after a timeout":
+					time.Sleep(11 * time.Second)
+					fallthrough
+				case "lease":
+					g.setQuorum(false)
+				case "stop":
+					m.halt()
+				case "drain":
+					m.Drain(t.Context(), false)
+				}
+				time.Sleep(withMargin(m.cfg.ownLease()))
+				if !m.sendQueuesEmpty() {
+					t.Error("part of the table is still queued")
+				}
+				a.Pause(false)
+				time.Sleep(time.Second)
+				if routeOf(a, 100) != "a:1" || routeOf(a, 1000) != "" {
+					t.Error("the table arrived late")
+				}
+			})
+		}
+	}
+}
+
+func TestResponseEndsWithTheLeaseOnlyIfItIsSplitAndBeganWithOne(t *testing.T) {
+	for _, c := range []struct {
+		chunk           int
+		lease, discards bool
+	}{{20, true, true}, {20, false, false}, {0, true, false}} {
+		h := sessionIn(t, stateRequested)
+		h.cache, h.in.covered = newContentCache("n1", c.chunk), c.lease
+		for _, ev := range []event{registrationCommitted{h.in.app.Serial}, tick{}, writeResult{}} {
+			h.apply(ev)
+		}
+		h.expireLease()
+		h.in.now = h.in.now.Add(delayedAck)
+		if got := h.apply(tick{queued: true}); (got == "closeConn") != c.discards {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+// The app finishes the next node's small table first, and then applies the large update of the dead node on top of it.
+func TestPausedAppIsNotLeftWithALateUpdateOnTopOfANewerTable(t *testing.T) {
+	for _, pause := range []time.Duration{5 * time.Second, 5 * time.Minute} {
+		memnet.Run(t, pause.String(), func(t *testing.T) {
+			g := newFakeNode(t)
+			g.load(t, "mse|100|-1|a:1")
+			old := serve(t, g)
+			a := start(t, old.address, likeTheLibrary)
+			time.Sleep(time.Second)
+			a.Pause(true)
+			g.load(t, filler(40<<10)...)
+			time.Sleep(time.Second)
+			old.halt()
+			g.load(t, "mse|100|-1|b:1")
+			serve(t, g)
+			time.Sleep(pause)
+			a.Pause(false)
+			time.Sleep(2 * drainTime)
+			if routeOf(a, 100) != "b:1" || routeOf(a, 1000) != "" {
+				t.Errorf("the app is left with the late update: %+v", a.History())
+			}
+		})
+	}
+}

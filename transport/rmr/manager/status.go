@@ -44,7 +44,8 @@ type status struct {
 	err             string
 
 	alias          string // the app whose progress this listen-only app mirrors
-	promptAcks     uint64 // the number of tables that were acknowledged within promptAck
+	read           uint64 // the last version that the app read without acknowledging it; 0 once it acknowledges
+	promptAcks     uint64 // the number of tables that were acknowledged, or read, within promptAck
 	mayHoldDeleted bool   // the app may hold deleted MEIDs whose tombstones were dropped
 }
 

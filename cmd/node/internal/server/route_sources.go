@@ -43,11 +43,4 @@ func (n *Node) routeProblems() []string {
 }
 
 // routeWarnings describes how route distribution may differ from what the operator expects.
-func (n *Node) routeWarnings() []string {
-	all := n.manager.Warnings()
-	if v := n.cluster.View(); n.options.RTGStandby && v.ClusterID != "" && v.Distribution.Switched == 0 {
-		all = append(all, "--rtg-standby has no effect, because the cluster was bootstrapped without it; "+
-			"run floe routes standby on to stop sending tables")
-	}
-	return all
-}
+func (n *Node) routeWarnings() []string { return n.manager.Warnings() }
