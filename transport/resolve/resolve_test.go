@@ -78,8 +78,8 @@ func TestOtherSourcesAreFoundInNSSwitch(t *testing.T) {
 
 func TestGetentListsEachAddressOnce(t *testing.T) {
 	needs.Tool(t, "getent")
-	if got := fmt.Sprint(getent("127.0.0.7")); got != "[127.0.0.7]" {
-		t.Errorf("got %s", got)
+	if got := fmt.Sprint(getent("127.0.0.7")); got != "[127.0.0.7]" || len(running) > 0 {
+		t.Errorf("got %s, with %d runs left over", got, len(running))
 	}
 }
 
@@ -119,6 +119,15 @@ func TestAddressAndHTTPClientUseTheSystemsNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	response.Body.Close()
+	conn, err := new(Dialer).DialContext(t.Context(), "tcp", strings.Replace(server.URL, "http://127.0.0.1", "mdns", 1))
+	if err != nil {
+		t.Fatal("without a deadline:", err)
+	}
+	conn.Close()
+	refuse := func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
+	if _, err := machine.dial(t.Context(), refuse, "tcp", "mdns:1"); err != net.ErrClosed {
+		t.Errorf("if every address fails: %v", err)
+	}
 }
 
 func TestDialersTimeoutIncludesTheLookup(t *testing.T) {

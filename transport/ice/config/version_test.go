@@ -107,3 +107,42 @@ func TestOnlyUnknownPluginsAreLacking(t *testing.T) {
 		}
 	}
 }
+
+func TestPropertiesReachThePlan(t *testing.T) {
+	const find, admin = "Ice.Plugin.Find=IceLocatorDiscovery:createIceLocatorDiscovery\n", "Ice.Admin.Endpoints=tcp\n"
+	lookup := func(_ *Plan, s *Service) any {
+		d := s.Discovery
+		return fmt.Sprintf("%t %q %d %d %s %q", d.FindsLocator, d.Scope, d.Retries, len(d.Multicast), d.Lookup[0].Host, d.Reply.Host)
+	}
+	former := func(_ *Plan, s *Service) any { return s.Database37 }
+	for _, tt := range []struct {
+		lines, want string
+		get         func(*Plan, *Service) any
+	}{
+		{find + "Find.Interface=*\nFind.InstanceName=G\nFind.Port=65535", `true "G" 3 0 239.255.0.1 ""`, lookup},
+		{find + "Find.Lookup=udp -p 1\nFind.RetryCount=0", `true "" 0 0 127.0.0.1 ""`, lookup},
+		{"", "<nil>", func(_ *Plan, s *Service) any { return s.Discovery }},
+		{"", "", former}, {"Bus.Trace.Topic=1", "Bus", former}, {"Bus.LMDB.Path=/old", "/old", former},
+		{"IceStorm.Publish.AllowedOrigins=HTTP://A:81", "[http://a:81]", func(_ *Plan, s *Service) any { return s.Publish.Origins }},
+		{"Floe.Bind=::1", "Bind", func(_ *Plan, s *Service) any { return s.Flags[0].Name }},
+		{"Floe.IceVersion=37", "true", func(_ *Plan, s *Service) any { return strings.HasSuffix(s.From.Reason, "Ice 3.7") }},
+		{"Ice.Override.Secure=1", "true", func(_ *Plan, s *Service) any { return s.Selection.SecureOnly }},
+		{admin + find + "Ice.Admin.ServerId=s", "s", func(p *Plan, _ *Service) any { return p.Admin.ServerID }},
+		{admin + "IceSSL.CAs=ca", "true", func(p *Plan, _ *Service) any { return p.Admin.SSL.VerifyServers }},
+		{admin + "IceStorm.Flush.Timeout=5", "5", func(p *Plan, _ *Service) any {
+			f, _ := p.Admin.Config.Services[0].Facets.With(map[string]string{"A.B": "1"})
+			return f.Properties["IceStorm.Flush.Timeout"]
+		}},
+	} {
+		plan := loadVersion(t, ",38", tt.lines)
+		if got := fmt.Sprint(tt.get(plan, plan.Services[0])); got != tt.want || plan.Err() != nil {
+			t.Errorf("%s: got %s (%v), want %s", tt.lines, got, plan.Err(), tt.want)
+		}
+	}
+	if plan, err := load(t, nil, listeners+"Floe.IceVersion=3.8"); err != nil || plan.Services[0].Version.Name != "3.8" {
+		t.Errorf("a service's own file cannot name its version: %v", err)
+	}
+	if reason := loadVersion(t, "", "").Services[0].From.Reason; !strings.Contains(reason, versionProperty) {
+		t.Errorf("an entry point without a version: %s", reason)
+	}
+}

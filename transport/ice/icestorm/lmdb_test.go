@@ -31,6 +31,9 @@ func TestIceStormDBReadsADatabaseOfAnySize(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if bytes.Index(database, []byte(stampKey)) < bytes.Index(database, []byte(positionKey)) { // a page fills from its end
+			t.Error("the positions are not sorted by their encoding")
+		}
 		file := filepath.Join(dir, "export")
 		if out, err := exec.Command("icestormdb", "--export", file, "--dbpath", dir).CombinedOutput(); err != nil {
 			t.Fatalf("%d topics: %v: %s", n, err, out)

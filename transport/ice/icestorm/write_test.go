@@ -38,3 +38,11 @@ func TestExportHoldsOnlyWhatBothVersionsAccept(t *testing.T) {
 		t.Error("only a longer name before a shorter one is sorted wrongly")
 	}
 }
+
+func TestExportNamesTheTopicInItsReceiversAndOmitsALongOne(t *testing.T) {
+	c := &Contents{Topics: []string{"a", strings.Repeat("t", maxKey)},
+		Receivers: []Receiver{{Topic: "a", Proxy: proto.NewProxy(proto.Identity{Name: "s"})}}}
+	if b := string(c.Export()); strings.Count(b, "\x01a") != 1 || len(c.Topics) != 1 || len(c.Left) != 1 {
+		t.Errorf("got %q, left %q", b, c.Left)
+	}
+}

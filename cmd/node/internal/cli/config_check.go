@@ -193,7 +193,7 @@ func printReport(s *session, r configReport, starts bool) {
 	s.printEach("%s", r.Errors)
 	s.printEach("warning: %s", r.Warnings)
 	s.printEach("needed: %s", r.Needed)
-	if len(r.Needed) > 0 {
+	if strings.Contains(strings.Join(r.Needed, " "), "--") {
 		s.linef("%s", propertyHint)
 	}
 	s.printEach("undeliverable: %s", r.Undeliverable)

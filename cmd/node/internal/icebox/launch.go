@@ -108,5 +108,6 @@ func (l *Launch) source() *iceimport.Source {
 	if !l.InPlace || l.service.Transient != nil {
 		return nil
 	}
-	return &iceimport.Source{Dir: l.service.Database, Instance: l.Config.IceInstance, Location: l.location}
+	return &iceimport.Source{Dir: l.service.Database, Instance: l.Config.IceInstance, Location: l.location,
+		Replica: l.service.Replica != nil}
 }

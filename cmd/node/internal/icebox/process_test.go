@@ -115,10 +115,15 @@ func TestDatabaseIsImportedOnceAndAChangeNeedsAChoice(t *testing.T) {
 		mustFail(t, serve(t, l, func(*instance) {}), text)
 	}
 	serves("")
-	store(t, l, "a")
+	store(t, l, "a", "I/topic.a@Own")
 	serves("a")
 	store(t, l, "b")
 	refuses("choose a side")
+	record := filepath.Join(l.Config.DataDir, "ice-database.json")
+	must(t, os.WriteFile(record, []byte("{"), 0o600))
+	refuses("remove it")
+	must(t, os.WriteFile(record, []byte(`{"used": false}`), 0o600)) // as after a crash just after the first topic
+	mustFail(t, serve(t, l, func(*instance) {}), "choose a side")
 	must(t, os.RemoveAll(l.Config.DataDir))
 	store(t, l, "b", "I/topic.b")
 	refuses("Floe.ServiceAt")
@@ -128,7 +133,7 @@ func TestDatabaseIsImportedOnceAndAChangeNeedsAChoice(t *testing.T) {
 	serves("b")
 	l.Config.IceInstance = "Other"
 	refuses("set it back")
-	must(t, os.Remove(filepath.Join(l.Config.DataDir, "ice-database.json"))) // as in a directory of v0.4.0
+	must(t, os.Remove(record)) // as in a directory of v0.4.0
 	mustFail(t, serve(t, l, func(*instance) {}), "set it back")
 }
 

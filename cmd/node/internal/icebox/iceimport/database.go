@@ -19,6 +19,8 @@ type Source struct {
 	// Dir is the database directory, and Instance the service's instance name.
 	Dir, Instance string
 	Location      Location
+	// Replica is set if the service is one of several replicas.
+	Replica bool
 }
 
 // Read returns the contents of the service's database, or nil if it has none.

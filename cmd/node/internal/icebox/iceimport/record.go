@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"floe/cluster/logstore"
@@ -115,6 +116,9 @@ func (s *Source) Compare(ctx context.Context, dataDir string) (*Record, error) {
 			r.Contents = identify(contents)
 		}
 	case hash != "" && hash != r.File:
+		if s.Replica { // even with the same contents: the other replicas may have gone on without it
+			return nil, s.changed(dataDir)
+		}
 		contents, err := s.Read(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("%w (its contents cannot be compared: %w)", s.changed(dataDir), err)
@@ -139,23 +143,29 @@ func (s *Source) Confirm(ctx context.Context, dataDir, instance string, used boo
 // CompareTimes is Compare for a data directory without a record. It returns an error if the database was written after
 // the node last ran, and reports whether it was written after the node first ran.
 func (s *Source) CompareTimes(dataDir string) (sinceImport bool, err error) {
-	database, missing := os.Stat(s.file())
+	var times []time.Time
 	entries, _ := os.ReadDir(dataDir) // the node reports a directory that it cannot read
-	if missing != nil {
-		return false, nil
-	}
-	const copying = time.Second // a copy of both directories changes all times, in any order
-	sinceLastRun := true
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil {
-			later := database.ModTime().Sub(info.ModTime()) > copying
-			sinceImport, sinceLastRun = sinceImport || later, sinceLastRun && later
+			times = append(times, info.ModTime())
 		}
 	}
-	if sinceImport && sinceLastRun {
+	database, missing := os.Stat(s.file())
+	if missing != nil || len(times) == 0 {
+		return false, nil
+	}
+	first, last := slices.MinFunc(times, time.Time.Compare), slices.MaxFunc(times, time.Time.Compare)
+	written := database.ModTime()
+	// A copy of both directories changes all times, in any order. If it came to the database last, it also changed that
+	// directory, which IceStorm does not.
+	if dir, err := os.Stat(s.Dir); err == nil && !dir.ModTime().Before(last) {
+		const copying = time.Second
+		written = written.Add(-copying)
+	}
+	if written.After(last) {
 		err = s.changed(dataDir)
 	}
-	return sinceImport, err
+	return written.After(first), err
 }
 
 func (s *Source) changed(dataDir string) error {

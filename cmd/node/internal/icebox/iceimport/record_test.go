@@ -39,7 +39,13 @@ func TestRecordDetectsOnlyChangesOfTheContents(t *testing.T) {
 	}
 	a := []string{"a"}
 	store(icestorm.Contents{Topics: []string{"earlier"}})
+	must(t, MarkUsed(data))
 	expect("no record", false)
+	if r, _ := ReadRecord(data); r.Used || r.File == "" {
+		t.Errorf("got the first record %+v", r)
+	}
+	store(icestorm.Contents{Topics: []string{"earlier"}, Iteration: 1})
+	expect("the contents of the first record", false)
 	store(icestorm.Contents{Topics: a})
 	expect("other topics", true)
 	expect("a second start", true)
@@ -48,11 +54,18 @@ func TestRecordDetectsOnlyChangesOfTheContents(t *testing.T) {
 	store(icestorm.Contents{Topics: a, Stamp: 1})
 	expect("an export with the imported contents", true)
 	store(icestorm.Contents{Topics: a, Iteration: 1})
+	s.Replica = true
+	expect("only the position of a replica differs", true)
+	s.Replica = false
 	expect("only the position differs", false)
 	t.Setenv("PATH", "")
-	expect("the same file, without icestormdb", false)
+	must(t, os.Mkdir(filepath.Join(data, recordFile+".tmp"), 0o700))
+	expect("the same file, without icestormdb or a writable disk", false)
 	must(t, os.WriteFile(s.file(), nil, 0o600))
 	expect("another file, without icestormdb", true)
+	must(t, os.Remove(s.file()))
+	must(t, os.Mkdir(s.file(), 0o700))
+	expect("an unreadable database", true)
 	must(t, os.Remove(s.file()))
 	expect("no database", false)
 	if r, _ := ReadRecord(data); !r.Used || r.Instance != "I" {
@@ -70,11 +83,20 @@ func TestWithoutARecordTheTimesDecide(t *testing.T) {
 	touch(filepath.Join(data, "a"), 200)
 	touch(filepath.Join(data, "b"), 100)
 	touch(filepath.Join(data, "c"), 150)
-	for _, at := range []int64{50, 101, 102, 201, 202} {
-		touch(s.file(), at)
-		if suspect, err := s.CompareTimes(data); suspect != (at > 101) || (err != nil) != (at > 201) {
-			t.Errorf("written at %d: %t, %v", at, suspect, err)
+	if suspect, err := s.CompareTimes(data); suspect || err != nil {
+		t.Errorf("without a database: %t, %v", suspect, err)
+	}
+	for created, slack := range map[int64]int64{199: 0, 200: 1} {
+		for _, at := range []int64{50, 100, 101, 102, 200, 201, 202} {
+			touch(s.file(), at)
+			must(t, os.Chtimes(s.Dir, time.Time{}, time.Unix(created, 0)))
+			if suspect, err := s.CompareTimes(data); suspect != (at > 100+slack) || (err != nil) != (at > 200+slack) {
+				t.Errorf("directory changed at %d, written at %d: %t, %v", created, at, suspect, err)
+			}
 		}
+	}
+	if suspect, err := s.CompareTimes(t.TempDir()); suspect || err != nil {
+		t.Errorf("without data: %t, %v", suspect, err)
 	}
 }
 

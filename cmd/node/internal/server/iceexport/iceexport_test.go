@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"floe/fsm"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/ice/icestorm"
 	"floe/transport/ice/proto"
 )
@@ -36,7 +38,10 @@ func TestExportAddressesLinksAndListsTheRest(t *testing.T) {
 		return proto.ParseProxy("O/link@Far")
 	}}
 	to.Manager, _ = ParseAddress("@M")
-	to.Publish, _ = ParseAddress("udp -h h -p 2")
+	var err error
+	if to.Publish, err = ParseAddress("udp -h h -p 2"); err != nil {
+		t.Fatal(err)
+	}
 	out := Export(t.Context(), state.View(), to)
 	c, err := icestorm.ParseExport(out.File, "I")
 	if err != nil || c.Stamp == 0 || c.Generation < 1e9 || !out.NeedsSortingImport {
@@ -61,5 +66,28 @@ func TestParseAddressRejectsIncompleteAddresses(t *testing.T) {
 		if _, err := ParseAddress(text); err == nil {
 			t.Errorf("%q is accepted", text)
 		}
+	}
+}
+
+func TestExportListsAllThatIceStormCannotHold(t *testing.T) {
+	state, m := fsm.New(fsm.Config{}), topics.Messages{MType: 1000, SubID: -1}
+	for i, op := range []fsm.Op{
+		fsm.Init{ClusterID: "c", Instance: "I", Version: fsm.Version5}, fsm.CreateTopic{Name: "a"},
+		fsm.Link{From: "a", Remote: &topics.Remote{Identity: m.Identity(), Messages: &m}},
+		fsm.SetGrant{Grant: access.Grant{Who: "10.0.0.0/8"}},
+	} {
+		b, _ := fsm.Command{Op: op}.Encode()
+		state.Apply(&raft.Log{Index: uint64(i + 1), Data: b})
+	}
+	v := state.View()
+	v.Policies, v.Tokens, v.Clusters, v.Routes.Version = []fsm.Policy{{Pattern: "p"}}, make([]fsm.Token, 2), make([]fsm.Peer, 1), 1
+	out := Export(t.Context(), v, Target{})
+	for _, want := range []string{`policy for "p"`, "2 tokens", "1 grant", "1 registered cluster", "RMR routes", "no Ice proxy"} {
+		if !strings.Contains(fmt.Sprint(out.Left), want) {
+			t.Errorf("%q lacks %q", out.Left, want)
+		}
+	}
+	if out.Links != 0 || out.Notes == nil || len(out.Notes) > 0 {
+		t.Errorf("got %d links and the notes %#v", out.Links, out.Notes)
 	}
 }
