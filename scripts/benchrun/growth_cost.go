@@ -11,7 +11,8 @@ import (
 
 const (
 	// growthBatch is the least time for which an operation is repeated.
-	growthBatch = 15 * time.Millisecond
+	growthBatch     = 15 * time.Millisecond
+	growthLongBatch = 200 * time.Millisecond
 	// growthPairs is the most pairs of batches for a row. After growthRowTime, it ends at the next odd number.
 	growthPairs   = 5
 	growthRowTime = 1500 * time.Millisecond
@@ -32,11 +33,15 @@ func compareCosts(base, measured func() growthCost) sample {
 		growthMemory: median(mb), growthMemoryFactor: median(mb) / median(baseMB)}
 }
 
-// batch returns the mean cost of an operation over at least the given number of runs.
+// batch returns the mean cost of an operation over growthBatch, and over at least the given number of runs unless those
+// take longer than growthLongBatch.
 func (g *growthNode) batch(op growthOp, atLeast int) growthCost {
 	var sum growthCost
 	runs, begin := 0, time.Now()
-	more := func() bool { return g.err == nil && (runs < atLeast || time.Since(begin) < growthBatch) }
+	more := func() bool {
+		took := time.Since(begin)
+		return g.err == nil && (runs == 0 || took < growthBatch || runs < atLeast && took < growthLongBatch)
+	}
 	for more() {
 		op.before.run(g)
 		cost := g.costOf(func() {

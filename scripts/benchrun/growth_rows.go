@@ -123,13 +123,16 @@ func (s *growthShape) measure(ctx context.Context, b *bench, samples map[string]
 		}
 	}
 	for _, op := range s.ops {
-		base := func() growthCost { return small.batch(op, 1) }
-		if op.against != nil {
-			base = func() growthCost { return large.batch(*op.against, 1) }
-		} else if op.table == growthWorkTable && op.repeats() { // the same work, and so a like share of garbage collections
-			base = func() growthCost { return small.batch(op, 10) }
+		// Several runs of equal total work give both nodes warm buffers, and a like share of garbage collections.
+		smallRuns, largeRuns := 1, 1
+		if op.table == growthWorkTable && op.repeats() {
+			smallRuns, largeRuns = 40, 4
 		}
-		got := compareCosts(base, func() growthCost { return large.batch(op, 1) })
+		base := func() growthCost { return small.batch(op, smallRuns) }
+		if op.against != nil {
+			base = func() growthCost { return large.batch(*op.against, largeRuns) }
+		}
+		got := compareCosts(base, func() growthCost { return large.batch(op, largeRuns) })
 		if err := errors.Join(small.err, large.err); err != nil {
 			return fmt.Errorf("%s: %w", op.name, err)
 		}
