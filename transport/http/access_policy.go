@@ -33,8 +33,8 @@ func (s *grantService) policy(ctx context.Context, v *fsm.View, _ query) (api.Ac
 	}
 	unrecorded := unrecordedSubscriptions(v)
 	for _, who := range slices.Sorted(maps.Keys(unrecorded))[:min(len(unrecorded), maxGrantWarnings)] {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("%s has %s that would outlast its certificate's expiry or CA; subscribing again "+
-			"records the certificate", who, api.Plural(unrecorded[who], "Ice subscription")))
+		out.Warnings = append(out.Warnings, fmt.Sprintf("%s has %s that would outlast its certificate's expiry or CA; once all nodes "+
+			"are upgraded, subscribing again records the certificate", who, api.Plural(unrecorded[who], "Ice subscription")))
 	}
 	for _, r := range v.Grants.Policy().Revoked {
 		shown := api.Revocation{ID: r.ID, Who: r.Who}

@@ -263,7 +263,9 @@ func TestHandlersApplyTheGrant(t *testing.T) {
 		{"team", `POST /v1/apply {"script":"link a.x secret"}`, "subscribe or manage on 'secret'", "exists"},
 		{"team", `POST /v1/apply/files {"files":[{"name":"r","text":"newrt|start\nnewrt|end\n"}]}`, "and routes needs", "secret"},
 		{"team", `POST /v1/apply {"script":"create a.x seen","prune":true}`, "revert_to", "seen"},
+		{"team", `POST /v1/apply {"script":"create a.new","check":true}`, "a.new", "undo"},
 		{"team", `POST /v1/apply {"script":"create a.new","prune":true}`, `"destroy"`, "revert_to"},
+		{"root", `POST /v1/apply/files {"files":[{"name":"s","text":"access grant cluster:east"}]}`, "200", "undo"},
 	} {
 		if got := w.withToken(t, row[0], row[1]); !strings.Contains(got, row[2]) || strings.Contains(got, row[3]) {
 			t.Errorf("%q: got %s", row, got)
@@ -302,6 +304,30 @@ func TestUndoneLinkIsLookedUpOnlyForAnotherClusterUnderAGrant(t *testing.T) {
 		undo := files("u", "floe-undo 1 "+w.group.View().ClusterID+"\n"+base64.StdEncoding.EncodeToString(b)+"\nend\n")
 		if got := w.send(t, "POST", "/v1/apply/files", undo, "Authorization", "Bearer "+token).Body.String(); kind(got) != "" {
 			t.Errorf("%+v: %s", link, got)
+		}
+	}
+}
+
+// queriedClients records the last query.
+type queriedClients struct {
+	everyTopicCounted
+	last floehttp.ClientQuery
+}
+
+func (c *queriedClients) List(_ context.Context, q floehttp.ClientQuery) (api.Clients, error) {
+	c.last = q
+	return api.Clients{}, nil
+}
+
+func TestQueriesForClientsCarryTheGrant(t *testing.T) {
+	clients := new(queriedClients)
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.Clients = clients })
+	for request, want := range map[string]string{
+		"GET /v1/clients?match=a.*&protocol=ice&node=n1": "a.*[ice]n1", "GET /v1/trace/topic?topic=a.subject": "a.subject[nats http]",
+	} {
+		body := w.withToken(t, "team", request)
+		if q := clients.last; fmt.Sprint(q.Match, q.Protocols, q.Node) != want || q.Permissions.Allows(access.See, "secret") {
+			t.Errorf("%s asked for %+v: %s", request, q, body)
 		}
 	}
 }

@@ -83,6 +83,11 @@ func TestMetricsUnderAGrantNameOnlyVisibleTopics(t *testing.T) {
 	for name, label := range map[string][2]string{"shown": {"topic", "a"}, "other": {"node", "n1"}, "secret1": {"topic", "b"}, "secret2": {"target", "b"}} {
 		gauges = append(gauges, prometheus.NewGauge(prometheus.GaugeOpts{Name: name, ConstLabels: prometheus.Labels{label[0]: label[1]}}))
 	}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(gauges...)
+	if families, _ := (visibleMetrics{registry, readerGroup(t).View().Grants.Of("token:team")}).Gather(); len(families) != 2 {
+		t.Errorf("%d families, want no empty ones", len(families))
+	}
 	s := New(Config{Group: readerGroup(t), Nodes: stubNodes{}, Collectors: gauges})
 	for _, token := range []string{"root", "team", "", "wrong"} {
 		got := bodyFor(s, token, "/metrics")
@@ -110,5 +115,11 @@ func TestAuditLineOfAFailedAnonymousRequest(t *testing.T) {
 		if got := info.auditFields(errorf(kind, "why")); got[3] != outcome || source(r) != "http "+r.RemoteAddr {
 			t.Errorf("%s: %q from %q", kind, got, source(r))
 		}
+	}
+}
+
+func TestTopicDestroyedDuringATraceHasNoLinksThatAGrantHides(t *testing.T) {
+	if s := (&traceService{replica: &replica{Group: readerGroup(t)}}); s.hasHiddenLinks(t.Context(), 99) {
+		t.Error("it has hidden links")
 	}
 }
