@@ -1,7 +1,9 @@
 package manager
 
 import (
+	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -121,4 +123,23 @@ func TestParseTimeGrowsWithTheTableAndTheLoad(t *testing.T) {
 	if want := [...]time.Duration{40 * ms, 140 * ms, 80 * ms, 125 * ms}; got != want {
 		t.Errorf("got %v, want %v", got, want)
 	}
+}
+
+func TestCheckIsRepeatedUntilItPassesOrTheConnectionCloses(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		d, c := newDriver(serve(t, newFakeNode(t)).Manager, "a:1"), &conn{done: make(chan struct{})}
+		var calls atomic.Int32
+		third := func(context.Context) bool { return calls.Add(1) == 3 }
+		d.check(c, drained{c}, third)
+		<-d.checked
+		d.check(c, drained{c}, third)
+		close(c.done)
+		time.Sleep(time.Minute)
+		if calls.Load() != 4 {
+			t.Errorf("%d calls, want 3 and 1", calls.Load())
+		}
+		if d.m.hasRead(t.Context(), checkRead{c, &push{content: &content{}}, "127.0.0.1:1"}) {
+			t.Error("a closed port has read a table")
+		}
+	})
 }

@@ -308,3 +308,19 @@ func TestAppThatMissedDeletionsLosesTheMEIDsOrIsNamed(t *testing.T) {
 		})
 	}
 }
+
+func TestUnreachableAppOfTheRICIsAProblemExceptInStandby(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		m := serve(t, g)
+		a := start(t, m.address)
+		g.must(t, addE2T(a.ID()))
+		for i, step := range []func(){func() {}, a.Close, func() { g.must(t, standbyOn) }} {
+			step()
+			if time.Sleep(time.Second); len(m.Problems()) != i%2 {
+				t.Errorf("step %d: %q", i, m.Problems())
+			}
+		}
+	})
+}

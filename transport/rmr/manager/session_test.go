@@ -78,6 +78,8 @@ func TestSessionTransitions(t *testing.T) {
 	awaited := func(h H) { h.in.awaited = true }
 	checking := func(h H) { awaited(h); h.apply(tick{}) }
 	read := func(h H) { checking(h); h.apply(tableRead{h.conn, h.inflight}) }
+	replaced := func(h H) { h.conn.missedAck = true; h.apply(dialed("y:2")) }
+	knownOnly := func(h H) { h.cfg.KnownOnly = true }
 	moved := func(h H) { h.in.app.Node, h.in.app.Serial = "n2", 99 }
 	for from, tests := range map[sessionState][]struct {
 		name    string
@@ -90,6 +92,9 @@ func TestSessionTransitions(t *testing.T) {
 		stateDisconnected: {
 			{"dials", nil, 0, tick{}, stateDisconnected, "dialApp"},
 			{"does not dial without a lease", H.expireLease, 0, tick{}, stateDisconnected, ""},
+			{"forgets an unknown app", knownOnly, 0, tick{}, stateDisconnected, "forgetApp"},
+			{"dials a listener", func(h H) { knownOnly(h); h.in.view.Listeners = h.control }, 0, tick{}, stateDisconnected, "dialApp"},
+			{"dials a listen-only app", func(h H) { knownOnly(h); h.listenOnly = true }, 0, tick{}, stateDisconnected, "dialApp"},
 			{"dial fails", nil, 0, dialResult{err: failure}, stateDisconnected, ""},
 			{"dial succeeds", nil, 0, dialed("x:2"), stateStale, "attachConn"},
 			{"app requests", nil, 0, newRequest("x:2", "y:2"), stateRequested, "attachConn startRegistration"},
@@ -136,6 +141,16 @@ func TestSessionTransitions(t *testing.T) {
 			{"one check per table", read, 0, tick{}, stateAwaitingAck, ""},
 			{"newer table follows the read", func(h H) { read(h); h.newSnapshot() }, 0, tick{}, stateSending, "writeTable"},
 			{"repair does not wait for the ack", func(h H) { h.conn.confirmed = true; h.overwrite() }, readTime, tick{}, stateSending, "writeTable"},
+			{"newer table waits for a confirmed peer", func(h H) { h.confirm(); h.newSnapshot() }, readTime, tick{}, stateAwaitingAck, ""},
+			{"newer table waits for delivery", func(h H) { read(h); h.newSnapshot() }, 0, queued, stateAwaitingAck, ""},
+			{"TCP's acknowledgement may be delayed", H.expireLease, 0, queued, stateAwaitingAck, ""},
+			{"receipt is for an older table", func(h H) { checking(h); h.apply(tableRead{h.conn, &push{}}) }, 0, tick{}, stateAwaitingAck, "checkRead"},
+			{"peer is known to be mute", func(h H) { awaited(h); h.confirm(); h.status.read = 1 }, 0, tick{}, stateAwaitingAck, "checkRead"},
+			{"peer responds after all", func(h H) { awaited(h); h.status.read = 1; h.apply(ack{conn: h.conn}) }, 0, tick{}, stateAwaitingAck, ""},
+			{"late table may have muted the peer", func(h H) { awaited(h); h.confirm() }, promptAck, tick{}, stateAwaitingAck, "checkRead"},
+			{"sealed table is stuck", func(h H) { h.inflight.trailerDue = true }, overdue, queued, stateDisconnected, "reportTimeout closeConn dialApp"},
+			{"other address waits for the read", replaced, delayedAck, tick{}, stateStale, ""},
+			{"but not for a running peer", func(h H) { read(h); replaced(h) }, delayedAck, tick{}, stateSending, "writeTable"},
 			{"other address replaces a suspect", timedOut, 0, dialed("y:2"), stateStale, "closeConn attachConn"},
 		},
 		stateSynced: {

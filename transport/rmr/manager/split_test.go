@@ -109,6 +109,7 @@ func TestTableThatCouldOverflowTheQueueIsCountedWithoutRiskOfACrash(t *testing.T
 	g.load(t, routesTo("a:1", libraryQueue)...)
 	h := sessionIn(t, stateStale)
 	h.cache, h.in.snapshot, h.conn.drain.done = newContentCache("n1", 31), newSnapshot(nil, g.View(), "n1"), true
+	h.progress.lateTablePossible = false
 	texts := h.step(&h.in, tick{})[0].(writeTable).texts
 	if !h.progress.lateTablePossible {
 		t.Error("the first table, whose count the library ignores, will not be repeated")
@@ -206,5 +207,66 @@ func TestPausedAppIsNotLeftWithALateUpdateOnTopOfANewerTable(t *testing.T) {
 				t.Errorf("the app is left with the late update: %+v", a.History())
 			}
 		})
+	}
+}
+
+func TestSplitTableIsHeldBackSealedAndTrailedOnlyWhenNeeded(t *testing.T) {
+	type H = *harness
+	const plain, sealed = "mse|100|-1|a:1\nnewrt|end\n", "updatert|end|9\n"
+	hadOne := func(h H) { h.progress.lastSent, h.progress.lateTablePossible = h.in.snapshot, false }
+	redialed := func(h H) { hadOne(h); h.conn.opened = h.in.now }
+	after := func(d time.Duration) func(H) {
+		return func(h H) { h.apply(tick{}); h.apply(writeResult{}); h.in.now = h.in.now.Add(d) }
+	}
+	for name, c := range map[string]struct {
+		prepare func(H)
+		tick    tick
+		end     string // of the last message; empty if nothing is written
+	}{
+		"not drained":                 {func(h H) { h.conn.drain.done = false }, tick{}, ""},
+		"one message, not drained":    {func(h H) { h.cfg.Chunk, h.progress, h.conn.drain.done = 4096, progress{}, false }, tick{}, ""},
+		"overwritten since the drain": {H.overwrite, tick{}, ""},
+		"another connection drained":  {func(h H) { h.overwrite(); h.apply(drained{&conn{}}) }, tick{}, ""},
+		"after a takeover":            {func(h H) { h.conn.opened = h.in.now }, tick{}, sealed},
+		"first table":                 {func(h H) { h.progress.lateTablePossible = false }, tick{}, plain},
+		"second table":                {hadOne, tick{}, sealed},
+		"the app may have restarted":  {redialed, tick{}, ""},
+		"it has requested":            {func(h H) { redialed(h); h.conn.accepted = true }, tick{}, sealed},
+		"it is running":               {func(h H) { redialed(h); h.status.read = 1 }, tick{}, sealed},
+		"it may yet acknowledge":      {after(readTime / 2), tick{}, ""},
+		"it has not":                  {after(readTime), tick{}, "n1\nnewrt|end\n"},
+		"it has not read":             {after(readTime), tick{queued: true}, ""},
+		"its library is new":          {func(h H) { h.conn.deltas.passed, h.conn.needsTrailer = true, true }, tick{}, sealed},
+	} {
+		h := sessionIn(t, stateStale)
+		h.progress.partialTablePossible, h.conn.drain.done = true, true
+		c.prepare(h)
+		last := ""
+		for _, a := range h.step(&h.in, c.tick) {
+			if w, ok := a.(writeTable); ok {
+				last = string(w.texts[len(w.texts)-1])
+			}
+		}
+		if !strings.HasSuffix(last, c.end) || (last == "") != (c.end == "") {
+			t.Errorf("%s: wrote %q, want the end %q", name, last, c.end)
+		}
+	}
+}
+
+func TestSessionRemembersWhatAnEarlierConnectionMayHaveLeft(t *testing.T) {
+	for written := range 2 {
+		h := sessionIn(t, stateSending)
+		h.status.read = 1
+		h.apply(writeResult{written, errLeaseExpired})
+		if h.progress.partialTablePossible != (written > 0) || h.status.connected || h.status.read != 0 {
+			t.Errorf("after %d messages: %+v, %+v", written, h.progress, h.status)
+		}
+	}
+	for _, before := range []string{"", "n2"} {
+		h := sessionIn(t, stateDisconnected)
+		h.cfg.Chunk, h.in.app.Dialed, h.in.app.Before = 4096, true, before
+		if h.takeOver(&h.in); !h.progress.partialTablePossible || h.progress.lateTablePossible != (before != "") {
+			t.Errorf("takeover from %q: %+v", before, h.progress)
+		}
 	}
 }

@@ -80,7 +80,7 @@ func TestNodeThatGetsNoLogLearnsOfStandbyFromItsPeers(t *testing.T) {
 	})
 }
 
-func TestStartInStandbySwitchesOnlyAClusterThatIsUnused(t *testing.T) {
+func TestStandbyFlagSwitchesOnlyAClusterThatIsUnused(t *testing.T) {
 	const ignored, held = "to stop sending tables", "floe routes standby off"
 	for name, c := range map[string]struct {
 		version uint32
@@ -101,6 +101,9 @@ func TestStartInStandbySwitchesOnlyAClusterThatIsUnused(t *testing.T) {
 			passive := start(t, "")
 			a := start(t, m.address)
 			time.Sleep(time.Second)
+			if a.Ready() == (c.warning == held) {
+				t.Errorf("served without a quorum: %v", a.Ready())
+			}
 			g.setQuorum(true)
 			g.must(t, fsm.ChangeListeners{Add: []string{passive.ControlAddress()}})
 			time.Sleep(30 * time.Second)
@@ -120,4 +123,33 @@ func TestClusterWithAnAcknowledgingPassiveAppIsInUse(t *testing.T) {
 	if isUnused(&fsm.View{Apps: []fsm.App{{Dialed: true, Acked: 1}}}) {
 		t.Error("it counts as unused")
 	}
+}
+
+func TestVotersAreAskedForTheModeOnlyWithoutALeaseFromVersion6(t *testing.T) {
+	for _, c := range []struct {
+		version uint32
+		lease   time.Duration
+		calls   int32
+	}{{fsm.Version6, 0, 1}, {fsm.Version6, time.Hour, 0}, {fsm.Version5, 0, 0}} {
+		g := &callCounter{fakeNode: newFakeNode(t)}
+		m := New(Config{Group: g})
+		m.lease.extend(time.Now().Add(c.lease), 0)
+		m.missedStandby(&fsm.View{Version: c.version, Servers: []fsm.Server{{ID: "n2", Voter: true}, {ID: "n3"}}})
+		if m.stop(); g.calls.Load() != c.calls {
+			t.Errorf("%+v: %d calls", c, g.calls.Load())
+		}
+	}
+}
+
+func TestStandbyFlagStaysIgnoredWhenTheLastAppLeaves(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.must(t, fsm.RegisterApp{Name: "a:1", Node: "n1"})
+		m := serve(t, g, func(c *Config) { c.Standby = true })
+		time.Sleep(time.Second)
+		g.must(t, fsm.ForgetApps{Apps: []fsm.AppRef{refOf(g.View().Apps[0])}})
+		if time.Sleep(time.Second); m.inStandby() {
+			t.Error("the node is in standby")
+		}
+	})
 }
