@@ -36,7 +36,11 @@ func (b *Budget) Stats() BudgetStats {
 	s.Memory, s.MemoryLimit = b.Memory()
 	s.Spool, s.SpoolLimit = b.store.Spool()
 	now := b.Now()
-	for _, q := range b.backlogged() {
+	var waiting []*Queue
+	if s.Memory+s.Spool > 0 { // finding them visits every queue
+		waiting = b.backlogged()
+	}
+	for _, q := range waiting {
 		q.owner.Lock.Lock()
 		at, found := q.Oldest()
 		backlog := Backlog{

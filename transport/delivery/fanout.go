@@ -204,7 +204,7 @@ func (t *Topic) add(r *Receiver) {
 	if t.receivers == nil {
 		t.receivers = make(map[uint64]*Receiver)
 	}
-	t.receivers[r.serial] = r
+	t.receivers[r.serial], t.hub.listed = r, nil
 	t.hub.open[t] = struct{}{}
 	t.hub.removals.track(t)
 }
@@ -215,6 +215,7 @@ func (t *Topic) drop(r *Receiver, cause error) {
 	if delete(t.receivers, r.serial); len(t.receivers) == 0 {
 		delete(h.open, t)
 	}
+	h.listed = nil
 	delete(h.removals.missing, r)
 	h.removals.release(t)
 	h.reaper.withdraw(r)

@@ -113,6 +113,7 @@ type Hub struct {
 	gone    Counts              // total counts of closed receivers
 
 	removals removals
+	listed   []*Receiver // see listReceivers; nil after one was opened or closed
 
 	goneIncoming uint64 // the events that destroyed topics had received
 
@@ -282,9 +283,17 @@ func (h *Hub) closeOpen(cause error) {
 func (h *Hub) receivers() []*Receiver {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var all []*Receiver
-	for t := range h.open {
-		all = slices.AppendSeq(all, maps.Values(t.receivers))
+	return slices.Clone(h.listReceivers())
+}
+
+// listReceivers returns all open receivers by serial. That is roughly their order in memory, which makes visiting
+// thousands of them faster than in the order of a map. h.mu must be held, and the caller must not modify the result.
+func (h *Hub) listReceivers() []*Receiver {
+	if h.listed == nil {
+		for t := range h.open {
+			h.listed = slices.AppendSeq(h.listed, maps.Values(t.receivers))
+		}
+		slices.SortFunc(h.listed, func(a, b *Receiver) int { return cmp.Compare(a.serial, b.serial) })
 	}
-	return all
+	return h.listed
 }

@@ -73,3 +73,18 @@ func TestRemovalIsProvedByALaterViewOfTheSameGraph(t *testing.T) {
 		}
 	})
 }
+
+func TestTotalIncludesEachNewReceiver(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := newGroup()
+		g.create("a")
+		h := start(t, Config{Group: g, Opener: idleOpener{}})
+		for i, want := range []uint64{1, 3, 6} {
+			g.subscribe("a", fmt.Sprint(i))
+			syncedRun{Hub: h}.publish("a", 0, 1, 8)
+			if got := h.Total().Queued; got != want {
+				t.Errorf("%d events are queued, want %d", got, want)
+			}
+		}
+	})
+}

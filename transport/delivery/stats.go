@@ -161,10 +161,8 @@ func (h *Hub) Total() Counts {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	total := h.gone
-	for t := range h.open {
-		for _, r := range t.receivers {
-			total.add(r.currentCounts())
-		}
+	for _, r := range h.listReceivers() {
+		total.add(r.currentCounts())
 	}
 	return total
 }
