@@ -104,3 +104,15 @@ func TestGrantHidesPoliciesOfOtherTopics(t *testing.T) {
 		t.Errorf("visible policies = %v", got)
 	}
 }
+
+func TestShortestAgeAppliesInAnyOrderAndARemovalKeepsOtherPolicies(t *testing.T) {
+	n := nodeAt(fsm.Version6)
+	n.mustAll(t, setPolicy("*", false, 0, time.Millisecond), setPolicy("a", true, 87600*time.Hour, time.Hour))
+	if got := n.View().PolicyOf("a"); got.MaxAge != time.Millisecond {
+		t.Errorf("policy = %v", got)
+	}
+	n.mustAll(t, fsm.DropPolicy{Pattern: "*"})
+	if got := n.View().PolicyOf("a"); !got.Durable || got.MaxAge != time.Hour {
+		t.Errorf("policy after the removal = %v", got)
+	}
+}

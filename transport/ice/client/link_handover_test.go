@@ -182,6 +182,56 @@ func TestGiverWithoutAHomeAndItsTakerChooseTheSameOne(t *testing.T) {
 	}
 }
 
+func TestRequestKeepsItsNumberIfItsTakerGetsNoAnswerEither(t *testing.T) {
+	withHome(t, true, func(f *farCluster) {
+		first, second := f.taker(f.t.TempDir()), f.taker(f.t.TempDir())
+		f.home.set(always(holdReply))
+		f.publish("b")
+		time.Sleep(time.Second)
+		handOver(f.t, f.fixture, first)
+		f.home.set(always(replyOK))
+		handOver(f.t, first, second)
+		f.after(time.Second, "[a b] []")
+		wantEqual(f.t, f.home.repeats, 2)
+	})
+}
+
+func TestUnansweredRequestStaysIfItIsDurableOrForAnIceStorm(t *testing.T) {
+	for _, durable := range []bool{false, true} {
+		memnet.Test(t, func(t *testing.T) {
+			s := asTopic(newServer(t))
+			s.set(once("forward", holdReply))
+			st := newDurable(t, Config{Clusters: &clusters{nodes: []proto.Endpoint{s.endpoint()}}})
+			if durable {
+				st.group.linkTo(otherCluster)
+			} else {
+				st.group.must(fsm.DropPolicy{Pattern: "a"})
+				st.group.linkTo(remoteTopic(s.server))
+			}
+			st.publish("a")
+			time.Sleep(time.Second)
+			st.Pause()
+			parcels, err := st.Peek(t.Context(), 10, 1<<20)
+			if _, inFlight := st.Backlog(); len(parcels) > 0 || err != nil || inFlight != 1 {
+				t.Errorf("durable %v: Peek = %v, %v, with %d in flight", durable, parcels, err, inFlight)
+			}
+		})
+	}
+}
+
+func TestOwnEventsDoNotWaitForTheHomeOfEventsThatWerePassedOn(t *testing.T) {
+	withHome(t, true, func(f *farCluster) {
+		taker := f.taker(f.t.TempDir())
+		f.Pause()
+		f.publish("b")
+		f.home.stop()
+		handOver(f.t, f.fixture, taker)
+		handOver(f.t, taker, f.fixture)
+		taker.publish("x")
+		f.after(time.Minute, "[a] [x]")
+	})
+}
+
 func FuzzHandoverNote(f *testing.F) {
 	f.Add(proto.AppendEvent(linkPath{node: "n", home: address{endpointPeer, "h", 1, "c"}, origin: "o", seq: 7}.note(), new(event("e").Parts())))
 	f.Fuzz(func(t *testing.T, note []byte) {

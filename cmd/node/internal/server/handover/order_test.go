@@ -48,9 +48,13 @@ func (n *node) returnEmpty(t *testing.T) {
 	n.service.FindTakers(t.Context())
 }
 
-func TestGiverThatReturnsEmptyDoesNotWaitForTheTakersOwnEvents(t *testing.T) {
+func TestGiverThatReturnsEmptyWaitsOnlyForItsOwnEvents(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.give(t.Context())
+		w.deliver(t, time.Second)
+		if w.g.returnEmpty(t); !w.g.held {
+			t.Error("it does not wait")
+		}
 		w.deliver(t, time.Second)
 		w.a.accept(2000, 500)
 		w.deliver(t, 50*time.Second)
