@@ -134,7 +134,11 @@ func (s *Service) review() {
 // wait for a taker.
 func (s *Service) Warnings() (warnings []string) {
 	warnings = s.order.warnings()
-	if h := s.own(); h.State != api.HandoverIdle {
+	s.mu.Lock()
+	idle := s.progress.State == api.HandoverIdle
+	s.mu.Unlock()
+	if !idle { // own visits all receivers
+		h := s.own()
 		return append(h.Warnings(), warnings...)
 	}
 	s.mu.Lock()
