@@ -1,8 +1,8 @@
 package http_test
 
 import (
-	"encoding/base64"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -224,7 +224,7 @@ func (everyTopicCounted) List(context.Context, floehttp.ClientQuery) (api.Client
 }
 
 func (everyTopicCounted) CountSubscribers(context.Context, []string) api.SubscriberCounts {
-	return api.SubscriberCounts{Topics: []api.SubscriberCount{{Name: "a.x"}, {Name: "secret"}}}
+	return api.SubscriberCounts{Topics: []api.SubscriberCount{{Name: "a.x", Protocols: map[string]int{"nats": 1}}, {Name: "secret"}}}
 }
 
 // pipelined proposes several ops at once, as a real cluster does. Like that, it checks no grant.
@@ -324,9 +324,11 @@ func TestQueriesForClientsCarryTheGrant(t *testing.T) {
 	w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.Clients = clients })
 	for request, want := range map[string]string{
 		"GET /v1/clients?match=a.*&protocol=ice&node=n1": "a.*[ice]n1", "GET /v1/trace/topic?topic=a.subject": "a.subject[nats http]",
+
+		`POST /v1/apply {"script":"create a.y","prune":true,"check":true}`: "a.x[nats http]",
 	} {
 		body := w.withToken(t, "team", request)
-		if q := clients.last; fmt.Sprint(q.Match, q.Protocols, q.Node) != want || q.Permissions.Allows(access.See, "secret") {
+		if q := clients.last; fmt.Sprint(q.Match, q.Protocols, q.Node) != want || q.Limit == 0 || q.Permissions.Allows(access.See, "secret") {
 			t.Errorf("%s asked for %+v: %s", request, q, body)
 		}
 	}
