@@ -1,0 +1,108 @@
+package nbi_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
+	"floe/scripts/floetest/memnet"
+	"floe/transport/nbi"
+)
+
+// follow replaces floe by one that only polls e2mgr, with c's other settings.
+func (p *platform) follow(c nbi.SourcesConfig) {
+	p.stopFloe()
+	c.Group, c.Client, c.URLs = p.g, &http.Client{Transport: p}, nbi.URLs{E2Ts: "http://e2mgr"}
+	p.sources = nbi.NewSources(c)
+	ctx, cancel := context.WithCancel(p.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = p.sources.Run(ctx) })
+	p.stop = func() { cancel(); running.Wait() }
+}
+
+func TestWithheldItemsLastADayAndEachTransitionIsLoggedOnce(t *testing.T) {
+	inRunningRIC(t, func(p *platform) {
+		var log bytes.Buffer
+		var down atomic.Bool
+		p.follow(nbi.SourcesConfig{
+			Every: time.Hour, Confirm: time.Hour, Retry: time.Hour, Log: hclog.New(&hclog.LoggerOptions{Output: &log}),
+			Reachable: func(context.Context, string) bool { return !down.Load() },
+		})
+		p.restartDatabase()
+		p.after(4*time.Hour, everything)
+		down.Store(true)
+		p.after(22*time.Hour, "1>a xApp>a")
+		down.Store(false)
+		p.after(3*time.Hour, everything)
+		down.Store(true)
+		p.after(27*time.Hour, "1>a xApp>a")
+		p.wantProblems()
+		p.stopFloe()
+		if text := log.String(); strings.Count(text, "\n") != 6 || strings.Count(text, "E2T e:1, RAN g at e:1") != 6 {
+			t.Errorf("want kept, withheld, restored, kept, withheld and dropped:\n%s", text)
+		}
+	})
+}
+
+func TestFormerLeaderReportsNothingAboutTheManagers(t *testing.T) {
+	inRunningRIC(t, func(p *platform) {
+		var deposed atomic.Bool
+		p.follow(nbi.SourcesConfig{
+			Leads: func() bool { return !deposed.Load() }, Reachable: func(context.Context, string) bool { return true },
+		})
+		p.restartDatabase()
+		p.after(settleTime, everything)
+		p.setDown("e2mgr", true)
+		p.after(settleTime, everything)
+		if got := strings.Join(p.sources.Problems(), "\n"); !strings.Contains(got, "connection refused") {
+			t.Errorf("problems of the leader: %s", got)
+		}
+		deposed.Store(true)
+		p.after(settleTime, everything)
+		p.wantProblems()
+	})
+}
+
+func TestHundredsOfUnreachableSubscribersAreAllWithheld(t *testing.T) {
+	inRunningRIC(t, func(p *platform) {
+		p.stopFloe()
+		for i := range 300 {
+			p.subscribe(2+i, fmt.Sprint("x", i))
+			p.setDown(fmt.Sprint("x", i), true)
+		}
+		p.restartFloe()
+		if n := len(p.routed()); n != 304 {
+			t.Fatalf("%d items have routes", n)
+		}
+		p.restartDatabase()
+		p.after(settleTime, everything)
+	})
+}
+
+func TestCallsWorkWithoutListsBeforeAllNodesAreUpgraded(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
+		g.must(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version5})
+		p := runningRIC(t, g)
+		p.setDown("appmgr", true)
+		p.restartDatabase()
+		p.register("b")
+		p.subscribe(1, "b")
+		p.after(0, "1>b E2T>e g>e xApp>a xApp>b")
+		for _, proposal := range g.Proposals() {
+			if fsm.MinVersion(proposal.Op) > fsm.Version5 {
+				t.Errorf("proposed %+v", proposal.Op)
+			}
+		}
+	})
+}
