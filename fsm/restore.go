@@ -179,7 +179,7 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	// Whether another route manager is running now does not depend on when the backup was taken.
 	next.Distribution.Standby, next.Distribution.Switched = cluster.Distribution.Standby, cluster.Distribution.Switched
 	next.Distribution.Version = max(next.Distribution.Version, next.Distribution.Switched) // a snapshot omits version 0
-	for _, a := range cluster.Apps { // these apps are running and will not register again
+	for _, a := range cluster.Apps {                                                       // these apps are running and will not register again
 		next.Apps = put(next.Apps, a, func(a App) string { return a.Name })
 	}
 	next.Shift = cluster.Shift
