@@ -132,7 +132,7 @@ func (s *grantService) revokeCertificate(ctx context.Context, r *http.Request, r
 			"the owners, and floe unsubscribe removes one", revoked.Who, api.Plural(n, "Ice subscription"))}
 	}
 	for _, m := range known.view.Members {
-		if silent := !slices.Contains(slices.Collect(maps.Values(nodes)), m.ID); silent && revoked.Who == (certs.Name{Node: m.ID}).Principal() {
+		if silent := !slices.Contains(slices.Collect(maps.Values(nodes)), m.ID); silent && revoked.Who == access.Certificate(m.ID) {
 			out.Warnings = append(out.Warnings, "node "+m.ID+" did not respond; if it uses this certificate, it needs a new one before it can return")
 		}
 	}

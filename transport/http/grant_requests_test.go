@@ -283,7 +283,7 @@ func TestRevokingACertificateCoversUnrecordedSubscriptions(t *testing.T) {
 	if got := w.withToken(t, "root", "GET /v1/access/policy"); strings.Count(got, "has 1 Ice subscription that would outlast") != 2 {
 		t.Errorf("the policy lacks its warnings: %s", got)
 	}
-	for who, want := range map[string]string{"": "no running node", "cert:old": "of cert:old", "cert:admin": "keeps 1", "cert:node-n2": "n2 did not respond"} {
+	for who, want := range map[string]string{"": "no running node", "cert:old": "of cert:old", "cert:admin": "keeps 1", "cert:n2": "n2 did not respond"} {
 		if got := w.withToken(t, "root", fmt.Sprintf(`POST /v1/access/revoked {"id":"%032d","who":%q}`, len(who), who)); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", who, got, want)
 		}
