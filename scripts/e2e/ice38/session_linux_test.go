@@ -144,7 +144,7 @@ func (s *session) do(line string) (result string) {
 		}
 	case "grid": // a registry and a node of IceGrid on s1, whose servers end with it
 		p := s.run("s1", `mkdir registry node; cp "$SOURCE"/testdata/grid.* .
-			exec unshare --pid --kill-child --mount-proc icegridnode --Ice.Config=grid.config`)
+			exec setpriv --pdeathsig KILL unshare --pid --kill-child --mount-proc icegridnode --Ice.Config=grid.config`)
 		s.t.Cleanup(p.Kill)
 		p.WaitLine("IceGrid.Node")
 	case "admin": // a command of icegridadmin

@@ -1,6 +1,6 @@
 <icegrid>
   <application name="Bus">
-    <server-template id="Replica">
+    <server-template id="Service">
       <parameter name="n"/>
       <icebox id="Bus${n}" exe="${exe}" activation="on-demand" user="root" deactivation-timeout="5">
         <property name="Ice.Admin.Endpoints" value="tcp -p 999${n}"/>
@@ -8,12 +8,8 @@
         <service name="IceStorm" entry="IceStormService,${version}:createIceStorm">
           <adapter name="IceStorm.TopicManager" id="${server}.TopicManager" endpoints="tcp" replica-group="Managers"/>
           <adapter name="IceStorm.Publish" id="${server}.Publish" endpoints="tcp" replica-group="Publishers"/>
-          <adapter name="IceStorm.Node" id="${server}.Node" endpoints="tcp"/>
-          <property name="IceStorm.NodeId" value="${n}"/>
           <property name="IceStorm.InstanceName" value="Bus"/>
           <property name="IceStorm.LMDB.Path" value="${service.data}"/>
-          <property name="IceStorm.Election.ElectionTimeout" value="1"/>
-          <property name="IceStorm.Election.ResponseTimeout" value="2"/>
           <target name="view">
             <property name="IceMX.Metrics.V.GroupBy" value="id"/>
           </target>
@@ -25,9 +21,7 @@
     </replica-group>
     <replica-group id="Publishers"/>
     <node name="node">
-      <server-instance template="Replica" n="1"/>
-      <server-instance template="Replica" n="2"/>
-      <server-instance template="Replica" n="3"/>
+      <server-instance template="Service" n="1"/>
     </node>
   </application>
 </icegrid>
