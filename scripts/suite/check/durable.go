@@ -111,7 +111,6 @@ type durableChecker struct {
 type durableStream struct {
 	DurableSubscriber
 	route linkRoute
-	far   bool
 	// wipes holds the periods in which a node on the way lost its disk, and otherWipes those of any other node.
 	wipes, otherWipes []Span
 
@@ -124,8 +123,7 @@ type durableStream struct {
 
 func (c *durableChecker) newStream(sub DurableSubscriber, sent []DurableRecord) *durableStream {
 	node := sent[0].Node
-	s := &durableStream{DurableSubscriber: sub, sent: sent, arrived: make([]int64, len(sent)),
-		far: !slices.Contains(c.Sites[sub.Site], node)}
+	s := &durableStream{DurableSubscriber: sub, sent: sent, arrived: make([]int64, len(sent))}
 	var here, there []string
 	for name, nodes := range c.Sites {
 		if slices.Contains(nodes, node) {
@@ -189,7 +187,7 @@ func (c *durableChecker) checkOrder(s *durableStream, r DurableRecord, again boo
 	switch moved := overlapsAny(s.route.departures, travel); {
 	case !late && !skips:
 	case overlapsAny(s.route.failovers, travel) || overlapsAny(s.wipes, travel),
-		moved && (s.far || !late || overlapsAny(s.route.lapses, travel)): // two nodes had parts of the backlog
+		moved && !late, s.route.mayStayBehind(travel): // two nodes had parts of the backlog
 		if late {
 			c.overtaken++
 		}

@@ -105,7 +105,6 @@ func (c *federationChecker) checkRoute(route linkRoute, sub Subscriber, accepted
 // checkSequence reports duplicates and reordering, and returns the time of each event's first arrival.
 func (c *federationChecker) checkSequence(route linkRoute, sub Subscriber, deliveries []delivery) map[int]int64 {
 	arrived, highest := map[int]int64{}, uint64(0)
-	var leaders []delivery // those that raised highest
 	for _, d := range deliveries {
 		c.crossed++
 		s := c.run.Sent[d.event]
@@ -117,28 +116,17 @@ func (c *federationChecker) checkSequence(route linkRoute, sub Subscriber, deliv
 		case again:
 			c.single.addViolation("%s got %s again at %.1f s", sub.Name, s, time.Duration(d.time).Seconds())
 		case s.Seq > highest || s.Outcome != history.OK: // an unanswered call may be read after the next one
-		case overlapsAny(route.failovers, travel) || route.mayStayBehind(travel, c.overtakenAt(leaders, s)):
+		case overlapsAny(route.failovers, travel) || route.mayStayBehind(travel):
 			c.overtaken++
 		default:
 			c.inOrder.addViolation("%s got %s after event %d, at %.1f s", sub.Name, s, highest,
 				time.Duration(d.time).Seconds())
-		}
-		if s.Seq > highest {
-			leaders = append(leaders, d)
 		}
 		if !again {
 			arrived[d.event], highest = d.time, max(highest, s.Seq)
 		}
 	}
 	return arrived
-}
-
-// overtakenAt returns when the first of the ascending deliveries that is newer than s arrived. There must be one.
-func (c *federationChecker) overtakenAt(leaders []delivery, s Publication) int64 {
-	i, _ := slices.BinarySearchFunc(leaders, s.Seq, func(d delivery, seq uint64) int {
-		return cmp.Compare(c.run.Sent[d.event].Seq, seq)
-	})
-	return leaders[i].time
 }
 
 // checkMissing counts the events that never arrived, and reports those that were exposed to no fault.

@@ -18,8 +18,6 @@ type linkRoute struct {
 	failovers, departures []Span
 	// lapses is the result of orderLapses for the faults of the sender's cluster.
 	lapses []Span
-	// stalls holds the times at which a network fault may have left a request unacknowledged.
-	stalls []int64
 	// blocked holds the periods in which the link need not carry events, and severed those in which it cannot. Both are
 	// merged.
 	blocked, severed []Span
@@ -63,9 +61,6 @@ func newLinkRoute(sender string, halt time.Duration, here, there []string, fault
 		}
 		if f.affects(sender) && f.has(HandsOver|OldData|Replaced) {
 			r.departures = append(r.departures, span)
-		}
-		if f.Between || f.affects(sender) && f.has(KeepsServing) {
-			r.stalls = append(r.stalls, f.Start)
 		}
 		down, held := downAt(f.Held.Start, there, faults)
 		if f.Severs {
@@ -144,16 +139,9 @@ func (r linkRoute) atRest(s Publication, h hazard) bool {
 	})
 }
 
-// mayStayBehind reports whether a departure of the sender may have let newer events overtake one at the given time.
-func (r linkRoute) mayStayBehind(travel Span, overtaken int64) bool {
-	// The taker may use another receiving node, in whose queue the event may still have waited.
-	halts := r.transit > transitTime
-	twoQueues := halts || time.Duration(travel.End-overtaken) < transitTime
-	// An unacknowledged request stays on its node. It has the events from just before and after the link stalled.
-	unacknowledged := slices.ContainsFunc(r.stalls, func(start int64) bool {
-		return time.Duration(travel.Start-start).Abs() < transitTime
-	})
-	return overlapsAny(r.departures, travel) && (twoQueues || unacknowledged || overlapsAny(r.lapses, travel))
+// mayStayBehind reports whether the sender handed an event over, and may then have stopped holding newer ones for it.
+func (r linkRoute) mayStayBehind(travel Span) bool {
+	return overlapsAny(r.departures, travel) && overlapsAny(r.lapses, travel)
 }
 
 // pending extends the period until a later event arrived to that in which an event may have been on its way.

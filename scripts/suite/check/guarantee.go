@@ -181,7 +181,7 @@ var Guarantees = []Guarantee{
 	{LinksOnce, Delivery, "--workload federation",
 		"A link between clusters duplicates no event unless a receiving node fails"},
 	{LinksOrdered, Delivery, "--workload federation",
-		"A link between clusters keeps each publisher's order unless a receiving node fails or the sending node leaves"},
+		"A link between clusters keeps each publisher's order unless a receiving node fails"},
 	{LinksNoLoss, Delivery, "--workload federation",
 		"A link between clusters loses events only to a crash or a lost disk"},
 	{LinksResume, Delivery, "--workload federation",
