@@ -36,7 +36,7 @@ func (growthFlow) run(ctx context.Context, b *bench, _ system) (_ sample, err er
 	done := make(chan error, 1)
 	go func() {
 		for cost := range changes {
-			changer.apply(numberedLines(fmt.Sprint("link hub t.%d ", cost+1), changer.size), false)
+			changer.apply(numberedLines(fmt.Sprintf("link hub t.%%d %d", cost+1), changer.size), false)
 		}
 		done <- changer.err
 	}()
