@@ -45,6 +45,7 @@ func TestDurableEventsAreLostOnlyWithADisk(t *testing.T) {
 		"lost on a full disk":            {near, "2 3 4", faults{on("diskfull", "n1"), on("diskerror", "n1")}, check.DurableNoLoss},
 		"lost in a leave":                {near, "1 3 4", faults{leave}, check.DurableNoLoss},
 		"lost with the disk":             {near, "1 4", faults{on("damage", "n1")}, ""},
+		"lost with outdated data":        {near, "1 4", faults{on("rollback", "n1")}, ""},
 		"lost with another disk":         {near, "1 4", faults{on("damage", "n2")}, check.DurableNoLoss},
 		"lost with the taker's disk":     {near, "1 4", faults{leave, on("damage", "n2")}, ""},
 		"lost with a far disk":           {far, "1 4", faults{on("damage", "w1")}, ""},

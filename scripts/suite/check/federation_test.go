@@ -85,6 +85,8 @@ func TestFederationExcusesOnlyWhatAFaultExplains(t *testing.T) {
 		"down with a paused receiver":  {held(10, 50), faults{heldFault("pause", 10, 50, "w1")}, ""},
 		"down with a paused bystander": {held(10, 50), faults{heldFault("pause", 10, 50, "n2")}, check.LinksResume},
 		"down for one node at a time":  {held(10, 50), faults{heldFault("kill", 2, 3, "w2"), heldFault("kill", 10, 50, "w1")}, check.LinksResume},
+		"back at the limit":            {held(10, 75), faults{cut}, ""},
+		"down with a cut path":         {held(10, 50), faults{{Between: true, Start: at(10), End: at(50)}}, ""},
 		"back in time":                 {held(10, 74), faults{cut}, ""},
 		"back too late":                {held(10, 76), faults{cut}, check.LinksResume},
 		"down for one empty node":      {held(10, 50), faults{heldFault("empty", 10, 50, "w1")}, check.LinksResume},

@@ -24,6 +24,12 @@ func TestLimitOnLostEventsCountsAllWorkloads(t *testing.T) {
 	}
 }
 
+func TestLossesDecideNoOtherExpectation(t *testing.T) {
+	if e := (check.Expectation{Observed: "no response"}); e.JudgeLosses([]check.Loss{{Total: 1}}) != e {
+		t.Error("the expectation changed")
+	}
+}
+
 func TestLimitIsABoundOnlyBelowTheTotal(t *testing.T) {
 	for limit, want := range map[*int]bool{nil: false, new(9): true, new(10): false} {
 		if l := (check.Loss{Limit: limit, Total: 10}); l.Bounded() != want {

@@ -114,16 +114,18 @@ func TestLostDiskExcusesOnlyTheBacklogThatWasQueued(t *testing.T) {
 		faults              faults
 		queued, lost, limit int
 	}{
-		"queued":                       {faults{wipe}, 9000, 9000, 9000},
-		"one dropped before":           {faults{wipe}, 8999, 9000, 8999},
-		"survived":                     {faults{wipe}, 9000, 0, 9000},
-		"in flight at a crash before":  {faults{heldFault("kill", 12, 13, "n1"), wipe}, 8995, 9000, 9000},
-		"more than a crash loses":      {faults{heldFault("kill", 12, 13, "n1"), wipe}, 8994, 9000, 8999},
-		"handed over":                  {faults{leave, takerWiped}, 8995, 9000, 9000},
-		"dropped before the hand-over": {faults{leave, takerWiped}, 8994, 9000, 8999},
-		"handed over, and survived":    {faults{leave, takerWiped}, 9000, 0, 9000},
-		"wiped before a departure":     {faults{wipe, leave}, 9000, 9000, 9000},
-		"dropped before both":          {faults{wipe, leave}, 0, 9000, 5},
+		"queued":                        {faults{wipe}, 9000, 9000, 9000},
+		"one dropped before":            {faults{wipe}, 8999, 9000, 8999},
+		"survived":                      {faults{wipe}, 9000, 0, 9000},
+		"in flight at a crash before":   {faults{heldFault("kill", 12, 13, "n1"), wipe}, 8995, 9000, 9000},
+		"more than a crash loses":       {faults{heldFault("kill", 12, 13, "n1"), wipe}, 8994, 9000, 8999},
+		"survived beyond the reports":   {faults{wipe}, 10, 0, 10},
+		"handed over, and no disk lost": {faults{leave}, 9000, 0, 0},
+		"handed over":                   {faults{leave, takerWiped}, 8995, 9000, 9000},
+		"dropped before the hand-over":  {faults{leave, takerWiped}, 8994, 9000, 8999},
+		"handed over, and survived":     {faults{leave, takerWiped}, 9000, 0, 9000},
+		"wiped before a departure":      {faults{wipe, leave}, 9000, 9000, 9000},
+		"dropped before both":           {faults{wipe, leave}, 0, 9000, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run := crashRun([]check.BacklogRecord{received(1, 1000, 0, 1000)}, nil)
@@ -137,6 +139,13 @@ func TestLostDiskExcusesOnlyTheBacklogThatWasQueued(t *testing.T) {
 			wantLoss(t, verdicts[1].Losses[1], c.lost, c.limit, 10_000)
 		})
 	}
+}
+
+func TestCrashBeforeTheLastArrivalDoesNotRaiseTheLimitOfALostDisk(t *testing.T) {
+	run := crashRun([]check.BacklogRecord{received(1, 1000, 16_000, 17_000)}, nil)
+	run.Faults = []check.Fault{heldFault("kill", 12, 13, "n1"), heldFault("damage", 20.5, 21, "n1")}
+	run.Ops = append(reports("n1", 1, 19, forSubscribers(check.BacklogTopic+"n1", 8999)), opAt("digest", "n1", 20, history.OK))
+	wantLoss(t, check.Backlogs(run)[1].Losses[1], 9000, 8999, 10_000)
 }
 
 // Events 7 to 20 of n1 never cross the link, and those from 17 s on are too recent for a report.
