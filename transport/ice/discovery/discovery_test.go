@@ -164,13 +164,14 @@ func FuzzDatagram(f *testing.F) {
 
 // A null proxy would mean "not registered", and remove the subscriber.
 func TestFailureToAskIsAnErrorAndNoResult(t *testing.T) {
+	const noLocator = "no locator responds"
 	for name, spoil := range map[string]func(*Plugin){
-		"no locator responds":   func(p *Plugin) { p.config.FindsLocator = true },
+		noLocator:               func(*Plugin) {},
 		"the plug-in is closed": (*Plugin).Close,
 		"no query can be sent":  func(p *Plugin) { p.config.Lookup[0].Host = "" },
 		"the port is in use":    func(p *Plugin) { p.config.Reply = p.config.Lookup[0] },
 	} {
-		p := newPlugin(t, Config{Timeout: time.Millisecond})
+		p := newPlugin(t, Config{Timeout: time.Millisecond, FindsLocator: name == noLocator})
 		ownPeer(t, p, func(proto.Identity) {})
 		spoil(p)
 		if _, err := p.Invoke(t.Context(), proto.AppendTail(nil, "findAdapterById", 0, nil, encapsulate(encode("A"))), nil); err == nil {
