@@ -25,7 +25,7 @@ var allowed = map[string]string{
 	"cmd/node":          "cmd/node/internal/...",
 	"cmd/node/internal": state + "cluster cluster/logstore cluster/wake transport/... cmd/node/internal/...",
 
-	"transport/certs":        "fsm topics topics/access",
+	"transport/certs":        "fsm topics topics/access transport/resolve",
 	"transport/delivery":     state + support + "transport/delivery/internal/...",
 	"transport/federation":   state,
 	"transport/http":         state + support + "cluster transport/http/... transport/certs transport/delivery transport/federation transport/routeload",
@@ -36,13 +36,13 @@ var allowed = map[string]string{
 	"transport/ice/icestorm": support + "topics",
 	"transport/ice/internal": support,
 	"transport/ice/proto":    "",
-	"transport/ice/server":   support + "topics/access transport/ice/internal/...",
+	"transport/ice/server":   support + "topics/access transport/certs transport/ice/internal/...",
 	"transport/internal":     "transport/internal/... transport/seldom cluster/wake",
 	"transport/native":       state + support + "transport/delivery",
 	"transport/nats":         state + support + "transport/certs transport/delivery transport/native",
 	"transport/nbi":          state + support + "transport/nbi/internal/...",
 	"transport/rmr":          state + support,
-	"transport/rmr/probe":    state + "cluster/wake",
+	"transport/rmr/probe":    state + "cluster/wake transport/resolve",
 	"transport/rmr/proto":    "",
 	"transport/routeload":    state,
 	"transport/socket":       "transport/internal/...",
@@ -58,7 +58,7 @@ var allowed = map[string]string{
 	"cluster/internal/raftnet/rafttest": "fsm cluster/internal/raftnet scripts/floetest/memnet", // only tests import it
 
 	"fsm":            "topics/... routing/...",
-	"topics/access":  "topics/subject",
+	"topics/access":  "topics topics/subject",
 	"routing/derive": "routing",
 }
 
@@ -70,7 +70,7 @@ var pure = map[string]string{
 	"topics":              computation + "github.com/google/btree",
 	"routing":             computation + "net/netip",
 	"routing/derive":      computation,
-	"topics/access":       computation + "net/netip regexp",
+	"topics/access":       computation + "net/netip regexp github.com/google/btree",
 	"transport/ice/proto": computation,
 	"transport/rmr/proto": computation,
 	"transport/seldom":    computation + "time",
