@@ -71,7 +71,7 @@ func TestReadErrorsOnlyDelayABacklog(t *testing.T) {
 
 func TestNewerEventsGetPastAHungSpool(t *testing.T) {
 	n, sub := spooledForOne(t, 100)
-	injectFault(t, n, "fsync", "delay_enter=600s")
+	injectFault(t, n, "fsync,fdatasync", "delay_enter=600s")
 	sub.Signal(syscall.SIGCONT)
 	publishKiB(t, n, 100, 1100)
 	if got := sub.WaitEvents(1000); got[0].Seq != 100 || got[999].Seq != 1099 {
