@@ -154,7 +154,7 @@ func (t trial) always(ctx context.Context) (met bool, observed string) {
 	began := t.start
 	for samples := 1; ; samples++ {
 		t.start = t.log.Now()
-		sample, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxGap) // the last one gets its time too
+		sample, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.maxGap) // the last one gets its time too
 		held, observed := t.observe(sample, t.needed())
 		cancel()
 		if !held {
@@ -203,7 +203,7 @@ func (t trial) await(ctx context.Context, n workload.Node) error {
 		}
 		return nil
 	}
-	c := n.Client(client.Config{Timeout: maxGap, Stale: true})
+	c := n.Client(client.Config{Timeout: t.maxGap, Stale: true})
 	defer c.Close()
 	once := t.Throughout && t.Condition != scenario.Events && t.Condition != scenario.Links
 	reason := errors.New("no response")
@@ -226,7 +226,7 @@ func (t trial) test(ctx context.Context, c *client.Client, n workload.Node) erro
 		if err := ready(ctx, n); err != nil {
 			return err
 		}
-		return confirmQuorum(ctx, n)
+		return t.confirmQuorum(ctx, n)
 	case scenario.Links:
 		return t.federation.CarriedSince(t.start, n)
 	case scenario.Events:
@@ -255,7 +255,7 @@ func (t trial) test(ctx context.Context, c *client.Client, n workload.Node) erro
 	case t.Condition == scenario.NewLeader && s.Leader == t.formerLeader:
 		return fmt.Errorf("its leader is still %s", s.Leader)
 	}
-	if err := confirmQuorum(ctx, n); err != nil {
+	if err := t.confirmQuorum(ctx, n); err != nil {
 		return err
 	}
 	if !t.isFar(n) {
@@ -265,8 +265,8 @@ func (t trial) test(ctx context.Context, c *client.Client, n workload.Node) erro
 }
 
 // confirmQuorum makes a linearizable read. A node stays ready and names its leader for a while after that has died.
-func confirmQuorum(ctx context.Context, n workload.Node) error {
-	c := n.Client(client.Config{Timeout: time.Second})
+func (t trial) confirmQuorum(ctx context.Context, n workload.Node) error {
+	c := n.Client(client.Config{Timeout: t.maxGap * 2 / 3})
 	defer c.Close()
 	if _, err := c.Topic(ctx, n.Prefix+"none"); !isKind(err, api.NoSuchTopic) && err != nil {
 		return fmt.Errorf("it reaches no leader with a quorum: %w", err)

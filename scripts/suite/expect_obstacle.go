@@ -84,7 +84,7 @@ func outageIn(period check.Span, faults []check.Fault) outage {
 		if f.End < period.Start || f.Start > period.End {
 			continue
 		}
-		held := f.Held.Start <= period.Start && period.End <= f.Held.End
+		held := f.Symptom != check.Absent && f.Held.Start <= period.Start && period.End <= f.Held.End
 		kind, exit := schedule.Kind(f.Kind), schedule.Exit(f.Verb)
 		stops := f.Effect&(check.Down|check.Paused) != 0 || kind == schedule.Churn && exit.EndsProcess()
 		leaves := kind == schedule.Churn && exit != schedule.Wipe

@@ -22,7 +22,7 @@ import (
 )
 
 // playOn plays a scenario on a real cluster, with a hook that runs a shell command for each fault.
-func playOn(t *testing.T, node *floetest.Node, hook, text string) runInfo {
+func playOn(t *testing.T, node *floetest.Node, gap time.Duration, hook, text string) runInfo {
 	t.Helper()
 	o, err := parseOptions([]string{"--addr", node.HTTP(), "--scenario", writeScenario(t, "workload events\n"+text),
 		"--report", t.TempDir(), "--hook", `f() { case $1 in list) echo kill pause power partition oneway leave wipe ` +
@@ -39,6 +39,7 @@ func playOn(t *testing.T, node *floetest.Node, hook, text string) runInfo {
 	if err != nil {
 		t.Fatal(err)
 	}
+	r.maxGap = gap
 	r.watch.pollOnce(t.Context())
 	ctx, stop := context.WithCancel(t.Context())
 	var working sync.WaitGroup
@@ -85,7 +86,7 @@ func TestHookThatDoesNothingShowsNoSymptomAndAHealthyCluster(t *testing.T) {
 		"no changes for 30s": false, "no events for 30s": false, "no leader for 30s": false, "not ready for 30s": false,
 		"2 voters within 1s": false, "2 voters for 30s": false, "new leader within 1s": false, "new leader for 30s": false,
 	}
-	info := playOn(t, c.Nodes[0], ":", "0s kill n1 for 1s\n0s partition n2 for 1s\n0s clock n3 +1h for 1s\n"+
+	info := playOn(t, c.Nodes[0], floetest.Patience, ":", "0s kill n1 for 1s\n0s partition n2 for 1s\n0s clock n3 +1h for 1s\n"+
 		"0s expect no changes for 1ms\n"+expectLines("0s", want)+"1s leave n1 for 1s\n1s diskfull n2 for 1s\n1s diskslow n3 1s for 1s")
 	wantMet(t, info, want)
 	if e := info.Expectations[0]; !e.Vacuous {
@@ -112,7 +113,7 @@ func TestExpectationsFailOnceTheQuorumIsGone(t *testing.T) {
 		"events at n2 within 1s": false, "events at all within 1s": false, "events within 30s": true,
 		"no changes for 1s": true, "no leader for 1s": true, "not ready for 1s": true, "no events at victims for 1s": true}
 	hook := fmt.Sprintf(`[ $1 != kill ] || kill -9 %d %d`, c.Nodes[1].PID(), c.Nodes[2].PID())
-	info := playOn(t, c.Nodes[0], hook, expectLines("0s", before)+"0.5s kill n2 n3 for 1s\n"+expectLines("0.6s", after))
+	info := playOn(t, c.Nodes[0], maxGap, hook, expectLines("0s", before)+"0.5s kill n2 n3 for 1s\n"+expectLines("0.6s", after))
 	wantMet(t, info, before)
 	wantMet(t, info, after)
 	for _, e := range info.Expectations {
@@ -133,7 +134,7 @@ func TestLinksAreNotMetWithoutDeliveries(t *testing.T) {
 	}
 	defer log.Close()
 	nodes := []workload.Node{{Name: "n1"}}
-	r := &run{log: log, federation: &workload.Federation{Sites: [2]workload.Site{{Name: lab.HomeSite, Nodes: nodes}}}}
+	r := &run{log: log, maxGap: maxGap, federation: &workload.Federation{Sites: [2]workload.Site{{Name: lab.HomeSite, Nodes: nodes}}}}
 	for _, throughout := range []bool{false, true} {
 		ctx, cancel := context.WithTimeout(t.Context(), samplePace)
 		defer cancel()

@@ -28,6 +28,8 @@ type run struct {
 	nodes []workload.Node
 	// far holds the nodes of the second cluster, if there is one.
 	far []workload.Node
+	// maxGap limits each sample of an expectation. Only tests change it.
+	maxGap time.Duration
 	// zero is the time from which progress messages count.
 	zero time.Time
 	log  *history.Log
@@ -63,7 +65,7 @@ type run struct {
 }
 
 func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
-	r := &run{options: o, lab: l, nodes: nodes, runInfo: newRunInfo(o, l), zero: time.Unix(0, o.Started)}
+	r := &run{options: o, lab: l, nodes: nodes, runInfo: newRunInfo(o, l), zero: time.Unix(0, o.Started), maxGap: maxGap}
 	r.runInfo.Schedule, r.runInfo.Impossible = o.plan().Steps, o.impossible()
 	if o.scenario != nil {
 		r.runInfo.ScenarioName = filepath.Base(o.scenarioPath)
