@@ -6,6 +6,7 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/topics/access"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )
@@ -31,8 +32,12 @@ func (f *Face) impaired() error {
 // instead of forwarding the change, because this node's replica would lack the change when it routes the client's
 // next events.
 func (f *Face) change(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
-	v := f.group.View()
-	if err := f.denied(r, v.Permits(permissions(r), op)); err != nil {
+	return f.changeUnder(ctx, r, permissions(r), op)
+}
+
+// changeUnder is change for a caller that has read the client's permissions already.
+func (f *Face) changeUnder(ctx context.Context, r *server.Request, p *access.Permissions, op fsm.Op) (fsm.Result, error) {
+	if err := f.denied(r, f.group.View().Permits(p, op)); err != nil {
 		return fsm.Result{}, err
 	}
 	reason := f.impaired()

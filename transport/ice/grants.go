@@ -9,6 +9,7 @@ import (
 	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/ice/server"
+	"floe/transport/internal/auth"
 )
 
 // grantRules has the permission that each operation of a topic, or of its link object, needs on that topic. An
@@ -38,16 +39,15 @@ var sharedOperations = map[string]bool{
 // permissions returns the permissions of r's client, or nil if nothing limits it.
 func permissions(r *server.Request) *access.Permissions { return r.Access().Current().Permissions }
 
-// ownedBy returns s with r's client as its owner, as far as the cluster version records that.
-func ownedBy(v *fsm.View, r *server.Request, s topics.Subscription) (topics.Subscription, error) {
-	d := r.Access().Current()
+// ownedBy returns s with d's client as its owner, as far as the cluster version records that.
+func ownedBy(v *fsm.View, d *auth.Decision, s topics.Subscription) topics.Subscription {
 	if v.Version >= fsm.Version5 {
 		s.Owner = d.Client.String()
 	}
 	if v.Version >= fsm.Version6 && d.Certificate != nil {
 		s.Credentials, s.ByAdmin = []topics.Credential{d.Certificate.Credential}, d.Client.Admin
 	}
-	return s, d.Err
+	return s
 }
 
 // renew moves an existing subscription to the certificate with which its owner subscribes again.

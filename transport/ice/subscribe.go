@@ -31,11 +31,9 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 		}
 	}
 	sub := topics.Subscription{Identity: id, Proxy: marshal(&subscriber), QoS: settings(qos)}
-	if sub, err = ownedBy(t.view, c.Request, sub); err != nil {
-		return err
-	}
-	op := fsm.Subscribe{Topic: t.Name, Subscription: sub}
-	_, err = t.face.change(ctx, c.Request, op)
+	client := c.Request.Access().Current() // read once, so that the recorded credentials are those that are checked
+	op := fsm.Subscribe{Topic: t.Name, Subscription: ownedBy(t.view, client, sub)}
+	_, err = t.face.changeUnder(ctx, c.Request, client.Permissions, op)
 	if errors.Is(err, topics.ErrSubscribed) {
 		err = cmp.Or(t.face.renew(ctx, c.Request, op), err)
 	}
