@@ -8,6 +8,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
+	"floe/transport/delivery/internal/spool/crashfs"
 )
 
 func TestOnlyAnEventThatReachesADurableReceiverWaitsForASyncAndGetsAnID(t *testing.T) {
@@ -126,4 +127,58 @@ func TestDurableSubscriberIsRetriedWhileItIsKept(t *testing.T) {
 		run.receivers()[0].Fail(Failure{Class: Unreachable, Err: errors.New("down")})
 		run.expect("a/s", 0, 3)
 	})
+}
+
+func TestQueueLimitsApplyAgainOnceDurabilityHasEnded(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.SetQueue(Limits{Events: 2})
+		run.acknowledged("a", 0, 5)
+		run.expect("a/s", 0, 5)
+		run.g.Commit(fsm.DropPolicy{Pattern: "a"})
+		run.acknowledged("a", 5, 10)
+		if queued := run.Stats().Total.Queued; queued > 2 {
+			t.Errorf("%d events are queued", queued)
+		}
+	})
+}
+
+func TestReceiverThatInheritsADurableBacklogStaysDurableUntilItHasArrived(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.Commit(fsm.DropPolicy{Pattern: "a"})
+		run.acknowledged("a", 0, 1)
+		run.expect("a/s", 0, 1)
+		run.Hub.mu.Lock()
+		run.subscriber().inheritDurable(time.Hour)
+		run.adoptions++
+		run.Hub.mu.Unlock()
+		if time.Sleep(3 * time.Second); !run.Topic("a").current().durable {
+			t.Error("publishers do not wait for a sync")
+		}
+		run.endAdoption()
+		if time.Sleep(3 * time.Second); run.Topic("a").current().durable {
+			t.Error("the topic is still durable")
+		}
+	})
+}
+
+func TestOnlyRMRMessagesNeverWaitForTheDisk(t *testing.T) {
+	for came, waits := range map[Came]bool{Published: true, AsMessage: false} {
+		withDurableTopic(t, func(t *testing.T, run *durableRun) {
+			run.acknowledged("a", 0, 1)
+			run.disk.On(crashfs.Sync, func(string) error { time.Sleep(time.Millisecond); return nil })
+			began := time.Now()
+			for n := range 30 { // more than the spool holds
+				if ev := numberedEvent(n, 50_000); came == AsMessage {
+					run.DeliverMessage("a", ev)
+				} else {
+					run.Topic("a").Publish(ev, new(Burst))
+				}
+			}
+			if took := time.Since(began); took > 0 != waits {
+				t.Errorf("path %v took %v", came, took)
+			}
+			run.disk.On(crashfs.Sync, nil)
+			time.Sleep(time.Second)
+		})
+	}
 }

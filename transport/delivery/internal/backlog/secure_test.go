@@ -145,3 +145,37 @@ func TestExpiryKeepsYoungerEventsWhereverTheyWait(t *testing.T) {
 		})
 	}
 }
+
+func TestAdmissionBoundsTheBytesThatWaitForAFailingDisk(t *testing.T) {
+	withDurable(t, Config{Memory: 256 << 10}, func(t *testing.T, g *rig, _ *testReader) {
+		g.mustStore(0, 1, 8)
+		g.disk.On(crashfs.Write, func(string) error { time.Sleep(time.Second); return syscall.EIO })
+		g.publish(1, 11, 4000)
+		if err := g.Admit(8, false); err != nil {
+			t.Errorf("a sender that cannot wait was refused below the limit: %v", err)
+		}
+		g.publish(11, 21, 4000)
+		if err := g.Admit(8, false); !errors.Is(err, errTooFast) {
+			t.Errorf("above the limit, it got %v", err)
+		}
+		if err := g.Admit(8, true); !errors.Is(err, syscall.EIO) {
+			t.Errorf("a publisher that waited for the failed write got %v", err)
+		}
+		g.disk.On(crashfs.Write, nil)
+		time.Sleep(10 * time.Second)
+	})
+}
+
+// The event for one reader starts at the position in its own file at which the shared event ends in the topic's.
+func TestLoansFromTwoFilesAreNotMerged(t *testing.T) {
+	withDurable(t, Config{}, func(t *testing.T, g *rig, r *testReader) {
+		for n, add := range []func(Entry){r.Append, g.toAll, r.Append} {
+			if err := g.store(n, n+1, 8, add); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Millisecond)
+		}
+		r.Return(r.Take(nil, 3, 1<<20))
+		r.expect(sequence(0, 3))
+	})
+}
