@@ -139,6 +139,11 @@ func TestQueueLimitsApplyAgainOnceDurabilityHasEnded(t *testing.T) {
 		if queued := run.Stats().Total.Queued; queued > 2 {
 			t.Errorf("%d events are queued", queued)
 		}
+		run.SetQueue(Limits{Events: 1})
+		run.acknowledged("a", 10, 15)
+		if queued := run.Stats().Total.Queued; queued > 1 {
+			t.Errorf("%d events are queued under a new limit", queued)
+		}
 	})
 }
 
@@ -181,4 +186,18 @@ func TestOnlyRMRMessagesNeverWaitForTheDisk(t *testing.T) {
 			time.Sleep(time.Second)
 		})
 	}
+}
+
+func TestDurableTopicWithoutReceiversStillGivesItsEventsAnID(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.Commit(fsm.Unsubscribe{Topic: "a", Identity: topics.Identity{Name: "s"}})
+		run.g.create("b")
+		run.g.subscribe("b", "s")
+		run.g.link("a", "b", 0)
+		run.acknowledged("a", 0, 1)
+		r, _ := run.opener.receivers.Load("b/s")
+		if id, _ := r.(*Receiver).Take(nil, 1, 1<<20)[0].Parts().Context.Lookup(keyID); len(id) == 0 {
+			t.Error("the event has no id")
+		}
+	})
 }

@@ -179,3 +179,14 @@ func TestLoansFromTwoFilesAreNotMerged(t *testing.T) {
 		r.expect(sequence(0, 3))
 	})
 }
+
+func TestPublisherThatWaitedForTheDiskIsStillRefusedByAFullSpool(t *testing.T) {
+	withDurable(t, Config{SpoolBytes: 256 << 10}, func(t *testing.T, g *rig, _ *testReader) {
+		g.mustStore(0, 1, 8)
+		g.disk.On(crashfs.Write, func(string) error { time.Sleep(time.Millisecond); return nil })
+		g.publish(1, 21, 10_000)
+		if err := g.Admit(100_000, true); !errors.Is(err, ErrFull) {
+			t.Errorf("err = %v", err)
+		}
+	})
+}
