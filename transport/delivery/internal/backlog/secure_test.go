@@ -190,3 +190,17 @@ func TestPublisherThatWaitedForTheDiskIsStillRefusedByAFullSpool(t *testing.T) {
 		}
 	})
 }
+
+func TestLogWritesNothingAfterItsLastDurableCursorHasClosed(t *testing.T) {
+	withDurable(t, Config{Sync: -1}, func(t *testing.T, g *rig, r *testReader) {
+		ordinary := g.follow(g.log)
+		r.Close()
+		time.Sleep(time.Second)
+		written := g.disk.Written()
+		g.publish(0, 3, 8)
+		if time.Sleep(time.Second); g.disk.Written() != written {
+			t.Errorf("%d bytes were written", g.disk.Written()-written)
+		}
+		ordinary.expect(sequence(0, 3))
+	})
+}

@@ -161,3 +161,21 @@ func TestLoadOfADurableBacklogKeepsRecordedGapsAndFailsOnAReadError(t *testing.T
 		t.Errorf("Load = %v, although acknowledged events may be missing", err)
 	}
 }
+
+// Linux reports a failed write only once, and here the writer gets that report while the sync runs.
+func TestSyncFailsIfTheWriterWasToldOfAFailureMeanwhile(t *testing.T) {
+	disk := crashfs.New()
+	s := spool.New(disk)
+	must(t, appendRecord(s.NewLog(true), 3<<20))
+	disk.On(crashfs.Writeback, func(string) error { return syscall.EIO })
+	disk.On(crashfs.Sync, func(string) error {
+		disk.On(crashfs.Sync, nil)
+		must(t, errors.Join(appendRecord(s.NewLog(true), 3<<20), appendRecord(s.NewLog(true), 3<<20)))
+		return nil
+	})
+	if err := s.Sync(); !errors.Is(err, syscall.EIO) {
+		t.Errorf("Sync = %v", err)
+	}
+	must(t, s.Sync())
+	wantStored(t, disk.Crash(nil), 3, 3*spool.Size(3<<20))
+}
