@@ -162,7 +162,7 @@ func TestReservationOutrunsTheDropsOfAFullQueue(t *testing.T) {
 }
 
 func TestOnlyACursorThatIsFarBehindMovesToDiskAtOnce(t *testing.T) {
-	for _, perRound := range []int{0, 8} {
+	for _, perRound := range []int{0, 1, 2, 8} {
 		virtual.Test(t, func(t *testing.T) {
 			g := open(t, crashfs.New(), 2, Config{})
 			for round := range 40 {
@@ -173,7 +173,7 @@ func TestOnlyACursorThatIsFarBehindMovesToDiskAtOnce(t *testing.T) {
 					t.Fatalf("a reader that keeps up had to wait for the disk in round %d", round)
 				}
 			}
-			if inMemory := g.Memory() > 2*writeBehind; inMemory != (perRound > 0) || inMemory && g.disk.Written() > 0 {
+			if inMemory := g.Memory() > 2*writeBehind; perRound != 1 && inMemory != (perRound > 0) || g.disk.Written() > 0 != (perRound < 2) {
 				t.Errorf("with a reader that takes %d of 16 events, memory = %d", perRound, g.Memory())
 			}
 		})

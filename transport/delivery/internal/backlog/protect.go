@@ -16,6 +16,9 @@ const (
 	// farBehind is the size of a backlog that is written without waiting, unless its reader gets a good part of the
 	// events. It would be overdue soon anyway, and its memory can take the next events.
 	farBehind = 16 << 20
+	// farSlower is how many events must be waiting for each one that such a reader took in the last second. A faster reader
+	// may finish a burst without the disk.
+	farSlower = 15
 	// writeBehind is how much a log grows between two such checks, and so between two such writes.
 	writeBehind = 2 << 20
 )
@@ -163,7 +166,7 @@ func (t *tape) inspect(now int64, f *flush) {
 	defer t.log.mu.Unlock()
 	found := t.onDisk > 0
 	for c, s := range t.spans {
-		if size := t.end.Sub(s.at); s.inMemory() && size.Offset >= farBehind && size.Events > 2*c.taken.sum(now) {
+		if size := t.end.Sub(s.at); s.inMemory() && size.Offset >= farBehind && size.Events > farSlower*c.taken.sum(now) {
 			c.behind, found = true, true
 		}
 	}
