@@ -61,6 +61,7 @@ func (s *Service) Watch(ctx context.Context, w Watch) {
 		w.OnRound(hellos)
 		leader, _, lost := w.Leaders.Get()
 		if leader != "" {
+			s.votersDownSince.Store(nil) // a node that has just joined may not know yet that its leader is a voter
 			backoff.Reset()
 			w.OnLeader()
 			interval := IdleInterval
