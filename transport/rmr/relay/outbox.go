@@ -255,12 +255,13 @@ func (o *outbox) close(reason Reason) (final Counts) {
 	if o.closed {
 		return Counts{}
 	}
+	queued := int(o.bytes)
 	o.drop(reason)
 	o.counts.Dropped[reason] += o.counts.Queued
 	o.release(int(o.counts.Queued), int(o.bytes))
 	o.closed = true
 	if o.link != nil {
-		if n := o.link.unsent(); n > 0 && reason == Stopped {
+		if n := queued + o.link.unsent(); n > 0 && reason == Stopped {
 			o.relay.cfg.Log.Warn("RMR application is too slow, the rest of its socket may be lost", "to", o.to, "bytes", n)
 		}
 		o.link.close()
