@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"floe/scripts/floetest"
 )
 
 // shellAt starts floe admin on a terminal and waits for its prompt. It also returns the terminal's initial mode.
@@ -22,6 +25,24 @@ func shellAt(t *testing.T, address, cache, term string) (*ptyProcess, *unix.Term
 	}
 	s.expect(`^floe> `)
 	return s, before
+}
+
+// sendAtPrompt waits until the line editor takes Ctrl-C as a key, which it does only just after printing the prompt.
+func (s *ptyProcess) sendAtPrompt(keys string) {
+	s.t.Helper()
+	raw, err := s.keys.SyscallConn() // Fd would make the file blocking
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	floetest.Eventually(s.t, floetest.Patience, func() (err error) {
+		var mode *unix.Termios
+		closed := raw.Control(func(fd uintptr) { mode, err = unix.IoctlGetTermios(int(fd), unix.TCGETS) })
+		if err = errors.Join(err, closed); err == nil && mode.Lflag&unix.ISIG != 0 {
+			return errors.New("the terminal still sends signals")
+		}
+		return err
+	})
+	s.send(keys)
 }
 
 // The shell prompts for commands and continuation lines. Ctrl-C discards a partial command, and Ctrl-D exits. The
@@ -44,7 +65,7 @@ func TestShellPromptsAndSavesHistory(t *testing.T) {
 		{"links\r", `links\r\nNews to Weather with cost 7\r\nfloe> $`},
 		{"\x04", `^\r\n$`},
 	} {
-		s.send(line.keys)
+		s.sendAtPrompt(line.keys)
 		s.expect(line.seen)
 	}
 	s.expectExit(before)
@@ -87,12 +108,12 @@ func TestShellCompletesAtTab(t *testing.T) {
 	} {
 		s.send(c.keys)
 		s.expect(regexp.QuoteMeta(fmt.Sprintf("\x1b[1Gfloe> %s\x1b[0K", c.line)))
-		s.send("\x03")
+		s.sendAtPrompt("\x03")
 		s.expect(`\^C\r\nfloe> $`)
 	}
 	s.send("subscribers N\t\t")
 	s.expect(`\nNet +News +\r\n`)
-	s.send("\x03")
+	s.sendAtPrompt("\x03")
 	s.expect(`\^C\r\nfloe> $`)
 	s.send("link News \\\r")
 	s.expect(`\n\.\.\.> $`)
