@@ -37,6 +37,26 @@ func (g group) size() (bytes int) {
 	return bytes
 }
 
+// try returns an error if one of the commands panics on v. Several are tried as a batch, in which each meets the state
+// that those before it leave, and the graph is copied only once. A refusal ends a batch, so each is then tried alone.
+func (g group) try(v *fsm.View) error {
+	ops := make([]fsm.Op, len(g))
+	for i, e := range g {
+		ops[i] = e.op
+	}
+	if len(ops) > 1 {
+		if result, err := v.Try(fsm.Batch{Ops: ops}); result.Refused == nil {
+			return err
+		}
+	}
+	for _, op := range ops {
+		if _, err := v.Try(op); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // encode returns the body of a cluster.propose call. A single command is sent as it is, which all releases can read.
 func (g group) encode() []byte {
 	if len(g) == 1 {

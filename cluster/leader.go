@@ -182,11 +182,11 @@ func (n *Node) applyAsLeader(ctx context.Context, g group) ([]fsm.Result, error)
 	if err := checkQuorumHasSpace(r); err != nil {
 		return nil, err
 	}
+	if err := g.try(n.View()); err != nil {
+		return nil, rpc.Refuse(rpc.CodeInvalid, "refused: it would halt every node: %v", err)
+	}
 	commands := make([][]byte, len(g))
 	for i, e := range g {
-		if _, err := n.View().Try(e.op); err != nil {
-			return nil, rpc.Refuse(rpc.CodeInvalid, "refused: it would halt every node: %v", err)
-		}
 		commands[i] = e.data
 	}
 	deadline, ok := ctx.Deadline()

@@ -113,31 +113,30 @@ func (*touched) touch(to *routing.Changes, c routing.Changes) {
 	to.MEIDs = slices.Concat(to.MEIDs, c.MEIDs)
 }
 
-// withHistory returns v with the command added to its history. before is the view to which the command was applied.
-func (v View) withHistory(before *View, c Command, index uint64, t touched) View {
-	if v.Version < Version3 {
-		return v
+// addToHistory records the command that has changed the draft. before is the view to which it was applied.
+func (d *draft) addToHistory(before *View, c Command, index uint64) {
+	if d.Version < Version3 {
+		return
 	}
 	if before.Version < Version3 || c.Op.Kind() == KindCommitRestore {
-		v.History = History{floor: index - 1} // earlier changes are unknown
+		d.History = History{floor: index - 1} // earlier changes are unknown
 	}
 	op := withoutToken(c.Op)
 	if spec := op.Kind().spec(); spec.origin != OriginClient && !spec.history {
-		return v
+		return
 	}
 	change := ChangeOf(op)
 	change.Index, change.Time, change.From = index, c.Time, c.From
 	if change.Kind == KindBatch && before.Version < Version6 {
 		change.Name = "" // as older binaries record it
 	}
-	e := effect{change: change, before: before, after: &v, budget: maxChange}
+	e := effect{change: change, before: before, after: &d.View, budget: maxChange}
 	e.graph(op)
-	e.routes(before.Routes.Loaded, v.Routes.Loaded, t.loaded, false)
-	e.routes(before.Routes.derived(), v.Routes.derived(), t.derived, true)
+	e.routes(before.Routes.Loaded, d.Routes.Loaded, d.touched.loaded, false)
+	e.routes(before.Routes.derived(), d.Routes.derived(), d.touched.derived, true)
 	if !e.isNoOp(op) {
-		v.History = v.History.with(change)
+		d.History = d.History.with(change)
 	}
-	return v
 }
 
 // ChangeOf returns the part of an op's history entry that does not depend on

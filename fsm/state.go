@@ -174,17 +174,18 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 	at := index + d.Shift
 	d.Routes.loads, d.restore = pruneLoads(d.Routes.loads, at), d.restore.unexpired(at)
 	work := &draft{View: d.View, at: at}
-	next, result, err := work.try(c.Op)
+	_, result, err = work.try(c.Op)
 	if err != nil {
 		return Result{}, err
 	}
 	result.Index = index
 	if result.Refused == nil {
-		next.UserChanges = d.UserChanges
+		work.UserChanges = d.UserChanges
 		if changesUserData(c.Op) {
-			next.UserChanges++
+			work.UserChanges++
 		}
-		d.View = next.withHistory(&d.View, c, index, work.touched)
+		work.addToHistory(&d.View, c, index)
+		d.View = work.View
 	}
 	s.requests.remember(c.Request, keep(result, d.Version))
 	return result, nil
