@@ -28,8 +28,8 @@ func nodeCommands() []*command {
 			run:     runStatus},
 		{name: "ready", args: "[ID]", node: firstArg, max: 1, hasJSON: true, singleNode: true,
 			short: "check that a node is ready, for container health checks",
-			long: `Exit 0 if the node has caught up with a leader and has disk space, or 4 with the
-reason. Without ID, check every node that --addr lists; this needs no token.`,
+			long: `Exit 0 if the node has caught up with a leader and can store a change, or 4 with
+the reason. Without ID, check every node that --addr lists; this needs no token.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("traffic", false, "only check that it accepts events and messages, which needs no quorum")
 			},
