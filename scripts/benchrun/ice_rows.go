@@ -153,9 +153,10 @@ func footprintRows() []row {
 // prepareIce installs Ice and builds the C++ client.
 func (b *bench) prepareIce(ctx context.Context) error {
 	err := errors.Join(b.runTool(ctx, "scripts/install-deps", "ice"), b.runTool(ctx, "scripts/peers/build"))
-	b.sides = [2]system{iceStorm("IceStorm"), iceStorm("IceStorm")}
+	installed := findStorm("")
+	b.sides = [2]system{installed.system("IceStorm"), installed.system("IceStorm")}
 	b.eventSides = b.sides
-	b.peer = iceStormVersion()
+	b.peer = "IceStorm " + installed.version
 	if !b.control {
 		b.sides[0], b.eventSides[0] = floe(b.floePath), floe(b.floePath, strings.Fields(b.floeFlags)...)
 	}

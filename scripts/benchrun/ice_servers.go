@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -10,14 +12,36 @@ import (
 	"time"
 )
 
-// iceStorm returns a system of stock IceStorm servers. They have no message size limit, because IceStorm forwards all
+// stormRelease is a release of IceStorm.
+type stormRelease struct {
+	bin     string // the directory of its programs; empty if they are on the PATH
+	version string
+}
+
+// findStorm runs "icebox --version", which prints only the version number, on stderr.
+func findStorm(bin string) stormRelease {
+	r := stormRelease{bin: bin}
+	out, _ := exec.Command(r.icebox(), "--version").CombinedOutput()
+	r.version = firstWord(string(out))
+	return r
+}
+
+func (r stormRelease) icebox() string { return filepath.Join(r.bin, "icebox") }
+
+// system returns a system of stock IceStorm servers. They have no message size limit, because IceStorm forwards all
 // events that wait for a link in one message, and loses them if the receiver refuses it.
-func iceStorm(name string) system {
-	return system{name: name, start: func(ctx context.Context, dir string) (*server, error) {
-		c, err := startChild(filepath.Join("scripts", "peers", "icestorm"), "--until-eof", "--dir", dir, "Ice.MessageSizeMax=0")
+func (r stormRelease) system(name string) system {
+	path := os.Getenv("PATH")
+	if r.bin != "" {
+		path = r.bin + ":" + path
+	}
+	return system{name: name, release: r, start: func(ctx context.Context, dir string) (*server, error) {
+		c, err := startChild("env", "PATH="+path, filepath.Join("scripts", "peers", "icestorm"),
+			"--until-eof", "--dir", dir, "Ice.MessageSizeMax=0")
 		if err != nil {
 			return nil, err
 		}
+		c.name = name
 		s := &server{child: c}
 		if err := s.readIceStormOutput(ctx); err != nil {
 			return nil, errors.Join(err, c.stop())

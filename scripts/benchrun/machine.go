@@ -76,12 +76,6 @@ func cpuModel(cpuinfo string) string {
 	return "unknown"
 }
 
-// iceStormVersion runs "icebox --version", which prints only the version number, on stderr.
-func iceStormVersion() string {
-	out, _ := exec.Command("icebox", "--version").CombinedOutput()
-	return "IceStorm " + firstWord(string(out))
-}
-
 // fileSystem returns the type of the file system that holds path, based on its statfs(2) magic number.
 func fileSystem(path string) string {
 	var s syscall.Statfs_t

@@ -1,9 +1,9 @@
 // Command benchrun runs floe's benchmarks. scripts/bench builds it and starts it in the repository root.
 //
-// A suite is one benchmark: ice, nats, rmr, changes, scale, growth or outage. It consists of rows, each of which is one
-// workload. Most suites compare two sides: floe, and a peer such as IceStorm, nats-server or etcd. Each round runs the
-// row on fresh servers of one side and then of the other, so the sides never compete for the machine, and slow changes
-// in its performance affect both equally. Only a failed run affects the exit code; a missed target does not.
+// A suite is one benchmark, such as ice, nats or changes. It consists of rows, each of which is one workload. Most
+// suites compare two sides: floe, and a peer such as IceStorm, nats-server or etcd. Each round runs the row on fresh
+// servers of one side and then of the other, so the sides never compete for the machine, and slow changes in its
+// performance affect both equally. Only a failed run affects the exit code; a missed target does not.
 //
 // Samples are saved as JSON (results.go), from which page.go and chart.go write the tables and charts of the manual.
 //
@@ -39,7 +39,7 @@ const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds
   --out         saves each row in DIR/bench-NAME.json as it ends, in place of an earlier result of that row;
                 refuses a DIR with results of another floe binary, another machine or other flags
   --floe        measures this binary instead of building one from the source
-  --baseline    compares with this floe binary instead of the peer; not for scale, growth and outage
+  --baseline    compares with this floe binary instead of the peer; not for scale, growth, outage and ice38
   --list        prints the names of the rows and exits
 A run also says which of the project's goals, its targets, each row reaches. They do not affect the exit code.
 `
@@ -154,7 +154,7 @@ func parseCommand(ctx context.Context, args []string, stdout, stderr io.Writer) 
 
 // parse parses the name of a suite and its flags.
 func parse(args []string) (options, error) {
-	o := options{suite: args[0]}
+	o := options{suite: args[0], outageCap: defaultOutageCap}
 	rows := ""
 	flags := flag.NewFlagSet("bench "+o.suite, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
@@ -188,7 +188,7 @@ func (o *options) check(rest []string, rows string) error {
 		return fmt.Errorf("--rows: %w", err)
 	case len(rest) > 0:
 		return fmt.Errorf("unexpected argument: %s", rest[0])
-	case o.baseline != "" && (o.suite == "scale" || o.suite == growthSuite || o.suite == "outage"):
+	case o.baseline != "" && slices.Contains([]string{"scale", growthSuite, "outage", ice38Suite}, o.suite):
 		return fmt.Errorf("--baseline does not apply to %s", o.suite)
 	case o.rounds < 1 || o.rounds > 99:
 		return fmt.Errorf("--rounds %d: must be from 1 to 99", o.rounds)

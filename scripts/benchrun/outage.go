@@ -23,7 +23,7 @@ func init() {
   --cap         the outage after which a run gives up (15s); IceStorm is not rerun after that
   Needs root (network namespaces), icebox and icestormadmin.
 `,
-		flags:   func(flags *flag.FlagSet, o *options) { flags.DurationVar(&o.outageCap, "cap", 15*time.Second, "") },
+		flags:   func(flags *flag.FlagSet, o *options) { flags.DurationVar(&o.outageCap, "cap", defaultOutageCap, "") },
 		rows:    outageRows,
 		prepare: (*bench).prepareOutage,
 	}
@@ -40,6 +40,9 @@ const (
 
 var outageTable = &table{title: "Outage after a fault", metrics: []metric{outageSeconds, outageGap, outageLost,
 	outageRefused}}
+
+// defaultOutageCap is the outage after which a run gives up.
+const defaultOutageCap = 15 * time.Second
 
 // trafficAfterOutage is how long the publisher continues after the outage.
 const trafficAfterOutage = 2 * time.Second
@@ -75,16 +78,16 @@ func (b *bench) prepareOutage(ctx context.Context) error {
 	if os.Geteuid() != 0 {
 		return errors.New("root is needed for network namespaces")
 	}
-	b.sides = [2]system{{name: "floe"}, {name: "IceStorm"}}
 	err := b.runTool(ctx, "scripts/install-deps", "ice")
-	b.peer = iceStormVersion()
+	installed := findStorm("")
+	b.sides, b.peer = [2]system{{name: "floe"}, installed.system("IceStorm")}, "IceStorm "+installed.version
 	return err
 }
 
 func (f *fault) run(ctx context.Context, b *bench, kind system) (sample, error) {
 	service := floeService
 	if kind.name == b.sides[1].name {
-		service = iceStormService
+		service = iceStormService(kind.release)
 	}
 	outage, events, err := f.measure(ctx, b, service)
 	if err != nil {

@@ -68,11 +68,14 @@ const (
 	stormReplicaPort = lab.IcePort + 2
 )
 
-var iceStormService = outageService{
-	publishPort: stormPublishPort, queryLeader: stormLeader, start: startStorm,
-	kill:   func(c *outageCluster, n *lab.Node) error { return signalProcess(c.storms[n.Name], syscall.SIGKILL) },
-	pause:  func(c *outageCluster, n *lab.Node) error { return signalProcess(c.storms[n.Name], syscall.SIGSTOP) },
-	resume: func(c *outageCluster, n *lab.Node) error { return signalProcess(c.storms[n.Name], syscall.SIGCONT) },
+func iceStormService(r stormRelease) outageService {
+	signal := func(s syscall.Signal) func(*outageCluster, *lab.Node) error {
+		return func(c *outageCluster, n *lab.Node) error { return signalProcess(c.storms[n.Name], s) }
+	}
+	return outageService{
+		publishPort: stormPublishPort, queryLeader: stormLeader, start: r.startReplica,
+		kill: signal(syscall.SIGKILL), pause: signal(syscall.SIGSTOP), resume: signal(syscall.SIGCONT),
+	}
 }
 
 func stormLeader(ctx context.Context, c *outageCluster) (string, error) {
@@ -109,10 +112,10 @@ func coordinator(text string, replicas int) (int, error) {
 	return 0, fmt.Errorf("the replicas do not agree on a coordinator:\n%s", text)
 }
 
-func startStorm(c *outageCluster, n *lab.Node) error {
+func (r stormRelease) startReplica(c *outageCluster, n *lab.Node) error {
 	data := filepath.Join(c.Dir(), "storm-"+n.Name)
 	config := data + ".config"
-	if err := errors.Join(os.MkdirAll(data, 0o755), os.WriteFile(config, []byte(stormConfig(c, n, data)), 0o644)); err != nil {
+	if err := errors.Join(os.MkdirAll(data, 0o755), os.WriteFile(config, []byte(r.replicaConfig(c, n, data)), 0o644)); err != nil {
 		return err
 	}
 	log, err := os.OpenFile(n.Log(), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
@@ -120,7 +123,7 @@ func startStorm(c *outageCluster, n *lab.Node) error {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command("icebox", "--Ice.Config="+config)
+	cmd := exec.Command(r.icebox(), "--Ice.Config="+config)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	if err := n.Within(cmd.Start); err != nil {
@@ -130,8 +133,8 @@ func startStorm(c *outageCluster, n *lab.Node) error {
 	return nil
 }
 
-// stormConfig returns a replica's configuration. It sets only identities, endpoints and paths, and no tuning.
-func stormConfig(c *outageCluster, n *lab.Node, data string) string {
+// replicaConfig returns a replica's configuration. It sets only identities, endpoints and paths, and no tuning.
+func (r stormRelease) replicaConfig(c *outageCluster, n *lab.Node, data string) string {
 	at := func(n *lab.Node, port int) string { return fmt.Sprintf("tcp -h %s -p %d", n.Host, port) }
 	all := func(port int) string {
 		var out []string
@@ -142,7 +145,9 @@ func stormConfig(c *outageCluster, n *lab.Node, data string) string {
 	}
 	var b strings.Builder
 	set := func(name, value string) { fmt.Fprintf(&b, "%s=%s\n", name, value) }
-	set("IceBox.Service.IceStorm", "IceStormService,37:createIceStorm --Ice.Config="+data+".config")
+	var major, minor int
+	fmt.Sscanf(r.version, "%d.%d", &major, &minor) // without a version, icebox cannot be started either
+	set("IceBox.Service.IceStorm", fmt.Sprintf("IceStormService,%d%d:createIceStorm --Ice.Config=%s.config", major, minor, data))
 	set("IceBox.InheritProperties", "1")
 	set("IceStorm.InstanceName", "IceStorm")
 	set("IceStorm.TopicManager.Endpoints", at(n, lab.IcePort))

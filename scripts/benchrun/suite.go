@@ -26,7 +26,7 @@ type suite struct {
 const defaultRounds, slowRounds = 5, 3
 
 // publicationOrder is the order in which "scripts/bench all" runs the suites.
-var publicationOrder = []string{iceSuite, natsSuite, "changes", "outage", rmrSuite, "scale", growthSuite}
+var publicationOrder = []string{iceSuite, natsSuite, "changes", "outage", ice38Suite, rmrSuite, "scale", growthSuite}
 
 // suites holds the benchmarks by name. Each registers itself in an init function.
 var suites = map[string]suite{}
