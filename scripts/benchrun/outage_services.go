@@ -115,7 +115,7 @@ func coordinator(text string, replicas int) (int, error) {
 func (r stormRelease) startReplica(c *outageCluster, n *lab.Node) error {
 	data := filepath.Join(c.Dir(), "storm-"+n.Name)
 	config := data + ".config"
-	if err := errors.Join(os.MkdirAll(data, 0o755), os.WriteFile(config, []byte(r.replicaConfig(c, n, data)), 0o644)); err != nil {
+	if err := errors.Join(os.MkdirAll(data, 0o755), os.WriteFile(config, []byte(stormConfig(c, n, data)), 0o644)); err != nil {
 		return err
 	}
 	log, err := os.OpenFile(n.Log(), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
@@ -123,7 +123,10 @@ func (r stormRelease) startReplica(c *outageCluster, n *lab.Node) error {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(r.icebox(), "--Ice.Config="+config)
+	var major, minor int
+	fmt.Sscanf(r.version, "%d.%d", &major, &minor) // without a version, icebox cannot be started either
+	cmd := exec.Command(r.icebox(),
+		fmt.Sprintf("--IceBox.Service.IceStorm=IceStormService,%d%d:createIceStorm --Ice.Config=%s", major, minor, config))
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	if err := n.Within(cmd.Start); err != nil {
@@ -133,8 +136,8 @@ func (r stormRelease) startReplica(c *outageCluster, n *lab.Node) error {
 	return nil
 }
 
-// replicaConfig returns a replica's configuration. It sets only identities, endpoints and paths, and no tuning.
-func (r stormRelease) replicaConfig(c *outageCluster, n *lab.Node, data string) string {
+// stormConfig returns a replica's configuration. It sets only identities, endpoints and paths, and no tuning.
+func stormConfig(c *outageCluster, n *lab.Node, data string) string {
 	at := func(n *lab.Node, port int) string { return fmt.Sprintf("tcp -h %s -p %d", n.Host, port) }
 	all := func(port int) string {
 		var out []string
@@ -145,14 +148,11 @@ func (r stormRelease) replicaConfig(c *outageCluster, n *lab.Node, data string) 
 	}
 	var b strings.Builder
 	set := func(name, value string) { fmt.Fprintf(&b, "%s=%s\n", name, value) }
-	var major, minor int
-	fmt.Sscanf(r.version, "%d.%d", &major, &minor) // without a version, icebox cannot be started either
-	set("IceBox.Service.IceStorm", fmt.Sprintf("IceStormService,%d%d:createIceStorm --Ice.Config=%s.config", major, minor, data))
-	set("IceBox.InheritProperties", "1")
 	set("IceStorm.InstanceName", "IceStorm")
-	set("IceStorm.TopicManager.Endpoints", at(n, lab.IcePort))
-	set("IceStorm.Publish.Endpoints", at(n, stormPublishPort))
-	set("IceStorm.Node.Endpoints", at(n, stormReplicaPort))
+	for adapter, port := range map[string]int{"TopicManager": lab.IcePort, "Publish": stormPublishPort, "Node": stormReplicaPort} {
+		set("IceStorm."+adapter+".Endpoints", at(n, port))
+		set("IceStorm."+adapter+".PublishedEndpoints", at(n, port)) // 3.8 would publish the machine's name
+	}
 	set("IceStorm.LMDB.Path", data)
 	set("IceStorm.NodeId", fmt.Sprint(n.Number-1))
 	set("IceStorm.ReplicatedTopicManagerEndpoints", all(lab.IcePort))
