@@ -1,6 +1,7 @@
 package ice
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/scripts/peers"
+	"floe/transport/http/api"
 )
 
 // A clean stop delivers all queued events, including batches that have not been flushed yet.
@@ -33,14 +35,19 @@ func TestStalledClientsDoNotBlockDeliveryAtStop(t *testing.T) {
 	n := floetest.StartNode(t, "n1", "--flush-interval", "1h", "--stop-timeout", "8s")
 	s := harness.Service(n)
 	admin(t, s, "create A B")
-	sendAndStall(t, n, "GET /v1/events?topic=B HTTP/1.1\r\nHost: localhost\r\n\r\n")
-	sendAndStall(t, n, "POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 20\r\n\r\n{")
-	harness.WaitMetricEqual(t, n, 1, "floe_native_subscribers")
-	for range 120 {
-		n.Must("pub", "B", strings.Repeat("x", 100_000))
-	}
 	sub := peers.Subscribe(t, s, peers.CPP, "A", "--mode", "batch")
 	peers.Publish(t, s, peers.CPP, "A", "--count", "50")
+	// The node disconnects stalled clients after a while, so no process is started between here and the stop.
+	sendAndStall(t, n, "GET /v1/events?topic=B HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	harness.WaitMetricEqual(t, n, 1, "floe_native_subscribers")
+	calls := n.Client(floetest.Patience)
+	for range 120 {
+		if err := calls.Publish(t.Context(), api.Publish{Topic: "B", Data: bytes.Repeat([]byte("x"), 100_000)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	sendAndStall(t, n, "POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 20\r\n\r\n{")
+	harness.WaitMetricEqual(t, n, 1, "floe_native_subscribers")
 	n.Stop()
 	sub.WaitEvents(50)
 	if log := n.Log(); !strings.Contains(log, "events were left undelivered") {

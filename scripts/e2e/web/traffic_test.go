@@ -104,8 +104,9 @@ func TestPageWithTraffic(t *testing.T) {
 	connect(t, n2, "dispatch", "shipping")
 	// This subscriber accepts no connection, so it gets a backlog once the story publishes on its topic.
 	harness.SubscribeProxy(t, n1, "alerts", "warehouse:tcp -h "+n1.IP+" -p 9", map[string]string{"retryCount": "-1"})
-	keepPublishing(t, connect(t, n2, "shop"), "orders", 240)
-	keepPublishing(t, connect(t, n3, "checkout"), "payments", 90)
+	// The page stops watching a topic after 10,000 events. At this rate, that takes longer than browserTimeout.
+	keepPublishing(t, connect(t, n2, "shop"), "orders", 30)
+	keepPublishing(t, connect(t, n3, "checkout"), "payments", 12)
 
 	chartSeconds := 0
 	if os.Getenv("FLOE_SCREENSHOTS") != "" {

@@ -46,6 +46,7 @@ class Visit {
   // done closes a page on which nothing was wrong.
   async done(page) {
     if (page.wrong.length) throw new Error(page.wrong.join('\n'));
+    await page.unrouteAll({ behavior: 'ignoreErrors' }); // a handler may still be fetching, and would fail the story
     await page.context().close();
   }
 }
