@@ -7,13 +7,12 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
 func init() {
 	suites["changes"] = suite{
-		usage:   "scripts/bench changes: changes and linearizable reads on three nodes, compared with etcd and bare Raft\n",
+		usage:   "scripts/bench changes: changes and linearizable reads on three nodes, compared with etcd\n",
 		rows:    changesRows,
 		prepare: (*bench).prepareChanges,
 	}
@@ -29,13 +28,10 @@ const (
 	changesReadCPU  metric = "CPU µs/read"
 )
 
-var (
-	changesTable = &table{
-		title:   "Changes and linearizable reads",
-		metrics: []metric{changesRate, changesP99, changesCPU, changesClient, changesReadRate, changesReadP99, changesReadCPU},
-	}
-	changesBareTable = &table{title: "Bare hashicorp/raft on raft-boltdb, in place of floe", subject: "bare Raft", metrics: []metric{changesRate, changesP99, changesCPU}}
-)
+var changesTable = &table{
+	title:   "Changes and linearizable reads",
+	metrics: []metric{changesRate, changesP99, changesCPU, changesClient, changesReadRate, changesReadP99, changesReadCPU},
+}
 
 func changesRows(*options) []row {
 	asFastAsEtcd := []target{
@@ -43,7 +39,7 @@ func changesRows(*options) []row {
 		{metric: changesReadRate, ratio: true, atLeast: true, limit: 1},
 	}
 	return []row{
-		// One client's changes are to match the row "bare Raft, 1 client", which a target cannot express.
+		// One client's changes have no target: bbolt syncs twice for each append, and etcd's log once.
 		{name: "3 nodes, 1 client at the leader", table: changesTable, runner: changesLoad{clients: 1},
 			targets: asFastAsEtcd[1:]},
 		{name: "3 nodes, 64 clients at the leader", table: changesTable, runner: changesLoad{clients: 64},
@@ -52,10 +48,6 @@ func changesRows(*options) []row {
 		{name: "3 nodes, 64 clients at a follower", table: changesTable,
 			runner: changesLoad{clients: 64, follower: true}, targets: asFastAsEtcd[:1]},
 		{name: "10,000 create lines", table: changesScriptTable, runner: changesScript(10_000), floeOnly: true},
-		{name: "bare Raft, 1 client", table: changesBareTable, runner: changesLoad{clients: 1, bare: true}},
-		{name: "bare Raft, 64 clients", table: changesBareTable, runner: changesLoad{clients: 64, bare: true}, short: true},
-		{name: "bare Raft without syncs, 1 client", table: changesBareTable, runner: changesLoad{clients: 1, bare: true, noSync: true}},
-		{name: "bare Raft without syncs, 64 clients", table: changesBareTable, runner: changesLoad{clients: 64, bare: true, noSync: true}},
 	}
 }
 
@@ -63,8 +55,6 @@ func changesRows(*options) []row {
 type changesLoad struct {
 	clients  int
 	follower bool // send requests to a follower instead of the leader
-	bare     bool // bare Raft in place of floe; it serves no reads
-	noSync   bool // bare Raft does not sync its log; etcd still does
 }
 
 func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, err error) {
@@ -89,7 +79,7 @@ func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, 
 	}
 	writes, err := changesPhase(ctx, f, client, "write")
 	s = sample{changesRate: writes.rate, changesP99: writes.p99, changesCPU: writes.serverCPU, changesClient: writes.clientCPU}
-	if err != nil || l.bare {
+	if err != nil {
 		return s, err
 	}
 	reads, err := changesPhase(ctx, f, client, "read")
@@ -130,13 +120,12 @@ const etcdSide = "etcd"
 
 func (b *bench) etcdProgram() string { return filepath.Join(b.temp, "etcd") }
 
-// prepareChanges builds floe, bareraft, the changeload client, and the release of etcd that changeload/go.mod names.
+// prepareChanges builds floe, the changeload client, and the release of etcd that changeload/go.mod names.
 func (b *bench) prepareChanges(ctx context.Context) (err error) {
 	b.sides = [2]system{{name: "floe"}, {name: etcdSide}}
 	b.floePath, err = b.floeBinary(ctx)
 	err = errors.Join(err,
 		b.runTool(ctx, "go", "build", "-C", "scripts/benchrun/changeload", "-o", b.etcdProgram(), "go.etcd.io/etcd/server/v3"),
-		b.runTool(ctx, "go", "build", "-o", b.temp, "./scripts/benchrun/bareraft"),
 		b.runTool(ctx, "go", "build", "-C", "scripts/benchrun/changeload", "-o", b.temp, "."))
 	if err != nil {
 		return err
@@ -146,21 +135,17 @@ func (b *bench) prepareChanges(ctx context.Context) (err error) {
 	return err
 }
 
-// launch starts three servers of etcd, bare Raft or floe. They log to files, because reading their pipes would take
+// launch starts three servers of etcd or floe. They log to files, because reading their pipes would take
 // CPU time away from them.
-func (l changesLoad) launch(ctx context.Context, b *bench, etcd bool) (*fleet, error) {
+func (changesLoad) launch(ctx context.Context, b *bench, etcd bool) (*fleet, error) {
 	probe := readyz
-	if etcd || l.bare {
+	if etcd {
 		probe = acceptsTCP
 	}
 	return b.launchCluster(ctx, 3, probe, func(n nodeConfig, peers []string) []string {
 		logToFile := []string{"sh", "-c", `exec "$@" 2>"$0"`, n.dir + ".log"}
-		switch {
-		case etcd:
+		if etcd {
 			return append(logToFile, b.etcdCommand(n, peers)...)
-		case l.bare:
-			bare := []string{filepath.Join(b.temp, "bareraft"), fmt.Sprint("--no-sync=", l.noSync), n.dir, n.http, n.peer}
-			return slices.Concat(logToFile, bare, peers)
 		}
 		return append(logToFile, n.floeCommand(b.floePath, bootstrapFlags(peers)...)...)
 	})

@@ -156,8 +156,7 @@ func (s section) table(rows []result, columns []metric) string {
 	}
 	text := tableHead(cells("Workload", "Server", func(m metric) string { return string(m) })...)
 	for _, r := range rows {
-		subject := cmp.Or(r.table.subject, s.Sides[0])
-		text += tableLine(cells(r.name, subject, func(m metric) string { return r.valueText(0, m) })...)
+		text += tableLine(cells(r.name, s.Sides[0], func(m metric) string { return r.valueText(0, m) })...)
 		if len(r.samples[1]) > 0 {
 			text += tableLine(cells("", s.Sides[1], func(m metric) string { return r.valueText(1, m) })...)
 			text += tableLine(cells("", "ratio", r.ratioText)...)
@@ -168,9 +167,7 @@ func (s section) table(rows []result, columns []metric) string {
 
 // compared returns the rows that compare floe with the peer.
 func (s section) compared() []result {
-	return slices.DeleteFunc(slices.Clone(s.rows), func(r result) bool {
-		return len(r.samples[1]) == 0 || r.table.subject != ""
-	})
+	return slices.DeleteFunc(slices.Clone(s.rows), func(r result) bool { return len(r.samples[1]) == 0 })
 }
 
 // behindText lists every rate, latency and CPU time in which floe is behind, and sums up losses and memory.

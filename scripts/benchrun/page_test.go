@@ -45,12 +45,11 @@ func TestRatioIsPairedAndDiffersOnlyIfItsRangeExcludesOne(t *testing.T) {
 }
 
 func TestBehindNamesLossesAndSumsUpMemory(t *testing.T) {
-	bare := rounds(p50, []float64{2, 2}, []float64{1, 1})
-	bare.table.subject = "bare Raft"
+	alone := rounds(loss, []float64{2, 2}, nil)
 	small := rounds(peak, []float64{1, 1}, []float64{2, 2})
 	small.name = "small"
 	text := behindText([]section{{results: &results{Sides: [2]string{"floe", "peer"}}, suite: "ice", rows: []result{
-		rounds(loss, []float64{0, 0, 4}, []float64{9, 9, 9}), small, rounds(peak, []float64{6, 6}, []float64{2, 2}), bare,
+		rounds(loss, []float64{0, 0, 4}, []float64{9, 9, 9}), small, rounds(peak, []float64{6, 6}, []float64{2, 2}), alone,
 	}}})
 	want := "floe is behind in no rate, latency or CPU time.\n\n" +
 		"* floe takes more memory than peer in 1 of 2 workloads, and less in 1.\n  The ratio ranges from 0.50 to 3.00 (r).\n" +

@@ -52,7 +52,6 @@ type runner interface {
 // table is a group of rows with the same metrics.
 type table struct {
 	title           string
-	subject         string // what the first side runs, if that is not floe
 	metrics         []metric
 	noteClientLimit bool // the report notes the rows in which the clients were the bottleneck
 }
