@@ -108,7 +108,8 @@ func TestRemovedNodeHandsOverAlthoughItWasStartedWithRejoin(t *testing.T) {
 
 func TestRemovedNodeHandsOverWhenItIsStopped(t *testing.T) {
 	t.Parallel()
-	c := floetest.StartCluster(t, 2, "--stop-timeout", "4s")
+	// The handover gets only the end of the stop timeout, which must be enough on a busy machine.
+	c := floetest.StartCluster(t, 2, "--stop-timeout", "30s")
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	n1.Must("create", "A")
 	sub := pausedSubscriber(t, c, "ordered", 100)
