@@ -245,21 +245,22 @@ func TestUploadShowsProgressOnTerminal(t *testing.T) {
 	}
 }
 
-// checkUploadProgress runs a command that uploads 32 MiB to a fake node. The node delays reading the body until the bar
-// is on screen, and delays its response until the waiting message is.
+// checkUploadProgress runs a command that uploads 32 MiB to a fake node. The node reads the first MiB, reads the rest
+// once the bar shows that much, and responds once the waiting message is on screen.
 func checkUploadProgress(t *testing.T, want string, args ...string) {
 	t.Helper()
 	halfway, whole := make(chan struct{}), make(chan struct{})
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
+			_, _ = io.CopyN(io.Discard, r.Body, 1<<20) // the client reports any failure
 			<-halfway
-			_, _ = io.Copy(io.Discard, r.Body) // the client reports any failure
+			_, _ = io.Copy(io.Discard, r.Body)
 			<-whole
 		}
 		_, _ = io.WriteString(w, `{"version": 7, "routes": 2, "changed": true, "findings": [], "from_cluster_id": "c1", "from_index": 5, "cluster_id": "c2"}`)
 	}))
 	defer node.Close()
-	at := map[string]chan struct{}{" of 32.0 MiB": halfway, "32.0 MiB sent; the cluster is applying it": whole}
+	at := map[string]chan struct{}{" MiB of 32.0 MiB": halfway, "32.0 MiB sent; the cluster is applying it": whole}
 	see := func(screen string) bool {
 		for text, reached := range at {
 			if reached != nil && strings.Contains(screen, text) {
