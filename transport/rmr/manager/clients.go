@@ -29,4 +29,4 @@ func (c *conn) Usage() clients.Usage { return clients.Usage{} }
 func (c *conn) Subscriptions() []clients.Subscription { return nil }
 
 // Disconnect implements clients.Client. It discards unsent data, which must not arrive after a newer table.
-func (c *conn) Disconnect() { c.close(closeAbort) }
+func (c *conn) Disconnect() { c.abort() }

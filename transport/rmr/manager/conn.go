@@ -2,6 +2,7 @@ package manager
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"sync"
@@ -24,8 +25,6 @@ const (
 	firstFrameTimeout = time.Minute
 	// deadAfter is how long the peer's host may be unresponsive before the kernel closes the connection.
 	deadAfter = 9 * time.Second
-	// lingerTime is how long a released connection stays open for an acknowledgement.
-	lingerTime = 30 * time.Second
 )
 
 // conn is an accepted or dialed connection to an app.
@@ -41,6 +40,8 @@ type conn struct {
 	owner    *driver // receives the acknowledgements
 	hadOwner bool
 	name     string // the app of the latest owner
+	pending  pendingAcks
+	closing  *time.Timer // set by release
 }
 
 // connNumbers numbers the connections.
@@ -59,12 +60,13 @@ func newConn(m *Manager, nc net.Conn) *conn {
 	return c
 }
 
+// setOwner gives the connection to a session. A connection that another session has released then stays open.
 func (c *conn) setOwner(d *driver) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.owner, c.hadOwner = d, true
-	if d != nil {
-		c.name = d.session.name
+	c.owner, c.hadOwner, c.name = d, true, d.session.name
+	if c.closing != nil {
+		c.closing.Stop()
 	}
 }
 
@@ -127,22 +129,26 @@ func (t *deadlineReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-var errLeaseExpired = errors.New("this node's lease to push tables has expired")
+var (
+	errLeaseExpired = errors.New("this node's lease to push tables has expired")
+	// errExpiredUnsent is errLeaseExpired before the first byte of a message.
+	errExpiredUnsent = fmt.Errorf("%w", errLeaseExpired)
+)
 
 // write sends one message without copying text. It fails if the peer accepts no bytes for the duration limit, or if the
-// lease expires; left returns the remaining lease time. After an error the connection is unusable, because part of a
-// frame may have been sent.
+// lease expires; left returns the remaining lease time. After any error but errExpiredUnsent the connection is unusable,
+// because part of a frame may have been sent.
 func (c *conn) write(head, text []byte, limit time.Duration, left func() time.Duration) error {
-	parts := net.Buffers{head, text}
+	parts, expired := net.Buffers{head, text}, errExpiredUnsent
 	for progressAt := time.Now(); ; {
 		now, remaining := time.Now(), left()
 		if remaining <= 0 {
-			return errLeaseExpired
+			return expired
 		}
 		_ = c.nc.SetWriteDeadline(now.Add(min(remaining, progressAt.Add(limit).Sub(now))))
 		n, err := socket.WriteBuffers(c.nc, &parts)
 		if n > 0 {
-			progressAt = time.Now()
+			progressAt, expired = time.Now(), errLeaseExpired
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(progressAt) >= limit {
 			return err
@@ -162,24 +168,6 @@ func (c *conn) setUserTimeout(d time.Duration) {
 func (c *conn) queued() (queued bool, sinceAck time.Duration) {
 	bytes, sinceAck := c.m.cfg.sendQueue.unacked(c.nc)
 	return bytes > 0, sinceAck
-}
-
-// close closes the connection, at once or after lingerTime, depending on mode. If an acknowledgement arrives while the
-// connection lingers, the node that now serves the app resends the full table. No mode leaves data in the send queue.
-func (c *conn) close(mode closeMode) {
-	abort := func() { c.m.cfg.sendQueue.abort(c.nc) }
-	switch queued, _ := c.queued(); {
-	case queued || mode == closeAbort:
-		abort()
-	case mode == closeLater:
-		c.setOwner(nil)
-		time.AfterFunc(lingerTime, abort)
-	default:
-		if tcp := socket.TCP(c.nc); tcp != nil {
-			_ = tcp.SetLinger(-1) // there is nothing to discard, so the peer gets no reset
-		}
-		_ = c.nc.Close()
-	}
 }
 
 // sendQueue gives access to the bytes that were written to a connection and that the peer's TCP has not acknowledged.

@@ -36,7 +36,7 @@ func TestKernelQueueReportsAndDiscardsUnacknowledgedBytes(t *testing.T) {
 	eventually(t, "the send queue is empty", func() bool { queued, _ := c.queued(); return !queued })
 
 	written = fillSendQueue(t, nc)
-	c.close(closeAbort)
+	c.abort()
 	if read, err := io.Copy(io.Discard, peer); read >= written || !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the peer read %d of %d bytes and then %v, want fewer and a reset", read, written, err)
 	}
@@ -83,7 +83,7 @@ func TestConnectionIsResetAtExitButNotByAnOrderlyClose(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c := newConn(&Manager{cfg: Config{}.withDefaults()}, nc); want == nil {
-			c.close(closeNow)
+			c.close()
 		}
 		_ = nc.Close()
 		if _, err := io.Copy(io.Discard, peer); !errors.Is(err, want) {

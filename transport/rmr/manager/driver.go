@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -101,14 +102,14 @@ func (d *driver) stop() {
 	d.reg.stop()
 	if d.dials != nil {
 		if r := <-d.dials; r.err == nil {
-			r.conn.close(closeNow)
+			r.conn.close()
 		}
 	}
-	if d.m.ctx.Err() == nil || d.session.state != stateAwaitingAck {
+	if d.m.ctx.Err() == nil || !d.expectsAck() {
 		d.step(stopping{})
 		return
 	}
-	for timeout := time.After(resignTimeout); d.session.state == stateAwaitingAck; {
+	for timeout := time.After(resignTimeout); d.expectsAck(); {
 		select {
 		case a := <-d.acks:
 			d.step(a)
@@ -118,6 +119,12 @@ func (d *driver) stop() {
 			return
 		}
 	}
+}
+
+// expectsAck reports whether the app has a table to acknowledge, and is not known to be mute.
+func (d *driver) expectsAck() bool {
+	s := d.session
+	return s.state == stateAwaitingAck || s.conn != nil && !s.conn.missedAck && s.conn.awaitsAck()
 }
 
 func (d *driver) step(ev event) {
@@ -169,11 +176,11 @@ func (d *driver) perform(a action) {
 		if a.startReader {
 			m.addConn(a.conn)
 		}
-	case closeConn:
-		a.conn.close(a.mode)
+	case releaseConn:
+		a.conn.release()
 	case yieldConn:
 		if posted := m.post(a.replica, &tableRequest{a.conn, a.control}); !posted {
-			a.conn.close(a.mode)
+			a.conn.release()
 		}
 	case setUserTimeout:
 		a.conn.setUserTimeout(a.timeout)
@@ -212,23 +219,33 @@ func (d *driver) write(w writeTable) writeResult {
 	if w.stopAtExpiry {
 		left = d.m.lease.left
 	}
+	w.conn.beginTable(w.id)
 	for i, text := range w.texts {
-		if !w.requested && !d.session.mayPush(d.inputs()) {
-			if i > 0 {
-				return writeResult{i, errLeaseExpired} // the earlier messages may still be in the send queue
-			}
-			return writeResult{i, errNotAllowed}
+		err := errExpiredUnsent
+		if w.requested || d.session.mayPush(d.inputs()) {
+			err = d.writeMessage(w, text, left)
 		}
-		msg := proto.Message{Type: proto.TypeTable, SubID: proto.NoSubID, Payload: text}
-		copy(msg.XID[:], w.id)
-		head, err := proto.AppendHead(nil, &msg)
-		if err == nil {
-			err = w.conn.write(head, text, scaledBySize(d.m.cfg.WriteTimeout, len(text)), left)
+		if i == 0 && !w.requested && errors.Is(err, errExpiredUnsent) {
+			return writeResult{err: errNotAllowed} // the connection is intact, and may yet get an acknowledgement
 		}
 		if err != nil {
+			w.conn.abort() // no table may follow an incomplete one, not even for a repeated request
 			return writeResult{i, err}
 		}
 	}
+	if len(w.texts) == 1 {
+		w.conn.allowDelayedAck()
+	}
 	d.m.counters.pushes.Add(1)
 	return writeResult{written: len(w.texts)}
+}
+
+func (d *driver) writeMessage(w writeTable, text []byte, left func() time.Duration) error {
+	msg := proto.Message{Type: proto.TypeTable, SubID: proto.NoSubID, Payload: text}
+	copy(msg.XID[:], w.id)
+	head, err := proto.AppendHead(nil, &msg)
+	if err != nil {
+		return err
+	}
+	return w.conn.write(head, text, scaledBySize(d.m.cfg.WriteTimeout, len(text)), left)
 }

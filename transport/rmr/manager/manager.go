@@ -172,7 +172,7 @@ func (m *Manager) stop() {
 	m.lease.decline(true)
 	m.mu.Lock()
 	for c := range m.conns {
-		c.close(closeNow)
+		c.close()
 	}
 	m.mu.Unlock()
 	m.wg.Wait()
@@ -284,7 +284,7 @@ func (m *Manager) addConn(c *conn) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
-		c.close(closeNow)
+		c.close()
 		return false
 	}
 	m.conns[c] = struct{}{}
@@ -293,7 +293,7 @@ func (m *Manager) addConn(c *conn) bool {
 }
 
 func (m *Manager) removeConn(c *conn) {
-	c.close(closeNow)
+	c.close()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, ok := m.conns[c]; ok && c.accepted {

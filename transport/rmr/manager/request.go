@@ -48,14 +48,14 @@ func (m *Manager) handleRequest(c *conn, frame []byte, msg *proto.Message) error
 		return err
 	}
 	if !m.cfg.Member() {
-		c.close(closeNow) // the app's next connection may resolve to another node
+		c.close() // the app's next connection may resolve to another node
 		return fmt.Errorf("table request from %s: this node belongs to no cluster", name)
 	}
 	v, control, repeated := m.cfg.Group.View(), controlAddresses(c, msg), c.app != ""
 	c.app = name
 	switch {
 	case m.inStandby() || m.missedStandby(v):
-		c.close(closeNow) // the app's next connection may lead to the route manager in charge
+		c.close() // the app's next connection may lead to the route manager in charge
 		return nil
 	case m.cfg.KnownOnly && !isKnown(v, name, control):
 		if !repeated {

@@ -176,14 +176,12 @@ type (
 		conn        *conn
 		startReader bool
 	}
-	closeConn struct {
-		conn *conn
-		mode closeMode
-	}
+	// releaseConn gives up a connection; see conn.release.
+	releaseConn struct{ conn *conn }
 	// yieldConn passes a connection to the session of a replica (see endpointOf). If that session cannot be started,
-	// the connection is closed.
+	// the connection is released.
 	yieldConn struct {
-		closeConn
+		conn    *conn
 		replica string
 		control []string
 	}
@@ -224,14 +222,6 @@ type (
 	}
 )
 
-type closeMode int
-
-const (
-	closeNow   closeMode = iota // becomes closeAbort if the send queue has data, as does closeLater
-	closeAbort                  // reset the connection, which discards the send queue
-	closeLater                  // stay open for an acknowledgement
-)
-
 // idleWait is the timer delay of a goroutine that has nothing to do until its next event.
 const idleWait = time.Hour
 
@@ -261,7 +251,7 @@ func (s *session) step(in *inputs, ev event) []action {
 	case tableRead:
 		s.onTableRead(in, ev)
 	case connLost:
-		s.disconnect(in, closeNow, "connection lost")
+		s.disconnect(in, "connection lost")
 	case overwritten:
 		s.invalidate()
 	case registrationStored:
@@ -317,11 +307,8 @@ func (s *session) onReconcile(in *inputs) {
 
 // takeOver starts to serve an app that the state assigns to this node, but that sent no request to this session.
 func (s *session) takeOver(in *inputs) {
-	if s.conn != nil {
-		s.emit(closeConn{s.conn, closeAbort})
-	}
+	s.release()
 	a := in.app
-	s.becomeDisconnected()
 	s.serial, s.control, s.listenOnly, s.lastSeen = a.Serial, a.Control, a.Dialed, in.now
 	s.pushedWithoutLease, s.pushedOnDialedConn = false, false
 	s.progress = progress{partialTablePossible: s.cfg.Chunk > 0, lateTablePossible: a.Before != "" || wasServed(a)}
@@ -382,18 +369,9 @@ func (s *session) onStop(in *inputs) {
 // release gives up a working connection, if there is one.
 func (s *session) release() {
 	if s.conn != nil {
-		s.emit(closeConn{s.conn, s.releaseMode()})
+		s.emit(releaseConn{s.conn})
 	}
 	s.becomeDisconnected()
-}
-
-// releaseMode chooses how to close the connection. The connection stays open if an acknowledgement may still arrive on
-// it. A table that is still in the send queue is discarded, because it could arrive during or after a newer one.
-func (s *session) releaseMode() closeMode {
-	if s.state == stateAwaitingAck || s.conn.missedAck {
-		return closeLater
-	}
-	return closeNow
 }
 
 // yieldOrRelease gives up the connection because another process has taken the app's name. successor lists the control
@@ -406,15 +384,15 @@ func (s *session) yieldOrRelease(in *inputs, successor []string) {
 		return
 	}
 	if name, control := asReplica(s.name, s.control, successor); name != s.name {
-		s.emit(yieldConn{closeConn{s.conn, s.releaseMode()}, name, control})
+		s.emit(yieldConn{s.conn, name, control})
 		s.becomeDisconnected()
 	}
 	s.release()
 }
 
 // disconnect drops a connection that has failed.
-func (s *session) disconnect(in *inputs, mode closeMode, reason string) {
-	s.emit(closeConn{s.conn, mode})
+func (s *session) disconnect(in *inputs, reason string) {
+	s.emit(releaseConn{s.conn})
 	if s.listenOnly && s.conn.unconfirmed() {
 		s.backOff() // a proxy without a backend accepts connections and closes them
 	}

@@ -116,7 +116,7 @@ func (s *session) onProbeResult(r dialResult) {
 	if r.err != nil {
 		return
 	}
-	s.emit(closeConn{r.conn, closeNow})
+	s.emit(releaseConn{r.conn})
 	if s.state == stateDisconnected {
 		refs := []fsm.AppRef{{Name: s.name, Serial: s.serial}}
 		s.emit(forgetApp{fsm.ForgetApps{Apps: refs, Reason: "it now listens at " + r.address}})
@@ -146,7 +146,7 @@ func (s *session) onDialResult(in *inputs, r dialResult) {
 		s.abandonSuspect()
 	}
 	if s.state != stateDisconnected {
-		s.emit(closeConn{r.conn, closeNow})
+		s.emit(releaseConn{r.conn})
 		return
 	}
 	s.conn = r.conn

@@ -285,7 +285,7 @@ func (s *session) onWriteResult(in *inputs, r writeResult) {
 		s.becomeStale()
 	case r.err != nil:
 		s.progress.partialTablePossible = s.progress.partialTablePossible || r.written > 0
-		s.disconnect(in, closeAbort, "not sent: "+r.err.Error())
+		s.disconnect(in, "not sent: "+r.err.Error())
 		s.emit(setTimer{in.now})
 	default:
 		s.progress.partialTablePossible = false
@@ -321,7 +321,7 @@ func (s *session) checkInflight(in *inputs, t tick) time.Duration {
 	case t.queued && in.leaseLeft <= 0 && p.leased && !in.now.Before(p.deliveredBy):
 		// The lease has expired, and the rest of this table could arrive during or after a table from the app's next
 		// node. So discard it.
-		s.disconnect(in, closeAbort, errLeaseExpired.Error())
+		s.disconnect(in, errLeaseExpired.Error())
 	case p.trailerDue && !stuck:
 		return s.sendTrailer(in, t)
 	case !in.now.Before(p.ackDue):
@@ -351,9 +351,9 @@ func (s *session) onTimeout(in *inputs, t tick) time.Duration {
 		s.markAckOverdue(in)
 	case s.conn.unconfirmed(): // the peer may not be the app
 		s.emit(reportTimeout{})
-		s.disconnect(in, closeAbort, "closed the unresponsive connection to "+s.conn.remote)
+		s.disconnect(in, "closed the unresponsive connection to "+s.conn.remote)
 	case t.sinceTCPAck >= max(p.timeout, probeTime):
-		s.disconnect(in, closeAbort, "the app's host is unresponsive")
+		s.disconnect(in, "the app's host is unresponsive")
 	default:
 		// The host responds, but the app is not reading: a large table takes many seconds on a busy machine. More
 		// tables would only add to its backlog. The wait doubles, like the interval between TCP's probes.

@@ -14,7 +14,8 @@ import (
 // harness runs a session without a driver, sockets or a clock. Its methods change the inputs of the next step.
 type harness struct {
 	*session
-	in inputs
+	in    inputs
+	group *fakeNode
 }
 
 func (h *harness) expireLease() { h.in.leaseLeft, h.in.covered = 0, false }
@@ -60,6 +61,7 @@ func sessionIn(t *testing.T, state sessionState) *harness {
 			now: time.Unix(1, 0), view: v, app: v.Apps[0], known: true, snapshot: newSnapshot(nil, v, "n1"),
 			book: &addressBook{}, leaseLeft: time.Minute, covered: true,
 		},
+		g,
 	}
 	for _, ev := range []event{reconcile{}, dialed("x:2"), tick{}, writeResult{}, verdict("OK"), newRequest("x:2", "y:2")} {
 		if h.apply(ev); h.state == state {
@@ -107,17 +109,17 @@ func TestSessionTransitions(t *testing.T) {
 			{"responds without disk or lease", H.expireLease, responseWait, tick{}, stateSending, "writeTable"},
 			{"registration commits", nil, 0, registrationCommitted{9}, stateRequested, "cancelRegistration"},
 			{"app registers elsewhere", moved, 0, reconcile{}, stateRequested, "cancelRegistration exit"},
-			{"connection is lost", nil, 0, connLost{}, stateDisconnected, "closeConn cancelRegistration"},
+			{"connection is lost", nil, 0, connLost{}, stateDisconnected, "releaseConn cancelRegistration"},
 		},
 		stateStale: {
 			{"pushes", nil, 0, tick{}, stateSending, "writeTable"},
 			{"does not push without a lease", H.expireLease, 0, tick{}, stateStale, ""},
-			{"process is replaced", func(h H) { h.in.app.Serial++ }, 0, reconcile{}, stateDisconnected, "closeConn"},
+			{"process is replaced", func(h H) { h.in.app.Serial++ }, 0, reconcile{}, stateDisconnected, "releaseConn"},
 		},
 		stateSending: {
 			{"write succeeds", nil, 0, writeResult{written: 1}, stateAwaitingAck, ""},
 			{"write is not allowed", nil, 0, writeResult{err: errNotAllowed}, stateStale, ""},
-			{"write fails", nil, 0, writeResult{err: failure}, stateDisconnected, "closeConn"},
+			{"write fails", nil, 0, writeResult{err: failure}, stateDisconnected, "releaseConn"},
 		},
 		stateAwaitingAck: {
 			{"app accepts", nil, 0, verdict("OK"), stateSynced, "commitAck"},
@@ -127,9 +129,9 @@ func TestSessionTransitions(t *testing.T) {
 			{"timeout repeats the table", H.confirm, overdue, tick{}, stateSending, "reportTimeout writeTable"},
 			{"timeout tries another address", func(h H) { h.dialer.next = 1 }, overdue, tick{}, stateStale, "reportTimeout dialApp"},
 			{"app is not reading", H.confirm, overdue, queued, stateAwaitingAck, ""},
-			{"host is dead", H.confirm, overdue, tick{true, overdue}, stateDisconnected, "closeConn dialApp"},
-			{"unconfirmed peer is not reading", nil, overdue, queued, stateDisconnected, "reportTimeout closeConn dialApp"},
-			{"lease expires before delivery", H.expireLease, time.Second, queued, stateDisconnected, "closeConn"},
+			{"host is dead", H.confirm, overdue, tick{true, overdue}, stateDisconnected, "releaseConn dialApp"},
+			{"unconfirmed peer is not reading", nil, overdue, queued, stateDisconnected, "reportTimeout releaseConn dialApp"},
+			{"lease expires before delivery", H.expireLease, time.Second, queued, stateDisconnected, "releaseConn"},
 			{"lease expires after delivery", H.expireLease, readTime / 2, tick{}, stateAwaitingAck, ""},
 			{"newer table waits for the read", H.newSnapshot, readTime / 2, tick{}, stateAwaitingAck, ""},
 			{"newer table does not wait for the ack", H.newSnapshot, readTime, tick{}, stateSending, "writeTable"},
@@ -148,10 +150,10 @@ func TestSessionTransitions(t *testing.T) {
 			{"peer is known to be mute", func(h H) { awaited(h); h.confirm(); h.status.read = 1 }, 0, tick{}, stateAwaitingAck, "checkRead"},
 			{"peer responds after all", func(h H) { awaited(h); h.status.read = 1; h.apply(ack{conn: h.conn}) }, 0, tick{}, stateAwaitingAck, ""},
 			{"late table may have muted the peer", func(h H) { awaited(h); h.confirm() }, promptAck, tick{}, stateAwaitingAck, "checkRead"},
-			{"sealed table is stuck", func(h H) { h.inflight.trailerDue = true }, overdue, queued, stateDisconnected, "reportTimeout closeConn dialApp"},
+			{"sealed table is stuck", func(h H) { h.inflight.trailerDue = true }, overdue, queued, stateDisconnected, "reportTimeout releaseConn dialApp"},
 			{"other address waits for the read", replaced, delayedAck, tick{}, stateStale, ""},
 			{"but not for a running peer", func(h H) { read(h); replaced(h) }, delayedAck, tick{}, stateSending, "writeTable"},
-			{"other address replaces a suspect", timedOut, 0, dialed("y:2"), stateStale, "closeConn attachConn"},
+			{"other address replaces a suspect", timedOut, 0, dialed("y:2"), stateStale, "releaseConn attachConn"},
 		},
 		stateSynced: {
 			{"repeats the table after a takeover", nil, overdue, tick{}, stateSending, "writeTable"},
@@ -159,10 +161,10 @@ func TestSessionTransitions(t *testing.T) {
 			{"change does not affect the app", H.newSnapshot, 0, tick{}, stateSynced, "commitAck"},
 			{"other node has pushed", nil, 0, overwritten{}, stateStale, ""},
 			{"ack on an old connection", nil, 0, ack{conn: &conn{}, carriedTables: true}, stateStale, ""},
-			{"second connection is surplus", nil, 0, dialed("y:2"), stateSynced, "closeConn"},
-			{"connection is lost", nil, 0, connLost{}, stateDisconnected, "closeConn"},
+			{"second connection is surplus", nil, 0, dialed("y:2"), stateSynced, "releaseConn"},
+			{"connection is lost", nil, 0, connLost{}, stateDisconnected, "releaseConn"},
 			{"replica requests", nil, 0, newRequest("z:2"), stateRequested, "yieldConn reportMove attachConn startRegistration"},
-			{"app has requested elsewhere", moved, 0, stopping{}, stateDisconnected, "closeConn requestResend"},
+			{"app has requested elsewhere", moved, 0, stopping{}, stateDisconnected, "releaseConn requestResend"},
 		},
 	} {
 		for _, test := range tests {

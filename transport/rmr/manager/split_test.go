@@ -179,7 +179,7 @@ func TestResponseEndsWithTheLeaseOnlyIfItIsSplitAndBeganWithOne(t *testing.T) {
 		}
 		h.expireLease()
 		h.in.now = h.in.now.Add(delayedAck)
-		if got := h.apply(tick{queued: true}); (got == "closeConn") != c.discards {
+		if got := h.apply(tick{queued: true}); (got == "releaseConn") != c.discards {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}
