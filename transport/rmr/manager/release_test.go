@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -65,6 +66,52 @@ func TestSlowAppCanAcknowledgeAfterItsSessionHasEnded(t *testing.T) {
 	}
 }
 
+// A connection that nothing can be acknowledged on is not kept, and a shutdown does not wait for a mute app.
+func TestSessionEndsAtOnceWithoutAnAcknowledgementToWaitFor(t *testing.T) {
+	for name, answer := range map[string]rmrapp.Answer{"moved": rmrapp.Honest, "shut down": rmrapp.Honest, "mute": rmrapp.Silent} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g := newFakeCluster(t, fsm.ProgramVersion, 2)
+			g.load(t, "mse|100|-1|a:1")
+			m := serve(t, g, func(c *Config) { c.Lease = time.Hour })
+			a := start(t, m.address)
+			routed(t, a, 100, "a:1")
+			a.SetAnswer(answer)
+			g.load(t, "updatert|start", "mse|100|-1|a:2")
+			routed(t, a, 100, "a:2")
+			m.lease.decline(true) // no further table follows
+			time.Sleep(20 * time.Second)
+
+			began, app := time.Now(), g.View().Apps[0]
+			if name == "moved" {
+				g.must(t, fsm.SetServing{Assign: []fsm.Assignment{{Name: app.Name, Serial: app.Serial, Node: "n2"}}})
+			} else {
+				m.halt()
+			}
+			eventually(t, "the connection is closed", func() bool { return m.Stats().Connections == 0 })
+			within(t, "closed", began, resignTimeout/2)
+		})
+	}
+}
+
+// Only a table of one message may stay in the send queue for a moment after its connection is released.
+func TestOnlyATableOfOneMessageOutlivesItsSession(t *testing.T) {
+	for messages, want := range map[int]time.Duration{1: delayedAck, 2: 0} {
+		virtual.Test(t, func(t *testing.T) {
+			here, there := net.Pipe()
+			go func() { _, _ = io.Copy(io.Discard, there) }()
+			queue := timedQueue{time.Now().Add(time.Hour), make(chan struct{}, 1)}
+			m := New(Config{Group: newFakeNode(t), sendQueue: queue})
+			defer m.stop()
+			c, began := newConn(m, here), time.Now()
+			newDriver(m, "a:1").write(writeTable{conn: c, id: "1", texts: slices.Repeat([][]byte{{'a'}}, messages), requested: true})
+			c.release()
+			if <-queue.aborted; time.Since(began) != want {
+				t.Errorf("%d messages: reset after %v, want %v", messages, time.Since(began), want)
+			}
+		})
+	}
+}
+
 // An app whose response was cut off requests again, and must not get the next response on the same connection. A lease
 // that expires before the first byte of a push cuts off nothing.
 func TestConnectionIsResetOnlyAfterAnIncompleteTable(t *testing.T) {
@@ -78,12 +125,14 @@ func TestConnectionIsResetOnlyAfterAnIncompleteTable(t *testing.T) {
 		"response is not read":               {writeTable{requested: true}, time.Hour, 0, true},
 		"lease expires before a response":    {writeTable{requested: true, stopAtExpiry: true}, time.Second, 0, true},
 		"lease expires before a push":        {writeTable{stopAtExpiry: true}, time.Second, 0, false},
+		"lease is over before a push":        {writeTable{}, 0, 1, false},
 		"lease expires in its first message": {writeTable{stopAtExpiry: true}, time.Second, 1, true},
 		"lease expires between its messages": {writeTable{stopAtExpiry: true}, time.Second, int64(len(head)) + 1, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				here, there := net.Pipe()
+				defer there.Close()
 				go func() { _, _ = io.CopyN(io.Discard, there, test.read) }()
 				h, queue := sessionIn(t, stateSending), timedQueue{aborted: make(chan struct{}, 2)}
 				m := New(Config{Group: h.group, sendQueue: queue})
@@ -148,9 +197,13 @@ func TestReleasedConnectionStaysOpenOnlyForAnAcknowledgement(t *testing.T) {
 				here, there := net.Pipe()
 				queue := timedQueue{time.Now().Add(test.queuedFor), make(chan struct{}, 1)}
 				c := newConn(&Manager{cfg: Config{sendQueue: queue}}, here)
+				c.setOwner(newDriver(c.m, "a:1"))
 				test.before(c)
 				released := time.Now()
-				if c.release(); test.after != nil {
+				if c.release(); c.owner != nil {
+					t.Error("acknowledgements still go to the session")
+				}
+				if test.after != nil {
 					test.after(c)
 				}
 				_ = there.SetReadDeadline(released.Add(never))
