@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Named and timed steps, and the build settings, for scripts/test and scripts/soak. Source it at the top of the tree.
+# Named and timed steps, and the build settings, for scripts/test, soak and flakes. Source it at the top of the tree.
 
 export PATH=$PATH:/usr/local/go/bin:/usr/sbin:/sbin
 # These are the flags of a release build. Tests, linters, tools and earlier releases then share one compilation, in
@@ -66,6 +66,12 @@ dependencies() {
     scripts/install-deps "$@" || status=$?
     [[ $status -eq 3 ]] || return "$status"
     missing "installing packages: needs apt-get, and root or sudo"
+}
+
+# with_tests prepares a step that runs floe beside real clients.
+with_tests() {
+    dependencies test
+    go build -o "$FLOE_TEST_BINARY" ./cmd/node
 }
 
 # run_tests ARGUMENT... is go test, with a line for each package and the output of failed tests. It records each test

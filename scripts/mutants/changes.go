@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -52,4 +53,14 @@ func (c changes) hasDir(dir string) bool {
 		}
 	}
 	return c == nil
+}
+
+// releases has a line with the name and the commit of each release, oldest first.
+const releases = "scripts/e2e/cluster/testdata/releases/releases.txt"
+
+// lastRelease returns the commit of the last release.
+func lastRelease(root string) (string, error) {
+	text, err := os.ReadFile(filepath.Join(root, releases))
+	list := strings.TrimSpace(string(text))
+	return list[strings.LastIndexByte(list, ' ')+1:], err
 }

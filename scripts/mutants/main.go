@@ -56,7 +56,7 @@ func main() {
 func parseOptions(args []string) (options, error) {
 	var o options
 	flags := pflag.NewFlagSet("scripts/soak mutants [FLAG...] [PACKAGE...]", pflag.ContinueOnError)
-	flags.StringVar(&o.since, "since", "", "mutate only the lines changed since this `commit`")
+	flags.StringVar(&o.since, "since", "", "mutate only the lines changed since this `commit` (without packages, the last release)")
 	match := flags.String("match", "", "mutate only where FILE:LINE matches this `regexp`")
 	flags.StringSliceVar(&o.tests, "tests", nil, "run the tests of these `packages` after a package's own")
 	flags.DurationVar(&o.limit, "time", 10*time.Minute, "stop after this time")
@@ -75,17 +75,25 @@ func parseOptions(args []string) (options, error) {
 	if !flags.Changed("seed") {
 		o.seed = rand.Uint64N(1e6)
 	}
-	if o.packages = flags.Args(); len(o.packages) == 0 && o.since == "" {
-		return o, errors.New("name packages, such as ./topics, or give --since COMMIT")
-	}
+	o.packages = flags.Args()
 	o.match, err = regexp.Compile(*match)
 	return o, err
 }
 
 // run tests the mutants of the module at root, and writes the report.
-func run(ctx context.Context, root string, o options, out io.Writer) error {
+func run(ctx context.Context, root string, o options, out io.Writer) (err error) {
+	if len(o.packages) == 0 && o.since == "" {
+		if o.since, err = lastRelease(root); err != nil {
+			return err
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, o.limit)
 	defer cancel()
+	defer func() {
+		if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			err = fmt.Errorf("the time limit of %v ended before the first mutant was tried; give a longer one", o.limit)
+		}
+	}()
 	w, err := newWorkspace(ctx, root)
 	if err != nil {
 		return err
@@ -94,6 +102,9 @@ func run(ctx context.Context, root string, o options, out io.Writer) error {
 	all, err := w.instrument(ctx, o)
 	if err != nil {
 		return err
+	}
+	if len(all) == 0 && o.match.String() != "" {
+		return fmt.Errorf("no mutant is at a FILE:LINE that matches --match %q", o.match)
 	}
 	r, err := newRunner(ctx, w, o)
 	if err != nil {

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -107,9 +109,35 @@ total    6       1          2         2            0
 
 func TestBadOptionsAreRefused(t *testing.T) {
 	for args, want := range map[string]string{
-		"": "name packages", "fsm --sample 0": "positive", "fsm --workers 0": "positive", "fsm --time 0s": "positive", "fsm --match (": "regexp",
+		"fsm --sample 0": "positive", "fsm --workers 0": "positive", "fsm --time 0s": "positive", "fsm --match (": "regexp",
 	} {
 		if _, err := parseOptions(strings.Fields(args)); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", args, err, want)
+		}
+	}
+}
+
+func TestRunWithoutAResultSaysWhy(t *testing.T) {
+	needs.Tool(t, "git")
+	root := t.TempDir()
+	list := filepath.Join(root, releases)
+	err := errors.Join(os.MkdirAll(filepath.Dir(list), 0o700), os.WriteFile(list, []byte("v1 older\nv2 latest\n"), 0o600),
+		os.WriteFile(filepath.Join(root, "go.mod"), []byte("module p\ngo 1.26\n"), 0o600),
+		os.WriteFile(filepath.Join(root, "p.go"), []byte(released), 0o600))
+	if _, gitErr := output(t.Context(), root, "git", "init", "-q"); errors.Join(err, gitErr) != nil {
+		t.Fatal(err, gitErr)
+	}
+	for args, want := range map[string]string{
+		"--sample 5":      "'latest'", // the default of --since, which this repository lacks
+		". --match q.go":  `matches --match "q.go"`,
+		". --time 1ns":    "the time limit of 1ns ended",
+		"--since missing": "git: fatal: ",
+	} {
+		o, err := parseOptions(strings.Fields(args))
+		if err == nil {
+			err = run(t.Context(), root, o, io.Discard)
+		}
+		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: got %v, want %q", args, err, want)
 		}
 	}

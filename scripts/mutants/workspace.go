@@ -146,14 +146,16 @@ func relative(patterns []string) []string {
 	return out
 }
 
-// output runs a program in dir. The error contains its standard error.
+// output runs a program in dir. If the program fails, the error is its standard error, if there is any.
 func output(ctx context.Context, dir, program string, args ...string) (string, error) {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir, cmd.Stderr = dir, &stderr
 	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("%s: %w\n%s", program, errors.Join(ctx.Err(), err), strings.TrimSpace(stderr.String()))
+	if said := strings.TrimSpace(stderr.String()); err != nil && said != "" {
+		return "", fmt.Errorf("%s: %s", program, said)
+	} else if err != nil {
+		return "", fmt.Errorf("%s: %w", program, errors.Join(ctx.Err(), err))
 	}
 	return string(out), nil
 }
