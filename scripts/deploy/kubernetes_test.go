@@ -164,13 +164,13 @@ func testData(_ *testing.T, n *namespace) {
 		wantSameCluster(n, "lost majority")
 	})
 	n.step("reinstall", func(_ *testing.T, n *namespace) {
-		n.mustShell("helm uninstall floe --cascade foreground --wait")
+		n.page("Uninstall").run("helm uninstall", "kubectl wait")
 		n.install()
 		wantSameCluster(n, "new install on the old volumes")
 	})
 	n.step("restore", func(t *testing.T, n *namespace) {
 		n.page("Back up").run("floe backup -")
-		n.page("Uninstall").run("helm uninstall", "delete pvc", "delete secret")
+		n.page("Uninstall").run("helm uninstall", "kubectl wait", "delete pvc", "delete secret")
 		n.install()
 		if n.awaitVoters(3) == id {
 			t.Fatal("the new cluster has the old one's id")
@@ -300,7 +300,7 @@ data:
 		page.commands[i] = strings.Replace(command, "install floe", "install floe --set replicas=1", 1)
 	}
 	page.run("get configmap", "install floe", "import rtmgr", "routes compare",
-		"uninstall r4-rtmgr", "standby off", "upgrade floe", "routes apps")
+		"uninstall r4-rtmgr", "for=delete", "standby off", "upgrade floe", "routes apps")
 	var rmr *rmrTraffic
 	if n.local {
 		n.must("exec", "floe-0", "--", "floe", "routes", "listeners", "add", isolationIP) // no appmgr knows the requester
