@@ -200,9 +200,12 @@ func TestReleasedConnectionStaysOpenOnlyForAnAcknowledgement(t *testing.T) {
 				c.setOwner(newDriver(c.m, "a:1"))
 				test.before(c)
 				released := time.Now()
-				if c.release(); c.owner != nil {
+				c.release()
+				c.mu.Lock()
+				if c.owner != nil {
 					t.Error("acknowledgements still go to the session")
 				}
+				c.mu.Unlock()
 				if test.after != nil {
 					test.after(c)
 				}
