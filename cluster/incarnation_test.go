@@ -3,6 +3,8 @@ package cluster_test
 import (
 	"fmt"
 	"os"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -196,10 +198,13 @@ func TestHelloFromAJoinerThatLostTheRaceIsIgnored(t *testing.T) {
 	})
 }
 
-// changesRaftAddress skips a test that may change a follower's Raft address in short mode, which scripts/test runs with
-// the race detector. On such a change, Raft v1.8.0 has a harmless race: it rewrites the follower's id with the same
-// value while updateLastAppended reads it without the lock.
+// changesRaftAddress skips a test that may change a follower's Raft address under the race detector, and in short mode.
+// On such a change, Raft v1.8.0 has a harmless race: it rewrites the follower's id with the same value while
+// updateLastAppended reads it without the lock. scripts/test runs these tests without the detector.
 func changesRaftAddress(t *testing.T) {
 	t.Helper()
 	needs.Time(t)
+	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("the race detector reports a race inside Raft")
+	}
 }

@@ -243,7 +243,7 @@ func TestLostNodeThatJoinsTheRecoveredClusterStops(t *testing.T) {
 // All survivors get the state of the first node in the member list, even if they had more entries or start earlier.
 // They need no join token.
 func TestSurvivorsAdoptTheStateOfTheFirst(t *testing.T) {
-	needs.Time(t)
+	changesRaftAddress(t)
 	for name, test := range map[string]struct {
 		order  []int
 		topics int
