@@ -155,8 +155,10 @@ void Receiver::raw(const vector<Ice::Byte>& in, const Ice::Current& current)
 void Receiver::take(const Event* event, size_t bytes, const string& text, const Ice::Current& current)
 {
     int64_t latency = event ? nowNs() - event->sentNs : 0;
+    Behaviour behaviour;
     {
         lock_guard<mutex> lock(_mutex);
+        behaviour = _behaviour; // before the event is printed, so that a change in response affects only later events
         if(event)
         {
             _stats.add(*event, latency);
@@ -174,16 +176,11 @@ void Receiver::take(const Event* event, size_t bytes, const string& text, const 
         }
     }
     _tally.count();
-    act();
+    act(behaviour);
 }
 
-void Receiver::act()
+void Receiver::act(Behaviour behaviour)
 {
-    Behaviour behaviour;
-    {
-        lock_guard<mutex> lock(_mutex);
-        behaviour = _behaviour;
-    }
     switch(behaviour.kind)
     {
         case Behaviour::ok:

@@ -47,7 +47,7 @@ public:
 
 private:
     void take(const Event* event, size_t bytes, const std::string& text, const Ice::Current& current);
-    void act();
+    void act(Behaviour);
 
     const std::string _topic;
     const bool _print;
