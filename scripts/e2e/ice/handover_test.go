@@ -81,8 +81,14 @@ func TestShrinkingToOneNodeLosesNoBacklog(t *testing.T) {
 	checkComplete(t, early, "A", events)
 	checkComplete(t, far, "B", events)
 	late.WaitLine("summary")
+	if got := late.Summary("A"); got.Count != 100 || got.Dup > 0 {
+		t.Errorf("want 100 events, each once; got %+v", got)
+	}
 	harness.WaitMetricEqual(t, n1, 0, "floe_events_queued")
-	harness.WaitMetricEqual(t, n1, 2100, "floe_events_delivered_total")
+	// The counter lacks what n1 wrote to a paused subscriber's socket before it was killed.
+	if got := harness.MustMetric(t, n1, "floe_events_delivered_total"); got > 2100 {
+		t.Errorf("n1 delivered %v events since its restart, want at most 2100", got)
+	}
 }
 
 func TestRemovedNodeHandsOverAlthoughItWasStartedWithRejoin(t *testing.T) {
