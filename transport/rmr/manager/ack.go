@@ -89,7 +89,7 @@ func (m *Manager) handleAck(c *conn, msg *proto.Message) {
 	c.mu.Lock()
 	d, app := c.owner, c.app
 	a := ack{proto.ParseAck(msg.Payload), c, ackSource{string(msg.Src), string(msg.SrcIP)}, c.hadOwner}
-	c.pending.settle(a.Ack)
+	c.settle(a.Ack)
 	c.mu.Unlock()
 	if d == nil && app == "" {
 		app = appAt(m.cfg.Group.View(), a.source.name, a.source.ip)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/transport/internal/listen"
 	"floe/transport/internal/tcpinfo"
 	"floe/transport/rmr/proto"
@@ -41,14 +42,15 @@ type conn struct {
 	hadOwner bool
 	name     string // the app of the latest owner
 	pending  pendingAcks
-	closing  *time.Timer // set by release
+	settled  wake.Signal // a table has been acknowledged
+	closing  *time.Timer // set from a release until a session takes the connection
 }
 
 // connNumbers numbers the connections.
 var connNumbers atomic.Uint64
 
 func newConn(m *Manager, nc net.Conn) *conn {
-	c := &conn{m: m, number: connNumbers.Add(1), nc: nc, done: make(chan struct{})}
+	c := &conn{m: m, number: connNumbers.Add(1), nc: nc, done: make(chan struct{}), settled: wake.NewSignal()}
 	c.opened, c.remote = time.Now(), nc.RemoteAddr().String()
 	if tcp := socket.TCP(nc); tcp != nil {
 		const interval = deadAfter / 3
@@ -65,9 +67,7 @@ func (c *conn) setOwner(d *driver) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.owner, c.hadOwner, c.name = d, true, d.session.name
-	if c.closing != nil {
-		c.closing.Stop()
-	}
+	c.closing = nil
 }
 
 // read handles messages until the connection closes. It must never block on anything but the socket. Otherwise the

@@ -96,8 +96,7 @@ func (d *driver) wait(timer <-chan time.Time) {
 	}
 }
 
-// stop ends the session. At shutdown the manager closes all connections next, so a table in flight first gets some
-// time to be acknowledged.
+// stop ends the session. At shutdown it leaves the connection to the manager, so that a table in flight can complete.
 func (d *driver) stop() {
 	d.reg.stop()
 	if d.dials != nil {
@@ -105,26 +104,9 @@ func (d *driver) stop() {
 			r.conn.close()
 		}
 	}
-	if d.m.ctx.Err() == nil || !d.expectsAck() {
+	if d.m.ctx.Err() == nil {
 		d.step(stopping{})
-		return
 	}
-	for timeout := time.After(resignTimeout); d.expectsAck(); {
-		select {
-		case a := <-d.acks:
-			d.step(a)
-		case <-d.session.conn.done:
-			return
-		case <-timeout:
-			return
-		}
-	}
-}
-
-// expectsAck reports whether the app has a table to acknowledge, and is not known to be mute.
-func (d *driver) expectsAck() bool {
-	s := d.session
-	return s.state == stateAwaitingAck || s.conn != nil && !s.conn.missedAck && s.conn.awaitsAck()
 }
 
 func (d *driver) step(ev event) {
@@ -219,13 +201,14 @@ func (d *driver) write(w writeTable) writeResult {
 	if w.stopAtExpiry {
 		left = d.m.lease.left
 	}
-	w.conn.beginTable(w.id)
+	cancelTable := w.conn.beginTable(w.id)
 	for i, text := range w.texts {
 		err := errExpiredUnsent
 		if w.requested || d.session.mayPush(d.inputs()) {
 			err = d.writeMessage(w, text, left)
 		}
 		if i == 0 && !w.requested && errors.Is(err, errExpiredUnsent) {
+			cancelTable()
 			return writeResult{err: errNotAllowed} // the connection is intact, and may yet get an acknowledgement
 		}
 		if err != nil {

@@ -171,10 +171,9 @@ func (m *Manager) stop() {
 	}
 	m.lease.decline(true)
 	m.mu.Lock()
-	for c := range m.conns {
-		c.close()
-	}
+	conns := slices.Collect(maps.Keys(m.conns))
 	m.mu.Unlock()
+	closeAfterAcks(conns)
 	m.wg.Wait()
 }
 

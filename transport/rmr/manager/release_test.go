@@ -26,6 +26,11 @@ func TestSlowAppCanAcknowledgeAfterItsSessionHasEnded(t *testing.T) {
 		g.must(t, fsm.RegisterApp{Name: a.Name, Node: "n1", Control: a.Control})
 	}
 	shutDown := func(t *testing.T, _ *fakeNode, m *testManager, _ fsm.App) { go m.halt() }
+	movedAndShutDown := func(t *testing.T, g *fakeNode, m *testManager, a fsm.App) {
+		moved(t, g, m, a)
+		eventually(t, "the session has ended", func() bool { return m.driver(a.Name) == nil })
+		shutDown(t, g, m, a)
+	}
 	for name, c := range map[string]struct {
 		silence time.Duration // from the change to the end of the session
 		end     func(*testing.T, *fakeNode, *testManager, fsm.App)
@@ -37,6 +42,8 @@ func TestSlowAppCanAcknowledgeAfterItsSessionHasEnded(t *testing.T) {
 		"registered again after the trial of deltas": {2 * time.Second, registeredAgain},
 		"shut down with a table in flight":           {0, shutDown},
 		"shut down after the trial of deltas":        {2 * time.Second, shutDown},
+		"shut down after the deadline":               {20 * time.Second, shutDown},
+		"moved, and then shut down":                  {0, movedAndShutDown},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			g := newFakeCluster(t, fsm.ProgramVersion, 2)
@@ -79,7 +86,7 @@ func TestSessionEndsAtOnceWithoutAnAcknowledgementToWaitFor(t *testing.T) {
 			g.load(t, "updatert|start", "mse|100|-1|a:2")
 			routed(t, a, 100, "a:2")
 			m.lease.decline(true) // no further table follows
-			time.Sleep(20 * time.Second)
+			time.Sleep(lingerTime)
 
 			began, app := time.Now(), g.View().Apps[0]
 			if name == "moved" {
@@ -145,6 +152,9 @@ func TestConnectionIsResetOnlyAfterAnIncompleteTable(t *testing.T) {
 				if reset := len(queue.aborted) > 0; reset != test.reset || r.err == nil || errors.Is(r.err, errNotAllowed) == reset {
 					t.Errorf("got %v, reset %v; want reset %v, and errNotAllowed only without one", r.err, reset, test.reset)
 				}
+				if !test.reset && w.conn.expectsAck() {
+					t.Error("the connection expects an acknowledgement of a table that was not sent")
+				}
 			})
 		})
 	}
@@ -170,7 +180,7 @@ func TestReleasedConnectionStaysOpenOnlyForAnAcknowledgement(t *testing.T) {
 			c.allowDelayedAck()
 		}
 	}
-	answer := func(c *conn, id string) { c.pending.settle(proto.ParseAck(proto.AppendAccepted(nil, id))) }
+	answer := func(c *conn, id string) { c.settle(proto.ParseAck(proto.AppendAccepted(nil, id))) }
 	for name, test := range map[string]struct {
 		before    func(*conn)
 		queuedFor time.Duration
@@ -189,6 +199,8 @@ func TestReleasedConnectionStaysOpenOnlyForAnAcknowledgement(t *testing.T) {
 		"undelivered":              {before: func(c *conn) { send(c, "1") }, queuedFor: stuck, openFor: delayedAck, reset: true},
 		"undelivered for long":     {before: func(c *conn) { send(c, "1"); time.Sleep(delayedAck) }, queuedFor: stuck, reset: true},
 		"undelivered and split":    {before: func(c *conn) { send(c, "1"); c.beginTable("2") }, queuedFor: tcpDelay, reset: true},
+		"nothing was written":      {before: func(c *conn) { c.beginTable("1")() }},
+		"the next was not written": {before: func(c *conn) { send(c, "1"); c.beginTable("2")() }, queuedFor: tcpDelay, openFor: delayedAck + lingerTime, reset: true},
 		"closed by the peer":       {before: func(c *conn) { send(c, "1"); close(c.done) }},
 		"taken by another session": {before: func(c *conn) { send(c, "1") }, after: func(c *conn) { c.setOwner(newDriver(c.m, "a:1")) }, openFor: never},
 	} {
@@ -213,6 +225,49 @@ func TestReleasedConnectionStaysOpenOnlyForAnAcknowledgement(t *testing.T) {
 				_, _ = there.Read(make([]byte, 1))
 				if open, reset := time.Since(released), len(queue.aborted) > 0; open != test.openFor || reset != test.reset {
 					t.Errorf("open for %v, reset %v; want %v, %v", open, reset, test.openFor, test.reset)
+				}
+			})
+		})
+	}
+}
+
+func TestShutdownWaitsOnlyWhileAnAcknowledgementCanCome(t *testing.T) {
+	const soon = resignTimeout / 4
+	answer := func(c *conn, id string) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.settle(proto.ParseAck(proto.AppendAccepted(nil, id)))
+	}
+	silent := func(c *conn) { time.Sleep(lingerTime); c.beginTable("3") }
+	for name, test := range map[string]struct {
+		before, during func(*conn) // the app has tables 1 and 2 to acknowledge
+		want           time.Duration
+	}{
+		"no response":              {want: resignTimeout},
+		"acknowledges the first":   {during: func(c *conn) { answer(c, "1") }, want: resignTimeout},
+		"acknowledges the last":    {during: func(c *conn) { answer(c, "2") }, want: soon},
+		"closes":                   {during: func(c *conn) { close(c.done) }, want: soon},
+		"mute":                     {before: silent},
+		"knows only another table": {before: func(c *conn) { silent(c); answer(c, "0") }},
+		"has begun to catch up":    {before: func(c *conn) { silent(c); answer(c, "1") }, want: resignTimeout},
+		"had no table for a while": {before: func(c *conn) { answer(c, "2"); silent(c) }, want: resignTimeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				here, there := net.Pipe()
+				c := newConn(&Manager{cfg: Config{sendQueue: timedQueue{}}}, here)
+				c.beginTable("1")
+				c.beginTable("2")
+				if test.before != nil {
+					test.before(c)
+				}
+				if test.during != nil {
+					time.AfterFunc(soon, func() { test.during(c) })
+				}
+				began := time.Now()
+				go closeAfterAcks([]*conn{c})
+				if _, _ = there.Read(make([]byte, 1)); time.Since(began) != test.want {
+					t.Errorf("closed after %v, want %v", time.Since(began), test.want)
 				}
 			})
 		})
