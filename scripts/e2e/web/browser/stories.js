@@ -460,10 +460,9 @@ exports.many = (visit) => inTurn(...sizes.filter((s) => !s.dark).map((size) => a
   await holds(page, '#detail h2', 't01080');
   await page.locator('#topic-search').fill('');
   await page.locator('#topic-list').focus();
-  const began = Date.now();
   await page.keyboard.press('End');
   await holds(page, '#topic-list', 't09999');
-  assert.ok(Date.now() - began < 10000, 'the list is quick');
+  assert.ok(await page.locator('#topic-list .row').count() < 60, 'only the rows in sight are drawn at the end');
   await visit.shot(page, 'one-of-many-' + size.name);
   await good(page, 'one of many ' + size.name);
   await visit.done(page);
