@@ -3,8 +3,6 @@ package cluster_test
 import (
 	"fmt"
 	"os"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +10,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/virtual"
 )
 
 func wantReplaced(t *testing.T, n *clustertest.Node) {
@@ -204,7 +203,7 @@ func TestHelloFromAJoinerThatLostTheRaceIsIgnored(t *testing.T) {
 func changesRaftAddress(t *testing.T) {
 	t.Helper()
 	needs.Time(t)
-	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if virtual.RaceDetector {
 		t.Skip("the race detector reports a race inside Raft")
 	}
 }

@@ -2,4 +2,5 @@
 
 package virtual
 
-const raceDetector = false
+// RaceDetector reports whether this is a build with the race detector.
+const RaceDetector = false

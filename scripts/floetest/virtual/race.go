@@ -2,4 +2,5 @@
 
 package virtual
 
-const raceDetector = true
+// RaceDetector reports whether this is a build with the race detector.
+const RaceDetector = true

@@ -21,7 +21,7 @@ var (
 // ready at the same moment, both enter that context, and the program crashes with "ThreadSanitizer: CHECK failed".
 func Test(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
-	if raceDetector {
+	if RaceDetector {
 		enter()
 		defer leave()
 	}
