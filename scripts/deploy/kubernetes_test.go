@@ -170,7 +170,8 @@ func testData(_ *testing.T, n *namespace) {
 	})
 	n.step("restore", func(t *testing.T, n *namespace) {
 		n.page("Back up").run("floe backup -")
-		n.page("Uninstall").run("helm uninstall", "kubectl wait", "delete pvc", "delete secret")
+		n.page("Uninstall").run("helm uninstall", "kubectl wait")
+		n.page("Delete the data").run("delete pvc", "delete secret")
 		n.install()
 		if n.awaitVoters(3) == id {
 			t.Fatal("the new cluster has the old one's id")
