@@ -18,7 +18,7 @@ func prepareFailureRun(t *testing.T) {
 func failureRun(t *testing.T, name string, nodes httpNodes, args ...string) {
 	t.Helper()
 	t.Log(run(t, "../jepsen", append([]string{
-		"run", "--addr", strings.Join(nodes, ","), "--hook", "../hooks/" + name, "--report", "out/soak-" + name,
+		"run", "--addr", strings.Join(nodes, ","), "--hook", "../hooks/" + name, "--report", "../../out/soak-" + name,
 	}, args...)...))
 	nodes.await(t)
 }
