@@ -35,10 +35,11 @@ type pacer struct {
 
 	mu        sync.Mutex
 	timer     *time.Timer
-	percent   int    // GOGC, as last set
-	allocated uint64 // total bytes allocated when the timer was set
-	kept      uint64 // heap size after memory was last returned to the OS
-	base      uint64 // live bytes apart from backlogs; rises only while those are small
+	percent   int       // GOGC, as last set
+	allocated uint64    // total bytes allocated when the timer was set
+	kept      uint64    // heap size after memory was last returned to the OS
+	base      uint64    // live bytes apart from backlogs; rises only while those are small
+	used      [2]uint64 // bytes in backlogs after the last two cycles, the latest first
 }
 
 // processPacer is shared by all nodes of a process, like the collector itself. It follows the budget of the node that
@@ -80,12 +81,14 @@ func (p *pacer) setPercent(percent int) {
 // data. The runtime's overhead adds up to 0.3 times the budget. The result is at least 10, which limits the collector's
 // share of the CPU.
 func (p *pacer) backlogPercent(live, used, limit uint64) int {
-	if rest := live - min(live, used); used < limit/16 || rest < p.base {
+	// Events that have left the backlogs can still count as live: used is read after the collection, and a sync.Pool
+	// keeps their buffers through the next one.
+	recent := max(used, p.used[0], p.used[1])
+	p.used = [2]uint64{used, p.used[0]}
+	if rest := live - min(live, used); recent < limit/16 || rest < p.base {
 		p.base = rest
 	}
-	// used is read after the collection, so rest may include events that have left since. What exceeds twice the
-	// backlog is growth of the state.
-	p.base = max(p.base, live-min(live, 2*used))
+	p.base = max(p.base, live-min(live, 2*recent)) // what exceeds twice the backlog is growth of the state
 	goal := limit + limit/5 + 2*p.base
 	return max(10, int(100*goal/max(live, 1))-100)
 }

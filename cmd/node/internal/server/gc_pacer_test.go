@@ -23,8 +23,27 @@ func TestBacklogPercentLimitsOnlyTheBacklog(t *testing.T) {
 	if got := p.backlogPercent(72*mib, limit, limit); got > 30 {
 		t.Errorf("GOGC with a full budget = %d, want at most 30", got)
 	}
+	for range 2 { // the events of the full budget may still be live
+		if got := p.backlogPercent(500*mib, 8*mib, limit); got < 60 {
+			t.Errorf("GOGC just after the backlog has left a grown state = %d, want at least 60", got)
+		}
+	}
 	if got := p.backlogPercent(500*mib, 8*mib, limit); got < 100 {
 		t.Errorf("GOGC with a small backlog and a grown state = %d, want at least 100", got)
+	}
+}
+
+// When the backlogs move to disk at once, their events must not be taken for growth of the state.
+func TestBacklogsThatHaveJustLeftDoNotRaiseTheHeapGoal(t *testing.T) {
+	const mib, limit, base = 1 << 20, 256 << 20, 60 << 20
+	var p pacer
+	p.backlogPercent(base, 0, limit)
+	p.backlogPercent(base+limit, limit, limit)
+	for _, c := range []struct{ live, used uint64 }{{base + limit, 4 * mib}, {base + limit, 40 * mib}} {
+		goal := c.live * uint64(100+p.backlogPercent(c.live, c.used, limit)) / 100
+		if want := uint64(limit + limit/5 + 2*base); goal > want {
+			t.Errorf("with %d MiB of backlogs, the heap may grow to %d MiB, want at most %d", c.used/mib, goal/mib, want/mib)
+		}
 	}
 }
 
