@@ -50,7 +50,14 @@ func (d *driver) run() {
 	defer d.stop()
 	timer := time.NewTimer(idleWait)
 	defer timer.Stop()
-	for d.m.ctx.Err() == nil {
+	for ev := event(nil); ; ev = d.wait(timer.C) {
+		d.m.turns.pass()
+		if ev != nil {
+			d.step(ev)
+		}
+		if d.m.ctx.Err() != nil {
+			return
+		}
 		d.step(reconcile{})
 		if d.exited {
 			return
@@ -62,38 +69,38 @@ func (d *driver) run() {
 		d.wakeAt = time.Now().Add(idleWait)
 		d.step(t)
 		timer.Reset(time.Until(d.wakeAt))
-		d.wait(timer.C)
 	}
 }
 
-// wait blocks until a channel or the timer is ready. If the channel delivers an event, wait passes it to the session.
-func (d *driver) wait(timer <-chan time.Time) {
+// wait blocks until a channel or the timer is ready. It returns the event that the channel delivered, or nil.
+func (d *driver) wait(timer <-chan time.Time) event {
 	var closed <-chan struct{}
 	if c := d.session.conn; c != nil {
 		closed = c.done
 	}
 	select {
 	case r := <-d.requests:
-		d.step(r)
+		return r
 	case a := <-d.acks:
-		d.step(a)
+		return a
 	case <-closed:
-		d.step(connLost{})
+		return connLost{}
 	case r := <-d.dials:
 		d.dials = nil
-		d.step(r)
+		return r
 	case <-d.reg.stored:
-		d.step(registrationStored{})
+		return registrationStored{}
 	case serial := <-d.reg.committed:
-		d.step(registrationCommitted{serial})
+		return registrationCommitted{serial}
 	case <-d.overwritten:
-		d.step(overwritten{})
+		return overwritten{}
 	case result := <-d.checked:
-		d.step(result)
+		return result
 	case <-d.changed:
 	case <-timer:
 	case <-d.m.ctx.Done():
 	}
+	return nil
 }
 
 // stop ends the session. At shutdown it leaves the connection to the manager, so that a table in flight can complete.
@@ -122,16 +129,17 @@ func (d *driver) step(ev event) {
 
 func (d *driver) inputs() *inputs {
 	m, s := d.m, d.session
-	// Load the index before the snapshot, so that the snapshot is at least as new as the index.
-	snapshotIndex := m.snapshotIndex.Load()
+	// Load the index before the snapshot, so that the snapshot is at least as new as the index. Load the lease before the
+	// view, or a renewal in between would make the view look outdated, and nothing would wake the session again.
+	lease, snapshotIndex := m.lease.state(), m.snapshotIndex.Load()
 	in := &inputs{
 		now: time.Now(), view: m.cfg.Group.View(), snapshot: m.snapshot.Load(), book: m.addresses.Load(),
-		leaseLeft: m.lease.left(), lastStored: m.storedAt.Load(), connClosed: s.conn != nil && s.conn.closed(),
+		leaseLeft: lease.left, lastStored: m.storedAt.Load(), connClosed: s.conn != nil && s.conn.closed(),
 	}
 	in.app, in.known = in.view.App(s.name)
 	in.awaited, in.promptNeeded = d.waiters.Load() > 0, d.promptAcksNeeded.Load()
 	in.standby = m.inStandby()
-	in.covered = m.lease.covers(in.view.Index, snapshotIndex)
+	in.covered = lease.covers(in.view.Index, snapshotIndex)
 	return in
 }
 

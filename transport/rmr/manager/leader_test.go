@@ -17,17 +17,17 @@ import (
 func TestLeaseDoesNotPermitPushingOlderState(t *testing.T) {
 	var l lease
 	soon := time.Now().Add(time.Hour)
-	if l.covers(9, 9) || !l.extend(soon, 10) || l.covers(9, 10) || l.covers(10, 9) || !l.covers(10, 10) {
+	if l.state().covers(9, 9) || !l.extend(soon, 10) || l.state().covers(9, 10) || l.state().covers(10, 9) || !l.state().covers(10, 10) {
 		t.Error("wrong coverage for a lease that began at index 10")
 	}
-	if l.extend(soon, 20) || l.covers(19, 19) || !l.covers(20, 10) {
+	if l.extend(soon, 20) || l.state().covers(19, 19) || !l.state().covers(20, 10) {
 		t.Error("wrong coverage after a renewal at index 20")
 	}
 	l.drop()
-	if !l.extend(soon, 30) || l.covers(30, 29) || !l.covers(30, 30) {
+	if !l.extend(soon, 30) || l.state().covers(30, 29) || !l.state().covers(30, 30) {
 		t.Error("wrong coverage for a new lease at index 30")
 	}
-	if l.extend(soon, 5); !l.covers(5, 5) {
+	if l.extend(soon, 5); !l.state().covers(5, 5) {
 		t.Error("a lease from a leader at the lower index 5 does not cover that index")
 	}
 }

@@ -34,19 +34,25 @@ type lease struct {
 }
 
 // left returns the remaining time, which is zero or negative if the lease has expired.
-func (l *lease) left() time.Duration {
+func (l *lease) left() time.Duration { return l.state().left }
+
+// leaseState is a lease at one moment.
+type leaseState struct {
+	left                     time.Duration
+	startIndex, renewedIndex uint64
+}
+
+func (l *lease) state() leaseState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Until(l.until)
+	return leaseState{time.Until(l.until), l.startIndex, l.renewedIndex}
 }
 
 // covers reports whether the lease permits a push from the given state. The lease must be valid, the local replica must
 // have reached the index of the last renewal, and the snapshot must not be older than the lease. The last two
 // conditions fail on a node that was removed, has rejoined and is replaying the log.
-func (l *lease) covers(index, snapshotIndex uint64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return time.Now().Before(l.until) && index >= l.renewedIndex && snapshotIndex >= l.startIndex
+func (l leaseState) covers(index, snapshotIndex uint64) bool {
+	return l.left > 0 && index >= l.renewedIndex && snapshotIndex >= l.startIndex
 }
 
 // drop invalidates the lease. The next renewal starts a new one.
@@ -54,13 +60,6 @@ func (l *lease) drop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.until = time.Time{}
-}
-
-// start returns the index at which the lease began.
-func (l *lease) start() uint64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.startIndex
 }
 
 // extend renews the lease at the leader's applied index, which the local replica must have reached. It reports whether

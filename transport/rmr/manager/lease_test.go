@@ -113,3 +113,27 @@ func TestLeaderWaitsForLongLeasesAfterClusterShrinks(t *testing.T) {
 		t.Error("after removals, want short new leases, but a long wait for non-voters and removed nodes")
 	}
 }
+
+// renewingGroup renews a lease at a later index each time that it has returned a view.
+type renewingGroup struct {
+	Group
+	lease *lease
+	index uint64
+}
+
+func (g *renewingGroup) View() *fsm.View {
+	v := &fsm.View{Index: g.index}
+	g.index++
+	g.lease.extend(time.Now().Add(time.Hour), g.index)
+	return v
+}
+
+// A renewal wakes no session, so a session that took its view for outdated would keep its app on an old table.
+func TestRenewalWhileASessionReadsItsInputsLeavesItCovered(t *testing.T) {
+	m := &Manager{}
+	m.cfg.Group = &renewingGroup{lease: &m.lease}
+	m.lease.extend(time.Now().Add(time.Hour), 0)
+	if in := newDriver(m, "a:1").inputs(); !in.covered {
+		t.Errorf("the lease %+v does not cover the view at index %d", m.lease.state(), in.view.Index)
+	}
+}

@@ -58,7 +58,8 @@ type Manager struct {
 	trackerWake wake.Signal // wakes watchLeases
 
 	addresses   atomic.Pointer[addressBook]
-	leftPending []string                  // registration files left by an earlier process
+	leftPending []string // registration files left by an earlier process
+	turns       turnstile
 	storing     chan struct{}             // semaphore for writing a registration file
 	storedAt    atomic.Pointer[time.Time] // when the last such write finished
 
@@ -85,6 +86,7 @@ func New(cfg Config) *Manager {
 		cache:     newContentCache(cfg.Group.ID(), cfg.Chunk),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},
 		sessions: map[string]*driver{}, resending: map[string]bool{},
+		turns:   make(turnstile, sessionsPerTurn),
 		storing: make(chan struct{}, 1), standby: standbyState{asking: make(chan struct{}, 1)},
 		leaseWake: wake.NewSignal(), trackerWake: wake.NewSignal(), acks: ackQueue{added: wake.NewSignal()},
 	}
@@ -236,11 +238,17 @@ func (m *Manager) removeSession(d *driver) bool {
 	return true
 }
 
-func (m *Manager) wakeAll() {
+func (m *Manager) wakeAll() { m.wakeIf(func(*driver) bool { return true }) }
+
+// wakeIf makes the selected sessions read their inputs again.
+func (m *Manager) wakeIf(selected func(*driver) bool) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, d := range m.sessions {
-		d.changed.Notify()
+	drivers := slices.Collect(maps.Values(m.sessions))
+	m.mu.Unlock()
+	for _, d := range drivers {
+		if selected(d) {
+			d.changed.Notify()
+		}
 	}
 }
 

@@ -117,3 +117,28 @@ func TestUnusedManagerDoesNotPoll(t *testing.T) {
 		}
 	})
 }
+
+func TestChangeOfTheAppsWakesOnlyTheSessionsThatItConcerns(t *testing.T) {
+	for name, test := range map[string]struct {
+		connected, dialed bool
+		change            func(own, other *fsm.App)
+		want              bool
+	}{
+		"own acknowledgement":    {connected: true, change: func(own, _ *fsm.App) { own.Acked++ }},
+		"another app registers":  {connected: true, change: func(_, other *fsm.App) { other.Serial++ }},
+		"registered again":       {connected: true, change: func(own, _ *fsm.App) { own.Serial++ }, want: true},
+		"moved":                  {connected: true, change: func(own, _ *fsm.App) { own.Assigned++ }, want: true},
+		"forgotten":              {connected: true, change: func(own, _ *fsm.App) { own.Name = "a:0" }, want: true},
+		"may be another's alias": {connected: true, dialed: true, change: func(_, other *fsm.App) { other.Acked++ }, want: true},
+		"may be superseded":      {change: func(_, other *fsm.App) { other.Acked++ }, want: true},
+	} {
+		old := &fsm.View{Apps: []fsm.App{{Name: "a:1", Serial: 1, Assigned: 1, Dialed: test.dialed}, {Name: "b:1", Serial: 2, Assigned: 2}}}
+		v := &fsm.View{Apps: slices.Clone(old.Apps)}
+		test.change(&v.Apps[0], &v.Apps[1])
+		d := newDriver(&Manager{}, "a:1")
+		d.status.Store(&status{connected: test.connected})
+		if got := d.concernedByApps(old, v); got != test.want {
+			t.Errorf("%s: woken = %v, want %v", name, got, test.want)
+		}
+	}
+}

@@ -69,15 +69,16 @@ func (m *Manager) follow(ctx context.Context) {
 		changed := m.cfg.Group.Changed()
 		began := time.Now()
 		v, snap := m.refreshSnapshot()
-		before, from := m.snapshotIndex.Swap(v.Index), m.lease.start()
+		before, from := m.snapshotIndex.Swap(v.Index), m.lease.state().startIndex
 		switch {
 		case v.Index < before:
 			m.lease.drop() // the replica was reset and is replaying the log
 		case before < from && from <= v.Index:
 			m.wakeAll() // the lease now covers the snapshot
 		}
-		if snap != old || !samePlacement(last, v) {
+		if all := snap != old || !sameNodes(last, v); all || !sameSlice(last.Apps, v.Apps) {
 			m.applyPlacement(v)
+			m.wakeIf(func(d *driver) bool { return all || d.concernedByApps(last, v) })
 			m.resendAfterReturn(v, last.Distribution.Out)
 		}
 		m.noteUndeployed(last, v)
@@ -93,14 +94,23 @@ func (m *Manager) follow(ctx context.Context) {
 	}
 }
 
-// samePlacement reports whether old and v agree on everything that decides which node serves each app, and which nodes
-// need a lease.
-func samePlacement(old, v *fsm.View) bool {
-	return old.Version == v.Version && sameSlice(old.Apps, v.Apps) && sameSlice(old.Servers, v.Servers) &&
+// sameNodes reports whether old and v agree on everything but the apps that decides which node serves each app, and
+// which nodes need a lease.
+func sameNodes(old, v *fsm.View) bool {
+	return old.Version == v.Version && sameSlice(old.Servers, v.Servers) &&
 		sameSlice(old.Members, v.Members) && sameSlice(old.Distribution.Out, v.Distribution.Out)
 }
 
-// applyPlacement starts the sessions that v assigns to this node, and wakes every goroutine that depends on v.
+// concernedByApps reports whether the session must see a change to the list of apps. Every registration and every
+// acknowledgement changes that list. A session that is connected to a registered app depends only on that app's
+// registration and assignment.
+func (d *driver) concernedByApps(old, v *fsm.View) bool {
+	was, _ := old.App(d.session.name)
+	is, known := v.App(d.session.name)
+	return !known || is.Dialed || !d.status.Load().connected || was.Serial != is.Serial || was.Assigned != is.Assigned
+}
+
+// applyPlacement starts the sessions that v assigns to this node, and wakes the goroutines that handle leases.
 func (m *Manager) applyPlacement(v *fsm.View) {
 	book := &addressBook{apps: v.Apps}
 	if len(v.Apps) > 0 {
@@ -111,7 +121,6 @@ func (m *Manager) applyPlacement(v *fsm.View) {
 	m.leaseWake.Notify()
 	m.trackerWake.Notify()
 	m.startSessions(v)
-	m.wakeAll()
 }
 
 // sameSlice reports whether a and b are the same memory. The state copies a slice whenever it changes it.
