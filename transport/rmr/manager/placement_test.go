@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
 )
 
@@ -141,4 +142,40 @@ func TestChangeOfTheAppsWakesOnlyTheSessionsThatItConcerns(t *testing.T) {
 			t.Errorf("%s: woken = %v, want %v", name, got, test.want)
 		}
 	}
+}
+
+func TestConnectedSessionIsWokenByTablesAndNodesButNotByOtherApps(t *testing.T) {
+	memnet.Run(t, "changes", func(t *testing.T) {
+		g := newFakeCluster(t, fsm.ProgramVersion, 2)
+		g.load(t, "mse|100|-1|a:1")
+		m := serve(t, g, func(c *Config) { c.Lease = time.Hour })
+		d := newDriver(m.Manager, "x:1") // it does not run, so its signal stays
+		d.status.Store(&status{connected: true})
+		close(d.done)
+		m.mu.Lock()
+		m.sessions["x:1"] = d
+		m.mu.Unlock()
+		register := func(name, node string) func() {
+			return func() { g.must(t, fsm.RegisterApp{Name: name, Node: node, Control: []string{name + "1"}}) }
+		}
+		for _, step := range []struct {
+			name   string
+			change func()
+			want   bool
+		}{
+			{"its app registers", register("x:1", "n1"), true},
+			{"another app registers", register("y:1", "n2"), false},
+			{"a route changes", func() { g.load(t, "updatert|start", "mse|100|-1|a:2") }, true},
+			{"a node is out", func() { g.must(t, fsm.SetServing{Out: []string{"n2"}}) }, true},
+		} {
+			step.change()
+			time.Sleep(time.Second)
+			if woken := len(d.changed) > 0; woken != step.want {
+				t.Errorf("%s: woken = %v, want %v", step.name, woken, step.want)
+			}
+			for len(d.changed) > 0 {
+				<-d.changed
+			}
+		}
+	})
 }

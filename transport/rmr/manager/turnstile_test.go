@@ -5,6 +5,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 )
 
 // A goroutine that becomes ready after a crowd must not have to wait for the work of that crowd.
@@ -26,4 +30,29 @@ func TestTurnstileLetsOtherGoroutinesOvertakeACrowd(t *testing.T) {
 		ahead = now
 	}
 	all.Wait()
+}
+
+func TestSessionsPassTheTurnstile(t *testing.T) {
+	memnet.Run(t, "route change", func(t *testing.T) {
+		g := newFakeCluster(t, fsm.ProgramVersion, 1)
+		g.load(t, "mse|100|-1|a:1")
+		m := serve(t, g)
+		a := start(t, m.address)
+		routed(t, a, 100, "a:1")
+		time.Sleep(time.Second)
+
+		for range sessionsPerTurn {
+			m.turns <- struct{}{}
+		}
+		before := m.Stats().Pushes
+		g.load(t, "updatert|start", "mse|100|-1|a:2")
+		time.Sleep(time.Second)
+		if m.Stats().Pushes != before {
+			t.Error("a session pushed while the turnstile was full")
+		}
+		for range sessionsPerTurn {
+			<-m.turns
+		}
+		routed(t, a, 100, "a:2")
+	})
 }

@@ -33,6 +33,21 @@ func TestBacklogPercentLimitsOnlyTheBacklog(t *testing.T) {
 	}
 }
 
+func TestPacerFollowsTheSizeOfTheState(t *testing.T) {
+	const mib, limit = 1 << 20, 256 << 20
+	var p pacer
+	for _, step := range []struct{ live, used, want uint64 }{
+		{60, 10, 50},   // beside a small backlog, the rest is the state
+		{90, 10, 80},   // it grows
+		{300, 200, 80}, // beside a large one, the rest includes that backlog's overhead
+		{240, 200, 40}, // but it can shrink
+	} {
+		if p.backlogPercent(step.live*mib, step.used*mib, limit); p.base != step.want*mib {
+			t.Errorf("%d MiB live, %d in backlogs: state = %d MiB, want %d", step.live, step.used, p.base/mib, step.want)
+		}
+	}
+}
+
 // When the backlogs move to disk at once, their events must not be taken for growth of the state.
 func TestBacklogsThatHaveJustLeftDoNotRaiseTheHeapGoal(t *testing.T) {
 	const mib, limit, base = 1 << 20, 256 << 20, 60 << 20
