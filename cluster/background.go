@@ -28,7 +28,7 @@ func (ri *raftInstance) watchState(ctx context.Context) {
 	seen, listed := &fsm.View{}, false
 	for {
 		changed := n.Changed()
-		view := n.View()
+		view := n.state.View()
 		if !sameSlice(view.Members, seen.Members) || !sameSlice(view.Servers, seen.Servers) ||
 			view.ClusterID != seen.ClusterID {
 			listed = raftnet.Applied(view).Has(n.ID())
@@ -78,7 +78,7 @@ func (ri *raftInstance) announce(ctx context.Context) {
 	backoff := wake.Backoff{Min: 2 * discovery.MinInterval, Max: discovery.MaxInterval}
 	for ctx.Err() == nil {
 		members, self, elected := ri.membersChanged.Next(), n.life.Changed.Next(), n.leaders.Changed.Next()
-		view, record, retry := n.View(), n.memberRecord(), never
+		view, record, retry := n.state.View(), n.memberRecord(), never
 		stored, _ := view.Member(n.ID())
 		if view.ClusterID != "" && raftnet.Applied(view).Has(n.ID()) && n.LeaderID() != "" && !stored.Equal(record) {
 			retry = backoff.Next()
@@ -155,7 +155,7 @@ func (ri *raftInstance) tuneElections(ctx context.Context) {
 		leaders := n.peers.Pace.ElectionOr(own)
 		ri.raft.Gate.Progress.Follow(leaders)
 		timeout := max(own, leaders)
-		if raftnet.NeverVotes(n.View(), n.ID()) {
+		if raftnet.NeverVotes(n.state.View(), n.ID()) {
 			timeout = raftnet.Patience(timeout)
 		}
 		if timeout != current {

@@ -21,7 +21,7 @@ const commitDelay = 400 * time.Millisecond
 func (ri *raftInstance) saveCommitIndex(ctx context.Context) {
 	for {
 		changed := ri.n.Changed()
-		index := ri.n.View().Index
+		index := ri.n.state.View().Index
 		if !wake.After(ctx, commitDelay) {
 			return
 		}
@@ -34,7 +34,7 @@ func (ri *raftInstance) saveCommitIndex(ctx context.Context) {
 
 // saveCriticalChange stores the index of a view before the node serves it, if the node must never fall back behind it.
 func (n *Node) saveCriticalChange(next *fsm.View) {
-	if !n.replayed || !isCritical(n.View(), next) {
+	if !n.replayed || !isCritical(n.state.View(), next) {
 		return
 	}
 	if disk := n.dir.Disk(); disk != nil {

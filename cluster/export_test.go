@@ -12,6 +12,9 @@ import (
 	"floe/fsm"
 )
 
+// Replica returns the applied state, which View hides while it predates the node's join.
+func (n *Node) Replica() *fsm.View { return n.state.View() }
+
 // Corrupt makes a node's state diverge by applying op locally, at its current index. No other change may be in flight.
 func (n *Node) Corrupt(op fsm.Op) error {
 	data, err := fsm.Command{Op: op}.Encode()

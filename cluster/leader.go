@@ -58,7 +58,7 @@ type leaderProgress struct {
 
 // runDuties does one round of the leader's work, and reports whether some is left.
 func (ri *raftInstance) runDuties(ctx context.Context, progress *leaderProgress) (more bool) {
-	n, view := ri.n, ri.n.View()
+	n, view := ri.n, ri.n.state.View()
 	if view.ClusterID == "" {
 		_, err := n.Propose(ctx, n.joiner.InitCommand(), "node "+n.ID())
 		if err != nil && !errors.Is(err, fsm.ErrInitialised) && ctx.Err() == nil {
@@ -108,7 +108,7 @@ func (ri *raftInstance) sendHintsInTerm(ctx context.Context, term uint64) {
 	}
 	// Treat the followers as silent since this node last heard from the previous leader. If that leader is dead,
 	// changes then do not wait the full patience for it. Every node still gets half an election timeout to respond.
-	servers := n.View().Servers
+	servers := n.state.View().Servers
 	trackFollowers(later(gate.Progress.LastHeard(), time.Now().Add(election/2-patience)))
 	gate.Visibility.Store(v)
 	timer := time.NewTimer(patience)
@@ -122,7 +122,7 @@ func (ri *raftInstance) sendHintsInTerm(ctx context.Context, term uint64) {
 			}
 		}
 		last := ri.replica.Latest.Load()
-		if now := n.View().Servers; !slices.Equal(now, servers) {
+		if now := n.state.View().Servers; !slices.Equal(now, servers) {
 			servers = now
 			trackFollowers(time.Now())
 		}
@@ -167,13 +167,13 @@ func (n *Node) applyAsLeader(ctx context.Context, g group) ([]fsm.Result, error)
 	if fromClient(op) && (followers == nil || !r.Gate.LeadsIn(followers.Term)) {
 		return nil, rpc.ErrNotLeader // just elected, or isolated
 	}
-	if _, first := op.(fsm.Init); !first && n.View().ClusterID == "" {
+	if _, first := op.(fsm.Init); !first && n.state.View().ClusterID == "" {
 		return nil, rpc.ErrNotLeader // the cluster is not initialized yet
 	}
 	if halt := n.state.Halted(); halt != nil {
 		return nil, rpc.Refuse(rpc.CodeNotLeader, "node %s leads, but %v", n.ID(), halt)
 	}
-	if err := membership.CheckBootstrapped(n.View()); err != nil && fromClient(op) {
+	if err := membership.CheckBootstrapped(n.state.View()); err != nil && fromClient(op) {
 		return nil, rpc.Refuse(rpc.CodeNotLeader, "%v", err)
 	}
 	if err := n.health.Space.Admit(g.size()); err != nil {
@@ -182,7 +182,7 @@ func (n *Node) applyAsLeader(ctx context.Context, g group) ([]fsm.Result, error)
 	if err := checkQuorumHasSpace(r); err != nil {
 		return nil, err
 	}
-	if err := g.try(n.View()); err != nil {
+	if err := g.try(n.state.View()); err != nil {
 		return nil, rpc.Refuse(rpc.CodeInvalid, "refused: it would halt every node: %v", err)
 	}
 	commands := make([][]byte, len(g))

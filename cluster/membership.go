@@ -54,7 +54,7 @@ func (n *Node) Join(ctx context.Context, address, from string) error {
 
 // checkMayJoin refuses to join the cluster at address if this node would lose data.
 func (n *Node) checkMayJoin(ctx context.Context, address string) error {
-	state, cluster, view := n.life.State(), n.life.Cluster(), n.View()
+	state, cluster, view := n.life.State(), n.life.Cluster(), n.state.View()
 	if !state.RunsRaft() {
 		return nil
 	}
@@ -79,10 +79,6 @@ func (n *Node) checkMayJoin(ctx context.Context, address string) error {
 // UseJoinToken replaces Config.JoinToken for later join requests.
 func (n *Node) UseJoinToken(token string) { n.joiner.UseToken(token) }
 
-// Outside reports whether this node is in no cluster and is not about to bootstrap one. It then has no state, and may
-// not get one for a long time.
-func (n *Node) Outside() bool { return n.View().Index == 0 && !n.joiner.WillBootstrap() }
-
 // Leave takes this node out of its cluster. The node transfers leadership if it has it, is removed, and then idles with
 // its data intact. Leave returns a *[Refused] on the last node, or if no majority of the remaining voters can store
 // changes. The from parameter names the requester in the history.
@@ -91,7 +87,7 @@ func (n *Node) Leave(ctx context.Context, from string) error {
 	if ri == nil || !n.life.State().IsMember() {
 		return refused(CodeNotMember, "%v", n.errNoRaft())
 	}
-	if len(n.View().Servers) == 1 {
+	if len(n.state.View().Servers) == 1 {
 		return refused(CodeLastNode,
 			"node %s is the last of its cluster and can't leave; stop it instead, its data stays", n.ID())
 	}
@@ -131,7 +127,7 @@ func (n *Node) Remove(ctx context.Context, id string, force bool, from string) (
 // newestIncarnation returns a bound that a node's current incarnation does not exceed, and any later one does. If the
 // local record may be old, the bound comes from the leader's commit index.
 func (n *Node) newestIncarnation(ctx context.Context, id string) (uint64, error) {
-	member, known := n.View().Member(id)
+	member, known := n.state.View().Member(id)
 	if known && (n.checkStoring() == nil || n.LeaderID() == n.ID()) {
 		return member.Incarnation, nil
 	}
@@ -191,7 +187,7 @@ func (n *Node) memberRecord() fsm.Member {
 	maps.Copy(m.Addresses, *n.listeners.Load())
 	m.Addresses["peer"] = []string{n.self.Address}
 	// Keep the stored NonVoter setting, unless the record is from an earlier node with this id, as during a log replay.
-	if stored, known := n.View().Member(m.ID); known && stored.Incarnation == m.Incarnation {
+	if stored, known := n.state.View().Member(m.ID); known && stored.Incarnation == m.Incarnation {
 		m.NonVoter = stored.NonVoter
 	}
 	return m

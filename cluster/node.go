@@ -49,7 +49,8 @@ type Node struct {
 
 	life     *lifecycle.Machine
 	dir      *storage.Dir
-	state    *fsm.State
+	state    *fsm.State // the replica, which this package reads; other packages read served
+	served   atomic.Pointer[servedState]
 	marks    replica.Marks
 	replayed bool // Open has applied the entries that the disk lists as committed
 	leaders  *raftnet.LeaderWatch
@@ -127,7 +128,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 		Started: started, Election: cfg.Timing.Election, PollTimeout: cfg.Timing.pollTimeout(), Log: n.log,
 	}
 	n.problems = health.NewProblems(n.log)
-	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), BeforePublish: n.saveCriticalChange, OnHalt: func(h *fsm.Halt) {
+	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), BeforePublish: n.beforePublish, OnHalt: func(h *fsm.Halt) {
 		n.problems.Set("state", h.Error())
 		n.health.Suspect.Fire()
 	}})
@@ -146,8 +147,8 @@ func (n *Node) load(lock *logstore.DirLock) error {
 		return err
 	}
 	n.replayed = true
-	book.SetReplicated(peerAddresses(n.View()))
-	n.marks.SetCurrent(n.View())
+	book.SetReplicated(peerAddresses(n.state.View()))
+	n.marks.SetCurrent(n.state.View())
 	n.peers = &discovery.Service{
 		Process: n.self, Join: cfg.Join, Life: n.life, State: n.state, Book: book, RPC: n.rpc,
 		Witness: discovery.LoadWitness(cfg.DataDir, n.life.Cluster(), n.log), Pace: new(raftnet.LeaderPace),
@@ -158,7 +159,8 @@ func (n *Node) load(lock *logstore.DirLock) error {
 		return err
 	}
 	n.keys = &gossip.Rotation{
-		Ring: ring, Log: n.log, Call: n.rpc.Call, Nodes: func() []string { return raftnet.Applied(n.View()).IDs() },
+		Ring: ring, Log: n.log, Call: n.rpc.Call,
+		Nodes: func() []string { return raftnet.Applied(n.state.View()).IDs() },
 	}
 	n.joiner = &membership.Joiner{
 		Process: n.self, Settings: cfg.membership(), Life: n.life, Peers: n.peers, Keys: ring, Problems: n.problems,
@@ -202,7 +204,7 @@ func (n *Node) loadIdentity() error {
 	return logstore.WriteIdentity(dir, n.Identity())
 }
 
-// wipe deletes all Raft data and empties the state, before the node enters a cluster.
+// wipe deletes all Raft data and empties the replica, before the node enters a cluster.
 func (n *Node) wipe() error {
 	if err := n.dir.Wipe(); err != nil {
 		return err
@@ -237,12 +239,6 @@ func (n *Node) ID() string { return n.self.ID }
 
 // Identity returns the identity that is stored in the data directory. It never waits for the disk.
 func (n *Node) Identity() logstore.Identity { return n.life.Identity() }
-
-// View returns the local replica of the state.
-func (n *Node) View() *fsm.View { return n.state.View() }
-
-// Changed returns a channel that is closed at the next change of the View. Call it before View.
-func (n *Node) Changed() <-chan struct{} { return n.state.Changed() }
 
 // SetAddresses changes the listener addresses that the node advertises, apart from "peer". See fsm.Member.
 func (n *Node) SetAddresses(addresses map[string][]string) {

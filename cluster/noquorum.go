@@ -132,7 +132,7 @@ func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
 		q.Reason = n.errNoRaft().Error()
 	} else if err := n.health.ReplicaFault(); err != nil {
 		q.Reason = fmt.Sprintf("node %s: %v", n.ID(), err)
-	} else if err := membership.CheckBootstrapped(n.View()); err != nil {
+	} else if err := membership.CheckBootstrapped(n.state.View()); err != nil {
 		return &NoQuorum{LastLeader: last, Reason: err.Error()}
 	}
 	return q

@@ -159,7 +159,7 @@ func (p *proposal) encode() error {
 	p.group = make(group, len(p.commands))
 	for i, c := range p.commands {
 		c.Repeat = p.repeat || !p.unchecked // the first copy can be the last to arrive
-		data, err := c.EncodeFor(p.n.View().Version)
+		data, err := c.EncodeFor(p.n.state.View().Version)
 		if err != nil {
 			return err
 		}
@@ -178,7 +178,7 @@ func (p *proposal) withDeadline(ctx context.Context) (context.Context, context.C
 	_, given := ctx.Deadline()
 	kind := p.op().Kind()
 	forClient := fromClient(p.op()) || kind == fsm.KindStageRoutes || kind == fsm.KindStageRestore
-	if given || !forClient || len(p.n.View().Servers) < 2 {
+	if given || !forClient || len(p.n.state.View().Servers) < 2 {
 		return rpc.WithTimeout(ctx)
 	}
 	transfer := time.Duration(p.group.size()) * time.Second / slowestLink
@@ -305,7 +305,7 @@ func (p *proposal) route(ctx context.Context, start time.Time) (send func() ([]f
 // sendToLeader makes one attempt, which is cancelled if this node's leader changes.
 func (p *proposal) sendToLeader(ctx context.Context, leader string) ([]fsm.Result, error) {
 	p.lastLeader = leader
-	if len(p.group) == 1 && p.group[0].groupable() && p.n.View().Version >= fsm.Version5 {
+	if len(p.group) == 1 && p.group[0].groupable() && p.n.state.View().Version >= fsm.Version5 {
 		return p.n.gatherer.send(ctx, leader, &p.group[0])
 	}
 	return p.n.submit(ctx, leader, p.group)

@@ -29,7 +29,7 @@ func (n *Node) Read(ctx context.Context) (*fsm.View, error) {
 		return view, nil
 	}
 	if elsewhere, full := n.health.CheckSpace(); full != nil {
-		text := fmt.Sprintf("node %s has no changes since index %d: %v", n.ID(), n.View().Index, full)
+		text := fmt.Sprintf("node %s has no changes since index %d: %v", n.ID(), n.state.View().Index, full)
 		return nil, &Refused{Code: CodeNoSpace, Text: text, Elsewhere: elsewhere}
 	}
 	return nil, err
@@ -99,8 +99,8 @@ func (n *Node) serveDetour(ctx context.Context, _ string, _ struct{}) (health.De
 func (n *Node) awaitApplied(ctx context.Context, index uint64) (*fsm.View, error) {
 	for {
 		changed := n.Changed()
-		if view := n.View(); view.Index >= index {
-			return view, nil
+		if served := n.served.Load(); !served.joining && served.view.Index >= index {
+			return served.view, nil
 		}
 		if err := n.Impaired(); err != nil {
 			return nil, err

@@ -187,11 +187,11 @@ func TestRejoinedFirstNodeDoesNotElectItself(t *testing.T) {
 		founder.Config.Join, founder.Config.Rejoin = c.Addresses(), true
 		c.Network.Throttle(founder.Name, 200_000)
 		loseVolumes(t, founder)
-		waitFor(c, "the first entries", func() bool { return founder.View().Index != 0 })
+		waitFor(c, "the first entries", func() bool { return founder.Replica().Index != 0 })
 		c.Network.Isolate(founder.Name, c.Names()...)
 		for range 2 {
 			time.Sleep(5 * time.Second)
-			if state, voters := founder.Figures().State, founder.View().Voters(); state != "follower" || voters != 1 {
+			if state, voters := founder.Figures().State, founder.Replica().Voters(); state != "follower" || voters != 1 {
 				t.Fatalf("the rejoined node is a %s and sees %d voters, want no election of its own", state, voters)
 			}
 			founder.Kill()

@@ -45,7 +45,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	wg.Wait()
 	n.saveWitness()
-	if err := n.life.RecordCommit(n.View().Index); err != nil {
+	if err := n.life.RecordCommit(n.state.View().Index); err != nil {
 		n.log.Warn("cannot store the applied index", "error", err)
 	}
 	return errors.Join(err, n.Close())
@@ -53,8 +53,8 @@ func (n *Node) Run(ctx context.Context) error {
 
 // runStates does the work of the current lifecycle state, then that of the next, until the node has to stop.
 func (n *Node) runStates(ctx context.Context) (diskHangs bool, err error) {
-	id := n.Identity()
-	n.log.Info("node starting", "node", id.NodeID, "state", id.State, "cluster", id.ClusterID, "index", n.View().Index)
+	id, index := n.Identity(), n.state.View().Index
+	n.log.Info("node starting", "node", id.NodeID, "state", id.State, "cluster", id.ClusterID, "index", index)
 	if n.life.State().RunsRaft() {
 		if n.cfg.BootstrapExpect > 0 || n.cfg.NonVoter {
 			n.log.Info("the node is already initialized: --bootstrap-expect and --non-voter are ignored",

@@ -34,13 +34,18 @@ func newWatch(t *testing.T, seed uint64) *watch {
 	return w
 }
 
-// follow compares each state of a node with those of other nodes at the same index.
+// follow compares each state of a node with those of other nodes at the same index, and with its earlier ones.
 func (w *watch) follow(n *clustertest.Node) {
 	node := n.Node // a restart replaces n.Node
 	w.done.Go(func() {
-		for {
+		for served := uint64(0); ; {
 			changed := node.Changed()
 			w.compare(node)
+			index := node.View().Index
+			if index < served {
+				w.t.Errorf("seed %d: %s serves index %d after %d", w.seed, node.ID(), index, served)
+			}
+			served = index
 			select {
 			case <-changed:
 			case <-w.ctx.Done():

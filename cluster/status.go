@@ -45,7 +45,7 @@ func (n *Node) Members(ctx context.Context) []MemberInfo {
 
 // pollMembers is like Members, but also returns the errors of the nodes that did not respond.
 func (n *Node) pollMembers(ctx context.Context) (members []MemberInfo, failed map[string]error) {
-	view := n.View()
+	view := n.state.View()
 	all := map[string]MemberInfo{}
 	for _, m := range view.Members {
 		all[m.ID] = MemberInfo{
@@ -99,7 +99,7 @@ func (n *Node) hello() discovery.Hello {
 		Incarnation: lifecycle.IncarnationOf(id),
 		Address:     n.self.Address, Uptime: time.Since(n.self.Started).Milliseconds(), Program: n.cfg.Program,
 		Supports: fsm.ProgramVersion, Expect: n.cfg.BootstrapExpect, Draining: n.Draining(), Election: n.self.Election,
-		Role: n.role(), Leader: leader, Term: term, Applied: n.View().Index, VoteTerm: id.VoteTerm,
+		Role: n.role(), Leader: leader, Term: term, Applied: n.state.View().Index, VoteTerm: id.VoteTerm,
 		Problems: n.recordedProblems(), Addresses: n.peers.VoterAddresses(), Marks: n.marks.List(),
 		Full: n.health.Space.Full.Load(), Halted: n.state.Halted() != nil, Unverified: !n.peers.Verified(),
 	}
@@ -119,7 +119,7 @@ func (n *Node) hello() discovery.Hello {
 
 // role returns this node's MemberInfo.Role.
 func (n *Node) role() string {
-	switch state, r, servers := n.Identity().State, n.raft(), raftnet.Applied(n.View()); {
+	switch state, r, servers := n.Identity().State, n.raft(), raftnet.Applied(n.state.View()); {
 	case state == logstore.New:
 		return "joining"
 	case state != logstore.Member:
@@ -152,7 +152,7 @@ type Status struct {
 
 // Status returns the status of this node, and polls the others for theirs.
 func (n *Node) Status(ctx context.Context) Status {
-	view := n.View()
+	view := n.state.View()
 	members, failed := n.pollMembers(ctx)
 	leader, term := n.Reign()
 	s := Status{
@@ -207,7 +207,7 @@ func (n *Node) Ready() error {
 
 // checkFollowing is like Ready, but ignores whether the node is slow or draining.
 func (n *Node) checkFollowing() error {
-	return cmp.Or(n.checkStoring(), membership.CheckBootstrapped(n.View()))
+	return cmp.Or(n.checkStoring(), membership.CheckBootstrapped(n.state.View()))
 }
 
 // CanStore returns nil if the node with that id, which may be this one, can store a change now: it responds, is a
@@ -339,7 +339,7 @@ func (n *Node) Figures() Figures {
 		State: "stopped", Nodes: map[string]bool{}, Differs: n.health.Diverged(),
 		Free: space.Free.Load(), Reserve: space.Reserve.Load(), Full: space.Full.Load(),
 	}
-	for _, m := range n.View().Members {
+	for _, m := range n.state.View().Members {
 		f.Nodes[m.ID] = n.Alive(m.ID)
 	}
 	if d := n.dir.Disk(); d != nil {

@@ -26,7 +26,7 @@ func (n *Node) checkProposable(op fsm.Op) error {
 // checkVersion refuses an op that needs a higher cluster version. The state would refuse it too, but only on the nodes
 // that know the op: an older release halts at an unknown kind, and ignores unknown fields.
 func (n *Node) checkVersion(ctx context.Context, op fsm.Op) error {
-	if supports(n.View(), op) {
+	if supports(n.state.View(), op) {
 		return nil
 	}
 	view, err := n.Read(ctx) // the local replica may lag
@@ -46,7 +46,7 @@ func supports(view *fsm.View, op fsm.Op) bool { return fsm.MinVersion(op) <= max
 
 func (n *Node) newProposal(from string, ops ...fsm.Op) (*proposal, error) {
 	p := &proposal{n: n, commands: make([]fsm.Command, len(ops))}
-	c := fsm.Command{Base: n.View().Index, Time: time.Now().UnixNano(), From: from}
+	c := fsm.Command{Base: n.state.View().Index, Time: time.Now().UnixNano(), From: from}
 	for i, op := range ops {
 		c.Op, c.After = op, c.Request
 		rand.Read(c.Request[:]) // never fails
@@ -57,7 +57,7 @@ func (n *Node) newProposal(from string, ops ...fsm.Op) (*proposal, error) {
 
 // newSequence returns a proposal for as many of the first ops as can form a group, or nil if fewer than two can.
 func (n *Node) newSequence(from string, ops []fsm.Op) *proposal {
-	if len(ops) < 2 || n.View().Version < fsm.Version5 || n.checkProposable(ops[0]) != nil {
+	if len(ops) < 2 || n.state.View().Version < fsm.Version5 || n.checkProposable(ops[0]) != nil {
 		return nil
 	}
 	p, err := n.newProposal(from, ops[:min(len(ops), maxGroup)]...)
@@ -65,7 +65,7 @@ func (n *Node) newSequence(from string, ops []fsm.Op) *proposal {
 		return nil
 	}
 	end := slices.IndexFunc(p.group, func(e entry) bool {
-		return !e.groupable() || !changesGraphOnly(e.op) || !supports(n.View(), e.op)
+		return !e.groupable() || !changesGraphOnly(e.op) || !supports(n.state.View(), e.op)
 	})
 	if end >= 0 {
 		p.commands, p.group = p.commands[:end], p.group[:end]

@@ -34,8 +34,8 @@ type Config struct {
 	Log hclog.Logger
 	// OnHalt is called once, from Raft's goroutine, when the state halts.
 	OnHalt func(*Halt)
-	// BeforePublish is called from Raft's goroutine with the view that a batch of entries leads to, before any reader
-	// can see it.
+	// BeforePublish is called with each new view before any reader can see it, from the goroutine that changes the
+	// state. The first call, with the empty view, comes from New.
 	BeforePublish func(next *View)
 }
 
@@ -120,6 +120,9 @@ func (s *State) Wait(ctx context.Context, index uint64) (*View, error) {
 
 // publish makes v the current view and wakes all waiters.
 func (s *State) publish(v *View) {
+	if s.config.BeforePublish != nil {
+		s.config.BeforePublish(v)
+	}
 	s.view.Store(v)
 	next := make(chan struct{})
 	if old := s.changed.Swap(&next); old != nil {
@@ -139,9 +142,6 @@ func (s *State) ApplyBatch(logs []*raft.Log) []any {
 		responses[i] = s.applyEntry(d, l)
 	}
 	v := d.View
-	if s.config.BeforePublish != nil {
-		s.config.BeforePublish(&v)
-	}
 	s.publish(&v)
 	return responses
 }

@@ -27,8 +27,8 @@ type Discard struct {
 	Cause error
 }
 
-// goneFrom returns why a view lacks the receiver, or nil if that proves nothing. A node that was removed has an empty
-// view, and one that joins again passes through views from before the receiver was created.
+// goneFrom returns why a view lacks the receiver, or nil if that proves nothing. A node that restarts while it
+// joins has an empty view, and one that restarts after a crash may have a view from before the receiver was created.
 func (o *savedOwner) goneFrom(v *fsm.View) error {
 	caughtUp := v.Graph.Serial() >= o.Serial || o.Index > 0 && v.Index >= o.Index
 	switch {

@@ -137,7 +137,7 @@ func (m *Machine) Detach() error {
 
 // Accept moves from New or Left to Joining, as the given incarnation. The caller has deleted the old Raft data.
 func (m *Machine) Accept(cluster string, incarnation uint64) error {
-	m.mayRejoin.Store(false)
+	defer m.mayRejoin.Store(false) // no earlier: a node that is Left and may not rejoin hands over its backlogs
 	return m.transition(Joining, []State{New, Left}, func(id *logstore.Identity) {
 		*id = logstore.Identity{
 			ClusterID: cluster, NodeID: id.NodeID, State: logstore.Joining,

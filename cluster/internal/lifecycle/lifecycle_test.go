@@ -87,3 +87,9 @@ func TestIncarnationGrowsWithTheLogIndex(t *testing.T) {
 		last = now
 	}
 }
+
+func TestAcceptedNodeDoesNotRejoinAgain(t *testing.T) {
+	if m := machineIn(t, Joining); m.MayRejoin() {
+		t.Error("MayRejoin = true, want false")
+	}
+}

@@ -32,7 +32,7 @@ func (n *Node) makeHandover() error {
 
 // hasDeparted reports whether this node is a former member that stays outside. With --rejoin, a node that was removed
 // while it was down joins again, and delivers its backlogs itself.
-func (n *Node) hasDeparted() bool { return n.isRemoved() && !n.cluster.MayRejoin() }
+func (n *Node) hasDeparted() bool { return !n.cluster.MayRejoin() && n.hasLeft() }
 
 // backlogRoom returns how many bytes of events this node can take without dropping any. It first updates the replica,
 // so that the node knows all their receivers.

@@ -18,7 +18,7 @@ func (n *Node) serving() error {
 		return errors.New("stopping")
 	case n.cluster.Draining():
 		return errors.New("draining")
-	case !n.isMember() || n.cluster.Outside():
+	case !n.inCluster():
 		return errors.New("not a member of a cluster")
 	case n.cluster.View().ExpectedVoters > 0:
 		return errors.New("the cluster is bootstrapping")
@@ -82,12 +82,20 @@ func toleranceProblems(members []cluster.MemberInfo) []string {
 	return []string{fmt.Sprintf("no further failure can be tolerated: %d of %d voters are available; restart the others, or use `floe remove ID` if they are permanently gone", up, voters)}
 }
 
-// isRemoved reports whether this node left its cluster or was removed from it. Other nodes then reject its events, so
-// it must send its clients to them.
-func (n *Node) isRemoved() bool {
+// hasLeft reports whether this node left its cluster or was removed from it, and no cluster has accepted it since.
+func (n *Node) hasLeft() bool {
 	state := n.cluster.Identity().State
 	return state == logstore.Left || state == logstore.Removed
 }
+
+// isRemoved reports whether this node serves the last state that it had as a member, which it does until it has
+// copied a cluster's state again. Other nodes reject its events, so it must send its clients to them.
+func (n *Node) isRemoved() bool {
+	return n.hasLeft() || n.cluster.View().Index > 0 && n.cluster.Outside()
+}
+
+// inCluster reports whether this node is a member, and serves its cluster's state.
+func (n *Node) inCluster() bool { return n.isMember() && !n.cluster.Outside() }
 
 func (n *Node) errRemoved() error {
 	return &cluster.NoQuorum{Reason: fmt.Sprintf("node %s is no longer a member of its cluster; use another node, or floe join", n.cluster.ID())}

@@ -52,7 +52,7 @@ func (n *Node) makeRMR() error {
 	batched := n.audited()
 	batched.propose = manager.BatchProposals(n.cluster)
 	n.manager = manager.New(manager.Config{
-		Group: batched, Member: n.isMember, Lease: timing.Election * 2, Standby: n.options.RTGStandby,
+		Group: batched, Member: n.inCluster, Lease: timing.Election * 2, Standby: n.options.RTGStandby,
 		Chunk: n.options.chunk(), Expire: n.options.AppExpire, KnownOnly: n.options.RTGKnownOnly,
 		Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
 		Connections: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress,

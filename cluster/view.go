@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"floe/cluster/internal/lifecycle"
+	"floe/fsm"
+)
+
+// servedState is the state by which the node serves clients.
+type servedState struct {
+	view *fsm.View
+	// joining is set while the replica predates the node's join. The view is then the last one before that, or empty.
+	joining bool
+}
+
+// View returns the local replica of the state. It never goes back in time: while a joining node copies the cluster's
+// history, View returns the state that the node had before, which is empty on a new node.
+func (n *Node) View() *fsm.View { return n.served.Load().view }
+
+// Changed returns a channel that is closed at the next change of the View. Call it before View.
+func (n *Node) Changed() <-chan struct{} { return n.state.Changed() }
+
+// Outside reports whether this node lacks the state of a cluster, and is not about to bootstrap one. It is new, or is
+// still copying the state of the cluster that it joins, and either may last a long time.
+func (n *Node) Outside() bool { return n.served.Load().joining && !n.joiner.WillBootstrap() }
+
+// beforePublish makes the replica's next view the served one, unless it predates the join. Such a view lacks topics
+// and subscribers that the node's clients use, and has tokens and grants that were withdrawn long ago.
+func (n *Node) beforePublish(next *fsm.View) {
+	n.saveCriticalChange(next)
+	served := servedState{view: next, joining: n.predatesJoin(next)}
+	if last := n.served.Load(); served.joining && last != nil {
+		served.view = last.view
+	}
+	n.served.Store(&served)
+}
+
+// predatesJoin reports whether a view is empty, or older than the request by which this incarnation joined.
+func (n *Node) predatesJoin(view *fsm.View) bool {
+	incarnation := n.life.Incarnation()
+	if !lifecycle.IssuedAfter(incarnation, view.Index) {
+		return view.Index == 0
+	}
+	member, _ := view.Member(n.ID())
+	return member.Incarnation != incarnation
+}
