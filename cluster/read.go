@@ -95,7 +95,8 @@ func (n *Node) serveDetour(ctx context.Context, _ string, _ struct{}) (health.De
 	return health.Detour{Peer: n.ID(), Leader: leader, Index: index}, err
 }
 
-// awaitApplied waits until the local replica has applied index. It gives up if the node is impaired or has halted.
+// awaitApplied waits until the local replica has applied index. It gives up if the node is impaired, has halted, or is
+// no longer a member.
 func (n *Node) awaitApplied(ctx context.Context, index uint64) (*fsm.View, error) {
 	for {
 		changed := n.Changed()
@@ -104,6 +105,9 @@ func (n *Node) awaitApplied(ctx context.Context, index uint64) (*fsm.View, error
 		}
 		if err := n.Impaired(); err != nil {
 			return nil, err
+		}
+		if n.life.State().Idle() {
+			return nil, n.noQuorum(ctx)
 		}
 		if halt := n.state.Halted(); halt != nil {
 			return nil, halt

@@ -2,10 +2,13 @@ package cluster_test
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"floe/cluster"
 	"floe/cluster/clustertest"
 )
 
@@ -66,6 +69,25 @@ func TestReadsNeedNoDiskAndNoTimer(t *testing.T) {
 		readers.Wait()
 		if took := time.Since(begun); took > 0 {
 			t.Errorf("the reads took %v of virtual time", took)
+		}
+	})
+}
+
+// The leader serves a read index to a node that it is removing, but the entries up to it may never arrive.
+func TestReadEndsWhenItsNodeIsRemoved(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		leader, n := c.Leader(), c.Follower()
+		c.Network.Throttle(n.Name, 50_000)
+		stage(t, leader, 4, 400<<10)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		failed := make(chan error)
+		go func() { failed <- second(n.Read(ctx)) }()
+		time.Sleep(100 * time.Millisecond)
+		must(t, second(leader.Remove(t.Context(), n.Name, false, "test")))
+		if err := <-failed; ctx.Err() != nil || !errors.As(err, new(*cluster.NoQuorum)) || !strings.Contains(err.Error(), "was removed") {
+			t.Errorf("Read: %v, want the removal as the reason", err)
 		}
 	})
 }
