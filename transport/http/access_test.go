@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -248,6 +249,25 @@ func TestCertificateThatExpiredAfterHandshakeIsRejected(t *testing.T) {
 		authenticatedHandler(Config{}).ServeHTTP(w, r)
 		if w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "the certificate expired") {
 			t.Errorf("got %d %s", w.Code, w.Body)
+		}
+	})
+}
+
+// joiningNodes is a node that is copying its cluster's state.
+type joiningNodes struct{ stubNodes }
+
+func (joiningNodes) Joining() bool { return true }
+
+func TestJoiningNodeServesOnlyWhatConcernsItself(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		h := New(Config{Group: readOnlyGroup(), Nodes: joiningNodes{}}).Handler()
+		for _, e := range allEndpoints() {
+			served := e.role == public || strings.HasPrefix(e.pattern, "GET /debug/") ||
+				slices.Contains([]string{"status", "members", "drain", "listSettings", "changeSetting"}, e.id)
+			code := statusOf(h, e.pattern, "")
+			if held := code == api.NotReady.Status(); held == served {
+				t.Errorf("%s: %d", e.pattern, code)
+			}
 		}
 	})
 }

@@ -25,7 +25,7 @@ func debugEndpoints(flags func() []api.Setting) []endpoint {
 	collect := anIndex.named("gc", "1 to collect garbage first")
 	profile := func(name, summary string, h http.Handler, params ...param) endpoint {
 		return endpoint{pattern: "GET /debug/pprof/" + name, id: name + "Profile", role: fsm.RoleCluster,
-			grant: ungranted, handler: raw(h.ServeHTTP, bytesType), summary: summary, params: params}
+			grant: ungranted, local: true, handler: raw(h.ServeHTTP, bytesType), summary: summary, params: params}
 	}
 	listFlags := func(context.Context, *http.Request) ([]api.Setting, error) {
 		if flags == nil {
@@ -34,7 +34,7 @@ func debugEndpoints(flags func() []api.Setting) []endpoint {
 		return flags(), nil
 	}
 	return []endpoint{
-		{pattern: "GET /debug/flags", id: "listFlags", role: fsm.RoleCluster, grant: ungranted,
+		{pattern: "GET /debug/flags", id: "listFlags", role: fsm.RoleCluster, grant: ungranted, local: true,
 			handler: call(listFlags),
 			summary: "List the values of all flags of this node, without secrets."},
 		profile("profile", "Return a CPU profile of this node.", http.HandlerFunc(pprof.Profile),

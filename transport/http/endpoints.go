@@ -22,6 +22,7 @@ type endpoint struct {
 	grant   rule     // what a caller with a grant needs; if unset, every such caller is rejected
 	audited bool     // set if it changes something outside the Raft log, and so needs its own audit line
 	probe   bool     // set if the metrics listener serves it too
+	local   bool     // set if it concerns only this node, and must work while the node joins a cluster
 	summary string
 	params  []param
 	handler
@@ -303,10 +304,10 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: call(s.traffic.top),
 			summary: "Return the counters of all nodes, summed by topic, link, endpoint and route."},
 	}, s.traces, []endpoint{
-		{pattern: "GET /v1/members", id: "members", role: fsm.RoleRead, grant: byHandler,
+		{pattern: "GET /v1/members", id: "members", role: fsm.RoleRead, grant: byHandler, local: true,
 			handler: call(s.members.list),
 			summary: "List the nodes. Works without a leader."},
-		{pattern: "GET /v1/status", id: "status", role: fsm.RoleRead, grant: byHandler,
+		{pattern: "GET /v1/status", id: "status", role: fsm.RoleRead, grant: byHandler, local: true,
 			handler: call(s.members.visibleStatus),
 			summary: "Return the cluster's status and problems. Works without a leader."},
 		{pattern: "POST /v1/join", id: "join", role: fsm.RoleCluster, grant: ungranted, audited: true,
@@ -326,14 +327,14 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "POST /v1/transfer", id: "transfer", role: fsm.RoleCluster, grant: ungranted, audited: true,
 			handler: withBody(s.members.transfer, bodyLimit),
 			summary: "Transfer leadership."},
-		{pattern: "POST /v1/drain", id: "drain", role: fsm.RoleCluster, grant: ungranted, audited: true,
+		{pattern: "POST /v1/drain", id: "drain", role: fsm.RoleCluster, grant: ungranted, audited: true, local: true,
 			handler: withBody(s.members.drain, bodyLimit),
 			summary: "Drain this node, or return it to service with `undo`."},
-		{pattern: "GET /v1/settings", id: "listSettings", role: fsm.RoleRead, grant: ungranted,
+		{pattern: "GET /v1/settings", id: "listSettings", role: fsm.RoleRead, grant: ungranted, local: true,
 			handler: call(s.settings.list),
 			summary: "List this node's runtime settings."},
 		{pattern: "POST /v1/settings", id: "changeSetting", role: fsm.RoleCluster, grant: ungranted, audited: true,
-			handler: withBody(s.settings.change, bodyLimit, "name", "value"),
+			local: true, handler: withBody(s.settings.change, bodyLimit, "name", "value"),
 			summary: "Change a setting until this node stops."},
 		{pattern: "GET /v1/keys", id: "listKeys", role: fsm.RoleCluster, grant: ungranted,
 			handler: call(s.members.listKeys),

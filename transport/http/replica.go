@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/transport/http/api"
 )
@@ -30,6 +31,21 @@ type replica struct {
 type localNode interface {
 	ID() string
 	ContactAge() time.Duration
+}
+
+// joiner is a [Nodes] that can tell whether this node is copying the state of a cluster that has accepted it.
+type joiner interface{ Joining() bool }
+
+// awaitJoin holds a request while the node joins a cluster. The node can already reach the leader, but does not have
+// the tokens and grants that decide on the request.
+func (p *replica) awaitJoin(r *http.Request) error {
+	if node, ok := p.node.(joiner); !ok || !node.Joining() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
+	defer cancel()
+	_, err := p.Group.Read(ctx)
+	return err
 }
 
 // respond runs call within the request's timeout and sends its result.
@@ -64,7 +80,7 @@ func (p *replica) respond(w http.ResponseWriter, r *http.Request, call func(cont
 // timeoutHeader holds the client's timeout in milliseconds.
 const timeoutHeader = "Floe-Timeout"
 
-// requestTimeout returns how long the server may work on r, which must have passed checkHeaders.
+// requestTimeout returns how long the server may work on r. It ignores a malformed header.
 func requestTimeout(r *http.Request) time.Duration {
 	ms, err := strconv.ParseInt(r.Header.Get(timeoutHeader), 10, 32)
 	if err != nil {
@@ -99,9 +115,8 @@ func (p *replica) pinStaleView(ctx context.Context, w http.ResponseWriter, r *ht
 			p.setHeaders(w, v)
 			return context.WithValue(ctx, staleViewKey{}, v), nil
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		// An empty replica has no tokens, so the request was not authorized for the state that it would wait for.
+		if v.Index == 0 || !wake.On(ctx, changed) {
 			return nil, errorf(api.Timeout, "the local replica of node %s is at index %d, but the request needs %d",
 				p.node.ID(), v.Index, index)
 		}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
@@ -75,6 +76,19 @@ func TestStaleReadWaitsForRequestedIndex(t *testing.T) {
 		w.group.must(fsm.CreateTopic{Name: "b"})
 		if got := <-done; !strings.HasPrefix(got, fmt.Sprint(index+1)+" ") || !strings.Contains(got, `"b"`) {
 			t.Errorf("read that waited for its index = %s, want topic b at that index", got)
+		}
+	})
+}
+
+// A node in no cluster authorizes every request, which therefore must not wait for the state of a cluster.
+func TestStaleReadDoesNotWaitForTheFirstState(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := emptyGroup()
+		w := newFixture(t, func(c *floehttp.Config) { c.Group = g })
+		joined := time.AfterFunc(time.Second, func() { g.must(fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm"}) })
+		defer joined.Stop()
+		if got := w.send(t, "GET", "/v1/topics?stale=1", nil, "Floe-Index", "1"); got.Code != 503 {
+			t.Errorf("%d %s, want 503", got.Code, got.Body)
 		}
 	})
 }

@@ -93,6 +93,11 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 	if e.role == public {
 		return e.serve(rt.replica, w, r)
 	}
+	if !e.local {
+		if err := rt.replica.awaitJoin(r); err != nil {
+			return err
+		}
+	}
 	who, err := rt.access.authorize(r, e.role)
 	if err != nil {
 		rt.logDenied(r, e.pattern, err)

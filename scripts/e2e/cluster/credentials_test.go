@@ -11,10 +11,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/transport/certs"
+	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
@@ -154,5 +156,29 @@ func TestTokensApplyOnEveryNode(t *testing.T) {
 	for _, n := range c.Nodes {
 		waitExit(n, 1, "unknown token", "pub", "A", "x", "--token-file", ci)
 		waitExit(n, 0, "", "pub", "A", "x", "--token-file", root)
+	}
+}
+
+// Until a node has copied the cluster's state, it knows of no token.
+func TestJoiningNodePassesOnNoRequestWithoutAToken(t *testing.T) {
+	t.Parallel()
+	c := floetest.NewCluster(t, 2)
+	n1, n2 := c.Nodes[0], c.Nodes[1]
+	n1.Start()
+	n1.WaitReady()
+	n1.TokenFile = harness.TempFile(t, n1.Must("token", "add", "root", "--role", "cluster"))
+	n2.Start("--join", n1.Peer(), "--join-token", strings.TrimSpace(n1.Must("token", "join")))
+	anonymous := n2.Client(floetest.Patience)
+	for deadline := time.Now().Add(floetest.Patience); ; {
+		_, err := anonymous.Create(t.Context(), "A")
+		if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Kind == api.Unauthorized {
+			break
+		}
+		if err == nil || time.Now().After(deadline) {
+			t.Fatalf("a request without a token: %v", err)
+		}
+	}
+	if topics := n1.Must("topics"); topics != "" {
+		t.Errorf("topics: %q, want none", topics)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/cluster"
+	"floe/cluster/logstore"
 	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
 	"floe/topics/access"
@@ -73,6 +74,12 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 
 // Ready returns nil if this node has caught up with a leader, and otherwise the reason.
 func (f nodesAPI) Ready() error { return f.cluster.Ready() }
+
+// Joining reports whether this node is copying the state of a cluster that has accepted it.
+func (f nodesAPI) Joining() bool {
+	state := f.cluster.Identity().State
+	return (state == logstore.Joining || state == logstore.Member) && f.cluster.Outside()
+}
 
 // ContactAge returns the time since the last contact with the leader, or -1 if there was none.
 func (f nodesAPI) ContactAge() time.Duration {

@@ -24,6 +24,9 @@ var (
 	_ interface{ Abroad() bool }                         = (*certs.Conn)(nil)
 	_ interface{ ConnectionState() tls.ConnectionState } = (*certs.Conn)(nil)
 
+	// Without this, a joining node would forward HTTP requests that it cannot authorize.
+	_ interface{ Joining() bool } = nodesAPI{}
+
 	// Calls between nodes, and their errors.
 	_ interface {
 		Resolve(context.Context, string) ([]string, error)
