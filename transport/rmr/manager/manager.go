@@ -165,8 +165,8 @@ func (m *Manager) stop() {
 	for l := range m.listeners {
 		_ = l.Close()
 	}
-	drivers := slices.Collect(maps.Values(m.sessions))
 	m.mu.Unlock()
+	drivers := m.drivers()
 	m.cancel()
 	for _, d := range drivers {
 		<-d.done
@@ -242,14 +242,17 @@ func (m *Manager) wakeAll() { m.wakeIf(func(*driver) bool { return true }) }
 
 // wakeIf makes the selected sessions read their inputs again.
 func (m *Manager) wakeIf(selected func(*driver) bool) {
-	m.mu.Lock()
-	drivers := slices.Collect(maps.Values(m.sessions))
-	m.mu.Unlock()
-	for _, d := range drivers {
+	for _, d := range m.drivers() {
 		if selected(d) {
 			d.changed.Notify()
 		}
 	}
+}
+
+func (m *Manager) drivers() []*driver {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Values(m.sessions))
 }
 
 func (m *Manager) driver(name string) *driver {
