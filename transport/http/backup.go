@@ -45,8 +45,8 @@ func (s *backupService) backup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if v.ClusterID == "" { // an empty backup could overwrite a good one
-		return errorf(api.NotReady, "node %s is in no cluster, so it has nothing to back up", s.replica.node.ID())
+	if err := s.replica.requireState(v); err != nil { // an empty backup could overwrite a good one
+		return err
 	}
 	tokens, grants, policy := accessTokens(v), v.Grants.Len(), v.Grants.Policy()
 	withAccess := infoOf(r).role.Includes(fsm.RoleCluster) // no other role may list tokens and grants

@@ -161,6 +161,15 @@ func (w *fixture) do(t *testing.T, method, path string, body any) (int, string, 
 	return recorder.Code, strings.TrimSpace(recorder.Body.String()), recorder.Header()
 }
 
+// stream returns what a GET request receives within a time.
+func (w *fixture) stream(t *testing.T, path string, within time.Duration) string {
+	ctx, cancel := context.WithTimeout(t.Context(), within)
+	defer cancel()
+	response := httptest.NewRecorder()
+	w.calls.ServeHTTP(response, httptest.NewRequestWithContext(ctx, "GET", path, nil))
+	return response.Body.String()
+}
+
 // kind returns the error kind in a response body, or "" if there is none.
 func kind(body string) api.Kind {
 	var e api.ErrorBody

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"floe/cluster"
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
@@ -301,6 +302,18 @@ func TestWatchReportsGapWhenHistoryIsTrimmed(t *testing.T) {
 	if got := indexes(t, watch, 1); got[0] != w.group.View().Index {
 		t.Errorf("change after the gap = %v, want the latest index", got)
 	}
+}
+
+func TestStaleWatchNeedsNoQuorum(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := newFixture(t)
+		w.group.Fail(&cluster.NoQuorum{Voters: 3, Reachable: 1})
+		for path, want := range map[string]string{"/v1/watch": "no_quorum", "/v1/watch?stale=1": "event: progress"} {
+			if body := w.stream(t, path, time.Second); !strings.Contains(body, want) {
+				t.Errorf("%s: %s, want %s", path, body, want)
+			}
+		}
+	})
 }
 
 func TestWatchRejectsInvalidStartIndex(t *testing.T) {

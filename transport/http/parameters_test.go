@@ -60,7 +60,9 @@ func TestUnknownOrRepeatedParameterIsRejected(t *testing.T) {
 
 // Invalid Floe-Timeout and Floe-Index headers are rejected, except by the public endpoints.
 func TestInvalidFloeHeadersAreRejected(t *testing.T) {
-	h := New(Config{Group: readOnlyGroup(), Nodes: stubNodes{}}).Handler()
+	g := readOnlyGroup()
+	g.View().ClusterID = "c"
+	h := New(Config{Group: g, Nodes: stubNodes{}}).Handler()
 	send := func(path, name, value string) (int, string) {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
 		r.Header.Set(name, value)

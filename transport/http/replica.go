@@ -137,9 +137,17 @@ func (p *replica) setHeaders(w http.ResponseWriter, v *fsm.View) {
 // view returns the View pinned for a stale read, or else performs a linearizable read.
 func (p *replica) view(ctx context.Context) (*fsm.View, error) {
 	if v, ok := ctx.Value(staleViewKey{}).(*fsm.View); ok {
-		return v.VisibleTo(permissionsIn(ctx)), nil
+		return v.VisibleTo(permissionsIn(ctx)), p.requireState(v)
 	}
 	return p.Read(ctx)
+}
+
+// requireState refuses the view of a node in no cluster, which a client would take for that of an empty cluster.
+func (p *replica) requireState(v *fsm.View) error {
+	if v.ClusterID == "" {
+		return errorf(api.NotReady, "node %s is in no cluster yet, so it has no state to read", p.node.ID())
+	}
+	return nil
 }
 
 // Read performs a linearizable read, and returns the part of the state that the caller may see.

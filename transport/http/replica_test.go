@@ -92,3 +92,16 @@ func TestStaleReadDoesNotWaitForTheFirstState(t *testing.T) {
 		}
 	})
 }
+
+func TestEmptyReplicaIsNotReadAsAnEmptyCluster(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.Group = emptyGroup() })
+	for _, path := range []string{"topics", "links", "subscribers", "graph", "export", "routes", "meids", "apps", "history",
+		"watch", "tokens", "access", "policies", "clusters", "backup"} {
+		w.run(t, []step{{"GET", "/v1/" + path + "?stale=1", nil, 503, "not_ready"}})
+	}
+	for _, path := range []string{"status", "members"} {
+		if status, body, _ := w.do(t, "GET", "/v1/"+path+"?stale=1", nil); status != 200 {
+			t.Errorf("%s: %d %s", path, status, body)
+		}
+	}
+}

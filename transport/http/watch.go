@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -19,8 +20,12 @@ import (
 // Last-Event-ID.
 func (s *historyService) watch(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
+	defer cancel()
+	ctx, err := s.replica.pinStaleView(ctx, w, r)
+	if err != nil {
+		return err
+	}
 	from, err := s.watchFrom(ctx, r)
-	cancel()
 	if err != nil {
 		return err
 	}
@@ -40,7 +45,7 @@ func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64
 		text, named = last, true
 	}
 	v := s.replica.View()
-	if err := requireHistory(v); err != nil {
+	if err := cmp.Or(s.replica.requireState(v), requireHistory(v)); err != nil {
 		return 0, err
 	}
 	if !named {
