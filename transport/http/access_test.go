@@ -254,7 +254,10 @@ func TestCertificateThatExpiredAfterHandshakeIsRejected(t *testing.T) {
 }
 
 // joiningNodes is a node that is copying its cluster's state.
-type joiningNodes struct{ stubNodes }
+type joiningNodes struct {
+	stubNodes
+	upToDate
+}
 
 func (joiningNodes) Joining() bool { return true }
 

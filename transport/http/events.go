@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -248,10 +249,10 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 	if err := lines.write(api.Event{Subscribed: true}); err != nil {
 		return
 	}
-	q := queryOf(r)
+	q, node := queryOf(r), standingOf(s.replica.node)
 	copies, withValues := newCopyMarker(q.Values["topic"], q.Values["match"]), q.flag("values") && s.describe != nil
 	for {
-		ev, err := nextLine(ctx, stream, lines)
+		ev, err := nextLine(ctx, stream, lines, node)
 		if s.streams.stopping.Err() != nil && (err != nil || lines.graceNearlyOver()) {
 			err = errorf(api.NotReady, "this node is shutting down")
 		}
@@ -290,14 +291,14 @@ type polledStream interface {
 }
 
 // nextLine returns the stream's next line, or an empty line if none arrives within the heartbeat interval. It flushes the
-// earlier lines before it waits.
-func nextLine(ctx context.Context, stream Stream, lines *lineWriter) (api.Event, error) {
+// earlier lines before it waits. On a removed node it fails instead of waiting, so that the client moves to a member.
+func nextLine(ctx context.Context, stream Stream, lines *lineWriter, node standing) (api.Event, error) {
 	if polled, ok := stream.(polledStream); ok {
 		if ev, queued := polled.Poll(); queued {
 			return ev, nil
 		}
 	}
-	if err := lines.flush(); err != nil {
+	if err := cmp.Or(lines.flush(), node.Removed()); err != nil {
 		return api.Event{}, err
 	}
 	idle, cancel := context.WithTimeout(ctx, heartbeat)

@@ -33,21 +33,6 @@ type localNode interface {
 	ContactAge() time.Duration
 }
 
-// joiner is a [Nodes] that can tell whether this node is copying the state of a cluster that has accepted it.
-type joiner interface{ Joining() bool }
-
-// awaitJoin holds a request while the node joins a cluster. The node can already reach the leader, but does not have
-// the tokens and grants that decide on the request.
-func (p *replica) awaitJoin(r *http.Request) error {
-	if node, ok := p.node.(joiner); !ok || !node.Joining() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
-	defer cancel()
-	_, err := p.Group.Read(ctx)
-	return err
-}
-
 // respond runs call within the request's timeout and sends its result.
 func (p *replica) respond(w http.ResponseWriter, r *http.Request, call func(context.Context) (any, error)) error {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))

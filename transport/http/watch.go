@@ -45,7 +45,7 @@ func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64
 		text, named = last, true
 	}
 	v := s.replica.View()
-	if err := cmp.Or(s.replica.requireState(v), requireHistory(v)); err != nil {
+	if err := cmp.Or(s.checkMember(r), s.replica.requireState(v), requireHistory(v)); err != nil {
 		return 0, err
 	}
 	if !named {
@@ -74,8 +74,16 @@ func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64
 	return from, nil
 }
 
-// follow sends the changes after index at, until the client disconnects or loses access, the node joins another
-// cluster, or the server shuts down.
+// checkMember fails on a removed node, which learns of no further change, unless the client asks for its replica.
+func (s *historyService) checkMember(r *http.Request) error {
+	if err := standingOf(s.replica.node).Removed(); err != nil && !stale(r) {
+		return err
+	}
+	return nil
+}
+
+// follow sends the changes after index at, until the client disconnects or loses access, the node is removed or joins
+// another cluster, or the server shuts down.
 func (s *historyService) follow(ctx context.Context, r *http.Request, out *eventWriter, at uint64) {
 	clusterID := s.replica.View().ClusterID
 	if err := out.progress(s.replica.node.ID(), at); err != nil {
@@ -97,6 +105,10 @@ func (s *historyService) follow(ctx context.Context, r *http.Request, out *event
 		}
 		next, err := out.changes(v, permissions, at)
 		if err != nil {
+			return
+		}
+		if err := s.checkMember(r); err != nil {
+			_ = out.event("error", next, wireError(err)) // best effort
 			return
 		}
 		if next != at && permissions == nil { // hidden changes send nothing, and must not suppress the heartbeat

@@ -43,6 +43,8 @@ const (
 	// lameDuck is how long clients have to leave a draining node by themselves. The remaining connections are closed
 	// gradually over a second such period, so that they do not all reconnect at once.
 	lameDuck = time.Second
+	// removalInterval is how often the server checks whether its node was removed.
+	removalInterval = 500 * time.Millisecond
 )
 
 // Config configures a [Server]. TLS, Removed and the fields after it are optional.
@@ -60,7 +62,7 @@ type Config struct {
 	Log, Audit  hclog.Logger
 	// Denied, if set, is told of each operation that a grant denies.
 	Denied func(peer string, denial error)
-	// Removed reports whether the node has been removed from the cluster. Active clients are then disconnected, so that
+	// Removed reports whether the node has been removed from the cluster. Clients are then disconnected, so that
 	// they reconnect to a member.
 	Removed func() bool
 	// MaxConnections limits the open connections. The default is [DefaultMaxConnections].
@@ -111,6 +113,9 @@ func (s *Server) Stats() socket.GateStats { return s.gate.Stats() }
 func (s *Server) Serve(l net.Listener) error {
 	context.AfterFunc(s.stopping, func() { _ = l.Close() })
 	s.start(s.watchState)
+	if s.config.Removed != nil {
+		s.start(s.watchRemoval)
+	}
 	return s.gate.Serve(s.stopping.Done(), l.Accept, func(nc net.Conn) {
 		release := func() {
 			_ = nc.Close() // nothing is left to send
@@ -233,6 +238,19 @@ func (s *Server) watchState() {
 			}
 		}
 		wake.On(s.stopping, changed)
+	}
+}
+
+// watchRemoval disconnects the clients of a removed node. A subscriber may send nothing for minutes, during which it
+// would miss the messages of all other nodes.
+func (s *Server) watchRemoval() {
+	for removed := false; wake.After(s.stopping, removalInterval); {
+		before := removed
+		if removed = s.config.Removed(); removed && !before {
+			for c := range s.open() {
+				c.finish("", s.config.SendTimeout)
+			}
+		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"net"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -322,4 +323,22 @@ func TestIdleConnectionsKeepNoLargeBuffers(t *testing.T) {
 	if each := (heap() - before) / clients; each > 100<<10 {
 		t.Errorf("an idle connection takes %d bytes, want at most 100 KiB", each)
 	}
+}
+
+func TestEachRemovalClosesQuietConnections(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var removed atomic.Bool
+		n := startWith(t, fsm.Version6, Config{Removed: removed.Load})
+		for range 2 {
+			c := n.connect("")
+			time.Sleep(2 * removalInterval)
+			c.talk("SUB a 1|PING|", "PONG|")
+			removed.Store(true)
+			start := time.Now()
+			if c.talk("", "$"); time.Since(start) > removalInterval {
+				t.Errorf("closed after %v", time.Since(start))
+			}
+			removed.Store(false)
+		}
+	})
 }

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 // An empty list or export would look like that of a cluster without topics.
@@ -35,4 +37,42 @@ func TestNodeInNoClusterHasNoStateToRead(t *testing.T) {
 	if got := topicNames(t, waiting, "--stale"); !slices.Equal(got, []string{"A"}) {
 		t.Errorf("topics after the join: %v", got)
 	}
+}
+
+// A removed node hears of no further event or change, so its quiet streams must not stay open.
+func TestStreamsMoveFromARemovedNodeToAMember(t *testing.T) {
+	t.Parallel()
+	member, removed := harness.StartWithNonVoter(t)
+	member.Must("create", "A")
+	ctx := harness.Context(t)
+	both := client.New(client.Config{Addresses: []string{removed.HTTP(), member.HTTP()}, Timeout: floetest.Patience})
+	defer both.Close()
+	events, err := both.Subscribe(ctx, []string{"A"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer events.Close()
+	changes := both.Watch(ctx, nil)
+	defer changes.Close()
+	if _, err := changes.Next(); err != nil {
+		t.Fatal(err)
+	}
+
+	member.Must("remove", removed.ID)
+	if ev, err := events.Next(); err != nil || !strings.Contains(ev.Gap, "no longer a member") {
+		t.Fatalf("after the removal: %+v, %v; want a gap", ev, err)
+	}
+	member.Must("pub", "A", "later")
+	if ev, err := events.Next(); err != nil || ev.Received == nil {
+		t.Errorf("%+v, %v; want the event", ev, err)
+	}
+	member.Must("create", "B")
+	for created := false; !created; {
+		ev, err := changes.Next()
+		if err != nil {
+			t.Fatal(err)
+		}
+		created = ev.Change != nil && ev.Change.Text == "create B"
+	}
+	wantExit(t, removed.Floe("watch", "--from", "1", "--timeout", "1s"), api.ExitUnreachable, "no longer a member")
 }

@@ -73,12 +73,10 @@ func TestRemovedNodeDisconnectsClients(t *testing.T) {
 	member.Must("create", "A")
 	removed := floetest.StartNode(t, "removed", withNATS, "--join", member.Peer(), "--non-voter")
 	sub, stranded := connectNATS(t, member).sub("A"), connectNATS(t, removed, nats.NoReconnect())
+	stranded.sub("A") // it sends nothing more, and would wait in vain for the messages of other nodes
 	member.Must("remove", "removed")
-	floetest.Eventually(t, floetest.Patience, func() error { return harness.CheckClosed(natsOf(removed)) })
-
-	_ = stranded.Publish("other", nil) // the connection may be closed already
 	stranded.waitClosed()
-	for _, address := range []string{removed.Ice(), harness.RMRAddr(removed), harness.RTGAddr(removed)} {
+	for _, address := range []string{natsOf(removed), removed.Ice(), harness.RMRAddr(removed), harness.RTGAddr(removed)} {
 		if err := harness.CheckClosed(address); err != nil {
 			t.Error(err)
 		}

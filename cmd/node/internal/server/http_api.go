@@ -81,6 +81,9 @@ func (f nodesAPI) Joining() bool {
 	return (state == logstore.Joining || state == logstore.Member) && f.cluster.Outside()
 }
 
+// Removed returns an error while this node serves the last state that it had as a member.
+func (f nodesAPI) Removed() error { return f.checkNotRemoved() }
+
 // ContactAge returns the time since the last contact with the leader, or -1 if there was none.
 func (f nodesAPI) ContactAge() time.Duration {
 	age, ever := f.cluster.LastContact()
@@ -160,8 +163,8 @@ type eventsAPI struct{ *Node }
 // Publish publishes one event, waiting until the node has caught up. Outside a cluster it does not wait: the topic
 // lookup then goes to the leader, and fails with an error that explains the situation.
 func (f eventsAPI) Publish(ctx context.Context, p api.Publish) error {
-	if f.isRemoved() {
-		return f.errRemoved()
+	if err := f.checkNotRemoved(); err != nil {
+		return err
 	}
 	if !f.cluster.Outside() {
 		select {
@@ -198,8 +201,8 @@ func eventError(err error) error {
 }
 
 func (f eventsAPI) Subscribe(ctx context.Context, topics []string) (http.Stream, error) {
-	if f.isRemoved() {
-		return nil, f.errRemoved()
+	if err := f.checkNotRemoved(); err != nil {
+		return nil, err
 	}
 	s, err := f.native.Subscribe(ctx, topics)
 	if err != nil {
@@ -210,8 +213,8 @@ func (f eventsAPI) Subscribe(ctx context.Context, topics []string) (http.Stream,
 
 // Follow implements http.Patterns.
 func (f eventsAPI) Follow(ctx context.Context, patterns []string, p *access.Permissions) (http.PatternStream, error) {
-	if f.isRemoved() {
-		return nil, f.errRemoved()
+	if err := f.checkNotRemoved(); err != nil {
+		return nil, err
 	}
 	s, err := f.native.Follow(ctx, patterns, p)
 	if err != nil {

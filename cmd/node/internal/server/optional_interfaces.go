@@ -24,8 +24,11 @@ var (
 	_ interface{ Abroad() bool }                         = (*certs.Conn)(nil)
 	_ interface{ ConnectionState() tls.ConnectionState } = (*certs.Conn)(nil)
 
-	// Without this, a joining node would forward HTTP requests that it cannot authorize.
-	_ interface{ Joining() bool } = nodesAPI{}
+	// Without this, a node would forward HTTP requests that it cannot authorize, and keep streams after its removal.
+	_ interface {
+		Joining() bool
+		Removed() error
+	} = nodesAPI{}
 
 	// Calls between nodes, and their errors.
 	_ interface {

@@ -97,6 +97,9 @@ func (n *Node) isRemoved() bool {
 // inCluster reports whether this node is a member, and serves its cluster's state.
 func (n *Node) inCluster() bool { return n.isMember() && !n.cluster.Outside() }
 
-func (n *Node) errRemoved() error {
+func (n *Node) checkNotRemoved() error {
+	if !n.isRemoved() {
+		return nil
+	}
 	return &cluster.NoQuorum{Reason: fmt.Sprintf("node %s is no longer a member of its cluster; use another node, or floe join", n.cluster.ID())}
 }
