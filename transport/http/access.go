@@ -1,7 +1,7 @@
 package http
 
 import (
-	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -21,20 +21,10 @@ type accessControl struct {
 	denied func(peer string, denial error) // may be nil
 }
 
-// caller is the authenticated identity of a request.
-type caller struct {
-	// client's Name is "token:NAME" or "cert:NAME", or empty for an anonymous request.
-	client access.Client
-	role   fsm.Role
-	// permissions are nil unless a grant limits the caller.
-	permissions *access.Permissions
-	session     *auth.Session
-}
-
 // source identifies r's client for the history and the audit log: its address and, if authenticated, its identity.
 func source(r *http.Request) string {
 	from := "http " + r.RemoteAddr
-	if who := infoOf(r).client.Name; who != "" {
+	if who := accessOf(r).Client.Name; who != "" {
 		from += " " + who
 	}
 	return from
@@ -50,31 +40,14 @@ func (a *accessControl) identify(r *http.Request) *auth.Session {
 	return a.Open(credentials, r.TLS)
 }
 
-// authorize identifies the caller, and returns an error unless the caller's role includes need.
-func (a *accessControl) authorize(r *http.Request, need fsm.Role) (caller, error) {
-	session := a.identify(r)
-	d := session.Current()
-	return caller{d.Client, d.Role, d.Permissions, session}, a.checkRole(d, need)
-}
-
 // recheck authorizes a request again, and returns its current permissions. Streams call it before each write, as they
-// can outlive a token, a certificate or a grant. It does no work while the caller's access is unchanged.
+// can outlive a token, a certificate or a grant.
 func (a *accessControl) recheck(r *http.Request) (*access.Permissions, error) {
-	info := infoOf(r)
-	d := info.session.Current()
-	if d != info.passed.Load() {
-		if err := a.checkRequest(d, r); err != nil {
-			a.report(r, err)
-			return d.Permissions, err
-		}
-		info.passed.Store(d)
+	err := infoOf(r).authorize()
+	if err != nil {
+		a.report(r, err)
 	}
-	return d.Permissions, nil
-}
-
-// checkRequest applies the role and the rule of r's endpoint.
-func (a *accessControl) checkRequest(d *auth.Decision, r *http.Request) error {
-	return cmp.Or(a.checkRole(d, infoOf(r).need), infoOf(r).rule.check(d.Permissions, r))
+	return accessOf(r).Permissions, err
 }
 
 // follow applies each change of the caller's access to an event stream, and calls end if the caller may no longer read
@@ -84,7 +57,7 @@ func (a *accessControl) follow(r *http.Request, stream Stream, end func(error)) 
 		if patterns, ok := stream.(PatternStream); ok {
 			patterns.Limit(d.Permissions)
 		}
-		if err := a.checkRequest(d, r); err != nil {
+		if err := infoOf(r).check(d); err != nil {
 			end(accessLost{err})
 		}
 	})
@@ -135,18 +108,49 @@ func (a *accessControl) checkRole(d *auth.Decision, need fsm.Role) error {
 	return errorf(api.Unauthorized, "this needs the role %s: %s", need, how)
 }
 
-// requestInfo is stored in the context of an authorized request.
+// requestInfo is stored in the context of a request that needs a role.
 type requestInfo struct {
-	caller // at the start of the request
-	need   fsm.Role
-	rule   rule
-	passed atomic.Pointer[auth.Decision] // the last one that passed recheck
-	what   string                        // the requested action, for the audit line; empty if the request was malformed
+	control  *accessControl
+	endpoint *endpoint
+	request  *http.Request
+	session  *auth.Session
+	passed   atomic.Pointer[auth.Decision] // the last one that passed authorize
+	changing atomic.Bool                   // set at its first change, which may take away the caller's own access
+	what     string                        // the requested action, for the audit line; empty if the request was malformed
 }
+
+// authorize decides on the request by the local replica. It does no work while the caller's access is unchanged.
+func (a *requestInfo) authorize() error {
+	if d := a.session.Current(); d != a.passed.Load() {
+		if err := a.check(d); err != nil {
+			return err
+		}
+		a.passed.Store(d)
+	}
+	return nil
+}
+
+// check applies the role and the rule of the endpoint.
+func (a *requestInfo) check(d *auth.Decision) error {
+	if err := a.control.checkRole(d, a.endpoint.role); err != nil {
+		return lacksRole{err}
+	}
+	return a.endpoint.grant.check(d.Permissions, a.request)
+}
+
+// lacksRole marks an error of checkRole, as opposed to the denial of a grant.
+type lacksRole struct{ error }
+
+func (e lacksRole) Unwrap() error { return e.error }
 
 type requestInfoKey struct{}
 
-func infoOf(r *http.Request) *requestInfo { return r.Context().Value(requestInfoKey{}).(*requestInfo) }
+func infoIn(ctx context.Context) *requestInfo { return ctx.Value(requestInfoKey{}).(*requestInfo) }
+
+func infoOf(r *http.Request) *requestInfo { return infoIn(r.Context()) }
+
+// accessOf returns the access of r's caller, as of the last time that r was authorized.
+func accessOf(r *http.Request) *auth.Decision { return infoOf(r).passed.Load() }
 
 // setAuditDetail records the requested action for the audit line. The text must not contain secrets.
 func setAuditDetail(r *http.Request, format string, args ...any) {

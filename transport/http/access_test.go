@@ -19,6 +19,7 @@ import (
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
+	"floe/transport/internal/auth"
 )
 
 // readOnlyGroup returns a group with the given tokens that fails every proposal and linearizable read.
@@ -45,6 +46,14 @@ func (stubNodes) Drain(context.Context, bool, string) error            { return 
 
 func (stubNodes) Keys(context.Context) api.Keys                   { return api.Keys{} }
 func (stubNodes) ChangeKeys(context.Context, api.KeyChange) error { return nil }
+
+// anonymousContext returns the context of a request that has neither a name nor a grant, and has made a change.
+func anonymousContext(t *testing.T) context.Context {
+	info := new(requestInfo)
+	info.passed.Store(new(auth.Decision))
+	info.changing.Store(true)
+	return context.WithValue(t.Context(), requestInfoKey{}, info)
+}
 
 // allEndpoints returns the endpoint table.
 func allEndpoints() []endpoint { return New(Config{}).router.endpoints }
@@ -259,7 +268,8 @@ type joiningNodes struct {
 	upToDate
 }
 
-func (joiningNodes) Joining() bool { return true }
+func (joiningNodes) Joining() bool                 { return true }
+func (joiningNodes) CatchUp(context.Context) error { return errorf(api.NotReady, "still joining") }
 
 func TestJoiningNodeServesOnlyWhatConcernsItself(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {

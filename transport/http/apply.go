@@ -101,7 +101,7 @@ type peerTopics interface {
 var _ peerTopics = (*federation.Federation)(nil)
 
 func (s *applyService) plan(ctx context.Context, r *http.Request, d *desired, req api.ApplyFiles) (*plan, error) {
-	v, err := s.replica.Group.Read(ctx)
+	v, err := s.replica.readAll(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (s *applyService) propose(ctx context.Context, r *http.Request, p *plan, op
 
 // canRevert reports whether the caller's revert to index would succeed now.
 func (s *applyService) canRevert(ctx context.Context, index uint64) bool {
-	v, err := s.replica.Group.Read(ctx)
+	v, err := s.replica.readAll(ctx)
 	if err != nil {
 		return false
 	}

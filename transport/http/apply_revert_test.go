@@ -27,7 +27,7 @@ func TestNoRevertIsOfferedOnceAnotherClientHasUndoneThePrune(t *testing.T) {
 		return &applyService{replica: &replica{Group: fixedView{view: g.View()}}}
 	}
 	commit(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version6}, fsm.CreateTopic{Name: "a"})
-	before, ctx := g.View().Index, context.WithValue(t.Context(), requestInfoKey{}, new(requestInfo))
+	before, ctx := g.View().Index, anonymousContext(t)
 	if !commit(fsm.DestroyTopic{Name: "a"}).canRevert(ctx, before) {
 		t.Error("no revert is offered after the prune")
 	}

@@ -49,7 +49,7 @@ func (s *backupService) backup(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	tokens, grants, policy := accessTokens(v), v.Grants.Len(), v.Grants.Policy()
-	withAccess := infoOf(r).role.Includes(fsm.RoleCluster) // no other role may list tokens and grants
+	withAccess := accessOf(r).Role.Includes(fsm.RoleCluster) // no other role may list tokens and grants
 	if !withAccess {
 		v = new(*v)
 		v.Tokens, v.Grants = nil, nil

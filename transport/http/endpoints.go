@@ -57,7 +57,7 @@ type services struct {
 func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *services {
 	clusters := cmp.Or[Clusters](c.Clusters, noClusters{})
 	backlogs := cmp.Or[Backlogs](c.Backlogs, noBacklogs{})
-	routes := &routeService{replica: r, loader: routeload.New(c.Group), refuseReserved: c.RefuseReserved}
+	routes := &routeService{replica: r, loader: routeload.New(r), refuseReserved: c.RefuseReserved}
 	grants := &grantService{replica: r, tls: c.TLS != nil, principals: c.Principals, clients: c.Clients, backlogs: backlogs}
 	return &services{
 		topics:   &topicService{replica: r, figures: c.Figures, backlogs: backlogs},

@@ -50,7 +50,7 @@ func (o *openStreams) add(r *http.Request, stream Stream, disconnect func()) (re
 		return func() {}
 	}
 	c := &streamClient{meteredStream: metered, disconnect: disconnect, info: clients.Info{
-		Address: r.RemoteAddr, Principal: infoOf(r).client.Name, Since: time.Now(),
+		Address: r.RemoteAddr, Principal: accessOf(r).Client.Name, Since: time.Now(),
 		Name: fmt.Sprintf("%.128s", r.Header.Get(clientHeader)), Library: fmt.Sprintf("%.128s", r.UserAgent()),
 	}}
 	c.number = metered.Identify(c.info.Name, c.info.Address)

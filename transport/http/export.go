@@ -49,7 +49,7 @@ func (s *applyService) export(ctx context.Context, r *http.Request) (api.Export,
 	return out, nil
 }
 
-func isAdministrator(r *http.Request) bool { return infoOf(r).role.Includes(fsm.RoleCluster) }
+func isAdministrator(r *http.Request) bool { return accessOf(r).Role.Includes(fsm.RoleCluster) }
 
 func exportGraph(v *fsm.View) api.Export {
 	out, all := api.Export{Index: v.Index}, linkValues(v, nil)

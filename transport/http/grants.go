@@ -53,7 +53,7 @@ func parsePrincipal(text string) (string, error) {
 
 // requester describes r's client for the state machine's check against a lockout.
 func requester(r *http.Request, tls bool) *fsm.Requester {
-	c := infoOf(r).client
+	c := accessOf(r).Client
 	return &fsm.Requester{Name: c.Name, Address: access.Client{Addr: c.Addr}.String(), TLS: tls}
 }
 

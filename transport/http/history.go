@@ -145,7 +145,7 @@ func targetName(v *fsm.View, to string, remote *topics.Remote) string {
 // revert restores the graph and the routes to their state at an earlier index. With Check it only reports the changes.
 // A caller with a grant reverts only the changes that it can see.
 func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Revert) (api.Reverted, error) {
-	all, err := s.replica.Group.Read(ctx)
+	all, err := s.replica.readAll(ctx)
 	if err == nil {
 		err = requireHistory(all)
 	}

@@ -45,8 +45,8 @@ func (s *importService) iceStormOnce(ctx context.Context, r *http.Request, req *
 	}
 	p := &importPlan{view: v, created: map[string]bool{}, result: api.Imported{Kept: []string{}, Applied: !req.Check}}
 	if v.Version >= fsm.Version5 {
-		p.owner = infoOf(r).client.Name
-		p.byAdmin = v.Version >= fsm.Version6 && infoOf(r).client.Admin
+		p.owner = accessOf(r).Client.Name
+		p.byAdmin = v.Version >= fsm.Version6 && accessOf(r).Client.Admin
 	}
 	if err := p.compare(req); err != nil {
 		return api.Imported{}, err

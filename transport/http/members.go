@@ -45,6 +45,9 @@ func (s *memberService) join(ctx context.Context, r *http.Request, req api.Join)
 func (s *memberService) leave(ctx context.Context, r *http.Request) (api.Done, error) {
 	force := queryOf(r).flag("force")
 	setAuditDetail(r, "leave the cluster%s", map[bool]string{true: " by force"}[force])
+	if err := s.replica.beginChange(ctx); err != nil {
+		return api.Done{}, err
+	}
 	if err := s.checkLeave(ctx, force); err != nil {
 		return api.Done{}, err
 	}
@@ -58,6 +61,9 @@ func (s *memberService) remove(ctx context.Context, r *http.Request, req api.Rem
 	}
 	how := map[bool]string{true: " by force"}[req.Force]
 	setAuditDetail(r, "remove node %q%s", req.ID, how)
+	if err := s.replica.beginChange(ctx); err != nil {
+		return api.Done{}, err
+	}
 	if req.ID == s.nodes.ID() { // it exits, as after a leave
 		if err := s.checkLeave(ctx, req.Force); err != nil {
 			return api.Done{}, err
@@ -69,6 +75,9 @@ func (s *memberService) remove(ctx context.Context, r *http.Request, req api.Rem
 
 func (s *memberService) transfer(ctx context.Context, r *http.Request, req api.Transfer) (api.Done, error) {
 	setAuditDetail(r, "transfer leadership to %q", req.ID)
+	if err := s.replica.beginChange(ctx); err != nil {
+		return api.Done{}, err
+	}
 	return api.Done{Message: "leadership handed over"}, s.suggestNode(ctx, s.nodes.Transfer(ctx, req.ID, source(r)), req.ID)
 }
 
@@ -103,6 +112,9 @@ func (s *memberService) changeKeys(ctx context.Context, r *http.Request, req api
 		setAuditDetail(r, "%s the gossip key %q", req.Do, req.ID)
 	default:
 		return api.Keys{}, errorf(api.BadRequest, `do is "add" with a key, or "use" or "remove" with an id`)
+	}
+	if err := s.replica.beginChange(ctx); err != nil {
+		return api.Keys{}, err
 	}
 	if err := s.nodes.ChangeKeys(ctx, req); err != nil {
 		return api.Keys{}, err

@@ -137,15 +137,43 @@ func (p *replica) requireState(v *fsm.View) error {
 
 // Read performs a linearizable read, and returns the part of the state that the caller may see.
 func (p *replica) Read(ctx context.Context) (*fsm.View, error) {
-	v, err := p.Group.Read(ctx)
+	v, err := p.readAll(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return v.VisibleTo(permissionsIn(ctx)), nil
 }
 
+// readAll is like Read, but returns the complete state. The read may bring a revocation that the replica had missed, so
+// it authorizes the request again.
+func (p *replica) readAll(ctx context.Context) (*fsm.View, error) {
+	v, err := p.Group.Read(ctx)
+	if info := infoIn(ctx); err == nil && !info.changing.Load() {
+		err = info.authorize()
+	}
+	return v, err
+}
+
+// auditor is a [Group] that logs its proposals, and can also log a change that failed before it was proposed.
+type auditor interface {
+	RecordFailure(op fsm.Op, from string, begun time.Time, err error)
+}
+
+// beginProposal is beginChange for a change that starts with op.
+func (p *replica) beginProposal(ctx context.Context, op fsm.Op, from string) error {
+	begun := time.Now()
+	err := p.beginChange(ctx)
+	if audit, ok := p.Group.(auditor); ok && err != nil {
+		audit.RecordFailure(op, from, begun, err)
+	}
+	return err
+}
+
 // Propose submits op if the caller's grant and the cluster version permit it.
 func (p *replica) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
+	if err := p.beginProposal(ctx, op, from); err != nil {
+		return fsm.Result{}, err
+	}
 	if err := p.View().Permits(permissionsIn(ctx), op); err != nil {
 		return fsm.Result{}, err
 	}
@@ -190,6 +218,9 @@ type sequencer interface {
 func (p *replica) proposeEach(ctx context.Context, r *http.Request, ops []fsm.Op) ([]fsm.Result, []error) {
 	if len(ops) == 0 {
 		return nil, nil
+	}
+	if err := p.beginProposal(ctx, ops[0], source(r)); err != nil {
+		return []fsm.Result{{}}, []error{err}
 	}
 	v, permitted := p.View(), 0
 	for permitted < len(ops) && v.Permits(permissionsIn(ctx), ops[permitted]) == nil {

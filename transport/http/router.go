@@ -3,6 +3,7 @@ package http
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -81,6 +82,10 @@ func (rt *router) knownHosts(next http.Handler, authenticated func() bool) http.
 func (rt *router) serving(e *endpoint) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := rt.serveAuthorized(e, w, r); err != nil {
+			if errors.As(err, new(lacksRole)) {
+				rt.logDenied(r, e.pattern, err)
+				w.Header().Set("WWW-Authenticate", "Bearer")
+			}
 			rt.access.report(r, err)
 			rt.fail(w, r, err)
 		}
@@ -88,7 +93,7 @@ func (rt *router) serving(e *endpoint) http.HandlerFunc {
 }
 
 // serveAuthorized authorizes and validates a request, and then calls the endpoint's handler. Access is decided from the
-// local replica, before anything is forwarded to another node.
+// local replica. That may lag, so [replica.readAll] and [replica.beginChange] decide again.
 func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Request) error {
 	if e.role == public {
 		return e.serve(rt.replica, w, r)
@@ -98,13 +103,8 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 			return err
 		}
 	}
-	who, err := rt.access.authorize(r, e.role)
-	if err != nil {
-		rt.logDenied(r, e.pattern, err)
-		w.Header().Set("WWW-Authenticate", "Bearer")
-		return err
-	}
-	if err := e.grant.check(who.permissions, r); err != nil {
+	info := &requestInfo{control: rt.access, endpoint: e, request: r, session: rt.access.identify(r)}
+	if err := info.authorize(); err != nil {
 		return err
 	}
 	if err := cmp.Or(e.checkQuery(r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
@@ -114,13 +114,12 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 		deadline := time.Now().Add(requestTimeout(r) + bodyTimeout)
 		_ = http.NewResponseController(w).SetReadDeadline(deadline) // httptest's recorder has no deadlines
 	}
-	info := &requestInfo{caller: who, need: e.role, rule: e.grant}
 	r = r.WithContext(context.WithValue(r.Context(), requestInfoKey{}, info))
-	err = e.serve(rt.replica, w, r)
+	err := e.serve(rt.replica, w, r)
 	if e.audited {
 		rt.audit.Info("call", append([]any{"from", source(r), "call", e.pattern}, info.auditFields(err)...)...)
 	}
-	return suggestNames(rt.replica, who.permissions, err)
+	return suggestNames(rt.replica, accessOf(r).Permissions, err)
 }
 
 // logDenied writes a rate-limited audit line for a request that access control rejected.

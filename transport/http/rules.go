@@ -51,9 +51,9 @@ func (f rule) check(p *access.Permissions, r *http.Request) error {
 	return p.Deny(access.See, "any topic")
 }
 
-// permissionsIn returns the permissions of the request that ctx belongs to, as of its start.
+// permissionsIn returns the permissions of the request that ctx belongs to; see accessOf.
 func permissionsIn(ctx context.Context) *access.Permissions {
-	return ctx.Value(requestInfoKey{}).(*requestInfo).permissions
+	return infoIn(ctx).passed.Load().Permissions
 }
 
 // remoteTopic looks up a topic of another cluster. A caller learns whether it exists only if it may link to it.

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 )
@@ -9,6 +10,8 @@ import (
 type standing interface {
 	// Joining reports whether the node is copying the state of a cluster that has accepted it.
 	Joining() bool
+	// CatchUp returns nil once the replica is recent enough to decide on a change. On a ready node, it is.
+	CatchUp(ctx context.Context) error
 	// Removed returns an error if the node is no longer a member, and so receives neither changes nor the events of
 	// other nodes.
 	Removed() error
@@ -24,17 +27,32 @@ func standingOf(node localNode) standing {
 
 type upToDate struct{}
 
-func (upToDate) Joining() bool  { return false }
-func (upToDate) Removed() error { return nil }
+func (upToDate) Joining() bool                 { return false }
+func (upToDate) Removed() error                { return nil }
+func (upToDate) CatchUp(context.Context) error { return nil }
 
 // awaitJoin holds a request while the node joins a cluster. The node can already reach the leader, but does not have
 // the tokens and grants that decide on the request.
 func (p *replica) awaitJoin(r *http.Request) error {
-	if !standingOf(p.node).Joining() {
+	node := standingOf(p.node)
+	if !node.Joining() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	defer cancel()
-	_, err := p.Group.Read(ctx)
-	return err
+	return node.CatchUp(ctx)
+}
+
+// beginChange must precede each call that asks the leader for a change. The leader does not check the caller's access,
+// so a node that may have missed a revocation catches up and decides again.
+func (p *replica) beginChange(ctx context.Context) error {
+	info := infoIn(ctx)
+	if info.changing.Load() {
+		return nil
+	}
+	if err := cmp.Or(standingOf(p.node).CatchUp(ctx), info.authorize()); err != nil {
+		return err
+	}
+	info.changing.Store(true)
+	return nil
 }

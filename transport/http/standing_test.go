@@ -19,7 +19,8 @@ type removedNodes struct {
 	at time.Time
 }
 
-func (removedNodes) Joining() bool { return false }
+func (removedNodes) Joining() bool                 { return false }
+func (removedNodes) CatchUp(context.Context) error { return nil }
 
 func (n removedNodes) Removed() error {
 	if time.Now().Before(n.at) {

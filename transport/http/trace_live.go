@@ -57,7 +57,7 @@ func (s *liveTraceService) messages(w http.ResponseWriter, r *http.Request) erro
 }
 
 func (s *liveTraceService) serve(w http.ResponseWriter, r *http.Request, spec traceSpec) error {
-	spec.Count, spec.Client = queryOf(r).count("count", 1), infoOf(r).client
+	spec.Count, spec.Client = queryOf(r).count("count", 1), accessOf(r).Client
 	wait, _ := time.ParseDuration(queryOf(r).Get("for")) // 0 if absent
 	local, err := s.tracer.begin(spec, s.tracer.own)
 	if err != nil {

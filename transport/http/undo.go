@@ -48,7 +48,7 @@ func (p *replica) offerUndo(ctx context.Context, r *http.Request, ops ...fsm.Op)
 	if r.Header.Get(undoHeader) == "" {
 		return nil
 	}
-	v, err := p.Group.Read(ctx)
+	v, err := p.readAll(ctx)
 	if err != nil || hasCurrentUndo(r, v) {
 		return err
 	}

@@ -109,10 +109,9 @@ func TestTLSAloneTurnsAuthenticationOn(t *testing.T) {
 }
 
 func TestAuditLineOfAFailedAnonymousRequest(t *testing.T) {
-	info := new(requestInfo)
-	r := httptest.NewRequestWithContext(context.WithValue(t.Context(), requestInfoKey{}, info), "GET", "/", nil)
+	r := httptest.NewRequestWithContext(anonymousContext(t), "GET", "/", nil)
 	for kind, outcome := range map[api.Kind]string{api.UnknownOutcome: "unknown", api.Internal: "failed", api.Forbidden: "refused"} {
-		if got := info.auditFields(errorf(kind, "why")); got[3] != outcome || source(r) != "http "+r.RemoteAddr {
+		if got := infoOf(r).auditFields(errorf(kind, "why")); got[3] != outcome || source(r) != "http "+r.RemoteAddr {
 			t.Errorf("%s: %q from %q", kind, got, source(r))
 		}
 	}

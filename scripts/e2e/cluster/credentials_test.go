@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -179,6 +180,47 @@ func TestJoiningNodePassesOnNoRequestWithoutAToken(t *testing.T) {
 		}
 	}
 	if topics := n1.Must("topics"); topics != "" {
+		t.Errorf("topics: %q, want none", topics)
+	}
+}
+
+// The node is down while the token is removed, and serves HTTP before it has caught up.
+func TestRestartedNodeGrantsNothingToARemovedToken(t *testing.T) {
+	t.Parallel()
+	c := floetest.StartCluster(t, 3)
+	leader, late := c.WaitLeader(), c.Followers()[0]
+	root := harness.TempFile(t, leader.Must("token", "add", "root", "--role", "cluster"))
+	for _, n := range c.Nodes {
+		n.TokenFile = root
+	}
+	secret := strings.TrimSpace(leader.Must("token", "add", "old", "--role", "operate"))
+	late.Must("topics")
+	late.Stop()
+	leader.Must("token", "remove", "old")
+
+	old := client.New(client.Config{Addresses: []string{late.HTTP()}, Token: secret, Timeout: floetest.Patience})
+	defer old.Close()
+	var calls sync.WaitGroup
+	for name, call := range map[string]func() error{
+		"create": func() error { _, err := old.Create(t.Context(), "A"); return err },
+		"list":   func() error { _, err := old.Graph(t.Context()); return err },
+	} {
+		calls.Go(func() {
+			for deadline := time.Now().Add(floetest.Patience); ; time.Sleep(time.Millisecond) {
+				err := call()
+				if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Kind == api.Unauthorized {
+					return
+				}
+				if err == nil || time.Now().After(deadline) {
+					t.Errorf("%s with the removed token: %v", name, err)
+					return
+				}
+			}
+		})
+	}
+	late.Start()
+	calls.Wait()
+	if topics := leader.Must("topics"); topics != "" {
 		t.Errorf("topics: %q, want none", topics)
 	}
 }

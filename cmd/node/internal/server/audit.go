@@ -63,6 +63,11 @@ func (a audited) ProposeEach(ctx context.Context, ops []fsm.Op, from string) ([]
 	return results, errs
 }
 
+// RecordFailure logs a change that an adapter could not propose.
+func (a audited) RecordFailure(op fsm.Op, from string, begun time.Time, err error) {
+	a.record(op, from, begun, fsm.Result{}, err)
+}
+
 // record times and logs a change.
 func (a audited) record(op fsm.Op, from string, begun time.Time, result fsm.Result, err error) {
 	a.changes.WithLabelValues(outcome(err)).Observe(time.Since(begun).Seconds())

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"floe/cluster"
-	"floe/cluster/logstore"
 	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
 	"floe/topics/access"
@@ -74,15 +73,6 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 
 // Ready returns nil if this node has caught up with a leader, and otherwise the reason.
 func (f nodesAPI) Ready() error { return f.cluster.Ready() }
-
-// Joining reports whether this node is copying the state of a cluster that has accepted it.
-func (f nodesAPI) Joining() bool {
-	state := f.cluster.Identity().State
-	return (state == logstore.Joining || state == logstore.Member) && f.cluster.Outside()
-}
-
-// Removed returns an error while this node serves the last state that it had as a member.
-func (f nodesAPI) Removed() error { return f.checkNotRemoved() }
 
 // ContactAge returns the time since the last contact with the leader, or -1 if there was none.
 func (f nodesAPI) ContactAge() time.Duration {

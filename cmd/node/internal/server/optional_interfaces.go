@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"crypto/tls"
+	"time"
 
 	"floe/cluster"
 	"floe/fsm"
@@ -27,6 +28,7 @@ var (
 	// Without this, a node would forward HTTP requests that it cannot authorize, and keep streams after its removal.
 	_ interface {
 		Joining() bool
+		CatchUp(context.Context) error
 		Removed() error
 	} = nodesAPI{}
 
@@ -57,5 +59,6 @@ var (
 	_ iceserver.Replicated                   = (*ice.Face)(nil)
 	_ interface {
 		ProposeEach(context.Context, []fsm.Op, string) ([]fsm.Result, []error)
+		RecordFailure(fsm.Op, string, time.Time, error)
 	} = audited{}
 )
