@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -81,10 +82,13 @@ func describeBehind(ids []string) string {
 	return fmt.Sprintf("can't catch up, more than %v behind: node %s", lagLimit, strings.Join(ids, ", node "))
 }
 
-// lagTracker finds the nodes that lack an entry which another node had applied lagLimit ago.
+// lagTracker finds the nodes that have lagged for lagLimit, and lack an entry which another node had applied that long
+// ago. A node that has just joined or returned lacks such entries too, but has had no time to catch up.
 type lagTracker struct {
 	// samples are sorted by time. Only the first can be older than lagLimit.
 	samples []lagSample
+	// since holds the nodes that lagged at the last observation, and from when they have at every one.
+	since map[string]time.Time
 }
 
 // lagSample is the highest applied index of any node at one time.
@@ -104,12 +108,16 @@ func (l *lagTracker) observe(now time.Time, applied map[string]uint64) (behind [
 	for len(l.samples) > 1 && now.Sub(l.samples[1].at) >= lagLimit {
 		l.samples = l.samples[1:]
 	}
-	oldest := l.samples[0]
+	since := map[string]time.Time{}
 	for _, id := range slices.Sorted(maps.Keys(applied)) {
-		lagging = lagging || applied[id] < highest
-		if now.Sub(oldest.at) >= lagLimit && applied[id] < oldest.index {
+		if applied[id] == highest {
+			continue
+		}
+		since[id] = cmp.Or(l.since[id], now)
+		if now.Sub(since[id]) >= lagLimit && applied[id] < l.samples[0].index {
 			behind = append(behind, id)
 		}
 	}
-	return behind, lagging
+	l.since = since
+	return behind, len(since) > 0
 }

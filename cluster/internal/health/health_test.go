@@ -74,6 +74,36 @@ func TestNodeIsBehindOnceItLagsForTheLimit(t *testing.T) {
 	}
 }
 
+func TestNodeIsNotBehindBeforeItHadTimeToCatchUp(t *testing.T) {
+	type indexes = map[string]uint64
+	for name, earlier := range map[string]indexes{
+		"it is new or was down": {"n1": 10},
+		"it joins again":        {"n1": 10, "n2": 10},
+	} {
+		var lag lagTracker
+		start := time.Now()
+		lag.observe(start.Add(-time.Minute), indexes{"n1": 10, "n2": 9})
+		lag.observe(start, earlier)
+		for _, after := range []time.Duration{lagLimit, 2*lagLimit - time.Second, 2 * lagLimit} {
+			if behind, _ := lag.observe(start.Add(after), indexes{"n1": 10, "n2": 1}); (behind != nil) != (after == 2*lagLimit) {
+				t.Errorf("%s: behind = %v after %v", name, behind, after)
+			}
+		}
+	}
+}
+
+func TestNodeThatTrailsABusyLeaderIsNotBehind(t *testing.T) {
+	var lag lagTracker
+	start := time.Now()
+	for i := range uint64(20) {
+		now := start.Add(time.Duration(i) * compareInterval)
+		applied := map[string]uint64{"n1": 100 + i, "n2": 100 + i - uint64(lagLimit/compareInterval)}
+		if behind, lagging := lag.observe(now, applied); behind != nil || !lagging {
+			t.Errorf("round %d: behind = %v, lagging = %v", i, behind, lagging)
+		}
+	}
+}
+
 func TestNodeWithADetourIsImpairedUntilItHasALeader(t *testing.T) {
 	m := &Monitor{
 		State: fsm.New(fsm.Config{}), Leaders: raftnet.NewLeaderWatch(), Disk: new(storage.Dir),
