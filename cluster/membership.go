@@ -47,7 +47,7 @@ func (n *Node) Join(ctx context.Context, address, from string) error {
 			return nil
 		}
 		if !wake.On(ctx, changed, self, elected) {
-			return fmt.Errorf("accepted, but not caught up yet: %v: %w", err, ctx.Err())
+			return fmt.Errorf("accepted, but not caught up yet (%v); the node keeps trying: %w", err, ctx.Err())
 		}
 	}
 }

@@ -132,6 +132,8 @@ func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
 		q.Reason = n.errNoRaft().Error()
 	} else if err := n.health.ReplicaFault(); err != nil {
 		q.Reason = fmt.Sprintf("node %s: %v", n.ID(), err)
+	} else if n.Outside() { // its list of voters is empty, or one from the cluster's past
+		return &NoQuorum{LastLeader: last, Reason: n.describeJoin()}
 	} else if err := membership.CheckBootstrapped(n.state.View()); err != nil {
 		return &NoQuorum{LastLeader: last, Reason: err.Error()}
 	}
@@ -164,6 +166,10 @@ func (n *Node) reportNoLeader(hellos []discovery.Hello, raftUptime time.Duration
 		}
 		serving[h.ID] = serving[h.ID] || h.Serves(cluster)
 	}
+	if n.Outside() {
+		n.problems.Set("leader", "no leader: "+n.describeJoin()+", and needs its leader for that")
+		return
+	}
 	_, last, _ := n.leaders.Get()
 	q := NoQuorum{LastLeader: last}
 	for _, id := range n.voters() {
@@ -174,4 +180,8 @@ func (n *Node) reportNoLeader(hellos []discovery.Hello, raftUptime time.Duration
 	}
 	n.problems.Set("leader", "no leader: "+q.detail()+
 		"; changes are refused until one is elected, but events and messages still flow")
+}
+
+func (n *Node) describeJoin() string {
+	return fmt.Sprintf("node %s is still joining cluster %s", n.ID(), n.life.Cluster())
 }

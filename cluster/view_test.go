@@ -59,6 +59,24 @@ func TestNodeServesItsLastStateWhileItJoinsAgain(t *testing.T) {
 	})
 }
 
+// The voters in a partial log are those of the cluster's past, so neither their count nor floe recover applies.
+func TestJoiningNodeWithoutALeaderSaysThatItJoins(t *testing.T) {
+	needs.Time(t)
+	bubble(t, func(t *testing.T) {
+		c := slowToCopy(t, 3)
+		n := c.Follower()
+		must(t, n.Leave(t.Context(), "test"))
+		mustPropose(t, c.Leader(), create("later"))
+		joinHalfway(c, n)
+		want := "node " + n.Name + " is still joining cluster " + n.Identity().ClusterID
+		waitProblem(c, n, "no leader: "+want)
+		if _, err := n.Read(t.Context()); err == nil || err.Error() != "no quorum: "+want {
+			t.Errorf("Read: %v, want %q", err, want)
+		}
+		completeJoin(c, n)
+	})
+}
+
 func TestNodeThatRestartsWhileItJoinsServesNoOldState(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {

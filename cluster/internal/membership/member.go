@@ -317,11 +317,12 @@ func (m *Member) CheckRecovered(ctx context.Context, hellos []discovery.Hello, s
 }
 
 func (m *Member) recordRemoval(stopRaft func()) {
-	// A node that is still joining, or has just left, keeps its state.
-	if err := m.Life.Remove(); err != nil && !errors.Is(err, lifecycle.ErrTransition) {
+	switch err := m.Life.Remove(); {
+	case err == nil:
+		m.Log.Warn("this node was removed from its cluster", "cluster", m.Life.Cluster())
+	case !errors.Is(err, lifecycle.ErrTransition): // it is still joining, has just left, or knows already
 		m.Life.Fail(err)
 		return
 	}
-	m.Log.Warn("this node was removed from its cluster", "cluster", m.Life.Cluster())
 	stopRaft()
 }
