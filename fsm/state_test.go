@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -250,6 +251,27 @@ func TestWaitReturnsAtIndexOrOnCancel(t *testing.T) {
 	stop()
 	if _, err := n.Wait(ended, 99); !errors.Is(err, context.Canceled) {
 		t.Errorf("wait: %v, want canceled", err)
+	}
+}
+
+func TestBeforePublishSeesEachViewBeforeAnyReader(t *testing.T) {
+	var n node
+	var seen []string
+	n.State = fsm.New(fsm.Config{BeforePublish: func(next *fsm.View) {
+		visible := "none"
+		if n.State != nil {
+			visible = fmt.Sprint(n.View().Index)
+		}
+		seen = append(seen, fmt.Sprint(visible, ">", next.Index))
+	}})
+	n.op(fsm.Init{ClusterID: "c", Version: fsm.Version6})
+	snapshot := snapshotOf(t, n.State)
+	n.op(fsm.CreateTopic{Name: "a"})
+	if err := n.Restore(io.NopCloser(bytes.NewReader(snapshot))); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"none>0", "0>1", "1>2", "2>1"}; !slices.Equal(seen, want) {
+		t.Errorf("calls: %v, want %v", seen, want)
 	}
 }
 
