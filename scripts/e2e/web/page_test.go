@@ -195,6 +195,15 @@ func TestPageWithTokens(t *testing.T) {
 	runBrowser(t, "tokens", n, map[string]any{"reader": reader, "root": root, "team": team})
 }
 
+func TestPageOfANodeInNoCluster(t *testing.T) {
+	t.Parallel()
+	c := floetest.NewCluster(t, 2)
+	n := c.Nodes[0]
+	n.Start("--join", c.Nodes[1].Peer())
+	n.WaitAnswering()
+	runBrowser(t, "waiting", n, map[string]any{"address": n.Peer()})
+}
+
 // TestPageWithManyTopics opens the page of a node with 10 000 topics in trees, one of which has a thousand links.
 func TestPageWithManyTopics(t *testing.T) {
 	n := floetest.StartNode(t, "n1")

@@ -56,6 +56,7 @@ async function ask() {
     page.status = status;
     page.last = performance.now();
     head(status);
+    if (page.view === 'nodes') showNodes(status); // a node in no cluster refuses the calls below
     page.turn++;
     if (page.index === undefined || status.applied_index !== page.index && due(page.topics.model.topics.length)) {
       page.topics.take((await look('/v1/graph')).data);
@@ -97,7 +98,6 @@ async function inSight() {
     case 'clients': return page.clients.refresh();
     case 'routes': return page.routes.refresh();
     case 'apps': return apps(page);
-    case 'nodes': return showNodes(page.status);
     case 'access': return showAccess(page.status.warnings ?? []);
     case 'history': return history(page);
   }

@@ -441,6 +441,16 @@ async function crowd(visit) {
   await visit.done(page);
 }
 
+// waiting: a node in no cluster has no graph, but a status.
+exports.waiting = async (visit, { address }) => {
+  const page = await visit.open();
+  page.expected.push('503');
+  await holds(page, '#problems', 'is in no cluster yet');
+  await tab(page, 'Nodes');
+  await holds(page, '#nodes', 'joining', address);
+  await visit.done(page);
+};
+
 // many: 10 000 topics.
 exports.many = (visit) => inTurn(...sizes.filter((s) => !s.dark).map((size) => async () => {
   const page = await visit.open(size);
