@@ -19,7 +19,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// lagging is a group and a node whose replica lacks the change missed, until a read or CatchUp applies it.
+// lagging is a group and a node whose replica lacks the change missed, until a request waits for it.
 type lagging struct {
 	*fakecluster.Cluster
 	stubNodes
@@ -28,7 +28,9 @@ type lagging struct {
 	failed []fsm.Op // the changes that were logged without a proposal
 }
 
-func (l *lagging) ID() string { return "n1" }
+func (l *lagging) ID() string                           { return "n1" }
+func (l *lagging) Starting() bool                       { return l.missed != nil }
+func (l *lagging) AwaitStart(ctx context.Context) error { return l.CatchUp(ctx) }
 
 func (l *lagging) CatchUp(context.Context) (err error) {
 	if l.missed != nil {
@@ -96,16 +98,20 @@ func validInput(t *testing.T, e endpoint) func(*http.Request) {
 func TestLaggingNodeUsesTheLeaderOnlyWithCurrentTokens(t *testing.T) {
 	withoutLeader := []string{"status", "members", "drain", "listSettings", "changeSetting", "join", "disconnect",
 		"listClients", "countSubscribers", "traffic", "top", "listKeys", "getHandover", "checkRoutes",
-		"publish", "publishBatch", "publishLines", "subscribe", "traceMessages"}
+		"subscribe", "traceMessages"}
 	virtual.Test(t, func(t *testing.T) {
 		for _, e := range allEndpoints() {
-			if e.role == public || strings.HasPrefix(e.pattern, "GET /debug/") || slices.Contains(withoutLeader, e.id) {
+			if strings.HasPrefix(e.pattern, "GET /debug/") {
 				continue
 			}
 			s, l := laggingServer(t, fsm.DropToken{Name: "old"})
 			before := l.View().Index
 			code := statusOf(s.Handler(), e.pattern, "old", validInput(t, e))
-			if code != http.StatusUnauthorized || l.View().Index != before+1 {
+			if e.role == public || slices.Contains(withoutLeader, e.id) {
+				if l.missed == nil && e.id != "status" && e.id != "members" { // these two read if the node is ready
+					t.Errorf("%s waited for the leader", e.pattern)
+				}
+			} else if code != http.StatusUnauthorized || l.View().Index != before+1 {
 				t.Errorf("%s: %d after %d changes, want 401 after the token's removal alone", e.pattern, code, l.View().Index-before)
 			}
 		}

@@ -98,10 +98,8 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 	if e.role == public {
 		return e.serve(rt.replica, w, r)
 	}
-	if !e.local {
-		if err := rt.replica.awaitJoin(r); err != nil {
-			return err
-		}
+	if err := rt.replica.hold(e, r); err != nil {
+		return err
 	}
 	info := &requestInfo{control: rt.access, endpoint: e, request: r, session: rt.access.identify(r)}
 	if err := info.authorize(); err != nil {

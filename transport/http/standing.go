@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+
+	"floe/fsm"
 )
 
 // standing is a [Nodes] that knows how its replica relates to the state of its cluster.
@@ -12,6 +14,9 @@ type standing interface {
 	Joining() bool
 	// CatchUp returns nil once the replica is recent enough to decide on a change. On a ready node, it is.
 	CatchUp(ctx context.Context) error
+	// Starting reports whether events would have to wait for the node's start, and AwaitStart waits for that.
+	Starting() bool
+	AwaitStart(ctx context.Context) error
 	// Removed returns an error if the node is no longer a member, and so receives neither changes nor the events of
 	// other nodes.
 	Removed() error
@@ -27,20 +32,28 @@ func standingOf(node localNode) standing {
 
 type upToDate struct{}
 
-func (upToDate) Joining() bool                 { return false }
-func (upToDate) Removed() error                { return nil }
-func (upToDate) CatchUp(context.Context) error { return nil }
+func (upToDate) Joining() bool                    { return false }
+func (upToDate) Starting() bool                   { return false }
+func (upToDate) AwaitStart(context.Context) error { return nil }
+func (upToDate) Removed() error                   { return nil }
+func (upToDate) CatchUp(context.Context) error    { return nil }
 
-// awaitJoin holds a request while the node joins a cluster. The node can already reach the leader, but does not have
-// the tokens and grants that decide on the request.
-func (p *replica) awaitJoin(r *http.Request) error {
+// hold delays a request that would otherwise be authorized by an outdated state, and then wait for the current one. A
+// joining node has no tokens yet, and a starting node accepts events only once it has caught up.
+func (p *replica) hold(e *endpoint, r *http.Request) error {
 	node := standingOf(p.node)
-	if !node.Joining() {
+	var wait func(context.Context) error
+	switch {
+	case node.Joining() && !e.local:
+		wait = node.CatchUp
+	case node.Starting() && e.role == fsm.RolePublish:
+		wait = node.AwaitStart
+	default:
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	defer cancel()
-	return node.CatchUp(ctx)
+	return wait(ctx)
 }
 
 // beginChange must precede each call that asks the leader for a change. The leader does not check the caller's access,

@@ -19,8 +19,10 @@ type removedNodes struct {
 	at time.Time
 }
 
-func (removedNodes) Joining() bool                 { return false }
-func (removedNodes) CatchUp(context.Context) error { return nil }
+func (removedNodes) Starting() bool                   { return false }
+func (removedNodes) AwaitStart(context.Context) error { return nil }
+func (removedNodes) Joining() bool                    { return false }
+func (removedNodes) CatchUp(context.Context) error    { return nil }
 
 func (n removedNodes) Removed() error {
 	if time.Now().Before(n.at) {

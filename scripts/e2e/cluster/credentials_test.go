@@ -202,8 +202,9 @@ func TestRestartedNodeGrantsNothingToARemovedToken(t *testing.T) {
 	defer old.Close()
 	var calls sync.WaitGroup
 	for name, call := range map[string]func() error{
-		"create": func() error { _, err := old.Create(t.Context(), "A"); return err },
-		"list":   func() error { _, err := old.Graph(t.Context()); return err },
+		"create":  func() error { _, err := old.Create(t.Context(), "A"); return err },
+		"publish": func() error { return old.Publish(t.Context(), api.Publish{Subject: "a"}) },
+		"list":    func() error { _, err := old.Graph(t.Context()); return err },
 	} {
 		calls.Go(func() {
 			for deadline := time.Now().Add(floetest.Patience); ; time.Sleep(time.Millisecond) {

@@ -150,17 +150,14 @@ func (f nodesAPI) Drain(ctx context.Context, undo bool, from string) error {
 // eventsAPI implements http.Events, which publishes and subscribes for HTTP clients.
 type eventsAPI struct{ *Node }
 
-// Publish publishes one event, waiting until the node has caught up. Outside a cluster it does not wait: the topic
-// lookup then goes to the leader, and fails with an error that explains the situation.
+// Publish publishes one event, waiting until the node has caught up.
 func (f eventsAPI) Publish(ctx context.Context, p api.Publish) error {
 	if err := f.checkNotRemoved(); err != nil {
 		return err
 	}
-	if !f.cluster.Outside() {
-		select {
-		case <-f.caughtUp:
-		case <-ctx.Done():
-			return ctx.Err()
+	if node := nodesAPI(f); node.Starting() { // it may have joined since the request began
+		if err := node.AwaitStart(ctx); err != nil {
+			return err
 		}
 	}
 	if f.aborted.Load() {

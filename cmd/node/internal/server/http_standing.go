@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 	"floe/transport/http/api"
 )
 
@@ -33,6 +34,18 @@ func (f nodesAPI) CatchUp(ctx context.Context) error {
 		return f.errNotReady("has not caught up with its cluster")
 	}
 	return err
+}
+
+// Starting reports whether events have to wait until this node has caught up. Outside a cluster they do not: the topic
+// lookup then goes to the leader, and fails with an error that explains the situation.
+func (f nodesAPI) Starting() bool { return !f.hasCaughtUp() && !f.cluster.Outside() && !f.hasLeft() }
+
+// AwaitStart waits until this node accepts events.
+func (f nodesAPI) AwaitStart(ctx context.Context) error {
+	if !wake.On(ctx, f.caughtUp) {
+		return f.errNotReady("is still starting")
+	}
+	return nil
 }
 
 func (f nodesAPI) errNotReady(why string) error {

@@ -29,6 +29,8 @@ var (
 	_ interface {
 		Joining() bool
 		CatchUp(context.Context) error
+		Starting() bool
+		AwaitStart(context.Context) error
 		Removed() error
 	} = nodesAPI{}
 
