@@ -3,8 +3,10 @@ package http
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
@@ -24,15 +26,21 @@ type lagging struct {
 	*fakecluster.Cluster
 	stubNodes
 	upToDate
-	missed fsm.Op
-	failed []fsm.Op // the changes that were logged without a proposal
+	missed          fsm.Op
+	notReady, stuck error    // the results of Ready and of waiting
+	failed          []fsm.Op // the changes that were logged without a proposal
 }
 
 func (l *lagging) ID() string                           { return "n1" }
 func (l *lagging) Starting() bool                       { return l.missed != nil }
 func (l *lagging) AwaitStart(ctx context.Context) error { return l.CatchUp(ctx) }
 
+func (l *lagging) Ready() error { return l.notReady }
+
 func (l *lagging) CatchUp(context.Context) (err error) {
+	if l.stuck != nil {
+		return l.stuck
+	}
 	if l.missed != nil {
 		_, err = l.Commit(l.missed)
 		l.missed = nil
@@ -131,5 +139,72 @@ func TestReadOnALaggingNodeUsesTheCurrentGrant(t *testing.T) {
 	s, _ := laggingServer(t, fsm.SetGrant{Grant: access.Grant{Who: "token:team", Subscribe: []string{"secret"}}})
 	if got := bodyFor(s, "team", "/v1/topics"); strings.Contains(got, `"a"`) || !strings.Contains(got, `"secret"`) {
 		t.Errorf("topics: %s, want only secret", got)
+	}
+}
+
+func TestStartingNodeWaitsBeforeItRefusesAToken(t *testing.T) {
+	for _, test := range []struct {
+		request, secret string
+		stuck           error
+		want            int
+	}{
+		{"GET /v1/topics?stale=1", "new", nil, 200},
+		{"GET /v1/topics?stale=1", "wrong", nil, 401},
+		{"GET /v1/topics?stale=1", "new", errorf(api.NotReady, "starting"), 401},
+		{"GET /v1/topics?stale=1", "old", errorf(api.NotReady, "starting"), 200},
+		{"POST /v1/events", "old", errorf(api.NotReady, "starting"), 503},
+	} {
+		s, l := laggingServer(t, fsm.SetToken{Token: fsm.Token{Name: "new", Role: fsm.RoleRead, Hash: fsm.HashToken("new")}})
+		l.stuck = test.stuck
+		if got := statusOf(s.Handler(), test.request, test.secret); got != test.want {
+			t.Errorf("%+v: %d", test, got)
+		}
+	}
+}
+
+func TestNodeWithoutAuthenticationCatchesUpOnlyIfItIsNotReady(t *testing.T) {
+	for notReady, want := range map[error]int{nil: 200, errors.New("no leader"): 401} {
+		l := &lagging{Cluster: fakecluster.New(fsm.New(fsm.Config{})), notReady: notReady,
+			missed: fsm.SetToken{Token: fsm.Token{Name: "first", Role: fsm.RoleCluster, Hash: fsm.HashToken("first")}}}
+		if _, err := l.Commit(fsm.Init{ClusterID: "c", Version: fsm.Version6}); err != nil {
+			t.Fatal(err)
+		}
+		if got := statusOf(New(Config{Group: l, Nodes: l}).Handler(), "POST /v1/transfer", ""); got != want {
+			t.Errorf("not ready: %v: %d, want %d", notReady, got, want)
+		}
+	}
+}
+
+func TestChangeFailsIfTheNodeCannotCatchUp(t *testing.T) {
+	for _, e := range allEndpoints() {
+		if slices.Contains([]string{"createTopic", "createTopics", "changeKeys"}, e.id) {
+			s, l := laggingServer(t, nil)
+			before := l.View().Index
+			if got := statusOf(s.Handler(), e.pattern, "old", validInput(t, e)); got != 200 {
+				t.Errorf("%s: %d", e.pattern, got)
+			}
+			s, l = laggingServer(t, nil)
+			l.stuck = errorf(api.NoQuorum, "no leader")
+			if got := statusOf(s.Handler(), e.pattern, "old", validInput(t, e)); got != 503 || l.View().Index != before {
+				t.Errorf("%s without a leader: %d after %d changes", e.pattern, got, l.View().Index-before)
+			}
+		}
+	}
+}
+
+// A handler may make several changes, and read afterwards.
+func TestRequestOutlastsTheAccessThatItsOwnChangeRemoves(t *testing.T) {
+	s, l := laggingServer(t, nil)
+	info := &requestInfo{control: s.router.access, endpoint: &endpoint{role: fsm.RoleCluster}, request: httptest.NewRequest("POST", "/", nil)}
+	info.request.Header.Set("Authorization", "Bearer old")
+	info.session = info.control.identify(info.request)
+	ctx := context.WithValue(t.Context(), requestInfoKey{}, info)
+	for _, op := range []fsm.Op{fsm.DropToken{Name: "old"}, fsm.CreateTopic{Name: "b"}} {
+		if _, err := s.router.replica.Propose(ctx, op, "test"); err != nil {
+			t.Fatalf("%T: %v", op, err)
+		}
+	}
+	if v, err := s.router.replica.Read(ctx); err != nil || v.Index != l.View().Index {
+		t.Errorf("Read: %v", err)
 	}
 }

@@ -30,6 +30,7 @@ type replica struct {
 // localNode is the part of [Nodes] that describes this node.
 type localNode interface {
 	ID() string
+	Ready() error
 	ContactAge() time.Duration
 }
 

@@ -98,11 +98,8 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 	if e.role == public {
 		return e.serve(rt.replica, w, r)
 	}
-	if err := rt.replica.hold(e, r); err != nil {
-		return err
-	}
 	info := &requestInfo{control: rt.access, endpoint: e, request: r, session: rt.access.identify(r)}
-	if err := info.authorize(); err != nil {
+	if err := rt.replica.admit(info); err != nil {
 		return err
 	}
 	if err := cmp.Or(e.checkQuery(r.URL.RawQuery), checkHeaders(r.Header)); err != nil {

@@ -1,7 +1,6 @@
 package http
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 
@@ -12,7 +11,7 @@ import (
 type standing interface {
 	// Joining reports whether the node is copying the state of a cluster that has accepted it.
 	Joining() bool
-	// CatchUp returns nil once the replica is recent enough to decide on a change. On a ready node, it is.
+	// CatchUp waits until the replica has the changes acknowledged so far, unless the node has no way to get them.
 	CatchUp(ctx context.Context) error
 	// Starting reports whether events would have to wait for the node's start, and AwaitStart waits for that.
 	Starting() bool
@@ -38,32 +37,47 @@ func (upToDate) AwaitStart(context.Context) error { return nil }
 func (upToDate) Removed() error                   { return nil }
 func (upToDate) CatchUp(context.Context) error    { return nil }
 
-// hold delays a request that would otherwise be authorized by an outdated state, and then wait for the current one. A
-// joining node has no tokens yet, and a starting node accepts events only once it has caught up.
-func (p *replica) hold(e *endpoint, r *http.Request) error {
-	node := standingOf(p.node)
-	var wait func(context.Context) error
+// admit authorizes a request, if necessary after waiting for the node's state. A joining node has no tokens yet, and
+// those of a starting node may be outdated.
+func (p *replica) admit(info *requestInfo) error {
+	node, e := standingOf(p.node), info.endpoint
 	switch {
 	case node.Joining() && !e.local:
-		wait = node.CatchUp
-	case node.Starting() && e.role == fsm.RolePublish:
-		wait = node.AwaitStart
-	default:
-		return nil
+		if err := within(info.request, node.CatchUp); err != nil {
+			return err
+		}
+	case !node.Starting():
+	case e.role == fsm.RolePublish: // the event would wait anyway
+		if err := within(info.request, node.AwaitStart); err != nil {
+			return err
+		}
+	case info.authorize() != nil: // the token may be new
+		_ = within(info.request, node.AwaitStart) // otherwise the refusal stands
 	}
+	return info.authorize()
+}
+
+// within calls wait with the timeout of r.
+func within(r *http.Request, wait func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	defer cancel()
 	return wait(ctx)
 }
 
 // beginChange must precede each call that asks the leader for a change. The leader does not check the caller's access,
-// so a node that may have missed a revocation catches up and decides again.
+// so the node catches up and decides again. Even a ready node may have missed a revocation, just after a pause or a cut.
+// Only a ready node without authentication saves the round trip.
 func (p *replica) beginChange(ctx context.Context) error {
 	info := infoIn(ctx)
 	if info.changing.Load() {
 		return nil
 	}
-	if err := cmp.Or(standingOf(p.node).CatchUp(ctx), info.authorize()); err != nil {
+	if info.control.Required(p.View()) || p.node.Ready() != nil {
+		if err := standingOf(p.node).CatchUp(ctx); err != nil {
+			return err
+		}
+	}
+	if err := info.authorize(); err != nil {
 		return err
 	}
 	info.changing.Store(true)

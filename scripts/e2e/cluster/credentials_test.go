@@ -187,12 +187,7 @@ func TestJoiningNodePassesOnNoRequestWithoutAToken(t *testing.T) {
 // The node is down while the token is removed, and serves HTTP before it has caught up.
 func TestRestartedNodeGrantsNothingToARemovedToken(t *testing.T) {
 	t.Parallel()
-	c := floetest.StartCluster(t, 3)
-	leader, late := c.WaitLeader(), c.Followers()[0]
-	root := harness.TempFile(t, leader.Must("token", "add", "root", "--role", "cluster"))
-	for _, n := range c.Nodes {
-		n.TokenFile = root
-	}
+	leader, late := clusterWithTokens(t)
 	secret := strings.TrimSpace(leader.Must("token", "add", "old", "--role", "operate"))
 	late.Must("topics")
 	late.Stop()
@@ -224,4 +219,66 @@ func TestRestartedNodeGrantsNothingToARemovedToken(t *testing.T) {
 	if topics := leader.Must("topics"); topics != "" {
 		t.Errorf("topics: %q, want none", topics)
 	}
+}
+
+func TestRestartedNodeAcceptsANewTokenAtOnce(t *testing.T) {
+	t.Parallel()
+	leader, late := clusterWithTokens(t)
+	late.Stop()
+	secret := strings.TrimSpace(leader.Must("token", "add", "new", "--role", "read"))
+	calls := client.New(client.Config{Addresses: []string{late.HTTP()}, Token: secret, Timeout: floetest.Patience})
+	defer calls.Close()
+	answer := make(chan error)
+	go func() {
+		for deadline := time.Now().Add(floetest.Patience); ; time.Sleep(time.Millisecond) {
+			_, err := calls.Graph(t.Context())
+			if refusal, ok := errors.AsType[*api.Error](err); !ok || refusal.Kind.Exit() != api.ExitUnreachable || time.Now().After(deadline) {
+				answer <- err
+				return
+			}
+		}
+	}()
+	late.Start()
+	// A node that finds no leader for a few seconds starts with its old state.
+	if err := <-answer; err != nil && !strings.Contains(late.Log(), "may lack the latest changes") {
+		t.Error(err)
+	}
+}
+
+// For a moment after the pause, the node has a leader and counts as ready, but has not applied the removal.
+func TestPausedNodePassesOnNoChangeWithARemovedToken(t *testing.T) {
+	t.Parallel()
+	leader, paused := clusterWithTokens(t)
+	for round := range 4 {
+		name := fmt.Sprint("old", round)
+		secret := strings.TrimSpace(leader.Must("token", "add", name, "--role", "operate"))
+		paused.WaitReady()
+		paused.Must("topics")
+		old := client.New(client.Config{Addresses: []string{paused.HTTP()}, Token: secret, Timeout: floetest.Patience})
+		paused.Signal(syscall.SIGSTOP)
+		leader.Must("token", "remove", name)
+		var calls sync.WaitGroup
+		for i := range 32 {
+			calls.Go(func() {
+				if _, err := old.Create(t.Context(), fmt.Sprint(name, "-", i)); err == nil {
+					t.Errorf("round %d: the removed token created a topic", round)
+				}
+			})
+		}
+		paused.Signal(syscall.SIGCONT)
+		calls.Wait()
+		old.Close()
+	}
+}
+
+// clusterWithTokens starts three nodes, whose commands use the token "root".
+func clusterWithTokens(t *testing.T) (leader, follower *floetest.Node) {
+	c := floetest.StartCluster(t, 3)
+	leader, follower = c.WaitLeader(), c.Followers()[0]
+	root := harness.TempFile(t, leader.Must("token", "add", "root", "--role", "cluster"))
+	for _, n := range c.Nodes {
+		n.TokenFile = root
+	}
+	follower.Must("topics")
+	return leader, follower
 }

@@ -16,10 +16,10 @@ func (f nodesAPI) Joining() bool {
 	return (state == logstore.Joining || state == logstore.Member) && f.cluster.Outside()
 }
 
-// CatchUp waits for the changes that have been acknowledged. A ready node has them, because the leader waits for it, and
-// one in no cluster passes nothing on. An impaired member cannot get them, but still passes on changes of the graph.
+// CatchUp waits for the changes that have been acknowledged. A node in no cluster passes nothing on, and needs none. An
+// impaired member cannot get them, but still passes on changes of the graph.
 func (f nodesAPI) CatchUp(ctx context.Context) error {
-	if !f.Joining() && (!f.isMember() || f.cluster.Ready() == nil || f.cluster.Impaired() != nil) {
+	if !f.Joining() && (!f.isMember() || f.cluster.Impaired() != nil) {
 		return nil
 	}
 	_, err := f.cluster.Read(ctx)
