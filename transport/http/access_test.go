@@ -49,7 +49,7 @@ func (stubNodes) ChangeKeys(context.Context, api.KeyChange) error { return nil }
 
 // anonymousContext returns the context of a request that has neither a name nor a grant, and has made a change.
 func anonymousContext(t *testing.T) context.Context {
-	info := new(requestInfo)
+	info := &requestInfo{endpoint: new(endpoint)}
 	info.passed.Store(new(auth.Decision))
 	info.changing.Store(true)
 	return context.WithValue(t.Context(), requestInfoKey{}, info)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/cluster"
 	"floe/fsm"
 	"floe/routing/derive"
 	"floe/scripts/floetest/fakecluster"
@@ -163,14 +164,18 @@ func TestStartingNodeWaitsBeforeItRefusesAToken(t *testing.T) {
 }
 
 func TestNodeWithoutAuthenticationCatchesUpOnlyIfItIsNotReady(t *testing.T) {
-	for notReady, want := range map[error]int{nil: 200, errors.New("no leader"): 401} {
-		l := &lagging{Cluster: fakecluster.New(fsm.New(fsm.Config{})), notReady: notReady,
+	leaderless := errors.New("no leader")
+	for _, test := range []struct {
+		notReady, stuck error
+		want            int
+	}{{nil, nil, 200}, {leaderless, nil, 401}, {leaderless, &cluster.NoQuorum{Leader: "n2"}, 200}, {leaderless, new(cluster.NoQuorum), 503}} {
+		l := &lagging{Cluster: fakecluster.New(fsm.New(fsm.Config{})), notReady: test.notReady, stuck: test.stuck,
 			missed: fsm.SetToken{Token: fsm.Token{Name: "first", Role: fsm.RoleCluster, Hash: fsm.HashToken("first")}}}
 		if _, err := l.Commit(fsm.Init{ClusterID: "c", Version: fsm.Version6}); err != nil {
 			t.Fatal(err)
 		}
-		if got := statusOf(New(Config{Group: l, Nodes: l}).Handler(), "POST /v1/transfer", ""); got != want {
-			t.Errorf("not ready: %v: %d, want %d", notReady, got, want)
+		if got := statusOf(New(Config{Group: l, Nodes: l}).Handler(), "POST /v1/transfer", ""); got != test.want {
+			t.Errorf("%+v: %d", test, got)
 		}
 	}
 }
@@ -206,5 +211,26 @@ func TestRequestOutlastsTheAccessThatItsOwnChangeRemoves(t *testing.T) {
 	}
 	if v, err := s.router.replica.Read(ctx); err != nil || v.Index != l.View().Index {
 		t.Errorf("Read: %v", err)
+	}
+}
+
+func TestImpairedNodeChangesNoAccess(t *testing.T) {
+	impaired, leaderless := &cluster.NoQuorum{Leader: "n2", Reason: "cut off"}, &cluster.NoQuorum{Voters: 3, Reachable: 1}
+	for _, test := range []struct {
+		id       string
+		stuck    error
+		starting bool
+		want     int
+	}{
+		{"createTopic", impaired, false, 200}, {"createTopic", impaired, true, 503}, {"createTopic", leaderless, false, 503},
+		{"leave", impaired, false, 200}, {"remove", impaired, false, 200}, {"transfer", impaired, false, 200},
+		{"changeKeys", impaired, false, 200}, {"addToken", impaired, false, 503}, {"setAccessDefault", impaired, false, 503},
+	} {
+		s, l := laggingServer(t, map[bool]fsm.Op{true: fsm.Barrier{}}[test.starting])
+		l.stuck = test.stuck
+		e := s.router.endpoints[slices.IndexFunc(s.router.endpoints, func(e endpoint) bool { return e.id == test.id })]
+		if got := statusOf(s.Handler(), e.pattern, "old", validInput(t, e)); got != test.want {
+			t.Errorf("%+v: %d", test, got)
+		}
 	}
 }

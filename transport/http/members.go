@@ -45,7 +45,7 @@ func (s *memberService) join(ctx context.Context, r *http.Request, req api.Join)
 func (s *memberService) leave(ctx context.Context, r *http.Request) (api.Done, error) {
 	force := queryOf(r).flag("force")
 	setAuditDetail(r, "leave the cluster%s", map[bool]string{true: " by force"}[force])
-	if err := s.replica.beginChange(ctx); err != nil {
+	if err := s.replica.beginChange(ctx, true); err != nil {
 		return api.Done{}, err
 	}
 	if err := s.checkLeave(ctx, force); err != nil {
@@ -61,7 +61,7 @@ func (s *memberService) remove(ctx context.Context, r *http.Request, req api.Rem
 	}
 	how := map[bool]string{true: " by force"}[req.Force]
 	setAuditDetail(r, "remove node %q%s", req.ID, how)
-	if err := s.replica.beginChange(ctx); err != nil {
+	if err := s.replica.beginChange(ctx, true); err != nil {
 		return api.Done{}, err
 	}
 	if req.ID == s.nodes.ID() { // it exits, as after a leave
@@ -75,7 +75,7 @@ func (s *memberService) remove(ctx context.Context, r *http.Request, req api.Rem
 
 func (s *memberService) transfer(ctx context.Context, r *http.Request, req api.Transfer) (api.Done, error) {
 	setAuditDetail(r, "transfer leadership to %q", req.ID)
-	if err := s.replica.beginChange(ctx); err != nil {
+	if err := s.replica.beginChange(ctx, true); err != nil {
 		return api.Done{}, err
 	}
 	return api.Done{Message: "leadership handed over"}, s.suggestNode(ctx, s.nodes.Transfer(ctx, req.ID, source(r)), req.ID)
@@ -113,7 +113,7 @@ func (s *memberService) changeKeys(ctx context.Context, r *http.Request, req api
 	default:
 		return api.Keys{}, errorf(api.BadRequest, `do is "add" with a key, or "use" or "remove" with an id`)
 	}
-	if err := s.replica.beginChange(ctx); err != nil {
+	if err := s.replica.beginChange(ctx, true); err != nil {
 		return api.Keys{}, err
 	}
 	if err := s.nodes.ChangeKeys(ctx, req); err != nil {

@@ -163,7 +163,7 @@ type auditor interface {
 // beginProposal is beginChange for a change that starts with op.
 func (p *replica) beginProposal(ctx context.Context, op fsm.Op, from string) error {
 	begun := time.Now()
-	err := p.beginChange(ctx)
+	err := p.beginChange(ctx, infoIn(ctx).endpoint.role != fsm.RoleCluster) // an old token must not create a new one
 	if audit, ok := p.Group.(auditor); ok && err != nil {
 		audit.RecordFailure(op, from, begun, err)
 	}

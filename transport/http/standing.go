@@ -2,8 +2,10 @@ package http
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
+	"floe/cluster"
 	"floe/fsm"
 )
 
@@ -11,7 +13,8 @@ import (
 type standing interface {
 	// Joining reports whether the node is copying the state of a cluster that has accepted it.
 	Joining() bool
-	// CatchUp waits until the replica has the changes acknowledged so far, unless the node has no way to get them.
+	// CatchUp waits until the replica has the changes acknowledged so far. An impaired node returns the error of
+	// [cluster.Node.Impaired].
 	CatchUp(ctx context.Context) error
 	// Starting reports whether events would have to wait for the node's start, and AwaitStart waits for that.
 	Starting() bool
@@ -67,13 +70,18 @@ func within(r *http.Request, wait func(context.Context) error) error {
 // beginChange must precede each call that asks the leader for a change. The leader does not check the caller's access,
 // so the node catches up and decides again. Even a ready node may have missed a revocation, just after a pause or a cut.
 // Only a ready node without authentication saves the round trip.
-func (p *replica) beginChange(ctx context.Context) error {
-	info := infoIn(ctx)
+//
+// An impaired node cannot catch up. With authentication, its old state decides only if allowImpaired is set and the
+// node is past its start.
+func (p *replica) beginChange(ctx context.Context, allowImpaired bool) error {
+	info, node := infoIn(ctx), standingOf(p.node)
 	if info.changing.Load() {
 		return nil
 	}
-	if info.control.Required(p.View()) || p.node.Ready() != nil {
-		if err := standingOf(p.node).CatchUp(ctx); err != nil {
+	if open := !info.control.Required(p.View()); !open || p.node.Ready() != nil {
+		err := node.CatchUp(ctx)
+		excused := isImpaired(err) && (open || allowImpaired && !node.Starting())
+		if err != nil && !excused {
 			return err
 		}
 	}
@@ -82,4 +90,9 @@ func (p *replica) beginChange(ctx context.Context) error {
 	}
 	info.changing.Store(true)
 	return nil
+}
+
+func isImpaired(err error) bool {
+	q, ok := errors.AsType[*cluster.NoQuorum](err)
+	return ok && q.Leader != ""
 }

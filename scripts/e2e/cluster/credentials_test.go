@@ -251,7 +251,7 @@ func TestPausedNodePassesOnNoChangeWithARemovedToken(t *testing.T) {
 	leader, paused := clusterWithTokens(t)
 	for round := range 4 {
 		name := fmt.Sprint("old", round)
-		secret := strings.TrimSpace(leader.Must("token", "add", name, "--role", "operate"))
+		secret := strings.TrimSpace(leader.Must("token", "add", name, "--role", "cluster"))
 		paused.WaitReady()
 		paused.Must("topics")
 		old := client.New(client.Config{Addresses: []string{paused.HTTP()}, Token: secret, Timeout: floetest.Patience})
@@ -260,8 +260,8 @@ func TestPausedNodePassesOnNoChangeWithARemovedToken(t *testing.T) {
 		var calls sync.WaitGroup
 		for i := range 32 {
 			calls.Go(func() {
-				if _, err := old.Create(t.Context(), fmt.Sprint(name, "-", i)); err == nil {
-					t.Errorf("round %d: the removed token created a topic", round)
+				if _, err := old.AddToken(t.Context(), api.NewToken{Name: fmt.Sprint(name, "-", i), Role: "cluster"}); err == nil {
+					t.Errorf("round %d: the removed token created another", round)
 				}
 			})
 		}

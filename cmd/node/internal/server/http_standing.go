@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,24 +17,24 @@ func (f nodesAPI) Joining() bool {
 	return (state == logstore.Joining || state == logstore.Member) && f.cluster.Outside()
 }
 
-// CatchUp waits for the changes that have been acknowledged. A node in no cluster passes nothing on, and needs none. An
-// impaired member cannot get them, but still passes on changes of the graph.
+// CatchUp waits for the changes that have been acknowledged. A node in no cluster passes nothing on, and needs none.
 func (f nodesAPI) CatchUp(ctx context.Context) error {
-	if !f.Joining() && (!f.isMember() || f.cluster.Impaired() != nil) {
+	if !f.Joining() && !f.isMember() {
 		return nil
 	}
-	_, err := f.cluster.Read(ctx)
+	err := f.cluster.Impaired()
+	if err == nil {
+		_, err = f.cluster.Read(ctx)
+	}
 	switch {
 	case err == nil:
 		return nil
 	case f.Joining():
 		return f.errNotReady("is still joining its cluster")
-	case f.cluster.AwaitImpaired(ctx) != nil:
-		return nil
 	case errors.Is(err, context.DeadlineExceeded):
 		return f.errNotReady("has not caught up with its cluster")
 	}
-	return err
+	return cmp.Or(f.cluster.AwaitImpaired(ctx), err)
 }
 
 // Starting reports whether events have to wait until this node has caught up. Outside a cluster they do not: the topic
