@@ -49,7 +49,7 @@ To take all access away, use floe access grant WHO without a flag.`,
 			flags:   dryRun,
 			example: "floe access revoke cert:dashboard",
 			run:     runAccessRevoke},
-		{name: "default", parent: "access", args: "[allow|deny]", max: 1, hasJSON: true, hasStale: true,
+		{name: "default", parent: "access", args: "[allow|deny]", max: 1, hasJSON: true, hasStale: true, argsChange: true,
 			short: "show or set whether a principal without a grant has access",
 			long: `With allow, a principal without a grant may do all that its role permits. With
 deny it has no access, unless its role is cluster. Setting deny lists the

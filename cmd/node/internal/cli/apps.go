@@ -29,7 +29,7 @@ func runApps(ctx context.Context, s *session, _ *call) error {
 
 func listenersCommand() *command {
 	return &command{parent: "routes", shell: true, name: "listeners", args: "[add|remove HOST[:PORT]...]", max: -1,
-		hasJSON: true, hasStale: true,
+		hasJSON: true, hasStale: true, argsChange: true,
 		short: "list, add or remove RMR applications that wait for floe to connect",
 		long: `List, add or remove the control addresses of RMR applications that do not request
 a route table (RMR_RTG_SVC=4561). The default port is 4561. Those known through

@@ -38,6 +38,7 @@ type command struct {
 	singleNode    bool // acts on a particular node, so it never fails over
 	shell         bool // is also available in floe admin
 	ownSettings   bool // reads the environment and --config itself
+	argsChange    bool // reads without arguments, and makes a change with them
 	createsTopics bool // its topic arguments are new names, so they are not completed
 
 	// staleHint replaces the default advice to use --stale when there is no quorum.
@@ -55,14 +56,14 @@ const defaultAddr = "127.0.0.1:" + defaultHTTPPort
 
 // withHint adds advice to an error: --stale for a read without quorum, and --addr if the default address refuses the
 // connection.
-func (c *command) withHint(s *session, err error) error {
+func (c *command) withHint(s *session, args []string, err error) error {
 	known, ok := errors.AsType[*api.Error](err)
 	if !ok || errors.As(err, new(*nodeDownError)) {
 		return err
 	}
-	hinted := *known
+	hinted, reads := *known, c.hasStale && !(c.argsChange && len(args) > 0)
 	switch {
-	case known.Kind == api.NoQuorum && c.hasStale && !s.config.Stale:
+	case known.Kind == api.NoQuorum && reads && !s.config.Stale:
 		hinted.Message += "; " + cmp.Or(c.staleHint, "--stale reads the node's local replica")
 	case known.Kind == api.Unreachable && errors.Is(err, syscall.ECONNREFUSED) && s.usesDefaultAddr():
 		hinted.Message += "; start a node with floe start, or set --addr or FLOE_ADDR, " +

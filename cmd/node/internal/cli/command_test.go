@@ -3,6 +3,9 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -23,8 +26,25 @@ func TestRefusedDefaultAddressSuggestsAddrFlag(t *testing.T) {
 	}
 	for address, want := range map[string]bool{closed: false, defaultAddr: true} {
 		s.config.Addresses = []string{address}
-		if got := (&command{}).withHint(s, err); strings.Contains(got.Error(), "--addr or FLOE_ADDR") != want {
+		if got := (&command{}).withHint(s, nil, err); strings.Contains(got.Error(), "--addr or FLOE_ADDR") != want {
 			t.Errorf("--addr %s: error = %q, want hint = %t", address, got, want)
+		}
+	}
+}
+
+func TestOnlyReadsWithoutQuorumSuggestStale(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		_, _ = io.WriteString(w, `{"error":{"kind":"no_quorum","message":"no quorum"}}`)
+	}))
+	defer node.Close()
+	for command, want := range map[string]bool{
+		"topics": true, "links A": true, "access default": true, "routes listeners": true,
+		"topics --stale": false, "create A": false, "access default deny": false, "routes listeners add h:1": false,
+	} {
+		exit, _, stderr := runIn(t.Context(), nil, append(strings.Fields(command), "--addr", node.URL)...)
+		if exit != api.ExitUnreachable || strings.Contains(stderr, "--stale") != want {
+			t.Errorf("%s: exit %d, %s", command, exit, stderr)
 		}
 	}
 }

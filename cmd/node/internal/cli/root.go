@@ -95,7 +95,7 @@ func (c *command) runOnce(ctx context.Context, std stdio, flags *pflag.FlagSet, 
 	}
 	defer s.close()
 	if err := c.run(ctx, s, &call{args: args, flags: flags}); err != nil {
-		return failure{c.withHint(s, err)}
+		return failure{c.withHint(s, args, err)}
 	}
 	return nil
 }

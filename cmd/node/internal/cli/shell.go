@@ -129,7 +129,7 @@ func (sh *shell) execute(ctx context.Context, words script.Command) error {
 		if errors.Is(err, errQuit) {
 			return err
 		}
-		return failure{c.withHint(&s, err)}
+		return failure{c.withHint(&s, call.args, err)}
 	}
 	return nil
 }

@@ -142,7 +142,7 @@ func (sh *shell) runLines(ctx context.Context, lines []scriptLine) []error {
 	}
 	for i, err := range errs {
 		if err != nil {
-			errs[i] = failure{sh.commands[lines[i].Words[0].Text].withHint(sh.session, withReplaceHint(err))}
+			errs[i] = failure{sh.commands[lines[i].Words[0].Text].withHint(sh.session, nil, withReplaceHint(err))}
 		}
 	}
 	return errs
