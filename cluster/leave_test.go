@@ -573,3 +573,20 @@ func TestGossipAnnouncesAStoppedNodePromptly(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeThatLeftKnowsWhenItLastHeardALeader(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		n := c.Follower()
+		must(t, n.Leave(t.Context(), "test"))
+		time.Sleep(time.Minute)
+		if age, ever := n.LastContact(); !ever || age < time.Minute-time.Second || age > time.Minute+time.Second {
+			t.Errorf("LastContact = %v, %t; want a minute", age, ever)
+		}
+		n.Stop()
+		n.Start()
+		if age, ever := n.LastContact(); ever {
+			t.Errorf("after a restart: %v, want no contact", age)
+		}
+	})
+}

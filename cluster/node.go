@@ -68,6 +68,7 @@ type Node struct {
 	snapshotThreshold atomic.Uint64
 	listeners         atomic.Pointer[map[string][]string] // see SetAddresses
 	draining          atomic.Bool
+	formerContact     atomic.Pointer[time.Time] // when a Raft instance that has stopped last heard from a leader
 	// current is closed, by markCurrent, once the node has caught up with a leader since it was opened.
 	current     chan struct{}
 	markCurrent func()

@@ -106,6 +106,9 @@ func (n *Node) runRaft(ctx context.Context) (diskHangs bool, err error) {
 	case err = <-n.life.Failed():
 	}
 	ri.handOver()
+	if age, ever := n.LastContact(); ever {
+		n.formerContact.Store(new(time.Now().Add(-age)))
+	}
 	n.instance.Store(nil)
 	n.leaders.Set("")
 	cancel()

@@ -292,15 +292,18 @@ func (n *Node) MayRejoin() bool { return n.life.MayRejoin() }
 
 // LastContact returns how long ago this node heard from a leader, and whether it ever has. On the leader it is 0.
 func (n *Node) LastContact() (time.Duration, bool) {
-	r := n.raft()
-	if r == nil {
-		return 0, false
+	if r := n.raft(); r != nil {
+		if r.State() == raft.Leader {
+			return 0, true
+		}
+		if at := r.LastContact(); !at.IsZero() {
+			return time.Since(at), true
+		}
 	}
-	if r.State() == raft.Leader {
-		return 0, true
+	if at := n.formerContact.Load(); at != nil {
+		return time.Since(*at), true
 	}
-	at := r.LastContact()
-	return time.Since(at), !at.IsZero()
+	return 0, false
 }
 
 // Figures holds the metrics of a node's Raft instance, storage and gossip. The fields for a component that is not
