@@ -216,3 +216,17 @@ func TestInterruptedImportReportsFailedPart(t *testing.T) {
 		t.Errorf("got %.300s", body)
 	}
 }
+
+// The owner decides which later change of a grant removes a subscription.
+func TestImportedSubscriptionsBelongToTheImporter(t *testing.T) {
+	for token, byAdmin := range map[string]bool{"root": true, "operator": false} {
+		w := newFixture(t)
+		w.group.must(tokenNamed("root", fsm.RoleCluster), tokenNamed("operator", fsm.RoleOperate))
+		if got := w.send(t, "POST", "/v1/import/icestorm", fullImport(t), "Authorization", "Bearer "+token); got.Code != 200 {
+			t.Fatal(got.Body)
+		}
+		if got := w.group.View().Graph.Topic("").Subscriptions; len(got) != 1 || got[0].Owner != "token:"+token || got[0].ByAdmin != byAdmin {
+			t.Errorf("%s: %+v", token, got)
+		}
+	}
+}

@@ -99,6 +99,7 @@ func TestEmptyReplicaIsNotReadAsAnEmptyCluster(t *testing.T) {
 		"watch", "tokens", "access", "policies", "clusters", "backup"} {
 		w.run(t, []step{{"GET", "/v1/" + path + "?stale=1", nil, 503, "not_ready"}})
 	}
+	w.run(t, []step{{"GET", "/v1/backup", nil, 503, "not_ready"}})
 	for _, path := range []string{"status", "members"} {
 		if status, body, _ := w.do(t, "GET", "/v1/"+path+"?stale=1", nil); status != 200 {
 			t.Errorf("%s: %d %s", path, status, body)
