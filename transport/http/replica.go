@@ -97,12 +97,14 @@ func (p *replica) pinStaleView(ctx context.Context, w http.ResponseWriter, r *ht
 	for {
 		changed := p.Changed()
 		v := p.View()
+		if err := infoIn(ctx).authorize(); err != nil { // the caller may have lost access during the wait
+			return nil, err
+		}
 		if v.Index >= index {
 			p.setHeaders(w, v)
 			return context.WithValue(ctx, staleViewKey{}, v), nil
 		}
-		// An empty replica has no tokens, so the request was not authorized for the state that it would wait for.
-		if v.Index == 0 || !wake.On(ctx, changed) {
+		if !wake.On(ctx, changed) {
 			return nil, errorf(api.Timeout, "the local replica of node %s is at index %d, but the request needs %d",
 				p.node.ID(), v.Index, index)
 		}

@@ -80,15 +80,30 @@ func TestStaleReadWaitsForRequestedIndex(t *testing.T) {
 	})
 }
 
-// A node in no cluster authorizes every request, which therefore must not wait for the state of a cluster.
-func TestStaleReadDoesNotWaitForTheFirstState(t *testing.T) {
+func TestStaleReadCannotWaitBeyondTheRemovalOfItsToken(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := newFixture(t)
+		w.group.must(tokenNamed("root", fsm.RoleCluster), tokenNamed("old", fsm.RoleRead))
+		index := fmt.Sprint(w.group.View().Index + 2)
+		later := time.AfterFunc(time.Second, func() { w.group.must(fsm.DropToken{Name: "old"}, fsm.CreateTopic{Name: "secret"}) })
+		defer later.Stop()
+		if got := w.send(t, "GET", "/v1/topics?stale=1", nil, "Floe-Index", index, "Authorization", "Bearer old"); got.Code != 401 {
+			t.Errorf("%d %s, want 401", got.Code, got.Body)
+		}
+	})
+}
+
+// A node in no cluster authorizes every request, but the cluster that it joins may have tokens.
+func TestStaleReadThatWaitsForTheFirstStateNeedsItsTokens(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := emptyGroup()
 		w := newFixture(t, func(c *floehttp.Config) { c.Group = g })
-		joined := time.AfterFunc(time.Second, func() { g.must(fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm"}) })
+		joined := time.AfterFunc(time.Second, func() {
+			g.must(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion}, tokenNamed("root", fsm.RoleCluster))
+		})
 		defer joined.Stop()
-		if got := w.send(t, "GET", "/v1/topics?stale=1", nil, "Floe-Index", "1"); got.Code != 503 {
-			t.Errorf("%d %s, want 503", got.Code, got.Body)
+		if got := w.send(t, "GET", "/v1/topics?stale=1", nil, "Floe-Index", "2"); got.Code != 401 {
+			t.Errorf("%d %s, want 401", got.Code, got.Body)
 		}
 	})
 }
