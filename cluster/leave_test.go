@@ -578,6 +578,10 @@ func TestNodeThatLeftKnowsWhenItLastHeardALeader(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		n := c.Follower()
+		time.Sleep(time.Minute)
+		if age, ever := c.Leader().LastContact(); age != 0 || !ever {
+			t.Errorf("on the leader: %v, %t; want 0", age, ever)
+		}
 		must(t, n.Leave(t.Context(), "test"))
 		time.Sleep(time.Minute)
 		if age, ever := n.LastContact(); !ever || age < time.Minute-time.Second || age > time.Minute+time.Second {
@@ -587,6 +591,24 @@ func TestNodeThatLeftKnowsWhenItLastHeardALeader(t *testing.T) {
 		n.Start()
 		if age, ever := n.LastContact(); ever {
 			t.Errorf("after a restart: %v, want no contact", age)
+		}
+	})
+}
+
+func TestFollowerKnowsWhenItLastHeardALeader(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		n := c.Follower()
+		c.Network.Isolate(n.Name, c.Names()...)
+		time.Sleep(time.Minute)
+		if age, ever := n.LastContact(); !ever || age < time.Minute-time.Second || age > time.Minute+time.Second {
+			t.Errorf("LastContact = %v, %t; want a minute", age, ever)
+		}
+		n.Stop()
+		n.Start()
+		time.Sleep(time.Minute)
+		if age, ever := n.LastContact(); ever {
+			t.Errorf("after a restart without a leader: %v, want no contact", age)
 		}
 	})
 }

@@ -27,6 +27,7 @@ type lagging struct {
 	*fakecluster.Cluster
 	stubNodes
 	upToDate
+	keysChanged     bool
 	missed          fsm.Op
 	notReady, stuck error    // the results of Ready and of waiting
 	failed          []fsm.Op // the changes that were logged without a proposal
@@ -56,6 +57,11 @@ func (l *lagging) Read(ctx context.Context) (*fsm.View, error) {
 
 func (l *lagging) RecordFailure(op fsm.Op, _ string, _ time.Time, _ error) {
 	l.failed = append(l.failed, op)
+}
+
+func (l *lagging) ChangeKeys(context.Context, api.KeyChange) error {
+	l.keysChanged = true
+	return nil
 }
 
 type anyCluster struct{ Clusters }
@@ -163,6 +169,14 @@ func TestStartingNodeWaitsBeforeItRefusesAToken(t *testing.T) {
 	}
 }
 
+func TestRunningNodeHoldsNoEventWithoutALeader(t *testing.T) {
+	s, l := laggingServer(t, nil)
+	l.stuck = errorf(api.NoQuorum, "no leader")
+	if got := statusOf(s.Handler(), "POST /v1/events", "old"); got != http.StatusBadRequest {
+		t.Errorf("an empty event: %d, want the handler's 400", got)
+	}
+}
+
 func TestNodeWithoutAuthenticationCatchesUpOnlyIfItIsNotReady(t *testing.T) {
 	leaderless := errors.New("no leader")
 	for _, test := range []struct {
@@ -185,12 +199,12 @@ func TestChangeFailsIfTheNodeCannotCatchUp(t *testing.T) {
 		if slices.Contains([]string{"createTopic", "createTopics", "changeKeys"}, e.id) {
 			s, l := laggingServer(t, nil)
 			before := l.View().Index
-			if got := statusOf(s.Handler(), e.pattern, "old", validInput(t, e)); got != 200 {
-				t.Errorf("%s: %d", e.pattern, got)
+			if got := statusOf(s.Handler(), e.pattern, "old", validInput(t, e)); got != 200 || l.View().Index == before && !l.keysChanged {
+				t.Errorf("%s: %d, or no change", e.pattern, got)
 			}
 			s, l = laggingServer(t, nil)
 			l.stuck = errorf(api.NoQuorum, "no leader")
-			if got := statusOf(s.Handler(), e.pattern, "old", validInput(t, e)); got != 503 || l.View().Index != before {
+			if got := statusOf(s.Handler(), e.pattern, "old", validInput(t, e)); got != 503 || l.View().Index != before || l.keysChanged {
 				t.Errorf("%s without a leader: %d after %d changes", e.pattern, got, l.View().Index-before)
 			}
 		}

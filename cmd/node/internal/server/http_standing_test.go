@@ -12,6 +12,7 @@ import (
 
 	"floe/cluster/logstore"
 	"floe/scripts/floetest"
+	"floe/transport/http/api"
 )
 
 // runNode runs a node until stop is called or the test ends.
@@ -44,7 +45,7 @@ func waitStanding(t *testing.T, n nodesAPI, want string) {
 		for _, is := range []struct {
 			word string
 			yes  bool
-		}{{"joining", n.Joining()}, {"member", n.inCluster()}, {"removed", n.Removed() != nil}, {"departed", n.hasDeparted()}} {
+		}{{"starting", n.Starting()}, {"joining", n.Joining()}, {"member", n.inCluster()}, {"removed", n.Removed() != nil}, {"departed", n.hasDeparted()}} {
 			if is.yes {
 				words = append(words, is.word)
 			}
@@ -97,4 +98,25 @@ func TestStandingOfANodeWithoutAState(t *testing.T) {
 	}
 	joining, _ := runNode(t, "n2", dir, nobody)
 	waitStanding(t, joining, "[joining] node n2 is still joining its cluster")
+}
+
+func TestEventsWaitForTheStart(t *testing.T) {
+	node, err := New(Config{
+		DataDir: t.TempDir(), Bind: "127.0.0.1", Listen: map[string]string{"peer": ":0"},
+		ClusterConfig: ClusterConfig{Timing: "lan"}, LogOutput: io.Discard,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	ended, end := context.WithCancel(t.Context())
+	end()
+	err = eventsAPI{node}.Publish(ended, api.Publish{Subject: "a"})
+	if e, ok := errors.AsType[*api.Error](err); !ok || e.Kind != api.NotReady || !strings.Contains(e.Message, "still starting") {
+		t.Errorf("Publish before the start: %v", err)
+	}
+	close(node.caughtUp)
+	if n := (nodesAPI{node}); n.Starting() || n.AwaitStart(t.Context()) != nil {
+		t.Error("the node is still starting after it has caught up")
+	}
 }
