@@ -87,9 +87,20 @@ func (m *model) add(only, size int) {
 	}
 }
 
+// poll takes up to n events and records them in one step, so that no crash sees events that are taken but still owed.
+func (m *model) poll(i, n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.record(i, m.readers[i].poll(n))
+}
+
 func (m *model) receive(i int, got []int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.record(i, got)
+}
+
+func (m *model) record(i int, got []int) {
 	m.received[i] = append(m.received[i], got...)
 	for _, n := range got {
 		at, found := slices.BinarySearch(m.owed[i], n)
@@ -113,8 +124,8 @@ func (m *model) run(ticks, maxSize int, extra func()) {
 		for range in {
 			m.add(m.random.IntN(12)-10, 4+m.random.IntN(maxSize))
 		}
-		for i, r := range m.readers {
-			m.receive(i, r.poll(out[i]))
+		for i, n := range out {
+			m.poll(i, n)
 		}
 		extra()
 		time.Sleep(50 * time.Millisecond)
