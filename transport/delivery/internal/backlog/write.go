@@ -83,6 +83,8 @@ func (s *Store) writeAdmitted(disk *spool.Log, from spool.Pos, batch []Entry, wr
 		}
 		if newFile, err = disk.Write(from, from.Add(size), s.segmentSize(), records); err == nil {
 			written()
+		} else if s.spool.HasTrash() { // it may have left a file, and an empty spool is not swept
+			s.deleter.wake()
 		}
 		s.needSweep()
 		return err

@@ -39,7 +39,8 @@ type Spool struct {
 
 	mu       sync.Mutex        // also guards all logs and segments; never held during a disk operation
 	logs     map[*Log]struct{} // those that have segments
-	trash    []*segment        // released, and not deleted yet
+	trash    []*segment        // released or left by a failed write, and not deleted yet
+	deleting bool              // the first of trash is being deleted
 	unsynced map[*segment]struct{}
 }
 
@@ -92,6 +93,13 @@ func (s *Spool) Sweep(needed map[*Log][]Interval) bool {
 	return len(s.trash) > 0
 }
 
+// HasTrash reports whether [Spool.DeleteOne] has work.
+func (s *Spool) HasTrash() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.trash) > 0
+}
+
 // DeleteOne deletes one released segment, and reports whether there was one.
 func (s *Spool) DeleteOne() (found bool, err error) {
 	s.mu.Lock()
@@ -101,11 +109,12 @@ func (s *Spool) DeleteOne() (found bool, err error) {
 		return false, nil
 	}
 	g := s.trash[0]
+	s.deleting = true
 	s.mu.Unlock()
 	err = unlessMissing(s.fs.Remove(g.name()))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.trash = s.trash[1:]
+	s.trash, s.deleting = s.trash[1:], false
 	if err != nil {
 		s.trash = append(s.trash, g) // try again after the others
 	}

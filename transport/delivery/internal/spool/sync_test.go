@@ -111,6 +111,47 @@ func TestFailedWriteDeletesOnlyAFileThatItCreated(t *testing.T) {
 	}
 }
 
+func TestFileOfAFailedWriteIsDeletedLaterUnlessItIsReused(t *testing.T) {
+	for _, next := range []string{"deletion", "write", "write during the deletion"} {
+		disk := crashfs.New()
+		s := spool.New(disk)
+		l, other := s.NewLog(true), s.NewLog(true)
+		fail := func(string) error { return syscall.EIO }
+		disk.On(crashfs.Write, fail)
+		disk.On(crashfs.Remove, fail)
+		for _, l := range []*spool.Log{l, l, other} {
+			if appendRecord(l, 10) == nil || !s.HasTrash() {
+				t.Fatal("the write succeeded, or left nothing to delete")
+			}
+		}
+		wantStored(t, disk, 2, 0)
+		disk.On(crashfs.Write, nil)
+		disk.On(crashfs.Remove, nil)
+		switch next {
+		case "write":
+			must(t, appendRecord(l, 10))
+		case "write during the deletion":
+			disk.On(crashfs.Remove, func(string) error {
+				disk.On(crashfs.Remove, nil)
+				if appendRecord(l, 10) == nil {
+					t.Error("wrote to a file that is being deleted")
+				}
+				must(t, appendRecord(other, 10))
+				return nil
+			})
+		}
+		for s.HasTrash() {
+			_, err := s.DeleteOne()
+			must(t, err)
+		}
+		if next == "deletion" {
+			wantStored(t, disk, 0, 0)
+			must(t, appendRecord(l, 10))
+		}
+		wantStored(t, disk, 1, spool.Size(10))
+	}
+}
+
 func TestCommitThatFailsIsReportedAndTheNextSurvivesACrash(t *testing.T) {
 	for _, op := range []crashfs.Op{crashfs.Write, crashfs.Sync} {
 		disk := crashfs.New()

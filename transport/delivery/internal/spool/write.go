@@ -6,6 +6,7 @@ import (
 	"io"
 	"iter"
 	"os"
+	"slices"
 )
 
 const (
@@ -29,12 +30,16 @@ const (
 func (l *Log) Write(from, to Pos, limit int64, records iter.Seq[Record]) (newFile bool, err error) {
 	s := l.spool
 	g, newFile := l.segmentFor(from, to, limit)
-	err = s.write(Extent{From: from, To: to, log: l, segment: g}, newFile, records)
-	if err != nil && newFile {
-		_ = s.fs.Remove(g.name()) // otherwise the next attempt overwrites it, or the next start deletes it
+	if newFile && !s.claimName(g) {
+		return false, errBeingDeleted
 	}
+	err = s.write(Extent{From: from, To: to, log: l, segment: g}, newFile, records)
+	leftOver := err != nil && newFile && unlessMissing(s.fs.Remove(g.name())) != nil
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if leftOver {
+		s.trash = append(s.trash, g)
+	}
 	g.writing, g.sealed = false, g.sealed || err != nil
 	if err != nil {
 		return false, err
@@ -49,6 +54,23 @@ func (l *Log) Write(from, to Pos, limit int64, records iter.Seq[Record]) (newFil
 		s.unsynced[g] = struct{}{}
 	}
 	return newFile, nil
+}
+
+var errBeingDeleted = errors.New("the file of a failed write is still being deleted")
+
+// claimName takes the file that a failed write left under the name of a new segment out of the trash. It reports false
+// if the deletion is under way.
+func (s *Spool) claimName(g *segment) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.IndexFunc(s.trash, func(old *segment) bool { return old.log == g.log && old.base.Events == g.base.Events })
+	if i == 0 && s.deleting {
+		return false
+	}
+	if i >= 0 {
+		s.trash = slices.Delete(s.trash, i, i+1)
+	}
+	return true
 }
 
 // Pad makes later writes fill their last block with zeros. Most syncs of small writes then change no file size, which
