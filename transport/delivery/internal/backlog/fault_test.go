@@ -94,6 +94,25 @@ func TestNewerEventsPassAManifestThatCannotBeSynced(t *testing.T) {
 	}
 }
 
+func TestFileOfAFailedWriteDoesNotOutlastTheFault(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := open(t, crashfs.New(), 1, Config{SpoolBytes: 1 << 20, Memory: 1 << 20})
+		for _, op := range []crashfs.Op{crashfs.Write, crashfs.Remove} {
+			g.disk.On(op, func(string) error { return syscall.EIO })
+		}
+		g.publish(0, 10, 8)
+		time.Sleep(3 * time.Second)
+		g.readers[0].expect(sequence(0, 10))
+		time.Sleep(3 * time.Second)
+		if files, _ := g.disk.List(); len(files) == 0 {
+			t.Fatal("the failed write left no file")
+		}
+		g.disk.On(crashfs.Write, nil)
+		g.disk.On(crashfs.Remove, nil)
+		g.expectEmpty()
+	})
+}
+
 func TestBriefWriteErrorKeepsTheManifest(t *testing.T) {
 	spooled(t, 100, 8, func(t *testing.T, g *rig, r *testReader) {
 		g.failFor(time.Minute, crashfs.Write)

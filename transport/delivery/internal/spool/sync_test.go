@@ -112,7 +112,7 @@ func TestFailedWriteDeletesOnlyAFileThatItCreated(t *testing.T) {
 }
 
 func TestFileOfAFailedWriteIsDeletedLaterUnlessItIsReused(t *testing.T) {
-	for _, next := range []string{"deletion", "write", "write during the deletion"} {
+	for _, next := range []string{"deletion", "write", "later write", "write during the deletion"} {
 		disk := crashfs.New()
 		s := spool.New(disk)
 		l, other := s.NewLog(true), s.NewLog(true)
@@ -130,6 +130,10 @@ func TestFileOfAFailedWriteIsDeletedLaterUnlessItIsReused(t *testing.T) {
 		switch next {
 		case "write":
 			must(t, appendRecord(l, 10))
+		case "later write": // the first record was dropped
+			from := spool.Pos{Offset: spool.Size(10), Events: 1}
+			_, err := l.Write(from, from.Add(from), spool.MaxSegment, slices.Values([]spool.Record{{Data: make([]byte, 10)}}))
+			must(t, err)
 		case "write during the deletion":
 			disk.On(crashfs.Remove, func(string) error {
 				disk.On(crashfs.Remove, nil)
