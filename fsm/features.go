@@ -38,7 +38,7 @@ const (
 	//     databases; older nodes refuse them as unknown, so they are used before the cluster has this version
 	Version5 = 5
 
-	// Version6 adds:
+	// Version6 is the cluster version of release v0.5.0. It adds:
 	//   - refusing any copy of a command whose [Command.Base] is too old
 	//   - replicated addresses of other clusters ([SetGateways]), and [ReplaceCluster]
 	//   - delivery policies ([SetPolicy]), and with them durable topics

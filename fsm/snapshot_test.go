@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"path/filepath"
 	"testing"
@@ -35,7 +36,29 @@ func graphNode() *node {
 // may be added but never changed.
 func goldenSnapshots() map[string]*node {
 	return map[string]*node{"graph": graphNode(), "routes": routesNode(), "apps": appsNode(), "facts": factsNode(), "restore": restoringNode(), "messages": messagesNode(), "tokens": tokensNode(),
-		"grants": protectedNode()}
+		"grants": protectedNode(), "version6": version6Node()}
+}
+
+// version6Node adds a policy, standby mode, an exception, certificates and the access default to factsNode.
+func version6Node() *node {
+	n := factsNode()
+	commands := golden()
+	for _, op := range []fsm.Op{
+		fsm.RaiseVersion{Version: fsm.Version6},
+		commands["set-policy"].Op,
+		commands["set-standby"].Op,
+		commands["change-exceptions"].Op,
+		commands["revoke-certificate"].Op,
+		fsm.CreateTopic{Name: "t"},
+		mayOnlySubscribe("cert:a", "t"),
+		commands["access-default"].Op,
+		subscribeWith("certified", credential("c2", 9, "ca")),
+	} {
+		if refused := n.op(op).Refused; refused != nil {
+			panic(fmt.Sprintf("%T: %v", op, refused))
+		}
+	}
+	return n
 }
 
 // routesNode adds one route record of each kind, and an uncommitted load, to graphNode.

@@ -17,6 +17,13 @@ func TestMain(m *testing.M) {
 	harness.Main(m)
 }
 
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // wantExit checks a command's exit code, and that its stderr contains all the given texts.
 func wantExit(t *testing.T, o floetest.Output, exit int, texts ...string) {
 	t.Helper()

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"hash/crc32"
 	"net"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,13 +27,9 @@ const (
 	// spoolEvents is the number of events that writeSpool publishes. With its memory budget, most of them are spooled
 	// while the node runs and the rest when it stops.
 	spoolEvents = 4000
+	// fixtureKeep is the longest --keep, so that the subscribers of durable fixtures do not expire as the files age.
+	fixtureKeep = "87600h"
 )
-
-func (r release) spool() string { return filepath.Join(releaseDir, r.name+".spool.tar.gz") }
-
-func (r release) killedSpool() string {
-	return filepath.Join(releaseDir, r.name+".killed.spool.tar.gz")
-}
 
 func spoolPayload(i int) string { return fmt.Sprint(i, strings.Repeat(".", 1000)) }
 
@@ -43,14 +41,17 @@ func spoolNodes(t *testing.T) (west, east *floetest.Node) {
 }
 
 // writeSpool creates a spool fixture with three backlogs: west's for subscriber A and for the link, and east's for
-// subscriber B. Each node ends while its subscriber is receiving.
-func (r release) writeSpool(t *testing.T, archive string, end func(*floetest.Node)) {
+// subscriber B. Each node ends while its subscriber is receiving. If there are policy flags, they apply to both topics.
+func (r release) writeSpool(t *testing.T, archive string, end func(*floetest.Node), policy ...string) {
 	west, east := spoolNodes(t)
 	for n, topic := range map[*floetest.Node]string{west: "A", east: "B"} {
 		n.Program = floetest.BuildRelease(t, r.commit)
 		n.Start()
 		n.WaitReady()
 		n.Must("create", topic)
+		if len(policy) > 0 {
+			n.Must(append([]string{"policy", "set", topic}, policy...)...)
+		}
 		subscribeForever(t, n, topic, topic+":tcp -h "+spoolHost+" -p 10001")
 	}
 	west.Must("clusters", "add", "east", east.Peer())
@@ -85,42 +86,44 @@ func publishNumbered(t *testing.T, n *floetest.Node, from, to int) {
 		t.Fatal(err)
 	}
 	publisher, err := conn.Publisher(topic.Identity, floetest.Patience)
-	for i := from; i < to && err == nil; i++ {
-		_, err = conn.Call(ice.Request{
-			Identity: publisher.Identity, Operation: "event", Context: map[string]string{"n": fmt.Sprint(i)}, Encaps: ice.Text(spoolPayload(i)),
+	noError(t, err)
+	sendNumbered(t, conn, publisher.Identity, from, to)
+}
+
+func sendNumbered(t *testing.T, conn *ice.Conn, publisher proto.Identity, from, to int) {
+	t.Helper()
+	for i := from; i < to; i++ {
+		_, err := conn.Call(ice.Request{
+			Identity: publisher, Operation: "event", Context: map[string]string{"n": fmt.Sprint(i)}, Encaps: ice.Text(spoolPayload(i)),
 		}, floetest.Patience)
-	}
-	if err != nil {
-		t.Fatal(err)
+		noError(t, err)
 	}
 }
 
 // Backlogs that a release saved are delivered once and in order, before an event that is published after the upgrade.
 func TestReleaseSpoolIsDelivered(t *testing.T) {
-	t.Parallel()
-	archives, err := filepath.Glob(filepath.Join(releaseDir, "*.spool.tar.gz"))
-	if err != nil || len(archives) == 0 {
-		t.Fatalf("no fixtures: %v", err)
-	}
-	for _, archive := range archives {
-		t.Run(filepath.Base(archive), func(t *testing.T) {
-			dir := t.TempDir()
-			unpack(t, archive, dir)
-			want, err := os.ReadFile(filepath.Join(dir, "delivered.txt"))
-			if err != nil { // v0.3.0 had delivered nothing yet
-				want = []byte("A: 0-1499 4000-4000\nB: 0-1499 4000-4000\n")
-			}
-			if got := deliverSpool(t, dir, ""); got != string(want) {
-				t.Errorf("the subscribers got\n%swant\n%s", got, want)
-			}
-		})
-	}
+	forEachFixture(t, "spool.tar.gz", func(t *testing.T, archive string) {
+		dir := t.TempDir()
+		unpack(t, archive, dir)
+		want, err := os.ReadFile(filepath.Join(dir, "delivered.txt"))
+		if err != nil { // v0.3.0 had delivered nothing yet
+			want = []byte("A: 0-1499 4000-4000\nB: 0-1499 4000-4000\n")
+		}
+		if got := deliverSpool(t, dir, ""); got != string(want) {
+			t.Errorf("the subscribers got\n%swant\n%s", got, want)
+		}
+	})
 }
 
 // deliverSpool runs a program on the fixture in dir and publishes one more event. It returns the numbers of the events
-// that each subscriber got, as ranges in the order of arrival.
+// that each subscriber got, as ranges in the order of arrival, and a checksum of the ids of stored durable events.
 func deliverSpool(t *testing.T, dir, program string) string {
-	received := serveSubscribers(t, 0)
+	var ids atomic.Uint32
+	received := serveSubscribersAt(t, spoolHost, func(number int, r *proto.Request) {
+		if id, durable := r.Context.Lookup("floe.id"); durable && number < spoolEvents {
+			ids.Add(crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %s", number, id)))
+		}
+	})
 	west, east := spoolNodes(t)
 	for _, n := range []*floetest.Node{east, west} {
 		n.Dir, n.Program = filepath.Join(dir, n.ID), program
@@ -139,6 +142,9 @@ func deliverSpool(t *testing.T, dir, program string) string {
 			}
 		}
 		fmt.Fprintf(&text, "-%d\n", got[len(got)-1])
+	}
+	if sum := ids.Load(); sum != 0 {
+		fmt.Fprintf(&text, "ids: %08x\n", sum)
 	}
 	return text.String()
 }
@@ -160,19 +166,26 @@ func awaitNumber(t *testing.T, received func(string) []int, subscriber string, n
 // serveSubscribers serves the subscribers of the fixtures, which check each event and take the time work for it. It
 // returns a function that lists the event numbers of one.
 func serveSubscribers(t *testing.T, work time.Duration) func(name string) []int {
+	return serveSubscribersAt(t, spoolHost, func(int, *proto.Request) { time.Sleep(work) })
+}
+
+// serveSubscribersAt is like serveSubscribers for any host. It calls handle, unless that is nil, for each event.
+func serveSubscribersAt(t *testing.T, host string, handle func(number int, r *proto.Request)) func(name string) []int {
 	var l net.Listener
 	floetest.Eventually(t, floetest.Patience, func() (err error) { // another run of this test may hold the address
-		l, err = net.Listen("tcp", spoolHost+":10001")
+		l, err = net.Listen("tcp", host+":10001")
 		return err
 	})
 	var mu sync.Mutex
 	events := map[string][]int{}
 	server := ice.Serve(l, func(r *proto.Request) {
-		time.Sleep(work)
 		label, _ := r.Context.Lookup("n")
 		number, badLabel := strconv.Atoi(string(label))
 		if text, err := ice.ReadText(r.Encaps); err != nil || badLabel != nil || string(r.Operation) != "event" || text != spoolPayload(number) {
 			t.Errorf("event %q was changed: %s %.20q, %v", label, r.Operation, text, err)
+		}
+		if handle != nil {
+			handle(number, r)
 		}
 		mu.Lock()
 		defer mu.Unlock()

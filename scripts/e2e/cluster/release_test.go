@@ -45,21 +45,52 @@ func releases(t *testing.T) []release {
 	return all
 }
 
-func (r release) archive() string { return filepath.Join(releaseDir, r.name+".tar.gz") }
+// file returns the path of the release's fixture with the given suffix.
+func (r release) file(suffix string) string { return filepath.Join(releaseDir, r.name+"."+suffix) }
 
-func (r release) backup() string { return filepath.Join(releaseDir, r.name+".backup") }
+func (r release) archive() string { return r.file("tar.gz") }
+
+func (r release) backup() string { return r.file("backup") }
+
+// fixturesSince lists the suffixes of the fixtures by the first release that has them.
+var fixturesSince = map[string][]string{
+	"v0.1.0": {"tar.gz"},
+	"v0.2.0": {"backup"},
+	"v0.3.0": {"spool.tar.gz"},
+	"v0.4.0": {"killed.spool.tar.gz"},
+	"v0.5.0": {"durable.spool.tar.gz", "handover.tar.gz", "icebox.tar.gz", "export", "recording.jsonl"},
+}
+
+// forEachFixture marks the test as parallel, and checks the fixtures with a suffix one after the other.
+func forEachFixture(t *testing.T, suffix string, check func(t *testing.T, path string)) {
+	t.Parallel()
+	paths, err := filepath.Glob(filepath.Join(releaseDir, "*."+suffix))
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no fixtures: %v", err)
+	}
+	for _, path := range paths {
+		t.Run(filepath.Base(path), func(t *testing.T) { check(t, path) })
+	}
+}
 
 // With -keep, this test writes the fixtures of a release. It is not parallel, so it ends before the tests that read them.
 func TestReleaseFixturesExist(t *testing.T) {
-	for i, r := range releases(t) {
+	var suffixes []string
+	for _, r := range releases(t) {
 		if r.name == *keep {
-			r.write(t)
-			t.Run("stopped", func(t *testing.T) { r.writeSpool(t, r.spool(), (*floetest.Node).Stop) })
-			t.Run("killed", func(t *testing.T) { r.writeSpool(t, r.killedSpool(), (*floetest.Node).Kill) })
+			t.Run("cluster", r.write)
+			t.Run("stopped", func(t *testing.T) { r.writeSpool(t, r.file("spool.tar.gz"), (*floetest.Node).Stop) })
+			t.Run("killed", func(t *testing.T) { r.writeSpool(t, r.file("killed.spool.tar.gz"), (*floetest.Node).Kill) })
+			t.Run("durable", func(t *testing.T) {
+				r.writeSpool(t, r.file("durable.spool.tar.gz"), (*floetest.Node).Kill, "--durable", "--keep", fixtureKeep)
+			})
+			t.Run("handover", r.writeHandover)
+			t.Run("icebox", r.writeIceBox)
+			t.Run("recording", r.writeRecording)
 		}
-		files := []string{r.archive(), r.backup(), r.spool(), r.killedSpool()}
-		for _, file := range files[:min(i+1, len(files))] { // the first three releases have fewer fixtures
-			if _, err := os.Stat(file); err != nil {
+		suffixes = append(suffixes, fixturesSince[r.name]...)
+		for _, suffix := range suffixes {
+			if _, err := os.Stat(r.file(suffix)); err != nil {
 				t.Errorf("%v; see %s/README.md", err, releaseDir)
 			}
 		}
@@ -108,7 +139,8 @@ func TestReleaseBackupRestores(t *testing.T) {
 		c := floetest.StartCluster(t, 3)
 		c.Nodes[1].Must("restore", "--with-access", r.backup())
 		useToken(c, dir)
-		_, want, _ := strings.Cut(string(held), "\n") // the first line is the cluster's id
+		_, want, _ := strings.Cut(string(held), "\n")        // the first line is the cluster's id
+		want = strings.Replace(want, "\nstandby\n", "\n", 1) // a restore keeps the mode of the new cluster
 		for _, n := range c.Nodes {
 			if _, got, _ := strings.Cut(stateText(t, n), "\n"); got != want {
 				t.Errorf("%s, node %s: restored\n%s\nwant\n%s", r.name, n.ID, got, want)
@@ -152,7 +184,10 @@ func stateText(t *testing.T, n *floetest.Node) string {
 	routes, err5 := c.Routes(t.Context())
 	tokens, err6 := c.Tokens(t.Context())
 	grants, err7 := c.Grants(t.Context())
-	if err := errors.Join(err, err2, err3, err4, err5, err6, err7); err != nil {
+	policies, err8 := c.Policies(t.Context())
+	access, err9 := c.AccessPolicy(t.Context())
+	standby, err10 := c.Standby(t.Context())
+	if err := errors.Join(err, err2, err3, err4, err5, err6, err7, err8, err9, err10); err != nil {
 		t.Fatal(err)
 	}
 	var b strings.Builder
@@ -175,18 +210,26 @@ func stateText(t *testing.T, n *floetest.Node) string {
 	for _, x := range grants {
 		fmt.Fprintf(&b, "grant %s %q %q %q\n", x.Who, x.Publish, x.Subscribe, x.Manage)
 	}
+	for _, x := range policies {
+		fmt.Fprintf(&b, "policy %s %t %.0f %g\n", x.Pattern, x.Durable, x.KeepSeconds, x.MaxAgeSeconds)
+	}
+	for _, x := range access.Revoked {
+		fmt.Fprintf(&b, "revoked %s %s %d\n", x.ID, x.Who, x.Ends.Unix())
+	}
+	if access.Default != "allow" {
+		fmt.Fprintf(&b, "access default %s\n", access.Default)
+	}
+	if standby.On {
+		b.WriteString("standby\n")
+	}
 	return b.String() + string(routes)
 }
 
-// write runs a cluster of the release, and saves its data directories and a backup as fixtures.
+// write runs a cluster of the release, and saves its data directories, a backup and an export as fixtures.
 func (r release) write(t *testing.T) {
 	t.Helper()
 	program := floetest.BuildRelease(t, r.commit)
-	far := floetest.NewNode(t, "far")
-	far.Program = program
-	far.Start()
-	far.WaitReady()
-	far.Must("create", "News")
+	far := startFar(t, program)
 	c := floetest.NewCluster(t, 3, "--snapshot-threshold", "8", "--snapshot-interval", "200ms")
 	for _, n := range c.Nodes {
 		n.Program = program
@@ -211,10 +254,23 @@ func (r release) write(t *testing.T) {
 	routes := harness.TempFile(t, manyRoutes(200))
 	n.Must("routes", "load", routes)
 	n.Must("meid", "del", "gnb_000007")
+	n.Must("policy", "set", "A", "--durable", "--keep", fixtureKeep)
+	n.Must("policy", "set", "gone.>", "--durable")
+	certs := t.TempDir()
+	for _, args := range [][]string{ // a cluster may forget a revoked certificate once it has expired
+		{"ca", "--cluster", "demo", "--valid", "900000h"}, {"client", "--name", "stolen", "--valid", "800000h"},
+	} {
+		wantExit(t, floetest.Floe(t, append([]string{"cert", "--dir", certs}, args...)...), 0)
+	}
+	n.Must("cert", "revoke", filepath.Join(certs, "stolen.crt"))
+	n.Must("access", "default", "deny")
+	n.Must("routes", "standby", "on")
+	c.WaitSame()
+	index := n.MustStatus().AppliedIndex
 	snapshots := func() error {
 		for _, n := range c.Nodes {
-			if all, _ := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*-*-?")); len(all) == 0 {
-				return fmt.Errorf("%s has no snapshot", n.ID)
+			if snapshotIndex(n) < index {
+				return fmt.Errorf("%s has no snapshot of these changes", n.ID)
 			}
 		}
 		return nil
@@ -228,13 +284,30 @@ func (r release) write(t *testing.T) {
 	n.Must("create", "after the snapshot")
 	n.Must("access", "grant", "cert:lab", "--manage", "lab.>")
 	n.Must("access", "revoke", "cert:gone")
+	n.Must("policy", "set", "robot.*.cmd", "--max-age", "2500ms")
+	n.Must("policy", "remove", "gone.>")
+	n.Must("cert", "revoke", strings.Repeat("5a", 16))
 	c.WaitSame()
 	files["content.txt"] = stateText(t, n)
-	if out, err := exec.Command(program, "backup", "--addr", n.HTTP(), "--token-file", n.TokenFile, r.backup()).CombinedOutput(); err != nil {
-		t.Fatalf("backup: %v\n%s", err, out)
+	for command, path := range map[string]string{"backup": r.backup(), "export": r.file("export")} {
+		if out, err := exec.Command(program, command, "--addr", n.HTTP(), "--token-file", n.TokenFile, path).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", command, err, out)
+		}
 	}
 	c.Kill()
 	pack(t, r.archive(), files, c.Nodes...)
+}
+
+// snapshotIndex returns the index of the newest snapshot in a node's directory, or 0.
+func snapshotIndex(n *floetest.Node) (newest uint64) {
+	paths, _ := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*-*-?")) // the pattern is valid
+	for _, path := range paths {
+		var term, index uint64
+		if _, err := fmt.Sscanf(filepath.Base(path), "%d-%d", &term, &index); err == nil {
+			newest = max(newest, index)
+		}
+	}
+	return newest
 }
 
 // pack writes an archive with the data directory of each node under its id, and with further files.

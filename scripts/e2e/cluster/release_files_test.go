@@ -1,0 +1,122 @@
+package cluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/scripts/e2e/internal/harness"
+	"floe/scripts/floetest"
+)
+
+// farHost is the address of the other cluster that an export names; see spoolHost.
+const farHost = "127.254.0.6"
+
+// exportedLines returns the files of an export by name, without their comments.
+func exportedLines(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	entries, err := os.ReadDir(dir)
+	noError(t, err)
+	files := map[string]string{}
+	for _, e := range entries {
+		for line := range strings.Lines(harness.ReadFile(t, filepath.Join(dir, e.Name()))) {
+			if !strings.HasPrefix(line, "#") {
+				files[e.Name()] += line
+			}
+		}
+	}
+	return files
+}
+
+// A new cluster that has applied the export of a release exports the same commands and routes.
+func TestReleaseExportApplies(t *testing.T) {
+	forEachFixture(t, "export", func(t *testing.T, export string) {
+		serveSubscribersAt(t, farHost, nil) // keeps other runs of this test off the address
+		startFar(t, "")
+		n := floetest.StartNode(t, "n1")
+		n.TokenFile = harness.TempFile(t, n.Must("token", "add", "root", "--role", "cluster"))
+		n.Must("token", "add", "sensors", "--role", "publish") // an export has no tokens
+		n.Must("apply", export)
+		again := t.TempDir()
+		n.Must("export", again)
+		if got, want := exportedLines(t, again), exportedLines(t, export); !reflect.DeepEqual(got, want) {
+			t.Errorf("exported\n%s\nwant\n%s", got, want)
+		}
+	})
+}
+
+// startFar starts the other cluster, to whose topic News the fixtures link.
+func startFar(t *testing.T, program string) *floetest.Node {
+	far := floetest.NewNode(t, "far")
+	far.IP, far.Program = farHost, program
+	far.Start()
+	far.WaitReady()
+	far.Must("create", "News")
+	return far
+}
+
+// recordEvents runs a program as node and as recorder, and returns the first count events that publish causes.
+func recordEvents(t *testing.T, program string, count int, publish func(*floetest.Node)) string {
+	n := floetest.NewNode(t, "n1")
+	n.Program = program
+	n.Start()
+	n.WaitReady()
+	n.Must("create", "A", "B")
+	n.Must("link", "A", "B", "5")
+	recorder, out := background(t, program, "sub", "--addr", n.HTTP(), "--json", "--match", ">", "--name", "recorder",
+		"--count", fmt.Sprint(count), "--slice", harness.TempFile(t, weatherSlice))
+	waitUntil(t, "recorder", func() bool { return strings.Contains(n.Must("clients"), "recorder") })
+	publish(n)
+	timeout := time.AfterFunc(floetest.Patience, func() { _ = recorder.Process.Kill() })
+	defer timeout.Stop()
+	text, err := io.ReadAll(out)
+	noError(t, err)
+	noError(t, recorder.Wait())
+	return string(text)
+}
+
+const weatherSlice = "module Demo { interface Weather { idempotent void report(string sensor, double temperature); } }"
+
+// writeRecording records six events of different kinds, and the copies that a link makes of two.
+func (r release) writeRecording(t *testing.T) {
+	text := recordEvents(t, floetest.BuildRelease(t, r.commit), 8, func(n *floetest.Node) {
+		publishNumbered(t, n, 0, 1)
+		n.Must("pub", "A", "--slice", harness.TempFile(t, weatherSlice), "--op", "report", `{"sensor": "s1", "temperature": 20.5}`)
+		n.Must("pub", "A", "too costly for the link", "--cost", "9", "--context", "unit=°C")
+		n.Must("pub", "B", "\xff\x01\n")
+		n.Must("pub", "B")
+		n.Must("pub", "--subject", "no.topic", "last")
+	})
+	harness.WriteFile(t, r.file("recording.jsonl"), text)
+}
+
+// recordedEvents returns the events of a recording by subject, without their times.
+func recordedEvents(t *testing.T, recording string) map[any][]map[string]any {
+	t.Helper()
+	events := map[any][]map[string]any{}
+	for line := range strings.Lines(recording) {
+		var event map[string]any
+		noError(t, json.Unmarshal([]byte(line), &event))
+		delete(event, "time")
+		events[event["subject"]] = append(events[event["subject"]], event)
+	}
+	return events
+}
+
+func TestReleaseRecordingReplays(t *testing.T) {
+	forEachFixture(t, "recording.jsonl", func(t *testing.T, path string) {
+		want := harness.ReadFile(t, path)
+		got := recordEvents(t, floetest.Binary(), strings.Count(want, "\n"), func(n *floetest.Node) {
+			n.Must("pub", "--replay", path)
+		})
+		if !reflect.DeepEqual(recordedEvents(t, got), recordedEvents(t, want)) {
+			t.Errorf("the subscriber got\n%swant\n%s", got, want)
+		}
+	})
+}
