@@ -80,7 +80,7 @@ func checkArchives(t *testing.T, dir string) {
 	}
 }
 
-// checkServiceLifecycle installs the package, starts the service, reboots, kills the node, upgrades and purges.
+// checkServiceLifecycle installs the package, starts the service, reboots, reloads, crashes, upgrades and purges.
 func checkServiceLifecycle(t *testing.T, deb string) {
 	needs.Root(t, "a container")
 	needs.Tool(t, "mmdebstrap")
@@ -104,13 +104,13 @@ func checkServiceLifecycle(t *testing.T, deb string) {
 	c.reboot()
 	c.awaitTopics("Alarms\n")
 
-	first := c.pid()
-	c.must("systemctl", "kill", "--kill-whom=main", "--signal=KILL", "floe")
-	c.await("the node to be started again", func() bool { pid := c.pid(); return pid != first && pid != "0" })
+	checkReload(c)
+	checkCrashesRestart(c)
+	checkWrongSettingStaysDown(c)
 	c.awaitTopics("Alarms\n")
 
 	c.must("sh", "-c", "echo 'log-level = \"debug\"' >>/etc/floe/floe.toml")
-	first = c.pid()
+	first := c.pid()
 	c.must("dpkg", "--install", "/new.deb")
 	if c.pid() == first {
 		t.Error("the old process still runs after the upgrade")
@@ -148,6 +148,62 @@ func checkServiceLifecycle(t *testing.T, deb string) {
 	c.awaitTopics("")
 }
 
+// checkReload checks that systemctl reload reaches the node and leaves it running.
+func checkReload(c *container) {
+	before := c.pid()
+	c.must("systemctl", "reload", "floe")
+	c.await("the node to log the reload", func() bool { return c.logged("received SIGHUP") })
+	c.awaitTopics("Alarms\n")
+	if c.pid() != before {
+		c.t.Error("the reload ended the node")
+	}
+}
+
+// checkCrashesRestart checks that systemd restarts the node after each kind of crash. It lifts the size limit of core
+// dumps, as the kernel does for a piped core_pattern, and there must still be none.
+func checkCrashesRestart(c *container) {
+	c.must("sh", "-c", `mkdir /run/systemd/system/floe.service.d &&
+		printf '[Service]\nLimitCORE=infinity\nLogRateLimitIntervalSec=0\n' >/run/systemd/system/floe.service.d/test.conf`)
+	c.must("systemctl", "daemon-reload")
+	c.must("systemctl", "restart", "floe")
+	// After the limit is set, the node cannot get the memory for large requests.
+	const exhaustMemory = `setpriv --reuid=floe --regid=floe --clear-groups prlimit --pid $1 --data=1000000 || exit
+		for i in $(seq 50); do head -c 900000 /dev/zero | floe pub Alarms - || break; done`
+	for _, crash := range []struct{ command, symptom string }{
+		{"kill -KILL $1", "status=9/KILL"},
+		{exhaustMemory, "fatal error: "},
+		{"kill -QUIT $1", "SIGQUIT: quit"},
+		{"kill -ABRT $1", "SIGABRT: abort"},
+		{"kill -SEGV $1", "SIGSEGV: segmentation violation"},
+	} {
+		before := c.pid()
+		c.must("sh", "-c", crash.command, "sh", before)
+		c.await("a restart after "+crash.symptom, func() bool {
+			pid := c.pid()
+			return pid != before && pid != "0" && c.logged(crash.symptom)
+		})
+		c.awaitTopics("Alarms\n")
+	}
+	if c.logged("code=dumped") || !c.logged("code=killed, status=6/ABRT") {
+		c.t.Error("want crashes to end with SIGABRT, and without a core dump")
+	}
+}
+
+// checkWrongSettingStaysDown checks that systemd does not retry a wrong setting. It then starts the node without it.
+func checkWrongSettingStaysDown(c *container) {
+	c.must("sh", "-c", `echo 'log-level = "loud"' >>/etc/floe/floe.toml`)
+	if _, err := c.try("systemctl", "restart", "floe"); err == nil {
+		c.t.Error("the node started with a wrong setting")
+	}
+	// A service that systemd will restart is "activating".
+	c.await("the service to fail", func() bool { return c.property("ActiveState") == "failed" })
+	if got := c.property("ExecMainStatus"); got != "2" {
+		c.t.Errorf("exit code = %s, want 2", got)
+	}
+	c.must("sed", "-i", "/loud/d", "/etc/floe/floe.toml")
+	c.must("systemctl", "start", "floe")
+}
+
 // awaitTopics waits until "floe topics" prints want.
 func (c *container) awaitTopics(want string) {
 	c.t.Helper()
@@ -160,5 +216,17 @@ func (c *container) awaitTopics(want string) {
 // pid returns the service's process id, or "0" if it is not running.
 func (c *container) pid() string {
 	c.t.Helper()
-	return strings.TrimSpace(c.must("systemctl", "show", "--property=MainPID", "--value", "floe"))
+	return c.property("MainPID")
+}
+
+// property returns a property of the service.
+func (c *container) property(name string) string {
+	c.t.Helper()
+	return strings.TrimSpace(c.must("systemctl", "show", "--property="+name, "--value", "floe"))
+}
+
+// logged reports whether the service's journal contains text.
+func (c *container) logged(text string) bool {
+	c.t.Helper()
+	return strings.Contains(c.must("journalctl", "--no-pager", "--output=cat", "--unit=floe"), text)
 }

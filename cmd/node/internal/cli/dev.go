@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/pflag"
 
@@ -51,6 +49,10 @@ func runDev(ctx context.Context, s *session, c *call) error {
 	if len(c.args) > 0 && c.flags.ArgsLenAtDash() != 0 {
 		return usagef("`dev' takes no arguments, got %q: use --nodes N, and put flags of floe start after --", c.args[0])
 	}
+	ctx, stop := untilTerminalCloses(ctx) // a closed terminal leaves nothing behind
+	defer stop()
+	surviveHangups()
+
 	args := c.args
 	if file := c.text("config"); file != "" {
 		args = append([]string{"--config", file}, args...)
@@ -60,13 +62,6 @@ func runDev(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	defer planner.release()
-
-	if !signal.Ignored(syscall.SIGHUP) { // a closed terminal leaves nothing behind either
-		var stop context.CancelFunc
-		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
-		defer stop()
-	}
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // outlive the reader of the output
 
 	cluster := &devCluster{dir: c.text("data"), temporary: c.text("data") == "", stderr: s.err}
 	if err := cluster.openDir(); err != nil {

@@ -7,11 +7,9 @@ import (
 	"io"
 	"net/netip"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -111,9 +109,6 @@ func planLaunches(c *call, plan *iceconfig.Plan) (all []launch) {
 
 // prepareProcess applies the plan's process settings. Files stay open until exit.
 func (s *session) prepareProcess(plan *iceconfig.Plan) error {
-	if plan.IgnoreHangup {
-		signal.Ignore(syscall.SIGHUP)
-	}
 	for w, e := range map[*io.Writer]*iceconfig.Entry{&s.out: plan.Stdout, &s.err: plan.Log} {
 		if e == nil {
 			continue

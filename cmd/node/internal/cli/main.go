@@ -45,6 +45,9 @@ type stdio struct {
 func run(ctx context.Context, args []string, std stdio) int {
 	root := newRoot(std)
 	args, err := iceBoxArgs(root, args, std)
+	if err == nil && usedCommand(root, args) == "floe start" { // before cobra reads the settings
+		err = protectNodeProcess(std)
+	}
 	root.SetArgs(protectNegativeNumbers(root, joinOptionalValues(inspectAsFile(root, args))))
 	if isCompletionRequest(args) {
 		plainUsage(root)

@@ -2,8 +2,10 @@ package cli
 
 import (
 	"context"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
@@ -72,6 +74,11 @@ func (s *session) start(ctx context.Context, c *call) error {
 	}
 	if err := s.prepareProcess(plan); err != nil {
 		return err
+	}
+	if launches[0].InPlace && !plan.IgnoreHangup { // Ice.Nohup=0 asks for a clean stop, as from icebox
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
 	}
 	return s.runLaunches(ctx, plan, launches)
 }

@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"floe/cluster/wake"
+)
+
+// protectNodeProcess makes the process survive hangups, and keeps its keys out of core dumps.
+func protectNodeProcess(std stdio) error {
+	surviveHangups()
+	// Go dumps core only in this mode, which the systemd unit selects. The ban is not general, because it also hides
+	// the process from its own user's lsof and debuggers.
+	if mode, _ := std.env("GOTRACEBACK"); mode != "crash" {
+		return nil
+	}
+	if err := forbidCoreDumps(); err != nil {
+		return failure{fmt.Errorf("disable core dumps: %w", err)}
+	}
+	return nil
+}
+
+// surviveHangups keeps the process running after SIGHUP, and after the reader of its output has gone. By default both
+// end it at once, which loses the queued events. It catches the signals, because children would inherit ignoring them.
+func surviveHangups() {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGPIPE)
+}
+
+// untilTerminalCloses returns a context that ends once the process has both received SIGHUP and lost its terminal.
+// It must be called before surviveHangups, which hides that the process runs under nohup.
+func untilTerminalCloses(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	if signal.Ignored(syscall.SIGHUP) || !hasTerminal() {
+		return ctx, cancel
+	}
+	hangup, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
+	context.AfterFunc(hangup, func() {
+		defer stop()
+		defer cancel()
+		for hasTerminal() { // a shell may pass the signal on before the terminal is gone
+			if !wake.After(ctx, 200*time.Millisecond) {
+				return
+			}
+		}
+	})
+	return ctx, cancel
+}
+
+// hasTerminal reports whether the process has a controlling terminal.
+func hasTerminal() bool {
+	tty, err := os.Open("/dev/tty")
+	if err != nil {
+		return false
+	}
+	tty.Close()
+	return true
+}
