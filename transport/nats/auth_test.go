@@ -152,3 +152,17 @@ func TestRequestsUnderAGrantLeaveNothingOnTheHeap(t *testing.T) {
 		}
 	})
 }
+
+func TestAddressesOfOtherNodesAreSentInsideTLS(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		cert := testca.New(t, "demo").Client("c", fsm.RoleRead, time.Hour)
+		n := startWith(t, fsm.Version6, Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequestClientCert}})
+		n.do(fsm.SetMember{Member: fsm.Member{ID: "n2", Supports: fsm.Version6, Addresses: map[string][]string{Listener: {"n2:4222"}}}})
+		c := n.dial()
+		c.Conn = tls.Client(c.Conn, &tls.Config{Certificates: []tls.Certificate{cert}, InsecureSkipVerify: true})
+		c.r = bufio.NewReader(c.Conn)
+		c.talk(`CONNECT {"verbose":false,"protocol":1}|PING|`, "PONG|")
+		c.info(`"connect_urls":["n2:4222"]`)
+		c.talk("PING|", "PONG|")
+	})
+}

@@ -40,7 +40,7 @@ func (l *label) UnmarshalJSON(b []byte) error {
 
 var defaultOptions = options{Verbose: true, Pedantic: true, Echo: true}
 
-// execute runs one operation. It returns a protocolError if the connection must be closed.
+// execute runs one operation, and does not change it. It returns a protocolError if the connection must be closed.
 func (c *conn) execute(op *operation) error {
 	if !c.connected && op.verb != verbConnect { // CONNECT is optional
 		if err := c.connect([]byte("{}")); err != nil {
@@ -57,14 +57,7 @@ func (c *conn) execute(op *operation) error {
 		if op.verb == verbHPub && !c.options.Headers {
 			return errHeaders
 		}
-		if !c.checkPublish(op) {
-			return nil
-		}
-		if !c.client.Fits(op.subject, &op.msg) {
-			return errPayload
-		}
-		c.publish(op)
-		return c.checkAccepted()
+		return c.publish(op)
 	case verbSub:
 		c.subscribe(op)
 	case verbUnsub:
@@ -153,15 +146,24 @@ func (c *conn) subscribe(op *operation) {
 // make them time out instead of failing with "no responders".
 var jetStream = []byte("$JS.API.")
 
-func (c *conn) publish(op *operation) {
-	if c.options.Pedantic && !native.LiteralSubject(string(op.subject)) {
+func (c *conn) publish(op *operation) error {
+	subject, reply, ok := c.checkPublish(op.subject, op.msg.Reply)
+	if !ok {
+		return nil
+	}
+	msg := native.Msg{Reply: reply, Data: op.msg.Data, Header: op.msg.Header}
+	if !c.client.Fits(subject, &msg) {
+		return errPayload
+	}
+	if c.options.Pedantic && !native.LiteralSubject(string(subject)) {
 		c.reply(errPublishSubject.line())
 	}
 	c.acknowledge()
 	c.accepted++
-	unserved := len(op.msg.Reply) > 0 && bytes.HasPrefix(op.subject, jetStream)
-	if (unserved || !c.client.Publish(op.subject, &op.msg)) && c.options.NoResponders {
-		header := []byte("NATS/1.0 503\r\nNats-Subject: " + string(op.subject) + "\r\n\r\n")
-		c.client.Answer(op.msg.Reply, native.Msg{Data: header, Header: len(header)})
+	unserved := len(reply) > 0 && bytes.HasPrefix(subject, jetStream)
+	if (unserved || !c.client.Publish(subject, &msg)) && c.options.NoResponders {
+		header := []byte("NATS/1.0 503\r\nNats-Subject: " + string(subject) + "\r\n\r\n")
+		c.client.Answer(reply, native.Msg{Data: header, Header: len(header)})
 	}
+	return c.checkAccepted()
 }

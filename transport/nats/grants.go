@@ -7,32 +7,33 @@ import (
 	"floe/topics/access"
 )
 
-// checkPublish applies the client's role and grant to a PUB or HPUB. If they forbid it, it replies with an error and
-// returns false. Otherwise it gives op the subjects under which the message travels.
-func (c *conn) checkPublish(op *operation) bool {
+// checkPublish applies the client's role and grant to a PUB or HPUB, and returns the subjects under which the message
+// travels. If they forbid it, it replies with an error and returns false.
+func (c *conn) checkPublish(subject, reply []byte) (to, replyTo []byte, ok bool) {
 	if !c.mayPublish.Load() {
 		c.server.logDenied(c.tcp, "publishing needs the role publish")
-		c.reply(violation("Publish to", string(op.subject)))
-		return false
+		c.reply(violation("Publish to", string(subject)))
+		return nil, nil, false
 	}
+	to = subject
 	// An answer to a request starts with an underscore, and may have to be translated.
-	if !c.access.MayPublishSubject(op.subject) || op.subject[0] == '_' {
-		to, err := c.client.Destination(op.subject)
+	if !c.access.MayPublishSubject(subject) || subject[0] == '_' {
+		var err error
+		to, err = c.client.Destination(subject)
 		if denial, denied := errors.AsType[*access.Denial](err); denied {
 			c.deny(denial, violation("Publish to", denial.What))
-			return false
+			return nil, nil, false
 		}
-		op.subject = to
 	}
-	if len(op.msg.Reply) == 0 {
-		return true
+	if len(reply) == 0 {
+		return to, nil, true
 	}
-	reply, err := c.client.ReplySubject(op.msg.Reply)
+	replyTo, err := c.client.ReplySubject(reply)
 	if err != nil {
-		c.deny(err, violation("Publish with Reply of", string(op.msg.Reply)))
+		c.deny(err, violation("Publish with Reply of", string(reply)))
+		return nil, nil, false
 	}
-	op.msg.Reply = reply
-	return err == nil
+	return to, replyTo, true
 }
 
 // subscriptionViolation is the violation of a SUB. Clients find the subscription by its subject and its queue group.

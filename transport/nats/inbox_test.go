@@ -108,3 +108,35 @@ func TestLiveNodeWhoseEventsDoNotArriveIsAProblem(t *testing.T) {
 		}
 	})
 }
+
+func TestEqualMessagesInOneWriteAreTreatedAlike(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const count = 200
+		n := start(t, fsm.Version6, 0)
+		asker, service := n.as("asker", "svc", ""), n.as("service", "events", "svc")
+		service.talk("SUB svc 1|PING|", "PONG|")
+		asker.talk("SUB _INBOX.a 1|"+strings.Repeat("PUB svc _INBOX.a 1|q|", count)+"PING|", "PONG|")
+		reply, _, _ := service.message()
+		service.talk("", strings.Repeat("MSG svc 1 "+reply+" 1|q|", count-1))
+
+		service.talk(strings.Repeat("PUB "+reply+" 1|a|", count)+"PING|", "PONG|")
+		asker.talk("", strings.Repeat("MSG _INBOX.a 1 1|a|", count))
+
+		denial := violation("Publish with Reply of", "secret")
+		asker.talk(strings.Repeat("PUB svc secret 0||", 3)+"PING|", strings.Repeat(denial, 3)+"PONG|")
+		service.talk("PING|", "PONG|")
+	})
+}
+
+func TestLongestReplySubjectCanBeAnswered(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version6, 0)
+		asker, service := n.as("asker", "s", ""), n.as("service", "", "s")
+		service.talk("SUB s 1|PING|", "PONG|")
+		inbox := "_INBOX.a." + strings.Repeat("x", maxLine-len("s _INBOX.a. 0"))
+		asker.talk("SUB _INBOX.a.* 1|PUB s "+inbox+" 0||PING|", "PONG|")
+		reply, _, _ := service.message()
+		service.talk("HPUB "+reply+" 12 12|NATS/1.0|||PING|", "PONG|")
+		asker.talk("", "HMSG "+inbox+" 1 12 12|")
+	})
+}

@@ -9,6 +9,13 @@ import (
 // maxLine limits the arguments of an operation, in bytes.
 const maxLine = 4096
 
+// With grants, floe lengthens a reply subject by up to two tags, and the result starts with taggedReply. An operation on
+// such a subject may exceed maxLine by tagRoom, which covers the tags and the sizes, so that every request can be answered.
+const (
+	taggedReply = "_INBOX._"
+	tagRoom     = 128
+)
+
 // protocolError is the text of an -ERR. Clients recognize errors by these texts.
 type protocolError string
 
@@ -76,10 +83,10 @@ type parser struct {
 }
 
 // next decodes the operation at the start of b and returns its length, or 0 if it is incomplete. Bytes passed to
-// earlier calls must not have changed.
+// earlier calls must not have changed, nor must the operation, which is used again if the control line repeats.
 func (p *parser) next(b []byte) (int, error) {
 	if len(p.line) == 0 || !bytes.HasPrefix(b, p.line) {
-		const longest = len("CONNECT ") + maxLine + len("\r\n")
+		const longest = len("CONNECT ") + maxLine + tagRoom + len("\r\n")
 		n := bytes.IndexByte(b[:min(len(b), longest)], '\n') + 1
 		switch {
 		case n > 0:
@@ -116,10 +123,15 @@ func (p *parser) control(line []byte) error {
 	if !known {
 		return errOperation
 	}
-	if len(rest) > maxLine {
+	limit := maxLine
+	if v <= verbHPub && bytes.HasPrefix(rest, []byte(taggedReply)) {
+		limit += tagRoom
+	}
+	if len(rest) > limit {
 		return errLine
 	}
-	if p.verb = v; v > verbUnsub {
+	p.verb = v
+	if v > verbUnsub {
 		p.options = rest
 		return nil
 	}
@@ -155,6 +167,9 @@ func (p *parser) publish(subjects [][]byte, header, size int64) error {
 	p.subject, p.size, p.msg.Header, p.msg.Reply = subjects[0], int(size), int(header), nil
 	if len(subjects) == 2 {
 		p.msg.Reply = subjects[1]
+	}
+	if len(p.msg.Reply) > maxLine {
+		return errLine
 	}
 	return nil
 }

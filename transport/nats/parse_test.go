@@ -63,6 +63,9 @@ var parseCases = [][2]string{
 	{"PUBa", string(errOperation)},
 	{"GET / HTTP/1.1\r\n", string(errOperation)},
 	{"SUB " + strings.Repeat("a", maxLine-1) + " 1\r\n", string(errLine)},
+	{"PUB " + strings.Repeat("a", maxLine-1) + " 0\r\n", string(errLine)},
+	{"SUB " + taggedReply + strings.Repeat("a", maxLine) + " 1\r\n", string(errLine)},
+	{"PUB " + taggedReply + " " + strings.Repeat("a", maxLine+1) + " 0\r\n", string(errLine)},
 	{"SUB " + strings.Repeat("a", 2*maxLine), string(errLine)},
 }
 

@@ -212,7 +212,10 @@ func (s *Server) greet(tcp net.Conn) *conn {
 		}
 	}
 	c := newConn(s, id, tcp, nc, fmt.Sprint("nats-", id))
-	c.info = info
+	// With TLS, the greeting is repeated after the first PONG, because nats.go trusts no addresses that arrive in plaintext.
+	if s.config.TLS == nil {
+		c.info = info
+	}
 	if len(state.PeerCertificates) > 0 {
 		c.secure = new(state)
 	}
