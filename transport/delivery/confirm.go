@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/fsm"
 	"floe/topics"
 )
 
@@ -43,8 +44,10 @@ func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, suspects
 	if ctx.Err() != nil {
 		return
 	}
-	if !asked && limit.Err() != nil {
-		p.confirmLater(group, suspects)
+	if !asked && (limit.Err() != nil || p.hub.hasOtherVoters()) {
+		for _, r := range group {
+			r.startOver()
+		}
 		return
 	}
 	partitioned := asked && p.checkPartitioned()
@@ -59,13 +62,8 @@ func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, suspects
 	}
 }
 
-// confirmLater queues the receivers for another confirmation. A timeout does not prove that no other voter is up.
-func (p *reaper) confirmLater(group []*Receiver, suspects map[*Receiver]Failure) {
-	for _, r := range group {
-		if r.isCondemned() {
-			p.condemn(r, suspects[r])
-		}
-	}
+func (h *Hub) hasOtherVoters() bool {
+	return slices.ContainsFunc(h.group.View().Servers, func(s fsm.Server) bool { return s.Voter && s.ID != h.config.Node })
 }
 
 func (p *reaper) markConfirmed(r *Receiver, f Failure) {
@@ -202,4 +200,19 @@ func (r *Receiver) acquit() {
 	r.verdict = nil
 	r.mu.Unlock()
 	r.pardon()
+}
+
+// startOver drops a verdict that the cluster could not confirm or commit. The failures so far may be this node's own, so
+// the receiver's outage counts from now, and only new failures can remove it.
+func (r *Receiver) startOver() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.state != condemned {
+		return
+	}
+	now := time.Now()
+	r.verdict = nil
+	r.down = now
+	next := r.outage.restart(now, r.paced(r.rules))
+	r.pause(next.Sub(now))
 }

@@ -29,7 +29,7 @@ type Group interface {
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 }
 
-// Confirm asks another voter whether it can reach the object of an Ice proxy. asked is false if no other voter
+// Confirm asks the other voters whether they can reach the object of an Ice proxy. asked is false if too few of them
 // responded.
 type Confirm func(ctx context.Context, proxy []byte) (reachable, asked bool)
 
@@ -48,6 +48,8 @@ type Config struct {
 	Opener Opener
 	// Confirm gets a second opinion before an unreachable receiver is removed. If it is nil, this node decides alone.
 	Confirm Confirm
+	// Node is the id of this node. It needs no second opinion while it is the only voter.
+	Node string
 	// Messages sends an event as an RMR message, for a link to a message type. Publishers call it, so it must be fast,
 	// must not block, and must be safe for concurrent use. It may keep the event's bytes. If it fails, the event counts
 	// as dropped, with the reason of an *[Unsent] or else as Refused. If Messages is nil, all such events are refused.

@@ -57,6 +57,16 @@ func (o *Outage) Pardon(now time.Time, r Rules) time.Time {
 	return o.nextAttempt(now, r)
 }
 
+// restart makes the outage count as if its first failure had just happened, and returns the time of the next attempt.
+func (o *Outage) restart(now time.Time, r Rules) time.Time {
+	o.counted = 1
+	o.since = now
+	if r.Retry == 0 { // no failure is tolerated, so the next one counts at once
+		o.since = time.Time{}
+	}
+	return o.nextAttempt(now, r)
+}
+
 // Success records a delivery, which ends the outage.
 func (o *Outage) Success() { *o = Outage{} }
 

@@ -10,8 +10,8 @@ import (
 	"floe/fsm"
 )
 
-// reaper removes dead receivers from the replicated state. Before it removes an unreachable receiver, it has another
-// voter probe it.
+// reaper removes dead receivers from the replicated state. Before it removes an unreachable receiver, it has the other
+// voters probe it.
 //
 // Lock order: a receiver's lock comes before the reaper's.
 type reaper struct {
@@ -93,8 +93,7 @@ func (p *reaper) take(set *map[*Receiver]Failure, added wake.Signal) map[*Receiv
 	return taken
 }
 
-// propose proposes the removal of the receivers. If that fails they resume retrying, and their removal is proposed
-// again unless they recover.
+// propose proposes the removal of the receivers.
 func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	op := fsm.Reap{Verdicts: make([]fsm.Verdict, 0, len(confirmed))}
 	for r, f := range confirmed {
@@ -116,9 +115,15 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	}
 }
 
-// postpone keeps the removals for the next proposal. Meanwhile the receivers retry, except after a Hard failure.
+// postpone handles removals that were not committed. An unreachable receiver starts over, because this node may be the
+// one that is cut off. The other removals are proposed again, and meanwhile their receivers retry, except after a Hard
+// failure.
 func (p *reaper) postpone(confirmed map[*Receiver]Failure) {
 	for r, f := range confirmed {
+		if f.Class == Unreachable {
+			r.startOver()
+			continue
+		}
 		p.requeue(r, f)
 		if f.Class != Hard {
 			r.pardon()

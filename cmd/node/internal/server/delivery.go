@@ -46,7 +46,7 @@ func (n *Node) makeDelivery() error {
 	})
 	n.discards = discard.NewJournal(n.cluster.View, n.log.Named("delivery"))
 	n.hub = delivery.New(delivery.Config{
-		Group: n.cluster, Opener: n.sender, Confirm: n.confirm, Messages: n.bridge.sendAsMessage,
+		Node: n.cluster.ID(), Group: n.cluster, Opener: n.sender, Confirm: askVoters(n.cluster), Messages: n.bridge.sendAsMessage,
 		Log:      n.log.Named("delivery"),
 		Budget:   n.budget,
 		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
@@ -68,23 +68,37 @@ func queueLimits(events, bytes int, policy string) delivery.Limits {
 // reachMethod is the peer call that makes another node probe an Ice proxy.
 var reachMethod = peercall.Method[[]byte, bool]{Name: "delivery.reach"}
 
-// confirm implements delivery.Confirm. It calls all other voters concurrently and uses the first response.
-func (n *Node) confirm(ctx context.Context, proxy []byte) (reachable, asked bool) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var voters []string
-	for _, s := range n.cluster.View().Servers {
-		if s.Voter && s.ID != n.cluster.ID() {
-			voters = append(voters, s.ID)
+// askVoters returns a delivery.Confirm that calls the other voters concurrently. An object counts as unreachable once a
+// majority of the voters has failed to reach it, so that nodes that are cut off together cannot confirm each other.
+func askVoters(peers peercall.Peers) delivery.Confirm {
+	return func(ctx context.Context, proxy []byte) (reachable, asked bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		var others []string
+		failures := 0
+		for _, s := range peers.View().Servers {
+			switch {
+			case !s.Voter:
+			case s.ID == peers.ID():
+				failures++
+			default:
+				others = append(others, s.ID)
+			}
 		}
+		majority := (len(others)+failures)/2 + 1
+		reachMethod.Each(ctx, peers, others, func(string) []byte { return proxy }, func(_ string, reached bool) {
+			if reached {
+				reachable = true
+			} else {
+				failures++
+			}
+			if reachable || failures >= majority {
+				asked = true
+				cancel()
+			}
+		})
+		return reachable, asked
 	}
-	reachMethod.Each(ctx, n.cluster, voters, func(string) []byte { return proxy }, func(_ string, reply bool) {
-		if !asked {
-			reachable, asked = reply, true
-			cancel()
-		}
-	})
-	return reachable, asked
 }
 
 // eventStream names the peer streams that carry events for native (connection-scoped) subscribers.
