@@ -2,9 +2,8 @@
 # Named and timed steps, and the build settings, for scripts/test, soak and flakes. Source it at the top of the tree.
 
 export PATH=$PATH:/usr/local/go/bin:/usr/sbin:/sbin
-# These are the flags of a release build. Tests, linters, tools and earlier releases then share one compilation, in
-# whichever directory the tree is. Only the race detector needs a second one.
-export GOFLAGS="${GOFLAGS:-} -trimpath -buildvcs=false" CGO_ENABLED=0
+# This flag does not affect compiled packages, so the build cache is shared with scripts/run and a plain go test.
+export GOFLAGS="${GOFLAGS:-} -buildvcs=false"
 export GORACE=atexit_sleep_ms=0 # by default every process waits a second before it exits
 export FLOE_TEST_BINARY=$PWD/out/test/floe
 unset FLOE_SOAK
@@ -13,6 +12,10 @@ unset FLOE_SOAK
 records=$(mktemp -d)
 trap 'rm -rf "$records"' EXIT
 touch "$records/durations" "$records/skipped"
+
+# use_release_flags builds everything as a release is built. Tests, linters, tools and earlier releases then share one
+# compilation, in whichever directory the tree is. Only the race detector needs a second one.
+use_release_flags() { export GOFLAGS="$GOFLAGS -trimpath" CGO_ENABLED=0; }
 
 # step COMMAND runs a function and prints how long it took.
 step() {

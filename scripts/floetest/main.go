@@ -68,7 +68,6 @@ func build(path string) error {
 		return err
 	}
 	cmd := exec.Command("go", "build", "-buildvcs=false", "-o", path, "./cmd/node")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // as in a release; the C library would add to a node's memory
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build floe: %w\n%s", err, out)

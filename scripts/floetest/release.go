@@ -37,9 +37,8 @@ func BuildRelease(t testing.TB, commit string) string {
 	}
 	run(t, tree, files, "tar", "-x")
 	path := filepath.Join(scratch, "floe-"+commit[:12])
-	// These are the flags of a release build. With -trimpath, later runs hit the build cache despite the new directory.
-	run(t, tree, nil, "env", "CGO_ENABLED=0", "go", "build", "-buildvcs=false", "-trimpath", "-ldflags=-s -w",
-		"-o", path, "./cmd/node")
+	// The flags of the environment apply, so the dependencies are not compiled again.
+	run(t, tree, nil, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", path, "./cmd/node")
 	if releases.built == nil {
 		releases.built = map[string]string{}
 	}

@@ -1,12 +1,16 @@
 package cluster
 
 import (
+	"debug/buildinfo"
 	"fmt"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 const mb = 1 << 20
@@ -14,6 +18,13 @@ const mb = 1 << 20
 // An idle node takes about 30 MB, and one with 10,000 topics about 60 MB. Start times are only logged.
 func TestMemoryFootprintStaysWithinLimits(t *testing.T) {
 	t.Parallel()
+	build, err := buildinfo.ReadFile(floetest.Binary())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Contains(build.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"}) {
+		needs.Missing(t, "CGO_ENABLED=0, as in a release and in scripts/test --all: the C library adds to a node's memory")
+	}
 	n := floetest.NewNode(t, "n1")
 	first := startTime(t, n)
 	idle := n.RSS()

@@ -12,14 +12,19 @@ import (
 	"floe/transport/http/api"
 )
 
-// This runs the federation example of the IceStorm manual on one node, with publishers in three languages and
-// subscribers in two.
+// This runs the federation example of the IceStorm manual on one node, with clients in C++ and Python.
 func TestFederationExampleOnOneNode(t *testing.T) {
 	t.Parallel()
-	s := harness.Service(floetest.StartNode(t, "n1", "--ice-ws", ":"+harness.WSPort))
+	s := harness.Service(floetest.StartNode(t, "n1"))
 	peers.MakeManualGraph(t, s)
 	peers.CheckManualOutcome(t, peers.CPP, peers.CPP, s)
 	peers.CheckManualOutcome(t, peers.Python, peers.Python, s)
+}
+
+func TestFederationExampleWithAJavaScriptPublisher(t *testing.T) {
+	t.Parallel()
+	s := harness.Service(floetest.StartNode(t, "n1", "--ice-ws", ":"+harness.WSPort))
+	peers.MakeManualGraph(t, s)
 	peers.CheckManualOutcome(t, peers.JavaScript, peers.CPP, s)
 }
 
