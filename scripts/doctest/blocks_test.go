@@ -3,6 +3,7 @@ package doctest_test
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -45,7 +46,7 @@ func TestManualCommandBlocksSucceed(t *testing.T) {
 			}
 		}
 		blocks = slices.DeleteFunc(blocks, func(b shellBlock) bool { return b.marker != "" })
-		if len(blocks) == 0 {
+		if !slices.ContainsFunc(blocks, func(b shellBlock) bool { return b.file == "" }) { // no commands are left
 			continue
 		}
 		t.Run(filepath.Base(name), func(t *testing.T) {
@@ -224,7 +225,7 @@ func (r *pageShell) localize(text string) string {
 func (r *pageShell) localizeAddresses(text string) string {
 	text = network.ReplaceAllString(text, "127.0.0.0/8")
 	return address.ReplaceAllStringFunc(text, func(at string) string {
-		if at == "127.0.0.0" {
+		if at == "127.0.0.0" || slices.Contains(slices.Collect(maps.Values(r.ips)), at) { // already of this run
 			return at
 		}
 		if r.ips[at] == "" {
@@ -383,6 +384,22 @@ func timeoutFor(line string) time.Duration {
 // run runs a command to completion. It must succeed, unless r.wantError is set.
 func (r *pageShell) run(line string) {
 	r.t.Helper()
+	text, err := r.try(line)
+	if wantError := r.wantError; wantError != "" {
+		r.wantError = ""
+		if err == nil || !strings.Contains(text, wantError) {
+			r.t.Errorf("%s\nwant a failure with %q; output:\n%s", line, wantError, text)
+		}
+		return
+	}
+	if err != nil {
+		r.t.Fatalf("%s\nrun as %s\n%v\n%s\n%s", line, r.localize(line), err, text, r.logs())
+	}
+}
+
+// try runs a command to completion, and returns its output.
+func (r *pageShell) try(line string) (string, error) {
+	r.t.Helper()
 	if closesPipe.MatchString(r.localize(line)) {
 		r.t.Fatalf("%s: %s", line, closesPipeAdvice)
 	}
@@ -397,16 +414,7 @@ func (r *pageShell) run(line string) {
 	defer out.Close()
 	cmd.Stdout, cmd.Stderr = out, out
 	err = cmd.Run()
-	if wantError := r.wantError; wantError != "" {
-		r.wantError = ""
-		if text := read(r.t, outputPath); err == nil || !strings.Contains(text, wantError) {
-			r.t.Errorf("%s\nwant a failure with %q; output:\n%s", line, wantError, text)
-		}
-		return
-	}
-	if err != nil {
-		r.t.Fatalf("%s\nrun as %s\n%v\n%s\n%s", line, r.localize(line), err, read(r.t, outputPath), r.logs())
-	}
+	return read(r.t, outputPath), err
 }
 
 // start starts a long-running command in the background, as a reader would in another terminal.
@@ -478,6 +486,21 @@ func (r *pageShell) kill(line, data string) {
 		return
 	}
 	r.t.Fatalf("%s: no running node has that data directory", line)
+}
+
+// awaitExit waits until the node whose data directory is data has exited by itself.
+func (r *pageShell) awaitExit(data string) {
+	r.t.Helper()
+	for _, n := range r.background {
+		if n.data != data {
+			continue
+		}
+		select {
+		case <-n.done:
+		case <-time.After(floetest.Patience):
+			r.t.Fatalf("%s: still running\n%s", n.line, read(r.t, n.outputPath))
+		}
+	}
 }
 
 // checkBackground checks that every background command is still running or has exited successfully.

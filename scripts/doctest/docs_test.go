@@ -1,5 +1,6 @@
 // Package doctest_test checks the documentation against the floe binary: links, commands, flags, HTTP calls, errors,
-// metrics and cited test names. Start reading at blocks_test.go, which runs the manual's examples.
+// metrics and cited test names. Start reading at blocks_test.go, which runs the manual's examples, and at
+// drill_test.go, which runs its procedures under traffic.
 package doctest_test
 
 import (
@@ -142,11 +143,16 @@ func checkLink(t *testing.T, path, text, target string) {
 func anchors(text string) map[string]bool {
 	found := map[string]bool{}
 	for _, m := range heading.FindAllStringSubmatch(fenced.ReplaceAllString(text, ""), -1) {
-		name := strings.ToLower(strings.TrimSpace(m[1]))
-		name = regexp.MustCompile(`[^\p{L}\p{N} _-]`).ReplaceAllString(name, "")
-		found[strings.ReplaceAll(name, " ", "-")] = true
+		found[anchorOf(m[1])] = true
 	}
 	return found
+}
+
+var notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+
+func anchorOf(heading string) string {
+	name := notInAnchor.ReplaceAllString(strings.ToLower(strings.TrimSpace(heading)), "")
+	return strings.ReplaceAll(name, " ", "-")
 }
 
 func TestGuaranteesCiteExistingTests(t *testing.T) {

@@ -61,7 +61,6 @@ var fixtures = map[string]fixture{
 	"docs/operate/failure-testing.md": {first: threeNodes, replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
 	"docs/use/delivery.md":            {first: "floe start"},
 	"docs/use/durable.md":             {first: "floe start"},
-	"docs/operate/clustering.md":      {before: map[string]string{"floe transfer n2": makeN1Leader}},
 	"docs/use/record-and-replay.md": {
 		first: "floe start",
 		before: map[string]string{
@@ -73,33 +72,6 @@ var fixtures = map[string]fixture{
 			storm := peers.IceStorm(t, "--instance", "Other")
 			r.served = append(r.served, "Other/TopicManager:tcp -h 127.0.0.1 -p 11000", storm.Manager)
 		},
-	},
-	"docs/migrate/icestorm.md": {
-		first: threeNodes +
-			"floe cert ca --dir certs --cluster demo\nfloe cert node --dir certs --id s1 --host 127.0.0.9\ncat certs/s1.crt certs/ca.crt > cert.pem\ncp certs/s1.key key.pem\n",
-	},
-	"docs/migrate/migrate-from-icestorm.md": {
-		serve: func(t *testing.T, r *pageShell) {
-			dir := filepath.Join(r.dir, "var/lib/icestorm")
-			storm := peers.IceStorm(t, "--dir", dir, "--instance", "Weather")
-			if _, output, exit := peers.Admin(t, storm.Manager, "create Rain Wind", "link Rain Wind 5"); exit != 0 {
-				t.Fatal(output)
-			}
-			storm.Stop()
-			_, at, _ := strings.Cut(storm.Manager, " -p ")
-			port, _, _ := strings.Cut(at, " ")
-			r.served = append(r.served, "10.0.0.5:10000", "127.0.0.1:"+port)
-		},
-		first: `mv var/lib/icestorm/0 var/lib/icestorm/db
-icestormdb --export saved.export --dbpath var/lib/icestorm/db
-mkdir etc
-printf 'IceBox.Service.IceStorm=IceStormService,37:createIceStorm\nIceStorm.InstanceName=Weather\nIceStorm.TopicManager.Endpoints=tcp -p 11000\nIceStorm.Publish.Endpoints=tcp -p 11001\nIceStorm.LMDB.Path=/var/lib/icestorm/db\n' > etc/icestorm.config
-`,
-	},
-	"docs/migrate/migrate-from-rtmgr.md": {first: rtmgrConfig},
-	"docs/operate/backup-and-recovery.md": {
-		first:  "floe start --id n1 --bind 127.0.0.2 --data n1\nexport FLOE_ADDR=127.0.0.2:7480\nfloe create A B\nfloe link A B\n",
-		before: map[string]string{"floe recover --data n1 --members n1=127.0.0.2:7400": "stop n1"},
 	},
 	"docs/reference/commands.md": {
 		serve: func(t *testing.T, r *pageShell) {
@@ -153,15 +125,11 @@ floe start --id east --bind 10.1.0.1 --data east
 			"--if-version 17", ifCurrentVersion, "keys use 5a0c19e4", "keys use " + unusedKey, "keys remove 81f3b6aa", "keys remove " + unusedKey, "--interval 10s", "--interval 1s", "http://rtmgr:3800", "http://10.0.0.7:3800"},
 	},
 	"docs/reference/configuration.md": {before: map[string]string{"floe config check node.toml": "export FLOE_BIND=10.0.0.1 FLOE_ADDR=10.0.0.1:7480"}},
-	"docs/operate/access.md":          {first: "floe start\n"},
-	"docs/operate/security.md":        {replace: []string{"keys use 5a0c19e4", "keys use " + unusedKey, "keys remove 81f3b6aa", "keys remove " + unusedKey}},
 	"docs/use/routing.md": {
 		first:   inputFiles + "floe start\nfloe create A\necho > request.bin\n",
 		replace: []string{"--if-version 17", ifCurrentVersion, "--listen :4560", "--listen 10.0.1.1:4560"},
 	},
-	"docs/use/graph-scripts.md":       {first: "floe start\n"},
-	"docs/operate/monitoring.md":      {first: linkedTopics},
-	"docs/operate/troubleshooting.md": {first: linkedTopics},
+	"docs/use/graph-scripts.md": {first: "floe start\n"},
 	"docs/use/history.md": {
 		first:   linkedTopics + "export INDEX=$(floe history --limit 1 | cut -d' ' -f1)\nfloe destroy B\n",
 		replace: []string{"--to 19", "--to $INDEX", "--from 19", "--from $INDEX", "from=19'", "from='$INDEX"},

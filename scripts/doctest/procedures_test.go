@@ -1,0 +1,232 @@
+package doctest_test
+
+import (
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+)
+
+// sectionList holds the anchors of sections, by the file name of their page.
+type sectionList map[string][]string
+
+// names returns each section as PAGE#ANCHOR.
+func (l sectionList) names() (all []string) {
+	for page, anchors := range l {
+		for _, anchor := range anchors {
+			all = append(all, page+"#"+anchor)
+		}
+	}
+	return all
+}
+
+// drillPlan describes a subtest of TestDrills.
+type drillPlan struct {
+	name string
+	run  func(*drill)
+	// soak moves the drill from the ordinary tests to scripts/soak drills.
+	soak bool
+	// covers lists the sections whose every command the drill must run.
+	covers sectionList
+}
+
+var drillPlans = []drillPlan{
+	{name: "membership", run: drillMembership, covers: sectionList{
+		"clustering.md": {
+			"bootstrap-a-cluster", "add-a-node", "stop-or-drain-a-node", "remove-a-node", "change-addresses",
+		},
+	}},
+	{name: "lost-majority", run: drillLostMajority, covers: sectionList{
+		"backup-and-recovery.md": {"recover-from-a-lost-majority"},
+	}},
+	{name: "restore", run: drillRestore, covers: sectionList{
+		"backup-and-recovery.md": {"back-up", "restore"},
+	}},
+	{name: "diagnose", run: drillDiagnose, covers: sectionList{
+		"monitoring.md":      {"monitor-a-cluster", "clients", "health-checks"},
+		"troubleshooting.md": {"find-a-missing-event", "report-a-bug"},
+	}},
+	{name: "access", run: drillAccess, covers: sectionList{
+		"access.md": {"tokens-roles-and-grants", "changing-access"},
+	}},
+	{name: "production", run: drillProduction, covers: sectionList{
+		"production.md": {
+			"create-certificates", "configure-the-workstation", "start-the-nodes", "check-the-cluster",
+			"create-tokens", "limit-clients-to-their-topics", "add-a-fourth-node", "back-up",
+		},
+	}},
+	{name: "security", run: drillSecurity, covers: sectionList{
+		"security.md": {
+			"security", "rotate-certificates", "join-tokens", "rotate-gossip-encryption-keys", "restrict-addresses",
+		},
+	}},
+	{name: "replace-icebox", run: drillReplaceIceBox, covers: sectionList{
+		"migrate-from-icestorm.md": {"replace-icebox", "go-back-to-icestorm", "migrate-again"},
+		"icegrid.md":               {"icebox-and-icegrid", "who-can-connect", "find-the-node"},
+		"troubleshooting.md":       {"floe-runs-in-place-of-icebox"},
+	}},
+	{name: "move-publishers", run: drillMovePublishers, covers: sectionList{
+		"migrate-from-icestorm.md": {"import-into-a-separate-cluster", "move-publishers-without-downtime"},
+	}},
+	{name: "bridge", run: drillBridge, covers: sectionList{
+		"migrate-from-icestorm.md": {"move-clients-in-any-order"},
+	}},
+	{name: "ice-listeners", run: drillIceListeners, covers: sectionList{
+		"icestorm.md": {"icestorm-compatibility", "ssl-and-websocket"},
+	}},
+	{name: "replace-rtmgr", run: drillReplaceRtmgr, covers: sectionList{
+		"migrate-from-rtmgr.md": {"start-floe-in-standby", "import-and-compare", "switch-over"},
+	}},
+	{name: "replace-nodes", run: drillReplaceNodes, soak: true, covers: sectionList{
+		"clustering.md": {"replace-a-node"},
+	}},
+	{name: "loss-of-quorum", run: drillLossOfQuorum, soak: true, covers: sectionList{
+		"clustering.md": {"loss-of-quorum"},
+	}},
+	{name: "change-timing", run: drillChangeTiming, soak: true, covers: sectionList{
+		"clustering.md": {"timing-and-slow-networks"},
+	}},
+	{name: "node-per-host", run: drillNodePerHost, soak: true, covers: sectionList{
+		"capacity.md": {"one-node-per-host"},
+	}},
+	{name: "upgrade", run: drillUpgrade, soak: true, covers: sectionList{
+		"upgrades.md": {"rolling-upgrade", "downgrade"},
+	}},
+	{name: "several-survivors", run: drillSeveralSurvivors, soak: true, covers: sectionList{
+		"backup-and-recovery.md": {"several-survivors"},
+	}},
+	{name: "skip-entry", run: drillSkipEntry, soak: true, covers: sectionList{
+		"backup-and-recovery.md": {"skip-a-log-entry"},
+	}},
+	{name: "secure-link", run: drillSecureLink, soak: true, covers: sectionList{
+		"security.md": {"federated-clusters"},
+	}},
+	{name: "replicas", run: drillReplicas, soak: true, covers: sectionList{
+		"icegrid.md": {"replicas"},
+	}},
+	{name: "deploy-in-icegrid", run: drillDeployInIceGrid, soak: true, covers: sectionList{
+		"icegrid.md": {"icegrid"},
+	}},
+	{name: "stable-addresses", run: drillStableAddresses, soak: true, covers: sectionList{
+		"icegrid.md": {"stable-addresses"},
+	}},
+
+	// These take other paths through the sections above.
+	{name: "migrate-in-icegrid", run: drillMigrateInIceGrid, soak: true},
+	{name: "rotate-certificates", run: drillRotateCertificates, soak: true},
+	{name: "switch-to-tls", run: drillSwitchToTLS, soak: true},
+	{name: "production-failover", run: drillProductionFailover},
+	{name: "restore-beside-original", run: drillRestoreBesideOriginal, soak: true},
+	{name: "restore-with-routes-file", run: drillRestoreWithRoutesFile, soak: true},
+	{name: "restore-in-place-of-icebox", run: drillRestoreInPlaceOfIceBox, soak: true},
+	{name: "add-replicas", run: drillAddReplicas, soak: true},
+	{name: "back-to-rtmgr-with-open-connection", run: drillBackToRtmgrWithOpenConnection, soak: true},
+}
+
+// drilledElsewhere holds the procedures that need Docker or Kubernetes, by the test that runs them.
+var drilledElsewhere = map[string]sectionList{
+	"TestDocker": {
+		"compose.md": {
+			"build-the-image", "one-node", "three-nodes", "upgrade", "replace-a-lost-volume", "back-up-and-restore",
+			"recover-from-two-lost-volumes", "with-access-tokens", "replace-rtmgr_sim-in-srsrans-ric",
+		},
+	},
+	"TestKubernetes": {
+		"kubernetes.md": {
+			"install", "replace-rtmgr-in-a-ric", "upgrade", "updates-and-evictions", "scale", "back-up", "restore",
+			"replace-a-lost-volume", "recover-from-a-lost-majority", "grow-the-volumes", "uninstall",
+			"delete-the-data", "tls", "join-tokens",
+		},
+	},
+}
+
+// otherSystems holds the procedures that act only on other systems: an image registry, Prometheus and Grafana.
+var otherSystems = sectionList{
+	"kubernetes.md": {"run-floe-on-kubernetes"},
+	"monitoring.md": {"prometheus-and-grafana", "alerts"},
+}
+
+// descriptions holds the sections that are not procedures. They may have no command block and no numbered steps.
+var descriptions = sectionList{
+	"access.md":                {"tokens-and-roles", "grants", "what-a-grant-hides", "denials", "nats", "limits"},
+	"backup-and-recovery.md":   {"backup-and-recovery"},
+	"capacity.md":              {"plan-capacity", "memory", "when-to-federate"},
+	"clustering.md":            {"run-a-cluster"},
+	"compose.md":               {"run-floe-with-docker"},
+	"icegrid.md":               {"configuration", "ice-37-or-38", "discovery"},
+	"icestorm.md":              {"what-is-the-same", "what-differs", "costs", "changes-and-failover"},
+	"migrate-from-icestorm.md": {"migrate-from-icestorm", "what-the-import-decides"},
+	"migrate-from-rtmgr.md":    {"migrate-from-rtmgr", "when-the-ric-fails", "rest-api", "differences-from-rtmgr"},
+	"monitoring.md":            {"logs", "web-ui"},
+	"performance.md":           {"performance", "where-floe-is-behind"},
+	"production.md":            {"production-guide"},
+	"security.md":              {"warnings", "browsers-and-terminals", "audit-log", "threat-model"},
+	"troubleshooting.md":       {"troubleshooting", "other-symptoms"},
+	"upgrades.md":              {"upgrades", "cluster-version", "while-older-nodes-remain"},
+}
+
+// operatorSections returns the text of the sections in docs/operate and docs/migrate, by PAGE#ANCHOR. It leaves out
+// failure-testing.md, whose commands bring their own traffic and judge.
+func operatorSections(t *testing.T) map[string]string {
+	all := map[string]string{}
+	for path, text := range pages(t) {
+		folder, page := filepath.Split(path)
+		forOperators := folder == docs+"/operate/" || folder == docs+"/migrate/"
+		if forOperators && page != "failure-testing.md" {
+			maps.Copy(all, splitSections(page, text))
+		}
+	}
+	return all
+}
+
+var showsSteps = regexp.MustCompile("(?m)^ *```sh$|^1[.] ")
+
+// coverageGaps compares the sections with the lists in this file.
+func coverageGaps(sections map[string]string, tests map[string]bool) (gaps []string) {
+	listed := slices.Concat(descriptions.names(), otherSystems.names())
+	for _, plan := range drillPlans {
+		listed = append(listed, plan.covers.names()...)
+	}
+	for test, covers := range drilledElsewhere {
+		listed = append(listed, covers.names()...)
+		if !tests[test] {
+			gaps = append(gaps, test+" does not exist")
+		}
+	}
+	for _, name := range listed {
+		if sections[name] == "" {
+			gaps = append(gaps, name+" does not exist")
+		}
+	}
+	for name := range sections {
+		if !slices.Contains(listed, name) {
+			gaps = append(gaps, name+" has no drill")
+		}
+	}
+	for _, name := range descriptions.names() {
+		if showsSteps.MatchString(sections[name]) {
+			gaps = append(gaps, name+" shows steps, but has no drill")
+		}
+	}
+	return gaps
+}
+
+func TestEveryProcedureHasADrill(t *testing.T) {
+	for _, gap := range coverageGaps(operatorSections(t), testNames(t)) {
+		t.Errorf("%s; see the lists in procedures_test.go", gap)
+	}
+}
+
+func TestProcedureWithoutDrillIsNoticed(t *testing.T) {
+	sections := splitSections("capacity.md", "## Memory\n\n1. Add memory.\n\n## Add a disk\n")
+	gaps := coverageGaps(sections, nil)
+	for _, want := range []string{
+		"capacity.md#add-a-disk has no drill", "capacity.md#memory shows steps, but has no drill",
+		"capacity.md#one-node-per-host does not exist", "TestDocker does not exist",
+	} {
+		if !slices.Contains(gaps, want) {
+			t.Errorf("the gaps lack %q", want)
+		}
+	}
+}
