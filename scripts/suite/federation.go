@@ -22,7 +22,7 @@ const (
 
 // farNames returns the nodes of the second cluster, if the run has one.
 func (o options) farNames() []string {
-	if !o.Workload.has(federation) {
+	if !o.Workload.has(federation) && !o.Workload.has(linkedProcedures) {
 		return nil
 	}
 	return lab.FarNames(farNodes)
@@ -34,7 +34,9 @@ func (o options) hasSpare() bool { return o.Workload.has("members") || o.needs(n
 // everyNode returns the permanent members of both clusters.
 func (r *run) everyNode() []workload.Node { return slices.Concat(r.nodes, r.far) }
 
-func (r *run) isFar(n workload.Node) bool { return slices.Contains(r.options.farNames(), n.Name) }
+func (r *run) isFar(n workload.Node) bool {
+	return slices.Contains(r.options.machines()[lab.FarSite], n.Name)
+}
 
 func (r *run) newFederation() *workload.Federation {
 	site := func(name string, nodes []workload.Node) workload.Site {

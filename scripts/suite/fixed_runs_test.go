@@ -44,7 +44,7 @@ func TestFixedRunsCoverEveryFault(t *testing.T) {
 		}
 		nodes[o.Nodes] = true
 	}
-	for _, k := range nemesis.Kinds() {
+	for _, k := range append(nemesis.Kinds(), nemesis.ProcedureKinds()...) {
 		if !seen[k] {
 			t.Errorf("no run injects %s", k)
 		}
@@ -58,7 +58,7 @@ func TestFixedRunsCoverEveryFault(t *testing.T) {
 	if nonVoters == 0 {
 		t.Error("no run has a non-voter")
 	}
-	for _, w := range append(workloads{durable, federation}, allWorkloads...) {
+	for _, w := range slices.Concat(specialWorkloads, allWorkloads) {
 		if !used.has(w) {
 			t.Errorf("no run has the workload %s", w)
 		}

@@ -101,6 +101,9 @@ func createLab(o options) (*lab.Lab, error) {
 	if o.hasSpare() {
 		c.Nodes++ // the spare node that joins and leaves
 	}
+	if o.Workload.operated() {
+		c.Nodes, c.FarNodes = len(o.machines()[lab.HomeSite]), len(o.machines()[lab.FarSite])
+	}
 	l, err := lab.Create(c)
 	if err != nil && os.Geteuid() == 0 && !o.needs(nemesis.Root) { // root in a container may not create namespaces
 		c.Loopback = true
@@ -114,7 +117,7 @@ var numberedReportFile = regexp.MustCompile(`^([nw][0-9]+\.log|history-.*\.html)
 // isReportFile reports whether a run writes a file of that name. The directory may hold files of the user too.
 func isReportFile(name string) bool {
 	return numberedReportFile.MatchString(name) || slices.Contains([]string{historyFile, sentFile, gotFile, messageFile,
-		backlogFile, natsFile, linkSentFile, linkGotFile, runInfoFile, logFile, "report.html", "report.json"}, name)
+		backlogFile, natsFile, programFile, linkSentFile, linkGotFile, runInfoFile, logFile, "report.html", "report.json"}, name)
 }
 
 // emptyReport creates the report directory, deletes any earlier report in it and writes the run's scenario there.
@@ -161,8 +164,13 @@ func runInLab(ctx context.Context, o options) (err error) {
 			return err
 		}
 	}
-	if err := r.saveLog(); err != nil {
-		return err
+	if r.operator == nil {
+		if err := r.saveLog(); err != nil {
+			return err
+		}
+	}
+	if o.knownFailures {
+		return expectKnownFailures(o.Report, judge(o.Report, os.Stdout))
 	}
 	return caught(judge(o.Report, os.Stdout))
 }

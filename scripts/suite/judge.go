@@ -88,15 +88,33 @@ func makeReport(dir string) (*report.Page, error) {
 		Outcomes: report.Count(ops), Faults: shownFaults(f.Faults, nodes.Faults), NotTried: faultsNotTried(f, ops),
 		Flaws: f.Flaws, Machine: check.MeasureMachine(notes)}
 	f.Faults = nodes.Faults
-	allOps := ops
+	if !f.External {
+		p.Verdicts = append(p.Verdicts, nodes.Exits)
+	}
+	if f.Workload.operated() {
+		err = judgeProcedures(p, f, ops, dir)
+	} else {
+		err = judgeWorkloads(p, f, ops, notes, dir)
+	}
+	if err := errors.Join(err, draw(p, ops, notes, dir)); err != nil {
+		return nil, err
+	}
+	status := check.StatusRun{Verdicts: p.Verdicts, Ops: ops, Notes: notes, QuietFrom: f.QuietFrom}
+	p.Verdicts = append(p.Verdicts, check.SilentHarm(status), check.FalseAlarms(status))
+	p.Conclude(f.Expectations)
+	return p, nil
+}
+
+// judgeWorkloads runs the checks of a run without procedures.
+func judgeWorkloads(p *report.Page, f runInfo, ops []history.Op, notes []history.Event, dir string) (err error) {
 	if f.Workload.has(durable) {
 		if err := judgeDurable(p, f, ops, dir); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if f.Workload.has(federation) {
 		if f.Faults, ops, err = judgeFederation(p, f, ops, dir); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	p.HomeFaults = f.Faults
@@ -106,21 +124,17 @@ func makeReport(dir string) (*report.Page, error) {
 	} else {
 		log, err := loadLog(dir)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		replayed = check.Replay(ops, f.Faults, log)
-		p.Verdicts = append(p.Verdicts, replayed.Log, replayed.Stale, nodes.Exits)
+		p.Verdicts = append(p.Verdicts, replayed.Log, replayed.Stale)
 	}
 	judgeCluster(p, f, ops, replayed.Configurations)
 	if f.Workload.changes() {
 		judgeChanges(p, f, ops, dir)
 		p.Lost = max(p.Lost, replayed.Lost) // both counts include the lost topic changes
 	}
-	if err := errors.Join(judgeDelivery(p, f, ops, notes, dir), draw(p, allOps, notes, dir)); err != nil {
-		return nil, err
-	}
-	p.Conclude(f.Expectations)
-	return p, nil
+	return judgeDelivery(p, f, ops, notes, dir)
 }
 
 // skipLabChecks lists the checks that need a node's files or its process.
@@ -147,7 +161,7 @@ func shownFaults(recorded, actual []check.Fault) []check.Fault {
 
 // faultsNotTried lists each kind of fault that the run never injected, with the reason.
 func faultsNotTried(f runInfo, ops []history.Op) (all []check.Omission) {
-	for _, kind := range nemesis.Kinds() {
+	for _, kind := range append(nemesis.Kinds(), nemesis.ProcedureKinds()...) {
 		name, reason := string(kind), "Selected, but not reached in this run"
 		tried := kind == schedule.Bootstrap && check.Bootstrap(ops).Result != check.NotTested
 		if slices.ContainsFunc(f.Faults, func(x check.Fault) bool { return x.Kind == check.Observed }) {

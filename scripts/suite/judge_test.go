@@ -279,7 +279,7 @@ func TestRunPassesOnlyWithWhatWasObserved(t *testing.T) {
 		"no fault":    {func(f *runInfo) { f.Faults = nil }, nil, []string{"Passed", "no fault was observed"}, false},
 		"other fault": {func(f *runInfo) { f.Faults[0].Kind = "clock" }, nil, []string{"Passed"}, false},
 		"unconfirmed": {func(f *runInfo) { f.Faults[0].Symptom = check.Unconfirmable }, nil,
-			[]string{"Passed", "1 fault is unconfirmed", "line 4: kill n1"}, false},
+			[]string{"Unconfirmed: ", "1 fault is unconfirmed", "line 4: kill n1"}, false},
 		"absent": {func(f *runInfo) { f.Faults[0].Symptom = check.Absent }, errInconclusive,
 			[]string{"Inconclusive", "0 observed faults", "line 4: kill n1"}, false},
 		"stopped": {func(f *runInfo) { f.add(nemesis.Outcome{Stopped: &check.Omission{What: "line 5: leave n1"}}) },

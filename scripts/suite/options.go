@@ -31,12 +31,14 @@ func jepsenHelp() string {
 
 Flags:
   --workload NAME,...|all   ` + strings.Join(allWorkloads, ", ") + `;
-                            all omits durable, and federation, which adds a second cluster
+                            all omits durable; federation, which adds a second cluster; and procedures and
+                            linked-procedures, which the steps from deploy to throw need
   --nemesis KIND,...|all    ` + wrapKinds() + `
   --time 120s, --seed N     the length and the seed of a random run
   --report DIR              where the report goes (out/jepsen)
   --plan                    check the arguments, print the faults and exit
 For a new cluster:
+  --known-failures          with --scenario: exit 0 only if exactly the failures in ` + knownFailuresFile + ` occur
   --nodes 3|5, --non-voters 0|1|2
   --node-flag FLAG          a flag of floe start for every node, such as --node-flag=--timing=wan; may be repeated
   --tls                     use certificates, a gossip key, an access token and join tokens
@@ -47,7 +49,7 @@ With --addr:
   --token-file FILE, --tls-ca FILE, --tls-cert FILE, --tls-key FILE   as for floe, as are FLOE_TOKEN and FLOE_TLS_CA
 
 A step of a scenario is "TIME VERB [for TIME]". A node is n1, leader, follower or all. * needs root.
-With the workload federation, w1 to w3 are the far nodes, and east and west the two clusters.
+With two clusters, w1 to w3 are the far nodes, and a SITE is east or west.
 ` + nemesis.Help(func(nemesis.Mode) bool { return true }) + "    " +
 		strings.ReplaceAll(scenario.ExpectationSyntax, ", or ", "\n    ") + "\n\nSee docs/operate/failure-testing.md."
 }
@@ -55,7 +57,7 @@ With the workload federation, w1 to w3 are the far nodes, and east and west the 
 // wrapKinds lists the kinds of fault in the second column of the help text.
 func wrapKinds() string {
 	var lines []string
-	for kinds := range slices.Chunk(nemesis.Kinds(), 10) {
+	for kinds := range slices.Chunk(append(nemesis.Kinds(), nemesis.ProcedureKinds()...), 10) {
 		lines = append(lines, strings.ReplaceAll(schedule.List(kinds), ",", ", "))
 	}
 	return strings.Join(lines, ",\n"+strings.Repeat(" ", 28))
@@ -80,6 +82,8 @@ type options struct {
 	// OtherBinary is the release that the voters run until a mixed fault upgrades them, or empty.
 	OtherBinary string `json:"-"`
 
+	// knownFailures makes the exit code compare the failures with knownFailuresFile.
+	knownFailures bool
 	// scenarioPath is the argument of --scenario, and file its content. compile sets scenario.
 	scenarioPath string
 	file         *scenario.File
@@ -96,7 +100,7 @@ const minRunTime = 20 * time.Second
 
 // labFlags apply only to a new cluster, and userFlags only to that of --addr.
 var (
-	labFlags  = []string{"nodes", "non-voters", "node-flag", "tls", "other-binary"}
+	labFlags  = []string{"nodes", "non-voters", "node-flag", "tls", "other-binary", "known-failures"}
 	userFlags = []string{"hook", "client-host", "token-file", "tls-ca", "tls-cert", "tls-key"}
 )
 
@@ -118,6 +122,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.StringVar(&o.Report, "report", filepath.Join("out", "jepsen"), "")
 	f.BoolVar(&o.Plan, "plan", false, "")
 	f.StringVar(&o.scenarioPath, "scenario", "", "")
+	f.BoolVar(&o.knownFailures, "known-failures", false, "")
 	f.Func("node-flag", "", o.addNodeFlag)
 	f.BoolVar(&o.TLS, "tls", false, "")
 	f.StringVar(&o.Binary, "binary", "", "")
@@ -156,6 +161,8 @@ func parseOptions(args []string) (options, error) {
 	}
 	o.setDefaults()
 	switch linked := o.Workload.has(federation); {
+	case o.Workload.operated() && (len(o.Workload) > 1 || o.external() || o.NonVoters > 0):
+		return o, usage(jepsenUsage, "a workload with procedures cannot be used with another, with --addr or with non-voters")
 	case linked && o.external():
 		return o, usage(jepsenUsage, "the workload federation starts its own clusters, so it cannot be used with --addr")
 	case o.Workload.has(durable) && o.external():
@@ -195,6 +202,8 @@ func (o *options) checkCombination() error {
 		return fmt.Errorf("--time %s: want at least %s", o.Time, minRunTime)
 	case o.given["scenario"] && o.scenarioPath == "":
 		return errors.New("--scenario needs a file")
+	case o.knownFailures && !o.given["scenario"]:
+		return errors.New("--known-failures needs --scenario")
 	case o.Report == "":
 		return errors.New("--report needs a directory")
 	}
@@ -224,6 +233,9 @@ func (o *options) setDefaults() {
 	}
 	if o.file != nil {
 		return
+	}
+	if o.Nemesis == nil && o.Workload.operated() {
+		o.Nemesis = append(nemesis.ProcedureKinds(), schedule.Kill, schedule.Pause, schedule.Partition)
 	}
 	if o.Nemesis == nil && o.Workload.has(durable) {
 		o.Nemesis = nemesis.DiskKeepingKinds()

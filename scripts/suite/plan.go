@@ -168,6 +168,12 @@ func (o options) obstacle(s schedule.Step) string {
 		}
 		return ""
 	}
+	switch operated := o.Workload.operated(); {
+	case f.Mode == nemesis.Procedure && !operated:
+		return "needs the workload procedures or linked-procedures"
+	case f.Mode != nemesis.Procedure && f.Mode != nemesis.Overlapping && operated:
+		return "cannot run under a workload with procedures"
+	}
 	if f.Needs&nemesis.Root != 0 && os.Geteuid() != 0 {
 		return "needs root: run the command with sudo"
 	}
@@ -210,7 +216,7 @@ const minTimeForLasting = 60 * time.Second
 
 // lasting returns the fault that a random run keeps in place for the first third of the liveness phase.
 func (o options) lasting() (schedule.Step, bool) {
-	if o.Time < minTimeForLasting {
+	if o.Time < minTimeForLasting || o.Workload.operated() {
 		return schedule.Step{}, false
 	}
 	s, ok := o.cluster().Lasting(o.Seed, o.Nemesis)
@@ -225,7 +231,7 @@ func (o options) plan() *scenario.Scenario {
 	}
 	p := &scenario.Scenario{End: o.faultTime()}
 	for _, kind := range o.Nemesis {
-		if nemesis.Of(kind).Mode == nemesis.AtStart {
+		if nemesis.Of(kind).Mode == nemesis.AtStart && !o.Workload.operated() {
 			p.AtStart = append(p.AtStart, schedule.Step{Kind: kind})
 		}
 	}

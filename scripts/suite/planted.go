@@ -18,42 +18,59 @@ const plantedVariable = "FLOE_PLANTED"
 // bug describes a deliberate defect, the patch planted/NAME.patch, and the run that detects it.
 type bug struct {
 	name, what string
-	workload   workloads
-	nemesis    schedule.Kind
-	seed       uint64
+	// run holds the flags of that run.
+	run []string
 	// breaks lists the checks of which at least one must be broken. Any other failure does not count as a catch.
 	breaks []check.ID
 }
 
-// plantedTime is the length of a run that catches a bug.
+// plantedTime is the length of a random run that catches a bug.
 const plantedTime = 25 * time.Second
 
+func randomRun(w workloads, kind schedule.Kind, seed uint64) []string {
+	return []string{"--workload", w.String(), "--nemesis", string(kind), "--nodes", "3",
+		"--time", plantedTime.String(), "--seed", fmt.Sprint(seed)}
+}
+
 var bugs = []bug{
-	{"ack-before-commit", "the leader responds before a majority has the change", workloads{"graph"}, schedule.Kill, 1,
+	{"ack-before-commit", "the leader responds before a majority has the change",
+		randomRun(workloads{"graph"}, schedule.Kill, 1),
 		[]check.ID{check.Durability, check.LogReplay, check.Linearizability, check.WithoutQuorum}},
 	{"read-unverified", "a node reads its local replica without confirming with the leader that it is current",
-		workloads{"graph", "routes", "meids"}, schedule.Partition, 1,
+		randomRun(workloads{"graph", "routes", "meids"}, schedule.Partition, 1),
 		[]check.ID{check.Linearizability, check.WithoutQuorum}},
-	{"half-table", "a partly loaded route table is visible", workloads{"routes"}, schedule.Kill, 1,
+	{"half-table", "a partly loaded route table is visible",
+		randomRun(workloads{"routes"}, schedule.Kill, 1),
 		[]check.ID{check.AtomicRouteTables, check.RMROneTable, check.StaleReads}},
-	{"cost-ignored", "links ignore costs", workloads{"events"}, schedule.Kill, 1,
+	{"cost-ignored", "links ignore costs",
+		randomRun(workloads{"events"}, schedule.Kill, 1),
 		[]check.ID{check.EventsLinkCost}},
-	{"id-reused", "a new topic gets the id of a destroyed one", workloads{"graph"}, schedule.Kill, 1,
+	{"id-reused", "a new topic gets the id of a destroyed one",
+		randomRun(workloads{"graph"}, schedule.Kill, 1),
 		[]check.ID{check.StableIdentities}},
-	{"checksum-ignored", "corrupt peer traffic is accepted", workloads{"graph", "routes"}, schedule.Corrupt, 35,
+	{"checksum-ignored", "corrupt peer traffic is accepted",
+		randomRun(workloads{"graph", "routes"}, schedule.Corrupt, 35),
 		[]check.ID{check.EqualReplicas, check.LogReplay, check.Durability, check.StaleReads,
 			check.Linearizability, check.NoCrash}},
-	{"vote-forgotten", "a restarted node forgets its term and its vote", workloads{"graph"}, schedule.Kill, 1100,
+	{"vote-forgotten", "a restarted node forgets its term and its vote",
+		randomRun(workloads{"graph"}, schedule.Kill, 1100),
 		[]check.ID{check.OneLeaderPerTerm}},
-	{"spool-unsynced", "spooled events are not synced to the disk", workloads{"backlogs"}, schedule.Power, 4,
+	{"spool-unsynced", "spooled events are not synced to the disk",
+		randomRun(workloads{"backlogs"}, schedule.Power, 4),
 		[]check.ID{check.BacklogAtRest, check.BacklogInDelivery}},
-	{"reservation-unsaved", "spooled events are sent while the manifest still lists them", workloads{"backlogs"},
-		schedule.Kill, 17,
+	{"reservation-unsaved", "spooled events are sent while the manifest still lists them",
+		randomRun(workloads{"backlogs"}, schedule.Kill, 17),
 		[]check.ID{check.BacklogOnce}},
-	{"reply-before-sync", "a durable event is acknowledged before it is synced", workloads{durable}, schedule.Power, 4,
+	{"reply-before-sync", "a durable event is acknowledged before it is synced",
+		randomRun(workloads{durable}, schedule.Power, 4),
 		[]check.ID{check.DurableNoLoss}},
-	{"cursor-before-reply", "a durable cursor moves on disk before the subscriber has replied", workloads{durable},
-		schedule.Kill, 11, []check.ID{check.DurableNoLoss}},
+	{"cursor-before-reply", "a durable cursor moves on disk before the subscriber has replied",
+		randomRun(workloads{durable}, schedule.Kill, 11),
+		[]check.ID{check.DurableNoLoss}},
+	{"problem-demoted", "floe status lists problems as warnings, so --check passes",
+		[]string{"--scenario", "long-outage"}, []check.ID{check.NoSilentHarm}},
+	{"problem-stays", "floe status keeps listing a problem that is over",
+		[]string{"--scenario", "leader-crash", "--workload", "events"}, []check.ID{check.NoFalseAlarm}},
 }
 
 // listPlanted returns the output of planted --list.
@@ -80,9 +97,7 @@ func plantedRun(args []string) error {
 		return err
 	}
 	fmt.Printf("floe with a bug: %s\n", p.what)
-	o, err := parseOptions(append([]string{"--workload", p.workload.String(), "--nemesis", string(p.nemesis),
-		"--nodes", "3",
-		"--time", plantedTime.String(), "--seed", fmt.Sprint(p.seed)}, args[1:]...))
+	o, err := parseOptions(slices.Concat(p.run, args[1:]))
 	if err != nil {
 		return err
 	}

@@ -4,20 +4,23 @@ import (
 	"errors"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"floe/scripts/suite/schedule"
 )
 
 func TestPlantedBugsAreListedAndHaveShortRuns(t *testing.T) {
+	t.Chdir("../..")
 	list := listPlanted()
 	for _, b := range bugs {
 		if !strings.Contains(list, b.name+" ") {
 			t.Errorf("%s is not listed", b.name)
 		}
-		o := options{Workload: b.workload, Nemesis: []schedule.Kind{b.nemesis}, Nodes: 3, Time: plantedTime, Seed: b.seed}
+		o, err := parseOptions(b.run)
+		if err != nil {
+			t.Fatalf("%s: %v", b.name, err)
+		}
 		if len(o.schedule()) == 0 {
 			t.Errorf("%s: no fault in its run", b.name)
 		}
@@ -39,6 +42,16 @@ func TestPlantedPatchesApply(t *testing.T) {
 	if all, _ := filepath.Glob("scripts/suite/planted/*.patch"); len(all) != len(patches) {
 		t.Errorf("patches %v, want %v", all, patches)
 	}
+	// The server is patched separately, so that the many packages between it and the others need no new build.
+	ofServer := func(patch string) bool { return strings.Contains(patch, "/problem-") }
+	ofOthers := func(patch string) bool { return !ofServer(patch) }
+	buildPatched(t, slices.DeleteFunc(slices.Clone(patches), ofServer), "./cluster", "./transport/delivery")
+	buildPatched(t, slices.DeleteFunc(patches, ofOthers), "./cmd/node/internal/server")
+}
+
+// buildPatched compiles packages that import every patched one.
+func buildPatched(t *testing.T, patches []string, packages ...string) {
+	t.Helper()
 	overlay, err := writeOverlay(t.TempDir(), patches...)
 	if err != nil {
 		t.Fatal(err)
@@ -46,8 +59,7 @@ func TestPlantedPatchesApply(t *testing.T) {
 	if testing.Short() {
 		return
 	}
-	// These packages import every other patched package.
-	build := exec.Command("go", "build", "-overlay", overlay, "./cluster", "./transport/delivery")
+	build := exec.Command("go", append([]string{"build", "-overlay", overlay}, packages...)...)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Errorf("the patched code does not compile: %v\n%s", err, out)
 	}

@@ -14,6 +14,7 @@ import (
 	"floe/scripts/suite/history"
 	"floe/scripts/suite/lab"
 	"floe/scripts/suite/nemesis"
+	"floe/scripts/suite/operator"
 	"floe/scripts/suite/replay"
 	"floe/scripts/suite/schedule"
 	"floe/scripts/suite/symptom"
@@ -37,13 +38,14 @@ type run struct {
 	got  *history.Log
 	// messages is the log of RMR messages.
 	messages *history.Log
-	// backlogLog, natsLog and durableLog hold the records of those workloads.
-	backlogLog, natsLog, durableLog *history.Log
+	// backlogLog, natsLog, durableLog and programLog hold the records of those workloads.
+	backlogLog, natsLog, durableLog, programLog *history.Log
 	// linkSent and linkGot are like sent and got, for the federation workload.
 	linkSent, linkGot *history.Log
 
-	watch   *watcher
-	runInfo runInfo
+	// watch polls the first cluster, and watchFar the second.
+	watch, watchFar *watcher
+	runInfo         runInfo
 	// gathered accumulates the Raft log entries that were copied from the nodes during the run.
 	gathered replay.Gather
 	// gathering guards gathered and the scratch directory for copies of logs.
@@ -62,6 +64,9 @@ type run struct {
 	durable    *workload.Durable
 	probe      *workload.Probe
 	federation *workload.Federation
+	programs   *workload.Programs
+	// operator is nil unless the run has programs. Its procedures change nodes and far.
+	operator *operator.Operator
 }
 
 func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
@@ -76,7 +81,7 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 		name string
 	}{{&r.log, historyFile}, {&r.sent, sentFile}, {&r.got, gotFile}, {&r.messages, messageFile},
 		{&r.backlogLog, backlogFile}, {&r.natsLog, natsFile}, {&r.linkSent, linkSentFile}, {&r.linkGot, linkGotFile},
-		{&r.durableLog, durableFile}} {
+		{&r.durableLog, durableFile}, {&r.programLog, programFile}} {
 		log, err := history.Create(filepath.Join(o.Report, f.name), start)
 		if err != nil {
 			return nil, err
@@ -91,6 +96,12 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 		}
 	}
 	r.watch = &watcher{log: r.log, nodes: r.nodes}
+	r.watchFar = &watcher{log: r.log, nodes: r.far}
+	if o.Workload.operated() {
+		if err := r.createOperator(); err != nil {
+			return nil, err
+		}
+	}
 	if o.byHand() {
 		r.watch.symptoms = &symptoms{printf: r.printProgress}
 	}
@@ -123,8 +134,11 @@ func (r *run) close() error {
 	if r.durable != nil {
 		r.durable.Close()
 	}
+	if r.programs != nil {
+		r.programs.Close()
+	}
 	return errors.Join(r.log.Close(), r.sent.Close(), r.got.Close(), r.messages.Close(), r.backlogLog.Close(),
-		r.natsLog.Close(), r.linkSent.Close(), r.linkGot.Close(), r.durableLog.Close())
+		r.natsLog.Close(), r.linkSent.Close(), r.linkGot.Close(), r.durableLog.Close(), r.programLog.Close())
 }
 
 // execute starts the cluster and runs the safety and liveness phases. An error means that the run is invalid and the
@@ -135,10 +149,9 @@ func (r *run) execute(ctx context.Context) error {
 	}
 	var background sync.WaitGroup
 	watching, stopWatching := context.WithCancel(ctx)
-	background.Go(func() { r.watch.run(watching) })
-	background.Go(func() { (&watcher{log: r.log, nodes: r.far}).run(watching) })
+	r.watchNodes(watching, &background)
 	background.Go(func() { watchMachine(watching, r.log) })
-	if r.lab != nil {
+	if r.lab != nil && r.operator == nil {
 		background.Go(func() { r.gather(watching) })
 	}
 	working, stopWorking := context.WithCancel(ctx)
@@ -151,8 +164,17 @@ func (r *run) execute(ctx context.Context) error {
 	r.probe.Wait()
 	if err == nil && ctx.Err() == nil {
 		err = r.finish(ctx)
+		if r.lab != nil {
+			r.checkHealth(ctx)
+		}
 	}
 	return errors.Join(err, ctx.Err(), r.runInfo.save(r.options.Report))
+}
+
+// watchNodes polls the nodes of both clusters in the background until ctx is done.
+func (r *run) watchNodes(ctx context.Context, background *sync.WaitGroup) {
+	background.Go(func() { r.watch.run(ctx) })
+	background.Go(func() { r.watchFar.run(ctx) })
 }
 
 // phases runs the phases during which the workloads are active.
@@ -207,7 +229,7 @@ func (r *run) start(ctx context.Context) error {
 }
 
 func (r *run) formCluster(ctx context.Context) error {
-	if r.options.injects(schedule.Bootstrap) {
+	if r.options.injects(schedule.Bootstrap) && r.operator == nil {
 		if err := r.bootstrap(ctx); err != nil {
 			return err
 		}
@@ -220,7 +242,7 @@ func (r *run) formCluster(ctx context.Context) error {
 			return err
 		}
 	}
-	if r.lab.TLS {
+	if r.lab.TLS && r.operator == nil { // a new cluster knows no token
 		if err := r.useToken(ctx); err != nil {
 			return err
 		}
@@ -256,6 +278,10 @@ func (r *run) nemesis() *nemesis.Nemesis {
 		}
 	} else {
 		n.Hook = &r.options.user.hook
+	}
+	if r.operator != nil {
+		n.Operator, n.Far = followedOperator{r.operator, r}, r.options.machines()[lab.FarSite]
+		n.Witness.Nodes = slices.Concat(r.watch.nodes, r.watchFar.nodes)
 	}
 	if r.options.scenario != nil || r.lab == nil {
 		n.Progress = r.printProgress
@@ -338,6 +364,10 @@ func (r *run) finish(ctx context.Context) error {
 	r.phase("final reads")
 	r.runInfo.Calm.End = r.log.Now()
 	r.runInfo.LeaderChanges = r.watch.changes()
+	if r.operator != nil {
+		r.finishProcedures(ctx)
+		return nil
+	}
 	if r.backlogs != nil {
 		r.backlogs.Finish(ctx)
 	}

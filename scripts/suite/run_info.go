@@ -27,6 +27,7 @@ const (
 	backlogFile  = "backlogs.jsonl"
 	natsFile     = "nats.jsonl"
 	durableFile  = "durable.jsonl"
+	programFile  = "procedures.jsonl"
 	linkSentFile = "links-published.jsonl"
 	linkGotFile  = "links-delivered.jsonl"
 	runInfoFile  = "run.json"

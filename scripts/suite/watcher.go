@@ -19,6 +19,8 @@ type watcher struct {
 	nodes []workload.Node
 	// symptoms is nil unless the user injects the faults by hand.
 	symptoms *symptoms
+	// inService, if not nil, selects the nodes that are polled at the moment.
+	inService func(node string) bool
 
 	mu      sync.Mutex
 	term    uint64
@@ -35,16 +37,24 @@ func (w *watcher) run(ctx context.Context) {
 	}
 }
 
+// pollsPerNote keeps the long texts of problems and warnings from dominating the history.
+const pollsPerNote = 4
+
 func (w *watcher) follow(ctx context.Context, n workload.Node) {
 	c := n.Client(client.Config{Timeout: time.Second, Stale: true})
 	defer c.Close()
 	tick := time.NewTicker(check.PollInterval)
 	defer tick.Stop()
-	for {
-		start := w.log.Now()
-		s, err := w.recordStatus(context.WithoutCancel(ctx), c, n) // a cancelled poll would pass for an outage
-		if w.symptoms != nil && ctx.Err() == nil {
-			w.symptoms.observe(n.Name, check.Span{Start: start, End: w.log.Now()}, s, err)
+	for polls := 0; ; polls++ {
+		if w.inService == nil || w.inService(n.Name) {
+			start := w.log.Now()
+			s, err := w.recordStatus(context.WithoutCancel(ctx), c, n) // a cancelled poll would pass for an outage
+			if w.symptoms != nil && ctx.Err() == nil {
+				w.symptoms.observe(n.Name, check.Span{Start: start, End: w.log.Now()}, s, err)
+			}
+			if polls%pollsPerNote == 0 {
+				noteStatus(w.log, n.Name, s)
+			}
 		}
 		select {
 		case <-ctx.Done():
@@ -110,6 +120,13 @@ func (w *watcher) noteLeader(s api.Status) {
 	w.term, w.current = s.Term, s.Leader
 	w.leads++
 	w.log.Note("leader", s.Leader, "leads", &history.Value{Index: s.Term})
+}
+
+// forgetTerm makes the watcher accept a leader of any term, because the cluster's history may have gone back.
+func (w *watcher) forgetTerm() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.term = 0
 }
 
 // applied returns the applied index that a node reported last.

@@ -17,11 +17,14 @@ type workloads []string
 // allWorkloads lists the workloads of one cluster, in the order shown to users.
 var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk", "backlogs", "nats"}
 
+// specialWorkloads lists the workloads that run only if they are named.
+var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures}
+
 // basicWorkloads is the default for scenarios and for a user's cluster. They leave routes and members alone.
 var basicWorkloads = workloads{"graph", "events", "nats"}
 
 // eventWorkloads lists the workloads that count their lost deliveries.
-var eventWorkloads = workloads{"events", "bursts", "backlogs", "nats", durable, federation}
+var eventWorkloads = workloads{"events", "bursts", "backlogs", "nats", durable, federation, procedures, linkedProcedures}
 
 // all is the argument that selects allWorkloads.
 const all = "all"
@@ -34,9 +37,9 @@ func parseWorkloads(text string) (workloads, error) {
 	var chosen workloads
 	for word := range strings.SplitSeq(text, ",") {
 		word = strings.TrimSpace(word)
-		if !allWorkloads.has(word) && word != federation && word != durable {
-			return nil, fmt.Errorf("unknown workload %q: want %s, %s, %s or all", word, strings.Join(allWorkloads, ", "),
-				durable, federation)
+		if !allWorkloads.has(word) && !specialWorkloads.has(word) {
+			return nil, fmt.Errorf("unknown workload %q: want %s, %s or all", word, strings.Join(allWorkloads, ", "),
+				strings.Join(specialWorkloads, ", "))
 		}
 		if !chosen.has(word) {
 			chosen = append(chosen, word)
@@ -121,6 +124,9 @@ func (r *run) createWorkloads() {
 
 // setUp sets up each workload in turn. The cluster must be healthy.
 func (r *run) setUp(ctx context.Context) error {
+	if r.operator != nil {
+		return r.operator.Setup(ctx)
+	}
 	if r.federation != nil {
 		if err := r.federation.Setup(ctx); err != nil {
 			return err
@@ -185,6 +191,10 @@ func (r *run) setUp(ctx context.Context) error {
 
 // work starts all workloads.
 func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
+	if r.programs != nil {
+		all.Go(func() { r.programs.Run(ctx) })
+		return
+	}
 	if r.graph != nil {
 		all.Go(func() { r.graph.Run(ctx) })
 	}

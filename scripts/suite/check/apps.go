@@ -34,7 +34,8 @@ func Apps(ops []history.Op) Verdict {
 		if len(pushes[o.Key]) == 0 {
 			v.addViolation("%s on %s never received a table", o.Key, o.Node)
 		} else if o.Out.Text != final.Text {
-			v.addViolation("%s on %s ended with table %d, which differs from the cluster's routes; MEIDs: %s",
+			v.addLoss(o.Start, []string{o.Key},
+				"%s on %s ended with table %d, which differs from the cluster's routes; MEIDs: %s",
 				o.Key, o.Node, o.Out.Table, describeDiff(o.Out.Owners, final.Owners))
 		}
 	}

@@ -258,7 +258,8 @@ func (c *backlogChecker) checkGap(s *backlogSubscriber, missing []int, between S
 	if excess > 0 {
 		c.lost.unexplained += excess
 		first, last := missing[0], missing[len(missing)-1]
-		verdict.addViolation("%s never got %d of events %d to %d, accepted by %s from %.2f to %.2f s; %d may be lost",
+		verdict.addLoss(s.events[last].End, []string{s.name, s.node},
+			"%s never got %d of events %d to %d, accepted by %s from %.2f to %.2f s; %d may be lost",
 			s.name, len(missing), first, last, s.node, time.Duration(s.events[first].Start).Seconds(),
 			time.Duration(s.events[last].End).Seconds(), len(missing)-excess)
 	}

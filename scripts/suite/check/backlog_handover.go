@@ -95,8 +95,9 @@ func (c *backlogChecker) checkHandovers(s *backlogSubscriber, faults []Fault) {
 		c.lost.crash, c.crashLimit = c.lost.crash+min(missing, allowed), c.crashLimit+min(due, allowed)
 		if missing > allowed {
 			c.lost.unexplained += missing - allowed
-			c.handed.addViolation("%s never got %d of events %d to %d, which waited on %s when it departed at %.1f s; "+
-				"%d may be lost", s.name, missing, h.first, h.last, s.node, time.Duration(h.Start).Seconds(), allowed)
+			c.handed.addLoss(h.Start, []string{s.name, s.node},
+				"%s never got %d of events %d to %d, which waited on %s when it departed at %.1f s; %d may be lost",
+				s.name, missing, h.first, h.last, s.node, time.Duration(h.Start).Seconds(), allowed)
 		}
 		if due > max(largeBacklog, 2*allowed) {
 			c.moved.backlogs, c.moved.events = c.moved.backlogs+1, c.moved.events+due

@@ -146,10 +146,7 @@ func (c *durableChecker) newStream(sub DurableSubscriber, sent []DurableRecord) 
 }
 
 func (c *durableChecker) deliver(r DurableRecord) {
-	c.result.Got++
-	second := int(r.End / int64(time.Second))
-	c.result.PerSecond = append(c.result.PerSecond, make([]int, max(0, second+1-len(c.result.PerSecond)))...)
-	c.result.PerSecond[second]++
+	c.result.countDelivery(r.End)
 	s := c.streams[stream{r.Subscriber, r.Publisher}]
 	if s == nil || r.Seq < 1 || r.Seq > len(s.sent) {
 		c.repeats.addViolation("%s got %s, which was never sent", r.Subscriber, r)
@@ -223,7 +220,8 @@ func (c *durableChecker) checkMissing(s *durableStream) {
 		}
 	}
 	if c.lost.unexplained += len(missing); missing != nil {
-		c.lossless.addViolation("%s never got %d acknowledged events, from %s to %s", s.Name, len(missing),
+		c.lossless.addLoss(missing[0].End, []string{s.Name, missing[0].Node},
+			"%s never got %d acknowledged events, from %s to %s", s.Name, len(missing),
 			missing[len(missing)-1], missing[0])
 	}
 }

@@ -188,7 +188,8 @@ func (c *eventChecker) checkPath(g EventDelivery) {
 	}
 	cost, linked := c.run.Links[g.Origin+">"+g.Topic]
 	if !linked {
-		c.hops.addViolation("%s on %s got event %s/%d published on %s, which is not linked to that topic",
+		c.hops.addLoss(g.Time, []string{g.Subscriber, g.Origin},
+			"%s on %s got event %s/%d published on %s, which is not linked to that topic",
 			g.Subscriber, g.Topic, g.Publisher, g.Seq, g.Origin)
 		return
 	}
@@ -282,7 +283,8 @@ func (c *eventChecker) checkLosses() {
 				continue
 			}
 			lost.unexplained++
-			verdict.addViolation("%s on %s never got event %s/%d of %s, cost %d, published %s through %s at %.1f s",
+			verdict.addLoss(s.Start, []string{sub.Name, s.Node},
+				"%s on %s never got event %s/%d of %s, cost %d, published %s through %s at %.1f s",
 				sub.Name, sub.Topic, s.Publisher, s.Seq, s.Topic, s.Cost, s.Mode, s.Node, time.Duration(s.Start).Seconds())
 		}
 	}

@@ -152,8 +152,10 @@ func (c *federationChecker) checkMissing(route linkRoute, sub Subscriber, due []
 		}
 	}
 	if c.lost.unexplained += len(missing); missing != nil {
-		c.lossless.addViolation("%s never got %d events, from %s to %s", sub.Name, len(missing),
-			c.run.Sent[missing[len(missing)-1]], c.run.Sent[missing[0]])
+		last := c.run.Sent[missing[0]]
+		c.lossless.addLoss(last.End, []string{sub.Name, last.Topic, last.Node},
+			"%s never got %d events, from %s to %s", sub.Name, len(missing),
+			c.run.Sent[missing[len(missing)-1]], last)
 	}
 }
 

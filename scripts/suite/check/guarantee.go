@@ -63,6 +63,13 @@ const (
 	RMROneTable        ID = "rmr-one-table"
 	RMRNewestTable     ID = "rmr-newest-table"
 	RMRApplications    ID = "rmr-applications"
+
+	ProceduresWork      ID = "procedures-work"
+	ProceduresKeepState ID = "procedures-keep-state"
+	ProceduresNoLoss    ID = "procedures-no-loss"
+	NoMisdelivery       ID = "no-misdelivery"
+	NoSilentHarm        ID = "no-silent-harm"
+	NoFalseAlarm        ID = "no-false-alarm"
 )
 
 // Group is a heading of docs/reference/guarantees.md.
@@ -73,6 +80,7 @@ const (
 	Consistency  Group = "Consistency and durability"
 	Availability Group = "Availability"
 	Delivery     Group = "Delivery"
+	Operations   Group = "Operations"
 )
 
 // Guarantee is a row of docs/reference/guarantees.md that the suite checks.
@@ -85,7 +93,10 @@ type Guarantee struct {
 	Name string
 }
 
-const anyChanges = "a workload that makes changes"
+const (
+	anyChanges      = "a workload that makes changes"
+	needsProcedures = "--workload procedures"
+)
 
 // Guarantees lists every check, in the order of docs/reference/guarantees.md and of the report.
 var Guarantees = []Guarantee{
@@ -202,6 +213,18 @@ var Guarantees = []Guarantee{
 		"A node relays RMR messages by the newest table that it has applied"},
 	{RMRApplications, Delivery, "--workload routes or meids",
 		"Every RMR application ends up with the newest route table"},
+	{ProceduresWork, Operations, needsProcedures,
+		"The operator's procedures succeed under traffic, and every node serves afterwards"},
+	{ProceduresKeepState, Operations, needsProcedures,
+		"A procedure loses no topic, link, subscription or route, except the changes that its backup or survivor lacks"},
+	{ProceduresNoLoss, Operations, needsProcedures,
+		"A procedure or a subscriber's restart loses no event beyond its documented cost"},
+	{NoMisdelivery, Operations, needsProcedures,
+		"An event reaches only its own topic and the linked ones, also after a restore or a recovery"},
+	{NoSilentHarm, Operations, "",
+		"No silent harm: the status names what loses, misroutes or holds up events, or has a wrong route table"},
+	{NoFalseAlarm, Operations, "",
+		"No false alarm: the status check passes once all is well and its reporting periods have ended"},
 }
 
 // Guarantee returns the row of [Guarantees] for a check.

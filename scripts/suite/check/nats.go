@@ -157,7 +157,8 @@ func (c *natsChecker) checkLosses() {
 		switch at := time.Duration(r.Start).Seconds(); {
 		case missing > 0:
 			unexplained += missing
-			c.lossless.addViolation("%q on %s, sent at %.1f s, reached %d of %d subscribers, on %v",
+			c.lossless.addLoss(r.Start, []string{r.Node, r.Subject},
+				"%q on %s, sent at %.1f s, reached %d of %d subscribers, on %v",
 				r.Payload(), r.Subject, at, len(reached), want, reached)
 		case r.Outcome != history.OK:
 			c.lossless.addTimeout(r.Span, "%q on %s, sent at %.1f s, arrived, but its sender got no response in time",

@@ -43,6 +43,9 @@ var operationNames = map[string]string{
 	"zombie":   "step of a zombie fault",
 	"orphans":  "step of an orphans fault",
 	"mixed":    "step of a mixed fault",
+
+	ProcedureOp: "procedure",
+	HealthOp:    "floe status --check",
 }
 
 // OperationName returns the human-readable name of an operation's Func.

@@ -24,6 +24,8 @@ type Verdict struct {
 	Total      int      `json:"total"`
 	// Losses counts the deliveries that the check found missing, whether or not that is allowed.
 	Losses []Loss `json:"-"`
+	// Harms lists what floe status must have reported, whether or not it is a violation.
+	Harms []Harm `json:"-"`
 
 	// timeouts holds the period of each violation that is only a missed time limit.
 	timeouts []Span

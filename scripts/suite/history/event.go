@@ -68,6 +68,9 @@ type Value struct {
 	Voters []string `json:"voters,omitempty"`
 	// Queues is set in a "digest" result, if the node reports them.
 	Queues *Queues `json:"queues,omitempty"`
+	// Problems and Warnings are those of floe status.
+	Problems []string `json:"problems,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 	// Load is set in a [LoadNote].
 	Load *Load `json:"load,omitempty"`
 }

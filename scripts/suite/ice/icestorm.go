@@ -43,6 +43,14 @@ func (c *Conn) Subscribe(topic proto.Identity, qos map[string]string, subscriber
 	return err
 }
 
+// Unsubscribe ends the subscription of an object.
+func (c *Conn) Unsubscribe(topic proto.Identity, subscriber proto.Proxy, limit time.Duration) error {
+	e := newEncoder()
+	e.b = proto.AppendProxy(e.b, &subscriber, proto.Encoding11)
+	_, err := c.Call(Request{Identity: topic, Operation: "unsubscribe", Mode: proto.ModeIdempotent, Encaps: e.end()}, limit)
+	return err
+}
+
 // proxy makes a call whose result is a proxy.
 func (c *Conn) proxy(r Request, limit time.Duration) (proto.Proxy, error) {
 	reply, err := c.Call(r, limit)

@@ -1,6 +1,7 @@
 package ice
 
 import (
+	"errors"
 	"net"
 	"strconv"
 	"sync"
@@ -30,6 +31,9 @@ func Serve(l net.Listener, h Handler) *Server {
 		return nil
 	})
 }
+
+// ErrThrow makes the server of ServeOrBreak reply to a twoway request with an UnknownException.
+var ErrThrow = errors.New("the servant failed")
 
 // ServeOrBreak is like Serve, but closes the connection without a reply if the handler fails.
 func ServeOrBreak(l net.Listener, h func(*proto.Request) error) *Server {
@@ -122,7 +126,11 @@ func (s *Server) handle(h proto.Header, body, out []byte) ([]byte, error) {
 		if err := proto.ParseRequest(body, &r); err != nil {
 			return out, err
 		}
-		if err := s.handler(&r); err != nil {
+		err := s.handler(&r)
+		if errors.Is(err, ErrThrow) && !r.Oneway() {
+			return proto.AppendUnknown(out, r.ID, proto.StatusUnknownException, err.Error()), nil
+		}
+		if err != nil {
 			return out, err
 		}
 		if !r.Oneway() {

@@ -228,7 +228,7 @@ func (n *Node) floe(ctx context.Context, args ...string) (string, error) {
 func (l *Lab) others(n *Node, address func(*Node) string) []string {
 	var all []string
 	for _, o := range l.Nodes {
-		if o != n && o.Far == n.Far {
+		if o != n && o.Far == n.Far && o.InService() {
 			all = append(all, address(o))
 		}
 	}

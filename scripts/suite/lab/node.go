@@ -73,6 +73,8 @@ type Node struct {
 	successor *Node
 	// suffix distinguishes a successor's data directory and log from its predecessor's.
 	suffix string
+	// idle is set while the machine is not in service.
+	idle atomic.Bool
 }
 
 func (l *Lab) newNode(number int) *Node {
@@ -152,7 +154,7 @@ func (n *Node) arguments() []string {
 	if n.NonVoter {
 		args = append(args, "--non-voter")
 	}
-	if join != nil {
+	if len(join) > 0 {
 		args = append(args, "--join", strings.Join(join, ","))
 	}
 	return append(append(args, n.lab.Flags...), n.next.flags...)

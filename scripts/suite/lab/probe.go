@@ -157,7 +157,7 @@ func probeBytes(number int) []byte {
 	return b
 }
 
-// Output runs a command in the hub namespace and returns its stdout. An error includes its stderr.
+// Output runs a command in the hub namespace and returns its stdout, even if it fails. An error includes its stderr.
 func (l *Lab) Output(ctx context.Context, argv ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = environment()
@@ -167,7 +167,7 @@ func (l *Lab) Output(ctx context.Context, argv ...string) (string, error) {
 		return "", err
 	}
 	if err := cmd.Wait(); err != nil {
-		return "", fmt.Errorf("%s: %w: %s", strings.Join(argv, " "), err, stderr.String())
+		return out.String(), fmt.Errorf("%s: %w: %s", strings.Join(argv, " "), err, stderr.String())
 	}
 	return out.String(), nil
 }

@@ -12,7 +12,7 @@ import (
 	"floe/scripts/suite/symptom"
 )
 
-// Fault is the definition of one kind of fault. All definitions are in faults.go.
+// Fault is the definition of one kind of fault. All definitions are in faults.go and procedures.go.
 type Fault struct {
 	Kind schedule.Kind
 	// Verbs are the commands that inject the fault. Random steps use the first, unless draw sets another.
@@ -65,6 +65,8 @@ const (
 	Sequence
 	// AtStart is for a fault that happens while the cluster forms. It is never part of a schedule.
 	AtStart
+	// Procedure is for a step that an [Operator] carries out; see [Excludes].
+	Procedure
 )
 
 // Of returns the definition of a kind, or the zero value if there is none.
@@ -97,11 +99,12 @@ func VerbOf(s schedule.Step) Verb {
 	return verbs[max(0, slices.IndexFunc(verbs, func(v Verb) bool { return v.Name == s.Verb }))]
 }
 
-// Kinds returns all kinds of fault.
-func Kinds() []schedule.Kind {
-	kinds := make([]schedule.Kind, len(table))
-	for i, f := range table {
-		kinds[i] = f.Kind
+// Kinds returns all kinds of fault, without the procedures.
+func Kinds() (kinds []schedule.Kind) {
+	for _, f := range table {
+		if f.Mode != Procedure {
+			kinds = append(kinds, f.Kind)
+		}
 	}
 	return kinds
 }
@@ -127,10 +130,11 @@ func ParseKinds(text string) ([]schedule.Kind, error) {
 		return Kinds(), nil
 	}
 	var kinds []schedule.Kind
+	known := append(Kinds(), ProcedureKinds()...)
 	for word := range strings.SplitSeq(text, ",") {
 		k := schedule.Kind(word)
-		if !slices.Contains(Kinds(), k) {
-			return nil, fmt.Errorf("unknown nemesis %q: want %s or all", word, schedule.List(Kinds()))
+		if !slices.Contains(known, k) {
+			return nil, fmt.Errorf("unknown nemesis %q: want %s or all", word, schedule.List(known))
 		}
 		if !slices.Contains(kinds, k) {
 			kinds = append(kinds, k)
@@ -187,9 +191,12 @@ func (c Cluster) sources(kinds []schedule.Kind) (out []schedule.Source) {
 		source := schedule.Source{Alone: f.Mode != Overlapping, Single: f.Verbs[0].Nodes == one,
 			NeedsQuorum: f.ChangesMembers}
 		source.Draw = func(d dice) (s step) {
-			if c.Far > 0 {
+			switch {
+			case f.Mode == Procedure:
+				s = c.drawProcedure(f, d)
+			case c.Far > 0:
 				s = c.drawAtSites(f, d)
-			} else {
+			default:
 				s = f.draw(d)
 			}
 			if c.KeepDisks && s.Exit == schedule.Replace {

@@ -20,7 +20,7 @@ const ms, sec, day = time.Millisecond, time.Second, 24 * time.Hour
 // table defines every fault. The verbs of scripts/fault and of scenarios, the calls of a hook, both help texts, the
 // table in docs/reference/failure-suite.md and what the checks excuse follow from it. A seed picks faults by position, so add a
 // new one at the end.
-var table = []Fault{
+var table = append([]Fault{
 	{
 		Kind:    schedule.Kill,
 		Effect:  check.Killed,
@@ -393,7 +393,7 @@ var table = []Fault{
 		draw: func(d dice) step { return step{Victims: []int{schedule.Follower}, Length: 12 * sec} },
 		play: (*sequence).deliverLate,
 	},
-}
+}, procedures...)
 
 // effect injects or undoes a step.
 type effect func(n *Nemesis, s step, victims []string) error

@@ -65,7 +65,7 @@ func (f Fault) requirements() string {
 		applies bool
 		word    string
 	}{{f.Needs&Root != 0, "root"}, {f.Needs&Clocks != 0, "amd64"}, {f.Needs&Strace != 0, "strace"},
-		{f.Mode != Overlapping, "to run alone"}} {
+		{f.Mode != Overlapping && f.Mode != Procedure, "to run alone"}, {f.Mode == Procedure, "[procedures](#procedures)"}} {
 		if n.applies {
 			words = append(words, n.word)
 		}

@@ -37,6 +37,8 @@ type Nemesis struct {
 	Far     []string
 	Spare   string
 	Clients Clients
+	// Operator is nil unless the run can have procedures.
+	Operator Operator
 	// Witness looks for the symptoms of the faults. It may be nil.
 	Witness *symptom.Witness
 
@@ -52,6 +54,7 @@ type Nemesis struct {
 	faults   map[int]*check.Fault
 	watches  map[int]func() check.Sighting // the symptoms that are being looked for, by step
 	undoneBy map[int]Remedy                // the verb with which the hook ends each step
+	begun    map[int]step                  // the procedures that have not ended
 	// latest describes the most recent line of a scenario that injected a fault.
 	latest struct {
 		line    int
@@ -161,6 +164,7 @@ func (n *Nemesis) reset() {
 	n.full, n.failed, n.damaged = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	n.down, n.paused, n.empty, n.frozen = map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}
 	n.out, n.watches = map[string]schedule.Exit{}, map[int]func() check.Sighting{}
+	n.begun = map[int]step{}
 	n.latest.leader = n.Leader()
 }
 
@@ -229,7 +233,10 @@ func (n *Nemesis) act(a action) error {
 }
 
 func (n *Nemesis) begin(s schedule.Step) error {
-	victims := n.victimsOf(s)
+	victims := n.inService(n.victimsOf(s))
+	if len(victims) == 0 {
+		return &refusal{errOutOfService, true}
+	}
 	n.conclude(victims)
 	n.announce(s, victims)
 	f := &check.Fault{Kind: string(s.Kind), Verb: VerbOf(s).Name, Line: s.Line, Nodes: victims, Apart: s.Apart,
@@ -317,6 +324,9 @@ func (n *Nemesis) names() []string {
 	if n.Hook != nil {
 		return n.Hook.Nodes
 	}
+	if n.Operator != nil {
+		return n.Operator.Names()
+	}
 	return n.Lab.Names()
 }
 
@@ -388,12 +398,13 @@ func (n *Nemesis) healLab() error {
 	clear(n.paused)
 	clear(n.empty)
 	errs := []error{n.Lab.Heal("")}
-	for _, name := range n.Lab.Names() {
+	for _, name := range n.inService(n.names()) {
 		errs = append(errs, n.Lab.Thaw(name), n.freeDisk(name), n.Lab.Resume(name),
 			n.Lab.SetClock(name, 0), n.Lab.SetDrift(name, 0), n.clearDiskFault(name), n.Lab.SetEmpty(name, false),
 			n.Lab.Start(name))
 	}
-	for _, name := range n.Lab.Names() {
+	n.endProcedures()
+	for _, name := range n.inService(n.names()) {
 		_, _ = n.readmit(name), n.repair(name) // the history has the outcome, and the run waits for every node
 	}
 	return errors.Join(errs...)

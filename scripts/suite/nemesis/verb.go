@@ -43,6 +43,8 @@ const (
 	one   targets = "NODE"
 	voter targets = "VOTER"
 	many  targets = "NODE..."
+	// site makes all nodes of a cluster the victims, by default those of the first.
+	site targets = "[SITE]"
 	// direction makes the senders the victims, unless FROM is all. path makes the receivers the victims.
 	direction targets = "FROM [TO...]"
 	path      targets = "FROM TO"
@@ -111,7 +113,7 @@ func (c Cluster) Parse(words []string) (schedule.Step, error) {
 			if err := c.parseArguments(v, words, &s); err != nil {
 				return s, fmt.Errorf("%w; the syntax is: %s", err, v.usage())
 			}
-			if f.Mode != Overlapping && slices.ContainsFunc(s.Victims, c.IsFar) {
+			if f.Mode != Overlapping && f.Mode != Procedure && slices.ContainsFunc(s.Victims, c.IsFar) {
 				return s, fmt.Errorf("%s works only on the nodes of %s", name, lab.HomeSite)
 			}
 			s.Text = c.Format(s)
@@ -156,7 +158,7 @@ func (c Cluster) ParseRemedy(words []string) (r Remedy, nodes []int, err error) 
 
 func (c Cluster) parseArguments(v Verb, words []string, s *step) error {
 	count := c.countNodes(v, words)
-	if count < 1 && v.Nodes != "" || count < 2 && v.Nodes == path {
+	if required := v.Nodes != "" && v.Nodes != site; count < 1 && required || count < 2 && v.Nodes == path {
 		return errors.New("an argument is missing")
 	}
 	if err := c.parseTargets(v.Nodes, words[:count], s); err != nil {
@@ -192,6 +194,11 @@ func (c Cluster) countNodes(v Verb, words []string) int {
 	switch v.Nodes {
 	case "":
 		return 0
+	case site:
+		if count > 0 && isSite(words[0]) {
+			return 1
+		}
+		return 0
 	case one, voter:
 		return min(count, 1)
 	}
@@ -206,6 +213,10 @@ func (c Cluster) countNodes(v Verb, words []string) int {
 func (c Cluster) parseTargets(t targets, words []string, s *step) (err error) {
 	if t == direction || t == path {
 		return c.parseEnds(t, words[0], words[1:], s)
+	}
+	if t == site && len(words) == 0 {
+		s.Victims = c.site(false)
+		return nil
 	}
 	s.Victims, err = c.ParseNodes(words)
 	switch {
@@ -263,7 +274,7 @@ func (c Cluster) ParseNodes(words []string) (numbers []int, err error) {
 	for _, name := range names {
 		found := c.lookUp(name)
 		if found == nil && isSite(name) {
-			return nil, fmt.Errorf("%w %q: it needs the workload federation", ErrUnknownNode, name)
+			return nil, fmt.Errorf("%w %q: it needs the workload federation or linked-procedures", ErrUnknownNode, name)
 		}
 		if found == nil {
 			return nil, fmt.Errorf("%w %q: want %s, leader, follower or all", ErrUnknownNode, name,
@@ -328,6 +339,7 @@ func (c Cluster) Format(s schedule.Step) string {
 		words = append(words, cmp.Or(list(s.Peers, ","), all), list(s.Victims, ","))
 	case v.Nodes == direction:
 		words = append(words, list(s.Victims, ","), list(s.Peers, " "))
+	case v.Nodes == site && c.Far == 0:
 	case v.Nodes != "":
 		words = append(words, list(s.Victims, " "))
 	}

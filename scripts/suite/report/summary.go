@@ -57,7 +57,11 @@ func (p *Page) Conclude(expectations []check.Expectation) {
 			count(unjudged, "time limit", "time limits"))
 	default:
 		p.Result = check.Kept
-		p.Headline = fmt.Sprintf("Passed: all %d tested guarantees were kept", len(p.verdictsWith(check.Kept)))
+		word := "Passed"
+		if len(p.Unconfirmed()) > 0 && !slices.ContainsFunc(p.Faults, check.Fault.WasSeen) {
+			word = "Unconfirmed"
+		}
+		p.Headline = fmt.Sprintf("%s: all %d tested guarantees were kept", word, len(p.verdictsWith(check.Kept)))
 		if vacuous > 0 {
 			p.Headline += "; " + count(vacuous, "expectation", "expectations") + " checked nothing"
 		} else if len(expectations) > 0 {

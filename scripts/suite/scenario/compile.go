@@ -183,9 +183,9 @@ func (c *compiler) addFault(words []string) error {
 		return nil
 	}
 	for _, other := range c.Steps {
-		for _, alone := range []schedule.Step{s, other} {
-			if c.active(other) && nemesis.Of(alone.Kind).Mode != nemesis.Overlapping {
-				return fmt.Errorf("%s must run alone, but %q of line %d is still in effect", alone.Verb, other.Text,
+		for _, pair := range [][2]schedule.Step{{s, other}, {other, s}} {
+			if c.active(other) && nemesis.Excludes(pair[0], pair[1]) {
+				return fmt.Errorf("%s must run alone, but %q of line %d is still in effect", pair[0].Verb, other.Text,
 					other.Line)
 			}
 		}

@@ -41,6 +41,33 @@ const (
 	Late      Kind = "late"
 )
 
+// The names of the procedures.
+const (
+	Deploy     Kind = "deploy"
+	Backup     Kind = "backup"
+	Restore    Kind = "restore"
+	Rehearse   Kind = "rehearse"
+	Recover    Kind = "recover"
+	PutBack    Kind = "putback"
+	Substitute Kind = "substitute"
+	Shrink     Kind = "shrink"
+	Hangup     Kind = "hangup"
+	Unplug     Kind = "unplug"
+	Away       Kind = "away"
+	Throw      Kind = "throw"
+)
+
+// Values of [Step.Variant].
+const (
+	NewMachines  = "new"
+	Stale        = "stale"
+	WholeCluster = "cluster"
+	StopFirst    = "stop-first"
+	Removed      = "removed"
+	SamePort     = "same-port"
+	Resubscribe  = "resubscribe"
+)
+
 // List returns the kinds separated by commas.
 func List(kinds []Kind) string {
 	words := make([]string, len(kinds))

@@ -44,6 +44,8 @@ type Step struct {
 	Leaderless bool `json:"leaderless,omitempty"`
 	// Timing is the victim's --timing in a mixed step.
 	Timing string `json:"timing,omitempty"`
+	// Variant is the way in which a procedure is carried out.
+	Variant string `json:"variant,omitempty"`
 	// Peers limits a fault of the links of the victims to the links with these nodes. If it is nil, all are affected.
 	Peers []int `json:"peers,omitempty"`
 
