@@ -166,6 +166,11 @@ type Config struct {
 	FreeSpace func(dir string) (free, size uint64, err error)
 	// Log receives messages for the operator; nil discards them.
 	Log hclog.Logger
+	// FormerMemberCalls names the methods of [Node.Handle] that a node may still call after its removal.
+	FormerMemberCalls []string
+	// OnCondition, if set, is called when the result of Identity, MayRejoin, Outside, Draining or Outdated may have
+	// changed, and when the node finds or drops the detour that makes it impaired. It must not block.
+	OnCondition func()
 }
 
 func (c Config) withDefaults() Config {

@@ -9,6 +9,7 @@ import (
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/rpc"
 	"floe/cluster/logstore"
+	"floe/fsm"
 )
 
 // NoQuorum means that a request failed, and will never take effect, because no leader could be found.
@@ -255,6 +256,9 @@ func publicError(err error) error {
 	case nil:
 		return nil
 	case *rpc.Error:
+		if e.Code == rpc.CodeOutdated {
+			return &fsm.Refusal{Kind: fsm.ErrOutdated, Detail: e.Text}
+		}
 		return &Refused{Code: e.Code, Text: e.Text}
 	case *rpc.UnknownOutcome:
 		return &Unknown{Cause: publicError(e.Cause)}

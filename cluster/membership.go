@@ -160,6 +160,7 @@ func (n *Node) Transfer(ctx context.Context, id, from string) error {
 // names the requester in the log.
 func (n *Node) Drain(ctx context.Context, undo bool, from string) error {
 	n.draining.Store(!undo)
+	n.life.ConditionChanged()
 	n.log.Info(map[bool]string{false: "draining", true: "no longer draining"}[undo], "from", from)
 	n.life.Changed.Fire()
 	ri := n.instance.Load()

@@ -19,6 +19,7 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -111,6 +112,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 	cfg, started := n.cfg, time.Now()
 	space := health.NewSpace(cfg.DataDir, cfg.FreeSpace)
 	n.life = lifecycle.NewMachine(cfg.DataDir, logstore.Identity{}, cfg.Rejoin)
+	n.life.OnCondition = cfg.OnCondition
 	n.dir = &storage.Dir{
 		Path: cfg.DataDir, Log: n.log, Lock: lock, CheckSpace: space.CheckForSnapshot,
 		Config: logstore.Config{Backend: cfg.Backend, OnVote: n.life.RecordVote},
@@ -135,13 +137,13 @@ func (n *Node) load(lock *logstore.DirLock) error {
 	}})
 	book := discovery.NewBook(n.self.ID)
 	n.rpc = &rpc.Endpoint{
-		ID: n.self.ID, Log: n.log, Life: n.life, State: n.state, Transport: cfg.Network.Caller, Book: book,
+		ID: n.self.ID, Log: n.log, Life: n.life, State: n.state, Transport: cfg.Network.Caller, Book: book, Admits: n.admitsCall,
 		Member: func() raft.ServerAddress { return raftnet.MemberAddress(n.self.ID, n.life.Incarnation()) },
 	}
 	n.streams = raftnet.NewStreams(cfg.Network.Raft, book, n.rpc)
 	n.health = &health.Monitor{
 		Process: n.self, DiskStall: cfg.DiskStall, State: n.state, Space: space, Problems: n.problems,
-		Leaders: n.leaders, Call: n.rpc.Call, Raft: n.raft, Disk: n.dir,
+		Leaders: n.leaders, Call: n.rpc.Call, Raft: n.raft, Disk: n.dir, Life: n.life,
 	}
 
 	if err := n.dir.Disk().Load(n.state, n.Identity().CommitIndex); err != nil {
@@ -153,7 +155,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 	n.peers = &discovery.Service{
 		Process: n.self, Join: cfg.Join, Life: n.life, State: n.state, Book: book, RPC: n.rpc,
 		Witness: discovery.LoadWitness(cfg.DataDir, n.life.Cluster(), n.log), Pace: new(raftnet.LeaderPace),
-		Raft: n.raft, Self: n.hello, StoredIndex: n.dir.LastIndex,
+		Raft: n.raft, Self: n.hello, StoredIndex: n.dir.LastIndex, OnWithdrawal: n.health.LearnWithdrawal,
 	}
 	ring, err := gossip.LoadRing(n.self.ID, cfg.DataDir, cfg.GossipKey, n.log)
 	if err != nil {
@@ -232,6 +234,18 @@ func (n *Node) registerMethods() {
 	n.cfg.Network.Server.Serve(n.rpc.Serve)
 }
 
+// admitsCall reports whether a node of this cluster may call a method. One that is not a member may only find that out,
+// and finish its work.
+func (n *Node) admitsCall(node, method string) bool {
+	switch method {
+	case "cluster.belongs", "cluster.recheck", "cluster.read", "cluster.detour":
+		return true
+	}
+	view := n.state.View()
+	return raftnet.Applied(view).Has(node) || raftnet.Latest(n.raft(), view).Has(node) ||
+		slices.Contains(n.cfg.FormerMemberCalls, method)
+}
+
 // Close releases the data directory of a node on which Run is not called. Run releases it when it returns.
 func (n *Node) Close() error { return n.dir.Close() }
 
@@ -263,7 +277,8 @@ func (n *Node) PeerAddress(id string) (string, bool) { return n.peers.AddressOf(
 // Handler serves a call from another node. fromID is the caller's node id.
 type Handler = func(ctx context.Context, fromID string, body []byte) ([]byte, error)
 
-// Handle registers a method for the nodes of this cluster. Names that begin with "cluster." are reserved.
+// Handle registers a method for the members of this cluster; see also Config.FormerMemberCalls. Names that begin with
+// "cluster." are reserved.
 func (n *Node) Handle(name string, handler Handler) { n.rpc.Handle(name, handler) }
 
 // HandleOpen is like [Node.Handle], but nodes of other clusters may call the method too.

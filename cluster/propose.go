@@ -36,7 +36,7 @@ func (n *Node) ProposeWhile(ctx context.Context, op fsm.Op, from string, patient
 	if err := n.checkProposable(op); err != nil {
 		return fsm.Result{}, err
 	}
-	p, err := n.newProposal(from, op)
+	p, err := n.newProposal(ctx, from, op)
 	if err != nil {
 		return fsm.Result{}, err
 	}
@@ -62,7 +62,7 @@ func (n *Node) ProposeWhile(ctx context.Context, op fsm.Op, from string, patient
 // It returns the results and errors of the first few ops, at least one. The other ops never take effect, and the caller
 // may propose them again. Only the last error can be a definite failure, but several can be an *[Unknown].
 func (n *Node) ProposeEach(ctx context.Context, ops []fsm.Op, from string) (results []fsm.Result, errs []error) {
-	if p := n.newSequence(from, ops); p != nil {
+	if p := n.newSequence(ctx, from, ops); p != nil {
 		if results, errs = p.runSequence(ctx); len(results) > 0 {
 			return results, errs
 		}
@@ -118,7 +118,7 @@ func (p *proposal) finish(ctx context.Context, result fsm.Result) (fsm.Result, e
 func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error) {
 	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
-	p, err := n.newProposal(from, op)
+	p, err := n.newProposal(ctx, from, op)
 	if err != nil {
 		return fsm.Result{}, err
 	}
@@ -193,6 +193,7 @@ func (p *proposal) withDeadline(ctx context.Context) (context.Context, context.C
 }
 
 func (p *proposal) run(ctx context.Context) ([]fsm.Result, error) {
+	ctx = fsm.WithAuthority(ctx, 0) // the commands carry it, so that a retry still gets the result of an applied copy
 	if err := p.n.checkVersion(ctx, p.op()); err != nil {
 		return nil, p.outcome(err)
 	}
@@ -251,7 +252,7 @@ func (p *proposal) recordFailure(err error) (retry bool) {
 			p.fullSince = time.Now()
 		}
 		return len(p.n.voters()) > 1 && time.Since(p.fullSince) < p.n.cfg.Timing.noLeaderAfter()
-	case code == rpc.CodeNotLeader, code == CodeOtherCluster, rpc.NotSent(err):
+	case code == rpc.CodeNotLeader, code == CodeOtherCluster, code == CodeNotMember, rpc.NotSent(err):
 		return true
 	case code == rpc.CodeInvalid, code == CodeUnknownMethod:
 		return false

@@ -37,6 +37,7 @@ func (n *Node) Read(ctx context.Context) (*fsm.View, error) {
 
 // readIndex gets a read index from the leader, and retries across elections.
 func (n *Node) readIndex(ctx context.Context) (uint64, error) {
+	ctx = fsm.WithAuthority(ctx, 0) // an outdated node needs the index to catch up
 	ctx, cancel := reservePollTime(ctx, n.self.PollTimeout)
 	defer cancel()
 	for start := time.Now(); ; {
@@ -92,7 +93,7 @@ func (n *Node) serveDetour(ctx context.Context, _ string, _ struct{}) (health.De
 		return health.Detour{}, rpc.ErrNotLeader
 	}
 	index, err := n.readIndexAt(ctx, leader)
-	return health.Detour{Peer: n.ID(), Leader: leader, Index: index}, err
+	return health.Detour{Peer: n.ID(), Leader: leader, Index: index, Withdrawn: n.state.View().Access.Withdrawn}, err
 }
 
 // awaitApplied waits until the local replica has applied index. It gives up if the node is impaired, has halted, or is

@@ -25,6 +25,7 @@ func (n *Node) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(n.streams.Run)
 	wg.Go(func() { n.health.WatchDetour(ctx) })
+	wg.Go(func() { n.health.WatchWithdrawals(ctx) })
 	wg.Go(func() {
 		n.health.WatchSpace(ctx, func(ctx context.Context) {
 			if ri := n.instance.Load(); ri != nil {

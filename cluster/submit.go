@@ -44,9 +44,10 @@ func (n *Node) checkVersion(ctx context.Context, op fsm.Op) error {
 
 func supports(view *fsm.View, op fsm.Op) bool { return fsm.MinVersion(op) <= max(view.Version, 1) }
 
-func (n *Node) newProposal(from string, ops ...fsm.Op) (*proposal, error) {
+func (n *Node) newProposal(ctx context.Context, from string, ops ...fsm.Op) (*proposal, error) {
 	p := &proposal{n: n, commands: make([]fsm.Command, len(ops))}
-	c := fsm.Command{Base: n.state.View().Index, Time: time.Now().UnixNano(), From: from}
+	view := n.state.View()
+	c := fsm.Command{Base: view.Index, Authority: view.AuthorityIn(ctx), Time: time.Now().UnixNano(), From: from}
 	for i, op := range ops {
 		c.Op, c.After = op, c.Request
 		rand.Read(c.Request[:]) // never fails
@@ -56,11 +57,11 @@ func (n *Node) newProposal(from string, ops ...fsm.Op) (*proposal, error) {
 }
 
 // newSequence returns a proposal for as many of the first ops as can form a group, or nil if fewer than two can.
-func (n *Node) newSequence(from string, ops []fsm.Op) *proposal {
+func (n *Node) newSequence(ctx context.Context, from string, ops []fsm.Op) *proposal {
 	if len(ops) < 2 || n.state.View().Version < fsm.Version5 || n.checkProposable(ops[0]) != nil {
 		return nil
 	}
-	p, err := n.newProposal(from, ops[:min(len(ops), maxGroup)]...)
+	p, err := n.newProposal(ctx, from, ops[:min(len(ops), maxGroup)]...)
 	if err != nil {
 		return nil
 	}

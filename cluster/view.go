@@ -28,10 +28,14 @@ func (n *Node) Outside() bool { return n.served.Load().joining && !n.joiner.Will
 func (n *Node) beforePublish(next *fsm.View) {
 	n.saveCriticalChange(next)
 	served := servedState{view: next, joining: n.predatesJoin(next)}
-	if last := n.served.Load(); served.joining && last != nil {
+	last := n.served.Load()
+	if served.joining && last != nil {
 		served.view = last.view
 	}
 	n.served.Store(&served)
+	if last == nil || last.joining != served.joining || last.view.ExpectedVoters != served.view.ExpectedVoters {
+		n.life.ConditionChanged()
+	}
 }
 
 // predatesJoin reports whether a view is empty, or older than the request by which this incarnation joined.
@@ -43,3 +47,7 @@ func (n *Node) predatesJoin(view *fsm.View) bool {
 	member, _ := view.Member(n.ID())
 	return member.Incarnation != incarnation
 }
+
+// Outdated returns an error while this node knows of a withdrawal of access that it has failed to apply in time. Its View
+// would then admit clients that the cluster refuses. Outdated does not block.
+func (n *Node) Outdated() error { return n.health.Outdated() }

@@ -27,6 +27,9 @@ type Command struct {
 	Base uint64
 	// Repeat is true if the command may have other copies. Below [Version6], Base is checked only then.
 	Repeat bool
+	// Authority, if not zero, is the index of the state by which a node permitted the change. If access may have narrowed
+	// since then, the command is refused with [ErrOutdated]. It needs [Version7].
+	Authority uint64
 	// Time is the proposer's clock in Unix nanoseconds. It is for display only.
 	Time int64
 	// From identifies the client by protocol adapter and address. It is for display only.
@@ -54,6 +57,8 @@ type envelope struct {
 	Repeat  bool   `codec:"r,omitempty"`
 	Time    int64  `codec:"t,omitempty"`
 	From    string `codec:"f,omitempty"`
+
+	Authority uint64 `codec:"u,omitempty"`
 }
 
 // handle sorts map keys and distinguishes byte slices from strings, so that equal values have equal encodings.
@@ -84,7 +89,7 @@ func (c Command) Encode() ([]byte, error) {
 	buf.WriteByte(formatMsgpack)
 	enc := encoders.Get().(*codec.Encoder)
 	enc.Reset(&buf)
-	e := envelope{Base: c.Base, Repeat: c.Repeat, Time: c.Time, From: c.From}
+	e := envelope{Base: c.Base, Repeat: c.Repeat, Time: c.Time, From: c.From, Authority: c.Authority}
 	if c.Request != (RequestID{}) {
 		e.Request = c.Request[:]
 	}
@@ -172,7 +177,7 @@ func DecodeCommand(b []byte) (Command, error) {
 	if err := dec.Decode(&e); err != nil {
 		return Command{}, fmt.Errorf("%w: envelope: %v", ErrCommand, err)
 	}
-	c := Command{Base: e.Base, Repeat: e.Repeat, Time: e.Time, From: e.From}
+	c := Command{Base: e.Base, Repeat: e.Repeat, Time: e.Time, From: e.From, Authority: e.Authority}
 	if len(e.Request) != 0 && copy(c.Request[:], e.Request) != len(c.Request) {
 		return Command{}, fmt.Errorf("%w: request id of %d bytes", ErrCommand, len(e.Request))
 	}

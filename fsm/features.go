@@ -51,8 +51,12 @@ const (
 	//     and ignore the fields, so they are used before the cluster has this version
 	Version6 = 6
 
+	// Version7 adds:
+	//   - [View.Access], [Command.Authority], and the same index in the header of peer calls
+	Version7 = 7
+
 	// ProgramVersion is the newest cluster version that this binary supports.
-	ProgramVersion = Version6
+	ProgramVersion = Version7
 
 	// HistoryVersion is the first cluster version that records the change history.
 	HistoryVersion = Version3

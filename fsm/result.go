@@ -90,6 +90,8 @@ const (
 	ErrLockout topics.Kind = "this would lock out the last administrator"
 	// ErrDenied means that the owner of a new subscription may not subscribe to the topic.
 	ErrDenied topics.Kind = "permission denied"
+	// ErrOutdated means that access may have narrowed since a node permitted the change; see [Command.Authority].
+	ErrOutdated topics.Kind = "access has changed since the request was permitted"
 	// ErrForgotten means that a command arrived after the result of another copy may have been evicted. Whether such a
 	// copy was applied is unknown. From [Version6] on, the result's Index is that of the refused copy.
 	ErrForgotten topics.Kind = "outcome unknown: repeated too late"
@@ -115,7 +117,7 @@ func (r *Refusal) text(kind topics.Kind) string {
 	text := (&topics.Error{Kind: kind, Name: r.Name, Detail: r.Detail}).Error()
 	switch r.Kind {
 	// These kinds have no Name.
-	case ErrRoutes, ErrRoutesChanged, ErrNoLoad, ErrNotEmpty, ErrBackup, ErrNoRevert, ErrChanged, ErrGrant, ErrLockout:
+	case ErrRoutes, ErrRoutesChanged, ErrNoLoad, ErrNotEmpty, ErrBackup, ErrNoRevert, ErrChanged, ErrGrant, ErrLockout, ErrOutdated:
 		text = string(kind) + ": " + r.Detail
 	}
 	if r.Part > 0 {

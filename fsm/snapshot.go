@@ -74,6 +74,10 @@ type snapshotHeader struct {
 	Access      *access.Policy `codec:"ap,omitempty"`
 	Credentials bool           `codec:"cr,omitempty"`
 	Policies    []Policy       `codec:"po,omitempty"`
+
+	// Added in cluster version 7. They need no new format, because only a member of such a cluster has a use for them.
+	Narrowed  uint64 `codec:"an,omitempty"`
+	Withdrawn uint64 `codec:"aw,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -136,6 +140,7 @@ func (p *snapshot) encode(enc *recordEncoder) {
 		Index: v.Index, ClusterID: v.ClusterID, Version: v.Version, Instance: v.Graph.Instance(), Serial: v.Graph.Serial(),
 		ExpectedVoters: v.ExpectedVoters, Listeners: v.Listeners, Files: v.Files,
 		UserChanges: v.UserChanges, Members: v.Members, Clusters: v.Clusters, Servers: v.Servers,
+		Narrowed: v.Access.Narrowed, Withdrawn: v.Access.Withdrawn,
 		Topics: v.Graph.Len(), Requests: len(p.requests), Floor: p.floor, Routes: headerOf(v.Routes),
 	}
 	if v.Distribution.Version != 0 {
@@ -295,6 +300,7 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 		ExpectedVoters: head.ExpectedVoters, Listeners: head.Listeners, Files: head.Files,
 		Members: head.Members, Clusters: head.Clusters, Servers: head.Servers, Policies: head.Policies,
 		Routes: routes, Apps: apps, Shift: head.Shift, restore: head.Restore, Tokens: head.Tokens, History: history,
+		Access: AccessIndexes{Narrowed: head.Narrowed, Withdrawn: head.Withdrawn},
 	}
 	if view.Grants, err = newTable(head.Grants, head.Access); err != nil {
 		return nil, nil, fmt.Errorf("%w: grants: %v", ErrSnapshot, err)

@@ -171,6 +171,9 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 	if r, known := s.requests.lookup(c, d.Version, index); known {
 		return r, nil
 	}
+	if outdated := d.CheckAuthority(c.Authority); outdated != nil { // not remembered, as every later copy is refused too
+		return Result{Index: index, Refused: refusal(outdated)}, nil
+	}
 	at := index + d.Shift
 	d.Routes.loads, d.restore = pruneLoads(d.Routes.loads, at), d.restore.unexpired(at)
 	work := &draft{View: d.View, at: at}
@@ -184,6 +187,7 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 		if changesUserData(c.Op) {
 			work.UserChanges++
 		}
+		work.Access = accessAfter(&d.View, &work.View, c.Op, index)
 		work.addToHistory(&d.View, c, index)
 		d.View = work.View
 	}

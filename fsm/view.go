@@ -36,6 +36,8 @@ type View struct {
 	Tokens []Token
 	// Grants limit principals to certain topics. It is nil if there are none.
 	Grants *access.Table
+	// Access records when tokens or grants last took access away. It needs [Version7].
+	Access AccessIndexes
 	// Policies are the delivery policies, sorted by pattern.
 	Policies []Policy
 	// History lists the recent changes.

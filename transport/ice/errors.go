@@ -39,6 +39,7 @@ var wireErrors = map[topics.Kind]func(*server.Request, *fsm.Refusal) error{
 	fsm.ErrRoutesChanged: refusalText,
 	fsm.ErrNoLoad:        refusalText,
 	fsm.ErrApp:           refusalText,
+	fsm.ErrOutdated:      refusalText,
 	fsm.ErrForgotten:     refusalText,
 }
 

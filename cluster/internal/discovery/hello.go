@@ -43,6 +43,8 @@ type Hello struct {
 	Unverified  bool           `json:"unproven,omitempty"` // see Service.Verified
 	VoteTerm    uint64         `json:"vote_term,omitempty"`
 	Problems    []string       `json:"problems,omitempty"`
+	// Withdrawn is the index of the latest withdrawal of access that the sender has applied.
+	Withdrawn uint64 `json:"withdrawn,omitempty"`
 	// CannotStore is why the sender could not store a change now, or ""; see CanStore.
 	CannotStore string `json:"cannot_store,omitempty"`
 	// Electorate is set if the sender has no leader, or responds to a node that has none.
@@ -110,6 +112,8 @@ type Service struct {
 	Self func() Hello
 	// StoredIndex returns the last index in the log or the snapshots on disk.
 	StoredIndex func() (uint64, error)
+	// OnWithdrawal receives Hello.Withdrawn from the nodes of this cluster, unless that is 0.
+	OnWithdrawal func(cluster string, index uint64)
 	// LivenessChanged is fired by gossip when a node appears or disappears.
 	LivenessChanged wake.Broadcast
 
@@ -166,6 +170,9 @@ func (s *Service) learn(from Hello) {
 		seen := logstore.Sight{Incarnation: from.Incarnation, Index: from.Applied, VoteTerm: from.VoteTerm}
 		s.Witness.Observe(from.ID, seen)
 		s.reported.record(from.ID, from.Electorate)
+		if from.Withdrawn != 0 {
+			s.OnWithdrawal(ours, from.Withdrawn)
+		}
 	}
 	s.Book.Told(from.Addresses)
 	s.checkOutdated(from)

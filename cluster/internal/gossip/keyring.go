@@ -260,6 +260,9 @@ func (r *Rotation) Remove(ctx context.Context, id string) error {
 func (r *Rotation) change(ctx context.Context, req KeyRequest, check func(node string, ids []string) error) error {
 	lists, failed := r.List(ctx)
 	for node, err := range failed {
+		if code := rpc.CodeOf(err); code == rpc.CodeOutdated || code == rpc.CodeNotMember {
+			return err
+		}
 		return rpc.Refuse(rpc.CodeKeys, "node %s does not answer, but a key change needs all nodes: start it, or remove it from the "+
 			"cluster; nothing was changed: %v", node, err)
 	}

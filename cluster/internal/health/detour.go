@@ -18,6 +18,8 @@ type Detour struct {
 	Peer   string `json:"peer"`
 	Leader string `json:"leader"`
 	Index  uint64 `json:"index"` // a read index that the peer obtained from the leader
+	// Withdrawn is the index of the latest withdrawal of access that the peer has applied.
+	Withdrawn uint64 `json:"withdrawn,omitempty"`
 }
 
 // Detour returns the current detour, or nil if this node needs none or has found none.
@@ -66,7 +68,11 @@ func (m *Monitor) WatchDetour(ctx context.Context) {
 		cutOff := unreachable || m.Raft() != nil && m.Leaders.ID() == ""
 		var found *Detour
 		if (faulty || cutOff) && m.MayDetour() {
+			cluster := m.Life.Cluster()
 			found = m.findDetour(ctx)
+			if found != nil { // a node whose Raft has stopped sends no hellos
+				m.LearnWithdrawal(cluster, found.Withdrawn)
+			}
 		}
 		if found != nil && m.clusterWaitsForDisk(found) {
 			found = nil
@@ -74,7 +80,10 @@ func (m *Monitor) WatchDetour(ctx context.Context) {
 		// Just after an election, a peer may learn of the leader slightly before this node does. So unless the local
 		// replica is faulty, a detour is used only after two rounds in a row have found one.
 		if faulty || previous != nil {
-			m.detour.Store(found)
+			old := m.detour.Swap(found)
+			if (old == nil) != (found == nil) {
+				m.Life.ConditionChanged()
+			}
 		}
 		previous = found
 		if !faulty && !cutOff && m.Raft() != nil && m.Disk.Stalled() == 0 {

@@ -38,6 +38,7 @@ const (
 type Monitor struct {
 	lifecycle.Process
 	DiskStall time.Duration // see cluster.Config
+	Life      *lifecycle.Machine
 	State     *fsm.State
 	Space     *Space
 	Problems  *Problems
@@ -59,6 +60,7 @@ type Monitor struct {
 	leaderUnreachable atomic.Bool
 	diverged          atomic.Pointer[replica.Difference]
 	steppedDown       atomic.Pointer[time.Time]
+	withdrawals       withdrawals
 }
 
 func (m *Monitor) servers() raftnet.Servers { return raftnet.Latest(m.Raft(), m.State.View()) }

@@ -39,6 +39,7 @@ func onNode(t *testing.T, name string, self, voters int, test func(*testing.T, *
 			n := &node{t: t, raft: r, disk: logstore.NewHealth(nil)}
 			n.Monitor = &Monitor{
 				Process:   lifecycle.Process{ID: r.Gate.ID, Log: log, Election: time.Second, PollTimeout: time.Second},
+				Life:      lifecycle.NewMachine("", logstore.Identity{ClusterID: "c", State: logstore.Member}, false),
 				DiskStall: 4 * time.Second, State: r.Gate.State, Disk: n.disk,
 				Problems: NewProblems(log), Leaders: raftnet.NewLeaderWatch(),
 				Raft: func() *raftnet.Raft {

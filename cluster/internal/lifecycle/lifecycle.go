@@ -71,6 +71,8 @@ type Process struct {
 type Machine struct {
 	// Changed fires when something changes that the node reports about itself. Other parts of the node fire it too.
 	Changed wake.Broadcast
+	// OnCondition is cluster.Config.OnCondition, and may be nil.
+	OnCondition func()
 
 	dir       string
 	writing   sync.Mutex // serializes writers; readers take no lock, because a write may hang on the disk
@@ -115,7 +117,17 @@ func (m *Machine) State() State {
 func (m *Machine) MayRejoin() bool { return m.mayRejoin.Load() }
 
 // Confirm records that a leader has confirmed this process as a member, which clears MayRejoin.
-func (m *Machine) Confirm() { m.mayRejoin.Store(false) }
+func (m *Machine) Confirm() {
+	m.mayRejoin.Store(false)
+	m.ConditionChanged()
+}
+
+// ConditionChanged calls OnCondition. Other parts of the node call it too.
+func (m *Machine) ConditionChanged() {
+	if m.OnCondition != nil {
+		m.OnCondition()
+	}
+}
 
 // Bootstrap moves from New to Bootstrapping, as the first node of a cluster.
 func (m *Machine) Bootstrap(cluster string) error {
@@ -137,7 +149,7 @@ func (m *Machine) Detach() error {
 
 // Accept moves from New or Left to Joining, as the given incarnation. The caller has deleted the old Raft data.
 func (m *Machine) Accept(cluster string, incarnation uint64) error {
-	defer m.mayRejoin.Store(false) // no earlier: a node that is Left and may not rejoin hands over its backlogs
+	defer m.Confirm() // no earlier: a node that is Left and may not rejoin hands over its backlogs
 	return m.transition(Joining, []State{New, Left}, func(id *logstore.Identity) {
 		*id = logstore.Identity{
 			ClusterID: cluster, NodeID: id.NodeID, State: logstore.Joining,
@@ -227,5 +239,6 @@ func (m *Machine) update(change func(*logstore.Identity) error) error {
 		return fmt.Errorf("identity: %w", err)
 	}
 	m.identity.Store(&next)
+	m.ConditionChanged()
 	return nil
 }

@@ -129,6 +129,10 @@ func (m *Member) Remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 			return removal, nil
 		case code == rpc.CodeUnknownNode && (inDoubt != nil || r.Leave):
 			return Removal{}, nil // an earlier attempt succeeded
+		case code == rpc.CodeNotMember && r.ID == m.ID:
+			return Removal{}, nil // likewise
+		case code == rpc.CodeNotMember, code == rpc.CodeOutdated:
+			return fail(err)
 		case code != rpc.CodeNotLeader && code != rpc.CodeUnknown && code != "":
 			return Removal{}, err
 		case code != rpc.CodeNotLeader && !rpc.NotSent(err):

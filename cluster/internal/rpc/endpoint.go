@@ -30,7 +30,9 @@ type Endpoint struct {
 	Life  *lifecycle.Machine
 	State *fsm.State
 	// Member returns this node's address in Raft's configuration, which includes its incarnation.
-	Member    func() raft.ServerAddress
+	Member func() raft.ServerAddress
+	// Admits reports whether a node of this cluster may call a method, which depends on its membership. nil admits all.
+	Admits    func(node, method string) bool
 	Transport interface {
 		Call(ctx context.Context, address, method string, body []byte) ([]byte, error)
 	}
@@ -63,20 +65,25 @@ func (e *Endpoint) lookup(name string) (method, error) {
 	return method{}, Refuse(CodeUnknownMethod, "no method %s", name)
 }
 
-// Call calls a method of the node with that id, which may be this node.
+// Call calls a method of the node with that id, which may be this node. If ctx has an authority (see
+// fsm.WithAuthority), that node refuses the call if it knows of a later change of access. Open methods ignore it.
 func (e *Endpoint) Call(ctx context.Context, id, name string, body []byte) ([]byte, error) {
+	authority := e.State.View().AuthorityIn(ctx)
 	if id == e.ID {
 		m, err := e.lookup(name)
 		if err != nil {
 			return nil, err
 		}
-		return m.handler(ctx, e.ID, body)
+		if err := e.checkAuthority(m, authority); err != nil {
+			return nil, err
+		}
+		return m.handler(fsm.WithAuthority(ctx, 0), e.ID, body)
 	}
 	address, ok := e.Book.Pick(id)
 	if !ok {
 		return nil, &notSentError{fmt.Errorf("node %s: no address known", id)}
 	}
-	reply, err := e.send(ctx, e.label(id), address, name, body)
+	reply, err := e.send(ctx, e.label(id), authority, address, name, body)
 	if CodeOf(err) == codeOtherNode { // the intended node has not seen the call
 		err = &notSentError{errors.New(err.Error())}
 		if pool, ok := e.Transport.(interface{ Redial(address string) }); ok {
@@ -91,11 +98,12 @@ func (e *Endpoint) Call(ctx context.Context, id, name string, body []byte) ([]by
 
 // CallAddress calls a method of whichever node listens at a host:port.
 func (e *Endpoint) CallAddress(ctx context.Context, address, name string, body []byte) ([]byte, error) {
-	return e.send(ctx, nil, address, name, body)
+	return e.send(ctx, nil, 0, address, name, body)
 }
 
-func (e *Endpoint) send(ctx context.Context, label []byte, address, name string, body []byte) ([]byte, error) {
-	reply, err := e.Transport.Call(ctx, address, name, slices.Concat(label, encodeHeader(e.ID, e.Life.Cluster()), body))
+func (e *Endpoint) send(ctx context.Context, label []byte, authority uint64, address, name string, body []byte) ([]byte, error) {
+	request := slices.Concat(label, encodeAuthority(authority), encodeHeader(e.ID, e.Life.Cluster()), body)
+	reply, err := e.Transport.Call(ctx, address, name, request)
 	if err != nil {
 		return nil, decodeRefusal(err)
 	}
@@ -108,6 +116,7 @@ func (e *Endpoint) Serve(ctx context.Context, from net.Addr, name string, reques
 	if err != nil {
 		return nil, err
 	}
+	authority, request := cutAuthority(request)
 	node, cluster, body, err := decodeHeader(request)
 	if err != nil {
 		return nil, Refuse(CodeInvalid, "%s: %v", name, err)
@@ -122,6 +131,12 @@ func (e *Endpoint) Serve(ctx context.Context, from net.Addr, name string, reques
 	if ours := e.Life.Cluster(); !m.open && (cluster != ours || ours == "") {
 		return nil, Refuse(CodeOtherCluster, "node %s belongs to cluster %q, this is node %s of cluster %q",
 			node, cluster, e.ID, ours)
+	}
+	if !m.open && e.Admits != nil && !e.Admits(node, name) {
+		return nil, Refuse(CodeNotMember, "node %s does not know node %s as a member of its cluster", e.ID, node)
+	}
+	if err := e.checkAuthority(m, authority); err != nil {
+		return nil, err
 	}
 	return m.handler(ctx, node, body)
 }

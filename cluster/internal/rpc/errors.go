@@ -35,6 +35,7 @@ const (
 	CodeInvalid       = "invalid"
 	CodeNoCluster     = "no_cluster"
 	CodeNoQuorum      = "no_quorum"
+	CodeOutdated      = "outdated"
 	codeOtherNode     = "other_node"
 )
 

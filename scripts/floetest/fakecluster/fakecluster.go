@@ -79,12 +79,14 @@ func (c *Cluster) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Resu
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	return c.Commit(op)
+	return c.commit(fsm.Command{Op: op, Authority: c.View().AuthorityIn(ctx)})
 }
 
 // Commit applies op as if another node had proposed it: it is neither recorded nor affected by Fail and Intercept.
-func (c *Cluster) Commit(op fsm.Op) (fsm.Result, error) {
-	data, err := fsm.Command{Op: op}.Encode()
+func (c *Cluster) Commit(op fsm.Op) (fsm.Result, error) { return c.commit(fsm.Command{Op: op}) }
+
+func (c *Cluster) commit(command fsm.Command) (fsm.Result, error) {
+	data, err := command.Encode()
 	if err != nil {
 		return fsm.Result{}, err
 	}

@@ -1,0 +1,119 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"floe/cluster/wake"
+)
+
+const (
+	// faultyGrace is how long a node may lack a withdrawal of access while it has no leader, or cannot apply changes.
+	faultyGrace = 2 * time.Second
+	// busyGrace is how long any other node may lack one. It can be queued behind a large load or a snapshot, which is no
+	// reason to send clients away.
+	busyGrace = 30 * time.Second
+	// withdrawalCheck is the time between checks while a withdrawal is missing.
+	withdrawalCheck = 100 * time.Millisecond
+)
+
+// withdrawal identifies a committed change that took access away.
+type withdrawal struct {
+	cluster string
+	index   uint64
+}
+
+// withdrawals holds what other nodes have reported about withdrawals of access.
+type withdrawals struct {
+	mu       sync.Mutex
+	latest   withdrawal
+	reported wake.Broadcast
+	outdated atomic.Pointer[error]
+}
+
+// LearnWithdrawal records that another node of a cluster has applied a withdrawal of access at index.
+func (m *Monitor) LearnWithdrawal(cluster string, index uint64) {
+	w := &m.withdrawals
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if cluster != w.latest.cluster || index > w.latest.index {
+		w.latest = withdrawal{cluster, index}
+		w.reported.Fire()
+	}
+}
+
+func (m *Monitor) latestWithdrawal() withdrawal {
+	m.withdrawals.mu.Lock()
+	defer m.withdrawals.mu.Unlock()
+	return m.withdrawals.latest
+}
+
+// lacks reports whether this node is a member of w's cluster, and has not applied w.
+func (m *Monitor) lacks(w withdrawal) bool {
+	return m.Life.State().IsMember() && m.Life.Cluster() == w.cluster && m.State.View().Index < w.index
+}
+
+// Outdated implements cluster.Node.Outdated.
+func (m *Monitor) Outdated() error {
+	if err := m.withdrawals.outdated.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// WatchWithdrawals keeps the result of Outdated up to date, until ctx is done.
+func (m *Monitor) WatchWithdrawals(ctx context.Context) {
+	for ctx.Err() == nil {
+		reported := m.withdrawals.reported.Next()
+		w := m.latestWithdrawal()
+		cause := m.awaitWithdrawal(ctx, w)
+		if cause == nil {
+			wake.On(ctx, reported)
+			continue
+		}
+		err := fmt.Errorf("node %s sends its clients away until it has applied the withdrawal of access at index %d: %v; "+
+			"use another node, and repair or remove this one", m.ID, w.index, cause)
+		m.Problems.Set("withdrawal", err.Error())
+		m.withdrawals.outdated.Store(&err)
+		m.Life.ConditionChanged()
+		for m.lacks(m.latestWithdrawal()) {
+			if !wake.After(ctx, withdrawalCheck, m.State.Changed()) {
+				return
+			}
+		}
+		m.Problems.Set("withdrawal", "")
+		m.withdrawals.outdated.Store(nil)
+		m.Life.ConditionChanged()
+	}
+}
+
+// awaitWithdrawal waits until this node has applied w or ctx is done. If the time for that runs out, it returns the cause.
+// It counts checks instead of reading the clock, so that a pause of the process does not use up that time.
+func (m *Monitor) awaitWithdrawal(ctx context.Context, w withdrawal) error {
+	var waited, faulty time.Duration
+	for m.lacks(w) {
+		fault := m.ReplicaFault()
+		if fault == nil && m.Leaders.ID() == "" {
+			fault = errors.New("it cannot reach a leader")
+		}
+		switch {
+		case fault != nil && faulty >= faultyGrace:
+			return fault
+		case waited >= busyGrace:
+			return fmt.Errorf("it is over %v behind its leader", busyGrace)
+		case fault != nil:
+			faulty += withdrawalCheck
+		default:
+			faulty = 0
+		}
+		waited += withdrawalCheck
+		if !wake.After(ctx, withdrawalCheck) {
+			break
+		}
+	}
+	return nil
+}
