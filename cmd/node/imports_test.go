@@ -15,7 +15,7 @@ import (
 const (
 	state = " fsm topics/... routing/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
-	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake transport/clients transport/resolve "
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake transport/clients transport/resolve transport/standing "
 )
 
 // allowed lists the packages of this module that product code may import. A package
@@ -46,6 +46,7 @@ var allowed = map[string]string{
 	"transport/rmr/proto":    "",
 	"transport/routeload":    state,
 	"transport/socket":       "transport/internal/...",
+	"transport/standing":     "cluster/wake",
 	"transport/trace":        "cluster/wake",
 	"transport/wire":         "transport/internal/... transport/seldom transport/socket transport/resolve cluster/wake",
 

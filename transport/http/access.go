@@ -115,7 +115,7 @@ type requestInfo struct {
 	request  *http.Request
 	session  *auth.Session
 	passed   atomic.Pointer[auth.Decision] // the last one that passed authorize
-	changing atomic.Bool                   // set at its first change, which may take away the caller's own access
+	changed  atomic.Bool                   // set after its first change, which may take away the caller's own access
 	what     string                        // the requested action, for the audit line; empty if the request was malformed
 }
 

@@ -20,6 +20,7 @@ import (
 	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 	"floe/transport/internal/auth"
+	"floe/transport/standing"
 )
 
 // readOnlyGroup returns a group with the given tokens that fails every proposal and linearizable read.
@@ -51,7 +52,7 @@ func (stubNodes) ChangeKeys(context.Context, api.KeyChange) error { return nil }
 func anonymousContext(t *testing.T) context.Context {
 	info := &requestInfo{endpoint: new(endpoint)}
 	info.passed.Store(new(auth.Decision))
-	info.changing.Store(true)
+	info.changed.Store(true)
 	return context.WithValue(t.Context(), requestInfoKey{}, info)
 }
 
@@ -262,18 +263,9 @@ func TestCertificateThatExpiredAfterHandshakeIsRejected(t *testing.T) {
 	})
 }
 
-// joiningNodes is a node that is copying its cluster's state.
-type joiningNodes struct {
-	stubNodes
-	upToDate
-}
-
-func (joiningNodes) Joining() bool                 { return true }
-func (joiningNodes) CatchUp(context.Context) error { return errorf(api.NotReady, "still joining") }
-
 func TestJoiningNodeServesOnlyWhatConcernsItself(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		h := New(Config{Group: readOnlyGroup(), Nodes: joiningNodes{}}).Handler()
+		h := New(Config{Group: readOnlyGroup(), Nodes: stubNodes{}, Standing: standing.Fixed{Phase: standing.Joining}}).Handler()
 		for _, e := range allEndpoints() {
 			served := e.role == public || strings.HasPrefix(e.pattern, "GET /debug/") ||
 				slices.Contains([]string{"status", "members", "drain", "listSettings", "changeSetting"}, e.id)

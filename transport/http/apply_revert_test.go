@@ -6,6 +6,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/fakecluster"
+	"floe/transport/standing"
 )
 
 // fixedView is a Group that can only be read.
@@ -24,7 +25,7 @@ func TestNoRevertIsOfferedOnceAnotherClientHasUndoneThePrune(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		return &applyService{replica: &replica{Group: fixedView{view: g.View()}}}
+		return &applyService{replica: &replica{standing: standing.Fixed{}, Group: fixedView{view: g.View()}}}
 	}
 	commit(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version6}, fsm.CreateTopic{Name: "a"})
 	before, ctx := g.View().Index, anonymousContext(t)

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strconv"
 
+	"floe/fsm"
 	"floe/topics/access"
 	"floe/topics/subject"
 	"floe/transport/http/api"
+	"floe/transport/internal/auth"
 )
 
 // Clients gives access to the clients of all nodes and protocols. It needs no leader. Its errors are *api.Error and
@@ -100,7 +102,15 @@ func (s *clientService) disconnect(ctx context.Context, r *http.Request) (api.Do
 	if s.clients == nil {
 		return api.Done{}, errNoClients
 	}
-	c, err := s.clients.Disconnect(ctx, id, permissionsIn(ctx))
+	var c api.Client
+	_, err := auth.Change{ // unlike replica.change, this needs no leader
+		Group: s.replica.Group, CatchUp: s.replica.standing.CatchUp,
+		Permit: func(*fsm.View) error { return infoOf(r).authorize() },
+		Submit: func(ctx context.Context) (err error) {
+			c, err = s.clients.Disconnect(ctx, id, permissionsIn(ctx))
+			return err
+		},
+	}.Make(ctx)
 	if err != nil {
 		return api.Done{}, err
 	}

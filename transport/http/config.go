@@ -15,6 +15,7 @@ import (
 	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
 // Group gives access to the replicated state. *cluster.Node implements it.
@@ -115,6 +116,10 @@ type Config struct {
 	Clients  Clients
 	// Describe returns an event's values as text. If nil, streams omit them.
 	Describe func(*api.Received) (string, error)
+	// Standing decides which requests the node serves. If it is nil, the node counts as an up-to-date member.
+	Standing standing.Source
+	// Behind returns the nodes that are not known to have applied an index. If it is nil, responses omit them.
+	Behind func(ctx context.Context, index uint64) []string
 	// Serving returns why the node does not accept events and messages, or nil.
 	// If unset, Nodes.Ready is used.
 	Serving func() error

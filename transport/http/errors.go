@@ -22,6 +22,7 @@ import (
 	"floe/transport/http/api"
 	"floe/transport/routeload"
 	"floe/transport/seldom"
+	"floe/transport/standing"
 )
 
 // kinds maps the state machine's errors to API error kinds. A test checks that it is complete.
@@ -58,6 +59,7 @@ var kinds = map[topics.Kind]api.Kind{
 	fsm.ErrNoRevert:      api.Limit,
 	fsm.ErrChanged:       api.Changed,
 	fsm.ErrBackup:        api.BadRequest,
+	fsm.ErrOutdated:      api.NotReady,
 	fsm.ErrForgotten:     api.UnknownOutcome,
 }
 
@@ -84,6 +86,7 @@ var codes = map[string]api.Kind{
 	"outcome_unknown": api.UnknownOutcome,
 	"invalid":         api.BadRequest,
 	"no_cluster":      api.Membership,
+	"outdated":        api.NotReady,
 	"other_node":      api.Membership,
 }
 
@@ -92,6 +95,9 @@ func wireError(err error) *api.Error {
 	var apiErr *api.Error
 	if errors.As(err, &apiErr) {
 		return apiErr
+	}
+	if refusal, ok := errors.AsType[*standing.Refusal](err); ok {
+		return refusalError(refusal)
 	}
 	var syntax *routing.SyntaxError
 	if errors.As(err, &syntax) {

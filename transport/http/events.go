@@ -1,20 +1,22 @@
 package http
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
 	"floe/topics/subject"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
 // eventService publishes events and streams them to subscribers.
@@ -220,12 +222,29 @@ func (s *eventService) subscribe(w http.ResponseWriter, r *http.Request) error {
 			lines.beginShutdown()
 		})()
 		defer s.streams.access.follow(r, stream, cancel)()
+		var watching sync.WaitGroup
+		watching.Go(func() { cancel(awaitStreamRefusal(ctx, s.replica.standing)) })
 		s.copyLines(ctx, r, lines, stream)
+		cancel(nil)
+		watching.Wait()
 	})
 	return nil
 }
 
+// awaitStreamRefusal waits until the node no longer serves streams, and returns why. It returns nil once ctx is done.
+func awaitStreamRefusal(ctx context.Context, source standing.Source) error {
+	for {
+		changed := source.Changed()
+		if err := source.Now().Check(standing.Stream); err != nil || !wake.On(ctx, changed) {
+			return err
+		}
+	}
+}
+
 func (s *eventService) openStream(r *http.Request) (Stream, error) {
+	if err := s.replica.check(standing.Stream); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	defer cancel()
 	switch q := queryOf(r); {
@@ -249,10 +268,14 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 	if err := lines.write(api.Event{Subscribed: true}); err != nil {
 		return
 	}
-	q, node := queryOf(r), standingOf(s.replica.node)
+	q := queryOf(r)
 	copies, withValues := newCopyMarker(q.Values["topic"], q.Values["match"]), q.flag("values") && s.describe != nil
 	for {
-		ev, err := nextLine(ctx, stream, lines, node)
+		ev, err := nextLine(ctx, stream, lines)
+		// A former member first sends what is queued. An outdated one cannot tell whether the client may still read it.
+		if refusal, ok := context.Cause(ctx).(*standing.Refusal); ok && (err != nil || s.replica.check(standing.Traffic) != nil) {
+			err = refusal
+		}
 		if s.streams.stopping.Err() != nil && (err != nil || lines.graceNearlyOver()) {
 			err = errorf(api.NotReady, "this node is shutting down")
 		}
@@ -291,14 +314,14 @@ type polledStream interface {
 }
 
 // nextLine returns the stream's next line, or an empty line if none arrives within the heartbeat interval. It flushes the
-// earlier lines before it waits. On a removed node it fails instead of waiting, so that the client moves to a member.
-func nextLine(ctx context.Context, stream Stream, lines *lineWriter, node standing) (api.Event, error) {
+// earlier lines before it waits.
+func nextLine(ctx context.Context, stream Stream, lines *lineWriter) (api.Event, error) {
 	if polled, ok := stream.(polledStream); ok {
 		if ev, queued := polled.Poll(); queued {
 			return ev, nil
 		}
 	}
-	if err := cmp.Or(lines.flush(), node.Removed()); err != nil {
+	if err := lines.flush(); err != nil {
 		return api.Event{}, err
 	}
 	idle, cancel := context.WithTimeout(ctx, heartbeat)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -20,26 +21,25 @@ import (
 	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
 // lagging is a group and a node whose replica lacks the change missed, until a request waits for it.
 type lagging struct {
 	*fakecluster.Cluster
 	stubNodes
-	upToDate
+	catchUps        int
 	keysChanged     bool
 	missed          fsm.Op
 	notReady, stuck error    // the results of Ready and of waiting
 	failed          []fsm.Op // the changes that were logged without a proposal
 }
 
-func (l *lagging) ID() string                           { return "n1" }
-func (l *lagging) Starting() bool                       { return l.missed != nil }
-func (l *lagging) AwaitStart(ctx context.Context) error { return l.CatchUp(ctx) }
-
+func (l *lagging) ID() string   { return "n1" }
 func (l *lagging) Ready() error { return l.notReady }
 
 func (l *lagging) CatchUp(context.Context) (err error) {
+	l.catchUps++
 	if l.stuck != nil {
 		return l.stuck
 	}
@@ -59,8 +59,55 @@ func (l *lagging) RecordFailure(op fsm.Op, _ string, _ time.Time, _ error) {
 	l.failed = append(l.failed, op)
 }
 
-func (l *lagging) ChangeKeys(context.Context, api.KeyChange) error {
-	l.keysChanged = true
+// atLeader stands for the check of a call's authority by the leader, which has the change missed.
+func (l *lagging) atLeader(ctx context.Context) error {
+	if l.View().Version < fsm.Version7 {
+		return nil
+	}
+	if l.missed != nil || l.stuck != nil {
+		if err := l.CatchUp(ctx); err != nil {
+			return err
+		}
+	}
+	return l.View().CheckAuthority(l.View().AuthorityIn(ctx))
+}
+
+func (l *lagging) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
+	if err := l.atLeader(ctx); err != nil {
+		return fsm.Result{}, err
+	}
+	return l.Cluster.Propose(ctx, op, from)
+}
+
+func (l *lagging) ProposeEach(ctx context.Context, ops []fsm.Op, from string) ([]fsm.Result, []error) {
+	result, err := l.Propose(ctx, ops[0], from)
+	return []fsm.Result{result}, []error{err}
+}
+
+func (l *lagging) Leave(ctx context.Context, _ string) error       { return l.atLeader(ctx) }
+func (l *lagging) Transfer(ctx context.Context, _, _ string) error { return l.atLeader(ctx) }
+func (l *lagging) Remove(ctx context.Context, _ string, _ bool, _ string) error {
+	return l.atLeader(ctx)
+}
+
+func (l *lagging) ChangeKeys(ctx context.Context, _ api.KeyChange) error {
+	err := l.atLeader(ctx)
+	l.keysChanged = err == nil
+	return err
+}
+
+// laggingStanding is starting while the node lacks its change. The start ends when a request waits for it.
+type laggingStanding struct{ *lagging }
+
+func (l laggingStanding) Now() standing.Standing {
+	if l.missed != nil {
+		return standing.Standing{Phase: standing.Starting}
+	}
+	return standing.Standing{}
+}
+
+func (l laggingStanding) Changed() <-chan struct{} {
+	_ = l.CatchUp(context.Background())
 	return nil
 }
 
@@ -72,12 +119,20 @@ func (anyCluster) Discover(_ context.Context, name string, addresses []string) (
 
 // laggingServer has the state of readerGroup, and the token "old" with the role cluster.
 func laggingServer(t *testing.T, missed fsm.Op) (*Server, *lagging) {
+	return laggingServerAt(t, fsm.Version7, missed)
+}
+
+func laggingServerAt(t *testing.T, version uint32, missed fsm.Op) (*Server, *lagging) {
 	l := &lagging{Cluster: readerGroup(t).(*fakecluster.Cluster), missed: missed}
+	if _, err := l.Commit(fsm.RaiseVersion{Version: version}); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := l.Commit(fsm.SetToken{Token: fsm.Token{Name: "old", Role: fsm.RoleCluster, Hash: fsm.HashToken("old")}}); err != nil {
 		t.Fatal(err)
 	}
 	return New(Config{
-		Group: l, Nodes: l, Clusters: anyCluster{},
+		Group: l, Nodes: l, Standing: laggingStanding{l}, Clusters: anyCluster{},
+		Behind:         func(_ context.Context, index uint64) []string { return []string{"n2", fmt.Sprint(index)} },
 		OldManager:     func(*derive.Facts, []string) (none OldManager, _ error) { return none, nil },
 		ExportIceStorm: func(context.Context, *fsm.View, string, string) (none api.IceStormExport, _ error) { return none, nil },
 	}), l
@@ -111,6 +166,12 @@ func validInput(t *testing.T, e endpoint) func(*http.Request) {
 }
 
 func TestLaggingNodeUsesTheLeaderOnlyWithCurrentTokens(t *testing.T) {
+	for _, version := range []uint32{fsm.Version6, fsm.Version7} {
+		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { checkEndpointsOnLaggingNode(t, version) })
+	}
+}
+
+func checkEndpointsOnLaggingNode(t *testing.T, version uint32) {
 	withoutLeader := []string{"status", "members", "drain", "listSettings", "changeSetting", "join", "disconnect",
 		"listClients", "countSubscribers", "traffic", "top", "listKeys", "getHandover", "checkRoutes",
 		"subscribe", "traceMessages"}
@@ -119,7 +180,7 @@ func TestLaggingNodeUsesTheLeaderOnlyWithCurrentTokens(t *testing.T) {
 			if strings.HasPrefix(e.pattern, "GET /debug/") {
 				continue
 			}
-			s, l := laggingServer(t, fsm.DropToken{Name: "old"})
+			s, l := laggingServerAt(t, version, fsm.DropToken{Name: "old"})
 			before := l.View().Index
 			code := statusOf(s.Handler(), e.pattern, "old", validInput(t, e))
 			if e.role == public || slices.Contains(withoutLeader, e.id) {
@@ -157,13 +218,14 @@ func TestStartingNodeWaitsBeforeItRefusesAToken(t *testing.T) {
 	}{
 		{"GET /v1/topics?stale=1", "new", nil, 200},
 		{"GET /v1/topics?stale=1", "wrong", nil, 401},
-		{"GET /v1/topics?stale=1", "new", errorf(api.NotReady, "starting"), 401},
+		{"GET /v1/topics?stale=1", "new", errorf(api.NotReady, "starting"), 503},
 		{"GET /v1/topics?stale=1", "old", errorf(api.NotReady, "starting"), 200},
 		{"POST /v1/events", "old", errorf(api.NotReady, "starting"), 503},
 	} {
 		s, l := laggingServer(t, fsm.SetToken{Token: fsm.Token{Name: "new", Role: fsm.RoleRead, Hash: fsm.HashToken("new")}})
 		l.stuck = test.stuck
-		if got := statusOf(s.Handler(), test.request, test.secret); got != test.want {
+		briefly := func(r *http.Request) { r.Header.Set(timeoutHeader, "20") }
+		if got := statusOf(s.Handler(), test.request, test.secret, briefly); got != test.want {
 			t.Errorf("%+v: %d", test, got)
 		}
 	}
@@ -188,7 +250,7 @@ func TestNodeWithoutAuthenticationCatchesUpOnlyIfItIsNotReady(t *testing.T) {
 		if _, err := l.Commit(fsm.Init{ClusterID: "c", Version: fsm.Version6}); err != nil {
 			t.Fatal(err)
 		}
-		if got := statusOf(New(Config{Group: l, Nodes: l}).Handler(), "POST /v1/transfer", ""); got != test.want {
+		if got := statusOf(New(Config{Group: l, Nodes: l, Standing: laggingStanding{l}}).Handler(), "POST /v1/transfer", ""); got != test.want {
 			t.Errorf("%+v: %d", test, got)
 		}
 	}
@@ -228,7 +290,7 @@ func TestRequestOutlastsTheAccessThatItsOwnChangeRemoves(t *testing.T) {
 	}
 }
 
-func TestImpairedNodeChangesNoAccess(t *testing.T) {
+func TestImpairedNodeChangesNoAccessBelowVersion7(t *testing.T) {
 	impaired, leaderless := &cluster.NoQuorum{Leader: "n2", Reason: "cut off"}, &cluster.NoQuorum{Voters: 3, Reachable: 1}
 	for _, test := range []struct {
 		id       string
@@ -240,11 +302,43 @@ func TestImpairedNodeChangesNoAccess(t *testing.T) {
 		{"leave", impaired, false, 200}, {"remove", impaired, false, 200}, {"transfer", impaired, false, 200},
 		{"changeKeys", impaired, false, 200}, {"addToken", impaired, false, 503}, {"setAccessDefault", impaired, false, 503},
 	} {
-		s, l := laggingServer(t, map[bool]fsm.Op{true: fsm.Barrier{}}[test.starting])
+		s, l := laggingServerAt(t, fsm.Version6, map[bool]fsm.Op{true: fsm.Barrier{}}[test.starting])
 		l.stuck = test.stuck
 		e := s.router.endpoints[slices.IndexFunc(s.router.endpoints, func(e endpoint) bool { return e.id == test.id })]
 		if got := statusOf(s.Handler(), e.pattern, "old", validInput(t, e)); got != test.want {
 			t.Errorf("%+v: %d", test, got)
+		}
+	}
+}
+
+func TestAuthenticatedChangeNeedsNoReadFromVersion7(t *testing.T) {
+	for version, want := range map[uint32]int{fsm.Version6: 1, fsm.Version7: 0} {
+		s, l := laggingServerAt(t, version, nil)
+		if code := statusOf(s.Handler(), "DELETE /v1/topics?name=a", "old"); code != 200 || l.catchUps != want {
+			t.Errorf("version %d: %d after %d reads", version, code, l.catchUps)
+		}
+	}
+}
+
+func TestChangeSucceedsAfterAMissedWithdrawalOfAnotherToken(t *testing.T) {
+	s, l := laggingServer(t, fsm.DropToken{Name: "old"})
+	if code := statusOf(s.Handler(), "DELETE /v1/topics?name=a", "root"); code != 200 || l.View().Graph.ID("a") != 0 {
+		t.Errorf("got %d", code)
+	}
+}
+
+func TestOnlyAWithdrawalNamesTheNodesThatAreBehind(t *testing.T) {
+	for path, named := range map[string]bool{"/v1/tokens?name=old": true, "/v1/topics?name=a": false} {
+		s, l := laggingServer(t, nil)
+		r, w := httptest.NewRequest("DELETE", path, nil), httptest.NewRecorder()
+		r.Header.Set("Authorization", "Bearer root")
+		s.Handler().ServeHTTP(w, r)
+		want := ""
+		if named {
+			want = fmt.Sprint("n2,", l.View().Index)
+		}
+		if got := w.Header().Get(behindHeader); w.Code != 200 || got != want {
+			t.Errorf("%s: %d with %q, want %q", path, w.Code, got, want)
 		}
 	}
 }

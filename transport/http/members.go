@@ -45,14 +45,15 @@ func (s *memberService) join(ctx context.Context, r *http.Request, req api.Join)
 func (s *memberService) leave(ctx context.Context, r *http.Request) (api.Done, error) {
 	force := queryOf(r).flag("force")
 	setAuditDetail(r, "leave the cluster%s", map[bool]string{true: " by force"}[force])
-	if err := s.replica.beginChange(ctx, true); err != nil {
-		return api.Done{}, err
-	}
-	if err := s.checkLeave(ctx, force); err != nil {
-		return api.Done{}, err
-	}
-	done := api.Done{Message: "left", Handover: s.pendingHandover(ctx, s.nodes.ID())}
-	return done, s.nodes.Leave(ctx, source(r))
+	done := api.Done{Message: "left"}
+	err := s.replica.administer(ctx, func(authorized context.Context) error {
+		if err := s.checkLeave(ctx, force); err != nil {
+			return err
+		}
+		done.Handover = s.pendingHandover(ctx, s.nodes.ID())
+		return s.nodes.Leave(authorized, source(r))
+	})
+	return done, err
 }
 
 func (s *memberService) remove(ctx context.Context, r *http.Request, req api.Remove) (api.Done, error) {
@@ -61,24 +62,23 @@ func (s *memberService) remove(ctx context.Context, r *http.Request, req api.Rem
 	}
 	how := map[bool]string{true: " by force"}[req.Force]
 	setAuditDetail(r, "remove node %q%s", req.ID, how)
-	if err := s.replica.beginChange(ctx, true); err != nil {
-		return api.Done{}, err
-	}
-	if req.ID == s.nodes.ID() { // it exits, as after a leave
-		if err := s.checkLeave(ctx, req.Force); err != nil {
-			return api.Done{}, err
+	done := api.Done{Message: "removed " + req.ID}
+	err := s.replica.administer(ctx, func(authorized context.Context) error {
+		if req.ID == s.nodes.ID() { // it exits, as after a leave
+			if err := s.checkLeave(ctx, req.Force); err != nil {
+				return err
+			}
 		}
-	}
-	done := api.Done{Message: "removed " + req.ID, Handover: s.pendingHandover(ctx, req.ID)}
-	return done, s.suggestNode(ctx, s.nodes.Remove(ctx, req.ID, req.Force, source(r)), req.ID)
+		done.Handover = s.pendingHandover(ctx, req.ID)
+		return s.nodes.Remove(authorized, req.ID, req.Force, source(r))
+	})
+	return done, s.suggestNode(ctx, err, req.ID)
 }
 
 func (s *memberService) transfer(ctx context.Context, r *http.Request, req api.Transfer) (api.Done, error) {
 	setAuditDetail(r, "transfer leadership to %q", req.ID)
-	if err := s.replica.beginChange(ctx, true); err != nil {
-		return api.Done{}, err
-	}
-	return api.Done{Message: "leadership handed over"}, s.suggestNode(ctx, s.nodes.Transfer(ctx, req.ID, source(r)), req.ID)
+	err := s.replica.administer(ctx, func(ctx context.Context) error { return s.nodes.Transfer(ctx, req.ID, source(r)) })
+	return api.Done{Message: "leadership handed over"}, s.suggestNode(ctx, err, req.ID)
 }
 
 func (s *memberService) drain(ctx context.Context, r *http.Request, req api.Drain) (api.Done, error) {
@@ -113,10 +113,8 @@ func (s *memberService) changeKeys(ctx context.Context, r *http.Request, req api
 	default:
 		return api.Keys{}, errorf(api.BadRequest, `do is "add" with a key, or "use" or "remove" with an id`)
 	}
-	if err := s.replica.beginChange(ctx, true); err != nil {
-		return api.Keys{}, err
-	}
-	if err := s.nodes.ChangeKeys(ctx, req); err != nil {
+	err := s.replica.administer(ctx, func(ctx context.Context) error { return s.nodes.ChangeKeys(ctx, req) })
+	if err != nil {
 		return api.Keys{}, err
 	}
 	return s.nodes.Keys(ctx), nil

@@ -1,14 +1,19 @@
 package http
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
 const (
@@ -23,8 +28,11 @@ const (
 // state, so a handler that calls it must apply the grant itself.
 type replica struct {
 	Group
-	node    localNode
-	visible fsm.TopicCounter
+	node     localNode
+	standing standing.Source
+	mayLag   bool                                             // false without Config.Standing
+	behind   func(ctx context.Context, index uint64) []string // may be nil
+	visible  fsm.TopicCounter
 }
 
 // localNode is the part of [Nodes] that describes this node.
@@ -44,6 +52,7 @@ func (p *replica) respond(w http.ResponseWriter, r *http.Request, call func(cont
 		return err
 	}
 	var proposed uint64
+	before := p.View().Index
 	v, err := call(context.WithValue(ctx, proposedKey{}, &proposed))
 	if undo, needed := err.(*undoNeeded); needed {
 		undo.write(w)
@@ -54,6 +63,7 @@ func (p *replica) respond(w http.ResponseWriter, r *http.Request, call func(cont
 	}
 	if r.Method != http.MethodGet {
 		w.Header().Set(indexHeader, strconv.FormatUint(max(proposed, p.View().Index), 10))
+		p.nameNodesBehind(ctx, w, before, proposed)
 	}
 	if t, ok := v.(textResponse); ok {
 		t.write(w)
@@ -61,6 +71,21 @@ func (p *replica) respond(w http.ResponseWriter, r *http.Request, call func(cont
 		writeJSON(w, http.StatusOK, v)
 	}
 	return nil
+}
+
+// behindHeader lists the nodes that have not applied a change that took access away.
+const behindHeader = "Floe-Behind"
+
+// nameNodesBehind sets behindHeader if access narrowed while an administrator's request made its changes. began and
+// proposed are the indexes at its start and of its last proposal.
+func (p *replica) nameNodesBehind(ctx context.Context, w http.ResponseWriter, began, proposed uint64) {
+	narrowed := p.View().Access.Narrowed
+	if p.behind == nil || narrowed <= began || proposed == 0 || infoIn(ctx).passed.Load().Role != fsm.RoleCluster {
+		return
+	}
+	if nodes := p.behind(ctx, min(narrowed, proposed)); len(nodes) > 0 {
+		w.Header().Set(behindHeader, strings.Join(nodes, ","))
+	}
 }
 
 // timeoutHeader holds the client's timeout in milliseconds.
@@ -125,12 +150,12 @@ func (p *replica) setHeaders(w http.ResponseWriter, v *fsm.View) {
 // view returns the View pinned for a stale read, or else performs a linearizable read.
 func (p *replica) view(ctx context.Context) (*fsm.View, error) {
 	if v, ok := ctx.Value(staleViewKey{}).(*fsm.View); ok {
-		return v.VisibleTo(permissionsIn(ctx)), p.requireState(v)
+		return v.VisibleTo(permissionsIn(ctx)), cmp.Or(p.check(standing.LocalRead), p.requireState(v))
 	}
 	return p.Read(ctx)
 }
 
-// requireState refuses the view of a node in no cluster, which a client would take for that of an empty cluster.
+// requireState refuses a view from before a cluster's first command, which a client would take for an empty cluster.
 func (p *replica) requireState(v *fsm.View) error {
 	if v.ClusterID == "" {
 		return errorf(api.NotReady, "node %s is in no cluster yet, so it has no state to read", p.node.ID())
@@ -150,8 +175,11 @@ func (p *replica) Read(ctx context.Context) (*fsm.View, error) {
 // readAll is like Read, but returns the complete state. The read may bring a revocation that the replica had missed, so
 // it authorizes the request again.
 func (p *replica) readAll(ctx context.Context) (*fsm.View, error) {
+	if err := p.check(standing.Read); err != nil {
+		return nil, err
+	}
 	v, err := p.Group.Read(ctx)
-	if info := infoIn(ctx); err == nil && !info.changing.Load() {
+	if info := infoIn(ctx); err == nil && !info.changed.Load() {
 		err = info.authorize()
 	}
 	return v, err
@@ -162,36 +190,41 @@ type auditor interface {
 	RecordFailure(op fsm.Op, from string, begun time.Time, err error)
 }
 
-// beginProposal is beginChange for a change that starts with op.
-func (p *replica) beginProposal(ctx context.Context, op fsm.Op, from string) error {
+// changeFrom is change for proposals that start with op. It logs a failure that the group has not seen, other than the
+// denial of a grant, which has its own line.
+func (p *replica) changeFrom(ctx context.Context, op fsm.Op, from string, submit func(context.Context) error) (bool, error) {
 	begun := time.Now()
-	err := p.beginChange(ctx, infoIn(ctx).endpoint.role != fsm.RoleCluster) // an old token must not create a new one
-	if audit, ok := p.Group.(auditor); ok && err != nil {
+	submitted, err := p.change(ctx, op, submit)
+	if audit, ok := p.Group.(auditor); ok && !submitted && !errors.As(err, new(*access.Denial)) {
 		audit.RecordFailure(op, from, begun, err)
 	}
-	return err
+	return submitted, err
 }
 
 // Propose submits op if the caller's grant and the cluster version permit it.
-func (p *replica) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
-	if err := p.beginProposal(ctx, op, from); err != nil {
-		return fsm.Result{}, err
-	}
-	if err := p.View().Permits(permissionsIn(ctx), op); err != nil {
-		return fsm.Result{}, err
-	}
-	// An older leader would ignore the fields that it does not know, and so create a token without its grant.
-	if need := fsm.MinVersion(op); need >= fsm.Version5 && p.View().Version < need {
-		v, err := p.Group.Read(ctx)
-		if err != nil {
-			return fsm.Result{}, err
+func (p *replica) Propose(ctx context.Context, op fsm.Op, from string) (result fsm.Result, err error) {
+	_, err = p.changeFrom(ctx, op, from, func(ctx context.Context) (err error) {
+		if err := p.checkVersion(ctx, op); err != nil {
+			return err
 		}
-		if v.Version < need {
-			return fsm.Result{}, errorf(api.Version,
-				"this needs cluster version %d, but the cluster is at %d; upgrade all nodes first", need, v.Version)
-		}
+		result, err = p.Group.Propose(ctx, op, from)
+		return err
+	})
+	return result, err
+}
+
+// checkVersion refuses an op that is too new for the cluster. An older leader would ignore the fields that it does not
+// know, and so create a token without its grant.
+func (p *replica) checkVersion(ctx context.Context, op fsm.Op) error {
+	need := fsm.MinVersion(op)
+	if need < fsm.Version5 || p.View().Version >= need {
+		return nil
 	}
-	return p.Group.Propose(ctx, op, from)
+	v, err := p.Group.Read(ctx)
+	if err != nil || v.Version >= need {
+		return err
+	}
+	return errorf(api.Version, "this needs cluster version %d, but the cluster is at %d; upgrade all nodes first", need, v.Version)
 }
 
 // proposedKey is the context key of the index of the request's latest proposal. That index may be ahead of the local
@@ -222,19 +255,27 @@ func (p *replica) proposeEach(ctx context.Context, r *http.Request, ops []fsm.Op
 	if len(ops) == 0 {
 		return nil, nil
 	}
-	if err := p.beginProposal(ctx, ops[0], source(r)); err != nil {
-		return []fsm.Result{{}}, []error{err}
-	}
-	v, permitted := p.View(), 0
-	for permitted < len(ops) && v.Permits(permissionsIn(ctx), ops[permitted]) == nil {
-		permitted++
-	}
 	group, ok := p.Group.(sequencer)
-	if !ok || permitted == 0 {
+	if !ok {
 		result, err := p.propose(ctx, r, ops[0])
 		return []fsm.Result{result}, []error{err}
 	}
-	results, errs := group.ProposeEach(ctx, ops[:permitted], source(r))
+	var results []fsm.Result
+	var errs []error
+	submitted, err := p.changeFrom(ctx, ops[0], source(r), func(ctx context.Context) error {
+		v, permitted := p.View(), 1
+		for permitted < len(ops) && v.Permits(permissionsIn(ctx), ops[permitted]) == nil {
+			permitted++
+		}
+		results, errs = group.ProposeEach(ctx, ops[:permitted], source(r))
+		return errs[0]
+	})
+	if !submitted {
+		return []fsm.Result{{}}, []error{err}
+	}
+	if last := len(errs) - 1; last > 0 && errors.Is(errs[last], fsm.ErrOutdated) { // the caller submits it again
+		results, errs = results[:last], errs[:last]
+	}
 	for _, result := range results {
 		noteProposed(ctx, result)
 	}

@@ -93,7 +93,7 @@ func (rt *router) serving(e *endpoint) http.HandlerFunc {
 }
 
 // serveAuthorized authorizes and validates a request, and then calls the endpoint's handler. Access is decided from the
-// local replica. That may lag, so [replica.readAll] and [replica.beginChange] decide again.
+// local replica. That may lag, so [replica.readAll] and [replica.change] decide again.
 func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Request) error {
 	if e.role == public {
 		return e.serve(rt.replica, w, r)

@@ -31,6 +31,7 @@ import (
 	"floe/transport/internal/auth"
 	"floe/transport/internal/httpguard"
 	"floe/transport/internal/listen"
+	"floe/transport/standing"
 )
 
 // Limits of the listener.
@@ -61,8 +62,11 @@ func New(config Config) *Server {
 	log := cmp.Or(config.Log, hclog.NewNullLogger())
 	stopping, stopStreams := context.WithCancel(context.Background())
 	authorizer := &auth.Authorizer{Group: config.Group, Certificates: config.Certificates, TLS: config.TLS != nil}
+	source := cmp.Or[standing.Source](config.Standing, standing.Fixed{})
 	rt := &router{
-		replica:  &replica{Group: config.Group, node: config.Nodes},
+		replica: &replica{
+			Group: config.Group, node: config.Nodes, standing: source, mayLag: config.Standing != nil, behind: config.Behind,
+		},
 		access:   &accessControl{authorizer, config.Denied},
 		failures: newErrorCounter(log),
 		audit:    cmp.Or(config.Audit, log),

@@ -3,96 +3,118 @@ package http
 import (
 	"context"
 	"errors"
-	"net/http"
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/transport/http/api"
+	"floe/transport/internal/auth"
+	"floe/transport/standing"
 )
 
-// standing is a [Nodes] that knows how its replica relates to the state of its cluster.
-type standing interface {
-	// Joining reports whether the node is copying the state of a cluster that has accepted it.
-	Joining() bool
-	// CatchUp waits until the replica has the changes acknowledged so far. An impaired node returns the error of
-	// [cluster.Node.Impaired].
-	CatchUp(ctx context.Context) error
-	// Starting reports whether events would have to wait for the node's start, and AwaitStart waits for that.
-	Starting() bool
-	AwaitStart(ctx context.Context) error
-	// Removed returns an error if the node is no longer a member, and so receives neither changes nor the events of
-	// other nodes.
-	Removed() error
-}
-
-// standingOf returns the standing of a node. One that does not report it counts as an up-to-date member.
-func standingOf(node localNode) standing {
-	if s, ok := node.(standing); ok {
-		return s
-	}
-	return upToDate{}
-}
-
-type upToDate struct{}
-
-func (upToDate) Joining() bool                    { return false }
-func (upToDate) Starting() bool                   { return false }
-func (upToDate) AwaitStart(context.Context) error { return nil }
-func (upToDate) Removed() error                   { return nil }
-func (upToDate) CatchUp(context.Context) error    { return nil }
-
-// admit authorizes a request, if necessary after waiting for the node's state. A joining node has no tokens yet, and
-// those of a starting node may be outdated.
+// admit authorizes a request, after any wait that the node's standing requires: a joining node has no tokens yet, and
+// those of a starting node may be outdated. The table is consulted again where the request reads, changes or streams.
 func (p *replica) admit(info *requestInfo) error {
-	node, e := standingOf(p.node), info.endpoint
-	switch {
-	case node.Joining() && !e.local:
-		if err := within(info.request, node.CatchUp); err != nil {
-			return err
-		}
-	case !node.Starting():
-	case e.role == fsm.RolePublish: // the event would wait anyway
-		if err := within(info.request, node.AwaitStart); err != nil {
-			return err
-		}
-	case info.authorize() != nil: // the token may be new
-		_ = within(info.request, node.AwaitStart) // otherwise the refusal stands
+	kind := standing.LocalRead
+	switch e := info.endpoint; {
+	case e.local:
+		kind = standing.Inspection
+	case e.role == fsm.RolePublish:
+		kind = standing.Event
 	}
-	return info.authorize()
-}
-
-// within calls wait with the timeout of r.
-func within(r *http.Request, wait func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
+	if p.standing.Now().Decide(kind) == standing.Serve && info.authorize() == nil {
+		return nil // the usual case needs no timer
+	}
+	ctx, cancel := context.WithTimeout(info.request.Context(), requestTimeout(info.request))
 	defer cancel()
-	return wait(ctx)
-}
-
-// beginChange must precede each call that asks the leader for a change. The leader does not check the caller's access,
-// so the node catches up and decides again. Even a ready node may have missed a revocation, just after a pause or a cut.
-// Only a ready node without authentication saves the round trip.
-//
-// An impaired node cannot catch up. With authentication, its old state decides only if allowImpaired is set and the
-// node is past its start.
-func (p *replica) beginChange(ctx context.Context, allowImpaired bool) error {
-	info, node := infoIn(ctx), standingOf(p.node)
-	if info.changing.Load() {
-		return nil
-	}
-	if open := !info.control.Required(p.View()); !open || p.node.Ready() != nil {
-		err := node.CatchUp(ctx)
-		excused := isImpaired(err) && (open || allowImpaired && !node.Starting())
-		if err != nil && !excused {
-			return err
-		}
-	}
-	if err := info.authorize(); err != nil {
+	if err := standing.Await(ctx, p.standing, kind); err != nil && ctx.Err() != nil {
 		return err
 	}
-	info.changing.Store(true)
-	return nil
+	if err := p.check(standing.Inspection); err != nil {
+		return err
+	}
+	return auth.Confirm(ctx, p.standing.CatchUp, info.authorize)
 }
 
-func isImpaired(err error) bool {
-	q, ok := errors.AsType[*cluster.NoQuorum](err)
-	return ok && q.Leader != ""
+// check returns an error unless the node serves a kind of request now.
+func (p *replica) check(kind standing.Request) error { return p.standing.Now().Check(kind) }
+
+// refusalError words a refusal of the table.
+func refusalError(r *standing.Refusal) *api.Error {
+	inNoCluster := r.Standing.Phase == standing.Outside || r.Standing.Phase == standing.Former
+	if inNoCluster && r.Request != standing.LocalRead {
+		return &api.Error{Kind: api.NoQuorum, Message: (&cluster.NoQuorum{Reason: r.Error()}).Error()}
+	}
+	return &api.Error{Kind: api.NotReady, Message: r.Error()}
+}
+
+// change makes a change for the client of a request; see [auth.Change]. op is nil if the change is no replicated command.
+func (p *replica) change(ctx context.Context, op fsm.Op, submit func(context.Context) error) (submitted bool, err error) {
+	info := infoIn(ctx)
+	permit := func(v *fsm.View) error {
+		if op == nil {
+			return nil
+		}
+		return v.Permits(permissionsIn(ctx), op)
+	}
+	if info.changed.Load() {
+		if err := permit(p.View()); err != nil {
+			return false, err
+		}
+		return true, submit(ctx)
+	}
+	if err := p.check(standing.Change); err != nil {
+		return false, err
+	}
+	if p.mayLag && p.View().Version < fsm.Version7 {
+		changesAccess := op != nil && info.endpoint.role == fsm.RoleCluster
+		if err := p.readBeforeChange(ctx, changesAccess); err != nil {
+			return false, err
+		}
+	}
+	submitted, err = auth.Change{
+		Group: p.Group, CatchUp: p.standing.CatchUp, Submit: submit,
+		Permit: func(v *fsm.View) error {
+			if err := info.authorize(); err != nil {
+				return err
+			}
+			return permit(v)
+		},
+	}.Make(ctx)
+	info.changed.Store(err == nil)
+	return submitted, err
+}
+
+// administer is change for a call to other nodes, such as one that changes the membership.
+func (p *replica) administer(ctx context.Context, call func(context.Context) error) error {
+	_, err := p.change(ctx, nil, call)
+	if refusal, ok := errors.AsType[*standing.Refusal](err); ok {
+		return errorf(api.NotReady, "%v", refusal)
+	}
+	return err
+}
+
+// readBeforeChange catches up with a cluster below version 7, whose leader cannot tell that a decision is outdated. Even
+// a ready node may have missed a revocation, just after a pause or a cut. Only a ready node without authentication saves
+// the round trip.
+//
+// An impaired node cannot catch up. Its old state still decides, except that an old token must not create a new one.
+func (p *replica) readBeforeChange(ctx context.Context, changesAccess bool) error {
+	open := !infoIn(ctx).control.Required(p.View())
+	if open && p.node.Ready() == nil {
+		return nil
+	}
+	err := p.standing.Now().Cause
+	if err == nil {
+		_, err = p.Group.Read(ctx)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errorf(api.NotReady, "node %s has not caught up with its cluster; use another node, or see floe status", p.node.ID())
+	}
+	q, noQuorum := errors.AsType[*cluster.NoQuorum](err)
+	impaired := noQuorum && q.Leader != ""
+	mayUseOldTokens := !changesAccess && p.standing.Now().Phase != standing.Starting
+	if impaired && (open || mayUseOldTokens) {
+		return nil
+	}
+	return err
 }

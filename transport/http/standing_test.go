@@ -2,33 +2,37 @@ package http_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
-	"floe/cluster"
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
-// removedNodes is a node that is no longer a member from a given time.
-type removedNodes struct {
-	*nodes
+// laterStanding is a node that serves until it enters another standing.
+type laterStanding struct {
+	standing.Fixed
 	at time.Time
 }
 
-func (removedNodes) Starting() bool                   { return false }
-func (removedNodes) AwaitStart(context.Context) error { return nil }
-func (removedNodes) Joining() bool                    { return false }
-func (removedNodes) CatchUp(context.Context) error    { return nil }
-
-func (n removedNodes) Removed() error {
-	if time.Now().Before(n.at) {
-		return nil
+func (l laterStanding) Now() standing.Standing {
+	if time.Now().Before(l.at) {
+		return standing.Standing{}
 	}
-	return &cluster.NoQuorum{Reason: "no longer a member"}
+	return l.Fixed.Now()
+}
+
+func (l laterStanding) Changed() <-chan struct{} {
+	changed := make(chan struct{})
+	if time.Now().Before(l.at) {
+		time.AfterFunc(time.Until(l.at), func() { close(changed) })
+	}
+	return changed
 }
 
 // queuedEvents is a stream with a backlog, which takes a second per event to send.
@@ -63,16 +67,17 @@ func TestStreamsEndWhenTheirNodeIsRemoved(t *testing.T) {
 		items        int
 		took         time.Duration
 	}{
-		{"/v1/events?topic=A", 5 * time.Second, 0, 0, 6 * time.Second},
+		{"/v1/events?topic=A", 5 * time.Second, 0, 0, 5 * time.Second},
 		{"/v1/events?topic=A", 5 * time.Second, 9, 9, 9 * time.Second},
-		{"/v1/watch?from=1", 5 * time.Second, 0, 1, 6 * time.Second},
+		{"/v1/watch?from=1", 5 * time.Second, 0, 1, 5 * time.Second},
 		{"/v1/watch?from=1", 0, 0, 0, 0},
 		{"/v1/watch?from=1&stale=1", 0, 0, 1, time.Minute},
 	} {
 		virtual.Test(t, func(t *testing.T) {
 			start := time.Now()
 			w := newFixture(t, func(c *floehttp.Config) {
-				c.Nodes, c.Events = removedNodes{new(nodes), start.Add(test.removedAfter)}, &queuedEvents{left: test.queued}
+				c.Standing = laterStanding{standing.Fixed{Phase: standing.Former}, start.Add(test.removedAfter)}
+				c.Events = &queuedEvents{left: test.queued}
 			})
 			w.group.must(fsm.CreateTopic{Name: "A"})
 			items := 0
@@ -85,4 +90,17 @@ func TestStreamsEndWhenTheirNodeIsRemoved(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOutdatedNodeSendsNoMoreQueuedEvents(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := newFixture(t, func(c *floehttp.Config) {
+			outdated := standing.Fixed{Phase: standing.Outdated, Cause: errors.New("missed a withdrawal")}
+			c.Standing = laterStanding{outdated, time.Now().Add(3500 * time.Millisecond)}
+			c.Events = &queuedEvents{left: 9}
+		})
+		if body := w.stream(t, "/v1/events?topic=A", time.Minute); strings.Count(body, `"A"`) != 3 || !strings.Contains(body, "missed a withdrawal") {
+			t.Error(body)
+		}
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
 // watch streams the changes after an index, in order, as server-sent events: "change", "progress" when idle, and "gap"
@@ -45,7 +46,7 @@ func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64
 		text, named = last, true
 	}
 	v := s.replica.View()
-	if err := cmp.Or(s.checkMember(r), s.replica.requireState(v), requireHistory(v)); err != nil {
+	if err := cmp.Or(s.replica.requireState(v), s.checkStanding(r), requireHistory(v)); err != nil {
 		return 0, err
 	}
 	if !named {
@@ -74,12 +75,12 @@ func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64
 	return from, nil
 }
 
-// checkMember fails on a removed node, which learns of no further change, unless the client asks for its replica.
-func (s *historyService) checkMember(r *http.Request) error {
-	if err := standingOf(s.replica.node).Removed(); err != nil && !stale(r) {
-		return err
+// checkStanding fails on a node that learns of no further change, unless the client asks for its replica.
+func (s *historyService) checkStanding(r *http.Request) error {
+	if stale(r) {
+		return s.replica.check(standing.LocalRead)
 	}
-	return nil
+	return s.replica.check(standing.Stream)
 }
 
 // follow sends the changes after index at, until the client disconnects or loses access, the node is removed or joins
@@ -92,7 +93,7 @@ func (s *historyService) follow(ctx context.Context, r *http.Request, out *event
 	idle := time.NewTimer(heartbeat)
 	defer idle.Stop()
 	for {
-		changed := s.replica.Changed()
+		changed, standingChanged := s.replica.Changed(), s.replica.standing.Changed()
 		v := s.replica.View()
 		if v.ClusterID != clusterID {
 			_ = out.event("error", at, errorf(api.NotReady, "this node joined another cluster")) // best effort
@@ -107,7 +108,7 @@ func (s *historyService) follow(ctx context.Context, r *http.Request, out *event
 		if err != nil {
 			return
 		}
-		if err := s.checkMember(r); err != nil {
+		if err := s.checkStanding(r); err != nil {
 			_ = out.event("error", next, wireError(err)) // best effort
 			return
 		}
@@ -117,6 +118,7 @@ func (s *historyService) follow(ctx context.Context, r *http.Request, out *event
 		at = next
 		select {
 		case <-changed:
+		case <-standingChanged:
 		case <-ctx.Done():
 			return
 		case <-idle.C: // all changes up to v.Index were sent; later ones follow in the next iteration

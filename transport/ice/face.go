@@ -34,6 +34,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
+	"floe/transport/standing"
 )
 
 // Config configures a [Face]. Group, Hub, Node and Endpoints are required.
@@ -58,6 +59,8 @@ type Config struct {
 	Caller Caller
 	// Dedupe, if set, detects duplicate forward requests.
 	Dedupe Dedupe
+	// Standing, if set, lets the node catch up before it denies a call.
+	Standing standing.Source
 	// Removed, if set, reports whether this node is no longer a member. Links from other clusters then leave it.
 	Removed func() bool
 	// Leader, if set, returns the leader's id ("" if unknown) and the Raft term.

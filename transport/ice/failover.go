@@ -9,6 +9,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
+	"floe/transport/internal/auth"
 )
 
 // impairable is a Group that can detect that this node cannot follow the leader while another node can. Ice clients
@@ -32,23 +33,49 @@ func (f *Face) impaired() error {
 // instead of forwarding the change, because this node's replica would lack the change when it routes the client's
 // next events.
 func (f *Face) change(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
-	return f.changeUnder(ctx, r, permissions(r), op)
+	return f.changeAs(ctx, r, func(*auth.Decision) fsm.Op { return op })
 }
 
-// changeUnder is change for a caller that has read the client's permissions already.
-func (f *Face) changeUnder(ctx context.Context, r *server.Request, p *access.Permissions, op fsm.Op) (fsm.Result, error) {
-	if err := f.denied(r, f.group.View().Permits(p, op)); err != nil {
-		return fsm.Result{}, err
+// changeAs is change for an op that depends on the client's credentials, which may be decided on more than once.
+func (f *Face) changeAs(ctx context.Context, r *server.Request, opFor func(*auth.Decision) fsm.Op) (fsm.Result, error) {
+	var op fsm.Op
+	var result fsm.Result
+	_, err := auth.Change{
+		Group: f.group, CatchUp: f.catchUp(r),
+		Permit: func(v *fsm.View) error {
+			client := r.Access().Current()
+			op = opFor(client)
+			return v.Permits(client.Permissions, op)
+		},
+		Submit: func(ctx context.Context) (err error) {
+			reason := f.impaired()
+			if retries := r.FailOver(reason); retries {
+				return reason
+			}
+			result, err = f.group.Propose(ctx, op, "ice "+caller(r))
+			return err
+		},
+	}.Make(ctx)
+	if errors.As(err, new(*access.Denial)) {
+		return fsm.Result{}, f.denied(r, err)
 	}
-	reason := f.impaired()
-	if retries := r.FailOver(reason); retries {
-		return fsm.Result{}, reason
-	}
-	result, err := f.group.Propose(ctx, op, "ice "+caller(r))
 	if g, ok := f.group.(impairable); ok && neverApplied(err) {
 		r.FailOver(g.AwaitImpaired(ctx))
 	}
 	return result, err
+}
+
+// catchUp returns the function that precedes a denial of r, which must not run inline. If the node cannot catch up, the
+// client tries another one.
+func (f *Face) catchUp(r *server.Request) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if f.config.Standing == nil || r.Oneway() {
+			return nil
+		}
+		err := f.config.Standing.CatchUp(ctx)
+		r.FailOver(err)
+		return err
+	}
 }
 
 // neverApplied reports whether err guarantees that a change was not applied, so that the client may retry it.

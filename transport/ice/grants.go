@@ -71,8 +71,19 @@ func (f *Face) authorize(r *server.Request, s server.Servant) error {
 	if p, ok := s.(*publisher); ok { // it runs inline, on the connection's goroutine
 		return f.denied(r, r.Access().CheckPublish(p.name))
 	}
-	d := r.Access().Current()
-	return f.denied(r, cmp.Or(d.Err, checkGrant(d.Permissions, r, s)))
+	decide := func() error {
+		d := r.Access().Current()
+		return cmp.Or(d.Err, checkGrant(d.Permissions, r, s))
+	}
+	if s.Inline(r) { // events and local reads must not block the connection
+		return f.denied(r, decide())
+	}
+	return f.confirm(r, decide)
+}
+
+// confirm returns the exception for a denial of decide that still holds after the node has caught up.
+func (f *Face) confirm(r *server.Request, decide func() error) error {
+	return f.denied(r, auth.Confirm(context.Background(), f.catchUp(r), decide)) // catching up has its own time limit
 }
 
 // checkGrant returns an *access.Denial unless p lets r's client call a servant other than a publisher.
@@ -113,7 +124,7 @@ func topicOf(s server.Servant) (name string, ok bool) {
 
 // check returns the exception for r's client unless it may perform the action on the topic.
 func (f *Face) check(r *server.Request, a access.Action, topic string) error {
-	return f.denied(r, permissions(r).Check(a, topic))
+	return f.confirm(r, func() error { return permissions(r).Check(a, topic) })
 }
 
 // denied reports a denial and converts it to an exception. It returns nil for nil.

@@ -12,6 +12,7 @@ import (
 	"floe/topics"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
+	"floe/transport/internal/auth"
 )
 
 // subscribe implements subscribeAndGetPublisher.
@@ -31,9 +32,11 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 		}
 	}
 	sub := topics.Subscription{Identity: id, Proxy: marshal(&subscriber), QoS: settings(qos)}
-	client := c.Request.Access().Current() // read once, so that the recorded credentials are those that are checked
-	op := fsm.Subscribe{Topic: t.Name, Subscription: ownedBy(t.view, client, sub)}
-	_, err = t.face.changeUnder(ctx, c.Request, client.Permissions, op)
+	var op fsm.Subscribe
+	_, err = t.face.changeAs(ctx, c.Request, func(client *auth.Decision) fsm.Op {
+		op = fsm.Subscribe{Topic: t.Name, Subscription: ownedBy(t.view, client, sub)}
+		return op
+	})
 	if errors.Is(err, topics.ErrSubscribed) {
 		err = cmp.Or(t.face.renew(ctx, c.Request, op), err)
 	}

@@ -11,6 +11,16 @@ import (
 
 func (s *Server) authRequired(v *fsm.View) bool { return s.authorizer.Required(v) }
 
+// authenticate returns errAuthorization for invalid credentials, or another error if the node may just not know them yet.
+func (c *conn) authenticate(token string) error {
+	return auth.Confirm(c.server.stopping, c.server.config.Standing.CatchUp, func() error {
+		if !c.admit(token) {
+			return errAuthorization
+		}
+		return nil
+	})
+}
+
 // admit checks the credentials of a CONNECT, and from then on applies every change of their access.
 func (c *conn) admit(token string) bool {
 	peer, _ := netip.ParseAddrPort(c.tcp.RemoteAddr().String()) // an unknown address is anonymous

@@ -2,7 +2,9 @@ package nats
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"runtime"
@@ -19,6 +21,7 @@ import (
 	"floe/scripts/floetest/testca"
 	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
+	"floe/transport/standing"
 )
 
 // unnotified is a replica whose changes wake no goroutine.
@@ -164,5 +167,30 @@ func TestAddressesOfOtherNodesAreSentInsideTLS(t *testing.T) {
 		c.talk(`CONNECT {"verbose":false,"protocol":1}|PING|`, "PONG|")
 		c.info(`"connect_urls":["n2:4222"]`)
 		c.talk("PING|", "PONG|")
+	})
+}
+
+// behind is a node that runs a function to catch up.
+type behind struct {
+	standing.Fixed
+	catchUp func() error
+}
+
+func (b *behind) CatchUp(context.Context) error { return b.catchUp() }
+
+func TestUnknownTokenIsRefusedOnlyByANodeThatHasCaughtUp(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		source := &behind{catchUp: func() error { return errors.New("the disk is full") }}
+		n := startWith(t, fsm.Version7, Config{Standing: source})
+		n.as("known", ">", ">")
+		const connect = `CONNECT {"verbose":false,"auth_token":"new"}|PING|`
+		n.dial().talk(connect, "$")
+		source.catchUp = func() error { return nil }
+		n.dial().talk(connect, errAuthorization.line()+"$")
+		source.catchUp = func() error {
+			_, err := n.Commit(fsm.SetToken{Token: fsm.Token{Name: "new", Role: fsm.RoleRead, Hash: fsm.HashToken("new")}})
+			return err
+		}
+		n.dial().talk(connect, "PONG|")
 	})
 }

@@ -42,8 +42,8 @@ func (c *conn) sendPongs() error {
 			return asProtocolError(err)
 		}
 	}
-	if removed := c.server.config.Removed; c.usedDurable && removed != nil && removed() {
-		return nil // the node has no topics any more, and is about to close the connection
+	if c.usedDurable && !c.server.keepsClients() {
+		return nil // the node may lack receivers, and is about to close the connection
 	}
 	for range due {
 		c.pong()

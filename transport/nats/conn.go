@@ -131,7 +131,10 @@ func (c *conn) read() {
 		if text, ok := violation.(protocolError); ok {
 			c.server.logViolation(c.tcp, text)
 			c.fail(text)
-		} else if removed := c.server.config.Removed; removed != nil && removed() {
+		} else if violation != nil { // this node is at fault; any -ERR could make the client give up on the others too
+			c.failed.Store(true)
+			c.finish("", linger)
+		} else if !c.server.keepsClients() {
 			c.finish("", c.server.config.SendTimeout)
 		}
 	}

@@ -40,7 +40,7 @@ func (l *label) UnmarshalJSON(b []byte) error {
 
 var defaultOptions = options{Verbose: true, Pedantic: true, Echo: true}
 
-// execute runs one operation, and does not change it. It returns a protocolError if the connection must be closed.
+// execute runs one operation, and does not change it. It returns an error if the connection must be closed.
 func (c *conn) execute(op *operation) error {
 	if !c.connected && op.verb != verbConnect { // CONNECT is optional
 		if err := c.connect([]byte("{}")); err != nil {
@@ -99,8 +99,9 @@ func (c *conn) connect(text []byte) error {
 		return errNoResponders
 	case c.server.config.Group.View().Version < fsm.Version4:
 		return errUpgrade
-	case !c.admit(cmp.Or(o.Token, o.Password)):
-		return errAuthorization
+	}
+	if err := c.authenticate(cmp.Or(o.Token, o.Password)); err != nil {
+		return err
 	}
 	c.connected, c.client.NoEcho = true, !o.Echo
 	c.introduce(o)

@@ -27,6 +27,7 @@ import (
 	"floe/transport/native"
 	"floe/transport/seldom"
 	"floe/transport/socket"
+	"floe/transport/standing"
 )
 
 // Listener is the name of the listener in flags, metrics and member addresses.
@@ -43,11 +44,9 @@ const (
 	// lameDuck is how long clients have to leave a draining node by themselves. The remaining connections are closed
 	// gradually over a second such period, so that they do not all reconnect at once.
 	lameDuck = time.Second
-	// removalInterval is how often the server checks whether its node was removed.
-	removalInterval = 500 * time.Millisecond
 )
 
-// Config configures a [Server]. TLS, Removed and the fields after it are optional.
+// Config configures a [Server]. TLS, Standing and the fields after it are optional.
 type Config struct {
 	Node string
 	// Group is the local replica of the cluster's state.
@@ -62,8 +61,9 @@ type Config struct {
 	Log, Audit  hclog.Logger
 	// Denied, if set, is told of each operation that a grant denies.
 	Denied func(peer string, denial error)
-	// Removed reports whether the node has been removed from the cluster. Clients are then disconnected, so that
-	// they reconnect to a member.
+	// Standing decides whether the node keeps its clients. Otherwise they are disconnected, and use another node.
+	Standing standing.Source
+	// Removed reports whether the node has been removed from the cluster. It is used only if Standing is nil.
 	Removed func() bool
 	// MaxConnections limits the open connections. The default is [DefaultMaxConnections].
 	MaxConnections int
@@ -97,6 +97,10 @@ type Server struct {
 // New returns a server, which the caller must shut down.
 func New(config Config) *Server {
 	config.MaxPayload = min(config.MaxPayload, maxPayload)
+	if config.Standing == nil && config.Removed != nil {
+		config.Standing = removalSource{removed: config.Removed}
+	}
+	config.Standing = cmp.Or[standing.Source](config.Standing, standing.Fixed{})
 	s := &Server{config: config, refusals: make(chan struct{}, maxRefusals), conns: map[*conn]chan struct{}{}}
 	s.authorizer = &auth.Authorizer{Group: config.Group, Certificates: config.Certificates, TLS: config.TLS != nil}
 	limit := cmp.Or(config.MaxConnections, DefaultMaxConnections)
@@ -113,9 +117,7 @@ func (s *Server) Stats() socket.GateStats { return s.gate.Stats() }
 func (s *Server) Serve(l net.Listener) error {
 	context.AfterFunc(s.stopping, func() { _ = l.Close() })
 	s.start(s.watchState)
-	if s.config.Removed != nil {
-		s.start(s.watchRemoval)
-	}
+	s.start(s.watchStanding)
 	return s.gate.Serve(s.stopping.Done(), l.Accept, func(nc net.Conn) {
 		release := func() {
 			_ = nc.Close() // nothing is left to send
@@ -241,19 +243,6 @@ func (s *Server) watchState() {
 			}
 		}
 		wake.On(s.stopping, changed)
-	}
-}
-
-// watchRemoval disconnects the clients of a removed node. A subscriber may send nothing for minutes, during which it
-// would miss the messages of all other nodes.
-func (s *Server) watchRemoval() {
-	for removed := false; wake.After(s.stopping, removalInterval); {
-		before := removed
-		if removed = s.config.Removed(); removed && !before {
-			for c := range s.open() {
-				c.finish("", s.config.SendTimeout)
-			}
-		}
 	}
 }
 

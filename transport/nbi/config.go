@@ -10,6 +10,7 @@ import (
 
 	"floe/fsm"
 	"floe/transport/resolve"
+	"floe/transport/standing"
 )
 
 // Group is the part of the cluster that this adapter needs. *cluster.Node implements it.
@@ -29,6 +30,8 @@ type Config struct {
 	// Ready returns nil once the node has caught up with a leader, and otherwise the reason. If Ready is nil, the node
 	// is always ready.
 	Ready func() error
+	// Standing decides which requests the node serves. If it is nil, the node serves all.
+	Standing standing.Source
 	// XApps fetches appmgr's complete list after each notification. If it is nil, only the content of the notification
 	// is applied.
 	XApps XApps
@@ -59,6 +62,7 @@ type XApps interface {
 func (c Config) withDefaults() Config {
 	c.CommitWithin = cmp.Or(c.CommitWithin, 1800*time.Millisecond)
 	c.AppliedWithin = cmp.Or(c.AppliedWithin, 10*time.Second)
+	c.Standing = cmp.Or[standing.Source](c.Standing, standing.Fixed{})
 	if c.Ready == nil {
 		c.Ready = func() error { return nil }
 	}

@@ -1,10 +1,12 @@
 package nbi
 
 import (
+	"context"
 	"net/http"
 	"strings"
 
 	"floe/transport/internal/httpguard"
+	"floe/transport/standing"
 )
 
 // base is the path prefix of all endpoints.
@@ -20,10 +22,10 @@ func (s *Server) Handler() http.Handler {
 		"/health":       s.health,
 		"/health/alive": s.alive,
 		"/health/ready": s.ready,
-		"/getdebuginfo": s.debugInfo,
-		"/routes":       s.routes,
-		"/meids/{meid}": s.meid,
-		"/clients":      s.clients,
+		"/getdebuginfo": s.as(standing.Routing, s.debugInfo),
+		"/routes":       s.as(standing.Routing, s.routes),
+		"/meids/{meid}": s.as(standing.Routing, s.meid),
+		"/clients":      s.as(standing.Routing, s.clients),
 	}
 	for path, c := range reads {
 		mux.Handle("GET "+base+path, s.serve(c))
@@ -42,9 +44,25 @@ func (s *Server) Handler() http.Handler {
 	}
 	for pattern, c := range writes {
 		verb, path, _ := strings.Cut(pattern, " ")
-		mux.Handle(verb+" "+base+path, s.serve(c))
+		mux.Handle(verb+" "+base+path, s.serve(s.as(standing.Change, c)))
 	}
 	return s.knownHosts(withoutSlash(withJSONErrors(mux)))
+}
+
+// as makes a call respond with 503 unless the node serves its kind of request before the caller would time out.
+func (s *Server) as(kind standing.Request, c call) call {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		ctx, cancel := context.WithTimeout(r.Context(), s.config.CommitWithin)
+		defer cancel()
+		err := standing.Await(ctx, s.config.Standing, kind)
+		if err == nil {
+			return c(w, r)
+		}
+		if kind == standing.Change {
+			s.failed.Add(1)
+		}
+		return statusErrorf(http.StatusServiceUnavailable, "%v", err)
+	}
 }
 
 // knownHosts refuses requests for foreign host names.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -256,7 +257,9 @@ func TestPausedNodePassesOnNoChangeWithARemovedToken(t *testing.T) {
 		paused.Must("topics")
 		old := client.New(client.Config{Addresses: []string{paused.HTTP()}, Token: secret, Timeout: floetest.Patience})
 		paused.Signal(syscall.SIGSTOP)
-		leader.Must("token", "remove", name)
+		if o := leader.Floe("token", "remove", name); o.Exit != 0 || !regexp.MustCompile(`not applied on [\w, ]*`+paused.ID).MatchString(o.String()) {
+			t.Errorf("the removal does not name %s: %v", paused.ID, o)
+		}
 		var calls sync.WaitGroup
 		for i := range 32 {
 			calls.Go(func() {

@@ -56,6 +56,8 @@ type Config struct {
 	OnStale func(Copy)
 	// OnDiscard, if not nil, is called when the removal of a topic, link or subscriber has discarded queued events.
 	OnDiscard func(api.Discarded)
+	// OnBehind, if not nil, is called after a change that took access away, if some nodes have not applied it yet.
+	OnBehind func(nodes []string)
 	// Sending, if not nil, wraps each uploaded route file or backup, for example to show progress. size is in bytes.
 	Sending func(body io.Reader, size int64) io.Reader
 	// SaveUndo, if not nil, is called before a change that removes or replaces what a revert cannot restore. It gets a
@@ -202,6 +204,9 @@ func (c *Client) start(ctx context.Context, address string, r request) (*http.Re
 		return nil, responseError(address, response)
 	}
 	c.reportStale(response.Header)
+	if nodes := response.Header.Get("Floe-Behind"); nodes != "" && c.config.OnBehind != nil {
+		c.config.OnBehind(strings.Split(nodes, ","))
+	}
 	return response, nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/server"
+	"floe/transport/standing"
 )
 
 // quorum makes Ice calls wait for a majority of the nodes, as they do in IceStorm.
@@ -26,7 +27,8 @@ func (q quorum) await(ctx context.Context) {
 func (q quorum) patience() func() bool {
 	deadline := time.Now().Add(server.IceQuorumWait)
 	return func() bool {
-		return time.Now().Before(deadline) && len(q.Cluster.View().Servers) > 1 &&
-			!q.Stopping() && !q.Removed() && !q.Cluster.Draining() && q.Cluster.Impaired() == nil
+		s := q.Standing.Now()
+		keepsClients := s.Decide(standing.Connection) != standing.Refuse && s.Cause == nil
+		return keepsClients && time.Now().Before(deadline) && len(q.Cluster.View().Servers) > 1
 	}
 }

@@ -70,6 +70,9 @@ func (a audited) RecordFailure(op fsm.Op, from string, begun time.Time, err erro
 
 // record times and logs a change.
 func (a audited) record(op fsm.Op, from string, begun time.Time, result fsm.Result, err error) {
+	if errors.Is(err, fsm.ErrOutdated) { // the adapter decides again, and that outcome counts
+		return
+	}
 	a.changes.WithLabelValues(outcome(err)).Observe(time.Since(begun).Seconds())
 	// The route manager itself logs and retries a failed registration.
 	if origin := fsm.OriginOf(op); origin == fsm.OriginPart || origin == fsm.OriginApp && err != nil {

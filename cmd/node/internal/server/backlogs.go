@@ -15,7 +15,7 @@ import (
 // makeHandover creates the parts that move and count backlogs across nodes.
 func (n *Node) makeHandover() error {
 	n.handover = handover.New(handover.Config{
-		Cluster: n.cluster, Store: n.hub, Departed: n.hasDeparted, Serving: n.serving, Room: n.backlogRoom,
+		Cluster: n.cluster, Store: n.hub, Standing: &n.standing, MayRejoin: n.cluster.MayRejoin, Room: n.backlogRoom,
 		NoSpool: n.options.SpoolBytes == 0, Log: n.log.Named("delivery"),
 		OrderFile: filepath.Join(n.options.DataDir, "handover.json"),
 		QueuedOnOlder: func(ctx context.Context, node string) int {
@@ -29,10 +29,6 @@ func (n *Node) makeHandover() error {
 	n.counter.Serve()
 	return nil
 }
-
-// hasDeparted reports whether this node is a former member that stays outside. With --rejoin, a node that was removed
-// while it was down joins again, and delivers its backlogs itself.
-func (n *Node) hasDeparted() bool { return !n.cluster.MayRejoin() && n.hasLeft() }
 
 // backlogRoom returns how many bytes of events this node can take without dropping any. It first updates the replica,
 // so that the node knows all their receivers.

@@ -11,6 +11,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"golang.org/x/sys/unix"
 
+	"floe/cluster/logstore"
 	"floe/fsm"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
@@ -93,7 +94,7 @@ func (n *Node) stopSending(ctx context.Context) int {
 	left := time.Until(deadline)
 	farewell := min(left/5, client.FarewellTime)
 	sending := left - 2*farewell
-	keeps := n.isMember() || n.cluster.View().Version >= fsm.Version6 // the rest is delivered later, here or elsewhere
+	keeps := n.cluster.Identity().State == logstore.Member || n.cluster.View().Version >= fsm.Version6 // the rest is delivered later, here or elsewhere
 	if n.options.SpoolBytes > 0 && keeps {
 		sending = left * 2 / 5
 	}

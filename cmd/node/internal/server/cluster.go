@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"floe/cluster"
+	"floe/cluster/logstore"
+	"floe/cmd/node/internal/server/handover"
 	"floe/transport/wire"
 )
 
@@ -114,17 +116,36 @@ func (n *Node) openCluster() error {
 		GossipKey:         o.GossipKey,
 		Program:           n.options.Version,
 		Log:               n.log,
+		FormerMemberCalls: append(handover.FormerMemberCalls(), "rtg.resign"),
+		OnCondition:       n.standing.changed.Fire,
 	})
-	if err != nil || o.JoinToken == nil {
+	if err != nil {
 		return err
 	}
-	if n.isMember() && !o.Rejoin { // a restarting member needs no token, unless it was removed while it was down
+	n.standing.cluster = n.cluster
+	if o.IceService.Replica != nil {
+		limit := time.Minute
+		if o.IceBox {
+			limit = IceQuorumWait
+		}
+		n.standing.formFor(limit)
+	}
+	return n.readJoinToken()
+}
+
+func (n *Node) readJoinToken() error {
+	o := n.options
+	if o.JoinToken == nil {
+		return nil
+	}
+	restarts := n.cluster.Identity().State == logstore.Member
+	if restarts && !o.Rejoin { // a restarting member needs no token, unless it was removed while it was down
 		return nil
 	}
 	token, err := o.JoinToken()
 	if err == nil {
 		n.cluster.UseJoinToken(token)
-	} else if n.isMember() { // the file of a spent token may be gone
+	} else if restarts { // the file of a spent token may be gone
 		return nil
 	}
 	return err

@@ -20,6 +20,7 @@ import (
 	"floe/transport/ice/client"
 	"floe/transport/ice/proto"
 	"floe/transport/resolve"
+	"floe/transport/standing"
 )
 
 // EncryptLinksHint says how to encrypt the links to another cluster.
@@ -30,7 +31,8 @@ func (n *Node) makeFederation() error {
 		Group: n.cluster, Node: n.cluster.ID(), LinkProxy: n.linkProxy, Secure: n.secureProxy,
 		MessageSizeMax: n.options.MessageSizeMax,
 		Propose:        n.cluster.Propose, LookupHost: resolve.Host,
-		IceAddresses: iceAddresses, Alive: n.cluster.Alive, Drained: n.drainedOfLinks(), Removed: n.isRemoved,
+		IceAddresses: iceAddresses, Alive: n.cluster.Alive, Drained: n.drainedOfLinks(),
+		Removed: n.standing.refuses(standing.Routing),
 	}
 	if n.options.encrypted("peer") {
 		config.CertName = n.tls.Name().Cluster
@@ -80,7 +82,7 @@ func (n *Node) serveLinks() error {
 	if !n.options.encrypted("peer") {
 		return l.Close()
 	}
-	return n.ice.ServeClusterLinks(&awaited{l, n})
+	return n.ice.ServeClusterLinks(n.admit(l, standing.Connection))
 }
 
 func (n *Node) secureProxy(encoded []byte) bool {

@@ -11,6 +11,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
+	"floe/transport/standing"
 	"floe/transport/wire"
 )
 
@@ -50,9 +51,11 @@ type Parts struct {
 	// Propose makes a change, and writes it to the audit log.
 	Propose func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 	// Others returns the ids of the other nodes, and Instance the cluster's instance name or "" if it is not known yet.
-	Others            func() []string
-	Instance          func() string
-	Stopping, Removed func() bool
+	Others   func() []string
+	Instance func() string
+	Standing standing.Source
+	// Stopping reports whether the process is stopping, whatever its standing.
+	Stopping func() bool
 }
 
 // Parts returns the node's components.
@@ -60,7 +63,7 @@ func (n *Node) Parts() Parts {
 	return Parts{
 		Cluster: n.cluster, Port: n.port, Hub: n.hub, Ice: n.ice, Sender: n.sender, Log: n.log,
 		Propose: n.audited().Propose, Others: n.others, Instance: n.clusterInstance,
-		Stopping: n.stopping.Load, Removed: n.isRemoved,
+		Standing: &n.standing, Stopping: n.standing.stopping,
 	}
 }
 

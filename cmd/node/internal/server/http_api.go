@@ -14,6 +14,7 @@ import (
 	"floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/native"
+	"floe/transport/standing"
 )
 
 // nodesAPI implements http.Nodes, the membership operations of the HTTP API.
@@ -69,6 +70,16 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 	out.Problems = append(out.Problems, toleranceProblems(st.Members)...)
 	f.addReports(&out, st.Members, by, failed)
 	return out
+}
+
+// nodesBehind implements http.Config.Behind. Its hellos also tell those nodes what they lack.
+func (n *Node) nodesBehind(ctx context.Context, index uint64) (ids []string) {
+	for _, m := range n.cluster.Members(ctx) {
+		if m.Applied < index {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // Ready returns nil if this node has caught up with a leader, and otherwise the reason.
@@ -128,9 +139,7 @@ func (f nodesAPI) Transfer(ctx context.Context, id, from string) error {
 
 // Drain gives up leadership, sends clients away and empties the queues. With undo, it returns the node to service.
 func (f nodesAPI) Drain(ctx context.Context, undo bool, from string) error {
-	f.ice.Drain(!undo)
-	f.nats.Drain(!undo)
-	f.manager.Drain(ctx, undo)
+	f.requestDrain(ctx, !undo)
 	if err := f.cluster.Drain(ctx, undo, from); err != nil || undo {
 		return err
 	}
@@ -152,16 +161,8 @@ type eventsAPI struct{ *Node }
 
 // Publish publishes one event, waiting until the node has caught up.
 func (f eventsAPI) Publish(ctx context.Context, p api.Publish) error {
-	if err := f.checkNotRemoved(); err != nil {
+	if err := standing.Await(ctx, &f.standing, standing.Event); err != nil {
 		return err
-	}
-	if node := nodesAPI(f); node.Starting() { // it may have joined since the request began
-		if err := node.AwaitStart(ctx); err != nil {
-			return err
-		}
-	}
-	if f.aborted.Load() {
-		return &api.Error{Kind: api.NotReady, Message: "the node is stopping"}
 	}
 	m := native.Message{Operation: p.Operation, Context: p.Context, Data: p.Data, Text: p.AsString,
 		Encapsulation: p.Encapsulation}
@@ -188,9 +189,6 @@ func eventError(err error) error {
 }
 
 func (f eventsAPI) Subscribe(ctx context.Context, topics []string) (http.Stream, error) {
-	if err := f.checkNotRemoved(); err != nil {
-		return nil, err
-	}
 	s, err := f.native.Subscribe(ctx, topics)
 	if err != nil {
 		return nil, err
@@ -200,9 +198,6 @@ func (f eventsAPI) Subscribe(ctx context.Context, topics []string) (http.Stream,
 
 // Follow implements http.Patterns.
 func (f eventsAPI) Follow(ctx context.Context, patterns []string, p *access.Permissions) (http.PatternStream, error) {
-	if err := f.checkNotRemoved(); err != nil {
-		return nil, err
-	}
 	s, err := f.native.Follow(ctx, patterns, p)
 	if err != nil {
 		return nil, eventError(err)

@@ -14,6 +14,7 @@ import (
 	"floe/transport/ice/discovery"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
+	"floe/transport/standing"
 )
 
 // IceConfig configures the IceStorm service.
@@ -93,7 +94,8 @@ func (n *Node) makeIce() error {
 	}
 	n.ice, err = ice.New(ice.Config{
 		Node: n.cluster.ID(), Group: group, Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
-		Caller: n.sender, Dedupe: client.NewDedupe(0), Removed: n.isRemoved, Adapter: adapter,
+		Caller: n.sender, Dedupe: client.NewDedupe(0), Adapter: adapter,
+		Standing: &n.standing, Removed: n.standing.refuses(standing.Routing),
 		PublishEndpoints: n.sockets.published[ice.PublishListener],
 		Manager:          o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
 		Access: o.access, Certificates: n.iceTLS, Denied: n.denials.of("ice"), ManagerTakesEvents: shared,

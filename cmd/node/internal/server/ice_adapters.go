@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"floe/cluster/logstore"
 	"floe/transport/ice"
 	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
@@ -248,7 +249,7 @@ func (n *Node) hadSharedAdapters() (bool, error) {
 	if _, err := os.Stat(marker); err == nil || len(n.sockets.published[ice.PublishListener]) == 0 {
 		return false, nil
 	}
-	if !n.isMember() {
+	if n.cluster.Identity().State != logstore.Member {
 		return false, os.WriteFile(marker, nil, 0o600)
 	}
 	n.log.Warn("the topic manager's port still accepts events for older proxies; to end that, create this file and restart", "file", marker)

@@ -30,6 +30,7 @@ import (
 	"floe/transport/rmr/manager"
 	"floe/transport/rmr/probe"
 	"floe/transport/rmr/relay"
+	"floe/transport/standing"
 	"floe/transport/wire"
 )
 
@@ -79,9 +80,8 @@ type Node struct {
 	// leave is closed when the node has left its cluster and must stop.
 	leave     chan struct{}
 	leaveOnce sync.Once
-	stopping  atomic.Bool   // the protocol adapters are shutting down
-	caughtUp  chan struct{} // closed once the node accepts events and messages; see awaitState
-	aborted   atomic.Bool   // set before that if the node stops first: new events would overtake its saved ones
+	standing  nodeStanding
+	drainage  drainage
 	leaders   atomic.Uint64 // number of leader changes seen
 	// seedProblem holds the reason why the seed routes, or a part of them, were not loaded, or nil.
 	seedProblem atomic.Pointer[seedProblem]
@@ -98,7 +98,7 @@ func New(c Config) (*Node, error) {
 	pacer := processPacer()
 	n := &Node{
 		options: o, started: time.Now(), byPeer: newPeerCounters(), changes: newChanges(),
-		leave: make(chan struct{}), caughtUp: make(chan struct{}), listening: map[string]string{},
+		leave: make(chan struct{}), listening: map[string]string{},
 	}
 	n.log, n.audit = newLoggers(o)
 	n.denials = newDenials(n.audit)
@@ -237,7 +237,9 @@ func (n *Node) makeHTTP() error {
 		Audit:    n.audit,
 		Denied:   n.denials.of("http"),
 		Nodes:    nodesAPI{n},
-		Serving:  n.serving,
+		Standing: &n.standing,
+		Serving:  n.standing.checks(standing.Probe),
+		Behind:   n.nodesBehind,
 		Events:   eventsAPI{n},
 		Patterns: eventsAPI{n},
 		Describe: n.describe,

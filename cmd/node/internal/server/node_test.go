@@ -12,6 +12,7 @@ import (
 
 	"floe/scripts/floetest"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
 func TestNodeStartsFromAConfig(t *testing.T) {
@@ -57,7 +58,7 @@ func TestNodeThatStopsBeforeItHasResumedItsBacklogsAcceptsNoEvent(t *testing.T) 
 		t.Fatal(err)
 	}
 	err = eventsAPI{Node: n}.Publish(t.Context(), api.Publish{Subject: "a"})
-	if e, ok := errors.AsType[*api.Error](err); !ok || e.Kind != api.NotReady {
+	if e, ok := errors.AsType[*standing.Refusal](err); !ok || e.Standing.Phase != standing.Aborted {
 		t.Errorf("got %v", err)
 	}
 }

@@ -25,15 +25,6 @@ var (
 	_ interface{ Abroad() bool }                         = (*certs.Conn)(nil)
 	_ interface{ ConnectionState() tls.ConnectionState } = (*certs.Conn)(nil)
 
-	// Without this, a node would forward HTTP requests that it cannot authorize, and keep streams after its removal.
-	_ interface {
-		Joining() bool
-		CatchUp(context.Context) error
-		Starting() bool
-		AwaitStart(context.Context) error
-		Removed() error
-	} = nodesAPI{}
-
 	// Calls between nodes, and their errors.
 	_ interface {
 		Resolve(context.Context, string) ([]string, error)

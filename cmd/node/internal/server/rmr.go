@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"floe/cluster"
-	"floe/cluster/logstore"
 	"floe/cmd/node/internal/server/filesync"
 	"floe/cmd/node/internal/textfile"
 	"floe/routing"
@@ -17,7 +16,9 @@ import (
 	"floe/transport/nbi"
 	"floe/transport/rmr/manager"
 	"floe/transport/rmr/probe"
+	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
+	"floe/transport/standing"
 )
 
 // RMRConfig configures the route manager and the message relay.
@@ -40,7 +41,7 @@ type RMRConfig struct {
 func (n *Node) makeRMR() error {
 	_, budget := n.budget.Memory()
 	n.relay = relay.New(relay.Config{
-		QueueMemory: budget / 4, Group: n.cluster, Publish: n.bridge.arrive, Denied: n.denials.of("rmr"),
+		QueueMemory: budget / 4, Group: n.cluster, Publish: n.publishMessage, Denied: n.denials.of("rmr"),
 		Source: firstOrNone(n.sockets.published["rmr"]), Access: n.options.messages, Log: n.log.Named("rmr"),
 		Conns: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress,
 	})
@@ -52,8 +53,9 @@ func (n *Node) makeRMR() error {
 	batched := n.audited()
 	batched.propose = manager.BatchProposals(n.cluster)
 	n.manager = manager.New(manager.Config{
-		Group: batched, Member: n.inCluster, Lease: timing.Election * 2, Standby: n.options.RTGStandby,
-		Chunk: n.options.chunk(), Expire: n.options.AppExpire, KnownOnly: n.options.RTGKnownOnly,
+		Group: batched, Lease: timing.Election * 2, Standby: n.options.RTGStandby,
+		Member: func() bool { return n.standing.Now().Decide(standing.Routing) != standing.Refuse },
+		Chunk:  n.options.chunk(), Expire: n.options.AppExpire, KnownOnly: n.options.RTGKnownOnly,
 		Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
 		Connections: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress,
 	})
@@ -66,8 +68,13 @@ func (n *Node) makeRMR() error {
 	return nil
 }
 
-// isMember reports whether this node belongs to a cluster. It may have left or been removed.
-func (n *Node) isMember() bool { return n.cluster.Identity().State == logstore.Member }
+// publishMessage implements relay.Config.Publish.
+func (n *Node) publishMessage(topic string, m *proto.Message) (relay.Reason, bool) {
+	if n.standing.Now().Decide(standing.Traffic) == standing.Refuse {
+		return relay.NotAllowed, false
+	}
+	return n.bridge.arrive(topic, m)
+}
 
 // chunk returns the value for manager.Config.Chunk.
 func (c RMRConfig) chunk() int {
@@ -106,7 +113,10 @@ func (n *Node) makeNBI() error {
 		Group: n.audited(), URLs: urls, Leads: n.cluster.IsLeader, LeaderChanged: n.cluster.LeaderChanged,
 		Reachable: n.manager.Reachable, Expire: n.options.AppExpire, Log: n.log.Named("nbi"),
 	})
-	config := nbi.Config{Group: n.audited(), Ready: n.cluster.Ready, Hosts: n.options.allowedHosts(), Log: n.log.Named("nbi")}
+	config := nbi.Config{
+		Group: n.audited(), Ready: n.cluster.Ready, Standing: &n.standing, Hosts: n.options.allowedHosts(),
+		Log: n.log.Named("nbi"),
+	}
 	if target, err := url.Parse(urls.Target); err == nil {
 		config.Hosts = append(config.Hosts, target.Hostname())
 	}
@@ -138,13 +148,13 @@ func oldManagerFile(path string) (nbi.File, error) {
 // serveRMR starts to accept connections on the RMR listeners.
 func (n *Node) serveRMR(serve func(func() error)) {
 	for _, l := range n.sockets.plain["rmr"] {
-		serve(func() error { return n.relay.Serve(&awaited{l, n}) })
+		serve(func() error { return n.relay.Serve(n.admit(l, standing.Routing)) })
 	}
 	for _, l := range n.sockets.plain["rmr-topics"] {
-		serve(func() error { return n.relay.ServeTopics(&awaited{l, n}) })
+		serve(func() error { return n.relay.ServeTopics(n.admit(l, standing.Routing)) })
 	}
 	for _, l := range n.sockets.plain["rtg"] {
-		serve(func() error { return n.manager.Serve(&awaited{l, n}) })
+		serve(func() error { return n.manager.Serve(n.admit(l, standing.Routing)) })
 	}
 }
 

@@ -3,9 +3,11 @@ package server
 import (
 	"context"
 	"errors"
-	"net"
 	"sync"
 	"time"
+
+	"floe/cluster/wake"
+	"floe/transport/standing"
 )
 
 // part is a component's goroutine, which runs until it is canceled.
@@ -38,6 +40,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	sources := startPart(failed, n.runSources)
 	federation := startPart(failed, n.federation.Run)
 	warnings := startPart(failed, n.logWarnings)
+	drain := startPart(failed, n.followStanding)
 	state := startPart(failed, n.awaitState)
 	var listeners sync.WaitGroup
 	n.serveListeners(&listeners, failed)
@@ -55,6 +58,8 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	gate.end()
 	joinToken.end()
 	departure.end()
+	drain.end()
+	departed := n.handover.Departed()
 
 	// Stop in reverse order: close the listeners, deliver what is queued, and only then stop Raft and close the data.
 	timeout := n.options.StopTimeout
@@ -63,7 +68,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	before := n.native.Stats()
 	state.end()
 	var dropped int
-	if leaving || n.hasDeparted() { // HTTP stays open to report the progress, and the hand-over does not count towards the timeout
+	if leaving || departed { // HTTP stays open to report the progress, and the hand-over does not count towards the timeout
 		n.handover.Begin()
 		n.stopListeners(limit, n.stopRMR, n.nats.Shutdown, n.stopIce)
 		dropped = n.stopSending(limit)
@@ -147,7 +152,6 @@ func (p *part) end() {
 // awaitState makes the node accept events and messages once its replica has caught up. Before that, they would miss the
 // latest subscribers and routes.
 func (n *Node) awaitState(ctx context.Context) error {
-	defer close(n.caughtUp)
 	if err := n.cluster.AwaitCurrent(ctx); err != nil && ctx.Err() == nil {
 		n.log.Warn("forwarding by the local replica, which may lack the latest changes", "why", err)
 	}
@@ -158,11 +162,11 @@ func (n *Node) awaitState(ctx context.Context) error {
 	lookups.Wait()
 	err := n.prepare(ctx)
 	if err != nil || ctx.Err() != nil {
-		n.stopping.Store(true)
-		n.aborted.Store(true)
 		n.ice.Drain(true) // waiting clients must not be told that their topics are gone
+		n.standing.advance(stageStarting, stageAborted)
 	} else {
 		n.hub.Resume()
+		n.standing.advance(stageStarting, stageStarted)
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -170,22 +174,35 @@ func (n *Node) awaitState(ctx context.Context) error {
 	return err
 }
 
-// serveListeners serves all listeners. Those for events, messages and route tables wait until the node has caught up.
+// awaitReplicas waits until a new replicated service accepts changes.
+func (n *Node) awaitReplicas(ctx context.Context) {
+	for n.options.IceService.Replica != nil && ctx.Err() == nil {
+		changed := n.cluster.Changed()
+		if v := n.cluster.View(); v.ClusterID != "" && v.ExpectedVoters == 0 {
+			return
+		}
+		wake.On(ctx, changed)
+	}
+}
+
+// serveListeners serves all listeners.
 func (n *Node) serveListeners(wg *sync.WaitGroup, failed chan<- error) {
 	serve := func(f func() error) {
 		wg.Go(func() {
-			if err := f(); err != nil && !n.stopping.Load() {
+			if err := f(); err != nil && !n.standing.stopping() {
 				failed <- err
 			}
 		})
 	}
 	for _, l := range n.sockets.ice {
-		serve(func() error { return n.ice.ServeRole(iceListener{l.Listener, n}, l.transport, l.role) })
+		admitted := n.admit(l.Listener, standing.Connection)
+		admitted.firstStart = n.options.Hooks.FirstStart
+		serve(func() error { return n.ice.ServeRole(admitted, l.transport, l.role) })
 	}
 	for _, p := range n.sockets.packets {
 		serve(func() error {
-			<-n.caughtUp
-			return n.ice.ServePacketRole(p.PacketConn, p.role)
+			n.standing.awaitStart(context.Background()) // a stop ends the wait
+			return n.ice.ServePacketRole(admittingPackets{p.PacketConn, n.standing.refuses(standing.Traffic)}, p.role)
 		})
 	}
 	serve(n.serveLinks)
@@ -195,37 +212,17 @@ func (n *Node) serveListeners(wg *sync.WaitGroup, failed chan<- error) {
 	}
 	n.serveRMR(serve)
 	for _, l := range n.sockets.plain["nats"] {
-		serve(func() error { return n.nats.Serve(&awaited{l, n}) })
+		serve(func() error { return n.nats.Serve(n.admit(l, standing.Connection)) })
 	}
 	for _, l := range n.sockets.plain["nbi"] {
 		serve(func() error { return n.nbi.Serve(l) })
 	}
 }
 
-// awaited is a listener that holds back accepted connections until the node has caught up. While the node is outside a
-// cluster, it closes them at once, so that clients move on to other nodes.
-type awaited struct {
-	net.Listener
-	node *Node
-}
-
-func (a *awaited) Accept() (net.Conn, error) {
-	for {
-		c, err := a.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		if a.node.awaitServing() {
-			return c, nil
-		}
-		_ = c.Close()
-	}
-}
-
 // stopListeners shuts down protocol adapters within half of the remaining time. A stalled client must not use up
 // the time needed to deliver queued events.
 func (n *Node) stopListeners(ctx context.Context, stops ...func(context.Context)) {
-	n.stopping.Store(true) // from now on an error from Serve is expected
+	n.standing.advance(stageStarted, stageStopping) // from now on an error from Serve is expected
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"strings"
 	"sync"
@@ -11,8 +10,10 @@ import (
 	"time"
 
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 	"floe/scripts/floetest"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
 // runNode runs a node until stop is called or the test ends.
@@ -37,24 +38,15 @@ func runNode(t *testing.T, id, dir string, join ...string) (n nodesAPI, stop fun
 	return nodesAPI{node}, stop
 }
 
-// waitStanding waits until the description of a node's standing has a prefix.
-func waitStanding(t *testing.T, n nodesAPI, want string) {
+func waitStanding(t *testing.T, n nodesAPI, want standing.Phase) {
 	t.Helper()
-	floetest.Eventually(t, floetest.Patience, func() error {
-		var words []string
-		for _, is := range []struct {
-			word string
-			yes  bool
-		}{{"starting", n.Starting()}, {"joining", n.Joining()}, {"member", n.inCluster()}, {"removed", n.Removed() != nil}, {"departed", n.hasDeparted()}} {
-			if is.yes {
-				words = append(words, is.word)
-			}
+	ctx, cancel := context.WithTimeout(t.Context(), floetest.Patience)
+	defer cancel()
+	for changed := n.standing.Changed(); n.standing.Now().Phase != want; changed = n.standing.Changed() {
+		if !wake.On(ctx, changed) {
+			t.Fatalf("no signal; the node is %v, want %v", n.standing.Now().Phase, want)
 		}
-		if got := fmt.Sprint(words, " ", n.CatchUp(t.Context())); !strings.HasPrefix(got, want) {
-			return errors.New(got + ", want " + want)
-		}
-		return nil
-	})
+	}
 }
 
 func TestStandingOfAMemberFollowsItsMembership(t *testing.T) {
@@ -64,14 +56,14 @@ func TestStandingOfAMemberFollowsItsMembership(t *testing.T) {
 	second, _ := runNode(t, "n2", t.TempDir(), peer)
 	succeeds := func(f func() error) { t.Helper(); floetest.Eventually(t, floetest.Patience, f) }
 	succeeds(second.Ready)
-	waitStanding(t, second, "[member] <nil>")
+	waitStanding(t, second, standing.Serving)
 
 	succeeds(func() error { return first.Remove(t.Context(), "n2", false, "test") })
-	waitStanding(t, second, "[removed departed] <nil>")
+	waitStanding(t, second, standing.Former)
 	if err := second.Join(t.Context(), []string{peer}, "", "test"); err != nil {
 		t.Fatal(err)
 	}
-	waitStanding(t, second, "[member] <nil>")
+	waitStanding(t, second, standing.Serving)
 
 	succeeds(func() error {
 		if second.cluster.View().Voters() < 2 {
@@ -80,14 +72,17 @@ func TestStandingOfAMemberFollowsItsMembership(t *testing.T) {
 		return nil
 	})
 	stopFirst()
-	waitStanding(t, second, "[member] no quorum: 1 of 2 voters")
+	if err := second.standing.CatchUp(t.Context()); err != nil {
+		t.Errorf("a node that hears of no leader withholds its refusals: %v", err)
+	}
+	waitStanding(t, second, standing.Serving)
 }
 
 func TestStandingOfANodeWithoutAState(t *testing.T) {
 	t.Parallel()
 	nobody := floetest.NewIP(t) + ":7400"
 	waiting, _ := runNode(t, "n1", t.TempDir(), nobody)
-	waitStanding(t, waiting, "[] <nil>")
+	waitStanding(t, waiting, standing.Outside)
 
 	dir := t.TempDir()
 	accepted := logstore.Identity{
@@ -97,7 +92,7 @@ func TestStandingOfANodeWithoutAState(t *testing.T) {
 		t.Fatal(err)
 	}
 	joining, _ := runNode(t, "n2", dir, nobody)
-	waitStanding(t, joining, "[joining] node n2 is still joining its cluster")
+	waitStanding(t, joining, standing.Joining)
 }
 
 func TestEventsWaitForTheStart(t *testing.T) {
@@ -112,11 +107,10 @@ func TestEventsWaitForTheStart(t *testing.T) {
 	ended, end := context.WithCancel(t.Context())
 	end()
 	err = eventsAPI{node}.Publish(ended, api.Publish{Subject: "a"})
-	if e, ok := errors.AsType[*api.Error](err); !ok || e.Kind != api.NotReady || !strings.Contains(e.Message, "still starting") {
+	if e, ok := errors.AsType[*standing.Refusal](err); !ok || !strings.Contains(e.Error(), "still starting") {
 		t.Errorf("Publish before the start: %v", err)
 	}
-	close(node.caughtUp)
-	if n := (nodesAPI{node}); n.Starting() || n.AwaitStart(t.Context()) != nil {
-		t.Error("the node is still starting after it has caught up")
+	if err := node.standing.CatchUp(ended); err == nil {
+		t.Error("a starting node has caught up")
 	}
 }

@@ -14,12 +14,15 @@ package directory
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"floe/cluster"
 	"floe/cmd/node/internal/server/peercall"
+	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/clients"
@@ -213,6 +216,8 @@ func (d *Directory) Disconnect(ctx context.Context, id string, p *access.Permiss
 	switch {
 	case peercall.Older(err):
 		return api.Client{}, errorf(api.NotBuilt, "node %s cannot disconnect clients: %s", node, peercall.Reason(err))
+	case errors.Is(err, fsm.ErrOutdated), errors.Is(err, &cluster.Refused{Code: cluster.CodeNotMember}):
+		return api.Client{}, err
 	case err != nil:
 		return api.Client{}, errorf(api.UnknownOutcome, "outcome unknown: node %s: %s", node, peercall.Reason(err))
 	case reply.Client == nil:

@@ -14,10 +14,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster"
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
+	"floe/transport/standing"
 )
 
 // world has the members a and b, of which a has more room, and the former member g with numbered events.
@@ -48,6 +50,8 @@ type node struct {
 	paused, down     bool
 	member, lacksSub bool
 	refusal, diskErr error
+	mayRejoin        bool
+	standingChanged  wake.Broadcast
 	readErr          error // of the replica and of the spool
 }
 
@@ -63,6 +67,7 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 	virtual.Test(t, func(t *testing.T) {
 		w := &world{dir: t.TempDir(), view: fsm.View{Version: fsm.Version6, Servers: []fsm.Server{{ID: "a", Voter: true}, {ID: "b"}}}}
 		w.a, w.b, w.g = &node{world: w, id: "a", room: 2 << 30}, &node{world: w, id: "b", room: 1 << 30}, &node{world: w, id: "g"}
+		w.a.member, w.b.member = true, true
 		for _, n := range []*node{w.a, w.b, w.g} {
 			n.restart()
 		}
@@ -115,8 +120,8 @@ func (n *node) restart() {
 	n.service = New(Config{
 		Cluster: n, Store: n, Log: hclog.New(&hclog.LoggerOptions{Output: &n.log, Mutex: &n.mu}),
 		OrderFile:     filepath.Join(n.dir, n.id),
-		Departed:      func() (yes bool) { n.locked(func() { yes = !n.member }); return yes },
-		Serving:       func() error { return n.refusal },
+		Standing:      standingOf{node: n},
+		MayRejoin:     func() (yes bool) { n.locked(func() { yes = n.mayRejoin }); return yes },
 		Room:          func(context.Context) (int64, error) { return n.room, n.readErr },
 		QueuedOnOlder: func(context.Context, string) int { return 42 },
 	})
@@ -242,4 +247,23 @@ func (n *node) Adopt(_ context.Context, parcels []delivery.Parcel) (int, error) 
 		n.events = slices.Insert(n.events, at, p.Events...)
 	})
 	return 0, nil
+}
+
+// standingOf is the standing of a node. A test that changes it under Watch fires standingChanged.
+type standingOf struct {
+	standing.Fixed
+	node *node
+}
+
+func (s standingOf) Changed() <-chan struct{} { return s.node.standingChanged.Next() }
+
+func (s standingOf) Now() (now standing.Standing) {
+	s.node.locked(func() {
+		if !s.node.member {
+			now.Phase = standing.Former
+		} else if s.node.refusal != nil {
+			now = standing.Standing{Phase: standing.Impaired, Cause: s.node.refusal}
+		}
+	})
+	return now
 }

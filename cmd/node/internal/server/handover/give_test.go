@@ -219,12 +219,14 @@ func TestWatchGivesOnlyWhileTheNodeIsAFormerMember(t *testing.T) {
 			onA, pauses int
 		}{
 			{func() {}, api.HandoverIdle, 0, 0},
-			{func() { w.g.member, w.g.down = false, true }, api.HandoverFinished, 0, 0},
+			{func() { w.g.member, w.g.mayRejoin = false, true }, api.HandoverIdle, 0, 0},
+			{func() { w.g.mayRejoin, w.g.down = false, true }, api.HandoverFinished, 0, 0},
 			{func() { w.g.down = false }, api.HandoverIdle, firstBatch, 1}, // it joins during the first batch
 			{func() { w.g.member = false }, api.HandoverFinished, backlog, 2},
 			{func() { w.g.events, w.b.room = append(w.g.events, event(backlog, 0)), 4<<30 }, api.HandoverFinished, backlog + 1, 3},
 		} {
 			w.locked(step.change)
+			w.g.standingChanged.Fire()
 			pass(time.Minute)
 			if h := w.g.service.own(); h.State != step.state || len(numbers(w.a)) != step.onA || w.g.pauses != step.pauses {
 				t.Fatalf("step %d: %+v after %d pauses", i, h, w.g.pauses)

@@ -35,6 +35,7 @@ import (
 	"floe/cmd/node/internal/server/peercall"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
 // Store holds a node's backlogs. *delivery.Hub implements it and documents the methods.
@@ -53,12 +54,11 @@ type Store interface {
 
 // Config holds the dependencies of a [Service]. All are required.
 type Config struct {
-	Cluster peercall.Peers
-	Store   Store
-	// Departed reports whether this node has left its cluster or was removed, and is not about to join again.
-	Departed func() bool
-	// Serving returns why this node cannot take backlogs, or nil.
-	Serving func() error
+	Cluster  peercall.Peers
+	Store    Store
+	Standing standing.Source
+	// MayRejoin reports whether this node would join its cluster again by itself. A change fires the standing's signal.
+	MayRejoin func() bool
 	// Room brings the local replica up to date, and returns how many bytes of events this node can take.
 	Room func(ctx context.Context) (int64, error)
 	// QueuedOnOlder counts the queued events of a member below cluster version 6, which has no reports.
@@ -97,33 +97,48 @@ func New(c Config) *Service {
 }
 
 const (
-	// watchInterval is the time between checks whether the node is still a member.
-	watchInterval = 500 * time.Millisecond
+	// departureDelay is how long a node must have been a former member. One that leaves stops within that time, and hands over
+	// once its listeners are closed. One that joins another cluster is a former member only for a moment.
+	departureDelay = 250 * time.Millisecond
 	// retryInterval is the time between two hand-overs of a former member that keeps running.
 	retryInterval = 5 * time.Second
 	// drainTime is how long such a node first delivers by itself, which suffices for subscribers that keep up.
 	drainTime = time.Second
 )
 
+// Departed reports whether this node is a former member that stays outside. With --rejoin, a node that was removed while
+// it was down joins again, and delivers its backlogs itself.
+func (s *Service) Departed() bool {
+	return !s.config.MayRejoin() && s.config.Standing.Now().Phase == standing.Former
+}
+
+// FormerMemberCalls returns the peer calls that a node needs to hand its backlogs over.
+func FormerMemberCalls() []string {
+	return []string{
+		roomMethod.Name, uploadMethod.Name, commitMethod.Name, reportMethod.Name, lookupMethod.Name, custodyMethod.Name,
+		progressMethod.Name,
+	}
+}
+
 // Watch hands the backlogs over whenever this node is a former member, until ctx is done.
 func (s *Service) Watch(ctx context.Context) error {
-	var next time.Time
-	for wake.After(ctx, watchInterval) {
-		if !s.config.Departed() {
+	for ctx.Err() == nil {
+		changed := s.config.Standing.Changed()
+		if !s.Departed() {
 			s.update(func(h *api.Handover) { *h = api.Handover{State: api.HandoverIdle} })
-			next = time.Time{}
+			wake.On(ctx, changed)
 			continue
 		}
-		if time.Now().Before(next) {
+		if !wake.After(ctx, departureDelay) || !s.Departed() {
 			continue
 		}
 		draining, cancel := context.WithTimeout(ctx, drainTime)
 		s.config.Store.Drain(draining)
 		cancel()
-		if err := s.give(ctx, s.config.Departed); ctx.Err() == nil {
+		if err := s.give(ctx, s.Departed); ctx.Err() == nil {
 			s.finish(err)
 		}
-		next = time.Now().Add(retryInterval)
+		wake.After(ctx, retryInterval, changed)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
 	"floe/transport/delivery"
+	"floe/transport/standing"
 )
 
 // The calls of a giver. The request of roomMethod is a size in bytes, and that of uploadMethod a piece in MessagePack.
@@ -100,7 +101,7 @@ func newTaker(c Config, o *order) *taker {
 }
 
 func (t *taker) room(ctx context.Context, size int) roomReply {
-	if err := t.config.Serving(); err != nil {
+	if err := t.config.Standing.Now().Check(standing.Backlog); err != nil {
 		return roomReply{Refusal: err.Error()}
 	}
 	ctx, cancel := context.WithTimeout(ctx, roomMethod.Timeout*3/4)
@@ -173,7 +174,7 @@ func (t *taker) adopt(ctx context.Context, from string, parcels []delivery.Parce
 	if parcels == nil {
 		return commitReply{Outcome: refused, Reason: "the batch is incomplete"}
 	}
-	if err := t.config.Serving(); err != nil {
+	if err := t.config.Standing.Now().Check(standing.Backlog); err != nil {
 		return commitReply{Outcome: refused, Reason: err.Error()}
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitTime)

@@ -157,6 +157,8 @@ func Reason(err error) string {
 	switch {
 	case Older(err):
 		return "it runs an older version"
+	case errors.Is(err, &cluster.Refused{Code: cluster.CodeNotMember}):
+		return "it does not know this node as a member"
 	case errors.Is(err, context.DeadlineExceeded):
 		return "it did not respond in time"
 	}

@@ -1,0 +1,57 @@
+package auth
+
+import (
+	"context"
+
+	"floe/fsm"
+)
+
+// Change is a client's change on its way to the leader. The node decides on it by its local replica, which may lag. So the
+// change carries the index of that state, and the cluster refuses it if access has narrowed since.
+type Change struct {
+	Group interface {
+		View() *fsm.View
+		Read(ctx context.Context) (*fsm.View, error)
+	}
+	// CatchUp is standing.Source.CatchUp.
+	CatchUp func(ctx context.Context) error
+	// Permit returns the denial, if the client's current access forbids the change in v.
+	Permit func(v *fsm.View) error
+	// Submit makes the change with the given context.
+	Submit func(ctx context.Context) error
+}
+
+// Make submits the change if the client may make it. If the local replica proves outdated, Make catches up and decides
+// again. submitted reports whether err is the result of Submit; otherwise the change has had no effect.
+func (c Change) Make(ctx context.Context) (submitted bool, err error) {
+	for {
+		var v *fsm.View
+		err := Confirm(ctx, c.CatchUp, func() error {
+			v = c.Group.View() // before the decision, which may use a later state but no earlier one
+			return c.Permit(v)
+		})
+		if err != nil {
+			return false, err
+		}
+		err = c.Submit(fsm.WithAuthority(ctx, v.Index))
+		// An error that only wraps this refusal is an unknown outcome, which must not be repeated.
+		if refusal, ok := err.(*fsm.Refusal); !ok || refusal.Kind != fsm.ErrOutdated {
+			return true, err
+		}
+		if _, err := c.Group.Read(ctx); err != nil {
+			return false, err
+		}
+	}
+}
+
+// Confirm returns the result of decide. Before it returns a denial, it catches up and decides again, so that a new token or
+// grant works at once on every node. If the node cannot catch up, it returns that error instead.
+func Confirm(ctx context.Context, catchUp func(context.Context) error, decide func() error) error {
+	if decide() == nil {
+		return nil
+	}
+	if err := catchUp(ctx); err != nil {
+		return err
+	}
+	return decide()
+}
