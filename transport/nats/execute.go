@@ -152,6 +152,9 @@ func (c *conn) publish(op *operation) error {
 	if !ok {
 		return nil
 	}
+	if len(reply) > maxReply {
+		return errLine
+	}
 	msg := native.Msg{Reply: reply, Data: op.msg.Data, Header: op.msg.Header}
 	if !c.client.Fits(subject, &msg) {
 		return errPayload

@@ -137,6 +137,10 @@ func TestLongestReplySubjectCanBeAnswered(t *testing.T) {
 		asker.talk("SUB _INBOX.a.* 1|PUB s "+inbox+" 0||PING|", "PONG|")
 		reply, _, _ := service.message()
 		service.talk("HPUB "+reply+" 12 12|NATS/1.0|||PING|", "PONG|")
-		asker.talk("", "HMSG "+inbox+" 1 12 12|")
+		asker.talk("", "HMSG "+inbox+" 1 12 12|NATS/1.0|||")
+
+		n.as("service", "s", "s").talk("PUB s "+reply+" 0||PING|", "PONG|") // it passes the request on
+		service.talk("", "MSG s 1 "+reply+" 0||")
+		asker.talk("PUB s "+taggedReply+strings.Repeat("x", maxLine+tagRoom/2)+" 0||", errLine.line()+"$")
 	})
 }

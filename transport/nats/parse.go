@@ -9,11 +9,13 @@ import (
 // maxLine limits the arguments of an operation, in bytes.
 const maxLine = 4096
 
-// With grants, floe lengthens a reply subject by up to two tags, and the result starts with taggedReply. An operation on
+// With grants, floe lengthens a reply subject by up to two tags, and the result starts with taggedReply. A PUB that has
 // such a subject may exceed maxLine by tagRoom, which covers the tags and the sizes, so that every request can be answered.
 const (
 	taggedReply = "_INBOX._"
 	tagRoom     = 128
+	// maxReply limits a reply subject as it travels, which leaves room for the second tag and the sizes.
+	maxReply = maxLine + tagRoom/2
 )
 
 // protocolError is the text of an -ERR. Clients recognize errors by these texts.
@@ -124,7 +126,7 @@ func (p *parser) control(line []byte) error {
 		return errOperation
 	}
 	limit := maxLine
-	if v <= verbHPub && bytes.HasPrefix(rest, []byte(taggedReply)) {
+	if len(rest) > limit && v <= verbHPub && bytes.Contains(rest, []byte(taggedReply)) {
 		limit += tagRoom
 	}
 	if len(rest) > limit {
@@ -167,9 +169,6 @@ func (p *parser) publish(subjects [][]byte, header, size int64) error {
 	p.subject, p.size, p.msg.Header, p.msg.Reply = subjects[0], int(size), int(header), nil
 	if len(subjects) == 2 {
 		p.msg.Reply = subjects[1]
-	}
-	if len(p.msg.Reply) > maxLine {
-		return errLine
 	}
 	return nil
 }

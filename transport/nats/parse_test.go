@@ -65,7 +65,7 @@ var parseCases = [][2]string{
 	{"SUB " + strings.Repeat("a", maxLine-1) + " 1\r\n", string(errLine)},
 	{"PUB " + strings.Repeat("a", maxLine-1) + " 0\r\n", string(errLine)},
 	{"SUB " + taggedReply + strings.Repeat("a", maxLine) + " 1\r\n", string(errLine)},
-	{"PUB " + taggedReply + " " + strings.Repeat("a", maxLine+1) + " 0\r\n", string(errLine)},
+	{"PUB a " + taggedReply + strings.Repeat("a", maxLine+tagRoom-11) + " 0\r\n", string(errLine)},
 	{"SUB " + strings.Repeat("a", 2*maxLine), string(errLine)},
 }
 
