@@ -47,10 +47,11 @@ func (r *Refusal) Error() string {
 	s, row := r.Standing, &table[r.Standing.Phase]
 	asksForHealth := r.Request == Probe || r.Request == Backlog
 	needsLeader := r.Request == Read || r.Request == Change
+	needsJoin := s.Phase == Outside && r.Request != LocalRead
 	switch {
 	case asksForHealth && row.summary != "":
 		return row.summary
-	case s.Cause != nil && (needsLeader || row.why == ""):
+	case s.Cause != nil && (needsLeader || needsJoin || row.why == ""):
 		return s.Cause.Error()
 	}
 	return fmt.Sprintf("node %s %s", s.Node, row.why)

@@ -51,6 +51,8 @@ func TestRefusalIsWordedForItsRequest(t *testing.T) {
 		{Former, cause, Read, "the cause"},
 		{Former, cause, Change, "the cause"},
 		{Former, cause, Event, "node n1 is no longer a member"},
+		{Outside, cause, Event, "the cause"},
+		{Outside, cause, LocalRead, "node n1 is in no cluster yet"},
 		{Joining, nil, Read, "node n1 is still joining"},
 	} {
 		if err := Await(ended, Fixed{Phase: c.phase, Node: "n1", Cause: c.cause}, c.request); !strings.HasPrefix(fmt.Sprint(err), c.want) {
