@@ -3,6 +3,8 @@ package cluster
 import (
 	"debug/buildinfo"
 	"fmt"
+	"os"
+	"os/exec"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -26,6 +28,7 @@ func TestMemoryFootprintStaysWithinLimits(t *testing.T) {
 		needs.Missing(t, "CGO_ENABLED=0, as in a release and in scripts/test --all: the C library adds to a node's memory")
 	}
 	n := floetest.NewNode(t, "n1")
+	n.Program = installedCopy(t)
 	first := startTime(t, n)
 	idle := n.RSS()
 	t.Logf("fresh node: serving after %v, %.1f MB", first, float64(idle)/mb)
@@ -65,6 +68,19 @@ func TestMemoryFootprintStaysWithinLimits(t *testing.T) {
 	for _, took := range []time.Duration{first, again, loaded, crashed} {
 		floetest.CheckTime(t, "a start", took, 30*time.Second)
 	}
+}
+
+// installedCopy returns a copy of the binary. The linker writes through a memory mapping, and the kernel may then keep its
+// file in larger pages, which add 3 MB to the same program's resident size.
+func installedCopy(t *testing.T) string {
+	t.Helper()
+	path := fmt.Sprint(floetest.Binary(), ".", os.Getpid())
+	t.Cleanup(func() { os.Remove(path) })
+	// In this process, the child of a parallel test could inherit the open file, which then could not be executed.
+	if out, err := exec.Command("cp", floetest.Binary(), path).CombinedOutput(); err != nil {
+		t.Fatalf("cp: %v: %s", err, out)
+	}
+	return path
 }
 
 // startTime starts a single-node cluster and returns the time until it is ready.
