@@ -15,7 +15,7 @@ import (
 const (
 	state = " fsm topics/... routing/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
-	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake transport/clients transport/resolve transport/standing "
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake cluster/presence transport/clients transport/resolve transport/standing "
 )
 
 // allowed lists the packages of this module that product code may import. A package
@@ -23,7 +23,7 @@ const (
 // Imports point one way: cmd/node, transport, cluster, fsm, then topics and routing.
 var allowed = map[string]string{
 	"cmd/node":          "cmd/node/internal/...",
-	"cmd/node/internal": state + "cluster cluster/logstore cluster/wake transport/... cmd/node/internal/...",
+	"cmd/node/internal": state + "cluster cluster/logstore cluster/wake cluster/presence transport/... cmd/node/internal/...",
 
 	"transport/certs":        "fsm topics topics/access transport/resolve",
 	"transport/delivery":     state + support + "transport/delivery/internal/...",
@@ -42,7 +42,7 @@ var allowed = map[string]string{
 	"transport/nats":         state + support + "transport/certs transport/delivery transport/native",
 	"transport/nbi":          state + support + "transport/nbi/internal/...",
 	"transport/rmr":          state + support,
-	"transport/rmr/probe":    state + "cluster/wake transport/resolve",
+	"transport/rmr/probe":    state + "cluster/wake cluster/presence transport/resolve",
 	"transport/rmr/proto":    "",
 	"transport/routeload":    state,
 	"transport/socket":       "transport/internal/...",

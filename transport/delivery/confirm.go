@@ -212,7 +212,7 @@ func (r *Receiver) startOver() {
 	}
 	now := time.Now()
 	r.verdict = nil
-	r.down = now
+	r.counting = now
 	next := r.outage.restart(now, r.paced(r.rules))
 	r.pause(next.Sub(now))
 }

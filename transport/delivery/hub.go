@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/presence"
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/topics"
@@ -50,6 +51,11 @@ type Config struct {
 	Confirm Confirm
 	// Node is the id of this node. It needs no second opinion while it is the only voter.
 	Node string
+	// Presence discards what this node observed before a cut or a pause. It may be nil.
+	Presence *presence.Watch
+	// Ping returns nil if the object of an Ice proxy exists, within a limited time. If Ping is nil, only a delivery ends
+	// the absence of a durable subscriber.
+	Ping func(ctx context.Context, proxy []byte) *Failure
 	// Messages sends an event as an RMR message, for a link to a message type. Publishers call it, so it must be fast,
 	// must not block, and must be safe for concurrent use. It may keep the event's bytes. If it fails, the event counts
 	// as dropped, with the reason of an *[Unsent] or else as Refused. If Messages is nil, all such events are refused.

@@ -9,8 +9,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/fsm"
+	"floe/scripts/floetest/absence"
 	"floe/scripts/floetest/memnet"
 	"floe/topics"
+	"floe/transport/delivery/internal/spool/crashfs"
 )
 
 // setVoters gives the group a Raft configuration.
@@ -78,5 +81,124 @@ func TestOnlyVoterRemovesASubscriberWithoutASecondOpinion(t *testing.T) {
 		h := start(t, Config{Node: "n1", Group: g, Opener: o, Confirm: func(context.Context, []byte) (bool, bool) { return false, false }})
 		h.Topic("a").Publish(event("x", nil), nil)
 		eventually(t, "the subscriber is removed", func() bool { return !g.subscribed("a", "s") })
+	})
+}
+
+func TestReceiverThatRecoversWithoutAQuorumIsNotRemoved(t *testing.T) {
+	for _, class := range []Class{Hard, Unwilling} {
+		absence.Each(t, func(t *testing.T, n *absence.Node) {
+			g, o := newGroup(), newOpener()
+			g.create("a")
+			g.subscribe("a", "s")
+			g.Intercept(func(fsm.Op) error { return n.IO() })
+			h := start(t, Config{Group: g, Opener: o, Presence: n.Watch})
+			o.setFail("s", &Failure{class, errors.New("restarting")})
+			n.Leave(30 * time.Second)
+			h.Topic("a").Publish(event("x", nil), nil)
+			time.Sleep(29 * time.Second)
+			o.setFail("s", nil)
+			time.Sleep(time.Minute)
+			if got := o.got("a/s"); !g.subscribed("a", "s") || len(got) != 1 {
+				t.Errorf("class %v: subscribed: %v; received %q", class, g.subscribed("a", "s"), got)
+			}
+		})
+	}
+}
+
+func TestConfirmationFromBeforeAnAbsenceRemovesNoSubscriber(t *testing.T) {
+	absence.Each(t, func(t *testing.T, n *absence.Node) {
+		g, o := newGroup(), newOpener()
+		g.create("a")
+		g.subscribe("a", "s")
+		h := start(t, Config{Group: g, Opener: o, Presence: n.Watch, Confirm: func(context.Context, []byte) (bool, bool) {
+			n.Leave(8 * time.Second)
+			time.Sleep(8 * time.Second)
+			o.setFail("s", nil)
+			return false, true
+		}})
+		o.setFail("s", &Failure{Unreachable, errors.New("down")})
+		h.Topic("a").Publish(event("x", nil), nil)
+		time.Sleep(time.Minute)
+		if got := o.got("a/s"); len(got) != 1 {
+			t.Errorf("received %q", got)
+		}
+	})
+}
+
+func TestOverrunRemovesItsSubscriberOnceThereIsAQuorum(t *testing.T) {
+	absence.Each(t, func(t *testing.T, n *absence.Node) {
+		g, o := retryForeverGroup("s"), newOpener()
+		g.Intercept(func(fsm.Op) error { return n.IO() })
+		h := start(t, Config{Group: g, Opener: o, Presence: n.Watch, Queue: Limits{Events: 1, Policy: RemoveSubscriber}})
+		o.setFail("s", &Failure{Unreachable, errors.New("down")})
+		n.Leave(30 * time.Second)
+		for range 5 {
+			h.Topic("a").Publish(event("x", nil), nil)
+		}
+		o.setFail("s", nil)
+		time.Sleep(time.Minute)
+		if got := o.got("a/s"); g.subscribed("a", "s") || len(got) > 0 {
+			t.Errorf("subscribed: %v; received %q after a gap", g.subscribed("a", "s"), got)
+		}
+	})
+}
+
+// startAbsent returns a hub with one event for a durable subscriber that is down, and is kept for 25 s.
+func startAbsent(t *testing.T, c Config, maxAge time.Duration) (*Hub, *fakeGroup, *fakeOpener) {
+	g, o := newGroup(), newOpener()
+	g.create("a")
+	g.subscribe("a", "s")
+	g.setPolicy(fsm.Policy{Durable: true, Keep: 25 * time.Second, MaxAge: maxAge})
+	c.Group, c.Opener, c.Budget = g, o, openBudgetOn(t, syncedConfig(t), crashfs.New())
+	c.Ping = func(context.Context, []byte) *Failure {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		return o.fail["s"]
+	}
+	h := start(t, c)
+	o.setFail("s", &Failure{Unreachable, errors.New("down")})
+	h.Topic("a").Publish(event("first", nil), nil)
+	return h, g, o
+}
+
+// expectRemovalIn checks that the subscriber is removed after d, or at most 8 s later.
+func (g *fakeGroup) expectRemovalIn(t *testing.T, d time.Duration) {
+	t.Helper()
+	time.Sleep(d - time.Millisecond)
+	if !g.subscribed("a", "s") {
+		t.Fatal("the subscriber was removed early")
+	}
+	time.Sleep(8 * time.Second)
+	if g.subscribed("a", "s") {
+		t.Fatal("the subscriber was not removed")
+	}
+}
+
+func TestKeepStartsAgainAfterTheNodeWasAway(t *testing.T) {
+	absence.Each(t, func(t *testing.T, n *absence.Node) {
+		_, g, _ := startAbsent(t, Config{Presence: n.Watch}, 0)
+		n.Leave(10 * time.Second)
+		g.expectRemovalIn(t, 35*time.Second)
+	})
+}
+
+func TestKeepMeasuresOneAbsenceAlthoughTheBacklogExpires(t *testing.T) {
+	memnet.Run(t, "it returns", func(t *testing.T) {
+		h, g, o := startAbsent(t, Config{}, 6*time.Second)
+		time.Sleep(9 * time.Second)
+		o.setFail("s", nil)
+		time.Sleep(30 * time.Second)
+		o.setFail("s", &Failure{Unreachable, errors.New("down")})
+		h.Topic("a").Publish(event("second", nil), nil)
+		time.Sleep(2 * time.Second)
+		o.setFail("s", nil)
+		time.Sleep(time.Minute)
+		if got := o.got("a/s"); !g.subscribed("a", "s") || len(got) != 1 {
+			t.Errorf("subscribed: %v; received %q", g.subscribed("a", "s"), got)
+		}
+	})
+	memnet.Run(t, "it never returns", func(t *testing.T) {
+		_, g, _ := startAbsent(t, Config{}, 6*time.Second)
+		g.expectRemovalIn(t, 25*time.Second)
 	})
 }

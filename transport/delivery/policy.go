@@ -156,7 +156,7 @@ func (h *Hub) checkPolicies(ctx context.Context) {
 // keepAfter postpones the removal of a durable subscriber. It returns the next attempt, unless the time is up. r.mu must be
 // held.
 func (r *Receiver) keepAfter(now time.Time, rules Rules) (next time.Time, remove bool) {
-	end := r.down.Add(time.Duration(r.keep.Load()))
+	end := r.counting.Add(time.Duration(r.keep.Load()))
 	if !now.Before(end) {
 		return next, true
 	}

@@ -20,15 +20,17 @@ type reaper struct {
 	mu          sync.Mutex
 	suspects    map[*Receiver]Failure // waiting for a second opinion
 	confirmed   map[*Receiver]Failure // ready for their removal to be proposed
+	idle        map[*Receiver]Failure // waiting for a ping
 	partitioned bool
 
-	suspectAdded, confirmedAdded wake.Signal // notified when the sets above grow
+	suspectAdded, confirmedAdded, idleAdded wake.Signal // notified when the sets above grow
 }
 
 func newReaper(h *Hub) *reaper {
 	return &reaper{
 		hub: h, suspects: make(map[*Receiver]Failure), confirmed: make(map[*Receiver]Failure),
 		suspectAdded: wake.NewSignal(), confirmedAdded: wake.NewSignal(),
+		idle: make(map[*Receiver]Failure), idleAdded: wake.NewSignal(),
 	}
 }
 
@@ -59,6 +61,7 @@ const retryProposal = time.Second
 func (p *reaper) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { p.processBatches(ctx, p.suspectAdded, &p.suspects, p.confirm) })
+	wg.Go(func() { p.processBatches(ctx, p.idleAdded, &p.idle, p.ping) })
 	p.processBatches(ctx, p.confirmedAdded, &p.confirmed, p.propose)
 	wg.Wait()
 }
@@ -93,8 +96,20 @@ func (p *reaper) take(set *map[*Receiver]Failure, added wake.Signal) map[*Receiv
 	return taken
 }
 
-// propose proposes the removal of the receivers.
+// propose proposes the removal of the receivers whose verdicts still stand.
 func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
+	since := p.hub.config.Presence.Since()
+	for r := range confirmed {
+		if !r.verdictStands(since) {
+			r.startOver()
+			delete(confirmed, r)
+		}
+	}
+	if len(confirmed) == 0 {
+		return
+	}
+	ctx, release := p.hub.config.Presence.During(ctx, since)
+	defer release()
 	op := fsm.Reap{Verdicts: make([]fsm.Verdict, 0, len(confirmed))}
 	for r, f := range confirmed {
 		v := fsm.Verdict{Topic: r.topic, Identity: r.id, Serial: r.serial, Reason: reasonText(f)}
@@ -115,32 +130,38 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	}
 }
 
-// postpone handles removals that were not committed. An unreachable receiver starts over, because this node may be the
-// one that is cut off. The other removals are proposed again, and meanwhile their receivers retry, except after a Hard
-// failure.
+// verdictStands reports whether the receiver is still to be removed, if only failures from since on count.
+func (r *Receiver) verdictStands(since time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.state != condemned {
+		return false
+	}
+	return r.queue.overrun || !r.counting.Before(since)
+}
+
+// postpone handles removals that were not committed. Their receivers start over, because they may have recovered by the
+// time there is a quorum.
 func (p *reaper) postpone(confirmed map[*Receiver]Failure) {
 	for r, f := range confirmed {
-		if f.Class == Unreachable {
+		if requeued := p.requeueOverrun(r, f); !requeued {
 			r.startOver()
-			continue
-		}
-		p.requeue(r, f)
-		if f.Class != Hard {
-			r.pardon()
 		}
 	}
 }
 
-// requeue schedules a removal again, unless the receiver recovered or was closed during the proposal.
-func (p *reaper) requeue(r *Receiver, f Failure) {
+// requeueOverrun schedules the removal again if the receiver has lost events under the policy RemoveSubscriber. That
+// evidence does not age: the receiver must get no event after the gap.
+func (p *reaper) requeueOverrun(r *Receiver, f Failure) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state == closed || r.state != condemned && r.outage.Over() {
-		return
+	if r.state != condemned || !r.queue.overrun {
+		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.confirmed[r] = f
+	return true
 }
 
 func reasonText(f Failure) string {

@@ -51,6 +51,7 @@ type Receiver struct {
 	lastOK   time.Time
 	lastFail time.Time
 	down     time.Time // start of the outage
+	counting time.Time // since when the failures of this outage count towards a removal
 	verdict  error     // why this node wants the receiver removed
 
 	resuming   *savedOwner // set from adopt until start
@@ -258,6 +259,11 @@ func (r *Receiver) Return(events []*Event) {
 func (r *Receiver) Fail(f Failure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.fail(f)
+}
+
+// fail needs r.mu.
+func (r *Receiver) fail(f Failure) {
 	now := time.Now()
 	neverConnected := errors.Is(f.Err, errQueueLimit) && r.queue.inFlight == 0 && r.address == ""
 	f.Err = truncateError(f.Err)
@@ -277,6 +283,10 @@ func (r *Receiver) Fail(f Failure) {
 	first := r.outage.Over()
 	if first {
 		r.down = now
+	}
+	if first || r.counting.Before(r.hub.config.Presence.Since()) {
+		r.counting = now
+		r.outage.counted = 0
 	}
 	r.setFailing(true)
 	rules := r.paced(r.rulesFor(f, now))
@@ -324,6 +334,7 @@ func (r *Receiver) resume() {
 	r.mu.Lock()
 	if r.state == waiting {
 		r.state, r.notified = active, false
+		r.watchAbsence()
 	}
 	r.mu.Unlock()
 	r.wakeIfQueued()

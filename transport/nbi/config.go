@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/presence"
 	"floe/fsm"
 	"floe/transport/resolve"
 	"floe/transport/standing"
@@ -101,6 +102,8 @@ type SourcesConfig struct {
 	// Reachable reports whether the application at a data endpoint is running. A running application keeps its routes
 	// when a manager stops listing it. If Reachable is nil, none counts as running.
 	Reachable func(ctx context.Context, endpoint string) bool
+	// Presence discards what this node observed before a cut or a pause. It may be nil.
+	Presence *presence.Watch
 	// Expire is how long an unlisted item without routes stays in the inventory (24 h).
 	Expire time.Duration
 	// Every is the polling interval (one minute).

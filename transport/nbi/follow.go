@@ -24,7 +24,8 @@ type follower struct {
 	read    func(text []byte) (response, error)
 
 	tracker inventory.Tracker
-	skipped string // the invalid items that were last logged
+	since   time.Time // start of the period of presence that tracker belongs to
+	skipped string    // the invalid items that were last logged
 }
 
 func (s *Sources) appmgr() *follower {
@@ -45,11 +46,21 @@ func (f *follower) poll(ctx context.Context) (again bool, err error) {
 	if f.url == "" && !f.has(derive.ItemState.Exceptional) {
 		return false, nil
 	}
+	if since := f.config.Presence.Since(); !since.Equal(f.since) {
+		f.since = since
+		f.forget()
+	}
+	ctx, release := f.config.Presence.During(ctx, f.since)
+	defer release()
 	reach := f.probeSuspects(ctx, true)
 	ctx, cancel := context.WithTimeout(ctx, f.config.Timeout)
 	defer cancel()
 	r, fetchErr := f.fetch(ctx)
-	if err = f.step(ctx, r, reach); isConflict(err) {
+	if !f.config.Presence.Since().Equal(f.since) { // the probes and the list may predate a pause
+		return true, fetchErr
+	}
+	err = f.step(ctx, r, reach)
+	if isConflict(err) {
 		return true, fetchErr
 	}
 	// In standby no calls arrive, so the lists are the only news.
@@ -113,7 +124,7 @@ func (f *follower) step(ctx context.Context, r response, reach map[string]invent
 	before := itemsOf(facts, f.part)
 	after := f.tracker.Step(inventory.Round{
 		Items: before, List: r.list, Unpolled: f.url == "", Standby: v.Distribution.Standby,
-		Reach: reach, Now: time.Now(), Expire: f.config.Expire,
+		Reach: reach, Now: time.Now(), Expire: f.config.Expire, PresentSince: f.since,
 	})
 	if f.part != derive.SetXApps { // an xApp has details to compare, and its status shows that it is unlisted
 		f.noteKept(f.manager, f.tracker.Kept(after))

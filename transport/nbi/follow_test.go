@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/scripts/floetest/absence"
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/nbi"
@@ -104,5 +105,42 @@ func TestCallsWorkWithoutListsBeforeAllNodesAreUpgraded(t *testing.T) {
 				t.Errorf("proposed %+v", proposal.Op)
 			}
 		}
+	})
+}
+
+func TestProbesOfALeaderThatWasAwayWithholdNothing(t *testing.T) {
+	absence.Each(t, func(t *testing.T, n *absence.Node) {
+		p := runningRIC(t, newGroup(t))
+		var leave sync.Once
+		p.follow(nbi.SourcesConfig{Presence: n.Watch, Timeout: time.Minute, Reachable: func(context.Context, string) bool {
+			var err error
+			leave.Do(func() {
+				n.Leave(10 * time.Second)
+				err = n.IO()
+				time.Sleep(10 * time.Second)
+			})
+			return err == nil
+		}})
+		p.restartDatabase()
+		for range 180 {
+			p.after(time.Second, everything)
+		}
+	})
+}
+
+func TestExpiryOfWithheldItemsStartsAgainAfterTheLeaderWasAway(t *testing.T) {
+	absence.Each(t, func(t *testing.T, n *absence.Node) {
+		p := runningRIC(t, newGroup(t))
+		var up atomic.Bool
+		p.follow(nbi.SourcesConfig{
+			Presence: n.Watch, Expire: 5 * time.Minute,
+			Reachable: func(context.Context, string) bool { return n.IO() == nil && up.Load() },
+		})
+		p.restartDatabase()
+		p.after(2*time.Minute, "1>a xApp>a")
+		n.Leave(5 * time.Minute)
+		p.after(9*time.Minute, "1>a xApp>a")
+		up.Store(true)
+		p.after(time.Minute, everything)
 	})
 }

@@ -61,6 +61,9 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 	defer l.removing.Store(nil)
 	live, err := l.pollQuorum(ctx, r)
 	removed, online := live[r.ID]
+	if r.automatic && ctx.Err() != nil { // the poll was cut short, or this node was paused
+		return Removal{}, ctx.Err()
+	}
 	if online && r.automatic {
 		return Removal{}, fmt.Errorf("node %s responds again", r.ID)
 	}
@@ -181,12 +184,19 @@ func (l *Leader) checkReplaceable(r RemoveRequest, live map[string]discovery.Hel
 	return nil
 }
 
+// pausedAfter is how much longer than its poll a round of AutoRemove may take before the leader counts as paused.
+const pausedAfter = 3 * time.Second
+
 // AutoRemove removes nodes that have been unresponsive for longer than the after parameter, until ctx is done. It keeps
 // at least minVoters voters, and checks the quorum like any removal. A new leader restarts the timers, because it may
-// have been the one that was cut off.
+// have been the one that was cut off. So does a leader that was paused.
 func (l *Leader) AutoRemove(ctx context.Context, after time.Duration, minVoters int, roleChanged *wake.Broadcast) {
+	if after <= 0 {
+		return
+	}
 	heard := map[string]time.Time{}
-	for after > 0 && wake.After(ctx, min(after/4, time.Second)) {
+	lastRound, lastRole := time.Now(), roleChanged.Next()
+	for wake.After(ctx, min(after/4, time.Second)) {
 		if role := roleChanged.Next(); !l.Raft.Leads() {
 			clear(heard)
 			wake.On(ctx, role)
@@ -195,21 +205,26 @@ func (l *Leader) AutoRemove(ctx context.Context, after time.Duration, minVoters 
 		servers := l.Raft.Servers()
 		maps.DeleteFunc(heard, func(id string, _ time.Time) bool { return !servers.Has(id) })
 		live := l.Peers.Poll(ctx, slices.DeleteFunc(servers.IDs(), l.Followers.Follows)...)
-		now := time.Now()
+		now, role := time.Now(), roleChanged.Next()
+		if role != lastRole || now.Sub(lastRound) > l.PollTimeout+pausedAfter {
+			clear(heard)
+		}
+		lastRound, lastRole = now, role
 		for _, s := range servers {
 			if _, online := live[s.ID]; online || l.Followers.Follows(s.ID) || heard[s.ID].IsZero() {
 				heard[s.ID] = now
 			} else if down := now.Sub(heard[s.ID]); down >= after &&
 				(!s.Voter || len(l.Raft.Servers().Voters()) > minVoters) {
 				l.removeUnresponsive(ctx, s.ID, down)
-				break // the next round uses the new configuration
+				lastRound = lastRound.Add(rpc.Timeout) // the removal may take that long
+				break                                  // the next round uses the new configuration
 			}
 		}
 	}
 }
 
 func (l *Leader) removeUnresponsive(ctx context.Context, id string, down time.Duration) {
-	ctx, cancel := rpc.WithTimeout(ctx)
+	ctx, cancel := context.WithTimeout(ctx, rpc.Timeout)
 	defer cancel()
 	l.Log.Warn("removing an unreachable node", "node", id, "silent", down.Round(time.Second))
 	request := RemoveRequest{ID: id, From: "node " + l.ID + " by itself, as " + id + " was silent", automatic: true}

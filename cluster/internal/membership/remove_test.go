@@ -128,6 +128,34 @@ func TestAutoRemoveWaitsForAnUnbrokenSilence(t *testing.T) {
 	})
 }
 
+func TestAutoRemoveStartsAgainAfterThisLeaderWasAway(t *testing.T) {
+	pause := func(*wake.Broadcast) { time.Sleep(time.Minute) }
+	for name, test := range map[string]struct {
+		poll   int // during which the leader is away
+		away   func(roleChanged *wake.Broadcast)
+		second time.Duration
+	}{
+		"paused":                             {5, pause, 75},
+		"paused in the last check":           {12, pause, 82},
+		"deposed and elected within a round": {5, (*wake.Broadcast).Fire, 15},
+	} {
+		run(t, name, func(t *testing.T) {
+			c, start, roleChanged := newCluster(t, fsm.ProgramVersion, "vN"), time.Now(), new(wake.Broadcast)
+			polls := 0
+			c.on["Poll"] = func() error {
+				polls++
+				if polls == test.poll {
+					test.away(roleChanged)
+				}
+				return nil
+			}
+			c.on["RemoveServer"] = func() error { equal(t, "time", time.Since(start), test.second*time.Second); return nil }
+			c.AutoRemove(within(t, 2*time.Minute), 10*time.Second, 3, roleChanged)
+			c.wantSteps(removed)
+		})
+	}
+}
+
 // deposedUntil is a Raft that does not lead for some time.
 type deposedUntil struct {
 	Raft

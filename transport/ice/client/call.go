@@ -144,16 +144,38 @@ const probeGrace = 2 * time.Second
 // Probe reports whether any endpoint of proxy (in encoding 1.1) responds within the connect timeout plus two seconds. A
 // datagram proxy always counts as reachable.
 func (c *Client) Probe(ctx context.Context, proxy []byte) bool {
+	_, err := c.objectExists(ctx, proxy)
+	return err == nil
+}
+
+var errNoObject = errors.New("the object does not exist")
+
+// Ping implements delivery.Config.Ping. Unlike [Client.Probe], it fails if the peer lacks the object.
+func (c *Client) Ping(ctx context.Context, proxy []byte) *delivery.Failure {
+	exists, err := c.objectExists(ctx, proxy)
+	if err == nil && !exists {
+		return &delivery.Failure{Class: delivery.Hard, Err: errNoObject}
+	}
+	if err != nil {
+		return &delivery.Failure{Class: classOf(err), Err: err}
+	}
+	return nil
+}
+
+func (c *Client) objectExists(ctx context.Context, proxy []byte) (exists bool, err error) {
 	d := proto.NewDecoder(proxy, proto.Encoding11)
 	p := d.Proxy()
 	if d.Err() != nil {
-		return false
+		return false, d.Err()
 	}
 	if p.Mode == proto.Datagram || p.Mode == proto.BatchDatagram {
-		return true
+		return true, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.ConnectTimeout+probeGrace)
 	defer cancel()
-	_, err := c.Call(ctx, &p, "ice_ping", proto.ModeNonmutating, nil, nil)
-	return err == nil
+	reply, err := c.Call(ctx, &p, "ice_ping", proto.ModeNonmutating, nil, nil)
+	if err != nil {
+		return false, err
+	}
+	return reply.Status != proto.StatusObjectNotExist, nil
 }

@@ -112,6 +112,21 @@ func TestProbeReportsReachability(t *testing.T) {
 	})
 }
 
+func TestPingSucceedsOnlyIfTheObjectExists(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		alive, empty, dead := newServer(t), newServer(t), newServer(t)
+		empty.set(always(replyObjectNotExist))
+		dead.stop()
+		c := newClient(t, Config{})
+		for i, s := range []*server{alive, empty, dead} {
+			proxy := proxyTo(proto.Oneway, s.endpoint())
+			if f := c.Ping(t.Context(), proto.AppendProxy(nil, &proxy, proto.Encoding11)); (f == nil) != (s == alive) {
+				t.Errorf("server %d: got %v", i, f)
+			}
+		}
+	})
+}
+
 func TestSecureProxiesUseOnlySSL(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)

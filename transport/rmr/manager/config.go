@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/presence"
 	"floe/fsm"
 	"floe/transport/resolve"
 )
@@ -33,6 +34,8 @@ type Config struct {
 	// Member reports whether this node belongs to a cluster; nil means always. A non-member refuses requests, because
 	// its table is no longer updated. An app that got the stale table would never request another.
 	Member func() bool
+	// Presence discards what this node observed before a cut or a pause. It may be nil.
+	Presence *presence.Watch
 	// Lease is how long a node may push unsolicited tables after it last renewed its lease: 1 s if zero, at least 500
 	// ms, and the same on all nodes. Two election timeouts are a good value: most leases then outlast a leader change,
 	// and the apps of a dead leader have a new node within 2 s.

@@ -138,6 +138,7 @@ func (d *driver) inputs() *inputs {
 	}
 	in.app, in.known = in.view.App(s.name)
 	in.awaited, in.promptNeeded = d.waiters.Load() > 0, d.promptAcksNeeded.Load()
+	in.presentSince = m.cfg.Presence.Since()
 	in.standby = m.inStandby()
 	in.covered = lease.covers(in.view.Index, snapshotIndex)
 	return in
@@ -186,7 +187,7 @@ func (d *driver) perform(a action) {
 	case withdrawAck:
 		m.acks.withdraw(name, a.serial)
 	case forgetApp:
-		m.spawn(func() { m.forget(name, a.op) })
+		m.spawn(func() { m.forget(name, a.op, a.presentSince) })
 	case requestResend:
 		m.requestResend(a.app)
 	case handOver:

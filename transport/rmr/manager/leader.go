@@ -22,7 +22,9 @@ type leaseTracker struct {
 	firstSeen    map[string]time.Time // when each node was first seen in the cluster
 	resigned     map[string]bool
 	exempt       map[string]bool      // nodes that needed no lease at the last check
-	neededSince  map[string]time.Time // when each node last stopped being exempt
+	neededSince  map[string]time.Time // when each node last stopped being exempt, or got an extension
+	extensions   map[string]int       // since each node's last renewal
+	askedUpTo    time.Time            // unless it is zero, nodes whose leases expire later have not been asked
 	nextExpiry   time.Time            // the earliest lease expiry, as of the last check
 
 	lastLeader   string    // the leader at the last check
@@ -34,6 +36,7 @@ func newLeaseTracker() *leaseTracker {
 	return &leaseTracker{
 		renewedAt: map[string]time.Time{}, firstSeen: map[string]time.Time{},
 		resigned: map[string]bool{}, exempt: map[string]bool{}, neededSince: map[string]time.Time{},
+		extensions: map[string]int{},
 	}
 }
 
@@ -81,6 +84,7 @@ func (t *leaseTracker) recordRenewal(node string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.renewedAt[node] = now
+	delete(t.extensions, node)
 	delete(t.resigned, node)
 }
 
@@ -106,7 +110,7 @@ func (m *Manager) watchLeases(ctx context.Context) {
 		}
 		wake.After(ctx, m.cfg.Lease/12, changed)
 		select {
-		case <-time.After(m.tracker.untilNext()):
+		case <-time.After(m.tracker.untilNext() - askTime):
 		case <-m.trackerWake:
 		case <-changed:
 		case <-ctx.Done():
@@ -146,6 +150,7 @@ func (t *leaseTracker) setLeading(isLeader bool, now time.Time) {
 		}
 		t.leadingSince, t.nextExpiry = time.Time{}, time.Time{}
 		clear(t.exempt)
+		clear(t.extensions)
 	case t.leadingSince.IsZero():
 		t.leadingSince = now
 	}
@@ -159,8 +164,10 @@ func (m *Manager) assign(ctx context.Context) error {
 		return nil
 	}
 	m.tracker.enterTerm(term, time.Now())
+	regular, leaderOwn := withMargin(m.cfg.Lease), withMargin(m.cfg.ownLease())
+	m.askOverdue(ctx, regular, leaderOwn)
 	v := m.cfg.Group.View()
-	op := m.tracker.plan(v, time.Now(), withMargin(m.cfg.Lease), withMargin(m.cfg.ownLease()))
+	op := m.tracker.plan(v, time.Now(), regular, leaderOwn)
 	if v.Version < fsm.Version3 || len(op.Out)+len(op.In)+len(op.Assign) == 0 {
 		return nil
 	}
@@ -188,7 +195,9 @@ func (t *leaseTracker) plan(v *fsm.View, now time.Time, regular, leaderOwn time.
 	alive := map[string]bool{}
 	for node := range t.firstSeen {
 		end := t.expiry(node, regular+extraWait(v, node), leaderOwn)
-		alive[node] = !t.resigned[node] && (t.exempt[node] || !now.After(end))
+		asked := t.askedUpTo.IsZero() || !end.After(t.askedUpTo)
+		expired := !t.exempt[node] && now.After(end) && asked
+		alive[node] = !t.resigned[node] && !expired
 		if alive[node] && !t.exempt[node] && end.Before(t.nextExpiry) {
 			t.nextExpiry = end
 		}
@@ -254,6 +263,7 @@ func (t *leaseTracker) updateNodes(v *fsm.View, now time.Time) {
 			delete(t.resigned, node)
 			delete(t.exempt, node)
 			delete(t.neededSince, node)
+			delete(t.extensions, node)
 		}
 	}
 }

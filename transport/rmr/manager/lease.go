@@ -17,6 +17,7 @@ import (
 const (
 	renewMethod  = "rtg.renew"   // to the leader: renew my lease; returns the leader's applied index
 	resignMethod = "rtg.resign"  // to the leader: I have stopped pushing
+	servesMethod = "rtg.serves"  // from the leader: fail unless you still serve your apps
 	resendMethod = "rtg.again"   // to an app's node: send the app the full table
 	awaitMethod  = "rtg.await"   // to an app's node: return once the app has acknowledged this version
 	batchMethod  = "apps.update" // to the leader: commit this batch with yours

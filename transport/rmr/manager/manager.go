@@ -96,6 +96,7 @@ func New(cfg Config) *Manager {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	cfg.Group.Handle(renewMethod, m.handleRenew)
 	cfg.Group.Handle(resignMethod, m.handleResign)
+	cfg.Group.Handle(servesMethod, m.handleServes)
 	cfg.Group.Handle(resendMethod, m.handleResend)
 	cfg.Group.Handle(awaitMethod, m.handleAwait)
 	cfg.Group.Handle(appsMethod, m.handleApps)

@@ -62,8 +62,10 @@ func (m *Manager) startRegistration(p pending, c *conn) registrationTask {
 	return t
 }
 
-func (m *Manager) forget(app string, op fsm.ForgetApps) {
-	if _, err := m.propose(m.ctx, 10*time.Second, op, origin); err != nil {
+func (m *Manager) forget(app string, op fsm.ForgetApps, presentSince time.Time) {
+	ctx, release := m.cfg.Presence.During(m.ctx, presentSince)
+	defer release()
+	if _, err := m.propose(ctx, 10*time.Second, op, origin); err != nil {
 		m.log.Debug("app not forgotten", "app", app, "error", err)
 		return
 	}

@@ -96,6 +96,7 @@ func (s *session) becomeSynced(snap *snapshot) {
 // inputs holds the time, the replicated state and the lease, as the driver saw them at the start of one step.
 type inputs struct {
 	now          time.Time
+	presentSince time.Time // see presence.Watch.Since
 	view         *fsm.View
 	app          fsm.App // the app's record in view, if known is set
 	known        bool
@@ -205,7 +206,10 @@ type (
 	cancelRegistration struct{}
 	commitAck          struct{ serial, version uint64 }
 	withdrawAck        struct{ serial uint64 }
-	forgetApp          struct{ op fsm.ForgetApps }
+	forgetApp          struct {
+		op           fsm.ForgetApps
+		presentSince time.Time
+	}
 	// requestResend asks the node that serves app to send it the full table.
 	requestResend struct{ app string }
 	handOver      struct {
@@ -231,6 +235,10 @@ func (s *session) step(in *inputs, ev event) []action {
 	// only after it has stayed open for a while, because a proxy without a backend accepts and then closes.
 	if c := s.conn; c != nil && (!c.unconfirmed() || in.now.Sub(c.opened) >= min(s.cfg.AckTimeout, s.cfg.Expire)) {
 		s.lastSeen = in.now
+	}
+	if s.lastSeen.Before(in.presentSince) { // this node was away, so it may have missed signs of life
+		s.lastSeen = in.presentSince
+		s.dialer.portClosed = false
 	}
 	s.actions = nil
 	switch ev := ev.(type) {

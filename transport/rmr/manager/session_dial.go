@@ -112,14 +112,14 @@ func isAnnounced(v *fsm.View, endpoint string) bool {
 
 // onProbeResult forgets the registration of an app that now listens at its default address. It has restarted as a
 // listen-only app, and the state then has one in its place.
-func (s *session) onProbeResult(r dialResult) {
+func (s *session) onProbeResult(in *inputs, r dialResult) {
 	if r.err != nil {
 		return
 	}
 	s.emit(releaseConn{r.conn})
 	if s.state == stateDisconnected {
 		refs := []fsm.AppRef{{Name: s.name, Serial: s.serial}}
-		s.emit(forgetApp{fsm.ForgetApps{Apps: refs, Reason: "it now listens at " + r.address}})
+		s.emit(forgetApp{fsm.ForgetApps{Apps: refs, Reason: "it now listens at " + r.address}, in.presentSince})
 	}
 }
 
@@ -129,7 +129,7 @@ func (s *session) onDialResult(in *inputs, r dialResult) {
 	s.dialer.inFlight = false
 	if probe := s.dialer.probe; probe != "" && r.address == probe {
 		s.dialer.probe = ""
-		s.onProbeResult(r)
+		s.onProbeResult(in, r)
 		return
 	}
 	if r.err == nil || r.address == first(s.control) {
@@ -210,7 +210,7 @@ func (s *session) forgetIfGone(in *inputs) {
 		return
 	}
 	s.forgetAt = in.now.Add(time.Minute)
-	s.emit(forgetApp{fsm.ForgetApps{Apps: []fsm.AppRef{{Name: s.name, Serial: s.serial}}, Reason: reason}})
+	s.emit(forgetApp{fsm.ForgetApps{Apps: []fsm.AppRef{{Name: s.name, Serial: s.serial}}, Reason: reason}, in.presentSince})
 }
 
 // superseded reports whether the app's process appears to be gone while another process of the same name is still

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/presence"
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/transport/resolve"
@@ -42,6 +43,8 @@ type Config struct {
 	Looks bool
 	// Every is the interval between probes of an endpoint, and Timeout limits one probe. Both default to 300 ms.
 	Every, Timeout time.Duration
+	// Presence discards what this node observed before a cut or a pause. It may be nil.
+	Presence *presence.Watch
 	// Log is optional.
 	Log hclog.Logger
 }
@@ -69,6 +72,7 @@ type Prober struct {
 	health  map[string]*health
 	tally   *tally // nil unless this node is the leader
 	problem string
+	since   time.Time // start of the period of presence that health and tally belong to
 }
 
 // New returns a Prober. Start it with Run.
@@ -223,12 +227,17 @@ func (p *Prober) probeAll(ctx context.Context) time.Duration {
 func (p *Prober) probe(ctx context.Context, endpoint string) {
 	limited, cancel := context.WithTimeout(ctx, p.config.Timeout)
 	defer cancel()
+	began := time.Now()
 	err := p.dial(limited, endpoint)
 	if ctx.Err() != nil {
 		return // the error is not the endpoint's fault
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.dropOldEvidence()
+	if began.Before(p.since) {
+		return
+	}
 	if !p.members.has(endpoint) {
 		return // the table has changed meanwhile
 	}
@@ -238,6 +247,15 @@ func (p *Prober) probe(ctx context.Context, endpoint string) {
 		p.health[endpoint] = h
 	}
 	h.record(err, time.Now())
+}
+
+// dropOldEvidence forgets the probes and reports from before this node's last absence. p.mu must be held.
+func (p *Prober) dropOldEvidence() {
+	if since := p.config.Presence.Since(); !since.Equal(p.since) {
+		p.since = since
+		p.tally = nil
+		clear(p.health)
+	}
 }
 
 func (p *Prober) sendReport(ctx context.Context) {
@@ -264,6 +282,7 @@ func (p *Prober) sendReport(ctx context.Context) {
 func (p *Prober) report() report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.dropOldEvidence()
 	r := report{Settled: true}
 	for _, e := range p.members.endpoints {
 		h := p.health[e]
@@ -281,6 +300,8 @@ func (p *Prober) report() report {
 
 // decide commits which endpoints to withdraw and to restore, if this node is the leader and anything has changed.
 func (p *Prober) decide(ctx context.Context) {
+	ctx, release := p.config.Presence.During(ctx, p.config.Presence.Since())
+	defer release()
 	op := p.verdict()
 	if len(op.Dead)+len(op.Alive) == 0 {
 		return
@@ -303,7 +324,8 @@ func (p *Prober) verdict() fsm.SetProbed {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	if !p.config.Group.IsLeader() {
+	p.dropOldEvidence()
+	if !p.config.Group.IsLeader() || now.Before(p.since) {
 		p.tally, p.problem = nil, ""
 		return fsm.SetProbed{}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/absence"
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
@@ -334,4 +335,33 @@ func TestLeaderWithoutProbingUsesOtherReports(t *testing.T) {
 	if m := leader.updateMembers(); len(m.endpoints) != 2 {
 		t.Errorf("members after a report = %v, want 2", m.endpoints)
 	}
+}
+
+func TestProbesOfNodesThatWereAwayWithdrawNothing(t *testing.T) {
+	absence.Each(t, func(t *testing.T, n *absence.Node) {
+		g := newTestCluster(t, "mse|5|-1|near:1,near:2,far:1\n")
+		g.Intercept(func(fsm.Op) error { return n.IO() })
+		g.addProbers(t, "n1", "n2")
+		var dead atomic.Bool
+		for _, p := range g.probers {
+			p.config.Presence = n.Watch
+			p.dial = func(_ context.Context, endpoint string) error {
+				switch {
+				case endpoint != "far:1":
+					return nil
+				case dead.Load():
+					return syscall.ECONNREFUSED
+				}
+				return n.IO()
+			}
+		}
+		g.start(t)
+		g.expectDead(t, 2*reportTTL)
+		n.Leave(10 * time.Second)
+		for range 200 {
+			g.expectDead(t, 100*time.Millisecond)
+		}
+		dead.Store(true)
+		g.expectDead(t, 2*time.Second, "far:1")
+	})
 }

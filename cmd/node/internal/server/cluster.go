@@ -7,6 +7,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/logstore"
+	"floe/cluster/presence"
 	"floe/cmd/node/internal/server/handover"
 	"floe/transport/wire"
 )
@@ -149,4 +150,19 @@ func (n *Node) readJoinToken() error {
 		return nil
 	}
 	return err
+}
+
+func (n *Node) makePresence() error {
+	n.presence = presence.New(func() bool { return n.cluster.LeaderID() != "" })
+	return nil
+}
+
+// hangUpOnNonVoters closes this node's connections for calls to non-voters, once their calls have ended. A starting node
+// calls every member, and would otherwise stay connected to each until the idle timeout.
+func (n *Node) hangUpOnNonVoters() {
+	for _, s := range n.cluster.View().Servers {
+		if address, known := n.cluster.PeerAddress(s.ID); known && !s.Voter {
+			n.port.Client().Redial(address)
+		}
+	}
 }

@@ -48,6 +48,7 @@ func (n *Node) makeDelivery() error {
 	n.hub = delivery.New(delivery.Config{
 		Node: n.cluster.ID(), Group: n.cluster, Opener: n.sender, Confirm: askVoters(n.cluster), Messages: n.bridge.sendAsMessage,
 		Log:      n.log.Named("delivery"),
+		Presence: n.presence, Ping: n.sender.Ping,
 		Budget:   n.budget,
 		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
 		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout, Discarded: n.discards.Add,

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"floe/cluster"
+	"floe/cluster/presence"
 	"floe/cmd/node/internal/metrics"
 	"floe/cmd/node/internal/server/credentials"
 	"floe/cmd/node/internal/server/directory"
@@ -58,6 +59,7 @@ type Node struct {
 	hub         *delivery.Hub
 	handover    *handover.Service
 	counter     *discard.Counter
+	presence    *presence.Watch
 	keeper      *credentials.Keeper
 	ice         *ice.Face
 	native      *native.Native
@@ -104,7 +106,8 @@ func New(c Config) (*Node, error) {
 	n.denials = newDenials(n.audit)
 	n.gate = newGate(n.log.Named("access"))
 	for _, step := range []func() error{
-		n.loadSlice, n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget,
+		n.loadSlice, n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makePresence,
+		n.makeFederation, n.openBudget,
 		n.makeDelivery, n.makeHandover, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeDirectory,
 		n.makeKeeper, n.makeHTTP,
 	} {

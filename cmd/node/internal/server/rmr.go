@@ -56,14 +56,14 @@ func (n *Node) makeRMR() error {
 		Group: batched, Lease: timing.Election * 2, Standby: n.options.RTGStandby,
 		Member: func() bool { return n.standing.Now().Decide(standing.Routing) != standing.Refuse },
 		Chunk:  n.options.chunk(), Expire: n.options.AppExpire, KnownOnly: n.options.RTGKnownOnly,
-		Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
+		Presence: n.presence, Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
 		Connections: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress,
 	})
 	n.files.routes = &filesync.Routes{
 		Path: n.options.RoutesFile, Limit: RoutesLimit, Group: n.audited(), Log: n.log,
 		Options: routing.Options{RefuseReserved: n.options.RefuseReserved},
 	}
-	n.prober = probe.New(probe.Config{Group: n.cluster, Looks: n.options.Probe, Log: n.log.Named("probe")})
+	n.prober = probe.New(probe.Config{Group: n.cluster, Presence: n.presence, Looks: n.options.Probe, Log: n.log.Named("probe")})
 	n.cluster.Handle(probe.Method, n.prober.Handle)
 	return nil
 }
@@ -111,7 +111,7 @@ func (n *Node) makeNBI() error {
 	}
 	n.sources = nbi.NewSources(nbi.SourcesConfig{
 		Group: n.audited(), URLs: urls, Leads: n.cluster.IsLeader, LeaderChanged: n.cluster.LeaderChanged,
-		Reachable: n.manager.Reachable, Expire: n.options.AppExpire, Log: n.log.Named("nbi"),
+		Presence: n.presence, Reachable: n.manager.Reachable, Expire: n.options.AppExpire, Log: n.log.Named("nbi"),
 	})
 	config := nbi.Config{
 		Group: n.audited(), Ready: n.cluster.Ready, Standing: &n.standing, Hosts: n.options.allowedHosts(),

@@ -21,6 +21,7 @@ type part struct {
 func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	failed := make(chan error, 16)
 	core := startPart(failed, n.cluster.Run)
+	presence := startPart(failed, n.presence.Run)
 	hook := startPart(failed, n.runHook)
 	certs := startPart(failed, n.runTLS)
 	discards := startPart(failed, n.discards.Run)
@@ -106,6 +107,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	leaders.end()
 	certs.end()
 	hook.end()
+	presence.end()
 	deadline, _ := limit.Deadline()
 	n.cluster.StopBy(deadline)
 	core.end()
@@ -160,6 +162,7 @@ func (n *Node) awaitState(ctx context.Context) error {
 	lookups.Go(func() { n.handover.FindTakers(ctx) })
 	n.awaitSubscriptions(ctx)
 	lookups.Wait()
+	n.hangUpOnNonVoters()
 	err := n.prepare(ctx)
 	if err != nil || ctx.Err() != nil {
 		n.ice.Drain(true) // waiting clients must not be told that their topics are gone

@@ -91,7 +91,7 @@ func (n *Node) makeKeeper() error {
 		own.UseState(n.cluster.View)
 	}
 	n.keeper = &credentials.Keeper{Cluster: n.cluster, Node: n.tls, Ice: n.iceTLS, Own: own, Withhold: n.hub.Withhold,
-		Dial: new(resolve.Dialer).DialContext, Log: n.log.Named("access")}
+		Presence: n.presence, Dial: new(resolve.Dialer).DialContext, Log: n.log.Named("access")}
 	n.keeper.Serve()
 	return nil
 }

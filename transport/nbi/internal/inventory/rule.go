@@ -43,16 +43,18 @@ const (
 
 // evidence is all that the rule knows about an item.
 type evidence struct {
-	listing listing
-	reach   Reach
-	now     time.Time
-	expire  time.Duration
+	listing      listing
+	reach        Reach
+	now          time.Time
+	expire       time.Duration
+	presentSince time.Time
 }
 
 // next returns an item's next record.
 func next(kind derive.ItemKind, r Record, e evidence) Record {
 	active, absent := Record{State: derive.Active}, Record{}
-	expired := e.listing == unlisted && r.Since != 0 && e.now.Sub(time.Unix(0, r.Since)) >= e.expire
+	watched := min(e.now.Sub(time.Unix(0, r.Since)), e.now.Sub(e.presentSince))
+	expired := e.listing == unlisted && r.Since != 0 && watched >= e.expire
 	if e.listing == replaced {
 		return absent
 	}

@@ -30,7 +30,7 @@ func TestRuleCoversEveryStateAndEvidence(t *testing.T) {
 		got := ""
 		for l := range replaced + 1 {
 			for reach := range Down + 1 {
-				got += string(letters[next(c.kind, c.from, evidence{l, reach, time.Unix(0, 11), 10}).State])
+				got += string(letters[next(c.kind, c.from, evidence{l, reach, time.Unix(0, 11), 10, time.Time{}}).State])
 			}
 			got += " "
 		}

@@ -29,6 +29,8 @@ type Round struct {
 	Reach  map[string]Reach
 	Now    time.Time
 	Expire time.Duration
+	// PresentSince is when this node returned from its last cut or pause. Earlier time does not count towards Expire.
+	PresentSince time.Time
 }
 
 // slot is what items compete for: a RAN or a subscription id. Any other item has a slot of its own.
@@ -54,7 +56,7 @@ func (t *Tracker) Step(r Round) Items {
 	}
 	out := make(Items, len(r.Items))
 	for it := range allItems(r) {
-		e := evidence{t.listingOf(it, r), r.Reach[it.Endpoint], r.Now, r.Expire}
+		e := evidence{t.listingOf(it, r), r.Reach[it.Endpoint], r.Now, r.Expire, r.PresentSince}
 		if record := next(it.Kind, r.Items[it], e); record.State != derive.Absent {
 			out[it] = record
 		}

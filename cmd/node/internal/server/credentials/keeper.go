@@ -11,6 +11,7 @@ package credentials
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"sync"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/presence"
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
@@ -41,11 +43,13 @@ type Cluster interface {
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 }
 
-// Keeper is one node's part of this work. Only the sources may be nil.
+// Keeper is one node's part of this work. Only the sources and Presence may be nil.
 type Keeper struct {
 	Cluster Cluster
 	// Node and Ice are the certificates of the node and of its Ice listeners. Own is the one that its peers see.
 	Node, Ice, Own *certs.Source
+	// Presence discards what this node observed before a cut or a pause.
+	Presence *presence.Watch
 	// Withhold stops the events of the subscriptions with these serials, and resumes all others.
 	Withhold func(serials map[uint64]bool)
 	// Dial connects to a subscriber.
@@ -165,10 +169,18 @@ func (k *Keeper) change(ctx context.Context, all certified, end fsm.EndSubscript
 	if k.Ice == nil {
 		return nil // it cannot verify a renewal
 	}
+	since := k.Presence.Since()
 	lapsed, holders := all.lapsed(end), k.holders()
-	if len(lapsed) > 0 { // another node may have yet to record a renewal
-		holders, _ = k.Certificates(ctx)
-		holders = append(holders, k.askSubscribers(ctx, lapsed)...)
+	if len(lapsed) > 0 {
+		holders = k.askSubscribers(ctx, lapsed)
+		// Another node may have yet to record a renewal. The responses also show that this node's network works.
+		replies, _ := k.presented().Gather(ctx, k.Cluster, k.members(), peercall.None{})
+		if !k.hasMajority(replies) {
+			return errNoMajority
+		}
+		for _, r := range replies {
+			holders = append(holders, r.Clients...)
+		}
 	}
 	for _, h := range holders {
 		renews := func(s *topics.Subscription) bool { return s.RenewedBy(h.Credential) }
@@ -181,11 +193,37 @@ func (k *Keeper) change(ctx context.Context, all certified, end fsm.EndSubscript
 	if len(lapsed) == 0 {
 		return nil
 	}
+	// Asking the subscribers takes seconds, in which a clock or a CA file may have been corrected.
+	_, current := k.judge(ctx, all)
+	end.Now = min(end.Now, current.Now)
+	end.Lost = slices.DeleteFunc(current.Lost, func(a string) bool { return !slices.Contains(end.Lost, a) })
+	if len(all.lapsed(end)) == 0 {
+		return nil
+	}
+	ctx, release := k.Presence.During(ctx, since)
+	defer release()
 	removed, err := k.propose(ctx, end)
 	if removed > 0 {
 		k.Log.Warn("removed Ice subscriptions whose certificates expired or lost their CA; floe history --all lists them", "count", removed)
 	}
 	return err
+}
+
+var errNoMajority = errors.New("too few voters responded")
+
+// hasMajority reports whether most of the voters have replied.
+func (k *Keeper) hasMajority(replies map[string]presented) bool {
+	voters, replied := 0, 0
+	for _, s := range k.Cluster.View().Servers {
+		if !s.Voter {
+			continue
+		}
+		voters++
+		if _, ok := replies[s.ID]; ok {
+			replied++
+		}
+	}
+	return 2*replied > voters
 }
 
 func (k *Keeper) accepts(h certs.Holder) bool {

@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/scripts/floetest/absence"
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/testca"
 	"floe/scripts/floetest/virtual"
@@ -77,11 +79,12 @@ func (s *site) dial(context.Context, string, string) (net.Conn, error) {
 	return near, nil
 }
 
-func startSite(t *testing.T) *site {
+func startSite(t *testing.T, changes ...func(*node, *Keeper)) *site {
 	s := &site{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t, nodes: map[string]*node{},
 		ca: testca.New(t, "demo"), other: testca.New(t, "demo")}
 	s.do(fsm.Init{ClusterID: "c", Version: fsm.Version6})
 	s.do(fsm.CreateTopic{Name: "t"})
+	s.StoreConfiguration(s.View().Index+1, raft.Configuration{Servers: []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}})
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	for _, id := range []string{"n1", "n2", "n3"} {
@@ -91,6 +94,9 @@ func startSite(t *testing.T) *site {
 		s.do(fsm.SetMember{Member: fsm.Member{ID: id}})
 		k := &Keeper{Cluster: n, Ice: n.source, Dial: s.dial, Log: hclog.NewNullLogger(),
 			Withhold: func(serials map[uint64]bool) { n.withheld.Store(len(serials) > 0) }}
+		for _, change := range changes {
+			change(n, k)
+		}
 		k.Serve()
 		defer running.Go(func() { _ = k.Run(t.Context()) })
 	}
@@ -168,4 +174,56 @@ func TestSubscriptionEndsWithItsCertificateUnlessRenewed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { virtual.Test(t, func(t *testing.T) { story(startSite(t)) }) })
 	}
+}
+
+// failFirstDial makes each node's first attempt to ask the subscriber fail, after calling meanwhile.
+func failFirstDial(meanwhile func(*node)) func(*node, *Keeper) {
+	return func(n *node, k *Keeper) {
+		var dialed atomic.Bool
+		k.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if dialed.Swap(true) {
+				return n.dial(ctx, network, address)
+			}
+			time.Sleep(time.Millisecond) // all nodes have reached their verdicts
+			meanwhile(n)
+			return nil, net.ErrClosed
+		}
+	}
+}
+
+func TestNodeThatWasAwayAsksTheSubscriberAgain(t *testing.T) {
+	absence.Each(t, func(t *testing.T, away *absence.Node) {
+		s := startSite(t, func(_ *node, k *Keeper) { k.Presence = away.Watch }, failFirstDial(func(*node) {
+			away.Leave(10 * time.Second)
+			_ = away.IO()
+			time.Sleep(5 * time.Second)
+		}))
+		s.serving.Store(new(s.ca.Client("a", fsm.RoleRead, time.Hour)))
+		s.after(90*time.Second, "receiving")
+	})
+}
+
+func TestMinorityOfTheVotersRemovesNoSubscription(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := startSite(t)
+		servers := []raft.Server{{ID: "n1"}, {ID: "n2", Suffrage: raft.Nonvoter}, {ID: "n3"}}
+		s.StoreConfiguration(s.View().Index+1, raft.Configuration{Servers: servers})
+		s.nodes["n3"].down.Store(true)
+		s.after(90*time.Second, "withheld")
+	})
+}
+
+func TestCAThatReturnsBeforeTheRemovalKeepsItsSubscriptions(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := startSite(t, failFirstDial(func(*node) { time.Sleep(3 * time.Second) }))
+		s.after(time.Second, "receiving")
+		for _, n := range s.nodes {
+			n.trust(s.other)
+		}
+		s.after(time.Second, "withheld")
+		for _, n := range s.nodes {
+			n.trust(s.ca)
+		}
+		s.after(10*time.Second, "receiving")
+	})
 }
