@@ -110,9 +110,10 @@ func (b *Budget) Open() error {
 		}
 	}
 	b.setSaved(saved)
+	b.health.noteSetAside(found.SetAside)
 	switch {
 	case found.Corrupt != nil:
-		b.health.lost(found.Corrupt)
+		b.health.manifestUnusable(found.Corrupt, len(saved))
 	case !found.Clean && slices.ContainsFunc(saved, func(s *savedBacklog) bool { return !s.Durable }):
 		b.config.Log.Warn("the node did not stop cleanly, so its backlogs may lack the events of the last moments")
 	case found.Discarded > 0 && !found.Clean && b.config.Sync == 0: // otherwise they were delivered, or were for streams

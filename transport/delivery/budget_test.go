@@ -119,6 +119,7 @@ func (r *reader) drain(t *testing.T) (lost int) {
 
 func spoolFiles(b *Budget) []string {
 	files, _ := filepath.Glob(filepath.Join(b.config.SpoolDir, "*.events"))
+	files = slices.DeleteFunc(files, func(path string) bool { return filepath.Base(path) == spareManifest })
 	return files
 }
 

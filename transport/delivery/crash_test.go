@@ -455,7 +455,7 @@ func TestSlowDeletionDelaysNeitherWritesNorAStop(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, c, disk := retryForeverGroup("s"), syncedConfig(t), crashfs.New()
 		disk.On(crashfs.Remove, func(name string) error {
-			if name != "manifest" {
+			if name != "manifest" && name != spareManifest {
 				<-t.Context().Done()
 			}
 			return nil

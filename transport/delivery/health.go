@@ -1,14 +1,17 @@
 package delivery
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"floe/transport/seldom"
-
 	"github.com/hashicorp/go-hclog"
+
+	"floe/transport/seldom"
 )
 
 const (
@@ -30,6 +33,7 @@ type health struct {
 	events        int // events dropped in the current series of losses
 	refusal       incident
 	refusals      int // in the current series
+	setAside      []string
 }
 
 // incident is the latest problem of one kind.
@@ -75,13 +79,37 @@ func (h *health) refused(topic string, cause error) {
 	h.warn("refusing events of a durable topic", "topic", topic, "refused", h.refusals, "cause", cause)
 }
 
-// lost records that the saved backlogs cannot be delivered.
-func (h *health) lost(err error) {
+// manifestUnusable records that a start had only the spare of the manifest, which gave it some backlogs or none.
+func (h *health) manifestUnusable(err error, recovered int) {
 	h.errors.Add(1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.loss = incident{fmt.Sprintf("the backlogs saved at the last stop are lost: %v", err), time.Now()}
-	h.log.Error("the backlogs saved at the last stop are lost", "error", err)
+	text := fmt.Sprintf("the spool's manifest could not be used: %v; backlogs recovered from its spare copy: %d", err, recovered)
+	h.loss = incident{text, time.Now()}
+	h.log.Error("the spool's manifest could not be used", "error", err, "recovered_backlogs", recovered)
+}
+
+// noteSetAside records the directories with spool files that could not be used. Each is a problem until it is deleted.
+func (h *health) noteSetAside(dirs []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.setAside = dirs
+	for _, dir := range dirs {
+		h.log.Error("spool files are set aside, and their events are not delivered", "dir", dir)
+	}
+}
+
+func (h *health) setAsideProblems() (problems []string) {
+	h.mu.Lock()
+	dirs := h.setAside
+	h.mu.Unlock()
+	for _, dir := range dirs {
+		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+			problems = append(problems, fmt.Sprintf("spool files that could not be used are set aside in %s, and events in them "+
+				"are not delivered; if a newer release wrote them, move them back for it, and otherwise delete that directory", dir))
+		}
+	}
+	return problems
 }
 
 // dropped records that the budget dropped n events of a queue.
@@ -124,7 +152,8 @@ func (o *Owner) logFields() []any {
 	return []any{"kind", o.Kind, "topic", o.Topic, "receiver", o.Name, "name", name, "address", address}
 }
 
-func (h *health) problems() (problems []string) {
+func (h *health) problems() []string {
+	problems := h.setAsideProblems()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if time.Since(h.failure.at) < failureShown {

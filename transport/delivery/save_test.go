@@ -3,8 +3,6 @@ package delivery
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -112,22 +110,6 @@ func TestStopWithoutASpoolCountsTheLoss(t *testing.T) {
 		l := startRun(t, retryForeverGroup("s"), BudgetConfig{}, "s")
 		l.publish(0, 10)
 		l.stop(t, 0, 10)
-	})
-}
-
-func TestCorruptManifestDoesNotPreventAStart(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		g, c := retryForeverGroup("s"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
-		l := startRun(t, g, c, "s")
-		l.publish(0, 10)
-		l.stop(t, 10, 0)
-		if err := os.Truncate(filepath.Join(c.SpoolDir, "manifest"), 40); err != nil {
-			t.Fatal(err)
-		}
-		l = startRun(t, g, c)
-		l.expect(t, "s", l.publish(10, 11))
-		checkProblem(t, l.budget, "saved at the last stop are lost")
-		checkReleased(t, l.budget)
 	})
 }
 

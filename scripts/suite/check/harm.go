@@ -118,7 +118,8 @@ func (h Harm) isReportedBy(e history.Event, period Span) bool {
 // reportingPeriods holds, by a part of their text, the problems that floe status lists for a while after their cause.
 var reportingPeriods = map[string]time.Duration{
 	"queued events were dropped":      lossShown,
-	"saved at the last stop are lost": lossShown,
+	"manifest could not be used":      lossShown,
+	"are set aside in":                365 * 24 * time.Hour, // until an operator deletes the files
 	"publishes were refused":          time.Minute,
 	"delivered to in the last minute": time.Minute,
 }

@@ -25,6 +25,13 @@ func (n *Node) openBudget() error {
 	if err != nil {
 		return fmt.Errorf("--spool-dir: %w", err)
 	}
+	n.formerSpools, err = findFormerSpools(o.DataDir, dir)
+	if err != nil { // a node must start on a full disk too
+		n.log.Warn("cannot keep track of the spool directories", "error", err)
+	}
+	for _, problem := range n.formerSpools.problems() {
+		n.log.Error("problem", "what", problem)
+	}
 	n.budget = delivery.NewBudget(delivery.BudgetConfig{
 		Memory: queueMemory(o.QueueMemory, memlimit.FromCgroup), SpoolDir: dir, SpoolBytes: int64(o.SpoolBytes),
 		Sync: o.SpoolSync, Stall: o.DiskStall, Log: n.log.Named("delivery"),

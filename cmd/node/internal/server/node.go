@@ -77,6 +77,8 @@ type Node struct {
 	starting    *http.Starting // serves the HTTP listeners, even before the data is loaded
 	httpResults []chan error   // the result of serving each HTTP listener
 
+	formerSpools formerSpools
+
 	// listening maps each listener's name to its addresses, for display.
 	listening map[string]string
 	// leave is closed when the node has left its cluster and must stop.

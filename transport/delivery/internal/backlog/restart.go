@@ -21,8 +21,9 @@ type Found struct {
 	Clean bool
 	// Discarded is the size of the files that belong to no backlog. They are deleted in the background.
 	Discarded int64
-	// Corrupt is the reason why the manifest was ignored, if it was.
-	Corrupt error
+	// Corrupt and SetAside are as in spool.Found.
+	Corrupt  error
+	SetAside []string
 }
 
 // Saved is a backlog of an earlier process. It stays in the spool until it is adopted or its cursor is closed.
@@ -49,7 +50,7 @@ func (s *Store) Open() (Found, error) {
 	if err := s.writes.do(func() (err error) { loaded, err = s.spool.Load(); return err }, nil); err != nil {
 		return Found{}, err
 	}
-	found := Found{Clean: loaded.Clean, Corrupt: loaded.Corrupt}
+	found := Found{Clean: loaded.Clean, Corrupt: loaded.Corrupt, SetAside: loaded.SetAside}
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(loaded.Backlogs))) {
 		b := loaded.Backlogs[id]
 		c := s.NewLog(true).Follow(absentReader{s, b.Owner})

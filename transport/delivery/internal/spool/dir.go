@@ -23,6 +23,7 @@ type FS interface {
 	List() (map[string]int64, error)
 	// Open takes the flags of os.OpenFile.
 	Open(name string, flag int) (File, error)
+	// Rename creates the subdirectory that the new name may have.
 	Rename(from, to string) error
 	Remove(name string) error
 	SyncDir() error
@@ -131,7 +132,14 @@ func (d *dir) Open(name string, flag int) (File, error) {
 	}
 }
 
-func (d *dir) Rename(from, to string) error { return os.Rename(d.Path(from), d.Path(to)) }
+func (d *dir) Rename(from, to string) error {
+	if parent := filepath.Dir(to); parent != "." {
+		if err := os.MkdirAll(d.Path(parent), 0o700); err != nil {
+			return err
+		}
+	}
+	return os.Rename(d.Path(from), d.Path(to))
+}
 
 func (d *dir) Remove(name string) error { return os.Remove(d.Path(name)) }
 

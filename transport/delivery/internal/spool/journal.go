@@ -57,6 +57,13 @@ func (s *Spool) Forget() error {
 		}
 	}
 	s.journal.limit = 0
+	err := s.fs.Remove(spareName)
+	if err == nil { // a spare that outlasts the manifest would report it as missing
+		err = s.fs.SyncDir()
+	}
+	if err := unlessMissing(err); err != nil {
+		return err
+	}
 	if err := unlessMissing(s.fs.Remove(manifestName)); err != nil {
 		return err
 	}
@@ -74,6 +81,7 @@ func (s *Spool) appendChange(c Change) error {
 		return err
 	}
 	if err = writeSynced(f, line, j.size); err == nil {
+		s.copyToSpare(line, j.size)
 		j.size += int64(len(line))
 		_, err = f.WriteAt(head(j.size), 0)
 	}
@@ -128,7 +136,14 @@ func (s *Spool) replace(text []byte) error {
 	if err := s.fs.Rename(name, manifestName); err != nil {
 		return err
 	}
-	return s.fs.SyncDir()
+	if err := unlessMissing(s.fs.Remove(spareName)); err != nil {
+		return err
+	}
+	if err := s.fs.SyncDir(); err != nil {
+		return err
+	}
+	s.copyToSpare(text, 0)
+	return nil
 }
 
 func writeSynced(f File, b []byte, offset int64) error {

@@ -18,8 +18,10 @@ type Found struct {
 	Backlogs map[uint64]*Backlog
 	// Logs has the log of each range. They must not be written to, since their ends may be torn.
 	Logs map[uint64]*Log
-	// Corrupt is the reason why the manifest was ignored, if it was.
+	// Corrupt is the reason why the manifest was ignored, if it was. Backlogs then comes from its spare.
 	Corrupt error
+	// SetAside has the paths of the directories with files that this start or an earlier one could not use.
+	SetAside []string
 }
 
 // Load reads the manifest and lists the segments. It reads only the newest records of durable backlogs.
@@ -42,12 +44,25 @@ func (s *Spool) Load() (found Found, err error) {
 		}
 		if s.journal.state, err = parseManifest(text); err != nil {
 			found.Corrupt = fmt.Errorf("%s: %w", s.fs.Path(manifestName), err)
-			_ = s.Forget() // or it would be reported at every start
+		}
+	} else if _, exists := files[spareName]; exists {
+		found.Corrupt = fmt.Errorf("%s is missing", s.fs.Path(manifestName))
+	}
+	if found.Corrupt != nil {
+		if err := s.loadSpare(files); err != nil {
+			return found, err
 		}
 	}
+	delete(files, spareName)
 	found.Clean, found.Backlogs = s.journal.state.Clean, maps.Clone(s.journal.state.Backlogs)
-	found.Logs = s.loadLogs(files)
-	return found, s.recoverEnds(found.Logs)
+	found.Logs, found.SetAside = s.loadLogs(files), s.setAsideIn(files)
+	if err := s.recoverEnds(found.Logs); err != nil {
+		return found, err
+	}
+	if found.Corrupt != nil {
+		_ = s.Commit(NewChange()) // if that fails, the spare stays until a later commit succeeds
+	}
+	return found, nil
 }
 
 func (s *Spool) readFile(name string, size int64) ([]byte, error) {

@@ -1,0 +1,60 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// spoolsFile lists, one to a line, the spool directories that --spool-dir has given a node outside its data directory.
+const spoolsFile = "spool-dirs"
+
+// formerSpools are the spool directories that a node has used before, and that may still hold backlogs.
+type formerSpools []string
+
+// findFormerSpools records the current spool directory of a node, and returns the others that hold backlogs.
+func findFormerSpools(data, current string) (formerSpools, error) {
+	path, inData := filepath.Join(data, spoolsFile), filepath.Join(data, "spool")
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	known := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
+	absolute, err := filepath.Abs(current)
+	if err == nil && current != inData && !slices.Contains(known, absolute) {
+		err = appendLine(path, absolute)
+	}
+	here, _ := os.Stat(current) // it may not exist yet
+	return slices.DeleteFunc(append(known, inData), func(dir string) bool {
+		there, _ := os.Stat(dir)
+		return !holdsBacklogs(dir) || os.SameFile(here, there)
+	}), err
+}
+
+func appendLine(path, line string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(f, line)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+func holdsBacklogs(spool string) bool {
+	_, err := os.Stat(filepath.Join(spool, "manifest"))
+	return err == nil
+}
+
+func (dirs formerSpools) problems() (problems []string) {
+	for _, dir := range dirs {
+		if holdsBacklogs(dir) {
+			problems = append(problems, fmt.Sprintf("backlogs in %s are not delivered, because --spool-dir has changed; "+
+				"run the node with --spool-dir %q until they have drained, or delete them", dir, filepath.Dir(dir)))
+		}
+	}
+	return problems
+}

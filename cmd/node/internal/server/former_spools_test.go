@@ -1,0 +1,27 @@
+package server
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+func TestBacklogsInAFormerSpoolDirectoryAreAProblemUntilTheyAreGone(t *testing.T) {
+	data, first, second := t.TempDir(), t.TempDir(), t.TempDir()
+	inData := filepath.Join(data, "spool")
+	var former formerSpools
+	for _, start := range [][]string{{inData}, {first, inData}, {first, inData}, {second, first, inData}, {inData, first, second}} {
+		var err error
+		former, err = findFormerSpools(data, start[0])
+		if err != nil || !slices.Equal(former, start[1:]) || len(former.problems()) != len(former) {
+			t.Fatalf("with %s: %q, %v; want %q", start[0], former, err, start[1:])
+		}
+		os.MkdirAll(start[0], 0o700)
+		os.WriteFile(filepath.Join(start[0], "manifest"), nil, 0o600)
+	}
+	os.RemoveAll(first)
+	if p := former.problems(); len(p) != 1 {
+		t.Errorf("problems: %q", p)
+	}
+}
