@@ -3,10 +3,13 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"syscall"
 
+	"floe/cluster/internal/advice"
 	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/owner"
 	"floe/cluster/internal/rpc"
 	"floe/cluster/logstore"
 	"floe/fsm"
@@ -89,7 +92,7 @@ func (e *DuplicateID) Error() string {
 	remedy := "choose another --id"
 	if e.Bound {
 		remedy = "this directory is a copy of that member's, or an older one, and cannot take another id: " +
-			"start with an empty directory, another --id and --join"
+			advice.MoveAside + ", and start with another --id and --join"
 	}
 	if !e.Bound || !running {
 		remedy += fmt.Sprintf(", or, if that member is permanently gone, "+
@@ -123,9 +126,8 @@ func (e *DamagedData) Error() string {
 	if e.Node != "" {
 		node, id = fmt.Sprintf("node %q, ", e.Node), e.Node
 	}
-	return fmt.Sprintf("%sdata directory %s: %v; if the cluster has other nodes, run `floe remove %s` there, "+
-		"then start it with an empty directory and --join; otherwise restore the whole directory from a backup",
-		node, e.Dir, e.Cause, id)
+	return fmt.Sprintf("%sdata directory %s: %v; %s; otherwise keep a copy of it, and restore a backup",
+		node, e.Dir, e.Cause, advice.Replace(id))
 }
 
 // Unwrap returns the cause.
@@ -150,8 +152,7 @@ func (e *OlderData) Error() string {
 		what = fmt.Sprintf("it records no vote after term %d, but node %s knows that it voted in term %d",
 			e.VoteTerm, e.Witness, e.Seen.VoteTerm)
 	}
-	return fmt.Sprintf("node %q, data directory %s: is an older copy: %s; run `floe remove %[1]s` "+
-		"on the other nodes, then start it with an empty directory and --join", e.ID, e.Dir, what)
+	return fmt.Sprintf("node %q, data directory %s: is an older copy: %s; %s", e.ID, e.Dir, what, advice.Replace(e.ID))
 }
 
 // OtherCluster means that this node's join list leads to another cluster.
@@ -169,11 +170,11 @@ func (e *OtherCluster) Error() string {
 	node := fmt.Sprintf("node %q, data directory %s: ", e.Node, e.Dir)
 	if lifecycle.RecoveredFrom(e.Ours, e.Theirs) {
 		return node + fmt.Sprintf("its cluster was recovered without it, as %s shows (group %s, this node is in %s); "+
-			"nothing was changed. Start it with an empty data directory and --join %[1]s", e.Address, e.Theirs, e.Ours)
+			"nothing was changed. To join that, %s, and start with --join %[1]s", e.Address, e.Theirs, e.Ours, advice.MoveAside)
 	}
 	return node + fmt.Sprintf("belongs to cluster %s, but %s belongs to cluster %s; nothing was changed. "+
-		"Use --join with members of its own cluster, or start with an empty data directory to join the other",
-		e.Ours, e.Address, e.Theirs)
+		"Use --join with members of its own cluster. To join the other, first %s",
+		e.Ours, e.Address, e.Theirs, advice.MoveAside)
 }
 
 // Refused means that an operation was refused and nothing was changed.
@@ -308,6 +309,9 @@ func explainFull(dir string, err error) error {
 
 // explainCorrupt wraps err in a *DamagedData if it reports corruption.
 func explainCorrupt(dir string, err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return owner.Explain(dir, err)
+	}
 	if !errors.As(err, new(*logstore.CorruptError)) && !errors.As(err, new(*logstore.GapError)) {
 		return err
 	}

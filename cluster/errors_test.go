@@ -27,7 +27,7 @@ func TestDuplicateIDSuggestsAnUnmountedDisk(t *testing.T) {
 		t.Error(got)
 	}
 	e.Bound = true
-	if got := e.Error(); !strings.Contains(got, "an empty directory, another --id") || !strings.Contains(got, "floe remove n3`") {
+	if got := e.Error(); !strings.Contains(got, "no other node has), and start with another --id") || !strings.Contains(got, "floe remove n3`") {
 		t.Error(got)
 	}
 	e.Detail = " which is running"

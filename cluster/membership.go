@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"floe/cluster/internal/advice"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/membership"
 	"floe/cluster/internal/rpc"
@@ -72,8 +73,8 @@ func (n *Node) checkMayJoin(ctx context.Context, address string) error {
 		remedy = "save its graph with `floe graph`, if it is still needed, and"
 	}
 	return refused(CodeOtherCluster, "node %s belongs to cluster %s, %s to cluster %s; nothing was changed. "+
-		"To join that cluster, %s start it with an empty data directory and --join %[3]s",
-		n.ID(), cluster, address, other.Cluster, remedy)
+		"To join that cluster, %s stop it; its data is in %s: %s, and start with --join %[3]s",
+		n.ID(), cluster, address, other.Cluster, remedy, n.cfg.DataDir, advice.MoveAside)
 }
 
 // UseJoinToken replaces Config.JoinToken for later join requests.

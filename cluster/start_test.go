@@ -385,7 +385,7 @@ func TestStartRejectsDuplicateIDsAndBadDirectories(t *testing.T) {
 		must(t, os.CopyFS(copied.Config.DataDir, os.DirFS(n.Config.DataDir)))
 		copied.Start()
 		if err := copied.Err(); !errors.As(err, &d) || !strings.Contains(err.Error(), "which is running; this directory is a copy of that member's") ||
-			!strings.Contains(err.Error(), "start with an empty directory, another --id and --join") || strings.Contains(err.Error(), "floe remove") {
+			!strings.Contains(err.Error(), "start with another --id and --join") || strings.Contains(err.Error(), "floe remove") {
 			t.Errorf("copied directory: got %v, want DuplicateID with the remedy for a copy", err)
 		}
 

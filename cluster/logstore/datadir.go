@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"floe/cluster/internal/owner"
 )
 
 // lockFile is the name of the lock file in the data directory.
@@ -43,13 +45,16 @@ func (e *LockedError) InUse() string {
 }
 
 // DirLock is an exclusive lock on a data directory.
-type DirLock struct{ file *os.File }
+type DirLock struct {
+	file         *os.File
+	restoreOwner func() error
+}
 
 // Lock locks dir until Release is called or the process exits. It returns a *LockedError if dir is already locked.
 func Lock(dir string) (*DirLock, error) {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("lock data directory %s: %w", dir, err)
+		return nil, fmt.Errorf("lock data directory %s: %w", dir, owner.Explain(dir, err))
 	}
 	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
@@ -65,11 +70,12 @@ func Lock(dir string) (*DirLock, error) {
 		f.Close()
 		return nil, fmt.Errorf("lock data directory %s: %w", dir, err)
 	}
-	return &DirLock{file: f}, nil
+	return &DirLock{file: f, restoreOwner: owner.Keep(dir)}, nil
 }
 
-// Release unlocks the directory. It keeps the lock file, because two processes could otherwise lock different files.
-func (l *DirLock) Release() error { return l.file.Close() }
+// Release unlocks the directory. It keeps the lock file, because two processes could otherwise lock different files. If
+// root holds the lock, Release first gives what root has written to the directory's owner.
+func (l *DirLock) Release() error { return errors.Join(l.restoreOwner(), l.file.Close()) }
 
 func readPID(f *os.File) int {
 	b, err := io.ReadAll(io.LimitReader(f, 32))
@@ -170,7 +176,7 @@ func checkOurs(dir string) error {
 func checkWritable(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return fmt.Errorf("data directory %s can't be written: %w", dir, err)
+		return fmt.Errorf("data directory %s can't be written: %w", dir, owner.Explain(dir, err))
 	}
 	return f.Close()
 }

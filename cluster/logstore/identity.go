@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+
+	"floe/cluster/internal/advice"
 )
 
 // identityFile is the name of the identity file in the data directory.
@@ -136,9 +138,7 @@ func (e *ForeignDataError) Error() string {
 	if e.Missing {
 		restore = "put the missing file back, or "
 	}
-	return fmt.Sprintf("%sdata directory %s: %s; %srun `floe remove %s` on the other nodes, "+
-		"then start it with an empty directory and --join",
-		node, e.Dir, e.Reason, restore, id)
+	return fmt.Sprintf("%sdata directory %s: %s; %s%s", node, e.Dir, e.Reason, restore, advice.Replace(id))
 }
 
 // CheckHistory checks that a node may start as id with the data in dir. It returns a *ForeignDataError if the directory

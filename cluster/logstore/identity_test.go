@@ -91,7 +91,7 @@ func TestCheckHistory(t *testing.T) {
 		{"member with a later vote", member, nil, History{Last: 60, VoteTerm: 9}, ""},
 		{"log compacted into a snapshot", member, nil, History{Snapshot: 70, VoteTerm: 4}, ""},
 		{"identity lost", Identity{}, fs.ErrNotExist, good, "no identity.json"},
-		{"identity lost, owner unknown", Identity{}, fs.ErrNotExist, History{Last: 60}, "put the missing file back, or run `floe remove ID` on the other nodes"},
+		{"identity lost, owner unknown", Identity{}, fs.ErrNotExist, History{Last: 60}, "put the missing file back, or if the other nodes have a leader, run `floe remove ID` there"},
 		{"emptied", member, nil, History{}, "are empty"},
 		{"older log", member, nil, History{Last: 49, VoteTerm: 4}, "end at index 49"},
 		{"older votes", member, nil, History{Last: 60, VoteTerm: 3}, "voted in term 4"},

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -36,9 +37,7 @@ type SnapshotError struct {
 }
 
 func (e *SnapshotError) Error() string {
-	return fmt.Sprintf("no snapshot can be read, the newest is corrupt: %v; "+
-		"put a good copy of it back, or remove this node from the cluster "+
-		"and start it with an empty directory and --join", e.Err)
+	return fmt.Sprintf("no snapshot can be read, the newest is corrupt: %v; put a good copy of it back", e.Err)
 }
 
 func (e *SnapshotError) Unwrap() error { return e.Err }
@@ -155,7 +154,7 @@ func (s *Snapshots) readMeta(id string) (*snapshotMeta, error) {
 	path := filepath.Join(s.dir, id, metaFile)
 	b, err := readSmall(path)
 	if err != nil {
-		return nil, &CorruptError{File: path, Err: err}
+		return nil, snapshotFileError(path, err)
 	}
 	m := new(snapshotMeta)
 	if err := decodeChecksummed(b, m); err != nil {
@@ -170,12 +169,22 @@ func (s *Snapshots) readMeta(id string) (*snapshotMeta, error) {
 	return m, nil
 }
 
+// snapshotFileError classifies a failure to read a file of a snapshot. One that exists but cannot be opened, for lack of
+// permission or descriptors, may be intact, so it must be neither skipped nor deleted.
+func snapshotFileError(path string, err error) error {
+	missing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+	if failed, ok := errors.AsType[*fs.PathError](err); ok && failed.Op == "open" && !missing {
+		return err
+	}
+	return &CorruptError{File: path, Err: err}
+}
+
 // openState verifies the state file of m, and returns it positioned at the start.
 func (s *Snapshots) openState(m *snapshotMeta) (*os.File, error) {
 	path := filepath.Join(s.dir, m.ID, stateFile)
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, &CorruptError{File: path, Err: err}
+		return nil, snapshotFileError(path, err)
 	}
 	hash := sha256.New()
 	n, err := io.Copy(hash, f)

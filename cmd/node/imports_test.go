@@ -54,7 +54,7 @@ var allowed = map[string]string{
 
 	"cluster":             "fsm cluster/logstore cluster/wake cluster/internal/...",
 	"cluster/clustertest": "cluster cluster/logstore/...",
-	"cluster/logstore":    "cluster/logstore cluster/wake",
+	"cluster/logstore":    "cluster/logstore cluster/wake cluster/internal/advice cluster/internal/owner",
 
 	"cluster/internal/raftnet/rafttest": "fsm cluster/internal/raftnet scripts/floetest/memnet", // only tests import it
 

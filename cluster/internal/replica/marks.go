@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/advice"
 	"floe/fsm"
 )
 
@@ -107,7 +108,8 @@ func (d *Difference) Error() string {
 		return text + "; the majority agrees with this node"
 	case d.Wrong:
 		return text + ", which are the majority; this node stopped taking part in Raft " +
-			"and keeps routing with its last state. Remove it, and start it with an empty directory and --join"
+			"and keeps routing with its last state. Remove it, and stop it. Do not delete its data: " + advice.MoveAside +
+			", and start with --join"
 	}
 	return text + "; no majority of the voters confirms either, so no node stops. " +
 		"Compare their data, and replace the node that is wrong"

@@ -206,7 +206,7 @@ func TestDataDirectoryOfAnotherCluster(t *testing.T) {
 	ours := c.Nodes[0].WaitAnswering().ClusterID
 	n := newStoppedNode(t, "stranger")
 	o := n.StartRefused("--join", c.Peers())
-	wantExit(t, o, 1, `node "stranger"`, n.Dir, ours, "nothing was changed", "empty data directory")
+	wantExit(t, o, 1, `node "stranger"`, n.Dir, ours, "nothing was changed", "aside and keep it")
 	if s := c.Nodes[0].WaitAnswering(); len(s.Members) != 1 {
 		t.Errorf("members = %v, want 1", s.Members)
 	}

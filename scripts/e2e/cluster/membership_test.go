@@ -287,7 +287,7 @@ func TestInvalidJoinsAreRefused(t *testing.T) {
 	other.Must("create", "theirs")
 	c.Nodes[0].Must("create", "ours")
 	ours, theirs := c.Nodes[0].WaitAnswering().ClusterID, other.WaitAnswering().ClusterID
-	wantExit(t, other.Floe("join", c.Nodes[0].Peer()), 1, ours, theirs, "nothing was changed", "empty data directory")
+	wantExit(t, other.Floe("join", c.Nodes[0].Peer()), 1, ours, theirs, "nothing was changed", "aside and keep it")
 	wantExit(t, c.Nodes[0].Floe("join", other.Peer()), 1, ours, theirs, "nothing was changed")
 	if a, b := topicNames(t, other), topicNames(t, c.Nodes[1]); !slices.Equal(a, []string{"theirs"}) || !slices.Equal(b, []string{"ours"}) {
 		t.Errorf("topics %v and %v after the refusals", a, b)

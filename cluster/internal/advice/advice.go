@@ -1,0 +1,11 @@
+// Package advice has the remedies that several errors share.
+package advice
+
+// MoveAside is how a node gets a new data directory. floe cannot tell that the old one is dispensable, so no message may
+// suggest deleting it.
+const MoveAside = "move this directory aside and keep it (it may hold changes or undelivered events that no other node has)"
+
+// Replace says how to replace a node whose data directory cannot be used.
+func Replace(id string) string {
+	return "if the other nodes have a leader, run `floe remove " + id + "` there, " + MoveAside + ", and start with --join"
+}
