@@ -141,7 +141,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 	}})
 	book := discovery.NewBook(n.self.ID)
 	n.rpc = &rpc.Endpoint{
-		ID: n.self.ID, Log: n.log, Life: n.life, State: n.state, Transport: cfg.Network.Caller, Book: book, Admits: n.admitsCall,
+		ID: n.self.ID, Log: n.log, Life: n.life, State: n.state, Transport: cfg.Network.Caller, Book: book, Admit: n.admitCall,
 		Member: func() raft.ServerAddress { return raftnet.MemberAddress(n.self.ID, n.life.Incarnation()) },
 	}
 	n.streams = raftnet.NewStreams(cfg.Network.Raft, book, n.rpc)
@@ -154,6 +154,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 		return err
 	}
 	n.replayed = true
+	n.health.LoadWithdrawal()
 	book.SetReplicated(peerAddresses(n.state.View()))
 	n.marks.SetCurrent(n.state.View())
 	n.peers = &discovery.Service{
@@ -238,16 +239,23 @@ func (n *Node) registerMethods() {
 	n.cfg.Network.Server.Serve(n.rpc.Serve)
 }
 
-// admitsCall reports whether a node of this cluster may call a method. One that is not a member may only find that out,
-// and finish its work.
-func (n *Node) admitsCall(node, method string) bool {
+// admitCall returns an error unless a node of this cluster may call a method. One that is not a member may only find that
+// out, and finish its work.
+func (n *Node) admitCall(node, method string) error {
 	switch method {
 	case "cluster.belongs", "cluster.recheck", "cluster.read", "cluster.detour":
-		return true
+		return nil
 	}
 	view := n.state.View()
-	return raftnet.Applied(view).Has(node) || raftnet.Latest(n.raft(), view).Has(node) ||
-		slices.Contains(n.cfg.FormerMemberCalls, method)
+	member := raftnet.Applied(view).Has(node) || raftnet.Latest(n.raft(), view).Has(node)
+	if member || slices.Contains(n.cfg.FormerMemberCalls, method) {
+		return nil
+	}
+	if q := n.impairment(); q != nil { // the caller may have joined since
+		return rpc.Refuse(CodeNotMember, "node %s does not know node %s as a member, so its NATS and HTTP subscribers miss "+
+			"the events published there: %s", n.ID(), node, q.Reason)
+	}
+	return rpc.Refuse(CodeNotMember, "node %s does not know node %s as a member of its cluster", n.ID(), node)
 }
 
 // Close releases the data directory of a node on which Run is not called. Run releases it when it returns.

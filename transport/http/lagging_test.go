@@ -342,3 +342,17 @@ func TestOnlyAWithdrawalNamesTheNodesThatAreBehind(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeWithoutALeaderSendsAnUnknownTokenElsewhere(t *testing.T) {
+	for _, c := range []struct {
+		secret    string
+		notReady  error
+		elsewhere bool
+	}{{"new", errors.New("no leader"), true}, {"new", nil, false}, {"team", errors.New("no leader"), false}} {
+		s, l := laggingServer(t, nil)
+		l.notReady = c.notReady
+		if body := bodyFor(s, c.secret, "/v1/tokens"); !strings.Contains(body, `"error"`) || strings.Contains(body, "elsewhere") != c.elsewhere {
+			t.Errorf("%+v: %s", c, body)
+		}
+	}
+}

@@ -32,7 +32,14 @@ func (p *replica) admit(info *requestInfo) error {
 	if err := p.check(standing.Inspection); err != nil {
 		return err
 	}
-	return auth.Confirm(ctx, p.standing.CatchUp, info.authorize)
+	if d := info.session.Current(); d.Err == nil && p.check(standing.Read) != nil {
+		return info.authorize() // the caller is known, or gave no credentials, and there is no cluster to ask
+	}
+	err := auth.Confirm(ctx, p.standing.CatchUp, info.authorize)
+	if denial, ok := errors.AsType[*api.Error](err); ok && info.session.Current().Err != nil && p.node.Ready() != nil {
+		denial.Elsewhere = true // without a leader the refusal stands, but another node may know the token
+	}
+	return err
 }
 
 // check returns an error unless the node serves a kind of request now.

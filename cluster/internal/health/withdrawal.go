@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,9 +67,29 @@ func (m *Monitor) Outdated() error {
 	return nil
 }
 
+// withdrawalFile is in the data directory while the node is outdated, so that a restart does not revive the old access.
+const (
+	withdrawalFile   = "missed-withdrawal"
+	withdrawalFormat = "%s %d\n"
+)
+
+// LoadWithdrawal makes the node outdated if it was so before its restart. Call it once the state is loaded.
+func (m *Monitor) LoadWithdrawal() {
+	var w withdrawal
+	text, _ := os.ReadFile(filepath.Join(m.Dir, withdrawalFile)) // it is normally missing
+	if _, err := fmt.Sscanf(string(text), withdrawalFormat, &w.cluster, &w.index); err == nil && m.lacks(w) {
+		m.LearnWithdrawal(w.cluster, w.index)
+		m.becomeOutdated(w, errors.New("it has not caught up since its restart"))
+	}
+}
+
 // WatchWithdrawals keeps the result of Outdated up to date, until ctx is done.
 func (m *Monitor) WatchWithdrawals(ctx context.Context) {
 	for ctx.Err() == nil {
+		if m.Outdated() != nil {
+			m.stayOutdated(ctx)
+			continue
+		}
 		reported := m.withdrawals.reported.Next()
 		w := m.latestWithdrawal()
 		cause := m.awaitWithdrawal(ctx, w)
@@ -75,20 +97,33 @@ func (m *Monitor) WatchWithdrawals(ctx context.Context) {
 			wake.On(ctx, reported)
 			continue
 		}
-		err := fmt.Errorf("node %s sends its clients away until it has applied the withdrawal of access at index %d: %v; "+
-			"use another node, and repair or remove this one", m.ID, w.index, cause)
-		m.Problems.Set("withdrawal", err.Error())
-		m.withdrawals.outdated.Store(&err)
-		m.Life.ConditionChanged()
-		for m.lacks(m.latestWithdrawal()) {
-			if !wake.After(ctx, withdrawalCheck, m.State.Changed()) {
-				return
-			}
+		m.becomeOutdated(w, cause)
+		record := fmt.Appendf(nil, withdrawalFormat, w.cluster, w.index)
+		if err := os.WriteFile(filepath.Join(m.Dir, withdrawalFile), record, 0o600); err != nil {
+			m.Log.Warn("cannot record the missed withdrawal of access for a restart", "error", err)
 		}
-		m.Problems.Set("withdrawal", "")
-		m.withdrawals.outdated.Store(nil)
-		m.Life.ConditionChanged()
 	}
+}
+
+func (m *Monitor) becomeOutdated(w withdrawal, cause error) {
+	err := fmt.Errorf("node %s sends its clients away until it has applied the withdrawal of access at index %d: %v; "+
+		"use another node and repair this one, or see floe recover if no other is left", m.ID, w.index, cause)
+	m.Problems.Set("withdrawal", err.Error())
+	m.withdrawals.outdated.Store(&err)
+	m.Life.ConditionChanged()
+}
+
+// stayOutdated waits until this node has applied all withdrawals that it knows of, and then lets it serve again.
+func (m *Monitor) stayOutdated(ctx context.Context) {
+	for m.lacks(m.latestWithdrawal()) {
+		if !wake.After(ctx, withdrawalCheck, m.State.Changed()) {
+			return
+		}
+	}
+	m.Problems.Set("withdrawal", "")
+	m.withdrawals.outdated.Store(nil)
+	m.Life.ConditionChanged()
+	_ = os.Remove(filepath.Join(m.Dir, withdrawalFile)) // a file that stays has no effect any more
 }
 
 // awaitWithdrawal waits until this node has applied w or ctx is done. If the time for that runs out, it returns the cause.

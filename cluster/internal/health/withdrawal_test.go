@@ -29,6 +29,7 @@ func TestMissingWithdrawalMakesAFaultyNodeOutdatedLongBeforeABusyOne(t *testing.
 		"another cluster": {func(n *node) { n.Life.Reload(logstore.Identity{ClusterID: "d", State: logstore.Member}) }, never},
 	} {
 		onNode(t, name, 1, 1, func(t *testing.T, n *node) {
+			n.Dir = t.TempDir()
 			var signals atomic.Int32
 			n.Life.OnCondition = func() { signals.Add(1) }
 			n.LearnWithdrawal("former", 5000)

@@ -31,8 +31,8 @@ type Endpoint struct {
 	State *fsm.State
 	// Member returns this node's address in Raft's configuration, which includes its incarnation.
 	Member func() raft.ServerAddress
-	// Admits reports whether a node of this cluster may call a method, which depends on its membership. nil admits all.
-	Admits    func(node, method string) bool
+	// Admit returns an error unless a node of this cluster may call a method. nil admits all.
+	Admit     func(node, method string) error
 	Transport interface {
 		Call(ctx context.Context, address, method string, body []byte) ([]byte, error)
 	}
@@ -132,8 +132,10 @@ func (e *Endpoint) Serve(ctx context.Context, from net.Addr, name string, reques
 		return nil, Refuse(CodeOtherCluster, "node %s belongs to cluster %q, this is node %s of cluster %q",
 			node, cluster, e.ID, ours)
 	}
-	if !m.open && e.Admits != nil && !e.Admits(node, name) {
-		return nil, Refuse(CodeNotMember, "node %s does not know node %s as a member of its cluster", e.ID, node)
+	if !m.open && e.Admit != nil {
+		if err := e.Admit(node, name); err != nil {
+			return nil, err
+		}
 	}
 	if err := e.checkAuthority(m, authority); err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// A node that joins again deletes its replica, and copies it from the start of the log.
+// A removed node sends the publisher to a member. When it joins again, it copies its replica from the start of the log.
 func TestOpenConnectionLosesNothingWhileItsNodeJoinsAgain(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 2)

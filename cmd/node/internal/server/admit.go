@@ -87,7 +87,9 @@ func (n *Node) updateDrain(ctx context.Context) {
 	d := &n.drainage
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	wanted := d.requested || n.standing.Now().Decide(standing.Traffic) == standing.Refuse
+	now := n.standing.Now()
+	// Like a draining node, a former member serves each connection until its client has left.
+	wanted := d.requested || now.Phase == standing.Former || now.Decide(standing.Traffic) == standing.Refuse
 	if wanted == d.active {
 		return
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,10 +90,7 @@ func (n *nodeStanding) CatchUp(ctx context.Context) error {
 			return err
 		}
 	}
-	if n.Now().Decide(standing.Read) != standing.Serve {
-		return nil // there is no cluster to ask
-	}
-	if err := n.cluster.Impaired(); err != nil {
+	if err := cmp.Or(n.Now().Check(standing.Read), n.cluster.Impaired()); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime)

@@ -221,6 +221,10 @@ func TestEveryListenerFollowsTheTable(t *testing.T) {
 			if now.Phase != phase {
 				t.Fatalf("the node is %v", now.Phase)
 			}
+			current := now.Decide(standing.Read) == standing.Serve && phase != standing.Impaired
+			if phase != standing.Starting && (n.standing.CatchUp(t.Context()) == nil) != current {
+				t.Errorf("CatchUp = %v", n.standing.CatchUp(t.Context()))
+			}
 			checkOpenConnections(n, now, openIce, openNATS)
 
 			var waiting []attempt
@@ -275,7 +279,7 @@ func checkOpenConnections(n posingNode, now standing.Standing, ice, nats net.Con
 	const icePing = "IceP\x01\x00\x01\x00\x00\x00\x27\x00\x00\x00" + "\x01\x00\x00\x00\x01x\x00\x00\x08ice_ping\x01\x00\x06\x00\x00\x00\x01\x01"
 	const reply, closeConnection, typeAt = 2, 4, 8
 	refuses, want := now.Decide(standing.Traffic) == standing.Refuse, byte(closeConnection)
-	if !refuses {
+	if !refuses && now.Phase != standing.Former {
 		want = reply
 		io.WriteString(ice, icePing)
 	}

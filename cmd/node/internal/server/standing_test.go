@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"floe/cluster/logstore"
 	"floe/cluster/wake"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 	"floe/transport/standing"
 )
@@ -112,5 +114,59 @@ func TestEventsWaitForTheStart(t *testing.T) {
 	}
 	if err := node.standing.CatchUp(ended); err == nil {
 		t.Error("a starting node has caught up")
+	}
+}
+
+// stateless is the condition of a node that has no state.
+type stateless struct {
+	clusterCondition
+	state logstore.Phase
+}
+
+func (stateless) ID() string                    { return "n1" }
+func (stateless) Outside() bool                 { return true }
+func (stateless) Ready() error                  { return errors.New("in no cluster") }
+func (stateless) Impaired() error               { return nil }
+func (stateless) Outdated() error               { return nil }
+func (s stateless) Identity() logstore.Identity { return logstore.Identity{State: s.state} }
+
+func TestConnectionWaitsForAFormingClusterUntilItsLimitOrAStop(t *testing.T) {
+	for _, stopAfter := range []time.Duration{time.Second, time.Hour} {
+		virtual.Test(t, func(t *testing.T) {
+			n, began := &nodeStanding{cluster: stateless{state: logstore.New}}, time.Now()
+			n.formFor(time.Minute)
+			time.AfterFunc(stopAfter, func() { n.advance(stageStarting, stageAborted) })
+			if n.stopping() || n.refuses(standing.Connection)() {
+				t.Error("the node does not wait")
+			}
+			admitted := (&admitting{standing: n, kind: standing.Connection}).admits()
+			if waited := time.Since(began); admitted || waited != min(stopAfter, time.Minute) || n.stopping() != (waited == stopAfter) {
+				t.Errorf("admitted: %v, after %v", admitted, waited)
+			}
+		})
+	}
+}
+
+func TestNodeThatHasLeftIsAFormerMember(t *testing.T) {
+	if got := (&nodeStanding{cluster: stateless{state: logstore.Left}}).Now().Phase; got != standing.Former {
+		t.Errorf("it is %v", got)
+	}
+}
+
+// numberedPackets yields datagrams of one byte: 1, 2 and so on.
+type numberedPackets struct {
+	net.PacketConn
+	last byte
+}
+
+func (p *numberedPackets) ReadFrom(b []byte) (int, net.Addr, error) {
+	p.last++
+	return copy(b, []byte{p.last}), nil, nil
+}
+
+func TestRefusedDatagramsAreSkipped(t *testing.T) {
+	socket, b := new(numberedPackets), make([]byte, 1)
+	if _, _, err := (admittingPackets{socket, func() bool { return socket.last < 3 }}).ReadFrom(b); err != nil || b[0] != 3 {
+		t.Errorf("got datagram %d, %v; want the third", b[0], err)
 	}
 }
