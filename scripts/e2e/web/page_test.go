@@ -35,6 +35,11 @@ const browserTimeout = 5 * time.Minute
 // runBrowser opens a node's page and runs one scenario from browser/stories.js, which gets params as JSON.
 func runBrowser(t *testing.T, scenario string, n *floetest.Node, params map[string]any) {
 	t.Helper()
+	runBrowserAt(t, scenario, "http://"+n.HTTP()+"/", params)
+}
+
+func runBrowserAt(t *testing.T, scenario, url string, params map[string]any) {
+	t.Helper()
 	node, chromium := needs.Tool(t, "node"), needs.Tool(t, cmp.Or(os.Getenv("CHROMIUM"), "chromium"))
 	if _, err := os.Stat("browser/node_modules/playwright-core"); err != nil {
 		needs.Missing(t, "Playwright, which scripts/install-deps installs")
@@ -49,7 +54,7 @@ func runBrowser(t *testing.T, scenario string, n *floetest.Node, params map[stri
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), browserTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, node, filepath.Join("browser", "look.js"), scenario, "http://"+n.HTTP()+"/", shots, string(encoded))
+	cmd := exec.CommandContext(ctx, node, filepath.Join("browser", "look.js"), scenario, url, shots, string(encoded))
 	cmd.Env, cmd.WaitDelay = append(os.Environ(), "CHROMIUM="+chromium), time.Second
 	out, err := cmd.CombinedOutput()
 	if err != nil {

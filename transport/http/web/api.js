@@ -31,6 +31,12 @@ export function useToken(text) {
 /** @returns {Record<string, string>} the request headers that carry the token */
 export const authorization = () => token() === '' ? {} : { Authorization: 'Bearer ' + token() };
 
+/**
+ * Makes a path of the API relative to the page, which a proxy may serve under a prefix.
+ * @param {string} path
+ */
+export const relative = (path) => '.' + path;
+
 const patience = 8000; // milliseconds
 
 // call makes a call. The query's values may be lists; a body that is no text
@@ -43,7 +49,7 @@ export async function call(method, path, query = {}, body) {
   const headers = { 'Floe-Timeout': String(patience), ...authorization() };
   let answer, text;
   try {
-    answer = await fetch(path + (search.size ? '?' + search : ''), {
+    answer = await fetch(relative(path) + (search.size ? '?' + search : ''), {
       method, headers, cache: 'no-store', signal: AbortSignal.timeout(patience + 2000),
       body: body === undefined || typeof body === 'string' ? body : JSON.stringify(body),
     });

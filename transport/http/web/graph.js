@@ -3,9 +3,9 @@
 import { amount, byID, el, fill, plain, rate, short, svg, table, called, write } from './dom.js';
 import { layout } from './layout.js';
 import { linkKey } from './rates.js';
-import { Busiest, neighbourhood } from './subgraph.js';
+import { Busiest, neighbourhood, neighbours } from './subgraph.js';
 
-// A graph of up to this many nodes is always drawn whole. Of a larger one, as much is drawn as fits at a legible zoom.
+// The overview of up to this many nodes is drawn whole. Of a larger graph, as much is drawn as fits at a legible zoom.
 const alwaysWhole = 30;
 const legibleZoom = 0.8, largestZoom = 2.5, margin = 20;
 
@@ -50,11 +50,12 @@ export class Graph {
     Object.assign(this, { model, selected, rates });
     if (!this.box.clientWidth) return;
     const frame = { w: this.box.offsetWidth - 4, h: this.box.offsetHeight - 4 };
-    const whole = model.nodes.size <= limits().nodes;
+    const focus = model.names.has(selected);
+    const whole = !focus && model.nodes.size <= limits().nodes;
     const choice = model.nodes.size > alwaysWhole || !whole ? this.choose() : undefined;
     const all = whole ? [...model.nodes.values()] : choice.nodes;
     const signature = () => JSON.stringify([all.map((n) => n.id), cut(model, all).links.map((l) => [l.key, l.cost]),
-      model.links.length, model.nodes.size, this.partial && choice?.nodes.map((n) => n.id), frame]);
+      model.links.length, model.nodes.size, this.partial && choice?.nodes.map((n) => n.id), frame, focus]);
     if (signature() !== this.drawnAs) {
       this.part = this.arrange(whole ? all : undefined, choice, frame);
       this.drawnAs = signature();
@@ -65,7 +66,7 @@ export class Graph {
     this.flow();
   }
 
-  // choose returns the candidates for a partial drawing, most important first: the nodes around the selected topic,
+  // choose returns the candidates for a partial drawing, most important first: the selected topic and its neighbours,
   // or else the busiest topics, or else the nodes around the topic with the most links.
   choose() {
     const { model, selected, rates } = this, limit = limits();
@@ -73,7 +74,10 @@ export class Graph {
       nodes: neighbourhood(model, [nodeID(name)], limit), centre: nodeID(name),
       title: `Around “${short(name, 24)}”`, which: `those nearest to “${short(name, 40)}”`,
     });
-    if (model.names.has(selected)) return around(selected);
+    if (model.names.has(selected)) {
+      const id = nodeID(selected);
+      return { ...around(selected), nodes: neighbours(model, id, limit.nodes), focus: id, which: 'with only the links of this topic' };
+    }
     const busy = this.busiest.names(model.names, rates, limit.nodes).map((name) => nodeID(name));
     if (busy.length) {
       return { nodes: neighbourhood(model, busy, { ...limit, links: 2 }), title: 'Busiest topics', which: 'the busiest first' };
@@ -90,7 +94,7 @@ export class Graph {
     if (!this.partial) return { ...part, title: 'Graph', note: all.length ? '' : 'There are no topics yet.' };
     const fewestNodes = this.selected === undefined ? 12 : 8; // a selected topic leaves the graph less height
     for (let n = choice.nodes.length; ; n = Math.max(fewestNodes, Math.floor(n * 0.85))) {
-      part = place(cut(this.model, choice.nodes.slice(0, n)), frame);
+      part = place(cut(this.model, choice.nodes.slice(0, n), choice.focus), frame);
       if (legible(part) || n <= fewestNodes) break;
     }
     const note = `${part.nodes.length} of ${this.model.nodes.size} are drawn, ${choice.which}.`;
@@ -120,8 +124,8 @@ export class Graph {
     const about = `${nodes.length} nodes and ${links.length} links drawn; also listed in the table below`;
     this.picture = svg('svg', { viewBox: `${-margin} ${-margin} ${this.size.w} ${this.size.h}`, role: 'group', 'aria-label': about }, arrowhead(), lines, labels, boxes);
     fill(this.box, this.picture);
-    // A whole graph that is too small to read opens enlarged around the selected topic.
-    this.fit(!this.partial && this.selected !== undefined && this.part.zoom < 0.6 ? legibleZoom : 0);
+    // An overview that would be too small to read opens enlarged, and scrolls.
+    this.fit(this.selected === undefined ? legibleZoom : 0);
   }
 
   node(n, { x, y }) {
@@ -144,7 +148,8 @@ export class Graph {
     const words = svg('text', { x: spot.x, y: spot.y + 4, 'text-anchor': 'middle' }, cost);
     const flow = svg('text', { class: 'rate', x: spot.x, y: spot.y + 11, 'text-anchor': 'middle' });
     const plate = svg('rect', { x: spot.x - measure(cost) / 2 - 5, y: spot.y - 9, width: measure(cost) + 10, height: 17, rx: 5 });
-    labels.append(svg('g', { class: 'label' }, svg('title', {}, `${plain(l.from)} → ${plain(l.to)}, cost ${l.cost}`), plate, words, flow));
+    const point = (on) => () => path.toggleAttribute('data-pointed', on);
+    labels.append(svg('g', { class: 'label', onpointerenter: point(true), onpointerleave: point(false) }, svg('title', {}, `${plain(l.from)} → ${plain(l.to)}, cost ${l.cost}`), plate, words, flow));
     this.edges.push({ l, path, words, flow, plate, spot, down });
   }
 
@@ -168,7 +173,7 @@ export class Graph {
     write(byID('graph-note'), [this.part.note, this.part.links.length && !this.part.note ? 'Numbers on links are costs.' : '', nodes ? `Rates from ${plain(nodes)}.` : '', missing?.length ? `${plain(missing.join(', '))} did not answer.` : ''].filter(Boolean).join(' '));
     for (const n of this.part.nodes) {
       const events = n.remote ? '' : rate(this.rates.flow(n.name));
-      const below = events || (n.more ? `+${n.more} links` : '');
+      const below = events || (n.more ? `+${n.more} link${n.more > 1 ? 's' : ''}` : '');
       write(n.rate, below);
       n.rate.classList.toggle('dim', !events);
       n.words.setAttribute('y', below ? n.y - 1 : n.y + 5);
@@ -246,12 +251,13 @@ export class Graph {
 }
 
 // cut returns some nodes with the links among them, and how many more each has. The nodes are copies, sorted by id so
-// that their places do not depend on their rank.
-function cut(model, some) {
+// that their places do not depend on their rank. If focus is the id of a node, only its links are included.
+function cut(model, some, focus) {
+  const wanted = (l) => focus === undefined || l.a === focus || l.b === focus;
   const links = new Set();
   const there = new Set(some.map((n) => n.id));
   const nodes = [...there].sort().map((id) => {
-    const its = model.at.get(id) ?? [], drawn = its.filter((l) => there.has(l.a) && there.has(l.b));
+    const its = model.at.get(id) ?? [], drawn = its.filter((l) => there.has(l.a) && there.has(l.b) && wanted(l));
     for (const l of drawn) links.add(l);
     return { ...model.nodes.get(id), more: its.length - drawn.length };
   });

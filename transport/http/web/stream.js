@@ -1,7 +1,7 @@
 // @ts-check
 // Reads the API's streams, which have one JSON value per line. EventSource cannot send a token.
 
-import { authorization, Refused } from './api.js';
+import { authorization, Refused, relative } from './api.js';
 
 // The node sends a heartbeat every two seconds, so a stream that is silent for this long is broken.
 const silenceMillis = 15000;
@@ -21,7 +21,7 @@ export async function readLines(path, query, signal, onLine) {
   signal.addEventListener('abort', close);
   let watchdog = setTimeout(close, silenceMillis);
   try {
-    const response = await fetch(`${path}?${new URLSearchParams(query)}`, {
+    const response = await fetch(`${relative(path)}?${new URLSearchParams(query)}`, {
       headers: { ...authorization(), 'Floe-Client': 'web UI' }, cache: 'no-store', signal: connection.signal,
     });
     if (!response.ok || !response.body) {

@@ -65,3 +65,15 @@ export function neighbourhood(model, seeds, limit) {
   }
   return [...ids].slice(0, limit.nodes).flatMap((id) => model.nodes.get(id) ?? []);
 }
+
+/**
+ * Returns a node and those that it is linked with, up to limit in all. Its events reach no others.
+ * @param {Model} model
+ * @param {string} id
+ * @param {number} limit
+ * @returns {GraphNode[]}
+ */
+export function neighbours(model, id, limit) {
+  const ids = new Set([id, ...(model.at.get(id) ?? []).flatMap((l) => [l.a, l.b])]);
+  return [...ids].slice(0, limit).flatMap((other) => model.nodes.get(other) ?? []);
+}

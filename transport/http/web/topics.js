@@ -3,7 +3,7 @@
 import { look } from './api.js';
 import { charts } from './chart.js';
 import { clientItem, countText, missingNotes } from './clients.js';
-import { byID, bytes, called, el, fill, lasting, plain, rate, whole } from './dom.js';
+import { amount, byID, bytes, called, el, fill, lasting, plain, rate, whole } from './dom.js';
 import { Events } from './events.js';
 import { Graph, modelOf } from './graph.js';
 import { countedTopics } from './rates.js';
@@ -34,8 +34,10 @@ export class Topics {
 
   row(name) {
     const f = this.page.rates.topic(name);
-    const what = f.failing ? `⚠ ${f.failing} failing` : f.lost > 0 ? '⚠ drops' : '';
-    return [called(name), el('span', { class: 'warn' }, what), el('span', { class: 'rate' }, rate(this.page.rates.flow(name)))];
+    const trouble = f.failing ? `${f.failing} failing` : f.lost > 0 ? 'drops' : '';
+    const backlog = f.queued > 0 ? `${amount(f.queued)} queued` : '';
+    const state = trouble ? el('span', { class: 'warn', title: trouble }, `⚠ ${backlog || trouble}`) : el('span', { class: 'dim' }, backlog);
+    return [called(name), state, el('span', { class: 'rate' }, rate(this.page.rates.flow(name)))];
   }
 
   // take takes an answer of GET /v1/graph.
@@ -225,6 +227,6 @@ function policyNote(p) {
   if (!p) return null;
   const time = (s) => s % 3600 === 0 ? `${s / 3600} h` : s % 60 === 0 ? `${s / 60} min` : `${s} s`;
   return el('p', { class: 'note' },
-    p.durable ? `Durable: delivered at least once. An unreachable subscriber is kept for ${time(p.keep_seconds)}. ` : '',
+    p.durable ? `Durable: delivered at least once to Ice subscribers and links, but not to NATS or HTTP subscribers. An unreachable subscriber is kept for ${time(p.keep_seconds)}. ` : '',
     p.max_age_seconds ? `Events expire after ${time(p.max_age_seconds)}.` : '');
 }

@@ -57,11 +57,14 @@ async function everyView(visit, facts, size) {
   await good(page, 'topics ' + size.name);
   await page.locator('#as-text summary').click();
   await good(page, 'topics as text ' + size.name);
-  assert.equal(await page.locator('#graph .node').count(), facts.topics + 1, 'topics and messages');
-  assert.equal(await page.locator('#graph-table tbody tr').count(), facts.links);
-  await holds(page, '#graph-table', 'rmr:110/7');
+  assert.equal(await page.locator('#graph .node').count(), 4, 'the topic and its neighbours');
+  assert.equal(await page.locator('#graph-table tbody tr').count(), 4, 'no links among the neighbours');
   await page.evaluate(() => document.getElementById('detail').scrollIntoView());
   await visit.shot(page, 'detail-' + size.name, true);
+  await page.getByRole('button', { name: 'Close', exact: true }).click();
+  await holds(page, '#graph-table', 'rmr:110/7');
+  assert.equal(await page.locator('#graph .node').count(), facts.topics + 1, 'topics and messages');
+  assert.equal(await page.locator('#graph-table tbody tr').count(), facts.links);
 
   await tab(page, 'Routes');
   await holds(page, '#route-list', '1000', '10.0.1.1:4560,10.0.1.2:4560;10.0.2.1:4560');
@@ -129,13 +132,13 @@ async function drawn(visit, facts) {
   for (const want of ['market → quotes, cost 5: 5', 'archive → market, cost -1: -1', 'alarms → pager, cost 0: 0', 'quotes → orders, cost 2147483647: max', 'orders → quotes, cost -2147483648: min']) {
     assert.ok(labels.includes(want), `no label “${want}” among\n${labels.join('\n')}`);
   }
-  for (const name of ['paris', 'market']) {
+  for (const name of ['market', 'pager']) {
     await page.locator(`#graph .node[aria-label="topic ${name}"]`).click();
     await holds(page, '#detail h2', name);
     await page.locator(`#graph .node.selected[aria-label="topic ${name}"]`).waitFor();
   }
   await page.locator('#graph .node.remote').click();
-  await holds(page, '#detail h2', 'market');
+  await holds(page, '#detail h2', 'pager');
   await visit.shot(page, 'drawn');
   await visit.done(page);
 }
@@ -201,9 +204,9 @@ async function keys(visit) {
   await page.keyboard.press('ArrowDown');
   await page.keyboard.press('Enter');
   await holds(page, '#detail h2', 'quotes');
-  await page.locator('#graph .node[aria-label="topic rome"]').focus();
+  await page.locator('#graph .node[aria-label="topic archive"]').focus();
   await page.keyboard.press('Enter');
-  await holds(page, '#detail h2', 'rome');
+  await holds(page, '#detail h2', 'archive');
   await page.locator('#tab-topics').focus();
   await page.keyboard.press('ArrowRight');
   await holds(page, '#client-page', 'Page 1');

@@ -238,3 +238,27 @@ exports.largeGraph = async (visit, { busy }) => {
   await holds(page, '#graph-title', 'Busiest topics');
   await visit.done(page);
 };
+
+/**
+ * A graph of many links, in which the topic t00 has a backlog.
+ * @param {Visit} visit
+ * @param {{topics: number, links: number}} facts links counts those of t00.
+ */
+exports.denseGraph = async (visit, { topics, links }) => {
+  const page = await visit.open(screen);
+  await holds(page, '#topic-count', String(topics));
+  await holds(page, '#topic-list .row', '3 queued');
+  const height = await page.locator('#graph .label text').first().evaluate((t) => t.getBoundingClientRect().height);
+  assert.ok(height >= 11, `a cost is ${height} pixels high`);
+  await inspect(visit, page, `dense-${topics}`);
+  await page.locator('#topic-list .row').first().click();
+  await holds(page, '#graph-note', 'only the links of this topic');
+  assert.equal(await page.locator('#graph .label').count(), links);
+  await page.locator('#graph .label').first().hover();
+  assert.equal(await page.locator('#graph path[data-pointed]').count(), 1);
+  await click(page, 'Watch');
+  await holds(page, '#event-status', 'Watching');
+  await checkGraphFits(page);
+  await inspect(visit, page, `dense-${topics}-selected`);
+  await visit.done(page);
+};
