@@ -202,3 +202,24 @@ func TestKeepMeasuresOneAbsenceAlthoughTheBacklogExpires(t *testing.T) {
 		g.expectRemovalIn(t, 25*time.Second)
 	})
 }
+
+func TestLinkWhoseTargetReturnsDuringAnAbsenceKeepsItsBacklog(t *testing.T) {
+	absence.Each(t, func(t *testing.T, n *absence.Node) {
+		g, o := newGroup(), newOpener()
+		g.create("a")
+		g.Commit(fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Category: "far", Name: "topic.b"}}})
+		g.Intercept(func(fsm.Op) error { return n.IO() })
+		h := start(t, Config{Group: g, Opener: o, Presence: n.Watch})
+		o.setFail("topic.b", &Failure{Hard, errors.New("no such object")})
+		n.Leave(30 * time.Second)
+		for range 3 {
+			h.Topic("a").Publish(event("x", nil), nil)
+		}
+		time.Sleep(29 * time.Second)
+		o.setFail("topic.b", nil)
+		time.Sleep(time.Minute)
+		if got, links := o.got("a/topic.b"), g.View().Graph.Topic("a").Links; len(links) != 1 || len(got) != 3 {
+			t.Errorf("links %v; received %q", links, got)
+		}
+	})
+}
