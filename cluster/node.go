@@ -53,6 +53,7 @@ type Node struct {
 	dir      *storage.Dir
 	state    *fsm.State // the replica, which this package reads; other packages read served
 	served   atomic.Pointer[servedState]
+	restored atomic.Pointer[fsm.View] // see Restore; nil once the node is in a cluster
 	marks    replica.Marks
 	replayed bool // Open has applied the entries that the disk lists as committed
 	leaders  *raftnet.LeaderWatch
@@ -121,6 +122,11 @@ func (n *Node) load(lock *logstore.DirLock) error {
 		Path: cfg.DataDir, Log: n.log, Lock: lock, CheckSpace: space.CheckForSnapshot,
 		Config: logstore.Config{Backend: cfg.Backend, OnVote: n.life.RecordVote},
 	}
+	restored, err := recovery.ReadRestored(cfg.DataDir)
+	if err != nil {
+		return err
+	}
+	n.restored.Store(restored)
 	if err := recovery.Check(cfg.DataDir); err != nil {
 		return err
 	}
@@ -173,6 +179,10 @@ func (n *Node) load(lock *logstore.DirLock) error {
 	n.joiner = &membership.Joiner{
 		Process: n.self, Settings: cfg.membership(), Life: n.life, Peers: n.peers, Keys: ring, Problems: n.problems,
 		CallAddress: n.rpc.CallAddress, Wipe: n.wipe, Acceptances: make(chan membership.Acceptance),
+		InstallBackup: n.installRestored,
+	}
+	if restored != nil {
+		n.joiner.Backup = restored.FromBackup
 	}
 	n.member = &membership.Member{
 		Process: n.self, Life: n.life, Peers: n.peers, Leaders: n.leaders, Problems: n.problems,

@@ -78,6 +78,8 @@ type Recovery struct {
 	Topics int    `json:"topics"`
 	Routes int    `json:"routes"`
 	MEIDs  int    `json:"meids"`
+	// Apps names the RMR applications that get the routes of this state.
+	Apps []string `json:"apps,omitempty"`
 
 	lock     *logstore.DirLock
 	log      hclog.Logger
@@ -120,6 +122,16 @@ func (r *Recovery) Close() error {
 // Counts reports whether this node is the first of Members, whose data the recovered cluster continues with.
 func (r *Recovery) Counts() bool { return r.Node == r.Members[0].ID }
 
+// Search returns the search for a running cluster that this recovery would displace. The caller sets Caller and Node.
+// The first survivor may already run again, so the others do not ask it.
+func (r *Recovery) Search() Search {
+	addresses := r.data.State.View().VoterAddresses()
+	if !r.Counts() {
+		addresses = slices.DeleteFunc(addresses, func(a string) bool { return a == r.Members[0].Address })
+	}
+	return Search{ClusterID: r.ClusterID, Addresses: addresses, Except: r.Group}
+}
+
 func (r *Recovery) examine() (err error) {
 	if r.identity, err = logstore.ReadIdentity(r.Dir); err != nil {
 		return err
@@ -129,7 +141,8 @@ func (r *Recovery) examine() (err error) {
 	}
 	id := r.identity
 	r.Node, r.ClusterID = id.NodeID, lifecycle.ClusterUUID(id.ClusterID)
-	if id.State != logstore.Member {
+	// A node that another recovery has displaced is Removed, and may have the newer state.
+	if id.State != logstore.Member && id.State != logstore.Removed {
 		return refused(CodeNotMember, "node %s is not a member of a cluster (it is %s); there is nothing to recover",
 			id.NodeID, id.State)
 	}
@@ -161,6 +174,12 @@ func (r *Recovery) checkMembers() error {
 	}
 	r.Gone = slices.Sorted(slices.Values(servers.IDs()))
 	r.Group = lifecycle.NextGeneration(r.identity.ClusterID, kept)
+	if r.identity.State == logstore.Removed && len(kept) == 1 { // several survivors must all compute the same name
+		r.Group = lifecycle.NextGeneration(r.Group, kept) // outranks the recovery that displaced the node
+	}
+	if !view.Distribution.Standby {
+		r.Apps = view.AppNames()
+	}
 	r.Digest, r.Topics = view.Digest().String(), view.Graph.Len()
 	r.Routes, r.MEIDs = view.Routes.Loaded.Table.Len(), view.Routes.Loaded.MEIDs.Len()
 	return nil

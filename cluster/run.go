@@ -86,6 +86,9 @@ func (n *Node) runStates(ctx context.Context) (diskHangs bool, err error) {
 
 // runRaft runs one Raft instance until ctx is done, a stop is requested, or the storage or the node fails.
 func (n *Node) runRaft(ctx context.Context) (diskHangs bool, err error) {
+	if err := n.dropRestored(); err != nil {
+		return false, err
+	}
 	ri, err := newRaftInstance(n)
 	if err != nil {
 		return false, err

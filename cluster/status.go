@@ -102,6 +102,7 @@ func (n *Node) hello() discovery.Hello {
 		Role: n.role(), Leader: leader, Term: term, Applied: n.state.View().Index, VoteTerm: id.VoteTerm,
 		Problems: n.recordedProblems(), Addresses: n.peers.VoterAddresses(), Marks: n.marks.List(),
 		Full: n.health.Space.Full.Load(), Halted: n.state.Halted() != nil, Unverified: !n.peers.Verified(),
+		Backup:    n.fromBackup(),
 		Withdrawn: n.state.View().Access.Withdrawn,
 	}
 	if cannotStore != nil {

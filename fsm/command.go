@@ -30,6 +30,9 @@ type Command struct {
 	// Authority, if not zero, is the index of the state by which a node permitted the change. If access may have narrowed
 	// since then, the command is refused with [ErrOutdated]. It needs [Version7].
 	Authority uint64
+	// Automatic marks a change that a node makes from its own configuration. It does not stand in the way of a restore.
+	// It is ignored below [Version7].
+	Automatic bool
 	// Time is the proposer's clock in Unix nanoseconds. It is for display only.
 	Time int64
 	// From identifies the client by protocol adapter and address. It is for display only.
@@ -59,6 +62,7 @@ type envelope struct {
 	From    string `codec:"f,omitempty"`
 
 	Authority uint64 `codec:"u,omitempty"`
+	Automatic bool   `codec:"m,omitempty"`
 }
 
 // handle sorts map keys and distinguishes byte slices from strings, so that equal values have equal encodings.
@@ -89,7 +93,7 @@ func (c Command) Encode() ([]byte, error) {
 	buf.WriteByte(formatMsgpack)
 	enc := encoders.Get().(*codec.Encoder)
 	enc.Reset(&buf)
-	e := envelope{Base: c.Base, Repeat: c.Repeat, Time: c.Time, From: c.From, Authority: c.Authority}
+	e := envelope{Base: c.Base, Repeat: c.Repeat, Time: c.Time, From: c.From, Authority: c.Authority, Automatic: c.Automatic}
 	if c.Request != (RequestID{}) {
 		e.Request = c.Request[:]
 	}
@@ -177,7 +181,7 @@ func DecodeCommand(b []byte) (Command, error) {
 	if err := dec.Decode(&e); err != nil {
 		return Command{}, fmt.Errorf("%w: envelope: %v", ErrCommand, err)
 	}
-	c := Command{Base: e.Base, Repeat: e.Repeat, Time: e.Time, From: e.From, Authority: e.Authority}
+	c := Command{Base: e.Base, Repeat: e.Repeat, Time: e.Time, From: e.From, Authority: e.Authority, Automatic: e.Automatic}
 	if len(e.Request) != 0 && copy(c.Request[:], e.Request) != len(c.Request) {
 		return Command{}, fmt.Errorf("%w: request id of %d bytes", ErrCommand, len(e.Request))
 	}

@@ -21,6 +21,9 @@ type Distribution struct {
 	Dead []string `codec:"d,omitempty"`
 	// Standby is true while no app may get a table, because another route manager serves them.
 	Standby bool `codec:"sb,omitempty"`
+	// Copy is true during a standby that began because the state was restored while its original was running. The nodes
+	// then also leave the original's subscribers, linked clusters and RIC managers alone. It needs [Version7].
+	Copy bool `codec:"cp,omitempty"`
 	// Switched is the index of the last change to Standby, or 0 if there was none.
 	Switched uint64 `codec:"sw,omitempty"`
 }

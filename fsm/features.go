@@ -53,6 +53,8 @@ const (
 
 	// Version7 adds:
 	//   - [View.Access], [Command.Authority], and the same index in the header of peer calls
+	//   - [Command.Automatic], restoring over a used cluster, [Distribution.Copy] and [View.FromBackup]
+	//   - restores that leave a gap in the ids, and continue the ids and route versions of the state that they replace
 	Version7 = 7
 
 	// ProgramVersion is the newest cluster version that this binary supports.

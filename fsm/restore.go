@@ -27,6 +27,8 @@ type StageRestore struct {
 	// Part is the zero-based number of the part. Part 0 starts the restore.
 	Part int    `codec:"n,omitempty"`
 	Data []byte `codec:"d"`
+	// Replace is [CommitRestore.Replace].
+	Replace bool `codec:"r,omitempty"`
 }
 
 // CommitRestore atomically replaces the state with a staged backup of Parts parts. The cluster keeps its id, version,
@@ -38,6 +40,10 @@ type CommitRestore struct {
 	// Access adds the backup's tokens and grants; see [View.AddAccess].
 	Access bool       `codec:"a,omitempty"`
 	By     *Requester `codec:"by,omitempty"`
+	// Replace restores even if a user has changed something. It needs [Version7].
+	Replace bool `codec:"r,omitempty"`
+	// Copy sets [Distribution.Copy]. It needs [Version7].
+	Copy bool `codec:"c,omitempty"`
 }
 
 // Kind implements [Op].
@@ -90,15 +96,19 @@ func (v *View) Restorable(backup *View) error {
 }
 
 func (v *View) restorable() error {
-	if v.UserChanges == 0 {
+	if v.UserChanges == v.automaticChanges {
 		return nil
+	}
+	if v.Version >= Version7 {
+		return &Refusal{Kind: ErrNotEmpty, Detail: "a restore would undo the changes made in it; " +
+			"floe restore --replace lists and saves them first, and --data restores into a stopped node"}
 	}
 	return &Refusal{Kind: ErrNotEmpty,
 		Detail: "a restore would undo the changes made in it; bootstrap a new cluster and restore into that"}
 }
 
 func (o StageRestore) apply(d *draft) (Result, error) {
-	if err := d.restorable(); err != nil {
+	if err := d.restorable(); err != nil && !o.Replace {
 		return Result{}, err
 	}
 	if o.Part == 0 {
@@ -116,7 +126,7 @@ func (o StageRestore) apply(d *draft) (Result, error) {
 }
 
 func (o CommitRestore) apply(d *draft) (Result, error) {
-	if err := d.restorable(); err != nil {
+	if err := d.restorable(); err != nil && !o.Replace {
 		return Result{}, err
 	}
 	// A dry run need not decode the backup, because the proposer did so before staging it.
@@ -128,10 +138,15 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 		parts[i] = bytes.NewReader(p)
 	}
 	backup, err := ReadBackup(io.MultiReader(parts...))
-	if err == nil {
-		err = backup.checkCompatible(&d.View)
-	}
 	if err != nil {
+		return Result{}, err
+	}
+	return o.install(d, backup)
+}
+
+// install replaces the draft's content with that of the backup.
+func (o CommitRestore) install(d *draft, backup *View) (Result, error) {
+	if err := backup.checkCompatible(&d.View); err != nil {
 		return Result{}, err
 	}
 	if o.Access {
@@ -142,16 +157,62 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 		d.View = *next
 	}
 	index := d.at - d.Shift
-	d.View = backup.restoreInto(&d.View, d.at)
+	replaced := d.View
+	d.View = backup.restoreInto(&replaced, d.at)
 	d.at = index + d.Shift
 	if err := d.upgradeFacts(); err != nil {
 		return Result{}, err
+	}
+	if d.Version >= Version7 {
+		if err := d.continueIDs(&replaced, backup); err != nil {
+			return Result{}, err
+		}
+		d.continueRoutes(&replaced)
+	}
+	if o.Copy {
+		d.setStandby(true)
+		d.Distribution.Copy = true
 	}
 	if d.Grants.Policy().Deny {
 		d.markAdministrators(o.By)
 	}
 	d.removeUnpermitted()
 	return Result{Count: d.Graph.Len(), Version: d.TableVersion()}, d.checkAdministrator(o.By)
+}
+
+// idGap is how many ids a restore skips, because the backup's cluster went on assigning ids after the backup.
+const idGap = 1_000_000_000
+
+// continueIDs ensures that no id of the replaced state or of the backup's cluster gets another meaning.
+func (d *draft) continueIDs(replaced, backup *View) (err error) {
+	if backup.ClusterID != replaced.ClusterID {
+		d.Graph = d.Graph.WithSerial(d.Graph.Serial() + idGap)
+	}
+	d.Graph, err = d.Graph.Succeeding(replaced.Graph)
+	if err != nil {
+		return &Refusal{Kind: ErrBackup, Detail: err.Error()}
+	}
+	return nil
+}
+
+// continueRoutes makes the restored routes a newer version than the replaced ones, which applications may hold. The
+// MEIDs that only those had get tombstones.
+func (d *draft) continueRoutes(replaced *View) {
+	d.Distribution.Version = max(d.Distribution.Version, replaced.Distribution.Version)
+	old, r := replaced.Routes, &d.Routes
+	if old.Version == 0 {
+		return
+	}
+	meids := old.Gone.Since(0)
+	for meid := range old.union.MEIDs.All() {
+		meids = append(meids, meid)
+	}
+	r.Gone = updateTombstones(r.Gone, d.at, meids, r.union.MEIDs)
+	r.MapOnly = old.MapOnly && (r.MapOnly || r.Version == 0)
+	r.Version = d.at
+	if old.LoadedAt != 0 {
+		r.LoadedAt = d.at
+	}
 }
 
 // checkCompatible returns a refusal if the backup v cannot be restored into cluster.
@@ -176,6 +237,9 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	next.Members, next.Servers, next.UserChanges = cluster.Members, cluster.Servers, cluster.UserChanges
 	next.Tokens, next.History, next.ExpectedVoters = cluster.Tokens, cluster.History, cluster.ExpectedVoters
 	next.Grants = cluster.Grants
+	next.automaticChanges = cluster.automaticChanges
+	next.FromBackup = cluster.FromBackup
+	next.Distribution.Copy = cluster.Distribution.Copy
 	// Whether another route manager is running now does not depend on when the backup was taken.
 	next.Distribution.Standby, next.Distribution.Switched = cluster.Distribution.Standby, cluster.Distribution.Switched
 	next.Distribution.Version = max(next.Distribution.Version, next.Distribution.Switched) // a snapshot omits version 0

@@ -76,8 +76,10 @@ type snapshotHeader struct {
 	Policies    []Policy       `codec:"po,omitempty"`
 
 	// Added in cluster version 7. They need no new format, because only a member of such a cluster has a use for them.
-	Narrowed  uint64 `codec:"an,omitempty"`
-	Withdrawn uint64 `codec:"aw,omitempty"`
+	Narrowed   uint64 `codec:"an,omitempty"`
+	Withdrawn  uint64 `codec:"aw,omitempty"`
+	Automatic  uint64 `codec:"ac,omitempty"`
+	FromBackup string `codec:"fb,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -141,6 +143,7 @@ func (p *snapshot) encode(enc *recordEncoder) {
 		ExpectedVoters: v.ExpectedVoters, Listeners: v.Listeners, Files: v.Files,
 		UserChanges: v.UserChanges, Members: v.Members, Clusters: v.Clusters, Servers: v.Servers,
 		Narrowed: v.Access.Narrowed, Withdrawn: v.Access.Withdrawn,
+		Automatic: v.automaticChanges, FromBackup: v.FromBackup,
 		Topics: v.Graph.Len(), Requests: len(p.requests), Floor: p.floor, Routes: headerOf(v.Routes),
 	}
 	if v.Distribution.Version != 0 {
@@ -301,6 +304,8 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 		Members: head.Members, Clusters: head.Clusters, Servers: head.Servers, Policies: head.Policies,
 		Routes: routes, Apps: apps, Shift: head.Shift, restore: head.Restore, Tokens: head.Tokens, History: history,
 		Access: AccessIndexes{Narrowed: head.Narrowed, Withdrawn: head.Withdrawn},
+
+		automaticChanges: head.Automatic, FromBackup: head.FromBackup,
 	}
 	if view.Grants, err = newTable(head.Grants, head.Access); err != nil {
 		return nil, nil, fmt.Errorf("%w: grants: %v", ErrSnapshot, err)

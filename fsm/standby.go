@@ -23,6 +23,7 @@ func (o SetStandby) apply(d *draft) (Result, error) {
 func (d *draft) setStandby(on bool) {
 	if to := &d.Distribution; to.Standby != on {
 		to.Standby, to.Switched, to.Version = on, d.at, d.at
+		to.Copy = false
 	}
 }
 

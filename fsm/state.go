@@ -186,6 +186,9 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 		work.UserChanges = d.UserChanges
 		if changesUserData(c.Op) {
 			work.UserChanges++
+			if c.Automatic && d.Version >= Version7 {
+				work.automaticChanges++
+			}
 		}
 		work.Access = accessAfter(&d.View, &work.View, c.Op, index)
 		work.addToHistory(&d.View, c, index)

@@ -123,10 +123,13 @@ var commands = [...]spec{
 	KindUpdateApps: {name: "apps", decode: read[UpdateApps], since: Version4, origin: OriginNode},
 	KindNoteFile:   {name: "file", decode: read[NoteFile], since: Version4, origin: OriginNode},
 
-	KindStageRestore: {name: "restore_part", decode: read[StageRestore], since: Version3, origin: OriginPart, alone: true},
+	KindStageRestore: {name: "restore_part", decode: read[StageRestore], since: Version3, origin: OriginPart, alone: true,
+		needs: of(func(o StageRestore) uint32 { return versionIf(o.Replace, Version7) })},
 	KindCommitRestore: {name: "restore", decode: read[CommitRestore], since: Version3, origin: OriginClient,
 		content: true, alone: true, text: "restore a backup",
-		needs: of(func(o CommitRestore) uint32 { return versionIf(o.Access || o.By != nil, Version5) })},
+		needs: of(func(o CommitRestore) uint32 {
+			return max(versionIf(o.Access || o.By != nil, Version5), versionIf(o.Replace || o.Copy, Version7))
+		})},
 
 	KindSetToken: {name: "token", decode: read[SetToken], since: Version3, origin: OriginClient,
 		text: "add token %q", subject: of(func(o SetToken) string { return o.Token.Name }),

@@ -52,6 +52,10 @@ type View struct {
 	// Shift is added to the Raft index to get the logical index that the state stores in versions and app serials. It
 	// is nonzero after a backup is restored, so that new indexes are higher than all those in the backup.
 	Shift uint64
+	// FromBackup identifies the backup that the cluster was bootstrapped from, or is ""; see [View.Restored].
+	FromBackup string
+
+	automaticChanges uint64 // how many of UserChanges had Command.Automatic
 
 	restore *stagedRestore // the uncommitted restore, or nil
 	partial bool           // see Partial

@@ -27,9 +27,10 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"replicas=0": "replicas", "replicaCount=5": "replicaCount", "autoRemove=5s": "autoRemove",
 		"secrets.tls=a": "requires secrets.gossip", "ric.config=x": "requires ric.enabled",
 		"stopWaitSeconds=-1": "stopWaitSeconds", "recover=floe-0": "helm template only",
+		"restore=floe-0": "helm template only", "restore=other-0": "must name a pod",
 		"recover=other-0": "must name a pod", "ric.standby=true": "requires ric.enabled",
 	} {
-		upgrade := fmt.Sprint("--is-upgrade=", value == "recover=floe-0")
+		upgrade := fmt.Sprint("--is-upgrade=", strings.HasSuffix(value, "=floe-0"))
 		_, err := helm(t, "template", chart, upgrade, "--set", value)
 		// The first line of the error is the command, which has the value's name.
 		if _, stderr, _ := strings.Cut(fmt.Sprint(err), "\n"); !strings.Contains(stderr, want) {
@@ -121,6 +122,24 @@ func TestChartInStandbyTakesNoNameOfRtmgr(t *testing.T) {
 	} {
 		if got := strings.Count(text, part); got != want {
 			t.Errorf("%q appears %d times, want %d", part, got, want)
+		}
+	}
+}
+
+func TestChartRestoresIntoTheDataDirectoryOfOnePod(t *testing.T) {
+	t.Parallel()
+	objects := render(t, "--set", "restore=floe-1")
+	pod := objects["Pod/floe-restore"]
+	if volumes := fmt.Sprint(pod.Spec.Volumes); !strings.Contains(volumes, "claimName:data-floe-1") {
+		t.Fatalf("volumes = %s", volumes)
+	}
+	_, rest, _ := strings.Cut(read(t, ".", "Dockerfile"), "FLOE_DATA=")
+	if args := pod.Spec.Containers[0].Args; !slices.Contains(args, "--data="+strings.Fields(rest)[0]) {
+		t.Errorf("args = %q, want the image's data directory", args)
+	}
+	for name, o := range objects {
+		if o.selects(pod.Metadata.Labels) {
+			t.Errorf("%s selects the pod", name)
 		}
 	}
 }

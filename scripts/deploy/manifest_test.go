@@ -21,6 +21,8 @@ type object struct {
 	Kind     string
 	Metadata metadata
 	Spec     struct {
+		podSpec // of a Pod
+
 		Selector map[string]any
 
 		Ports []port

@@ -40,15 +40,17 @@ func drillRestoreBesideOriginal(d *drill) {
 	d.open("backup-and-recovery.md#back-up").follow()
 	d.check("back up", unnoticed) // changes the route, so that of the backup is wrong
 	restore := d.open("backup-and-recovery.md#restore")
-	rehearse := func(step, flags string) {
-		d.runLines(restore.command("floe start") + " " + flags)
-		restore.run("floe restore")
-		d.letTrafficRun(10 * messagesPerSecond) // several times as long as a takeover of the applications takes
-		d.runLines("stop r1\nrm -r r1")
+	d.keepCreating("127.0.0.1")
+	tryCopy := func(step, dir, host string) {
+		d.run("floe pub ice.in rehearsal --addr " + host) // the original's subscriber would report it
+		d.letTrafficRun(10 * messagesPerSecond)           // several times as long as a takeover of the applications takes
+		d.runLines("stop " + dir + "\nrm -r " + dir)
 		d.checkTraffic(step, unnoticed)
 	}
-	rehearse("restore in standby", restore.quote("--rtg-standby"))
-	rehearse("restore on a spare node", "")
+	d.open("backup-and-recovery.md#rehearse-a-restore").follow()
+	tryCopy("rehearse", "spare", "127.0.0.6")
+	restore.follow()
+	tryCopy("restore on a spare node", "r1", "127.0.0.5")
 	d.check("the original changes a route", unnoticed)
 }
 

@@ -96,6 +96,21 @@ var drillPlans = []drillPlan{
 	{name: "several-survivors", run: drillSeveralSurvivors, soak: true, covers: sectionList{
 		"backup-and-recovery.md": {"several-survivors"},
 	}},
+	{name: "restore-stopped-nodes", run: drillRestoreStoppedNodes, soak: true, covers: sectionList{
+		"backup-and-recovery.md": {"restore-into-stopped-nodes"},
+	}},
+	{name: "restore-over-used-cluster", run: drillRestoreOverUsedCluster, soak: true, covers: sectionList{
+		"backup-and-recovery.md": {"restore-over-a-cluster-in-use"},
+	}},
+	{name: "restore-beside-original", run: drillRestoreBesideOriginal, soak: true, covers: sectionList{
+		"backup-and-recovery.md": {"rehearse-a-restore"},
+	}},
+	{name: "undo-recovery", run: drillUndoRecovery, soak: true, covers: sectionList{
+		"backup-and-recovery.md": {"undo-a-recovery"},
+	}},
+	{name: "lost-token", run: drillLostToken, soak: true, covers: sectionList{
+		"troubleshooting.md": {"replace-a-lost-token"},
+	}},
 	{name: "skip-entry", run: drillSkipEntry, soak: true, covers: sectionList{
 		"backup-and-recovery.md": {"skip-a-log-entry"},
 	}},
@@ -117,7 +132,6 @@ var drillPlans = []drillPlan{
 	{name: "rotate-certificates", run: drillRotateCertificates, soak: true},
 	{name: "switch-to-tls", run: drillSwitchToTLS, soak: true},
 	{name: "production-failover", run: drillProductionFailover},
-	{name: "restore-beside-original", run: drillRestoreBesideOriginal, soak: true},
 	{name: "restore-with-routes-file", run: drillRestoreWithRoutesFile, soak: true},
 	{name: "restore-in-place-of-icebox", run: drillRestoreInPlaceOfIceBox, soak: true},
 	{name: "add-replicas", run: drillAddReplicas, soak: true},

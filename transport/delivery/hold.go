@@ -3,6 +3,9 @@ package delivery
 import (
 	"maps"
 	"sync/atomic"
+	"time"
+
+	"floe/fsm"
 )
 
 // Hold is like [Hub.Pause] for the receivers with these serials, whether they are open or not. It replaces the previous
@@ -24,10 +27,21 @@ func (h *Hub) replaceHolds(set *atomic.Pointer[map[uint64]bool], serials map[uin
 	}
 }
 
-// holds reports whether a receiver is paused or held.
+// holds reports whether a receiver is paused or held, or belongs to the original of a restored copy.
 func (h *Hub) holds(serial uint64) bool {
 	in := func(set *map[uint64]bool) bool { return set != nil && len(*set) > 0 && (*set)[serial] }
-	return h.paused.Load() > 0 || in(h.held.Load()) || in(h.withheld.Load())
+	return h.paused.Load() > 0 || in(h.held.Load()) || in(h.withheld.Load()) || h.inCopy.Load()
+}
+
+// followCopy holds all receivers while the state is a copy of a running cluster. h.mu must be held.
+func (h *Hub) followCopy(v *fsm.View) {
+	wasCopy := h.inCopy.Swap(v.Distribution.Copy)
+	if !wasCopy || v.Distribution.Copy {
+		return
+	}
+	for _, r := range h.listReceivers() {
+		time.AfterFunc(0, r.wakeIfQueued) // the sender must not be called under the hub's lock
+	}
 }
 
 // Progress returns the counts of all backlogs by serial, including saved ones that are not resumed.

@@ -134,6 +134,7 @@ type Hub struct {
 	adopted                     sync.Cond
 
 	paused           atomic.Int32
+	inCopy           atomic.Bool  // see followCopy
 	failing          atomic.Int64 // receivers in an outage
 	held             atomic.Pointer[map[uint64]bool]
 	withheld         atomic.Pointer[map[uint64]bool] // see Withhold
@@ -253,6 +254,7 @@ func (h *Hub) view() *fsm.View {
 		h.closeOpen(ErrOtherCluster)
 		h.cluster = v.ClusterID
 	}
+	h.followCopy(v)
 	h.followPolicies(v)
 	h.removals.follow(v)
 	return v

@@ -21,6 +21,8 @@ func (e *Unsent) Error() string { return e.Text }
 
 var errNoMessages = &Unsent{Reason: Refused, Text: "this node sends no messages"}
 
+var errInCopy = &Unsent{Reason: Refused, Text: "this cluster is a restored copy in standby"}
+
 // messageLink sends the events of a link as RMR messages. It needs no queue, because the relay has one per endpoint.
 type messageLink struct {
 	to   topics.Messages
@@ -31,7 +33,9 @@ type messageLink struct {
 func (r *Receiver) sendAsMessage(ev *Event, t *Traced) {
 	ev.Keep()
 	err := error(errNoMessages)
-	if r.toRMR.send != nil {
+	if r.hub.inCopy.Load() {
+		err = errInCopy
+	} else if r.toRMR.send != nil {
 		err = r.toRMR.send(r.toRMR.to, ev)
 	}
 	r.mu.Lock()

@@ -60,7 +60,7 @@ type timedAnnouncement struct {
 // waits at most a second. Failures are ignored, because announcements are repeated and v0.3.0 does not accept them.
 func (f *Federation) Announce(ctx context.Context) {
 	v := f.config.Group.View()
-	if len(v.Clusters) == 0 {
+	if len(v.Clusters) == 0 || v.Distribution.Copy {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)

@@ -92,3 +92,15 @@ func TestOutdatedAndExcessAnnouncementsAreIgnored(t *testing.T) {
 		t.Errorf("clusters = %d, want 64", got)
 	}
 }
+
+func TestRestoredCopyAnnouncesNoLinks(t *testing.T) {
+	west, east := linkedPair(t)
+	west.BecomeCopy(t)
+	west.Announce(t.Context())
+	during := announcedLinks(east)
+	west.do(t, fsm.SetStandby{})
+	west.Announce(t.Context())
+	if after := announcedLinks(east); len(during) != 0 || len(after) != 1 {
+		t.Errorf("links = %v, then %v; want none, then one", during, after)
+	}
+}

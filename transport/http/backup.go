@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,6 +31,8 @@ type backupService struct {
 	tls       bool
 	log       hclog.Logger
 	restoring sync.Mutex // limits memory use to one backup at a time
+
+	findOriginal func(ctx context.Context, clusterID string, addresses []string) string
 }
 
 // backup sends the cluster's state at a single index. It encodes the view twice, first only to compute Content-Length;
@@ -85,6 +88,7 @@ func (s *backupService) header(v *fsm.View) backup.Header {
 		Program: s.program, Node: s.replica.node.ID(), ClusterID: v.ClusterID, ClusterVersion: v.Version,
 		Index: v.Index, Digest: v.Digest().String(), Time: time.Now().UTC().Format(time.RFC3339),
 		Topics: v.Graph.Len(), Routes: v.Routes.Loaded.Table.Len(), MEIDs: v.Routes.Loaded.MEIDs.Len(),
+		Peers: strings.Join(v.VoterAddresses(), ","),
 	}
 	for t := range v.Graph.All() {
 		h.Links += len(t.Links)
@@ -93,7 +97,7 @@ func (s *backupService) header(v *fsm.View) backup.Header {
 	return h
 }
 
-// restore loads a backup into a cluster that no user has changed yet.
+// restore loads a backup into a cluster that no user has changed yet or, on request, into any.
 func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Restored, error) {
 	if !s.restoring.TryLock() {
 		return api.Restored{}, errorf(api.Changed, "this node is restoring another backup; nothing was changed")
@@ -103,11 +107,11 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 	if err != nil {
 		return api.Restored{}, err
 	}
-	v, err := s.restorable(ctx, header, content)
+	commit := fsm.CommitRestore{Replace: queryOf(r).flag("replace")}
+	v, err := s.restorable(ctx, header, content, commit.Replace)
 	if err != nil {
 		return api.Restored{}, err
 	}
-	var commit fsm.CommitRestore
 	added := &api.RestoredAccess{Skipped: []string{}}
 	if queryOf(r).flag("with_access") {
 		if added, err = s.addedAccess(header, v); err != nil {
@@ -115,6 +119,14 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 		}
 		if added.Tokens+added.Grants > 0 || !v.Grants.Policy().IsZero() {
 			commit.Access, commit.By = true, requester(r, s.tls)
+		}
+	}
+	original := s.runningOriginal(ctx, header)
+	before := s.replica.View()
+	commit.Copy = original != "" && before.Version >= fsm.Version7
+	if original != "" && before.Version == fsm.Version6 {
+		if _, err := s.replica.Propose(ctx, fsm.SetStandby{On: true}, source(r)); err != nil {
+			return api.Restored{}, stagingError(err)
 		}
 	}
 	result, err := s.restoreParts(ctx, content, commit, source(r))
@@ -128,13 +140,25 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 		s.log.Warn("the grants do not permit some subscriptions of the backup", "left_out", header.Subscribers-kept)
 		v, header.Subscribers = now, kept
 	}
+	if before.Graph.Serial() > 0 { // ids may have changed
+		v = now
+	}
 	s.log.Info("backup restored", "from", header.ClusterID, "index", result.Index)
 	return api.Restored{
 		ClusterID: now.ClusterID, From: header.ClusterID, FromIndex: header.Index,
 		Index: result.Index, Digest: v.Digest().String(),
 		Topics: header.Topics, Links: header.Links, Subscribers: header.Subscribers,
 		Routes: header.Routes, MEIDs: header.MEIDs, Access: added,
+		Takeover: &api.Takeover{Apps: now.AppNames(), Standby: now.Distribution.Standby, Original: original},
 	}, nil
+}
+
+// runningOriginal returns evidence that the backup belongs to another cluster that still runs, or "".
+func (s *backupService) runningOriginal(ctx context.Context, header backup.Header) string {
+	if s.findOriginal == nil || header.ClusterID == s.replica.View().ClusterID {
+		return ""
+	}
+	return s.findOriginal(ctx, header.ClusterID, header.Addresses())
 }
 
 func countSubscriptions(v *fsm.View) (n int) {
@@ -185,7 +209,7 @@ func readBackup(r *http.Request) (header backup.Header, content []byte, err erro
 
 // restorable decodes a backup's content and checks that it can be restored. The state machine repeats the check at
 // commit; doing it here avoids staging a backup in vain.
-func (s *backupService) restorable(ctx context.Context, header backup.Header, content []byte) (*fsm.View, error) {
+func (s *backupService) restorable(ctx context.Context, header backup.Header, content []byte, replace bool) (*fsm.View, error) {
 	v, err := fsm.ReadBackup(bytes.NewReader(content))
 	if err != nil {
 		return nil, err
@@ -197,7 +221,11 @@ func (s *backupService) restorable(ctx context.Context, header backup.Header, co
 	if err != nil {
 		return nil, err
 	}
-	return v, current.Restorable(v)
+	err = current.Restorable(v)
+	if replace && errors.Is(err, fsm.ErrNotEmpty) {
+		return v, nil
+	}
+	return v, err
 }
 
 func (s *backupService) restoreParts(ctx context.Context, content []byte,
@@ -206,7 +234,8 @@ func (s *backupService) restoreParts(ctx context.Context, content []byte,
 	for len(content) > 0 {
 		part := content[:min(backupPart, len(content))]
 		content = content[len(part):]
-		if _, err := s.replica.Propose(ctx, fsm.StageRestore{Restore: id, Part: parts, Data: part}, from); err != nil {
+		stage := fsm.StageRestore{Restore: id, Part: parts, Data: part, Replace: commit.Replace}
+		if _, err := s.replica.Propose(ctx, stage, from); err != nil {
 			return fsm.Result{}, stagingError(err)
 		}
 		parts++

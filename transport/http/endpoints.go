@@ -71,7 +71,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		routes:   routes,
 		apps:     &appService{replica: r, apps: c.Apps},
 		history:  &historyService{replica: r, streams: streams},
-		backups:  &backupService{replica: r, program: c.Program, tls: c.TLS != nil, log: log},
+		backups:  &backupService{replica: r, program: c.Program, tls: c.TLS != nil, log: log, findOriginal: c.FindOriginal},
 		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, cluster: c.Cluster},
 		debug:    debugEndpoints(c.Flags),
 		traces:   traceEndpoints(c, r, streams),
@@ -295,7 +295,10 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "POST /v1/restore", id: "restore", role: fsm.RoleCluster, grant: ungranted,
 			handler: call(s.backups.restore).withRequest(bytesType),
 			summary: "Restore a backup into a cluster that no user has changed yet.",
-			params:  []param{aBool.named("with_access", "also add the backup's tokens and grants")}},
+			params: []param{
+				aBool.named("with_access", "also add the backup's tokens and grants"),
+				aBool.named("replace", "restore even if users have changed the cluster; take a backup of it first"),
+			}},
 
 		{pattern: "GET /v1/traffic", id: "traffic", role: fsm.RoleRead, grant: seeing,
 			handler: call(s.traffic.traffic),

@@ -78,7 +78,7 @@ func (s *Sources) run(ctx context.Context, src source) {
 	failures, failingSince := 0, time.Time{}
 	for ctx.Err() == nil {
 		changed := s.config.LeaderChanged()
-		if !s.config.Leads() {
+		if !s.config.Leads() || s.config.Group.View().Distribution.Copy {
 			src.forget()
 			s.noteFailure(src.name, "")
 			failures = 0

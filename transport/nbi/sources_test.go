@@ -308,3 +308,18 @@ func testRANOfUnlistedE2TIsWithheldAfterTwoResponses(t *testing.T) {
 	close(hold)
 	eventually(t, "a gone", func() bool { return g.View().Routes.State().MEIDs.Len() == 1 })
 }
+
+func TestRestoredCopyRegistersNoWebHook(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newGroup(t)
+		g.BecomeCopy(t)
+		appmgr, url := newManager(t, "[]")
+		startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{Hooks: url, Target: "http://spare:3800/"}})
+		time.Sleep(time.Minute)
+		if got := appmgr.hooks(); len(got) > 0 {
+			t.Errorf("hooks in standby = %q", got)
+		}
+		g.must(t, fsm.SetStandby{})
+		eventually(t, "a registration", func() bool { return len(appmgr.hooks()) > 0 })
+	})
+}

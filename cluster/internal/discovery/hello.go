@@ -45,6 +45,8 @@ type Hello struct {
 	Problems    []string       `json:"problems,omitempty"`
 	// Withdrawn is the index of the latest withdrawal of access that the sender has applied.
 	Withdrawn uint64 `json:"withdrawn,omitempty"`
+	// Backup identifies the backup that a new node holds, or that the sender's cluster was bootstrapped from.
+	Backup string `json:"backup,omitempty"`
 	// CannotStore is why the sender could not store a change now, or ""; see CanStore.
 	CannotStore string `json:"cannot_store,omitempty"`
 	// Electorate is set if the sender has no leader, or responds to a node that has none.

@@ -160,7 +160,9 @@ func (l *Leader) checkToken(r JoinRequest) error {
 	view := l.View()
 	if r.Token == "" {
 		// The nodes that bootstrap together need no token as long as no user has changed anything.
-		bootstrapping := len(view.Servers) < l.BootstrapExpect && view.UserChanges == 0
+		justRestored := view.FromBackup != "" && view.ExpectedVoters > 0
+		unchanged := view.UserChanges == 0 || justRestored
+		bootstrapping := len(view.Servers) < l.BootstrapExpect && unchanged
 		if !view.TakesTokens() || !l.JoinByToken && !view.HasRights() || bootstrapping {
 			return nil
 		}

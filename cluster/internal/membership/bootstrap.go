@@ -25,19 +25,46 @@ type promise struct {
 const promiseTTL = 10 * time.Second
 
 type promiseRequest struct {
-	ID    string `json:"id"`
-	Nonce string `json:"nonce"`
+	ID     string `json:"id"`
+	Nonce  string `json:"nonce"`
+	Backup string `json:"backup,omitempty"`
+}
+
+// yieldsTo reports whether another new node bootstraps rather than this one. A node with a restored backup goes first,
+// and otherwise the one with the smaller id.
+func (j *Joiner) yieldsTo(id, backup string) bool {
+	if backup != j.Backup {
+		return j.Backup == ""
+	}
+	return id < j.ID
+}
+
+// hasOtherState reports whether this node would lose its restored backup in a cluster with the sender.
+func (j *Joiner) hasOtherState(h discovery.Hello) bool {
+	hasState := h.State == logstore.Member || h.Backup != ""
+	return j.Backup != "" && hasState && h.Backup != j.Backup
+}
+
+// backupConflict describes the first node that has another state, or returns "".
+func (j *Joiner) backupConflict(hellos []discovery.Hello) string {
+	for _, h := range hellos {
+		if j.hasOtherState(h) {
+			return fmt.Sprintf("in no cluster yet: this node holds a restored backup (%s), but node %s at %s has "+
+				"another state; to restore, stop that node and run the same floe restore there", j.Backup, h.ID, h.Address)
+		}
+	}
+	return ""
 }
 
 type promiseReply struct {
 	Given bool `json:"given"`
 }
 
-// ServePromise gives this node's promise to a new node with a smaller id, unless it has promised another process.
+// ServePromise gives this node's promise to a new node that goes first, unless it has promised another process.
 func (j *Joiner) ServePromise(_ context.Context, _ string, r promiseRequest) (promiseReply, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	eligible := j.Life.State() == lifecycle.New && !j.sawCluster.Load() && j.BootstrapExpect > 0 && r.ID < j.ID
+	eligible := j.Life.State() == lifecycle.New && !j.sawCluster.Load() && j.BootstrapExpect > 0 && j.yieldsTo(r.ID, r.Backup)
 	free := j.promise.to == "" || j.promise.to == r.Nonce || time.Now().After(j.promise.until)
 	if !eligible || !free || j.promise.collecting {
 		return promiseReply{}, nil
@@ -58,7 +85,7 @@ func (j *Joiner) setCollecting(on bool) bool {
 	return true
 }
 
-// tryBootstrap bootstraps the cluster if this node has the smallest id of the expected new nodes, and the others
+// tryBootstrap bootstraps the cluster if this node goes first among the expected new nodes, and the others
 // promise to join it.
 func (j *Joiner) tryBootstrap(ctx context.Context, hellos []discovery.Hello) (done bool, err error) {
 	if j.BootstrapExpect == 0 || j.sawCluster.Load() {
@@ -72,7 +99,7 @@ func (j *Joiner) tryBootstrap(ctx context.Context, hellos []discovery.Hello) (do
 		if h.State != logstore.New || h.Expect != j.BootstrapExpect {
 			continue
 		}
-		if h.ID < j.ID {
+		if j.yieldsTo(h.ID, h.Backup) {
 			return false, nil // that node bootstraps
 		}
 		others[h.ID] = h
@@ -102,7 +129,7 @@ func (j *Joiner) collectPromises(ctx context.Context, others map[string]discover
 	defer cancel()
 	given := 0
 	for _, h := range others {
-		request := promiseRequest{j.ID, j.Nonce}
+		request := promiseRequest{j.ID, j.Nonce, j.Backup}
 		reply, err := rpc.Invoke[promiseReply](ctx, j.CallAddress, h.Address, "cluster.promise", request)
 		if err == nil && reply.Given {
 			given++
@@ -116,6 +143,14 @@ func (j *Joiner) bootstrap() error {
 	cluster := lifecycle.NewUUID()
 	j.Problems.Set("join", "")
 	j.Log.Info("bootstrapping a new cluster", "cluster", cluster)
+	if j.Backup != "" {
+		j.Log.Info("starting from a restored backup", "backup", j.Backup)
+		init := j.InitCommand()
+		init.ClusterID = cluster
+		if err := j.InstallBackup(init); err != nil {
+			return fmt.Errorf("install the restored backup: %w", err)
+		}
+	}
 	return j.Life.Bootstrap(cluster)
 }
 

@@ -115,7 +115,7 @@ func TestSmallestOfTheExpectedNodesBootstraps(t *testing.T) {
 			n.replies = []any{given, respond(func(context.Context) any { time.Sleep(promiseTTL); return given })}
 		}, 2, false},
 		"has promised": {[]any{n6, n7}, func(n *node) {
-			_, _ = n.ServePromise(n.t.Context(), "n1", promiseRequest{"n1", "1"})
+			_, _ = n.ServePromise(n.t.Context(), "n1", promiseRequest{ID: "n1", Nonce: "1"})
 		}, 0, false},
 	} {
 		run(t, name, func(t *testing.T) {

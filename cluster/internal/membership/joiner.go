@@ -88,6 +88,10 @@ type Joiner struct {
 	CallAddress rpc.CallFunc
 	// Wipe deletes the node's Raft data and empties its state.
 	Wipe func() error
+	// Backup identifies the backup that was restored into this new node's directory, or is "". InstallBackup makes it the
+	// node's state, in place of the command that it is given.
+	Backup        string
+	InstallBackup func(fsm.Init) error
 	// Acceptances carries a cluster's acceptance from Enter to Begin or Idle. It must be unbuffered.
 	Acceptances chan Acceptance
 
@@ -141,7 +145,7 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 	probes := j.Peers.Probe(ctx, j.Join, discovery.Hello.CanAdmit)
 	for i, p := range probes {
 		probes[i].Hello.Address = p.Address // the name that the node advertises may not resolve yet
-		if j.Rejoin && p.Hello.Cluster != "" {
+		if j.Rejoin && p.Hello.Cluster != "" && !j.hasOtherState(p.Hello) {
 			j.sawCluster.Store(true)
 		}
 	}
@@ -160,6 +164,11 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 			j.Problems.SetAt(level, "join", problem)
 		}
 	}()
+	if conflict := j.backupConflict(hellos); conflict != "" {
+		problem = conflict
+		level = hclog.Warn
+		return false, nil
+	}
 	for _, h := range hellos {
 		if h.State != logstore.Member {
 			continue

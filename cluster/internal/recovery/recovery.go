@@ -1,5 +1,5 @@
 // Package recovery repairs the data directory of a stopped node, after the loss of a majority or an entry that cannot
-// be applied. The caller holds the directory's lock. Start reading at [Data.Recover] and [Skip].
+// be applied. The caller holds the directory's lock. Start reading at [Data.Recover], [Restore] and [Skip].
 package recovery
 
 import (
@@ -220,14 +220,10 @@ const savedPrefix = "backup-before-recover-"
 // save copies the data directory into a subdirectory, which gets its final name once the copy is durable. It omits the
 // event spool, because a recovery does not change the spool, and restoring a copy could deliver events twice.
 func (r *Data) save(now time.Time) (string, error) {
-	name := savedPrefix + now.UTC().Format("20060102T150405Z")
-	to := filepath.Join(r.dir, name)
-	for n := 2; exists(to); n++ {
-		to = filepath.Join(r.dir, fmt.Sprintf("%s-%d", name, n))
-	}
+	to := unusedPath(r.dir, savedPrefix, now)
 	tmp := to + ".tmp"
 	err := copyDir(r.dir, tmp, func(entry string) bool {
-		return entry == "lock" || entry == "spool" || strings.HasPrefix(entry, savedPrefix)
+		return entry == "lock" || entry == "spool" || strings.HasPrefix(entry, savedPrefix) || strings.HasPrefix(entry, asidePrefix)
 	})
 	if err == nil {
 		err = os.Rename(tmp, to)
@@ -236,6 +232,16 @@ func (r *Data) save(now time.Time) (string, error) {
 		return "", errors.Join(err, os.RemoveAll(tmp))
 	}
 	return to, logstore.SyncDir(r.dir)
+}
+
+// unusedPath returns a path in dir that is named after the time and does not exist.
+func unusedPath(dir, prefix string, now time.Time) string {
+	first := filepath.Join(dir, prefix+now.UTC().Format("20060102T150405Z"))
+	path := first
+	for n := 2; exists(path); n++ {
+		path = fmt.Sprintf("%s-%d", first, n)
+	}
+	return path
 }
 
 func exists(path string) bool {

@@ -108,4 +108,16 @@ type Restored struct {
 	MEIDs       int `json:"meids"`
 	// Access describes the tokens and grants. Older releases omit it.
 	Access *RestoredAccess `json:"access,omitempty"`
+	// Takeover describes the effect on the backup's clients. Older releases omit it.
+	Takeover *Takeover `json:"takeover,omitempty"`
+}
+
+// Takeover describes whether a restored cluster takes over the clients of the original.
+type Takeover struct {
+	// Apps names the RMR applications that get the restored routes.
+	Apps []string `json:"apps"`
+	// Standby is true if they get none until the standby is turned off.
+	Standby bool `json:"standby"`
+	// Original is the evidence that the original still runs, if there is any.
+	Original string `json:"original,omitempty"`
 }

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"strings"
 )
 
 // A backup consists of 8 bytes of magic, the format number and the header length (4 bytes each, big-endian), the header
@@ -42,6 +43,8 @@ type Header struct {
 	// ClusterID and ClusterVersion identify the source cluster and its feature version.
 	ClusterID      string `json:"cluster_id"`
 	ClusterVersion uint32 `json:"cluster_version"`
+	// Peers has the peer addresses of its voters, separated by commas. Releases up to v0.5.0 omit it.
+	Peers string `json:"peers,omitempty"`
 	// Index is the Raft index of the content, and Digest is its digest.
 	Index  uint64 `json:"index"`
 	Digest string `json:"digest"`
@@ -61,6 +64,11 @@ type Header struct {
 	// Deny is true if its access default was deny, and Revoked is the number of its revoked certificates.
 	Deny    bool `json:"deny,omitempty"`
 	Revoked int  `json:"revoked,omitempty"`
+}
+
+// Addresses returns the items of Peers.
+func (h Header) Addresses() []string {
+	return strings.FieldsFunc(h.Peers, func(r rune) bool { return r == ',' })
 }
 
 // Write writes a backup with header h. It calls content to write the content.

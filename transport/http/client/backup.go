@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
@@ -79,5 +80,11 @@ func (c *Client) Restore(ctx context.Context, open func() io.Reader, size int64)
 // RestoreWithAccess is like Restore, but also adds the backup's tokens and grants to those of the cluster.
 func (c *Client) RestoreWithAccess(ctx context.Context, open func() io.Reader, size int64) (api.Restored, error) {
 	q := url.Values{"with_access": {"true"}}
+	return change[api.Restored](ctx, c, http.MethodPost, "/v1/restore", q, upload{open, size})
+}
+
+// RestoreReplacing is like Restore or RestoreWithAccess, but also replaces the state of a cluster that is not empty.
+func (c *Client) RestoreReplacing(ctx context.Context, open func() io.Reader, size int64, withAccess bool) (api.Restored, error) {
+	q := url.Values{"replace": {"true"}, "with_access": {strconv.FormatBool(withAccess)}}
 	return change[api.Restored](ctx, c, http.MethodPost, "/v1/restore", q, upload{open, size})
 }

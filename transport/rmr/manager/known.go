@@ -77,6 +77,10 @@ func (m *Manager) wasUndeployed(v *fsm.View, a fsm.App) bool {
 // Warnings describes states that an operator may have intended, but should know about.
 func (m *Manager) Warnings() (all []string) {
 	v := m.cfg.Group.View()
+	if v.Distribution.Copy {
+		return []string{"this cluster was restored while its original was running, so it is in standby and sends no " +
+			"route tables and no events to Ice subscribers or links; to take over, stop the original and run floe routes standby off"}
+	}
 	if m.inStandby() {
 		return []string{"the route manager is in standby and sends no tables; " +
 			"check them with floe routes compare, stop rtmgr, and run floe routes standby off"}

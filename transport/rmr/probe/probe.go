@@ -203,6 +203,9 @@ func (p *Prober) updateMembers() *members {
 
 // probeAll probes every member once, and returns the minimum duration of the round under the rate limit.
 func (p *Prober) probeAll(ctx context.Context) time.Duration {
+	if p.config.Group.View().Distribution.Copy {
+		return 0
+	}
 	m := p.updateMembers()
 	work := make(chan string)
 	var probing sync.WaitGroup

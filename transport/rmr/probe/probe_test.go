@@ -365,3 +365,16 @@ func TestProbesOfNodesThatWereAwayWithdrawNothing(t *testing.T) {
 		g.expectDead(t, 2*time.Second, "far:1")
 	})
 }
+
+func TestRestoredCopyProbesOnlyAfterItsStandby(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		table, l := threeMembers(t)
+		g := newTestCluster(t, table)
+		g.BecomeCopy(t)
+		g.run(t, "n1")
+		_ = l.Close()
+		g.expectDead(t, time.Minute)
+		g.propose(t, fsm.SetStandby{})
+		g.expectDead(t, time.Minute, l.Addr().String())
+	})
+}

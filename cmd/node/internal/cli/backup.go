@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,11 +12,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"floe/cluster/logstore"
 	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
-
-	"github.com/spf13/pflag"
 )
 
 func backupCommands() []*command {
@@ -33,18 +33,7 @@ Discard the output unless the exit code is 0.`,
 			example: "floe backup floe-$(date +%F).backup\nfloe backup - | gzip > floe.backup.gz",
 			run:     runBackup, staleHint: "--stale backs up the node's local replica"},
 		inspectCommand(),
-		{name: "restore", args: "FILE|-", min: 1, max: 1, hasJSON: true, slow: true,
-			short: "restore a backup into an empty cluster",
-			long: `Restore a backup atomically into a cluster that has had no changes yet. The
-cluster keeps its id and its nodes; topics keep their ids, names and subscribers.
-A truncated or corrupt file changes nothing. Tokens and grants are restored only
-with --with-access. If FILE is -, the backup is read from standard input.`,
-			flags: func(f *pflag.FlagSet) {
-				f.Bool("with-access", false,
-					"also restore the token hashes and grants; those that the cluster has take precedence")
-			},
-			example: "floe restore floe-2026-11-30.backup",
-			run:     runRestore},
+		restoreCommand(),
 	}
 }
 
@@ -134,6 +123,20 @@ func writeAtomically(path string, write func(io.Writer) error) error {
 	return d.Sync()
 }
 
+// writeNew creates a file that only its owner can read. It calls write only if the file did not exist, and leaves no
+// file after an error.
+func writeNew(path string, write func(io.Writer) error) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(write(f), f.Sync(), f.Close()); err != nil {
+		_ = os.Remove(path) // best effort
+		return err
+	}
+	return logstore.SyncDir(filepath.Dir(path))
+}
+
 // withPath replaces the temporary file's name in err with path, the name that the user knows.
 func withPath(path string, err error) error {
 	var file *fs.PathError
@@ -206,42 +209,16 @@ func (e *badBackupError) Error() string { return e.name + ": " + e.cause.Error()
 
 func (e *badBackupError) Unwrap() error { return e.cause }
 
-func runRestore(ctx context.Context, s *session, c *call) error {
-	file, err := readBackup(ctx, s, c.args[0])
-	if errors.As(err, new(*badBackupError)) {
-		return fmt.Errorf("%w; nothing was changed", err)
-	} else if err != nil {
-		return err
-	}
-	restore, withAccess := s.client.Restore, c.bool("with-access")
-	if withAccess {
-		restore = s.client.RestoreWithAccess
-	}
-	restored, err := restore(ctx, func() io.Reader { return bytes.NewReader(file.data) }, int64(len(file.data)))
-	if err != nil {
-		return err
-	}
-	if warning := accessWarning(file.header, restored.Access, withAccess); warning != "" {
-		defer s.warn("warning", errors.New(warning))
-	}
-	return s.print(restored, func() {
-		s.linef("restored from cluster %s at index %d into cluster %s",
-			restored.From, restored.FromIndex, restored.ClusterID)
-		s.linef("%s", contentText(restored.Topics, restored.Links, restored.Subscribers, restored.Routes, restored.MEIDs))
-		s.linef("digest %s", restored.Digest)
-		if a := restored.Access; withAccess && a != nil {
-			s.linef("restored %s", accessText(a.Tokens, a.Grants))
-			s.printEach("kept this cluster's own %s", a.Skipped)
-		}
-	})
-}
-
 // accessWarning returns what an operator must know if a restore leaves the cluster less protected than its source.
 func accessWarning(source backup.Header, now *api.RestoredAccess, withAccess bool) string {
 	var parts []string
 	if source.Tokens+source.Grants > 0 && !withAccess {
 		parts = append(parts, fmt.Sprintf("the source cluster had %s, which were not restored (see --with-access)",
 			accessText(source.Tokens, source.Grants)))
+	}
+	if source.Access && withAccess {
+		parts = append(parts, "tokens, grants and certificates that were withdrawn after "+source.Time+
+			" may work again: check floe token list and floe access list, and withdraw them again")
 	}
 	if source.Deny && !withAccess {
 		parts = append(parts, "only --with-access restores the access default deny")

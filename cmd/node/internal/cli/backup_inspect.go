@@ -29,7 +29,7 @@ func runInspect(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	name, h := streamName(c.args[0], "standard input"), file.header
-	if err := file.verifyContent(); err != nil {
+	if _, err := file.state(); err != nil {
 		return &badBackupError{name, err}
 	}
 	result := backupResult{c.args[0], int64(len(file.data)), h}
@@ -40,26 +40,26 @@ func runInspect(ctx context.Context, s *session, c *call) error {
 	})
 }
 
-// verifyContent decodes the state, and compares its digest with the header's.
-func (f backupFile) verifyContent() error {
+// state decodes the state, and compares its digest with the header's.
+func (f backupFile) state() (*fsm.View, error) {
 	if f.header.ClusterVersion > fsm.ProgramVersion {
-		return fmt.Errorf("%w (cluster version %d, known is %d)",
+		return nil, fmt.Errorf("%w (cluster version %d, known is %d)",
 			backup.ErrNewer, f.header.ClusterVersion, fsm.ProgramVersion)
 	}
 	_, content, err := backup.Content(f.data)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	v, err := fsm.ReadBackup(bytes.NewReader(content))
 	if refusal, ok := errors.AsType[*fsm.Refusal](err); ok {
-		return fmt.Errorf("%w: %s", backup.ErrDamaged, refusal.Detail)
+		return nil, fmt.Errorf("%w: %s", backup.ErrDamaged, refusal.Detail)
 	} else if err != nil {
-		return err
+		return nil, err
 	}
 	if v.Digest().String() != f.header.Digest {
-		return fmt.Errorf("%w: its content does not match the digest in its header", backup.ErrDamaged)
+		return nil, fmt.Errorf("%w: its content does not match the digest in its header", backup.ErrDamaged)
 	}
-	return nil
+	return v, nil
 }
 
 // inspectAsFile rewrites "backup inspect" without a further argument, so that it saves a backup to the file inspect, as

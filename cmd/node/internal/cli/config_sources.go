@@ -96,9 +96,12 @@ func loadSettings(cmd *cobra.Command, std stdio) error {
 	if iceOnCommandLine && flags.Changed("addr") {
 		return usagef("--addr and --ice-config both name a node; give only one")
 	}
+	if usesDataDir(flags) && flags.Changed("addr") {
+		return usagef("--addr and --data both name a node; give only one")
+	}
 	file, err := applySettings(flags, std)
 	switch {
-	case err != nil, addr == nil, addr.Changed && !iceOnCommandLine:
+	case err != nil, addr == nil, usesDataDir(flags), addr.Changed && !iceOnCommandLine:
 		return err
 	case iceOnCommandLine, flags.Changed("ice-config") && replacesIceBox(std, file):
 		address, err := findIceNode(cmd.Context(), std, flags.Lookup("ice-config").Value.String())

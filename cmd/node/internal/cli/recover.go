@@ -29,7 +29,8 @@ command on each. Only the data of the first is kept; the others are emptied and
 replicate from it. So list first the node whose last entry has the highest term,
 and then the highest index. The old files are kept beside the new ones. Nodes that
 are not listed cannot return with their old data: they idle, or exit if --join
-names a recovered node.
+names a recovered node. The command first asks the old voters, and refuses while
+they have a leader.
 
 With --skip: permanently skip a log entry that no node can apply; floe status
 names it. Run this on every node before starting any of them.`,
@@ -38,6 +39,11 @@ names it. Run this on every node before starting any of them.`,
 				f.Var(newText(""), "members",
 					"surviving nodes with their peer addresses, `ID=HOST:PORT[,...]`; the data of the first is kept")
 				f.Bool("yes", false, "do not ask for confirmation")
+				f.Bool("force", false, "recover although the cluster seems to run; its nodes then stop serving")
+				markNotInherited(f, "force")
+				f.Var(newText(""), "tls-ca", "`FILE` with the cluster's CA certificate, to ask the old voters over TLS")
+				f.Var(newText(""), "tls-cert", "the node's certificate `FILE`")
+				f.Var(newText(""), "tls-key", "private key `FILE` for --tls-cert")
 				addWithoutDefault(f, newNumber(0, 1, math.MaxInt64), "skip", "`INDEX` of an entry that cannot be applied")
 			},
 			example: "floe recover --data floe-data --members n1=10.0.0.1:7400\n" +
@@ -68,6 +74,9 @@ func runRecover(ctx context.Context, s *session, c *call) error {
 	if !s.json {
 		s.printRecovery(r)
 	}
+	if err := s.checkClusterIsDown(ctx, c, r); err != nil {
+		return err
+	}
 	if err := s.consent(ctx, c); err != nil {
 		return err
 	}
@@ -85,6 +94,20 @@ func runRecover(ctx context.Context, s *session, c *call) error {
 		s.linef("start the node as usual; new nodes join through it with an empty data directory and --join %s",
 			members[0].Address)
 	})
+}
+
+// checkClusterIsDown refuses a recovery that would displace a running cluster, unless --force is given.
+func (s *session) checkClusterIsDown(ctx context.Context, c *call, r *cluster.Recovery) error {
+	evidence, err := findOriginal(ctx, c, r.Search())
+	if err != nil || evidence == "" {
+		return err
+	}
+	harm := evidence + "; a recovery takes its nodes out of service, and loses the changes that this node lacks"
+	if !c.bool("force") {
+		return errors.New(harm + "; stop them first, or add --force; nothing was changed")
+	}
+	s.warn("warning", errors.New(harm))
+	return nil
 }
 
 // withStopHint tells the user to stop the node if err is about a locked data directory.
@@ -133,6 +156,7 @@ func (s *session) printRecovery(r *cluster.Recovery) {
 	if len(r.Gone) > 0 {
 		s.linef("%s will no longer be members, regardless of their data", strings.Join(r.Gone, ", "))
 	}
+	s.printTakeover(api.Takeover{Apps: r.Apps})
 }
 
 // printLoss prints which of this node's log entries are kept and which changes are lost.

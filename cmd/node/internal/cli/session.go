@@ -44,7 +44,7 @@ type session struct {
 // newSession creates a session from a command's flags.
 func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
 	s := &session{stdio: std, json: flagBool(flags, "json", false)}
-	if c.local {
+	if c.local || usesDataDir(flags) {
 		return s, nil
 	}
 	timeout, err := time.ParseDuration(flags.Lookup("timeout").Value.String())

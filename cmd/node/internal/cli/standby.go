@@ -15,7 +15,8 @@ func standbyCommand() *command {
 		long: `With on, the cluster keeps its routes current but sends no table to any RMR
 application, so that it can run beside rtmgr. With off, every application gets
 its complete table at once: stop rtmgr first. Without an argument, print the
-current mode. A cluster that is bootstrapped with --rtg-standby starts in standby.`,
+current mode. A cluster that is bootstrapped with --rtg-standby starts in standby.
+So does one that is restored beside its original; it also holds back events.`,
 		example: "floe routes standby\nfloe routes standby off",
 		run:     runStandby}
 }

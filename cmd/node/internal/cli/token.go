@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -27,13 +28,19 @@ then needs a token or a certificate with a sufficient role.`,
 Roles are read, publish, operate (topics, links, routes, MEIDs) and cluster
 (members, keys, tokens, restore); each includes those before it. With --publish,
 --subscribe or --manage, the token has that grant from the start (see floe access),
-and its role defaults to the lowest one that the grant needs.`,
+and its role defaults to the lowest one that the grant needs.
+
+If no administrator's token is left, run this on a node's machine with --data and
+--role cluster. It needs no credentials, but write access to that directory.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "the token's role")
 				addWithoutDefault(f, newDuration(time.Hour), "ttl", "validity period; unlimited by default")
 				addPermissionFlags(f)
+				f.Var(newText(""), "out", "write the token to a new `FILE` that only you can read; never overwrites")
+				markNotInherited(f, "out")
+				addDataDirFlag(f, "add an administrator through the data directory `DIR` of a node")
 			},
-			example: "floe token add root --role cluster > root.token\n" +
+			example: "floe token add root --role cluster --out root.token\n" +
 				"floe token add ci --role operate --ttl 24h --token-file root.token",
 			run: runTokenAdd},
 		{name: "join", parent: "token", hasJSON: true,
@@ -70,7 +77,10 @@ func runTokenAdd(ctx context.Context, s *session, c *call) error {
 		}
 	}
 	administrator := req.Grant == nil && req.Role == string(fsm.RoleCluster)
-	if err := s.newToken(ctx, req); err != nil || administrator {
+	if usesDataDir(c.flags) && (!administrator || req.TTLSeconds != 0) {
+		return usagef("--data adds an administrator: give --role cluster, and neither a grant nor --ttl")
+	}
+	if err := s.newToken(ctx, c, req); err != nil || administrator {
 		return err
 	}
 	if req.Grant == nil {
@@ -98,15 +108,42 @@ func roleFor(p *api.Permissions) fsm.Role {
 }
 
 func runTokenJoin(ctx context.Context, s *session, c *call) error {
-	return s.newToken(ctx, api.NewToken{Join: true, TTLSeconds: c.duration("ttl").Seconds()})
+	return s.newToken(ctx, c, api.NewToken{Join: true, TTLSeconds: c.duration("ttl").Seconds()})
 }
 
-func (s *session) newToken(ctx context.Context, req api.NewToken) error {
-	t, err := s.client.AddToken(ctx, req)
+// newToken creates a token, and prints it or writes it to the file of --out.
+func (s *session) newToken(ctx context.Context, c *call, req api.NewToken) (err error) {
+	create := func() (api.Token, error) {
+		if usesDataDir(c.flags) {
+			return s.requestAdministrator(ctx, c, req.Name)
+		}
+		return s.client.AddToken(ctx, req)
+	}
+	var t api.Token
+	if c.text("out") == "" {
+		t, err = create()
+		if err != nil {
+			return err
+		}
+		return s.print(t, func() { s.linef("%s", t.Secret) })
+	}
+	err = writeNew(c.text("out"), func(to io.Writer) (err error) {
+		t, err = create()
+		if err != nil {
+			return err
+		}
+		_, err = fmt.Fprintln(to, t.Secret)
+		return err
+	})
+	if err != nil && t.Secret != "" { // it may be the cluster's only token
+		s.linef("%s", t.Secret)
+		return fmt.Errorf("the token was created, and is printed instead: %w", err)
+	}
 	if err != nil {
 		return err
 	}
-	return s.print(t, func() { s.linef("%s", t.Secret) })
+	t.Secret = ""
+	return s.print(t, func() {})
 }
 
 func runTokenList(ctx context.Context, s *session, _ *call) error {

@@ -230,7 +230,7 @@ func (i *importer) proposeImport(ctx context.Context, db *api.ImportIceStorm) er
 		if len(parts) > 1 {
 			from = earlyImportPart
 		}
-		_, err = i.Propose(ctx, parts[0], from+i.launch.service.Database)
+		_, err = i.Propose(fsm.WithAutomatic(ctx), parts[0], from+i.launch.service.Database)
 		if errors.As(err, new(*fsm.Refusal)) {
 			if now, readErr := i.Cluster.Read(ctx); readErr == nil && now.Graph.Serial() == v.Graph.Serial() {
 				return err

@@ -32,6 +32,9 @@ func (n *Node) openBudget() error {
 	for _, problem := range n.formerSpools.problems() {
 		n.log.Error("problem", "what", problem)
 	}
+	if err := n.setAsideReplacedSpool(dir); err != nil {
+		return fmt.Errorf("--spool-dir: %w", err)
+	}
 	n.budget = delivery.NewBudget(delivery.BudgetConfig{
 		Memory: queueMemory(o.QueueMemory, memlimit.FromCgroup), SpoolDir: dir, SpoolBytes: int64(o.SpoolBytes),
 		Sync: o.SpoolSync, Stall: o.DiskStall, Log: n.log.Named("delivery"),

@@ -271,6 +271,7 @@ func (n *Node) makeHTTP() error {
 
 		RefuseReserved: n.options.RefuseReserved,
 		Program:        n.options.Version,
+		FindOriginal:   n.findOriginal,
 
 		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes, n.denials.counts,
 			unclaimedReplies(n.native.UnclaimedReplies)},

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"floe/cmd/node/internal/server/filesync"
+	"floe/fsm"
 	"floe/routing/derive"
 	"floe/transport/http"
 	"floe/transport/nbi"
@@ -26,6 +27,7 @@ type routeFiles struct {
 
 // runSources watches the route files and polls the RIC's managers for its inventory.
 func (n *Node) runSources(ctx context.Context) error {
+	ctx = fsm.WithAutomatic(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { n.files.routes.Run(ctx) })

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"floe/cluster/wake"
+	"floe/cmd/node/internal/tokenrequest"
 	"floe/transport/standing"
 )
 
@@ -36,6 +37,9 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	joinToken := startPart(failed, func(ctx context.Context) error {
 		return watchJoinToken(ctx, n.options.JoinTokenDir, n.cluster, n.log)
 	})
+	tokenRequests := startPart(failed, func(ctx context.Context) error {
+		return tokenrequest.Serve(ctx, n.options.DataDir, n.audited(), n.log.Named("access"))
+	})
 	manager := startPart(failed, n.runManager)
 	prober := startPart(failed, n.prober.Run)
 	sources := startPart(failed, n.runSources)
@@ -58,6 +62,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	}
 	gate.end()
 	joinToken.end()
+	tokenRequests.end()
 	departure.end()
 	drain.end()
 	departed := n.handover.Departed()

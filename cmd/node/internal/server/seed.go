@@ -159,7 +159,7 @@ func (n *Node) seedRoutes(ctx context.Context) error {
 		group: n.cluster, log: n.log,
 		problem: func(text string, version uint64) { n.seedProblem.Store(&seedProblem{text, version}) },
 	}
-	return s.run(ctx)
+	return s.run(fsm.WithAutomatic(ctx))
 }
 
 // problems returns the node's problems apart from those of the cluster and the hub.

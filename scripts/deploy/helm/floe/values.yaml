@@ -76,3 +76,5 @@ serviceMonitor:
 
 # For helm template only: the pod whose volume templates/recover.yaml recovers the cluster from.
 recover: ""
+# For helm template only: the pod whose volume templates/restore.yaml restores a backup into.
+restore: ""

@@ -1,0 +1,73 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/rpc"
+	"floe/cluster/logstore"
+	"floe/cluster/wake"
+)
+
+// searchTime is how long a [Search] waits for responses, and for the end of an election.
+const searchTime = 3 * time.Second
+
+// Search finds out whether the original of a backup or of a stopped node's data still runs. It changes nothing there.
+type Search struct {
+	Caller Caller
+	// Node is the id to call as. With TLS, it must be the one in the Caller's certificate.
+	Node string
+	// ClusterID is the original's UUID, and Addresses are the peer addresses that it had.
+	ClusterID string
+	Addresses []string
+	// Except is a [Recovery.Group] that does not count as the original.
+	Except string
+}
+
+// Run returns human-readable evidence that the original runs, or "" if there is none. A listener that rejects the
+// Caller is evidence too, because a cluster with TLS or an address list does that.
+func (s Search) Run(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	doubt := ""
+	for {
+		electing := false
+		for _, p := range s.sendHellos(ctx) {
+			switch {
+			case s.isMember(p.Hello) && p.Hello.Leader != "":
+				return fmt.Sprintf("cluster %s is running: node %s at %s reports the leader %s",
+					s.ClusterID, p.Hello.ID, p.Address, p.Hello.Leader)
+			case s.isMember(p.Hello):
+				electing = true
+			case rpc.Listening(p.Err):
+				doubt = fmt.Sprintf("cluster %s may be running: its address %s is in use, but rejects the request "+
+					"(a cluster with TLS requires the --tls-ca, --tls-cert and --tls-key of a node)", s.ClusterID, p.Address)
+			}
+		}
+		if !electing || !wake.After(ctx, searchTime/10) {
+			return doubt
+		}
+	}
+}
+
+func (s Search) isMember(h discovery.Hello) bool {
+	return h.State == logstore.Member && lifecycle.ClusterUUID(h.Cluster) == s.ClusterID && h.Cluster != s.Except
+}
+
+// sendHellos calls as a node without a cluster, which the others do not record.
+func (s Search) sendHellos(ctx context.Context) []discovery.Probe {
+	ctx, cancel := context.WithTimeout(ctx, searchTime*2/3) // a dead machine must leave time for another round
+	defer cancel()
+	endpoint := &rpc.Endpoint{ID: s.Node, Life: lifecycle.NewMachine("", logstore.Identity{}, false), Transport: s.Caller}
+	return rpc.Parallel(s.Addresses, func(address string) discovery.Probe {
+		request := discovery.Hello{ID: s.Node, State: logstore.New}
+		reply, err := rpc.Invoke[discovery.Hello](ctx, endpoint.CallAddress, address, "cluster.hello", request)
+		if err != nil && ctx.Err() != nil { // silence is not a rejection
+			err = ctx.Err()
+		}
+		return discovery.Probe{Address: address, Hello: reply, Err: err}
+	})
+}

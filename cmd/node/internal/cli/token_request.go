@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"time"
+
+	"floe/cluster"
+	"floe/cluster/logstore"
+	"floe/cmd/node/internal/tokenrequest"
+	"floe/fsm"
+	"floe/transport/http/api"
+)
+
+// requestAdministrator creates a token through the directory of --data. If the node runs, it waits for the commit.
+func (s *session) requestAdministrator(ctx context.Context, c *call, name string) (api.Token, error) {
+	var random [32]byte
+	rand.Read(random[:]) // never fails
+	secret := "floe-" + base64.RawURLEncoding.EncodeToString(random[:])
+	dir, now := c.text("data"), time.Now().UTC()
+	token := fsm.Token{Name: name, Role: fsm.RoleCluster, Hash: fsm.HashToken(secret), Made: now.UnixNano()}
+
+	err := tryOnStoppedNode(dir, fsm.SetToken{Token: token})
+	running := errors.As(err, new(*logstore.LockedError))
+	if err != nil && !running {
+		return api.Token{}, err
+	}
+	if err := tokenrequest.Submit(dir, token); err != nil {
+		return api.Token{}, err
+	}
+	added := false
+	if running {
+		ctx, cancel := context.WithTimeout(ctx, c.duration("timeout"))
+		defer cancel()
+		added, err = tokenrequest.Await(ctx, dir)
+		if err != nil {
+			return api.Token{}, err
+		}
+	}
+	if !added {
+		s.warn("warning", errors.New("the token does not work yet; the node adds it once it runs this release and has a quorum"))
+	}
+	return api.Token{Name: name, Role: string(token.Role), Made: now, Secret: secret}, nil
+}
+
+// tryOnStoppedNode returns an error unless the state in a data directory would accept op.
+func tryOnStoppedNode(dir string, op fsm.Op) error {
+	state, err := cluster.ReadState(dir)
+	if err != nil {
+		return err
+	}
+	result, err := state.Try(op)
+	return cmp.Or(err, result.Err())
+}

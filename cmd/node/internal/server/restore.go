@@ -1,0 +1,29 @@
+package server
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"floe/cluster"
+)
+
+// findOriginal implements http.Config.FindOriginal.
+func (n *Node) findOriginal(ctx context.Context, clusterID string, addresses []string) string {
+	return cluster.Search{Caller: n.port.Client(), Node: n.cluster.ID(), ClusterID: clusterID, Addresses: addresses}.Run(ctx)
+}
+
+// setAsideReplacedSpool keeps the backlogs of a state that floe restore has replaced. That command moves only a spool
+// that is in the data directory.
+func (n *Node) setAsideReplacedSpool(dir string) error {
+	entries, _ := os.ReadDir(dir) // opening the spool reports any error
+	if len(entries) == 0 || n.options.SpoolDir == "" || !cluster.HoldsRestored(n.options.DataDir) {
+		return nil
+	}
+	aside := dir + "-before-restore-" + time.Now().UTC().Format("20060102T150405.000Z")
+	if err := os.Rename(dir, aside); err != nil {
+		return err
+	}
+	n.log.Warn("set aside the spool of the state that a restore has replaced", "dir", aside)
+	return os.Mkdir(dir, 0o700)
+}

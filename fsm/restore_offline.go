@@ -1,0 +1,69 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+
+	"floe/topics"
+)
+
+// restoredIndex is the Raft index of the state that a cluster is bootstrapped from. Index 1 is its configuration.
+const restoredIndex = 2
+
+// Restored returns the first state of a new cluster, made from the backup v with the options of o. replaced is the state
+// of the stopped node that it is for, or nil. As in a running cluster, the tokens, grants, applications and standby mode
+// of that state remain, and its ids and route versions continue. The error is a *[Refusal].
+func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
+	empty := topics.New(v.Graph.Instance())
+	old := cmp.Or(replaced, &View{Graph: empty})
+	d := &draft{View: View{
+		Index: restoredIndex, Version: ProgramVersion, Graph: empty, UserChanges: 1, Shift: old.Index + old.Shift,
+		FromBackup: fmt.Sprintf("index %d of cluster %s", v.Index, v.ClusterID),
+
+		Routes: old.Routes, Apps: old.Apps, Grants: old.Grants,
+		Tokens: filter(old.Tokens, func(t *Token) bool { return !t.Joins() }),
+	}}
+	d.at = d.Index + d.Shift
+	d.Distribution.Version = old.Distribution.Version
+	d.setStandby(old.Distribution.Standby && !old.Distribution.Copy) // o has the current verdict on the original
+	if _, err := o.install(d, v); err != nil {
+		return nil, refusal(err)
+	}
+	d.Graph = d.Graph.WithSerial(old.Graph.Serial())
+	d.Access = AccessIndexes{}
+	return &d.View, nil
+}
+
+// Bootstrapped returns the snapshot with which a node bootstraps a cluster from v, a result of [View.Restored]. It takes
+// the place of init, whose instance and version do not apply.
+func (v *View) Bootstrapped(init Init, first Member) *Reformed {
+	d := &draft{View: *v, at: v.Index + v.Shift}
+	d.ClusterID = init.ClusterID
+	d.ExpectedVoters = init.ExpectedVoters
+	d.Members = []Member{first}
+	d.Servers = []Server{{ID: first.ID, Voter: true}}
+	d.History = History{floor: v.Index}
+	if init.Standby {
+		d.setStandby(true)
+	}
+	return &Reformed{snapshot{view: &d.View}}
+}
+
+// AppNames returns the names of the RMR applications.
+func (v *View) AppNames() []string {
+	names := make([]string, len(v.Apps))
+	for i, a := range v.Apps {
+		names[i] = a.Name
+	}
+	return names
+}
+
+// VoterAddresses returns the peer addresses of the voters.
+func (v *View) VoterAddresses() (all []string) {
+	for _, s := range v.Servers {
+		if m, _ := v.Member(s.ID); s.Voter && m.Address("peer") != "" {
+			all = append(all, m.Address("peer"))
+		}
+	}
+	return all
+}

@@ -1,0 +1,56 @@
+package fsm_test
+
+import (
+	"testing"
+
+	"floe/fsm"
+	"floe/routing"
+)
+
+func assignMEID(meid string) fsm.Op {
+	record := fsm.RouteRecord{Verb: routing.Assign, Owner: "e:1", MEIDs: []string{meid}}
+	return fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.MapUpdate, Records: []fsm.RouteRecord{record}}}}
+}
+
+func TestAutomaticChangesPermitARestoreFromVersion7(t *testing.T) {
+	for version, want := range map[uint32]bool{fsm.Version6: false, fsm.Version7: true} {
+		n := nodeAt(version)
+		n.do(fsm.Command{Op: assignMEID("m"), Automatic: true})
+		err := restored(t, snapshotOf(t, n.State)).View().Restorable(n.View())
+		if (err == nil) != want {
+			t.Errorf("version %d: %v, want restorable = %v", version, err, want)
+		}
+		n.must(t, fsm.CreateTopic{Name: "a"})
+		if n.View().Restorable(n.View()) == nil {
+			t.Errorf("version %d: restorable after a client's change", version)
+		}
+	}
+}
+
+func TestRestoreOverAStateLowersNoCounter(t *testing.T) {
+	n := nodeAt(fsm.Version7)
+	n.must(t, fsm.CreateTopic{Name: "a"}, assignMEID("kept"))
+	backup := n.View()
+	n.must(t, fsm.CreateTopic{Name: "b"}, assignMEID("later"), fsm.SetRelay{On: true})
+	old := n.View()
+	n.must(t, fsm.StageRestore{Data: backupOf(t, backup), Replace: true}, fsm.CommitRestore{Parts: 1, Replace: true})
+	offline, err := backup.Restored(old, fsm.CommitRestore{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, v := range map[string]*fsm.View{"running": n.View(), "stopped": offline} {
+		if v.Graph.Len() != 1 || v.Graph.ID("a") != 1 || v.Graph.Serial() < old.Graph.Serial() {
+			t.Errorf("%s: %d topics, counter %d", name, v.Graph.Len(), v.Graph.Serial())
+		}
+		if v.TableVersion() <= old.TableVersion() || v.Routes.LoadedAt <= old.Routes.LoadedAt {
+			t.Errorf("%s: route version %d after %d", name, v.TableVersion(), old.TableVersion())
+		}
+		if !v.Routes.Gone.Has("later") || v.Routes.Gone.Has("kept") {
+			t.Errorf("%s: deleted MEIDs = %q, want later", name, v.Routes.Gone.Since(0))
+		}
+	}
+	fresh, err := backup.Restored(nil, fsm.CommitRestore{})
+	if err != nil || fresh.Graph.Serial() < old.Graph.Serial() {
+		t.Errorf("a new cluster would assign the ids of later topics again (%v)", err)
+	}
+}

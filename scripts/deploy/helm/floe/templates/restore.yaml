@@ -1,0 +1,32 @@
+{{- /* Runs floe restore on the volume of a stopped pod. docs/reference/helm-chart.md has the steps. */}}
+{{- with .Values.restore }}
+{{- $name := include "floe.name" $ }}
+{{- if $.Release.IsUpgrade }}
+{{- fail "restore is for helm template only, because the release would keep the value: see docs/reference/helm-chart.md" }}
+{{- end }}
+{{- if not (regexMatch (printf "^%s-[0-9]+$" $name) .) }}
+{{- fail (printf "restore must name a pod of this release, such as %s-0" $name) }}
+{{- end }}
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ $name }}-restore
+  namespace: {{ $.Release.Namespace | quote }}
+  {{- include "floe.jobPodMetadata" $ | nindent 2 }}
+spec:
+  {{- include "floe.podSettings" $ | nindent 2 }}
+  restartPolicy: Never
+  containers:
+    - name: floe
+      {{- include "floe.containerSettings" $ | nindent 6 }}
+      # kubectl attach supplies the backup, which may be too large for a Secret.
+      args: [restore, "-", --data=/data/floe, --with-access, --yes]
+      stdin: true
+      stdinOnce: true
+      resources: {{ toJson $.Values.resources }}
+      volumeMounts:
+        - {name: data, mountPath: /data}
+  volumes:
+    - name: data
+      persistentVolumeClaim: {claimName: data-{{ . }}}
+{{- end }}

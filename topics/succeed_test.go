@@ -1,0 +1,41 @@
+package topics_test
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"floe/topics"
+)
+
+func TestSucceedingGivesNoNumberAnotherMeaning(t *testing.T) {
+	subscriber := func(name string, proxy byte, serial uint64) topics.Subscription {
+		return topics.Subscription{Identity: topics.Identity{Name: name}, Proxy: []byte{proxy}, Serial: serial}
+	}
+	graph := func(g *topics.Graph, err error) *topics.Graph {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return g
+	}
+	old := graph(topics.Restore("I", 6, []topics.Topic{
+		{ID: 1, Name: "removed"}, {ID: 2, Name: "b"},
+		{ID: 3, Name: "a", Links: []topics.Link{{To: 2, Serial: 4}},
+			Subscriptions: []topics.Subscription{subscriber("moved", 1, 5), subscriber("same", 1, 6)}},
+	}))
+	backup := graph(topics.Restore("I", 9, []topics.Topic{
+		{ID: 1, Name: "c"}, {ID: 3, Name: "b"}, {ID: 9, Name: "d"},
+		{ID: 2, Name: "a", Links: []topics.Link{{To: 1, Serial: 4}, {To: 3, Serial: 8}},
+			Subscriptions: []topics.Subscription{subscriber("moved", 2, 5), subscriber("same", 1, 7)}},
+	}))
+	got := graph(backup.Succeeding(old))
+	want := &topics.Topic{ID: 3, Name: "a", Links: []topics.Link{{To: 2, Serial: 4}, {To: 10, Serial: 11}},
+		Subscriptions: []topics.Subscription{subscriber("same", 1, 6), subscriber("moved", 2, 12)}}
+	if diff := cmp.Diff(want, got.Topic("a")); diff != "" {
+		t.Error(diff)
+	}
+	if got.ByID(1) != nil || got.ID("c") != 10 || got.ID("d") != 9 || got.Serial() != 12 {
+		t.Errorf("id 1 = %v, c = %d, d = %d, counter = %d", got.ByID(1), got.ID("c"), got.ID("d"), got.Serial())
+	}
+}
