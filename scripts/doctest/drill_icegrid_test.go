@@ -85,6 +85,34 @@ func drillMigrateInIceGrid(d *drill) {
 	d.check("migrate again", iceStormStops)
 }
 
+func drillRestoreInIceGrid(d *drill) {
+	const manager = "Plant.IceStorm/TopicManager"
+	d.useOnlyIceConfig()
+	grid := peers.IceGrid(d.t, "node1")
+	deploy := func(verb, exe string) {
+		d.write("plant.xml", fmt.Sprintf(iceStormDescriptor, exe))
+		grid.Admin(d.t, "application "+verb+" "+filepath.Join(d.dir, "plant.xml"))
+	}
+	deploy("add", "icebox")
+	d.startLocatedIce(grid, manager, "UnderIceStorm")
+	d.awaitActive(grid)
+	data := grid.Admin(d.t, "service property Bus Plant.IceStorm Plant.IceStorm.LMDB.Path") + "/floe"
+	deploy("update", floetest.Binary())
+	d.check("replace icebox", iceStormStops)
+	d.startLocatedIce(grid, manager, "UnderFloe")
+	d.keepCreatingOverIce(peers.Service{Manager: manager, Properties: []string{"--Ice.Default.Locator=" + grid.Locator}}, "UnderFloe")
+	d.run("floe backup floe.backup --ice-config ../*/servers/Bus/config/config")
+
+	restore := d.open("migrate-from-icestorm.md#restore-a-backup").with("db/floe", data)
+	d.awaitActive(grid)
+	grid.Admin(d.t, restore.quote("server disable")+" Bus")
+	grid.Admin(d.t, restore.quote("server stop")+" Bus")
+	d.run("mv " + data + " lost")
+	restore.follow()
+	grid.Admin(d.t, restore.quote("server enable")+" Bus")
+	d.check("restore", outage)
+}
+
 func drillStableAddresses(d *drill) {
 	registry := peers.IceGridRegistry(d.t)
 	d.env = append(d.env, "LOCATOR="+registry.Locator)

@@ -1,10 +1,15 @@
 package doctest_test
 
 import (
+	"context"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 
+	"floe/cluster/wake"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 )
@@ -118,16 +123,67 @@ func drillReplaceIceBox(d *drill) {
 	d.check("restrict the clients", outage)
 }
 
+// keepCreatingOverIce runs a client that connects and creates its topics again and again.
+func (d *drill) keepCreatingOverIce(s peers.Service, topics ...string) {
+	args := append([]string{"--IceStormAdmin.TopicManager.Default=" + s.Manager,
+		"-e", "create " + strings.Join(topics, "; create ")}, s.Properties...)
+	ctx, cancel := context.WithTimeout(d.t.Context(), maxMessages*messageInterval)
+	var running sync.WaitGroup
+	var served atomic.Bool
+	running.Go(func() {
+		for wake.After(ctx, 4*messageInterval) {
+			output, _ := exec.CommandContext(ctx, "icestormadmin", args...).CombinedOutput() // the service may be down
+			if strings.Contains(string(output), "exists") {
+				served.Store(true)
+			}
+		}
+	})
+	d.t.Cleanup(func() {
+		cancel()
+		running.Wait()
+	})
+	d.eventually("the client that creates topics is served", served.Load)
+}
+
 func drillRestoreInPlaceOfIceBox(d *drill) {
 	runFloe := d.replaceIceBox()
-	const node = "--ice-config /etc/icestorm.config"
-	for range 2 {
-		d.run(d.open("backup-and-recovery.md#back-up").command("floe backup") + " " + node)
-		d.runLines("stop service\nrm -r db/floe")
+	d.keepCreatingOverIce(d.iceService(iceStormHost), "Rain", "UnderFloe")
+	restore := d.open("migrate-from-icestorm.md#restore-a-backup")
+	d.runLines("floe backup floe.backup --ice-config /etc/icestorm.config\nstop service\nrm -r db/floe")
+	d.runFailing("floe config check /etc/icestorm.config", "floe restore")
+	d.runFailing(runFloe, "floe restore")
+	for _, step := range []string{"restore a lost directory", "restore over a state"} {
+		restore.follow()
 		d.restartService(runFloe)
-		d.runRestore(d.open("backup-and-recovery.md#restore").with("--addr 127.0.0.5:7480", node).command("floe restore"))
-		d.check("restore", outage)
+		d.check(step, outage)
+		d.runLines("stop service")
 	}
+
+	back := d.open("migrate-from-icestorm.md#go-back-to-icestorm")
+	for _, source := range []string{"--data db/floe", "--data floe.backup"} {
+		d.run(back.quote("floe export --icestorm data.mdb --ice-config /etc/icestorm.config") + " " + back.quote(source))
+		d.runLines("stop service\nmv data.mdb db/")
+		d.restartService(runIceStorm)
+		d.check("go back with "+source, iceStormStops)
+	}
+}
+
+func drillRestoreReplicas(d *drill) {
+	d.replaceIceBox()
+	d.keepCreatingOverIce(d.iceService(replicaHosts...), "Rain", "UnderFloe")
+	d.run("floe policy set UnderFloe --durable --ice-config /etc/icestorm.config")
+	d.check("make a topic durable", unnoticed)
+	d.runLines("stop service\nfor n in 0 1 2; do cp -a db/. db$n; done")
+	d.configureReplicas()
+	d.restartReplicas("floe", 0, 1, 2)
+	d.check("add replicas", outage)
+	d.run("floe backup floe.backup --ice-config replica0.config")
+	d.runLines("stop replica0\nstop replica1\nstop replica2\nrm -r db0/floe-0 db2/floe-2")
+	for id := range replicaHosts {
+		d.open("migrate-from-icestorm.md#restore-a-backup").with("db/floe", fmt.Sprintf("db%d/floe-%[1]d", id)).follow()
+	}
+	d.restartReplicas("floe", 0, 1, 2)
+	d.check("restore", outage)
 }
 
 var replicaHosts = []string{iceStormHost, "10.0.0.6", "10.0.0.7"}
@@ -193,14 +249,32 @@ func drillReplicas(d *drill) {
 }
 
 func drillAddReplicas(d *drill) {
-	d.replaceIceBox()
-	d.runLines("stop service\nmv /var/lib/icestorm/db db0\nmkdir db1 db2")
+	runFloe := d.replaceIceBox()
+	d.keepCreatingOverIce(d.iceService(replicaHosts...), "Rain", "UnderFloe")
+	d.run("ln -s /var/lib/icestorm/db db0")
 	d.configureReplicas()
-	d.restartReplicas("floe", 0, 1, 2)
-	d.check("add replicas", outage)
-	d.moveClients(replicaHosts...)
-	d.runLines("stop replica0")
-	d.check("the first replica stops", failover)
+	for round, prepareHosts := range []string{"mkdir db1 db2", "cp -a db/. db1 && cp -a db/. db2"} {
+		d.runLines("stop service\n" + prepareHosts)
+		d.open("migrate-from-icestorm.md#add-replicas").follow()
+		d.restartReplicas("floe", 0, 1, 2)
+		d.check("add replicas", outage)
+		d.moveClients(replicaHosts...)
+		d.runLines("stop replica0")
+		d.check("the first replica stops", failover)
+		d.retry("floe topics --ice-config replica1.config")
+		d.runFailing(runFloe, "stop all replicas")
+		d.restartReplicas("floe", 0)
+		d.addIceClients(fmt.Sprint("UnderReplicas", round))
+
+		back := d.open("migrate-from-icestorm.md#return-to-one-server")
+		d.run(back.quote("floe status") + " --ice-config replica0.config")
+		d.runLines("stop replica2\nstop replica1\nstop replica0")
+		d.restartService(runFloe)
+		for _, id := range []string{"1", "2"} {
+			d.run(fmt.Sprintf("mv db%s/%s db%[1]s/old%[3]d", id, back.with("N", id).quote("floe-N"), round))
+		}
+		d.check("return to one server", outage)
+	}
 }
 
 func drillMovePublishers(d *drill) {

@@ -120,6 +120,12 @@ var drillPlans = []drillPlan{
 	{name: "replicas", run: drillReplicas, soak: true, covers: sectionList{
 		"icegrid.md": {"replicas"},
 	}},
+	{name: "add-replicas", run: drillAddReplicas, soak: true, covers: sectionList{
+		"migrate-from-icestorm.md": {"add-replicas", "return-to-one-server"},
+	}},
+	{name: "restore-in-place-of-icebox", run: drillRestoreInPlaceOfIceBox, soak: true, covers: sectionList{
+		"migrate-from-icestorm.md": {"restore-a-backup"},
+	}},
 	{name: "deploy-in-icegrid", run: drillDeployInIceGrid, soak: true, covers: sectionList{
 		"icegrid.md": {"icegrid"},
 	}},
@@ -133,8 +139,8 @@ var drillPlans = []drillPlan{
 	{name: "switch-to-tls", run: drillSwitchToTLS, soak: true},
 	{name: "production-failover", run: drillProductionFailover},
 	{name: "restore-with-routes-file", run: drillRestoreWithRoutesFile, soak: true},
-	{name: "restore-in-place-of-icebox", run: drillRestoreInPlaceOfIceBox, soak: true},
-	{name: "add-replicas", run: drillAddReplicas, soak: true},
+	{name: "restore-replicas", run: drillRestoreReplicas, soak: true},
+	{name: "restore-in-icegrid", run: drillRestoreInIceGrid, soak: true},
 	{name: "back-to-rtmgr-with-open-connection", run: drillBackToRtmgrWithOpenConnection, soak: true},
 }
 
@@ -170,7 +176,7 @@ var descriptions = sectionList{
 	"compose.md":               {"run-floe-with-docker"},
 	"icegrid.md":               {"configuration", "ice-37-or-38", "discovery"},
 	"icestorm.md":              {"what-is-the-same", "what-differs", "costs", "changes-and-failover"},
-	"migrate-from-icestorm.md": {"migrate-from-icestorm", "what-the-import-decides"},
+	"migrate-from-icestorm.md": {"migrate-from-icestorm", "if-floe-refuses-to-start", "what-the-import-decides"},
 	"migrate-from-rtmgr.md":    {"migrate-from-rtmgr", "when-the-ric-fails", "rest-api", "differences-from-rtmgr"},
 	"monitoring.md":            {"logs", "web-ui"},
 	"performance.md":           {"performance", "where-floe-is-behind"},

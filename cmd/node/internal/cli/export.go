@@ -30,6 +30,8 @@ func runExport(ctx context.Context, s *session, c *call) error {
 		return s.exportIceStorm(ctx, c)
 	case c.text("manager-at") != "" || c.text("publish-at") != "":
 		return usagef("--manager-at and --publish-at need --icestorm")
+	case c.text("data") != "":
+		return usagef("--data needs --icestorm")
 	}
 	return s.exportFiles(ctx, c.args[0])
 }

@@ -6,11 +6,18 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/pflag"
 
+	"floe/cluster"
+	"floe/cmd/node/internal/icebox"
+	"floe/cmd/node/internal/server"
+	"floe/cmd/node/internal/server/iceexport"
+	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/ice/icestorm"
+	"floe/transport/ice/proto"
 )
 
 const iceStormExportHelp = `
@@ -18,10 +25,13 @@ const iceStormExportHelp = `
 With --icestorm, instead write the topics, links and subscribers for icestormdb
 --import of Ice 3.7 or 3.8, and list what IceStorm cannot hold. Links contain the
 service's addresses: floe's own, unless --manager-at and --publish-at give others.
-A FILE that ends in .mdb is written as the database itself, and needs no import.`
+A FILE that ends in .mdb is written as the database itself, and needs no import.
+With --data, read a backup or a stopped node's data directory and contact no node;
+--ice-config then supplies the addresses.`
 
 func iceStormExportFlags(f *pflag.FlagSet) {
 	f.Var(newText(""), "icestorm", "write `FILE` for icestormdb --import, or the database itself if it ends in .mdb")
+	addDataDirFlag(f, "export the backup or the stopped node's data directory at `PATH`")
 	f.Var(newText(""), "manager-at", "`ENDPOINTS` or @ADAPTER of IceStorm's TopicManager adapter")
 	f.Var(newText(""), "publish-at", "`ENDPOINTS` or @ADAPTER of IceStorm's Publish adapter")
 }
@@ -33,11 +43,15 @@ func (s *session) exportIceStorm(ctx context.Context, c *call) error {
 		return usagef("--icestorm: %s is not a regular file", path)
 	} else if err == nil && asDatabase {
 		return usagef("--icestorm: %s exists, and may be a database in use: choose another name", path)
+	} else if source, _ := os.Stat(c.text("data")); os.SameFile(info, source) {
+		return usagef("--icestorm and --data name the same file")
 	}
-	export, err := s.client.ExportIceStorm(ctx, c.text("manager-at"), c.text("publish-at"))
-	if isOlderNode(err) {
-		return errors.New("this node's release cannot export to IceStorm: upgrade it, or use another node")
-	} else if err != nil {
+	read := s.exportRunning
+	if c.text("data") != "" {
+		read = s.exportStored
+	}
+	export, err := read(ctx, c)
+	if err != nil {
 		return err
 	}
 	s.meter.stop()
@@ -62,4 +76,69 @@ func (s *session) exportIceStorm(ctx context.Context, c *call) error {
 	s.linef("wrote %s, %s and %s to %s; queued events are not included", api.Plural(export.Topics, "topic"),
 		api.Plural(export.Links, "link"), api.Plural(export.Subscribers, "subscriber"), path)
 	return nil
+}
+
+func (s *session) exportRunning(ctx context.Context, c *call) (api.IceStormExport, error) {
+	export, err := s.client.ExportIceStorm(ctx, c.text("manager-at"), c.text("publish-at"))
+	if isOlderNode(err) {
+		err = errors.New("this node's release cannot export to IceStorm: upgrade it, or use another node")
+	}
+	return export, err
+}
+
+// exportStored makes the export without a node.
+func (s *session) exportStored(ctx context.Context, c *call) (none api.IceStormExport, err error) {
+	state, err := s.readStoredState(ctx, c.text("data"))
+	if err != nil {
+		return none, err
+	}
+	var to iceexport.Target
+	var config server.Config
+	if files := c.text("ice-config"); files != "" {
+		launches, err := iceBoxLaunches(ctx, s.stdio, files)
+		if err != nil {
+			return none, err
+		}
+		instance := state.Graph.Instance()
+		i := slices.IndexFunc(launches, func(l *icebox.Launch) bool {
+			return configOf(l.Flags).IceInstance == instance
+		})
+		if i < 0 {
+			return none, usagef("--ice-config: %s has no service with the instance name %q", files, instance)
+		}
+		config = configOf(launches[i].Flags)
+		launches[i].Complete(&config)
+		to.Manager, to.Publish = launches[i].AdapterProxies()
+	}
+	if err := to.SetAddresses(c.text("manager-at"), c.text("publish-at")); err != nil {
+		return none, usagef("%v", err)
+	}
+	if to.LacksAddress(state) {
+		return none, usagef("links contain IceStorm's addresses: give --manager-at and --publish-at, " +
+			"or an --ice-config with fixed ports or adapter ids")
+	}
+	locator, _ := proto.ParseProxy(config.IceLocator) // the export lists the links that it cannot resolve
+	caller, err := config.NewIceClient(locator)
+	if err != nil {
+		return none, err
+	}
+	defer caller.Close(ctx)
+	to.LinkObject = caller.LinkProxy
+	return iceexport.Export(ctx, state, to), nil
+}
+
+// readStoredState reads a backup, or the data directory of a stopped node.
+func (s *session) readStoredState(ctx context.Context, path string) (*fsm.View, error) {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		state, err := cluster.ReadState(path)
+		if err == nil && len(state.Servers) > 1 {
+			s.printWarnings([]string{path + " lacks any change that the other nodes made after this one stopped"})
+		}
+		return state, withStopHint(err)
+	}
+	file, err := readBackup(ctx, s, path)
+	if err != nil {
+		return nil, err
+	}
+	return file.state()
 }

@@ -135,16 +135,25 @@ func withPropertyHint(err error, plan *iceconfig.Plan) error {
 	return err
 }
 
-// findIceNode returns the HTTP address of the node that runs in place of icebox with the given configuration files.
-func findIceNode(ctx context.Context, std stdio, files string) (string, error) {
+// iceBoxLaunches returns the nodes that run in place of icebox with the given configuration files.
+func iceBoxLaunches(ctx context.Context, std stdio, files string) ([]*icebox.Launch, error) {
 	c := &call{flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
 	startFlags(c.flags)
 	_ = c.flags.Set("icebox", "true") // cannot fail
 	plan, err := loadIceConfig(ctx, std, c, files)
 	if err != nil {
-		return "", usagef("--ice-config: %v", err)
+		return nil, usagef("--ice-config: %v", err)
 	}
-	address, err := icebox.Find(icebox.Launches(plan, c.flags, newStartFlags), files)
+	return icebox.Launches(plan, c.flags, newStartFlags), nil
+}
+
+// findIceNode returns the HTTP address of the node that runs in place of icebox with the given configuration files.
+func findIceNode(ctx context.Context, std stdio, files string) (string, error) {
+	launches, err := iceBoxLaunches(ctx, std, files)
+	if err != nil {
+		return "", err
+	}
+	address, err := icebox.Find(launches, files)
 	if errors.Is(err, icebox.ErrSeveral) {
 		return "", usagef("%v", err)
 	}

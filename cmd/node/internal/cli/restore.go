@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"floe/cluster"
+	"floe/cmd/node/internal/icebox"
 	"floe/fsm"
 	"floe/transport/http/api"
 )
@@ -135,6 +136,9 @@ func restoreIntoDir(ctx context.Context, s *session, c *call, file backupFile, d
 	if restricted := h.Deny || h.Tokens+h.Grants+h.Revoked > 0; withAccess && restricted && !h.Access {
 		return restoreResult{}, errors.New("the backup lacks its cluster's tokens and grants, " +
 			"because it was not taken with the role cluster; nothing was changed")
+	}
+	if err := icebox.CreateForService(dir); err != nil {
+		return restoreResult{}, err
 	}
 	r, err := cluster.OpenRestore(dir)
 	if err != nil {

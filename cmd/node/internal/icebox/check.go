@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"floe/cluster"
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/icebox/iceimport"
 	"floe/transport/http/api"
@@ -21,8 +22,9 @@ func (l *Launch) CheckData(ctx context.Context) error {
 	if err := logstore.ProbeDir(l.Config.DataDir); err != nil && l.service.Transient == nil {
 		return err
 	}
-	if l.source() == nil || l.HasState() {
-		return l.checkState(ctx)
+	predecessors, err := l.checkStart(ctx)
+	if err != nil || l.source() == nil || holdsState(l.Config.DataDir) || len(predecessors) > 0 {
+		return err
 	}
 	contents, err := l.source().Read(ctx)
 	if contents == nil {
@@ -36,12 +38,34 @@ func (l *Launch) CheckData(ctx context.Context) error {
 	return nil
 }
 
+// checkStart returns the node's predecessors, or an error if the files on this machine show that it would serve an
+// outdated state.
+func (l *Launch) checkStart(ctx context.Context) ([]predecessor, error) {
+	if err := l.checkState(ctx); err != nil {
+		return nil, err
+	}
+	predecessors, err := l.findPredecessors(ctx)
+	if err != nil || l.source() == nil || holdsState(l.Config.DataDir) || len(predecessors) > 0 {
+		return predecessors, err
+	}
+	err = l.checkNotSuperseded()
+	if err != nil && l.hasPeers() {
+		cmp.Or(l.service.DatabaseFrom, l.service.From).Caution(iceconfig.Honoured,
+			"this node starts only if another one has the state: %v", err)
+		return nil, nil
+	}
+	return nil, err
+}
+
 // checkState returns an error if the instance name or IceStorm's database has changed since the node last ran. The node
 // checks both again once it has loaded its state, but by then it has announced itself.
 func (l *Launch) checkState(ctx context.Context) error {
 	source, dir := l.source(), l.Config.DataDir
-	if source == nil || !l.HasState() {
+	if source == nil || !holdsState(dir) {
 		return nil
+	}
+	if cluster.HoldsRestored(dir) {
+		return l.checkRestored()
 	}
 	entry := cmp.Or(l.service.DatabaseFrom, l.service.From)
 	l.service.DatabaseFrom.Mark(iceconfig.Honoured,
@@ -66,6 +90,16 @@ func (l *Launch) checkState(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// checkRestored returns an error if the backup in the data directory does not suit the service.
+func (l *Launch) checkRestored() error {
+	l.service.DatabaseFrom.Mark(iceconfig.Honoured, "not imported, because %s holds a restored backup", l.Config.DataDir)
+	state, err := cluster.ReadState(l.Config.DataDir)
+	if err != nil {
+		return err
+	}
+	return l.Config.CheckInstance(state.Graph.Instance())
 }
 
 // undeliverable describes the subscribers and links of an import that the node could not send to.

@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"syscall"
 
+	"floe/cluster"
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/icebox/iceimport"
 	iceconfig "floe/transport/ice/config"
@@ -27,10 +29,15 @@ func exists(path ...string) bool {
 	return err == nil
 }
 
-func hasState(dir string) bool { return exists(dir, "identity.json") }
+const identityFile = "identity.json"
+
+func hasState(dir string) bool { return exists(dir, identityFile) }
 
 // HasState reports whether the node has run before.
 func (l *Launch) HasState() bool { return hasState(l.text("data")) }
+
+// holdsState reports whether a node has run in dir, or a backup has been restored into it.
+func holdsState(dir string) bool { return hasState(dir) || cluster.HoldsRestored(dir) }
 
 // hasOlderData reports whether the node has run before without anyHostMarker.
 func (l *Launch) hasOlderData() bool { return l.HasState() && !exists(l.text("data"), anyHostMarker) }
@@ -52,7 +59,7 @@ func (l *Launch) planData() {
 	if s.Replica != nil || l.InPlace {
 		l.setDefault("data", dir)
 	}
-	if l.HasState() {
+	if holdsState(l.text("data")) {
 		s.Transient.Mark(iceconfig.Unsupported, "%s already holds persistent state, which is served and kept",
 			l.text("data"))
 		s.Transient = nil
@@ -75,13 +82,34 @@ func (l *Launch) planFreeze() {
 	} else if from != s.From {
 		dirs = append(dirs, s.FreezeHome, from.Value)
 	}
-	if i := slices.IndexFunc(dirs, iceimport.IsFreezeDatabase); i >= 0 && !l.HasState() {
+	if i := slices.IndexFunc(dirs, iceimport.IsFreezeDatabase); i >= 0 && !holdsState(l.text("data")) {
 		from.Mark(iceconfig.Refused, "%s holds a database of Ice 3.6 or older, which floe cannot read: %s, and set "+
 			"%s=NEW; to start without it, move its files away", dirs[i], iceimport.FreezeRemedy, s.PathProperty())
 	} else {
 		s.Freeze.Mark(iceconfig.Unsupported, "a database of Ice 3.6 or older is not imported: %s, and set %s=NEW; "+
 			"floe keeps its data in %s", iceimport.FreezeRemedy, s.PathProperty(), l.text("data"))
 	}
+}
+
+// CreateForService creates a missing data directory inside an LMDB.Path for the service's user, if this process runs as
+// root. That user owns the file that floe has written there, or else the database.
+func CreateForService(dir string) error {
+	if os.Geteuid() != 0 || exists(dir) {
+		return nil
+	}
+	parent := filepath.Dir(filepath.Clean(dir))
+	for _, name := range []string{iceimport.SuccessorFile, "data.mdb"} {
+		info, err := os.Stat(filepath.Join(parent, name))
+		if err != nil {
+			continue
+		}
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			return err
+		}
+		user := info.Sys().(*syscall.Stat_t)
+		return errors.Join(os.Lchown(dir, int(user.Uid), int(user.Gid)), logstore.SyncDir(parent))
+	}
+	return nil
 }
 
 // prepareData creates the data directory of a transient service, or the markers of a new node.
@@ -92,6 +120,11 @@ func (l *Launch) prepareData() (err error) {
 		return err
 	}
 	dir := l.Config.DataDir
+	if cluster.HoldsRestored(dir) { // the backup replaces the database as it is now
+		if err := iceimport.Forget(dir); err != nil {
+			return err
+		}
+	}
 	var missing []string
 	for marker, wanted := range map[string]bool{
 		replicaMarker: l.service.Replica != nil, anyHostMarker: l.InPlace && !l.olderData,

@@ -28,15 +28,18 @@ const (
 	earlyImportPart = "partial import of "
 )
 
-// needsImport reports whether the cluster has never had a topic, or a multi-part import was interrupted.
+// needsImport reports whether the cluster has had neither a topic nor a restore, or a multi-part import was interrupted.
 func needsImport(v *fsm.View) bool {
 	changes, _ := v.History.After(v.History.Floor())
 	for _, c := range slices.Backward(changes) {
+		if c.Kind == fsm.KindCommitRestore {
+			return false
+		}
 		if early := strings.HasPrefix(c.From, earlyImportPart); early || strings.HasPrefix(c.From, lastImportPart) {
 			return early
 		}
 	}
-	return v.Graph.Serial() == 0
+	return v.Graph.Serial() == 0 && v.FromBackup == ""
 }
 
 // databaseMethod is the peer call that returns a databaseReport.
@@ -50,15 +53,21 @@ const comparedMarker = "ice-compared"
 type databaseReport struct {
 	Summary  iceimport.Summary  `json:"summary"`
 	Location iceimport.Location `json:"location"`
+	// Predecessors take the place of the database, which the node then does not read.
+	Predecessors []predecessor `json:"predecessors,omitempty"`
+	// Superseded, unless empty, says why the database must not be imported.
+	Superseded string `json:"superseded,omitempty"`
 }
 
 // importer imports IceStorm's database into a new cluster. Every node compares the reports of all nodes, and so comes
-// to the same conclusion. The node with the latest database imports it, and the others wait for that.
+// to the same conclusion. The node with the latest database imports it, and the others wait for that. The state of a
+// predecessor takes precedence over the databases.
 type importer struct {
 	server.Parts
-	launch    *Launch
-	source    *iceimport.Source // nil if the node replaces no database
-	confirmed chan struct{}     // closed when the node has a record of the database
+	launch       *Launch
+	source       *iceimport.Source // nil if the node replaces no database
+	confirmed    chan struct{}     // closed when the node has a record of the database
+	predecessors []predecessor
 	// read returns this node's database, or nil if it has none. It reads only once.
 	read func() (*icestorm.Contents, error)
 }
@@ -66,8 +75,11 @@ type importer struct {
 // attach makes a node report its database. One without an Ice configuration does so too, because it may join replicas.
 func (i *importer) attach(ctx context.Context, l *Launch, node server.Parts) {
 	i.Parts, i.launch, i.source, i.confirmed = node, l, l.source(), make(chan struct{})
+	for n := range i.predecessors {
+		i.predecessors[n].Node = i.Cluster.ID()
+	}
 	i.read = sync.OnceValues(func() (*icestorm.Contents, error) {
-		if i.source == nil {
+		if i.source == nil || len(i.predecessors) > 0 {
 			return nil, nil
 		}
 		return i.source.Read(ctx)
@@ -81,6 +93,10 @@ func (i *importer) ownReport() (r databaseReport, err error) {
 	contents, err := i.read()
 	if i.source != nil {
 		r.Location = i.source.Location
+		r.Predecessors = i.predecessors
+		if err := i.launch.checkNotSuperseded(); err != nil {
+			r.Superseded = err.Error()
+		}
 	}
 	r.Summary = iceimport.Summarize(i.Cluster.ID(), contents)
 	return r, err
@@ -94,20 +110,21 @@ func (i *importer) run(ctx context.Context) error {
 		return nil
 	}
 	if needsImport(i.Cluster.View()) {
-		// The record comes first, so that no crash leaves an import without one.
-		err := i.source.Remember(dir, i.read)
-		if err == nil {
-			err = i.importLatest(ctx)
-		}
-		if err != nil {
+		if err := i.importLatest(ctx); err != nil {
 			return fmt.Errorf("import IceStorm's database: %w", err)
 		}
 	}
 	if ctx.Err() != nil {
 		return nil
 	}
+	if err := i.retirePredecessors(ctx); err != nil {
+		return err
+	}
 	if err := i.source.Confirm(ctx, dir, i.Instance(), !needsImport(i.Cluster.View())); err != nil {
 		return err
+	}
+	if !needsImport(i.Cluster.View()) {
+		i.supersede()
 	}
 	close(i.confirmed)
 	return nil
@@ -126,34 +143,55 @@ func (i *importer) recordFirstTopic(ctx context.Context) {
 	if err := iceimport.MarkUsed(i.launch.Config.DataDir); err != nil {
 		i.Log.Warn("floe config check may not notice a change of IceStorm's database", "error", err)
 	}
+	i.supersede()
+}
+
+func (i *importer) supersede() {
+	if err := i.source.Supersede(i.launch.Config.DataDir); err != nil {
+		i.Log.Warn("cannot mark IceStorm's database as superseded; move data.mdb away, or a node with a new data "+
+			"directory may import it again", "error", err)
+	}
 }
 
 func (i *importer) importLatest(ctx context.Context) error {
+	// The record comes first, so that no crash leaves an import without one.
+	if len(i.predecessors) == 0 {
+		if err := i.source.Remember(i.launch.Config.DataDir, i.read); err != nil {
+			return err
+		}
+	}
 	own, err := i.ownReport()
 	if err != nil {
 		return err
 	}
 	marker := filepath.Join(i.launch.Config.DataDir, comparedMarker)
-	if digest, err := os.ReadFile(marker); err == nil && string(digest) == own.Summary.Digest ||
-		own.Summary.Topics == 0 && (i.launch.service.Replica == nil || i.launch.olderData) {
+	digest, err := os.ReadFile(marker)
+	compared := err == nil && string(digest) == own.Summary.Digest
+	nothingToImport := own.Summary.Topics == 0 && (i.launch.service.Replica == nil || i.launch.olderData)
+	if len(i.predecessors) == 0 && (compared || nothingToImport) {
 		return nil
 	}
 	for waiting, since := "", time.Now(); needsImport(i.Cluster.View()); {
-		all, location, reason := i.collect(ctx, own)
+		reports, location, reason := i.collect(ctx, own)
 		if reason == "" {
-			latest, err := iceimport.Latest(all)
+			from, err := chooseOrigin(reports)
+			latest, all := from.database, summaries(reports)
 			switch {
 			case err != nil:
 				// The other nodes need this one's report to say why they stop.
 				wake.After(ctx, 4*comparePeriod)
-				return fmt.Errorf("%w; keep data.mdb only in the LMDB.Path of the replica that is right, "+
-					"and start all again", err)
+				return err
+			case from.predecessor != nil && from.predecessor.Node == own.Summary.Name:
+				return i.takeOver(ctx, from.predecessor)
+			case from.predecessor != nil:
+				reason = "the cluster takes over the state in " + from.predecessor.String()
 			case latest.Topics == 0:
 				return os.WriteFile(marker, []byte(own.Summary.Digest), 0o600)
 			case latest.Name == own.Summary.Name:
 				return i.importOwn(ctx, all, location)
+			default:
+				reason = "node " + latest.Name + " imports the latest database: " + iceimport.Describe(all)
 			}
-			reason = "node " + latest.Name + " imports the latest database: " + iceimport.Describe(all)
 		}
 		if reason != waiting && time.Since(since) > 4*comparePeriod {
 			i.Log.Warn("waiting for the import of IceStorm's database", "why", reason)
@@ -169,10 +207,10 @@ func (i *importer) importLatest(ctx context.Context) error {
 // comparePeriod is how often a node that waits for the import asks for the reports.
 const comparePeriod = 250 * time.Millisecond
 
-// collect returns the databases of all nodes in the order of their names, and the location of the service. If it cannot
+// collect returns the reports of all nodes in the order of their names, and the location of the service. If it cannot
 // do so yet, it returns the reason.
 func (i *importer) collect(ctx context.Context, own databaseReport) (
-	all []iceimport.Summary, l iceimport.Location, reason string) {
+	all []databaseReport, l iceimport.Location, reason string) {
 	// A current view has all members, and shows whether the import has been made meanwhile.
 	if v, err := i.Cluster.Read(ctx); err != nil {
 		return nil, l, err.Error()
@@ -189,7 +227,7 @@ func (i *importer) collect(ctx context.Context, own databaseReport) (
 	}
 	reports[i.Cluster.ID()] = own
 	for _, id := range slices.Sorted(maps.Keys(reports)) {
-		all = append(all, reports[id].Summary)
+		all = append(all, reports[id])
 		l.Add(reports[id].Location)
 	}
 	return all, l, ""

@@ -125,7 +125,8 @@ func (p *process) startAdmin(plan *iceconfig.Plan, all []*instance) (err error) 
 func (p *process) open(l *Launch) (in *instance, err error) {
 	l.Config.LogOutput = p.host.Stderr
 	in = &instance{Launch: l, done: make(chan struct{})}
-	if err := l.checkState(p.ctx); err != nil {
+	in.importer.predecessors, err = l.checkStart(p.ctx)
+	if err != nil {
 		return nil, err
 	}
 	if err := l.findReplicas(p.ctx); err != nil {
@@ -177,7 +178,7 @@ func (p *process) run(in *instance) {
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.err = errors.Join(p.err, err)
+		p.err = errors.Join(p.err, in.importer.explainRefusal(err))
 		if p.ctx.Err() != nil { // a service that starts again delivers what it has saved
 			p.left.Events, p.left.Saved = p.left.Events+left.Events, p.left.Saved+left.Saved
 		}

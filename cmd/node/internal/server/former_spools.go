@@ -35,6 +35,16 @@ func findFormerSpools(data, current string) (formerSpools, error) {
 	}), err
 }
 
+// SpoolsWithBacklogs returns the spool directories in which a stopped node has left queued events.
+func SpoolsWithBacklogs(data string) []string {
+	inData := filepath.Join(data, "spool")
+	dirs, _ := findFormerSpools(data, inData) // the list of other directories is kept only as well as possible
+	if holdsBacklogs(inData) {
+		dirs = append(dirs, inData)
+	}
+	return dirs
+}
+
 func appendLine(path, line string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {

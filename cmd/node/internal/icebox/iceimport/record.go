@@ -1,6 +1,7 @@
 package iceimport
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -50,19 +51,28 @@ func ReadRecord(dataDir string) (*Record, error) {
 	return r, nil
 }
 
-func (r *Record) write(dataDir string) error {
-	if old, _ := ReadRecord(dataDir); old != nil && *old == *r { // a node must be able to restart on a full disk
-		return nil
-	}
-	path := filepath.Join(dataDir, recordFile)
-	f, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+func (r *Record) write(dataDir string) error { return writeJSON(filepath.Join(dataDir, recordFile), r) }
+
+// writeJSON replaces a file atomically. Several processes may do so at once.
+func writeJSON(path string, value any) error {
+	text, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(json.NewEncoder(f).Encode(r), f.Sync(), f.Close()); err != nil {
+	text = append(text, '\n')
+	if old, _ := os.ReadFile(path); bytes.Equal(old, text) { // a node must be able to restart on a full disk
+		return nil
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp")
+	if err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(f.Name(), path), logstore.SyncDir(dataDir))
+	defer os.Remove(f.Name())
+	_, err = f.Write(text)
+	if err := errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return errors.Join(os.Rename(f.Name(), path), logstore.SyncDir(filepath.Dir(path)))
 }
 
 func (s *Source) file() string { return filepath.Join(s.Dir, "data.mdb") }
@@ -146,7 +156,7 @@ func (s *Source) CompareTimes(dataDir string) (sinceImport bool, err error) {
 	var times []time.Time
 	entries, _ := os.ReadDir(dataDir) // the node reports a directory that it cannot read
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil {
+		if info, err := e.Info(); err == nil && e.Name() != "lock" { // offline commands write the lock too
 			times = append(times, info.ModTime())
 		}
 	}
@@ -172,6 +182,9 @@ func (s *Source) changed(dataDir string) error {
 	return fmt.Errorf("IceStorm's database has changed since floe took its place, so choose a side, the same on every "+
 		"replica: to import the database again, move %s away; to keep floe's state, move %s away", dataDir, s.file())
 }
+
+// Forget removes the record of a data directory, if it has one.
+func Forget(dataDir string) error { return os.RemoveAll(filepath.Join(dataDir, recordFile)) }
 
 // MarkUsed sets Used in the record of a data directory, if it has one.
 func MarkUsed(dataDir string) error {

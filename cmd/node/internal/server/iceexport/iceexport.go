@@ -28,6 +28,33 @@ type Target struct {
 	LinkObject func(ctx context.Context, topic *proto.Proxy) (proto.Proxy, error)
 }
 
+// SetAddresses replaces the addresses of the adapters by those that are not empty; see [ParseAddress].
+func (to *Target) SetAddresses(manager, publish string) error {
+	for p, text := range map[*proto.Proxy]string{&to.Manager: manager, &to.Publish: publish} {
+		if text == "" {
+			continue
+		}
+		parsed, err := ParseAddress(text)
+		if err != nil {
+			return fmt.Errorf("%q is neither a list of endpoints nor @ADAPTER: %w", text, err)
+		}
+		*p = parsed
+	}
+	return nil
+}
+
+// LacksAddress reports whether v has a link that needs an address which the target does not have.
+func (to *Target) LacksAddress(v *fsm.View) bool {
+	for t := range v.Graph.All() {
+		for _, l := range t.Links {
+			if l.Remote == nil {
+				return to.Manager.IsNull() || to.Publish.IsNull()
+			}
+		}
+	}
+	return false
+}
+
 const (
 	// askTimeout limits the calls to other servers together, and maxAsking is how many run at once.
 	askTimeout = 4 * time.Second
