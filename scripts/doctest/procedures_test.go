@@ -169,7 +169,7 @@ var otherSystems = sectionList{
 
 // descriptions holds the sections that are not procedures. They may have no command block and no numbered steps.
 var descriptions = sectionList{
-	"access.md":                {"tokens-and-roles", "grants", "what-a-grant-hides", "denials", "nats", "limits"},
+	"access.md":                {"tokens-and-roles", "grants", "what-a-grant-hides", "denials", "nodes-that-lag", "nats", "limits"},
 	"backup-and-recovery.md":   {"backup-and-recovery"},
 	"capacity.md":              {"plan-capacity", "memory", "when-to-federate"},
 	"clustering.md":            {"run-a-cluster"},
