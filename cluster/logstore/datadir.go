@@ -46,8 +46,8 @@ func (e *LockedError) InUse() string {
 
 // DirLock is an exclusive lock on a data directory.
 type DirLock struct {
-	file         *os.File
-	restoreOwner func() error
+	file  *os.File
+	owner owner.Owner
 }
 
 // Lock locks dir until Release is called or the process exits. It returns a *LockedError if dir is already locked.
@@ -70,12 +70,12 @@ func Lock(dir string) (*DirLock, error) {
 		f.Close()
 		return nil, fmt.Errorf("lock data directory %s: %w", dir, err)
 	}
-	return &DirLock{file: f, restoreOwner: owner.Keep(dir)}, nil
+	return &DirLock{file: f, owner: owner.Of(dir)}, nil
 }
 
 // Release unlocks the directory. It keeps the lock file, because two processes could otherwise lock different files. If
 // root holds the lock, Release first gives what root has written to the directory's owner.
-func (l *DirLock) Release() error { return errors.Join(l.restoreOwner(), l.file.Close()) }
+func (l *DirLock) Release() error { return errors.Join(l.owner.Restore(), l.file.Close()) }
 
 func readPID(f *os.File) int {
 	b, err := io.ReadAll(io.LimitReader(f, 32))

@@ -2,6 +2,7 @@
 package owner
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -31,22 +32,27 @@ func userName(uid uint32) string {
 	return id
 }
 
-// Keep notes the owner of a data directory. If this process runs as root, the returned function gives that user the files
-// that root owns there.
-func Keep(dir string) (restore func() error) {
-	owner := stat(filepath.Join(dir, identityFile))
-	if owner == nil {
-		owner = stat(dir)
-	}
-	if os.Geteuid() != 0 || owner == nil || owner.Uid == 0 {
-		return func() error { return nil }
-	}
-	return func() error {
-		if err := giveTo(dir, int(owner.Uid), int(owner.Gid)); err != nil {
-			return fmt.Errorf("give the files in %s back to the user %s: %w", dir, userName(owner.Uid), err)
-		}
+// Owner is the user and the group that a data directory belongs to.
+type Owner struct {
+	dir      string
+	uid, gid uint32
+}
+
+// Of returns the present owner of a data directory.
+func Of(dir string) Owner {
+	file := cmp.Or(stat(filepath.Join(dir, identityFile)), stat(dir), new(syscall.Stat_t))
+	return Owner{dir, file.Uid, file.Gid}
+}
+
+// Restore gives the owner the files that root has in the directory, if this process runs as root.
+func (o Owner) Restore() error {
+	if os.Geteuid() != 0 || o.uid == 0 {
 		return nil
 	}
+	if err := giveTo(o.dir, int(o.uid), int(o.gid)); err != nil {
+		return fmt.Errorf("give the files in %s back to the user %s: %w", o.dir, userName(o.uid), err)
+	}
+	return nil
 }
 
 // giveTo follows no link out of dir, because the user can write there.

@@ -33,7 +33,7 @@ func TestRootGivesItsFilesToTheOwnerButNoneThatAreLinked(t *testing.T) {
 		if err := CheckStart(dir); (err != nil) != (owned == identityFile) {
 			t.Errorf("another user owns %s: CheckStart = %v", owned, err)
 		}
-		restore := Keep(dir)
+		restore := Of(dir).Restore
 		must(t, os.Mkdir("lost+found", 0o700), os.Mkdir("snapshots", 0o700), os.WriteFile("snapshots/meta", nil, 0o600),
 			os.WriteFile(secret, nil, 0o600), os.Link(secret, "hard"), os.Symlink(secret, "soft"), restore())
 		for name, want := range map[string]uint32{"snapshots": other, "snapshots/meta": other, secret: 0, "lost+found": 0} {

@@ -272,8 +272,12 @@ func checkOpenConnections(n posingNode, now standing.Standing, ice, nats net.Con
 		if _, err := io.Copy(io.Discard, nats); err != nil {
 			n.t.Errorf("a quiet NATS client stays connected: %v", err)
 		}
-	} else if !answersPing(nats) || !answersPing(nats) {
-		n.t.Error("a NATS client was disconnected")
+	} else {
+		for range 2 { // a connection is checked after each read
+			if !answersPing(nats) {
+				n.t.Error("a NATS client was disconnected")
+			}
+		}
 	}
 
 	const icePing = "IceP\x01\x00\x01\x00\x00\x00\x27\x00\x00\x00" + "\x01\x00\x00\x00\x01x\x00\x00\x08ice_ping\x01\x00\x06\x00\x00\x00\x01\x01"
