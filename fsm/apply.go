@@ -13,6 +13,8 @@ type draft struct {
 	View
 	at     uint64 // Raft index of the command, plus View.Shift
 	dryRun bool   // set by View.Try, which needs only the result
+	// nextTopic is the id of the next topic that the command creates; see firstTopicID.
+	nextTopic topics.ID
 	touched
 }
 
@@ -55,18 +57,15 @@ func (o Init) apply(d *draft) (Result, error) {
 
 func (Barrier) apply(*draft) (Result, error) { return Result{}, nil }
 
-func (o CreateTopic) apply(d *draft) (Result, error) {
-	g, id, err := d.Graph.Create(o.Name)
-	d.Graph = g
-	return Result{Topic: id}, err
-}
-
 func (o DestroyTopic) apply(d *draft) (Result, error) {
 	if !o.Force && d.Version >= Version3 && d.Graph.ID(o.Name) != 0 {
 		if key, used := d.Routes.union.Table.RouteToTopic(o.Name); used {
 			return Result{}, &Refusal{Kind: ErrInUse, Name: o.Name,
 				Detail: fmt.Sprintf("route %v leads to it; change the route first, or force it", key)}
 		}
+	}
+	if d.Version >= Version7 {
+		d.destroyed = d.destroyed.with(d.Graph.ID(o.Name))
 	}
 	g, err := d.Graph.Destroy(o.Name)
 	d.Graph = g

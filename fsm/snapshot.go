@@ -80,6 +80,8 @@ type snapshotHeader struct {
 	Withdrawn  uint64 `codec:"aw,omitempty"`
 	Automatic  uint64 `codec:"ac,omitempty"`
 	FromBackup string `codec:"fb,omitempty"`
+
+	Destroyed *destroyedIDs `codec:"dt,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -155,6 +157,7 @@ func (p *snapshot) encode(enc *recordEncoder) {
 		head.Access = &policy
 	}
 	head.Credentials = v.hasCredentials()
+	head.Destroyed = v.destroyed
 	head.Changes, head.Begin = v.History.Len(), v.History.Floor()
 	if !v.Routes.Facts.Empty() {
 		facts := v.Routes.Facts.Export()
@@ -310,6 +313,7 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	if view.Grants, err = newTable(head.Grants, head.Access); err != nil {
 		return nil, nil, fmt.Errorf("%w: grants: %v", ErrSnapshot, err)
 	}
+	view.destroyed = head.Destroyed
 	if head.Distribution != nil {
 		view.Distribution = *head.Distribution
 	}

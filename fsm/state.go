@@ -176,7 +176,7 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 	}
 	at := index + d.Shift
 	d.Routes.loads, d.restore = pruneLoads(d.Routes.loads, at), d.restore.unexpired(at)
-	work := &draft{View: d.View, at: at}
+	work := &draft{View: d.View, at: at, nextTopic: firstTopicID(c.Request, d.Version)}
 	_, result, err = work.try(c.Op)
 	if err != nil {
 		return Result{}, err

@@ -18,6 +18,8 @@ type View struct {
 	Version uint32
 	// Graph holds topics, links and subscriptions.
 	Graph *topics.Graph
+	// destroyed needs [Version7]; see Destroyed.
+	destroyed *destroyedIDs
 	// Members are the nodes that have registered their addresses, sorted by id.
 	Members []Member
 	// Clusters are the known remote floe clusters, sorted by name.

@@ -1,7 +1,10 @@
 package topics
 
 // Create adds a topic and returns its id. Errors: ErrName, ErrExists, ErrLimit.
-func (g *Graph) Create(name string) (*Graph, ID, error) {
+func (g *Graph) Create(name string) (*Graph, ID, error) { return g.CreateFrom(name, ID(g.serial+1)) }
+
+// CreateFrom is like [Graph.Create], but gives the topic the first free id from id on, which must not be 0.
+func (g *Graph) CreateFrom(name string, id ID) (*Graph, ID, error) {
 	if err := CheckName(name); err != nil {
 		return g, 0, err
 	}
@@ -11,7 +14,10 @@ func (g *Graph) Create(name string) (*Graph, ID, error) {
 	if g.Len() >= MaxTopics {
 		return g, 0, &Error{Kind: ErrLimit, Name: name, Detail: "a cluster holds at most 100000 topics"}
 	}
-	t := &Topic{ID: ID(g.serial + 1), Name: name}
+	for g.byID.get(id) != nil {
+		id++
+	}
+	t := &Topic{ID: id, Name: name}
 	next := new(*g)
 	next.byName = g.byName.with(g.editor, name, t.ID)
 	next.put(parts{id: t.ID, name: name})
