@@ -61,6 +61,7 @@ func sameSlice[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 |
 func (ri *raftInstance) watchPeers(ctx context.Context) {
 	n := ri.n
 	defer n.problems.Set("leader", "")
+	defer n.problems.Set("join list", "")
 	n.peers.Watch(ctx, discovery.Watch{
 		Raft: ri.raft, Leaders: n.leaders, Alive: n.Alive,
 		OnRound:  func(hellos []discovery.Hello) { n.member.CheckRecovered(ctx, hellos, ri.requestStop) },
@@ -69,6 +70,7 @@ func (ri *raftInstance) watchPeers(ctx context.Context) {
 			n.reportNoLeader(hellos, raftUptime)
 			n.member.CheckRemoved(ctx, ri.requestStop)
 		},
+		OnJoinProblem: func(text string) { n.problems.Set("join list", text) },
 	})
 }
 

@@ -29,6 +29,8 @@ type Watch struct {
 	Alive func(id string) bool
 	// OnRound receives the responses of every round.
 	OnRound func([]Hello)
+	// OnJoinProblem, if set, receives after every round what is wrong with the join list, or "".
+	OnJoinProblem func(string)
 	// OnLeader is called after each round in which this node has a leader. OnNoLeader is called after each round once
 	// it has had no leader for two election timeouts.
 	OnLeader   func()
@@ -40,6 +42,7 @@ type Watch struct {
 func (s *Service) Watch(ctx context.Context, w Watch) {
 	backoff, began := wake.Backoff{Min: MinInterval, Max: MaxInterval}, time.Now()
 	var missed map[string]int
+	foreign := foreignJoins{}
 	for ctx.Err() == nil {
 		elected, liveness := w.Leaders.Changed.Next(), s.LivenessChanged.Next()
 		if !w.Raft.Servers().IsVoter(s.ID) {
@@ -59,6 +62,9 @@ func (s *Service) Watch(ctx context.Context, w Watch) {
 		s.recordVoterContact(hellos)
 		s.checkDuplicates(ctx, hellos)
 		w.OnRound(hellos)
+		if w.OnJoinProblem != nil {
+			w.OnJoinProblem(foreign.update(s.Join, s.Life.Cluster(), targets, probes))
+		}
 		leader, _, lost := w.Leaders.Get()
 		if leader != "" {
 			s.votersDownSince.Store(nil) // a node that has just joined may not know yet that its leader is a voter
