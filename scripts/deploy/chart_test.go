@@ -11,6 +11,7 @@ import (
 
 var everyOption = []string{"-f", chart + "/values-ric.yaml", "--set", "ric.config=x,routes=x,antiAffinity=required,storage.className=fast," +
 	"secrets.tls=a,secrets.gossip=b,secrets.joinTokens=c,serviceMonitor.enabled=true,serviceMonitor.labels.team=ran," +
+	"secrets.clustersCa=d,federation.serviceType=NodePort,federation.annotations.a=b," +
 	"podAnnotations.a=b,extraArgs[0]=--timing=wan,extraEnv[0].name=A,extraEnv[0].value=b"}
 
 func TestChartLints(t *testing.T) {
@@ -26,6 +27,8 @@ func TestChartRefusesBadValues(t *testing.T) {
 	for value, want := range map[string]string{
 		"replicas=0": "replicas", "replicaCount=5": "replicaCount", "autoRemove=5s": "autoRemove",
 		"secrets.tls=a": "requires secrets.gossip", "ric.config=x": "requires ric.enabled",
+		"federation.serviceType=LoadBalancer": "requires secrets.tls", "secrets.clustersCa=a": "requires secrets.tls",
+		"federation.serviceType=NodePort,federation.sourceRanges[0]=10.0.0.0/8": "requires secrets.tls",
 		"stopWaitSeconds=-1": "stopWaitSeconds", "recover=floe-0": "helm template only",
 		"restore=floe-0": "helm template only", "restore=other-0": "must name a pod",
 		"recover=other-0": "must name a pod", "ric.standby=true": "requires ric.enabled",
@@ -66,6 +69,22 @@ func TestChartSelectorsAndPortsMatchPods(t *testing.T) {
 	} {
 		if diff := cmp.Diff(want, objects["Service/"+name].Spec.Ports); diff != "" {
 			t.Errorf("%s differs from rtmgr's (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestChartExposesThePeerPortOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	if _, exposed := render(t, "--set-json", "federation=null")["Service/floe-links"]; exposed {
+		t.Error("the port is exposed without the value")
+	}
+	text, err := helm(t, "template", chart, "--set", "secrets.tls=a,secrets.gossip=b,secrets.clustersCa=c,"+
+		"federation.serviceType=LoadBalancer,federation.sourceRanges[0]=10.1.0.0/16")
+	must(t, err)
+	for _, want := range []string{"type: LoadBalancer", `loadBalancerSourceRanges: ["10.1.0.0/16"]`,
+		"--clusters-ca=/secrets/clusters-ca/ca.crt", "mountPath: /secrets/clusters-ca,"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the manifests lack %q", want)
 		}
 	}
 }

@@ -99,7 +99,8 @@ func (c *Conn) verifyPeer(h *bundle, state tls.ConnectionState, usage x509.ExtKe
 	case err != nil:
 		return err
 	case foreign && name.Cluster == h.name.Cluster:
-		return fmt.Errorf("the certificate names this cluster, %s, but was issued by another cluster's CA", name.Cluster)
+		return fmt.Errorf("the certificate names this cluster, %s, but was issued by another cluster's CA; "+
+			"linked clusters need different names in floe cert ca --cluster", name.Cluster)
 	case !foreign && name.Cluster != h.name.Cluster && verify(h.foreign, chain, usage) != nil:
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain,
 			Err: fmt.Errorf("the certificate belongs to cluster %s, this is %s", name.Cluster, h.name.Cluster)}

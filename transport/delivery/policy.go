@@ -167,6 +167,22 @@ func (r *Receiver) keepAfter(now time.Time, rules Rules) (next time.Time, remove
 	return next, false
 }
 
+// awaitTarget returns the class with which a failure of a durable link counts. A target that is gone may be created
+// again, so the link stays until that has lasted for the policy's Keep. r.mu must be held.
+func (r *Receiver) awaitTarget(class Class, now time.Time) Class {
+	if class != Hard {
+		r.missing = time.Time{}
+		return class
+	}
+	if r.missing.IsZero() || r.missing.Before(r.hub.config.Presence.Since()) {
+		r.missing = now
+	}
+	if now.Sub(r.missing) < time.Duration(r.keep.Load()) {
+		return Unwilling
+	}
+	return Hard
+}
+
 // DropExpired drops those of the taken events that have become too old to be sent again, and returns the others.
 func (r *Receiver) DropExpired(events []*Event) []*Event {
 	r.mu.Lock()

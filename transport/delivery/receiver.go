@@ -52,6 +52,7 @@ type Receiver struct {
 	lastFail time.Time
 	down     time.Time // start of the outage
 	counting time.Time // since when the failures of this outage count towards a removal
+	missing  time.Time // since when the target of a durable link has been gone, or zero
 	verdict  error     // why this node wants the receiver removed
 
 	resuming   *savedOwner // set from adopt until start
@@ -215,6 +216,7 @@ func (r *Receiver) Drop(ev *Event, reason Reason) {
 // reached ends an outage. r.mu must be held.
 func (r *Receiver) reached() {
 	r.lastOK, r.graceUntil = time.Now(), time.Time{}
+	r.missing = time.Time{}
 	if !r.outage.Over() && r.state == active {
 		r.outage.Success()
 		r.setFailing(false)
@@ -271,6 +273,9 @@ func (r *Receiver) fail(f Failure) {
 	kept := r.Durable() && !r.link
 	if kept && f.Class == Hard { // a subscriber that restarts may not have added or registered its object yet
 		f.Class = Unwilling
+	}
+	if r.link && r.Durable() {
+		f.Class = r.awaitTarget(f.Class, now)
 	}
 	if r.state >= condemned || r.state == waiting && f.Class != Hard {
 		return

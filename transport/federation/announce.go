@@ -75,7 +75,11 @@ func (f *Federation) Announce(ctx context.Context) {
 		if !f.due(a) {
 			continue
 		}
-		for _, address := range f.addresses(peer) {
+		addresses := f.addresses(peer)
+		if entrance, _ := f.Entrance(peer.ID); entrance != "" {
+			addresses = []string{entrance}
+		}
+		for _, address := range addresses {
 			calls.Go(func() { _, _ = f.call(ctx, address, peer.ID, announceMethod, a) })
 		}
 	}

@@ -54,6 +54,10 @@ func (f *Federation) call(ctx context.Context, address, clusterID, method string
 		r.from = address
 		return r, nil
 	}
+	shared := !slices.Contains(f.remote(clusterID).addresses, address) && clusterID != f.config.Group.View().ClusterID
+	if shared && f.config.Redial != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		f.config.Redial(address) // a load balancer may choose a better node
+	}
 	return response{}, fmt.Errorf("%s: %w", address, err)
 }
 
@@ -131,7 +135,9 @@ func (f *Federation) callCluster(ctx context.Context, peer fsm.Peer, method stri
 // addresses returns all known peer addresses of a cluster, the most promising first.
 func (f *Federation) addresses(peer fsm.Peer) []string {
 	r := f.remote(peer.ID)
-	return merge([]string{r.responder}, r.addresses, peer.Gateways, peer.Addresses)
+	own := merge(r.addresses, peer.Gateways)
+	// A given address comes early, because all the nodes' own may be private.
+	return merge([]string{r.responder}, own[:min(1, len(own))], peer.Addresses[:min(1, len(peer.Addresses))], own, peer.Addresses)
 }
 
 // merge concatenates lists of addresses, without duplicates and empty strings.

@@ -53,6 +53,8 @@ type Config struct {
 	Secure func(proxy []byte) bool
 	// Propose, if set, replicates the addresses of other clusters.
 	Propose func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
+	// Redial, if set, makes the next request to an address use a new connection.
+	Redial func(address string)
 	// LookupHost, if set, returns the IP addresses of a host name.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 	// IceAddresses, if set, returns the host:port of each Ice endpoint at which a member receives events.
@@ -87,6 +89,10 @@ type remote struct {
 	addresses []string
 	// responder is the address that last responded.
 	responder string
+	// hiddenAt is when only a shared address was last found to respond. It is zero if the nodes' own addresses do.
+	hiddenAt time.Time
+	// relays is set if its nodes pass link connections on to each other.
+	relays bool
 	// running is the address of the node that was last reported to run, at runningAt.
 	running   string
 	runningAt time.Time
@@ -126,6 +132,8 @@ type hello struct {
 	TLSLinks string `json:"tls_links,omitempty"`
 	// MessageSizeMax is the responding node's limit for a message on a link. v0.3.0 does not send it.
 	MessageSizeMax int `json:"message_size_max,omitempty"`
+	// Relays is set if all nodes accept relay connections.
+	Relays bool `json:"relays,omitempty"`
 }
 
 // topicRequest selects a topic by name or by id.
@@ -133,6 +141,8 @@ type topicRequest struct {
 	ClusterID string    `json:"cluster_id"`
 	Name      string    `json:"name,omitempty"`
 	ID        topics.ID `json:"id,omitempty"`
+	// NeedsProof is set by a sender that removes a link only if the response has Destroyed.
+	NeedsProof bool `json:"needs_proof,omitempty"`
 }
 
 // response is the response to any request. Found refers to the requested topic or node.
@@ -144,6 +154,8 @@ type response struct {
 	Name  string    `json:"name,omitempty"`
 	ID    topics.ID `json:"id,omitempty"`
 	Proxy []byte    `json:"proxy,omitempty"`
+	// Destroyed is set if a missing topic is known to have been destroyed. v0.5.0 does not send it.
+	Destroyed bool `json:"destroyed,omitempty"`
 }
 
 // Discover contacts peer addresses to learn which cluster they belong to. It returns that cluster under the given name,
@@ -154,6 +166,9 @@ func (f *Federation) Discover(ctx context.Context, name string, addresses []stri
 		return fsm.Peer{}, fmt.Errorf("cluster %q: %w: %w", name, ErrUnreachable, errors.Join(failed...))
 	}
 	peer := fsm.Peer{Name: name, ID: h.ClusterID, Instance: h.Instance, Addresses: merge(addresses), Gateways: h.gateways()}
+	if err := checkNotCopy(f.config.Group.View(), peer); err != nil {
+		return fsm.Peer{}, err
+	}
 	if f.config.Group.View().Version < fsm.Version6 {
 		peer.Addresses, peer.Gateways = merge(addresses, peer.Gateways), nil
 	}
@@ -183,17 +198,6 @@ func (f *Federation) TopicOf(ctx context.Context, peer fsm.Peer, topic string) (
 // Identity returns the identity Ice tools show for a topic of another cluster.
 func Identity(cluster, topic string) topics.Identity {
 	return topics.Identity{Name: "topic." + topic, Category: cluster}
-}
-
-// LinkProxy requests the marshalled Ice proxy that receives events for a topic of another cluster. The result is not
-// cached. ErrNoTopic means that the topic is gone permanently, because topic ids are never reused.
-func (f *Federation) LinkProxy(ctx context.Context, clusterID string, topic topics.ID) ([]byte, error) {
-	peer, known := clusterByID(f.config.Group.View(), clusterID)
-	if !known {
-		return nil, fmt.Errorf("cluster id %s: %w", clusterID, fsm.ErrNoCluster)
-	}
-	a, err := f.queryTopic(ctx, peer, methodPrefix+"link", topicRequest{ClusterID: clusterID, ID: topic})
-	return a.Proxy, err
 }
 
 // MessageSizeMax returns the message size limit that a cluster announced in its last response, or 0.
@@ -242,6 +246,7 @@ func (f *Federation) learn(a response) {
 	secure := a.Found && f.config.Secure != nil && f.config.Secure(a.Proxy)
 	f.update(a.ClusterID, func(r *remote) {
 		r.responded, r.messageSizeMax = true, a.MessageSizeMax
+		r.relays = a.Relays
 		if len(a.Addresses) > 0 {
 			r.addresses = a.gateways()
 		}
@@ -274,7 +279,7 @@ func (f *Federation) hello() hello {
 		return hello{}
 	}
 	v := f.config.Group.View()
-	h := hello{ClusterID: v.ClusterID, Instance: v.Graph.Instance()}
+	h := hello{ClusterID: v.ClusterID, Instance: v.Graph.Instance(), Relays: v.Version >= fsm.Version7}
 	if v.Version >= fsm.Version5 {
 		h.TLSLinks, h.MessageSizeMax = f.config.CertName, f.config.MessageSizeMax
 	}
@@ -302,6 +307,10 @@ func (f *Federation) serveTopic(ctx context.Context, _ string, body []byte) ([]b
 			return nil, err
 		}
 		t = find(v, q)
+		a.Destroyed = t == nil && q.ofLink() && v.Destroyed(q.ID)
+	}
+	if t == nil && q.ofLink() && !a.Destroyed && !q.NeedsProof {
+		return nil, errLostForOlder
 	}
 	if t != nil {
 		a.Found, a.Name, a.ID, a.Proxy = true, t.Name, t.ID, f.config.LinkProxy(t)

@@ -3,7 +3,6 @@ package federation
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -73,7 +72,7 @@ func (f *Federation) newGateways(ctx context.Context, clusterID string) []string
 	peer, _ := clusterByID(f.config.Group.View(), clusterID)
 	// In every release, a node reports a missing topic only after a linearizable read. So a removed or isolated node,
 	// whose list of members is outdated, fails this request.
-	a, err := f.callCluster(ctx, peer, methodPrefix+"topic", topicRequest{ClusterID: clusterID, ID: math.MaxUint64})
+	a, err := f.callCluster(ctx, peer, methodPrefix+"topic", topicRequest{ClusterID: clusterID, ID: noTopic})
 	gateways := a.gateways()
 	f.update(clusterID, func(r *remote) {
 		if r.displaced = nil; errors.Is(err, ErrOtherCluster) {

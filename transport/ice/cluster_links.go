@@ -38,20 +38,28 @@ type clusterLinks struct {
 
 // Locate implements [server.Objects].
 func (o clusterLinks) Locate(id proto.Identity) server.Servant {
-	v := o.face.group.View()
+	if o.sender == "" {
+		return nil
+	}
+	return o.face.locateLinkByID(id)
+}
+
+// locateLinkByID finds the link object whose identity is this cluster's id and a topic's id.
+func (f *Face) locateLinkByID(id proto.Identity) server.Servant {
+	v := f.group.View()
 	n, err := strconv.ParseUint(id.Name, 10, 64)
-	if err != nil || id.Category != v.ClusterID || o.sender == "" {
+	if err != nil || id.Category != v.ClusterID {
 		return nil
 	}
-	known := v.Graph.ByID(topics.ID(n))
-	if known == nil {
+	name, exists := v.Graph.Name(topics.ID(n))
+	if !exists {
 		return nil
 	}
-	t := o.face.hub.Topic(known.Name)
-	if t == nil || t.ID() != known.ID {
+	t := f.hub.Topic(name)
+	if t == nil || t.ID() != topics.ID(n) {
 		return nil
 	}
-	return linkServant{linkType.Bind(&linkObject{face: o.face, topic: t}), known.Name}
+	return linkServant{linkType.Bind(&linkObject{face: f, topic: t}), name}
 }
 
 // Refresh implements [server.Objects].

@@ -101,3 +101,16 @@ func TestAccessRulesApplyToAnotherCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestLinkObjectWithAnIDEndsWithItsTopicOnTheIcePort(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
+		c, link := f.dial(t), f.clusterLink("a")
+		for _, want := range []proto.Status{proto.StatusOK, proto.StatusObjectNotExist} {
+			if got := c.forwardTo(link); got != want {
+				t.Errorf("got %v, want %v", got, want)
+			}
+			f.group.must(t, fsm.DestroyTopic{Name: "a"}, fsm.CreateTopic{Name: "a"})
+		}
+	})
+}

@@ -35,7 +35,7 @@ func (f *Face) Locate(id proto.Identity) server.Servant {
 	}
 	v := f.group.View()
 	if id.Category != v.Graph.Instance() {
-		return nil
+		return f.locateLinkByID(id)
 	}
 	if id.Name == managerName {
 		return f.manager
@@ -103,7 +103,10 @@ func (f *Face) locateLink(name string) server.Servant {
 // Refresh catches up with the leader before a client is told that a topic's object does not exist, because the topic
 // may just have been created through another node.
 func (f *Face) Refresh(ctx context.Context, id proto.Identity) bool {
-	if id.Category != f.group.View().Graph.Instance() || !isTopicObject(id.Name) {
+	v := f.group.View()
+	byName := id.Category == v.Graph.Instance() && isTopicObject(id.Name)
+	byID := id.Category == v.ClusterID && v.ClusterID != ""
+	if !byName && !byID {
 		return false
 	}
 	f.fresh(ctx)

@@ -55,7 +55,7 @@ func (p *Port) open(accepted net.Conn, tcp tcpConn, released func()) {
 		return
 	}
 	k := hello.kind
-	if k != kindRPC && k != kindLink && isForeign(nc) {
+	if k != kindRPC && k != kindLink && k != kindRelay && isForeign(nc) {
 		_ = pending.Close()
 		released()
 		p.reject(nc.RemoteAddr(), fmt.Errorf("%s: %w", k, errForeign))
@@ -66,7 +66,7 @@ func (p *Port) open(accepted net.Conn, tcp tcpConn, released func()) {
 	if k == kindGossip && nc == w {
 		nc = accepted // gossip needs no send window
 	}
-	if p.cfg.WrapAccepted == nil && hello.version > plainVersion {
+	if p.cfg.WrapAccepted == nil && hello.version > plainVersion && k != kindRelay {
 		nc = newRecordConn(nc, p.cfg.StallTimeout)
 	}
 	c, ok := p.accepted.add(nc, released)
@@ -139,6 +139,8 @@ func (p *Port) statusFor(hello preamble) status {
 			return statusKind
 		}
 		open = !p.links.closed()
+	case kindRelay:
+		open = p.relays.Load() != nil && !p.links.closed()
 	default:
 		return statusKind
 	}
@@ -157,6 +159,8 @@ func (p *Port) dispatch(c *conn, w *windowed, k kind) {
 		p.gossip.hand(c)
 	case kindLink:
 		p.links.hand(c)
+	case kindRelay:
+		p.serveRelay(c)
 	case kindRPC:
 		p.handlers.serve(func() { p.serveCalls(c) })
 	case kindEvents:

@@ -9,7 +9,7 @@ import (
 var errLinkWithoutTLS = errors.New("link connections require TLS")
 
 // LinkListener returns the listener for link connections, over which other clusters send events. A port without TLS
-// accepts none. Closing the listener permanently refuses them; the rest of the port keeps running.
+// accepts only relayed ones. Closing the listener permanently refuses them; the rest of the port keeps running.
 func (p *Port) LinkListener() net.Listener { return p.links }
 
 // OpenLink performs the TLS handshake and exchanges preambles on tcp, a new connection to the peer port at address. It

@@ -9,6 +9,7 @@
 //	rpc     concurrent requests with one reply each; see [Client.Call] and [Port.Serve]
 //	events  framed byte streams; see [Client.OpenStream] and [Port.ServeStreams]
 //	link    a byte stream from another cluster, only with TLS; see [Client.OpenLink] and [Port.LinkListener]
+//	relay   the same through a shared address, also without TLS; see [Client.OpenRelay] and [Port.ServeRelays]
 //
 // The package only moves bytes; it knows nothing about topics, commands or membership. Its API uses plain Go types, so
 // that package cluster can describe what it needs with its own interfaces.
@@ -48,6 +49,8 @@ type Port struct {
 	serving atomic.Pointer[Handler]
 	streams atomic.Pointer[func(context.Context, *Stream)]
 	slots   chan struct{} // semaphore that limits the running handlers
+
+	relays atomic.Pointer[relayRouter] // the argument of ServeRelays
 
 	refusedCalls atomic.Uint64
 

@@ -28,6 +28,7 @@ const (
 	kindRPC    kind = 3
 	kindEvents kind = 4
 	kindLink   kind = 5
+	kindRelay  kind = 6
 )
 
 func (k kind) String() string {
@@ -42,6 +43,8 @@ func (k kind) String() string {
 		return "events"
 	case kindLink:
 		return "link"
+	case kindRelay:
+		return "relay"
 	}
 	return fmt.Sprintf("kind %d", byte(k))
 }

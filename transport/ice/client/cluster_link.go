@@ -86,6 +86,12 @@ func (s *link) resolveCluster(ctx context.Context) (route, error) {
 	}
 	a, err := s.chooseNode(ctx, r.addresses)
 	r.addresses = []address{a}
+	if err == nil {
+		_, err = s.client.reach(ctx, r.addresses, failFast)
+	}
+	if err != nil && !s.usesPeerPort() {
+		err = fmt.Errorf("%w (without TLS, events go to the Ice port: check --ice-published and --allow-from there)", err)
+	}
 	return r, err
 }
 
@@ -95,7 +101,7 @@ func (s *link) lookUpCluster(ctx context.Context) (route, error) {
 	if clusters == nil {
 		return route{}, errors.New("no other clusters are known")
 	}
-	p, err := clusters.LinkProxy(ctx, s.remote.Cluster, s.remote.Topic)
+	p, err := s.clusterProxy(ctx)
 	if err != nil {
 		return route{}, err
 	}
@@ -112,6 +118,13 @@ func (s *link) lookUpCluster(ctx context.Context) (route, error) {
 		s.rank(r.addresses)
 	}
 	return r, err
+}
+
+func (s *link) clusterProxy(ctx context.Context) (proto.Proxy, error) {
+	if locate := s.client.config.Locate; locate != nil {
+		return locate(ctx, s.from, s.remote)
+	}
+	return s.client.config.Clusters.LinkProxy(ctx, s.remote.Cluster, s.remote.Topic)
 }
 
 // chooseNode returns the home, and first chooses a new one among the gateways if it is gone. Only the home can detect

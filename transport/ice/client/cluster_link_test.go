@@ -241,3 +241,36 @@ func TestHomeFileIsSyncedBeforeAndItsDirectoryAfterTheRename(t *testing.T) {
 	wantEqual(t, h.save(), nil)
 	wantEqual(t, renamed, map[string]bool{h.path + ".tmp": false, dir: true})
 }
+
+func TestLinkLeavesFrozenHomeOnceItsClusterReportsItDown(t *testing.T) {
+	withHome(t, true, func(f *farCluster) {
+		f.home.set(always(holdReply))
+		f.home.set(func(s *server) { s.skipValidate = true })
+		f.publish("b")
+		time.Sleep(20 * time.Second)
+		wantEqual(f.t, f.receiver().LastError, "")
+		f.gone.Store(true)
+		time.Sleep(2 * time.Second)
+		wantEqual(f.t, f.other.events(), []string{"b"})
+	})
+}
+
+func TestDurableLinkOutlastsEachAbsenceOfItsTargetUpToKeep(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, st := asTopic(newServer(t)), newDurable(t, Config{})
+		st.group.setPolicy(fsm.Policy{Durable: true, Keep: time.Minute})
+		st.group.linkTo(remoteTopic(s.server))
+		for i := range uint64(2) {
+			s.set(always(replyObjectNotExist))
+			st.publish("e")
+			time.Sleep(40 * time.Second)
+			s.set(always(replyOK))
+			time.Sleep(time.Minute)
+			wantEqual(t, st.receiver().Delivered, i+1)
+		}
+		s.set(always(replyObjectNotExist))
+		st.publish("e")
+		time.Sleep(2 * time.Minute)
+		wantEqual(t, len(st.group.View().Graph.Topic("a").Links), 0)
+	})
+}

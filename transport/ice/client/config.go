@@ -43,6 +43,10 @@ type Config struct {
 	Clusters Clusters
 	// PeerPorts, if set, replaces the Ice endpoints of the clusters that accept links at their peer ports.
 	PeerPorts PeerPorts
+	// Locate, if set, replaces Clusters.LinkProxy, and also receives the link's source and the target's name.
+	Locate func(ctx context.Context, from topics.ID, to topics.Remote) (proto.Proxy, error)
+	// Entrances, if set, lets links reach the clusters that are behind a shared address. It needs PeerPorts.
+	Entrances Entrances
 	// Origin names this node in events it forwards to other floe clusters.
 	Origin string
 	// ConnectTimeout is how long to wait for an endpoint before trying the next. A call or link fails after the last

@@ -25,6 +25,9 @@ type conn struct {
 	limit   int
 	wake    chan struct{}
 
+	via       string      // the peer address of the node that relays the connection, if any
+	inquiring atomic.Bool // set while inquire runs
+
 	// writeMu is held by the current writer: either the connection's own goroutine, which may block, or a caller of
 	// Flush, which never blocks.
 	writeMu     sync.Mutex
@@ -261,6 +264,9 @@ func (c *conn) check(now time.Time) {
 	if outstanding && !writing && min(inactive, time.Duration(monotime.Of(now)-due)) > c.timeout(config.Timeouts.Silence) {
 		c.fail(errTimeout)
 		return
+	}
+	if outstanding && min(since(&c.lastRead), time.Duration(monotime.Of(now)-due)) > inquireAfter {
+		c.startInquiry()
 	}
 	c.expireCalls(now)
 	if c.hostUnresponsive(now) {

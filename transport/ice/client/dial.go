@@ -15,6 +15,13 @@ import (
 
 // dial connects to an address and waits for the peer's ValidateConnection.
 func (c *Client) dial(a address) (*conn, error) {
+	if entrance, relays := c.entrance(a.resource); a.kind == endpointPeer && relays {
+		conn, err := c.dialThrough(entrance, a)
+		if err != nil { // not wrapped, because a load balancer's refusal says nothing about the node
+			return nil, fmt.Errorf("connect to %s through %s: %v", a.hostPort(), entrance, err)
+		}
+		return conn, nil
+	}
 	raw, err := c.dialRaw(a)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", a.hostPort(), err)
@@ -40,6 +47,31 @@ func (c *Client) dial(a address) (*conn, error) {
 	}
 	nc.SetDeadline(time.Time{})
 	return newConn(c, a, raw, nc), nil
+}
+
+// dialThrough connects to a node of another cluster through that cluster's shared address. The connect timeout also
+// covers the handshakes, because the next attempt may be relayed by a healthier node.
+func (c *Client) dialThrough(entrance string, a address) (*conn, error) {
+	ctx, cancel := context.WithTimeout(c.ctx, c.config.ConnectTimeout)
+	defer cancel()
+	raw, err := c.dialContext(ctx, "tcp", entrance)
+	if err != nil {
+		return nil, err
+	}
+	limitUnsent(raw)
+	release := context.AfterFunc(ctx, func() { raw.Close() })
+	nc, via, err := c.config.Entrances.OpenRelay(progressConn{raw, c.config.SendTimeout}, entrance, a.resource, a.hostPort())
+	if err == nil {
+		err = awaitValidate(nc)
+	}
+	canceled := !release()
+	if canceled || err != nil {
+		raw.Close()
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	conn := newConn(c, a, raw, nc)
+	conn.via = via
+	return conn, nil
 }
 
 func (c *Client) dialRaw(a address) (net.Conn, error) {

@@ -38,7 +38,7 @@ type link struct {
 	seq      uint64
 	last     address    // where inFlight was last sent
 	outage   homeOutage // only resolve uses it
-	// disownedBy is the node whose last reply was that it lacks the link object.
+	// disownedBy is the node whose last reply was that it lacks the link object, or that was reported to be down.
 	disownedBy address
 	// preferred is the host and port of the node that inFlight was sent to before a restart.
 	preferred string
@@ -214,6 +214,10 @@ func (s *link) MaxTail() int {
 	defer s.mu.Unlock()
 	const slack = 32 // for the rest of the target, a growing sequence number, and the event's size prefix
 	target := max(len(s.target), len(s.remote.Identity.Category)+len(s.remote.Identity.Name))
+	if s.target == nil && s.remote.Cluster != "" {
+		const idDigits = 16
+		target = max(target, len(s.remote.Cluster)+idDigits)
+	}
 	return s.client.maxTail(forwardOverhead + target + len(s.context("")) + slack)
 }
 
@@ -316,6 +320,9 @@ func (s *link) lost(c *conn, cause error) {
 	defer s.mu.Unlock()
 	if s.conn != c {
 		return
+	}
+	if errors.Is(cause, errReceiverDown) {
+		s.disownedBy = c.address
 	}
 	s.conn = nil
 	pending := s.id != 0

@@ -19,6 +19,23 @@ type PeerPorts interface {
 	OpenLink(tcp net.Conn, cluster, address string) (net.Conn, error)
 }
 
+// Entrances lets links reach other floe clusters through a load balancer or NAT.
+type Entrances interface {
+	// Entrance returns the shared address of a cluster, or "" if its nodes are reachable at their own. relays reports
+	// whether OpenRelay works there. It must not block.
+	Entrance(cluster string) (address string, relays bool)
+	// OpenRelay turns a new connection to that address into a stream to the member with the peer address node. via is the
+	// peer address of the member that accepted the connection.
+	OpenRelay(tcp net.Conn, address, cluster, node string) (stream net.Conn, via string, err error)
+}
+
+func (c *Client) entrance(cluster string) (address string, relays bool) {
+	if c.config.Entrances == nil {
+		return "", false
+	}
+	return c.config.Entrances.Entrance(cluster)
+}
+
 // endpointPeer is the kind of an address that is the peer port of another floe cluster, whose id is in resource. Ice
 // has no negative endpoint types, and no proxy can lead to this one.
 const endpointPeer proto.EndpointType = -2
@@ -26,7 +43,11 @@ const endpointPeer proto.EndpointType = -2
 // usesPeerPort reports whether the link must go to the peer port of its target's cluster.
 func (s *link) usesPeerPort() bool {
 	ports := s.client.config.PeerPorts
-	return ports != nil && s.remote.Cluster != "" && ports.AcceptsLinks(s.remote.Cluster)
+	if ports == nil || s.remote.Cluster == "" {
+		return false
+	}
+	_, relays := s.client.entrance(s.remote.Cluster)
+	return relays || ports.AcceptsLinks(s.remote.Cluster)
 }
 
 // peerRoute returns the route to the link object that the other cluster serves on its peer ports.
@@ -35,7 +56,11 @@ func (s *link) peerRoute() (route, error) {
 	id := proto.Identity{Category: cluster, Name: strconv.FormatUint(uint64(s.remote.Topic), 10)}
 	gateways := appendPeerAddresses(nil, cluster, s.client.federation.GatewayAddresses(cluster))
 	s.rank(gateways)
-	r := route{proto.AppendTarget(nil, id, ""), appendPeerAddresses(gateways, cluster, s.client.config.PeerPorts.LinkAddresses(cluster))}
+	r := route{proto.AppendTarget(nil, id, ""), gateways}
+	if entrance, relays := s.client.entrance(cluster); !relays { // any address then has to stand for a node
+		r.addresses = appendPeerAddresses(gateways, cluster, s.client.config.PeerPorts.LinkAddresses(cluster))
+		preferNode(r.addresses, entrance)
+	}
 	if len(r.addresses) == 0 {
 		return r, fmt.Errorf("peer ports of cluster %s: %w", cluster, ErrNoEndpoint)
 	}

@@ -49,6 +49,14 @@ func runAddCluster(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
+	known, _ := s.client.Clusters(ctx) // the cluster is registered even if this fails
+	for _, other := range known {
+		if other.ID == added.ID && other.Name != added.Name {
+			fprintf(s.err, "warning: %q is the same cluster as %q, so events for either name go to the same topics; "+
+				"a site that was started from a copy of the other's disks must first be restored into a new cluster\n",
+				added.Name, other.Name)
+		}
+	}
 	return s.print(added, func() { s.linef("%s is cluster %s", added.Name, added.ID) })
 }
 

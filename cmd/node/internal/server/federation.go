@@ -19,6 +19,7 @@ import (
 	"floe/transport/ice"
 	"floe/transport/ice/client"
 	"floe/transport/ice/proto"
+	"floe/transport/ice/server"
 	"floe/transport/resolve"
 	"floe/transport/standing"
 )
@@ -30,7 +31,7 @@ func (n *Node) makeFederation() error {
 	config := federation.Config{
 		Group: n.cluster, Node: n.cluster.ID(), LinkProxy: n.linkProxy, Secure: n.secureProxy,
 		MessageSizeMax: n.options.MessageSizeMax,
-		Propose:        n.cluster.Propose, LookupHost: resolve.Host,
+		Propose:        n.cluster.Propose, LookupHost: resolve.Host, Redial: n.port.Client().Redial,
 		IceAddresses: iceAddresses, Alive: n.cluster.Alive, Drained: n.drainedOfLinks(),
 		Removed: n.standing.refuses(standing.Routing),
 	}
@@ -76,13 +77,37 @@ func (n *Node) deliversLinkedEvents() bool {
 	return false
 }
 
-// serveLinks receives the events that other clusters send to the peer port. That needs node certificates.
+// serveLinks receives the events that other clusters send to the peer port. Without node certificates, they count
+// as anonymous Ice clients.
 func (n *Node) serveLinks() error {
-	l := n.port.LinkListener()
+	n.port.ServeRelays(n.routeRelay)
+	l := n.admit(n.port.LinkListener(), standing.Connection)
 	if !n.options.encrypted("peer") {
-		return l.Close()
+		return n.ice.ServeRole(l, server.Transport{Name: "link"}, ice.RolePublish)
 	}
-	return n.ice.ServeClusterLinks(n.admit(l, standing.Connection))
+	return n.ice.ServeClusterLinks(l)
+}
+
+// routeRelay reports whether a link connection that came through a shared address is for this node or another member.
+func (n *Node) routeRelay(clusterID, address string, sender net.Addr) (here bool, err error) {
+	v := n.cluster.View()
+	isMember := slices.ContainsFunc(v.Members, func(m fsm.Member) bool { return m.Address("peer") == address })
+	switch {
+	case clusterID != v.ClusterID || !isMember:
+		return false, fmt.Errorf("node %s knows no such member", n.cluster.ID())
+	case address != n.port.Advertised():
+		return false, nil
+	case n.options.encrypted("peer"):
+		return true, nil
+	}
+	self, _ := v.Member(n.cluster.ID())
+	if !slices.ContainsFunc(linkEndpoints(self), func(e proto.Endpoint) bool { return e.Type == proto.EndpointTCP }) {
+		return false, fmt.Errorf("node %s takes no events in plaintext: turn on its --ice, or use TLS", self.ID)
+	}
+	if !n.gate.admits("link", "connection", n.options.allowList("ice"), net.TCPAddrFromAddrPort(n.port.Addr()), sender) {
+		return false, fmt.Errorf("node %s does not admit %s: add that address to its --allow-from", self.ID, ipOf(sender))
+	}
+	return true, nil
 }
 
 func (n *Node) secureProxy(encoded []byte) bool {
@@ -96,7 +121,7 @@ func decodeProxy(encoded []byte) (proto.Proxy, error) {
 	return p, d.Err()
 }
 
-// remoteTopics implements client.Federation and client.PeerPorts.
+// remoteTopics implements client.Federation, client.PeerPorts and client.Entrances.
 type remoteTopics struct {
 	*federation.Federation
 	node *Node
@@ -123,6 +148,15 @@ func (f remoteTopics) Target(from topics.ID, serial uint64) *topics.Remote {
 // LinkProxy requests a topic's link proxy from its cluster.
 func (f remoteTopics) LinkProxy(ctx context.Context, clusterID string, id topics.ID) (proto.Proxy, error) {
 	b, err := f.Federation.LinkProxy(ctx, clusterID, id)
+	if err != nil {
+		return proto.Proxy{}, err
+	}
+	return decodeProxy(b)
+}
+
+// locate implements client.Config.Locate.
+func (f remoteTopics) locate(ctx context.Context, from topics.ID, to topics.Remote) (proto.Proxy, error) {
+	b, err := f.Locate(ctx, from, to)
 	if errors.Is(err, federation.ErrNoTopic) {
 		return proto.Proxy{}, fmt.Errorf("%w: %w", client.ErrGone, err)
 	}
@@ -130,9 +164,9 @@ func (f remoteTopics) LinkProxy(ctx context.Context, clusterID string, id topics
 		return proto.Proxy{}, err
 	}
 	p, err := decodeProxy(b)
-	if err == nil && len(p.Endpoints) == 0 && !f.AcceptsLinks(clusterID) {
+	if err == nil && len(p.Endpoints) == 0 && !f.AcceptsLinks(to.Cluster) {
 		err = fmt.Errorf("cluster %s has no Ice listener: turn on its --ice, "+
-			"or use TLS and v0.4.0 or later in both clusters", clusterName(f.node.cluster.View(), clusterID))
+			"or use TLS and v0.4.0 or later in both clusters", clusterName(f.node.cluster.View(), to.Cluster))
 	}
 	return p, err
 }
@@ -145,6 +179,16 @@ func (f remoteTopics) OpenLink(tcp net.Conn, clusterID, address string) (net.Con
 	}
 	peer, _ := nc.RemoteAddr().(certs.Addr) // the zero value names no cluster
 	return nc, f.CheckCertificate(clusterID, peer.ClusterName())
+}
+
+// OpenRelay implements client.Entrances.
+func (f remoteTopics) OpenRelay(tcp net.Conn, address, clusterID, node string) (net.Conn, string, error) {
+	nc, via, err := f.node.port.Client().OpenRelay(tcp, address, clusterID, node)
+	if err != nil {
+		return nil, "", err
+	}
+	peer, _ := nc.RemoteAddr().(certs.Addr) // without TLS, no name is expected either
+	return nc, via, f.CheckCertificate(clusterID, peer.ClusterName())
 }
 
 // clusterName returns the name under which another cluster is registered, or else its id.
@@ -160,6 +204,9 @@ func clusterName(v *fsm.View, id string) string {
 func (n *Node) linkProxy(t *topics.Topic) []byte {
 	v := n.cluster.View()
 	p := proto.NewProxy(proto.Identity{Name: t.Name + ".link", Category: v.Graph.Instance()})
+	if v.Version >= fsm.Version7 { // on an open connection, a name would lead to a later topic too
+		p.Identity = proto.Identity{Name: strconv.FormatUint(uint64(t.ID), 10), Category: v.ClusterID}
+	}
 	for _, m := range federation.Gateways(v, func(m fsm.Member) bool { return len(ice.EventEndpoints(m)) > 0 }) {
 		p.Endpoints = append(p.Endpoints, linkEndpoints(m)...)
 	}

@@ -28,6 +28,16 @@ secrets:
   # One key for each pod that joins an existing cluster with TLS or tokens. If empty, the pods watch the Secret
   # NAME-join, which need not exist. If set, a pod that is not a member does not start without its key.
   joinTokens: ""
+  # Key ca.crt: the CAs of the clusters that this one links to or from. Requires tls.
+  clustersCa: ""
+
+# The Service NAME-links, through which other floe clusters link to this one.
+federation:
+  # LoadBalancer or NodePort. Empty for no Service.
+  serviceType: ""
+  # Who may connect to a LoadBalancer. Required without secrets.tls.
+  sourceRanges: []
+  annotations: {}
 
 # An RMR route table (--set-file routes=FILE). Pods reload it without a restart.
 routes: ""

@@ -31,3 +31,26 @@ spec:
     {{- if .Values.nats }}
     - {name: nats, port: 4222, targetPort: nats}
     {{- end }}
+{{- /* After helm upgrade --reuse-values from an older chart, federation is absent. */}}
+{{- $federation := .Values.federation | default dict }}
+{{- if $federation.serviceType }}
+{{- $restricted := and $federation.sourceRanges (eq $federation.serviceType "LoadBalancer") }}
+{{- if not (or .Values.secrets.tls $restricted) }}
+{{- fail "federation.serviceType requires secrets.tls or a LoadBalancer with federation.sourceRanges, because a plaintext peer port gives control of the cluster" }}
+{{- end }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "floe.metadata" (list . (print $name "-links")) | nindent 2 }}
+  annotations: {{ $federation.annotations | default dict | toJson }}
+spec:
+  type: {{ $federation.serviceType }}
+  {{- if $restricted }}
+  loadBalancerSourceRanges: {{ toJson $federation.sourceRanges }}
+  {{- end }}
+  selector:
+    {{- include "floe.labels" . | nindent 4 }}
+  ports:
+    - {name: peer, port: 7400, targetPort: peer}
+{{- end }}

@@ -7,6 +7,9 @@
 {{- if and $secrets.tls (not $secrets.gossip) }}
 {{- fail "secrets.tls requires secrets.gossip" }}
 {{- end }}
+{{- if and $secrets.clustersCa (not $secrets.tls) }}
+{{- fail "secrets.clustersCa requires secrets.tls" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -71,6 +74,9 @@ spec:
             {{- end }}
             {{- if $secrets.gossip }}
             - --gossip-key-file=/secrets/gossip/key
+            {{- end }}
+            {{- if $secrets.clustersCa }}
+            - --clusters-ca=/secrets/clusters-ca/ca.crt
             {{- end }}
             {{- if $secrets.joinTokens }}
             - --join-token-file=/secrets/join-tokens/$(POD_NAME)

@@ -1,0 +1,85 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"floe/fsm"
+	"floe/topics"
+)
+
+// noTopic is an id that no topic has.
+const noTopic = math.MaxUint64
+
+// ofLink reports whether the request is for the target of an existing link.
+func (q topicRequest) ofLink() bool { return q.ID != 0 && q.ID != noTopic }
+
+// errLostForOlder fails the request of a release up to v0.5.0, which would remove its link if it got a response.
+var errLostForOlder = errors.New("the linked topic is lost: create it there, and repeat floe link with --replace")
+
+// LinkProxy requests the marshalled Ice proxy that receives events for a topic of another cluster. The result is not
+// cached. ErrNoTopic means that the topic is missing, for whatever reason.
+func (f *Federation) LinkProxy(ctx context.Context, clusterID string, topic topics.ID) ([]byte, error) {
+	a, err := f.queryByID(ctx, clusterID, topic)
+	return a.Proxy, err
+}
+
+func (f *Federation) queryByID(ctx context.Context, clusterID string, topic topics.ID) (response, error) {
+	peer, known := clusterByID(f.config.Group.View(), clusterID)
+	if !known {
+		return response{}, fmt.Errorf("cluster id %s: %w", clusterID, fsm.ErrNoCluster)
+	}
+	return f.queryTopic(ctx, peer, methodPrefix+"link", topicRequest{ClusterID: clusterID, ID: topic, NeedsProof: true})
+}
+
+// Locate is like LinkProxy for the target of a link from a local topic, and also updates [Federation.Entrance]. It
+// fails with ErrNoTopic only if the target is known to have been destroyed.
+func (f *Federation) Locate(ctx context.Context, from topics.ID, to topics.Remote) ([]byte, error) {
+	a, err := f.queryByID(ctx, to.Cluster, to.Topic)
+	reused := a.Found && a.Name != topics.TopicName(to.Identity) // below cluster version 7, a recovery reuses ids
+	switch {
+	case a.Destroyed:
+		return nil, fmt.Errorf("%w; %s", ErrNoTopic, f.repair(from, to))
+	case reused, errors.Is(err, ErrNoTopic):
+		return nil, fmt.Errorf("its target is missing, perhaps lost in a recovery, so its events wait; %s, or else unlink it",
+			f.repair(from, to))
+	case err != nil:
+		return nil, err
+	}
+	f.findEntrance(ctx, a)
+	return a.Proxy, nil
+}
+
+// repair returns the advice for a link whose target is missing.
+func (f *Federation) repair(from topics.ID, to topics.Remote) string {
+	g := f.config.Group.View().Graph
+	source, _ := g.Name(from)
+	words := []string{shellWord(source), shellWord(to.Identity.Category) + "/" + shellWord(topics.TopicName(to.Identity))}
+	if l := g.FindLink(source, to.Identity); l != nil && l.Cost != 0 {
+		words = append(words, fmt.Sprint(l.Cost))
+	}
+	if slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(strings.TrimPrefix(w, "'"), "-") }) {
+		words = slices.Insert(words, 0, "--")
+	}
+	return fmt.Sprintf("create the topic and its subscriptions there and run `floe link %s` here", strings.Join(words, " "))
+}
+
+// checkNotCopy refuses a new name for a known cluster id if the two have no node in common. Links know a cluster only by
+// its id, so they would send the events for one copy to the other.
+func checkNotCopy(v *fsm.View, peer fsm.Peer) error {
+	if same, _ := v.Cluster(peer.Name); same.ID == peer.ID {
+		return nil
+	}
+	known, _ := clusterByID(v, peer.ID)
+	common := slices.ContainsFunc(peer.Gateways, func(a string) bool { return slices.Contains(known.Gateways, a) })
+	if common || len(known.Gateways) == 0 {
+		return nil
+	}
+	return &fsm.Refusal{Kind: fsm.ErrCluster, Name: peer.Name, Detail: fmt.Sprintf(
+		"it has the id of %q but other nodes; if it was started from a copy of those disks, restore its backup into a "+
+			"new cluster; if %[1]q has moved, first add it under that name", known.Name)}
+}

@@ -1,0 +1,84 @@
+package federation_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/virtual"
+	"floe/topics"
+	"floe/transport/federation"
+)
+
+func eastTopic(name string, id topics.ID) topics.Remote {
+	return topics.Remote{Identity: federation.Identity("east", name), Cluster: "E", Topic: id}
+}
+
+func TestOnlyADestroyedTargetCountsAsGone(t *testing.T) {
+	for _, version := range []uint32{fsm.Version6, fsm.Version7} {
+		virtual.Test(t, func(t *testing.T) {
+			west, east := twoClusters(t, version, "e1:1")
+			east.do(fsm.CreateTopic{Name: "c"}, fsm.DestroyTopic{Name: "c"})
+			west.do(fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: new(eastTopic("c", 2)), Cost: 5})
+			f := west.start("w1", plain)
+			const reused, destroyed, lost = 1, 2, 3
+			for _, id := range []topics.ID{reused, destroyed, lost} {
+				_, err := f.Locate(t.Context(), 1, eastTopic("c", id))
+				if errors.Is(err, federation.ErrNoTopic) != (id == destroyed) || !strings.Contains(fmt.Sprint(err), "`floe link a east/c 5`") {
+					t.Errorf("id %d: %v", id, err)
+				}
+				_, err = west.Ask(t.Context(), "e1:1", "federation.link", fmt.Appendf(nil, `{"cluster_id":"E","id":%d}`, id))
+				if (err != nil) != (id == lost) {
+					t.Errorf("id %d, requested by an older release: %v", id, err)
+				}
+			}
+		})
+	}
+}
+
+func TestSecondNameIsRefusedForACopyOfACluster(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, _ := twoClusters(t, fsm.Version7, "e1:1")
+		west.do(fsm.SetGateways{ClusterID: "E", Gateways: []string{"e1:1"}})
+		west.replica("E", fsm.Version7, "copy").start("copy", plain)
+		f := west.start("w1", plain)
+		for args, want := range map[[2]string]error{{"b", "copy:1"}: fsm.ErrCluster, {"b", "e1:1"}: nil, {"east", "copy:1"}: nil} {
+			if _, err := f.Discover(t.Context(), args[0], args[1:]); !errors.Is(err, want) {
+				t.Errorf("%v: %v, want %v", args, err, want)
+			}
+		}
+	})
+}
+
+func TestSharedAddressIsTheEntranceOnlyWhileTheNodesAreSilent(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version7, "balancer:1")
+		node, _ := east.nodes.Swap("e1:1", nil)
+		east.nodes.Store("balancer:1", node)
+		west.do(fsm.SetGateways{ClusterID: "E", Gateways: []string{"e1:1"}})
+		f := west.start("w1", plain)
+		for _, want := range []string{"balancer:1", ""} {
+			start := time.Now()
+			_, err := f.Locate(t.Context(), 1, eastTopic("b", 1))
+			if got, relays := f.Entrance("E"); err != nil || got != want || relays != (want != "") || time.Since(start) > time.Second {
+				t.Errorf("entrance = %q, %t, %v after %v; want %q", got, relays, err, time.Since(start), want)
+			}
+			east.nodes.Store("e1:1", node)
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
+func TestSharedAddressIsDialedAgainAfterAFailure(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version7, "balancer:1")
+		west.replica("", 0).start("balancer", plain)
+		node, _ := east.nodes.Load("e1:1")
+		f := west.start("w1", federation.Config{Redial: func(address string) { east.nodes.Store(address, node) }})
+		wantResponder(t, f, "")
+		wantResponder(t, f, "e1")
+	})
+}
