@@ -11,6 +11,7 @@ import (
 	"floe/scripts/suite/lab"
 	"floe/scripts/suite/nemesis"
 	"floe/scripts/suite/report"
+	"floe/scripts/suite/schedule"
 	"floe/scripts/suite/workload"
 )
 
@@ -43,6 +44,9 @@ func (r *run) newFederation() *workload.Federation {
 		s := workload.Site{Name: name, Nodes: nodes}
 		for _, n := range r.lab.Site(name == lab.FarSite)[:len(nodes)] {
 			s.Peers = append(s.Peers, n.Peer())
+		}
+		if r.options.Balancer && name == lab.FarSite {
+			s.Peers = []string{lab.BalancerAddress}
 		}
 		return s
 	}
@@ -77,11 +81,22 @@ func federationResult(f runInfo, ops []history.Op, dir string) (check.EventResul
 	run := check.FederationRun{Ops: ops,
 		Sites: map[string][]string{lab.HomeSite: f.servingNodes(), lab.FarSite: f.farNames()},
 		EventRun: check.EventRun{Links: workload.FederationLinks, Subscribers: f.LinkSubscribers, Sent: sent,
-			Faults: f.Faults, QuietFrom: f.QuietFrom}}
+			Faults: withLostDisks(f.Faults, f.farNames()), QuietFrom: f.QuietFrom}}
 	result := check.Federation(run, func(deliver func(check.EventDelivery)) {
 		err = history.Scan(filepath.Join(dir, linkGotFile), deliver)
 	})
 	return result, err
+}
+
+// withLostDisks extends each recovery, which names only its survivor, to the far nodes that lose their disks in it.
+func withLostDisks(faults []check.Fault, far []string) []check.Fault {
+	faults = slices.Clone(faults)
+	for i, f := range faults {
+		if f.Kind == string(schedule.Recover) {
+			faults[i].Nodes, faults[i].Effect = far, check.Wiped
+		}
+	}
+	return faults
 }
 
 // judgeFederation checks the links. It returns the faults and the operations of the home cluster, which is all that

@@ -42,6 +42,7 @@ For a new cluster:
   --nodes 3|5, --non-voters 0|1|2
   --node-flag FLAG          a flag of floe start for every node, such as --node-flag=--timing=wan; may be repeated
   --tls                     use certificates, a gossip key, an access token and join tokens
+  --balancer                with the workload federation: east reaches west only through a load balancer; needs root
   --other-binary PATH       an older release that the voters start on; mixed upgrades them
 With --addr:
   --hook COMMAND            injects the faults; see scripts/hooks. Without it, inject them by hand
@@ -73,6 +74,7 @@ type options struct {
 	Seed      uint64          `json:"seed"`
 	NodeFlags []string        `json:"node_flags,omitempty"`
 	TLS       bool            `json:"tls,omitempty"`
+	Balancer  bool            `json:"balancer,omitempty"`
 	Report    string          `json:"-"`
 	Binary    string          `json:"-"`
 	Plan      bool            `json:"-"`
@@ -100,7 +102,7 @@ const minRunTime = 20 * time.Second
 
 // labFlags apply only to a new cluster, and userFlags only to that of --addr.
 var (
-	labFlags  = []string{"nodes", "non-voters", "node-flag", "tls", "other-binary", "known-failures"}
+	labFlags  = []string{"nodes", "non-voters", "node-flag", "tls", "balancer", "other-binary", "known-failures"}
 	userFlags = []string{"hook", "client-host", "token-file", "tls-ca", "tls-cert", "tls-key"}
 )
 
@@ -125,6 +127,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.knownFailures, "known-failures", false, "")
 	f.Func("node-flag", "", o.addNodeFlag)
 	f.BoolVar(&o.TLS, "tls", false, "")
+	f.BoolVar(&o.Balancer, "balancer", false, "")
 	f.StringVar(&o.Binary, "binary", "", "")
 	f.StringVar(&o.OtherBinary, "other-binary", "", "")
 	f.IntVar(&o.Lab, "lab", 0, "")
@@ -163,6 +166,8 @@ func parseOptions(args []string) (options, error) {
 	switch linked := o.Workload.has(federation); {
 	case o.Workload.operated() && (len(o.Workload) > 1 || o.external() || o.NonVoters > 0):
 		return o, usage(jepsenUsage, "a workload with procedures cannot be used with another, with --addr or with non-voters")
+	case o.Balancer && !linked:
+		return o, usage(jepsenUsage, "--balancer needs the workload federation")
 	case linked && o.external():
 		return o, usage(jepsenUsage, "the workload federation starts its own clusters, so it cannot be used with --addr")
 	case o.Workload.has(durable) && o.external():
@@ -241,7 +246,7 @@ func (o *options) setDefaults() {
 		o.Nemesis = nemesis.DiskKeepingKinds()
 	}
 	if o.Nemesis == nil && o.Workload.has(federation) {
-		o.Nemesis = nemesis.SiteKinds
+		o.Nemesis = append(slices.Clip(nemesis.SiteKinds), schedule.Recover)
 	}
 	if o.Nemesis == nil {
 		o.Nemesis = nemesis.Kinds()
@@ -308,6 +313,9 @@ func (o options) command() string {
 	if o.OtherBinary != "" {
 		add("other-binary", o.OtherBinary)
 	}
+	if o.Balancer {
+		words = append(words, "--balancer")
+	}
 	if o.TLS {
 		words = append(words, "--tls")
 	}
@@ -341,7 +349,7 @@ func (o options) cluster() nemesis.Cluster {
 		return nemesis.Cluster{Names: o.user.hook.Nodes, Voters: o.Nodes}
 	}
 	return nemesis.Cluster{Names: append(nodeNames(o.size()), o.farNames()...), Voters: o.Nodes, Far: len(o.farNames()),
-		KeepDisks: o.Workload.has(durable)}
+		KeepDisks: o.Workload.has(durable), OnlyFarRecovery: o.Workload.has(federation)}
 }
 
 func (o options) nonVoters() []string { return o.cluster().Names[o.Nodes:o.size()] }

@@ -169,6 +169,11 @@ func (o options) obstacle(s schedule.Step) string {
 		return ""
 	}
 	switch operated := o.Workload.operated(); {
+	case s.Kind == schedule.Recover && o.Workload.has(federation) && !o.Workload.has(durable):
+		atHome := len(s.Victims) > 0 && !o.cluster().IsFar(s.Victims[0])
+		if atHome || s.Variant == schedule.Stale {
+			return "needs the workload linked-procedures, except from a current far node"
+		}
 	case f.Mode == nemesis.Procedure && !operated:
 		return "needs the workload procedures or linked-procedures"
 	case f.Mode != nemesis.Procedure && f.Mode != nemesis.Overlapping && operated:
@@ -264,6 +269,9 @@ func (o options) scenarioText() string {
 	set("workload", o.Workload)
 	set("seed", o.Seed)
 	set("time", o.Time)
+	if o.Balancer {
+		set("balancer", true)
+	}
 	if o.TLS {
 		set("tls", true)
 	}

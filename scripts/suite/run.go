@@ -67,6 +67,8 @@ type run struct {
 	programs   *workload.Programs
 	// operator is nil unless the run has programs. Its procedures change nodes and far.
 	operator *operator.Operator
+	// stopBalancer is nil unless the run has a balancer.
+	stopBalancer func()
 }
 
 func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
@@ -102,6 +104,13 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 			return nil, err
 		}
 	}
+	if o.Balancer {
+		stop, err := l.StartBalancer()
+		if err != nil {
+			return nil, err
+		}
+		r.stopBalancer = stop
+	}
 	if o.byHand() {
 		r.watch.symptoms = &symptoms{printf: r.printProgress}
 	}
@@ -112,6 +121,9 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 
 // close stops the subscribers and RMR applications and closes the logs.
 func (r *run) close() error {
+	if r.stopBalancer != nil {
+		r.stopBalancer()
+	}
 	if r.events != nil {
 		r.events.Close()
 	}
@@ -278,6 +290,9 @@ func (r *run) nemesis() *nemesis.Nemesis {
 		}
 	} else {
 		n.Hook = &r.options.user.hook
+	}
+	if r.federation != nil {
+		n.Operator = operator.FarRecovery{Lab: r.lab, Nodes: r.options.cluster().Names}
 	}
 	if r.operator != nil {
 		n.Operator, n.Far = followedOperator{r.operator, r}, r.options.machines()[lab.FarSite]

@@ -98,6 +98,9 @@ func ProcedureKinds() (kinds []schedule.Kind) {
 func (c Cluster) drawProcedure(f Fault, d dice) step {
 	s := f.draw(d)
 	s.Victims, s.Length = c.site(c.Far > 0 && d.Chance(50)), sec
+	if c.OnlyFarRecovery && f.Kind == schedule.Recover {
+		s.Victims, s.Variant = c.site(true), "current"
+	}
 	if f.Verbs[0].Nodes != site {
 		s.Victims = some(d, s.Victims, 1)
 	}

@@ -11,7 +11,7 @@ import (
 // This file draws the faults of two linked clusters. A plot is a series of ordinary steps that is unlikely to arise by
 // chance, so a written schedule shows all of it.
 
-// SiteKinds is the default of --nemesis for the federation workload.
+// SiteKinds are the faults of the federation workload, unless --nemesis is given.
 var SiteKinds = []schedule.Kind{schedule.Kill, schedule.Pause, schedule.Partition, schedule.Oneway, schedule.Delay,
 	schedule.Loss, schedule.Power, schedule.Churn, schedule.Move, schedule.Empty}
 

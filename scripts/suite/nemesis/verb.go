@@ -83,6 +83,8 @@ type Cluster struct {
 	Far int
 	// KeepDisks makes a seed draw leave in place of replace.
 	KeepDisks bool
+	// OnlyFarRecovery makes a seed recover only the far cluster, and only from a current node.
+	OnlyFarRecovery bool
 }
 
 // Errors that a bad command may wrap.

@@ -31,7 +31,7 @@ type Setting struct {
 }
 
 // settingNames lists the flags that a scenario may set.
-var settingNames = []string{"nodes", "non-voters", "workload", "seed", "time", "tls", "node-flag"}
+var settingNames = []string{"nodes", "non-voters", "workload", "seed", "time", "tls", "balancer", "node-flag"}
 
 // line is a line that is neither empty nor a setting.
 type line struct {
@@ -102,14 +102,14 @@ func (f *File) add(number int, text string) error {
 	}
 	value := strings.Join(words[1:], " ")
 	switch {
-	case name == "tls":
+	case name == "tls", name == "balancer":
 		switch strings.ToLower(value) {
 		case "", "on", "yes", "true":
 			value = "true"
 		case "off", "no", "false":
 			value = "false"
 		default:
-			return fmt.Errorf("invalid tls %q: want on or off", value)
+			return fmt.Errorf("invalid %s %q: want on or off", name, value)
 		}
 	case value == "":
 		return fmt.Errorf("the setting %s needs a value", name)
