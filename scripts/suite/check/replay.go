@@ -182,6 +182,7 @@ func (r *replayer) routes() string {
 
 // checkAcknowledged checks that the log explains each acknowledged result. It skips changes that precede the base.
 func (r *replayer) checkAcknowledged(ops []history.Op) {
+	baseBefore := r.timeAfterBase(ops)
 	for _, o := range ops {
 		if o.Outcome != history.OK || o.Out.Refused {
 			continue
@@ -191,8 +192,12 @@ func (r *replayer) checkAcknowledged(ops []history.Op) {
 			if o.Out.ID == 0 {
 				continue
 			}
-			r.countChange(o.Out.ID > r.serial)
-			if o.Out.ID > r.serial && !r.model.Made(o.Key, o.Out.ID) {
+			made, afterBase := r.model.Made(o.Key, o.Out.ID), o.Out.ID > r.serial
+			if o.Out.ID >= model.LowestRandomID {
+				afterBase = made || o.Start >= baseBefore
+			}
+			r.countChange(afterBase)
+			if afterBase && !made {
 				r.lost++
 				r.verdict.addViolation("%s was acknowledged with id %d, but is not in the log", describe(o), o.Out.ID)
 			}
@@ -209,6 +214,20 @@ func (r *replayer) checkAcknowledged(ops []history.Op) {
 			}
 		}
 	}
+}
+
+// timeAfterBase returns the earliest time at which the log is known to have passed its base.
+func (r *replayer) timeAfterBase(ops []history.Op) int64 {
+	if r.base == 0 {
+		return 0
+	}
+	earliest := history.Never
+	for _, o := range ops {
+		if o.Func == "create" && o.Outcome == history.OK && r.model.Made(o.Key, o.Out.ID) {
+			earliest = min(earliest, o.End)
+		}
+	}
+	return earliest
 }
 
 // countChange counts a change as checked if it came after the log's base, and as skipped otherwise.

@@ -3,6 +3,7 @@
 package model
 
 import (
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"strings"
@@ -28,13 +29,19 @@ type Model struct {
 	// Version is the index of the last route change, or 0. Loaded is true once routes have been loaded.
 	Version uint64 `json:"version"`
 	Loaded  bool   `json:"loaded"`
+	// RandomIDs is set from cluster version 7 on.
+	RandomIDs bool `json:"random_ids,omitempty"`
 
+	nextID uint64 // of the next topic that the current command creates, or 0 for the next serial
 	made   map[topic]bool
 	linked map[string][]string // keys of all links that each topic has ever had
 	dedup  dedupTable
 	loads  map[uint64][]fsm.RouteBlock
 	parts  map[uint64]int
 }
+
+// LowestRandomID is above every topic id that is a serial number.
+const LowestRandomID = 1 << 50
 
 // topic identifies one incarnation of a topic name.
 type topic struct {
@@ -55,6 +62,7 @@ func New() *Model {
 func From(v *fsm.View) (*Model, error) {
 	m := New()
 	m.Index, m.Serial, m.Version, m.Loaded = v.Index, v.Graph.Serial(), v.Routes.Version, v.Routes.LoadedAt != 0
+	m.RandomIDs = v.Version >= fsm.Version7
 	for t := range v.Graph.All() {
 		m.Topics[t.Name] = uint64(t.ID)
 		for _, l := range t.Links {
@@ -106,6 +114,10 @@ func (m *Model) Apply(index uint64, data []byte) error {
 	if m.dedup.repeated(c, index) {
 		return nil
 	}
+	m.nextID = 0
+	if random := binary.BigEndian.Uint64(c.Request[8:]) >> 12; m.RandomIDs && random != 0 {
+		m.nextID = LowestRandomID + random
+	}
 	if _, err := m.apply(c.Op); err != nil {
 		return fmt.Errorf("index %d: %w", index, err)
 	}
@@ -115,6 +127,10 @@ func (m *Model) Apply(index uint64, data []byte) error {
 // apply applies op and reports whether it was accepted.
 func (m *Model) apply(op fsm.Op) (bool, error) {
 	switch o := op.(type) {
+	case fsm.Init:
+		m.RandomIDs = m.RandomIDs || o.Version >= fsm.Version7
+	case fsm.RaiseVersion:
+		m.RandomIDs = m.RandomIDs || o.Version >= fsm.Version7
 	case fsm.CreateTopic:
 		return m.create(o.Name), nil
 	case fsm.DestroyTopic:
@@ -152,11 +168,16 @@ func (m *Model) create(name string) bool {
 		return false
 	}
 	m.Serial++
-	m.Topics[name] = m.Serial
+	id := m.Serial
+	if m.nextID != 0 {
+		id = m.nextID
+		m.nextID++
+	}
+	m.Topics[name] = id
 	if m.made == nil { // the model was decoded from JSON
 		m.made = map[topic]bool{}
 	}
-	m.made[topic{name, m.Serial}] = true
+	m.made[topic{name, id}] = true
 	return true
 }
 
