@@ -55,7 +55,8 @@ func (f *Federation) call(ctx context.Context, address, clusterID, method string
 		return r, nil
 	}
 	shared := !slices.Contains(f.remote(clusterID).addresses, address) && clusterID != f.config.Group.View().ClusterID
-	if shared && f.config.Redial != nil && !errors.Is(ctx.Err(), context.Canceled) {
+	undecided := method == nodeMethod && ctx.Err() == nil // a healthy node may not know yet whether another is down
+	if shared && !undecided && f.config.Redial != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		f.config.Redial(address) // a load balancer may choose a better node
 	}
 	return response{}, fmt.Errorf("%s: %w", address, err)
@@ -86,7 +87,11 @@ func (f *Federation) callAny(ctx context.Context, addresses []string, clusterID,
 			started++
 			calls.Go(func() {
 				var a attempt
-				if a.response, a.err = f.call(ctx, address, clusterID, method, request); a.err != nil {
+				a.response, a.err = f.call(ctx, address, clusterID, method, request)
+				if entrance, _ := f.Entrance(clusterID); a.err != nil && address == entrance { // no other is likely to respond
+					a.response, a.err = f.call(ctx, address, clusterID, method, request)
+				}
+				if a.err != nil {
 					a.more = f.resolve(ctx, address)
 				}
 				select {

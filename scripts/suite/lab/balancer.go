@@ -95,11 +95,17 @@ func (n *Node) balance(ctx context.Context, from net.Conn) {
 	copying.Wait()
 }
 
-// dialAnyFarNode tries the far nodes in random order. Like a balancer that checks only TCP, it accepts a frozen one.
+// dialAnyFarNode tries the far nodes in random order. As with a readiness probe, a frozen one gets no new connection.
 func (n *Node) dialAnyFarNode(ctx context.Context) (to net.Conn, err error) {
 	dialer := net.Dialer{Timeout: time.Second, Control: markSocket}
 	far := n.lab.Site(true)
 	for _, i := range rand.Perm(len(far)) {
+		var p process
+		far[i].update(func() { p = far[i].Process })
+		if p.paused() {
+			err = fmt.Errorf("%s is frozen", far[i].Name)
+			continue
+		}
 		err = n.Within(func() (err error) {
 			to, err = dialer.DialContext(ctx, "tcp", far[i].Peer())
 			return err
