@@ -93,7 +93,7 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Ev
 	}
 	s.received += uint64(took)
 	c.native.counts.offered.Add(uint64(took))
-	r.pacer.note(q.offer(bundle, uint64(s.slot)<<topicBits|uint64(r.topic), now))
+	r.pacer.note(q.offer(item{r.topic, bundle}, uint64(s.slot)<<topicBits|uint64(r.topic&topicMask), now))
 	due, exhausted := c.due, s.received == s.limit
 	c.due = r.burst
 	q.mu.Unlock()

@@ -21,7 +21,8 @@ const (
 // maxGap limits the accumulated text of unread gap notices, in bytes.
 const maxGap = 1024
 
-// The low topicBits of a queue tag are the topic id. The remaining bits are the slot of a client's subscription.
+// A queue tag is the topic id. In a client's queue, the slot of the subscription replaces all but the low topicBits, which
+// there serve only to find the counters.
 const (
 	topicBits = 40
 	topicMask = 1<<topicBits - 1
@@ -49,14 +50,17 @@ type queue struct {
 	missed   uint64 // drops since the last take
 	gap      string
 	closed   bool
-	// byTopic holds a subscriber's counters per topic. It is nil in a queue for another node.
+	// byTopic holds a subscriber's counters by the low topicBits of the id. It is nil in a queue for another node.
 	byTopic map[topics.ID]*tally
 	// untallied counts drops from the spool, whose topics are not known.
 	untallied uint64
 }
 
 // tally holds a queue's counters for one topic.
-type tally struct{ put, taken, dropped uint64 }
+type tally struct {
+	topic               topics.ID
+	put, taken, dropped uint64
+}
 
 // newQueue returns a queue that the budget attributes to owner. Its drops are added to missed. n.mu must be held.
 func (n *Native) newQueue(owner delivery.Owner, missed *atomic.Uint64) *queue {
@@ -85,19 +89,22 @@ func (n *Native) newQueue(owner delivery.Owner, missed *atomic.Uint64) *queue {
 // subscriber just before it closed.
 func (q *queue) put(i item, now int64) {
 	q.mu.Lock()
-	q.offer(i.event, uint64(i.topic), now)
+	q.offer(i, uint64(i.topic), now)
 	q.mu.Unlock()
 	q.wake.Notify()
 }
 
 // offer is like put, but does not wake the reader. q.mu must be held.
-func (q *queue) offer(ev *delivery.Event, tag uint64, now int64) pressure {
+func (q *queue) offer(i item, tag uint64, now int64) pressure {
+	ev := i.event
 	if q.closed {
 		q.totalMissed.Add(uint64(ev.Count()))
 		return pressure{stalled: true}
 	}
 	if q.byTopic != nil {
-		q.tally(tag).put += uint64(ev.Count())
+		t := q.tally(tag)
+		t.topic = i.topic
+		t.put += uint64(ev.Count())
 	}
 	q.events.OfferTagged(ev, now, tag)
 	q.countDrops()
@@ -108,7 +115,7 @@ func (q *queue) tally(tag uint64) *tally {
 	id := topics.ID(tag & topicMask)
 	t := q.byTopic[id]
 	if t == nil {
-		t = new(tally)
+		t = &tally{topic: id}
 		q.byTopic[id] = t
 	}
 	return t
@@ -266,7 +273,8 @@ func (q *queue) addTo(all map[topics.ID]delivery.Counts) {
 		q.countDrops()
 	}
 	waiting := uint64(q.events.Waiting())
-	for id, t := range q.byTopic {
+	for _, t := range q.byTopic {
+		id := t.topic
 		if t.put == 0 {
 			continue
 		}
@@ -286,7 +294,8 @@ func (q *queue) forgetDestroyed(g *topics.Graph) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.byTopic) > 2*g.Len()+1 {
-		maps.DeleteFunc(q.byTopic, func(id topics.ID, t *tally) bool {
+		maps.DeleteFunc(q.byTopic, func(_ topics.ID, t *tally) bool {
+			id := t.topic
 			return t.put == t.taken+t.dropped && id != 0 && g.ByID(id) == nil
 		})
 	}

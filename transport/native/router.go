@@ -305,7 +305,7 @@ func (r *router) distribute(members []*subscription, msgs []Msg, now int64) []Ms
 // receive routes a bundle from another node.
 func (r *router) receive(topic topics.ID, bundle []byte) error {
 	e, msgs, ok := openBundle(bundle)
-	if !ok || e.hops == 0 || topic > topicMask {
+	if !ok || e.hops == 0 {
 		return errFrame
 	}
 	r.envelope, r.topic = e, topic

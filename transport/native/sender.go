@@ -32,7 +32,7 @@ type promptStream interface{ TakesAtOnce(bytes int) bool }
 // put queues a bundle, to be sent at the end of a burst at the latest.
 func (s *sender) put(i item, now int64, b *delivery.Burst) pressure {
 	s.queue.mu.Lock()
-	l := s.queue.offer(i.event, uint64(i.topic), now)
+	l := s.queue.offer(i, uint64(i.topic), now)
 	s.queue.mu.Unlock()
 	if b != nil && i.event.Count() == 1 && !s.due.Swap(true) {
 		b.Later(s)
