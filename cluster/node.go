@@ -32,7 +32,6 @@ import (
 	"floe/cluster/internal/health"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/membership"
-	"floe/cluster/internal/owner"
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/recovery"
 	"floe/cluster/internal/replica"
@@ -85,9 +84,6 @@ func Open(cfg Config) (_ *Node, err error) {
 	defer func() { err = explainFull(cfg.DataDir, err) }()
 	cfg = cfg.withDefaults()
 	if err := cfg.check(); err != nil {
-		return nil, err
-	}
-	if err := owner.CheckStart(cfg.DataDir); err != nil {
 		return nil, err
 	}
 	if err := logstore.CheckDir(cfg.DataDir); err != nil {

@@ -2,7 +2,6 @@
 package owner
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -38,10 +37,14 @@ type Owner struct {
 	uid, gid uint32
 }
 
-// Of returns the present owner of a data directory.
+// Of returns the owner of a data directory: that of its identity, unless that is missing or root's.
 func Of(dir string) Owner {
-	file := cmp.Or(stat(filepath.Join(dir, identityFile)), stat(dir), new(syscall.Stat_t))
-	return Owner{dir, file.Uid, file.Gid}
+	for _, path := range []string{filepath.Join(dir, identityFile), dir} {
+		if file := stat(path); file != nil && file.Uid != 0 {
+			return Owner{dir, file.Uid, file.Gid}
+		}
+	}
+	return Owner{dir: dir}
 }
 
 // Restore gives the owner the files that root has in the directory, if this process runs as root.
@@ -49,7 +52,8 @@ func (o Owner) Restore() error {
 	if os.Geteuid() != 0 || o.uid == 0 {
 		return nil
 	}
-	if err := giveTo(o.dir, int(o.uid), int(o.gid)); err != nil {
+	err := giveTo(o.dir, int(o.uid), int(o.gid))
+	if err != nil && !errors.Is(err, syscall.EPERM) { // in a container, root may lack the capability
 		return fmt.Errorf("give the files in %s back to the user %s: %w", o.dir, userName(o.uid), err)
 	}
 	return nil
@@ -70,6 +74,9 @@ func giveTo(dir string, uid, gid int) error {
 			return fs.SkipDir
 		}
 		info, err := root.Lstat(name)
+		if errors.Is(err, fs.ErrNotExist) { // the spool deletes files in the background
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -80,16 +87,6 @@ func giveTo(dir string, uid, gid int) error {
 		}
 		return root.Lchown(name, uid, gid)
 	})
-}
-
-// CheckStart refuses to run another user's node as root. After a crash, that user could not open the new files.
-func CheckStart(dir string) error {
-	owner := stat(filepath.Join(dir, identityFile))
-	if os.Geteuid() != 0 || owner == nil || owner.Uid == 0 {
-		return nil
-	}
-	return fmt.Errorf("data directory %s belongs to the user %s, who could not open the files that root writes; nothing was "+
-		"changed. Start floe as that user, or give root the directory: chown -R root %[1]q", dir, userName(owner.Uid))
 }
 
 // Explain adds the owner and the remedy to the error for a file in dir that belongs to another user.

@@ -30,9 +30,6 @@ func TestRootGivesItsFilesToTheOwnerButNoneThatAreLinked(t *testing.T) {
 			must(t, os.WriteFile(owned, nil, 0o600))
 		}
 		must(t, os.Chown(owned, other, other+1))
-		if err := CheckStart(dir); (err != nil) != (owned == identityFile) {
-			t.Errorf("another user owns %s: CheckStart = %v", owned, err)
-		}
 		restore := Of(dir).Restore
 		must(t, os.Mkdir("lost+found", 0o700), os.Mkdir("snapshots", 0o700), os.WriteFile("snapshots/meta", nil, 0o600),
 			os.WriteFile(secret, nil, 0o600), os.Link(secret, "hard"), os.Symlink(secret, "soft"), restore())

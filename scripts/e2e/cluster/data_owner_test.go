@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"floe/scripts/floetest"
@@ -28,11 +29,11 @@ func TestDataDirectoryStaysUsableForItsOwnerAfterCommandsAsRoot(t *testing.T) {
 	n.Must("create", "kept")
 	n.Stop()
 
-	before := contents(t, n.Dir)
-	n.User = nil
-	wantExit(t, n.StartRefused(), 1, "belongs to the user nobody", "nothing was changed")
-	checkUnchanged(t, n.Dir, before)
-	n.User = user
+	for _, n.User = range []*syscall.Credential{nil, nil, user} {
+		n.Start()
+		n.WaitReady()
+		n.Stop()
+	}
 
 	if o := floetest.Floe(t, "recover", "--data", n.Dir, "--members", "n1="+n.Peer(), "--yes"); o.Exit != 0 {
 		t.Fatal(o)

@@ -91,14 +91,14 @@ func (l *Launch) planFreeze() {
 	}
 }
 
-// CreateForService creates a missing data directory inside an LMDB.Path for the service's user, if this process runs as
-// root. That user owns the file that floe has written there, or else the database.
+// CreateForService creates a missing data directory for the service's user, if this process runs as root. That user owns
+// the file that floe has written beside it, or else the database, or else the parent directory.
 func CreateForService(dir string) error {
 	if os.Geteuid() != 0 || exists(dir) {
 		return nil
 	}
 	parent := filepath.Dir(filepath.Clean(dir))
-	for _, name := range []string{iceimport.SuccessorFile, "data.mdb"} {
+	for _, name := range []string{iceimport.SuccessorFile, "data.mdb", "."} {
 		info, err := os.Stat(filepath.Join(parent, name))
 		if err != nil {
 			continue
