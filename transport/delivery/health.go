@@ -89,13 +89,13 @@ func (h *health) manifestUnusable(err error, recovered int) {
 	h.log.Error("the spool's manifest could not be used", "error", err, "recovered_backlogs", recovered)
 }
 
-// noteSetAside records the directories with spool files that could not be used. Each is a problem until it is deleted.
+// noteSetAside records the directories with spool files that could not be used. Each is a problem until it is gone.
 func (h *health) noteSetAside(dirs []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.setAside = dirs
 	for _, dir := range dirs {
-		h.log.Error("spool files are set aside, and their events are not delivered", "dir", dir)
+		h.log.Error("spool files that could not be used are set aside", "dir", dir)
 	}
 }
 
@@ -105,8 +105,8 @@ func (h *health) setAsideProblems() (problems []string) {
 	h.mu.Unlock()
 	for _, dir := range dirs {
 		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-			problems = append(problems, fmt.Sprintf("spool files that could not be used are set aside in %s, and events in them "+
-				"are not delivered; if a newer release wrote them, move them back for it, and otherwise delete that directory", dir))
+			problems = append(problems, fmt.Sprintf("spool files that could not be used are set aside in %s; floe salvage "+
+				"recovers any durable events in them, and this problem ends when you move that directory out of the spool", dir))
 		}
 	}
 	return problems

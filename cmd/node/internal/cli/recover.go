@@ -18,6 +18,7 @@ import (
 
 func recoverCommands() []*command {
 	return []*command{
+		salvageCommand(),
 		{name: "recover", hasJSON: true, local: true,
 			short: "recover a cluster from a stopped node's data",
 			long: `Repair the data directory of a stopped node.

@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"floe/transport/delivery"
+	"floe/transport/http/api"
+	"floe/transport/ice/proto"
+)
+
+func salvageCommand() *command {
+	return &command{name: "salvage", args: "DIR", min: 1, max: 1, local: true,
+		short: "recover durable events from spool files that were set aside",
+		long: `Read the spool files in DIR without their manifest, and write the intact events of
+durable topics there as recordings. Each recording has the events of one topic or
+link. The files do not say which, so name the topic when you publish one with
+floe pub --replay. Subscribers may have received some of its events before.`,
+		example: "floe salvage floe-data/spool/set-aside-20261130-114012.000",
+		run:     runSalvage}
+}
+
+// salvagedLog is the recording of one log of a spool.
+type salvagedLog struct {
+	id          uint64
+	file        *os.File
+	out         *bufio.Writer
+	events      int
+	first, last time.Time
+}
+
+func createSalvagedLog(dir string, id uint64, first time.Time) (*salvagedLog, error) {
+	file, err := os.OpenFile(filepath.Join(dir, fmt.Sprintf("%d.jsonl", id)), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	return &salvagedLog{id: id, file: file, out: bufio.NewWriter(file), first: first}, nil
+}
+
+func (l *salvagedLog) add(at time.Time, e proto.Event) error {
+	l.events++
+	l.last = at
+	entries := map[string]string{}
+	for key, value := range e.Context.All() {
+		entries[string(key)] = string(value)
+	}
+	return json.NewEncoder(l.out).Encode(struct {
+		api.Received
+		Topic *string `json:"topic,omitempty"` // hides that of Received, since "" is a valid name
+		Cost  *int32  `json:"cost,omitempty"`  // the context has it
+	}{Received: api.Received{
+		Operation: string(e.Operation), Mode: &e.Mode, Context: entries, RawContext: e.Context,
+		Data: e.Encaps, Encapsulation: true, Time: at.UTC(),
+	}})
+}
+
+// finish closes and describes the recording, if there is one.
+func (l *salvagedLog) finish(s *session) error {
+	if l == nil {
+		return nil
+	}
+	if err := errors.Join(l.out.Flush(), l.file.Sync(), l.file.Close()); err != nil {
+		return err
+	}
+	s.linef("%s: %s from %s to %s", l.file.Name(), api.Plural(l.events, "event"),
+		l.first.UTC().Format(time.RFC3339), l.last.UTC().Format(time.RFC3339))
+	return nil
+}
+
+func runSalvage(ctx context.Context, s *session, c *call) error {
+	dir := c.args[0]
+	var current *salvagedLog
+	err := delivery.Salvage(dir, func(log uint64, at time.Time, e proto.Event) (err error) {
+		if current == nil || current.id != log {
+			if err := current.finish(s); err != nil {
+				return err
+			}
+			current, err = createSalvagedLog(dir, log, at)
+			if err != nil {
+				return err
+			}
+		}
+		return errors.Join(current.add(at, e), ctx.Err())
+	})
+	if err := errors.Join(err, current.finish(s)); err != nil {
+		return err
+	}
+	if current == nil {
+		s.linef("%s has no durable events that this release can read", dir)
+	} else {
+		s.linef("to deliver one: floe pub --replay FILE --speed max TOPIC")
+	}
+	return nil
+}
