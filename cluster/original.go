@@ -23,7 +23,9 @@ type Search struct {
 	// ClusterID is the original's UUID, and Addresses are the peer addresses that it had.
 	ClusterID string
 	Addresses []string
-	// Except is a [Recovery.Group] that does not count as the original.
+	// AnyID makes every cluster at those addresses count as the original, which gets a new id when it is itself restored.
+	AnyID bool
+	// Except is a [Recovery.Group], or the caller's own cluster, which does not count as the original.
 	Except string
 }
 
@@ -39,7 +41,7 @@ func (s Search) Run(ctx context.Context) string {
 			switch {
 			case s.isMember(p.Hello) && p.Hello.Leader != "":
 				return fmt.Sprintf("cluster %s is running: node %s at %s reports the leader %s",
-					s.ClusterID, p.Hello.ID, p.Address, p.Hello.Leader)
+					lifecycle.ClusterUUID(p.Hello.Cluster), p.Hello.ID, p.Address, p.Hello.Leader)
 			case s.isMember(p.Hello):
 				electing = true
 			case rpc.Listening(p.Err):
@@ -54,7 +56,8 @@ func (s Search) Run(ctx context.Context) string {
 }
 
 func (s Search) isMember(h discovery.Hello) bool {
-	return h.State == logstore.Member && lifecycle.ClusterUUID(h.Cluster) == s.ClusterID && h.Cluster != s.Except
+	matches := s.AnyID || lifecycle.ClusterUUID(h.Cluster) == s.ClusterID
+	return h.State == logstore.Member && matches && h.Cluster != s.Except
 }
 
 // sendHellos calls as a node without a cluster, which the others do not record.

@@ -169,7 +169,9 @@ func (o CommitRestore) install(d *draft, backup *View) (Result, error) {
 		}
 		d.continueRoutes(&replaced)
 	}
-	if o.Copy {
+	// The backup of a copy names the copy's addresses, so its original was not asked.
+	ofAnotherCopy := backup.Distribution.Copy && backup.ClusterID != replaced.ClusterID
+	if o.Copy || ofAnotherCopy {
 		d.setStandby(true)
 		d.Distribution.Copy = true
 	}

@@ -116,7 +116,7 @@ func (h *Hub) countReachable() (ok, failed int) {
 // Problems returns human-readable descriptions of external links that are down, spool failures, dropped events and a
 // suspected partition of this node.
 func (h *Hub) Problems() []string {
-	problems := slices.Concat(h.downLinks(), h.durableProblems(), h.budget.health.problems())
+	problems := slices.Concat(h.downLinks(), h.durableProblems(), h.copyProblems(), h.budget.health.problems())
 	h.reaper.mu.Lock()
 	partitioned := h.reaper.partitioned
 	h.reaper.mu.Unlock()

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"fmt"
 	"maps"
 	"sync/atomic"
 	"time"
@@ -61,4 +62,17 @@ func (h *Hub) Progress() map[uint64]Counts {
 		all[r.serial] = counts
 	}
 	return all
+}
+
+// copyProblems reports the events that a copy holds. They show that it has clients, and may be in standby by mistake.
+func (h *Hub) copyProblems() []string {
+	if !h.inCopy.Load() {
+		return nil
+	}
+	waiting, _ := h.Backlog()
+	if waiting == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%d events are not delivered, because this cluster is a restored copy in standby; "+
+		"if its original is gone, run floe routes standby off", waiting)}
 }

@@ -158,7 +158,7 @@ func restoreIntoDir(ctx context.Context, s *session, c *call, file backupFile, d
 			return restoreResult{}, err
 		}
 	}
-	original, err := findOriginal(ctx, c, cluster.Search{ClusterID: h.ClusterID, Addresses: h.Addresses()})
+	original, err := findOriginal(ctx, c, cluster.Search{ClusterID: h.ClusterID, Addresses: h.Addresses(), AnyID: true})
 	if err != nil {
 		return restoreResult{}, err
 	}

@@ -10,7 +10,10 @@ import (
 
 // findOriginal implements http.Config.FindOriginal.
 func (n *Node) findOriginal(ctx context.Context, clusterID string, addresses []string) string {
-	return cluster.Search{Caller: n.port.Client(), Node: n.cluster.ID(), ClusterID: clusterID, Addresses: addresses}.Run(ctx)
+	return cluster.Search{
+		Caller: n.port.Client(), Node: n.cluster.ID(), ClusterID: clusterID, Addresses: addresses,
+		AnyID: true, Except: n.cluster.Identity().ClusterID,
+	}.Run(ctx)
 }
 
 // setAsideReplacedSpool keeps the backlogs of a state that floe restore has replaced. That command moves only a spool
