@@ -28,7 +28,7 @@ var commandGroups = []helpGroup{
 	{"RMR Commands", "routes meid send recv"},
 	{"Monitoring Commands", "status top clients disconnect trace watch debug"},
 	{"Cluster Commands", "members join leave remove transfer clusters"},
-	{"Backup and Migration Commands", "backup restore history revert recover import"},
+	{"Backup and Migration Commands", "backup restore history revert recover salvage import"},
 	{"Security Commands", "cert token access keys"},
 	{"General Commands", "version completion reference"},
 }
