@@ -40,6 +40,17 @@ func (n *node) accept(first, events int) {
 	}
 }
 
+// takerLeaves lets a hand all its events over, while g is a member.
+func (w *world) takerLeaves(t *testing.T) {
+	t.Helper()
+	w.locked(func() { w.a.member, w.g.member = false, true })
+	w.a.service.Give(t.Context())
+	w.locked(func() { w.a.member, w.g.member = true, false })
+	if left := numbers(w.a); len(left) > 0 {
+		t.Errorf("a has kept %d events", len(left))
+	}
+}
+
 func (n *node) returnEmpty(t *testing.T) {
 	if err := os.Remove(n.service.config.OrderFile); err != nil {
 		t.Fatal(err)
@@ -90,13 +101,13 @@ func TestEventsArriveInOrderWhereverTheirBacklogIsSplit(t *testing.T) {
 		},
 		"giver returns empty after its taker has left": func(t *testing.T, w *world) {
 			w.give(t.Context())
-			w.a.service.Give(t.Context())
+			w.takerLeaves(t)
 			w.g.returnEmpty(t)
 		},
 		"giver and taker swap roles": func(t *testing.T, w *world) {
 			w.g.events, w.a.events = nil, w.g.events
 			w.view.Servers, w.g.room = []fsm.Server{{ID: "a", Voter: true}, {ID: "g"}}, 8<<30
-			w.a.service.Give(t.Context())
+			w.takerLeaves(t)
 			w.a.accept(backlog, 1)
 			w.give(t.Context())
 			for _, n := range []*node{w.g, w.a} { // each waits for the other, and the wrong one notices first
@@ -117,7 +128,7 @@ func TestEventsArriveInOrderWhereverTheirBacklogIsSplit(t *testing.T) {
 			w.give(t.Context())
 			w.g.accept(backlog, 1)
 			w.view.Servers, w.g.room = []fsm.Server{{ID: "g"}, {ID: "b", Voter: true}}, 8<<30
-			w.a.service.Give(t.Context())
+			w.takerLeaves(t)
 		},
 		"last of three parts joins the second": func(t *testing.T, w *world) {
 			w.at("release", 2, func(do func() error) error { w.a.room = 10; return do() })
@@ -135,14 +146,14 @@ func TestEventsArriveInOrderWhereverTheirBacklogIsSplit(t *testing.T) {
 		},
 		"taker leaves and returns": func(t *testing.T, w *world) {
 			w.give(t.Context())
-			w.a.service.Give(t.Context())
+			w.takerLeaves(t)
 		},
 		"taker leaves while the giver is a member again": func(t *testing.T, w *world) {
 			w.give(t.Context())
 			w.g.accept(backlog, 1)
 			w.view.Servers, w.g.room = []fsm.Server{{ID: "b", Voter: true}, {ID: "g"}}, 8<<30
 			stop := background(t, w.a.service.Report)
-			w.a.service.Give(t.Context())
+			w.takerLeaves(t)
 			stop()
 			w.a.down = true
 			defer background(t, w.g.service.KeepOrder)()
@@ -239,7 +250,7 @@ func TestWaitOutlastsALongHandOverOfTheTaker(t *testing.T) {
 			}
 			background(t, w.a.service.Report)
 			stop := background(t, w.g.service.KeepOrder)
-			w.a.service.Give(t.Context())
+			w.takerLeaves(t)
 			pass(5 * time.Second)
 			stop()
 			if waits := w.g.service.order.waits(); len(waits) != 1 || waits["b"][0].end != backlog {
