@@ -55,12 +55,13 @@ func (n *numbering) choose(inOld, own uint64) uint64 {
 	return n.last
 }
 
-// destination is the comparable form of where a link leads.
+// destination is the comparable form of where a link leads. It omits the ids of another cluster and its topic, which a
+// repair of the link changes.
 type destination struct {
-	topic          ID
-	identity       Identity
-	proxy, cluster string
-	messages       Messages
+	topic    ID
+	identity Identity
+	proxy    string
+	messages Messages
 }
 
 func destinationOf(l Link) destination {
@@ -68,19 +69,23 @@ func destinationOf(l Link) destination {
 	if r == nil {
 		return destination{topic: l.To}
 	}
-	return destination{r.Topic, r.Identity, string(r.Proxy), r.Cluster, *cmp.Or(r.Messages, &Messages{})}
+	return destination{identity: r.Identity, proxy: string(r.Proxy), messages: *cmp.Or(r.Messages, &Messages{})}
 }
 
 func (n *numbering) links(links, old []Link) []Link {
-	serials := map[destination]uint64{}
+	byDestination := map[destination]Link{}
 	for _, l := range old {
-		serials[destinationOf(l)] = l.Serial
+		byDestination[destinationOf(l)] = l
 	}
 	links = slices.Clone(links)
 	for i := range links {
 		l := &links[i]
 		l.To = n.ids[l.To]
-		l.Serial = n.choose(serials[destinationOf(*l)], l.Serial)
+		before := byDestination[destinationOf(*l)]
+		l.Serial = n.choose(before.Serial, l.Serial)
+		if before.Remote != nil && before.Remote.Cluster == l.Remote.Cluster {
+			l.Remote = before.Remote // a restore here does not take the other cluster back
+		}
 	}
 	slices.SortFunc(links, func(a, b Link) int { return cmp.Compare(a.Serial, b.Serial) })
 	return links

@@ -35,7 +35,30 @@ func TestSucceedingGivesNoNumberAnotherMeaning(t *testing.T) {
 	if diff := cmp.Diff(want, got.Topic("a")); diff != "" {
 		t.Error(diff)
 	}
+	if a := backup.Topic("a"); a.Links[0].To != 1 || a.Subscriptions[0].Serial != 5 {
+		t.Errorf("the backup has changed: %+v", a)
+	}
 	if got.ByID(1) != nil || got.ID("c") != 10 || got.ID("d") != 9 || got.Serial() != 12 {
 		t.Errorf("id 1 = %v, c = %d, d = %d, counter = %d", got.ByID(1), got.ID("c"), got.ID("d"), got.Serial())
+	}
+}
+
+func TestSucceedingKeepsTheBacklogOfARepairedLink(t *testing.T) {
+	linked := func(cluster string, topic topics.ID) *topics.Graph {
+		to := &topics.Remote{Identity: topics.Identity{Name: "topic.pay", Category: "west"}, Cluster: cluster, Topic: topic}
+		g, err := topics.Restore("I", 2, []topics.Topic{{ID: 1, Name: "a", Links: []topics.Link{{Remote: to, Serial: 2}}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return g
+	}
+	for cluster, want := range map[string]topics.ID{"W": 8, "successor": 3} {
+		got, err := linked("W", 3).Succeeding(linked(cluster, 8))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if l := got.Topic("a").Links[0]; l.Serial != 2 || l.Remote.Cluster != "W" || l.Remote.Topic != want {
+			t.Errorf("repaired to %s: serial %d, target %+v", cluster, l.Serial, l.Remote)
+		}
 	}
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"strings"
@@ -13,31 +12,7 @@ import (
 // printReplaced lists on stderr what a restore of next takes away from the state old.
 func (s *session) printReplaced(old, next *fsm.View) {
 	fprintf(s.err, "now:    %s\nbackup: %s\n", stateText(old), stateText(next))
-	var names, links, subscribers []string
-	for t := range old.Graph.All() {
-		kept := cmp.Or(next.Graph.Topic(t.Name), &topics.Topic{})
-		if kept.ID == 0 {
-			names = append(names, t.Name)
-		}
-		targets := map[string]bool{}
-		for _, l := range kept.Links {
-			targets[topics.TopicName(next.Graph.TargetIdentity(l))] = true
-		}
-		for _, l := range t.Links {
-			if target := topics.TopicName(old.Graph.TargetIdentity(l)); !targets[target] {
-				links = append(links, t.Name+" to "+target)
-			}
-		}
-		proxies := map[topics.Identity][]byte{}
-		for _, sub := range kept.Subscriptions {
-			proxies[sub.Identity] = sub.Proxy
-		}
-		for _, sub := range t.Subscriptions {
-			if !bytes.Equal(proxies[sub.Identity], sub.Proxy) {
-				subscribers = append(subscribers, sub.Identity.Name+" of "+t.Name)
-			}
-		}
-	}
+	names, links, subscribers := removedBy(old.Graph, next.Graph)
 	list := func(what string, items []string) {
 		if len(items) > 0 {
 			fprintf(s.err, "removes %s: %s\n", what, shortList(items))
@@ -49,6 +24,41 @@ func (s *session) printReplaced(old, next *fsm.View) {
 	if old.Routes.State().Digest() != next.Routes.State().Digest() {
 		fprintf(s.err, "changes the routes or MEIDs\n")
 	}
+}
+
+// removedBy names what does not keep its number, and so its backlog, when next succeeds old.
+func removedBy(old, next *topics.Graph) (names, links, subscribers []string) {
+	if numbered, err := next.Succeeding(old); err == nil { // otherwise the restore fails with that error
+		next = numbered
+	}
+	for t := range old.All() {
+		successor := cmp.Or(next.Topic(t.Name), &topics.Topic{})
+		if successor.ID == 0 {
+			names = append(names, t.Name)
+		}
+		kept := map[uint64]bool{}
+		for _, l := range successor.Links {
+			kept[l.Serial] = true
+		}
+		for _, sub := range successor.Subscriptions {
+			kept[sub.Serial] = true
+		}
+		for _, l := range t.Links {
+			target := topics.TopicName(old.TargetIdentity(l))
+			if l.Remote != nil && l.Remote.Cluster != "" {
+				target = l.Remote.Identity.Category + "/" + target
+			}
+			if !kept[l.Serial] {
+				links = append(links, t.Name+" to "+target)
+			}
+		}
+		for _, sub := range t.Subscriptions {
+			if !kept[sub.Serial] {
+				subscribers = append(subscribers, sub.Identity.Name+" of "+t.Name)
+			}
+		}
+	}
+	return names, links, subscribers
 }
 
 func stateText(v *fsm.View) string {
