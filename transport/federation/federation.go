@@ -17,6 +17,7 @@ package federation
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -70,6 +71,7 @@ type Config struct {
 // Federation queries other clusters and responds to their queries. It is safe for concurrent use.
 type Federation struct {
 	config  Config
+	run     string // random; see process
 	mu      sync.Mutex
 	learned map[string]remote // by cluster id
 	// received holds the announcements of other clusters, by cluster id.
@@ -110,7 +112,7 @@ type remote struct {
 
 // New returns a federation.
 func New(config Config) *Federation {
-	return &Federation{config: config, learned: map[string]remote{}, received: map[string]timedAnnouncement{}}
+	return &Federation{config: config, run: rand.Text(), learned: map[string]remote{}, received: map[string]timedAnnouncement{}}
 }
 
 // The errors of requests to other clusters.
@@ -134,6 +136,8 @@ type hello struct {
 	MessageSizeMax int `json:"message_size_max,omitempty"`
 	// Relays is set if all nodes accept relay connections.
 	Relays bool `json:"relays,omitempty"`
+	// Process is the responder, from cluster version 7 on.
+	Process process `json:"process,omitzero"`
 }
 
 // topicRequest selects a topic by name or by id.
@@ -166,7 +170,7 @@ func (f *Federation) Discover(ctx context.Context, name string, addresses []stri
 		return fsm.Peer{}, fmt.Errorf("cluster %q: %w: %w", name, ErrUnreachable, errors.Join(failed...))
 	}
 	peer := fsm.Peer{Name: name, ID: h.ClusterID, Instance: h.Instance, Addresses: merge(addresses), Gateways: h.gateways()}
-	if err := checkNotCopy(f.config.Group.View(), peer); err != nil {
+	if err := f.checkNotCopy(ctx, peer, h.Process); err != nil {
 		return fsm.Peer{}, err
 	}
 	if f.config.Group.View().Version < fsm.Version6 {
@@ -282,6 +286,9 @@ func (f *Federation) hello() hello {
 	h := hello{ClusterID: v.ClusterID, Instance: v.Graph.Instance(), Relays: v.Version >= fsm.Version7}
 	if v.Version >= fsm.Version5 {
 		h.TLSLinks, h.MessageSizeMax = f.config.CertName, f.config.MessageSizeMax
+	}
+	if self, known := v.Member(f.config.Node); known && v.Version >= fsm.Version7 {
+		h.Process = process{Address: self.Address("peer"), Run: f.run}
 	}
 	for _, m := range Gateways(v, func(m fsm.Member) bool { return m.Address("peer") != "" }) {
 		h.Addresses = append(h.Addresses, m.Address("peer"))

@@ -30,6 +30,9 @@ func (f *Federation) Replacement(ctx context.Context, successor fsm.Peer) (fsm.R
 	if !known || successor.ID == v.ClusterID {
 		return op, nil // it will be refused
 	}
+	if err := f.checkOtherNames(ctx, old, successor); err != nil {
+		return op, err
+	}
 	for t := range v.Graph.WithReceivers() {
 		for _, l := range t.Links {
 			if l.Remote != nil && l.Remote.Cluster != "" && l.Remote.Cluster == old.ID {

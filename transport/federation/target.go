@@ -67,19 +67,3 @@ func (f *Federation) repair(from topics.ID, to topics.Remote) string {
 	}
 	return fmt.Sprintf("create the topic and its subscriptions there and run `floe link %s` here", strings.Join(words, " "))
 }
-
-// checkNotCopy refuses a new name for a known cluster id if the two have no node in common. Links know a cluster only by
-// its id, so they would send the events for one copy to the other.
-func checkNotCopy(v *fsm.View, peer fsm.Peer) error {
-	if same, _ := v.Cluster(peer.Name); same.ID == peer.ID {
-		return nil
-	}
-	known, _ := clusterByID(v, peer.ID)
-	common := slices.ContainsFunc(peer.Gateways, func(a string) bool { return slices.Contains(known.Gateways, a) })
-	if common || len(known.Gateways) == 0 {
-		return nil
-	}
-	return &fsm.Refusal{Kind: fsm.ErrCluster, Name: peer.Name, Detail: fmt.Sprintf(
-		"it has the id of %q but other nodes; if it was started from a copy of those disks, restore its backup into a "+
-			"new cluster; if %[1]q has moved, first add it under that name", known.Name)}
-}

@@ -82,3 +82,41 @@ func TestSharedAddressIsDialedAgainAfterAFailure(t *testing.T) {
 		wantResponder(t, f, "e1")
 	})
 }
+
+func TestCopyWithTheSamePrivateAddressesIsRefused(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version7, "e1:1")
+		expose := func(public string) {
+			node, _ := west.nodes.Load("e2:1")
+			west.nodes.Store(public, node)
+		}
+		west.replica("E", fsm.Version7, "e1", "e2").start("e2", plain)
+		expose("copy:1")
+		east.join("e2")
+		east.start("e2", federation.Config{Drained: yes})
+		expose("original:1")
+		f := west.start("w1", plain)
+		for address, want := range map[string]error{"copy:1": fsm.ErrCluster, "original:1": nil} {
+			if _, err := f.Discover(t.Context(), "b", []string{address}); !errors.Is(err, want) {
+				t.Errorf("%s: %v, want %v", address, err, want)
+			}
+		}
+	})
+}
+
+func TestReplacementMovesNoLinksOfANameThatStillWorks(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, _ := twoClusters(t, fsm.Version7, "e1:1")
+		west.do(fsm.SetCluster{Cluster: fsm.Peer{Name: "copy", ID: "E", Addresses: []string{"c1:1"}}})
+		west.replica("C", fsm.Version7, "c1").start("c1", plain)
+		f := west.start("w1", plain)
+		for _, c := range []struct {
+			name, id string
+			want     error
+		}{{"copy", "C", fsm.ErrCluster}, {"copy", "E", nil}, {"east", "C", nil}} {
+			if _, err := f.Replacement(t.Context(), fsm.Peer{Name: c.name, ID: c.id}); !errors.Is(err, c.want) {
+				t.Errorf("%s by %s: %v, want %v", c.name, c.id, err, c.want)
+			}
+		}
+	})
+}

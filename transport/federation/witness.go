@@ -26,6 +26,8 @@ type nodeRequest struct {
 	Address   string `json:"address"`
 	// Node is the member's id, in a request that another member passes on to it.
 	Node string `json:"node,omitempty"`
+	// Run, if set, asks instead whether the member is that process.
+	Run string `json:"run,omitempty"`
 }
 
 // Receives reports whether a running member of a cluster still receives events at an address (host:port). known is
@@ -64,6 +66,9 @@ func (f *Federation) serveNode(ctx context.Context, _ string, body []byte) ([]by
 }
 
 func (f *Federation) receives(ctx context.Context, q nodeRequest) (bool, error) {
+	if q.Node != "" && q.Run != "" {
+		return q.Run == f.run, nil
+	}
 	if q.Node != "" {
 		drained := f.config.Drained != nil && f.config.Drained()
 		return q.Node == f.config.Node && !drained, nil

@@ -53,7 +53,7 @@ func runAddCluster(ctx context.Context, s *session, c *call) error {
 	for _, other := range known {
 		if other.ID == added.ID && other.Name != added.Name {
 			fprintf(s.err, "warning: %q is the same cluster as %q, so events for either name go to the same topics; "+
-				"a site that was started from a copy of the other's disks must first be restored into a new cluster\n",
+				"if it was started from a copy of the other's disks, remove this name and restore the site into a new cluster\n",
 				added.Name, other.Name)
 		}
 	}
