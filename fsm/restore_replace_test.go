@@ -54,3 +54,46 @@ func TestRestoreOverAStateLowersNoCounter(t *testing.T) {
 		t.Errorf("a new cluster would assign the ids of later topics again (%v)", err)
 	}
 }
+
+func TestOnlyACopyIsRestoredInStandby(t *testing.T) {
+	restore := func(backup, replaced *fsm.View, isCopy bool) *fsm.View {
+		t.Helper()
+		v, err := backup.Restored(replaced, fsm.CommitRestore{Copy: isCopy})
+		if err != nil {
+			t.Fatal(err)
+		}
+		v.ClusterID = "restored"
+		return v
+	}
+	production := nodeAt(fsm.Version7).View()
+	rehearsal := restore(production, nil, true)
+	for name, c := range map[string]struct {
+		v      *fsm.View
+		isCopy bool
+	}{
+		"original runs":         {rehearsal, true},
+		"backup of a rehearsal": {restore(rehearsal, nil, false), true},
+		"original is gone":      {restore(production, nil, false), false},
+		"over a rehearsal":      {restore(production, rehearsal, false), false},
+	} {
+		if d := c.v.Distribution; d.Copy != c.isCopy || d.Standby != c.isCopy || c.v.FromBackup == "" {
+			t.Errorf("%s: copy %v, standby %v, from %q", name, d.Copy, d.Standby, c.v.FromBackup)
+		}
+	}
+}
+
+func TestRestoreIntoAStoppedNodeKeepsItsTokensStandbyAndCounter(t *testing.T) {
+	n := nodeAt(fsm.Version7)
+	backup := n.View()
+	n.must(t, fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: make([]byte, 32)}})
+	old := *n.View()
+	old.Graph = old.Graph.WithSerial(1 << 40)
+	old.Distribution.Standby = true
+	v, err := backup.Restored(&old, fsm.CommitRestore{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(v.Tokens) != 1 || !v.Distribution.Standby || v.Distribution.Copy || v.Graph.Serial() != 1<<40 {
+		t.Errorf("tokens %v, distribution %+v, counter %d", v.Tokens, v.Distribution, v.Graph.Serial())
+	}
+}

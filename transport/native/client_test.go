@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/raft"
 
 	"floe/cluster/wake"
 	"floe/fsm"
@@ -422,4 +423,24 @@ func BenchmarkQueueGroupRequest(b *testing.B) {
 			}
 		})
 	}
+}
+
+func TestRandomTopicIDReachesTheRightSubscriptionAndCounters(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
+		g.do(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version7})
+		create, err := fsm.Command{Request: fsm.RequestID{8: 0xab, 9: 0xcd, 14: 0xef}, Op: fsm.CreateTopic{Name: "a"}}.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		id := g.Apply(&raft.Log{Index: 2, Data: create}).(fsm.Result).Topic
+		net := newNet(t, g)
+		n1, n2 := net.start("n1"), net.start("n2")
+		to := connect(t, n2, "x", "a")
+		connect(t, n1).send("a", "1")
+		to.expect("1 a 1")
+		if id <= topicMask || n2.ByTopic()[id].Delivered != 1 {
+			t.Errorf("id %d, counts %+v", id, n2.ByTopic())
+		}
+	})
 }
