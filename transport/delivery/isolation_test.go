@@ -223,3 +223,26 @@ func TestLinkWhoseTargetReturnsDuringAnAbsenceKeepsItsBacklog(t *testing.T) {
 		}
 	})
 }
+
+func TestAbsenceDiscardsOnlyTheBacklogThatTheStateHasRemoved(t *testing.T) {
+	absence.Each(t, func(t *testing.T, n *absence.Node) {
+		g, o := retryForeverGroup("kept", "removed"), newOpener()
+		h := start(t, Config{Group: g, Opener: o, Presence: n.Watch})
+		setBoth := func(f *Failure) {
+			o.setFail("kept", f)
+			o.setFail("removed", f)
+		}
+		g.Intercept(func(fsm.Op) error { return n.IO() })
+		setBoth(&Failure{Unreachable, errors.New("no route to host")})
+		n.Leave(10 * time.Minute)
+		h.Topic("a").Publish(event("x", nil), nil)
+		time.Sleep(10 * time.Minute)
+		g.Commit(fsm.Unsubscribe{Topic: "a", Identity: topics.Identity{Name: "removed"}})
+		time.Sleep(time.Second)
+		setBoth(nil)
+		time.Sleep(2 * time.Minute)
+		if kept, removed := o.got("a/kept"), o.got("a/removed"); len(kept) != 1 || len(removed) != 0 {
+			t.Errorf("received %q and %q", kept, removed)
+		}
+	})
+}

@@ -64,18 +64,20 @@ type notSent struct{ error }
 func (notSent) NotSent() bool { return true }
 
 func inWorld(t *testing.T, test func(*testing.T, *world)) {
-	virtual.Test(t, func(t *testing.T) {
-		w := &world{dir: t.TempDir(), view: fsm.View{Version: fsm.Version6, Servers: []fsm.Server{{ID: "a", Voter: true}, {ID: "b"}}}}
-		w.a, w.b, w.g = &node{world: w, id: "a", room: 2 << 30}, &node{world: w, id: "b", room: 1 << 30}, &node{world: w, id: "g"}
-		w.a.member, w.b.member = true, true
-		for _, n := range []*node{w.a, w.b, w.g} {
-			n.restart()
-		}
-		for i := range backlog {
-			w.g.events = append(w.g.events, event(i, 0))
-		}
-		test(t, w)
-	})
+	virtual.Test(t, func(t *testing.T) { test(t, newWorld(t)) })
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{dir: t.TempDir(), view: fsm.View{Version: fsm.Version6, Servers: []fsm.Server{{ID: "a", Voter: true}, {ID: "b"}}}}
+	w.a, w.b, w.g = &node{world: w, id: "a", room: 2 << 30}, &node{world: w, id: "b", room: 1 << 30}, &node{world: w, id: "g"}
+	w.a.member, w.b.member = true, true
+	for _, n := range []*node{w.a, w.b, w.g} {
+		n.restart()
+	}
+	for i := range backlog {
+		w.g.events = append(w.g.events, event(i, 0))
+	}
+	return w
 }
 
 func event(number, size int) *delivery.Event {

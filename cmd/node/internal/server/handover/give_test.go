@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/absence"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 )
@@ -306,6 +307,29 @@ func FuzzDecode(f *testing.F) {
 					}
 				}
 			}
+		}
+	})
+}
+
+func TestGiverThatIsAMemberAgainAfterAnAbsenceKeepsTheRest(t *testing.T) {
+	absence.Each(t, func(t *testing.T, away *absence.Node) {
+		w := newWorld(t)
+		w.around = func(_, _ string, do func() error) error {
+			if len(w.a.events) > 0 && !w.g.member {
+				away.Leave(time.Minute)
+				w.g.member = true
+			}
+			if err := away.IO(); err != nil {
+				return notSent{err}
+			}
+			return do()
+		}
+		stop := background(t, w.g.service.Watch)
+		pass(5 * time.Minute)
+		stop()
+		const twoBatches = 2*firstBatch + firstBatch/4 // the second had begun, and may be completed
+		if all, moved := w.distinct(t), len(numbers(w.a, w.b)); all != backlog || moved < firstBatch || moved > twoBatches {
+			t.Errorf("%d events in all, %d moved", all, moved)
 		}
 	})
 }
