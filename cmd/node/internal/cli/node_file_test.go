@@ -68,7 +68,7 @@ func FuzzSettingsAreAcceptedOrReported(f *testing.F) {
 	})
 }
 
-// Each example of the packaged file passes the check as it is, and forms a cluster on loopback addresses.
+// Each example of the packaged file passes the check with its own addresses, and forms a cluster on loopback addresses.
 func TestPackagedExamplesFormClusters(t *testing.T) {
 	needs.Time(t)
 	packaged, err := os.ReadFile("../../../../scripts/debian/floe.toml")
@@ -99,7 +99,7 @@ func TestPackagedExamplesFormClusters(t *testing.T) {
 		text = strings.ReplaceAll(text, "/etc/floe", certs)
 		t.Run(fmt.Sprint("example", i+1), func(t *testing.T) {
 			t.Parallel()
-			must(t, "config", "check", writeTemp(t, "floe.toml", text))
+			must(t, "config", "check", writeTemp(t, "floe.toml", strings.ReplaceAll(text, "/var/lib/floe", t.TempDir())))
 			ips := []string{floetest.NewIP(t), floetest.NewIP(t), floetest.NewIP(t)}
 			var files []string
 			for n, ip := range ips {
