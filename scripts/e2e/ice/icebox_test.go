@@ -10,6 +10,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 )
 
@@ -64,7 +65,7 @@ func boxConfig(t *testing.T, ip string, more ...string) string {
 
 func startBox(t *testing.T, program string, args ...string) *peers.Process {
 	t.Helper()
-	p := peers.Server(t, program, args...)
+	p := peers.Server(t, needs.Tool(t, program), args...)
 	p.WaitLine("Bus ready")
 	return p
 }
@@ -75,6 +76,7 @@ func managerAt(transport, ip, port string, properties ...string) peers.Service {
 
 // compareWithIceBox runs the same checks against the stock icebox and floe.
 func compareWithIceBox(t *testing.T, check func(t *testing.T, program, ip string)) {
+	needs.Tool(t, "icebox")
 	t.Parallel()
 	for name, program := range map[string]string{"icebox": "icebox", "floe": floetest.Binary()} {
 		t.Run(name, func(t *testing.T) { check(t, program, floetest.NewIP(t)) })
