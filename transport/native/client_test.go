@@ -257,6 +257,7 @@ func TestClientBacklogIsCountedInEvents(t *testing.T) {
 			if !slices.IsSorted(got) || s.Offered != events || int(s.Delivered) != len(got) || int(s.Dropped) != events-len(got) || (s.Dropped == 0) != (name == "spooled") {
 				t.Errorf("received %d, in order %t, counted %+v", len(got), slices.IsSorted(got), s)
 			}
+			virtual.Wait() // a block stays charged while it is being written to the spool
 			if used, _ := budget.Memory(); used != 0 {
 				t.Errorf("%d bytes are still charged", used)
 			}
