@@ -38,9 +38,30 @@ func TestSnapshotRemembersTheLatestDestroyedTopics(t *testing.T) {
 	n := nodeAt(fsm.Version7)
 	applyWithRandomID(n, append(ops, fsm.CreateTopic{Name: "a"})...)
 	v := restored(t, snapshotOf(t, n.State)).View()
-	for age, want := range map[topics.ID]bool{0: false, 1: true, 32_768: true, 33_000: false} {
+	for age, want := range map[topics.ID]bool{0: false, 1: true, 32_768: true, 32_768 + 64: false, 33_000: false} {
 		if got := v.Destroyed(v.Graph.ID("a") - age); got != want {
 			t.Errorf("%d topics ago: destroyed = %t", age, got)
+		}
+	}
+}
+
+func TestDestroyedTopicsOutsideTheHistoryAreRecordedFromVersion7(t *testing.T) {
+	for version, want := range map[uint32]bool{fsm.Version6: false, fsm.Version7: true} {
+		n := nodeAt(version)
+		r := applyWithRandomID(n, fsm.CreateTopic{Name: "a"}, fsm.DestroyTopic{Name: "a"})
+		if got := n.View().Destroyed(r.Parts[0].Topic); got != want {
+			t.Errorf("version %d: destroyed = %t", version, got)
+		}
+	}
+}
+
+func TestHistoryProvesWhichTopicWasDestroyedBeforeVersion7(t *testing.T) {
+	n := nodeAt(fsm.Version6)
+	r := applyWithRandomID(n, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "b"})
+	applyWithRandomID(n, fsm.DestroyTopic{Name: "a"})
+	for id, want := range map[topics.ID]bool{r.Parts[0].Topic: true, r.Parts[1].Topic: false, 99: false} {
+		if got := n.View().Destroyed(id); got != want {
+			t.Errorf("topic %d: destroyed = %t", id, got)
 		}
 	}
 }

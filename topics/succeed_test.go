@@ -62,3 +62,26 @@ func TestSucceedingKeepsTheBacklogOfARepairedLink(t *testing.T) {
 		}
 	}
 }
+
+func TestSucceedingGivesNoBacklogToALinkWithAnotherTarget(t *testing.T) {
+	linked := func(to topics.Remote) *topics.Graph {
+		g, err := topics.Restore("I", 2, []topics.Topic{{ID: 1, Name: "a", Links: []topics.Link{{Remote: &to, Serial: 2}}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return g
+	}
+	pay, audit := topics.Identity{Name: "topic.pay"}, topics.Identity{Name: "topic.audit"}
+	for difference, to := range map[string][2]topics.Remote{
+		"identity": {{Identity: pay, Cluster: "W", Topic: 3}, {Identity: audit, Cluster: "W", Topic: 3}},
+		"proxy":    {{Identity: pay, Proxy: []byte{1}}, {Identity: pay, Proxy: []byte{2}}},
+	} {
+		got, err := linked(to[0]).Succeeding(linked(to[1]))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff([]topics.Link{{Remote: &to[0], Serial: 3}}, got.Topic("a").Links); diff != "" {
+			t.Errorf("another %s: %s", difference, diff)
+		}
+	}
+}

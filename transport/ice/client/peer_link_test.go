@@ -3,10 +3,13 @@ package client
 import (
 	"errors"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"floe/scripts/floetest/memnet"
+	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
@@ -73,4 +76,36 @@ func TestEncryptsOnlyIfNoPlaintextEndpointIsUsable(t *testing.T) {
 			t.Errorf("%+v: got %t, %v", tt, got, err)
 		}
 	}
+}
+
+func TestUnreachableNodeNamesTheIceFlagsOnlyIfTheLinkUsesTheIcePort(t *testing.T) {
+	for _, encrypted := range []bool{false, true} {
+		memnet.Test(t, func(t *testing.T) {
+			s := asTopic(newServer(t))
+			ports := &peerPorts{addresses: []string{s.address()}}
+			ports.accepts.Store(encrypted)
+			st := newFixture(t, Config{Clusters: &clusters{nodes: []proto.Endpoint{s.endpoint()}}, PeerPorts: ports}, delivery.Config{})
+			st.group.linkTo(otherCluster)
+			st.publish("a")
+			eventually(t, "the event is delivered", func() bool { return st.receiver().Delivered == 1 })
+			s.stop()
+			st.publish("b")
+			time.Sleep(10 * time.Second)
+			if got := st.receiver().LastError; got == "" || strings.Contains(got, "--ice-published") == encrypted {
+				t.Errorf("encrypted = %t: last error %q", encrypted, got)
+			}
+		})
+	}
+}
+
+func TestMaxTailLeavesRoomForTheLongestPeerTargetUntilConnected(t *testing.T) {
+	id := strings.Repeat("c", 32)
+	maxTail := func(cluster string, target []byte) int {
+		l := &link{remote: topics.Remote{Cluster: cluster}}
+		l.client = &Client{config: Config{MessageSizeMax: 1 << 20}}
+		l.target = target
+		return l.MaxTail()
+	}
+	wantEqual(t, maxTail("", nil)-maxTail(id, nil), len(id+"9007199254740991"))
+	wantEqual(t, maxTail(id, []byte("short")), maxTail("", []byte("short")))
 }

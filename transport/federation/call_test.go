@@ -1,0 +1,73 @@
+package federation_test
+
+import (
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"floe/fsm"
+	"floe/scripts/floetest/virtual"
+	"floe/transport/federation"
+)
+
+// Dialing again breaks the other requests on a connection, and helps only if it can lead to another node.
+func TestOnlyASharedAddressThatFailsIsDialedAgain(t *testing.T) {
+	for name, tt := range map[string]struct {
+		addresses []string
+		prepare   func(east replica, f *federation.Federation)
+		want      bool
+	}{
+		"silent balancer":           {[]string{"silent:1"}, nil, true},
+		"another address is faster": {[]string{"silent:1", "e1:1"}, nil, false},
+		"node that cannot tell": {[]string{"e1:1"}, func(east replica, _ *federation.Federation) {
+			east.Fail(errors.New("no quorum"))
+		}, false},
+		"own address of a silent node": {[]string{"e1:1"}, func(east replica, f *federation.Federation) {
+			wantResponder(east.t, f, "e1")
+			east.nodes.Store("e1:1", nil)
+		}, false},
+	} {
+		virtual.Test(t, func(t *testing.T) {
+			west, east := twoClusters(t, fsm.Version7, tt.addresses...)
+			west.nodes.Store("silent:1", nil)
+			var redialed atomic.Bool
+			f := west.start("no gateway", federation.Config{Redial: func(string) { redialed.Store(true) }})
+			if tt.prepare != nil {
+				tt.prepare(east, f)
+			}
+			f.Receives(t.Context(), "E", "e2:1")
+			if got := redialed.Load(); got != tt.want {
+				t.Errorf("%s: dialed again = %t", name, got)
+			}
+		})
+	}
+}
+
+func TestSilentMemberOfTheSameClusterIsNotDialedAgain(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version7, "e1:1")
+		east.join("e2")
+		east.nodes.Store("e2:1", nil)
+		east.start("e1", federation.Config{Redial: func(address string) { t.Errorf("dialed %s again", address) }})
+		if _, known := west.start("no gateway", plain).Receives(t.Context(), "E", "e2:1"); known {
+			t.Error("the state of the silent member is known")
+		}
+	})
+}
+
+func TestHelloOffersRelaysAndNamesAMembersProcessFromVersion7(t *testing.T) {
+	for _, tt := range []struct {
+		version         uint32
+		node            string
+		relays, process bool
+	}{{fsm.Version6, "e1", false, false}, {fsm.Version7, "e1", true, true}, {fsm.Version7, "joining", true, false}} {
+		east := (&world{t: t}).replica("E", tt.version, "e1")
+		east.start(tt.node, plain)
+		body, err := east.Ask(t.Context(), tt.node+":1", "federation.hello", nil)
+		hello := string(body)
+		if err != nil || strings.Contains(hello, `"relays"`) != tt.relays || strings.Contains(hello, `"process"`) != tt.process {
+			t.Errorf("%+v: %s, %v", tt, hello, err)
+		}
+	}
+}
