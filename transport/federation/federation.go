@@ -5,10 +5,10 @@
 // move. The replicated state (fsm.Peer) has the addresses that the operator gave, and those that the cluster last
 // reported, which [Federation.Run] keeps current. One that still leads to a member is enough to find the others.
 //
-// Five RPCs on the peer port exchange small JSON documents: "federation.hello" returns the cluster's id and addresses,
+// Six RPCs on the peer port exchange small JSON documents: "federation.hello" returns the cluster's id and addresses,
 // "federation.topic" the id of a named topic, and "federation.link" the Ice proxy that receives events for a topic id.
 // "federation.links" tells a cluster which links lead to it; see [Federation.Announce]. "federation.node" reports
-// whether a node still runs; see [Federation.Receives].
+// whether a node still runs; see [Federation.Receives]. "federation.receiver" serves [Federation.LastReceiver].
 //
 // A cluster with TLS also accepts events on its peer ports, from cluster version 5 on, and says so in each response.
 // The responses arrive over mutual TLS, so a third party cannot suppress that. Other clusters receive events only at
@@ -25,6 +25,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"floe/fsm"
 	"floe/topics"
@@ -64,6 +66,8 @@ type Config struct {
 	Alive func(id string) bool
 	// Drained, if set, reports whether links should move from this node to another.
 	Drained func() bool
+	// Idle, if set, returns how long ago this node last received events from a node of another cluster.
+	Idle func(sender string) (idle time.Duration, received bool)
 	// Removed, if set, reports whether this node is no longer a member, although it still has its replica.
 	Removed func() bool
 }
@@ -71,7 +75,8 @@ type Config struct {
 // Federation queries other clusters and responds to their queries. It is safe for concurrent use.
 type Federation struct {
 	config  Config
-	run     string // random; see process
+	run     string             // random; see process
+	surveys singleflight.Group // by cluster id
 	mu      sync.Mutex
 	learned map[string]remote // by cluster id
 	// received holds the announcements of other clusters, by cluster id.
@@ -160,6 +165,9 @@ type response struct {
 	Proxy []byte    `json:"proxy,omitempty"`
 	// Destroyed is set if a missing topic is known to have been destroyed. v0.5.0 does not send it.
 	Destroyed bool `json:"destroyed,omitempty"`
+	// Receiver is the result of [Federation.LastReceiver], and Idle that of Config.Idle.
+	Receiver []string      `json:"receiver,omitempty"`
+	Idle     time.Duration `json:"idle,omitempty"`
 }
 
 // Discover contacts peer addresses to learn which cluster they belong to. It returns that cluster under the given name,
@@ -275,6 +283,7 @@ func (f *Federation) Register(handle func(method string, serve func(ctx context.
 	handle(methodPrefix+"topic", f.serveTopic)
 	handle(methodPrefix+"link", f.serveTopic)
 	handle(nodeMethod, f.serveNode)
+	handle(receiverMethod, f.serveReceiver)
 	handle(announceMethod, f.serveAnnouncement)
 }
 

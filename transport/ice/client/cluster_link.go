@@ -135,6 +135,12 @@ func (s *link) chooseNode(ctx context.Context, gateways []address) (address, err
 	preferred, disowned, home, inherited := s.preferred, s.disownedBy, s.home(), s.path.inherited
 	s.mu.Unlock()
 	preferNode(gateways, cmp.Or(preferred, home.hostPort()))
+	if home == (address{}) && !inherited && len(gateways) > 1 && c.config.LastReceiver != nil {
+		last := c.config.LastReceiver(ctx, cluster) // this node may have had a home before it lost its disk
+		if i := slices.IndexFunc(gateways, func(a address) bool { return slices.Contains(last, a.hostPort()) }); i > 0 {
+			preferNode(gateways, gateways[i].hostPort())
+		}
+	}
 
 	// The kind differs if there is no home yet, or if the link switches to TLS.
 	if slices.ContainsFunc(gateways, func(a address) bool { return a.kind == home.kind }) {

@@ -45,6 +45,8 @@ type Config struct {
 	PeerPorts PeerPorts
 	// Locate, if set, replaces Clusters.LinkProxy, and also receives the link's source and the target's name.
 	Locate func(ctx context.Context, from topics.ID, to topics.Remote) (proto.Proxy, error)
+	// LastReceiver, if set, returns the host:port addresses of the node of a cluster that last received this node's events.
+	LastReceiver func(ctx context.Context, cluster string) []string
 	// Entrances, if set, lets links reach the clusters that are behind a shared address. It needs PeerPorts.
 	Entrances Entrances
 	// Origin names this node in events it forwards to other floe clusters.

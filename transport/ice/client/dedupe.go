@@ -3,8 +3,11 @@ package client
 import (
 	"container/list"
 	"crypto/sha256"
+	"hash/crc32"
 	"strconv"
+	"strings"
 	"sync"
+	"time"
 
 	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
@@ -25,7 +28,7 @@ func dedupeContext(origin string, seq uint64, cluster string) proto.Context {
 	return proto.NewContext(entries)
 }
 
-// defaultOrigins limits a Dedupe to about 40 MB. Each link of each sending node is an origin.
+// defaultOrigins limits a Dedupe to about 50 MB. Each link of each sending node is an origin.
 const defaultOrigins = 1 << 18
 
 // originKey is a hash of an origin, so that the size of an entry does not depend on the sender.
@@ -45,6 +48,8 @@ type Dedupe struct {
 
 type window struct {
 	origin  originKey
+	node    uint32 // a checksum of the id of the sending node
+	used    time.Time
 	highest uint64
 	seen    uint64 // bit n is set if highest-n was seen
 }
@@ -80,11 +85,27 @@ func (d *Dedupe) Seen(origin string, seq uint64) bool {
 	defer d.mu.Unlock()
 	e, known := d.origins[key]
 	if !known {
-		d.add(&window{origin: key, highest: seq, seen: 1})
+		node, _, _ := strings.Cut(origin, "/")
+		d.add(&window{origin: key, node: crc32.ChecksumIEEE([]byte(node)), used: time.Now(), highest: seq, seen: 1})
 		return false
 	}
 	d.recent.MoveToFront(e)
-	return e.Value.(*window).record(seq)
+	w := e.Value.(*window)
+	w.used = time.Now()
+	return w.record(seq)
+}
+
+// Idle returns how long ago the last forward request from the node with the given id arrived.
+func (d *Dedupe) Idle(node string) (idle time.Duration, received bool) {
+	sum := crc32.ChecksumIEEE([]byte(node))
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for e := d.recent.Front(); e != nil; e = e.Next() {
+		if w := e.Value.(*window); w.node == sum {
+			return time.Since(w.used), true
+		}
+	}
+	return 0, false
 }
 
 func (d *Dedupe) add(w *window) {

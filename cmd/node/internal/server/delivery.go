@@ -40,7 +40,7 @@ func (n *Node) makeDelivery() error {
 	remote := remoteTopics{n.federation, n}
 	n.sender = n.communicator().newClient(client.Config{
 		Log: n.log.Named("delivery"), Locator: locator, Clusters: remote, PeerPorts: remote,
-		Locate: remote.locate, Entrances: remote,
+		Locate: remote.locate, Entrances: remote, LastReceiver: n.federation.LastReceiver,
 		Origin: n.cluster.ID(), Heartbeat: o.IceHeartbeat,
 		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval,
 		MessageSizeMax: o.MessageSizeMax, Timeouts: o.IceService.Timeouts, Discovery: n.newDiscovery(),

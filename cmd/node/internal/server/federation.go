@@ -28,12 +28,13 @@ import (
 const EncryptLinksHint = "encryption needs TLS, --clusters-ca and v0.4.0 or later on all nodes of both clusters"
 
 func (n *Node) makeFederation() error {
+	n.dedupe = client.NewDedupe(0)
 	config := federation.Config{
 		Group: n.cluster, Node: n.cluster.ID(), LinkProxy: n.linkProxy, Secure: n.secureProxy,
 		MessageSizeMax: n.options.MessageSizeMax,
 		Propose:        n.cluster.Propose, LookupHost: resolve.Host, Redial: n.port.Client().Redial,
 		IceAddresses: iceAddresses, Alive: n.cluster.Alive, Drained: n.drainedOfLinks(),
-		Removed: n.standing.refuses(standing.Routing),
+		Removed: n.standing.refuses(standing.Routing), Idle: n.dedupe.Idle,
 	}
 	if n.options.encrypted("peer") {
 		config.CertName = n.tls.Name().Cluster

@@ -54,6 +54,7 @@ type Node struct {
 	federation  *federation.Federation
 	discovery   *discovery.Plugin // nil without a discovery plug-in
 	sender      *client.Client
+	dedupe      *client.Dedupe
 	budget      *delivery.Budget
 	discards    *discard.Journal
 	hub         *delivery.Hub
