@@ -53,9 +53,15 @@ type iceStream struct {
 
 func startIceStream(t *testing.T, c iceClients) *iceStream {
 	t.Helper()
+	return startIceStreamBetween(t, c, c)
+}
+
+// startIceStreamBetween is startIceStream for the two ends of a link.
+func startIceStreamBetween(t *testing.T, from, to iceClients) *iceStream {
+	t.Helper()
 	s := &iceStream{proxies: map[string]string{}, last: map[string]string{}, received: map[int]bool{}}
-	s.start(t, c, "subscribe", "--qos", "retryCount=-1", "--endpoints", "tcp -h "+c.subscriberHost)
-	s.start(t, c, "publish", "--count", "0", "--rate", strconv.Itoa(eventsPerSecond), "--keep-going", "--each")
+	s.start(t, to, "subscribe", "--qos", "retryCount=-1", "--endpoints", "tcp -h "+to.subscriberHost)
+	s.start(t, from, "publish", "--count", "0", "--rate", strconv.Itoa(eventsPerSecond), "--keep-going", "--each")
 	return s
 }
 
@@ -131,6 +137,13 @@ func (s *iceStream) publisherProxy() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.proxies["publish"]
+}
+
+// forget exempts the events so far from the next check, after a time in which the subscription did not exist.
+func (s *iceStream) forget() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.acked = nil
 }
 
 // check waits until an event that was published after the call has arrived, and until at most mayLose of the events

@@ -124,6 +124,13 @@ func (n *namespace) floe(pod string, args ...string) (string, error) {
 	return n.try(append([]string{"exec", pod, "-c", "floe", "--", "floe"}, args...)...)
 }
 
+func (n *namespace) mustFloe(pod string, args ...string) string {
+	n.t.Helper()
+	stdout, err := n.floe(pod, args...)
+	must(n.t, err)
+	return stdout
+}
+
 func (n *namespace) get(object, path string) string {
 	n.t.Helper()
 	return n.must("get", object, "-o", "jsonpath="+path)
@@ -142,7 +149,12 @@ sleep() { ((SECONDS < 300)) || exit 1; command sleep "$@"; }
 // page opens a section of kubernetes.md.
 func (n *namespace) page(heading string) *manual {
 	n.t.Helper()
-	m := openManual(n.t, "kubernetes.md", heading, n.dir)
+	return n.section("kubernetes.md", heading)
+}
+
+func (n *namespace) section(page, heading string) *manual {
+	n.t.Helper()
+	m := openManual(n.t, page, heading, n.dir)
 	m.exports = n.shellSetup()
 	return m
 }
@@ -230,13 +242,17 @@ func (n *namespace) startIce() {
 	n.t.Helper()
 	_, err := n.floe("floe-0", "create", "A")
 	must(n.t, err)
-	n.ice = startIceStream(n.t, iceClients{
-		topic: "A", endpoints: "tcp -p 10000 -h floe." + n.name, subscriberHost: n.get("pod/tools", "{.status.podIP}"),
+	n.ice = startIceStream(n.t, n.iceClients("A"))
+	wantText(n.t, "the publisher's proxy", n.ice.publisherProxy(), ".floe-peers."+n.name)
+}
+
+func (n *namespace) iceClients(topic string) iceClients {
+	return iceClients{
+		topic: topic, endpoints: "tcp -p 10000 -h floe." + n.name, subscriberHost: n.get("pod/tools", "{.status.podIP}"),
 		command: func(_ string, argv []string) *exec.Cmd {
 			return n.kubectl(append([]string{"exec", "-i", "tools", "--", "icepeer"}, argv[1:]...)...)
 		},
-	})
-	wantText(n.t, "the publisher's proxy", n.ice.publisherProxy(), ".floe-peers."+n.name)
+	}
 }
 
 // cutOff drops the traffic between a pod and the other nodes. Its probes and clients still reach it.

@@ -20,6 +20,7 @@ func TestKubernetes(t *testing.T) {
 	var all sync.WaitGroup // t.Parallel would allow one subtest per CPU, but they mostly wait
 	for name, test := range map[string]func(*testing.T, *namespace){
 		"faults": testFaults, "data": testData, "tls": testTLS, "old-release": testOldRelease, "ric": testRIC,
+		"restore": testRestore, "links": testLinks,
 	} {
 		all.Go(func() { t.Run(name, func(t *testing.T) { test(t, k.newNamespace(t)) }) })
 	}
@@ -30,6 +31,11 @@ func (n *namespace) install() {
 	n.t.Helper()
 	status := n.page("Install").run("helm install", "floe ready", "floe status")
 	wantText(n.t, "floe status", status, "leader     floe-")
+}
+
+func (n *namespace) installWithTLS() {
+	n.t.Helper()
+	n.page("TLS").run("cert ca", "cert node", "mv ", "floe-tls", "floe-gossip", "helm install")
 }
 
 // wantUpgradeRefused runs an upgrade, which the chart's check must refuse because of the pod down.
@@ -176,7 +182,9 @@ func testData(_ *testing.T, n *namespace) {
 		if n.awaitVoters(3) == id {
 			t.Fatal("the new cluster has the old one's id")
 		}
-		n.page("Restore").run("floe restore")
+		page := n.page("Restore")
+		page.run("floe restore")
+		page.take("--replace") // testRestore runs it
 		n.wantTopic("floe-2")
 		n.ice.check(t, "restore", 0)
 	})
@@ -198,7 +206,7 @@ func (n *namespace) replaceVolume() {
 }
 
 func testTLS(t *testing.T, n *namespace) {
-	n.page("TLS").run("cert ca", "cert node", "mv ", "floe-tls", "floe-gossip", "helm install")
+	n.installWithTLS()
 	n.awaitVoters(3)
 	n.startIce()
 	var flags []string

@@ -20,6 +20,9 @@ type manual struct {
 
 var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)\n```")
 
+// shellCommand matches a loop of several lines, or else one line.
+var shellCommand = regexp.MustCompile(`(?m)^for .*; do\n(?:  .*\n)+done$|^.+$`)
+
 // openManual reads the section that has the heading, up to the next heading. Its commands will run in dir.
 func openManual(t *testing.T, page, heading, dir string) *manual {
 	t.Helper()
@@ -34,7 +37,7 @@ func openManual(t *testing.T, page, heading, dir string) *manual {
 	section, _, _ = strings.Cut(section, "\n#")
 	m := &manual{t: t, dir: dir}
 	for _, block := range shellBlock.FindAllStringSubmatch(section, -1) {
-		m.commands = append(m.commands, strings.Split(strings.ReplaceAll(block[1], "\\\n", ""), "\n")...)
+		m.commands = append(m.commands, shellCommand.FindAllString(strings.ReplaceAll(block[1], "\\\n", ""), -1)...)
 	}
 	t.Cleanup(func() {
 		if len(m.commands) > 0 && !t.Failed() && !t.Skipped() {
