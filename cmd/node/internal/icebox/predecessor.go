@@ -282,5 +282,8 @@ func (l *Launch) checkNotSuperseded() error {
 	if err != nil {
 		return err
 	}
-	return l.source().CheckNotSuperseded(dirs)
+	if err := l.source().CheckNotSuperseded(dirs); err != nil {
+		return err
+	}
+	return l.source().CheckNeighbours(l.Config.DataDir)
 }

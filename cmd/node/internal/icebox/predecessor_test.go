@@ -118,7 +118,10 @@ func TestTwoStatesNeedAChoice(t *testing.T) {
 	first, second := l.Config.DataDir, l.Config.DataDir+"-0"
 	other := launchOnLoopback(t)
 	store(t, other, "a")
+	former := filepath.Join(t.TempDir(), "away")
+	must(t, os.Rename(first, former))
 	wantTopics(t, other, "a")
+	must(t, os.Rename(former, first))
 	must(t, os.Rename(other.Config.DataDir, second))
 	wantRefusal(t, l, first+" and "+second)
 	useData(t, l, t.TempDir())
@@ -152,6 +155,19 @@ func TestSupersededDatabaseIsImportedOnlyOnRequest(t *testing.T) {
 	wantRefusal(t, l, iceimport.SuccessorFile)
 	forgetSuccessor(t, l)
 	wantTopics(t, l, "a")
+}
+
+func TestDatabaseIsNotImportedBesideAnUnmarkedSuccessor(t *testing.T) {
+	l := launchOnLoopback(t)
+	store(t, l, "a")
+	volume := t.TempDir()
+	useData(t, l, filepath.Join(volume, "old"))
+	change(t, l, fsm.CreateTopic{Name: "b"})
+	forgetSuccessor(t, l) // as after v0.5.0
+	former := useData(t, l, filepath.Join(volume, "new"))
+	wantRefusal(t, l, "older than the state in "+former)
+	must(t, os.Rename(former, l.Config.DataDir))
+	wantTopics(t, l, "ab")
 }
 
 func TestRestoredBackupTakesThePlaceOfTheImport(t *testing.T) {

@@ -76,7 +76,7 @@ func (s *Source) CheckNotSuperseded(dataDirs []string) error {
 	}
 	for _, dir := range dataDirs {
 		if r, _ := ReadRecord(dir); r != nil && r.Used && r.File == hash {
-			return refuse(dir, dir)
+			return refuse(dir, filepath.Join(dir, recordFile))
 		}
 	}
 	next, err := s.Successor()
