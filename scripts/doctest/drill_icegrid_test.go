@@ -20,10 +20,10 @@ func (d *drill) startLocatedIce(registry *peers.Registry, manager, topic string)
 	d.check("clients of "+topic+" start", newClients)
 }
 
-// awaitActive waits until IceGrid knows that the server Bus has started, and so can stop it cleanly.
-func (d *drill) awaitActive(grid *peers.Registry) {
+// awaitActive waits until IceGrid knows that a server has started, and so can stop it cleanly.
+func (d *drill) awaitActive(grid *peers.Registry, server string) {
 	d.t.Helper()
-	d.eventually("the server is active", func() bool { return strings.HasPrefix(grid.Admin(d.t, "server state Bus"), "active") })
+	d.eventually(server+" is active", func() bool { return strings.HasPrefix(grid.Admin(d.t, "server state "+server), "active") })
 }
 
 func drillDeployInIceGrid(d *drill) {
@@ -32,7 +32,7 @@ func drillDeployInIceGrid(d *drill) {
 	grid.Admin(d.t, d.localize(s.quote("application add single.xml host1=10.0.0.1"))+" floe="+floetest.Binary())
 	d.startLocatedIce(grid, "Bus/TopicManager", "A")
 	for range 2 {
-		d.awaitActive(grid)
+		d.awaitActive(grid, "Bus")
 		grid.Admin(d.t, "server stop Bus")
 		d.check("the publisher activates the server again", outage)
 	}
@@ -59,7 +59,7 @@ func drillMigrateInIceGrid(d *drill) {
 	}
 	config := "../*/" + replace.quote("servers/ID/config/config") // the node's directory is beside that of the shell
 	replace.with("/etc/icestorm.config", config).follow()
-	d.awaitActive(grid)
+	d.awaitActive(grid, "Bus")
 	database := grid.Admin(d.t, "service property Bus Plant.IceStorm Plant.IceStorm.LMDB.Path")
 	update(floetest.Binary())
 	d.check("replace icebox", iceStormStops)
@@ -67,7 +67,7 @@ func drillMigrateInIceGrid(d *drill) {
 
 	back := d.open("migrate-from-icestorm.md#go-back-to-icestorm").with("/etc/icestorm.config", config, "db/", database)
 	stop := func() {
-		d.awaitActive(grid)
+		d.awaitActive(grid, "Bus")
 		grid.Admin(d.t, back.quote("server disable")+" Bus")
 		grid.Admin(d.t, back.quote("server stop")+" Bus")
 	}
@@ -95,7 +95,7 @@ func drillRestoreInIceGrid(d *drill) {
 	}
 	deploy("add", "icebox")
 	d.startLocatedIce(grid, manager, "UnderIceStorm")
-	d.awaitActive(grid)
+	d.awaitActive(grid, "Bus")
 	data := grid.Admin(d.t, "service property Bus Plant.IceStorm Plant.IceStorm.LMDB.Path") + "/floe"
 	deploy("update", floetest.Binary())
 	d.check("replace icebox", iceStormStops)
@@ -104,13 +104,56 @@ func drillRestoreInIceGrid(d *drill) {
 	d.run("floe backup floe.backup --ice-config ../*/servers/Bus/config/config")
 
 	restore := d.open("migrate-from-icestorm.md#restore-a-backup").with("db/floe", data)
-	d.awaitActive(grid)
+	d.awaitActive(grid, "Bus")
 	grid.Admin(d.t, restore.quote("server disable")+" Bus")
 	grid.Admin(d.t, restore.quote("server stop")+" Bus")
 	d.run("mv " + data + " lost")
 	restore.follow()
 	grid.Admin(d.t, restore.quote("server enable")+" Bus")
 	d.check("restore", outage)
+}
+
+func drillRestoreReplicasInIceGrid(d *drill) {
+	const manager = "Bus/TopicManager"
+	config := func(id string) string { return " --ice-config ../*/servers/Bus" + id + "/config/config" }
+	d.useOnlyIceConfig()
+	grid := peers.IceGrid(d.t, "node1", "node2", "node3")
+	hosts := d.localize("host1=10.0.0.1 host2=10.0.0.2 host3=10.0.0.3")
+	grid.Admin(d.t, "application add "+root+"/scripts/deploy/icegrid/replicated.xml "+hosts+" floe="+floetest.Binary())
+	d.startLocatedIce(grid, manager, "A")
+	d.keepCreatingOverIce(peers.Service{Manager: manager, Properties: []string{"--Ice.Default.Locator=" + grid.Locator}}, "A")
+	ids := []string{"1", "2", "3"}
+	data := map[string]string{}
+	for _, id := range ids {
+		d.awaitActive(grid, "Bus"+id)
+		data[id] = grid.Admin(d.t, "service property Bus"+id+" IceStorm IceStorm.LMDB.Path") + "/floe-" + id
+	}
+	d.run("floe backup floe.backup" + config("1"))
+
+	const section = "migrate-from-icestorm.md#restore-a-backup"
+	onEach := func(command string) {
+		for _, id := range ids {
+			grid.Admin(d.t, d.open(section).quote(command)+" Bus"+id)
+		}
+	}
+	for _, lost := range []bool{true, false} {
+		d.run("floe create AfterBackup" + config("1"))
+		onEach("server disable")
+		onEach("server stop")
+		for _, id := range ids {
+			if lost {
+				d.run("mv " + data[id] + " lost-" + id)
+			}
+			d.open(section).with("db/floe", data[id]).follow()
+		}
+		onEach("server enable")
+		d.check(fmt.Sprint("restore, directories lost: ", lost), outage)
+		for _, id := range ids {
+			d.awaitActive(grid, "Bus"+id)
+			d.run("floe links A" + config(id))
+			d.runFailing("floe links AfterBackup"+config(id), "AfterBackup")
+		}
+	}
 }
 
 func drillStableAddresses(d *drill) {

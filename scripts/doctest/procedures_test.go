@@ -141,6 +141,7 @@ var drillPlans = []drillPlan{
 	{name: "restore-with-routes-file", run: drillRestoreWithRoutesFile, soak: true},
 	{name: "restore-replicas", run: drillRestoreReplicas, soak: true},
 	{name: "restore-in-icegrid", run: drillRestoreInIceGrid, soak: true},
+	{name: "restore-replicas-in-icegrid", run: drillRestoreReplicasInIceGrid, soak: true},
 	{name: "back-to-rtmgr-with-open-connection", run: drillBackToRtmgrWithOpenConnection, soak: true},
 }
 
