@@ -15,7 +15,7 @@ import (
 const (
 	state = " fsm topics/... routing/... "
 	// support is open to every protocol: the codecs, and helpers that know no protocol.
-	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake cluster/presence transport/clients transport/resolve transport/standing "
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/atomicfile cluster/wake cluster/presence transport/clients transport/resolve transport/standing "
 )
 
 // allowed lists the packages of this module that product code may import. A package
@@ -23,9 +23,9 @@ const (
 // Imports point one way: cmd/node, transport, cluster, fsm, then topics and routing.
 var allowed = map[string]string{
 	"cmd/node":          "cmd/node/internal/...",
-	"cmd/node/internal": state + "cluster cluster/logstore cluster/wake cluster/presence transport/... cmd/node/internal/...",
+	"cmd/node/internal": state + "cluster cluster/atomicfile cluster/logstore cluster/wake cluster/presence transport/... cmd/node/internal/...",
 
-	"transport/certs":        "fsm topics topics/access transport/resolve",
+	"transport/certs":        "fsm topics topics/access cluster/atomicfile transport/resolve",
 	"transport/delivery":     state + support + "transport/delivery/internal/...",
 	"transport/federation":   state,
 	"transport/http":         state + support + "cluster transport/http/... transport/certs transport/delivery transport/federation transport/routeload",
@@ -52,7 +52,7 @@ var allowed = map[string]string{
 
 	"transport/internal/auth": "fsm topics/access transport/certs",
 
-	"cluster":             "fsm cluster/logstore cluster/wake cluster/internal/...",
+	"cluster":             "fsm cluster/atomicfile cluster/logstore cluster/wake cluster/internal/...",
 	"cluster/clustertest": "cluster cluster/logstore/...",
 	"cluster/logstore":    "cluster/logstore cluster/wake cluster/internal/advice cluster/internal/owner",
 

@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"floe/cluster/atomicfile"
 )
 
 // File names in a CA's directory.
@@ -69,20 +71,10 @@ func (p *Pair) Save(certFile, keyFile string, force bool) error {
 
 // writeAtomic replaces a file atomically, so that a node that polls it never sees partial content.
 func writeAtomic(name string, data []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(name), ".floe-cert-*") // mode 0600
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
-		return &fs.PathError{Op: pathErr.Op, Path: name, Err: pathErr.Err} // the temporary name would confuse the user
-	}
-	if err != nil {
+	return atomicfile.Replace(name, func(f *os.File) error {
+		_, err := f.Write(data)
 		return err
-	}
-	defer os.Remove(f.Name()) // fails harmlessly after the rename
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	return os.Rename(f.Name(), name)
+	})
 }
 
 // ReadCertificates reads all certificates in a PEM file. It fails if there is none.

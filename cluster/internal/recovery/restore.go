@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"floe/cluster/atomicfile"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -42,7 +43,7 @@ func StateFiles(dir string) (found []string) {
 func Restore(dir string, state *fsm.View, now time.Time) (saved string, err error) {
 	old, _ := logstore.ReadIdentity(dir) // without one, the node gets its id at its start
 	restoring := filepath.Join(dir, restoringFile)
-	if err := writeState(restoring, state); err != nil {
+	if err := atomicfile.Replace(restoring, func(f *os.File) error { return state.WriteBackup(f) }); err != nil {
 		return "", fmt.Errorf("%w; nothing was changed", err)
 	}
 	saved, err = setAside(dir, now)
@@ -59,21 +60,6 @@ func Restore(dir string, state *fsm.View, now time.Time) (saved string, err erro
 		return saved, err
 	}
 	return saved, logstore.SyncDir(dir)
-}
-
-func writeState(path string, state *fsm.View) error {
-	f, err := os.CreateTemp(filepath.Dir(path), restoringFile+"-*.tmp")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	if err := errors.Join(state.WriteBackup(f), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	return logstore.SyncDir(filepath.Dir(path))
 }
 
 func setAside(dir string, now time.Time) (string, error) {

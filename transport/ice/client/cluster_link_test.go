@@ -228,20 +228,6 @@ func TestEachOutageOfAHomeGetsTheFullTimeout(t *testing.T) {
 	})
 }
 
-func TestHomeFileIsSyncedBeforeAndItsDirectoryAfterTheRename(t *testing.T) {
-	var h homes
-	dir := t.TempDir()
-	wantEqual(t, h.load(filepath.Join(dir, "f")), nil)
-	renamed := map[string]bool{}
-	h.sync = func(path string) error {
-		_, err := os.Stat(h.path)
-		renamed[path] = err == nil
-		return syncPath(path)
-	}
-	wantEqual(t, h.save(), nil)
-	wantEqual(t, renamed, map[string]bool{h.path + ".tmp": false, dir: true})
-}
-
 func TestLinkLeavesFrozenHomeOnceItsClusterReportsItDown(t *testing.T) {
 	withHome(t, true, func(f *farCluster) {
 		f.home.set(always(holdReply))

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"sync"
 
+	"floe/cluster/atomicfile"
 	"floe/transport/ice/proto"
 )
 
@@ -16,8 +16,6 @@ import (
 type homes struct {
 	path   string     // empty if there is no file
 	saving sync.Mutex // held while the file is written
-	// sync flushes a file or directory. Tests replace it.
-	sync func(path string) error
 
 	mu        sync.Mutex
 	byCluster map[string]address
@@ -33,7 +31,7 @@ type savedHome struct {
 
 // load reads the file. After an error there are no homes.
 func (h *homes) load(path string) error {
-	h.path, h.sync, h.byCluster = path, syncPath, map[string]address{}
+	h.path, h.byCluster = path, map[string]address{}
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -82,23 +80,5 @@ func (h *homes) save() error {
 		saved[cluster] = savedHome{a.kind, a.host, a.port, a.resource}
 	}
 	h.mu.Unlock()
-	b, _ := json.Marshal(saved) // cannot fail for strings and numbers
-	if err := os.WriteFile(h.path+".tmp", b, 0o600); err != nil {
-		return err
-	}
-	if err := h.sync(h.path + ".tmp"); err != nil {
-		return err
-	}
-	if err := os.Rename(h.path+".tmp", h.path); err != nil {
-		return err
-	}
-	return h.sync(filepath.Dir(h.path))
-}
-
-func syncPath(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
+	return atomicfile.Replace(h.path, func(f *os.File) error { return json.NewEncoder(f).Encode(saved) })
 }

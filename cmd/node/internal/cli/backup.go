@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"floe/cluster/atomicfile"
 	"floe/cluster/logstore"
 	"floe/fsm"
 	"floe/transport/http/api"
@@ -97,30 +97,7 @@ func streamName(path, stream string) string {
 
 // writeAtomically creates or replaces a file by writing and syncing a temporary file, then renaming it.
 func writeAtomically(path string, write func(io.Writer) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*.tmp") // mode 0600
-	if err != nil {
-		return withPath(path, err)
-	}
-	err = write(f)
-	if err == nil {
-		err = f.Sync()
-	}
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name()) // best effort
-		return withPath(path, err)
-	}
-	d, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
+	return atomicfile.Replace(path, func(f *os.File) error { return write(f) })
 }
 
 // writeNew creates a file that only its owner can read. It calls write only if the file did not exist, and leaves no
@@ -135,19 +112,6 @@ func writeNew(path string, write func(io.Writer) error) error {
 		return err
 	}
 	return logstore.SyncDir(filepath.Dir(path))
-}
-
-// withPath replaces the temporary file's name in err with path, the name that the user knows.
-func withPath(path string, err error) error {
-	var file *fs.PathError
-	var link *os.LinkError
-	switch {
-	case errors.As(err, &file):
-		return &fs.PathError{Op: file.Op, Path: path, Err: file.Err}
-	case errors.As(err, &link):
-		return &fs.PathError{Op: link.Op, Path: path, Err: link.Err}
-	}
-	return err
 }
 
 // backupFile is a backup whose checksum has been verified.

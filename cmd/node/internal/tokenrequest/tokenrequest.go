@@ -20,6 +20,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/atomicfile"
 	"floe/cluster/logstore"
 	"floe/cluster/wake"
 	"floe/fsm"
@@ -122,18 +123,9 @@ func remove(dir string) error {
 }
 
 func write(dir string, r request) error {
-	f, err := os.CreateTemp(dir, fileName+".*.tmp")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	if err := errors.Join(giveToOwner(f, dir), json.NewEncoder(f).Encode(r), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), filepath.Join(dir, fileName)); err != nil {
-		return err
-	}
-	return logstore.SyncDir(dir)
+	return atomicfile.Replace(filepath.Join(dir, fileName), func(f *os.File) error {
+		return errors.Join(giveToOwner(f, dir), json.NewEncoder(f).Encode(r))
+	})
 }
 
 // giveToOwner lets the node read a file that root has created.

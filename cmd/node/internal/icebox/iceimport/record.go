@@ -15,7 +15,7 @@ import (
 	"slices"
 	"time"
 
-	"floe/cluster/logstore"
+	"floe/cluster/atomicfile"
 	"floe/transport/ice/icestorm"
 )
 
@@ -63,16 +63,10 @@ func writeJSON(path string, value any) error {
 	if old, _ := os.ReadFile(path); bytes.Equal(old, text) { // a node must be able to restart on a full disk
 		return nil
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(text)
-	if err := errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return errors.Join(os.Rename(f.Name(), path), logstore.SyncDir(filepath.Dir(path)))
+	return atomicfile.Replace(path, func(f *os.File) error {
+		_, err := f.Write(text)
+		return errors.Join(err, f.Chmod(0o644))
+	})
 }
 
 func (s *Source) file() string { return filepath.Join(s.Dir, "data.mdb") }

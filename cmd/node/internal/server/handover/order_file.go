@@ -7,10 +7,9 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 
-	"floe/cluster/logstore"
+	"floe/cluster/atomicfile"
 )
 
 // orderFile is the content of Config.OrderFile, which exists only while a backlog is split. Its loss costs no events.
@@ -77,15 +76,5 @@ func (f orderFile) write(path string) error {
 	if len(f.After)+len(f.Givers) == 0 {
 		return os.RemoveAll(path)
 	}
-	file, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(json.NewEncoder(file).Encode(f), file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(file.Name(), path); err != nil {
-		return err
-	}
-	return logstore.SyncDir(filepath.Dir(path))
+	return atomicfile.Replace(path, func(file *os.File) error { return json.NewEncoder(file).Encode(f) })
 }
