@@ -186,12 +186,15 @@ func (s *link) checkHome(ctx context.Context, home address, gateways []address, 
 	} else if len(gateways) == 1 {
 		return false, nil
 	}
-	if disowned {
-		err = errNoLinkObject
-	} else {
+	reach := func() error {
 		limit, cancel := context.WithTimeout(ctx, c.config.SendTimeout/3) // leave time for the other nodes
-		_, err = c.reach(limit, []address{home}, failFast)
-		cancel()
+		defer cancel()
+		_, err := c.reach(limit, []address{home}, failFast)
+		return err
+	}
+	err = errNoLinkObject
+	if !disowned {
+		err = reach()
 	}
 	if err == nil {
 		s.outage = homeOutage{}
@@ -199,6 +202,9 @@ func (s *link) checkHome(ctx context.Context, home address, gateways []address, 
 	}
 	receives, known := c.federation.Receives(ctx, cluster, home.hostPort())
 	switch {
+	case !receives && isRefusal(err) && reach() == nil: // it has started while its cluster was being queried
+		s.outage = homeOutage{}
+		return false, nil
 	case known && !receives:
 		return true, nil
 	case known:

@@ -21,10 +21,11 @@ import (
 type farCluster struct {
 	clusters
 	*fixture
-	t           *testing.T
-	home, other *topicServer
-	file        string
-	gone, known atomic.Bool
+	t            *testing.T
+	home, other  *topicServer
+	file         string
+	gone, known  atomic.Bool
+	whileQueried atomic.Pointer[func()]
 }
 
 func (f *farCluster) HomeFile() string { return f.file }
@@ -34,6 +35,9 @@ func (f *farCluster) GatewayAddresses(string) []string {
 }
 
 func (f *farCluster) Receives(context.Context, string, string) (_, _ bool) {
+	if do := f.whileQueried.Swap(nil); do != nil {
+		(*do)()
+	}
 	return f.known.Load() && !f.gone.Load(), f.known.Load()
 }
 
@@ -258,5 +262,17 @@ func TestDurableLinkOutlastsEachAbsenceOfItsTargetUpToKeep(t *testing.T) {
 		st.publish("e")
 		time.Sleep(2 * time.Minute)
 		wantEqual(t, len(st.group.View().Graph.Topic("a").Links), 0)
+	})
+}
+
+func TestLinkKeepsHomeThatReturnsWhileItsClusterIsQueried(t *testing.T) {
+	withHome(t, true, func(f *farCluster) {
+		restarted := make(chan *topicServer, 1)
+		f.whileQueried.Store(new(func() { restarted <- asTopic(serverAt(f.t, f.home.address())) }))
+		f.gone.Store(true)
+		f.home.stop()
+		f.publish("b")
+		f.after(time.Second, "[a] []")
+		wantEqual(f.t, (<-restarted).events(), []string{"b"})
 	})
 }
