@@ -52,7 +52,11 @@ type crashNoter interface{ CrashNote() []byte }
 type clusterLink interface {
 	// Cluster returns the id of that cluster, or "". It takes no lock.
 	Cluster() string
-	// Recall returns the events in flight to that cluster, unless they are durable. Their notes make a repeat safe.
+}
+
+// recaller is a [Sender] that can give up waiting for replies, so that a slow receiver does not delay a hand-over.
+type recaller interface {
+	// Recall returns those events in flight that may be repeated: durable ones, and those for another floe cluster.
 	Recall()
 }
 

@@ -125,8 +125,8 @@ func (h *Hub) sources() map[*backlog.Cursor]source {
 		all[s.cursor] = source{savedOwner: s.savedOwner}
 	}
 	for _, r := range h.receivers() {
-		if l, ok := r.sender.(clusterLink); ok {
-			l.Recall()
+		if s, ok := r.sender.(recaller); ok {
+			s.Recall()
 		}
 		r.mu.Lock()
 		// A durable event in flight may have to be repeated, and the later ones must follow it.

@@ -112,6 +112,37 @@ func TestRemovedNodeHandsOverAlthoughItWasStartedWithRejoin(t *testing.T) {
 	checkComplete(t, sub, "A", 2000)
 }
 
+func TestRemoveHandsOverDurableEventsThatAreInFlight(t *testing.T) {
+	needs.Soak(t, "long")
+	t.Parallel()
+	const events = 3000
+	c := floetest.StartCluster(t, 2)
+	n1, n2 := c.Nodes[0], c.Nodes[1]
+	n1.Must("create", "A")
+	n1.Must("policy", "set", "A", "--durable")
+	sub := peers.Subscribe(t, harness.Service(n1), peers.CPP, "A", "--mode", "oneway")
+	publishKiB(t, n2, 0, 1)
+	harness.WaitMetricEqual(t, n2, 1, "floe_events_delivered_total")
+	sub.Signal(syscall.SIGSTOP)
+	publishKiB(t, n2, 1, events+1)
+
+	n1.Must("drain")
+	if out := n1.Floe("remove", "n2"); out.Exit == 0 || !strings.Contains(out.Stderr, "3000 durable events that no member can take") {
+		t.Fatalf("without a taker: %s", out)
+	}
+	n1.Must("drain", "--undo")
+	mustSay(t, n1, "remove n2", "removed n2\n", "node n2 handed 3000 queued events to n1")
+	n2.Kill()
+	sub.Signal(syscall.SIGCONT)
+	sub.WaitFor("every event", func([]string) bool {
+		seen := map[int]bool{}
+		for _, e := range sub.Events() {
+			seen[e.Seq] = true
+		}
+		return len(seen) == events+1
+	})
+}
+
 func TestRemovedNodeHandsOverWhenItIsStopped(t *testing.T) {
 	t.Parallel()
 	// The handover gets only the end of the stop timeout, which must be enough on a busy machine.

@@ -36,6 +36,8 @@ type Handover struct {
 	Discarded int `json:"discarded,omitempty"`
 	// Reason explains why events remain after the hand-over has finished.
 	Reason string `json:"reason,omitempty"`
+	// Failed is true if events remain because the last attempt failed, and not because they were in flight or arrived later.
+	Failed bool `json:"failed,omitempty"`
 	// NoSpool is true if the node's spool is off, so that the remaining events end with its process.
 	NoSpool bool `json:"no_spool,omitempty"`
 }

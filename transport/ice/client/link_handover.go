@@ -100,9 +100,11 @@ func (s *link) Recall() {
 }
 
 func (s *link) recall() {
-	pending := s.id != 0 && s.origin != "" && !s.receiver.Durable()
-	if len(s.inFlight) > 0 && (s.resend || pending) {
-		if s.path.origin == "" {
+	pending, durable := s.id != 0, s.receiver.Durable()
+	exactlyOnce := s.resend || pending && s.origin != "" && !durable
+	atLeastOnce := pending && durable
+	if len(s.inFlight) > 0 && (exactlyOnce || atLeastOnce) {
+		if exactlyOnce && s.path.origin == "" {
 			s.noteRequest()
 		}
 		s.receiver.Return(s.inFlight)

@@ -196,7 +196,7 @@ func TestRequestKeepsItsNumberIfItsTakerGetsNoAnswerEither(t *testing.T) {
 	})
 }
 
-func TestUnansweredRequestStaysIfItIsDurableOrForAnIceStorm(t *testing.T) {
+func TestUnansweredRequestStaysOnlyIfAnIceStormMayGetItOnce(t *testing.T) {
 	for _, durable := range []bool{false, true} {
 		memnet.Test(t, func(t *testing.T) {
 			s := asTopic(newServer(t))
@@ -212,7 +212,7 @@ func TestUnansweredRequestStaysIfItIsDurableOrForAnIceStorm(t *testing.T) {
 			time.Sleep(time.Second)
 			st.Pause()
 			parcels, err := st.Peek(t.Context(), 10, 1<<20)
-			if _, inFlight := st.Backlog(); len(parcels) > 0 || err != nil || inFlight != 1 {
+			if _, inFlight := st.Backlog(); (len(parcels) == 1) != durable || err != nil || (inFlight == 0) != durable {
 				t.Errorf("durable %v: Peek = %v, %v, with %d in flight", durable, parcels, err, inFlight)
 			}
 		})
@@ -240,6 +240,43 @@ func FuzzHandoverNote(f *testing.F) {
 		p.appendEvents(nil, ev)
 		if again := parsePath(encodedPath(ev.WithNote(p.note()))); p.inherited && again != p {
 			t.Errorf("%+v became %+v", p, again)
+		}
+	})
+}
+
+func TestDurableBacklogMovesAlthoughItsSubscriberOwesReplies(t *testing.T) {
+	eachReplyingMode(t, func(t *testing.T, s *server, st *fixture, _ bool) {
+		s.set(always(holdReply))
+		st.publish(names(200)...)
+		time.Sleep(2 * time.Second)
+		resume := st.Pause()
+		parcels, err := st.Peek(t.Context(), 1000, 1<<20)
+		wantEqual(t, err, nil)
+		events := 0
+		for _, p := range parcels {
+			events += len(p.Events)
+		}
+		wantEqual(t, events, 200)
+
+		// No member takes them, so this node delivers them after all.
+		s.set(always(replyOK))
+		resume()
+		time.Sleep(2 * time.Second)
+		wantEqual(t, len(firstOfEach(s.executed())), 200)
+		wantEqual(t, st.receiver().Counts, delivery.Counts{Offered: 200, Delivered: 200})
+	})
+}
+
+func TestUnansweredEventOfAnOrdinarySubscriberIsNotHandedOver(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, st := newServer(t), newFixture(t, Config{}, delivery.Config{})
+		s.set(always(holdReply))
+		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
+		st.publish("a")
+		time.Sleep(time.Second)
+		st.Pause()
+		if parcels, err := st.Peek(t.Context(), 10, 1<<20); len(parcels) > 0 || err != nil {
+			t.Errorf("Peek = %v, %v", parcels, err)
 		}
 	})
 }

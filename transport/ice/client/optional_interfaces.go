@@ -19,6 +19,8 @@ var (
 	_ interface{ MaxTail() int }               = (*link)(nil)
 	_ interface{ MaxTail() int }               = lanes(nil)
 	_ interface{ Cluster() string }            = (*link)(nil)
+	_ interface{ Recall() }                    = (*subscriber)(nil)
+	_ interface{ Recall() }                    = lanes(nil)
 	_ interface{ Recall() }                    = (*link)(nil)
 	_ interface{ HandoverNote(string) []byte } = (*Client)(nil)
 )

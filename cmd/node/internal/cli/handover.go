@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -18,6 +19,26 @@ const (
 	handoverSilence = 5 * time.Second
 	handoverStart   = 20 * time.Second
 )
+
+// confirmStranding warns if a node that is down holds events, and asks on a terminal whether to remove it anyway.
+func (s *session) confirmStranding(ctx context.Context, node string) error {
+	h, err := s.client.Handover(ctx, node)
+	if err != nil || h.State != api.HandoverSilent || h.Remaining == 0 || h.NoSpool {
+		return nil // the removal reports its own errors
+	}
+	s.warn("warning", fmt.Errorf("node %s does not respond, so its removal strands %s (%d durable)",
+		node, api.Plural(h.Remaining, "queued event"), h.Durable))
+	if isTerminal(s.in) && !s.confirm("Remove it anyway?") {
+		return errors.New("nothing was changed; start the node first, so that it can hand over")
+	}
+	return nil
+}
+
+// strandsDurable reports whether durable events remain, other than those that arrived after a complete hand-over.
+func strandsDurable(h *api.Handover) bool {
+	complete := h.State == api.HandoverFinished && !h.Failed
+	return h.Durable > 0 && !complete
+}
 
 // followHandover shows the progress of a former member's hand-over on stderr, and updates h until it has ended. h may
 // be nil. The node is out of the cluster already, so nothing here fails the command.

@@ -40,3 +40,17 @@ func TestFollowHandoverShowsProgressAndAlwaysEnds(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAnIncompleteHandoverStrandsDurableEvents(t *testing.T) {
+	for h, want := range map[*api.Handover]bool{
+		{State: api.HandoverFinished, Durable: 1}:                 false,
+		{State: api.HandoverFinished, Durable: 1, Failed: true}:   true,
+		{State: api.HandoverFinished, Remaining: 1, Failed: true}: false,
+		{State: api.HandoverSilent, Durable: 1}:                   true,
+		{State: api.HandoverIdle, Durable: 1}:                     true,
+	} {
+		if got := strandsDurable(h); got != want {
+			t.Errorf("%+v: %t", *h, got)
+		}
+	}
+}

@@ -66,10 +66,12 @@ cannot leave.`,
 			short: "remove a node from the cluster",
 			long: `Remove a node from the cluster, whether it is running or not. A running node hands
 its queued events to another member, which the command waits for, and then idles
-until floe join. For a node that is down, it prints how many events that last had.
+until floe join. If no member can take its durable events, that needs --force.
+For a node that is down, it first prints how many events that last had, and asks
+on a terminal.
 The removal is refused if the remaining voters would have no quorum.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Bool("force", false, "wait longer (3s) for the remaining voters")
+				f.Bool("force", false, "accept that events stay behind, and wait longer (3s) for the remaining voters")
 			},
 			example: "floe remove n3",
 			run:     runRemove},
@@ -209,8 +211,20 @@ func runRemove(ctx context.Context, s *session, c *call) error {
 	if c.args[0] == "" {
 		return usagef("`remove' needs the id of a node")
 	}
-	done, err := s.client.Remove(ctx, c.args[0], c.bool("force"))
-	s.followHandover(ctx, done.Handover, s.client.Handover)
+	id, force := c.args[0], c.bool("force")
+	if !force {
+		if err := s.confirmStranding(ctx, id); err != nil {
+			return err
+		}
+	}
+	done, err := s.client.Remove(ctx, id, force)
+	h := done.Handover
+	wasRunning := h != nil && h.State != api.HandoverSilent
+	s.followHandover(ctx, h, s.client.Handover)
+	if wasRunning && !force && strandsDurable(h) {
+		return fmt.Errorf("node %s was removed, but has not handed over %s; keep it running, and keep its directory",
+			id, api.Plural(h.Durable, "durable event"))
+	}
 	return s.printDone(done, err)
 }
 

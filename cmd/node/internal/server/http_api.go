@@ -125,6 +125,11 @@ func (f nodesAPI) Leave(ctx context.Context, from string) error {
 
 // Remove removes a node from the cluster. If that is this node, it also stops.
 func (f nodesAPI) Remove(ctx context.Context, id string, force bool, from string) error {
+	if !force && id != f.cluster.ID() {
+		if err := f.handover.CheckRemove(ctx, id); err != nil {
+			return &api.Error{Kind: api.InUse, Message: err.Error() + "; with --force it is removed anyway, and they stay in its directory"}
+		}
+	}
 	_, err := f.cluster.Remove(ctx, id, force, from)
 	if err == nil && id == f.cluster.ID() {
 		f.leftCluster()

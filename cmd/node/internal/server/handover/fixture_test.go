@@ -187,7 +187,8 @@ func (n *node) Backlog() (waiting, inFlight int) {
 
 func (n *node) DurableBacklog() (events, bytes int) {
 	if n.durable {
-		events, _ = n.Backlog()
+		waiting, inFlight := n.Backlog()
+		events = waiting + inFlight
 	}
 	return events, 100 * events
 }

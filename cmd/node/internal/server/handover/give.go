@@ -42,6 +42,9 @@ var (
 	errUnconfirmed = errors.New("the commit was not confirmed")
 )
 
+// recalledError is the failure of a hand-over that may have taken back unanswered events, which are now sent again.
+type recalledError struct{ error }
+
 // giver is the state of one hand-over.
 type giver struct {
 	*Service
@@ -57,7 +60,7 @@ func (s *Service) give(ctx context.Context, departed func() bool) error {
 	defer s.giving.Unlock()
 	s.taker.awaitCommit()
 	store, g, own := s.config.Store, &giver{Service: s, failures: map[string]int{}}, s.own()
-	if waiting, _ := store.Backlog(); waiting == 0 {
+	if waiting, _ := store.Backlog(); waiting == 0 && own.Durable == 0 {
 		return nil
 	}
 	if s.config.Cluster.View().Version < fsm.Version6 {
@@ -73,13 +76,17 @@ func (s *Service) give(ctx context.Context, departed func() bool) error {
 	defer store.Pause()()
 	defer s.order.suspend()()
 	defer s.order.endCustody()
-	left := g.settle(ctx)
+	waiting, inFlight := g.settle(ctx)
+	left := waiting + inFlight
 	s.config.Log.Info("handing over backlogs", "events", left, "to", g.target)
 	for size := firstBatch; left > 0; size = min(size+size/4, maxBatch) {
 		if !departed() {
 			return errJoined
 		}
 		moved, err := g.move(ctx, size)
+		if err != nil && inFlight > 0 && own.Durable > 0 {
+			return recalledError{err}
+		}
 		if err != nil || moved == 0 {
 			return err
 		}
@@ -101,6 +108,31 @@ func (s *Service) CheckLeave(ctx context.Context) error {
 	return nil
 }
 
+// leaveMethod returns the text of a member's [Service.CheckLeave], or "".
+var leaveMethod = peercall.Method[peercall.None, string]{Name: "backlog.leave", Since: fsm.Version7, Timeout: 3 * time.Second}
+
+func (s *Service) serveLeave(ctx context.Context, _ peercall.None) string {
+	ctx, cancel := context.WithTimeout(ctx, leaveMethod.Timeout*2/3)
+	defer cancel()
+	if err := s.CheckLeave(ctx); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// CheckRemove is [Service.CheckLeave] for another member, after a [Service.Lookup] of it. It returns nil if that member
+// does not respond.
+func (s *Service) CheckRemove(ctx context.Context, node string) error {
+	if r := s.known(node); r == nil || r.Durable == 0 || r.Age > reportInterval || s.isFormer(node) {
+		return nil
+	}
+	refusal, err := leaveMethod.Call(ctx, s.config.Cluster, node, peercall.None{})
+	if err != nil || refusal == "" {
+		return nil
+	}
+	return errors.New(refusal)
+}
+
 // retry calls step until it succeeds or has used up its attempts.
 func retry(ctx context.Context, step func() error) error {
 	for n := 1; ctx.Err() == nil; n++ {
@@ -112,14 +144,14 @@ func retry(ctx context.Context, step func() error) error {
 	return errStopped
 }
 
-// settle waits for the events in flight, and returns the number of events that are still queued.
-func (g *giver) settle(ctx context.Context) int {
+// settle waits for the events in flight, and returns the backlog that is left.
+func (g *giver) settle(ctx context.Context) (waiting, inFlight int) {
 	ctx, cancel := context.WithTimeout(ctx, settleTime)
 	defer cancel()
 	for {
 		waiting, inFlight := g.config.Store.Backlog()
 		if inFlight == 0 || !wake.After(ctx, 20*time.Millisecond) {
-			return waiting + inFlight
+			return waiting, inFlight
 		}
 	}
 }

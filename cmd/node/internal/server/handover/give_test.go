@@ -333,3 +333,45 @@ func TestGiverThatIsAMemberAgainAfterAnAbsenceKeepsTheRest(t *testing.T) {
 		}
 	})
 }
+
+func TestCheckRemoveRefusesOnlyForARunningMemberWithoutATaker(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.view.Version = fsm.Version7
+		w.view.Servers = append(w.view.Servers, fsm.Server{ID: "g"})
+		w.g.durable = true
+		check := func(refused bool) {
+			t.Helper()
+			w.a.service.Lookup(t.Context(), "g")
+			if err := w.a.service.CheckRemove(t.Context(), "g"); (err != nil) != refused {
+				t.Errorf("error = %v", err)
+			}
+		}
+		check(false)
+		w.a.room, w.b.room = 1, 1
+		check(true)
+		w.g.down = true
+		check(false)
+	})
+}
+
+func TestDurableEventsInFlightAloneStartAHandover(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.g.events, w.g.inFlight, w.g.durable = nil, 3, true
+		w.give(t.Context())
+		if w.g.pauses != 1 {
+			t.Errorf("%d hand-overs, want 1", w.g.pauses)
+		}
+	})
+}
+
+func TestFailingHandoverSeldomRecallsEvents(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.g.inFlight, w.g.durable, w.g.readErr = 3, true, errBroken
+		stop := background(t, w.g.service.Watch)
+		pass(2 * recalledInterval)
+		stop()
+		if h := w.g.service.own(); w.g.pauses != 2 || !h.Failed {
+			t.Errorf("%d hand-overs, want 2 that fail: %+v", w.g.pauses, h)
+		}
+	})
+}

@@ -26,6 +26,7 @@ package handover
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -93,6 +94,7 @@ func New(c Config) *Service {
 	}
 	reportMethod.Handle(c.Cluster, s.serveReport)
 	lookupMethod.Serve(c.Cluster, func(_ context.Context, node string) *report { return s.known(node) })
+	leaveMethod.Serve(c.Cluster, s.serveLeave)
 	return s
 }
 
@@ -102,6 +104,8 @@ const (
 	departureDelay = 250 * time.Millisecond
 	// retryInterval is the time between two hand-overs of a former member that keeps running.
 	retryInterval = 5 * time.Second
+	// recalledInterval replaces it after a [recalledError], or a slow subscriber would get nothing but repeats.
+	recalledInterval = time.Minute
 	// drainTime is how long such a node first delivers by itself, which suffices for subscribers that keep up.
 	drainTime = time.Second
 )
@@ -135,10 +139,15 @@ func (s *Service) Watch(ctx context.Context) error {
 		draining, cancel := context.WithTimeout(ctx, drainTime)
 		s.config.Store.Drain(draining)
 		cancel()
-		if err := s.give(ctx, s.Departed); ctx.Err() == nil {
+		err := s.give(ctx, s.Departed)
+		if ctx.Err() == nil {
 			s.finish(err)
 		}
-		wake.After(ctx, retryInterval, changed)
+		interval := retryInterval
+		if errors.As(err, new(recalledError)) {
+			interval = recalledInterval
+		}
+		wake.After(ctx, interval, changed)
 	}
 	return nil
 }
@@ -173,7 +182,11 @@ func (s *Service) finish(err error) {
 	if err != nil {
 		reason = err.Error()
 	}
-	s.update(func(h *api.Handover) { h.State, h.Reason = api.HandoverFinished, reason })
+	s.update(func(h *api.Handover) {
+		h.State = api.HandoverFinished
+		h.Reason = reason
+		h.Failed = err != nil
+	})
 	switch h := s.own(); {
 	case before.State == api.HandoverFinished:
 	case h.Remaining > 0:
@@ -194,5 +207,6 @@ func (s *Service) own() api.Handover {
 	if h.Remaining == 0 || h.State != api.HandoverFinished {
 		h.Reason = ""
 	}
+	h.Failed = h.Failed && h.Remaining > 0
 	return h
 }
