@@ -5,8 +5,9 @@
 #   floe status --addr 192.168.56.11:7480    from the host
 #   vagrant destroy -f
 #
-# Needs Vagrant, a provider for the box (libvirt or VirtualBox) and Go, on a Linux host.
+# Needs Vagrant, libvirt or VirtualBox, and Go, on a Linux host. FLOE_BOX and FLOE_BOX_URL select another box.
 
+require "digest"
 require "fileutils"
 require "json"
 require "open3"
@@ -18,6 +19,14 @@ FOLDER = File.join(__dir__, "out", "vagrant")
 UPLOAD = File.join(FOLDER, "upload")
 FLOE = File.join(FOLDER, "floe")
 WAIT_SECONDS = 300
+
+# Neither default box comes from a catalogue. Ubuntu hosts one for VirtualBox, and the one for libvirt is built here.
+UBUNTU_BOX = "https://cloud-images.ubuntu.com/jammy/current/jammy-server-cloudimg-amd64-vagrant.box"
+BUILT_BOX = File.join(FOLDER, "debian-12.box")
+
+own_box, own_url = ENV.values_at("FLOE_BOX", "FLOE_BOX_URL").map { |text| text unless text.to_s.empty? }
+# Vagrant keeps boxes by name, so each URL needs its own.
+own_box ||= "floe-#{Digest::SHA256.hexdigest(own_url)[0, 12]}" if own_url
 
 ips = (1..NODES).to_h { |i| ["n#{i}", "192.168.56.#{10 + i}"] }
 
@@ -42,6 +51,11 @@ build_package = once.call do
     FileUtils.mv(Dir[File.join(dir, "*.deb")].first, File.join(UPLOAD, "floe.deb"))
     FileUtils.mv(File.join(dir, "floe"), FLOE)
   end
+end
+
+build_box = once.call do
+  key = Vagrant.source_root.join("keys", "vagrant.pub").to_s
+  system(File.join(__dir__, "scripts", "deploy", "vagrant-box"), BUILT_BOX, key, exception: true)
 end
 
 # Runs floe on the host, without the user's FLOE_ settings, and returns its output and whether it succeeded.
@@ -84,7 +98,24 @@ await_cluster_at_exit = once.call do |env|
 end
 
 Vagrant.configure("2") do |config|
-  config.vm.box = "debian/bookworm64"
+  if own_box
+    config.vm.box = own_box
+    config.vm.box_url = own_url
+  else
+    config.vm.box = "floe-ubuntu-22.04"
+    config.vm.box_url = UBUNTU_BOX
+    config.vm.provider :virtualbox # Vagrant prefers the first provider that is named here and installed
+    config.vm.provider :libvirt do |_, override|
+      override.vm.box = "floe-debian-12"
+      override.vm.box_url = BUILT_BOX
+    end
+    config.trigger.before :up do |trigger|
+      trigger.name = "Build the box if it is missing"
+      trigger.ruby do |_, machine|
+        build_box.call if machine.provider_name == :libvirt && machine.id.nil? && machine.box.nil?
+      end
+    end
+  end
   config.vm.synced_folder ".", "/vagrant", disabled: true
 
   config.trigger.before :up, :provision, :reload do |trigger|

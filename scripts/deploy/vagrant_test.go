@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	vagrantBox = "../../out/vagrant-box"
+	vagrantBox = "../../out/vagrant/debian-12.box"
 	// vagrantFloe is the binary that the Vagrantfile builds for the host.
 	vagrantFloe = "../../out/vagrant/floe"
 )
@@ -52,7 +52,7 @@ func useVagrant(t *testing.T) bool {
 	return true
 }
 
-// startLibvirt starts libvirt, and gives Vagrant a home in which our box has the name that the Vagrantfile asks for.
+// startLibvirt starts libvirt, and gives Vagrant a home without boxes, whose settings select emulation.
 func startLibvirt(t *testing.T) {
 	t.Helper()
 	write(t, "/etc/libvirt", "libvirtd.conf", `auth_unix_rw = "none"`+"\n")
@@ -71,12 +71,16 @@ remember_owner = 0
 
 	home := scratch(t)
 	t.Setenv("VAGRANT_HOME", home)
-	box, err := filepath.Abs(vagrantBox)
-	must(t, err)
-	version := filepath.Join(home, "boxes/debian-VAGRANTSLASH-bookworm64/0")
-	must(t, os.MkdirAll(version, 0o755))
-	must(t, os.Symlink(box, filepath.Join(version, "libvirt")))
-	write(t, home, "setup_version", "1.5") // or Vagrant takes the boxes for those of an old release
+	write(t, home, "Vagrantfile", `Vagrant.configure("2") do |config|
+  config.vm.boot_timeout = 1200
+  config.ssh.connect_timeout = 120
+  config.vm.provider :libvirt do |libvirt|
+    libvirt.driver = "qemu" # a machine can have /dev/kvm and still be unable to run guests with it
+    libvirt.cpu_mode = "custom"
+    libvirt.cpu_model = "qemu64"
+  end
+end
+`)
 }
 
 func TestVagrant(t *testing.T) {

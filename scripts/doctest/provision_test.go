@@ -84,6 +84,27 @@ func TestVagrantfileIsValid(t *testing.T) {
 	}
 }
 
+func TestVagrantfileNamesABoxOutsideTheCatalogue(t *testing.T) {
+	needs.Soak(t, "package")
+	needs.Tool(t, "vagrant")
+	const printBox = `vm = Vagrant::Environment.new.vagrantfile.config.vm; puts "#{vm.box} from #{Array(vm.box_url).join}"`
+	for _, c := range []struct{ box, url, want string }{
+		{"", "", "floe-ubuntu-22.04 from https://cloud-images.ubuntu.com/"},
+		{"mine", "/my.box", "mine from /my.box\n"},
+		{"mine", "", "mine from \n"},
+		{"", "/my.box", " from /my.box\n"},
+	} {
+		cmd := exec.CommandContext(t.Context(), needs.Tool(t, "ruby"), "-rvagrant", "-e", printBox)
+		cmd.Dir = root
+		cmd.Env = append(os.Environ(), "VAGRANT_HOME="+t.TempDir(), "VAGRANT_DOTFILE_PATH="+t.TempDir(),
+			"VAGRANT_CHECKPOINT_DISABLE=1", "FLOE_BOX="+c.box, "FLOE_BOX_URL="+c.url)
+		out, err := cmd.CombinedOutput()
+		if err != nil || !strings.Contains(string(out), c.want) {
+			t.Errorf("%+v: got %s, %v", c, out, err)
+		}
+	}
+}
+
 // provision runs scripts/provision with the flags in a temporary root, and returns the path of the configuration file.
 func provision(t *testing.T, flags ...string) string {
 	t.Helper()
