@@ -303,6 +303,35 @@ func newBool() *value {
 	}}
 }
 
+// growingList implements pflag.Value for a list whose repeats add up. The first one replaces the default.
+type growingList struct {
+	*value
+	separator string
+	given     []string
+}
+
+func addingUp(v *value, separator string) *growingList {
+	return &growingList{value: v, separator: separator}
+}
+
+func (l *growingList) Set(text string) error {
+	if err := l.value.Set(text); err != nil {
+		return err
+	}
+	if l.text == "" || l.text == "off" { // as after --insecure=false or --ice off
+		l.given = nil
+		return nil
+	}
+	earlier := l.given
+	for item := range strings.SplitSeq(l.text, l.separator) {
+		if !slices.Contains(earlier, item) {
+			l.given = append(l.given, item)
+		}
+	}
+	l.text = strings.Join(l.given, l.separator)
+	return nil
+}
+
 // list implements pflag.Value for a flag that may be repeated.
 type list struct {
 	kind  string

@@ -1,6 +1,9 @@
 package cli
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestAddressesGetDefaultPorts(t *testing.T) {
 	for _, tt := range []struct{ in, peer, http string }{ // "" means that the value is refused
@@ -44,6 +47,34 @@ func TestInsecureAcceptsBooleans(t *testing.T) {
 	for in, want := range map[string]string{"true": "peer,http", "1": "peer,http", "false": "", "peer, nats": "peer,nats"} {
 		if v := newInsecure(); v.Set(in) != nil || v.text != want {
 			t.Errorf("--insecure=%s is %q, want %q", in, v.text, want)
+		}
+	}
+}
+
+func TestRepeatedListFlagsAddUp(t *testing.T) {
+	for _, c := range []struct{ flag, values, want string }{
+		{"join", "a b,c a:7400", "a:7400,b:7400,c:7400"},
+		{"listeners", "peer http", "peer,http"},
+		{"allow-host", "a b", "a,b"},
+		{"allow-from", "nbi=10.0.0.7 10.1.0.0/16", "nbi=10.0.0.7;10.1.0.0/16"},
+		{"ice-allow", "change=none read=any", "change=none;read=any"},
+		{"rmr-allow", "5=none 6=any", "5=none;6=any"},
+		{"ice-config", "a b", "a,b"},
+		{"insecure", "true nats", "peer,http,nats"},
+		{"insecure", "peer false http", "http"},
+		{"ice", ":1 :2", ":1,:2"},
+		{"ice", ":0,:0", ":0,:0"},
+		{"ice", ":1 off", "off"},
+		{"http", ":1 :2", ":2"},
+	} {
+		flags := newStartFlags()
+		for _, text := range strings.Fields(c.values) {
+			if err := flags.Set(c.flag, text); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := flags.Lookup(c.flag).Value.String(); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }

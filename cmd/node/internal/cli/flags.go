@@ -123,7 +123,7 @@ func nodeSettings(c *server.Config) []setting {
 		{name: "bind", to: &c.Bind, value: newText("127.0.0.1"), help: "default `IP` of all listeners"},
 		{name: "advertise", to: &c.Advertise, value: newText(""),
 			help: "`HOST` (IP or DNS name) to advertise to nodes and clients, if not the bind address"},
-		{name: "listeners", to: &c.Listeners, value: newListenerNames(),
+		{name: "listeners", to: &c.Listeners, value: addingUp(newListenerNames(), ","),
 			help: "`NAME[,...]` of the only listeners to open, such as peer,http,nats; " +
 				"nats and nbi then default to their usual ports"},
 		{name: "port-offset", value: newNumber(0, 0, maxPortOffset),
@@ -135,13 +135,13 @@ func nodeSettings(c *server.Config) []setting {
 			help: "limit of connections to each Ice, RMR and HTTP listener"},
 		{name: "max-per-address", to: &c.MaxPerAddress, value: newNumber(256, 1, 10_000_000),
 			help: "limit of connections to each Ice, RMR and HTTP listener from one non-loopback address"},
-		{name: "allow-from", to: &c.AllowFrom, value: newAllowFrom(),
+		{name: "allow-from", to: &c.AllowFrom, value: addingUp(newAllowFrom(), ";"),
 			help: "remote `CIDR[,...]` allowed to use plaintext Ice, NATS, RMR, --nbi and --metrics; " +
 				"any listener can have its own list, as in '10.0.0.0/24; nbi=10.0.0.7'"},
-		{name: "allow-host", to: &c.AllowHosts, value: newHostNames(),
+		{name: "allow-host", to: &c.AllowHosts, value: addingUp(newHostNames(), ","),
 			help: "`NAME[,...]` that --http, --nbi and --metrics on loopback accept as Host, " +
 				"besides this machine's; * for any"},
-		{name: "insecure", to: &c.Insecure, value: newInsecure(), bare: insecureByDefault,
+		{name: "insecure", to: &c.Insecure, value: addingUp(newInsecure(), ","), bare: insecureByDefault,
 			help: "allow peer, http or both (without a value) to listen beyond loopback without TLS; " +
 				"nats keeps --nats in plaintext"},
 		{name: "slice", to: &c.Slice, value: &list{kind: "paths"},
@@ -195,7 +195,7 @@ func clusterSettings(c *server.Config) []setting {
 		{name: "peer", value: newListener(defaultPeerPort), help: "listener for other nodes, tcp and udp"},
 		{name: "non-voter", to: &c.NonVoter, value: newBool(), bare: "true",
 			help: "replicate and forward, but do not vote (when the node joins)"},
-		{name: "join", to: &c.Join, value: newAddresses(""),
+		{name: "join", to: &c.Join, value: addingUp(newAddresses(""), ","),
 			help: "peer addresses `HOST[:PORT],...` of the cluster to join; the default port is 7400"},
 		{name: "join-token", value: newText(""), help: "`TOKEN` from floe token join, if the cluster requires one (first start)"},
 		{name: "join-token-file", value: newText(""),
@@ -251,13 +251,13 @@ func gossipKey(file string, std stdio) ([]byte, error) {
 
 func iceSettings(c *server.Config) []setting {
 	return []setting{
-		{name: "ice", value: newListener("10000"), help: "listeners for Ice, tcp and udp; a list may be given"},
+		{name: "ice", value: addingUp(newListener("10000"), ","), help: "listeners for Ice, tcp and udp; a list may be given"},
 		{name: "ice-ssl", value: newListener("off"), help: "listener for Ice over ssl"},
 		{name: "ice-ws", value: newListener("off"), help: "listener for Ice over WebSocket"},
 		{name: "ice-wss", value: newListener("off"), help: "listener for Ice over WebSocket and ssl"},
 		{name: "ice-published", to: &c.IcePublished, value: newText(""),
 			help: "`HOST[:PORT]` or Ice endpoints to publish in proxies"},
-		{name: "ice-allow", to: &c.IceAllow, value: newText(""),
+		{name: "ice-allow", to: &c.IceAllow, value: addingUp(newText(""), ";"),
 			help: "access `RULES` for Ice: read, publish, subscribe or change=any, none, CIDR, cert or cert:NAME; ..."},
 		{name: "ice-instance", to: &c.IceInstance, value: newText("IceStorm"),
 			help: "category of the Ice identities (first start of a cluster)"},
@@ -268,7 +268,7 @@ func iceSettings(c *server.Config) []setting {
 		{name: "ice-locator", to: &c.IceLocator, value: newText(""), help: "`PROXY` of a locator that resolves indirect proxies"},
 		{name: "ice-adapter-id", to: &c.IceAdapterID, value: newText(""),
 			help: "`ID[/REPLICAGROUP]` to register at the locator's registry"},
-		{name: "ice-config", value: newText(""),
+		{name: "ice-config", value: addingUp(newText(""), ","),
 			help: "`FILE` with the properties of an IceBox or an IceStorm service, or several separated by commas; " +
 				"flags, environment and --config override it"},
 		{name: "ice-property", value: &list{},
@@ -287,7 +287,7 @@ func rmrSettings(c *server.Config) []setting {
 	return []setting{
 		{name: "rmr", value: newListener("4560"), help: "listener for RMR messages to relay"},
 		{name: "rmr-topics", value: newListener("4563"), help: "listener for RMR messages to topics"},
-		{name: "rmr-allow", to: &c.RMRAllow, value: newText(""),
+		{name: "rmr-allow", to: &c.RMRAllow, value: addingUp(newText(""), ";"),
 			help: "access `RULES` by message type for --rmr and --rmr-topics: 12010-12099,20000 or *=any, none, " +
 				"address or CIDR; ..."},
 		{name: "rtg", value: newListener("4561"),

@@ -40,7 +40,7 @@ addresses: from its properties file, from --from, or from --service-at.`,
 				f.Bool("check", false, "only report what would be imported and what cannot be")
 				f.Var(newText(""), "instance", "instance `NAME`, if the database has several")
 				f.Var(newText(""), "from", "topic manager `PROXY` of a running service to query")
-				f.Var(newText(""), "service-at",
+				f.Var(addingUp(newText(""), ","), "service-at",
 					"`HOST:PORT[,...]` or @ADAPTER of the service's own topic manager in its links, or none")
 				f.Bool("leave-out", false, "skip what cannot be imported")
 				f.Bool("parts", false, "allow several changes if the import exceeds one log entry")

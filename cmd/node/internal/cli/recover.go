@@ -37,7 +37,7 @@ With --skip: permanently skip a log entry that no node can apply; floe status
 names it. Run this on every node before starting any of them.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newText(""), "data", "the node's data directory (required)")
-				f.Var(newText(""), "members",
+				f.Var(addingUp(newText(""), ","), "members",
 					"surviving nodes with their peer addresses, `ID=HOST:PORT[,...]`; the data of the first is kept")
 				f.Bool("yes", false, "do not ask for confirmation")
 				f.Bool("force", false, "recover although the cluster seems to run; its nodes then stop serving")
