@@ -192,7 +192,8 @@ func FreeSpace(dir string) (free, size uint64, err error) {
 	if err := syscall.Statfs(dir, &s); err != nil {
 		return 0, 0, fmt.Errorf("free space of %s: %w", dir, err)
 	}
-	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize), nil
+	block := uint64(statfsUnit(&s))
+	return s.Bavail * block, s.Blocks * block, nil
 }
 
 // IsFull reports whether err means that a write found no disk space, or that an open ran out of file descriptors. In

@@ -166,7 +166,7 @@ func (d *dir) Usage() (Usage, error) {
 	if err != nil {
 		return Usage{}, fmt.Errorf("free space of %s: %w", d.path, err)
 	}
-	block := int64(st.Bsize)
+	block := statfsUnit(&st)
 	return Usage{int64(st.Blocks) * block, int64(st.Bavail) * block, int64(st.Files), int64(st.Ffree)}, nil
 }
 
