@@ -19,7 +19,7 @@ func (c *conn) checkAccepted() error {
 	if provisional {
 		c.usedDurable, c.unconfirmed = true, true
 	}
-	return asProtocolError(err)
+	return asStorageError(err)
 }
 
 // answerPing postpones the PONG to the end of a run of publishes and pings, so that they share a sync.
@@ -39,7 +39,7 @@ func (c *conn) sendPongs() error {
 		c.unconfirmed = false
 		c.client.Commit()
 		if err := c.client.Burst().Confirm(context.Background()); err != nil { // a hung disk times out
-			return asProtocolError(err)
+			return asStorageError(err)
 		}
 	}
 	if c.usedDurable && !c.server.keepsClients() {
@@ -51,9 +51,12 @@ func (c *conn) sendPongs() error {
 	return nil
 }
 
-func asProtocolError(err error) error {
+// storageError reports that the node could not store a message. The client is not at fault.
+type storageError struct{ protocolError }
+
+func asStorageError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return protocolError(strings.NewReplacer("'", "", "\r", " ", "\n", " ").Replace(err.Error()))
+	return storageError{protocolError(strings.NewReplacer("'", "", "\r", " ", "\n", " ").Replace(err.Error()))}
 }

@@ -51,6 +51,9 @@ func TestPongAcknowledgesOnlyStoredMessagesOfDurableTopics(t *testing.T) {
 		if rest, _ := io.ReadAll(c.r); strings.Contains(string(rest), "PONG") {
 			t.Errorf("the error is followed by %q", rest)
 		}
+		if got := n.server.Stats().BadInput; got != 0 {
+			t.Errorf("%d failures of the spool count as bad input", got)
+		}
 		removed.Store(true)
 		first.talk("PING|", "$")
 	})
