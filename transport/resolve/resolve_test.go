@@ -19,32 +19,35 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-func TestDialUsesTheSystemOnlyIfTheBuiltInResolverFails(t *testing.T) {
+func TestDialAsksTheSourcesInTheirOrder(t *testing.T) {
 	ips := []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")}
 	const both = "system 192.0.2.1:1 192.0.2.2:1"
+	before, after := sources{beforeDNS: "system"}, sources{afterDNS: "system"}
 	for _, tt := range []struct {
 		host   string
-		others bool
+		others sources
 		want   string
 	}{
-		{"dns", true, "dns:1"}, {"mdns", true, both}, {"slow", true, both}, {"unknown", true, "system failed"},
-		{"mdns", false, "mdns:1"}, {"192.0.2.2", true, "192.0.2.2:1"},
+		{"dns", after, "192.0.2.3:1"}, {"mdns", after, both}, {"slow", after, both}, {"unknown", after, "system failed"},
+		{"dns", before, "system 192.0.2.3:1"}, {"unknown", before, "system failed"},
+		{"everywhere", before, both}, {"everywhere", after, "192.0.2.3:1"},
+		{"mdns", sources{}, "mdns:1"}, {"192.0.2.2", before, "192.0.2.2:1"},
 	} {
 		virtual.Test(t, func(t *testing.T) {
 			var steps []string
 			r := resolver{
-				hasOtherSources: func() bool { return tt.others },
+				otherSources: func() sources { return tt.others },
 				builtIn: func(ctx context.Context, _, host string) ([]netip.Addr, error) {
-					if host == "dns" {
-						return ips, nil
+					if host == "dns" || host == "everywhere" {
+						return []netip.Addr{netip.MustParseAddr("::ffff:192.0.2.3")}, nil
 					} else if host == "slow" {
 						<-ctx.Done()
 					}
 					return nil, &net.DNSError{}
 				},
-				system: func(host string) []netip.Addr {
-					steps = append(steps, "system")
-					return map[string][]netip.Addr{"mdns": ips, "slow": ips}[host]
+				system: func(sources, host string) []netip.Addr {
+					steps = append(steps, sources)
+					return map[string][]netip.Addr{"mdns": ips, "slow": ips, "everywhere": ips}[host]
 				},
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -65,36 +68,56 @@ func TestDialUsesTheSystemOnlyIfTheBuiltInResolverFails(t *testing.T) {
 	}
 }
 
+func TestDialDoesNotWaitForASilentIPVersion(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		want, _ := net.Pipe()
+		dial := dialFunc(func(ctx context.Context, _, address string) (net.Conn, error) {
+			if address == "127.0.0.1:1" {
+				return want, nil
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		start := time.Now()
+		got, err := dial.bothVersions(t.Context(), "tcp", []netip.Addr{netip.IPv6Loopback(), netip.MustParseAddr("127.0.0.1")}, "1")
+		if took := time.Since(start); got != want || took != fallbackDelay {
+			t.Errorf("got %v, %v after %s", got, err, took)
+		}
+	})
+}
+
 func TestOtherSourcesAreFoundInNSSwitch(t *testing.T) {
-	for text, want := range map[string]bool{
-		"": false, "passwd: ldap\nhosts: files [ NOTFOUND=continue ] dns # mdns\r\n": false, "#hosts: mdns": false,
-		"passwd: files\nhosts:\tfiles myhostname dns": true,
+	for text, want := range map[string]sources{
+		"": {}, "passwd: ldap\nhosts: files [ NOTFOUND=continue ] dns # mdns\r\n": {}, "#hosts: mdns": {}, "hosts:": {},
+		"passwd: files\nhosts:\tfiles myhostname dns":              {beforeDNS: "files myhostname"},
+		"hosts: files resolve":                                     {beforeDNS: "files resolve"},
+		"hosts: mdns [NOTFOUND=return] dns [!UNAVAIL=return] ldap": {"mdns [NOTFOUND=return]", "ldap"},
 	} {
-		if namesOtherSources(text) != want {
-			t.Errorf("%q: want %t", text, want)
+		if got := parseSources(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
 }
 
 func TestGetentListsEachAddressOnce(t *testing.T) {
 	needs.Tool(t, "getent")
-	if got := fmt.Sprint(getent("127.0.0.7")); got != "[127.0.0.7]" || len(running) > 0 {
+	if got := fmt.Sprint(getent("files", "127.0.0.7")); got != "[127.0.0.7]" || len(running) > 0 {
 		t.Errorf("got %s, with %d runs left over", got, len(running))
 	}
 }
 
 // onMachine makes the system know the name "mdns". A lookup of "slow" never ends.
 func onMachine(t *testing.T) {
-	others, builtIn, system := machine.hasOtherSources, machine.builtIn, machine.system
-	t.Cleanup(func() { machine.hasOtherSources, machine.builtIn, machine.system = others, builtIn, system })
-	machine.hasOtherSources = func() bool { return true }
+	others, builtIn, system := machine.otherSources, machine.builtIn, machine.system
+	t.Cleanup(func() { machine.otherSources, machine.builtIn, machine.system = others, builtIn, system })
+	machine.otherSources = func() sources { return sources{afterDNS: "mdns"} }
 	machine.builtIn = func(ctx context.Context, _, host string) ([]netip.Addr, error) {
 		if host == "slow" {
 			<-ctx.Done()
 		}
 		return nil, &net.DNSError{}
 	}
-	machine.system = func(host string) []netip.Addr {
+	machine.system = func(_, host string) []netip.Addr {
 		return map[string][]netip.Addr{"mdns": {netip.IPv6Loopback(), netip.MustParseAddr("127.0.0.1")}}[host]
 	}
 }
@@ -109,7 +132,7 @@ func TestAddressAndHTTPClientUseTheSystemsNames(t *testing.T) {
 	if got, err := Host(t.Context(), "mdns"); err != nil || fmt.Sprint(got) != "[::1 127.0.0.1]" {
 		t.Errorf("Host = %v, %v", got, err)
 	}
-	machine.system = func(string) []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.1")} }
+	machine.system = func(_, _ string) []netip.Addr { return []netip.Addr{netip.MustParseAddr("127.0.0.1")} }
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	client := HTTPClient()
