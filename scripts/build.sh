@@ -8,8 +8,8 @@ export PATH=$PATH:/usr/local/go/bin
 
 set_versions() {
     # shellcheck disable=SC2016 # git archive fills this in: see .gitattributes
-    local origin='$Format:%H %ct$' release build dirty=''
-    release=$(sed -n 's/^\tnextRelease = "v\(.*\)"$/\1/p' cmd/node/internal/cli/version.go)
+    local origin='$Format:%H %ct$' release build stamp dirty=''
+    release=$(sed -n 's/^[[:space:]]*nextRelease = "v\(.*\)"$/\1/p' cmd/node/internal/cli/version.go)
     if [[ $origin == \$* ]]; then
         if [[ ! -e .git ]] || ! origin=$(git log -1 --no-show-signature --format='%H %ct' 2>/dev/null); then
             program_version=v$release-dev+unknown commit_time=0
@@ -18,7 +18,9 @@ set_versions() {
         [[ -z $(git status --porcelain) ]] || dirty=.dirty
     fi
     build=g${origin:0:7}$dirty commit_time=${origin#* }
-    program_version=v$release-dev.$(date -u -d "@$commit_time" +%Y%m%d%H%M%S)+$build
+    # GNU's date takes the time after -d, and that of macOS after -r.
+    stamp=$(date -u -d "@$commit_time" +%Y%m%d%H%M%S 2>/dev/null || date -u -r "$commit_time" +%Y%m%d%H%M%S)
+    program_version=v$release-dev.$stamp+$build
 }
 set_versions
 

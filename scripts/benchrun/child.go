@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"floe/scripts/floetest/linux"
 )
 
 const (
@@ -39,7 +41,7 @@ type child struct {
 func startChild(path string, args ...string) (*child, error) {
 	c := &child{name: path[strings.LastIndexByte(path, '/')+1:], cmd: exec.Command(path, args...)}
 	c.lines, c.done = make(chan string, maxLines), make(chan struct{})
-	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	c.cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{Setpgid: true}, syscall.SIGKILL)
 	c.cmd.WaitDelay = time.Second
 	c.cmd.Stderr = &c.tail
 	stdin, err := c.cmd.StdinPipe()

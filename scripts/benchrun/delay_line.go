@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"floe/scripts/floetest/linux"
 )
 
 // The delay line gives servers on one machine a long round trip, without netem, which kernels often lack. It is a TUN
@@ -44,12 +44,12 @@ func withDelayLine(ctx context.Context, f func() error) (err error) {
 	}
 	defer home.Close()
 	runtime.LockOSThread()
-	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+	if err := linux.NewNetwork(); err != nil {
 		runtime.UnlockOSThread()
 		return fmt.Errorf("the delay line needs root to create a network namespace: %w", err)
 	}
 	defer func() {
-		if err := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); err != nil {
+		if err := linux.EnterNetwork(home); err != nil {
 			panic(err) // later rows would run in the wrong namespace
 		}
 		runtime.UnlockOSThread()
@@ -105,18 +105,9 @@ func openDelayDevice() (*os.File, error) {
 	if up, err := exec.Command("ip", "link", "show", "up").Output(); err != nil || len(up) > 0 {
 		return nil, errors.Join(errors.New("the delay line needs a new network namespace"), err)
 	}
-	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, fmt.Errorf("/dev/net/tun: %w", err)
-	}
-	request, err := unix.NewIfreq("line")
+	device, err := linux.OpenTUN("line")
 	if err != nil {
 		return nil, err
-	}
-	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI | unix.IFF_VNET_HDR)
-	if err := errors.Join(unix.IoctlIfreq(fd, unix.TUNSETIFF, request),
-		unix.IoctlSetInt(fd, unix.TUNSETOFFLOAD, unix.TUN_F_CSUM), unix.SetNonblock(fd, true)); err != nil {
-		return nil, fmt.Errorf("create the TUN device: %w", err)
 	}
 	setup := exec.Command("ip", "-batch", "-")
 	setup.Stdin = strings.NewReader(fmt.Sprintf(
@@ -124,7 +115,7 @@ func openDelayDevice() (*os.File, error) {
 	if out, err := setup.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("ip: %w: %s", err, out)
 	}
-	return os.NewFile(uintptr(fd), "line"), errors.Join(
+	return device, errors.Join(
 		os.WriteFile("/proc/sys/net/ipv4/tcp_wmem", []byte("4096 16384 33554432"), 0),
 		os.WriteFile("/proc/sys/net/ipv4/tcp_rmem", []byte("4096 131072 33554432"), 0))
 }

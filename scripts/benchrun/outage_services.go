@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"floe/scripts/floetest/linux"
 	"floe/scripts/suite/lab"
 )
 
@@ -128,7 +129,7 @@ func (r stormRelease) startReplica(c *outageCluster, n *lab.Node) error {
 	cmd := exec.Command(r.icebox(),
 		fmt.Sprintf("--IceBox.Service.IceStorm=IceStormService,%d%d:createIceStorm --Ice.Config=%s", major, minor, config))
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{Setsid: true}, syscall.SIGKILL)
 	if err := n.Within(cmd.Start); err != nil {
 		return err
 	}

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"floe/scripts/floetest/linux"
 )
 
 // waitTimeout limits every wait, except for the installation of the base system.
@@ -36,7 +38,7 @@ func newContainer(t *testing.T) *container {
 	if err := os.Mkdir(c.root, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Mount("floe", c.root, "tmpfs", 0, "mode=755"); err != nil {
+	if err := linux.MountTmpfs(c.root, "mode=755"); err != nil {
 		t.Fatalf("mount a tmpfs: %v", err)
 	}
 	t.Cleanup(func() {
@@ -67,7 +69,7 @@ func (c *container) boot() {
 	c.log.Reset()
 	c.nspawn, c.exited, c.init = exec.Command("sh", "-c", launch, "sh", c.name, c.root), make(chan struct{}), ""
 	c.nspawn.Stdout, c.nspawn.Stderr = &c.log, &c.log
-	c.nspawn.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM, Setsid: true}
+	c.nspawn.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{Setsid: true}, syscall.SIGTERM)
 	if err := c.nspawn.Start(); err != nil {
 		c.t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/linux"
 	"floe/scripts/floetest/needs"
 )
 
@@ -37,7 +38,7 @@ func inIsolation(t *testing.T, prepare func()) bool {
 	cmd.Env = append(os.Environ(), "FLOE_ISOLATED_TEST="+t.Name())
 	cmd.Stdout = t.Output()
 	cmd.Stderr = cmd.Stdout
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{}, syscall.SIGTERM)
 	must(t, cmd.Run())
 	return false
 }

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
+	"floe/scripts/floetest/linux"
 	"floe/scripts/floetest/needs"
 )
 
@@ -146,7 +146,7 @@ cni = {bin_dir = "/usr/lib/cni", conf_dir = "%s/cni"}
 	// The kubelet sets these for the whole machine unless they already have its values. Show it private files instead.
 	settings := map[string]string{"vm/overcommit_memory": "1", "kernel/panic": "10", "kernel/panic_on_oops": "1"}
 	for name, value := range settings {
-		must(t, syscall.Mount(write(t, dir, "sys/"+name, value+"\n"), "/proc/sys/"+name, "", syscall.MS_BIND, ""))
+		must(t, linux.Bind(write(t, dir, "sys/"+name, value+"\n"), "/proc/sys/"+name))
 	}
 	daemon(t, "kubelet", "--kubeconfig", k.kubeconfig, "--node-ip", isolationIP, "--config",
 		write(t, dir, "kubelet.yaml", fmt.Sprintf(`

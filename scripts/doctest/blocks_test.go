@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/linux"
 	"floe/scripts/floetest/needs"
 )
 
@@ -369,7 +370,7 @@ func (r *pageShell) settled(n *backgroundCommand) error {
 func (r *pageShell) bash(line string) *exec.Cmd {
 	cmd := exec.CommandContext(r.t.Context(), "bash", "-c", "set -a; ! test -e .set || . ./.set\n"+line+"\nended=$?; export -p >.new; mv .new .set; exit $ended")
 	cmd.Dir, cmd.Env, cmd.WaitDelay = r.dir, r.env, time.Second
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{}, syscall.SIGKILL)
 	return cmd
 }
 
@@ -430,7 +431,7 @@ func (r *pageShell) start(n *backgroundCommand) {
 	line := regexp.MustCompile(`^((?:\w+=\S+ )*)`).ReplaceAllString(r.localize(n.line), "${1}exec ")
 	n.cmd = exec.Command("bash", "-c", "set -a; ! test -e .set || . ./.set\n"+line)
 	n.cmd.Dir, n.cmd.Env, n.cmd.Stdout, n.cmd.Stderr = r.dir, r.env, out, out
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	n.cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{}, syscall.SIGKILL)
 	if err := n.cmd.Start(); err != nil {
 		r.t.Fatal(err)
 	}

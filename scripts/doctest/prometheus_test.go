@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/linux"
 	"floe/scripts/floetest/needs"
 )
 
@@ -147,7 +148,7 @@ func startPrometheus(t *testing.T, targets []string) prometheus {
 	cmd := exec.Command(needs.Tool(t, "prometheus"), "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(dir, "data"),
 		"--web.listen-address", p.address, "--log.level", "warn")
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // in case the test process is killed
+	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{}, syscall.SIGKILL) // in case the test process is killed
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

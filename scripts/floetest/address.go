@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"testing"
+
+	"floe/scripts/floetest/needs"
 )
 
 // The default ports of floe, which every test node uses.
@@ -30,6 +32,7 @@ type subnet struct {
 // NewIP returns a loopback address that no other node or test uses.
 func NewIP(t testing.TB) string {
 	t.Helper()
+	needs.Loopback(t)
 	ip, err := network.next()
 	if err != nil {
 		t.Fatal(err)

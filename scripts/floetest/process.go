@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"floe/scripts/floetest/linux"
 )
 
 // Patience is the timeout of every wait in this package. It is generous, so that only a real fault exceeds it, not a
@@ -85,7 +87,7 @@ func spawn(program string, args, env []string, user *syscall.Credential) (*proce
 	p := &process{cmd: exec.Command(program, args...), done: make(chan struct{})}
 	p.cmd.Env = append(os.Environ(), env...)
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.WaitDelay = &p.out, &p.out, time.Second
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Credential: user, Pdeathsig: syscall.SIGKILL}
+	p.cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{Credential: user}, syscall.SIGKILL)
 	if err := p.cmd.Start(); err != nil {
 		return nil, err
 	}

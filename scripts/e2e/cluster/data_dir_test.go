@@ -14,6 +14,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/linux"
 	"floe/transport/http/api"
 )
 
@@ -164,11 +165,11 @@ func readOnly(t *testing.T, dir string) {
 		t.Cleanup(func() { _ = os.Chmod(dir, 0o700) })
 		return
 	}
-	if err := syscall.Mount(dir, dir, "", syscall.MS_BIND, ""); err != nil {
+	if err := linux.Bind(dir, dir); err != nil {
 		t.Fatalf("bind mount: %v", err)
 	}
-	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
-	if err := syscall.Mount("", dir, "", syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_RDONLY, ""); err != nil {
+	t.Cleanup(func() { _ = linux.Detach(dir) })
+	if err := linux.MakeReadOnly(dir); err != nil {
 		t.Fatalf("read-only remount: %v", err)
 	}
 }

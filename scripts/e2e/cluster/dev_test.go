@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/linux"
 )
 
 // dev is a running floe dev --json.
@@ -35,7 +36,7 @@ func background(t *testing.T, command ...string) (*exec.Cmd, *bufio.Reader) {
 	t.Helper()
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), "TMPDIR="+t.TempDir()), t.Output()
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // in case the test times out
+	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{}, syscall.SIGTERM) // in case the test times out
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()

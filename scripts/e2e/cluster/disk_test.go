@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/linux"
 	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 )
@@ -78,11 +79,11 @@ func mountSmall(t *testing.T, dir string) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=32m"); err != nil {
+	if err := linux.MountTmpfs(dir, "size=32m"); err != nil {
 		t.Fatalf("mount a tmpfs: %v", err)
 	}
 	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
+		if err := linux.Detach(dir); err != nil {
 			t.Error(err)
 		}
 	})

@@ -11,10 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/linux"
 	"floe/transport/http/api"
 )
 
@@ -31,12 +30,8 @@ func TestOutOfDescriptors(t *testing.T) {
 	load := startCreateLoad(t, rest, "load")
 	load.wait(t, 10)
 
-	var limit unix.Rlimit
-	err := unix.Prlimit(starved.PID(), unix.RLIMIT_NOFILE, nil, &limit)
-	if err == nil {
-		limit.Cur = uint64(descriptors(t, starved) + 24) // enough for normal operation, but not for the connections below
-		err = unix.Prlimit(starved.PID(), unix.RLIMIT_NOFILE, &limit, nil)
-	}
+	// This is enough for normal operation, but not for the connections below.
+	err := linux.LimitOpenFiles(starved.PID(), descriptors(t, starved)+24)
 	if err != nil {
 		t.Fatal(err)
 	}

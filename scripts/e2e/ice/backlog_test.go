@@ -9,6 +9,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/linux"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 )
@@ -122,10 +123,10 @@ func TestFullSpoolLeavesDiskSpaceForRaftLog(t *testing.T) {
 	t.Parallel()
 	const disk, events = 32 << 20, 40_000
 	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", disk)); err != nil {
+	if err := linux.MountTmpfs(dir, fmt.Sprintf("size=%d", disk)); err != nil {
 		needs.Missing(t, "permission to mount: "+err.Error())
 	}
-	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
+	t.Cleanup(func() { linux.Detach(dir) })
 	n := floetest.StartNode(t, "n1", "--data", dir, "--queue-memory", "8MiB")
 	n.Must("create", "A")
 	call(t, harness.Service(n), "subscribe", "A", "away -o:tcp -h "+n.IP+" -p 1", "retryCount=-1")

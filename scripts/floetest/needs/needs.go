@@ -5,9 +5,11 @@ package needs
 import (
 	"flag"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"testing"
 )
@@ -47,9 +49,29 @@ func Soak(t testing.TB, step string) {
 func Root(t testing.TB, purpose string) {
 	t.Helper()
 	Time(t)
+	Linux(t, purpose)
 	if os.Geteuid() != 0 {
 		Missing(t, "root for "+purpose)
 	}
+}
+
+// Linux skips a test on other systems.
+func Linux(t testing.TB, purpose string) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("needs Linux for " + purpose)
+	}
+}
+
+// Loopback calls [Missing] unless all of 127.0.0.0/8 belongs to this machine. macOS has only 127.0.0.1.
+func Loopback(t testing.TB) {
+	t.Helper()
+	probe, err := net.Listen("tcp", "127.0.255.254:0")
+	if err != nil {
+		Missing(t, "loopback addresses other than 127.0.0.1: "+err.Error())
+		return
+	}
+	probe.Close()
 }
 
 // Tool returns the path of a program, or calls [Missing] if it is not installed. Under -short it skips the test.

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"floe/scripts/floetest/linux"
 )
 
 // BalancerAddress is where each node of the home cluster finds the load balancer of the far one. Each has an instance in
@@ -120,7 +122,7 @@ func (n *Node) dialAnyFarNode(ctx context.Context) (to net.Conn, err error) {
 func markSocket(_, _ string, socket syscall.RawConn) error {
 	var refused error
 	err := socket.Control(func(fd uintptr) {
-		refused = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_MARK, balancerMark)
+		refused = linux.MarkPackets(fd, balancerMark)
 	})
 	return errors.Join(err, refused)
 }

@@ -13,6 +13,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"floe/scripts/floetest/linux"
 )
 
 // ErrNoDisk means that the nodes of this lab have no file systems of their own.
@@ -149,11 +151,11 @@ func fill(f *os.File, leave int64) error {
 		if err := unix.Fstatfs(int(f.Fd()), &s); err != nil {
 			return err
 		}
-		if int64(s.Bavail)*s.Bsize-piece < leave {
+		if int64(s.Bavail)*int64(s.Bsize)-piece < leave {
 			piece /= 2
 			continue
 		}
-		switch err := unix.Fallocate(int(f.Fd()), 0, size, piece); {
+		switch err := linux.Allocate(f, size, piece); {
 		case errors.Is(err, unix.ENOSPC):
 			piece /= 2
 		case errors.Is(err, unix.EINTR):
@@ -276,7 +278,7 @@ func unmountAll(dir string) error {
 			_, err := thaw(point)
 			err = errors.Join(err, unmount(point))
 			if err != nil { // fall back to a lazy unmount
-				err = unix.Unmount(point, unix.MNT_DETACH)
+				err = linux.Detach(point)
 			}
 			errs = append(errs, err)
 		}

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"floe/scripts/floetest/linux"
 )
 
 // ErrNoTracer means that disk faults cannot be injected, because root or strace is missing.
@@ -119,7 +121,7 @@ func (n *Node) startTracer() error {
 	cmd.Dir = n.lab.dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if n.lab.Owner.PID != 0 {
-		cmd.SysProcAttr.Pdeathsig = syscall.SIGTERM
+		linux.SignalWithParent(cmd.SysProcAttr, syscall.SIGTERM)
 	}
 	pipe, err := cmd.StdoutPipe()
 	if err != nil {
@@ -195,7 +197,7 @@ func serveTracer(pid string, t DiskFault, hitMark string) error {
 	}
 	calls, _, _ := strings.Cut(injection, ":")
 	cmd := exec.Command("strace", "-fy", "-p", pid, "-e", "trace="+calls, "-e", "signal=none", "-e", "inject="+injection)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{}, syscall.SIGTERM)
 	pipe, err := cmd.StderrPipe()
 	if err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"floe/scripts/floetest/linux"
 )
 
 // The wire is a process that forwards frames between a node's veth pair and the hub's bridge:
@@ -57,10 +57,10 @@ func serveWire(number int) error {
 
 // insert creates the TAP devices of a node and routes its traffic through them.
 func (l *Lab) insert(n *Node) (inner, outer *os.File, err error) {
-	if inner, err = openTAP("i-" + n.Name); err != nil {
+	if inner, err = linux.OpenTAP("i-" + n.Name); err != nil {
 		return nil, nil, err
 	}
-	if outer, err = openTAP("o-" + n.Name); err != nil {
+	if outer, err = linux.OpenTAP("o-" + n.Name); err != nil {
 		return nil, nil, err
 	}
 	side := sideBridge(n.Name)
@@ -71,27 +71,6 @@ func (l *Lab) insert(n *Node) (inner, outer *os.File, err error) {
 		"link set o-" + n.Name + " master br0 up",
 		"link set " + n.Name + " master " + side,
 	})
-}
-
-// openTAP creates a TAP device that disappears when this process exits. The kernel fills in checksums before it
-// delivers frames to the device.
-func openTAP(name string) (*os.File, error) {
-	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, fmt.Errorf("/dev/net/tun: %w", err)
-	}
-	request, err := unix.NewIfreq(name)
-	if err != nil {
-		return nil, err
-	}
-	request.SetUint16(unix.IFF_TAP | unix.IFF_NO_PI)
-	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, request); err != nil {
-		return nil, fmt.Errorf("TAP device %s: %w", name, err)
-	}
-	if err := unix.SetNonblock(fd, true); err != nil { // for Go's poller
-		return nil, err
-	}
-	return os.NewFile(uintptr(fd), name), nil
 }
 
 // lanes returns a lane for each degraded line to a node, by source address.

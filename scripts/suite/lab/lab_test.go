@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"golang.org/x/sys/unix"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/linux"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
@@ -179,7 +179,7 @@ func orphaned(t *testing.T, l *lab.Lab) string {
 	must(t, os.Mkdir(dir, 0o755))
 	if l.Namespaces {
 		disk := filepath.Join(dir, "n1")
-		must(t, errors.Join(os.Mkdir(disk, 0o755), unix.Mount("none", disk, "tmpfs", 0, "size=64k")))
+		must(t, errors.Join(os.Mkdir(disk, 0o755), linux.MountTmpfs(disk, "size=64k")))
 	}
 	// Write the state file last and atomically, because any other test may sweep as soon as it exists.
 	draft := filepath.Join(dir, "draft")

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"floe/scripts/floetest/linux"
 )
 
 // Line is a degraded network path from one node to another.
@@ -117,7 +119,7 @@ func (l *Lab) startWire() error {
 	cmd.Dir = l.dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if l.Owner.PID != 0 {
-		cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+		linux.SignalWithParent(cmd.SysProcAttr, syscall.SIGKILL)
 	}
 	pipe, err := cmd.StdoutPipe()
 	if err != nil {

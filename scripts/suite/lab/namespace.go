@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"floe/scripts/floetest/linux"
 )
 
 // hub is the name suffix of the namespace that holds the bridge and the clients.
@@ -167,12 +169,12 @@ func (l *Lab) within(part string, f func() error) error {
 		return err
 	}
 	defer there.Close()
-	if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
+	if err := linux.EnterNetwork(there); err != nil {
 		runtime.UnlockOSThread()
 		return fmt.Errorf("enter namespace %s: %w", l.namespace(part), err)
 	}
 	result := f()
-	if err := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); err != nil {
+	if err := linux.EnterNetwork(home); err != nil {
 		// Leave the thread locked, so that it exits with its goroutine.
 		return errors.Join(result, fmt.Errorf("leave namespace: %w", err))
 	}

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"floe/scripts/floetest/linux"
 	"floe/scripts/suite/history"
 )
 
@@ -187,7 +188,7 @@ func (n *Node) Start() error {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = n.lab.dir, log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a Ctrl-C must reach only the harness
 	if n.lab.Owner.PID != 0 {
-		cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+		linux.SignalWithParent(cmd.SysProcAttr, syscall.SIGKILL)
 	}
 	fmt.Fprintf(log, "%s%s: %s\n", startMark, time.Now().Format(time.RFC3339Nano), strings.Join(cmd.Args, " "))
 	if err := n.lab.within(n.Name, func() error { return n.launch(cmd) }); err != nil {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"floe/scripts/floetest/linux"
 	"floe/scripts/suite/history"
 	"floe/scripts/suite/ice"
 )
@@ -88,7 +89,7 @@ func (a *adminWorker) run(command string) (string, error) {
 	proxy := fmt.Sprintf(`%s/TopicManager:tcp -h "%s" -p %d`, cmp.Or(a.node.Instance, ice.Manager.Category),
 		a.node.IceHost, a.node.IcePort)
 	cmd := exec.CommandContext(ctx, a.graph.Admin, "--IceStormAdmin.TopicManager.Default="+proxy, "-e", command)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{}, syscall.SIGKILL)
 	cmd.WaitDelay = time.Second
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err

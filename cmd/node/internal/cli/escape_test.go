@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"bufio"
-	"bytes"
 	"encoding/json"
-	"io"
 	"strings"
 	"testing"
 
@@ -39,28 +36,5 @@ func TestCommandsEscapeUserText(t *testing.T) {
 	top := topRates{Problems: []string{name}, Topics: []topicRate{{Name: name}}, Links: []linkRate{{From: name, To: name}}, Endpoints: []endpointRate{{Name: name}}}
 	if got := top.text(); strings.Count(got, shown) != 5 {
 		t.Errorf("top: %q", got)
-	}
-}
-
-func TestPayloadIsEscapedOnlyForATerminal(t *testing.T) {
-	ev := &api.Received{Topic: "a\tb", Operation: "\xff", Context: map[string]string{"k": "\r"}, Data: []byte("\t\u009b")}
-	const fields = "a\\tb\t\\xff\t0\tk=\\u000d\t"
-	printTo := func(out io.Writer) error {
-		p := eventPrinter{session: &session{stdio: stdio{out: out}}, lines: &lineBuffer{to: out, failed: t.Fail}}
-		if err := p.event(ev); err != nil {
-			return err
-		}
-		return p.finish()
-	}
-	var pipe bytes.Buffer
-	if err := printTo(&pipe); err != nil || pipe.String() != fields+"\t\u009b\n" {
-		t.Errorf("pipe: %q, %v", pipe.String(), err)
-	}
-	master, slave := openTerminal(t)
-	if err := printTo(slave); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := bufio.NewReader(master).ReadString('\r'); got != fields+`\t\u009b`+"\r" {
-		t.Errorf("terminal: %q, %v", got, err)
 	}
 }

@@ -48,7 +48,10 @@ func CheckClosed(address string) error {
 // ListenWithBacklog listens on a free port of 127.0.0.1, with an accept queue of the given length, until the test ends.
 func ListenWithBacklog(t testing.TB, backlog int) *net.TCPListener {
 	t.Helper()
-	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	syscall.ForkLock.RLock() // no child may inherit the socket
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	syscall.CloseOnExec(fd)
+	syscall.ForkLock.RUnlock()
 	if err != nil {
 		t.Fatal(err)
 	}
