@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -43,17 +44,24 @@ func TestHangupKeepsNodeAndBacklog(t *testing.T) {
 	}
 }
 
+// openOnceRead opens a named pipe for writing.
+func openOnceRead(t *testing.T, path string) *os.File {
+	t.Helper()
+	var settings *os.File
+	floetest.Eventually(t, floetest.Patience, func() (err error) { // fails until the node has opened the file
+		settings, err = os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0)
+		return err
+	})
+	return settings
+}
+
 func TestHangupDoesNotEndNodeThatIsReadingItsSettings(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "floe.toml")
 	noError(t, syscall.Mkfifo(path, 0o600))
 	n := floetest.NewNode(t, "n1", "--config", path)
 	n.Start()
-	var settings *os.File
-	floetest.Eventually(t, floetest.Patience, func() (err error) { // fails until the node has opened the file
-		settings, err = os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0)
-		return err
-	})
+	settings := openOnceRead(t, path)
 	n.Signal(syscall.SIGHUP)
 	noError(t, settings.Close())
 	n.WaitReady()
@@ -103,6 +111,44 @@ func TestNodeOutlivesTheReaderOfItsOutput(t *testing.T) {
 	n.Must("create", "A") // the node logs this
 	noError(t, cmd.Process.Signal(syscall.SIGTERM))
 	noError(t, cmd.Wait())
+}
+
+func TestNodeStopsCleanlyAfterStraySignalsWithItsOutputClosed(t *testing.T) {
+	t.Parallel()
+	n := floetest.NewNode(t, "n1")
+	reader, closed, err := os.Pipe()
+	noError(t, errors.Join(err, reader.Close()))
+	defer closed.Close()
+	cmd := exec.CommandContext(t.Context(), floetest.Binary(), "start", "--data", n.Dir, "--bind", n.IP, "--log-format", "json")
+	cmd.Stdout, cmd.Stderr = closed, closed
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	noError(t, cmd.Start())
+	waitUntil(t, "response", func() bool { return n.Floe("topics").Exit == 0 })
+	for _, signal := range []syscall.Signal{
+		syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGVTALRM,
+		syscall.SIGPROF, syscall.SIGXCPU, syscall.SIGXFSZ, syscall.SIGIO, syscall.SIGPWR, syscall.SIGWINCH,
+	} {
+		noError(t, cmd.Process.Signal(signal))
+	}
+	n.Must("create", "A")
+	noError(t, cmd.Process.Signal(syscall.SIGTERM))
+	noError(t, cmd.Wait())
+}
+
+// A node that reads its settings from a pipe cannot stop cleanly, so only a second signal ends it.
+func TestSecondSignalKillsUnlessItFollowsAtOnce(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "floe.toml")
+	noError(t, syscall.Mkfifo(path, 0o600))
+	n := floetest.NewNode(t, "n1", "--config", path)
+	n.Start()
+	defer openOnceRead(t, path).Close()
+	pid, first := n.PID(), time.Now()
+	waitUntil(t, "end of the process", func() bool { return syscall.Kill(pid, syscall.SIGTERM) != nil })
+	n.AwaitEnd()
+	if took := time.Since(first); took < 250*time.Millisecond {
+		t.Errorf("a signal killed the node %s after the first", took)
+	}
 }
 
 // The systemd unit sets GOTRACEBACK=crash to tell a crash from a wrong setting.

@@ -124,6 +124,7 @@ func applySettings(flags *pflag.FlagSet, std stdio) (*settingsFile, error) {
 	}
 	if flags.Lookup("bootstrap-expect") != nil { // the flags of a node
 		_ = flags.SetAnnotation("config", ignoredKeys, file.ignoredByNode())
+		recordCommandLine(flags)
 	}
 	return file, errors.Join(fillFlags(flags, std, file)...)
 }

@@ -2,7 +2,14 @@ package cli
 
 import (
 	"context"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/icebox"
 	"floe/cmd/node/internal/server"
@@ -18,21 +25,52 @@ func (l launch) configure(std stdio) (err error) {
 	return err
 }
 
-func (s *session) runLaunches(ctx context.Context, plan *iceconfig.Plan, launches []launch) error {
+func (s *session) runLaunches(ctx context.Context, given *pflag.FlagSet, plan *iceconfig.Plan, launches []launch) error {
 	var all []*icebox.Launch
 	for _, l := range launches {
 		all = append(all, l.Launch)
 	}
+	hangups := make(chan os.Signal, 1)
+	if launches[0].InPlace && !plan.IgnoreHangup { // Ice.Nohup=0 asks for a clean stop, as from icebox
+		var release context.CancelFunc
+		ctx, release = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer release()
+	} else {
+		signal.Notify(hangups, syscall.SIGHUP)
+		defer signal.Stop(hangups)
+	}
+
+	// The helpers run until the nodes have stopped, which may be long after ctx is done.
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	running, stopped := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopped()
+	stopping, beginStop := context.WithCancel(ctx)
+	defer beginStop()
+	helpers.Go(func() { s.extendStop(running, stopping.Done()) })
+	reloader := newReloader(s.stdio, given, plan, launches)
+
 	return icebox.Run(ctx, icebox.Host{
-		Stdout: s.out, Stderr: s.err, Open: openNode, Notify: s.notifyState, Stopped: s.printStopped,
-		Restarted: logListeners,
-		Announce:  func(nodes []*server.Node) error { return s.announce(plan, launches, nodes) },
+		Stdout: s.out, Stderr: s.err, Stopped: s.printStopped, Restarted: logListeners,
+		Open: func(ctx context.Context, l *icebox.Launch) (*server.Node, error) {
+			settings := &liveSettings{flags: l.Flags}
+			node, err := openNode(ctx, l, settings)
+			if err == nil {
+				reloader.attach(l, settings)
+			}
+			return node, err
+		},
+		Announce: func(nodes []*server.Node) { s.announce(plan, launches, nodes) },
+		Notify: func(ctx context.Context, log hclog.Logger, nodes []*server.Node, status func() string) {
+			context.AfterFunc(ctx, beginStop) // a stop may also begin without a signal
+			helpers.Go(func() { reloader.run(running, log, hangups) })
+			s.notifyState(ctx, log, nodes, status)
+		},
 	}, plan, all)
 }
 
 // openNode creates a node, which listens but does not serve yet.
-func openNode(ctx context.Context, l *icebox.Launch) (*server.Node, error) {
-	settings := &liveSettings{flags: l.Flags}
+func openNode(ctx context.Context, l *icebox.Launch, settings *liveSettings) (*server.Node, error) {
 	l.Config.Settings, l.Config.Flags = settings, settings.withoutSecrets
 	loaded := make(chan error, 1)
 	go func() {
@@ -54,7 +92,7 @@ func openNode(ctx context.Context, l *icebox.Launch) (*server.Node, error) {
 	}
 }
 
-func (s *session) announce(plan *iceconfig.Plan, launches []launch, nodes []*server.Node) error {
+func (s *session) announce(plan *iceconfig.Plan, launches []launch, nodes []*server.Node) {
 	names, hints := unknownEnv(s.environ)
 	for i, name := range names {
 		nodes[0].Log().Warn(unknownEnvMessage+hints[i], "name", name)
@@ -70,9 +108,7 @@ func (s *session) announce(plan *iceconfig.Plan, launches []launch, nodes []*ser
 		if launches[i].InPlace && plan.Files != "" && len(nodes) == 1 && st.Status != "" && !n.Info().HTTPS {
 			st.StatusByFile = "floe status --ice-config " + plan.Files
 		}
-		if err := s.printStarted(st); err != nil {
-			return err
-		}
+		s.printStarted(st)
 		if len(plan.Ready) > 0 {
 			n.AwaitRegistration()
 		}
@@ -80,5 +116,4 @@ func (s *session) announce(plan *iceconfig.Plan, launches []launch, nodes []*ser
 	for _, name := range plan.Ready {
 		fprintf(s.out, "%s ready\n", name)
 	}
-	return nil
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strings"
 	"time"
@@ -60,5 +61,19 @@ func (s *session) notifyState(ctx context.Context, log hclog.Logger, nodes []*se
 			send(statusAssignment(now))
 			last = now
 		}
+	}
+}
+
+// stopExtension is how long the service manager waits for a stopping node that has fallen silent.
+const stopExtension = 20 * time.Second
+
+// extendStop keeps the service manager from killing the process, from the beginning of its stop until ctx is done.
+func (s *session) extendStop(ctx context.Context, stopping <-chan struct{}) {
+	if !wake.On(ctx, stopping) {
+		return
+	}
+	for ctx.Err() == nil {
+		_ = s.notify(fmt.Sprint("EXTEND_TIMEOUT_USEC=", stopExtension.Microseconds())) // notifyState reports a broken socket
+		wake.After(ctx, time.Second)
 	}
 }

@@ -123,6 +123,14 @@ func (l *liveSettings) List() (all []api.Setting) {
 
 // Set changes one setting and applies it to the node.
 func (l *liveSettings) Set(s api.Setting) error {
+	if err := l.apply(s); err != nil {
+		return err
+	}
+	l.node.Log().Info("setting changed until the node stops", "setting", s.Name, "value", s.Value)
+	return nil
+}
+
+func (l *liveSettings) apply(s api.Setting) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !slices.Contains(runtimeSettings, s.Name) {
@@ -136,6 +144,5 @@ func (l *liveSettings) Set(s api.Setting) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}
-	l.node.Log().Info("setting changed until the node stops", "setting", s.Name, "value", s.Value)
 	return nil
 }

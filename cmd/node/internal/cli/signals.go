@@ -11,6 +11,10 @@ import (
 	"floe/cluster/wake"
 )
 
+// duplicateSignalWindow is the time within which two signals count as one. timeout(1) signals both its child and its
+// process group, and a wrapper may pass on a signal that the whole group has received.
+const duplicateSignalWindow = 250 * time.Millisecond
+
 // protectNodeProcess makes the process survive hangups, and keeps its keys out of core dumps.
 func protectNodeProcess(std stdio) error {
 	surviveHangups()

@@ -2,10 +2,8 @@ package cli
 
 import (
 	"context"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
@@ -75,12 +73,7 @@ func (s *session) start(ctx context.Context, c *call) error {
 	if err := s.prepareProcess(plan); err != nil {
 		return err
 	}
-	if launches[0].InPlace && !plan.IgnoreHangup { // Ice.Nohup=0 asks for a clean stop, as from icebox
-		var stop context.CancelFunc
-		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
-		defer stop()
-	}
-	return s.runLaunches(ctx, plan, launches)
+	return s.runLaunches(ctx, c.flags, plan, launches)
 }
 
 // startConfig builds and validates a node's Config from the flags, adding the secrets and the log output.
@@ -147,10 +140,11 @@ func logListeners(log hclog.Logger, n server.Info) {
 }
 
 // printStarted prints the summary: as one line of JSON if the log format is JSON, and in colour on a terminal.
-func (s *session) printStarted(st started) error {
+func (s *session) printStarted(st started) {
 	st.Warnings = slices.Concat(st.Warnings, s.configWarnings)
 	if s.json {
-		return s.printJSONLine(st)
+		_ = s.printJSONLine(st) // a closed output must not end the node
+		return
 	}
 	bold, blue, green := s.paint("1"), s.paint("36"), s.paint("32")
 	s.linef("floe %s, node %s", st.Version, bold(st.Node))
@@ -172,18 +166,19 @@ func (s *session) printStarted(st started) error {
 		s.linef("its web page is %s", blue(st.Page))
 	}
 	s.linef("stop with %s", bold(st.Stop))
-	return nil
 }
 
 // printStopped prints how many events were left undelivered.
-func (s *session) printStopped(left server.Undelivered) error {
+func (s *session) printStopped(left server.Undelivered) {
 	switch {
 	case s.json:
-		return s.printJSONLine(struct {
+		// A closed output does not make the stop a failure.
+		_ = s.printJSONLine(struct {
 			Stopped     bool `json:"stopped"`
 			Undelivered int  `json:"undelivered"`
 			Saved       int  `json:"saved,omitempty"`
 		}{true, left.Events, left.Saved})
+		return
 	case left.Events == 0:
 		s.linef("stopped; no event was left undelivered")
 	case left.Events == 1:
@@ -194,7 +189,6 @@ func (s *session) printStopped(left server.Undelivered) error {
 	if left.Saved > 0 {
 		s.linef("saved for delivery after the next start: %d", left.Saved)
 	}
-	return nil
 }
 
 func firstOf(list string) string {

@@ -1,7 +1,6 @@
 package icebox
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -57,13 +56,13 @@ type Host struct {
 	// Open creates a node from l.Config.
 	Open func(ctx context.Context, l *Launch) (*server.Node, error)
 	// Announce is called when all nodes listen.
-	Announce func(nodes []*server.Node) error
+	Announce func(nodes []*server.Node)
 	// Restarted is called when the node of a stopped service listens again.
 	Restarted func(log hclog.Logger, node server.Info)
 	// Notify reports the status to a service manager while the nodes run.
 	Notify func(ctx context.Context, log hclog.Logger, nodes []*server.Node, status func() string)
 	// Stopped is called when all nodes have stopped.
-	Stopped func(left server.Undelivered) error
+	Stopped func(left server.Undelivered)
 }
 
 // Run runs the nodes until ctx is done, one of them stops, or the Ice admin object requests a shutdown.
@@ -94,21 +93,20 @@ func Run(ctx context.Context, host Host, plan *iceconfig.Plan, launches []*Launc
 	if p.admin != nil {
 		defer p.admin.close()
 	}
-	if err == nil {
-		err = host.Announce(nodes)
-	}
 	if err != nil {
 		p.shutdown()
 		p.starting.Unlock()
 		return abandon(err)
 	}
+	host.Announce(nodes)
 	for _, in := range opened {
 		p.run(in)
 	}
 	p.starting.Unlock()
 	host.Notify(p.ctx, nodes[0].Log(), nodes, p.status)
 	p.wait()
-	return cmp.Or(p.err, host.Stopped(p.left))
+	host.Stopped(p.left)
+	return p.err
 }
 
 func (p *process) startAdmin(plan *iceconfig.Plan, all []*instance) (err error) {

@@ -111,10 +111,15 @@ func (l *Launch) setDefault(flag, value string) {
 
 var withoutPunctuation = strings.NewReplacer("-", "", "_", "", ".", "")
 
+// SetsFlag reports whether a property sets the named flag.
+func SetsFlag(p iceconfig.Flag, name string) bool {
+	return strings.EqualFold(withoutPunctuation.Replace(name), withoutPunctuation.Replace(p.Name))
+}
+
 func (l *Launch) applyProperty(p iceconfig.Flag) {
 	var flag *pflag.Flag
 	l.Flags.VisitAll(func(f *pflag.Flag) {
-		if strings.EqualFold(withoutPunctuation.Replace(f.Name), withoutPunctuation.Replace(p.Name)) {
+		if SetsFlag(p, f.Name) {
 			flag = f
 		}
 	})

@@ -157,23 +157,7 @@ func (n *Node) runTLS(ctx context.Context) error {
 			source.Run(ctx, again)
 		})
 	}
-	all.Go(func() { n.logHangups(ctx) })
 	return n.keeper.Run(ctx)
-}
-
-// logHangups tells an operator who reloads the node that this does not apply a changed configuration.
-func (n *Node) logHangups(ctx context.Context) {
-	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP)
-	defer signal.Stop(hangups)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-hangups:
-			n.Log().Info("received SIGHUP: only certificates are reloaded; a changed configuration needs a restart")
-		}
-	}
 }
 
 // tlsProblems describes any problems with the certificates.

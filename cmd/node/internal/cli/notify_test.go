@@ -1,0 +1,28 @@
+package cli
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/virtual"
+)
+
+func TestStopIsExtendedFromItsBeginningToItsEnd(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var notifications atomic.Int64
+		s := &session{stdio: stdio{env: func(string) (string, bool) { // each notification looks up the socket
+			notifications.Add(1)
+			return "", false
+		}}}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour-time.Millisecond)
+		defer cancel()
+		stopping := make(chan struct{})
+		time.AfterFunc(time.Hour, func() { close(stopping) })
+		s.extendStop(ctx, stopping)
+		if got := notifications.Load(); got != 3600 {
+			t.Errorf("got %d notifications in a stop of one hour, want one per second", got)
+		}
+	})
+}
