@@ -3,9 +3,11 @@ package debian
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"floe/scripts/floetest/needs"
 )
@@ -85,6 +87,8 @@ func checkServiceLifecycle(t *testing.T, deb string) {
 	needs.Root(t, "a container")
 	needs.Tool(t, "mmdebstrap")
 	needs.Tool(t, "systemd-nspawn")
+	needs.Tool(t, "ss")
+	needs.Tool(t, "curl")
 	c := newContainer(t)
 	c.put(deb, "old.deb")
 	c.put(build(t, "1.10.0"), "new.deb")
@@ -104,6 +108,7 @@ func checkServiceLifecycle(t *testing.T, deb string) {
 	c.reboot()
 	c.awaitTopics("Alarms\n")
 
+	checkSandboxCostsNothing(c)
 	checkReload(c)
 	checkCrashesRestart(c)
 	checkWrongSettingStaysDown(c)
@@ -146,13 +151,78 @@ func checkServiceLifecycle(t *testing.T, deb string) {
 	c.awaitTopics("")
 	c.reboot()
 	c.awaitTopics("")
+
+	checkLongStop(c)
+	checkPurgeOfDataDisk(c)
 }
 
-// checkReload checks that systemctl reload reaches the node and leaves it running.
+// startPlainNode starts a node without a sandbox, as a unit with the node's name.
+func (c *container) startPlainNode(id, ip string, flags ...string) {
+	c.t.Helper()
+	c.must(append([]string{"systemd-run", "--service-type=notify", "--unit", id,
+		"floe", "start", "--id", id, "--bind", ip, "--data", "/srv/" + id}, flags...)...)
+}
+
+// checkSandboxCostsNothing compares the service's listen queues and process metrics with those of a plain node.
+func checkSandboxCostsNothing(c *container) {
+	c.startPlainNode("plain", "127.0.0.9")
+	defer c.must("systemctl", "stop", "plain")
+	describe := func(ip string) string {
+		return run(c.t, "nsenter", "--target", c.init, "--net", "sh", "-c", `ss -Hltn src $1 | awk '{ print "queue", $3 }'
+			curl -sS --noproxy '*' $1:7480/metrics | grep -E '^# TYPE (process|go)_'`, "sh", ip)
+	}
+	got, want := describe("127.0.0.1"), describe("127.0.0.9")
+	if got != want || !strings.HasPrefix(got, "queue ") || !strings.Contains(got, "process_start_time_seconds") {
+		c.t.Errorf("the service has\n%s\nand a plain node has\n%s", got, want)
+	}
+}
+
+// checkLongStop checks that systemd waits for a node on which the majority depends.
+func checkLongStop(c *container) {
+	c.startPlainNode("n2", "127.0.0.2", "--join", "127.0.0.1")
+	c.startPlainNode("n3", "127.0.0.3", "--join", "127.0.0.1")
+	c.await("three voters", func() bool {
+		return len(regexp.MustCompile(`"voter": ?true`).FindAllString(c.must("floe", "members", "--json"), -1)) == 3
+	})
+	c.must("systemctl", "stop", "n3")
+	const wait = 30 * time.Second // more than TimeoutStopSec, and than one extension
+	c.must("floe", "settings", "stop-wait", wait.String())
+	began := time.Now()
+	c.must("systemctl", "stop", "floe")
+	if took, result := time.Since(began), c.property("Result"); took < wait || result != "success" {
+		c.t.Errorf("the stop ended with %s after %s, want success after %s", result, took, wait)
+	}
+	c.must("systemctl", "stop", "n2")
+}
+
+func checkPurgeOfDataDisk(c *container) {
+	c.must("mount", "--bind", "/var/lib/floe", "/var/lib/floe")
+	c.must("dpkg", "--purge", "floe")
+	if left := c.must("ls", "-A", "/var/lib/floe"); left != "" {
+		c.t.Errorf("the purge left %s", left)
+	}
+}
+
+// buildPanicking builds a floe that panics on SIGUSR1, and returns its path.
+func buildPanicking(t *testing.T) string {
+	dir := t.TempDir()
+	overlay := `{"Replace": {"../../cmd/node/panic.go": "testdata/panic.go"}}`
+	if err := os.WriteFile(dir+"/overlay.json", []byte(overlay), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-overlay", dir+"/overlay.json", "-o", dir+"/floe", "floe/cmd/node")
+	return dir + "/floe"
+}
+
+// checkReload checks that systemctl reload applies what it can, names the rest, and leaves the node running.
 func checkReload(c *container) {
 	before := c.pid()
+	c.must("sh", "-c", `printf 'queue-events = 500\ntiming = "wan"\n' >>/etc/floe/floe.toml`)
 	c.must("systemctl", "reload", "floe")
-	c.await("the node to log the reload", func() bool { return c.logged("received SIGHUP") })
+	c.await("the node to log the reload", func() bool { return c.logged("need a restart: keys=timing\n") })
+	if out := c.must("floe", "settings"); !strings.Contains(out, "queue-events 500") {
+		c.t.Errorf("the settings after the reload are\n%s", out)
+	}
 	c.awaitTopics("Alarms\n")
 	if c.pid() != before {
 		c.t.Error("the reload ended the node")
@@ -164,6 +234,7 @@ func checkReload(c *container) {
 func checkCrashesRestart(c *container) {
 	c.must("sh", "-c", `mkdir /run/systemd/system/floe.service.d &&
 		printf '[Service]\nLimitCORE=infinity\nLogRateLimitIntervalSec=0\n' >/run/systemd/system/floe.service.d/test.conf`)
+	c.put(buildPanicking(c.t), "usr/bin/floe")
 	c.must("systemctl", "daemon-reload")
 	c.must("systemctl", "restart", "floe")
 	// After the limit is set, the node cannot get the memory for large requests.
@@ -171,6 +242,7 @@ func checkCrashesRestart(c *container) {
 		for i in $(seq 50); do head -c 900000 /dev/zero | floe pub Alarms - || break; done`
 	for _, crash := range []struct{ command, symptom string }{
 		{"kill -KILL $1", "status=9/KILL"},
+		{"kill -USR1 $1", "panic: assignment to entry in nil map"},
 		{exhaustMemory, "fatal error: "},
 		{"kill -QUIT $1", "SIGQUIT: quit"},
 		{"kill -ABRT $1", "SIGABRT: abort"},
