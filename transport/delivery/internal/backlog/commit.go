@@ -132,19 +132,19 @@ func (p *plan) addLog(l *Log) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.dirty = false
-	listed := false
+	needsEnd := false
 	for _, c := range l.cursors {
-		if p.frozen && !c.listed && !p.Clean {
+		if p.frozen && !c.hasEntry() && !p.Clean {
 			continue
 		}
 		own := c.live.own
-		ownGrew := (c.behind || c.durable) && own != nil && own.tape.synced != own.tape.recorded
+		ownGrew := (c.behind() || c.durable) && own != nil && own.tape.synced != own.tape.recorded
 		if ownGrew || c.outdated(p.now) {
 			p.addCursor(c)
 		}
-		listed = listed || c.behind || c.durable
+		needsEnd = needsEnd || c.behind() || c.durable
 	}
-	if listed {
+	if needsEnd {
 		p.addEnd(&l.tape)
 	}
 }
@@ -158,19 +158,20 @@ func (p *plan) addEnd(t *tape) {
 
 // addCursor adds the cursor's entry. A lower limit applies at once, and a higher one when the change is durable.
 func (p *plan) addCursor(c *Cursor) {
-	g := grant{cursor: c, adopted: c.adopted, awaited: c.requested}
-	p.deleted, c.replaces, c.changed = append(p.deleted, c.replaces...), nil, false
+	g := grant{cursor: c, adopted: c.adopted, awaited: c.awaitsGrant}
+	p.deleted, c.replaces, c.entryOutdated = append(p.deleted, c.replaces...), nil, false
 	switch {
-	case c.durable && (c.behind || !p.Clean):
+	case c.durable && (c.behind() || !p.Clean):
 		g.entry = c.durableEntry()
 		g.retained = slices.Collect(c.needs)
-	case c.behind:
+	case c.behind():
 		if c.reserved = c.wanted(p.now); p.Clean {
 			c.reserved = 0
 		}
 		g.entry, g.limit = c.entry(c.reserved), c.passed+c.reserved
-		if !c.listed || g.limit < c.limit {
-			c.listed, c.limit = true, g.limit
+		if !c.hasEntry() || g.limit < c.limit {
+			c.setEntry(true)
+			c.limit = g.limit
 		}
 	}
 	if g.entry != nil && c.live.own != nil {
@@ -198,13 +199,15 @@ func (p *plan) grant() {
 		c := g.cursor
 		l := c.lock()
 		if g.adopted == c.adopted {
-			c.listed, c.limit, c.retained = g.entry != nil, g.limit, g.retained
+			c.setEntry(g.entry != nil)
+			c.limit = g.limit
+			c.retained = g.retained
 		}
-		if c.requested || g.awaited {
+		if c.awaitsGrant || g.awaited {
 			c.grantedAt = l.store.Now()
 		}
 		starved := c.starved
-		c.requested, c.starved = false, false
+		c.awaitsGrant, c.starved = false, false
 		l.watch()
 		l.store.needSweep()
 		l.mu.Unlock()
@@ -219,7 +222,7 @@ func (p *plan) repeat(s *Store) {
 	s.unlisted.add(p.deleted...)
 	for _, g := range p.grants {
 		l := g.cursor.lock()
-		g.cursor.changed = true
+		g.cursor.entryOutdated = true
 		l.mu.Unlock()
 	}
 	for _, l := range p.logs {
@@ -237,11 +240,11 @@ func (s *Store) unblock(cause error) {
 	}
 	var losses []loss
 	s.eachCursor(func(c *Cursor) {
-		if c.durable || !c.starved || !c.listed || c.passed < c.limit {
+		if c.durable || !c.starved || !c.hasEntry() || c.passed < c.limit {
 			return
 		}
-		listed := c.recordedEvents()
-		if newer := c.size().Events - listed; newer >= listed || newer > 0 && stuck >= maxStuck {
+		recorded := c.recordedEvents()
+		if newer := c.size().Events - recorded; newer >= recorded || newer > 0 && stuck >= maxStuck {
 			losses = append(losses, c.lose(cause, c.dropRecorded))
 			c.droppedUntil = min(c.droppedUntil, c.limit)
 		}

@@ -15,7 +15,7 @@ type Reader interface {
 	Changed()
 	// Lost reports that the store has dropped events. Changed follows.
 	Lost(events int, cause error)
-	// Owner returns the JSON that identifies the backlog of a kept log after a restart.
+	// Owner returns the JSON that identifies the backlog of a surviving log after a restart.
 	Owner() json.RawMessage
 }
 
@@ -47,6 +47,7 @@ type Cursor struct {
 	importsInMemory          bool // see Import
 
 	reads readState
+	manifestEntry
 	reservation
 	durability
 }
@@ -147,7 +148,7 @@ func (c *Cursor) Oldest() (at int64, found bool) {
 	return at, true
 }
 
-// Append adds an event for this cursor of a kept log alone. It wakes no cursor.
+// Append adds an event for this cursor of a surviving log alone. It wakes no cursor.
 func (c *Cursor) Append(e Entry) {
 	defer c.lock().mu.Unlock()
 	c.appendOwn(e)
@@ -158,7 +159,7 @@ func (c *Cursor) appendOwn(e Entry) {
 		return
 	}
 	if c.live.own == nil {
-		c.live.own, c.changed = new((&tape{log: c.log, owner: c}).open()), true
+		c.live.own, c.entryOutdated = new((&tape{log: c.log, owner: c}).open()), true
 		if c.durable {
 			c.needListing()
 		}
@@ -207,10 +208,12 @@ func (c *Cursor) Take(dst []Entry, maxEntries, maxBytes int) []Entry {
 	defer l.mu.Unlock()
 	c.expire()
 	had, passed := len(dst), c.passed
-	if keepsUp := !c.listed && len(c.head)+len(c.parts) == 0 && c.live.own.empty() && c.live.main.inMemory(); keepsUp {
+	if keepsUp := !c.hasEntry() && len(c.head)+len(c.parts) == 0 && c.live.own.empty() && c.live.main.inMemory(); keepsUp {
 		from := c.live.main.at.Events
 		dst = l.tape.take(&c.live.main, dst, maxEntries, maxBytes)
-		if c.passed, c.starved = c.passed+c.live.main.at.Events-from, false; l.protected {
+		c.passed += c.live.main.at.Events - from
+		c.starved = false
+		if l.survivesCrash {
 			c.reserveAhead(c.passed-passed, 0)
 		}
 		return dst
@@ -349,7 +352,7 @@ func (c *Cursor) detach() (ids []uint64) {
 	}
 	c.closed = true
 	c.log.remove(c)
-	if c.listed {
+	if c.hasEntry() {
 		return append(c.replaces, c.id)
 	}
 	return nil
@@ -423,7 +426,7 @@ func (c *Cursor) lostSince(before int64, cause error) loss {
 	n := before - c.size().Events
 	c.starved = false
 	if n > 0 {
-		c.lost, c.passed, c.changed = c.lost+uint64(n), c.passed+n, true
+		c.lost, c.passed, c.entryOutdated = c.lost+uint64(n), c.passed+n, true
 		c.reordered++
 		c.noteProgress()
 		c.log.watch()

@@ -32,7 +32,7 @@ type need struct {
 	spool.Interval
 }
 
-// MakeDurable keeps each event of a cursor in a kept log until [Cursor.Confirm], through any crash and any lack of space.
+// MakeDurable keeps each event of a cursor in a surviving log until [Cursor.Confirm], through any crash and any lack of space.
 // Call [Store.Admit] before each further append. It has no effect if the spool is off.
 func (c *Cursor) MakeDurable() {
 	l := c.lock()
@@ -62,7 +62,8 @@ func (c *Cursor) EndDurable(until int64) bool {
 	}
 	c.setDurable(false)
 	c.droppedUntil = c.limit + 1 // until the next commit, a restart would read the log beyond its recorded end
-	c.behind, c.starved = c.behind && l.protected, false
+	c.setBehind(c.behind() && l.survivesCrash)
+	c.starved = false
 	l.needCommit()
 	return true
 }
@@ -84,12 +85,15 @@ func (c *Cursor) setDurable(on bool) {
 		l.durables--
 	}
 	c.durability = durability{durable: on}
-	c.listed, c.limit, c.changed, c.adopted = true, c.passed, true, c.adopted+1
+	c.setEntry(true)
+	c.limit = c.passed
+	c.entryOutdated = true
+	c.adopted++
 }
 
 // needListing makes the next acknowledgement wait for the cursor's entry.
 func (c *Cursor) needListing() {
-	c.changed = true
+	c.entryOutdated = true
 	c.log.markDirty()
 	c.log.store.listingDue.Store(true)
 }
@@ -97,7 +101,7 @@ func (c *Cursor) needListing() {
 // noteProgress has the entry of a durable cursor updated soon.
 func (c *Cursor) noteProgress() {
 	if c.durable {
-		c.changed = true
+		c.entryOutdated = true
 		c.log.markDirty()
 		c.log.store.scheduleCheckpoint()
 	}
@@ -190,7 +194,7 @@ func (c *Cursor) needs(yield func(need) bool) {
 	for p := range c.allParts {
 		for s := range p.spans {
 			n := s.need()
-			if s == p.own && c.listed {
+			if s == p.own && c.hasEntry() {
 				n.From = min(n.From, p.ownListed)
 			}
 			if n.disk != nil && n.From < n.To && !yield(n) {

@@ -38,7 +38,7 @@ const (
 	noted // Tail ends with a note and its length
 )
 
-// The tag of a record in a kept log has the flags foreign, reusableTag and notedTag, and in a cursor's own log also the
+// The tag of a record in a surviving log has the flags foreign, reusableTag and notedTag, and in a cursor's own log also the
 // number of the shared event that follows it. In other logs it is the caller's. bundleTag marks a bundle, whose Cost is
 // then its number of events.
 const (
@@ -92,13 +92,13 @@ func (e *Event) unref(ref int32) int32 {
 
 func (e *Event) has(flag int32) bool { return atomic.LoadInt32(&e.flags)&flag != 0 }
 
-// MarkForeign sets a mark that kept logs store with the event.
+// MarkForeign sets a mark that surviving logs store with the event.
 func (e *Event) MarkForeign() { atomic.OrInt32(&e.flags, foreign) }
 
 // Foreign reports whether [Event.MarkForeign] was called.
 func (e *Event) Foreign() bool { return e.has(foreign) }
 
-// WithNote returns a copy of the event with a note, which replaces any other. Kept logs store it.
+// WithNote returns a copy of the event with a note, which replaces any other. Surviving logs store it.
 func (e *Event) WithNote(note []byte) *Event {
 	tail, _ := e.Split()
 	length := binary.LittleEndian.AppendUint32(nil, uint32(len(note)))
@@ -136,7 +136,7 @@ type Entry struct {
 	Event *Event
 	// At is the arrival time; see [Store.Now].
 	At int64
-	// Tag is below 1<<63. Kept logs use it themselves.
+	// Tag is below 1<<63. Surviving logs use it themselves.
 	Tag uint64
 }
 
@@ -147,15 +147,15 @@ func totalSize(entries []Entry) (size spool.Pos) {
 	return size
 }
 
-func (e Entry) record(kept bool) spool.Record {
+func (e Entry) record(survivesStop bool) spool.Record {
 	r := spool.Record{At: e.At, Tag: e.Tag, Cost: e.Event.Cost, Data: e.Event.Tail}
-	if kept && e.Event.Foreign() {
+	if survivesStop && e.Event.Foreign() {
 		r.Tag |= foreign
 	}
-	if kept && e.Event.has(noted) {
+	if survivesStop && e.Event.has(noted) {
 		r.Tag |= notedTag
 	}
-	if kept && atomic.LoadInt32(&e.Event.refs)&reusable != 0 {
+	if survivesStop && atomic.LoadInt32(&e.Event.refs)&reusable != 0 {
 		r.Tag |= reusableTag
 	}
 	if e.Event.IsBundle() {
@@ -173,16 +173,16 @@ func bundledIn(r *spool.Record) int {
 
 // entryOf returns a borrowed copy of a record. It is recycled only if the original could be, since a reader may use any
 // other event for as long as it likes.
-func entryOf(r *spool.Record, kept bool) Entry {
+func entryOf(r *spool.Record, survivesStop bool) Entry {
 	ev, tag := Borrow(bundledIn(r), len(r.Data)), r.Tag&^bundleTag
 	ev.Tail = append(ev.Tail, r.Data...)
 	if !ev.IsBundle() {
 		ev.Cost = r.Cost
 	}
-	if wasReusable := ev.IsBundle() || kept && tag&reusableTag != 0; !wasReusable {
+	if wasReusable := ev.IsBundle() || survivesStop && tag&reusableTag != 0; !wasReusable {
 		ev.Keep()
 	}
-	if kept {
+	if survivesStop {
 		if ev.flags = int32(tag & foreign); tag&notedTag != 0 {
 			ev.flags |= noted
 		}

@@ -11,10 +11,10 @@ import (
 // Log is a sequence of events with any number of cursors. It holds each event once, until all cursors have passed it.
 // Logs and cursors are safe for concurrent use, and none of their methods touches the disk.
 type Log struct {
-	store     *Store // nil outside any store
-	order     uint64 // creation order
-	kept      bool   // the backlogs survive a clean stop
-	protected bool   // and also a crash
+	store         *Store // nil outside any store
+	order         uint64 // creation order
+	survivesStop  bool   // the backlogs survive a clean stop
+	survivesCrash bool   // they also survive a crash, apart from their newest events
 
 	mu      sync.Mutex // also guards the cursors, with their tapes
 	tape    tape
@@ -31,13 +31,13 @@ type Log struct {
 	imports        *spool.Log // see Import; guarded by Store.writing
 }
 
-// NewLog returns an empty log. If kept is set, its backlogs survive a restart; otherwise it takes only one cursor. With
+// NewLog returns an empty log. Unless its backlogs are to survive a stop, it takes only one cursor. With
 // a nil store, the log stays in memory and has no limit.
-func (s *Store) NewLog(kept bool) *Log {
-	l := &Log{store: s, kept: kept, nextAlarm: noAlarm}
+func (s *Store) NewLog(survivesStop bool) *Log {
+	l := &Log{store: s, survivesStop: survivesStop, nextAlarm: noAlarm}
 	l.tape.log = l
 	if s != nil {
-		l.order, l.protected = s.lastID.Add(1), kept && s.config.Sync > 0
+		l.order, l.survivesCrash = s.lastID.Add(1), survivesStop && s.config.Sync > 0
 	}
 	return l
 }

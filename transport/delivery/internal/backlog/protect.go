@@ -25,7 +25,7 @@ const (
 
 // watch makes the keeper review the log until nothing in it can become due. It is cheap to call per event.
 func (l *Log) watch() {
-	if l.watched || !l.protected {
+	if l.watched || !l.survivesCrash {
 		return
 	}
 	l.watched = true
@@ -56,7 +56,7 @@ func (t *tape) watchSize() {
 // overdue reports whether a crash could soon lose more of the cursor's events than it takes in a second, apart from
 // those that arrived recently.
 func (c *Cursor) overdue(now int64) bool {
-	if len(c.parts) > 0 || c.pinned || c.headOverdue(now) {
+	if len(c.parts) > 0 || c.savesOwner || c.headOverdue(now) {
 		return true
 	}
 	allowed := c.rate(now)
@@ -104,7 +104,8 @@ func (l *Log) review(now int64, f *flush) (fell bool) {
 	var anyBehind, outdated, again bool
 	for _, c := range l.cursors {
 		behind := c.overdue(now)
-		fell, c.behind = fell || behind && !c.behind, behind
+		fell = fell || behind && !c.behind()
+		c.setBehind(behind)
 		anyBehind, outdated = anyBehind || behind, outdated || !c.durable && c.outdated(now)
 		if c.headOverdue(now) {
 			f.heads = append(f.heads, c)
@@ -113,7 +114,7 @@ func (l *Log) review(now int64, f *flush) (fell bool) {
 			f.add(own.tape)
 			again = true
 		}
-		reserving := c.listed && !c.durable && c.limit > c.passed
+		reserving := c.hasEntry() && !c.durable && c.limit > c.passed
 		mayFallBehind := !behind && c.live.size().Events > 0
 		again = again || reserving || behind && c.moving(now) || mayFallBehind || len(c.head) > c.aside
 	}
@@ -167,7 +168,8 @@ func (t *tape) inspect(now int64, f *flush) {
 	found := t.onDisk > 0
 	for c, s := range t.spans {
 		if size := t.end.Sub(s.at); s.inMemory() && size.Offset >= farBehind && size.Events > farSlower*c.taken.sum(now) {
-			c.behind, found = true, true
+			c.setBehind(true)
+			found = true
 		}
 	}
 	if found {
@@ -230,7 +232,7 @@ func (t *tape) evictBehind(now int64) {
 	}
 	before, moving := t.written.Events, false
 	for c, s := range t.spans {
-		if !c.behind && s.inMemory() {
+		if !c.behind() && s.inMemory() {
 			before = min(before, s.at.Events)
 		} else {
 			moving = moving || c.moving(now)

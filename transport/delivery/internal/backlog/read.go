@@ -100,7 +100,7 @@ func (s *Store) readFor(c *Cursor) {
 		size := min(max(firstRead, 2*c.reads.size), s.readSize())
 		c.reads.size = size
 		l.mu.Unlock()
-		b, err := s.read(extent, event, size, l.kept)
+		b, err := s.read(extent, event, size, l.survivesStop)
 		defer b.release()
 		l.mu.Lock()
 		if c.retries(from, extent, err) {
@@ -185,7 +185,7 @@ func (b block) release() {
 var buffers = sync.Pool{New: func() any { return new(spool.Buffer) }}
 
 // read reads about size bytes from an event on. The block is empty if the read ended before that event.
-func (s *Store) read(extent spool.Extent, event, size int64, kept bool) (block, error) {
+func (s *Store) read(extent spool.Extent, event, size int64, survivesStop bool) (block, error) {
 	b := block{event: event, from: extent.From}
 	all := extent.To.Sub(extent.From)
 	if all.Events <= 0 { // a gap follows the cache
@@ -217,7 +217,7 @@ func (s *Store) read(extent spool.Extent, event, size int64, kept bool) (block, 
 				if b.entries == nil {
 					b.entries = make([]Entry, 0, len(records)-i)
 				}
-				b.entries = append(b.entries, entryOf(r, kept))
+				b.entries = append(b.entries, entryOf(r, survivesStop))
 			}
 			at = next
 		}

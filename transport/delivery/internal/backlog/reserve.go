@@ -19,20 +19,13 @@ const (
 	slowCommit = 250 * time.Millisecond
 )
 
-// reservation is a cursor's relation to the manifest.
+// reservation is how far a cursor with an entry may move.
 type reservation struct {
-	behind   bool     // the manifest should list the cursor
-	pinned   bool     // even without events
-	listed   bool     // the manifest on disk may list it
-	changed  bool     // its entry is outdated in more than its position
-	replaces []uint64 // entries of an earlier process that have become part of it
-	adopted  uint64   // counts those changes, each of which voids a pending reservation
-
 	// passed counts the events that have left the parts. While the cursor is listed, it may pass up to limit.
 	passed, limit int64
 	droppedUntil  int64 // passed, after the last drop of events that the manifest may list
 	reserved      int64 // size of the last reservation
-	requested     bool
+	awaitsGrant   bool  // it has requested the next reservation
 	needed        int64 // the rate at which it last ran out, until it takes an event again
 	exported      int64 // see Export
 
@@ -53,7 +46,7 @@ func (c *Cursor) mayPass(s *span) bool {
 	if c.durable {
 		return s.synced()
 	}
-	return !c.listed || c.passed < c.limit || s.at.Events >= s.recordedEnd().Events && c.droppedUntil <= c.limit
+	return !c.hasEntry() || c.passed < c.limit || s.at.Events >= s.recordedEnd().Events && c.droppedUntil <= c.limit
 }
 
 // noteDrop follows a drop, before which the cursor had that many recordedEvents.
@@ -80,11 +73,11 @@ func (c *Cursor) recordedEvents() int64 {
 // had room for more events.
 func (c *Cursor) reserveAhead(taken, room int64) {
 	l := c.log
-	if l.protected && taken > 0 {
+	if l.survivesCrash && taken > 0 {
 		c.takenAt, c.needed = l.store.Now(), 0
 		c.taken.add(c.takenAt, taken)
 	}
-	if !c.listed || c.durable {
+	if !c.hasEntry() || c.durable {
 		return
 	}
 	l.watch()
@@ -93,14 +86,14 @@ func (c *Cursor) reserveAhead(taken, room int64) {
 		c.needed = max(c.needed, min(room, firstReserved), c.taken.sum(l.store.Now()))
 	}
 	low := left <= c.reserved/2 && (c.starved || c.reserved > firstReserved)
-	if low && !c.requested && (left < c.recordedEvents() || c.droppedUntil > c.limit) {
-		c.requested = true
+	if low && !c.awaitsGrant && (left < c.recordedEvents() || c.droppedUntil > c.limit) {
+		c.awaitsGrant = true
 		l.needCommit()
 	}
 }
 
 func (c *Cursor) countDrops(n int64) {
-	if c.listed {
+	if c.hasEntry() {
 		c.trimmed.add(c.log.store.Now(), n)
 	}
 }
@@ -117,7 +110,7 @@ func (c *Cursor) rate(now int64) int64 {
 
 // wanted returns the size that the reservation should have.
 func (c *Cursor) wanted(now int64) int64 {
-	if !c.requested && time.Duration(now-c.grantedAt) >= keepReserved {
+	if !c.awaitsGrant && time.Duration(now-c.grantedAt) >= keepReserved {
 		c.needed = 0
 	}
 	size := max(c.rate(now), c.needed)
@@ -133,14 +126,14 @@ func (c *Cursor) wanted(now int64) int64 {
 // outdated reports whether the manifest has to change for the cursor.
 func (c *Cursor) outdated(now int64) bool {
 	if c.durable {
-		return c.changed
+		return c.entryOutdated
 	}
-	if !c.behind || !c.listed {
-		return c.behind != c.listed
+	if c.listing != listed {
+		return c.listing != unlisted
 	}
 	left := c.limit - c.passed
 	unused := left > 0 && time.Duration(now-c.grantedAt) >= keepReserved && left > c.wanted(now)
-	return c.changed || c.requested || left < 0 || unused
+	return c.entryOutdated || c.awaitsGrant || left < 0 || unused
 }
 
 const (

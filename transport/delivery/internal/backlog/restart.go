@@ -54,7 +54,8 @@ func (s *Store) Open() (Found, error) {
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(loaded.Backlogs))) {
 		b := loaded.Backlogs[id]
 		c := s.NewLog(true).Follow(absentReader{s, b.Owner})
-		c.id, c.behind, c.pinned, c.listed = id, true, true, true
+		c.id = id
+		c.manifestEntry = manifestEntry{listing: listed, savesOwner: true}
 		if b.Durable {
 			c.setDurable(true)
 			defer s.syncer.wake()
@@ -105,17 +106,19 @@ func (c *Cursor) Adopt(saved *Cursor) {
 	defer l.mu.Unlock()
 	c.prepend(parts...)
 	c.replaces, c.adopted = append(c.replaces, ids...), c.adopted+1
-	c.behind, c.listed, c.limit = l.protected, true, c.passed
+	c.setBehind(l.survivesCrash)
+	c.setEntry(true)
+	c.limit = c.passed
 	l.needCommit()
 }
 
 // Pin makes [Store.Save] keep the cursor's owner even if no event waits.
 func (c *Cursor) Pin() {
 	defer c.lock().mu.Unlock()
-	c.pinned = true
+	c.savesOwner = true
 }
 
-// Save writes the backlogs of all kept logs for the next process, and closes the store. Nothing may be appended or
+// Save writes the backlogs of all surviving logs for the next process, and closes the store. Nothing may be appended or
 // taken any more. It returns the number of events that it saved, apart from [Saved] ones, and why others are lost.
 // committed is false if it could not write the manifest.
 func (s *Store) Save(ctx context.Context) (saved int, committed bool, cause error) {
@@ -135,7 +138,7 @@ func (s *Store) Save(ctx context.Context) (saved int, committed bool, cause erro
 
 	cause = s.flushAll(ctx)
 	s.eachCursor(func(c *Cursor) {
-		if !c.log.kept {
+		if !c.log.survivesStop {
 			return
 		}
 		for sp := range c.live.spans {
@@ -146,7 +149,8 @@ func (s *Store) Save(ctx context.Context) (saved int, committed bool, cause erro
 		if _, absent := c.reader.(absentReader); !absent {
 			saved += int(events)
 		}
-		c.behind, c.changed = events > 0 || c.pinned, true
+		c.setBehind(events > 0 || c.savesOwner)
+		c.entryOutdated = true
 		c.log.markDirty()
 	})
 	p := &plan{Change: spool.NewChange(), now: s.Now(), frozen: !s.failingSince.IsZero()}
@@ -176,7 +180,7 @@ func (s *Store) deleteDrained() {
 	}, nil)
 }
 
-// flushAll writes all waiting events of kept logs. If the spool is full, the oldest of the largest backlogs make room.
+// flushAll writes all waiting events of surviving logs. If the spool is full, the oldest of the largest backlogs make room.
 func (s *Store) flushAll(ctx context.Context) (cause error) {
 	if deadline, ok := ctx.Deadline(); ok { // leave time to write the manifest
 		var cancel context.CancelFunc
@@ -186,7 +190,8 @@ func (s *Store) flushAll(ctx context.Context) (cause error) {
 	for {
 		var f flush
 		s.eachCursor(func(c *Cursor) {
-			if c.behind = c.log.kept; !c.behind {
+			c.setBehind(c.log.survivesStop)
+			if !c.behind() {
 				return
 			}
 			if len(c.head) > 0 {

@@ -14,7 +14,7 @@ import (
 	"floe/transport/delivery/internal/spool/crashfs"
 )
 
-// rig is one process with a store and one kept log. Its events carry ascending numbers.
+// rig is one process with a store and one surviving log. Its events carry ascending numbers.
 type rig struct {
 	*Store
 	t       *testing.T

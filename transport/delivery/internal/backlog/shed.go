@@ -39,7 +39,7 @@ func (t *tape) shed(cause error) (losses []loss) {
 	}
 	oldest := t.end.Events
 	for c, s := range t.spans {
-		c.changed = true // its entry counts events with the present gaps
+		c.entryOutdated = true // its entry counts events with the present gaps
 		if s.at.Events >= gap.To.Events {
 			continue
 		}

@@ -1,7 +1,7 @@
 // Package backlog stores the events that wait for readers, in memory and on disk. Start with [Log] and [Cursor].
 //
 // A log holds each event once, and a reader is a cursor in it, so a reader that does not move costs neither time nor
-// writes. The logs of a [Store] share a limit of memory and one spool. The backlogs of kept logs survive a restart, and
+// writes. The logs of a [Store] share a limit of memory and one spool. A log may be made to survive a stop, and
 // no crash brings back an event that was taken, unless its cursor is durable. The package does not know who its readers
 // are or how they deliver. ../../DESIGN.md has the argument.
 package backlog
@@ -21,7 +21,7 @@ type Config struct {
 	FS spool.FS
 	// Memory and SpoolBytes limit the bytes in memory and on disk.
 	Memory, SpoolBytes int64
-	// Sync is the age from which events of kept logs survive a crash. If it is zero, only [Store.Save] keeps them.
+	// Sync is the age from which events of surviving logs survive a crash. If it is zero, only [Store.Save] keeps them.
 	Sync time.Duration
 	// Stall is how long a disk operation may take before the spool counts as hung.
 	Stall time.Duration
@@ -123,8 +123,10 @@ func (s *Store) Spool() (used, limit int64) { return s.spool.Used(), s.capacity.
 func (s *Store) register(l *Log) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.logs[l] = struct{}{}; len(l.cursors) == 0 {
+	if len(l.cursors) == 0 {
 		delete(s.logs, l)
+	} else {
+		s.logs[l] = struct{}{}
 	}
 	s.count.Store(int64(len(s.logs)))
 }

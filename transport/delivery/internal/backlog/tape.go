@@ -50,7 +50,7 @@ type tape struct {
 
 func (t *tape) stored() *spool.Log {
 	if t.disk == nil {
-		t.disk = t.log.store.spool.NewLog(t.log.kept)
+		t.disk = t.log.store.spool.NewLog(t.log.survivesStop)
 	}
 	return t.disk
 }
@@ -79,7 +79,7 @@ func (t *tape) append(e Entry) {
 	if t.log.durables > 0 {
 		t.needSecuring(e.Event.size().Offset)
 	}
-	if t.log.protected {
+	if t.log.survivesCrash {
 		t.log.watch()
 		t.watchSize()
 	}

@@ -222,7 +222,7 @@ func (x *Export) Remove() (map[*Cursor]int, error) {
 	defer s.writing.Unlock()
 	x.walkers = slices.DeleteFunc(x.walkers, func(w *walker) bool { return w.head == 0 && w.moved == 0 })
 	x.each(func(w *walker, c *Cursor) {
-		c.exported, c.changed = w.start+w.moved-c.passed, true
+		c.exported, c.entryOutdated = w.start+w.moved-c.passed, true
 		c.log.markDirty()
 	})
 	var err error
@@ -242,7 +242,7 @@ func (x *Export) Remove() (map[*Cursor]int, error) {
 	var losses []loss
 	x.each(func(w *walker, c *Cursor) {
 		if c.exported = 0; err != nil {
-			c.changed = true
+			c.entryOutdated = true
 			c.log.needCommit()
 			return
 		}
@@ -287,7 +287,7 @@ func (x *Export) each(visit func(*walker, *Cursor)) {
 	}
 }
 
-// Import adds runs to the backlogs of cursors in kept logs, each in order and with one copy on disk. They go before the
+// Import adds runs to the backlogs of cursors in surviving logs, each in order and with one copy on disk. They go before the
 // events that this process has appended. If the spool does not take them, they wait in memory and go last. Import
 // returns when they would survive a crash, or the disk has failed.
 func (s *Store) Import(runs []Run) {
@@ -360,7 +360,8 @@ func (s *Store) importSynced(runs []Run) error {
 			if !c.closed {
 				events := s.closedSpan(disk, positions[i][share.From], positions[i][share.To], run.Entries[share.From].At)
 				c.insertClosed(events, run.Source, share.Older)
-				c.behind, c.starved = l.protected, false
+				c.setBehind(l.survivesCrash)
+				c.starved = false
 				l.markDirty()
 			}
 			l.mu.Unlock()
@@ -398,7 +399,7 @@ func (s *Store) importRun(run Run) {
 		default:
 			events := s.closedSpan(disk, positions[share.From], positions[share.To], run.Entries[share.From].At)
 			c.insertClosed(events, run.Source, share.Older)
-			c.behind = l.protected
+			c.setBehind(l.survivesCrash)
 			l.markDirty()
 		}
 		c.starved = false
@@ -423,6 +424,6 @@ func (c *Cursor) insertClosed(s span, source string, older bool) {
 		parts = slices.Insert(parts, i, &part{main: s, source: source})
 	}
 	c.setParts(parts)
-	c.changed = true
+	c.entryOutdated = true
 	c.reordered++
 }

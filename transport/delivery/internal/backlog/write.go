@@ -28,7 +28,7 @@ func (s *Store) writeTape(t *tape, until int64) (more bool, err error) {
 	}
 	batch := t.entries(from, until, s.batchSize())
 	defer s.releaseAll(batch)
-	if !l.kept && len(batch) > 0 {
+	if !l.survivesStop && len(batch) > 0 {
 		batch = t.share(batch)
 	}
 	l.mu.Unlock()
@@ -43,7 +43,7 @@ func (s *Store) writeTape(t *tape, until int64) (more bool, err error) {
 			t.written = to
 		}
 	})
-	if err == nil && !l.kept {
+	if err == nil && !l.survivesStop {
 		remember(batch, disk, from)
 	}
 	return err == nil && to.Events < until, err
@@ -71,7 +71,7 @@ func (s *Store) writeAdmitted(disk *spool.Log, from spool.Pos, batch []Entry, wr
 	}
 	records := func(yield func(spool.Record) bool) {
 		for _, e := range batch {
-			if !yield(e.record(disk.Durable())) {
+			if !yield(e.record(disk.SurvivesStop())) {
 				return
 			}
 		}
@@ -148,7 +148,7 @@ func (s *Store) writeHead(c *Cursor) error {
 func (c *Cursor) prepend(parts ...*part) {
 	c.discardCaches()
 	c.setParts(slices.Concat(parts, c.parts))
-	c.changed = true
+	c.entryOutdated = true
 	c.reordered++
 }
 
@@ -179,30 +179,30 @@ func remember(batch []Entry, disk *spool.Log, at spool.Pos) {
 			n++
 		}
 		const ours = 2 // the tape and the batch
-		if n < maxLocations && (disk.Durable() || atomic.LoadInt32(&e.Event.refs)&holders > ours) {
+		if n < maxLocations && (disk.SurvivesStop() || atomic.LoadInt32(&e.Event.refs)&holders > ours) {
 			*last = &location{disk: disk, at: at, tag: e.Tag}
 		}
 		at = at.Add(e.Event.size())
 	}
 }
 
-func (e Entry) location(kept bool) *location {
+func (e Entry) location(survivesStop bool) *location {
 	l := e.Event.stored
-	for l != nil && (l.tag != e.Tag || l.disk.Durable() != kept) {
+	for l != nil && (l.tag != e.Tag || l.disk.SurvivesStop() != survivesStop) {
 		l = l.later
 	}
 	return l
 }
 
 // storedRun returns where the first entry is stored, and how many entries follow one another there.
-func storedRun(batch []Entry, kept bool) (disk *spool.Log, from spool.Pos, n int) {
-	first := batch[0].location(kept)
+func storedRun(batch []Entry, survivesStop bool) (disk *spool.Log, from spool.Pos, n int) {
+	first := batch[0].location(survivesStop)
 	if first == nil {
 		return nil, from, 0
 	}
 	extent := first.disk.Locate(first.at.Events, first.at, first.disk.End())
 	for at := first.at; extent.Stored() && n < len(batch) && at.Events < extent.To.Events; n++ {
-		if l := batch[n].location(kept); l == nil || l.disk != first.disk || l.at != at {
+		if l := batch[n].location(survivesStop); l == nil || l.disk != first.disk || l.at != at {
 			break
 		}
 		at = at.Add(batch[n].Event.size())

@@ -82,7 +82,7 @@ func (s *Spool) loadLogs(files map[string]int64) map[uint64]*Log {
 	logs := map[uint64]*Log{}
 	open := func(id uint64) *Log {
 		if logs[id] == nil {
-			logs[id] = &Log{spool: s, id: id, durable: true}
+			logs[id] = &Log{spool: s, id: id, survivesStop: true}
 			s.lastLog.Store(max(s.lastLog.Load(), id))
 		}
 		return logs[id]

@@ -32,24 +32,24 @@ const Overhead = 64
 
 // Log is the stored part of a sequence of records. It has holes where records were never written or are released.
 type Log struct {
-	spool    *Spool
-	id       uint64
-	durable  bool
-	padded   atomic.Bool
-	segments []*segment // in order
-	end      Pos        // of the last write
+	spool        *Spool
+	id           uint64
+	survivesStop bool
+	padded       atomic.Bool
+	segments     []*segment // in order
+	end          Pos        // of the last write
 }
 
-// NewLog returns an empty log without touching the disk. [Spool.Sync] covers it only if durable is set.
-func (s *Spool) NewLog(durable bool) *Log {
-	return &Log{spool: s, id: s.lastLog.Add(1), durable: durable}
+// NewLog returns an empty log without touching the disk. [Spool.Sync] covers it only if survivesStop is set.
+func (s *Spool) NewLog(survivesStop bool) *Log {
+	return &Log{spool: s, id: s.lastLog.Add(1), survivesStop: survivesStop}
 }
 
 // ID returns the number of the log in the manifest.
 func (l *Log) ID() uint64 { return l.id }
 
-// Durable reports whether [Spool.Sync] covers the log.
-func (l *Log) Durable() bool { return l.durable }
+// SurvivesStop reports whether a later process may read the log, so that [Spool.Sync] covers it.
+func (l *Log) SurvivesStop() bool { return l.survivesStop }
 
 // End returns the position after the last write.
 func (l *Log) End() Pos {

@@ -50,7 +50,7 @@ func (l *Log) Write(from, to Pos, limit int64, records iter.Seq[Record]) (newFil
 	size := to.Offset - g.base.Offset
 	s.used.Add(Footprint(size) - Footprint(g.size))
 	g.size, g.end, l.end = size, to, to
-	if l.durable {
+	if l.survivesStop {
 		s.unsynced[g] = struct{}{}
 	}
 	return newFile, nil
