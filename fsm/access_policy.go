@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"time"
 
 	"floe/topics"
 	"floe/topics/access"
@@ -145,8 +146,17 @@ func (o Resubscribe) apply(d *draft) (Result, error) {
 }
 
 func (o EndSubscriptions) apply(d *draft) (Result, error) {
-	lapsed := func(_ string, s *topics.Subscription) bool { return s.Lapsed(o.Now, o.Lost) }
-	return Result{Count: d.removeSubscriptions(lapsed)}, nil
+	ends := func(topic string, s *topics.Subscription) bool { return o.Ends(&d.View, topic, s) }
+	return Result{Count: d.removeSubscriptions(ends)}, nil
+}
+
+// Ends reports whether the op removes a subscription. From [Version7] on, one of a durable topic waits for a renewal
+// until its certificates have been expired for the policy's Keep.
+func (o EndSubscriptions) Ends(v *View, topic string, s *topics.Subscription) bool {
+	if !s.Lapsed(o.Now, o.Lost) {
+		return false
+	}
+	return v.Version < Version7 || s.Lapsed(o.Now-int64(v.PolicyOf(topic).Keep/time.Second), o.Lost)
 }
 
 // updateCredentials gives each subscription that matches the Credentials and ByAdmin that update returns.

@@ -120,6 +120,9 @@ func (d *draft) reap(v Verdict) bool {
 	if !exists {
 		return false
 	}
+	if s := d.Graph.FindSubscription(name, v.Identity); s != nil && s.TakenOver != v.TakenOver {
+		return false
+	}
 	if g, removed, err := d.Graph.Unsubscribe(name, v.Identity, v.Serial); err == nil && removed {
 		d.Graph = g
 		return true

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/golang/snappy"
 	"github.com/google/go-cmp/cmp"
@@ -91,6 +92,8 @@ func golden() map[string]fsm.Command {
 		"access-default":      fsm.SetAccessDefault{Deny: true, By: &fsm.Requester{Name: "cert:root", TLS: true}},
 		"revoke-certificate":  fsm.RevokeCertificate{Certificate: access.Revocation{ID: "c1", Who: "cert:a", Ends: 9}, Now: 5},
 		"renew-subscriptions": fsm.RenewSubscriptions{Owner: "cert:a", Credential: credential("c1", 9, "ca")},
+		"take-over":           fsm.TakeOver(subscribeWith("s", credential("c1", 9, "ca"))),
+		"set-policy-retry":    fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Retry: time.Minute}},
 		"resubscribe":         fsm.Resubscribe(subscribeWith("s", credential("c1", 9, "ca"))),
 		"end-subscriptions":   fsm.EndSubscriptions{Now: 5, Lost: []string{"ca"}},
 

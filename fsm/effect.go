@@ -77,6 +77,8 @@ func (e *effect) names(op Op) []string {
 		return []string{o.From}
 	case Subscribe:
 		return []string{o.Topic}
+	case TakeOver:
+		return []string{o.Topic}
 	case Unsubscribe:
 		return []string{o.Topic}
 	case Reap:

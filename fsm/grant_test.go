@@ -216,7 +216,7 @@ func TestOpsWithoutRuleAreDeniedToEveryGrant(t *testing.T) {
 		mayOnlySubscribe("cert:none"))
 	v := n.View()
 	aboutTopics := []fsm.Kind{fsm.KindCreateTopic, fsm.KindDestroyTopic, fsm.KindLink, fsm.KindUnlink,
-		fsm.KindSubscribe, fsm.KindUnsubscribe, fsm.KindBatch, fsm.KindRevert}
+		fsm.KindSubscribe, fsm.KindTakeOver, fsm.KindUnsubscribe, fsm.KindBatch, fsm.KindRevert}
 	for name, c := range golden() {
 		if err := v.Permits(v.Grants.Of("cert:wide"), c.Op); (err == nil) != slices.Contains(aboutTopics, c.Op.Kind()) {
 			t.Errorf("%s with the widest grant: %v", name, err)

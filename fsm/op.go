@@ -80,6 +80,8 @@ type Verdict struct {
 	Identity topics.Identity `codec:"i"`
 	Serial   uint64          `codec:"s"`
 	Reason   string          `codec:"r,omitempty"`
+	// TakenOver must equal that of the subscription, since a verdict says nothing about a later subscriber.
+	TakenOver uint64 `codec:"o,omitempty"`
 }
 
 // Batch applies its ops in order and atomically, at one index. The result has one part for each op; from

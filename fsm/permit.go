@@ -24,6 +24,8 @@ func (v *View) Permits(p *access.Permissions, op Op) error {
 		return p.Check(access.Manage, o.From)
 	case Subscribe:
 		return v.checkSubscription(p, o.Topic, &o.Subscription)
+	case TakeOver:
+		return v.checkSubscription(p, o.Topic, &o.Subscription)
 	case Unsubscribe:
 		return v.checkUnsubscribe(p, o)
 	case Revert:

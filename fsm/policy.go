@@ -38,6 +38,8 @@ type Policy struct {
 	Keep    time.Duration `codec:"k,omitempty"`
 	// MaxAge, unless 0, is how long an event may wait before it is dropped.
 	MaxAge time.Duration `codec:"a,omitempty"`
+	// Retry, unless 0, is how long an event that a durable subscriber fails on is repeated before it is set aside.
+	Retry time.Duration `codec:"r,omitempty"`
 }
 
 // String returns the pattern, if any, and the flags of floe policy set.
@@ -48,6 +50,9 @@ func (p Policy) String() string {
 	}
 	if p.Keep != 0 {
 		text += " --keep " + durationText(p.Keep)
+	}
+	if p.Retry != 0 {
+		text += " --retry " + durationText(p.Retry)
 	}
 	if p.MaxAge != 0 {
 		text += " --max-age " + durationText(p.MaxAge)
@@ -68,9 +73,11 @@ func (p Policy) Check() error {
 		problem = errors.Unwrap(err).Error()
 	case p.Keep != 0 && !p.Durable:
 		problem = "--keep needs --durable"
+	case p.Retry != 0 && !p.Durable:
+		problem = "--retry needs --durable"
 	case !p.Durable && p.MaxAge == 0:
 		problem = "it needs --durable or --max-age"
-	case outOfRange(p.Keep) || outOfRange(p.MaxAge):
+	case outOfRange(p.Keep) || outOfRange(p.Retry) || outOfRange(p.MaxAge):
 		problem = fmt.Sprintf("a duration must be from %v to %s", minPolicyTime, durationText(maxPolicyTime))
 	default:
 		return nil
@@ -79,7 +86,7 @@ func (p Policy) Check() error {
 }
 
 // PolicyOf combines the policies that match a topic, which need not exist. It is durable if any is, and has the longest
-// Keep and the shortest MaxAge. The result has no pattern, and is zero if no policy matches.
+// Keep and Retry and the shortest MaxAge. The result has no pattern, and is zero if no policy matches.
 func (v *View) PolicyOf(topic string) (all Policy) {
 	if len(v.Policies) == 0 {
 		return all
@@ -90,6 +97,7 @@ func (v *View) PolicyOf(topic string) (all Policy) {
 			continue
 		}
 		all.Durable, all.Keep = all.Durable || p.Durable, max(all.Keep, p.Keep)
+		all.Retry = max(all.Retry, p.Retry)
 		if p.MaxAge > 0 && (all.MaxAge == 0 || p.MaxAge < all.MaxAge) {
 			all.MaxAge = p.MaxAge
 		}

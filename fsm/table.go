@@ -60,6 +60,7 @@ const (
 	KindEndSubscriptions
 	KindSetStandby
 	KindChangeAccess
+	KindTakeOver
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -88,6 +89,8 @@ var commands = [...]spec{
 		needs: of(func(o Subscribe) uint32 {
 			return max(versionIf(o.Subscription.Owner != "", Version5), versionIf(recordsCredentials(o.Subscription), Version6))
 		})},
+	KindTakeOver: {name: "take_over", decode: read[TakeOver], since: Version7, origin: OriginClient, content: true,
+		text: "take over the subscription %s", subject: of(TakeOver.subject)},
 	KindUnsubscribe: {name: "unsubscribe", decode: read[Unsubscribe], since: 1, origin: OriginClient, content: true},
 	KindReap:        {name: "reap", decode: read[Reap], since: 1, origin: OriginNode, history: true, text: "found dead"},
 	KindBatch:       {name: "apply", since: 1, origin: OriginClient, content: true}, // see decodeBatch
@@ -155,7 +158,8 @@ var commands = [...]spec{
 		history: true, text: "a certificate expired or lost its CA"},
 
 	KindSetPolicy: {name: "policy", decode: read[SetPolicy], since: Version6, origin: OriginClient, content: true,
-		text: "set policy %s", subject: of(func(o SetPolicy) string { return o.Policy.String() })},
+		text: "set policy %s", subject: of(func(o SetPolicy) string { return o.Policy.String() }),
+		needs: of(func(o SetPolicy) uint32 { return versionIf(o.Policy.Retry != 0, Version7) })},
 	KindDropPolicy: {name: "policy_gone", decode: read[DropPolicy], since: Version6, origin: OriginClient, content: true,
 		text: "remove policy %s", subject: of(func(o DropPolicy) string { return o.Pattern })},
 }

@@ -38,11 +38,7 @@ func (s *Subscription) RenewedBy(c Credential) bool {
 
 // WithCredentials returns a graph in which a subscription, which must exist, has other Credentials and ByAdmin.
 func (g *Graph) WithCredentials(topic string, id Identity, credentials []Credential, byAdmin bool) *Graph {
-	r := g.named(topic)
-	p, old, next := r.parts(), r.findSubscription(id), new(*g)
-	s := *old
+	s := *g.named(topic).findSubscription(id)
 	s.Credentials, s.ByAdmin = credentials, byAdmin
-	p.subscriptions = p.subscriptions.replace(g.editor, old, &s)
-	next.put(p)
-	return next
+	return g.WithSubscription(topic, s)
 }

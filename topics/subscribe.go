@@ -20,6 +20,7 @@ func (g *Graph) Subscribe(topic string, s Subscription) (*Graph, uint64, error) 
 		return g, 0, &Error{Kind: ErrLimit, Name: topic, Detail: "a topic has at most 10000 subscriptions"}
 	}
 	s.Serial = g.serial + 1
+	s.TakenOver = 0
 	s.QoS = canonicalQoS(s.QoS)
 	p.subscriptions = p.subscriptions.replace(g.editor, nil, &s)
 	next := new(*g)
@@ -27,6 +28,19 @@ func (g *Graph) Subscribe(topic string, s Subscription) (*Graph, uint64, error) 
 	next.serial++
 	next.digest = next.digest.add(hashSubscription(&r.short, &s))
 	return next, s.Serial, nil
+}
+
+// WithSubscription returns a graph in which s replaces the subscription with its identity, which must exist. The serial
+// stays.
+func (g *Graph) WithSubscription(topic string, s Subscription) *Graph {
+	r := g.named(topic)
+	p, old, next := r.parts(), r.findSubscription(s.Identity), new(*g)
+	s.Serial = old.Serial
+	s.QoS = canonicalQoS(s.QoS)
+	next.digest = next.digest.sub(hashSubscription(&r.short, old)).add(hashSubscription(&r.short, &s))
+	p.subscriptions = p.subscriptions.replace(g.editor, old, &s)
+	next.put(p)
+	return next
 }
 
 // Unsubscribe removes the subscription with that identity from a topic and reports whether it existed. If serial is not

@@ -74,6 +74,9 @@ type Subscription struct {
 	// Credentials holds the certificate with which the owner subscribed, if any, followed by its renewals. Like ByAdmin,
 	// it is not part of the digest.
 	Credentials []Credential `codec:"c,omitempty"`
+	// TakenOver is the index of the last change by which a restarted subscriber took the subscription over, or 0. It is not
+	// part of the digest.
+	TakenOver uint64 `codec:"t,omitempty"`
 }
 
 // Setting returns the value of a QoS key, or "" if it is absent.

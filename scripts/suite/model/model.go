@@ -21,6 +21,8 @@ type Model struct {
 	Links  map[string]int32  `json:"links"`
 	// Subscriptions maps a topic and a subscriber identity to the subscription's serial number.
 	Subscriptions map[string]uint64 `json:"subscriptions"`
+	// TakenOver maps the serial of a subscription to the index of its last take-over.
+	TakenOver map[uint64]uint64 `json:"taken_over,omitempty"`
 	// Serial is the last serial number assigned to a topic, link or subscription.
 	Serial uint64 `json:"serial"`
 	// Routes maps TYPE|SUBID to endpoint groups, and Owners maps MEIDs to their owners.
@@ -73,6 +75,7 @@ func From(v *fsm.View) (*Model, error) {
 		}
 		for i := range t.Subscriptions {
 			m.Subscriptions[subscriptionKey(t.Name, t.Subscriptions[i].Identity)] = t.Subscriptions[i].Serial
+			m.noteTakeOver(t.Subscriptions[i].Serial, t.Subscriptions[i].TakenOver)
 		}
 	}
 	for e := range v.Routes.Loaded.Table.All() {
@@ -145,6 +148,8 @@ func (m *Model) apply(op fsm.Op) (bool, error) {
 		return m.unlink(o.From, strings.TrimPrefix(o.Target.Name, "topic.")), nil
 	case fsm.Subscribe:
 		return m.subscribe(o), nil
+	case fsm.TakeOver:
+		return m.takeOver(o), nil
 	case fsm.Unsubscribe:
 		delete(m.Subscriptions, subscriptionKey(o.Topic, o.Identity))
 	case fsm.Reap:
@@ -234,11 +239,30 @@ func (m *Model) subscribe(o fsm.Subscribe) bool {
 	return true
 }
 
+func (m *Model) takeOver(o fsm.TakeOver) bool {
+	s := o.Subscription
+	if m.Subscriptions[subscriptionKey(o.Topic, s.Identity)] != s.Serial || m.TakenOver[s.Serial] != s.TakenOver {
+		return m.subscribe(fsm.Subscribe(o))
+	}
+	m.noteTakeOver(s.Serial, m.Index)
+	return true
+}
+
+func (m *Model) noteTakeOver(serial, index uint64) {
+	if index == 0 {
+		return
+	}
+	if m.TakenOver == nil {
+		m.TakenOver = map[uint64]uint64{}
+	}
+	m.TakenOver[serial] = index
+}
+
 func (m *Model) reap(o fsm.Reap) {
 	for _, v := range o.Verdicts {
 		for name, id := range m.Topics {
 			key := subscriptionKey(name, v.Identity)
-			if id == uint64(v.Topic) && m.Subscriptions[key] == v.Serial {
+			if id == uint64(v.Topic) && m.Subscriptions[key] == v.Serial && m.TakenOver[v.Serial] == v.TakenOver {
 				delete(m.Subscriptions, key)
 			}
 		}

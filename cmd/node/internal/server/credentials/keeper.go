@@ -3,7 +3,8 @@
 //
 // A subscription belongs to no connection, so each node checks the certificates in its replica. When all of a
 // subscription's certificates have expired or lost their CA, the node withholds its events, which needs no quorum. It
-// then asks the subscriber's ssl endpoint for a renewed certificate, and otherwise proposes the removal.
+// then asks the subscriber's ssl endpoint for a renewed certificate, and otherwise proposes the removal. A subscription of a
+// durable topic first waits for a renewal; see fsm.EndSubscriptions.Ends.
 //
 // Removal needs proof, so that one node's clock or CA file cannot destroy subscriptions: a certificate must have expired
 // on every node that responds, and a CA must be missing on every member. Start reading at [Keeper.Run].
@@ -31,6 +32,8 @@ import (
 const (
 	// checkEvery is the interval at which subscriptions are checked.
 	checkEvery = 400 * time.Millisecond
+	// askEvery is the interval at which subscribers that wait for a renewal are asked for one.
+	askEvery = 5 * time.Second
 	// callTime is how long a node has to respond.
 	callTime = 500 * time.Millisecond
 	// proposeTime limits one change.
@@ -55,6 +58,8 @@ type Keeper struct {
 	// Dial connects to a subscriber.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	Log  hclog.Logger
+
+	asked time.Time // when change last asked the subscribers
 }
 
 // opinion is one node's view of the time, in Unix seconds, and of the CAs that it was asked about.
@@ -171,7 +176,9 @@ func (k *Keeper) change(ctx context.Context, all certified, end fsm.EndSubscript
 	}
 	since := k.Presence.Since()
 	lapsed, holders := all.lapsed(end), k.holders()
-	if len(lapsed) > 0 {
+	ending := all.endsAny(k.Cluster.View(), end)
+	if askAgain := len(lapsed) > 0 && time.Since(k.asked) >= askEvery; ending || askAgain {
+		k.asked = time.Now()
 		holders = k.askSubscribers(ctx, lapsed)
 		// Another node may have yet to record a renewal. The responses also show that this node's network works.
 		replies, _ := k.presented().Gather(ctx, k.Cluster, k.members(), peercall.None{})
@@ -190,14 +197,14 @@ func (k *Keeper) change(ctx context.Context, all certified, end fsm.EndSubscript
 			}
 		}
 	}
-	if len(lapsed) == 0 {
+	if !ending {
 		return nil
 	}
 	// Asking the subscribers takes seconds, in which a clock or a CA file may have been corrected.
 	_, current := k.judge(ctx, all)
 	end.Now = min(end.Now, current.Now)
 	end.Lost = slices.DeleteFunc(current.Lost, func(a string) bool { return !slices.Contains(end.Lost, a) })
-	if len(all.lapsed(end)) == 0 {
+	if !all.endsAny(k.Cluster.View(), end) {
 		return nil
 	}
 	ctx, release := k.Presence.During(ctx, since)

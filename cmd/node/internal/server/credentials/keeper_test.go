@@ -154,6 +154,18 @@ func TestSubscriptionEndsWithItsCertificateUnlessRenewed(t *testing.T) {
 			s.serving.Store(new(s.ca.Client("a", fsm.RoleRead, time.Hour)))
 			s.after(62*time.Second, "receiving")
 		},
+		"is durable, and waits for a renewal": func(s *site) {
+			s.do(fsm.RaiseVersion{Version: fsm.Version7})
+			s.do(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "t", Durable: true, Keep: time.Minute}})
+			s.after(100*time.Second, "withheld")
+			if n := len(s.Proposals()); n > 0 {
+				s.t.Errorf("%d proposals while it waited", n)
+			}
+			s.serving.Store(new(s.ca.Client("a", fsm.RoleRead, 10*time.Second)))
+			s.after(6*time.Second, "receiving")
+			s.after(62*time.Second, "withheld")
+			s.after(4*time.Second, "removed")
+		},
 		"loses its CA node by node": func(s *site) {
 			s.nodes["n1"].trust(s.other)
 			s.nodes["n2"].trust(s.other)

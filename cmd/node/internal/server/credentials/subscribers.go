@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -20,15 +21,17 @@ type certified struct {
 	graph       *topics.Graph
 	byOwner     map[string][]*topics.Subscription
 	authorities map[string]bool
+	topicOf     map[*topics.Subscription]string
 }
 
 func findCertified(g *topics.Graph) certified {
-	all := certified{g, map[string][]*topics.Subscription{}, map[string]bool{}}
+	all := certified{g, map[string][]*topics.Subscription{}, map[string]bool{}, map[*topics.Subscription]string{}}
 	for t := range g.WithReceivers() {
 		for i := range t.Subscriptions {
 			s := &t.Subscriptions[i]
 			if len(s.Credentials) > 0 {
 				all.byOwner[s.Owner] = append(all.byOwner[s.Owner], s)
+				all.topicOf[s] = t.Name
 			}
 			for _, c := range s.Credentials {
 				for _, authority := range c.Authorities {
@@ -40,7 +43,12 @@ func findCertified(g *topics.Graph) certified {
 	return all
 }
 
-// lapsed returns the subscriptions that op would remove.
+// endsAny reports whether op would remove a subscription.
+func (c certified) endsAny(v *fsm.View, op fsm.EndSubscriptions) bool {
+	return slices.ContainsFunc(c.lapsed(op), func(s *topics.Subscription) bool { return op.Ends(v, c.topicOf[s], s) })
+}
+
+// lapsed returns the subscriptions that have no valid certificate by the time and the CAs of op.
 func (c certified) lapsed(op fsm.EndSubscriptions) (out []*topics.Subscription) {
 	for _, owned := range c.byOwner {
 		for _, s := range owned {
