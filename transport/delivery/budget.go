@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/transport/delivery/internal/backlog"
+	"floe/transport/delivery/internal/failed"
 	"floe/transport/delivery/internal/spool"
 )
 
@@ -57,6 +58,7 @@ type Budget struct {
 	config BudgetConfig
 	store  *backlog.Store
 	health health
+	failed *failed.Dir
 	saved  atomic.Pointer[[]*savedBacklog] // not resumed yet; replaced under the hub's lock
 }
 
@@ -78,9 +80,9 @@ func newBudget(c BudgetConfig, dir spool.FS) *Budget {
 		c.Log = hclog.NewNullLogger()
 	}
 	c.Stall = cmp.Or(max(c.Stall, 0), 5*time.Second)
-	b := &Budget{config: c, health: health{log: c.Log}}
+	b := &Budget{config: c, health: health{log: c.Log}, failed: failed.In(c.SpoolDir)}
 	b.store = backlog.New(backlog.Config{
-		FS: dir, Memory: c.Memory, SpoolBytes: c.SpoolBytes, Sync: c.Sync, Stall: c.Stall,
+		FS: dir, Memory: c.Memory, SpoolBytes: c.SpoolBytes, Sync: c.Sync, Stall: c.Stall, Beside: b.failed.Measure,
 		Failed: b.health.failed, Full: b.health.full, Corrupt: func() { b.health.errors.Add(1) },
 		LostSaved: func(owner []byte, events int, cause error) {
 			b.health.dropped(new(parseOwner(owner)).describe(), events, cause)
@@ -97,6 +99,9 @@ func (b *Budget) setSaved(saved []*savedBacklog) { b.saved.Store(&saved) }
 // Open loads the backlogs that the previous process left in the spool, for [Hub.Resume] to deliver. Files that belong
 // to none of them are deleted in the background.
 func (b *Budget) Open() error {
+	if err := b.failed.Load(); err != nil {
+		return err
+	}
 	found, err := b.store.Open()
 	if err != nil {
 		return err
@@ -120,6 +125,12 @@ func (b *Budget) Open() error {
 		b.config.Log.Warn("discarding spooled events that were not saved for a receiver", "bytes", found.Discarded)
 	}
 	return nil
+}
+
+// setAside adds a line to a subscriber's file of failed events, and returns its path.
+func (b *Budget) setAside(topic, subscriber string, line []byte) (path string, err error) {
+	file := b.failed.Path(topic, subscriber)
+	return file, b.store.WriteBeside(int64(len(line)), func() error { return b.failed.Append(file, line) })
 }
 
 // Close stops the budget's goroutines and unlocks the spool.

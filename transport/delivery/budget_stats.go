@@ -13,6 +13,8 @@ type BudgetStats struct {
 	Spool, SpoolLimit int64
 	// SpoolErrors counts failed disk operations and corrupt records.
 	SpoolErrors uint64
+	// Refused counts the publishes that durable topics did not accept.
+	Refused uint64
 	// Backlogs lists the queues that have waiting events, largest first.
 	Backlogs []Backlog
 }
@@ -32,7 +34,7 @@ type Backlog struct {
 
 // Stats returns the budget's current usage.
 func (b *Budget) Stats() BudgetStats {
-	s := BudgetStats{SpoolErrors: b.health.errors.Load()}
+	s := BudgetStats{SpoolErrors: b.health.errors.Load(), Refused: b.health.allRefusals.Load()}
 	s.Memory, s.MemoryLimit = b.Memory()
 	s.Spool, s.SpoolLimit = b.store.Spool()
 	now := b.Now()

@@ -25,6 +25,8 @@ type Discard struct {
 	Events int
 	// Cause is ErrTopicGone, ErrReceiverGone, ErrOtherCluster, or the failure for which this node removed the receiver.
 	Cause error
+	// Durable is set if the events were acknowledged under a durable policy.
+	Durable bool
 }
 
 // goneFrom returns why a view lacks the receiver, or nil if that proves nothing. A node that restarts while it
@@ -49,7 +51,7 @@ func (h *Hub) discard(o *savedOwner, events int, cause error) {
 	}
 	whose := o.describe()
 	if h.config.Discarded != nil {
-		h.config.Discarded(Discard{whose.Topic, o.Topic, o.Serial, o.Link, whose.Name, events, cause})
+		h.config.Discarded(Discard{whose.Topic, o.Topic, o.Serial, o.Link, whose.Name, events, cause, o.Durable})
 		return
 	}
 	h.log.Warn("dropping a backlog", "topic", whose.Topic, "receiver", whose.Name, "dropped", events, "cause", cause)

@@ -66,7 +66,7 @@ func (d *discards) expect(t *testing.T, events int, cause error) {
 	t.Helper()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if want := []Discard{{"a", 1, 2, false, "s", events, cause}}; !slices.Equal(d.list, want) {
+	if want := []Discard{{"a", 1, 2, false, "s", events, cause, false}}; !slices.Equal(d.list, want) {
 		t.Errorf("discards = %+v, want %+v", d.list, want)
 	}
 }

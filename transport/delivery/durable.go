@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 
 	"floe/fsm"
@@ -89,22 +88,38 @@ func (t *Topic) admit(f *fanout, ev *Event, came Came) (*Event, receipt) {
 		return ev, t.refuse(fmt.Errorf("%w: it has %d bytes with its %s, and the limit is %d",
 			ErrTooLarge, len(ev.Tail), keyID, logs.maxTail))
 	}
-	return ev, t.reserve(f, int64(logs.count)*spool.Size(len(ev.Tail)), came != AsMessage)
+	return ev, t.reserve(f, came, ev.Cost, spool.Size(len(ev.Tail)))
 }
 
-func (t *Topic) reserve(f *fanout, bytes int64, mayWait bool) receipt {
-	store, err := t.hub.budget.store, errNoTopic
+// reserve admits that many bytes for each durable log that an event reaches.
+func (t *Topic) reserve(f *fanout, came Came, cost int32, bytes int64) receipt {
+	store, logs, err := t.hub.budget.store, int64(f.logsReached(came, cost).count), errNoTopic
 	switch {
 	case f.gone:
-	case bytes == 0:
+	case logs*bytes == 0:
 		return receipt{}
 	default:
-		err = store.Admit(bytes, mayWait)
+		err = f.checkShares(came, cost, bytes)
+	}
+	if err == nil {
+		err = store.Admit(logs*bytes, came != AsMessage)
 	}
 	if err != nil {
 		return t.refuse(fmt.Errorf("%w: %w", ErrNotAccepted, err))
 	}
 	return receipt{ticket: store.Ticket()}
+}
+
+func (f *fanout) checkShares(came Came, cost int32, bytes int64) (err error) {
+	if f.ownLogs.count > 0 {
+		err = f.own[0].events.CheckShare(bytes)
+	}
+	for i := 0; i < len(f.hops) && came == Published && err == nil; i++ {
+		if hop := &f.hops[i]; hop.logs.count > 0 && topics.Passes(hop.cost, cost) {
+			err = hop.receivers[0].events.CheckShare(bytes)
+		}
+	}
+	return err
 }
 
 func (t *Topic) refuse(err error) receipt {
@@ -116,7 +131,7 @@ func (t *Topic) refuse(err error) receipt {
 // as a unit. It counts as a publish for [Burst.Accepted].
 func (t *Topic) AdmitBatch(bytes int, b *Burst) {
 	if f := t.current(); f.durable {
-		b.note(t.reserve(f, int64(f.ownLogs.count*bytes), true))
+		b.note(t.reserve(f, OverLink, 0, int64(bytes)))
 	}
 }
 
@@ -205,18 +220,4 @@ func (t *Topic) PublishAndConfirm(ctx context.Context, ev *Event) error {
 		return err
 	}
 	return b.Confirm(ctx)
-}
-
-// durableProblems explains why durable topics refuse events for lack of a spool or of space in it.
-func (h *Hub) durableProblems() []string {
-	isDurable := func(p fsm.Policy) bool { return p.Durable }
-	if h.budget.config.SpoolBytes == 0 && slices.ContainsFunc(h.group.View().Policies, isDurable) {
-		return []string{"the spool is off, so durable topics refuse events; set --spool-bytes"}
-	}
-	owner, held := h.budget.store.Full()
-	if owner == nil {
-		return nil
-	}
-	return []string{fmt.Sprintf("the spool is full, so durable topics refuse events: %s holds %d events in %d bytes; "+
-		"bring it back or remove it", new(parseOwner(owner)).describe().describe(), held.Events, held.Bytes)}
 }

@@ -127,14 +127,20 @@ func (t *Topic) subscribers(v *fsm.View, g *topics.Topic) []*Receiver {
 	list, policy := make([]*Receiver, len(g.Subscriptions)), v.PolicyOf(t.name)
 	for i := range g.Subscriptions {
 		s := &g.Subscriptions[i]
-		list[i] = t.receivers[s.Serial]
-		if list[i] != nil {
+		old := t.receivers[s.Serial]
+		if old != nil && (old.serves(s) || t.hub.suspended) {
+			list[i] = old
 			continue
 		}
 		r := t.newReceiver(v, s.Identity, s.Serial, s.Proxy)
-		r.rules.Retry = retries(s)
+		r.takenOver, r.rules.Retry = s.TakenOver, retries(s)
 		r.sender = t.hub.config.Opener.Subscriber(r, g, s)
-		r.openQueue(*t.hub.limits.Load(), t.events)
+		if old == nil {
+			r.openQueue(*t.hub.limits.Load(), t.events)
+		} else {
+			r.openQueue(*t.hub.limits.Load(), t.hub.budget.store.NewLog(true))
+			t.replace(old, r)
+		}
 		r.setPolicy(policy)
 		t.add(r)
 		list[i] = r
@@ -168,13 +174,7 @@ func (t *Topic) externalLink(v *fsm.View, g *topics.Topic, l *topics.Link) *Rece
 	}
 	r.openQueue(t.hub.config.LinkQueue, t.hub.budget.store.NewLog(true))
 	if old != nil {
-		if r.toRMR == nil {
-			if old.Durable() {
-				r.makeDurable(0, old.durableUntil)
-			}
-			r.succeed(old)
-		}
-		t.drop(old, ErrReceiverGone)
+		t.replace(old, r)
 	}
 	r.setPolicy(v.PolicyOf(t.name))
 	t.add(r)

@@ -24,9 +24,10 @@ const (
 
 // health records a budget's failures and drops, for the log and the status.
 type health struct {
-	log    hclog.Logger
-	lines  seldom.Lines[struct{}]
-	errors atomic.Uint64 // failed operations of the spool
+	log         hclog.Logger
+	lines       seldom.Lines[struct{}]
+	errors      atomic.Uint64 // failed operations of the spool
+	allRefusals atomic.Uint64
 
 	mu            sync.Mutex
 	failure, loss incident
@@ -74,6 +75,7 @@ func (h *health) refused(topic string, cause error) {
 		h.refusals = 0
 	}
 	h.refusals++
+	h.allRefusals.Add(1)
 	h.refusal = incident{fmt.Sprintf("%d publishes were refused, most recently at %s on topic %q: %v",
 		h.refusals, time.Now().UTC().Format(time.RFC3339), topic, cause), time.Now()}
 	h.warn("refusing events of a durable topic", "topic", topic, "refused", h.refusals, "cause", cause)

@@ -30,8 +30,13 @@ func (h *Hub) replaceHolds(set *atomic.Pointer[map[uint64]bool], serials map[uin
 
 // holds reports whether a receiver is paused or held, or belongs to the original of a restored copy.
 func (h *Hub) holds(serial uint64) bool {
-	in := func(set *map[uint64]bool) bool { return set != nil && len(*set) > 0 && (*set)[serial] }
-	return h.paused.Load() > 0 || in(h.held.Load()) || in(h.withheld.Load()) || h.inCopy.Load()
+	return h.paused.Load() > 0 || inSet(h.held.Load(), serial) || h.withholds(serial) || h.inCopy.Load()
+}
+
+func (h *Hub) withholds(serial uint64) bool { return inSet(h.withheld.Load(), serial) }
+
+func inSet(set *map[uint64]bool, serial uint64) bool {
+	return set != nil && len(*set) > 0 && (*set)[serial]
 }
 
 // followCopy holds all receivers while the state is a copy of a running cluster. h.mu must be held.

@@ -18,6 +18,7 @@ import (
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/topics"
+	"floe/transport/ice/proto"
 )
 
 // Group gives the hub access to the replicated state. *cluster.Node implements it.
@@ -56,6 +57,8 @@ type Config struct {
 	// Ping returns nil if the object of an Ice proxy exists, within a limited time. If Ping is nil, only a delivery ends
 	// the absence of a durable subscriber.
 	Ping func(ctx context.Context, proxy []byte) *Failure
+	// Record returns the line that stands for an event in a file of failed events. If it is nil, no event is set aside.
+	Record func(topic string, at time.Time, e proto.Event) []byte
 	// Messages sends an event as an RMR message, for a link to a message type. Publishers call it, so it must be fast,
 	// must not block, and must be safe for concurrent use. It may keep the event's bytes. If it fails, the event counts
 	// as dropped, with the reason of an *[Unsent] or else as Refused. If Messages is nil, all such events are refused.
@@ -101,15 +104,16 @@ func (c Config) withDefaults() Config {
 
 // Hub delivers the events published on this node to their receivers. It is safe for concurrent use.
 type Hub struct {
-	config Config
-	log    hclog.Logger
-	group  Group
-	budget *Budget
-	reaper *reaper
-	taps   []Tap
-	sink   Sink
-	topics sync.Map // topics.ID -> *Topic
-	names  nameCache
+	config   Config
+	log      hclog.Logger
+	group    Group
+	budget   *Budget
+	reaper   *reaper
+	refusals refusals
+	taps     []Tap
+	sink     Sink
+	topics   sync.Map // topics.ID -> *Topic
+	names    nameCache
 
 	idPrefix   string // random; see stamp
 	lastID     atomic.Uint64

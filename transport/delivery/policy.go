@@ -15,6 +15,7 @@ import (
 type receiverPolicy struct {
 	durable atomic.Bool
 	keep    atomic.Int64 // a time.Duration
+	retry   atomic.Int64 // a time.Duration
 	maxAge  atomic.Int64 // a time.Duration
 	// durableUntil is set if the topic is no longer durable. The receiver stays so for the events up to that time.
 	durableUntil int64
@@ -60,6 +61,7 @@ func (r *Receiver) setPolicy(p fsm.Policy) {
 	}
 	if s, ok := r.sender.(datagramSender); p.Durable && (!ok || !s.Datagram()) {
 		r.makeDurable(p.Keep, 0)
+		r.retry.Store(int64(p.Retry))
 	} else if r.Durable() && r.durableUntil == 0 {
 		r.durableUntil = r.hub.budget.Now()
 		r.endDurable()
@@ -105,10 +107,12 @@ func (r *Receiver) endDurable() bool {
 	h := r.hub
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if h.adoptions > 0 || !r.queue.cursor.EndDurable(r.durableUntil) {
+	if h.adoptions > 0 || len(r.repeats.rejected) > 0 || !r.queue.cursor.EndDurable(r.durableUntil) {
 		return false
 	}
 	r.durable.Store(false)
+	r.retry.Store(0)
+	r.repeats = repeats{}
 	r.durableUntil, r.queue.durable = 0, false
 	if r.link {
 		r.queue.SetLimits(h.config.LinkQueue)

@@ -21,9 +21,10 @@ type reaper struct {
 	suspects    map[*Receiver]Failure // waiting for a second opinion
 	confirmed   map[*Receiver]Failure // ready for their removal to be proposed
 	idle        map[*Receiver]Failure // waiting for a ping
+	exhausted   map[*Receiver]Failure // waiting for their event to be set aside
 	partitioned bool
 
-	suspectAdded, confirmedAdded, idleAdded wake.Signal // notified when the sets above grow
+	suspectAdded, confirmedAdded, idleAdded, exhaustedAdded wake.Signal // notified when the sets above grow
 }
 
 func newReaper(h *Hub) *reaper {
@@ -31,6 +32,7 @@ func newReaper(h *Hub) *reaper {
 		hub: h, suspects: make(map[*Receiver]Failure), confirmed: make(map[*Receiver]Failure),
 		suspectAdded: wake.NewSignal(), confirmedAdded: wake.NewSignal(),
 		idle: make(map[*Receiver]Failure), idleAdded: wake.NewSignal(),
+		exhausted: make(map[*Receiver]Failure), exhaustedAdded: wake.NewSignal(),
 	}
 }
 
@@ -62,6 +64,7 @@ func (p *reaper) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { p.processBatches(ctx, p.suspectAdded, &p.suspects, p.confirm) })
 	wg.Go(func() { p.processBatches(ctx, p.idleAdded, &p.idle, p.ping) })
+	wg.Go(func() { p.processBatches(ctx, p.exhaustedAdded, &p.exhausted, setAsideAll) })
 	p.processBatches(ctx, p.confirmedAdded, &p.confirmed, p.propose)
 	wg.Wait()
 }
@@ -112,7 +115,7 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	defer release()
 	op := fsm.Reap{Verdicts: make([]fsm.Verdict, 0, len(confirmed))}
 	for r, f := range confirmed {
-		v := fsm.Verdict{Topic: r.topic, Identity: r.id, Serial: r.serial, Reason: reasonText(f)}
+		v := fsm.Verdict{Topic: r.topic, Identity: r.id, Serial: r.serial, TakenOver: r.takenOver, Reason: reasonText(f)}
 		op.Verdicts = append(op.Verdicts, v)
 	}
 	limit, cancel := context.WithTimeout(ctx, 5*time.Second)

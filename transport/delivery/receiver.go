@@ -14,46 +14,50 @@ import (
 // Receiver holds the queue, retry state and sender of one subscription, or of one link that leaves the cluster.
 // Subscribing again creates a new Receiver. All methods are safe for concurrent use, and none blocks.
 type Receiver struct {
-	hub    *Hub
-	log    hclog.Logger
-	topic  topics.ID
-	name   string // topic name
-	id     topics.Identity
-	serial uint64
-	proxy  []byte
-	link   bool
-	remote *topics.Remote // set for links
-	toRMR  *messageLink   // set for links to an RMR message type
-	rules  Rules
-	sender Sender
-	acks   acks
-	window int // see Windowed
+	hub       *Hub
+	log       hclog.Logger
+	topic     topics.ID
+	name      string // topic name
+	id        topics.Identity
+	serial    uint64
+	proxy     []byte
+	takenOver uint64 // see topics.Subscription
+	link      bool
+	remote    *topics.Remote // set for links
+	toRMR     *messageLink   // set for links to an RMR message type
+	rules     Rules
+	sender    Sender
+	acks      acks
+	window    int // see Windowed
 
-	cluster    string        // id of the cluster whose topic this is
-	index      uint64        // of the view in which it was opened
-	events     *backlog.Log  // shared by the subscribers of a topic
-	batches    bool          // the sender may need Urge
-	flushDelay time.Duration // see batcher
+	cluster    string          // id of the cluster whose topic this is
+	index      uint64          // of the view in which it was opened
+	events     *backlog.Log    // shared by the subscribers of a topic
+	cursor     *backlog.Cursor // like events, it stays when a successor takes the queue, for publishers that have not noticed
+	batches    bool            // the sender may need Urge
+	flushDelay time.Duration   // see batcher
 
 	receiverPolicy
 
-	mu       sync.Mutex
-	queue    *Queue
-	outage   Outage
-	state    state
-	notified bool // Ready was called, and Rest has not returned true since
-	failing  bool // it counts in Hub.failing
-	finish   bool // see Finisher
-	episode  uint64
-	timer    *time.Timer
-	lastErr  error
-	address  string
-	lastOK   time.Time
-	lastFail time.Time
-	down     time.Time // start of the outage
-	counting time.Time // since when the failures of this outage count towards a removal
-	missing  time.Time // since when the target of a durable link has been gone, or zero
-	verdict  error     // why this node wants the receiver removed
+	mu        sync.Mutex
+	queue     *Queue
+	outage    Outage
+	state     state
+	notified  bool // Ready was called, and Rest has not returned true since
+	failing   bool // it counts in Hub.failing
+	finish    bool // see Finisher
+	episode   uint64
+	timer     *time.Timer
+	lastErr   error
+	address   string
+	lastOK    time.Time
+	lastFail  time.Time
+	down      time.Time // start of the outage
+	counting  time.Time // since when the failures of this outage count towards a removal
+	missing   time.Time // since when the target of a durable link has been gone, or zero
+	verdict   error     // why this node wants the receiver removed
+	busySince time.Time // since when a durable receiver has had events in flight
+	repeats   repeats
 
 	resuming   *savedOwner // set from adopt until start
 	graceUntil time.Time   // see rulesFor
@@ -103,31 +107,13 @@ func (r *Receiver) openQueue(l Limits, events *backlog.Log) {
 	b := r.hub.budget
 	r.queue = &Queue{limits: l, window: r.window, budget: b, store: b.store, owner: owner, receiver: r}
 	r.queue.attach(events)
-	r.queue.cursor.SetDelay(r.flushDelay)
-}
-
-// succeed gives a new link the waiting events of one that is about to be closed, in exchange for its own empty log.
-func (r *Receiver) succeed(old *Receiver) {
-	old.mu.Lock()
-	defer old.mu.Unlock()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	a, b := r.queue, old.queue
-	if b.durable {
-		b.recall()
-		old.state = closed // its sender must not report on those events
-	}
-	a.log, a.cursor, a.ref, b.log, b.cursor, b.ref = b.log, b.cursor, b.ref, a.log, a.cursor, a.ref
-	a.ref.Store(a)
-	b.ref.Store(b)
-	r.events, r.episode = a.log, a.read().Lost
-	a.cursor.SetAlarm(0, 0)
-	time.AfterFunc(0, r.wakeIfQueued) // the sender must not be called under the hub's lock
+	r.cursor = r.queue.cursor
+	r.cursor.SetDelay(r.flushDelay)
 }
 
 // sending reports whether the sender may take events. r.mu must be held.
 func (r *Receiver) sending() bool {
-	return r.state == active && r.resuming == nil && !r.hub.holds(r.serial)
+	return r.state == active && r.resuming == nil && !r.hub.holds(r.serial) && !r.awaitsSuspect()
 }
 
 // inEpisode is the value of Receiver.episode from the first overflow until the queue is empty. At other times that
@@ -140,6 +126,12 @@ func (r *Receiver) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	defer r.mu.Unlock()
 	if !r.sending() {
 		return dst
+	}
+	if r.repeats.suspects > 0 {
+		maxEvents = min(maxEvents, 1)
+	}
+	if r.queue.durable && r.queue.inFlight == 0 {
+		r.busySince = time.Now()
 	}
 	return r.queue.Take(dst, maxEvents, maxBytes)
 }
@@ -196,6 +188,7 @@ func (r *Receiver) DoneWith(ev *Event) {
 		r.queue.moveToFront(ev)
 		r.queue.Done(1)
 		r.reached()
+		r.noteOutcome()
 	}
 }
 
@@ -207,10 +200,11 @@ func (r *Receiver) Drop(ev *Event, reason Reason) {
 		return
 	}
 	r.queue.moveToFront(ev)
-	if r.lose(1, reason); reason == Refused && r.Durable() {
-		r.hub.budget.health.warn("a subscriber of a durable topic refused an event", "topic", r.name, "receiver", r.label())
+	r.lose(1, reason)
+	if reason == Refused && r.Durable() {
 		r.reached()
 	}
+	r.noteOutcome()
 }
 
 // reached ends an outage. r.mu must be held.
@@ -253,6 +247,7 @@ func (r *Receiver) Return(events []*Event) {
 	if r.state != closed {
 		r.queue.Return(events, r.hub.budget.Now())
 		r.setAlarm(true)
+		r.repeatRejected()
 	}
 }
 
@@ -261,6 +256,7 @@ func (r *Receiver) Return(events []*Event) {
 func (r *Receiver) Fail(f Failure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.repeats.absent = true
 	r.fail(f)
 }
 

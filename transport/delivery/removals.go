@@ -42,14 +42,17 @@ func (m *removals) release(t *Topic) {
 	}
 }
 
-// follow closes the receivers whose removal the view proves.
+// follow closes the receivers whose removal the view proves, and replaces those whose subscription was taken over.
 func (m *removals) follow(v *fsm.View) {
 	if m.graph == v.Graph && m.index == v.Index && m.cluster == v.ClusterID {
 		return
 	}
+	var takenOver []*Topic
 	v.Graph.Compare(m.graph, func(id topics.ID) {
 		for _, t := range m.handles[id] {
-			m.compare(t, v.Graph)
+			if m.compare(t, v.Graph) {
+				takenOver = append(takenOver, t)
+			}
 		}
 	})
 	m.graph, m.index, m.cluster = v.Graph, v.Index, v.ClusterID
@@ -59,13 +62,17 @@ func (m *removals) follow(v *fsm.View) {
 			t.hub.log.Debug("receiver closed", "topic", t.name, "receiver", r.label())
 		}
 	}
+	for _, t := range takenOver {
+		t.subscribers(v, v.Graph.ByID(t.id))
+	}
 	if len(m.missing) == 0 { // a map never shrinks, and iterating over it visits all its slots
 		m.missing = map[*Receiver]*Topic{}
 	}
 }
 
-// compare notes which receivers of a topic the next graph lacks, and deletes the counters of removed links.
-func (m *removals) compare(t *Topic, next *topics.Graph) {
+// compare notes which receivers of a topic the next graph lacks, and deletes the counters of removed links. It reports
+// whether a subscription with a receiver was taken over.
+func (m *removals) compare(t *Topic, next *topics.Graph) (takenOver bool) {
 	was, is := next.Difference(m.graph, t.name)
 	present := t.serialsIn(is)
 	for serial := range t.serialsIn(was) {
@@ -82,6 +89,10 @@ func (m *removals) compare(t *Topic, next *topics.Graph) {
 		}
 	}
 	m.release(t)
+	return present != nil && slices.ContainsFunc(is.Subscriptions, func(s topics.Subscription) bool {
+		r := t.receivers[s.Serial]
+		return r != nil && !r.serves(&s)
+	})
 }
 
 // serialsIn returns the serials of g's subscriptions and links, and for each whether it needs a receiver. There are

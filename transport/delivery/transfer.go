@@ -162,7 +162,7 @@ func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parc
 		for _, run := range runs {
 			parcel := Parcel{Cluster: g.cluster, Topic: g.topic}
 			for _, e := range run.Entries {
-				parcel.Events, parcel.Times = append(parcel.Events, (*Event)(e.Event)), append(parcel.Times, e.At)
+				parcel.Events, parcel.Times = append(parcel.Events, (*Event)(e.Event)), append(parcel.Times, e.At+h.budget.store.Correction())
 			}
 			for _, share := range run.Shares {
 				s := p.sources[share.Cursor]
@@ -256,7 +256,7 @@ func (h *Hub) Adopt(ctx context.Context, parcels []Parcel) (gone int, err error)
 	v, now := h.view(), h.budget.Now()
 	runs := make([]backlog.Run, len(parcels))
 	for i, p := range parcels {
-		runs[i].Entries, runs[i].Source = p.entries(now), p.Giver
+		runs[i].Entries, runs[i].Source = p.entries(now, h.budget.store.Correction()), p.Giver
 		for _, share := range p.Shares {
 			owner := savedOwner{Cluster: p.Cluster, Topic: p.Topic, Serial: share.Serial, Label: share.Label}
 			r := h.find(v, &owner)
@@ -289,11 +289,11 @@ func (p Parcel) malformed() bool {
 	return badTimes || slices.Contains(p.Events, nil) || slices.ContainsFunc(p.Shares, outside)
 }
 
-func (p Parcel) entries(now int64) []backlog.Entry {
+func (p Parcel) entries(now, correction int64) []backlog.Entry {
 	entries := make([]backlog.Entry, len(p.Events))
 	for i, ev := range p.Events {
 		if entries[i] = (backlog.Entry{Event: ev.core(), At: now}); len(p.Times) > 0 {
-			entries[i].At = min(now, p.Times[i]) // the other node's clock may be ahead
+			entries[i].At = min(now, p.Times[i]-correction) // the other node's clock may be ahead
 		}
 	}
 	return entries

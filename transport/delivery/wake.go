@@ -32,7 +32,7 @@ func (r *Receiver) offer(ev *Event, now int64, b *Burst, t *Traced) {
 		ev = t.beginOffers(ev, []*Receiver{r})
 		defer t.endOffers()
 	}
-	r.queue.cursor.Append(backlog.Entry{Event: ev.core(), At: now})
+	r.cursor.Append(backlog.Entry{Event: ev.core(), At: now})
 	r.notice(b, false)
 }
 

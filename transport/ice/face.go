@@ -30,6 +30,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/topics"
 	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -59,6 +60,9 @@ type Config struct {
 	Caller Caller
 	// Dedupe, if set, detects duplicate forward requests.
 	Dedupe Dedupe
+	// Failing, if set, reports whether a durable subscription may be taken over because its subscriber does not take
+	// events. sameProxy is set if the caller has the same address, and so may be what responds there.
+	Failing func(ctx context.Context, topic topics.ID, s *topics.Subscription, sameProxy bool) bool
 	// Standing, if set, lets the node catch up before it denies a call.
 	Standing standing.Source
 	// Removed, if set, reports whether this node is no longer a member. Links from other clusters then leave it.

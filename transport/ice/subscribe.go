@@ -1,6 +1,7 @@
 package ice
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -26,10 +27,9 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 		return proto.InvalidSubscriber("subscriber is a null proxy")
 	}
 	id := topics.Identity(subscriber.Identity)
-	if t.view.Graph.FindSubscription(t.Name, id) == nil { // AlreadySubscribed takes precedence over BadQoS
-		if err := checkQoS(qos, subscriber.Mode, t.face.config.StrictQoS); err != nil {
-			return err
-		}
+	badQoS := checkQoS(qos, subscriber.Mode, t.face.config.StrictQoS)
+	if badQoS != nil && t.view.Graph.FindSubscription(t.Name, id) == nil { // AlreadySubscribed takes precedence
+		return badQoS
 	}
 	sub := topics.Subscription{Identity: id, Proxy: marshal(&subscriber), QoS: settings(qos)}
 	var op fsm.Subscribe
@@ -37,6 +37,9 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 		op = fsm.Subscribe{Topic: t.Name, Subscription: ownedBy(t.view, client, sub)}
 		return op
 	})
+	if errors.Is(err, topics.ErrSubscribed) && canReply(subscriber.Mode) && badQoS == nil {
+		err = t.takeOver(ctx, c.Request, sub, err)
+	}
 	if errors.Is(err, topics.ErrSubscribed) {
 		err = cmp.Or(t.face.renew(ctx, c.Request, op), err)
 	}
@@ -44,6 +47,26 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 		return wireError(c.Request, err)
 	}
 	return returnProxy(c, t.face.privateProxy(t.face.group.View(), t.Name, id))
+}
+
+func canReply(mode proto.ProxyMode) bool {
+	return mode != proto.Datagram && mode != proto.BatchDatagram
+}
+
+// takeOver gives a durable subscription to a restarted subscriber. It returns refusal if the present one is alive.
+func (t *topic) takeOver(ctx context.Context, r *server.Request, sub topics.Subscription, refusal error) error {
+	f := t.face
+	v := f.group.View()
+	old := v.Graph.FindSubscription(t.Name, sub.Identity)
+	possible := old != nil && f.config.Failing != nil && v.Version >= fsm.Version7 && v.PolicyOf(t.Name).Durable
+	if !possible || !f.config.Failing(ctx, t.ID, old, bytes.Equal(old.Proxy, sub.Proxy)) {
+		return refusal
+	}
+	sub.Serial, sub.TakenOver = old.Serial, old.TakenOver
+	_, err := f.changeAs(ctx, r, func(client *auth.Decision) fsm.Op {
+		return fsm.TakeOver{Topic: t.Name, Subscription: ownedBy(v, client, sub)}
+	})
+	return err
 }
 
 func settings(qos map[string]string) []topics.Setting {

@@ -269,6 +269,7 @@ func (c *conn) check(now time.Time) {
 		c.startInquiry()
 	}
 	c.expireCalls(now)
+	c.checkStuck(now)
 	if c.hostUnresponsive(now) {
 		c.fail(errHostUnresponsive)
 		return

@@ -35,9 +35,10 @@ type subscriber struct {
 
 // unanswered is an event that awaits its reply.
 type unanswered struct {
-	id      int32
-	event   *delivery.Event
-	written bool
+	id          int32
+	event       *delivery.Event
+	written     bool
+	oldestSince int64 // when (see monotime) checkStuck first saw it as the oldest, or 0
 }
 
 // Subscriber returns the sender for a subscription.

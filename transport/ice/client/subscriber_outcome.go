@@ -62,7 +62,7 @@ func (s *subscriber) reply(r proto.Reply, b *delivery.Burst) {
 	if i < 0 {
 		return
 	}
-	if absent := r.Status == proto.StatusObjectNotExist || r.Status == proto.StatusFacetNotExist; absent && s.receiver.Durable() {
+	if s.isAbsent(&r) && s.receiver.Durable() {
 		s.abandonRequests()
 		s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()})
 		return
@@ -82,6 +82,15 @@ func (s *subscriber) reply(r proto.Reply, b *delivery.Burst) {
 	}
 }
 
+// isAbsent reports whether a reply says that the subscriber's object does not exist. A servant may also pass on that
+// exception from a call of its own, which then names another object. Events are never dropped on that evidence.
+func (s *subscriber) isAbsent(r *proto.Reply) bool {
+	if r.Status != proto.StatusObjectNotExist && r.Status != proto.StatusFacetNotExist {
+		return false
+	}
+	return s.receiver.Retry() == 0 || r.Identity == s.proxy.Identity
+}
+
 // abandonRequests requeues all outstanding events, which keeps their order. It leaves the connection, since the object may
 // come back at another address. The reader of that connection calls it, so no other reply is being handled.
 func (s *subscriber) abandonRequests() {
@@ -96,7 +105,7 @@ func (s *subscriber) abandonRequests() {
 
 // recordOutcome reports a reply to the receiver. As in IceStorm, a user exception counts as a success. A
 // subscriber that exists but rejects a foreign event loses only that event, or any NATS client could have it removed.
-// For a durable subscriber, any exception is a refusal and no failure.
+// For a durable subscriber, the policy decides what any exception means.
 func (s *subscriber) recordOutcome(r *proto.Reply, ev *delivery.Event) {
 	durable, foreign := s.receiver.Durable() || s.window == 0, ev.Foreign()
 	if r.Status == proto.StatusOK || r.Status == proto.StatusUserException && !durable {
@@ -106,8 +115,12 @@ func (s *subscriber) recordOutcome(r *proto.Reply, ev *delivery.Event) {
 		s.receiver.DoneWith(ev)
 		return
 	}
+	if durable {
+		s.receiver.Reject(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()}, ev)
+		return
+	}
 	s.receiver.Drop(ev, delivery.Refused)
-	if durable || foreign && r.Status >= proto.StatusOperationNotExist {
+	if foreign && r.Status >= proto.StatusOperationNotExist {
 		return
 	}
 	class := delivery.Unwilling
@@ -129,6 +142,11 @@ func (s *subscriber) lost(c *conn, cause error) {
 	}
 	graceful := errors.Is(cause, errPeerClosed)
 	repeats := s.receiver.Durable() && len(s.outstanding) > 0
+	eventMayBeCause := !graceful && !errors.Is(cause, ErrClosed) && !errors.Is(cause, errHostUnresponsive)
+	if repeats && eventMayBeCause && !s.closed {
+		s.rejectOutstanding(cause)
+		return
+	}
 	doubtful := s.requeueUnexecuted(graceful || repeats)
 	if s.closed {
 		return
@@ -147,6 +165,16 @@ func (s *subscriber) lost(c *conn, cause error) {
 	if hasWork {
 		s.reconnect(cause)
 	}
+}
+
+// rejectOutstanding reports that a durable subscriber has crashed or hangs with its outstanding events.
+func (s *subscriber) rejectOutstanding(cause error) {
+	events := make([]*delivery.Event, len(s.outstanding))
+	for i, u := range s.outstanding {
+		events[i] = u.event
+	}
+	s.outstanding, s.blocked = s.outstanding[:0], false
+	s.receiver.Reject(delivery.Failure{Class: delivery.Unreachable, Err: cause}, events...)
 }
 
 // requeueUnexecuted requeues the outstanding events that were certainly not executed, or all, and counts the others.

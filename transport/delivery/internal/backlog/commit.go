@@ -104,6 +104,7 @@ func (s *Store) Commit() error {
 }
 
 func (s *Store) commit(p *plan) error {
+	s.followClock()
 	p.logs = s.dirty.take()
 	for _, l := range p.logs {
 		p.addLog(l)
@@ -153,7 +154,7 @@ func (p *plan) addEnd(t *tape) {
 	if !p.frozen || p.Clean {
 		t.recorded = t.synced
 	}
-	p.Ends[t.stored().ID()] = spool.End{To: t.recorded, Gaps: t.gaps}
+	p.Ends[t.stored().ID()] = spool.End{To: t.recorded, Gaps: t.gaps, Correction: t.log.store.correctionOf(t.disk)}
 }
 
 // addCursor adds the cursor's entry. A lower limit applies at once, and a higher one when the change is durable.

@@ -36,6 +36,7 @@ func (s *Store) keep() time.Duration {
 	s.protect()
 	if time.Since(s.checkedAt) >= recheck {
 		s.checkedAt = time.Now()
+		s.followClock()
 		s.checkDisk()
 	}
 	if s.excess.Load() > 0 {
@@ -65,7 +66,7 @@ func (s *Store) sleep(mark int64) time.Duration {
 	switch {
 	case s.over(mark):
 		return 0
-	case s.spool.Used() > 0 || s.excess.Load() > 0 || s.draining && s.config.SpoolBytes > 0 || s.writes.busy.Load():
+	case s.spool.Used()+s.beside.Load() > 0 || s.excess.Load() > 0 || s.draining && s.config.SpoolBytes > 0 || s.writes.busy.Load():
 		return max(time.Millisecond, recheck-time.Since(s.checkedAt))
 	}
 	return noWork
@@ -73,7 +74,8 @@ func (s *Store) sleep(mark int64) time.Duration {
 
 // checkDisk releases drained segments, and gives way to other files.
 func (s *Store) checkDisk() {
-	if s.sweep(); s.spool.Used() == 0 {
+	s.sweep()
+	if s.spool.Used()+s.beside.Load() == 0 {
 		return
 	}
 	allowed, err := s.measure()
@@ -87,12 +89,19 @@ func (s *Store) measure() (allowed int64, err error) {
 		return 0, errSpoolOff
 	}
 	var space spool.Space
-	if err := s.writes.do(func() (err error) { space, err = s.spool.Space(); return err }, nil); err != nil {
+	err = s.writes.do(func() (err error) {
+		if s.config.Beside != nil {
+			s.beside.Store(s.config.Beside())
+		}
+		space, err = s.spool.Space()
+		return err
+	}, nil)
+	if err != nil {
 		s.config.Failed(err)
 		return 0, err
 	}
 	s.space = space
-	s.capacity.Store(min(space.Allowed, s.config.SpoolBytes))
+	s.capacity.Store(min(space.Allowed, max(0, s.config.SpoolBytes-s.beside.Load())))
 	return space.Allowed, nil
 }
 

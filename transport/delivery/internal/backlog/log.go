@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"floe/transport/delivery/internal/spool"
 )
@@ -24,8 +25,9 @@ type Log struct {
 	alarmed     []*Cursor
 	nextAlarm   alarm // no cursor's alarm is earlier
 
-	durables int       // number of durable cursors
-	awaiting []*Cursor // the durable cursors that the next sync may wake
+	durables int          // number of durable cursors
+	refused  atomic.Int64 // size of the last event, if CheckShare refused it
+	awaiting []*Cursor    // the durable cursors that the next sync may wake
 
 	watched, dirty bool       // the log is in Store.watched, Store.dirty
 	imports        *spool.Log // see Import; guarded by Store.writing

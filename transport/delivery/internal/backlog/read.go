@@ -249,8 +249,10 @@ func (s *span) fill(b block) {
 	if len(s.cache) == 0 {
 		s.store.caches.Add(1)
 	}
-	for _, e := range entries {
-		s.store.Retain(e.Event)
+	shift := s.store.shift(s.disk)
+	for i := range entries {
+		s.store.Retain(entries[i].Event)
+		entries[i].At += shift
 	}
 	s.cache, s.cacheEnd = append(s.cache, entries...), at.Add(totalSize(entries))
 }

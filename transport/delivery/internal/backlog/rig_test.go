@@ -63,6 +63,7 @@ func open(t *testing.T, disk *crashfs.FS, readers int, c Config) *rig {
 	t.Helper()
 	g := &rig{t: t, disk: disk}
 	g.Store = New(Config{
+		Wall: c.Wall, Beside: c.Beside,
 		FS: disk, Memory: cmp.Or(c.Memory, 256<<20), SpoolBytes: cmp.Or(c.SpoolBytes, 1<<30),
 		Sync: max(0, cmp.Or(c.Sync, time.Second)), Stall: 5 * time.Second, LostSaved: func([]byte, int, error) {},
 		Failed: func(error) { g.failures.Add(1) }, Corrupt: func() { g.corrupt.Add(1) }, Full: func() { g.full.Add(1) },

@@ -140,15 +140,11 @@ func (s *Store) Full() (owner []byte, largest State) {
 		return nil, largest
 	}
 	var reader Reader
-	s.eachCursor(func(c *Cursor) {
-		size := c.size()
-		for _, o := range c.loans {
-			size = size.Add(o.to.Sub(o.from))
+	for _, l := range s.allLogs() {
+		if h := l.holding(); h != nil && h.Bytes > largest.Bytes {
+			reader, largest = h.Reader, h.State
 		}
-		if c.durable && size.Bytes() > largest.Bytes {
-			reader, largest = c.reader, State{Events: int(size.Events), Bytes: size.Bytes()}
-		}
-	})
+	}
 	if reader == nil {
 		return nil, largest
 	}

@@ -217,14 +217,22 @@ func (s *span) close() {
 }
 
 func (s *span) asRange() spool.Range {
+	end := s.fixed
+	end.Correction = s.store.correctionOf(s.disk)
+	at := min(s.oldest(), s.store.Now())
+	if _, isEarlier := s.store.earlier[s.disk]; isEarlier && !s.empty() {
+		at = s.oldest() - s.store.shift(s.disk)
+	}
 	return spool.Range{
 		Log: s.stored().ID(), From: s.boundary, Skip: s.at.Events - s.boundary.Events,
-		End: s.fixed, Open: s.tape != nil, At: min(s.oldest(), s.store.Now()),
+		End: end, Open: s.tape != nil, At: at,
 	}
 }
 
 func (s *Store) loadSpan(r *spool.Range, logs map[uint64]*spool.Log) span {
-	loaded := s.closedSpan(logs[r.Log], r.From, r.To, r.At)
+	disk := logs[r.Log]
+	s.earlier[disk] = r.Correction
+	loaded := s.closedSpan(disk, r.From, r.To, r.At+s.shift(disk))
 	loaded.fixed = r.End
 	loaded.moveTo(r.From)
 	if first := r.From.Events + r.Skip; first > loaded.at.Events {

@@ -16,7 +16,7 @@ import (
 	"floe/transport/delivery/internal/spool"
 )
 
-// Config configures a [Store]. Only SpoolBytes and Sync may be zero.
+// Config configures a [Store]. Only SpoolBytes, Sync, Beside and Wall may be zero.
 type Config struct {
 	FS spool.FS
 	// Memory and SpoolBytes limit the bytes in memory and on disk.
@@ -25,6 +25,10 @@ type Config struct {
 	Sync time.Duration
 	// Stall is how long a disk operation may take before the spool counts as hung.
 	Stall time.Duration
+	// Beside returns the size of other files that count towards SpoolBytes. It may read the disk.
+	Beside func() int64
+	// Wall is the system's clock. The default is time.Now.
+	Wall func() time.Time
 
 	// Failed reports a failed disk operation, Corrupt a record that is lost, and Full that events lack the space to
 	// survive a crash. They must not call the store.
@@ -40,13 +44,14 @@ type Config struct {
 // Lock order: writing, shedding, syncing, committing, a reader's own locks, adopting, one log's lock, mu.
 type Store struct {
 	config Config
-	start  time.Time
-	spool  *spool.Spool
+	clock
+	spool *spool.Spool
 
 	used     atomic.Int64 // bytes in memory
 	excess   atomic.Int64 // bytes tolerated beyond the limit; see survey
 	alarm    atomic.Int64 // the keeper is woken when used exceeds this
-	capacity atomic.Int64 // spool size limit, adjusted for free disk space
+	capacity atomic.Int64 // spool size limit, adjusted for free disk space and beside
+	beside   atomic.Int64 // the last result of Config.Beside
 	count    atomic.Int64 // len(logs)
 	caches   atomic.Int64 // number of spans that have read ahead
 	lastID   atomic.Uint64
@@ -64,6 +69,7 @@ type Store struct {
 	reviewScheduled, reviewDue, sweepDue, slowCommits atomic.Bool
 
 	securing
+	shares shares
 
 	// Guarded by writing.
 	draining           bool        // the keeper is spooling until usage falls to lowMark
@@ -84,7 +90,7 @@ type Store struct {
 
 // New returns an empty store. If its directory may exist, call [Store.Open] before the first use.
 func New(c Config) *Store {
-	s := &Store{config: c, start: time.Now(), spool: spool.New(c.FS), logs: map[*Log]struct{}{}}
+	s := &Store{config: c, clock: newClock(c.Wall), spool: spool.New(c.FS), logs: map[*Log]struct{}{}}
 	s.keeper.step, s.syncer.step, s.committer.step = s.keep, s.syncStep, s.commitStep
 	s.reader.step, s.deleter.step, s.securer.step = s.readStep, s.deleteStep, s.secureStep
 	for _, l := range []**lane{&s.writes, &s.syncs, &s.commits, &s.reads, &s.deletes} {
@@ -113,11 +119,11 @@ func (s *Store) stopWorkers() {
 	s.endRound(s.beginRound(true), ErrStopped)
 }
 
-// Now is the clock of the logs. It returns Unix nanoseconds, and is monotonic.
-func (s *Store) Now() int64 { return s.start.UnixNano() + int64(time.Since(s.start)) }
-
 // Spool returns the bytes on disk, and their limit.
-func (s *Store) Spool() (used, limit int64) { return s.spool.Used(), s.capacity.Load() }
+func (s *Store) Spool() (used, limit int64) {
+	beside := s.beside.Load()
+	return s.spool.Used() + beside, s.capacity.Load() + beside
+}
 
 // register records whether a log has cursors.
 func (s *Store) register(l *Log) {

@@ -67,6 +67,9 @@ type Range struct {
 type End struct {
 	To   Pos   `json:",omitzero"`
 	Gaps []Gap `json:",omitempty"`
+	// Correction has to be added to the times of the log, because the clock was set while it was written. Releases up to
+	// v0.5.0 ignore it.
+	Correction int64 `json:",omitempty"`
 }
 
 // Gap is events that were dropped before they could be written, and belong to no range.

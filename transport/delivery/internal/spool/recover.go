@@ -30,7 +30,7 @@ func (s *Spool) recoverEnds(logs map[uint64]*Log) error {
 // scan returns the end of the intact records after a recorded end. What is missing between two segments was never
 // acknowledged, and becomes a gap.
 func (l *Log) scan(recorded End, b *Buffer) (End, error) {
-	end := End{To: recorded.To}
+	end := End{To: recorded.To, Correction: recorded.Correction}
 	for _, g := range recorded.Gaps {
 		if g.To.Events > end.To.Events {
 			g.To = end.To

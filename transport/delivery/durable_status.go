@@ -1,0 +1,164 @@
+package delivery
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"floe/fsm"
+	"floe/topics/subject"
+)
+
+// heldUpAfter is how long a subscriber that is present may make no progress before the status reports that.
+const heldUpAfter = 30 * time.Second
+
+// condition is how a durable subscriber is doing.
+type condition int
+
+const (
+	healthy   condition = iota
+	absent              // it cannot be reached
+	silent              // it owes a reply
+	withheld            // its certificate has expired
+	repeating           // it fails on an event
+	stuck               // it has done so for heldUpAfter
+)
+
+// ailment describes a durable subscriber that is not healthy.
+type ailment struct {
+	*Receiver
+	condition
+	cause error
+}
+
+func (r *Receiver) ailment() ailment {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	a, p := ailment{Receiver: r, cause: r.lastErr}, &r.repeats
+	hasLeft := p.absent && time.Since(p.last) > heldUpAfter
+	failsOnEvent := p.attempts > 1 && !hasLeft && r.queue.Counts().Queued > 0
+	if a.cause == nil || p.absent {
+		a.cause = p.failure.Err
+	}
+	switch {
+	case r.hub.withholds(r.serial):
+		a.condition = withheld
+	case failsOnEvent && p.spent >= heldUpAfter:
+		a.condition = stuck
+	case failsOnEvent:
+		a.condition = repeating
+	case r.queue.inFlight > 0 && min(time.Since(r.busySince), time.Since(r.lastOK)) > heldUpAfter:
+		a.condition = silent
+	case r.failing:
+		a.condition = absent
+	}
+	return a
+}
+
+func (h *Hub) ailments() (all []ailment) {
+	if h.failing.Load() == 0 && len(h.group.View().Policies) == 0 {
+		return nil
+	}
+	for _, r := range h.receivers() {
+		if r.link || !r.Durable() {
+			continue
+		}
+		if a := r.ailment(); a.condition != healthy {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+func (a ailment) String() string {
+	who := fmt.Sprintf("durable subscriber %q of topic %q", a.label(), a.name)
+	keep := fsm.Policy{Keep: time.Duration(a.keep.Load())}
+	switch a.condition {
+	case absent:
+		return fmt.Sprintf("%s is absent; its events wait until it returns, or is removed after %s", who, keep)
+	case silent:
+		return fmt.Sprintf("%s has not replied for over %v, and its events wait", who, heldUpAfter)
+	case withheld:
+		return fmt.Sprintf("%s is paused, because its certificate is no longer valid; renew it within %s of its expiry", who, keep)
+	}
+	next := "a policy with --retry sets such an event aside"
+	if retry := a.Retry(); retry > 0 {
+		next = fmt.Sprintf("the event is set aside after %s", fsm.Policy{Retry: retry})
+	}
+	return fmt.Sprintf("%s keeps failing on an event, and later ones wait: %q; %s", who, fmt.Sprint(a.cause), next)
+}
+
+var uuid = regexp.MustCompile(`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
+
+// Warnings describes the durable subscribers whose events wait, but are not harmed yet. The texts have no counts or
+// times, so that those of several nodes can be merged.
+func (h *Hub) Warnings() []string {
+	var warnings, collections []string
+	random := map[string][]string{} // by topic
+	for _, a := range h.ailments() {
+		switch {
+		case a.condition == absent && uuid.MatchString(a.label()):
+			random[a.name] = append(random[a.name], a.label())
+		case a.condition != stuck:
+			warnings = append(warnings, a.String())
+		}
+	}
+	for topic, names := range random {
+		collections = append(collections, fmt.Sprintf("durable topic %q collects events for absent subscribers whose identity is a UUID "+
+			"(%d, such as %q); a program that returns with a new UUID does not get them: give it a stable identity, and remove "+
+			"the old ones with floe unsubscribe", topic, len(names), names[0]))
+	}
+	return append(shorten(warnings, "durable subscribers do not take their events"), shorten(collections, "topics do so")...)
+}
+
+// durableProblems describes the harm to the events of durable topics.
+func (h *Hub) durableProblems() []string {
+	var heldUp, files []string
+	for _, a := range h.ailments() {
+		if a.condition == stuck {
+			heldUp = append(heldUp, a.String())
+		}
+	}
+	for _, f := range h.budget.failed.Files() {
+		files = append(files, fmt.Sprintf("events that a subscriber kept failing on are set aside in %s on node %s (%s); "+
+			"move that file elsewhere, and publish it with floe pub --replay or delete it", f.Path, h.config.Node, eventCount(f.Events)))
+	}
+	return slices.Concat(h.spoolProblems(), h.refusals.problems(), shorten(heldUp, "subscribers keep failing on an event"),
+		shorten(files, "files with failed events are set aside in that directory"))
+}
+
+// spoolProblems explains why durable topics refuse events for lack of a spool or of space in it.
+func (h *Hub) spoolProblems() (problems []string) {
+	v, store := h.group.View(), h.budget.store
+	isDurable := func(p fsm.Policy) bool { return p.Durable }
+	if h.budget.config.SpoolBytes == 0 && slices.ContainsFunc(v.Policies, isDurable) {
+		return []string{"the spool is off, so durable topics refuse events; set --spool-bytes"}
+	}
+	add := func(effect string, owner []byte, events, bytes int) {
+		whose := new(parseOwner(owner)).describe()
+		problems = append(problems, fmt.Sprintf("%s: %s holds %d events in %d bytes; bring it back or remove it%s",
+			effect, whose.describe(), events, bytes, ageAdvice(v, whose.Topic)))
+	}
+	if owner, held := store.Full(); owner != nil {
+		add("the spool is full, so durable topics refuse events", owner, held.Events, held.Bytes)
+		return problems
+	}
+	for _, b := range store.OverShare() {
+		add("the spool is full for a durable topic that has used its share, so that topic refuses events", b.Reader.Owner(), b.Events, b.Bytes)
+	}
+	return shorten(problems, "backlogs have used their share of the spool")
+}
+
+// ageAdvice returns the command that adds a maximum age to a topic's durable policy, and keeps its other settings.
+func ageAdvice(v *fsm.View, topic string) string {
+	for _, p := range v.Policies {
+		if p.Durable && subject.Matches(p.Pattern, subject.Append(nil, topic)) {
+			p.Pattern = "'" + strings.ReplaceAll(p.Pattern, "'", `'\''`) + "'"
+			p.MaxAge = 0
+			return fmt.Sprintf(", raise --spool-bytes, or let old events expire: floe policy set %s --max-age DURATION", p)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,156 @@
+package backlog
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"floe/transport/delivery/internal/spool"
+)
+
+// Durable events cannot be dropped, so one reader that is gone could fill the spool for all. The last fifth is therefore
+// a reserve, in which a log may grow only while it holds less than half of what is still free. Each further log that fills
+// up leaves two thirds of the rest, and one whose readers keep up holds next to nothing.
+
+var (
+	errOverShare = fmt.Errorf("%w for this topic, whose backlog has used its share", ErrFull)
+	errNoBeside  = errors.New("the spool has no room for more failed events")
+)
+
+// shares is a recent measurement of the durable backlogs. Its lock comes before that of a log.
+type shares struct {
+	mu    sync.Mutex
+	at    time.Time
+	logs  map[*Log]*Holding
+	total int64
+	added int64 // admitted since then
+}
+
+// Holding is the space that the durable cursors of one log take, and the largest of their backlogs.
+type Holding struct {
+	Reader Reader
+	State
+	held, added int64
+}
+
+func (s *Store) reserveBegins() int64 { return s.capacity.Load() / 5 * 4 }
+
+// CheckShare returns an error that wraps ErrFull if the log has to leave the rest of the spool to others. Otherwise it
+// expects that many bytes to be appended. Call it without locks.
+func (l *Log) CheckShare(bytes int64) error {
+	s := l.store
+	if s.spool.Used()+s.unsecuredBytes.Load()+bytes <= s.reserveBegins() || s.capacity.Load() == 0 {
+		return nil
+	}
+	m := &s.shares
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h := m.logs[l]
+	mayBeDelivered := h != nil && h.added > 0 && s.overShare(h, bytes)
+	if h == nil || mayBeDelivered || time.Since(m.at) >= retryRoom {
+		s.measureShares()
+		h = m.logs[l]
+	}
+	if h == nil {
+		return nil
+	}
+	if s.overShare(h, bytes) {
+		l.refused.Store(bytes)
+		return errOverShare
+	}
+	l.refused.Store(0)
+	h.added += bytes
+	m.added += bytes
+	return nil
+}
+
+// overShare needs s.shares.mu.
+func (s *Store) overShare(h *Holding, bytes int64) bool {
+	total := s.shares.total + s.shares.added
+	return total+bytes > s.reserveBegins() && h.held+h.added > max(0, s.capacity.Load()-total)/2
+}
+
+// measureShares needs s.shares.mu.
+func (s *Store) measureShares() {
+	m := &s.shares
+	m.at, m.logs, m.total, m.added = time.Now(), map[*Log]*Holding{}, 0, 0
+	for _, l := range s.allLogs() {
+		if h := l.holding(); h != nil {
+			m.logs[l] = h
+			m.total += h.held
+		}
+	}
+}
+
+// holding returns nil if the log has no durable cursor.
+func (l *Log) holding() *Holding {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.durables == 0 {
+		return nil
+	}
+	h, shared := new(Holding), int64(0)
+	for _, c := range l.cursors {
+		if !c.durable {
+			continue
+		}
+		size, own := c.size(), int64(0)
+		for _, o := range c.loans {
+			size = size.Add(o.to.Sub(o.from))
+		}
+		if s := c.live.own; s != nil {
+			own = s.sizeUntil(s.end()).Offset
+		}
+		h.held += own
+		shared = max(shared, size.Offset-own)
+		if size.Bytes() > h.Bytes {
+			h.Reader, h.State = c.reader, State{Events: int(size.Events), Bytes: size.Bytes()}
+		}
+	}
+	h.held += spool.Footprint(shared)
+	return h
+}
+
+// OverShare returns the logs whose last event was refused by [Log.CheckShare], and still would be.
+func (s *Store) OverShare() (over []Holding) {
+	s.shares.mu.Lock()
+	defer s.shares.mu.Unlock()
+	if s.shares.logs == nil {
+		return nil
+	}
+	s.measureShares()
+	for l, h := range s.shares.logs {
+		if bytes := l.refused.Load(); bytes > 0 && s.overShare(h, bytes) {
+			over = append(over, *h)
+		}
+	}
+	if len(over) == 0 {
+		s.shares.logs = nil
+	}
+	return over
+}
+
+// WriteBeside runs write, which adds that many bytes to the files of Config.Beside. They may take half of the spool, and
+// half of the reserve.
+func (s *Store) WriteBeside(bytes int64, write func() error) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	defer s.keeper.wake() // it notices when the files are removed
+	if _, err := s.measure(); err != nil {
+		return err
+	}
+	s.shares.mu.Lock()
+	s.measureShares()
+	durable := s.shares.total
+	s.shares.mu.Unlock()
+	if capacity := s.capacity.Load(); s.beside.Load()+2*bytes > capacity || durable+bytes > capacity/10*9 {
+		return errNoBeside
+	}
+	if err := s.writes.do(write, nil); err != nil {
+		s.config.Failed(err)
+		return err
+	}
+	_, _ = s.measure() // measure reports its errors
+	return nil
+}

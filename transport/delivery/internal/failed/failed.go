@@ -1,0 +1,168 @@
+// Package failed keeps the events that subscribers kept failing on, as lines in one file for each subscriber. The files
+// belong to the operator, who may move, edit or delete them at any time, so none stays open.
+package failed
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync"
+)
+
+// Dir is the directory of those files. Only Path and Files may be called concurrently, and they do not touch the disk.
+type Dir struct {
+	path string // empty if there is no spool
+
+	mu    sync.Mutex
+	files map[string]File
+}
+
+// File describes a file as it was last seen.
+type File struct {
+	Path   string
+	Events int
+
+	size         int64
+	intact       int64 // the size without a line that a crash has torn
+	unterminated bool  // the last intact line has no newline
+}
+
+// In returns the directory within a spool.
+func In(spool string) *Dir {
+	d := &Dir{files: map[string]File{}}
+	if spool != "" {
+		d.path = filepath.Join(spool, "failed")
+	}
+	return d
+}
+
+var unsafeInName = regexp.MustCompile(`^[.-]|[^\w.-]`)
+
+// Path returns the file of a subscriber. Its name needs no quotes in a shell.
+func (d *Dir) Path(topic, subscriber string) string {
+	return filepath.Join(d.path, fmt.Sprintf("%.80s+%.80s+%08x.jsonl", unsafeInName.ReplaceAllString(topic, "_"),
+		unsafeInName.ReplaceAllString(subscriber, "_"), crc32.ChecksumIEEE([]byte(topic+"\x00"+subscriber))))
+}
+
+// Load finds the files of earlier processes.
+func (d *Dir) Load() error {
+	if _, err := os.Stat(d.path); err != nil {
+		return nil // the spool reports its own faults
+	}
+	entries, err := os.ReadDir(d.path)
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) == ".jsonl" {
+			_, _ = d.refresh(filepath.Join(d.path, e.Name())) // a file that cannot be read is listed too
+		}
+	}
+	return err
+}
+
+// Files returns the files that are not empty.
+func (d *Dir) Files() []File {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Collect(maps.Values(d.files))
+}
+
+// Measure notices what the operator has changed, and returns the size of all files.
+func (d *Dir) Measure() (bytes int64) {
+	for _, known := range d.Files() {
+		f, _ := d.refresh(known.Path) // after an error, its last size counts
+		bytes += f.size
+	}
+	return bytes
+}
+
+func (d *Dir) refresh(path string) (File, error) {
+	d.mu.Lock()
+	f := d.files[path]
+	d.mu.Unlock()
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		f, err = File{}, nil
+	case err == nil && (info.Size() != f.size || f.Events == 0):
+		f, err = scan(path)
+		f.size = info.Size()
+	}
+	f.Path = path
+	d.record(f)
+	return f, err
+}
+
+func (d *Dir) record(f File) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if f.size == 0 {
+		delete(d.files, f.Path)
+	} else {
+		d.files[f.Path] = f
+	}
+}
+
+func scan(path string) (f File, err error) {
+	in, err := os.Open(path)
+	if err != nil {
+		return f, err
+	}
+	defer in.Close()
+	for lines := bufio.NewReader(in); err == nil; {
+		var line []byte
+		line, err = lines.ReadBytes('\n')
+		if err == nil || json.Valid(line) {
+			f.Events++
+			f.intact += int64(len(line))
+			f.unterminated = err != nil
+		}
+	}
+	if err != io.EOF {
+		return File{}, err
+	}
+	return f, nil
+}
+
+// Append adds a line to a file, and returns once it would survive a crash.
+func (d *Dir) Append(path string, line []byte) error {
+	if err := os.MkdirAll(d.path, 0o700); err != nil {
+		return err
+	}
+	f, err := d.refresh(path)
+	if err == nil && f.intact < f.size {
+		err = os.Truncate(path, f.intact) // the event of a torn line has stayed in its backlog
+	}
+	if err != nil {
+		return err
+	}
+	if f.unterminated {
+		line = slices.Concat([]byte("\n"), line)
+	}
+	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = out.Write(line)
+	if err := errors.Join(err, out.Sync(), out.Close(), syncDir(d.path), syncDir(filepath.Dir(d.path))); err != nil {
+		return err
+	}
+	size := f.intact + int64(len(line))
+	d.record(File{Path: path, Events: f.Events + 1, size: size, intact: size})
+	return nil
+}
+
+func syncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}

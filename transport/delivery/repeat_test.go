@@ -1,0 +1,188 @@
+package delivery
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/transport/ice/proto"
+)
+
+var (
+	thrown  = Failure{Unwilling, errors.New("no database")}
+	crashed = Failure{Unreachable, errors.New("reset")}
+)
+
+// withRetry runs test with three events for a subscriber whose policy repeats them for a minute.
+func withRetry(t *testing.T, test func(*testing.T, *durableRun)) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.Commit(fsm.RaiseVersion{Version: fsm.Version7})
+		run.g.setPolicy(fsm.Policy{Durable: true, Retry: time.Minute})
+		dir, opener := t.TempDir(), new(pollingOpener)
+		run.syncedRun = syncedRun{start(t, Config{Group: run.g, Opener: opener, Node: "n1",
+			Budget: openBudgetOn(t, BudgetConfig{SpoolDir: dir, SpoolBytes: 1 << 20}, run.disk.Crash(nil)),
+			Record: func(string, time.Time, proto.Event) []byte { return []byte("{}\n") }}), t, opener}
+		run.acknowledged("a", 0, 3)
+		test(t, run)
+	})
+}
+
+// failFor makes the subscriber fail on whatever it gets for some seconds.
+func (d *durableRun) failFor(seconds int, f Failure) {
+	for range seconds {
+		if taken := d.subscriber().Take(nil, 5, 1<<20); len(taken) > 0 {
+			d.subscriber().Reject(f, taken...)
+		}
+		time.Sleep(time.Second)
+	}
+}
+
+// wantStatus checks for a problem and a warning with these parts, or for none if a part is empty.
+func (d *durableRun) wantStatus(problem, warning string) {
+	d.t.Helper()
+	for _, c := range [][2]string{{strings.Join(d.Problems(), "\n"), problem}, {strings.Join(d.Warnings(), "\n"), warning}} {
+		if (c[0] == "") != (c[1] == "") || !strings.Contains(c[0], c[1]) {
+			d.t.Errorf("got %q, want %q", c[0], c[1])
+		}
+	}
+}
+
+func TestStatusFollowsAnEventUntilItsFileIsGone(t *testing.T) {
+	withRetry(t, func(t *testing.T, run *durableRun) {
+		run.failFor(20, thrown)
+		run.wantStatus("", `"s" of topic "a" keeps failing on an event, and later ones wait: "no database"`)
+		run.failFor(38, thrown)
+		run.wantStatus("set aside after --retry 1m", "")
+		run.failFor(12, thrown)
+		time.Sleep(5 * time.Second)
+		r := run.subscriber()
+		for range 4 {
+			for _, ev := range r.Take(nil, 5, 1<<20) {
+				r.DoneWith(ev)
+			}
+			time.Sleep(time.Second)
+		}
+		file := run.budget.failed.Path("a", "s")
+		run.wantStatus(file+" on node n1 (1 event)", "")
+		if c := run.Total(); c.Delivered != 2 || c.Dropped[Refused] != 1 {
+			t.Errorf("counts = %+v", c)
+		}
+		os.Remove(file)
+		run.acknowledged("a", 3, 6)
+		time.Sleep(3 * time.Second)
+		run.wantStatus("", "")
+		if n := len(r.Take(nil, 5, 1<<20)); n != 3 {
+			t.Errorf("%d events are in flight again", n)
+		}
+	})
+}
+
+func TestEventStaysIfItCannotBeSetAside(t *testing.T) {
+	withRetry(t, func(t *testing.T, run *durableRun) {
+		os.WriteFile(run.budget.config.SpoolDir+"/failed", nil, 0o600)
+		run.failFor(80, thrown)
+		if run.wantStatus("cannot be set aside", ""); run.Total().Queued != 3 {
+			t.Errorf("counts = %+v", run.Total())
+		}
+	})
+}
+
+func TestLongAbsenceIsAWarningAndLeavesTimeForRepeats(t *testing.T) {
+	withRetry(t, func(t *testing.T, run *durableRun) {
+		run.failFor(5, crashed)
+		run.subscriber().Fail(crashed)
+		time.Sleep(5 * time.Minute)
+		run.wantStatus("", `"s" of topic "a" is absent`)
+		if run.failFor(20, thrown); run.Total().Queued != 3 {
+			t.Errorf("counts = %+v", run.Total())
+		}
+	})
+}
+
+func TestFailuresWithoutRetryAreReported(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.acknowledged("a", 0, 7)
+		run.failFor(45, crashed)
+		run.wantStatus("a policy with --retry sets such an event aside", "")
+		run.failFor(15, thrown)
+		run.wantStatus(`"s" of topic "a" refused and so lost 7 events`, "")
+		time.Sleep(lossShown)
+		run.acknowledged("a", 7, 8)
+		run.subscriber().Take(nil, 1, 1<<20)
+		run.wantStatus("", "")
+		time.Sleep(time.Minute)
+		run.wantStatus("", "has not replied")
+		run.Withhold(map[uint64]bool{run.subscriber().serial: true})
+		run.wantStatus("", "is paused")
+	})
+}
+
+func TestAbsentSubscribersWithAUUIDAreCountedByTopic(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		for _, name := range []string{"0b9f6c1e-51a1-4c0e-9d53-7d1f0e5a2b44", "1B9F6C1E-51A1-4C0E-9D53-7D1F0E5A2B44"} {
+			run.g.subscribe("a", name)
+			run.acknowledged("a", 0, 1)
+			r, _ := run.opener.receivers.Load("a/" + name)
+			r.(*Receiver).Fail(crashed)
+		}
+		run.wantStatus("", "is a UUID (2,")
+	})
+}
+
+func TestTakeOverEndsAFailureAndKeepsWhatAStalePublisherAdds(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.Commit(fsm.RaiseVersion{Version: fsm.Version7})
+		run.acknowledged("a", 0, 3)
+		old := run.subscriber()
+		subscription := func() topics.Subscription { return run.g.View().Graph.Topic("a").Subscriptions[0] }
+		wantFailing := func(within time.Duration, want bool) {
+			t.Helper()
+			if got := run.Failing(old.topic, old.serial, subscription().TakenOver, within); got != want {
+				t.Errorf("Failing = %v", got)
+			}
+		}
+		wantFailing(time.Minute, false)
+		taken := old.Take(nil, 2, 1<<20)
+		old.Fail(crashed)
+		time.Sleep(time.Second)
+		wantFailing(0, true)
+		old.DoneWith(taken[0])
+		wantFailing(0, false)
+		wantFailing(time.Minute, true)
+		run.g.Commit(fsm.TakeOver{Topic: "a", Subscription: subscription()})
+		wantFailing(time.Minute, false)
+		time.Sleep(time.Second)
+		old.Reject(thrown, taken[1])
+		offerToAll([]*Receiver{old}, numberedEvent(3, 10), run.budget.Now(), nil, nil)
+		old.offer(numberedEvent(4, 10), run.budget.Now(), nil, nil)
+		run.acknowledged("a", 5, 6)
+		if c := run.Progress()[old.serial]; c != (Counts{Offered: 6, Delivered: 1, Queued: 5}) || run.subscriber() == old {
+			t.Errorf("counts = %+v", c)
+		}
+		run.cutPower()
+		run.expect("a/s", 1, 6)
+	})
+}
+
+func TestTopicOverItsShareRefusesAloneAndItsAdviceKeepsThePolicy(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.g.create("b")
+		run.g.create("source")
+		run.g.link("source", "a", 0)
+		run.g.subscribe("b", "s")
+		run.g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "*", Durable: true, Keep: 24 * time.Hour}})
+		publish := func(topic string) error {
+			return run.Topic(topic).PublishAndConfirm(t.Context(), numberedEvent(0, 20_000))
+		}
+		for publish("a") == nil {
+		}
+		if linked, other := publish("source"), publish("b"); linked == nil || other != nil || run.budget.Stats().Refused != 2 {
+			t.Errorf("got %v and %v", linked, other)
+		}
+		run.wantStatus("floe policy set '*' --durable --keep 24h --max-age DURATION", "")
+	})
+}

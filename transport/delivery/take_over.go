@@ -1,0 +1,76 @@
+package delivery
+
+import (
+	"bytes"
+	"time"
+
+	"floe/topics"
+)
+
+// A receiver has one sender, for one address. When a subscription is taken over or a link's target moves, a new receiver
+// with the same serial succeeds it.
+
+// Failing reports whether this node's deliveries to a durable subscription fail or are withheld, or have failed within
+// the given time. takenOver is that of the subscription.
+func (h *Hub) Failing(id topics.ID, serial, takenOver uint64, within time.Duration) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, t := range h.removals.handles[id] {
+		if r := t.receivers[serial]; r != nil && r.takenOver == takenOver && r.Durable() {
+			return h.withholds(serial) || r.failedWithin(within)
+		}
+	}
+	return false
+}
+
+func (r *Receiver) failedWithin(d time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failing || time.Since(r.lastFail) < d
+}
+
+// serves reports whether the receiver belongs to the present subscriber of its subscription.
+func (r *Receiver) serves(s *topics.Subscription) bool {
+	return r.takenOver == s.TakenOver && bytes.Equal(r.proxy, s.Proxy)
+}
+
+// replace gives a new receiver, which has a log of its own, the place of another. The hub's lock must be held.
+func (t *Topic) replace(old, r *Receiver) {
+	if r.toRMR == nil {
+		if old.Durable() {
+			r.makeDurable(time.Duration(old.keep.Load()), old.durableUntil)
+			r.retry.Store(old.retry.Load())
+		}
+		r.succeed(old)
+	}
+	t.drop(old, ErrReceiverGone)
+}
+
+// succeed takes the events and counts of a receiver that is about to be closed, in exchange for an empty log.
+func (r *Receiver) succeed(old *Receiver) {
+	old.mu.Lock()
+	defer old.mu.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	a, b := r.queue, old.queue
+	if b.durable {
+		b.recall()
+		old.state = closed // its sender must not report on those events
+	}
+	a.log, b.log = b.log, a.log
+	a.cursor, b.cursor = b.cursor, a.cursor
+	a.ref, b.ref = b.ref, a.ref
+	a.ref.Store(a)
+	b.ref.Store(b)
+	if !r.link {
+		a.outcomes, b.outcomes = old.acks.final(b.outcomes), Counts{}
+		r.acks.acked.Store(a.outcomes.Delivered)
+		r.repeats = old.repeats // a subscriber that crashes on an event may return on a new port each time
+		r.repeats.rejected, r.repeats.absent = nil, true
+	}
+	r.events, r.cursor = a.log, a.cursor
+	r.episode = a.Counts().Dropped[QueueFull]
+	a.cursor.SetDelay(r.flushDelay)
+	a.cursor.SetAlarm(0, 0)
+	time.AfterFunc(0, r.wakeIfQueued) // the sender must not be called under the hub's lock
+}
