@@ -60,3 +60,6 @@ func asStorageError(err error) error {
 	}
 	return storageError{protocolError(strings.NewReplacer("'", "", "\r", " ", "\n", " ").Replace(err.Error()))}
 }
+
+// refusalPrefix begins the only -ERR with a free text after which clients reconnect. Any other closes them permanently.
+const refusalPrefix = "Permissions Violation for Publish: "

@@ -42,12 +42,12 @@ func TestPongAcknowledgesOnlyStoredMessagesOfDurableTopics(t *testing.T) {
 		first.talk("PUB a 1|x|PING|PUB a 1|y|PING|SUB b 1|PUB b 1|z|", "PONG|PONG|MSG b 1 1|z|")
 		n.dial().talk("PUB a 1|x|PING|PUB a 1|y|PING|", "+OK|PONG|+OK|PONG|")
 		n.connect("").talk("PUB a 1|x|PING|PUB a 70000|"+strings.Repeat("x", 70_000)+"|PING|",
-			"PONG|-ERR 'a durable topic cannot accept the event: the spool is full'|$")
+			"PONG|-ERR 'Permissions Violation for Publish: a durable topic cannot accept the event: the spool is full'|$")
 		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)
 		}
 		c := n.connect("")
-		c.talk("PUB a 1|x|PING|", "-ERR '"+delivery.ErrNotSynced.Error())
+		c.talk("PUB a 1|x|PING|", "-ERR '"+refusalPrefix+delivery.ErrNotSynced.Error())
 		if rest, _ := io.ReadAll(c.r); strings.Contains(string(rest), "PONG") {
 			t.Errorf("the error is followed by %q", rest)
 		}

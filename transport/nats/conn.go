@@ -134,7 +134,7 @@ func (c *conn) read() {
 		} else if failure, ok := violation.(storageError); ok {
 			c.server.gate.Warn("cannot store a message of a durable topic, connection closed",
 				"peer", c.tcp.RemoteAddr(), "error", failure)
-			c.fail(failure.protocolError)
+			c.fail(refusalPrefix + failure.protocolError)
 		} else if violation != nil { // this node is at fault; any -ERR could make the client give up on the others too
 			c.failed.Store(true)
 			c.finish("", linger)
