@@ -165,6 +165,8 @@ type response struct {
 	Proxy []byte    `json:"proxy,omitempty"`
 	// Destroyed is set if a missing topic is known to have been destroyed. v0.5.0 does not send it.
 	Destroyed bool `json:"destroyed,omitempty"`
+	// Ordinary is set if the topic is not durable, from cluster version 7 on.
+	Ordinary bool `json:"ordinary,omitempty"`
 	// Receiver is the result of [Federation.LastReceiver], and Idle that of Config.Idle.
 	Receiver []string      `json:"receiver,omitempty"`
 	Idle     time.Duration `json:"idle,omitempty"`
@@ -205,6 +207,13 @@ func (f *Federation) TopicOf(ctx context.Context, peer fsm.Peer, topic string) (
 		return topics.Remote{}, fmt.Errorf("topic %q of cluster %q: %w", topic, peer.Name, err)
 	}
 	return topics.Remote{Identity: Identity(peer.Name, topic), Cluster: peer.ID, Topic: a.ID}, nil
+}
+
+// Ordinary reports whether a topic of another cluster is known not to be durable.
+func (f *Federation) Ordinary(ctx context.Context, topic topics.Remote) bool {
+	peer, _ := clusterByID(f.config.Group.View(), topic.Cluster)
+	a, err := f.queryTopic(ctx, peer, methodPrefix+"topic", topicRequest{ClusterID: topic.Cluster, ID: topic.Topic})
+	return err == nil && a.Ordinary
 }
 
 // Identity returns the identity Ice tools show for a topic of another cluster.
@@ -330,6 +339,8 @@ func (f *Federation) serveTopic(ctx context.Context, _ string, body []byte) ([]b
 	}
 	if t != nil {
 		a.Found, a.Name, a.ID, a.Proxy = true, t.Name, t.ID, f.config.LinkProxy(t)
+		v := f.config.Group.View()
+		a.Ordinary = v.Version >= fsm.Version7 && !v.PolicyOf(t.Name).Durable
 	}
 	return json.Marshal(a)
 }

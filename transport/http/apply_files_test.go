@@ -351,3 +351,16 @@ func TestLimitedPruneWarnsIfRoutesChange(t *testing.T) {
 		}
 	}
 }
+
+func TestReviewedRoutesAreNotLoadedOverAChangeBetweenTwoSteps(t *testing.T) {
+	w, req := configured(t), files("g", "create N\n", "r", routeOut)
+	req.IfPlan = w.applyFiles(t, checking(req)).Plan
+	w.group.Intercept(func(fsm.Op) error {
+		w.group.Intercept(nil)
+		w.applyFiles(t, files("r", "updatert|start\nmse|2000|-1|h:2\nupdatert|end|1\n"))
+		return nil
+	})
+	if _, body, _ := w.do(t, "POST", "/v1/apply/files", req); !strings.Contains(w.export(t)[1].Text, "mse|2000") {
+		t.Errorf("the route that nobody reviewed is gone: %s", body)
+	}
+}

@@ -82,6 +82,7 @@ func (d *desiredSettings) addPolicy(at place, args []string) error {
 	err := parseFlags(args[2:], func(f *pflag.FlagSet) {
 		f.BoolVar(&p.Durable, "durable", false, "")
 		f.DurationVar(&p.Keep, "keep", 0, "")
+		f.DurationVar(&p.Retry, "retry", 0, "")
 		f.DurationVar(&p.MaxAge, "max-age", 0, "")
 	})
 	if err == nil {

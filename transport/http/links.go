@@ -88,12 +88,32 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 	if req.Cluster != "" {
 		to = req.Cluster + "/" + req.To
 	}
-	link := api.Link{From: req.From, To: to, Cost: req.Cost}
+	link := api.Link{From: req.From, To: to, Cost: req.Cost, EndsDurability: s.endsDurability(ctx, op)}
 	if op.Remote != nil {
 		s.announce(ctx)
 		link.Encrypted = s.encryption(ctx)[op.Remote.Cluster]
 	}
 	return link, nil
+}
+
+// policyReporter is implemented by a [Clusters] that can query the policy of another cluster's topic.
+type policyReporter interface {
+	Ordinary(ctx context.Context, topic topics.Remote) bool
+}
+
+var _ policyReporter = (*federation.Federation)(nil)
+
+// endsDurability reports whether a link leads from a durable topic to one that is known not to be durable.
+func (s *linkService) endsDurability(ctx context.Context, op fsm.Link) bool {
+	v := s.replica.View()
+	switch {
+	case !v.PolicyOf(op.From).Durable:
+		return false
+	case op.Remote == nil:
+		return !v.PolicyOf(op.To).Durable
+	}
+	reporter, ok := s.clusters.(policyReporter)
+	return ok && reporter.Ordinary(ctx, *op.Remote)
 }
 
 // announce tells other clusters of a changed link at once, so that they list it when the request returns.

@@ -20,7 +20,7 @@ func (s *topicService) listPolicies(v *fsm.View, _ query) ([]api.Policy, error) 
 
 func (s *topicService) setPolicy(ctx context.Context, r *http.Request, req api.Policy) (api.Policy, error) {
 	p := fsm.Policy{Pattern: req.Pattern, Durable: req.Durable,
-		Keep: policyDuration(req.KeepSeconds), MaxAge: policyDuration(req.MaxAgeSeconds)}
+		Keep: policyDuration(req.KeepSeconds), MaxAge: policyDuration(req.MaxAgeSeconds), Retry: policyDuration(req.RetrySeconds)}
 	if err := p.Check(); err != nil {
 		return api.Policy{}, err
 	}
@@ -42,7 +42,8 @@ func policyDuration(seconds float64) time.Duration {
 }
 
 func policyValue(p fsm.Policy) api.Policy {
-	return api.Policy{Pattern: p.Pattern, Durable: p.Durable, KeepSeconds: p.Keep.Seconds(), MaxAgeSeconds: p.MaxAge.Seconds()}
+	return api.Policy{Pattern: p.Pattern, Durable: p.Durable, KeepSeconds: p.Keep.Seconds(), MaxAgeSeconds: p.MaxAge.Seconds(),
+		RetrySeconds: p.Retry.Seconds()}
 }
 
 // appendPolicy adds a topic's policy, if it has one, to the lines of a trace.

@@ -118,6 +118,7 @@ func (h Harm) isReportedBy(e history.Event, period Span) bool {
 // reportingPeriods holds, by a part of their text, the problems that floe status lists for a while after their cause.
 var reportingPeriods = map[string]time.Duration{
 	"queued events were dropped":      lossShown,
+	"refused and so lost":             lossShown,
 	"manifest could not be used":      lossShown,
 	"are set aside in":                365 * 24 * time.Hour, // until an operator deletes the files
 	"publishes were refused":          time.Minute,

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/fsm"
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
 	"floe/transport/http/api"
@@ -75,13 +76,21 @@ func (d *Durable) Setup(ctx context.Context) error {
 func (d *Durable) setUpSite(ctx context.Context, site Site) error {
 	c := newClient(site.Nodes[0])
 	defer c.Close()
-	if _, err := c.SetPolicy(ctx, api.Policy{Pattern: durableTopic, Durable: true}); err != nil {
+	status, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	policy, hasVersion7 := api.Policy{Pattern: durableTopic, Durable: true}, status.ClusterVersion >= fsm.Version7
+	if hasVersion7 {
+		policy.RetrySeconds = 600
+	}
+	if _, err := c.SetPolicy(ctx, policy); err != nil {
 		return err
 	}
 	if !create(d.Log, "setup", site.Nodes[0], durableTopic) {
 		return fmt.Errorf("create %s: not acknowledged", durableTopic)
 	}
-	return d.subscribe(site)
+	return d.subscribe(site, hasVersion7)
 }
 
 // Subscribers describes the subscriptions that Setup has made.
@@ -96,6 +105,11 @@ func (d *Durable) Subscribers() (all []check.DurableSubscriber) {
 func (d *Durable) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
+	for _, s := range d.subscribers {
+		if s.habit == moves {
+			all.Go(func() { s.keepMoving(ctx) })
+		}
+	}
 	for _, site := range d.Sites {
 		for _, n := range site.Nodes {
 			for protocol, dial := range durableProtocols {
@@ -153,6 +167,11 @@ func (d *Durable) Release() { d.released.Store(true) }
 // Finish waits until all acknowledged events have arrived or deliveries have stopped. Call it after Run has returned.
 func (d *Durable) Finish(ctx context.Context) {
 	d.Release()
+	for _, s := range d.subscribers {
+		if s.habit == moves { // a fault may have prevented or undone its last take-over
+			s.subscribeAgain(ctx, durablePatience)
+		}
+	}
 	for last, since := 0, time.Now(); ctx.Err() == nil && time.Since(since) < durablePatience; sleep(ctx, durablePace) {
 		d.mu.Lock()
 		received, open := d.received, slices.Collect(maps.Values(d.open))

@@ -1,9 +1,11 @@
 package workload
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"floe/scripts/suite/check"
@@ -65,6 +67,16 @@ const (
 	crashCycle = 8 * time.Second
 )
 
+// habit is how a subscriber misbehaves in each crashCycle.
+type habit int
+
+const (
+	behaves habit = iota
+	crashes
+	throws // while another would refuse connections
+	moves  // it restarts on a new port, and subscribes through any node
+)
+
 // durableSubscriber is an Ice object with the default retryCount, which records the events that it has processed.
 type durableSubscriber struct {
 	check.DurableSubscriber
@@ -72,10 +84,55 @@ type durableSubscriber struct {
 	workload *Durable
 	server   *ice.Server
 	number   int
+	habit    habit
+	mode     proto.ProxyMode
+	host     Node
+	nodes    []Node
 }
 
-func (d *Durable) subscribe(site Site) error {
-	conn, err := site.Nodes[0].dialIce()
+func (d *Durable) subscribe(site Site, hasVersion7 bool) error {
+	for _, k := range []struct {
+		name  string
+		mode  proto.ProxyMode
+		habit habit
+	}{
+		{"ordered", proto.Twoway, behaves}, {"batch", proto.BatchOneway, behaves},
+		{"crashing-ordered", proto.Twoway, crashes}, {"crashing-oneway", proto.Oneway, crashes},
+		{"throwing-ordered", proto.Twoway, throws}, {"throwing-oneway", proto.Oneway, throws},
+		{"moving-ordered", proto.Twoway, moves},
+	} {
+		if k.habit >= throws && !hasVersion7 {
+			continue
+		}
+		s := &durableSubscriber{workload: d, number: len(d.subscribers), habit: k.habit, mode: k.mode,
+			host: Node{Local: d.Host}, nodes: site.Nodes}
+		s.DurableSubscriber = check.DurableSubscriber{Name: site.Name + "-" + k.name, Site: site.Name,
+			Ordered: k.mode == proto.Twoway, Crashes: k.habit == crashes || k.habit == moves}
+		if k.mode == proto.BatchOneway {
+			s.host = site.Nodes[0] // where network faults cut it off
+		}
+		if err := s.listen(); err != nil {
+			return err
+		}
+		d.subscribers = append(d.subscribers, s)
+		if err := s.subscribeThrough(site.Nodes[0]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *durableSubscriber) listen() error {
+	l, err := s.host.listen()
+	if err == nil {
+		s.Listener = l
+		s.server = ice.ServeOrBreak(s, s.arrived)
+	}
+	return err
+}
+
+func (s *durableSubscriber) subscribeThrough(n Node) error {
+	conn, err := n.dialIce()
 	if err != nil {
 		return err
 	}
@@ -84,40 +141,38 @@ func (d *Durable) subscribe(site Site) error {
 	if err != nil {
 		return err
 	}
-	for _, k := range []struct {
-		name             string
-		mode             proto.ProxyMode
-		ordered, crashes bool
-	}{
-		{"ordered", proto.Twoway, true, false}, {"batch", proto.BatchOneway, false, false},
-		{"crashing-ordered", proto.Twoway, true, true}, {"crashing-oneway", proto.Oneway, false, true},
-	} {
-		s := &durableSubscriber{workload: d, number: len(d.subscribers), DurableSubscriber: check.DurableSubscriber{
-			Name: site.Name + "-" + k.name, Site: site.Name, Ordered: k.ordered, Crashes: k.crashes}}
-		host, qos := Node{Local: d.Host}, map[string]string{}
-		if k.mode == proto.BatchOneway {
-			host = site.Nodes[0] // where network faults cut it off
-		}
-		if k.ordered {
-			qos["reliability"] = "ordered"
-		}
-		if s.Listener, err = host.listen(); err != nil {
-			return err
-		}
-		s.server = ice.ServeOrBreak(s, s.arrived)
-		d.subscribers = append(d.subscribers, s)
-		proxy := proto.NewProxy(proto.Identity{Name: s.Name, Category: durableTopic}, s.server.Endpoint())
-		proxy.Mode = k.mode
-		if err := conn.Subscribe(topic.Identity, qos, proxy, Patience); err != nil {
-			return err
+	qos := map[string]string{}
+	if s.Ordered {
+		qos["reliability"] = "ordered"
+	}
+	proxy := proto.NewProxy(proto.Identity{Name: s.Name, Category: durableTopic}, s.server.Endpoint())
+	proxy.Mode = s.mode
+	return conn.Subscribe(topic.Identity, qos, proxy, Patience)
+}
+
+// subscribeAgain tries the nodes until one responds. Like a real program, it ignores AlreadySubscribed.
+func (s *durableSubscriber) subscribeAgain(ctx context.Context, limit time.Duration) {
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < limit; sleep(ctx, durablePace) {
+		s.nodes = slices.Concat(s.nodes[1:], s.nodes[:1])
+		if err := s.subscribeThrough(s.nodes[0]); err == nil || errors.As(err, new(*proto.UserException)) {
+			return
 		}
 	}
-	return nil
+}
+
+func (s *durableSubscriber) keepMoving(ctx context.Context) {
+	for sleep(ctx, hangsAt); ctx.Err() == nil && !s.workload.released.Load(); sleep(ctx, crashesAt) {
+		s.server.Close()
+		sleep(ctx, crashCycle-crashesAt)
+		if s.listen() == nil { // otherwise the next cycle tries again
+			s.subscribeAgain(ctx, time.Hour)
+		}
+	}
 }
 
 // phase returns the subscriber's place in its cycle.
 func (s *durableSubscriber) phase() time.Duration {
-	if !s.Crashes || s.workload.released.Load() {
+	if s.habit == behaves || s.habit == moves || s.workload.released.Load() {
 		return 0
 	}
 	return (time.Duration(s.workload.Records.Now()) + time.Duration(s.number)*crashCycle/2) % crashCycle
@@ -127,7 +182,7 @@ func (s *durableSubscriber) phase() time.Duration {
 func (s *durableSubscriber) Accept() (net.Conn, error) {
 	for {
 		conn, err := s.Listener.Accept()
-		if err != nil || s.phase() < crashesAt {
+		if err != nil || s.habit != crashes || s.phase() < crashesAt {
 			return conn, err
 		}
 		_ = conn.Close() // nothing was written
@@ -135,7 +190,10 @@ func (s *durableSubscriber) Accept() (net.Conn, error) {
 }
 
 func (s *durableSubscriber) arrived(r *proto.Request) error {
-	if s.phase() >= hangsAt {
+	if s.habit == throws && s.phase() >= crashesAt {
+		return ice.ErrThrow
+	}
+	if s.habit == crashes && s.phase() >= hangsAt {
 		for s.phase() >= hangsAt && s.phase() < crashesAt {
 			time.Sleep(durablePace)
 		}

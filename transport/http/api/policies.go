@@ -17,6 +17,8 @@ type Policy struct {
 	KeepSeconds float64 `json:"keep_seconds,omitempty"`
 	// MaxAgeSeconds, unless 0, is how long an event may wait before it is dropped.
 	MaxAgeSeconds float64 `json:"max_age_seconds,omitempty"`
+	// RetrySeconds, unless 0, is how long an event that a subscriber fails on is repeated before it is set aside.
+	RetrySeconds float64 `json:"retry_seconds,omitempty"`
 }
 
 var daysOrWeeks = regexp.MustCompile(`^(\d{1,5}(?:\.\d+)?) ?(d|days?|w|weeks?)(\d.*)?$`)

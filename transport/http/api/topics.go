@@ -43,6 +43,8 @@ type Link struct {
 	// Encrypted reports whether the events to another floe cluster are encrypted. It is absent for other links, and
 	// while that is unknown because the other cluster does not respond.
 	Encrypted *bool `json:"encrypted,omitempty"`
+	// EndsDurability is set in the response to a new link that leads from a durable topic to an ordinary one.
+	EndsDurability bool `json:"ends_durability,omitempty"`
 	// Figures holds the responding node's stats for a link that leaves the cluster or leads to RMR messages. Its state
 	// shows whether the target is reachable. It is set only when links are listed.
 	*Figures

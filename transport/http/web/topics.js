@@ -228,5 +228,6 @@ function policyNote(p) {
   const time = (s) => s % 3600 === 0 ? `${s / 3600} h` : s % 60 === 0 ? `${s / 60} min` : `${s} s`;
   return el('p', { class: 'note' },
     p.durable ? `Durable: delivered at least once to Ice subscribers and links, but not to NATS or HTTP subscribers. An unreachable subscriber is kept for ${time(p.keep_seconds)}. ` : '',
+    p.retry_seconds ? `A failed event is repeated for ${time(p.retry_seconds)}, and then set aside. ` : '',
     p.max_age_seconds ? `Events expire after ${time(p.max_age_seconds)}.` : '');
 }

@@ -54,6 +54,9 @@ func runLink(ctx context.Context, s *session, c *call) error {
 	if err == nil {
 		s.warnUnencrypted(link)
 	}
+	if link.EndsDurability {
+		s.warnOrdinaryTarget(link)
+	}
 	return withReplaceHint(err)
 }
 
@@ -90,6 +93,11 @@ func (s *session) warnUnencrypted(links ...api.Link) {
 			fprintf(s.err, "warning: the link from %q to %q is unencrypted; %s\n", l.From, l.To, server.EncryptLinksHint)
 		}
 	}
+}
+
+func (s *session) warnOrdinaryTarget(l api.Link) {
+	fprintf(s.err, "warning: the link from the durable topic %q leads to %q, which is not durable, so its subscribers can lose "+
+		"events; floe policy set makes it durable\n", l.From, l.To)
 }
 
 func runUnlink(ctx context.Context, s *session, c *call) error {

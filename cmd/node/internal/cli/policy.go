@@ -3,11 +3,14 @@ package cli
 import (
 	"context"
 	"math"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"floe/fsm"
+	"floe/topics/subject"
 	"floe/transport/http/api"
 )
 
@@ -17,25 +20,29 @@ func policyCommands() []*command {
 			long: `Set how the events of topics are delivered. Patterns are those of NATS: * is one
 part of a name between dots, and > is all the rest. They also cover topics that
 are created later. If several match, a topic is durable if any says so, and the
-shortest --max-age and the longest --keep apply.`,
+shortest --max-age and the longest --keep and --retry apply.`,
 			example: "floe policy list"},
 		{name: "set", parent: "policy", args: "PATTERN", min: 1, max: 1, hasJSON: true,
 			short: "add or replace the policy of a pattern",
 			long: `Add or replace the policy of a pattern. With --durable, a publish is acknowledged
 once it is on the node's disk, and each Ice subscriber and link then gets it at
 least once. Events are not replicated: they wait while their node is down, and
-are lost with its disk.`,
+are lost with its disk. Without --retry, an event is dropped if the subscriber
+throws an exception. Settings that are not given return to their defaults.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("durable", false, "deliver acknowledged events at least once")
 				f.Var(newDuration(fsm.DefaultKeep), "keep", "with --durable, keep an unreachable subscriber for this long")
+				never := newDuration(0)
+				never.text = ""
+				f.Var(never, "retry", "with --durable, repeat an event that a subscriber fails on for this long, then set it aside")
 				unlimited := newDuration(0)
 				unlimited.text = ""
 				f.Var(unlimited, "max-age", "drop events that have waited for longer than this")
-				for _, name := range []string{"durable", "keep", "max-age"} {
+				for _, name := range []string{"durable", "keep", "retry", "max-age"} {
 					markNotInherited(f, name)
 				}
 			},
-			example: "floe policy set 'orders.>' --durable --keep 24h\nfloe policy set 'robot.*.cmd' --max-age 2s",
+			example: "floe policy set 'orders.>' --durable --keep 24h --retry 10m\nfloe policy set 'robot.*.cmd' --max-age 2s",
 			run:     runPolicySet},
 		{name: "list", parent: "policy", hasJSON: true, hasStale: true,
 			short: "list the policies", example: "floe policy list", run: runPolicyList},
@@ -47,35 +54,95 @@ are lost with its disk.`,
 }
 
 func runPolicySet(ctx context.Context, s *session, c *call) error {
-	p := fsm.Policy{Pattern: c.args[0], Durable: c.bool("durable"), MaxAge: c.duration("max-age")}
+	p := fsm.Policy{Pattern: c.args[0], Durable: c.bool("durable"), MaxAge: c.duration("max-age"), Retry: c.duration("retry")}
 	if c.flags.Changed("keep") {
 		p.Keep = c.duration("keep")
 	}
 	if err := p.Check(); err != nil {
 		return usagef("%v", err)
 	}
-	if !c.flags.Changed("durable") {
-		if err := s.checkNotDurable(ctx, p.Pattern); err != nil {
-			return err
-		}
-	}
-	set, err := s.client.SetPolicy(ctx, api.Policy{
-		Pattern: p.Pattern, Durable: p.Durable, KeepSeconds: p.Keep.Seconds(), MaxAgeSeconds: p.MaxAge.Seconds()})
+	all, err := s.client.Policies(ctx)
 	if err != nil {
 		return err
 	}
+	var old fsm.Policy
+	if i := slices.IndexFunc(all, func(other api.Policy) bool { return other.Pattern == p.Pattern }); i >= 0 {
+		old = policyFrom(all[i])
+	}
+	if old.Durable && !c.flags.Changed("durable") { // the user may only mean to add --max-age
+		return usagef("this replaces the durable policy of %s: add --durable to keep that, or --durable=false", p.Pattern)
+	}
+	set, err := s.client.SetPolicy(ctx, api.Policy{Pattern: p.Pattern, Durable: p.Durable,
+		KeepSeconds: p.Keep.Seconds(), MaxAgeSeconds: p.MaxAge.Seconds(), RetrySeconds: p.Retry.Seconds()})
+	if err != nil {
+		return err
+	}
+	s.reportPolicy(ctx, old, policyFrom(set))
 	return s.print(set, func() {})
 }
 
-// checkNotDurable keeps a user who only means to add --max-age from ending a pattern's durability.
-func (s *session) checkNotDurable(ctx context.Context, pattern string) error {
-	all, err := s.client.Policies(ctx)
-	for _, p := range all {
-		if p.Pattern == pattern && p.Durable {
-			return usagef("this replaces the durable policy of %s: add --durable to keep that, or --durable=false", pattern)
+func policyFrom(p api.Policy) fsm.Policy {
+	return fsm.Policy{Pattern: p.Pattern, Durable: p.Durable,
+		Keep: policyDuration(p.KeepSeconds), MaxAge: policyDuration(p.MaxAgeSeconds), Retry: policyDuration(p.RetrySeconds)}
+}
+
+// reportPolicy describes a change of a policy on stderr. old is zero if the pattern had none.
+func (s *session) reportPolicy(ctx context.Context, old, p fsm.Policy) {
+	change := "new"
+	if old == p {
+		change = "unchanged"
+	} else if old != (fsm.Policy{}) {
+		old.Pattern = ""
+		change = "was " + old.String()
+	}
+	all, err := s.client.Topics(ctx)
+	matching := countMatching(all, p.Pattern)
+	if err == nil { // the change is made either way
+		change += "; it matches " + api.Plural(matching, "topic")
+	}
+	fprintf(s.err, "policy %s: %s\n", p.String(), change)
+	isPartial := func(part string) bool { return len(part) > 1 && strings.ContainsAny(part, "*>") }
+	if matching == 0 && slices.ContainsFunc(strings.Split(p.Pattern, "."), isPartial) {
+		fprintf(s.err, "warning: a wildcard is a whole part between dots, so %q matches only that very name\n", p.Pattern)
+	}
+	if p.Durable && p.Keep < old.Keep {
+		fprintf(s.err, "warning: this shortens --keep from %s to %s; a subscriber that is absent for longer is removed with its events\n",
+			shortDuration(old.Keep), shortDuration(p.Keep))
+	}
+	if p.Retry == 0 && old.Retry > 0 {
+		fprintf(s.err, "warning: this ends --retry; an event is now dropped if its subscriber throws an exception\n")
+	}
+	s.warnOfOrdinaryTargets(ctx, all, p.Pattern)
+}
+
+// warnOfOrdinaryTargets names the first few links within the cluster that end durability, and have a matching end.
+func (s *session) warnOfOrdinaryTargets(ctx context.Context, all []api.Topic, pattern string) {
+	durable := map[string]bool{}
+	for _, t := range all {
+		durable[t.Name] = t.Policy.Durable
+	}
+	links, _ := s.client.Links(ctx) // the change is made either way
+	links = slices.DeleteFunc(links, func(l api.Link) bool {
+		concerned := matchesTopic(pattern, l.From) || matchesTopic(pattern, l.To)
+		return l.Remote != "" || !durable[l.From] || durable[l.To] || !concerned
+	})
+	const most = 10
+	for _, l := range links[:min(len(links), most)] {
+		s.warnOrdinaryTarget(l)
+	}
+}
+
+func matchesTopic(pattern, name string) bool {
+	return subject.Matches(pattern, subject.Append(make([]byte, 0, 128), name))
+}
+
+func countMatching(all []api.Topic, pattern string) (n int) {
+	for i := range all {
+		if matchesTopic(pattern, all[i].Name) {
+			n++
 		}
 	}
-	return err
+	return n
 }
 
 func runPolicyList(ctx context.Context, s *session, _ *call) error {
@@ -83,25 +150,34 @@ func runPolicyList(ctx context.Context, s *session, _ *call) error {
 	if err != nil {
 		return err
 	}
+	topics, err := s.client.Topics(ctx)
+	if err != nil {
+		return err
+	}
 	return s.print(all, func() {
 		if hinted := s.hintIfEmpty(len(all), "no policies: events are delivered at most once, at any age"); hinted {
 			return
 		}
-		w := s.columns("PATTERN\tDURABLE\tKEEP\tMAX-AGE")
+		w := s.columns("PATTERN\tDURABLE\tKEEP\tMAX-AGE\tRETRY\tTOPICS")
 		for _, p := range all {
 			durable := "no"
 			if p.Durable {
 				durable = "yes"
 			}
-			fprintf(w, "%s\t%s\t%s\t%s\n", p.Pattern, durable, policyTime(p.KeepSeconds), policyTime(p.MaxAgeSeconds))
+			fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\n", p.Pattern, durable, policyTime(p.KeepSeconds), policyTime(p.MaxAgeSeconds),
+				policyTime(p.RetrySeconds), countMatching(topics, p.Pattern))
 		}
 		_ = w.Flush()
 	})
+}
+
+func policyDuration(seconds float64) time.Duration {
+	return time.Duration(math.Round(seconds * float64(time.Second)))
 }
 
 func policyTime(seconds float64) string {
 	if seconds == 0 {
 		return "-"
 	}
-	return shortDuration(time.Duration(math.Round(seconds * float64(time.Second))))
+	return shortDuration(policyDuration(seconds))
 }

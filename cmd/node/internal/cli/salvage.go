@@ -3,13 +3,13 @@ package cli
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
+	"floe/cmd/node/internal/server"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
@@ -46,18 +46,8 @@ func createSalvagedLog(dir string, id uint64, first time.Time) (*salvagedLog, er
 func (l *salvagedLog) add(at time.Time, e proto.Event) error {
 	l.events++
 	l.last = at
-	entries := map[string]string{}
-	for key, value := range e.Context.All() {
-		entries[string(key)] = string(value)
-	}
-	return json.NewEncoder(l.out).Encode(struct {
-		api.Received
-		Topic *string `json:"topic,omitempty"` // hides that of Received, since "" is a valid name
-		Cost  *int32  `json:"cost,omitempty"`  // the context has it
-	}{Received: api.Received{
-		Operation: string(e.Operation), Mode: &e.Mode, Context: entries, RawContext: e.Context,
-		Data: e.Encaps, Encapsulation: true, Time: at.UTC(),
-	}})
+	_, err := l.out.Write(server.RecordingLine(nil, at, e))
+	return err
 }
 
 // finish closes and describes the recording, if there is one.

@@ -137,6 +137,7 @@ var (
 	queueMemoryLimit = gauge("floe_queue_memory_limit_bytes", "The memory budget of all event queues.")
 	spoolUsed        = gauge("floe_spool_bytes", "Disk space that spooled events take.")
 	spoolLimit       = gauge("floe_spool_limit_bytes", "The most that the spool may take, given the free disk space.")
+	refusedPublishes = counter("floe_publishes_refused_total", "Publishes that a durable topic did not accept, as for lack of space. A message of a link counts once.")
 	spoolErrors      = counter("floe_spool_errors_total", "Failed or hung disk operations of the spool, and corrupt records.")
 
 	streamBytes  = gauge("floe_stream_queued_bytes", "Bytes of the events that wait for an event stream or for another node.", "kind", "receiver")
@@ -149,6 +150,7 @@ func (s samples) budget(stats delivery.BudgetStats) {
 	s.put(queueMemoryLimit, float64(stats.MemoryLimit))
 	s.put(spoolUsed, float64(stats.Spool))
 	s.put(spoolLimit, float64(stats.SpoolLimit))
+	s.put(refusedPublishes, float64(stats.Refused))
 	s.put(spoolErrors, float64(stats.SpoolErrors))
 	seen := map[[2]string]bool{} // a reconnecting node briefly has two queues
 	for _, b := range stats.Backlogs {

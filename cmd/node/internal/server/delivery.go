@@ -11,6 +11,7 @@ import (
 	"floe/cmd/node/internal/server/peercall"
 	"floe/transport/delivery"
 	"floe/transport/ice/client"
+	"floe/transport/ice/proto"
 	"floe/transport/native"
 	"floe/transport/wire"
 )
@@ -50,11 +51,13 @@ func (n *Node) makeDelivery() error {
 		Node: n.cluster.ID(), Group: n.cluster, Opener: n.sender, Confirm: askVoters(n.cluster), Messages: n.bridge.sendAsMessage,
 		Log:      n.log.Named("delivery"),
 		Presence: n.presence, Ping: n.sender.Ping,
+		Record:   func(topic string, at time.Time, e proto.Event) []byte { return RecordingLine(&topic, at, e) },
 		Budget:   n.budget,
 		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
 		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout, Discarded: n.discards.Add,
 	})
 	n.bridge.deliver, n.bridge.limit = n.hub.DeliverMessage, o.MessageSizeMax
+	failingMethod.Serve(n.cluster, n.failingHere)
 	reachMethod.Serve(n.cluster, n.sender.Probe)
 	return nil
 }

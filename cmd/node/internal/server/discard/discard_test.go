@@ -42,12 +42,12 @@ func TestCauseNamesTheChangeThatRemovedTheReceiver(t *testing.T) {
 		"the topic was destroyed":                    {TopicID: 3, Cause: delivery.ErrTopicGone},
 		"this node now belongs to another cluster":   {Cause: delivery.ErrOtherCluster},
 	} {
-		if got := r.cause(d); got != want {
+		if got, requested := r.cause(d); got != want || requested == strings.HasPrefix(want, "it was") {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 	r = removalsIn([]*fsm.Change{{Kind: fsm.KindCommitRestore}, {Kind: fsm.KindLink}})
-	if got := r.cause(delivery.Discard{Cause: gone}); got != "a backup without it was restored" {
+	if got, _ := r.cause(delivery.Discard{Cause: gone}); got != "a backup without it was restored" {
 		t.Error(got)
 	}
 }
@@ -141,5 +141,15 @@ func TestCounterSumsAllNodesAndNamesThoseThatItMissed(t *testing.T) {
 		if got := counter.Queued(t.Context(), topic, c.serial); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%+v: got %v, want %v", c, got, c.want)
 		}
+	}
+}
+
+func TestOnlyADurableBacklogThatFloeGaveUpIsAProblem(t *testing.T) {
+	j := NewJournal(func() *fsm.View { return &fsm.View{} }, hclog.NewNullLogger())
+	j.Add(delivery.Discard{Topic: "harmed", Events: 1, Cause: errors.New("timeout"), Durable: true})
+	j.Add(delivery.Discard{Topic: "ordinary", Events: 1, Cause: errors.New("timeout")})
+	j.Add(delivery.Discard{Topic: "destroyed", Events: 1, Cause: delivery.ErrTopicGone, Durable: true})
+	if p, w := j.Problems("n1"), j.Warnings("n1"); len(p) != 1 || !strings.Contains(p[0], "harmed") || len(w) != 2 {
+		t.Errorf("problems %q, warnings %q", p, w)
 	}
 }

@@ -47,6 +47,7 @@ type entry struct {
 	topic, cause string
 	receiver     string // the first one
 	several      bool
+	harmful      bool // floe itself ended the backlog of a durable topic
 	events       int
 	at           time.Time
 }
@@ -93,12 +94,14 @@ func (j *Journal) flush() {
 	changes, _ := j.view().History.After(0)
 	removals := removalsIn(changes)
 	for _, d := range pending {
-		kind, cause := "subscriber", removals.cause(d)
+		kind := "subscriber"
+		cause, requested := removals.cause(d)
 		if d.Link {
 			kind = "link"
 		}
 		j.log.Warn("backlog discarded", "kind", kind, "topic", d.Topic, "receiver", d.Receiver, "dropped", d.Events, "cause", cause)
-		j.enter(entry{topic: d.Topic, cause: cause, receiver: fmt.Sprintf("%s %q", kind, d.Receiver), events: d.Events, at: time.Now()})
+		j.enter(entry{topic: d.Topic, cause: cause, receiver: fmt.Sprintf("%s %q", kind, d.Receiver), events: d.Events, at: time.Now(),
+			harmful: d.Durable && !requested})
 	}
 }
 
@@ -106,29 +109,38 @@ func (j *Journal) enter(e entry) {
 	if i := slices.IndexFunc(j.entries, func(old entry) bool { return old.topic == e.topic && old.cause == e.cause }); i >= 0 {
 		old := &j.entries[i]
 		old.events, old.at, old.several = old.events+e.events, e.at, old.several || old.receiver != e.receiver
+		old.harmful = old.harmful || e.harmful
 		return
 	}
 	if len(j.entries) == maxShown {
 		slices.SortStableFunc(j.entries, func(a, b entry) int { return a.events - b.events })
-		j.others = entry{events: j.others.events + j.entries[0].events, at: e.at}
+		j.others = entry{events: j.others.events + j.entries[0].events, at: e.at, harmful: j.others.harmful || j.entries[0].harmful}
 		j.entries = j.entries[1:]
 	}
 	j.entries = append(j.entries, e)
 }
 
-// Warnings describes the backlogs that this node, whose id is given, has discarded recently.
-func (j *Journal) Warnings(node string) (warnings []string) {
+// Problems describes the durable backlogs that this node, whose id is given, has discarded recently without a request.
+func (j *Journal) Problems(node string) []string { return j.describe(node, true) }
+
+// Warnings describes the other backlogs that it has discarded recently.
+func (j *Journal) Warnings(node string) []string { return j.describe(node, false) }
+
+func (j *Journal) describe(node string, harmful bool) (warnings []string) {
 	j.flush()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, e := range j.entries {
+		if e.harmful != harmful {
+			continue
+		}
 		if e.several {
 			e.receiver += " and others"
 		}
 		warnings = append(warnings, fmt.Sprintf("node %s discarded %s for %s of topic %q at %s: %s",
 			node, api.Plural(e.events, "queued event"), e.receiver, e.topic, e.at.UTC().Format(time.RFC3339), e.cause))
 	}
-	if j.others.events > 0 {
+	if j.others.events > 0 && j.others.harmful == harmful {
 		warnings = append(warnings, fmt.Sprintf("node %s discarded %s of other backlogs; the log has the causes",
 			node, api.Plural(j.others.events, "queued event")))
 	}
@@ -175,16 +187,17 @@ func label(id topics.Identity) string {
 }
 
 // cause explains a discard. The hub knows only that a receiver is gone, unless it removed the receiver itself.
-func (r removals) cause(d delivery.Discard) string {
+// requested is false if a node is known to have decided on it.
+func (r removals) cause(d delivery.Discard) (text string, requested bool) {
 	var what string
 	var by *fsm.Change
 	switch {
 	case errors.Is(d.Cause, delivery.ErrOtherCluster):
-		return "this node now belongs to another cluster"
+		return "this node now belongs to another cluster", true
 	case errors.Is(d.Cause, delivery.ErrTopicGone):
 		what, by = "the topic was destroyed", r.topics[d.TopicID]
 	case !errors.Is(d.Cause, delivery.ErrReceiverGone):
-		return fmt.Sprintf("it was removed after a failure: %v", d.Cause)
+		return fmt.Sprintf("it was removed after a failure: %v", d.Cause), false
 	case d.Link:
 		what, by = "the link was removed", r.links[d.Serial]
 	default:
@@ -192,12 +205,12 @@ func (r removals) cause(d delivery.Discard) string {
 	}
 	switch {
 	case by == nil && r.restored:
-		return "a backup without it was restored"
+		return "a backup without it was restored", true
 	case by == nil:
-		return what
+		return what, true
 	case by.Kind == fsm.KindReap:
-		return "it was removed as dead"
+		return "it was removed as dead", false
 	}
 	op, _ := by.Describe()
-	return what + " (" + op + ")"
+	return what + " (" + op + ")", by.Kind != fsm.KindEndSubscriptions
 }
