@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
@@ -30,6 +31,7 @@ func TestWatchMachineCoversTheRun(t *testing.T) {
 }
 
 func TestOwnProcessorTimeIsNotCountedAsOthers(t *testing.T) {
+	needs.Linux(t, "the counters in /proc")
 	before := readTicks()
 	after := before
 	for range 100_000 { // reading the counters uses the time that they must show

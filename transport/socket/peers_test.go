@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/socket"
 )
@@ -155,6 +156,7 @@ func connectFrom(t *testing.T, l net.Listener, ip string) (near, far net.Conn) {
 
 // Every read and write method counts its bytes exactly, under the remote IP address without the port.
 func TestAllReadAndWriteMethodsAreCounted(t *testing.T) {
+	needs.Loopback(t)
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

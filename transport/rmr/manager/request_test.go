@@ -20,6 +20,7 @@ import (
 	"floe/fsm"
 	"floe/routing"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 	"floe/transport/rmr/proto"
 )
@@ -224,6 +225,7 @@ func (s *syncBuffer) String() string {
 
 // A restarted app requests the full table. An app that lost its connection does not, and must be dialed.
 func TestRestartedOrDisconnectedAppGetsFullTable(t *testing.T) {
+	needs.Loopback(t)
 	t.Run("sockets", testRestartedOrDisconnectedAppGetsFullTable)
 	memnet.Run(t, "memory", testRestartedOrDisconnectedAppGetsFullTable)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/transport/rmr"
 	"floe/transport/rmr/relay"
 )
@@ -121,6 +122,7 @@ func testAccessRulesFilterByTypeAndAddress(t *testing.T) {
 // A reply on an outbound connection passes even if its sender may send nothing. A message on a connection that the same
 // sender opens is refused.
 func TestRepliesBypassAccessRules(t *testing.T) {
+	needs.Loopback(t)
 	l := memnet.ListenAt(t, "127.0.0.2:0")
 	server := appOn(t, rmr.Config{Listener: l})
 	answerAll(t, server)

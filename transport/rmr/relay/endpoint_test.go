@@ -11,6 +11,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
 )
@@ -230,6 +231,7 @@ func testSlowEndpoint(t *testing.T) {
 
 // A frame that was partly written when its connection broke is written again from its start.
 func TestPartlyWrittenFrameIsResent(t *testing.T) {
+	needs.Loopback(t)
 	t.Run("sockets", testPartlyWrittenFrameIsResent)
 	memnet.Run(t, "memory", testPartlyWrittenFrameIsResent)
 }

@@ -10,6 +10,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/transport/rmr/relay"
 )
 
@@ -36,6 +37,7 @@ func portOf(address string) string { return address[strings.LastIndexByte(addres
 
 // A node never forwards to itself, whatever name the route uses for it.
 func TestNodeNeverForwardsToItself(t *testing.T) {
+	needs.Loopback(t)
 	loopback := func(port string) []string {
 		return []string{"localhost:" + port, "[::ffff:127.0.0.1]:" + port, "127.0.0.1:0" + port}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/server"
+	"floe/scripts/floetest/needs"
 	iceconfig "floe/transport/ice/config"
 )
 
@@ -114,6 +115,7 @@ func TestOnlyIceBoxModeListensBeyondLoopbackWithoutAllowFrom(t *testing.T) {
 }
 
 func TestIceBoxListensOnEveryAddressOfHostName(t *testing.T) {
+	needs.Loopback(t)
 	older := filepath.Dir(writeTemp(t, "identity.json", "{}"))
 	lookUp := func(string) ([]netip.Addr, error) { // the second is another machine's
 		return []netip.Addr{

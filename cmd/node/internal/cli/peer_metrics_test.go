@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"testing"
 
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/scrape"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
@@ -26,6 +27,7 @@ func connectFrom(t *testing.T, ip, at string) net.Conn {
 
 // Every listener counts connections and bytes by peer address, and those counts add up to the listener's total.
 func TestMetricsCountConnectionsByPeer(t *testing.T) {
+	needs.Loopback(t)
 	r, address := start(t, "--ice-ws", "127.0.0.1:0", "--nbi", "127.0.0.1:0", "--metrics", "127.0.0.1:0")
 	listeners, open := map[string]string{}, []net.Conn{}
 	for _, m := range regexp.MustCompile(`listening for (\S+) +(\S+)`).FindAllStringSubmatch(r.out.String(), -1) {

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/needs"
 	"floe/transport/certs"
 	"floe/transport/ice/proto"
 	"floe/transport/rmr/relay"
@@ -103,6 +104,7 @@ func TestListenBindsExactlyTheGivenAddress(t *testing.T) {
 
 // The bind addresses of RMR listeners are published to other nodes if they differ from the advertised ones.
 func TestRMRBindAddressesArePublished(t *testing.T) {
+	needs.Loopback(t)
 	for _, tt := range []struct {
 		topics, rmr, published string
 		want                   string // a substring of the result; PORT stands for the port of --rmr
