@@ -72,6 +72,7 @@ on a terminal.
 The removal is refused if the remaining voters would have no quorum.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("force", false, "accept that events stay behind, and wait longer (3s) for the remaining voters")
+				f.Bool("require-handover", false, "fail if the node is down or keeps events, but not if it is no member")
 			},
 			example: "floe remove n3",
 			run:     runRemove},
@@ -212,6 +213,9 @@ func runRemove(ctx context.Context, s *session, c *call) error {
 		return usagef("`remove' needs the id of a node")
 	}
 	id, force := c.args[0], c.bool("force")
+	if c.bool("require-handover") {
+		return s.printDone(s.removeWithHandover(ctx, s.client, id, force))
+	}
 	if !force {
 		if err := s.confirmStranding(ctx, id); err != nil {
 			return err

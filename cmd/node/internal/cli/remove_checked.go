@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"floe/transport/http/api"
+)
+
+// remover is the part of the API client that removeWithHandover uses.
+type remover interface {
+	Status(ctx context.Context) (api.Status, error)
+	Remove(ctx context.Context, id string, force bool) (api.Done, error)
+	Handover(ctx context.Context, id string) (api.Handover, error)
+}
+
+// removeWithHandover implements floe remove --require-handover. A script stops the node if it succeeds, and otherwise
+// repeats it, so a node that is already out of the cluster is judged by its events alone.
+func (s *session) removeWithHandover(ctx context.Context, cluster remover, id string, force bool) (api.Done, error) {
+	status, err := cluster.Status(ctx)
+	if err != nil {
+		return api.Done{}, err
+	}
+	down := func(m api.Member) bool { return m.ID == id && m.Role == "unreachable" }
+	if slices.ContainsFunc(status.Members, down) {
+		return api.Done{}, fmt.Errorf("node %s does not respond, so it cannot hand over its events; "+
+			"bring it back, or give them up with floe remove %[1]s --force", id)
+	}
+	done, err := cluster.Remove(ctx, id, force)
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Kind == api.NoSuchNode {
+		done.Message = "node " + id + " is not a member"
+	} else if err != nil {
+		return done, err
+	}
+	if done.Handover == nil {
+		latest, err := cluster.Handover(ctx, id)
+		if err != nil {
+			return done, err
+		}
+		done.Handover = &latest
+	}
+	s.followHandover(ctx, done.Handover, cluster.Handover)
+	if remaining := done.Handover.Remaining; remaining > 0 {
+		return done, fmt.Errorf("node %s is out of the cluster, but has not handed over %s; let it run, and try again",
+			id, api.Plural(remaining, "queued event"))
+	}
+	return done, ctx.Err()
+}

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"floe/scripts/floetest/virtual"
+	"floe/transport/http/api"
+)
+
+// departingNode is a cluster's view of the node n3, whose hand-over ends at the second poll with kept events.
+type departingNode struct {
+	role    string // empty if it is not a member
+	refusal error
+	kept    int
+	polls   int
+}
+
+func (d *departingNode) Status(context.Context) (api.Status, error) {
+	return api.Status{Members: []api.Member{{ID: "n2", Role: "unreachable"}, {ID: "n3", Role: d.role}}}, nil
+}
+
+func (d *departingNode) Remove(context.Context, string, bool) (api.Done, error) {
+	if d.role == "" {
+		return api.Done{}, &api.Error{Kind: api.NoSuchNode}
+	}
+	if d.refusal == nil {
+		d.role = ""
+	}
+	return api.Done{}, d.refusal
+}
+
+func (d *departingNode) Handover(context.Context, string) (api.Handover, error) {
+	d.polls++
+	if d.polls == 1 {
+		return api.Handover{State: api.HandoverRunning, Remaining: 9}, nil
+	}
+	return api.Handover{State: api.HandoverFinished, Remaining: d.kept}, nil
+}
+
+func TestRemoveWithHandoverSucceedsOnlyIfNoEventStaysBehind(t *testing.T) {
+	for _, test := range []struct {
+		node   departingNode
+		want   string
+		member bool
+	}{
+		{departingNode{role: "follower"}, "<nil>", false},
+		{departingNode{role: "follower", kept: 5}, "has not handed over 5 queued events", false},
+		{departingNode{role: "follower", refusal: &api.Error{Kind: api.InUse, Message: "refused"}}, "refused", true},
+		{departingNode{role: "unreachable"}, "does not respond", true},
+	} {
+		virtual.Test(t, func(t *testing.T) {
+			s := &session{stdio: stdio{err: io.Discard}}
+			for run := range 2 {
+				_, err := s.removeWithHandover(t.Context(), &test.node, "n3", false)
+				if member := test.node.role != ""; !strings.Contains(fmt.Sprint(err), test.want) || member != test.member {
+					t.Errorf("run %d: error = %v, member = %t; want %q, %t", run, err, member, test.want, test.member)
+				}
+			}
+		})
+	}
+}
