@@ -31,10 +31,11 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"federation.serviceType=NodePort,federation.sourceRanges[0]=10.0.0.0/8": "requires secrets.tls",
 		"stopWaitSeconds=-1": "stopWaitSeconds", "recover=floe-0": "helm template only",
 		"restore=floe-0": "helm template only", "restore=other-0": "must name a pod",
+		"recover=floe-1,survivors=floe-2": "must include", "recover=floe-1,survivors=floe-1 x": "must name a pod",
 		"recover=other-0": "must name a pod", "ric.standby=true": "requires ric.enabled",
 	} {
 		upgrade := fmt.Sprint("--is-upgrade=", strings.HasSuffix(value, "=floe-0"))
-		_, err := helm(t, "template", chart, upgrade, "--set", value)
+		_, err := helm(t, "template", "floe", chart, upgrade, "--set", value)
 		// The first line of the error is the command, which has the value's name.
 		if _, stderr, _ := strings.Cut(fmt.Sprint(err), "\n"); !strings.Contains(stderr, want) {
 			t.Errorf("%s: got %v, want an error with %q", value, err, want)
@@ -160,5 +161,47 @@ func TestChartRestoresIntoTheDataDirectoryOfOnePod(t *testing.T) {
 		if o.selects(pod.Metadata.Labels) {
 			t.Errorf("%s selects the pod", name)
 		}
+	}
+}
+
+func TestChartRecoversWithAllSurvivorsAndPreviewsWithoutConsent(t *testing.T) {
+	t.Parallel()
+	const domain = ".floe-peers.ricplt.svc.cluster.local:7400"
+	for values, want := range map[string]string{
+		"recover=floe-1": "floe-1=floe-1" + domain + " --yes",
+		"recover=floe-1,survivors=floe-4 floe-1,preview=true": "floe-4=floe-4" + domain + ",floe-1=floe-1" + domain,
+	} {
+		job := render(t, "--set", values+",secrets.tls=a,secrets.gossip=b")["Job/floe-recover"]
+		container := job.Spec.Template.Spec.Containers[0]
+		if got := strings.Join(container.Args, " "); got != "recover --members="+want {
+			t.Errorf("%s: args = %s, want --members=%s", values, got, want)
+		}
+		if !slices.Contains(container.Env, variable{"FLOE_TLS_CERT", "/secrets/tls/floe-1.crt"}) {
+			t.Errorf("%s: environment = %v, want the pod's certificate", values, container.Env)
+		}
+	}
+}
+
+func TestChartPassesSchedulingValuesToThePodsThatTheyConcern(t *testing.T) {
+	t.Parallel()
+	text, err := helm(t, "template", "floe", chart, "--set", "recover=floe-1,priorityClassName=urgent,"+
+		"affinity.nodeAffinity.a=everyPod,affinity.podAntiAffinity.a=onlyNodes,"+
+		"topologySpreadConstraints[0].maxSkew=1,topologySpreadConstraints[1].labelSelector.matchLabels.a=b")
+	must(t, err)
+	for part, want := range map[string]int{
+		"urgent": 2, "everyPod": 2, "onlyNodes": 1, "podAntiAffinity": 1,
+		`{"matchLabels":{"a":"b"}}`: 1, `"app.kubernetes.io/name":"floe"}},"maxSkew":1`: 1,
+	} {
+		if got := strings.Count(text, part); got != want {
+			t.Errorf("%q appears %d times, want %d", part, got, want)
+		}
+	}
+}
+
+func TestChartKeepsTheAdminTokenOutOfTheNodes(t *testing.T) {
+	t.Parallel()
+	with := render(t, "--set", "secrets.adminToken=a")["StatefulSet/floe"]
+	if diff := cmp.Diff(render(t)["StatefulSet/floe"].Spec.Template, with.Spec.Template); diff != "" {
+		t.Errorf("the pod template changes:\n%s", diff)
 	}
 }

@@ -3,6 +3,7 @@ package deploy
 import (
 	"bufio"
 	"fmt"
+	"io"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -33,6 +34,8 @@ type iceClients struct {
 	command func(role string, argv []string) *exec.Cmd
 }
 
+func (c iceClients) subscriberEndpoint() string { return fmt.Sprintf("tcp -h %q", c.subscriberHost) }
+
 // iceStream is a stock Ice publisher and subscriber that keep their first proxies until the test ends.
 type iceStream struct {
 	mu sync.Mutex
@@ -51,6 +54,10 @@ type iceStream struct {
 	lastArrival  time.Time
 }
 
+func newIceStream() *iceStream {
+	return &iceStream{proxies: map[string]string{}, last: map[string]string{}, received: map[int]bool{}}
+}
+
 func startIceStream(t *testing.T, c iceClients) *iceStream {
 	t.Helper()
 	return startIceStreamBetween(t, c, c)
@@ -59,13 +66,14 @@ func startIceStream(t *testing.T, c iceClients) *iceStream {
 // startIceStreamBetween is startIceStream for the two ends of a link.
 func startIceStreamBetween(t *testing.T, from, to iceClients) *iceStream {
 	t.Helper()
-	s := &iceStream{proxies: map[string]string{}, last: map[string]string{}, received: map[int]bool{}}
-	s.start(t, to, "subscribe", "--qos", "retryCount=-1", "--endpoints", "tcp -h "+to.subscriberHost)
+	s := newIceStream()
+	s.start(t, to, "subscribe", "--qos", "retryCount=-1", "--endpoints", to.subscriberEndpoint())
 	s.start(t, from, "publish", "--count", "0", "--rate", strconv.Itoa(eventsPerSecond), "--keep-going", "--each")
 	return s
 }
 
-func (s *iceStream) start(t *testing.T, c iceClients, role string, args ...string) {
+// start starts a client, and returns its stdin.
+func (s *iceStream) start(t *testing.T, c iceClients, role string, args ...string) io.WriteCloser {
 	t.Helper()
 	argv := append([]string{
 		peers.Program(t), role, "--manager", "IceStorm/TopicManager:" + c.endpoints, "--topic", c.topic, "--until-eof",
@@ -102,6 +110,7 @@ func (s *iceStream) start(t *testing.T, c iceClients, role string, args ...strin
 		}
 		return nil
 	})
+	return stdin
 }
 
 // record takes one line of icepeer's output.

@@ -109,13 +109,13 @@ func testImages(t *testing.T) []testImage {
 	}
 }
 
-// load imports the image into the containerd of the isolation.
-func (i testImage) load(t *testing.T, registry string) {
+// load imports the image into the containerd of a machine.
+func (i testImage) load(t *testing.T, m *machine, registry string) {
 	t.Helper()
 	_, archive, _ := strings.Cut(i.source, ":")
-	ctr(t, "images", "import", archive)
+	m.ctr(t, "images", "import", archive)
 	for _, target := range i.targets {
-		ctr(t, "images", "tag", i.name, registry+"/"+target)
+		m.ctr(t, "images", "tag", i.name, registry+"/"+target)
 	}
 }
 

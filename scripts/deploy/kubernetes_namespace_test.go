@@ -76,11 +76,12 @@ spec:
 	return n
 }
 
-// copyChart lowers the CPU request and lengthens the election timeout, so that all releases fit on one small node.
+// copyChart lowers the requests and lengthens the election timeout, so that all releases fit on one small node.
 func (n *namespace) copyChart(from, to string) {
 	to = filepath.Join(n.dir, to)
 	must(n.t, os.CopyFS(to, os.DirFS(from)))
-	edits := strings.NewReplacer("cpu: 250m", "cpu: 50m", "extraArgs: []", "extraArgs: [--timing=wan]")
+	edits := strings.NewReplacer("cpu: 250m", "cpu: 20m", "memory: 512Mi", "memory: 64Mi",
+		"extraArgs: []", "extraArgs: [--timing=wan]")
 	write(n.t, to, "values.yaml", edits.Replace(read(n.t, to, "values.yaml")))
 }
 
@@ -92,7 +93,7 @@ func (n *namespace) enforce(podSecurityLevel string) {
 func (n *namespace) logState() {
 	for _, args := range []string{
 		"get pods,pvc,pdb -o wide", "get events --field-selector type=Warning",
-		"logs -l app.kubernetes.io/instance=floe --all-containers --prefix --tail=15 --max-log-requests=20",
+		"logs -l app.kubernetes.io/instance=floe --all-containers --prefix --ignore-errors --tail=15 --max-log-requests=20",
 	} {
 		text, _ := n.kubectl(strings.Fields(args)...).CombinedOutput() // the output includes any error
 		n.t.Logf("kubectl %s:\n%s", args, text)
@@ -250,9 +251,17 @@ func (n *namespace) iceClients(topic string) iceClients {
 	return iceClients{
 		topic: topic, endpoints: "tcp -p 10000 -h floe." + n.name, subscriberHost: n.get("pod/tools", "{.status.podIP}"),
 		command: func(_ string, argv []string) *exec.Cmd {
+			// Calls that time out before the connection does would keep a connection to a dead machine open.
+			argv = append(argv, "--timeout", "30000", "--Ice.Default.EndpointSelection=Ordered")
 			return n.kubectl(append([]string{"exec", "-i", "tools", "--", "icepeer"}, argv[1:]...)...)
 		},
 	}
+}
+
+// podEndpoint returns the Ice endpoint of one pod. A publisher that starts there stays there, because a pod names itself
+// first in the proxies that it returns.
+func (n *namespace) podEndpoint(pod string) string {
+	return fmt.Sprintf("tcp -p 10000 -h %q", n.get("pod/"+pod, "{.status.podIP}"))
 }
 
 // cutOff drops the traffic between a pod and the other nodes. Its probes and clients still reach it.

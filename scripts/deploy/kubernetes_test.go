@@ -9,27 +9,53 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// TestKubernetes runs docs/operate/kubernetes.md on a real cluster. Each subtest installs its own release, and they all run at
+// TestKubernetes runs docs/operate/kubernetes.md on a real cluster. Each subtest installs its own release, and three run at
 // once. A step needs only that install, so -run TestKubernetes/faults/eviction works.
 func TestKubernetes(t *testing.T) {
 	needs.Soak(t, "kubernetes")
-	k := useKubernetes(t)
+	k := useKubernetes(t, ipv4)
 	if k == nil {
 		return
 	}
 	var all sync.WaitGroup // t.Parallel would allow one subtest per CPU, but they mostly wait
+	slots := make(chan struct{}, 3)
 	for name, test := range map[string]func(*testing.T, *namespace){
 		"faults": testFaults, "data": testData, "tls": testTLS, "old-release": testOldRelease, "ric": testRIC,
-		"restore": testRestore, "links": testLinks,
+		"restore": testRestore, "links": testLinks, "scale": testScale,
 	} {
-		all.Go(func() { t.Run(name, func(t *testing.T) { test(t, k.newNamespace(t)) }) })
+		all.Go(func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			t.Run(name, func(t *testing.T) { test(t, k.newNamespace(t)) })
+		})
 	}
 	all.Wait()
 }
 
-func (n *namespace) install() {
+// TestKubernetesWithIPv6 runs the pods and both hooks on a cluster that has no IPv4.
+func TestKubernetesWithIPv6(t *testing.T) {
+	k := ownKubernetes(t, ipv6)
+	if k == nil {
+		return
+	}
+	n := k.newNamespace(t)
+	n.install("--set ipv6=true")
+	n.awaitVoters(3)
+	wantText(t, "the address of floe-0", n.get("pod/floe-0", "{.status.podIP}"), "fd00:")
+	n.startIce()
+	n.page("Upgrade").run("helm upgrade")
+	n.awaitVoters(3)
+	n.ice.check(t, "upgrade", 0)
+	n.upgrade("--set replicas=2")
+	n.awaitVoters(2)
+	n.ice.check(t, "3 to 2", 0)
+}
+
+func (n *namespace) install(flags ...string) {
 	n.t.Helper()
-	status := n.page("Install").run("helm install", "floe ready", "floe status")
+	page := n.page("Install")
+	page.commands[0] += " " + strings.Join(flags, " ")
+	status := page.run("helm install", "floe ready", "floe status")
 	wantText(n.t, "floe status", status, "leader     floe-")
 }
 
@@ -73,7 +99,7 @@ func testUpdateWhileFrozen(t *testing.T, n *namespace) {
 		t.Skip("needs to signal a container")
 	}
 	container := strings.TrimPrefix(n.get("pod/floe-0", "{.status.containerStatuses[0].containerID}"), "containerd://")
-	ctr(t, "tasks", "kill", "--signal", "SIGSTOP", container)
+	n.first.ctr(t, "tasks", "kill", "--signal", "SIGSTOP", container)
 	n.must("wait", "--for=condition=Ready=false", "pod/floe-0", "--timeout=2m")
 	changes := n.startChanges("floe")
 	n.wantUpgradeRefused(n.page("Upgrade").take("helm upgrade"), "floe-0")
@@ -123,6 +149,7 @@ func testTrafficWithoutQuorum(t *testing.T, n *namespace) {
 	n.reconnect("floe-1")
 	n.reconnect("floe-2")
 	n.awaitVoters(3)
+	n.ice.check(t, "return of the quorum", 0)
 }
 
 // awaitReplaced waits until a pod with another UID is ready.
@@ -163,10 +190,7 @@ func testData(_ *testing.T, n *namespace) {
 		n.must("delete", "pvc", "data-floe-0", "data-floe-1", "--wait=false")
 		n.must("delete", "pod", "floe-0", "floe-1")
 		n.awaitLog("floe-0", "problem")
-		page := n.page("Recover from a lost majority")
-		log := page.run("delete statefulset", "helm template", "kubectl wait", "kubectl logs")
-		wantText(t, "the log of the recovery", log, "recovered;")
-		page.run("delete job", "helm upgrade")
+		n.recoverFrom([]string{"floe-2"}, []string{"floe-0", "floe-1"})
 		wantSameCluster(n, "lost majority")
 	})
 	n.step("reinstall", func(_ *testing.T, n *namespace) {
@@ -187,6 +211,7 @@ func testData(_ *testing.T, n *namespace) {
 		page.take("--replace") // testRestore runs it
 		n.wantTopic("floe-2")
 		n.ice.check(t, "restore", 0)
+		n.page("Back up").run("floe backup -")
 	})
 }
 
@@ -237,26 +262,30 @@ func testTLS(t *testing.T, n *namespace) {
 		n.ice.check(t, "two lost volumes", 0)
 	})
 	n.step("scale", func(t *testing.T, n *namespace) {
-		for _, pod := range []string{"floe-3", "floe-4"} {
-			n.mustShell(strings.ReplaceAll(n.page("Join tokens").take("token join"), "floe-0", pod))
-		}
-		n.page("Scale").run("replicas=5")
+		n.giveJoinTokens("floe-3", "floe-4")
+		page := n.page("Scale")
+		page.run("replicas=5")
 		n.awaitVoters(5)
 		n.ice.check(t, "3 to 5", 0)
 
-		// Kubernetes stops both surplus pods at once, but only one can be spared.
+		// Without the hook, Kubernetes stops both surplus pods at once, but only one can be spared.
 		n.cutOff("floe-2")
 		changes := n.startChanges("floe-0.floe-peers", flags...)
-		n.upgrade("--set replicas=3")
+		n.upgrade("--set replicas=3 --no-hooks")
 		changes.await(20)
 		if pods := n.pods(); strings.Count(pods, "\n") != 4 {
 			t.Errorf("want 4 pods while floe-2 is cut off:\n%s", pods)
 		}
 		n.reconnect("floe-2")
 		n.must("wait", "--for=delete", "pod/floe-3", "pod/floe-4", "--timeout=3m")
-		n.mustShell("for pod in floe-3 floe-4; do kubectl exec floe-0 -- floe remove $pod; done")
-		n.awaitVoters(3)
 		n.ice.check(t, "5 to 3 while a pod is cut off", 0)
+
+		n.giveJoinTokens("floe-3", "floe-4") // in case they have been removed by now
+		n.upgrade("--set replicas=5")
+		n.awaitVoters(5)
+		wantText(t, "the log of the Job", page.run("replicas=3", "kubectl logs"), "removed floe-3")
+		n.awaitVoters(3)
+		n.ice.check(t, "5 to 3", 0)
 	})
 	n.step("grow", func(t *testing.T, n *namespace) {
 		before := n.pods()
@@ -265,7 +294,26 @@ func testTLS(t *testing.T, n *namespace) {
 		wantText(t, "the claim", n.get("pvc/data-floe-2", "{.spec.resources}"), "20Gi")
 		wantText(t, "the claim template", n.get("statefulset/floe", "{.spec.volumeClaimTemplates}"), "20Gi")
 		n.wantPods(before)
+		n.ice.check(t, "larger volumes", 0)
 	})
+	n.step("lost-majority", func(t *testing.T, n *namespace) {
+		lost := []string{"floe-0", "floe-1"}
+		for _, pod := range lost {
+			n.mustFloe(pod, "settings", "stop-wait", "off")
+		}
+		n.recoverFrom([]string{"floe-2"}, lost)
+		n.awaitCommand(t, "exec", "service/floe", "--", "floe", "ready")
+		n.giveJoinTokens(lost...)
+		n.awaitVoters(3)
+		n.ice.check(t, "lost majority", 0)
+	})
+}
+
+func (n *namespace) giveJoinTokens(pods ...string) {
+	n.t.Helper()
+	for _, pod := range pods {
+		n.mustShell(strings.ReplaceAll(n.page("Join tokens").take("token join"), "floe-0", pod))
+	}
 }
 
 func testOldRelease(_ *testing.T, n *namespace) {
@@ -287,6 +335,10 @@ func testOldRelease(_ *testing.T, n *namespace) {
 		n.awaitVoters(3)
 		wantText(t, "the image of floe-0", n.get("pod/floe-0", "{.spec.containers[0].image}"), "/floe:2")
 		n.ice.check(t, "upgrade of the chart, then of the image", 0)
+		before := n.pods()
+		n.page("Upgrade").run("helm upgrade")
+		n.wantPods(before)
+		n.ice.check(t, "the same upgrade again", 0)
 	})
 }
 

@@ -157,7 +157,7 @@ var drilledElsewhere = map[string]sectionList{
 		"kubernetes.md": {
 			"install", "replace-rtmgr-in-a-ric", "upgrade", "updates-and-evictions", "scale", "back-up", "restore",
 			"replace-a-lost-volume", "recover-from-a-lost-majority", "grow-the-volumes", "uninstall",
-			"delete-the-data", "tls", "join-tokens",
+			"delete-the-data", "tls", "join-tokens", "release-a-dead-machine",
 		},
 	},
 }

@@ -1,4 +1,4 @@
-# Number of voters. When you lower it, keep a majority of the old number: 5 to 3, but not 7 to 3.
+# Number of voters. When you lower it, the Job NAME-remove first removes the surplus members.
 replicas: 3
 
 image:
@@ -8,9 +8,11 @@ image:
 imagePullSecrets: []
 
 clusterDomain: cluster.local
+# Listen on IPv6 as well as IPv4. Required if the first address of a pod is an IPv6 address.
+ipv6: false
 
 # Who may use the Ice, NATS, RMR, REST and metrics ports. It must cover the pod network.
-allowFrom: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 100.64.0.0/10]
+allowFrom: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 100.64.0.0/10, "fc00::/7"]
 
 # A pod that lost its volume or was removed joins again when it starts.
 rejoin: true
@@ -30,6 +32,8 @@ secrets:
   joinTokens: ""
   # Key ca.crt: the CAs of the clusters that this one links to or from. Requires tls.
   clustersCa: ""
+  # Key "token": a token of the role cluster, for the Job NAME-remove. Required to scale down with tokens but no tls.
+  adminToken: ""
 
 # The Service NAME-links, through which other floe clusters link to this one.
 federation:
@@ -74,6 +78,11 @@ resources:
 
 # "required" never puts two pods on one machine. "preferred" also fits a one-machine cluster.
 antiAffinity: preferred
+# A podAntiAffinity here replaces antiAffinity. The chart's Jobs get only the nodeAffinity.
+affinity: {}
+# A constraint without a labelSelector counts the pods of this release.
+topologySpreadConstraints: []
+priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}
@@ -84,7 +93,11 @@ serviceMonitor:
   interval: 15s
   labels: {}
 
-# For helm template only: the pod whose volume templates/recover.yaml recovers the cluster from.
+# For helm template only: the pod on whose volume templates/recover.yaml runs floe recover.
 recover: ""
+# With recover: all surviving pods, separated by spaces. The state of the first is kept. Empty if there is only one.
+survivors: ""
+# With recover: print what would be done, change nothing, and fail.
+preview: false
 # For helm template only: the pod whose volume templates/restore.yaml restores a backup into.
 restore: ""

@@ -42,6 +42,9 @@ enableServiceLinks: false
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
 nodeSelector: {{ toJson .Values.nodeSelector }}
 tolerations: {{ toJson .Values.tolerations }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
 securityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -51,6 +54,60 @@ securityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
   {{- end }}
+{{- end }}
+
+{{/* The fields of a pod that runs one command. It may share a machine with floe. */}}
+{{- define "floe.jobPodSettings" -}}
+{{ include "floe.podSettings" . }}
+affinity: {{ pick (.Values.affinity | default dict) "nodeAffinity" | toJson }}
+restartPolicy: Never
+{{- end }}
+
+{{/* The variables that give floe a pod's certificate. Takes the pod's name. */}}
+{{- define "floe.tlsEnv" -}}
+- {name: FLOE_TLS_CA, value: /secrets/tls/ca.crt}
+- {name: FLOE_TLS_CERT, value: /secrets/tls/{{ . }}.crt}
+- {name: FLOE_TLS_KEY, value: /secrets/tls/{{ . }}.key}
+{{- end }}
+
+{{/*
+The pod of a command that works on a stopped pod's volume. It has that pod's certificate, to check whether the cluster
+still runs. Takes a list: the context, the stopped pod's name, and more fields of the container.
+*/}}
+{{- define "floe.volumePodSpec" -}}
+{{- $context := first . }}
+{{- $pod := index . 1 }}
+{{- $tls := $context.Values.secrets.tls }}
+{{- include "floe.jobPodSettings" $context }}
+containers:
+  - name: floe
+    {{- include "floe.containerSettings" $context | nindent 4 }}
+    {{- last . | toYaml | nindent 4 }}
+    resources: {{ toJson $context.Values.resources }}
+    volumeMounts:
+      - {name: data, mountPath: /data}
+    {{- if $tls }}
+      - {name: tls, mountPath: /secrets/tls, readOnly: true}
+    env:
+      {{- include "floe.tlsEnv" $pod | nindent 6 }}
+    {{- end }}
+volumes:
+  - name: data
+    persistentVolumeClaim: {claimName: data-{{ $pod }}}
+  {{- if $tls }}
+  - name: tls
+    secret: {secretName: {{ quote $tls }}, defaultMode: 0440}
+  {{- end }}
+{{- end }}
+
+{{/*
+The host of a running pod, to put before a port. It is the IP if there is one, because DNS caches keep the old IP of a
+pod that has just restarted. Takes a list: the context and the pod's name.
+*/}}
+{{- define "floe.podHost" -}}
+{{- $status := (lookup "v1" "Pod" (first .).Release.Namespace (last .)).status | default dict }}
+{{- $host := $status.podIP | default (printf "%s.%s" (last .) (include "floe.domain" (first .))) }}
+{{- contains ":" $host | ternary (printf "[%s]" $host) $host }}
 {{- end }}
 
 {{/* The fields that all containers of the chart share. */}}

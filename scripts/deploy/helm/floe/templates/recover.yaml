@@ -4,8 +4,20 @@
 {{- if $.Release.IsUpgrade }}
 {{- fail "recover is for helm template only, because the release would keep the value: see docs/operate/kubernetes.md" }}
 {{- end }}
+{{- $survivors := $.Values.survivors | default . | splitList " " | compact }}
+{{- if not (has . $survivors) }}
+{{- fail "survivors must include the pod in recover" }}
+{{- end }}
+{{- $members := list }}
+{{- range $survivors }}
 {{- if not (regexMatch (printf "^%s-[0-9]+$" $name) .) }}
-{{- fail (printf "recover must name a pod of this release, such as %s-0" $name) }}
+{{- fail (printf "recover and each of survivors must name a pod of this release, such as %s-0" $name) }}
+{{- end }}
+{{- $members = append $members (printf "%s=%s.%s:7400" . . (include "floe.domain" $)) }}
+{{- end }}
+{{- $args := list "recover" (print "--members=" (join "," $members)) }}
+{{- if not $.Values.preview }}
+{{- $args = append $args "--yes" }}
 {{- end }}
 apiVersion: batch/v1
 kind: Job
@@ -17,16 +29,5 @@ spec:
     metadata:
       {{- include "floe.jobPodMetadata" $ | nindent 6 }}
     spec:
-      {{- include "floe.podSettings" $ | nindent 6 }}
-      restartPolicy: Never
-      containers:
-        - name: floe
-          {{- include "floe.containerSettings" $ | nindent 10 }}
-          args: [recover, "--members={{ . }}={{ . }}.{{ include "floe.domain" $ }}:7400", --yes]
-          resources: {{ toJson $.Values.resources }}
-          volumeMounts:
-            - {name: data, mountPath: /data}
-      volumes:
-        - name: data
-          persistentVolumeClaim: {claimName: data-{{ . }}}
+      {{- include "floe.volumePodSpec" (list $ . (dict "args" $args)) | nindent 6 }}
 {{- end }}

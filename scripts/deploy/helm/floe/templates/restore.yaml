@@ -14,19 +14,7 @@ metadata:
   namespace: {{ $.Release.Namespace | quote }}
   {{- include "floe.jobPodMetadata" $ | nindent 2 }}
 spec:
-  {{- include "floe.podSettings" $ | nindent 2 }}
-  restartPolicy: Never
-  containers:
-    - name: floe
-      {{- include "floe.containerSettings" $ | nindent 6 }}
-      # kubectl attach supplies the backup, which may be too large for a Secret.
-      args: [restore, "-", --data=/data/floe, --with-access, --yes]
-      stdin: true
-      stdinOnce: true
-      resources: {{ toJson $.Values.resources }}
-      volumeMounts:
-        - {name: data, mountPath: /data}
-  volumes:
-    - name: data
-      persistentVolumeClaim: {claimName: data-{{ . }}}
+  {{- /* kubectl attach supplies the backup, which may be too large for a Secret. */}}
+  {{- $args := list "restore" "-" "--data=/data/floe" "--with-access" "--yes" }}
+  {{- include "floe.volumePodSpec" (list $ . (dict "args" $args "stdin" true "stdinOnce" true)) | nindent 2 }}
 {{- end }}

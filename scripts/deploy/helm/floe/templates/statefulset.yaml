@@ -1,6 +1,6 @@
 {{- $name := include "floe.name" . }}
 {{- $secrets := .Values.secrets }}
-{{- $mounted := merge (dict "joinTokens" ($secrets.joinTokens | default (print $name "-join"))) $secrets }}
+{{- $mounted := merge (dict "joinTokens" ($secrets.joinTokens | default (print $name "-join"))) (omit $secrets "adminToken") }}
 {{- /* After helm upgrade --reuse-values, the values that chart 0.1.0 lacks are absent. */}}
 {{- $stopWait := hasKey .Values "stopWaitSeconds" | ternary .Values.stopWaitSeconds 3600 | int }}
 {{- $scheme := empty $secrets.tls | ternary "HTTP" "HTTPS" }}
@@ -42,7 +42,19 @@ spec:
     spec:
       {{- include "floe.podSettings" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ add $stopWait 30 }}
+      {{- with .Values.topologySpreadConstraints }}
+      {{- $ownPods := dict "matchLabels" (include "floe.labels" $ | fromYaml) }}
+      topologySpreadConstraints:
+        {{- range . }}
+        - {{ set (deepCopy .) "labelSelector" (.labelSelector | default $ownPods) | toJson }}
+        {{- end }}
+      {{- end }}
+      {{- $affinity := .Values.affinity | default dict }}
       affinity:
+        {{- with $affinity }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- if not (hasKey $affinity "podAntiAffinity") }}
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -53,13 +65,14 @@ spec:
               podAffinityTerm:
                 {{- include "floe.otherPods" . | nindent 16 }}
           {{- end }}
+        {{- end }}
       containers:
         - name: floe
           {{- include "floe.containerSettings" . | nindent 10 }}
           args:
             - start
             - --id=$(POD_NAME)
-            - --bind=0.0.0.0
+            - "--bind={{ if .Values.ipv6 }}::{{ else }}0.0.0.0{{ end }}"
             # Peers and route tables follow the IP without waiting for DNS caches. Ice proxies get the stable name.
             - --advertise=$(POD_IP)
             - --ice-published=$(POD_NAME).{{ include "floe.domain" . }}
@@ -109,9 +122,7 @@ spec:
             - {name: FLOE_JOIN_TOKEN_DIR, value: /secrets/join-tokens}
             {{- if $secrets.tls }}
             # In the environment, so that commands under kubectl exec use them too.
-            - {name: FLOE_TLS_CA, value: /secrets/tls/ca.crt}
-            - {name: FLOE_TLS_CERT, value: /secrets/tls/$(POD_NAME).crt}
-            - {name: FLOE_TLS_KEY, value: /secrets/tls/$(POD_NAME).key}
+            {{- include "floe.tlsEnv" "$(POD_NAME)" | nindent 12 }}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}

@@ -27,18 +27,14 @@ spec:
     metadata:
       {{- include "floe.jobPodMetadata" $ | nindent 6 }}
     spec:
-      {{- include "floe.podSettings" $ | nindent 6 }}
-      restartPolicy: Never
+      {{- include "floe.jobPodSettings" $ | nindent 6 }}
       containers:
         {{- range until (int .spec.replicas) }}
         {{- $pod := printf "%s-%d" $name . }}
-        {{- /* DNS caches keep the old IP of a pod that has just restarted. */}}
-        {{- $status := (lookup "v1" "Pod" $.Release.Namespace $pod).status | default dict }}
-        {{- $host := $status.podIP | default (printf "%s.%s" $pod (include "floe.domain" $)) }}
         - name: {{ $pod }}
           {{- include "floe.containerSettings" $ | nindent 10 }}
           # Port 7481 needs neither a certificate nor a token.
-          args: [ready, "--addr={{ contains ":" $host | ternary (printf "[%s]" $host) $host }}:7481"]
+          args: [ready, "--addr={{ include "floe.podHost" (list $ $pod) }}:7481"]
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
         {{- end }}
 {{- end }}

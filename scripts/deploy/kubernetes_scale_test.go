@@ -1,0 +1,51 @@
+package deploy
+
+import (
+	"fmt"
+	"testing"
+)
+
+// testScale scales down while every pod holds durable events.
+func testScale(_ *testing.T, n *namespace) {
+	n.install()
+	n.awaitVoters(3)
+	n.startIce()
+	n.step("down", func(t *testing.T, n *namespace) {
+		page := n.page("Scale")
+		page.run("replicas=5")
+		n.awaitVoters(5)
+		queued := n.queueEvents("floe-0", "floe-1", "floe-2", "floe-3", "floe-4")
+
+		// The first attempt removes floe-4, and fails at floe-3.
+		before := n.pods()
+		n.cutOff("floe-3")
+		n.wantScalingRefused(3, "floe-3 does not respond")
+		n.wantPods(before)
+		n.reconnect("floe-3")
+		n.awaitCommand(t, "exec", "floe-3", "--", "floe", "ready")
+
+		t.Log(page.run("replicas=3", "kubectl logs"))
+		n.awaitVoters(3)
+		n.wantPods(before, "floe-3", "floe-4")
+		queued.receiveAll(t)
+		n.ice.check(t, "5 to 3", 0)
+	})
+	n.step("tokens", func(t *testing.T, n *namespace) {
+		queued := n.queueEvents("floe-0", "floe-1", "floe-2")
+		n.mustShell("kubectl exec floe-0 -- floe token add root --role cluster | " +
+			"kubectl create secret generic floe-admin --from-file=token=/dev/stdin")
+		n.wantScalingRefused(1, "token")
+		n.upgrade("--set replicas=1,secrets.adminToken=floe-admin")
+		n.must("wait", "--for=delete", "pod/floe-1", "pod/floe-2", "--timeout=3m")
+		n.mustFloe("floe-0", "ready")
+		queued.receiveAll(t)
+		n.ice.check(t, "3 to 1", 0)
+	})
+}
+
+func (n *namespace) wantScalingRefused(replicas int, reason string) {
+	n.t.Helper()
+	_, err := n.shell(fmt.Sprint("helm upgrade floe scripts/deploy/helm/floe --reuse-values --set replicas=", replicas))
+	wantText(n.t, "the error of the upgrade", fmt.Sprint(err), "pre-upgrade hooks failed")
+	wantText(n.t, "the log of the Job", n.must("logs", "job/floe-remove", "--all-containers", "--ignore-errors"), reason)
+}
