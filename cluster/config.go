@@ -90,7 +90,8 @@ func (t Timing) pollTimeout() time.Duration {
 	return min(max(t.Election, 300*time.Millisecond), time.Second)
 }
 
-// AutoRemove configures when a leader removes unresponsive nodes. The zero value never removes one.
+// AutoRemove configures when a leader removes unresponsive nodes. The zero value never removes one. With any other, an
+// unresponsive voter loses its vote as soon as it has a replacement.
 type AutoRemove struct {
 	// After is how long a node must be unresponsive, as seen by a single leader. 0 disables the removal.
 	After time.Duration
@@ -128,6 +129,9 @@ type Config struct {
 	// Rejoin, which needs Join, lets a node re-enter the cluster under its old id. If the node has lost its data, it
 	// asks the leader to remove the old member first. If it had left or was removed before this start, it joins again.
 	Rejoin bool
+	// ReplaceMember is only the first half of Rejoin: a node that has left or was removed stays outside. BootstrapExpect
+	// must count all nodes, so that the empty ones cannot bootstrap without a survivor.
+	ReplaceMember bool
 	// JoinToken, if not empty, is sent with this node's join requests.
 	JoinToken string
 	// JoinByToken makes this node, while it is the leader, require a token from joining nodes. Without it, a join token
@@ -192,6 +196,7 @@ func (c Config) withDefaults() Config {
 func (c Config) membership() membership.Settings {
 	return membership.Settings{
 		Join: c.Join, BootstrapExpect: c.BootstrapExpect, Rejoin: c.Rejoin, NonVoter: c.NonVoter,
+		ReplaceMember: c.ReplaceMember, MoveVotes: c.AutoRemove.After > 0,
 		JoinByToken: c.JoinByToken, JoinToken: c.JoinToken, Program: c.Program, Instance: c.Instance,
 		RouteStandby: c.RouteStandby,
 	}

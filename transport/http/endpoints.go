@@ -382,7 +382,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "GET /healthz", id: "healthz", role: public, probe: true, handler: raw(healthz, textType),
 			summary: "Liveness: 200 while the process is working."},
 		{pattern: "GET /readyz", id: "readyz", role: public, probe: true, handler: raw(s.health.readyz, textType),
-			summary: "Readiness: 200 while caught up with a leader, able to store changes and not draining, otherwise 503 with the reason."},
+			summary: "Readiness: 200 while caught up with a leader, able to store changes, and neither draining nor waiting for a vote, otherwise 503 with the reason."},
 		{pattern: "GET /readyz/traffic", id: "readyzTraffic", role: public, probe: true,
 			handler: raw(s.health.readyzTraffic, textType),
 			summary: "200 while the node accepts events and messages, even without quorum; otherwise 503 with the reason."},

@@ -32,9 +32,12 @@ type Settings struct {
 	Join                          []string
 	BootstrapExpect               int
 	Rejoin, NonVoter, JoinByToken bool
+	ReplaceMember, MoveVotes      bool
 	RouteStandby                  bool
 	JoinToken, Program, Instance  string
 }
+
+func (s Settings) replacesMember() bool { return s.Rejoin || s.ReplaceMember }
 
 // JoinRequest asks a cluster to admit a node. A join takes two requests. The first has incarnation 0 and changes
 // nothing: the leader only checks it and issues an incarnation. The second carries that incarnation and adds the node.
@@ -177,7 +180,7 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 		switch code := rpc.CodeOf(err); {
 		case err == nil:
 			return true, j.accept(accepted)
-		case code == rpc.CodeDuplicate && !j.Rejoin:
+		case code == rpc.CodeDuplicate && !j.replacesMember():
 			return false, &discovery.DuplicateIDError{Detail: rpc.DuplicateDetail(err)}
 		case code == rpc.CodeVersion, code == rpc.CodeOtherCluster, code == rpc.CodeKeys:
 			return false, fmt.Errorf("node %q, data directory %s: %s refused: %w", j.ID, j.Dir, h.Address, err)
@@ -313,7 +316,7 @@ func (j *Joiner) request(ctx context.Context, address string, r JoinRequest) (Jo
 	r.ID, r.Nonce, r.Address = j.ID, j.Nonce, j.Address
 	r.NonVoter, r.Program, r.Supports = j.NonVoter, j.Program, fsm.ProgramVersion
 	r.Token, r.From = *cmp.Or(j.token.Load(), &j.JoinToken), *cmp.Or(j.requester.Load(), new(""))
-	r.Replace = j.Rejoin && j.Life.State() == lifecycle.New
+	r.Replace = j.replacesMember() && j.Life.State() == lifecycle.New
 	r.Keys = j.Keys.Proofs(r.claim())
 	reply, err := rpc.Invoke[JoinReply](ctx, j.CallAddress, address, "cluster.join", r)
 	if rpc.CodeOf(err) == rpc.CodeKeys {

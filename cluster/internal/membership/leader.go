@@ -143,7 +143,11 @@ func (l *Leader) promoteJoiners(ctx context.Context, view *fsm.View) (joiners bo
 		if member, known := view.Member(s.ID); s.Voter || !known || member.NonVoter {
 			continue
 		}
-		if dead := l.votersBlockingPromotion(); dead != nil {
+		if l.Followers.Lost(s.ID) { // a poll of it would only delay the others
+			joiners = true
+			continue
+		}
+		if dead := l.votersBlockingPromotion(); dead != nil && !l.movesVotes() {
 			problem = fmt.Sprintf("new nodes are not promoted while the voters %s don't answer: "+
 				"start them, or floe remove those that are permanently gone", strings.Join(dead, ", "))
 			return true
@@ -188,6 +192,12 @@ func (l *Leader) promote(ctx context.Context, id string) {
 	}
 	if servers := l.Raft.Servers(); servers.IsVoter(id) || !servers.Has(id) || !l.Raft.Leads() {
 		return
+	}
+	if l.movesVotes() {
+		// The demotion comes first, because the promotion makes the node ready, and the next voter may then be stopped.
+		if ok := l.demoteOneDead(ctx); !ok {
+			return
+		}
 	}
 	if err := l.Raft.Reconfigure(ctx, raft.AddVoter, raftAddress(view, member)); err != nil {
 		l.Log.Warn("node not promoted", "node", id, "error", err)

@@ -218,6 +218,8 @@ func (l *Leader) AutoRemove(ctx context.Context, after time.Duration, minVoters 
 				l.removeUnresponsive(ctx, s.ID, down)
 				lastRound = lastRound.Add(rpc.Timeout) // the removal may take that long
 				break                                  // the next round uses the new configuration
+			} else if s.Voter && down >= surplusAfter {
+				l.demoteSurplus(ctx, minVoters)
 			}
 		}
 	}

@@ -56,14 +56,19 @@ func (g *Gate) admitCandidate(request *raft.RPCHeader, candidate Position) {
 	}
 }
 
-// hasPendingRemoval reports whether a request holds the uncommitted removal of the node that it is for. Only entries of
-// the leader's own term count: a new leader's commit index may lag behind configurations that predate the node's join.
-func hasPendingRemoval(r *raft.AppendEntriesRequest, id raft.ServerID) bool {
+// hasPendingRemoval reports whether a request holds the uncommitted removal of the node that it is for, or of its vote.
+// Only entries of the leader's own term count: a new leader's commit index may lag behind configurations that predate
+// the node's join.
+func (g *Gate) hasPendingRemoval(r *raft.AppendEntriesRequest, id raft.ServerID) bool {
 	return slices.ContainsFunc(r.Entries, func(e *raft.Log) bool {
 		if e.Type != raft.LogConfiguration || e.Term != r.Term || e.Index <= r.LeaderCommitIndex {
 			return false
 		}
 		servers := raft.DecodeConfiguration(e.Data).Servers
-		return !slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == id })
+		i := slices.IndexFunc(servers, func(s raft.Server) bool { return s.ID == id })
+		if i < 0 {
+			return true
+		}
+		return servers[i].Suffrage != raft.Voter && Applied(g.State.View()).IsVoter(string(id))
 	})
 }

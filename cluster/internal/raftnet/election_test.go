@@ -76,3 +76,22 @@ func TestGateWithholdsOnlyANodesOwnUncommittedRemoval(t *testing.T) {
 		}
 	})
 }
+
+func TestGateWithholdsAVotersUncommittedDemotion(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		sender := rafttest.Start(t, "n1", "n2", "n3")[2]
+		data := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: "n2", Suffrage: raft.Nonvoter}}})
+		virtual.Wait()
+		for _, votes := range []bool{true, false} {
+			rafttest.Configure(sender.Gate.State, raftnet.Servers{{ID: "n2", Voter: votes}})
+			err := sender.Gate.AppendEntries("n2", "n2", &raft.AppendEntriesRequest{ // n2 rejects the old term
+				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
+				Term:      1, PrevLogEntry: 9, LeaderCommitIndex: 9,
+				Entries: []*raft.Log{{Type: raft.LogConfiguration, Term: 1, Index: 10, Data: data}},
+			}, new(raft.AppendEntriesResponse))
+			if (err != nil) != votes {
+				t.Errorf("voter = %t: error = %v", votes, err)
+			}
+		}
+	})
+}

@@ -191,7 +191,7 @@ func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress,
 	if heartbeat && !g.awaitHeartbeat(string(id), r.Term) {
 		return net.ErrClosed // raftLog does not log this error as a warning
 	}
-	if hasPendingRemoval(r, id) {
+	if g.hasPendingRemoval(r, id) {
 		return net.ErrClosed
 	}
 	sent := time.Now()

@@ -73,7 +73,7 @@ func (s Servers) Without(id string) Servers {
 	return slices.DeleteFunc(slices.Clone(s), func(server fsm.Server) bool { return server.ID == id })
 }
 
-// Reconfigure adds a voter or a non-voter, or removes a member, and waits for the commit. It fails with
+// Reconfigure adds a voter or a non-voter, or demotes or removes a member, and waits for the commit. It fails with
 // rpc.ErrNotLeader or an *rpc.UnknownOutcome.
 func (r *Raft) Reconfigure(ctx context.Context, change raft.ConfigurationChangeCommand,
 	member raft.ServerAddress) error {
@@ -86,6 +86,8 @@ func (r *Raft) Reconfigure(ctx context.Context, change raft.ConfigurationChangeC
 		switch change {
 		case raft.AddVoter:
 			return r.AddVoter(raft.ServerID(id), member, 0, timeout)
+		case raft.DemoteVoter:
+			return r.DemoteVoter(raft.ServerID(id), 0, timeout)
 		case raft.AddNonvoter:
 			return r.AddNonvoter(raft.ServerID(id), member, 0, timeout)
 		}
