@@ -71,6 +71,30 @@ func drillReplaceNodes(d *drill) {
 	}
 }
 
+func drillDisposableMachines(d *drill) {
+	bootstrap, recipe := d.open("clustering.md#bootstrap-a-cluster"), d.open("clustering.md#disposable-machines")
+	flags := recipe.quote("--leave-on-stop") + " " + recipe.quote("--auto-remove") + " 10m"
+	bootstrap.with("--bootstrap-expect", flags+" --bootstrap-expect").follow()
+	hosts := append(slices.Clone(threeHosts), "127.0.0.7")
+	d.startTraffic(threeHosts...)
+	d.run("export FLOE_ADDR=" + strings.Join(hosts, ","))
+	start := func(id, host string) { recipe.with("m1", id, "127.0.0.7", host).follow() }
+	stop := func(id string) { d.runLines("stop " + id + "\nrm -r " + id) }
+
+	start("m1", hosts[3])
+	stop("n1")
+	d.check("start first", failover)
+	stop("n2")
+	start("m2", hosts[0])
+	d.check("stop first", failover)
+	d.retry("floe status --check")
+	for i, id := range []string{"n3", "m1"} {
+		d.loseNodes(id)
+		start(fmt.Sprint("m", i+3), hosts[i+1])
+		d.check("replace the crashed "+id, lostDisk)
+	}
+}
+
 func drillLossOfQuorum(d *drill) {
 	bootstrap := d.startCluster()
 	stale := d.open("clustering.md#loss-of-quorum").quote("--stale")

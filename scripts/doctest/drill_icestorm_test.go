@@ -235,8 +235,8 @@ func drillReplicas(d *drill) {
 	for id := range 2 {
 		s := d.open("icegrid.md#replicas").with("N", fmt.Sprint(id))
 		d.retry("floe status --check --ice-config replica2.config")
+		d.run(fmt.Sprintf("%s --ice-config replica%d.config", s.quote("floe drain"), id))
 		d.runLines(fmt.Sprintf("stop replica%d\nrm -r db%[1]d/%s", id, s.quote("floe-N")))
-		d.run(s.quote("floe remove nodeN") + " --ice-config replica2.config")
 		d.restartReplicas("floe", id)
 		d.check(fmt.Sprint("replace the data of replica ", id), failover)
 	}

@@ -81,6 +81,9 @@ var drillPlans = []drillPlan{
 	{name: "replace-nodes", run: drillReplaceNodes, soak: true, covers: sectionList{
 		"clustering.md": {"replace-a-node"},
 	}},
+	{name: "disposable-machines", run: drillDisposableMachines, soak: true, covers: sectionList{
+		"clustering.md": {"disposable-machines"},
+	}},
 	{name: "loss-of-quorum", run: drillLossOfQuorum, soak: true, covers: sectionList{
 		"clustering.md": {"loss-of-quorum"},
 	}},

@@ -25,13 +25,17 @@ func (h *Hub) Suspend() {
 
 // Save writes the queued events to the spool, for [Hub.Resume] to deliver after the next start, and closes the budget.
 // Call it after [Hub.Suspend], once the senders' connections are closed. It returns how many events were saved, and how
-// many were lost for lack of space or time.
+// many were lost for lack of space or time. Backlogs that this process has not resumed count as saved.
 func (h *Hub) Save(ctx context.Context) (saved, lost int) {
 	queued, held := 0, 0
 	for _, r := range h.receivers() {
 		if n, _ := r.unsent(); n > 0 {
 			queued, held = queued+n, held+r.suspendSender()
 		}
+	}
+	notResumed := 0
+	for _, s := range h.budget.savedBacklogs() {
+		notResumed += s.events()
 	}
 	saved, committed, cause := h.budget.store.Save(ctx)
 	if committed {
@@ -40,7 +44,7 @@ func (h *Hub) Save(ctx context.Context) (saved, lost int) {
 	if saved < queued {
 		h.log.Warn("queued events could not be saved and are dropped", "dropped", queued-saved, "cause", cause)
 	}
-	return saved, max(0, queued-saved)
+	return saved + notResumed, max(0, queued-saved)
 }
 
 // suspendSender keeps the sender's state for the last manifest, and returns the number of events that it holds.

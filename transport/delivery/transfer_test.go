@@ -269,3 +269,18 @@ func TestHeldReceiverIsNotRemovedForAFailure(t *testing.T) {
 		run.expect("a/s", 0, 3)
 	})
 }
+
+func TestSaveCountsBacklogsThatWereNotResumed(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		disk := crashfs.New()
+		startOn(t, retryForeverGroup("s"), syncedConfig(t), disk).publish("a", 0, 3, 10)
+		time.Sleep(time.Minute)
+		empty := &replayingGroup{fakeGroup: run.g}
+		empty.shown.Store(fsm.New(fsm.Config{}).View())
+		run := startOn(t, empty, syncedConfig(t), disk.Crash(nil))
+		run.Suspend()
+		if saved, lost := run.Save(t.Context()); saved != 3 || lost != 0 {
+			t.Errorf("%d saved and %d lost, want 3 and 0", saved, lost)
+		}
+	})
+}

@@ -143,6 +143,27 @@ func TestRemoveHandsOverDurableEventsThatAreInFlight(t *testing.T) {
 	})
 }
 
+func TestStrandedEventsFailTheCheckUntilHandedOverOrGivenUp(t *testing.T) {
+	needs.Soak(t, "long")
+	t.Parallel()
+	c := harness.StartThreeNodes(t, "--stop-timeout", "2s")
+	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	n1.Must("create", "A")
+	n1.Must("policy", "set", "A", "--durable")
+	sub := pausedSubscriber(t, c, "ordered", 100)
+	publishKiB(t, n3, 0, 100)
+	n3.Stop()
+	mustSay(t, n1, "remove n3", "removed n3\n", "strands 100 queued events (100 durable)")
+	if out := n2.Floe("status", "--check"); out.Exit != 1 || !strings.Contains(out.Stdout, "floe remove n3 --force") {
+		t.Fatal(out)
+	}
+	n1.Must("remove", "n3", "--force")
+	n2.Must("status", "--check")
+	n3.Start("--join", c.Peers())
+	sub.Signal(syscall.SIGCONT)
+	checkComplete(t, sub, "A", 100)
+}
+
 func TestRemovedNodeHandsOverWhenItIsStopped(t *testing.T) {
 	t.Parallel()
 	// The handover gets only the end of the stop timeout, which must be enough on a busy machine.
@@ -179,7 +200,8 @@ func TestRemovalsReportWhatTheyDiscardOnAllNodes(t *testing.T) {
 	waitHandover(t, n2, n3, func(h api.Handover) bool { return h.Remaining == 30 })
 	n3.Kill()
 	west.WaitLeader()
-	mustSay(t, n1, "remove n3", "removed n3\n", "it last reported 30 queued events")
+	contains(t, n1.Floe("status").Stdout, "node n3 last reported 30 queued events")
+	mustSay(t, n1, "remove n3", "removed n3\n", "its removal strands 30 queued events", "it last reported 30 queued events")
 	mustSay(t, n1, "destroy A", "", "discarded 20 queued events")
 	waitWarning(n1, `node n2 discarded 20 queued events for subscriber "ordered"`, "the topic was destroyed (destroy)")
 }

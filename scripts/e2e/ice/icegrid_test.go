@@ -8,6 +8,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 )
 
@@ -102,6 +103,28 @@ func TestReplicasUnderIceGrid(t *testing.T) {
 	for _, id := range []string{"Bus2", "Bus3"} {
 		awaitTopics(t, withLocator(peers.Service{Manager: "Bus/TopicManager @ " + id + ".TopicManager"}, grid.Locator), "after before")
 	}
+}
+
+func TestReplicaThatIceGridMovesRejoins(t *testing.T) {
+	needs.Soak(t, "long")
+	t.Parallel()
+	grid := peers.IceGrid(t, "node1", "node2", "node3", "node4")
+	bus := deploy(t, grid, "replicated.xml", "Bus")
+	createEventually(t, bus, "before")
+	for _, id := range []string{"Bus1", "Bus2", "Bus3"} {
+		awaitActive(t, grid, id)
+	}
+	text, err := os.ReadFile("../../deploy/icegrid/replicated.xml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := propertiesFile(t, []string{strings.Replace(string(text), `<node name="node3">`, `<node name="node4">`, 1)})
+	grid.Admin(t, "application update "+path+" floe="+floetest.Binary())
+	moved := withLocator(peers.Service{Manager: "Bus/TopicManager @ Bus3.TopicManager"}, grid.Locator)
+	awaitTopics(t, moved, "before")
+
+	grid.Admin(t, "server disable Bus1; server stop Bus1")
+	createEventually(t, moved, "after")
 }
 
 // This follows the steps of docs/migrate/migrate-from-icestorm.md, with IceGrid's stock template.

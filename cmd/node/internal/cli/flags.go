@@ -204,6 +204,8 @@ func clusterSettings(c *server.Config) []setting {
 			help: "`DIR` in which a join token may appear at any time, in a file named after the node's ID"},
 		{name: "stop-wait", to: &c.StopWait, value: newOffOrLonger(time.Second),
 			help: "after SIGTERM, keep running for up to this long while the majority depends on this node, or off"},
+		{name: "leave-on-stop", to: &c.LeaveOnStop, value: newBool(), bare: "true",
+			help: "on SIGTERM or Ctrl-C, leave the cluster and hand over the backlogs, as floe leave does"},
 		{name: "bootstrap-expect", to: &c.BootstrapExpect, value: newNumber(0, 0, 99),
 			help: "with --join: number of new nodes that bootstrap the cluster (first start)"},
 		{name: "rejoin", to: &c.Rejoin, value: newBool(), bare: "true",

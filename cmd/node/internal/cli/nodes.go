@@ -68,7 +68,7 @@ cannot leave.`,
 its queued events to another member, which the command waits for, and then idles
 until floe join. If no member can take its durable events, that needs --force.
 For a node that is down, it first prints how many events that last had, and asks
-on a terminal.
+on a terminal. For a former member, --force ends the problem about those events.
 The removal is refused if the remaining voters would have no quorum.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("force", false, "accept that events stay behind, and wait longer (3s) for the remaining voters")

@@ -37,6 +37,7 @@ func (l *Launch) findReplicas(ctx context.Context) (err error) {
 		c.Join = append(c.Join, url.QueryEscape(id)+adapterSuffix)
 	}
 	c.BootstrapExpect = len(c.Join)
+	c.ReplaceMember = true // as in IceStorm, an empty replica catches up by itself
 	return placePeerPort(ctx, c)
 }
 

@@ -18,6 +18,7 @@ type ClusterConfig struct {
 	NonVoter          bool
 	Join              []string
 	Rejoin            bool
+	ReplaceMember     bool
 	BootstrapExpect   int
 	Timing            string
 	DiskStall         time.Duration
@@ -31,6 +32,7 @@ type ClusterConfig struct {
 	JoinToken    func() (string, error)
 	JoinTokenDir string
 	StopWait     time.Duration
+	LeaveOnStop  bool
 }
 
 func (o *options) checkPeer() error {
@@ -103,6 +105,7 @@ func (n *Node) openCluster() error {
 		Addresses:         n.sockets.published,
 		Join:              o.Join,
 		Rejoin:            o.Rejoin,
+		ReplaceMember:     o.ReplaceMember,
 		JoinByToken:       o.encrypted("peer"),
 		BootstrapExpect:   o.BootstrapExpect,
 		NonVoter:          o.NonVoter,

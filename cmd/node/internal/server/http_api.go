@@ -67,6 +67,7 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 		out.ContactAge = age.Seconds()
 	}
 	out.Problems = append(append(append(out.Problems, st.Problems...), f.hub.Problems()...), f.problems()...)
+	out.Problems = append(out.Problems, f.handover.HeldBy(ctx, unreachable(st.Members))...)
 	out.Problems = append(out.Problems, toleranceProblems(st.Members)...)
 	f.addReports(&out, st.Members, by, failed)
 	return out
@@ -123,7 +124,8 @@ func (f nodesAPI) Leave(ctx context.Context, from string) error {
 	return err
 }
 
-// Remove removes a node from the cluster. If that is this node, it also stops.
+// Remove removes a node from the cluster. If that is this node, it also stops. With force, it gives up the events that
+// a former member has stranded.
 func (f nodesAPI) Remove(ctx context.Context, id string, force bool, from string) error {
 	if !force && id != f.cluster.ID() {
 		if err := f.handover.CheckRemove(ctx, id); err != nil {
@@ -131,6 +133,11 @@ func (f nodesAPI) Remove(ctx context.Context, id string, force bool, from string
 		}
 	}
 	_, err := f.cluster.Remove(ctx, id, force, from)
+	if refusal, ok := errors.AsType[*cluster.Refused](err); ok && force && refusal.Code == cluster.CodeUnknownNode {
+		if dismissed := f.handover.Dismiss(ctx, id); dismissed {
+			return nil
+		}
+	}
 	if err == nil && id == f.cluster.ID() {
 		f.leftCluster()
 	}

@@ -39,6 +39,15 @@ func (n *Node) Condition() string {
 	return "serving"
 }
 
+func unreachable(members []cluster.MemberInfo) (ids []string) {
+	for _, m := range members {
+		if m.Role == "unreachable" {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
 // toleranceProblems warns when voters are down and the rest are a bare majority.
 func toleranceProblems(members []cluster.MemberInfo) []string {
 	voters, up := 0, 0

@@ -3,11 +3,13 @@ package server
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/tokenrequest"
+	"floe/fsm"
 	"floe/transport/standing"
 )
 
@@ -33,7 +35,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	native := startPart(failed, n.native.Run)
 	leaders := startPart(failed, n.countLeaders)
 	seed := startPart(failed, n.seedRoutes)
-	gate := startPart(failed, awaitStop(ctx.Done(), n.options, n.cluster, n.log))
+	gate := startPart(failed, n.awaitStop(ctx.Done()))
 	joinToken := startPart(failed, func(ctx context.Context) error {
 		return watchJoinToken(ctx, n.options.JoinTokenDir, n.cluster, n.log)
 	})
@@ -80,7 +82,9 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 		dropped = n.stopSending(limit)
 		deadline, _ := limit.Deadline()
 		rest := time.Until(deadline)
-		if !leaving { // a removed node may have accepted events since its last hand-over
+		if n.options.LeaveOnStop { // the signal has requested this hand-over
+			ctx = context.WithoutCancel(ctx)
+		} else if !leaving { // a removed node may have accepted events since its last hand-over
 			ctx, cancel = context.WithTimeout(context.Background(), rest/4)
 			defer cancel()
 			rest -= rest / 4
@@ -163,6 +167,7 @@ func (n *Node) awaitState(ctx context.Context) error {
 		n.log.Warn("forwarding by the local replica, which may lack the latest changes", "why", err)
 	}
 	n.awaitReplicas(ctx)
+	n.awaitReplicaVote(ctx)
 	var lookups sync.WaitGroup
 	lookups.Go(func() { n.handover.FindTakers(ctx) })
 	n.awaitSubscriptions(ctx)
@@ -190,6 +195,20 @@ func (n *Node) awaitReplicas(ctx context.Context) {
 			return
 		}
 		wake.On(ctx, changed)
+	}
+}
+
+// awaitReplicaVote briefly delays the start of a replica that has no vote yet. IceGrid knows no readiness, so an operator
+// may stop the next replica as soon as this one serves.
+func (n *Node) awaitReplicaVote(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	defer cancel()
+	for n.options.IceService.Replica != nil {
+		changed := n.cluster.Changed()
+		lacksVote := slices.Contains(n.cluster.View().Servers, fsm.Server{ID: n.cluster.ID(), Voter: false})
+		if !lacksVote || !wake.On(ctx, changed) {
+			return
+		}
 	}
 }
 

@@ -95,6 +95,7 @@ func New(c Config) *Service {
 	reportMethod.Handle(c.Cluster, s.serveReport)
 	lookupMethod.Serve(c.Cluster, func(_ context.Context, node string) *report { return s.known(node) })
 	leaveMethod.Serve(c.Cluster, s.serveLeave)
+	dismissMethod.Serve(c.Cluster, func(_ context.Context, node string) bool { return s.forget(node) })
 	return s
 }
 

@@ -18,7 +18,7 @@ const (
 	reportRepeats = 30
 	// silentAfter is the age at which a report shows that its node has stopped.
 	silentAfter = 5 * time.Second
-	// warningTime is how long the status warns of what a former member has left behind.
+	// warningTime is how long the status lists the ordinary events that a former member has left behind.
 	warningTime = 10 * time.Minute
 
 	callTime, downTime = 500 * time.Millisecond, 100 * time.Millisecond
@@ -73,6 +73,9 @@ func (s *Service) Report(ctx context.Context) error {
 		}
 	}
 	if h := s.own(); h.Remaining+h.Moved+last.Remaining > 0 {
+		if h.State == api.HandoverIdle { // the voters need not wait for its silence
+			h.State = api.HandoverSilent
+		}
 		reportMethod.Gather(context.WithoutCancel(ctx), s.config.Cluster, s.voters(), h)
 	}
 	return nil
@@ -107,7 +110,7 @@ func (s *Service) remember(h api.Handover) {
 	s.records[h.Node] = &record{Handover: h, at: time.Now(), logged: old != nil && old.logged && old.State == h.State}
 }
 
-// review logs what former members have left behind, and forgets them after warningTime.
+// review logs what former members have left behind, and forgets them after warningTime unless that is durable.
 func (s *Service) review() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,7 +120,7 @@ func (s *Service) review() {
 			continue
 		case r.departed.IsZero():
 			r.departed = time.Now()
-		case time.Since(r.departed) > warningTime:
+		case time.Since(r.departed) > warningTime && r.Durable == 0:
 			delete(s.records, node)
 		}
 		h := r.report()
@@ -130,7 +133,7 @@ func (s *Service) review() {
 	}
 }
 
-// Warnings describes the events that former members, including this node, have not handed over, and those that
+// Warnings describes the events that former members, including this node, have yet to hand over, and those that
 // wait for a taker.
 func (s *Service) Warnings() (warnings []string) {
 	warnings = s.order.warnings()
@@ -144,7 +147,7 @@ func (s *Service) Warnings() (warnings []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for node, r := range s.records {
-		if s.isFormer(node) {
+		if s.isFormer(node) && !r.harmful() {
 			warnings = append(warnings, r.report().Warnings()...)
 		}
 	}
@@ -189,12 +192,7 @@ func (s *Service) Lookup(ctx context.Context, node string) api.Handover {
 		return api.Handover{Node: node, State: api.HandoverFinished, Reason: errVersion.Error(),
 			Remaining: s.config.QueuedOnOlder(ctx, node)}
 	}
-	latest := s.known(node)
-	for _, r := range replies {
-		if r != nil && (latest == nil || r.Age < latest.Age) {
-			latest = r
-		}
-	}
+	latest := s.latest(node, replies)
 	if latest == nil {
 		return api.Handover{Node: node, State: api.HandoverSilent}
 	}
@@ -202,6 +200,17 @@ func (s *Service) Lookup(ctx context.Context, node string) api.Handover {
 		latest.State = api.HandoverSilent
 	}
 	return latest.Handover
+}
+
+// latest returns the newest of the replies about a node and of this node's own record, or nil.
+func (s *Service) latest(node string, replies map[string]*report) *report {
+	latest := s.known(node)
+	for _, r := range replies {
+		if r != nil && (latest == nil || r.Age < latest.Age) {
+			latest = r
+		}
+	}
+	return latest
 }
 
 // follow returns this node's report to a client, for which [Service.Give] then waits.

@@ -12,7 +12,7 @@ import (
 
 func (n *node) expect(t *testing.T, state string, remaining int, warning string) {
 	t.Helper()
-	h, warnings := n.service.Lookup(t.Context(), "g"), strings.Join(n.service.Warnings(), "\n")
+	h, warnings := n.service.Lookup(t.Context(), "g"), strings.Join(append(n.service.Problems(), n.service.Warnings()...), "\n")
 	if h.State != state || h.Remaining != remaining || !strings.Contains(warnings, warning) || warning == "" && warnings != "" {
 		t.Errorf("%s: got %+v and %q, want %s, %d and %q", n.id, h, warnings, state, remaining, warning)
 	}

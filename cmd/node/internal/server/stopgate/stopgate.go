@@ -65,6 +65,8 @@ type Config struct {
 	Timing cluster.Timing
 	// Limit returns the longest time to wait, which may change during the wait. With 0, the node stops at once.
 	Limit func() time.Duration
+	// Leave, if set, makes the node leave its cluster before it stops.
+	Leave *Leave
 	Log   hclog.Logger
 }
 
@@ -81,13 +83,31 @@ func New(c Config) *Gate {
 	return g
 }
 
-// Await waits until requested is closed, and then until the node can stop without taking the majority, waiting is
-// futile, or the limit has passed. It returns early if ctx is done. The caller must stop the node afterwards.
+// Await waits until requested is closed, and then until the node has left, can stop without taking the majority, waiting
+// is futile, or the limit has passed. It returns early if ctx is done. The caller must stop the node afterwards.
 func (g *Gate) Await(ctx context.Context, requested <-chan struct{}) {
 	defer g.declare(leaving)
 	if !wake.On(ctx, requested) {
 		return
 	}
+	if g.config.Leave == nil {
+		g.awaitMajority(ctx)
+		return
+	}
+	g.declare(leaving)
+	err := g.leave(ctx)
+	if err != nil && g.config.Limit() > 0 {
+		g.awaitMajority(ctx)
+		g.declare(leaving)
+		err = g.leave(ctx)
+	}
+	if err != nil {
+		g.config.Log.Error("stopping without leaving the cluster; start this node again on its data, or use floe remove",
+			"error", err)
+	}
+}
+
+func (g *Gate) awaitMajority(ctx context.Context) {
 	// A late response must not be mistaken for a lost majority.
 	settle := max(5*time.Second, 8*g.config.Timing.Election)
 	log, start := g.config.Log, time.Now()

@@ -1,0 +1,80 @@
+package handover
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"floe/cmd/node/internal/server/peercall"
+	"floe/fsm"
+	"floe/transport/http/api"
+)
+
+// dismissMethod makes a member forget what a former member has left behind, and reports whether there was anything.
+var dismissMethod = peercall.Method[string, bool]{
+	Name: "backlog.dismiss", Since: fsm.Version7, Timeout: 2 * time.Second, DownTimeout: downTime,
+}
+
+// harmful reports whether a former member's events may be lost, or will not move without an operator.
+func (r *record) harmful() bool {
+	stuck := r.Failed || r.State == api.HandoverSilent || time.Since(r.at) > silentAfter
+	return r.Unconfirmed > 0 || (stuck && r.Remaining > 0)
+}
+
+// Problems describes the events that former members have stranded. Only voters get reports, so any other node's record
+// may be outdated.
+func (s *Service) Problems() (problems []string) {
+	if !slices.Contains(s.config.Cluster.View().Servers, fsm.Server{ID: s.config.Cluster.ID(), Voter: true}) {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for node, r := range s.records {
+		if s.isFormer(node) && r.harmful() {
+			what := strings.Join(r.report().Warnings(), "; ")
+			problems = append(problems, fmt.Sprintf("%s; `floe remove %s --force` gives them up", what, node))
+		}
+	}
+	slices.Sort(problems)
+	return problems
+}
+
+// Dismiss ends the problem about a former member on all voters, and reports whether there was one.
+func (s *Service) Dismiss(ctx context.Context, node string) bool {
+	replies, _ := dismissMethod.Gather(ctx, s.config.Cluster, s.voters(), node) // the status shows if one was missed
+	own := s.forget(node)
+	return own || slices.Contains(slices.Collect(maps.Values(replies)), true)
+}
+
+func (s *Service) forget(node string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.records[node]
+	if r == nil || !s.isFormer(node) || !r.harmful() {
+		return false
+	}
+	delete(s.records, node)
+	return true
+}
+
+// HeldBy describes the events that the given members, which do not respond, had at their last reports.
+func (s *Service) HeldBy(ctx context.Context, down []string) []string {
+	witnesses := slices.DeleteFunc(s.voters(), func(id string) bool { return slices.Contains(down, id) })
+	texts := make([]string, len(down))
+	var lookups sync.WaitGroup
+	for i, node := range down {
+		lookups.Go(func() {
+			replies, _ := lookupMethod.Gather(ctx, s.config.Cluster, witnesses, node)
+			if r := s.latest(node, replies); r != nil && r.Remaining > 0 && !r.NoSpool {
+				texts[i] = fmt.Sprintf("node %s last reported %s (%d durable); start it on its data to deliver them, "+
+					"because a removal while it is down strands them", node, api.Plural(r.Remaining, "queued event"), r.Durable)
+			}
+		})
+	}
+	lookups.Wait()
+	return slices.DeleteFunc(texts, func(text string) bool { return text == "" })
+}

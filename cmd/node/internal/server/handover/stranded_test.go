@@ -1,0 +1,70 @@
+package handover
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"floe/fsm"
+)
+
+// wantOne checks that there is one text, which contains want, or none if want is empty.
+func wantOne(t *testing.T, texts []string, want string) {
+	t.Helper()
+	if len(texts) != min(len(want), 1) || !strings.Contains(strings.Join(texts, ""), want) {
+		t.Errorf("got %q, want %q", texts, want)
+	}
+}
+
+func TestStrandedDurableEventsAreAProblemUntilTheyAreGivenUp(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.view.Version = fsm.Version7
+		w.view.Servers = append(w.view.Servers, fsm.Server{ID: "g"})
+		w.g.durable = true
+		background(t, w.a.service.Report)
+		background(t, w.g.service.Report)()
+		wantOne(t, w.b.service.HeldBy(t.Context(), []string{"g", "unknown"}), "node g last reported 500 queued events (500 durable)")
+		w.b.service.Lookup(t.Context(), "g")
+		pass(time.Minute)
+		wantOne(t, w.a.service.Problems(), "")
+		if w.b.service.Dismiss(t.Context(), "g") {
+			t.Error("a member's events were given up")
+		}
+
+		w.locked(func() { w.view.Servers = w.view.Servers[:2] })
+		pass(3 * warningTime)
+		wantOne(t, w.a.service.Problems(), "it last reported 500 queued events")
+		wantOne(t, w.a.service.Warnings(), "")
+		wantOne(t, w.b.service.Problems(), "")
+		for _, want := range []bool{true, false} {
+			if got := w.b.service.Dismiss(t.Context(), "g"); got != want {
+				t.Errorf("Dismiss = %t", got)
+			}
+		}
+		wantOne(t, w.a.service.Problems(), "")
+	})
+}
+
+func TestRunningFormerMemberIsAProblemOnlyWhileItsHandoverFails(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		background(t, w.g.service.Report)
+		pass(time.Minute)
+		wantOne(t, w.a.service.Problems(), "")
+		w.g.diskErr = errBroken
+		w.give(t.Context())
+		pass(time.Minute)
+		wantOne(t, w.a.service.Problems(), "could not hand over 500")
+		w.g.diskErr = nil
+		w.give(t.Context())
+		pass(time.Minute)
+		wantOne(t, w.a.service.Problems(), "")
+		wantOne(t, w.a.service.HeldBy(t.Context(), []string{"g"}), "")
+	})
+}
+
+func TestEventsOfAStoppedNodeAreAProblemAsSoonAsItIsRemoved(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		background(t, w.g.service.Report)()
+		wantOne(t, w.a.service.Problems(), "it last reported 500 queued events")
+	})
+}
