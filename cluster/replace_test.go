@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +13,16 @@ import (
 
 func removeAfterAnHour(cfg *cluster.Config) { cfg.AutoRemove.After = time.Hour }
 
-func TestPlatformThatAwaitsReadinessReplacesEveryVoter(t *testing.T) {
+func awaitVote(c *clustertest.Cluster, n *clustertest.Node) {
+	c.Wait("the vote of "+n.ID(), func() error {
+		if servers := n.View().Servers; !slices.Contains(servers, fsm.Server{ID: n.ID(), Voter: true}) {
+			return fmt.Errorf("members: %v", servers)
+		}
+		return n.Ready()
+	})
+}
+
+func TestPlatformThatAwaitsEachVoteReplacesEveryVoter(t *testing.T) {
 	for _, stopFirst := range []bool{false, true} {
 		bubble(t, func(t *testing.T) {
 			c := clustertest.New(t, 3, removeAfterAnHour)
@@ -23,7 +31,7 @@ func TestPlatformThatAwaitsReadinessReplacesEveryVoter(t *testing.T) {
 					old.Kill()
 					time.Sleep(time.Second)
 				}
-				c.Wait("the replacement", c.Add(removeAfterAnHour).Ready)
+				awaitVote(c, c.Add(removeAfterAnHour))
 				if !stopFirst {
 					old.Kill()
 				}
@@ -46,27 +54,13 @@ func TestDemotedVoterGetsItsVoteBack(t *testing.T) {
 		away := c.Follower()
 		away.Kill()
 		time.Sleep(time.Second)
-		c.Wait("the replacement", c.Add(removeAfterAnHour).Ready)
+		awaitVote(c, c.Add(removeAfterAnHour))
 		if got := c.Leader().View().Voters(); got != 3 {
 			t.Errorf("%d voters, want 3", got)
 		}
 		away.Restart()
 		c.WaitVoters(4)
 		c.WaitReady()
-	})
-}
-
-func TestNodeIsNotReadyWhileItsPromotionWaits(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := clustertest.New(t, 5)
-		c.Follower().Kill()
-		c.Follower().Kill()
-		time.Sleep(time.Second)
-		n := c.Add()
-		time.Sleep(5 * time.Second)
-		if err := n.Ready(); !strings.Contains(fmt.Sprint(err), "waiting for its vote") {
-			t.Errorf("Ready = %v", err)
-		}
 	})
 }
 
@@ -79,7 +73,7 @@ func TestReplaceMemberAdmitsAnEmptyNodeButNoRemovedOne(t *testing.T) {
 			cfg.ID = old.Name
 			cfg.ReplaceMember = true
 		})
-		c.Wait("the replacement", n.Ready)
+		awaitVote(c, n)
 		n.Stop()
 		if _, err := c.Leader().Remove(t.Context(), old.Name, false, "test"); err != nil {
 			t.Fatal(err)

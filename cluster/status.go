@@ -198,16 +198,16 @@ func (n *Node) recordedProblems() []string {
 	return all
 }
 
-// Ready returns nil if this node can store a change (see [Node.CanStore]), is neither slow nor draining, votes unless
-// it is a permanent non-voter, and its cluster has bootstrapped. Otherwise it returns a human-readable reason.
+// Ready returns nil if this node can store a change (see [Node.CanStore]), is neither slow nor draining, and its
+// cluster has bootstrapped. Otherwise it returns a human-readable reason.
 func (n *Node) Ready() error {
 	if n.Draining() {
 		return errors.New("draining")
 	}
-	return cmp.Or(n.checkFollowing(), n.peers.Pace.Slow(), membership.CheckVotes(n.state.View(), n.ID()))
+	return cmp.Or(n.checkFollowing(), n.peers.Pace.Slow())
 }
 
-// checkFollowing is like Ready, but ignores whether the node is slow, draining or waiting for its vote.
+// checkFollowing is like Ready, but ignores whether the node is slow or draining.
 func (n *Node) checkFollowing() error {
 	return cmp.Or(n.checkStoring(), membership.CheckBootstrapped(n.state.View()))
 }

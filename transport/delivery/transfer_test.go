@@ -272,10 +272,10 @@ func TestHeldReceiverIsNotRemovedForAFailure(t *testing.T) {
 
 func TestSaveCountsBacklogsThatWereNotResumed(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		disk := crashfs.New()
-		startOn(t, retryForeverGroup("s"), syncedConfig(t), disk).publish("a", 0, 3, 10)
+		g, disk := retryForeverGroup("s"), crashfs.New()
+		startOn(t, g, syncedConfig(t), disk).publish("a", 0, 3, 10)
 		time.Sleep(time.Minute)
-		empty := &replayingGroup{fakeGroup: run.g}
+		empty := &replayingGroup{fakeGroup: g}
 		empty.shown.Store(fsm.New(fsm.Config{}).View())
 		run := startOn(t, empty, syncedConfig(t), disk.Crash(nil))
 		run.Suspend()

@@ -2,12 +2,10 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/raftnet"
 	"floe/fsm"
 )
 
@@ -16,14 +14,6 @@ import (
 
 // surplusAfter is how long a voter must be silent before demoteSurplus takes its vote.
 const surplusAfter = 2 * time.Second
-
-// CheckVotes returns an error if a member is meant to vote, and does not yet.
-func CheckVotes(view *fsm.View, id string) error {
-	if member, _ := view.Member(id); member.NonVoter || raftnet.Applied(view).IsVoter(id) {
-		return nil
-	}
-	return errors.New("waiting for its vote; if that lasts, see floe status")
-}
 
 func (l *Leader) movesVotes() bool { return l.MoveVotes && l.View().Version >= fsm.Version7 }
 

@@ -52,10 +52,3 @@ func TestDeadVoterOfAnEvenNumberIsDemotedBeforeItsRemoval(t *testing.T) {
 		})
 	}
 }
-
-func TestOnlyAJoinerWaitsForItsVote(t *testing.T) {
-	view := newCluster(t, fsm.ProgramVersion, "vjn").View()
-	for id, want := range map[string]string{"n1": "", "n2": "waiting for its vote", "n3": ""} {
-		wantError(t, CheckVotes(view, id), want)
-	}
-}

@@ -21,6 +21,7 @@ import (
 // devOwnFlags lists the flags of floe start that floe dev sets for each node, or that do not fit its cluster.
 var devOwnFlags = []string{
 	"id", "join", "bootstrap-expect", "port-offset", "non-voter", "rejoin", "icebox", "tls-cert", "tls-key",
+	"leave-on-stop",
 }
 
 // devPlanner chooses the ports and the command line of each node of floe dev.

@@ -37,7 +37,7 @@ var commandGroups = []helpGroup{
 var startFlagGroups = []helpGroup{
 	{"Node", "id data log-* stop-*"},
 	{"Addresses", "bind advertise listeners port-offset peer http metrics max-connections max-per-address"},
-	{"Joining a cluster", "join join-* bootstrap-expect non-voter rejoin auto-remove*"},
+	{"Joining a cluster", "join join-* bootstrap-expect non-voter rejoin leave-on-stop auto-remove*"},
 	{"Security", "tls-* gossip-key-file clusters-ca insecure allow-*"},
 	{"Replication and storage", "timing disk-stall on-storage-error snapshot-*"},
 	{"Event delivery", "queue-* spool-* flush-interval discard-interval send-timeout message-size-max"},

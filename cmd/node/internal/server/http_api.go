@@ -83,8 +83,8 @@ func (n *Node) nodesBehind(ctx context.Context, index uint64) (ids []string) {
 	return ids
 }
 
-// Ready returns nil if this node has caught up with a leader, and otherwise the reason.
-func (f nodesAPI) Ready() error { return f.cluster.Ready() }
+// Ready returns nil if this node has caught up with a leader and does not wait for its vote, and otherwise the reason.
+func (f nodesAPI) Ready() error { return f.ready() }
 
 // ContactAge returns the time since the last contact with the leader, or -1 if there was none.
 func (f nodesAPI) ContactAge() time.Duration {

@@ -25,7 +25,7 @@ func (n *Node) metricsSnapshot() metrics.Snapshot {
 }
 
 func (n *Node) leaderStatus() metrics.LeaderStatus {
-	s := metrics.LeaderStatus{Leads: n.cluster.IsLeader(), Ready: n.cluster.Ready() == nil, Changes: n.leaders.Load()}
+	s := metrics.LeaderStatus{Leads: n.cluster.IsLeader(), Ready: n.ready() == nil, Changes: n.leaders.Load()}
 	s.Contact, s.Ever = n.cluster.LastContact()
 	return s
 }

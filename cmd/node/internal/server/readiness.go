@@ -2,10 +2,13 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"floe/cluster"
+	"floe/fsm"
 	"floe/transport/standing"
 )
 
@@ -37,6 +40,23 @@ func (n *Node) Condition() string {
 		return "delivering events; changes need a majority of the nodes"
 	}
 	return "serving"
+}
+
+// ready decides /readyz. A platform stops the next old voter once a new node passes it.
+func (n *Node) ready() error {
+	if err := n.cluster.Ready(); err != nil {
+		return err
+	}
+	if awaitsVote(n.cluster.View(), n.cluster.ID()) {
+		return errors.New("waiting for its vote; if that lasts, see floe status")
+	}
+	return nil
+}
+
+// awaitsVote reports whether a member is meant to vote, and does not yet.
+func awaitsVote(v *fsm.View, id string) bool {
+	member, _ := v.Member(id)
+	return !member.NonVoter && slices.Contains(v.Servers, fsm.Server{ID: id, Voter: false})
 }
 
 func unreachable(members []cluster.MemberInfo) (ids []string) {

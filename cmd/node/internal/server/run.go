@@ -3,13 +3,11 @@ package server
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/tokenrequest"
-	"floe/fsm"
 	"floe/transport/standing"
 )
 
@@ -205,8 +203,7 @@ func (n *Node) awaitReplicaVote(ctx context.Context) {
 	defer cancel()
 	for n.options.IceService.Replica != nil {
 		changed := n.cluster.Changed()
-		lacksVote := slices.Contains(n.cluster.View().Servers, fsm.Server{ID: n.cluster.ID(), Voter: false})
-		if !lacksVote || !wake.On(ctx, changed) {
+		if !awaitsVote(n.cluster.View(), n.cluster.ID()) || !wake.On(ctx, changed) {
 			return
 		}
 	}
