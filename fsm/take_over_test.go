@@ -69,3 +69,11 @@ func TestDurableSubscriptionOutlastsOnlyTheExpiryOfItsCertificate(t *testing.T) 
 		wantEqual(t, name, n.mustAll(t, c.op).Count, c.removed)
 	}
 }
+
+func TestLongestRetryApplies(t *testing.T) {
+	n := nodeAt(fsm.Version7)
+	for pattern, retry := range map[string]time.Duration{"*": time.Second, ">": time.Hour, "t": 0} {
+		n.mustAll(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: pattern, Durable: true, Retry: retry}})
+	}
+	wantEqual(t, "retry", n.View().PolicyOf("t").Retry, time.Hour)
+}

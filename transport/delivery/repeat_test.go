@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/ice/proto"
@@ -153,6 +155,7 @@ func TestTakeOverEndsAFailureAndKeepsWhatAStalePublisherAdds(t *testing.T) {
 		old.DoneWith(taken[0])
 		wantFailing(0, false)
 		wantFailing(time.Minute, true)
+		old.Fail(crashed)
 		run.g.Commit(fsm.TakeOver{Topic: "a", Subscription: subscription()})
 		wantFailing(time.Minute, false)
 		time.Sleep(time.Second)
@@ -160,7 +163,7 @@ func TestTakeOverEndsAFailureAndKeepsWhatAStalePublisherAdds(t *testing.T) {
 		offerToAll([]*Receiver{old}, numberedEvent(3, 10), run.budget.Now(), nil, nil)
 		old.offer(numberedEvent(4, 10), run.budget.Now(), nil, nil)
 		run.acknowledged("a", 5, 6)
-		if c := run.Progress()[old.serial]; c != (Counts{Offered: 6, Delivered: 1, Queued: 5}) || run.subscriber() == old {
+		if c := run.Progress()[old.serial]; c != (Counts{Offered: 6, Delivered: 1, Queued: 5}) || run.failing.Load() != 0 || run.subscriber() == old {
 			t.Errorf("counts = %+v", c)
 		}
 		run.cutPower()
@@ -184,5 +187,63 @@ func TestTopicOverItsShareRefusesAloneAndItsAdviceKeepsThePolicy(t *testing.T) {
 			t.Errorf("got %v and %v", linked, other)
 		}
 		run.wantStatus("floe policy set '*' --durable --keep 24h --max-age DURATION", "")
+	})
+}
+
+func TestRejectedEventWaitsForTheOthersInFlightAndIsThenSentAlone(t *testing.T) {
+	for _, last := range []func(*Receiver, *Event){
+		(*Receiver).DoneWith, func(r *Receiver, ev *Event) { r.Drop(ev, TooLarge) }, func(r *Receiver, ev *Event) { r.Return([]*Event{ev}) },
+	} {
+		withRetry(t, func(t *testing.T, run *durableRun) {
+			r := run.subscriber()
+			taken := r.Take(nil, 2, 1<<20)
+			r.Reject(thrown, taken[0])
+			if len(r.Take(nil, 5, 1<<20)) > 0 {
+				t.Error("a later event overtakes the rejected one")
+			}
+			last(r, taken[1])
+			var again []*Event
+			for range 3 {
+				time.Sleep(time.Second)
+				again = r.Take(again, 5, 1<<20)
+			}
+			if len(again) != 1 || string(again[0].Tail) != string(taken[0].Tail) {
+				t.Errorf("then it took %v", again)
+			}
+		})
+	}
+}
+
+func TestCrashLoopOutlastsKeepAndEndsWithTheEventSetAside(t *testing.T) {
+	withRetry(t, func(t *testing.T, run *durableRun) {
+		run.g.setPolicy(fsm.Policy{Durable: true, Keep: 25 * time.Second, Retry: time.Minute})
+		for range 80 {
+			r := run.subscriber()
+			if taken := r.Take(nil, 5, 1<<20); len(taken) > 0 {
+				r.Reject(crashed, taken...)
+				r.Fail(Failure{Unreachable, errors.New("refused")})
+			}
+			time.Sleep(time.Second)
+		}
+		run.wantStatus("(1 event)", `keeps failing on an event, and later ones wait: "reset"`)
+	})
+}
+
+func TestRefusalDropsThatVeryEventAndIsLoggedWithItsCount(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.acknowledged("a", 0, 5)
+		var log strings.Builder
+		r := run.subscriber()
+		r.log = hclog.New(&hclog.LoggerOptions{Output: &log})
+		for _, ev := range r.Take(nil, 5, 1<<20)[1:] {
+			r.Reject(thrown, ev)
+		}
+		time.Sleep(2 * refusalsLogged)
+		run.Problems() // takes the lock under which the log was written
+		if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, `refused=4 error="no database"`) {
+			t.Errorf("log: %s", got)
+		}
+		run.cutPower()
+		run.expect("a/s", 0, 1)
 	})
 }

@@ -39,3 +39,24 @@ func TestDurationInDaysOrWeeksIsRefusedWithItsHours(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsReportWhatWeakensDurability(t *testing.T) {
+	_, address := start(t)
+	mustRun(t, address, "create", "o.a", "o.b", "plain")
+	for _, step := range []struct {
+		args, want string
+		warnings   int
+	}{
+		{"policy set o* --durable", "matches 0 topics", 1},
+		{"policy set o.> --durable --keep 24h --retry 1m", "new; it matches 2 topics", 0},
+		{"policy set o.> --durable --max-age 2h", "was --durable --keep 24h --retry 1m", 2},
+		{"policy set o.> --durable=false --retry 1m", "--retry needs --durable", 0},
+		{"link o.a o.b", "", 0}, {"link plain o.a", "", 0}, {"link o.a plain", `"plain", which is not durable`, 1},
+		{"policy set o.> --durable --max-age 2h", "unchanged", 1},
+	} {
+		_, _, errs := runLive(address, strings.Fields(step.args)...)
+		if !strings.Contains(errs, step.want) || strings.Count(errs, "warning:") != step.warnings {
+			t.Errorf("%s: %s", step.args, errs)
+		}
+	}
+}

@@ -51,3 +51,29 @@ func TestAgesAreRightAfterTheClockOfEitherProcessWasCorrected(t *testing.T) {
 		}
 	}
 }
+
+func TestStopRightAfterACorrectionRecordsItForEventsInFlight(t *testing.T) {
+	config, correct := wrongClock(-time.Hour)
+	withDurable(t, config, func(t *testing.T, g *rig, r *testReader) {
+		g.mustStore(0, 3, 8)
+		r.Take(nil, 3, 1<<20)
+		correct()
+		g.Save(t.Context())
+		r = g.afterCrash().readers[0]
+		r.SetMaxAge(time.Minute)
+		r.expect(sequence(0, 3))
+	})
+}
+
+func TestSmallDifferencesAreNoCorrection(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var off time.Duration
+		c := newClock(func() time.Time { return time.Now().Add(off) })
+		c.correction.Store(int64(time.Hour))
+		for _, off = range []time.Duration{time.Hour - time.Millisecond, time.Hour + time.Millisecond} {
+			if got := time.Duration(c.Correction()); got != time.Hour {
+				t.Errorf("got %v", got)
+			}
+		}
+	})
+}

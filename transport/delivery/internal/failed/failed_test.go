@@ -29,3 +29,16 @@ func TestAppendAfterARestartKeepsEveryIntactLine(t *testing.T) {
 		}
 	}
 }
+
+func TestAppendKeepsEarlierLinesAndFollowsAnEdit(t *testing.T) {
+	d := In(t.TempDir())
+	path := d.Path("a", "s")
+	for _, start := range []string{"", "not JSON\n"} {
+		os.WriteFile(path, []byte(start), 0o600)
+		d.Append(path, []byte("1\n"))
+		d.Append(path, []byte("2\n"))
+		if got, _ := os.ReadFile(path); string(got) != start+"1\n2\n" || d.Files()[0].Events != strings.Count(string(got), "\n") {
+			t.Errorf("got %q, %v", got, d.Files())
+		}
+	}
+}
