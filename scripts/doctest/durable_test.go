@@ -83,7 +83,7 @@ func (b *billing) await(want string, read func() string) {
 	})
 }
 
-func TestDurableSubscriberOfTheManualSurvivesARestartAndABadEvent(t *testing.T) {
+func TestDurableSubscriberOfTheManualSurvivesARestartABadEventAndALeave(t *testing.T) {
 	t.Parallel()
 	b := newBilling(t)
 	b.start()()
@@ -101,6 +101,14 @@ func TestDurableSubscriberOfTheManualSurvivesARestartAndABadEvent(t *testing.T) 
 	source, _ := os.ReadFile(filepath.Join(b.dir, "main.py"))
 	b.write("main.py", strings.Replace(string(source), "decode()", `decode("latin1").replace("\xe9", "e")`, 1))
 	defer b.start()()
+	b.await("are set aside in", func() string { return b.node.Must("status") })
+	b.node.Must("pub", "orders.new", "three")
+	b.await("three\n", b.received)
+	next := floetest.NewNode(t, "n2")
+	next.Start("--join", b.node.Peer())
+	next.WaitReady()
+	b.node.Must("leave")
+	b.node = next
 	_, rest, _ := strings.Cut(b.node.Must("status"), "are set aside in ")
 	file, _, _ := strings.Cut(rest, " ")
 	b.node.Must("pub", "--replay", file, "--speed", "max")

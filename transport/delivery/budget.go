@@ -127,12 +127,6 @@ func (b *Budget) Open() error {
 	return nil
 }
 
-// setAside adds a line to a subscriber's file of failed events, and returns its path.
-func (b *Budget) setAside(topic, subscriber string, line []byte) (path string, err error) {
-	file := b.failed.Path(topic, subscriber)
-	return file, b.store.WriteBeside(int64(len(line)), func() error { return b.failed.Append(file, line) })
-}
-
 // Close stops the budget's goroutines and unlocks the spool.
 func (b *Budget) Close() { b.store.Close() }
 

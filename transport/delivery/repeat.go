@@ -139,9 +139,9 @@ func (r *Receiver) setAside(f Failure) {
 	if ev == nil {
 		return
 	}
-	path, err := "", errNoRecord
+	path, err := r.hub.budget.failed.Path(r.name, r.label()), errNoRecord
 	if record := r.hub.config.Record; record != nil {
-		path, err = r.hub.budget.setAside(r.name, r.label(), record(r.name, at, ev.Parts()))
+		err = r.hub.budget.setAside(path, record(r.name, at, ev.Parts()))
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

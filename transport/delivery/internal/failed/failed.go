@@ -4,6 +4,7 @@ package failed
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,9 +19,11 @@ import (
 	"sync"
 )
 
-// Dir is the directory of those files. Only Path and Files may be called concurrently, and they do not touch the disk.
+// Dir is the directory of those files. It is safe for concurrent use. Path and Files do not touch the disk.
 type Dir struct {
 	path string // empty if there is no spool
+
+	changing sync.Mutex // held while a file is checked, appended to or deleted
 
 	mu    sync.Mutex
 	files map[string]File
@@ -76,6 +79,8 @@ func (d *Dir) Files() []File {
 
 // Measure notices what the operator has changed, and returns the size of all files.
 func (d *Dir) Measure() (bytes int64) {
+	d.changing.Lock()
+	defer d.changing.Unlock()
 	for _, known := range d.Files() {
 		f, _ := d.refresh(known.Path) // after an error, its last size counts
 		bytes += f.size
@@ -131,8 +136,11 @@ func scan(path string) (f File, err error) {
 	return f, nil
 }
 
-// Append adds a line to a file, and returns once it would survive a crash.
+// Append adds lines to a file, and returns once they would survive a crash.
 func (d *Dir) Append(path string, line []byte) error {
+	d.changing.Lock()
+	defer d.changing.Unlock()
+	events := bytes.Count(line, newline)
 	if err := os.MkdirAll(d.path, 0o700); err != nil {
 		return err
 	}
@@ -144,7 +152,7 @@ func (d *Dir) Append(path string, line []byte) error {
 		return err
 	}
 	if f.unterminated {
-		line = slices.Concat([]byte("\n"), line)
+		line = slices.Concat(newline, line)
 	}
 	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
@@ -155,7 +163,7 @@ func (d *Dir) Append(path string, line []byte) error {
 		return err
 	}
 	size := f.intact + int64(len(line))
-	d.record(File{Path: path, Events: f.Events + 1, size: size, intact: size})
+	d.record(File{Path: path, Events: f.Events + events, size: size, intact: size})
 	return nil
 }
 

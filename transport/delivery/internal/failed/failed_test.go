@@ -42,3 +42,21 @@ func TestAppendKeepsEarlierLinesAndFollowsAnEdit(t *testing.T) {
 		}
 	}
 }
+
+func TestMoveDeletesOnlyWhatTheOtherSideHas(t *testing.T) {
+	from, to := In(t.TempDir()), In(t.TempDir())
+	line := []byte(strings.Repeat("1", pieceBytes/2) + "\n")
+	add := func(string, []byte) error { return from.Append(from.Path("a", "s"), line) }
+	add("", nil)
+	add("", nil)
+	for _, send := range []func(string, []byte) error{func(string, []byte) error { return os.ErrClosed }, add} {
+		if n, err := from.Move(send); n != 0 || err == nil {
+			t.Errorf("Move = %d, %v", n, err)
+		}
+	}
+	n, err := from.Move(func(name string, lines []byte) error { return to.Append(to.Named("../"+name), lines) })
+	got, _ := os.ReadFile(to.Path("a", "s"))
+	if n != 3 || string(got) != strings.Repeat(string(line), 3) || to.Files()[0].Events != 3 || from.Measure() != 0 {
+		t.Errorf("Move = %d, %v; the taker has %v", n, err, to.Files())
+	}
+}

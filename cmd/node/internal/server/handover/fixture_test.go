@@ -43,6 +43,7 @@ type node struct {
 	events, released []*delivery.Event
 	peeked, inFlight int
 	pauses, passed   int
+	failed           int    // events that are set aside
 	olderFrom        string // the giver whose events go first
 	older            int    // their number
 	held, durable    bool

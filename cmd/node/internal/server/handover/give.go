@@ -87,17 +87,21 @@ func (s *Service) give(ctx context.Context, departed func() bool) error {
 		if err != nil && inFlight > 0 && own.Durable > 0 {
 			return recalledError{err}
 		}
-		if err != nil || moved == 0 {
+		if err != nil {
 			return err
+		}
+		if moved == 0 {
+			break
 		}
 		left -= moved
 	}
-	return nil
+	return g.moveFailed(ctx)
 }
 
 // CheckLeave returns an error if this node has durable events that no member could take now.
 func (s *Service) CheckLeave(ctx context.Context) error {
 	events, bytes := s.config.Store.DurableBacklog()
+	events += s.config.Store.FailedEvents()
 	if events == 0 || len(s.config.Cluster.View().Servers) < 2 { // the last node cannot leave anyway
 		return nil
 	}
@@ -173,7 +177,7 @@ func (g *giver) choose(ctx context.Context, size int) error {
 	replies, failed := roomMethod.Gather(ctx, g.config.Cluster, members, size)
 	best := ""
 	distance := func(id string) int { return g.order.distance(id, replies[id].Follows) }
-	durable, _ := g.config.Store.DurableBacklog()
+	durable := g.own().Durable
 	for _, id := range members {
 		switch reply := replies[id]; {
 		case failed[id] != nil:

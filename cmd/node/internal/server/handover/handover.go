@@ -51,6 +51,9 @@ type Store interface {
 	Release(ctx context.Context) error
 	PutBack()
 	Adopt(ctx context.Context, parcels []delivery.Parcel) (gone int, err error)
+	FailedEvents() int
+	GiveFailed(send func(name string, lines []byte) error) (events int, err error)
+	AdoptFailed(name string, lines []byte) error
 }
 
 // Config holds the dependencies of a [Service]. All are required.
@@ -94,6 +97,7 @@ func New(c Config) *Service {
 	}
 	reportMethod.Handle(c.Cluster, s.serveReport)
 	lookupMethod.Serve(c.Cluster, func(_ context.Context, node string) *report { return s.known(node) })
+	failedMethod.Handle(c.Cluster, s.serveFailed)
 	leaveMethod.Serve(c.Cluster, s.serveLeave)
 	dismissMethod.Serve(c.Cluster, func(_ context.Context, node string) bool { return s.forget(node) })
 	return s
@@ -121,7 +125,7 @@ func (s *Service) Departed() bool {
 func FormerMemberCalls() []string {
 	return []string{
 		roomMethod.Name, uploadMethod.Name, commitMethod.Name, reportMethod.Name, lookupMethod.Name, custodyMethod.Name,
-		progressMethod.Name,
+		progressMethod.Name, failedMethod.Name,
 	}
 }
 
@@ -205,6 +209,9 @@ func (s *Service) own() api.Handover {
 	waiting, inFlight := s.config.Store.Backlog() // read last, so that it is final if the state is
 	h.Node, h.Remaining, h.NoSpool = s.config.Cluster.ID(), waiting+inFlight, s.config.NoSpool
 	h.Durable, _ = s.config.Store.DurableBacklog()
+	failed := s.config.Store.FailedEvents()
+	h.Remaining += failed
+	h.Durable += failed
 	if h.Remaining == 0 || h.State != api.HandoverFinished {
 		h.Reason = ""
 	}
