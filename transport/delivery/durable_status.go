@@ -77,7 +77,7 @@ func (a ailment) String() string {
 	keep := fsm.Policy{Keep: time.Duration(a.keep.Load())}
 	switch a.condition {
 	case absent:
-		return fmt.Sprintf("%s is absent; its events wait until it returns, or is removed after %s", who, keep)
+		return fmt.Sprintf("%s is absent or hangs; its events wait until it is restarted, or is removed after %s", who, keep)
 	case silent:
 		return fmt.Sprintf("%s has not replied for over %v, and its events wait", who, heldUpAfter)
 	case withheld:

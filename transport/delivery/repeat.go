@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -40,7 +41,7 @@ func (r *Receiver) Reject(f Failure, events ...*Event) {
 	if r.state == closed {
 		return
 	}
-	f.Err = truncateError(f.Err)
+	f.Err = truncateError(withoutTraceback(f.Err))
 	if f.Class != Unwilling || r.Retry() > 0 {
 		r.repeats.rejected = append(r.repeats.rejected, events...)
 		r.repeats.failure = f
@@ -55,6 +56,15 @@ func (r *Receiver) Reject(f Failure, events ...*Event) {
 	r.hub.refusals.add(r, len(events), f.Err)
 	r.reached()
 	r.noteOutcome()
+}
+
+// withoutTraceback keeps the first and the last line of a long exception. Languages name its cause in one or the other.
+func withoutTraceback(err error) error {
+	lines := strings.Split(strings.TrimSpace(fmt.Sprint(err)), "\n")
+	if len(lines) <= 3 {
+		return err
+	}
+	return &truncatedError{fmt.Sprintf("%.250s ... %s", lines[0], lines[len(lines)-1]), err}
 }
 
 // awaitsSuspect reports whether the events in flight must have an outcome before the next is taken. r.mu must be held.

@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	thrown  = Failure{Unwilling, errors.New("no database")}
+	thrown  = Failure{Unwilling, errors.New("no\n" + strings.Repeat("a frame\n", 100) + "database\n")}
 	crashed = Failure{Unreachable, errors.New("reset")}
 )
 
@@ -56,7 +56,7 @@ func (d *durableRun) wantStatus(problem, warning string) {
 func TestStatusFollowsAnEventUntilItsFileIsGone(t *testing.T) {
 	withRetry(t, func(t *testing.T, run *durableRun) {
 		run.failFor(20, thrown)
-		run.wantStatus("", `"s" of topic "a" keeps failing on an event, and later ones wait: "no database"`)
+		run.wantStatus("", `"s" of topic "a" keeps failing on an event, and later ones wait: "no ... database"`)
 		run.failFor(38, thrown)
 		run.wantStatus("set aside after --retry 1m", "")
 		run.failFor(12, thrown)
@@ -141,23 +141,23 @@ func TestTakeOverEndsAFailureAndKeepsWhatAStalePublisherAdds(t *testing.T) {
 		run.acknowledged("a", 0, 3)
 		old := run.subscriber()
 		subscription := func() topics.Subscription { return run.g.View().Graph.Topic("a").Subscriptions[0] }
-		wantFailing := func(within time.Duration, want bool) {
+		wantLiveness := func(within time.Duration, want Liveness) {
 			t.Helper()
-			if got := run.Failing(old.topic, old.serial, subscription().TakenOver, within); got != want {
-				t.Errorf("Failing = %v", got)
+			if got := run.Liveness(old.topic, old.serial, subscription().TakenOver, within); got != want {
+				t.Errorf("got %+v", got)
 			}
 		}
-		wantFailing(time.Minute, false)
+		wantLiveness(time.Minute, Liveness{})
 		taken := old.Take(nil, 2, 1<<20)
 		old.Fail(crashed)
 		time.Sleep(time.Second)
-		wantFailing(0, true)
+		wantLiveness(0, Liveness{Failing: true, Busy: true})
 		old.DoneWith(taken[0])
-		wantFailing(0, false)
-		wantFailing(time.Minute, true)
+		wantLiveness(0, Liveness{Busy: true})
+		wantLiveness(time.Minute, Liveness{Busy: true, Failed: true, Replied: true})
 		old.Fail(crashed)
 		run.g.Commit(fsm.TakeOver{Topic: "a", Subscription: subscription()})
-		wantFailing(time.Minute, false)
+		wantLiveness(time.Minute, Liveness{})
 		time.Sleep(time.Second)
 		old.Reject(thrown, taken[1])
 		offerToAll([]*Receiver{old}, numberedEvent(3, 10), run.budget.Now(), nil, nil)
@@ -240,7 +240,7 @@ func TestRefusalDropsThatVeryEventAndIsLoggedWithItsCount(t *testing.T) {
 		}
 		time.Sleep(2 * refusalsLogged)
 		run.Problems() // takes the lock under which the log was written
-		if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, `refused=4 error="no database"`) {
+		if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, `refused=4 error="no ... database"`) {
 			t.Errorf("log: %s", got)
 		}
 		run.cutPower()

@@ -10,23 +10,33 @@ import (
 // A receiver has one sender, for one address. When a subscription is taken over or a link's target moves, a new receiver
 // with the same serial succeeds it.
 
-// Failing reports whether this node's deliveries to a durable subscription fail or are withheld, or have failed within
-// the given time. takenOver is that of the subscription.
-func (h *Hub) Failing(id topics.ID, serial, takenOver uint64, within time.Duration) bool {
+// Liveness is what a node's deliveries show about a durable subscriber.
+type Liveness struct {
+	// Failing is set while they fail or are withheld, and Busy while one awaits its reply.
+	Failing, Busy bool
+	// Failed and Replied are set if one has had that outcome within the requested time.
+	Failed, Replied bool
+}
+
+// Liveness describes the subscriber of the subscription with that serial and TakenOver.
+func (h *Hub) Liveness(id topics.ID, serial, takenOver uint64, within time.Duration) Liveness {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, t := range h.removals.handles[id] {
 		if r := t.receivers[serial]; r != nil && r.takenOver == takenOver && r.Durable() {
-			return h.withholds(serial) || r.failedWithin(within)
+			return r.liveness(within)
 		}
 	}
-	return false
+	return Liveness{}
 }
 
-func (r *Receiver) failedWithin(d time.Duration) bool {
+func (r *Receiver) liveness(within time.Duration) Liveness {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.failing || time.Since(r.lastFail) < d
+	return Liveness{
+		Failing: r.failing || r.hub.withholds(r.serial), Busy: r.queue.inFlight > 0,
+		Failed: time.Since(r.lastFail) < within, Replied: time.Since(r.lastOK) < within,
+	}
 }
 
 // serves reports whether the receiver belongs to the present subscriber of its subscription.

@@ -85,7 +85,7 @@ func TestSubscriberThatThrowsForAWhileLosesNothing(t *testing.T) {
 }
 
 func TestOnlyTheEventThatKeepsFailingIsSetAside(t *testing.T) {
-	for _, fault := range []action{replyUserException, crash, holdReply} {
+	for _, fault := range []action{replyUserException, replyObjectNotExist, crash, holdReply} {
 		eachRepeating(t, func(r *repeating) {
 			r.server.set(failOn("e2", fault))
 			r.publish(names(10)...)
@@ -95,7 +95,7 @@ func TestOnlyTheEventThatKeepsFailingIsSetAside(t *testing.T) {
 			wantEqual(r.t, r.setAside(), "e2\n")
 			wantEqual(r.t, r.receiver().Delivered, uint64(9))
 			if r.ordered {
-				wantEqual(r.t, slices.Compact(r.server.executed()), names(10))
+				wantEqual(r.t, slices.Compact(slices.DeleteFunc(r.server.executed(), func(op string) bool { return op == "ice_ping" })), names(10))
 			}
 		})
 	}
@@ -130,5 +130,15 @@ func TestEventIsSetAsideAlthoughEachCrashLeadsToANewPort(t *testing.T) {
 		}
 		wantEqual(r.t, r.setAside(), "e2\n")
 		wantEqual(r.t, r.receiver().Delivered, uint64(4))
+	})
+}
+
+func TestMissingObjectIsAnAbsenceAndSetsNothingAside(t *testing.T) {
+	eachRepeating(t, func(r *repeating) {
+		r.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Retry: time.Second}})
+		r.server.set(always(replyObjectNotExist))
+		r.publish("a")
+		time.Sleep(10 * time.Second)
+		wantEqual(r.t, r.receiver().Queued, uint64(1))
 	})
 }

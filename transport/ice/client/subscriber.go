@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"floe/topics"
@@ -27,6 +28,8 @@ type subscriber struct {
 	uncached bool // whether each message may use a different endpoint
 
 	blocked bool // whether the window is full
+
+	pinging, answersPings atomic.Bool // see isAbsent
 
 	timer        *time.Timer // the flush timer, or nil if no flush is scheduled
 	due          int         // number of events that remain to be sent in the current flush

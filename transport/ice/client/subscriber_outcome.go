@@ -82,13 +82,24 @@ func (s *subscriber) reply(r proto.Reply, b *delivery.Burst) {
 	}
 }
 
-// isAbsent reports whether a reply says that the subscriber's object does not exist. A servant may also pass on that
-// exception from a call of its own, which then names another object. Events are never dropped on that evidence.
+// isAbsent reports whether a reply shows that the subscriber's object does not exist. A servant may also throw that
+// exception for one event. If the policy repeats events, a ping finds that out before the next attempt.
 func (s *subscriber) isAbsent(r *proto.Reply) bool {
 	if r.Status != proto.StatusObjectNotExist && r.Status != proto.StatusFacetNotExist {
 		return false
 	}
-	return s.receiver.Retry() == 0 || r.Identity == s.proxy.Identity
+	if s.receiver.Retry() == 0 {
+		return true
+	}
+	exists := s.answersPings.Load()
+	if !s.pinging.Swap(true) {
+		s.client.start(func() {
+			defer s.pinging.Store(false)
+			reply, err := s.client.Call(s.client.ctx, &s.proxy, "ice_ping", proto.ModeNonmutating, nil, nil)
+			s.answersPings.Store(err == nil && reply.Status == proto.StatusOK)
+		})
+	}
+	return !exists
 }
 
 // abandonRequests requeues all outstanding events, which keeps their order. It leaves the connection, since the object may

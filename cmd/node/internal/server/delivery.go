@@ -57,7 +57,7 @@ func (n *Node) makeDelivery() error {
 		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout, Discarded: n.discards.Add,
 	})
 	n.bridge.deliver, n.bridge.limit = n.hub.DeliverMessage, o.MessageSizeMax
-	failingMethod.Serve(n.cluster, n.failingHere)
+	livenessMethod.Serve(n.cluster, n.liveness)
 	reachMethod.Serve(n.cluster, n.sender.Probe)
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
 	"floe/topics"
@@ -13,49 +14,67 @@ import (
 const (
 	// answerWithin is how long a subscriber has to respond before another with its identity may take its place.
 	answerWithin = 3 * time.Second
+	// finishWithin replaces it while the subscriber works on events, behind which a ping has to wait.
+	finishWithin = 10 * time.Second
 	// subscribeWithin is how long a subscriber that has restarted at its old address may take to subscribe. Deliveries
 	// succeed as soon as it listens, so it looks alive by then.
 	subscribeWithin = 30 * time.Second
 )
 
-// failingRequest has the arguments of delivery.Hub.Failing.
-type failingRequest struct {
+// livenessRequest has the arguments of delivery.Hub.Liveness.
+type livenessRequest struct {
 	Topic             topics.ID
 	Serial, TakenOver uint64
 	Within            time.Duration
 }
 
-var failingMethod = peercall.Method[failingRequest, bool]{
-	Name: "delivery.failing", Since: fsm.Version7, Timeout: time.Second, DownTimeout: 50 * time.Millisecond,
+var livenessMethod = peercall.Method[livenessRequest, delivery.Liveness]{
+	Name: "delivery.liveness", Since: fsm.Version7, Timeout: time.Second, DownTimeout: 50 * time.Millisecond,
 }
 
-func (n *Node) failingHere(_ context.Context, q failingRequest) bool {
-	return n.hub.Failing(q.Topic, q.Serial, q.TakenOver, q.Within)
+func (n *Node) liveness(_ context.Context, q livenessRequest) delivery.Liveness {
+	return n.hub.Liveness(q.Topic, q.Serial, q.TakenOver, q.Within)
 }
 
 // subscriberFails implements ice.Config.Failing.
-func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.Subscription, sameProxy bool) (fails bool) {
-	q := failingRequest{Topic: topic, Serial: s.Serial, TakenOver: s.TakenOver}
-	if sameProxy {
-		q.Within = subscribeWithin
-	}
+func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.Subscription, sameProxy bool) bool {
 	var members []string
 	for _, m := range n.cluster.View().Members {
 		members = append(members, m.ID)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	failingMethod.Each(ctx, n.cluster, members, func(string) failingRequest { return q }, func(_ string, failing bool) {
-		if failing {
-			fails = true
-			cancel()
+	survey := func(within time.Duration) (all delivery.Liveness) {
+		replies, _ := livenessMethod.Gather(ctx, n.cluster, members, livenessRequest{topic, s.Serial, s.TakenOver, within})
+		for _, l := range replies {
+			all = delivery.Liveness{Failing: all.Failing || l.Failing, Busy: all.Busy || l.Busy,
+				Failed: all.Failed || l.Failed, Replied: all.Replied || l.Replied}
 		}
-	})
-	if fails {
+		return all
+	}
+	ping := func(ctx context.Context) *delivery.Failure { return n.sender.Ping(ctx, s.Proxy) }
+	return judgeSubscriber(ctx, sameProxy, survey, ping)
+}
+
+// judgeSubscriber reports whether a subscriber fails, by the deliveries of all nodes and by a ping.
+func judgeSubscriber(ctx context.Context, sameProxy bool, survey func(within time.Duration) delivery.Liveness,
+	ping func(context.Context) *delivery.Failure) (fails bool) {
+	l := survey(subscribeWithin)
+	if hasRestarted := sameProxy && l.Failed; l.Failing || hasRestarted {
 		return true
 	}
-	limit, stop := context.WithTimeout(ctx, answerWithin)
-	defer stop()
-	f := n.sender.Ping(limit, s.Proxy)
-	return f != nil && f.Class != delivery.Unsupported && ctx.Err() == nil
+	began := time.Now()
+	limit, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	if f := ping(limit); f == nil || f.Class == delivery.Unsupported {
+		return false
+	}
+	for timedOut := limit.Err() != nil; timedOut && time.Since(began) < finishWithin; {
+		l = survey(time.Since(began))
+		if l.Replied {
+			return false
+		}
+		if !l.Busy || !wake.After(ctx, time.Second) {
+			break
+		}
+	}
+	return ctx.Err() == nil
 }
