@@ -64,6 +64,7 @@ var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindLink:            {`http.*: cost of A to B from 3 to 4$`, `ice.*: link I to J with cost 2$`},
 	fsm.KindUnlink:          {`http.*: unlink A from B, cost 4$`, `ice.*: unlink I from J, cost 2$`},
 	fsm.KindSubscribe:       {`ice.*: subscribe cat/nobody to A$`},
+	fsm.KindTakeOver:        {`ice.*: take over the subscription \\"nobody\\" of \\"A\\"$`},
 	fsm.KindUnsubscribe:     {`http.*: unsubscribe cat/nobody from A$`},
 	fsm.KindBatch:           {`http.*: create D, create E, link D to E with cost 7$`},
 	fsm.KindRevert:          {`http.*: back to index \d+: destroy G$`},
@@ -185,6 +186,8 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	}
 	answer.Body.Close()
 	harness.SubscribeProxy(t, c.Nodes[1], "A", "cat/nobody:tcp -h "+c.Nodes[1].IP+" -p 9 -t 2000", map[string]string{"retryCount": "-1"})
+	c.Nodes[1].Must("policy", "set", "A", "--durable")
+	harness.SubscribeProxy(t, c.Nodes[1], "A", "cat/nobody:tcp -h "+c.Nodes[1].IP+" -p 8 -t 2000", nil)
 	c.Nodes[2].Must("unsubscribe", "A", "cat/nobody")
 	changeOverIce(t, c.Nodes[1])
 	wantExit(t, c.Nodes[0].Floe("create", "A"), 1, "topic exists")
@@ -194,7 +197,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].WaitLog(`what="destroy I"`)
 	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
-	const changes = 40
+	const changes = 42
 	done := map[uint64]auditRecord{}
 	for i, n := range c.Nodes {
 		refused := 0

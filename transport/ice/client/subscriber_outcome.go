@@ -82,10 +82,14 @@ func (s *subscriber) reply(r proto.Reply, b *delivery.Burst) {
 	}
 }
 
+func lacksObject(r *proto.Reply) bool {
+	return r.Status == proto.StatusObjectNotExist || r.Status == proto.StatusFacetNotExist
+}
+
 // isAbsent reports whether a reply shows that the subscriber's object does not exist. A servant may also throw that
 // exception for one event. If the policy repeats events, a ping finds that out before the next attempt.
 func (s *subscriber) isAbsent(r *proto.Reply) bool {
-	if r.Status != proto.StatusObjectNotExist && r.Status != proto.StatusFacetNotExist {
+	if !lacksObject(r) {
 		return false
 	}
 	if s.receiver.Retry() == 0 {
@@ -96,7 +100,7 @@ func (s *subscriber) isAbsent(r *proto.Reply) bool {
 		s.client.start(func() {
 			defer s.pinging.Store(false)
 			reply, err := s.client.Call(s.client.ctx, &s.proxy, "ice_ping", proto.ModeNonmutating, nil, nil)
-			s.answersPings.Store(err == nil && reply.Status == proto.StatusOK)
+			s.answersPings.Store(err == nil && !lacksObject(&reply))
 		})
 	}
 	return !exists

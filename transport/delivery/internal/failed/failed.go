@@ -44,6 +44,9 @@ func In(spool string) *Dir {
 	d := &Dir{files: map[string]File{}}
 	if spool != "" {
 		d.path = filepath.Join(spool, "failed")
+		if absolute, err := filepath.Abs(d.path); err == nil { // the operator does not know the working directory
+			d.path = absolute
+		}
 	}
 	return d
 }
