@@ -16,7 +16,7 @@ import (
 func (n *Node) makeHandover() error {
 	n.handover = handover.New(handover.Config{
 		Cluster: n.cluster, Store: n.hub, Standing: &n.standing, MayRejoin: n.cluster.MayRejoin, Room: n.backlogRoom,
-		NoSpool: n.options.SpoolBytes == 0, Log: n.log.Named("delivery"),
+		NoSpool: n.options.SpoolBytes == 0, NoState: n.cluster.Identity().ClusterID == "", Log: n.log.Named("delivery"),
 		OrderFile: filepath.Join(n.options.DataDir, "handover.json"),
 		QueuedOnOlder: func(ctx context.Context, node string) int {
 			return discard.Sum(n.listedQueues(ctx, []string{node})[node], func(api.Backlog) bool { return true })

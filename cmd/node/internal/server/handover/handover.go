@@ -26,6 +26,7 @@ package handover
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"sync"
 	"time"
@@ -70,7 +71,9 @@ type Config struct {
 	// OrderFile is where the node records which receivers wait for other nodes.
 	OrderFile string
 	NoSpool   bool
-	Log       hclog.Logger
+	// NoState is set if the node has started without being in a cluster.
+	NoState bool
+	Log     hclog.Logger
 }
 
 // Service is one node's part in hand-overs, as giver, taker and observer. It is safe for concurrent use.
@@ -80,12 +83,15 @@ type Service struct {
 	order  *order
 	seen   wake.Broadcast // fires when a client has read the result of this node's hand-over
 
+	emptyRun string // see report
+
 	giving sync.Mutex
 
 	mu       sync.Mutex
 	progress api.Handover // of this node; own fills in the rest
 	followed bool         // a client was told that this node has a backlog
 	records  map[string]*record
+	emptied  map[string]time.Time // the warnings of noteEmptied
 }
 
 // New returns a service, which serves the calls of other nodes at once.
@@ -93,7 +99,10 @@ func New(c Config) *Service {
 	o := newOrder(c)
 	s := &Service{
 		config: c, order: o, taker: newTaker(c, o), progress: api.Handover{State: api.HandoverIdle},
-		records: map[string]*record{},
+		records: map[string]*record{}, emptied: map[string]time.Time{},
+	}
+	if c.NoState && s.own().Remaining == 0 {
+		s.emptyRun = rand.Text()
 	}
 	reportMethod.Handle(c.Cluster, s.serveReport)
 	lookupMethod.Serve(c.Cluster, func(_ context.Context, node string) *report { return s.known(node) })

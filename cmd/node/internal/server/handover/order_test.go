@@ -192,7 +192,7 @@ func TestWaitForOlderEventsEnds(t *testing.T) {
 		"taker is gone":          {func(w *world) { w.a.down, w.view.Servers = true, w.view.Servers[1:] }, 2 * time.Second},
 		"taker is removed with its events": {func(w *world) {
 			w.a.down, w.view.Servers = true, w.view.Servers[1:]
-			w.g.service.remember(api.Handover{Node: "a", Remaining: 1})
+			w.g.service.remember(report{Handover: api.Handover{Node: "a", Remaining: 1}})
 		}, formerPatience},
 		"another cluster": {func(w *world) { w.view.ClusterID = "other" }, 0},
 	} {

@@ -2,6 +2,7 @@ package handover
 
 import (
 	"context"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -25,7 +26,7 @@ const (
 )
 
 var (
-	reportMethod = peercall.Method[api.Handover, peercall.None]{
+	reportMethod = peercall.Method[report, peercall.None]{
 		Name: "backlog.report", Since: fsm.Version6, Timeout: callTime, DownTimeout: downTime,
 	}
 	// lookupMethod returns the latest report of the node with the given id, or nil.
@@ -37,6 +38,8 @@ var (
 type report struct {
 	api.Handover
 	Age time.Duration `json:"age"`
+	// EmptyRun identifies the reporting process if that began with neither a state nor a backlog.
+	EmptyRun string `json:"empty_run,omitempty"`
 }
 
 // record is the latest report of another node.
@@ -45,10 +48,11 @@ type record struct {
 	at       time.Time
 	departed time.Time // when the node was first seen not to be a member after this report, or zero
 	logged   bool
+	emptyRun string
 }
 
 func (r *record) report() *report {
-	out := &report{r.Handover, time.Since(r.at)}
+	out := &report{Handover: r.Handover, Age: time.Since(r.at)}
 	if out.Age > silentAfter && out.State != api.HandoverFinished {
 		out.State = api.HandoverSilent
 	}
@@ -68,7 +72,7 @@ func (s *Service) Report(ctx context.Context) error {
 			last, pending, repeats = h, voters, 0
 		}
 		if repeats < reportRepeats {
-			_, failed := reportMethod.Gather(ctx, s.config.Cluster, pending, h)
+			_, failed := reportMethod.Gather(ctx, s.config.Cluster, pending, s.reportOf(h))
 			pending = slices.DeleteFunc(pending, func(id string) bool { return failed[id] == nil })
 		}
 	}
@@ -76,9 +80,16 @@ func (s *Service) Report(ctx context.Context) error {
 		if h.State == api.HandoverIdle { // the voters need not wait for its silence
 			h.State = api.HandoverSilent
 		}
-		reportMethod.Gather(context.WithoutCancel(ctx), s.config.Cluster, s.voters(), h)
+		reportMethod.Gather(context.WithoutCancel(ctx), s.config.Cluster, s.voters(), s.reportOf(h))
 	}
 	return nil
+}
+
+func (s *Service) reportOf(h api.Handover) report {
+	if s.config.Cluster.View().Version < fsm.Version7 {
+		return report{Handover: h}
+	}
+	return report{Handover: h, EmptyRun: s.emptyRun}
 }
 
 // voters returns the ids of the other voters.
@@ -97,17 +108,20 @@ func (s *Service) isFormer(node string) bool {
 	return len(servers) > 0 && !slices.ContainsFunc(servers, func(server fsm.Server) bool { return server.ID == node })
 }
 
-func (s *Service) serveReport(_ context.Context, from string, h api.Handover) (peercall.None, error) {
+func (s *Service) serveReport(_ context.Context, from string, h report) (peercall.None, error) {
 	h.Node = from
 	s.remember(h)
 	return peercall.None{}, nil
 }
 
-func (s *Service) remember(h api.Handover) {
+func (s *Service) remember(h report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.records[h.Node]
-	s.records[h.Node] = &record{Handover: h, at: time.Now(), logged: old != nil && old.logged && old.State == h.State}
+	if old != nil && h.EmptyRun != "" && h.EmptyRun != old.emptyRun {
+		s.noteEmptied(old)
+	}
+	s.records[h.Node] = &record{Handover: h.Handover, emptyRun: h.EmptyRun, at: time.Now(), logged: old != nil && old.logged && old.State == h.State}
 }
 
 // review logs what former members have left behind, and forgets them after warningTime unless that is durable.
@@ -151,6 +165,8 @@ func (s *Service) Warnings() (warnings []string) {
 			warnings = append(warnings, r.report().Warnings()...)
 		}
 	}
+	maps.DeleteFunc(s.emptied, func(_ string, at time.Time) bool { return time.Since(at) > warningTime })
+	warnings = slices.AppendSeq(warnings, maps.Keys(s.emptied))
 	slices.Sort(warnings)
 	return warnings
 }
@@ -158,7 +174,7 @@ func (s *Service) Warnings() (warnings []string) {
 // known returns what this node knows about a node's backlog, or nil.
 func (s *Service) known(node string) *report {
 	if node == s.config.Cluster.ID() {
-		return &report{Handover: s.own()}
+		return new(s.reportOf(s.own()))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,7 +201,7 @@ func (s *Service) Lookup(ctx context.Context, node string) api.Handover {
 	}
 	replies, failed := lookupMethod.Gather(ctx, s.config.Cluster, asked, node)
 	if r := replies[node]; r != nil {
-		s.remember(r.Handover) // it may be removed before its first report
+		s.remember(*r) // it may be removed before its first report
 		return r.Handover
 	}
 	if peercall.Older(failed[node]) {

@@ -43,6 +43,18 @@ func (s *Service) Problems() (problems []string) {
 	return problems
 }
 
+// noteEmptied warns of what a node held before it returned without its data. s.mu must be held.
+func (s *Service) noteEmptied(old *record) {
+	if old.Remaining == 0 || old.NoSpool {
+		return
+	}
+	text := fmt.Sprintf("node %s has returned with an empty directory, and its former one held %s (%d durable); "+
+		"if that still exists, remove the node and start it there to hand them over",
+		old.Node, api.Plural(old.Remaining, "queued event"), old.Durable)
+	s.emptied[text] = time.Now()
+	s.config.Log.Warn("a node has returned without its queued events", "what", text)
+}
+
 // Dismiss ends the problem about a former member on all voters, and reports whether there was one.
 func (s *Service) Dismiss(ctx context.Context, node string) bool {
 	replies, _ := dismissMethod.Gather(ctx, s.config.Cluster, s.voters(), node) // the status shows if one was missed

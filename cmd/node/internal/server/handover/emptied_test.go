@@ -1,0 +1,48 @@
+package handover
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/transport/http/api"
+)
+
+func TestMemberThatReturnsEmptyLeavesAWarningAboutItsEvents(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.view.Version = fsm.Version7
+		config := w.b.service.config
+		run := func(noState bool, queued, warnings int) {
+			t.Helper()
+			config.NoState, w.b.events = noState, nil
+			b := New(config)
+			w.b.events = w.g.events[:queued]
+			stop := background(t, b.Report)
+			time.Sleep(3 * reportInterval)
+			stop()
+			if got := strings.Join(w.a.service.Warnings(), ""); strings.Count(got, "former one held") != warnings {
+				t.Errorf("warnings: %s", got)
+			}
+		}
+		run(true, 3, 0)
+		run(false, 5, 0)
+		run(true, 0, 1)
+		time.Sleep(warningTime)
+		run(true, 0, 0)
+	})
+}
+
+func TestNewestReportCountsAndSilenceMakesItAProblem(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.a.service
+		a.remember(report{Handover: api.Handover{Node: "g", State: api.HandoverRunning, Remaining: 7}})
+		if r := a.latest("g", map[string]*report{"b": {Age: time.Hour}, "c": nil}); r.Remaining != 7 || a.Problems() != nil {
+			t.Errorf("%+v, %q", r, a.Problems())
+		}
+		time.Sleep(2 * silentAfter)
+		if len(a.Problems()) != 1 || !a.Dismiss(t.Context(), "g") {
+			t.Errorf("problems: %q", a.Problems())
+		}
+	})
+}
