@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strconv"
 	"strings"
 
@@ -33,12 +34,24 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	}
 	sub := topics.Subscription{Identity: id, Proxy: marshal(&subscriber), QoS: settings(qos)}
 	var op fsm.Subscribe
-	_, err = t.face.changeAs(ctx, c.Request, func(client *auth.Decision) fsm.Op {
-		op = fsm.Subscribe{Topic: t.Name, Subscription: ownedBy(t.view, client, sub)}
-		return op
-	})
-	if errors.Is(err, topics.ErrSubscribed) && canReply(subscriber.Mode) && badQoS == nil {
-		err = t.takeOver(ctx, c.Request, sub, err)
+	propose := func(old *topics.Subscription) error {
+		takesOver := old != nil && badQoS == nil && canReply(subscriber.Mode) && t.isAbandoned(ctx, old, sub.Proxy)
+		_, err := t.face.changeAs(ctx, c.Request, func(client *auth.Decision) fsm.Op {
+			op = fsm.Subscribe{Topic: t.Name, Subscription: ownedBy(t.view, client, sub)}
+			if !takesOver {
+				return op
+			}
+			op.Subscription.Serial, op.Subscription.TakenOver = old.Serial, old.TakenOver
+			return fsm.TakeOver(op)
+		})
+		return err
+	}
+	known := t.view.Graph.FindSubscription(t.Name, id)
+	err = propose(known)
+	if v := t.face.group.View(); errors.Is(err, topics.ErrSubscribed) && v.PolicyOf(t.Name).Durable {
+		if current := v.Graph.FindSubscription(t.Name, id); !reflect.DeepEqual(current, known) { // the replica lagged
+			err = propose(current)
+		}
 	}
 	if errors.Is(err, topics.ErrSubscribed) {
 		err = cmp.Or(t.face.renew(ctx, c.Request, op), err)
@@ -53,20 +66,11 @@ func canReply(mode proto.ProxyMode) bool {
 	return mode != proto.Datagram && mode != proto.BatchDatagram
 }
 
-// takeOver gives a durable subscription to a restarted subscriber. It returns refusal if the present one is alive.
-func (t *topic) takeOver(ctx context.Context, r *server.Request, sub topics.Subscription, refusal error) error {
-	f := t.face
-	v := f.group.View()
-	old := v.Graph.FindSubscription(t.Name, sub.Identity)
-	possible := old != nil && f.config.Failing != nil && v.Version >= fsm.Version7 && v.PolicyOf(t.Name).Durable
-	if !possible || !f.config.Failing(ctx, t.ID, old, bytes.Equal(old.Proxy, sub.Proxy)) {
-		return refusal
-	}
-	sub.Serial, sub.TakenOver = old.Serial, old.TakenOver
-	_, err := f.changeAs(ctx, r, func(client *auth.Decision) fsm.Op {
-		return fsm.TakeOver{Topic: t.Name, Subscription: ownedBy(v, client, sub)}
-	})
-	return err
+// isAbandoned reports whether a restarted subscriber with that proxy may take over a subscription.
+func (t *topic) isAbandoned(ctx context.Context, s *topics.Subscription, proxy []byte) bool {
+	v, failing := t.face.group.View(), t.face.config.Failing
+	possible := failing != nil && v.Version >= fsm.Version7 && v.PolicyOf(t.Name).Durable
+	return possible && failing(ctx, t.ID, s, bytes.Equal(s.Proxy, proxy))
 }
 
 func settings(qos map[string]string) []topics.Setting {
