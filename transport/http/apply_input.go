@@ -163,13 +163,13 @@ func (d *desired) warnAboutComments(at place, names []script.Word) {
 		case w.Quoted || len(names) == 1 || len(d.warnings) == maxWarnings:
 			continue
 		case strings.HasPrefix(w.Text, "#"):
-			problem = "# starts no comment"
+			problem = "# starts no comment; use /* */"
 		case i > 0 && (w.Text == "create" || w.Text == "link"):
-			problem = "a // comment joins the next line to its command"
+			problem = "end the command before it"
 		default:
 			continue
 		}
-		d.warnings = append(d.warnings, fmt.Sprintf("%sline %d: %.100q and the words after it are topics: %s; use /* */, or quote the name",
+		d.warnings = append(d.warnings, fmt.Sprintf("%sline %d: %.100q and the words after it are topics: %s, or quote the name",
 			at.file.prefix(), at.line, w.Text, problem))
 		return
 	}

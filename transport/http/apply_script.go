@@ -47,6 +47,8 @@ func eachCommand(text string, do func(script.Command) error) error {
 			return lineError(bad.Line, bad.Text)
 		case err != nil:
 			return err
+		case r.Joined():
+			return lineError(c.Line, "a comment joins a later line to this command; put ; before the comment, or give it a line of its own")
 		}
 		if err := do(c); err != nil {
 			return err

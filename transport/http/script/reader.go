@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -29,6 +30,10 @@ type Word struct {
 	Text string
 	// Quoted is true if the word was in quotes.
 	Quoted bool
+}
+
+func (w Word) beginsCommand() bool {
+	return !w.Quoted && slices.Contains([]string{"create", "link", "clusters", "policy", "access"}, w.Text)
 }
 
 // Command is one command of a script.
@@ -65,6 +70,9 @@ type Reader struct {
 	back  []byte // stack of unread bytes
 	line  int
 	words int // number of words in the current command so far
+	// afterLineComment and afterBlockComment are set if such a comment has consumed a newline since the last word.
+	afterLineComment, afterBlockComment bool
+	joined                              bool // see Joined
 }
 
 // NewReader returns a Reader for r. If r is an io.ByteReader, it reads only as far as needed to end each command.
@@ -82,12 +90,19 @@ func (r *Reader) Line() int { return r.line }
 // Pending reports whether a command is partly read, so that a terminal can show a continuation prompt.
 func (r *Reader) Pending() bool { return r.words > 0 }
 
+// Joined reports whether a comment hid the end of a line in the last command: a // comment before any further word, or
+// a /* */ comment before a word that begins the commands of graph scripts.
+func (r *Reader) Joined() bool { return r.joined }
+
 // Next returns the next command. It returns io.EOF at the end of the input, an *[Error] for a syntax error, or the
 // source's error. After a syntax error, the next call resumes past it.
 func (r *Reader) Next() (Command, error) {
 	defer func() { r.words = 0 }()
 	var c Command
+	r.joined = false
 	for {
+		r.afterLineComment = false
+		r.afterBlockComment = false
 		end, err := r.skip()
 		if errors.Is(err, io.EOF) && len(c.Words) > 0 {
 			return c, nil
@@ -111,6 +126,10 @@ func (r *Reader) Next() (Command, error) {
 		if len(c.Words) == MaxWords {
 			return Command{}, r.recover(&Error{Line: c.Line, Text: fmt.Sprintf("more than %d words in one command",
 				MaxWords)})
+		}
+		hidesEnd := r.afterLineComment || r.afterBlockComment && w.beginsCommand()
+		if hidesEnd && len(c.Words) > 0 {
+			r.joined = true
 		}
 		c.Words = append(c.Words, w)
 		r.words++

@@ -130,6 +130,7 @@ func (r *Reader) comment() (bool, error) {
 	case err != nil:
 		return false, err
 	case c == '/':
+		r.afterLineComment = true
 		return true, r.lineComment()
 	case c == '*':
 		return true, r.blockComment(start)
@@ -156,6 +157,9 @@ func (r *Reader) blockComment(start int) error {
 		}
 		if err != nil || star && c == '/' {
 			return err
+		}
+		if c == '\n' {
+			r.afterBlockComment = true
 		}
 		star = c == '*'
 	}

@@ -36,11 +36,12 @@ standard error what only a cluster can check.`,
 			f.Var(&list{kind: "kind"}, "only", "prune only this `KIND`: links, topics, meids, clusters, policies or grants; repeatable")
 			f.Var(&list{kind: "pattern"}, "match", "prune only the topics that match `PATTERN`, and their links; repeatable")
 			f.Bool("allow-empty", false, "prune even if a file has no command")
+			f.Bool("allow-skipped", false, "prune even if a directory holds commands that are not applied")
 			f.Bool("check", false, "only validate the files; also works without a node")
 			f.Bool("diff", false, "only print what would change")
 			f.Bool("exit-code", false, "with --diff, exit 1 if anything would change")
 			f.Var(newText(""), "if-plan", "apply only the changes for which --diff printed this `ID`")
-			for _, name := range []string{"only", "match", "allow-empty", "exit-code", "if-plan"} {
+			for _, name := range []string{"only", "match", "allow-empty", "allow-skipped", "exit-code"} {
 				markNotInherited(f, name)
 			}
 		},
@@ -52,6 +53,9 @@ func runApply(ctx context.Context, s *session, c *call) (err error) {
 	req, err := applyRequest(c)
 	if err == nil {
 		req.Files, err = s.inputFiles(c.args)
+	}
+	if err == nil && req.Prune && !c.bool("allow-skipped") {
+		err = checkNothingSkipped(c.args, req.Files)
 	}
 	if err != nil {
 		return err
@@ -153,7 +157,7 @@ func (s *session) inputFiles(args []string) (files []api.File, err error) {
 	for _, arg := range args {
 		paths := []string{arg}
 		if info, err := os.Stat(arg); err == nil && info.IsDir() && arg != "-" {
-			if paths, err = s.filesIn(arg); err != nil {
+			if paths, err = s.filesIn(arg, args); err != nil {
 				return nil, err
 			}
 		}
@@ -178,14 +182,14 @@ func (s *session) inputFiles(args []string) (files []api.File, err error) {
 	return files, nil
 }
 
-// filesIn lists the files of a directory that apply reads. It names the others, because pruning would remove what
-// they contain.
-func (s *session) filesIn(dir string) (paths []string, err error) {
+// filesIn lists the files of a directory that apply reads. It warns of the others, unless they are among args.
+func (s *session) filesIn(dir string, args []string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		switch path := filepath.Join(dir, e.Name()); {
 		case isApplied(e.Name()):
 			paths = append(paths, path)
+		case slices.ContainsFunc(args, func(arg string) bool { return filepath.Clean(arg) == path }):
 		case !strings.HasPrefix(e.Name(), ".") && !strings.EqualFold(filepath.Ext(path), ".md"):
 			fprintf(s.err, "warning: skipped %s, which is no *.txt or *.rt file\n", path)
 		}

@@ -87,8 +87,8 @@ func TestExportedDirectoryDetectsDriftAndAppliesTheReviewedDiff(t *testing.T) {
 	_, address := start(t)
 	floe, dir := applier(t, address, t.TempDir()), t.TempDir()
 	floe(1, "", "apply", "--prune", dir)
-	for _, name := range []string{"README.md", ".hidden.txt", "notes"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("create stale"), 0o600); err != nil {
+	for name, text := range map[string]string{"README.md": "create stale", ".hidden.txt": "a draft", "notes": "a draft"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

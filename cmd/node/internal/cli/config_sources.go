@@ -25,7 +25,8 @@ var envAliases = map[string]string{"seed-routes": "FLOE_SEED_RT"}
 var commandLineOnly = []string{"help", "config", "version"}
 
 // notInherited marks a flag that is read only from the command line, because a variable or key of that name may exist
-// for another command or for a wrapper script. It must not change the behavior of this command.
+// for another command or for a wrapper script. It must not change the behavior of this command. For limits and guards,
+// see applyGuards.
 const notInherited = "not-inherited"
 
 func markNotInherited(flags *pflag.FlagSet, name string) {
@@ -100,6 +101,9 @@ func loadSettings(cmd *cobra.Command, std stdio) error {
 		return usagef("--addr and --data both name a node; give only one")
 	}
 	file, err := applySettings(flags, std)
+	if err == nil {
+		err = applyGuards(cmd, std, file)
+	}
 	switch {
 	case err != nil, addr == nil, usesDataDir(flags), addr.Changed && !iceOnCommandLine:
 		return err
@@ -152,15 +156,25 @@ func fillFlags(flags *pflag.FlagSet, std stdio, file *settingsFile) (errs []erro
 }
 
 func fillFlag(f *pflag.Flag, std stdio, file *settingsFile) error {
-	for _, name := range []string{envName(f.Name), envAliases[f.Name]} {
+	text, from := lookupSetting(f.Name, std, file)
+	if from == "" {
+		return nil
+	}
+	return setFlag(f, text, from)
+}
+
+// lookupSetting returns a flag's value in the environment or else in the file, and names that place. from is "" if
+// neither has a value.
+func lookupSetting(flag string, std stdio, file *settingsFile) (text, from string) {
+	for _, name := range []string{envName(flag), envAliases[flag]} {
 		if text, ok := std.env(name); ok && name != "" {
-			return setFlag(f, text, name+" in the environment")
+			return text, name + " in the environment"
 		}
 	}
-	if text, ok := file.values[f.Name]; ok {
-		return setFlag(f, text, file.place(f.Name))
+	if text, ok := file.values[flag]; ok {
+		return text, file.place(flag)
 	}
-	return nil
+	return "", ""
 }
 
 func setFlag(f *pflag.Flag, text, from string) error {
@@ -177,6 +191,8 @@ type settingsFile struct {
 	// values is keyed by flag name, and lines has the line on which each key is set.
 	values map[string]string
 	lines  map[string]int
+	// arrays has the items of the keys that are arrays, including the empty ones.
+	arrays map[string][]any
 	// invalid reports a syntax error, or else each key that is not a flag or has a value that no flag can take.
 	invalid []error
 }
@@ -207,7 +223,7 @@ func readSettings(path string) (*settingsFile, error) {
 
 // parseSettings parses a configuration file. Every key must be a flag of some command.
 func parseSettings(path string, b []byte) *settingsFile {
-	file := &settingsFile{path: path, values: map[string]string{}, lines: keyLines(b)}
+	file := &settingsFile{path: path, values: map[string]string{}, arrays: map[string][]any{}, lines: keyLines(b)}
 	var raw map[string]any
 	if err := toml.Unmarshal(textfile.Printable(b), &raw); err != nil {
 		if bad, ok := errors.AsType[*toml.DecodeError](err); ok {
@@ -221,7 +237,11 @@ func parseSettings(path string, b []byte) *settingsFile {
 	byLine := func(a, b string) int { return cmp.Or(file.lines[a]-file.lines[b], cmp.Compare(a, b)) }
 	for _, key := range slices.SortedFunc(maps.Keys(raw), byLine) {
 		text, err := tomlText(raw[key])
-		switch items, isList := raw[key].([]any); {
+		items, isList := raw[key].([]any)
+		if isList {
+			file.arrays[key] = items
+		}
+		switch {
 		case known[key] == nil:
 			err = fmt.Errorf("unknown key %q%s", key, keyHint(key, raw[key], maps.Keys(known)))
 		case err != nil:

@@ -13,7 +13,7 @@ import (
 const rootHelp = `floe is a highly available replacement for ZeroC IceStorm and the O-RAN route
 manager (rtmgr). Ice and RMR applications connect to it unchanged.
 
-Start a node with floe start; the other commands talk to a running one. Each flag
+Start a node with floe start; the other commands talk to a running one. Most flags
 can also be set as FLOE_NAME in the environment (--queue-bytes is
 FLOE_QUEUE_BYTES) or as a key in the TOML file of --config. Flags override the
 environment, which overrides the file.

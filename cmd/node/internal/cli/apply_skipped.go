@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"floe/cmd/node/internal/textfile"
+	"floe/transport/http/api"
+)
+
+var (
+	// neverInput matches the names of documentation and of version control's directories, which may quote commands.
+	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e|copying|.*\.md|\.git|\.hg|\.svn|\.jj)$`)
+	// commandStart matches the start of a command or a route table, also in a file that has syntax errors.
+	commandStart = regexp.MustCompile(`(?m)(^|;|\r|\*/)[ \t]*((create|link)[ \t]+[^\s=]|clusters[ \t]+(add|none)\b|` +
+		`policy[ \t]+(set|none)\b|access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
+)
+
+// searchedBytes is how much of a skipped file is searched for a command.
+const searchedBytes = 1 << 20
+
+// checkNothingSkipped returns an error if a directory among args holds commands outside the files that were read.
+// Pruning would remove what those commands describe.
+func checkNothingSkipped(args []string, read []api.File) error {
+	visited := visitedPaths{}
+	for _, f := range read {
+		_, _ = visited.add(f.Name) // standard input has no path
+	}
+	for _, arg := range args {
+		if info, err := os.Stat(arg); arg == "-" || err != nil || !info.IsDir() {
+			continue
+		}
+		if err := visited.search(arg); err != nil {
+			return fmt.Errorf("cannot prune after skipping input: %w; nothing was changed. "+
+				"Name it as an argument, move it away, or give --allow-skipped", err)
+		}
+	}
+	return nil
+}
+
+// visitedPaths is a set of absolute paths without symbolic links.
+type visitedPaths map[string]bool
+
+func (v visitedPaths) add(path string) (isNew bool, err error) {
+	path, err = filepath.Abs(path)
+	if err != nil {
+		return false, err
+	}
+	path, err = filepath.EvalSymlinks(path)
+	if err != nil || v[path] {
+		return false, err
+	}
+	v[path] = true
+	return true, nil
+}
+
+// search returns an error for the first unvisited file at or below path that holds commands or cannot be read.
+func (v visitedPaths) search(path string) error {
+	isNew, err := v.add(path)
+	if errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(filepath.Base(path), ".") {
+		return nil // an editor's lock, which is a link to nothing
+	}
+	if !isNew {
+		return err
+	}
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return err
+	case info.Mode().IsRegular():
+		return checkNoCommands(path)
+	case !info.IsDir():
+		return nil
+	}
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if neverInput.MatchString(e.Name()) {
+			continue
+		}
+		if err := v.search(filepath.Join(path, e.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkNoCommands(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), searchedBytes))
+	if commandStart.Match(text) {
+		return fmt.Errorf("%s holds commands", path)
+	}
+	return err
+}

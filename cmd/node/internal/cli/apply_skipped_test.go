@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"floe/transport/http/api"
+)
+
+// writeTree returns a new directory with the given files.
+func writeTree(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range files {
+		path := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func TestOnlySkippedFilesWithCommandsPreventPruning(t *testing.T) {
+	for _, c := range []struct {
+		name, text string
+		refused    bool
+	}{
+		{"teams/eu/shop.txt", "create orders", true},
+		{".shop.txt", "\ufeffcreate orders", true},
+		{"shop.floe", "# the shop's\n/* all */ policy set orders --durable", true},
+		{"meids", "meid_map | start", true},
+		{"README", "create orders", false},
+		{"docs/guide.md", "create orders", false},
+		{".git/COMMIT_EDITMSG", "create orders", false},
+		{"Makefile", "all:\n\tfloe create orders", false},
+		{"logo.png", "\x89PNG\x00\xff", false},
+	} {
+		dir := writeTree(t, map[string]string{"graph.txt": "create A", c.name: c.text})
+		for link, target := range map[string]string{"loop": ".", ".#graph.txt": "nothing"} {
+			if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := checkNothingSkipped([]string{dir}, []api.File{{Name: dir + "/graph.txt"}})
+		if (err != nil) != c.refused {
+			t.Errorf("%s: got %v, want refused = %t", c.name, err, c.refused)
+		}
+	}
+}
+
+func TestApplyNeverActsOnPartOfItsInput(t *testing.T) {
+	_, address := start(t)
+	floe := applier(t, address, t.TempDir())
+	config := writeTree(t, map[string]string{"graph.txt": "create A B", "teams/shop.txt": "create orders"})
+	settings := func(text string) string { return "--config=" + writeTree(t, map[string]string{"f": text}) + "/f" }
+	wantTopics := func(want string) {
+		t.Helper()
+		if got, _ := floe(0, "", "topics"); strings.Join(strings.Fields(got), " ") != want {
+			t.Fatalf("topics = %q, want %s", got, want)
+		}
+	}
+	floe(0, "", "apply", config)
+	floe(0, "", "apply", "--prune", config, config+"/teams")
+	floe(1, "", "apply", "--prune", config)
+	floe(1, "", "apply", "--prune", config, settings("allow-skipped = true"))
+	for text, code := range map[string]int{
+		"prune = true\nonly = 'links'":                0,
+		"prune = true\nmatch = 'A'":                   0,
+		"prune = true\nmatch = []":                    2,
+		"prune = true\nif-plan = 'other'":             1,
+		"prune = true\ndiff = true\nexit-code = true": 1,
+		"match = 'B'\nexit-code = true":               0,
+	} {
+		floe(code, "create A", "apply", "-", settings(text))
+	}
+	env := map[string]string{"FLOE_PRUNE": "true", "FLOE_ONLY": "links", "FLOE_ADDR": address, "FLOE_TIMEOUT": "1m"}
+	if code, _, errs := runIn(t.Context(), env, "apply", config+"/graph.txt"); code != 0 {
+		t.Fatal(errs)
+	}
+	floe(2, "destroy A", "admin", settings("check = true"))
+	floe(2, "", "policy", "set", "A", "--durable", settings("keep = '48h'"))
+	floe(1, "create alarms // fire\naccess default deny", "apply", "-")
+	wantTopics("A B orders")
+
+	floe(0, "create A", "apply", "-", "--prune", settings("match = ['B', 'C']"))
+	wantTopics("A orders")
+	floe(0, "", "apply", "--prune", "--allow-skipped", config)
+	wantTopics("A B")
+}

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"strconv"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// A limit or guard in the environment or the configuration file is obeyed or refused, because ignoring it would let a
+// command do more than the user meant. This file covers those that fillFlags leaves out.
+
+// guardedFlag maps a guard to the flag that it restricts. Without that flag there is nothing to restrict, so one file
+// can serve both a diff and the apply after it.
+var guardedFlag = map[string]string{"only": "prune", "match": "prune", "exit-code": "diff", "standby": "data"}
+
+// refusedGuards lists, by command, the limits and guards that it takes only from its own command line.
+var refusedGuards = map[string][]string{
+	"floe policy set": {"durable", "keep", "retry", "max-age"},
+	"floe admin":      {"check", "diff", "if-version"},
+}
+
+// applyGuards obeys or refuses the guards of a command whose other flags have their values.
+func applyGuards(cmd *cobra.Command, std stdio, file *settingsFile) error {
+	flags := cmd.Flags()
+	for name, guarded := range guardedFlag {
+		guard, restricted := flags.Lookup(name), flags.Lookup(guarded)
+		if guard == nil || guard.Changed || restricted == nil || isOff(restricted.Value.String()) {
+			continue
+		}
+		if err := fillGuard(guard, std, file); err != nil {
+			return err
+		}
+	}
+	for _, name := range refusedGuards[cmd.CommandPath()] {
+		if text, from := lookupSetting(name, std, file); !isOff(text) && !flags.Changed(name) {
+			return usagef("%s: %s does not take --%s from there; remove it, and give the flag to the command", from, cmd.CommandPath(), name)
+		}
+	}
+	return nil
+}
+
+// isOff reports whether a setting is absent or false.
+func isOff(text string) bool {
+	on, err := strconv.ParseBool(text)
+	return text == "" || err == nil && !on
+}
+
+// fillGuard is like fillFlag, but keeps the items of an array apart, since a pattern may contain a comma.
+func fillGuard(f *pflag.Flag, std stdio, file *settingsFile) error {
+	items, isArray := file.arrays[f.Name]
+	if _, inEnv := std.env(envName(f.Name)); inEnv || !isArray {
+		return fillFlag(f, std, file)
+	}
+	if len(items) == 0 {
+		return usagef("%s: an empty list would limit nothing", file.place(f.Name))
+	}
+	for _, item := range items {
+		text, _ := tomlText(item) // checked when the file was parsed
+		if err := setFlag(f, text, file.place(f.Name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

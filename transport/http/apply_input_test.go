@@ -1,0 +1,26 @@
+package http_test
+
+import (
+	"strings"
+	"testing"
+
+	floehttp "floe/transport/http"
+	"floe/transport/http/api"
+)
+
+func TestCommandThatACommentJoinsToALaterLineIsRefused(t *testing.T) {
+	for text, refused := range map[string]bool{
+		"create A // fire\naccess default deny":      true,
+		"create A // fire\n// more\n'B'":             true,
+		"link A B // cost\n5":                        true,
+		"create A /* fire\n*/ access default deny":   true,
+		"create A /* fire\n*/ B /* too */ policy":    false,
+		"// first\ncreate A; // fire\ncreate B C":    false,
+		"create A // fire\n\ncreate B \\\n C // end": false,
+	} {
+		_, err := floehttp.CheckFiles(api.ApplyFiles{Files: []api.File{api.NewFile("f", text)}})
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "a comment joins") {
+			t.Errorf("%q: got %v, want refused = %t", text, err, refused)
+		}
+	}
+}
