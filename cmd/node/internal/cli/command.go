@@ -125,10 +125,18 @@ func commandTable() []*command {
 		startCommands(), devCommands(), debugCommands(),
 		configCommands(), topicCommands(), linkCommands(), eventCommands(), graphCommands(),
 		routeCommands(), meidCommands(), messageCommands(), traceCommands(), historyCommands(), topCommands(),
-		clientCommands(), policyCommands(),
+		clientCommands(), inShell(policyCommands()),
 		nodeCommands(), settingCommands(), backupCommands(), recoverCommands(), clusterCommands(), importCommands(),
-		certCommands(), tokenCommands(), accessCommands(), keyCommands(), shellCommands(), binaryCommands(),
+		certCommands(), tokenCommands(), inShell(accessCommands()), keyCommands(), shellCommands(), binaryCommands(),
 	)
+}
+
+// inShell makes a group of commands available in floe admin.
+func inShell(commands []*command) []*command {
+	for _, c := range commands {
+		c.shell = true
+	}
+	return commands
 }
 
 func everyArg(int) bool   { return true }

@@ -33,7 +33,9 @@ func applyGuards(cmd *cobra.Command, std stdio, file *settingsFile) error {
 		}
 	}
 	for _, name := range refusedGuards[cmd.CommandPath()] {
-		if text, from := lookupSetting(name, std, file); !isOff(text) && !flags.Changed(name) {
+		text, from := lookupSetting(name, std, file)
+		isSet := !isOff(text) || name == "if-version" && text == "0"
+		if isSet && !flags.Changed(name) {
 			return usagef("%s: %s does not take --%s from there; remove it, and give the flag to the command", from, cmd.CommandPath(), name)
 		}
 	}

@@ -152,6 +152,11 @@ func fillFlags(flags *pflag.FlagSet, std stdio, file *settingsFile) (errs []erro
 			errs = append(errs, err)
 		}
 	})
+	flags.VisitAll(func(f *pflag.Flag) {
+		if err := expandHome(f, std); err != nil {
+			errs = append(errs, err)
+		}
+	})
 	return errs
 }
 
@@ -262,6 +267,9 @@ func parseSettings(path string, b []byte) *settingsFile {
 func keyHint(key string, v any, known iter.Seq[string]) string {
 	if _, isTable := v.(map[string]any); isTable {
 		return "; the file has no tables: each key is the full name of a flag"
+	}
+	if key == "port" || key == "ports" {
+		return `; each listener has its own key, such as http = ":7480", and port-offset moves them all`
 	}
 	return didYouMean(strings.ReplaceAll(key, "_", "-"), known)
 }

@@ -37,6 +37,8 @@ type session struct {
 	selected *client.Client
 	// meter shows the progress of a slow command. It is nil unless stderr is a terminal.
 	meter *meter
+	// prompt reads a line in the interactive shell, whose line editor owns the terminal. Elsewhere it is nil.
+	prompt func(text string) (string, error)
 	// configWarnings are printed when a node has started.
 	configWarnings []string
 }
@@ -195,10 +197,17 @@ func (s *session) confirm(question string) bool {
 	if !isTerminal(s.in) {
 		return false
 	}
-	fprintf(s.err, "%s [y/N] ", question)
-	answer, err := bufio.NewReader(s.in).ReadString('\n')
+	answer, err := s.readAnswer(question + " [y/N] ")
 	answer = strings.ToLower(strings.TrimSpace(answer))
 	return err == nil && (answer == "y" || answer == "yes")
+}
+
+func (s *session) readAnswer(question string) (string, error) {
+	if s.prompt != nil {
+		return s.prompt(question)
+	}
+	fprintf(s.err, "%s", question)
+	return bufio.NewReader(s.in).ReadString('\n')
 }
 
 // writesToTerminal reports whether out is a terminal.

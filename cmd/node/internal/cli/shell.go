@@ -260,6 +260,7 @@ func (sh *shell) instanceName(ctx context.Context) string {
 // runTerminal runs the interactive shell.
 func (sh *shell) runTerminal(ctx context.Context) error {
 	t := newTerminal(sh, ctx)
+	sh.session.prompt = t.prompt
 	defer t.close()
 	r := script.NewReader(t)
 	t.pending = r.Pending

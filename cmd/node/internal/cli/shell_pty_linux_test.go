@@ -133,3 +133,17 @@ func TestShellExitsOnSignalAtPrompt(t *testing.T) {
 	s.send("\x03")
 	s.expectExit(before)
 }
+
+func TestShellAsksBeforeItWidensAccess(t *testing.T) {
+	_, address := start(t)
+	s, _ := shellAt(t, address, t.TempDir(), "xterm")
+	for _, line := range []struct{ keys, seen string }{
+		{"access grant 10.0.5.0/24 --publish a --yes; access revoke 10.0.5.0/24\r", `\[y/N\] $`},
+		{"n\r", `not confirmed[^\n]*\nfloe> $`},
+		{"access revoke 10.0.5.0/24; access list\r", `\[y/N\] $`},
+		{"y\r", `no grants`},
+	} {
+		s.sendAtPrompt(line.keys)
+		s.expect(line.seen)
+	}
+}

@@ -72,3 +72,12 @@ func TestScriptRequestsFitTheTimeout(t *testing.T) {
 		}
 	}
 }
+
+func TestShellSetsPoliciesAndGrants(t *testing.T) {
+	_, address := start(t)
+	commands := "policy set orders --durable; access grant 10.0.5.0/24 --publish lab.>; policy list; access list"
+	out, _ := applier(t, address, t.TempDir())(0, commands, "admin")
+	if !strings.Contains(out, "orders") || !strings.Contains(out, "lab.>") {
+		t.Errorf("got %s", out)
+	}
+}

@@ -9,7 +9,7 @@ import (
 var verbSynonyms = []string{
 	"list ls show get print",
 	"add create new set put",
-	"remove rm delete del drop destroy revoke",
+	"remove rm delete del drop destroy revoke forget",
 	"check validate verify lint test",
 }
 

@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestTildeInAPathIsTheHomeUnlessThatPathExists(t *testing.T) {
+	t.Chdir(writeTree(t, map[string]string{"~/old/lock": ""}))
+	std := stdio{env: func(name string) (string, bool) { return "/home/ann", name == "HOME" }}
+	for _, c := range [][3]string{
+		{"data", "~/floe", "/home/ann/floe"}, {"data", "~/old", "~/old"}, {"data", "~floe", "~floe"},
+		{"tls-key", "~/k", "/home/ann/k"}, {"gossip-key-file", "~/k", "/home/ann/k"}, {"routes-file", "~/r", "/home/ann/r"},
+		{"join-token", "~/x", "~/x"},
+	} {
+		flags := newStartFlags()
+		errs := fillFlags(flags, std, &settingsFile{values: map[string]string{c[0]: c[1]}})
+		if got := flags.Lookup(c[0]).Value.String(); got != c[2] || errs != nil {
+			t.Errorf("%s = %s: got %s, %v, want %s", c[0], c[1], got, errs, c[2])
+		}
+	}
+	if code, _, errs := runFloe(t, nil, "cert", "ca", "--cluster=demo", "--dir=~/certs"); code != 2 {
+		t.Errorf("without HOME: exit code %d, want 2: %s", code, errs)
+	}
+}
+
+func TestKeyPortGetsAdviceAboutListeners(t *testing.T) {
+	if errs := parseSettings("f", []byte("port = 1")).invalid; len(errs) != 1 || !strings.Contains(errs[0].Error(), "each listener") {
+		t.Errorf("got %v", errs)
+	}
+}
