@@ -246,14 +246,14 @@ groups:
           severity: warning
         annotations:
           summary: "a certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}"
-          description: "Replace the file; no restart is needed."
+          description: "Replace the file; a node needs no restart. floe status names the certificate."
       - alert: FloeCertificateEndsSoon
         expr: floe_tls_expiry_seconds < 2 * 86400
         labels:
           severity: critical
         annotations:
           summary: "a certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}"
-          description: "Peers and clients will then reject it. Replace the file; no restart is needed."
+          description: "Peers and clients will then reject it. Replace the file; a node needs no restart."
       - alert: FloeConnectionsRefused
         expr: increase(floe_connections_refused_total[5m]) > 0
         labels:

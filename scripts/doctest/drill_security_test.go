@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"encoding/pem"
 	"path/filepath"
+
+	"floe/scripts/floetest/needs"
 )
 
 func drillAccess(d *drill) {
+	needs.Tool(d.t, "curl")
 	d.runLines("floe start\nfloe create lab.a")
 	ice := d.startIce(overIce, "lab.a", "lab.a", "127.0.0.1")
 	anonymous := d.startNATS(natsClient{subject: "open"}, natsClient{subject: "open"}, "127.0.0.1")
@@ -26,6 +29,11 @@ func drillAccess(d *drill) {
 	d.runFailing(s.command("floe pub"), s.blocks[1].wantError)
 	d.checkRefused(ice.flow)
 	d.check("limit access", unnoticed)
+
+	d.run(d.open("access.md#what-a-grant-hides").quote("floe token add prometheus --role read --publish '>' --out prometheus.token"))
+	d.run(`curl -sS -H "Authorization: Bearer $(cat prometheus.token)" http://127.0.0.1:7480/metrics | grep 'topic="plant.a.temp"'`)
+	d.runFailing("floe sub plant.a.temp --count 1 --token-file prometheus.token", "lacks subscribe")
+	d.runFailing("floe pub alarms fire --token-file prometheus.token", "role")
 
 	d.run(s.command("access grant") + " --publish alarms")
 	d.startIce(overIce, "alarms", "alarms", "127.0.0.1")
@@ -103,7 +111,7 @@ func drillSecurity(d *drill) {
 	d.run(rotate.command("cert client") + " --role publish")
 	alice := d.startNATS(natsClient{"alice", d.withCertificate("alice")}, natsClient{"alice", d.natsLogin}, "10.0.0.2")
 	d.check("a client with a certificate starts", unnoticed)
-	rotate.run("cert revoke")
+	rotate.run("cert list", "cert revoke")
 	d.checkRefused(alice)
 	d.check("revoke", unnoticed)
 
@@ -146,6 +154,31 @@ func drillRotateCertificates(d *drill) {
 	d.check("n2 restarts", failover)
 	first.run("floe start")
 	d.check("n1 restarts", failover)
+}
+
+func drillStolenNodeKey(d *drill) {
+	d.startSecureNodes()
+	d.moveClients("10.0.0.2", "10.0.0.1")
+	d.check("clients use both nodes", failover)
+	const withCopy = "env -u FLOE_TOKEN_FILE floe token add extra --role cluster --tls-cert certs/copy.crt --tls-key certs/copy.key"
+	d.run("cp certs/n2.crt certs/copy.crt && cp certs/n2.key certs/copy.key")
+	d.run(withCopy + " --out extra.token")
+	copied := d.startNATS(natsClient{"copy", d.withCertificate("copy")}, natsClient{"copy", d.natsLogin}, "10.0.0.1")
+	d.check("a copy of the key is in use", unnoticed)
+
+	s := d.openSecurity("replace-a-stolen-node-key")
+	s.run("cert node")
+	d.awaitCertificate("10.0.0.2", "certs/n2.crt")
+	s.run("sleep", "cert revoke", "history", "token list", "access list", "members")
+	d.checkRefused(copied)
+	d.check("revoke the old certificate", crash) // the nodes close the connections that were made with it
+	d.runFailing(withCopy, "is revoked")
+	d.runFailing(withCopy+" --addr 10.0.0.2:7480", "is revoked")
+	d.run(s.quote("floe cert revoke certs/n2.crt.1"))
+	d.run(s.quote("floe token remove") + " extra")
+	d.runFailing("floe topics --token-file extra.token", "unknown token")
+	d.openSecurity("rotate-gossip-encryption-keys").with("5a0c19e4", unusedKey, "81f3b6aa", unusedKey).follow()
+	d.check("remove what the key made", unnoticed)
 }
 
 // awaitCertificate waits until the node presents the certificate in a file to new NATS clients.

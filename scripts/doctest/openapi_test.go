@@ -390,6 +390,7 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	do("POST", "/v1/access/default", `{"default":"allow"}`)
 	do("POST", "/v1/access/revoked", `{"id":"0123456789abcdef0123456789abcdef"}`)
 	do("GET", "/v1/access/policy")
+	do("GET", "/v1/access/certificates")
 	do("POST", "/v1/policies", `{"pattern":"A","durable":true,"keep_seconds":60,"max_age_seconds":2}`)
 	do("GET", "/v1/policies")
 	do("DELETE", "/v1/policies?pattern=A")

@@ -117,6 +117,9 @@ var drillPlans = []drillPlan{
 	{name: "skip-entry", run: drillSkipEntry, soak: true, covers: sectionList{
 		"backup-and-recovery.md": {"skip-a-log-entry"},
 	}},
+	{name: "stolen-node-key", run: drillStolenNodeKey, soak: true, covers: sectionList{
+		"security.md": {"replace-a-stolen-node-key"},
+	}},
 	{name: "secure-link", run: drillSecureLink, soak: true, covers: sectionList{
 		"security.md": {"federated-clusters"},
 	}},

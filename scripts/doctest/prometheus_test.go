@@ -256,7 +256,7 @@ func TestPrometheusScrapesClusterAndAlertsOnKilledNode(t *testing.T) {
 		`sum(floe_change_seconds_count{instance="` + n.HTTP() + `"}) > bool 3`: 1,
 		`count(floe_store_write_seconds_total > 0)`:                            4,
 		`count(go_goroutines > 0)`:                                             4,
-		`count(floe_tls_expiry_seconds > 86400)`:                               2,
+		`count(floe_tls_expiry_seconds{of!="client"} > 86400)`:                 2,
 		`max(abs(sum by (instance, face) (floe_events_offered_total) - sum by (instance, face) (floe_events_delivered_total) - sum by (instance, face) (floe_events_dropped_total) - sum by (instance, face) (floe_events_queued)))`: 0,
 	} {
 		p.awaitValue(expr, want)

@@ -87,6 +87,9 @@ func (s *Source) watchPeer(c *Conn, h *bundle, state tls.ConnectionState, usage 
 	if err := s.checkRevoked(p.id); err != nil {
 		return err
 	}
+	if !c.Abroad() {
+		s.rememberNode(h, p.chain)
+	}
 	s.seenMu.Lock()
 	defer s.seenMu.Unlock()
 	s.peers[weak.Make(c)] = p // weak, because a user may close only the socket below c

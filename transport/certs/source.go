@@ -63,6 +63,7 @@ type Source struct {
 // sightings holds the certificates that clients and peers have presented.
 type sightings struct {
 	holders map[string]Holder
+	nodes   map[string]Holder // by id
 	peers   map[weak.Pointer[Conn]]*openPeer
 }
 
@@ -94,11 +95,12 @@ func open(s *Source, log hclog.Logger) (*Source, error) {
 		log = hclog.NewNullLogger()
 	}
 	s.log, s.read = log, s.files.stamps()
-	s.sightings = &sightings{map[string]Holder{}, map[weak.Pointer[Conn]]*openPeer{}}
+	s.sightings = &sightings{map[string]Holder{}, map[string]Holder{}, map[weak.Pointer[Conn]]*openPeer{}}
 	h, err := s.load()
 	if err != nil {
 		return nil, err
 	}
+	s.rememberOwn(h)
 	s.current.Store(h)
 	return s, nil
 }
@@ -284,6 +286,7 @@ func (s *Source) reload() error {
 	h, err := s.loadNext()
 	if err == nil {
 		close(s.current.Swap(h).replaced)
+		s.rememberOwn(h)
 	}
 	return err
 }

@@ -155,6 +155,12 @@ func merge(lists ...[]string) (out []string) {
 	return out
 }
 
+// The TLS alerts for a certificate that is refused although its CA may be trusted.
+const (
+	alertBadCertificate     tls.AlertError = 42
+	alertExpiredCertificate tls.AlertError = 45
+)
+
 // explainTrust replaces an error that means that either side has rejected the other's certificate with its cause and
 // the remedy. It returns other errors unchanged.
 func explainTrust(err error) error {
@@ -165,6 +171,12 @@ func explainTrust(err error) error {
 		return fmt.Errorf("this node does not trust it (%w); add that cluster's CA to --clusters-ca here", ours.Err)
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" { // a TLS alert
+		switch op.Err.Error() { // the type of a received alert is not exported
+		case alertBadCertificate.Error():
+			return fmt.Errorf("it refuses this node's certificate (%w), which is revoked there or names the wrong cluster; replace it", op.Err)
+		case alertExpiredCertificate.Error():
+			return fmt.Errorf("it refuses this node's certificate (%w); renew it", op.Err)
+		}
 		return fmt.Errorf("it does not trust this node (%w); add this cluster's CA to --clusters-ca there", op.Err)
 	}
 	return err

@@ -164,6 +164,8 @@ type Config struct {
 	Certificates *certs.Source
 	// Principals tells which certificates and clusters exist. If nil, only tokens and connected clients are known.
 	Principals Principals
+	// ListCertificates, if set, lists the certificates that the cluster knows.
+	ListCertificates func(context.Context, *fsm.View) api.CertificateList
 	// Log receives messages for operators. If nil, they are discarded.
 	Log hclog.Logger
 	// Audit receives a line for each request that is denied, and for each request that changes the cluster outside the

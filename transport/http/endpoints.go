@@ -52,6 +52,7 @@ type services struct {
 	tokens   *tokenService
 	grants   *grantService
 	health   *healthService
+	certs    *certificateService
 }
 
 func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *services {
@@ -80,6 +81,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		tokens:   &tokenService{replica: r, tls: c.TLS != nil},
 		grants:   grants,
 		health:   &healthService{nodes: c.Nodes, serving: c.Serving},
+		certs:    &certificateService{known: c.ListCertificates},
 	}
 }
 
@@ -373,6 +375,9 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "POST /v1/access/revoked", id: "revokeCertificate", role: fsm.RoleCluster, grant: ungranted,
 			handler: withBody(s.grants.revokeCertificate, bodyLimit, "id"), params: []param{dryRun},
 			summary: "Revoke a certificate, and remove the Ice subscriptions that were made with it."},
+		{pattern: "GET /v1/access/certificates", id: "listCertificates", role: fsm.RoleCluster, grant: ungranted,
+			handler: readIn(s.certs.list),
+			summary: "List the certificates that running nodes have seen or that Ice subscriptions record."},
 		{pattern: "GET /v1/access/check", id: "checkAccess", role: fsm.RoleCluster, grant: ungranted,
 			handler: readIn(s.grants.check),
 			summary: "Show whether a principal may perform an action on a topic.",

@@ -188,14 +188,18 @@ func (n *Native) alive(node string) bool {
 // reportAfter is how long the stream from a live node must fail to count as a problem.
 const reportAfter = 5 * time.Second
 
+// LostStream returns the text with which [Native.Problems] begins a problem about the events from a node.
+func LostStream(node string) string {
+	return "events published on node " + node + " do not reach the NATS and HTTP subscribers"
+}
+
 // Problems names the live nodes whose events do not reach this node's subscribers.
 func (n *Native) Problems() (problems []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, in := range n.inlets {
 		if in.acked == 0 && in.lost != nil && time.Since(in.lostSince) >= reportAfter && n.alive(in.node) {
-			problems = append(problems, fmt.Sprintf("events published on node %s do not reach the NATS and HTTP subscribers of node %s: %v",
-				in.node, n.config.Node, in.lost))
+			problems = append(problems, fmt.Sprintf("%s of node %s: %v", LostStream(in.node), n.config.Node, in.lost))
 		}
 	}
 	slices.Sort(problems)

@@ -3,6 +3,7 @@ package nats
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"floe/topics/access"
 )
@@ -12,7 +13,7 @@ import (
 func (c *conn) checkPublish(subject, reply []byte) (to, replyTo []byte, ok bool) {
 	if !c.mayPublish.Load() {
 		c.server.logDenied(c.tcp, "publishing needs the role publish")
-		c.reply(violation("Publish to", string(subject)))
+		c.reply(roleViolation(string(subject)))
 		return nil, nil, false
 	}
 	to = subject
@@ -34,6 +35,15 @@ func (c *conn) checkPublish(subject, reply []byte) (to, replyTo []byte, ok bool)
 		return nil, nil, false
 	}
 	return to, replyTo, true
+}
+
+// roleViolation is the violation of a client whose role may not publish. A reply's subject would not tell a service
+// what it lacks, so the text then names the role.
+func roleViolation(subject string) string {
+	if !strings.HasPrefix(subject, "_INBOX") {
+		return violation("Publish to", subject)
+	}
+	return protocolError(fmt.Sprintf("Permissions Violation for Publish to %q: a reply needs the role publish", subject)).line()
 }
 
 // subscriptionViolation is the violation of a SUB. Clients find the subscription by its subject and its queue group.

@@ -165,6 +165,7 @@ func TestTokensApplyToOpenConnections(t *testing.T) {
 		n.dial().talk(`CONNECT {"auth_token":"wrong"}|`, errAuthorization.line()+"$")
 		reader := n.connect(`,"auth_token":"read"`)
 		reader.talk("SUB a 1|PUB a 0||PING|", `-ERR 'Permissions Violation for Publish to "a"'|PONG|`)
+		reader.talk("PUB _INBOX.a 0||", `-ERR 'Permissions Violation for Publish to "_INBOX.a": a reply needs the role publish'|`)
 		n.do(fsm.DropToken{Name: "read"})
 		reader.talk("", errRevoked.line()+"$")
 	})

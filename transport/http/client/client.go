@@ -338,11 +338,14 @@ func transportError(address string, r request, err error) error {
 	if strings.Contains(text, "server gave HTTP response to HTTPS client") {
 		text = noTLS
 	}
+	var invalid x509.CertificateInvalidError
 	var untrusted *tls.CertificateVerificationError // rejected by the system's root CAs
 	var authority x509.UnknownAuthorityError        // rejected by --tls-ca
 	switch {
 	case dialling:
 		text = op.Err.Error()
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		text = "renew the node's certificate or its CA, or correct the clock (" + text + ")"
 	case errors.As(err, &untrusted), errors.As(err, &authority):
 		text = "its certificate is not trusted here; give --tls-ca with the cluster's CA (" + text + ")"
 	case op != nil && op.Op == "remote error" && strings.Contains(text, "certificate"): // a TLS alert, whose type is not exported

@@ -5,23 +5,26 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"floe/cluster"
+	"floe/cluster/atomicfile"
 	"floe/fsm"
 	"floe/transport/certs"
-	"floe/transport/http/api"
 )
 
 func certCommands() []*command {
 	shared := func(own func(*pflag.FlagSet)) func(*pflag.FlagSet) {
 		return func(f *pflag.FlagSet) {
 			f.Var(newText("floe-certs"), "dir", "`DIR` with the CA's files, where new files are written")
-			f.Bool("force", false, "overwrite existing files")
+			f.Bool("force", false, "replace existing files, and keep them as FILE.1, FILE.2 and so on")
 			own(f)
 		}
 	}
@@ -64,11 +67,21 @@ tokens, restore). Each role includes those before it.`,
 			}),
 			example: "floe cert client --dir certs --name alice --role operate",
 			run:     runCertClient},
-		{name: "revoke", parent: "cert", args: "FILE|ID", min: 1, max: 1, hasJSON: true,
-			short: "withdraw one certificate in the whole cluster",
+		{name: "list", parent: "cert", hasJSON: true, hasStale: true,
+			short: "list the certificates in use",
+			long: `List the unexpired certificates of clients and nodes that a running node has seen
+since its start, or that an Ice subscription records. CA identifies the issuer, as
+floe cert show prints it for a CA's file.`,
+			example: "floe cert list",
+			run:     runCertList},
+		{name: "revoke", parent: "cert", args: "FILE|ID|cert:NAME", min: 1, max: 1, hasJSON: true,
+			short: "withdraw certificates in the whole cluster",
 			long: `Withdraw a certificate permanently. Name it by its file, or by the id that floe
-cert show prints. Its connections are closed, and the Ice subscriptions that were
-made with it are removed. Other certificates with the same name stay valid.`,
+cert list prints. Its connections are closed, and the Ice subscriptions that were
+made with it are removed. Other certificates with the same name stay valid.
+
+cert:NAME withdraws, one by one, all listed certificates of that name, except the
+one that a running node uses. With --json it prints one object for each.`,
 			flags:   func(f *pflag.FlagSet) { addAccessCheckFlag(f); addYesFlag(f) },
 			example: "floe cert revoke certs/alice.crt",
 			run:     runCertRevoke},
@@ -87,7 +100,11 @@ func runCertCA(_ context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := a.Save(c.text("dir"), c.bool("force")); err != nil {
+	dir := c.text("dir")
+	if err := s.keepReplaced(c, filepath.Join(dir, certs.AuthorityCert), filepath.Join(dir, certs.AuthorityKey)); err != nil {
+		return err
+	}
+	if err := a.Save(dir, c.bool("force")); err != nil {
 		return err
 	}
 	s.linef("give %s to every node and client, and keep %s secret",
@@ -131,6 +148,9 @@ func issue(s *session, c *call, name certs.Name, file string) error {
 		return err
 	}
 	certFile, keyFile := filepath.Join(dir, file+".crt"), filepath.Join(dir, file+".key")
+	if err := s.keepReplaced(c, certFile, keyFile); err != nil {
+		return err
+	}
 	if err := pair.Save(certFile, keyFile, c.bool("force")); err != nil {
 		return err
 	}
@@ -138,28 +158,45 @@ func issue(s *session, c *call, name certs.Name, file string) error {
 	return nil
 }
 
-func runCertRevoke(ctx context.Context, s *session, c *call) error {
-	r := api.Revocation{ID: c.args[0]}
-	if !certs.ValidID(r.ID) {
-		chain, err := certs.ReadCertificates(c.args[0])
+// keepReplaced copies the files that --force is about to replace. A replaced certificate stays valid, and revoking it
+// needs its id.
+func (s *session) keepReplaced(c *call, files ...string) error {
+	if !c.bool("force") {
+		return nil
+	}
+	suffix := unusedSuffix(files)
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
 		if err != nil {
 			return err
 		}
-		if chain[0].IsCA {
-			return fmt.Errorf("%s is a CA; to withdraw it, remove it from the CA file of every node", c.args[0])
-		}
-		for _, other := range chain[1:] {
-			if !other.IsCA {
-				return fmt.Errorf("%s has the certificates of several holders; revoke each by the id that floe cert show prints", c.args[0])
-			}
-		}
-		h := certs.HolderOf(chain[0], nil)
-		r = api.Revocation{ID: h.ID, Who: h.Principal, Ends: chain[0].NotAfter}
-	}
-	return s.changeAccess(c, func(check bool) (api.GrantChanged, error) { return s.client.RevokeCertificate(ctx, r, check) },
-		endsAccess, func(changed api.GrantChanged) {
-			s.linef("revoked the certificate %s", strings.TrimSuffix(r.ID+" of "+changed.Who, " of "))
+		err = atomicfile.Replace(file+suffix, func(f *os.File) error {
+			_, err := f.Write(content)
+			return err
 		})
+		if err != nil {
+			return err
+		}
+		fprintf(s.err, "note: the replaced %s is kept as %s, and stays valid\n", file, file+suffix)
+	}
+	return nil
+}
+
+// unusedSuffix returns the first of .1, .2 and so on with which none of the files exists.
+func unusedSuffix(files []string) string {
+	for n := 1; ; n++ {
+		suffix := fmt.Sprintf(".%d", n)
+		exists := func(file string) bool {
+			_, err := os.Lstat(file + suffix)
+			return err == nil
+		}
+		if !slices.ContainsFunc(files, exists) {
+			return suffix
+		}
+	}
 }
 
 // shownCert is the JSON output of floe cert show.
@@ -174,6 +211,7 @@ type shownCert struct {
 	Ends    time.Time `json:"ends"`
 	Problem string    `json:"problem,omitempty"`
 	ID      string    `json:"id"`
+	CA      string    `json:"ca,omitempty"` // only for a CA
 }
 
 func runCertShow(_ context.Context, s *session, c *call) error {
@@ -196,6 +234,9 @@ func runCertShow(_ context.Context, s *session, c *call) error {
 			}
 			s.printEach("  host %s", x.Hosts)
 			s.linef("  id %s", x.ID)
+			if x.CA != "" {
+				s.linef("  ca %s", x.CA)
+			}
 		}
 	})
 }
@@ -204,6 +245,9 @@ func showCert(cert *x509.Certificate, now time.Time) shownCert {
 	x := shownCert{
 		Subject: cert.Subject.CommonName, Issuer: cert.Issuer.CommonName, Hosts: cert.DNSNames,
 		Begins: cert.NotBefore.UTC(), Ends: cert.NotAfter.UTC(), ID: certs.ID(cert),
+	}
+	if cert.IsCA {
+		x.CA = certs.HolderOf(cert, [][]*x509.Certificate{{cert}}).Authorities[0]
 	}
 	for _, ip := range cert.IPAddresses {
 		x.Hosts = append(x.Hosts, ip.String())

@@ -92,6 +92,7 @@ func TestErrorNamesExpiredCertificate(t *testing.T) {
 	}{
 		{good, "it rejects the client certificate (--tls-cert): tls: expired certificate", append([]string{"topics"}, late...)},
 		{good, "it rejects the client certificate (--tls-cert): tls: expired certificate", append([]string{"create", "A"}, late...)},
+		{ended, "renew the node's certificate", []string{"topics"}},
 		{ended, "certificate has expired", []string{"topics"}},
 		{ended, "certificate has expired", []string{"create", "A"}},
 	} {

@@ -97,6 +97,7 @@ func iceListeners(stats []server.Stats) []metrics.Listener {
 
 func (n *Node) certificateExpiries() metrics.Certificates {
 	var f metrics.Certificates
+	f.Client, f.Subscription = n.keeper.Ends()
 	if n.tls != nil {
 		f.Cert, f.Authority = n.tls.Ends()
 	}

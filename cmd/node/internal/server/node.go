@@ -264,7 +264,7 @@ func (n *Node) makeHTTP() error {
 		EventTraces:   n.hub,
 		MessageTraces: messageTraces{n.relay}, Endpoints: n.relay,
 
-		Certificates: n.tls, Principals: principalsAPI{n.keeper, n.federation},
+		Certificates: n.tls, Principals: principalsAPI{n.keeper, n.federation}, ListCertificates: n.keeper.List,
 
 		OldManager: readRtmgr, ExportIceStorm: n.exportIceStorm,
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"floe/cluster"
@@ -48,7 +49,7 @@ func (n *Node) report() api.NodeReport {
 		Connections: map[string]int{}, UptimeSeconds: time.Since(n.started).Seconds(),
 		Problems: append(append(n.cluster.Problems(), n.hub.Problems()...), n.problems()...),
 		Warnings: slices.Concat(n.options.listenerWarnings(n.cluster.View()), n.discards.Warnings(n.cluster.ID()),
-			n.handover.Warnings(), n.hub.Warnings(), n.routeWarnings(), n.iceWarnings()),
+			n.handover.Warnings(), n.hub.Warnings(), n.routeWarnings(), n.iceWarnings(), n.keeper.Warnings()),
 	}
 	if age, ever := n.cluster.LastContact(); ever {
 		r.ContactAge = age.Seconds()
@@ -159,7 +160,19 @@ func (f nodesAPI) addReports(out *api.Status, members []cluster.MemberInfo, by m
 			out.Problems = append(out.Problems, problem)
 		}
 	}
+	out.Problems = withoutLostStreams(out.Problems, members, by)
 	out.Warnings = append(mergeWarnings(out.Nodes), f.linkWarnings()...)
+}
+
+// withoutLostStreams removes each node's report that it gets no events from an unreachable node. That node has a
+// problem of its own, often well before gossip gives it up.
+func withoutLostStreams(problems []string, members []cluster.MemberInfo, by map[string]api.NodeReport) []string {
+	for _, m := range members {
+		if _, responded := by[m.ID]; !responded && m.Role == "unreachable" {
+			problems = slices.DeleteFunc(problems, func(p string) bool { return strings.Contains(p, native.LostStream(m.ID)) })
+		}
+	}
+	return problems
 }
 
 // reportFailure explains why a reachable node sent no report.

@@ -60,6 +60,8 @@ type Keeper struct {
 	Log  hclog.Logger
 
 	asked time.Time // when change last asked the subscribers
+	// elsewhere has the clients' certificates of all nodes, as of the last time that one here was about to expire.
+	elsewhere atomic.Pointer[[]certs.Holder]
 }
 
 // opinion is one node's view of the time, in Unix seconds, and of the CAs that it was asked about.
@@ -72,6 +74,8 @@ type opinion struct {
 type presented struct {
 	Clients []certs.Holder
 	Own     string
+	// Nodes has the present and former certificates of nodes. An older release sends none.
+	Nodes []certs.Holder
 }
 
 func (k *Keeper) opinions() peercall.Method[[]string, opinion] {
@@ -83,7 +87,9 @@ func (k *Keeper) opinions() peercall.Method[[]string, opinion] {
 
 func (k *Keeper) presented() peercall.Method[peercall.None, presented] {
 	return peercall.Method[peercall.None, presented]{Name: "credentials.presented", Timeout: 2 * callTime, DownTimeout: callTime / 2,
-		Local: func(context.Context, peercall.None) presented { return presented{k.holders(), k.Own.ID()} }}
+		Local: func(context.Context, peercall.None) presented {
+			return presented{Clients: k.holders(), Nodes: k.Own.NodeCertificates(), Own: k.Own.ID()}
+		}}
 }
 
 // Serve starts to serve the calls of other nodes.
@@ -120,6 +126,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	// Changes wait for a quorum, so they are made apart from withholding.
 	var changing sync.WaitGroup
 	defer changing.Wait()
+	changing.Go(func() { k.learnRenewals(ctx) })
 	var busy atomic.Bool
 	var all certified
 	for running := true; running; running = wake.After(ctx, checkEvery) {

@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest"
+)
+
+func TestReplacedCertificatesAreListedAndRevoked(t *testing.T) {
+	dir := makeCerts(t, "n1")
+	_, address := start(t, tlsFlags(dir, "n1")...)
+	local := func(line string) string {
+		t.Helper()
+		code, out, errs := runFloe(t, map[string]string{"FLOE_DIR": dir}, strings.Fields(line)...)
+		if code != 0 {
+			t.Fatal(errs)
+		}
+		return out
+	}
+	floe := applier(t, address, t.TempDir())
+	as := func(cert string, code int, line, want string) string {
+		t.Helper()
+		out, errs := floe(code, "", append(strings.Fields(line), "--tls-ca", dir+"/ca.crt",
+			"--tls-cert", dir+"/"+cert, "--tls-key", dir+"/"+strings.Replace(cert, ".crt", ".key", 1))...)
+		if !strings.Contains(out+errs, want) {
+			t.Fatalf("%s: got %s%s, want %q", line, out, errs, want)
+		}
+		return out
+	}
+	local("cert client --name root --role cluster")
+	for range 3 {
+		local("cert client --name alice --force --valid 24h")
+		as("alice.crt", 0, "topics", "")
+	}
+	as("root.crt", 0, "status", "the certificate of cert:alice is valid until")
+	as("root.crt", 0, "cert list", lastWord(local("cert show "+dir+"/ca.crt")))
+	as("root.crt", 0, "cert revoke "+dir+"/alice.crt", "valid certificate "+lastWord(local("cert show "+dir+"/alice.crt.1")))
+	as("root.crt", 0, "cert revoke cert:alice --check", "would revoke")
+	as("alice.crt.1", 0, "topics", "")
+	as("root.crt", 0, "cert revoke cert:alice", "revoked")
+	as("alice.crt.1", 1, "topics", "is revoked")
+	as("alice.crt.2", 1, "topics", "is revoked")
+	if status := as("root.crt", 0, "status --json", ""); strings.Contains(status, "cert:alice") {
+		t.Errorf("the warning outlasts the revocation: %s", status)
+	}
+
+	as("root.crt", 1, "cert revoke cert:n1", "node n1 uses it")
+	local("cert node --id n1 --force")
+	floetest.Eventually(t, time.Minute, func() error {
+		if list := as("root.crt", 0, "cert list", ""); strings.Count(list, "cert:n1") != 2 {
+			return errors.New(list)
+		}
+		return nil
+	})
+	as("root.crt", 0, "cert revoke cert:n1", "revoked")
+	as("n1.crt.1", 1, "topics", "is revoked")
+	as("n1.crt", 0, "topics", "")
+}
