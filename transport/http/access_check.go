@@ -12,6 +12,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/certs"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 	"floe/transport/internal/auth"
 )
 
@@ -50,7 +51,7 @@ func (s *grantService) check(ctx context.Context, v *fsm.View, q query) (out api
 	case access.IsCluster(who):
 		out = ask.within(who, new(auth.Authorizer).Decide(v, auth.Credentials{Principal: who}).Permissions)
 	default:
-		out = ask.within(who, applying(v.Grants, who, ""))
+		out = ask.within(who, plan.Applying(v.Grants, who, ""))
 		if out.Allowed && (s.tls || v.HasRights()) {
 			note = "only over Ice and RMR, because HTTP and NATS need credentials"
 		}

@@ -13,6 +13,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/certs"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 )
 
 func (s *grantService) policy(ctx context.Context, v *fsm.View, _ query) (api.AccessPolicy, error) {
@@ -23,7 +24,7 @@ func (s *grantService) policy(ctx context.Context, v *fsm.View, _ query) (api.Ac
 	known := s.census(ctx, v)
 	for _, who := range known.all() {
 		if role, _ := known.role(who); v.Grants.Of(who) == nil {
-			out.Ungranted = append(out.Ungranted, api.Ungranted{Who: who, Role: string(role), Unlimited: applying(v.Grants, who, role) == nil})
+			out.Ungranted = append(out.Ungranted, api.Ungranted{Who: who, Role: string(role), Unlimited: plan.Applying(v.Grants, who, role) == nil})
 		}
 	}
 	for _, g := range v.Grants.Grants() {
@@ -65,9 +66,6 @@ func (s *grantService) setDefault(ctx context.Context, r *http.Request, req api.
 	}
 	out, err := s.change(ctx, r, "", op)
 	out.Clients, out.Warnings = losing, warnings
-	if denied && !op.Deny {
-		out.Widens = "every principal without a grant gains access to all topics, within its role"
-	}
 	return out, err
 }
 

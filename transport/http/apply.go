@@ -26,8 +26,7 @@ type applyService struct {
 	replica  *replica
 	routes   *routeService
 	clusters Clusters
-	backlogs Backlogs
-	clients  Clients // may be nil
+	planner  *planner
 	grants   *grantService
 }
 
@@ -35,6 +34,7 @@ type applyService struct {
 func (s *applyService) apply(ctx context.Context, r *http.Request, req api.Apply) (api.Applied, error) {
 	applied, err := s.applyFiles(ctx, r, api.ApplyFiles{
 		Files: []api.File{{Name: "the script", Text: req.Script}}, Prune: req.Prune, AllowEmpty: req.AllowEmpty, Check: req.Check,
+		AllowWidening: req.AllowWidening,
 	})
 	applied.Plan = "" // this request cannot name one
 	return applied, err
@@ -62,7 +62,7 @@ func (s *applyService) applyFiles(ctx context.Context, r *http.Request, req api.
 		if err != nil {
 			return api.Applied{}, err
 		}
-		if s.countLosses(ctx, p); req.Check {
+		if req.Check {
 			return p.out, nil
 		}
 		if err := s.commit(ctx, r, p); !isConflict(err) {
@@ -100,12 +100,12 @@ type peerTopics interface {
 
 var _ peerTopics = (*federation.Federation)(nil)
 
-func (s *applyService) plan(ctx context.Context, r *http.Request, d *desired, req api.ApplyFiles) (*plan, error) {
+func (s *applyService) plan(ctx context.Context, r *http.Request, d *desired, req api.ApplyFiles) (*applyPlan, error) {
 	v, err := s.replica.readAll(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p := &plan{req: req, all: v, view: v.VisibleTo(permissionsIn(ctx)), permissions: permissionsIn(ctx),
+	p := &applyPlan{req: req, all: v, view: v.VisibleTo(permissionsIn(ctx)), permissions: permissionsIn(ctx),
 		peers: map[string]fsm.Peer{}, destroyed: map[string]bool{}, pruned: map[string]int{},
 		out: api.Applied{Changes: []api.Change{}, Index: v.Index, Applied: !req.Check, Warnings: slices.Clone(d.warnings)}}
 	if isAdministrator(r) {
@@ -135,11 +135,14 @@ func (s *applyService) plan(ctx context.Context, r *http.Request, d *desired, re
 		return nil, err
 	}
 	p.out.NeedsUndoFile = req.Check && len(p.undoOps(p.permissions)) > 0
-	return p, p.describe()
+	if err := p.report(s.planner.harm(ctx, p.all, p.after, "")); err != nil {
+		return nil, err
+	}
+	return p, p.describe(ctx)
 }
 
 // commit proposes the steps of a plan.
-func (s *applyService) commit(ctx context.Context, r *http.Request, p *plan) error {
+func (s *applyService) commit(ctx context.Context, r *http.Request, p *applyPlan) error {
 	var first uint64
 	for i, op := range p.steps {
 		result, err := s.propose(ctx, r, p, op)
@@ -159,10 +162,14 @@ func (s *applyService) commit(ctx context.Context, r *http.Request, p *plan) err
 	if len(p.pruned) > 0 && p.revertible && s.canRevert(ctx, first-1) {
 		p.out.RevertTo = first - 1
 	}
+	if len(p.pruned) > 0 && p.revertible && r.Header.Get(undoHeader) != "" {
+		file, _ := encodeUndo(p.all.ClusterID, p.inverse(p.permissions)) // on an error, the revert remains
+		p.out.Undo = string(file)
+	}
 	return nil
 }
 
-func (s *applyService) propose(ctx context.Context, r *http.Request, p *plan, op fsm.Op) (fsm.Result, error) {
+func (s *applyService) propose(ctx context.Context, r *http.Request, p *applyPlan, op fsm.Op) (fsm.Result, error) {
 	routes, ok := op.(fsm.ChangeRoutes)
 	if !ok {
 		return s.replica.propose(ctx, r, op)

@@ -134,6 +134,7 @@ func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 		t.Errorf("a second apply: %+v", again)
 	}
 	empty.AllowEmpty = true
+	empty.AllowWidening = true
 	w.applyFiles(t, pruning(empty))
 	w.wantExport(t, empty.Files)
 }

@@ -8,11 +8,12 @@ import (
 	"floe/topics/access"
 	"floe/transport/federation"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 )
 
 // graphPlan computes the ops that turn the current graph into the desired one.
 type graphPlan struct {
-	*plan
+	*applyPlan
 	desired *desired
 	ops     []fsm.Op
 	named   map[string]bool // the topics that the commands so far create or link
@@ -21,8 +22,8 @@ type graphPlan struct {
 
 // graph adds missing topics and links, updates costs that differ, and prunes. It returns the ops of each file, and the
 // removals. A file also creates the topics that it links and a later file declares.
-func (p *plan) graph(d *desired) (files [][]fsm.Op, removals []fsm.Op, err error) {
-	g := &graphPlan{plan: p, desired: d, named: map[string]bool{}, kept: map[uint64]bool{}}
+func (p *applyPlan) graph(d *desired) (files [][]fsm.Op, removals []fsm.Op, err error) {
+	g := &graphPlan{applyPlan: p, desired: d, named: map[string]bool{}, kept: map[uint64]bool{}}
 	names, links := d.topics, d.links
 	for _, f := range d.scripts {
 		for g.ops = nil; len(names) > 0 && names[0].file == f; names = names[1:] {
@@ -168,7 +169,7 @@ func (g *graphPlan) prune() {
 func (g *graphPlan) pruneLink(from string, l topics.Link) {
 	to, remote := LinkName(g.view, l)
 	switch change := (api.Change{Op: "unlink", From: from, To: to}); {
-	case remote == remoteIceStorm:
+	case remote == plan.RemoteIceStorm:
 	case g.destroyed[from], remote == "" && g.destroyed[to]: // it goes with the topic
 		g.out.Changes = append(g.out.Changes, change)
 	case g.permissions.Allows(access.Manage, from) && g.prunes(kindLinks, from):

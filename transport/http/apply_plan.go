@@ -2,6 +2,7 @@ package http
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"floe/topics/access"
 	"floe/topics/subject"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 )
 
 // The kinds of things that can be pruned.
@@ -37,9 +39,9 @@ const (
 	noChange = "none"
 )
 
-// plan holds the changes that make the state match some files. A dry run and a real apply build it in the same way, and
+// applyPlan holds the changes that make the state match some files. A dry run and a real apply build it in the same way, and
 // that includes trying the changes on the state machine.
-type plan struct {
+type applyPlan struct {
 	req api.ApplyFiles
 	// view holds the part of all that permissions may see.
 	all, view   *fsm.View
@@ -52,7 +54,6 @@ type plan struct {
 	peers     map[string]fsm.Peer // the clusters that it registers
 	destroyed map[string]bool     // topics
 	pruned    map[string]int      // by kind
-	losses    map[string]*loss    // by topic
 	groups    [][]fsm.Op          // all ops but the routes; each group must be atomic
 	routes    *fsm.ChangeRoutes
 	// routesFirst is set if the routes decide whether a topic can be destroyed. Otherwise they follow their topics.
@@ -63,7 +64,7 @@ type plan struct {
 	out   api.Applied
 }
 
-func (p *plan) warn(format string, args ...any) {
+func (p *applyPlan) warn(format string, args ...any) {
 	if len(p.out.Warnings) < maxWarnings {
 		p.out.Warnings = append(p.out.Warnings, fmt.Sprintf(format, args...))
 	}
@@ -71,7 +72,7 @@ func (p *plan) warn(format string, args ...any) {
 
 // prunes reports whether something that the files do not name is removed, and if so counts it. topic is a topic's
 // name, or the source of a link.
-func (p *plan) prunes(kind, topic string) bool {
+func (p *applyPlan) prunes(kind, topic string) bool {
 	if !p.req.Prune || len(p.req.Only) > 0 && !slices.Contains(p.req.Only, kind) {
 		return false
 	}
@@ -86,7 +87,7 @@ func (p *plan) prunes(kind, topic string) bool {
 }
 
 // compare plans the ops for the files.
-func (p *plan) compare(d *desired, refuseReserved bool) error {
+func (p *applyPlan) compare(d *desired, refuseReserved bool) error {
 	if d.undo != nil {
 		return p.undo(d.undo)
 	}
@@ -110,7 +111,7 @@ func (p *plan) compare(d *desired, refuseReserved bool) error {
 }
 
 // checkEmpty refuses to prune what a file without commands might have named: its generator has probably failed.
-func (p *plan) checkEmpty(empty []*inputFile) error {
+func (p *applyPlan) checkEmpty(empty []*inputFile) error {
 	for _, f := range empty {
 		var affected []string
 		for _, kind := range pruneKinds {
@@ -131,7 +132,7 @@ func (p *plan) checkEmpty(empty []*inputFile) error {
 }
 
 // verify tries the ops, and divides them into steps.
-func (p *plan) verify() error {
+func (p *applyPlan) verify() error {
 	ops := p.withRoutes(slices.Concat(p.groups...))
 	err := p.all.Permits(p.permissions, fsm.Batch{Ops: ops})
 	if err != nil {
@@ -151,7 +152,7 @@ func (p *plan) verify() error {
 	return err
 }
 
-func (p *plan) withRoutes(ops []fsm.Op) []fsm.Op {
+func (p *applyPlan) withRoutes(ops []fsm.Op) []fsm.Op {
 	switch {
 	case p.routes == nil:
 		return ops
@@ -197,11 +198,35 @@ func withoutPart(err error) error {
 	return &plain
 }
 
+func (p *applyPlan) transition() plan.Transition {
+	return plan.Transition{Before: p.all, After: p.after, Viewer: p.permissions}
+}
+
+// report adds the harm of the change to the response. It refuses access that widens because a grant is pruned, since no
+// file names that. A dry run only notes the refusal, so that it can still show the diff.
+func (p *applyPlan) report(harm api.Plan) error {
+	p.out.Losses, p.out.AtRisk, p.out.Gains = harm.Losses, harm.AtRisk, harm.Gains
+	p.out.Warnings = append(p.out.Warnings, harm.Warnings[:min(len(harm.Warnings), maxWarnings)]...)
+	if p.pruned[kindGrants] == 0 || p.req.AllowWidening {
+		return nil
+	}
+	principals := p.transition().ByRemovedGrant(harm.Gains)
+	if len(principals) == 0 {
+		return nil
+	}
+	p.out.Refusal = fmt.Sprintf("pruning grants would widen the access of %.500s; nothing was changed. Add the grants to the files, "+
+		"where the line \"access grant %s\" takes all access away, or permit it with --allow-widening", strings.Join(principals, ", "), principals[0])
+	if p.req.Check {
+		return nil
+	}
+	return errorf(api.BadRequest, "%s", p.out.Refusal)
+}
+
 // describe completes the diff, and checks it against the one that the caller has reviewed.
 //
 // A plan's id has one part for the routes and one for the rest. A part that is done is no longer compared, so the same
 // id still holds after an interruption between the two.
-func (p *plan) describe() error {
+func (p *applyPlan) describe(ctx context.Context) error {
 	out := &p.out
 	if slices.ContainsFunc(p.batch.Ops, isSetting) {
 		was, is := settingLines(p.all), settingLines(p.after)
@@ -209,19 +234,19 @@ func (p *plan) describe() error {
 	}
 	for _, op := range p.batch.Ops {
 		if o, ok := op.(fsm.ChangeAccess); ok {
-			p.warnAboutAccess(o)
+			p.warnAboutGrants(o)
 		}
 	}
 	if len(p.req.Only)+len(p.req.Match) > 0 && p.after.Routes.Loaded.Table.Digest() != p.all.Routes.Loaded.Table.Digest() {
 		p.warn("--only and --match do not limit route files: a full table (newrt) replaces all loaded routes")
 	}
-	p.findLosses()
 	if !p.req.Check && p.req.IfPlan == "" {
 		return nil
 	}
 	var parts []string
 	if len(out.Changes)+len(out.Removed)+len(out.Added) > 0 {
-		parts = append(parts, fingerprint(p.all.ClusterID, out.Changes, out.Removed, out.Added, p.listLosses()))
+		receivers := p.transition().Losses(ctx) // without counts, which keep changing
+		parts = append(parts, fingerprint(p.all.ClusterID, out.Changes, out.Removed, out.Added, receivers))
 	}
 	if p.routes != nil {
 		diff := p.routesDiff()

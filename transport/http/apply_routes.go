@@ -38,7 +38,7 @@ func hasBlock(u routing.Update, kind routing.Kind) bool {
 }
 
 // planRoutes plans one atomic change for all route files.
-func (p *plan) planRoutes(d *desired, refuseReserved bool) error {
+func (p *applyPlan) planRoutes(d *desired, refuseReserved bool) error {
 	if len(d.routeFiles) == 0 {
 		return nil
 	}

@@ -144,7 +144,7 @@ func parseFlags(words []string, define func(*pflag.FlagSet)) error {
 }
 
 // settings plans the changes of clusters, policies and grants. last must follow the changes of the graph.
-func (p *plan) settings(d *desiredSettings) (first, last []fsm.Op, err error) {
+func (p *applyPlan) settings(d *desiredSettings) (first, last []fsm.Op, err error) {
 	if d.clusters == nil && d.policies == nil && d.grants == nil {
 		return nil, nil, nil
 	}
@@ -160,7 +160,7 @@ func (p *plan) settings(d *desiredSettings) (first, last []fsm.Op, err error) {
 }
 
 // clusters contacts only the clusters whose addresses are new.
-func (p *plan) clusters(desired map[string]setting[fsm.Peer]) (added, dropped []fsm.Op, err error) {
+func (p *applyPlan) clusters(desired map[string]setting[fsm.Peer]) (added, dropped []fsm.Op, err error) {
 	for _, name := range slices.Sorted(maps.Keys(desired)) {
 		want := desired[name]
 		old, _ := p.all.Cluster(name)
@@ -183,7 +183,7 @@ func (p *plan) clusters(desired map[string]setting[fsm.Peer]) (added, dropped []
 	return added, dropped, nil
 }
 
-func (p *plan) policies(desired map[string]setting[fsm.Policy]) (ops []fsm.Op) {
+func (p *applyPlan) policies(desired map[string]setting[fsm.Policy]) (ops []fsm.Op) {
 	current := map[string]fsm.Policy{}
 	for _, old := range p.all.Policies {
 		current[old.Pattern] = old
@@ -199,7 +199,7 @@ func (p *plan) policies(desired map[string]setting[fsm.Policy]) (ops []fsm.Op) {
 	return ops
 }
 
-func (p *plan) grants(d *desiredSettings) ([]fsm.Op, error) {
+func (p *applyPlan) grants(d *desiredSettings) ([]fsm.Op, error) {
 	if d.grants == nil {
 		return nil, nil
 	}
@@ -226,31 +226,16 @@ func (p *plan) grants(d *desiredSettings) ([]fsm.Op, error) {
 	return []fsm.Op{op}, nil
 }
 
-func (p *plan) checkAdministrator() error {
+func (p *applyPlan) checkAdministrator() error {
 	if p.requester == nil {
 		return errorf(api.Forbidden, "grants need the role %s; nothing was changed", fsm.RoleCluster)
 	}
 	return nil
 }
 
-// warnAboutAccess names what widens access, and the grants that seem mistyped.
-func (p *plan) warnAboutAccess(op fsm.ChangeAccess) {
-	if op.Default == "allow" {
-		p.warn("this widens access: a principal without a grant is then limited only by its role")
-	}
+// warnAboutGrants names the grants that seem mistyped.
+func (p *applyPlan) warnAboutGrants(op fsm.ChangeAccess) {
 	known := p.census()
-	widens := func(who string) {
-		role, _ := known.role(who)
-		if gain := widening(who, applying(p.all.Grants, who, role), applying(p.after.Grants, who, role)); gain != "" {
-			p.warn("this widens access: %s", gain)
-		}
-	}
-	for _, who := range op.Drop {
-		widens(who)
-	}
-	for _, g := range op.Set {
-		widens(g.Who)
-	}
 	for _, g := range op.Set {
 		if len(p.out.Warnings) < maxWarnings {
 			p.out.Warnings = append(p.out.Warnings, known.warnings(g)...)

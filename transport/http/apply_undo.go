@@ -10,7 +10,7 @@ import (
 )
 
 // undo plans those ops of an undo file that still have an effect, so that it can be applied again.
-func (p *plan) undo(u *undoFile) error {
+func (p *applyPlan) undo(u *undoFile) error {
 	if u.cluster != p.all.ClusterID {
 		return errorf(api.OtherCluster, "the undo file belongs to cluster %.40s, and this is %s", u.cluster, p.all.ClusterID)
 	}
@@ -22,6 +22,10 @@ func (p *plan) undo(u *undoFile) error {
 		op, err := p.admit(v, op)
 		if err != nil {
 			return err
+		}
+		if o, ok := op.(fsm.DestroyTopic); ok && isUsed(v.VisibleTo(p.permissions).Graph.Topic(o.Name)) {
+			p.warn("not undone: topic %q now has subscribers or other links; floe destroy removes it", o.Name)
+			continue
 		}
 		next, change, err := v.Simulate(op)
 		refused, _ := errors.AsType[*fsm.Refusal](err)
@@ -42,6 +46,12 @@ func (p *plan) undo(u *undoFile) error {
 	return nil
 }
 
+// isUsed reports whether a topic, which may be nil, has subscriptions or links. An undo file removes its own links before
+// their topics, so those that remain belong to later changes.
+func isUsed(t *topics.Topic) bool {
+	return t != nil && len(t.Subscriptions)+len(t.Links)+len(t.From) > 0
+}
+
 func settingsDiffer(a, b *fsm.View) bool {
 	samePeer := func(x, y fsm.Peer) bool { return x.Name == y.Name && slices.Equal(x.Addresses, y.Addresses) }
 	sameAccess := a.Grants == b.Grants || slices.Equal(accessLines(a), accessLines(b))
@@ -54,7 +64,7 @@ var alreadyDone = []topics.Kind{
 }
 
 // admit checks an op of an undo file, which the caller may have written, and replaces the fields that a node must set.
-func (p *plan) admit(v *fsm.View, op fsm.Op) (fsm.Op, error) {
+func (p *applyPlan) admit(v *fsm.View, op fsm.Op) (fsm.Op, error) {
 	if err := checkUndo(v, p.permissions, op); err != nil {
 		return nil, err
 	}
@@ -74,7 +84,7 @@ func (p *plan) admit(v *fsm.View, op fsm.Op) (fsm.Op, error) {
 
 // limitUndo says what a caller with a grant cannot undo. If the grant would refuse the revert, the caller gets an undo
 // file for the rest. Neither depends on links that the caller cannot see.
-func (p *plan) limitUndo() {
+func (p *applyPlan) limitUndo() {
 	refused := slices.ContainsFunc(p.all.Inverse(p.batch, p.after), func(op fsm.Op) bool {
 		l, isLink := op.(fsm.Link)
 		target := localIdentity(p.all.Graph, l.To)

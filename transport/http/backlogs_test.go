@@ -39,9 +39,11 @@ func TestLeaveThatWouldStrandDurableEventsNeedsForce(t *testing.T) {
 
 func TestRemovalsReportTheirBacklogs(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.Backlogs = serialBacklogs{} })
+	messages, _ := topics.ParseMessages("7")
 	for _, op := range []fsm.Op{
-		fsm.CreateTopic{Name: "A"}, fsm.Link{From: "A", To: "A"},
+		fsm.CreateTopic{Name: "A"}, fsm.Link{From: "A", Remote: new(topics.ToMessages(messages))},
 		fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}, Proxy: []byte{1}}},
+		subscribeOp("A", "last", ""),
 	} {
 		if _, err := w.group.Propose(t.Context(), op, ""); err != nil {
 			t.Fatal(err)
@@ -49,7 +51,7 @@ func TestRemovalsReportTheirBacklogs(t *testing.T) {
 	}
 	const handover = `{"node":"n1","state":"idle","remaining":1,"moved":0}`
 	w.run(t, []step{
-		{"DELETE", "/v1/links?from=A&to=A", nil, 200, `{"removed":1,"discarded":{"topic":"A","events":102}}`},
+		{"DELETE", "/v1/links?from=A&to=rmr:7", nil, 200, `{"removed":1,"discarded":{"topic":"A","events":102}}`},
 		{"DELETE", "/v1/subscribers?topic=A&identity=s", nil, 200, `{"removed":1,"discarded":{"topic":"A","events":103}}`},
 		{"DELETE", "/v1/topics?name=A", nil, 200, `{"removed":1,"discarded":{"topic":"A","events":100}}`},
 		{"DELETE", "/v1/topics?name=A", nil, 404, string(api.NoSuchTopic)},

@@ -24,6 +24,7 @@ type endpoint struct {
 	probe   bool     // set if the metrics listener serves it too
 	local   bool     // set if it concerns only this node, and must work while the node joins a cluster
 	summary string
+	plan    handler // if set, it serves the same request at PATH/plan, and changes nothing
 	params  []param
 	handler
 }
@@ -53,25 +54,29 @@ type services struct {
 	grants   *grantService
 	health   *healthService
 	certs    *certificateService
+	planner  *planner
 }
 
 func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *services {
 	clusters := cmp.Or[Clusters](c.Clusters, noClusters{})
 	backlogs := cmp.Or[Backlogs](c.Backlogs, noBacklogs{})
 	routes := &routeService{replica: r, loader: routeload.New(r), refuseReserved: c.RefuseReserved}
-	grants := &grantService{replica: r, tls: c.TLS != nil, principals: c.Principals, clients: c.Clients, backlogs: backlogs}
+	grants := &grantService{replica: r, tls: c.TLS != nil, principals: c.Principals, clients: c.Clients}
+	plans := &planner{replica: r, backlogs: backlogs, clusters: clusters, clients: c.Clients, census: grants.census, tls: c.TLS != nil}
+	grants.planner = plans
 	return &services{
-		topics:   &topicService{replica: r, figures: c.Figures, backlogs: backlogs},
-		links:    &linkService{replica: r, clusters: clusters, figures: c.Figures, backlogs: backlogs},
+		planner:  plans,
+		topics:   &topicService{replica: r, figures: c.Figures, planner: plans},
+		links:    &linkService{replica: r, clusters: clusters, figures: c.Figures, planner: plans},
 		clusters: &clusterService{replica: r, clusters: clusters},
-		scripts:  &applyService{replica: r, routes: routes, clusters: clusters, backlogs: backlogs, clients: c.Clients, grants: grants},
+		scripts:  &applyService{replica: r, routes: routes, clusters: clusters, planner: plans, grants: grants},
 		imports:  &importService{replica: r, readOldManager: c.OldManager, export: c.ExportIceStorm},
 		events: &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, describe: c.Describe,
 			sizeMax: c.EventSizeMax},
 		clients:  &clientService{replica: r, clients: c.Clients},
 		routes:   routes,
 		apps:     &appService{replica: r, apps: c.Apps},
-		history:  &historyService{replica: r, streams: streams},
+		history:  &historyService{replica: r, planner: plans, streams: streams},
 		backups:  &backupService{replica: r, program: c.Program, tls: c.TLS != nil, log: log, findOriginal: c.FindOriginal},
 		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, cluster: c.Cluster},
 		debug:    debugEndpoints(c.Flags),
@@ -102,7 +107,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		dryRun    = aBool.named("check", "only report what would change")
 		seeing    = needs(access.See, "topic")
 	)
-	return slices.Concat([]endpoint{
+	return withPlans([]endpoint{
 		{pattern: "GET /v1/topics", id: "listTopics", role: fsm.RoleRead, grant: needs(access.See, "name"),
 			handler: read(s.topics.list).withResponse(jsonType, []api.Topic{}, api.Topic{}),
 			summary: "List topics, sorted by name.",
@@ -115,7 +120,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: withBody(s.topics.createEach, bodyLimit, "names"),
 			summary: "Create topics in order, until one fails. Its outcome then has an `error`."},
 		{pattern: "DELETE /v1/topics", id: "destroyTopic", role: fsm.RoleOperate, grant: needs(access.Manage, "name"),
-			handler: call(s.topics.destroy),
+			handler: call(s.topics.destroy), plan: call(s.topics.planDestroy),
 			summary: "Delete a topic with its links and subscriptions.",
 			params:  []param{name, aBool.named("force", "delete it even if a route leads to it")}},
 		{pattern: "GET /v1/links", id: "listLinks", role: fsm.RoleRead, grant: seeing,
@@ -128,7 +133,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: withBody(s.links.changeEach, bodyLimit, "changes"),
 			summary: "Link and unlink local topics in order, until one change fails. Its outcome then has an `error`."},
 		{pattern: "DELETE /v1/links", id: "unlink", role: fsm.RoleOperate, grant: needs(access.Manage, "from"),
-			handler: call(s.links.unlink),
+			handler: call(s.links.unlink), plan: previewOf(s.planner, s.links.unlinkOp),
 			summary: "Delete a link.",
 			params: []param{aString.named("from", "the source topic").require(),
 				aString.named("to", "the target, as listed").require(),
@@ -143,7 +148,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			params:  []param{topic.repeat()}},
 		{pattern: "DELETE /v1/subscribers", id: "unsubscribe", role: fsm.RoleOperate,
 			grant:   needs(access.Manage, "topic"),
-			handler: call(s.topics.unsubscribe),
+			handler: call(s.topics.unsubscribe), plan: previewOf(s.planner, unsubscribeOp),
 			summary: "Remove a subscriber.",
 			params:  []param{topic.require(), aString.named("identity", "the subscriber's Ice identity").require()}},
 		{pattern: "GET /v1/graph", id: "graph", role: fsm.RoleRead, grant: byHandler,
@@ -273,10 +278,10 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: read(s.topics.listPolicies),
 			summary: "List the delivery policies, sorted by pattern."},
 		{pattern: "POST /v1/policies", id: "setPolicy", role: fsm.RoleOperate, grant: ungranted,
-			handler: withBody(s.topics.setPolicy, bodyLimit, "pattern"),
+			handler: withBody(s.topics.setPolicy, bodyLimit, "pattern"), plan: withBody(s.topics.planSetPolicy, bodyLimit, "pattern"),
 			summary: "Make the topics that match a pattern durable, or limit the age of their events."},
 		{pattern: "DELETE /v1/policies", id: "removePolicy", role: fsm.RoleOperate, grant: ungranted,
-			handler: call(s.topics.removePolicy),
+			handler: call(s.topics.removePolicy), plan: call(s.topics.planRemovePolicy),
 			summary: "Remove a policy.", params: []param{aString.named("pattern", "the policy's pattern").require()}},
 
 		{pattern: "GET /v1/history", id: "history", role: fsm.RoleRead, grant: seeing,
@@ -354,7 +359,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: withBody(s.tokens.add, bodyLimit),
 			summary: "Create an access token or a join token. Only this response contains its secret."},
 		{pattern: "DELETE /v1/tokens", id: "removeToken", role: fsm.RoleCluster, grant: ungranted,
-			handler: call(s.tokens.remove),
+			handler: call(s.tokens.remove), plan: previewOf(s.planner, s.tokens.removeOp),
 			summary: "Remove a token and its grant.", params: []param{name}},
 		{pattern: "GET /v1/access", id: "listGrants", role: fsm.RoleCluster, grant: ungranted,
 			handler: read(s.grants.list),
@@ -397,4 +402,16 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: raw(serveOpenAPI, jsonType, map[string]any{}),
 			summary: "Return the OpenAPI 3.1 description of this API."},
 	})
+}
+
+// withPlans joins the rows, and adds one for each plan. It has the parameters and the access rules of its change.
+func withPlans(rows ...[]endpoint) (all []endpoint) {
+	for _, e := range slices.Concat(rows...) {
+		all = append(all, e)
+		if e.plan.serve != nil {
+			all = append(all, endpoint{pattern: e.pattern + "/plan", id: e.id + "Plan", role: e.role, grant: e.grant, params: e.params,
+				handler: e.plan, summary: "Show the consequences of `" + e.pattern + "`, and change nothing."})
+		}
+	}
+	return all
 }

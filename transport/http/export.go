@@ -12,6 +12,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/http/api"
 	"floe/transport/http/draw"
+	"floe/transport/http/internal/plan"
 )
 
 // maxGraphFile is the size in bytes at which an exported graph continues in another file. Each file must fit in one log
@@ -53,7 +54,7 @@ func isAdministrator(r *http.Request) bool { return accessOf(r).Role.Includes(fs
 
 func exportGraph(v *fsm.View) api.Export {
 	out, all := api.Export{Index: v.Index}, linkValues(v, nil)
-	links := slices.DeleteFunc(all, func(l api.Link) bool { return l.Remote == remoteIceStorm })
+	links := slices.DeleteFunc(all, func(l api.Link) bool { return l.Remote == plan.RemoteIceStorm })
 	if n := len(all) - len(links); n > 0 {
 		out.Warnings = []string{"left out, because scripts cannot express it: " + api.Plural(n, "link") + " to an external IceStorm"}
 	}

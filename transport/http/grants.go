@@ -2,7 +2,6 @@ package http
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 )
 
 // maxListedLinks limits api.GrantChanged.Links.
@@ -21,7 +21,7 @@ const maxListedLinks = 100
 // grantService lists, changes and explains grants.
 type grantService struct {
 	replica    *replica
-	backlogs   Backlogs
+	planner    *planner
 	tls        bool
 	principals Principals // may be nil
 	clients    Clients    // may be nil
@@ -67,14 +67,12 @@ func (s *grantService) set(ctx context.Context, r *http.Request, req api.Grant) 
 	if err != nil {
 		return api.GrantChanged{}, errorf(api.BadRequest, "%v", err)
 	}
-	before := s.replica.View()
 	out, err := s.change(ctx, r, who, fsm.SetGrant{Grant: grant, By: requester(r, s.tls)})
 	if err != nil {
 		return out, err
 	}
 	v := s.replica.View()
 	out.Links = widerLinks(v.Graph, alone.Of(who))
-	out.Widens = widening(who, applying(before.Grants, who, ""), alone.Of(who))
 	out.Warnings = s.census(ctx, v).warnings(grant)
 	return out, nil
 }
@@ -84,33 +82,31 @@ func (s *grantService) revoke(ctx context.Context, r *http.Request) (api.GrantCh
 	if err != nil {
 		return api.GrantChanged{}, err
 	}
-	before, err := s.replica.Read(ctx)
-	if err != nil {
+	if _, err := s.replica.Read(ctx); err != nil { // so that the plan starts from the current grant
 		return api.GrantChanged{}, err
 	}
-	out, err := s.change(ctx, r, who, fsm.DropGrant{Who: who})
-	role, _ := s.census(ctx, before).role(who)
-	out.Widens = widening(who, before.Grants.Of(who), applying(before.Grants.Without(who), who, role))
-	return out, err
+	return s.change(ctx, r, who, fsm.DropGrant{Who: who})
 }
 
-// change proposes op, or only previews it, and lists the subscriptions that it removes.
+// change proposes op, or only previews it, and reports its plan.
 func (s *grantService) change(ctx context.Context, r *http.Request, who string, op fsm.Op) (api.GrantChanged, error) {
 	out := api.GrantChanged{Who: who, Unsubscribed: []api.Change{}, Links: []api.Change{}}
 	if queryOf(r).flag("check") {
-		v, err := s.replica.Read(ctx)
+		v, err := s.replica.readAll(ctx)
 		if err != nil {
 			return out, err
 		}
-		c, err := v.Preview(op)
-		if err == nil {
-			out.Unsubscribed, out.Cut, out.Discarded = graphChanges(v, c), c.Cut, s.queued(ctx, v.Graph, c)
+		t, err := s.planner.try(ctx, v, op)
+		if err != nil {
+			return out, err
 		}
-		return out, err
+		out.Unsubscribed, out.Discarded = lostSubscriptions(ctx, t)
+		out.Widens = gainsText(t)
+		return out, nil
 	}
-	before := s.replica.View()
-	if c, err := before.Preview(op); err == nil { // otherwise the proposal decides
-		out.Discarded = s.queued(ctx, before.Graph, c)
+	t, refusal := s.planner.try(ctx, s.replica.View(), op)
+	if refusal == nil { // otherwise the proposal decides
+		_, out.Discarded = lostSubscriptions(ctx, t)
 	}
 	result, err := s.replica.propose(ctx, r, op)
 	if err != nil {
@@ -120,6 +116,9 @@ func (s *grantService) change(ctx context.Context, r *http.Request, who string, 
 	if changes, _ := v.History.After(result.Index - 1); len(changes) > 0 && changes[0].Index == result.Index {
 		out.Unsubscribed = graphChanges(v, changes[0])
 	}
+	if refusal == nil {
+		out.Widens = gainsText(t) // only now, because it may wait for other nodes
+	}
 	out.Applied, out.Cut = true, len(out.Unsubscribed) < result.Count
 	return out, nil
 }
@@ -127,25 +126,28 @@ func (s *grantService) change(ctx context.Context, r *http.Request, who string, 
 // maxGrantCount limits how long counting events delays the loss of a permission.
 const maxGrantCount = time.Second
 
-// queued counts the events of the subscriptions that a change removes. It leaves most of the request's time for that change.
-func (s *grantService) queued(ctx context.Context, g *topics.Graph, c *fsm.Change) (all []api.Discarded) {
+// lostSubscriptions returns the losses of a change of access. It leaves most of the request's time for that change.
+func lostSubscriptions(ctx context.Context, t plan.Transition) (removed []api.Change, discarded []api.Discarded) {
 	deadline, _ := ctx.Deadline()
-	stop := time.Now().Add(min(time.Until(deadline)/4, maxGrantCount))
-	for _, removed := range c.Subscriptions {
-		sub := g.FindSubscription(removed.Topic, removed.Identity)
-		if sub == nil || time.Now().After(stop) {
-			continue
+	ctx, cancel := context.WithTimeout(ctx, min(time.Until(deadline)/4, maxGrantCount))
+	defer cancel()
+	for _, l := range t.Losses(ctx) {
+		for _, identity := range l.Subscribers {
+			removed = append(removed, api.Change{Op: "unsubscribe", From: l.Topic, To: identity})
 		}
-		only := &topics.Topic{ID: g.ID(removed.Topic), Name: removed.Topic, Subscriptions: []topics.Subscription{*sub}}
-		switch d, last := s.backlogs.Queued(ctx, only, sub.Serial), len(all)-1; {
-		case d == nil:
-		case last >= 0 && all[last].Topic == d.Topic:
-			all[last].Events += d.Events
-		default:
-			all = append(all, *d)
+		if l.Discarded != nil {
+			discarded = append(discarded, *l.Discarded)
 		}
 	}
-	return all
+	return nonNil(removed), discarded
+}
+
+func gainsText(t plan.Transition) string {
+	var texts []string
+	for _, g := range t.Gains() {
+		texts = append(texts, g.Text)
+	}
+	return strings.Join(texts, "; ")
 }
 
 // widerLinks returns the links that lead from a topic that p may not subscribe to, to one that it may.
@@ -162,38 +164,6 @@ func widerLinks(g *topics.Graph, p *access.Permissions) []api.Change {
 		}
 	}
 	return out
-}
-
-// applying returns the permissions that apply to a principal, or to the clients in a range.
-func applying(t *access.Table, who string, role fsm.Role) *access.Permissions {
-	if within, err := netip.ParsePrefix(who); err == nil {
-		return t.ForRange(within)
-	}
-	return t.For(access.Client{Name: who, Admin: role == fsm.RoleCluster})
-}
-
-var grantActions = []access.Action{access.Publish, access.Subscribe, access.Manage}
-
-// widening describes what who gains when the permissions is replace those of a grant, was. It returns "" for no gain.
-func widening(who string, was, is *access.Permissions) string {
-	switch {
-	case was == nil || was.ByDefault():
-		return ""
-	case is == nil:
-		return who + " gains access to all topics, within its role; floe access grant " + who + " takes all access away"
-	}
-	var gains []string
-	for _, a := range grantActions {
-		for _, pattern := range new(is.Grant()).Patterns(a) {
-			if !was.Covers(a, pattern) {
-				gains = append(gains, fmt.Sprintf("%s on %s", a, pattern))
-			}
-		}
-	}
-	if len(gains) == 0 {
-		return ""
-	}
-	return who + " gains " + strings.Join(gains, ", ")
 }
 
 // linkAccess returns the principal of another cluster's links, and whether it is certain to lack publish on a topic.

@@ -18,6 +18,7 @@ const defaultHistoryLimit = 100
 type historyService struct {
 	replica *replica
 	streams *streamer
+	planner *planner
 }
 
 // list returns the latest changes, optionally only those of one topic.
@@ -173,11 +174,20 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Re
 	}
 	out := describeRevert(v, batch)
 	out.To, out.Seen, out.Index, out.Applied = req.To, seen, v.Index, !req.Check
-	if req.Check || len(batch.Ops) == 0 {
+	if len(batch.Ops) == 0 {
 		return out, nil
 	}
 	batch.Ops[0] = fsm.Revert{To: req.To, Seen: all.History.Last()} // the state machine sees the complete history
-	if err := s.replica.offerUndo(ctx, r, batch.Ops...); err != nil {
+	tried, err := simulate(all, batch.Ops)
+	if err != nil {
+		return api.Reverted{}, err
+	}
+	harm := s.planner.harm(ctx, all, tried.after, "")
+	out.Losses, out.Warnings = harm.Losses, harm.Warnings
+	if req.Check {
+		return out, nil
+	}
+	if err := tried.offerUndo(r, permissionsIn(ctx)); err != nil {
 		return api.Reverted{}, err
 	}
 	result, err := s.replica.propose(ctx, r, batch)

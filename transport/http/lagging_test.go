@@ -153,7 +153,7 @@ func validInput(t *testing.T, e endpoint) func(*http.Request) {
 		"restore": bodyFor(source, "root", "/v1/backup"), "changeKeys": `{"do":"use","id":"k"}`,
 		"addToken": `{"name":"new","role":"read"}`, "setGrant": `{"who":"anonymous"}`, "setAccessDefault": `{"default":"deny"}`,
 		"revokeCertificate": `{"id":"` + strings.Repeat("0", 32) + `","who":"cert:c"}`,
-	}[e.id]
+	}[strings.TrimSuffix(e.id, "Plan")]
 	return func(r *http.Request) {
 		q := url.Values{}
 		for _, p := range e.params {

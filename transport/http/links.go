@@ -13,6 +13,7 @@ import (
 	"floe/topics"
 	"floe/transport/federation"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 	"floe/transport/ice/proto"
 )
 
@@ -21,7 +22,7 @@ type linkService struct {
 	replica  *replica
 	clusters Clusters
 	figures  Figures // may be nil
-	backlogs Backlogs
+	planner  *planner
 }
 
 // list returns links, sorted by source and then by creation. Links that leave the graph include this node's stats.
@@ -59,19 +60,13 @@ func (s *linkService) encryption(ctx context.Context) map[string]*bool {
 func (s *linkService) withEncryption(v *fsm.View, links []api.Link) []api.Link {
 	byID := sync.OnceValue(func() map[string]*bool { return s.encryption(context.Background()) })
 	for i, l := range links {
-		if name, federated := strings.CutPrefix(l.Remote, remoteFloe); federated {
+		if name, federated := strings.CutPrefix(l.Remote, plan.RemoteFloe); federated {
 			peer, _ := v.Cluster(name)
 			links[i].Encrypted = byID()[peer.ID]
 		}
 	}
 	return links
 }
-
-// remoteFloe precedes the cluster's name in api.Link.Remote.
-const remoteFloe = "floe "
-
-// remoteIceStorm is api.Link.Remote for a topic of an external IceStorm.
-const remoteIceStorm = "icestorm"
 
 func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink) (api.Link, error) {
 	op, err := s.linkOp(ctx, s.replica.View(), req)
@@ -82,13 +77,14 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 		return api.Link{}, hintUnknownCluster(op.To, err)
 	}
 	if req.Messages {
-		return api.Link{From: req.From, To: messagesName(op.Remote.Messages), Cost: req.Cost, Remote: api.ToMessages}, nil
+		return api.Link{From: req.From, To: plan.MessagesName(op.Remote.Messages), Cost: req.Cost, Remote: api.ToMessages}, nil
 	}
 	to := req.To
 	if req.Cluster != "" {
 		to = req.Cluster + "/" + req.To
 	}
-	link := api.Link{From: req.From, To: to, Cost: req.Cost, EndsDurability: s.endsDurability(ctx, op)}
+	link, v := api.Link{From: req.From, To: to, Cost: req.Cost}, s.replica.View()
+	link.EndsDurability = s.planner.transition(ctx, v, v).EndsDurability(op.From, op.To, op.Remote)
 	if op.Remote != nil {
 		s.announce(ctx)
 		link.Encrypted = s.encryption(ctx)[op.Remote.Cluster]
@@ -102,19 +98,6 @@ type policyReporter interface {
 }
 
 var _ policyReporter = (*federation.Federation)(nil)
-
-// endsDurability reports whether a link leads from a durable topic to one that is known not to be durable.
-func (s *linkService) endsDurability(ctx context.Context, op fsm.Link) bool {
-	v := s.replica.View()
-	switch {
-	case !v.PolicyOf(op.From).Durable:
-		return false
-	case op.Remote == nil:
-		return !v.PolicyOf(op.To).Durable
-	}
-	reporter, ok := s.clusters.(policyReporter)
-	return ok && reporter.Ordinary(ctx, *op.Remote)
-}
 
 // announce tells other clusters of a changed link at once, so that they list it when the request returns.
 func (s *linkService) announce(ctx context.Context) {
@@ -172,9 +155,6 @@ func toMessages(req api.NewLink) (topics.Remote, error) {
 	return topics.ToMessages(m), nil
 }
 
-// messagesName returns the display name of a link target that is an RMR message type.
-func messagesName(m *topics.Messages) string { return api.ToMessages + ":" + m.String() }
-
 // remoteTarget returns the cluster and topic name of a link's target, and whether it is in another floe cluster.
 func remoteTarget(v *fsm.View, req api.NewLink) (cluster, name string, other bool) {
 	if req.Cluster != "" {
@@ -191,20 +171,20 @@ func remoteTarget(v *fsm.View, req api.NewLink) (cluster, name string, other boo
 	return cluster, name, known
 }
 
-func (s *linkService) unlink(ctx context.Context, r *http.Request) (api.Removed, error) {
+func (s *linkService) unlinkOp(ctx context.Context, r *http.Request) (fsm.Unlink, error) {
 	from := queryOf(r).Get("from")
-	to := queryOf(r).Get("to")
-	target, err := s.unlinkTarget(ctx, r, from, to)
+	target, err := s.unlinkTarget(ctx, r, from, queryOf(r).Get("to"))
+	return fsm.Unlink{From: from, Target: target}, err
+}
+
+func (s *linkService) unlink(ctx context.Context, r *http.Request) (api.Removed, error) {
+	op, err := s.unlinkOp(ctx, r)
 	if err != nil {
 		return api.Removed{}, err
 	}
-	graph, removed := s.replica.View().Graph, api.Removed{Removed: 1}
-	link := graph.FindLink(from, target)
-	if link != nil {
-		only := &topics.Topic{ID: graph.ID(from), Name: from, Links: []topics.Link{*link}}
-		removed.Discarded = s.backlogs.Queued(ctx, only, link.Serial)
-	}
-	if _, err := s.replica.propose(ctx, r, fsm.Unlink{From: from, Target: target}); err != nil {
+	link := s.replica.View().Graph.FindLink(op.From, op.Target)
+	removed := api.Removed{Removed: 1, Discarded: s.planner.discarded(ctx, op)}
+	if _, err := s.replica.propose(ctx, r, op); err != nil {
 		return api.Removed{}, err
 	}
 	if link != nil && link.Remote != nil && link.Remote.Cluster != "" {
@@ -279,25 +259,7 @@ func topicLinks(out []api.Link, v *fsm.View, t *topics.Topic, figures statsLooku
 
 // LinkName returns the display name of a link's target and, unless the target is a local topic, its type. These are the
 // To and Remote fields of [api.Link].
-func LinkName(v *fsm.View, l topics.Link) (to, remote string) {
-	if l.Remote == nil {
-		to, _ = v.Graph.Name(l.To)
-		return to, ""
-	}
-	if l.Remote.Messages != nil {
-		return messagesName(l.Remote.Messages), api.ToMessages
-	}
-	name := topics.TopicName(l.Remote.Identity)
-	if l.Remote.Cluster == "" {
-		return l.Remote.Identity.Category + "/" + name, remoteIceStorm
-	}
-	for _, p := range v.Clusters {
-		if p.ID == l.Remote.Cluster {
-			return p.Name + "/" + name, remoteFloe + p.Name
-		}
-	}
-	return l.Remote.Cluster + "/" + name, remoteFloe + l.Remote.Cluster
-}
+func LinkName(v *fsm.View, l topics.Link) (to, remote string) { return plan.LinkName(v, l) }
 
 // identityText formats an identity as Ice's tools do.
 func identityText(id topics.Identity) string { return proto.Identity(id).String() }

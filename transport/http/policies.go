@@ -18,9 +18,21 @@ func (s *topicService) listPolicies(v *fsm.View, _ query) ([]api.Policy, error) 
 	return out, nil
 }
 
-func (s *topicService) setPolicy(ctx context.Context, r *http.Request, req api.Policy) (api.Policy, error) {
-	p := fsm.Policy{Pattern: req.Pattern, Durable: req.Durable,
+func requestedPolicy(req api.Policy) fsm.Policy {
+	return fsm.Policy{Pattern: req.Pattern, Durable: req.Durable,
 		Keep: policyDuration(req.KeepSeconds), MaxAge: policyDuration(req.MaxAgeSeconds), Retry: policyDuration(req.RetrySeconds)}
+}
+
+func (s *topicService) planSetPolicy(ctx context.Context, _ *http.Request, req api.Policy) (api.Plan, error) {
+	return s.planner.preview(ctx, fsm.SetPolicy{Policy: requestedPolicy(req)})
+}
+
+func (s *topicService) planRemovePolicy(ctx context.Context, r *http.Request) (api.Plan, error) {
+	return s.planner.preview(ctx, fsm.DropPolicy{Pattern: queryOf(r).Get("pattern")})
+}
+
+func (s *topicService) setPolicy(ctx context.Context, r *http.Request, req api.Policy) (api.Policy, error) {
+	p := requestedPolicy(req)
 	if err := p.Check(); err != nil {
 		return api.Policy{}, err
 	}

@@ -8,6 +8,7 @@ import (
 	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 )
 
 // rule decides whether a caller with a grant may use an endpoint. It runs before the handler, and again whenever the
@@ -112,7 +113,7 @@ func visibleTraffic(p *access.Permissions, all NodeTraffic) (out NodeTraffic) {
 		links := t.Links
 		t.Links = nil
 		for _, l := range links {
-			if p.Allows(access.See, l.To) || strings.HasPrefix(l.Remote, remoteFloe) && p.AllowsRemote(access.See, l.To) {
+			if p.Allows(access.See, l.To) || strings.HasPrefix(l.Remote, plan.RemoteFloe) && p.AllowsRemote(access.See, l.To) {
 				t.Links = append(t.Links, l)
 			}
 		}

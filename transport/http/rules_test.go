@@ -15,7 +15,7 @@ var aboutTopics = []string{
 	"listTopics", "listPolicies", "createTopic", "destroyTopic", "listLinks", "link", "unlink", "listSubscribers", "unsubscribe",
 	"graph", "apply", "applyFiles", "export", "changeLinks", "publish", "publishBatch", "publishLines", "subscribe", "history", "watch", "revert", "traffic", "top",
 	"listIncomingLinks", "traceTopic", "traceEvents", "members", "status",
-	"createTopics", "listClients", "countSubscribers", "disconnect",
+	"createTopics", "listClients", "countSubscribers", "disconnect", "destroyTopicPlan", "unlinkPlan", "unsubscribePlan",
 }
 
 func TestEveryEndpointHasAGrantRule(t *testing.T) {

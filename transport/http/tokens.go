@@ -116,20 +116,26 @@ func (s *tokenService) checkLockout(t fsm.Token, ttl time.Duration) error {
 		"the first token turns on authentication: create it with --role cluster and without --ttl; nothing was changed")
 }
 
-// remove deletes a token, unless that would leave authentication on with no permanent token that can create others.
-func (s *tokenService) remove(ctx context.Context, r *http.Request) (api.Removed, error) {
+// removeOp refuses to leave authentication on with no permanent token that can create others.
+func (s *tokenService) removeOp(ctx context.Context, r *http.Request) (fsm.Op, error) {
 	name := queryOf(r).Get("name")
 	v, err := s.replica.Read(ctx)
 	if err != nil {
-		return api.Removed{}, err
+		return nil, err
 	}
 	if !s.tls && locksOut(v, name) {
-		return api.Removed{}, errorf(api.InUse, "%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name)
+		return nil, errorf(api.InUse, "%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name)
 	}
-	if _, err := s.replica.propose(ctx, r, fsm.DropToken{Name: name, By: s.requester(r)}); err != nil {
+	return fsm.DropToken{Name: name, By: s.requester(r)}, nil
+}
+
+func (s *tokenService) remove(ctx context.Context, r *http.Request) (api.Removed, error) {
+	op, err := s.removeOp(ctx, r)
+	if err != nil {
 		return api.Removed{}, err
 	}
-	return api.Removed{Removed: 1}, nil
+	_, err = s.replica.propose(ctx, r, op)
+	return api.Removed{Removed: 1}, err
 }
 
 func locksOut(v *fsm.View, name string) bool {

@@ -13,9 +13,9 @@ import (
 
 // topicService serves topics and their subscribers.
 type topicService struct {
-	replica  *replica
-	figures  Figures // may be nil
-	backlogs Backlogs
+	replica *replica
+	figures Figures // may be nil
+	planner *planner
 }
 
 // list returns a single topic, or the topics sorted by name with optional paging.
@@ -67,15 +67,18 @@ func (s *topicService) createEach(ctx context.Context, r *http.Request, req api.
 	return created, err
 }
 
+func destroyOp(q query) fsm.Op { return fsm.DestroyTopic{Name: q.Get("name"), Force: q.flag("force")} }
+
+func (s *topicService) planDestroy(ctx context.Context, r *http.Request) (api.Plan, error) {
+	return s.planner.preview(ctx, destroyOp(queryOf(r)))
+}
+
 func (s *topicService) destroy(ctx context.Context, r *http.Request) (api.Removed, error) {
-	q, removed := queryOf(r), api.Removed{Removed: 1}
-	op := fsm.DestroyTopic{Name: q.Get("name"), Force: q.flag("force")}
+	op := destroyOp(queryOf(r))
 	if err := s.replica.offerUndo(ctx, r, op); err != nil {
 		return api.Removed{}, err
 	}
-	if t := s.replica.View().Graph.Topic(q.Get("name")); t != nil {
-		removed.Discarded = s.backlogs.Queued(ctx, t, 0)
-	}
+	removed := api.Removed{Removed: 1, Discarded: s.planner.discarded(ctx, op)}
 	_, err := s.replica.propose(ctx, r, op)
 	return removed, err
 }
@@ -180,25 +183,30 @@ func qosValues(settings []topics.Setting) map[string]string {
 	return out
 }
 
-func (s *topicService) unsubscribe(ctx context.Context, r *http.Request) (api.Removed, error) {
-	topic := queryOf(r).Get("topic")
-	text := queryOf(r).Get("identity")
-	id, err := proto.ParseIdentity(text)
+func unsubscribeOp(_ context.Context, r *http.Request) (fsm.Unsubscribe, error) {
+	id, err := proto.ParseIdentity(queryOf(r).Get("identity"))
 	if err != nil {
-		return api.Removed{}, errorf(api.BadRequest, "%v", err)
+		return fsm.Unsubscribe{}, errorf(api.BadRequest, "%v", err)
 	}
-	var discarded *api.Discarded
-	graph := s.replica.View().Graph
-	if sub := graph.FindSubscription(topic, topics.Identity(id)); sub != nil {
-		only := &topics.Topic{ID: graph.ID(topic), Name: topic, Subscriptions: []topics.Subscription{*sub}}
-		discarded = s.backlogs.Queued(ctx, only, sub.Serial)
+	return fsm.Unsubscribe{Topic: queryOf(r).Get("topic"), Identity: topics.Identity(id)}, nil
+}
+
+func noSubscriber(op fsm.Unsubscribe) error {
+	return errorf(api.NoSubscriber, "topic %q has no subscriber %q", op.Topic, identityText(op.Identity))
+}
+
+func (s *topicService) unsubscribe(ctx context.Context, r *http.Request) (api.Removed, error) {
+	op, err := unsubscribeOp(ctx, r)
+	if err != nil {
+		return api.Removed{}, err
 	}
-	result, err := s.replica.propose(ctx, r, fsm.Unsubscribe{Topic: topic, Identity: topics.Identity(id)})
+	discarded := s.planner.discarded(ctx, op)
+	result, err := s.replica.propose(ctx, r, op)
 	if err != nil {
 		return api.Removed{}, err
 	}
 	if result.Count == 0 {
-		return api.Removed{}, errorf(api.NoSubscriber, "topic %q has no subscriber %q", topic, text)
+		return api.Removed{}, noSubscriber(op)
 	}
 	return api.Removed{Removed: result.Count, Discarded: discarded}, nil
 }

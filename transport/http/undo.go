@@ -101,11 +101,16 @@ func (s simulation) undoOps(p *access.Permissions) []fsm.Op {
 	if s.revertible {
 		return nil
 	}
-	denied := func(op fsm.Op) bool { return checkUndo(s.before, p, op) != nil }
-	if ops := slices.DeleteFunc(s.before.Inverse(s.batch, s.after), denied); slices.ContainsFunc(ops, restores) {
+	if ops := s.inverse(p); slices.ContainsFunc(ops, restores) {
 		return ops
 	}
 	return nil
+}
+
+// inverse returns those ops that take the change back which a caller with the permissions p may apply.
+func (s simulation) inverse(p *access.Permissions) []fsm.Op {
+	denied := func(op fsm.Op) bool { return checkUndo(s.before, p, op) != nil }
+	return slices.DeleteFunc(s.before.Inverse(s.batch, s.after), denied)
 }
 
 func (s simulation) offerUndo(r *http.Request, p *access.Permissions) error {

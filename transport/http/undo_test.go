@@ -36,8 +36,8 @@ func TestChangeThatRevertCannotUndoWaitsForAnUndoFileThatRestoresAll(t *testing.
 		{method: "POST", path: "/v1/apply", body: api.Apply{Script: links("2") + "create N; link A N; link B A"}},
 		{method: "DELETE", path: "/v1/topics?name=" + hub, body: ""},
 		{method: "POST", path: "/v1/routes", body: table(":2")},
-		{method: "POST", path: "/v1/apply/files", body: pruning(files("m", strings.Replace(twoMEIDs, "m2", "m3", 1),
-			"s", "create A; clusters none; policy set b --durable; access grant cert:a"))},
+		{method: "POST", path: "/v1/apply/files", body: api.ApplyFiles{Prune: true, AllowWidening: true, Files: files("m", strings.Replace(twoMEIDs, "m2", "m3", 1),
+			"s", "create A; clusters none; policy set b --durable; access grant cert:a").Files}},
 	} {
 		index := w.group.View().Index
 		offer := w.send(t, c.method, c.path, c.body, "Floe-Undo", "ask")

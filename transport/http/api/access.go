@@ -31,7 +31,7 @@ type GrantChanged struct {
 	Links []Change `json:"links"`
 	// Applied is false for a dry run.
 	Applied bool `json:"applied"`
-	// Widens describes the access that is gained by lifting a limit, if any.
+	// Widens describes the access that is gained, if any.
 	Widens string `json:"widens,omitempty"`
 	// Warnings describe likely mistakes, such as a principal that no node knows.
 	Warnings []string `json:"warnings,omitempty"`

@@ -44,6 +44,8 @@ type ApplyFiles struct {
 	Match []string `json:"match,omitempty"`
 	// AllowEmpty permits Prune although a file has no command.
 	AllowEmpty bool `json:"allow_empty,omitempty"`
+	// AllowWidening permits Prune to remove a grant although its principal gains access by that.
+	AllowWidening bool `json:"allow_widening,omitempty"`
 	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`
 	// IfPlan is the Plan of a dry run. The request fails if it would make other changes than that listed.

@@ -74,6 +74,8 @@ func (h Handover) Warnings() (warnings []string) {
 type Discarded struct {
 	Topic  string `json:"topic"`
 	Events int    `json:"events"`
+	// Durable is true if the topic is durable, so that the events were acknowledged as stored.
+	Durable bool `json:"durable,omitempty"`
 	// Uncounted lists the nodes that may have had more.
 	Uncounted []string `json:"uncounted_nodes,omitempty"`
 }

@@ -81,6 +81,9 @@ type Reverted struct {
 	Graph   []Change `json:"graph"`
 	Removed []string `json:"removed"`
 	Added   []string `json:"added"`
+	// Losses lists the subscribers and backlogs that go.
+	Losses   []Loss   `json:"losses,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 	// Applied is true if the changes were made, or if none were needed.
 	Applied bool `json:"applied"`
 	// Index is the Raft index that the response reflects.

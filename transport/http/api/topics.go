@@ -107,6 +107,8 @@ type Apply struct {
 	Prune bool `json:"prune,omitempty"`
 	// AllowEmpty permits Prune although the script has no command.
 	AllowEmpty bool `json:"allow_empty,omitempty"`
+	// AllowWidening permits Prune to remove a grant although its principal gains access by that.
+	AllowWidening bool `json:"allow_widening,omitempty"`
 	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`
 }
@@ -126,11 +128,20 @@ type Applied struct {
 	Routes *Loaded `json:"routes,omitempty"`
 	// Losses lists the subscribers and backlogs that go.
 	Losses []Loss `json:"losses,omitempty"`
+	// AtRisk counts the queued durable events that a weaker policy may discard.
+	AtRisk []Discarded `json:"at_risk,omitempty"`
+	// Gains lists the principals that gain access.
+	Gains []Gain `json:"gains,omitempty"`
+	// Refusal is set in a dry run if the real apply would be refused because pruning widens access.
+	Refusal string `json:"refusal,omitempty"`
+	// Undo is an undo file that takes back this apply alone. It is set after pruning, if the request had the header
+	// Floe-Undo and no file was due before the change.
+	Undo string `json:"undo,omitempty"`
 	// Plan identifies the changes of a dry run.
 	Plan string `json:"plan,omitempty"`
 	// NeedsUndoFile is true in a dry run if the change removes or replaces something that a revert cannot restore.
 	NeedsUndoFile bool `json:"needs_undo_file,omitempty"`
-	// RevertTo is set if something was pruned, and a revert to this index undoes it.
+	// RevertTo is set if something was pruned, and a revert to this index undoes it and all later changes.
 	RevertTo uint64   `json:"revert_to,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -80,6 +80,7 @@ type Client struct {
 	config                 Config
 	http                   *http.Client
 	answerLimit, lineLimit int
+	plan                   *api.Plan // if set, changes are only planned; see Plan
 }
 
 // New returns a client. Call Close to release its connections.
@@ -111,6 +112,9 @@ type request struct {
 
 // call sends r, with failover, and decodes the response into out.
 func (c *Client) call(ctx context.Context, r request, out any) error {
+	if c.plan != nil && r.change {
+		return c.requestPlan(ctx, r)
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
 	return c.failover(ctx, func(address string, left int) error { return c.try(ctx, address, r, left, out) })

@@ -3,6 +3,7 @@
 
 import { call } from './api.js';
 import { byID, el, fill, plain } from './dom.js';
+import { confirmRemoval } from './plan.js';
 import { invalidCost, parseCost } from './view.js';
 
 // says shows how a change went.
@@ -61,7 +62,14 @@ export function linkForm(from, page) {
 }
 
 // unlink removes a link after a question.
-export function unlink(l, page, said) {
-  if (!confirm(`Remove the link from “${plain(l.from)}” to “${plain(l.to)}”, cost ${l.cost}?`)) return;
-  make(said, page, 'Link removed.', 'DELETE', '/v1/links', { from: l.from, to: l.to });
+export async function unlink(l, page, said) {
+  const query = { from: l.from, to: l.to };
+  try {
+    if (!await confirmRemoval(`Remove the link from “${plain(l.from)}” to “${plain(l.to)}”, cost ${l.cost}?`, '/v1/links', query)) return;
+  } catch (e) {
+    says(said, e.words, true);
+    page.refused(e);
+    return;
+  }
+  make(said, page, 'Link removed.', 'DELETE', '/v1/links', query);
 }

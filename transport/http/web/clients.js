@@ -4,6 +4,7 @@
 import { call, look, Refused } from './api.js';
 import { says } from './change.js';
 import { bytes, called, el, lasting, plain, rate, short, table, whole, write } from './dom.js';
+import { confirmRemoval } from './plan.js';
 import { element, errorText, patch } from './view.js';
 
 /**
@@ -143,11 +144,14 @@ export class Clients {
    */
   async #remove(c, verb) {
     const who = `“${short(c.name || c.id, 60)}”`;
-    if (!confirm(`${verb} ${who} at ${plain(c.address)}? Its backlog is discarded.`)) return;
+    const question = `${verb} ${who} at ${plain(c.address)}?`;
     try {
       if (c.kind === 'subscriber') {
-        await call('DELETE', '/v1/subscribers', { topic: c.subscriptions[0], identity: c.name });
+        const query = { topic: c.subscriptions[0], identity: c.name };
+        if (!await confirmRemoval(question, '/v1/subscribers', query)) return;
+        await call('DELETE', '/v1/subscribers', query);
       } else {
+        if (!confirm(`${question} Its backlog is discarded.`)) return;
         await call('DELETE', '/v1/clients', { id: c.id });
       }
       says(this.#said, `${c.kind === 'subscriber' ? 'Unsubscribed' : 'Disconnected'} ${who}.`);

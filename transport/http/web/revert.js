@@ -5,6 +5,7 @@ import { call } from './api.js';
 import { byID, el, fill, plain, plural } from './dom.js';
 import { says } from './change.js';
 import { changes } from './load.js';
+import { consequences } from './plan.js';
 
 export function revertForm(page) {
   const form = byID('revert'), { to, compare, revert } = form.elements, said = form.querySelector('.said');
@@ -20,7 +21,8 @@ export function revertForm(page) {
     compare.disabled = true;
     try {
       const would = (await call('POST', '/v1/revert', {}, { to: index, check: true })).data;
-      const lines = graph(would.graph), n = lines.length + would.removed.length + would.added.length;
+      const lines = [...consequences(would).map((line) => ['del', line]), ...graph(would.graph)];
+      const n = lines.length + would.removed.length + would.added.length;
       fill(said, el('p', {}, n ? `Reverting to index ${index}: ${plural(would.graph.length, 'change')} of topics and links, ${plural(would.removed.length, 'record')} removed, ${plural(would.added.length, 'record')} added.` : 'Nothing would change.'),
         n ? changes(would, lines) : null);
       compared = { to: index, seen: would.seen };

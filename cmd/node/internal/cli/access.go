@@ -85,15 +85,8 @@ func (c *call) permissions() api.Permissions {
 
 func addAccessCheckFlag(f *pflag.FlagSet) { f.Bool("check", false, "only show what would change") }
 
-func addYesFlag(f *pflag.FlagSet) { f.Bool("yes", false, "do not ask for confirmation on a terminal") }
-
-// asks reports whether the command may ask for confirmation.
-func (s *session) asks(c *call) bool { return isTerminal(s.in) && !s.json && !c.bool("yes") }
-
-var errNotConfirmed = failure{errors.New("not confirmed; nothing was changed")}
-
 // changeAccess makes a change of access, and prints its effects after done. On a terminal it first shows them and asks,
-// if the change widens access or if risky, which may be nil, says so.
+// if the plan needs consent or if risky, which may be nil, says so.
 func (s *session) changeAccess(c *call, change func(check bool) (api.GrantChanged, error),
 	risky func(api.GrantChanged) bool, done func(api.GrantChanged)) error {
 	if !c.bool("check") && s.asks(c) {
@@ -101,11 +94,13 @@ func (s *session) changeAccess(c *call, change func(check bool) (api.GrantChange
 		if err != nil {
 			return err
 		}
-		if plan.Widens != "" || risky != nil && risky(plan) {
-			s.printGrantChanged(plan)
-			s.warnOfAccess(plan)
-			if !s.confirm("continue?") {
-				return errNotConfirmed
+		if accessPlan(plan).NeedsConsent() || risky != nil && risky(plan) {
+			err := s.askAfter(func(s *session) {
+				s.printGrantChanged(plan)
+				s.warnOfAccess(plan)
+			})
+			if err != nil {
+				return err
 			}
 		}
 	}
@@ -123,6 +118,17 @@ func (s *session) changeAccess(c *call, change func(check bool) (api.GrantChange
 			s.linef("nothing was changed")
 		}
 	})
+}
+
+// accessPlan returns the parts of a change of access that decide on consent.
+func accessPlan(changed api.GrantChanged) (plan api.Plan) {
+	if changed.Widens != "" {
+		plan.Gains = []api.Gain{{Who: changed.Who, Text: changed.Widens}}
+	}
+	for _, d := range changed.Discarded {
+		plan.Losses = append(plan.Losses, api.Loss{Topic: d.Topic, Discarded: &d})
+	}
+	return plan
 }
 
 func (s *session) warnOfAccess(changed api.GrantChanged) {

@@ -37,11 +37,13 @@ standard error what only a cluster can check.`,
 			f.Var(&list{kind: "pattern"}, "match", "prune only the topics that match `PATTERN`, and their links; repeatable")
 			f.Bool("allow-empty", false, "prune even if a file has no command")
 			f.Bool("allow-skipped", false, "prune even if a directory holds commands that are not applied")
+			f.Bool("allow-widening", false, "prune a grant even if its principal gains access by that")
 			f.Bool("check", false, "only validate the files; also works without a node")
-			f.Bool("diff", false, "only print what would change")
+			addPlanFlags(f)
 			f.Bool("exit-code", false, "with --diff, exit 1 if anything would change")
+			f.Bool("detailed-exit-code", false, "like --exit-code, but exit 7, which no error does")
 			f.Var(newText(""), "if-plan", "apply only the changes for which --diff printed this `ID`")
-			for _, name := range []string{"only", "match", "allow-empty", "allow-skipped", "exit-code"} {
+			for _, name := range []string{"only", "match", "allow-empty", "allow-skipped", "allow-widening", "exit-code", "detailed-exit-code"} {
 				markNotInherited(f, name)
 			}
 		},
@@ -70,6 +72,12 @@ func runApply(ctx context.Context, s *session, c *call) (err error) {
 	if text := req.Files[0].Content(); len(req.Files) == 1 && !req.Prune && req.IfPlan == "" && script.IsRouteFile(text) {
 		return s.applyRoutes(ctx, c, req.Files[0].Name, text)
 	}
+	if !req.Check && s.asks(c) {
+		req.IfPlan, err = s.confirmApply(ctx, req)
+		if err != nil {
+			return err
+		}
+	}
 	applied, err := s.client.ApplyFiles(ctx, req)
 	if isOlderNode(err) {
 		applied, err = s.applyOnOlderNode(ctx, req)
@@ -80,6 +88,11 @@ func runApply(ctx context.Context, s *session, c *call) (err error) {
 	if err != nil {
 		return err
 	}
+	if applied.Refusal != "" && !diff {
+		return &api.Error{Kind: api.BadRequest, Message: applied.Refusal}
+	}
+	undo := applied.Undo
+	applied.Undo = "" // it goes to a file
 	changes := len(applied.Changes) + len(applied.Removed) + len(applied.Added)
 	err = s.print(applied, func() {
 		if req.Check && !diff {
@@ -92,24 +105,47 @@ func runApply(ctx context.Context, s *session, c *call) (err error) {
 	if applied.NeedsUndoFile {
 		fprintf(s.err, "note: revert cannot undo this change, so apply will first save an undo file\n")
 	}
-	if applied.RevertTo != 0 {
-		s.printRevert(applied.RevertTo)
+	if applied.Refusal != "" {
+		fprintf(s.err, "warning: apply will refuse this: %s\n", applied.Refusal)
 	}
+	s.printUndo(undo, applied.RevertTo)
 	if err != nil || !diff || changes == 0 {
 		return err
 	}
 	return s.reportDrift(c, applied.Plan)
 }
 
+// confirmApply asks if the plan of req needs consent. It returns the IfPlan that limits the apply to what was shown.
+func (s *session) confirmApply(ctx context.Context, req api.ApplyFiles) (ifPlan string, err error) {
+	req.Check = true
+	would, err := s.client.ApplyFiles(ctx, req)
+	if err != nil && !isOlderNode(err) {
+		return "", err
+	}
+	plan := api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Gains: would.Gains}
+	if would.Refusal != "" {
+		return "", &api.Error{Kind: api.BadRequest, Message: would.Refusal}
+	}
+	if !plan.NeedsConsent() {
+		return req.IfPlan, nil
+	}
+	return would.Plan, s.askAfter(func(s *session) {
+		s.printApplied(would)
+		s.printWarnings(would.Warnings)
+	})
+}
+
 func applyRequest(c *call) (api.ApplyFiles, error) {
 	req := api.ApplyFiles{Prune: c.bool("prune"), Match: c.list("match"), AllowEmpty: c.bool("allow-empty"),
-		Check: c.bool("check") || c.bool("diff"), IfPlan: c.text("if-plan")}
+		Check: c.bool("check") || c.bool("diff"), IfPlan: c.text("if-plan"), AllowWidening: c.bool("allow-widening")}
 	for _, kinds := range c.list("only") {
 		req.Only = append(req.Only, strings.Split(kinds, ",")...)
 	}
 	switch {
 	case !req.Prune && len(req.Only)+len(req.Match) > 0:
 		return req, usagef("--only and --match limit --prune, and need it")
+	case c.bool("detailed-exit-code") && !c.bool("diff"):
+		return req, usagef("--detailed-exit-code needs --diff")
 	case c.bool("exit-code") && !c.bool("diff"):
 		return req, usagef("--exit-code needs --diff")
 	case c.flags.Changed("if-plan") && req.IfPlan == "":
@@ -125,10 +161,16 @@ func validText(files []api.File) string {
 	return "the script is valid; it"
 }
 
+// exitDrift is the exit code of --detailed-exit-code. It follows those of package api.
+const exitDrift = 7
+
 // reportDrift ends a diff that has changes. An older node sends no plan.
 func (s *session) reportDrift(c *call, plan string) error {
 	if plan != "" {
 		fprintf(s.err, "to apply exactly this, replace --diff with --if-plan %s\n", plan)
+	}
+	if c.bool("detailed-exit-code") {
+		return &exitError{exitDrift}
 	}
 	if c.bool("exit-code") {
 		return &exitError{api.ExitRefused}
@@ -270,29 +312,8 @@ func (s *session) printApplied(a api.Applied) {
 	if len(a.Changes)+len(a.Removed)+len(a.Added) == 0 && a.Routes == nil {
 		s.linef("no change")
 	}
-	for _, c := range a.Changes {
-		s.linef("%s", changeText(c))
-	}
-	s.printRouteDiff(a.Removed, a.Added, "")
-	for _, l := range a.Losses {
-		s.printLostReceivers(l)
-	}
+	s.printChanges(a.Changes, a.Removed, a.Added, a.Losses)
 	if a.Routes != nil {
 		_ = s.printLoaded("", *a.Routes, nil) // cannot fail without --json
-	}
-}
-
-func (s *session) printLostReceivers(l api.Loss) {
-	for _, to := range l.Links {
-		s.linef("%s", changeText(api.Change{Op: "unlink", From: l.Topic, To: to}))
-	}
-	for _, name := range slices.Concat(l.Subscribers, l.Clients) {
-		s.linef("%s", changeText(api.Change{Op: "unsubscribe", From: l.Topic, To: name}))
-	}
-	if more := l.Connected - len(l.Clients); more > 0 {
-		s.linef("- %s of %s", api.Plural(more, "unlisted NATS or HTTP subscriber"), l.Topic)
-	}
-	if d := l.Discarded; d != nil {
-		s.linef("- backlog: %s", strings.TrimPrefix(d.String(), "discarded "))
 	}
 }

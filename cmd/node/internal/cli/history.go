@@ -45,8 +45,9 @@ cluster keeps 10,000 changes or 8 MiB.`,
 			short: "revert topics, links and routes to an earlier index",
 			long: `Revert topics, links, costs, loaded routes and MEIDs to an index from floe
 history. The revert is atomic, and is refused if anything changes after the
-difference is shown. Subscriptions are kept. A destroyed topic returns with its
-subscriptions and a new id. On a terminal the command asks for confirmation.`,
+difference is shown. A topic that was created since goes with its subscribers and
+backlogs. A destroyed topic returns with its subscriptions and a new id. On a
+terminal the command asks for confirmation.`,
 			flags: func(f *pflag.FlagSet) {
 				addWithoutDefault(f, newNumber(0, 0, math.MaxInt64), "to", "`INDEX` to revert to (required)")
 				f.Bool("diff", false, "only print what would change")
@@ -204,8 +205,6 @@ func (s *session) printReverted(r api.Reverted, nothing bool) {
 	if nothing {
 		s.linef("no change")
 	}
-	for _, g := range r.Graph {
-		s.linef("%s", changeText(g))
-	}
-	s.printRouteDiff(r.Removed, r.Added, "")
+	s.printChanges(r.Graph, r.Removed, r.Added, r.Losses)
+	s.printWarnings(r.Warnings)
 }

@@ -10,6 +10,7 @@ import (
 	"floe/cmd/node/internal/server"
 	"floe/topics"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 func linkCommands() []*command {
@@ -28,8 +29,11 @@ instead of TO, events are routed as RMR messages of that type and subscription i
 			example: "floe link A B 5\nfloe link A B -3 --replace\nfloe link A --to-messages 12050/3 5",
 			run:     runLink},
 		{name: "unlink", args: "FROM TO", min: 1, max: 2, topic: twoArgs, shell: true,
-			short:   "remove a link",
-			flags:   addToMessages,
+			short: "remove a link",
+			flags: func(f *pflag.FlagSet) {
+				addToMessages(f)
+				addPlanFlags(f)
+			},
 			example: "floe unlink A B\nfloe unlink A --to-messages 12050/3",
 			run:     runUnlink},
 		{name: "links", args: "[TOPIC]", max: 1, hasJSON: true, hasStale: true, shell: true, topic: firstArg,
@@ -55,7 +59,7 @@ func runLink(ctx context.Context, s *session, c *call) error {
 		s.warnUnencrypted(link)
 	}
 	if link.EndsDurability {
-		s.warnOrdinaryTarget(link)
+		s.printWarnings([]string{link.DurabilityWarning()})
 	}
 	return withReplaceHint(err)
 }
@@ -95,11 +99,6 @@ func (s *session) warnUnencrypted(links ...api.Link) {
 	}
 }
 
-func (s *session) warnOrdinaryTarget(l api.Link) {
-	fprintf(s.err, "warning: the link from the durable topic %q leads to %q, which is not durable, so its subscribers can lose "+
-		"events; floe policy set makes it durable\n", l.From, l.To)
-}
-
 func runUnlink(ctx context.Context, s *session, c *call) error {
 	req, rest, err := linkEnds("unlink", c)
 	switch {
@@ -108,11 +107,11 @@ func runUnlink(ctx context.Context, s *session, c *call) error {
 	case len(rest) > 0:
 		return usagef("`unlink' takes TO or --to-messages, not both")
 	case req.Messages:
-		return s.client.UnlinkMessages(ctx, req.From, req.To)
+		return s.removeWithConsent(c, func(to *client.Client) error { return to.UnlinkMessages(ctx, req.From, req.To) })
 	case req.Cluster != "":
-		return s.client.Unlink(ctx, req.From, req.Cluster+"/"+req.To)
+		req.To = req.Cluster + "/" + req.To
 	}
-	return s.client.Unlink(ctx, req.From, req.To)
+	return s.removeWithConsent(c, func(to *client.Client) error { return to.Unlink(ctx, req.From, req.To) })
 }
 
 func addToMessages(f *pflag.FlagSet) {

@@ -12,6 +12,7 @@ import (
 	"floe/fsm"
 	"floe/topics/subject"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 func policyCommands() []*command {
@@ -30,6 +31,7 @@ least once. Events are not replicated: they wait while their node is down, and
 are lost with its disk. Without --retry, an event is dropped if the subscriber
 throws an exception. Settings that are not given return to their defaults.`,
 			flags: func(f *pflag.FlagSet) {
+				addPlanFlags(f)
 				f.Bool("durable", false, "deliver acknowledged events at least once")
 				f.Var(newDuration(fsm.DefaultKeep), "keep", "with --durable, keep an unreachable subscriber for this long")
 				never := newDuration(0)
@@ -49,8 +51,13 @@ throws an exception. Settings that are not given return to their defaults.`,
 		{name: "remove", parent: "policy", args: "PATTERN", min: 1, max: 1,
 			short:   "remove the policy of a pattern",
 			example: "floe policy remove 'orders.>'",
-			run:     func(ctx context.Context, s *session, c *call) error { return s.client.RemovePolicy(ctx, c.args[0]) }},
+			flags:   addPlanFlags,
+			run:     runPolicyRemove},
 	}
+}
+
+func runPolicyRemove(ctx context.Context, s *session, c *call) error {
+	return s.changeWithConsent(c, func(to *client.Client) error { return to.RemovePolicy(ctx, c.args[0]) })
 }
 
 func runPolicySet(ctx context.Context, s *session, c *call) error {
@@ -72,9 +79,13 @@ func runPolicySet(ctx context.Context, s *session, c *call) error {
 	if old.Durable && !c.flags.Changed("durable") { // the user may only mean to add --max-age
 		return usagef("this replaces the durable policy of %s: add --durable to keep that, or --durable=false", p.Pattern)
 	}
-	set, err := s.client.SetPolicy(ctx, api.Policy{Pattern: p.Pattern, Durable: p.Durable,
-		KeepSeconds: p.Keep.Seconds(), MaxAgeSeconds: p.MaxAge.Seconds(), RetrySeconds: p.Retry.Seconds()})
-	if err != nil {
+	var set api.Policy
+	err = s.changeWithConsent(c, func(to *client.Client) (err error) {
+		set, err = to.SetPolicy(ctx, api.Policy{Pattern: p.Pattern, Durable: p.Durable,
+			KeepSeconds: p.Keep.Seconds(), MaxAgeSeconds: p.MaxAge.Seconds(), RetrySeconds: p.Retry.Seconds()})
+		return err
+	})
+	if err != nil || c.bool("diff") {
 		return err
 	}
 	s.reportPolicy(ctx, old, policyFrom(set))
@@ -104,31 +115,6 @@ func (s *session) reportPolicy(ctx context.Context, old, p fsm.Policy) {
 	isPartial := func(part string) bool { return len(part) > 1 && strings.ContainsAny(part, "*>") }
 	if matching == 0 && slices.ContainsFunc(strings.Split(p.Pattern, "."), isPartial) {
 		fprintf(s.err, "warning: a wildcard is a whole part between dots, so %q matches only that very name\n", p.Pattern)
-	}
-	if p.Durable && p.Keep < old.Keep {
-		fprintf(s.err, "warning: this shortens --keep from %s to %s; a subscriber that is absent for longer is removed with its events\n",
-			shortDuration(old.Keep), shortDuration(p.Keep))
-	}
-	if p.Retry == 0 && old.Retry > 0 {
-		fprintf(s.err, "warning: this ends --retry; an event is now dropped if its subscriber throws an exception\n")
-	}
-	s.warnOfOrdinaryTargets(ctx, all, p.Pattern)
-}
-
-// warnOfOrdinaryTargets names the first few links within the cluster that end durability, and have a matching end.
-func (s *session) warnOfOrdinaryTargets(ctx context.Context, all []api.Topic, pattern string) {
-	durable := map[string]bool{}
-	for _, t := range all {
-		durable[t.Name] = t.Policy.Durable
-	}
-	links, _ := s.client.Links(ctx) // the change is made either way
-	links = slices.DeleteFunc(links, func(l api.Link) bool {
-		concerned := matchesTopic(pattern, l.From) || matchesTopic(pattern, l.To)
-		return l.Remote != "" || !durable[l.From] || durable[l.To] || !concerned
-	})
-	const most = 10
-	for _, l := range links[:min(len(links), most)] {
-		s.warnOrdinaryTarget(l)
 	}
 }
 

@@ -152,7 +152,9 @@ func restoreIntoDir(ctx context.Context, s *session, c *call, file backupFile, d
 			fprintf(s.err, "these files do not hold a readable state, so their tokens and grants are not kept\n")
 		}
 		if r.Replaced != nil {
-			s.printReplaced(r.Replaced, content)
+			if err := s.printReplaced(r.Replaced, content, withAccess); err != nil {
+				return restoreResult{}, err
+			}
 		}
 		if err := s.consent(ctx, c); err != nil {
 			return restoreResult{}, err
@@ -203,7 +205,9 @@ func restoreReplacing(ctx context.Context, s *session, c *call, file backupFile)
 		return restoreResult{}, err
 	}
 	s.meter.stop()
-	s.printReplaced(current, content)
+	if err := s.printReplaced(current, content, c.bool("with-access")); err != nil {
+		return restoreResult{}, err
+	}
 	if err := s.consent(ctx, c); err != nil {
 		return restoreResult{}, err
 	}

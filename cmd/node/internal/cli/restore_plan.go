@@ -1,18 +1,22 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
 	"floe/fsm"
-	"floe/topics"
+	"floe/transport/http"
+	"floe/transport/http/api"
 )
 
 // printReplaced lists on stderr what a restore of next takes away from the state old.
-func (s *session) printReplaced(old, next *fsm.View) {
+func (s *session) printReplaced(old, next *fsm.View, withAccess bool) error {
+	plan, err := http.PlanRestore(old, next, withAccess)
+	if err != nil {
+		return err
+	}
 	fprintf(s.err, "now:    %s\nbackup: %s\n", stateText(old), stateText(next))
-	names, links, subscribers := removedBy(old.Graph, next.Graph)
+	names, links, subscribers := removedBy(plan)
 	list := func(what string, items []string) {
 		if len(items) > 0 {
 			fprintf(s.err, "removes %s: %s\n", what, shortList(items))
@@ -24,38 +28,26 @@ func (s *session) printReplaced(old, next *fsm.View) {
 	if old.Routes.State().Digest() != next.Routes.State().Digest() {
 		fprintf(s.err, "changes the routes or MEIDs\n")
 	}
+	s.printWarnings(plan.Warnings)
+	return nil
 }
 
-// removedBy names what does not keep its number, and so its backlog, when next succeeds old.
-func removedBy(old, next *topics.Graph) (names, links, subscribers []string) {
-	if numbered, err := next.Succeeding(old); err == nil { // otherwise the restore fails with that error
-		next = numbered
+// removedBy names the topics, links and subscribers that a plan removes.
+func removedBy(plan api.Plan) (names, links, subscribers []string) {
+	for _, c := range plan.Changes {
+		switch c.Op {
+		case "destroy":
+			names = append(names, c.From)
+		case "unlink":
+			links = append(links, c.From+" to "+c.To)
+		}
 	}
-	for t := range old.All() {
-		successor := cmp.Or(next.Topic(t.Name), &topics.Topic{})
-		if successor.ID == 0 {
-			names = append(names, t.Name)
+	for _, l := range plan.Losses {
+		for _, to := range l.Links {
+			links = append(links, l.Topic+" to "+to)
 		}
-		kept := map[uint64]bool{}
-		for _, l := range successor.Links {
-			kept[l.Serial] = true
-		}
-		for _, sub := range successor.Subscriptions {
-			kept[sub.Serial] = true
-		}
-		for _, l := range t.Links {
-			target := topics.TopicName(old.TargetIdentity(l))
-			if l.Remote != nil && l.Remote.Cluster != "" {
-				target = l.Remote.Identity.Category + "/" + target
-			}
-			if !kept[l.Serial] {
-				links = append(links, t.Name+" to "+target)
-			}
-		}
-		for _, sub := range t.Subscriptions {
-			if !kept[sub.Serial] {
-				subscribers = append(subscribers, sub.Identity.Name+" of "+t.Name)
-			}
+		for _, identity := range l.Subscribers {
+			subscribers = append(subscribers, identity+" of "+l.Topic)
 		}
 	}
 	return names, links, subscribers

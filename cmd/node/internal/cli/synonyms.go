@@ -68,6 +68,7 @@ var flagSynonyms = map[string]string{
 	"--join":     "--peers --retry-join --initial-cluster",
 	"--bind":     "--listen --host --addr",
 	"--json":     "--output --format",
+	"--diff":     "--dry-run --check --plan",
 	"--check":    "--dry-run",
 	"--tls-ca":   "--cacert --ca --ca-file",
 	"--tls-cert": "--cert",

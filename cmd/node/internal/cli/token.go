@@ -13,6 +13,7 @@ import (
 	"floe/cmd/node/internal/textfile"
 	"floe/fsm"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 func tokenCommands() []*command {
@@ -56,7 +57,7 @@ If no administrator's token is left, run this on a node's machine with --data an
 			run:     runTokenList},
 		{name: "remove", parent: "token", args: "NAME", min: 1, max: 1, hasJSON: true,
 			short:   "revoke a token",
-			flags:   addYesFlag,
+			flags:   addPlanFlags,
 			example: "floe token remove ci",
 			run:     runTokenRemove},
 	}
@@ -182,29 +183,15 @@ func tokenEnd(t api.Token) string {
 }
 
 func runTokenRemove(ctx context.Context, s *session, c *call) error {
-	if s.turnsAuthenticationOff(ctx, c.args[0]) {
-		s.warnOfAccess(api.GrantChanged{Widens: "without its last token, the cluster needs no credentials"})
-		if s.asks(c) && !s.confirm("continue?") {
-			return errNotConfirmed
-		}
-	}
-	removed, err := s.client.RemoveToken(ctx, c.args[0])
-	if err != nil {
+	var removed api.Removed
+	err := s.changeWithConsent(c, func(to *client.Client) (err error) {
+		removed, err = to.RemoveToken(ctx, c.args[0])
+		return err
+	})
+	if err != nil || c.bool("diff") {
 		return err
 	}
 	return s.print(removed, func() {})
-}
-
-// turnsAuthenticationOff reports whether name is the last access token of a cluster whose API has no TLS.
-func (s *session) turnsAuthenticationOff(ctx context.Context, name string) bool {
-	all, _ := s.client.Tokens(ctx) // the removal reports any error
-	all = slices.DeleteFunc(all, func(t api.Token) bool { return t.Join })
-	if len(all) != 1 || all[0].Name != name {
-		return false
-	}
-	status, _ := s.client.Status(ctx)
-	_, plain := status.Plain["http"]
-	return plain
 }
 
 // accessToken returns the token from the file in --token-file, or else from FLOE_TOKEN.

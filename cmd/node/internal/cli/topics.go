@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 func topicCommands() []*command {
@@ -20,8 +21,12 @@ func topicCommands() []*command {
 			short: "remove topics with their links and subscriptions",
 			long: `Remove topics with their incoming and outgoing links and their subscriptions. If
 several are given, missing ones are skipped with a warning. A topic that a route
-points to (topic:NAME) needs --force; the route stays.`,
-			flags:   func(f *pflag.FlagSet) { f.Bool("force", false, "even if a route points to the topic") },
+points to (topic:NAME) needs --force; the route stays. On a terminal the command
+asks before it discards durable events.`,
+			flags: func(f *pflag.FlagSet) {
+				f.Bool("force", false, "even if a route points to the topic")
+				addPlanFlags(f)
+			},
 			example: "floe destroy A\nfloe destroy B --force",
 			run:     runDestroy},
 		{name: "topics", hasJSON: true, hasStale: true, shell: true,
@@ -44,6 +49,7 @@ events queued, delivered and dropped, age of the oldest, last error.`,
 			run:     runSubscribers},
 		{name: "unsubscribe", args: "TOPIC IDENTITY", min: 2, max: 2, shell: true, topic: firstArg,
 			short:   "remove a subscriber, named by its Ice identity",
+			flags:   addPlanFlags,
 			example: "floe unsubscribe A category/name",
 			run:     runUnsubscribe},
 	}
@@ -57,7 +63,9 @@ func runCreate(ctx context.Context, s *session, c *call) error {
 }
 
 func runDestroy(ctx context.Context, s *session, c *call) error {
-	return s.each(c.args, func(name string) error { return s.client.Destroy(ctx, name, c.bool("force")) })
+	return s.each(c.args, func(name string) error {
+		return s.removeWithConsent(c, func(to *client.Client) error { return to.Destroy(ctx, name, c.bool("force")) })
+	})
 }
 
 // each calls do for every name. If there are several names, a refusal is only a warning, as in icestormadmin. Any other
@@ -95,5 +103,5 @@ func runUnsubscribe(ctx context.Context, s *session, c *call) error {
 	if c.args[1] == "" {
 		return usagef("`unsubscribe' needs the identity of a subscriber")
 	}
-	return s.client.Unsubscribe(ctx, c.args[0], c.args[1])
+	return s.removeWithConsent(c, func(to *client.Client) error { return to.Unsubscribe(ctx, c.args[0], c.args[1]) })
 }

@@ -30,17 +30,35 @@ func flagsToConnect(flags *pflag.FlagSet) (text string) {
 	return text
 }
 
-// printRevert prints the command that undoes the changes after index.
-func (s *session) printRevert(index uint64) {
-	flags := s.connectionFlags
-	if s.meter == nil { // without a terminal, revert cannot ask
-		flags += " --yes"
+// printUndo saves the undo file of an apply, and prints its command. Without a file it names the revert to an index, if
+// there is one. That takes back more, so the command only shows the difference.
+func (s *session) printUndo(file string, revertTo uint64) {
+	if file != "" {
+		path, err := s.writeUndo([]byte(file))
+		if err == nil {
+			fprintf(s.err, "to undo: floe apply %s%s\n", shellWord(path), s.connectionFlags)
+			return
+		}
+		s.warn("warning", err)
 	}
-	fprintf(s.err, "to undo: floe revert --to %d%s\n", index, flags)
+	if revertTo != 0 {
+		fprintf(s.err, "a revert undoes this and all later changes; to review it: floe revert --to %d --diff%s\n", revertTo, s.connectionFlags)
+	}
 }
 
-// saveUndo implements client.Config.SaveUndo. Containers often have no home directory, or no temporary one.
+// saveUndo implements client.Config.SaveUndo.
 func (s *session) saveUndo(content []byte) error {
+	path, err := s.writeUndo(content)
+	if err != nil {
+		return fmt.Errorf("nothing was changed, because %w", err)
+	}
+	s.meter.stop()
+	fprintf(s.err, "saved what this change replaces, which revert cannot restore; to undo: floe apply %s%s\n", shellWord(path), s.connectionFlags)
+	return nil
+}
+
+// writeUndo writes an undo file, and returns its path. Containers often have no home directory, or no temporary one.
+func (s *session) writeUndo(content []byte) (string, error) {
 	own := s.undoDir()
 	name := fmt.Sprintf("floe-%s-%.6s.undo", time.Now().UTC().Format("20060102-150405"), rand.Text())
 	var failures []string
@@ -60,14 +78,11 @@ func (s *session) saveUndo(content []byte) error {
 			})
 		}
 		if err == nil {
-			s.meter.stop()
-			fprintf(s.err, "saved what this change replaces, which revert cannot restore; to undo: floe apply %s%s\n",
-				shellWord(path), s.connectionFlags)
-			return nil
+			return path, nil
 		}
 		failures = append(failures, err.Error())
 	}
-	return fmt.Errorf("nothing was changed, because the undo file cannot be saved; set XDG_STATE_HOME to a writable directory: %s",
+	return "", fmt.Errorf("the undo file cannot be saved; set XDG_STATE_HOME to a writable directory: %s",
 		strings.Join(failures, "; "))
 }
 

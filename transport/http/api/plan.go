@@ -1,0 +1,40 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Plan describes the consequences of a change.
+type Plan struct {
+	// Changes lists the topics and links that are created, changed and removed.
+	Changes []Change `json:"changes"`
+	// Losses lists the subscribers and backlogs that go.
+	Losses []Loss `json:"losses,omitempty"`
+	// AtRisk counts the queued durable events that a weaker policy may discard.
+	AtRisk []Discarded `json:"at_risk,omitempty"`
+	// Gains lists the principals that gain access.
+	Gains []Gain `json:"gains,omitempty"`
+	// Warnings describe the gains, the events at risk, and what else weakens delivery.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Gain is access that a principal did not have before a change.
+type Gain struct {
+	// Who is the principal, or "*" for all that have no grant.
+	Who string `json:"who"`
+	// Text is a human-readable description.
+	Text string `json:"text"`
+}
+
+// NeedsConsent reports whether the change widens access, or may discard acknowledged durable events.
+func (p Plan) NeedsConsent() bool {
+	durable := func(l Loss) bool { return l.Discarded != nil && l.Discarded.Durable }
+	return len(p.Gains)+len(p.AtRisk) > 0 || slices.ContainsFunc(p.Losses, durable)
+}
+
+// DurabilityWarning returns the warning for a link from a durable topic to an ordinary one.
+func (l Link) DurabilityWarning() string {
+	return fmt.Sprintf("the link from the durable topic %q leads to %q, which is not durable, so its subscribers can lose "+
+		"events; floe policy set makes it durable", l.From, l.To)
+}

@@ -1,0 +1,32 @@
+package client
+
+import (
+	"context"
+	"errors"
+
+	"floe/transport/http/api"
+)
+
+// Plan returns the consequences of a change without making it. change must make one call on the client that it gets:
+// Destroy, Unlink, UnlinkMessages, Unsubscribe, SetPolicy, RemovePolicy or RemoveToken. For any other change, and from a
+// node of v0.5.0 or earlier, the error is [errors.ErrUnsupported].
+func (c *Client) Plan(change func(*Client) error) (api.Plan, error) {
+	planning := *c
+	planning.plan = &api.Plan{}
+	err := change(&planning)
+	return *planning.plan, err
+}
+
+// requestPlan sends the change r to the path of its plan. A node that lacks that path cannot mistake it for the change.
+func (c *Client) requestPlan(ctx context.Context, r request) error {
+	r.path += "/plan"
+	r.change = false
+	direct := *c
+	direct.plan = nil
+	direct.config.Stale = false
+	err := direct.call(ctx, r, c.plan)
+	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.NotFound {
+		return errors.ErrUnsupported
+	}
+	return err
+}

@@ -1,0 +1,145 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"floe/fsm"
+	"floe/topics/access"
+	"floe/transport/http/api"
+)
+
+// Ungranted is the principal of a gain of all principals that have no grant.
+const Ungranted = "*"
+
+// Gains lists who may do something after the change that was refused before.
+func (t Transition) Gains() (all []api.Gain) {
+	if t.Before.HasRights() && !t.After.HasRights() && !t.TLS {
+		all = append(all, api.Gain{Who: access.Anonymous, Text: "without its last token, the cluster needs no credentials"})
+	}
+	was, is := tokenRoles(t.Before), tokenRoles(t.After)
+	if t.Before.Grants.Policy().Deny && !t.After.Grants.Policy().Deny {
+		all = append(all, t.defaultGain(is))
+	}
+	for _, who := range slices.Sorted(maps.Keys(is)) {
+		if was[who] == "" {
+			all = append(all, api.Gain{Who: who, Text: fmt.Sprintf("%s becomes valid, with the role %s", who, is[who])})
+		}
+	}
+	for _, who := range t.changedGrants() {
+		if was[who] != is[who] { // the grant comes or goes with its token
+			continue
+		}
+		role := is[who]
+		if access.IsCertificate(who) {
+			role = t.certificates()[who]
+		}
+		if text := t.gainOf(who, role); text != "" {
+			all = append(all, api.Gain{Who: who, Text: text})
+		}
+	}
+	return all
+}
+
+// ByRemovedGrant returns the principals among gains that owe them to the removal of their grant. A token that does not exist
+// is not one of them.
+func (t Transition) ByRemovedGrant(gains []api.Gain) (principals []string) {
+	tokens := tokenRoles(t.After)
+	for _, g := range gains {
+		_, isToken := access.TokenName(g.Who)
+		exists := !isToken || tokens[g.Who] != ""
+		if exists && t.Before.Grants.Of(g.Who) != nil && t.After.Grants.Of(g.Who) == nil {
+			principals = append(principals, g.Who)
+		}
+	}
+	return principals
+}
+
+func tokenRoles(v *fsm.View) map[string]fsm.Role {
+	roles := map[string]fsm.Role{}
+	for _, token := range v.Tokens {
+		if !token.Joins() {
+			roles[access.Token(token.Name)] = token.Role
+		}
+	}
+	return roles
+}
+
+func (t Transition) certificates() map[string]fsm.Role {
+	if t.Certificates == nil {
+		return nil
+	}
+	return t.Certificates()
+}
+
+// defaultGain describes the end of the access default deny, and names the known principals that gain by it.
+func (t Transition) defaultGain(tokens map[string]fsm.Role) api.Gain {
+	var names []string
+	for _, roles := range []map[string]fsm.Role{{access.Anonymous: ""}, tokens, t.certificates()} {
+		for who, role := range roles {
+			if role != fsm.RoleCluster && t.After.Grants.Of(who) == nil {
+				names = append(names, who)
+			}
+		}
+	}
+	slices.Sort(names)
+	text := "every principal without a grant gains access to all topics, within its role"
+	if len(names) > 0 {
+		text += "; the known ones are " + strings.Join(names, ", ")
+	}
+	return api.Gain{Who: Ungranted, Text: text}
+}
+
+// changedGrants returns the sorted principals whose own grant may differ.
+func (t Transition) changedGrants() (principals []string) {
+	was, is := t.Before.Grants, t.After.Grants
+	if was == is {
+		return nil
+	}
+	for _, g := range slices.Concat(was.Grants(), is.Grants()) {
+		if was.Of(g.Who) != is.Of(g.Who) {
+			principals = append(principals, g.Who)
+		}
+	}
+	slices.Sort(principals)
+	return slices.Compact(principals)
+}
+
+// gainOf describes what a principal gains, or returns "". role is "" if it is unknown.
+func (t Transition) gainOf(who string, role fsm.Role) string {
+	was, is := Applying(t.Before.Grants, who, role), Applying(t.After.Grants, who, role)
+	remedy := "; floe access grant " + who + " takes all access away"
+	switch {
+	case was == nil:
+		return ""
+	case is == nil && role == fsm.RoleCluster:
+		return who + " gains access to all topics, and becomes a full administrator" + remedy
+	case is == nil:
+		return who + " gains access to all topics, within its role" + remedy
+	case is.ByDefault() && role == "" && access.IsCertificate(who): // the default exempts the role cluster
+		return who + " becomes a full administrator if it has the role cluster, and no running node has seen its certificate" + remedy
+	}
+	var gains []string
+	for _, a := range []access.Action{access.Publish, access.Subscribe, access.Manage} {
+		for _, pattern := range new(is.Grant()).Patterns(a) {
+			if !was.Covers(a, pattern) {
+				gains = append(gains, fmt.Sprintf("%s on %s", a, pattern))
+			}
+		}
+	}
+	if len(gains) == 0 {
+		return ""
+	}
+	return who + " gains " + strings.Join(gains, ", ")
+}
+
+// Applying returns the permissions that apply to a principal, or to the clients in a range.
+func Applying(t *access.Table, who string, role fsm.Role) *access.Permissions {
+	if within, err := netip.ParsePrefix(who); err == nil {
+		return t.ForRange(within)
+	}
+	return t.For(access.Client{Name: who, Admin: role == fsm.RoleCluster})
+}

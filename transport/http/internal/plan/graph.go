@@ -1,0 +1,117 @@
+package plan
+
+import (
+	"slices"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/topics/access"
+	"floe/transport/http/api"
+)
+
+// changedTopics returns the sorted names of the visible topics that may differ.
+func (t Transition) changedTopics() (names []string) {
+	t.After.Graph.Compare(t.Before.Graph, func(id topics.ID) {
+		for _, g := range []*topics.Graph{t.Before.Graph, t.After.Graph} {
+			if name, exists := g.Name(id); exists && t.Viewer.Allows(access.See, name) {
+				names = append(names, name)
+			}
+		}
+	})
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Destroyed returns the set of the topics that go.
+func (t Transition) Destroyed() map[string]bool {
+	destroyed := map[string]bool{}
+	for _, name := range t.changedTopics() {
+		if t.After.Graph.ID(name) == 0 {
+			destroyed[name] = true
+		}
+	}
+	return destroyed
+}
+
+// Changes lists the created topics, then the links that differ, then the destroyed topics.
+func (t Transition) Changes() []api.Change {
+	created := []api.Change{}
+	var links, destroyed []api.Change
+	for _, name := range t.changedTopics() {
+		was, is := t.After.Graph.Difference(t.Before.Graph, name)
+		if was != nil {
+			links = append(links, t.removedLinks(was)...)
+		}
+		if is != nil {
+			links = append(links, t.setLinks(is)...)
+		}
+		switch {
+		case was == nil && is != nil:
+			created = append(created, api.Change{Op: "create", From: name})
+		case was != nil && is == nil:
+			destroyed = append(destroyed, api.Change{Op: "destroy", From: name})
+		}
+	}
+	return append(append(created, links...), destroyed...)
+}
+
+// removedLinks omits the links to an external IceStorm, which are listed as losses.
+func (t Transition) removedLinks(was *topics.Topic) (all []api.Change) {
+	for _, l := range t.Before.VisibleLinks(t.Viewer, was) {
+		if to, remote := LinkName(t.Before, l); remote != RemoteIceStorm && !t.keepsLink(was.Name, l) {
+			all = append(all, api.Change{Op: "unlink", From: was.Name, To: to, Cost: l.Cost})
+		}
+	}
+	return all
+}
+
+// keepsLink reports whether a link remains with its serial, and so with its backlog.
+func (t Transition) keepsLink(from string, l topics.Link) bool {
+	next := t.After.Graph.FindLink(from, t.Before.Graph.TargetIdentity(l))
+	return next != nil && next.Serial == l.Serial
+}
+
+func (t Transition) setLinks(is *topics.Topic) (all []api.Change) {
+	for _, l := range t.After.VisibleLinks(t.Viewer, is) {
+		to, _ := LinkName(t.After, l)
+		switch old := t.Before.Graph.FindLink(is.Name, t.After.Graph.TargetIdentity(l)); {
+		case old == nil || old.Serial != l.Serial:
+			all = append(all, api.Change{Op: "link", From: is.Name, To: to, Cost: l.Cost})
+		case old.Cost != l.Cost:
+			all = append(all, api.Change{Op: "cost", From: is.Name, To: to, Cost: l.Cost, Was: old.Cost})
+		}
+	}
+	return all
+}
+
+// Values of api.Link.Remote.
+const (
+	// RemoteFloe precedes the name of another cluster.
+	RemoteFloe = "floe "
+	// RemoteIceStorm stands for an external IceStorm.
+	RemoteIceStorm = "icestorm"
+)
+
+// MessagesName returns the display name of a link target that is an RMR message type.
+func MessagesName(m *topics.Messages) string { return api.ToMessages + ":" + m.String() }
+
+// LinkName returns the To and Remote fields of [api.Link].
+func LinkName(v *fsm.View, l topics.Link) (to, remote string) {
+	if l.Remote == nil {
+		to, _ = v.Graph.Name(l.To)
+		return to, ""
+	}
+	if l.Remote.Messages != nil {
+		return MessagesName(l.Remote.Messages), api.ToMessages
+	}
+	name := topics.TopicName(l.Remote.Identity)
+	if l.Remote.Cluster == "" {
+		return l.Remote.Identity.Category + "/" + name, RemoteIceStorm
+	}
+	for _, p := range v.Clusters {
+		if p.ID == l.Remote.Cluster {
+			return p.Name + "/" + name, RemoteFloe + p.Name
+		}
+	}
+	return l.Remote.Cluster + "/" + name, RemoteFloe + l.Remote.Cluster
+}

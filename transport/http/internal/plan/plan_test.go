@@ -1,0 +1,252 @@
+package plan_test
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
+	"floe/topics"
+	"floe/topics/access"
+	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
+)
+
+var initial = fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion}
+
+func after(t *testing.T, v *fsm.View, ops ...fsm.Op) *fsm.View {
+	t.Helper()
+	for _, op := range ops {
+		next, _, err := v.Simulate(op)
+		if err != nil {
+			t.Fatal(op, err)
+		}
+		v = next
+	}
+	return v
+}
+
+func stateOf(t *testing.T, ops ...fsm.Op) *fsm.View {
+	return after(t, after(t, fsm.New(fsm.Config{}).View(), initial), ops...)
+}
+
+// transition gives each subscriber as many events as its serial.
+func transition(before, after *fsm.View) plan.Transition {
+	return plan.Transition{Before: before, After: after, Queued: func(t *topics.Topic, serial uint64) *api.Discarded {
+		d := &api.Discarded{Topic: t.Name}
+		for _, s := range before.Graph.Topic(t.Name).Subscriptions {
+			if serial == 0 || serial == s.Serial {
+				d.Events += int(s.Serial)
+			}
+		}
+		return d
+	}}
+}
+
+func subscribe(topic, owner string) fsm.Op {
+	return fsm.Subscribe{Topic: topic, Subscription: topics.Subscription{Identity: topics.Identity{Name: owner}, Proxy: []byte{1}, Owner: owner}}
+}
+
+func addToken(name string, role fsm.Role) fsm.Op {
+	return fsm.SetToken{Token: fsm.Token{Name: name, Role: role, Hash: fsm.HashToken(name)}}
+}
+
+// clientOf has a client for each principal that no narrower range covers.
+var clientOf = map[string]access.Client{
+	"token:app": {Name: "token:app"}, "cert:ops": {Name: "cert:ops", Admin: true}, "cert:app": {Name: "cert:app"},
+	"10.0.0.0/8": {Addr: netip.MustParseAddr("10.9.0.1")}, "10.1.0.0/16": {Addr: netip.MustParseAddr("10.1.0.1")}, "anonymous": {},
+}
+
+func randomOp(r *rand.Rand) fsm.Op {
+	pick := func(all ...string) string { return all[r.IntN(len(all))] }
+	from, to, pattern := pick("a.x", "a.y", "b"), pick("a.x", "a.y", "b"), pick(">", "a.*", "a.x", "b")
+	who, owner := pick(slices.Sorted(maps.Keys(clientOf))...), pick("cert:app", "10.1.0.1", "10.9.0.1")
+	ops := []fsm.Op{
+		fsm.CreateTopic{Name: from}, fsm.CreateTopic{Name: to}, fsm.DestroyTopic{Name: from},
+		fsm.Link{From: from, To: to, Cost: r.Int32N(3), Replace: true},
+		fsm.Unlink{From: from, Target: topics.Identity{Name: "topic." + to, Category: "IceStorm"}},
+		subscribe(from, owner), subscribe(to, owner), fsm.Unsubscribe{Topic: from, Identity: topics.Identity{Name: owner}},
+		fsm.SetGrant{Grant: access.Grant{Who: who, Subscribe: []string{pattern}}}, fsm.DropGrant{Who: who},
+		fsm.ChangeAccess{Set: []access.Grant{{Who: who, Publish: []string{pattern}, Manage: []string{to}}}},
+		fsm.ChangeAccess{Drop: []string{who}, Default: pick("", "allow", "deny")},
+		fsm.SetPolicy{Policy: fsm.Policy{Pattern: pattern, Durable: true}}, fsm.DropPolicy{Pattern: pattern},
+	}
+	return ops[r.IntN(len(ops))]
+}
+
+// contents maps the topics, links and subscribers of a state to their costs, which are 0 except for links.
+func contents(v *fsm.View) map[string]int32 {
+	all := map[string]int32{}
+	for t := range v.Graph.All() {
+		all[t.Name+" "] = 0
+		for _, l := range t.Links {
+			all[t.Name+" "+v.Graph.ByID(l.To).Name] = l.Cost
+		}
+		for _, s := range t.Subscriptions {
+			all[t.Name+" "+s.Identity.Name] = 0
+		}
+	}
+	return all
+}
+
+// predicted returns the contents that a plan leaves.
+func predicted(before *fsm.View, p api.Plan) map[string]int32 {
+	all := contents(before)
+	for _, c := range p.Changes {
+		all[c.From+" "+c.To] = c.Cost
+		if c.Op == "destroy" || c.Op == "unlink" {
+			delete(all, c.From+" "+c.To)
+		}
+	}
+	for _, l := range p.Losses {
+		for _, s := range l.Subscribers {
+			delete(all, l.Topic+" "+s)
+		}
+	}
+	return all
+}
+
+func gained(before, after *fsm.View, c access.Client) bool {
+	was, is := before.Grants.For(c), after.Grants.For(c)
+	for _, a := range []access.Action{access.Publish, access.Subscribe, access.Manage} {
+		for _, topic := range []string{"a.x", "a.y", "b", "other"} {
+			if is.Allows(a, topic) && !was.Allows(a, topic) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// harmed counts the events that went with their subscribers, and reports whether a durable backlog went or became ordinary.
+func harmed(before, after *fsm.View) (events int, durable bool) {
+	for t := range before.Graph.All() {
+		for _, s := range t.Subscriptions {
+			gone := after.Graph.FindSubscription(t.Name, s.Identity) == nil
+			if gone {
+				events += int(s.Serial)
+			}
+			if before.PolicyOf(t.Name).Durable && (gone || !after.PolicyOf(t.Name).Durable) {
+				durable = true
+			}
+		}
+	}
+	return events, durable
+}
+
+func TestPlanOfARandomChangeEqualsWhatThenHappens(t *testing.T) {
+	r, g := rand.New(rand.NewPCG(1, 2)), fakecluster.New(fsm.New(fsm.Config{}))
+	commit := func(op fsm.Op) *fsm.View {
+		if _, err := g.Commit(op); err != nil {
+			t.Fatal(op, err)
+		}
+		return g.View()
+	}
+	commit(initial)
+	commit(addToken("app", fsm.RoleOperate))
+	widenings, discards := 0, 0
+	for range 5000 {
+		before, op := g.View(), randomOp(r)
+		if r.IntN(20) == 0 {
+			op, _ = before.RevertTo(before.Index - r.Uint64N(min(20, before.Index))) // an error leaves an empty batch
+		}
+		simulated, _, err := before.Simulate(op)
+		if err != nil {
+			continue
+		}
+		change := transition(before, simulated)
+		change.Certificates = func() map[string]fsm.Role { return map[string]fsm.Role{"cert:app": fsm.RoleOperate} }
+		p := change.Plan(t.Context())
+		now := commit(op)
+
+		want, got := contents(now), predicted(before, p)
+		for key := range want { // a plan does not list new subscribers
+			if _, old := contents(before)[key]; !old && strings.ContainsAny(key, ":1") {
+				delete(want, key)
+			}
+		}
+		if !maps.Equal(got, want) {
+			t.Fatalf("%+v: the plan leaves %v, the change %v", op, got, want)
+		}
+		events, harmful := harmed(before, now)
+		for _, l := range p.Losses {
+			events -= l.Discarded.Events
+		}
+		if harmful {
+			discards++
+		}
+		for who, c := range clientOf {
+			listed := slices.ContainsFunc(p.Gains, func(g api.Gain) bool { return g.Who == who })
+			inherits := before.Grants.Of(who) == nil && now.Grants.Of(who) == nil // from the default or a wider range
+			gains := gained(before, now, c)
+			// The plan does not know that cert:ops is an administrator, so it may overrate a first grant.
+			overrated := listed && !gains && who == "cert:ops"
+			if !inherits && !overrated && listed != gains {
+				t.Fatalf("%+v: %s gains: %v, but the plan has %v", op, who, gains, p.Gains)
+			}
+			if gains {
+				harmful = true
+				widenings++
+			}
+		}
+		needless := p.NeedsConsent() && !harmful && len(p.Gains) == 0
+		if events != 0 || needless || harmful && !p.NeedsConsent() {
+			t.Fatalf("%+v: harmful: %v, %d events are not in the plan %+v", op, harmful, events, p)
+		}
+	}
+	if widenings < 50 || discards < 50 {
+		t.Errorf("only %d changes widened access, and %d discarded durable events", widenings, discards)
+	}
+}
+
+func TestPlanWarnsOfWeakerDeliveryAndOfTokens(t *testing.T) {
+	policy := func(keep, retry, maxAge time.Duration) fsm.Op {
+		return fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Keep: keep * time.Hour, Retry: retry * time.Hour, MaxAge: maxAge * time.Hour}}
+	}
+	before := stateOf(t, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "b"}, subscribe("a", "s"), policy(2, 1, 0), addToken("root", fsm.RoleCluster))
+	for _, c := range []struct {
+		op      fsm.Op
+		warning string
+		consent bool
+	}{
+		{policy(3, 2, 0), "[]", false},
+		{policy(1, 1, 0), "shortens --keep from 2h to 1h", true},
+		{policy(2, 0, 0), "ends --retry", true},
+		{policy(2, 1, 1), `may discard 3 queued events of topic "a"`, true},
+		{fsm.Link{From: "a", To: "b"}, `"b", which is not durable`, false},
+		{fsm.Link{From: "b", To: "a"}, "[]", false},
+		{fsm.DropToken{Name: "root"}, "needs no credentials", true},
+		{addToken("old", fsm.RoleRead), "token:old becomes valid", true},
+	} {
+		p := transition(before, after(t, before, c.op)).Plan(t.Context())
+		if !strings.Contains(fmt.Sprint(p.Warnings), c.warning) || p.NeedsConsent() != c.consent {
+			t.Errorf("%+v: %+v", c.op, p)
+		}
+	}
+}
+
+func TestUncountedDurableBacklogNeedsConsent(t *testing.T) {
+	before := stateOf(t, fsm.CreateTopic{Name: "a"}, subscribe("a", "s"), fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if p := transition(before, after(t, before, fsm.DestroyTopic{Name: "a"})).Plan(ctx); !p.NeedsConsent() {
+		t.Errorf("%+v", p)
+	}
+}
+
+func TestPlanHidesWhatTheViewerMayNotSee(t *testing.T) {
+	before := stateOf(t, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "secret"}, fsm.Link{From: "a", To: "secret"},
+		fsm.Link{From: "secret", To: "a"}, fsm.SetGrant{Grant: access.Grant{Who: "cert:team", Manage: []string{"a"}}})
+	change := transition(before, after(t, before, fsm.DestroyTopic{Name: "a"}))
+	change.Viewer = before.Grants.Of("cert:team")
+	if got := change.Changes(); !slices.Equal(got, []api.Change{{Op: "destroy", From: "a"}}) {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,154 @@
+package http
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/topics/subject"
+	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
+)
+
+// maxNamedClients limits the NATS and HTTP subscribers that a plan describes. The others are only counted.
+const maxNamedClients = 20
+
+// planner gives package plan what only running nodes know: backlogs, connections, certificates and other clusters.
+type planner struct {
+	replica  *replica
+	backlogs Backlogs
+	clusters Clusters
+	clients  Clients // may be nil
+	census   func(context.Context, *fsm.View) *census
+	tls      bool
+}
+
+// transition returns the change between two complete states, as the caller may see it.
+func (p *planner) transition(ctx context.Context, before, after *fsm.View) plan.Transition {
+	t := plan.Transition{Before: before, After: after, Viewer: permissionsIn(ctx), TLS: p.tls, Certificates: p.census(ctx, before).holders}
+	t.Queued = func(topic *topics.Topic, serial uint64) *api.Discarded { return p.backlogs.Queued(ctx, topic, serial) }
+	if reporter, ok := p.clusters.(policyReporter); ok {
+		t.Ordinary = func(to topics.Remote) bool { return reporter.Ordinary(ctx, to) }
+	}
+	return t
+}
+
+// try returns the change that op would make to v, or its refusal.
+func (p *planner) try(ctx context.Context, v *fsm.View, op fsm.Op) (plan.Transition, error) {
+	if err := v.Permits(permissionsIn(ctx), op); err != nil {
+		return plan.Transition{}, err
+	}
+	after, _, err := v.Simulate(op)
+	return p.transition(ctx, v, after), err
+}
+
+// timeShare returns a context that ends after one nth of the request's remaining time.
+func timeShare(ctx context.Context, n time.Duration) (context.Context, context.CancelFunc) {
+	deadline, _ := ctx.Deadline()
+	return context.WithTimeout(ctx, time.Until(deadline)/n)
+}
+
+// harm returns the plan of a change without its Changes. It leaves half of the request's time for the change.
+// pattern is that of [plan.Transition].
+func (p *planner) harm(ctx context.Context, before, after *fsm.View, pattern string) api.Plan {
+	ctx, cancel := timeShare(ctx, 2)
+	defer cancel()
+	counting, stop := timeShare(ctx, 2)
+	defer stop()
+	t := p.transition(ctx, before, after)
+	t.Pattern = pattern
+	out := t.Harm(counting)
+	if destroyed := t.Destroyed(); len(destroyed) > 0 && p.clients != nil {
+		p.addConnected(ctx, &out, destroyed)
+	}
+	return out
+}
+
+// preview returns the plan of op.
+func (p *planner) preview(ctx context.Context, op fsm.Op) (api.Plan, error) {
+	v, err := p.replica.readAll(ctx)
+	if err != nil {
+		return api.Plan{}, err
+	}
+	t, err := p.try(ctx, v, op)
+	if err != nil {
+		return api.Plan{}, err
+	}
+	if o, ok := op.(fsm.Unsubscribe); ok && v.Graph.FindSubscription(o.Topic, o.Identity) == nil {
+		return api.Plan{}, noSubscriber(o)
+	}
+	set, _ := op.(fsm.SetPolicy)
+	out := p.harm(ctx, v, t.After, set.Policy.Pattern)
+	out.Changes = t.Changes()
+	return out, nil
+}
+
+// previewOf returns a handler that responds with the plan of the op that a request stands for.
+func previewOf[O fsm.Op](p *planner, requested func(context.Context, *http.Request) (O, error)) handler {
+	return call(func(ctx context.Context, r *http.Request) (api.Plan, error) {
+		op, err := requested(ctx, r)
+		if err != nil {
+			return api.Plan{}, err
+		}
+		return p.preview(ctx, op)
+	})
+}
+
+// discarded counts the events that op would discard from the one topic that it changes. It uses the local replica, and
+// leaves any refusal to the proposal.
+func (p *planner) discarded(ctx context.Context, op fsm.Op) *api.Discarded {
+	t, err := p.try(ctx, p.replica.View(), op)
+	if err != nil {
+		return nil
+	}
+	if losses := t.Losses(ctx); len(losses) > 0 {
+		return losses[0].Discarded
+	}
+	return nil
+}
+
+// addConnected adds the NATS and HTTP subscribers of the destroyed topics to the losses.
+func (p *planner) addConnected(ctx context.Context, out *api.Plan, destroyed map[string]bool) {
+	counts, room := p.clients.CountSubscribers(ctx, nil), maxNamedClients
+	for _, m := range counts.Missing {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("the NATS and HTTP subscribers of node %s are not listed: %s", m.Node, m.Reason))
+	}
+	for _, count := range counts.Topics {
+		connected := count.Protocols["nats"] + count.Protocols["http"]
+		if !destroyed[count.Name] || connected == 0 {
+			continue
+		}
+		i, found := slices.BinarySearchFunc(out.Losses, count.Name, func(l api.Loss, name string) int { return strings.Compare(l.Topic, name) })
+		if !found {
+			out.Losses = slices.Insert(out.Losses, i, api.Loss{Topic: count.Name})
+		}
+		l := &out.Losses[i]
+		l.Connected = connected
+		if room <= 0 {
+			continue
+		}
+		page, _ := p.clients.List(ctx, ClientQuery{Permissions: permissionsIn(ctx), Limit: room, // on an error, the count remains
+			Match: string(subject.Append(nil, count.Name)), Protocols: []string{"nats", "http"}})
+		for _, c := range page.Clients {
+			l.Clients = append(l.Clients, fmt.Sprintf("%s at %s", c.ID, c.Address))
+		}
+		room -= connected
+	}
+}
+
+// PlanRestore returns the consequences of replacing a state with a backup. It needs no node, and so counts no events.
+func PlanRestore(current, backup *fsm.View, withAccess bool) (api.Plan, error) {
+	after, err := backup.Restored(current, fsm.CommitRestore{Access: withAccess})
+	if err != nil {
+		return api.Plan{}, err
+	}
+	if numbered, err := after.Graph.Succeeding(current.Graph); err == nil { // otherwise nothing keeps its number
+		after.Graph = numbered
+	}
+	return plan.Transition{Before: current, After: after}.Plan(context.Background()), nil
+}

@@ -1,0 +1,116 @@
+package http_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"floe/fsm"
+	"floe/topics/access"
+	floehttp "floe/transport/http"
+	"floe/transport/http/api"
+)
+
+func TestEveryPreviewListsTheSameLossesAndChangesNothing(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.Backlogs = serialBacklogs{} })
+	w.applyFiles(t, files("g", "create A; policy set orders --durable"))
+	earlier := w.group.View().Index
+	w.group.must(fsm.CreateTopic{Name: "orders"})
+	w.group.must(subscribeOp("orders", "s", ""))
+	index := w.group.View().Index
+	for _, c := range []step{
+		{method: "DELETE", path: "/v1/topics/plan?name=orders"},
+		{method: "DELETE", path: "/v1/subscribers/plan?topic=orders&identity=s"},
+		{method: "POST", path: "/v1/revert", body: api.Revert{To: earlier, Check: true}},
+		{method: "POST", path: "/v1/apply/files", body: checking(pruning(files("g", "create A")))},
+	} {
+		_, body, _ := w.do(t, c.method, c.path, c.body)
+		listed := strings.Contains(body, `"losses":[{"topic":"orders","subscribers":["s"],"discarded":`) && strings.Contains(body, `"durable":true`)
+		if !listed || w.group.View().Index != index {
+			t.Errorf("%s: %s", c.path, body)
+		}
+	}
+	w.run(t, []step{{"DELETE", "/v1/subscribers/plan?topic=A&identity=s", nil, 404, string(api.NoSubscriber)}})
+	weaker := w.applyFiles(t, checking(files("g", "policy set orders --durable --keep 1m; link orders A")))
+	if len(weaker.AtRisk) != 1 || len(weaker.Warnings) != 3 {
+		t.Errorf("%+v", weaker)
+	}
+}
+
+func TestRandomPruningMatchesItsDryRunAndWidensOnlyOnRequest(t *testing.T) {
+	w, r := newFixture(t), rand.New(rand.NewPCG(1, 2))
+	clients := map[string]access.Client{"cert:a": {Name: "cert:a"}, "10.1.0.0/16": {Addr: netip.MustParseAddr("10.1.0.1")},
+		"10.0.0.0/8": {Addr: netip.MustParseAddr("10.2.0.1")}}
+	refusals := 0
+	for range 200 {
+		script := fmt.Sprintf("access default allow; create t%d t%d\n", r.IntN(3), r.IntN(3))
+		for _, who := range []string{"cert:a", "10.1.0.0/16", "10.0.0.0/8"} {
+			if r.IntN(3) > 0 {
+				script += fmt.Sprintf("access grant %s --subscribe t%d\n", who, r.IntN(2))
+			}
+		}
+		_, _ = w.group.Propose(t.Context(), subscribeOp("t0", "s", "10.1.0.1"), "") // the state may refuse it
+		req, before := pruning(files("f", script)), w.group.View()
+		req.AllowWidening = r.IntN(3) == 0
+		dry := w.applyFiles(t, checking(req))
+		if dry.Refusal != "" {
+			refusals++
+			if code, _, _ := w.do(t, "POST", "/v1/apply/files", req); code != 400 || req.AllowWidening || w.group.View().Index != before.Index {
+				t.Fatalf("%+v: status %d after %q", req, code, dry.Refusal)
+			}
+			continue
+		}
+		done := w.applyFiles(t, req)
+		if diff := cmp.Diff([]any{dry.Changes, dry.Losses, dry.Gains}, []any{done.Changes, done.Losses, done.Gains}); diff != "" {
+			t.Fatal(diff)
+		}
+		for who, c := range clients {
+			pruned := before.Grants.Of(who) != nil && !strings.Contains(script, who)
+			for _, topic := range []string{"t0", "t1", "t2"} {
+				gains := w.group.View().Grants.For(c).Allows(access.Subscribe, topic) && !before.Grants.For(c).Allows(access.Subscribe, topic)
+				if pruned && gains && !req.AllowWidening {
+					t.Fatalf("%s gained %s by %q", who, topic, script)
+				}
+			}
+		}
+	}
+	if refusals == 0 {
+		t.Error("nothing was refused")
+	}
+}
+
+func TestUndoOfAnApplyLeavesLaterChanges(t *testing.T) {
+	w := newFixture(t)
+	w.applyFiles(t, files("g", "create A B; link A B"))
+	response := w.send(t, "POST", "/v1/apply/files", pruning(files("g", "create A B idle read source target; link A idle")), "Floe-Undo", "ask")
+	var applied api.Applied
+	if err := json.Unmarshal(response.Body.Bytes(), &applied); err != nil {
+		t.Fatal(err)
+	}
+	w.applyFiles(t, files("g", "create later; link source target"))
+	w.group.must(subscribeOp("read", "s", ""))
+	undone := w.applyFiles(t, files("undo", applied.Undo))
+	if got := steps(undone); got != "unlink A idle 0 0; destroy idle  0 0; link A B 0 0" || len(undone.Warnings) != 3 {
+		t.Errorf("%s; %q", got, undone.Warnings)
+	}
+}
+
+func TestPlanOfARestoreListsOnlyWhatTheBackupLacks(t *testing.T) {
+	w, other := newFixture(t), newFixture(t)
+	w.applyFiles(t, files("g", "create A B later; link A B; link B A"))
+	other.applyFiles(t, files("g", "create B A; link A B"))
+	w.group.must(subscribeOp("A", "new", ""))
+	w.group.must(subscribeOp("A", "old", ""))
+	other.group.must(subscribeOp("A", "old", ""))
+	got, err := floehttp.PlanRestore(w.group.View(), other.group.View(), false)
+	want := api.Plan{Changes: []api.Change{{Op: "unlink", From: "B", To: "A"}, {Op: "destroy", From: "later"}},
+		Losses: []api.Loss{{Topic: "A", Subscribers: []string{"new"}}}}
+	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+		t.Error(err, diff)
+	}
+}

@@ -1,0 +1,39 @@
+// @ts-check
+// Shows the plan of a change, which the node computes.
+
+import { call } from './api.js';
+import { plain, plural } from './dom.js';
+
+/**
+ * Plan has the fields that api.Plan and api.Reverted share.
+ * @typedef {{events: number, durable?: boolean, uncounted_nodes?: string[]}} Discarded
+ * @typedef {{topic: string, subscribers?: string[], links?: string[], connected?: number, discarded?: Discarded}} Loss
+ * @typedef {{losses?: Loss[], warnings?: string[]}} Plan
+ */
+
+/**
+ * Describes the subscribers and backlogs that go, and the warnings, one to a line.
+ * @param {Plan} plan
+ */
+export function consequences(plan) {
+  const lines = [];
+  for (const loss of plan.losses ?? []) {
+    const topic = `“${plain(loss.topic)}”`, d = loss.discarded;
+    for (const to of loss.links ?? []) lines.push(`− link ${topic} to “${plain(to)}”`);
+    for (const name of loss.subscribers ?? []) lines.push(`− subscriber “${plain(name)}” of ${topic}`);
+    if (loss.connected) lines.push(`− ${plural(loss.connected, 'NATS or HTTP subscriber')} of ${topic}`);
+    if (d) lines.push(`− backlog: ${d.uncounted_nodes ? 'at least ' : ''}${plural(d.events, d.durable ? 'durable event' : 'queued event')} of ${topic}`);
+  }
+  return lines.concat((plan.warnings ?? []).map((text) => `Warning: ${plain(text)}`));
+}
+
+/**
+ * Asks a question about a DELETE request, and shows its plan. It throws if the node refuses the plan.
+ * @param {string} question
+ * @param {string} path
+ * @param {Record<string, string | undefined>} query
+ */
+export async function confirmRemoval(question, path, query) {
+  const { data } = await call('DELETE', path + '/plan', query);
+  return confirm([question, ...consequences(data)].join('\n'));
+}
