@@ -85,11 +85,11 @@ func (c *Client) Subscribe(id, subjects, group string) error {
 	s.id, s.client = id, c
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if c.leaving || c.subs[id] != nil {
-		return nil
-	}
 	if g := c.guard.Load(); !g.maySubscribe(subjects) {
 		return g.permissions.Deny(access.Subscribe, subjects)
+	}
+	if c.leaving || c.subs[id] != nil {
+		return nil
 	}
 	if c.load+s.load() > maxClientSubscriptions || n.load+s.load() > maxNodeSubscriptions {
 		return ErrTooManySubscriptions
