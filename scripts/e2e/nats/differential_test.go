@@ -1,54 +1,124 @@
 package nats
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"net"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
-	"floe/scripts/peers"
 )
 
-// The same bytes go to floe and to nats-server, and every client must receive the same frames from both.
+// The same bytes go to floe and to nats-server, and every client must receive the same frames from both. The sessions
+// avoid the differences that the manual lists, which are checked by their examples.
 func TestNATSBehavesLikeNATSServer(t *testing.T) {
 	t.Parallel()
-	ip := floetest.NewIP(t)
-	peers.NATSServer(t, ip)
-	reference := net.JoinHostPort(ip, "4222")
-	c := floetest.StartCluster(t, 2, withNATS)
-	waitNATSMesh(t, c.Nodes)
-	nodes := []string{natsOf(c.Nodes[0]), natsOf(c.Nodes[1])}
+	for _, setup := range []natsSetup{{}, {grants: true}, {grants: true, tls: true}} {
+		t.Run(fmt.Sprintf("grants=%t,tls=%t", setup.grants, setup.tls), func(t *testing.T) {
+			t.Parallel()
+			p := startNATSPair(t, setup)
+			p.compareSessions(t)
+			if setup.grants {
+				p.checkDifferences(t)
+			} else {
+				p.compareEdgeCases(t)
+			}
+			t.Run("loss of a node", p.compareFailover)
+		})
+	}
+}
 
+func (p *natsPair) compareSessions(t *testing.T) {
 	seeds := 6
+	if p.grants {
+		seeds = 3
+	}
 	if needs.Soaking("long") {
 		seeds = 200
 	}
 	for seed := range seeds {
+		if p.tls {
+			seed += seeds
+		}
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			s := &natsScript{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), root: fmt.Sprint("s", seed)}
-			c.Nodes[1].Must("create", s.root+".a", s.root+".a.b", s.root+".b.b") // the other subjects are not topics
+			s := &natsScript{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), root: fmt.Sprint("s", seed), pair: p}
+			p.admin("create", s.root+".a", s.root+".a.b", s.root+".b.b") // the other subjects are not topics
 			// Other nodes learn of an auto-unsubscribe with a delay, so a "no responders" reply would depend on timing.
 			// Scripts that use both features therefore run on one node.
 			s.limits, s.noResponders = seed%3 != 1, seed%3 != 2
-			at := nodes
+			at := p.floe
 			if s.limits && s.noResponders {
-				at = nodes[:1]
+				at = at[:1]
 			}
-			s.compare(t, newNATSWire(t, natsScriptClients, at...), newNATSWire(t, natsScriptClients, reference))
+			floe := newNATSWire(t, natsScriptClients, p.secure, at...)
+			floe.split = rand.New(rand.NewPCG(uint64(seed), 1))
+			s.compare(t, floe, newNATSWire(t, natsScriptClients, p.secure, p.reference[0]))
 		})
 	}
+}
+
+func (p *natsPair) compareEdgeCases(t *testing.T) {
 	for name, input := range natsEdgeCases {
 		t.Run(name, func(t *testing.T) {
 			input = `CONNECT {"verbose":false,"headers":true,"no_responders":true}` + "\r\n" + strings.ReplaceAll(input, "@", strings.ReplaceAll(name, " ", "-"))
-			want := newNATSWire(t, 1, reference).exchange(0, input, 0)
-			if got := newNATSWire(t, 1, nodes[0]).exchange(0, input, 0); !slices.Equal(got, want) {
+			want := newNATSWire(t, 1, nil, p.reference[0]).exchange(0, input, 0)
+			if got := newNATSWire(t, 1, nil, p.floe[0]).exchange(0, input, 0); !slices.Equal(got, want) {
 				t.Errorf("sent %.200q\nfloe:        %q\nnats-server: %q", input, got, want)
 			}
 		})
+	}
+}
+
+// differenceRow matches the input and the two results in a row of the manual's table.
+var differenceRow = regexp.MustCompile("(?m)^\\| [^|]+ \\| `([^|]+)` \\| ([^|]+) \\| ([^|]+) \\|$")
+
+func (p *natsPair) checkDifferences(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/reference/nats-protocol.md")
+	_, section, _ := strings.Cut(string(page), "## Differences from nats-server")
+	section, _, _ = strings.Cut(section, "\n## ")
+	rows := differenceRow.FindAllStringSubmatch(section, -1)
+	if len(rows) == 0 || len(rows) != strings.Count(section, "\n|")-2 {
+		t.Fatalf("%d rows: %v", len(rows), err)
+	}
+	for _, row := range rows {
+		t.Run(row[1], func(t *testing.T) {
+			input := `CONNECT {"verbose":false` + p.credentials("example") + "}\r\n" + strings.ReplaceAll(row[1]+"; ", "; ", "\r\n")
+			for address, cell := range map[string]string{p.reference[0]: row[2], p.floe[0]: row[3]} {
+				frames := newNATSWire(t, 1, p.secure, address).exchange(0, input, 0)
+				got := cmp.Or(strings.NewReplacer("0: ", "", "\r\n", "; ").Replace(strings.Join(frames, "")), "nothing")
+				want := strings.ReplaceAll(regexp.QuoteMeta(strings.ReplaceAll(cell, "`", "")), `\.\.\.`, ".+")
+				if !regexp.MustCompile("^" + want + "(; )?$").MatchString(got) {
+					t.Errorf("got %s, want %s", got, cell)
+				}
+			}
+		})
+	}
+}
+
+// compareFailover kills the node of ten nats.go subscribers that have default options. All must move, on both servers.
+func (p *natsPair) compareFailover(t *testing.T) {
+	for i, addresses := range [][]string{p.reference, p.floe} {
+		var subscribers []natsSub
+		var clients []natsClient
+		for range 10 {
+			conn, err := p.dial(addresses[0])
+			c := natsClient{conn, t}
+			c.must(err)
+			defer c.Close()
+			clients, subscribers = append(clients, c), append(subscribers, c.sub("news"))
+		}
+		p.killFirst[i]()
+		for _, c := range clients {
+			c.waitReconnected()
+		}
+		clients[0].pub("news", "after the failover")
+		for _, s := range subscribers {
+			s.expect("after the failover")
+		}
 	}
 }
 
@@ -85,6 +155,7 @@ const natsScriptClients = 4
 // natsScript generates random protocol operations. All its subjects begin with root.
 type natsScript struct {
 	*rand.Rand
+	pair                 *natsPair
 	root                 string
 	limits, noResponders bool // enable auto-unsubscribe and "no responders"
 	headers              [natsScriptClients]bool
@@ -103,20 +174,21 @@ func (s *natsScript) compare(t *testing.T, floe, reference *natsWire) {
 	}
 	for i := range natsScriptClients {
 		s.headers[i] = s.IntN(4) > 0
-		step(i, fmt.Sprintf(`CONNECT {"protocol":1,"verbose":%t,"pedantic":%t,"echo":%t,"headers":%t,"no_responders":%t}`+"\r\n",
-			s.IntN(4) == 0, s.IntN(4) == 0, s.IntN(3) > 0, s.headers[i], s.headers[i] && s.noResponders))
+		step(i, fmt.Sprintf(`CONNECT {"protocol":1,"verbose":%t,"pedantic":%t,"echo":%t,"headers":%t,"no_responders":%t%s}`+"\r\n",
+			s.IntN(4) == 0, s.IntN(4) == 0, s.IntN(3) > 0, s.headers[i], s.headers[i] && s.noResponders,
+			s.pair.credentials(s.pick("all", "listed", "private", "service"))))
 		step(i, s.line("SUB", s.inbox(i), "inbox"))
 	}
 	for range 250 {
 		client := s.IntN(natsScriptClients)
-		step(client, s.operation(client))
+		step(client, s.operation(client, reference.replies[client] != ""))
 	}
 	if messages < 20 {
 		t.Errorf("only %d messages were compared", messages)
 	}
 }
 
-func (s *natsScript) operation(client int) string {
+func (s *natsScript) operation(client int, canAnswer bool) string {
 	sid, group := s.pick("1", "2", "30", "x"), s.pick("g", "h")
 	switch n := s.IntN(20); {
 	case n < 3:
@@ -129,9 +201,23 @@ func (s *natsScript) operation(client int) string {
 		return s.line("UNSUB", sid, s.pick("1", "2", "5"))
 	}
 	subject, reply := s.subject("a", "b", "ü"), s.pick("", s.inbox(client))
-	if s.IntN(10) == 0 {
+	switch n := s.IntN(10); {
+	case n == 0 && !s.pair.grants:
 		subject = s.inbox(s.IntN(natsScriptClients))
+	case n > 7 && canAnswer:
+		subject = natsLastReply
 	}
+	burst := s.publish(client, subject, reply)
+	for last, n := burst, s.IntN(1<<s.IntN(6)); n > 0 && len(burst) < 64<<10; n-- {
+		if s.IntN(4) == 0 {
+			last = s.publish(client, subject, reply)
+		}
+		burst += strings.Replace(last, "xx", fmt.Sprintf("%02d", n), 1) // the same size, and a visible order
+	}
+	return burst
+}
+
+func (s *natsScript) publish(client int, subject, reply string) string {
 	payload := strings.Repeat(s.pick("x", "\r\n", "\x00\xff", "PING\r\n"), s.IntN(1<<s.IntN(14)))
 	if !s.headers[client] || s.IntN(2) == 0 {
 		return s.line("PUB", subject, reply, fmt.Sprint(len(payload))) + payload + "\r\n"
@@ -148,7 +234,14 @@ func (s *natsScript) pick(from ...string) string { return from[s.IntN(len(from))
 
 func (s *natsScript) inbox(client int) string { return fmt.Sprintf("_INBOX.%s.%d", s.root, client) }
 
-func (s *natsScript) pattern() string { return s.subject("a", "b", "*") + s.pick("", "", ".>") }
+// pattern returns one that a grant permits either completely or not at all.
+func (s *natsScript) pattern() string {
+	pattern := s.subject("a", "b", "*") + s.pick("", "", ".>")
+	if s.pair.grants {
+		return s.root + s.pick(".a", ".a", ".b") + strings.TrimPrefix(pattern, s.root)
+	}
+	return pattern
+}
 
 func (s *natsScript) subject(tokens ...string) string {
 	subject := s.root

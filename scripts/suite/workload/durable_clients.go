@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/ice"
 	"floe/transport/http/api"
@@ -49,7 +51,7 @@ var durableProtocols = map[string]func(Node) (*durableConn, error){
 		}, c.Close}, nil
 	},
 	"nats": func(n Node) (*durableConn, error) {
-		conn, err := n.dialNATS()
+		conn, err := n.dialNATS(nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // the flush fails too
 		if err != nil {
 			return nil, err
 		}
