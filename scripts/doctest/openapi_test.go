@@ -347,6 +347,7 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	west.Must("create", "News")
 	do("POST", "/v1/links", `{"from":"A","to":"west/News","cost":3}`)
 	do("POST", "/v1/links", `{"from":"A","to":"1000","messages":true,"cost":0}`)
+	do("DELETE", "/v1/links/plan?from=A&to=1000&messages=true")
 	do("DELETE", "/v1/links?from=A&to=1000&messages=true")
 	for _, path := range []string{"/healthz", "/readyz", "/readyz/traffic", "/metrics", "/openapi.json", "/v1/links?topic=A&stale=1", "/v1/subscribers?stale=1", "/v1/apps", "/v1/traffic?topic=A",
 		"/v1/top", "/v1/history?limit=10&all=true&topic=A", "/v1/trace/topic?topic=A&cost=1&context=k=v", "/v1/trace/message?mtype=1001&subid=-1&meid=g2&sender=h:1",
@@ -360,6 +361,8 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	do("GET", "/v1/routes/types")
 	app := regexp.MustCompile(`"name":"([^"]+)"`).FindStringSubmatch(do("GET", "/v1/apps"))
 	do("DELETE", "/v1/apps?force=true&name="+app[1])
+	do("DELETE", "/v1/topics/plan?name=A&force=true")
+	do("DELETE", "/v1/subscribers/plan?topic=A&identity=nobody")
 	do("DELETE", "/v1/subscribers?topic=A&identity=nobody")
 	do("GET", "/v1/clients?sort=backlog&limit=10&protocol=ice&protocol=rmr&rates=false")
 	do("GET", "/v1/subscribers/counts?topic=A")
@@ -391,11 +394,14 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	do("POST", "/v1/access/revoked", `{"id":"0123456789abcdef0123456789abcdef"}`)
 	do("GET", "/v1/access/policy")
 	do("GET", "/v1/access/certificates")
+	do("POST", "/v1/policies/plan", `{"pattern":"A","durable":true,"keep_seconds":60,"max_age_seconds":2}`)
 	do("POST", "/v1/policies", `{"pattern":"A","durable":true,"keep_seconds":60,"max_age_seconds":2}`)
 	do("GET", "/v1/policies")
+	do("DELETE", "/v1/policies/plan?pattern=A")
 	do("DELETE", "/v1/policies?pattern=A")
 	do("GET", "/v1/access/check?who=10.0.5.1&action=publish&topic=A")
 	do("DELETE", "/v1/access?who=10.0.5.0/24")
+	do("DELETE", "/v1/tokens/plan?name=j")
 	do("DELETE", "/v1/tokens?name=j")
 	do("GET", "/v1/backup?stale=1")
 	resp, err := http.Get("http://" + n.HTTP() + "/v1/backup?stale=1") // not a.call, which may change a trailing newline and so corrupt the checksum

@@ -22,7 +22,9 @@ export function consequences(plan) {
     for (const to of loss.links ?? []) lines.push(`− link ${topic} to “${plain(to)}”`);
     for (const name of loss.subscribers ?? []) lines.push(`− subscriber “${plain(name)}” of ${topic}`);
     if (loss.connected) lines.push(`− ${plural(loss.connected, 'NATS or HTTP subscriber')} of ${topic}`);
-    if (d) lines.push(`− backlog: ${d.uncounted_nodes ? 'at least ' : ''}${plural(d.events, d.durable ? 'durable event' : 'queued event')} of ${topic}`);
+    if (!d) continue;
+    const events = plural(d.events, d.durable ? 'durable event' : 'queued event');
+    lines.push(`− backlog: ${d.uncounted_nodes ? 'at least ' : ''}${events} of ${topic}`);
   }
   return lines.concat((plan.warnings ?? []).map((text) => `Warning: ${plain(text)}`));
 }
