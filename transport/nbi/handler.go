@@ -31,7 +31,6 @@ func (s *Server) Handler() http.Handler {
 		mux.Handle("GET "+base+path, s.serve(c))
 	}
 	writes := map[string]call{
-		"POST /handles/xapp-handle":                               s.xappHandle,
 		"POST /handles/xapp-subscription-handle":                  s.subscribe,
 		"DELETE /handles/xapp-subscription-handle":                s.unsubscribe,
 		"PUT /handles/xapp-subscription-handle/{subscription_id}": s.setSubscription,
@@ -44,8 +43,10 @@ func (s *Server) Handler() http.Handler {
 	}
 	for pattern, c := range writes {
 		verb, path, _ := strings.Cut(pattern, " ")
-		mux.Handle(verb+" "+base+path, s.serve(s.as(standing.Change, c)))
+		mux.Handle(verb+" "+base+path, s.serve(s.as(standing.Change, s.reportedInStandby(c))))
 	}
+	// appmgr notifies every route manager that has a web hook, so this call is expected in standby.
+	mux.Handle("POST "+base+"/handles/xapp-handle", s.serve(s.as(standing.Change, s.xappHandle)))
 	return s.knownHosts(withoutSlash(withJSONErrors(mux)))
 }
 

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -76,6 +77,8 @@ type Server struct {
 	failed atomic.Uint64
 	waits  context.Context // canceled by Shutdown, which interrupts ?wait=applied
 	stop   context.CancelFunc
+
+	lastStray atomic.Pointer[strayCall]
 }
 
 // New returns a server; the caller calls Serve and Shutdown.
@@ -98,6 +101,11 @@ func New(config Config) *Server {
 
 // Serve serves a listener until Shutdown, and then returns nil.
 func (s *Server) Serve(l net.Listener) error {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, cancel := context.WithCancel(s.waits)
+	defer cancel()
+	watcher.Go(func() { s.closeConnsInStandby(ctx) })
 	if err := s.server.Serve(httpguard.Listener{Listener: l, Gate: s.conns}); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("nbi listener %s: %w", l.Addr(), err)
 	}

@@ -41,7 +41,7 @@ func (n *Node) runSources(ctx context.Context) error {
 func (n *Node) routeProblems() []string {
 	v := n.cluster.View()
 	return slices.Concat(n.files.platform.Problems(), n.files.routes.Problems(),
-		nbi.Problems(v.Routes.Facts), n.sources.Problems(), manager.Problems(v), n.manager.Problems())
+		nbi.Problems(v.Routes.Facts), n.sources.Problems(), n.nbi.Problems(), manager.Problems(v), n.manager.Problems())
 }
 
 // routeWarnings describes how route distribution may differ from what the operator expects.
