@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
 )
@@ -140,6 +141,50 @@ func TestCheckIsRepeatedUntilItPassesOrTheConnectionCloses(t *testing.T) {
 		}
 		if d.m.hasRead(t.Context(), checkRead{c, &push{content: &content{}}, "127.0.0.1:1"}) {
 			t.Error("a closed port has read a table")
+		}
+	})
+}
+
+func TestListenOnlyAppThatAFailoverMutedIsBehind(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		old := serve(t, g)
+		a := start(t, "", likeTheLibrary)
+		g.must(t, fsm.ChangeListeners{Add: []string{a.ControlAddress()}})
+		time.Sleep(2 * time.Second)
+		a.Pause(true)
+		g.load(t, "mse|100|-1|b:1")
+		time.Sleep(4 * time.Second)
+		old.halt()
+		record := g.View().Apps[0]
+		g.must(t, fsm.AckApps{Acks: []fsm.AppAck{{Name: record.Name, Serial: record.Serial}}}) // as after a disconnection
+		a.Pause(false)
+		m := serve(t, g)
+		time.Sleep(time.Minute)
+		if got := m.AllApps(t.Context())[0]; got.State != "behind" || got.VersionAcked != 0 || routeOf(a, 100) != "b:1" {
+			t.Errorf("route to %s, status %+v", routeOf(a, 100), got)
+		}
+		a.Close()
+		time.Sleep(time.Minute)
+		if got := m.AllApps(t.Context())[0]; got.State != "unreachable" || got.Mute {
+			t.Errorf("after its end: %+v", got)
+		}
+	})
+}
+
+func TestListenOnlyAppThatRefusesAfterASilenceHasNoTable(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		m, a := serve(t, g), start(t, "")
+		a.SetAnswer(rmrapp.Silent)
+		g.must(t, fsm.ChangeListeners{Add: []string{a.ControlAddress()}})
+		time.Sleep(time.Minute)
+		a.SetAnswer(rmrapp.Refusing)
+		time.Sleep(2 * time.Minute)
+		if got := m.AllApps(t.Context())[0]; got.State != "no-table" {
+			t.Errorf("status %+v", got)
 		}
 	})
 }

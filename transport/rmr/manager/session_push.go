@@ -372,6 +372,7 @@ func (s *session) markAckOverdue(in *inputs) {
 	p, c := s.inflight, s.conn
 	s.emit(reportTimeout{})
 	s.status.err = p.describe() + " was not acknowledged: " + noAckHint
+	s.status.mute = s.listenOnly
 	s.becomeStale()
 	if !p.overwritten {
 		s.retry.repeatAt = in.now.Add(retryDelay(s.retry.timeouts, maxResendDelay))
@@ -393,6 +394,7 @@ func (s *session) onAck(in *inputs, a ack) {
 		return
 	}
 	s.lastSeen, s.status.read = in.now, 0
+	s.status.mute = false
 	if c != nil && c.deltas.open() && a.For(c.deltas.id) {
 		c.deltas.passed = true
 	}
@@ -452,5 +454,6 @@ func (s *session) withdrawAck() {
 	if s.listenOnly {
 		s.emit(withdrawAck{s.serial})
 		s.status.acked = 0
+		s.status.mute = false
 	}
 }

@@ -28,6 +28,8 @@ type AppStatus struct {
 	Error string `json:"error"`
 	// Connected reports whether the serving node has a connection to the app.
 	Connected bool `json:"connected"`
+	// Mute reports that a listen-only app took a table on this connection, and neither acknowledged nor refused it.
+	Mute bool `json:"mute,omitempty"`
 	// State is "current", "behind", "no-table", "unreachable" or "standby". Only AllApps sets it.
 	State string `json:"state,omitempty"`
 	// SentAt and AckedAt are the times of the last push and acknowledgement, or zero if this node has seen none.
@@ -43,6 +45,7 @@ type status struct {
 	sentAt, ackedAt time.Time
 	err             string
 
+	mute           bool   // see AppStatus.Mute
 	alias          string // the app whose progress this listen-only app mirrors
 	read           uint64 // the last version that the app read without acknowledging it; 0 once it acknowledges
 	promptAcks     uint64 // the number of tables that were acknowledged, or read, within promptAck
@@ -81,6 +84,7 @@ func (a *AppStatus) merge(s status, now time.Time) {
 	// that VersionSent is never below VersionAcked.
 	a.VersionSent = max(s.sent, a.VersionAcked)
 	a.Connected, a.Error, a.SentAt, a.AckedAt = s.connected, s.err, s.sentAt, s.ackedAt
+	a.Mute = s.mute
 	if s.address != "" {
 		a.Address = s.address
 	}
@@ -95,7 +99,7 @@ func (a *AppStatus) state(v *fsm.View) string {
 		return "standby"
 	case !a.Connected && a.Error != "":
 		return "unreachable"
-	case a.VersionAcked == 0:
+	case a.VersionAcked == 0 && !a.Mute: // a disconnection erases what a listen-only app has acknowledged
 		return "no-table"
 	case a.VersionAcked < v.TableVersion():
 		return "behind"
