@@ -18,6 +18,9 @@ type ChangeFacts struct {
 func (ChangeFacts) Kind() Kind { return KindChangeFacts }
 
 func (o ChangeFacts) needs() uint32 {
+	if slices.ContainsFunc(o.Changes, func(c derive.Change) bool { return c.Kind == derive.SetUnreachable }) {
+		return Version7
+	}
 	return versionIf(slices.ContainsFunc(o.Changes, derive.Change.NeedsExceptions), Version6)
 }
 

@@ -54,6 +54,7 @@ const (
 	// Version7 adds:
 	//   - random topic ids, and the record of destroyed topics ([View.Destroyed])
 	//   - link objects on the Ice port that are named by id, and link connections that one node relays to another
+	//   - unreachable applications in the RIC inventory, which get no copies
 	//   - [View.Access], [Command.Authority], and the same index in the header of peer calls
 	//   - [Command.Automatic], restoring over a used cluster, [Distribution.Copy] and [View.FromBackup]
 	//   - restores that leave a gap in the ids, and continue the ids and route versions of the state that they replace

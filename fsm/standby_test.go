@@ -80,3 +80,13 @@ func TestTombstonesOutliveAllAppsUpToALimitAndTheirLossIsRecorded(t *testing.T) 
 	wantEqual(t, "tombstones over the limit", deleteAndAge("more").Gone.Len(), 0)
 	wantEqual(t, "first pruned", reopened(t, n).Routes.FirstPruned, n.View().Index)
 }
+
+func TestUnreachableApplicationsNeedVersion7AndSurviveASnapshot(t *testing.T) {
+	op := facts(derive.Change{Kind: derive.SetUnreachable, Endpoints: []string{"a:1"}})
+	wantEqual(t, "minimum version", fsm.MinVersion(op), fsm.Version7)
+	n := nodeAt(fsm.Version7)
+	n.mustAll(t, op)
+	wantEqual(t, "empty inventory", n.View().Routes.Facts.Empty(), false)
+	n.mustAll(t, fsm.SetStandby{On: true}) // reopened expects the newest format
+	wantEqual(t, "unreachable", fmt.Sprint(reopened(t, n).Routes.Facts.Unreachable()), "[a:1]")
+}

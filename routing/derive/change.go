@@ -44,6 +44,9 @@ const (
 	Register Kind = 16
 	// Forget makes the subscriptions of the application at Endpoint [Orphaned], and deletes its other [Withheld] items.
 	Forget Kind = 17
+	// SetUnreachable replaces the unreachable applications with Endpoints. They get no copy from a derived route that has
+	// a reachable receiver.
+	SetUnreachable Kind = 18
 )
 
 // String returns a human-readable name for the subject of the change.
@@ -67,6 +70,8 @@ func (k Kind) String() string {
 		return "E2Ts"
 	case AddRoute, DeleteRoute:
 		return "route"
+	case SetUnreachable:
+		return "unreachable applications"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }

@@ -15,7 +15,7 @@ func (f *Facts) deriveRules(was *Facts) (*Facts, error) {
 		r.platform(p)
 	}
 	r.e2ts(f.routedE2Ts())
-	r.xapps(f.routedXApps(), f.sharedAnswers)
+	r.xapps(f.routedXApps(), f.sharedAnswers, f.unreachable)
 	f.rules, f.omitted, f.programs = r.records, r.omitted, f.listPrograms()
 	keys := slices.Collect(maps.Keys(f.rules))
 	return f.derive(slices.AppendSeq(keys, maps.Keys(was.rules)))
@@ -73,7 +73,7 @@ func (f *Facts) commit(e *routing.Edit) {
 // subscriptions, then the manual routes. For each sender, the last matching record wins.
 func (f *Facts) records(key routing.Key) []routing.Record {
 	records := slices.Clip(f.rules[key])
-	records = append(records, f.subscriptionRecords(key)...)
+	records = f.reachableCopies(append(records, f.subscriptionRecords(key)...))
 	for _, h := range f.manualRoutes(key) {
 		records = append(records, h.record())
 	}

@@ -17,14 +17,15 @@ type Export struct {
 	Owners []E2T   `codec:"o,omitempty"`
 	Routes []Route `codec:"r,omitempty"`
 
-	Exceptions []Exception `codec:"ex,omitempty"`
+	Exceptions  []Exception `codec:"ex,omitempty"`
+	Unreachable []string    `codec:"un,omitempty"`
 }
 
 // Empty reports whether the inventory is empty.
 func (f *Facts) Empty() bool {
 	f = f.orEmpty()
 	return f.config.equal(Config{}) &&
-		len(f.exceptions)+len(f.xapps)+len(f.subs)+len(f.e2ts)+len(f.manual)+f.state.MEIDs.Len() == 0
+		len(f.exceptions)+len(f.unreachable)+len(f.xapps)+len(f.subs)+len(f.e2ts)+len(f.manual)+f.state.MEIDs.Len() == 0
 }
 
 // Export returns the complete inventory. The caller must not modify its lists.
@@ -32,6 +33,7 @@ func (f *Facts) Export() Export {
 	f = f.orEmpty()
 	x := Export{Config: f.config, XApps: f.xapps, Subscriptions: clone(f.subs), E2Ts: clone(f.e2ts), Routes: clone(f.manual)}
 	x.Exceptions = clone(f.exceptions)
+	x.Unreachable = clone(f.unreachable)
 	owned := map[string][]string{}
 	for ran, owner := range f.state.MEIDs.Sorted() {
 		owned[owner] = append(owned[owner], ran)
@@ -44,7 +46,7 @@ func (f *Facts) Export() Export {
 
 // Import rebuilds Facts from an export. It returns an error if the export is invalid.
 func Import(x Export) (*Facts, error) {
-	f := &Facts{config: x.Config.own(), xapps: ownXApps(x.XApps), e2ts: sorted(x.E2Ts)}
+	f := &Facts{config: x.Config.own(), xapps: ownXApps(x.XApps), e2ts: sorted(x.E2Ts), unreachable: sorted(x.Unreachable)}
 	var err error
 	if f.subs, err = ownSubscriptions(x.Subscriptions); err != nil {
 		return nil, err

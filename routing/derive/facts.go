@@ -11,6 +11,7 @@
 package derive
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -42,6 +43,8 @@ type Facts struct {
 
 	exceptions      []Exception // sorted by item
 	keepsExceptions bool        // see WithExceptions
+
+	unreachable []string // sorted; see SetUnreachable
 }
 
 var emptyFacts = &Facts{}
@@ -113,16 +116,21 @@ func changeError(list []Change, i int, err error) error {
 
 // apply returns the facts after one change, or nil if the change has no effect.
 func (f *Facts) apply(c *Change) (*Facts, error) {
-	if f.keepsExceptions {
-		return f.applyWithExceptions(c)
+	if !f.keepsExceptions {
+		return f.applyToLists(c)
 	}
-	return f.applyToLists(c)
+	next, err := f.applyWithExceptions(c)
+	unreachable := f.unreachableAfter(c)
+	if err != nil || slices.Equal(unreachable, f.unreachable) {
+		return next, err
+	}
+	return cmp.Or(next, f).withUnreachable(unreachable)
 }
 
 // applyToLists is apply for everything but the exceptions.
 func (f *Facts) applyToLists(c *Change) (*Facts, error) {
 	switch c.Kind {
-	case Register, Forget:
+	case Register, Forget, SetUnreachable:
 		if f.keepsExceptions {
 			return nil, nil
 		}

@@ -135,9 +135,9 @@ func (r *ruleBuilder) e2ts(addresses []string) {
 
 // xapps adds the records for all xApps. Unless sharedAnswers is set, only the last xApp receives control responses that
 // have no subscription id.
-func (r *ruleBuilder) xapps(list []XApp, sharedAnswers bool) {
+func (r *ruleBuilder) xapps(list []XApp, sharedAnswers bool, unreachable []string) {
 	instances := r.usable(list)
-	for _, in := range instances {
+	for _, in := range reachableLast(instances, unreachable) {
 		if len(in.Tx)+len(in.Rx) > 0 {
 			r.instance(in.Endpoint())
 		}

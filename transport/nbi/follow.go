@@ -15,6 +15,10 @@ import (
 	"floe/transport/nbi/internal/inventory"
 )
 
+// lastingAfter is how long a list must contradict a call before it prevails. A manager that handles two events at once
+// can make its calls in one order, and store their results in the other.
+const lastingAfter = 30 * time.Second
+
 // follower does the I/O for one manager's part of the inventory. Package inventory makes the decisions.
 type follower struct {
 	*Sources
@@ -60,10 +64,11 @@ func (f *follower) poll(ctx context.Context) (again bool, err error) {
 		return true, fetchErr
 	}
 	err = f.step(ctx, r, reach)
+	f.noteMissing(f.manager, f.tracker.Missing())
 	if isConflict(err) {
 		return true, fetchErr
 	}
-	// In standby no calls arrive, so the lists are the only news.
+	// In standby the calls go to rtmgr, so floe depends on the lists.
 	return f.tracker.Differs() || f.config.Group.View().Distribution.Standby, errors.Join(fetchErr, err)
 }
 
@@ -85,6 +90,7 @@ func (f *follower) recheck(ctx context.Context) (again bool) {
 func (f *follower) forget() {
 	f.tracker = inventory.Tracker{}
 	f.noteKept(f.manager, nil)
+	f.noteMissing(f.manager, nil)
 }
 
 // has reports whether the part has an exception with a matching state.
@@ -124,7 +130,7 @@ func (f *follower) step(ctx context.Context, r response, reach map[string]invent
 	before := itemsOf(facts, f.part)
 	after := f.tracker.Step(inventory.Round{
 		Items: before, List: r.list, Unpolled: f.url == "", Standby: v.Distribution.Standby,
-		Reach: reach, Now: time.Now(), Expire: f.config.Expire, PresentSince: f.since,
+		Reach: reach, Now: time.Now(), Expire: f.config.Expire, Lasting: lastingAfter, PresentSince: f.since,
 	})
 	if f.part != derive.SetXApps { // an xApp has details to compare, and its status shows that it is unlisted
 		f.noteKept(f.manager, f.tracker.Kept(after))

@@ -107,6 +107,9 @@ func (f *Found) read(now *derive.Facts, config derive.Config, dump *debugInfo) e
 	if err != nil {
 		return err
 	}
+	if len(now.Unreachable()) > 0 { // rtmgr's records for them would otherwise become manual routes
+		f.change(derive.Change{Kind: derive.SetUnreachable})
+	}
 	f.config(config, old.Pcs)
 	f.change(derive.Change{Kind: derive.SetXApps, XApps: old.XApps})
 	f.found("%d xApps", len(old.XApps))

@@ -108,7 +108,7 @@ func TestSubscriptionRoutesFollowTheirXApp(t *testing.T) {
 	})
 }
 
-func TestOutdatedListsNeverUndoCalls(t *testing.T) {
+func TestListsUndoCallsOnlyIfTheyLastAndTheApplicationRuns(t *testing.T) {
 	inRunningRIC(t, func(p *platform) {
 		p.subscribe(2, "b")
 		p.subscribe(3, "b")
@@ -123,9 +123,14 @@ func TestOutdatedListsNeverUndoCalls(t *testing.T) {
 			p.subs[2], p.subs[3] = []string{"b"}, []string{"b"}
 		})
 		for range 2 {
-			p.after(settleTime, "3>b 3>c E2T>f g>f")
 			p.restartFloe()
+			p.after(29*time.Second, "3>b 3>c E2T>f g>f")
 		}
+		p.after(2*time.Second, "2>b 3>b 3>c E2T>e E2T>f g>e h>e")
+		p.wantProblems("remove it at appmgr: xApp a:1", "floe routes forget 'subscription 3 of c:1'")
+		p.setDown("a", false)
+		p.register("a")
+		p.wantProblems("subscription 3 of c:1")
 	})
 }
 

@@ -18,10 +18,11 @@ import (
 // platform.routed does.
 type model struct {
 	*platform
-	called map[string]bool // added by a call, and not removed by one
-	left   map[string]bool // xApps that were undeployed or forgotten, and have not registered or subscribed since
-	shaky  map[string]bool // applications that were down at some time since the last settle
-	steps  []string
+	called  map[string]bool // added by a call, and not removed by one
+	left    map[string]bool // xApps that were undeployed or forgotten, and have not registered or subscribed since
+	shaky   map[string]bool // applications that were down at some time since the last settle
+	crossed map[string]bool // RANs that a call removed although e2mgr stored them, and that are not restored yet
+	steps   []string
 }
 
 func (m *model) remove(prefix, suffix string) {
@@ -35,7 +36,8 @@ func (m *model) step(r *rand.Rand) {
 	x, e, ran, id := pick("a", "b", "c"), pick("e", "f"), pick("g", "h"), 1+r.IntN(2)
 	host := pick(x, x, e, e, "appmgr", "e2mgr", "submgr")
 	action := pick("register", "register", "deregister", "forget", "subscribe", "subscribe", "unsubscribe", "connect", "connect",
-		"disconnect", "delete", "toggle", "toggle", "toggle", "database", "appmgr", "floe", "stop floe", "wait", "wait", "settle")
+		"cross", "disconnect", "delete",
+		"toggle", "toggle", "toggle", "database", "appmgr", "floe", "stop floe", "wait", "wait", "settle")
 	m.steps = append(m.steps, fmt.Sprint(action, []any{x, e, ran, id, host}))
 	switch action {
 	case "toggle":
@@ -90,6 +92,11 @@ func (m *model) request(action, x, e, ran string, id int) {
 		m.connectRAN(ran, e)
 		m.remove(ran+">", "")
 		m.called["E2T>"+e], m.called[ran+">"+e] = true, true
+	case action == "cross" && up:
+		m.reconnectRAN(ran, e)
+		m.remove(ran+">", "")
+		m.called["E2T>"+e] = true
+		m.crossed[ran+">"+e] = true
 	case action == "disconnect" && m.rans[ran] != "":
 		m.disconnectRAN(ran)
 		deleted(ran+">", "")
@@ -106,30 +113,63 @@ func (m *model) settle() {
 	if m.handler == nil {
 		m.restartFloe()
 	}
-	time.Sleep(settleTime)
+	time.Sleep(2 * settleTime) // a difference must also last
 	m.shaky = maps.Clone(m.down)
 	m.check(true)
 }
 
-// check compares the routes with the model. Only an unlisted item whose application was down may take time to settle.
+// expect reports whether the calls allow routes for an item, and whether its manager lists it.
+func (m *model) expect(item string) (allowed, listed bool) {
+	name, host, _ := strings.Cut(item, ">")
+	switch id, err := strconv.Atoi(name); {
+	case name == "xApp":
+		return m.called[item], m.xapps[host]
+	case name == "E2T":
+		return m.called[item], m.e2ts[host]
+	case err == nil:
+		xappStays := m.xapps[host] || !m.called["xApp>"+host]
+		return m.called[item] && !m.left[host], slices.Contains(m.subs[id], host) && xappStays
+	}
+	return m.called[item], m.rans[name] == host
+}
+
+// others returns the other hosts that may get a copy from an item's route.
+func (m *model) others(item string) (hosts []string) {
+	name, _, _ := strings.Cut(item, ">")
+	for other := range m.called {
+		host, sameRoute := strings.CutPrefix(other, name+">")
+		if allowed, _ := m.expect(other); allowed && sameRoute && other != item && name != "xApp" {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
+
+// check compares the routes with the model. Only crossed calls may take time to settle, and an unlisted or shared item
+// whose application was down.
 func (m *model) check(settled bool) {
 	routed := m.routed()
-	for _, item := range slices.AppendSeq(slices.Clone(routed), maps.Keys(m.called)) {
-		name, host, _ := strings.Cut(item, ">")
-		allowed, listed := m.called[item], m.rans[name] == host
-		switch id, err := strconv.Atoi(name); {
-		case name == "xApp":
-			listed = m.xapps[host]
-		case name == "E2T":
-			listed = m.e2ts[host]
-		case err == nil:
-			allowed = allowed && !m.left[host]
-			listed = slices.Contains(m.subs[id], host) && (m.xapps[host] || !m.called["xApp>"+host])
+	isUp := func(host string) bool { return !m.down[host] }
+	for item := range m.crossed {
+		ran, host, _ := strings.Cut(item, ">")
+		due := settled || slices.Contains(routed, item)
+		if m.rans[ran] != host {
+			delete(m.crossed, item)
+		} else if due && isUp(host) {
+			delete(m.crossed, item)
+			m.called[item] = true
 		}
-		if allowed && !listed && m.shaky[host] && !settled {
+	}
+	for _, item := range slices.AppendSeq(slices.Clone(routed), maps.Keys(m.called)) {
+		_, host, _ := strings.Cut(item, ">")
+		allowed, listed := m.expect(item)
+		others := m.others(item)
+		needsProbe := !listed || len(others) > 0
+		if allowed && needsProbe && m.shaky[host] && !settled {
 			continue
 		}
-		if want := allowed && (listed || !m.down[host]); slices.Contains(routed, item) != want {
+		staysWhileDown := listed && !slices.ContainsFunc(others, isUp)
+		if want := allowed && (isUp(host) || staysWhileDown); slices.Contains(routed, item) != want {
 			m.t.Fatalf("%s: routed is %v after\n%s", item, !want, strings.Join(m.steps, "\n"))
 		}
 	}
@@ -138,7 +178,7 @@ func (m *model) check(settled bool) {
 func runModel(t *testing.T, seeds uint64) {
 	for seed := range seeds {
 		memnet.Run(t, fmt.Sprint(seed), func(t *testing.T) {
-			m := &model{newPlatform(t, newGroup(t)), map[string]bool{}, map[string]bool{}, map[string]bool{}, nil}
+			m := &model{newPlatform(t, newGroup(t)), map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}, nil}
 			r := rand.New(rand.NewPCG(seed, 0))
 			for range 80 {
 				m.step(r)

@@ -14,6 +14,7 @@ import (
 type notices struct {
 	mu       sync.Mutex
 	kept     map[string][]derive.Item // the items that have routes although the manager does not list them
+	missing  map[string][]derive.Item // the items that have none although the manager lists them
 	failures map[string]string
 }
 
@@ -34,6 +35,12 @@ func (s *Sources) noteKept(manager string, items []derive.Item) {
 	s.notices.kept[manager] = items
 }
 
+func (s *Sources) noteMissing(manager string, items []derive.Item) {
+	s.notices.mu.Lock()
+	defer s.notices.mu.Unlock()
+	s.notices.missing[manager] = items
+}
+
 // noteFailure records a lasting failure of a source. An empty text clears it.
 func (s *Sources) noteFailure(source, text string) {
 	s.notices.mu.Lock()
@@ -42,7 +49,7 @@ func (s *Sources) noteFailure(source, text string) {
 }
 
 func (f *follower) logTransitions(before, after inventory.Items) {
-	var withheld, restored, dropped []derive.Item
+	var withheld, restored, relisted, dropped []derive.Item
 	for it, r := range before {
 		switch now := after[it].State; {
 		case now == r.State:
@@ -50,6 +57,8 @@ func (f *follower) logTransitions(before, after inventory.Items) {
 			withheld = append(withheld, it)
 		case now == derive.Active && r.State == derive.Withheld:
 			restored = append(restored, it)
+		case now == derive.Active && r.State == derive.Removed:
+			relisted = append(relisted, it)
 		case now == derive.Absent && r.State.Held():
 			dropped = append(dropped, it)
 		}
@@ -60,13 +69,15 @@ func (f *follower) logTransitions(before, after inventory.Items) {
 	if len(restored) > 0 {
 		f.log.Info("restored withheld routes", "manager", f.manager, "what", describe(restored))
 	}
+	if len(relisted) > 0 {
+		f.log.Warn("restored what a call removed, because it is still listed and running", "manager", f.manager, "what", describe(relisted))
+	}
 	if len(dropped) > 0 {
 		f.log.Info("dropped what has expired or was replaced", "manager", f.manager, "what", describe(dropped))
 	}
 }
 
-// Problems names the managers whose requests keep failing, and the items that keep their routes although a manager does
-// not list them.
+// Problems names the managers whose requests keep failing, and the lasting differences from their lists.
 func (s *Sources) Problems() []string {
 	s.notices.mu.Lock()
 	defer s.notices.mu.Unlock()
@@ -77,7 +88,7 @@ func (s *Sources) Problems() []string {
 		}
 	}
 	for _, f := range s.followers() {
-		if len(s.notices.kept[f.manager]) == 0 {
+		if len(s.notices.kept[f.manager]) == 0 && len(s.notices.missing[f.manager]) == 0 {
 			continue
 		}
 		current := itemsOf(s.config.Group.View().Routes.Facts, f.part) // a call may have settled some since the poll
@@ -86,7 +97,15 @@ func (s *Sources) Problems() []string {
 		})
 		if len(kept) > 0 {
 			all = append(all, "what "+f.manager+" does not list keeps its routes while it is reachable, "+
-				"or until a call deletes it: "+describe(kept))
+				"or until a call deletes it: "+describe(kept)+
+				"; remove what is obsolete by its name, as in floe routes forget '"+kept[len(kept)-1].String()+"'")
+		}
+		missing := slices.DeleteFunc(slices.Clone(s.notices.missing[f.manager]), func(it derive.Item) bool {
+			return current[it].State.Held()
+		})
+		if len(missing) > 0 {
+			all = append(all, "what "+f.manager+" still lists after a call removed it has no routes while it is unreachable; "+
+				"start it, or remove it at "+f.manager+": "+describe(missing))
 		}
 	}
 	return all
@@ -115,6 +134,10 @@ func Problems(f *derive.Facts) []string {
 	if len(withheld) > 0 {
 		all = append(all, "routes are withheld from what is unlisted and unreachable, until it returns; "+
 			"if it will not, run floe routes forget HOST:PORT: "+describe(withheld))
+	}
+	if unreachable := f.Unreachable(); len(unreachable) > 0 {
+		all = append(all, "unreachable applications get no copies of what others receive, until they return; if one will not, "+
+			"remove it at appmgr or e2mgr, or its subscriptions with floe routes forget HOST:PORT: "+brief.Join(unreachable, ", "))
 	}
 	// Without a configuration, the platform's routes come from a route file, so omissions are expected.
 	if omitted := f.Omitted(); len(omitted) > 0 && !f.Config().Empty() {

@@ -167,6 +167,13 @@ func (p *platform) disconnectRAN(ran string) {
 	p.edit(func() { delete(p.rans, ran) })
 }
 
+// reconnectRAN is a new connection whose call overtakes the call for the loss of the old one.
+func (p *platform) reconnectRAN(ran, e string) {
+	p.connectRAN(ran, e)
+	p.disconnectRAN(ran)
+	p.edit(func() { p.rans[ran] = e })
+}
+
 func (p *platform) deleteE2T(e string) {
 	p.call("DELETE", "e2t", object{"E2TAddress": e + ":1"})
 	p.edit(func() {

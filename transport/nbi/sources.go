@@ -33,10 +33,12 @@ type Sources struct {
 func NewSources(config SourcesConfig) *Sources {
 	config = config.withDefaults()
 	return &Sources{config: config, log: config.Log,
-		notices: notices{kept: map[string][]derive.Item{}, failures: map[string]string{}}}
+		notices: notices{
+			kept: map[string][]derive.Item{}, missing: map[string][]derive.Item{}, failures: map[string]string{},
+		}}
 }
 
-// source is one periodic request to a manager.
+// source is one periodic request to a manager, or the probes of the receivers.
 type source struct {
 	name string
 	// poll makes the request and commits the result. again is true if the next poll should come soon.
@@ -60,7 +62,8 @@ func (s *Sources) Run(ctx context.Context) error {
 }
 
 func (s *Sources) sources() []source {
-	var list []source
+	receivers := &receiverWatch{Sources: s}
+	list := []source{{"receivers", receivers.poll, receivers.recheck, receivers.forget}}
 	for _, f := range s.followers() {
 		list = append(list, source{f.manager, f.poll, f.recheck, f.forget})
 	}

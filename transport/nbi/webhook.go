@@ -77,7 +77,8 @@ func registration(facts *derive.Facts, announced []derive.XApp, pulled bool) (ch
 	for _, x := range announced {
 		for _, in := range x.Instances {
 			concerns := func(e derive.Exception) bool { return e.Item.Endpoint == in.Endpoint() }
-			if facts.KeepsExceptions() && (!pulled || slices.ContainsFunc(facts.Exceptions(), concerns)) {
+			lacksRoutes := slices.ContainsFunc(facts.Exceptions(), concerns) || slices.Contains(facts.Unreachable(), in.Endpoint())
+			if facts.KeepsExceptions() && (!pulled || lacksRoutes) {
 				changes = append(changes, derive.Change{Kind: derive.Register, Endpoint: in.Endpoint()})
 			}
 		}

@@ -39,6 +39,7 @@ const (
 	listed
 	unlisted
 	replaced // its RAN or subscription id is no longer the endpoint's
+	upheld   // listed for too long to be older than a call, and running
 )
 
 // evidence is all that the rule knows about an item.
@@ -57,6 +58,9 @@ func next(kind derive.ItemKind, r Record, e evidence) Record {
 	expired := e.listing == unlisted && r.Since != 0 && watched >= e.expire
 	if e.listing == replaced {
 		return absent
+	}
+	if e.listing == upheld {
+		return active
 	}
 	switch r.State {
 	case derive.Absent:

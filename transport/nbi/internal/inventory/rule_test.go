@@ -34,6 +34,9 @@ func TestRuleCoversEveryStateAndEvidence(t *testing.T) {
 			}
 			got += " "
 		}
+		if r := next(c.kind, c.from, evidence{listing: upheld}); r.State != derive.Active {
+			t.Errorf("kind %d, from %v: %v after it was upheld", c.kind, c.from, r)
+		}
 		if got != c.want {
 			t.Errorf("kind %d, from %v: %q, want %q", c.kind, c.from, got, c.want)
 		}

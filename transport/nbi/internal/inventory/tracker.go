@@ -12,6 +12,8 @@ import (
 type Tracker struct {
 	last      List               // nil before the first response
 	disputes  map[slot][]opinion // where the last response differed from the inventory
+	since     map[slot]time.Time // when each of those disputes took its present form
+	missing   []derive.Item      // see Missing
 	ended     List               // see noteEnded
 	confirmed map[derive.Item]listing
 }
@@ -29,6 +31,8 @@ type Round struct {
 	Reach  map[string]Reach
 	Now    time.Time
 	Expire time.Duration
+	// Lasting is how long a manager may take to store what it has reported in a call.
+	Lasting time.Duration
 	// PresentSince is when this node returned from its last cut or pause. Earlier time does not count towards Expire.
 	PresentSince time.Time
 }
@@ -47,6 +51,7 @@ func slotOf(it derive.Item) slot {
 type opinion struct {
 	item                  derive.Item
 	held, removed, listed bool
+	e2tRemoved            bool // a call removed the E2T at its endpoint
 }
 
 // Step returns the items after a round.
@@ -96,14 +101,21 @@ func (t *Tracker) observe(r Round) {
 	t.noteEnded(r)
 	disputes := findDisputes(r)
 	t.confirmed = map[derive.Item]listing{}
+	t.missing = nil
+	since := map[slot]time.Time{}
 	for s, opinions := range disputes {
+		unchanged := slices.Equal(opinions, t.disputes[s])
+		since[s] = r.Now
+		if unchanged {
+			since[s] = t.since[s]
+		}
 		isNew := !slices.ContainsFunc(opinions, func(o opinion) bool { return o.held || o.removed })
 		trusted := t.last == nil || s.Kind == derive.XAppItem
-		if isNew && trusted || slices.Equal(opinions, t.disputes[s]) {
-			t.decide(opinions, r.Items)
+		if isNew && trusted || unchanged {
+			t.decide(opinions, r, r.Now.Sub(since[s]) >= r.Lasting)
 		}
 	}
-	t.last, t.disputes = r.List, disputes
+	t.last, t.disputes, t.since = r.List, disputes, since
 }
 
 // findDisputes returns the slots in which a response and the inventory differ, or that have a removed item.
@@ -117,7 +129,11 @@ func findDisputes(r Round) map[slot][]opinion {
 	for it := range all {
 		if opinions, disputed := disputes[slotOf(it)]; disputed {
 			state := r.Items[it].State
-			disputes[slotOf(it)] = append(opinions, opinion{it, state.Held(), state == derive.Removed, r.List[it]})
+			e2t := derive.Item{Kind: derive.E2TItem, Endpoint: it.Endpoint}
+			disputes[slotOf(it)] = append(opinions, opinion{
+				item: it, held: state.Held(), removed: state == derive.Removed, listed: r.List[it],
+				e2tRemoved: r.Items[e2t].State == derive.Removed,
+			})
 		}
 	}
 	for _, opinions := range disputes {
@@ -126,19 +142,28 @@ func findDisputes(r Round) map[slot][]opinion {
 	return disputes
 }
 
-// decide records the listing of each item in a slot whose difference is confirmed.
-func (t *Tracker) decide(opinions []opinion, items Items) {
+// decide records the listing of each item in a slot whose difference is confirmed. An entry that contradicts a call is
+// taken to be older than the call, unless the difference is lasting and the entry's application is running.
+func (t *Tracker) decide(opinions []opinion, r Round, lasting bool) {
+	isMissing := func(o opinion) bool { return lasting && o.listed && !o.held }
+	isUpheld := func(o opinion) bool { return isMissing(o) && r.Reach[o.item.Endpoint] == Up }
 	var hasOwner, hasNewOwner, outdated bool // all describe the manager's side
 	for _, o := range opinions {
 		if o.listed {
-			e2t := derive.Item{Kind: derive.E2TItem, Endpoint: o.item.Endpoint}
 			hasOwner, hasNewOwner = true, hasNewOwner || !o.held
-			outdated = outdated || o.removed || items[e2t].State == derive.Removed
+		}
+		if o.listed && !isUpheld(o) {
+			outdated = outdated || o.removed || o.e2tRemoved
+		}
+		if isMissing(o) && !isUpheld(o) {
+			t.missing = append(t.missing, o.item)
 		}
 	}
 	for _, o := range opinions {
-		predatesMerge := items[o.item].State == derive.Merged && !hasNewOwner
+		predatesMerge := r.Items[o.item].State == derive.Merged && !hasNewOwner
 		switch {
+		case isUpheld(o):
+			t.confirmed[o.item] = upheld
 		case o.listed && outdated && !o.removed: // the entry is older than a call
 		case o.listed:
 			t.confirmed[o.item] = listed
@@ -181,10 +206,13 @@ func (t *Tracker) Suspects(items Items, polling bool) map[string]bool {
 			suspect = true
 		case derive.Active, derive.Merged:
 			suspect = polling && t.disputes[slotOf(it)] != nil && !t.last[it]
-		case derive.Removed:
-			suspect = polling && it.Kind == derive.XAppItem && t.last[it]
 		}
 		if suspect {
+			endpoints[it.Endpoint] = true
+		}
+	}
+	for it := range t.last {
+		if polling && t.disputes[slotOf(it)] != nil && !items[it].State.Held() {
 			endpoints[it.Endpoint] = true
 		}
 	}
@@ -204,3 +232,6 @@ func (t *Tracker) Kept(items Items) (kept []derive.Item) {
 	slices.SortFunc(kept, derive.Item.Compare)
 	return kept
 }
+
+// Missing returns the items that the manager has long listed, but that a call removed and no probe has reached since.
+func (t *Tracker) Missing() []derive.Item { return t.missing }

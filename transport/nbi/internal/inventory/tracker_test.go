@@ -44,7 +44,7 @@ func play(t *Tracker, items Items, rounds string) Items {
 		has := func(word string) bool { return slices.Contains(strings.Fields(round), word) }
 		r := Round{
 			Items: items, List: List{}, Unpolled: has("unpolled"), Standby: has("standby"),
-			Reach: map[string]Reach{}, Now: time.Unix(int64(60+60*i), 0), Expire: 2 * time.Minute,
+			Reach: map[string]Reach{}, Now: time.Unix(int64(60+60*i), 0), Expire: 2 * time.Minute, Lasting: 2 * time.Minute,
 		}
 		for name, it := range named {
 			if has(name) {
@@ -93,6 +93,13 @@ func TestTrackerActsOnlyOnConfirmedDifferences(t *testing.T) {
 		{"a list from after a merge", "1bM 1cA", "1a 1c, 1a 1c", "1aA 1cA", ""},
 		{"a subscriber has left", "1aA 1bA", "1a, 1a", "1aA", ""},
 		{"an xApp has registered again", "xaR", "xa, xa", "xaA", ""},
+		{"a lasting entry outweighs a call", "gaR", "ga, ga, ga", "gaA", ""},
+		{"unless its application is down", "gaR gbA", "ga, ga, ga down", "gaR gbW", ""},
+		{"or the list lacked it in between", "gaR", "ga, ga, -, ga, ga", "gaR", ""},
+		{"or its E2T was deleted in between", "eaA gaR", "ea ga, ea ga, =eaR gaR, ea ga", "eaR gaR", ""},
+		{"a lasting entry takes a RAN back", "eaR gbA", "ea ga, ea ga, ea ga", "eaA gaA", ""},
+		{"and a subscription id", "1aR 1bA", "1a 1c, 1a 1c, 1a 1c", "1aA 1cA", ""},
+		{"but revives no orphan", "1aO 1bR 2bA", "1a 1b 2b, 1a 1b 2b, 1a 1b 2b", "1aO 1bA 2bA", ""},
 		{"no manager", "1aA 1bM 1cR", "unpolled", "1aA 1bA", ""},
 		{"a deletion in standby", "1aA 2bA", "1a 2b, 2b standby, 2b standby", "2bA", ""},
 		{"standby from the start", "", "1a 1b 1c 2b standby, 2b standby, 2b standby", "2bA", ""},
@@ -125,7 +132,7 @@ func TestTrackerProbesOnlyWhatCouldChange(t *testing.T) {
 		{"1aA 1bM", "1a", "b", "", true},
 		{"1aW", "down", "a", "a", true},
 		{"xaR xbR", "xa", "a", "", true},
-		{"eaR", "ea", "", "", true},
+		{"eaR", "ea", "a", "", true},
 	} {
 		var tracker Tracker
 		items := play(&tracker, itemsOf(c.items), c.rounds)
@@ -134,6 +141,16 @@ func TestTrackerProbesOnlyWhatCouldChange(t *testing.T) {
 		}
 		if suspects(true) != c.polling || suspects(false) != c.between || tracker.Differs() != c.differs {
 			t.Errorf("%+v: got %q, %q, %v", c, suspects(true), suspects(false), tracker.Differs())
+		}
+	}
+}
+
+func TestTrackerReportsLastingEntriesThatItCannotRestore(t *testing.T) {
+	for rounds, want := range map[string]int{"ga, ga down": 0, "ga, ga, ga down": 1, "ga, ga, ga down, ga": 0, "-, -, down": 0} {
+		var tracker Tracker
+		play(&tracker, itemsOf("gaR"), rounds)
+		if got := tracker.Missing(); len(got) != want {
+			t.Errorf("%s: missing %v", rounds, got)
 		}
 	}
 }

@@ -1,0 +1,97 @@
+package derive
+
+import (
+	"slices"
+
+	"floe/routing"
+)
+
+// The RMR library dials a receiver inside each send. A receiver whose host is gone therefore blocks the sender for
+// seconds, and delays the copies for all others. This file takes such receivers out of the routes that they share.
+
+// Unreachable returns the sorted endpoints that get no copies; see [SetUnreachable]. The caller must not modify the list.
+func (f *Facts) Unreachable() []string { return f.orEmpty().unreachable }
+
+// SharedReceivers returns the sorted endpoints that are not the only candidates for a route, reachable or not.
+func (f *Facts) SharedReceivers() []string {
+	f = f.orEmpty()
+	var all []string
+	for _, records := range f.rules {
+		var receivers []string
+		for _, r := range records {
+			receivers = append(receivers, slices.Concat(r.Groups...)...)
+		}
+		if distinct := sorted(receivers); len(distinct) > 1 {
+			all = append(all, distinct...)
+		}
+	}
+	for _, s := range f.subs {
+		if receivers := f.routedSubscribers(s); len(receivers) > 1 {
+			all = append(all, receivers...)
+		}
+	}
+	return sorted(all)
+}
+
+// unreachableAfter returns the unreachable endpoints after a change. An application that causes a call is running, and
+// needs its routes at once.
+func (f *Facts) unreachableAfter(c *Change) []string {
+	var running []string
+	switch c.Kind {
+	case SetUnreachable:
+		return sorted(c.Endpoints)
+	case Register, Subscribe:
+		running = []string{c.Endpoint}
+	case PutE2T, Associate:
+		running = []string{c.E2T}
+	case SetSubscription:
+		running = c.Endpoints
+		if i, found := f.findSubscription(c.SubID); found { // submgr repeats the earlier subscribers, even dead ones
+			running = without(running, f.subs[i].Endpoints)
+		}
+	}
+	return without(f.unreachable, running)
+}
+
+func without(list, unwanted []string) []string {
+	return slices.DeleteFunc(clone(list), func(s string) bool { return slices.Contains(unwanted, s) })
+}
+
+// withUnreachable returns a copy of f with other unreachable endpoints.
+func (f *Facts) withUnreachable(endpoints []string) (*Facts, error) {
+	next := *f
+	next.unreachable = endpoints
+	var changed []Item
+	for _, endpoint := range slices.Concat(without(endpoints, f.unreachable), without(f.unreachable, endpoints)) {
+		changed = append(changed, xappAt(endpoint)) // covers the routes of an E2T too
+	}
+	return next.deriveItems(f, changed)
+}
+
+// reachableCopies returns records without their unreachable receivers. A record that has no other stays complete. Each
+// group of a derived record has one member.
+func (f *Facts) reachableCopies(records []routing.Record) []routing.Record {
+	if len(f.unreachable) == 0 {
+		return records
+	}
+	records = clone(records)
+	for i, r := range records {
+		if reachable := without(slices.Concat(r.Groups...), f.unreachable); len(reachable) > 0 {
+			records[i].Groups = each(reachable)
+		}
+	}
+	return records
+}
+
+// reachableLast reorders instances, so that a rule in which the last xApp wins picks a reachable one.
+func reachableLast(instances []Instance, unreachable []string) []Instance {
+	var first, last []Instance
+	for _, in := range instances {
+		if slices.Contains(unreachable, in.Endpoint()) {
+			first = append(first, in)
+		} else {
+			last = append(last, in)
+		}
+	}
+	return append(first, last...)
+}
