@@ -38,12 +38,21 @@ func (s *appService) list(ctx context.Context, _ *http.Request) ([]api.App, erro
 	return out, nil
 }
 
-// forget removes an application's registration and its RIC subscriptions.
+// forget removes an application's registration and its RIC subscriptions, or one item of the RIC inventory.
 func (s *appService) forget(ctx context.Context, r *http.Request) (api.ForgottenApp, error) {
 	q := queryOf(r)
 	out := api.ForgottenApp{Name: q.Get("name")}
 	v, err := s.replica.view(ctx)
 	if err != nil {
+		return out, err
+	}
+	if removal, found := itemRemoval(v.Routes.Facts, out.Name); found {
+		if removal.Kind == derive.DropE2T && !q.flag("force") && s.isConnected(ctx, removal.E2T) {
+			return out, errorf(api.InUse, "%s is connected, and would lose its routes and all its RANs; "+
+				"stop it first, or use --force", out.Name)
+		}
+		out.Subscriptions = []int32{}
+		_, err := s.replica.propose(ctx, r, fsm.ChangeFacts{Changes: []derive.Change{removal}})
 		return out, err
 	}
 	app, known := v.App(out.Name)
@@ -70,6 +79,28 @@ func (s *appService) forget(ctx context.Context, r *http.Request) (api.Forgotten
 		_, err = s.replica.propose(ctx, r, op)
 	}
 	return out, err
+}
+
+// itemRemoval returns the change that removes the E2T, RAN or subscription that [derive.Item.String] calls name.
+func itemRemoval(f *derive.Facts, name string) (removal derive.Change, found bool) {
+	for _, address := range f.E2TAddresses() {
+		if it := (derive.Item{Kind: derive.E2TItem, Endpoint: address}); it.String() == name {
+			return derive.Change{Kind: derive.DropE2T, E2T: address}, true
+		}
+	}
+	for ran, owner := range f.State().MEIDs.All() {
+		if it := (derive.Item{Kind: derive.RANItem, RAN: ran, Endpoint: owner}); it.String() == name {
+			return derive.Change{Kind: derive.Dissociate, E2T: owner, RANs: []string{ran}}, true
+		}
+	}
+	for _, sub := range f.Subscriptions() {
+		for _, endpoint := range sub.Endpoints {
+			if it := (derive.Item{Kind: derive.SubscriptionItem, SubID: sub.SubID, Endpoint: endpoint}); it.String() == name {
+				return derive.Change{Kind: derive.Unsubscribe, SubID: sub.SubID, Endpoint: endpoint}, true
+			}
+		}
+	}
+	return derive.Change{}, false
 }
 
 // forgetting returns the changes that make the RIC inventory forget an application, and its subscription ids.

@@ -1,10 +1,13 @@
 package http_test
 
 import (
+	"context"
+	"net/url"
 	"strings"
 	"testing"
 
 	"floe/fsm"
+	"floe/routing/derive"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 )
@@ -96,5 +99,37 @@ func TestTraceTriesAllEndpointsWhenNoneIsHealthy(t *testing.T) {
 	_, body, _ := w.do(t, "GET", "/v1/trace/message?mtype=7&sender=x:1", nil)
 	if strings.Count(body, "there is no better endpoint") != 2 || !strings.Contains(body, "no application named x:1 has requested a table") {
 		t.Error(body)
+	}
+}
+
+// connectedApp is the name of the only RMR application.
+type connectedApp string
+
+func (a connectedApp) Apps(context.Context) []api.App {
+	return []api.App{{Name: string(a), State: "current"}}
+}
+
+func TestForgetRemovesOnlyTheNamedItemOfTheInventory(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.Apps = connectedApp("e:1") })
+	w.upgrade()
+	w.group.must(fsm.ChangeFacts{Changes: []derive.Change{
+		{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"g", "h"}},
+		{Kind: derive.Subscribe, SubID: 1, Endpoint: "a:1"}, {Kind: derive.Subscribe, SubID: 2, Endpoint: "a:1"},
+	}})
+	for _, c := range []struct {
+		name, options               string
+		status, rans, subscriptions int
+	}{
+		{"RAN g at f:1", "", 404, 2, 2},
+		{"RAN g at e:1", "", 200, 1, 2},
+		{"subscription 2 of a:1", "", 200, 1, 1},
+		{"E2T e:1", "", 409, 1, 1},
+		{"E2T e:1", "&force=true", 200, 0, 1},
+	} {
+		status, body, _ := w.do(t, "DELETE", "/v1/apps?name="+url.QueryEscape(c.name)+c.options, nil)
+		f := w.group.View().Routes.Facts
+		if status != c.status || f.State().MEIDs.Len() != c.rans || len(f.Subscriptions()) != c.subscriptions {
+			t.Errorf("%+v: %d %s, leaving %+v", c, status, body, f.Export())
+		}
 	}
 }

@@ -24,3 +24,22 @@ func TestCompareShowsWhatEachApplicationWouldSee(t *testing.T) {
 		}
 	}
 }
+
+func TestCompareListsEachDifferenceOnceWithItsLosers(t *testing.T) {
+	const rtmgr = `{"RouteTable":["newrt|start","mse|1000|-1|x:1","mse|1000|7|x:1","mse|1001|-1|%meid","newrt|end",
+		"meid_map|start","mme_ar|e:1|g","meid_map|end|1"]}`
+	const general, rest = "mse|1000|-1|x:1\nmse|1001|-1|%meid\n", "mse|1000|7|x:1\n"
+	for _, c := range []struct{ routes, owner, want string }{
+		{rest, "e:1", "[] []"},
+		{"mse|1000|7|x:1;y:1\n", "e:1", "[{[a:1 b:1] mse|1000|7|x:1 mse|1000|7|x:1;y:1 []}] []"},
+		{"mse|1000|7|x:1,y:1\n", "e:1", "[{[a:1 b:1] mse|1000|7|x:1 mse|1000|7|x:1,y:1 [x:1]}] [x:1]"},
+		{"", "e:1", "[{[a:1 b:1] mse|1000|7|x:1 mse|1000|-1|x:1 []}] []"},
+		{rest + "mse|1001,b:1|8|y:1\n", "e:1", "[{[b:1] mse|1001|-1|%meid mse|1001|8|y:1 [%meid]}] [%meid]"},
+		{rest, "f:1", "[{[] mme_ar|e:1|g mme_ar|f:1|g [e:1]}] [e:1]"},
+	} {
+		result, err := nbi.Compare(rtmgr, table(general+c.routes)+meids("mme_ar|"+c.owner+"|g"), []string{"a:1", "b:1"})
+		if got := fmt.Sprint(result.Changes, result.Losers); err != nil || got != c.want {
+			t.Errorf("got  %s, %v\nwant %s", got, err, c.want)
+		}
+	}
+}

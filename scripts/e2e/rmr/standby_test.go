@@ -33,9 +33,10 @@ func TestStandbyClusterTouchesNoApplicationUntilSwitched(t *testing.T) {
 			t.Errorf("floe %s printed %q, want %q", args, got, text)
 		}
 	}
-	want(host+":4560: differs\n  - mse|20010|20009|x:1\nMEID map: same\n", "routes", "compare", rtmgr)
+	want("from every application:\n  rtmgr  mse|20010|20009|x:1\n  floe   none\n  loses  x:1\nreceivers that lose messages: x:1\n",
+		"routes", "compare", rtmgr)
 	n.Must("import", "rtmgr", rtmgr)
-	want(host+":4560: same\nMEID map: same\n", "routes", "compare", rtmgr)
+	want("the tables are the same: no receiver loses messages\n", "routes", "compare", rtmgr)
 	if app.Ready() || app.Connections() > 0 {
 		t.Error("floe contacted the application in standby")
 	}

@@ -66,7 +66,11 @@ func forgetCommand() *command {
 		long: `Forget the RMR application NAME, as floe routes apps shows it: its registration,
 with the control address that it once reported, and the routes of its RIC
 subscriptions. Those stay away until it registers with appmgr or subscribes again.
-Loaded routes stay, and so does an xApp or E2 termination that its manager lists.`,
+Loaded routes stay, and so does an xApp or E2 termination that its manager lists.
+
+NAME can also be one item as floe status names it: 'RAN MEID at HOST:PORT',
+'subscription ID of HOST:PORT', or 'E2T HOST:PORT' with its RANs. The item returns
+if its manager keeps listing it and its application is running.`,
 		flags:   func(f *pflag.FlagSet) { f.Bool("force", false, "forget it even if it is connected") },
 		example: "floe routes forget xapp.example:4560", runBy: "TestForgetRemovesRegistrationAndSubscriptions",
 		run: runForget}

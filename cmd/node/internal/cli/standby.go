@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -46,10 +47,11 @@ func runStandby(ctx context.Context, s *session, c *call) (err error) {
 func compareCommand() *command {
 	return &command{parent: "routes", shell: true, name: "compare", args: "FILE|URL", min: 1, max: 1,
 		hasJSON: true, slow: true,
-		short: "print how each application's table differs from rtmgr's",
-		long: `Print, for each RMR application, the routes that it would lose (-) and gain (+)
-if floe took over from the rtmgr at URL. FILE is a saved response to rtmgr's
-getdebuginfo. Nothing is changed.`,
+		short: "print how floe's routes differ from rtmgr's",
+		long: `Print each route and MEID that would change if floe took over from the rtmgr at
+URL, and then whether any receiver would lose messages. FILE is a saved response
+to rtmgr's getdebuginfo. --json also lists the differences of each application.
+Nothing is changed.`,
 		example: "floe routes compare http://rtmgr:3800", runBy: "TestStandbyClusterTouchesNoApplicationUntilSwitched",
 		run: runCompare}
 }
@@ -86,19 +88,32 @@ func runCompare(ctx context.Context, s *session, c *call) error {
 		fprintf(s.err, "note: %s\n", n)
 	}
 	return s.print(result, func() {
-		for _, d := range result.Apps {
-			s.printDifference(d.Name, d)
+		for _, change := range result.Changes {
+			s.printRecordChange(change, len(result.Apps))
 		}
-		s.printDifference("MEID map", result.MEIDs)
+		switch {
+		case len(result.Changes) == 0:
+			s.linef("the tables are the same: no receiver loses messages")
+		case len(result.Losers) == 0:
+			s.linef("no receiver loses messages")
+		default:
+			s.linef("receivers that lose messages: %s", strings.Join(result.Losers, ", "))
+		}
 	})
 }
 
-func (s *session) printDifference(name string, d nbi.Difference) {
-	if len(d.Removed)+len(d.Added) == 0 {
-		s.linef("%s: same", name)
-		return
+func (s *session) printRecordChange(c nbi.RecordChange, apps int) {
+	switch len(c.Senders) {
+	case 0:
+		s.linef("in the MEID map:")
+	case apps:
+		s.linef("from every application:")
+	default:
+		s.linef("from %s:", strings.Join(c.Senders, ", "))
 	}
-	s.linef("%s: differs", name)
-	s.printEach("  - %s", d.Removed)
-	s.printEach("  + %s", d.Added)
+	s.linef("  rtmgr  %s", cmp.Or(c.Rtmgr, "none"))
+	s.linef("  floe   %s", cmp.Or(c.Floe, "none"))
+	if len(c.Losers) > 0 {
+		s.linef("  loses  %s", strings.Join(c.Losers, ", "))
+	}
 }
