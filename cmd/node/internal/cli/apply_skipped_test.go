@@ -35,7 +35,7 @@ func TestOnlySkippedFilesWithCommandsPreventPruning(t *testing.T) {
 		{"shop.floe", "# the shop's\n/* all */ policy set orders --durable", true},
 		{"meids", "meid_map | start", true},
 		{"README", "create orders", false},
-		{"docs/guide.md", "create orders", false},
+		{"notes/guide.md", "create orders", false},
 		{".git/COMMIT_EDITMSG", "create orders", false},
 		{"Makefile", "all:\n\tfloe create orders", false},
 		{"logo.png", "\x89PNG\x00\xff", false},
