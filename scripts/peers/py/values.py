@@ -160,19 +160,24 @@ def receive_bytes(_: Any, data: bytes, current: Any) -> tuple[bool, bytes]:
     return True, b""
 
 
-def describe(value: Any) -> Any:
+def describe(value: Any, seen: dict[int, int]) -> Any:
     """Returns a comparable form of a value. Ice's own repr rounds the numbers in a struct, and fails for Unset."""
     if value is Ice.Unset:
         return "unset"
     if isinstance(value, (list, tuple)):
-        return [describe(v) for v in value]
+        return [describe(v, seen) for v in value]
     if isinstance(value, dict):
-        return describe(list(value.items()))
-    return describe(vars(value)) if isinstance(value, (V.Point, V.Flag, V.Label)) else repr(value)
+        return describe(list(value.items()), seen)
+    if isinstance(value, V.Node):
+        if id(value) in seen:
+            return seen[id(value)]
+        seen[id(value)] = len(seen)
+        return [value.ice_id(), describe(sorted(vars(value).items()), seen)]
+    return describe(vars(value), seen) if isinstance(value, (V.Point, V.Flag, V.Label)) else repr(value)
 
 
 def receive_values(_: Any, *args: Any) -> None:
-    received.append(describe(args[:-1]))
+    received.append(describe(args[:-1], {}))
 
 
 def main() -> None:

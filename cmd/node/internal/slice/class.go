@@ -81,7 +81,7 @@ func (d *decoder) instance(marker int) *instance {
 		d.count(1)
 		flags := d.in.Byte()
 		id := d.typeID(flags)
-		named := d.classOf(id)
+		named := d.classOf(d.classes, id)
 		if last = flags&isLast != 0; class == nil && named == nil {
 			if flags&hasSize == 0 {
 				d.fail("the class %.100q is not defined", id)
@@ -123,13 +123,14 @@ func (d *decoder) typeID(flags byte) (id string) {
 	return id
 }
 
-func (d *decoder) classOf(id string) *definition {
-	all := d.classes[id]
+// classOf returns the class of a type id or compact id, or nil.
+func (p path) classOf(classes map[string][]*definition, id string) *definition {
+	all := classes[id]
 	if len(all) == 0 {
 		return nil
 	}
 	if len(all) > 1 {
-		d.fail("the class %s is ambiguous: the Slice files define it differently", id)
+		p.fail("the class %s is ambiguous: the Slice files define it differently", id)
 	}
 	return all[0]
 }

@@ -135,7 +135,15 @@ var unencodable = [][3]string{
 	{"map", `{"d":{"-1":""}}`, "from 0 to 255"},
 	{"blob", `{"b":"?"}`, "base64 or an array"},
 	{"call", `{"p":"a -x"}`, "p: "},
-	{"node", `{"n":{}}`, "cannot encode an instance"},
+	{"node", `{"n":{"next":{}}}`, `n.next: "next" (::N) is missing`},
+	{"node", `{"n":{"nxt":null}}`, `unknown name "nxt"`},
+	{"node", `{"n":{"@type":"O"}}`, "::O does not derive from ::N"},
+	{"node", `{"n":{"@type":"X"}}`, `the class "::X" is not defined`},
+	{"node", `{"n":{"@ref":1}}`, `no instance has the "@id" 1`},
+	{"node", `{"n":{"@id":1,"next":{"@ref":1,"next":null}}}`, "no other field"},
+	{"node", `{"n":{"@id":1,"next":{"@id":1,"next":null}}}`, "two instances"},
+	{"node", `{"n":` + strings.Repeat(`{"next":`, maxDepth) + "null" + strings.Repeat("}", maxDepth+1), "nested more than"},
+	{"any", `{"v":{}}`, `"@type" is missing`},
 }
 
 func TestEncoderNamesTheWrongValue(t *testing.T) {
@@ -149,6 +157,8 @@ func TestEncoderNamesTheWrongValue(t *testing.T) {
 func TestEncoderAcceptsOtherSpellings(t *testing.T) {
 	defs := mustParse(t, codecTypes)
 	for _, c := range [][3]string{{"blob", `{"b":[0,255]}`, "02 00ff"}, {"maybe", `{"p":null}`, ""},
+		{"node", `{"n":{"next":null}}`, "01 33 01 05000000 00"},
+		{"node", `{"n":{"@sliced":["X"],"next":null}}`, "01 33 01 05000000 00"},
 		{"names", `{"d":{"true":7}}`, "0e 07000000 01 0474727565 07"}, {"maybeNode", `{"n":null}`, "0f 00"}} {
 		if got, err := defs.Encode(c[0], []byte(c[1])); !bytes.Equal(got, encapsulate(c[2])) {
 			t.Errorf("%s: got %x, want %s: %v", c[1], got, c[2], err)
@@ -175,7 +185,7 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, operation string, data []byte) {
 		args := checkDecoding(t, defs, operation, proto.EndEncapsulation(append([]byte{0, 0, 0, 0, 1}, data...), 0))
-		if args == nil || operation == "call" || bytes.Contains(args, []byte("@type")) { // not every proxy has a valid string
+		if args == nil || operation == "call" || bytes.Contains(args, []byte("@sliced")) { // neither is always reversible
 			return
 		}
 		encoded, err := defs.Encode(operation, args)

@@ -40,10 +40,23 @@ func (s *Definitions) Encode(operation string, args []byte) (_ []byte, err error
 	}
 	in := json.NewDecoder(bytes.NewReader(args))
 	in.UseNumber()
-	var e encoder
+	values := parseJSON(in)
+	e := encoder{classes: s.classes}
+	encaps := e.encapsulation(op, values)
+	if e.hasReferences {
+		// A reference may precede its instance, and only the types tell an "@id" from a key of a dictionary. The first
+		// pass has therefore only found the instances.
+		e = encoder{classes: s.classes, shared: e.shared, resolves: true}
+		encaps = e.encapsulation(op, values)
+	}
+	return encaps, nil
+}
+
+func (e *encoder) encapsulation(op *operation, values any) []byte {
+	e.markers, e.typeIDs = map[*object]int{}, map[string]int{}
 	e.out, _ = proto.BeginEncapsulation(nil, proto.Encoding11)
-	e.members(op.parameters, parseJSON(in))
-	return proto.EndEncapsulation(e.out, 0), nil
+	e.members(op.parameters, values)
+	return proto.EndEncapsulation(e.out, 0)
 }
 
 // parseJSON reads valid JSON. An object becomes a record, which keeps the order of its fields, and any duplicates.
@@ -79,6 +92,14 @@ func check(t *definition, v any) (err error) {
 type encoder struct {
 	path
 	out []byte
+
+	classes       map[string][]*definition
+	shared        map[json.Number]*object // by "@id"
+	hasReferences bool
+	resolves      bool              // shared is complete
+	markers       map[*object]int   // of the instances written so far
+	typeIDs       map[string]int    // the index of each type id written so far
+	table         *indirectionTable // of the class slice that is being written; nil outside of one
 }
 
 // as returns v as a T, which want describes.
@@ -124,13 +145,18 @@ func (e *encoder) byName(all members, v any) map[string]any {
 }
 
 func (e *encoder) members(all members, v any) {
-	given := e.byName(all, v)
+	e.givenMembers(all, e.byName(all, v))
+}
+
+// givenMembers writes members from their values by name, and reports whether it wrote an optional one.
+func (e *encoder) givenMembers(all members, given map[string]any) (wroteOptional bool) {
 	for _, m := range all {
 		v, present := given[m.name]
 		switch nullable := m.of.kind == kindProxy || m.of.kind == kindClass; {
 		case m.tag != required:
 			if present && (v != nil || nullable) {
 				e.optional(m, v)
+				wroteOptional = true
 			}
 		case present:
 			e.value(step{name: m.name}, m.of, v)
@@ -140,6 +166,7 @@ func (e *encoder) members(all members, v any) {
 			e.fail("%q (%s) is missing", m.name, m.of.name)
 		}
 	}
+	return wroteOptional
 }
 
 func (e *encoder) optional(m member, v any) {
@@ -158,10 +185,15 @@ func (e *encoder) optional(m member, v any) {
 
 func (e *encoder) value(at step, t *definition, v any) {
 	e.enter(at)
-	if e.write(t, v); len(e.out) > maxOutput {
+	e.write(t, v)
+	e.checkSize()
+	e.leave()
+}
+
+func (e *encoder) checkSize() {
+	if len(e.out) > maxOutput {
 		e.fail("the values take more than %d bytes", maxOutput)
 	}
-	e.leave()
 }
 
 func (e *encoder) write(t *definition, v any) {
@@ -197,10 +229,7 @@ func (e *encoder) write(t *definition, v any) {
 		}
 		e.out = proto.AppendProxy(e.out, &p, proto.Encoding11)
 	default:
-		if v != nil {
-			e.fail("floe cannot encode an instance of a class, only null")
-		}
-		e.out = append(e.out, 0)
+		e.classValue(t, v)
 	}
 }
 

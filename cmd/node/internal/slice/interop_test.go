@@ -71,12 +71,10 @@ func TestRandomValuesAgreeWithIceForPython(t *testing.T) {
 		if mode, err := defs.Mode(call.Operation); mode != call.Mode || err != nil {
 			t.Fatalf("%s has mode %d, want %d: %v", call.Operation, mode, call.Mode, err)
 		}
-		var encoded []byte
-		if !bytes.Contains(args, []byte(`"@type"`)) {
-			encoded, err = defs.Encode(call.Operation, call.Args)
-			if sameEncoding := call.Data[5] == 1; err != nil || sameEncoding && !bytes.Equal(encoded, call.Data) {
-				t.Fatalf("%s %s:\n got %x\nwant %x: %v", call.Operation, args, encoded, call.Data, err)
-			}
+		encoded, err := defs.Encode(call.Operation, call.Args)
+		sameFormat := call.Data[5] == 1 && call.Operation != "compact"
+		if err != nil || sameFormat && !bytes.Equal(encoded, call.Data) {
+			t.Fatalf("%s %s:\n got %x\nwant %x: %v", call.Operation, args, encoded, call.Data, err)
 		}
 		fmt.Fprintln(in, base64.StdEncoding.EncodeToString(encoded))
 	}

@@ -145,7 +145,8 @@ func (p *parser) derivable(k kind, local bool) {
 	}
 	ids := []string{d.name}
 	if k == kindClass && p.accept("(") {
-		ids = append(ids, strconv.Itoa(p.ordinal()))
+		d.compactID = new(p.ordinal())
+		ids = append(ids, strconv.Itoa(*d.compactID))
 		p.expect(")")
 	}
 	if p.accept("extends") || p.accept(":") {

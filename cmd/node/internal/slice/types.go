@@ -39,6 +39,7 @@ type definition struct {
 	parent       *definition   // of a class; nil if it has none
 	bases        []*definition // all that a class or an interface extends or implements
 	operations   []*operation
+	compactID    *int // of a class; nil if it has none
 
 	enumerators map[int]string
 	ordinals    map[string]int

@@ -25,6 +25,15 @@ type field struct {
 	value any
 }
 
+func (r record) lookup(name string) (value any, found bool) {
+	for _, f := range r {
+		if f.name == name {
+			return f.value, true
+		}
+	}
+	return nil, false
+}
+
 // path is the position of a codec within the parameters.
 type path []step
 
