@@ -8,6 +8,7 @@ import (
 	"floe/transport/delivery/internal/backlog"
 	"floe/transport/delivery/internal/spool"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/eventcost"
 )
 
 // Event is an immutable event, shared by all its receivers. Only the request header is built per receiver.
@@ -52,6 +53,16 @@ func costOf(c proto.Context) int32 {
 		return topics.ParseCost(text)
 	}
 	return 0
+}
+
+// applyCostRule applies Config.StrictCost to an event that no receiver has yet.
+func (h *Hub) applyCostRule(ev *Event) {
+	if ev.Cost == 0 || !h.config.StrictCost {
+		return
+	}
+	if text, _ := ev.Parts().Context.Lookup("cost"); eventcost.Strict(text) == 0 {
+		ev.Cost = 0
+	}
 }
 
 // EventFrom returns an event with a copy of e, which is one element of a forward request on a topic link.

@@ -71,6 +71,8 @@ type Config struct {
 	Queue Limits
 	// LinkQueue limits the queue of each link that leaves the cluster. Its policy is always DropOldest.
 	LinkQueue Limits
+	// StrictCost counts an event's cost as 0 unless it is a 32-bit integer, as IceStorm 3.8 does.
+	StrictCost bool
 	// Interval is the discard interval; see [Rules]. The default is 60 s.
 	Interval time.Duration
 	// ReapEvery is the minimum time between two proposals to remove receivers. The default is 100 ms.
@@ -174,8 +176,14 @@ func (h *Hub) Tap(t Tap) {
 	}
 }
 
-// NewEvent calls the function [NewEvent].
-func (h *Hub) NewEvent(tail []byte) (*Event, error) { return NewEvent(tail) }
+// NewEvent calls the function [NewEvent], and applies Config.StrictCost.
+func (h *Hub) NewEvent(tail []byte) (*Event, error) {
+	ev, err := NewEvent(tail)
+	if err == nil {
+		h.applyCostRule(ev)
+	}
+	return ev, err
+}
 
 // Topic returns the named topic, or nil if it does not exist. It takes no lock. The result stays valid for as long as
 // the topic exists.

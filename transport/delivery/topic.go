@@ -48,6 +48,7 @@ func (t *Topic) Publish(ev *Event, b *Burst) { t.PublishVia(ev, b, t.hub.sink) }
 func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) { t.publish(t.current(), ev, b, sink) }
 
 func (t *Topic) publish(f *fanout, ev *Event, b *Burst, sink Sink) {
+	t.hub.applyCostRule(ev)
 	if f.durable {
 		var outcome receipt
 		ev, outcome = t.admit(f, ev, Published)

@@ -154,6 +154,8 @@ type Config struct {
 	// EventSizeMax is the size in bytes of the largest event that Events accepts, or 0 if unknown. It lets the server
 	// reject larger requests early.
 	EventSizeMax int
+	// StrictCost makes traces predict a hub with delivery.Config.StrictCost.
+	StrictCost bool
 	// Program is floe's release version, which is recorded in backups.
 	Program string
 	// FindOriginal returns evidence that a backup's cluster still runs at its peer addresses, or "". It may be nil.

@@ -436,3 +436,13 @@ func TestTopSumsCountersOfAllNodes(t *testing.T) {
 		t.Errorf("(-got +want):\n%s", diff)
 	}
 }
+
+func TestTraceTopicFollowsTheStrictCostRule(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.StrictCost = true })
+	w.group.must(fsm.CreateTopic{Name: "A"})
+	for text, want := range map[string]int32{"7": 7, "%207": 7, "7x": 0, "4294967301": 0} {
+		if got := mustCall[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=A&context=cost="+text, nil); got.Cost != want {
+			t.Errorf("%s costs %d, want %d", text, got.Cost, want)
+		}
+	}
+}

@@ -10,7 +10,8 @@ import (
 func traceEndpoints(c Config, r *replica, streams *streamer) []endpoint {
 	incoming := newIncomingService(c, r)
 	traces := &traceService{
-		replica: r, incoming: incoming, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints, clients: c.Clients,
+		strictCost: c.StrictCost,
+		replica:    r, incoming: incoming, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints, clients: c.Clients,
 	}
 	live := &liveTraceService{replica: r, streams: streams, peers: c.Peers, tracer: &localTracer{
 		replica: r, explainer: traces, events: c.EventTraces, messages: c.MessageTraces,

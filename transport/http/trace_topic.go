@@ -15,6 +15,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
+	"floe/transport/internal/eventcost"
 )
 
 // The explanation of a topic lists at most this many incoming links, and this many second hops for each link.
@@ -39,6 +40,8 @@ type traceService struct {
 	natives   Natives
 	endpoints Endpoints
 	clients   Clients
+
+	strictCost bool
 }
 
 // traceTopic predicts which subscribers would receive an event.
@@ -49,7 +52,7 @@ func (s *traceService) traceTopic(ctx context.Context, r *http.Request) (api.Top
 	}
 	q := queryOf(r)
 	name := q.Get("topic")
-	cost, text := eventCost(q)
+	cost, text := s.eventCost(q)
 	t := v.Graph.Topic(name)
 	trace := &topicTrace{service: s, view: v, figures: newStatsLookup(s.figures), out: api.TopicTrace{
 		Topic: name, Cost: cost, Node: s.replica.node.ID(), Receivers: []api.TraceReceiver{},
@@ -86,7 +89,7 @@ func (s *traceService) hasHiddenLinks(ctx context.Context, id topics.ID) bool {
 }
 
 // eventCost returns the event cost that the query gives, and its costNote.
-func eventCost(q query) (cost int32, how string) {
+func (s *traceService) eventCost(q query) (cost int32, how string) {
 	text := ""
 	for _, pair := range q.Values["context"] {
 		if value, ok := strings.CutPrefix(pair, "cost="); ok {
@@ -95,6 +98,9 @@ func eventCost(q query) (cost int32, how string) {
 	}
 	text = cmp.Or(q.Get("cost"), text)
 	cost = topics.ParseCost([]byte(text))
+	if s.strictCost {
+		cost = eventcost.Strict([]byte(text))
+	}
 	return cost, costNote(cost, text)
 }
 

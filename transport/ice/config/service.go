@@ -103,6 +103,8 @@ func (s *scope) planIntervals(out *Service) {
 	} {
 		if n := s.number(s.prefix+t.property, 0); n > 0 {
 			out.set(t.flag, (time.Duration(n) * t.unit).String(), s.own(t.property))
+		} else if t.flag == "discard-interval" && s.number(s.prefix+t.property, 1) <= 0 {
+			out.set(t.flag, "1ms", s.own(t.property)) // less than the delay of any retry, so every failure counts
 		} else if t.flag == "send-timeout" {
 			s.own(t.property).Mark(Honoured, "a send to an Ice subscriber has no time limit")
 		} else {

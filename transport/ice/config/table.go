@@ -31,7 +31,7 @@ var table = []struct {
 	{"IceStorm", []row{
 		{Honoured, "SERVICE.InstanceName", "sets --ice-instance, which is fixed at a cluster's first start; a node does not start with another name", nil},
 		{Honoured, "SERVICE.Flush.Timeout", "sets --flush-interval", nil},
-		{Honoured, "SERVICE.Discard.Interval", "sets --discard-interval; unlike IceStorm, floe delivers the events of an outage afterwards: floe policy set PATTERN --max-age 5s drops old ones", nil},
+		{Honoured, "SERVICE.Discard.Interval", "sets --discard-interval, and with 0 every failure counts; unlike IceStorm, floe delivers the events of an outage afterwards: floe policy set PATTERN --max-age 5s drops old ones", nil},
 		{Honoured, "SERVICE.Send.Timeout", "sets --send-timeout, which with Ice 3.8 limits a whole call; -1 is no limit", nil},
 		{Honoured, "SERVICE.Send.{QueueSizeMax,QueueSizeMaxPolicy}", "sets --queue-events and --queue-policy", nil},
 		{Honoured, "SERVICE.Transient", "state is kept in a temporary directory, unless the data directory already has some", nil},

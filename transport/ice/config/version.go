@@ -19,6 +19,8 @@ type Version struct {
 	PublishesHostName bool
 	// StrictQoS rejects a retryCount that is not a number, and accepts any negative locatorCacheTimeout.
 	StrictQoS bool
+	// StrictCost counts an event's cost as 0 unless it is a 32-bit integer.
+	StrictCost bool
 
 	// fixedPrefix means that a service's properties begin with IceStorm, and not with its name.
 	fixedPrefix bool
@@ -35,7 +37,7 @@ type Version struct {
 var (
 	ice37 = Version{Name: "3.7", verifyDepthMax: 3}
 	ice38 = Version{
-		Name: "3.8", PublishesHostName: true, StrictQoS: true,
+		Name: "3.8", PublishesHostName: true, StrictQoS: true, StrictCost: true,
 		fixedPrefix: true, invocationTimeout: true, verifiesServers: true,
 		removed: regexp.MustCompile(`^(Ice\.(ACM\..*|Default\.(Timeout|PreferSecure)|Override\.(\w*Timeout|Secure))|` +
 			`IceStorm\.\w+\.ACM\..*|IceBox\.(InstanceName|ServiceManager\..*)|` +

@@ -41,6 +41,8 @@ func TestIcePropertiesSetStartFlags(t *testing.T) {
 			"discard-interval=5s send-timeout=1.5s queue-events=7 queue-policy=remove-subscriber message-size-max=2048KiB"},
 		{"IceStorm.Send.QueueSizeMax=7\nIceStorm.Send.QueueSizeMaxPolicy=DropEvents", "", "queue-events=7 queue-policy=drop-oldest"},
 		{"IceStorm.Send.Timeout=-1\nIceStorm.Send.QueueSizeMax=-1\nIceStorm.Flush.Timeout=soon", "", "send-timeout=1m queue-events=off flush-interval=1s"},
+		{"IceStorm.Discard.Interval=0", "", "discard-interval=1ms"},
+		{"IceStorm.Discard.Interval=soon", "", "discard-interval=1m"},
 		{"IceStorm.Flush.Timeout=50\nIceStorm.InstanceName=X", "--flush-interval=3s", "flush-interval=3s ice-instance=X"},
 		{"IceStorm.Flush.Timeout=50\nFloe.FlushInterval=2s\nFloe.log-level=warn\nFloe.Insecure=1", "", "flush-interval=2s log-level=warn insecure=peer,http"},
 		{twoAdapters, "", "ice=off peer=:7400 http=:7480 rtg=:4561 data=./floe-data"},

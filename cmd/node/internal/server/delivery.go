@@ -55,6 +55,7 @@ func (n *Node) makeDelivery() error {
 		Budget:   n.budget,
 		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
 		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout, Discarded: n.discards.Add,
+		StrictCost: o.IceService.Version.StrictCost,
 	})
 	n.bridge.deliver, n.bridge.limit = n.hub.DeliverMessage, o.MessageSizeMax
 	livenessMethod.Serve(n.cluster, n.liveness)

@@ -269,6 +269,7 @@ func (n *Node) makeHTTP() error {
 		OldManager: readRtmgr, ExportIceStorm: n.exportIceStorm,
 
 		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax,
+		StrictCost: n.options.IceService.Version.StrictCost,
 
 		RefuseReserved: n.options.RefuseReserved,
 		Program:        n.options.Version,
