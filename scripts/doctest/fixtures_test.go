@@ -64,7 +64,7 @@ var fixtures = map[string]fixture{
 	"docs/use/record-and-replay.md": {
 		first: "floe start",
 		before: map[string]string{
-			"floe pub --replay": "floe pub weather hello\nuntil test -s run.jsonl; do sleep 0.1; done\nstop floe sub",
+			"floe sub --recording": "floe pub weather hello\nuntil test -s run.jsonl; do sleep 0.1; done\nstop floe sub",
 		},
 	},
 	"docs/use/federation.md": {

@@ -342,6 +342,12 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	do("POST", "/v1/apply/files", `{"files":[{"name":"graph.txt","text":"create planned"}],"check":true}`)
 	do("GET", "/v1/export", "")
 	do("POST", "/v1/events/lines", `{"topic":"A","text":"hello"}`)
+	toStop, err := http.Get("http://" + n.HTTP() + "/v1/events?topic=A")
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	defer toStop.Body.Close()
+	do("POST", "/v1/events/stop?stream="+toStop.Header.Get("Floe-Stream"))
 	do("POST", "/v1/events/batch", `{"topic":"A","payloads":["aGVsbG8=",""]}`)
 	do("POST", "/v1/clusters", fmt.Sprintf(`{"name":"west","addresses":[%q]}`, west.Peer()))
 	west.Must("create", "News")

@@ -24,6 +24,7 @@ func TestReceivedEventIsPublishedWithItsContext(t *testing.T) {
 		`"topic":"A","cost":2,"mode":0`:                            "map[cost:2]",
 		`"topic":"A","cost":2,"mode":0,"context":{"cost":"02x"}`:   "map[cost:02x]",
 		`"topic":"A","context":{"k":"?"},"raw_context":"AQFrAf8="`: "map[k:\xff]",
+		`"topic":"A","cost":0,"mode":0,"context":{"cost":"5x"}`:    "map[cost:5x]",
 		`"topic":"%41","subject":"%41"`:                            "map[]",
 		`"topic":"","data":"","args":{},"time":"2026-01-01T00:00:00Z","via":"B","missed":1,"gap":"g","undecoded":"u"`: "map[]",
 	} {
@@ -55,6 +56,21 @@ func TestLinesArePublishedUpToTheFirstBadOne(t *testing.T) {
 		{"POST", "/v1/events/lines", good, 200, `{"message":"published 2 events"}`},
 		{"POST", "/v1/events/lines", strings.Repeat("\n", 2<<20), 413, string(api.TooLarge)},
 	})
+}
+
+func TestLinesAdmitAnEventOfTheLargestSize(t *testing.T) {
+	const size = 27 << 20
+	fake := &events{}
+	w := newFixture(t, func(c *floehttp.Config) { c.Events, c.EventSizeMax = fake, size })
+	status, body, _ := w.do(t, "POST", "/v1/events/lines", `{"topic":"A","data":"`+strings.Repeat("AAAA", size/3)+`"}`)
+	if status != 200 || len(fake.published[0].Data) != size {
+		t.Errorf("got %d %s", status, body)
+	}
+}
+
+func TestUnknownKeyStopsNoStream(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.Events = &events{} })
+	w.run(t, []step{{"POST", "/v1/events/stop?stream=1", "", 404, string(api.NotFound)}})
 }
 
 // scriptedEvents streams the same lines to each subscriber.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -16,29 +17,35 @@ import (
 	"floe/topics/subject"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/internal/eventcost"
 	"floe/transport/standing"
 )
 
 // eventService publishes events and streams them to subscribers.
 type eventService struct {
-	replica  *replica
-	streams  *streamer
-	events   Events   // may be nil
-	patterns Patterns // may be nil
-	open     openStreams
-	sizeMax  int // largest event in bytes; 0 if unknown
+	replica   *replica
+	streams   *streamer
+	events    Events   // may be nil
+	patterns  Patterns // may be nil
+	open      openStreams
+	stoppable sync.Map // of stoppableStream, by key
+	sizeMax   int      // largest event in bytes; 0 if unknown
 
 	describe func(*api.Received) (string, error) // may be nil
 }
 
+// eventBytes is the largest body with events, and admits the longest line that floe pub --replay reads.
+const eventBytes = 128 << 20
+
 // eventLimit returns a body limit that admits every publishable event. JSON escaping expands a byte to at most six.
 // Each context entry takes at least four bytes of an event, except for up to 129 whose keys are shorter than two bytes.
 func (s *eventService) eventLimit() jsonLimit {
-	size := bulkBytes
+	size, body := bulkBytes, int64(bulkBytes)
 	if s.sizeMax > 0 {
 		size = min(size, s.sizeMax)
+		body = min(eventBytes, 6*int64(size)+smallBytes)
 	}
-	return jsonLimit{min(bulkBytes, 6*int64(size)+smallBytes), size/4 + 129}
+	return jsonLimit{body, size/4 + 129}
 }
 
 // batchLimit returns a body limit that admits either the largest event or many small ones.
@@ -91,7 +98,9 @@ func moveCost(event *api.Publish) error {
 		return nil
 	}
 	received := event.Mode != nil || event.Encapsulation
-	if received && *event.Cost == topics.ParseCost([]byte(event.Context["cost"])) {
+	text := []byte(event.Context["cost"])
+	fromContext := *event.Cost == topics.ParseCost(text) || *event.Cost == eventcost.Strict(text)
+	if received && fromContext {
 		event.Cost = nil
 		return nil
 	}
@@ -214,6 +223,7 @@ func (s *eventService) subscribe(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer stream.Close()
+	defer s.offerStop(w, stream)()
 	s.streams.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
@@ -272,6 +282,10 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 	copies, withValues := newCopyMarker(q.Values["topic"], q.Values["match"]), q.flag("values") && s.describe != nil
 	for {
 		ev, err := nextLine(ctx, stream, lines)
+		if err == io.EOF {
+			_ = lines.write(api.Event{End: true}) // best effort: the client may be gone
+			return
+		}
 		// A former member first sends what is queued. An outdated one cannot tell whether the client may still read it.
 		if refusal, ok := context.Cause(ctx).(*standing.Refusal); ok && (err != nil || s.replica.check(standing.Traffic) != nil) {
 			err = refusal

@@ -174,7 +174,7 @@ func TestLaggingNodeUsesTheLeaderOnlyWithCurrentTokens(t *testing.T) {
 func checkEndpointsOnLaggingNode(t *testing.T, version uint32) {
 	withoutLeader := []string{"status", "members", "drain", "listSettings", "changeSetting", "join", "disconnect",
 		"listClients", "countSubscribers", "traffic", "top", "listKeys", "getHandover", "checkRoutes",
-		"subscribe", "traceMessages"}
+		"subscribe", "stopStream", "traceMessages"}
 	virtual.Test(t, func(t *testing.T) {
 		for _, e := range allEndpoints() {
 			if strings.HasPrefix(e.pattern, "GET /debug/") {

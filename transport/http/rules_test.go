@@ -14,7 +14,7 @@ import (
 var aboutTopics = []string{
 	"listTopics", "listPolicies", "createTopic", "destroyTopic", "listLinks", "link", "unlink", "listSubscribers", "unsubscribe",
 	"graph", "apply", "applyFiles", "export", "changeLinks", "publish", "publishBatch", "publishLines", "subscribe", "history", "watch", "revert", "traffic", "top",
-	"listIncomingLinks", "traceTopic", "traceEvents", "members", "status",
+	"listIncomingLinks", "traceTopic", "traceEvents", "members", "status", "stopStream",
 	"createTopics", "listClients", "countSubscribers", "disconnect", "destroyTopicPlan", "unlinkPlan", "unsubscribePlan",
 }
 

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"floe/cluster/wake"
 	"floe/fsm"
@@ -30,6 +32,7 @@ type Follower struct {
 
 	taken     []Delivery
 	converter converter
+	skipped   atomic.Uint64 // messages that were taken but not accepted
 }
 
 // followerWriter wakes the reader of a Follower.
@@ -106,6 +109,9 @@ func (f *Follower) Next(ctx context.Context) (Line, error) {
 		if len(f.taken) > 0 {
 			continue
 		}
+		if q.exhausted() {
+			return Line{}, io.EOF
+		}
 		select {
 		case <-q.wake:
 		case <-ctx.Done():
@@ -118,7 +124,12 @@ func (f *Follower) Next(ctx context.Context) (Line, error) {
 func (f *Follower) nextEvent() *Received {
 	for ; len(f.taken) > 0; f.taken = f.taken[1:] {
 		d, m := &f.taken[0], Msg{}
-		if !d.Next(&m) || !f.accepts(d) {
+		if !f.accepts(d) {
+			for d.Next(&m) {
+				f.skipped.Add(1)
+			}
+		}
+		if !d.Next(&m) {
 			continue
 		}
 		ev := f.converter.event(&m)
@@ -159,6 +170,12 @@ func (f *Follower) Usage() clients.Usage { return f.client.Usage() }
 
 // Subscriptions returns the follower's patterns, narrowed to what its grant permits.
 func (f *Follower) Subscriptions() []clients.Subscription { return f.client.Subscriptions() }
+
+// Stop is like [Subscriber.Stop]. A message that is still queued counts once for each pattern that it matches.
+func (f *Follower) Stop() (total uint64) {
+	skipped := f.skipped.Load()
+	return f.client.queue.stop() - skipped
+}
 
 // Close cancels the subscription. Events that are still queued count as dropped.
 func (f *Follower) Close() { f.client.Close() }

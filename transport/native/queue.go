@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"io"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,8 @@ type queue struct {
 	dropped  uint64 // drops of q.events already added to missed and totalMissed
 	missed   uint64 // drops since the last take
 	gap      string
+	noted    uint64 // total number of events dropped elsewhere
+	stopped  bool   // new events are ignored
 	closed   bool
 	// byTopic holds a subscriber's counters by the low topicBits of the id. It is nil in a queue for another node.
 	byTopic map[topics.ID]*tally
@@ -97,6 +100,9 @@ func (q *queue) put(i item, now int64) {
 // offer is like put, but does not wake the reader. q.mu must be held.
 func (q *queue) offer(i item, tag uint64, now int64) pressure {
 	ev := i.event
+	if q.stopped {
+		return pressure{stalled: true}
+	}
 	if q.closed {
 		q.totalMissed.Add(uint64(ev.Count()))
 		return pressure{stalled: true}
@@ -145,6 +151,25 @@ func (q *queue) setLimits(l delivery.Limits) {
 	q.countDrops()
 }
 
+// stop makes the queue ignore new events. It returns the number of events that the reader will have taken or missed
+// in all, once the queue is exhausted.
+func (q *queue) stop() uint64 {
+	defer q.wake.Notify()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.countDrops()
+	q.stopped = true
+	return q.mark() + q.dropped + q.noted
+}
+
+// exhausted reports whether the queue is stopped, and has neither events nor losses left for the reader.
+func (q *queue) exhausted() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.stopped && q.events.Waiting() == 0 && q.missed == 0 && q.gap == "" &&
+		q.dropped == q.events.Counts().Dropped[delivery.QueueFull]
+}
+
 // close closes the queue and counts the queued events as missed.
 func (q *queue) close() {
 	q.mu.Lock()
@@ -160,6 +185,7 @@ func (q *queue) note(missed uint64, gap string) {
 	q.mu.Lock()
 	q.countDrops()
 	q.missed += missed
+	q.noted += missed
 	if gap != "" && q.gap != "" && len(q.gap) < maxGap {
 		gap = q.gap + "; " + gap
 	}
@@ -237,11 +263,14 @@ func (q *queue) next() (*delivery.Event, uint64) {
 	return ev, tag
 }
 
-// wait is like take, but blocks until the batch is not empty.
+// wait is like take, but blocks until the batch is not empty. It returns io.EOF once the queue is exhausted.
 func (q *queue) wait(ctx context.Context, limit int) (batch, error) {
 	for {
 		if b := q.take(limit); !b.empty() {
 			return b, nil
+		}
+		if q.exhausted() {
+			return batch{}, io.EOF
 		}
 		select {
 		case <-q.wake:

@@ -102,6 +102,10 @@ func (s *Subscriber) Next(ctx context.Context) (Line, error) {
 	return line, nil
 }
 
+// Stop makes Next return io.EOF after the events that are queued now. It returns the number of events that Next will
+// by then have returned or reported as missed, from the start. Any goroutine may call it.
+func (s *Subscriber) Stop() (total uint64) { return s.queue.stop() }
+
 // Close cancels the subscription. Events that are still queued count as dropped.
 func (s *Subscriber) Close() {
 	n := s.native

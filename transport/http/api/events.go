@@ -50,12 +50,20 @@ type Event struct {
 	Gap string `json:"gap,omitempty"`
 	// Received is the event, if the line carries one.
 	Received *Received `json:"event,omitempty"`
+	// End is true in the last line of a stream that was stopped.
+	End bool `json:"end,omitempty"`
 	// Error is set in the last line if the stream fails.
 	Error *Error `json:"error,omitempty"`
 	// Call shows the event's values as text of about 16 KiB at most, if they were requested and the node has Slice files.
 	Call string `json:"call,omitempty"`
 	// Undecoded, in place of Call, is the reason why those files do not describe the event.
 	Undecoded string `json:"undecoded,omitempty"`
+}
+
+// StoppedStream is the response to stopping an event stream.
+type StoppedStream struct {
+	// Total is the number of events that the stream will have sent or reported as missed, from its start to its end.
+	Total uint64 `json:"total"`
 }
 
 // Received is an event as delivered on an event stream.

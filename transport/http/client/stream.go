@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"floe/transport/http/api"
@@ -21,7 +22,7 @@ import (
 // streamIdleTimeout is how long a stream may be quiet before its node is considered dead: several server heartbeats.
 const streamIdleTimeout = 8 * time.Second
 
-// Stream is a subscription to events that fails over between nodes. Close may be called while Next is blocked;
+// Stream is a subscription to events that fails over between nodes. Stop and Close may be called while Next is blocked;
 // otherwise a Stream is not safe for concurrent use.
 type Stream struct {
 	client   *Client
@@ -32,15 +33,22 @@ type Stream struct {
 
 	mu   sync.Mutex // held while open is replaced or closed
 	open *eventStream
+
+	stopping atomic.Bool
 }
 
 // eventStream is a Stream's connection to one node.
-type eventStream struct{ *lineStream }
+type eventStream struct {
+	*lineStream
+	counted uint64        // events received or reported as missed
+	total   atomic.Uint64 // what counted will be at the end; 0 until the stream is stopped
+}
 
 // lineStream is a streaming response from one node, read line by line.
 type lineStream struct {
 	what    string // describes the stream in errors
 	address string
+	header  http.Header
 	body    io.ReadCloser
 	lines   *bufio.Scanner
 	cancel  context.CancelFunc
@@ -59,7 +67,7 @@ func (c *Client) openLines(ctx context.Context, address, what string, r request,
 		cancel()
 		return nil, err
 	}
-	s := &lineStream{what: what + address, address: address, body: response.Body,
+	s := &lineStream{what: what + address, address: address, header: response.Header, body: response.Body,
 		lines: bufio.NewScanner(response.Body), cancel: cancel, timer: timer}
 	s.lines.Buffer(make([]byte, 0, 64<<10), c.lineLimit)
 	return s, nil
@@ -150,7 +158,7 @@ func (c *Client) subscribe(ctx context.Context, address string, r request, withi
 	if err != nil {
 		return nil, err
 	}
-	s := &eventStream{lines}
+	s := &eventStream{lineStream: lines}
 	var first api.Event
 	err = s.read(&first)
 	switch {
@@ -170,8 +178,8 @@ func (c *Client) subscribe(ctx context.Context, address string, r request, withi
 // subscription, or if no node serves it within the client's timeout.
 func (s *Stream) Next() (api.Event, error) {
 	ev, err := s.open.next()
-	if err == nil {
-		return ev, nil
+	if err == nil || err == io.EOF || s.stopping.Load() {
+		return ev, err
 	}
 	s.open.close()
 	lost := err
@@ -193,19 +201,50 @@ func (s *Stream) Next() (api.Event, error) {
 	return api.Event{}, err
 }
 
-// replace switches to a new connection. If Close was already called, it closes that connection and reports false.
+// replace switches to a new connection. After Stop or Close, it closes that connection and reports false.
 func (s *Stream) replace(open *eventStream) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.open = open
+	if s.stopping.Load() {
+		s.end()
+	}
 	if s.ctx.Err() != nil {
 		open.close()
 		return false
 	}
+	s.open = open
 	return true
 }
 
-// Close stops the stream. A blocked Next returns an error.
+// Stop makes the node end the stream after the events that are queued for it. Next returns those and then io.EOF, and
+// no longer fails over.
+func (s *Stream) Stop(ctx context.Context) error {
+	s.mu.Lock()
+	s.stopping.Store(true)
+	open := s.open
+	s.mu.Unlock()
+	key := open.header.Get("Floe-Stream")
+	if key == "" {
+		return errorf(api.NotBuilt, "%s runs an older release, which cannot stop a stream", open.address)
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.client.config.Timeout)
+	defer cancel()
+	var stopped api.StoppedStream
+	r := request{method: http.MethodPost, path: "/v1/events/stop", query: url.Values{"stream": {key}}, change: true}
+	if err := s.client.send(ctx, open.address, r, &stopped); err != nil {
+		return err
+	}
+	open.total.Store(stopped.Total)
+	return nil
+}
+
+// Left returns the number of events that Next has yet to return, or 0 until Stop has succeeded. An event may count once
+// for each pattern that it matches.
+func (s *Stream) Left() uint64 {
+	return max(s.open.total.Load(), s.open.counted) - s.open.counted
+}
+
+// Close ends the stream at once. A blocked Next returns an error.
 func (s *Stream) Close() {
 	s.end()
 	s.mu.Lock()
@@ -222,6 +261,13 @@ func (s *eventStream) next() (api.Event, error) {
 		}
 		if ev.Error != nil {
 			return api.Event{}, ev.Error
+		}
+		if ev.End {
+			return api.Event{}, io.EOF
+		}
+		s.counted += ev.Missed
+		if ev.Received != nil {
+			s.counted++
 		}
 		if ev.Received != nil || ev.Missed > 0 || ev.Gap != "" {
 			return ev, nil

@@ -61,7 +61,7 @@ published once. Errors are handled as with --lines.`,
 			example: "floe pub A hello --cost 2\ndate | floe pub A -\nseq 1000 | floe pub A --lines\n" +
 				"floe pub --subject orders.new hello",
 			run: runPub},
-		{name: "sub", args: "TOPIC...", min: 1, max: -1, topic: everyArg, hasJSON: true, shell: true,
+		{name: "sub", args: "TOPIC...", max: -1, topic: everyArg, hasJSON: true, shell: true,
 			short: "subscribe to topics and print their events",
 			long: `Print events as they arrive: topic, operation, cost, context and payload,
 separated by tabs, or with --json one object per line. Missed events are counted
@@ -74,14 +74,22 @@ is all the rest. They match all topics, including later ones, and subjects
 without a topic. Quote them for the shell.
 
 The output of --json is a recording, which floe pub --replay publishes again.
+With --recording, the events come from such a file and no node is needed. TOPIC
+is then optional.
+
+Unless the output is a terminal, Ctrl-C first writes the events that still wait
+at the node. A second Ctrl-C ends that, and counts the rest as missed.
 
 With --slice, the parameters of Ice events are shown as values, with --json in
 "args". An event that does not match is shown raw, with the reason. If several
-interfaces define an operation differently, select one with --interface.`,
+interfaces define an operation differently, select one with --interface, or
+one for each topic or pattern, as in --interface odo=Odometry,power=Battery.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many events; 0: never")
 				f.Bool("match", false, "follow patterns, such as 'orders.*' or '>'")
 				markNotInherited(f, "match")
+				f.Var(newText(""), "recording", "print the events recorded in `FILE`, without a node; - for stdin")
+				markNotInherited(f, "recording")
 				f.Var(newText("floe sub"), "name", "`NAME` of this subscriber in floe clients")
 				sliceFlags(f)
 			},
@@ -152,7 +160,7 @@ func targetOf(c *call) (api.Publish, error) {
 }
 
 // publishCalls publishes one event for each line of stdin, which has its arguments.
-func (s *session) publishCalls(ctx context.Context, template api.Publish, definitions *slice.Definitions) error {
+func (s *session) publishCalls(ctx context.Context, template api.Publish, definitions *slice.Selection) error {
 	if err := setMode(&template, definitions); err != nil {
 		return err
 	}

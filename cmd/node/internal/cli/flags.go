@@ -146,6 +146,8 @@ func nodeSettings(c *server.Config) []setting {
 				"nats keeps --nats in plaintext"},
 		{name: "slice", to: &c.Slice, value: &list{kind: "paths"},
 			help: "Slice files or directories, `PATH[,...]`, with which the web UI shows the values of events"},
+		{name: "slice-interface", to: &c.SliceInterfaces, value: &list{kind: "names"},
+			help: "the interfaces of --slice to use, for all topics or for a topic or pattern, `[TOPIC=]NAME[,...]`"},
 		{name: "log-level", to: &c.LogLevel, value: newChoice("info", "trace", "debug", "info", "warn", "error"),
 			help: "trace, debug, info, warn or error"},
 		{name: "log-format", to: &c.LogFormat, value: newChoice("text", "text", "json"), help: "text or json"},

@@ -41,7 +41,7 @@ var startFlagGroups = []helpGroup{
 	{"Security", "tls-* gossip-key-file clusters-ca insecure allow-*"},
 	{"Replication and storage", "timing disk-stall on-storage-error snapshot-*"},
 	{"Event delivery", "queue-* spool-* flush-interval discard-interval send-timeout message-size-max"},
-	{"Ice", "ice ice-* icebox slice"},
+	{"Ice", "ice ice-* icebox slice slice-*"},
 	{"NATS", "nats nats-*"},
 	{"RMR", "rmr rmr-* rtg rtg-* nbi nbi-* seed-routes routes-file probe refuse-reserved app-expire"},
 }

@@ -25,8 +25,8 @@ const maxSources = 10_000
 // recording converts the lines of floe sub --json to events, in order.
 type recording struct {
 	speed       float64
-	redirect    *api.Publish       // has the topic or subject of all events; may be nil
-	definitions *slice.Definitions // may be nil
+	redirect    *api.Publish     // has the topic or subject of all events; may be nil
+	definitions *slice.Selection // may be nil
 
 	sources map[string]bool // the topics so far
 	latest  time.Time
@@ -40,7 +40,8 @@ type recordedLine struct {
 }
 
 func (r *recording) parse(text []byte) (replayStep, error) {
-	if text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))); len(text) == 0 { // files may be concatenated
+	text = trimRecorded(text)
+	if len(text) == 0 {
 		return replayStep{}, nil
 	}
 	line, err := decodeRecorded(text)
@@ -60,6 +61,9 @@ func (r *recording) parse(text []byte) (replayStep, error) {
 	}
 	if step.isCopy = r.isCopy(ev); step.isCopy {
 		return step, nil
+	}
+	if line.Topic == nil && ev.Subject == "" { // the target then selects the interface
+		ev.Topic, ev.Subject = r.redirect.Topic, r.redirect.Subject
 	}
 	if err := r.useArgs(ev, hasPayload); err != nil {
 		return step, err
@@ -83,7 +87,7 @@ func (r *recording) useArgs(ev *api.Publish, hasPayload bool) error {
 	case !hasPayload:
 		return setArgs(ev, r.definitions, ev.Args)
 	}
-	recorded, err := r.definitions.JSON(ev.Operation, server.Encapsulation(&api.Received{Data: ev.Data, Encapsulation: ev.Encapsulation}))
+	recorded, err := r.definitions.For(ev.Topic, ev.Subject).JSON(ev.Operation, server.Encapsulation(&api.Received{Data: ev.Data, Encapsulation: ev.Encapsulation}))
 	if err != nil || bytes.Equal(recorded, ev.Args) {
 		return err
 	}
@@ -114,6 +118,11 @@ func (r *recording) dueAt(t time.Time) time.Duration {
 		r.latest = t
 	}
 	return time.Duration(min(r.due, math.MaxInt64/2))
+}
+
+// trimRecorded removes white space, and the byte order mark that any line of concatenated files may have.
+func trimRecorded(text []byte) []byte {
+	return bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))
 }
 
 func decodeRecorded(text []byte) (*recordedLine, error) {

@@ -43,7 +43,7 @@ func newSpeed() *value {
 	}}
 }
 
-func runReplay(ctx context.Context, s *session, c *call, definitions *slice.Definitions) error {
+func runReplay(ctx context.Context, s *session, c *call, definitions *slice.Selection) error {
 	for _, name := range []string{"op", "cost", "context", "ice-string", "lines"} {
 		if c.flags.Changed(name) {
 			return usagef("--replay publishes events as they were recorded, and takes no --%s", name)

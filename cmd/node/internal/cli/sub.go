@@ -20,7 +20,11 @@ import (
 
 func runSub(ctx context.Context, s *session, c *call) error {
 	limit := int(c.number("count"))
-	if s.shell && limit == 0 {
+	live := !c.flags.Changed("recording")
+	if live && len(c.args) == 0 {
+		return usagef("`sub' takes `TOPIC...', not 0 arguments")
+	}
+	if live && s.shell && limit == 0 {
 		return usagef("in the shell `sub' needs --count, as it would never end")
 	}
 	definitions, err := loadSlice(c)
@@ -31,15 +35,13 @@ func runSub(ctx context.Context, s *session, c *call) error {
 	if c.bool("match") {
 		to.Topics, to.Patterns = nil, c.args
 	}
-	stream, err := s.client.SubscribeTo(ctx, to)
-	if err != nil {
-		return err
+	p := eventPrinter{session: s, definitions: definitions, terminal: writesToTerminal(s.out), limit: limit,
+		lines: &lineBuffer{to: s.out, failed: func() {}}}
+	if live {
+		err = p.printStream(ctx, to)
+	} else {
+		err = p.printRecording(ctx, c.text("recording"), to)
 	}
-	defer stream.Close()
-	fprintf(s.err, "subscribed to %s\n", strings.Join(c.args, ", "))
-	p := eventPrinter{session: s, definitions: definitions, terminal: writesToTerminal(s.out),
-		lines: &lineBuffer{to: s.out, failed: stream.Close}}
-	err = p.copy(ctx, stream, limit)
 	return cmp.Or(p.finish(), err)
 }
 
@@ -59,40 +61,33 @@ type losses struct {
 
 type eventPrinter struct {
 	*session
-	definitions *slice.Definitions // may be nil
+	definitions *slice.Selection // may be nil
 	lines       *lineBuffer
 	terminal    bool
+	limit       int // of events; 0 for none
+	printed     int
 	unwritten   losses
 	missed      uint64
 }
 
-// copy prints events until it has reached the limit, if that is not 0.
-func (p *eventPrinter) copy(ctx context.Context, stream *client.Stream, limit int) error {
-	for n := 0; limit == 0 || n < limit; {
-		ev, err := stream.Next()
-		if ctx.Err() != nil {
-			return nil // stopped by the user
-		}
-		if err != nil {
-			return err
-		}
-		if ev.Missed > 0 {
-			p.missed += ev.Missed
-			p.unwritten.Missed += ev.Missed
-			p.notice("missed " + api.Plural(int(ev.Missed), "event"))
-		}
-		if ev.Gap != "" {
-			p.unwritten.Gap = cmp.Or(p.unwritten.Gap, ev.Gap)
-			p.notice("events may be missing: " + ev.Gap)
-		}
-		if ev.Received != nil {
-			n++
-			if err := p.event(ev.Received); err != nil {
-				return err
-			}
-		}
+func (p *eventPrinter) reachedLimit() bool { return p.limit > 0 && p.printed >= p.limit }
+
+// printLine prints the losses and the event of one line of a stream.
+func (p *eventPrinter) printLine(ev api.Event) error {
+	if ev.Missed > 0 {
+		p.missed += ev.Missed
+		p.unwritten.Missed += ev.Missed
+		p.notice("missed " + api.Plural(int(ev.Missed), "event"))
 	}
-	return nil
+	if ev.Gap != "" {
+		p.unwritten.Gap = cmp.Or(p.unwritten.Gap, ev.Gap)
+		p.notice("events may be missing: " + ev.Gap)
+	}
+	if ev.Received == nil {
+		return nil
+	}
+	p.printed++
+	return p.event(ev.Received)
 }
 
 // notice writes to stderr, after the events that precede it.
@@ -117,12 +112,9 @@ func (p *eventPrinter) event(ev *api.Received) (err error) {
 		_, err = fprintf(p.lines, "%s\t%s\t%d\t%s\t%s\n", ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), p.text(ev))
 		return err
 	}
-	if ev.Time.IsZero() { // from a node of an older release
-		ev.Time = time.Now().UTC()
-	}
 	line := recordedEvent{Received: ev}
 	if p.definitions != nil {
-		if line.Args, err = p.definitions.JSON(ev.Operation, server.Encapsulation(ev)); err != nil {
+		if line.Args, err = p.definitions.For(ev.Topic, ev.Subject).JSON(ev.Operation, server.Encapsulation(ev)); err != nil {
 			line.Undecoded = err.Error()
 		}
 	}
@@ -147,7 +139,7 @@ func (p *eventPrinter) text(ev *api.Received) verbatim {
 	if p.definitions == nil {
 		return p.data(payloadText(ev))
 	}
-	text, err := p.definitions.Text(ev.Operation, server.Encapsulation(ev))
+	text, err := p.definitions.For(ev.Topic, ev.Subject).Text(ev.Operation, server.Encapsulation(ev))
 	if err != nil {
 		return verbatim(sprintf("%s\tnot decoded: %v", p.data(payloadText(ev)), err))
 	}

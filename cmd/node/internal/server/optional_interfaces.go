@@ -39,6 +39,9 @@ var (
 	// Event streams whose queued lines are written together.
 	_ = []interface{ Poll() (api.Event, bool) }{stream{}, patternStream{}}
 
+	// Event streams that can end after their backlog.
+	_ = []interface{ Stop() uint64 }{stream{}, patternStream{}}
+
 	// Half-closed connections.
 	_ interface{ CloseWrite() error } = (*certs.Conn)(nil)
 	_ interface{ CloseWrite() error } = (*socket.Counted)(nil)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 
 	"floe/cmd/node/internal/slice"
@@ -14,13 +15,22 @@ type describer = func(*api.Received) (string, error)
 // loadSlice reads the Slice files, with which the web UI shows the values of events.
 func (n *Node) loadSlice() error {
 	if len(n.options.Slice) == 0 {
+		if len(n.options.SliceInterfaces) > 0 {
+			return errors.New("--slice-interface needs --slice")
+		}
 		return nil
 	}
 	definitions, err := slice.Load(n.options.Slice)
 	if err != nil {
 		return fmt.Errorf("--slice: %w", err)
 	}
-	n.describe = func(ev *api.Received) (string, error) { return definitions.Text(ev.Operation, Encapsulation(ev)) }
+	selection, err := definitions.Select(n.options.SliceInterfaces)
+	if err != nil {
+		return fmt.Errorf("--slice-interface: %w", err)
+	}
+	n.describe = func(ev *api.Received) (string, error) {
+		return selection.For(ev.Topic, ev.Subject).Text(ev.Operation, Encapsulation(ev))
+	}
 	return nil
 }
 

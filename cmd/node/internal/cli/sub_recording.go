@@ -1,0 +1,114 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"floe/topics"
+	"floe/topics/subject"
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+	"floe/transport/native"
+)
+
+// printRecording prints the recorded events that a subscription selects. An empty subscription selects all.
+func (p *eventPrinter) printRecording(ctx context.Context, path string, to client.Subscription) error {
+	for _, pattern := range to.Patterns {
+		if !subject.ValidPattern(pattern) {
+			return usagef("%q is not a pattern", pattern)
+		}
+	}
+	in := p.in
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		in = f
+	} else if p.shell {
+		return errShellInput
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	input := readSteps(ctx, in, p.parseRecorded)
+	for {
+		var steps []replayStep
+		select {
+		case steps = <-input:
+		case <-ctx.Done():
+			return errInterrupted
+		}
+		for _, step := range steps {
+			if step.err == io.EOF {
+				return nil
+			}
+			if step.err != nil {
+				return fmt.Errorf("line %d: %w", step.line, step.err)
+			}
+			line := api.Event{Missed: step.Missed, Gap: step.Gap}
+			if step.event != nil && subscriptionSelects(to, step.event) {
+				line.Received = asReceived(step.event)
+			}
+			if err := p.printLine(line); err != nil || p.reachedLimit() {
+				return err
+			}
+		}
+	}
+}
+
+// parseRecorded is like recording.parse, but keeps the copies from links and all recorded fields.
+func (p *eventPrinter) parseRecorded(text []byte) (replayStep, error) {
+	text = trimRecorded(text)
+	if len(text) == 0 {
+		return replayStep{}, nil
+	}
+	line, err := decodeRecorded(text)
+	if err != nil {
+		return replayStep{}, err
+	}
+	ev, step := &line.Publish, replayStep{losses: losses{line.Missed, line.Gap}}
+	hasPayload := ev.Data != nil || ev.Text != ""
+	if isEvent := hasPayload || ev.Args != nil || ev.Operation != "" || line.Topic != nil || ev.Subject != ""; !isEvent {
+		if step.losses == (losses{}) {
+			return step, errors.New("the line has no event")
+		}
+		return step, nil
+	}
+	ev.Topic = *cmp.Or(line.Topic, &ev.Subject)
+	step.event = ev
+	if hasPayload {
+		return step, nil
+	}
+	source := recording{definitions: p.definitions}
+	return step, source.useArgs(ev, false)
+}
+
+func subscriptionSelects(to client.Subscription, ev *api.Publish) bool {
+	if len(to.Patterns) == 0 {
+		return len(to.Topics) == 0 || slices.Contains(to.Topics, ev.Topic)
+	}
+	name := []byte(ev.Subject)
+	if ev.Subject == "" {
+		name = subject.Append(nil, ev.Topic)
+	}
+	return slices.ContainsFunc(to.Patterns, func(pattern string) bool { return subject.Matches(pattern, name) })
+}
+
+func asReceived(ev *api.Publish) *api.Received {
+	r := &api.Received{Topic: ev.Topic, Subject: ev.Subject, Operation: cmp.Or(ev.Operation, native.DefaultOperation),
+		Cost: topics.ParseCost([]byte(ev.Context["cost"])), Context: ev.Context, RawContext: ev.RawContext,
+		Data: ev.Data, Encapsulation: ev.Encapsulation, Mode: ev.Mode, Time: ev.Time, Via: ev.Via}
+	if ev.Cost != nil {
+		r.Cost = *ev.Cost
+	}
+	if len(ev.Data) == 0 {
+		r.Data = []byte(ev.Text)
+	}
+	return r
+}

@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+)
+
+// stopProgressInterval is the time between lines of progress while a stopped subscriber writes its backlog.
+const stopProgressInterval = time.Second
+
+// printStream prints events as they arrive. When ctx ends, it prints those that still wait at the node, or counts them.
+func (p *eventPrinter) printStream(ctx context.Context, to client.Subscription) error {
+	streaming, abandon := context.WithCancel(context.WithoutCancel(ctx))
+	defer abandon()
+	outliveInterrupt := context.AfterFunc(ctx, abandon)
+	defer outliveInterrupt()
+	stream, err := p.client.SubscribeTo(streaming, to)
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	p.lines.failed = stream.Close
+	if !p.terminal { // a person who watches wants the prompt back
+		outliveInterrupt()
+	}
+	fprintf(p.err, "subscribed to %s\n", strings.Join(slices.Concat(to.Topics, to.Patterns), ", "))
+
+	copied := make(chan struct{})
+	stopped := make(chan error, 1)
+	cancelStop := context.AfterFunc(ctx, func() { stopped <- stopStream(streaming, stream, copied) })
+	defer cancelStop()
+	err = p.copyStream(stream)
+	close(copied)
+	if ctx.Err() == nil {
+		return err
+	}
+	stopErr := <-stopped
+	if complete := err == nil; complete || p.terminal {
+		return nil
+	}
+	if stopErr != nil {
+		return p.printLine(api.Event{Gap: "stopped without the events that waited at the node: " + stopErr.Error()})
+	}
+	return p.printLine(api.Event{Missed: stream.Left()})
+}
+
+// stopStream makes the node end a stream after its backlog. It closes the stream if that fails, at another interrupt,
+// or when copied is closed.
+func stopStream(ctx context.Context, stream *client.Stream, copied <-chan struct{}) error {
+	defer stream.Close()
+	ctx, release := untilNextInterrupt(ctx)
+	defer release()
+	if err := stream.Stop(ctx); err != nil {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+	case <-copied:
+	}
+	return nil
+}
+
+// copyStream prints events up to the limit or the end of the stream.
+func (p *eventPrinter) copyStream(stream *client.Stream) error {
+	var shown time.Time
+	for !p.reachedLimit() {
+		ev, err := stream.Next()
+		if err == io.EOF { // not errors.Is: a broken connection may wrap io.EOF
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if ev.Received != nil && ev.Received.Time.IsZero() { // from a node of an older release
+			ev.Received.Time = time.Now().UTC()
+		}
+		if err := p.printLine(ev); err != nil {
+			return err
+		}
+		if left := stream.Left(); left > 0 && time.Since(shown) >= stopProgressInterval {
+			p.notice("stopping: " + api.Plural(int(left), "event") + " left to write; press Ctrl-C again to stop now")
+			shown = time.Now()
+		}
+	}
+	return nil
+}
