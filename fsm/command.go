@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/golang/snappy"
@@ -45,6 +46,9 @@ type Command struct {
 const (
 	formatMsgpack = 1 // an envelope, the kind and the op, each in canonical msgpack
 	formatSnappy  = 2 // the same, compressed as one Snappy block
+	// formatFence is formatMsgpack for the command that enters [Version7]. v0.5.0 accepts any version number, and would then
+	// replay the later commands with other topic ids, and discard their backlogs. It stops at an unknown format.
+	formatFence = 3
 )
 
 // MaxCommand is the largest encoded command, in bytes.
@@ -90,7 +94,7 @@ func (c Command) Encode() ([]byte, error) {
 		buf.Grow(sizeOf(stage.Blocks) + 1<<10)
 	}
 	buf.Grow(128)
-	buf.WriteByte(formatMsgpack)
+	buf.WriteByte(formatOf(c.Op))
 	enc := encoders.Get().(*codec.Encoder)
 	enc.Reset(&buf)
 	e := envelope{Base: c.Base, Repeat: c.Repeat, Time: c.Time, From: c.From, Authority: c.Authority, Automatic: c.Automatic}
@@ -127,13 +131,31 @@ func (c Command) EncodeFor(version uint32) ([]byte, error) {
 	return b, nil
 }
 
+func formatOf(op Op) byte {
+	var version uint32
+	switch o := op.(type) {
+	case Init:
+		version = o.Version
+	case RaiseVersion:
+		version = o.Version
+	case Batch:
+		if slices.ContainsFunc(o.Ops, func(part Op) bool { return formatOf(part) == formatFence }) {
+			return formatFence
+		}
+	}
+	if version >= Version7 {
+		return formatFence
+	}
+	return formatMsgpack
+}
+
 // msgpackOf strips the format byte from an encoded command and decompresses the rest if necessary.
 func msgpackOf(b []byte) ([]byte, error) {
 	if len(b) == 0 || len(b) > MaxCommand {
 		return nil, fmt.Errorf("invalid size of %d bytes", len(b))
 	}
 	switch b[0] {
-	case formatMsgpack:
+	case formatMsgpack, formatFence:
 		return b[1:], nil
 	case formatSnappy:
 		if n, err := snappy.DecodedLen(b[1:]); err == nil && n >= MaxCommand {
@@ -141,7 +163,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		}
 		return snappy.Decode(nil, b[1:])
 	}
-	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatSnappy)
+	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence)
 }
 
 func encodeOp(enc *codec.Encoder, op Op) error {

@@ -147,3 +147,17 @@ func TestDecodeErrorNamesTheInvalidPartOfACommand(t *testing.T) {
 		t.Error("DecodeResult accepts empty input")
 	}
 }
+
+func TestOnlyVersion7IsUnreadableForOlderReleases(t *testing.T) {
+	for version, want := range map[uint32]bool{Version6: false, Version7: true} {
+		for _, op := range []Op{Init{Version: version}, RaiseVersion{version}, Batch{Ops: []Op{Init{Version: version}}}} {
+			b, _ := Command{Op: op}.Encode()
+			if _, err := DecodeCommand(b); err != nil || (b[0] > formatSnappy) != want {
+				t.Errorf("%+v has format %d: %v", op, b[0], err)
+			}
+		}
+		if format := (&snapshotHeader{Version: version}).format(); (format > formatVersion6) != want {
+			t.Errorf("a snapshot of version %d has format %d", version, format)
+		}
+	}
+}
