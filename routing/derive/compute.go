@@ -72,8 +72,8 @@ func (f *Facts) commit(e *routing.Edit) {
 // records returns the records for a key: first those from the platform, E2T and xApp rules, then those from
 // subscriptions, then the manual routes. For each sender, the last matching record wins.
 func (f *Facts) records(key routing.Key) []routing.Record {
-	records := slices.Clip(f.rules[key])
-	records = f.reachableCopies(append(records, f.subscriptionRecords(key)...))
+	records := slices.Clip(f.reachableCopies(f.rules[key]))
+	records = append(records, f.subscriptionRecords(key)...)
 	for _, h := range f.manualRoutes(key) {
 		records = append(records, h.record())
 	}

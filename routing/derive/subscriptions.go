@@ -134,14 +134,14 @@ func (c Config) subscriptionKeys(id int32) []routing.Key {
 }
 
 // subscriptionRecords returns the records for key that come from its subscription. If several xApps share the
-// subscription, each gets a copy.
+// subscription, each reachable one gets a copy.
 func (f *Facts) subscriptionRecords(key routing.Key) []routing.Record {
 	i, ok := f.findSubscription(key.SubID)
 	if !ok {
 		return nil
 	}
 	r := ruleBuilder{config: f.config, records: map[routing.Key][]routing.Record{}}
-	groups := each(f.routedSubscribers(f.subs[i]))
+	groups := each(without(f.routedSubscribers(f.subs[i]), f.unreachable))
 	if len(groups) == 0 {
 		return nil
 	}

@@ -7,12 +7,14 @@ import (
 )
 
 // The RMR library dials a receiver inside each send. A receiver whose host is gone therefore blocks the sender for
-// seconds, and delays the copies for all others. This file takes such receivers out of the routes that they share.
+// seconds, and delays the copies for all others. This file takes such receivers out of the routes that they share, and
+// out of their subscriptions, whose indications keep coming.
 
 // Unreachable returns the sorted endpoints that get no copies; see [SetUnreachable]. The caller must not modify the list.
 func (f *Facts) Unreachable() []string { return f.orEmpty().unreachable }
 
 // SharedReceivers returns the sorted endpoints that are not the only candidates for a route, reachable or not.
+// Several xApps always count, because they share the E2 terminations.
 func (f *Facts) SharedReceivers() []string {
 	f = f.orEmpty()
 	var all []string
@@ -25,10 +27,26 @@ func (f *Facts) SharedReceivers() []string {
 			all = append(all, distinct...)
 		}
 	}
-	for _, s := range f.subs {
-		if receivers := f.routedSubscribers(s); len(receivers) > 1 {
-			all = append(all, receivers...)
+	if xapps := f.XAppEndpoints(); len(xapps) > 1 {
+		all = append(all, xapps...)
+	}
+	return sorted(all)
+}
+
+// XAppEndpoints returns the sorted endpoints of the xApps that are registered or have a subscription, unless their
+// routes are withheld.
+func (f *Facts) XAppEndpoints() []string {
+	f = f.orEmpty()
+	var all []string
+	for _, x := range f.routedXApps() {
+		for _, in := range x.Instances {
+			if checkProgram(in.Endpoint()) == nil {
+				all = append(all, in.Endpoint())
+			}
 		}
+	}
+	for _, s := range f.subs {
+		all = append(all, f.routedSubscribers(s)...)
 	}
 	return sorted(all)
 }

@@ -29,7 +29,7 @@ func TestUnreachableReceiverGetsNoCopyWhileAnotherIsReachable(t *testing.T) {
 	f = after(t, f, setXApps(xapp("a", instance("a")), xapp("b", instance("b"))),
 		subscribers(1, "b:4560", "c:4560"), subscribers(2, "d:4560"),
 		derive.Change{Kind: derive.PutE2T, E2T: "e:4560"}, derive.Change{Kind: derive.PutE2T, E2T: "f:4560"}, unreachable("f:4560", "b:4560"))
-	if got := fmt.Sprint(f.SharedReceivers()); got != "[a:4560 b:4560 c:4560 e:4560 f:4560]" {
+	if got := fmt.Sprint(f.SharedReceivers()); got != "[a:4560 b:4560 c:4560 d:4560 e:4560 f:4560]" {
 		t.Errorf("shared receivers: %s", got)
 	}
 	// A shared answer, an answer for the last xApp, a message between xApps, a policy, an indication and a keep-alive.
@@ -39,6 +39,7 @@ func TestUnreachableReceiverGetsNoCopyWhileAnotherIsReachable(t *testing.T) {
 		want   string
 	}{
 		{subscribers(1, "b:4560", "c:4560", "d:4560"), "a a a a cd e"},
+		{unreachable("b:4560", "c:4560"), "a a a a ef"},
 		{unreachable(), "ab b ab ab bc ef"},
 		{unreachable("a:4560", "b:4560"), "ab b ab ab c ef"},
 		{subscribers(2, "b:4560", "d:4560"), "ab b ab ab bc e"},
@@ -56,6 +57,14 @@ func TestUnreachableReceiverGetsNoCopyWhileAnotherIsReachable(t *testing.T) {
 		if strings.Join(got, " ") != c.want {
 			t.Errorf("after %+v: %s, want %s", c.change, got, c.want)
 		}
+	}
+}
+
+func TestXAppWithAnInvalidAddressIsNoReceiver(t *testing.T) {
+	instances := []derive.Instance{{IP: "a", Port: 4560}, {IP: "b"}}
+	f := facts(t, setXApps(derive.XApp{Name: "x", Instances: instances}))
+	if got := fmt.Sprint(f.XAppEndpoints(), f.SharedReceivers()); got != "[a:4560] []" {
+		t.Errorf("xApps and shared receivers: %s", got)
 	}
 }
 

@@ -133,12 +133,18 @@ func (m *model) expect(item string) (allowed, listed bool) {
 	return m.called[item], m.rans[name] == host
 }
 
-// others returns the other hosts that may get a copy from an item's route.
+func isSubscription(item string) bool { return item[0] >= '0' && item[0] <= '9' }
+
+// others returns the other hosts that may get a copy from an item's route, or for a subscription all other xApps.
 func (m *model) others(item string) (hosts []string) {
-	name, _, _ := strings.Cut(item, ">")
+	name, own, _ := strings.Cut(item, ">")
 	for other := range m.called {
-		host, sameRoute := strings.CutPrefix(other, name+">")
-		if allowed, _ := m.expect(other); allowed && sameRoute && other != item && name != "xApp" {
+		otherName, host, _ := strings.Cut(other, ">")
+		related := otherName == name && name != "xApp"
+		if isSubscription(item) {
+			related = isSubscription(other) || otherName == "xApp"
+		}
+		if allowed, _ := m.expect(other); allowed && related && host != own {
 			hosts = append(hosts, host)
 		}
 	}
@@ -164,11 +170,14 @@ func (m *model) check(settled bool) {
 		_, host, _ := strings.Cut(item, ">")
 		allowed, listed := m.expect(item)
 		others := m.others(item)
-		needsProbe := !listed || len(others) > 0
+		needsProbe := !listed || len(others) > 0 || isSubscription(item)
 		if allowed && needsProbe && m.shaky[host] && !settled {
 			continue
 		}
 		staysWhileDown := listed && !slices.ContainsFunc(others, isUp)
+		if allowed && staysWhileDown && !isUp(host) && isSubscription(item) && len(others) > 0 {
+			continue // all xApps are down, and the result depends on which failed first
+		}
 		if want := allowed && (isUp(host) || staysWhileDown); slices.Contains(routed, item) != want {
 			m.t.Fatalf("%s: routed is %v after\n%s", item, !want, strings.Join(m.steps, "\n"))
 		}

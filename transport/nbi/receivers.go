@@ -14,7 +14,7 @@ import (
 // unreachableAfter is how long all probes of an application must fail before it loses its copies.
 const unreachableAfter = 20 * time.Second
 
-// receiverWatch probes the applications that share a route, and commits which of them are unreachable.
+// receiverWatch probes the applications that share a route or a sender, and commits which of them are unreachable.
 type receiverWatch struct {
 	*Sources
 	// failingSince holds the first failed probe of each application that is not recorded as unreachable yet.
@@ -76,9 +76,12 @@ func (w *receiverWatch) check(ctx context.Context, all bool) {
 }
 
 // judge returns the applications that count as unreachable after a round of probes. Failures from before this node's
-// last cut or pause do not count.
+// last cut or pause do not count. An xApp is added only if the round has reached another one: a firewall may hide all
+// xApps from floe, but not from the E2 termination.
 func (w *receiverWatch) judge(watched []string, reach map[string]inventory.Reach) (unreachable []string) {
 	now, failingSince := time.Now(), map[string]time.Time{}
+	xapps := w.config.Group.View().Routes.Facts.XAppEndpoints()
+	reachedXApp := slices.ContainsFunc(xapps, func(endpoint string) bool { return reach[endpoint] == inventory.Up })
 	for _, endpoint := range watched {
 		since, failing := w.failingSince[endpoint]
 		switch {
@@ -88,7 +91,7 @@ func (w *receiverWatch) judge(watched []string, reach map[string]inventory.Reach
 		case reach[endpoint] == inventory.NotProbed:
 		case !failing || since.Before(w.config.Presence.Since()):
 			failingSince[endpoint] = now
-		case now.Sub(since) < unreachableAfter:
+		case now.Sub(since) < unreachableAfter, !reachedXApp && slices.Contains(xapps, endpoint):
 			failingSince[endpoint] = since
 		default:
 			unreachable = append(unreachable, endpoint)

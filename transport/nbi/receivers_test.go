@@ -37,6 +37,22 @@ func TestListedReceiverLosesItsCopiesWhileItIsLongUnreachable(t *testing.T) {
 	})
 }
 
+func TestUnreachableSubscriberLosesItsOwnRouteOnceAnotherXAppIsReached(t *testing.T) {
+	inRunningRIC(t, func(p *platform) {
+		const complete = "1>a E2T>e g>e xApp>a xApp>b"
+		p.register("b")
+		p.setDown("a", true)
+		p.setDown("b", true)
+		p.after(settleTime, complete)
+		p.wantProblems()
+		p.setDown("b", false)
+		p.after(2*time.Second, "E2T>e g>e xApp>a xApp>b")
+		p.wantProblems("no indications")
+		p.setDown("a", false)
+		p.after(2*time.Second, complete)
+	})
+}
+
 func TestReceiverKeepsItsCopiesBelowVersion7InAnImportAndInStandby(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
