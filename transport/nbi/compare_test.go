@@ -43,3 +43,14 @@ func TestCompareListsEachDifferenceOnceWithItsLosers(t *testing.T) {
 		}
 	}
 }
+
+func TestCompareKeepsDistinctChangesApartAndNamesEachLoserOnce(t *testing.T) {
+	const rtmgr = `{"RouteTable":["newrt|start","mse|1000|-1|y:1","mse|1000,c:1|-1|x:1","newrt|end"]}`
+	ours := table("mse|1000|-1|v:1\nmse|1000,b:1|-1|w:1\n") + meids("mme_ar|e:1|g")
+	result, err := nbi.Compare(rtmgr, ours, []string{"a:1"})
+	const want = "[{[a:1] mse|1000|-1|y:1 mse|1000|-1|v:1 [y:1]} {[b:1] mse|1000|-1|y:1 mse|1000|-1|w:1 [y:1]} " +
+		"{[c:1] mse|1000|-1|x:1 mse|1000|-1|v:1 [x:1]} {[]  mme_ar|e:1|g []}] [x:1 y:1]"
+	if got := fmt.Sprint(result.Changes, result.Losers); err != nil || got != want {
+		t.Errorf("got  %s, %v\nwant %s", got, err, want)
+	}
+}

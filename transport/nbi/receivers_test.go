@@ -2,6 +2,7 @@ package nbi_test
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -100,5 +101,35 @@ func TestFailedProbesCountOnlySinceTheLeaderReturned(t *testing.T) {
 		n.Leave(time.Minute)
 		p.after(75*time.Second, bothSubscribers)
 		p.after(settleTime, onlySubscriberB)
+	})
+}
+
+func TestFailedProbesOfAnEarlierTermDoNotCount(t *testing.T) {
+	inRunningRIC(t, func(p *platform) {
+		var deposed atomic.Bool
+		p.subscribe(1, "b")
+		p.follow(nbi.SourcesConfig{
+			Leads:     func() bool { return !deposed.Load() },
+			Reachable: func(_ context.Context, endpoint string) bool { return endpoint != "a:1" },
+		})
+		time.Sleep(5 * time.Second)
+		deposed.Store(true)
+		time.Sleep(time.Minute)
+		deposed.Store(false)
+		p.after(19*time.Second, bothSubscribers)
+		p.after(settleTime, onlySubscriberB)
+	})
+}
+
+func TestReceiverThatRespondsBetweenTwoPollsKeepsItsCopies(t *testing.T) {
+	inRunningRIC(t, func(p *platform) {
+		p.subscribe(1, "b")
+		p.setDown("a", true)
+		p.restartFloe()
+		time.Sleep(13 * time.Second)
+		p.setDown("a", false)
+		time.Sleep(4 * time.Second)
+		p.setDown("a", true)
+		p.after(19*time.Second, bothSubscribers)
 	})
 }

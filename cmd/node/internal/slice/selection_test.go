@@ -18,3 +18,14 @@ func TestSelectionPrefersANameThenTheFirstPattern(t *testing.T) {
 		expectError(t, err, "no interface")
 	}
 }
+
+func TestSelectionChecksEveryChoiceAndLeavesOtherTopicsAlone(t *testing.T) {
+	defs := mustParse(t, `interface A { void f(); } interface B { void g(); }`)
+	_, err := defs.Select([]string{"x=None", "y=A"})
+	expectError(t, err, "no interface")
+	s, err := defs.Select([]string{"x=A"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectText(t, s.For("y", ""), "g", "", "g()")
+}

@@ -1,0 +1,35 @@
+package slice
+
+import "testing"
+
+const classTypes = `class B { byte i; optional(1) string o; } class D extends B { B left; B right; }
+	interface I { void f(B a, B b); }`
+
+func TestEncodedInstancesDecodeToTheSameValues(t *testing.T) {
+	defs := mustParse(t, classTypes)
+	for _, args := range []string{
+		`{"a":{"@type":"::B","i":1,"o":"x"},"b":{"@type":"::B","i":2}}`,
+		`{"a":{"@type":"::D","i":1,"left":{"@type":"::B","@id":1,"i":2},"right":{"@ref":1}},"b":{"@type":"::B","i":3}}`,
+		`{"a":{"@type":"::D","@id":1,"i":1,"o":"x","left":{"@ref":1},"right":{"@type":"::B","@id":2,"i":2}},"b":{"@ref":2}}`,
+	} {
+		encoded, err := defs.Encode("f", []byte(args))
+		if err != nil {
+			t.Fatalf("%s: %v", args, err)
+		}
+		if got, err := defs.JSON("f", encoded); string(got) != args {
+			t.Errorf("got %s, want %s: %v", got, args, err)
+		}
+	}
+}
+
+func TestReferenceMayPrecedeItsInstance(t *testing.T) {
+	got, err := mustParse(t, classTypes).Encode("f", []byte(`{"a":{"@ref":5},"b":{"@id":5,"i":7}}`))
+	if want := encapsulate("01 31 033a3a42 05000000 07 02"); string(got) != string(want) {
+		t.Errorf("got %x, want %x: %v", got, want, err)
+	}
+}
+
+func TestEncoderNamesTheWrongValueInASecondInstance(t *testing.T) {
+	_, err := mustParse(t, classTypes).Encode("f", []byte(`{"a":{"@type":"D","i":1,"left":{"i":2},"right":{}},"b":null}`))
+	expectError(t, err, `a.right: "i"`)
+}
