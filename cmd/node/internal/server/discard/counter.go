@@ -60,11 +60,12 @@ func (c *Counter) Queued(ctx context.Context, t *topics.Topic, serial uint64) *a
 		}
 	}
 	listed, suspected := c.Listed(ctx, older), false
+	durable := c.Peers.View().PolicyOf(t.Name).Durable // a node may have stored events since it last responded
 	for node := range failed {
 		q := listed[node]
 		if q == nil || q.More > 0 {
 			d.Uncounted = append(d.Uncounted, node)
-			suspected = suspected || q != nil || c.HadBacklog(node)
+			suspected = suspected || durable || q != nil || c.HadBacklog(node)
 		}
 		d.Events += Sum(q, func(b api.Backlog) bool { return b.Topic == t.Name && receivers[b.Receiver] })
 	}

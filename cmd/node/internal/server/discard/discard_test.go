@@ -85,13 +85,14 @@ func TestJournalLogsEveryBacklogAndListsTheLargestForAWhile(t *testing.T) {
 
 // peers is a cluster in which all nodes have the same backlogs, and "down" does not respond.
 type peers struct {
-	version uint32
-	handler cluster.Handler
+	version  uint32
+	policies []fsm.Policy
+	handler  cluster.Handler
 }
 
 func (*peers) ID() string                           { return "self" }
 func (*peers) Alive(string) bool                    { return true }
-func (p *peers) View() *fsm.View                    { return &fsm.View{Version: p.version} }
+func (p *peers) View() *fsm.View                    { return &fsm.View{Version: p.version, Policies: p.policies} }
 func (p *peers) Handle(_ string, h cluster.Handler) { p.handler = h }
 
 func (p *peers) Call(ctx context.Context, node, _ string, body []byte) ([]byte, error) {
@@ -151,5 +152,22 @@ func TestOnlyADurableBacklogThatFloeGaveUpIsAProblem(t *testing.T) {
 	j.Add(delivery.Discard{Topic: "destroyed", Events: 1, Cause: delivery.ErrTopicGone, Durable: true})
 	if p, w := j.Problems("n1"), j.Warnings("n1"); len(p) != 1 || !strings.Contains(p[0], "harmed") || len(w) != 2 {
 		t.Errorf("problems %q, warnings %q", p, w)
+	}
+}
+
+func TestCounterNamesASilentNodeOfADurableTopicWithoutAKnownBacklog(t *testing.T) {
+	topic := &topics.Topic{Name: "A", Subscriptions: []topics.Subscription{{Serial: 1}}}
+	for other, want := range map[string]*api.Discarded{"up": nil, "down": {Topic: "A", Uncounted: []string{"down"}}} {
+		counter := &Counter{
+			Peers:      &peers{version: 6, policies: []fsm.Policy{{Pattern: "A", Durable: true}}},
+			Others:     func() []string { return []string{other} },
+			HadBacklog: func(string) bool { return false },
+			Local:      func(topics.ID, uint64) int { return 0 },
+			Listed:     func(context.Context, []string) map[string]*api.Queues { return nil },
+		}
+		counter.Serve()
+		if got := counter.Queued(t.Context(), topic, 0); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %v, want %v", other, got, want)
+		}
 	}
 }
