@@ -420,6 +420,7 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 		a.t.Fatal(err)
 	}
 	fresh := startReady(a.t, "fresh")
+	a.call(apiRequest{method: "POST", url: fresh.HTTP() + "/v1/restore/plan", body: backup})
 	a.call(apiRequest{method: "POST", url: fresh.HTTP() + "/v1/restore", body: backup})
 }
 

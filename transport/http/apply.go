@@ -163,7 +163,7 @@ func (s *applyService) commit(ctx context.Context, r *http.Request, p *applyPlan
 		p.out.RevertTo = first - 1
 	}
 	if len(p.pruned) > 0 && p.revertible && r.Header.Get(undoHeader) != "" {
-		file, _ := encodeUndo(p.all.ClusterID, p.inverse(p.permissions)) // on an error, the revert remains
+		file, _ := encodeUndo(p.after, p.inverse(p.permissions)) // on an error, the revert remains
 		p.out.Undo = string(file)
 	}
 	return nil

@@ -154,7 +154,7 @@ func TestBatchOfLinkChangesRunsUntilOneFails(t *testing.T) {
 }
 
 func TestOfflineCheckCountsWarnsAndReadsRouteFiles(t *testing.T) {
-	got, err := floehttp.CheckFiles(files("g", "create A #b; link A C", "empty", ""))
+	got, err := floehttp.CheckFiles(files("g", "create A link; link A C", "empty", ""))
 	if err != nil || got.Topics != 2 || got.Links != 1 || len(got.Warnings) != 2 {
 		t.Errorf("got %+v, %v", got, err)
 	}

@@ -301,7 +301,7 @@ func TestFilesNeedTheRoleAndGrantOfTheirKind(t *testing.T) {
 
 func TestApplyWarnsOfCommentsThatBecomeTopics(t *testing.T) {
 	for text, want := range map[string]int{
-		"create A # the #sensors": 1, "create A create B": 1, "create A '#' /* # */\ncreate #b\ncreate link B": 0,
+		"create A link B link": 1, "create A create B": 1, "create A '#' /* # */\ncreate #b\ncreate link B": 0,
 	} {
 		if got := newFixture(t).applyFiles(t, files("g", text)).Warnings; len(got) != want {
 			t.Errorf("%q: warnings %q", text, got)

@@ -125,7 +125,9 @@ func (d *desired) add(at place, c script.Command) (err error) {
 	switch words := c.Texts(); words[0] {
 	case "create":
 		d.hasGraph = true
-		d.warnAboutComments(at, c.Words[1:])
+		if err := d.checkTopicWords(at, c.Words[1:]); err != nil {
+			return err
+		}
 		return d.addTopics(at, words[1:])
 	case "link":
 		d.hasGraph = true
@@ -154,23 +156,24 @@ func commentHint(words ...string) string {
 	return ""
 }
 
-// warnAboutComments warns if a create command seems to have swallowed a comment or the next command. An export has one
-// topic per command, and so gets no warning.
-func (d *desired) warnAboutComments(at place, names []script.Word) {
-	for i, w := range names {
-		var problem string
-		switch {
-		case w.Quoted || len(names) == 1 || len(d.warnings) == maxWarnings:
-			continue
-		case strings.HasPrefix(w.Text, "#"):
-			problem = "# starts no comment; use /* */"
-		case i > 0 && (w.Text == "create" || w.Text == "link"):
-			problem = "end the command before it"
-		default:
-			continue
-		}
-		d.warnings = append(d.warnings, fmt.Sprintf("%sline %d: %.100q and the words after it are topics: %s, or quote the name",
-			at.file.prefix(), at.line, w.Text, problem))
-		return
+// checkTopicWords refuses a create command that seems to have swallowed a comment, and warns if it seems to have
+// swallowed the next command. An export has one topic per command, and so passes.
+func (d *desired) checkTopicWords(at place, names []script.Word) error {
+	if len(names) < 2 {
+		return nil
 	}
+	for _, w := range names {
+		if hint := commentHint(w.Text); hint != "" && !w.Quoted {
+			return lineError(at.line, fmt.Sprintf("%.100q and the words after it would be topics%s, or quote the name", w.Text, hint))
+		}
+	}
+	for _, w := range names[1:] {
+		isCommand := w.Text == "create" || w.Text == "link"
+		if isCommand && !w.Quoted && len(d.warnings) < maxWarnings {
+			d.warnings = append(d.warnings, fmt.Sprintf("%sline %d: %q and the words after it are topics: "+
+				"end the command before it, or quote the name", at.file.prefix(), at.line, w.Text))
+			break
+		}
+	}
+	return nil
 }

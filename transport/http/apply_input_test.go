@@ -24,3 +24,15 @@ func TestCommandThatACommentJoinsToALaterLineIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestHashCommentAfterCreateIsRefused(t *testing.T) {
+	for text, refused := range map[string]bool{
+		"create A # note": true, "create A #note": true, "create # A B": true, "create A link # note": true,
+		"create #exported": false, "create A '#' C#": false,
+	} {
+		_, err := floehttp.CheckFiles(files("f", text))
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "# starts no comment") {
+			t.Errorf("%q: got %v, want refused = %t", text, err, refused)
+		}
+	}
+}

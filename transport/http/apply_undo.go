@@ -23,6 +23,10 @@ func (p *applyPlan) undo(u *undoFile) error {
 		if err != nil {
 			return err
 		}
+		op = p.sparingLaterChanges(u, op)
+		if op == nil {
+			continue
+		}
 		if o, ok := op.(fsm.DestroyTopic); ok && isUsed(v.VisibleTo(p.permissions).Graph.Topic(o.Name)) {
 			p.warn("not undone: topic %q now has subscribers or other links; floe destroy removes it", o.Name)
 			continue
@@ -87,11 +91,7 @@ func (p *applyPlan) admit(v *fsm.View, op fsm.Op) (fsm.Op, error) {
 func (p *applyPlan) limitUndo() {
 	refused := slices.ContainsFunc(p.all.Inverse(p.batch, p.after), func(op fsm.Op) bool {
 		l, isLink := op.(fsm.Link)
-		target := localIdentity(p.all.Graph, l.To)
-		if l.Remote != nil {
-			target = l.Remote.Identity
-		}
-		hidden := isLink && p.view.Graph.FindLink(l.From, target) == nil
+		hidden := isLink && p.view.Graph.FindLink(l.From, targetOfLink(p.all, l)) == nil
 		return !hidden && p.all.Permits(p.permissions, op) != nil
 	})
 	if refused {

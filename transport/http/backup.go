@@ -27,6 +27,7 @@ const backupPart = 256 << 10
 // backupService creates and restores backups.
 type backupService struct {
 	replica   *replica
+	planner   *planner
 	program   string
 	tls       bool
 	log       hclog.Logger
@@ -97,30 +98,71 @@ func (s *backupService) header(v *fsm.View) backup.Header {
 	return h
 }
 
+// restoreRequest is a valid request to restore a backup.
+type restoreRequest struct {
+	header  backup.Header
+	content []byte
+	state   *fsm.View // the decoded content
+	commit  fsm.CommitRestore
+	added   *api.RestoredAccess
+}
+
+func (s *backupService) readRestore(ctx context.Context, r *http.Request) (req restoreRequest, err error) {
+	req.header, req.content, err = readBackup(r)
+	if err != nil {
+		return req, err
+	}
+	req.commit.Replace = queryOf(r).flag("replace")
+	req.added = &api.RestoredAccess{Skipped: []string{}}
+	req.state, err = s.restorable(ctx, req.header, req.content, req.commit.Replace)
+	if err != nil || !queryOf(r).flag("with_access") {
+		return req, err
+	}
+	req.added, err = s.addedAccess(req.header, req.state)
+	if err != nil {
+		return req, err
+	}
+	if req.added.Tokens+req.added.Grants > 0 || !req.state.Grants.Policy().IsZero() {
+		req.commit.Access = true
+		req.commit.By = requester(r, s.tls)
+	}
+	return req, nil
+}
+
+func restoringError() error {
+	return errorf(api.Changed, "this node is restoring another backup; nothing was changed")
+}
+
+func (s *backupService) planRestore(ctx context.Context, r *http.Request) (api.Plan, error) {
+	if !s.restoring.TryLock() {
+		return api.Plan{}, restoringError()
+	}
+	defer s.restoring.Unlock()
+	req, err := s.readRestore(ctx, r)
+	if err != nil {
+		return api.Plan{}, err
+	}
+	before := s.replica.View()
+	after, err := afterRestore(before, req.state, req.commit)
+	if err != nil {
+		return api.Plan{}, err
+	}
+	out := s.planner.harm(ctx, before, after, "")
+	out.Changes = s.planner.transition(ctx, before, after).Changes()
+	return out, nil
+}
+
 // restore loads a backup into a cluster that no user has changed yet or, on request, into any.
 func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Restored, error) {
 	if !s.restoring.TryLock() {
-		return api.Restored{}, errorf(api.Changed, "this node is restoring another backup; nothing was changed")
+		return api.Restored{}, restoringError()
 	}
 	defer s.restoring.Unlock()
-	header, content, err := readBackup(r)
+	req, err := s.readRestore(ctx, r)
 	if err != nil {
 		return api.Restored{}, err
 	}
-	commit := fsm.CommitRestore{Replace: queryOf(r).flag("replace")}
-	v, err := s.restorable(ctx, header, content, commit.Replace)
-	if err != nil {
-		return api.Restored{}, err
-	}
-	added := &api.RestoredAccess{Skipped: []string{}}
-	if queryOf(r).flag("with_access") {
-		if added, err = s.addedAccess(header, v); err != nil {
-			return api.Restored{}, err
-		}
-		if added.Tokens+added.Grants > 0 || !v.Grants.Policy().IsZero() {
-			commit.Access, commit.By = true, requester(r, s.tls)
-		}
-	}
+	header, v, commit, added := req.header, req.state, req.commit, req.added
 	original := s.runningOriginal(ctx, header)
 	before := s.replica.View()
 	commit.Copy = original != "" && before.Version >= fsm.Version7
@@ -129,7 +171,7 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 			return api.Restored{}, stagingError(err)
 		}
 	}
-	result, err := s.restoreParts(ctx, content, commit, source(r))
+	result, err := s.restoreParts(ctx, req.content, commit, source(r))
 	if err != nil {
 		return api.Restored{}, err
 	}

@@ -77,7 +77,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		routes:   routes,
 		apps:     &appService{replica: r, apps: c.Apps},
 		history:  &historyService{replica: r, planner: plans, streams: streams},
-		backups:  &backupService{replica: r, program: c.Program, tls: c.TLS != nil, log: log, findOriginal: c.FindOriginal},
+		backups:  &backupService{replica: r, planner: plans, program: c.Program, tls: c.TLS != nil, log: log, findOriginal: c.FindOriginal},
 		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, cluster: c.Cluster},
 		debug:    debugEndpoints(c.Flags),
 		traces:   traceEndpoints(c, r, streams),
@@ -304,7 +304,7 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			handler: stream(s.backups.backup, bytesType),
 			summary: "Download a backup of the cluster, as one file with a checksum."},
 		{pattern: "POST /v1/restore", id: "restore", role: fsm.RoleCluster, grant: ungranted,
-			handler: call(s.backups.restore).withRequest(bytesType),
+			handler: call(s.backups.restore).withRequest(bytesType), plan: call(s.backups.planRestore).withRequest(bytesType),
 			summary: "Restore a backup into a cluster that no user has changed yet.",
 			params: []param{
 				aBool.named("with_access", "also add the backup's tokens and grants"),

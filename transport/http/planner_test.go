@@ -114,3 +114,23 @@ func TestPlanOfARestoreListsOnlyWhatTheBackupLacks(t *testing.T) {
 		t.Error(err, diff)
 	}
 }
+
+func TestUndoSparesLinksAndSettingsThatChangedAgain(t *testing.T) {
+	w := newFixture(t)
+	w.applyFiles(t, files("g", `create A B C; link A B 1; link A C 1; policy set A --max-age 1h
+		access grant cert:a --publish old; access grant cert:b --publish old`))
+	change := pruning(files("g", `create A B C; link A C 2; link B C 2; policy set B --max-age 2h
+		access grant cert:a; access grant cert:b; access grant cert:c`))
+	undo := files("undo", w.send(t, "POST", "/v1/apply/files", change, "Floe-Undo", "ask").Body.String())
+	w.applyFiles(t, change)
+	w.applyFiles(t, files("g", `link A B 3; link B C 3; policy set A --max-age 3h; policy set B --max-age 3h
+		access grant cert:a --publish later; access grant cert:c --publish later`))
+	got := w.applyFiles(t, undo)
+	want := []any{"cost A C 1 2", []string{"access grant cert:b"}, []string{"access grant cert:b --publish old"}}
+	if diff := cmp.Diff(want, []any{steps(got), got.Removed, got.Added}); diff != "" {
+		t.Error(diff)
+	}
+	if again := w.applyFiles(t, undo); len(again.Changes)+len(again.Removed) != 0 || len(again.Warnings) != 6 {
+		t.Errorf("%+v", again)
+	}
+}

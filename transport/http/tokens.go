@@ -11,6 +11,7 @@ import (
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 )
 
 // The default and maximum lifetimes of a join token.
@@ -45,6 +46,7 @@ func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToke
 	if req.Grant != nil {
 		op.Grant = new(grantOf(access.Token(t.Name), *req.Grant))
 	}
+	before := s.replica.View()
 	if _, err := s.replica.propose(ctx, r, op); err != nil {
 		if refusal, ok := errors.AsType[*fsm.Refusal](err); ok && refusal.Kind == fsm.ErrToken {
 			err = errorf(api.BadRequest, "cannot add the token %q: %s", refusal.Name, refusal.Detail)
@@ -53,6 +55,12 @@ func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToke
 	}
 	value := tokenValue(t)
 	value.Secret = secret
+	added := plan.Transition{Before: before, After: s.replica.View(), TLS: s.tls}
+	for _, gain := range added.Gains() {
+		if gain.Who == access.Token(t.Name) {
+			value.Widens = gain.Text
+		}
+	}
 	return value, nil
 }
 

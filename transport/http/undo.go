@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -19,7 +20,10 @@ import (
 
 // An undo file has the line undoMagic followed by the cluster id, then one encoded command per line in base64, and then
 // the line undoEnd. It holds ops and not a script, because scripts express neither removals nor subscriptions.
+//
+// From cluster version 7 on, one more line has undoLeft followed by undoFile.left, as JSON in base64.
 const (
+	undoLeft  = "left "
 	undoMagic = "floe-undo 1 "
 	undoEnd   = "end"
 )
@@ -121,7 +125,7 @@ func (s simulation) offerUndo(r *http.Request, p *access.Permissions) error {
 	if ops == nil {
 		return nil
 	}
-	file, err := encodeUndo(s.before.ClusterID, ops)
+	file, err := encodeUndo(s.after, ops)
 	if err != nil {
 		return err
 	}
@@ -158,7 +162,8 @@ func checkUndo(v *fsm.View, p *access.Permissions, op fsm.Op) error {
 	return v.Permits(p, op)
 }
 
-func encodeUndo(cluster string, ops []fsm.Op) ([]byte, error) {
+// encodeUndo returns the undo file of the change that leads to after.
+func encodeUndo(after *fsm.View, ops []fsm.Op) ([]byte, error) {
 	var commands []fsm.Op
 	for _, op := range ops {
 		routes, ok := op.(fsm.ChangeRoutes)
@@ -170,13 +175,17 @@ func encodeUndo(cluster string, ops []fsm.Op) ([]byte, error) {
 			commands = append(commands, fsm.StageRoutes{Blocks: part}) // which is compressed
 		}
 	}
-	file := bytes.NewBufferString(undoMagic + cluster + "\n")
+	file := bytes.NewBufferString(undoMagic + after.ClusterID + "\n")
 	for _, op := range commands {
 		b, err := fsm.Command{Op: op}.EncodeFor(fsm.ProgramVersion)
 		if err != nil {
 			return nil, err
 		}
 		file.Write(append(base64.StdEncoding.AppendEncode(file.AvailableBuffer(), b), '\n'))
+	}
+	if after.Version >= fsm.Version7 { // an older node would take the line for damage
+		left, _ := json.Marshal(itemValues(after, ops)) // cannot fail for strings
+		file.WriteString(undoLeft + base64.StdEncoding.EncodeToString(left) + "\n")
 	}
 	file.WriteString(undoEnd + "\n")
 	if file.Len()+len(commands)+smallBytes > routesLimit { // JSON takes two bytes for a line end
@@ -190,6 +199,8 @@ type undoFile struct {
 	cluster string
 	ops     []fsm.Op // without the routes
 	routes  []fsm.RouteBlock
+	// left has the value in which the change left each [undoItem]. It is nil for a file of an older cluster.
+	left map[string]string
 }
 
 func parseUndo(text string) (*undoFile, error) {
@@ -202,12 +213,20 @@ func parseUndo(text string) (*undoFile, error) {
 	for encoded := range strings.Lines(body) {
 		line++
 		var c fsm.Command
+		encoded, isLeft := strings.CutPrefix(encoded, undoLeft)
 		b, err := base64.StdEncoding.DecodeString(encoded)
-		if err == nil {
+		switch {
+		case err != nil:
+		case isLeft:
+			err = json.Unmarshal(b, &u.left)
+		default:
 			c, err = fsm.DecodeCommand(b)
 		}
 		if err != nil {
 			return nil, lineError(line, "the undo file is damaged: "+err.Error())
+		}
+		if isLeft {
+			continue
 		}
 		switch o := c.Op.(type) {
 		case fsm.StageRoutes:

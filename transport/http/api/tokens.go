@@ -28,6 +28,8 @@ type Token struct {
 	Ends   *time.Time `json:"ends,omitempty"`
 	Ended  bool       `json:"ended,omitempty"`
 	Secret string     `json:"secret,omitempty"`
+	// Widens describes the access of a token that has just been added.
+	Widens string `json:"widens,omitempty"`
 }
 
 // Keys lists the gossip encryption keys by id. An id reveals nothing about its key.

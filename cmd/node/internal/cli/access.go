@@ -89,6 +89,7 @@ func addAccessCheckFlag(f *pflag.FlagSet) { f.Bool("check", false, "only show wh
 // if the plan needs consent or if risky, which may be nil, says so.
 func (s *session) changeAccess(c *call, change func(check bool) (api.GrantChanged, error),
 	risky func(api.GrantChanged) bool, done func(api.GrantChanged)) error {
+	s.takeJSONAsYes(c)
 	if !c.bool("check") && s.asks(c) {
 		plan, err := change(true)
 		if err != nil {

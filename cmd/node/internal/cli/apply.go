@@ -232,7 +232,7 @@ func (s *session) filesIn(dir string, args []string) (paths []string, err error)
 		case isApplied(e.Name()):
 			paths = append(paths, path)
 		case slices.ContainsFunc(args, func(arg string) bool { return filepath.Clean(arg) == path }):
-		case !strings.HasPrefix(e.Name(), ".") && !strings.EqualFold(filepath.Ext(path), ".md"):
+		case !strings.HasPrefix(e.Name(), ".") && !neverInput.MatchString(e.Name()):
 			fprintf(s.err, "warning: skipped %s, which is no *.txt or *.rt file\n", path)
 		}
 	}
@@ -244,6 +244,9 @@ func (s *session) filesIn(dir string, args []string) (paths []string, err error)
 
 // isApplied reports whether apply reads the file of a directory that has this name.
 func isApplied(name string) bool {
+	if strings.EqualFold(name, "README.txt") || strings.EqualFold(name, "LICENSE.txt") {
+		return false
+	}
 	return !strings.HasPrefix(name, ".") && slices.Contains([]string{".txt", ".rt"}, strings.ToLower(filepath.Ext(name)))
 }
 

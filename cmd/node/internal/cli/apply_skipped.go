@@ -16,7 +16,7 @@ import (
 
 var (
 	// neverInput matches the names of documentation and of version control's directories, which may quote commands.
-	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e|copying|.*\.md|\.git|\.hg|\.svn|\.jj)$`)
+	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|.*\.md|\.git|\.hg|\.svn|\.jj)$`)
 	// commandStart matches the start of a command or a route table, also in a file that has syntax errors.
 	commandStart = regexp.MustCompile(`(?m)(^|;|\r|\*/)[ \t]*((create|link)[ \t]+[^\s=]|clusters[ \t]+(add|none)\b|` +
 		`policy[ \t]+(set|none)\b|access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)

@@ -41,6 +41,7 @@ func TestReplacedCertificatesAreListedAndRevoked(t *testing.T) {
 	as("root.crt", 0, "cert revoke cert:alice --check", "would revoke")
 	as("alice.crt.1", 0, "topics", "")
 	as("root.crt", 0, "cert revoke cert:alice", "revoked")
+	as("root.crt", 1, "cert revoke cert:alice", "no certificate of cert:alice")
 	as("alice.crt.1", 1, "topics", "is revoked")
 	as("alice.crt.2", 1, "topics", "is revoked")
 	if status := as("root.crt", 0, "status --json", ""); strings.Contains(status, "cert:alice") {

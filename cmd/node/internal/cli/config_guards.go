@@ -39,7 +39,24 @@ func applyGuards(cmd *cobra.Command, std stdio, file *settingsFile) error {
 			return usagef("%s: %s does not take --%s from there; remove it, and give the flag to the command", from, cmd.CommandPath(), name)
 		}
 	}
-	return nil
+	return checkPreviewSetting(cmd, std, file)
+}
+
+// checkPreviewSetting refuses a command that can need consent if the settings request a preview by a flag that it lacks.
+func checkPreviewSetting(cmd *cobra.Command, std stdio, file *settingsFile) (err error) {
+	if cmd.Flags().Lookup("yes") == nil {
+		return nil
+	}
+	for _, name := range []string{"check", "diff"} {
+		flag := cmd.Flags().Lookup(name)
+		if flag != nil && !isOff(flag.Value.String()) {
+			return nil
+		}
+		if text, from := lookupSetting(name, std, file); flag == nil && !isOff(text) {
+			err = usagef("%s: %s has no --%s, and would make the change; remove that setting", from, cmd.CommandPath(), name)
+		}
+	}
+	return err
 }
 
 // isOff reports whether a setting is absent or false.

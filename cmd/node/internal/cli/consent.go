@@ -20,7 +20,14 @@ func addPlanFlags(f *pflag.FlagSet) {
 }
 
 // asks reports whether the command may ask for confirmation.
-func (s *session) asks(c *call) bool { return isTerminal(s.in) && !s.json && !c.bool("yes") }
+func (s *session) asks(c *call) bool { return isTerminal(s.in) && !c.bool("yes") }
+
+// takeJSONAsYes is for the commands that already asked in v0.5.0, whose scripts may rely on --json to skip the question.
+func (s *session) takeJSONAsYes(c *call) {
+	if s.json {
+		_ = c.flags.Set("yes", "true") // each of them has the flag
+	}
+}
 
 var errNotConfirmed = failure{errors.New("not confirmed; nothing was changed")}
 
@@ -29,6 +36,7 @@ func (s *session) askAfter(show func(*session)) error {
 	s.meter.stop()
 	question := *s
 	question.out = s.err
+	question.json = false
 	show(&question)
 	if !s.confirm("continue?") {
 		return errNotConfirmed

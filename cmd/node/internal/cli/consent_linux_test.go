@@ -42,13 +42,16 @@ func TestTerminalIsAskedBeforeDurableEventsGoOrAccessWidens(t *testing.T) {
 	env := []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=1m", "XDG_STATE_HOME=" + dir, "XDG_CACHE_HOME=" + dir, "TERM=xterm"}
 	begin := func(command string) *ptyProcess { return startOnPTY(t, env, "floe-bin", strings.Fields(command)...) }
 	for _, command := range []string{"destroy orders", "unsubscribe orders billing", "apply --prune " + dir + "/graph",
-		"policy set orders --durable --keep 1m", "policy remove orders", "apply " + dir + "/access", "access revoke cert:app"} {
+		"policy set orders --durable --keep 1m", "policy remove orders", "apply " + dir + "/access", "access revoke cert:app",
+		"apply --json --prune " + dir + "/graph", "policy set orders --durable --max-age 1h --json"} {
 		s := begin(command)
 		s.expect(`(?s)(1 queued event|cert:app gains).*continue\?`)
 		s.send("n\r")
 		s.expect("not confirmed")
 	}
 	begin("apply --yes " + dir + "/access").expect(`(?s)saved what.*cert:app gains`)
+	begin("apply " + dir + "/graph").expect("no change")
+	begin("access revoke cert:app --json").expect(`"applied": true`)
 
 	outdated := begin("apply --prune " + dir + "/graph")
 	outdated.expect(`continue\?`)
@@ -65,4 +68,46 @@ func TestTerminalIsAskedBeforeDurableEventsGoOrAccessWidens(t *testing.T) {
 	if out, _ := mustRun(t, address, "topics"); out != "later\n" {
 		t.Errorf("topics: %q", out)
 	}
+}
+
+func TestRestoreCountsOnlyTheEventsThatGo(t *testing.T) {
+	const removals = "removes topics: idle, orders\nremoves subscribers, with their backlogs: billing of orders\n" +
+		`removes backlogs: 1 queued event of topic "orders"`
+	_, empty := start(t)
+	address := withDurableBacklog(t)
+	for source, discards := range map[string]bool{empty: true, address: false} {
+		file := filepath.Join(t.TempDir(), "backup")
+		mustRun(t, source, "backup", file)
+		_, errs := applier(t, address, t.TempDir())(1, "", "restore", "--replace", file)
+		if strings.Contains(errs, removals) != discards {
+			t.Errorf("discards = %t: %s", discards, errs)
+		}
+	}
+	mustRun(t, address, "destroy", "orders") // a stopping node would wait for the backlog
+}
+
+func TestNewAndRestoredTokensAreReported(t *testing.T) {
+	const gain = "token:root becomes valid, with the role cluster on all topics"
+	_, source := start(t)
+	_, target := start(t)
+	dir := t.TempDir()
+	token, file := filepath.Join(dir, "token"), filepath.Join(dir, "backup")
+	_, added := mustRun(t, source, "token", "add", "root", "--role", "cluster", "--out", token)
+	mustRun(t, source, "backup", file, "--token-file", token)
+	env := []string{"FLOE_ADDR=" + target, "FLOE_TIMEOUT=1m"}
+	s := startOnPTY(t, env, "floe-bin", "restore", "--with-access", file)
+	s.expect(`(?s)` + gain + `.*continue\?`)
+	s.send("n\r")
+	s.expect("not confirmed")
+	_, restored := mustRun(t, target, "restore", "--with-access", file)
+	_, _, offline := runIn(t.Context(), nil, "restore", "--with-access", file, "--data", filepath.Join(dir, "data"))
+	for i, errs := range []string{added, restored, offline} {
+		if !strings.Contains(errs, gain) {
+			t.Errorf("command %d: %s", i, errs)
+		}
+	}
+	if _, errs := mustRun(t, target, "token", "remove", "root", "--diff", "--token-file", token); !strings.Contains(errs, "needs no credentials") {
+		t.Errorf("the plan of removing the last token: %s", errs)
+	}
+	startOnPTY(t, env, "floe-bin", "token", "remove", "root", "--json", "--token-file", token).expect(`"removed": 1`)
 }

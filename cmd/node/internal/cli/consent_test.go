@@ -5,8 +5,13 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+
+	"floe/transport/http/api"
 )
 
 func TestDiffChangesNothingOnAnyRelease(t *testing.T) {
@@ -60,5 +65,72 @@ func TestPrintedUndoKeepsALaterTopic(t *testing.T) {
 	floe(0, "", "create", "orders")
 	if out := runPrinted(t, note); out != "+ A to B with cost 0\n" {
 		t.Errorf("the undo printed %q", out)
+	}
+}
+
+func TestPreviewSettingThatACommandLacksIsRefused(t *testing.T) {
+	_, address := start(t)
+	floe := applier(t, address, t.TempDir())
+	check, diff := writeTemp(t, "check.toml", "check = true"), writeTemp(t, "diff.toml", "diff = true")
+	floe(0, "", "create", "A")
+	floe(2, "", "destroy", "A", "--config", check)
+	floe(0, "", "destroy", "A", "--config", check, "--diff")
+	floe(2, "", "access", "grant", "cert:app", "--config", diff)
+	if out, _ := floe(0, "", "topics", "--config", diff); out != "A\n" {
+		t.Errorf("topics: %q", out)
+	}
+}
+
+func TestReadmeWithTheExtensionOfAScriptIsNotApplied(t *testing.T) {
+	_, address := start(t)
+	dir := filepath.Dir(writeTemp(t, "graph.txt", "create A"))
+	for _, name := range []string{"README.txt", "LICENSE.txt"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("You may\ncreate more topics"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if out, errs := applier(t, address, t.TempDir())(0, "", "apply", "--prune", dir); out != "+ topic A\n" || errs != "" {
+		t.Errorf("%q, %q", out, errs)
+	}
+}
+
+func TestUndoKeepsTheGrantOfALaterToken(t *testing.T) {
+	_, address := start(t)
+	dir := t.TempDir()
+	floe, root := applier(t, address, dir), filepath.Join(dir, "root")
+	floe(0, "", "policy", "set", "A", "--durable")
+	floe(0, "", "token", "add", "root", "--role", "cluster", "--out", root)
+	floe(0, "", "token", "add", "early", "--token-file", root)
+	_, note := floe(0, "policy none; access grant token:early; access grant token:late", "apply", "--prune", "-", "--token-file", root)
+	if _, errs := floe(0, "", "token", "add", "late", "--token-file", root); !strings.Contains(errs, "role read within its grant") {
+		t.Error(errs)
+	}
+	undo := regexp.MustCompile(`\S+\.undo`).FindString(note)
+	if out, _ := floe(0, "", "apply", undo, "--token-file", root); out != "- access grant token:early\n+ policy set A --durable --keep 1h\n" {
+		t.Errorf("the undo printed %q", out)
+	}
+}
+
+func TestChangeOfAccessNeedsConsentIfItDiscardsDurableEvents(t *testing.T) {
+	for _, durable := range []bool{false, true} {
+		changed := api.GrantChanged{Discarded: []api.Discarded{{Topic: "A", Events: 1, Durable: durable}}}
+		if got := accessPlan(changed).NeedsConsent(); got != durable {
+			t.Errorf("durable = %t: got %t", durable, got)
+		}
+	}
+}
+
+func TestPreviewIsRefusedOutsideTheCallersGrant(t *testing.T) {
+	_, address := start(t)
+	dir := t.TempDir()
+	floe, root, app := applier(t, address, dir), filepath.Join(dir, "root"), filepath.Join(dir, "app")
+	floe(0, "create A B; link A B", "apply", "-")
+	floe(0, "", "token", "add", "root", "--role", "cluster", "--out", root)
+	floe(0, "", "token", "add", "app", "--manage", "own", "--subscribe", ">", "--out", app, "--token-file", root)
+	for _, command := range []string{"destroy A", "unlink A B"} {
+		out, errs := floe(1, "", append(strings.Fields(command), "--diff", "--token-file", app)...)
+		if out != "" || !strings.Contains(errs, "permission denied") {
+			t.Errorf("%s: %q, %q", command, out, errs)
+		}
 	}
 }

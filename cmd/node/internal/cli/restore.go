@@ -16,6 +16,7 @@ import (
 	"floe/cmd/node/internal/icebox"
 	"floe/fsm"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 func restoreCommand() *command {
@@ -38,7 +39,7 @@ standard input.`,
 			addDataDirFlag(f, "restore into the data directory `DIR` of a stopped node")
 			f.Bool("replace", false, "replace the state of a cluster that is in use, after listing and saving it")
 			f.Var(newText(""), "save", "new `FILE` for the state that --replace replaces; by default before-restore-TIME.backup")
-			f.Bool("yes", false, "do not ask before replacing a state")
+			f.Bool("yes", false, "do not ask before replacing a state or widening access")
 			f.Bool("standby", false, "with --data: start in standby even if the backup's cluster does not respond")
 			for _, name := range []string{"replace", "save", "yes", "standby"} {
 				markNotInherited(f, name)
@@ -78,7 +79,7 @@ func runRestore(ctx context.Context, s *session, c *call) error {
 	case c.bool("replace"):
 		result, err = restoreReplacing(ctx, s, c, file)
 	case c.bool("with-access"):
-		result.Restored, err = s.client.RestoreWithAccess(ctx, file.open, int64(len(file.data)))
+		result.Restored, err = restoreWithAccess(ctx, s, c, file)
 	default:
 		result.Restored, err = s.client.Restore(ctx, file.open, int64(len(file.data)))
 	}
@@ -151,11 +152,11 @@ func restoreIntoDir(ctx context.Context, s *session, c *call, file backupFile, d
 		if r.Unreadable != nil {
 			fprintf(s.err, "these files do not hold a readable state, so their tokens and grants are not kept\n")
 		}
-		if r.Replaced != nil {
-			if err := s.printReplaced(r.Replaced, content, withAccess); err != nil {
-				return restoreResult{}, err
-			}
-		}
+	}
+	if err := s.printOfflinePlan(r.Replaced, content, withAccess); err != nil {
+		return restoreResult{}, err
+	}
+	if len(r.Files) > 0 {
 		if err := s.consent(ctx, c); err != nil {
 			return restoreResult{}, err
 		}
@@ -204,10 +205,18 @@ func restoreReplacing(ctx context.Context, s *session, c *call, file backupFile)
 	if err != nil {
 		return restoreResult{}, err
 	}
-	s.meter.stop()
-	if err := s.printReplaced(current, content, c.bool("with-access")); err != nil {
+	plan, err := s.client.Plan(func(to *client.Client) error {
+		_, err := to.RestoreReplacing(ctx, file.open, int64(len(file.data)), c.bool("with-access"))
+		return err
+	})
+	if errors.Is(err, errors.ErrUnsupported) {
+		return restoreResult{}, errOlderNode
+	}
+	if err != nil {
 		return restoreResult{}, err
 	}
+	s.meter.stop()
+	s.printReplaced(current, content, plan)
 	if err := s.consent(ctx, c); err != nil {
 		return restoreResult{}, err
 	}

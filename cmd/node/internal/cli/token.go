@@ -118,7 +118,11 @@ func (s *session) newToken(ctx context.Context, c *call, req api.NewToken) (err 
 		if usesDataDir(c.flags) {
 			return s.requestAdministrator(ctx, c, req.Name)
 		}
-		return s.client.AddToken(ctx, req)
+		t, err := s.client.AddToken(ctx, req)
+		if t.Widens != "" && !s.json {
+			fprintf(s.err, "note: %s\n", t.Widens)
+		}
+		return t, err
 	}
 	var t api.Token
 	if c.text("out") == "" {
@@ -183,6 +187,7 @@ func tokenEnd(t api.Token) string {
 }
 
 func runTokenRemove(ctx context.Context, s *session, c *call) error {
+	s.takeJSONAsYes(c)
 	var removed api.Removed
 	err := s.changeWithConsent(c, func(to *client.Client) (err error) {
 		removed, err = to.RemoveToken(ctx, c.args[0])

@@ -26,7 +26,7 @@ func (t Transition) Gains() (all []api.Gain) {
 	}
 	for _, who := range slices.Sorted(maps.Keys(is)) {
 		if was[who] == "" {
-			all = append(all, api.Gain{Who: who, Text: fmt.Sprintf("%s becomes valid, with the role %s", who, is[who])})
+			all = append(all, api.Gain{Who: who, Text: t.newTokenText(who, is[who])})
 		}
 	}
 	for _, who := range t.changedGrants() {
@@ -56,6 +56,17 @@ func (t Transition) ByRemovedGrant(gains []api.Gain) (principals []string) {
 		}
 	}
 	return principals
+}
+
+func (t Transition) newTokenText(who string, role fsm.Role) string {
+	scope := "within its grant"
+	switch permissions := Applying(t.After.Grants, who, role); {
+	case permissions == nil:
+		scope = "on all topics"
+	case permissions.ByDefault():
+		scope = "on no topic yet"
+	}
+	return fmt.Sprintf("%s becomes valid, with the role %s %s", who, role, scope)
 }
 
 func tokenRoles(v *fsm.View) map[string]fsm.Role {

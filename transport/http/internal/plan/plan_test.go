@@ -250,3 +250,55 @@ func TestPlanHidesWhatTheViewerMayNotSee(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestOnlyAShorterMaxAgeWarns(t *testing.T) {
+	policy := func(hours time.Duration) fsm.Op {
+		return fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, MaxAge: hours * time.Hour}}
+	}
+	before := stateOf(t, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "b"}, fsm.Link{From: "a", To: "b"}, subscribe("a", "s"), policy(2))
+	unrelated := fsm.SetPolicy{Policy: fsm.Policy{Pattern: "other", Durable: true}}
+	for hours, want := range map[time.Duration]int{0: 0, 1: 1, 2: 0, 3: 0} {
+		if p := transition(before, after(t, before, policy(hours), unrelated)).Plan(t.Context()); len(p.AtRisk) != want || len(p.Warnings) != want {
+			t.Errorf("%d hours: %+v", hours, p)
+		}
+	}
+}
+
+func TestGainsSayWhoGainsWhat(t *testing.T) {
+	grant := func(who string, publish ...string) fsm.Op {
+		return fsm.SetGrant{Grant: access.Grant{Who: who, Publish: publish}}
+	}
+	allow := stateOf(t, addToken("root", fsm.RoleCluster), addToken("ops", fsm.RoleCluster), addToken("app", fsm.RoleRead),
+		addToken("free", fsm.RoleRead), grant("token:ops"), grant("token:app"), grant("cert:c"), fsm.ChangeAccess{Set: []access.Grant{{Who: "token:absent"}}})
+	deny := after(t, allow, fsm.ChangeAccess{Default: "deny"})
+	for _, c := range []struct {
+		before    *fsm.View
+		op        fsm.Op
+		want      string
+		byRemoval int
+	}{
+		{allow, fsm.DropGrant{Who: "token:app"}, "all topics, within its role", 1},
+		{allow, fsm.DropGrant{Who: "token:absent"}, "all topics, within its role", 0},
+		{allow, grant("cert:c", "a"), "cert:c gains publish on a", 0},
+		{deny, fsm.DropGrant{Who: "token:app"}, "[]", 0},
+		{deny, fsm.DropGrant{Who: "token:ops"}, "and becomes a full administrator", 1},
+		{deny, fsm.ChangeAccess{Default: "allow"}, "the known ones are anonymous, token:free}", 0},
+		{deny, addToken("new", fsm.RoleRead), "on no topic yet", 0},
+		{stateOf(t, addToken("root", fsm.RoleCluster)), fsm.DropToken{Name: "root"}, "[]", 0},
+	} {
+		change := plan.Transition{Before: c.before, After: after(t, c.before, c.op), TLS: true}
+		gains := change.Gains()
+		if !strings.Contains(fmt.Sprint(gains), c.want) || len(change.ByRemovedGrant(gains)) != c.byRemoval {
+			t.Errorf("%+v: %v, by removal: %v", c.op, gains, change.ByRemovedGrant(gains))
+		}
+	}
+}
+
+func TestEmptyDurableBacklogNeedsNoConsent(t *testing.T) {
+	before := stateOf(t, fsm.CreateTopic{Name: "a"}, subscribe("a", "s"), fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
+	change := transition(before, after(t, before, fsm.DestroyTopic{Name: "a"}))
+	change.Queued = func(*topics.Topic, uint64) *api.Discarded { return nil }
+	if p := change.Plan(t.Context()); p.NeedsConsent() || len(p.Losses) != 1 {
+		t.Errorf("%+v", p)
+	}
+}

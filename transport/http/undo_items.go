@@ -1,0 +1,147 @@
+package http
+
+import (
+	"fmt"
+	"slices"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/topics/access"
+)
+
+// undoItem is a link or a setting that an op of an undo file replaces.
+type undoItem struct {
+	// name identifies the item, also in undo files.
+	name string
+	// current is its value in some state, and restored its value after the op. They are "" if it does not exist.
+	current, restored string
+}
+
+const defaultItemName = "the access default"
+
+func grantItemName(who string) string { return fmt.Sprintf("the grant of %+q", who) }
+
+// undoItems returns the items that op would replace in v.
+func undoItems(v *fsm.View, op fsm.Op) []undoItem {
+	switch o := op.(type) {
+	case fsm.Link:
+		return []undoItem{linkItem(v, o.From, targetOfLink(v, o), fmt.Sprint(o.Cost))}
+	case fsm.Unlink:
+		return []undoItem{linkItem(v, o.From, o.Target, "")}
+	case fsm.SetPolicy:
+		return []undoItem{policyItem(v, o.Policy.Pattern, o.Policy.String())}
+	case fsm.DropPolicy:
+		return []undoItem{policyItem(v, o.Pattern, "")}
+	case fsm.SetCluster:
+		return []undoItem{clusterItem(v, o.Cluster.Name, clusterLine(o.Cluster))}
+	case fsm.DropCluster:
+		return []undoItem{clusterItem(v, o.Name, "")}
+	case fsm.ChangeAccess:
+		return accessItems(v, o)
+	}
+	return nil
+}
+
+func targetOfLink(v *fsm.View, l fsm.Link) topics.Identity {
+	if l.Remote != nil {
+		return l.Remote.Identity
+	}
+	return localIdentity(v.Graph, l.To)
+}
+
+func linkItem(v *fsm.View, from string, target topics.Identity, restored string) undoItem {
+	to := topics.TopicName(target)
+	if target != localIdentity(v.Graph, to) {
+		to = identityText(target)
+	}
+	item := undoItem{name: fmt.Sprintf("the link from %+q to %+q", from, to), restored: restored}
+	if l := v.Graph.FindLink(from, target); l != nil {
+		item.current = fmt.Sprint(l.Cost)
+	}
+	return item
+}
+
+func policyItem(v *fsm.View, pattern, restored string) undoItem {
+	item := undoItem{name: fmt.Sprintf("the policy %+q", pattern), restored: restored}
+	if i := slices.IndexFunc(v.Policies, func(p fsm.Policy) bool { return p.Pattern == pattern }); i >= 0 {
+		item.current = v.Policies[i].String()
+	}
+	return item
+}
+
+func clusterItem(v *fsm.View, name, restored string) undoItem {
+	item := undoItem{name: fmt.Sprintf("the cluster %+q", name), restored: restored}
+	if peer, known := v.Cluster(name); known {
+		item.current = clusterLine(peer)
+	}
+	return item
+}
+
+func grantItem(v *fsm.View, who, restored string) undoItem {
+	item := undoItem{name: grantItemName(who), restored: restored}
+	if permissions := v.Grants.Of(who); permissions != nil {
+		item.current = grantLine(permissions.Grant())
+	}
+	return item
+}
+
+func accessItems(v *fsm.View, o fsm.ChangeAccess) (all []undoItem) {
+	for _, g := range o.Set {
+		all = append(all, grantItem(v, g.Who, grantLine(g)))
+	}
+	made := map[string]int64{}
+	for _, t := range v.Tokens {
+		made[access.Token(t.Name)] = t.Made
+	}
+	for _, who := range o.Drop {
+		item := grantItem(v, who, "")
+		if at, exists := made[who]; exists && item.current != "" { // a token that is added later relies on this limit
+			item.current += fmt.Sprint(" for the token of ", at)
+		}
+		all = append(all, item)
+	}
+	if o.Default != "" {
+		all = append(all, undoItem{defaultItemName, accessDefault(v), o.Default})
+	}
+	return all
+}
+
+// itemValues returns the values of the existing items that ops would replace in v.
+func itemValues(v *fsm.View, ops []fsm.Op) map[string]string {
+	values := map[string]string{}
+	for _, op := range ops {
+		for _, item := range undoItems(v, op) {
+			if item.current != "" {
+				values[item.name] = item.current
+			}
+		}
+	}
+	return values
+}
+
+// sparingLaterChanges returns the part of op that replaces only what the undone change left, or nil if there is none.
+func (p *applyPlan) sparingLaterChanges(u *undoFile, op fsm.Op) fsm.Op {
+	if u.left == nil {
+		return op
+	}
+	changed := map[string]bool{}
+	for _, item := range undoItems(p.all, op) {
+		if item.current != u.left[item.name] && item.current != item.restored {
+			changed[item.name] = true
+			p.warn("not undone: a later change concerns %s", item.name)
+		}
+	}
+	if len(changed) == 0 {
+		return op
+	}
+	o, divisible := op.(fsm.ChangeAccess)
+	if !divisible {
+		return nil
+	}
+	o.Set = slices.DeleteFunc(slices.Clone(o.Set), func(g access.Grant) bool { return changed[grantItemName(g.Who)] })
+	o.Drop = slices.DeleteFunc(slices.Clone(o.Drop), func(who string) bool { return changed[grantItemName(who)] })
+	if changed[defaultItemName] {
+		o.Default = ""
+	}
+	return o
+}
