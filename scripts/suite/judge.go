@@ -99,7 +99,7 @@ func makeReport(dir string) (*report.Page, error) {
 	if err := errors.Join(err, draw(p, ops, notes, dir)); err != nil {
 		return nil, err
 	}
-	status := check.StatusRun{Verdicts: p.Verdicts, Ops: ops, Notes: notes, QuietFrom: f.QuietFrom}
+	status := check.StatusRun{Verdicts: p.Verdicts, Ops: ops, Notes: notes, Faults: f.Faults, QuietFrom: f.QuietFrom}
 	p.Verdicts = append(p.Verdicts, check.SilentHarm(status), check.FalseAlarms(status))
 	p.Conclude(f.Expectations)
 	return p, nil

@@ -30,6 +30,8 @@ type Harm struct {
 	Span
 	// Permanent is set if events were lost or misrouted. The report must then stay when the fault is over.
 	Permanent bool
+	// Refused is set if a subscriber lost them to its own exceptions.
+	Refused bool
 	// Warning is set if the report must be a warning instead of a problem.
 	Warning bool
 }
@@ -53,6 +55,7 @@ type StatusRun struct {
 	Verdicts []Verdict
 	Ops      []history.Op
 	Notes    []history.Event
+	Faults   []Fault
 	// QuietFrom is when all nodes were ready after the last fault, or 0 if they never were.
 	QuietFrom int64
 }
@@ -91,13 +94,28 @@ func SilentHarm(run StatusRun) Verdict {
 			if h.Warning {
 				level = "warning"
 			}
-			if !slices.ContainsFunc(run.Notes, func(e history.Event) bool { return h.isReportedBy(e, period) }) {
+			reported := slices.ContainsFunc(run.Notes, func(e history.Event) bool { return h.isReportedBy(e, period) })
+			if !reported && !run.reportedBeforeExit(h) {
 				v.addViolation("%s, but no %s named %s", h.What, level, strings.Join(h.Names, " or "))
 			}
 		}
 	}
 	v.summarize(harms, "%d cases of lost, misrouted or delayed events, or of wrong tables", harms)
 	return *v
+}
+
+// refusalText is part of the problem about events that a subscriber lost to its exceptions.
+const refusalText = "refused and so lost"
+
+// reportedBeforeExit reports whether the status stated a loss to exceptions before a fault ended a node. That report
+// lives in the node's memory.
+func (run StatusRun) reportedBeforeExit(h Harm) bool {
+	if !h.Refused || !slices.ContainsFunc(run.Faults, func(f Fault) bool { return f.mayExit() && f.End > h.End }) {
+		return false
+	}
+	return slices.ContainsFunc(run.Notes, func(e history.Event) bool {
+		return h.isReportedBy(e, Span{h.Start, history.Never}) && strings.Contains(strings.Join(e.Value.Problems, " "), refusalText)
+	})
 }
 
 // nameInText matches the name of a node, topic or subscriber, or an address.
@@ -118,7 +136,7 @@ func (h Harm) isReportedBy(e history.Event, period Span) bool {
 // reportingPeriods holds, by a part of their text, the problems that floe status lists for a while after their cause.
 var reportingPeriods = map[string]time.Duration{
 	"queued events were dropped":      lossShown,
-	"refused and so lost":             lossShown,
+	refusalText:                       lossShown,
 	"manifest could not be used":      lossShown,
 	"are set aside in":                365 * 24 * time.Hour, // until an operator deletes the files
 	"publishes were refused":          time.Minute,

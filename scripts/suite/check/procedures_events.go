@@ -108,7 +108,7 @@ func (c *programEvents) checkStream(stream string, events []ProgramRecord) {
 			len(missing), stream, secondsAt(missing[len(missing)-1].End), secondsAt(missing[0].End))
 	}
 	if refused != nil {
-		c.lossless.Harms = append(c.lossless.Harms, Harm{Span: refused[0], Names: names, Permanent: true,
+		c.lossless.Harms = append(c.lossless.Harms, Harm{Span: refused[0], Names: names, Permanent: true, Refused: true,
 			What: fmt.Sprintf("%s lost %d events of %s to its exceptions", subscriber, len(refused), stream)})
 	}
 	for _, delay := range merge(delays) {
