@@ -14,8 +14,8 @@ func (p *applyPlan) undo(u *undoFile) error {
 	if u.cluster != p.all.ClusterID {
 		return errorf(api.OtherCluster, "the undo file belongs to cluster %.40s, and this is %s", u.cluster, p.all.ClusterID)
 	}
-	if len(u.routes) > 0 {
-		p.routes = &fsm.ChangeRoutes{Blocks: u.routes}
+	if blocks := p.sparingLaterRoutes(u); len(blocks) > 0 {
+		p.routes = &fsm.ChangeRoutes{Blocks: blocks}
 	}
 	v := p.all
 	for _, op := range u.ops {

@@ -184,7 +184,9 @@ func encodeUndo(after *fsm.View, ops []fsm.Op) ([]byte, error) {
 		file.Write(append(base64.StdEncoding.AppendEncode(file.AvailableBuffer(), b), '\n'))
 	}
 	if after.Version >= fsm.Version7 { // an older node would take the line for damage
-		left, _ := json.Marshal(itemValues(after, ops)) // cannot fail for strings
+		values := itemValues(after, ops)
+		values[leftRoutes] = routeChecksums(after.Routes.Loaded, ops)
+		left, _ := json.Marshal(values) // cannot fail for strings
 		file.WriteString(undoLeft + base64.StdEncoding.EncodeToString(left) + "\n")
 	}
 	file.WriteString(undoEnd + "\n")
