@@ -32,18 +32,12 @@ type rmrTraffic struct {
 func startRMR(t *testing.T, rmrHost, restHost string) *rmrTraffic {
 	t.Helper()
 	run(t, "ip", "address", "add", e2mgrIP+"/24", "dev", "host0")
-	start := func(config rmrapp.Config) *rmrapp.App {
-		app, err := rmrapp.Start(config)
-		must(t, err)
-		t.Cleanup(app.Close)
-		return app
-	}
 	r := &rmrTraffic{restHost: restHost, lastType: 50000}
-	r.requester = start(rmrapp.Config{
+	r.requester = startApp(t, rmrapp.Config{
 		Listen: isolationIP + ":4560", Control: isolationIP + ":4561",
 		RouteManager: rmrHost + ":4561", Every: time.Second,
 	})
-	r.listener = start(rmrapp.Config{
+	r.listener = startApp(t, rmrapp.Config{
 		Listen: e2mgrIP + ":3801", Control: e2mgrIP + ":4561",
 		Handle: func(*rmrapp.App, *rmrapp.Received) { r.received.Add(1) },
 	})
@@ -65,9 +59,7 @@ func (r *rmrTraffic) check(t *testing.T) {
 	t.Helper()
 	r.lastType++
 	before := r.received.Load()
-	route := fmt.Sprintf(`[{"TargetEndPoint":"%s:4999","MessageType":%d,"SubscriptionID":-1}]`, isolationIP, r.lastType)
-	run(t, "curl", "-fsS", "--noproxy", "*", "--retry", "10", "--retry-all-errors", "-d", route,
-		"-H", "Content-Type: application/json", "http://"+r.restHost+":3800/ric/v1/handles/addrmrroute")
+	addManualRoute(t, r.restHost, r.lastType, isolationIP+":4999")
 	eventually(t, func() error {
 		for _, app := range []*rmrapp.App{r.requester, r.listener} {
 			if app.Lookup(r.lastType, proto.NoSubID, "") == nil {
@@ -79,4 +71,12 @@ func (r *rmrTraffic) check(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// addManualRoute calls rtmgr's REST API at host. It retries, because a Service lags behind its pods.
+func addManualRoute(t *testing.T, host string, mtype int32, endpoint string) {
+	t.Helper()
+	route := fmt.Sprintf(`[{"TargetEndPoint":%q,"MessageType":%d,"SubscriptionID":-1}]`, endpoint, mtype)
+	run(t, "curl", "-fsS", "--noproxy", "*", "--retry", "10", "--retry-all-errors", "-d", route,
+		"-H", "Content-Type: application/json", "http://"+host+":3800/ric/v1/handles/addrmrroute")
 }

@@ -344,24 +344,7 @@ func testOldRelease(_ *testing.T, n *namespace) {
 
 // testRIC installs one pod in place of rtmgr, and scales it.
 func testRIC(t *testing.T, n *namespace) {
-	write(t, n.dir, "rtmgr/Chart.yaml", "apiVersion: v2\nname: rtmgr\nversion: 1.0.0\n")
-	write(t, n.dir, "rtmgr/templates/config.yaml", fmt.Sprintf(`apiVersion: v1
-kind: ConfigMap
-metadata: {name: configmap-ricplt-rtmgr-rtmgrcfg}
-data:
-  rtmgrcfg: |
-    PlatformComponents: [{name: E2MAN, fqdn: %s, port: 3801}]
-    PlatformRoutes: [{messagetype: RIC_E2_SETUP_REQ, subscriptionid: -1, endpoint: E2MAN}]
-`, e2mgrIP))
-	n.mustShell("helm install r4-rtmgr ./rtmgr")
-	page := n.page("Replace rtmgr in a RIC")
-	for i, command := range page.commands {
-		command = strings.Replace(command, "-n ricplt", "-n "+n.name, 1)
-		command = strings.Replace(command, "service-ricplt-rtmgr-http", "127.0.0.1", 1) // this rtmgr has no pod
-		page.commands[i] = strings.Replace(command, "install floe", "install floe --set replicas=1", 1)
-	}
-	page.run("get configmap", "install floe", "import rtmgr", "routes compare",
-		"uninstall r4-rtmgr", "for=delete", "standby off", "upgrade floe", "routes apps")
+	n.replaceRtmgr()
 	var rmr *rmrTraffic
 	if n.local {
 		n.must("exec", "floe-0", "--", "floe", "routes", "listeners", "add", isolationIP) // no appmgr knows the requester

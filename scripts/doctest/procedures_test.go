@@ -161,8 +161,8 @@ var drilledElsewhere = map[string]sectionList{
 	},
 	"TestKubernetes": {
 		"kubernetes.md": {
-			"install", "replace-rtmgr-in-a-ric", "upgrade", "updates-and-evictions", "scale", "back-up", "restore",
-			"replace-a-lost-volume", "recover-from-a-lost-majority", "grow-the-volumes", "uninstall",
+			"install", "replace-rtmgr-in-a-ric", "go-back-to-rtmgr", "upgrade", "updates-and-evictions", "scale",
+			"back-up", "restore", "replace-a-lost-volume", "recover-from-a-lost-majority", "grow-the-volumes", "uninstall",
 			"delete-the-data", "tls", "join-tokens", "release-a-dead-machine",
 		},
 	},
