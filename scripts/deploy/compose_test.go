@@ -46,10 +46,20 @@ func inContainer(role string, argv []string) *exec.Cmd {
 	return exec.Command("docker", append(append(args, imageName), argv[1:]...)...)
 }
 
+// startComposeTraffic starts Ice clients on the topic A, and RMR applications. The compose file does not serve NATS.
+func startComposeTraffic(t *testing.T) (*iceStream, *rmrStream) {
+	t.Helper()
+	ice := startIceStream(t, iceClients{
+		topic: "A", subscriberHost: "floe-soak-subscribe", command: inContainer,
+		endpoints: "tcp -h floe1 -p 10000:tcp -h floe2 -p 10000:tcp -h floe3 -p 10000",
+	})
+	return ice, startRMRAtContainer(t, "deploy-floe1-1")
+}
+
 func wantTopics(t *testing.T, want string) {
 	t.Helper()
 	for _, service := range []string{"floe1", "floe2", "floe3"} {
-		if got := compose(t, "exec", "-T", service, "floe", "topics"); got != want {
+		if got := compose(t, "exec", "-T", "-e", "FLOE_TOKEN", service, "floe", "topics"); got != want {
 			t.Fatalf("topics at %s = %q, want %q", service, got, want)
 		}
 	}
@@ -64,10 +74,7 @@ func testComposeCluster(t *testing.T, tree string) {
 	wantText(t, "the status", status, id)
 	wantText(t, "the list of containers", run(t, "docker", "ps", "--format={{.Names}}"), "deploy-floe1-1")
 
-	ice := startIceStream(t, iceClients{
-		topic: "A", subscriberHost: "floe-soak-subscribe", command: inContainer,
-		endpoints: "tcp -h floe1 -p 10000:tcp -h floe2 -p 10000:tcp -h floe3 -p 10000",
-	})
+	ice, rmr := startComposeTraffic(t)
 	survived := func(step string, mayLose int) {
 		t.Helper()
 		if got := publishedPorts.await(t).ClusterID; got != id {
@@ -75,6 +82,7 @@ func testComposeCluster(t *testing.T, tree string) {
 		}
 		wantTopics(t, "A\n")
 		ice.check(t, step, mayLose)
+		rmr.check(t, step)
 	}
 	survived("start", 0)
 
@@ -120,6 +128,9 @@ func testComposeCluster(t *testing.T, tree string) {
 	id = restored
 	// Until the restore, the new cluster knows no topic, and so acknowledges no event.
 	survived("backup restored", 0)
+
+	page("Upgrade").run("--force-recreate")
+	survived("upgrade after the restore", 0)
 }
 
 func testComposeTokens(t *testing.T, tree string) {
@@ -127,17 +138,39 @@ func testComposeTokens(t *testing.T, tree string) {
 	compose(t, "up", "-d", "--wait")
 	publishedPorts.await(t)
 	compose(t, "exec", "-T", "floe1", "floe", "create", "A")
+	ice, rmr := startComposeTraffic(t)
 	token := compose(t, "exec", "-T", "floe1", "floe", "token", "add", "root", "--role", "cluster")
 	write(t, tree, "root.token", token)
-
-	m := openManual(t, "compose.md", "Replace a lost volume", tree)
-	m.run("rm --stop", "volume rm")
-	m.take("up -d --wait")
-	openManual(t, "compose.md", "With access tokens", tree).run("export FLOE_TOKEN", "token join")
-	t.Setenv("FLOE_TOKEN", strings.TrimSpace(token))
-	if got := compose(t, "exec", "-T", "-e", "FLOE_TOKEN", "floe2", "floe", "topics"); got != "A\n" {
-		t.Errorf("topics at floe2 = %q, want A", got)
+	survived := func(step string) {
+		t.Helper()
+		t.Setenv("FLOE_TOKEN", strings.TrimSpace(token))
+		wantTopics(t, "A\n")
+		ice.check(t, step, 0)
+		rmr.check(t, step)
+		unsetenv(t, "FLOE_TOKEN") // the page must set it itself
 	}
+	page := func(heading string) *manual { return openManual(t, "compose.md", heading, tree) }
+
+	m := page("Replace a lost volume")
+	m.run("rm --stop", "volume rm")
+	page("With access tokens").run("export FLOE_TOKEN", "token join")
+	survived("one volume lost")
+	m.run("up -d --wait")
+	survived("container recreated without the join token")
+
+	m = page("Recover from two lost volumes")
+	m.run("down", "volume rm", "recover")
+	m.commands[0] += " floe3"
+	m.run("up -d --wait")
+	for _, empty := range []string{"floe1", "floe2"} {
+		m = page("With access tokens")
+		m.run("export FLOE_TOKEN")
+		m.commands[0] = strings.NewReplacer("floe1", "floe3", "floe2", empty).Replace(m.commands[0])
+		m.run("token join")
+	}
+	survived("two volumes lost")
+	page("Upgrade").run("--force-recreate")
+	survived("containers recreated without the join tokens")
 }
 
 // A project that was made with the file of v0.3.0 must keep its data, wherever its name comes from.
@@ -206,19 +239,19 @@ services:
 networks:
   ric_network: {ipam: {config: [{subnet: 10.0.2.0/24}]}}
 `)
-	routes := func(mtype int32) {
-		write(t, ric, "ric/configs/routes.rtg", fmt.Sprintf("newrt|start\nrte|%d|%s:4999\nnewrt|end\n", mtype, gateway))
+	var records string
+	addRoute := func(mtype int32, endpoint string) {
+		records += fmt.Sprintf("rte|%d|%s\n", mtype, endpoint)
+		write(t, ric, "ric/configs/routes.rtg", "newrt|start\n"+records+"newrt|end\n")
 	}
-	routes(1100)
+	addRoute(1100, gateway+":4999")
 	m := openManual(t, "compose.md", "Replace rtmgr_sim in srsRAN's RIC", ric)
 	m.take("export FLOE_CLONE")
 	t.Setenv("FLOE_CLONE", clone)
 	m.run("cp ", "up -d")
 	unsetenv(t, "FLOE_CLONE") // as in a new terminal
 
-	e2term, err := rmrapp.Start(rmrapp.Config{Listen: gateway + ":38000", Control: gateway + ":4561"})
-	must(t, err)
-	defer e2term.Close()
+	e2term := startApp(t, rmrapp.Config{Listen: gateway + ":38000", Control: gateway + ":4561"})
 	direct := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	eventually(t, func() error {
 		body := strings.NewReader(`{"E2TAddress":"` + e2term.ID() + `"}`)
@@ -232,19 +265,24 @@ networks:
 		}
 		return nil
 	})
-	for _, mtype := range []int32{1100, 1102} {
-		routes(mtype)
-		eventually(t, func() error {
-			if e2term.Lookup(mtype, proto.NoSubID, "") == nil {
-				return fmt.Errorf("e2term has no route for type %d; tables: %v", mtype, e2term.History())
-			}
-			return nil
-		})
-	}
+	eventually(t, func() error {
+		if e2term.Lookup(1100, proto.NoSubID, "") == nil {
+			return fmt.Errorf("e2term lacks the file's first route; tables: %v", e2term.History())
+		}
+		return nil
+	})
+	rmr := startRMRStream(t, e2term, gateway, addRoute)
 	wantText(t, "the list of applications", m.run("routes apps"), e2term.ID())
-	for _, args := range [][]string{{"ps"}, {"down"}, {"up", "-d", "--wait"}, {"down", "-v"}} {
-		compose(t, append([]string{"--project-directory", ric}, args...)...)
-	}
+	rmr.check(t, "start")
+
+	inRIC := func(args ...string) { compose(t, append([]string{"--project-directory", ric}, args...)...) }
+	inRIC("ps")
+	inRIC("up", "-d", "--wait", "--force-recreate")
+	rmr.check(t, "container replaced")
+	inRIC("down")
+	inRIC("up", "-d", "--wait")
+	rmr.check(t, "down and up")
+	inRIC("down", "-v")
 }
 
 func testComposeHook(t *testing.T, tree string) {

@@ -9,9 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
+	"floe/scripts/rmrapp"
 )
 
 const imageName = "localhost/floe"
@@ -154,17 +156,55 @@ func TestDocker(t *testing.T) {
 	}
 }
 
+// containerAddresses returns the IP addresses of a container and of this machine on the container's network.
+func containerAddresses(t *testing.T, container string) (address, gateway string) {
+	t.Helper()
+	const format = "--format={{range .NetworkSettings.Networks}}{{.IPAddress}} {{.Gateway}}{{end}}"
+	address, gateway, _ = strings.Cut(strings.TrimSpace(run(t, "docker", "container", "inspect", format, container)), " ")
+	return address, gateway
+}
+
+// startRMRAtContainer starts an rmrStream that requests its first table from a container, and loads its routes there.
+func startRMRAtContainer(t *testing.T, container string) *rmrStream {
+	t.Helper()
+	address, gateway := containerAddresses(t, container)
+	sender := startApp(t, rmrapp.Config{
+		Listen: gateway + ":4560", Control: gateway + ":4561", RouteManager: address + ":4561", Every: time.Second,
+	})
+	return startRMRStream(t, sender, gateway, func(mtype int32, endpoint string) {
+		cmd := exec.Command("docker", "exec", "-i", "-e", "FLOE_TOKEN", container, "floe", "routes", "load", "-")
+		cmd.Stdin = strings.NewReader(fmt.Sprintf("updatert|start\nmse|%d|-1|%s\nupdatert|end|1\n", mtype, endpoint))
+		_, err := output(cmd)
+		must(t, err)
+	})
+}
+
 func testOneContainer(t *testing.T, tree string) {
-	for round := range 2 {
+	start := func(topics int) {
 		m := openManual(t, "compose.md", "One node", tree)
 		m.run("docker run")
 		s := httpNodes{"127.0.0.1:7480"}.await(t)
-		if s.Topics != round {
-			t.Errorf("container %d has %d topics, want %d", round+1, s.Topics, round)
+		if s.Topics != topics {
+			t.Errorf("the container has %d topics, want %d", s.Topics, topics)
 		}
 		wantText(t, "the status", m.run("floe status"), s.ClusterID)
-		run(t, "docker", "exec", "floe", "floe", "create", fmt.Sprint("T", round))
+	}
+	start(0)
+	run(t, "docker", "exec", "floe", "floe", "create", "A")
+	address, gateway := containerAddresses(t, "floe")
+	ice := startIceStream(t, iceClients{topic: "A", subscriberHost: gateway, endpoints: "tcp -p 10000 -h " + address})
+	rmr := startRMRAtContainer(t, "floe")
+	ice.check(t, "start", 0)
+	for _, end := range []struct {
+		command string
+		mayLose int
+	}{{"stop", 0}, {"kill", crashLoss}} {
+		run(t, "docker", end.command, "floe")
 		run(t, "docker", "rm", "--force", "floe")
+		start(1)
+		step := "new container after docker " + end.command
+		ice.check(t, step, end.mayLose)
+		rmr.check(t, step)
 	}
 }
 
