@@ -12,7 +12,6 @@ import (
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/server/stopgate"
-	"floe/scripts/floetest/virtual"
 )
 
 const leaveTimeout = 10 * time.Second
@@ -30,7 +29,7 @@ func stopByLeaving(t *testing.T, n *clustertest.Node, wait time.Duration, refusa
 }
 
 func TestNodesThatLeaveAtOnceKeepAWorkingLastNode(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		c := clustertest.New(t, 4)
 		last := c.Follower()
 		var all sync.WaitGroup
@@ -52,7 +51,7 @@ func TestNodesThatLeaveAtOnceKeepAWorkingLastNode(t *testing.T) {
 }
 
 func TestNodeStaysAMemberIfItsCheckFails(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		if stopByLeaving(t, clustertest.New(t, 3).Follower(), 0, io.EOF) {
 			t.Error("the node has left")
 		}
@@ -61,7 +60,7 @@ func TestNodeStaysAMemberIfItsCheckFails(t *testing.T) {
 
 func TestNodeLeavesOnceAMissingVoterIsBack(t *testing.T) {
 	for wait, away := range map[time.Duration]time.Duration{0: leaveTimeout / 3, time.Hour: 3 * leaveTimeout} {
-		virtual.Test(t, func(t *testing.T) {
+		inVirtualTime(t, func(t *testing.T) {
 			c := clustertest.New(t, 3)
 			missing := c.Follower()
 			missing.Kill()

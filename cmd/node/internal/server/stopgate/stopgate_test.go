@@ -31,10 +31,16 @@ type gatedCluster struct {
 	log      logBuffer
 }
 
-// withCluster runs a test on size voters, of which the first gated have a gate. The rest stand for older releases.
-func withCluster(t *testing.T, size, gated int, test func(*gatedCluster)) {
+func inVirtualTime(t *testing.T, test func(*testing.T)) {
 	virtual.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // wait for memberlist's last probe
+		test(t)
+	})
+}
+
+// withCluster runs a test on size voters, of which the first gated have a gate. The rest stand for older releases.
+func withCluster(t *testing.T, size, gated int, test func(*gatedCluster)) {
+	inVirtualTime(t, func(t *testing.T) {
 		c := &gatedCluster{t: t, requests: map[int]chan struct{}{}}
 		c.Cluster = clustertest.New(t, size, c.configure)
 		t.Cleanup(c.gates.Wait)
