@@ -13,6 +13,7 @@ import (
 
 func TestNodeThatIsMeantToVoteIsNotReadyBeforeItDoes(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // wait for memberlist's last probe
 		c := clustertest.New(t, 5)
 		down := c.Follower()
 		down.Kill()
