@@ -173,13 +173,15 @@ groups:
           summary: "events for {{ $labels.subscriber }} of topic {{ $labels.topic }} wait {{ $value | humanizeDuration }} at {{ $labels.instance }}"
           description: "Its backlog overflows to disk, and is dropped from when the spool is full."
       - alert: FloeBacklogNearLimit
-        expr: (floe_queue_memory_bytes + floe_spool_bytes) / (floe_queue_memory_limit_bytes + floe_spool_limit_bytes) > 0.75
+        expr: >-
+          (floe_queue_memory_bytes + floe_spool_bytes) / (floe_queue_memory_limit_bytes + floe_spool_limit_bytes) > 0.75
+          or floe_spool_bytes / floe_spool_limit_bytes > 0.75
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "backlogs take {{ $value | humanizePercentage }} of queue memory and spool at {{ $labels.instance }}"
-          description: "`floe status` lists the largest. Events are dropped when both are full."
+          summary: "backlogs take {{ $value | humanizePercentage }} of their space at {{ $labels.instance }}"
+          description: "`floe status` lists the largest. Its durable topic refuses events from 80% of the spool on; other events are dropped when memory is full too."
       - alert: FloeSpoolFailing
         expr: increase(floe_spool_errors_total[5m]) > 0
         labels:

@@ -184,3 +184,16 @@ tests:
           - {labels: '{alertname="FloeCertificateEndsSoon"}', value: 1}
           - {labels: '{alertname="FloeConnectionsRefused"}', value: 1}
           - {labels: '{alertname="FloeBadInput"}', value: 1}
+
+  - name: a durable backlog nears its share of a small spool
+    interval: 15s
+    input_series:
+      - {series: 'floe_queue_memory_bytes{job="floe", instance="a"}', values: "0x20"}
+      - {series: 'floe_queue_memory_limit_bytes{job="floe", instance="a"}', values: "256x20"}
+      - {series: 'floe_spool_bytes{job="floe", instance="a"}', values: "800x20"}
+      - {series: 'floe_spool_limit_bytes{job="floe", instance="a"}', values: "1024x20"}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="FloeBacklogNearLimit", alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{}', value: 1}
