@@ -540,29 +540,32 @@ func TestRetryCount(t *testing.T) {
 }
 
 func TestLinkIsReopenedWhenItsAddressChanges(t *testing.T) {
-	g, o := newGroup(), newOpener()
-	g.create("a")
-	link := func(address string, cost int32) {
-		remote := topics.Remote{Identity: topics.Identity{Name: "topic.x"}, Proxy: []byte(address)}
-		g.Commit(fsm.Link{From: "a", Remote: &remote, Cost: cost, Replace: true})
-	}
-	h := start(t, Config{Group: g, Opener: o})
-	sender := func() *fakeSender {
-		h.Topic("a").Publish(event("x", nil), nil)
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		return o.by["a/topic.x"]
-	}
-	link("one", 0)
-	first := sender()
-	link("one", 5)
-	if sender() != first {
-		t.Error("changing the cost replaced the receiver")
-	}
-	link("two", 5)
-	if second := sender(); second == first || len(second.got) != 1 {
-		t.Error("changing the address did not replace the sender")
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g, o := newGroup(), newOpener()
+		g.create("a")
+		link := func(address string, cost int32) {
+			remote := topics.Remote{Identity: topics.Identity{Name: "topic.x"}, Proxy: []byte(address)}
+			g.Commit(fsm.Link{From: "a", Remote: &remote, Cost: cost, Replace: true})
+		}
+		h := start(t, Config{Group: g, Opener: o})
+		sender := func() *fakeSender {
+			h.Topic("a").Publish(event("x", nil), nil)
+			virtual.Wait() // a timer also wakes a new sender, and may be first
+			o.mu.Lock()
+			defer o.mu.Unlock()
+			return o.by["a/topic.x"]
+		}
+		link("one", 0)
+		first := sender()
+		link("one", 5)
+		if sender() != first {
+			t.Error("changing the cost replaced the receiver")
+		}
+		link("two", 5)
+		if second := sender(); second == first || len(second.got) != 1 {
+			t.Error("changing the address did not replace the sender")
+		}
+	})
 }
 
 // One proposal holds at most maxVerdicts removals. The rest are scheduled for the next one immediately.
