@@ -1,8 +1,6 @@
 package deploy
 
 import (
-	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,8 +14,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"floe/scripts/floetest/needs"
-	"floe/scripts/rmrapp"
-	"floe/transport/rmr/proto"
 )
 
 var publishedPorts = httpNodes{"127.0.0.1:7480", "127.0.0.1:7481", "127.0.0.1:7482"}
@@ -223,66 +219,6 @@ func TestComposeFileLeavesNamesToTheProject(t *testing.T) {
 	if want := map[string]any{"floe1": nil, "floe2": nil, "floe3": nil}; !reflect.DeepEqual(file.Volumes, want) {
 		t.Errorf("volumes = %v, want %v", file.Volumes, want)
 	}
-}
-
-func testSrsRANOverride(t *testing.T, _ string) {
-	const gateway = "10.0.2.1"
-	clone, err := filepath.Abs("../..")
-	must(t, err)
-	ric := filepath.Join(t.TempDir(), "floe-soak-ric")
-	write(t, ric, "docker-compose.yml", `
-services:
-  rtmgr_sim:
-    image: simulator
-    build: {context: .}
-    networks: {ric_network: {ipv4_address: 10.0.2.15}}
-networks:
-  ric_network: {ipam: {config: [{subnet: 10.0.2.0/24}]}}
-`)
-	var records string
-	addRoute := func(mtype int32, endpoint string) {
-		records += fmt.Sprintf("rte|%d|%s\n", mtype, endpoint)
-		write(t, ric, "ric/configs/routes.rtg", "newrt|start\n"+records+"newrt|end\n")
-	}
-	addRoute(1100, gateway+":4999")
-	m := openManual(t, "compose.md", "Replace rtmgr_sim in srsRAN's RIC", ric)
-	m.take("export FLOE_CLONE")
-	t.Setenv("FLOE_CLONE", clone)
-	m.run("cp ", "up -d")
-	unsetenv(t, "FLOE_CLONE") // as in a new terminal
-
-	e2term := startApp(t, rmrapp.Config{Listen: gateway + ":38000", Control: gateway + ":4561"})
-	direct := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	eventually(t, func() error {
-		body := strings.NewReader(`{"E2TAddress":"` + e2term.ID() + `"}`)
-		r, err := direct.Post("http://10.0.2.15:12020/ric/v1/handles/e2t", "application/json", body)
-		if err != nil {
-			return err
-		}
-		defer r.Body.Close()
-		if r.StatusCode != http.StatusCreated {
-			return fmt.Errorf("register e2term: %s", r.Status)
-		}
-		return nil
-	})
-	eventually(t, func() error {
-		if e2term.Lookup(1100, proto.NoSubID, "") == nil {
-			return fmt.Errorf("e2term lacks the file's first route; tables: %v", e2term.History())
-		}
-		return nil
-	})
-	rmr := startRMRStream(t, e2term, gateway, addRoute)
-	wantText(t, "the list of applications", m.run("routes apps"), e2term.ID())
-	rmr.check(t, "start")
-
-	inRIC := func(args ...string) { compose(t, append([]string{"--project-directory", ric}, args...)...) }
-	inRIC("ps")
-	inRIC("up", "-d", "--wait", "--force-recreate")
-	rmr.check(t, "container replaced")
-	inRIC("down")
-	inRIC("up", "-d", "--wait")
-	rmr.check(t, "down and up")
-	inRIC("down", "-v")
 }
 
 func testComposeHook(t *testing.T, tree string) {

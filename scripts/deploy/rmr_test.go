@@ -41,13 +41,27 @@ func startApp(t *testing.T, config rmrapp.Config) *rmrapp.App {
 // startRMRStream starts a receiver at host, adds its route, and sends to it until the test ends.
 func startRMRStream(t *testing.T, sender *rmrapp.App, host string, addRoute func(int32, string)) *rmrStream {
 	t.Helper()
-	s := &rmrStream{sender: sender, addRoute: addRoute, lastType: streamType, copies: map[string]int{}}
+	s := newRMRStream(t, host, addRoute)
+	s.start(t, sender)
+	return s
+}
+
+// newRMRStream starts the receiver and adds its route.
+func newRMRStream(t *testing.T, host string, addRoute func(int32, string)) *rmrStream {
+	t.Helper()
+	s := &rmrStream{addRoute: addRoute, lastType: streamType, copies: map[string]int{}}
 	s.receiver = startApp(t, rmrapp.Config{Listen: host + ":0", Handle: func(_ *rmrapp.App, m *rmrapp.Received) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.copies[string(m.Payload)]++
 	}})
 	addRoute(streamType, s.receiver.DataAddress())
+	return s
+}
+
+func (s *rmrStream) start(t *testing.T, sender *rmrapp.App) {
+	t.Helper()
+	s.sender = sender
 	s.awaitRoutes(t, "first table")
 	var sending sync.WaitGroup
 	t.Cleanup(sending.Wait)
@@ -56,7 +70,6 @@ func startRMRStream(t *testing.T, sender *rmrapp.App, host string, addRoute func
 			s.send(t.Context(), streamType)
 		}
 	})
-	return s
 }
 
 // send sends the next message and returns its number. If the sender refuses it, the next check finds it missing.
@@ -88,6 +101,12 @@ func (s *rmrStream) check(t *testing.T, step string) {
 	s.lastType++
 	s.addRoute(s.lastType, s.receiver.DataAddress())
 	s.awaitRoutes(t, step)
+	s.checkTraffic(t, step)
+}
+
+// checkTraffic is check without a new route.
+func (s *rmrStream) checkTraffic(t *testing.T, step string) {
+	t.Helper()
 	last := s.send(t.Context(), s.lastType)
 	eventually(t, func() error {
 		s.mu.Lock()
