@@ -101,6 +101,11 @@ func (o *options) compile() (err error) {
 				Err: fmt.Errorf("with --other-binary, %d mixed steps must precede %s", upgradeSteps, s.Verb)})
 		}
 	}
+	for _, s := range o.scenario.Faults() {
+		if reason := o.workloadObstacle(s); reason != "" && !o.external() {
+			return o.scenarioError(&scenario.LineError{Line: s.Line, Err: fmt.Errorf("%s %s", s.Verb, reason)})
+		}
+	}
 	o.Nemesis = o.scenario.Kinds()
 	o.Time = max(o.Time, setUpTime+o.scenario.End+minQuietTime)
 	return o.checkExpectations()
@@ -168,6 +173,24 @@ func (o options) obstacle(s schedule.Step) string {
 		}
 		return ""
 	}
+	if reason := o.workloadObstacle(s); reason != "" {
+		return reason
+	}
+	if f.Needs&nemesis.Root != 0 && os.Geteuid() != 0 {
+		return "needs root: run the command with sudo"
+	}
+	if f.Needs&nemesis.Clocks != 0 && !lab.ClocksSupported() {
+		return "needs an amd64 machine"
+	}
+	if _, err := exec.LookPath("strace"); f.Needs&nemesis.Strace != 0 && err != nil {
+		return "needs strace: run scripts/install-deps"
+	}
+	return ""
+}
+
+// workloadObstacle returns the reason why the workloads rule out a step on any machine, or "".
+func (o options) workloadObstacle(s schedule.Step) string {
+	f := nemesis.Of(s.Kind)
 	switch operated := o.Workload.operated(); {
 	case s.Kind == schedule.Recover && o.Workload.has(federation) && !o.Workload.has(durable):
 		atHome := len(s.Victims) > 0 && !o.cluster().IsFar(s.Victims[0])
@@ -178,15 +201,6 @@ func (o options) obstacle(s schedule.Step) string {
 		return "needs the workload procedures or linked-procedures"
 	case f.Mode != nemesis.Procedure && f.Mode != nemesis.Overlapping && operated:
 		return "cannot run under a workload with procedures"
-	}
-	if f.Needs&nemesis.Root != 0 && os.Geteuid() != 0 {
-		return "needs root: run the command with sudo"
-	}
-	if f.Needs&nemesis.Clocks != 0 && !lab.ClocksSupported() {
-		return "needs an amd64 machine"
-	}
-	if _, err := exec.LookPath("strace"); f.Needs&nemesis.Strace != 0 && err != nil {
-		return "needs strace: run scripts/install-deps"
 	}
 	return ""
 }

@@ -28,8 +28,25 @@ func TestProcedureThatCannotWorkIsRefused(t *testing.T) {
 		"procedures\n1s kill n1\n2s recover n2":  "recover must run alone",
 		"procedures\n1s away\n2s recover n2":     "<nil>",
 		"linked-procedures\n1s restore west new": "<nil>",
+
+		"procedures\n1s shrink\n2s kill n3":                             "line 3: kill n3 cannot run",
+		"procedures\n1s shrink\n2s kill all":                            "<nil>",
+		"procedures\n1s shrink\n2s recover leader":                      "<nil>",
+		"procedures\n1s shrink\n2s recover n1 stale":                    "needs 3 nodes, but shrink has left 2",
+		"procedures\n1s shrink\n2s putback n1":                          "needs 3 nodes",
+		"procedures\n1s shrink\n2s putback n1 cluster":                  "<nil>",
+		"procedures\n1s shrink\n2s shrink\n3s shrink":                   "line 4: shrink signal needs 2 nodes",
+		"procedures\n1s shrink\n2s shrink\n3s substitute n1 stop-first": "needs 2 nodes",
+		"procedures\n1s shrink\n2s shrink\n3s substitute n1":            "<nil>",
+		"linked-procedures\n1s shrink west\n2s recover n3 stale":        "<nil>",
+		"linked-procedures\n1s shrink west\n2s hangup w3":               "stopped that node",
+		"procedures\n1s away\n2s away":                                  "still in effect",
+		"procedures\n1s throw\n2s throw":                                "still in effect",
+		"procedures\n1s away for 1s\n2s away":                           "<nil>",
+		"linked-procedures\n1s away\n2s away west":                      "<nil>",
 	} {
-		if _, err := optionsOfScenario(t, "workload "+text); !strings.Contains(fmt.Sprint(err), want) {
+		_, err := parseOptions([]string{"--plan", "--scenario", writeScenario(t, "workload "+text)})
+		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
 	}

@@ -190,6 +190,9 @@ func (c *compiler) addFault(words []string) error {
 			}
 		}
 	}
+	if err := c.checkProcedure(s); err != nil {
+		return err
+	}
 	c.Steps = append(c.Steps, s)
 	return nil
 }
