@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034 # the scripts that source this file use its variables
-# Finds the version and builds the static binary, for scripts/run, install, image and package.
+# Finds the version, builds the static binary and copies the manual, for scripts/run, install, image and package.
 # Source it at the top of the tree. It sets:
 #   program_version  what `floe version` reports, as after a plain go build: v0.6.0-dev.20261227091500+g0123abc
 #   commit_time      in seconds since 1970; 0 if the commit is unknown
@@ -29,4 +29,13 @@ debian_version() { tr - '~' <<<"${1#v}"; }
 
 build_static() { # VERSION FILE
     CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=$1" -o "$2" ./cmd/node
+}
+
+# copy_manual DIR copies the manual into an existing directory. That has no source, so a link to a source file becomes
+# its text and the file's path.
+copy_manual() {
+    find README.md CHANGELOG.md LICENSE docs -type f -exec cp --parents --no-preserve=mode -t "$1" {} +
+    # shellcheck disable=SC2016 # the backticks are Markdown
+    find "$1" -name '*.md' -exec sed -i -E \
+        's#\[([^]]*)\]\((\.\./)*((cmd|cluster|fsm|routing|scripts|topics|transport)/[^)]*|Vagrantfile)\)#\1 (in the source: `\3`)#g' {} +
 }

@@ -88,10 +88,15 @@ var (
 
 func TestMarkdownLinksResolve(t *testing.T) {
 	for path, text := range pages(t) {
-		for _, m := range link.FindAllStringSubmatch(fenced.ReplaceAllString(text, ""), -1) {
-			if strings.Contains(m[1], "://") {
-				continue
-			}
+		checkLinks(t, path, text)
+	}
+}
+
+// checkLinks checks all relative links of a page.
+func checkLinks(t *testing.T, path, text string) {
+	t.Helper()
+	for _, m := range link.FindAllStringSubmatch(fenced.ReplaceAllString(text, ""), -1) {
+		if !strings.Contains(m[1], "://") {
 			checkLink(t, path, text, m[1])
 		}
 	}
