@@ -20,7 +20,7 @@ environment, which overrides the file.
 
 Exit codes: 0 done, 1 refused or failed, 2 usage, 3 outcome unknown, 4 no quorum,
 node not ready, no node reachable, or timeout, 5 no disk space, 6 disk failure
-with --on-storage-error=exit.`
+with --on-storage-error=exit, 7 differences with --detailed-exit-code.`
 
 // newRoot builds the cobra command tree.
 func newRoot(std stdio) *cobra.Command {
