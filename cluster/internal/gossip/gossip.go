@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -76,7 +77,7 @@ type Gossip struct {
 	since      time.Time
 	mismatches keyMismatches
 	mu         sync.Mutex
-	alive      map[string]bool // whether each node seen so far is alive
+	alive      map[string]bool // whether a node is alive; dead ones are dropped after MeetTime
 
 	joins   sync.WaitGroup
 	joining sync.Map // addresses with a join in flight
@@ -256,6 +257,9 @@ func (g *Gossip) setAlive(id string, alive bool) {
 		g.cfg.LivenessChanged.Fire()
 	}
 	g.alive[id] = alive
+	if time.Since(g.since) >= MeetTime { // from then on, an unknown node counts as dead too
+		maps.DeleteFunc(g.alive, func(_ string, alive bool) bool { return !alive })
+	}
 }
 
 // MeetTime is how long after its start gossip may take to find the live nodes.

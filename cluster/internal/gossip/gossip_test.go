@@ -3,11 +3,14 @@ package gossip
 import (
 	"encoding/json"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
 	"floe/cluster/internal/discovery"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 
@@ -45,6 +48,22 @@ func TestGossipRefusesOtherClustersAndOldIncarnations(t *testing.T) {
 	if err := g.NotifyAlive(&memberlist.Node{Name: "n", Meta: []byte("garbage")}); err == nil {
 		t.Error("NotifyAlive accepted invalid metadata")
 	}
+}
+
+func TestDeadNodesAreForgottenAfterMeetTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &Gossip{cfg: Config{LivenessChanged: new(wake.Broadcast)}, since: time.Now(), alive: map[string]bool{"stays": true}}
+		for _, id := range []string{"early", "late"} {
+			g.NotifyLeave(&memberlist.Node{Name: id})
+			if g.Alive(id) {
+				t.Errorf("node %s counts as alive", id)
+			}
+			time.Sleep(MeetTime)
+		}
+		if len(g.alive) != 1 || !g.Alive("stays") {
+			t.Errorf("known nodes: %v", g.alive)
+		}
+	})
 }
 
 // gossipWithMember returns the Gossip of a node named "self", whose state has one member.

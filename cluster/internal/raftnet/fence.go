@@ -2,6 +2,7 @@ package raftnet
 
 import (
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -65,11 +66,20 @@ func (g *Gate) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.Ap
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// DropFormerMembers closes the connections to nodes that are no longer in the configuration.
+// DropFormerMembers forgets the nodes that are no longer in the configuration, and closes the connections to them.
 func (g *Gate) DropFormerMembers() {
+	former := func(id string) bool {
+		_, member := g.Member(raft.ServerID(id))
+		return !member
+	}
 	for _, id := range g.pools.nodes() {
-		if _, member := g.Member(id); !member {
+		if former(string(id)) {
 			g.pools.drop(id)
 		}
 	}
+	g.Reads.forget(former)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	maps.DeleteFunc(g.links, func(id string, _ *link) bool { return former(id) })
+	maps.DeleteFunc(g.full, func(id, _ string) bool { return former(id) })
 }

@@ -118,3 +118,21 @@ func TestConnectionsServeOneIncarnationOfAMember(t *testing.T) {
 		t.Error("the connections to a removed node stay open")
 	}
 }
+
+func TestGateForgetsOnlyFormerMembers(t *testing.T) {
+	g, configure := configurable(t)
+	g.recordReplicated("n2")
+	g.full["n2"] = "no space"
+	g.Reads.confirm("n2", confirmation{term: 1, ticket: 1})
+	recordsWith := func(n2 raft.ServerAddress) int {
+		configure(n2)
+		g.DropFormerMembers()
+		return len(g.links) + len(g.full) + len(g.Reads.confirmed)
+	}
+	if got := recordsWith("n2:7"); got != 3 {
+		t.Errorf("%d records of a member, want 3", got)
+	}
+	if got := recordsWith(""); got != 0 {
+		t.Errorf("%d records of a former member", got)
+	}
+}

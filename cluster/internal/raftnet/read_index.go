@@ -2,6 +2,7 @@ package raftnet
 
 import (
 	"context"
+	"maps"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -149,6 +150,13 @@ func (r *Reads) confirm(id string, c confirmation) {
 		r.confirmed[id] = c
 		r.Answered.Fire()
 	}
+}
+
+// forget drops the confirmations of former members.
+func (r *Reads) forget(former func(id string) bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.confirmed, func(id string, _ confirmation) bool { return former(id) })
 }
 
 // Majority reports whether a majority of the voters has confirmed a read.
