@@ -2,6 +2,7 @@ package relay
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,9 @@ const (
 	maxAlarms    = 1000
 	maxAlarmText = 200
 )
+
+// alarmAge is how long an alarm is kept after its last message. An application that has ended never clears its alarm.
+const alarmAge = 24 * time.Hour
 
 // Alarm is an RMR application's latest report about dropping messages.
 type Alarm struct {
@@ -56,6 +60,7 @@ func (a *alarms) record(m *proto.Message, now time.Time) {
 	defer a.mu.Unlock()
 	alarm := a.by[source]
 	if alarm == nil {
+		a.expire(now)
 		if len(a.by) >= maxAlarms {
 			return
 		}
@@ -72,10 +77,16 @@ func (a *alarms) record(m *proto.Message, now time.Time) {
 	}
 }
 
+// expire drops the alarms that are older than alarmAge. The caller holds a.mu.
+func (a *alarms) expire(now time.Time) {
+	maps.DeleteFunc(a.by, func(_ string, alarm *Alarm) bool { return now.Sub(alarm.At) > alarmAge })
+}
+
 // list returns the alarms, sorted by source.
 func (a *alarms) list() []Alarm {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.expire(time.Now())
 	out := make([]Alarm, 0, len(a.by))
 	for _, one := range a.by {
 		out = append(out, *one)
