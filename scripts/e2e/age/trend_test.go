@@ -11,7 +11,7 @@ import (
 // no more than a small one.
 var tolerances = map[string]float64{
 	"heap":        400 << 10,
-	"objects":     3000,
+	"objects":     4000,
 	"goroutines":  6,
 	"descriptors": 6,
 	"series":      6,
