@@ -78,7 +78,7 @@ func (n *namespace) installRtmgr() {
 func (n *namespace) rtmgrPage(heading string) *manual {
 	n.t.Helper()
 	page := n.page(heading)
-	edits := strings.NewReplacer("-n ricplt", "-n "+n.name, "install floe", "install floe --set replicas=1")
+	edits := strings.NewReplacer("-n ricplt", "-n "+n.name, "install floe", "install floe --set replicas=1,nats=true")
 	for i, command := range page.commands {
 		page.commands[i] = edits.Replace(command)
 	}

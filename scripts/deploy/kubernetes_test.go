@@ -166,9 +166,11 @@ func (n *namespace) awaitReplaced(pod, uid string) {
 }
 
 func testData(_ *testing.T, n *namespace) {
-	n.install()
+	const withNATS = "--set nats=true"
+	n.install(withNATS)
 	id := n.awaitVoters(3)
 	n.startIce()
+	messages := n.startNATS()
 	wantSameCluster := func(n *namespace, step string) {
 		n.t.Helper()
 		if got := n.awaitVoters(3); got != id {
@@ -176,11 +178,16 @@ func testData(_ *testing.T, n *namespace) {
 		}
 		n.wantTopic("floe-0")
 		n.ice.check(n.t, step, 0)
+		messages.check(n.t, step)
 	}
 	n.step("lost-volume", func(_ *testing.T, n *namespace) {
 		n.startChanges("floe")
 		n.replaceVolume()
 		wantSameCluster(n, "lost volume")
+	})
+	n.step("upgrade", func(_ *testing.T, n *namespace) {
+		n.page("Upgrade").run("helm upgrade")
+		wantSameCluster(n, "upgrade")
 	})
 	n.step("lost-majority", func(t *testing.T, n *namespace) {
 		for _, pod := range []string{"floe-0", "floe-1"} { // or one would wait until the other has rejoined
@@ -195,14 +202,14 @@ func testData(_ *testing.T, n *namespace) {
 	})
 	n.step("reinstall", func(_ *testing.T, n *namespace) {
 		n.page("Uninstall").run("helm uninstall", "kubectl wait")
-		n.install()
+		n.install(withNATS)
 		wantSameCluster(n, "new install on the old volumes")
 	})
 	n.step("restore", func(t *testing.T, n *namespace) {
 		n.page("Back up").run("floe backup -")
 		n.page("Uninstall").run("helm uninstall", "kubectl wait")
 		n.page("Delete the data").run("delete pvc", "delete secret")
-		n.install()
+		n.install(withNATS)
 		if n.awaitVoters(3) == id {
 			t.Fatal("the new cluster has the old one's id")
 		}
@@ -211,6 +218,7 @@ func testData(_ *testing.T, n *namespace) {
 		page.take("--replace") // testRestore runs it
 		n.wantTopic("floe-2")
 		n.ice.check(t, "restore", 0)
+		messages.check(t, "restore")
 		n.page("Back up").run("floe backup -")
 	})
 }
@@ -353,6 +361,7 @@ func testRIC(t *testing.T, n *namespace) {
 	}
 	id := n.awaitVoters(1)
 	n.startIce()
+	messages := n.startNATS()
 	survived := func(n *namespace, step string, voters int) {
 		n.t.Helper()
 		if got := n.awaitVoters(voters); got != id {
@@ -362,6 +371,7 @@ func testRIC(t *testing.T, n *namespace) {
 			rmr.check(n.t)
 		}
 		n.ice.check(n.t, step, 0)
+		messages.check(n.t, step)
 	}
 	n.upgrade("--set replicas=3")
 	survived(n, "1 to 3", 3)
