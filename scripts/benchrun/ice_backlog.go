@@ -88,14 +88,6 @@ func (p stalled) run(ctx context.Context, b *bench, kind system) (sample, error)
 		if _, err := crowd.stall(ctx, p.others, "-o"); err != nil {
 			return nil, err
 		}
-		idle, err := memoryOf(f.pids(), "VmRSS")
-		if err != nil {
-			return nil, err
-		}
-		s, err := p.measure(ctx, f, healthy)
-		if err == nil {
-			s[growth] = s[peak] - idle
-		}
-		return s, err
+		return p.measure(ctx, f, healthy)
 	})
 }

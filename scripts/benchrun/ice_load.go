@@ -110,6 +110,10 @@ func (l load) prepare(ctx context.Context, f *fleet) (*server, string, error) {
 
 // measure publishes, waits until no more events are in flight, and returns the run's sample.
 func (l load) measure(ctx context.Context, f *fleet, subscribers subscriberGroup) (sample, error) {
+	idle, err := memoryOf(f.pids(), "VmRSS")
+	if err != nil {
+		return nil, err
+	}
 	before, err := f.cpu()
 	if err != nil {
 		return nil, err
@@ -118,7 +122,12 @@ func (l load) measure(ctx context.Context, f *fleet, subscribers subscriberGroup
 	if err != nil {
 		return nil, err
 	}
-	return l.finish(ctx, f, subscribers, out, before)
+	s, err := l.finish(ctx, f, subscribers, out, before)
+	if err != nil {
+		return nil, err
+	}
+	s[growth] = s[peak] - idle
+	return s, nil
 }
 
 // finish is the part of measure that follows publishing. before is the servers' CPU time at the start of the run.

@@ -38,7 +38,9 @@ var (
 	startTable        = &table{title: "Start time", metrics: []metric{replyTime, readyTime}}
 
 	// eventTables are those to whose rows --floe-flags applies.
-	eventTables = []*table{onewayTable, batchTable, orderedTable, latencyTable, backlogTable, stalledTable, diskTable}
+	eventTables = []*table{
+		onewayTable, batchTable, orderedTable, latencyTable, equalTable, burstTable, backlogTable, stalledTable, diskTable,
+	}
 )
 
 // iceRows returns all Ice rows in table order. seconds is how long the publishers run.
@@ -63,6 +65,7 @@ func iceRows(seconds float64) []row {
 			all = append(all, pacedRow(s, 10000, seconds))
 		}
 	}
+	all = append(append(all, equalLoadRows(seconds)...), burstRow(seconds))
 	return slices.Concat(all, backlogRows(), stalledRows(), createRows(), footprintRows(), replayRows(seconds))
 }
 
@@ -74,7 +77,8 @@ type topology struct {
 
 var (
 	oneToOne   = topology{1, 1, noLink}
-	topologies = []topology{oneToOne, {1, 8, noLink}, {4, 4, noLink}, {1, 1, linkInside}, {1, 1, linkSecond}}
+	fourByFour = topology{4, 4, noLink}
+	topologies = []topology{oneToOne, {1, 8, noLink}, fourByFour, {1, 1, linkInside}, {1, 1, linkSecond}}
 )
 
 func (s topology) String() string {
@@ -93,8 +97,11 @@ func throughputRow(s topology, mode string, size int, seconds float64) row {
 		t, l.seconds = batchTable, seconds*2 // the last batch may come a second later
 	}
 	targets := []target{{metric: delivered, ratio: true, atLeast: true, limit: 1}, noMoreCPU, noLoss}
-	if mode == "ordered" && s.subscribers == 4 && size == 4096 { // the row with the largest backlog
+	switch largestBacklog := s == fourByFour && size == 4096; {
+	case largestBacklog && mode == "ordered":
 		targets = append(targets, target{metric: peak, ratio: true, limit: 3})
+	case largestBacklog:
+		targets = append(targets, target{metric: peak, limit: 128})
 	}
 	return row{
 		name: fmt.Sprintf("%s, %s, %s", s, mode, sizeText(size)), table: t, runner: l, targets: targets,
