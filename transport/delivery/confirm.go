@@ -2,9 +2,11 @@ package delivery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"floe/fsm"
@@ -50,7 +52,7 @@ func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, suspects
 		}
 		return
 	}
-	partitioned := asked && p.checkPartitioned()
+	partitioned := asked && p.checkPartitioned() && !p.hub.outlastsPartition(group[0])
 	for _, r := range group {
 		if asked && (reachable || partitioned) {
 			p.hub.log.Info("unreachable receiver is not removed", "topic", r.name, "receiver", r.label(),
@@ -91,6 +93,22 @@ func (p *reaper) checkPartitioned() bool {
 	p.partitioned = partitioned
 	p.mu.Unlock()
 	return partitioned
+}
+
+// partitionPatience is how long a partial partition may explain an outage. Without a limit, subscribers whose hosts are
+// gone would stay the majority, and so keep each other from being removed.
+const partitionPatience = time.Hour
+
+// outlastsPartition reports whether a receiver has been down for partitionPatience, although this node reaches others.
+func (h *Hub) outlastsPartition(r *Receiver) bool {
+	r.mu.Lock()
+	down := time.Since(r.counting)
+	r.mu.Unlock()
+	if down < partitionPatience {
+		return false
+	}
+	ok, _ := h.countReachable()
+	return ok > 0
 }
 
 // countReachable counts the addresses that were and were not reached within reachWindow.
@@ -176,7 +194,8 @@ func (r *Receiver) addressOrLabelLocked() string {
 	return r.address
 }
 
-// lastAttempt reports whether the last delivery attempt succeeded, and whether it was made within reachWindow.
+// lastAttempt reports whether the last delivery attempt reached the receiver's host, and whether it was made within
+// reachWindow. A host that refuses the connection was reached.
 func (r *Receiver) lastAttempt(now time.Time) (address string, good, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -185,7 +204,7 @@ func (r *Receiver) lastAttempt(now time.Time) (address string, good, known bool)
 		last = r.lastFail
 	}
 	known = !last.IsZero() && now.Sub(last) < reachWindow
-	return r.addressOrLabelLocked(), r.lastOK.Equal(last), known
+	return r.addressOrLabelLocked(), r.lastOK.Equal(last) || errors.Is(r.lastErr, syscall.ECONNREFUSED), known
 }
 
 func (r *Receiver) isCondemned() bool {

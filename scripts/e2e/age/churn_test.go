@@ -92,7 +92,7 @@ func (s *site) churnTopic(prefix string) {
 }
 
 // abandonSubscription leaves a subscriber that floe has to remove, once later events cannot reach it. It does
-// nothing while the previous one is there: a node that cannot reach most subscribers suspects a partition and removes none.
+// nothing while the previous one is there, which keeps the live set the same size.
 func (s *site) abandonSubscription(topic string) {
 	var listed []api.Subscriber
 	s.do("list subscribers", func(ctx context.Context) (err error) {
