@@ -143,6 +143,7 @@ func (h *Hub) stamp(ev *Event, keepID bool) *Event {
 		if string(key) != keyID {
 			entries++
 		} else if keepID {
+			ev.Keep() // like the copy
 			return ev
 		}
 	}

@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"fmt"
-	"slices"
 
 	"floe/topics"
 	"floe/transport/delivery/internal/backlog"
@@ -67,12 +66,24 @@ func (h *Hub) applyCostRule(ev *Event) {
 
 // EventFrom returns an event with a copy of e, which is one element of a forward request on a topic link.
 func EventFrom(e *proto.Event) (*Event, error) {
-	tail := e.AppendTail(slices.Grow([]byte(nil), len(e.Operation)+len(e.Encaps)+len(e.Context)+8))
-	parts, err := proto.ParseTail(tail)
+	ev, err := BorrowFrom(e)
+	if err != nil {
+		return nil, err
+	}
+	ev.Keep()
+	ev.Release()
+	return ev, nil
+}
+
+// BorrowFrom is like [EventFrom], under the rules of [BorrowEvent].
+func BorrowFrom(e *proto.Event) (*Event, error) {
+	ev := (*Event)(backlog.Borrow(0, len(e.Operation)+len(e.Encaps)+len(e.Context)+8))
+	ev.Tail = e.AppendTail(ev.Tail)
+	parts, err := proto.ParseTail(ev.Tail)
 	if err != nil {
 		return nil, fmt.Errorf("event: %w", err)
 	}
-	ev := &Event{Tail: tail, Cost: costOf(parts.Context)}
+	ev.Cost = costOf(parts.Context)
 	if string(e.Operation) == "message" { // a link does not carry the mark, but this is the operation that floe makes up
 		ev.MarkForeign()
 	}

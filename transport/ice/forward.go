@@ -58,11 +58,13 @@ func (l *linkObject) forward(_ context.Context, c *server.Call) error {
 }
 
 func (l *linkObject) deliver(e *proto.Event, b *delivery.Burst) error {
-	ev, err := delivery.EventFrom(e)
+	ev, err := delivery.BorrowFrom(e)
 	if err != nil {
 		return badEvent(err)
 	}
+	keepUnlessOurs(l.topic, ev)
 	l.topic.Deliver(ev, b)
+	ev.Release()
 	return nil
 }
 

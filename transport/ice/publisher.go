@@ -27,12 +27,17 @@ func (p *publisher) Dispatch(_ context.Context, r *server.Request, dst []byte) [
 		return refused
 	}
 	ev := delivery.BorrowEvent(&r.Request)
-	if _, ours := p.topic.(*delivery.Topic); !ours {
-		ev.Keep() // other implementations of Topic may retain the event
-	}
+	keepUnlessOurs(p.topic, ev)
 	p.topic.Publish(ev, burst(r))
 	ev.Release()
 	return appendAccepted(dst, r)
+}
+
+// keepUnlessOurs prevents the reuse of a borrowed event, which other implementations of Topic may retain.
+func keepUnlessOurs(t Topic, ev *delivery.Event) {
+	if _, ours := t.(*delivery.Topic); !ours {
+		ev.Keep()
+	}
 }
 
 // privatePublisher receives events for a single subscriber. They are not forwarded over links.

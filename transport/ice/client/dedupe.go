@@ -20,12 +20,17 @@ const (
 	KeySequence = linkkey.Sequence
 )
 
-func dedupeContext(origin string, seq uint64, cluster string) proto.Context {
-	entries := map[string]string{KeyOrigin: origin, KeySequence: strconv.FormatUint(seq, 10)}
-	if cluster != "" {
-		entries[linkkey.Cluster] = cluster
+// appendDedupeContext appends a context in the order of its keys. An empty cluster is left out.
+func appendDedupeContext(dst []byte, origin string, seq uint64, cluster string) proto.Context {
+	if cluster == "" {
+		dst = proto.AppendSize(dst, 2)
+	} else {
+		dst = proto.AppendSize(dst, 3)
+		dst = proto.AppendString(proto.AppendString(dst, linkkey.Cluster), cluster)
 	}
-	return proto.NewContext(entries)
+	dst = proto.AppendString(proto.AppendString(dst, KeyOrigin), origin)
+	digits := strconv.AppendUint(make([]byte, 0, 20), seq, 10)
+	return proto.AppendString(proto.AppendString(dst, KeySequence), digits)
 }
 
 // defaultOrigins limits a Dedupe to about 50 MB. Each link of each sending node is an origin.

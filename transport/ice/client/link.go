@@ -44,7 +44,8 @@ type link struct {
 	preferred string
 	// unregistered is when the locator first reported the topic as not registered, or zero.
 	unregistered time.Time
-	missing      int // number of consecutive ObjectNotExist replies
+	missing      int           // number of consecutive ObjectNotExist replies
+	lastContext  proto.Context // its memory is reused
 }
 
 // Link returns the sender for a link that leaves the cluster.
@@ -244,15 +245,17 @@ func (s *link) dropTooLarge(limit int) {
 	})
 }
 
-// context returns the request context, by which another floe cluster detects duplicates.
+// context returns the request context, by which another floe cluster detects duplicates. It is valid until the next call.
 func (s *link) context(cluster string) proto.Context {
 	if s.origin == "" {
 		return nil
 	}
+	origin, seq := s.origin, s.seq
 	if s.path.origin != "" {
-		return dedupeContext(s.path.origin, s.path.seq, cluster)
+		origin, seq = s.path.origin, s.path.seq
 	}
-	return dedupeContext(s.origin, s.seq, cluster)
+	s.lastContext = appendDedupeContext(s.lastContext[:0], origin, seq, cluster)
+	return s.lastContext
 }
 
 func (s *link) written([]entry) {
