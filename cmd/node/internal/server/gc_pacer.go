@@ -22,6 +22,8 @@ const (
 	// worthFreeing is how much the heap must have grown since memory was last returned to the OS before that is done
 	// again. For a small heap, twice its live bytes are enough.
 	worthFreeing = 32 << 20
+	// smallBacklog is the size up to which the memory of backlogs is not worth waiting for.
+	smallBacklog = 1 << 20
 )
 
 // pacer tunes GOGC so that a cycle runs once per heapSlack bytes or per doubling of the heap, whichever is larger. It
@@ -37,7 +39,7 @@ type pacer struct {
 	timer     *time.Timer
 	percent   int       // GOGC, as last set
 	allocated uint64    // total bytes allocated when the timer was set
-	kept      uint64    // heap size after memory was last returned to the OS
+	kept      uint64    // heap size apart from backlogs, after memory was last returned to the OS
 	base      uint64    // live bytes apart from backlogs; rises only while those are small
 	used      [2]uint64 // bytes in backlogs after the last two cycles, the latest first
 }
@@ -116,10 +118,25 @@ func (p *pacer) quiet() {
 	if p.percent > 100 {
 		p.setPercent(100)
 	}
-	if h.taken > p.kept+min(worthFreeing, 2*h.live) {
+	backlog := p.backlog()
+	if h.takenBeside(backlog) > p.kept+min(worthFreeing, 2*h.live) {
+		runtime.GC() // a sync.Pool keeps its events through one cycle
 		debug.FreeOSMemory()
-		p.kept = readHeap().taken
+		p.kept = readHeap().takenBeside(backlog)
 	}
+	if backlog > smallBacklog { // it may drain without a cycle
+		p.watch()
+	}
+}
+
+// backlog returns the bytes in backlogs.
+func (p *pacer) backlog() uint64 {
+	b := p.budget.Load()
+	if b == nil {
+		return 0
+	}
+	used, _ := b.Memory()
+	return uint64(used)
 }
 
 // gcPercent returns the GOGC that allows heapSlack bytes of garbage for a live heap size, limited to between 100 and
@@ -134,6 +151,8 @@ type heap struct {
 	allocated uint64 // cumulative
 	taken     uint64 // held from the OS: live and dead objects, and free space
 }
+
+func (h heap) takenBeside(backlog uint64) uint64 { return h.taken - min(h.taken, backlog) }
 
 func readHeap() heap {
 	s := []metrics.Sample{

@@ -3,9 +3,11 @@ package server
 import (
 	"runtime"
 	"runtime/debug"
+	"sync"
 	"testing"
 
 	"floe/scripts/floetest/needs"
+	"floe/transport/delivery"
 )
 
 func TestGCPercent(t *testing.T) {
@@ -129,4 +131,31 @@ func burst() {
 		all = append(all, make([]byte, 1<<20))
 	}
 	runtime.KeepAlive(all)
+}
+
+// Delivered events wait in a pool, and nothing may allocate after them.
+func TestMemoryOfADrainedBacklogIsReturned(t *testing.T) {
+	needs.Time(t)
+	const events, size = 48, 1 << 20
+	budget := delivery.NewBudget(delivery.BudgetConfig{})
+	defer budget.Close()
+	queue := budget.NewQueue(delivery.Limits{}, delivery.Owner{Lock: new(sync.Mutex), Changed: func() {}})
+	for range events {
+		ev := delivery.BorrowBundle(1, size)
+		queue.OfferTagged(ev, budget.Now(), 0)
+		ev.Release()
+	}
+	p := &pacer{allocated: readHeap().allocated}
+	p.budget.Store(budget)
+	p.quiet()
+	if p.timer == nil {
+		t.Fatal("the pacer does not wait for the backlog to drain")
+	}
+	p.timer.Stop()
+	before := readHeap()
+	queue.Done(len(queue.Take(nil, events, events*size)))
+	p.quiet()
+	if after := readHeap(); after.taken+events*size/2 > before.taken {
+		t.Errorf("%d bytes of heap, and %d with the backlog", after.taken, before.taken)
+	}
 }
