@@ -155,15 +155,19 @@ func (b *Budget) Memory() (used, limit int64) { return b.store.Memory(), b.confi
 
 // Pace applies backpressure. Call it without locks after offering an event to its queues. If the event added to a
 // backlog while memory was full, Pace flushes burst, which may be nil, and waits until memory has been freed. A
-// publisher that is faster than the disk thus slows to the disk's speed and loses nothing.
+// publisher that is faster than the disk thus slows to the disk's speed and loses nothing. If the disk is fast, that
+// happens earlier to a connection that outruns all receivers of a topic. Datagrams have no burst, and would be lost.
 func (b *Budget) Pace(ev *Event, burst *Burst) {
-	if !ev.core().Congested() {
-		return
-	}
-	if burst != nil {
+	switch e := ev.core(); {
+	case e.Congested():
+		if burst != nil {
+			burst.Flush()
+		}
+		b.store.AwaitMemory()
+	case e.Outruns() && burst != nil:
 		burst.Flush()
+		b.store.AwaitWrite()
 	}
-	b.store.AwaitMemory()
 }
 
 // Enforce is Pace for a publisher that must not wait: it drops events instead.

@@ -67,6 +67,9 @@ func (s *Store) admit(ev *Event, t *tape) {
 	if s != nil && s.over(fullMark) && int64(t.memory())*s.count.Load() > s.config.Memory/16 {
 		atomic.OrInt32(&ev.flags, congested)
 	}
+	if t.aheadOfDisk() {
+		atomic.OrInt32(&ev.flags, outruns)
+	}
 }
 
 // Congested reports whether the event added to a backlog while memory was full.

@@ -47,7 +47,10 @@ func (t *tape) watchSize() {
 		return
 	}
 	t.inspectedUntil = t.end.Offset
-	if s := t.log.store; t.onDisk > 0 || t.memory() >= farBehind {
+	s := t.log.store
+	swollen := t.onDisk > 0 || t.memory() >= farBehind
+	t.outrun = swollen && t.isOutrun(s.Now())
+	if swollen {
 		s.swollen.add(t)
 		s.keeper.wake()
 	}
@@ -167,7 +170,8 @@ func (t *tape) inspect(now int64, f *flush) {
 	defer t.log.mu.Unlock()
 	found := t.onDisk > 0
 	for c, s := range t.spans {
-		if size := t.end.Sub(s.at); s.inMemory() && size.Offset >= farBehind && size.Events > farSlower*c.taken.sum(now) {
+		size := t.end.Sub(s.at)
+		if s.inMemory() && size.Offset >= farBehind && (t.outrun || size.Events > farSlower*c.taken.sum(now)) {
 			c.setBehind(true)
 			found = true
 		}
@@ -192,6 +196,7 @@ func (s *Store) flush(f flush, interrupted func() bool) (failed error) {
 		return nil
 	}
 	if _, err := s.measure(); err != nil {
+		s.slowWrites.Store(true)
 		return err
 	}
 	for _, c := range f.heads {
@@ -208,7 +213,9 @@ func (s *Store) flush(f flush, interrupted func() bool) (failed error) {
 				return errInterrupted
 			}
 			var err error
+			began := time.Now()
 			more, err = s.writeTape(t.tape, t.until)
+			s.slowWrites.Store(err != nil || time.Since(began) >= quickWrite)
 			failed = cmp.Or(err, failed)
 			t.log.mu.Lock()
 			t.evictBehind(s.Now())

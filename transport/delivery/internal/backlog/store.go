@@ -66,7 +66,7 @@ type Store struct {
 	toRead            list[*Cursor]
 	unlisted          list[uint64]
 
-	reviewScheduled, reviewDue, sweepDue, slowCommits atomic.Bool
+	reviewScheduled, reviewDue, sweepDue, slowCommits, slowWrites atomic.Bool
 
 	securing
 	shares shares

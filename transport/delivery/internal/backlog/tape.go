@@ -46,6 +46,7 @@ type tape struct {
 	inspectedUntil int64 // end.Offset when the keeper was last told of the tape's size
 	syncing        bool  // the tape is in Store.unsynced
 	securing       bool  // the tape is in Store.unsecured
+	outrun         bool  // the last result of isOutrun
 }
 
 func (t *tape) stored() *spool.Log {

@@ -69,19 +69,26 @@ func (w *worker) reportLocked() {
 
 // await waits for progress. It reports false if the worker is stopped.
 func (w *worker) await() bool {
-	w.mu.Lock()
-	if w.stopped {
-		w.mu.Unlock()
+	stepped := w.progress()
+	if stepped == nil {
 		return false
+	}
+	<-stepped
+	return true
+}
+
+// progress wakes the worker, and returns a channel that is closed at its next progress, or nil if it is stopped.
+func (w *worker) progress() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stopped {
+		return nil
 	}
 	if w.stepped == nil {
 		w.stepped = make(chan struct{})
 	}
-	stepped := w.stepped
 	w.wakeLocked()
-	w.mu.Unlock()
-	<-stepped
-	return true
+	return w.stepped
 }
 
 func (w *worker) isStopped() bool {
