@@ -119,7 +119,7 @@ func (p *pacer) quiet() {
 		p.setPercent(100)
 	}
 	backlog := p.backlog()
-	if h.takenBeside(backlog) > p.kept+min(worthFreeing, 2*h.live) {
+	if p.isWorthFreeing(h, backlog) {
 		runtime.GC() // a sync.Pool keeps its events through one cycle
 		debug.FreeOSMemory()
 		p.kept = readHeap().takenBeside(backlog)
@@ -127,6 +127,11 @@ func (p *pacer) quiet() {
 	if backlog > smallBacklog { // it may drain without a cycle
 		p.watch()
 	}
+}
+
+func (p *pacer) isWorthFreeing(h heap, backlog uint64) bool {
+	needed := min(h.live, p.kept) // pooled events count as live
+	return h.takenBeside(backlog) > p.kept+min(worthFreeing, 2*needed)
 }
 
 // backlog returns the bytes in backlogs.

@@ -159,3 +159,22 @@ func TestMemoryOfADrainedBacklogIsReturned(t *testing.T) {
 		t.Errorf("%d bytes of heap, and %d with the backlog", after.taken, before.taken)
 	}
 }
+
+func TestWhichGrowthIsWorthFreeing(t *testing.T) {
+	const mib = 1 << 20
+	for name, c := range map[string]struct {
+		kept, live, taken, backlog uint64
+		want                       bool
+	}{
+		"garbage of an idle node": {kept: 4, live: 3, taken: 9},
+		"pooled events":           {kept: 4, live: 30, taken: 32, want: true},
+		"a backlog":               {kept: 4, live: 30, taken: 32, backlog: 26},
+		"little of a large heap":  {kept: 500, live: 500, taken: 530},
+		"more of a large heap":    {kept: 500, live: 500, taken: 540, want: true},
+	} {
+		p := pacer{kept: c.kept * mib}
+		if got := p.isWorthFreeing(heap{live: c.live * mib, taken: c.taken * mib}, c.backlog*mib); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}
