@@ -118,11 +118,12 @@ func (m *Manager) watchLeases(ctx context.Context) {
 	}
 }
 
-// untilNext returns the time until the earliest lease expires.
+// untilNext returns the time until the earliest lease expires, or 0 if a check is due. It is never negative: the time
+// until an unset expiry is the lowest duration, from which a subtraction would overflow.
 func (t *leaseTracker) untilNext() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return time.Until(t.nextExpiry)
+	return max(time.Until(t.nextExpiry), 0)
 }
 
 // observeLeader records the current leader, which is "" during an election.

@@ -167,3 +167,23 @@ func TestLeasesCountFromTheStartOfATerm(t *testing.T) {
 		t.Errorf("out after the leases have expired = %v, want n2 and n3", out)
 	}
 }
+
+// slowLeader has won its election, but leads only once it has committed an entry. Nothing signals that moment.
+type slowLeader struct {
+	*fakeNode
+	leadsAt time.Time
+}
+
+func (g slowLeader) IsLeader() bool { return time.Now().After(g.leadsAt) }
+
+func TestLeaderWithSlowFirstCommitMarksDeadNodesOut(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeCluster(t, fsm.ProgramVersion, 2)
+		g.load(t, "mse|100|-1|a:1")
+		serve(t, slowLeader{g, time.Now().Add(time.Second)}, func(c *Config) { c.Lease = time.Second })
+		time.Sleep(3 * time.Second)
+		if out := g.View().Distribution.Out; !slices.Equal(out, []string{"n2"}) {
+			t.Errorf("nodes out = %v, want n2", out)
+		}
+	})
+}
