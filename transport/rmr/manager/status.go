@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -202,7 +203,7 @@ func (m *Manager) Stats() Stats {
 	}
 }
 
-// Problems describes why apps lack a route table.
+// Problems describes why apps lack a route table, and the receivers in it that block them.
 func Problems(v *fsm.View) []string {
 	var all, waiting []string
 	if v.Routes.MapOnly && v.Routes.State().MEIDs.Len() > 0 {
@@ -216,7 +217,30 @@ func Problems(v *fsm.View) []string {
 	if len(waiting) > 0 {
 		all = append(all, "RMR applications have not acknowledged a route table (see floe routes apps): "+brief.Join(waiting, ", "))
 	}
+	if blocking := blockingReceivers(v); len(blocking) > 0 {
+		all = append(all, "routes still lead to unreachable applications, so each message can block its sender for seconds; "+
+			"start them, or change those routes (see floe routes show): "+brief.Join(blocking, ", "))
+	}
 	return all
+}
+
+// blockingReceivers returns the unreachable applications of the RIC that stay in the tables, as in a manual or loaded route.
+func blockingReceivers(v *fsm.View) []string {
+	unreachable := v.Routes.Facts.Unreachable()
+	if len(unreachable) == 0 {
+		return nil
+	}
+	probed, found := rewriter{dead: v.Distribution.Dead}, map[string]bool{}
+	for e := range v.Routes.State().Table.Unsorted() {
+		for _, group := range e.Groups {
+			for _, endpoint := range probed.withoutDead(group) {
+				if _, is := slices.BinarySearch(unreachable, endpoint); is {
+					found[endpoint] = true
+				}
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(found))
 }
 
 // Problems names the apps of the RIC inventory that once requested a table from this node, and are unreachable now.
