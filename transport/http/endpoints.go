@@ -62,7 +62,9 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 	backlogs := cmp.Or[Backlogs](c.Backlogs, noBacklogs{})
 	routes := &routeService{replica: r, loader: routeload.New(r), refuseReserved: c.RefuseReserved}
 	grants := &grantService{replica: r, tls: c.TLS != nil, principals: c.Principals, clients: c.Clients}
-	plans := &planner{replica: r, backlogs: backlogs, clusters: clusters, clients: c.Clients, census: grants.census, tls: c.TLS != nil}
+	incoming := newIncomingService(c, r)
+	plans := &planner{replica: r, backlogs: backlogs, clusters: clusters, incoming: incoming, clients: c.Clients,
+		census: grants.census, tls: c.TLS != nil}
 	grants.planner = plans
 	return &services{
 		planner:  plans,
@@ -80,7 +82,7 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		backups:  &backupService{replica: r, planner: plans, program: c.Program, tls: c.TLS != nil, log: log, findOriginal: c.FindOriginal},
 		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, cluster: c.Cluster},
 		debug:    debugEndpoints(c.Flags),
-		traces:   traceEndpoints(c, r, streams),
+		traces:   traceEndpoints(c, r, incoming, streams),
 		members:  &memberService{replica: r, nodes: c.Nodes, backlogs: backlogs},
 		settings: &settingService{settings: c.Settings},
 		tokens:   &tokenService{replica: r, tls: c.TLS != nil},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/federation"
 	"floe/transport/http/api"
+	"floe/transport/internal/brief"
 )
 
 const (
@@ -66,7 +68,31 @@ func (s *incomingService) list(ctx context.Context, r *http.Request) ([]api.Inco
 // links returns the links that lead to a topic, or to any if to is nil: first those of this cluster, then those of
 // others. v is the state that the caller may see.
 func (s *incomingService) links(ctx context.Context, v *fsm.View, to *topics.Topic) []api.IncomingLink {
-	out := localIncoming(v.Graph, to)
+	return append(localIncoming(v.Graph, to), s.remoteLinks(ctx, v, to)...)
+}
+
+// destroyWarning names the links from other clusters to the destroyed topics of v, or returns "".
+func (s *incomingService) destroyWarning(ctx context.Context, v *fsm.View, destroyed map[string]bool) string {
+	if len(destroyed) == 0 {
+		return ""
+	}
+	ctx, cancel := timeShare(ctx, 4)
+	defer cancel()
+	var cut []string
+	for _, l := range s.remoteLinks(ctx, v, nil) {
+		if destroyed[l.To] {
+			cut = append(cut, fmt.Sprintf("%q to %q with cost %d", l.From, l.To, l.Cost))
+		}
+	}
+	if len(cut) == 0 {
+		return ""
+	}
+	return "this ends links from other clusters, which no revert or undo restores; " +
+		"if the topic returns, repeat floe link there: " + brief.Join(cut, ", ")
+}
+
+// remoteLinks is like links, but returns only those of other clusters.
+func (s *incomingService) remoteLinks(ctx context.Context, v *fsm.View, to *topics.Topic) (out []api.IncomingLink) {
 	for _, a := range s.announced(ctx, v) {
 		name := cmp.Or(a.Name, a.ClusterID)
 		if i := slices.IndexFunc(v.Clusters, func(p fsm.Peer) bool { return p.ID == a.ClusterID }); i >= 0 {

@@ -23,6 +23,7 @@ type planner struct {
 	replica  *replica
 	backlogs Backlogs
 	clusters Clusters
+	incoming *incomingService
 	clients  Clients // may be nil
 	census   func(context.Context, *fsm.View) *census
 	tls      bool
@@ -63,7 +64,11 @@ func (p *planner) harm(ctx context.Context, before, after *fsm.View, pattern str
 	t := p.transition(ctx, before, after)
 	t.Pattern = pattern
 	out := t.Harm(counting)
-	if destroyed := t.Destroyed(); len(destroyed) > 0 && p.clients != nil {
+	destroyed := t.Destroyed()
+	if warning := p.incoming.destroyWarning(ctx, before, destroyed); warning != "" {
+		out.Warnings = append(out.Warnings, warning)
+	}
+	if len(destroyed) > 0 && p.clients != nil {
 		p.addConnected(ctx, &out, destroyed)
 	}
 	return out

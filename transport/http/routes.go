@@ -11,6 +11,7 @@ import (
 	"floe/fsm"
 	"floe/routing"
 	"floe/transport/http/api"
+	"floe/transport/internal/brief"
 	"floe/transport/internal/httpguard"
 	"floe/transport/routeload"
 )
@@ -235,7 +236,22 @@ func (s *routeService) changeMEIDs(ctx context.Context, r *http.Request, record 
 	if err != nil {
 		return api.MEIDsChanged{}, err
 	}
-	return api.MEIDsChanged{Version: result.Version, Changed: result.Count}, nil
+	return api.MEIDsChanged{Version: result.Version, Changed: result.Count, Warning: overriddenWarning(s.replica.View(), record)}, nil
+}
+
+// overriddenWarning names the MEIDs on which a record has no effect, or returns "".
+func overriddenWarning(v *fsm.View, record routing.Record) string {
+	var kept []string
+	for _, meid := range record.MEIDs {
+		if owner, derived := v.Routes.Facts.State().MEIDs.Owner(meid); derived && owner != record.Owner {
+			kept = append(kept, "RAN "+meid+" at "+owner)
+		}
+	}
+	if len(kept) == 0 {
+		return ""
+	}
+	return "messages still go to the E2 termination that e2mgr assigned, until e2mgr or floe routes forget removes it: " +
+		brief.Join(kept, ", ")
 }
 
 func (s *routeService) listTypes(v *fsm.View, _ query) ([]api.MessageType, error) {

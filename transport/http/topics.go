@@ -79,6 +79,7 @@ func (s *topicService) destroy(ctx context.Context, r *http.Request) (api.Remove
 		return api.Removed{}, err
 	}
 	removed := api.Removed{Removed: 1, Discarded: s.planner.discarded(ctx, op)}
+	removed.Warning = s.planner.incoming.destroyWarning(ctx, s.replica.View(), map[string]bool{queryOf(r).Get("name"): true})
 	_, err := s.replica.propose(ctx, r, op)
 	return removed, err
 }

@@ -7,8 +7,7 @@ import (
 )
 
 // traceEndpoints returns the rows of the endpoint table for traces and incoming links, and registers their peer calls.
-func traceEndpoints(c Config, r *replica, streams *streamer) []endpoint {
-	incoming := newIncomingService(c, r)
+func traceEndpoints(c Config, r *replica, incoming *incomingService, streams *streamer) []endpoint {
 	traces := &traceService{
 		strictCost: c.StrictCost,
 		replica:    r, incoming: incoming, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints, clients: c.Clients,

@@ -88,6 +88,8 @@ type MEIDsChanged struct {
 	Version uint64 `json:"version"`
 	// Changed is the number of MEIDs that were added, reassigned or deleted.
 	Changed int `json:"changed"`
+	// Warning names the MEIDs that keep another owner, because the RIC inventory takes precedence.
+	Warning string `json:"warning,omitempty"`
 }
 
 // App is an RMR application that requested a route table or listens for one.

@@ -91,6 +91,8 @@ type Removed struct {
 	Removed int `json:"removed"`
 	// Discarded is set if events were queued for a removed topic, link or subscriber.
 	Discarded *Discarded `json:"discarded,omitempty"`
+	// Warning names the links from other clusters that led to a removed topic.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Graph holds all topics and links.

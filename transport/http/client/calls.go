@@ -138,6 +138,9 @@ func (c *Client) discard(ctx context.Context, path string, query url.Values) err
 	if removed.Discarded != nil && c.config.OnDiscard != nil {
 		c.config.OnDiscard(*removed.Discarded)
 	}
+	if removed.Warning != "" && c.config.OnWarning != nil {
+		c.config.OnWarning(removed.Warning)
+	}
 	return err
 }
 

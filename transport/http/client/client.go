@@ -56,6 +56,8 @@ type Config struct {
 	OnStale func(Copy)
 	// OnDiscard, if not nil, is called when the removal of a topic, link or subscriber has discarded queued events.
 	OnDiscard func(api.Discarded)
+	// OnWarning, if not nil, is called with the warning of a removal; see [api.Removed].
+	OnWarning func(string)
 	// OnBehind, if not nil, is called after a change that took access away, if some nodes have not applied it yet.
 	OnBehind func(nodes []string)
 	// Sending, if not nil, wraps each uploaded route file or backup, for example to show progress. size is in bytes.

@@ -71,5 +71,8 @@ func runDeleteMEIDs(ctx context.Context, s *session, c *call) error {
 }
 
 func (s *session) printChanged(m api.MEIDsChanged, what string) error {
+	if m.Warning != "" {
+		s.printWarnings([]string{m.Warning})
+	}
 	return s.print(m, func() { s.linef("%s %s, version %d", api.Plural(m.Changed, "MEID"), what, m.Version) })
 }

@@ -59,6 +59,7 @@ func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
 		Stale:     flagBool(flags, "stale", false),
 		OnStale:   func(c client.Copy) { fprintf(std.err, "stale: %s\n", c) },
 		OnDiscard: func(d api.Discarded) { fprintf(std.err, "warning: %s\n", d.String()) },
+		OnWarning: func(text string) { fprintf(std.err, "warning: %s\n", text) },
 		OnBehind: func(nodes []string) {
 			fprintf(std.err, "warning: the change of access is not applied on %s yet. A node that hears from no other "+
 				"keeps serving events by the old access; see floe status\n", strings.Join(nodes, ", "))
