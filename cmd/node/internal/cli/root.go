@@ -41,7 +41,7 @@ func newRoot(std stdio) *cobra.Command {
 	root.SetOut(std.out)
 	root.SetErr(std.err)
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { fmt.Fprint(cmd.OutOrStdout(), helpText(cmd)) })
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return flagError(cmd.Flags(), err) })
+	root.SetFlagErrorFunc(parentFlagError)
 	root.PersistentFlags().Var(newText(""), "config", "TOML `FILE` with settings")
 	parents := map[string]*cobra.Command{"": root}
 	for _, c := range commandTable() {

@@ -91,6 +91,14 @@ func isCompletionRequest(args []string) bool {
 	return len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)
 }
 
+// parentFlagError is for a command that only has subcommands. After an unknown subcommand, that is the error to report.
+func parentFlagError(cmd *cobra.Command, err error) error {
+	if cmd.HasSubCommands() && cmd.Flags().NArg() > 0 {
+		return knownCommand(cmd, cmd.Flags().Args())
+	}
+	return flagError(cmd.Flags(), err)
+}
+
 // flagError converts a flag parsing error to a usage error, and suggests similar flags for an unknown one.
 func flagError(flags *pflag.FlagSet, err error) error {
 	var unknown *pflag.NotExistError

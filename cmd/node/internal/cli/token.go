@@ -114,11 +114,12 @@ func runTokenJoin(ctx context.Context, s *session, c *call) error {
 
 // newToken creates a token, and prints it or writes it to the file of --out.
 func (s *session) newToken(ctx context.Context, c *call, req api.NewToken) (err error) {
-	create := func() (api.Token, error) {
+	create := func() (t api.Token, err error) {
 		if usesDataDir(c.flags) {
-			return s.requestAdministrator(ctx, c, req.Name)
+			t, err = s.requestAdministrator(ctx, c, req.Name)
+		} else {
+			t, err = s.client.AddToken(ctx, req)
 		}
-		t, err := s.client.AddToken(ctx, req)
 		if t.Widens != "" && !s.json {
 			fprintf(s.err, "note: %s\n", t.Widens)
 		}

@@ -43,7 +43,8 @@ func (s *session) requestAdministrator(ctx context.Context, c *call, name string
 	if !added {
 		s.warn("warning", errors.New("the token does not work yet; the node adds it once it runs this release and has a quorum"))
 	}
-	return api.Token{Name: name, Role: string(token.Role), Made: now, Secret: secret}, nil
+	gain := "token:" + name + " becomes valid, with the role cluster"
+	return api.Token{Name: name, Role: string(token.Role), Made: now, Secret: secret, Widens: gain}, nil
 }
 
 // tryOnStoppedNode returns an error unless the state in a data directory would accept op.
