@@ -131,6 +131,7 @@ func TestDurableTopicRefusesWhatItCannotDeliver(t *testing.T) {
 		if err := a.PublishAndConfirm(t.Context(), numberedEvent(0, 99_980)); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("an event without room for its id: %v", err)
 		}
+		run.wantStatus("1 publish was refused at", "")
 		n := 0
 		for n < 100 && a.PublishAndConfirm(t.Context(), numberedEvent(n, 50_000)) == nil {
 			n++

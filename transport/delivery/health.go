@@ -76,8 +76,11 @@ func (h *health) refused(topic string, cause error) {
 	}
 	h.refusals++
 	h.allRefusals.Add(1)
-	h.refusal = incident{fmt.Sprintf("%d publishes were refused, most recently at %s on topic %q: %v",
-		h.refusals, time.Now().UTC().Format(time.RFC3339), topic, cause), time.Now()}
+	what := fmt.Sprintf("%d publishes were refused, most recently", h.refusals)
+	if h.refusals == 1 {
+		what = "1 publish was refused"
+	}
+	h.refusal = incident{fmt.Sprintf("%s at %s on topic %q: %v", what, time.Now().UTC().Format(time.RFC3339), topic, cause), time.Now()}
 	h.warn("refusing events of a durable topic", "topic", topic, "refused", h.refusals, "cause", cause)
 }
 

@@ -139,6 +139,7 @@ var reportingPeriods = map[string]time.Duration{
 	refusalText:                       lossShown,
 	"manifest could not be used":      lossShown,
 	"are set aside in":                365 * 24 * time.Hour, // until an operator deletes the files
+	"publish was refused":             time.Minute,
 	"publishes were refused":          time.Minute,
 	"delivered to in the last minute": time.Minute,
 }
