@@ -83,6 +83,17 @@ func (b *billing) await(want string, read func() string) {
 	})
 }
 
+func TestDurableSubscriberReturnsToItsBacklogAfterThePolicyIsRemoved(t *testing.T) {
+	t.Parallel()
+	b := newBilling(t)
+	b.start()()
+	b.node.Must("pub", "orders.new", "one")
+	b.node.Must("policy", "remove", "orders.>")
+	b.await("is absent", func() string { return b.node.Must("status") })
+	defer b.start()()
+	b.await("one", b.received)
+}
+
 func TestDurableSubscriberOfTheManualSurvivesARestartABadEventAndALeave(t *testing.T) {
 	t.Parallel()
 	b := newBilling(t)

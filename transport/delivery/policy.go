@@ -60,8 +60,7 @@ func (r *Receiver) setPolicy(p fsm.Policy) {
 		return
 	}
 	if s, ok := r.sender.(datagramSender); p.Durable && (!ok || !s.Datagram()) {
-		r.makeDurable(p.Keep, 0)
-		r.retry.Store(int64(p.Retry))
+		r.makeDurable(p.Keep, p.Retry, 0)
 	} else if r.Durable() && r.durableUntil == 0 {
 		r.durableUntil = r.hub.budget.Now()
 		r.endDurable()
@@ -75,7 +74,7 @@ func (r *Receiver) setPolicy(p fsm.Policy) {
 }
 
 // makeDurable needs the hub's lock.
-func (r *Receiver) makeDurable(keep time.Duration, until int64) {
+func (r *Receiver) makeDurable(keep, retry time.Duration, until int64) {
 	r.maxTail, r.durableUntil = maxTailOf([]*Receiver{r}), until
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -85,6 +84,7 @@ func (r *Receiver) makeDurable(keep time.Duration, until int64) {
 			r.pause(0)
 		}
 	}
+	r.retry.Store(int64(retry))
 	r.durable.Store(true)
 	q := r.queue
 	q.SetLimits(Limits{})
@@ -94,9 +94,9 @@ func (r *Receiver) makeDurable(keep time.Duration, until int64) {
 
 // inheritDurable prepares the receiver for a backlog that was acknowledged under a policy which may be gone by now. The
 // hub's lock must be held.
-func (r *Receiver) inheritDurable(keep time.Duration) {
+func (r *Receiver) inheritDurable(keep, retry time.Duration) {
 	if h := r.hub; !r.Durable() || r.durableUntil != 0 {
-		r.makeDurable(keep, h.budget.Now())
+		r.makeDurable(keep, retry, h.budget.Now())
 		h.dropFanouts()
 		h.policyWork.Notify()
 	}

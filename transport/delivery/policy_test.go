@@ -153,7 +153,7 @@ func TestReceiverThatInheritsADurableBacklogStaysDurableUntilItHasArrived(t *tes
 		run.acknowledged("a", 0, 1)
 		run.expect("a/s", 0, 1)
 		run.Hub.mu.Lock()
-		run.subscriber().inheritDurable(time.Hour)
+		run.subscriber().inheritDurable(time.Hour, 0)
 		run.adoptions++
 		run.Hub.mu.Unlock()
 		if time.Sleep(3 * time.Second); !run.Topic("a").current().durable {

@@ -11,6 +11,7 @@ import (
 
 	"floe/fsm"
 	"floe/topics"
+	"floe/transport/delivery/internal/spool/crashfs"
 	"floe/transport/ice/proto"
 )
 
@@ -81,6 +82,34 @@ func TestStatusFollowsAnEventUntilItsFileIsGone(t *testing.T) {
 			t.Errorf("%d events are in flight again", n)
 		}
 	})
+}
+
+func TestBacklogKeepsItsRetryAfterItsPolicyIsGone(t *testing.T) {
+	for name, move := range map[string]func(*durableRun){
+		"power cut": (*durableRun).cutPower,
+		"hand-over": func(run *durableRun) {
+			run.Pause()
+			parcels := run.release(3)
+			run.disk = crashfs.New()
+			run.cutPower()
+			if _, err := run.Adopt(run.t.Context(), parcels); err != nil {
+				run.t.Fatal(err)
+			}
+		},
+	} {
+		withDurableTopic(t, func(t *testing.T, run *durableRun) {
+			run.g.Commit(fsm.RaiseVersion{Version: fsm.Version7})
+			run.g.setPolicy(fsm.Policy{Durable: true, Retry: time.Minute})
+			run.acknowledged("a", 0, 3)
+			run.g.Commit(fsm.DropPolicy{Pattern: "a"})
+			time.Sleep(2 * time.Second)
+			move(run)
+			run.failFor(20, thrown)
+			if c := run.Total(); c.Queued != 3 {
+				t.Errorf("after a %s, counts = %+v", name, c)
+			}
+		})
+	}
 }
 
 func TestEventStaysIfItCannotBeSetAside(t *testing.T) {

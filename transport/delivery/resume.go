@@ -25,9 +25,10 @@ type savedOwner struct {
 	Link  bool   `json:",omitempty"`
 	// Target is the id of the floe cluster that a link leads to.
 	Target string `json:",omitempty"`
-	// Durable and Keep are from the policy under which the events were acknowledged.
+	// Durable, Keep and Retry are from the policy under which the events were acknowledged.
 	Durable bool          `json:",omitempty"`
 	Keep    time.Duration `json:",omitempty"`
+	Retry   time.Duration `json:",omitempty"`
 	// Held and Note are the results of [Resumable.Suspend]. While the node runs, Note is from a crashNoter.
 	Held []*Event `json:",omitempty"`
 	Note []byte   `json:",omitempty"`
@@ -43,7 +44,7 @@ func parseOwner(text []byte) (o savedOwner) {
 func (r *Receiver) identify() savedOwner {
 	label := []byte(r.name + "\x00" + r.label())
 	return savedOwner{Cluster: r.cluster, Topic: r.topic, Serial: r.serial, Label: label, Index: r.index, Link: r.link,
-		Target: r.targetCluster(), Durable: r.Durable(), Keep: time.Duration(r.keep.Load())}
+		Target: r.targetCluster(), Durable: r.Durable(), Keep: time.Duration(r.keep.Load()), Retry: r.Retry()}
 }
 
 func (r *Receiver) targetCluster() string {
@@ -175,7 +176,7 @@ func inTopic(g *topics.Topic, serial uint64) bool {
 // adopt queues a saved backlog. The receiver sends nothing until start.
 func (r *Receiver) adopt(s *savedBacklog) {
 	if s.Durable {
-		r.inheritDurable(s.Keep)
+		r.inheritDurable(s.Keep, s.Retry)
 	}
 	if len(s.Held) == 0 { // the new manifest has to keep the note, for the case of another crash
 		r.resumeSender(&s.savedOwner)

@@ -48,8 +48,7 @@ func (r *Receiver) serves(s *topics.Subscription) bool {
 func (t *Topic) replace(old, r *Receiver) {
 	if r.toRMR == nil {
 		if old.Durable() {
-			r.makeDurable(time.Duration(old.keep.Load()), old.durableUntil)
-			r.retry.Store(old.retry.Load())
+			r.makeDurable(time.Duration(old.keep.Load()), old.Retry(), old.durableUntil)
 		}
 		r.succeed(old)
 	}

@@ -21,9 +21,10 @@ type Parcel struct {
 	// Times has the arrival time of each event in Unix nanoseconds, or is empty.
 	Times  []int64
 	Shares []Share
-	// Durable is set if the receivers get the events at least once. Keep is then from their policy.
+	// Durable is set if the receivers get the events at least once. Keep and Retry are then from their policy.
 	Durable bool
 	Keep    time.Duration
+	Retry   time.Duration
 	// Giver names the other node. Older has the serials of the receivers whose events here must wait for the giver's.
 	// Only [Hub.Adopt] uses them.
 	Giver string
@@ -167,6 +168,7 @@ func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parc
 			for _, share := range run.Shares {
 				s := p.sources[share.Cursor]
 				parcel.Durable, parcel.Keep = s.Durable, max(parcel.Keep, s.Keep)
+				parcel.Retry = max(parcel.Retry, s.Retry)
 				parcel.Shares = append(parcel.Shares, Share{s.Serial, s.Label, share.From, share.To})
 			}
 			h.addNotes(parcel.Events, p.sources[cursors[0]].Target)
@@ -266,7 +268,7 @@ func (h *Hub) Adopt(ctx context.Context, parcels []Parcel) (gone int, err error)
 				continue
 			}
 			if p.Durable {
-				r.inheritDurable(p.Keep)
+				r.inheritDurable(p.Keep, p.Retry)
 			}
 			runs[i].Shares = append(runs[i].Shares, backlog.Share{
 				Cursor: r.queue.cursor, From: share.From, To: share.To, Older: p.Older[share.Serial],

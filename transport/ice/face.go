@@ -60,7 +60,7 @@ type Config struct {
 	Caller Caller
 	// Dedupe, if set, detects duplicate forward requests.
 	Dedupe Dedupe
-	// Failing, if set, reports whether a durable subscription may be taken over because its subscriber does not take
+	// Failing, if set, reports whether a subscription may be taken over because it is durable and its subscriber does not take
 	// events. sameProxy is set if the caller has the same address, and so may be what responds there.
 	Failing func(ctx context.Context, topic topics.ID, s *topics.Subscription, sameProxy bool) bool
 	// Standing, if set, lets the node catch up before it denies a call.

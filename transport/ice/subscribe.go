@@ -69,7 +69,7 @@ func canReply(mode proto.ProxyMode) bool {
 // isAbandoned reports whether a restarted subscriber with that proxy may take over a subscription.
 func (t *topic) isAbandoned(ctx context.Context, s *topics.Subscription, proxy []byte) bool {
 	v, failing := t.face.group.View(), t.face.config.Failing
-	possible := failing != nil && v.Version >= fsm.Version7 && v.PolicyOf(t.Name).Durable
+	possible := failing != nil && v.Version >= fsm.Version7
 	return possible && failing(ctx, t.ID, s, bytes.Equal(s.Proxy, proxy))
 }
 

@@ -38,8 +38,9 @@ func (n *Node) liveness(_ context.Context, q livenessRequest) delivery.Liveness 
 
 // subscriberFails implements ice.Config.Failing.
 func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.Subscription, sameProxy bool) bool {
+	v := n.cluster.View()
 	var members []string
-	for _, m := range n.cluster.View().Members {
+	for _, m := range v.Members {
 		members = append(members, m.ID)
 	}
 	survey := func(within time.Duration) (all delivery.Liveness) {
@@ -50,15 +51,23 @@ func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.S
 		}
 		return all
 	}
+	if t := v.Graph.ByID(topic); t == nil || !v.PolicyOf(t.Name).Durable {
+		return deliveriesFail(survey(subscribeWithin), sameProxy) // a durable backlog can outlast its policy
+	}
 	ping := func(ctx context.Context) *delivery.Failure { return n.sender.Ping(ctx, s.Proxy) }
 	return judgeSubscriber(ctx, sameProxy, survey, ping)
+}
+
+// deliveriesFail reports whether durable deliveries alone show that a subscriber's process is gone.
+func deliveriesFail(l delivery.Liveness, sameProxy bool) bool {
+	hasRestarted := sameProxy && l.Failed
+	return l.Failing || hasRestarted
 }
 
 // judgeSubscriber reports whether a subscriber fails, by the deliveries of all nodes and by a ping.
 func judgeSubscriber(ctx context.Context, sameProxy bool, survey func(within time.Duration) delivery.Liveness,
 	ping func(context.Context) *delivery.Failure) (fails bool) {
-	l := survey(subscribeWithin)
-	if hasRestarted := sameProxy && l.Failed; l.Failing || hasRestarted {
+	if deliveriesFail(survey(subscribeWithin), sameProxy) {
 		return true
 	}
 	began := time.Now()
@@ -68,7 +77,7 @@ func judgeSubscriber(ctx context.Context, sameProxy bool, survey func(within tim
 		return false
 	}
 	for timedOut := limit.Err() != nil; timedOut && time.Since(began) < finishWithin; {
-		l = survey(time.Since(began))
+		l := survey(time.Since(began))
 		if l.Replied {
 			return false
 		}

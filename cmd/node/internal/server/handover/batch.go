@@ -20,6 +20,7 @@ type wireParcel struct {
 	Shares  []wireShare   `codec:"s"`
 	Durable bool          `codec:"d,omitempty"`
 	Keep    time.Duration `codec:"k,omitempty"`
+	Retry   time.Duration `codec:"r,omitempty"` // only policies of cluster version 7 have one
 }
 
 type wireEvent struct {
@@ -48,7 +49,7 @@ func unpack(data []byte, to any) error { return codec.NewDecoderBytes(data, &msg
 func encode(parcels []delivery.Parcel) []byte {
 	all := make([]wireParcel, len(parcels))
 	for i, p := range parcels {
-		w := wireParcel{Cluster: p.Cluster, Topic: p.Topic, Durable: p.Durable, Keep: p.Keep}
+		w := wireParcel{Cluster: p.Cluster, Topic: p.Topic, Durable: p.Durable, Keep: p.Keep, Retry: p.Retry}
 		for j, e := range p.Events {
 			tail, note := e.Split()
 			w.Events = append(w.Events, wireEvent{tail, p.Times[j], e.Foreign(), note})
@@ -67,7 +68,7 @@ func decode(data []byte) (parcels []delivery.Parcel, err error) {
 		return nil, fmt.Errorf("decode the batch: %w", err)
 	}
 	for _, w := range all {
-		p := delivery.Parcel{Cluster: w.Cluster, Topic: w.Topic, Durable: w.Durable, Keep: w.Keep}
+		p := delivery.Parcel{Cluster: w.Cluster, Topic: w.Topic, Durable: w.Durable, Keep: w.Keep, Retry: w.Retry}
 		for _, e := range w.Events {
 			event, err := delivery.NewEvent(e.Tail)
 			if err != nil {

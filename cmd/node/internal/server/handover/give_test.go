@@ -253,7 +253,8 @@ func TestGiveEndsAlthoughEventsStayInFlightOrKeepArriving(t *testing.T) {
 
 func sampleBatch() []delivery.Parcel {
 	return []delivery.Parcel{{
-		Durable: true, Keep: time.Hour, Cluster: "c", Topic: 3, Events: []*delivery.Event{event(0, 1), event(1, 2).MarkForeign()}, Times: []int64{5, 6},
+		Durable: true, Keep: time.Hour, Retry: time.Minute, Cluster: "c", Topic: 3,
+		Events: []*delivery.Event{event(0, 1), event(1, 2).MarkForeign()}, Times: []int64{5, 6},
 		Shares: []delivery.Share{{Serial: 8, Label: []byte("\xff"), From: 1, To: 2}},
 	}}
 }
