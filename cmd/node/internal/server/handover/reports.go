@@ -214,8 +214,18 @@ func (s *Service) Lookup(ctx context.Context, node string) api.Handover {
 	}
 	if peercall.NotSent(failed[node]) {
 		latest.State = api.HandoverSilent
+		s.noteSilent(node)
 	}
 	return latest.Handover
+}
+
+// noteSilent makes a member that cannot be reached count as stopped until its next report.
+func (s *Service) noteSilent(node string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.records[node]; r != nil && r.State == api.HandoverIdle {
+		r.State = api.HandoverSilent
+	}
 }
 
 // latest returns the newest of the replies about a node and of this node's own record, or nil.

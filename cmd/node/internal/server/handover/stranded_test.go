@@ -68,3 +68,15 @@ func TestEventsOfAStoppedNodeAreAProblemAsSoonAsItIsRemoved(t *testing.T) {
 		wantOne(t, w.a.service.Problems(), "it last reported 500 queued events")
 	})
 }
+
+func TestEventsOfACrashedNodeAreAProblemAsSoonAsItIsRemoved(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.view.Servers = append(w.view.Servers, fsm.Server{ID: "g"})
+		w.a.service.Lookup(t.Context(), "g")
+		w.g.down = true
+		w.a.service.Lookup(t.Context(), "g") // as a removal does
+		w.view.Servers = w.view.Servers[:2]
+		wantOne(t, w.a.service.Problems(), "it last reported 500 queued events")
+		wantOne(t, w.a.service.Warnings(), "")
+	})
+}
