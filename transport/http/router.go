@@ -102,6 +102,7 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 	if err := rt.replica.admit(info); err != nil {
 		return err
 	}
+	rt.replica.markOutsider(w.Header())
 	if err := cmp.Or(e.checkQuery(r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package http
 import (
 	"context"
 	"errors"
+	"net/http"
 
 	"floe/cluster"
 	"floe/fsm"
@@ -45,10 +46,20 @@ func (p *replica) admit(info *requestInfo) error {
 // check returns an error unless the node serves a kind of request now.
 func (p *replica) check(kind standing.Request) error { return p.standing.Now().Check(kind) }
 
+func inNoCluster(s standing.Standing) bool {
+	return s.Phase == standing.Outside || s.Phase == standing.Former
+}
+
+// markOutsider tells the client if this node is in no cluster, so that it can prefer another.
+func (p *replica) markOutsider(h http.Header) {
+	if inNoCluster(p.standing.Now()) {
+		h.Set("Floe-Member", "false")
+	}
+}
+
 // refusalError words a refusal of the table.
 func refusalError(r *standing.Refusal) *api.Error {
-	inNoCluster := r.Standing.Phase == standing.Outside || r.Standing.Phase == standing.Former
-	if inNoCluster && r.Request != standing.LocalRead {
+	if inNoCluster(r.Standing) && r.Request != standing.LocalRead {
 		return &api.Error{Kind: api.NoQuorum, Message: (&cluster.NoQuorum{Reason: r.Error()}).Error()}
 	}
 	return &api.Error{Kind: api.NotReady, Message: r.Error()}

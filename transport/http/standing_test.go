@@ -104,3 +104,14 @@ func TestOutdatedNodeSendsNoMoreQueuedEvents(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeInNoClusterMarksItsResponses(t *testing.T) {
+	for phase, want := range map[standing.Phase]string{standing.Former: "false", standing.Outside: "false", standing.Draining: ""} {
+		w := newFixture(t, func(c *floehttp.Config) { c.Standing = standing.Fixed{Phase: phase} })
+		for _, path := range []string{"/v1/status", "/v1/members", "/v1/topics?stale=1"} {
+			if _, _, header := w.do(t, "GET", path, nil); header.Get("Floe-Member") != want {
+				t.Errorf("%v, %s: header = %v", phase, path, header)
+			}
+		}
+	}
+}

@@ -21,7 +21,7 @@ func (c *Client) Backup(ctx context.Context, to io.Writer) (backup.Header, int64
 	r := request{method: http.MethodGet, path: "/v1/backup"}
 	var response *http.Response
 	var from string
-	err := c.failover(ctx, func(address string, left int) error {
+	err := c.preferMember(ctx, r, func(address string, r request, left int) error {
 		// The download may need the entire timeout, so find a live node first.
 		from = address
 		err := c.try(ctx, address, request{method: http.MethodGet, path: "/healthz"}, left, nil)

@@ -110,6 +110,7 @@ type request struct {
 	body         any         // may be nil; a string or an upload is sent unchanged, anything else as JSON
 	change       bool
 	undo         string // the value of undoHeader, if any
+	fromMember   bool   // reject the response of a node that is in no cluster; see preferMember
 }
 
 // call sends r, with failover, and decodes the response into out.
@@ -119,7 +120,7 @@ func (c *Client) call(ctx context.Context, r request, out any) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
-	return c.failover(ctx, func(address string, left int) error { return c.try(ctx, address, r, left, out) })
+	return c.preferMember(ctx, r, func(address string, r request, left int) error { return c.try(ctx, address, r, left, out) })
 }
 
 // failover tries the addresses in order until one succeeds or fails in a way that
@@ -208,6 +209,10 @@ func (c *Client) start(ctx context.Context, address string, r request) (*http.Re
 			return nil, c.readUndo(address, response)
 		}
 		return nil, responseError(address, response)
+	}
+	if r.fromMember && response.Header.Get("Floe-Member") == "false" {
+		defer response.Body.Close()
+		return nil, &api.Error{Kind: api.NotReady, Message: address + ": " + errNoMember.Error(), Cause: errNoMember}
 	}
 	c.reportStale(response.Header)
 	if nodes := response.Header.Get("Floe-Behind"); nodes != "" && c.config.OnBehind != nil {
