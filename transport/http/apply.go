@@ -128,6 +128,7 @@ func (s *applyService) plan(ctx context.Context, r *http.Request, d *desired, re
 		found[[2]string{cluster, name}] = to // an error ends the plan
 		return to, err
 	}
+	p.recreated = p.recreatedTargets(ctx, s.clusters, d)
 	if err := p.compare(d, s.routes.refuseReserved); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"errors"
 
 	"floe/fsm"
@@ -56,7 +57,7 @@ func (g *graphPlan) topic(name string) {
 	g.named[name] = true
 }
 
-// link plans the creation of a link or a change of its cost, unless it already matches.
+// link plans the creation of a link or a change of its cost or target, unless it already matches.
 func (g *graphPlan) link(req api.NewLink) error {
 	if req.Cluster == g.view.Graph.Instance() {
 		req.Cluster = ""
@@ -73,10 +74,13 @@ func (g *graphPlan) link(req api.NewLink) error {
 	change := api.Change{Op: "link", From: req.From, To: shownAs(req), Cost: req.Cost}
 	op, old := fsm.Link{From: req.From, Cost: req.Cost}, g.existing(req)
 	if old != nil {
-		if g.kept[old.Serial] = true; old.Cost == req.Cost {
+		g.kept[old.Serial] = true
+		op.Replace, op.Remote = true, cmp.Or(g.recreated[old.Serial], old.Remote)
+		if old.Cost != req.Cost {
+			change.Op, change.Was = "cost", old.Cost
+		} else if op.Remote == old.Remote {
 			return nil
 		}
-		change.Op, change.Was, op.Replace, op.Remote = "cost", old.Cost, true, old.Remote
 	}
 	var err error
 	switch {

@@ -50,6 +50,7 @@ type applyPlan struct {
 	census      func() *census
 	discover    func(cluster string, addresses []string) (fsm.Peer, error)
 	remote      func(cluster, topic string) (topics.Remote, error)
+	recreated   map[uint64]*topics.Remote // see recreatedTargets
 
 	peers     map[string]fsm.Peer // the clusters that it registers
 	destroyed map[string]bool     // topics

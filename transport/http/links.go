@@ -136,8 +136,7 @@ func (s *linkService) linkOp(ctx context.Context, v *fsm.View, req api.NewLink) 
 		return op, err
 	}
 	if old := v.Graph.FindLink(req.From, remote.Identity); old != nil && old.Remote != nil {
-		createdAgain := old.Remote.Cluster == remote.Cluster && old.Remote.Topic != remote.Topic
-		op.Replace = op.Replace || createdAgain // the link keeps its backlog
+		op.Replace = op.Replace || createdAgain(old.Remote, &remote) // the link keeps its backlog
 	}
 	op.To, op.Remote = "", &remote
 	return op, nil

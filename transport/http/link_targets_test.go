@@ -1,0 +1,59 @@
+package http_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/virtual"
+	"floe/topics"
+	floehttp "floe/transport/http"
+	"floe/transport/http/api"
+)
+
+// changingCluster is another cluster whose topics have the given id. It is silent while that is 0.
+type changingCluster struct {
+	remoteCluster
+	id topics.ID
+}
+
+func (c *changingCluster) Topic(ctx context.Context, cluster, topic string) (topics.Remote, error) {
+	if c.id == 0 {
+		<-ctx.Done()
+		return topics.Remote{}, ctx.Err()
+	}
+	to, err := c.remoteCluster.Topic(ctx, cluster, topic)
+	to.Topic = c.id
+	return to, err
+}
+
+func TestApplyRepairsALinkWhoseTargetWasCreatedAgain(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		east := &changingCluster{id: 7}
+		w := newFixture(t, func(c *floehttp.Config) { c.Clusters = east })
+		w.apply(t, api.Apply{Script: "clusters add east 127.0.0.1:7400"})
+		w.apply(t, api.Apply{Script: "create A\nlink A east/B 5"})
+		serial := w.group.View().Graph.Topic("A").Links[0].Serial
+		for _, test := range []struct {
+			id, target  topics.ID
+			cost, steps string
+			warnings    int
+		}{
+			{7, 7, "5", "", 0},
+			{8, 8, "5", "link A east/B 5 0", 0},
+			{9, 9, "6", "cost A east/B 6 5", 0},
+			{0, 9, "6", "", 1},
+			{0, 9, "7", "cost A east/B 7 6", 1},
+		} {
+			east.id = test.id
+			start := time.Now()
+			applied, refusal, body := w.apply(t, api.Apply{Script: "link A east/B " + test.cost, Prune: true})
+			if refusal != "" || steps(applied) != test.steps || len(applied.Warnings) != test.warnings || time.Since(start) > 2*time.Second {
+				t.Errorf("%+v: %s after %v", test, body, time.Since(start))
+			}
+			if l := w.group.View().Graph.Topic("A").Links[0]; l.Serial != serial || l.Remote.Topic != test.target {
+				t.Errorf("%+v: serial %d, target %d", test, l.Serial, l.Remote.Topic)
+			}
+		}
+	})
+}
