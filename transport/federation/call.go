@@ -19,6 +19,8 @@ import (
 const (
 	// rpcTimeout limits one request to one address.
 	rpcTimeout = 2 * time.Second
+	// discoverTimeout replaces it for an unknown cluster, to which no connection is open yet.
+	discoverTimeout = 4 * time.Second
 	// nextAfter is how long an unresponsive address delays the request to the next one.
 	nextAfter = 250 * time.Millisecond
 )
@@ -37,7 +39,11 @@ func (f *Federation) call(ctx context.Context, address, clusterID, method string
 	if err != nil {
 		return r, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
+	timeout := rpcTimeout
+	if clusterID == "" {
+		timeout = discoverTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	reply, err := f.config.Group.Ask(ctx, address, method, body)
 	if err == nil {

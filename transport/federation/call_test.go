@@ -1,10 +1,12 @@
 package federation_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
@@ -70,4 +72,18 @@ func TestHelloOffersRelaysAndNamesAMembersProcessFromVersion7(t *testing.T) {
 			t.Errorf("%+v: %s, %v", tt, hello, err)
 		}
 	}
+}
+
+func TestDiscoveryWaitsForTheHandshakesOfASatelliteLine(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		west, east := twoClusters(t, fsm.Version7, "e1:1")
+		west.nodes.Store("far:1", map[string]handler{"federation.hello": func(ctx context.Context, _ string, body []byte) ([]byte, error) {
+			time.Sleep(5 * 600 * time.Millisecond)
+			reply, err := east.Ask(ctx, "e1:1", "federation.hello", body)
+			return reply, errors.Join(err, ctx.Err())
+		}})
+		if peer, err := west.start("w1", plain).Discover(t.Context(), "far", []string{"far:1"}); err != nil || peer.ID != "E" {
+			t.Errorf("Discover = %+v, %v", peer, err)
+		}
+	})
 }
