@@ -26,7 +26,7 @@ type driver struct {
 	acks        chan ack           // on overflow acknowledgements are dropped, as if the app had not sent them
 	changed     wake.Signal        // the state or the lease has changed
 	overwritten wake.Signal
-	checked     chan event // the results of checkDrained and checkRead
+	checked     chan event // the results of checkDrained, checkRead and searchNode
 	done        chan struct{}
 
 	dials  chan dialResult // nil unless a dial is in flight
@@ -158,6 +158,8 @@ func (d *driver) perform(a action) {
 		if started := m.spawn(func() { dials <- m.dial(m.ctx, a.address) }); started {
 			d.dials = dials
 		}
+	case searchNode:
+		m.spawn(func() { d.search(a.app) })
 	case checkDrained:
 		d.check(a.conn, drained(a), func(ctx context.Context) bool { return m.hasDrained(ctx, a.conn.remote) })
 	case checkRead:

@@ -22,6 +22,7 @@ const (
 	awaitMethod  = "rtg.await"   // to an app's node: return once the app has acknowledged this version
 	batchMethod  = "apps.update" // to the leader: commit this batch with yours
 	modeMethod   = "rtg.mode"    // to any node: return the last switch of standby mode in your replica
+	reachMethod  = "rtg.reach"   // to any node: fail unless you can connect to this app
 	appsMethod   = "rtg.apps"    // to any node: return the status of your apps
 )
 

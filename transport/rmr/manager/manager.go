@@ -99,6 +99,7 @@ func New(cfg Config) *Manager {
 	cfg.Group.Handle(servesMethod, m.handleServes)
 	cfg.Group.Handle(resendMethod, m.handleResend)
 	cfg.Group.Handle(awaitMethod, m.handleAwait)
+	cfg.Group.Handle(reachMethod, m.handleReach)
 	cfg.Group.Handle(appsMethod, m.handleApps)
 	cfg.Group.Handle(modeMethod, m.handleMode)
 	return m

@@ -21,6 +21,7 @@ type session struct {
 	progress progress
 	retry    retryState
 	dialer   dialState
+	search   searchState
 	retest   retest
 
 	serial     uint64        // identifies the app's process; 0 until its registration is committed
@@ -142,6 +143,11 @@ type (
 		written int
 		err     error
 	}
+	// searchResult is the outcome of searchNode. node is "" if no node reaches the app.
+	searchResult struct {
+		serial uint64
+		node   string
+	}
 	// tableRead is the outcome of checkRead.
 	tableRead struct {
 		conn  *conn
@@ -164,6 +170,8 @@ type (
 	// exit reports that this node no longer serves the app.
 	exit    struct{}
 	dialApp struct{ address string }
+	// searchNode asks the other nodes whether they can connect to the app.
+	searchNode struct{ app fsm.App }
 	// checkDrained waits until the peer of a dialed connection has emptied its other sockets.
 	checkDrained struct{ conn *conn }
 	// checkRead waits until the process at address has had time to apply a table that TCP has delivered on conn.
@@ -252,6 +260,8 @@ func (s *session) step(in *inputs, ev event) []action {
 		s.onAck(in, ev)
 	case dialResult:
 		s.onDialResult(in, ev)
+	case searchResult:
+		s.onSearchResult(in, ev)
 	case writeResult:
 		s.onWriteResult(in, ev)
 	case drained:

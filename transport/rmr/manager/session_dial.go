@@ -176,9 +176,11 @@ func (s *session) onUnreachable(in *inputs, err error) {
 	s.status.connected, s.status.err = false, "unreachable: "+err.Error()
 	s.withdrawAck()
 	s.dialer.at = in.now
+	s.search.refused = s.search.refused || errors.Is(err, syscall.ECONNREFUSED)
 	if len(s.control) == 0 || s.dialer.next%len(s.control) == 0 {
 		s.backOff()
 		s.dialer.at, s.dialer.roundFailed = in.now.Add(s.dialer.delay), true
+		s.searchIfDue(in)
 	}
 }
 
