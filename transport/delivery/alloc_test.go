@@ -21,3 +21,21 @@ func TestPublishAllocatesNothing(t *testing.T) {
 		t.Errorf("got %v allocations per event, want 0", got)
 	}
 }
+
+func TestEventFromALinkIsReusedOnlyIfItIsBorrowed(t *testing.T) {
+	first, later := event("first", nil).Parts(), event("later", nil).Parts()
+	kept, err := EventFrom(&first)
+	if err != nil {
+		t.Fatal(err)
+	}
+	allocations := testing.AllocsPerRun(100, func() {
+		ev, err := BorrowFrom(&later)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ev.Release()
+	})
+	if got := string(kept.Parts().Operation); got != "first" || allocations != 0 {
+		t.Errorf("the kept event is %q, and a borrowed one takes %v allocations", got, allocations)
+	}
+}
