@@ -3,7 +3,6 @@ package gossip
 import (
 	"encoding/json"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -12,6 +11,7 @@ import (
 	"floe/cluster/internal/discovery"
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 )
 
 func FuzzParseMeta(f *testing.F) {
@@ -51,7 +51,7 @@ func TestGossipRefusesOtherClustersAndOldIncarnations(t *testing.T) {
 }
 
 func TestDeadNodesAreForgottenAfterMeetTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		g := &Gossip{cfg: Config{LivenessChanged: new(wake.Broadcast)}, since: time.Now(), alive: map[string]bool{"stays": true}}
 		for _, id := range []string{"early", "late"} {
 			g.NotifyLeave(&memberlist.Node{Name: id})

@@ -3,14 +3,14 @@ package relay
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"floe/scripts/floetest/virtual"
 	"floe/transport/rmr/proto"
 )
 
 func TestOldAlarmsExpireAndMakeRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		var all alarms
 		raise := func(source string) {
 			all.record(&proto.Message{Src: []byte(source), Payload: []byte(`{"AlarmAction": "RAISE"}`)}, time.Now())
