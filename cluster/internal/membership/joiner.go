@@ -361,6 +361,9 @@ func (j *Joiner) DescribeWait(probes []discovery.Probe, attempt int) string {
 	case expect > 0:
 		text += fmt.Sprintf("; found so far: %d of the %d nodes that --bootstrap-expect waits for",
 			len(hellos)+1, expect)
+		if allNew(probes) {
+			text += "; the --join list of each must name all the others"
+		}
 	case len(hellos) > 0:
 		text += fmt.Sprintf("; %d of the --join nodes responded, but none is in a cluster", len(hellos))
 		if allNew(probes) {

@@ -89,6 +89,7 @@ func TestWaitingNodeReportsTheCauseAndTheRemedy(t *testing.T) {
 	const joinOther = "restart this node with --join and the peer address (HOST:PORT) of a running member"
 	const flags = "if it is a node, restart one of the two with matching flags"
 	const start, waits = "; start a node there, or " + joinOther, " nodes that --bootstrap-expect waits for"
+	const listAll = "; the --join list of each must name all the others"
 	rejects, left := refusal(rpc.CodeInvalid), discovery.Hello{Cluster: "c", State: logstore.Left, Expect: 3}
 	for name, test := range map[string]struct {
 		hellos        []any
@@ -106,12 +107,12 @@ func TestWaitingNodeReportsTheCauseAndTheRemedy(t *testing.T) {
 		"both":                {hellos: []any{rejects, errDown}, warns: true, ending: "at a:1: " + flags + "; start a node at b:1, or " + joinOther},
 		"all new":             {hellos: []any{newHello("n6", 0)}, warns: true, ending: "start them with --bootstrap-expect 2"},
 		"none in a cluster":   {hellos: []any{left}, ending: "again; 1 of the --join nodes responded, but none is in a cluster"},
-		"too few":             {hellos: []any{newHello("n6", 4), newHello("n7", 0)}, expect: 4, ending: "3 of the 4" + waits},
+		"too few":             {hellos: []any{newHello("n6", 4), newHello("n7", 0)}, expect: 4, ending: "3 of the 4" + waits + listAll},
 		"other count":         {hellos: []any{newHello("n6", 5)}, expect: 3, ending: "5 and this one 3, and they have to be equal"},
 		"enough":              {hellos: []any{newHello("n1", 2), errDown}, expect: 2, ending: waits + start},
 		"--rejoin, enough":    {hellos: []any{newHello("n1", 2), errDown}, expect: 2, rejoin: true, ending: "is bootstrapped" + start},
 		"--rejoin, too few":   {hellos: []any{errDown}, expect: 2, rejoin: true, ending: waits + start},
-		"--rejoin, all up":    {hellos: []any{newHello("n1", 2)}, expect: 2, rejoin: true, ending: waits},
+		"--rejoin, all up":    {hellos: []any{newHello("n1", 2)}, expect: 2, rejoin: true, ending: waits + listAll},
 		"--rejoin alone":      {hellos: []any{errDown}, rejoin: true, ending: "not running there)" + start},
 		"--rejoin, a cluster": {hellos: []any{left}, rejoin: true, ending: "will not bootstrap another"},
 	} {
