@@ -9,7 +9,10 @@ import (
 	"slices"
 )
 
-const mapShards = 4096
+const (
+	mapShards     = 4096
+	smallestShard = 4 // slots
+)
 
 // meidKey is an MEID in a fixed-size array: its bytes, zero padding, and its length in the last byte. The zero value
 // marks a free slot.
@@ -175,14 +178,21 @@ func (e *hashEdit[V]) put(k *meidKey, h uint64, v V) (old V, had bool) {
 	return 0, false
 }
 
-// drop removes a key and returns its value.
+// drop removes a key and returns its value. It shrinks a sparse shard, or in time each would have its largest size.
 func (e *hashEdit[V]) drop(k *meidKey) (old V, had bool) {
 	old, had = e.now.get(k)
 	if !had {
 		return 0, false
 	}
 	h := k.hash()
-	e.writable(h>>52).drop(k, h)
+	s := e.writable(h >> 52)
+	s.drop(k, h)
+	switch {
+	case s.used == 0:
+		e.now.shards[h>>52] = nil
+	case len(s.slots) > max(3*s.used, smallestShard):
+		s.resize(max(2*s.used, smallestShard))
+	}
 	e.now.n--
 	return old, true
 }
@@ -191,7 +201,7 @@ func (e *hashEdit[V]) writable(i uint64) *shard[V] {
 	s := e.now.shards[i]
 	switch {
 	case s == nil:
-		s = &shard[V]{slots: make([]slot[V], 4)}
+		s = &shard[V]{slots: make([]slot[V], smallestShard)}
 	case !e.owned[i]:
 		s = &shard[V]{slots: slices.Clone(s.slots), used: s.used}
 	default:
@@ -201,9 +211,11 @@ func (e *hashEdit[V]) writable(i uint64) *shard[V] {
 	return s
 }
 
-func (s *shard[V]) grow(minSlots int) {
+func (s *shard[V]) grow(minSlots int) { s.resize(max(len(s.slots)*5/4+4, minSlots)) }
+
+func (s *shard[V]) resize(slots int) {
 	old := s.slots
-	s.slots = emptySlots[slot[V]](max(len(old)*5/4+4, minSlots))
+	s.slots = emptySlots[slot[V]](slots)
 	for i := range old {
 		if !old[i].free() {
 			s.slots[s.find(&old[i].key, old[i].key.hash())] = old[i]
