@@ -1,5 +1,7 @@
 package fsm
 
+import "maps"
+
 // maxRequests is the number of results that a requestLog keeps. It is a variable only so that the simulations of
 // package cluster can shrink it.
 var maxRequests = 8192
@@ -15,6 +17,7 @@ type requestLog struct {
 	order   []RequestID // oldest first
 	packed  int         // total size of the packed parts
 	floor   uint64      // highest Raft index of any evicted request
+	evicted int         // since results was made
 }
 
 // keptResult is a remembered result. From [Version6] on, its parts are in packed; see packParts.
@@ -79,7 +82,19 @@ func (l *requestLog) remember(id RequestID, r keptResult) {
 		old := l.results[l.order[0]]
 		delete(l.results, l.order[0])
 		l.order, l.packed, l.floor = l.order[1:], l.packed-len(old.packed), max(l.floor, old.Index)
+		l.evicted++
 	}
+	if l.evicted >= maxRequests {
+		l.rebuild()
+	}
+}
+
+// rebuild copies the results to a new map. Deleted entries leave marks in a Go map, for which it eventually grows.
+func (l *requestLog) rebuild() {
+	results := make(map[RequestID]keptResult, len(l.results))
+	maps.Copy(results, l.results)
+	l.results = results
+	l.evicted = 0
 }
 
 // list returns the remembered requests, oldest first.
