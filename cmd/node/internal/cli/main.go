@@ -45,6 +45,9 @@ type stdio struct {
 // run runs one command line and returns its exit code.
 func run(ctx context.Context, args []string, std stdio) int {
 	root := newRoot(std)
+	if len(args) > 0 && (args[0] == "--version" || args[0] == "-v") {
+		args = args[:1] // the flag overrides a command
+	}
 	args, err := iceBoxArgs(root, args, std)
 	if err == nil && usedCommand(root, args) == "floe start" { // before cobra reads the settings
 		err = protectNodeProcess(std)

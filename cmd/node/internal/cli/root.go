@@ -32,11 +32,11 @@ func newRoot(std stdio) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          knownCommand,
-		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		RunE:          runRoot,
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.Version = currentVersions().String()
-	root.SetVersionTemplate("{{.Version}}\n")
+	// Cobra's own flag would need a template. Templates call methods by name, so the linker could drop no unused method.
+	root.Flags().BoolP("version", "v", false, "version for floe")
 	root.SetIn(std.in)
 	root.SetOut(std.out)
 	root.SetErr(std.err)
@@ -48,6 +48,14 @@ func newRoot(std stdio) *cobra.Command {
 		add(parents, c, std)
 	}
 	return root
+}
+
+func runRoot(cmd *cobra.Command, _ []string) error {
+	if !flagBool(cmd.Flags(), "version", false) {
+		return cmd.Help()
+	}
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), currentVersions().String())
+	return err
 }
 
 // add creates the cobra command for c and adds it to its parent.
