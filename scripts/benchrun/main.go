@@ -30,7 +30,7 @@ import (
 
 const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
                           [--floe FILE] [--baseline FILE] [--list] [BENCHMARK FLAGS]
-       scripts/bench all --out DIR    runs all, in 60 to 90 minutes; skips the rows that DIR already has
+       scripts/bench all --out DIR    runs all, in 70 to 100 minutes; skips the rows that DIR already has
        scripts/bench render DIR       writes the results in DIR into the tables and charts of the manual
   --short       a smoke test: a few rows, one round, under 90 s
   --rounds      runs of each row (5; rmr and scale 3); two sides alternate, and each round gives a ratio
