@@ -57,14 +57,16 @@ func (s *Spool) Forget() error {
 		}
 	}
 	s.journal.limit = 0
-	err := s.fs.Remove(spareName)
-	if err == nil { // a spare that outlasts the manifest would report it as missing
-		err = s.fs.SyncDir()
-	}
-	if err := unlessMissing(err); err != nil {
+	// A spare that outlasts the manifest would report it as missing.
+	if err := s.removeSynced(spareName); err != nil {
 		return err
 	}
-	if err := unlessMissing(s.fs.Remove(manifestName)); err != nil {
+	return s.removeSynced(manifestName)
+}
+
+// removeSynced durably deletes a file. It syncs even if the file is gone, since that deletion may not have been synced.
+func (s *Spool) removeSynced(name string) error {
+	if err := unlessMissing(s.fs.Remove(name)); err != nil {
 		return err
 	}
 	return unlessMissing(s.fs.SyncDir())

@@ -2,6 +2,7 @@ package spool_test
 
 import (
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"syscall"
@@ -223,4 +224,28 @@ func TestSyncFailsIfTheWriterWasToldOfAFailureMeanwhile(t *testing.T) {
 	}
 	must(t, s.Sync())
 	wantStored(t, disk.Crash(nil), 3, 3*spool.Size(3<<20))
+}
+
+func TestCrashDuringARepeatedForgetReportsNoDamage(t *testing.T) {
+	disk := crashfs.New()
+	s := spool.New(disk)
+	change := spool.NewChange()
+	change.Backlogs[1] = &spool.Backlog{}
+	must(t, s.Commit(change))
+	must(t, disk.SyncDir())
+	disk.On(crashfs.Sync, func(string) error { return syscall.EIO })
+	if err := s.Forget(); !errors.Is(err, syscall.EIO) {
+		t.Fatalf("Forget = %v", err)
+	}
+	disk.On(crashfs.Sync, nil)
+	random := rand.New(rand.NewPCG(1, 0))
+	disk.On(crashfs.Changed, func(string) error {
+		for range 50 {
+			found, err := spool.New(disk.Crash(random)).Load()
+			must(t, errors.Join(err, found.Corrupt))
+		}
+		return nil
+	})
+	must(t, s.Forget())
+	wantStored(t, disk.Crash(nil), 0, 0)
 }
