@@ -235,6 +235,7 @@ func (n *Node) registerMethods() {
 	n.HandleOpen("cluster.outlived", rpc.JSON(n.member.ServeOutlived))
 	n.Handle("cluster.belongs", rpc.JSON(n.member.ServeBelongs))
 	n.Handle("cluster.remove", rpc.JSON(n.member.ServeRemove))
+	n.Handle("cluster.stopping", n.member.ServeStopping)
 	n.Handle("cluster.transfer", rpc.JSON(n.member.ServeTransfer))
 	n.Handle("cluster.recheck", n.serveRecheck)
 	n.Handle("cluster.propose", n.servePropose)

@@ -160,6 +160,14 @@ func (ri *raftInstance) startBackground(ctx context.Context) {
 	})
 }
 
+// announceStop gives the leader the time for two polls and a commit, in case the quorum depends on this node.
+func (ri *raftInstance) announceStop() {
+	self := ri.n.self
+	ctx, cancel := context.WithTimeout(context.Background(), ri.stopBudget(2*self.PollTimeout+2*self.Election))
+	defer cancel()
+	ri.n.member.AnnounceStop(ctx)
+}
+
 // handOver tries to transfer leadership before Raft stops; if that fails, the others hold an election. It does not try
 // after a write to the local log has failed, because the transfer would wait for entries that were lost.
 func (ri *raftInstance) handOver() {

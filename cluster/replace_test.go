@@ -85,3 +85,33 @@ func TestReplaceMemberAdmitsAnEmptyNodeButNoRemovedOne(t *testing.T) {
 		}
 	})
 }
+
+func TestStoppingEachVoterBeforeItsReplacementStartsKeepsTheQuorum(t *testing.T) {
+	for _, order := range [][]int{{0, 1, 2}, {1, 0, 2}, {2, 1, 0}} {
+		bubble(t, func(t *testing.T) {
+			c := clustertest.New(t, 3)
+			for _, i := range order {
+				c.Nodes[i].Stop()
+				time.Sleep(time.Second)
+				awaitVote(c, c.Add())
+			}
+			mustPropose(t, c.Leader(), create("a"))
+		})
+	}
+}
+
+func TestNodeWhoseVoteHadMovedCompletesAMajorityAfterALeave(t *testing.T) {
+	for leaver := range 2 { // the leader, and a follower
+		bubble(t, func(t *testing.T) {
+			c := clustertest.New(t, 3, removeAfterAnHour)
+			away := c.Nodes[2]
+			away.Kill()
+			time.Sleep(time.Second)
+			awaitVote(c, c.Add(removeAfterAnHour))
+			must(t, c.Nodes[leaver].Leave(t.Context(), "test"))
+			clustertest.Kill(c.Nodes[:2]...)
+			away.Start()
+			mustPropose(t, c.Leader(), create("a"))
+		})
+	}
+}

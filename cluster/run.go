@@ -105,6 +105,7 @@ func (n *Node) runRaft(ctx context.Context) (diskHangs bool, err error) {
 	n.life.Changed.Fire()
 	select {
 	case <-ctx.Done():
+		ri.announceStop()
 	case <-ri.stopRequested:
 	case <-ri.disk.Health.Done():
 	case err = <-n.life.Failed():

@@ -6,11 +6,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/rpc"
 	"floe/fsm"
 )
 
-// With automatic removal, a dead voter's vote passes to its replacement long before the removal. The dead node stays a
-// member, and is promoted like a joining node if it returns. See "Replacing voters" in ../../DESIGN.md.
+// With automatic removal, a dead voter's vote passes to its replacement long before the removal. Without it, a dead voter
+// is demoted only when that saves the quorum. The dead node stays a member, and is promoted like a joining node if it
+// returns. See "Replacing voters" in ../../DESIGN.md.
 
 // surplusAfter is how long a voter must be silent before demoteSurplus takes its vote.
 const surplusAfter = 2 * time.Second
@@ -29,15 +31,37 @@ func (l *Leader) demoteSurplus(ctx context.Context, minVoters int) {
 	}
 }
 
+// demotionHelpsStop reports whether demoting another voter would lower the quorum that must remain when a node stops.
+func (l *Leader) demotionHelpsStop(id string) bool {
+	servers := l.Raft.Servers()
+	voters := len(servers.Voters())
+	return l.View().Version >= fsm.Version7 && servers.IsVoter(id) && voters > 2 && voters%2 == 0
+}
+
+// prepareStop demotes a dead voter if only half of the voters would remain without the node that is about to stop.
+// They are then a majority.
+func (l *Leader) prepareStop(ctx context.Context, id string) error {
+	if err := l.lock(ctx); err != nil {
+		return err
+	}
+	defer l.unlock()
+	if !l.demotionHelpsStop(id) {
+		return nil
+	}
+	others := l.Raft.Servers().Without(id).Voters()
+	if remaining := len(l.Peers.Poll(ctx, others...)); 2*remaining == len(others)+1 {
+		l.demoteOneDead(ctx)
+	}
+	return nil
+}
+
 // demoteOneDead takes the vote of one voter that responds neither to Raft nor to a poll. It returns false if there is
 // such a voter, but it may still vote. The caller holds the lock.
 func (l *Leader) demoteOneDead(ctx context.Context) (ok bool) {
 	voters := l.Raft.Servers().Voters()
 	live := l.Peers.Poll(ctx, voters...)
 	for _, id := range voters {
-		_, responds := live[id]
-		replicates := l.Followers.Follows(id) && !l.Followers.Lost(id)
-		if responds || replicates {
+		if _, responds := live[id]; responds || l.replicates(id) {
 			continue
 		}
 		err := l.checkQuorum(RemoveRequest{ID: id}, live)
@@ -52,4 +76,32 @@ func (l *Leader) demoteOneDead(ctx context.Context) (ok bool) {
 		break
 	}
 	return true
+}
+
+func (l *Leader) replicates(id string) bool { return l.Followers.Follows(id) && !l.Followers.Lost(id) }
+
+// returnVote gives an unreachable member its vote back if a removal has left an even number of voters. The quorum keeps
+// its size, and that member can complete it when no leader is left to promote it. The caller holds the lock.
+func (l *Leader) returnVote(ctx context.Context) {
+	view, servers := l.View(), l.Raft.Servers()
+	if view.Version < fsm.Version7 || len(servers.Voters())%2 == 1 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.Timeout) // the node that asked may be gone by now
+	defer cancel()
+	for _, s := range servers {
+		member, known := view.Member(s.ID)
+		if s.Voter || !known || member.NonVoter || member.Supports < view.Version {
+			continue
+		}
+		if _, responds := l.Peers.Poll(ctx, s.ID)[s.ID]; responds || l.replicates(s.ID) {
+			return // it is promoted once it has caught up
+		}
+		if err := l.Raft.Reconfigure(ctx, raft.AddVoter, raftAddress(view, member)); err != nil {
+			l.Log.Warn("unreachable node not promoted", "node", s.ID, "error", err)
+			return
+		}
+		l.Log.Info("unreachable node promoted in place of a removed voter", "node", s.ID)
+		return
+	}
 }

@@ -26,7 +26,7 @@ func TestJoinerThatHasCaughtUpTakesTheVoteOfOneDeadVoter(t *testing.T) {
 		"voter replicates": {"vjvv", func(c *fakeCluster) { delete(c.hellos, "n4") }, promoted},
 		"no quorum":        {"vjvV", func(c *fakeCluster) { c.hellos["n3"].Full = true }, ""},
 		"demotion fails":   {"vjvV", failing("DemoteVoter", io.EOF), "DemoteVoter n4"},
-		"version 6":        {"vjvV", func(c *fakeCluster) { c.View().Version = fsm.Version6 }, promoted},
+		"version 6":        {"vjvV", atVersion6, promoted},
 	} {
 		run(t, name, func(t *testing.T) {
 			c := newCluster(t, fsm.ProgramVersion, test.nodes).arrange(test.arrange)
@@ -49,6 +49,60 @@ func TestDeadVoterOfAnEvenNumberIsDemotedBeforeItsRemoval(t *testing.T) {
 			c.on["DemoteVoter"] = func() error { equal(t, "time", time.Since(start), time.Second+surplusAfter); return nil }
 			c.AutoRemove(within(t, time.Minute), time.Hour, test.minVoters, new(wake.Broadcast))
 			c.wantSteps(test.steps)
+		})
+	}
+}
+
+func atVersion6(c *fakeCluster) { c.View().Version = fsm.Version6 }
+
+func TestStopDemotesADeadVoterOnlyIfThatSavesTheQuorum(t *testing.T) {
+	for name, test := range map[string]struct {
+		nodes   string // n2 stops
+		arrange func(*fakeCluster)
+		steps   string
+	}{
+		"2 of 4 remain":   {"vvVv", nil, "DemoteVoter n3"},
+		"3 of 6 remain":   {"vvVVvv", nil, "DemoteVoter n3"},
+		"3 of 4 remain":   {"vvvv", nil, ""},
+		"4 of 6 remain":   {"vvVvvv", nil, ""},
+		"1 of 3 remains":  {"vvV", nil, ""},
+		"2 of 5 remain":   {"vvVVv", nil, ""},
+		"1 of 2 remains":  {"vV", nil, ""},
+		"non-voter stops": {"vnVvv", nil, ""},
+		"version 6":       {"vvVv", atVersion6, ""},
+	} {
+		run(t, name, func(t *testing.T) {
+			c := newCluster(t, fsm.ProgramVersion, test.nodes).arrange(test.arrange)
+			equal(t, "error", c.prepareStop(t.Context(), "n2"), nil)
+			c.wantSteps(test.steps)
+		})
+	}
+}
+
+func TestRemovalOfARunningVoterReturnsAVoteThatKeepsTheNumberOdd(t *testing.T) {
+	for name, test := range map[string]struct {
+		nodes   string // n2 is removed
+		arrange func(*fakeCluster)
+		voters  int
+	}{
+		"one is away":        {"vvvJ", nil, 3},
+		"two are away":       {"vvvJJ", nil, 3},
+		"odd number remains": {"vvvvJ", nil, 3},
+		"non-voter is away":  {"vvvN", nil, 2},
+		"joiner responds":    {"vvvj", func(c *fakeCluster) { c.lost["n4"] = true }, 2},
+		"joiner replicates":  {"vvvj", func(c *fakeCluster) { delete(c.hellos, "n4") }, 2},
+		"dead voter removed": {"vVvJ", nil, 2},
+		"non-voter removed":  {"vnvJ", nil, 2},
+		"version 6":          {"vvvJ", atVersion6, 2},
+		"older release is away": {"vvvJ", func(c *fakeCluster) {
+			c.apply(fsm.SetMember{Member: fsm.Member{ID: "n4", Incarnation: 7, Supports: fsm.Version6}})
+		}, 2},
+	} {
+		run(t, name, func(t *testing.T) {
+			c := newCluster(t, fsm.ProgramVersion, test.nodes).arrange(test.arrange)
+			_, err := c.remove(t.Context(), RemoveRequest{ID: "n2"})
+			equal(t, "error", err, nil)
+			equal(t, "voters", len(c.Servers().Voters()), test.voters)
 		})
 	}
 }

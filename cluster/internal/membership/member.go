@@ -88,6 +88,26 @@ func (m *Member) ServeTransfer(ctx context.Context, caller string, r transferReq
 	return struct{}{}, l.transfer(ctx, r.ID)
 }
 
+// AnnounceStop tells the leader that this node is about to stop, if the leader may have to act to keep the quorum.
+func (m *Member) AnnounceStop(ctx context.Context) {
+	leader := m.Leaders.ID()
+	if _, l := m.Running(); l == nil || leader == "" || !l.demotionHelpsStop(m.ID) {
+		return
+	}
+	if _, err := m.Call(ctx, leader, "cluster.stopping", nil); err != nil {
+		m.Log.Info("cannot announce the stop to the leader", "error", err)
+	}
+}
+
+// ServeStopping prepares the cluster for the stop of the caller if this node leads.
+func (m *Member) ServeStopping(ctx context.Context, caller string, _ []byte) ([]byte, error) {
+	l := m.leading()
+	if l == nil {
+		return nil, rpc.ErrNotLeader
+	}
+	return nil, l.prepareStop(ctx, caller)
+}
+
 // Leave asks the leader to remove this node, and then moves to the state Left.
 func (m *Member) Leave(ctx context.Context, from string) error {
 	end, err := m.Life.BeginLeave()

@@ -91,6 +91,9 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 	if _, err := l.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From); err != nil {
 		l.Log.Warn("cannot delete the record of a removed node", "node", r.ID, "error", err)
 	}
+	if online && servers.IsVoter(r.ID) {
+		l.returnVote(ctx)
+	}
 	if online && !r.Leave {
 		ctx, cancel := context.WithTimeout(ctx, l.PollTimeout)
 		defer cancel()
