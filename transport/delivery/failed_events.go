@@ -13,8 +13,8 @@ func (h *Hub) FailedEvents() (events int) {
 	return events
 }
 
-// GiveFailed passes the files of those events to send in pieces, for [Hub.AdoptFailed] on another node. It deletes each
-// file that was sent completely, and returns the number of their events.
+// GiveFailed passes the files of those events to send in pieces, for [Hub.AdoptFailed] on another node. It deletes the
+// events that were sent, even after an error, and returns their number.
 func (h *Hub) GiveFailed(send func(name string, lines []byte) error) (events int, err error) {
 	return h.budget.failed.Move(send)
 }

@@ -1,6 +1,7 @@
 package failed
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -46,17 +47,52 @@ func TestAppendKeepsEarlierLinesAndFollowsAnEdit(t *testing.T) {
 func TestMoveDeletesOnlyWhatTheOtherSideHas(t *testing.T) {
 	from, to := In(t.TempDir()), In(t.TempDir())
 	line := []byte(strings.Repeat("1", pieceBytes/2) + "\n")
-	add := func(string, []byte) error { return from.Append(from.Path("a", "s"), line) }
-	add("", nil)
-	add("", nil)
-	for _, send := range []func(string, []byte) error{func(string, []byte) error { return os.ErrClosed }, add} {
-		if n, err := from.Move(send); n != 0 || err == nil {
-			t.Errorf("Move = %d, %v", n, err)
-		}
+	add := func() error { return from.Append(from.Path("a", "s"), line) }
+	add()
+	add()
+	take := func(name string, lines []byte) error { return to.Append(to.Named("../"+name), lines) }
+	if n, err := from.Move(func(string, []byte) error { return os.ErrClosed }); n != 0 || err == nil {
+		t.Errorf("without a taker: Move = %d, %v", n, err)
 	}
-	n, err := from.Move(func(name string, lines []byte) error { return to.Append(to.Named("../"+name), lines) })
+	takeAndAdd := func(name string, lines []byte) error { return errors.Join(take(name, lines), add()) }
+	if n, err := from.Move(takeAndAdd); n != 2 || err == nil {
+		t.Errorf("while the file grows: Move = %d, %v", n, err)
+	}
+	n, err := from.Move(take)
 	got, _ := os.ReadFile(to.Path("a", "s"))
-	if n != 3 || string(got) != strings.Repeat(string(line), 3) || to.Files()[0].Events != 3 || from.Measure() != 0 {
+	if n != 1 || string(got) != strings.Repeat(string(line), 3) || to.Files()[0].Events != 3 || from.Measure() != 0 {
 		t.Errorf("Move = %d, %v; the taker has %v", n, err, to.Files())
+	}
+}
+
+func TestMoveContinuesBehindTheSentLinesUnlessTheyWereEdited(t *testing.T) {
+	first, second := strings.Repeat("1", pieceBytes)+"\n", "2\n"
+	for _, c := range []struct {
+		edited, rest string
+		moved        int
+	}{{first + second, second, 1}, {second + first, second + first, 0}} {
+		spool := t.TempDir()
+		d := In(spool)
+		path := d.Path("a", "s")
+		d.Append(path, []byte(first+second))
+		moved, err := d.Move(func(_ string, lines []byte) error {
+			if string(lines) == first {
+				return nil
+			}
+			os.WriteFile(path, []byte(c.edited), 0o600)
+			return os.ErrClosed
+		})
+		if moved != c.moved || !errors.Is(err, os.ErrClosed) || d.Files()[0].Events != 2-c.moved {
+			t.Errorf("Move = %d, %v, which leaves %v", moved, err, d.Files())
+		}
+		restarted, rest := In(spool), ""
+		restarted.Load()
+		_, err = restarted.Move(func(_ string, lines []byte) error {
+			rest += string(lines)
+			return nil
+		})
+		if rest != c.rest || err != nil {
+			t.Errorf("the second Move sent %d bytes, want %d: %v", len(rest), len(c.rest), err)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
+	"floe/transport/http/api"
 )
 
 // Events that were set aside are acknowledged and undelivered too, so their files follow the backlogs.
@@ -28,12 +29,11 @@ func (g *giver) moveFailed(ctx context.Context) error {
 			if _, err := failedMethod.Call(ctx, g.config.Cluster, g.target, failedPiece{name, lines}); err != nil {
 				return g.failed(err)
 			}
+			g.taken(0, 0) // the events count as moved once they are deleted here
 			return nil
 		})
 	})
-	if moved > 0 {
-		g.taken(moved, 0)
-	}
+	g.update(func(h *api.Handover) { h.Moved += moved })
 	return err
 }
 

@@ -36,7 +36,7 @@ func TestFailedEventsCountAsDurableUntilAMemberHasThem(t *testing.T) {
 			t.Errorf("without a taker: %+v", h)
 		}
 		w.b.diskErr = nil
-		if h := w.give(t.Context()); h.Remaining != 0 || h.Moved != 3 || w.b.failed != 3 {
+		if h := w.give(t.Context()); h.Remaining != 0 || h.Moved != 3 || len(h.To) != 1 || w.b.failed != 3 {
 			t.Errorf("%+v; b has %d", h, w.b.failed)
 		}
 	})
