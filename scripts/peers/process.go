@@ -209,6 +209,16 @@ func (p *Process) Wait() int {
 	}
 }
 
+// WaitWhilePrinting is like [Process.Wait], but [Patience] starts again with each line that the process prints.
+func (p *Process) WaitWhilePrinting() int {
+	p.t.Helper()
+	for !p.Ended() {
+		printed := len(p.Lines())
+		p.WaitFor("further line or exit", func(lines []string) bool { return len(lines) > printed || p.Ended() })
+	}
+	return p.exit()
+}
+
 func (p *Process) exit() int { return p.cmd.ProcessState.ExitCode() }
 
 // Stop sends SIGTERM, followed by SIGKILL after a minute, and returns the exit code, or -1 if a signal killed the

@@ -223,7 +223,7 @@ func (t trial) await(ctx context.Context, n workload.Node) error {
 func (t trial) test(ctx context.Context, c *client.Client, n workload.Node) error {
 	switch t.Condition {
 	case scenario.Ready:
-		if err := ready(ctx, n); err != nil {
+		if err := readyWithin(ctx, n, t.maxGap*2/3); err != nil {
 			return err
 		}
 		return t.confirmQuorum(ctx, n)

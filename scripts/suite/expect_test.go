@@ -40,7 +40,14 @@ func playOn(t *testing.T, node *floetest.Node, gap time.Duration, hook, text str
 		t.Fatal(err)
 	}
 	r.maxGap = gap
-	r.watch.pollOnce(t.Context())
+	r.patience = floetest.Patience
+	floetest.Eventually(t, floetest.Patience, func() error {
+		r.watch.pollOnce(t.Context())
+		if r.watch.leader() == "" {
+			return errors.New("no node has named its leader")
+		}
+		return nil
+	})
 	ctx, stop := context.WithCancel(t.Context())
 	var working sync.WaitGroup
 	err = r.setUp(ctx)

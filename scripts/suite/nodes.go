@@ -115,8 +115,10 @@ func poll(ctx context.Context, what string, f func() error) error {
 	}
 }
 
-func ready(ctx context.Context, n workload.Node) error {
-	c := n.Client(client.Config{Timeout: time.Second})
+func ready(ctx context.Context, n workload.Node) error { return readyWithin(ctx, n, time.Second) }
+
+func readyWithin(ctx context.Context, n workload.Node, limit time.Duration) error {
+	c := n.Client(client.Config{Timeout: limit})
 	defer c.Close()
 	return c.Ready(ctx)
 }

@@ -31,6 +31,8 @@ type run struct {
 	far []workload.Node
 	// maxGap limits each sample of an expectation. Only tests change it.
 	maxGap time.Duration
+	// patience is for symptom.Witness. Only tests set it.
+	patience time.Duration
 	// zero is the time from which progress messages count.
 	zero time.Time
 	log  *history.Log
@@ -282,7 +284,7 @@ func (r *run) safety(ctx context.Context) error {
 
 func (r *run) nemesis() *nemesis.Nemesis {
 	n := &nemesis.Nemesis{Log: r.log, Leader: r.watch.leader, NonVoters: r.options.nonVoters(), Clients: r,
-		Far: r.options.farNames(), Witness: &symptom.Witness{Nodes: r.everyNode(), Lab: r.lab}}
+		Far: r.options.farNames(), Witness: &symptom.Witness{Nodes: r.everyNode(), Lab: r.lab, Patience: r.patience}}
 	if r.lab != nil {
 		n.Lab = nemesis.InLab(r.lab, r.options.size())
 		if r.options.hasSpare() {

@@ -41,14 +41,19 @@ func TestBurstsMatchIceStorm(t *testing.T) {
 					if c.subscribers == len(iceTransports) {
 						transport = iceTransports[i]
 					}
-					all[fmt.Sprint(transport, i)] = b.subscribe(t, "--mode", c.mode, "--endpoints", transport+" -h 127.0.0.1", "--print", "summary", "--expect", strconv.Itoa(events))
+					all[fmt.Sprint(transport, i)] = b.subscribe(t, "--mode", c.mode, "--endpoints", transport+" -h 127.0.0.1",
+						"--print", "summary", "--progress", "100", "--expect", strconv.Itoa(events))
 				}
-				b.publish(t, events, append([]string{"--size", "256"}, c.publisher...)...)
+				args := append([]string{"--size", "256", "--count", strconv.Itoa(events)}, c.publisher...)
+				publisher := peers.StartPublisher(t, b.Service, peers.CPP, "T", args...)
 				got := received{}
 				for name, s := range all {
-					s.Wait()
+					s.WaitWhilePrinting()
 					sum := s.Summary("T")
 					got[name] = fmt.Sprintf("%d missing, %d twice, %d gaps, %d out of order", events-sum.Count, sum.Dup, sum.Gaps, sum.Inversions)
+				}
+				if result := publisher.Result(); result.Errors > 0 || publisher.Wait() != 0 {
+					t.Errorf("the publisher failed: %+v", result)
 				}
 				return got
 			})

@@ -20,6 +20,10 @@ Behaviour Behaviour::parse(const string& text)
 void Tally::count()
 {
     uint64_t seen = ++_seen;
+    if(_progress > 0 && seen % _progress == 0)
+    {
+        sayLine("progress " + to_string(seen));
+    }
     if(seen == _awaited)
     {
         sayLine("received");

@@ -20,13 +20,14 @@ struct Behaviour
 class Tally
 {
 public:
-    explicit Tally(uint64_t expect) : _expect(expect) {}
+    Tally(uint64_t expect, uint64_t progress) : _expect(expect), _progress(progress) {}
     void count();
     // Prints "received" once that many events have come, and lives on.
     void await(uint64_t events);
 
 private:
     uint64_t _expect; // 0: never
+    uint64_t _progress; // the number of events between two "progress" lines, or 0 for no such lines
     std::atomic<uint64_t> _seen{0}, _awaited{0};
 };
 

@@ -120,6 +120,7 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
     auto behaviour = Behaviour::parse(options.text("behaviour", "ok"));
     auto print = options.text("print", "each");
     auto expect = static_cast<uint64_t>(options.number("expect", 0));
+    auto progress = static_cast<uint64_t>(options.number("progress", 0));
     auto lingerMs = options.number("linger", 0);
     double seconds = options.real("seconds", 0);
     bool create = options.flag("create"), again = options.flag("again"), any = options.flag("any");
@@ -129,7 +130,7 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
     auto manager = topicManager(ice, options);
     options.check();
 
-    static Tally tally(expect);
+    static Tally tally(expect, progress);
     auto adapter = makeAdapter(ice, endpoints, adapterId);
     static vector<Subscription> subscriptions; // the stdin thread may outlive this call
     for(const auto& name : names)

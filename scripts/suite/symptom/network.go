@@ -17,8 +17,18 @@ func Cut(ctx context.Context, w *Witness, s Scene) check.Sighting {
 	if w.Lab != nil {
 		return w.noConnectionWithin(ctx, s, silence)
 	}
+	// A node lists another as unreachable after a second, so a longer patience takes several lists.
+	for began := time.Now(); ; time.Sleep(probePace) {
+		result := w.listedUnreachable(ctx, s)
+		if result.Symptom != check.Seen || time.Since(began) >= w.Patience {
+			return result
+		}
+	}
+}
+
+func (w *Witness) listedUnreachable(ctx context.Context, s Scene) check.Sighting {
 	return w.each(s.From, func(n workload.Node) check.Sighting {
-		all, _ := members(ctx, n) // without a list, the symptom is unconfirmed
+		all, _ := w.members(ctx, n) // without a list, the symptom is unconfirmed
 		return w.each(without(s.To, n.Name), func(to workload.Node) check.Sighting {
 			switch i := slices.IndexFunc(all, func(m api.Member) bool { return m.ID == to.Name }); {
 			case i < 0:

@@ -20,7 +20,7 @@ const silence = 700 * time.Millisecond
 // Silent is the symptom of a node that is down or paused.
 func Silent(ctx context.Context, w *Witness, s Scene) check.Sighting {
 	return w.each(s.Victims, func(n workload.Node) check.Sighting {
-		switch _, err := n.Clock(ctx, silence); {
+		switch _, err := n.Clock(ctx, max(silence, w.Patience)); {
 		case err == nil:
 			return absent("%s still responds", n.Name)
 		case ctx.Err() != nil:
@@ -30,8 +30,12 @@ func Silent(ctx context.Context, w *Witness, s Scene) check.Sighting {
 	})
 }
 
-func members(ctx context.Context, n workload.Node) ([]api.Member, error) {
-	c := n.Client(client.Config{Timeout: 2 * time.Second, Stale: true})
+func (w *Witness) client(n workload.Node) *client.Client {
+	return n.Client(client.Config{Timeout: max(2*time.Second, w.Patience), Stale: true})
+}
+
+func (w *Witness) members(ctx context.Context, n workload.Node) ([]api.Member, error) {
+	c := w.client(n)
 	defer c.Close()
 	return c.Members(ctx)
 }
@@ -43,7 +47,7 @@ func Unlisted(ctx context.Context, w *Witness, s Scene) check.Sighting {
 		if !slices.Contains(s.From, n.Name) {
 			continue
 		}
-		all, err := members(ctx, n)
+		all, err := w.members(ctx, n)
 		if err != nil {
 			continue
 		}
@@ -60,7 +64,7 @@ func WrongClock(ctx context.Context, w *Witness, s Scene) check.Sighting {
 	const resolution, tolerance = time.Second, 100 * time.Millisecond
 	return w.each(s.Victims, func(n workload.Node) check.Sighting {
 		sent := time.Now()
-		date, err := n.Clock(ctx, silence)
+		date, err := n.Clock(ctx, max(silence, w.Patience))
 		want := s.Step.Offset + sent.Sub(s.Since)*time.Duration(s.Step.Percent)/100
 		// The node's clock is ahead by at least low and at most high.
 		low, high := time.Until(date), date.Add(resolution).Sub(sent)
@@ -99,7 +103,7 @@ func (w *Witness) freeSpace(ctx context.Context, n workload.Node) (uint64, error
 		}
 		return node.FreeSpace()
 	}
-	c := n.Client(client.Config{Timeout: 2 * time.Second, Stale: true})
+	c := w.client(n)
 	defer c.Close()
 	status, err := c.Status(ctx)
 	for _, r := range status.Nodes {
@@ -140,7 +144,7 @@ func FaultyCalls(_ context.Context, w *Witness, s Scene) check.Sighting {
 // Empty is the symptom of a node that runs without its data.
 func Empty(ctx context.Context, w *Witness, s Scene) check.Sighting {
 	return w.each(s.Victims, func(n workload.Node) check.Sighting {
-		c := n.Client(client.Config{Timeout: 2 * time.Second, Stale: true})
+		c := w.client(n)
 		defer c.Close()
 		switch status, err := c.Status(ctx); {
 		case err != nil:

@@ -93,3 +93,20 @@ func TestWatchAwaitsTheFirstAttemptHoweverShortTheFault(t *testing.T) {
 		}
 	})
 }
+
+func TestPatientWatchLetsASlowFirstAttemptFinish(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := &symptom.Witness{Patience: time.Minute}
+		conclude := w.Watch(func(ctx context.Context, _ *symptom.Witness, _ symptom.Scene) check.Sighting {
+			select {
+			case <-ctx.Done():
+				return check.Sighting{Symptom: check.Unconfirmable}
+			case <-time.After(10 * time.Second):
+				return check.Sighting{Symptom: check.Absent}
+			}
+		}, symptom.Scene{})
+		if got := conclude(); got.Symptom != check.Absent {
+			t.Errorf("got %+v", got)
+		}
+	})
+}

@@ -20,6 +20,9 @@ type Witness struct {
 	Nodes []workload.Node
 	// Lab is nil if the user started the cluster. Its network and disks are then out of sight.
 	Lab *lab.Lab
+	// Patience, if set, is how long a node may take to respond, and how long the end of a fault waits for the first
+	// attempt of its probe. Tests set it, so that a busy machine neither looks like a fault nor leaves one unconfirmed.
+	Patience time.Duration
 }
 
 // Scene is a fault that has just been injected.
@@ -49,12 +52,15 @@ func (w *Witness) Watch(probe Probe, s Scene) (conclude func() check.Sighting) {
 	}
 	s.Since = time.Now()
 	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
+	attempted, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
 		for first := true; first || ctx.Err() == nil; first = false {
 			if seen := probe(ctx, w, s); first || seen.Symptom != check.Unconfirmable {
 				result = seen
+			}
+			if first {
+				close(attempted)
 			}
 			if result.Symptom == check.Seen {
 				return
@@ -69,6 +75,10 @@ func (w *Witness) Watch(probe Probe, s Scene) (conclude func() check.Sighting) {
 		select {
 		case <-done:
 		case <-time.After(minWatch - time.Since(s.Since)):
+		}
+		select {
+		case <-attempted:
+		case <-time.After(w.Patience):
 		}
 		cancel()
 		<-done
