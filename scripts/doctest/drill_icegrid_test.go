@@ -2,6 +2,7 @@ package doctest_test
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -172,4 +173,20 @@ func drillStableAddresses(d *drill) {
 		d.moveClients() // the publisher restarts with its old configuration
 		d.check("move to "+host, outage)
 	}
+
+	file := filepath.Join(d.t.TempDir(), "adapters")
+	properties := s.quote("IceStorm.TopicManager.AdapterId=n1\nIceStorm.TopicManager.ReplicaGroupId=bus\n" +
+		"IceStorm.Publish.AdapterId=n1-publish\nIceStorm.Publish.ReplicaGroupId=bus-publish")
+	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
+		d.t.Fatal(err)
+	}
+	start = "floe start " + s.quote("--ice-locator PROXY") + " " + s.with("FILE", file).quote("--ice-config FILE")
+	d.runLines(start + " --bind 127.0.2.1")
+	d.eventually("both adapters register", func() bool {
+		return registry.AdapterEndpoints(d.t, "n1") != "" && registry.AdapterEndpoints(d.t, "n1-publish") != ""
+	})
+	d.moveClients()
+	d.check("switch to indirect proxies", outage)
+	d.runLines(start + " --bind 127.0.1.1")
+	d.check("the running publisher follows the node", outage)
 }
