@@ -90,6 +90,11 @@ func TestDurableSubscriberReturnsToItsBacklogAfterThePolicyIsRemoved(t *testing.
 	b.node.Must("pub", "orders.new", "one")
 	b.node.Must("policy", "remove", "orders.>")
 	b.await("is absent", func() string { return b.node.Must("status") })
+	other := floetest.NewNode(t, "n2")
+	other.Start("--join", b.node.Peer())
+	other.WaitReady()
+	other.Must("pub", "orders.new", "two")
+	b.await("another node may have durable events", other.Log)
 	defer b.start()()
 	b.await("one", b.received)
 }

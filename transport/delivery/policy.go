@@ -42,10 +42,15 @@ func policiesOf(v *fsm.View) *fsm.Policy {
 
 // followPolicies applies changed policies to the open receivers. h.mu must be held.
 func (h *Hub) followPolicies(v *fsm.View) {
-	if h.policies == policiesOf(v) || v.ClusterID == "" {
+	var followed *fsm.Policy
+	if len(h.policies) > 0 {
+		followed = &h.policies[0]
+	}
+	if followed == policiesOf(v) || v.ClusterID == "" {
 		return
 	}
-	h.policies = policiesOf(v)
+	h.noteEndedPolicies(v)
+	h.policies = v.Policies
 	for t := range h.open {
 		p := v.PolicyOf(t.name)
 		for _, r := range t.receivers {

@@ -101,6 +101,7 @@ func (p *reaper) take(set *map[*Receiver]Failure, added wake.Signal) map[*Receiv
 
 // propose proposes the removal of the receivers whose verdicts still stand.
 func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
+	p.spareDurable(ctx, confirmed)
 	since := p.hub.config.Presence.Since()
 	for r := range confirmed {
 		if !r.verdictStands(since) {

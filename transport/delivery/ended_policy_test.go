@@ -1,0 +1,108 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/virtual"
+)
+
+func (g *fakeGroup) dropPolicy() {
+	time.Sleep(time.Second) // until every hub has seen the policy
+	g.Commit(fsm.DropPolicy{Pattern: "a"})
+}
+
+// failAfterThePolicy removes the policy of the holder's topic, and lets a second node fail to deliver three events.
+func failAfterThePolicy(t *testing.T, holder *Hub, g *fakeGroup, class Class, l Limits) *fakeOpener {
+	g.dropPolicy()
+	o := newOpener()
+	o.setFail("s", &Failure{class, errors.New("down")})
+	h := start(t, Config{Group: g, Opener: o, Queue: l, DurableElsewhere: func(_ context.Context, serials []uint64) ([]uint64, bool) {
+		return holder.DurableSerials(serials), true
+	}})
+	for range 3 {
+		h.Topic("a").Publish(event("later", nil), nil)
+	}
+	return o
+}
+
+func TestOnlyTheHolderOfADurableBacklogRemovesItsSubscriber(t *testing.T) {
+	for _, class := range []Class{Unreachable, Hard} {
+		virtual.Test(t, func(t *testing.T) {
+			everywhere := func(_ context.Context, serials []uint64) ([]uint64, bool) { return serials, true }
+			holder, g, _ := startAbsent(t, Config{DurableElsewhere: everywhere}, 0) // holders must not wait for each other
+			failAfterThePolicy(t, holder, g, class, Limits{})
+			g.expectRemovalIn(t, 24*time.Second)
+		})
+	}
+}
+
+func TestSubscriberGetsItsDurableBacklogAlthoughAnotherNodeGaveUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		limits Limits
+		later  int
+		stays  bool
+	}{
+		"no retries left": {later: 3, stays: true},
+		"overrun":         {limits: Limits{Events: 1, Policy: RemoveSubscriber}},
+	} {
+		virtual.Test(t, func(t *testing.T) {
+			holder, g, first := startAbsent(t, Config{}, 0)
+			second := failAfterThePolicy(t, holder, g, Unreachable, c.limits)
+			time.Sleep(10 * time.Second)
+			first.setFail("s", nil)
+			second.setFail("s", nil)
+			time.Sleep(time.Minute)
+			if len(first.got("a/s")) != 1 || len(second.got("a/s")) != c.later || g.subscribed("a", "s") != c.stays {
+				t.Errorf("%s: received %q and %q; subscribed: %v", name, first.got("a/s"), second.got("a/s"), g.subscribed("a", "s"))
+			}
+		})
+	}
+}
+
+func TestSilentNodeDelaysRemovalsOnlyForTheTopicsAndKeepOfAnEndedPolicy(t *testing.T) {
+	for complete, kept := range map[bool]time.Duration{false: time.Minute, true: time.Millisecond} {
+		virtual.Test(t, func(t *testing.T) {
+			g, o := newGroup(), newOpener()
+			g.create("a", "b")
+			g.subscribe("a", "s")
+			g.subscribe("b", "s")
+			o.setFail("s", &Failure{Unreachable, errors.New("down")})
+			g.setPolicy(fsm.Policy{Durable: true, Keep: time.Minute})
+			h := start(t, Config{Group: g, Opener: o, Interval: time.Second,
+				DurableElsewhere: func(context.Context, []uint64) ([]uint64, bool) { return nil, complete }})
+			g.dropPolicy()
+			h.Topic("a").Publish(event("x", nil), nil)
+			g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "other", Durable: true}})
+			h.Topic("b").Publish(event("x", nil), nil)
+			time.AfterFunc(time.Second, func() {
+				if g.subscribed("b", "s") {
+					t.Error("the subscriber of a topic that never was durable is kept")
+				}
+			})
+			g.expectRemovalIn(t, kept)
+		})
+	}
+}
+
+func TestDurableSerialsCountsABacklogUntilItIsDelivered(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		run.acknowledged("a", 0, 1)
+		serial := run.subscriber().serial
+		budget := openBudgetOn(t, BudgetConfig{SpoolDir: "spool", SpoolBytes: 1 << 20, Sync: time.Second}, run.disk.Crash(nil))
+		notResumed := start(t, Config{Group: run.g, Opener: newOpener(), Budget: budget})
+		for _, h := range []*Hub{run.Hub, notResumed} {
+			if got := h.DurableSerials([]uint64{serial, serial + 1}); !slices.Equal(got, []uint64{serial}) {
+				t.Errorf("got %v, want %d", got, serial)
+			}
+		}
+		run.expect("a/s", 0, 1)
+		if got := run.DurableSerials([]uint64{serial}); len(got) > 0 {
+			t.Errorf("got %v after the delivery", got)
+		}
+	})
+}
