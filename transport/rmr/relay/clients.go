@@ -76,5 +76,8 @@ func (e *endpoint) Info() clients.Info {
 	if e.link == nil {
 		return clients.Info{Name: e.name, Address: e.name}
 	}
+	if e.detour() != nil {
+		return clients.Info{Name: e.name, Address: e.name, Since: e.link.opened()}
+	}
 	return clients.Info{Name: e.name, Address: e.link.nc.RemoteAddr().String(), Since: e.link.opened()}
 }

@@ -65,6 +65,12 @@ func (e *endpoint) dialLoop() {
 			e.attach(newLink(e.relay, nc))
 			return
 		}
+		e.dead.Store(true)
+		if d := e.findDetour(err); d != nil {
+			e.attach(newLink(e.relay, d))
+			e.relay.spawn(d.closeWhenObsolete)
+			return
+		}
 		if !e.dialFailed(err) {
 			return
 		}

@@ -47,6 +47,8 @@ type EndpointStats struct {
 	Losing bool
 	// LastError is the text of the last connection failure.
 	LastError string
+
+	detoured bool // its messages go through another node
 }
 
 // ListenerStats holds the counters of one listener.
@@ -97,23 +99,34 @@ func (r *Relay) Stats() Stats {
 // maxNamed limits the endpoints that Problem names.
 const maxNamed = 3
 
-// Problem returns a human-readable warning about the endpoints that are losing messages, or "" if there are none.
+// Problem returns a human-readable warning about the endpoints that this node cannot reach, or "" if there are none.
 func (s Stats) Problem() string {
-	var names []string
+	var losing, detoured, problems []string
 	for _, e := range s.Endpoints {
 		if e.Losing {
-			names = append(names, e.Name)
+			losing = append(losing, e.Name)
+		}
+		if e.detoured {
+			detoured = append(detoured, e.Name)
 		}
 	}
-	if len(names) == 0 {
-		return ""
+	if len(losing) > 0 {
+		problems = append(problems, "RMR messages were dropped recently because "+abbreviate(losing)+
+			" can't be reached: start the application, or change the routes")
 	}
-	who := strings.Join(names[:min(len(names), maxNamed)], ", ")
+	if len(detoured) > 0 {
+		problems = append(problems, "RMR messages for "+abbreviate(detoured)+
+			" go through another node, because this one cannot connect: check its network and firewall")
+	}
+	return strings.Join(problems, "; ")
+}
+
+func abbreviate(names []string) string {
+	text := strings.Join(names[:min(len(names), maxNamed)], ", ")
 	if more := len(names) - maxNamed; more > 0 {
-		who += fmt.Sprintf(" and %d more", more)
+		text += fmt.Sprintf(" and %d more", more)
 	}
-	return "RMR messages were dropped recently because " + who +
-		" can't be reached: start the application, or change the routes"
+	return text
 }
 
 func (e *endpoint) stats() EndpointStats {
@@ -121,6 +134,7 @@ func (e *endpoint) stats() EndpointStats {
 	defer e.mu.Unlock()
 	s := EndpointStats{Name: e.name, Counts: e.counts, QueuedBytes: e.bytes, Connected: e.link != nil}
 	s.Dead = e.dead.Load() || e.full.Load()
+	s.detoured = e.detour() != nil
 	s.Losing = time.Since(e.lost) < e.relay.cfg.IdleTimeout
 	if e.lastErr != nil {
 		s.LastError = e.lastErr.Error()
