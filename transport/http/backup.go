@@ -33,7 +33,7 @@ type backupService struct {
 	log       hclog.Logger
 	restoring sync.Mutex // limits memory use to one backup at a time
 
-	findOriginal func(ctx context.Context, clusterID string, addresses []string) string
+	findOriginal func(ctx context.Context, backup *fsm.View, addresses []string) string
 }
 
 // backup sends the cluster's state at a single index. It encodes the view twice, first only to compute Content-Length;
@@ -163,7 +163,7 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 		return api.Restored{}, err
 	}
 	header, v, commit, added := req.header, req.state, req.commit, req.added
-	original := s.runningOriginal(ctx, header)
+	original := s.runningOriginal(ctx, header, v)
 	before := s.replica.View()
 	commit.Copy = original != "" && before.Version >= fsm.Version7
 	if original != "" && before.Version == fsm.Version6 {
@@ -196,11 +196,11 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 }
 
 // runningOriginal returns evidence that the backup belongs to another cluster that still runs, or "".
-func (s *backupService) runningOriginal(ctx context.Context, header backup.Header) string {
+func (s *backupService) runningOriginal(ctx context.Context, header backup.Header, state *fsm.View) string {
 	if s.findOriginal == nil || header.ClusterID == s.replica.View().ClusterID {
 		return ""
 	}
-	return s.findOriginal(ctx, header.ClusterID, header.Addresses())
+	return s.findOriginal(ctx, state, header.Addresses())
 }
 
 func countSubscriptions(v *fsm.View) (n int) {

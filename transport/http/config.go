@@ -158,8 +158,9 @@ type Config struct {
 	StrictCost bool
 	// Program is floe's release version, which is recorded in backups.
 	Program string
-	// FindOriginal returns evidence that a backup's cluster still runs at its peer addresses, or "". It may be nil.
-	FindOriginal func(ctx context.Context, clusterID string, addresses []string) string
+	// FindOriginal returns evidence that a backup's cluster still runs, or "". addresses are the peer addresses in the
+	// backup. It may be nil.
+	FindOriginal func(ctx context.Context, backup *fsm.View, addresses []string) string
 	// TLS, if set, makes Serve use TLS. It must verify client certificates, because the server does not do so again.
 	TLS *tls.Config
 	// Certificates, if set, has the CAs that must keep vouching for the certificates of open connections.

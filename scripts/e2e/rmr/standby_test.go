@@ -1,6 +1,7 @@
 package rmr
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -52,4 +53,29 @@ func TestStandbyClusterTouchesNoApplicationUntilSwitched(t *testing.T) {
 	if stranger.Ready() {
 		t.Error("an unregistered application got a table")
 	}
+}
+
+func TestRestoreFindsAMovedOriginalThroughItsApplication(t *testing.T) {
+	t.Parallel()
+	old, file := floetest.StartNode(t, "old"), filepath.Join(t.TempDir(), "backup")
+	old.Must("routes", "load", harness.TempFile(t, "newrt|start\nmse|1000|-1|127.0.0.1:1\nnewrt|end\n"))
+	apps := harness.StartApps(t, 1, func(int) rmrapp.Config {
+		return harness.WithRouteManager(old, rmrapp.Config{Forgiving: true})
+	})
+	waitAppList(t, old, "old", "current")
+	old.Must("backup", file)
+	old.Stop()
+	expect := func(o floetest.Output, standby bool) {
+		t.Helper()
+		if o.Exit != 0 || strings.Contains(o.Stdout, "is in standby") != standby {
+			t.Fatalf("%v, want standby: %v", o, standby)
+		}
+	}
+	moved := floetest.StartNode(t, "moved")
+	expect(moved.Floe("restore", file), false)
+	moved.Must("routes", "load", harness.TempFile(t, "newrt|start\nmse|1000|-1|127.0.0.1:2\nnewrt|end\n"))
+	waitTables(t, apps, routeTable(moved))
+
+	expect(floetest.Floe(t, "restore", file, "--data", t.TempDir()), true)
+	expect(floetest.StartNode(t, "spare").Floe("restore", file), true)
 }

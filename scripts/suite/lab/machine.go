@@ -43,12 +43,6 @@ func (n *Node) Recover(ctx context.Context) error {
 	return err
 }
 
-// RestoreInStandby restores a backup into the data of a stopped node, which then starts in standby.
-func (n *Node) RestoreInStandby(ctx context.Context, file string) error {
-	_, err := n.lab.Output(ctx, n.lab.Binary, "restore", file, "--data", n.Data(), "--standby")
-	return err
-}
-
 // ReachClients sets whether the node has a route to the clients' host. Without one, its sends there fail at once.
 func (n *Node) ReachClients(reach bool) error {
 	if !n.lab.Namespaces {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +18,6 @@ func (o *Operator) backupFile(s *site) string { return filepath.Join(o.lab.Dir()
 
 func (o *Operator) backUp(ctx context.Context, s *site) error {
 	s.backedUp = o.log.Now()
-	s.inBackup = s.members()
 	_, err := s.members()[0].Command(ctx, "backup", o.backupFile(s))
 	return err
 }
@@ -86,31 +84,15 @@ func (o *Operator) rehearse(ctx context.Context, s *site) error {
 }
 
 func (o *Operator) runCopy(ctx context.Context, s *site, spare *lab.Node) error {
-	if err := o.startCopy(ctx, s, spare); err != nil {
+	if err := spare.StartAlone(); err != nil {
+		return err
+	}
+	if err := o.awaitReady(ctx, spare); err != nil {
+		return err
+	}
+	if _, err := spare.Command(ctx, "restore", o.backupFile(s)); err != nil {
 		return err
 	}
 	time.Sleep(rehearsalTime)
 	return terminate(spare)
-}
-
-// startCopy passes --standby only where the manual requires it: if the cluster has left all addresses in the backup.
-func (o *Operator) startCopy(ctx context.Context, s *site, spare *lab.Node) error {
-	if !slices.ContainsFunc(s.inBackup, (*lab.Node).InService) {
-		if err := spare.RestoreInStandby(ctx, o.backupFile(s)); err != nil {
-			return err
-		}
-		return o.startAlone(ctx, spare)
-	}
-	if err := o.startAlone(ctx, spare); err != nil {
-		return err
-	}
-	_, err := spare.Command(ctx, "restore", o.backupFile(s))
-	return err
-}
-
-func (o *Operator) startAlone(ctx context.Context, n *lab.Node) error {
-	if err := n.StartAlone(); err != nil {
-		return err
-	}
-	return o.awaitReady(ctx, n)
 }

@@ -38,8 +38,6 @@ type site struct {
 	abandoned []*lab.Node
 	// backedUp is when the latest backup began.
 	backedUp int64
-	// inBackup holds the machines that the latest backup lists as members.
-	inBackup []*lab.Node
 }
 
 // New returns the operator of the programs' sites. The second half of each site's machines are spares.

@@ -79,7 +79,7 @@ func (m *Manager) Reachable(ctx context.Context, endpoint string) bool {
 	var wg sync.WaitGroup
 	for _, address := range slices.DeleteFunc(addresses, m.isManagerAddress) {
 		wg.Go(func() {
-			if nc, err := m.connect(ctx, address); err == nil {
+			if nc, err := m.cfg.connect(ctx, address); err == nil {
 				_ = nc.Close()
 				reached.Store(true)
 				cancel()
@@ -97,10 +97,10 @@ func (m *Manager) isConnected(ctx context.Context, a fsm.App) bool {
 	return slices.ContainsFunc(list, func(s AppStatus) bool { return s.Name == a.Name && s.Connected })
 }
 
-func (m *Manager) connect(ctx context.Context, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, m.cfg.DialTimeout)
+func (c *Config) connect(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.DialTimeout)
 	defer cancel()
-	return m.cfg.Dial(ctx, "tcp", address)
+	return c.Dial(ctx, "tcp", address)
 }
 
 // dial connects to a control address. It refuses a node's own listener and an app's data port, where a table would do
@@ -113,7 +113,7 @@ func (m *Manager) dial(ctx context.Context, address string) dialResult {
 		const hint = "set RMR_CTL_PORT and RMR_RTG_SVC so that the app requests its table"
 		return dialResult{address, nil, fmt.Errorf("%s is a data port: %s", address, hint)}
 	}
-	nc, err := m.connect(ctx, address)
+	nc, err := m.cfg.connect(ctx, address)
 	if err != nil {
 		return dialResult{address, nil, err}
 	}

@@ -169,11 +169,10 @@ func diffSnapshots(from, to *snapshot) difference {
 // maxMessage is the longest text of one message.
 const maxMessage = proto.DefaultLimit - 4096
 
-// encoder returns an encoder with a new table id. The id starts with the version, for human readers. The counter and
-// the node make it unique.
+// encoder returns an encoder with a new table id.
 func (cc *contentCache) encoder(snap *snapshot, who audience) *routing.Encoder {
 	enc := snap.encoder(who, nil)
-	enc.ID = fmt.Sprintf("%d.%d.%s", snap.version, cc.lastID.Add(1), cc.node)
+	enc.ID = tableID(snap, cc.lastID.Add(1), cc.node)
 	enc.Chunk = max(cc.chunk-sealRoom, min(cc.chunk, sealRoom))
 	return enc
 }

@@ -21,7 +21,7 @@ func parseTime(bytes int, reaction time.Duration) time.Duration {
 // hasRead performs a checkRead.
 func (m *Manager) hasRead(ctx context.Context, c checkRead) bool {
 	began := time.Now()
-	return m.isReading(ctx, c.address) && wake.After(ctx, parseTime(c.table.size, time.Since(began)))
+	return m.cfg.isReading(ctx, c.address) && wake.After(ctx, parseTime(c.table.size, time.Since(began)))
 }
 
 // untilReceipt returns the time until the table in flight needs a checkRead. Only an app that callers wait for needs one,
@@ -91,8 +91,8 @@ func (d *driver) check(c *conn, result event, passes func(context.Context) bool)
 // isReading opens a connection, closes its sending side, and waits for the peer to close the other. The kernel of a
 // paused app accepts connections and data, but only a running app closes. No message is sent, because any table record
 // would disturb an open table, and some apps cannot acknowledge.
-func (m *Manager) isReading(ctx context.Context, address string) bool {
-	nc, err := m.connect(ctx, address)
+func (c *Config) isReading(ctx context.Context, address string) bool {
+	nc, err := c.connect(ctx, address)
 	if err != nil {
 		return false
 	}

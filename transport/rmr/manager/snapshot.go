@@ -18,7 +18,8 @@ type snapshot struct {
 	tombstones *routing.Tombstones
 	rewriter   *rewriter
 	senders    *senders
-	mapOnly    bool // no routes were ever loaded, so apps keep their seed tables
+	peer       string // the peer address of this node, for table ids
+	mapOnly    bool   // no routes were ever loaded, so apps keep their seed tables
 }
 
 // newSnapshot returns the snapshot for v. It returns old if nothing changed, and nil if there is no table yet.
@@ -26,9 +27,10 @@ func newSnapshot(old *snapshot, v *fsm.View, node string) *snapshot {
 	if v.Routes.Version == 0 {
 		return nil
 	}
+	self, _ := v.Member(node)
 	snap := &snapshot{
 		version: v.TableVersion(), state: v.Routes.State(), tombstones: v.Routes.Gone,
-		rewriter: newRewriter(v, node), mapOnly: v.Routes.MapOnly,
+		rewriter: newRewriter(v, node), mapOnly: v.Routes.MapOnly, peer: self.Address("peer"),
 	}
 	if old == nil {
 		snap.senders = newSenders(snap.state.Table, v.Apps)
@@ -38,7 +40,7 @@ func newSnapshot(old *snapshot, v *fsm.View, node string) *snapshot {
 		snap.rewriter = old.rewriter
 	}
 	snap.senders = old.senders.update(snap.state.Table, v.Apps)
-	if snap.version == old.version && snap.state == old.state &&
+	if snap.version == old.version && snap.state == old.state && snap.peer == old.peer &&
 		snap.rewriter == old.rewriter && snap.senders == old.senders {
 		return old
 	}

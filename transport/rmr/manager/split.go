@@ -95,9 +95,9 @@ func (s *session) onDrained(c *conn) {
 // hasDrained reports whether the app at address has been reading for drainTime. A slow second response means that it was
 // paused again in between.
 func (m *Manager) hasDrained(ctx context.Context, address string) bool {
-	if !m.isReading(ctx, address) || !wake.After(ctx, drainTime) {
+	if !m.cfg.isReading(ctx, address) || !wake.After(ctx, drainTime) {
 		return false
 	}
 	began := time.Now()
-	return m.isReading(ctx, address) && time.Since(began) < readTime
+	return m.cfg.isReading(ctx, address) && time.Since(began) < readTime
 }

@@ -17,6 +17,7 @@ import (
 	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
+	"floe/transport/rmr/manager"
 )
 
 func restoreCommand() *command {
@@ -161,7 +162,12 @@ func restoreIntoDir(ctx context.Context, s *session, c *call, file backupFile, d
 			return restoreResult{}, err
 		}
 	}
-	original, err := findOriginal(ctx, c, cluster.Search{ClusterID: h.ClusterID, Addresses: h.Addresses(), AnyID: true})
+	search := cluster.Search{ClusterID: h.ClusterID, Addresses: h.Addresses(), AnyID: true}
+	original, err := findOriginal(ctx, c, search)
+	if err == nil && original == "" && !c.bool("standby") {
+		search.Addresses = manager.TableOrigins(ctx, content, search.Addresses)
+		original, err = findOriginal(ctx, c, search)
+	}
 	if err != nil {
 		return restoreResult{}, err
 	}

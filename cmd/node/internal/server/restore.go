@@ -6,14 +6,21 @@ import (
 	"time"
 
 	"floe/cluster"
+	"floe/fsm"
+	"floe/transport/rmr/manager"
 )
 
 // findOriginal implements http.Config.FindOriginal.
-func (n *Node) findOriginal(ctx context.Context, clusterID string, addresses []string) string {
-	return cluster.Search{
-		Caller: n.port.Client(), Node: n.cluster.ID(), ClusterID: clusterID, Addresses: addresses,
+func (n *Node) findOriginal(ctx context.Context, backup *fsm.View, addresses []string) string {
+	search := cluster.Search{
+		Caller: n.port.Client(), Node: n.cluster.ID(), ClusterID: backup.ClusterID, Addresses: addresses,
 		AnyID: true, Except: n.cluster.Identity().ClusterID,
-	}.Run(ctx)
+	}
+	if evidence := search.Run(ctx); evidence != "" {
+		return evidence
+	}
+	search.Addresses = manager.TableOrigins(ctx, backup, addresses)
+	return search.Run(ctx)
 }
 
 // setAsideReplacedSpool keeps the backlogs of a state that floe restore has replaced. That command moves only a spool
