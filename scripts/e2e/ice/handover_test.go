@@ -293,7 +293,11 @@ func TestNodeThatWasRemovedWhileDownGetsItsBacklogDeliveredOverTLS(t *testing.T)
 			publishKiB(t, n3, 0, events)
 			n3.Stop()
 			mustSay(t, n1, "remove n3", "removed n3\n", "it last reported 3000 queued events")
-			waitWarning(n1, "node n3 is out of the cluster", "delivered if it joins again")
+			n1.WaitStatus("a problem about the stranded events", func(s api.Status) bool {
+				return slices.ContainsFunc(s.Problems, func(p string) bool {
+					return strings.HasPrefix(p, "node n3 is out of the cluster") && strings.Contains(p, "delivered if it joins again")
+				})
+			})
 			if rejoin {
 				token := strings.TrimSpace(n1.Must("token", "join"))
 				c.Kill()
