@@ -177,6 +177,14 @@ func (n *Node) Drain(ctx context.Context, undo bool, from string) error {
 	return nil
 }
 
+// AnnounceStop tells the leader that this node is about to stop. The leader demotes a dead voter if that keeps the quorum.
+// [Node.Run] does this itself when it stops.
+func (n *Node) AnnounceStop(ctx context.Context) {
+	ctx, cancel := rpc.WithTimeout(ctx)
+	defer cancel()
+	n.member.AnnounceStop(ctx)
+}
+
 // Draining reports whether the node is draining; see [Node.Drain].
 func (n *Node) Draining() bool { return n.draining.Load() }
 

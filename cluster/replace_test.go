@@ -100,18 +100,52 @@ func TestStoppingEachVoterBeforeItsReplacementStartsKeepsTheQuorum(t *testing.T)
 	}
 }
 
+// returnVote returns a cluster whose dead n3 has lost its vote to n4, and got it back when n1 or n2 left.
+func returnVote(t *testing.T, leaver int, configure func(*cluster.Config)) *clustertest.Cluster {
+	c := clustertest.New(t, 3, configure)
+	c.Nodes[2].Kill()
+	time.Sleep(time.Second)
+	awaitVote(c, c.Add(configure))
+	must(t, c.Nodes[leaver].Leave(t.Context(), "test"))
+	c.Nodes[leaver].Kill()
+	return c
+}
+
 func TestNodeWhoseVoteHadMovedCompletesAMajorityAfterALeave(t *testing.T) {
 	for leaver := range 2 { // the leader, and a follower
 		bubble(t, func(t *testing.T) {
-			c := clustertest.New(t, 3, removeAfterAnHour)
-			away := c.Nodes[2]
-			away.Kill()
-			time.Sleep(time.Second)
-			awaitVote(c, c.Add(removeAfterAnHour))
-			must(t, c.Nodes[leaver].Leave(t.Context(), "test"))
-			clustertest.Kill(c.Nodes[:2]...)
-			away.Start()
+			c := returnVote(t, leaver, removeAfterAnHour)
+			c.Nodes[1-leaver].Kill()
+			c.Nodes[2].Start()
 			mustPropose(t, c.Leader(), create("a"))
+		})
+	}
+}
+
+func TestReturnedVoteDoesNotBlockTheNextLeave(t *testing.T) {
+	for _, leavers := range [][2]int{{0, 1}, {0, 3}, {1, 0}, {1, 3}} {
+		bubble(t, func(t *testing.T) {
+			c := returnVote(t, leavers[0], removeAfterAnHour)
+			must(t, c.Nodes[leavers[1]].Leave(t.Context(), "test"))
+			mustPropose(t, c.Leader(), create("a"))
+		})
+	}
+}
+
+func TestReturnedVoteProtectsFromAutomaticRemovalOnlyOnceItWasUsed(t *testing.T) {
+	for used, want := range map[bool]int{false: 2, true: 3} {
+		bubble(t, func(t *testing.T) {
+			c := returnVote(t, 1, func(cfg *cluster.Config) { cfg.AutoRemove.After = time.Minute })
+			if away := c.Nodes[2]; used {
+				away.Start()
+				awaitVote(c, away)
+				time.Sleep(time.Second)
+				away.Kill()
+			}
+			time.Sleep(70 * time.Second)
+			if got := members(c.Leader()); len(got) != want {
+				t.Errorf("used = %t: members = %v, want %d", used, got, want)
+			}
 		})
 	}
 }

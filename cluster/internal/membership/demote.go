@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/rpc"
+	"floe/cluster/internal/discovery"
 	"floe/fsm"
 )
 
@@ -61,47 +61,25 @@ func (l *Leader) demoteOneDead(ctx context.Context) (ok bool) {
 	voters := l.Raft.Servers().Voters()
 	live := l.Peers.Poll(ctx, voters...)
 	for _, id := range voters {
-		if _, responds := live[id]; responds || l.replicates(id) {
-			continue
+		if _, responds := live[id]; !responds && !l.replicates(id) {
+			return l.demote(ctx, id, live)
 		}
-		err := l.checkQuorum(RemoveRequest{ID: id}, live)
-		if err == nil {
-			err = l.Raft.Reconfigure(ctx, raft.DemoteVoter, raft.ServerAddress(id))
-		}
-		if err != nil {
-			l.Log.Warn("unreachable voter not demoted", "node", id, "error", err)
-			return false
-		}
-		l.Log.Info("unreachable voter demoted; it gets its vote back if it returns", "node", id)
-		break
 	}
 	return true
 }
 
-func (l *Leader) replicates(id string) bool { return l.Followers.Follows(id) && !l.Followers.Lost(id) }
-
-// returnVote gives an unreachable member its vote back if a removal has left an even number of voters. The quorum keeps
-// its size, and that member can complete it when no leader is left to promote it. The caller holds the lock.
-func (l *Leader) returnVote(ctx context.Context) {
-	view, servers := l.View(), l.Raft.Servers()
-	if view.Version < fsm.Version7 || len(servers.Voters())%2 == 1 {
-		return
+// demote takes the vote of an unreachable node if a quorum remains. The caller holds the lock.
+func (l *Leader) demote(ctx context.Context, id string, live map[string]discovery.Hello) (ok bool) {
+	err := l.checkQuorum(RemoveRequest{ID: id}, live)
+	if err == nil {
+		err = l.Raft.Reconfigure(ctx, raft.DemoteVoter, raft.ServerAddress(id))
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.Timeout) // the node that asked may be gone by now
-	defer cancel()
-	for _, s := range servers {
-		member, known := view.Member(s.ID)
-		if s.Voter || !known || member.NonVoter || member.Supports < view.Version {
-			continue
-		}
-		if _, responds := l.Peers.Poll(ctx, s.ID)[s.ID]; responds || l.replicates(s.ID) {
-			return // it is promoted once it has caught up
-		}
-		if err := l.Raft.Reconfigure(ctx, raft.AddVoter, raftAddress(view, member)); err != nil {
-			l.Log.Warn("unreachable node not promoted", "node", s.ID, "error", err)
-			return
-		}
-		l.Log.Info("unreachable node promoted in place of a removed voter", "node", s.ID)
-		return
+	if err != nil {
+		l.Log.Warn("unreachable voter not demoted", "node", id, "error", err)
+		return false
 	}
+	l.Log.Info("unreachable voter demoted; it gets its vote back if it returns", "node", id)
+	return true
 }
+
+func (l *Leader) replicates(id string) bool { return l.Followers.Follows(id) && !l.Followers.Lost(id) }

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -63,7 +64,8 @@ type Leader struct {
 
 	transferFailed atomic.Pointer[time.Time] // when an attempt to transfer leadership last failed
 	removing       atomic.Pointer[string]    // the id of the node whose removal is in progress
-	lastRemoval    atomic.Uint64             // the applied index just after the last removal
+	returned       atomic.Pointer[returnedVote]
+	lastRemoval    atomic.Uint64 // the applied index just after the last removal
 }
 
 func (l *Leader) lock(ctx context.Context) error {
@@ -175,6 +177,7 @@ func (l *Leader) votersBlockingPromotion() (dead []string) {
 	if len(dead) < 2 || len(voters)-len(dead) > (len(voters)+1)/2 {
 		return nil
 	}
+	slices.Sort(dead)
 	return dead
 }
 

@@ -126,6 +126,9 @@ const (
 func (l *Leader) pollQuorum(ctx context.Context, r RemoveRequest) (live map[string]discovery.Hello, err error) {
 	for start := time.Now(); ; {
 		live = l.Peers.Poll(ctx, append(l.Raft.Servers().Without(r.ID).Voters(), r.ID)...)
+		if l.checkQuorum(r, live) != nil {
+			l.withdrawUnusedVote(ctx, live)
+		}
 		err = l.checkQuorum(r, live)
 		var wait time.Duration
 		if r.Force {
@@ -217,7 +220,7 @@ func (l *Leader) AutoRemove(ctx context.Context, after time.Duration, minVoters 
 			if _, online := live[s.ID]; online || l.Followers.Follows(s.ID) || heard[s.ID].IsZero() {
 				heard[s.ID] = now
 			} else if down := now.Sub(heard[s.ID]); down >= after &&
-				(!s.Voter || len(l.Raft.Servers().Voters()) > minVoters) {
+				(!s.Voter || s.ID == l.unusedVote() || len(l.Raft.Servers().Voters()) > minVoters) {
 				l.removeUnresponsive(ctx, s.ID, down)
 				lastRound = lastRound.Add(rpc.Timeout) // the removal may take that long
 				break                                  // the next round uses the new configuration

@@ -122,6 +122,9 @@ func (g *Gate) awaitMajority(ctx context.Context) {
 			}
 			g.declare(waiting)
 		}
+		if 2*count.ready == count.voters { // they are a majority once a dead voter is demoted
+			g.config.Node.AnnounceStop(ctx)
+		}
 		if count.withLeader >= count.majority() {
 			lastLeader = time.Now()
 		}

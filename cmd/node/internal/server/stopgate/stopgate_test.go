@@ -345,3 +345,14 @@ func TestWaitOutlastsABriefLossOfResponses(t *testing.T) {
 		c.wantRunningAfter(5*time.Second, 2)
 	})
 }
+
+func TestVoterDoesNotWaitForADeadVoterThatHasAReplacement(t *testing.T) {
+	withCluster(t, 4, 4, func(c *gatedCluster) {
+		c.Nodes[3].Kill()
+		c.askToStop(0, 1)
+		c.wantRunningAfter(30*time.Second, 2)
+		if _, err := c.Leader().Propose(c.t.Context(), fsm.CreateTopic{Name: "a"}, "test"); err != nil {
+			c.t.Error(err)
+		}
+	})
+}
