@@ -96,9 +96,6 @@ func (s *traceService) explainPath(v *fsm.View, req routing.Query, found *api.Ro
 			if name, isTopic := routing.Topic(member); isTopic {
 				why = append(why, s.explainTopic(v, name)...)
 			}
-			if !v.Distribution.Relay.On(req.MType) && slices.Contains(v.Routes.Facts.Unreachable(), member) {
-				why = append(why, member+" is unreachable: it is skipped while the route has another receiver")
-			}
 		}
 		if dead := deadEndpoints(v, g); len(dead) > 0 && len(dead) < len(g) {
 			why = append(why, fmt.Sprintf("%s: skipped, health probes failed", strings.Join(dead, " and ")))

@@ -137,8 +137,7 @@ func Problems(f *derive.Facts) []string {
 	}
 	if unreachable := f.Unreachable(); len(unreachable) > 0 {
 		all = append(all, "unreachable applications get no copies of what others receive and no indications, until they return; "+
-			"if one will not, remove it from your routes and at appmgr or e2mgr, "+
-			"or its subscriptions with floe routes forget HOST:PORT: "+
+			"if one will not, remove it at appmgr or e2mgr, or its subscriptions with floe routes forget HOST:PORT: "+
 			brief.Join(unreachable, ", "))
 	}
 	// Without a configuration, the platform's routes come from a route file, so omissions are expected.

@@ -2,7 +2,6 @@ package nbi
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -20,7 +19,6 @@ type receiverWatch struct {
 	*Sources
 	// failingSince holds the first failed probe of each application that is not recorded as unreachable yet.
 	failingSince map[string]time.Time
-	shared       sharedRoutes
 }
 
 // poll implements source.poll: it probes all receivers.
@@ -39,48 +37,31 @@ func (w *receiverWatch) recheck(ctx context.Context) (again bool) {
 }
 
 // forget implements source.forget.
-func (w *receiverWatch) forget() {
-	w.failingSince = nil
-	w.shared = sharedRoutes{}
-}
+func (w *receiverWatch) forget() { w.failingSince = nil }
 
 func (w *receiverWatch) recorded() []string { return w.config.Group.View().Routes.Facts.Unreachable() }
 
-// watched returns the applications that can lose their copies, sorted. partners holds the other receivers of the routes
-// of those that share only manual or loaded routes.
-func (w *receiverWatch) watched() (all []string, partners map[string][]string) {
+// watched returns the applications that can lose their copies.
+func (w *receiverWatch) watched() []string {
 	v := w.config.Group.View()
 	if v.Version < fsm.Version7 || v.Distribution.Standby || w.config.Reachable == nil {
-		return nil, nil
+		return nil
 	}
-	all = v.Routes.Facts.SharedReceivers()
-	partners = w.shared.partners(v)
-	for _, endpoint := range all {
-		delete(partners, endpoint)
-	}
-	all = slices.AppendSeq(all, maps.Keys(partners))
-	slices.Sort(all)
-	return all, partners
+	return v.Routes.Facts.SharedReceivers()
 }
 
 func (w *receiverWatch) check(ctx context.Context, all bool) {
 	presentSince := w.config.Presence.Since()
 	ctx, release := w.config.Presence.During(ctx, presentSince)
 	defer release()
-	watched, partners := w.watched()
-	targets := map[string]bool{}
+	watched, targets := w.watched(), map[string]bool{}
 	for _, endpoint := range watched {
 		if _, failing := w.failingSince[endpoint]; all || failing || slices.Contains(w.recorded(), endpoint) {
 			targets[endpoint] = true
 		}
 	}
-	for endpoint := range w.failingSince {
-		for _, partner := range partners[endpoint] {
-			targets[partner] = true
-		}
-	}
 	reach := probe(ctx, w.config.Reachable, targets, w.config.Timeout/2)
-	unreachable := w.judge(watched, partners, reach)
+	unreachable := w.judge(watched, reach)
 	if slices.Equal(unreachable, w.recorded()) {
 		return
 	}
@@ -96,19 +77,13 @@ func (w *receiverWatch) check(ctx context.Context, all bool) {
 
 // judge returns the applications that count as unreachable after a round of probes. Failures from before this node's
 // last cut or pause do not count. An xApp is added only if the round has reached another one: a firewall may hide all
-// xApps from floe, but not from the E2 termination. Likewise, an application with partners needs one that is alive.
-func (w *receiverWatch) judge(watched []string, partners map[string][]string, reach map[string]inventory.Reach) []string {
-	var unreachable []string
+// xApps from floe, but not from the E2 termination.
+func (w *receiverWatch) judge(watched []string, reach map[string]inventory.Reach) (unreachable []string) {
 	now, failingSince := time.Now(), map[string]time.Time{}
 	xapps := w.config.Group.View().Routes.Facts.XAppEndpoints()
-	alive := func(receiver string) bool { return reach[receiver] == inventory.Up }
-	reachedXApp := slices.ContainsFunc(xapps, alive)
+	reachedXApp := slices.ContainsFunc(xapps, func(endpoint string) bool { return reach[endpoint] == inventory.Up })
 	for _, endpoint := range watched {
 		since, failing := w.failingSince[endpoint]
-		mayBeHidden := !reachedXApp && slices.Contains(xapps, endpoint)
-		if others, has := partners[endpoint]; has {
-			mayBeHidden = mayBeHidden || !slices.ContainsFunc(others, alive)
-		}
 		switch {
 		case reach[endpoint] == inventory.Up:
 		case slices.Contains(w.recorded(), endpoint):
@@ -116,7 +91,7 @@ func (w *receiverWatch) judge(watched []string, partners map[string][]string, re
 		case reach[endpoint] == inventory.NotProbed:
 		case !failing || since.Before(w.config.Presence.Since()):
 			failingSince[endpoint] = now
-		case now.Sub(since) < unreachableAfter, mayBeHidden:
+		case now.Sub(since) < unreachableAfter, !reachedXApp && slices.Contains(xapps, endpoint):
 			failingSince[endpoint] = since
 		default:
 			unreachable = append(unreachable, endpoint)

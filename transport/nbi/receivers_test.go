@@ -2,13 +2,11 @@ package nbi_test
 
 import (
 	"context"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"floe/fsm"
-	"floe/routing"
 	"floe/scripts/floetest/absence"
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
@@ -133,35 +131,5 @@ func TestReceiverThatRespondsBetweenTwoPollsKeepsItsCopies(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		p.setDown("a", true)
 		p.after(19*time.Second, bothSubscribers)
-	})
-}
-
-func TestKnownReceiverOfALoadedRouteIsUnreachableOnlyWhileAnotherIsAlive(t *testing.T) {
-	inRunningRIC(t, func(p *platform) {
-		expect := func(after time.Duration, want string) {
-			p.t.Helper()
-			time.Sleep(after)
-			if got := strings.Join(p.g.View().Routes.Facts.Unreachable(), " "); got != want {
-				p.t.Errorf("unreachable: %q, want %q", got, want)
-			}
-		}
-		const table = "newrt|start\nmse|100|-1|known:1;unknown:1,other:1\nmse|101|-1|alone:1\nnewrt|end\n"
-		p.g.must(p.t, fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(routing.Parse(table, routing.Options{}).Update)})
-		p.g.must(p.t, fsm.RegisterApp{Name: "pod:1", Node: "n1", Control: []string{"known:2"}})
-		p.g.must(p.t, fsm.RegisterApp{Name: "alone:1", Node: "n1", Control: []string{"alone:2"}})
-		stored := p.g.View().Routes.State().Table
-		for _, host := range []string{"known", "unknown", "other", "alone"} {
-			p.setDown(host, true)
-		}
-		expect(settleTime, "")
-		p.setDown("other", false)
-		expect(3*time.Second, "known:1")
-		if changed := routing.DiffTables(stored, p.g.View().Routes.State().Table); len(changed) > 0 {
-			p.t.Errorf("stored routes have changed: %v", changed)
-		}
-		p.g.must(p.t, fsm.RegisterApp{Name: "pod:1", Node: "n1", Control: []string{"moved:2"}})
-		expect(settleTime, "known:1")
-		p.setDown("known", false)
-		expect(3*time.Second, "")
 	})
 }

@@ -21,17 +21,14 @@ type rewriter struct {
 	relays []string // addresses of the relay listeners, preferred first
 	topics []string
 	dead   []string // sorted
-	// unreachable lists the apps that get no messages from an entry with another receiver, sorted.
-	unreachable []string
 }
 
 func newRewriter(v *fsm.View, node string) *rewriter {
 	return &rewriter{
-		relay:       v.Distribution.Relay,
-		relays:      addresses(v, node, relayListener),
-		topics:      addresses(v, node, topicListener),
-		dead:        v.Distribution.Dead,
-		unreachable: v.Routes.Facts.Unreachable(),
+		relay:  v.Distribution.Relay,
+		relays: addresses(v, node, relayListener),
+		topics: addresses(v, node, topicListener),
+		dead:   v.Distribution.Dead,
 	}
 }
 
@@ -53,7 +50,7 @@ func addresses(v *fsm.View, node, listener string) (all []string) {
 
 func (w *rewriter) equal(other *rewriter) bool {
 	return w.relay.Equal(other.relay) && slices.Equal(w.relays, other.relays) &&
-		slices.Equal(w.topics, other.topics) && slices.Equal(w.dead, other.dead) && slices.Equal(w.unreachable, other.unreachable)
+		slices.Equal(w.topics, other.topics) && slices.Equal(w.dead, other.dead)
 }
 
 // groups returns the endpoint groups to encode for e. Relaying is ignored if no node has a relay listener. All groups
@@ -63,11 +60,11 @@ func (w *rewriter) groups(e *routing.Entry) (groups [][]string, byMEID bool) {
 	if w.relay.On(e.Key.MType) && len(w.relays) > 0 {
 		return [][]string{w.relays}, false
 	}
-	if e.ByMEID || len(w.dead)+len(w.unreachable) == 0 && !slices.ContainsFunc(e.Groups, hasTopic) {
+	if e.ByMEID || len(w.dead) == 0 && !slices.ContainsFunc(e.Groups, hasTopic) {
 		return e.Groups, e.ByMEID
 	}
 	topics := false
-	for _, g := range w.withoutUnreachable(e.Groups) {
+	for _, g := range e.Groups {
 		switch {
 		case !hasTopic(g):
 			groups = append(groups, w.withoutDead(g))
@@ -93,36 +90,6 @@ func (w *rewriter) replaceTopics(group []string) []string {
 		}
 	}
 	return out
-}
-
-// withoutUnreachable removes the unreachable apps from groups, unless no live receiver would remain.
-func (w *rewriter) withoutUnreachable(groups [][]string) [][]string {
-	if !slices.ContainsFunc(groups, func(g []string) bool { return slices.ContainsFunc(g, w.isUnreachable) }) {
-		return groups
-	}
-	var left [][]string
-	for _, g := range groups {
-		if members := slices.DeleteFunc(slices.Clone(g), w.isUnreachable); len(members) > 0 {
-			left = append(left, members)
-		}
-	}
-	if !slices.ContainsFunc(slices.Concat(left...), w.receives) {
-		return groups
-	}
-	return left
-}
-
-func (w *rewriter) isUnreachable(endpoint string) bool {
-	_, found := slices.BinarySearch(w.unreachable, endpoint)
-	return found
-}
-
-// receives reports whether member is an endpoint that is not withdrawn, or a topic that has a listener.
-func (w *rewriter) receives(member string) bool {
-	if isEndpoint(member) {
-		return !w.isDead(member)
-	}
-	return len(w.topics) > 0
 }
 
 // withoutDead removes the dead endpoints from group, unless all of them are dead.

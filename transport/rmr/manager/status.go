@@ -224,16 +224,17 @@ func Problems(v *fsm.View) []string {
 	return all
 }
 
-// blockingReceivers returns the unreachable applications that stay in the tables, because a route has no other receiver.
+// blockingReceivers returns the unreachable applications of the RIC that stay in the tables, as in a manual or loaded route.
 func blockingReceivers(v *fsm.View) []string {
-	if len(v.Routes.Facts.Unreachable()) == 0 {
+	unreachable := v.Routes.Facts.Unreachable()
+	if len(unreachable) == 0 {
 		return nil
 	}
-	w, found := newRewriter(v, ""), map[string]bool{}
+	probed, found := rewriter{dead: v.Distribution.Dead}, map[string]bool{}
 	for e := range v.Routes.State().Table.Unsorted() {
-		for _, group := range w.withoutUnreachable(e.Groups) {
-			for _, endpoint := range w.withoutDead(group) {
-				if w.isUnreachable(endpoint) {
+		for _, group := range e.Groups {
+			for _, endpoint := range probed.withoutDead(group) {
+				if _, is := slices.BinarySearch(unreachable, endpoint); is {
 					found[endpoint] = true
 				}
 			}

@@ -10,7 +10,7 @@ import (
 
 func TestProblemsNameUnreachableReceiversThatStayInTheTable(t *testing.T) {
 	g := newFakeNode(t)
-	g.load(t, "mse|100|-1|loaded:1", "mse|102|-1|derived:1;withdrawn:1,up:1")
+	g.load(t, "mse|100|-1|loaded:1;withdrawn:1,up:1")
 	g.must(t, fsm.SetProbed{Dead: []string{"withdrawn:1"}}, fsm.ChangeFacts{Changes: []derive.Change{
 		{Kind: derive.Subscribe, SubID: 1, Endpoint: "derived:1"},
 		{Kind: derive.AddRoute, Route: &derive.Route{MType: 101, SubID: -1, Groups: [][]string{{"manual:1"}}}},
