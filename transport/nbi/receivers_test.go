@@ -133,3 +133,20 @@ func TestReceiverThatRespondsBetweenTwoPollsKeepsItsCopies(t *testing.T) {
 		p.after(19*time.Second, bothSubscribers)
 	})
 }
+
+func TestNewLeaderWithoutManagerURLsReturnsAReceiverPromptly(t *testing.T) {
+	inRunningRIC(t, func(p *platform) {
+		p.subscribe(1, "b")
+		p.setDown("a", true)
+		p.after(settleTime, onlySubscriberB)
+		p.stopFloe()
+		var leads atomic.Bool
+		sources := nbi.NewSources(nbi.SourcesConfig{
+			Group: p.g, Leads: leads.Load, Reachable: func(context.Context, string) bool { return true },
+		})
+		go sources.Run(p.t.Context())
+		time.Sleep(time.Second)
+		leads.Store(true)
+		p.after(5*time.Second, bothSubscribers)
+	})
+}

@@ -74,10 +74,6 @@ func (s *Sources) sources() []source {
 }
 
 func (s *Sources) run(ctx context.Context, src source) {
-	idle := s.config.Retry // the signal may arrive before Leads reports the change
-	if s.config.URLs.XApps+s.config.URLs.E2Ts+s.config.URLs.Subscriptions+s.config.URLs.Hooks == "" {
-		idle = s.config.Every
-	}
 	failures, failingSince := 0, time.Time{}
 	for ctx.Err() == nil {
 		changed := s.config.LeaderChanged()
@@ -85,7 +81,7 @@ func (s *Sources) run(ctx context.Context, src source) {
 			src.forget()
 			s.noteFailure(src.name, "")
 			failures = 0
-			wake.After(ctx, idle, changed)
+			wake.After(ctx, s.config.Retry, changed) // the signal may arrive before Leads reports the change
 			continue
 		}
 		if failures == 0 {
