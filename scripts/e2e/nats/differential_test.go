@@ -179,11 +179,13 @@ func (s *natsScript) compare(t *testing.T, floe, reference *natsWire) {
 			s.pair.credentials(s.pick("all", "listed", "private", "service"))))
 		step(i, s.line("SUB", s.inbox(i), "inbox"))
 	}
-	for range 250 {
+	// Grants may refuse most operations of a session, which then goes on until it has compared enough.
+	const minSteps, maxSteps, minMessages = 250, 1000, 20
+	for steps := 0; steps < minSteps || messages < minMessages && steps < maxSteps; steps++ {
 		client := s.IntN(natsScriptClients)
 		step(client, s.operation(client, reference.replies[client] != ""))
 	}
-	if messages < 20 {
+	if messages < minMessages {
 		t.Errorf("only %d messages were compared", messages)
 	}
 }
