@@ -57,7 +57,7 @@ type incarnation struct {
 	ctl    sync.Mutex // held while a control message is handled
 	opener *conn      // the connection on which the open table started
 	opened routing.Kind
-	mute   bool // an acknowledgement has failed, so no more are sent
+	mute   atomic.Bool // an acknowledgement has failed, so no more are sent
 
 	table  sync.RWMutex // guards reader
 	reader routing.Reader

@@ -250,5 +250,8 @@ func testAppNeverAcknowledgesAfterOneFailure(t *testing.T) {
 		if e, _ := a.Last(); !e.Applied || (e.Unsent == "") != forgiving {
 			t.Errorf("forgiving %v: last event = %v, want it applied, and acknowledged only if forgiving", forgiving, e)
 		}
+		if a.Mute() == forgiving {
+			t.Errorf("forgiving %v: Mute = %v", forgiving, a.Mute())
+		}
 	}
 }

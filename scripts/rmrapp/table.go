@@ -95,7 +95,7 @@ func (r *incarnation) finishTable(ctx context.Context, c *conn, m *proto.Message
 	if nth == 2 {
 		c.fault(SecondAnswer, "%q", e.Answer)
 	}
-	if r.app.mode() == Silent || r.mute || r.app.cfg.NoDeltaAck && endedBy == routing.TableDelta {
+	if r.app.mode() == Silent || r.mute.Load() || r.app.cfg.NoDeltaAck && endedBy == routing.TableDelta {
 		e.Unsent = "silent"
 		r.app.addEvent(e)
 		return
@@ -105,9 +105,12 @@ func (r *incarnation) finishTable(ctx context.Context, c *conn, m *proto.Message
 	defer r.app.recording.Lock()
 	if err := r.acknowledge(ctx, c, m, e.Answer, nth); err != nil {
 		r.app.markUnsent(stored, err.Error())
-		r.mute = !r.app.cfg.Forgiving && !errors.Is(err, net.ErrClosed) // unless the test closed it
+		r.mute.Store(!r.app.cfg.Forgiving && !errors.Is(err, net.ErrClosed)) // unless the test closed it
 	}
 }
+
+// Mute reports whether an acknowledgement has failed, so that the App sends no more until it restarts.
+func (a *App) Mute() bool { return a.current().mute.Load() }
 
 func (a *App) mode() Answer { return Answer(a.answer.Load()) }
 

@@ -185,6 +185,21 @@ func (a *Apps) Finish(ctx context.Context, last string) {
 			a.Log.Note("app", a.Nodes[i].Name, f.String(), nil)
 		}
 	}
+	a.restartMuteListeners()
+}
+
+// restartMuteListeners follows the advice of floe routes apps. After a failed acknowledgement, the RMR library sends no
+// more, so floe rightly reports that it has none. That report must end with the restart.
+func (a *Apps) restartMuteListeners() {
+	for i, l := range a.listeners {
+		if !l.Mute() {
+			continue
+		}
+		a.Log.Note("mute", a.Nodes[i].Name, "restarting "+l.ControlAddress(), nil)
+		if err := l.Restart(); err != nil {
+			a.Log.Note("mute", a.Nodes[i].Name, "not restarted: "+err.Error(), nil)
+		}
+	}
 }
 
 // await polls an application's table until it matches both last and the senders' tables.
