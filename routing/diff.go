@@ -56,7 +56,7 @@ func DiffMEIDs(a, b *MEIDMap) []string {
 	if b == nil {
 		b = &empty
 	}
-	var differ []string
+	differ := make([]meidKey, 0, max(a.n-b.n, b.n-a.n))
 	for i := range a.shards {
 		// Skip a shard that both maps share. Its slots store owner ids, which mean the same in both maps: an id cannot
 		// be reassigned to another owner while a slot still uses it.
@@ -64,19 +64,24 @@ func DiffMEIDs(a, b *MEIDMap) []string {
 			differ = diffSlots(differ, a, x, b, y)
 		}
 	}
-	slices.Sort(differ)
-	return differ
+	// Keys sort faster than strings, and strings that are allocated in order spare the caller a cache miss each.
+	slices.SortFunc(differ, func(a, b meidKey) int { return a.compare(&b) })
+	meids := slices.Grow([]string(nil), len(differ))
+	for i := range differ {
+		meids = append(meids, differ[i].String())
+	}
+	return meids
 }
 
-func diffSlots(differ []string, a *MEIDMap, x *shard[uint32], b *MEIDMap, y *shard[uint32]) []string {
+func diffSlots(differ []meidKey, a *MEIDMap, x *shard[uint32], b *MEIDMap, y *shard[uint32]) []meidKey {
 	for s := range x.taken() {
 		if o, ok := b.get(&s.key); !ok || b.owners.names[o] != a.owners.names[s.value] {
-			differ = append(differ, s.key.String())
+			differ = append(differ, s.key)
 		}
 	}
 	for s := range y.taken() {
 		if _, ok := a.get(&s.key); !ok {
-			differ = append(differ, s.key.String())
+			differ = append(differ, s.key)
 		}
 	}
 	return differ
