@@ -146,6 +146,11 @@ func (b *bench) roundsOf(r row) int {
 	return b.rounds
 }
 
+// compares reports whether the second side can run a row. A baseline can run every row that measures the floe binary.
+func (b *bench) compares(r row) bool {
+	return !r.floeOnly || b.baseline != "" && r.table != lookupTable
+}
+
 // runRow runs all rounds of a row, alternating between the two sides. It stops at the first error.
 func (b *bench) runRow(ctx context.Context, r row) result {
 	out := result{row: r}
@@ -155,7 +160,7 @@ func (b *bench) runRow(ctx context.Context, r row) result {
 	}
 	for range b.roundsOf(r) {
 		for side, kind := range sides {
-			if side == 1 && (r.floeOnly || kind.name == "" || out.gaveUp(side, outageSeconds)) {
+			if side == 1 && (!b.compares(r) || kind.name == "" || out.gaveUp(side, outageSeconds)) {
 				continue
 			}
 			measured := *b

@@ -131,3 +131,14 @@ func TestOutRefusesAnotherBinaryOrOtherFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestBaselineRunsRowsThatHaveNoPeer(t *testing.T) {
+	for table, want := range map[*table]string{startTable: "A B", lookupTable: "A"} {
+		var order []string
+		b := &bench{options: options{rounds: 1, baseline: "old"}, sides: [2]system{{name: "A"}, {name: "B"}}}
+		b.runRow(t.Context(), row{table: table, floeOnly: true, runner: recorder{order: &order}})
+		if got := strings.Join(order, " "); got != want {
+			t.Errorf("%s: order of sides = %s, want %s", table.title, got, want)
+		}
+	}
+}
