@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,8 +13,14 @@ import (
 	"floe/cluster/wake"
 )
 
-// searchTime is how long a [Search] waits for responses, and for the end of an election.
-const searchTime = 3 * time.Second
+const (
+	// searchTime is how long a [Search] waits for responses, and for the end of an election. It outlasts the handshake
+	// timeout of the peer port, whose error tells a stalled process from a dead machine.
+	searchTime = 6 * time.Second
+	// searchRound limits a round of hellos, so that a dead machine does not delay the evidence of the others.
+	searchRound = 2 * time.Second
+	searchPause = 100 * time.Millisecond
+)
 
 // Search finds out whether the original of a backup or of a stopped node's data still runs. It changes nothing there.
 type Search struct {
@@ -30,26 +37,30 @@ type Search struct {
 }
 
 // Run returns human-readable evidence that the original runs, or "" if there is none. A listener that rejects the
-// Caller is evidence too, because a cluster with TLS or an address list does that.
+// Caller is evidence too, because a cluster with TLS or an address list does that. So is one that stays silent,
+// because a paused or overloaded node comes back.
 func (s Search) Run(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 	doubt := ""
 	for {
-		electing := false
+		undecided := false
 		for _, p := range s.sendHellos(ctx) {
 			switch {
 			case s.isMember(p.Hello) && p.Hello.Leader != "":
 				return fmt.Sprintf("cluster %s is running: node %s at %s reports the leader %s",
 					lifecycle.ClusterUUID(p.Hello.Cluster), p.Hello.ID, p.Address, p.Hello.Leader)
-			case s.isMember(p.Hello):
-				electing = true
+			case rpc.Stalled(p.Err):
+				doubt = fmt.Sprintf("cluster %s may be running: its address %s accepts connections, but does not respond",
+					s.ClusterID, p.Address)
+			case s.isMember(p.Hello), errors.Is(p.Err, context.DeadlineExceeded):
+				undecided = true
 			case rpc.Listening(p.Err):
 				doubt = fmt.Sprintf("cluster %s may be running: its address %s is in use, but rejects the request "+
 					"(a cluster with TLS requires the --tls-ca, --tls-cert and --tls-key of a node)", s.ClusterID, p.Address)
 			}
 		}
-		if !electing || !wake.After(ctx, searchTime/10) {
+		if !undecided || !wake.After(ctx, searchPause) {
 			return doubt
 		}
 	}
@@ -62,7 +73,7 @@ func (s Search) isMember(h discovery.Hello) bool {
 
 // sendHellos calls as a node without a cluster, which the others do not record.
 func (s Search) sendHellos(ctx context.Context) []discovery.Probe {
-	ctx, cancel := context.WithTimeout(ctx, searchTime*2/3) // a dead machine must leave time for another round
+	ctx, cancel := context.WithTimeout(ctx, searchRound)
 	defer cancel()
 	endpoint := &rpc.Endpoint{ID: s.Node, Life: lifecycle.NewMachine("", logstore.Identity{}, false), Transport: s.Caller}
 	return rpc.Parallel(s.Addresses, func(address string) discovery.Probe {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -33,6 +34,7 @@ type backupService struct {
 	log       hclog.Logger
 	restoring sync.Mutex // limits memory use to one backup at a time
 
+	peerAddress  string
 	findOriginal func(ctx context.Context, backup *fsm.View, addresses []string) string
 }
 
@@ -84,12 +86,22 @@ func accessTokens(v *fsm.View) (n int) {
 	return n
 }
 
+// peerAddresses returns the addresses at which a restore looks for this cluster: the voters' and this node's. Just after
+// a bootstrap or a move, the state does not have this node's address yet.
+func (s *backupService) peerAddresses(v *fsm.View) []string {
+	addresses := v.VoterAddresses()
+	if s.peerAddress == "" || slices.Contains(addresses, s.peerAddress) {
+		return addresses
+	}
+	return append(addresses, s.peerAddress)
+}
+
 func (s *backupService) header(v *fsm.View) backup.Header {
 	h := backup.Header{
 		Program: s.program, Node: s.replica.node.ID(), ClusterID: v.ClusterID, ClusterVersion: v.Version,
 		Index: v.Index, Digest: v.Digest().String(), Time: time.Now().UTC().Format(time.RFC3339),
 		Topics: v.Graph.Len(), Routes: v.Routes.Loaded.Table.Len(), MEIDs: v.Routes.Loaded.MEIDs.Len(),
-		Peers: strings.Join(v.VoterAddresses(), ","),
+		Peers: strings.Join(s.peerAddresses(v), ","),
 	}
 	for t := range v.Graph.All() {
 		h.Links += len(t.Links)

@@ -181,3 +181,12 @@ func TestInterruptedRestoreChangesNothing(t *testing.T) {
 		t.Error("the graph has topics, want none restored")
 	}
 }
+
+func TestBackupHasTheNodesAddressBeforeTheStateDoes(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.PeerAddress = "n1.example:7400" })
+	w.upgrade()
+	_, file, _ := w.backup(t, "")
+	if h, _, err := backup.Content([]byte(file)); err != nil || h.Peers != "n1.example:7400" {
+		t.Errorf("peers = %q, %v; want the node's address", h.Peers, err)
+	}
+}

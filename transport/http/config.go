@@ -158,6 +158,8 @@ type Config struct {
 	StrictCost bool
 	// Program is floe's release version, which is recorded in backups.
 	Program string
+	// PeerAddress is this node's advertised peer address, which is recorded in backups. It may be empty.
+	PeerAddress string
 	// FindOriginal returns evidence that a backup's cluster still runs, or "". addresses are the peer addresses in the
 	// backup. It may be nil.
 	FindOriginal func(ctx context.Context, backup *fsm.View, addresses []string) string

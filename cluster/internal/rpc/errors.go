@@ -115,6 +115,12 @@ func Listening(err error) bool {
 	return errors.As(err, new(*Error)) || errors.As(err, &e) && e.Answers() && !Starting(err)
 }
 
+// Stalled reports whether a call failed because the address accepted the connection and then stayed silent.
+func Stalled(err error) bool {
+	var e interface{ Answers() bool }
+	return errors.As(err, &e) && !e.Answers()
+}
+
 // Explain returns a human-readable reason for a failed call. It omits whatever differs between attempts, such as the
 // local port or the time, so that a repeated failure is logged only once.
 func Explain(err error) string {

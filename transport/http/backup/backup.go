@@ -43,7 +43,7 @@ type Header struct {
 	// ClusterID and ClusterVersion identify the source cluster and its feature version.
 	ClusterID      string `json:"cluster_id"`
 	ClusterVersion uint32 `json:"cluster_version"`
-	// Peers has the peer addresses of its voters, separated by commas. Releases up to v0.5.0 omit it.
+	// Peers has the peer addresses of its voters and of Node, separated by commas. Releases up to v0.5.0 omit it.
 	Peers string `json:"peers,omitempty"`
 	// Index is the Raft index of the content, and Digest is its digest.
 	Index  uint64 `json:"index"`

@@ -1,9 +1,16 @@
 package cli
 
 import (
+	"bytes"
+	"io"
+	"net"
+	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"floe/scripts/floetest/needs"
+	"floe/transport/http/backup"
 )
 
 func TestRestoreNoticesAnOriginalWithTLS(t *testing.T) {
@@ -16,5 +23,43 @@ func TestRestoreNoticesAnOriginalWithTLS(t *testing.T) {
 		if code != 0 || !strings.Contains(out, want) || !strings.Contains(out, "in standby") {
 			t.Errorf("exit code %d, stdout %q, stderr %q; want %q and a standby", code, out, errs, want)
 		}
+	}
+}
+
+func TestRestoreNoticesAPausedOriginal(t *testing.T) {
+	needs.Time(t)
+	paused, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, and nothing reads them
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer paused.Close()
+	_, address := start(t)
+	file := t.TempDir() + "/b"
+	mustRun(t, address, "backup", file)
+	setBackupPeers(t, file, paused.Addr().String())
+	code, out, errs := runFloeAt(t, nil, "restore", file, "--data", t.TempDir())
+	if code != 0 || !strings.Contains(out, "does not respond") || !strings.Contains(out, "in standby") {
+		t.Errorf("exit code %d, stdout %q, stderr %q; want a standby", code, out, errs)
+	}
+}
+
+func setBackupPeers(t *testing.T, file, peers string) {
+	t.Helper()
+	data, _ := os.ReadFile(file)
+	header, content, err := backup.Content(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	header.Peers = peers
+	var changed bytes.Buffer
+	err = backup.Write(&changed, header, func(to io.Writer) error {
+		_, err := to.Write(content)
+		return err
+	})
+	if err == nil {
+		err = os.WriteFile(file, changed.Bytes(), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -237,6 +237,7 @@ func (n *Node) serveProbes() error {
 }
 
 func (n *Node) makeHTTP() error {
+	peerAddress, _ := n.cluster.PeerAddress(n.cluster.ID()) // a node knows its own
 	n.http = http.New(http.Config{
 		TLS:      n.httpTLS(),
 		Group:    n.audited(),
@@ -273,6 +274,7 @@ func (n *Node) makeHTTP() error {
 
 		RefuseReserved: n.options.RefuseReserved,
 		Program:        n.options.Version,
+		PeerAddress:    peerAddress,
 		FindOriginal:   n.findOriginal,
 
 		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes, n.denials.counts,
