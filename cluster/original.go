@@ -1,8 +1,8 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -17,9 +17,9 @@ const (
 	// searchTime is how long a [Search] waits for responses, and for the end of an election. It outlasts the handshake
 	// timeout of the peer port, whose error tells a stalled process from a dead machine.
 	searchTime = 6 * time.Second
-	// searchRound limits a round of hellos, so that a dead machine does not delay the evidence of the others.
-	searchRound = 2 * time.Second
-	searchPause = 100 * time.Millisecond
+	// responseTime is the least time that a repeated hello gets.
+	responseTime = time.Second
+	searchPause  = 100 * time.Millisecond
 )
 
 // Search finds out whether the original of a backup or of a stopped node's data still runs. It changes nothing there.
@@ -34,6 +34,9 @@ type Search struct {
 	AnyID bool
 	// Except is a [Recovery.Group], or the caller's own cluster, which does not count as the original.
 	Except string
+	// OnUnreachable, if set, is called for each address that accepts no connection, unless there is evidence. A machine
+	// that is lost looks the same as one behind a firewall, so only the operator can judge these.
+	OnUnreachable func(address, reason string)
 }
 
 // Run returns human-readable evidence that the original runs, or "" if there is none. A listener that rejects the
@@ -42,46 +45,74 @@ type Search struct {
 func (s Search) Run(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
-	doubt := ""
-	for {
-		undecided := false
-		for _, p := range s.sendHellos(ctx) {
-			switch {
-			case s.isMember(p.Hello) && p.Hello.Leader != "":
-				return fmt.Sprintf("cluster %s is running: node %s at %s reports the leader %s",
-					lifecycle.ClusterUUID(p.Hello.Cluster), p.Hello.ID, p.Address, p.Hello.Leader)
-			case rpc.Stalled(p.Err):
-				doubt = fmt.Sprintf("cluster %s may be running: its address %s accepts connections, but does not respond",
-					s.ClusterID, p.Address)
-			case s.isMember(p.Hello), errors.Is(p.Err, context.DeadlineExceeded):
-				undecided = true
-			case rpc.Listening(p.Err):
-				doubt = fmt.Sprintf("cluster %s may be running: its address %s is in use, but rejects the request "+
-					"(a cluster with TLS requires the --tls-ca, --tls-cert and --tls-key of a node)", s.ClusterID, p.Address)
-			}
+	probes := rpc.Parallel(s.Addresses, func(address string) discovery.Probe {
+		p := s.probe(ctx, address)
+		if s.hasLeader(p.Hello) {
+			cancel()
 		}
-		if !undecided || !wake.After(ctx, searchPause) {
-			return doubt
+		return p
+	})
+	doubt := ""
+	for _, p := range probes {
+		if s.hasLeader(p.Hello) {
+			return fmt.Sprintf("cluster %s is running: node %s at %s reports the leader %s",
+				lifecycle.ClusterUUID(p.Hello.Cluster), p.Hello.ID, p.Address, p.Hello.Leader)
+		}
+		doubt = cmp.Or(doubt, s.doubt(p))
+	}
+	for _, p := range probes {
+		if doubt == "" && p.Err != nil && s.OnUnreachable != nil {
+			s.OnUnreachable(p.Address, rpc.Explain(p.Err))
 		}
 	}
+	return doubt
 }
+
+// doubt returns the evidence in a failed hello, or "".
+func (s Search) doubt(p discovery.Probe) string {
+	switch {
+	case rpc.Listening(p.Err):
+		return fmt.Sprintf("cluster %s may be running: its address %s is in use, but rejects the request "+
+			"(a cluster with TLS requires the --tls-ca, --tls-cert and --tls-key of a node)", s.ClusterID, p.Address)
+	case rpc.Stalled(p.Err), isUnanswered(p.Err):
+		return fmt.Sprintf("cluster %s may be running: its address %s accepts connections, but does not respond",
+			s.ClusterID, p.Address)
+	}
+	return ""
+}
+
+// isUnanswered reports whether a hello was sent, and got neither a reply nor a refusal.
+func isUnanswered(err error) bool { return err != nil && !rpc.NotSent(err) && !rpc.Listening(err) }
 
 func (s Search) isMember(h discovery.Hello) bool {
 	matches := s.AnyID || lifecycle.ClusterUUID(h.Cluster) == s.ClusterID
 	return h.State == logstore.Member && matches && h.Cluster != s.Except
 }
 
-// sendHellos calls as a node without a cluster, which the others do not record.
-func (s Search) sendHellos(ctx context.Context) []discovery.Probe {
-	ctx, cancel := context.WithTimeout(ctx, searchRound)
-	defer cancel()
+func (s Search) hasLeader(h discovery.Hello) bool { return s.isMember(h) && h.Leader != "" }
+
+// probe repeats its hello while the node starts, waits for an election or loses the connection.
+func (s Search) probe(ctx context.Context, address string) discovery.Probe {
 	endpoint := &rpc.Endpoint{ID: s.Node, Life: lifecycle.NewMachine("", logstore.Identity{}, false), Transport: s.Caller}
-	return rpc.Parallel(s.Addresses, func(address string) discovery.Probe {
-		request := discovery.Hello{ID: s.Node, State: logstore.New}
+	endpoint.Redial(address) // a connection can outlive its peer's machine, which would then look paused
+	hello := func() discovery.Probe {
+		request := discovery.Hello{ID: s.Node, State: logstore.New} // the others do not record a node without a cluster
 		reply, err := rpc.Invoke[discovery.Hello](ctx, endpoint.CallAddress, address, "cluster.hello", request)
-		if err != nil && ctx.Err() != nil { // silence is not a rejection
-			err = ctx.Err()
-		}
 		return discovery.Probe{Address: address, Hello: reply, Err: err}
-	})
+	}
+	repeats, cancel := context.WithTimeout(ctx, searchTime-responseTime)
+	defer cancel()
+	p := hello()
+	for s.isUndecided(p) && wake.After(repeats, searchPause) {
+		next := hello()
+		if ctx.Err() != nil && rpc.NotSent(next.Err) { // the handshake had no time to fail
+			break
+		}
+		p = next
+	}
+	return p
+}
+
+func (s Search) isUndecided(p discovery.Probe) bool {
+	return s.isMember(p.Hello) && p.Hello.Leader == "" || rpc.Starting(p.Err) || isUnanswered(p.Err)
 }

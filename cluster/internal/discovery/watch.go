@@ -71,7 +71,7 @@ func (s *Service) Watch(ctx context.Context, w Watch) {
 			backoff.Reset()
 			w.OnLeader()
 			interval := IdleInterval
-			if newMiss {
+			if newMiss || w.leadsWithoutAVoter() {
 				interval = MaxInterval
 			}
 			wake.After(ctx, interval, elected, liveness)
@@ -83,6 +83,12 @@ func (s *Service) Watch(ctx context.Context, w Watch) {
 		}
 		wake.After(ctx, backoff.Next())
 	}
+}
+
+// leadsWithoutAVoter reports whether this node leads and has lost contact with a voter. That voter may have been
+// recovered, which only a hello shows. Until then, this cluster acknowledges changes that it is going to lose.
+func (w Watch) leadsWithoutAVoter() bool {
+	return w.Raft.Leads() && slices.ContainsFunc(w.Raft.Servers().Voters(), w.Raft.Gate.Lost)
 }
 
 // SearchTargets returns the addresses at which this node looks for its cluster: the voters, a few other members, and

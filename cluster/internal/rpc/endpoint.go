@@ -86,14 +86,19 @@ func (e *Endpoint) Call(ctx context.Context, id, name string, body []byte) ([]by
 	reply, err := e.send(ctx, e.label(id), authority, address, name, body)
 	if CodeOf(err) == codeOtherNode { // the intended node has not seen the call
 		err = &notSentError{errors.New(err.Error())}
-		if pool, ok := e.Transport.(interface{ Redial(address string) }); ok {
-			pool.Redial(address) // the open connection may come from a stale DNS record
-		}
+		e.Redial(address) // the open connection may come from a stale DNS record
 	}
 	if NotSent(err) {
 		e.Book.Failed(address)
 	}
 	return reply, err
+}
+
+// Redial makes the next call to address open a new connection, if the transport keeps connections.
+func (e *Endpoint) Redial(address string) {
+	if pool, ok := e.Transport.(interface{ Redial(address string) }); ok {
+		pool.Redial(address)
+	}
 }
 
 // CallAddress calls a method of whichever node listens at a host:port.
