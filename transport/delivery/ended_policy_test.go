@@ -9,11 +9,12 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
+	"floe/topics"
 )
 
 func (g *fakeGroup) dropPolicy() {
 	time.Sleep(time.Second) // until every hub has seen the policy
-	g.Commit(fsm.DropPolicy{Pattern: "a"})
+	g.CommitAt(time.Now(), fsm.DropPolicy{Pattern: "a"})
 }
 
 // failAfterThePolicy removes the policy of the holder's topic, and lets a second node fail to deliver three events.
@@ -103,6 +104,53 @@ func TestDurableSerialsCountsABacklogUntilItIsDelivered(t *testing.T) {
 		run.expect("a/s", 0, 1)
 		if got := run.DurableSerials([]uint64{serial}); len(got) > 0 {
 			t.Errorf("got %v after the delivery", got)
+		}
+	})
+}
+
+func TestNodeThatStartsAfterAPolicyHasEndedWaitsForASilentNode(t *testing.T) {
+	drop := fsm.DropPolicy{Pattern: "a"}
+	for _, end := range []fsm.Op{
+		drop,
+		fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: unknownKeep}},
+		fsm.Batch{Ops: []fsm.Op{drop, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "other", Durable: true}}}},
+	} {
+		virtual.Test(t, func(t *testing.T) {
+			g, o := newGroup(), newOpener()
+			g.create("a", "b")
+			g.subscribe("a", "s")
+			g.subscribe("b", "s")
+			o.setFail("s", &Failure{Unreachable, errors.New("down")})
+			g.setPolicy(fsm.Policy{Durable: true})
+			time.Sleep(time.Hour)
+			g.CommitAt(time.Now(), end)
+			time.Sleep(unknownKeep - time.Minute)
+			h := start(t, Config{Group: g, Opener: o, Interval: time.Second,
+				DurableElsewhere: func(context.Context, []uint64) ([]uint64, bool) { return nil, false }})
+			h.Topic("a").Publish(event("x", nil), nil)
+			h.Topic("b").Publish(event("x", nil), nil)
+			time.AfterFunc(time.Second, func() {
+				if g.subscribed("b", "s") {
+					t.Error("the subscriber of a topic that never was durable is kept")
+				}
+			})
+			g.expectRemovalIn(t, time.Minute)
+		})
+	}
+}
+
+func TestDurableSerialsOmitsAnOrdinaryBacklog(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g, o := newGroup(), newOpener()
+		g.create("a")
+		g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
+		o.setFail("s", &Failure{Unreachable, errors.New("down")})
+		h := start(t, Config{Group: g, Opener: o})
+		h.Topic("a").Publish(event("x", nil), nil)
+		time.Sleep(time.Second)
+		waiting, _ := h.Backlog()
+		if got := h.DurableSerials([]uint64{h.receivers()[0].serial}); waiting != 1 || len(got) > 0 {
+			t.Errorf("got %v with a backlog of %d, want none with 1", got, waiting)
 		}
 	})
 }

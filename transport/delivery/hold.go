@@ -78,6 +78,10 @@ func (h *Hub) copyProblems() []string {
 	if waiting == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%d events are not delivered, because this cluster is a restored copy in standby; "+
-		"if its original is gone, run floe routes standby off", waiting)}
+	events := fmt.Sprintf("%d events are", waiting)
+	if waiting == 1 {
+		events = "1 event is"
+	}
+	return []string{events + " not delivered, because this cluster is a restored copy in standby; " +
+		"if its original is gone, run floe routes standby off"}
 }
