@@ -65,6 +65,23 @@ func TestSplitTableFindsTheAppBehindAnAddressThatNeverReads(t *testing.T) {
 	})
 }
 
+func TestAppHasDrainedOnlyIfItKeepsReading(t *testing.T) {
+	for pause, want := range map[time.Duration]bool{0: true, 2 * readTime: false} {
+		memnet.Test(t, func(t *testing.T) {
+			m, a := serve(t, newFakeNode(t)), start(t, "")
+			drained := make(chan bool, 1)
+			go func() { drained <- m.hasDrained(t.Context(), a.ControlAddress()) }()
+			time.Sleep(drainTime / 2)
+			a.Pause(true)
+			time.Sleep(pause)
+			a.Pause(false)
+			if got := <-drained; got != want {
+				t.Errorf("drained = %v with a pause of %v", got, pause)
+			}
+		})
+	}
+}
+
 // interleave calls f with every merge of a and b that keeps their order.
 func interleave(done, a, b [][]byte, f func([][]byte)) {
 	if len(a) == 0 || len(b) == 0 {

@@ -29,6 +29,7 @@ type voter struct {
 	cut      atomic.Bool // its dials fail
 	timeout  atomic.Bool // the response to its next call is lost
 	unsent   atomic.Bool // its next call is not sent
+	calls    atomic.Int32
 }
 
 type notSent struct{ error }
@@ -39,6 +40,7 @@ func (v *voter) ID() string                      { return v.id }
 func (v *voter) Handle(method string, h handler) { v.handlers.Store(v.id+method, h) }
 
 func (v *voter) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
+	v.calls.Add(1)
 	if unsent := v.unsent.Swap(false); unsent || len(body) > 16<<20 {
 		return nil, notSent{net.ErrClosed}
 	}
@@ -125,6 +127,20 @@ func TestMessagesTakeADetourWhileTheirNodeCannotConnect(t *testing.T) {
 		n[0].send()
 		arrive("direct")
 		n[0].wantProblem("")
+	})
+}
+
+func TestDetourIsKeptWhileItIsNeeded(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		receiver, n := rawAppAt(t, remoteReceiver), startVoters(t, fsm.Version7, remoteReceiver)
+		n[0].send("a")
+		receiver.next(t)
+		n[0].calls.Store(0)
+		n[0].send("b")
+		receiver.next(t)
+		if got := n[0].calls.Load(); got != 1 {
+			t.Errorf("%d calls for a message, want 1 and no new search", got)
+		}
 	})
 }
 
