@@ -35,6 +35,11 @@ func TestRecoverAfterLostMajority(t *testing.T) {
 			t.Errorf("stdout lacks %q: %v", text, o)
 		}
 	}
+	for _, node := range c.Nodes {
+		if strings.Contains(o.Stderr, node.Peer()+" (connection refused") != (node != n) {
+			t.Errorf("want a warning of the other voters only: %v", o)
+		}
+	}
 	o = floetest.Floe(t, "recover", "--data", n.Dir, "--members", "n2="+lost[0].Peer()+",n1="+n.Peer())
 	for _, text := range []string{"this node will be emptied", "only the data of n2 is kept", "highest term"} {
 		if !strings.Contains(o.Stdout, text) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,8 +31,9 @@ command on each. Only the data of the first is kept; the others are emptied and
 replicate from it. So list first the node whose last entry has the highest term,
 and then the highest index. The old files are kept beside the new ones. Nodes that
 are not listed cannot return with their old data: they idle, or exit if --join
-names a recovered node. The command first asks the old voters, and refuses while
-they have a leader.
+names a recovered node. The command first asks the old voters. It refuses while
+they have a leader, or one of them is paused or rejects the request. It warns of
+those that it cannot reach.
 
 With --skip: permanently skip a log entry that no node can apply; floe status
 names it. Run this on every node before starting any of them.`,
@@ -99,9 +101,24 @@ func runRecover(ctx context.Context, s *session, c *call) error {
 
 // checkClusterIsDown refuses a recovery that would displace a running cluster, unless --force is given.
 func (s *session) checkClusterIsDown(ctx context.Context, c *call, r *cluster.Recovery) error {
-	evidence, err := findOriginal(ctx, c, r.Search())
-	if err != nil || evidence == "" {
+	var unreachable []string
+	search := r.Search()
+	search.OnUnreachable = func(address, reason string) {
+		if !slices.ContainsFunc(r.Members, func(m cluster.RecoveredMember) bool { return m.Address == address }) {
+			unreachable = append(unreachable, address+" ("+reason+")")
+		}
+	}
+	evidence, err := findOriginal(ctx, c, search)
+	if err != nil {
 		return err
+	}
+	if len(unreachable) > 0 {
+		s.warn("warning", fmt.Errorf("cannot reach the old voters at %s; make sure that they are down before you "+
+			"start this node: if they still run, it takes them out of service, and their later changes are lost",
+			strings.Join(unreachable, ", ")))
+	}
+	if evidence == "" {
+		return nil
 	}
 	harm := evidence + "; a recovery takes its nodes out of service, and loses the changes that this node lacks"
 	if !c.bool("force") {

@@ -90,7 +90,23 @@ func runRestore(ctx context.Context, s *session, c *call) error {
 	if warning := accessWarning(file.header, result.Access, c.bool("with-access")); warning != "" {
 		defer s.warn("warning", errors.New(warning))
 	}
+	if warning := takeoverWarning(result.Restored, offline); warning != "" {
+		defer s.warn("warning", errors.New(warning))
+	}
 	return s.print(result, func() { s.printRestored(c, result) })
+}
+
+// takeoverWarning returns what to do if the copy takes over RMR applications from an original that it has missed, or "".
+func takeoverWarning(r api.Restored, offline bool) string {
+	if t := r.Takeover; t == nil || t.Standby || t.Original != "" || len(t.Apps) == 0 || r.From == r.ClusterID {
+		return ""
+	}
+	remedy := "stop this cluster, and run floe routes standby on and then off in that one, so that it sends its routes again"
+	if offline {
+		remedy = "repeat the restore with --standby before you start this node"
+	}
+	return fmt.Sprintf("cluster %s was not found, so this copy takes over its RMR applications; "+
+		"if it still runs behind a firewall or at other addresses, %s", r.From, remedy)
 }
 
 func (f backupFile) open() io.Reader { return bytes.NewReader(f.data) }

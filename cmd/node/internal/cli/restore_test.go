@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"io"
 	"net"
 	"os"
@@ -61,5 +62,47 @@ func setBackupPeers(t *testing.T, file, peers string) {
 	}
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestRestoreWarnsOnlyIfItTakesOverFromAnOriginalThatItDidNotFind(t *testing.T) {
+	_, address := start(t)
+	_, beside := start(t)
+	_, successor := start(t)
+	dir := t.TempDir()
+	mustRun(t, address, "backup", dir+"/no-apps")
+	mustRun(t, address, "routes", "listeners", "add", "127.0.0.1:1")
+	waitFor(t, func() bool {
+		apps, _ := mustRun(t, address, "routes", "apps")
+		return strings.Contains(apps, "127.0.0.1:1")
+	})
+	mustRun(t, address, "backup", dir+"/b")
+	restore := func(remedy string, args ...string) {
+		t.Helper()
+		code, _, errs := runFloeAt(t, nil, append([]string{"restore"}, args...)...)
+		if code != 0 || strings.Contains(errs, "was not found") != (remedy != "") || !strings.Contains(errs, remedy) {
+			t.Errorf("restore %v: exit code %d, stderr %q; want the remedy %q", args, code, errs, remedy)
+		}
+	}
+	restore("", dir+"/b", "--addr", beside)
+	restore("", dir+"/b", "--addr", address, "--replace", "--yes", "--save", dir+"/saved")
+	setBackupPeers(t, dir+"/b", "127.0.0.1:1")
+	setBackupPeers(t, dir+"/no-apps", "127.0.0.1:1")
+	restore("", dir+"/no-apps", "--data", t.TempDir())
+	restore("", dir+"/b", "--data", t.TempDir(), "--standby")
+	restore("repeat the restore with --standby", dir+"/b", "--data", t.TempDir())
+	restore("floe routes standby on and then off", dir+"/b", "--addr", successor)
+}
+
+func TestRestoreDoesNotCallAClusterWithTLSOpen(t *testing.T) {
+	_, original := start(t)
+	dir := makeCerts(t, "n1")
+	mustRun(t, original, "backup", dir+"/b")
+	_, address := start(t, tlsFlags(dir, "n1")...)
+	_, out, errs := runFloeAt(t, nil, "restore", dir+"/b", "--json", "--addr", address,
+		"--tls-ca", dir+"/ca.crt", "--tls-cert", dir+"/n1.crt", "--tls-key", dir+"/n1.key")
+	var result restoreResult
+	if err := json.Unmarshal([]byte(out), &result); err != nil || result.Access == nil || result.Access.Open {
+		t.Errorf("stdout %q, stderr %q; want a cluster that is not open", out, errs)
 	}
 }
