@@ -241,6 +241,7 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	next.Grants = cluster.Grants
 	next.automaticChanges = cluster.automaticChanges
 	next.FromBackup = cluster.FromBackup
+	next.ended = cluster.ended
 	next.Distribution.Copy = cluster.Distribution.Copy
 	// Whether another route manager is running now does not depend on when the backup was taken.
 	next.Distribution.Standby, next.Distribution.Switched = cluster.Distribution.Standby, cluster.Distribution.Switched

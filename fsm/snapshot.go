@@ -83,6 +83,7 @@ type snapshotHeader struct {
 	FromBackup string `codec:"fb,omitempty"`
 
 	Destroyed *destroyedIDs `codec:"dt,omitempty"`
+	Ended     []endedPolicy `codec:"ep,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -159,6 +160,7 @@ func (p *snapshot) encode(enc *recordEncoder) {
 	}
 	head.Credentials = v.hasCredentials()
 	head.Destroyed = v.destroyed
+	head.Ended = v.ended
 	head.Changes, head.Begin = v.History.Len(), v.History.Floor()
 	if !v.Routes.Facts.Empty() {
 		facts := v.Routes.Facts.Export()
@@ -317,6 +319,7 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 		return nil, nil, fmt.Errorf("%w: grants: %v", ErrSnapshot, err)
 	}
 	view.destroyed = head.Destroyed
+	view.ended = head.Ended
 	if head.Distribution != nil {
 		view.Distribution = *head.Distribution
 	}

@@ -42,6 +42,8 @@ type View struct {
 	Access AccessIndexes
 	// Policies are the delivery policies, sorted by pattern.
 	Policies []Policy
+	// ended needs [Version7]; see MayHaveDurableEvents.
+	ended []endedPolicy
 	// History lists the recent changes.
 	History History
 	// Servers are the nodes in the Raft configuration, sorted by id.

@@ -3,9 +3,7 @@ package delivery
 import (
 	"context"
 	"maps"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"floe/fsm"
@@ -14,9 +12,6 @@ import (
 
 // After a durable policy has ended, a receiver stays durable only on the nodes that hold acknowledged events for it. A
 // removal discards its backlogs on all nodes, so the other nodes leave that decision to those, which apply the old Keep.
-
-// unknownKeep stands in for the Keep of a policy that ended before this process began, which the state no longer has.
-const unknownKeep = 24 * time.Hour
 
 // DurableSerials returns those of the serials whose receivers have a durable backlog on this node, resumed or not.
 func (h *Hub) DurableSerials(serials []uint64) []uint64 {
@@ -50,13 +45,8 @@ func (p *reaper) spareDurable(ctx context.Context, confirmed map[*Receiver]Failu
 		serials = append(serials, r.serial)
 	}
 	held, complete := p.hub.config.DurableElsewhere(ctx, serials)
-	var inDoubt []string
-	if !complete {
-		inDoubt = p.hub.recentlyDurable()
-	}
 	for _, r := range ordinary {
-		name := subject.Append(nil, r.name)
-		mayBeHeld := slices.ContainsFunc(inDoubt, func(pattern string) bool { return subject.Matches(pattern, name) })
+		mayBeHeld := !complete && p.hub.recentlyDurable(r.name)
 		if !mayBeHeld && !slices.Contains(held, r.serial) {
 			continue
 		}
@@ -93,37 +83,19 @@ func (h *Hub) noteEndedPolicies(v *fsm.View) {
 	h.endedPolicies = ended
 }
 
-// recentlyDurable returns the patterns of the durable policies that may have ended less than their Keep ago.
-func (h *Hub) recentlyDurable() (patterns []string) {
-	changes, _ := h.group.View().History.After(0)
-	for _, c := range changes {
-		if at := time.Unix(0, c.Time); at.Before(h.began) && time.Since(at) < unknownKeep {
-			patterns = append(patterns, changedPolicies(c)...)
-		}
+// recentlyDurable reports whether a durable policy of the topic ended less than its Keep ago. Below cluster version 7, the
+// state has no record of that, and only what this process saw is known.
+func (h *Hub) recentlyDurable(topic string) bool {
+	if h.group.View().MayHaveDurableEvents(topic, time.Now().UnixNano()) {
+		return true
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	name := subject.Append(nil, topic)
 	for pattern, until := range h.endedPolicies {
-		if time.Now().Before(until) {
-			patterns = append(patterns, pattern)
+		if subject.Matches(pattern, name) && time.Now().Before(until) {
+			return true
 		}
 	}
-	return patterns
-}
-
-// policyInBatch matches the description of a batch in the history, whose format is fixed by the cluster version.
-var policyInBatch = regexp.MustCompile(`(?:set|remove) policy (\S+?),?(?: |$)`)
-
-// changedPolicies returns the patterns of the policies that a change has set or removed.
-func changedPolicies(c *fsm.Change) (patterns []string) {
-	switch c.Kind {
-	case fsm.KindSetPolicy, fsm.KindDropPolicy:
-		pattern, _, _ := strings.Cut(c.Name, " ")
-		return []string{pattern}
-	case fsm.KindBatch:
-		for _, match := range policyInBatch.FindAllStringSubmatch(c.Name, -1) {
-			patterns = append(patterns, match[1])
-		}
-	}
-	return patterns
+	return false
 }

@@ -14,7 +14,7 @@ import (
 
 func (g *fakeGroup) dropPolicy() {
 	time.Sleep(time.Second) // until every hub has seen the policy
-	g.CommitAt(time.Now(), fsm.DropPolicy{Pattern: "a"})
+	g.Commit(fsm.DropPolicy{Pattern: "a"})
 }
 
 // failAfterThePolicy removes the policy of the holder's topic, and lets a second node fail to deliver three events.
@@ -112,7 +112,7 @@ func TestNodeThatStartsAfterAPolicyHasEndedWaitsForASilentNode(t *testing.T) {
 	drop := fsm.DropPolicy{Pattern: "a"}
 	for _, end := range []fsm.Op{
 		drop,
-		fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: unknownKeep}},
+		fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: time.Hour}},
 		fsm.Batch{Ops: []fsm.Op{drop, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "other", Durable: true}}}},
 	} {
 		virtual.Test(t, func(t *testing.T) {
@@ -124,7 +124,7 @@ func TestNodeThatStartsAfterAPolicyHasEndedWaitsForASilentNode(t *testing.T) {
 			g.setPolicy(fsm.Policy{Durable: true})
 			time.Sleep(time.Hour)
 			g.CommitAt(time.Now(), end)
-			time.Sleep(unknownKeep - time.Minute)
+			time.Sleep(fsm.DefaultKeep - time.Minute)
 			h := start(t, Config{Group: g, Opener: o, Interval: time.Second,
 				DurableElsewhere: func(context.Context, []uint64) ([]uint64, bool) { return nil, false }})
 			h.Topic("a").Publish(event("x", nil), nil)

@@ -136,7 +136,6 @@ type Hub struct {
 
 	policies      []fsm.Policy         // those that the receivers follow
 	endedPolicies map[string]time.Time // by pattern, when the Keep of a former durable policy runs out
-	began         time.Time            // endedPolicies knows nothing earlier
 
 	pruned time.Time // time of the last pruneTopics
 
@@ -161,7 +160,7 @@ func New(config Config) *Hub {
 	h := &Hub{
 		config: config, log: config.Log, group: config.Group, budget: config.Budget, sink: noSink{},
 		open: make(map[*Topic]struct{}), idPrefix: rand.Text()[:16] + "-", policyWork: wake.NewSignal(),
-		removals: newRemovals(), began: time.Now(),
+		removals: newRemovals(),
 	}
 	h.adopted.L = &h.mu
 	h.limits.Store(&config.Queue)

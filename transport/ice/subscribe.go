@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"time"
 
 	"floe/fsm"
 	"floe/topics"
@@ -48,7 +49,7 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	}
 	known := t.view.Graph.FindSubscription(t.Name, id)
 	err = propose(known)
-	if v := t.face.group.View(); errors.Is(err, topics.ErrSubscribed) && v.PolicyOf(t.Name).Durable {
+	if v := t.face.group.View(); errors.Is(err, topics.ErrSubscribed) && v.MayHaveDurableEvents(t.Name, time.Now().UnixNano()) {
 		if current := v.Graph.FindSubscription(t.Name, id); !reflect.DeepEqual(current, known) { // the replica lagged
 			err = propose(current)
 		}

@@ -86,6 +86,23 @@ func TestRestartedNodeUsesSubscribersNewAddress(t *testing.T) {
 	}
 }
 
+// The node that is down holds the only sign that the subscriber has durable events.
+func TestSubscriberMovesAfterItsPolicyHasEndedWhileItsBacklogIsOffline(t *testing.T) {
+	t.Parallel()
+	c := harness.StartThreeNodes(t)
+	n, holder := c.WaitLeader(), c.Followers()[0]
+	n.Must("create", "A")
+	n.Must("policy", "set", "A", "--durable")
+	call(t, harness.Service(n), "subscribe", "A", "s1:tcp -h 127.0.0.1 -p 9")
+	c.WaitSame()
+	peers.Publish(t, harness.Service(holder), peers.CPP, "A", "--count", "3", "--publisher-kind", "local", "--mode", "twoway")
+	holder.Kill()
+	n.Must("policy", "remove", "A", "--yes")
+	moved := peers.Subscribe(t, harness.Service(n), peers.CPP, "A", "--identity", "s1")
+	harness.Restart(t, c)
+	moved.WaitEvents(3)
+}
+
 // Without quorum, a subscribe call fails in bounded time. Once quorum is back, the same identity can subscribe exactly
 // once, and no node needs a restart.
 func TestSubscribeFailsWithoutQuorumAndWorksAfterwards(t *testing.T) {

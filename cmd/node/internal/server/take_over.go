@@ -51,7 +51,7 @@ func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.S
 		}
 		return all
 	}
-	if t := v.Graph.ByID(topic); t == nil || !v.PolicyOf(t.Name).Durable {
+	if t := v.Graph.ByID(topic); t == nil || !v.MayHaveDurableEvents(t.Name, time.Now().UnixNano()) {
 		return deliveriesFail(survey(subscribeWithin), sameProxy) // a durable backlog can outlast its policy
 	}
 	ping := func(ctx context.Context) *delivery.Failure { return n.sender.Ping(ctx, s.Proxy) }
