@@ -3,7 +3,9 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"floe/cluster/internal/discovery"
@@ -62,10 +64,17 @@ func (s Search) Run(ctx context.Context) string {
 	}
 	for _, p := range probes {
 		if doubt == "" && p.Err != nil && s.OnUnreachable != nil {
-			s.OnUnreachable(p.Address, rpc.Explain(p.Err))
+			s.OnUnreachable(p.Address, whyUnreachable(p.Err))
 		}
 	}
 	return doubt
+}
+
+func whyUnreachable(err error) string {
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return "no response"
+	}
+	return rpc.Explain(err)
 }
 
 // doubt returns the evidence in a failed hello, or "".

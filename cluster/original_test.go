@@ -2,15 +2,18 @@ package cluster_test
 
 import (
 	"context"
+	"io"
 	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/transport/wire"
 )
 
 // searchAt returns the evidence of a search from a new host, and the addresses that it reports as unreachable.
@@ -84,6 +87,52 @@ func TestSearchWaitsForAnElectionAndNamesWhatItCannotReach(t *testing.T) {
 			t.Errorf("evidence after an election = %q", evidence)
 		}
 	})
+}
+
+// failingCaller fails its calls with errs in turn, and then never gets a connection.
+type failingCaller struct {
+	errs     []error
+	redialed bool
+}
+
+func (c *failingCaller) Redial(string) { c.redialed = true }
+
+func (c *failingCaller) Call(ctx context.Context, _, _ string, _ []byte) ([]byte, error) {
+	if !c.redialed { // an old connection to a dead machine
+		return nil, &wire.UnknownOutcomeError{Err: context.DeadlineExceeded}
+	}
+	if len(c.errs) == 0 {
+		<-ctx.Done()
+		return nil, &wire.NotSentError{Err: ctx.Err()}
+	}
+	err := c.errs[0]
+	c.errs = c.errs[1:]
+	return nil, err
+}
+
+func TestSearchJudgesAnAddressByItsLastCompleteHello(t *testing.T) {
+	inHandshake := func(err error) error { return &wire.NotSentError{Err: &wire.UnwelcomeError{Err: err}} }
+	lost, refused := &wire.UnknownOutcomeError{Err: io.EOF}, &wire.NotSentError{Err: syscall.ECONNREFUSED}
+	for name, c := range map[string]struct {
+		errs []error
+		want string
+	}{
+		"dead machine":        {nil, "unreachable: no response"},
+		"exits in a hello":    {[]error{lost, refused}, "unreachable: connection refused"},
+		"paused":              {[]error{inHandshake(context.DeadlineExceeded)}, "does not respond"},
+		"paused in a hello":   {[]error{lost}, "does not respond"},
+		"refuses the hello":   {[]error{&wire.RemoteError{Code: "denied"}, refused}, "rejects the request"},
+		"starts, and has TLS": {[]error{inHandshake(&wire.NotNowError{}), inHandshake(io.EOF)}, "rejects the request"},
+	} {
+		bubble(t, func(t *testing.T) {
+			unreachable := ""
+			search := cluster.Search{Caller: &failingCaller{errs: c.errs}, Addresses: []string{"n1:7400"},
+				OnUnreachable: func(_, reason string) { unreachable = "unreachable: " + reason }}
+			if evidence := search.Run(t.Context()); !strings.Contains(evidence+unreachable, c.want) {
+				t.Errorf("%s: got %q, want %q", name, evidence+unreachable, c.want)
+			}
+		})
+	}
 }
 
 func TestMajorityStopsSoonAfterItCanReachARecoveredVoter(t *testing.T) {

@@ -78,7 +78,7 @@ func (m *Manager) wasUndeployed(v *fsm.View, a fsm.App) bool {
 func (m *Manager) Warnings() (all []string) {
 	v := m.cfg.Group.View()
 	if v.Distribution.Copy {
-		return []string{"this cluster was restored while its original was running, so it is in standby and sends no " +
+		return []string{"this cluster is a restored copy whose original may still run, so it is in standby and sends no " +
 			"route tables and no events to Ice subscribers or links; to take over, stop the original and run floe routes standby off"}
 	}
 	if m.inStandby() {

@@ -105,8 +105,8 @@ func takeoverWarning(r api.Restored, offline bool) string {
 	if offline {
 		remedy = "repeat the restore with --standby before you start this node"
 	}
-	return fmt.Sprintf("cluster %s was not found, so this copy takes over its RMR applications; "+
-		"if it still runs behind a firewall or at other addresses, %s", r.From, remedy)
+	return fmt.Sprintf("no leader of cluster %s was found, so this copy takes over its RMR applications; "+
+		"if that cluster only lacks its quorum, or runs where this machine cannot reach it, %s", r.From, remedy)
 }
 
 func (f backupFile) open() io.Reader { return bytes.NewReader(f.data) }

@@ -80,7 +80,7 @@ func TestRestoreWarnsOnlyIfItTakesOverFromAnOriginalThatItDidNotFind(t *testing.
 	restore := func(remedy string, args ...string) {
 		t.Helper()
 		code, _, errs := runFloeAt(t, nil, append([]string{"restore"}, args...)...)
-		if code != 0 || strings.Contains(errs, "was not found") != (remedy != "") || !strings.Contains(errs, remedy) {
+		if code != 0 || strings.Contains(errs, "this copy takes over") != (remedy != "") || !strings.Contains(errs, remedy) {
 			t.Errorf("restore %v: exit code %d, stderr %q; want the remedy %q", args, code, errs, remedy)
 		}
 	}
