@@ -31,10 +31,10 @@ func endedAfter(before, after *View, now int64) []endedPolicy {
 	for _, p := range after.Policies {
 		durable[p.Pattern] = p.Durable
 	}
-	ended := filter(before.ended, func(e *endedPolicy) bool { return now < e.Until && !durable[e.Pattern] })
+	ended := filter(before.ended, func(e *endedPolicy) bool { return now < e.Until })
 	for _, p := range before.Policies {
 		if p.Durable && !durable[p.Pattern] {
-			ended = append(ended, endedPolicy{p.Pattern, now + int64(p.Keep)})
+			ended = addEnded(ended, endedPolicy{p.Pattern, now + int64(p.Keep)})
 		}
 	}
 	if len(ended) <= maxPolicies {
@@ -45,4 +45,14 @@ func endedAfter(before, after *View, now int64) []endedPolicy {
 		all.Until = max(all.Until, e.Until)
 	}
 	return []endedPolicy{all}
+}
+
+// addEnded adds a record, or extends the one that has its pattern. It modifies all.
+func addEnded(all []endedPolicy, added endedPolicy) []endedPolicy {
+	i := slices.IndexFunc(all, func(e endedPolicy) bool { return e.Pattern == added.Pattern })
+	if i < 0 {
+		return append(all, added)
+	}
+	all[i].Until = max(all[i].Until, added.Until)
+	return all
 }

@@ -36,6 +36,18 @@ func TestSnapshotRemembersAnEndedPolicyForItsKeep(t *testing.T) {
 	}
 }
 
+func TestPolicyThatEndsTwiceIsRememberedForTheLongerKeep(t *testing.T) {
+	for _, keeps := range [][]time.Duration{{time.Hour, time.Second}, {time.Second, time.Hour}} {
+		n := nodeAt(fsm.Version7)
+		for _, keep := range keeps {
+			n.mustAll(t, setPolicy("a", true, keep, 0), fsm.DropPolicy{Pattern: "a"})
+		}
+		if !n.View().MayHaveDurableEvents("a", hour-1) {
+			t.Errorf("%v: forgotten within the hour", keeps)
+		}
+	}
+}
+
 func TestVersion6RecordsNoEndedPolicy(t *testing.T) {
 	n := nodeAt(fsm.Version6)
 	n.mustAll(t, setPolicy("a", true, 0, 0), fsm.DropPolicy{Pattern: "a"})
