@@ -73,7 +73,8 @@ func TestSearchWaitsForAnElectionAndNamesWhatItCannotReach(t *testing.T) {
 		clustertest.Kill(c.Nodes[1:]...)
 		c.Network.Silence(c.Nodes[2].Address)
 		time.Sleep(10 * time.Second)
-		if evidence, unreachable := searchAt(t, c, c.Addresses()...); evidence != "" || !slices.Equal(unreachable, c.Addresses()[1:]) {
+		evidence, unreachable := searchAt(t, c, c.Addresses()...)
+		if evidence != "" || !slices.Equal(unreachable, c.Addresses()[1:]) {
 			t.Errorf("beside a minority: evidence %q, unreachable %v", evidence, unreachable)
 		}
 		found := make(chan string)

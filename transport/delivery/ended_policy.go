@@ -83,7 +83,7 @@ func (h *Hub) noteEndedPolicies(v *fsm.View) {
 	h.endedPolicies = ended
 }
 
-// recentlyDurable reports whether a durable policy of the topic ended less than its Keep ago. Below cluster version 7, the
+// recentlyDurable reports whether the topic is durable, or was so less than its Keep ago. Below cluster version 7, the
 // state has no record of that, and only what this process saw is known.
 func (h *Hub) recentlyDurable(topic string) bool {
 	if h.group.View().MayHaveDurableEvents(topic, time.Now().UnixNano()) {

@@ -86,7 +86,7 @@ func (c *Cluster) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Resu
 // Commit applies op as if another node had proposed it: it is neither recorded nor affected by Fail and Intercept.
 func (c *Cluster) Commit(op fsm.Op) (fsm.Result, error) { return c.commit(fsm.Command{Op: op}) }
 
-// CommitAt is like Commit, and records a time in the history.
+// CommitAt is like Commit, for a command that has a time.
 func (c *Cluster) CommitAt(at time.Time, op fsm.Op) (fsm.Result, error) {
 	return c.commit(fsm.Command{Op: op, Time: at.UnixNano()})
 }
