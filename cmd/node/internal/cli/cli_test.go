@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"maps"
 	"os"
@@ -34,7 +33,7 @@ func runFloeAt(t *testing.T, env map[string]string, args ...string) (code int, s
 }
 
 func runIn(ctx context.Context, env map[string]string, args ...string) (code int, stdout, stderr string) {
-	var out, errs bytes.Buffer
+	var out, errs safeBuffer // Raft does not wait for its connection handlers, which may log after a node has stopped
 	lookup := func(name string) (string, bool) {
 		v, found := env[name]
 		return v, found
