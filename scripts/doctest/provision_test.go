@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/executable"
 	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 )
@@ -66,7 +67,7 @@ func TestVagrantfileIsValid(t *testing.T) {
 		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(to, []byte(read(t, from)), 0o755); err != nil {
+		if err := executable.Write(to, []byte(read(t, from))); err != nil {
 			t.Fatal(err)
 		}
 	}

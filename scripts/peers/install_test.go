@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"floe/scripts/floetest/executable"
 	"floe/scripts/floetest/needs"
 )
 
@@ -17,7 +18,7 @@ func installDeps(t *testing.T, dpkg, works string) (calls []string, out string, 
 	needs.Tool(t, "bash")
 	fake := t.TempDir()
 	write := func(name, text string) {
-		if err := os.WriteFile(filepath.Join(fake, name), []byte("#!/bin/bash\n"+text), 0o755); err != nil {
+		if err := executable.Write(filepath.Join(fake, name), []byte("#!/bin/bash\n"+text)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/executable"
 	"floe/scripts/floetest/linux"
 	"floe/transport/http/api"
 )
@@ -142,7 +143,7 @@ func foreignDataDir(t *testing.T) (program, dir string, user *syscall.Credential
 	t.Cleanup(func() { _ = os.RemoveAll(open) })
 	program, dir = filepath.Join(open, "floe"), filepath.Join(open, "data")
 	b, err := os.ReadFile(floetest.Binary())
-	for _, err := range []error{err, os.Chmod(open, 0o755), os.WriteFile(program, b, 0o755), os.Mkdir(dir, 0o700)} {
+	for _, err := range []error{err, os.Chmod(open, 0o755), executable.Write(program, b), os.Mkdir(dir, 0o700)} {
 		if err != nil {
 			t.Fatal(err)
 		}

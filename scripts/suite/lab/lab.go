@@ -36,6 +36,7 @@ import (
 	"syscall"
 	"time"
 
+	"floe/scripts/floetest/executable"
 	"floe/scripts/suite/history"
 )
 
@@ -194,7 +195,7 @@ func copyBinary(from, to string) error {
 	if err := os.Mkdir(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(to, b, 0o755)
+	return executable.Write(to, b)
 }
 
 // Open returns the lab with the given number, or the newest persistent lab if number is 0.

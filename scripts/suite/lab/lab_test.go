@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/executable"
 	"floe/scripts/floetest/linux"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
@@ -37,7 +38,7 @@ func newLabOf(t *testing.T, c lab.Config, script string) *lab.Lab {
 	}
 	if c.Binary == "" {
 		c.Binary = filepath.Join(t.TempDir(), "floe")
-		must(t, os.WriteFile(c.Binary, []byte(script), 0o755))
+		must(t, executable.Write(c.Binary, []byte(script)))
 	}
 	l, err := lab.Create(c)
 	if err != nil {
