@@ -170,8 +170,12 @@ func (n *Node) Kill() {
 
 // Kill kills several nodes at the same moment.
 func Kill(nodes ...*Node) {
+	hosts := map[*Network][]*Host{}
 	for _, n := range nodes {
-		n.host.Close()
+		hosts[n.host.network] = append(hosts[n.host.network], n.host)
+	}
+	for network, all := range hosts {
+		network.closeHosts(all...)
 	}
 	for _, n := range nodes {
 		n.Stop()

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"context"
+	"io"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -19,12 +20,17 @@ func (n *Network) Throttle(name string, rate int) {
 	n.rates[name] = rate
 }
 
-// Write writes at the rate that Throttle allows.
+// Write writes at the rate that Throttle allows. On a blocked path it closes the connection instead.
 func (c *conn) Write(b []byte) (int, error) {
 	c.network.mu.Lock()
-	rate := c.network.rates[c.to]
+	if c.network.blocks(c.layer, c.from, c.to) {
+		c.network.mu.Unlock()
+		c.Close()
+		return 0, io.ErrClosedPipe
+	}
+	rate := c.network.rates[c.to.name]
 	if c.layer == Raft && c.dialled {
-		c.network.traffic[cut{Raft, c.from, c.to}]++
+		c.network.traffic[cut{Raft, c.from.name, c.to.name}]++
 	}
 	c.network.mu.Unlock()
 	if rate == 0 || c.layer != Raft || !c.dialled {

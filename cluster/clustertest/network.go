@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -77,23 +75,33 @@ func (n *Network) Cut(from, to string, layers ...Layer) {
 	if len(layers) == 0 {
 		layers = allLayers
 	}
-	n.mu.Lock()
-	for _, layer := range layers {
-		n.cuts[cut{layer, from, to}] = true
-	}
-	n.mu.Unlock()
-	n.closeConns(func(c *conn) bool { return slices.Contains(layers, c.layer) && c.from == from && c.to == to })
+	n.disrupt(func() {
+		for _, layer := range layers {
+			n.cuts[cut{layer, from, to}] = true
+		}
+	})
 }
 
-func (n *Network) closeConns(match func(*conn) bool) {
+// disrupt applies a fault in one step, and then closes the connections that it blocks. A node can start an election as
+// soon as a connection closes, so it must not see a part of the fault.
+func (n *Network) disrupt(fault func()) {
 	n.mu.Lock()
-	conns := slices.Collect(maps.Keys(n.conns))
-	n.mu.Unlock()
-	for _, c := range conns {
-		if match(c) {
-			c.Close()
+	fault()
+	var broken []*conn
+	for c := range n.conns {
+		if n.blocks(c.layer, c.from, c.to) {
+			broken = append(broken, c)
 		}
 	}
+	n.mu.Unlock()
+	for _, c := range broken {
+		c.Close()
+	}
+}
+
+// blocks reports whether either host is closed, or the path is cut. The caller holds mu.
+func (n *Network) blocks(layer Layer, from, to *Host) bool {
+	return from.closed || to.closed || n.cuts[cut{layer, from.name, to.name}]
 }
 
 // Lose makes each packet, connection or call of a layer fail if lost returns true, until HealAll.
@@ -109,7 +117,7 @@ func (n *Network) LoseAnswers(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.conns {
-		if c.dialled && c.from == from && c.to == to {
+		if c.dialled && c.from.name == from && c.to.name == to {
 			c.deaf.Store(true)
 		}
 	}
@@ -126,12 +134,17 @@ func (n *Network) Heal(from, to string) {
 
 // Isolate cuts one host off from all others given, both ways.
 func (n *Network) Isolate(name string, others ...string) {
-	for _, other := range others {
-		if other != name {
-			n.Cut(name, other)
-			n.Cut(other, name)
+	n.disrupt(func() {
+		for _, other := range others {
+			if other == name {
+				continue
+			}
+			for _, layer := range allLayers {
+				n.cuts[cut{layer, name, other}] = true
+				n.cuts[cut{layer, other, name}] = true
+			}
 		}
-	}
+	})
 }
 
 // HealAll removes all cuts and losses.
@@ -145,7 +158,7 @@ func (n *Network) HealAll() {
 var errUnreachable = errors.New("host unreachable")
 
 // reach returns the host at an address, or an error if the calling host cannot reach it on that layer.
-func (n *Network) reach(layer Layer, from, address string) (*Host, error) {
+func (n *Network) reach(layer Layer, from *Host, address string) (*Host, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if resolved := n.names[address]; len(resolved) > 0 {
@@ -153,10 +166,10 @@ func (n *Network) reach(layer Layer, from, address string) (*Host, error) {
 	}
 	host := n.hosts[address]
 	lost := n.loses[layer]
-	if host == nil || n.cuts[cut{layer, from, host.name}] || lost != nil && lost() {
+	if host == nil || n.blocks(layer, from, host) || lost != nil && lost() {
 		return nil, fmt.Errorf("%s: %w", address, errUnreachable)
 	}
-	n.traffic[cut{layer, from, host.name}]++
+	n.traffic[cut{layer, from.name, host.name}]++
 	return host, nil
 }
 
@@ -170,6 +183,7 @@ type Host struct {
 	raft    chan net.Conn
 	gossip  chan net.Conn
 	packets chan *memberlist.Packet
+	closed  bool // guarded by network.mu
 
 	mu      sync.Mutex
 	handler func(context.Context, net.Addr, string, []byte) ([]byte, error)
@@ -192,16 +206,20 @@ func (n *Network) Host(name, address string) *Host {
 	return h
 }
 
-// Close takes the host off the network and breaks its connections.
-func (h *Host) Close() {
-	h.once.Do(func() { close(h.down) })
-	n := h.network
-	n.mu.Lock()
-	if n.hosts[h.address] == h {
-		delete(n.hosts, h.address)
-	}
-	n.mu.Unlock()
-	n.closeConns(func(c *conn) bool { return c.ends[0] == h || c.ends[1] == h })
+// Close takes the host off the network and breaks its connections. It can then neither send nor receive.
+func (h *Host) Close() { h.network.closeHosts(h) }
+
+// closeHosts closes hosts at the same moment.
+func (n *Network) closeHosts(hosts ...*Host) {
+	n.disrupt(func() {
+		for _, h := range hosts {
+			h.closed = true
+			h.once.Do(func() { close(h.down) })
+			if n.hosts[h.address] == h {
+				delete(n.hosts, h.address)
+			}
+		}
+	})
 }
 
 // Network returns the cluster.Network for a node on this host.
@@ -235,7 +253,7 @@ func (h *Host) Call(ctx context.Context, address, method string, body []byte) ([
 		<-ctx.Done()
 		return nil, notSent{ctx.Err()}
 	}
-	to, err := h.network.reach(Calls, h.name, address)
+	to, err := h.network.reach(Calls, h, address)
 	if err != nil {
 		return nil, notSent{err}
 	}
@@ -264,7 +282,7 @@ func (h *Host) Call(ctx context.Context, address, method string, body []byte) ([
 	case <-to.down:
 		return nil, errLost
 	}
-	if _, gone := h.network.reach(Calls, h.name, address); gone != nil {
+	if _, gone := h.network.reach(Calls, h, address); gone != nil {
 		return nil, errLost
 	}
 	return reply, asRemote(err)
@@ -287,7 +305,7 @@ func (h *Host) dial(layer Layer, address string, timeout time.Duration) (net.Con
 		time.Sleep(timeout)
 		return nil, fmt.Errorf("dial %s: %w", address, context.DeadlineExceeded)
 	}
-	to, err := h.network.reach(layer, h.name, address)
+	to, err := h.network.reach(layer, h, address)
 	if err != nil {
 		return nil, err
 	}
@@ -314,14 +332,13 @@ type conn struct {
 	net.Conn
 	network  *Network
 	layer    Layer
-	from, to string
-	ends     [2]*Host
-	dialled  bool // whether this is the dialling end
+	from, to *Host // from has dialled
+	dialled  bool  // whether this is the dialling end
 	deaf     atomic.Bool
 }
 
 func (n *Network) keep(c net.Conn, layer Layer, from, to *Host) *conn {
-	k := &conn{Conn: c, network: n, layer: layer, from: from.name, to: to.name, ends: [2]*Host{from, to}}
+	k := &conn{Conn: c, network: n, layer: layer, from: from, to: to}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.conns[k] = struct{}{}
@@ -340,9 +357,9 @@ func (c *conn) Read(b []byte) (int, error) {
 
 func (c *conn) RemoteAddr() net.Addr {
 	if c.dialled {
-		return addr(c.ends[1].address)
+		return addr(c.to.address)
 	}
-	return addr(c.ends[0].address)
+	return addr(c.from.address)
 }
 
 // Close closes one end, and so both.
@@ -391,7 +408,7 @@ func (l gossipLayer) Shutdown() error                     { return nil }
 
 func (l gossipLayer) WriteTo(b []byte, address string) (time.Time, error) {
 	now := time.Now()
-	to, err := l.h.network.reach(Gossip, l.h.name, address)
+	to, err := l.h.network.reach(Gossip, l.h, address)
 	if err != nil {
 		return now, nil // dropped without an error, as with UDP
 	}
