@@ -2,6 +2,8 @@ package fsm_test
 
 import (
 	"errors"
+	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -46,6 +48,10 @@ func TestOnlyChangesThatTakeAccessAwayMoveTheAccessIndexes(t *testing.T) {
 		"dropped grant under deny":      {[]fsm.Op{deny, grant("cert:c", "a"), fsm.DropGrant{Who: "cert:c"}}, withdraws},
 		"range with less than its host": {[]fsm.Op{deny, grant("10.0.0.0/8", "a"), grant("10.1.0.0/16", "b")}, withdraws},
 		"range with more than its host": {[]fsm.Op{grant("10.0.0.0/8", "a"), grant("10.1.0.0/16", "a", "b")}, adds},
+		"grant set from a file":         {[]fsm.Op{fsm.ChangeAccess{Set: []access.Grant{manager.Grant}}}, withdraws},
+		"grant dropped by a file":       {[]fsm.Op{deny, manager, fsm.ChangeAccess{Drop: []string{"cert:c"}}}, withdraws},
+		"grant set in a batch":          {[]fsm.Op{fsm.Batch{Ops: []fsm.Op{manager}}}, withdraws},
+		"grant dropped in a batch":      {[]fsm.Op{deny, manager, fsm.Batch{Ops: []fsm.Op{fsm.DropGrant{Who: "cert:c"}}}}, withdraws},
 		"default deny":                  {[]fsm.Op{deny}, withdraws},
 		"default allow":                 {[]fsm.Op{deny, fsm.SetAccessDefault{}}, adds},
 		"revocation":                    {[]fsm.Op{revoke}, withdraws},
@@ -95,5 +101,28 @@ func TestAuthorityNeedsVersion7(t *testing.T) {
 	ctx := fsm.WithAuthority(t.Context(), 9)
 	if old, now := nodeAt(fsm.Version6).View().AuthorityIn(ctx), nodeAt(fsm.Version7).View().AuthorityIn(ctx); old != 0 || now != 9 {
 		t.Errorf("got %d at version 6 and %d at version 7", old, now)
+	}
+}
+
+func TestChangeOfOneGrantDoesNotVisitTheOthers(t *testing.T) {
+	allocated := func(grants int) uint64 {
+		var fill fsm.ChangeAccess
+		for i := range grants {
+			fill.Set = append(fill.Set, access.Grant{Who: fmt.Sprint("cert:c", i), Publish: []string{"a"}})
+		}
+		n := nodeAt(fsm.Version7)
+		n.mustAll(t, addToken("root", fsm.RoleCluster), fill)
+		token := addToken("app", fsm.RolePublish)
+		token.Grant = &access.Grant{Publish: []string{"a"}}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		n.mustAll(t, token, mayOnlySubscribe("cert:new", "a"), fsm.DropGrant{Who: "cert:new"})
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	// One list of all grants takes more than 64 bytes for each.
+	const many = access.MaxGrants - 2
+	if got := allocated(many); got > 64*many {
+		t.Errorf("three changes beside %d grants allocated %d bytes, and beside 10 grants %d", many, got, allocated(10))
 	}
 }
