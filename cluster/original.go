@@ -42,8 +42,8 @@ type Search struct {
 }
 
 // Run returns human-readable evidence that the original runs, or "" if there is none. A listener that rejects the
-// Caller is evidence too, because a cluster with TLS or an address list does that. So is one that stays silent,
-// because a paused or overloaded node comes back.
+// Caller is evidence too, because a cluster with TLS or an address list does that. So is one that stays silent or
+// is still starting, because such a node comes back.
 func (s Search) Run(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
@@ -83,6 +83,8 @@ func (s Search) doubt(p discovery.Probe) string {
 	case rpc.Listening(p.Err):
 		return fmt.Sprintf("cluster %s may be running: its address %s is in use, but rejects the request "+
 			"(a cluster with TLS requires the --tls-ca, --tls-cert and --tls-key of a node)", s.ClusterID, p.Address)
+	case rpc.Starting(p.Err):
+		return fmt.Sprintf("cluster %s may be running: a node at its address %s is starting or stopping", s.ClusterID, p.Address)
 	case rpc.Stalled(p.Err), isUnanswered(p.Err):
 		return fmt.Sprintf("cluster %s may be running: its address %s accepts connections, but does not respond",
 			s.ClusterID, p.Address)

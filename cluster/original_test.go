@@ -123,6 +123,8 @@ func TestSearchJudgesAnAddressByItsLastCompleteHello(t *testing.T) {
 		"paused":              {[]error{inHandshake(context.DeadlineExceeded)}, "does not respond"},
 		"paused in a hello":   {[]error{lost}, "does not respond"},
 		"refuses the hello":   {[]error{&wire.RemoteError{Code: "denied"}, refused}, "rejects the request"},
+		"loads its data":      {slices.Repeat([]error{inHandshake(&wire.NotNowError{})}, 100), "may be running"},
+		"stops in time":       {[]error{inHandshake(&wire.NotNowError{}), refused}, "unreachable: connection refused"},
 		"starts, and has TLS": {[]error{inHandshake(&wire.NotNowError{}), inHandshake(io.EOF)}, "rejects the request"},
 	} {
 		bubble(t, func(t *testing.T) {
