@@ -122,30 +122,54 @@ func TestNodeWhoseVoteHadMovedCompletesAMajorityAfterALeave(t *testing.T) {
 	}
 }
 
+// leaderChanges are what may happen between the return of a vote and the next removal.
+var leaderChanges = map[string]func(*testing.T, *clustertest.Cluster){
+	"same leader": func(*testing.T, *clustertest.Cluster) {},
+	"transfer":    func(t *testing.T, c *clustertest.Cluster) { must(t, c.Leader().Transfer(t.Context(), "", "test")) },
+	"restart": func(_ *testing.T, c *clustertest.Cluster) {
+		running := []*clustertest.Node{c.Leader(), c.Follower()}
+		clustertest.Kill(running...)
+		for _, n := range running {
+			n.Start()
+		}
+		for _, n := range running {
+			awaitVote(c, n)
+		}
+	},
+}
+
 func TestReturnedVoteDoesNotBlockTheNextLeave(t *testing.T) {
-	for _, leavers := range [][2]int{{0, 1}, {0, 3}, {1, 0}, {1, 3}} {
-		bubble(t, func(t *testing.T) {
-			c := returnVote(t, leavers[0], removeAfterAnHour)
-			must(t, c.Nodes[leavers[1]].Leave(t.Context(), "test"))
-			mustPropose(t, c.Leader(), create("a"))
+	for name, change := range leaderChanges {
+		t.Run(name, func(t *testing.T) {
+			for _, leavers := range [][2]int{{0, 1}, {0, 3}, {1, 0}, {1, 3}} {
+				bubble(t, func(t *testing.T) {
+					c := returnVote(t, leavers[0], removeAfterAnHour)
+					change(t, c)
+					must(t, c.Nodes[leavers[1]].Leave(t.Context(), "test"))
+					mustPropose(t, c.Leader(), create("a"))
+				})
+			}
 		})
 	}
 }
 
 func TestReturnedVoteProtectsFromAutomaticRemovalOnlyOnceItWasUsed(t *testing.T) {
-	for used, want := range map[bool]int{false: 2, true: 3} {
-		bubble(t, func(t *testing.T) {
-			c := returnVote(t, 1, func(cfg *cluster.Config) { cfg.AutoRemove.After = time.Minute })
-			if away := c.Nodes[2]; used {
-				away.Start()
-				awaitVote(c, away)
-				time.Sleep(time.Second)
-				away.Kill()
-			}
-			time.Sleep(70 * time.Second)
-			if got := members(c.Leader()); len(got) != want {
-				t.Errorf("used = %t: members = %v, want %d", used, got, want)
-			}
-		})
+	for name, change := range leaderChanges {
+		for used, want := range map[bool]int{false: 2, true: 3} {
+			bubble(t, func(t *testing.T) {
+				c := returnVote(t, 1, func(cfg *cluster.Config) { cfg.AutoRemove.After = time.Minute })
+				if away := c.Nodes[2]; used {
+					away.Start()
+					awaitVote(c, away)
+					time.Sleep(time.Second)
+					away.Kill()
+				}
+				change(t, c)
+				time.Sleep(70 * time.Second)
+				if got := members(c.Leader()); len(got) != want {
+					t.Errorf("%s, used = %t: members = %v, want %d", name, used, got, want)
+				}
+			})
+		}
 	}
 }

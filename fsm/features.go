@@ -60,6 +60,7 @@ const (
 	//   - restores that leave a gap in the ids, and continue the ids and route versions of the state that they replace
 	//   - [TakeOver], [Policy.Retry], and durable subscriptions that outlast their certificate by [Policy.Keep]
 	//   - the record of durable policies that have ended ([View.MayHaveDurableEvents])
+	//   - [Member.Away]
 	Version7 = 7
 
 	// ProgramVersion is the newest cluster version that this binary supports.

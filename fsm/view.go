@@ -80,6 +80,9 @@ type Member struct {
 	Supports uint32 `codec:"sup"`
 	// NonVoter is true if the node must never be promoted to voter.
 	NonVoter bool `codec:"nv,omitempty"`
+	// Away is true if the node was promoted while it was unreachable, and has not replaced its record since. It needs
+	// [Version7].
+	Away bool `codec:"aw,omitempty"`
 }
 
 // Address returns the first address of a listener, or "" if it has none.
@@ -93,7 +96,7 @@ func (m Member) Address(listener string) string {
 // Equal reports whether all fields of the two members are equal.
 func (m Member) Equal(o Member) bool {
 	if m.ID != o.ID || m.Incarnation != o.Incarnation || m.Program != o.Program || m.Supports != o.Supports ||
-		m.NonVoter != o.NonVoter || len(m.Addresses) != len(o.Addresses) {
+		m.NonVoter != o.NonVoter || m.Away != o.Away || len(m.Addresses) != len(o.Addresses) {
 		return false
 	}
 	for listener, addresses := range m.Addresses {

@@ -94,6 +94,7 @@ func TestRemovalOfARunningVoterReturnsAVoteThatKeepsTheNumberOdd(t *testing.T) {
 		"dead voter removed": {"vVvJ", nil, 2},
 		"non-voter removed":  {"vnvJ", nil, 2},
 		"version 6":          {"vvvJ", atVersion6, 2},
+		"mark is not stored": {"vvvJ", failing("SetMember", io.EOF), 2},
 		"older release is away": {"vvvJ", func(c *fakeCluster) {
 			c.apply(fsm.SetMember{Member: fsm.Member{ID: "n4", Incarnation: 7, Supports: fsm.Version6}})
 		}, 2},
@@ -103,6 +104,31 @@ func TestRemovalOfARunningVoterReturnsAVoteThatKeepsTheNumberOdd(t *testing.T) {
 			_, err := c.remove(t.Context(), RemoveRequest{ID: "n2"})
 			equal(t, "error", err, nil)
 			equal(t, "voters", len(c.Servers().Voters()), test.voters)
+		})
+	}
+}
+
+func TestRemovalWithdrawsOnlyAnUnusedVoteThatBlocksIt(t *testing.T) {
+	for name, test := range map[string]struct {
+		nodes string // n2 leaves
+		away  []string
+		steps string
+	}{
+		"ordinary voter is down": {"vvV", nil, ""},
+		"one is away":            {"vvV", []string{"n3"}, "DemoteVoter n3, RemoveServer n2, DropMember"},
+		"two are away":           {"vvvVV", []string{"n4", "n5"}, "DemoteVoter n4, RemoveServer n2, DropMember"},
+		"one is down, one away":  {"vvvVV", []string{"n5"}, "DemoteVoter n5, RemoveServer n2, DropMember"},
+		"one has just returned":  {"vvvVV", []string{"n3"}, ""},
+		"a quorum remains":       {"vvvvV", []string{"n5"}, "RemoveServer n2, DropMember"},
+	} {
+		run(t, name, func(t *testing.T) {
+			c := newCluster(t, fsm.ProgramVersion, test.nodes)
+			for _, id := range test.away {
+				c.apply(fsm.SetMember{Member: fsm.Member{ID: id, Incarnation: 7, Supports: fsm.ProgramVersion, Away: true}})
+			}
+			_, err := c.remove(t.Context(), RemoveRequest{ID: "n2", Leave: true})
+			equal(t, "refused", err != nil, test.steps == "")
+			c.wantSteps(test.steps)
 		})
 	}
 }

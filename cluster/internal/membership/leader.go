@@ -64,8 +64,7 @@ type Leader struct {
 
 	transferFailed atomic.Pointer[time.Time] // when an attempt to transfer leadership last failed
 	removing       atomic.Pointer[string]    // the id of the node whose removal is in progress
-	returned       atomic.Pointer[returnedVote]
-	lastRemoval    atomic.Uint64 // the applied index just after the last removal
+	lastRemoval    atomic.Uint64             // the applied index just after the last removal
 }
 
 func (l *Leader) lock(ctx context.Context) error {

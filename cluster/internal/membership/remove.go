@@ -220,7 +220,7 @@ func (l *Leader) AutoRemove(ctx context.Context, after time.Duration, minVoters 
 			if _, online := live[s.ID]; online || l.Followers.Follows(s.ID) || heard[s.ID].IsZero() {
 				heard[s.ID] = now
 			} else if down := now.Sub(heard[s.ID]); down >= after &&
-				(!s.Voter || s.ID == l.unusedVote() || len(l.Raft.Servers().Voters()) > minVoters) {
+				(!s.Voter || l.isAway(s.ID) || len(l.Raft.Servers().Voters()) > minVoters) {
 				l.removeUnresponsive(ctx, s.ID, down)
 				lastRound = lastRound.Add(rpc.Timeout) // the removal may take that long
 				break                                  // the next round uses the new configuration

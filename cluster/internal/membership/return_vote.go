@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -10,13 +9,6 @@ import (
 	"floe/cluster/internal/rpc"
 	"floe/fsm"
 )
-
-// returnedVote records that this leader promoted an unreachable member. That member may be gone for good, so its vote
-// hinders no removal until it has replicated again. To another leader it is an ordinary voter.
-type returnedVote struct {
-	id string
-	at time.Time
-}
 
 // returnVote gives an unreachable member its vote back if a removal has left an even number of voters. The quorum keeps
 // its size, and that member can complete it when no leader is left to promote it. The caller holds the lock.
@@ -35,29 +27,37 @@ func (l *Leader) returnVote(ctx context.Context) {
 		if _, responds := l.Peers.Poll(ctx, s.ID)[s.ID]; responds || l.replicates(s.ID) {
 			return // it is promoted once it has caught up
 		}
-		if err := l.Raft.Reconfigure(ctx, raft.AddVoter, raftAddress(view, member)); err != nil {
+		if err := l.promoteAway(ctx, member); err != nil {
 			l.Log.Warn("unreachable node not promoted", "node", s.ID, "error", err)
 			return
 		}
-		l.returned.Store(&returnedVote{s.ID, time.Now()})
 		l.Log.Info("unreachable node promoted in place of a removed voter", "node", s.ID)
 		return
 	}
 }
 
-// unusedVote returns the member that has been away since returnVote promoted it, or "".
-func (l *Leader) unusedVote() string {
-	returned := l.returned.Load()
-	if returned == nil || l.Followers.ReplicatedAfter(returned.id, returned.at) {
-		return ""
+// promoteAway promotes an unreachable member. It may be gone for good, so its record first gets a mark, with which its
+// vote hinders no removal. A node that returns replaces its record, and so clears the mark.
+func (l *Leader) promoteAway(ctx context.Context, member fsm.Member) error {
+	member.Away = true
+	if _, err := l.Propose(ctx, fsm.SetMember{Member: member}, "node "+l.ID); err != nil {
+		return err
 	}
-	return returned.id
+	return l.Raft.Reconfigure(ctx, raft.AddVoter, raftAddress(l.View(), member))
 }
 
-// withdrawUnusedVote undoes returnVote if the member is still away. The caller holds the lock.
+// isAway reports whether a member has been away since returnVote promoted it.
+func (l *Leader) isAway(id string) bool {
+	member, _ := l.View().Member(id)
+	return member.Away
+}
+
+// withdrawUnusedVote undoes returnVote for one member that is still away. The caller holds the lock.
 func (l *Leader) withdrawUnusedVote(ctx context.Context, live map[string]discovery.Hello) {
-	id := l.unusedVote()
-	if _, responds := live[id]; !responds && l.Raft.Servers().IsVoter(id) {
-		l.demote(ctx, id, live)
+	for _, id := range l.Raft.Servers().Voters() {
+		if _, responds := live[id]; !responds && l.isAway(id) {
+			l.demote(ctx, id, live)
+			return
+		}
 	}
 }
