@@ -10,6 +10,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/virtual"
 )
 
 func withoutVote(cfg *cluster.Config) { cfg.NonVoter = true }
@@ -88,6 +89,7 @@ func TestUnhealthyFollowerDelaysOneChange(t *testing.T) {
 				repair()
 				c.WaitReady()
 				waitTopics(c, 20)
+				virtual.Wait() // for the follower's confirmation to reach the leader; no time passes
 				disks[bad.Name].slow.Store(int64(5 * time.Millisecond))
 				createVisible(t, leader, "repaired", c.Nodes)
 			})
