@@ -161,7 +161,8 @@ func (r *Recovery) checkMembers() error {
 	for _, m := range r.Members {
 		if !servers.Has(m.ID) {
 			return refused(CodeUnknownNode, "node %s is not in the cluster, whose nodes are %s; "+
-				"new nodes can join after the recovery", m.ID, strings.Join(servers.IDs(), ", "))
+				"new nodes can join after the recovery; if %[1]s joined while this node was down, its data is newer: "+
+				"recover there without this node, which can then join as a new node", m.ID, strings.Join(servers.IDs(), ", "))
 		}
 		kept = append(kept, m.ID)
 	}

@@ -90,6 +90,7 @@ func TestRecoveryRejectsInvalidInput(t *testing.T) {
 			"n1=h:1,n2=h:1":       "twice",
 			"n1=h:1,":             "is not ID=HOST:PORT",
 			"n1=h:1,stranger=h:2": "stranger is not in the cluster, whose nodes are n1, n2, n3",
+			"n1=h:1,n4=h:2":       "if n4 joined while this node was down, its data is newer: recover there",
 			"n2=h:1":              "is the data of node n1, which is not in the member list",
 		} {
 			if _, err := openRecovery(n.Config.DataDir, list); err == nil || !strings.Contains(err.Error(), said) {
