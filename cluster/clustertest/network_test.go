@@ -5,8 +5,9 @@ import (
 	"io"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"floe/scripts/floetest/virtual"
 )
 
 // A killed node runs until it is stopped. If it could still reach the others, it could win an election meanwhile.
@@ -32,12 +33,13 @@ func TestClosedHostSendsNothing(t *testing.T) {
 // A dial can find the path open just before a fault, and register its connection just after it.
 func TestConnectionThatMissedAFaultCarriesNothing(t *testing.T) {
 	for name, fault := range map[string]func(n *Network, from, to *Host){
-		"closed dialler":  func(_ *Network, from, _ *Host) { from.Close() },
-		"closed listener": func(_ *Network, _, to *Host) { to.Close() },
-		"cut":             func(n *Network, from, to *Host) { n.Cut(from.name, to.name) },
-		"isolated":        func(n *Network, from, to *Host) { n.Isolate(to.name, from.name) },
+		"closed dialler":    func(_ *Network, from, _ *Host) { from.Close() },
+		"closed listener":   func(_ *Network, _, to *Host) { to.Close() },
+		"cut":               func(n *Network, from, to *Host) { n.Cut(from.name, to.name) },
+		"isolated dialler":  func(n *Network, from, to *Host) { n.Isolate(from.name, to.name) },
+		"isolated listener": func(n *Network, from, to *Host) { n.Isolate(to.name, from.name) },
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtual.Test(t, func(t *testing.T) {
 			n := NewNetwork()
 			from, to := n.Host("a", n.NewAddress()), n.Host("b", n.NewAddress())
 			fault(n, from, to)

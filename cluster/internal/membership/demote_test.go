@@ -7,6 +7,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 )
 
 func TestJoinerThatHasCaughtUpTakesTheVoteOfOneDeadVoter(t *testing.T) {
@@ -108,6 +109,17 @@ func TestRemovalOfARunningVoterReturnsAVoteThatKeepsTheNumberOdd(t *testing.T) {
 	}
 }
 
+func TestMemberIsMarkedBeforeItsVoteReturns(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		c := newCluster(t, fsm.ProgramVersion, "vvvJ")
+		_, err := c.remove(t.Context(), RemoveRequest{ID: "n2", Leave: true})
+		equal(t, "error", err, nil)
+		c.wantSteps("RemoveServer n2, DropMember, SetMember, AddVoter n4:7")
+		equal(t, "away", c.isAway("n4"), true)
+		wantText(t, "log", c.log.String(), "unreachable node promoted")
+	})
+}
+
 func TestRemovalWithdrawsOnlyAnUnusedVoteThatBlocksIt(t *testing.T) {
 	for name, test := range map[string]struct {
 		nodes string // n2 leaves
@@ -119,6 +131,7 @@ func TestRemovalWithdrawsOnlyAnUnusedVoteThatBlocksIt(t *testing.T) {
 		"two are away":           {"vvvVV", []string{"n4", "n5"}, "DemoteVoter n4, RemoveServer n2, DropMember"},
 		"one is down, one away":  {"vvvVV", []string{"n5"}, "DemoteVoter n5, RemoveServer n2, DropMember"},
 		"one has just returned":  {"vvvVV", []string{"n3"}, ""},
+		"one back, one away":     {"vvvVV", []string{"n3", "n5"}, "DemoteVoter n5, RemoveServer n2, DropMember"},
 		"a quorum remains":       {"vvvvV", []string{"n5"}, "RemoveServer n2, DropMember"},
 	} {
 		run(t, name, func(t *testing.T) {
