@@ -49,9 +49,9 @@ func (v *View) CheckAuthority(index uint64) error {
 func accessAfter(old, next *View, op Op, index uint64) AccessIndexes {
 	switch {
 	case next.Version < Version7:
-	case losesToken(old, next), turnsAuthenticationOn(old, next, op), narrowsGrants(old, next, op, false):
+	case losesToken(old, next), turnsAuthenticationOn(old, next, op), narrowsGrants(old, next, false):
 		return AccessIndexes{Withdrawn: index, Narrowed: index}
-	case narrowsGrants(old, next, op, true):
+	case narrowsGrants(old, next, true):
 		return AccessIndexes{Withdrawn: old.Access.Withdrawn, Narrowed: index}
 	}
 	return old.Access
@@ -87,7 +87,7 @@ func turnsAuthenticationOn(old, next *View, op Op) bool {
 
 // narrowsGrants reports whether the grants and the access policy of next let some client do less than those of old. The
 // state does not know the roles of certificates, so certAdmins says whether to take them for administrators.
-func narrowsGrants(old, next *View, op Op, certAdmins bool) bool {
+func narrowsGrants(old, next *View, certAdmins bool) bool {
 	before, after := old.Grants, next.Grants
 	if before == after {
 		return false
@@ -97,10 +97,7 @@ func narrowsGrants(old, next *View, op Op, certAdmins bool) bool {
 	if closes || slices.ContainsFunc(after.Policy().Revoked, isNew) {
 		return true
 	}
-	return slices.ContainsFunc(principalsChangedBy(op, before, after), func(who string) bool {
-		if before.Of(who) == after.Of(who) {
-			return false
-		}
+	return slices.ContainsFunc(after.ChangedSince(before), func(who string) bool {
 		if within, err := netip.ParsePrefix(who); err == nil {
 			return !covers(after.ForRange(within), before.ForRange(within))
 		}
@@ -114,25 +111,6 @@ func narrowsGrants(old, next *View, op Op, certAdmins bool) bool {
 		}
 		return !covers(after.For(client), before.For(client))
 	})
-}
-
-// principalsChangedBy returns the principals whose grants op may have changed, apart from tokens that it removed.
-func principalsChangedBy(op Op, before, after *access.Table) []string {
-	switch o := op.(type) {
-	case SetGrant:
-		return []string{o.Grant.Who}
-	case DropGrant:
-		return []string{o.Who}
-	case SetToken:
-		return []string{access.Token(o.Token.Name)}
-	case ChangeAccess:
-		return o.principals()
-	}
-	var all []string
-	for _, g := range slices.Concat(before.Grants(), after.Grants()) {
-		all = append(all, g.Who)
-	}
-	return all
 }
 
 // covers reports whether outer permits all that inner does. nil permits everything.

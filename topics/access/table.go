@@ -50,6 +50,11 @@ type Table struct {
 
 	grantsDigest topics.Digest
 	policyDigest func() topics.Digest
+
+	// id identifies this version without keeping it in memory. If it differs from an earlier version in just one grant,
+	// parent is the id of that version, and changed is the principal.
+	id, parent *byte
+	changed    string
 }
 
 type entry[K any] struct {
@@ -100,7 +105,18 @@ func (t *Table) draft() *Table {
 		return &Table{all: newTree(strings.Compare), ranges: newTree(netip.Prefix.Compare), policyDigest: Policy{}.digest}
 	}
 	next := new(*t)
+	next.parent = nil
 	next.all, next.ranges = *next.all.Clone(), *next.ranges.Clone()
+	return next
+}
+
+// draftFor returns a draft in which only the grant of one principal may change.
+func (t *Table) draftFor(who string) *Table {
+	next := t.draft()
+	if t != nil {
+		next.parent = t.id
+		next.changed = who
+	}
 	return next
 }
 
@@ -109,6 +125,7 @@ func (t *Table) finish() *Table {
 	if t.isEmpty() {
 		return nil
 	}
+	t.id = new(byte)
 	t.bits = nil
 	for bits, count := range slices.Backward(t.perBits[:]) {
 		if count > 0 {
@@ -150,7 +167,7 @@ func (t *Table) With(g Grant) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	next := t.draft()
+	next := t.draftFor(g.Who)
 	next.remove(g.Who)
 	next.add(p)
 	return next.finish(), checkSize(next.Len())
@@ -158,10 +175,28 @@ func (t *Table) With(g Grant) (*Table, error) {
 
 // Without returns a table that has no grant for the principal.
 func (t *Table) Without(who string) *Table {
-	if next := t.draft(); next.remove(who) {
+	if next := t.draftFor(who); next.remove(who) {
 		return next.finish()
 	}
 	return t
+}
+
+// ChangedSince returns the sorted principals whose own grant may differ from that in old. It takes constant time if one
+// call of [Table.With] or [Table.Without] has made t from old.
+func (t *Table) ChangedSince(old *Table) (principals []string) {
+	if t == old {
+		return nil
+	}
+	if t.Len() > 0 && old.Len() > 0 && t.parent == old.id {
+		return []string{t.changed}
+	}
+	for _, g := range slices.Concat(old.Grants(), t.Grants()) {
+		if old.Of(g.Who) != t.Of(g.Who) {
+			principals = append(principals, g.Who)
+		}
+	}
+	slices.Sort(principals)
+	return slices.Compact(principals)
 }
 
 // Len returns the number of grants.

@@ -29,7 +29,7 @@ func (t Transition) Gains() (all []api.Gain) {
 			all = append(all, api.Gain{Who: who, Text: t.newTokenText(who, is[who])})
 		}
 	}
-	for _, who := range t.changedGrants() {
+	for _, who := range t.After.Grants.ChangedSince(t.Before.Grants) {
 		if was[who] != is[who] { // the grant comes or goes with its token
 			continue
 		}
@@ -102,21 +102,6 @@ func (t Transition) defaultGain(tokens map[string]fsm.Role) api.Gain {
 		text += "; the known ones are " + strings.Join(names, ", ")
 	}
 	return api.Gain{Who: Ungranted, Text: text}
-}
-
-// changedGrants returns the sorted principals whose own grant may differ.
-func (t Transition) changedGrants() (principals []string) {
-	was, is := t.Before.Grants, t.After.Grants
-	if was == is {
-		return nil
-	}
-	for _, g := range slices.Concat(was.Grants(), is.Grants()) {
-		if was.Of(g.Who) != is.Of(g.Who) {
-			principals = append(principals, g.Who)
-		}
-	}
-	slices.Sort(principals)
-	return slices.Compact(principals)
 }
 
 // gainOf describes what a principal gains, or returns "". role is "" if it is unknown.
