@@ -1,11 +1,14 @@
 package cluster
 
 import (
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/transport/http/backup"
 )
 
 func TestRehearsalIsInStandbyAlsoAfterProductionWasRestoredAndFromACopysBackup(t *testing.T) {
@@ -31,4 +34,23 @@ func TestRehearsalIsInStandbyAlsoAfterProductionWasRestoredAndFromACopysBackup(t
 	spare.Must("backup", file)
 	spare.Stop()
 	expect(floetest.Floe(t, "restore", file, "--data", t.TempDir()), true)
+}
+
+func TestBackupNamesThePeerAddressOfTheNodeThatServedIt(t *testing.T) {
+	t.Parallel()
+	c, file := floetest.StartCluster(t, 1), filepath.Join(t.TempDir(), "backup")
+	nonVoter := c.Add("edge", "--non-voter")
+	nonVoter.WaitReady()
+	nonVoter.Must("backup", file)
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	header, _, err := backup.Content(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := header.Addresses(); !slices.Contains(got, nonVoter.Peer()) {
+		t.Errorf("peer addresses = %q, want them to include %s", got, nonVoter.Peer())
+	}
 }
