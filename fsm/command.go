@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 
 	"github.com/golang/snappy"
@@ -46,9 +45,11 @@ type Command struct {
 const (
 	formatMsgpack = 1 // an envelope, the kind and the op, each in canonical msgpack
 	formatSnappy  = 2 // the same, compressed as one Snappy block
-	// formatFence is formatMsgpack for the command that enters [Version7]. v0.5.0 accepts any version number, and would then
-	// replay the later commands with other topic ids, and discard their backlogs. It stops at an unknown format.
-	formatFence = 3
+
+	// A fence is formatMsgpack for the command that enters a cluster version. Older releases accept any version number, and
+	// would then replay the later commands with other results. They stop at an unknown format.
+	formatFence7 = 3
+	formatFence8 = 4
 )
 
 // MaxCommand is the largest encoded command, in bytes.
@@ -139,12 +140,17 @@ func formatOf(op Op) byte {
 	case RaiseVersion:
 		version = o.Version
 	case Batch:
-		if slices.ContainsFunc(o.Ops, func(part Op) bool { return formatOf(part) == formatFence }) {
-			return formatFence
+		format := byte(formatMsgpack)
+		for _, part := range o.Ops {
+			format = max(format, formatOf(part))
 		}
+		return format
 	}
-	if version >= Version7 {
-		return formatFence
+	switch {
+	case version >= Version8:
+		return formatFence8
+	case version == Version7:
+		return formatFence7
 	}
 	return formatMsgpack
 }
@@ -155,7 +161,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		return nil, fmt.Errorf("invalid size of %d bytes", len(b))
 	}
 	switch b[0] {
-	case formatMsgpack, formatFence:
+	case formatMsgpack, formatFence7, formatFence8:
 		return b[1:], nil
 	case formatSnappy:
 		if n, err := snappy.DecodedLen(b[1:]); err == nil && n >= MaxCommand {
@@ -163,7 +169,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		}
 		return snappy.Decode(nil, b[1:])
 	}
-	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence)
+	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence8)
 }
 
 func encodeOp(enc *codec.Encoder, op Op) error {

@@ -148,15 +148,18 @@ func TestDecodeErrorNamesTheInvalidPartOfACommand(t *testing.T) {
 	}
 }
 
-func TestOnlyVersion7IsUnreadableForOlderReleases(t *testing.T) {
-	for version, want := range map[uint32]bool{Version6: false, Version7: true} {
-		for _, op := range []Op{Init{Version: version}, RaiseVersion{version}, Batch{Ops: []Op{Init{Version: version}}}} {
+func TestEachVersionFrom7HasFormatsThatOlderReleasesRefuse(t *testing.T) {
+	commands := map[uint32]byte{Version6: 1, Version7: 3, Version8: 4}
+	snapshots := map[uint32]uint16{Version6: 1, Version7: 6, Version8: 7}
+	for version := uint32(Version6); version <= ProgramVersion; version++ {
+		batch := Batch{Ops: []Op{Init{Version: version}, CreateTopic{Name: "a"}}}
+		for _, op := range []Op{Init{Version: version}, RaiseVersion{version}, batch} {
 			b, _ := Command{Op: op}.Encode()
-			if _, err := DecodeCommand(b); err != nil || (b[0] > formatSnappy) != want {
+			if _, err := DecodeCommand(b); err != nil || b[0] != commands[version] {
 				t.Errorf("%+v has format %d: %v", op, b[0], err)
 			}
 		}
-		if format := (&snapshotHeader{Version: version}).format(); (format > formatVersion6) != want {
+		if format := (&snapshotHeader{Version: version}).format(); format != snapshots[version] {
 			t.Errorf("a snapshot of version %d has format %d", version, format)
 		}
 	}

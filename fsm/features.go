@@ -51,7 +51,7 @@ const (
 	//     and ignore the fields, so they are used before the cluster has this version
 	Version6 = 6
 
-	// Version7 adds:
+	// Version7 is the cluster version of release v0.6.0. It adds:
 	//   - random topic ids, and the record of destroyed topics ([View.Destroyed])
 	//   - link objects on the Ice port that are named by id, and link connections that one node relays to another
 	//   - unreachable applications in the RIC inventory, which get no copies
@@ -63,8 +63,11 @@ const (
 	//   - [Member.Away]
 	Version7 = 7
 
+	// Version8 is the cluster version of the next release.
+	Version8 = 8
+
 	// ProgramVersion is the newest cluster version that this binary supports.
-	ProgramVersion = Version7
+	ProgramVersion = Version8
 
 	// HistoryVersion is the first cluster version that records the change history.
 	HistoryVersion = Version3

@@ -24,7 +24,7 @@ import (
 // nodes at the same index write identical bytes. A snapshot uses the oldest format that can hold the state, so that
 // older binaries can read it if possible. Format 2 added routes. Format 3 added apps, distribution settings, restored
 // backups, tokens and the history. Format 4 added grants, which an older binary would silently drop. Format 5 added
-// the state of cluster version 6, such as policies. Format 6 is any state of cluster version 7.
+// the state of cluster version 6, such as policies. Formats 6 and 7 are any state of cluster versions 7 and 8.
 const (
 	snapshotMagic  = "floesnap"
 	formatGraph    = 1
@@ -33,7 +33,8 @@ const (
 	formatGrants   = 4
 	formatVersion6 = 5
 	formatVersion7 = 6
-	snapshotFormat = formatVersion7
+	formatVersion8 = 7
+	snapshotFormat = formatVersion8
 )
 
 // ErrSnapshot is wrapped by the error for a snapshot that cannot be decoded.
@@ -197,7 +198,9 @@ func (h *snapshotHeader) facts() (facts *derive.Facts, err error) {
 
 func (h *snapshotHeader) format() uint16 {
 	switch {
-	case h.Version >= Version7:
+	case h.Version >= Version8:
+		return formatVersion8
+	case h.Version == Version7:
 		return formatVersion7
 	case h.Access != nil, h.Credentials, len(h.Policies) > 0 || h.hasVersion6Routing():
 		return formatVersion6
