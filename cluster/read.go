@@ -128,7 +128,7 @@ func (n *Node) awaitApplied(ctx context.Context, index uint64) (*fsm.View, error
 func (n *Node) AwaitCurrent(ctx context.Context) error {
 	const catchUpLimit = 30 * time.Second
 	errNoLeader := errors.New("no leader is known")
-	leaderless, lagging := time.After(5*n.cfg.Timing.Election), time.Tick(catchUpLimit)
+	leaderless, lagging := time.Tick(5*n.cfg.Timing.Election), time.Tick(catchUpLimit)
 	for {
 		select {
 		case <-n.current:

@@ -105,6 +105,8 @@ func (n *Node) hello() discovery.Hello {
 		Backup:    n.fromBackup(),
 		Withdrawn: n.state.View().Access.Withdrawn,
 	}
+	view := n.state.View()
+	h.Bootstrapping = view.ClusterID == "" || view.ExpectedVoters > 0
 	if cannotStore != nil {
 		h.CannotStore = cannotStore.Error()
 	}

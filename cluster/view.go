@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/membership"
 	"floe/fsm"
 )
 
@@ -22,6 +23,15 @@ func (n *Node) Changed() <-chan struct{} { return n.state.Changed() }
 // Outside reports whether this node lacks the state of a cluster, and is not about to bootstrap one. It is new, or is
 // still copying the state of the cluster that it joins, and either may last a long time.
 func (n *Node) Outside() bool { return n.served.Load().joining && !n.joiner.WillBootstrap() }
+
+// FirstStart reports whether this node has found, while it was new, that its cluster is yet to be bootstrapped. It has
+// not if a member reported a completed bootstrap, or if half of the join list kept rejecting it or stayed unreachable.
+// Both results are false while it is finding out, and on a node that did not start as a new one with a join list.
+// Config.OnCondition signals a change.
+func (n *Node) FirstStart() (first, decided bool) {
+	finding := n.joiner.Finding()
+	return finding == membership.FirstStart, finding != membership.Undecided
+}
 
 // beforePublish makes the replica's next view the served one, unless it predates the join. Such a view lacks topics
 // and subscribers that the node's clients use, and has tokens and grants that were withdrawn long ago.

@@ -16,8 +16,8 @@ type Standing struct {
 	Node string
 	// Cause, if not nil, explains why the node cannot follow a leader.
 	Cause error
-	// Forming is set while a new replica of an IceStorm service waits for its cluster. Its connections wait too, because
-	// they may have triggered its activation by IceGrid, and would not be retried.
+	// Forming is set while a new replica of an IceStorm service waits for the first start of its cluster. Its connections
+	// wait too, because they may have triggered its activation by IceGrid, and would not be retried.
 	Forming bool
 }
 

@@ -43,6 +43,8 @@ type Hello struct {
 	Unverified  bool           `json:"unproven,omitempty"` // see Service.Verified
 	VoteTerm    uint64         `json:"vote_term,omitempty"`
 	Problems    []string       `json:"problems,omitempty"`
+	// Bootstrapping is set until the sender's state shows a completed bootstrap. Releases up to v0.6.0 never set it.
+	Bootstrapping bool `json:"bootstrapping,omitempty"`
 	// Withdrawn is the index of the latest withdrawal of access that the sender has applied.
 	Withdrawn uint64 `json:"withdrawn,omitempty"`
 	// Backup identifies the backup that a new node holds, or that the sender's cluster was bootstrapped from.

@@ -105,6 +105,7 @@ type Joiner struct {
 	// initialVersion is set while this process bootstraps a cluster with other nodes. It is the newest cluster version
 	// that all of them support, and is reset to 0 once they have all joined.
 	initialVersion atomic.Uint32
+	survey         survey
 
 	mu      sync.Mutex
 	promise promise
@@ -151,6 +152,9 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 		if j.Rejoin && p.Hello.Cluster != "" && !j.hasOtherState(p.Hello) {
 			j.sawCluster.Store(true)
 		}
+	}
+	if j.survey.record(findingOf(probes, len(j.Join)), time.Now()) {
+		j.Life.ConditionChanged()
 	}
 	hellos := discovery.Responses(probes)
 	if err := j.Peers.CheckIDUnused(hellos); err != nil {

@@ -28,6 +28,8 @@ type Config struct {
 	// Hold, if set, may delay the requests of a new connection, which is validated and gets heartbeats meanwhile. If it
 	// returns false, the connection is closed and its requests are not executed.
 	Hold func(ctx context.Context) bool
+	// HeldDropped, if set, gets the number of oneway requests that such a connection has lost.
+	HeldDropped func(events int)
 	// NewSession, if set, creates the [Session] of each connection.
 	NewSession func() Session
 	// Log may be nil.

@@ -33,6 +33,7 @@ type conn struct {
 	number   uint64
 	opened   time.Time
 	closing  atomic.Bool
+	held     atomic.Bool // see Config.Hold
 
 	in        input
 	request   Request
@@ -94,7 +95,7 @@ func (c *conn) run() {
 	}
 	defer c.watchCertificate()()
 	ctx := c.listener.server.ctx
-	if c.config.Hold != nil && !c.config.Hold(ctx) {
+	if !c.hold(ctx) {
 		c.turnAway()
 		return
 	}

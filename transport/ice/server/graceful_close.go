@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"io"
 	"time"
 
 	"floe/transport/ice/proto"
@@ -26,7 +25,7 @@ func (c *conn) closeGracefully(ctx context.Context) {
 		if err := c.in.read(c.stream); err != nil {
 			return
 		}
-		if err := c.handleLate(ctx); err != nil {
+		if err := c.handleLate(func() { c.dispatchLate(ctx) }); err != nil {
 			return
 		}
 		if err := c.flush(); err != nil {
@@ -35,22 +34,20 @@ func (c *conn) closeGracefully(ctx context.Context) {
 	}
 }
 
-// handleLate processes the messages that the client sent before it read CloseConnection. Twoway requests are dropped,
-// because the client retries them elsewhere. Clients never resend oneway requests (Ice 3.7, ConnectionI::finish), so
-// those that can run inline are executed, and no event that reached this server is lost.
-func (c *conn) handleLate(ctx context.Context) error {
+// handleLate parses the requests that the client sent before it read CloseConnection. It calls each with c.request set.
+func (c *conn) handleLate(each func()) error {
 	for {
 		h, body, err := c.in.next(c.config.MessageSizeMax)
 		if err != nil || body == nil {
 			return err
 		}
-		if err := c.handleLateMessage(ctx, h, body); err != nil {
+		if err := c.handleLateMessage(h, body, each); err != nil {
 			return err
 		}
 	}
 }
 
-func (c *conn) handleLateMessage(ctx context.Context, h proto.Header, body []byte) error {
+func (c *conn) handleLateMessage(h proto.Header, body []byte, each func()) error {
 	body, err := decompress(h, body, c.config.MessageSizeMax)
 	if err != nil {
 		return err
@@ -61,33 +58,27 @@ func (c *conn) handleLateMessage(ctx context.Context, h proto.Header, body []byt
 		if err := proto.ParseRequest(body, r); err != nil {
 			return err
 		}
-		c.dispatchLate(ctx)
+		each()
 	case proto.MessageBatchRequest:
 		b, err := proto.ParseBatch(body)
 		if err != nil {
 			return err
 		}
 		for b.Next(r) {
-			c.dispatchLate(ctx)
+			each()
 		}
 		return b.Err()
 	}
 	return nil
 }
 
+// dispatchLate drops a twoway request, because the client retries it elsewhere. Clients never resend oneway requests
+// (Ice 3.7, ConnectionI::finish), so those that can run inline are executed, and no event that reached this server is lost.
 func (c *conn) dispatchLate(ctx context.Context) {
 	if !c.request.Oneway() {
 		return
 	}
 	if s := c.locate(ctx); s != nil && s.Inline(&c.request) {
 		c.listener.server.execute(ctx, s, &c.request, nil)
-	}
-}
-
-// turnAway closes a connection without executing its requests, in such a way that the client retries them elsewhere.
-func (c *conn) turnAway() {
-	if err := c.write(proto.AppendClose(nil)); err == nil {
-		c.stream.SetReadDeadline(time.Now().Add(c.config.CloseTimeout))
-		_, _ = io.Copy(io.Discard, c.stream) // unread data would reset the connection
 	}
 }

@@ -22,3 +22,32 @@ func TestHeldConnectionGetsHeartbeatsUntilItIsServedOrClosed(t *testing.T) {
 		})
 	}
 }
+
+func TestOnewayRequestsOfAHeldConnectionAreCountedEvenIfItsClientHasGone(t *testing.T) {
+	for _, gone := range []bool{false, true} {
+		memnet.Run(t, fmt.Sprint(gone), func(t *testing.T) {
+			verdict, dropped := make(chan bool), make(chan int, 1)
+			p := start(t, Config{
+				Heartbeat:   time.Second,
+				Hold:        func(context.Context) bool { return <-verdict },
+				HeldDropped: func(events int) { dropped <- events },
+			}, Transport{}).dial(t)
+			for _, id := range []int32{0, 1, 0} {
+				p.send(call(id, "x", "event", 0, nil))
+			}
+			if gone {
+				p.Close()
+			}
+			time.Sleep(5 * time.Second)
+			verdict <- false
+			select {
+			case got := <-dropped:
+				if got != 2 {
+					t.Errorf("counted %d events, want 2", got)
+				}
+			case <-time.After(time.Minute):
+				t.Error("no event was counted")
+			}
+		})
+	}
+}

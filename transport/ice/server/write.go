@@ -42,7 +42,9 @@ func (c *conn) write(b []byte) error {
 func (c *conn) writeLocked(b []byte) error {
 	err := c.send(b)
 	c.wrote.Store(monotime.Now())
-	if err != nil {
+	if err != nil && c.held.Load() {
+		c.ready.Store(false) // the client has gone, but closing would discard its unread events
+	} else if err != nil {
 		c.socket.Close()
 	}
 	return err

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"floe/transport/ice"
@@ -40,6 +41,13 @@ func (l *Launch) findReplicas(ctx context.Context) (err error) {
 	c.ReplaceMember = true // as in IceStorm, an empty replica catches up by itself
 	return placePeerPort(ctx, c)
 }
+
+// inactiveAdapterError is the locator's word that a replica is not running. It matches a refused connection, which says
+// the same of a replica with a fixed address.
+type inactiveAdapterError string
+
+func (e inactiveAdapterError) Error() string      { return "adapter " + string(e) + " is not active" }
+func (inactiveAdapterError) Is(target error) bool { return target == syscall.ECONNREFUSED }
 
 // gridReplicas returns the ids of all replicas' Node adapters.
 func (l *Launch) gridReplicas(ctx context.Context) ([]string, error) {
@@ -103,7 +111,7 @@ func (in *instance) resolve(ctx context.Context, address string) ([]string, erro
 		return nil, err
 	}
 	if len(endpoints) == 0 {
-		return nil, fmt.Errorf("adapter %s is not active", id)
+		return nil, inactiveAdapterError(id)
 	}
 	found := net.JoinHostPort(endpoints[0].Host, strconv.Itoa(int(endpoints[0].Port)))
 	if in.hosts != nil {

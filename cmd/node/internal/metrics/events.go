@@ -35,15 +35,16 @@ var (
 
 // events exports the totals over all receivers, including closed ones. In every scrape, offered = delivered + dropped +
 // queued.
-func (s samples) events(stats delivery.Stats) {
+func (s samples) events(stats delivery.Stats, heldDropped uint64) {
 	total := stats.Total
-	s.put(eventsOffered, float64(total.Offered), "ice")
+	s.put(eventsOffered, float64(total.Offered+heldDropped), "ice")
 	s.put(eventsDelivered, float64(total.Delivered), "ice")
 	s.put(eventsQueued, float64(total.Queued), "ice")
 	for _, reason := range delivery.Reasons() {
 		s.put(eventsDropped, float64(total.Dropped[reason]), "ice", reason.String())
 	}
 	s.put(eventsDropped, float64(total.Expired), "ice", delivery.ExpiredLabel)
+	s.put(eventsDropped, float64(heldDropped), "ice", "not_started")
 }
 
 // native exports the totals of native (connection-scoped) subscribers. Their counters are not read atomically, so the

@@ -45,6 +45,7 @@ func newFamily(kind prometheus.ValueType, name, help string, labels []string) fa
 type Snapshot struct {
 	Node, Version string
 	Events        delivery.Stats
+	HeldDropped   uint64 // events that waited in vain for the node's start
 	Budget        delivery.BudgetStats
 	Native        native.Stats
 	Messages      relay.Stats
@@ -80,7 +81,7 @@ func (g *gatherer) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (g *gatherer) Collect(out chan<- prometheus.Metric) {
 	s, now := samples{out}, g.snapshot()
-	s.events(now.Events)
+	s.events(now.Events, now.HeldDropped)
 	s.topics(now.Events, now.View)
 	s.receivers(now.Events, now.View)
 	s.links(now.Events, now.View)

@@ -39,18 +39,27 @@ func (l *admitting) Accept() (net.Conn, error) {
 }
 
 func (l *admitting) admits() bool {
-	if l.firstStart != nil && l.standing.Now().Decide(l.kind) == standing.Wait && l.firstStart() {
-		return true
+	for {
+		changed := l.standing.Changed()
+		now := l.standing.Now()
+		if decision := now.Decide(l.kind); decision != standing.Wait {
+			return decision == standing.Serve
+		}
+		if l.passesEarly(now) {
+			return true
+		}
+		<-changed // a stop ends the wait
 	}
-	return standing.Await(context.Background(), l.standing, l.kind) == nil // a stop ends the wait
 }
 
-// holdRequests implements the Ice server's Config.Hold.
-func (n *Node) holdRequests(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, IceQuorumWait)
-	defer cancel()
-	stage := n.standing.awaitStart(ctx)
-	return stage == stageStarted || stage == stageStopping
+// passesEarly reports whether a waiting connection is accepted. Its client then sends oneway events and never repeats them,
+// so a node without a state must know that this is the first start.
+func (l *admitting) passesEarly(now standing.Standing) bool {
+	if l.firstStart == nil || !l.firstStart() {
+		return false
+	}
+	first, _ := l.standing.cluster.FirstStart()
+	return first || !now.Forming
 }
 
 // admittingPackets is a socket that discards the datagrams that the table refuses.

@@ -24,7 +24,7 @@ type Hooks struct {
 	Resolve func(ctx context.Context, entry string) ([]string, error)
 	// Prepare is called when the node has caught up, and before it serves clients. An error stops the node.
 	Prepare func(ctx context.Context) error
-	// FirstStart reports whether no node serves clients yet, so that Ice clients should wait at this one.
+	// FirstStart reports whether the node's state is that of a service that has yet to serve clients.
 	FirstStart func() bool
 	// Propose makes the changes of Ice clients, and AwaitQuorum is ice.Config.AwaitQuorum.
 	Propose     func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)

@@ -83,7 +83,8 @@ func (n *Node) makeIce() error {
 		Connections: o.MaxConnections, PerAddress: o.MaxPerAddress,
 	}
 	if o.Hooks.FirstStart != nil {
-		serving.Hold = n.holdRequests
+		serving.Hold = n.standing.holdRequests
+		serving.HeldDropped = n.heldDrops.add
 	}
 	if n.iceTLS != nil {
 		serving.Verify = n.iceTLS.Recognize

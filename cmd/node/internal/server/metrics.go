@@ -21,6 +21,7 @@ func (n *Node) metricsSnapshot() metrics.Snapshot {
 		Apps: n.manager.Apps(), View: n.cluster.View(), Cluster: n.cluster.Figures(), LeaderStatus: n.leaderStatus(),
 		Listeners: n.listenerStats(), Refused: n.ice.Refused(), NotAllowed: n.sockets.gate.counts(),
 		Errors: n.http.Stats().Errors, NBI: n.nbi.Stats(), Certificates: n.certificateExpiries(),
+		HeldDropped: n.heldDrops.events.Load(),
 	}
 }
 

@@ -87,6 +87,7 @@ type Node struct {
 	leaveOnce sync.Once
 	standing  nodeStanding
 	drainage  drainage
+	heldDrops heldDrops
 	leaders   atomic.Uint64 // number of leader changes seen
 	// seedProblem holds the reason why the seed routes, or a part of them, were not loaded, or nil.
 	seedProblem atomic.Pointer[seedProblem]

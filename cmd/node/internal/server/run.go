@@ -102,6 +102,9 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	saved, lost := n.hub.Save(limit)
 	left = Undelivered{Events: dropped + saved + lost, Saved: saved}
 	left.Events += int(n.native.Stats().Dropped - before.Dropped)
+	if n.standing.stage.Load() == stageAborted {
+		left.Events += int(n.heldDrops.events.Load())
+	}
 	warnings.end()
 	federation.end()
 	sources.end()

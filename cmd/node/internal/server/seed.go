@@ -168,6 +168,8 @@ func (n *Node) problems() []string {
 	all = append(all, n.federation.Problems()...)
 	all = append(all, n.native.Problems()...)
 	all = append(all, n.discards.Problems(n.cluster.ID())...)
+	all = append(all, n.standing.problems()...)
+	all = append(all, n.heldDrops.problems()...)
 	all = append(all, n.handover.Problems()...)
 	all = append(all, n.formerSpools.problems()...)
 	if p := n.seedProblem.Load(); p != nil && n.cluster.View().Routes.LoadedAt == p.version {

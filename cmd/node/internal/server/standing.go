@@ -32,6 +32,7 @@ type clusterCondition interface {
 	Identity() logstore.Identity
 	View() *fsm.View
 	Outside() bool
+	FirstStart() (first, decided bool)
 	Draining() bool
 	Ready() error
 	Impaired() error
@@ -43,6 +44,7 @@ type clusterCondition interface {
 type nodeStanding struct {
 	cluster clusterCondition
 	stage   atomic.Int32
+	replica bool        // of an IceStorm service
 	forming atomic.Bool // see standing.Standing.Forming
 	changed wake.Broadcast
 }
@@ -51,7 +53,12 @@ type nodeStanding struct {
 func (n *nodeStanding) Now() standing.Standing {
 	c, stage := n.cluster, n.stage.Load()
 	state, lacksState, outdated := c.Identity().State, c.Outside(), c.Outdated()
-	s := standing.Standing{Node: c.ID(), Cause: c.Impaired(), Forming: lacksState && stage == stageStarting && n.forming.Load()}
+	s := standing.Standing{Node: c.ID(), Cause: c.Impaired()}
+	if lacksState && stage == stageStarting && n.forming.Load() {
+		first, decided := c.FirstStart()
+		findingOut := !decided && state == logstore.New
+		s.Forming = first || findingOut
+	}
 	switch {
 	case stage == stageAborted:
 		s.Phase = standing.Aborted
@@ -63,6 +70,8 @@ func (n *nodeStanding) Now() standing.Standing {
 		s.Phase, s.Cause = standing.Joining, nil
 	case outdated != nil:
 		s.Phase, s.Cause = standing.Outdated, outdated
+	case stage == stageStarting && n.isLatecomer():
+		s.Phase, s.Cause = standing.Joining, nil
 	case stage == stageStarting:
 		s.Phase = standing.Starting
 	case stage == stageStopping:
@@ -75,6 +84,12 @@ func (n *nodeStanding) Now() standing.Standing {
 		s.Phase = standing.Impaired
 	}
 	return s
+}
+
+// isLatecomer reports whether this is a new replica whose clients should use the other replicas until it has started.
+func (n *nodeStanding) isLatecomer() bool {
+	first, decided := n.cluster.FirstStart()
+	return n.replica && decided && !first
 }
 
 // Changed implements standing.Source.
@@ -121,8 +136,9 @@ func (n *nodeStanding) awaitStart(ctx context.Context) stage {
 	}
 }
 
-// formFor sets standing.Standing.Forming for at most d.
+// formFor marks the node as a replica, and permits standing.Standing.Forming for at most d.
 func (n *nodeStanding) formFor(d time.Duration) {
+	n.replica = true
 	n.forming.Store(true)
 	time.AfterFunc(d, func() {
 		n.forming.Store(false)

@@ -124,6 +124,7 @@ type stateless struct {
 }
 
 func (stateless) ID() string                    { return "n1" }
+func (stateless) FirstStart() (bool, bool)      { return true, true }
 func (stateless) Outside() bool                 { return true }
 func (stateless) Ready() error                  { return errors.New("in no cluster") }
 func (stateless) Impaired() error               { return nil }
