@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -117,6 +118,42 @@ func TestReleaseRecordingReplays(t *testing.T) {
 		})
 		if !reflect.DeepEqual(recordedEvents(t, got), recordedEvents(t, want)) {
 			t.Errorf("the subscriber got\n%swant\n%s", got, want)
+		}
+	})
+}
+
+// undoableState is stateText without the ids of topics and the serials of subscribers, which an undo assigns again.
+func undoableState(t *testing.T, n *floetest.Node) string {
+	return regexp.MustCompile(`(?m)^((?:topic|subscriber) .*) \d+$`).ReplaceAllString(stateText(t, n), "$1")
+}
+
+// writeUndo saves a node after an apply that has pruned routes and a topic with links and a subscriber, and the undo file.
+func (r release) writeUndo(t *testing.T) {
+	n := r.startNode(t)
+	n.Must("create", "A", "B")
+	n.Must("link", "A", "B", "5")
+	n.Must("link", "B", "A")
+	n.Must("policy", "set", "B", "--durable", "--keep", fixtureKeep)
+	subscribeForever(t, n, "B", "nobody:tcp -h 127.0.0.1 -p 9")
+	n.Must("routes", "load", harness.TempFile(t, manyRoutes(20)))
+	files := map[string]string{"content.txt": undoableState(t, n)}
+	out := r.run(t, "apply", "--addr", n.HTTP(), "--prune", "--yes",
+		harness.TempFile(t, "create A C\n"), harness.TempFile(t, manyRoutes(10)))
+	files["apply.undo"] = harness.ReadFile(t, regexp.MustCompile(`/\S+\.undo`).FindString(out))
+	n.Kill()
+	pack(t, r.file("undo.tar.gz"), files, n)
+}
+
+func TestReleaseUndoFileApplies(t *testing.T) {
+	forEachFixture(t, "undo.tar.gz", func(t *testing.T, archive string) {
+		n, dir := startUnpacked(t, archive)
+		want := harness.ReadFile(t, filepath.Join(dir, "content.txt"))
+		if undoableState(t, n) == want {
+			t.Fatal("there is nothing to undo")
+		}
+		n.Must("apply", "--yes", filepath.Join(dir, "apply.undo"))
+		if got := undoableState(t, n); got != want {
+			t.Errorf("state is\n%s\nwant\n%s", got, want)
 		}
 	})
 }

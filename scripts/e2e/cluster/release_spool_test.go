@@ -103,16 +103,29 @@ func sendNumbered(t *testing.T, conn *ice.Conn, publisher proto.Identity, from, 
 // Backlogs that a release saved are delivered once and in order, before an event that is published after the upgrade.
 func TestReleaseSpoolIsDelivered(t *testing.T) {
 	forEachFixture(t, "spool.tar.gz", func(t *testing.T, archive string) {
-		dir := t.TempDir()
-		unpack(t, archive, dir)
-		want, err := os.ReadFile(filepath.Join(dir, "delivered.txt"))
-		if err != nil { // v0.3.0 had delivered nothing yet
-			want = []byte("A: 0-1499 4000-4000\nB: 0-1499 4000-4000\n")
-		}
-		if got := deliverSpool(t, dir, ""); got != string(want) {
-			t.Errorf("the subscribers got\n%swant\n%s", got, want)
+		t.Run("intact", func(t *testing.T) { checkSpool(t, archive) })
+		name := filepath.Base(archive)
+		hasSpare := !slices.ContainsFunc(releases(t)[:5], func(r release) bool { return strings.HasPrefix(name, r.name) })
+		if hasSpare && !strings.Contains(name, "killed") { // after a crash, the spare has only durable backlogs
+			t.Run("spare manifest", func(t *testing.T) { checkSpool(t, archive, "west/spool/manifest", "east/spool/manifest") })
 		}
 	})
+}
+
+// checkSpool checks what the current binary delivers from a spool fixture that has lost the given files.
+func checkSpool(t *testing.T, archive string, lost ...string) {
+	dir := t.TempDir()
+	unpack(t, archive, dir)
+	for _, file := range lost {
+		noError(t, os.Remove(filepath.Join(dir, file)))
+	}
+	want, err := os.ReadFile(filepath.Join(dir, "delivered.txt"))
+	if err != nil { // v0.3.0 had delivered nothing yet
+		want = []byte("A: 0-1499 4000-4000\nB: 0-1499 4000-4000\n")
+	}
+	if got := deliverSpool(t, dir, ""); got != string(want) {
+		t.Errorf("the subscribers got\n%swant\n%s", got, want)
+	}
 }
 
 // deliverSpool runs a program on the fixture in dir and publishes one more event. It returns the numbers of the events

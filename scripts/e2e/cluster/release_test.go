@@ -59,6 +59,7 @@ var fixturesSince = map[string][]string{
 	"v0.3.0": {"spool.tar.gz"},
 	"v0.4.0": {"killed.spool.tar.gz"},
 	"v0.5.0": {"durable.spool.tar.gz", "handover.tar.gz", "icebox.tar.gz", "export", "recording.jsonl"},
+	"v0.6.0": {"failed.tar.gz", "ended.tar.gz", "vote.tar.gz", "restored.tar.gz", "replicas.tar.gz", "undo.tar.gz"},
 }
 
 // forEachFixture marks the test as parallel, and checks the fixtures with a suffix one after the other.
@@ -87,6 +88,12 @@ func TestReleaseFixturesExist(t *testing.T) {
 			t.Run("handover", r.writeHandover)
 			t.Run("icebox", r.writeIceBox)
 			t.Run("recording", r.writeRecording)
+			t.Run("failed", r.writeFailed)
+			t.Run("ended", r.writeEndedPolicy)
+			t.Run("vote", r.writeReturnedVote)
+			t.Run("restored", r.writeRestored)
+			t.Run("replicas", r.writeReplicas)
+			t.Run("undo", r.writeUndo)
 		}
 		suffixes = append(suffixes, fixturesSince[r.name]...)
 		for _, suffix := range suffixes {
@@ -330,7 +337,7 @@ func pack(t *testing.T, archive string, files map[string]string, nodes ...*floet
 	}
 	for _, n := range nodes {
 		err := filepath.WalkDir(n.Dir, func(path string, d os.DirEntry, err error) error {
-			if err != nil || d.IsDir() || d.Name() == "lock" {
+			if err != nil || d.IsDir() {
 				return err
 			}
 			content, err := os.ReadFile(path)
