@@ -160,8 +160,7 @@ func (g *giver) settle(ctx context.Context) (waiting, inFlight int) {
 	}
 }
 
-// choose sets the target to a member that has room for size bytes: the current one if possible, or else the one that
-// best keeps the order, and then the one with the most room.
+// choose sets the target to a member that has room for size bytes: the current one if possible, or else the best.
 func (g *giver) choose(ctx context.Context, size int) error {
 	var members []string
 	refusals := map[string]string{}
@@ -175,8 +174,7 @@ func (g *giver) choose(ctx context.Context, size int) error {
 		}
 	}
 	replies, failed := roomMethod.Gather(ctx, g.config.Cluster, members, size)
-	best := ""
-	distance := func(id string) int { return g.order.distance(id, replies[id].Follows) }
+	var candidates []candidate
 	durable := g.own().Durable
 	for _, id := range members {
 		switch reply := replies[id]; {
@@ -188,14 +186,14 @@ func (g *giver) choose(ctx context.Context, size int) error {
 			refusals[id] = "its spool is off"
 		case id == g.target:
 			return nil
-		case best == "" || cmp.Or(cmp.Compare(distance(id), distance(best)), cmp.Compare(replies[best].Room, reply.Room)) < 0:
-			best = id
+		default:
+			candidates = append(candidates, candidate{id: id, room: reply.Room, distance: g.order.distance(id, reply.Follows)})
 		}
 	}
-	if best == "" {
+	if len(candidates) == 0 {
 		return noTaker(refusals)
 	}
-	g.target = best
+	g.target = bestTaker(candidates, g.config.Cluster.View())
 	return nil
 }
 
