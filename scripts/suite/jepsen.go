@@ -97,7 +97,8 @@ func buildFloe() (string, error) {
 func createLab(o options) (*lab.Lab, error) {
 	c := lab.Config{Nodes: o.size(), NonVoters: o.nonVoters(), Binary: o.Binary, OtherBinary: o.OtherBinary,
 		OtherNodes: o.Nodes, NATS: o.Workload.has("nats") || o.Workload.has(durable), Flags: o.NodeFlags, TLS: o.TLS,
-		FarNodes: len(o.farNames()), Disks: o.needs(nemesis.Disks), Clocks: o.needs(nemesis.Clocks)}
+		FarNodes: len(o.farNames()), Disks: o.needs(nemesis.Disks), Clocks: o.needs(nemesis.Clocks),
+		FarBinary: userPath(o.FarBinary), Replicas: o.Workload.has(paths), NamedHost: o.Workload.has(paths)}
 	if o.hasSpare() {
 		c.Nodes++ // the spare node that joins and leaves
 	}
@@ -105,7 +106,7 @@ func createLab(o options) (*lab.Lab, error) {
 		c.Nodes, c.FarNodes = len(o.machines()[lab.HomeSite]), len(o.machines()[lab.FarSite])
 	}
 	l, err := lab.Create(c)
-	if err != nil && os.Geteuid() == 0 && !o.needs(nemesis.Root) { // root in a container may not create namespaces
+	if err != nil && os.Geteuid() == 0 && !o.needs(nemesis.Root) && !c.NamedHost { // root in a container may not create namespaces
 		c.Loopback = true
 		return lab.Create(c)
 	}
@@ -117,7 +118,7 @@ var numberedReportFile = regexp.MustCompile(`^([nw][0-9]+\.log|history-.*\.html)
 // isReportFile reports whether a run writes a file of that name. The directory may hold files of the user too.
 func isReportFile(name string) bool {
 	return numberedReportFile.MatchString(name) || slices.Contains([]string{historyFile, sentFile, gotFile, messageFile,
-		backlogFile, natsFile, programFile, linkSentFile, linkGotFile, runInfoFile, logFile, "report.html", "report.json"}, name)
+		backlogFile, natsFile, programFile, pathFile, linkSentFile, linkGotFile, runInfoFile, logFile, "report.html", "report.json"}, name)
 }
 
 // emptyReport creates the report directory, deletes any earlier report in it and writes the run's scenario there.

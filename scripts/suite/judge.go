@@ -91,9 +91,12 @@ func makeReport(dir string) (*report.Page, error) {
 	if !f.External {
 		p.Verdicts = append(p.Verdicts, nodes.Exits)
 	}
-	if f.Workload.operated() {
+	switch {
+	case f.Workload.operated():
 		err = judgeProcedures(p, f, ops, dir)
-	} else {
+	case f.Workload.has(paths):
+		err = judgePaths(p, f, ops, dir)
+	default:
 		err = judgeWorkloads(p, f, ops, notes, dir)
 	}
 	if err := errors.Join(err, draw(p, ops, notes, dir)); err != nil {
@@ -206,7 +209,10 @@ func judgeCluster(p *report.Page, f runInfo, ops []history.Op, configurations []
 func judgeDelivery(p *report.Page, f runInfo, ops []history.Op, notes []history.Event, dir string) error {
 	var errs []error
 	if f.Workload.has("bursts") {
-		p.Verdicts = append(p.Verdicts, check.Bursts(f.Bursts, f.Faults))
+		for _, b := range f.Bursts {
+			p.CountEvents(b.Events, b.Accepted)
+		}
+		p.AddEventVerdicts(check.Bursts(f.Bursts, f.Faults))
 	}
 	if f.Workload.messages() {
 		errs = append(errs, judgeMessages(p, f, ops, dir))
@@ -218,8 +224,7 @@ func judgeDelivery(p *report.Page, f runInfo, ops []history.Op, notes []history.
 		errs = append(errs, judgeBacklogs(p, f, ops, notes, dir))
 	}
 	if f.Workload.has("nats") {
-		verdicts, err := natsVerdicts(f, dir)
-		p.Verdicts, errs = append(p.Verdicts, verdicts...), append(errs, err)
+		errs = append(errs, judgeNATS(p, f, dir))
 	}
 	return errors.Join(errs...)
 }
@@ -299,8 +304,10 @@ func judgeEvents(p *report.Page, f runInfo, dir string) error {
 	}
 	p.Events = &result
 	p.Verdicts = append(p.Verdicts, result.Verdicts...)
-	if !f.Workload.changes() { // no other workload counts operations
-		p.Operations, p.Acknowledged, p.Lost = result.Sent, result.Accepted, result.LostAfterFaults
+	if !f.Workload.changes() {
+		p.Operations += result.Sent
+		p.Acknowledged += result.Accepted
+		p.Lost += result.LostAfterFaults
 	}
 	return nil
 }
@@ -326,19 +333,34 @@ func judgeBacklogs(p *report.Page, f runInfo, ops []history.Op, notes []history.
 	if err != nil {
 		return err
 	}
-	p.Verdicts = append(p.Verdicts, check.Backlogs(check.BacklogRun{Records: records, Ops: ops, Faults: f.Faults,
+	for _, r := range records {
+		if r.Kind == check.Accepted || r.Kind == check.Unconfirmed {
+			p.CountEvents(r.Last-r.First+1, r.Kind == check.Accepted)
+		}
+	}
+	p.AddEventVerdicts(check.Backlogs(check.BacklogRun{Records: records, Ops: ops, Faults: f.Faults,
 		Subscribers: workload.BacklogSubscribers, OtherRelease: f.Versions[otherRelease] != ""})...)
 	return nil
 }
 
-// natsVerdicts reads and checks the records of the nats workload, which may still be growing.
-func natsVerdicts(f runInfo, dir string) ([]check.Verdict, error) {
-	records, err := history.Lines[check.NATSRecord](filepath.Join(dir, natsFile))
+func judgeNATS(p *report.Page, f runInfo, dir string) error {
+	run, err := natsRun(f, dir)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	run := check.NATSRun{Records: records, Nodes: f.servingNodes(), Faults: f.Faults, QuietFrom: f.QuietFrom}
-	return check.NATS(run), nil
+	for _, r := range run.Records {
+		if r.Subscriber == "" {
+			p.CountEvents(1, r.Outcome == history.OK)
+		}
+	}
+	p.AddEventVerdicts(check.NATS(run)...)
+	return nil
+}
+
+// natsRun reads the records of the nats workload, which may still be growing.
+func natsRun(f runInfo, dir string) (check.NATSRun, error) {
+	records, err := history.Lines[check.NATSRecord](filepath.Join(dir, natsFile))
+	return check.NATSRun{Records: records, Nodes: f.servingNodes(), Faults: f.Faults, QuietFrom: f.QuietFrom}, err
 }
 
 // servingNodes returns the nodes that must serve at the end of the run.

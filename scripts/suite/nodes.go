@@ -40,9 +40,15 @@ func (r *run) useToken(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("create a token: %w", err)
 	}
+	for i := range r.nodes {
+		r.nodes[i].Token = token.Secret
+	}
+	if !r.lab.TLS {
+		return r.lab.UseToken(token.Secret)
+	}
 	config, err := certs.Client(certs.Files{CA: r.lab.Nodes[0].Admin().CA})
 	for i := range r.nodes {
-		r.nodes[i].TLS, r.nodes[i].Token = config, token.Secret
+		r.nodes[i].TLS = config
 	}
 	return err
 }

@@ -31,8 +31,8 @@ func jepsenHelp() string {
 
 Flags:
   --workload NAME,...|all   ` + strings.Join(allWorkloads, ", ") + `;
-                            all omits durable; federation, which adds a second cluster; and procedures and
-                            linked-procedures, which the steps from deploy to throw need
+                            all omits durable; federation, which adds a second cluster; procedures and
+                            linked-procedures, which the steps from deploy to throw need; and paths, for hide and nonames
   --nemesis KIND,...|all    ` + wrapKinds() + `
   --time 120s, --seed N     the length and the seed of a random run
   --report DIR              where the report goes (out/jepsen)
@@ -43,6 +43,8 @@ For a new cluster:
   --node-flag FLAG          a flag of floe start for every node, such as --node-flag=--timing=wan; may be repeated
   --tls                     use certificates, a gossip key, an access token and join tokens
   --balancer                with the workload federation: east reaches west only through a load balancer; needs root
+  --round-trip TIME         with two clusters: the distance between them, such as 80ms; needs root
+  --far-binary PATH         with the workload federation: another release, which west runs throughout
   --other-binary PATH       an older release that the voters start on; mixed upgrades them
 With --addr:
   --hook COMMAND            injects the faults; see scripts/hooks. Without it, inject them by hand
@@ -75,6 +77,7 @@ type options struct {
 	NodeFlags []string        `json:"node_flags,omitempty"`
 	TLS       bool            `json:"tls,omitempty"`
 	Balancer  bool            `json:"balancer,omitempty"`
+	RoundTrip time.Duration   `json:"round_trip_ns,omitempty"`
 	Report    string          `json:"-"`
 	Binary    string          `json:"-"`
 	Plan      bool            `json:"-"`
@@ -83,6 +86,8 @@ type options struct {
 
 	// OtherBinary is the release that the voters run until a mixed fault upgrades them, or empty.
 	OtherBinary string `json:"-"`
+	// FarBinary is the release that the far cluster runs, or empty.
+	FarBinary string `json:"-"`
 
 	// knownFailures makes the exit code compare the failures with knownFailuresFile.
 	knownFailures bool
@@ -102,7 +107,8 @@ const minRunTime = 20 * time.Second
 
 // labFlags apply only to a new cluster, and userFlags only to that of --addr.
 var (
-	labFlags  = []string{"nodes", "non-voters", "node-flag", "tls", "balancer", "other-binary", "known-failures"}
+	labFlags = []string{"nodes", "non-voters", "node-flag", "tls", "balancer", "round-trip", "far-binary",
+		"other-binary", "known-failures"}
 	userFlags = []string{"hook", "client-host", "token-file", "tls-ca", "tls-cert", "tls-key"}
 )
 
@@ -130,6 +136,8 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.Balancer, "balancer", false, "")
 	f.StringVar(&o.Binary, "binary", "", "")
 	f.StringVar(&o.OtherBinary, "other-binary", "", "")
+	f.StringVar(&o.FarBinary, "far-binary", "", "")
+	f.DurationVar(&o.RoundTrip, "round-trip", 0, "")
 	f.IntVar(&o.Lab, "lab", 0, "")
 	f.Int64Var(&o.Started, "started", time.Now().UnixNano(), "")
 	o.user.declare(f)
@@ -166,6 +174,14 @@ func parseOptions(args []string) (options, error) {
 	switch linked := o.Workload.has(federation); {
 	case o.Workload.operated() && (len(o.Workload) > 1 || o.external() || o.NonVoters > 0):
 		return o, usage(jepsenUsage, "a workload with procedures cannot be used with another, with --addr or with non-voters")
+	case o.Workload.has(paths) && (len(o.Workload) > 1 || o.external() || o.NonVoters > 0 || o.TLS):
+		return o, usage(jepsenUsage, "the workload paths cannot be used with another, with --addr, with --tls or with non-voters")
+	case o.Workload.has(paths) && o.file == nil:
+		return o, usage(jepsenUsage, "the workload paths needs --scenario")
+	case o.RoundTrip > 0 && (o.farNames() == nil || o.Balancer):
+		return o, usage(jepsenUsage, "--round-trip needs a workload with two clusters, and no balancer")
+	case o.FarBinary != "" && !linked:
+		return o, usage(jepsenUsage, "--far-binary needs the workload federation")
 	case o.Balancer && !linked:
 		return o, usage(jepsenUsage, "--balancer needs the workload federation")
 	case linked && o.external():
@@ -222,6 +238,8 @@ func (o *options) checkRanges() error {
 		return fmt.Errorf("nodes %d: want 3 or 5", o.Nodes)
 	case o.NonVoters < 0 || o.NonVoters > 2:
 		return fmt.Errorf("non-voters %d: want 0, 1 or 2", o.NonVoters)
+	case o.RoundTrip < 0:
+		return fmt.Errorf("round-trip %s: want a positive time", o.RoundTrip)
 	case o.Time < 0:
 		return fmt.Errorf("time %s: want a positive time", o.Time)
 	}
@@ -312,6 +330,12 @@ func (o options) command() string {
 	}
 	if o.OtherBinary != "" {
 		add("other-binary", o.OtherBinary)
+	}
+	if o.FarBinary != "" {
+		add("far-binary", o.FarBinary)
+	}
+	if o.RoundTrip > 0 {
+		add("round-trip", o.RoundTrip)
 	}
 	if o.Balancer {
 		words = append(words, "--balancer")

@@ -176,7 +176,8 @@ func (o options) obstacle(s schedule.Step) string {
 	if reason := o.workloadObstacle(s); reason != "" {
 		return reason
 	}
-	if f.Needs&nemesis.Root != 0 && os.Geteuid() != 0 {
+	needsRoot := f.Needs&nemesis.Root != 0 || o.Workload.has(paths)
+	if needsRoot && os.Geteuid() != 0 {
 		return "needs root: run the command with sudo"
 	}
 	if f.Needs&nemesis.Clocks != 0 && !lab.ClocksSupported() {
@@ -192,6 +193,12 @@ func (o options) obstacle(s schedule.Step) string {
 func (o options) workloadObstacle(s schedule.Step) string {
 	f := nemesis.Of(s.Kind)
 	switch operated := o.Workload.operated(); {
+	case o.Workload.has(paths):
+		if !slices.Contains(pathKinds, s.Kind) {
+			return "cannot run under the workload paths"
+		}
+	case f.Needs&nemesis.NamedHost != 0:
+		return "needs the workload paths"
 	case s.Kind == schedule.Recover && o.Workload.has(federation) && !o.Workload.has(durable):
 		atHome := len(s.Victims) > 0 && !o.cluster().IsFar(s.Victims[0])
 		if atHome || s.Variant == schedule.Stale {
@@ -283,6 +290,9 @@ func (o options) scenarioText() string {
 	set("workload", o.Workload)
 	set("seed", o.Seed)
 	set("time", o.Time)
+	if o.RoundTrip > 0 {
+		set("round-trip", o.RoundTrip)
+	}
 	if o.Balancer {
 		set("balancer", true)
 	}

@@ -40,8 +40,8 @@ type run struct {
 	got  *history.Log
 	// messages is the log of RMR messages.
 	messages *history.Log
-	// backlogLog, natsLog, durableLog and programLog hold the records of those workloads.
-	backlogLog, natsLog, durableLog, programLog *history.Log
+	// backlogLog, natsLog, durableLog, programLog and pathLog hold the records of those workloads.
+	backlogLog, natsLog, durableLog, programLog, pathLog *history.Log
 	// linkSent and linkGot are like sent and got, for the federation workload.
 	linkSent, linkGot *history.Log
 
@@ -66,6 +66,7 @@ type run struct {
 	durable    *workload.Durable
 	probe      *workload.Probe
 	federation *workload.Federation
+	paths      *workload.Paths
 	programs   *workload.Programs
 	// operator is nil unless the run has programs. Its procedures change nodes and far.
 	operator *operator.Operator
@@ -85,7 +86,7 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 		name string
 	}{{&r.log, historyFile}, {&r.sent, sentFile}, {&r.got, gotFile}, {&r.messages, messageFile},
 		{&r.backlogLog, backlogFile}, {&r.natsLog, natsFile}, {&r.linkSent, linkSentFile}, {&r.linkGot, linkGotFile},
-		{&r.durableLog, durableFile}, {&r.programLog, programFile}} {
+		{&r.durableLog, durableFile}, {&r.programLog, programFile}, {&r.pathLog, pathFile}} {
 		log, err := history.Create(filepath.Join(o.Report, f.name), start)
 		if err != nil {
 			return nil, err
@@ -104,6 +105,11 @@ func newRun(o options, l *lab.Lab, nodes []workload.Node) (*run, error) {
 	if o.Workload.operated() {
 		if err := r.createOperator(); err != nil {
 			return nil, err
+		}
+	}
+	if o.RoundTrip > 0 {
+		if err := l.SetRoundTrip(o.RoundTrip); err != nil {
+			return nil, fmt.Errorf("--round-trip: %w", err)
 		}
 	}
 	if o.Balancer {
@@ -148,11 +154,15 @@ func (r *run) close() error {
 	if r.durable != nil {
 		r.durable.Close()
 	}
+	if r.paths != nil {
+		r.paths.Close()
+	}
 	if r.programs != nil {
 		r.programs.Close()
 	}
 	return errors.Join(r.log.Close(), r.sent.Close(), r.got.Close(), r.messages.Close(), r.backlogLog.Close(),
-		r.natsLog.Close(), r.linkSent.Close(), r.linkGot.Close(), r.durableLog.Close(), r.programLog.Close())
+		r.natsLog.Close(), r.linkSent.Close(), r.linkGot.Close(), r.durableLog.Close(), r.programLog.Close(),
+		r.pathLog.Close())
 }
 
 // execute starts the cluster and runs the safety and liveness phases. An error means that the run is invalid and the
@@ -296,6 +306,9 @@ func (r *run) nemesis() *nemesis.Nemesis {
 	if r.federation != nil {
 		n.Operator = operator.FarRecovery{Lab: r.lab, Nodes: r.options.cluster().Names}
 	}
+	if r.paths != nil {
+		n.Operator = operator.NewPaths(r.lab)
+	}
 	if r.operator != nil {
 		n.Operator, n.Far = followedOperator{r.operator, r}, r.options.machines()[lab.FarSite]
 		n.Witness.Nodes = slices.Concat(r.watch.nodes, r.watchFar.nodes)
@@ -381,6 +394,10 @@ func (r *run) finish(ctx context.Context) error {
 	r.phase("final reads")
 	r.runInfo.Calm.End = r.log.Now()
 	r.runInfo.LeaderChanges = r.watch.changes()
+	if r.paths != nil {
+		r.finishPaths(ctx)
+		return nil
+	}
 	if r.operator != nil {
 		r.finishProcedures(ctx)
 		return nil
@@ -442,8 +459,8 @@ func (r *run) complete() bool {
 
 // natsComplete reports whether the NATS messages that have arrived so far pass all checks.
 func (r *run) natsComplete() bool {
-	verdicts, err := natsVerdicts(r.runInfo, r.options.Report)
-	return err == nil && !slices.ContainsFunc(verdicts, func(v check.Verdict) bool { return v.IsBroken() })
+	records, err := natsRun(r.runInfo, r.options.Report)
+	return err == nil && !slices.ContainsFunc(check.NATS(records), check.Verdict.IsBroken)
 }
 
 func (r *run) phase(name string) { r.log.Note("phase", "", name, nil) }

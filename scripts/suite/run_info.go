@@ -28,6 +28,7 @@ const (
 	natsFile     = "nats.jsonl"
 	durableFile  = "durable.jsonl"
 	programFile  = "procedures.jsonl"
+	pathFile     = "paths.jsonl"
 	linkSentFile = "links-published.jsonl"
 	linkGotFile  = "links-delivered.jsonl"
 	runInfoFile  = "run.json"
@@ -95,6 +96,9 @@ func newRunInfo(o options, l *lab.Lab) runInfo {
 		return f
 	}
 	f.Versions["floe"] = output(o.Binary, "version")
+	if o.FarBinary != "" {
+		f.Versions["far floe"] = output(l.FarBinary, "version")
+	}
 	if o.OtherBinary != "" {
 		f.Versions[otherRelease] = output(o.OtherBinary, "version")
 	}

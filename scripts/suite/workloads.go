@@ -18,7 +18,7 @@ type workloads []string
 var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk", "backlogs", "nats"}
 
 // specialWorkloads lists the workloads that run only if they are named.
-var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures}
+var specialWorkloads = workloads{durable, federation, procedures, linkedProcedures, paths}
 
 // basicWorkloads is the default for scenarios and for a user's cluster. They leave routes and members alone.
 var basicWorkloads = workloads{"graph", "events", "nats"}
@@ -111,6 +111,9 @@ func (r *run) createWorkloads() {
 	if chosen.has(federation) {
 		r.federation = r.newFederation()
 	}
+	if chosen.has(paths) {
+		r.paths = r.newPaths()
+	}
 	if chosen.has(durable) {
 		r.durable = r.newDurable()
 	}
@@ -124,6 +127,12 @@ func (r *run) createWorkloads() {
 
 // setUp sets up each workload in turn. The cluster must be healthy.
 func (r *run) setUp(ctx context.Context) error {
+	if r.paths != nil {
+		if err := r.paths.Setup(ctx); err != nil {
+			return err
+		}
+		return r.useToken(ctx) // from now on, a replica that starts empty cannot join
+	}
 	if r.operator != nil {
 		return r.operator.Setup(ctx)
 	}
@@ -191,6 +200,10 @@ func (r *run) setUp(ctx context.Context) error {
 
 // work starts all workloads.
 func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
+	if r.paths != nil {
+		all.Go(func() { r.paths.Run(ctx) })
+		return
+	}
 	if r.programs != nil {
 		all.Go(func() { r.programs.Run(ctx) })
 		return

@@ -49,11 +49,16 @@ func (s *backlogSubscriber) wasHandedOver(number int) bool {
 const orderPatience = 15 * time.Second
 
 // orderLapses returns the periods in which a node may have stopped holding newer events for those that it handed over:
-// it lost its data directory, or faults followed each other for so long that it may have given up on the taker.
+// it lost its data directory, it may have lost track of a taker that departed too, or faults followed each other for so long
+// that it may have given up on the taker. The spare node of the members workload excuses nothing, because a giver must
+// prefer the long-standing voters.
 func orderLapses(node string, faults []Fault) (lapses []Span) {
 	var outages []Span
 	for _, f := range faults {
 		if forgets := f.has(LosesSpool|OldData|Replaced) || f.Verb == "renew"; forgets && f.affects(node) {
+			lapses = append(lapses, Span{f.Start, f.End})
+		}
+		if hidesNextTaker(f, node, faults) {
 			lapses = append(lapses, Span{f.Start, f.End})
 		}
 		if away := f.affects(node) && len(f.Nodes) == 1 && f.has(Down|HandsOver); !away && !f.Between {
@@ -66,6 +71,17 @@ func orderLapses(node string, faults []Fault) (lapses []Span) {
 		}
 	}
 	return lapses
+}
+
+// hidesNextTaker reports whether f is the departure of a possible taker that the giver may have missed: the giver was out
+// of the cluster itself, or the taker returned empty.
+func hidesNextTaker(f Fault, giver string, faults []Fault) bool {
+	if !f.has(HandsOver) || f.affects(giver) {
+		return false
+	}
+	return f.Verb == "renew" || slices.ContainsFunc(faults, func(own Fault) bool {
+		return own.has(HandsOver) && own.affects(giver) && failover(own).overlaps(Span{f.Start, f.End})
+	})
 }
 
 // mayBeOvertaken reports whether newer events may have arrived before one that arrived at the given time.

@@ -239,3 +239,21 @@ func TestHandOverExcusesOnlyItsOwnEventsAndTheCrashesNearIt(t *testing.T) {
 		})
 	}
 }
+
+func TestHandOverLosesItsOrderOnlyToADepartureThatTheGiverMayMiss(t *testing.T) {
+	for name, c := range map[string]struct {
+		other  check.Fault
+		broken bool
+	}{
+		"while the giver is out":  {verbAt("churn", "leave", 11, 13, "n2"), false},
+		"after its return":        {verbAt("churn", "leave", 17, 18, "n2"), true},
+		"the taker returns empty": {verbAt("churn", "renew", 17, 18, "n2"), false},
+		"after the delivery":      {verbAt("churn", "renew", 30, 31, "n2"), true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run := crashRun([]check.BacklogRecord{received(5001, 10_000, 19_000, 19_500), received(1, 5000, 20_000, 21_000)}, nil)
+			run.Faults = []check.Fault{verbAt("churn", "remove", 10, 12, "n1"), c.other}
+			wantBroken(t, check.Backlogs(run)[2], c.broken)
+		})
+	}
+}

@@ -34,6 +34,7 @@ const (
 	MixedNodes         ID = "mixed-nodes"
 	StaleVoter         ID = "stale-voter"
 	RemovedRejoins     ID = "removed-rejoins"
+	HealthyWay         ID = "healthy-way"
 	EventsOnce         ID = "events-once"
 	EventsOrdered      ID = "events-ordered"
 	EventsUnchanged    ID = "events-unchanged"
@@ -155,6 +156,8 @@ var Guarantees = []Guarantee{
 		"A running majority elects a leader, even if a voter missed a join and a leave"},
 	{RemovedRejoins, Availability, "the fault rejoin",
 		"A node that was removed while it was down can rejoin by itself"},
+	{HealthyWay, Availability, "a scenario with the workload paths",
+		"A fault of floe, or on floe's own path, does not stop traffic that has a healthy way"},
 	{EventsOnce, Delivery, "--workload events",
 		"Within a cluster, no event of an ordinary topic reaches a subscriber twice by one path"},
 	{EventsOrdered, Delivery, "--workload events",
@@ -178,7 +181,7 @@ var Guarantees = []Guarantee{
 	{BacklogInDelivery, Delivery, "--workload backlogs",
 		"A crash loses only the documented part of an Ice backlog that is being delivered"},
 	{BacklogOnce, Delivery, "--workload backlogs",
-		"Backlogs arrive unchanged, in order and never twice"},
+		"Backlogs arrive unchanged, never twice, and in order except as documented for a hand-over"},
 	{BacklogHandedOver, Delivery, "--workload backlogs",
 		"Backlogs survive when their node leaves, or is removed and joins again"},
 	{DurableNoLoss, Delivery, "--workload durable",

@@ -56,6 +56,7 @@ var testedBy = map[ID]func(Fault) bool{
 	LateCopy:           ofKind("late"),
 	StaleVoter:         ofKind("turnover"),
 	RemovedRejoins:     ofKind("rejoin"),
+	HealthyWay:         anyFault,
 	DurableNoLoss:      anyFault,
 	LinksNoLoss:        anyFault,
 	LinksResume:        anyFault,

@@ -52,6 +52,13 @@ type Lab struct {
 	Binary string `json:"binary"`
 	// OtherBinary is the lab's copy of another release, if any.
 	OtherBinary string `json:"other_binary,omitempty"`
+	// FarBinary is the lab's copy of the far cluster's release, if that differs.
+	FarBinary string `json:"far_binary,omitempty"`
+	// RoundTrip is the distance between the two clusters; see SetRoundTrip.
+	RoundTrip time.Duration `json:"round_trip_ns,omitempty"`
+	// Replicas and NamedHost are as in [Config].
+	Replicas  bool `json:"replicas,omitempty"`
+	NamedHost bool `json:"named_host,omitempty"`
 	// Flags are added to every start of a node.
 	Flags []string `json:"flags,omitempty"`
 	// NATS is set if the nodes have NATS listeners.
@@ -70,6 +77,8 @@ type Lab struct {
 	// OnProcess, if not nil, is called when a node's process starts or ends. For a process that exited without a signal
 	// from the lab, output is the end of its log. Set it before the first start.
 	OnProcess func(node string, event history.ProcessEvent, output string) `json:"-"`
+
+	commandFlags []string // see UseToken
 
 	dir    string
 	saving sync.Mutex // guards the fields that save writes, and the state file
@@ -105,6 +114,12 @@ type Config struct {
 	// OtherBinary is another release, which the first OtherNodes nodes run until they are upgraded.
 	OtherBinary string
 	OtherNodes  int
+	// FarBinary is a release that the far cluster runs throughout, instead of Binary.
+	FarBinary string
+	// Replicas makes the nodes run in place of IceStorm's replicas, and serve rtmgr's REST API.
+	Replicas bool
+	// NamedHost gives the lab a host that the nodes know as HostName. It needs root, and excludes Clocks.
+	NamedHost bool
 	// Flags are added to every start of a node.
 	Flags []string
 	// NATS gives each node a NATS listener.
@@ -126,7 +141,7 @@ func Create(c Config) (*Lab, error) {
 	}
 	root := os.Geteuid() == 0 && !c.Loopback
 	l := &Lab{Namespaces: root, Disks: root && c.Disks, Clocks: root && c.Clocks && ClocksSupported(), Flags: c.Flags,
-		NATS: c.NATS, TLS: c.TLS, Cuts: map[string][]Cut{}}
+		NATS: c.NATS, TLS: c.TLS, Replicas: c.Replicas, NamedHost: c.NamedHost, Cuts: map[string][]Cut{}}
 	if !c.Stay {
 		l.Owner = self()
 	}
@@ -144,7 +159,9 @@ func Create(c Config) (*Lab, error) {
 		n.Name, n.Far = name, true
 		l.Nodes = append(l.Nodes, n)
 	}
-	if err := errors.Join(l.takeBinaries(c), l.save(), l.makeCertificates(), l.build(), l.makeDisks()); err != nil {
+	err := errors.Join(l.takeBinaries(c), l.save(), l.makeCertificates(), l.build(), l.makeDisks(), l.configureReplicas(),
+		l.makeNamedHost())
+	if err != nil {
 		return nil, errors.Join(err, l.Remove())
 	}
 	return l, nil
@@ -180,11 +197,16 @@ func (l *Lab) takeNumber() error {
 // takeBinaries copies the binaries into the lab, so that a later build does not affect a running cluster.
 func (l *Lab) takeBinaries(c Config) error {
 	l.Binary = filepath.Join(l.dir, "bin", "floe")
-	if c.OtherBinary == "" {
-		return copyBinary(c.Binary, l.Binary)
+	errs := []error{copyBinary(c.Binary, l.Binary)}
+	if c.OtherBinary != "" {
+		l.OtherBinary = filepath.Join(l.dir, "other-bin", "floe")
+		errs = append(errs, copyBinary(c.OtherBinary, l.OtherBinary))
 	}
-	l.OtherBinary = filepath.Join(l.dir, "other-bin", "floe")
-	return errors.Join(copyBinary(c.Binary, l.Binary), copyBinary(c.OtherBinary, l.OtherBinary))
+	if c.FarBinary != "" {
+		l.FarBinary = filepath.Join(l.dir, "far-bin", "floe")
+		errs = append(errs, copyBinary(c.FarBinary, l.FarBinary))
+	}
+	return errors.Join(errs...)
 }
 
 func copyBinary(from, to string) error {

@@ -69,11 +69,13 @@ func (l *Lab) applyLines() error {
 		return l.save()
 	}
 	errs := []error{l.stopWire()}
-	if len(l.Lines) > 0 {
+	if l.needsWire() {
 		errs = append(errs, l.save(), l.startWire())
 	}
 	return errors.Join(append(errs, l.save())...)
 }
+
+func (l *Lab) needsWire() bool { return len(l.Lines) > 0 || l.RoundTrip > 0 }
 
 // degradedNodes returns the nodes at the receiving end of a degraded line.
 func (l *Lab) degradedNodes() []*Node {
@@ -94,6 +96,13 @@ func (l *Lab) linesTo(name string) map[string]Quality {
 			if line.To == name {
 				lines[line.From] = lines[line.From].and(line.Quality)
 			}
+		}
+	}
+	if to, err := l.Node(name); err == nil && l.RoundTrip > 0 {
+		for _, from := range l.Site(!to.Far) {
+			q := lines[from.Name]
+			q.Delay += l.RoundTrip / 2
+			lines[from.Name] = q
 		}
 	}
 	return lines

@@ -39,7 +39,7 @@ func (n *Node) Command(ctx context.Context, args ...string) (string, error) {
 
 // Recover runs floe recover on the data of a stopped node, as the only survivor.
 func (n *Node) Recover(ctx context.Context) error {
-	_, err := n.lab.Output(ctx, n.lab.Binary, "recover", "--data", n.Data(), "--members", n.Name+"="+n.Peer(), "--yes")
+	_, err := n.lab.Output(ctx, n.siteBinary(), "recover", "--data", n.Data(), "--members", n.Name+"="+n.Peer(), "--yes")
 	return err
 }
 

@@ -221,7 +221,7 @@ func (n *Node) floe(ctx context.Context, args ...string) (string, error) {
 		ctx, cancel = context.WithTimeout(ctx, commandTimeout)
 		defer cancel()
 	}
-	return n.lab.Output(ctx, slices.Concat([]string{n.lab.Binary}, args, n.tlsFlags(admin))...)
+	return n.lab.Output(ctx, slices.Concat([]string{n.siteBinary()}, args, n.tlsFlags(admin), n.lab.commandFlags)...)
 }
 
 // others returns an address of each other node of the same cluster.

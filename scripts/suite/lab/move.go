@@ -38,7 +38,7 @@ func (l *Lab) Move(names ...string) error {
 		errs = append(errs, err)
 	}
 	errs = append(errs, l.applyCuts()) // the nft rules contain addresses
-	if len(l.Lines) > 0 {
+	if l.needsWire() {
 		errs = append(errs, l.applyLines())
 	}
 	return errors.Join(errs...)

@@ -155,7 +155,9 @@ func (n *Node) arguments() []string {
 	if n.NonVoter {
 		args = append(args, "--non-voter")
 	}
-	if len(join) > 0 {
+	if n.lab.Replicas { // their configuration lists the others
+		args = append(args, n.replicaFlags()...)
+	} else if len(join) > 0 {
 		args = append(args, "--join", strings.Join(join, ","))
 	}
 	return append(append(args, n.lab.Flags...), n.next.flags...)
@@ -179,11 +181,11 @@ func (n *Node) Start() error {
 		return err
 	}
 	defer log.Close()
-	binary := n.lab.Binary
+	binary := n.siteBinary()
 	if n.OtherRelease {
 		binary = n.lab.OtherBinary
 	}
-	cmd := exec.Command(binary, n.arguments()...)
+	cmd := n.command(binary, n.arguments()...)
 	n.next, cmd.Env = startup{}, environment()
 	cmd.Dir, cmd.Stdout, cmd.Stderr = n.lab.dir, log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a Ctrl-C must reach only the harness

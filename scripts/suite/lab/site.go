@@ -36,6 +36,23 @@ func (l *Lab) Site(far bool) []*Node {
 	return slices.DeleteFunc(slices.Clone(l.Nodes), func(n *Node) bool { return n.Far != far })
 }
 
+// siteBinary returns the floe program of the node's cluster.
+func (n *Node) siteBinary() string {
+	if n.Far && n.lab.FarBinary != "" {
+		return n.lab.FarBinary
+	}
+	return n.lab.Binary
+}
+
+// SetRoundTrip delays the packets between the two clusters, by half of d in each direction. Heal does not undo it.
+func (l *Lab) SetRoundTrip(d time.Duration) error {
+	if !l.Namespaces {
+		return ErrNoNetwork
+	}
+	l.RoundTrip = d
+	return l.applyLines()
+}
+
 // Renew replaces the node's machine with one at another address: the node leaves, and its data is deleted.
 func (n *Node) Renew(ctx context.Context) error {
 	if err := n.TakeOut(ctx, n.Leave); err != nil {
@@ -52,7 +69,7 @@ func (n *Node) Renew(ctx context.Context) error {
 }
 
 // SetEmpty kills the node if that changes whether it is empty. An empty node starts without its data, as if its volume
-// were not mounted, and waits to join at an address where nothing listens.
+// were not mounted, and waits to join at an address where nothing listens. A replica asks the other replicas instead.
 func (n *Node) SetEmpty(empty bool) error {
 	if n.Empty == empty {
 		return nil

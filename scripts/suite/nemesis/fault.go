@@ -47,7 +47,8 @@ const (
 	Disks        // a file system for each node
 	Clocks       // a wall clock for each node
 	Strace
-	Spare // a node that is not a permanent member
+	Spare     // a node that is not a permanent member
+	NamedHost // the xApp of the paths workload
 )
 
 // Mode describes how a fault fits into a schedule. Only an Overlapping fault can be injected by hand or by a hook, or

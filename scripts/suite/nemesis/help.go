@@ -65,7 +65,9 @@ func (f Fault) requirements() string {
 		applies bool
 		word    string
 	}{{f.Needs&Root != 0, "root"}, {f.Needs&Clocks != 0, "amd64"}, {f.Needs&Strace != 0, "strace"},
-		{f.Mode != Overlapping && f.Mode != Procedure, "to run alone"}, {f.Mode == Procedure, "[procedures](#procedures)"}} {
+		{f.Mode != Overlapping && f.Mode != Procedure, "to run alone"},
+		{f.Mode == Procedure && f.Needs&NamedHost == 0, "[procedures](#procedures)"},
+		{f.Needs&NamedHost != 0, "[paths](#healthy-ways)"}} {
 		if n.applies {
 			words = append(words, n.word)
 		}

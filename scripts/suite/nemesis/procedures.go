@@ -44,6 +44,16 @@ var procedures = []Fault{
 		"stop a durable subscriber; on its return it ignores AlreadySubscribed, or unsubscribes and subscribes",
 		schedule.SamePort, "new-port", schedule.Resubscribe).untilHealed(),
 	procedure(schedule.Throw, site, 0, "make a durable subscriber throw an exception at every event").untilHealed(),
+	pathFault(schedule.Hide, symptom.Hidden, "drop the packets from these nodes to an xApp that its sender still reaches"),
+	pathFault(schedule.NoNames, symptom.NoNames, "make name resolution fail on these nodes; open connections stay"),
+}
+
+// pathFault defines a fault between nodes and an xApp of the paths workload.
+func pathFault(kind schedule.Kind, probe symptom.Probe, help string) Fault {
+	f := procedure(kind, many, check.KeepsServing, help).untilHealed().neverDrawn()
+	f.Needs = Root | NamedHost
+	f.symptom = probe
+	return f
 }
 
 // procedure defines a step that is over when it has been carried out. The first variant is the default.
@@ -124,7 +134,7 @@ func (n *Nemesis) beginProcedure(s step, victims []string) error {
 	if err := n.Operator.Begin(s, victims); err != nil {
 		return &refusal{error: err}
 	}
-	if s.Kind != schedule.Unplug {
+	if hasProbe := slices.Contains([]schedule.Kind{schedule.Unplug, schedule.Hide, schedule.NoNames}, s.Kind); !hasProbe {
 		n.faults[s.Number].Sighting = check.Sighting{Symptom: check.Seen, Evidence: "each of its actions succeeded"}
 	}
 	return nil

@@ -275,3 +275,29 @@ func duration(d time.Duration) string {
 	}
 	return fmt.Sprintf("%.1f s", d.Seconds())
 }
+
+// CountEvents adds published events to the totals of the last line, unless that counts changes.
+func (p *Page) CountEvents(events int, acknowledged bool) {
+	if p.HasChanges {
+		return
+	}
+	p.Operations += events
+	if acknowledged {
+		p.Acknowledged += events
+	}
+}
+
+// AddEventVerdicts adds the verdicts on those events. Deliveries count as lost beyond their documented bounds.
+func (p *Page) AddEventVerdicts(verdicts ...check.Verdict) {
+	p.Verdicts = append(p.Verdicts, verdicts...)
+	if p.HasChanges {
+		return
+	}
+	for _, v := range verdicts {
+		for _, l := range v.Losses {
+			if l.Exceeded() {
+				p.Lost += l.Lost - *l.Limit
+			}
+		}
+	}
+}

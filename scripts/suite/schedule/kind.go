@@ -55,6 +55,8 @@ const (
 	Unplug     Kind = "unplug"
 	Away       Kind = "away"
 	Throw      Kind = "throw"
+	Hide       Kind = "hide"
+	NoNames    Kind = "nonames"
 )
 
 // Values of [Step.Variant].
