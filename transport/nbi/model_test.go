@@ -133,25 +133,7 @@ func (m *model) expect(item string) (allowed, listed bool) {
 	return m.called[item], m.rans[name] == host
 }
 
-func isSubscription(item string) bool { return item[0] >= '0' && item[0] <= '9' }
-
-// others returns the other hosts that may get a copy from an item's route, or for a subscription all other xApps.
-func (m *model) others(item string) (hosts []string) {
-	name, own, _ := strings.Cut(item, ">")
-	for other := range m.called {
-		otherName, host, _ := strings.Cut(other, ">")
-		related := otherName == name && name != "xApp"
-		if isSubscription(item) {
-			related = isSubscription(other) || otherName == "xApp"
-		}
-		if allowed, _ := m.expect(other); allowed && related && host != own {
-			hosts = append(hosts, host)
-		}
-	}
-	return hosts
-}
-
-// check compares the routes with the model. Only crossed calls may take time to settle, and an unlisted or shared item
+// check compares the routes with the model. Only crossed calls may take time to settle, and an unlisted item
 // whose application was down.
 func (m *model) check(settled bool) {
 	routed := m.routed()
@@ -169,16 +151,10 @@ func (m *model) check(settled bool) {
 	for _, item := range slices.AppendSeq(slices.Clone(routed), maps.Keys(m.called)) {
 		_, host, _ := strings.Cut(item, ">")
 		allowed, listed := m.expect(item)
-		others := m.others(item)
-		needsProbe := !listed || len(others) > 0 || isSubscription(item)
-		if allowed && needsProbe && m.shaky[host] && !settled {
+		if allowed && !listed && m.shaky[host] && !settled {
 			continue
 		}
-		staysWhileDown := listed && !slices.ContainsFunc(others, isUp)
-		if allowed && staysWhileDown && !isUp(host) && isSubscription(item) && len(others) > 0 {
-			continue // all xApps are down, and the result depends on which failed first
-		}
-		if want := allowed && (isUp(host) || staysWhileDown); slices.Contains(routed, item) != want {
+		if want := allowed && (isUp(host) || listed); slices.Contains(routed, item) != want {
 			m.t.Fatalf("%s: routed is %v after\n%s", item, !want, strings.Join(m.steps, "\n"))
 		}
 	}

@@ -38,7 +38,7 @@ func NewSources(config SourcesConfig) *Sources {
 		}}
 }
 
-// source is one periodic request to a manager, or the probes of the receivers.
+// source is one periodic request to a manager, or restoreReceivers.
 type source struct {
 	name string
 	// poll makes the request and commits the result. again is true if the next poll should come soon.
@@ -62,8 +62,7 @@ func (s *Sources) Run(ctx context.Context) error {
 }
 
 func (s *Sources) sources() []source {
-	receivers := &receiverWatch{Sources: s}
-	list := []source{{"receivers", receivers.poll, receivers.recheck, receivers.forget}}
+	list := []source{{"receivers", s.restoreReceivers, func(context.Context) bool { return false }, func() {}}}
 	for _, f := range s.followers() {
 		list = append(list, source{f.manager, f.poll, f.recheck, f.forget})
 	}
