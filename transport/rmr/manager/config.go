@@ -82,6 +82,8 @@ type Config struct {
 	// Log receives messages for the operator. If nil, they are discarded.
 	Log hclog.Logger
 
+	// smallTable is the size up to which a table is sent in place of a route delta, 64 KiB if zero.
+	smallTable int
 	// sendQueue is the kernel's, unless a test with an in-memory network replaces it.
 	sendQueue sendQueue
 }
@@ -91,6 +93,7 @@ func (c Config) withDefaults() Config {
 	c.Expire = cmp.Or(c.Expire, 24*time.Hour)
 	c.Connections = cmp.Or(c.Connections, 4096)
 	c.Apps = cmp.Or(c.Apps, fsm.MaxApps)
+	c.smallTable = cmp.Or(c.smallTable, 64<<10)
 	c.Rate = cmp.Or(c.Rate, 50)
 	c.AckTimeout = cmp.Or(c.AckTimeout, 10*time.Second)
 	c.WriteTimeout = cmp.Or(c.WriteTimeout, 5*time.Second)

@@ -19,7 +19,7 @@ import (
 func TestFirstPushIsAFullTableWhileRoutesChange(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
-		m := serve(t, g)
+		m := serve(t, g, withDeltas)
 		g.load(t, "mse|100|-1|a:1")
 		stop, stopped := make(chan struct{}), make(chan struct{})
 		go func() {
@@ -95,7 +95,7 @@ func TestAcknowledgementsAreCommitted(t *testing.T) {
 func TestEntriesForOtherAppsAreNotPushed(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
-		m := serve(t, g)
+		m := serve(t, g, withDeltas)
 		a := start(t, m.address, func(c *rmrapp.Config) { c.Name = "localhost" })
 		b := start(t, m.address, func(c *rmrapp.Config) { c.Name = "localhost" })
 		g.load(t, "mse|100,"+a.ID()+"|-1|a:1", "mse|101|-1|c:1", "mse|102,nobody:1|-1|c:1")
@@ -131,7 +131,7 @@ func TestEntriesForOtherAppsAreNotPushed(t *testing.T) {
 func TestEntryOfAForgottenAppIsSentToAll(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
-		m := serve(t, g)
+		m := serve(t, g, withDeltas)
 		a := start(t, m.address)
 		other := "other:4560"
 		g.must(t, fsm.RegisterApp{Name: other, Node: "n9"})
@@ -149,7 +149,7 @@ func TestEntryOfAForgottenAppIsSentToAll(t *testing.T) {
 func TestRefusedTableIsReportedAndResentInFull(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
-		m := serve(t, g)
+		m := serve(t, g, withDeltas)
 		g.load(t, "mse|100|-1|a:1")
 		a := start(t, m.address)
 		routed(t, a, 100, "a:1")
@@ -410,4 +410,22 @@ func TestAppThatNeverAcksIsNotForgotten(t *testing.T) {
 		}
 		noFaults(t, a)
 	})
+}
+
+func TestOnlyRouteChangesOfASmallTableAreSentAsAFullTable(t *testing.T) {
+	for size, want := range map[int]routing.Kind{50 << 10: routing.FullTable, 64 << 10: routing.TableDelta} {
+		memnet.Run(t, fmt.Sprint(size), func(t *testing.T) {
+			g := newFakeNode(t)
+			g.load(t, append(filler(size), "mse|101|-1|%meid", "mme_ar|o:1|m1")...)
+			a := start(t, serve(t, g).address)
+			allCurrent(t, g, 1)
+			g.load(t, "updatert|start", "mse|100|-1|a:2", "mme_del|m1")
+			routed(t, a, 100, "a:2")
+			if owner := a.Lookup(101, -1, "m1"); kindOf(a) != want || len(owner) > 0 {
+				t.Errorf("kind = %v, owner = %v, want %v and no owner", kindOf(a), owner, want)
+			}
+			g.load(t, "updatert|start", "mme_ar|o:1|m2")
+			wait(t, a, "has a map update", func(a *rmrapp.App) bool { return kindOf(a) == routing.MapUpdate })
+		})
+	}
 }

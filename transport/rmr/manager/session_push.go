@@ -210,7 +210,14 @@ func (s *session) mirror(other *fsm.App) {
 func (s *session) content(snap *snapshot) *content {
 	p := &s.progress
 	if p.base != nil && p.base.mapOnly == snap.mapOnly {
-		if c := s.cache.update(p.base, snap, s.audience(p.base, snap)); !c.routeDelta() || !s.conn.deltas.open() {
+		c := s.cache.update(p.base, snap, s.audience(p.base, snap))
+		if !c.routeDelta() {
+			return c
+		}
+		if small := s.cache.smallTable(p.base, snap, s.audience(snap), s.cfg.smallTable); small != nil {
+			return small
+		}
+		if !s.conn.deltas.open() {
 			return c
 		}
 	}
