@@ -63,7 +63,8 @@ const (
 	//   - [Member.Away]
 	Version7 = 7
 
-	// Version8 is the cluster version of the next release.
+	// Version8 is the cluster version of the next release. It adds:
+	//   - the optional field bootstrapping in hellos; older nodes ignore it, so it is used before the cluster has this version
 	Version8 = 8
 
 	// ProgramVersion is the newest cluster version that this binary supports.
