@@ -135,6 +135,14 @@ func (t *Topic) AdmitBatch(bytes int, b *Burst) {
 	}
 }
 
+// SpoolErrors counts the failures that may have lost events of a durable topic. It is 0 for other topics.
+func (t *Topic) SpoolErrors() uint64 {
+	if !t.current().durable {
+		return 0
+	}
+	return t.hub.budget.health.errors.Load()
+}
+
 // stamp returns a copy of an event with a new id. An id from a publisher is replaced, because a subscriber may pass the
 // context of one event on to several new ones.
 func (h *Hub) stamp(ev *Event, keepID bool) *Event {

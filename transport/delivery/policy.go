@@ -202,11 +202,12 @@ func (r *Receiver) DropExpired(events []*Event) []*Event {
 	}
 	return slices.DeleteFunc(events, func(ev *Event) bool {
 		e := backlog.Entry{At: math.MinInt64} // it was held through a restart
-		if q.moveToFront(ev) {
-			e = (*q.sent)[0]
+		if i := q.indexOfSent(ev); i >= 0 {
+			e = (*q.sent)[i]
 		}
 		expired := q.tooOld(e)
 		if expired {
+			q.moveToFront(ev)
 			q.markExpired(ev)
 			q.finish(1, false)
 			q.outcomes.Expired++

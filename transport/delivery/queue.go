@@ -37,6 +37,8 @@ type Queue struct {
 	// overrun is set when events were dropped under the policy RemoveSubscriber.
 	overrun bool
 	durable bool
+	// inOrder is set for a link. It reports on its oldest events, returns its newest, and has copied those that it sent.
+	inOrder bool
 	maxAge  time.Duration
 
 	followed map[*Event]*followed // traced events; usually nil
@@ -185,7 +187,8 @@ func (q *Queue) setSent(entries []backlog.Entry) {
 
 // Done counts n in-flight events as delivered.
 func (q *Queue) Done(n int) {
-	q.finish(n, n == q.inFlight)
+	q.markOldest(n, true, 0)
+	q.finish(n, q.inOrder || n == q.inFlight)
 	q.outcomes.Delivered += uint64(n)
 	if q.followed != nil {
 		q.markReported(n, true, 0)
@@ -194,6 +197,7 @@ func (q *Queue) Done(n int) {
 
 // Lose counts n in-flight events as dropped.
 func (q *Queue) Lose(n int, reason Reason) {
+	q.markOldest(n, false, reason)
 	q.finish(n, false)
 	q.outcomes.Dropped[reason] += uint64(n)
 	if q.followed != nil {
@@ -264,7 +268,7 @@ func (q *Queue) Return(events []*Event, at int64) {
 		entries[i].At = at
 		if q.sent != nil {
 			last := len(*q.sent) - 1
-			if (*q.sent)[last].Event != ev.core() && q.moveToFront(ev) {
+			if !q.inOrder && (*q.sent)[last].Event != ev.core() && q.moveToFront(ev) {
 				last = 0
 			}
 			entries[i] = (*q.sent)[last]

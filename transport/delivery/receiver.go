@@ -105,7 +105,7 @@ func (r *Receiver) openQueue(l Limits, events *backlog.Log) {
 	r.mu.Lock() // publishers and the budget know the queue as soon as it has its cursor
 	defer r.mu.Unlock()
 	b := r.hub.budget
-	r.queue = &Queue{limits: l, window: r.window, budget: b, store: b.store, owner: owner, receiver: r}
+	r.queue = &Queue{limits: l, window: r.window, budget: b, store: b.store, owner: owner, receiver: r, inOrder: r.link}
 	r.queue.attach(events)
 	r.cursor = r.queue.cursor
 	r.cursor.SetDelay(r.flushDelay)

@@ -65,6 +65,26 @@ func (q *Queue) markExpired(ev *Event) {
 	}
 }
 
+// markOldest records the outcome of a link's n oldest events. A busy link always has others in flight.
+func (q *Queue) markOldest(n int, delivered bool, reason Reason) {
+	if q.followed == nil || !q.inOrder || q.sent == nil {
+		return
+	}
+	for _, e := range (*q.sent)[:min(n, len(*q.sent))] {
+		f := q.followed[(*Event)(e.Event)]
+		if f == nil {
+			continue
+		}
+		f.dropped = [reasons]uint64{}
+		if delivered {
+			f.fate = Delivered
+			q.unfollow(f)
+		} else {
+			q.markDropped(f.ev, reason)
+		}
+	}
+}
+
 // markReported records the outcome of n in-flight events.
 func (q *Queue) markReported(n int, delivered bool, reason Reason) {
 	for _, f := range q.followed {

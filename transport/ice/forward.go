@@ -3,8 +3,10 @@ package ice
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"hash/crc32"
 
+	"floe/fsm"
 	"floe/transport/delivery"
 	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
@@ -34,27 +36,60 @@ func (l *linkObject) forward(_ context.Context, c *server.Call) error {
 	if t, ours := l.topic.(*delivery.Topic); ours { // first, so that a refused message is never taken for a duplicate
 		t.AdmitBatch(len(c.Encaps), burst(c.Request))
 	}
+	origin, fromFloe := c.Context.Lookup(linkkey.Origin)
+	pipelines := fromFloe && l.face.config.InOrder != nil && l.face.group.View().Version >= fsm.Version8
 	if err := checkAccepted(c.Request); err != nil {
+		if pipelines {
+			return notNow(err.Error())
+		}
 		return err
 	}
-	if origin, named := c.Context.Lookup(linkkey.Origin); named {
+	if fromFloe {
 		// A duplicate on a new connection must not be acknowledged while the first copy is still being delivered, or the
 		// next batch would overtake it.
 		turn := &l.face.forwarding[crc32.ChecksumIEEE(origin)%uint32(len(l.face.forwarding))]
 		turn.Lock()
 		defer turn.Unlock()
 	}
+	numbers := l.numbers(c.Context)
+	if pipelines {
+		if !l.face.config.InOrder(numbers) {
+			return notNow("an earlier message of the link was not accepted")
+		}
+		c.Out = linkkey.AppendOffer(c.Out, c.SizeLimit())
+	}
 	var failed error
 	decided, wanted := false, false
 	err := proto.ForEachEvent(c.Encaps, func(e proto.Event) {
 		if !decided {
-			decided, wanted = true, l.isNew(c)
+			decided, wanted = true, l.isNew(numbers)
 		}
 		if wanted && failed == nil {
 			failed = l.deliver(&e, burst(c.Request))
 		}
 	})
 	return cmp.Or(err, failed, checkAccepted(c.Request))
+}
+
+func notNow(reason string) error {
+	return &proto.UnknownError{Status: linkkey.StatusNotNow, Text: reason}
+}
+
+// numbers returns the context by which a request is recognized. A spool error may have lost the events of a durable topic,
+// so each error makes all origins new, and a repeated request is then stored again.
+func (l *linkObject) numbers(context proto.Context) proto.Context {
+	t, ours := l.topic.(*delivery.Topic)
+	if !ours || t.SpoolErrors() == 0 {
+		return context
+	}
+	entries := map[string]string{}
+	for _, key := range []string{linkkey.Origin, linkkey.Sequence, linkkey.After} {
+		if value, found := context.Lookup(key); found {
+			entries[key] = string(value)
+		}
+	}
+	entries[linkkey.Origin] += fmt.Sprint("/", t.SpoolErrors())
+	return proto.NewContext(entries)
 }
 
 func (l *linkObject) deliver(e *proto.Event, b *delivery.Burst) error {
@@ -69,9 +104,9 @@ func (l *linkObject) deliver(e *proto.Event, b *delivery.Burst) error {
 }
 
 // isNew reports false for a duplicate, which another floe cluster sends if it missed the reply to a forward request.
-func (l *linkObject) isNew(c *server.Call) bool {
+func (l *linkObject) isNew(numbers proto.Context) bool {
 	d := l.face.config.Dedupe
-	return d == nil || !d.Repeated(c.Context)
+	return d == nil || !d.Repeated(numbers)
 }
 
 // memberOf reports whether this node is a member of the cluster with that id. A node of another cluster may have taken

@@ -1,11 +1,17 @@
 package ice
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
+	"time"
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
+	"floe/topics"
+	"floe/transport/delivery"
 	"floe/transport/ice/client"
+	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
 )
 
@@ -53,5 +59,56 @@ func TestForwardWithHugeCountIsRejected(t *testing.T) {
 			t.Errorf("got %v", r.Status)
 		}
 		c.result(manager, "ice_ping", 0, nil)
+	})
+}
+
+// forwardNumbered sends one event as another floe cluster would, and returns the reply.
+func forwardNumbered(t *testing.T, send func([]byte), receive func() ([]byte, error), seq, after string) (r proto.Reply) {
+	t.Helper()
+	context := map[string]string{linkkey.Origin: "o", linkkey.Sequence: seq}
+	if after != "" {
+		context[linkkey.After] = after
+	}
+	target := proto.AppendTarget(nil, obj("IceStorm", "a.link"), "")
+	send(proto.AppendForward(nil, 1, target, proto.NewContext(context), []proto.Event{{Operation: []byte("op")}}))
+	b, err := receive()
+	if err != nil || proto.ParseReply(b[proto.HeaderSize:], &r) != nil {
+		t.Fatalf("% x, %v", b, err)
+	}
+	return r
+}
+
+func TestPipelinedForwardsAreStoredInOrderAndAgainAfterAFailedSync(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g, dir := newGroup(t, "IceStorm", makeTopics("a")...), filepath.Join(t.TempDir(), "spool")
+		g.must(t, fsm.RaiseVersion{Version: fsm.Version7}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
+			fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
+		budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 1 << 20})
+		defer budget.Close()
+		hub, dedupe := delivery.New(delivery.Config{Group: g, Opener: stalledSenders{}, Budget: budget}), client.NewDedupe(0)
+		c := startFace(t, g, func(c *Config) {
+			c.Hub, c.Dedupe, c.InOrder, c.Server.MessageSizeMax = FromHub(hub), dedupe, dedupe.InOrder, 5000
+		}).dial(t)
+		expect := func(seq, after string, status proto.Status, offer int, queued uint64) {
+			t.Helper()
+			r := forwardNumbered(t, c.send, c.message, seq, after)
+			if got := hub.Stats().Total.Offered; r.Status != status || linkkey.ParseOffer(r.Encaps) != offer || got != queued {
+				t.Errorf("reply %+v with %d events queued; want %v, an offer of %d, and %d", r, got, status, offer, queued)
+			}
+		}
+		expect("1", "", proto.StatusOK, 0, 1)
+		g.must(t, fsm.RaiseVersion{Version: fsm.Version8})
+		expect("3", "2", linkkey.StatusNotNow, 0, 1)
+		expect("2", "1", proto.StatusOK, 5000, 2)
+		expect("2", "", proto.StatusOK, 5000, 2)
+		if err := os.RemoveAll(dir); err != nil {
+			t.Fatal(err)
+		}
+		expect("3", "2", proto.StatusUnknownException, 0, 3)
+		expect("3", "", linkkey.StatusNotNow, 0, 3)
+		time.Sleep(3 * time.Second)
+		expect("3", "", proto.StatusOK, 5000, 4)
+		expect("3", "", proto.StatusOK, 5000, 4)
+		expect("4", "3", proto.StatusOK, 5000, 5)
 	})
 }

@@ -167,10 +167,14 @@ type source interface {
 	written(entries []entry)
 	// unwritten is called with the entries that were not written completely. A call of lost follows.
 	unwritten(entries []entry)
-	// reply delivers the reply to one of the source's requests. Any sends that it triggers are deferred to b.
-	reply(r proto.Reply, b *delivery.Burst)
 	// lost is called once for each attached source when the connection has closed, after all other calls.
 	lost(c *conn, cause error)
+}
+
+// requester waits for a reply.
+type requester interface {
+	// reply delivers the reply to a request. Any sends that it triggers are deferred to b.
+	reply(r proto.Reply, b *delivery.Burst)
 }
 
 // queueState is guarded by the mutex of the connection that the source is attached to.

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/topics"
+	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
 
@@ -65,6 +66,10 @@ type Config struct {
 	FlushInterval time.Duration
 	// MessageSizeMax is the maximum size of a message in bytes. The default is 1 MiB.
 	MessageSizeMax int
+	// LinkMessageSizeMax, unless 0, is the size of the largest message that every linked IceStorm accepts.
+	LinkMessageSizeMax int
+	// QueueMemory is the memory budget of the queues, a part of which links may have in flight. The default is 256 MiB.
+	QueueMemory int
 	// Heartbeat is the time without a write after which a heartbeat is sent. The default is half of IdleTimeout.
 	Heartbeat time.Duration
 }
@@ -80,6 +85,9 @@ func (c Config) withDefaults() Config {
 	setDefault(&c.FlushInterval, time.Second)
 	if c.MessageSizeMax <= 0 {
 		c.MessageSizeMax = proto.DefaultMaxSize
+	}
+	if c.QueueMemory <= 0 {
+		c.QueueMemory = delivery.DefaultMemory
 	}
 	return c
 }

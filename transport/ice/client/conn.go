@@ -38,6 +38,7 @@ type conn struct {
 
 	writing atomic.Bool // set during a batch write, which has its own timeout
 	unacked unacked
+	line    line
 
 	// These fields are only used by check.
 	acks           ackMonitor
@@ -53,7 +54,7 @@ type conn struct {
 	heartbeatDue bool // whether the writer should send a heartbeat
 
 	pendingMu    sync.Mutex
-	pending      map[int32]source
+	pending      map[int32]requester
 	nextID       int32
 	pendingSince int64 // when (see monotime) pending last became non-empty
 
@@ -76,8 +77,9 @@ const maxDatagram = 65507
 func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 	conn := &conn{
 		client: c, address: a, raw: raw, nc: nc, limit: c.config.MessageSizeMax, wake: make(chan struct{}, 1),
-		attached: make(map[source]struct{}), pending: make(map[int32]source), unacked: unacked{socket: tcpinfo.Of(raw)},
+		attached: make(map[source]struct{}), pending: make(map[int32]requester), unacked: unacked{socket: tcpinfo.Of(raw)},
 	}
+	conn.line.window = newLineWindow()
 	if a.datagram() {
 		conn.limit = min(conn.limit, maxDatagram)
 	}
@@ -155,6 +157,9 @@ func (c *conn) next() source {
 	if c.state != connOpen {
 		return nil
 	}
+	if s := c.line.next(); s != nil {
+		return s
+	}
 	for c.head < len(c.ready) {
 		s := c.ready[c.head]
 		c.ready[c.head] = nil
@@ -169,7 +174,7 @@ func (c *conn) next() source {
 }
 
 // addPending allocates a request id and records that s receives the reply. The caller holds writeMu.
-func (c *conn) addPending(s source) int32 {
+func (c *conn) addPending(s requester) int32 {
 	c.pendingMu.Lock()
 	defer c.pendingMu.Unlock()
 	c.nextID++
@@ -183,8 +188,8 @@ func (c *conn) addPending(s source) int32 {
 	return c.nextID
 }
 
-// takePending removes and returns the source that waits for reply id, or nil.
-func (c *conn) takePending(id int32) source {
+// takePending removes and returns the requester that waits for reply id, or nil.
+func (c *conn) takePending(id int32) requester {
 	c.pendingMu.Lock()
 	defer c.pendingMu.Unlock()
 	s := c.pending[id]
@@ -265,7 +270,11 @@ func (c *conn) check(now time.Time) {
 		c.fail(errTimeout)
 		return
 	}
-	if outstanding && min(since(&c.lastRead), time.Duration(monotime.Of(now)-due)) > inquireAfter {
+	if silence := min(since(&c.lastRead), time.Duration(monotime.Of(now)-due)); outstanding && silence > inquireAfter {
+		if c.line.overdue(silence) && c.canRetryAll() {
+			c.fail(errTimeout)
+			return
+		}
 		c.startInquiry()
 	}
 	c.expireCalls(now)

@@ -20,17 +20,24 @@ const (
 	KeySequence = linkkey.Sequence
 )
 
-// appendDedupeContext appends a context in the order of its keys. An empty cluster is left out.
-func appendDedupeContext(dst []byte, origin string, seq uint64, cluster string) proto.Context {
-	if cluster == "" {
-		dst = proto.AppendSize(dst, 2)
-	} else {
-		dst = proto.AppendSize(dst, 3)
+// appendDedupeContext appends a context in the order of its keys. An after of 0 and an empty cluster are left out.
+func appendDedupeContext(dst []byte, origin string, seq, after uint64, cluster string) proto.Context {
+	count := len(dst)
+	dst = proto.AppendSize(dst, 2)
+	if after != 0 {
+		dst[count]++
+		dst = appendNumber(proto.AppendString(dst, linkkey.After), after)
+	}
+	if cluster != "" {
+		dst[count]++
 		dst = proto.AppendString(proto.AppendString(dst, linkkey.Cluster), cluster)
 	}
 	dst = proto.AppendString(proto.AppendString(dst, KeyOrigin), origin)
-	digits := strconv.AppendUint(make([]byte, 0, 20), seq, 10)
-	return proto.AppendString(proto.AppendString(dst, KeySequence), digits)
+	return appendNumber(proto.AppendString(dst, KeySequence), seq)
+}
+
+func appendNumber(dst []byte, n uint64) []byte {
+	return proto.AppendString(dst, strconv.AppendUint(make([]byte, 0, 20), n, 10))
 }
 
 // defaultOrigins limits a Dedupe to about 50 MB. Each link of each sending node is an origin.
@@ -79,6 +86,21 @@ func (d *Dedupe) Repeated(context proto.Context) bool {
 	return err == nil && d.Seen(string(origin), seq)
 }
 
+// InOrder reports false for a forward request that names a predecessor which was not recorded.
+func (d *Dedupe) InOrder(context proto.Context) bool {
+	text, found := context.Lookup(linkkey.After)
+	if !found {
+		return true
+	}
+	after, err := strconv.ParseUint(string(text), 10, 64)
+	origin, _ := context.Lookup(KeyOrigin)
+	sum := sha256.Sum256(origin)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	e, known := d.origins[originKey(sum[:])]
+	return err == nil && known && e.Value.(*window).has(after)
+}
+
 // maxOrigin is the maximum length in bytes of a tracked origin.
 const maxOrigin = 512
 
@@ -121,18 +143,22 @@ func (d *Dedupe) add(w *window) {
 	}
 }
 
-func (w *window) record(seq uint64) (seen bool) {
+func (w *window) has(seq uint64) bool {
 	if seq > w.highest {
-		w.seen = w.seen<<min(seq-w.highest, dedupeWindow) | 1
-		w.highest = seq
 		return false
 	}
 	back := w.highest - seq
-	if back >= dedupeWindow {
+	return back >= dedupeWindow || w.seen&(1<<back) != 0
+}
+
+func (w *window) record(seq uint64) (seen bool) {
+	if w.has(seq) {
 		return true
 	}
-	bit := uint64(1) << back
-	seen = w.seen&bit != 0
-	w.seen |= bit
-	return seen
+	if seq > w.highest {
+		w.seen <<= seq - w.highest
+		w.highest = seq
+	}
+	w.seen |= 1 << (w.highest - seq)
+	return false
 }

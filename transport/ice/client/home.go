@@ -56,6 +56,12 @@ func (h *homes) get(cluster string) address {
 	return h.byCluster[cluster]
 }
 
+func (h *homes) count() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.byCluster)
+}
+
 // move changes the home in a cluster, unless another link has already done so, and reports whether it did.
 func (h *homes) move(cluster string, from, to address) bool {
 	h.mu.Lock()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"floe/topics"
@@ -12,13 +11,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-const (
-	// forwardEvents and forwardBytes limit the size of one forward request.
-	forwardEvents = 1000
-	forwardBytes  = 128 << 10
-)
-
-// link forwards events to a topic on another server. It uses twoway requests, with at most one in flight.
+// link forwards events to a topic on another server, in twoway requests. A receiver that offers to keep their order gets
+// several at a time, within the window of the connection's [line]. Any other gets one.
 type link struct {
 	sender
 	remoteLimit int // the other cluster's message size limit, or 0 if it is unknown
@@ -31,16 +25,23 @@ type link struct {
 	path         linkPath // of the events that were taken last
 	pathHome     address  // path.home, or the node that replaces it
 
-	inFlight []*delivery.Event // the events of the current request
-	id       int32             // id of the request in flight, or 0
-	wrote    bool
-	resend   bool // whether inFlight must be resent with the same sequence number
-	seq      uint64
-	last     address    // where inFlight was last sent
-	outage   homeOutage // only resolve uses it
+	// requests are those without an outcome, oldest first. All have the same path, and the first sent await a reply.
+	requests []request
+	sent     int
+	wrote    bool              // whether any of them was written
+	seq      uint64            // of the newest request
+	last     address           // where a request was last sent
+	spare    []*delivery.Event // memory for the next request
+	spacing  *time.Timer       // see deferShort
+
+	offered     bool  // whether the last successful reply had an offer
+	pipelined   *conn // the connection of that reply, until a request fails
+	serialBytes int   // what the line would carry in serialTrip, by the last request
+
+	outage homeOutage // only resolve uses it
 	// disownedBy is the node whose last reply was that it lacks the link object, or that was reported to be down.
 	disownedBy address
-	// preferred is the host and port of the node that inFlight was sent to before a restart.
+	// preferred is the host and port of the node that the first request was sent to before a restart.
 	preferred string
 	// unregistered is when the locator first reported the topic as not registered, or zero.
 	unregistered time.Time
@@ -65,6 +66,15 @@ func (s *link) Ready(b *delivery.Burst) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.schedule(b)
+}
+
+// schedule arranges a call of fill. A link stays on a closing connection until lost has settled its requests.
+func (s *link) schedule(b *delivery.Burst) {
+	if s.sent > 0 && s.conn != nil {
+		s.conn.enqueue(s, b)
+		return
+	}
+	s.sender.schedule(b)
 }
 
 // Urge implements [delivery.Sender].
@@ -161,200 +171,4 @@ func proxyResult(r *proto.Reply) (proto.Proxy, error) {
 	}
 	p := d.Proxy()
 	return p, d.Finish()
-}
-
-func (s *link) fill(b *batch) (more bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed || s.conn != b.conn || s.id != 0 {
-		return false
-	}
-	limit := b.limit
-	if s.remoteLimit > 0 {
-		limit = min(limit, s.remoteLimit)
-	}
-	if s.resend {
-		s.inFlight = s.receiver.DropExpired(s.inFlight)
-	} else {
-		s.takeNext(limit)
-	}
-	if len(s.inFlight) > 0 && s.origin != "" && s.misdirected(b.conn.address) {
-		if !s.resend {
-			s.returnFrom(0)
-		}
-		s.detach()
-		s.schedule(nil)
-		return false
-	}
-	if s.dropTooLarge(limit); len(s.inFlight) == 0 { // the limit may have changed since the first attempt
-		s.resend = false
-		return !s.receiver.Rest()
-	}
-	s.id, s.wrote, s.last = b.conn.addPending(s), false, b.conn.address
-	n := len(b.buf)
-	b.forward = b.forward[:0]
-	for _, ev := range s.inFlight {
-		b.forward = s.path.appendEvents(b.forward, ev)
-	}
-	b.buf = proto.AppendForward(b.buf, s.id, s.target, s.context(s.remote.Cluster), b.forward)
-	if len(b.buf)-n > limit { // the cluster's id is optional, and must not lower the size limit of events
-		b.buf = proto.AppendForward(b.buf[:n], s.id, s.target, s.context(""), b.forward)
-	}
-	b.addGrowth(n)
-	b.entries = append(b.entries, entry{id: s.id, end: b.size})
-	return false
-}
-
-// forwardOverhead is the size of a forward request without its target, context and events.
-const forwardOverhead = proto.HeaderSize + 4 + len("forward") + 14
-
-// MaxTail returns the longest event tail that fits in a message on the link. It has to estimate the target, which is
-// known only once the link is connected.
-func (s *link) MaxTail() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	const slack = 32 // for the rest of the target, a growing sequence number, and the event's size prefix
-	target := max(len(s.target), len(s.remote.Identity.Category)+len(s.remote.Identity.Name))
-	if s.target == nil && s.remote.Cluster != "" {
-		const idDigits = 16
-		target = max(target, len(s.remote.Cluster)+idDigits)
-	}
-	return s.client.maxTail(forwardOverhead + target + len(s.context("")) + slack)
-}
-
-// takeNext moves the next events from the queue to inFlight.
-func (s *link) takeNext(limit int) {
-	clear(s.inFlight)
-	s.inFlight = s.receiver.Take(s.inFlight[:0], forwardEvents, min(forwardBytes, limit/2))
-	if len(s.inFlight) > 0 {
-		s.keepOnePath()
-		s.seq++
-	}
-}
-
-// dropTooLarge drops the events of inFlight that would not fit in a message even alone.
-func (s *link) dropTooLarge(limit int) {
-	overhead := forwardOverhead + len(s.target) + len(s.context(""))
-	s.inFlight = slices.DeleteFunc(s.inFlight, func(ev *delivery.Event) bool {
-		e := ev.Parts()
-		if proto.EventSize(&e)+overhead <= limit {
-			return false
-		}
-		s.receiver.Drop(ev, delivery.TooLarge)
-		return true
-	})
-}
-
-// context returns the request context, by which another floe cluster detects duplicates. It is valid until the next call.
-func (s *link) context(cluster string) proto.Context {
-	if s.origin == "" {
-		return nil
-	}
-	origin, seq := s.origin, s.seq
-	if s.path.origin != "" {
-		origin, seq = s.path.origin, s.path.seq
-	}
-	s.lastContext = appendDedupeContext(s.lastContext[:0], origin, seq, cluster)
-	return s.lastContext
-}
-
-func (s *link) written([]entry) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.wrote = true
-}
-
-func (s *link) unwritten([]entry) {}
-
-func (s *link) reply(r proto.Reply, b *delivery.Burst) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r.ID != s.id {
-		return
-	}
-	s.id, s.losses, s.preferred, s.disownedBy = 0, 0, "", address{}
-	switch {
-	case r.Status <= proto.StatusUserException:
-		s.resend, s.missing = false, 0
-		s.receiver.Done(len(s.inFlight))
-	case r.Status <= proto.StatusOperationNotExist:
-		s.handleNotExist(&r)
-		return
-	case s.receiver.Durable(): // the other side may lack space or a grant for a while
-		s.requeue()
-		s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()})
-	default:
-		s.resend = false
-		s.receiver.Lose(len(s.inFlight), delivery.Refused)
-		s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()})
-	}
-	if s.path.inherited && s.receiver.Waiting() == 0 { // later events must not wait for a connection to that home
-		s.setPath(linkPath{})
-	}
-	if !s.receiver.Rest() {
-		s.schedule(b)
-	}
-}
-
-// handleNotExist handles a reply that says that the link object does not exist. Nothing was executed, so the events are
-// requeued and the destination is resolved again.
-func (s *link) handleNotExist(r *proto.Reply) {
-	s.disownedBy = s.last
-	s.requeue()
-	s.detach()
-	err := error(rejectedError{r.Err()})
-	if r.Status == proto.StatusObjectNotExist && s.origin == "" {
-		err = s.countMissing(r.Err())
-	}
-	s.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
-}
-
-// requeue returns the in-flight events to the queue. For another floe cluster it keeps them instead, to resend them
-// with the same sequence number. Durable events always return, where a stop or a hand-over finds them.
-func (s *link) requeue() {
-	s.id = 0
-	if s.resend = s.origin != "" && !s.receiver.Durable(); !s.resend {
-		s.receiver.Return(s.inFlight)
-	}
-}
-
-func (s *link) lost(c *conn, cause error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.conn != c {
-		return
-	}
-	if errors.Is(cause, errReceiverDown) {
-		s.disownedBy = c.address
-	}
-	s.conn = nil
-	pending := s.id != 0
-	doubtful := pending && s.wrote && !errors.Is(cause, errPeerClosed)
-	switch {
-	case s.closed:
-		return
-	case doubtful:
-		s.handleUnknownOutcome(cause)
-		return
-	case pending:
-		s.wrote = false
-		s.requeue()
-	}
-	hasWork := s.resend || !s.receiver.Rest()
-	if hasWork {
-		s.reconnect(cause)
-	}
-}
-
-// handleUnknownOutcome handles a connection that broke before the reply arrived. Another floe cluster detects
-// duplicates, so the events are resent. An IceStorm does not, so they are counted as dropped unless they are durable.
-func (s *link) handleUnknownOutcome(cause error) {
-	s.id = 0
-	if s.origin != "" || s.receiver.Durable() {
-		s.requeue()
-	} else {
-		s.receiver.Lose(len(s.inFlight), delivery.Doubtful)
-		s.receiver.LogDoubtful(len(s.inFlight), cause)
-	}
-	s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: fmt.Errorf("%w: %w", ErrDoubtful, cause)})
 }

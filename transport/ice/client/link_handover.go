@@ -91,7 +91,7 @@ func (s *link) newOrigin() string {
 	return s.client.config.Origin + "/" + strconv.FormatUint(s.serial, 10) + "/" + rand.Text()
 }
 
-// Recall returns the events of an unanswered request to the queue, in a form in which any node can repeat it. A reply
+// Recall returns the events of the unanswered requests to the queue, in a form in which any node can repeat them. A reply
 // that still arrives then applies to no event.
 func (s *link) Recall() {
 	s.mu.Lock()
@@ -100,42 +100,51 @@ func (s *link) Recall() {
 }
 
 func (s *link) recall() {
-	pending, durable := s.id != 0, s.receiver.Durable()
-	exactlyOnce := s.resend || pending && s.origin != "" && !durable
-	atLeastOnce := pending && durable
-	if len(s.inFlight) > 0 && (exactlyOnce || atLeastOnce) {
-		if exactlyOnce && s.path.origin == "" {
-			s.noteRequest()
+	defer s.setPath(linkPath{})
+	durable := s.receiver.Durable()
+	atMostOnce := s.origin == "" && !durable
+	if atMostOnce || len(eventsOf(s.requests)) == 0 {
+		return
+	}
+	if !durable && s.path.origin == "" {
+		for _, r := range s.requests {
+			s.noteRequest(r)
 		}
-		s.receiver.Return(s.inFlight)
-		s.inFlight, s.resend, s.preferred = nil, false, ""
+		s.origin = s.newOrigin() // after many later requests, the receiver would take these for duplicates
 	}
-	s.setPath(linkPath{})
+	s.receiver.Return(eventsOf(s.requests))
+	s.requests = slices.Delete(s.requests, s.sent, len(s.requests))
+	for i := range s.requests {
+		s.requests[i].events = nil
+	}
+	s.awaitReplies()
+	s.preferred = ""
 }
 
-// noteRequest replaces the events in flight with copies that describe their request.
-func (s *link) noteRequest() {
-	note := linkPath{node: s.sendingNode(), home: s.home(), origin: s.origin, seq: s.seq}.note()
+// noteRequest replaces the events of a request with copies that describe it.
+func (s *link) noteRequest(r request) {
+	note := linkPath{node: s.sendingNode(), home: s.home(), origin: s.origin, seq: r.seq}.note()
 	first := slices.Clone(note)
-	for i, ev := range s.inFlight {
-		first, s.inFlight[i] = proto.AppendEvent(first, new(ev.Parts())), ev.WithNote(note)
+	for i, ev := range r.events {
+		first = proto.AppendEvent(first, new(ev.Parts()))
+		r.events[i] = ev.WithNote(note)
 	}
-	s.inFlight[0] = s.inFlight[0].WithNote(first)
-	s.origin = s.newOrigin() // after many later requests, the receiver would take this one for a duplicate
+	r.events[0] = r.events[0].WithNote(first)
 }
 
-// keepOnePath adopts the path of the first event that was taken, and returns those from the next path on to the queue.
-func (s *link) keepOnePath() {
-	path := encodedPath(s.inFlight[0])
-	s.setPath(parsePath(path))
-	if i := slices.IndexFunc(s.inFlight, func(ev *delivery.Event) bool { return !bytes.Equal(encodedPath(ev), path) }); i > 0 {
-		s.returnFrom(i)
+// leadingPath returns the path of the first event, and the number of consecutive events that have it.
+func leadingPath(events []*delivery.Event) (linkPath, int) {
+	path, n := encodedPath(events[0]), 1
+	for n < len(events) && bytes.Equal(encodedPath(events[n]), path) {
+		n++
 	}
+	return parsePath(path), n
 }
 
-func (s *link) returnFrom(i int) {
-	s.receiver.Return(s.inFlight[i:])
-	s.inFlight = slices.Delete(s.inFlight, i, len(s.inFlight))
+// continues reports whether requests on both paths have the same origin and receiver.
+func (p linkPath) continues(earlier linkPath) bool {
+	p.seq = earlier.seq
+	return p == earlier
 }
 
 func (s *link) setPath(p linkPath) {

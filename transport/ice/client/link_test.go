@@ -264,7 +264,7 @@ func TestDedupeDetectsRepeatsWithinWindow(t *testing.T) {
 			t.Error("Repeated(nil) = true, want false")
 		}
 	}
-	if context := appendDedupeContext(nil, "n/1", 5, "c"); d.Repeated(context) || !d.Repeated(context) {
+	if context := appendDedupeContext(nil, "n/1", 5, 0, "c"); d.Repeated(context) || !d.Repeated(context) {
 		t.Error("Repeated did not return false and then true for the same context")
 	}
 }

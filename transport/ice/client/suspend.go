@@ -21,18 +21,19 @@ type linkNote struct {
 func (s *link) Suspend() (held []*delivery.Event, note []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.path.inherited { // only the spool stores the notes of events
+	// The manifest holds one ordinary request of this node. Anything else is stored in the spool.
+	if s.path.inherited || len(s.requests) > 1 || s.receiver.Durable() {
 		s.recall()
 	}
-	if !s.resend {
+	if s.sent == len(s.requests) {
 		return nil, nil
 	}
-	n := linkNote{Origin: s.origin, Sequence: s.seq, Address: s.preferred}
+	n := linkNote{Origin: s.origin, Sequence: s.requests[0].seq, Address: s.preferred}
 	if s.wrote {
 		n.Address = s.last.hostPort()
 	}
 	note, _ = json.Marshal(n) // cannot fail for strings and a number
-	return s.inFlight, note
+	return s.requests[0].events, note
 }
 
 // Resume implements [delivery.Resumable].
@@ -42,7 +43,9 @@ func (s *link) Resume(held []*delivery.Event, note []byte) {
 	if n := (linkNote{}); json.Unmarshal(note, &n) == nil {
 		s.origin, s.seq, s.preferred = n.Origin, n.Sequence, n.Address
 	}
-	s.inFlight, s.resend = held, len(held) > 0
+	if len(held) > 0 {
+		s.requests = []request{{events: held, seq: s.seq}}
+	}
 }
 
 // Suspend implements [delivery.Resumable].

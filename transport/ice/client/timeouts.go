@@ -49,12 +49,12 @@ func (s *sender) connectTimeout(n int, left time.Duration) time.Duration {
 
 // expires reports whether Timeouts.WholeCall applies to a source. A call has its own deadline, and a durable event must
 // not be given up.
-func expires(s source) bool {
+func expires(s requester) bool {
 	switch s := s.(type) {
 	case *subscriber:
 		return s.window > 0 && !s.receiver.Durable()
-	case *link:
-		return s.remote.Cluster == ""
+	case *attempt:
+		return s.link.firstCluster == ""
 	}
 	return false
 }

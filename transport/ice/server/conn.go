@@ -78,6 +78,7 @@ func newConn(ln *listener, socket net.Conn) *conn {
 		c.addr = a.Addr().Unmap()
 	}
 	c.request.peer, c.request.client.addr = c.peer, c.addr
+	c.request.sizeLimit = c.config.MessageSizeMax
 	if c.config.NewSession != nil {
 		c.request.session, c.request.provisional = c.config.NewSession(), &c.provisional
 	}

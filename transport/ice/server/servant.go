@@ -34,6 +34,7 @@ type Request struct {
 	addr    netip.AddrPort // set for a datagram
 	client  client         // set for a connection
 
+	sizeLimit   int
 	failOver    error    // see FailOver
 	provisional *[]int32 // see Provisional; set for the inline requests of a connection
 }
@@ -69,6 +70,9 @@ func (r *Request) Leaf() *x509.Certificate { return r.client.leaf }
 // Session returns the connection's Session. It is nil without Config.NewSession, and for requests in their own
 // goroutine.
 func (r *Request) Session() Session { return r.session }
+
+// SizeLimit returns the size of the largest message that the connection of an inline request accepts.
+func (r *Request) SizeLimit() int { return r.sizeLimit }
 
 // Peer returns the client's address for logs and messages.
 func (r *Request) Peer() string {

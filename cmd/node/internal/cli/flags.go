@@ -188,6 +188,8 @@ func deliverySettings(c *server.Config) []setting {
 			help: "what happens to a backlog at its limit, and to the largest when memory and spool are full"},
 		{name: "message-size-max", to: &c.MessageSizeMax, value: newSize("1MiB", 1<<10),
 			help: "largest Ice message or NATS payload"},
+		{name: "link-message-size-max", to: &c.LinkMessageSizeMax, value: offByDefault(newSize("", 1<<10)),
+			help: "largest message that every linked IceStorm accepts; without it, links send them 128KiB per round trip"},
 	}
 }
 

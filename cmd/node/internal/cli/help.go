@@ -40,7 +40,7 @@ var startFlagGroups = []helpGroup{
 	{"Joining a cluster", "join join-* bootstrap-expect non-voter rejoin leave-on-stop auto-remove*"},
 	{"Security", "tls-* gossip-key-file clusters-ca insecure allow-*"},
 	{"Replication and storage", "timing disk-stall on-storage-error snapshot-*"},
-	{"Event delivery", "queue-* spool-* flush-interval discard-interval send-timeout message-size-max"},
+	{"Event delivery", "queue-* spool-* flush-interval discard-interval send-timeout message-size-max link-message-size-max"},
 	{"Ice", "ice ice-* icebox slice slice-*"},
 	{"NATS", "nats nats-*"},
 	{"RMR", "rmr rmr-* rtg rtg-* nbi nbi-* seed-routes routes-file probe refuse-reserved app-expire"},

@@ -29,6 +29,8 @@ type DeliveryConfig struct {
 	QueueBytes      int
 	QueuePolicy     string
 	MessageSizeMax  int
+
+	LinkMessageSizeMax int
 }
 
 // makeDelivery creates the hub and the Ice client that sends its events.
@@ -38,6 +40,7 @@ func (n *Node) makeDelivery() error {
 	if err != nil {
 		return err
 	}
+	_, memory := n.budget.Memory()
 	remote := remoteTopics{n.federation, n}
 	n.sender = n.communicator().newClient(client.Config{
 		Log: n.log.Named("delivery"), Locator: locator, Clusters: remote, PeerPorts: remote,
@@ -45,6 +48,7 @@ func (n *Node) makeDelivery() error {
 		Origin: n.cluster.ID(), Heartbeat: o.IceHeartbeat,
 		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval,
 		MessageSizeMax: o.MessageSizeMax, Timeouts: o.IceService.Timeouts, Discovery: n.newDiscovery(),
+		LinkMessageSizeMax: o.LinkMessageSizeMax, QueueMemory: int(memory),
 	})
 	n.discards = discard.NewJournal(n.cluster.View, n.log.Named("delivery"))
 	n.hub = delivery.New(delivery.Config{

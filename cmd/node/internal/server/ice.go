@@ -95,7 +95,7 @@ func (n *Node) makeIce() error {
 	}
 	n.ice, err = ice.New(ice.Config{
 		Node: n.cluster.ID(), Group: group, Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
-		Caller: n.sender, Dedupe: n.dedupe, Failing: n.subscriberFails, Adapter: adapter,
+		Caller: n.sender, Dedupe: n.dedupe, InOrder: n.dedupe.InOrder, Failing: n.subscriberFails, Adapter: adapter,
 		Standing: &n.standing, Removed: n.standing.refuses(standing.Routing),
 		PublishEndpoints: n.sockets.published[ice.PublishListener],
 		Manager:          o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,

@@ -1,0 +1,178 @@
+package client
+
+import (
+	"bufio"
+	"context"
+	"net"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/memnet"
+	"floe/transport/delivery"
+	"floe/transport/ice/internal/linkkey"
+	"floe/transport/ice/proto"
+)
+
+// farNode is a receiving node at the end of a line with a rate and a round trip.
+type farNode struct {
+	clusters
+	t        *testing.T
+	endpoint proto.Endpoint
+	wg       sync.WaitGroup
+
+	mu       sync.Mutex
+	rate     int // bytes per second
+	trip     time.Duration
+	limit    int
+	serial   bool // it makes no offer
+	silent   bool // replies are lost
+	refusals []proto.Status
+	dedupe   *Dedupe
+	conns    []net.Conn
+
+	got               []string
+	arrived           map[string]time.Time
+	bytes, peakBytes  int // unanswered
+	messages, peak    int // unanswered
+	received, largest int
+}
+
+func newFarNode(t *testing.T, rate int, trip time.Duration) *farNode {
+	l := memnet.Listen(t)
+	f := &farNode{t: t, rate: rate, trip: trip, limit: proto.DefaultMaxSize, dedupe: NewDedupe(0), arrived: map[string]time.Time{}}
+	f.endpoint = proto.Endpoint{Type: proto.EndpointTCP, Host: "127.0.0.1", Port: int32(l.Addr().(*net.TCPAddr).Port)}
+	f.set(nil, f.endpoint)
+	f.wg.Go(func() {
+		for nc, err := l.Accept(); err == nil; nc, err = l.Accept() {
+			f.with(func() { f.conns = append(f.conns, nc) })
+			f.wg.Go(func() { f.serve(nc) })
+		}
+	})
+	t.Cleanup(func() { l.Close(); f.cut(); f.wg.Wait() })
+	return f
+}
+
+func (f *farNode) with(do func()) { f.mu.Lock(); defer f.mu.Unlock(); do() }
+
+func (f *farNode) MessageSizeMax(string) (limit int) {
+	f.with(func() { limit = f.limit })
+	return limit
+}
+
+func (f *farNode) cut() {
+	f.with(func() {
+		for _, nc := range f.conns {
+			abort(nc)
+		}
+	})
+}
+
+type delayed struct {
+	at   time.Time
+	data []byte
+	size int // of the request
+}
+
+func (f *farNode) serve(nc net.Conn) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	defer nc.Close()
+	carry := func(arrive func(delayed)) chan delayed {
+		line := make(chan delayed, 4096)
+		f.wg.Go(func() {
+			for ctx.Err() == nil {
+				select {
+				case m := <-line:
+					if time.Sleep(time.Until(m.at)); ctx.Err() == nil {
+						f.with(func() { arrive(m) })
+					}
+				case <-ctx.Done():
+				}
+			}
+		})
+		return line
+	}
+	back := carry(func(m delayed) {
+		f.bytes, f.messages = f.bytes-m.size, f.messages-1
+		if !f.silent {
+			nc.Write(m.data)
+		}
+	})
+	forth := carry(func(m delayed) { back <- delayed{time.Now().Add(f.trip / 2), f.execute(m.data), m.size} })
+	nc.Write(proto.AppendValidate(nil))
+	for r, free := bufio.NewReader(nc), time.Now(); ; {
+		message, h, err := readFullMessage(r)
+		if err != nil || h.Type == proto.MessageCloseConnection || h.Size > f.MessageSizeMax("") {
+			return
+		}
+		if h.Type != proto.MessageRequest {
+			continue
+		}
+		f.with(func() {
+			f.bytes, f.messages = f.bytes+h.Size, f.messages+1
+			f.peakBytes, f.peak, f.largest = max(f.peakBytes, f.bytes), max(f.peak, f.messages), max(f.largest, h.Size)
+			free = time.Now().Add(max(0, time.Until(free)) + time.Duration(h.Size)*time.Second/time.Duration(f.rate))
+			forth <- delayed{free.Add(f.trip / 2), message, h.Size}
+		})
+	}
+}
+
+func (f *farNode) execute(message []byte) []byte {
+	var r proto.Request
+	wantEqual(f.t, proto.ParseRequest(message[proto.HeaderSize:], &r), nil)
+	f.received += len(message)
+	switch {
+	case string(r.Operation) == "getLinkProxy":
+		return proto.AppendReply(nil, &proto.Reply{ID: r.ID, Encaps: proxyEncaps(proxyTo(proto.Twoway, f.endpoint))})
+	case len(f.refusals) > 0:
+		status := f.refusals[0]
+		f.refusals = f.refusals[1:]
+		if status == proto.StatusObjectNotExist {
+			return proto.AppendNotExist(nil, status, &r)
+		}
+		return proto.AppendUnknown(nil, r.ID, status, "refused")
+	case !f.dedupe.InOrder(r.Context):
+		return proto.AppendUnknown(nil, r.ID, linkkey.StatusNotNow, "gap")
+	}
+	repeated := sync.OnceValue(func() bool { return f.dedupe.Repeated(r.Context) })
+	proto.ForEachEvent(r.Encaps, func(e proto.Event) {
+		if !repeated() {
+			f.got = append(f.got, string(e.Operation))
+			f.arrived[string(e.Operation)] = time.Now()
+		}
+	})
+	reply, result := proto.BeginResult(nil, r.ID, proto.Encoding11)
+	if !f.serial {
+		reply = linkkey.AppendOffer(reply, f.limit)
+	}
+	return proto.EndResult(reply, result)
+}
+
+// sender starts a node with a link to f, and with its spool in dir.
+func (f *farNode) sender(c Config, dir string) *fixture {
+	budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 64 << 20})
+	wantEqual(f.t, budget.Open(), nil)
+	f.t.Cleanup(budget.Close)
+	c.Clusters = f
+	st := newFixture(f.t, c, delivery.Config{Budget: budget})
+	st.group.linkTo(otherCluster)
+	st.Resume()
+	return st
+}
+
+// stream publishes the events with these numbers, with a pause after each.
+func (s *fixture) stream(from, to, size int, pause time.Duration) {
+	for i := from; i < to; i++ {
+		s.Topic("a").Publish(sized("e"+strconv.Itoa(i), size), nil)
+		time.Sleep(pause)
+	}
+}
+
+// wantAll waits, and then checks that n events have arrived, once and in order.
+func (f *farNode) wantAll(n int) {
+	f.t.Helper()
+	time.Sleep(30 * time.Second)
+	f.with(func() { wantEqual(f.t, f.got, names(n)) })
+}

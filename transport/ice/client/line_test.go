@@ -1,0 +1,210 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/memnet"
+	"floe/topics"
+	"floe/transport/delivery"
+	"floe/transport/ice/internal/linkkey"
+	"floe/transport/ice/proto"
+)
+
+const oceanTrip = 80 * time.Millisecond
+
+func overOcean(t *testing.T, name string, test func(t *testing.T, f *farNode)) {
+	memnet.Run(t, name, func(t *testing.T) { test(t, newFarNode(t, 4e6, oceanTrip)) })
+}
+
+func TestBusyLinksFillOneWindowAndDoNotDelayAQuietOne(t *testing.T) {
+	for _, links := range []int{1, 100} {
+		overOcean(t, fmt.Sprint(links), func(t *testing.T, f *farNode) {
+			st, ev := f.sender(Config{}, ""), sized("busy", 4096)
+			for _, name := range names(links) {
+				st.group.must(fsm.CreateTopic{Name: name})
+				st.group.must(fsm.Link{From: name, Remote: &otherCluster})
+				for range 3000 / links {
+					st.Topic(name).Publish(ev, nil)
+				}
+			}
+			time.Sleep(time.Second)
+			f.with(func() { f.received = 0 })
+			st.publish("quiet")
+			published := time.Now()
+			time.Sleep(time.Second)
+			f.with(func() {
+				took := f.arrived["quiet"].Sub(published)
+				if f.received < 3.8e6 || f.peakBytes > 900e3 || took < 0 || took > 3*oceanTrip {
+					t.Errorf("%d bytes a second, %d in flight, and the quiet link took %v", f.received, f.peakBytes, took)
+				}
+			})
+		})
+	}
+}
+
+func TestSteadyEventsTakeLittleMoreThanTheOneWayDelay(t *testing.T) {
+	for _, pause := range []time.Duration{5 * time.Millisecond, 500 * time.Microsecond} {
+		overOcean(t, pause.String(), func(t *testing.T, f *farNode) {
+			st := f.sender(Config{}, "")
+			st.stream(0, 1000, 100, pause)
+			began := time.Now()
+			st.stream(1000, 1400, 100, pause)
+			f.wantAll(1400)
+			for i, name := range names(1400)[1000:] {
+				if took := f.arrived[name].Sub(began) - time.Duration(i)*pause; took > oceanTrip/2+5*time.Millisecond {
+					t.Fatalf("%s took %v", name, took)
+				}
+			}
+		})
+	}
+}
+
+func TestWindowStaysWithinItsShareOfTheMemoryBudget(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		f.sender(Config{QueueMemory: 800e3}, "").stream(0, 500, 4096, 0)
+		if f.wantAll(500); f.peakBytes < 80e3 || f.peakBytes > 120e3 {
+			t.Errorf("%d bytes were in flight", f.peakBytes)
+		}
+	})
+}
+
+func TestRequestsInFlightArriveOnceAndInOrderThroughFaults(t *testing.T) {
+	refuse := func(status proto.Status) func(*farNode) {
+		return func(f *farNode) { f.with(func() { f.refusals = []proto.Status{status} }) }
+	}
+	faults := map[string]func(*farNode){
+		"cut": (*farNode).cut, "full": refuse(linkkey.StatusNotNow), "lagging": refuse(proto.StatusObjectNotExist),
+	}
+	for name, fault := range faults {
+		for _, policy := range []fsm.Policy{{MaxAge: time.Hour}, {Durable: true}} {
+			overOcean(t, name, func(t *testing.T, f *farNode) {
+				st := f.sender(Config{}, t.TempDir())
+				st.group.setPolicy(policy)
+				for i := 0; i < 90; i += 30 {
+					st.stream(i, i+30, 1000, 10*time.Millisecond)
+					fault(f)
+				}
+				f.wantAll(90)
+				wantEqual(t, f.peak > 5, true)
+				wantEqual(t, st.receiver().Counts, delivery.Counts{Offered: 90, Delivered: 90})
+			})
+		}
+	}
+}
+
+func TestDeniedRequestLosesOnlyItsOwnEventsAndNoDurableOnes(t *testing.T) {
+	for durable, want := range map[bool][]string{true: names(40), false: slices.Delete(names(40), 26, 27)} {
+		overOcean(t, "", func(t *testing.T, f *farNode) {
+			st := f.sender(Config{}, t.TempDir())
+			st.group.setPolicy(fsm.Policy{Durable: durable, MaxAge: time.Hour})
+			st.stream(0, 30, 100, 10*time.Millisecond)
+			f.with(func() { f.refusals = []proto.Status{proto.StatusUnknownException} })
+			st.stream(30, 40, 100, 10*time.Millisecond)
+			time.Sleep(time.Second)
+			f.with(func() { wantEqual(t, f.got, want) })
+			wantEqual(t, int(st.receiver().Dropped[delivery.Refused]), 40-len(want))
+		})
+	}
+}
+
+func TestUnansweredRequestsArriveOnceAfterARestartOrHandOver(t *testing.T) {
+	for _, how := range []string{"restart", "hand-over"} {
+		overOcean(t, how, func(t *testing.T, f *farNode) {
+			dir := t.TempDir()
+			st := f.sender(Config{Origin: "giver"}, dir)
+			st.stream(0, 100, 10, 2*time.Millisecond)
+			f.with(func() { f.silent = true })
+			st.stream(100, 250, 10, 2*time.Millisecond)
+			if how == "restart" {
+				st.Suspend()
+				st.client.Close(expired())
+				_, lost := st.Save(t.Context())
+				wantEqual(t, lost, 0)
+				st.stop()
+				f.with(func() { f.silent = false })
+				f.sender(Config{Origin: "giver"}, dir).stream(250, 260, 10, 0)
+			} else {
+				time.Sleep(time.Second)
+				f.with(func() { f.silent = false })
+				handOver(t, st, f.sender(Config{Origin: "taker"}, ""))
+				time.Sleep(10 * time.Second)
+				st.stream(250, 260, 10, 0)
+			}
+			f.wantAll(260)
+		})
+	}
+}
+
+func expired() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}
+
+func TestSilentConnectionIsReplacedAndASlowOneIsNot(t *testing.T) {
+	for silent, want := range map[bool]int{true: 2, false: 1} {
+		memnet.Test(t, func(t *testing.T) {
+			f := newFarNode(t, 16e3, oceanTrip)
+			st := f.sender(Config{}, "")
+			st.stream(0, 1, 10, time.Second)
+			f.with(func() { f.silent = silent })
+			st.stream(1, 2, 10, time.Second)
+			f.with(func() { f.silent = false })
+			time.Sleep(12 * time.Second)
+			wantEqual(t, st.receiver().Delivered, uint64(2))
+			st.stream(2, 3, 400e3, 0)
+			f.wantAll(3)
+			wantEqual(t, len(f.conns), want)
+		})
+	}
+}
+
+func TestRequestsAreSplitForAReceiverThatReturnsWithALowerLimit(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		f.sender(Config{}, "").stream(0, 500, 4096, 0)
+		time.Sleep(500 * time.Millisecond)
+		f.with(func() { f.limit, f.dedupe = 10e3, NewDedupe(0) })
+		f.cut()
+		time.Sleep(time.Minute)
+		f.with(func() { wantEqual(t, firstOfEach(f.got), names(500)) })
+	})
+}
+
+func TestSerialReceiverGetsOneMessageThatGrowsOnlyWithAKnownLimitAndAFastLine(t *testing.T) {
+	for _, c := range []struct {
+		floe                        bool
+		declared, rate, least, most int
+	}{
+		{false, 0, 8e6, 120 << 10, 132 << 10}, {false, 600e3, 8e6, 560e3, 600e3}, {false, 20e3, 8e6, 9e3, 20e3},
+		{false, 1 << 20, 50e3, 120 << 10, 132 << 10}, {true, 20e3, 8e6, 300e3, 330e3},
+	} {
+		memnet.Test(t, func(t *testing.T) {
+			f := newFarNode(t, c.rate, oceanTrip)
+			f.with(func() { f.serial = true })
+			st := newFixture(t, Config{Clusters: f, LinkMessageSizeMax: c.declared}, delivery.Config{})
+			to := otherCluster
+			if !c.floe {
+				to = topics.Remote{Identity: to.Identity, Proxy: proto.AppendProxy(nil, new(proxyTo(proto.Twoway, f.endpoint)), proto.Encoding11)}
+			}
+			st.group.linkTo(to)
+			st.stream(0, 3000, 300, 0)
+			if f.wantAll(3000); f.peak != 1 || f.largest < c.least || f.largest > c.most {
+				t.Errorf("%+v: %d messages in flight, of up to %d bytes", c, f.peak, f.largest)
+			}
+		})
+	}
+}
+
+func TestDedupeAcceptsARequestOnlyAfterItsPredecessor(t *testing.T) {
+	d := NewDedupe(0)
+	d.Seen("o", 100)
+	for after, want := range map[uint64]bool{0: true, 36: true, 37: false, 99: false, 100: true, 101: false} {
+		wantEqual(t, d.InOrder(appendDedupeContext(nil, "o", after+1, after, "c")), want)
+		wantEqual(t, d.InOrder(appendDedupeContext(nil, "other", after+1, after, "")), after == 0)
+	}
+}

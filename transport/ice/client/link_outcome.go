@@ -1,0 +1,179 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"floe/transport/delivery"
+	"floe/transport/ice/internal/linkkey"
+	"floe/transport/ice/proto"
+)
+
+// attempt is one message of a link. It occupies its line until the reply arrives, even if the link has given it up.
+type attempt struct {
+	link *link
+	conn *conn
+	departure
+}
+
+func (a *attempt) reply(r proto.Reply, b *delivery.Burst) {
+	peer, offered := peerUnknown, 0
+	if r.Status == proto.StatusOK {
+		peer, offered = peerSerial, linkkey.ParseOffer(r.Encaps)
+	}
+	if offered > 0 {
+		peer = peerPipelined
+	}
+	othersMaySend := a.conn.line.answer(a.departure, peer, a.conn.client.windowLimit())
+	a.link.handleReply(a, &r, offered, b)
+	if othersMaySend && !b.Later(a.conn) {
+		a.conn.signal()
+	}
+}
+
+func (s *link) written([]entry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wrote = true
+}
+
+func (s *link) unwritten([]entry) {}
+
+// handleReply handles the reply to the oldest request. After a refusal, the receiver also refuses the requests that were
+// sent behind it, so those are sent again and their replies are ignored.
+func (s *link) handleReply(a *attempt, r *proto.Reply, offered int, b *delivery.Burst) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.sent == 0 || s.requests[0].attempt != a {
+		return
+	}
+	s.losses, s.preferred, s.disownedBy = 0, "", address{}
+	accepted := r.Status <= proto.StatusUserException
+	switch {
+	case accepted:
+		s.learnFrom(a, offered)
+		s.missing = 0
+		s.receiver.Done(s.popRequest())
+	case r.Status <= proto.StatusOperationNotExist:
+		s.handleNotExist(r)
+		return
+	default:
+		s.handleRefusal(r)
+	}
+	if s.path.inherited && len(s.requests) == 0 && s.receiver.Waiting() == 0 {
+		s.setPath(linkPath{}) // later events must not wait for a connection to that home
+	}
+	if accepted && s.hasMore() { // after a refusal, the end of the backoff schedules it
+		s.schedule(b)
+	}
+}
+
+// learnFrom records what a successful request has shown about the receiver.
+func (s *link) learnFrom(a *attempt, offered int) {
+	s.serialBytes = scale(a.bytes, serialTrip, max(time.Since(a.at), time.Microsecond))
+	s.offered = offered > 0 && s.origin != ""
+	s.pipelined = nil
+	if s.offered {
+		s.pipelined = a.conn
+		s.remoteLimit = offered
+	}
+}
+
+// popRequest removes the oldest request, and returns the number of its events.
+func (s *link) popRequest() int {
+	events := s.requests[0].events
+	clear(events)
+	s.spare = events[:0]
+	s.requests = slices.Delete(s.requests, 0, 1)
+	s.sent--
+	return len(events)
+}
+
+func (s *link) handleRefusal(r *proto.Reply) {
+	switch {
+	case r.Status == linkkey.StatusNotNow && s.origin != "":
+		s.requeue()
+	case s.receiver.Durable(): // a sync may have failed, so the events must not count as duplicates
+		s.rewind()
+		s.returnFrom(0)
+	default:
+		s.receiver.Lose(s.popRequest(), delivery.Refused)
+		s.rewind()
+	}
+	s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()})
+}
+
+// handleNotExist handles a reply that says that the link object does not exist. Nothing was executed, so the events are
+// requeued and the destination is resolved again.
+func (s *link) handleNotExist(r *proto.Reply) {
+	s.disownedBy = s.last
+	s.requeue()
+	s.detach()
+	err := error(rejectedError{r.Err()})
+	if r.Status == proto.StatusObjectNotExist && s.origin == "" {
+		err = s.countMissing(r.Err())
+	}
+	s.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
+}
+
+// rewind gives up the messages in flight. The next request is sent alone.
+func (s *link) rewind() {
+	s.requests = slices.DeleteFunc(s.requests, func(r request) bool { return len(r.events) == 0 })
+	for i := range s.requests {
+		s.requests[i].attempt = nil
+	}
+	s.sent = 0
+	s.pipelined = nil
+}
+
+// requeue has the unanswered events sent again. For another floe cluster they keep their requests and numbers. Durable
+// events for an older floe do not, because it would acknowledge the duplicate of a request that it failed to store.
+func (s *link) requeue() {
+	s.rewind()
+	needsNewNumbers := s.receiver.Durable() && !s.offered
+	if s.origin == "" || needsNewNumbers {
+		s.returnFrom(0)
+	}
+}
+
+func (s *link) lost(c *conn, cause error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.conn != c {
+		return
+	}
+	if errors.Is(cause, errReceiverDown) {
+		s.disownedBy = c.address
+	}
+	s.conn, s.pipelined = nil, nil
+	pending := s.sent > 0
+	doubtful := pending && s.wrote && !errors.Is(cause, errPeerClosed)
+	switch {
+	case s.closed:
+		return
+	case doubtful:
+		s.handleUnknownOutcome(cause)
+		return
+	case pending:
+		s.wrote = false
+		s.requeue()
+	}
+	if s.hasMore() {
+		s.reconnect(cause)
+	}
+}
+
+// handleUnknownOutcome handles a connection that broke before the replies arrived. Another floe cluster detects
+// duplicates, so the events are resent. An IceStorm does not, so they are counted as dropped unless they are durable.
+func (s *link) handleUnknownOutcome(cause error) {
+	if s.origin != "" || s.receiver.Durable() {
+		s.requeue()
+	} else {
+		events := s.popRequest()
+		s.receiver.Lose(events, delivery.Doubtful)
+		s.receiver.LogDoubtful(events, cause)
+	}
+	s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: fmt.Errorf("%w: %w", ErrDoubtful, cause)})
+}
