@@ -51,6 +51,31 @@ func TestAwaitCurrentWaitsForALeaderOrGivesUp(t *testing.T) {
 	})
 }
 
+func TestAwaitCurrentGivesUpSoonAfterLosingTheLeader(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, func(cfg *cluster.Config) { cfg.Timing = cluster.LAN })
+		c.WaitReady()
+		n := c.Follower()
+		n.Stop()
+		stage(t, c.Leader(), 3, 400<<10)
+		c.Network.Throttle(n.Name, 100_000)
+		n.Start()
+		waitFor(c, "a leader", func() bool { return n.LeaderID() != "" })
+		result := make(chan error, 1)
+		go func() { result <- n.AwaitCurrent(t.Context()) }()
+		election := cluster.LAN.Election
+		time.Sleep(6 * election)
+		if len(result) > 0 {
+			t.Fatalf("AwaitCurrent = %v while the node catches up with a leader", <-result)
+		}
+		c.Network.Isolate(n.Name, c.Names()...)
+		lost := time.Now()
+		if err := <-result; err == nil || time.Since(lost) > 10*election {
+			t.Errorf("AwaitCurrent = %v after %v, want an error within %v", err, time.Since(lost), 10*election)
+		}
+	})
+}
+
 // A node loses its peers right after a change, and loses power a second later.
 func TestNodeThatRestartsAloneKeepsWhatItApplied(t *testing.T) {
 	for role, pick := range map[string]func(*clustertest.Cluster) *clustertest.Node{
