@@ -26,7 +26,8 @@ const (
 )
 
 // undecidedLimit is how long rejections and silence leave a node undecided. Under IceGrid, replicas that start together
-// reject each other until the registry has their addresses.
+// reject each other until the registry has their addresses, and a rejection gives no reason. The limit only ends the wait
+// of clients: no event is dropped, and the next round may find a first start again.
 const undecidedLimit = 10 * time.Second
 
 // survey derives a Finding from rounds of probes. It is safe for concurrent use.

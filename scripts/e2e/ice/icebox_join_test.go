@@ -12,6 +12,43 @@ import (
 	"floe/transport/ice/proto"
 )
 
+// publishTenAndLeave sends ten oneway events to topic "a", without a call that needs a reply.
+func publishTenAndLeave(t *testing.T, address string) {
+	early, err := ice.Dial(address, floetest.Patience)
+	if err != nil {
+		t.Fatal(err)
+	}
+	event := ice.Request{Identity: proto.Identity{Category: "IceStorm", Name: "a.publish"}, Operation: "say", Encaps: ice.Text("x")}
+	for range 10 {
+		if err := early.Send(event, floetest.Patience); err != nil {
+			t.Fatal(err)
+		}
+	}
+	early.Close()
+}
+
+func TestEmptiedReplicaThatStartsFirstDeliversItsEventsAfterItJoins(t *testing.T) {
+	t.Parallel()
+	ips := threeIPs(t)
+	r := newReplicaSet(t, ips)
+	start := func(id int, more ...string) {
+		r.running[id] = startBox(t, floetest.Binary(), append(more, r.configs[id])...)
+	}
+	for id := range ips {
+		start(id)
+	}
+	createEventually(t, r.each[0], "a")
+	sub := peers.Subscribe(t, r.each[0], peers.CPP, "a")
+	for _, p := range r.running {
+		p.Stop()
+	}
+	start(2, "--IceStorm.LMDB.Path="+t.TempDir())
+	publishTenAndLeave(t, ips[2]+":9101")
+	start(0)
+	start(1)
+	sub.WaitEvents(10)
+}
+
 func TestReplicaThatCannotJoinSendsItsClientsToTheOthers(t *testing.T) {
 	t.Parallel()
 	ips := threeIPs(t)
@@ -38,22 +75,12 @@ func TestReplicaThatCannotJoinSendsItsClientsToTheOthers(t *testing.T) {
 
 	// An emptied replica that runs alone cannot tell this from a first start.
 	start(2, "--IceStorm.LMDB.Path="+t.TempDir())
-	early, err := ice.Dial(ips[2]+":9101", floetest.Patience)
-	if err != nil {
-		t.Fatal(err)
-	}
-	event := ice.Request{Identity: proto.Identity{Category: "IceStorm", Name: "a.publish"}, Operation: "event", Encaps: ice.Text("x")}
-	for range 10 {
-		if err := early.Send(event, floetest.Patience); err != nil {
-			t.Fatal(err)
-		}
-	}
-	early.Close()
+	publishTenAndLeave(t, ips[2]+":9101")
 	start(0)
 	start(1)
 	floetest.Eventually(t, floetest.Patience, func() error {
 		o := floetest.Floe(t, "status", "--addr", http(2))
-		if !strings.Contains(o.Stdout, "dropped 10 oneway events") || !strings.Contains(o.Stdout, "refuses clients") {
+		if !strings.Contains(o.Stdout, "keeps 10 oneway events") || !strings.Contains(o.Stdout, "refuses clients") {
 			return fmt.Errorf("%v", o)
 		}
 		return nil

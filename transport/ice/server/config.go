@@ -26,8 +26,11 @@ type Config struct {
 	// Authorizer, if set, provides [Request.Access]. A connection is closed when its certificate is no longer valid.
 	Authorizer *auth.Authorizer
 	// Hold, if set, may delay the requests of a new connection, which is validated and gets heartbeats meanwhile. If it
-	// returns false, the connection is closed and its requests are not executed.
+	// returns false, the connection is closed and its twoway requests are not executed.
 	Hold func(ctx context.Context) bool
+	// AwaitStart, if set, gets the number of oneway requests that such a connection has left behind. They are executed
+	// when it returns true, and dropped otherwise.
+	AwaitStart func(ctx context.Context, events int) bool
 	// HeldDropped, if set, gets the number of oneway requests that such a connection has lost.
 	HeldDropped func(events int)
 	// NewSession, if set, creates the [Session] of each connection.

@@ -97,7 +97,7 @@ func (c *conn) run() {
 	defer c.watchCertificate()()
 	ctx := c.listener.server.ctx
 	if !c.hold(ctx) {
-		c.turnAway()
+		c.turnAway(ctx)
 		return
 	}
 	defer c.flush() // send buffered replies even after a panic

@@ -3,6 +3,8 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,5 +51,55 @@ func TestOnewayRequestsOfAHeldConnectionAreCountedEvenIfItsClientHasGone(t *test
 				t.Error("no event was counted")
 			}
 		})
+	}
+}
+
+func TestOnewayRequestsOfARefusedClientRunInOrderOnlyIfTheNodeStarts(t *testing.T) {
+	for starts, want := range map[bool][]string{true: {"first", "second"}, false: {"dropped 2"}} {
+		memnet.Run(t, fmt.Sprint(starts), func(t *testing.T) {
+			verdict, seen := make(chan bool), make(chan string, 4)
+			p := start(t, Config{
+				Hold:        func(context.Context) bool { return <-verdict },
+				AwaitStart:  func(context.Context, int) bool { return <-verdict },
+				HeldDropped: func(events int) { seen <- fmt.Sprint("dropped ", events) },
+				Allow: func(r *Request, _ Servant) error {
+					seen <- string(r.Operation)
+					return nil
+				},
+			}, Transport{}).dial(t)
+			p.send(call(0, "sink", "first", 0, nil))
+			p.send(call(1, "sink", "twoway", 0, nil))
+			p.send(call(0, "sink", "second", 0, nil))
+			verdict <- false
+			p.want(proto.MessageCloseConnection)
+			p.Close()
+			time.Sleep(time.Hour)
+			if len(seen) > 0 {
+				t.Errorf("before the start: %s", <-seen)
+			}
+			verdict <- starts
+			time.Sleep(time.Second)
+			var got []string
+			for len(seen) > 0 {
+				got = append(got, <-seen)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+func TestConnectionsShareOneLimitForKeptEvents(t *testing.T) {
+	var used atomic.Int64
+	used.Store(keptBytesMax - 1500)
+	first, second := keptEvents{serverBytes: &used}, keptEvents{serverBytes: &used}
+	body := make([]byte, 1000)
+	first.add(proto.Header{}, body, 1)
+	second.add(proto.Header{}, body, 2)
+	first.release()
+	second.add(proto.Header{}, body, 3)
+	if first.events != 1 || second.dropped != 2 || second.events != 3 {
+		t.Errorf("kept %d and %d, dropped %d", first.events, second.events, second.dropped)
 	}
 }

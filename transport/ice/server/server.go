@@ -44,6 +44,8 @@ type Server struct {
 	diverted diverted
 	accepted wake.Signal // notified when a connection is added
 
+	keptBytes atomic.Int64 // see keptBytesMax
+
 	mu                sync.Mutex
 	closed            chan struct{} // closed at Shutdown
 	listeners         map[*listener]struct{}

@@ -26,10 +26,18 @@ func (n *nodeStanding) holdRequests(ctx context.Context) bool {
 	}
 }
 
+// keepEvents implements the Ice server's Config.AwaitStart. No client waits for these events, so there is no time limit.
+func (n *nodeStanding) keepEvents(ctx context.Context, events int) bool {
+	n.kept.Add(int64(events))
+	defer n.kept.Add(-int64(events))
+	stage := n.awaitStart(ctx)
+	return stage == stageStarted || stage == stageStopping
+}
+
 // heldDropReport is how long dropped events stay among the node's problems.
 const heldDropReport = 10 * time.Minute
 
-// heldDrops counts the oneway events of the connections that holdRequests turned away.
+// heldDrops counts the lost oneway events of the connections that holdRequests turned away.
 type heldDrops struct {
 	events atomic.Uint64
 	last   atomic.Pointer[time.Time]
@@ -51,12 +59,17 @@ func (d *heldDrops) problems() []string {
 
 // problems says what a replica outside its cluster does with clients. Package cluster reports the reason and the remedy.
 func (n *nodeStanding) problems() []string {
+	var all []string
+	if kept := n.kept.Load(); kept > 0 {
+		all = append(all, fmt.Sprintf("this node keeps %s in memory for delivery once it serves; a stop before that drops them",
+			api.Plural(int(kept), "oneway event")))
+	}
 	now := n.Now()
 	switch {
 	case !n.replica || now.Phase != standing.Outside:
-		return nil
+		return all
 	case now.Forming:
-		return []string{"clients and their events wait at this replica until its cluster has formed"}
+		return append(all, "clients and their events wait at this replica until its cluster has formed")
 	}
-	return []string{"this replica refuses clients until it has joined, so that they use the other replicas"}
+	return append(all, "this replica refuses clients until it has joined, so that they use the other replicas")
 }

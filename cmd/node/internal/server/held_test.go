@@ -110,3 +110,22 @@ func TestDroppedHeldEventsAreAProblemForTenMinutes(t *testing.T) {
 		}
 	})
 }
+
+func TestKeptEventsAreReportedUntilTheNodeStartsOrStops(t *testing.T) {
+	for end, want := range map[stage]bool{stageStarted: true, stageAborted: false} {
+		virtual.Test(t, func(t *testing.T) {
+			n, _ := formingReplica(logstore.New)
+			reported := func() bool { return strings.Contains(fmt.Sprint(n.problems()), "keeps 3 oneway events") }
+			delivered := make(chan bool, 1)
+			go func() { delivered <- n.keepEvents(t.Context(), 3) }()
+			time.Sleep(time.Hour)
+			if !reported() {
+				t.Errorf("problems while the events wait: %q", n.problems())
+			}
+			n.advance(stageStarting, end)
+			if got := <-delivered; got != want || reported() {
+				t.Errorf("stage %d: delivered %t, problems %q", end, got, n.problems())
+			}
+		})
+	}
+}

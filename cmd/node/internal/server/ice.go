@@ -84,6 +84,7 @@ func (n *Node) makeIce() error {
 	}
 	if o.Hooks.FirstStart != nil {
 		serving.Hold = n.standing.holdRequests
+		serving.AwaitStart = n.standing.keepEvents
 		serving.HeldDropped = n.heldDrops.add
 	}
 	if n.iceTLS != nil {

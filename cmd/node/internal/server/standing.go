@@ -44,8 +44,9 @@ type clusterCondition interface {
 type nodeStanding struct {
 	cluster clusterCondition
 	stage   atomic.Int32
-	replica bool        // of an IceStorm service
-	forming atomic.Bool // see standing.Standing.Forming
+	replica bool         // of an IceStorm service
+	forming atomic.Bool  // see standing.Standing.Forming
+	kept    atomic.Int64 // events that wait in keepEvents
 	changed wake.Broadcast
 }
 
