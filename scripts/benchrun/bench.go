@@ -25,6 +25,7 @@ type bench struct {
 	sides                 [2]system
 	eventSides            [2]system // replaces sides in the Ice rows that publish events, to apply --floe-flags
 	peer                  string    // name and version of the second side, for the report; may be empty
+	references            string    // servers that have rows of their own, with their versions
 	saved                 *results  // what --out holds for this suite
 	log                   io.Writer // progress messages
 }
@@ -64,6 +65,7 @@ func measure(ctx context.Context, plan []options, stdout, log io.Writer) (err er
 		}
 		b.saved = cmp.Or(saved[o.suite], &results{origin: from, Date: time.Now().Format(time.DateOnly)})
 		b.saved.Peer, b.saved.Sides = b.peer, [2]string{b.sides[0].name, b.sides[1].name}
+		b.saved.References = b.references
 		benches = append(benches, &b)
 	}
 	var errs []error
@@ -148,6 +150,9 @@ func (b *bench) roundsOf(r row) int {
 
 // compares reports whether the second side can run a row. A baseline can run every row that measures the floe binary.
 func (b *bench) compares(r row) bool {
+	if r.unpaired {
+		return false
+	}
 	return !r.floeOnly || b.baseline != "" && r.table != lookupTable
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -20,8 +21,8 @@ import (
 // which leaves its checksums valid. So a server that listens on nearIP and advertises farIP is far away from the other
 // servers, and their TCP sees the real delay. Clients connect to nearIP and have none.
 //
-// The line must not be the bottleneck, so it carries packets of 64 KB without computing checksums, and TCP may buffer
-// more than a round trip of data.
+// A line without a rate must not be the bottleneck, so it carries packets of 64 KB without computing checksums, and TCP
+// may buffer more than a round trip of data. A line with a rate carries jumbo frames, and TCP keeps its settings.
 const (
 	delayLineCommand = "delay-line" // the argument with which benchrun runs itself as the line
 	farRoundTrip     = 20 * time.Millisecond
@@ -31,9 +32,15 @@ const (
 	maxPackets       = 1 << 14
 )
 
-// withDelayLine calls f in a new network namespace that has the delay line. Only the sockets and processes that f
+// delayLine describes the line.
+type delayLine struct {
+	roundTrip time.Duration
+	rate      int // bytes per second in each direction, for all connections together; 0 means unlimited
+}
+
+// with calls f in a new network namespace that has the delay line. Only the sockets and processes that f
 // creates on its own goroutine are in the namespace.
-func withDelayLine(ctx context.Context, f func() error) (err error) {
+func (l delayLine) with(ctx context.Context, f func() error) (err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -54,7 +61,7 @@ func withDelayLine(ctx context.Context, f func() error) (err error) {
 		}
 		runtime.UnlockOSThread()
 	}()
-	line, err := startChild(self, delayLineCommand)
+	line, err := startChild(self, delayLineCommand, fmt.Sprintf("%d %d", l.roundTrip, l.rate))
 	if err != nil {
 		return err
 	}
@@ -66,8 +73,12 @@ func withDelayLine(ctx context.Context, f func() error) (err error) {
 }
 
 // serveDelayLine sets up the current network namespace, prints "ready", and delays packets until it is killed.
-func serveDelayLine(stdout io.Writer) error {
-	device, err := openDelayDevice()
+func serveDelayLine(settings string, stdout io.Writer) error {
+	var l delayLine
+	if _, err := fmt.Sscan(settings, &l.roundTrip, &l.rate); err != nil {
+		return fmt.Errorf("parse the line's settings: %w", err)
+	}
+	device, err := l.openDevice()
 	if err != nil {
 		return err
 	}
@@ -78,30 +89,47 @@ func serveDelayLine(stdout io.Writer) error {
 		data [virtioHeaderSize + 1<<16]byte
 	}
 	free := sync.Pool{New: func() any { return new(packet) }}
-	queue := make(chan *packet, maxPackets)
-	go func() {
-		for p := range queue {
-			time.Sleep(time.Until(p.due))
-			_, _ = device.Write(p.data[:p.size]) // a failed write is a lost packet, as on a real network
-			free.Put(p)
-		}
-	}()
+	bottlenecks := [2]bottleneck{{rate: l.rate}, {rate: l.rate}}
+	queues := [2]chan *packet{make(chan *packet, maxPackets), make(chan *packet, maxPackets)}
+	for _, queue := range queues {
+		go func() {
+			for p := range queue {
+				time.Sleep(time.Until(p.due))
+				_, _ = device.Write(p.data[:p.size]) // a failed write is a lost packet, as on a real network
+				free.Put(p)
+			}
+		}()
+	}
 	for {
 		p := free.Get().(*packet)
 		if p.size, err = device.Read(p.data[:]); err != nil {
 			return err
 		}
-		if ip := p.data[virtioHeaderSize:]; ip[0]>>4 == 4 {
-			source, destination := (*[4]byte)(ip[12:]), (*[4]byte)(ip[16:])
-			*source, *destination = *destination, *source
-			p.due = time.Now().Add(farRoundTrip / 2)
-			queue <- p
+		ip := p.data[virtioHeaderSize:]
+		if ip[0]>>4 != 4 {
+			continue
 		}
+		to := destinationSite(ip)
+		sent, ok := bottlenecks[to].admit(time.Now(), p.size-virtioHeaderSize)
+		if !ok {
+			free.Put(p)
+			continue
+		}
+		source, destination := (*[4]byte)(ip[12:]), (*[4]byte)(ip[16:])
+		*source, *destination = *destination, *source
+		p.due = sent.Add(l.roundTrip / 2)
+		queues[to] <- p
 	}
 }
 
-// openDelayDevice creates the line's device. It refuses a namespace that is in use, because it changes TCP's settings.
-func openDelayDevice() (*os.File, error) {
+// carriedBytes returns how many bytes have crossed the line of the calling thread's namespace.
+func carriedBytes() (float64, error) {
+	_, counters, _ := strings.Cut(readText("/proc/thread-self/net/dev"), "line:")
+	return strconv.ParseFloat(firstWord(strings.TrimSpace(counters)), 64)
+}
+
+// openDevice creates the line's device. It refuses a namespace that is in use, because it changes TCP's settings.
+func (l delayLine) openDevice() (*os.File, error) {
 	if up, err := exec.Command("ip", "link", "show", "up").Output(); err != nil || len(up) > 0 {
 		return nil, errors.Join(errors.New("the delay line needs a new network namespace"), err)
 	}
@@ -109,11 +137,18 @@ func openDelayDevice() (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	mtu := 65000
+	if l.rate > 0 {
+		mtu = 9000
+	}
 	setup := exec.Command("ip", "-batch", "-")
 	setup.Stdin = strings.NewReader(fmt.Sprintf(
-		"link set lo up\naddress add %s/24 dev line\nlink set line mtu 65000 txqueuelen %d up\n", nearIP, maxPackets))
+		"link set lo up\naddress add %s/24 dev line\nlink set line mtu %d txqueuelen %d up\n", nearIP, mtu, maxPackets))
 	if out, err := setup.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("ip: %w: %s", err, out)
+	}
+	if l.rate > 0 {
+		return device, nil
 	}
 	return device, errors.Join(
 		os.WriteFile("/proc/sys/net/ipv4/tcp_wmem", []byte("4096 16384 33554432"), 0),

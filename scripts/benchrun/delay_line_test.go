@@ -15,7 +15,7 @@ func TestDelayLineDelaysAndLosesNothing(t *testing.T) {
 	needs.Soak(t, "long") // many containers lack /dev/net/tun
 	needs.Root(t, "a network namespace")
 	const size = 8 << 20
-	err := withDelayLine(t.Context(), func() error {
+	err := delayLine{roundTrip: farRoundTrip}.with(t.Context(), func() error {
 		l, err := net.Listen("tcp", nearIP+":0")
 		if err != nil {
 			return err

@@ -30,10 +30,10 @@ import (
 
 const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
                           [--floe FILE] [--baseline FILE] [--list] [BENCHMARK FLAGS]
-       scripts/bench all --out DIR    runs all, in 70 to 100 minutes; skips the rows that DIR already has
+       scripts/bench all --out DIR    runs all, in 80 to 110 minutes; skips the rows that DIR already has
        scripts/bench render DIR       writes the results in DIR into the tables and charts of the manual
   --short       a smoke test: a few rows, one round, under 90 s
-  --rounds      runs of each row (5; rmr and scale 3); two sides alternate, and each round gives a ratio
+  --rounds      runs of each row (5; links, rmr and scale 3); two sides alternate, and each round gives a ratio
   --seconds     how long a publisher or sender runs at full speed (1)
   --rows        only rows whose name matches: 'ordered, 4 KiB', '^start'
   --out         saves each row in DIR/bench-NAME.json as it ends, in place of an earlier result of that row;
@@ -83,8 +83,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		}
 		return 0
 	}
-	if slices.Equal(args, []string{delayLineCommand}) {
-		fmt.Fprintln(stderr, serveDelayLine(stdout))
+	if len(args) == 2 && args[0] == delayLineCommand {
+		fmt.Fprintln(stderr, serveDelayLine(args[1], stdout))
 		return 1
 	}
 	command, err := parseCommand(ctx, args, stdout, stderr)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if slices.Equal(os.Args[1:], []string{delayLineCommand}) {
+	if len(os.Args) > 1 && os.Args[1] == delayLineCommand {
 		main()
 	}
 	goleak.VerifyTestMain(m)

@@ -32,17 +32,21 @@ func makeCertificates(dir string, nodes []nodeConfig) error {
 		files := certificateFiles(dir, holder)
 		return pair.Save(files.Cert, files.Key, false)
 	}
-	key := make([]byte, 32)
-	rand.Read(key)
 	errs := []error{
 		ca.Save(dir, false),
 		issue(clientName, certs.Name{Role: fsm.RoleCluster, Person: clientName}),
-		os.WriteFile(filepath.Join(dir, gossipKeyFile), []byte(base64.StdEncoding.EncodeToString(key)), 0o600),
+		os.WriteFile(filepath.Join(dir, gossipKeyFile), newGossipKey(), 0o600),
 	}
 	for _, n := range nodes {
 		errs = append(errs, issue(n.id, certs.Name{Node: n.id}, n.ip))
 	}
 	return errors.Join(errs...)
+}
+
+func newGossipKey() []byte {
+	key := make([]byte, 32)
+	rand.Read(key)
+	return base64.StdEncoding.AppendEncode(nil, key)
 }
 
 func certificateFiles(dir, holder string) certs.Files {

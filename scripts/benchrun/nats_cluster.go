@@ -73,7 +73,7 @@ func (c natsCluster) with(ctx context.Context, b *bench, kind system, subjects [
 		return err
 	}
 	if c.far {
-		err = withDelayLine(ctx, run)
+		err = delayLine{roundTrip: farRoundTrip}.with(ctx, run)
 	} else {
 		err = run()
 	}

@@ -28,6 +28,7 @@ type section struct {
 }
 
 // render replaces the generated blocks and the charts of the manual with the results in dir. It runs no benchmark.
+// The block of the links suite states its own origin, so dir may also hold that suite alone.
 func render(dir, manual string) error {
 	saved, from, err := loadResults(dir)
 	if err != nil {
@@ -39,7 +40,12 @@ func render(dir, manual string) error {
 	var sections []section
 	var missing []string
 	blocks, files := map[string]string{}, map[string]string{}
-	for _, name := range publicationOrder {
+	summary := map[string]string{}
+	names := publicationOrder
+	if len(saved) == 1 && saved[linksSuite] != nil {
+		names = []string{linksSuite}
+	}
+	for _, name := range names {
 		o, err := parse([]string{name})
 		if err != nil {
 			return err
@@ -52,6 +58,10 @@ func render(dir, manual string) error {
 			}
 			s.rows = append(s.rows, got)
 		}
+		if name == linksSuite {
+			summary[name] = s.ownOriginText() + s.tables()
+			continue
+		}
 		sections, blocks[name] = append(sections, s), s.tables()
 		if c, ok := charts[name]; ok {
 			files[filepath.Join(manual, filepath.Dir(summaryPage), c.file)] = c.draw(s)
@@ -60,8 +70,11 @@ func render(dir, manual string) error {
 	if len(missing) > 0 {
 		return fmt.Errorf("%w:\n%s", errIncomplete, strings.Join(missing, "\n"))
 	}
-	blocks["origin"] = originText(from, sections)
-	for page, blocks := range map[string]map[string]string{tablesPage: blocks, summaryPage: {"behind": behindText(sections)}} {
+	if len(sections) > 0 {
+		blocks["origin"] = originText(from, sections)
+		summary["behind"] = behindText(sections)
+	}
+	for page, blocks := range map[string]map[string]string{tablesPage: blocks, summaryPage: summary} {
 		page = filepath.Join(manual, page)
 		data, err := os.ReadFile(page)
 		if err != nil {
@@ -118,6 +131,20 @@ func originText(from origin, sections []section) string {
 		}
 	}
 	return text
+}
+
+// ownOriginText describes the run of a section that can be rendered alone.
+func (s section) ownOriginText() string {
+	text := fmt.Sprintf("Measured at commit %s on %s, in %s, beside %s.\nThe machine: %s.\n", s.Commit, s.Date,
+		counted(len(s.rows[0].samples[0]), "round"), s.References, s.Machine)
+	for setting := range strings.FieldsSeq(s.Settings) {
+		if strings.HasPrefix(setting, "--baseline=") {
+			text += fmt.Sprintf("The baseline is %s.\n", s.Peer)
+		} else {
+			text += fmt.Sprintf("Measured with `%s`.\n", setting)
+		}
+	}
+	return text + "\n"
 }
 
 // tables returns the section's tables, each under its title.

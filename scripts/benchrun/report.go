@@ -28,6 +28,7 @@ func newReport(b *bench, stdout io.Writer) *report {
 
 // add prints a row, preceded by a heading if it is the first row of its table.
 func (r *report) add(got result) {
+	got.targets = resolveTargets(got.targets, r.results)
 	r.results = append(r.results, got)
 	if got.table != r.current {
 		r.current = got.table

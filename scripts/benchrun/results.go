@@ -18,6 +18,8 @@ type results struct {
 	Peer  string     `json:"peer,omitempty"` // the other server and the client library, with their versions
 	Sides [2]string  `json:"sides"`
 	Rows  []savedRow `json:"rows"`
+	// References names the servers that have rows of their own, with their versions.
+	References string `json:"references,omitempty"`
 }
 
 // origin says what was measured, and where. All results in one directory have the same origin.

@@ -26,7 +26,9 @@ type suite struct {
 const defaultRounds, slowRounds = 5, 3
 
 // publicationOrder is the order in which "scripts/bench all" runs the suites.
-var publicationOrder = []string{iceSuite, natsSuite, "changes", "outage", ice38Suite, rmrSuite, "scale", growthSuite}
+var publicationOrder = []string{
+	iceSuite, natsSuite, "changes", "outage", ice38Suite, rmrSuite, "scale", growthSuite, linksSuite,
+}
 
 // suites holds the benchmarks by name. Each registers itself in an init function.
 var suites = map[string]suite{}
@@ -40,6 +42,7 @@ type row struct {
 	targets  []target
 	short    bool // included in --short
 	floeOnly bool // the peer has no comparable workload
+	unpaired bool // has no second side, even with --baseline
 	slow     bool // runs at most slowRounds rounds
 	runner
 }
@@ -67,6 +70,28 @@ type target struct {
 	ratio   bool
 	atLeast bool // limit is a minimum instead of a maximum
 	limit   float64
+	// of, if set, names earlier rows. limit is then a factor of the lowest of their values.
+	of []string
+}
+
+// resolveTargets computes the limits that depend on earlier rows. It omits a target if none of its rows has run.
+func resolveTargets(targets []target, earlier []result) (resolved []target) {
+	for _, t := range targets {
+		var values []float64
+		for _, r := range earlier {
+			if v := r.floe(t.metric); slices.Contains(t.of, r.name) && !math.IsNaN(v) {
+				values = append(values, v)
+			}
+		}
+		if len(values) > 0 {
+			t.limit = math.Round(100*t.limit*slices.Min(values)) / 100
+			t.of = nil
+		}
+		if t.of == nil {
+			resolved = append(resolved, t)
+		}
+	}
+	return resolved
 }
 
 func (t target) String() string {

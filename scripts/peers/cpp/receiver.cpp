@@ -124,6 +124,12 @@ string Receiver::summary()
     return _stats.line(_topic);
 }
 
+void Receiver::requestLap()
+{
+    lock_guard<mutex> lock(_mutex);
+    _lapRequested = true;
+}
+
 void Receiver::binary(const vector<Ice::Byte>& body, const Ice::Current& current)
 {
     Event event;
@@ -170,6 +176,12 @@ void Receiver::take(const Event* event, size_t bytes, const string& text, const 
         else
         {
             _stats.addForeign();
+        }
+        if(_lapRequested)
+        {
+            sayLine(_stats.line(_topic));
+            _stats.forgetLatencies();
+            _lapRequested = false;
         }
         if(_print) // under the lock, so that lines stand in the order of counting
         {

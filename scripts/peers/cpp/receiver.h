@@ -40,6 +40,8 @@ public:
     std::shared_ptr<Ice::Object> servant(bool any);
     void behave(Behaviour behaviour);
     std::string summary();
+    // Prints the summary when the next event arrives, and then forgets the latencies.
+    void requestLap();
 
     // For the servants.
     void binary(const std::vector<Ice::Byte>& body, const Ice::Current& current);
@@ -56,4 +58,5 @@ private:
     std::mutex _mutex; // guards what follows
     Behaviour _behaviour;
     Stats _stats;
+    bool _lapRequested = false;
 };

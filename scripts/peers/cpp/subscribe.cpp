@@ -76,6 +76,16 @@ string endpointsOf(const Ice::ObjectAdapterPtr& adapter)
     return out;
 }
 
+// Replaces the endpoints of a proxy, if any are given.
+template<typename Proxy> shared_ptr<Proxy> withEndpoints(shared_ptr<Proxy> proxy, const string& endpoints)
+{
+    if(endpoints.empty())
+    {
+        return proxy;
+    }
+    return proxy->ice_endpoints(proxy->ice_getCommunicator()->stringToProxy("any:" + endpoints)->ice_getEndpoints());
+}
+
 void takeCommand(const string& line, vector<Subscription>& subscriptions)
 {
     const string verb = "behaviour ";
@@ -116,6 +126,8 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
         qos["reliability"] = "ordered";
     }
     auto endpoints = options.text("endpoints", mode.endpoints());
+    auto published = options.text("published");
+    auto topicEndpoints = options.text("topic-endpoints");
     auto adapterId = options.text("adapter");
     auto behaviour = Behaviour::parse(options.text("behaviour", "ok"));
     auto print = options.text("print", "each");
@@ -138,7 +150,7 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
         Subscription s;
         s.receiver = make_shared<Receiver>(name, behaviour, print == "each", tally);
         auto proxy = adapter->add(s.receiver->servant(any), identityFor(identity, name, names.size() > 1));
-        s.subscriber = mode.apply(proxy);
+        s.subscriber = mode.apply(withEndpoints(proxy, published));
         subscriptions.push_back(s);
     }
     if(!hold)
@@ -147,7 +159,7 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
     }
     for(size_t i = 0; i < names.size(); ++i)
     {
-        subscriptions[i].topic = topicNamed(manager, names[i], create);
+        subscriptions[i].topic = withEndpoints(topicNamed(manager, names[i], create), topicEndpoints);
         subscribeTo(subscriptions[i], qos, again);
     }
     sayLine("ready " + endpointsOf(adapter));
@@ -159,6 +171,13 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
         if(line.compare(0, 6, "await ") == 0)
         {
             tally.await(strtoull(line.c_str() + 6, nullptr, 10));
+        }
+        if(line == "lap")
+        {
+            for(auto& s : subscriptions)
+            {
+                s.receiver->requestLap();
+            }
         }
         takeCommand(line, subscriptions);
     });
