@@ -109,9 +109,9 @@ func (c *federationChecker) checkSequence(route linkRoute, sub Subscriber, deliv
 		c.crossed++
 		s := c.run.Sent[d.event]
 		travel := Span{s.Start, d.time}
-		_, again := arrived[d.event]
+		first, again := arrived[d.event]
 		switch {
-		case again && overlapsAny(route.failovers, travel):
+		case again && route.repeats.spend(travel, first):
 			c.repeated++
 		case again:
 			c.single.addViolation("%s got %s again at %.1f s", sub.Name, s, time.Duration(d.time).Seconds())

@@ -16,6 +16,7 @@ type linkRoute struct {
 	// failovers holds the periods in which a receiving node exited or may have passed for dead. departures holds those
 	// in which the sender's backlog may have gone to another process.
 	failovers, departures []Span
+	repeats               repeatAllowances
 	// lapses is the result of orderLapses for the faults of the sender's cluster.
 	lapses []Span
 	// blocked holds the periods in which the link need not carry events, and severed those in which it cannot. Both are
@@ -53,11 +54,13 @@ func newLinkRoute(sender string, halt time.Duration, here, there []string, fault
 		return !slices.ContainsFunc(here, f.affects)
 	}))
 	delays := nodeCrashes{slowed: slices.Clone(machine)}
+	var atReceivers []Fault
 	for _, f := range faults {
 		span, receives := Span{f.Start, f.End}, slices.ContainsFunc(there, f.affects)
 		delays.slowed = append(delays.slowed, Span{f.Start, withMargins(f).End})
 		if receives && !f.Between && !ofKind("clock", "drift", "readerror")(f) {
 			r.failovers = append(r.failovers, failover(f))
+			atReceivers = append(atReceivers, f)
 		}
 		if f.affects(sender) && f.has(HandsOver|OldData|Replaced) {
 			r.departures = append(r.departures, span)
@@ -74,6 +77,9 @@ func newLinkRoute(sender string, halt time.Duration, here, there []string, fault
 		}
 	}
 	r.blocked, r.severed, delays.slowed = merge(r.blocked), merge(r.severed), merge(delays.slowed)
+	for _, f := range atReceivers {
+		r.repeats = append(r.repeats, newRepeatAllowance(f, there, delays.before(f.Start, transitTime)))
+	}
 	syncs := crashesOf(sender, faults, machine)
 	for _, f := range faults {
 		if !f.mayExit() || f.has(Clean|HandsOver) {

@@ -48,6 +48,8 @@ func TestFederationExcusesOnlyWhatAFaultExplains(t *testing.T) {
 		"twice after a cut":            {arrivals{20: {20, 51}}, faults{cut}, check.LinksOnce},
 		"twice after the sender died":  {arrivals{20: {20, 22}}, faults{kill("n1")}, check.LinksOnce},
 		"twice after a receiver died":  {arrivals{20: {20, 22}}, faults{kill("w1")}, ""},
+		"twice, answered long before":  {arrivals{5: {5, 22}}, faults{kill("w1")}, check.LinksOnce},
+		"twice, unanswered in a cut":   {arrivals{10: {10, 51}}, faults{cut, kill("w1")}, ""},
 		"twice long after that":        {arrivals{30: {30, 32}}, faults{kill("w1")}, check.LinksOnce},
 		"late after a restart":         {arrivals{20: {23}}, faults{stop}, check.LinksOrdered},
 		"late after a leave":           {arrivals{20: {26}}, faults{leave}, check.LinksOrdered},
@@ -181,4 +183,25 @@ func TestNodeThatAcceptsNoEventFailsTheRun(t *testing.T) {
 		record(check.DurableRecord{Publisher: "p", Seq: 1})
 		record(check.DurableRecord{Publisher: "unknown", Seq: 1, Subscriber: "s"})
 	}).Verdicts, check.Broken, check.Broken)
+}
+
+func TestFederationLimitsRepeatsByTheKindOfFault(t *testing.T) {
+	stop := func(nodes ...string) check.Fault { return verbAt("kill", "stop", 20.5, 21, nodes...) }
+	leave := func(node string) check.Fault { return verbAt("churn", "leave", 20.5, 21, node) }
+	for name, c := range map[string]struct {
+		fault   check.Fault
+		allowed int
+	}{
+		"sender stops":       {stop("n1"), 0},
+		"sender hands over":  {leave("n1"), 0},
+		"receiver stops":     {stop("w1"), 1000},
+		"receiver leaves":    {leave("w1"), 1000},
+		"two receivers stop": {stop("w1", "w2"), 2000},
+		"receiver crashes":   {heldFault("kill", 20.5, 21, "w1"), 64_000},
+	} {
+		times := append([]float64{20}, slices.Repeat([]float64{22}, c.allowed+1)...)
+		if v := checkLink(map[int][]float64{20: times}, []check.Fault{c.fault}, 3).Verdicts[1]; v.Total != 1 {
+			t.Errorf("%s: %d violations for %d repeats, want 1", name, v.Total, c.allowed+1)
+		}
+	}
 }
