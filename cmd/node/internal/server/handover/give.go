@@ -23,8 +23,9 @@ const (
 	// batchBytes limits the size of a batch, unless it is a single event.
 	firstBatch, maxBatch = 64, 16384
 	batchBytes           = 4 << 20
-	// pieceBytes is the size of one upload call, which takes a second at 2 Mbit/s.
+	// pieceBytes is the first and smallest size of an upload call, which takes pieceTime at 2 Mbit/s.
 	pieceBytes = 256 << 10
+	pieceTime  = time.Second
 	// A failed step is tried up to attempts times, retryDelay apart, which outlasts an election.
 	attempts   = 5
 	retryDelay = 750 * time.Millisecond
@@ -52,6 +53,8 @@ type giver struct {
 	target string
 	// failures counts each member's failed batches since the last one that was taken.
 	failures map[string]int
+	// pieceSize is the size of the next upload call.
+	pieceSize int
 }
 
 // give moves the events that are queued now, for as long as departed holds. The error explains why some remain.
@@ -59,7 +62,7 @@ func (s *Service) give(ctx context.Context, departed func() bool) error {
 	s.giving.Lock()
 	defer s.giving.Unlock()
 	s.taker.awaitCommit()
-	store, g, own := s.config.Store, &giver{Service: s, failures: map[string]int{}}, s.own()
+	store, g, own := s.config.Store, &giver{Service: s, failures: map[string]int{}, pieceSize: pieceBytes}, s.own()
 	if waiting, _ := store.Backlog(); waiting == 0 && own.Durable == 0 {
 		return nil
 	}
@@ -296,18 +299,34 @@ func (g *giver) failed(err error) error {
 func (g *giver) upload(ctx context.Context, parcels []delivery.Parcel) (string, error) {
 	data := encode(parcels)
 	if g.failures[g.target] > 0 {
+		g.pieceSize = pieceBytes
 		if err := g.choose(ctx, len(data)); err != nil {
 			return "", err
 		}
 	}
 	p := piece{ID: rand.Text(), Size: len(data)}
-	for p.Data = range slices.Chunk(data, pieceBytes) {
+	for p.Offset < len(data) {
+		p.Data = data[p.Offset:min(p.Offset+g.pieceSize, len(data))]
+		begin := time.Now()
 		if _, err := uploadMethod.Call(ctx, g.config.Cluster, g.target, pack(p)); err != nil {
 			return "", g.failed(err)
 		}
+		g.pieceSize = nextPieceSize(g.pieceSize, len(p.Data), time.Since(begin))
 		p.Offset += len(p.Data)
 	}
 	return p.ID, nil
+}
+
+// nextPieceSize adapts the size of upload calls to the line, after a call that carried sent bytes. Each call waits for a
+// round trip, so it should be large, but it must stay far below its timeout.
+func nextPieceSize(size, sent int, took time.Duration) int {
+	switch {
+	case took > pieceTime:
+		return max(size/2, pieceBytes)
+	case took < pieceTime/2 && sent == size:
+		return min(size*2, batchBytes)
+	}
+	return size
 }
 
 // commit makes the target take an uploaded batch. After any error but errUnconfirmed, it has not and never will.

@@ -376,3 +376,50 @@ func TestFailingHandoverSeldomRecallsEvents(t *testing.T) {
 		}
 	})
 }
+
+func TestPiecesGrowOnlyOnAFastLineAndStartOverAfterAFailure(t *testing.T) {
+	for name, c := range map[string]struct {
+		callTime       time.Duration
+		failing, calls int
+	}{
+		"far and fast": {callTime: 100 * time.Millisecond, calls: 4},
+		"slow":         {callTime: time.Second, calls: 15},
+		"third fails":  {callTime: 100 * time.Millisecond, failing: 3, calls: 3 + 4},
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.g.events = []*delivery.Event{event(0, 14*pieceBytes)}
+			calls := 0
+			w.around = func(step, _ string, do func() error) error {
+				if step != uploadMethod.Name {
+					return do()
+				}
+				calls++
+				time.Sleep(c.callTime)
+				if calls == c.failing {
+					return errBroken
+				}
+				return do()
+			}
+			if h := w.give(t.Context()); h.Moved != 1 || calls != c.calls {
+				t.Errorf("%s: moved %d events in %d calls, want 1 in %d", name, h.Moved, calls, c.calls)
+			}
+		})
+	}
+}
+
+func TestPieceSizeFollowsTheLineWithinItsLimits(t *testing.T) {
+	for _, c := range []struct {
+		size, sent int
+		took       time.Duration
+		want       int
+	}{
+		{batchBytes, batchBytes, time.Millisecond, batchBytes},
+		{batchBytes, batchBytes, 3 * time.Second, batchBytes / 2},
+		{pieceBytes, pieceBytes, 3 * time.Second, pieceBytes},
+		{pieceBytes, 100, time.Millisecond, pieceBytes}, // a short piece says nothing about the rate
+	} {
+		if got := nextPieceSize(c.size, c.sent, c.took); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}
