@@ -61,7 +61,14 @@ func factsAt(version uint32, f *derive.Facts) (*derive.Facts, routing.Changes, e
 	if version >= Version6 {
 		f = f.WithExceptions()
 	}
-	return f.WithSharedAnswers()
+	f, answers, err := f.WithSharedAnswers()
+	if err != nil || version < Version8 {
+		return f, answers, err
+	}
+	f, changes, err := f.WithLastSubscribers()
+	changes.Routes = append(changes.Routes, answers.Routes...)
+	slices.SortFunc(changes.Routes, routing.Key.Compare)
+	return f, changes, err
 }
 
 // upgradeFacts brings derived routes and dialed apps up to the cluster version.

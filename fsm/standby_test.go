@@ -90,3 +90,16 @@ func TestUnreachableApplicationsNeedVersion7AndSurviveASnapshot(t *testing.T) {
 	n.mustAll(t, fsm.SetStandby{On: true}) // reopened expects the newest format
 	wantEqual(t, "unreachable", fmt.Sprint(reopened(t, n).Routes.Facts.Unreachable()), "[a:1]")
 }
+
+func TestSubscriptionKeepsItsLastReceiverFromVersion8(t *testing.T) {
+	routes := func(v *fsm.View) int { return v.Routes.State().Table.Len() }
+	n := nodeAt(fsm.Version7)
+	n.mustAll(t, fsm.SetStandby{On: true}, facts(derive.Change{Kind: derive.Subscribe, SubID: 1, Endpoint: "a:1"}))
+	wantEqual(t, "routes at first", routes(n.View()), 3)
+	n.mustAll(t, facts(derive.Change{Kind: derive.SetUnreachable, Endpoints: []string{"a:1"}}))
+	wantEqual(t, "routes at version 7", routes(n.View()), 0)
+	wantEqual(t, "routes in a snapshot of version 7", routes(reopened(t, n)), 0)
+	n.mustAll(t, fsm.RaiseVersion{Version: fsm.Version8})
+	wantEqual(t, "routes at version 8", routes(n.View()), 3)
+	wantEqual(t, "routes in a snapshot of version 8", routes(reopened(t, n)), 3)
+}

@@ -45,7 +45,7 @@ const (
 	// Forget makes the subscriptions of the application at Endpoint [Orphaned], and deletes its other [Withheld] items.
 	Forget Kind = 17
 	// SetUnreachable replaces the unreachable applications with Endpoints. They get no copy from a derived route that has
-	// a reachable receiver, and nothing from their subscriptions.
+	// a reachable receiver. Without [Facts.WithLastSubscribers], they also get nothing from their other subscriptions.
 	SetUnreachable Kind = 18
 )
 

@@ -44,7 +44,8 @@ type Facts struct {
 	exceptions      []Exception // sorted by item
 	keepsExceptions bool        // see WithExceptions
 
-	unreachable []string // sorted; see SetUnreachable
+	unreachable          []string // sorted; see SetUnreachable
+	keepsLastSubscribers bool     // see WithLastSubscribers
 }
 
 var emptyFacts = &Facts{}

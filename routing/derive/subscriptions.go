@@ -141,7 +141,11 @@ func (f *Facts) subscriptionRecords(key routing.Key) []routing.Record {
 		return nil
 	}
 	r := ruleBuilder{config: f.config, records: map[routing.Key][]routing.Record{}}
-	groups := each(without(f.routedSubscribers(f.subs[i]), f.unreachable))
+	subscribers := f.routedSubscribers(f.subs[i])
+	groups := each(without(subscribers, f.unreachable))
+	if len(groups) == 0 && f.keepsLastSubscribers {
+		groups = each(subscribers)
+	}
 	if len(groups) == 0 {
 		return nil
 	}

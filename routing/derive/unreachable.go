@@ -7,11 +7,42 @@ import (
 )
 
 // The RMR library dials a receiver inside each send. A receiver whose host is gone therefore blocks the sender for
-// seconds, and delays the copies for all others. This file takes such receivers out of the routes that they share, and
-// out of their subscriptions, whose indications keep coming.
+// seconds, and delays the copies for all others. This file takes such receivers out of the routes that they share.
 
 // Unreachable returns the sorted endpoints that get no copies; see [SetUnreachable]. The caller must not modify the list.
 func (f *Facts) Unreachable() []string { return f.orEmpty().unreachable }
+
+// WithLastSubscribers switches to the newer rule for subscriptions: like other routes, a subscription that has no
+// reachable receiver stays complete. It also returns the routes that change as a result.
+func (f *Facts) WithLastSubscribers() (*Facts, routing.Changes, error) {
+	next := *f.orEmpty()
+	next.keepsLastSubscribers = true
+	var keys []routing.Key
+	for _, endpoint := range next.unreachable {
+		for _, sub := range next.subscriptionsOf(endpoint) {
+			keys = append(keys, next.config.subscriptionKeys(sub.SubID)...)
+		}
+	}
+	if _, err := next.derive(keys); err != nil {
+		return nil, routing.Changes{}, err
+	}
+	changes := next.touched
+	next.touched = routing.Changes{}
+	return &next, changes, nil
+}
+
+// Receivers returns the sorted endpoints of the xApps, E2Ts and platform components that derived routes can lead to,
+// reachable or not.
+func (f *Facts) Receivers() []string {
+	f = f.orEmpty()
+	all := slices.Concat(f.XAppEndpoints(), f.routedE2Ts())
+	for _, records := range f.rules {
+		for _, r := range records {
+			all = append(all, slices.Concat(r.Groups...)...)
+		}
+	}
+	return sorted(all)
+}
 
 // SharedReceivers returns the sorted endpoints that are not the only candidates for a route, reachable or not.
 // Several xApps always count, because they share the E2 terminations.
