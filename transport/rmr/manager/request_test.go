@@ -551,3 +551,17 @@ func linesWith(log string, parts ...string) (n int) {
 	}
 	return n
 }
+
+func TestAppWhoseNameEndsInABlankIsServed(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		a := start(t, serve(t, g).address, func(c *rmrapp.Config) { c.Name = "127.0.0.1 " })
+		routed(t, a, 100, "a:1")
+		allCurrent(t, g, 1)
+		a.DropConnections()
+		g.load(t, "mse|100|-1|a:2")
+		routed(t, a, 100, "a:2")
+		allCurrent(t, g, 1)
+	})
+}

@@ -19,7 +19,8 @@ var errNoName = errors.New("table request without a name")
 
 // ParseTableRequest parses "NAME:PORT ts=SECONDS\n\0". It ignores unknown words and anything after a NUL.
 func ParseTableRequest(payload []byte) (TableRequest, error) {
-	words := strings.Fields(untilNUL(payload))
+	// With RMR_SRC_ID=$(hostname -I), NAME ends in a blank.
+	words := strings.Fields(strings.Replace(untilNUL(payload), " :", ":", 1))
 	if len(words) == 0 {
 		return TableRequest{}, errNoName
 	}
