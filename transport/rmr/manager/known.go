@@ -74,6 +74,15 @@ func (m *Manager) wasUndeployed(v *fsm.View, a fsm.App) bool {
 	})
 }
 
+// hasForgottenSubscription reports whether an app of the RIC inventory has a subscription that lost its routes when the
+// app was forgotten.
+func hasForgottenSubscription(v *fsm.View, a fsm.App) bool {
+	endpoints := endpointsOf(a.Name, a.Control)
+	return slices.ContainsFunc(v.Routes.Facts.Exceptions(), func(e derive.Exception) bool {
+		return e.State == derive.Orphaned && slices.Contains(endpoints, e.Item.Endpoint) && isAnnounced(v, e.Item.Endpoint)
+	})
+}
+
 // Warnings describes states that an operator may have intended, but should know about.
 func (m *Manager) Warnings() (all []string) {
 	v := m.cfg.Group.View()
@@ -90,7 +99,7 @@ func (m *Manager) Warnings() (all []string) {
 			"run floe routes standby on to stop sending tables")
 	}
 	inRIC := !v.Routes.Facts.Config().Empty()
-	var unregistered, doubtful []string
+	var unregistered, forgotten, doubtful []string
 	for _, a := range v.Apps {
 		d := m.driver(a.Name)
 		if d == nil || !d.status.Load().connected {
@@ -99,6 +108,9 @@ func (m *Manager) Warnings() (all []string) {
 		if inRIC && !m.cfg.KnownOnly && !a.Dialed && !isKnown(v, a.Name, a.Control) && !m.wasUndeployed(v, a) {
 			unregistered = append(unregistered, a.Name)
 		}
+		if hasForgottenSubscription(v, a) {
+			forgotten = append(forgotten, a.Name)
+		}
 		if d.status.Load().mayHoldDeleted {
 			doubtful = append(doubtful, a.Name)
 		}
@@ -106,6 +118,10 @@ func (m *Manager) Warnings() (all []string) {
 	if len(unregistered) > 0 {
 		all = append(all, "RMR applications that are not registered with appmgr got the platform's table in place of their "+
 			"seed files; register them, or set --rtg-known-only and restart them: "+brief.Join(unregistered, ", "))
+	}
+	if len(forgotten) > 0 {
+		all = append(all, "xApps are running, but their forgotten subscriptions have no routes; "+
+			"let them register or subscribe again: "+brief.Join(forgotten, ", "))
 	}
 	if len(doubtful) > 0 {
 		all = append(all, deletedMEIDsHint+": "+brief.Join(doubtful, ", "))
