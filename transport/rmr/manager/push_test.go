@@ -429,3 +429,34 @@ func TestOnlyRouteChangesOfASmallTableAreSentAsAFullTable(t *testing.T) {
 		})
 	}
 }
+
+func TestSmallTableIsSentWithoutALargeMEIDMapUnlessThatChanges(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const meids = 3000
+		lines := []string{"mse|100|-1|a:1"}
+		for i := range meids {
+			lines = append(lines, fmt.Sprintf("mme_ar|o:1|gnb_%025d", i))
+		}
+		g := newFakeNode(t)
+		g.load(t, lines...)
+		a := start(t, serve(t, g).address)
+		for i, step := range []struct {
+			mapChange []string
+			fullTable bool
+			meids     int
+		}{
+			{nil, true, meids},
+			{[]string{"mme_ar|o:1|new"}, false, meids + 1},
+			{[]string{"mme_del|new"}, true, meids},
+		} {
+			allCurrent(t, g, 1)
+			to := fmt.Sprint("b:", i+1)
+			g.load(t, append([]string{"updatert|start", "mse|100|-1|" + to}, step.mapChange...)...)
+			routed(t, a, 100, to)
+			if full := kindOf(a) == routing.FullTable; full != step.fullTable || len(a.MEIDs()) != step.meids {
+				t.Errorf("%+v: got %v and %d MEIDs", step, kindOf(a), len(a.MEIDs()))
+			}
+		}
+		noFaults(t, a)
+	})
+}
