@@ -136,7 +136,7 @@ func Problems(f *derive.Facts) []string {
 			"if it will not, run floe routes forget HOST:PORT: "+describe(withheld))
 	}
 	if unreachable := f.Unreachable(); len(unreachable) > 0 {
-		all = append(all, "unreachable applications get no copies of what others receive and no indications, until they return; "+
+		all = append(all, "unreachable applications get no copies of what others receive, until they return; "+
 			"if one will not, remove it at appmgr or e2mgr, or its subscriptions with floe routes forget HOST:PORT: "+
 			brief.Join(unreachable, ", "))
 	}

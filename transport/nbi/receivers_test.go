@@ -44,15 +44,3 @@ func TestWithdrawnReceiverReturnsWithAnImportOrItsRegistration(t *testing.T) {
 		p.wantProblems()
 	})
 }
-
-func TestNewLeaderRestoresAReceiverThatIsMarkedUnreachable(t *testing.T) {
-	inRunningRIC(t, func(p *platform) {
-		p.subscribe(1, "b")
-		p.setDown("a", true)
-		p.stopFloe()
-		p.g.facts(p.t, derive.Change{Kind: derive.SetUnreachable, Endpoints: []string{"a:1"}})
-		p.after(settleTime, onlySubscriberB)
-		p.restartFloe()
-		p.after(0, bothSubscribers)
-	})
-}

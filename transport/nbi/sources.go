@@ -38,7 +38,7 @@ func NewSources(config SourcesConfig) *Sources {
 		}}
 }
 
-// source is one periodic request to a manager, or restoreReceivers.
+// source is one periodic request to a manager.
 type source struct {
 	name string
 	// poll makes the request and commits the result. again is true if the next poll should come soon.
@@ -62,7 +62,7 @@ func (s *Sources) Run(ctx context.Context) error {
 }
 
 func (s *Sources) sources() []source {
-	list := []source{{"receivers", s.restoreReceivers, func(context.Context) bool { return false }, func() {}}}
+	var list []source
 	for _, f := range s.followers() {
 		list = append(list, source{f.manager, f.poll, f.recheck, f.forget})
 	}

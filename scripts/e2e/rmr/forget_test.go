@@ -10,6 +10,7 @@ import (
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/scripts/rmrapp"
+	"floe/transport/http/api"
 )
 
 // startWithRequestingXApp starts a node whose configuration names an application, and that application, which requests
@@ -55,15 +56,21 @@ func TestApplicationThatRestartsAsPassiveGetsItsTable(t *testing.T) {
 	}
 }
 
-func TestForgetRemovesRegistrationAndSubscriptions(t *testing.T) {
-	t.Parallel()
-	n, app, host := startWithRequestingXApp(t)
+// subscribeAt adds port 4560 of host to subscription 7.
+func subscribeAt(t *testing.T, n *floetest.Node, host string) {
+	t.Helper()
 	r, err := http.Post("http://"+n.IP+":3800/ric/v1/handles/xapp-subscription-handle", "application/json",
 		strings.NewReader(`{"address":"`+host+`","port":4560,"subscription_id":7}`))
 	if err != nil || r.StatusCode/100 != 2 {
 		t.Fatal(r, err)
 	}
 	r.Body.Close()
+}
+
+func TestForgetRemovesRegistrationAndSubscriptions(t *testing.T) {
+	t.Parallel()
+	n, app, host := startWithRequestingXApp(t)
+	subscribeAt(t, n, host)
 	n.Must("routes", "lookup", "--mtype", "RIC_INDICATION", "--subid", "7")
 	for name, want := range map[string]string{app.ID(): "is connected", "other:4560": "no RMR application"} {
 		if o := n.Floe("routes", "forget", name); o.Exit != 1 || !strings.Contains(o.Stderr, want) {
@@ -80,4 +87,14 @@ func TestForgetRemovesRegistrationAndSubscriptions(t *testing.T) {
 	if table, apps := routeTable(n), n.Must("routes", "apps"); strings.Contains(table, "|7|") || strings.Contains(apps, ":4591") {
 		t.Errorf("after forget:\n%s%s", table, apps)
 	}
+}
+
+func TestStatusNamesAnUnreachableSubscriberUntilItIsForgotten(t *testing.T) {
+	t.Parallel()
+	n, host := floetest.StartNode(t, "n1", "--nbi", ":3800"), floetest.NewIP(t)
+	subscribeAt(t, n, host)
+	waitProblem(n, host+":4560 (connection refused)")
+	n.Must("routes", "lookup", "--mtype", "RIC_INDICATION", "--subid", "7")
+	n.Must("routes", "forget", host+":4560")
+	n.WaitStatus("without problems", func(s api.Status) bool { return len(s.Problems) == 0 })
 }

@@ -6,7 +6,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"floe/fsm"
 )
@@ -73,21 +72,20 @@ func (m *Manager) Reachable(ctx context.Context, endpoint string) bool {
 		}
 		addresses = append(addresses, a.Control...)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var reached atomic.Bool
-	var wg sync.WaitGroup
-	for _, address := range slices.DeleteFunc(addresses, m.isManagerAddress) {
-		wg.Go(func() {
-			if nc, err := m.cfg.connect(ctx, address); err == nil {
-				_ = nc.Close()
-				reached.Store(true)
-				cancel()
+	return m.cfg.Observer.Reaches(ctx, m.cfg.DialTimeout, slices.DeleteFunc(addresses, m.isManagerAddress)...)
+}
+
+// Connected returns the data endpoints of the apps that are connected to the nodes that serve them.
+func (m *Manager) Connected(ctx context.Context) map[string]bool {
+	v, connected := m.cfg.Group.View(), map[string]bool{}
+	for _, status := range m.AllApps(ctx) {
+		if a, known := v.App(status.Name); known && status.Connected {
+			for _, endpoint := range endpointsOf(a.Name, a.Control) {
+				connected[endpoint] = true
 			}
-		})
+		}
 	}
-	wg.Wait()
-	return reached.Load()
+	return connected
 }
 
 func (m *Manager) isConnected(ctx context.Context, a fsm.App) bool {
@@ -103,15 +101,21 @@ func (c *Config) connect(ctx context.Context, address string) (net.Conn, error) 
 	return c.Dial(ctx, "tcp", address)
 }
 
-// dial connects to a control address. It refuses a node's own listener and an app's data port, where a table would do
-// harm.
-func (m *Manager) dial(ctx context.Context, address string) dialResult {
+// checkControlAddress refuses a node's own listener and an app's data port, where a table would do harm.
+func (m *Manager) checkControlAddress(address string) error {
 	if m.isManagerAddress(address) {
-		return dialResult{address, nil, fmt.Errorf("%s is a listener of this cluster", address)}
+		return fmt.Errorf("%s is a listener of this cluster", address)
 	}
 	if m.cfg.Group.View().Routes.Facts.IsDataPort(address) {
-		const hint = "set RMR_CTL_PORT and RMR_RTG_SVC so that the app requests its table"
-		return dialResult{address, nil, fmt.Errorf("%s is a data port: %s", address, hint)}
+		return fmt.Errorf("%s is a data port: set RMR_CTL_PORT and RMR_RTG_SVC so that the app requests its table", address)
+	}
+	return nil
+}
+
+// dial connects to a control address.
+func (m *Manager) dial(ctx context.Context, address string) dialResult {
+	if err := m.checkControlAddress(address); err != nil {
+		return dialResult{address, nil, err}
 	}
 	nc, err := m.cfg.connect(ctx, address)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"floe/cluster/presence"
 	"floe/fsm"
 	"floe/transport/resolve"
+	"floe/transport/rmr/internal/reach"
 )
 
 // Group is the cluster that replicates the state. *cluster.Node implements it.
@@ -67,6 +68,8 @@ type Config struct {
 	WriteTimeout time.Duration
 	// Dial connects to an app. If nil, a [resolve.Dialer] is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Observer is the node's observer of reachability. If nil, the Manager has its own, which uses Dial.
+	Observer *reach.Observer
 	// DialTimeout limits connecting to one address of an app, 3 s if zero.
 	DialTimeout time.Duration
 	// Late is how long a table from another node, or from a broken connection, may stay in the network, 3 s if zero.
@@ -106,6 +109,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Dial == nil {
 		c.Dial = new(resolve.Dialer).DialContext
+	}
+	if c.Observer == nil {
+		c.Observer = &reach.Observer{Dial: c.Dial}
 	}
 	if c.sendQueue == nil {
 		c.sendQueue = kernelQueue{}

@@ -261,6 +261,9 @@ func TestReachableAcceptsAConnectionOrAnyOpenPort(t *testing.T) {
 				if m.Reachable(t.Context(), a.ID()) != want {
 					t.Errorf("Reachable(%s) = %v", a.ID(), !want)
 				}
+				if got := m.Connected(t.Context())[a.ID()]; got != (want && a == served) {
+					t.Errorf("Connected[%s] = %v", a.ID(), got)
+				}
 				a.Close()
 			}
 		}

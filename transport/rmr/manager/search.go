@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/transport/rmr/internal/reach"
 )
 
 // A node can keep its lease and yet be unable to reach an app, because of its own firewall, routes or resolver. It then
@@ -64,26 +65,25 @@ func (d *driver) search(a fsm.App) {
 // nodeThatReaches returns another serving node that can connect to the app, or "".
 func (m *Manager) nodeThatReaches(a fsm.App) string {
 	others := slices.DeleteFunc(sharedNodes(m.cfg.Group.View(), Listener), func(node string) bool { return node == m.node })
-	for _, node := range others {
-		ctx, cancel := context.WithTimeout(m.ctx, time.Duration(len(a.Control)+1)*m.cfg.DialTimeout)
+	// A node of v0.6.0 tries the addresses in turn.
+	ctx, cancel := context.WithTimeout(m.ctx, time.Duration(len(a.Control)+1)*m.cfg.DialTimeout)
+	defer cancel()
+	node, found := reach.First(ctx, others, func(ctx context.Context, node string) bool {
 		_, err := m.cfg.Group.Call(ctx, node, reachMethod, []byte(a.Name))
-		cancel()
-		if err == nil {
-			m.warnings.WarnOf(a.Name, "this node cannot reach an app that another node reaches", "app", a.Name, "other", node)
-			return node
-		}
+		return err == nil
+	})
+	if found {
+		m.warnings.WarnOf(a.Name, "this node cannot reach an app that another node reaches", "app", a.Name, "other", node)
 	}
-	return ""
+	return node
 }
 
 // handleReach handles reachMethod.
 func (m *Manager) handleReach(ctx context.Context, _ string, name []byte) ([]byte, error) {
 	a, _ := m.cfg.Group.View().App(string(name))
-	for _, address := range a.Control {
-		if r := m.dial(ctx, address); r.err == nil {
-			r.conn.close()
-			return nil, nil
-		}
+	addresses := slices.DeleteFunc(slices.Clone(a.Control), func(address string) bool { return m.checkControlAddress(address) != nil })
+	if m.cfg.Observer.Reaches(ctx, m.cfg.DialTimeout, addresses...) {
+		return nil, nil
 	}
 	return nil, fmt.Errorf("node %s cannot reach the app", m.node)
 }

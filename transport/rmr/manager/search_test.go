@@ -26,6 +26,7 @@ func TestUnreachableAppMovesOnlyToANodeThatReachesIt(t *testing.T) {
 				}
 				return dial(ctx, network, address)
 			}
+			m.cfg.Observer.Dial = m.cfg.Dial
 		}
 		m := c.managers[old.Name]
 		a := start(t, m.address)

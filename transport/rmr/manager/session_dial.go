@@ -1,13 +1,12 @@
 package manager
 
 import (
-	"errors"
 	"slices"
-	"syscall"
 	"time"
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/transport/rmr/internal/reach"
 )
 
 const (
@@ -133,7 +132,7 @@ func (s *session) onDialResult(in *inputs, r dialResult) {
 		return
 	}
 	if r.err == nil || r.address == first(s.control) {
-		s.dialer.portClosed = errors.Is(r.err, syscall.ECONNREFUSED)
+		s.dialer.portClosed = reach.OutcomeOf(r.err) == reach.Refused
 		s.status.mayHoldDeleted = s.status.mayHoldDeleted && !s.dialer.portClosed // the process has ended
 	}
 	if r.err != nil {
@@ -176,7 +175,7 @@ func (s *session) onUnreachable(in *inputs, err error) {
 	s.status.connected, s.status.err = false, "unreachable: "+err.Error()
 	s.withdrawAck()
 	s.dialer.at = in.now
-	s.search.refused = s.search.refused || errors.Is(err, syscall.ECONNREFUSED)
+	s.search.refused = s.search.refused || reach.OutcomeOf(err) == reach.Refused
 	if len(s.control) == 0 || s.dialer.next%len(s.control) == 0 {
 		s.backOff()
 		s.dialer.at, s.dialer.roundFailed = in.now.Add(s.dialer.delay), true

@@ -203,9 +203,6 @@ func (m *Manager) Stats() Stats {
 	}
 }
 
-const blockingHint = "; if the host of a receiver is gone, its senders may block for seconds per message: " +
-	"start it, remove it at appmgr or e2mgr, or repair the network between it and floe"
-
 // Problems describes why apps lack a route table, and the receivers in it that block them.
 func Problems(v *fsm.View) []string {
 	var all, waiting []string
@@ -218,7 +215,7 @@ func Problems(v *fsm.View) []string {
 		}
 	}
 	if len(waiting) > 0 {
-		all = append(all, "RMR applications have not acknowledged a route table (see floe routes apps): "+brief.Join(waiting, ", ")+blockingHint)
+		all = append(all, "RMR applications have not acknowledged a route table (see floe routes apps): "+brief.Join(waiting, ", "))
 	}
 	if blocking := blockingReceivers(v); len(blocking) > 0 {
 		all = append(all, "routes still lead to unreachable applications, so each message can block its sender for seconds; "+
@@ -261,5 +258,5 @@ func (m *Manager) Problems() []string {
 	if len(lost) == 0 || v.Distribution.Standby {
 		return nil
 	}
-	return []string{"RMR applications of the RIC are unreachable (see floe routes apps): " + brief.Join(lost, ", ") + blockingHint}
+	return []string{"RMR applications of the RIC are unreachable (see floe routes apps): " + brief.Join(lost, ", ")}
 }

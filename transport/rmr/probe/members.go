@@ -2,9 +2,7 @@ package probe
 
 import (
 	"slices"
-	"time"
 
-	"floe/cluster/wake"
 	"floe/routing"
 )
 
@@ -72,47 +70,3 @@ func (m *members) withdrawable(dead map[string]bool) []string {
 	}
 	return out
 }
-
-const (
-	maxFailures = 2 // consecutive failures that make an endpoint dead
-	// A dead endpoint must respond for minRecovery before it counts as alive again. This time doubles whenever the
-	// endpoint dies again, up to maxRecovery.
-	minRecovery = time.Second
-	maxRecovery = time.Minute
-)
-
-// health is this node's view of one endpoint.
-type health struct {
-	probes          int
-	failed          int // consecutive failures
-	dead            bool
-	recoveringSince time.Time     // the first success since it was found dead
-	recovery        time.Duration // how long the endpoint must respond to count as alive
-	backoff         wake.Backoff  // yields the next value of recovery
-}
-
-// record adds the result of one probe.
-func (h *health) record(err error, now time.Time) {
-	h.probes++
-	if err != nil {
-		h.failed++
-		h.recoveringSince = time.Time{}
-		if h.failed >= maxFailures && !h.dead {
-			h.dead = true
-			h.backoff.Min, h.backoff.Max = minRecovery, maxRecovery
-			h.recovery = h.backoff.Next()
-		}
-		return
-	}
-	h.failed = 0
-	switch {
-	case !h.dead:
-	case h.recoveringSince.IsZero():
-		h.recoveringSince = now
-	case now.Sub(h.recoveringSince) >= h.recovery:
-		h.dead = false
-	}
-}
-
-// settled reports whether the endpoint has been probed often enough that it would be marked dead if it were down.
-func (h *health) settled() bool { return h.probes >= maxFailures }

@@ -5,6 +5,9 @@
 // endpoint that two nodes find dead, and restores it when it responds again. The withdrawn endpoints are replicated in
 // fsm.Distribution.Dead, which the relay and the route manager follow.
 //
+// The receivers of derived routes are probed too. The leader names those that it cannot reach, and withdraws the copies
+// of a receiver that two nodes find silent.
+//
 // Start reading at [Prober.Run]. DESIGN.md explains the rules.
 package probe
 
@@ -15,6 +18,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -23,6 +27,7 @@ import (
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/transport/resolve"
+	"floe/transport/rmr/internal/reach"
 )
 
 // Group is the part of the cluster that a [Prober] needs. *cluster.Node implements it.
@@ -38,9 +43,12 @@ type Group interface {
 // Config configures a [Prober]. Only Group is required.
 type Config struct {
 	Group Group
-	// Looks enables probing from this node. If it is false, the node sends no probes, but still evaluates other nodes'
-	// reports while it is the leader.
+	// Looks makes this node probe and vote on withdrawals. If it is false, the node acts only while it is the leader: it
+	// evaluates other nodes' reports, and probes for [Prober.ReceiverProblems].
 	Looks bool
+	// Connected returns the endpoints of the applications that are connected to a route manager. They are probed only
+	// with Looks. It may be nil.
+	Connected func(context.Context) map[string]bool
 	// Every is the interval between probes of an endpoint, and Timeout limits one probe. Both default to 300 ms.
 	Every, Timeout time.Duration
 	// Presence discards what this node observed before a cut or a pause. It may be nil.
@@ -52,27 +60,23 @@ type Config struct {
 // Method is the call by which a node sends its report to the leader.
 const Method = "rmr.probe"
 
-const (
-	// workers limits the concurrent probes.
-	workers = 64
-	// perSecond limits the probe rate, so that a large table does not use up the node's CPU.
-	perSecond = 1000
-)
+// perSecond limits the probe rate, so that a large table does not use up the node's CPU.
+const perSecond = 1000
 
 // Prober probes the members of groups and, on the leader, withdraws and restores them. It is safe for concurrent use.
 type Prober struct {
-	config Config
-	log    hclog.Logger
-	dial   func(ctx context.Context, endpoint string) error
+	config   Config
+	log      hclog.Logger
+	observer *reach.Observer
 
-	reported wake.Signal // interrupts Prober.sleep
+	receivers atomic.Pointer[receivers] // the cache of currentReceivers
+	reported  wake.Signal               // interrupts Prober.sleep
 
 	mu      sync.Mutex
 	members *members
-	health  map[string]*health
 	tally   *tally // nil unless this node is the leader
 	problem string
-	since   time.Time // start of the period of presence that health and tally belong to
+	since   time.Time // start of the period of presence that tally belongs to
 }
 
 // New returns a Prober. Start it with Run.
@@ -83,20 +87,13 @@ func New(config Config) *Prober {
 		config.Log = hclog.NewNullLogger()
 	}
 	return &Prober{
-		config: config, log: config.Log, dial: connect, reported: wake.NewSignal(),
-		members: &members{}, health: map[string]*health{},
+		config: config, log: config.Log, reported: wake.NewSignal(), members: &members{},
+		observer: &reach.Observer{Dial: new(resolve.Dialer).DialContext, Presence: config.Presence},
 	}
 }
 
-// connect opens a connection to an endpoint and closes it.
-func connect(ctx context.Context, endpoint string) error {
-	var d resolve.Dialer
-	c, err := d.DialContext(ctx, "tcp", endpoint)
-	if err != nil {
-		return err
-	}
-	return c.Close()
-}
+// Observer returns the node's observer, for the configuration of its route manager and its relay.
+func (p *Prober) Observer() *reach.Observer { return p.observer }
 
 // Handle receives the reports of other nodes. Register it under [Method].
 func (p *Prober) Handle(_ context.Context, from string, body []byte) ([]byte, error) {
@@ -131,6 +128,8 @@ func (p *Prober) Run(ctx context.Context) error {
 	defer probing.Wait()
 	if p.config.Looks {
 		probing.Go(func() { p.repeat(ctx, p.probeAll) })
+	} else {
+		probing.Go(func() { p.repeat(ctx, p.probeForStatus) })
 	}
 	p.repeat(ctx, func(ctx context.Context) time.Duration {
 		p.sleep(ctx)
@@ -145,17 +144,24 @@ func (p *Prober) Run(ctx context.Context) error {
 // sleep waits for a report or a state change if this node has nothing to probe or decide. It returns at once if the
 // Group does not announce changes.
 func (p *Prober) sleep(ctx context.Context) {
-	g, announces := p.config.Group.(interface{ Changed() <-chan struct{} })
-	if !announces || p.config.Looks {
+	changed := p.changed()
+	if changed == nil || p.config.Looks {
 		return
 	}
-	changed := g.Changed()
-	if len(p.config.Group.View().Distribution.Dead) > 0 {
+	if v := p.config.Group.View(); len(v.Distribution.Dead) > 0 || len(v.Routes.Facts.Unreachable()) > 0 {
 		return
 	}
 	if idle := p.dropIdleTally(); idle {
 		wake.On(ctx, changed, p.reported)
 	}
+}
+
+// changed returns a channel that is closed at the next state change, or nil if the Group does not announce changes.
+func (p *Prober) changed() <-chan struct{} {
+	if g, announces := p.config.Group.(interface{ Changed() <-chan struct{} }); announces {
+		return g.Changed()
+	}
+	return nil
 }
 
 // dropIdleTally drops the tally if it holds no reports. It returns true if there is no tally afterwards. The prober
@@ -192,72 +198,30 @@ func (p *Prober) updateMembers() *members {
 	}
 	if t := v.Routes.State().Table; t != p.members.table {
 		p.members = membersOf(t)
-		for e := range p.health {
-			if !p.members.has(e) {
-				delete(p.health, e)
-			}
-		}
 	}
 	return p.members
 }
 
-// probeAll probes every member once, and returns the minimum duration of the round under the rate limit.
+// probeAll probes every member and receiver once, and returns the minimum duration of the round.
 func (p *Prober) probeAll(ctx context.Context) time.Duration {
 	if p.config.Group.View().Distribution.Copy {
 		return 0
 	}
-	m := p.updateMembers()
-	work := make(chan string)
-	var probing sync.WaitGroup
-	for range min(workers, len(m.endpoints)) {
-		probing.Go(func() {
-			for e := range work {
-				p.probe(ctx, e)
-			}
-		})
-	}
-	for _, e := range m.endpoints {
-		if ctx.Err() != nil {
-			break
-		}
-		work <- e
-	}
-	close(work)
-	probing.Wait()
-	return time.Duration(len(m.endpoints)) * time.Second / perSecond
+	endpoints := slices.Concat(p.updateMembers().endpoints, p.currentReceivers().all)
+	slices.Sort(endpoints)
+	endpoints = slices.Compact(endpoints)
+	p.observer.Round(ctx, p.config.Timeout, endpoints)
+	return minRound(len(endpoints))
 }
 
-func (p *Prober) probe(ctx context.Context, endpoint string) {
-	limited, cancel := context.WithTimeout(ctx, p.config.Timeout)
-	defer cancel()
-	began := time.Now()
-	err := p.dial(limited, endpoint)
-	if ctx.Err() != nil {
-		return // the error is not the endpoint's fault
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.dropOldEvidence()
-	if began.Before(p.since) {
-		return
-	}
-	if !p.members.has(endpoint) {
-		return // the table has changed meanwhile
-	}
-	h := p.health[endpoint]
-	if h == nil {
-		h = &health{}
-		p.health[endpoint] = h
-	}
-	h.record(err, time.Now())
-}
+// minRound returns how long a round must take under the rate limit.
+func minRound(probes int) time.Duration { return time.Duration(probes) * time.Second / perSecond }
 
-// dropOldEvidence forgets the probes and reports from before this node's last absence. p.mu must be held.
+// dropOldEvidence forgets the reports from before this node's last absence. p.mu must be held.
 func (p *Prober) dropOldEvidence() {
 	if since := p.config.Presence.Since(); !since.Equal(p.since) {
 		p.since = since
 		p.tally = nil
-		clear(p.health)
 	}
 }
 
@@ -288,14 +252,19 @@ func (p *Prober) report() report {
 	p.dropOldEvidence()
 	r := report{Settled: true}
 	for _, e := range p.members.endpoints {
-		h := p.health[e]
-		if h == nil || !h.settled() {
+		state := p.observer.State(e)
+		if !state.Settled() {
 			r.Settled = false
 			continue
 		}
 		r.Known++
-		if h.dead {
+		if state.Dead() {
 			r.Dead = append(r.Dead, e)
+		}
+	}
+	for _, e := range p.currentReceivers().shared {
+		if p.observer.State(e).Silent() {
+			r.Silent = append(r.Silent, e)
 		}
 	}
 	return r
@@ -305,14 +274,27 @@ func (p *Prober) report() report {
 func (p *Prober) decide(ctx context.Context) {
 	ctx, release := p.config.Presence.During(ctx, p.config.Presence.Since())
 	defer release()
+	p.decideMembers(ctx)
+	p.decideCopies(ctx)
+}
+
+// commit proposes op, and reports whether that succeeded.
+func (p *Prober) commit(ctx context.Context, op fsm.Op) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	_, err := p.config.Group.Propose(ctx, op, "probe")
+	if err != nil {
+		p.log.Debug("cannot commit the probe results", "error", err)
+	}
+	return err == nil
+}
+
+func (p *Prober) decideMembers(ctx context.Context) {
 	op := p.verdict()
 	if len(op.Dead)+len(op.Alive) == 0 {
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	if _, err := p.config.Group.Propose(limited, op, "probe"); err != nil {
-		p.log.Debug("cannot commit the probe results", "error", err)
+	if committed := p.commit(ctx, op); !committed {
 		return
 	}
 	if len(op.Dead) > 0 {

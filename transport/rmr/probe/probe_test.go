@@ -21,6 +21,7 @@ import (
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
+	"floe/transport/rmr/internal/reach"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -77,13 +78,18 @@ func (g *testCluster) addProbers(t *testing.T, ids ...string) {
 	for _, id := range ids {
 		g.propose(t, fsm.SetMember{Member: fsm.Member{ID: id}})
 		g.probers[id] = New(Config{Group: node{g, id}, Looks: true})
-		g.probers[id].dial = func(ctx context.Context, endpoint string) error {
-			c, err := memnet.For(t).DialContext(ctx, "tcp", endpoint)
-			if err != nil {
-				return err
-			}
-			return c.Close()
+		g.probers[id].observer.Dial = memnet.For(t).DialContext
+	}
+}
+
+// setDial lets a function decide the result of each probe.
+func (p *Prober) setDial(dial func(ctx context.Context, endpoint string) error) {
+	p.observer.Dial = func(ctx context.Context, _, endpoint string) (net.Conn, error) {
+		if err := dial(ctx, endpoint); err != nil {
+			return nil, err
 		}
+		conn, _ := net.Pipe()
+		return conn, nil
 	}
 }
 
@@ -124,7 +130,7 @@ func TestDeadMemberIsWithdrawnAndRestored(t *testing.T) {
 		_ = l.Close()
 		g.expectDead(t, 1500*time.Millisecond, l.Addr().String())
 		memnet.ListenAt(t, l.Addr().String())
-		g.expectDead(t, minRecovery, l.Addr().String())
+		g.expectDead(t, time.Second, l.Addr().String())
 		g.expectDead(t, 1500*time.Millisecond)
 	})
 }
@@ -139,29 +145,6 @@ func TestStoppedMemberIsWithdrawn(t *testing.T) {
 		memnet.Of(t).Blackhole(l.Addr().String())
 		g.expectDead(t, 2*time.Second, l.Addr().String())
 	})
-}
-
-// The library listens with a backlog of one, so a few probes fill the backlog of a stopped process.
-func TestConnectFailsOnceTheBacklogIsFull(t *testing.T) {
-	l := memnet.Listen(t)
-	raw, err := l.(*net.TCPListener).SyscallConn()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := raw.Control(func(fd uintptr) { _ = syscall.Listen(int(fd), 1) }); err != nil {
-		t.Fatal(err)
-	}
-	if err := connect(t.Context(), l.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	for range 20 {
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		err := connect(ctx, l.Addr().String())
-		if cancel(); err != nil {
-			return
-		}
-	}
-	t.Error("20 probes succeeded, although the listener accepts no connection")
 }
 
 // Here a round of probes takes longer than reportTTL. Nodes must keep reporting during the round, so that withdrawn
@@ -183,7 +166,7 @@ func TestSlowProbeRoundKeepsEndpointsWithdrawn(t *testing.T) {
 		var probes atomic.Int32
 		g.addProbers(t, "n1", "n2")
 		for _, p := range g.probers {
-			p.dial = func(ctx context.Context, endpoint string) error {
+			p.setDial(func(ctx context.Context, endpoint string) error {
 				if strings.HasPrefix(endpoint, "dead") {
 					return errors.New("refused")
 				}
@@ -194,13 +177,13 @@ func TestSlowProbeRoundKeepsEndpointsWithdrawn(t *testing.T) {
 					}
 				}
 				return nil
-			}
+			})
 			p.config.Timeout = 2 * time.Minute
 		}
 		g.start(t)
 		eventually(t, "the dead endpoints are withdrawn", func() bool { return len(g.dead()) == 10 })
 		version := g.View().Distribution.Version
-		eventually(t, "a round is blocked", func() bool { return probes.Load() > 4*200+workers })
+		eventually(t, "a round is blocked", func() bool { return probes.Load() > 4*200+reach.Workers })
 		for began := time.Now(); time.Since(began) < reportTTL+time.Second; time.Sleep(50 * time.Millisecond) {
 			if g.View().Distribution.Version != version {
 				t.Fatalf("the withdrawn endpoints changed to %q", g.dead())
@@ -303,25 +286,6 @@ func tableOf(t *testing.T, text string) *routing.Table {
 	return newTestCluster(t, text).View().Routes.State().Table
 }
 
-func TestRecoveryTimeDoublesForFlappingEndpoint(t *testing.T) {
-	now := time.Now()
-	var o health
-	for _, wait := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second} {
-		for range maxFailures {
-			o.record(errors.New("refused"), now)
-		}
-		o.record(nil, now)
-		o.record(nil, now.Add(wait-time.Millisecond))
-		if !o.dead {
-			t.Fatalf("endpoint is alive before its recovery time of %v, want dead", wait)
-		}
-		now = now.Add(wait)
-		if o.record(nil, now); o.dead {
-			t.Fatalf("endpoint is dead after its recovery time of %v, want alive", wait)
-		}
-	}
-}
-
 // A leader without --probe uses the reports of other nodes, and does not scan the table before the first one.
 func TestLeaderWithoutProbingUsesOtherReports(t *testing.T) {
 	g := newTestCluster(t, "mse|1|-1|a:1,b:1\n")
@@ -345,7 +309,8 @@ func TestProbesOfNodesThatWereAwayWithdrawNothing(t *testing.T) {
 		var dead atomic.Bool
 		for _, p := range g.probers {
 			p.config.Presence = n.Watch
-			p.dial = func(_ context.Context, endpoint string) error {
+			p.observer.Presence = n.Watch
+			p.setDial(func(_ context.Context, endpoint string) error {
 				switch {
 				case endpoint != "far:1":
 					return nil
@@ -353,7 +318,7 @@ func TestProbesOfNodesThatWereAwayWithdrawNothing(t *testing.T) {
 					return syscall.ECONNREFUSED
 				}
 				return n.IO()
-			}
+			})
 		}
 		g.start(t)
 		g.expectDead(t, 2*reportTTL)

@@ -11,10 +11,12 @@ import (
 type report struct {
 	// Dead lists the endpoints that do not respond.
 	Dead []string `json:"dead"`
-	// Known counts the members that have been probed at least maxFailures times. Settled is set if that is true of all
+	// Known counts the members that have been probed at least twice. Settled is set if that is true of all
 	// members.
 	Settled bool `json:"settled"`
 	Known   int  `json:"known"`
+	// Silent lists the receivers of derived routes that would block a sender. It is empty below cluster version 8.
+	Silent []string `json:"silent,omitempty"`
 }
 
 // unreliable reports whether the reporting node has probed only some members, and finds most of those dead. That
@@ -42,6 +44,8 @@ func (t *tally) complete(now time.Time) bool { return now.Sub(t.since) >= report
 // minVotes is how many nodes must agree about an endpoint, unless there are fewer nodes.
 const minVotes = 2
 
+func votesNeeded(nodes int) int { return max(1, min(minVotes, nodes)) }
+
 // The reasons why no endpoint is withdrawn.
 const (
 	mostDead = "over half of all endpoints in groups of two and more seem dead: no more of them are withdrawn; " +
@@ -58,7 +62,7 @@ const (
 // has probed all members.
 func (t *tally) decide(m *members, withdrawn []string, nodes int, now time.Time) (op fsm.SetProbed, problem string) {
 	v := t.count(now)
-	reports, needed := len(t.reports), max(1, min(minVotes, nodes))
+	reports, needed := len(t.reports), votesNeeded(nodes)
 	dead, count := map[string]bool{}, 0
 	for _, e := range m.endpoints {
 		if v.dead[e] >= needed {
@@ -86,11 +90,24 @@ func (t *tally) decide(m *members, withdrawn []string, nodes int, now time.Time)
 	return op, ""
 }
 
+// silent returns the receivers that should get no copies. withdrawn lists the receivers that get none at present.
+func (t *tally) silent(receivers, withdrawn []string, nodes int, now time.Time) (silent []string) {
+	v := t.count(now)
+	for _, e := range receivers {
+		awaitsReports := !t.complete(now) && slices.Contains(withdrawn, e)
+		if v.silent[e] >= votesNeeded(nodes) || awaitsReports {
+			silent = append(silent, e)
+		}
+	}
+	return silent
+}
+
 // votes sums up the reports.
 type votes struct {
 	dead        map[string]int // per endpoint, the nodes that find it dead
 	settled     int            // the nodes that have probed all members
 	settledDead map[string]int // like dead, but only among the settled nodes
+	silent      map[string]int // per receiver, the nodes that find it silent
 }
 
 // alive returns how many nodes find the endpoint alive.
@@ -98,7 +115,7 @@ func (v votes) alive(endpoint string) int { return v.settled - v.settledDead[end
 
 // count drops expired reports and sums up the others.
 func (t *tally) count(now time.Time) votes {
-	v := votes{dead: map[string]int{}, settledDead: map[string]int{}}
+	v := votes{dead: map[string]int{}, settledDead: map[string]int{}, silent: map[string]int{}}
 	for node, r := range t.reports {
 		switch {
 		case now.Sub(r.at) > reportTTL:
@@ -108,6 +125,9 @@ func (t *tally) count(now time.Time) votes {
 			continue
 		case r.Settled:
 			v.settled++
+		}
+		for _, e := range r.Silent {
+			v.silent[e]++
 		}
 		for _, e := range r.Dead {
 			v.dead[e]++

@@ -8,6 +8,7 @@ import (
 
 	"floe/fsm"
 	"floe/transport/internal/listen"
+	"floe/transport/rmr/internal/reach"
 	"floe/transport/rmr/proto"
 )
 
@@ -58,6 +59,8 @@ type Config struct {
 	// Replies is how many recent calls, and how many other recent messages, are remembered so that replies can be
 	// passed back. The default is 65,536 of each, at 64 bytes apiece.
 	Replies int
+	// Observer is the node's observer of reachability. If nil, the Relay has its own.
+	Observer *reach.Observer
 	// Log may be nil.
 	Log hclog.Logger
 }

@@ -10,6 +10,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/transport/rmr/internal/reach"
 	"floe/transport/rmr/proto"
 )
 
@@ -49,25 +50,22 @@ func (e *endpoint) findDetour(dialErr error) *detour {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.ConnectTimeout/3)
 	defer cancel()
-	voters := slices.DeleteFunc(slices.Clone(v.Servers), func(s fsm.Server) bool { return !s.Voter || s.ID == r.peers.ID() })
-	results := make(chan string, len(voters))
-	for _, s := range voters {
-		r.wg.Go(func() {
-			if _, err := r.peers.Call(ctx, s.ID, reachMethod, []byte(e.name)); err != nil {
-				results <- ""
-				return
-			}
-			results <- s.ID
-		})
-	}
-	for range voters {
-		if node := <-results; node != "" {
-			r.log.Warn("RMR endpoint is reached through another node", "endpoint", e.name, "node", node, "error", dialErr)
-			pipe, _ := net.Pipe()
-			return &detour{pipe, e, node}
+	var voters []string
+	for _, s := range v.Servers {
+		if s.Voter && s.ID != r.peers.ID() {
+			voters = append(voters, s.ID)
 		}
 	}
-	return nil
+	node, found := reach.First(ctx, voters, func(ctx context.Context, node string) bool {
+		_, err := r.peers.Call(ctx, node, reachMethod, []byte(e.name))
+		return err == nil
+	})
+	if !found {
+		return nil
+	}
+	r.log.Warn("RMR endpoint is reached through another node", "endpoint", e.name, "node", node, "error", dialErr)
+	pipe, _ := net.Pipe()
+	return &detour{pipe, e, node}
 }
 
 // allowsDetour rules out floe's own listeners, and addresses that lead to a different application on another host.
@@ -110,7 +108,7 @@ func (d *detour) closeWhenObsolete() {
 		e.mu.Lock()
 		inUse := e.detour() == d && !e.idle()
 		e.mu.Unlock()
-		if !inUse || e.tryDial() == nil {
+		if !inUse || e.reachable(e.relay.ctx) {
 			return
 		}
 	}
@@ -125,12 +123,8 @@ func (e *endpoint) detour() *detour {
 	return d
 }
 
-func (e *endpoint) tryDial() error {
-	nc, err := e.dial()
-	if err != nil {
-		return err
-	}
-	return nc.Close()
+func (e *endpoint) reachable(ctx context.Context) bool {
+	return e.relay.cfg.Observer.Reaches(ctx, e.relay.cfg.ConnectTimeout, e.name)
 }
 
 // directEndpoint returns an endpoint for the messages of another node. It refuses one that this node fails to reach
@@ -149,12 +143,15 @@ func (r *Relay) directEndpoint(name string) (*endpoint, error) {
 }
 
 // handleReach handles reachMethod.
-func (r *Relay) handleReach(_ context.Context, _ string, name []byte) ([]byte, error) {
+func (r *Relay) handleReach(ctx context.Context, _ string, name []byte) ([]byte, error) {
 	e, err := r.directEndpoint(string(name))
-	if err != nil || e.connected() {
+	if err != nil {
 		return nil, err
 	}
-	return nil, e.tryDial()
+	if e.connected() || e.reachable(ctx) {
+		return nil, nil
+	}
+	return nil, errNoDirectPath
 }
 
 // handleForward handles forwardMethod.

@@ -102,10 +102,14 @@ func (e *endpoint) awaitRetry() bool {
 	}
 }
 
+func (r *Relay) dialEndpoint(ctx context.Context, network, address string) (net.Conn, error) {
+	return r.dial(&net.Dialer{KeepAlive: -1}, ctx, network, address)
+}
+
 func (e *endpoint) dial() (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(e.relay.ctx, e.relay.cfg.ConnectTimeout)
 	defer cancel()
-	nc, err := e.relay.dial(&net.Dialer{KeepAlive: -1}, ctx, "tcp", e.name)
+	nc, err := e.relay.dialEndpoint(ctx, "tcp", e.name)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"floe/routing"
 	"floe/transport/internal/listen"
 	"floe/transport/resolve"
+	"floe/transport/rmr/internal/reach"
 	"floe/transport/rmr/proto"
 	"floe/transport/trace"
 )
@@ -76,6 +77,9 @@ func New(cfg Config) *Relay {
 		calls: newReplyTable(cfg.Replies, int64(replyAge)), others: newReplyTable(cfg.Replies, int64(replyAge)),
 		answering: make(chan struct{}, maxAnswering), used: wake.NewSignal(), dial: resolve.Dial,
 		endpoints: map[string]*endpoint{}, inbound: map[uint64]*inbound{},
+	}
+	if cfg.Observer == nil {
+		r.cfg.Observer = &reach.Observer{Dial: r.dialEndpoint}
 	}
 	r.senders.New = func() any {
 		s := &sender{}

@@ -309,7 +309,7 @@ func rmrSettings(c *server.Config) []setting {
 		{name: "routes-file", to: &c.RoutesFile, value: newText(""),
 			help: "`FILE` with routes, reloaded atomically whenever it changes"},
 		{name: "probe", to: &c.Probe, value: newBool(), bare: "true",
-			help: "health-check the members of route groups, and withdraw those that two nodes cannot reach"},
+			help: "health-check route group members and RIC receivers, and withdraw those that two nodes cannot reach"},
 		{name: "refuse-reserved", to: &c.RefuseReserved, value: newBool(), bare: "true",
 			help: "refuse routes for message types 0 to 99, which RMR reserves"},
 		{name: "rtg-chunk", to: &c.RTGChunk, value: newSize("16MiB", 1<<10),

@@ -39,11 +39,16 @@ type RMRConfig struct {
 
 // makeRMR creates the components for RMR applications: the message relay, the route manager and the endpoint prober.
 func (n *Node) makeRMR() error {
+	n.prober = probe.New(probe.Config{
+		Group: n.cluster, Presence: n.presence, Looks: n.options.Probe, Log: n.log.Named("probe"),
+		Connected: func(ctx context.Context) map[string]bool { return n.manager.Connected(ctx) },
+	})
+	n.cluster.Handle(probe.Method, n.prober.Handle)
 	_, budget := n.budget.Memory()
 	n.relay = relay.New(relay.Config{
 		QueueMemory: budget / 4, Group: n.cluster, Publish: n.publishMessage, Denied: n.denials.of("rmr"),
 		Source: firstOrNone(n.sockets.published["rmr"]), Access: n.options.messages, Log: n.log.Named("rmr"),
-		Conns: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress,
+		Conns: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress, Observer: n.prober.Observer(),
 	})
 	n.bridge.send = n.relay.Send
 	timing, err := cluster.ParseTiming(n.options.Timing)
@@ -57,14 +62,12 @@ func (n *Node) makeRMR() error {
 		Member: func() bool { return n.standing.Now().Decide(standing.Routing) != standing.Refuse },
 		Chunk:  n.options.chunk(), Expire: n.options.AppExpire, KnownOnly: n.options.RTGKnownOnly,
 		Presence: n.presence, Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
-		Connections: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress,
+		Connections: n.options.MaxConnections, PerAddress: n.options.MaxPerAddress, Observer: n.prober.Observer(),
 	})
 	n.files.routes = &filesync.Routes{
 		Path: n.options.RoutesFile, Limit: RoutesLimit, Group: n.audited(), Log: n.log,
 		Options: routing.Options{RefuseReserved: n.options.RefuseReserved},
 	}
-	n.prober = probe.New(probe.Config{Group: n.cluster, Presence: n.presence, Looks: n.options.Probe, Log: n.log.Named("probe")})
-	n.cluster.Handle(probe.Method, n.prober.Handle)
 	return nil
 }
 

@@ -40,7 +40,7 @@ func (n *Node) runSources(ctx context.Context) error {
 // routeProblems describes routes that are not in force or have not reached their applications.
 func (n *Node) routeProblems() []string {
 	v := n.cluster.View()
-	return slices.Concat(n.files.platform.Problems(), n.files.routes.Problems(),
+	return slices.Concat(n.files.platform.Problems(), n.files.routes.Problems(), n.prober.ReceiverProblems(),
 		nbi.Problems(v.Routes.Facts), n.sources.Problems(), n.nbi.Problems(), manager.Problems(v), n.manager.Problems())
 }
 

@@ -1,0 +1,115 @@
+package probe
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/fsm"
+	"floe/routing/derive"
+)
+
+// The interval and the timeout of the probes that only serve the status.
+const (
+	statusEvery   = 5 * time.Second
+	statusTimeout = 3 * time.Second
+)
+
+// receivers lists the receivers of derived routes. Both lists are sorted.
+type receivers struct {
+	facts  *derive.Facts
+	all    []string
+	shared []string // the receivers that can lose copies
+}
+
+// currentReceivers returns the receivers to observe. In standby there are none, so that the table can be compared with
+// rtmgr's.
+func (p *Prober) currentReceivers() receivers {
+	v := p.config.Group.View()
+	if v.Distribution.Standby || v.Distribution.Copy {
+		return receivers{}
+	}
+	r := p.receivers.Load()
+	if facts := v.Routes.Facts; r == nil || r.facts != facts {
+		r = &receivers{facts, facts.Receivers(), facts.SharedReceivers()}
+		p.receivers.Store(r)
+	}
+	if v.Version < fsm.Version8 { // a subscription would lose its last receiver
+		return receivers{all: r.all}
+	}
+	return *r
+}
+
+// probeForStatus is the round of a node without Config.Looks. Only the leader probes, and only the receivers that have
+// no connection to a route manager: a firewall may close their data ports to floe, and probes would fill the backlog of
+// a paused process.
+func (p *Prober) probeForStatus(ctx context.Context) time.Duration {
+	changed := p.changed()
+	var endpoints []string
+	if p.config.Group.IsLeader() {
+		endpoints = p.currentReceivers().all
+	}
+	if len(endpoints) > 0 && p.config.Connected != nil {
+		connected := p.config.Connected(ctx)
+		endpoints = slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return connected[e] })
+	}
+	p.observer.Round(ctx, statusTimeout, endpoints)
+	if changed != nil && p.config.Group.View().Routes.Facts.Empty() {
+		wake.On(ctx, changed)
+	}
+	return max(statusEvery, minRound(len(endpoints)))
+}
+
+// ReceiverProblems names the receivers of derived routes that this node cannot reach, if it is the leader.
+func (p *Prober) ReceiverProblems() []string {
+	if !p.config.Group.IsLeader() {
+		return nil
+	}
+	var failing []string
+	for _, endpoint := range p.currentReceivers().all {
+		if state := p.observer.State(endpoint); state.Failing() {
+			failing = append(failing, fmt.Sprintf("%s (%s)", endpoint, state.Last))
+		}
+	}
+	if len(failing) == 0 {
+		return nil
+	}
+	return []string{"RMR receivers are unreachable from the leader: " + strings.Join(failing, ", ") +
+		"; if a receiver's host is gone, its senders may block for seconds per message: start it, remove it at appmgr or e2mgr, " +
+		"remove its subscriptions with floe routes forget HOST:PORT, or repair the network between it and floe"}
+}
+
+// decideCopies commits which receivers get no copies, if this node is the leader and that has changed.
+func (p *Prober) decideCopies(ctx context.Context) {
+	silent, changed := p.copiesVerdict()
+	if !changed {
+		return
+	}
+	op := fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetUnreachable, Endpoints: silent}}}
+	if committed := p.commit(fsm.WithAutomatic(ctx), op); !committed {
+		return
+	}
+	if len(silent) == 0 {
+		p.log.Info("all receivers get their copies again")
+		return
+	}
+	p.log.Warn("unreachable receivers get no copies", "endpoints", abbreviate(silent))
+}
+
+func (p *Prober) copiesVerdict() (silent []string, changed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.tally == nil {
+		return nil, false
+	}
+	v := p.config.Group.View()
+	withdrawn := v.Routes.Facts.Unreachable()
+	if len(withdrawn) == 0 && len(p.tally.reports) == 0 {
+		return nil, false // saves listing the receivers
+	}
+	silent = p.tally.silent(p.currentReceivers().shared, withdrawn, len(v.Members), time.Now())
+	return silent, !slices.Equal(silent, withdrawn)
+}

@@ -1,0 +1,186 @@
+package probe
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/routing"
+	"floe/routing/derive"
+	"floe/scripts/floetest/fakecluster"
+	"floe/scripts/floetest/memnet"
+)
+
+// testRIC is a cluster of three nodes. The receiver a:1 shares subscription 1 with b:1, has subscription 2 alone, and is
+// in a manual and a loaded route.
+type testRIC struct {
+	*testCluster
+	failures sync.Map // by node, the error of a probe of a:1
+}
+
+// The receivers of the four routes of a testRIC.
+const (
+	allCopies    = "[a:1 b:1] [a:1] [a:1 b:1] [a:1 b:1]"
+	withoutACopy = "[b:1] [a:1] [a:1 b:1] [a:1 b:1]"
+)
+
+const indication = 12050
+
+func newTestRIC(t *testing.T, version uint32, looking ...string) *testRIC {
+	g := &testRIC{testCluster: &testCluster{fakecluster.New(fsm.New(fsm.Config{})), map[string]*Prober{}}}
+	g.propose(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version})
+	g.load(t, "mse|12050|4|a:1;b:1\n")
+	g.propose(t, fsm.ChangeFacts{Changes: []derive.Change{
+		{Kind: derive.SetSubscription, SubID: 1, Endpoints: []string{"a:1", "b:1"}},
+		{Kind: derive.Subscribe, SubID: 2, Endpoint: "a:1"},
+		{Kind: derive.AddRoute, Route: &derive.Route{MType: indication, SubID: 3, Groups: [][]string{{"a:1"}, {"b:1"}}}},
+	}})
+	g.addProbers(t, "n1", "n2", "n3")
+	for id, p := range g.probers {
+		p.config.Looks = slices.Contains(looking, id)
+		p.setDial(func(_ context.Context, endpoint string) error {
+			if err, fails := g.failures.Load(id); fails && endpoint == "a:1" {
+				return err.(error)
+			}
+			return nil
+		})
+	}
+	return g
+}
+
+func (g *testRIC) fail(err error, nodes ...string) {
+	for _, id := range nodes {
+		g.failures.Store(id, &net.OpError{Op: "dial", Err: err})
+	}
+}
+
+func (g *testRIC) expectRoutes(t *testing.T, after time.Duration, want string) {
+	t.Helper()
+	time.Sleep(after)
+	var routes []string
+	for id := int32(1); id <= 4; id++ {
+		for _, e := range g.View().Routes.State().Table.Entries(routing.Key{MType: indication, SubID: id}) {
+			routes = append(routes, fmt.Sprint(slices.Concat(e.Groups...)))
+		}
+	}
+	if got := strings.Join(routes, " "); got != want {
+		t.Fatalf("routes = %s, want %s", got, want)
+	}
+}
+
+func (g *testRIC) expectProblem(t *testing.T, want string) {
+	t.Helper()
+	time.Sleep(3 * statusEvery)
+	if got := strings.Join(g.probers["n1"].ReceiverProblems(), "\n"); got != want {
+		t.Fatalf("problem = %q, want %q", got, want)
+	}
+}
+
+var allNodes = []string{"n1", "n2", "n3"}
+
+func TestReceiverLosesCopiesOnlyWhileTwoProbingNodesFindItSilent(t *testing.T) {
+	for name, c := range map[string]struct {
+		version          uint32
+		looking, failing []string
+		err              error
+		want             string
+	}{
+		"timeout":                {fsm.Version8, allNodes, allNodes, context.DeadlineExceeded, withoutACopy},
+		"no route from two":      {fsm.Version8, allNodes, allNodes[:2], syscall.EHOSTUNREACH, withoutACopy},
+		"leader does not probe":  {fsm.Version8, allNodes[1:], allNodes, syscall.ENETUNREACH, withoutACopy},
+		"no route from one":      {fsm.Version8, allNodes, allNodes[:1], syscall.EHOSTUNREACH, allCopies},
+		"only a follower probes": {fsm.Version8, allNodes[2:], allNodes, syscall.EHOSTUNREACH, allCopies},
+		"no node probes":         {fsm.Version8, nil, allNodes, syscall.EHOSTUNREACH, allCopies},
+		"refused":                {fsm.Version8, allNodes, allNodes, syscall.ECONNREFUSED, allCopies},
+		"name server is silent":  {fsm.Version8, allNodes, allNodes, &net.DNSError{IsTimeout: true}, allCopies},
+		"no file descriptors":    {fsm.Version8, allNodes, allNodes, syscall.EMFILE, allCopies},
+		"older cluster":          {fsm.Version7, allNodes, allNodes, syscall.EHOSTUNREACH, allCopies},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g := newTestRIC(t, c.version, c.looking...)
+			g.start(t)
+			g.expectRoutes(t, 2*reportTTL, allCopies)
+			g.fail(c.err, c.failing...)
+			g.expectRoutes(t, 2*time.Second, c.want)
+			g.expectRoutes(t, time.Minute, c.want)
+			g.failures.Clear()
+			g.expectRoutes(t, time.Second, allCopies)
+		})
+	}
+}
+
+func TestCopiesReturnWhenTheHostRefusesAndInStandby(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newTestRIC(t, fsm.Version8, allNodes...)
+		g.fail(syscall.EHOSTUNREACH, allNodes...)
+		g.start(t)
+		g.expectRoutes(t, 2*reportTTL, withoutACopy)
+		g.fail(syscall.ECONNREFUSED, allNodes...)
+		g.expectRoutes(t, time.Second, allCopies)
+		g.fail(syscall.EHOSTUNREACH, allNodes...)
+		g.expectRoutes(t, 2*time.Second, withoutACopy)
+		g.propose(t, fsm.SetStandby{On: true})
+		g.expectRoutes(t, time.Second, allCopies)
+		g.expectProblem(t, "")
+	})
+}
+
+func TestNewLeaderRestoresCopiesUnlessNodesStillProbe(t *testing.T) {
+	for name, c := range map[string]struct {
+		version       uint32
+		looking       []string
+		atFirst, want string
+	}{
+		"still probing":     {fsm.Version8, allNodes, withoutACopy, withoutACopy},
+		"no longer probing": {fsm.Version8, nil, withoutACopy, allCopies},
+		"older cluster":     {fsm.Version7, nil, allCopies, allCopies},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g := newTestRIC(t, c.version, c.looking...)
+			g.propose(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetUnreachable, Endpoints: []string{"a:1"}}}})
+			g.fail(syscall.EHOSTUNREACH, allNodes...)
+			g.start(t)
+			g.expectRoutes(t, time.Millisecond, c.atFirst)
+			g.expectRoutes(t, reportTTL+time.Second, c.want)
+		})
+	}
+}
+
+func TestProblemNamesAnUnreachableSubscriberWithCauseAndRemedies(t *testing.T) {
+	const text = "RMR receivers are unreachable from the leader: a:1 (%s); if a receiver's host is gone, its senders may block " +
+		"for seconds per message: start it, remove it at appmgr or e2mgr, remove its subscriptions with " +
+		"floe routes forget HOST:PORT, or repair the network between it and floe"
+	for _, looking := range [][]string{nil, allNodes} {
+		memnet.Run(t, fmt.Sprint(looking), func(t *testing.T) {
+			g := newTestRIC(t, fsm.Version8, looking...)
+			g.start(t)
+			g.expectProblem(t, "")
+			for cause, err := range map[string]error{
+				"connection refused": syscall.ECONNREFUSED, "name does not resolve": &net.DNSError{},
+				"no response or no route": syscall.EHOSTUNREACH,
+			} {
+				g.fail(err, allNodes...)
+				g.expectProblem(t, fmt.Sprintf(text, cause))
+			}
+			g.failures.Clear()
+			g.expectProblem(t, "")
+		})
+	}
+}
+
+func TestConnectedReceiverWithAHiddenDataPortIsNoProblem(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newTestRIC(t, fsm.Version8)
+		g.probers["n1"].config.Connected = func(context.Context) map[string]bool { return map[string]bool{"a:1": true} }
+		g.fail(context.DeadlineExceeded, allNodes...)
+		g.start(t)
+		g.expectProblem(t, "")
+	})
+}
