@@ -83,12 +83,13 @@ type Node struct {
 	// listening maps each listener's name to its addresses, for display.
 	listening map[string]string
 	// leave is closed when the node has left its cluster and must stop.
-	leave     chan struct{}
-	leaveOnce sync.Once
-	standing  nodeStanding
-	drainage  drainage
-	heldDrops heldDrops
-	leaders   atomic.Uint64 // number of leader changes seen
+	leave      chan struct{}
+	leaveOnce  sync.Once
+	standing   nodeStanding
+	drainage   drainage
+	heldDrops  heldDrops
+	linkGrowth linkGrowth
+	leaders    atomic.Uint64 // number of leader changes seen
 	// seedProblem holds the reason why the seed routes, or a part of them, were not loaded, or nil.
 	seedProblem atomic.Pointer[seedProblem]
 	changes     *prometheus.HistogramVec

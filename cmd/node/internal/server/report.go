@@ -49,7 +49,7 @@ func (n *Node) report() api.NodeReport {
 		Connections: map[string]int{}, UptimeSeconds: time.Since(n.started).Seconds(),
 		Problems: append(append(n.cluster.Problems(), n.hub.Problems()...), n.problems()...),
 		Warnings: slices.Concat(n.options.listenerWarnings(n.cluster.View()), n.discards.Warnings(n.cluster.ID()),
-			n.handover.Warnings(), n.hub.Warnings(), n.routeWarnings(), n.iceWarnings(), n.keeper.Warnings()),
+			n.handover.Warnings(), n.hub.Warnings(), n.linkGrowth.warnings(), n.routeWarnings(), n.iceWarnings(), n.keeper.Warnings()),
 	}
 	if age, ever := n.cluster.LastContact(); ever {
 		r.ContactAge = age.Seconds()

@@ -45,6 +45,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	sources := startPart(failed, n.runSources)
 	federation := startPart(failed, n.federation.Run)
 	warnings := startPart(failed, n.logWarnings)
+	growth := startPart(failed, n.watchLinkGrowth)
 	drain := startPart(failed, n.followStanding)
 	state := startPart(failed, n.awaitState)
 	var listeners sync.WaitGroup
@@ -105,6 +106,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	if n.standing.stage.Load() == stageAborted {
 		left.Events += int(n.heldDrops.events.Load())
 	}
+	growth.end()
 	warnings.end()
 	federation.end()
 	sources.end()
