@@ -2,6 +2,7 @@ package http_test
 
 import (
 	"context"
+	"encoding/json"
 	"testing"
 	"time"
 
@@ -56,4 +57,26 @@ func TestApplyRepairsALinkWhoseTargetWasCreatedAgain(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRepairedLinkKeepsItsCostUnlessTheRequestChangesIt(t *testing.T) {
+	east := &changingCluster{id: 1}
+	w := newFixture(t, func(c *floehttp.Config) { c.Clusters = east })
+	w.apply(t, api.Apply{Script: "clusters add east 127.0.0.1:7400"})
+	w.apply(t, api.Apply{Script: "create A\nlink A east/B 7"})
+	for _, test := range []struct {
+		cost, want int32
+		replace    bool
+	}{{0, 7, false}, {3, 3, false}, {0, 0, true}} {
+		east.id++
+		_, body, _ := w.do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "east/B", Cost: test.cost, Replace: test.replace})
+		var response api.Link
+		if err := json.Unmarshal([]byte(body), &response); err != nil {
+			t.Fatal(err)
+		}
+		l := w.group.View().Graph.Topic("A").Links[0]
+		if l.Cost != test.want || response.Cost != test.want || l.Remote.Topic != east.id {
+			t.Errorf("%+v: cost %d, target %d, response %s", test, l.Cost, l.Remote.Topic, body)
+		}
+	}
 }

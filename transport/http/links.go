@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,7 +84,7 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 	if req.Cluster != "" {
 		to = req.Cluster + "/" + req.To
 	}
-	link, v := api.Link{From: req.From, To: to, Cost: req.Cost}, s.replica.View()
+	link, v := api.Link{From: req.From, To: to, Cost: op.Cost}, s.replica.View()
 	link.EndsDurability = s.planner.transition(ctx, v, v).EndsDurability(op.From, op.To, op.Remote)
 	if op.Remote != nil {
 		s.announce(ctx)
@@ -135,8 +136,11 @@ func (s *linkService) linkOp(ctx context.Context, v *fsm.View, req api.NewLink) 
 	if err != nil {
 		return op, err
 	}
-	if old := v.Graph.FindLink(req.From, remote.Identity); old != nil && old.Remote != nil {
-		op.Replace = op.Replace || createdAgain(old.Remote, &remote) // the link keeps its backlog
+	old := v.Graph.FindLink(req.From, remote.Identity)
+	repairs := old != nil && old.Remote != nil && createdAgain(old.Remote, &remote)
+	if repairs && !req.Replace { // the link keeps its backlog, and its cost unless the request has one
+		op.Replace = true
+		op.Cost = cmp.Or(req.Cost, old.Cost)
 	}
 	op.To, op.Remote = "", &remote
 	return op, nil
