@@ -16,7 +16,7 @@ import (
 
 // A link is stored only in the cluster of its source. So that the receiving cluster can show it too, the gateways of the
 // sending cluster announce their links to the gateways of the receiving one. Announcements are kept in memory, expire,
-// and have no effect on delivery.
+// and have no effect on delivery. Behind a load balancer only one node gets an announcement, so it passes that on.
 const (
 	announceMethod = methodPrefix + "links"
 	// announceCheck is the interval at which a gateway checks for changed links.
@@ -54,6 +54,19 @@ type AnnouncedLink struct {
 type timedAnnouncement struct {
 	Announcement
 	at time.Time
+}
+
+// announceRequest is an announcement on the wire.
+type announceRequest struct {
+	Announcement
+	// PassedOn is set between the nodes of the receiving cluster, from cluster version 8 on.
+	PassedOn bool `json:"passed_on,omitempty"`
+}
+
+// receivedAnnouncement is the latest announcement of another cluster.
+type receivedAnnouncement struct {
+	timedAnnouncement
+	shared time.Time // when a node last passed these links on to the gateways
 }
 
 // Announce tells the registered clusters which links lead to them, if that has changed or is due to be repeated. It
@@ -135,9 +148,9 @@ func (f *Federation) keepAnnouncing(ctx context.Context) {
 	}
 }
 
-// serveAnnouncement stores another cluster's announcement, unless a newer one is known.
-func (f *Federation) serveAnnouncement(_ context.Context, _ string, body []byte) ([]byte, error) {
-	var a Announcement
+// serveAnnouncement stores another cluster's announcement, and passes it on if that is due.
+func (f *Federation) serveAnnouncement(ctx context.Context, _ string, body []byte) ([]byte, error) {
+	var a announceRequest
 	if err := json.Unmarshal(body, &a); err != nil {
 		return nil, fmt.Errorf("decode announcement: %w", err)
 	}
@@ -146,19 +159,56 @@ func (f *Federation) serveAnnouncement(_ context.Context, _ string, body []byte)
 		return nil, errors.New("invalid announcement")
 	}
 	h := f.hello()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.expireAnnouncements()
-	old, known := f.received[a.ClusterID]
-	if a.Target == h.ClusterID && a.Index >= old.Index && (known || len(f.received) < maxAnnouncers) {
-		f.received[a.ClusterID] = timedAnnouncement{a, time.Now()}
+	if a.Target != h.ClusterID {
+		return json.Marshal(h)
+	}
+	if due := f.storeAnnouncement(a); due {
+		f.passOn(ctx, a.Announcement)
 	}
 	return json.Marshal(h)
 }
 
+// storeAnnouncement keeps a, unless a newer announcement is known. It reports whether to pass a on. Every gateway of the
+// sender repeats the same links, and one copy for each round is enough.
+func (f *Federation) storeAnnouncement(a announceRequest) (due bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.expireAnnouncements()
+	stored, known := f.received[a.ClusterID]
+	full := !known && len(f.received) >= maxAnnouncers
+	if a.Index < stored.Index || full {
+		return false
+	}
+	due = !slices.Equal(a.Links, stored.Links) || time.Since(stored.shared) >= announceEvery/2
+	if due || a.PassedOn {
+		stored.shared = time.Now()
+	}
+	stored.timedAnnouncement = timedAnnouncement{a.Announcement, time.Now()}
+	f.received[a.ClusterID] = stored
+	return due && !a.PassedOn
+}
+
+// passOn sends an announcement to the other gateways of this cluster. A gateway that fails gets the next one.
+func (f *Federation) passOn(ctx context.Context, a Announcement) {
+	v := f.config.Group.View()
+	if v.Version < fsm.Version8 {
+		return
+	}
+	// A distant sender does not wait for the response.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), surveyWithin)
+	defer cancel()
+	var calls sync.WaitGroup
+	for _, m := range Gateways(v, func(m fsm.Member) bool { return m.Address("peer") != "" }) {
+		if m.ID != f.config.Node {
+			calls.Go(func() { _, _ = f.call(ctx, m.Address("peer"), v.ClusterID, announceMethod, announceRequest{a, true}) })
+		}
+	}
+	calls.Wait()
+}
+
 // expireAnnouncements forgets the announcements that were not repeated. f.mu must be held.
 func (f *Federation) expireAnnouncements() {
-	maps.DeleteFunc(f.received, func(_ string, a timedAnnouncement) bool { return time.Since(a.at) > announceTTL })
+	maps.DeleteFunc(f.received, func(_ string, a receivedAnnouncement) bool { return time.Since(a.at) > announceTTL })
 }
 
 // Announced returns the current announcements of other clusters, sorted by cluster id. Only gateways receive them. The

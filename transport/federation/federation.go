@@ -56,6 +56,9 @@ type Config struct {
 	Secure func(proxy []byte) bool
 	// Propose, if set, replicates the addresses of other clusters.
 	Propose func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
+	// Connect, if set, waits until requests to an address have a connection, and returns how long that took to open. It
+	// must give up on a silent address by itself.
+	Connect func(ctx context.Context, address string) (opening time.Duration, err error)
 	// Redial, if set, makes the next request to an address use a new connection.
 	Redial func(address string)
 	// LookupHost, if set, returns the IP addresses of a host name.
@@ -80,7 +83,7 @@ type Federation struct {
 	mu      sync.Mutex
 	learned map[string]remote // by cluster id
 	// received holds the announcements of other clusters, by cluster id.
-	received map[string]timedAnnouncement
+	received map[string]receivedAnnouncement
 	// links caches the links to other clusters in the graph scanned.
 	scanned *topics.Graph
 	links   map[string][]AnnouncedLink
@@ -117,7 +120,7 @@ type remote struct {
 
 // New returns a federation.
 func New(config Config) *Federation {
-	return &Federation{config: config, run: rand.Text(), learned: map[string]remote{}, received: map[string]timedAnnouncement{}}
+	return &Federation{config: config, run: rand.Text(), learned: map[string]remote{}, received: map[string]receivedAnnouncement{}}
 }
 
 // The errors of requests to other clusters.
