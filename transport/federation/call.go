@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// rpcTimeout limits one request to one address.
+	// rpcTimeout limits one request to one address. See ask for what distance adds.
 	rpcTimeout = 2 * time.Second
-	// discoverTimeout replaces it for an unknown cluster, to which no connection is open yet.
+	// discoverTimeout replaces it for an unknown cluster, because that request is not repeated.
 	discoverTimeout = 4 * time.Second
 	// nextAfter is how long an unresponsive address delays the request to the next one.
 	nextAfter = 250 * time.Millisecond
@@ -43,9 +43,7 @@ func (f *Federation) call(ctx context.Context, address, clusterID, method string
 	if clusterID == "" {
 		timeout = discoverTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	reply, err := f.config.Group.Ask(ctx, address, method, body)
+	reply, expired, err := f.ask(ctx, address, method, body, timeout)
 	if err == nil {
 		err = json.Unmarshal(reply, &r)
 	}
@@ -61,11 +59,28 @@ func (f *Federation) call(ctx context.Context, address, clusterID, method string
 		return r, nil
 	}
 	shared := !slices.Contains(f.remote(clusterID).addresses, address) && clusterID != f.config.Group.View().ClusterID
-	undecided := method == nodeMethod && ctx.Err() == nil // a healthy node may not know yet whether another is down
-	if shared && !undecided && f.config.Redial != nil && !errors.Is(ctx.Err(), context.Canceled) {
+	undecided := method == nodeMethod && !expired // a healthy node may not know yet whether another is down
+	callerLeft := ctx.Err() != nil                // which says nothing about the connection
+	if shared && !undecided && !callerLeft && f.config.Redial != nil {
 		f.config.Redial(address) // a load balancer may choose a better node
 	}
 	return response{}, fmt.Errorf("%s: %w", address, err)
+}
+
+// ask waits for a connection, and then for the reply. The reply gets timeout plus the time that the connection took to
+// open, so that the limit follows the line's round trip. expired reports whether the wait for the reply was ended.
+func (f *Federation) ask(ctx context.Context, address, method string, body []byte, timeout time.Duration) (reply []byte, expired bool, err error) {
+	if f.config.Connect != nil {
+		opening, err := f.config.Connect(ctx, address)
+		if err != nil {
+			return nil, false, err
+		}
+		timeout += opening
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	reply, err = f.config.Group.Ask(ctx, address, method, body)
+	return reply, ctx.Err() != nil, err
 }
 
 // callAny returns the first successful call, or else the errors of all addresses. It tries them in order, and moves on

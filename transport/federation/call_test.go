@@ -87,3 +87,30 @@ func TestDiscoveryWaitsForTheHandshakesOfASatelliteLine(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowConnectionServesRequestsAndSurvivesAnImpatientCaller(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const roundTrip = 3 * time.Second
+		west, east := twoClusters(t, fsm.Version7, "far:1")
+		west.nodes.Store("far:1", map[string]handler{"federation.topic": func(ctx context.Context, _ string, body []byte) ([]byte, error) {
+			time.Sleep(roundTrip)
+			reply, err := east.Ask(ctx, "e1:1", "federation.topic", body)
+			return reply, errors.Join(err, ctx.Err())
+		}})
+		f := west.start("no gateway", federation.Config{
+			Connect: func(context.Context, string) (time.Duration, error) {
+				time.Sleep(3 * roundTrip)
+				return 3 * roundTrip, nil
+			},
+			Redial: func(address string) { t.Errorf("dialed %s again", address) },
+		})
+		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := f.Topic(impatient, "east", "b"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("with a deadline of 1 s: %v", err)
+		}
+		if _, err := f.Topic(t.Context(), "east", "b"); err != nil {
+			t.Error(err)
+		}
+	})
+}

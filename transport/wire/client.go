@@ -64,21 +64,26 @@ func (c *Client) start(f func()) bool {
 	return true
 }
 
-// dialFor opens a connection of kind k to address within timeout; zero means the handshake timeout. If it fails, the
-// peer has received at most a preamble.
+// dialFor opens a connection of kind k to address within timeout. If that is zero, each step has the handshake timeout:
+// TCP, TLS and the preambles take a round trip each. If it fails, the peer has received at most a preamble.
 func (c *Client) dialFor(ctx context.Context, address string, k kind, timeout time.Duration) (*conn, error) {
+	if timeout != 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
 	setDefault(&timeout, c.opts.HandshakeTimeout)
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 
-	nc, err := c.dialVersion(ctx, address, k, c.versionOf(address))
+	nc, err := c.dialVersion(ctx, address, k, c.versionOf(address), timeout)
 	for responses := 1; errors.Is(err, errOlder) && responses < downgradeAfter; responses++ {
-		nc, err = c.dialVersion(ctx, address, k, version)
+		nc, err = c.dialVersion(ctx, address, k, version, timeout)
 	}
 	if errors.Is(err, errOlder) {
 		c.noteOlder(address)
-		nc, err = c.dialVersion(ctx, address, k, plainVersion)
+		nc, err = c.dialVersion(ctx, address, k, plainVersion, timeout)
 	}
 	if err != nil {
 		return nil, c.dialError(err)
@@ -91,8 +96,10 @@ func (c *Client) dialFor(ctx context.Context, address string, k kind, timeout ti
 }
 
 // dialVersion connects and performs the handshake for protocol version v.
-func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte) (net.Conn, error) {
-	tcp, err := c.opts.dial(ctx, "tcp", address)
+func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte, perStep time.Duration) (net.Conn, error) {
+	connecting, cancel := context.WithTimeout(ctx, perStep)
+	defer cancel()
+	tcp, err := c.opts.dial(connecting, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +114,7 @@ func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte
 		w.setKind(k)
 		nc = w
 	}
-	if err := c.handshake(ctx, &nc, address, v, k); err != nil {
+	if err := c.handshake(ctx, &nc, address, v, k, perStep); err != nil {
 		_ = nc.Close()
 		return nil, &UnwelcomeError{address, err}
 	}
@@ -155,21 +162,30 @@ func (c *Client) dialConn(address string, k kind, timeout time.Duration) (net.Co
 }
 
 // handshake wraps *nc in TLS, if configured, and exchanges preambles.
-func (c *Client) handshake(ctx context.Context, nc *net.Conn, address string, v byte, k kind) error {
+func (c *Client) handshake(ctx context.Context, nc *net.Conn, address string, v byte, k kind, perStep time.Duration) error {
 	if c.opts.WrapDialled != nil {
 		*nc = c.opts.WrapDialled(*nc, address)
 	}
-	interrupt := context.AfterFunc(ctx, func() {
-		_ = (*nc).SetDeadline(time.Unix(1, 0)) // interrupts greet
-	})
-	err := greet(*nc, v, k)
-	if !interrupt() {
-		return ctx.Err()
+	err := handshakeStep(ctx, *nc, perStep, func() error { return sendGreeting(*nc, v, k) })
+	if err == nil {
+		err = handshakeStep(ctx, *nc, perStep, func() error { return awaitGreeting(*nc, v, k) })
 	}
 	if err == nil && k != kindRPC && isForeign(*nc) {
 		return fmt.Errorf("%s: %w", k, errForeign)
 	}
 	return addCloseHint(err, c.opts.WrapDialled != nil)
+}
+
+// handshakeStep runs step, and interrupts its I/O on nc after timeout or when ctx is done.
+func handshakeStep(ctx context.Context, nc net.Conn, timeout time.Duration, step func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	release := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Unix(1, 0)) })
+	err := step()
+	if !release() {
+		return ctx.Err()
+	}
+	return err
 }
 
 // dialError returns ErrClosed if the client was closed, because err is then only a consequence of that.
@@ -194,6 +210,19 @@ func (c *Client) connTo(address string) (*clientConn, error) {
 	c.pool[address] = cc
 	c.wg.Go(cc.run)
 	return cc, nil
+}
+
+// Connect waits until calls to address have a connection, and returns how long that connection took to open. If ctx is
+// done first, the dial continues, and later calls use its result. The error is a [*NotSentError].
+func (c *Client) Connect(ctx context.Context, address string) (opening time.Duration, err error) {
+	cc, err := c.connTo(address)
+	if err == nil {
+		err = cc.waitReady(ctx)
+	}
+	if err != nil {
+		return 0, &NotSentError{address, "request", err}
+	}
+	return cc.opening, nil
 }
 
 // forget removes cc from the pool, so that the next call dials again.

@@ -19,6 +19,7 @@ type clientConn struct {
 	address string
 	ready   chan struct{} // closed when the dial has finished and dialErr is set
 	dialErr error
+	opening time.Duration // how long the dial took
 	slots   chan struct{} // semaphore that limits the calls in flight
 	out     chan *call    // the writer's queue; as large as slots, so it never blocks
 	cancels chan uint64   // if full, a cancellation is dropped and the handler runs to its deadline
@@ -49,6 +50,7 @@ func newClientConn(c *Client, address string) *clientConn {
 
 // run dials, then serves the connection until it closes.
 func (cc *clientConn) run() {
+	began := time.Now()
 	nc, err := cc.client.dialFor(cc.client.ctx, cc.address, kindRPC, 0)
 	if err != nil {
 		cc.dialErr = err
@@ -57,6 +59,7 @@ func (cc *clientConn) run() {
 		return
 	}
 	cc.nc = nc
+	cc.opening = time.Since(began)
 	close(cc.ready)
 	p := &deadlineConn{Conn: nc}
 	var writer sync.WaitGroup

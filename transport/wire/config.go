@@ -36,7 +36,8 @@ const (
 // value of each field means its default. All nodes and clients of a cluster
 // should agree on MaxFrame, KeepAlive and PeerTimeout.
 type Options struct {
-	// HandshakeTimeout limits connecting and exchanging preambles (5 s).
+	// HandshakeTimeout limits each step of a dial: connecting, TLS and the preambles. It also limits the wait for
+	// the preamble of an accepted connection (5 s).
 	HandshakeTimeout time.Duration
 	// StallTimeout is how long a partly transferred frame may make no progress before its connection is closed (5 s).
 	StallTimeout time.Duration

@@ -174,6 +174,14 @@ func addCloseHint(err error, encrypted bool) error {
 // greet performs the dialer's side of the handshake. It returns once the acceptor has confirmed the connection, so a
 // failure here means that no request was sent.
 func greet(rw io.ReadWriter, v byte, k kind) error {
+	if err := sendGreeting(rw, v, k); err != nil {
+		return err
+	}
+	return awaitGreeting(rw, v, k)
+}
+
+// sendGreeting writes the dialer's preamble. With TLS, this first write performs the TLS handshake.
+func sendGreeting(rw io.ReadWriter, v byte, k kind) error {
 	hello := preamble{version: v, kind: k}.bytes()
 	switch _, err := rw.Write(hello[:]); {
 	case handshakeFoundHTTP(rw, err):
@@ -183,6 +191,11 @@ func greet(rw io.ReadWriter, v byte, k kind) error {
 	case err != nil:
 		return fmt.Errorf("send preamble: %w", err)
 	}
+	return nil
+}
+
+// awaitGreeting reads the acceptor's preamble.
+func awaitGreeting(rw io.ReadWriter, v byte, k kind) error {
 	response, n, err := readPreamble(rw)
 	if closedByPeer(err) && n == 0 {
 		return errClosedOnRead

@@ -22,7 +22,7 @@ const (
 // the connect timeout. Concurrent callers share one dial per address.
 func (c *Client) reach(ctx context.Context, list []address, wait waitPolicy) (conn *conn, err error) {
 	var slow []address
-	perAddress := min(c.config.ConnectTimeout, c.config.SendTimeout/time.Duration(max(1, len(list))))
+	share := c.config.SendTimeout / time.Duration(max(1, len(list)))
 	for _, a := range list {
 		s, closed := c.slot(a)
 		if closed != nil {
@@ -31,6 +31,10 @@ func (c *Client) reach(ctx context.Context, list []address, wait waitPolicy) (co
 		from := time.Now()
 		if wait == keepWaiting { // slow addresses are retried below, so do not wait for them twice
 			from = s.began
+		}
+		perAddress := min(c.config.ConnectTimeout, share)
+		if c.isRelayed(a) { // the dial fails by itself when one of its steps exceeds the connect timeout
+			perAddress = share
 		}
 		limit, cancel := context.WithDeadline(ctx, from.Add(perAddress))
 		conn, err = s.await(limit, a)

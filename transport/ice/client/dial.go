@@ -49,8 +49,30 @@ func (c *Client) dial(a address) (*conn, error) {
 	return newConn(c, a, raw, nc), nil
 }
 
+// isRelayed reports whether a is dialed through a shared address.
+func (c *Client) isRelayed(a address) bool {
+	if a.kind != endpointPeer {
+		return false
+	}
+	_, relays := c.entrance(a.resource)
+	return relays
+}
+
+// steppedConn gives each step of a handshake its own time limit. A step is a write and the response to it.
+type steppedConn struct {
+	net.Conn
+	limit time.Duration // zero after the handshakes
+}
+
+func (s *steppedConn) Write(p []byte) (int, error) {
+	if s.limit > 0 {
+		s.SetReadDeadline(time.Now().Add(s.limit))
+	}
+	return s.Conn.Write(p)
+}
+
 // dialThrough connects to a node of another cluster through that cluster's shared address. The connect timeout also
-// covers the handshakes, because the next attempt may be relayed by a healthier node.
+// applies to each step of the handshakes, because the next attempt may be relayed by a healthier node.
 func (c *Client) dialThrough(entrance string, a address) (*conn, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.config.ConnectTimeout)
 	defer cancel()
@@ -59,16 +81,19 @@ func (c *Client) dialThrough(entrance string, a address) (*conn, error) {
 		return nil, err
 	}
 	limitUnsent(raw)
-	release := context.AfterFunc(ctx, func() { raw.Close() })
-	nc, via, err := c.config.Entrances.OpenRelay(progressConn{raw, c.config.SendTimeout}, entrance, a.resource, a.hostPort())
+	release := context.AfterFunc(c.ctx, func() { raw.Close() })
+	stepped := &steppedConn{progressConn{raw, c.config.SendTimeout}, c.config.ConnectTimeout}
+	nc, via, err := c.config.Entrances.OpenRelay(stepped, entrance, a.resource, a.hostPort())
 	if err == nil {
 		err = awaitValidate(nc)
 	}
 	canceled := !release()
 	if canceled || err != nil {
 		raw.Close()
-		return nil, cmp.Or(ctx.Err(), err)
+		return nil, cmp.Or(err, ErrClosed)
 	}
+	stepped.limit = 0
+	raw.SetReadDeadline(time.Time{})
 	conn := newConn(c, a, raw, nc)
 	conn.via = via
 	return conn, nil

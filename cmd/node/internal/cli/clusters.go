@@ -3,10 +3,12 @@ package cli
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 func clusterCommands() []*command {
@@ -35,6 +37,18 @@ kept. If it was restored from a backup, add it with --replace.`,
 	}
 }
 
+// farTimeout is the default timeout of a request for which the node has to query another cluster.
+const farTimeout = 30 * time.Second
+
+// farClient returns a client for such a request. The caller must close it.
+func (s *session) farClient() *client.Client {
+	config := s.config
+	if !s.timeoutGiven {
+		config.Timeout = farTimeout
+	}
+	return client.New(config)
+}
+
 func runAddCluster(ctx context.Context, s *session, c *call) error {
 	if c.args[0] == "" || strings.Contains(c.args[0], "/") {
 		return usagef("`clusters add' needs a name without a slash for the cluster, not %q", c.args[0])
@@ -43,7 +57,9 @@ func runAddCluster(ctx context.Context, s *session, c *call) error {
 	if err := addresses.Set(c.args[1]); err != nil {
 		return usagef("`clusters add': %v", err)
 	}
-	added, err := s.client.AddCluster(ctx, api.Cluster{
+	far := s.farClient()
+	defer far.Close()
+	added, err := far.AddCluster(ctx, api.Cluster{
 		Name: c.args[0], Addresses: strings.Split(addresses.text, ","), Replace: c.bool("replace"),
 	})
 	if err != nil {

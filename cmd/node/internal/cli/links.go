@@ -54,9 +54,18 @@ func runLink(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
-	link, err := s.client.Link(ctx, req)
+	to := s.client
+	mayBeRemote := req.Cluster != "" || strings.Contains(req.To, "/")
+	if mayBeRemote && !req.Messages {
+		to = s.farClient()
+		defer to.Close()
+	}
+	link, err := to.Link(ctx, req)
 	if err == nil {
 		s.warnUnencrypted(link)
+	}
+	if err == nil && link.Cost != req.Cost {
+		fprintf(s.err, "the repaired link keeps its cost %d; --replace changes it\n", link.Cost)
 	}
 	if link.EndsDurability {
 		s.printWarnings([]string{link.DurabilityWarning()})

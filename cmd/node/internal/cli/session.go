@@ -39,6 +39,8 @@ type session struct {
 	meter *meter
 	// prompt reads a line in the interactive shell, whose line editor owns the terminal. Elsewhere it is nil.
 	prompt func(text string) (string, error)
+	// timeoutGiven is set if the user chose the timeout.
+	timeoutGiven bool
 	// configWarnings are printed when a node has started.
 	configWarnings []string
 }
@@ -53,6 +55,7 @@ func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
 	if err != nil {
 		return nil, usagef("--timeout: %v", err)
 	}
+	s.timeoutGiven = flags.Changed("timeout")
 	s.config = client.Config{
 		Addresses: strings.Split(flags.Lookup("addr").Value.String(), ","),
 		Timeout:   timeout,

@@ -32,7 +32,8 @@ func (n *Node) makeFederation() error {
 	config := federation.Config{
 		Group: n.cluster, Node: n.cluster.ID(), LinkProxy: n.linkProxy, Secure: n.secureProxy,
 		MessageSizeMax: n.options.MessageSizeMax,
-		Propose:        n.cluster.Propose, LookupHost: resolve.Host, Redial: n.port.Client().Redial,
+		Propose:        n.cluster.Propose, LookupHost: resolve.Host,
+		Connect: n.port.Client().Connect, Redial: n.port.Client().Redial,
 		IceAddresses: iceAddresses, Alive: n.cluster.Alive, Drained: n.drainedOfLinks(),
 		Removed: n.standing.refuses(standing.Routing), Idle: n.dedupe.Idle,
 	}
