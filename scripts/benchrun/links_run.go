@@ -39,7 +39,7 @@ type lineRun struct {
 
 func (l lineLoad) run(ctx context.Context, b *bench, _ system) (s sample, err error) {
 	r := &lineRun{lineLoad: l, floePath: b.floePath, warmUp: 1200 * time.Millisecond, length: secondsToDuration(b.seconds)}
-	if l.paced || l.line.roundTrip == 0 {
+	if l.line.roundTrip == 0 {
 		r.warmUp = 300 * time.Millisecond // no window has to grow
 	}
 	if r.dir, err = os.MkdirTemp(b.temp, "data"); err != nil {
