@@ -49,6 +49,7 @@ func measureStormStream(ctx context.Context, r *lineRun) (sample, error) {
 }
 
 func measureFloeToStorm(ctx context.Context, r *lineRun) (sample, error) {
+	r.warmUp = 3 * time.Second // with one message in flight, its size and TCP's window grow slowly
 	from := r.newNode(east, "--link-message-size-max", fmt.Sprint(stormMessageLimit))
 	if err := errors.Join(from.startWithTopics(ctx, false), r.linkToStorm(ctx)); err != nil {
 		return nil, err
