@@ -66,6 +66,8 @@ const (
 	// Version8 is the cluster version of the next release. It adds:
 	//   - the optional field bootstrapping in hellos; older nodes ignore it, so it is used before the cluster has this version
 	//   - subscriptions that keep their last receivers when those are unreachable, and silent receivers in probe reports
+	//   - link announcements that a node passes on to the other gateways
+	//   - the offer in the reply to a link's request, after which the sender need not wait for each reply
 	Version8 = 8
 
 	// ProgramVersion is the newest cluster version that this binary supports.
