@@ -61,7 +61,8 @@ func (d *heldDrops) problems() []string {
 func (n *nodeStanding) problems() []string {
 	var all []string
 	if kept := n.kept.Load(); kept > 0 {
-		all = append(all, fmt.Sprintf("this node keeps %s in memory for delivery once it serves; a stop before that drops them",
+		all = append(all, fmt.Sprintf("this node keeps %s in memory for delivery once it serves; a stop before that drops them, "+
+			"so use floe join instead of a restart",
 			api.Plural(int(kept), "oneway event")))
 	}
 	now := n.Now()
