@@ -22,7 +22,7 @@ func (r *Receiver) watchAbsence() {
 
 // needsWatching needs r.mu.
 func (r *Receiver) needsWatching() bool {
-	return r.state == active && !r.outage.Over() && r.Durable() && !r.link && r.hub.config.Ping != nil
+	return r.failures.state == retrying && r.Durable() && !r.link && r.hub.config.Ping != nil
 }
 
 func (r *Receiver) pingIfIdle() {
@@ -67,6 +67,6 @@ func (r *Receiver) recordPing(f *Failure) {
 	case f == nil:
 		r.reached()
 	default:
-		r.fail(*f)
+		r.act(r.failures.fail(Failure{f.Class, truncateError(f.Err)}, r.situation()))
 	}
 }

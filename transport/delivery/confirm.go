@@ -48,7 +48,7 @@ func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, suspects
 	}
 	if !asked && (limit.Err() != nil || p.hub.hasOtherVoters()) {
 		for _, r := range group {
-			r.startOver()
+			r.decide((*failures).startOver)
 		}
 		return
 	}
@@ -57,7 +57,7 @@ func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, suspects
 		if asked && (reachable || partitioned) {
 			p.hub.log.Info("unreachable receiver is not removed", "topic", r.name, "receiver", r.label(),
 				"reachable_from_another_node", reachable, "this_node_is_partitioned", partitioned)
-			r.acquit()
+			r.decide((*failures).acquit)
 			continue
 		}
 		p.markConfirmed(r, suspects[r])
@@ -102,7 +102,7 @@ const partitionPatience = time.Hour
 // outlastsPartition reports whether a receiver has been down for partitionPatience, although this node reaches others.
 func (h *Hub) outlastsPartition(r *Receiver) bool {
 	r.mu.Lock()
-	down := time.Since(r.counting)
+	down := time.Since(r.failures.counting)
 	r.mu.Unlock()
 	if down < partitionPatience {
 		return false
@@ -164,11 +164,11 @@ func (h *Hub) downLinks() (problems []string) {
 func (r *Receiver) appendIfDown(problems []string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.outage.Over() {
+	if !r.failures.failing() {
 		return problems
 	}
 	return append(problems, fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
-		r.name, linkName(r.id), r.down.UTC().Format(time.RFC3339), r.lastErr))
+		r.name, linkName(r.id), r.failures.down.UTC().Format(time.RFC3339), r.failures.last.failure.Err))
 }
 
 // linkName returns a link's target as link listings show it.
@@ -199,39 +199,16 @@ func (r *Receiver) addressOrLabelLocked() string {
 func (r *Receiver) lastAttempt(now time.Time) (address string, good, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	last := r.lastOK
-	if r.lastFail.After(last) {
-		last = r.lastFail
+	last := &r.failures.last
+	at, good := last.succeeded, true
+	if last.failed.After(at) {
+		at, good = last.failed, errors.Is(last.failure.Err, syscall.ECONNREFUSED)
 	}
-	known = !last.IsZero() && now.Sub(last) < reachWindow
-	return r.addressOrLabelLocked(), r.lastOK.Equal(last) || errors.Is(r.lastErr, syscall.ECONNREFUSED), known
+	return r.addressOrLabelLocked(), good, now.Sub(at) < reachWindow
 }
 
 func (r *Receiver) isCondemned() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.state == condemned
-}
-
-// acquit is pardon for a receiver whose removal is no longer wanted.
-func (r *Receiver) acquit() {
-	r.mu.Lock()
-	r.verdict = nil
-	r.mu.Unlock()
-	r.pardon()
-}
-
-// startOver drops a verdict that the cluster could not confirm or commit. The failures so far may be this node's own, so
-// the receiver's outage counts from now, and only new failures can remove it.
-func (r *Receiver) startOver() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.state != condemned {
-		return
-	}
-	now := time.Now()
-	r.verdict = nil
-	r.counting = now
-	next := r.outage.restart(now, r.paced(r.rules))
-	r.pause(next.Sub(now))
+	return r.failures.state == condemned
 }

@@ -11,21 +11,6 @@ import (
 	"floe/topics/subject"
 )
 
-// heldUpAfter is how long a subscriber that is present may make no progress before the status reports that.
-const heldUpAfter = 30 * time.Second
-
-// condition is how a durable subscriber is doing.
-type condition int
-
-const (
-	healthy   condition = iota
-	absent              // it cannot be reached
-	silent              // it owes a reply
-	withheld            // its certificate has expired
-	repeating           // it fails on an event
-	stuck               // it has done so for heldUpAfter
-)
-
 // ailment describes a durable subscriber that is not healthy.
 type ailment struct {
 	*Receiver
@@ -36,23 +21,9 @@ type ailment struct {
 func (r *Receiver) ailment() ailment {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	a, p := ailment{Receiver: r, cause: r.lastErr}, &r.repeats
-	hasLeft := p.absent && time.Since(p.last) > heldUpAfter
-	failsOnEvent := p.attempts > 1 && !hasLeft && r.queue.Counts().Queued > 0
-	if a.cause == nil || p.absent {
-		a.cause = p.failure.Err
-	}
-	switch {
-	case r.hub.withholds(r.serial):
-		a.condition = withheld
-	case failsOnEvent && p.spent >= heldUpAfter:
-		a.condition = stuck
-	case failsOnEvent:
-		a.condition = repeating
-	case r.queue.inFlight > 0 && min(time.Since(r.busySince), time.Since(r.lastOK)) > heldUpAfter:
-		a.condition = silent
-	case r.failing:
-		a.condition = absent
+	a := ailment{Receiver: r, condition: withheld}
+	if !r.hub.withholds(r.serial) {
+		a.condition, a.cause = r.failures.condition(time.Now(), int(r.queue.Counts().Queued), r.queue.inFlight)
 	}
 	return a
 }

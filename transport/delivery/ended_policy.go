@@ -55,7 +55,7 @@ func (p *reaper) spareDurable(ctx context.Context, confirmed map[*Receiver]Failu
 		} else {
 			p.hub.log.Info("failing receiver is not removed, because another node may have durable events for it",
 				"topic", r.name, "receiver", r.label(), "all_nodes_responded", complete)
-			r.acquit()
+			r.decide((*failures).acquit)
 		}
 		delete(confirmed, r)
 	}

@@ -133,7 +133,7 @@ func (t *Topic) subscribers(v *fsm.View, g *topics.Topic) []*Receiver {
 			continue
 		}
 		r := t.newReceiver(v, s.Identity, s.Serial, s.Proxy)
-		r.takenOver, r.rules.Retry = s.TakenOver, retries(s)
+		r.takenOver, r.failures.rules.Retry = s.TakenOver, retries(s)
 		r.sender = t.hub.config.Opener.Subscriber(r, g, s)
 		if old == nil {
 			r.openQueue(*t.hub.limits.Load(), t.events)
@@ -166,7 +166,7 @@ func (t *Topic) externalLink(v *fsm.View, g *topics.Topic, l *topics.Link) *Rece
 		return old
 	}
 	r := t.newReceiver(v, l.Remote.Identity, l.Serial, l.Remote.Proxy)
-	r.link, r.remote, r.rules.Retry = true, l.Remote, -1
+	r.link, r.remote, r.failures.rules.Retry = true, l.Remote, -1
 	if m := l.Remote.Messages; m != nil {
 		r.toRMR, r.sender = &messageLink{to: *m, send: t.hub.config.Messages}, noSender{}
 	} else {
@@ -196,7 +196,7 @@ func (t *Topic) newReceiver(v *fsm.View, id topics.Identity, serial uint64, prox
 	return &Receiver{
 		hub: t.hub, log: c.Log, topic: t.id, name: t.name, id: id, serial: serial, proxy: proxy,
 		cluster: v.ClusterID, index: v.Index,
-		rules: Rules{Interval: c.Interval, FirstDelay: c.FirstDelay, MaxDelay: c.MaxDelay},
+		failures: failures{rules: Rules{Interval: c.Interval, FirstDelay: c.FirstDelay, MaxDelay: c.MaxDelay}},
 	}
 }
 
@@ -224,8 +224,8 @@ func (t *Topic) drop(r *Receiver, cause error) {
 		return
 	}
 	r.mu.Lock()
-	if cause == ErrReceiverGone && r.verdict != nil {
-		cause = r.verdict
+	if cause == ErrReceiverGone && r.failures.verdict != nil {
+		cause = r.failures.verdict
 	}
 	r.mu.Unlock()
 	counts := r.close(Removed)

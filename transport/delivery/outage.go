@@ -67,33 +67,17 @@ func (o *Outage) restart(now time.Time, r Rules) time.Time {
 	return o.nextAttempt(now, r)
 }
 
+// extend continues an outage that has no retries left. It returns the time of the next attempt, which is end at the latest.
+func (o *Outage) extend(now, end time.Time, r Rules) time.Time {
+	o.counted = max(1, o.counted)
+	if next := o.nextAttempt(now, r); next.Before(end) {
+		return next
+	}
+	return end
+}
+
 // Success records a delivery, which ends the outage.
 func (o *Outage) Success() { *o = Outage{} }
 
 // Over reports whether the receiver is healthy.
 func (o *Outage) Over() bool { return o.counted == 0 }
-
-// Each failing receiver beyond unpacedFailing adds retryPace to the shortest delay between a subscriber's attempts. A node
-// with thousands of dead subscribers thus dials a few hundred times per second.
-const (
-	unpacedFailing = 1000
-	retryPace      = 3 * time.Millisecond
-)
-
-func (r *Receiver) paced(rules Rules) Rules {
-	if least := time.Duration(r.hub.failing.Load()-unpacedFailing) * retryPace; !r.link {
-		rules.FirstDelay, rules.MaxDelay = max(rules.FirstDelay, least), max(rules.MaxDelay, least)
-	}
-	return rules
-}
-
-// setFailing needs r.mu.
-func (r *Receiver) setFailing(failing bool) {
-	switch {
-	case failing && !r.failing:
-		r.hub.failing.Add(1)
-	case !failing && r.failing:
-		r.hub.failing.Add(-1)
-	}
-	r.failing = failing
-}

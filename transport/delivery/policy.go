@@ -29,6 +29,9 @@ type datagramSender interface{ Datagram() bool }
 // return those that have none. Once a taken event is durable, the result stays true until the sender has reported on it.
 func (r *Receiver) Durable() bool { return r.durable.Load() }
 
+// Retry returns how long an event that the receiver fails on is repeated, or 0 if its policy sets no time.
+func (r *Receiver) Retry() time.Duration { return time.Duration(r.retry.Load()) }
+
 // MaxAge returns how long the receiver's events may wait, or 0 if there is no limit.
 func (r *Receiver) MaxAge() time.Duration { return time.Duration(r.maxAge.Load()) }
 
@@ -83,12 +86,11 @@ func (r *Receiver) makeDurable(keep, retry time.Duration, until int64) {
 	r.maxTail, r.durableUntil = maxTailOf([]*Receiver{r}), until
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.keep.Store(int64(keep)); !r.link && r.verdict != nil { // the next failure is judged by the new policy
+	if !r.link && r.failures.state == condemned {
 		r.hub.reaper.withdraw(r)
-		if r.verdict, r.finish = nil, false; r.state == condemned {
-			r.pause(0)
-		}
+		r.act(r.failures.reconsider(r.situation()))
 	}
+	r.keep.Store(int64(keep))
 	r.retry.Store(int64(retry))
 	r.durable.Store(true)
 	q := r.queue
@@ -112,12 +114,12 @@ func (r *Receiver) endDurable() bool {
 	h := r.hub
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if h.adoptions > 0 || len(r.repeats.rejected) > 0 || !r.queue.cursor.EndDurable(r.durableUntil) {
+	if h.adoptions > 0 || r.failures.repeats.rejected > 0 || !r.queue.cursor.EndDurable(r.durableUntil) {
 		return false
 	}
 	r.durable.Store(false)
 	r.retry.Store(0)
-	r.repeats = repeats{}
+	r.failures.repeats = repeats{}
 	r.durableUntil, r.queue.durable = 0, false
 	if r.link {
 		r.queue.SetLimits(h.config.LinkQueue)
@@ -162,42 +164,12 @@ func (h *Hub) checkPolicies(ctx context.Context) {
 	})
 }
 
-// keepAfter postpones the removal of a durable subscriber. It returns the next attempt, unless the time is up. r.mu must be
-// held.
-func (r *Receiver) keepAfter(now time.Time, rules Rules) (next time.Time, remove bool) {
-	end := r.counting.Add(time.Duration(r.keep.Load()))
-	if !now.Before(end) {
-		return next, true
-	}
-	r.outage.counted = max(1, r.outage.counted)
-	if next = r.outage.nextAttempt(now, rules); next.After(end) {
-		next = end
-	}
-	return next, false
-}
-
-// awaitTarget returns the class with which a failure of a durable link counts. A target that is gone may be created
-// again, so the link stays until that has lasted for the policy's Keep. r.mu must be held.
-func (r *Receiver) awaitTarget(class Class, now time.Time) Class {
-	if class != Hard {
-		r.missing = time.Time{}
-		return class
-	}
-	if r.missing.IsZero() || r.missing.Before(r.hub.config.Presence.Since()) {
-		r.missing = now
-	}
-	if now.Sub(r.missing) < time.Duration(r.keep.Load()) {
-		return Unwilling
-	}
-	return Hard
-}
-
 // DropExpired drops those of the taken events that have become too old to be sent again, and returns the others.
 func (r *Receiver) DropExpired(events []*Event) []*Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	q := r.queue
-	if q.maxAge == 0 || r.state == closed {
+	if q.maxAge == 0 || r.failures.state == closed {
 		return events
 	}
 	return slices.DeleteFunc(events, func(ev *Event) bool {

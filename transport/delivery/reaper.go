@@ -105,7 +105,7 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	since := p.hub.config.Presence.Since()
 	for r := range confirmed {
 		if !r.verdictStands(since) {
-			r.startOver()
+			r.decide((*failures).startOver)
 			delete(confirmed, r)
 		}
 	}
@@ -138,10 +138,9 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 func (r *Receiver) verdictStands(since time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state != condemned {
-		return false
-	}
-	return r.queue.overrun || !r.counting.Before(since)
+	s := r.situation()
+	s.present = since
+	return r.failures.verdictStands(s)
 }
 
 // postpone handles removals that were not committed. Their receivers start over, because they may have recovered by the
@@ -149,17 +148,16 @@ func (r *Receiver) verdictStands(since time.Time) bool {
 func (p *reaper) postpone(confirmed map[*Receiver]Failure) {
 	for r, f := range confirmed {
 		if requeued := p.requeueOverrun(r, f); !requeued {
-			r.startOver()
+			r.decide((*failures).startOver)
 		}
 	}
 }
 
-// requeueOverrun schedules the removal again if the receiver has lost events under the policy RemoveSubscriber. That
-// evidence does not age: the receiver must get no event after the gap.
+// requeueOverrun schedules the removal again if its verdict is final.
 func (p *reaper) requeueOverrun(r *Receiver, f Failure) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state != condemned || !r.queue.overrun {
+	if !r.failures.verdictIsFinal(r.situation()) {
 		return false
 	}
 	p.mu.Lock()

@@ -183,7 +183,8 @@ func (r *Receiver) adopt(s *savedBacklog) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.resuming, r.graceUntil = &s.savedOwner, time.Now().Add(r.hub.config.ResumeGrace)
+	r.resuming = &s.savedOwner
+	r.failures.graceUntil = time.Now().Add(r.hub.config.ResumeGrace)
 	r.queue.inFlight += len(s.Held)
 	r.queue.cursor.Adopt(s.cursor)
 	r.queue.trim()
@@ -213,20 +214,4 @@ func (r *Receiver) resumeSender(owner *savedOwner) {
 	if sender, ok := r.sender.(Resumable); ok && owner.Note != nil {
 		sender.Resume(owner.Held, owner.Note)
 	}
-}
-
-// rulesFor returns the retry rules for a failure. A receiver with a saved backlog may have been restarted together with
-// this node, so it is not removed as unreachable before it has had time to appear. r.mu must be held.
-func (r *Receiver) rulesFor(f Failure, now time.Time) Rules {
-	rules := r.rules
-	switch {
-	case f.Class == Unsupported:
-		rules.Retry = -1
-	case r.graceUntil.IsZero() || rules.Retry < 0:
-	case f.Class == Unreachable && now.Before(r.graceUntil):
-		rules.Retry = -1
-	default:
-		r.graceUntil, r.outage = time.Time{}, Outage{}
-	}
-	return rules
 }

@@ -44,7 +44,7 @@ func (r *Receiver) sendAsMessage(ev *Event, t *Traced) {
 	if t != nil {
 		offer = t.addOffer(r)
 	}
-	if r.state == closed {
+	if r.failures.state == closed {
 		return
 	}
 	r.queue.inFlight++
@@ -57,7 +57,7 @@ func (r *Receiver) sendAsMessage(ev *Event, t *Traced) {
 			reason = unsent.Reason
 		}
 		r.queue.Lose(1, reason)
-		r.lastErr, r.lastFail = truncateError(err), time.Now()
+		r.failures.last.failure.Err, r.failures.last.failed = truncateError(err), time.Now()
 	}
 	if offer != nil {
 		offer.endMessage(err, reason)

@@ -14,9 +14,9 @@ func (h *Hub) Suspend() {
 	h.awaitAdoptions()
 	for _, r := range h.receivers() {
 		r.mu.Lock()
-		if r.state != closed {
+		if r.failures.state != closed {
 			r.stopTimer()
-			r.state = suspended
+			r.failures.end(suspended)
 			r.queue.limits.Policy = DropOldest // no more removals: save as much as fits
 		}
 		r.mu.Unlock()

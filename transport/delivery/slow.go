@@ -57,5 +57,5 @@ func (b *Budget) checkSlow(logged map[*Queue]bool) map[*Queue]bool {
 // isSlow reports whether a backlog of that age is due to the receiver's speed, and not to batching or to an outage,
 // which has its own log lines. r.mu must be held.
 func (r *Receiver) isSlow(age time.Duration) bool {
-	return r.sending() && r.outage.Over() && age >= slowAge+r.flushDelay
+	return r.sending() && !r.failures.failing() && age >= slowAge+r.flushDelay
 }

@@ -110,24 +110,24 @@ func (r *Receiver) stats(now int64) ReceiverStats {
 	s := ReceiverStats{
 		Identity: r.id, Serial: r.serial, Link: r.link, Counts: r.acks.current(r.queue.Counts()),
 		QueuedBytes: r.queue.Bytes(), SpooledBytes: r.queue.cursor.SpooledBytes(),
-		State: r.stateName(), Address: r.address, LastFailure: r.lastFail,
+		State: r.stateName(), Address: r.address, LastFailure: r.failures.last.failed,
 	}
 	if at, found := r.queue.Oldest(); found {
 		s.Oldest = time.Duration(max(0, now-at))
 	}
-	if r.lastErr != nil {
-		s.LastError = r.lastErr.Error()
+	if r.failures.last.failure.Err != nil {
+		s.LastError = r.failures.last.failure.Err.Error()
 	}
 	return s
 }
 
 func (r *Receiver) stateName() string {
 	switch {
-	case r.state == waiting || !r.outage.Over() && r.state == active:
+	case r.failures.state == waiting || r.failures.state == retrying:
 		return "retrying"
-	case r.state == condemned:
+	case r.failures.state == condemned:
 		return "removing"
-	case r.state == closed:
+	case r.failures.state == closed:
 		return "removed"
 	case r.queue.Counts().Queued > 0:
 		return "active"

@@ -34,8 +34,8 @@ func (r *Receiver) liveness(within time.Duration) Liveness {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return Liveness{
-		Failing: r.failing || r.hub.withholds(r.serial), Busy: r.queue.inFlight > 0,
-		Failed: time.Since(r.lastFail) < within, Replied: time.Since(r.lastOK) < within,
+		Failing: r.failures.failing() || r.hub.withholds(r.serial), Busy: r.queue.inFlight > 0,
+		Failed: time.Since(r.failures.last.failed) < within, Replied: time.Since(r.failures.last.succeeded) < within,
 	}
 }
 
@@ -64,7 +64,7 @@ func (r *Receiver) succeed(old *Receiver) {
 	a, b := r.queue, old.queue
 	if b.durable {
 		b.recall()
-		old.state = closed // its sender must not report on those events
+		old.failures.end(closed) // its sender must not report on those events
 	}
 	a.log, b.log = b.log, a.log
 	a.cursor, b.cursor = b.cursor, a.cursor
@@ -74,8 +74,7 @@ func (r *Receiver) succeed(old *Receiver) {
 	if !r.link {
 		a.outcomes, b.outcomes = old.acks.final(b.outcomes), Counts{}
 		r.acks.acked.Store(a.outcomes.Delivered)
-		r.repeats = old.repeats // a subscriber that crashes on an event may return on a new port each time
-		r.repeats.rejected, r.repeats.absent = nil, true
+		r.failures.inherit(&old.failures)
 	}
 	r.events, r.cursor = a.log, a.cursor
 	r.episode = a.Counts().Dropped[QueueFull]

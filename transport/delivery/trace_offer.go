@@ -66,7 +66,7 @@ func (t *Traced) addOffer(r *Receiver) *Offer {
 		Topic: r.name, Identity: r.id, Link: r.link, Hop: t.hop, Before: r.queue.Counts().Queued,
 		State: r.stateName(), r: r,
 	}
-	if r.state == closed {
+	if r.failures.state == closed {
 		o.Fate = Gone
 	}
 	t.Offers = append(t.Offers, o)
@@ -123,8 +123,8 @@ func (o *Offer) endMessage(err error, reason Reason) {
 // copyState records the receiver's state and, if failed is set, its last error.
 func (o *Offer) copyState(r *Receiver, failed bool) {
 	o.State = r.stateName()
-	if failed && r.lastErr != nil {
-		o.LastError = r.lastErr.Error()
+	if failed && r.failures.last.failure.Err != nil {
+		o.LastError = r.failures.last.failure.Err.Error()
 	}
 }
 
@@ -140,7 +140,7 @@ func (o *Offer) poll(came time.Time) bool {
 	if o.follow.expired {
 		o.Expired = 1
 	}
-	o.copyState(o.r, !o.r.outage.Over() || o.r.lastFail.After(came))
+	o.copyState(o.r, !o.r.failures.outage.Over() || o.r.failures.last.failed.After(came))
 	return o.Fate > Sent
 }
 

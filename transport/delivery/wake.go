@@ -42,7 +42,7 @@ func (r *Receiver) queueChanged() { r.notice(nil, true) }
 // notice wakes the sender for waiting events, and handles an overflow.
 func (r *Receiver) notice(b *Burst, urge bool) {
 	r.mu.Lock()
-	if r.state == closed {
+	if r.failures.state == closed {
 		r.mu.Unlock()
 		return
 	}
@@ -58,7 +58,7 @@ func (r *Receiver) notice(b *Burst, urge bool) {
 		urge = urge || q.limits.shouldFlush(s)
 		r.setAlarm(!urge)
 	}
-	overrun, err, address := q.overrun, r.lastErr, r.address
+	overrun, err, address := q.overrun, r.failures.last.failure.Err, r.address
 	r.mu.Unlock()
 	if ready {
 		r.sender.Ready(b)
