@@ -84,3 +84,38 @@ func TestRoutesWithUnreachableReceiversMatchTheirImport(t *testing.T) {
 		}
 	}
 }
+
+func TestWithLastSubscribersRestoresOnlySubscriptionsWithoutAReachableReceiver(t *testing.T) {
+	old := after(t, facts(t).WithExceptions(),
+		derive.Change{Kind: derive.SetSubscription, SubID: 1, Endpoints: []string{"a:1", "b:1"}},
+		derive.Change{Kind: derive.SetSubscription, SubID: 2, Endpoints: []string{"a:1", "c:1"}},
+		unreachable("a:1", "b:1"))
+	next, changes, err := old.WithLastSubscribers()
+	if err != nil {
+		t.Fatal(err)
+	}
+	restored, shared := routing.Key{MType: 12050, SubID: 1}, routing.Key{MType: 12050, SubID: 2}
+	if !slices.Contains(changes.Routes, restored) {
+		t.Errorf("changed routes = %v, want %v among them", changes.Routes, restored)
+	}
+	for f, want := range map[*derive.Facts]string{old: "[[c:1]]", next: "[[a:1 b:1] [c:1]]"} {
+		var got [][]string
+		for _, e := range slices.Concat(f.State().Table.Entries(restored), f.State().Table.Entries(shared)) {
+			got = append(got, slices.Concat(e.Groups...))
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("receivers = %v, want %s", got, want)
+		}
+	}
+}
+
+func TestReceiversAreXAppsE2TsAndComponentsReachableOrNot(t *testing.T) {
+	if got := facts(t).Receivers(); len(got) > 0 {
+		t.Errorf("receivers without facts = %q", got)
+	}
+	f := after(t, facts(t, setConfig()).WithExceptions(), derive.Change{Kind: derive.Subscribe, SubID: 1, Endpoint: "x:1"},
+		derive.Change{Kind: derive.PutE2T, E2T: "e:1"}, unreachable("x:1", "e:1"))
+	if got, want := fmt.Sprint(f.Receivers()), "[a1:4562 e2mgr:3801 e:1 submgr:4560 x:1]"; got != want {
+		t.Errorf("receivers = %s, want %s", got, want)
+	}
+}

@@ -103,3 +103,62 @@ func TestConnectionsShareOneLimitForKeptEvents(t *testing.T) {
 		t.Errorf("kept %d and %d, dropped %d", first.events, second.events, second.dropped)
 	}
 }
+
+func TestRefusedClientIsDisconnectedAndItsCompleteEventsAreKeptWhileThereIsRoom(t *testing.T) {
+	event, twoway := call(0, "sink", "event", 0, nil), call(1, "sink", "twoway", 0, nil)
+	size := int64(len(event) - proto.HeaderSize + keptOverhead)
+	head, tail := event[:proto.HeaderSize+2], event[proto.HeaderSize+2:]
+	for name, c := range map[string]struct {
+		writes [][]byte
+		room   int64
+		want   []string
+	}{
+		"no event":         {[][]byte{twoway}, size, nil},
+		"after a twoway":   {[][]byte{twoway, event, event}, 2 * size, []string{"kept 2", "event", "event"}},
+		"a byte too large": {[][]byte{event, event}, 2*size - 1, []string{"dropped 1", "kept 1", "event"}},
+		"in pieces":        {[][]byte{head, tail, head}, 2 * size, []string{"kept 1", "event"}},
+		"invalid header":   {[][]byte{event, make([]byte, proto.HeaderSize)}, 2 * size, []string{"kept 1", "event"}},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			started, seen := make(chan struct{}), make(chan string, 8)
+			h := start(t, Config{
+				Heartbeat: time.Second, CloseTimeout: 10 * time.Second,
+				Hold: func(context.Context) bool { return false },
+				AwaitStart: func(_ context.Context, events int) bool {
+					seen <- fmt.Sprint("kept ", events)
+					select {
+					case <-started:
+						return true
+					case <-t.Context().Done():
+						return false
+					}
+				},
+				HeldDropped: func(events int) { seen <- fmt.Sprint("dropped ", events) },
+				Allow: func(r *Request, _ Servant) error {
+					seen <- string(r.Operation)
+					return nil
+				},
+			}, Transport{})
+			h.keptBytes.Store(keptBytesMax - c.room)
+			p := h.dial(t)
+			p.want(proto.MessageCloseConnection)
+			for _, b := range c.writes {
+				p.send(b)
+				time.Sleep(time.Second)
+			}
+			p.wantClosed()
+			close(started)
+			time.Sleep(time.Second)
+			var got []string
+			for len(seen) > 0 {
+				got = append(got, <-seen)
+			}
+			if !slices.Equal(got, c.want) {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+			if room := keptBytesMax - h.keptBytes.Load(); room != c.room {
+				t.Errorf("room after the start = %d bytes, want %d", room, c.room)
+			}
+		})
+	}
+}

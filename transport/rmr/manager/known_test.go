@@ -22,6 +22,9 @@ func TestReturnedXAppWithAForgottenSubscriptionIsNamedUntilItRegisters(t *testin
 			derive.Change{Kind: derive.Forget, Endpoint: endpoint}))
 		time.Sleep(time.Second)
 		wantWarning(t, m, "")
+		start(t, m.address) // another app
+		time.Sleep(time.Second)
+		wantWarning(t, m, "")
 		start(t, m.address, func(c *rmrapp.Config) { c.Listen = endpoint })
 		time.Sleep(time.Second)
 		wantWarning(t, m, "register or subscribe again: "+endpoint)
