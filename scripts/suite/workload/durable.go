@@ -80,15 +80,18 @@ func (d *Durable) setUpSite(ctx context.Context, site Site) error {
 	if err != nil {
 		return err
 	}
-	policy, hasVersion7 := api.Policy{Pattern: durableTopic, Durable: true}, status.ClusterVersion >= fsm.Version7
+	policy, hasVersion7 := api.Policy{Durable: true}, status.ClusterVersion >= fsm.Version7
 	if hasVersion7 {
 		policy.RetrySeconds = 600
 	}
-	if _, err := c.SetPolicy(ctx, policy); err != nil {
-		return err
-	}
-	if !create(d.Log, "setup", site.Nodes[0], durableTopic) {
-		return fmt.Errorf("create %s: not acknowledged", durableTopic)
+	for _, topic := range append([]string{durableTopic}, sideTopics...) {
+		policy.Pattern = topic
+		if _, err := c.SetPolicy(ctx, policy); err != nil {
+			return err
+		}
+		if !create(d.Log, "setup", site.Nodes[0], topic) {
+			return fmt.Errorf("create %s: not acknowledged", topic)
+		}
 	}
 	return d.subscribe(site, hasVersion7)
 }
@@ -111,6 +114,7 @@ func (d *Durable) Run(ctx context.Context) {
 		}
 	}
 	for _, site := range d.Sites {
+		all.Go(func() { publishSideBursts(ctx, site.Nodes) })
 		for _, n := range site.Nodes {
 			for protocol, dial := range durableProtocols {
 				all.Go(func() { d.publish(ctx, n, n.Name+"-"+protocol, dial) })

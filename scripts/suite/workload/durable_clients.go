@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -77,6 +78,7 @@ const (
 	crashes
 	throws // while another would refuse connections
 	moves  // it restarts on a new port, and subscribes through any node
+	lags   // it has one thread, which the bursts of the sideTopics keep busy
 )
 
 // durableSubscriber is an Ice object with the default retryCount, which records the events that it has processed.
@@ -90,6 +92,7 @@ type durableSubscriber struct {
 	mode     proto.ProxyMode
 	host     Node
 	nodes    []Node
+	thread   sync.Mutex // see lags
 }
 
 func (d *Durable) subscribe(site Site, hasVersion7 bool) error {
@@ -101,7 +104,7 @@ func (d *Durable) subscribe(site Site, hasVersion7 bool) error {
 		{"ordered", proto.Twoway, behaves}, {"batch", proto.BatchOneway, behaves},
 		{"crashing-ordered", proto.Twoway, crashes}, {"crashing-oneway", proto.Oneway, crashes},
 		{"throwing-ordered", proto.Twoway, throws}, {"throwing-oneway", proto.Oneway, throws},
-		{"moving-ordered", proto.Twoway, moves},
+		{"moving-ordered", proto.Twoway, moves}, {"slow-oneway", proto.Oneway, lags}, {"slow-ordered", proto.Twoway, lags},
 	} {
 		if k.habit >= throws && !hasVersion7 {
 			continue
@@ -117,8 +120,10 @@ func (d *Durable) subscribe(site Site, hasVersion7 bool) error {
 			return err
 		}
 		d.subscribers = append(d.subscribers, s)
-		if err := s.subscribeThrough(site.Nodes[0]); err != nil {
-			return err
+		for _, topic := range s.topics() {
+			if err := s.subscribeThrough(site.Nodes[0], topic); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -133,13 +138,13 @@ func (s *durableSubscriber) listen() error {
 	return err
 }
 
-func (s *durableSubscriber) subscribeThrough(n Node) error {
+func (s *durableSubscriber) subscribeThrough(n Node, name string) error {
 	conn, err := n.dialIce()
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	topic, err := conn.TopicProxy(durableTopic, Patience)
+	topic, err := conn.TopicProxy(name, Patience)
 	if err != nil {
 		return err
 	}
@@ -147,7 +152,7 @@ func (s *durableSubscriber) subscribeThrough(n Node) error {
 	if s.Ordered {
 		qos["reliability"] = "ordered"
 	}
-	proxy := proto.NewProxy(proto.Identity{Name: s.Name, Category: durableTopic}, s.server.Endpoint())
+	proxy := proto.NewProxy(proto.Identity{Name: s.Name, Category: name}, s.server.Endpoint())
 	proxy.Mode = s.mode
 	return conn.Subscribe(topic.Identity, qos, proxy, Patience)
 }
@@ -156,7 +161,7 @@ func (s *durableSubscriber) subscribeThrough(n Node) error {
 func (s *durableSubscriber) subscribeAgain(ctx context.Context, limit time.Duration) {
 	for began := time.Now(); ctx.Err() == nil && time.Since(began) < limit; sleep(ctx, durablePace) {
 		s.nodes = slices.Concat(s.nodes[1:], s.nodes[:1])
-		if err := s.subscribeThrough(s.nodes[0]); err == nil || errors.As(err, new(*proto.UserException)) {
+		if err := s.subscribeThrough(s.nodes[0], durableTopic); err == nil || errors.As(err, new(*proto.UserException)) {
 			return
 		}
 	}
@@ -192,6 +197,14 @@ func (s *durableSubscriber) Accept() (net.Conn, error) {
 }
 
 func (s *durableSubscriber) arrived(r *proto.Request) error {
+	if s.habit == lags {
+		s.thread.Lock()
+		defer s.thread.Unlock()
+	}
+	if r.Identity.Category != durableTopic {
+		s.handleSideEvent()
+		return nil
+	}
 	if s.habit == throws && s.phase() >= crashesAt {
 		return ice.ErrThrow
 	}
