@@ -109,9 +109,6 @@ func TestDurableSubscriberOfTheManualSurvivesARestartABadEventAndALeave(t *testi
 	b.node.Must("pub", "--replay", filepath.Join(b.dir, "events"))
 	kill := b.start()
 	b.await("one\ntwo\n", b.received)
-	if out, _ := b.command().CombinedOutput(); !strings.Contains(string(out), "AlreadySubscribed") {
-		t.Errorf("a second instance printed %s", out)
-	}
 	kill()
 
 	source, _ := os.ReadFile(filepath.Join(b.dir, "main.py"))
@@ -129,6 +126,31 @@ func TestDurableSubscriberOfTheManualSurvivesARestartABadEventAndALeave(t *testi
 	file, _, _ := strings.Cut(rest, " ")
 	b.node.Must("pub", "--replay", file, "--speed", "max")
 	b.await("cafe\n", b.received)
+}
+
+func TestDurableSubscriberOfTheManualSurvivesARollingDeployment(t *testing.T) {
+	t.Parallel()
+	b := newBilling(t)
+	stopOld := b.start()
+	b.node.Must("pub", "orders.new", "one")
+	b.await("one\n", b.received)
+	defer b.start()()
+	b.await("waiting for the old process", b.received)
+	stopOld()
+	b.node.Must("pub", "orders.new", "two")
+	b.await("two\n", b.received)
+}
+
+func TestDurableSubscriberWithTheSameProxySubscribesAgainWhileItIsAlive(t *testing.T) {
+	t.Parallel()
+	b := newBilling(t)
+	source, _ := os.ReadFile(filepath.Join(b.dir, "main.py"))
+	again := `manager.retrieve("orders.new").subscribeAndGetPublisher({}, me); print("again", flush=True); ice.wait`
+	b.write("main.py", strings.Replace(string(source), "ice.wait", again, 1))
+	defer b.start()()
+	b.await("again\n", b.received)
+	b.node.Must("pub", "orders.new", "one")
+	b.await("again\none\n", b.received)
 }
 
 const natsPublisher = `package main

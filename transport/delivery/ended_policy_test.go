@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -14,17 +13,15 @@ import (
 
 func (g *fakeGroup) dropPolicy() {
 	time.Sleep(time.Second) // until every hub has seen the policy
-	g.Commit(fsm.DropPolicy{Pattern: "a"})
+	g.CommitAt(time.Now(), fsm.DropPolicy{Pattern: "a"})
 }
 
 // failAfterThePolicy removes the policy of the holder's topic, and lets a second node fail to deliver three events.
-func failAfterThePolicy(t *testing.T, holder *Hub, g *fakeGroup, class Class, l Limits) *fakeOpener {
+func failAfterThePolicy(t *testing.T, g *fakeGroup, class Class, l Limits) *fakeOpener {
 	g.dropPolicy()
 	o := newOpener()
 	o.setFail("s", &Failure{class, errors.New("down")})
-	h := start(t, Config{Group: g, Opener: o, Queue: l, DurableElsewhere: func(_ context.Context, serials []uint64) ([]uint64, bool) {
-		return holder.DurableSerials(serials), true
-	}})
+	h := start(t, Config{Group: g, Opener: o, Queue: l})
 	for range 3 {
 		h.Topic("a").Publish(event("later", nil), nil)
 	}
@@ -34,9 +31,8 @@ func failAfterThePolicy(t *testing.T, holder *Hub, g *fakeGroup, class Class, l 
 func TestOnlyTheHolderOfADurableBacklogRemovesItsSubscriber(t *testing.T) {
 	for _, class := range []Class{Unreachable, Hard} {
 		virtual.Test(t, func(t *testing.T) {
-			everywhere := func(_ context.Context, serials []uint64) ([]uint64, bool) { return serials, true }
-			holder, g, _ := startAbsent(t, Config{DurableElsewhere: everywhere}, 0) // holders must not wait for each other
-			failAfterThePolicy(t, holder, g, class, Limits{})
+			_, g, _ := startAbsent(t, Config{}, 0) // holders must not wait for each other
+			failAfterThePolicy(t, g, class, Limits{})
 			g.expectRemovalIn(t, 24*time.Second)
 		})
 	}
@@ -52,8 +48,8 @@ func TestSubscriberGetsItsDurableBacklogAlthoughAnotherNodeGaveUp(t *testing.T) 
 		"overrun":         {limits: Limits{Events: 1, Policy: RemoveSubscriber}},
 	} {
 		virtual.Test(t, func(t *testing.T) {
-			holder, g, first := startAbsent(t, Config{}, 0)
-			second := failAfterThePolicy(t, holder, g, Unreachable, c.limits)
+			_, g, first := startAbsent(t, Config{}, 0)
+			second := failAfterThePolicy(t, g, Unreachable, c.limits)
 			time.Sleep(10 * time.Second)
 			first.setFail("s", nil)
 			second.setFail("s", nil)
@@ -65,17 +61,16 @@ func TestSubscriberGetsItsDurableBacklogAlthoughAnotherNodeGaveUp(t *testing.T) 
 	}
 }
 
-func TestSilentNodeDelaysRemovalsOnlyForTheTopicsAndKeepOfAnEndedPolicy(t *testing.T) {
-	for complete, kept := range map[bool]time.Duration{false: time.Minute, true: time.Millisecond} {
+func TestEndedPolicyDelaysRemovalsOnlyForItsTopicsAndItsKeep(t *testing.T) {
+	for _, kept := range []time.Duration{time.Minute, 10 * time.Second} {
 		virtual.Test(t, func(t *testing.T) {
 			g, o := newGroup(), newOpener()
 			g.create("a", "b")
 			g.subscribe("a", "s")
 			g.subscribe("b", "s")
 			o.setFail("s", &Failure{Unreachable, errors.New("down")})
-			g.setPolicy(fsm.Policy{Durable: true, Keep: time.Minute})
-			h := start(t, Config{Group: g, Opener: o, Interval: time.Second,
-				DurableElsewhere: func(context.Context, []uint64) ([]uint64, bool) { return nil, complete }})
+			g.setPolicy(fsm.Policy{Durable: true, Keep: kept})
+			h := start(t, Config{Group: g, Opener: o, Interval: time.Second})
 			g.dropPolicy()
 			h.Topic("a").Publish(event("x", nil), nil)
 			g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "other", Durable: true}})
@@ -108,7 +103,7 @@ func TestDurableSerialsCountsABacklogUntilItIsDelivered(t *testing.T) {
 	})
 }
 
-func TestNodeThatStartsAfterAPolicyHasEndedWaitsForASilentNode(t *testing.T) {
+func TestNodeThatStartsAfterAPolicyHasEndedWaitsForItsKeep(t *testing.T) {
 	drop := fsm.DropPolicy{Pattern: "a"}
 	for _, end := range []fsm.Op{
 		drop,
@@ -125,8 +120,7 @@ func TestNodeThatStartsAfterAPolicyHasEndedWaitsForASilentNode(t *testing.T) {
 			time.Sleep(time.Hour)
 			g.CommitAt(time.Now(), end)
 			time.Sleep(fsm.DefaultKeep - time.Minute)
-			h := start(t, Config{Group: g, Opener: o, Interval: time.Second,
-				DurableElsewhere: func(context.Context, []uint64) ([]uint64, bool) { return nil, false }})
+			h := start(t, Config{Group: g, Opener: o, Interval: time.Second})
 			h.Topic("a").Publish(event("x", nil), nil)
 			h.Topic("b").Publish(event("x", nil), nil)
 			time.AfterFunc(time.Second, func() {

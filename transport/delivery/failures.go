@@ -224,9 +224,21 @@ func (m *failures) reconsider(s situation) action {
 	return m.wait(s.now, s)
 }
 
-// verdictStands reports whether the receiver is still to be removed.
-func (m *failures) verdictStands(s situation) bool {
-	return m.verdictIsFinal(s) || m.state == condemned && m.counts(s)
+// propose checks a verdict just before the reaper proposes it, and reports whether to do so.
+//
+// A removal discards the receiver's backlogs on all nodes. Until the Keep of an ended policy has passed, it is therefore left
+// to the nodes on which the receiver is still durable. covered is set during that time.
+func (m *failures) propose(covered bool, s situation) (bool, action) {
+	leftToOthers := covered && !s.durable
+	switch {
+	case m.verdictIsFinal(s):
+		return !leftToOthers, action{}
+	case leftToOthers:
+		return false, m.acquit(s)
+	case !m.counts(s):
+		return false, m.startOver(s)
+	}
+	return m.state == condemned, action{}
 }
 
 // verdictIsFinal reports whether the receiver has lost events under the policy RemoveSubscriber. That evidence does not

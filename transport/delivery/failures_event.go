@@ -1,10 +1,14 @@
 package delivery
 
-import "time"
+import (
+	"errors"
+	"fmt"
+	"time"
+)
 
 // Under a policy with Retry, an event that a subscriber fails on returns to the front of its queue. A crash does not show
 // which of several events in flight caused it, so all are suspects, and are then sent one at a time. One that keeps
-// failing alone is set aside in a file.
+// failing alone is set aside in a file, and so is an event that is too large under any durable policy.
 
 // repeats is a durable receiver's record of the events that it has failed on.
 type repeats struct {
@@ -44,6 +48,15 @@ func (m *failures) room(wanted, inFlight int) int {
 		return min(wanted, 1)
 	}
 	return 0
+}
+
+// unanswered records how long a reply has been due, and returns an error if the event has failed for that.
+func (m *failures) unanswered(due, sendTimeout time.Duration, s situation) error {
+	m.last.owed = s.now.Add(-due)
+	if limit := max(sendTimeout, s.retry/2); s.retry > 0 && due >= limit {
+		return fmt.Errorf("no reply within %v", limit)
+	}
+	return nil
 }
 
 // reject records events in flight that a subscriber has failed on. event is the checksum of the first.
@@ -97,13 +110,16 @@ func (m *failures) review(s situation) action {
 		return action{}
 	}
 	wasAlone := p.suspects > 0 && p.rejected == 1
+	tooLarge := errors.Is(p.failure.Err, ErrTooLarge)
 	p.countAttempt(s)
-	if s.retry == 0 {
+	if s.retry == 0 && !tooLarge {
 		return m.repeat(p.failure, s)
 	}
 	p.suspects = max(p.suspects, p.rejected)
 	m.counting = s.now // it is not absent
-	if wasAlone && p.spent >= s.retry {
+	exhausted := wasAlone && p.spent >= s.retry
+	hopeless := tooLarge && p.rejected == 1
+	if exhausted || hopeless {
 		p.stage = storing
 		return action{verb: setAside}
 	}

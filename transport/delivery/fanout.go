@@ -128,12 +128,13 @@ func (t *Topic) subscribers(v *fsm.View, g *topics.Topic) []*Receiver {
 	for i := range g.Subscriptions {
 		s := &g.Subscriptions[i]
 		old := t.receivers[s.Serial]
-		if old != nil && (old.serves(s) || t.hub.suspended) {
+		if old != nil && (old.serves(s) || t.hub.suspended || old.stays(s)) {
 			list[i] = old
 			continue
 		}
 		r := t.newReceiver(v, s.Identity, s.Serial, s.Proxy)
 		r.takenOver, r.failures.rules.Retry = s.TakenOver, retries(s)
+		r.qos = s.QoS
 		r.sender = t.hub.config.Opener.Subscriber(r, g, s)
 		if old == nil {
 			r.openQueue(*t.hub.limits.Load(), t.events)

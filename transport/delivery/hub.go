@@ -50,8 +50,7 @@ type Config struct {
 	Opener Opener
 	// Confirm gets a second opinion before an unreachable receiver is removed. If it is nil, this node decides alone.
 	Confirm Confirm
-	// DurableElsewhere returns the other nodes' [Hub.DurableSerials] within a limited time. complete is false if a node
-	// that may have backlogs could not be asked. If DurableElsewhere is nil, there are no other nodes.
+	// DurableElsewhere is not called. The replicated state shows whether other nodes may have durable backlogs.
 	DurableElsewhere func(ctx context.Context, serials []uint64) (held []uint64, complete bool)
 	// Node is the id of this node. It needs no second opinion while it is the only voter.
 	Node string
@@ -134,8 +133,7 @@ type Hub struct {
 
 	goneIncoming uint64 // the events that destroyed topics had received
 
-	policies      []fsm.Policy         // those that the receivers follow
-	endedPolicies map[string]time.Time // by pattern, when the Keep of a former durable policy runs out
+	policies []fsm.Policy // those that the receivers follow
 
 	pruned time.Time // time of the last pruneTopics
 

@@ -18,6 +18,7 @@ func (r *Receiver) Done(n int) {
 	if r.failures.state != closed {
 		r.queue.Done(n)
 		r.reached()
+		r.settle()
 	}
 }
 
@@ -109,6 +110,25 @@ func (r *Receiver) Reject(f Failure, events ...*Event) {
 	r.hub.refusals.add(r, len(events), f.Err)
 	r.reached()
 	r.settle()
+}
+
+// Oversized reports an event in flight that does not fit in the receiver's message size limit. It is dropped, or set aside if
+// it is durable. A durable link must have no other event in flight.
+func (r *Receiver) Oversized(ev *Event, limit int) {
+	if !r.Durable() || r.hub.config.Record == nil {
+		r.Drop(ev, TooLarge)
+		return
+	}
+	r.Reject(Failure{Unsupported, fmt.Errorf("%w: it has %d bytes, and the limit of a message is %d",
+		ErrTooLarge, len(ev.Tail), limit)}, ev)
+}
+
+// Unanswered reports how long the reply to a durable subscriber's oldest event has been due. If that is too long, it returns
+// the error with which the sender should call [Receiver.Reject].
+func (r *Receiver) Unanswered(due, sendTimeout time.Duration) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failures.unanswered(due, sendTimeout, r.situation())
 }
 
 // withoutTraceback keeps the first and the last line of a long exception. Languages name its cause in one or the other.

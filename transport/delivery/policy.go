@@ -25,6 +25,11 @@ type receiverPolicy struct {
 // datagramSender is a [Sender] that may be unable to get replies.
 type datagramSender interface{ Datagram() bool }
 
+func (r *Receiver) canBeDurable() bool {
+	s, ok := r.sender.(datagramSender)
+	return !ok || !s.Datagram()
+}
+
 // Durable reports whether the receiver gets its events at least once. Its sender must then request a reply for each, and
 // return those that have none. Once a taken event is durable, the result stays true until the sender has reported on it.
 func (r *Receiver) Durable() bool { return r.durable.Load() }
@@ -52,7 +57,6 @@ func (h *Hub) followPolicies(v *fsm.View) {
 	if followed == policiesOf(v) || v.ClusterID == "" {
 		return
 	}
-	h.noteEndedPolicies(v)
 	h.policies = v.Policies
 	for t := range h.open {
 		p := v.PolicyOf(t.name)
@@ -67,7 +71,7 @@ func (r *Receiver) setPolicy(p fsm.Policy) {
 	if unaffected := p == (fsm.Policy{}) && !r.Durable() && r.MaxAge() == 0; unaffected || r.toRMR != nil {
 		return
 	}
-	if s, ok := r.sender.(datagramSender); p.Durable && (!ok || !s.Datagram()) {
+	if p.Durable && r.canBeDurable() {
 		r.makeDurable(p.Keep, p.Retry, 0)
 	} else if r.Durable() && r.durableUntil == 0 {
 		r.durableUntil = r.hub.budget.Now()
@@ -145,6 +149,7 @@ const policyCheck = time.Second
 // checkPolicies does what is due as time passes, until ctx is done. It sleeps while no receiver needs that.
 func (h *Hub) checkPolicies(ctx context.Context) {
 	h.policyWork.Repeat(ctx.Done(), policyCheck, func(time.Time) (again bool) {
+		again = h.replaceRetired()
 		ended := false
 		for _, r := range h.receivers() {
 			r.mu.Lock()

@@ -101,12 +101,16 @@ func (p *reaper) take(set *map[*Receiver]Failure, added wake.Signal) map[*Receiv
 
 // propose proposes the removal of the receivers whose verdicts still stand.
 func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
-	p.spareDurable(ctx, confirmed)
 	since := p.hub.config.Presence.Since()
-	for r := range confirmed {
-		if !r.verdictStands(since) {
-			r.decide((*failures).startOver)
-			delete(confirmed, r)
+	var op fsm.Reap
+	for r, f := range confirmed {
+		if v, stands := r.verdict(f, since); stands {
+			op.Verdicts = append(op.Verdicts, v)
+			continue
+		}
+		delete(confirmed, r)
+		if requeued := p.requeueOverrun(r, f); requeued {
+			time.AfterFunc(retryProposal, p.confirmedAdded.Notify)
 		}
 	}
 	if len(confirmed) == 0 {
@@ -114,11 +118,6 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	}
 	ctx, release := p.hub.config.Presence.During(ctx, since)
 	defer release()
-	op := fsm.Reap{Verdicts: make([]fsm.Verdict, 0, len(confirmed))}
-	for r, f := range confirmed {
-		v := fsm.Verdict{Topic: r.topic, Identity: r.id, Serial: r.serial, TakenOver: r.takenOver, Reason: reasonText(f)}
-		op.Verdicts = append(op.Verdicts, v)
-	}
 	limit, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	result, err := p.hub.group.Propose(limit, op, "delivery")
@@ -134,13 +133,20 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 	}
 }
 
-// verdictStands reports whether the receiver is still to be removed, if only failures from since on count.
-func (r *Receiver) verdictStands(since time.Time) bool {
+// verdict returns the receiver's removal, if that is still due when only the failures from since on count.
+func (r *Receiver) verdict(f Failure, since time.Time) (v fsm.Verdict, stands bool) {
+	covered := r.canBeDurable() && r.hub.group.View().MayHaveDurableEvents(r.name, time.Now().UnixNano())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.situation()
 	s.present = since
-	return r.failures.verdictStands(s)
+	stands, a := r.failures.propose(covered, s)
+	r.act(a)
+	if covered && !s.durable {
+		r.hub.budget.health.warn("failing receiver is not removed, because another node may have durable events for it",
+			"topic", r.name, "receiver", r.label())
+	}
+	return fsm.Verdict{Topic: r.topic, Identity: r.id, Serial: r.serial, TakenOver: r.takenOver, Reason: reasonText(f)}, stands
 }
 
 // postpone handles removals that were not committed. Their receivers start over, because they may have recovered by the

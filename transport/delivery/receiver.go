@@ -13,20 +13,20 @@ import (
 // Receiver holds the queue, retry state and sender of one subscription, or of one link that leaves the cluster.
 // Subscribing again creates a new Receiver. All methods are safe for concurrent use, and none blocks.
 type Receiver struct {
-	hub       *Hub
-	log       hclog.Logger
-	topic     topics.ID
-	name      string // topic name
-	id        topics.Identity
-	serial    uint64
-	proxy     []byte
-	takenOver uint64 // see topics.Subscription
-	link      bool
-	remote    *topics.Remote // set for links
-	toRMR     *messageLink   // set for links to an RMR message type
-	sender    Sender
-	acks      acks
-	window    int // see Windowed
+	hub    *Hub
+	log    hclog.Logger
+	topic  topics.ID
+	name   string // topic name
+	id     topics.Identity
+	serial uint64
+	proxy  []byte
+	qos    []topics.Setting
+	link   bool
+	remote *topics.Remote // set for links
+	toRMR  *messageLink   // set for links to an RMR message type
+	sender Sender
+	acks   acks
+	window int // see Windowed
 
 	cluster    string          // id of the cluster whose topic this is
 	index      uint64          // of the view in which it was opened
@@ -35,7 +35,10 @@ type Receiver struct {
 	batches    bool            // the sender may need Urge
 	flushDelay time.Duration   // see batcher
 
+	// Changes to these fields need the locks of hub and receiver.
 	receiverPolicy
+	takenOver uint64 // see topics.Subscription
+	retiring  bool   // it takes no more events; see stays
 
 	mu       sync.Mutex
 	queue    *Queue
@@ -89,7 +92,7 @@ func (r *Receiver) openQueue(l Limits, events *backlog.Log) {
 
 // sending reports whether the sender may take events. r.mu must be held.
 func (r *Receiver) sending() bool {
-	return r.failures.room(1, r.queue.inFlight) > 0 && r.resuming == nil && !r.hub.holds(r.serial)
+	return r.failures.room(1, r.queue.inFlight) > 0 && r.resuming == nil && !r.retiring && !r.hub.holds(r.serial)
 }
 
 // inEpisode is the value of Receiver.episode from the first overflow until the queue is empty. At other times that

@@ -47,7 +47,11 @@ func (r *Receiver) setAside(f Failure) {
 	}
 	r.log.Error("an event that a subscriber kept failing on is set aside", "topic", r.name, "receiver", r.label(),
 		"attempts", r.failures.repeats.attempts, "error", f.Err, "file", path)
-	r.queue.Lose(1, Refused)
+	reason := Refused
+	if errors.Is(f.Err, ErrTooLarge) {
+		reason = TooLarge
+	}
+	r.queue.Lose(1, reason)
 	r.reached()
 	r.notified = false
 	r.act(r.failures.stored())

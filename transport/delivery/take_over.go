@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"floe/topics"
@@ -41,7 +42,46 @@ func (r *Receiver) liveness(within time.Duration) Liveness {
 
 // serves reports whether the receiver belongs to the present subscriber of its subscription.
 func (r *Receiver) serves(s *topics.Subscription) bool {
-	return r.takenOver == s.TakenOver && bytes.Equal(r.proxy, s.Proxy)
+	return r.takenOver == s.TakenOver && bytes.Equal(r.proxy, s.Proxy) && !r.retiring
+}
+
+// stays reports whether the receiver continues although its subscriber has subscribed again. At an unchanged proxy, a
+// successor would repeat the events in flight, so a new QoS waits until they have an outcome. The hub's lock must be held.
+func (r *Receiver) stays(s *topics.Subscription) bool {
+	if !bytes.Equal(r.proxy, s.Proxy) {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.queue.inFlight == 0 || !r.failures.active() {
+		r.retiring = true // it must take nothing before it is replaced
+		return false
+	}
+	r.takenOver = s.TakenOver
+	r.retiring = r.retiring || !slices.Equal(r.qos, s.QoS)
+	r.hub.policyWork.Notify()
+	return true
+}
+
+// replaceRetired replaces the retiring receivers that have no event in flight, and reports whether there were any retiring
+// ones.
+func (h *Hub) replaceRetired() (found bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	v := h.view()
+	for _, r := range h.listReceivers() {
+		if !r.retiring {
+			continue
+		}
+		found = true
+		if g := v.Graph.ByID(r.topic); g != nil {
+			h.handle(g).subscribers(v, g)
+		}
+	}
+	if found {
+		h.dropFanouts()
+	}
+	return found
 }
 
 // replace gives a new receiver, which has a log of its own, the place of another. The hub's lock must be held.

@@ -63,8 +63,8 @@ type Config struct {
 	// InOrder, if set, reports whether Dedupe has recorded the predecessor of a forward request. Other floe clusters may
 	// then send without waiting for each reply.
 	InOrder func(context proto.Context) bool
-	// Failing, if set, reports whether a subscription may be taken over because it is durable and its subscriber does not take
-	// events. sameProxy is set if the caller has the same address, and so may be what responds there.
+	// Failing, if set, reports whether a subscription may be taken over because it is durable, and either its subscriber does
+	// not take events or the caller has the same proxy.
 	Failing func(ctx context.Context, topic topics.ID, s *topics.Subscription, sameProxy bool) bool
 	// Standing, if set, lets the node catch up before it denies a call.
 	Standing standing.Source

@@ -36,7 +36,7 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	sub := topics.Subscription{Identity: id, Proxy: marshal(&subscriber), QoS: settings(qos)}
 	var op fsm.Subscribe
 	propose := func(old *topics.Subscription) error {
-		takesOver := old != nil && badQoS == nil && canReply(subscriber.Mode) && t.isAbandoned(ctx, old, sub.Proxy)
+		takesOver := old != nil && badQoS == nil && t.mayTakeOver(ctx, old, sub.Proxy, subscriber.Mode)
 		_, err := t.face.changeAs(ctx, c.Request, func(client *auth.Decision) fsm.Op {
 			op = fsm.Subscribe{Topic: t.Name, Subscription: ownedBy(t.view, client, sub)}
 			if !takesOver {
@@ -49,10 +49,14 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	}
 	known := t.view.Graph.FindSubscription(t.Name, id)
 	err = propose(known)
-	if v := t.face.group.View(); errors.Is(err, topics.ErrSubscribed) && v.MayHaveDurableEvents(t.Name, time.Now().UnixNano()) {
-		if current := v.Graph.FindSubscription(t.Name, id); !reflect.DeepEqual(current, known) { // the replica lagged
-			err = propose(current)
+	for errors.Is(err, topics.ErrSubscribed) { // the replica may have lagged, or another call came first
+		v := t.face.group.View()
+		current := v.Graph.FindSubscription(t.Name, id)
+		if reflect.DeepEqual(current, known) || !v.MayHaveDurableEvents(t.Name, time.Now().UnixNano()) {
+			break
 		}
+		known = current
+		err = propose(known)
 	}
 	if errors.Is(err, topics.ErrSubscribed) {
 		err = cmp.Or(t.face.renew(ctx, c.Request, op), err)
@@ -67,11 +71,12 @@ func canReply(mode proto.ProxyMode) bool {
 	return mode != proto.Datagram && mode != proto.BatchDatagram
 }
 
-// isAbandoned reports whether a restarted subscriber with that proxy may take over a subscription.
-func (t *topic) isAbandoned(ctx context.Context, s *topics.Subscription, proxy []byte) bool {
-	v, failing := t.face.group.View(), t.face.config.Failing
-	possible := failing != nil && v.Version >= fsm.Version7
-	return possible && failing(ctx, t.ID, s, bytes.Equal(s.Proxy, proxy))
+// mayTakeOver reports whether a subscriber with that proxy may take over a subscription.
+func (t *topic) mayTakeOver(ctx context.Context, s *topics.Subscription, proxy []byte, mode proto.ProxyMode) bool {
+	failing, sameProxy := t.face.config.Failing, bytes.Equal(s.Proxy, proxy)
+	possible := failing != nil && t.face.group.View().Version >= fsm.Version7
+	keepsDurability := sameProxy || canReply(mode)
+	return possible && keepsDurability && failing(ctx, t.ID, s, sameProxy)
 }
 
 func settings(qos map[string]string) []topics.Setting {

@@ -53,10 +53,12 @@ type conn struct {
 	attached     map[source]struct{}
 	heartbeatDue bool // whether the writer should send a heartbeat
 
-	pendingMu    sync.Mutex
-	pending      map[int32]requester
-	nextID       int32
-	pendingSince int64 // when (see monotime) pending last became non-empty
+	pendingMu     sync.Mutex
+	pending       map[int32]requester
+	nextID        int32
+	pendingSince  int64 // when (see monotime) pending last became non-empty
+	lastReply     int64 // when (see monotime) the last reply arrived, or 0
+	firstAnswered int32 // the earliest request that was answered since the last timeEvents, or 0
 
 	// The times (see monotime) of the last read, the last write, and the last request or reply. Heartbeats do not
 	// update lastUse.
@@ -278,7 +280,7 @@ func (c *conn) check(now time.Time) {
 		c.startInquiry()
 	}
 	c.expireCalls(now)
-	c.checkStuck(now)
+	c.timeEvents(now)
 	if c.hostUnresponsive(now) {
 		c.fail(errHostUnresponsive)
 		return

@@ -30,11 +30,12 @@ func (c *Client) dial(a address) (*conn, error) {
 		return newConn(c, a, raw, raw), nil
 	}
 	limitUnsent(raw)
-	nc := raw
-	if a.kind == endpointPeer {
-		nc = progressConn{raw, c.config.SendTimeout}
-	} else if a.kind != proto.EndpointTCP {
-		nc = progressConn{raw, cmp.Or(c.config.Timeouts.Stall, c.config.SendTimeout)}
+	nc, progress := raw, &progressConn{Conn: raw, timeout: c.config.SendTimeout}
+	if a.kind != endpointPeer {
+		progress.timeout = cmp.Or(c.config.Timeouts.Stall, progress.timeout)
+	}
+	if a.kind != proto.EndpointTCP {
+		nc = progress
 	}
 	// An Ice adapter that is not yet active accepts connections but does not validate them.
 	raw.SetDeadline(time.Now().Add(c.config.SendTimeout))
@@ -46,7 +47,8 @@ func (c *Client) dial(a address) (*conn, error) {
 		return nil, fmt.Errorf("connect to %s: %w", a.hostPort(), cmp.Or(err, ErrClosed))
 	}
 	nc.SetDeadline(time.Time{})
-	return newConn(c, a, raw, nc), nil
+	progress.owner = newConn(c, a, raw, nc)
+	return progress.owner, nil
 }
 
 // isRelayed reports whether a is dialed through a shared address.
@@ -82,7 +84,7 @@ func (c *Client) dialThrough(entrance string, a address) (*conn, error) {
 	}
 	limitUnsent(raw)
 	release := context.AfterFunc(c.ctx, func() { raw.Close() })
-	stepped := &steppedConn{progressConn{raw, c.config.SendTimeout}, c.config.ConnectTimeout}
+	stepped := &steppedConn{progressConn{Conn: raw, timeout: c.config.SendTimeout}, c.config.ConnectTimeout}
 	nc, via, err := c.config.Entrances.OpenRelay(stepped, entrance, a.resource, a.hostPort())
 	if err == nil {
 		err = awaitValidate(nc)

@@ -72,7 +72,9 @@ func (s *link) fill(b *batch) (more bool) {
 	if repeated {
 		r.events = s.receiver.DropExpired(r.events)
 	}
-	r.events = s.dropTooLarge(r.events, limit)
+	if !s.removeTooLarge(limit, repeated) {
+		return s.hasMore()
+	}
 	if len(r.events) == 0 {
 		s.requests = slices.Delete(s.requests, s.sent, s.sent+1)
 	} else {
@@ -200,18 +202,6 @@ func eventsOf(requests []request) (events []*delivery.Event) {
 		events = append(events, r.events...)
 	}
 	return events
-}
-
-// dropTooLarge drops the events that would not fit in a message even alone.
-func (s *link) dropTooLarge(events []*delivery.Event, limit int) []*delivery.Event {
-	room := limit - forwardOverhead - len(s.target) - len(s.context(s.requests[s.sent].seq, 0, ""))
-	return slices.DeleteFunc(events, func(ev *delivery.Event) bool {
-		if len(ev.Tail)+eventPrefix <= room || proto.EventSize(new(ev.Parts())) <= room {
-			return false
-		}
-		s.receiver.Drop(ev, delivery.TooLarge)
-		return true
-	})
 }
 
 // send appends the first request that is not in flight to b, unless it has to wait or be split.

@@ -52,10 +52,7 @@ func (l *locator) addresses(ctx context.Context, p *proto.Proxy, ttl time.Durati
 	if len(p.Endpoints) > 0 {
 		return l.client.config.Selection.usable(p)
 	}
-	key := p.AdapterID
-	if key == "" {
-		key = "\x00" + p.Identity.String()
-	}
+	key := locatorKey(p)
 	if endpoints, found := l.cached(key, ttl); found && l.reachable(ctx, p, endpoints) {
 		return l.client.config.Selection.usable(withEndpoints(p, endpoints))
 	}
@@ -65,6 +62,13 @@ func (l *locator) addresses(ctx context.Context, p *proto.Proxy, ttl time.Durati
 	}
 	l.store(key, endpoints)
 	return l.client.config.Selection.usable(withEndpoints(p, endpoints))
+}
+
+func locatorKey(p *proto.Proxy) string {
+	if p.AdapterID != "" {
+		return p.AdapterID
+	}
+	return "\x00" + p.Identity.String()
 }
 
 func withEndpoints(p *proto.Proxy, endpoints []proto.Endpoint) *proto.Proxy {

@@ -71,7 +71,7 @@ func (c *conn) handleReply(h proto.Header, body []byte, b *delivery.Burst) error
 		r = proto.Reply{ID: r.ID, Status: proto.StatusUnknownLocalException, Text: err.Error()}
 	}
 	c.lastUse.Store(c.lastRead.Load())
-	if s := c.takePending(r.ID); s != nil {
+	if s := c.takeAnswered(r.ID); s != nil {
 		s.reply(r, b)
 	}
 	return nil

@@ -38,10 +38,10 @@ type subscriber struct {
 
 // unanswered is an event that awaits its reply.
 type unanswered struct {
-	id          int32
-	event       *delivery.Event
-	written     bool
-	oldestSince int64 // when (see monotime) checkStuck first saw it as the oldest, or 0
+	id       int32
+	event    *delivery.Event
+	written  bool
+	dueSince int64 // see monotime and timeEvents; 0 until it is the oldest
 }
 
 // Subscriber returns the sender for a subscription.
@@ -231,12 +231,12 @@ func (s *subscriber) fillOneway(b *batch) (more bool) {
 	return !s.receiver.Rest()
 }
 
-// fits reports whether ev fits in a message. If not, it counts ev as dropped.
+// fits reports whether ev fits in a message. If not, it tells the receiver.
 func (s *subscriber) fits(b *batch, ev *delivery.Event) bool {
 	if requestSize(s.target, ev) <= b.limit {
 		return true
 	}
-	s.receiver.Drop(ev, delivery.TooLarge)
+	s.receiver.Oversized(ev, b.limit)
 	return false
 }
 

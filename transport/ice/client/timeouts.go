@@ -2,7 +2,6 @@ package client
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"floe/transport/ice/proto"
@@ -86,38 +85,4 @@ func (c *conn) expireCalls(now time.Time) {
 			}
 		}
 	}
-}
-
-// checkStuck limits the calls of subscribers whose policy repeats events. A servant that hangs while its process sends
-// heartbeats meets no other timeout.
-func (c *conn) checkStuck(now time.Time) {
-	repeating := map[*subscriber]bool{}
-	c.pendingMu.Lock()
-	for _, source := range c.pending {
-		if s, ok := source.(*subscriber); ok && s.receiver.Retry() > 0 {
-			repeating[s] = true
-		}
-	}
-	c.pendingMu.Unlock()
-	for s := range repeating {
-		s.checkStuck(c, monotime.Of(now))
-	}
-}
-
-func (s *subscriber) checkStuck(c *conn, now int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.conn != c || len(s.outstanding) == 0 {
-		return
-	}
-	oldest := &s.outstanding[0]
-	oldest.oldestSince = cmp.Or(oldest.oldestSince, now)
-	limit := max(c.client.config.SendTimeout, s.receiver.Retry()/2)
-	if time.Duration(now-oldest.oldestSince) < limit {
-		return
-	}
-	for _, u := range s.outstanding { // the connection stays, since other subscribers may share it
-		c.takePending(u.id)
-	}
-	s.rejectOutstanding(fmt.Errorf("no reply within %v", limit))
 }

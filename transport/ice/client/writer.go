@@ -135,7 +135,7 @@ func (c *conn) flush(b *batch, sent int) {
 	case proto.EndpointUDP:
 		n, err = c.sendDatagrams(b)
 	case proto.EndpointTCP:
-		n, err = writeAll(c.raw, socket.Rest(b.slices(), sent), c.timeout(c.client.config.Timeouts.Stall))
+		n, err = writeAll(c.raw, c, socket.Rest(b.slices(), sent), c.timeout(c.client.config.Timeouts.Stall))
 	default:
 		n, err = c.nc.Write(b.flatten())
 	}
@@ -156,14 +156,18 @@ func (c *conn) finishWrite(b *batch, n int, err error) {
 	}
 }
 
-// writeAll writes all of v. It times out only if the peer accepts no data at all for the given time.
-func writeAll(tcp net.Conn, v net.Buffers, timeout time.Duration) (n int, err error) {
+// writeAll writes all of v. It times out only if the peer neither accepts data nor replies for the given time: TCP
+// reopens its window only after a slow process has read many requests. owner is nil during the handshakes.
+func writeAll(tcp net.Conn, owner *conn, v net.Buffers, timeout time.Duration) (n int, err error) {
 	defer tcp.SetWriteDeadline(time.Time{})
 	for {
 		tcp.SetWriteDeadline(time.Now().Add(timeout))
 		wrote, err := v.WriteTo(tcp)
 		n += int(wrote)
-		if wrote == 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, err
+		}
+		if alive := owner != nil && owner.repliedWithin(timeout); wrote == 0 && !alive {
 			return n, err
 		}
 	}
@@ -174,10 +178,11 @@ func writeAll(tcp net.Conn, v net.Buffers, timeout time.Duration) (n int, err er
 type progressConn struct {
 	net.Conn
 	timeout time.Duration
+	owner   *conn
 }
 
 func (s progressConn) Write(p []byte) (int, error) {
-	return writeAll(s.Conn, net.Buffers{p}, s.timeout)
+	return writeAll(s.Conn, s.owner, net.Buffers{p}, s.timeout)
 }
 
 func (c *conn) writeHeartbeat() {

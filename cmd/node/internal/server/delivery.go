@@ -60,9 +60,6 @@ func (n *Node) makeDelivery() error {
 		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
 		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout, Discarded: n.discards.Add,
 		StrictCost: o.IceService.Version.StrictCost,
-		DurableElsewhere: func(ctx context.Context, serials []uint64) ([]uint64, bool) {
-			return n.handover.DurableElsewhere(ctx, serials) // that service is created after the hub
-		},
 	})
 	n.bridge.deliver, n.bridge.limit = n.hub.DeliverMessage, o.MessageSizeMax
 	livenessMethod.Serve(n.cluster, n.liveness)

@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"math"
+	"slices"
 	"time"
 
 	"floe/cluster/wake"
@@ -16,9 +18,6 @@ const (
 	answerWithin = 3 * time.Second
 	// finishWithin replaces it while the subscriber works on events, behind which a ping has to wait.
 	finishWithin = 10 * time.Second
-	// subscribeWithin is how long a subscriber that has restarted at its old address may take to subscribe. Deliveries
-	// succeed as soon as it listens, so it looks alive by then.
-	subscribeWithin = 30 * time.Second
 )
 
 // livenessRequest has the arguments of delivery.Hub.Liveness.
@@ -32,8 +31,15 @@ var livenessMethod = peercall.Method[livenessRequest, delivery.Liveness]{
 	Name: "delivery.liveness", Since: fsm.Version7, Timeout: time.Second, DownTimeout: 50 * time.Millisecond,
 }
 
+// liveness describes a subscriber's deliveries, and the connection to its process, which may be working on another topic.
 func (n *Node) liveness(_ context.Context, q livenessRequest) delivery.Liveness {
-	return n.hub.Liveness(q.Topic, q.Serial, q.TakenOver, q.Within)
+	l := n.hub.Liveness(q.Topic, q.Serial, q.TakenOver, q.Within)
+	if t := n.cluster.View().Graph.ByID(q.Topic); t != nil {
+		if i := slices.IndexFunc(t.Subscriptions, func(s topics.Subscription) bool { return s.Serial == q.Serial }); i >= 0 {
+			l.Busy, l.Replied = n.sender.Activity(t.Subscriptions[i].Proxy, q.Within)
+		}
+	}
+	return l
 }
 
 // subscriberFails implements ice.Config.Failing.
@@ -52,22 +58,18 @@ func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.S
 		return all
 	}
 	if t := v.Graph.ByID(topic); t == nil || !v.MayHaveDurableEvents(t.Name, time.Now().UnixNano()) {
-		return deliveriesFail(survey(subscribeWithin), sameProxy) // a durable backlog can outlast its policy
+		l := survey(math.MaxInt64) // a durable backlog can outlast its policy
+		hasRestarted := sameProxy && l.Failed
+		return l.Failing || hasRestarted
 	}
 	ping := func(ctx context.Context) *delivery.Failure { return n.sender.Ping(ctx, s.Proxy) }
-	return judgeSubscriber(ctx, sameProxy, survey, ping)
+	return sameProxy || judgeSubscriber(ctx, survey, ping)
 }
 
-// deliveriesFail reports whether durable deliveries alone show that a subscriber's process is gone.
-func deliveriesFail(l delivery.Liveness, sameProxy bool) bool {
-	hasRestarted := sameProxy && l.Failed
-	return l.Failing || hasRestarted
-}
-
-// judgeSubscriber reports whether a subscriber fails, by the deliveries of all nodes and by a ping.
-func judgeSubscriber(ctx context.Context, sameProxy bool, survey func(within time.Duration) delivery.Liveness,
+// judgeSubscriber reports whether a subscriber's deliveries fail, or its process replies to no node.
+func judgeSubscriber(ctx context.Context, survey func(within time.Duration) delivery.Liveness,
 	ping func(context.Context) *delivery.Failure) (fails bool) {
-	if deliveriesFail(survey(subscribeWithin), sameProxy) {
+	if survey(0).Failing {
 		return true
 	}
 	began := time.Now()

@@ -17,20 +17,19 @@ func TestSubscriberFailsUnlessItAnswersAPingOrAnEvent(t *testing.T) {
 		delivery.Liveness
 		ping             func(context.Context) *delivery.Failure
 		repliesAt, takes time.Duration
-		sameProxy, fails bool
+		fails            bool
 	}{
-		"alive":              {ping: answers, sameProxy: true},
-		"throws":             {Liveness: delivery.Liveness{Failing: true}, ping: answers, fails: true},
-		"has recovered":      {Liveness: delivery.Liveness{Failed: true}, ping: answers},
-		"restarted in place": {Liveness: delivery.Liveness{Failed: true}, ping: answers, sameProxy: true, fails: true},
-		"killed":             {Liveness: delivery.Liveness{Busy: true}, ping: refuses, fails: true},
-		"frozen while idle":  {ping: hangs, fails: true, takes: answerWithin},
-		"frozen while busy":  {Liveness: delivery.Liveness{Busy: true}, ping: hangs, fails: true, takes: finishWithin},
-		"slow":               {Liveness: delivery.Liveness{Busy: true}, ping: hangs, repliesAt: 6 * time.Second, takes: 6 * time.Second},
+		"alive":             {ping: answers},
+		"throws":            {Liveness: delivery.Liveness{Failing: true}, ping: answers, fails: true},
+		"has recovered":     {Liveness: delivery.Liveness{Failed: true}, ping: answers},
+		"killed":            {Liveness: delivery.Liveness{Busy: true}, ping: refuses, fails: true},
+		"frozen while idle": {ping: hangs, fails: true, takes: answerWithin},
+		"frozen while busy": {Liveness: delivery.Liveness{Busy: true}, ping: hangs, fails: true, takes: finishWithin},
+		"slow":              {Liveness: delivery.Liveness{Busy: true}, ping: hangs, repliesAt: 6 * time.Second, takes: 6 * time.Second},
 	} {
 		virtual.Test(t, func(t *testing.T) {
 			began := time.Now()
-			fails := judgeSubscriber(t.Context(), c.sameProxy, func(within time.Duration) delivery.Liveness {
+			fails := judgeSubscriber(t.Context(), func(within time.Duration) delivery.Liveness {
 				ago := time.Since(began) - c.repliesAt
 				c.Replied = ago >= 0 && ago < within
 				return c.Liveness

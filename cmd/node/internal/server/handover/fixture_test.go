@@ -271,3 +271,5 @@ func (s standingOf) Now() (now standing.Standing) {
 	})
 	return now
 }
+
+func (n *node) DurableSerials([]uint64) []uint64 { return nil }

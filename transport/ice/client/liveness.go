@@ -1,0 +1,101 @@
+package client
+
+import (
+	"slices"
+	"time"
+
+	"floe/transport/ice/proto"
+	"floe/transport/internal/monotime"
+)
+
+// A process is alive while its connection replies. Its subscribers share that connection, and often one thread, so the
+// silence of one subscriber shows nothing by itself.
+
+// Activity describes the connections to the process of an Ice proxy: whether it owes the reply to an event, and whether it has
+// sent any reply within the given time. It does not block.
+func (c *Client) Activity(proxy []byte, within time.Duration) (busy, replied bool) {
+	d := proto.NewDecoder(proxy, proto.Encoding11)
+	p := d.Proxy()
+	if len(p.Endpoints) == 0 {
+		p.Endpoints, _ = c.locator.cached(locatorKey(&p), -1)
+	}
+	addresses, _ := c.config.Selection.usable(&p) // an unusable proxy has no connection
+	for _, conn := range c.connections() {
+		if slices.Contains(addresses, conn.address) {
+			busy = busy || len(conn.awaiting()) > 0
+			replied = replied || conn.repliedWithin(within)
+		}
+	}
+	return busy, replied
+}
+
+func (c *conn) repliedWithin(d time.Duration) bool {
+	c.pendingMu.Lock()
+	defer c.pendingMu.Unlock()
+	return c.lastReply != 0 && time.Duration(monotime.Now()-c.lastReply) < d
+}
+
+// takeAnswered is takePending for a reply that has arrived.
+func (c *conn) takeAnswered(id int32) requester {
+	c.pendingMu.Lock()
+	defer c.pendingMu.Unlock()
+	c.lastReply = c.lastRead.Load()
+	if c.firstAnswered == 0 || precedes(id, c.firstAnswered) {
+		c.firstAnswered = id
+	}
+	s := c.pending[id]
+	delete(c.pending, id)
+	return s
+}
+
+// precedes reports whether request a was sent before request b. Ids have 31 bits, and wrap around.
+func precedes(a, b int32) bool { return (a-b)<<1 < 0 }
+
+// awaiting returns the subscribers that wait for a reply.
+func (c *conn) awaiting() map[*subscriber]bool {
+	all := map[*subscriber]bool{}
+	c.pendingMu.Lock()
+	defer c.pendingMu.Unlock()
+	for _, r := range c.pending {
+		if s, ok := r.(*subscriber); ok {
+			all[s] = true
+		}
+	}
+	return all
+}
+
+// timeEvents tells each durable subscriber's receiver how long its oldest event has been due. An event is not due while
+// the process is still answering earlier requests. A servant that hangs while its process sends heartbeats, or answers later
+// requests, meets no other timeout.
+func (c *conn) timeEvents(now time.Time) {
+	c.pendingMu.Lock()
+	answered := c.firstAnswered
+	c.firstAnswered = 0
+	c.pendingMu.Unlock()
+	for s := range c.awaiting() {
+		if s.receiver.Durable() {
+			s.timeOldest(c, answered, monotime.Of(now))
+		}
+	}
+}
+
+func (s *subscriber) timeOldest(c *conn, answered int32, now int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.conn != c || len(s.outstanding) == 0 {
+		return
+	}
+	oldest := &s.outstanding[0]
+	isQueued := answered != 0 && precedes(answered, oldest.id)
+	if oldest.dueSince == 0 || isQueued {
+		oldest.dueSince = now
+	}
+	err := s.receiver.Unanswered(time.Duration(now-oldest.dueSince), c.client.config.SendTimeout)
+	if err == nil {
+		return
+	}
+	for _, u := range s.outstanding { // the connection stays, since other subscribers may share it
+		c.takePending(u.id)
+	}
+	s.rejectOutstanding(err)
+}
