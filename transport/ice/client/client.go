@@ -45,6 +45,7 @@ type Client struct {
 
 	federation Federation
 	homes      homes
+	closesAt   atomic.Pointer[time.Time] // see ExpectClose
 
 	// dialContext opens a connection. Tests replace it.
 	dialContext func(ctx context.Context, network, address string) (net.Conn, error)
@@ -76,6 +77,10 @@ func New(config Config) *Client {
 	c.wg.Go(c.housekeep)
 	return c
 }
+
+// ExpectClose announces when [Client.Close] will stop waiting for replies. Links then send no request whose reply may come
+// later, because its events would be repeated if they are durable, and otherwise dropped if they go to an IceStorm.
+func (c *Client) ExpectClose(at time.Time) { c.closesAt.Store(&at) }
 
 // Close waits until outstanding requests have their replies or ctx is done, and then closes all connections gracefully.
 // Closing takes at most [FarewellTime], and ends soon after ctx's deadline. Close the senders, or suspend their hub,

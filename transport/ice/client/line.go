@@ -11,7 +11,8 @@ type line struct {
 	mu      sync.Mutex
 	window  lineWindow
 	peer    peerKind
-	waiting []*link // oldest first
+	trip    time.Duration // of the last request that was answered
+	waiting []*link       // oldest first
 	waits   map[*link]bool
 }
 
@@ -88,11 +89,20 @@ func (l *line) send(bytes int, now time.Time) departure {
 func (l *line) answer(d departure, peer peerKind, limit int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.window.answer(d, time.Now(), limit)
+	now := time.Now()
+	l.window.answer(d, now, limit)
+	l.trip = now.Sub(d.at)
 	if peer != peerUnknown {
 		l.peer = peer
 	}
 	return l.hasNext()
+}
+
+// answersBy reports whether a request that is sent now should have its reply by then, even if the window doubles.
+func (l *line) answersBy(deadline time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return 2*l.trip < time.Until(deadline)
 }
 
 // lineSilence is the least time without a reply after which a line is overdue.

@@ -140,6 +140,33 @@ func TestUnansweredRequestsArriveOnceAfterARestartOrHandOver(t *testing.T) {
 	}
 }
 
+func TestCleanStopRepeatsNoDurableEventAndUsesAShortLineToTheEnd(t *testing.T) {
+	for trip, leastSent := range map[time.Duration]int{oceanTrip: 390e3, 1500 * time.Millisecond: 200e3} {
+		memnet.Run(t, trip.String(), func(t *testing.T) {
+			f := newFarNode(t, 100e3, trip)
+			st := f.sender(Config{}, t.TempDir())
+			st.group.setPolicy(fsm.Policy{Durable: true})
+			st.stream(0, 800, 4096, 0)
+			time.Sleep(20 * time.Second)
+
+			f.with(func() { f.received = 0 })
+			deadline := time.Now().Add(4*time.Second + FarewellTime)
+			ctx, cancel := context.WithDeadline(t.Context(), deadline)
+			defer cancel()
+			st.client.ExpectClose(deadline)
+			time.Sleep(4 * time.Second)
+			st.Suspend()
+			st.client.Close(ctx)
+			time.Sleep(2 * trip)
+			confirmed := int(st.receiver().Delivered)
+			f.with(func() {
+				wantEqual(t, len(f.got), confirmed)
+				wantEqual(t, f.received >= leastSent, true)
+			})
+		})
+	}
+}
+
 func expired() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

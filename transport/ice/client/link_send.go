@@ -47,6 +47,9 @@ func (s *link) fill(b *batch) (more bool) {
 	if s.closed || s.conn != b.conn || !s.hasRoom() {
 		return false
 	}
+	if at := s.client.closesAt.Load(); at != nil && !b.conn.line.answersBy(*at) {
+		return false
+	}
 	t, admitted := b.conn.line.admit(s)
 	if !admitted {
 		return false

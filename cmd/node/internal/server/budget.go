@@ -107,6 +107,7 @@ func (n *Node) stopSending(ctx context.Context) int {
 	keeps := n.cluster.Identity().State == logstore.Member || n.cluster.View().Version >= fsm.Version6 // the rest is delivered later, here or elsewhere
 	if n.options.SpoolBytes > 0 && keeps {
 		sending = left * 2 / 5
+		n.sender.ExpectClose(time.Now().Add(sending + farewell))
 	}
 	draining, cancel := context.WithTimeout(ctx, sending)
 	defer cancel()
