@@ -140,6 +140,26 @@ func TestUnansweredRequestsArriveOnceAfterARestartOrHandOver(t *testing.T) {
 	}
 }
 
+func TestFullWindowIsRepeatedInAFewRoundTripsAfterARestart(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		dir := t.TempDir()
+		st := f.sender(Config{}, dir)
+		st.stream(0, 1000, 4096, 0)
+		time.Sleep(time.Second)
+		f.with(func() { f.silent = true })
+		st.Suspend()
+		st.client.Close(expired())
+		saved, _ := st.Save(t.Context())
+		st.stop()
+		f.with(func() { f.silent = false })
+		st = f.sender(Config{}, dir)
+		time.Sleep(20 * oceanTrip)
+		wantEqual(t, saved > 100, true)
+		wantEqual(t, int(st.receiver().Delivered), saved)
+		f.wantAll(1000)
+	})
+}
+
 func TestCleanStopRepeatsNoDurableEventAndUsesAShortLineToTheEnd(t *testing.T) {
 	for trip, leastSent := range map[time.Duration]int{oceanTrip: 390e3, 1500 * time.Millisecond: 200e3} {
 		memnet.Run(t, trip.String(), func(t *testing.T) {

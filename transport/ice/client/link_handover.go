@@ -132,6 +132,32 @@ func (s *link) noteRequest(r request) {
 	r.events[0] = r.events[0].WithNote(first)
 }
 
+// carriesRequest reports whether an event's note has the events of an unanswered request.
+func carriesRequest(ev *delivery.Event) bool {
+	_, note := ev.Split()
+	d := proto.NewDecoder(note, proto.Encoding11)
+	d.Bytes() // the path
+	return d.Left() > 0
+}
+
+// countWithEarlier accounts for events that were sent in the note of an earlier one. They need no request of their own.
+func (s *link) countWithEarlier(events []*delivery.Event) {
+	if len(s.requests) == 0 {
+		s.receiver.Done(len(events))
+		s.leaveFinishedPath()
+		return
+	}
+	last := &s.requests[len(s.requests)-1]
+	last.events = append(last.events, events...)
+}
+
+// leaveFinishedPath forgets an inherited path that has no events left, so that later ones do not wait for its home.
+func (s *link) leaveFinishedPath() {
+	if s.path.inherited && len(s.requests) == 0 && s.receiver.Waiting() == 0 {
+		s.setPath(linkPath{})
+	}
+}
+
 // leadingPath returns the path of the first event, and the number of consecutive events that have it.
 func leadingPath(events []*delivery.Event) (linkPath, int) {
 	path, n := encodedPath(events[0]), 1

@@ -62,9 +62,7 @@ func (s *link) handleReply(a *attempt, r *proto.Reply, offered int, b *delivery.
 	default:
 		s.handleRefusal(r)
 	}
-	if s.path.inherited && len(s.requests) == 0 && s.receiver.Waiting() == 0 {
-		s.setPath(linkPath{}) // later events must not wait for a connection to that home
-	}
+	s.leaveFinishedPath()
 	if accepted && s.hasMore() { // after a refusal, the end of the backoff schedules it
 		s.schedule(b)
 	}

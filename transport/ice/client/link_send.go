@@ -119,7 +119,7 @@ func (s *link) deferShort(t turn) bool {
 	}
 	last := &s.requests[s.sent-1]
 	wait := max(t.idleTrip/shortRequests, minSpacing) - time.Since(last.attempt.at)
-	eventSize := last.attempt.bytes / len(last.events)
+	eventSize := max(1, last.attempt.bytes/len(last.events))
 	if wait <= 0 || s.receiver.Waiting() >= min(forwardEvents, t.bytes/eventSize) {
 		return false
 	}
@@ -186,6 +186,10 @@ func (s *link) takeNext(maxEvents, maxBytes int) bool {
 	s.receiver.Return(events[n:])
 	s.setPath(path)
 	r := request{events: slices.Delete(events, n, len(events)), seq: path.seq}
+	if path.origin != "" && !slices.ContainsFunc(r.events, carriesRequest) {
+		s.countWithEarlier(r.events)
+		return false
+	}
 	if path.origin == "" {
 		s.seq++
 		r.seq = s.seq
