@@ -1,0 +1,112 @@
+package client
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/memnet"
+	"floe/topics"
+	"floe/transport/delivery"
+	"floe/transport/ice/internal/linkkey"
+	"floe/transport/ice/proto"
+)
+
+func TestSteadyEventsDoNotWaitForRepliesOnASatelliteLine(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const trip, pause = 1500 * time.Millisecond, 10 * time.Millisecond
+		f := newFarNode(t, 4e6, trip)
+		began := time.Now()
+		f.sender(Config{}, "").stream(0, 1200, 10, pause)
+		f.wantAll(1200)
+		for i := 900; i < 1200; i++ {
+			published := began.Add(time.Duration(i) * pause)
+			if took := f.arrived[f.got[i]].Sub(published); took > trip/2+trip/10 {
+				t.Fatalf("event %d took %v", i, took)
+			}
+		}
+	})
+}
+
+func TestReplyToAnIdleLinkLetsAWaitingLinkSend(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		st := f.sender(Config{}, "")
+		st.group.must(fsm.CreateTopic{Name: "b"})
+		st.group.must(fsm.Link{From: "b", Remote: &otherCluster})
+		st.stream(0, 1, firstWindow, oceanTrip/4)
+		st.Topic("b").Publish(sized("e1", 10), nil)
+		time.Sleep(2 * oceanTrip)
+		f.with(func() { wantEqual(t, f.got, names(2)) })
+	})
+}
+
+func TestConnectionThatFallsSilentAfterARefusalIsReplaced(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		st := f.sender(Config{}, "")
+		st.stream(0, 1, 10, time.Second)
+		f.with(func() { f.refusals = []proto.Status{linkkey.StatusNotNow} })
+		st.stream(1, 2, 10, oceanTrip*3/2)
+		f.with(func() { f.silent = true })
+		time.Sleep(lineSilence / 2)
+		f.with(func() { f.silent = false })
+		time.Sleep(lineSilence)
+		wantEqual(t, st.receiver().Counts, delivery.Counts{Offered: 2, Delivered: 2})
+		f.wantAll(2)
+		wantEqual(t, len(f.conns), 2)
+	})
+}
+
+func TestLinkToIceStormIsRemovedOnlyIfTwoForwardsInARowFindNoObject(t *testing.T) {
+	for inARow, links := range map[int]int{1: 1, 2: 0} {
+		overOcean(t, fmt.Sprint(inARow), func(t *testing.T, f *farNode) {
+			f.with(func() { f.serial = true })
+			st := newFixture(t, Config{}, delivery.Config{})
+			proxy := proto.AppendProxy(nil, new(proxyTo(proto.Twoway, f.endpoint)), proto.Encoding11)
+			st.group.linkTo(topics.Remote{Identity: otherCluster.Identity, Proxy: proxy})
+			for i := range 2 {
+				f.with(func() { f.refusals = slices.Repeat([]proto.Status{proto.StatusObjectNotExist}, inARow) })
+				st.stream(i, i+1, 10, time.Minute)
+			}
+			wantEqual(t, len(st.group.View().Graph.Topic("a").Links), links)
+			f.with(func() { wantEqual(t, len(f.got), 2*links) })
+		})
+	}
+}
+
+func TestOnlyUnansweredRequestIsRepeatedOnceAfterARestart(t *testing.T) {
+	for name, refusals := range map[string][]proto.Status{"executed": nil, "refused": {linkkey.StatusNotNow}} {
+		overOcean(t, name, func(t *testing.T, f *farNode) {
+			dir := t.TempDir()
+			st := f.sender(Config{Origin: "n1"}, dir)
+			st.stream(0, 1, 10, time.Second)
+			f.with(func() {
+				f.silent = true
+				f.refusals = refusals
+			})
+			st.stream(1, 2, 10, time.Second)
+			st.Suspend()
+			st.client.Close(expired())
+			_, lost := st.Save(t.Context())
+			wantEqual(t, lost, 0)
+			st.stop()
+			f.with(func() { f.silent = false })
+			f.sender(Config{Origin: "n1"}, dir).stream(2, 3, 10, 0)
+			f.wantAll(3)
+		})
+	}
+}
+
+func TestCallTimeoutSparesABusyLinkToAnotherCluster(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		st := f.sender(Config{SendTimeout: 2 * time.Second, Timeouts: Timeouts{Silence: time.Minute, WholeCall: true}}, "")
+		for i := range 40 { // the replies keep arriving, each a little later
+			f.with(func() { f.trip += 200 * time.Millisecond })
+			st.stream(i, i+1, 10, 200*time.Millisecond)
+		}
+		f.wantAll(40)
+		wantEqual(t, st.receiver().Counts, delivery.Counts{Offered: 40, Delivered: 40})
+		wantEqual(t, len(f.conns), 1)
+	})
+}
