@@ -35,6 +35,7 @@ type conn struct {
 	partial     *batch       // the batch that Flush could not write completely, or nil
 	partialSent int          // number of bytes of partial that are already written
 	recent      throughput
+	discards    bool // see discardAtExit
 
 	writing atomic.Bool // set during a batch write, which has its own timeout
 	unacked unacked
@@ -234,6 +235,15 @@ func (c *conn) fail(cause error) {
 	c.closeSocket()
 	c.client.forget(c)
 	c.signal()
+}
+
+// discardAtExit makes the kernel drop unacknowledged data if the process dies. After a cut, it would otherwise deliver
+// those events behind the events of the next process. The caller holds writeMu.
+func (c *conn) discardAtExit() {
+	if tcp, ok := c.raw.(*net.TCPConn); ok && !c.discards {
+		c.discards = true
+		tcp.SetLinger(0)
+	}
 }
 
 // closeSocket closes the raw socket. Closing the TLS connection instead could block.

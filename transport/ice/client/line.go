@@ -29,9 +29,10 @@ const (
 
 // turn is a link's permission to send one request.
 type turn struct {
-	bytes    int // the size of a full request, or 0 if the window does not apply
-	inFlight int // bytes of all links
-	idleTrip time.Duration
+	bytes     int // the size of a full request, or 0 if the window does not apply
+	inFlight  int // bytes of all links
+	idleTrip  time.Duration
+	lateAfter time.Duration // the age at which a request should long have had its reply
 }
 
 // admit gives a link its turn, or else queues it for next. Only the connection's writer calls it.
@@ -39,7 +40,7 @@ func (l *line) admit(s *link) (t turn, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	w := &l.window
-	t = turn{inFlight: w.inFlight, idleTrip: w.idleTrip}
+	t = turn{inFlight: w.inFlight, idleTrip: w.idleTrip, lateAfter: 2 * w.expectedTrip()}
 	if l.peer == peerSerial || s.origin == "" {
 		return t, true
 	}

@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -253,5 +255,34 @@ func TestDedupeAcceptsARequestOnlyAfterItsPredecessor(t *testing.T) {
 	for after, want := range map[uint64]bool{0: true, 36: true, 37: false, 99: false, 100: true, 101: false} {
 		wantEqual(t, d.InOrder(appendDedupeContext(nil, "o", after+1, after, "c")), want)
 		wantEqual(t, d.InOrder(appendDedupeContext(nil, "other", after+1, after, "")), after == 0)
+	}
+}
+
+func TestEventsWaitInTheQueueWhileAReplyIsLate(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		st := f.sender(Config{}, "")
+		st.stream(0, 5, 10, 100*time.Millisecond)
+		f.with(func() { f.silent = true })
+		st.stream(5, 40, 10, 110*time.Millisecond)
+		f.with(func() { wantEqual(t, f.got, names(10)); f.silent = false })
+		f.wantAll(40)
+	})
+}
+
+func TestKernelResetsTheConnectionOfALinkWhoseProcessDies(t *testing.T) {
+	l := memnet.Listen(t)
+	far := &clusters{nodes: []proto.Endpoint{(&server{listener: l}).endpoint()}}
+	st := newFixture(t, Config{Clusters: far}, delivery.Config{})
+	st.group.linkTo(otherCluster)
+	st.publish("a")
+	nc, err := l.Accept()
+	wantEqual(t, err, nil)
+	defer nc.Close()
+	nc.Write(proto.AppendValidate(nil))
+	_, _, err = readFullMessage(nc)
+	wantEqual(t, err, nil)
+	st.client.closeSockets()
+	if _, _, err := readFullMessage(nc); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the receiver read %v", err)
 	}
 }

@@ -57,7 +57,7 @@ func (s *link) fill(b *batch) (more bool) {
 	limit := s.messageLimit()
 	repeated := s.sent < len(s.requests)
 	if !repeated {
-		if s.deferShort(t) {
+		if s.replyIsLate(t) || s.deferShort(t) {
 			return false
 		}
 		if !s.takeNext(s.requestSize(t, limit)) {
@@ -110,6 +110,12 @@ func (s *link) leaveConnection() {
 		s.detach()
 		s.schedule(nil)
 	}
+}
+
+// replyIsLate reports whether the line may be cut. New events then wait for that reply in the queue, where the spool keeps
+// them through a crash.
+func (s *link) replyIsLate(t turn) bool {
+	return s.sent > 0 && time.Since(s.requests[0].attempt.at) > t.lateAfter
 }
 
 // deferShort reports whether it is too early for a request that would not be full, and then schedules that request.
@@ -237,6 +243,9 @@ func (s *link) send(b *batch, r *request, limit int, repeated bool) {
 		return
 	}
 
+	if s.origin != "" {
+		b.conn.discardAtExit()
+	}
 	r.attempt = &attempt{s, b.conn, b.conn.line.send(size+len(r.events)*eventMemory, time.Now())}
 	r.leads = s.pipelined == b.conn && len(b.forward) > 0 // the receiver does not record an empty request
 	if s.sent == 0 {
