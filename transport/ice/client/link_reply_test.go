@@ -101,10 +101,9 @@ func TestOnlyUnansweredRequestIsRepeatedOnceAfterARestart(t *testing.T) {
 func TestCallTimeoutSparesABusyLinkToAnotherCluster(t *testing.T) {
 	overOcean(t, "", func(t *testing.T, f *farNode) {
 		st := f.sender(Config{SendTimeout: 2 * time.Second, Timeouts: Timeouts{Silence: time.Minute, WholeCall: true}}, "")
-		for i := range 40 { // the replies keep arriving, each a little later
-			f.with(func() { f.trip += 200 * time.Millisecond })
-			st.stream(i, i+1, 10, 200*time.Millisecond)
-		}
+		st.stream(0, 1, 10, time.Second)
+		f.with(func() { f.rate = 500 }) // the replies keep arriving, each a little later
+		st.stream(1, 40, 10, 10*time.Millisecond)
 		f.wantAll(40)
 		wantEqual(t, st.receiver().Counts, delivery.Counts{Offered: 40, Delivered: 40})
 		wantEqual(t, len(f.conns), 1)
