@@ -42,7 +42,7 @@ func TestTerminalIsAskedBeforeDurableEventsGoOrAccessWidens(t *testing.T) {
 	env := []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=1m", "XDG_STATE_HOME=" + dir, "XDG_CACHE_HOME=" + dir, "TERM=xterm"}
 	begin := func(command string) *ptyProcess { return startOnPTY(t, env, "floe-bin", strings.Fields(command)...) }
 	for _, command := range []string{"destroy orders", "unsubscribe orders billing", "apply --prune " + dir + "/graph",
-		"policy set orders --durable --keep 1m", "policy remove orders", "apply " + dir + "/access", "access revoke cert:app",
+		"policy set orders --durable --keep 1m", "apply " + dir + "/access", "access revoke cert:app",
 		"apply --json --prune " + dir + "/graph", "policy set orders --durable --max-age 1h --json"} {
 		s := begin(command)
 		s.expect(`(?s)(1 queued event|cert:app gains).*continue\?`)

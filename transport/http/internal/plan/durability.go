@@ -18,11 +18,13 @@ const maxLinkWarnings = 10
 
 func (t Transition) changesPolicies() bool { return !slices.Equal(t.Before.Policies, t.After.Policies) }
 
-// weakens reports whether the policy is may discard a durable event that was would have kept.
-func weakens(was, is fsm.Policy) bool {
-	expiresSooner := is.MaxAge > 0 && (was.MaxAge == 0 || is.MaxAge < was.MaxAge)
-	endsRetry := was.Retry > 0 && is.Retry == 0
-	return was.Durable && (!is.Durable || is.Keep < was.Keep || expiresSooner || endsRetry)
+// weakens reports whether the new policy may discard a queued durable event that the old one kept. If durability ends,
+// the old Keep and Retry still apply to those events.
+func weakens(old, next fsm.Policy) bool {
+	expiresSooner := next.MaxAge > 0 && (old.MaxAge == 0 || next.MaxAge < old.MaxAge)
+	endsRetry := old.Retry > 0 && next.Retry == 0
+	givesUpSooner := next.Durable && (next.Keep < old.Keep || endsRetry)
+	return old.Durable && (expiresSooner || givesUpSooner)
 }
 
 // atRisk counts the queued events of the topics whose policy weakens.

@@ -220,6 +220,11 @@ func TestPlanWarnsOfWeakerDeliveryAndOfTokens(t *testing.T) {
 		{policy(1, 1, 0), "shortens --keep from 2h to 1h", true},
 		{policy(2, 0, 0), "ends --retry", true},
 		{policy(2, 1, 1), `may discard 3 queued events of topic "a"`, true},
+		{fsm.DropPolicy{Pattern: "a"}, "[]", false},
+		{fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: time.Hour}}, "may discard 3", true},
+		{fsm.Batch{Ops: []fsm.Op{
+			fsm.SetPolicy{Policy: fsm.Policy{Pattern: "*", Durable: true}}, fsm.DropPolicy{Pattern: "a"},
+		}}, "may discard 3", true},
 		{fsm.Link{From: "a", To: "b"}, `"b", which is not durable`, false},
 		{fsm.Link{From: "b", To: "a"}, "[]", false},
 		{fsm.DropToken{Name: "root"}, "needs no credentials", true},
