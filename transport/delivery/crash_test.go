@@ -48,7 +48,10 @@ func (o *pollingOpener) Subscriber(r *Receiver, t *topics.Topic, s *topics.Subsc
 	return pollingSender{o.flushDelay, &o.note}
 }
 
-func (o *pollingOpener) Link(*Receiver, *topics.Topic, *topics.Link) Sender { return nil }
+func (o *pollingOpener) Link(r *Receiver, t *topics.Topic, l *topics.Link) Sender {
+	o.receivers.Store(t.Name+"/link "+l.Remote.Identity.Name, r)
+	return pollingSender{note: &o.note}
+}
 
 // syncedRun is one process of a node that keeps its backlogs through a crash.
 type syncedRun struct {

@@ -220,11 +220,16 @@ func (t *Topic) PublishAndConfirm(ctx context.Context, ev *Event) error {
 		t.publish(f, ev, nil, t.hub.sink)
 		return nil
 	}
+	return confirmed(ctx, func(b *Burst) { t.publish(f, ev, b, t.hub.sink) })
+}
+
+// confirmed calls publish for one event, and waits for its sync unless ctx is from [WithBurst].
+func confirmed(ctx context.Context, publish func(*Burst)) error {
 	b, shared := ctx.Value(burstKey{}).(*Burst)
 	if !shared {
 		b = new(Burst)
 	}
-	t.publish(f, ev, b, t.hub.sink)
+	publish(b)
 	if _, err := b.Accepted(true); err != nil || shared {
 		return err
 	}

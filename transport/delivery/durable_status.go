@@ -93,8 +93,7 @@ func (h *Hub) durableProblems() []string {
 		}
 	}
 	for _, f := range h.budget.failed.Files() {
-		files = append(files, fmt.Sprintf("events that a subscriber kept failing on are set aside in %s on node %s (%s); "+
-			"move that file elsewhere, and publish it with floe pub --replay or delete it", f.Path, h.config.Node, eventCount(f.Events)))
+		files = append(files, h.describeFailed(f))
 	}
 	return slices.Concat(h.spoolProblems(), h.refusals.problems(), shorten(heldUp, "subscribers keep failing on an event"),
 		shorten(files, "files with failed events are set aside in that directory"))

@@ -1,11 +1,17 @@
 package delivery
 
+import (
+	"fmt"
+
+	"floe/transport/delivery/internal/failed"
+)
+
 // setAside adds lines to a file of failed events, within the limit of the spool.
 func (b *Budget) setAside(path string, lines []byte) error {
 	return b.store.WriteBeside(int64(len(lines)), func() error { return b.failed.Append(path, lines) })
 }
 
-// FailedEvents counts the events that are set aside, because subscribers kept failing on them.
+// FailedEvents counts the events that are set aside, because their receivers could not take them.
 func (h *Hub) FailedEvents() (events int) {
 	for _, f := range h.budget.failed.Files() {
 		events += f.Events
@@ -22,4 +28,18 @@ func (h *Hub) GiveFailed(send func(name string, lines []byte) error) (events int
 // AdoptFailed stores a piece from another node, and returns once it would survive a crash.
 func (h *Hub) AdoptFailed(name string, lines []byte) error {
 	return h.budget.setAside(h.budget.failed.Named(name), lines)
+}
+
+// describeFailed returns the status line for a file of failed events.
+func (h *Hub) describeFailed(f failed.File) string {
+	receiver := "a subscriber"
+	if f.Kind().Link {
+		receiver = "a link"
+	}
+	cause, repair := receiver+" kept failing on", ""
+	if f.Kind().TooLarge {
+		cause, repair = "are too large for "+receiver, "raise the message size limit that they exceed, "
+	}
+	return fmt.Sprintf("events that %s are set aside in %s on node %s (%s); %smove that file elsewhere, and publish it with "+
+		"floe pub --replay or delete it", cause, f.Path, h.config.Node, eventCount(f.Events), repair)
 }

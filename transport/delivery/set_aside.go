@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"floe/fsm"
+	"floe/transport/delivery/internal/failed"
 )
 
 func (p *reaper) addExhausted(r *Receiver, f Failure) {
@@ -32,9 +35,11 @@ func (r *Receiver) setAside(f Failure) {
 	if ev == nil {
 		return
 	}
-	path, err := r.hub.budget.failed.Path(r.name, r.label()), errNoRecord
-	if record := r.hub.config.Record; record != nil {
-		err = r.hub.budget.setAside(path, record(r.name, at, ev.Parts()))
+	kind := failed.Kind{Link: r.link, TooLarge: errors.Is(f.Err, ErrTooLarge)}
+	path := kind.Mark(r.hub.budget.failed.Path(r.name, r.queue.owner.Name))
+	err := errNoRecord
+	if line := r.record(ev, at); line != nil {
+		err = r.hub.budget.setAside(path, line)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -45,16 +50,28 @@ func (r *Receiver) setAside(f Failure) {
 		r.act(r.failures.notStored(fmt.Errorf("the event cannot be set aside (%v): %w", err, f.Err), r.situation()))
 		return
 	}
-	r.log.Error("an event that a subscriber kept failing on is set aside", "topic", r.name, "receiver", r.label(),
-		"attempts", r.failures.repeats.attempts, "error", f.Err, "file", path)
-	reason := Refused
-	if errors.Is(f.Err, ErrTooLarge) {
-		reason = TooLarge
+	message, reason := "an event that a subscriber kept failing on is set aside", Refused
+	if kind.TooLarge {
+		message, reason = "an event that is too large for a receiver is set aside", TooLarge
 	}
+	r.log.Error(message, "topic", r.name, "receiver", r.label(), "link", r.link,
+		"attempts", r.failures.repeats.attempts, "error", f.Err, "file", path)
 	r.queue.Lose(1, reason)
 	r.reached()
 	r.notified = false
 	r.act(r.failures.stored())
+}
+
+// record returns the line for an event in a file of failed events, or nil if this node keeps none. The line names the
+// receiver only once all nodes can replay such a line.
+func (r *Receiver) record(ev *Event, at time.Time) []byte {
+	switch c := &r.hub.config; {
+	case c.RecordFor != nil && c.Group.View().Version >= fsm.Version8:
+		return c.RecordFor(r.name, Recipient{Identity: r.id, Link: r.link}, at, ev.Parts())
+	case c.Record != nil:
+		return c.Record(r.name, at, ev.Parts())
+	}
+	return nil
 }
 
 // exhaustedEvent returns the rejected event with its arrival time, or nil if the receiver no longer has it. r.mu must be

@@ -132,6 +132,9 @@ type Config struct {
 	ExportIceStorm func(ctx context.Context, v *fsm.View, manager, publish string) (api.IceStormExport, error)
 	// Figures provides delivery stats. If nil, responses omit them.
 	Figures Figures
+	// Redeliver gives an event that was set aside to one recipient; see [delivery.Topic.Redeliver]. If nil, such events
+	// are refused.
+	Redeliver func(context.Context, delivery.Recipient, api.Publish) error
 	// Backlogs counts the events that a removal discards or moves. If nil, responses omit them.
 	Backlogs Backlogs
 	// Natives reports connection-scoped subscribers. If nil, traces omit them.

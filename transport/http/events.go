@@ -31,7 +31,8 @@ type eventService struct {
 	stoppable sync.Map // of stoppableStream, by key
 	sizeMax   int      // largest event in bytes; 0 if unknown
 
-	describe func(*api.Received) (string, error) // may be nil
+	describe  func(*api.Received) (string, error)                          // may be nil
+	redeliver func(context.Context, delivery.Recipient, api.Publish) error // may be nil
 }
 
 // eventBytes is the largest body with events, and admits the longest line that floe pub --replay reads.
@@ -153,6 +154,9 @@ func (s *eventService) publish(ctx context.Context, _ *http.Request, event api.P
 }
 
 func (s *eventService) send(ctx context.Context, event api.Publish) error {
+	if event.Subscriber != nil || event.Link != nil {
+		return s.sendToOne(ctx, event)
+	}
 	if s.events == nil {
 		return errNoEvents
 	}

@@ -24,6 +24,7 @@ type linkService struct {
 	clusters Clusters
 	figures  Figures // may be nil
 	planner  *planner
+	sizeMax  int // this node's message size limit; 0 if unknown
 }
 
 // list returns links, sorted by source and then by creation. Links that leave the graph include this node's stats.
@@ -89,8 +90,26 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 	if op.Remote != nil {
 		s.announce(ctx)
 		link.Encrypted = s.encryption(ctx)[op.Remote.Cluster]
+		link.LowerSizeMax = s.lowerSizeMax(op.Remote.Cluster)
 	}
 	return link, nil
+}
+
+// sizeReporter is implemented by a [Clusters] that knows the message size limits of other clusters.
+type sizeReporter interface {
+	MessageSizeMax(clusterID string) int
+}
+
+var _ sizeReporter = (*federation.Federation)(nil)
+
+// lowerSizeMax returns the value of api.Link.LowerSizeMax.
+func (s *linkService) lowerSizeMax(clusterID string) int {
+	if reporter, ok := s.clusters.(sizeReporter); ok {
+		if limit := reporter.MessageSizeMax(clusterID); limit < s.sizeMax {
+			return limit
+		}
+	}
+	return 0
 }
 
 // policyReporter is implemented by a [Clusters] that can query the policy of another cluster's topic.

@@ -19,6 +19,7 @@ package native
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -236,6 +237,28 @@ func (n *Native) Publish(ctx context.Context, topic string, m Message) error {
 		}
 	}
 	return t.PublishAndConfirm(ctx, ev)
+}
+
+// Redeliver is like Publish for an event that was set aside; see [delivery.Topic.Redeliver]. It confirms with the leader
+// that a recipient is gone.
+func (n *Native) Redeliver(ctx context.Context, topic string, to delivery.Recipient, m Message) error {
+	ev, err := n.newEvent(m)
+	if err != nil {
+		return err
+	}
+	if t := n.config.Hub.Topic(topic); t != nil {
+		if err := t.Redeliver(ctx, to, ev); !errors.Is(err, delivery.ErrReceiverGone) {
+			return err
+		}
+	}
+	if _, err := n.config.Group.Read(ctx); err != nil {
+		return err
+	}
+	t := n.config.Hub.Topic(topic)
+	if t == nil {
+		return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: topic}
+	}
+	return t.Redeliver(ctx, to, ev)
 }
 
 // newEvent encodes a message. Its errors are *TooLarge and *Invalid.

@@ -29,6 +29,11 @@ type Publish struct {
 	Mode *uint8 `json:"mode,omitempty"`
 	// RawContext, if not empty, replaces Context. It is in Ice's encoding.
 	RawContext []byte `json:"raw_context,omitempty"`
+	// Subscriber is the Ice identity of the only subscriber that gets the event, which then keeps its floe.id. Files of
+	// failed events have it. The caller must also be permitted to manage the topic.
+	Subscriber *string `json:"subscriber,omitempty"`
+	// Link is like Subscriber, with the identity of a linked topic outside the cluster. The link's cost does not apply.
+	Link *string `json:"link,omitempty"`
 
 	// Time is ignored. It lets a recorded event be published unchanged, as do the following fields.
 	Time      time.Time       `json:"time,omitzero"`

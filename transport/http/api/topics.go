@@ -45,6 +45,9 @@ type Link struct {
 	Encrypted *bool `json:"encrypted,omitempty"`
 	// EndsDurability is set in the response to a new link that leads from a durable topic to an ordinary one.
 	EndsDurability bool `json:"ends_durability,omitempty"`
+	// LowerSizeMax is set in the response to a new link if the other cluster has a lower message size limit than the
+	// responding node. It is that cluster's limit, in bytes.
+	LowerSizeMax int `json:"lower_size_max,omitempty"`
 	// Figures holds the responding node's stats for a link that leaves the cluster or leads to RMR messages. Its state
 	// shows whether the target is reachable. It is set only when links are listed.
 	*Figures

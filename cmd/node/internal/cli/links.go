@@ -67,6 +67,10 @@ func runLink(ctx context.Context, s *session, c *call) error {
 	if err == nil && link.Cost != req.Cost {
 		fprintf(s.err, "the repaired link keeps its cost %d; --replace changes it\n", link.Cost)
 	}
+	if link.LowerSizeMax > 0 {
+		fprintf(s.err, "warning: the cluster of %q has a lower --message-size-max (%d bytes); the link drops larger events, "+
+			"or sets them aside if %q is durable\n", link.To, link.LowerSizeMax, link.From)
+	}
 	if link.EndsDurability {
 		s.printWarnings([]string{link.DurabilityWarning()})
 	}

@@ -69,6 +69,9 @@ func (r *recording) parse(text []byte) (replayStep, error) {
 		return step, err
 	}
 	if r.redirect != nil {
+		if r.redirect.Subject != "" || r.redirect.Topic != ev.Topic { // a failed event's receiver belongs to its own topic
+			ev.Subscriber, ev.Link = nil, nil
+		}
 		ev.Topic, ev.Subject = r.redirect.Topic, r.redirect.Subject
 	}
 	step.event, step.due = ev, r.dueAt(ev.Time)

@@ -55,10 +55,11 @@ func (n *Node) makeDelivery() error {
 		Node: n.cluster.ID(), Group: n.cluster, Opener: n.sender, Confirm: askVoters(n.cluster), Messages: n.bridge.sendAsMessage,
 		Log:      n.log.Named("delivery"),
 		Presence: n.presence, Ping: n.sender.Ping,
-		Record:   func(topic string, at time.Time, e proto.Event) []byte { return RecordingLine(&topic, at, e) },
-		Budget:   n.budget,
-		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
-		Interval: o.DiscardInterval, ResumeGrace: o.SendTimeout, Discarded: n.discards.Add,
+		Record:    func(topic string, at time.Time, e proto.Event) []byte { return RecordingLine(&topic, at, e) },
+		RecordFor: failedLine,
+		Budget:    n.budget,
+		Queue:     queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
+		Interval:  o.DiscardInterval, ResumeGrace: o.SendTimeout, Discarded: n.discards.Add,
 		StrictCost: o.IceService.Version.StrictCost,
 	})
 	n.bridge.deliver, n.bridge.limit = n.hub.DeliverMessage, o.MessageSizeMax

@@ -11,6 +11,7 @@ import (
 	"floe/cmd/node/internal/server/peercall"
 	"floe/fsm"
 	"floe/topics/access"
+	"floe/transport/delivery"
 	"floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/native"
@@ -176,15 +177,28 @@ func (f eventsAPI) Publish(ctx context.Context, p api.Publish) error {
 	if err := standing.Await(ctx, &f.standing, standing.Event); err != nil {
 		return err
 	}
+	m := messageOf(p)
+	if p.Subject != "" {
+		return eventError(f.native.PublishSubject(ctx, p.Subject, m))
+	}
+	return eventError(f.native.Publish(ctx, p.Topic, m))
+}
+
+// redeliver implements http.Config.Redeliver.
+func (n *Node) redeliver(ctx context.Context, to delivery.Recipient, p api.Publish) error {
+	if err := standing.Await(ctx, &n.standing, standing.Event); err != nil {
+		return err
+	}
+	return eventError(n.native.Redeliver(ctx, p.Topic, to, messageOf(p)))
+}
+
+func messageOf(p api.Publish) native.Message {
 	m := native.Message{Operation: p.Operation, Context: p.Context, Data: p.Data, Text: p.AsString,
 		Encapsulation: p.Encapsulation}
 	if p.Mode != nil {
 		m.Mode = *p.Mode
 	}
-	if p.Subject != "" {
-		return eventError(f.native.PublishSubject(ctx, p.Subject, m))
-	}
-	return eventError(f.native.Publish(ctx, p.Topic, m))
+	return m
 }
 
 // eventError converts the errors of package native to those of the API.

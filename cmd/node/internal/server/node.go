@@ -271,7 +271,7 @@ func (n *Node) makeHTTP() error {
 
 		OldManager: readRtmgr, ExportIceStorm: n.exportIceStorm,
 
-		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax,
+		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax, Redeliver: n.redeliver,
 		StrictCost: n.options.IceService.Version.StrictCost,
 
 		RefuseReserved: n.options.RefuseReserved,

@@ -4,21 +4,40 @@ import (
 	"encoding/json"
 	"time"
 
+	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
 )
 
 // RecordingLine returns a stored event as a line for floe pub --replay. topic is nil if it is unknown.
 func RecordingLine(topic *string, at time.Time, e proto.Event) []byte {
+	return recordingLine(addressee{Topic: topic}, at, e)
+}
+
+// failedLine returns a line that floe pub --replay delivers to one recipient.
+func failedLine(topic string, to delivery.Recipient, at time.Time, e proto.Event) []byte {
+	name := proto.Identity(to.Identity).String()
+	if to.Link {
+		return recordingLine(addressee{Topic: &topic, Link: &name}, at, e)
+	}
+	return recordingLine(addressee{Topic: &topic, Subscriber: &name}, at, e)
+}
+
+// addressee has the fields of a line that select its receivers. Each may be nil.
+type addressee struct{ Topic, Subscriber, Link *string }
+
+func recordingLine(to addressee, at time.Time, e proto.Event) []byte {
 	entries := map[string]string{}
 	for key, value := range e.Context.All() {
 		entries[string(key)] = string(value)
 	}
 	line, _ := json.Marshal(struct { // cannot fail: any time in Unix nanoseconds has a year of four digits
-		Topic *string `json:"topic,omitempty"` // hides that of Received, since "" is a valid name
-		Cost  *int32  `json:"cost,omitempty"`  // the context has it
+		Topic      *string `json:"topic,omitempty"` // hides that of Received, since "" is a valid name
+		Subscriber *string `json:"subscriber,omitempty"`
+		Link       *string `json:"link,omitempty"`
+		Cost       *int32  `json:"cost,omitempty"` // the context has it
 		api.Received
-	}{Topic: topic, Received: api.Received{
+	}{Topic: to.Topic, Subscriber: to.Subscriber, Link: to.Link, Received: api.Received{
 		Operation: string(e.Operation), Mode: &e.Mode, Context: entries, RawContext: e.Context,
 		Data: e.Encaps, Encapsulation: true, Time: at.UTC(),
 	}})

@@ -1,4 +1,4 @@
-// Package failed keeps the events that subscribers kept failing on, as lines in one file for each subscriber. The files
+// Package failed keeps the events that receivers could not take, as lines in one file for each receiver and kind. The files
 // belong to the operator, who may move, edit or delete them at any time, so none stays open.
 package failed
 
@@ -53,10 +53,10 @@ func In(spool string) *Dir {
 
 var unsafeInName = regexp.MustCompile(`^[.-]|[^\w.-]`)
 
-// Path returns the file of a subscriber. Its name needs no quotes in a shell.
-func (d *Dir) Path(topic, subscriber string) string {
+// Path returns the file of a subscriber or link. Its name needs no quotes in a shell.
+func (d *Dir) Path(topic, receiver string) string {
 	return filepath.Join(d.path, fmt.Sprintf("%.80s+%.80s+%08x.jsonl", unsafeInName.ReplaceAllString(topic, "_"),
-		unsafeInName.ReplaceAllString(subscriber, "_"), crc32.ChecksumIEEE([]byte(topic+"\x00"+subscriber))))
+		unsafeInName.ReplaceAllString(receiver, "_"), crc32.ChecksumIEEE([]byte(topic+"\x00"+receiver))))
 }
 
 // Load finds the files of earlier processes.

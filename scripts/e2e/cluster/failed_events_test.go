@@ -1,0 +1,157 @@
+package cluster
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"floe/scripts/e2e/internal/harness"
+	"floe/scripts/floetest"
+	"floe/scripts/suite/ice"
+	"floe/transport/http/api"
+	"floe/transport/ice/proto"
+)
+
+// idRecorder is a subscriber of the topic A that records the floe.id of each event that it accepts.
+type idRecorder struct {
+	throws atomic.Bool
+	mu     sync.Mutex
+	ids    []string
+}
+
+func recordIDs(t *testing.T, n *floetest.Node, identity string) *idRecorder {
+	s := new(idRecorder)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	noError(t, err)
+	t.Cleanup(ice.ServeOrBreak(l, func(r *proto.Request) error {
+		id, isEvent := r.Context.Lookup("floe.id")
+		if !isEvent {
+			return nil
+		}
+		if s.throws.Load() {
+			return ice.ErrThrow
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.ids = append(s.ids, string(id))
+		return nil
+	}).Close)
+	proxy := fmt.Sprintf("%s:tcp -h 127.0.0.1 -p %d", identity, l.Addr().(*net.TCPAddr).Port)
+	harness.SubscribeProxy(t, n, "A", proxy, map[string]string{"reliability": "ordered"})
+	return s
+}
+
+func (s *idRecorder) await(t *testing.T, events int) (ids []string) {
+	t.Helper()
+	waitUntil(t, "the events", func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		ids = slices.Clone(s.ids)
+		return len(ids) >= events
+	})
+	return ids
+}
+
+// startDurablePair starts two clusters with a durable topic A. The flags are for east, which knows west.
+func startDurablePair(t *testing.T, flags ...string) (east, west *floetest.Node) {
+	east, west = floetest.NewNode(t, "east"), floetest.NewNode(t, "west")
+	east.Start(flags...)
+	west.Start()
+	for _, n := range []*floetest.Node{east, west} {
+		n.WaitReady()
+		n.Must("create", "A")
+		n.Must("policy", "set", "A", "--durable", "--retry", "300ms")
+	}
+	east.Must("clusters", "add", "west", west.Peer())
+	return east, west
+}
+
+// takeFailedFile waits for a problem with that text, and moves the only file of failed events out of the spool.
+func takeFailedFile(t *testing.T, n *floetest.Node, problem string) string {
+	n.WaitStatus(problem, func(s api.Status) bool { return strings.Contains(fmt.Sprint(s.Problems), problem) })
+	files, _ := filepath.Glob(filepath.Join(n.Dir, "spool", "failed", "*"))
+	if len(files) != 1 {
+		t.Fatalf("files of failed events: %q", files)
+	}
+	moved := filepath.Join(t.TempDir(), "failed.jsonl")
+	noError(t, os.Rename(files[0], moved))
+	return moved
+}
+
+func TestFailedEventReturnsOnlyToItsSubscriber(t *testing.T) {
+	east, west := startDurablePair(t)
+	if out := east.Floe("link", "A", "west/A"); out.Exit != 0 || strings.Contains(out.Stderr, "size") {
+		t.Fatalf("a link between equal limits: %+v", out)
+	}
+	const identity = `shop/bill\/ing`
+	billing, shipping, far := recordIDs(t, east, identity), recordIDs(t, east, "shipping"), recordIDs(t, west, "far")
+	billing.throws.Store(true)
+	east.Must("pub", "A", "one")
+	file := takeFailedFile(t, east, "kept failing on are set aside")
+	billing.throws.Store(false)
+
+	line, err := os.ReadFile(file)
+	noError(t, err)
+	noError(t, os.WriteFile(file, append(line, `{"topic":"A","text":"an older line, for all"}`...), 0o600))
+	east.Must("pub", "--replay", file)
+	want := billing.await(t, 2)
+	for _, other := range []*idRecorder{shipping, far} {
+		if got := other.await(t, 2); !slices.Equal(got, want) {
+			t.Errorf("got the ids %q, want %q", got, want)
+		}
+	}
+
+	east.Must("unsubscribe", "A", identity)
+	wantExit(t, east.Floe("pub", "--replay", file), 1, "only for the subscriber")
+	wantExit(t, east.Floe("pub", "--replay", file, "A"), 1, "only for the subscriber")
+	east.Must("create", "B")
+	wantExit(t, east.Floe("pub", "--replay", file, "B"), 0, "published 2 events")
+}
+
+func TestFailedEventNeedsThePermissionToManageItsTopic(t *testing.T) {
+	n := floetest.StartNode(t, "n1")
+	n.Must("create", "A")
+	recordIDs(t, n, "s")
+	write := func(text string) string {
+		file := filepath.Join(t.TempDir(), "file")
+		noError(t, os.WriteFile(file, []byte(text), 0o600))
+		return file
+	}
+	file := write(`{"topic":"A","subscriber":"s","text":"one"}`)
+	admin := write(n.Must("token", "add", "admin", "--role", "cluster"))
+	replayAs := func(args ...string) floetest.Output {
+		token := write(n.Must(append([]string{"token", "add", "--token-file", admin}, args...)...))
+		return n.Floe("pub", "--replay", file, "--token-file", token)
+	}
+	wantExit(t, replayAs("publisher", "--role", "publish"), 1, "needs the role operate")
+	wantExit(t, replayAs("neighbor", "--publish", "A", "--manage", "B"), 1, "permission denied")
+	wantExit(t, replayAs("owner", "--publish", "A", "--manage", "A"), 0, "published 1 event")
+}
+
+func TestFailedEventThatWasTooLargeCrossesOnlyItsLink(t *testing.T) {
+	raised := []string{"--message-size-max", "4194304"}
+	east, west := startDurablePair(t, raised...)
+	wantExit(t, east.Floe("link", "A", "west/A", "9"), 0, "lower --message-size-max (1048576 bytes)")
+	near, far := recordIDs(t, east, "near"), recordIDs(t, west, "far")
+	large := `{"topic":"A","cost":5,"text":"` + strings.Repeat("x", 1_500_000) + `"}`
+	wantExit(t, floetest.FloeInput(t, large, "pub", "--replay", "-", "--addr", east.HTTP()), 0, "")
+	file := takeFailedFile(t, east, "are too large for a link")
+
+	west.Stop()
+	west.Start(raised...)
+	west.WaitReady()
+	east.Must("link", "A", "west/A", "1", "--replace")
+	east.Must("pub", "--replay", file)
+	east.Must("pub", "A", "small")
+	if got, want := far.await(t, 2), near.await(t, 2); !slices.Equal(got, want) {
+		t.Errorf("got the ids %q, want %q", got, want)
+	}
+	east.Must("unlink", "A", "west/A")
+	wantExit(t, east.Floe("pub", "--replay", file), 1, "only for the link")
+}
