@@ -58,6 +58,7 @@ type Budget struct {
 	config BudgetConfig
 	store  *backlog.Store
 	health health
+	losses losses
 	failed *failed.Dir
 	saved  atomic.Pointer[[]*savedBacklog] // not resumed yet; replaced under the hub's lock
 }
@@ -85,7 +86,7 @@ func newBudget(c BudgetConfig, dir spool.FS) *Budget {
 		FS: dir, Memory: c.Memory, SpoolBytes: c.SpoolBytes, Sync: c.Sync, Stall: c.Stall, Beside: b.failed.Measure,
 		Failed: b.health.failed, Full: b.health.full, Corrupt: func() { b.health.errors.Add(1) },
 		LostSaved: func(owner []byte, events int, cause error) {
-			b.health.dropped(new(parseOwner(owner)).describe(), events, cause)
+			b.reportDrop(new(parseOwner(owner)).describe(), events, cause)
 		},
 	})
 	b.setSaved(nil)
@@ -118,7 +119,7 @@ func (b *Budget) Open() error {
 	b.health.noteSetAside(found.SetAside)
 	switch {
 	case found.Corrupt != nil:
-		b.health.manifestUnusable(found.Corrupt, len(saved))
+		b.reportManifest(found.Corrupt, len(saved))
 	case !found.Clean && slices.ContainsFunc(saved, func(s *savedBacklog) bool { return !s.Durable }):
 		b.config.Log.Warn("the node did not stop cleanly, so its backlogs may lack the events of the last moments")
 	case found.Discarded > 0 && !found.Clean && b.config.Sync == 0: // otherwise they were delivered, or were for streams

@@ -52,7 +52,8 @@ func (b *Budget) Stats() BudgetStats {
 		}
 		q.owner.Lock.Unlock()
 		if found {
-			backlog.Client, backlog.Address = q.owner.client()
+			reader := q.owner.party()
+			backlog.Client, backlog.Address = reader.client, reader.address
 			s.Backlogs = append(s.Backlogs, backlog)
 		}
 	}

@@ -133,7 +133,10 @@ func checkReleased(t *testing.T, b *Budget) {
 
 func checkProblem(t *testing.T, b *Budget, want string) {
 	t.Helper()
-	eventually(t, "a problem contains "+want, func() bool { return strings.Contains(strings.Join(b.health.problems(), "\n"), want) })
+	eventually(t, "a problem contains "+want, func() bool {
+		lost, _ := b.losses.describe("")
+		return strings.Contains(strings.Join(append(lost, b.health.problems()...), "\n"), want)
+	})
 }
 
 // flood offers events of 1 KiB to stalled readers, beside one that keeps up.

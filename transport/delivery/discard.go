@@ -50,11 +50,11 @@ func (h *Hub) discard(o *savedOwner, events int, cause error) {
 		return
 	}
 	whose := o.describe()
+	d := Discard{whose.Topic, o.Topic, o.Serial, o.Link, whose.Name, events, cause, o.Durable}
 	if h.config.Discarded != nil {
-		h.config.Discarded(Discard{whose.Topic, o.Topic, o.Serial, o.Link, whose.Name, events, cause, o.Durable})
-		return
+		h.config.Discarded(d)
 	}
-	h.log.Warn("dropping a backlog", "topic", whose.Topic, "receiver", whose.Name, "dropped", events, "cause", cause)
+	h.discards.add(d)
 }
 
 // discardUnqueued is discard for events that no receiver has counted. h.mu must be held.

@@ -63,8 +63,8 @@ func (a ailment) String() string {
 
 var uuid = regexp.MustCompile(`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
 
-// Warnings describes the durable subscribers whose events wait, but are not harmed yet. The texts have no counts or
-// times, so that those of several nodes can be merged.
+// Warnings describes the durable subscribers whose events wait, but are not harmed yet. Those texts have no counts or
+// times, so that those of several nodes can be merged. It also lists the discarded backlogs that are no problem.
 func (h *Hub) Warnings() []string {
 	var warnings, collections []string
 	random := map[string][]string{} // by topic
@@ -81,7 +81,8 @@ func (h *Hub) Warnings() []string {
 			"(%d, such as %q); a program that returns with a new UUID does not get them: give it a stable identity, and remove "+
 			"the old ones with floe unsubscribe", topic, len(names), names[0]))
 	}
-	return append(shorten(warnings, "durable subscribers do not take their events"), shorten(collections, "topics do so")...)
+	_, discarded := h.recentLosses()
+	return slices.Concat(discarded, shorten(warnings, "durable subscribers do not take their events"), shorten(collections, "topics do so"))
 }
 
 // durableProblems describes the harm to the events of durable topics.
@@ -95,7 +96,8 @@ func (h *Hub) durableProblems() []string {
 	for _, f := range h.budget.failed.Files() {
 		files = append(files, h.describeFailed(f))
 	}
-	return slices.Concat(h.spoolProblems(), h.refusals.problems(), shorten(heldUp, "subscribers keep failing on an event"),
+	lost, _ := h.recentLosses()
+	return slices.Concat(h.spoolProblems(), lost, shorten(heldUp, "subscribers keep failing on an event"),
 		shorten(files, "files with failed events are set aside in that directory"))
 }
 
@@ -109,7 +111,7 @@ func (h *Hub) spoolProblems() (problems []string) {
 	add := func(effect string, owner []byte, events, bytes int) {
 		whose := new(parseOwner(owner)).describe()
 		problems = append(problems, fmt.Sprintf("%s: %s holds %d events in %d bytes; bring it back or remove it%s",
-			effect, whose.describe(), events, bytes, ageAdvice(v, whose.Topic)))
+			effect, whose.party(), events, bytes, ageAdvice(v, whose.Topic)))
 	}
 	if owner, held := store.Full(); owner != nil {
 		add("the spool is full, so durable topics refuse events", owner, held.Events, held.Bytes)

@@ -87,8 +87,8 @@ type Config struct {
 	// ResumeGrace is how long a receiver with a saved backlog may be unreachable after [Hub.Resume] before its failures
 	// count. The default is 60 s.
 	ResumeGrace time.Duration
-	// Discarded is called for each backlog that is dropped with its receiver. It must not block or call the hub. If it is
-	// nil, the hub logs a warning.
+	// Discarded is called for each backlog that is dropped with its receiver. It must not block or call the hub. It may
+	// be nil.
 	Discarded func(Discard)
 }
 
@@ -115,7 +115,7 @@ type Hub struct {
 	group    Group
 	budget   *Budget
 	reaper   *reaper
-	refusals refusals
+	discards discardQueue
 	taps     []Tap
 	sink     Sink
 	topics   sync.Map // topics.ID -> *Topic
@@ -160,7 +160,7 @@ func New(config Config) *Hub {
 	h := &Hub{
 		config: config, log: config.Log, group: config.Group, budget: config.Budget, sink: noSink{},
 		open: make(map[*Topic]struct{}), idPrefix: rand.Text()[:16] + "-", policyWork: wake.NewSignal(),
-		removals: newRemovals(),
+		removals: newRemovals(), discards: discardQueue{added: wake.NewSignal()},
 	}
 	h.adopted.L = &h.mu
 	h.limits.Store(&config.Queue)
@@ -233,6 +233,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { h.reaper.run(ctx) })
 	wg.Go(func() { h.budget.logSlow(ctx) })
+	wg.Go(func() { h.watchDiscards(ctx) })
 	wg.Go(func() { h.checkPolicies(ctx) })
 	for ctx.Err() == nil {
 		changed := h.group.Changed()
@@ -244,6 +245,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	wg.Wait()
 	h.closeAll()
 	h.awaitAdoptions()
+	h.reportDiscards()
 	return nil
 }
 

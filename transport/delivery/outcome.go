@@ -45,7 +45,9 @@ func (r *Receiver) Lose(n int, reason Reason) {
 
 func (r *Receiver) lose(n int, reason Reason) {
 	r.queue.Lose(n, reason)
-	if reason == TooLarge {
+	if r.Durable() && n > 0 {
+		r.reportLoss(lostFromQueue, n, reason.String())
+	} else if reason == TooLarge {
 		r.hub.budget.health.warn("dropping an event that is too large for a receiver", "topic", r.name, "receiver", r.label())
 	}
 }
@@ -105,9 +107,9 @@ func (r *Receiver) Reject(f Failure, events ...*Event) {
 	}
 	for _, ev := range events {
 		r.queue.moveToFront(ev)
-		r.lose(1, Refused)
+		r.queue.Lose(1, Refused)
 	}
-	r.hub.refusals.add(r, len(events), f.Err)
+	r.reportLoss(lostByRefusal, len(events), fmt.Sprint(f.Err))
 	r.reached()
 	r.settle()
 }

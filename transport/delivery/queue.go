@@ -67,7 +67,7 @@ func (r *queueRef) Lost(events int, cause error) {
 	}
 	q.read()
 	q.owner.Lock.Unlock()
-	q.budget.health.dropped(&q.owner, events, cause)
+	q.budget.reportDrop(&q.owner, events, cause)
 }
 
 // NewQueue returns an empty queue outside any budget; see [Budget.NewQueue].

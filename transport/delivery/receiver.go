@@ -187,9 +187,11 @@ func (r *Receiver) unsent() (n int, sending bool) {
 }
 
 // label formats the receiver's identity as Ice tools do.
-func (r *Receiver) label() string {
-	if r.id.Category == "" {
-		return r.id.Name
+func (r *Receiver) label() string { return labelOf(r.id) }
+
+func labelOf(id topics.Identity) string {
+	if id.Category == "" {
+		return id.Name
 	}
-	return r.id.Category + "/" + r.id.Name
+	return id.Category + "/" + id.Name
 }

@@ -201,13 +201,21 @@ func (r *Receiver) start(err error) {
 	case err == nil:
 		r.resumeSender(owner)
 	default:
-		r.Lose(len(owner.Held), QueueFull)
-		r.hub.budget.health.dropped(&r.queue.owner, len(owner.Held), err)
+		r.loseHeld(len(owner.Held), err)
 	}
 	r.mu.Lock()
 	r.resuming = nil
 	r.mu.Unlock()
 	r.queueChanged()
+}
+
+func (r *Receiver) loseHeld(events int, cause error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.failures.state != closed {
+		r.queue.Lose(events, QueueFull)
+		r.reportLoss(lostFromQueue, events, cause.Error())
+	}
 }
 
 func (r *Receiver) resumeSender(owner *savedOwner) {

@@ -48,7 +48,7 @@ func (b *Budget) checkSlow(logged map[*Queue]bool) map[*Queue]bool {
 		case slow && lines < slowLines:
 			still[q], lines = true, lines+1
 			b.health.log.Warn("slow client, its backlog is waiting",
-				append(q.owner.logFields(), "events", events, "bytes", bytes, "age", age.Round(time.Second))...)
+				append(q.owner.party().logFields(), "events", events, "bytes", bytes, "age", age.Round(time.Second))...)
 		}
 	}
 	return still

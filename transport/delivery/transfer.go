@@ -282,7 +282,7 @@ func (h *Hub) Adopt(ctx context.Context, parcels []Parcel) (gone int, err error)
 	for i, p := range parcels {
 		runs[i].Entries, runs[i].Source = p.entries(now, h.budget.store.Correction()), p.Giver
 		for _, share := range p.Shares {
-			owner := savedOwner{Cluster: p.Cluster, Topic: p.Topic, Serial: share.Serial, Label: share.Label}
+			owner := savedOwner{Cluster: p.Cluster, Topic: p.Topic, Serial: share.Serial, Label: share.Label, Durable: p.Durable}
 			r := h.find(v, &owner)
 			if r == nil {
 				gone += share.To - share.From

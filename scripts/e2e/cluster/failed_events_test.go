@@ -89,7 +89,7 @@ func TestFailedEventReturnsOnlyToItsSubscriber(t *testing.T) {
 	if out := east.Floe("link", "A", "west/A"); out.Exit != 0 || strings.Contains(out.Stderr, "size") {
 		t.Fatalf("a link between equal limits: %+v", out)
 	}
-	const identity = `shop/bill\/ing`
+	const identity = `shop/bill\/ing\351`
 	billing, shipping, far := recordIDs(t, east, identity), recordIDs(t, east, "shipping"), recordIDs(t, west, "far")
 	billing.throws.Store(true)
 	east.Must("pub", "A", "one")

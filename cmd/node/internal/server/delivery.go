@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"floe/cmd/node/internal/server/discard"
 	"floe/cmd/node/internal/server/peercall"
 	"floe/transport/delivery"
 	"floe/transport/ice/client"
@@ -50,7 +49,6 @@ func (n *Node) makeDelivery() error {
 		MessageSizeMax: o.MessageSizeMax, Timeouts: o.IceService.Timeouts, Discovery: n.newDiscovery(),
 		LinkMessageSizeMax: o.LinkMessageSizeMax, QueueMemory: int(memory),
 	})
-	n.discards = discard.NewJournal(n.cluster.View, n.log.Named("delivery"))
 	n.hub = delivery.New(delivery.Config{
 		Node: n.cluster.ID(), Group: n.cluster, Opener: n.sender, Confirm: askVoters(n.cluster), Messages: n.bridge.sendAsMessage,
 		Log:      n.log.Named("delivery"),
@@ -59,7 +57,7 @@ func (n *Node) makeDelivery() error {
 		RecordFor: failedLine,
 		Budget:    n.budget,
 		Queue:     queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
-		Interval:  o.DiscardInterval, ResumeGrace: o.SendTimeout, Discarded: n.discards.Add,
+		Interval:  o.DiscardInterval, ResumeGrace: o.SendTimeout,
 		StrictCost: o.IceService.Version.StrictCost,
 	})
 	n.bridge.deliver, n.bridge.limit = n.hub.DeliverMessage, o.MessageSizeMax

@@ -56,7 +56,6 @@ type Node struct {
 	sender      *client.Client
 	dedupe      *client.Dedupe
 	budget      *delivery.Budget
-	discards    *discard.Journal
 	hub         *delivery.Hub
 	handover    *handover.Service
 	counter     *discard.Counter

@@ -2,7 +2,9 @@ package server
 
 import (
 	"encoding/json"
+	"fmt"
 	"time"
+	"unicode/utf8"
 
 	"floe/transport/delivery"
 	"floe/transport/http/api"
@@ -16,11 +18,28 @@ func RecordingLine(topic *string, at time.Time, e proto.Event) []byte {
 
 // failedLine returns a line that floe pub --replay delivers to one recipient.
 func failedLine(topic string, to delivery.Recipient, at time.Time, e proto.Event) []byte {
-	name := proto.Identity(to.Identity).String()
+	name := identityInJSON(proto.Identity(to.Identity))
 	if to.Link {
 		return recordingLine(addressee{Topic: &topic, Link: &name}, at, e)
 	}
 	return recordingLine(addressee{Topic: &topic, Subscriber: &name}, at, e)
+}
+
+// identityInJSON formats an identity. If that is not UTF-8, which JSON requires, it uses Ice's octal escapes.
+func identityInJSON(id proto.Identity) string {
+	text := id.String()
+	if utf8.ValidString(text) {
+		return text
+	}
+	var escaped []byte
+	for _, c := range []byte(text) {
+		if c < utf8.RuneSelf {
+			escaped = append(escaped, c)
+		} else {
+			escaped = fmt.Appendf(escaped, `\%o`, c)
+		}
+	}
+	return string(escaped)
 }
 
 // addressee has the fields of a line that select its receivers. Each may be nil.

@@ -48,7 +48,7 @@ func (n *Node) report() api.NodeReport {
 		ID: n.cluster.ID(), Answers: true, AppliedIndex: n.cluster.View().Index, ContactAge: -1,
 		Connections: map[string]int{}, UptimeSeconds: time.Since(n.started).Seconds(),
 		Problems: append(append(n.cluster.Problems(), n.hub.Problems()...), n.problems()...),
-		Warnings: slices.Concat(n.options.listenerWarnings(n.cluster.View()), n.discards.Warnings(n.cluster.ID()),
+		Warnings: slices.Concat(n.options.listenerWarnings(n.cluster.View()),
 			n.handover.Warnings(), n.hub.Warnings(), n.linkGrowth.warnings(), n.routeWarnings(), n.iceWarnings(), n.keeper.Warnings()),
 	}
 	if age, ever := n.cluster.LastContact(); ever {

@@ -167,7 +167,6 @@ func (n *Node) problems() []string {
 	all := append(n.tlsProblems(), n.routeProblems()...)
 	all = append(all, n.federation.Problems()...)
 	all = append(all, n.native.Problems()...)
-	all = append(all, n.discards.Problems(n.cluster.ID())...)
 	all = append(all, n.standing.problems()...)
 	all = append(all, n.heldDrops.problems()...)
 	all = append(all, n.handover.Problems()...)

@@ -26,6 +26,7 @@ const (
 type journal struct {
 	state       Change // the sum of all changes, including those that failed
 	size, limit int64  // of the file; nothing is appended once size reaches limit
+	marked      bool   // see markerName
 }
 
 // Commit durably applies a change to the manifest, normally with one append and one sync. A change that fails may take
@@ -45,18 +46,21 @@ func (s *Spool) Commit(c Change) error {
 	}
 	if err != nil {
 		j.limit = 0 // a file whose sync has failed cannot be trusted again
+		return err
 	}
-	return err
+	s.markDurable(c)
+	return nil
 }
 
 // Forget durably deletes the manifest's file. The next [Spool.Commit] restores it. It fails if a backlog is durable.
 func (s *Spool) Forget() error {
-	for _, b := range s.journal.state.Backlogs {
-		if b.Durable {
-			return errors.New("the manifest lists durable backlogs")
-		}
+	if s.journal.state.hasDurable() {
+		return errors.New("the manifest lists durable backlogs")
 	}
 	s.journal.limit = 0
+	if err := s.unmark(); err != nil {
+		return err
+	}
 	// A spare that outlasts the manifest would report it as missing.
 	if err := s.removeSynced(spareName); err != nil {
 		return err

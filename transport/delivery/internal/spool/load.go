@@ -37,6 +37,8 @@ func (s *Spool) Load() (found Found, err error) {
 	if err != nil {
 		return found, err
 	}
+	_, s.journal.marked = files[markerName]
+	delete(files, markerName)
 	if size, exists := files[manifestName]; exists {
 		text, err := s.readFile(manifestName, size)
 		if err != nil {
@@ -45,7 +47,7 @@ func (s *Spool) Load() (found Found, err error) {
 		if s.journal.state, err = parseManifest(text); err != nil {
 			found.Corrupt = fmt.Errorf("%s: %w", s.fs.Path(manifestName), err)
 		}
-	} else if _, exists := files[spareName]; exists {
+	} else if _, exists := files[spareName]; exists || s.journal.marked {
 		found.Corrupt = fmt.Errorf("%s is missing", s.fs.Path(manifestName))
 	}
 	if found.Corrupt != nil {

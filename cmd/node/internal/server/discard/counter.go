@@ -1,3 +1,4 @@
+// Package discard counts, on all nodes, the backlogs that a command would discard with their subscription, link or topic.
 package discard
 
 import (
@@ -103,4 +104,12 @@ func Sum(q *api.Queues, match func(api.Backlog) bool) (events int) {
 		}
 	}
 	return events
+}
+
+// label returns the name by which package delivery knows a receiver.
+func label(id topics.Identity) string {
+	if id.Category == "" {
+		return id.Name
+	}
+	return id.Category + "/" + id.Name
 }

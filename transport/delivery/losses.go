@@ -1,0 +1,246 @@
+package delivery
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/transport/seldom"
+)
+
+const (
+	// lossShown is how long the status lists a loss.
+	lossShown = 10 * time.Minute
+	// maxReported limits the status lines of one kind.
+	maxReported = 10
+	// refusalsLogged is how often the count of a subscriber that refuses events is logged.
+	refusalsLogged = 5 * time.Second
+)
+
+// lossKind is a way to lose queued events.
+type lossKind int
+
+const (
+	lostByRefusal    lossKind = iota // a subscriber threw, and its policy repeats nothing
+	lostFromQueue                    // the spool could not keep or read them, or the sender gave them up
+	lostWithReceiver                 // their subscription, link or topic is gone
+	lostWithOthers                   // the sum of the smallest of lostWithReceiver beyond maxReported
+	lostManifest                     // the number of events is unknown
+)
+
+// loss is events that a receiver will never get.
+type loss struct {
+	kind   lossKind
+	from   party
+	events int
+	cause  string
+	// harmless makes it a warning instead of a problem. For durable events, only a requested removal is harmless.
+	harmless bool
+}
+
+// losses reports lost events in the log and the status. Each acknowledged durable event that is not delivered, handed
+// over, set aside or expired must pass through report. Its lock comes after all others.
+type losses struct {
+	lines seldom.Lines[struct{}]
+
+	mu     sync.Mutex
+	series map[lossKey]*lossSeries
+	pruned time.Time
+}
+
+// lossKey identifies the losses that share a status line.
+type lossKey struct {
+	kind                   lossKind
+	topic, receiver, cause string
+	harmless               bool
+}
+
+// lossSeries is the sum of those losses.
+type lossSeries struct {
+	first         party
+	several       bool // other receivers have followed the first
+	latest        loss
+	at            time.Time
+	total, logged int
+}
+
+func (l loss) key() lossKey {
+	key := lossKey{kind: l.kind, harmless: l.harmless}
+	switch l.kind {
+	case lostByRefusal:
+		key.topic, key.receiver = l.from.topic, l.from.name
+	case lostWithReceiver:
+		key.topic, key.cause = l.from.topic, l.cause
+	}
+	return key
+}
+
+// report records and logs a loss.
+func (all *losses) report(log hclog.Logger, l loss) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if time.Since(all.pruned) > time.Minute {
+		all.prune()
+	}
+	if l.kind == lostWithReceiver && all.series[l.key()] == nil {
+		all.limitDiscards()
+	}
+	s, from := all.add(l), l.from
+	switch l.kind {
+	case lostByRefusal:
+		all.logRefusal(log, s)
+	case lostFromQueue:
+		const message = "dropping events from a backlog"
+		if _, ok := all.lines.May(message, struct{}{}, time.Now()); ok {
+			log.Warn(message, append(from.logFields(), "dropped", s.total, "cause", l.cause)...)
+		}
+	case lostWithReceiver:
+		log.Warn("backlog discarded", "kind", from.kind, "topic", from.topic, "receiver", from.name, "dropped", l.events, "cause", l.cause)
+	case lostManifest:
+		log.Error("the spool's manifest could not be used")
+	}
+}
+
+func (all *losses) add(l loss) *lossSeries {
+	s := all.series[l.key()]
+	if s == nil {
+		s = &lossSeries{first: l.from}
+		all.series[l.key()] = s
+	}
+	s.several = s.several || s.first != l.from
+	s.total += l.events
+	s.latest, s.at = l, time.Now()
+	return s
+}
+
+// limitDiscards makes room for another series of discarded backlogs.
+func (all *losses) limitDiscards() {
+	isOther := func(s *lossSeries) bool { return s.latest.kind != lostWithReceiver }
+	listed := slices.DeleteFunc(slices.Collect(maps.Values(all.series)), isOther)
+	if len(listed) < maxReported {
+		return
+	}
+	smallest := slices.MinFunc(listed, func(a, b *lossSeries) int { return cmp.Compare(a.total, b.total) })
+	delete(all.series, smallest.latest.key())
+	all.add(loss{kind: lostWithOthers, events: smallest.total, harmless: smallest.latest.harmless})
+}
+
+// logRefusal logs the first refusal at once, and then the count at intervals.
+func (all *losses) logRefusal(log hclog.Logger, s *lossSeries) {
+	write := func() {
+		s.logged = s.total
+		log.Warn("a subscriber of a durable topic refused an event", "topic", s.first.topic, "receiver", s.first.name,
+			"refused", s.total, "error", s.latest.cause)
+	}
+	switch earlier := s.total - s.latest.events; earlier {
+	case 0:
+		write()
+	case s.logged: // no write is scheduled
+		time.AfterFunc(refusalsLogged, func() {
+			all.mu.Lock()
+			defer all.mu.Unlock()
+			write()
+		})
+	}
+}
+
+// prune forgets the series that are no longer reported. It copies the map, because a map never shrinks.
+func (all *losses) prune() {
+	recent := map[lossKey]*lossSeries{}
+	for key, s := range all.series {
+		if time.Since(s.at) < lossShown {
+			recent[key] = s
+		}
+	}
+	all.series, all.pruned = recent, time.Now()
+}
+
+// describe returns the status lines of the node with that id.
+func (all *losses) describe(node string) (problems, warnings []string) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.prune()
+	var refusals []string
+	for key, s := range all.series {
+		switch {
+		case key.harmless:
+			warnings = append(warnings, s.describe(node))
+		case key.kind == lostByRefusal:
+			refusals = append(refusals, s.describe(node))
+		default:
+			problems = append(problems, s.describe(node))
+		}
+	}
+	slices.Sort(problems)
+	slices.Sort(warnings)
+	return append(problems, shorten(refusals, "subscribers refused and so lost events")...), warnings
+}
+
+func (s *lossSeries) describe(node string) string {
+	l, at := s.latest, s.at.UTC().Format(time.RFC3339)
+	queued := fmt.Sprintf("%d queued events", s.total)
+	if s.total == 1 {
+		queued = "1 queued event"
+	}
+	switch l.kind {
+	case lostByRefusal:
+		return fmt.Sprintf("subscriber %q of topic %q refused and so lost %s, most recently at %s: %q; "+
+			"a policy with --retry repeats such events", l.from.name, l.from.topic, eventCount(s.total), at, l.cause)
+	case lostFromQueue:
+		return fmt.Sprintf("%d queued events were dropped, most recently at %s for %s: %s", s.total, at, l.from, l.cause)
+	case lostWithReceiver:
+		whom := fmt.Sprintf("%s %q", s.first.kind, s.first.name)
+		if s.several {
+			whom += " and others"
+		}
+		return fmt.Sprintf("node %s discarded %s for %s of topic %q at %s: %s", node, queued, whom, l.from.topic, at, l.cause)
+	case lostWithOthers:
+		return fmt.Sprintf("node %s discarded %s of other backlogs; the log has the causes", node, queued)
+	}
+	return "the spool's manifest could not be used: " + l.cause
+}
+
+// recentLosses returns the status lines for the events that this node has lost.
+func (h *Hub) recentLosses() (problems, warnings []string) {
+	h.reportDiscards()
+	return h.budget.losses.describe(h.config.Node)
+}
+
+// reportLoss reports events that the receiver had in flight. r.mu must be held.
+func (r *Receiver) reportLoss(kind lossKind, events int, cause string) {
+	from := party{kind: r.queue.owner.Kind, topic: r.name, name: r.queue.owner.Name, address: r.address}
+	r.hub.budget.losses.report(r.log, loss{kind: kind, from: from, events: events, cause: cause})
+}
+
+// reportDrop reports events that the store has dropped from a queue. It takes the owner's lock.
+func (b *Budget) reportDrop(from *Owner, events int, cause error) {
+	b.losses.report(b.config.Log, loss{kind: lostFromQueue, from: from.party(), events: events, cause: fmt.Sprint(cause)})
+}
+
+// reportManifest reports that a start had at most the spare of the manifest, which gave it some backlogs or none.
+func (b *Budget) reportManifest(err error, recovered int) {
+	b.health.errors.Add(1)
+	b.losses.report(b.config.Log.With("error", err, "recovered_backlogs", recovered),
+		loss{kind: lostManifest, cause: fmt.Sprintf("%v; backlogs recovered from its spare copy: %d", err, recovered)})
+}
+
+func eventCount(n int) string {
+	if n == 1 {
+		return "1 event"
+	}
+	return fmt.Sprintf("%d events", n)
+}
+
+// shorten sorts status lines, and counts those beyond maxReported.
+func shorten(lines []string, what string) []string {
+	slices.Sort(lines)
+	if more := len(lines) - maxReported; more > 1 {
+		return append(lines[:maxReported], fmt.Sprintf("%d more %s", more, what))
+	}
+	return lines
+}

@@ -1,0 +1,207 @@
+package delivery
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/fsm"
+	"floe/scripts/floetest/virtual"
+	"floe/topics"
+	"floe/transport/delivery/internal/spool/crashfs"
+)
+
+func (d *durableRun) takeAll() []*Event { return d.subscriber().Take(nil, 5, 1<<20) }
+
+func (d *durableRun) unsubscribe() { d.g.unsubscribe("a", "s") }
+
+// reapElsewhere removes the subscriber as another node would.
+func (d *durableRun) reapElsewhere() {
+	r := d.subscriber()
+	d.g.Commit(fsm.Reap{Verdicts: []fsm.Verdict{{Topic: r.topic, Identity: r.id, Serial: r.serial}}})
+}
+
+// restartAfter stops the node, changes its disk or the state, and starts it again.
+func (d *durableRun) restartAfter(change func()) {
+	d.Suspend()
+	d.Save(d.t.Context())
+	change()
+	d.disk.SyncAll()
+	d.cutPower()
+}
+
+// restartIn restarts the node with a changed view.
+func (d *durableRun) restartIn(change func(*fsm.View)) {
+	g, v := &replayingGroup{fakeGroup: d.g}, *d.g.View()
+	change(&v)
+	g.shown.Store(&v)
+	d.syncedRun = startOn(d.t, g, d.budget.config, d.disk.Crash(nil))
+}
+
+// handOverAfter changes the state while the backlog is on its way to another node.
+func (d *durableRun) handOverAfter(change func()) {
+	d.Pause()
+	parcels := d.release(3)
+	change()
+	d.disk = crashfs.New()
+	d.cutPower()
+	if _, err := d.Adopt(d.t.Context(), parcels); err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func TestLossOfDurableEventsIsAProblemUnlessItWasRequested(t *testing.T) {
+	const segment = "0000000000000001.events"
+	for name, c := range map[string]struct {
+		lose             func(*durableRun)
+		problem, warning string
+	}{
+		"delivered":                       {lose: func(d *durableRun) { d.expect("a/s", 0, 3) }},
+		"expired":                         {lose: func(d *durableRun) { d.g.setPolicy(fsm.Policy{Durable: true, MaxAge: time.Second}) }},
+		"unsubscribed":                    {(*durableRun).unsubscribe, "", "the subscription was removed (unsubscribe)"},
+		"destroyed":                       {func(d *durableRun) { d.g.Commit(fsm.DestroyTopic{Name: "a"}) }, "", "the topic was destroyed"},
+		"unsubscribed during a hand-over": {func(d *durableRun) { d.handOverAfter(d.unsubscribe) }, "", "(unsubscribe)"},
+		"garbage without a manifest": {lose: func(d *durableRun) {
+			d.unsubscribe()
+			time.Sleep(time.Minute)
+			d.restartAfter(func() { d.disk.Open(segment, os.O_WRONLY|os.O_CREATE) })
+		}},
+
+		"refused":            {func(d *durableRun) { d.subscriber().Reject(thrown, d.takeAll()...) }, "refused and so lost 3 events", ""},
+		"lost by the sender": {func(d *durableRun) { d.subscriber().Lose(len(d.takeAll()), Doubtful) }, "3 queued events were dropped", ""},
+		"dropped by the sender": {func(d *durableRun) {
+			for _, ev := range d.takeAll() {
+				d.subscriber().Drop(ev, TooLarge)
+			}
+		}, `subscriber "s" of topic "a": too_large`, ""},
+		"absent for too long": {func(d *durableRun) {
+			for range 61 {
+				d.subscriber().Fail(crashed)
+				time.Sleep(time.Minute)
+			}
+		}, "removed after a failure", ""},
+		"removed by another node":    {(*durableRun).reapElsewhere, "removed as dead", ""},
+		"removed during a restart":   {func(d *durableRun) { d.restartAfter(d.reapElsewhere) }, "removed as dead", ""},
+		"removed during a hand-over": {func(d *durableRun) { d.handOverAfter(d.reapElsewhere) }, "removed as dead", ""},
+		"removed before the history begins": {func(d *durableRun) {
+			d.crash()
+			d.reapElsewhere()
+			d.restartIn(func(v *fsm.View) { v.History = fsm.View{}.History })
+		}, "the subscription was removed", ""},
+		"another cluster": {func(d *durableRun) { d.restartIn(func(v *fsm.View) { v.ClusterID = "other" }) }, "another cluster", ""},
+		"segment deleted": {func(d *durableRun) {
+			d.restartAfter(func() { d.disk.Remove(segment) })
+			d.takeAll()
+		}, "3 queued events were dropped", ""},
+		"segment corrupt": {func(d *durableRun) {
+			d.restartAfter(func() {
+				f, _ := d.disk.Open(segment, os.O_WRONLY)
+				f.WriteAt([]byte(strings.Repeat("x", 500)), 0)
+			})
+			d.takeAll()
+		}, "3 queued events were dropped", ""},
+		"manifest and spare deleted": {func(d *durableRun) {
+			d.restartAfter(func() {
+				d.disk.Remove("manifest")
+				d.disk.Remove(spareManifest)
+			})
+			if files, _ := d.disk.List(); !strings.Contains(fmt.Sprint(files), "set-aside-") {
+				d.t.Errorf("the events are not set aside: %v", files)
+			}
+		}, "manifest is missing", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDurableTopic(t, func(t *testing.T, run *durableRun) {
+				run.acknowledged("a", 0, 3)
+				c.lose(run)
+				time.Sleep(5 * time.Second)
+				if events, _ := run.DurableBacklog(); events != 0 {
+					t.Errorf("%d events are still queued", events)
+				}
+				run.wantStatus(c.problem, c.warning)
+			})
+		})
+	}
+}
+
+func TestCauseNamesTheChangeThatRemovedTheReceiver(t *testing.T) {
+	sub := func(name string, made bool) []fsm.SubscriptionChange {
+		return []fsm.SubscriptionChange{{Topic: "A", Identity: topics.Identity{Category: "c", Name: name}, Made: made}}
+	}
+	r := pastRemovalsIn([]*fsm.Change{
+		{Kind: fsm.KindUnsubscribe, Subscriptions: sub("left", false)},
+		{Kind: fsm.KindReap, Subscriptions: sub("dead", false)},
+		{Kind: fsm.KindSubscribe, Subscriptions: sub("dead", true)},
+		{Kind: fsm.KindEndSubscriptions, Subscriptions: sub("lapsed", false)},
+		{Kind: fsm.KindLink, Links: []fsm.LinkChange{{Is: &topics.Link{Serial: 4}}}},
+		{Kind: fsm.KindUnlink, Links: []fsm.LinkChange{{Was: &topics.Link{Serial: 4}}}},
+		{Kind: fsm.KindBatch, Topics: []fsm.TopicChange{{ID: 2}, {ID: 3, Made: true}}},
+	})
+	gone := ErrReceiverGone
+	for _, c := range []struct {
+		Discard
+		want      string
+		requested bool
+	}{
+		{Discard{Topic: "A", Receiver: "c/left", Cause: gone}, "the subscription was removed (unsubscribe)", true},
+		{Discard{Topic: "B", Receiver: "c/left", Cause: gone}, "the subscription was removed", false},
+		{Discard{Topic: "A", Receiver: "c/dead", Cause: gone}, "it was removed as dead", false},
+		{Discard{Topic: "A", Receiver: "c/dead", Cause: errors.New("timeout")}, "it was removed after a failure: timeout", false},
+		{Discard{Link: true, Serial: 4, Cause: gone}, "the link was removed (unlink)", true},
+		{Discard{Serial: 4, Cause: gone}, "the link was removed (unlink)", true},
+		{Discard{TopicID: 2, Cause: ErrTopicGone}, "the topic was destroyed (apply)", true},
+		{Discard{TopicID: 3, Cause: ErrTopicGone}, "the topic was destroyed", true},
+		{Discard{Cause: ErrOtherCluster}, "this node now belongs to another cluster", false},
+	} {
+		if got, requested := r.cause(c.Discard); got != c.want || requested != c.requested {
+			t.Errorf("%+v: got %q, %t", c, got, requested)
+		}
+	}
+	if _, requested := r.cause(Discard{Topic: "A", Receiver: "c/lapsed", Cause: gone}); requested {
+		t.Error("the end of a certificate counts as requested")
+	}
+	r = pastRemovalsIn([]*fsm.Change{{Kind: fsm.KindCommitRestore}, {Kind: fsm.KindLink}})
+	if got, _ := r.cause(Discard{Cause: gone}); got != "a backup without it was restored" {
+		t.Error(got)
+	}
+}
+
+func TestEveryDiscardIsLoggedAndTheLargestAreListedForAWhile(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		h := start(t, Config{Group: newGroup(), Node: "n1", Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
+		h.discards.add(Discard{Topic: "A", Receiver: "s1", Events: 100, Cause: ErrTopicGone})
+		h.discards.add(Discard{Topic: "A", Receiver: "s2", Events: 200, Cause: ErrTopicGone})
+		h.discards.add(Discard{Topic: "A", Receiver: "l", Link: true, Events: 50, Cause: ErrReceiverGone})
+		h.discards.add(Discard{Topic: "B", Events: 1, Cause: crashed.Err, Durable: true})
+		for i := range maxReported {
+			h.discards.add(Discard{Topic: fmt.Sprint(i), Events: 2, Cause: crashed.Err})
+		}
+		time.Sleep(lossShown - time.Second)
+		virtual.Wait()
+		if n := strings.Count(log.String(), "[WARN]  backlog discarded"); n != maxReported+4 {
+			t.Errorf("%d warnings in the log:\n%s", n, &log)
+		}
+		got := h.Warnings()
+		for _, want := range []string{
+			`node n1 discarded 300 queued events for subscriber "s1" and others of topic "A" at 2000-01-01T00:00:00Z: the topic was destroyed`,
+			`50 queued events for link "l" of topic "A"`, "4 queued events of other backlogs",
+		} {
+			if len(got) != maxReported+1 || !strings.Contains(strings.Join(got, "\n"), want) {
+				t.Errorf("want %q in %q", want, got)
+			}
+		}
+		if p := h.Problems(); len(p) != 1 || !strings.Contains(p[0], "1 queued event of other backlogs") {
+			t.Errorf("problems: %q", p)
+		}
+		time.Sleep(2 * time.Second)
+		if len(h.Warnings())+len(h.Problems()) > 0 {
+			t.Error("the lines do not expire")
+		}
+	})
+}
