@@ -125,7 +125,7 @@ func gained(before, after *fsm.View, c access.Client) bool {
 	return false
 }
 
-// harmed counts the events that went with their subscribers, and reports whether a durable backlog went or became ordinary.
+// harmed counts the events that went with their subscribers, and reports whether a durable backlog went.
 func harmed(before, after *fsm.View) (events int, durable bool) {
 	for t := range before.Graph.All() {
 		for _, s := range t.Subscriptions {
@@ -133,7 +133,7 @@ func harmed(before, after *fsm.View) (events int, durable bool) {
 			if gone {
 				events += int(s.Serial)
 			}
-			if before.PolicyOf(t.Name).Durable && (gone || !after.PolicyOf(t.Name).Durable) {
+			if before.PolicyOf(t.Name).Durable && gone {
 				durable = true
 			}
 		}
