@@ -13,12 +13,8 @@ import (
 	"floe/transport/delivery"
 )
 
-const (
-	// answerWithin is how long a subscriber has to respond before another with its identity may take its place.
-	answerWithin = 3 * time.Second
-	// finishWithin replaces it while the subscriber works on events, behind which a ping has to wait.
-	finishWithin = 10 * time.Second
-)
+// answerWithin is how long an idle subscriber has to respond before another with its identity may take its place.
+const answerWithin = 3 * time.Second
 
 // livenessRequest has the arguments of delivery.Hub.Liveness.
 type livenessRequest struct {
@@ -63,11 +59,12 @@ func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.S
 		return l.Failing || hasRestarted
 	}
 	ping := func(ctx context.Context) *delivery.Failure { return n.sender.Ping(ctx, s.Proxy) }
-	return sameProxy || judgeSubscriber(ctx, survey, ping)
+	return sameProxy || judgeSubscriber(ctx, n.options.SendTimeout, survey, ping)
 }
 
-// judgeSubscriber reports whether a subscriber's deliveries fail, or its process replies to no node.
-func judgeSubscriber(ctx context.Context, survey func(within time.Duration) delivery.Liveness,
+// judgeSubscriber reports whether a subscriber's deliveries fail, or its process replies to no node. A ping waits behind
+// the events of a busy process, which therefore has as long to reply as it has for a delivery.
+func judgeSubscriber(ctx context.Context, sendTimeout time.Duration, survey func(within time.Duration) delivery.Liveness,
 	ping func(context.Context) *delivery.Failure) (fails bool) {
 	if survey(0).Failing {
 		return true
@@ -78,12 +75,12 @@ func judgeSubscriber(ctx context.Context, survey func(within time.Duration) deli
 	if f := ping(limit); f == nil || f.Class == delivery.Unsupported {
 		return false
 	}
-	for timedOut := limit.Err() != nil; timedOut && time.Since(began) < finishWithin; {
+	for timedOut := limit.Err() != nil; timedOut && time.Since(began) < sendTimeout; {
 		l := survey(time.Since(began))
 		if l.Replied {
 			return false
 		}
-		if !l.Busy || !wake.After(ctx, time.Second) {
+		if l.Failing || !l.Busy || !wake.After(ctx, time.Second) {
 			break
 		}
 	}

@@ -24,12 +24,12 @@ func TestSubscriberFailsUnlessItAnswersAPingOrAnEvent(t *testing.T) {
 		"has recovered":     {Liveness: delivery.Liveness{Failed: true}, ping: answers},
 		"killed":            {Liveness: delivery.Liveness{Busy: true}, ping: refuses, fails: true},
 		"frozen while idle": {ping: hangs, fails: true, takes: answerWithin},
-		"frozen while busy": {Liveness: delivery.Liveness{Busy: true}, ping: hangs, fails: true, takes: finishWithin},
-		"slow":              {Liveness: delivery.Liveness{Busy: true}, ping: hangs, repliesAt: 6 * time.Second, takes: 6 * time.Second},
+		"frozen while busy": {Liveness: delivery.Liveness{Busy: true}, ping: hangs, fails: true, takes: time.Minute},
+		"slow":              {Liveness: delivery.Liveness{Busy: true}, ping: hangs, repliesAt: 15 * time.Second, takes: 15 * time.Second},
 	} {
 		virtual.Test(t, func(t *testing.T) {
 			began := time.Now()
-			fails := judgeSubscriber(t.Context(), func(within time.Duration) delivery.Liveness {
+			fails := judgeSubscriber(t.Context(), time.Minute, func(within time.Duration) delivery.Liveness {
 				ago := time.Since(began) - c.repliesAt
 				c.Replied = ago >= 0 && ago < within
 				return c.Liveness
