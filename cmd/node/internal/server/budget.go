@@ -21,6 +21,9 @@ import (
 // openBudget sets up the memory and the spool that all event queues share.
 func (n *Node) openBudget() error {
 	o := n.options
+	if o.SpoolDir != "" {
+		n.missingSpool = findMissingSpool(o.DataDir, spoolUnder(o.SpoolDir, n.cluster.ID()))
+	}
 	dir, err := spoolDir(o.SpoolDir, o.DataDir, n.cluster.ID())
 	if err != nil {
 		return fmt.Errorf("--spool-dir: %w", err)
@@ -63,7 +66,7 @@ func spoolDir(parent, data, id string) (string, error) {
 	if parent == "" || filepath.Clean(parent) == filepath.Clean(data) {
 		return filepath.Join(data, "spool"), nil
 	}
-	dir := filepath.Join(parent, "spool-"+url.PathEscape(id))
+	dir := spoolUnder(parent, id)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
@@ -72,6 +75,8 @@ func spoolDir(parent, data, id string) (string, error) {
 	}
 	return dir, nil
 }
+
+func spoolUnder(parent, id string) string { return filepath.Join(parent, "spool-"+url.PathEscape(id)) }
 
 // listedBacklogs limits the backlogs that a node lists in its status.
 const listedBacklogs = 100
