@@ -286,3 +286,13 @@ func TestKernelResetsTheConnectionOfALinkWhoseProcessDies(t *testing.T) {
 		t.Errorf("the receiver read %v", err)
 	}
 }
+
+func TestNearReceiverGetsOneRequestAtATime(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		f := newFarNode(t, 1e9, nearTrip/2)
+		f.sender(Config{}, "").stream(0, 200, 4096, 0)
+		if f.wantAll(200); f.peak != 1 || f.largest < 120e3 || f.largest > 135e3 {
+			t.Errorf("%d messages in flight, of up to %d bytes", f.peak, f.largest)
+		}
+	})
+}

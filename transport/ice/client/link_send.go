@@ -16,6 +16,9 @@ const (
 	// serialTrip is how long a larger request to a peerSerial should take at most.
 	serialTrip = 2 * time.Second
 
+	// Below a round trip of nearTrip, a link waits for each reply and keeps to forwardBytes. It would otherwise outrun the
+	// receiver's subscribers, and only move its backlog to their node.
+	nearTrip = time.Millisecond
 	// maxRequests limits the unanswered requests of a link to those that the receiver can tell apart.
 	maxRequests = dedupeWindow
 	// While a link awaits a reply, it spaces requests that are not full: at most shortRequests in an idle round trip,
@@ -57,6 +60,9 @@ func (s *link) fill(b *batch) (more bool) {
 	limit := s.messageLimit()
 	repeated := s.sent < len(s.requests)
 	if !repeated {
+		if s.sent > 0 && t.idleTrip < nearTrip {
+			return false
+		}
 		if s.replyIsLate(t) || s.deferShort(t) {
 			return false
 		}
@@ -169,6 +175,9 @@ func (s *link) requestSize(t turn, limit int) (events, bytes int) {
 			return events, min(forwardBytes, limit/2)
 		}
 		bytes = max(forwardBytes, min(s.serialBytes, limit, s.client.windowLimit()-t.inFlight))
+	}
+	if t.idleTrip < nearTrip {
+		bytes = min(bytes, forwardBytes)
 	}
 	if declared {
 		events = forwardEvents * (bytes / forwardBytes)
