@@ -46,9 +46,6 @@ type Config struct {
 	// Looks makes this node probe and vote on withdrawals. If it is false, the node acts only while it is the leader: it
 	// evaluates other nodes' reports, and probes for [Prober.ReceiverProblems].
 	Looks bool
-	// Connected returns the endpoints of the applications that are connected to a route manager. They are probed only
-	// with Looks. It may be nil.
-	Connected func(context.Context) map[string]bool
 	// Every is the interval between probes of an endpoint, and Timeout limits one probe. Both default to 300 ms.
 	Every, Timeout time.Duration
 	// Presence discards what this node observed before a cut or a pause. It may be nil.
@@ -65,6 +62,10 @@ const perSecond = 1000
 
 // Prober probes the members of groups and, on the leader, withdraws and restores them. It is safe for concurrent use.
 type Prober struct {
+	// Connected returns the endpoints of the applications that are connected to a route manager. They are probed only
+	// with Config.Looks. It may be nil, and must be set before Run.
+	Connected func(context.Context) map[string]bool
+
 	config   Config
 	log      hclog.Logger
 	observer *reach.Observer

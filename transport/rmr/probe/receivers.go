@@ -52,8 +52,8 @@ func (p *Prober) probeForStatus(ctx context.Context) time.Duration {
 	if p.config.Group.IsLeader() {
 		endpoints = p.currentReceivers().all
 	}
-	if len(endpoints) > 0 && p.config.Connected != nil {
-		connected := p.config.Connected(ctx)
+	if len(endpoints) > 0 && p.Connected != nil {
+		connected := p.Connected(ctx)
 		endpoints = slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return connected[e] })
 	}
 	p.observer.Round(ctx, statusTimeout, endpoints)

@@ -178,7 +178,7 @@ func TestProblemNamesAnUnreachableSubscriberWithCauseAndRemedies(t *testing.T) {
 func TestConnectedReceiverWithAHiddenDataPortIsNoProblem(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newTestRIC(t, fsm.Version8)
-		g.probers["n1"].config.Connected = func(context.Context) map[string]bool { return map[string]bool{"a:1": true} }
+		g.probers["n1"].Connected = func(context.Context) map[string]bool { return map[string]bool{"a:1": true} }
 		g.fail(context.DeadlineExceeded, allNodes...)
 		g.start(t)
 		g.expectProblem(t, "")

@@ -41,8 +41,8 @@ type RMRConfig struct {
 func (n *Node) makeRMR() error {
 	n.prober = probe.New(probe.Config{
 		Group: n.cluster, Presence: n.presence, Looks: n.options.Probe, Log: n.log.Named("probe"),
-		Connected: func(ctx context.Context) map[string]bool { return n.manager.Connected(ctx) },
 	})
+	n.prober.Connected = func(ctx context.Context) map[string]bool { return n.manager.Connected(ctx) }
 	n.cluster.Handle(probe.Method, n.prober.Handle)
 	_, budget := n.budget.Memory()
 	n.relay = relay.New(relay.Config{
