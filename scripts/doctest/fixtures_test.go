@@ -56,7 +56,7 @@ const (
 
 var fixtures = map[string]fixture{
 	// The benchmarks take an hour, and a failure run can take longer, so these pages only list what would run.
-	"docs/reference/benchmarks.md":    {replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list"}},
+	"docs/reference/benchmarks.md":    {replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list", "scripts/bench links", "scripts/bench links --list"}},
 	"README.md":                       {replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
 	"docs/operate/failure-testing.md": {first: threeNodes, replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
 	"docs/use/delivery.md":            {first: "floe start"},

@@ -178,7 +178,7 @@ var otherSystems = sectionList{
 var descriptions = sectionList{
 	"access.md":                {"tokens-and-roles", "grants", "what-a-grant-hides", "denials", "nodes-that-lag", "nats", "limits"},
 	"backup-and-recovery.md":   {"backup-and-recovery"},
-	"capacity.md":              {"plan-capacity", "memory", "when-to-federate"},
+	"capacity.md":              {"plan-capacity", "memory", "distance", "when-to-federate"},
 	"clustering.md":            {"run-a-cluster"},
 	"compose.md":               {"run-floe-with-docker"},
 	"icegrid.md":               {"configuration", "ice-37-or-38", "discovery"},
@@ -186,7 +186,7 @@ var descriptions = sectionList{
 	"migrate-from-icestorm.md": {"migrate-from-icestorm", "if-floe-refuses-to-start", "what-the-import-decides"},
 	"migrate-from-rtmgr.md":    {"migrate-from-rtmgr", "when-the-ric-fails", "rest-api", "differences-from-rtmgr"},
 	"monitoring.md":            {"logs", "web-ui"},
-	"performance.md":           {"performance", "where-floe-is-behind"},
+	"performance.md":           {"performance", "between-two-sites", "where-floe-is-behind"},
 	"production.md":            {"production-guide"},
 	"security.md":              {"warnings", "browsers-and-terminals", "audit-log", "threat-model"},
 	"troubleshooting.md":       {"troubleshooting", "other-symptoms"},
