@@ -130,9 +130,11 @@ floe start --id east --bind 10.1.0.1 --data east
 		first:   inputFiles + "floe start\nfloe create A\necho > request.bin\n",
 		replace: []string{"--if-version 17", ifCurrentVersion, "--listen :4560", "--listen 10.0.1.1:4560"},
 	},
-	"docs/use/graph-scripts.md": {first: "floe start\n"},
-	"docs/use/history.md": {
-		first:   linkedTopics + "export INDEX=$(floe history --limit 1 | cut -d' ' -f1)\nfloe destroy B\n",
+	"docs/use/graph-scripts.md": {
+		first: "floe start\n",
+		before: map[string]string{
+			"floe history --topic A": "floe create A B\nfloe link A B 5\nexport INDEX=$(floe history --limit 1 | cut -d' ' -f1)\nfloe destroy B",
+		},
 		replace: []string{"--to 19", "--to $INDEX", "--from 19", "--from $INDEX", "from=19'", "from='$INDEX"},
 	},
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestManualShowsTheTable(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/standing.md")
+	page, err := os.ReadFile("../../docs/reference/membership.md")
 	if err != nil {
 		t.Fatal(err)
 	}
