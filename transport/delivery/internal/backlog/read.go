@@ -11,9 +11,11 @@ import (
 )
 
 const (
-	// minRead and maxRead limit how much of one backlog is read at once.
+	// minRead and maxRead limit how much of one backlog is read at once, unless its reader takes larger batches.
 	minRead = 1 << 10
 	maxRead = 512 << 10
+	// maxBatch is the largest batch that is read ahead.
+	maxBatch = 2 << 20
 	// firstRead is the size of a cursor's first read. Each further one may double, so that a reader which stalls again at
 	// once costs little.
 	firstRead = 32 << 10
@@ -31,12 +33,15 @@ type readState struct {
 	requested bool
 	at        int64 // time of the last read
 	size      int64 // its size
+	batch     int64 // the bytes that the last Take requested
 	failures  int   // consecutive ones
 }
 
-// readSize divides a small part of the memory among the backlogs that are being read.
-func (s *Store) readSize() int64 {
-	return min(max(s.config.Memory/32/(1+s.caches.Load()), minRead), maxRead)
+// readSize divides a small part of the memory among the backlogs that are being read. A cache is refilled when half of
+// it is left, so a read of two batches keeps the next batch ready.
+func (s *Store) readSize(batch int64) int64 {
+	share := max(s.config.Memory/32/(1+s.caches.Load()), minRead)
+	return min(share, max(maxRead, 2*min(batch, maxBatch)))
 }
 
 // toRead returns the span that should be read next, or nil.
@@ -97,7 +102,7 @@ func (s *Store) readFor(c *Cursor) {
 		result = c.lose(nil, func() {})
 	} else {
 		event, extent := from.unread()
-		size := min(max(firstRead, 2*c.reads.size), s.readSize())
+		size := min(max(firstRead, 2*c.reads.size), s.readSize(c.reads.batch))
 		c.reads.size = size
 		l.mu.Unlock()
 		b, err := s.read(extent, event, size, l.survivesStop)
@@ -113,7 +118,7 @@ func (s *Store) readFor(c *Cursor) {
 		}
 		result = c.finishRead(from, extent, b, err)
 	}
-	c.reads = readState{at: s.Now(), size: c.reads.size}
+	c.reads = readState{at: s.Now(), size: c.reads.size, batch: c.reads.batch}
 	l.mu.Unlock()
 	report(result)
 }
