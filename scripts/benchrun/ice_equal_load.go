@@ -30,6 +30,9 @@ func equalLoadRows(seconds float64) (rows []row) {
 			if s.link == linkInside {
 				continue
 			}
+			if s.link == linkSecond && mode == "ordered" {
+				continue // neither side sustains this rate while the publisher runs, so the row would measure a backlog
+			}
 			for _, size := range []int{256, 4096} {
 				full := throughputRow(s, mode, size, seconds)
 				rows = append(rows, row{
