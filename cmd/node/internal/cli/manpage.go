@@ -36,11 +36,12 @@ func manPages() []manPage {
 
 // rootPage returns floe(1), which lists the commands and their shared flags.
 func rootPage(all []manual) manPage {
-	r := newRoff("floe", newRoot(stdio{}).Short)
+	root := newRoot(stdio{})
+	r := newRoff("floe", root.Short)
 	r.section("SYNOPSIS")
 	r.lines(`\fBfloe\fR \fICOMMAND\fR [\fIFLAGS\fR] [\fIARGUMENTS\fR]`)
 	r.section("DESCRIPTION")
-	r.text(rootHelp)
+	r.text(root.Long)
 	r.section("COMMANDS")
 	for _, m := range all {
 		r.item(bold(m.path), m.short)

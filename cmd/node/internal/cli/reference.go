@@ -118,7 +118,8 @@ func writeReference(to io.Writer) error {
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, referenceHead, prose(rootHelp), "[`floe admin`](#floe-admin)", shared.String(), common.String())
+	fmt.Fprintf(&b, referenceHead, prose(rootSummary+"\n\n"+rootHelp),
+		"[`floe admin`](#floe-admin)", shared.String(), common.String())
 	for _, m := range manuals() {
 		fmt.Fprintf(&b, "## %s\n\n%s\n\n```text\n%s\n```\n\n", m.path, prose(m.long), m.usageWithSwitches())
 		if about := m.about(); about != "" {

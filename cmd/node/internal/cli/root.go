@@ -10,8 +10,20 @@ import (
 	"github.com/spf13/pflag"
 )
 
-const rootHelp = `floe is a highly available replacement for ZeroC IceStorm and the O-RAN route
-manager (rtmgr). Ice and RMR applications connect to it unchanged.
+// The help of floe itself consists of rootSummary, rootExample and rootHelp.
+const rootSummary = `floe is a highly available publish/subscribe broker and route manager. It passes
+events between topics that are joined by links with costs, and gives route tables
+to programs that use O-RAN's message library RMR.`
+
+const rootExample = `  floe start                  # in a terminal of its own
+  floe create A B C
+  floe link A B 5
+  floe link A C 1
+  floe sub A B C              # in a terminal of its own
+  floe pub A --cost 2 hello   # reaches A and B; too costly for the link to C`
+
+const rootHelp = `floe replaces ZeroC IceStorm and the O-RAN route manager (rtmgr). Ice and RMR
+applications connect to it unchanged, and NATS clients can share its topics.
 
 Start a node with floe start; the other commands talk to a running one. Most flags
 can also be set as FLOE_NAME in the environment (--queue-bytes is
@@ -26,9 +38,9 @@ with --on-storage-error=exit, 7 differences with --detailed-exit-code.`
 func newRoot(std stdio) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "floe",
-		Short:         "a highly available replacement for IceStorm and the O-RAN route manager",
-		Long:          rootHelp,
-		Example:       "  floe start\n  floe create A B\n  floe link A B 5",
+		Short:         "a highly available publish/subscribe broker and route manager",
+		Long:          rootSummary + "\n\n" + rootExample + "\n\n" + rootHelp,
+		Example:       "  floe status\n  floe link --help",
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          knownCommand,
