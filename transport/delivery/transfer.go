@@ -135,6 +135,16 @@ type source struct {
 	receiver *Receiver // nil if the backlog is not resumed
 }
 
+// noteDoubts lets a link mark the events that its receiver may already have.
+func (s source) noteDoubts(events []*Event) {
+	if s.receiver == nil {
+		return
+	}
+	if link, ok := s.receiver.sender.(interface{ NoteDoubts([]*Event) }); ok {
+		link.NoteDoubts(events)
+	}
+}
+
 // peeked is the result of a Peek.
 type peeked struct {
 	*backlog.Export
@@ -194,6 +204,7 @@ func (h *Hub) Peek(ctx context.Context, maxEvents, maxBytes int) (parcels []Parc
 				parcel.Shares = append(parcel.Shares, Share{s.Serial, s.Label, share.From, share.To})
 			}
 			h.addNotes(parcel.Events, p.sources[cursors[0]].Target)
+			p.sources[cursors[0]].noteDoubts(parcel.Events)
 			parcels = append(parcels, parcel)
 		}
 	}

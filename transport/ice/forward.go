@@ -54,7 +54,7 @@ func (l *linkObject) forward(_ context.Context, c *server.Call) error {
 	numbers := l.numbers(c.Context)
 	if pipelines {
 		if !l.face.config.InOrder(numbers) {
-			return notNow("an earlier message of the link was not accepted")
+			return notNow(linkkey.Gap)
 		}
 		c.Out = linkkey.AppendOffer(c.Out, c.SizeLimit())
 	}

@@ -133,8 +133,8 @@ func (f *farNode) execute(message []byte) []byte {
 			return proto.AppendNotExist(nil, status, &r)
 		}
 		return proto.AppendUnknown(nil, r.ID, status, "refused")
-	case !f.dedupe.InOrder(r.Context):
-		return proto.AppendUnknown(nil, r.ID, linkkey.StatusNotNow, "gap")
+	case !f.serial && !f.dedupe.InOrder(r.Context):
+		return proto.AppendUnknown(nil, r.ID, linkkey.StatusNotNow, linkkey.Gap)
 	}
 	repeated := sync.OnceValue(func() bool { return f.dedupe.Repeated(r.Context) })
 	proto.ForEachEvent(r.Encaps, func(e proto.Event) {

@@ -33,6 +33,7 @@ type link struct {
 	last     address           // where a request was last sent
 	spare    []*delivery.Event // memory for the next request
 	spacing  *time.Timer       // see deferShort
+	doubts   doubts
 
 	offered     bool  // whether the last successful reply had an offer
 	pipelined   *conn // the connection of that reply, until a request fails

@@ -24,6 +24,8 @@ type linkPath struct {
 	// origin and seq identify the unanswered request that had the event, if any.
 	origin string
 	seq    uint64
+	// asks is set if the link asks whether that request has arrived, instead of repeating it. See [doubts].
+	asks bool
 }
 
 // note encodes the path. Events may be appended to it.
@@ -50,7 +52,7 @@ func parsePath(b []byte) linkPath {
 	}
 	d := proto.NewDecoder(b, proto.Encoding11)
 	text := func() string { return string(d.Bytes()) }
-	p := linkPath{true, text(), address{proto.EndpointType(d.Int32()), text(), d.Int32(), text()}, text(), uint64(d.Int64())}
+	p := linkPath{true, text(), address{proto.EndpointType(d.Int32()), text(), d.Int32(), text()}, text(), uint64(d.Int64()), false}
 	if d.Finish() != nil {
 		return linkPath{}
 	}
@@ -59,6 +61,9 @@ func parsePath(b []byte) linkPath {
 
 // appendEvents appends what has to be sent for an event on this path.
 func (p *linkPath) appendEvents(dst []proto.Event, ev *delivery.Event) []proto.Event {
+	if p.asks {
+		return dst
+	}
 	if p.origin == "" {
 		return append(dst, ev.Parts())
 	}
@@ -106,7 +111,9 @@ func (s *link) recall() {
 	if atMostOnce || len(eventsOf(s.requests)) == 0 {
 		return
 	}
-	if !durable && s.path.origin == "" {
+	if durable {
+		s.recordDoubts()
+	} else if s.path.origin == "" {
 		for _, r := range s.requests {
 			s.noteRequest(r)
 		}

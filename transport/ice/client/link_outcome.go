@@ -50,6 +50,10 @@ func (s *link) handleReply(a *attempt, r *proto.Reply, offered int, b *delivery.
 		return
 	}
 	s.losses, s.preferred, s.disownedBy = 0, "", address{}
+	if s.path.asks && s.settleDoubt(r, offered) {
+		s.schedule(b)
+		return
+	}
 	accepted := r.Status <= proto.StatusUserException
 	switch {
 	case accepted:
@@ -63,6 +67,9 @@ func (s *link) handleReply(a *attempt, r *proto.Reply, offered int, b *delivery.
 		s.handleRefusal(r)
 	}
 	s.leaveFinishedPath()
+	if s.doubts.sentIn != nil && len(s.requests) == 0 && s.receiver.Waiting() == 0 {
+		s.doubts.sentIn = nil // their events have expired or were handed over
+	}
 	if accepted && s.hasMore() { // after a refusal, the end of the backoff schedules it
 		s.schedule(b)
 	}
@@ -90,8 +97,12 @@ func (s *link) popRequest() int {
 }
 
 func (s *link) handleRefusal(r *proto.Reply) {
+	err := r.Err()
 	switch {
 	case r.Status == linkkey.StatusNotNow && s.origin != "":
+		if refusal, ok := errors.AsType[*proto.UnknownError](err); ok {
+			err = fmt.Errorf("the other cluster accepts no events for now: %s", refusal.Text)
+		}
 		s.requeue()
 	case s.receiver.Durable(): // a sync may have failed, so the events must not count as duplicates
 		s.rewind()
@@ -100,7 +111,7 @@ func (s *link) handleRefusal(r *proto.Reply) {
 		s.receiver.Lose(s.popRequest(), delivery.Refused)
 		s.rewind()
 	}
-	s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()})
+	s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: err})
 }
 
 // handleNotExist handles a reply that says that the link object does not exist. Nothing was executed, so the events are
@@ -130,11 +141,12 @@ func (s *link) rewind() {
 // events for an older floe do not, because it would acknowledge the duplicate of a request that it failed to store.
 func (s *link) requeue() {
 	s.rewind()
-	needsNewNumbers := s.receiver.Durable() && !s.offered
-	if s.origin == "" || needsNewNumbers {
+	if s.origin == "" || s.needsNewNumbers() {
 		s.returnFrom(0)
 	}
 }
+
+func (s *link) needsNewNumbers() bool { return s.receiver.Durable() && !s.offered }
 
 func (s *link) lost(c *conn, cause error) {
 	s.mu.Lock()
@@ -166,6 +178,9 @@ func (s *link) lost(c *conn, cause error) {
 // handleUnknownOutcome handles a connection that broke before the replies arrived. Another floe cluster detects
 // duplicates, so the events are resent. An IceStorm does not, so they are counted as dropped unless they are durable.
 func (s *link) handleUnknownOutcome(cause error) {
+	if s.needsNewNumbers() {
+		s.recordDoubts()
+	}
 	if s.origin != "" || s.receiver.Durable() {
 		s.requeue()
 	} else {

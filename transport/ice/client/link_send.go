@@ -194,6 +194,7 @@ func (s *link) takeNext(maxEvents, maxBytes int) bool {
 	}
 	s.spare = nil
 	path, n := leadingPath(events)
+	path, n = s.doubts.narrow(path, events[:n])
 	if !path.continues(s.path) && s.awaitReplies() {
 		s.receiver.Return(events)
 		return false
@@ -201,7 +202,7 @@ func (s *link) takeNext(maxEvents, maxBytes int) bool {
 	s.receiver.Return(events[n:])
 	s.setPath(path)
 	r := request{events: slices.Delete(events, n, len(events)), seq: path.seq}
-	if path.origin != "" && !slices.ContainsFunc(r.events, carriesRequest) {
+	if path.origin != "" && !path.asks && !slices.ContainsFunc(r.events, carriesRequest) {
 		s.countWithEarlier(r.events)
 		return false
 	}
@@ -237,11 +238,13 @@ func (s *link) send(b *batch, r *request, limit int, repeated bool) {
 		size += proto.EventSize(&b.forward[i])
 	}
 	var after uint64
-	if s.sent > 0 {
+	if s.path.asks {
+		after = r.seq
+	} else if s.sent > 0 {
 		after = s.requests[s.sent-1].seq
 	}
 	context := s.context(r.seq, after, s.remote.Cluster)
-	if size+len(context) > limit { // the optional entries must not lower the size limit of events
+	if size+len(context) > limit && !s.path.asks { // the optional entries must not lower the size limit of events
 		if s.awaitReplies() {
 			return
 		}
@@ -256,7 +259,7 @@ func (s *link) send(b *batch, r *request, limit int, repeated bool) {
 		b.conn.discardAtExit()
 	}
 	r.attempt = &attempt{s, b.conn, b.conn.line.send(size+len(r.events)*eventMemory, time.Now())}
-	r.leads = s.pipelined == b.conn && len(b.forward) > 0 // the receiver does not record an empty request
+	r.leads = s.pipelined == b.conn && (len(b.forward) > 0 || s.path.asks) // the receiver does not record an empty request
 	if s.sent == 0 {
 		s.wrote = false
 	}

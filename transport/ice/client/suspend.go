@@ -22,11 +22,11 @@ func (s *link) Suspend() (held []*delivery.Event, note []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// The manifest holds one ordinary request of this node. Anything else is stored in the spool.
-	if s.path.inherited || len(s.requests) > 1 || s.receiver.Durable() {
+	if s.path.inherited || s.path.asks || len(s.requests) > 1 || s.receiver.Durable() {
 		s.recall()
 	}
 	if s.sent == len(s.requests) {
-		return nil, nil
+		return nil, s.doubts.save()
 	}
 	n := linkNote{Origin: s.origin, Sequence: s.requests[0].seq, Address: s.preferred}
 	if s.wrote {
@@ -43,6 +43,7 @@ func (s *link) Resume(held []*delivery.Event, note []byte) {
 	if n := (linkNote{}); json.Unmarshal(note, &n) == nil {
 		s.origin, s.seq, s.preferred = n.Origin, n.Sequence, n.Address
 	}
+	s.doubts.load(note)
 	if len(held) > 0 {
 		s.requests = []request{{events: held, seq: s.seq}}
 	}

@@ -19,6 +19,9 @@ const (
 // StatusNotNow refuses a request that the sender should repeat. Older senders treat it like any other refusal.
 const StatusNotNow = proto.StatusUnknownUserException
 
+// Gap is the text of StatusNotNow if the receiver lacks the request that After names. Senders compare it.
+const Gap = "an earlier message of the link was not accepted"
+
 // AppendOffer appends the result by which a receiver states its message size limit, and that it checks [After].
 func AppendOffer(dst []byte, limit int) []byte {
 	return proto.AppendInt32(dst, int32(min(limit, 1<<31-1)))
