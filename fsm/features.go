@@ -68,6 +68,8 @@ const (
 	//   - subscriptions that keep their last receivers when those are unreachable, and silent receivers in probe reports
 	//   - link announcements that a node passes on to the other gateways
 	//   - the offer in the reply to a link's request, after which the sender need not wait for each reply
+	//   - files of failed events whose lines name their subscriber or link
+	//   - liveness requests that name a process by its proxy
 	Version8 = 8
 
 	// ProgramVersion is the newest cluster version that this binary supports.

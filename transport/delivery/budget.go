@@ -23,6 +23,9 @@ type BudgetConfig struct {
 	Memory int64
 	// SpoolDir is the spool's directory. It is created on first use; its parent must exist.
 	SpoolDir string
+	// DataDir is an existing directory outside the spool. With it, reports of lost events outlast a restart, and a
+	// deleted spool is reported.
+	DataDir string
 	// SpoolBytes limits the size of the spool. Zero disables writing to it.
 	SpoolBytes int64
 	// Sync keeps the backlogs of a Hub's receivers through a crash, except for the events of this last period and those
@@ -61,6 +64,8 @@ type Budget struct {
 	losses losses
 	failed *failed.Dir
 	saved  atomic.Pointer[[]*savedBacklog] // not resumed yet; replaced under the hub's lock
+
+	stopKeeping func() // see keepLosses; may be nil
 }
 
 // NewBudget returns a budget without queues. If it has a spool directory, call [Budget.Open] before the first use and
@@ -81,6 +86,9 @@ func newBudget(c BudgetConfig, dir spool.FS) *Budget {
 		c.Log = hclog.NewNullLogger()
 	}
 	c.Stall = cmp.Or(max(c.Stall, 0), 5*time.Second)
+	if c.DataDir != "" {
+		dir = c.witness(dir)
+	}
 	b := &Budget{config: c, health: health{log: c.Log}, failed: failed.In(c.SpoolDir)}
 	b.store = backlog.New(backlog.Config{
 		FS: dir, Memory: c.Memory, SpoolBytes: c.SpoolBytes, Sync: c.Sync, Stall: c.Stall, Beside: b.failed.Measure,
@@ -100,6 +108,9 @@ func (b *Budget) setSaved(saved []*savedBacklog) { b.saved.Store(&saved) }
 // Open loads the backlogs that the previous process left in the spool, for [Hub.Resume] to deliver. Files that belong
 // to none of them are deleted in the background.
 func (b *Budget) Open() error {
+	if b.config.DataDir != "" {
+		b.stopKeeping = b.keepLosses()
+	}
 	if err := b.failed.Load(); err != nil {
 		return err
 	}
@@ -129,7 +140,12 @@ func (b *Budget) Open() error {
 }
 
 // Close stops the budget's goroutines and unlocks the spool.
-func (b *Budget) Close() { b.store.Close() }
+func (b *Budget) Close() {
+	b.store.Close()
+	if b.stopKeeping != nil {
+		b.stopKeeping()
+	}
+}
 
 // NewQueue returns an empty queue that is charged to the budget until it is closed.
 func (b *Budget) NewQueue(l Limits, owner Owner) *Queue {

@@ -22,7 +22,7 @@ const (
 	refusalsLogged = 5 * time.Second
 )
 
-// lossKind is a way to lose queued events.
+// lossKind is a way to lose queued events. The values are stored in lossesFile.
 type lossKind int
 
 const (
@@ -31,6 +31,7 @@ const (
 	lostWithReceiver                 // their subscription, link or topic is gone
 	lostWithOthers                   // the sum of the smallest of lostWithReceiver beyond maxReported
 	lostManifest                     // the number of events is unknown
+	lostSpool                        // likewise; the cause is the directory
 )
 
 // loss is events that a receiver will never get.
@@ -46,7 +47,8 @@ type loss struct {
 // losses reports lost events in the log and the status. Each acknowledged durable event that is not delivered, handed
 // over, set aside or expired must pass through report. Its lock comes after all others.
 type losses struct {
-	lines seldom.Lines[struct{}]
+	lines   seldom.Lines[struct{}]
+	unsaved chan struct{} // signals a new problem to keepLosses; may be nil
 
 	mu     sync.Mutex
 	series map[lossKey]*lossSeries
@@ -91,6 +93,12 @@ func (all *losses) report(log hclog.Logger, l loss) {
 		all.limitDiscards()
 	}
 	s, from := all.add(l), l.from
+	if !l.harmless {
+		select {
+		case all.unsaved <- struct{}{}:
+		default:
+		}
+	}
 	switch l.kind {
 	case lostByRefusal:
 		all.logRefusal(log, s)
@@ -103,6 +111,8 @@ func (all *losses) report(log hclog.Logger, l loss) {
 		log.Warn("backlog discarded", "kind", from.kind, "topic", from.topic, "receiver", from.name, "dropped", l.events, "cause", l.cause)
 	case lostManifest:
 		log.Error("the spool's manifest could not be used")
+	case lostSpool:
+		log.Error("a spool with durable backlogs is missing", "dir", l.cause)
 	}
 }
 
@@ -199,6 +209,9 @@ func (s *lossSeries) describe(node string) string {
 			whom += " and others"
 		}
 		return fmt.Sprintf("node %s discarded %s for %s of topic %q at %s: %s", node, queued, whom, l.from.topic, at, l.cause)
+	case lostSpool:
+		return fmt.Sprintf("the spool %s was missing at this node's start at %s, so any durable events in it are not delivered; "+
+			"if its disk is not mounted, drain and stop the node, mount the disk and start the node", l.cause, at)
 	case lostWithOthers:
 		return fmt.Sprintf("node %s discarded %s of other backlogs; the log has the causes", node, queued)
 	}

@@ -223,7 +223,8 @@ func (r *Data) save(now time.Time) (string, error) {
 	to := unusedPath(r.dir, savedPrefix, now)
 	tmp := to + ".tmp"
 	err := copyDir(r.dir, tmp, func(entry string) bool {
-		return entry == "lock" || entry == "spool" || strings.HasPrefix(entry, savedPrefix) || strings.HasPrefix(entry, asidePrefix)
+		return entry == "lock" || entry == "spool" || entry == "durable-spool" ||
+			strings.HasPrefix(entry, savedPrefix) || strings.HasPrefix(entry, asidePrefix)
 	})
 	if err == nil {
 		err = os.Rename(tmp, to)

@@ -25,7 +25,7 @@ const (
 // stateFiles lists the entries of a data directory that belong to one cluster.
 var stateFiles = []string{
 	"raft.db", "snapshots", "spool", "witness.json", "gossip-keys.json", "handover.json", "links.json", "pending-apps",
-	"token-request.json", pendingDir, restoredFile, "identity.json",
+	"durable-spool", "losses.json", "token-request.json", pendingDir, restoredFile, "identity.json",
 }
 
 // StateFiles returns the entries of dir that [Restore] sets aside.

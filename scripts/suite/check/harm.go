@@ -108,7 +108,7 @@ func SilentHarm(run StatusRun) Verdict {
 const refusalText = "refused and so lost"
 
 // reportedBeforeExit reports whether the status stated a loss to exceptions before a fault ended a node. That report
-// lives in the node's memory.
+// may not have reached the node's disk, or may be lost with it.
 func (run StatusRun) reportedBeforeExit(h Harm) bool {
 	if !h.Refused || !slices.ContainsFunc(run.Faults, func(f Fault) bool { return f.mayExit() && f.End > h.End }) {
 		return false

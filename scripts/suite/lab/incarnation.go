@@ -34,7 +34,9 @@ func (n *Node) CopyAside() error {
 
 // dropSpool deletes the spool of the second data directory, as the manual tells operators to before they start an
 // older copy. Its events would otherwise be delivered again, or after newer ones.
-func dropSpool(data string) error { return os.RemoveAll(filepath.Join(data, "spool")) }
+func dropSpool(data string) error {
+	return errors.Join(os.RemoveAll(filepath.Join(data, "spool")), os.RemoveAll(filepath.Join(data, "durable-spool")))
+}
 
 // SwapData exchanges the two data directories of a stopped node.
 func (n *Node) SwapData() error {

@@ -28,6 +28,9 @@ type conn struct {
 	via       string      // the peer address of the node that relays the connection, if any
 	inquiring atomic.Bool // set while inquire runs
 
+	surveying atomic.Bool  // set while survey asks the other nodes
+	excused   atomic.Int64 // until when (see monotime) the process was serving other nodes
+
 	// writeMu is held by the current writer: either the connection's own goroutine, which may block, or a caller of
 	// Flush, which never blocks.
 	writeMu     sync.Mutex
@@ -94,6 +97,7 @@ func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 	conn.lastRead.Store(now)
 	conn.lastWrite.Store(now)
 	conn.lastUse.Store(now)
+	conn.excused.Store(now)
 	return conn
 }
 
@@ -278,7 +282,7 @@ func (c *conn) check(now time.Time) {
 	since := func(at *atomic.Int64) time.Duration { return time.Duration(monotime.Of(now) - at.Load()) }
 	writing := c.writing.Load()
 	inactive := min(since(&c.lastRead), since(&c.lastUse))
-	if outstanding && !writing && min(inactive, time.Duration(monotime.Of(now)-due)) > c.timeout(config.Timeouts.Silence) {
+	if outstanding && !writing && min(inactive, since(&c.excused), time.Duration(monotime.Of(now)-due)) > c.timeout(config.Timeouts.Silence) {
 		c.fail(errTimeout)
 		return
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"math"
 	"slices"
 	"testing"
@@ -159,4 +160,25 @@ func TestDurableLinkSetsAsideOnlyTheEventsThatAreTooLarge(t *testing.T) {
 		wantEqual(t, st.receiver().Dropped[delivery.TooLarge], uint64(3))
 		wantEqual(t, len(st.Problems()), 1)
 	})
+}
+
+func TestRepliesToOtherNodesExcuseOneSendTimeoutForEach(t *testing.T) {
+	for replied, limit := range map[bool]time.Duration{false: 20 * time.Second, true: time.Minute} {
+		for silence, retry := range map[time.Duration]time.Duration{0: 0, Never: 10 * time.Second} {
+			memnet.Test(t, func(t *testing.T) {
+				s := newServer(t, always(holdReply))
+				st := newDurable(t, Config{SendTimeout: 20 * time.Second, Timeouts: Timeouts{Silence: silence},
+					RepliedElsewhere: func(context.Context, []byte, time.Duration) (bool, int) { return replied, 2 }})
+				st.group.must(fsm.RaiseVersion{Version: fsm.Version7})
+				st.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Retry: retry}})
+				st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
+				st.publish("e")
+				time.Sleep(limit - time.Second)
+				wantEqual(t, s.executed(), []string{"e"})
+				wantEqual(t, len(st.Problems())+len(st.Warnings()), 0)
+				time.Sleep(10 * time.Second)
+				wantEqual(t, s.executed(), []string{"e", "e"})
+			})
+		}
+	}
 }

@@ -167,7 +167,7 @@ func writeAll(tcp net.Conn, owner *conn, v net.Buffers, timeout time.Duration) (
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
 		}
-		if alive := owner != nil && owner.repliedWithin(timeout); wrote == 0 && !alive {
+		if alive := owner != nil && owner.aliveWithin(timeout); wrote == 0 && !alive {
 			return n, err
 		}
 	}

@@ -21,9 +21,6 @@ import (
 // openBudget sets up the memory and the spool that all event queues share.
 func (n *Node) openBudget() error {
 	o := n.options
-	if o.SpoolDir != "" {
-		n.missingSpool = findMissingSpool(o.DataDir, spoolUnder(o.SpoolDir, n.cluster.ID()))
-	}
 	dir, err := spoolDir(o.SpoolDir, o.DataDir, n.cluster.ID())
 	if err != nil {
 		return fmt.Errorf("--spool-dir: %w", err)
@@ -40,7 +37,7 @@ func (n *Node) openBudget() error {
 	}
 	n.budget = delivery.NewBudget(delivery.BudgetConfig{
 		Memory: queueMemory(o.QueueMemory, memlimit.FromCgroup), SpoolDir: dir, SpoolBytes: int64(o.SpoolBytes),
-		Sync: o.SpoolSync, Stall: o.DiskStall, Log: n.log.Named("delivery"),
+		DataDir: o.DataDir, Sync: o.SpoolSync, Stall: o.DiskStall, Log: n.log.Named("delivery"),
 	})
 	if err := n.budget.Open(); err != nil {
 		return fmt.Errorf("open the spool: %w", err)

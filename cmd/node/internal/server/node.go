@@ -78,7 +78,6 @@ type Node struct {
 	httpResults []chan error   // the result of serving each HTTP listener
 
 	formerSpools formerSpools
-	missingSpool missingSpool
 
 	// listening maps each listener's name to its addresses, for display.
 	listening map[string]string

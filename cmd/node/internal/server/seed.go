@@ -171,7 +171,6 @@ func (n *Node) problems() []string {
 	all = append(all, n.heldDrops.problems()...)
 	all = append(all, n.handover.Problems()...)
 	all = append(all, n.formerSpools.problems()...)
-	all = append(all, n.missingSpool.problems(n.cluster.View().Policies)...)
 	if p := n.seedProblem.Load(); p != nil && n.cluster.View().Routes.LoadedAt == p.version {
 		all = append(all, p.text)
 	}

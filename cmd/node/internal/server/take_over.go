@@ -21,6 +21,8 @@ type livenessRequest struct {
 	Topic             topics.ID
 	Serial, TakenOver uint64
 	Within            time.Duration
+	// Proxy asks about a process instead of a subscription. It needs fsm.Version8.
+	Proxy []byte `json:",omitempty"`
 }
 
 var livenessMethod = peercall.Method[livenessRequest, delivery.Liveness]{
@@ -29,6 +31,10 @@ var livenessMethod = peercall.Method[livenessRequest, delivery.Liveness]{
 
 // liveness describes a subscriber's deliveries, and the connection to its process, which may be working on another topic.
 func (n *Node) liveness(_ context.Context, q livenessRequest) delivery.Liveness {
+	if q.Proxy != nil {
+		busy, replied := n.sender.Activity(q.Proxy, q.Within)
+		return delivery.Liveness{Busy: busy, Replied: replied}
+	}
 	l := n.hub.Liveness(q.Topic, q.Serial, q.TakenOver, q.Within)
 	if t := n.cluster.View().Graph.ByID(q.Topic); t != nil {
 		if i := slices.IndexFunc(t.Subscriptions, func(s topics.Subscription) bool { return s.Serial == q.Serial }); i >= 0 {
@@ -36,6 +42,25 @@ func (n *Node) liveness(_ context.Context, q livenessRequest) delivery.Liveness 
 		}
 	}
 	return l
+}
+
+// repliedElsewhere implements client.Config.RepliedElsewhere.
+func (n *Node) repliedElsewhere(ctx context.Context, proxy []byte, within time.Duration) (replied bool, others int) {
+	v := n.cluster.View()
+	if v.Version < fsm.Version8 {
+		return false, 0
+	}
+	var ids []string
+	for _, m := range v.Members {
+		if m.ID != n.cluster.ID() {
+			ids = append(ids, m.ID)
+		}
+	}
+	replies, _ := livenessMethod.Gather(ctx, n.cluster, ids, livenessRequest{Proxy: proxy, Within: within})
+	for _, l := range replies {
+		replied = replied || l.Replied
+	}
+	return replied, len(ids)
 }
 
 // subscriberFails implements ice.Config.Failing.
@@ -46,7 +71,7 @@ func (n *Node) subscriberFails(ctx context.Context, topic topics.ID, s *topics.S
 		members = append(members, m.ID)
 	}
 	survey := func(within time.Duration) (all delivery.Liveness) {
-		replies, _ := livenessMethod.Gather(ctx, n.cluster, members, livenessRequest{topic, s.Serial, s.TakenOver, within})
+		replies, _ := livenessMethod.Gather(ctx, n.cluster, members, livenessRequest{topic, s.Serial, s.TakenOver, within, nil})
 		for _, l := range replies {
 			all = delivery.Liveness{Failing: all.Failing || l.Failing, Busy: all.Busy || l.Busy,
 				Failed: all.Failed || l.Failed, Replied: all.Replied || l.Replied}

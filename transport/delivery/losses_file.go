@@ -1,0 +1,111 @@
+package delivery
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"floe/cluster/atomicfile"
+	"floe/cluster/wake"
+	"floe/transport/delivery/internal/spool"
+)
+
+// These files are in BudgetConfig.DataDir.
+const (
+	lossesFile  = "losses.json"   // the losses that the status lists as problems
+	witnessFile = "durable-spool" // see spool.Witness
+)
+
+// savedLoss is a lossSeries in lossesFile.
+type savedLoss struct {
+	Kind                               lossKind
+	Party, Topic, Name, Address, Cause string
+	Events                             int
+	Several                            bool
+	At                                 time.Time
+}
+
+func (all *losses) save(path string) error {
+	var saved []savedLoss
+	all.mu.Lock()
+	for _, s := range all.series {
+		if l := s.latest; !l.harmless {
+			saved = append(saved, savedLoss{l.kind, l.from.kind, l.from.topic, l.from.name, l.from.address, l.cause, s.total, s.several, s.at})
+		}
+	}
+	all.mu.Unlock()
+	return atomicfile.Replace(path, func(f *os.File) error { return json.NewEncoder(f).Encode(saved) })
+}
+
+func (all *losses) load(path string) error {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var saved []savedLoss
+	if err := json.Unmarshal(text, &saved); err != nil {
+		return err
+	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.prune()
+	for _, l := range saved {
+		from := party{kind: l.Party, topic: l.Topic, name: l.Name, address: l.Address}
+		s := all.add(loss{kind: l.Kind, from: from, events: l.Events, cause: l.Cause})
+		s.several = l.Several
+		s.logged = s.total
+		s.at = s.at.Add(-max(0, time.Since(l.At))) // the clock may have been set back
+	}
+	all.prune()
+	return nil
+}
+
+func (c BudgetConfig) witness(dir spool.FS) spool.Witness {
+	return spool.Witness{FS: dir, Dir: c.SpoolDir, Twin: filepath.Join(c.DataDir, witnessFile)}
+}
+
+// keepLosses continues the reports of the previous process, adds a spool that has vanished since, and saves new reports
+// until stop is called. Errors are only logged, because a node must run on a full disk too.
+func (b *Budget) keepLosses() (stop func()) {
+	path, witness := filepath.Join(b.config.DataDir, lossesFile), b.config.witness(nil)
+	warn := func(err error) {
+		if err != nil {
+			b.config.Log.Warn("cannot keep track of lost events across restarts", "error", err)
+		}
+	}
+	warn(b.losses.load(path))
+	if dir, vanished := witness.Vanished(); vanished {
+		b.losses.report(b.config.Log, loss{kind: lostSpool, cause: dir})
+		warn(b.losses.save(path))
+	}
+	warn(witness.Reset())
+
+	unsaved, done := make(chan struct{}, 1), make(chan struct{})
+	b.losses.unsaved = unsaved
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		defer close(done)
+		for ctx.Err() == nil || len(unsaved) > 0 {
+			select {
+			case <-ctx.Done():
+			case <-unsaved:
+				warn(b.losses.save(path))
+				wake.After(ctx, time.Second)
+			}
+		}
+	}()
+	return func() {
+		cancel()
+		select {
+		case <-done:
+		case <-time.After(b.config.Stall):
+		}
+	}
+}

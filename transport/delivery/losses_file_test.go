@@ -1,0 +1,40 @@
+package delivery
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"floe/transport/delivery/internal/spool"
+)
+
+func TestDeletedDurableSpoolIsReportedForTenMinutesAcrossRestarts(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		data := t.TempDir()
+		dir := filepath.Join(data, "spool")
+		restart := func(when string, deleted bool, want int) {
+			t.Helper()
+			run.crash()
+			if deleted {
+				os.RemoveAll(dir)
+			}
+			run.syncedRun = startOn(t, run.g, BudgetConfig{DataDir: data, SpoolDir: dir, SpoolBytes: 1 << 20}, spool.Dir(dir))
+			if got, _ := run.recentLosses(); len(got) != want {
+				t.Fatalf("%s: %q", when, got)
+			}
+		}
+		restart("first start", false, 0)
+		restart("never held an event", true, 0)
+		run.acknowledged("a", 0, 3)
+		restart("intact", false, 0)
+		restart("deleted", true, 1)
+		time.Sleep(lossShown - time.Minute)
+		run.budget.reportDrop(&Owner{Kind: "subscriber", Topic: "a", Name: "s"}, 1, os.ErrInvalid)
+		restart("two losses", false, 2)
+		time.Sleep(time.Minute)
+		restart("the first has ended", false, 1)
+		time.Sleep(lossShown)
+		restart("both have ended", false, 0)
+	})
+}
