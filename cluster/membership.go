@@ -17,7 +17,7 @@ import (
 // Join makes this node join the cluster of the node at a peer address, and returns once it is a member that has caught
 // up. The from parameter names the requester in that cluster's history.
 //
-// This node must be in no cluster, or be the only node of a cluster in which no user has changed anything. Otherwise
+// This node must be in no cluster, or be the only node of a cluster that no client has changed. Otherwise
 // Join returns a *[Refused]. If no node responds at the address, it returns an *[Unreachable]. This node's old data is
 // deleted only after the other cluster has accepted it.
 func (n *Node) Join(ctx context.Context, address, from string) error {
@@ -27,6 +27,9 @@ func (n *Node) Join(ctx context.Context, address, from string) error {
 	address = n.peers.ResolveMember(ctx, address)
 	if err := n.checkMayJoin(ctx, address); err != nil {
 		return err
+	}
+	if view := n.state.View(); n.life.State().IsMember() && view.FromBackup != "" {
+		n.joiner.Bring(view.KeptAccess())
 	}
 	accepted, err := n.joiner.Apply(ctx, address, from)
 	if err != nil {
@@ -65,7 +68,7 @@ func (n *Node) checkMayJoin(ctx context.Context, address string) error {
 		return joinError(address, err)
 	case other.Cluster == cluster:
 		return refused(CodeAlready, "node %s is a member of cluster %s already", n.ID(), cluster)
-	case state.IsMember() && len(view.Servers) == 1 && view.UserChanges == 0:
+	case state.IsMember() && len(view.Servers) == 1 && view.Replaceable(other.Backup):
 		return nil
 	}
 	remedy := "run `floe leave` first, or"

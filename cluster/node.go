@@ -179,6 +179,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 	}
 	if restored != nil {
 		n.joiner.Backup = restored.FromBackup
+		n.joiner.Bring(restored.KeptAccess())
 	}
 	n.member = &membership.Member{
 		Process: n.self, Life: n.life, Peers: n.peers, Leaders: n.leaders, Problems: n.problems,

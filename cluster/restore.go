@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"time"
 
@@ -132,4 +133,16 @@ func (n *Node) dropRestored() error {
 		return nil
 	}
 	return recovery.DropRestored(n.cfg.DataDir)
+}
+
+// restoreProblems reports a restored node that is alone, although the backup's cluster had several. Nodes without a join
+// list each bootstrap a cluster of their own.
+func (n *Node) restoreProblems() []string {
+	v := n.state.View()
+	alone := v.Restoration.AwaitsPeers && v.ExpectedVoters == 0
+	if !alone || v.Distribution.Copy || !v.Replaceable(v.FromBackup) {
+		return nil
+	}
+	return []string{fmt.Sprintf("this restored node is alone, but the backup's cluster had several nodes; "+
+		"run floe join %s on the others. If it is meant to run alone, its first change ends this report", n.self.Address)}
 }

@@ -20,6 +20,8 @@ func restoreStopped(t *testing.T, n *clustertest.Node, backup *fsm.View) (saved 
 	defer r.Close()
 	state, err := backup.Restored(r.Replaced, fsm.CommitRestore{Access: true})
 	must(t, err)
+	state.Restoration.Key = backup.Digest().String()
+	state.Restoration.AwaitsPeers = len(backup.Servers) > 1
 	saved, err = r.Install(state, recoveredAt)
 	must(t, err)
 	return saved

@@ -103,6 +103,7 @@ func (n *Node) hello() discovery.Hello {
 		Problems: n.recordedProblems(), Addresses: n.peers.VoterAddresses(), Marks: n.marks.List(),
 		Full: n.health.Space.Full.Load(), Halted: n.state.Halted() != nil, Unverified: !n.peers.Verified(),
 		Backup:    n.fromBackup(),
+		Kept:      n.joiner.Kept(),
 		Withdrawn: n.state.View().Access.Withdrawn,
 	}
 	view := n.state.View()
@@ -182,7 +183,7 @@ func (n *Node) Problems() []string {
 	if err := cmp.Or(n.checkFollowing(), n.peers.Pace.Slow()); err != nil && len(all) == 0 {
 		all = append(all, "not ready: "+err.Error())
 	}
-	return all
+	return append(all, n.restoreProblems()...)
 }
 
 // recordedProblems returns the problems that the background loops have set, sorted by key.

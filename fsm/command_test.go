@@ -92,10 +92,14 @@ func golden() map[string]fsm.Command {
 		"access-default":      fsm.SetAccessDefault{Deny: true, By: &fsm.Requester{Name: "cert:root", TLS: true}},
 		"revoke-certificate":  fsm.RevokeCertificate{Certificate: access.Revocation{ID: "c1", Who: "cert:a", Ends: 9}, Now: 5},
 		"renew-subscriptions": fsm.RenewSubscriptions{Owner: "cert:a", Credential: credential("c1", 9, "ca")},
-		"take-over":           fsm.TakeOver(subscribeWith("s", credential("c1", 9, "ca"))),
-		"set-policy-retry":    fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Retry: time.Minute}},
-		"resubscribe":         fsm.Resubscribe(subscribeWith("s", credential("c1", 9, "ca"))),
-		"end-subscriptions":   fsm.EndSubscriptions{Now: 5, Lost: []string{"ca"}},
+		"keep-access": fsm.KeepAccess{
+			Restoration: fsm.Restoration{Key: "k", Kept: fsm.Recency{Narrowed: 3, Index: 4, Related: true}},
+			Tokens:      []fsm.Token{{Name: "root", Role: fsm.RoleCluster, Hash: make([]byte, 32)}},
+		},
+		"take-over":         fsm.TakeOver(subscribeWith("s", credential("c1", 9, "ca"))),
+		"set-policy-retry":  fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Retry: time.Minute}},
+		"resubscribe":       fsm.Resubscribe(subscribeWith("s", credential("c1", 9, "ca"))),
+		"end-subscriptions": fsm.EndSubscriptions{Now: 5, Lost: []string{"ca"}},
 
 		"drop-grant": fsm.DropGrant{Who: "anonymous"},
 		"change-access": fsm.ChangeAccess{Set: []access.Grant{{Who: "token:ci", Publish: []string{"a.>"}}},

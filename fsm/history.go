@@ -168,6 +168,9 @@ func (v View) withServers(now []Server, index uint64) View {
 	if v.Voters() >= v.ExpectedVoters {
 		v.ExpectedVoters = 0
 	}
+	if len(now) > 1 {
+		v.Restoration.AwaitsPeers = false
+	}
 	if v.Version >= Version3 && len(change.Servers) > 0 {
 		v.History = v.History.with(change)
 	}

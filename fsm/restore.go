@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"slices"
 
@@ -95,8 +96,19 @@ func (v *View) Restorable(backup *View) error {
 	return backup.checkCompatible(v)
 }
 
+// Replaceable reports whether no client has changed the state, so that a restore or a join may replace it. What the nodes
+// load by themselves is no change. fromBackup is the [View.FromBackup] of the other state: a cluster that was bootstrapped
+// from a backup gives way only to the same backup.
+func (v *View) Replaceable(fromBackup string) bool {
+	changes := v.UserChanges - v.automaticChanges
+	if v.FromBackup != "" && v.FromBackup == fromBackup {
+		return changes == 1 // the restore itself
+	}
+	return changes == 0
+}
+
 func (v *View) restorable() error {
-	if v.UserChanges == v.automaticChanges {
+	if v.Replaceable("") {
 		return nil
 	}
 	if v.Version >= Version7 {
@@ -144,6 +156,15 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 	return o.install(d, backup)
 }
 
+// Preview returns the state that the op would make of current, with the given backup. The error is a *[Refusal].
+func (o CommitRestore) Preview(current, backup *View) (*View, error) {
+	d := &draft{View: *current, at: current.Index + 1 + current.Shift}
+	if _, err := o.install(d, backup); err != nil {
+		return nil, refusal(err)
+	}
+	return &d.View, nil
+}
+
 // install replaces the draft's content with that of the backup.
 func (o CommitRestore) install(d *draft, backup *View) (Result, error) {
 	if err := backup.checkCompatible(&d.View); err != nil {
@@ -155,6 +176,11 @@ func (o CommitRestore) install(d *draft, backup *View) (Result, error) {
 			return Result{}, err
 		}
 		d.View = *next
+	}
+	if d.Version >= Version8 && d.isBeforeCopy(backup) {
+		d.setStandby(backup.Distribution.Standby)
+		d.Distribution.Copy = false
+		d.Apps = nil // the original's applications must not get these routes
 	}
 	index := d.at - d.Shift
 	replaced := d.View
@@ -182,6 +208,11 @@ func (o CommitRestore) install(d *draft, backup *View) (Result, error) {
 	return Result{Count: d.Graph.Len(), Version: d.TableVersion()}, d.checkAdministrator(o.By)
 }
 
+// isBeforeCopy reports whether backup is what this cluster had before a restore made it a copy.
+func (v *View) isBeforeCopy(backup *View) bool {
+	return v.Distribution.Copy && !backup.Distribution.Copy && backup.ClusterID == v.ClusterID
+}
+
 // idGap is how many ids a restore skips, because the backup's cluster went on assigning ids after the backup.
 const idGap = 1_000_000_000
 
@@ -190,11 +221,41 @@ func (d *draft) continueIDs(replaced, backup *View) (err error) {
 	if backup.ClusterID != replaced.ClusterID {
 		d.Graph = d.Graph.WithSerial(d.Graph.Serial() + idGap)
 	}
-	d.Graph, err = d.Graph.Succeeding(replaced.Graph)
+	if d.Version >= Version8 {
+		d.Graph, err = withCurrentSubscribers(d.Graph, replaced.Graph)
+	}
+	if err == nil {
+		d.Graph, err = d.Graph.Succeeding(replaced.Graph)
+	}
 	if err != nil {
 		return &Refusal{Kind: ErrBackup, Detail: err.Error()}
 	}
 	return nil
+}
+
+// withCurrentSubscribers gives each subscriber that both graphs have its current proxy, QoS and owner. A restore here does
+// not take the subscriber's process back.
+func withCurrentSubscribers(restored, current *topics.Graph) (*topics.Graph, error) {
+	if _, subscribers := current.Totals(); subscribers == 0 {
+		return restored, nil
+	}
+	var all []topics.Topic
+	for t := range restored.All() {
+		running := map[topics.Identity]topics.Subscription{}
+		for _, s := range cmp.Or(current.Topic(t.Name), &topics.Topic{}).Subscriptions {
+			running[s.Identity] = s
+		}
+		topic := *t
+		topic.Subscriptions = slices.Clone(t.Subscriptions)
+		for i, saved := range t.Subscriptions {
+			if s, found := running[saved.Identity]; found {
+				s.Serial = saved.Serial // Succeeding renumbers it
+				topic.Subscriptions[i] = s
+			}
+		}
+		all = append(all, topic)
+	}
+	return topics.Restore(restored.Instance(), restored.Serial(), all)
 }
 
 // continueRoutes makes the restored routes a newer version than the replaced ones, which applications may hold. The
@@ -241,6 +302,7 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	next.Grants = cluster.Grants
 	next.automaticChanges = cluster.automaticChanges
 	next.FromBackup = cluster.FromBackup
+	next.Restoration = cluster.Restoration
 	next.ended = cluster.ended
 	next.Distribution.Copy = cluster.Distribution.Copy
 	// Whether another route manager is running now does not depend on when the backup was taken.
@@ -261,9 +323,12 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 func (v *View) WriteBackup(to io.Writer) error {
 	content := *v
 	content.Members, content.Servers, content.restore = nil, nil, nil
-	content.Tokens = filter(v.Tokens, func(t *Token) bool { return !t.Joins() })
+	content.Tokens = v.accessTokens()
 	content.History = History{} // its indexes refer to this cluster's log
 	content.Routes.loads = nil
+	if v.ClusterID != "" { // only the result of Restored needs it, and its key is a secret
+		content.Restoration = Restoration{}
+	}
 	return (&snapshot{view: &content}).write(to)
 }
 

@@ -21,7 +21,7 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 		FromBackup: fmt.Sprintf("index %d of cluster %s", v.Index, v.ClusterID),
 
 		Routes: old.Routes, Apps: old.Apps, Grants: old.Grants,
-		Tokens: filter(old.Tokens, func(t *Token) bool { return !t.Joins() }),
+		Tokens: old.accessTokens(), Restoration: Restoration{Kept: recencyOf(old, v)},
 	}}
 	d.at = d.Index + d.Shift
 	d.Distribution.Version = old.Distribution.Version

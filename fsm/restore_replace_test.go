@@ -1,10 +1,14 @@
 package fsm_test
 
 import (
+	"bytes"
+	"reflect"
+	"slices"
 	"testing"
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/topics"
 )
 
 func assignMEID(meid string) fsm.Op {
@@ -95,5 +99,67 @@ func TestRestoreIntoAStoppedNodeKeepsItsTokensStandbyAndCounter(t *testing.T) {
 	}
 	if len(v.Tokens) != 1 || !v.Distribution.Standby || v.Distribution.Copy || v.Graph.Serial() != 1<<40 {
 		t.Errorf("tokens %v, distribution %+v, counter %d", v.Tokens, v.Distribution, v.Graph.Serial())
+	}
+}
+
+func replaceWith(t *testing.T, backup *fsm.View, isCopy bool) []fsm.Op {
+	return []fsm.Op{fsm.StageRestore{Data: backupOf(t, backup), Replace: true}, fsm.CommitRestore{Parts: 1, Replace: true, Copy: isCopy}}
+}
+
+func TestRestoreKeepsARunningSubscriberFromVersion8(t *testing.T) {
+	for version, keeps := range map[uint32]bool{fsm.Version7: false, fsm.Version8: true} {
+		n := nodeAt(version)
+		s := topics.Subscription{Identity: topics.Identity{Name: "billing"}, Proxy: []byte("old")}
+		n.must(t, fsm.CreateTopic{Name: "a"}, fsm.Subscribe{Topic: "a", Subscription: s})
+		backup := n.View()
+		s.Proxy = []byte("new")
+		s.QoS = []topics.Setting{{Key: "retryCount", Value: "1"}}
+		n.must(t, fsm.Unsubscribe{Topic: "a", Identity: s.Identity}, fsm.Subscribe{Topic: "a", Subscription: s})
+		running := n.View().Graph.Topic("a").Subscriptions
+		n.must(t, replaceWith(t, backup, false)...)
+		if got := n.View().Graph.Topic("a").Subscriptions; reflect.DeepEqual(got, running) != keeps {
+			t.Errorf("version %d: subscriptions = %+v, before the restore %+v", version, got, running)
+		}
+	}
+}
+
+func TestRestoringTheSavedStateEndsTheStandbyOfACopy(t *testing.T) {
+	n, original := nodeAt(fsm.Version8), nodeAt(fsm.Version8)
+	n.must(t, fsm.RegisterApp{Name: "own:1", Control: []string{"own:2"}, Node: "n1"})
+	original.must(t, fsm.RegisterApp{Name: "theirs:1", Control: []string{"theirs:2"}, Node: "n1"})
+	saved, foreign := n.View(), *original.View()
+	foreign.ClusterID = "another"
+	n.must(t, replaceWith(t, &foreign, true)...)
+	for _, backup := range []*fsm.View{n.View(), &foreign} {
+		n.must(t, replaceWith(t, backup, false)...)
+		if d := n.View().Distribution; !d.Standby || !d.Copy {
+			t.Fatalf("the backup of %s ended the standby", backup.ClusterID)
+		}
+	}
+	n.must(t, replaceWith(t, saved, false)...)
+	if v := n.View(); v.Distribution.Standby || v.Distribution.Copy || !slices.Equal(v.AppNames(), []string{"own:1"}) {
+		t.Errorf("distribution %+v, applications %v", v.Distribution, v.AppNames())
+	}
+}
+
+func TestRecencyPutsLimitedAccessFirst(t *testing.T) {
+	order := []fsm.Recency{
+		{}, {Index: 99}, {Index: 5, Related: true}, {Narrowed: 50, Index: 99},
+		{Narrowed: 3, Index: 98, Related: true}, {Narrowed: 4, Index: 5, Related: true}, {Narrowed: 4, Index: 6, Related: true},
+	}
+	for i, a := range order {
+		for j, b := range order {
+			if a.After(b) != (i > j) {
+				t.Errorf("%+v after %+v = %v", a, b, a.After(b))
+			}
+		}
+	}
+}
+
+func TestBackupOmitsTheKeyOfARestoration(t *testing.T) {
+	v := *nodeAt(fsm.Version8).View()
+	v.Restoration.Key = "secret"
+	if got, err := fsm.ReadBackup(bytes.NewReader(backupOf(t, &v))); err != nil || got.Restoration.Key != "" {
+		t.Errorf("the backup has the key, or is unreadable: %v", err)
 	}
 }

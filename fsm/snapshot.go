@@ -85,6 +85,9 @@ type snapshotHeader struct {
 
 	Destroyed *destroyedIDs `codec:"dt,omitempty"`
 	Ended     []endedPolicy `codec:"ep,omitempty"`
+
+	// Added in cluster version 8.
+	Restoration *Restoration `codec:"rn,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -162,6 +165,9 @@ func (p *snapshot) encode(enc *recordEncoder) {
 	head.Credentials = v.hasCredentials()
 	head.Destroyed = v.destroyed
 	head.Ended = v.ended
+	if v.Restoration != (Restoration{}) {
+		head.Restoration = &v.Restoration
+	}
 	head.Changes, head.Begin = v.History.Len(), v.History.Floor()
 	if !v.Routes.Facts.Empty() {
 		facts := v.Routes.Facts.Export()
@@ -323,6 +329,9 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	}
 	view.destroyed = head.Destroyed
 	view.ended = head.Ended
+	if head.Restoration != nil {
+		view.Restoration = *head.Restoration
+	}
 	if head.Distribution != nil {
 		view.Distribution = *head.Distribution
 	}

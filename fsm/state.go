@@ -191,6 +191,9 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 			}
 		}
 		work.Access = accessAfter(&d.View, &work.View, c.Op, index)
+		if settlesRestoration(&d.View, &work.View, c.Op) {
+			work.Restoration.Settled = true
+		}
 		work.ended = endedAfter(&d.View, &work.View, c.Time)
 		work.addToHistory(&d.View, c, index)
 		d.View = work.View

@@ -61,6 +61,7 @@ const (
 	KindSetStandby
 	KindChangeAccess
 	KindTakeOver
+	KindKeepAccess
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -134,6 +135,8 @@ var commands = [...]spec{
 		needs: of(func(o CommitRestore) uint32 {
 			return max(versionIf(o.Access || o.By != nil, Version5), versionIf(o.Replace || o.Copy, Version7))
 		})},
+	KindKeepAccess: {name: "access_kept", decode: read[KeepAccess], since: Version8, origin: OriginNode, history: true,
+		text: "use the tokens and grants that a restored node has kept"},
 
 	KindSetToken: {name: "token", decode: read[SetToken], since: Version3, origin: OriginClient,
 		text: "add token %q", subject: of(func(o SetToken) string { return o.Token.Name }),

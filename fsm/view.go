@@ -58,6 +58,8 @@ type View struct {
 	Shift uint64
 	// FromBackup identifies the backup that the cluster was bootstrapped from, or is ""; see [View.Restored].
 	FromBackup string
+	// Restoration is zero unless FromBackup is set.
+	Restoration Restoration
 
 	automaticChanges uint64 // how many of UserChanges had Command.Automatic
 

@@ -125,6 +125,7 @@ func (s *backupService) readRestore(ctx context.Context, r *http.Request) (req r
 		return req, err
 	}
 	req.commit.Replace = queryOf(r).flag("replace")
+	req.commit.Copy = queryOf(r).flag("standby")
 	req.added = &api.RestoredAccess{Skipped: []string{}}
 	req.state, err = s.restorable(ctx, req.header, req.content, req.commit.Replace)
 	if err != nil || !queryOf(r).flag("with_access") {
@@ -154,13 +155,21 @@ func (s *backupService) planRestore(ctx context.Context, r *http.Request) (api.P
 	if err != nil {
 		return api.Plan{}, err
 	}
+	searches, original := queryOf(r).flag("takeover"), ""
+	if searches {
+		original = s.runningOriginal(ctx, req)
+	}
+	req.commit.Copy = req.commit.Copy || original != ""
 	before := s.replica.View()
-	after, err := afterRestore(before, req.state, req.commit)
+	after, err := req.commit.Preview(before, req.state)
 	if err != nil {
 		return api.Plan{}, err
 	}
 	out := s.planner.harm(ctx, before, after, "")
 	out.Changes = s.planner.transition(ctx, before, after).Changes()
+	if alreadyServes := req.header.ClusterID == before.ClusterID && !before.Distribution.Standby; searches && !alreadyServes {
+		out.Takeover = &api.Takeover{Apps: after.AppNames(), Standby: after.Distribution.Standby, Original: original}
+	}
 	return out, nil
 }
 
@@ -175,9 +184,11 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 		return api.Restored{}, err
 	}
 	header, v, commit, added := req.header, req.state, req.commit, req.added
-	original := s.runningOriginal(ctx, header, v)
+	original := s.runningOriginal(ctx, req)
 	before := s.replica.View()
-	commit.Copy = original != "" && before.Version >= fsm.Version7
+	if original != "" && before.Version >= fsm.Version7 {
+		commit.Copy = true
+	}
 	if original != "" && before.Version == fsm.Version6 {
 		if _, err := s.replica.Propose(ctx, fsm.SetStandby{On: true}, source(r)); err != nil {
 			return api.Restored{}, stagingError(err)
@@ -207,12 +218,13 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 	}, nil
 }
 
-// runningOriginal returns evidence that the backup belongs to another cluster that still runs, or "".
-func (s *backupService) runningOriginal(ctx context.Context, header backup.Header, state *fsm.View) string {
-	if s.findOriginal == nil || header.ClusterID == s.replica.View().ClusterID {
+// runningOriginal returns evidence that the backup belongs to another cluster that still runs, or "". A request for standby
+// needs no search.
+func (s *backupService) runningOriginal(ctx context.Context, req restoreRequest) string {
+	if s.findOriginal == nil || req.commit.Copy || req.header.ClusterID == s.replica.View().ClusterID {
 		return ""
 	}
-	return s.findOriginal(ctx, state, header.Addresses())
+	return s.findOriginal(ctx, req.state, req.header.Addresses())
 }
 
 func countSubscriptions(v *fsm.View) (n int) {

@@ -312,6 +312,8 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 			params: []param{
 				aBool.named("with_access", "also add the backup's tokens and grants"),
 				aBool.named("replace", "restore even if users have changed the cluster; take a backup of it first"),
+				aBool.named("standby", "be in standby afterwards, even if the backup's cluster does not respond"),
+				aBool.named("takeover", "in a plan: search for the backup's cluster, as the restore does, and report the result"),
 			}},
 
 		{pattern: "GET /v1/traffic", id: "traffic", role: fsm.RoleRead, grant: seeing,

@@ -148,21 +148,12 @@ func (p *planner) addConnected(ctx context.Context, out *api.Plan, destroyed map
 
 // PlanRestore returns the consequences of replacing a state with a backup. It needs no node, and so counts no events.
 func PlanRestore(current, backup *fsm.View, withAccess bool) (api.Plan, error) {
-	after, err := afterRestore(current, backup, fsm.CommitRestore{Access: withAccess})
+	after, err := backup.Restored(current, fsm.CommitRestore{Access: withAccess})
 	if err != nil {
 		return api.Plan{}, err
-	}
-	return plan.Transition{Before: current, After: after}.Plan(context.Background()), nil
-}
-
-// afterRestore returns the content that current has once the backup has replaced it.
-func afterRestore(current, backup *fsm.View, commit fsm.CommitRestore) (*fsm.View, error) {
-	after, err := backup.Restored(current, commit)
-	if err != nil {
-		return nil, err
 	}
 	if numbered, err := after.Graph.Succeeding(current.Graph); err == nil { // otherwise nothing keeps its number
 		after.Graph = numbered
 	}
-	return after, nil
+	return plan.Transition{Before: current, After: after}.Plan(context.Background()), nil
 }

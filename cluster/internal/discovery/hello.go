@@ -49,6 +49,8 @@ type Hello struct {
 	Withdrawn uint64 `json:"withdrawn,omitempty"`
 	// Backup identifies the backup that a new node holds, or that the sender's cluster was bootstrapped from.
 	Backup string `json:"backup,omitempty"`
+	// Kept dates the tokens and grants that the restore of a new node has kept.
+	Kept fsm.Recency `json:"kept,omitzero"`
 	// CannotStore is why the sender could not store a change now, or ""; see CanStore.
 	CannotStore string `json:"cannot_store,omitempty"`
 	// Electorate is set if the sender has no leader, or responds to a node that has none.

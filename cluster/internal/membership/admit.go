@@ -32,6 +32,9 @@ func (l *Leader) admit(ctx context.Context, r JoinRequest) (JoinReply, error) {
 	if err := l.checkVersion(view, r); err != nil {
 		return JoinReply{}, err
 	}
+	if !l.needsToken(r) {
+		r.Token = "" // neither checked nor spent: the node's settings may still have one from an earlier cluster
+	}
 	if r.Replace && r.Incarnation == 0 && view.Version >= fsm.Version4 && l.Raft.Servers().Has(r.ID) {
 		if err := l.removePredecessor(ctx, r); err != nil {
 			return JoinReply{}, err
@@ -71,6 +74,9 @@ func (l *Leader) admit(ctx context.Context, r JoinRequest) (JoinReply, error) {
 		}
 	}
 	if r.Incarnation == 0 {
+		if err := l.keepNewerAccess(ctx, r); err != nil {
+			return JoinReply{}, err
+		}
 		return l.acceptance(lifecycle.NewIncarnation(l.Raft.LastIndex())), nil
 	}
 	if known && member.Incarnation > r.Incarnation {
@@ -155,15 +161,20 @@ func (l *Leader) checkVersion(view *fsm.View, r JoinRequest) error {
 	return nil
 }
 
+// needsToken reports whether a node must present a join token. The nodes that bootstrap or are restored together need none.
+func (l *Leader) needsToken(r JoinRequest) bool {
+	view := l.View()
+	protected := view.TakesTokens() && (l.JoinByToken || view.HasRights())
+	unused := view.UserChanges == 0 && !view.HasRights()
+	bootstrapping := len(view.Servers) < l.BootstrapExpect && (view.ExpectedVoters > 0 || unused)
+	return protected && !bootstrapping && !view.Restoration.Admits(r.restoreKey())
+}
+
 // checkToken checks the join token, or that none is needed. It does not spend the token.
 func (l *Leader) checkToken(r JoinRequest) error {
 	view := l.View()
 	if r.Token == "" {
-		// The nodes that bootstrap together need no token as long as no user has changed anything.
-		justRestored := view.FromBackup != "" && view.ExpectedVoters > 0
-		unchanged := view.UserChanges == 0 || justRestored
-		bootstrapping := len(view.Servers) < l.BootstrapExpect && unchanged
-		if !view.TakesTokens() || !l.JoinByToken && !view.HasRights() || bootstrapping {
+		if !l.needsToken(r) {
 			return nil
 		}
 		return rpc.Refuse(rpc.CodeToken, "cluster %s requires a join token: "+

@@ -25,16 +25,20 @@ type promise struct {
 const promiseTTL = 10 * time.Second
 
 type promiseRequest struct {
-	ID     string `json:"id"`
-	Nonce  string `json:"nonce"`
-	Backup string `json:"backup,omitempty"`
+	ID     string      `json:"id"`
+	Nonce  string      `json:"nonce"`
+	Backup string      `json:"backup,omitempty"`
+	Kept   fsm.Recency `json:"kept,omitzero"`
 }
 
 // yieldsTo reports whether another new node bootstraps rather than this one. A node with a restored backup goes first,
-// and otherwise the one with the smaller id.
-func (j *Joiner) yieldsTo(id, backup string) bool {
+// then the node that has kept the newest tokens and grants, and then the node with the smaller id.
+func (j *Joiner) yieldsTo(id, backup string, kept fsm.Recency) bool {
 	if backup != j.Backup {
 		return j.Backup == ""
+	}
+	if kept != j.Kept() {
+		return kept.After(j.Kept())
 	}
 	return id < j.ID
 }
@@ -64,7 +68,7 @@ type promiseReply struct {
 func (j *Joiner) ServePromise(_ context.Context, _ string, r promiseRequest) (promiseReply, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	eligible := j.Life.State() == lifecycle.New && !j.sawCluster.Load() && j.BootstrapExpect > 0 && j.yieldsTo(r.ID, r.Backup)
+	eligible := j.Life.State() == lifecycle.New && !j.sawCluster.Load() && j.BootstrapExpect > 0 && j.yieldsTo(r.ID, r.Backup, r.Kept)
 	free := j.promise.to == "" || j.promise.to == r.Nonce || time.Now().After(j.promise.until)
 	if !eligible || !free || j.promise.collecting {
 		return promiseReply{}, nil
@@ -99,7 +103,7 @@ func (j *Joiner) tryBootstrap(ctx context.Context, hellos []discovery.Hello) (do
 		if h.State != logstore.New || h.Expect != j.BootstrapExpect {
 			continue
 		}
-		if j.yieldsTo(h.ID, h.Backup) {
+		if j.yieldsTo(h.ID, h.Backup, h.Kept) {
 			return false, nil // that node bootstraps
 		}
 		others[h.ID] = h
@@ -129,7 +133,7 @@ func (j *Joiner) collectPromises(ctx context.Context, others map[string]discover
 	defer cancel()
 	given := 0
 	for _, h := range others {
-		request := promiseRequest{j.ID, j.Nonce, j.Backup}
+		request := promiseRequest{j.ID, j.Nonce, j.Backup, j.Kept()}
 		reply, err := rpc.Invoke[promiseReply](ctx, j.CallAddress, h.Address, "cluster.promise", request)
 		if err == nil && reply.Given {
 			given++
@@ -151,6 +155,7 @@ func (j *Joiner) bootstrap() error {
 			return fmt.Errorf("install the restored backup: %w", err)
 		}
 	}
+	defer j.Bring(nil)
 	return j.Life.Bootstrap(cluster)
 }
 

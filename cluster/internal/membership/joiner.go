@@ -62,6 +62,8 @@ type JoinRequest struct {
 	// arrives after a later removal is refused, because it could undo that removal.
 	Term    uint64 `json:"term,omitempty"`
 	Applied uint64 `json:"applied,omitempty"`
+	// Restored is set by a node that holds a restored backup.
+	Restored *fsm.KeepAccess `json:"restored,omitempty"`
 }
 
 // claim returns the text that a joining node signs with its gossip keys. It names the process and its address, so an
@@ -99,6 +101,7 @@ type Joiner struct {
 	Acceptances chan Acceptance
 
 	token, requester atomic.Pointer[string]
+	restored         atomic.Pointer[fsm.KeepAccess] // see Bring
 	// sawCluster is set, if Rejoin is, once a node in the join list has reported a cluster. This node then never
 	// bootstraps one.
 	sawCluster atomic.Bool
@@ -267,6 +270,7 @@ func (j *Joiner) accept(r JoinReply) error {
 // Enrol sends the second JoinRequest, which carries the issued incarnation, until the node leaves the state Joining.
 func (j *Joiner) Enrol(ctx context.Context) {
 	defer j.Problems.Set("join", "") // a request may fail after the node has become a member
+	defer j.Bring(nil)
 	backoff := wake.Backoff{Min: discovery.MinInterval, Max: discovery.MaxInterval}
 	for j.Life.State() == lifecycle.Joining {
 		_, err := j.requestFromMembers(ctx, j.Life.Incarnation())
@@ -321,6 +325,7 @@ func (j *Joiner) request(ctx context.Context, address string, r JoinRequest) (Jo
 	r.NonVoter, r.Program, r.Supports = j.NonVoter, j.Program, fsm.ProgramVersion
 	r.Token, r.From = *cmp.Or(j.token.Load(), &j.JoinToken), *cmp.Or(j.requester.Load(), new(""))
 	r.Replace = j.replacesMember() && j.Life.State() == lifecycle.New
+	r.Restored = j.restored.Load()
 	r.Keys = j.Keys.Proofs(r.claim())
 	reply, err := rpc.Invoke[JoinReply](ctx, j.CallAddress, address, "cluster.join", r)
 	if rpc.CodeOf(err) == rpc.CodeKeys {

@@ -17,6 +17,8 @@ type Plan struct {
 	Gains []Gain `json:"gains,omitempty"`
 	// Warnings describe the gains, the events at risk, and what else weakens delivery.
 	Warnings []string `json:"warnings,omitempty"`
+	// Takeover is set for a restore that may affect another cluster's RMR applications, if the request asks for it.
+	Takeover *Takeover `json:"takeover,omitempty"`
 }
 
 // Gain is access that a principal did not have before a change.

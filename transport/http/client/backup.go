@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strconv"
 
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
@@ -74,17 +73,38 @@ type upload struct {
 // start of the backup; it is called once for each node that is tried. Restore fails with [api.BadRequest] if the backup
 // is invalid, and with [api.InUse] if the cluster is not empty. In both cases nothing is changed.
 func (c *Client) Restore(ctx context.Context, open func() io.Reader, size int64) (api.Restored, error) {
-	return change[api.Restored](ctx, c, http.MethodPost, "/v1/restore", nil, upload{open, size})
+	return c.RestoreWith(ctx, open, size, RestoreOptions{})
 }
 
 // RestoreWithAccess is like Restore, but also adds the backup's tokens and grants to those of the cluster.
 func (c *Client) RestoreWithAccess(ctx context.Context, open func() io.Reader, size int64) (api.Restored, error) {
-	q := url.Values{"with_access": {"true"}}
-	return change[api.Restored](ctx, c, http.MethodPost, "/v1/restore", q, upload{open, size})
+	return c.RestoreWith(ctx, open, size, RestoreOptions{Access: true})
 }
 
 // RestoreReplacing is like Restore or RestoreWithAccess, but also replaces the state of a cluster that is not empty.
 func (c *Client) RestoreReplacing(ctx context.Context, open func() io.Reader, size int64, withAccess bool) (api.Restored, error) {
-	q := url.Values{"replace": {"true"}, "with_access": {strconv.FormatBool(withAccess)}}
+	return c.RestoreWith(ctx, open, size, RestoreOptions{Access: withAccess, Replace: true})
+}
+
+// RestoreOptions are the parameters of [Client.RestoreWith]. Nodes of v0.6.0 and older refuse Standby and Takeover.
+type RestoreOptions struct {
+	// Access adds the backup's tokens and grants.
+	Access bool
+	// Replace restores into a cluster that clients have changed.
+	Replace bool
+	// Standby leaves the applications and subscribers of the backup's cluster alone.
+	Standby bool
+	// Takeover makes [Client.Plan] set [api.Plan.Takeover], which can take 18 s.
+	Takeover bool
+}
+
+// RestoreWith is like Restore, with options.
+func (c *Client) RestoreWith(ctx context.Context, open func() io.Reader, size int64, o RestoreOptions) (api.Restored, error) {
+	q := url.Values{}
+	for name, on := range map[string]bool{"with_access": o.Access, "replace": o.Replace, "standby": o.Standby, "takeover": o.Takeover} {
+		if on {
+			q.Set(name, "true")
+		}
+	}
 	return change[api.Restored](ctx, c, http.MethodPost, "/v1/restore", q, upload{open, size})
 }

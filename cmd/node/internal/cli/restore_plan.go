@@ -14,23 +14,65 @@ import (
 	"floe/transport/http/client"
 )
 
-// restoreWithAccess restores into a cluster that has had no changes, and reports who gains access. A terminal is asked first.
-func restoreWithAccess(ctx context.Context, s *session, c *call, file backupFile) (restored api.Restored, err error) {
-	restore := func(to *client.Client) (err error) {
-		restored, err = to.RestoreWithAccess(ctx, file.open, int64(len(file.data)))
+func restoreOptions(c *call) client.RestoreOptions {
+	return client.RestoreOptions{Access: c.bool("with-access"), Replace: c.bool("replace"), Standby: c.bool("standby")}
+}
+
+// planRestore returns the plan of a restore into a running cluster. With search, it has the verdict on the original.
+func (s *session) planRestore(ctx context.Context, c *call, file backupFile, search bool) (api.Plan, error) {
+	options := restoreOptions(c)
+	options.Takeover = search
+	restore := func(to *client.Client) error {
+		_, err := to.RestoreWith(ctx, file.open, int64(len(file.data)), options)
 		return err
 	}
 	plan, err := s.client.Plan(restore)
+	refused, isRefusal := errors.AsType[*api.Error](err)
+	mayBeOlderNode := errors.Is(err, errors.ErrUnsupported) || isRefusal && refused.Kind == api.BadRequest
+	if !search || !mayBeOlderNode {
+		return plan, err
+	}
+	options.Takeover = false
+	plan, err = s.client.Plan(restore)
+	if content, unreadable := file.state(); unreadable == nil { // without a verdict, any restore may take over
+		plan.Takeover = &api.Takeover{Apps: content.AppNames()}
+	}
+	return plan, err
+}
+
+// restoreAsPlanned restores into a running cluster. If the plan has found the original, a second search cannot overrule it.
+func (s *session) restoreAsPlanned(ctx context.Context, c *call, file backupFile, plan api.Plan) (api.Restored, error) {
+	original := cmp.Or(plan.Takeover, &api.Takeover{}).Original
+	options := restoreOptions(c)
+	options.Standby = options.Standby || original != ""
+	restored, err := s.client.RestoreWith(ctx, file.open, int64(len(file.data)), options)
+	if restored.Takeover != nil && original != "" {
+		restored.Takeover.Original = original
+	}
+	return restored, err
+}
+
+// restoreIntoNew restores into a cluster that has had no changes. A terminal is asked before a gain of access or a take-over.
+func restoreIntoNew(ctx context.Context, s *session, c *call, file backupFile) (restored api.Restored, err error) {
+	var plan api.Plan
+	if s.asks(c) || c.bool("with-access") {
+		plan, err = s.planRestore(ctx, c, file, s.asks(c))
+	}
 	if s.asks(c) && err != nil && !errors.Is(err, errors.ErrUnsupported) { // a script gets the verdict of the restore itself
 		return restored, err
 	}
-	if s.asks(c) && plan.NeedsConsent() {
-		if err := s.askAfter(func(s *session) { s.printWarnings(plan.Warnings) }); err != nil {
-			return restored, err
+	if s.asks(c) && (plan.NeedsConsent() || takesOver(plan.Takeover)) {
+		err := s.askAfter(func(s *session) {
+			s.printWarnings(plan.Warnings)
+			s.printPlannedTakeover(plan.Takeover)
+		})
+		if err != nil {
+			return restored, withStandbyHint(err, plan.Takeover)
 		}
 		plan.Warnings = nil
 	}
-	if err := restore(s.client); err != nil {
+	restored, err = s.restoreAsPlanned(ctx, c, file, plan)
+	if err != nil {
 		return restored, err
 	}
 	s.meter.stop()

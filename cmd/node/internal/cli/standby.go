@@ -12,12 +12,13 @@ import (
 
 func standbyCommand() *command {
 	return &command{parent: "routes", shell: true, name: "standby", args: "[on|off]", max: 1, hasJSON: true,
-		short: "show or set whether floe holds back all route tables",
+		short: "show or set whether floe holds back route tables, and a copy its events",
 		long: `With on, the cluster keeps its routes current but sends no table to any RMR
 application, so that it can run beside rtmgr. With off, every application gets
 its complete table at once: stop rtmgr first. Without an argument, print the
 current mode. A cluster that is bootstrapped with --rtg-standby starts in standby.
-So does one that is restored beside its original; it also holds back events.`,
+So does one that is restored with --standby or beside its original. Such a copy
+also holds back the events for Ice subscribers and links, and off releases them.`,
 		example: "floe routes standby\nfloe routes standby off",
 		run:     runStandby}
 }
@@ -34,6 +35,9 @@ func runStandby(ctx context.Context, s *session, c *call) (err error) {
 	}
 	if err != nil {
 		return err
+	}
+	if len(c.args) > 0 && !mode.On {
+		defer fprintf(s.err, "note: a restored copy now also delivers the events that it has held back for Ice subscribers and links\n")
 	}
 	return s.print(mode, func() {
 		if mode.On {

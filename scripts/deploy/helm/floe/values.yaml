@@ -101,3 +101,5 @@ survivors: ""
 preview: false
 # For helm template only: the pod whose volume templates/restore.yaml restores a backup into.
 restore: ""
+# Gives that restore --standby. Always set it for a rehearsal.
+restoreStandby: false

@@ -16,5 +16,8 @@ metadata:
 spec:
   {{- /* kubectl attach supplies the backup, which may be too large for a Secret. */}}
   {{- $args := list "restore" "-" "--data=/data/floe" "--with-access" "--yes" }}
+  {{- if $.Values.restoreStandby }}
+  {{- $args = append $args "--standby" }}
+  {{- end }}
   {{- include "floe.volumePodSpec" (list $ . (dict "args" $args "stdin" true "stdinOnce" true)) | nindent 2 }}
 {{- end }}

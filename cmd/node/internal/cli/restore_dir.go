@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"floe/cluster"
+	"floe/cmd/node/internal/icebox"
+	"floe/fsm"
+	"floe/transport/http/api"
+	"floe/transport/rmr/manager"
+)
+
+// restoreIntoDir restores a backup into the data directory of a stopped node.
+func restoreIntoDir(ctx context.Context, s *session, c *call, file backupFile, dir string) (restoreResult, error) {
+	h, withAccess := file.header, c.bool("with-access")
+	content, err := file.state()
+	if err != nil {
+		return restoreResult{}, fmt.Errorf("%w; nothing was changed", err)
+	}
+	if restricted := h.Deny || h.Tokens+h.Grants+h.Revoked > 0; withAccess && restricted && !h.Access {
+		return restoreResult{}, errors.New("the backup lacks its cluster's tokens and grants, " +
+			"because it was not taken with the role cluster; nothing was changed")
+	}
+	r := &cluster.Restore{}
+	_, err = os.Stat(dir)
+	missing := errors.Is(err, fs.ErrNotExist) // it is created after the question
+	if !missing {
+		if r, err = openForRestore(dir); err != nil {
+			return restoreResult{}, err
+		}
+		defer r.Close()
+	}
+	original, err := findOriginalOf(ctx, c, file, content)
+	if err != nil {
+		return restoreResult{}, err
+	}
+	state, err := content.Restored(r.Replaced, fsm.CommitRestore{Access: withAccess, Copy: original != "" || c.bool("standby")})
+	if err != nil {
+		return restoreResult{}, err
+	}
+	state.Restoration.Key = fmt.Sprintf("%x", sha256.Sum256(file.data))
+	state.Restoration.AwaitsPeers = len(h.Addresses()) > 1
+	takeover := &api.Takeover{Apps: state.AppNames(), Standby: state.Distribution.Standby, Original: original}
+	if err := s.confirmRestoreIntoDir(ctx, c, r, content, takeover); err != nil {
+		return restoreResult{}, err
+	}
+	if missing {
+		if r, err = openForRestore(dir); err != nil {
+			return restoreResult{}, err
+		}
+		defer r.Close()
+		if len(r.Files) > 0 {
+			return restoreResult{}, fmt.Errorf("a node has used %s in the meantime; nothing was changed", dir)
+		}
+	}
+	saved, err := r.Install(state, time.Now())
+	if err != nil {
+		return restoreResult{}, err
+	}
+	links, subscribers := state.Graph.Totals()
+	return restoreResult{Saved: saved, Restored: api.Restored{
+		From: h.ClusterID, FromIndex: h.Index, Index: state.Index, Digest: state.Digest().String(),
+		Topics: h.Topics, Links: links, Subscribers: subscribers, Routes: h.Routes, MEIDs: h.MEIDs,
+		Access: accessInDir(c, cmp.Or(r.Replaced, &fsm.View{}), content, state), Takeover: takeover,
+	}}, nil
+}
+
+func openForRestore(dir string) (*cluster.Restore, error) {
+	if err := icebox.CreateForService(dir); err != nil {
+		return nil, err
+	}
+	r, err := cluster.OpenRestore(dir)
+	if err != nil {
+		return nil, fmt.Errorf("%w; nothing was changed", withStopHint(err))
+	}
+	return r, nil
+}
+
+// findOriginalOf returns evidence that the backup's cluster still runs, or "".
+func findOriginalOf(ctx context.Context, c *call, file backupFile, content *fsm.View) (string, error) {
+	search := cluster.Search{ClusterID: file.header.ClusterID, Addresses: file.header.Addresses(), AnyID: true}
+	original, err := findOriginal(ctx, c, search)
+	if err != nil || original != "" || c.bool("standby") {
+		return original, err
+	}
+	search.Addresses = manager.TableOrigins(ctx, content, search.Addresses)
+	return findOriginal(ctx, c, search)
+}
+
+// confirmRestoreIntoDir shows the plan. Replacing files always needs consent, and a take-over needs it on a terminal.
+func (s *session) confirmRestoreIntoDir(ctx context.Context, c *call, r *cluster.Restore, content *fsm.View, t *api.Takeover) error {
+	s.meter.stop()
+	if len(r.Files) > 0 {
+		fprintf(s.err, "will be set aside in %s, with any undelivered events: %s\n", c.text("data"), strings.Join(r.Files, ", "))
+		if r.Unreadable != nil {
+			fprintf(s.err, "these files do not hold a readable state, so their tokens and grants are not kept\n")
+		}
+	}
+	if err := s.printOfflinePlan(r.Replaced, content, c.bool("with-access")); err != nil {
+		return err
+	}
+	var declined error
+	switch {
+	case len(r.Files) > 0:
+		s.printPlannedTakeover(t)
+		declined = s.consent(ctx, c)
+	case s.asks(c) && takesOver(t):
+		declined = s.askAfter(func(s *session) { s.printPlannedTakeover(t) })
+	}
+	if declined != nil {
+		return withStandbyHint(declined, t)
+	}
+	return nil
+}
+
+// accessInDir describes the tokens and grants of state, which a restore of content has made of old.
+func accessInDir(c *call, old, content, state *fsm.View) *api.RestoredAccess {
+	access := &api.RestoredAccess{Skipped: []string{}, Open: !state.HasRights() && c.text("tls-ca") == ""}
+	if merged, skipped, err := old.AddAccess(content); err == nil && c.bool("with-access") {
+		access.Tokens = len(merged.Tokens) - len(old.Tokens)
+		access.Grants = merged.Grants.Len() - old.Grants.Len()
+		access.Skipped = append(access.Skipped, skipped...)
+	}
+	return access
+}

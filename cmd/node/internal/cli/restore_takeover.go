@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"fmt"
+
+	"floe/transport/http/api"
+)
+
+// takesOver reports whether a restore sends its routes to RMR applications that another cluster may be serving.
+func takesOver(t *api.Takeover) bool { return t != nil && !t.Standby && len(t.Apps) > 0 }
+
+// printPlannedTakeover says on stderr whether the restored cluster will be in standby, or which applications it takes over.
+func (s *session) printPlannedTakeover(t *api.Takeover) {
+	switch {
+	case takesOver(t):
+		fprintf(s.err, "takes over these RMR applications, even from a running cluster that it cannot reach: %s\n", shortList(t.Apps))
+	case t != nil && t.Original != "":
+		fprintf(s.err, "puts the restored cluster in standby, which holds back its route tables and events: %s\n", t.Original)
+	}
+}
+
+// withStandbyHint adds the alternative to the error of a declined restore.
+func withStandbyHint(declined error, t *api.Takeover) error {
+	if !takesOver(t) {
+		return declined
+	}
+	return fmt.Errorf("%w; with --standby, a restore leaves the applications alone", declined)
+}
+
+// takeoverWarning returns what to do if the copy takes over RMR applications from an original that it has missed, or "".
+func takeoverWarning(r api.Restored, offline bool) string {
+	if !takesOver(r.Takeover) || r.Takeover.Original != "" || r.From == r.ClusterID {
+		return ""
+	}
+	remedy := "stop this cluster, and run floe routes standby on and then off in that one, so that it sends its routes again"
+	if offline {
+		remedy = "repeat the restore with --standby before you start this node"
+	}
+	return fmt.Sprintf("no leader of cluster %s was found, so this copy takes over its RMR applications; "+
+		"if that cluster only lacks its quorum, or runs where this machine cannot reach it, %s", r.From, remedy)
+}
+
+func (s *session) printTakeover(t api.Takeover) {
+	if t.Original != "" {
+		s.linef("%s", t.Original)
+	}
+	when := ""
+	if t.Standby {
+		s.linef("the restored cluster is in standby; to take over, stop the original and run floe routes standby off")
+		when = "then "
+	}
+	if len(t.Apps) > 0 {
+		s.linef("these RMR applications %sget the routes of this state: %s", when, shortList(t.Apps))
+	}
+}
