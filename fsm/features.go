@@ -70,6 +70,7 @@ const (
 	//   - the offer in the reply to a link's request, after which the sender need not wait for each reply
 	//   - files of failed events whose lines name their subscriber or link
 	//   - liveness requests that name a process by its proxy
+	//   - [View.Restoration] and [KeepAccess]; restores that keep running subscribers, and that end a copy's standby
 	Version8 = 8
 
 	// ProgramVersion is the newest cluster version that this binary supports.
