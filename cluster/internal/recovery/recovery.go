@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -146,7 +145,7 @@ func finishRecovery(dir string) error {
 // Recover backs up the directory and installs the next identity. If that identity is a member, the node keeps its state
 // and becomes the only voter. Otherwise its Raft data is deleted, and it joins at its next start.
 func (r *Data) Recover(next logstore.Identity, members []fsm.Member, now time.Time) (saved string, err error) {
-	if saved, err = r.save(now); err != nil {
+	if saved, err = CopyState(r.dir, "recover", now); err != nil {
 		return "", fmt.Errorf("back up %s: %w; nothing was changed", r.dir, err)
 	}
 	pending := filepath.Join(r.dir, pendingDir)
@@ -214,27 +213,6 @@ func (r *Data) snapshot(snaps *logstore.Snapshots, members []fsm.Member) error {
 	return formed.Persist(sink)
 }
 
-// savedPrefix starts the name of the backup directory that a recovery creates.
-const savedPrefix = "backup-before-recover-"
-
-// save copies the data directory into a subdirectory, which gets its final name once the copy is durable. It omits the
-// event spool, because a recovery does not change the spool, and restoring a copy could deliver events twice.
-func (r *Data) save(now time.Time) (string, error) {
-	to := unusedPath(r.dir, savedPrefix, now)
-	tmp := to + ".tmp"
-	err := copyDir(r.dir, tmp, func(entry string) bool {
-		return entry == "lock" || entry == "spool" || entry == "durable-spool" ||
-			strings.HasPrefix(entry, savedPrefix) || strings.HasPrefix(entry, asidePrefix)
-	})
-	if err == nil {
-		err = os.Rename(tmp, to)
-	}
-	if err != nil {
-		return "", errors.Join(err, os.RemoveAll(tmp))
-	}
-	return to, logstore.SyncDir(r.dir)
-}
-
 // unusedPath returns a path in dir that is named after the time and does not exist.
 func unusedPath(dir, prefix string, now time.Time) string {
 	first := filepath.Join(dir, prefix+now.UTC().Format("20060102T150405Z"))
@@ -265,9 +243,9 @@ func copyDir(from, to string, leaveOut func(name string) bool) error {
 		}
 		source, target := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
 		switch {
-		case e.IsDir():
-			err = copyDir(source, target, func(string) bool { return false })
-		case e.Type().IsRegular():
+		case e.IsDir(), e.Name() == "snapshots": // the state is copied even if it is linked from another disk
+			err = copyDir(source, target, func(name string) bool { return name == "lost+found" })
+		case e.Type().IsRegular(), e.Name() == "raft.db":
 			err = copyFile(source, target)
 		}
 		if err != nil {

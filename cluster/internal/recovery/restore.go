@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/internal/owner"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -19,13 +20,16 @@ const (
 	// restoredFile holds that state afterwards, until the node is in a cluster.
 	restoredFile = "restored"
 	// asidePrefix starts the name of the directory that receives the old files.
-	asidePrefix = "backup-before-restore-"
+	asidePrefix = backupPrefix + "restore-"
+	// stagingDir holds the new identity until the old files have moved.
+	stagingDir = "restoring.tmp"
 )
 
 // stateFiles lists the entries of a data directory that belong to one cluster.
 var stateFiles = []string{
 	"raft.db", "snapshots", "spool", "witness.json", "gossip-keys.json", "handover.json", "links.json", "pending-apps",
-	"durable-spool", "losses.json", "token-request.json", pendingDir, restoredFile, "identity.json",
+	"durable-spool", "losses.json", "token-request.json", "missed-withdrawal", "displaced",
+	pendingDir, restoredFile, "identity.json",
 }
 
 // StateFiles returns the entries of dir that [Restore] sets aside.
@@ -40,43 +44,89 @@ func StateFiles(dir string) (found []string) {
 
 // Restore makes dir the directory of a new node that holds a restored state. It returns the directory to which it has
 // moved the old files, or "" if there were none.
+//
+// Everything that needs space is written before the first file moves, and a move that fails is undone.
 func Restore(dir string, state *fsm.View, now time.Time) (saved string, err error) {
-	old, _ := logstore.ReadIdentity(dir) // without one, the node gets its id at its start
-	restoring := filepath.Join(dir, restoringFile)
-	if err := atomicfile.Replace(restoring, func(f *os.File) error { return state.WriteBackup(f) }); err != nil {
+	if err := CheckMovable(dir); err != nil {
 		return "", fmt.Errorf("%w; nothing was changed", err)
 	}
-	saved, err = setAside(dir, now)
-	if err != nil {
-		return saved, err
+	r := restoration{dir: dir, old: StateFiles(dir), repeated: exists(filepath.Join(dir, restoringFile))}
+	if len(r.old) > 0 {
+		r.aside = unusedPath(dir, asidePrefix, now)
 	}
-	if old.NodeID != "" {
-		next := logstore.Identity{NodeID: old.NodeID, Incarnation: "0", State: logstore.New}
-		if err := logstore.WriteIdentity(dir, next); err != nil {
-			return saved, err
-		}
+	defer os.RemoveAll(filepath.Join(dir, stagingDir))
+	err = r.prepare(state)
+	if err == nil {
+		err = r.swap()
 	}
-	if err := os.Rename(restoring, filepath.Join(dir, restoredFile)); err != nil {
-		return saved, err
+	if err == nil {
+		return r.aside, logstore.SyncDir(dir)
 	}
-	return saved, logstore.SyncDir(dir)
+	if undoErr := r.undo(); undoErr != nil {
+		return r.aside, fmt.Errorf("%w; undo the restore: %w; run floe restore again", err, undoErr)
+	}
+	return "", fmt.Errorf("%w; nothing was changed", owner.Explain(dir, err))
 }
 
-func setAside(dir string, now time.Time) (string, error) {
-	names := StateFiles(dir)
-	if len(names) == 0 {
-		return "", nil
+// restoration is one call of Restore.
+type restoration struct {
+	dir      string
+	old      []string // the state files
+	aside    string   // the directory for the state files, or "" if there are none
+	repeated bool     // an earlier restore was interrupted, so the node must not start even if this one is undone
+	moved    renames
+}
+
+// prepare writes the new files beside the old ones.
+func (r *restoration) prepare(state *fsm.View) error {
+	staging := filepath.Join(r.dir, stagingDir)
+	if err := os.MkdirAll(staging, 0o700); err != nil {
+		return err
 	}
-	to := unusedPath(dir, asidePrefix, now)
-	if err := os.Mkdir(to, 0o700); err != nil {
-		return "", err
-	}
-	for _, name := range names {
-		if err := os.Rename(filepath.Join(dir, name), filepath.Join(to, name)); err != nil {
-			return to, err
+	if old, err := logstore.ReadIdentity(r.dir); err == nil { // without one, the node gets its id at its start
+		next := logstore.Identity{NodeID: old.NodeID, Incarnation: "0", State: logstore.New}
+		if err := logstore.WriteIdentity(staging, next); err != nil {
+			return err
 		}
 	}
-	return to, errors.Join(logstore.SyncDir(to), logstore.SyncDir(dir))
+	if r.aside != "" {
+		if err := os.Mkdir(r.aside, 0o700); err != nil {
+			return err
+		}
+	}
+	return atomicfile.Replace(filepath.Join(r.dir, restoringFile), func(f *os.File) error { return state.WriteBackup(f) })
+}
+
+// swap puts the new files in place of the old ones.
+func (r *restoration) swap() error {
+	if r.aside != "" {
+		if err := r.moved.move(r.dir, r.aside, r.old...); err != nil {
+			return err
+		}
+		if err := logstore.SyncDir(r.aside); err != nil {
+			return err
+		}
+	}
+	staging := filepath.Join(r.dir, stagingDir)
+	if err := r.moved.move(staging, r.dir, StateFiles(staging)...); err != nil {
+		return err
+	}
+	if err := logstore.SyncDir(r.dir); err != nil {
+		return err
+	}
+	return os.Rename(filepath.Join(r.dir, restoringFile), filepath.Join(r.dir, restoredFile))
+}
+
+// undo reverts prepare and swap, however far they got.
+func (r *restoration) undo() error {
+	if err := r.moved.undo(); err != nil {
+		return err
+	}
+	_ = os.Remove(r.aside) // it is empty or missing
+	if err := logstore.SyncDir(r.dir); err != nil || r.repeated {
+		return err
+	}
+	return os.RemoveAll(filepath.Join(r.dir, restoringFile))
 }
 
 // HasRestored reports whether dir holds a restored state.
