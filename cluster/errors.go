@@ -170,7 +170,8 @@ func (e *OtherCluster) Error() string {
 	node := fmt.Sprintf("node %q, data directory %s: ", e.Node, e.Dir)
 	if lifecycle.RecoveredFrom(e.Ours, e.Theirs) {
 		return node + fmt.Sprintf("its cluster was recovered without it, as %s shows (group %s, this node is in %s); "+
-			"nothing was changed. To join that, %s, and start with --join %[1]s", e.Address, e.Theirs, e.Ours, advice.MoveAside)
+			"nothing was changed. To join that, %s, and start with --join %[1]s. %[5]s",
+			e.Address, e.Theirs, e.Ours, advice.MoveAside, advice.UndoRecovery("the old node with the newest state"))
 	}
 	return node + fmt.Sprintf("belongs to cluster %s, but %s belongs to cluster %s; nothing was changed. "+
 		"Use --join with members of its own cluster. To join the other, first %s",

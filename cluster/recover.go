@@ -73,6 +73,10 @@ type Recovery struct {
 	Term      uint64 `json:"term"`
 	LastTime  string `json:"last_time,omitempty"`
 	Committed uint64 `json:"committed_index"`
+	// Membership is the node's state before the recovery: member, joining, left or removed.
+	Membership string `json:"membership"`
+	// StateTime is the time of the last entry, or else of the last change in the history. It is zero if neither is known.
+	StateTime time.Time `json:"state_time,omitzero"`
 	// Digest and the counts describe the state with the complete log applied.
 	Digest string `json:"digest"`
 	Topics int    `json:"topics"`
@@ -141,16 +145,36 @@ func (r *Recovery) examine() (err error) {
 	}
 	id := r.identity
 	r.Node, r.ClusterID = id.NodeID, lifecycle.ClusterUUID(id.ClusterID)
-	// A node that another recovery has displaced is Removed, and may have the newer state.
-	if id.State != logstore.Member && id.State != logstore.Removed {
-		return refused(CodeNotMember, "node %s is not a member of a cluster (it is %s); there is nothing to recover",
-			id.NodeID, id.State)
+	r.Membership = string(id.State)
+	noState := refused(CodeNotMember, "node %s holds no state of a cluster (it is %s); there is nothing to recover",
+		id.NodeID, id.State)
+	hasLog := slices.Contains(recovery.StateFiles(r.Dir), "raft.db")
+	if id.State != logstore.Member && !hasLog {
+		return noState
 	}
 	if r.data, err = recovery.Read(r.Dir, id, r.log); err != nil {
 		return err
 	}
+	if id.State == logstore.New || r.data.State.View().ClusterID == "" {
+		return noState
+	}
 	r.Last, r.Term, r.LastTime, r.Committed = r.data.Last, r.data.Term, r.data.LastTime, r.data.Committed
+	r.StateTime = r.stateTime()
 	return r.checkMembers()
+}
+
+func (r *Recovery) stateTime() time.Time {
+	if appended, err := time.Parse(time.RFC3339, r.LastTime); err == nil {
+		return appended
+	}
+	history := r.data.State.View().History
+	changes, _ := history.After(history.Floor())
+	for _, c := range slices.Backward(changes) {
+		if c.Time != 0 {
+			return time.Unix(0, c.Time).UTC()
+		}
+	}
+	return time.Time{}
 }
 
 // checkMembers checks the requested members against the recovered state, and fills in the description.
@@ -159,7 +183,8 @@ func (r *Recovery) checkMembers() error {
 	servers := raftnet.Applied(view)
 	var kept []string
 	for _, m := range r.Members {
-		if !servers.Has(m.ID) {
+		ownsState := m.ID == r.Node && r.Counts() // the state of a former member may no longer list it
+		if !servers.Has(m.ID) && !ownsState {
 			return refused(CodeUnknownNode, "node %s is not in the cluster, whose nodes are %s; "+
 				"new nodes can join after the recovery; if %[1]s joined while this node was down, its data is newer: "+
 				"recover there without this node, which can then join as a new node", m.ID, strings.Join(servers.IDs(), ", "))

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/cluster/internal/advice"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/logstore"
 )
@@ -56,6 +57,7 @@ func (n *Node) Run(ctx context.Context) error {
 func (n *Node) runStates(ctx context.Context) (diskHangs bool, err error) {
 	id, index := n.Identity(), n.state.View().Index
 	n.log.Info("node starting", "node", id.NodeID, "state", id.State, "cluster", id.ClusterID, "index", index)
+	n.member.LoadDisplacement()
 	if n.life.State().RunsRaft() {
 		if n.cfg.BootstrapExpect > 0 || n.cfg.NonVoter {
 			n.log.Info("the node is already initialized: --bootstrap-expect and --non-voter are ignored",
@@ -174,6 +176,11 @@ func (n *Node) errNoRaft() error {
 	switch id := n.Identity(); {
 	case id.State == logstore.Left:
 		return fmt.Errorf("node %s left cluster %s; %s", n.ID(), id.ClusterID, remedy)
+	case id.State == logstore.Removed && n.member.DisplacedBy() != "":
+		return fmt.Errorf("node %s was removed from cluster %s, which was recovered without it, and may have changes that "+
+			"the recovered cluster lacks. floe join %s joins that cluster, and keeps this node's state in "+
+			"backup-before-join-TIME in its data directory. %s",
+			n.ID(), id.ClusterID, n.member.DisplacedBy(), advice.UndoRecovery("the old node with the newest state"))
 	case id.State == logstore.Removed:
 		return fmt.Errorf("node %s was removed from cluster %s; %s", n.ID(), id.ClusterID, remedy)
 	case id.State == logstore.New && len(n.cfg.Join) > 0:

@@ -194,6 +194,9 @@ func (n *Node) recordedProblems() []string {
 	} else if texts["leader"] != "" && impaired != nil {
 		texts["leader"] = "no leader here: " + impaired.Reason
 	}
+	if text := n.peers.DisplacedMajority(); text != "" {
+		texts["displaced"] = text
+	}
 	all := make([]string, 0, len(texts))
 	for _, key := range slices.Sorted(maps.Keys(texts)) {
 		all = append(all, texts[key])

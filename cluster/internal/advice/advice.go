@@ -9,3 +9,9 @@ const MoveAside = "move this directory aside and keep it (it may hold changes or
 func Replace(id string) string {
 	return "if the other nodes have a leader, run `floe remove " + id + "` there, " + MoveAside + ", and start with --join"
 }
+
+// UndoRecovery says how to return to the state of a node that a recovery has displaced.
+func UndoRecovery(node string) string {
+	return "To undo the recovery, stop all nodes, run floe recover on " + node + " with only itself in --members, " +
+		"move the other nodes' directories aside, and let them join it"
+}

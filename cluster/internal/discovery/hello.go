@@ -123,8 +123,9 @@ type Service struct {
 	// LivenessChanged is fired by gossip when a node appears or disappears.
 	LivenessChanged wake.Broadcast
 
-	verified atomic.Bool
-	reported electorates
+	verified  atomic.Bool
+	displaced atomic.Pointer[displacedLeader]
+	reported  electorates
 	// votersDownSince is when the voters stopped responding to hellos. It is nil while one of them responds.
 	votersDownSince atomic.Pointer[time.Time]
 }
@@ -153,6 +154,7 @@ func (s *Service) ServeHello(_ context.Context, caller string, from Hello) (Hell
 
 // learn records the addresses, timing and progress in a hello from a node of this cluster.
 func (s *Service) learn(from Hello) {
+	s.learnDisplaced(from)
 	ours := s.Life.Cluster()
 	if from.Nonce == s.Nonce || ours == "" || from.Cluster != ours {
 		return

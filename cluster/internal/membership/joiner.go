@@ -209,6 +209,9 @@ func (j *Joiner) Idle(ctx context.Context) error {
 	if j.Life.MayRejoin() {
 		accepted, err := j.requestFromMembers(ctx, 0)
 		if err == nil {
+			err = j.keepNewerState(accepted.Cluster)
+		}
+		if err == nil {
 			return j.accept(accepted)
 		}
 		j.Problems.Set("join", "cannot rejoin the cluster yet: "+err.Error())
@@ -216,6 +219,10 @@ func (j *Joiner) Idle(ctx context.Context) error {
 	}
 	select {
 	case acceptance := <-j.Acceptances:
+		if err := j.keepNewerState(acceptance.reply.Cluster); err != nil {
+			acceptance.done <- err
+			return nil // the node stays idle
+		}
 		err := j.accept(acceptance.reply)
 		acceptance.done <- err
 		return err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"floe/cluster/internal/discovery"
@@ -31,6 +32,8 @@ type Member struct {
 	Running func() (*raftnet.Raft, *Leader)
 	// AwaitLeader returns the leader's id, or an error if none is elected in time for a request that began at start.
 	AwaitLeader func(ctx context.Context, start time.Time) (string, error)
+
+	displaced atomic.Pointer[displacement]
 }
 
 // leading returns the Leader if this node leads, and nil otherwise.
@@ -335,6 +338,7 @@ func (m *Member) CheckRecovered(ctx context.Context, hellos []discovery.Hello, s
 		}
 		m.Log.Warn("the cluster was recovered without this node", "seen at", h.Address, "group", h.Cluster)
 		m.Problems.Set("recovered", "")
+		m.recordDisplacement(h.Address)
 		m.recordRemoval(stopRaft)
 		return
 	}

@@ -151,6 +151,12 @@ func (s *session) printRecovery(r *cluster.Recovery) {
 		made = ", made " + r.LastTime
 	}
 	s.linef("last      entry %d in term %d%s", r.Last, r.Term, made)
+	if !r.StateTime.IsZero() {
+		s.linef("age       this state last changed %s ago", max(0, time.Since(r.StateTime)).Round(time.Second))
+	}
+	if r.Membership != string(logstore.Member) {
+		s.linef("member    no (%s); the cluster may have continued without this node, also at other addresses", r.Membership)
+	}
 	s.linef("content   %s, %s, %s, digest %s",
 		api.Plural(r.Topics, "topic"), api.Plural(r.Routes, "route"), api.Plural(r.MEIDs, "MEID"), r.Digest)
 	s.linef("")
