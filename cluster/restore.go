@@ -77,6 +77,9 @@ func OpenRestore(dir string) (*Restore, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := recovery.CheckMovable(dir); err != nil {
+		return nil, errors.Join(err, lock.Release())
+	}
 	r := &Restore{Files: recovery.StateFiles(dir), dir: dir, lock: lock}
 	r.Replaced, r.Unreadable = readState(dir)
 	return r, nil
