@@ -96,6 +96,9 @@ var drillPlans = []drillPlan{
 	{name: "upgrade", run: drillUpgrade, soak: true, covers: sectionList{
 		"upgrades.md": {"rolling-upgrade", "downgrade"},
 	}},
+	{name: "downgrade-icebox", run: drillDowngradeIceBox, soak: true, covers: sectionList{
+		"upgrades.md": {"downgrade-in-place-of-icebox"},
+	}},
 	{name: "several-survivors", run: drillSeveralSurvivors, soak: true, covers: sectionList{
 		"backup-and-recovery.md": {"several-survivors"},
 	}},
@@ -141,6 +144,10 @@ var drillPlans = []drillPlan{
 
 	// These take other paths through the sections above.
 	{name: "migrate-in-icegrid", run: drillMigrateInIceGrid, soak: true},
+	{name: "downgrade-replicas", run: drillDowngradeReplicas, soak: true},
+	{name: "undo-recovery-after-join", run: drillUndoRecoveryAfterJoin, soak: true},
+	{name: "recover-node-that-left", run: drillRecoverNodeThatLeft, soak: true},
+	{name: "restore-obstacles", run: drillRestoreObstacles, soak: true},
 	{name: "rotate-certificates", run: drillRotateCertificates, soak: true},
 	{name: "switch-to-tls", run: drillSwitchToTLS, soak: true},
 	{name: "production-failover", run: drillProductionFailover},
