@@ -87,6 +87,10 @@ func (n *Node) UseJoinToken(token string) { n.joiner.UseToken(token) }
 // its data intact. Leave returns a *[Refused] on the last node, or if no majority of the remaining voters can store
 // changes. The from parameter names the requester in the history.
 func (n *Node) Leave(ctx context.Context, from string) error {
+	return n.leave(ctx, membership.RemoveRequest{From: from})
+}
+
+func (n *Node) leave(ctx context.Context, request membership.RemoveRequest) error {
 	ri := n.instance.Load()
 	if ri == nil || !n.life.State().IsMember() {
 		return refused(CodeNotMember, "%v", n.errNoRaft())
@@ -95,7 +99,7 @@ func (n *Node) Leave(ctx context.Context, from string) error {
 		return refused(CodeLastNode,
 			"node %s is the last of its cluster and can't leave; stop it instead, its data stays", n.ID())
 	}
-	if err := n.member.Leave(ctx, from); err != nil {
+	if err := n.member.Leave(ctx, request); err != nil {
 		return publicError(err)
 	}
 	ri.requestStop()

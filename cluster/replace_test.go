@@ -100,76 +100,23 @@ func TestStoppingEachVoterBeforeItsReplacementStartsKeepsTheQuorum(t *testing.T)
 	}
 }
 
-// returnVote returns a cluster whose dead n3 has lost its vote to n4, and got it back when n1 or n2 left.
-func returnVote(t *testing.T, leaver int, configure func(*cluster.Config)) *clustertest.Cluster {
-	c := clustertest.New(t, 3, configure)
-	c.Nodes[2].Kill()
-	time.Sleep(time.Second)
-	awaitVote(c, c.Add(configure))
-	must(t, c.Nodes[leaver].Leave(t.Context(), "test"))
-	c.Nodes[leaver].Kill()
-	return c
-}
-
-func TestNodeWhoseVoteHadMovedCompletesAMajorityAfterALeave(t *testing.T) {
+func TestUnreachableMemberVotesOnlyOnceItHasReturned(t *testing.T) {
 	for leaver := range 2 { // the leader, and a follower
 		bubble(t, func(t *testing.T) {
-			c := returnVote(t, leaver, removeAfterAnHour)
-			c.Nodes[1-leaver].Kill()
-			c.Nodes[2].Start()
-			mustPropose(t, c.Leader(), create("a"))
-		})
-	}
-}
-
-// leaderChanges are what may happen between the return of a vote and the next removal.
-var leaderChanges = map[string]func(*testing.T, *clustertest.Cluster){
-	"same leader": func(*testing.T, *clustertest.Cluster) {},
-	"transfer":    func(t *testing.T, c *clustertest.Cluster) { must(t, c.Leader().Transfer(t.Context(), "", "test")) },
-	"restart": func(_ *testing.T, c *clustertest.Cluster) {
-		running := []*clustertest.Node{c.Leader(), c.Follower()}
-		clustertest.Kill(running...)
-		for _, n := range running {
-			n.Start()
-		}
-		for _, n := range running {
-			awaitVote(c, n)
-		}
-	},
-}
-
-func TestReturnedVoteDoesNotBlockTheNextLeave(t *testing.T) {
-	for name, change := range leaderChanges {
-		t.Run(name, func(t *testing.T) {
-			for _, leavers := range [][2]int{{0, 1}, {0, 3}, {1, 0}, {1, 3}} {
-				bubble(t, func(t *testing.T) {
-					c := returnVote(t, leavers[0], removeAfterAnHour)
-					change(t, c)
-					must(t, c.Nodes[leavers[1]].Leave(t.Context(), "test"))
-					mustPropose(t, c.Leader(), create("a"))
-				})
+			c := clustertest.New(t, 3, removeAfterAnHour)
+			away := c.Nodes[2]
+			away.Kill()
+			time.Sleep(time.Second)
+			awaitVote(c, c.Add(removeAfterAnHour))
+			for i, n := range []*clustertest.Node{c.Nodes[leaver], c.Nodes[1-leaver]} {
+				must(t, n.Leave(t.Context(), "test"))
+				time.Sleep(10 * time.Second)
+				if got := c.Leader().View().Voters(); got != 2-i {
+					t.Errorf("%d voters after %s left, want %d", got, n.Name, 2-i)
+				}
 			}
+			away.Start()
+			awaitVote(c, away)
 		})
-	}
-}
-
-func TestReturnedVoteProtectsFromAutomaticRemovalOnlyOnceItWasUsed(t *testing.T) {
-	for name, change := range leaderChanges {
-		for used, want := range map[bool]int{false: 2, true: 3} {
-			bubble(t, func(t *testing.T) {
-				c := returnVote(t, 1, func(cfg *cluster.Config) { cfg.AutoRemove.After = time.Minute })
-				if away := c.Nodes[2]; used {
-					away.Start()
-					awaitVote(c, away)
-					time.Sleep(time.Second)
-					away.Kill()
-				}
-				change(t, c)
-				time.Sleep(70 * time.Second)
-				if got := members(c.Leader()); len(got) != want {
-					t.Errorf("%s, used = %t: members = %v, want %d", name, used, got, want)
-				}
-			})
-		}
 	}
 }

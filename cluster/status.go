@@ -183,6 +183,7 @@ func (n *Node) Problems() []string {
 	if err := cmp.Or(n.checkFollowing(), n.peers.Pace.Slow()); err != nil && len(all) == 0 {
 		all = append(all, "not ready: "+err.Error())
 	}
+	all = append(all, n.shrinkProblems()...)
 	return append(all, n.restoreProblems()...)
 }
 

@@ -208,6 +208,7 @@ func put[E any](list []E, e E, key func(E) string) []E {
 func (o DropMember) apply(d *draft) (Result, error) {
 	members := slices.DeleteFunc(slices.Clone(d.Members), func(m Member) bool { return m.ID == o.ID })
 	removed := len(d.Members) - len(members)
+	d.Departed = d.departedAfter(o)
 	d.Members = members
 	return Result{Count: removed}, nil
 }

@@ -71,6 +71,7 @@ const (
 	//   - files of failed events whose lines name their subscriber or link
 	//   - liveness requests that name a process by its proxy
 	//   - [View.Restoration] and [KeepAccess]; restores that keep running subscribers, and that end a copy's standby
+	//   - [View.Departed] and [DropMember.Unplanned]
 	Version8 = 8
 
 	// ProgramVersion is the newest cluster version that this binary supports.

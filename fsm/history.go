@@ -168,6 +168,7 @@ func (v View) withServers(now []Server, index uint64) View {
 	if v.Voters() >= v.ExpectedVoters {
 		v.ExpectedVoters = 0
 	}
+	v.Departed = v.stillDeparted()
 	if len(now) > 1 {
 		v.Restoration.AwaitsPeers = false
 	}

@@ -99,6 +99,8 @@ type SetMember struct {
 // DropMember forgets a node that left or was removed.
 type DropMember struct {
 	ID string `codec:"id"`
+	// Unplanned is set if no operator requested the removal; see [View.Departed]. It needs [Version8].
+	Unplanned bool `codec:"u,omitempty"`
 }
 
 // SetCluster records a remote floe cluster under a local name. It is refused if the name already refers to a different

@@ -303,6 +303,7 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	next.automaticChanges = cluster.automaticChanges
 	next.FromBackup = cluster.FromBackup
 	next.Restoration = cluster.Restoration
+	next.Departed = cluster.Departed
 	next.ended = cluster.ended
 	next.Distribution.Copy = cluster.Distribution.Copy
 	// Whether another route manager is running now does not depend on when the backup was taken.
@@ -326,6 +327,7 @@ func (v *View) WriteBackup(to io.Writer) error {
 	content.Tokens = v.accessTokens()
 	content.History = History{} // its indexes refer to this cluster's log
 	content.Routes.loads = nil
+	content.Departed = nil
 	if v.ClusterID != "" { // only the result of Restored needs it, and its key is a secret
 		content.Restoration = Restoration{}
 	}
@@ -351,6 +353,7 @@ func (s *State) Reformed(members []Member, voter string) (*Reformed, error) {
 	}
 	view := *s.View()
 	view.Members, view.Servers = members, nil
+	view.Departed = nil
 	for _, m := range members {
 		view.Servers = append(view.Servers, Server{ID: m.ID, Voter: m.ID == voter})
 	}

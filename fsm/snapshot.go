@@ -88,6 +88,7 @@ type snapshotHeader struct {
 
 	// Added in cluster version 8.
 	Restoration *Restoration `codec:"rn,omitempty"`
+	Departed    []string     `codec:"dp,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -165,6 +166,7 @@ func (p *snapshot) encode(enc *recordEncoder) {
 	head.Credentials = v.hasCredentials()
 	head.Destroyed = v.destroyed
 	head.Ended = v.ended
+	head.Departed = v.Departed
 	if v.Restoration != (Restoration{}) {
 		head.Restoration = &v.Restoration
 	}
@@ -329,6 +331,7 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	}
 	view.destroyed = head.Destroyed
 	view.ended = head.Ended
+	view.Departed = head.Departed
 	if head.Restoration != nil {
 		view.Restoration = *head.Restoration
 	}

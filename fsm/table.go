@@ -75,7 +75,8 @@ var commands = [...]spec{
 		text: "update the addresses and version of node %s", subject: of(func(o SetMember) string { return o.Member.ID }),
 		needs: of(func(o SetMember) uint32 { return versionIf(o.Member.Away, Version7) })},
 	KindDropMember: {name: "member_gone", decode: read[DropMember], since: 1, origin: OriginNode, history: true,
-		text: "node %s is forgotten", subject: of(func(o DropMember) string { return o.ID })},
+		text: "node %s is forgotten", subject: of(func(o DropMember) string { return o.ID }),
+		needs: of(func(o DropMember) uint32 { return versionIf(o.Unplanned, Version8) })},
 	KindRaiseVersion: {name: "version", decode: read[RaiseVersion], since: 1, origin: OriginNode, history: true,
 		text: "the cluster version is %s", subject: of(func(o RaiseVersion) string { return fmt.Sprint(o.Version) })},
 

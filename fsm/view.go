@@ -48,6 +48,9 @@ type View struct {
 	History History
 	// Servers are the nodes in the Raft configuration, sorted by id.
 	Servers []Server
+	// Departed names the latest voters that have gone without an operator's request, since the cluster last had three.
+	// It needs [Version8].
+	Departed []string
 	// ExpectedVoters is the number of voters that a new cluster is waiting for. It
 	// is 0 from the first time that the cluster has that many.
 	ExpectedVoters int
@@ -82,8 +85,7 @@ type Member struct {
 	Supports uint32 `codec:"sup"`
 	// NonVoter is true if the node must never be promoted to voter.
 	NonVoter bool `codec:"nv,omitempty"`
-	// Away is true if the node was promoted while it was unreachable, and has not replaced its record since. It needs
-	// [Version7].
+	// Away marked a node that v0.6.0 promoted while it was unreachable. It needs [Version7], and has no effect.
 	Away bool `codec:"aw,omitempty"`
 }
 

@@ -78,7 +78,7 @@ func drillDisposableMachines(d *drill) {
 	hosts := append(slices.Clone(threeHosts), "127.0.0.7")
 	d.startTraffic(threeHosts...)
 	d.run("export FLOE_ADDR=" + strings.Join(hosts, ","))
-	start := func(id, host string) { recipe.with("m1", id, "127.0.0.7", host).follow() }
+	start := func(id, host string) { recipe.with("m1", id, "127.0.0.7", host, "floe.example.com", host).follow() }
 	stop := func(id string) { d.runLines("stop " + id + "\nrm -r " + id) }
 
 	start("m1", hosts[3])

@@ -1,8 +1,10 @@
 package doctest_test
 
 import (
+	"fmt"
 	"maps"
 	"os/exec"
+	"strings"
 	"sync"
 	"time"
 
@@ -93,4 +95,49 @@ func drillLostToken(d *drill) {
 	d.open("troubleshooting.md#replace-a-lost-token").follow()
 	d.run("export FLOE_TOKEN_FILE=rescue.token")
 	d.check("replace the token", unnoticed)
+}
+
+// drillRestoreWithOneDiskLost restores a cluster that was built with floe join, and got its tokens after the backup.
+func drillRestoreWithOneDiskLost(d *drill) {
+	start := func() {
+		for i, host := range threeHosts {
+			d.runLines(fmt.Sprintf("floe start --id n%d --bind %s --data n%[1]d", i+1, host))
+		}
+	}
+	const join = "floe join 127.0.0.2:7400 --addr 127.0.0.3\nfloe join 127.0.0.2:7400 --addr 127.0.0.4"
+	d.runLines(inputFiles + "export FLOE_ROUTES_FILE=routes.txt FLOE_ADDR=127.0.0.2")
+	start()
+	d.retry("floe routes show --addr 127.0.0.3 | grep 'mse|1000'") // that is no client's change
+	d.runLines(join + "\nfloe create A")
+	d.startIce(overIce, "A", "A", "127.0.0.3")
+	d.check("start", newClients)
+	d.retry("floe ready --addr 127.0.0.4")
+	d.open("backup-and-recovery.md#back-up").follow()
+	d.runLines("floe token add root --role cluster --out root.token\nexport FLOE_TOKEN_FILE=root.token")
+	for _, lost := range []string{"n1", "n3"} {
+		d.runLines("stop n1\nstop n2\nstop n3\nrm -r " + lost)
+		d.open("backup-and-recovery.md#restore-into-stopped-nodes").follow()
+		start()
+		d.retry("floe status --addr 127.0.0.3 | grep 'is alone'")
+		d.runLines(strings.ReplaceAll(join, "floe join", "floe join --join-token spent"))
+		d.runFailing("env -u FLOE_TOKEN_FILE floe topics", "token")
+		d.check("restore without the disk of "+lost, outage)
+	}
+}
+
+// drillRestoreOverMovedSubscriber restores a backup that has a durable subscriber's earlier port.
+func drillRestoreOverMovedSubscriber(d *drill) {
+	d.runLines("floe start --data n1\nfloe create orders other\nfloe policy set orders --durable")
+	service, f := d.iceService("127.0.0.1"), d.newIceFlow(overDurableIce)
+	first := f.subscribe(service, "orders", "--identity", "billing")
+	f.publish(service, "orders")
+	d.check("start", newClients)
+	d.open("backup-and-recovery.md#back-up").follow()
+	first.Kill()
+	f.subscribe(service, "orders", "--identity", "billing")
+	d.check("restart the subscriber", crash)
+	d.run("floe destroy other")
+	d.open("backup-and-recovery.md#restore-over-a-cluster-in-use").follow()
+	d.run("floe topics | grep other")
+	d.check("replace", unnoticed)
 }

@@ -152,6 +152,8 @@ var drillPlans = []drillPlan{
 	{name: "switch-to-tls", run: drillSwitchToTLS, soak: true},
 	{name: "production-failover", run: drillProductionFailover},
 	{name: "restore-with-routes-file", run: drillRestoreWithRoutesFile, soak: true},
+	{name: "restore-with-one-disk-lost", run: drillRestoreWithOneDiskLost, soak: true},
+	{name: "restore-over-moved-subscriber", run: drillRestoreOverMovedSubscriber, soak: true},
 	{name: "restore-replicas", run: drillRestoreReplicas, soak: true},
 	{name: "restore-in-icegrid", run: drillRestoreInIceGrid, soak: true},
 	{name: "restore-replicas-in-icegrid", run: drillRestoreReplicasInIceGrid, soak: true},

@@ -7,7 +7,6 @@ import (
 
 	"floe/cluster/wake"
 	"floe/fsm"
-	"floe/scripts/floetest/virtual"
 )
 
 func TestJoinerThatHasCaughtUpTakesTheVoteOfOneDeadVoter(t *testing.T) {
@@ -75,72 +74,6 @@ func TestStopDemotesADeadVoterOnlyIfThatSavesTheQuorum(t *testing.T) {
 		run(t, name, func(t *testing.T) {
 			c := newCluster(t, fsm.ProgramVersion, test.nodes).arrange(test.arrange)
 			equal(t, "error", c.prepareStop(t.Context(), "n2"), nil)
-			c.wantSteps(test.steps)
-		})
-	}
-}
-
-func TestRemovalOfARunningVoterReturnsAVoteThatKeepsTheNumberOdd(t *testing.T) {
-	for name, test := range map[string]struct {
-		nodes   string // n2 is removed
-		arrange func(*fakeCluster)
-		voters  int
-	}{
-		"one is away":        {"vvvJ", nil, 3},
-		"two are away":       {"vvvJJ", nil, 3},
-		"odd number remains": {"vvvvJ", nil, 3},
-		"non-voter is away":  {"vvvN", nil, 2},
-		"joiner responds":    {"vvvj", func(c *fakeCluster) { c.lost["n4"] = true }, 2},
-		"joiner replicates":  {"vvvj", func(c *fakeCluster) { delete(c.hellos, "n4") }, 2},
-		"dead voter removed": {"vVvJ", nil, 2},
-		"non-voter removed":  {"vnvJ", nil, 2},
-		"version 6":          {"vvvJ", atVersion6, 2},
-		"mark is not stored": {"vvvJ", failing("SetMember", io.EOF), 2},
-		"older release is away": {"vvvJ", func(c *fakeCluster) {
-			c.apply(fsm.SetMember{Member: fsm.Member{ID: "n4", Incarnation: 7, Supports: fsm.Version6}})
-		}, 2},
-	} {
-		run(t, name, func(t *testing.T) {
-			c := newCluster(t, fsm.ProgramVersion, test.nodes).arrange(test.arrange)
-			_, err := c.remove(t.Context(), RemoveRequest{ID: "n2"})
-			equal(t, "error", err, nil)
-			equal(t, "voters", len(c.Servers().Voters()), test.voters)
-		})
-	}
-}
-
-func TestMemberIsMarkedBeforeItsVoteReturns(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		c := newCluster(t, fsm.ProgramVersion, "vvvJ")
-		_, err := c.remove(t.Context(), RemoveRequest{ID: "n2", Leave: true})
-		equal(t, "error", err, nil)
-		c.wantSteps("RemoveServer n2, DropMember, SetMember, AddVoter n4:7")
-		equal(t, "away", c.isAway("n4"), true)
-		wantText(t, "log", c.log.String(), "unreachable node promoted")
-	})
-}
-
-func TestRemovalWithdrawsOnlyAnUnusedVoteThatBlocksIt(t *testing.T) {
-	for name, test := range map[string]struct {
-		nodes string // n2 leaves
-		away  []string
-		steps string
-	}{
-		"ordinary voter is down": {"vvV", nil, ""},
-		"one is away":            {"vvV", []string{"n3"}, "DemoteVoter n3, RemoveServer n2, DropMember"},
-		"two are away":           {"vvvVV", []string{"n4", "n5"}, "DemoteVoter n4, RemoveServer n2, DropMember"},
-		"one is down, one away":  {"vvvVV", []string{"n5"}, "DemoteVoter n5, RemoveServer n2, DropMember"},
-		"one has just returned":  {"vvvVV", []string{"n3"}, ""},
-		"one back, one away":     {"vvvVV", []string{"n3", "n5"}, "DemoteVoter n5, RemoveServer n2, DropMember"},
-		"a quorum remains":       {"vvvvV", []string{"n5"}, "RemoveServer n2, DropMember"},
-	} {
-		run(t, name, func(t *testing.T) {
-			c := newCluster(t, fsm.ProgramVersion, test.nodes)
-			for _, id := range test.away {
-				c.apply(fsm.SetMember{Member: fsm.Member{ID: id, Incarnation: 7, Supports: fsm.ProgramVersion, Away: true}})
-			}
-			_, err := c.remove(t.Context(), RemoveRequest{ID: "n2", Leave: true})
-			equal(t, "refused", err != nil, test.steps == "")
 			c.wantSteps(test.steps)
 		})
 	}

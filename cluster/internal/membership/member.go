@@ -112,20 +112,22 @@ func (m *Member) ServeStopping(ctx context.Context, caller string, _ []byte) ([]
 }
 
 // Leave asks the leader to remove this node, and then moves to the state Left.
-func (m *Member) Leave(ctx context.Context, from string) error {
+func (m *Member) Leave(ctx context.Context, request RemoveRequest) error {
 	end, err := m.Life.BeginLeave()
 	if err != nil {
 		return rpc.Refuse(rpc.CodeNotMember, "%v", err)
 	}
 	defer end()
-	request := RemoveRequest{ID: m.ID, Incarnation: m.Life.Incarnation(), Leave: true, From: from}
+	request.ID = m.ID
+	request.Incarnation = m.Life.Incarnation()
+	request.Leave = true
 	if _, err := m.Remove(ctx, request); err != nil {
 		return err
 	}
 	if err := m.Life.Leave(); err != nil {
 		return err
 	}
-	m.Log.Info("left the cluster", "cluster", m.Life.Cluster(), "from", from)
+	m.Log.Info("left the cluster", "cluster", m.Life.Cluster(), "from", request.From)
 	return nil
 }
 

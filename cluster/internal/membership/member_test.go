@@ -180,7 +180,7 @@ func TestNodeLeavesOnlyOnceItIsRemoved(t *testing.T) {
 			if name == "broken disk" {
 				n.breakDisk()
 			}
-			wantError(t, n.member.Leave(t.Context(), "user"), test.err)
+			wantError(t, n.member.Leave(t.Context(), RemoveRequest{From: "user"}), test.err)
 			equal(t, "state", n.Life.State(), test.want)
 			wantText(t, "log", n.log.String(), test.log)
 		})

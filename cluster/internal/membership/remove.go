@@ -25,9 +25,17 @@ type RemoveRequest struct {
 	From  string `json:"from,omitempty"`
 	// Incarnation, unless it is 0, keeps a late or repeated request from removing a node that has since joined again.
 	Incarnation uint64 `json:"incarnation,omitempty"`
+	// Unplanned is set if the node leaves only because it was told to stop.
+	Unplanned bool `json:"unplanned,omitempty"`
 
 	replace   bool // a new node with the same id is waiting to join; see checkReplaceable
 	automatic bool // the node is removed only because it does not respond
+}
+
+// drop returns the op that deletes the node's record.
+func (r RemoveRequest) drop(view *fsm.View) fsm.DropMember {
+	unplanned := r.Unplanned || r.replace || r.automatic
+	return fsm.DropMember{ID: r.ID, Unplanned: unplanned && view.Version >= fsm.Version8}
 }
 
 // Removal is the reply to a RemoveRequest. See cluster.Removal.
@@ -51,8 +59,8 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 	case r.Incarnation != 0 && member.Incarnation > r.Incarnation:
 		return Removal{}, rpc.Refuse(rpc.CodeUnknownNode, "node %s has joined again since this request was made", r.ID)
 	case servers.Has(r.ID):
-	case known: // Raft has removed it, but the state still lists it
-		_, err := l.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From)
+	case known, slices.Contains(l.View().Departed, r.ID): // Raft has removed it, but the state still lists it
+		_, err := l.Propose(ctx, r.drop(l.View()), r.From)
 		return Removal{}, err
 	default:
 		return Removal{}, unknownNode(r.ID)
@@ -88,11 +96,8 @@ func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
 		return Removal{}, err
 	}
 	l.Log.Info("node removed", "node", r.ID, "online", online, "forced", r.Force, "from", r.From)
-	if _, err := l.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From); err != nil {
+	if _, err := l.Propose(ctx, r.drop(l.View()), r.From); err != nil {
 		l.Log.Warn("cannot delete the record of a removed node", "node", r.ID, "error", err)
-	}
-	if online && servers.IsVoter(r.ID) {
-		l.returnVote(ctx)
 	}
 	if online && !r.Leave {
 		ctx, cancel := context.WithTimeout(ctx, l.PollTimeout)
@@ -126,9 +131,6 @@ const (
 func (l *Leader) pollQuorum(ctx context.Context, r RemoveRequest) (live map[string]discovery.Hello, err error) {
 	for start := time.Now(); ; {
 		live = l.Peers.Poll(ctx, append(l.Raft.Servers().Without(r.ID).Voters(), r.ID)...)
-		if l.checkQuorum(r, live) != nil {
-			l.withdrawUnusedVote(ctx, live)
-		}
 		err = l.checkQuorum(r, live)
 		var wait time.Duration
 		if r.Force {
@@ -219,8 +221,7 @@ func (l *Leader) AutoRemove(ctx context.Context, after time.Duration, minVoters 
 		for _, s := range servers {
 			if _, online := live[s.ID]; online || l.Followers.Follows(s.ID) || heard[s.ID].IsZero() {
 				heard[s.ID] = now
-			} else if down := now.Sub(heard[s.ID]); down >= after &&
-				(!s.Voter || l.isAway(s.ID) || len(l.Raft.Servers().Voters()) > minVoters) {
+			} else if down := now.Sub(heard[s.ID]); down >= after && (!s.Voter || len(l.Raft.Servers().Voters()) > minVoters) {
 				l.removeUnresponsive(ctx, s.ID, down)
 				lastRound = lastRound.Add(rpc.Timeout) // the removal may take that long
 				break                                  // the next round uses the new configuration

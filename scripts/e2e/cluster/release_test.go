@@ -90,7 +90,9 @@ func TestReleaseFixturesExist(t *testing.T) {
 			t.Run("recording", r.writeRecording)
 			t.Run("failed", r.writeFailed)
 			t.Run("ended", r.writeEndedPolicy)
-			t.Run("vote", r.writeReturnedVote)
+			if r.name == "v0.6.0" { // no other release returns a vote
+				t.Run("vote", r.writeReturnedVote)
+			}
 			t.Run("restored", r.writeRestored)
 			t.Run("replicas", r.writeReplicas)
 			t.Run("undo", r.writeUndo)

@@ -74,23 +74,30 @@ func (o *Operator) register(ctx context.Context, flags ...string) error {
 	return nil
 }
 
-// rehearse tries the backup on a spare machine. That excuses nothing.
+// rehearse tries the backup on a spare machine, and then with --standby behind a firewall. That excuses nothing.
 func (o *Operator) rehearse(ctx context.Context, s *site) error {
 	spare, err := s.nextSpare(ctx)
 	if err != nil {
 		return err
 	}
-	return errors.Join(o.runCopy(ctx, s, spare), spare.Erase())
+	if err := errors.Join(o.runCopy(ctx, s, spare), spare.Erase()); err != nil || !o.lab.Namespaces {
+		return err
+	}
+	const firewall = "rehearsal"
+	if err := o.lab.Partition(firewall, []string{spare.Name}, false); err != nil {
+		return err
+	}
+	return errors.Join(o.runCopy(ctx, s, spare, "--standby"), spare.Erase(), o.lab.Heal(firewall))
 }
 
-func (o *Operator) runCopy(ctx context.Context, s *site, spare *lab.Node) error {
+func (o *Operator) runCopy(ctx context.Context, s *site, spare *lab.Node, flags ...string) error {
 	if err := spare.StartAlone(); err != nil {
 		return err
 	}
 	if err := o.awaitReady(ctx, spare); err != nil {
 		return err
 	}
-	if _, err := spare.Command(ctx, "restore", o.backupFile(s)); err != nil {
+	if _, err := spare.Command(ctx, append([]string{"restore", o.backupFile(s)}, flags...)...); err != nil {
 		return err
 	}
 	time.Sleep(rehearsalTime)

@@ -130,7 +130,11 @@ func (o *Operator) carryOut(ctx context.Context, step schedule.Step, s *site, no
 		}
 		return o.putBackNode(ctx, s, nodes[0])
 	case schedule.Substitute:
-		return o.substitute(ctx, s, nodes[0], step.Variant)
+		err := o.substitute(ctx, s, nodes[0], step.Variant)
+		if err == nil && slices.Contains(o.lab.Flags, "--ice-published="+workload.ClusterName) {
+			return o.programs.PublishByFirstProxy(ctx, s.name)
+		}
+		return err
 	case schedule.Shrink:
 		if len(nodes) == 1 {
 			return errors.New("it is the last node")

@@ -115,6 +115,11 @@ func (p *Programs) Setup(ctx context.Context) error {
 	if err := p.Repair(ctx, func() error { return nil }); err != nil {
 		return err
 	}
+	for _, s := range p.Sites {
+		if err := p.keepProxy(ctx, s.Name); err != nil {
+			return err
+		}
+	}
 	return Retry(ctx, func() error {
 		for site, app := range p.apps {
 			if !app.Ready() {

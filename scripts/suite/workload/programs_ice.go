@@ -23,6 +23,8 @@ type flow struct {
 	port      int
 	stoppedAt int64
 	throwing  atomic.Bool
+	// firstProxy is the publisher's proxy at the start of the run. Only a site's main flow has one.
+	firstProxy proto.Proxy
 }
 
 func (p *Programs) durableFlow(site, name string) *flow {

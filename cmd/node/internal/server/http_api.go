@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -133,8 +134,10 @@ func (f nodesAPI) Remove(ctx context.Context, id string, force bool, from string
 			return &api.Error{Kind: api.InUse, Message: err.Error() + "; with --force it is removed anyway, and they stay in its directory"}
 		}
 	}
+	departed := slices.Contains(f.cluster.View().Departed, id)
 	_, err := f.cluster.Remove(ctx, id, force, from)
-	if refusal, ok := errors.AsType[*cluster.Refused](err); ok && force && refusal.Code == cluster.CodeUnknownNode {
+	wasNoMember := departed && err == nil || errors.Is(err, &cluster.Refused{Code: cluster.CodeUnknownNode})
+	if force && wasNoMember {
 		if dismissed := f.handover.Dismiss(ctx, id); dismissed {
 			return nil
 		}

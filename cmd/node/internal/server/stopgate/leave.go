@@ -27,7 +27,7 @@ func (g *Gate) leave(ctx context.Context) error {
 	for node.Identity().State == logstore.Member && len(node.View().Servers) > 1 {
 		err := g.config.Leave.Check(ctx)
 		if err == nil {
-			err = node.Leave(ctx, "node "+node.ID()+", as it was stopped")
+			err = node.LeaveAtStop(ctx)
 		}
 		if err == nil {
 			break
