@@ -1,6 +1,9 @@
 package doctest_test
 
-import "floe/scripts/floetest/needs"
+import (
+	"floe/scripts/floetest/needs"
+	"floe/scripts/peers"
+)
 
 // obstructedRestore runs its argument, and then a restore that must leave the files as they are. It runs in a mount
 // namespace of its own.
@@ -34,4 +37,11 @@ func drillRestoreObstacles(d *drill) {
 	}
 	d.runLines("floe start --data n1")
 	d.check("refused restores", outage)
+
+	d.run("floe create waiting && floe policy set waiting --durable")
+	peers.Subscribe(d.t, d.iceService("127.0.0.1"), peers.CPP, "waiting").Stop()
+	d.runLines("floe pub waiting undelivered\nstop n1")
+	d.run("floe restore floe.backup --yes --data n1 2> plan")
+	d.run("floe salvage n1/backup-before-restore-*/spool")
+	d.run(`grep "holds $(cat n1/backup-before-restore-*/spool/*.jsonl | wc -l) durable event.*floe salvage" plan`)
 }

@@ -8,13 +8,16 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"floe/cluster"
 	"floe/cmd/node/internal/icebox"
 	"floe/fsm"
+	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/ice/proto"
 	"floe/transport/rmr/manager"
 )
 
@@ -100,6 +103,7 @@ func (s *session) confirmRestoreIntoDir(ctx context.Context, c *call, r *cluster
 	s.meter.stop()
 	if len(r.Files) > 0 {
 		fprintf(s.err, "will be set aside in %s, with any undelivered events: %s\n", c.text("data"), strings.Join(r.Files, ", "))
+		s.printDurableEventsSetAside(c.text("data"))
 		if r.Unreadable != nil {
 			fprintf(s.err, "these files do not hold a readable state, so their tokens and grants are not kept\n")
 		}
@@ -119,6 +123,22 @@ func (s *session) confirmRestoreIntoDir(ctx context.Context, c *call, r *cluster
 		return withStandbyHint(declined, t)
 	}
 	return nil
+}
+
+// printDurableEventsSetAside counts the events that floe salvage would find in the spool of a data directory.
+func (s *session) printDurableEventsSetAside(dir string) {
+	count := 0
+	err := delivery.Salvage(filepath.Join(dir, "spool"), func(uint64, time.Time, proto.Event) error {
+		count++
+		return nil
+	})
+	remedy := "afterwards, floe salvage " + filepath.Join(dir, "backup-before-restore-TIME", "spool") + " recovers them"
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		fprintf(s.err, "cannot count the durable events in the spool (%v); %s\n", err, remedy)
+	case count > 0:
+		fprintf(s.err, "the spool holds %s, of which some may have been delivered; %s\n", api.Plural(count, "durable event"), remedy)
+	}
 }
 
 // accessInDir describes the tokens and grants of state, which a restore of content has made of old.
