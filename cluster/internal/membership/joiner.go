@@ -305,7 +305,8 @@ func (j *Joiner) requestFromMembers(ctx context.Context, incarnation uint64) (re
 	err = errors.New("no member's address is known")
 	cluster := j.Life.Cluster()
 	canAdmit := func(h discovery.Hello) bool { return h.CanAdmit() && h.Cluster == cluster }
-	for _, p := range j.Peers.Probe(ctx, j.Peers.SearchTargets(j.Join), canAdmit) {
+	probes := j.Peers.Probe(ctx, j.Peers.SearchTargets(j.Join), canAdmit)
+	for _, p := range probes {
 		if p.Err != nil {
 			if rpc.CodeOf(err) == "" { // a member's refusal explains more
 				err = p.Err
@@ -321,7 +322,22 @@ func (j *Joiner) requestFromMembers(ctx context.Context, incarnation uint64) (re
 			break
 		}
 	}
-	return reply, err
+	return reply, explainRestored(err, cluster, discovery.Responses(probes))
+}
+
+// explainRestored adds the remedy to a failure to rejoin cluster, if it has no leader and a restored cluster responds.
+func explainRestored(err error, cluster string, hellos []discovery.Hello) error {
+	alive := slices.ContainsFunc(hellos, func(h discovery.Hello) bool { return h.Cluster == cluster && h.CanAdmit() })
+	if err == nil || alive {
+		return err
+	}
+	for _, h := range hellos {
+		if h.State == logstore.Member && h.Cluster != cluster && h.Backup != "" {
+			return fmt.Errorf("%w; node %s is in cluster %s, which was restored from a backup. If that replaces this node's "+
+				"cluster, run the same floe restore here, or start with an empty data directory", err, h.ID, h.Cluster)
+		}
+	}
+	return err
 }
 
 // request adds the description of this node to r, and sends it.

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"strings"
 	"testing"
 
 	"floe/cluster/internal/rpc"
@@ -16,4 +17,23 @@ func TestRejoinReportsARefusalRatherThanADeadAddress(t *testing.T) {
 		wantError(t, n.Idle(t.Context()), "")
 		wantText(t, "problem", n.Problems.Texts()["join"], rpc.CodeNoQuorum)
 	})
+}
+
+func TestRejoinNamesARestoredClusterOnlyIfItsOwnHasNoLeader(t *testing.T) {
+	for _, test := range []struct {
+		leader, backup string
+		want           bool
+	}{{"", "b", true}, {"", "", false}, {"n1", "b", false}} {
+		virtual.Test(t, func(t *testing.T) {
+			own, other := memberHello("n1"), memberHello("n7")
+			own.Leader = test.leader
+			other.Cluster = "other"
+			other.Backup = test.backup
+			n := newNode(t, logstore.Removed, true, refusal(rpc.CodeNoQuorum)).meet(other, own)
+			wantError(t, n.Idle(t.Context()), "")
+			if problem := n.Problems.Texts()["join"]; strings.Contains(problem, "floe restore") != test.want {
+				t.Errorf("%+v: problem = %s", test, problem)
+			}
+		})
+	}
 }
