@@ -36,6 +36,7 @@ func (p *eventPrinter) printRecording(ctx context.Context, path string, to clien
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	seen := map[string]bool{} // the topics of the selected events
 	input := readSteps(ctx, in, p.parseRecorded)
 	for {
 		var steps []replayStep
@@ -46,7 +47,7 @@ func (p *eventPrinter) printRecording(ctx context.Context, path string, to clien
 		}
 		for _, step := range steps {
 			if step.err == io.EOF {
-				return nil
+				return p.reportAbsent(to, seen)
 			}
 			if step.err != nil {
 				return fmt.Errorf("line %d: %w", step.line, step.err)
@@ -54,12 +55,31 @@ func (p *eventPrinter) printRecording(ctx context.Context, path string, to clien
 			line := api.Event{Missed: step.Missed, Gap: step.Gap}
 			if step.event != nil && subscriptionSelects(to, step.event) {
 				line.Received = asReceived(step.event)
+				seen[step.event.Topic] = true
 			}
 			if err := p.printLine(line); err != nil || p.reachedLimit() {
 				return err
 			}
 		}
 	}
+}
+
+// reportAbsent names what a recording has no event for. That is an error if it has none of the named topics.
+func (p *eventPrinter) reportAbsent(to client.Subscription, seen map[string]bool) error {
+	if len(to.Patterns) > 0 && len(seen) == 0 {
+		p.notice("no event of the recording matches")
+	}
+	for _, topic := range to.Topics {
+		if seen[topic] {
+			continue
+		}
+		text := fmt.Sprintf("the recording has no event of topic %q", topic)
+		if len(seen) == 0 {
+			return errors.New(text)
+		}
+		p.notice(text)
+	}
+	return nil
 }
 
 // parseRecorded is like recording.parse, but keeps the copies from links and all recorded fields.

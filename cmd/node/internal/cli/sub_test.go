@@ -103,6 +103,9 @@ func TestSubDecodesARecordingWithoutANode(t *testing.T) {
 	if !strings.HasSuffix(got, `"via":"i","args":{"n":3}}`+"\n"+`{"missed":3}`+"\n") {
 		t.Errorf("got %s", got)
 	}
+	expectRun(t, noNode, recorded, sub+" nosuch", 1, `no event of topic "nosuch"`)
+	expectRun(t, noNode, recorded, sub+" i nosuch", 0, `no event of topic "nosuch"`)
+	expectRun(t, noNode, recorded, sub+" --match x.>", 0, "no event of the recording matches")
 	expectRun(t, noNode, recorded+"{}", sub, 1, "line 4: the line has no event")
 	expectRun(t, noNode, "", sub+" --match a..b", 2, "not a pattern")
 	expectRun(t, noNode, "", "sub", 2, "not 0 arguments")

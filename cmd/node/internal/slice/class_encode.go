@@ -99,7 +99,7 @@ func (e *encoder) referenced(v any) *object {
 func (e *encoder) classFor(declared *definition, fields record) *definition {
 	name := declared.name
 	if v, found := fields.lookup("@type"); found {
-		name = "::" + strings.TrimPrefix(as[string](e, v, `a string as "@type"`), "::")
+		name = e.qualify(as[string](e, v, `a string as "@type"`))
 	} else if declared == anyClass {
 		e.fail(`"@type" is missing`)
 	}
@@ -111,6 +111,31 @@ func (e *encoder) classFor(declared *definition, fields record) *definition {
 		e.fail("the class %.100q is not defined", name)
 	}
 	return class
+}
+
+// qualify returns the full name of a class. Modules may be left out if only one class matches.
+func (e *encoder) qualify(name string) string {
+	if strings.HasPrefix(name, "::") {
+		return name
+	}
+	name = "::" + name
+	if len(e.classes[name]) > 0 {
+		return name
+	}
+	var matches []string
+	for full := range e.classes {
+		if strings.HasSuffix(full, name) {
+			matches = append(matches, full)
+		}
+	}
+	if len(matches) == 0 {
+		return name
+	}
+	if len(matches) > 1 {
+		slices.Sort(matches)
+		e.fail(`"@type" is ambiguous: write %.300s`, strings.Join(matches, " or "))
+	}
+	return matches[0]
 }
 
 // instanceFields returns the fields that an instance may have in JSON. "@sliced" is accepted and ignored, because the

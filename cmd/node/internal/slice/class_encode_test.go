@@ -33,3 +33,24 @@ func TestEncoderNamesTheWrongValueInASecondInstance(t *testing.T) {
 	_, err := mustParse(t, classTypes).Encode("f", []byte(`{"a":{"@type":"D","i":1,"left":{"i":2},"right":{}},"b":null}`))
 	expectError(t, err, `a.right: "i"`)
 }
+
+func TestEncoderFillsInOptionalDefaultsAndModules(t *testing.T) {
+	defs := mustParse(t, `module M { class B {} class Leaf extends B { optional(1) int a = 5; } class Twin extends B {}
+		module N { class Twin extends B {} } interface I { void f(B b); } }`)
+	for given, want := range map[string]string{
+		`{"@type":"Leaf"}`:          `{"@type":"::M::Leaf","a":5}`,
+		`{"@type":"M::Leaf","a":6}`: `{"@type":"::M::Leaf","a":6}`,
+		`{"@type":"Leaf","a":null}`: `{"@type":"::M::Leaf"}`,
+		`{"@type":"N::Twin"}`:       `{"@type":"::M::N::Twin"}`,
+	} {
+		encoded, err := defs.Encode("f", []byte(`{"b":`+given+`}`))
+		if err != nil {
+			t.Fatalf("%s: %v", given, err)
+		}
+		if got, err := defs.JSON("f", encoded); string(got) != `{"b":`+want+`}` {
+			t.Errorf("got %s, want %s: %v", got, want, err)
+		}
+	}
+	_, err := defs.Encode("f", []byte(`{"b":{"@type":"Twin"}}`))
+	expectError(t, err, "::M::N::Twin or ::M::Twin")
+}

@@ -152,6 +152,9 @@ func (e *encoder) members(all members, v any) {
 func (e *encoder) givenMembers(all members, given map[string]any) (wroteOptional bool) {
 	for _, m := range all {
 		v, present := given[m.name]
+		if !present && m.fallback != nil {
+			v, present = m.fallback, true
+		}
 		switch nullable := m.of.kind == kindProxy || m.of.kind == kindClass; {
 		case m.tag != required:
 			if present && (v != nil || nullable) {
@@ -160,8 +163,6 @@ func (e *encoder) givenMembers(all members, given map[string]any) (wroteOptional
 			}
 		case present:
 			e.value(step{name: m.name}, m.of, v)
-		case m.fallback != nil:
-			e.value(step{name: m.name}, m.of, m.fallback)
 		default:
 			e.fail("%q (%s) is missing", m.name, m.of.name)
 		}
