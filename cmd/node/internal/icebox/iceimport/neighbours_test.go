@@ -8,6 +8,7 @@ import (
 )
 
 func TestNeighbourThatSupersededAnIdenticalDatabasePreventsTheImport(t *testing.T) {
+	at := func(port int32) *Adapter { return &Adapter{Addresses: []Address{{Host: "host", Port: port}}} }
 	for name, c := range map[string]struct {
 		dir     string
 		edit    func(*Record)
@@ -19,6 +20,8 @@ func TestNeighbourThatSupersededAnIdenticalDatabasePreventsTheImport(t *testing.
 		"inside the original":           {dir: "ice/original/floe", refused: true},
 		"named by the original":         {dir: "far/away", refused: true},
 		"the node's own":                {dir: "volume/new"},
+		"at the same endpoint":          {dir: "volume/old", edit: func(r *Record) { r.Manager = at(1) }, refused: true},
+		"at another endpoint":           {dir: "volume/old", edit: func(r *Record) { r.Manager = at(2) }},
 		"unused":                        {dir: "volume/old", edit: func(r *Record) { r.Used = false }},
 		"of another database":           {dir: "volume/old", edit: func(r *Record) { r.File = "other" }},
 		"of an empty database":          {dir: "volume/old", edit: func(r *Record) { r.Contents = identify(nil) }},
@@ -41,6 +44,7 @@ func TestNeighbourThatSupersededAnIdenticalDatabasePreventsTheImport(t *testing.
 			must(t, os.MkdirAll(dir, 0o700))
 			must(t, record.write(dir))
 
+			copied.Location.Manager = *at(1)
 			err = copied.CheckNeighbours(root + "/volume/new")
 			if !c.refused {
 				must(t, err)

@@ -59,7 +59,8 @@ func (s *Source) Supersede(dataDir string) error {
 		return errors.Join(err, dataErr)
 	}
 	next := Successor{Dir: strings.TrimPrefix(data, database+string(filepath.Separator)), File: record.File}
-	return writeJSON(s.successorPath(), next)
+	record.Manager = &s.Location.Manager
+	return errors.Join(writeJSON(s.successorPath(), next), record.write(dataDir))
 }
 
 // CheckNotSuperseded returns an error if the database has a successor, and IceStorm has not run since. Releases up to
