@@ -175,6 +175,8 @@ type Config struct {
 	// OnCondition, if set, is called when the result of Identity, MayRejoin, Outside, Draining or Outdated may have
 	// changed, and when the node finds or drops the detour that makes it impaired. It must not block.
 	OnCondition func()
+	// RewordProblem, if set, adapts the text of a problem, whose advice names flags, for a node that is configured otherwise.
+	RewordProblem func(text string) string
 }
 
 func (c Config) withDefaults() Config {

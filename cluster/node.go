@@ -137,6 +137,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 		Started: started, Election: cfg.Timing.Election, PollTimeout: cfg.Timing.pollTimeout(), Log: n.log,
 	}
 	n.problems = health.NewProblems(n.log)
+	n.problems.Reword = cfg.RewordProblem
 	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), BeforePublish: n.beforePublish, OnHalt: func(h *fsm.Halt) {
 		n.problems.Set("state", h.Error())
 		n.health.Suspect.Fire()

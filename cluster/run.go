@@ -59,7 +59,8 @@ func (n *Node) runStates(ctx context.Context) (diskHangs bool, err error) {
 	n.log.Info("node starting", "node", id.NodeID, "state", id.State, "cluster", id.ClusterID, "index", index)
 	n.member.LoadDisplacement()
 	if n.life.State().RunsRaft() {
-		if n.cfg.BootstrapExpect > 0 || n.cfg.NonVoter {
+		expectsByFlag := n.cfg.BootstrapExpect > 0 && !n.cfg.ReplaceMember // an IceStorm replica counts its list
+		if expectsByFlag || n.cfg.NonVoter {
 			n.log.Info("the node is already initialized: --bootstrap-expect and --non-voter are ignored",
 				"dir", n.cfg.DataDir)
 		}

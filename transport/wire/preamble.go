@@ -157,7 +157,7 @@ func closedByPeer(err error) bool {
 // addCloseHint adds the likely causes to err if the peer closed the connection without responding. encrypted is
 // whether this side uses TLS.
 func addCloseHint(err error, encrypted bool) error {
-	const or = "or it is at its connection limit, or it is not a peer port (7400 by default)"
+	const or = "or it is at its connection limit, or it does not admit this host, or it is not a peer port (7400 by default)"
 	switch {
 	case !errors.Is(err, errClosedOnWrite) && !errors.Is(err, errClosedOnRead):
 		return err

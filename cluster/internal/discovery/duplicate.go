@@ -2,11 +2,13 @@ package discovery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/rpc"
 	"floe/cluster/logstore"
 )
 
@@ -92,6 +94,24 @@ func (s *Service) CheckIDUnused(hellos []Hello) error {
 	return nil
 }
 
+// IDInUse reports whether another process responds as the member with this node's id, at a known address or at one that
+// another node gives for that id. It records nothing, so the storage may be closed.
+func (s *Service) IDInUse(ctx context.Context) bool {
+	leadsToMember := func(address string) bool {
+		h, err := s.HelloAt(ctx, address, s.PollTimeout)
+		if other := h.Addresses[s.ID]; err == nil && h.ID != s.ID && other != "" {
+			h, err = s.HelloAt(ctx, other, s.PollTimeout)
+		}
+		return err == nil && h.ID == s.ID && h.Nonce != s.Nonce && h.Cluster == s.Life.Cluster() && !h.Idle()
+	}
+	known, _ := s.Book.All()
+	found := rpc.Parallel(s.distinct(known, s.Join), func(target string) bool {
+		addresses, _ := s.Resolve(ctx, target) // without an address, nothing responds
+		return slices.ContainsFunc(addresses, leadsToMember)
+	})
+	return slices.Contains(found, true)
+}
+
 // checkDuplicates stops this process if an older process runs with the same id. It checks every other address that the
 // hellos give for that id.
 func (s *Service) checkDuplicates(ctx context.Context, hellos []Hello) {
@@ -145,6 +165,9 @@ func (s *Service) newestIncarnation(id string) uint64 {
 	return member.Incarnation
 }
 
+// ErrReplaced means that the cluster has admitted a newer incarnation with this node's id.
+var ErrReplaced = errors.New("was replaced")
+
 // checkReplaced stops this process if a hello shows that the cluster has admitted a newer incarnation with its id. A
 // node that has left or was removed is not stopped, unless it is trying to rejoin.
 func (s *Service) checkReplaced(from Hello) {
@@ -154,8 +177,8 @@ func (s *Service) checkReplaced(from Hello) {
 	if !active || from.Cluster != id.ClusterID || from.Admitted <= incarnation {
 		return
 	}
-	s.Life.Fail(fmt.Errorf("node %q, data directory %s: was replaced: this is incarnation %d, and node %s knows that "+
+	s.Life.Fail(fmt.Errorf("node %q, data directory %s: %w: this is incarnation %d, and node %s knows that "+
 		"the cluster has since admitted incarnation %d under that id; start the node with its newer data directory, "+
 		"or if that is lost, run `floe remove %[1]s` on another node and join again",
-		s.ID, s.Dir, incarnation, from.ID, from.Admitted))
+		s.ID, s.Dir, ErrReplaced, incarnation, from.ID, from.Admitted))
 }

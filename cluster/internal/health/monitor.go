@@ -166,6 +166,9 @@ func (m *Monitor) WatchDisk(ctx context.Context, r *raftnet.Raft, disk *logstore
 
 // Problems holds a node's current problems by key, and logs each new one. It is safe for concurrent use.
 type Problems struct {
+	// Reword, if set before the first use, is applied to each text.
+	Reword func(string) string
+
 	log    hclog.Logger
 	mu     sync.Mutex
 	texts  map[string]string
@@ -182,6 +185,9 @@ func (p *Problems) Set(key, text string) { p.SetAt(hclog.Warn, key, text) }
 
 // SetAt is like Set, but logs at the given level.
 func (p *Problems) SetAt(level hclog.Level, key, text string) {
+	if p.Reword != nil && text != "" {
+		text = p.Reword(text)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if text == "" {

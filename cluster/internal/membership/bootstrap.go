@@ -190,6 +190,6 @@ func CheckBootstrapped(view *fsm.View) error {
 	if view.ExpectedVoters == 0 {
 		return nil
 	}
-	return fmt.Errorf("the cluster is bootstrapping: it has %d of the %d voters that --bootstrap-expect waits for",
+	return fmt.Errorf("the cluster is bootstrapping: it has %d of the %d voters that it waits for",
 		view.Voters(), view.ExpectedVoters)
 }

@@ -94,5 +94,6 @@ func TestReplicaThatCannotJoinSendsItsClientsToTheOthers(t *testing.T) {
 	}
 	sub.WaitEvents(20)
 	r.running[2].Stop()
-	contains(t, r.running[2].Stderr()+fmt.Sprint(r.running[2].Lines()), "events=10", "10 events were left undelivered")
+	contains(t, r.running[2].Stderr()+fmt.Sprint(r.running[2].Lines()), "with Floe.JoinToken", "events=10",
+		"10 events were left undelivered")
 }

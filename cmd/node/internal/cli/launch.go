@@ -61,10 +61,10 @@ func (s *session) runLaunches(ctx context.Context, given *pflag.FlagSet, plan *i
 			return node, err
 		},
 		Announce: func(nodes []*server.Node) { s.announce(plan, launches, nodes) },
-		Notify: func(ctx context.Context, log hclog.Logger, nodes []*server.Node, status func() string) {
+		Notify: func(ctx context.Context, log hclog.Logger, awaitStarted func() bool, status func() string) {
 			context.AfterFunc(ctx, beginStop) // a stop may also begin without a signal
 			helpers.Go(func() { reloader.run(running, log, hangups) })
-			s.notifyState(ctx, log, nodes, status)
+			s.notifyState(ctx, log, awaitStarted, status)
 		},
 	}, plan, all)
 }

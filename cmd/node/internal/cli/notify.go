@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/wake"
-	"floe/cmd/node/internal/server"
 )
 
 // notifySocketEnv names the Unix datagram socket of the service manager; see sd_notify(3).
@@ -39,7 +38,7 @@ func statusAssignment(text string) string { return "STATUS=" + strings.ReplaceAl
 
 // notifyState reports to the service manager when the nodes have started, how their status changes, and that they are
 // stopping once ctx is done.
-func (s *session) notifyState(ctx context.Context, log hclog.Logger, nodes []*server.Node, status func() string) {
+func (s *session) notifyState(ctx context.Context, log hclog.Logger, awaitStarted func() bool, status func() string) {
 	if socket, _ := s.env(notifySocketEnv); socket == "" {
 		return
 	}
@@ -49,10 +48,8 @@ func (s *session) notifyState(ctx context.Context, log hclog.Logger, nodes []*se
 		}
 	}
 	defer send("STOPPING=1")
-	for _, n := range nodes {
-		if !n.AwaitStarted(ctx) {
-			return
-		}
+	if !awaitStarted() {
+		return
 	}
 	last := status()
 	send("READY=1", statusAssignment(last))

@@ -15,16 +15,24 @@ import (
 
 // hooks returns what the service adds to its node. They work once attach has been called.
 func (in *instance) hooks() server.Hooks {
-	h := server.Hooks{Prepare: in.importer.run}
+	h := server.Hooks{Prepare: in.importer.run, RewordProblem: in.reword}
 	h.Run = func(ctx context.Context) {
 		var tracking sync.WaitGroup
 		if in.hosts != nil {
 			tracking.Go(func() { in.hosts.track(ctx, in.Config.Join, in.resolve) })
 		}
+		if in.service.Replica != nil {
+			tracking.Go(func() { in.remover.run(ctx) })
+		}
 		in.importer.recordFirstTopic(ctx)
 		tracking.Wait()
 	}
 	if in.service.Replica != nil {
+		h.Addresses = map[string][]string{replicaNamesKey: in.replicaNames()}
+		h.Prepare = func(ctx context.Context) error {
+			in.remover.removeUnlisted(ctx) // once the last replica serves, the operator may stop another
+			return in.importer.run(ctx)
+		}
 		h.Resolve = in.resolve
 		h.PeerHosts = func(log hclog.Logger) server.Hosts {
 			in.hosts = newReplicaHosts(in.Config.Join, log)
@@ -56,5 +64,8 @@ func (in *instance) propose(ctx context.Context, op fsm.Op, from string) (fsm.Re
 func (in *instance) attach(ctx context.Context) error {
 	in.parts = in.node.Parts()
 	in.importer.attach(ctx, in.Launch, in.parts)
+	if in.service.Replica != nil {
+		in.remover.attach(in.parts, in.replicas)
+	}
 	return in.registerPeerPort()
 }

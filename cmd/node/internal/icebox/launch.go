@@ -28,6 +28,7 @@ type Launch struct {
 	olderData   bool   // see server.IceConfig
 	// location is where IceStorm served, whatever flags override.
 	location iceimport.Location
+	replicas *replicaList // set by findReplicas
 
 	Config server.Config // set by the caller, from Flags and Complete
 	// Undeliverable describes the receivers in IceStorm's database that the node could not send to.

@@ -11,13 +11,15 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/wake"
 	"floe/cmd/node/internal/server"
 	iceadmin "floe/transport/ice/admin"
 	iceconfig "floe/transport/ice/config"
 )
 
 // process runs the nodes of floe start: one, or one for each IceStorm service. The Ice admin object can stop a service
-// and start it again. A node that stops for any other reason shuts the process down.
+// and start it again, and an outdated replica starts again by itself. A node that stops for any other reason
+// shuts the process down.
 type process struct {
 	host     Host
 	ctx      context.Context // done once the process shuts down
@@ -41,8 +43,9 @@ type instance struct {
 	node     *server.Node
 	parts    server.Parts
 	importer importer
-	hosts    *replicaHosts // nil unless the peer port admits only the replicas
-	address  io.Closer     // keeps addressFile valid; may be nil
+	remover  replicaRemover // unused unless the node is a replica
+	hosts    *replicaHosts  // nil unless the peer port admits only the replicas
+	address  io.Closer      // keeps addressFile valid; may be nil
 	stop     context.CancelCauseFunc
 	done     chan struct{}
 }
@@ -60,7 +63,7 @@ type Host struct {
 	// Restarted is called when the node of a stopped service listens again.
 	Restarted func(log hclog.Logger, node server.Info)
 	// Notify reports the status to a service manager while the nodes run.
-	Notify func(ctx context.Context, log hclog.Logger, nodes []*server.Node, status func() string)
+	Notify func(ctx context.Context, log hclog.Logger, awaitStarted func() bool, status func() string)
 	// Stopped is called when all nodes have stopped.
 	Stopped func(left server.Undelivered)
 }
@@ -103,7 +106,7 @@ func Run(ctx context.Context, host Host, plan *iceconfig.Plan, launches []*Launc
 		p.run(in)
 	}
 	p.starting.Unlock()
-	host.Notify(p.ctx, nodes[0].Log(), nodes, p.status)
+	host.Notify(p.ctx, nodes[0].Log(), p.awaitStarted, p.status)
 	p.wait()
 	host.Stopped(p.left)
 	return p.err
@@ -136,7 +139,7 @@ func (p *process) open(l *Launch) (in *instance, err error) {
 	l.Config.Hooks = in.hooks()
 	if in.node, err = p.host.Open(p.ctx, l); err != nil {
 		in.release()
-		return nil, err
+		return nil, l.rewordError(err)
 	}
 	if err := in.attach(p.ctx); err != nil {
 		in.node.Close()
@@ -171,23 +174,57 @@ func (p *process) run(in *instance) {
 		defer close(in.done)
 		left, err := in.node.Run(ctx)
 		in.release()
+		if outdated, ok := errors.AsType[server.OutdatedReplicaError](err); ok {
+			err = p.rejoin(ctx, in, outdated)
+			if err == nil {
+				return
+			}
+		}
 		if err != nil || !errors.Is(context.Cause(ctx), errServiceStopped) {
 			p.shutdown()
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.err = errors.Join(p.err, in.importer.explainRefusal(err))
+		p.err = errors.Join(p.err, in.rewordError(in.importer.explainRefusal(err)))
 		if p.ctx.Err() != nil { // a service that starts again delivers what it has saved
 			p.left.Events, p.left.Saved = p.left.Events+left.Events, p.left.Saved+left.Saved
 		}
 	})
 }
 
+// rejoin replaces the stopped node of an outdated replica with an empty one, unless the service is to stop anyway.
+func (p *process) rejoin(ctx context.Context, old *instance, cause server.OutdatedReplicaError) error {
+	if err := old.node.SetStateAside(cause); err != nil {
+		return err
+	}
+	err := p.reopen(ctx, old.Launch)
+	if errors.Is(err, context.Canceled) {
+		return nil
+	}
+	return err
+}
+
+// awaitStarted waits until a service manager should count all nodes as started. It reports false if the process shuts
+// down first.
+func (p *process) awaitStarted() bool {
+	for _, l := range p.launches {
+		for in := p.latest(l); !in.node.AwaitStarted(p.ctx); in = p.latest(l) {
+			if !wake.On(p.ctx, in.done) || p.latest(l) == in {
+				<-p.ctx.Done()
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // wait returns when the process has been shut down and all nodes have stopped.
 func (p *process) wait() {
 	<-p.ctx.Done()
-	p.starting.Lock()
-	defer p.starting.Unlock()
+	p.running.Go(func() { // a service that is starting again is waited for too, and no other starts after it
+		p.starting.Lock()
+		defer p.starting.Unlock()
+	})
 	p.running.Wait()
 }
 
@@ -205,26 +242,32 @@ func (p *process) latest(l *Launch) *instance {
 func (p *process) stopService(service string) error {
 	p.starting.Lock()
 	in := p.latest(p.launchOf(service))
-	p.starting.Unlock()
 	if in == nil { // the process failed to start
+		p.starting.Unlock()
 		return p.ctx.Err()
 	}
 	in.stop(errServiceStopped)
+	p.starting.Unlock()
 	<-in.done
 	return nil
 }
 
-func (p *process) startService(service string) error {
+func (p *process) startService(service string) error { return p.reopen(p.ctx, p.launchOf(service)) }
+
+// reopen runs a new node for a launch whose node has stopped, unless ctx is done.
+func (p *process) reopen(ctx context.Context, l *Launch) error {
 	p.starting.Lock()
 	defer p.starting.Unlock()
-	if err := p.ctx.Err(); err != nil {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
-	in, err := p.open(p.launchOf(service))
+	in, err := p.open(l)
 	if err != nil {
 		return err
 	}
-	p.admin.attach(in)
+	if p.admin != nil {
+		p.admin.attach(in)
+	}
 	p.host.Restarted(in.node.Log(), in.node.Info())
 	in.node.AwaitRegistration()
 	p.run(in)

@@ -32,6 +32,9 @@ func (l *Launch) findReplicas(ctx context.Context) (err error) {
 		if adapters, err = l.gridReplicas(ctx); err != nil {
 			return fmt.Errorf("find the replicas of %s in IceGrid: %w", c.IceService.Name, err)
 		}
+		l.replicas = gridList(adapters)
+	} else if l.replicas == nil {
+		l.replicas = l.configuredList()
 	}
 	c.Join = slices.Clone(r.Peers)
 	for _, id := range adapters {

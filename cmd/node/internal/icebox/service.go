@@ -218,7 +218,10 @@ func (l *Launch) planReplica() {
 	if r == nil {
 		return
 	}
-	const remedy = "; or form the cluster with --join and --bootstrap-expect"
+	remedy := "; or form the cluster with --join and --bootstrap-expect"
+	if l.InPlace {
+		remedy = flagProperties.Replace(remedy)
+	}
 	ownData := !l.InPlace || l.Flags.Changed("data")
 	switch {
 	case l.Flags.Changed("join") || ownData && l.HasState() && !exists(l.text("data"), replicaMarker):

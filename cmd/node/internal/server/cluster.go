@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"maps"
 	"net"
 	"time"
 
@@ -98,6 +99,7 @@ func (n *Node) openCluster() error {
 	if err != nil {
 		return usagef("--timing: %v", err)
 	}
+	maps.Copy(n.sockets.published, o.Hooks.Addresses)
 	n.cluster, err = cluster.Open(cluster.Config{
 		DataDir:           o.DataDir,
 		ID:                n.nodeID(),
@@ -122,6 +124,7 @@ func (n *Node) openCluster() error {
 		Log:               n.log,
 		FormerMemberCalls: append(handover.FormerMemberCalls(), "rtg.resign"),
 		OnCondition:       n.standing.changed.Fire,
+		RewordProblem:     o.Hooks.RewordProblem,
 	})
 	if err != nil {
 		return err

@@ -29,6 +29,10 @@ type Hooks struct {
 	// Propose makes the changes of Ice clients, and AwaitQuorum is ice.Config.AwaitQuorum.
 	Propose     func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 	AwaitQuorum func(ctx context.Context)
+	// Addresses are added to the node's fsm.Member.Addresses.
+	Addresses map[string][]string
+	// RewordProblem is cluster.Config.RewordProblem, which may be called before Run too.
+	RewordProblem func(text string) string
 	// Run runs beside the node until ctx is done.
 	Run func(ctx context.Context)
 }

@@ -26,7 +26,7 @@ func (n *Node) AwaitStarted(ctx context.Context) bool {
 		defer cancel()
 	}
 	if n.standing.awaitStart(patience) >= stageStopping {
-		<-ctx.Done() // Run is about to return
+		return false
 	}
 	return ctx.Err() == nil
 }

@@ -21,7 +21,7 @@ type part struct {
 // events left undelivered.
 func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	failed := make(chan error, 16)
-	core := startPart(failed, n.cluster.Run)
+	core := startPart(failed, n.runCluster)
 	presence := startPart(failed, n.presence.Run)
 	hook := startPart(failed, n.runHook)
 	certs := startPart(failed, n.runTLS)
@@ -58,7 +58,9 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 		leaving = true
 		n.log.Info("stopping because the node left its cluster")
 	case err = <-failed:
-		n.log.Error("stopping because a component failed") // the caller prints the error
+		if !errors.As(err, new(OutdatedReplicaError)) {
+			n.log.Error("stopping because a component failed") // the caller prints the error
+		}
 	}
 	gate.end()
 	joinToken.end()
@@ -175,7 +177,7 @@ func (n *Node) awaitState(ctx context.Context) error {
 	lookups.Wait()
 	n.hangUpOnNonVoters()
 	err := n.prepare(ctx)
-	if err != nil || ctx.Err() != nil {
+	if err != nil || ctx.Err() != nil || n.standing.stopping() {
 		n.ice.Drain(true) // waiting clients must not be told that their topics are gone
 		n.standing.advance(stageStarting, stageAborted)
 	} else {

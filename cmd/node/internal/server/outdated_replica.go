@@ -1,0 +1,82 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"floe/cluster"
+	"floe/cluster/logstore"
+)
+
+// OutdatedReplicaError stops a replica whose directory the others have proved outdated or replaced, if no other process
+// responds as its member. After [Node.SetStateAside], a new node can join from the same directory.
+type OutdatedReplicaError struct{ error }
+
+// Unwrap returns the error of the cluster.
+func (e OutdatedReplicaError) Unwrap() error { return e.error }
+
+func (e OutdatedReplicaError) olderCopy() bool { return errors.As(e.error, new(*cluster.OlderData)) }
+
+func (n *Node) runCluster(ctx context.Context) error {
+	err := n.cluster.Run(ctx)
+	outdated := OutdatedReplicaError{err}
+	proved := outdated.olderCopy() || errors.Is(err, cluster.ErrReplaced)
+	if !proved || n.options.IceService.Replica == nil {
+		return err
+	}
+	n.standing.advance(stageStarting, stageAborted) // the check below takes time, in which the old state must not serve
+	if n.cluster.IDInUse(ctx) {
+		return fmt.Errorf("data directory %s is outdated, and node %s is running elsewhere; nothing was changed: "+
+			"only one replica may have this NodeId", n.options.DataDir, n.cluster.ID())
+	}
+	return outdated
+}
+
+// SetStateAside empties the state of a node whose Run has returned cause. A replaced directory keeps its queued events,
+// because no other directory had them. The events in an older copy may have been delivered since.
+func (n *Node) SetStateAside(cause OutdatedReplicaError) error {
+	o := n.options
+	reason := "a later start has replaced this directory"
+	if cause.olderCopy() {
+		reason = "this directory is an older copy"
+		// The spool goes first, because a new node would deliver it.
+		if err := n.setSpoolAside(); err != nil {
+			return fmt.Errorf("set aside the spool of the older copy in %s: %w", o.DataDir, err)
+		}
+	}
+	saved, err := cluster.SetStateAside(o.DataDir)
+	if err != nil {
+		return fmt.Errorf("set aside the outdated state in %s: %w", o.DataDir, err)
+	}
+	n.log.Warn("set this replica's state aside to join again", "why", reason, "dir", saved)
+	return nil
+}
+
+// setSpoolAside moves the spool's files to a subdirectory, which the status lists as a problem until it is gone.
+func (n *Node) setSpoolAside() error {
+	dir, err := spoolDir(n.options.SpoolDir, n.options.DataDir, n.cluster.ID())
+	if err != nil || !holdsBacklogs(dir) {
+		return err
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	aside := filepath.Join(dir, "set-aside-"+time.Now().UTC().Format("20060102-150405.000"))
+	if err := os.Mkdir(aside, 0o700); err != nil {
+		return err
+	}
+	for _, e := range entries { // in the order of their names, so the manifest follows the events
+		if e.IsDir() {
+			continue
+		}
+		if err := os.Rename(filepath.Join(dir, e.Name()), filepath.Join(aside, e.Name())); err != nil {
+			return err
+		}
+	}
+	return errors.Join(logstore.SyncDir(aside), logstore.SyncDir(dir))
+}
