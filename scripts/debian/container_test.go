@@ -47,7 +47,7 @@ func newContainer(t *testing.T) *container {
 		}
 	})
 	// mmdebstrap builds the same system as debootstrap in less than half the time.
-	run(t, "mmdebstrap", "--quiet", "--variant=essential", "--include=systemd-sysv,dbus", "--format=directory", "bookworm", c.root)
+	run(t, "mmdebstrap", "--quiet", "--variant=essential", "--include=systemd-sysv,dbus,apt,ed", "--format=directory", "bookworm", c.root)
 	return c
 }
 

@@ -54,6 +54,10 @@ func checkContents(t *testing.T, deb string) {
 			t.Errorf("completions for %s differ from the output of floe completion; err = %v", shell, err)
 		}
 	}
+	run(t, "grep", "-q", "common-licenses/Apache-2.0", filepath.Join(files, "usr/share/doc/floe/copyright"))
+	if out := run(t, "zcat", filepath.Join(files, "usr/share/doc/floe/changelog.gz")); !strings.HasPrefix(out, "floe (1.2.3) ") {
+		t.Errorf("changelog = %q, want an entry for 1.2.3", out)
+	}
 	pages, err := filepath.Glob(filepath.Join(files, "usr/share/man/man1/floe*.1.gz"))
 	if err != nil || len(pages) < 30 {
 		t.Fatalf("manual pages = %d, %v, want at least 30", len(pages), err)
@@ -90,19 +94,14 @@ func checkServiceLifecycle(t *testing.T, deb string) {
 	needs.Tool(t, "ss")
 	needs.Tool(t, "curl")
 	c := newContainer(t)
-	c.put(deb, "old.deb")
-	c.put(build(t, "1.10.0"), "new.deb")
+	c.put(deb, "new.deb")
 	c.put("../provision", "provision")
 	c.boot()
 
-	c.must("dpkg", "--install", "/old.deb")
-	if out, err := c.try("systemctl", "is-active", "floe"); err == nil {
-		t.Errorf("installing started the node: %s", out)
-	}
+	followManual(c)
 	c.must("systemd-analyze", "verify", "--man=no", "/usr/lib/systemd/system/floe.service")
 	c.must("systemd-analyze", "security", "--no-pager", "--threshold=25", "floe.service") // the threshold is the exposure score times ten
 
-	c.must("systemctl", "enable", "--now", "--quiet", "floe")
 	c.awaitTopics("")
 	c.must("floe", "create", "Alarms")
 	c.reboot()
@@ -110,6 +109,7 @@ func checkServiceLifecycle(t *testing.T, deb string) {
 
 	checkSandboxCostsNothing(c)
 	checkReload(c)
+	checkReloadOfInvalidFile(c)
 	checkCrashesRestart(c)
 	checkWrongSettingStaysDown(c)
 	c.awaitTopics("Alarms\n")
@@ -121,12 +121,15 @@ func checkServiceLifecycle(t *testing.T, deb string) {
 		t.Error("the old process still runs after the upgrade")
 	}
 	c.awaitTopics("Alarms\n")
-	if out := c.must("floe", "status", "--json"); !strings.Contains(out, `"1.10.0"`) {
-		t.Errorf("no version 1.10.0 after the upgrade in %s", out)
+	if out := c.must("floe", "status", "--json"); !strings.Contains(out, `"1.2.3"`) {
+		t.Errorf("no version 1.2.3 after the upgrade in %s", out)
 	}
 	if out := c.must("cat", "/etc/floe/floe.toml"); !strings.Contains(out, "debug") {
 		t.Errorf("the upgrade overwrote the configuration: %s", out)
 	}
+
+	checkPolicyForbidsRestart(c)
+	c.must("floe", "backup", "/srv/floe.backup")
 
 	c.must("systemctl", "stop", "floe")
 	if out := c.must("systemctl", "show", "floe"); !strings.Contains(out, "\nResult=success\n") || !strings.Contains(out, "\nExecMainStatus=0\n") {
@@ -134,11 +137,16 @@ func checkServiceLifecycle(t *testing.T, deb string) {
 	}
 	c.must("systemctl", "start", "floe")
 	c.awaitTopics("Alarms\n")
-	c.must("dpkg", "--remove", "floe")
-	if !c.has("var/lib/floe") || !c.has("etc/floe/floe.toml") {
-		t.Error("dpkg --remove deleted data or configuration, which only --purge may do")
+	c.must("apt-get", "remove", "--yes", "floe")
+	if c.pid() != "0" {
+		t.Error("the node runs after the removal")
 	}
-	c.must("dpkg", "--purge", "floe")
+	if !c.has("var/lib/floe") || !c.has("etc/floe/floe.toml") {
+		t.Error("the removal deleted data or configuration, which only a purge may do")
+	}
+	c.must("dpkg", "--install", "/new.deb")
+	c.must("systemctl", "is-enabled", "floe")
+	c.must("apt-get", "purge", "--yes", "floe")
 	for _, path := range []string{"usr/bin/floe", "usr/lib/systemd/system/floe.service", "etc/floe", "etc/systemd/system/multi-user.target.wants/floe.service", "var/lib/floe"} {
 		if c.has(path) {
 			t.Errorf("/%s still exists after a purge", path)
@@ -153,7 +161,9 @@ func checkServiceLifecycle(t *testing.T, deb string) {
 	c.awaitTopics("")
 
 	checkLongStop(c)
-	checkPurgeOfDataDisk(c)
+	checkPurgeOfDisks(c)
+	checkRestoreBeforeFirstStart(c)
+	checkSpoolAfterStartAsRoot(c)
 }
 
 // startPlainNode starts a node without a sandbox, as a unit with the node's name.
@@ -195,11 +205,71 @@ func checkLongStop(c *container) {
 	c.must("systemctl", "stop", "n2")
 }
 
-func checkPurgeOfDataDisk(c *container) {
+// checkPurgeOfDisks purges with one disk for the data and another for the spool.
+func checkPurgeOfDisks(c *container) {
 	c.must("mount", "--bind", "/var/lib/floe", "/var/lib/floe")
+	c.must("mount", "--mkdir", "-t", "tmpfs", "tmpfs", "/var/lib/floe/spool")
+	c.must("install", "-D", "/dev/null", "/var/lib/floe/spool/queue/events")
 	c.must("dpkg", "--purge", "floe")
-	if left := c.must("ls", "-A", "/var/lib/floe"); left != "" {
-		c.t.Errorf("the purge left %s", left)
+	if left := c.must("find", "/var/lib/floe"); left != "/var/lib/floe\n/var/lib/floe/spool\n" {
+		c.t.Errorf("the purge left %s, want only the mount points", left)
+	}
+	c.must("umount", "/var/lib/floe/spool", "/var/lib/floe")
+	c.must("rm", "-r", "/var/lib/floe")
+}
+
+// checkRestoreBeforeFirstStart restores as the user floe onto a replacement machine, without and with a new data disk.
+func checkRestoreBeforeFirstStart(c *container) {
+	c.must("chown", "floe", "/srv/floe.backup")
+	for _, disk := range []bool{false, true} {
+		if disk {
+			c.must("mount", "--mkdir", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/var/lib/floe")
+		}
+		c.must("dpkg", "--install", "/new.deb")
+		c.must("runuser", "-u", "floe", "--", "floe", "restore", "/srv/floe.backup", "--yes", "--data", "/var/lib/floe")
+		c.must("systemctl", "start", "floe")
+		c.awaitTopics("Alarms\n")
+		c.must("dpkg", "--purge", "floe")
+	}
+}
+
+// checkSpoolAfterStartAsRoot runs the node as root once, with a spool outside the data directory.
+func checkSpoolAfterStartAsRoot(c *container) {
+	start := []string{"floe", "start", "--config", "/etc/floe/floe.toml", "--spool-dir", "/srv/spool"}
+	c.must("dpkg", "--install", "/new.deb")
+	c.must("install", "-d", "-o", "floe", "/srv/spool")
+	for _, user := range []string{"root", "floe"} {
+		c.must(append([]string{"systemd-run", "--service-type=notify", "--unit", "as-" + user, "--uid", user}, start...)...)
+		c.awaitTopics("")
+		c.must("systemctl", "stop", "as-"+user)
+	}
+	c.must("chown", "-R", "root", "/srv/spool") // as if root's node had been killed
+	if out, _ := c.try(append([]string{"runuser", "-u", "floe", "--"}, start...)...); !strings.Contains(out, "chown -R") {
+		c.t.Errorf("no remedy in %s", out)
+	}
+}
+
+func checkPolicyForbidsRestart(c *container) {
+	before := c.pid()
+	c.must("sh", "-c", `printf '#!/bin/sh\nexit 101\n' >$0 && chmod +x $0`, "/usr/sbin/policy-rc.d")
+	c.must("dpkg", "--install", "/new.deb")
+	if c.pid() != before {
+		c.t.Error("the upgrade restarted the node although policy-rc.d forbids it")
+	}
+	c.must("rm", "/usr/sbin/policy-rc.d")
+}
+
+func checkReloadOfInvalidFile(c *container) {
+	before := c.pid()
+	c.must("sh", "-c", "echo 'misspelt = 1' >>/etc/floe/floe.toml")
+	if _, err := c.try("systemctl", "reload", "floe"); err == nil {
+		c.t.Error("the reload of an invalid file succeeded")
+	}
+	c.await("the reason in the log", func() bool { return c.logged(`unknown key "misspelt"`) })
+	c.must("sed", "-i", "/misspelt/d", "/etc/floe/floe.toml")
+	c.must("systemctl", "reload", "floe")
+	if c.pid() != before {
+		c.t.Error("the failed reload ended the node")
 	}
 }
 
