@@ -77,6 +77,9 @@ func Lock(dir string) (*DirLock, error) {
 // root holds the lock, Release first gives what root has written to the directory's owner.
 func (l *DirLock) Release() error { return errors.Join(l.owner.Restore(), l.file.Close()) }
 
+// RestoreOwner gives dir, and what root has written in it, to the owner of dataDir, if this process runs as root.
+func RestoreOwner(dataDir, dir string) error { return owner.Of(dataDir).RestoreOutside(dir) }
+
 func readPID(f *os.File) int {
 	b, err := io.ReadAll(io.LimitReader(f, 32))
 	if err != nil {

@@ -48,25 +48,35 @@ func Of(dir string) Owner {
 }
 
 // Restore gives the owner the files that root has in the directory, if this process runs as root.
-func (o Owner) Restore() error {
+func (o Owner) Restore() error { return o.restore(o.dir, ".") }
+
+// RestoreOutside is like Restore for another directory of the node, and includes that directory itself.
+func (o Owner) RestoreOutside(dir string) error {
+	return o.restore(filepath.Dir(dir), filepath.Base(dir))
+}
+
+func (o Owner) restore(dir, top string) error {
 	if os.Geteuid() != 0 || o.uid == 0 {
 		return nil
 	}
-	err := giveTo(o.dir, int(o.uid), int(o.gid))
+	err := giveTo(dir, top, int(o.uid), int(o.gid))
 	if err != nil && !errors.Is(err, syscall.EPERM) { // in a container, root may lack the capability
-		return fmt.Errorf("give the files in %s back to the user %s: %w", o.dir, userName(o.uid), err)
+		return fmt.Errorf("give the files in %s back to the user %s: %w", filepath.Join(dir, top), userName(o.uid), err)
 	}
 	return nil
 }
 
-// giveTo follows no link out of dir, because the user can write there.
-func giveTo(dir string, uid, gid int) error {
+// giveTo changes the owner of the tree top in dir. It follows no link out of dir, because the user can write there.
+func giveTo(dir, top string, uid, gid int) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	return fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
+	if info, err := root.Lstat(top); err != nil || !info.IsDir() {
+		return err
+	}
+	return fs.WalkDir(root.FS(), top, func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || name == "." {
 			return err
 		}

@@ -53,3 +53,16 @@ func TestDeniedFileIsExplainedOnlyIfAnotherUserOwnsIt(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestRootGivesAnOutsideDirectoryToTheOwnerButNotItsNeighbours(t *testing.T) {
+	needs.Root(t, "changing the owners of files")
+	t.Chdir(t.TempDir())
+	must(t, os.Mkdir("data", 0o700), os.Chown("data", other, other), os.MkdirAll("spool/queue", 0o700),
+		os.MkdirAll("neighbour/queue", 0o700), os.Symlink("neighbour", "link"))
+	must(t, Of("data").RestoreOutside("spool"), Of("data").RestoreOutside("link"))
+	for name, want := range map[string]uint32{"spool": other, "spool/queue": other, ".": 0, "neighbour/queue": 0} {
+		if got := stat(name).Uid; got != want {
+			t.Errorf("%s belongs to user %d, want %d", name, got, want)
+		}
+	}
+}

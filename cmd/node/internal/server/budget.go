@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -23,7 +24,7 @@ func (n *Node) openBudget() error {
 	o := n.options
 	dir, err := spoolDir(o.SpoolDir, o.DataDir, n.cluster.ID())
 	if err != nil {
-		return fmt.Errorf("--spool-dir: %w", err)
+		return fmt.Errorf("--spool-dir: %w", n.withSpoolRemedy(err))
 	}
 	n.formerSpools, err = findFormerSpools(o.DataDir, dir)
 	if err != nil { // a node must start on a full disk too
@@ -40,9 +41,29 @@ func (n *Node) openBudget() error {
 		DataDir: o.DataDir, Sync: o.SpoolSync, Stall: o.DiskStall, Log: n.log.Named("delivery"),
 	})
 	if err := n.budget.Open(); err != nil {
-		return fmt.Errorf("open the spool: %w", err)
+		return fmt.Errorf("open the spool: %w", n.withSpoolRemedy(err))
 	}
 	return nil
+}
+
+// withSpoolRemedy explains a denied access under --spool-dir, as after a node that root started has been killed.
+func (n *Node) withSpoolRemedy(err error) error {
+	if n.options.SpoolDir == "" || !errors.Is(err, os.ErrPermission) {
+		return err
+	}
+	return fmt.Errorf("%w; floe's user needs access to %s. If another user has run this node, run chown -R %d %q",
+		err, n.options.SpoolDir, os.Geteuid(), spoolUnder(n.options.SpoolDir, n.cluster.ID()))
+}
+
+// restoreSpoolOwner gives root's files under --spool-dir to the node's usual user. The spool must be closed.
+func (n *Node) restoreSpoolOwner() {
+	if n.options.SpoolDir == "" {
+		return
+	}
+	err := logstore.RestoreOwner(n.options.DataDir, spoolUnder(n.options.SpoolDir, n.cluster.ID()))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		n.log.Warn("cannot restore the owner of the spool", "error", err)
+	}
 }
 
 // queueMemory returns the configured budget. If that is 0, it returns the default, capped at a quarter of the cgroup

@@ -197,6 +197,7 @@ func (n *Node) abandon() {
 	}
 	if n.cluster != nil {
 		_ = n.cluster.Close()
+		n.restoreSpoolOwner()
 	}
 	if n.starting != nil {
 		n.starting.Close()
