@@ -49,7 +49,7 @@ func TestChartSelectorsAndPortsMatchPods(t *testing.T) {
 	pod, monitor := objects["StatefulSet/floe"].Spec.Template, objects["ServiceMonitor/floe"]
 	var scraped []int
 	for name, o := range objects {
-		if o.Kind != "ConfigMap" && o.Kind != "ServiceMonitor" && !o.selects(pod.Metadata.Labels) {
+		if o.Kind != "ConfigMap" && o.Kind != "Job" && o.Kind != "ServiceMonitor" && !o.selects(pod.Metadata.Labels) {
 			t.Errorf("%s does not select the pods", name)
 		}
 		for _, p := range o.Spec.Ports {
@@ -189,7 +189,7 @@ func TestChartPassesSchedulingValuesToThePodsThatTheyConcern(t *testing.T) {
 		"topologySpreadConstraints[0].maxSkew=1,topologySpreadConstraints[1].labelSelector.matchLabels.a=b")
 	must(t, err)
 	for part, want := range map[string]int{
-		"urgent": 2, "everyPod": 2, "onlyNodes": 1, "podAntiAffinity": 1,
+		"urgent": 3, "everyPod": 3, "onlyNodes": 1, "podAntiAffinity": 1,
 		`{"matchLabels":{"a":"b"}}`: 1, `"app.kubernetes.io/name":"floe"}},"maxSkew":1`: 1,
 	} {
 		if got := strings.Count(text, part); got != want {
@@ -203,5 +203,46 @@ func TestChartKeepsTheAdminTokenOutOfTheNodes(t *testing.T) {
 	with := render(t, "--set", "secrets.adminToken=a")["StatefulSet/floe"]
 	if diff := cmp.Diff(render(t)["StatefulSet/floe"].Spec.Template, with.Spec.Template); diff != "" {
 		t.Errorf("the pod template changes:\n%s", diff)
+	}
+}
+
+func TestChartRestoresInStandbyOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]bool{"restore=floe-1": false, "restore=floe-1,restoreStandby=true": true} {
+		args := render(t, "--set", values)["Pod/floe-restore"].Spec.Containers[0].Args
+		if slices.Contains(args, "--standby") != want {
+			t.Errorf("%s: args = %q", values, args)
+		}
+	}
+}
+
+func TestChartLeavesTheUserToThePlatformOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	const pods = 3 // the nodes, the hook and the restore
+	for value, want := range map[string]int{"null": pods, "false": pods, "true": 0} {
+		text, err := helm(t, "template", "floe", chart, "--set", "restore=floe-1,platformUser="+value)
+		must(t, err)
+		for field, want := range map[string]int{"runAsUser:": want, "runAsGroup:": want, "fsGroup:": want, "runAsNonRoot: true": pods} {
+			if got := strings.Count(text, field); got != want {
+				t.Errorf("platformUser=%s: %q appears %d times, want %d", value, field, got, want)
+			}
+		}
+	}
+}
+
+func TestChartWithoutAClusterRendersAScaleDownHookNamedAfterTheValues(t *testing.T) {
+	t.Parallel()
+	names := map[string]bool{}
+	for replicas, upgrade := range map[string]string{"1": "false", "3": "true"} {
+		for name, job := range render(t, "--set", "replicas="+replicas, "--is-upgrade="+upgrade) {
+			if job.Metadata.Annotations["helm.sh/hook"] != "pre-rollback,pre-upgrade" {
+				continue
+			}
+			names[name] = true
+			wantText(t, "the command", strings.Join(job.Spec.Template.Spec.Containers[0].Args, " "), "scale-down floe "+replicas)
+		}
+	}
+	if len(names) != 2 {
+		t.Errorf("hooks = %v, want two names", names)
 	}
 }

@@ -127,7 +127,7 @@ func (n *namespace) recoverFrom(survivors, lost []string) {
 	page.take("export LOST=")
 	export("LOST", lost)
 	export("SURVIVORS", survivors)
-	previews := page.run("delete statefulset", "delete pod", "preview=true")
+	previews := page.run("delete statefulset", "delete pod", "export REVISION=", "preview=true")
 	if strings.Count(previews, "\nlast ") != len(survivors) || strings.Contains(previews, "recovered;") {
 		n.t.Fatalf("want a preview for each of %q:\n%s", survivors, previews)
 	}

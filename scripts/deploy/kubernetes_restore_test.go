@@ -9,21 +9,29 @@ import (
 // testRestore restores while a client creates its topics. The subscriber subscribes only once, before the backup, so
 // it receives events only while the backup is in force.
 func testRestore(_ *testing.T, n *namespace) {
-	n.install()
+	n.installWithTLS()
 	n.awaitVoters(3)
 	n.startIce()
 	n.page("Back up").run("floe backup -")
 	n.keepCreating("A", "Late")
 	n.step("volumes", func(t *testing.T, n *namespace) {
 		n.page("Uninstall").run("helm uninstall", "kubectl wait")
-		n.page("Delete the data").run("delete pvc", "delete secret")
-		n.install()
+		n.page("Delete the data").run("delete pvc")
+		n.install("--set secrets.tls=floe-tls,secrets.gossip=floe-gossip,replicas=2")
+		// The spent tokens stay in the Secret, and floe-3 leaves a volume behind.
+		n.giveJoinTokens("floe-2", "floe-3")
+		n.upgrade("--set replicas=4")
+		n.awaitVoters(4)
+		n.upgrade("--set replicas=3")
+		_, err := n.shell("helm upgrade floe scripts/deploy/helm/floe --reuse-values --set image.tag=missing --timeout=5s")
+		wantText(t, "the error of an upgrade to a missing image", fmt.Sprint(err), "pre-upgrade hooks failed")
+		n.must("delete", "job", "floe-check", "--ignore-not-found")
 		for _, step := range []string{"restore into new volumes", "second restore"} {
 			n.awaitIceTopic("Late")
 			n.mustFloe("floe-0", "create", "Mistake") // fails if it has survived the previous restore
 			id := n.awaitVoters(3)
 			page := n.section("helm-chart.md", "Restore into the volumes")
-			page.run("delete statefulset", "kubectl attach")
+			page.run("export REVISION=", "delete statefulset", "kubectl attach")
 			n.ice.forget()
 			page.run("helm upgrade")
 			if n.awaitVoters(3) == id {
@@ -31,6 +39,9 @@ func testRestore(_ *testing.T, n *namespace) {
 			}
 			n.ice.check(t, step, 0)
 		}
+		n.giveJoinTokens("floe-3")
+		n.upgrade("--set replicas=4")
+		n.awaitVoters(4)
 	})
 	n.step("replace", func(t *testing.T, n *namespace) {
 		for _, step := range []string{"restore with --replace", "second restore with --replace"} {

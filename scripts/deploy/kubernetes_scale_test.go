@@ -43,6 +43,53 @@ func testScale(_ *testing.T, n *namespace) {
 	})
 }
 
+// testRevisions rolls back to fewer replicas, and tries upgrades that Kubernetes would refuse.
+func testRevisions(_ *testing.T, n *namespace) {
+	n.install("--set replicas=1")
+	n.upgrade("--set replicas=3")
+	n.awaitVoters(3)
+	n.step("rollback", func(_ *testing.T, n *namespace) {
+		queued := n.queueEvents("floe-0", "floe-1", "floe-2")
+		n.mustShell("helm rollback floe 1")
+		n.wantOneVoterWith(queued)
+		n.mustShell("helm rollback floe 2")
+		n.awaitVoters(3)
+	})
+	n.step("refused", func(t *testing.T, n *namespace) {
+		wantRefused := func(command, reason string, voters int) {
+			t.Helper()
+			before := n.pods()
+			_, err := n.shell(command)
+			wantText(t, "the error", fmt.Sprint(err), reason)
+			n.awaitVoters(voters)
+			n.wantPods(before)
+		}
+		const upgrade = "helm upgrade floe scripts/deploy/helm/floe --reuse-values "
+		wantRefused(upgrade+"--set replicas=1,storage.size=20Gi", "change other values", 3)
+
+		n.must("scale", "statefulset/floe", "--replicas=5")
+		n.awaitVoters(5)
+		wantRefused(upgrade+"--set-string image.tag=2", "kubectl has changed", 5)
+		wantRefused("helm rollback floe 1", "floe-scale-", 5)
+		n.upgrade("--set replicas=5") // kubectl and Helm now share the field
+		wantRefused(upgrade+"--set replicas=3", "kubectl has changed", 5)
+
+		n.must("delete", "statefulset", "floe", "--cascade=orphan")
+		n.upgrade("--set replicas=5")
+		queued := n.queueEvents("floe-0", "floe-1", "floe-2", "floe-3", "floe-4")
+		n.upgrade("--set replicas=1")
+		n.wantOneVoterWith(queued)
+	})
+}
+
+// wantOneVoterWith checks that floe-0 alone accepts changes, and delivers the backlog of all pods.
+func (n *namespace) wantOneVoterWith(queued backlog) {
+	n.t.Helper()
+	n.awaitVoters(1)
+	n.mustFloe("floe-0", "create", randomName())
+	queued.receiveAll(n.t)
+}
+
 func (n *namespace) wantScalingRefused(replicas int, reason string) {
 	n.t.Helper()
 	_, err := n.shell(fmt.Sprint("helm upgrade floe scripts/deploy/helm/floe --reuse-values --set replicas=", replicas))

@@ -21,7 +21,8 @@ func TestKubernetes(t *testing.T) {
 	slots := make(chan struct{}, 3)
 	for name, test := range map[string]func(*testing.T, *namespace){
 		"faults": testFaults, "data": testData, "tls": testTLS, "old-release": testOldRelease, "ric": testRIC,
-		"restore": testRestore, "links": testLinks, "scale": testScale,
+		"restore": testRestore, "links": testLinks, "scale": testScale, "revisions": testRevisions,
+		"rendered": testRendered,
 	} {
 		all.Go(func() {
 			slots <- struct{}{}
@@ -208,7 +209,7 @@ func testData(_ *testing.T, n *namespace) {
 	n.step("restore", func(t *testing.T, n *namespace) {
 		n.page("Back up").run("floe backup -")
 		n.page("Uninstall").run("helm uninstall", "kubectl wait")
-		n.page("Delete the data").run("delete pvc", "delete secret")
+		n.page("Delete the data").run("delete pvc")
 		n.install(withNATS)
 		if n.awaitVoters(3) == id {
 			t.Fatal("the new cluster has the old one's id")

@@ -27,7 +27,7 @@ var commandGroups = []helpGroup{
 	{"Event Commands", "pub sub subscribers unsubscribe policy"},
 	{"RMR Commands", "routes meid send recv"},
 	{"Monitoring Commands", "status top clients disconnect trace watch debug"},
-	{"Cluster Commands", "members join leave remove transfer clusters"},
+	{"Cluster Commands", "members join leave remove scale-down transfer clusters"},
 	{"Backup and Migration Commands", "backup restore history revert recover salvage import"},
 	{"Security Commands", "cert token access keys"},
 	{"General Commands", "version completion reference"},

@@ -45,7 +45,7 @@ func sectionsOf(help string, entry *regexp.Regexp) map[string][]string {
 
 func TestHelpListsEachCommandInOneGroup(t *testing.T) {
 	_, out, _ := runFloe(t, nil, "--help")
-	titles := sectionsOf(out, regexp.MustCompile(`(?m)^  (\w+) `))
+	titles := sectionsOf(out, regexp.MustCompile(`(?m)^  (\w[\w-]*) `))
 	for _, c := range commandTable() {
 		if got := titles[c.name]; c.parent == "" && (len(got) != 1 || got[0] == ungrouped) {
 			t.Errorf("%s is listed under %q, want one entry of commandGroups", c.name, got)

@@ -25,8 +25,7 @@ func (s *session) removeWithHandover(ctx context.Context, cluster remover, id st
 	}
 	down := func(m api.Member) bool { return m.ID == id && m.Role == "unreachable" }
 	if slices.ContainsFunc(status.Members, down) {
-		return api.Done{}, fmt.Errorf("node %s does not respond, so it cannot hand over its events; "+
-			"bring it back, or give them up with floe remove %[1]s --force", id)
+		return api.Done{}, cannotHandOver(id)
 	}
 	done, err := cluster.Remove(ctx, id, force)
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Kind == api.NoSuchNode {
@@ -47,4 +46,9 @@ func (s *session) removeWithHandover(ctx context.Context, cluster remover, id st
 			id, api.Plural(remaining, "queued event"))
 	}
 	return done, ctx.Err()
+}
+
+func cannotHandOver(id string) error {
+	return fmt.Errorf("node %s does not respond, so it cannot hand over its events; "+
+		"bring it back, or give them up with floe remove %[1]s --force", id)
 }

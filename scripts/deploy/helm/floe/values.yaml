@@ -1,4 +1,4 @@
-# Number of voters. When you lower it, the Job NAME-remove first removes the surplus members.
+# Number of voters. When you lower it, a Job first removes the surplus members.
 replicas: 3
 
 image:
@@ -32,7 +32,7 @@ secrets:
   joinTokens: ""
   # Key ca.crt: the CAs of the clusters that this one links to or from. Requires tls.
   clustersCa: ""
-  # Key "token": a token of the role cluster, for the Job NAME-remove. Required to scale down with tokens but no tls.
+  # Key "token": a token of the role cluster, for the Jobs that remove members. Required to scale down with tokens but no tls.
   adminToken: ""
 
 # The Service NAME-links, through which other floe clusters link to this one.
@@ -86,6 +86,8 @@ priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}
+# Leave the pods' user and groups to the platform, as OpenShift requires. Otherwise they are 65532.
+platformUser: false
 
 # Needs the Prometheus Operator.
 serviceMonitor:

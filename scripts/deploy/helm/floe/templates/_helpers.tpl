@@ -47,9 +47,11 @@ priorityClassName: {{ quote . }}
 {{- end }}
 securityContext:
   runAsNonRoot: true
+  {{- if not .Values.platformUser }}
   runAsUser: 65532
   runAsGroup: 65532
   fsGroup: 65532
+  {{- end }}
   {{- if semverCompare ">=1.20-0" .Capabilities.KubeVersion.Version }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}

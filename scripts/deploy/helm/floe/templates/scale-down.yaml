@@ -1,21 +1,52 @@
 {{- /*
 Removes the surplus members before Kubernetes stops their pods, so that they hand over their events. A pod cannot do
-that when it is stopped, because it cannot tell scaling down from an update.
+that when it is stopped, because it cannot tell scaling down from an update. Only the pods that stay are called: a node
+that removes itself exits, and would rejoin when it is restarted.
 */}}
 {{- $name := include "floe.name" . }}
-{{- $secrets := .Values.secrets }}
 {{- $replicas := int .Values.replicas }}
 {{- $installed := dict }}
+{{- $seesRelease := false }}
 {{- if .Release.IsUpgrade }}
 {{- $installed = lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $seesRelease = or $installed (lookup "v1" "Service" .Release.Namespace $name) }}
 {{- end }}
+
+{{- /*
+A rollback runs hooks that were rendered long before, and Argo CD renders without a cluster. This Job therefore reads the
+current number of replicas when it runs. A Job cannot be changed, so its name follows the values, for kubectl apply.
+*/}}
+{{- $names := list }}
+{{- range until $replicas }}
+{{- $names = append $names (printf "%s-%d.%s:7480" $name . (include "floe.domain" $)) }}
+{{- end }}
+{{- $hash := list $name .Chart.Version .Values | toJson | sha256sum | trunc 8 }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- include "floe.metadata" (list . (printf "%s-scale-%s" (trunc 48 $name) $hash)) | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-rollback{{ if not $seesRelease }},pre-upgrade{{ end }}
+    helm.sh/hook-delete-policy: before-hook-creation
+spec:
+  {{- include "floe.removalJob" . | nindent 2 }}
+      containers:
+        - name: floe
+          args: [scale-down, {{ $name }}, {{ quote $replicas }}, "--addr={{ join "," $names }}", --timeout=30s]
+          {{- include "floe.removalContainer" . | nindent 10 }}
+            # The key is absent before the first install, and with one replica.
+            - name: FLOE_CURRENT_REPLICAS
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-join, key: FLOE_BOOTSTRAP_EXPECT, optional: true}}
+
+{{- /* helm upgrade sees the StatefulSet. It runs a Job only to scale down, with a command that older images have too. */}}
 {{- with $installed }}
 {{- if gt (int .spec.replicas) $replicas }}
-{{- /* Only the pods that stay are called: a node that removes itself exits, and would rejoin when it is restarted. */}}
+{{- include "floe.checkScaleDown" (list $ .) }}
 {{- $staying := list }}
 {{- range until $replicas }}
 {{- $staying = append $staying (print (include "floe.podHost" (list $ (printf "%s-%d" $name .))) ":7480") }}
 {{- end }}
+---
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -26,18 +57,7 @@ metadata:
     helm.sh/hook-weight: "1"
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
-  backoffLimit: 0
-  ttlSecondsAfterFinished: 3600
-  template:
-    metadata:
-      {{- include "floe.jobPodMetadata" $ | nindent 6 }}
-    spec:
-      {{- include "floe.jobPodSettings" $ | nindent 6 }}
-      {{- with $secrets.tls }}
-      volumes:
-        - name: tls
-          secret: {secretName: {{ quote . }}, defaultMode: 0440}
-      {{- end }}
+  {{- include "floe.removalJob" $ | nindent 2 }}
       # One removal at a time: all but the last are init containers.
       initContainers:
       {{- range untilStep $replicas (int .spec.replicas) 1 | reverse }}
@@ -45,21 +65,10 @@ spec:
       containers:
       {{- end }}
         - name: {{ $name }}-{{ . }}
-          {{- include "floe.containerSettings" $ | nindent 10 }}
           args: [remove, {{ $name }}-{{ . }}, "--addr={{ join "," $staying }}", --timeout=30s]
-          resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 128Mi}}
-          env:
+          {{- include "floe.removalContainer" $ | nindent 10 }}
             # In the environment, because floe v0.5.0 ignores unknown variables but refuses unknown flags.
             - {name: FLOE_REQUIRE_HANDOVER, value: "true"}
-            {{- with $secrets.adminToken }}
-            - name: FLOE_TOKEN
-              valueFrom: {secretKeyRef: {name: {{ quote . }}, key: token}}
-            {{- end }}
-          {{- if $secrets.tls }}
-            {{- include "floe.tlsEnv" (print $name "-0") | nindent 12 }}
-          volumeMounts:
-            - {name: tls, mountPath: /secrets/tls, readOnly: true}
-          {{- end }}
       {{- end }}
 {{- end }}
 {{- end }}

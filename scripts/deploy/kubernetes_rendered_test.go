@@ -1,0 +1,49 @@
+package deploy
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// testRendered installs and scales with manifests that are rendered without a cluster.
+func testRendered(_ *testing.T, n *namespace) {
+	n.sync(3)
+	n.awaitVoters(3)
+	n.step("hooks", func(_ *testing.T, n *namespace) {
+		queued := n.queueEvents("floe-0", "floe-1", "floe-2")
+		n.sync(3)
+		n.awaitVoters(3)
+		n.sync(1)
+		n.wantOneVoterWith(queued)
+	})
+	n.step("apply", func(_ *testing.T, n *namespace) {
+		n.mustShell(renderCommand(3) + " | kubectl apply -f -")
+		n.awaitVoters(3)
+		queued := n.queueEvents("floe-0", "floe-1", "floe-2")
+		n.section("helm-chart.md", "Without hooks").run("floe scale-down")
+		n.must("delete", "jobs", "--all") // so that the hook runs as an ordinary Job
+		n.mustShell(renderCommand(1) + " | kubectl apply -f -")
+		n.wantOneVoterWith(queued)
+	})
+}
+
+func renderCommand(replicas int) string {
+	return fmt.Sprint("helm template floe scripts/deploy/helm/floe --kubeconfig /dev/null -n $NAMESPACE ",
+		"--set-string image.repository=$REGISTRY/floe,image.tag=1 --set replicas=", replicas)
+}
+
+// sync does what Argo CD does, also for a first install: it runs the pre-upgrade hooks, and then applies the rest.
+func (n *namespace) sync(replicas int) {
+	n.t.Helper()
+	manifests, err := n.shell(renderCommand(replicas))
+	must(n.t, err)
+	for manifest := range strings.SplitSeq(manifests, "---\n") {
+		if strings.Contains(manifest, "pre-upgrade") {
+			hook := write(n.t, n.dir, "hook.yaml", manifest)
+			n.must("replace", "--force", "--save-config", "-f", hook)
+			n.must("wait", "--for=condition=complete", "--timeout=3m", "-f", hook)
+		}
+	}
+	n.mustShell(renderCommand(replicas) + " --no-hooks | kubectl apply -f -")
+}
