@@ -123,6 +123,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	deadline, _ := limit.Deadline()
 	n.cluster.StopBy(deadline)
 	core.end()
+	n.restoreSpoolOwner()
 	if portErr := n.port.Shutdown(limit); portErr != nil {
 		n.log.Warn("peer port shutdown timed out", "error", portErr)
 	}
