@@ -71,6 +71,7 @@ func testRevisions(_ *testing.T, n *namespace) {
 		n.awaitVoters(5)
 		wantRefused(upgrade+"--set-string image.tag=2", "kubectl has changed", 5)
 		wantRefused("helm rollback floe 1", "floe-scale-", 5)
+		n.must("delete", "secret", "-l", "owner=helm,name=floe,status=pending-rollback")
 		n.upgrade("--set replicas=5") // kubectl and Helm now share the field
 		wantRefused(upgrade+"--set replicas=3", "kubectl has changed", 5)
 
