@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"time"
 
@@ -146,6 +145,6 @@ func (n *Node) restoreProblems() []string {
 	if !alone || v.Distribution.Copy || !v.Replaceable(v.FromBackup) {
 		return nil
 	}
-	return []string{fmt.Sprintf("this restored node is alone, but the backup's cluster had several nodes; "+
-		"run floe join %s on the others. If it is meant to run alone, its first change ends this report", n.self.Address)}
+	return []string{"this restored node is alone, but the backup's cluster had several nodes; start the others, and connect " +
+		"all to one of them with floe join. If it is meant to run alone, its first change ends this report"}
 }

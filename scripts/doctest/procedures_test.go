@@ -154,6 +154,8 @@ var drillPlans = []drillPlan{
 	{name: "restore-with-routes-file", run: drillRestoreWithRoutesFile, soak: true},
 	{name: "restore-with-one-disk-lost", run: drillRestoreWithOneDiskLost, soak: true},
 	{name: "restore-over-moved-subscriber", run: drillRestoreOverMovedSubscriber, soak: true},
+	{name: "join-restored-node-with-backlog", run: drillJoinRestoredNodeWithBacklog, soak: true},
+	{name: "join-displaced-node-with-backlog", run: drillJoinDisplacedNodeWithBacklog, soak: true},
 	{name: "restore-replicas", run: drillRestoreReplicas, soak: true},
 	{name: "restore-in-icegrid", run: drillRestoreInIceGrid, soak: true},
 	{name: "restore-replicas-in-icegrid", run: drillRestoreReplicasInIceGrid, soak: true},

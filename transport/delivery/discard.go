@@ -29,14 +29,23 @@ type Discard struct {
 	Durable bool
 }
 
+// lineageOf identifies the cluster whose ids a backlog refers to. The clusters that were bootstrapped from one backup have
+// the same ids, so a node keeps its backlogs when it moves between them.
+func lineageOf(v *fsm.View) string {
+	if v.Restoration.Key != "" {
+		return v.FromBackup
+	}
+	return v.ClusterID
+}
+
 // goneFrom returns why a view lacks the receiver, or nil if that proves nothing. A node that restarts while it
 // joins has an empty view, and one that restarts after a crash may have a view from before the receiver was created.
 func (o *savedOwner) goneFrom(v *fsm.View) error {
 	caughtUp := v.Graph.Serial() >= o.Serial || o.Index > 0 && v.Index >= o.Index
 	switch {
-	case v.ClusterID != o.Cluster && v.ClusterID != "":
+	case lineageOf(v) != o.Cluster && v.ClusterID != "":
 		return ErrOtherCluster
-	case v.ClusterID != o.Cluster || !caughtUp:
+	case lineageOf(v) != o.Cluster || !caughtUp:
 		return nil
 	case v.Graph.ByID(o.Topic) == nil:
 		return ErrTopicGone

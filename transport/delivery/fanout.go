@@ -196,7 +196,7 @@ func (t *Topic) newReceiver(v *fsm.View, id topics.Identity, serial uint64, prox
 	c := &t.hub.config
 	return &Receiver{
 		hub: t.hub, log: c.Log, topic: t.id, name: t.name, id: id, serial: serial, proxy: proxy,
-		cluster: v.ClusterID, index: v.Index,
+		cluster: lineageOf(v), index: v.Index,
 		failures: failures{rules: Rules{Interval: c.Interval, FirstDelay: c.FirstDelay, MaxDelay: c.MaxDelay}},
 	}
 }

@@ -268,9 +268,9 @@ func (h *Hub) sweep() {
 // would get the next event through their topic's log. h.mu must be held.
 func (h *Hub) view() *fsm.View {
 	v := h.group.View()
-	if v.ClusterID != h.cluster && v.ClusterID != "" {
+	if lineageOf(v) != h.cluster && v.ClusterID != "" {
 		h.closeOpen(ErrOtherCluster)
-		h.cluster = v.ClusterID
+		h.cluster = lineageOf(v)
 	}
 	h.followCopy(v)
 	h.followPolicies(v)

@@ -156,7 +156,7 @@ func (h *Hub) resumeSaved(v *fsm.View) {
 // find opens the receiver that owns a backlog. It returns nil if the view lacks that receiver. h.mu must be held.
 func (h *Hub) find(v *fsm.View, owner *savedOwner) *Receiver {
 	t := h.handle(v.Graph.ByID(owner.Topic))
-	if t == nil || v.ClusterID != owner.Cluster {
+	if t == nil || lineageOf(v) != owner.Cluster {
 		return nil
 	}
 	if t.receivers[owner.Serial] == nil && inTopic(v.Graph.ByID(t.id), owner.Serial) {

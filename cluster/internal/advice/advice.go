@@ -13,5 +13,5 @@ func Replace(id string) string {
 // UndoRecovery says how to return to the state of a node that a recovery has displaced.
 func UndoRecovery(node string) string {
 	return "To undo the recovery, stop all nodes, run floe recover on " + node + " with only itself in --members, " +
-		"move the other nodes' directories aside, and let them join it"
+		"move the wrongly recovered node's directory aside, start all nodes, and run floe join on the others"
 }

@@ -97,7 +97,7 @@ func (p progress) text(since time.Duration) string {
 	case p.downloading:
 		return fmt.Sprintf("%s received, %s", sizeText(p.moved), waited)
 	}
-	return fmt.Sprintf("%s sent; the cluster is applying it, %s", sizeText(p.moved), waited)
+	return fmt.Sprintf("%s sent; the cluster is working on it, %s", sizeText(p.moved), waited)
 }
 
 // sending tracks the upload of a request body. Each attempt at another node calls it again, which resets the count.

@@ -15,7 +15,7 @@ func TestMeterTextShowsProgress(t *testing.T) {
 	}{
 		{progress{}, "waiting for the node, 3s"},
 		{progress{1 << 20, 4 << 20, false}, "[#######.......................] 25 %, 1.0 MiB of 4.0 MiB"},
-		{progress{4 << 20, 4 << 20, false}, "4.0 MiB sent; the cluster is applying it, 3s"},
+		{progress{4 << 20, 4 << 20, false}, "4.0 MiB sent; the cluster is working on it, 3s"},
 		{progress{0, 4 << 20, true}, "[..............................] 0 %, 0 bytes of 4.0 MiB"},
 		{progress{3 << 20, 4 << 20, true}, "[######################........] 75 %, 3.0 MiB of 4.0 MiB"},
 		{progress{4 << 20, 4 << 20, true}, "4.0 MiB received, 3s"},

@@ -260,7 +260,7 @@ func checkUploadProgress(t *testing.T, want string, args ...string) {
 		_, _ = io.WriteString(w, `{"version": 7, "routes": 2, "changed": true, "findings": [], "from_cluster_id": "c1", "from_index": 5, "cluster_id": "c2"}`)
 	}))
 	defer node.Close()
-	at := map[string]chan struct{}{" MiB of 32.0 MiB": halfway, "32.0 MiB sent; the cluster is applying it": whole}
+	at := map[string]chan struct{}{" MiB of 32.0 MiB": halfway, "32.0 MiB sent; the cluster is working on it": whole}
 	see := func(screen string) bool {
 		for text, reached := range at {
 			if reached != nil && strings.Contains(screen, text) {

@@ -66,6 +66,9 @@ func runRestore(ctx context.Context, s *session, c *call) error {
 	} else if err != nil {
 		return err
 	}
+	if c.args[0] == "-" {
+		defer s.askOnControllingTerminal()()
+	}
 	var result restoreResult
 	switch {
 	case offline:
@@ -75,10 +78,16 @@ func runRestore(ctx context.Context, s *session, c *call) error {
 	default:
 		result.Restored, err = restoreIntoNew(ctx, s, c, file)
 	}
+	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.BadRequest && c.bool("standby") {
+		return fmt.Errorf("%w; a node of v0.6.0 or older takes --standby only together with --data", err)
+	}
 	if err != nil {
 		return err
 	}
 	if warning := accessWarning(file.header, result.Access, c.bool("with-access")); warning != "" {
+		if offline {
+			warning += "; wait with that until all nodes have joined, because another may bring newer tokens and grants"
+		}
 		defer s.warn("warning", errors.New(warning))
 	}
 	if warning := takeoverWarning(result.Restored, offline); warning != "" {

@@ -24,11 +24,16 @@ func TestTerminalIsAskedBeforeARestoreTakesOver(t *testing.T) {
 		s.send("n\r")
 		s.expect("nothing was changed; with --standby")
 	}
+	piped := startOnPTY(t, []string{"FLOE_ADDR=" + spare}, "sh", "-c", "floe-bin restore - < "+dir+"/hidden")
+	piped.expect(`continue\?`)
+	piped.send("n\r")
+	piped.expect("nothing was changed")
 	if _, err := os.Stat(dir + "/new"); err == nil {
 		t.Error("a declined restore has created the directory")
 	}
 	restore("hidden --standby").expect("is in standby") // which shows that the cluster was still unchanged
 	restore("found --addr " + beside).expect("(?s)is running.*is in standby")
-	restore("found --replace --addr " + beside).expect("(?s)puts the restored cluster in standby.*continue")
+	mustRun(t, beside, "policy", "set", "orders", "--durable")
+	restore("found --replace --addr " + beside).expect("(?s)changes policies: .?orders.*puts the restored cluster in standby.*continue")
 	restore("hidden --yes --data " + dir + "/new").expect("applications get the routes")
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"floe/fsm"
@@ -113,6 +114,13 @@ func (s *session) printReplaced(old, next *fsm.View, plan api.Plan) {
 		}
 	}
 	list("backlogs", backlogs)
+	var policies []string
+	for _, p := range old.Policies {
+		if !slices.Contains(next.Policies, p) {
+			policies = append(policies, p.String())
+		}
+	}
+	list("or changes policies", policies)
 	if old.Routes.State().Digest() != next.Routes.State().Digest() {
 		fprintf(s.err, "changes the routes or MEIDs\n")
 	}

@@ -220,7 +220,26 @@ func writesToTerminal(out io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
+// controllingTerminal is the input for questions after a command has read its data from stdin.
+type controllingTerminal struct{ *os.File }
+
+// askOnControllingTerminal reads answers from the terminal that shows stderr, if there is one, until release is called.
+func (s *session) askOnControllingTerminal() (release func()) {
+	if !writesToTerminal(s.err) {
+		return func() {}
+	}
+	tty, err := os.Open("/dev/tty")
+	if err != nil {
+		return func() {}
+	}
+	s.in = controllingTerminal{tty}
+	return func() { tty.Close() }
+}
+
 func isTerminal(in io.Reader) bool {
+	if _, ok := in.(controllingTerminal); ok {
+		return true
+	}
 	f, ok := in.(*os.File)
 	if !ok {
 		return false

@@ -77,7 +77,8 @@ type Node struct {
 	starting    *http.Starting // serves the HTTP listeners, even before the data is loaded
 	httpResults []chan error   // the result of serving each HTTP listener
 
-	formerSpools formerSpools
+	formerSpools    formerSpools
+	spoolBeforeJoin atomic.Pointer[spoolBeforeJoin]
 
 	// listening maps each listener's name to its addresses, for display.
 	listening map[string]string

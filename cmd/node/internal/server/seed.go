@@ -171,6 +171,7 @@ func (n *Node) problems() []string {
 	all = append(all, n.heldDrops.problems()...)
 	all = append(all, n.handover.Problems()...)
 	all = append(all, n.formerSpools.problems()...)
+	all = append(all, n.joinProblems()...)
 	if p := n.seedProblem.Load(); p != nil && n.cluster.View().Routes.LoadedAt == p.version {
 		all = append(all, p.text)
 	}

@@ -1,0 +1,39 @@
+package doctest_test
+
+import "floe/scripts/peers"
+
+// queueDurableEvents leaves 20 events at a host, for a subscriber of orders that is away.
+func (d *drill) queueDurableEvents(host string) {
+	d.run("seq 20 | floe pub orders --lines --addr " + host)
+}
+
+func (d *drill) subscribeBilling(host string) *peers.Subscriber {
+	return peers.Subscribe(d.t, d.iceService(host), peers.CPP, "orders", "--any", "--identity", "billing")
+}
+
+func drillJoinRestoredNodeWithBacklog(d *drill) {
+	const start = "floe start --id n1 --bind 127.0.0.2 --data n1\nfloe start --id n2 --bind 127.0.0.3 --data n2"
+	d.runLines(start + "\nexport FLOE_ADDR=127.0.0.2\nfloe create orders\nfloe policy set orders --durable")
+	d.subscribeBilling("127.0.0.2").Kill()
+	d.runLines("floe backup b\nstop n1\nstop n2\nfloe restore b --yes --data n1\nfloe restore b --yes --data n2\n" + start)
+	d.queueDurableEvents("127.0.0.3")
+	d.runLines("floe join 127.0.0.2:7400 --addr 127.0.0.3\nstop n1\nstop n2\n" + start)
+	d.retry("floe topics")
+	billing := d.subscribeBilling("127.0.0.2")
+	d.eventually("all events arrive", func() bool { return len(billing.Events()) == 20 })
+}
+
+func drillJoinDisplacedNodeWithBacklog(d *drill) {
+	bootstrap := d.open("clustering.md#bootstrap-a-cluster")
+	bootstrap.follow()
+	d.runLines("floe create before\nstop n3\nfloe create orders\nfloe policy set orders --durable")
+	d.subscribeBilling("127.0.0.2").Kill()
+	d.queueDurableEvents("127.0.0.2")
+	d.run("floe recover --data n3 --members n3=127.0.0.4:7400 --yes --force")
+	bootstrap.run("--id n3")
+	d.retry("grep removed n1/identity.json")
+	d.run("floe join 127.0.0.4:7400 --addr 127.0.0.2")
+	d.retry("grep 'floe salvage' <(floe status --addr 127.0.0.2)")
+	d.runLines("stop n1\nfloe start --id n1 --bind 127.0.0.2 --data n1")
+	d.run("floe salvage n1/spool/before-join-* | grep '20 '")
+}
