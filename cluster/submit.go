@@ -48,6 +48,7 @@ func (n *Node) newProposal(ctx context.Context, from string, ops ...fsm.Op) (*pr
 	p := &proposal{n: n, commands: make([]fsm.Command, len(ops))}
 	view := n.state.View()
 	c := fsm.Command{Base: view.Index, Authority: view.AuthorityIn(ctx), Time: time.Now().UnixNano(), From: from}
+	c.Author = view.AuthorIn(ctx)
 	c.Automatic = view.AutomaticIn(ctx)
 	for i, op := range ops {
 		c.Op, c.After = op, c.Request

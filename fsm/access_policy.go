@@ -88,6 +88,9 @@ func (d *draft) markAdministrators(by *Requester) {
 }
 
 func (o RevokeCertificate) subject() string {
+	if o.Certificate.Before != 0 {
+		return "name " + o.Certificate.Who
+	}
 	if o.Certificate.Who == "" {
 		return o.Certificate.ID
 	}
@@ -108,17 +111,29 @@ func (o RevokeCertificate) apply(d *draft) (Result, error) {
 		if !recordsCredentials(*s) {
 			return o.Unrecorded && s.Owner == o.Certificate.Who
 		}
-		valid := func(c topics.Credential) bool { return o.Now < c.Ends && !d.revoked(c) }
-		return slices.ContainsFunc(s.Credentials, d.revoked) && !slices.ContainsFunc(s.Credentials, valid)
+		valid := func(c topics.Credential) bool { return o.Now < c.Ends && !d.Grants.Revokes(s.Owner, c) }
+		return d.hasRevoked(s) && !slices.ContainsFunc(s.Credentials, valid)
 	})
 	return Result{Count: removed + d.removeUnpermitted()}, nil
 }
 
-func (v *View) revoked(c topics.Credential) bool { return v.Grants.Revoked(c.ID) }
+// hasRevoked reports whether any certificate of s is revoked.
+func (v *View) hasRevoked(s *topics.Subscription) bool {
+	return slices.ContainsFunc(s.Credentials, func(c topics.Credential) bool { return v.Grants.Revokes(s.Owner, c) })
+}
+
+// Recordable returns as much of a credential as the cluster version stores.
+func (v *View) Recordable(c topics.Credential) topics.Credential {
+	if v.Version < Version8 {
+		c.Issued = 0
+	}
+	return c
+}
 
 // unrevoked returns the credentials of s without the revoked ones, and its ByAdmin.
 func (v *View) unrevoked(s *topics.Subscription) ([]topics.Credential, bool) {
-	return slices.DeleteFunc(slices.Clone(s.Credentials), v.revoked), s.ByAdmin
+	revoked := func(c topics.Credential) bool { return v.Grants.Revokes(s.Owner, c) }
+	return slices.DeleteFunc(slices.Clone(s.Credentials), revoked), s.ByAdmin
 }
 
 // maxCredentials limits the certificates of one subscription. The renewal that ends first makes room for a new one.
@@ -126,7 +141,7 @@ const maxCredentials = 4
 
 func (o RenewSubscriptions) apply(d *draft) (Result, error) {
 	d.updateCredentials(func(s *topics.Subscription) bool {
-		return s.Owner == o.Owner && s.RenewedBy(o.Credential) && !d.revoked(o.Credential)
+		return s.Owner == o.Owner && s.RenewedBy(o.Credential) && !d.Grants.Revokes(o.Owner, o.Credential)
 	}, func(s *topics.Subscription) ([]topics.Credential, bool) {
 		all := slices.Clone(s.Credentials)
 		slices.SortStableFunc(all[1:], func(a, b topics.Credential) int { return cmp.Compare(b.Ends, a.Ends) })

@@ -30,6 +30,8 @@ type Command struct {
 	// Authority, if not zero, is the index of the state by which a node permitted the change. If access may have narrowed
 	// since then, the command is refused with [ErrOutdated]. It needs [Version7].
 	Authority uint64
+	// Author, if not nil, limits that refusal to a change of its own access. It needs [Version8].
+	Author *Author
 	// Automatic marks a change that a node makes from its own configuration. It does not stand in the way of a restore.
 	// It is ignored below [Version7].
 	Automatic bool
@@ -66,8 +68,9 @@ type envelope struct {
 	Time    int64  `codec:"t,omitempty"`
 	From    string `codec:"f,omitempty"`
 
-	Authority uint64 `codec:"u,omitempty"`
-	Automatic bool   `codec:"m,omitempty"`
+	Authority uint64  `codec:"u,omitempty"`
+	Automatic bool    `codec:"m,omitempty"`
+	Author    *Author `codec:"w,omitempty"`
 }
 
 // handle sorts map keys and distinguishes byte slices from strings, so that equal values have equal encodings.
@@ -99,6 +102,7 @@ func (c Command) Encode() ([]byte, error) {
 	enc := encoders.Get().(*codec.Encoder)
 	enc.Reset(&buf)
 	e := envelope{Base: c.Base, Repeat: c.Repeat, Time: c.Time, From: c.From, Authority: c.Authority, Automatic: c.Automatic}
+	e.Author = c.Author
 	if c.Request != (RequestID{}) {
 		e.Request = c.Request[:]
 	}
@@ -210,6 +214,7 @@ func DecodeCommand(b []byte) (Command, error) {
 		return Command{}, fmt.Errorf("%w: envelope: %v", ErrCommand, err)
 	}
 	c := Command{Base: e.Base, Repeat: e.Repeat, Time: e.Time, From: e.From, Authority: e.Authority, Automatic: e.Automatic}
+	c.Author = e.Author
 	if len(e.Request) != 0 && copy(c.Request[:], e.Request) != len(c.Request) {
 		return Command{}, fmt.Errorf("%w: request id of %d bytes", ErrCommand, len(e.Request))
 	}

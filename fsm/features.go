@@ -72,6 +72,9 @@ const (
 	//   - liveness requests that name a process by its proxy
 	//   - [View.Restoration] and [KeepAccess]; restores that keep running subscribers, and that end a copy's standby
 	//   - [View.Departed] and [DropMember.Unplanned]
+	//   - the peer call icestorm.replicas, by which IceStorm replicas compare their lists
+	//   - [Command.Author], and the same author in the header of peer calls
+	//   - revocations by name, the issue time of a subscription's certificate, and tokens that replace an expired one
 	Version8 = 8
 
 	// ProgramVersion is the newest cluster version that this binary supports.

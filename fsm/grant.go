@@ -68,7 +68,7 @@ func (v *View) mayReceive(topic string, s *topics.Subscription) bool {
 	}
 	owner := access.ParseClient(s.Owner)
 	owner.Admin = s.ByAdmin
-	revoked := len(s.Credentials) > 0 && v.revoked(s.Credentials[0])
+	revoked := len(s.Credentials) > 0 && v.Grants.Revokes(s.Owner, s.Credentials[0])
 	return !revoked && v.checkSubscription(v.Grants.For(owner), topic, s) == nil
 }
 
@@ -80,7 +80,7 @@ func (d *draft) removeUnpermitted() (removed int) {
 	}
 	removed = d.removeSubscriptions(func(topic string, s *topics.Subscription) bool { return !d.mayReceive(topic, s) })
 	if len(d.Grants.Policy().Revoked) > 0 {
-		d.updateCredentials(func(s *topics.Subscription) bool { return slices.ContainsFunc(s.Credentials, d.revoked) }, d.unrevoked)
+		d.updateCredentials(d.hasRevoked, d.unrevoked)
 	}
 	return removed
 }

@@ -171,8 +171,12 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 	if r, known := s.requests.lookup(c, d.Version, index); known {
 		return r, nil
 	}
-	if outdated := d.CheckAuthority(c.Authority); outdated != nil { // not remembered, as every later copy is refused too
-		return Result{Index: index, Refused: refusal(outdated)}, nil
+	if outdated := d.CheckAuthor(c.Authority, c.Author); outdated != nil {
+		result = Result{Index: index, Refused: refusal(outdated)}
+		if c.Author != nil { // it may have its access back when a late copy arrives
+			s.requests.remember(c.Request, keep(result, d.Version))
+		}
+		return result, nil
 	}
 	at := index + d.Shift
 	d.Routes.loads, d.restore = pruneLoads(d.Routes.loads, at), d.restore.unexpired(at)

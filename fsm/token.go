@@ -69,7 +69,8 @@ func (v *View) HasRights() bool {
 }
 
 // SetToken adds a token, and is refused if the name is taken. It also drops the join tokens that had expired when the
-// new token was created. From [Version6] on, an expired access token makes room at the limit.
+// new token was created. From [Version6] on, an expired access token makes room at the limit. From [Version8] on, it also gives
+// way to an access token of its name, which inherits its grant.
 type SetToken struct {
 	Token Token `codec:"t"`
 	// Grant, if set, limits the token from the start. Its principal is ignored.
@@ -119,7 +120,10 @@ func (o SetToken) apply(d *draft) (Result, error) {
 		return Result{}, err
 	}
 	made := time.Unix(0, o.Token.Made)
-	kept := slices.DeleteFunc(slices.Clone(d.Tokens), func(t Token) bool { return t.Joins() && t.Ended(made) })
+	kept := slices.DeleteFunc(slices.Clone(d.Tokens), func(t Token) bool {
+		isRenewed := d.Version >= Version8 && t.Name == o.Token.Name && !o.Token.Joins()
+		return t.Ended(made) && (t.Joins() || isRenewed)
+	})
 	if slices.ContainsFunc(kept, func(t Token) bool { return t.Name == o.Token.Name || bytes.Equal(t.Hash, o.Token.Hash) }) {
 		return Result{}, refuse(ErrTokenExists, o.Token.Name)
 	}

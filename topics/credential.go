@@ -12,6 +12,8 @@ type Credential struct {
 	Authorities []string `codec:"a,omitempty"`
 	// From is the IP address of the client that presented it.
 	From string `codec:"f,omitempty"`
+	// Issued is when it was issued, in Unix nanoseconds. It is 0 if it was recorded below cluster version 8.
+	Issued int64 `codec:"s,omitempty"`
 }
 
 // Lapsed reports whether the subscription was made with a certificate, and each of its certificates has expired at now,

@@ -243,14 +243,14 @@ groups:
   - name: floe-access
     rules:
       - alert: FloeCertificateEnds
-        expr: floe_tls_expiry_seconds < 14 * 86400
+        expr: floe_renewal_due_seconds
         labels:
           severity: warning
         annotations:
           summary: "a certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}"
-          description: "Replace the file; a node needs no restart. floe status names the certificate."
+          description: "Replace the file; a node needs no restart. floe status names the certificate or token."
       - alert: FloeCertificateEndsSoon
-        expr: floe_tls_expiry_seconds < 2 * 86400
+        expr: floe_renewal_due_seconds{of!~"client|token"} < 2 * 86400
         labels:
           severity: critical
         annotations:

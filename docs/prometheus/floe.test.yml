@@ -58,7 +58,7 @@ tests:
       - {series: 'floe_table_version{job="floe", instance="a"}', values: "50x80"}
       - {series: 'floe_app_version_answered{job="floe", instance="a", app="x"}', values: "50x80"}
       - {series: 'floe_app_alarm{job="floe", instance="a", app="x"}', values: "0x80"}
-      - {series: 'floe_tls_expiry_seconds{job="floe", instance="a", of="node"}', values: "8000000x80"}
+      - {series: 'floe_tls_expiry_seconds{job="floe", instance="a", of="node"}', values: "28000x80"} # a new one for eight hours
       - {series: 'floe_connections_refused_total{job="floe", instance="a", listener="tcp"}', values: "3x80"}
       - {series: 'floe_bad_input_total{job="floe", instance="a", listener="tcp"}', values: "0+1x80"}
     promql_expr_test:
@@ -147,7 +147,7 @@ tests:
       - {series: 'floe_table_version{job="floe", instance="a"}', values: "50x620"}
       - {series: 'floe_app_version_answered{job="floe", instance="a", app="x"}', values: "40x620"}
       - {series: 'floe_app_alarm{job="floe", instance="a", app="x"}', values: "1x620"}
-      - {series: 'floe_tls_expiry_seconds{job="floe", instance="a", of="node"}', values: "100000x620"}
+      - {series: 'floe_renewal_due_seconds{job="floe", instance="a", of="node"}', values: "100000x620"}
       - {series: 'floe_connections_refused_total{job="floe", instance="a", listener="tcp"}', values: "0+1x620"}
       - {series: 'floe_bad_input_total{job="floe", instance="a", listener="tcp"}', values: "0+5x620"}
     promql_expr_test:

@@ -36,4 +36,5 @@ func drillJoinDisplacedNodeWithBacklog(d *drill) {
 	d.retry("grep 'floe salvage' <(floe status --addr 127.0.0.2)")
 	d.runLines("stop n1\nfloe start --id n1 --bind 127.0.0.2 --data n1")
 	d.run("floe salvage n1/spool/before-join-* | grep '20 '")
+	d.checkTraffic("join", unnoticed)
 }

@@ -8,7 +8,6 @@ import (
 	"crypto/x509/pkix"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"net/url"
 	"time"
@@ -98,11 +97,7 @@ func createPair(template *x509.Certificate, issuer *Authority, now time.Time, li
 	if err != nil {
 		return nil, err
 	}
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
-	if err != nil {
-		return nil, err
-	}
-	template.SerialNumber = serial
+	template.SerialNumber = newSerial(now)
 	template.NotBefore, template.NotAfter = now.Add(-backdate), now.Add(life)
 	parent, signer := template, key
 	if issuer != nil {

@@ -52,6 +52,7 @@ func HolderOf(cert *x509.Certificate, chains [][]*x509.Certificate) Holder {
 		h.Principal, h.Role = name.Principal(), name.Rights()
 	}
 	h.ID, h.Ends = ID(cert), cert.NotAfter.Unix()
+	h.Issued = issuedAt(cert).UnixNano()
 	for _, chain := range chains {
 		for _, ca := range chain[min(1, len(chain)-1):] { // a chain of one is its own CA
 			h.Authorities = append(h.Authorities, authorityID(ca))

@@ -30,9 +30,19 @@ func (s *Source) state() *fsm.View {
 	return new(fsm.View)
 }
 
-func (s *Source) checkRevoked(id string) error {
-	if s.state().Grants.Revoked(id) {
-		return fmt.Errorf("the certificate %s is revoked", id)
+// checkRevoked returns an error if cert, which may be nil, is revoked. A revoked name does not apply to another cluster,
+// whose nodes may have the same ids.
+func (s *Source) checkRevoked(cert *x509.Certificate, abroad bool) error {
+	grants := s.state().Grants
+	if cert == nil || len(grants.Policy().Revoked) == 0 {
+		return nil
+	}
+	h := HolderOf(cert, nil)
+	if abroad {
+		h.Principal = ""
+	}
+	if grants.Revokes(h.Principal, h.Credential) {
+		return fmt.Errorf("the certificate %s is revoked", h.ID)
 	}
 	return nil
 }
@@ -84,7 +94,7 @@ func (s *IceSSLSource) watching(c *Conn, h *bundle, config *tls.Config, usage x5
 // watchPeer refuses a verified certificate if it is revoked, and otherwise leaves c to closeLapsedPeers.
 func (s *Source) watchPeer(c *Conn, h *bundle, state tls.ConnectionState, usage x509.ExtKeyUsage) error {
 	p := &openPeer{ID(state.PeerCertificates[0]), state.PeerCertificates, usage, h}
-	if err := s.checkRevoked(p.id); err != nil {
+	if err := s.checkRevoked(p.chain[0], c.Abroad()); err != nil {
 		return err
 	}
 	if !c.Abroad() {
@@ -112,7 +122,7 @@ func (s *Source) closeLapsedPeers(ctx context.Context) {
 			continue
 		}
 		expired := c.Abroad() && time.Now().After(p.chain[0].NotAfter)
-		lapsed := expired || s.checkRevoked(p.id) != nil
+		lapsed := expired || s.checkRevoked(p.chain[0], c.Abroad()) != nil
 		if !lapsed && p.under == h {
 			continue
 		}

@@ -24,7 +24,7 @@ import (
 	"floe/fsm"
 )
 
-// WarnBefore is how long before its expiry a certificate is reported as a problem.
+// WarnBefore is the longest time before its expiry at which a certificate is reported; see [Lifetime.Due].
 const WarnBefore = 14 * 24 * time.Hour
 
 // pollEvery is the interval at which the files are checked for changes.
@@ -58,6 +58,8 @@ type Source struct {
 	reloadErr error      // why the last reload failed, or nil
 	pending   stamps     // file stamps at the last attempt, to detect a stable mismatch
 	since     time.Time  // when pending last changed
+
+	inUse sync.Map // the *Holder of each open connection
 }
 
 // sightings holds the certificates that clients and peers have presented.
@@ -175,13 +177,17 @@ func (s *Source) Name() Name { return s.current.Load().name }
 // Ends returns the expiry times of the certificate and of the CA that expires first. A time is zero if the source has
 // no such certificate.
 func (s *Source) Ends() (cert, authority time.Time) {
+	return s.firstEnds(func(*x509.Certificate) bool { return true })
+}
+
+func (s *Source) firstEnds(counts func(*x509.Certificate) bool) (cert, authority time.Time) {
 	h := s.current.Load()
 	for _, a := range h.authorities {
-		if authority.IsZero() || a.NotAfter.Before(authority) {
+		if isFirst := authority.IsZero() || a.NotAfter.Before(authority); isFirst && counts(a) {
 			authority = a.NotAfter
 		}
 	}
-	if h.pair.Leaf != nil {
+	if h.pair.Leaf != nil && counts(h.pair.Leaf) {
 		cert = h.pair.Leaf.NotAfter
 	}
 	return cert, authority
@@ -198,17 +204,17 @@ func (s *Source) Problems(now time.Time) []string {
 	return out
 }
 
-// expiryWarnings describes the certificates that have expired or will expire within WarnBefore, and one that the node
+// expiryWarnings describes the certificates that have expired or need a renewal, and one that the node
 // started with although peers refuse it.
 func (s *Source) expiryWarnings(now time.Time) (out []string) {
-	err := s.checkRevoked(s.ID())
+	err := s.checkRevoked(s.current.Load().pair.Leaf, false)
 	if h := s.current.Load(); h.rejected != nil {
 		err = h.checkOwn(s.files) // it may have become valid
 	}
 	if err != nil {
 		out = append(out, fmt.Sprintf("other nodes cannot connect to this one: %v", err))
 	}
-	cert, authority := s.Ends()
+	cert, authority := s.EndsIfDue(now)
 	for _, x := range []struct {
 		what string
 		end  time.Time
@@ -217,7 +223,7 @@ func (s *Source) expiryWarnings(now time.Time) (out []string) {
 		case x.end.IsZero():
 		case left <= 0:
 			out = append(out, fmt.Sprintf("%s expired %s; renew it", x.what, x.end.UTC().Format(time.RFC3339)))
-		case left < WarnBefore:
+		default:
 			out = append(out, fmt.Sprintf("%s expires %s; renew it before then", x.what, x.end.UTC().Format(time.RFC3339)))
 		}
 	}
@@ -309,7 +315,7 @@ func (s *Source) loadNext() (*bundle, error) {
 		return nil, fmt.Errorf("%s is valid only from %s to %s", s.files.Cert,
 			leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
-	return h, s.checkRevoked(ID(h.pair.Leaf))
+	return h, s.checkRevoked(h.pair.Leaf, false)
 }
 
 // stamps holds the modification times and sizes of the four files, to detect changes.

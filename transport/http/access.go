@@ -117,6 +117,8 @@ type requestInfo struct {
 	passed   atomic.Pointer[auth.Decision] // the last one that passed authorize
 	changed  atomic.Bool                   // set after its first change, which may take away the caller's own access
 	what     string                        // the requested action, for the audit line; empty if the request was malformed
+
+	changesAccess atomic.Bool // one of its ops may take access away
 }
 
 // authorize decides on the request by the local replica. It does no work while the caller's access is unchanged.

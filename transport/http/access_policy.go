@@ -39,6 +39,10 @@ func (s *grantService) policy(ctx context.Context, v *fsm.View, _ query) (api.Ac
 	}
 	for _, r := range v.Grants.Policy().Revoked {
 		shown := api.Revocation{ID: r.ID, Who: r.Who}
+		if r.Before != 0 {
+			shown.ID = r.Who
+			shown.IssuedBefore = time.Unix(0, r.Before).UTC()
+		}
 		if r.Ends != 0 {
 			shown.Ends = time.Unix(r.Ends, 0).UTC()
 		}
@@ -103,6 +107,12 @@ func (s *grantService) ungrantedClients(ctx context.Context, v *fsm.View) (losin
 }
 
 func (s *grantService) revokeCertificate(ctx context.Context, r *http.Request, req api.Revocation) (out api.GrantChanged, err error) {
+	if !req.IssuedBefore.IsZero() {
+		return out, errorf(api.BadRequest, "issued_before cannot be set; it is the time of the request")
+	}
+	if access.IsCertificate(req.ID) {
+		return s.revokeName(ctx, r, req.ID)
+	}
 	if !certs.ValidID(req.ID) {
 		return out, errorf(api.BadRequest, "%.100q is not the id of a certificate, which floe cert show prints", req.ID)
 	}
@@ -119,6 +129,14 @@ func (s *grantService) revokeCertificate(ctx context.Context, r *http.Request, r
 	if i := slices.IndexFunc(seen, func(h certs.Holder) bool { return h.ID == req.ID }); i >= 0 {
 		revoked.Who, revoked.Ends = seen[i].Principal, seen[i].Ends
 	}
+	out, err = s.applyRevocation(ctx, r, known, revoked)
+	if node := silentNodeNamed(known.view, nodes, revoked.Who); node != "" {
+		out.Warnings = append(out.Warnings, "node "+node+" did not respond; if it uses this certificate, it needs a new one before it can return")
+	}
+	return out, err
+}
+
+func (s *grantService) applyRevocation(ctx context.Context, r *http.Request, known *census, revoked access.Revocation) (out api.GrantChanged, err error) {
 	// An administrator's subscriptions without a certificate are usually other clients', which it has imported.
 	role, _ := known.role(revoked.Who)
 	op := fsm.RevokeCertificate{Certificate: revoked, Now: time.Now().Unix(), Unrecorded: access.IsCertificate(revoked.Who) && role != fsm.RoleCluster}
@@ -128,11 +146,6 @@ func (s *grantService) revokeCertificate(ctx context.Context, r *http.Request, r
 	} else if n := unrecordedSubscriptions(known.view)[revoked.Who]; n > 0 && !op.Unrecorded {
 		out.Warnings = []string{fmt.Sprintf("%s keeps %s whose certificate was not recorded; floe clients --protocol ice shows "+
 			"the owners, and floe unsubscribe removes one", revoked.Who, api.Plural(n, "Ice subscription"))}
-	}
-	for _, m := range known.view.Members {
-		if silent := !slices.Contains(slices.Collect(maps.Values(nodes)), m.ID); silent && revoked.Who == access.Certificate(m.ID) {
-			out.Warnings = append(out.Warnings, "node "+m.ID+" did not respond; if it uses this certificate, it needs a new one before it can return")
-		}
 	}
 	return out, err
 }

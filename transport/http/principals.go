@@ -55,7 +55,7 @@ func (c *census) findHolders() map[string]fsm.Role {
 	}
 	seen, _ := c.certificates()
 	for _, h := range seen {
-		valid := !c.view.Grants.Revoked(h.ID) && time.Now().Unix() < h.Ends
+		valid := !c.view.Grants.Revokes(h.Principal, h.Credential) && time.Now().Unix() < h.Ends
 		if had := roles[h.Principal]; valid && (had == "" || h.Role.Includes(had)) {
 			roles[h.Principal] = h.Role
 		}

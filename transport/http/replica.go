@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -76,16 +77,28 @@ func (p *replica) respond(w http.ResponseWriter, r *http.Request, call func(cont
 // behindHeader lists the nodes that have not applied a change that took access away.
 const behindHeader = "Floe-Behind"
 
-// nameNodesBehind sets behindHeader if access narrowed while an administrator's request made its changes. began and
+// nameNodesBehind sets behindHeader if access narrowed while a request was changing it. began and
 // proposed are the indexes at its start and of its last proposal.
 func (p *replica) nameNodesBehind(ctx context.Context, w http.ResponseWriter, began, proposed uint64) {
 	narrowed := p.View().Access.Narrowed
-	if p.behind == nil || narrowed <= began || proposed == 0 || infoIn(ctx).passed.Load().Role != fsm.RoleCluster {
+	if p.behind == nil || narrowed <= began || proposed == 0 || !infoIn(ctx).changesAccess.Load() {
 		return
 	}
 	if nodes := p.behind(ctx, min(narrowed, proposed)); len(nodes) > 0 {
 		w.Header().Set(behindHeader, strings.Join(nodes, ","))
 	}
+}
+
+// changesAccess reports whether op, which may be nil, changes tokens, grants or revocations.
+func changesAccess(op fsm.Op) bool {
+	switch op := op.(type) {
+	case fsm.Batch:
+		return slices.ContainsFunc(op.Ops, changesAccess)
+	case fsm.SetToken, fsm.DropToken, fsm.SetGrant, fsm.DropGrant, fsm.ChangeAccess, fsm.SetAccessDefault,
+		fsm.RevokeCertificate, fsm.CommitRestore:
+		return true
+	}
+	return false
 }
 
 // timeoutHeader holds the client's timeout in milliseconds.

@@ -74,6 +74,9 @@ func (p *replica) change(ctx context.Context, op fsm.Op, submit func(context.Con
 		}
 		return v.Permits(permissionsIn(ctx), op)
 	}
+	if changesAccess(op) {
+		info.changesAccess.Store(true)
+	}
 	if info.changed.Load() {
 		if err := permit(p.View()); err != nil {
 			return false, err
@@ -84,13 +87,13 @@ func (p *replica) change(ctx context.Context, op fsm.Op, submit func(context.Con
 		return false, err
 	}
 	if p.mayLag && p.View().Version < fsm.Version7 {
-		changesAccess := op != nil && info.endpoint.role == fsm.RoleCluster
-		if err := p.readBeforeChange(ctx, changesAccess); err != nil {
+		byAdministrator := op != nil && info.endpoint.role == fsm.RoleCluster
+		if err := p.readBeforeChange(ctx, byAdministrator); err != nil {
 			return false, err
 		}
 	}
 	submitted, err = auth.Change{
-		Group: p.Group, CatchUp: p.standing.CatchUp, Submit: submit,
+		Group: p.Group, CatchUp: p.standing.CatchUp, Submit: submit, Decision: info.passed.Load,
 		Permit: func(v *fsm.View) error {
 			if err := info.authorize(); err != nil {
 				return err

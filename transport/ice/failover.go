@@ -40,10 +40,11 @@ func (f *Face) change(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Re
 func (f *Face) changeAs(ctx context.Context, r *server.Request, opFor func(*auth.Decision) fsm.Op) (fsm.Result, error) {
 	var op fsm.Op
 	var result fsm.Result
+	var client *auth.Decision
 	_, err := auth.Change{
-		Group: f.group, CatchUp: f.catchUp(r),
+		Group: f.group, CatchUp: f.catchUp(r), Decision: func() *auth.Decision { return client },
 		Permit: func(v *fsm.View) error {
-			client := r.Access().Current()
+			client = r.Access().Current()
 			op = opFor(client)
 			return v.Permits(client.Permissions, op)
 		},

@@ -45,7 +45,7 @@ func ownedBy(v *fsm.View, d *auth.Decision, s topics.Subscription) topics.Subscr
 		s.Owner = d.Client.String()
 	}
 	if v.Version >= fsm.Version6 && d.Certificate != nil {
-		s.Credentials, s.ByAdmin = []topics.Credential{d.Certificate.Credential}, d.Client.Admin
+		s.Credentials, s.ByAdmin = []topics.Credential{v.Recordable(d.Certificate.Credential)}, d.Client.Admin
 	}
 	return s
 }

@@ -39,13 +39,29 @@ func TestOnlyOpenMethodsServeNonMembersAndOutdatedAuthority(t *testing.T) {
 		{"former", "closed", 0, CodeNotMember},
 		{"former", "open", withdrawal.Index - 1, ""},
 	} {
-		request := slices.Concat(encodeAuthority(call.authority), encodeHeader(call.node, "c"), []byte("body"))
+		request := slices.Concat(authority{index: call.authority}.encode(), encodeHeader(call.node, "c"), []byte("body"))
 		reply, err := e.Serve(t.Context(), nil, call.method, request)
 		if CodeOf(err) != call.code || (string(reply) == "body") != (call.code == "") {
 			t.Errorf("%+v: %q, %v", call, reply, err)
 		}
 	}
-	if _, err := e.Serve(t.Context(), nil, "closed", encodeAuthority(1)[:5]); CodeOf(err) != CodeInvalid {
+	if _, err := e.Serve(t.Context(), nil, "closed", (authority{index: 1}).encode()[:5]); CodeOf(err) != CodeInvalid {
 		t.Errorf("a truncated index: %v", err)
 	}
+}
+
+func FuzzAuthority(f *testing.F) {
+	sent := authority{7, &fsm.Author{Name: "token:a", Access: [2]uint64{1<<64 - 1, 2}}}
+	request := append(sent.encode(), "rest"...)
+	if got, rest := cutAuthority(request); got.index != sent.index || *got.author != *sent.author || string(rest) != "rest" {
+		f.Errorf("got %+v and %q", got, rest)
+	}
+	for size := range request {
+		f.Add(request[:size])
+	}
+	f.Fuzz(func(t *testing.T, request []byte) {
+		if _, rest := cutAuthority(slices.Clip(request)); !slices.Equal(rest, request[len(request)-len(rest):]) {
+			t.Errorf("the rest is %q", rest)
+		}
+	})
 }

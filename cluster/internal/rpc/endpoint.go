@@ -66,9 +66,10 @@ func (e *Endpoint) lookup(name string) (method, error) {
 }
 
 // Call calls a method of the node with that id, which may be this node. If ctx has an authority (see
-// fsm.WithAuthority), that node refuses the call if it knows of a later change of access. Open methods ignore it.
+// fsm.WithAuthority), that node refuses the call if it knows of a later change of that client's access. Open methods ignore it.
 func (e *Endpoint) Call(ctx context.Context, id, name string, body []byte) ([]byte, error) {
-	authority := e.State.View().AuthorityIn(ctx)
+	view := e.State.View()
+	authority := authority{view.AuthorityIn(ctx), view.AuthorIn(ctx)}
 	if id == e.ID {
 		m, err := e.lookup(name)
 		if err != nil {
@@ -103,11 +104,11 @@ func (e *Endpoint) Redial(address string) {
 
 // CallAddress calls a method of whichever node listens at a host:port.
 func (e *Endpoint) CallAddress(ctx context.Context, address, name string, body []byte) ([]byte, error) {
-	return e.send(ctx, nil, 0, address, name, body)
+	return e.send(ctx, nil, authority{}, address, name, body)
 }
 
-func (e *Endpoint) send(ctx context.Context, label []byte, authority uint64, address, name string, body []byte) ([]byte, error) {
-	request := slices.Concat(label, encodeAuthority(authority), encodeHeader(e.ID, e.Life.Cluster()), body)
+func (e *Endpoint) send(ctx context.Context, label []byte, by authority, address, name string, body []byte) ([]byte, error) {
+	request := slices.Concat(label, by.encode(), encodeHeader(e.ID, e.Life.Cluster()), body)
 	reply, err := e.Transport.Call(ctx, address, name, request)
 	if err != nil {
 		return nil, decodeRefusal(err)

@@ -37,6 +37,10 @@ type GrantChanged struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Clients lists the connections that lose their access to topics when the access default becomes deny.
 	Clients []Client `json:"clients,omitempty"`
+	// IssuedBefore is set for the revocation of a name: its certificates work only if they are issued from then on, or are
+	// among the ids in Spared.
+	IssuedBefore time.Time `json:"issued_before,omitzero"`
+	Spared       []string  `json:"spared,omitempty"`
 }
 
 // AccessDefault decides what a principal without a grant may do.
@@ -67,10 +71,13 @@ type Ungranted struct {
 // Revocation names a revoked certificate.
 type Revocation struct {
 	// ID is the first half of the SHA-256 of the certificate's signed part, in hexadecimal, as floe cert show prints it.
+	// From cluster version 8 on, it may be cert:NAME, for all certificates of that name that were issued so far.
 	ID string `json:"id"`
 	// Who is its principal and Ends its expiry, if they are known. The cluster may forget it after Ends.
 	Who  string    `json:"who,omitempty"`
 	Ends time.Time `json:"ends,omitzero"`
+	// IssuedBefore is the time at which a name was revoked. A request must not set it.
+	IssuedBefore time.Time `json:"issued_before,omitzero"`
 }
 
 // Decision states whether a principal may perform an action on a topic.

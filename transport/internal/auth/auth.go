@@ -61,8 +61,10 @@ type Decision struct {
 	// Err is why the credentials are invalid. The client then has no role and no permissions.
 	Err error
 
-	basis   basis
-	expires time.Time // zero if the decision never does
+	basis     basis
+	tokens    []fsm.Token // of the same state
+	byAddress bool        // the grant of the address matters, although the client has a name
+	expires   time.Time   // zero if the decision never does
 }
 
 // ErrExpired is wrapped by the [Decision.Err] of credentials that have expired.
@@ -88,13 +90,14 @@ func (a *Authorizer) Required(v *fsm.View) bool { return a.TLS || v.HasRights() 
 
 // Decide returns the access that credentials have now, in the state v.
 func (a *Authorizer) Decide(v *fsm.View, c Credentials) *Decision {
-	d := &Decision{Client: access.Client{Addr: c.Addr}, basis: a.basis(v)}
+	d := &Decision{Client: access.Client{Addr: c.Addr}, basis: a.basis(v), tokens: v.Tokens}
 	if err := a.identify(v, c, d); err != nil {
 		return d.refuse(err)
 	}
 	d.Client.Admin = d.Client.Name != "" && d.Role == fsm.RoleCluster
 	d.Permissions = v.Grants.For(d.Client)
 	if lowRole := d.Role != "" && !d.Role.Includes(fsm.RoleOperate); a.Optional && lowRole {
+		d.byAddress = true
 		// A role is pointless while the client could do everything by leaving its certificate out.
 		if d.Permissions != nil || v.Grants.For(access.Client{Addr: c.Addr}) != nil {
 			d.Permissions = d.Permissions.WithinRole(d.Client.Name, string(d.Role), d.Role.Includes(fsm.RolePublish))
@@ -148,7 +151,7 @@ func (a *Authorizer) useCertificate(v *fsm.View, h *certs.Holder, d *Decision) e
 	if h.Role == "" && !a.Optional {
 		return cmp.Or(d.checkExpiry("the certificate"), certs.ErrNoName)
 	}
-	if v.Grants.Revoked(h.ID) {
+	if v.Grants.Revokes(h.Principal, h.Credential) {
 		return fmt.Errorf("the certificate %s of %s is revoked", h.ID, h.Principal)
 	}
 	if a.Certificates != nil {

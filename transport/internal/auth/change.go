@@ -4,10 +4,11 @@ import (
 	"context"
 
 	"floe/fsm"
+	"floe/topics/access"
 )
 
 // Change is a client's change on its way to the leader. The node decides on it by its local replica, which may lag. So the
-// change carries the index of that state, and the cluster refuses it if access has narrowed since.
+// change carries the client's access in that state, and the cluster refuses it if that access has changed since.
 type Change struct {
 	Group interface {
 		View() *fsm.View
@@ -17,6 +18,8 @@ type Change struct {
 	CatchUp func(ctx context.Context) error
 	// Permit returns the denial, if the client's current access forbids the change in v.
 	Permit func(v *fsm.View) error
+	// Decision returns the access by which Permit has last decided.
+	Decision func() *Decision
 	// Submit makes the change with the given context.
 	Submit func(ctx context.Context) error
 }
@@ -33,7 +36,7 @@ func (c Change) Make(ctx context.Context) (submitted bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		err = c.Submit(fsm.WithAuthority(ctx, v.Index))
+		err = c.Submit(fsm.WithAuthor(fsm.WithAuthority(ctx, v.Index), c.Decision().author()))
 		// An error that only wraps this refusal is an unknown outcome, which must not be repeated.
 		if refusal, ok := err.(*fsm.Refusal); !ok || refusal.Kind != fsm.ErrOutdated {
 			return true, err
@@ -42,6 +45,22 @@ func (c Change) Make(ctx context.Context) (submitted bool, err error) {
 			return false, err
 		}
 	}
+}
+
+// author describes the client, and its access in the state by which d was made.
+func (d *Decision) author() *fsm.Author {
+	anonymous := d.Client.Name == ""
+	a := fsm.Author{Name: d.Client.Name, Admin: d.Client.Admin, Open: anonymous && d.Role != ""}
+	if anonymous || d.byAddress {
+		a.Address = access.Client{Addr: d.Client.Addr}.String()
+	}
+	if d.Certificate != nil {
+		a.Certificate = d.Certificate.ID
+		a.Issued = d.Certificate.Issued
+	}
+	state := fsm.View{Tokens: d.tokens, Grants: d.basis.grants}
+	a.Access = state.AccessOf(a)
+	return &a
 }
 
 // Confirm returns the result of decide. Before it returns a denial, it catches up and decides again, so that a new token or

@@ -27,7 +27,9 @@ func (s *Session) Watch(apply func(*Decision)) (stop func()) {
 	w := &watcher{session: s, apply: apply}
 	s.authorizer.add(w)
 	w.notify()
+	release := s.authorizer.Certificates.Use(s.Current().Certificate)
 	return sync.OnceFunc(func() {
+		release()
 		w.mu.Lock()
 		w.apply = nil
 		w.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -251,6 +252,10 @@ func (s *session) noteAccessPolicy(policy api.AccessPolicy) {
 		fprintf(s.err, "no grant: %s (%s)\n", p.Who, reach)
 	}
 	for _, r := range policy.Revoked {
+		if !r.IssuedBefore.IsZero() {
+			fprintf(s.err, "revoked: certificates of %s issued before %s\n", r.Who, r.IssuedBefore.Format(time.RFC3339))
+			continue
+		}
 		fprintf(s.err, "revoked: certificate %s\n", strings.TrimSpace(r.ID+" "+r.Who))
 	}
 	s.warnOfAccess(api.GrantChanged{Warnings: policy.Warnings})

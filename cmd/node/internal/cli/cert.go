@@ -80,8 +80,8 @@ floe cert show prints it for a CA's file.`,
 cert list prints. Its connections are closed, and the Ice subscriptions that were
 made with it are removed. Other certificates with the same name stay valid.
 
-cert:NAME withdraws, one by one, all listed certificates of that name, except the
-one that a running node uses. With --json it prints one object for each.`,
+cert:NAME withdraws all certificates of that name that were issued so far, except
+the one that a running node uses. A certificate that is issued afterwards works.`,
 			flags:   func(f *pflag.FlagSet) { addAccessCheckFlag(f); addYesFlag(f) },
 			example: "floe cert revoke certs/alice.crt",
 			run:     runCertRevoke},

@@ -1,10 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"floe/topics/access"
 	"floe/transport/certs"
@@ -36,25 +39,69 @@ func runCertRevoke(ctx context.Context, s *session, c *call) error {
 	return nil
 }
 
-// revokeByName revokes a principal's known certificates, other than that of a running node. One that is refused, such as
-// the caller's own, does not save the others.
+// revokeByName revokes a principal's certificates, other than a running node's and the caller's own.
 func (s *session) revokeByName(ctx context.Context, c *call, who string) error {
 	list, err := s.listCertificates(ctx)
 	if err != nil {
 		return err
 	}
-	var results []error
-	for _, known := range list.Certificates {
-		if known.Who != who || known.Revoked {
-			continue
+	known := slices.DeleteFunc(list.Certificates, func(k api.KnownCertificate) bool { return k.Who != who || k.Revoked })
+	plan, err := s.client.RevokeCertificate(ctx, api.Revocation{ID: who}, true)
+	if refused, ok := errors.AsType[*api.Error](err); ok && (refused.Kind == api.Version || refused.Kind == api.BadRequest) {
+		fprintf(s.err, "warning: below cluster version 8, only the certificates in floe cert list are revoked\n")
+		return s.revokeEach(ctx, c, who, known)
+	}
+	if err != nil {
+		return err
+	}
+	var own error
+	var ids []string
+	for _, k := range known {
+		switch {
+		case k.Node != "":
+			fprintf(s.err, "warning: %s stays valid, because node %s uses it\n", k.ID, k.Node)
+		case slices.Contains(plan.Spared, k.ID):
+			own = &api.Error{Kind: api.InUse, Message: k.ID + " stays valid: this request uses that certificate; " +
+				"revoke it with the credentials that replace it"}
+		default:
+			ids = append(ids, k.ID)
+			s.announceRevocation(c, k)
 		}
+	}
+	revoke := func(check bool) (api.GrantChanged, error) {
+		return s.client.RevokeCertificate(ctx, api.Revocation{ID: who}, check)
+	}
+	err = s.changeAccess(c, revoke, endsAccess, func(changed api.GrantChanged) {
+		for _, id := range ids {
+			s.linef("revoked the certificate %s of %s", id, who)
+		}
+		from := changed.IssuedBefore.Add(time.Second).Format(time.RFC3339)
+		s.linef("the name %s is revoked for all certificates issued so far", who)
+		s.linef("a new one from this release's floe cert works at once; any other needs a NotBefore of %s or later", from)
+	})
+	return cmp.Or(err, own)
+}
+
+// announceRevocation names a certificate in a dry run, or before a question.
+func (s *session) announceRevocation(c *call, k api.KnownCertificate) {
+	switch {
+	case s.json:
+	case c.bool("check"):
+		s.linef("would revoke the certificate %s (%s)", k.ID, certificateUse(k))
+	case s.asks(c):
+		fprintf(s.err, "will revoke the certificate %s (%s)\n", k.ID, certificateUse(k))
+	}
+}
+
+// revokeEach revokes certificates by their ids. One that is refused, such as the caller's own, does not save the others.
+func (s *session) revokeEach(ctx context.Context, c *call, who string, all []api.KnownCertificate) error {
+	var results []error
+	for _, known := range all {
 		if known.Node != "" {
 			fprintf(s.err, "warning: %s stays valid, because node %s uses it\n", known.ID, known.Node)
 			continue
 		}
-		if c.bool("check") && !s.json {
-			s.linef("would revoke the certificate %s (%s)", known.ID, certificateUse(known))
-		}
+		s.announceRevocation(c, known)
 		err := s.revokeCertificate(ctx, c, api.Revocation{ID: known.ID, Who: who, Ends: known.Ends})
 		if errors.Is(err, errNotConfirmed) {
 			err = fmt.Errorf("not confirmed; %s stays valid", known.ID)

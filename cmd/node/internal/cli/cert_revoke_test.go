@@ -35,20 +35,29 @@ func TestReplacedCertificatesAreListedAndRevoked(t *testing.T) {
 		local("cert client --name alice --force --valid 24h")
 		as("alice.crt", 0, "topics", "")
 	}
-	as("root.crt", 0, "status", "the certificate of cert:alice is valid until")
+	if status := as("root.crt", 0, "status --json", ""); strings.Contains(status, "cert:alice") {
+		t.Errorf("a new certificate gets a warning: %s", status)
+	}
 	as("root.crt", 0, "cert list", lastWord(local("cert show "+dir+"/ca.crt")))
 	as("root.crt", 0, "cert revoke "+dir+"/alice.crt", "valid certificate "+lastWord(local("cert show "+dir+"/alice.crt.1")))
 	as("root.crt", 0, "cert revoke cert:alice --check", "would revoke")
 	as("alice.crt.1", 0, "topics", "")
 	as("root.crt", 0, "cert revoke cert:alice", "revoked")
-	as("root.crt", 1, "cert revoke cert:alice", "no certificate of cert:alice")
 	as("alice.crt.1", 1, "topics", "is revoked")
 	as("alice.crt.2", 1, "topics", "is revoked")
-	if status := as("root.crt", 0, "status --json", ""); strings.Contains(status, "cert:alice") {
-		t.Errorf("the warning outlasts the revocation: %s", status)
-	}
 
-	as("root.crt", 1, "cert revoke cert:n1", "node n1 uses it")
+	local("cert client --name unseen")
+	as("root.crt", 0, "cert revoke cert:unseen", "check the spelling")
+	as("unseen.crt", 1, "topics", "is revoked")
+	local("cert client --name unseen --force")
+	as("unseen.crt", 0, "topics", "")
+	as("root.crt", 0, "access list", "certificates of cert:unseen issued before")
+
+	local("cert client --name root --role cluster --force")
+	as("root.crt", 1, "cert revoke cert:root", "this request uses that certificate")
+	as("root.crt.1", 1, "topics", "is revoked")
+
+	as("root.crt", 0, "cert revoke cert:n1", "node n1 uses it")
 	local("cert node --id n1 --force")
 	floetest.Eventually(t, time.Minute, func() error {
 		if list := as("root.crt", 0, "cert list", ""); strings.Count(list, "cert:n1") != 2 {

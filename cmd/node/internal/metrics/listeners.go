@@ -123,19 +123,29 @@ func BusiestPeers(all []Listener) []api.PeerConnections {
 	return out[:min(len(out), maxPeers)]
 }
 
-var tlsExpiry = gauge("floe_tls_expiry_seconds", "Time until a certificate expires, negative afterwards: node, authority (the earliest CA), client and subscription (the earliest of each), and ice and ice_authority if they differ.", "of")
+var tlsExpiry = gauge("floe_tls_expiry_seconds", "Time until a certificate expires, negative afterwards: node, authority (the earliest CA), client (the earliest open connection), subscription (the earliest), and ice and ice_authority if they differ.", "of")
 
-// Certificates holds the expiry times of the certificates. A time is zero if there is no such certificate.
-type Certificates struct{ Cert, Authority, Ice, IceAuthority, Client, Subscription time.Time }
+var renewalDue = gauge("floe_renewal_due_seconds", "Time until the first credential expires that is in the last quarter of its life and has under 14 days left; absent if there is none. The kinds are those of floe_tls_expiry_seconds, and token.", "of")
+
+// Certificates holds the first expiry of each kind of credential: of All, and of those whose renewal is Due.
+type Certificates struct{ All, Due Expiries }
+
+// Expiries holds a time for each kind of credential. It is zero if there is no such credential.
+type Expiries struct{ Cert, Authority, Ice, IceAuthority, Client, Subscription, Token time.Time }
 
 func (s samples) certificates(c Certificates) {
+	c.All.each(func(of string, left float64) { s.put(tlsExpiry, left, of) })
+	c.Due.each(func(of string, left float64) { s.put(renewalDue, left, of) })
+}
+
+func (c Expiries) each(use func(of string, secondsLeft float64)) {
 	for _, one := range []struct {
 		of  string
 		end time.Time
 	}{{"node", c.Cert}, {"authority", c.Authority}, {"ice", c.Ice}, {"ice_authority", c.IceAuthority},
-		{"client", c.Client}, {"subscription", c.Subscription}} {
+		{"client", c.Client}, {"subscription", c.Subscription}, {"token", c.Token}} {
 		if !one.end.IsZero() {
-			s.put(tlsExpiry, time.Until(one.end).Seconds(), one.of)
+			use(one.of, time.Until(one.end).Seconds())
 		}
 	}
 }

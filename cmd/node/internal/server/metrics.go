@@ -9,6 +9,7 @@ import (
 
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/metrics"
+	"floe/transport/certs"
 	"floe/transport/ice/server"
 	"floe/transport/rmr/relay"
 )
@@ -97,15 +98,21 @@ func iceListeners(stats []server.Stats) []metrics.Listener {
 }
 
 func (n *Node) certificateExpiries() metrics.Certificates {
-	var f metrics.Certificates
-	f.Client, f.Subscription = n.keeper.Ends()
+	all := n.fileExpiries((*certs.Source).Ends)
+	all.Client, all.Subscription = n.keeper.Ends()
+	due := n.fileExpiries(func(s *certs.Source) (cert, authority time.Time) { return s.EndsIfDue(time.Now()) })
+	due.Client, due.Subscription, due.Token = n.keeper.EndsIfDue()
+	return metrics.Certificates{All: all, Due: due}
+}
+
+func (n *Node) fileExpiries(ends func(*certs.Source) (cert, authority time.Time)) (f metrics.Expiries) {
 	if n.tls != nil {
-		f.Cert, f.Authority = n.tls.Ends()
+		f.Cert, f.Authority = ends(n.tls)
 	}
 	if n.iceTLS == nil {
 		return f
 	}
-	f.Ice, f.IceAuthority = n.iceTLS.Ends()
+	f.Ice, f.IceAuthority = ends(n.iceTLS)
 	files := n.options.iceTLSFiles()
 	if files.Cert == n.options.TLS.Cert {
 		f.Ice = time.Time{}

@@ -2,109 +2,114 @@ package credentials
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
-	"floe/cluster/wake"
 	"floe/topics"
 	"floe/transport/certs"
 )
 
-const (
-	// learnEvery is the interval at which a node checks whether its clients have shown renewals to other nodes.
-	learnEvery = 30 * time.Second
-	// maxWarnings limits the principals that are named, for clients and for subscriptions.
-	maxWarnings = 5
-)
+// maxWarnings limits the principals that are named for each kind of credential.
+const maxWarnings = 5
 
-// expiries maps principals to times in Unix seconds.
-type expiries map[string]int64
+// expiry is the lifetime of a credential that a principal uses.
+type expiry struct {
+	who string
+	certs.Lifetime
+}
 
-// first returns the earliest time, or the zero time if there is none.
-func (e expiries) first() time.Time {
-	if len(e) == 0 {
+// expiryOf describes a certificate. If an older release has recorded it, its life counts from 1970.
+func expiryOf(who string, c topics.Credential) expiry {
+	return expiry{who, certs.Lifetime{Issued: time.Unix(0, c.Issued), Ends: time.Unix(c.Ends, 0)}}
+}
+
+func byUrgency(a, b expiry) int { return cmp.Or(a.Ends.Compare(b.Ends), cmp.Compare(a.who, b.who)) }
+
+type expiries []expiry
+
+// first returns the earliest end, or the zero time if there is none.
+func (all expiries) first() time.Time {
+	if len(all) == 0 {
 		return time.Time{}
 	}
-	return time.Unix(slices.Min(slices.Collect(maps.Values(e))), 0)
+	return slices.MinFunc(all, byUrgency).Ends
 }
 
-// soon returns the principals that need a warning, the most urgent first.
-func (e expiries) soon() []string {
-	all := slices.SortedFunc(maps.Keys(e), func(a, b string) int { return cmp.Or(cmp.Compare(e[a], e[b]), cmp.Compare(a, b)) })
-	return slices.DeleteFunc(all, func(who string) bool { return time.Until(time.Unix(e[who], 0)) >= certs.WarnBefore })
-}
-
-func (e expiries) warnings(advice string) (all []string) {
-	soon := e.soon()
-	for i, who := range soon {
-		if i == maxWarnings {
-			return append(all, fmt.Sprintf("more certificates expire soon (%d); floe cert list shows them", len(soon)-i))
+// due returns each principal's first credential that needs a renewal, the most urgent first.
+func (all expiries) due() (due expiries) {
+	now, listed := time.Now(), map[string]bool{}
+	for _, e := range slices.SortedFunc(slices.Values(all), byUrgency) {
+		if e.Due(now) && !listed[e.who] {
+			listed[e.who] = true
+			due = append(due, e)
 		}
-		ends := time.Unix(e[who], 0).UTC().Format(time.RFC3339)
-		all = append(all, fmt.Sprintf("the certificate of %s is valid until %s; %s", who, ends, advice))
+	}
+	return due
+}
+
+// warnings words the first few. subject has a verb for the principal, and more has one for the number of the others.
+func (all expiries) warnings(subject, advice, more string) (texts []string) {
+	for i, e := range all {
+		if i == maxWarnings {
+			return append(texts, fmt.Sprintf(more, len(all)-i))
+		}
+		state := "is valid until"
+		if !time.Now().Before(e.Ends) {
+			state = "expired"
+		}
+		texts = append(texts, fmt.Sprintf(subject+" %s %s; %s", e.who, state, e.Ends.UTC().Format(time.RFC3339), advice))
+	}
+	return texts
+}
+
+// clientExpiries lists the certificates of this node's open connections.
+func (k *Keeper) clientExpiries() (all expiries) {
+	for _, h := range append(k.Node.InUse(), k.Ice.InUse()...) {
+		all = append(all, expiryOf(h.Principal, h.Credential))
 	}
 	return all
 }
 
-// clientExpiries returns when the last valid certificate of each of this node's clients expires.
-func (k *Keeper) clientExpiries() expiries {
-	grants, ends := k.Cluster.View().Grants, expiries{}
-	for _, h := range k.holders() {
-		if time.Now().Unix() < h.Ends && !grants.Revoked(h.ID) {
-			ends[h.Principal] = max(ends[h.Principal], h.Ends)
-		}
-	}
-	for _, h := range k.Node.NodeCertificates() { // the CLI may use a node's certificate, of which that node warns
-		delete(ends, h.Principal)
-	}
-	if elsewhere := k.elsewhere.Load(); elsewhere != nil {
-		for _, h := range *elsewhere {
-			if end, isClient := ends[h.Principal]; isClient && !grants.Revoked(h.ID) {
-				ends[h.Principal] = max(end, h.Ends)
-			}
-		}
-	}
-	return ends
-}
-
-// subscriptionExpiries returns when the first subscription of each owner loses its last certificate.
-func (k *Keeper) subscriptionExpiries() expiries {
-	ends := expiries{}
+// subscriptionExpiries lists the last certificate of each subscription.
+func (k *Keeper) subscriptionExpiries() (all expiries) {
 	for owner, owned := range findCertified(k.Cluster.View().Graph).byOwner {
 		for _, s := range owned {
 			last := slices.MaxFunc(s.Credentials, func(a, b topics.Credential) int { return cmp.Compare(a.Ends, b.Ends) })
-			if end, found := ends[owner]; !found || last.Ends < end {
-				ends[owner] = last.Ends
-			}
+			all = append(all, expiryOf(owner, last))
 		}
 	}
-	return ends
+	return all
 }
 
-// Ends returns when the first client and the first subscription lose their certificates. A time is zero if there is none.
+// tokenExpiries lists the access tokens that have yet to expire.
+func (k *Keeper) tokenExpiries() (all expiries) {
+	for _, t := range k.Cluster.View().Tokens {
+		if t.Ends != 0 && !t.Joins() && !t.Ended(time.Now()) {
+			all = append(all, expiry{t.Name, certs.Lifetime{Issued: time.Unix(0, t.Made), Ends: time.Unix(0, t.Ends)}})
+		}
+	}
+	return all
+}
+
+// Ends returns when the first connection and the first subscription lose their certificates. A time is zero if there is none.
 func (k *Keeper) Ends() (client, subscription time.Time) {
 	return k.clientExpiries().first(), k.subscriptionExpiries().first()
 }
 
-// Warnings names the clients and the owners of subscriptions whose certificates expire within certs.WarnBefore.
-func (k *Keeper) Warnings() []string {
-	clients, subscriptions := k.clientExpiries(), k.subscriptionExpiries()
-	for _, who := range subscriptions.soon() {
-		delete(clients, who)
-	}
-	return append(subscriptions.warnings("renew it, or its Ice subscriptions end and lose their backlogs"),
-		clients.warnings("renew it, or revoke it if it is no longer used")...)
+// EndsIfDue is like Ends, but considers only the credentials that need a renewal.
+func (k *Keeper) EndsIfDue() (client, subscription, token time.Time) {
+	return k.clientExpiries().due().first(), k.subscriptionExpiries().due().first(), k.tokenExpiries().due().first()
 }
 
-// learnRenewals ends the warnings of clients that use a renewed certificate on another node. It runs until ctx is done.
-func (k *Keeper) learnRenewals(ctx context.Context) {
-	for wake.After(ctx, learnEvery) {
-		if len(k.clientExpiries().soon()) > 0 {
-			clients, _ := k.Certificates(ctx)
-			k.elsewhere.Store(&clients)
-		}
-	}
+// Warnings names the credentials that need a renewal.
+func (k *Keeper) Warnings() []string {
+	const certificate, more = "the certificate of %s", "more certificates expire soon (%d); floe cert list shows them"
+	subscriptions := k.subscriptionExpiries().due()
+	clients := slices.DeleteFunc(k.clientExpiries().due(), func(e expiry) bool { return slices.Contains(subscriptions, e) })
+	return slices.Concat(
+		subscriptions.warnings(certificate, "renew it, or its Ice subscriptions end and lose their backlogs", more),
+		clients.warnings(certificate, "its client must connect again with a renewed one", more),
+		k.tokenExpiries().due().warnings("the token %s", "give its clients another, and remove it",
+			"more tokens expire soon (%d); floe token list shows them"))
 }

@@ -11,36 +11,50 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/testca"
 	"floe/scripts/floetest/virtual"
+	"floe/topics"
 	"floe/transport/certs"
 )
 
-func TestReportedExpiryFollowsARenewalOnAnyNode(t *testing.T) {
+func TestCredentialsInUseGetAWarningInTheirLastQuarter(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		keepers := map[string]*Keeper{}
 		s := startSite(t, func(n *node, k *Keeper) { keepers[n.id] = k })
 		k := keepers["n2"]
-		s.present(s.ca.Client("b", fsm.RoleRead, 10*time.Second))
-		if client, subscription := k.Ends(); time.Until(client) != 10*time.Second || time.Until(subscription) != time.Minute {
-			t.Errorf("the ends are %v and %v", client, subscription)
+		connect := func(name string, life time.Duration) (release func()) {
+			h, err := k.Ice.Identify(testca.Presented(s.ca.Client(name, fsm.RoleRead, life)), netip.Addr{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return k.Ice.Use(&h)
 		}
-		if got := k.Warnings(); len(got) != 2 || !strings.Contains(got[0], "Ice subscriptions") || !strings.Contains(got[1], "cert:b") {
-			t.Errorf("warnings = %q", got)
+		expect := func(after time.Duration, want ...string) {
+			t.Helper()
+			time.Sleep(after)
+			if got := k.Warnings(); !slices.EqualFunc(got, want, strings.Contains) {
+				t.Errorf("warnings = %q, want %q", got, want)
+			}
 		}
-		later := time.Now().Add(time.Hour)
-		renewed := testca.Presented(s.ca.Client("a", fsm.RoleRead, time.Hour))
-		if _, err := s.nodes["n3"].source.Identify(renewed, netip.Addr{}); err != nil {
+		token := fsm.Token{Name: "ci", Role: fsm.RoleRead, Hash: fsm.HashToken("s"),
+			Made: time.Now().UnixNano(), Ends: time.Now().Add(time.Minute).UnixNano()}
+		if _, err := k.propose(t.Context(), fsm.SetToken{Token: token}); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(learnEvery + time.Second)
-		if client, subscription := k.Ends(); !client.Equal(later) || !subscription.Equal(later) {
-			t.Errorf("after the renewal of a and the expiry of b, the ends are %v and %v", client, subscription)
+		disconnect := connect("b", time.Minute)
+		expect(45 * time.Second)
+		expect(time.Second, "Ice subscriptions", "cert:b is valid until", "the token ci")
+		if client, subscription, token := k.EndsIfDue(); time.Until(client) != 14*time.Second || subscription != client || token != client {
+			t.Errorf("the ends are %v, %v and %v", client, subscription, token)
 		}
+		connect("a", time.Hour)
+		connect("b", time.Hour) // another replica of that name
+		expect(time.Second, "cert:b", "the token ci")
+		expect(time.Minute, "cert:b expired")
+		disconnect()
+		expect(0)
 		for i := range 2 * maxWarnings {
-			s.present(s.ca.Client(fmt.Sprint("c", i), fsm.RoleRead, time.Hour))
+			connect(fmt.Sprint("c", i), time.Minute)
 		}
-		if got := k.Warnings(); len(got) != maxWarnings+2 {
-			t.Errorf("with many clients, warnings = %q", got)
-		}
+		expect(50*time.Second, "c0", "c1", "c2", "c3", "c4", "more certificates expire soon (5)")
 	})
 }
 
@@ -56,9 +70,10 @@ func TestListHasASubscriptionsCertificateWhileItsNodeIsDown(t *testing.T) {
 	})
 }
 
-func TestOnlyANearExpiryGetsAWarning(t *testing.T) {
+func TestLongLivedCertificateGetsAWarningOnly14DaysAhead(t *testing.T) {
 	limit := time.Now().Add(certs.WarnBefore).Unix()
-	if got := (expiries{"near": limit - 1, "far": limit + 3600}).soon(); !slices.Equal(got, []string{"near"}) {
-		t.Errorf("got %q", got)
+	all := expiries{expiryOf("far", topics.Credential{Ends: limit + 3600}), expiryOf("near", topics.Credential{Ends: limit - 1})}
+	if got := all.due(); !slices.Equal(got, all[1:]) {
+		t.Errorf("got %v", got)
 	}
 }

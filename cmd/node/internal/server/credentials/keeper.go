@@ -60,8 +60,6 @@ type Keeper struct {
 	Log  hclog.Logger
 
 	asked time.Time // when change last asked the subscribers
-	// elsewhere has the clients' certificates of all nodes, as of the last time that one here was about to expire.
-	elsewhere atomic.Pointer[[]certs.Holder]
 }
 
 // opinion is one node's view of the time, in Unix seconds, and of the CAs that it was asked about.
@@ -126,7 +124,6 @@ func (k *Keeper) Run(ctx context.Context) error {
 	// Changes wait for a quorum, so they are made apart from withholding.
 	var changing sync.WaitGroup
 	defer changing.Wait()
-	changing.Go(func() { k.learnRenewals(ctx) })
 	var busy atomic.Bool
 	var all certified
 	for running := true; running; running = wake.After(ctx, checkEvery) {
@@ -199,7 +196,7 @@ func (k *Keeper) change(ctx context.Context, all certified, end fsm.EndSubscript
 	for _, h := range holders {
 		renews := func(s *topics.Subscription) bool { return s.RenewedBy(h.Credential) }
 		if k.accepts(h) && slices.ContainsFunc(all.byOwner[h.Principal], renews) {
-			if _, err := k.propose(ctx, fsm.RenewSubscriptions{Owner: h.Principal, Credential: h.Credential}); err != nil {
+			if _, err := k.propose(ctx, fsm.RenewSubscriptions{Owner: h.Principal, Credential: k.Cluster.View().Recordable(h.Credential)}); err != nil {
 				return err
 			}
 		}
@@ -242,7 +239,7 @@ func (k *Keeper) hasMajority(replies map[string]presented) bool {
 
 func (k *Keeper) accepts(h certs.Holder) bool {
 	now := time.Now()
-	return now.Unix() < h.Ends && now.Before(k.Ice.TrustedUntil(h.Authorities...)) && !k.Cluster.View().Grants.Revoked(h.ID)
+	return now.Unix() < h.Ends && now.Before(k.Ice.TrustedUntil(h.Authorities...)) && !k.Cluster.View().Grants.Revokes(h.Principal, h.Credential)
 }
 
 func (k *Keeper) propose(ctx context.Context, op fsm.Op) (count int, err error) {

@@ -37,7 +37,7 @@ func (k *Keeper) List(ctx context.Context, v *fsm.View) api.CertificateList {
 	}
 	for id, h := range holders {
 		c := api.KnownCertificate{Who: h.Principal, ID: id, Role: string(h.Role), Ends: time.Unix(h.Ends, 0).UTC(),
-			Node: nodes[id], Subscriptions: subscriptions[id], Revoked: v.Grants.Revoked(id)}
+			Node: nodes[id], Subscriptions: subscriptions[id], Revoked: v.Grants.Revokes(h.Principal, h.Credential)}
 		if len(h.Authorities) > 0 {
 			c.CA = h.Authorities[0]
 		}
