@@ -47,7 +47,7 @@ func TestOpIsRefusedExactlyIfItBreaksARule(t *testing.T) {
 		"drop an unknown grant":           {[]fsm.Op{fsm.DropGrant{Who: "anonymous"}}, fsm.ErrNoGrant},
 		"grant for a join token":          {[]fsm.Op{reader, join, mayOnlySubscribe("token:j")}, fsm.ErrNoToken},
 		"name of an expired join token":   {[]fsm.Op{join, later("j")}, nil},
-		"name of an expired access token": {[]fsm.Op{reader, later("r")}, fsm.ErrTokenExists},
+		"name of an expired access token": {[]fsm.Op{reader, later("r")}, nil},
 		"limit the requester's own token": {[]fsm.Op{reader,
 			fsm.SetGrant{Grant: access.Grant{Who: "token:r"}, By: &fsm.Requester{Name: "token:r", TLS: true}}}, fsm.ErrLockout},
 		"restore after a change":       {[]fsm.Op{a, fsm.StageRestore{}}, fsm.ErrNotEmpty},

@@ -80,7 +80,7 @@ func TestCommandTable(t *testing.T) {
 }
 
 func TestHistoryOmitsBookkeepingExceptMemberChanges(t *testing.T) {
-	recorded := []fsm.Kind{fsm.KindSetMember, fsm.KindDropMember}
+	recorded := []fsm.Kind{fsm.KindSetMember, fsm.KindDropMember, fsm.KindKeepAccess}
 	for name, c := range golden() {
 		if fsm.OriginOf(c.Op) == fsm.OriginClient {
 			continue

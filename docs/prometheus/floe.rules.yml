@@ -243,7 +243,7 @@ groups:
   - name: floe-access
     rules:
       - alert: FloeCertificateEnds
-        expr: floe_renewal_due_seconds
+        expr: floe_renewal_due_seconds < 14 * 86400
         labels:
           severity: warning
         annotations:

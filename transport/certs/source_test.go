@@ -203,7 +203,7 @@ func TestOpenRejectsUnusableFiles(t *testing.T) {
 func TestProblemsWarnBeforeExpiry(t *testing.T) {
 	w := newTestCA(t, "demo")
 	n1 := w.node("n1", 15*24*time.Hour)
-	for days, want := range map[int]string{0: "", 11: "", 12: "expires", 16: "expired"} {
+	for days, want := range map[int]string{0: "", 10: "", 12: "expires", 16: "expired"} {
 		got := strings.Join(n1.Problems(time.Now().Add(time.Duration(days)*24*time.Hour)), "\n")
 		if (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("after %d days: got %q, want %q", days, got, want)

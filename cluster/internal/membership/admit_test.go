@@ -81,6 +81,7 @@ func TestAdmitChecksARequestBeforeItChangesAnything(t *testing.T) {
 		"expired token": {r: withToken, err: "join_token: the join token t expired",
 			arrange: func(c *fakeCluster) { token("")(c); time.Sleep(time.Hour) }},
 		"access token":                   {r: withToken, arrange: token(fsm.RoleCluster), err: "join_token: cluster c does not know"},
+		"spent token that is not needed": {r: JoinRequest{Incarnation: 9, Token: "spent"}, steps: added},
 		"no token despite access tokens": {arrange: token(fsm.RoleCluster), err: rpc.CodeToken},
 		"no token during the bootstrap":  {arrange: func(c *fakeCluster) { byToken(c); c.BootstrapExpect = 4 }},
 		"no token after the bootstrap":   {arrange: func(c *fakeCluster) { byToken(c); c.BootstrapExpect = 3 }, err: rpc.CodeToken},
@@ -90,6 +91,7 @@ func TestAdmitChecksARequestBeforeItChangesAnything(t *testing.T) {
 		run(t, name, func(t *testing.T) {
 			c, r := newCluster(t, cmp.Or(test.version, fsm.ProgramVersion), "vvV").arrange(test.arrange), test.r
 			r.ID, r.Address, r.Supports = cmp.Or(r.ID, "n4"), "h:4", cmp.Or(r.Supports, fsm.ProgramVersion)
+			c.JoinByToken = c.JoinByToken || r.Token == withToken.Token
 			if test.key != "" {
 				r.Keys = keyring(t, test.key).Proofs(r.claim())
 			}
@@ -111,6 +113,7 @@ func TestAdmitRecordsTheNodeAndItsOrigin(t *testing.T) {
 	long := strings.Repeat("x", 200)
 	for requester, want := range map[string]string{"": "", long: ", asked by " + long, long + "x": "", "a\nb": ""} {
 		c := newCluster(t, 5, "v").arrange(token(""))
+		c.JoinByToken = true
 		r := JoinRequest{
 			ID: "n4", Incarnation: 9, Address: "h:4", Supports: 5, Program: "p", NonVoter: true, Token: "secret", From: requester,
 		}

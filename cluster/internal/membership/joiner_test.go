@@ -172,7 +172,7 @@ func TestEnterReplacesTheDataOfAWaitingNode(t *testing.T) {
 			rafttest.Configure(n.Peers.State, raftnet.Servers{{ID: "n5", Voter: true}})
 			n.Peers.VerifyDataIsCurrent(n.t.Context())
 		}, ""},
-		"identity not written": {logstore.Removed, (*Joiner).Idle, (*node).breakDisk, "identity"},
+		"identity not written": {logstore.Left, (*Joiner).Idle, (*node).breakDisk, "identity"},
 		"data not deleted":     {logstore.Removed, (*Joiner).Idle, func(n *node) { n.Wipe = func() error { return io.EOF } }, "EOF"},
 	} {
 		run(t, name, func(t *testing.T) {

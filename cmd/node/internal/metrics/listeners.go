@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -125,7 +126,7 @@ func BusiestPeers(all []Listener) []api.PeerConnections {
 
 var tlsExpiry = gauge("floe_tls_expiry_seconds", "Time until a certificate expires, negative afterwards: node, authority (the earliest CA), client (the earliest open connection), subscription (the earliest), and ice and ice_authority if they differ.", "of")
 
-var renewalDue = gauge("floe_renewal_due_seconds", "Time until the first credential expires that is in the last quarter of its life and has under 14 days left; absent if there is none. The kinds are those of floe_tls_expiry_seconds, and token.", "of")
+var renewalDue = gauge("floe_renewal_due_seconds", "Time until the first credential expires that is in the last quarter of its life and has under 14 days left; +Inf if there is none. The kinds are those of floe_tls_expiry_seconds, and token.", "of")
 
 // Certificates holds the first expiry of each kind of credential: of All, and of those whose renewal is Due.
 type Certificates struct{ All, Due Expiries }
@@ -134,18 +135,22 @@ type Certificates struct{ All, Due Expiries }
 type Expiries struct{ Cert, Authority, Ice, IceAuthority, Client, Subscription, Token time.Time }
 
 func (s samples) certificates(c Certificates) {
-	c.All.each(func(of string, left float64) { s.put(tlsExpiry, left, of) })
-	c.Due.each(func(of string, left float64) { s.put(renewalDue, left, of) })
-}
-
-func (c Expiries) each(use func(of string, secondsLeft float64)) {
 	for _, one := range []struct {
-		of  string
-		end time.Time
-	}{{"node", c.Cert}, {"authority", c.Authority}, {"ice", c.Ice}, {"ice_authority", c.IceAuthority},
-		{"client", c.Client}, {"subscription", c.Subscription}, {"token", c.Token}} {
+		of       string
+		end, due time.Time
+	}{
+		{"node", c.All.Cert, c.Due.Cert}, {"authority", c.All.Authority, c.Due.Authority},
+		{"ice", c.All.Ice, c.Due.Ice}, {"ice_authority", c.All.IceAuthority, c.Due.IceAuthority},
+		{"client", c.All.Client, c.Due.Client}, {"subscription", c.All.Subscription, c.Due.Subscription},
+		{"token", time.Time{}, c.Due.Token},
+	} {
 		if !one.end.IsZero() {
-			use(one.of, time.Until(one.end).Seconds())
+			s.put(tlsExpiry, time.Until(one.end).Seconds(), one.of)
+		}
+		if !one.due.IsZero() {
+			s.put(renewalDue, time.Until(one.due).Seconds(), one.of)
+		} else if !one.end.IsZero() {
+			s.put(renewalDue, math.Inf(1), one.of)
 		}
 	}
 }
