@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -172,8 +173,11 @@ func TestEnterReplacesTheDataOfAWaitingNode(t *testing.T) {
 			rafttest.Configure(n.Peers.State, raftnet.Servers{{ID: "n5", Voter: true}})
 			n.Peers.VerifyDataIsCurrent(n.t.Context())
 		}, ""},
-		"identity not written": {logstore.Left, (*Joiner).Idle, (*node).breakDisk, "identity"},
-		"data not deleted":     {logstore.Removed, (*Joiner).Idle, func(n *node) { n.Wipe = func() error { return io.EOF } }, "EOF"},
+		"identity not written": {logstore.Removed, (*Joiner).Idle, func(n *node) {
+			n.breakDisk()
+			wantError(n.t, os.MkdirAll(n.Dir+"/identity.json/in the way", 0o700), "") // the state can still be set aside
+		}, "identity"},
+		"data not deleted": {logstore.Removed, (*Joiner).Idle, func(n *node) { n.Wipe = func() error { return io.EOF } }, "EOF"},
 	} {
 		run(t, name, func(t *testing.T) {
 			n, waited := newNode(t, test.state, false).meet(errDown), make(chan error)
