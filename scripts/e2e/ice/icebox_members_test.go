@@ -261,3 +261,25 @@ func TestOlderCopyOfAReplicaSetsItsSpoolAside(t *testing.T) {
 	aside, _ := filepath.Glob(snapshot + "/floe-2/spool/set-aside-*")
 	contains(t, floetest.Floe(t, append([]string{"salvage"}, aside...)...).Stdout, "10 events")
 }
+
+func TestUndoingAShorterListBringsTheReplicaBack(t *testing.T) {
+	r := newListedReplicas(t, floetest.Binary())
+	r.start("0123", 0, 1, 2, 3)
+	r.create("a", 0, 1, 2, 3)
+	r.floe(0, "policy", "set", "a", "--durable")
+	r.stop(3, 0, 1, 2)
+	r.start("012", 0, 1, 2)
+	r.awaitMembers("node0 node1 node2")
+	r.awaitOutput(0, "status", "node3 was removed while it was down, and may hold durable events")
+	r.stop(0, 1, 2)
+	r.start("0123", 0, 1, 2, 3)
+	r.awaitMembers("node0 node1 node2 node3")
+	r.create("b", 3)
+
+	r.floe(0, "remove", "node3")
+	r.stop(3)
+	r.start("0123", 3)
+	r.awaitOutput(3, "status", "was removed")
+	r.create("c", 0, 1, 2)
+	r.awaitMembers("node0 node1 node2")
+}

@@ -12,7 +12,7 @@ import (
 
 // guardedFlag maps a guard to the flag that it restricts. Without that flag there is nothing to restrict, so one file
 // can serve both a diff and the apply after it.
-var guardedFlag = map[string]string{"only": "prune", "match": "prune", "exit-code": "diff", "detailed-exit-code": "diff", "standby": "data"}
+var guardedFlag = map[string]string{"only": "prune", "match": "prune", "exit-code": "diff", "detailed-exit-code": "diff"}
 
 // refusedGuards lists, by command, the limits and guards that it takes only from its own command line.
 var refusedGuards = map[string][]string{

@@ -37,7 +37,7 @@ backup is read from standard input.`,
 			f.Var(newText(""), "save", "new `FILE` for the state that --replace replaces; by default before-restore-TIME.backup")
 			f.Bool("yes", false, "do not ask before replacing a state, widening access or taking over RMR applications")
 			f.Bool("standby", false, "be in standby even if the backup's cluster does not respond")
-			for _, name := range []string{"replace", "save", "yes", "standby"} {
+			for _, name := range []string{"replace", "save", "yes"} {
 				markNotInherited(f, name)
 			}
 		},

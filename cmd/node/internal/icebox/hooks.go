@@ -23,6 +23,7 @@ func (in *instance) hooks() server.Hooks {
 		}
 		if in.service.Replica != nil {
 			tracking.Go(func() { in.remover.run(ctx) })
+			tracking.Go(func() { in.remover.returnWhenListed(ctx, in.replicaNames()) })
 		}
 		in.importer.recordFirstTopic(ctx)
 		tracking.Wait()

@@ -37,6 +37,8 @@ type replicaList struct {
 	// it first caught up, and so includes any that joined while it was down or before it existed.
 	Stored map[string]uint64 `json:"stored"`
 	Found  map[string]uint64 `json:"found"`
+
+	seen map[string]bool // the ids of all members since the start
 }
 
 // configuredList returns the list in the properties Nodes.N.

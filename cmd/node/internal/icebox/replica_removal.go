@@ -35,7 +35,9 @@ func (r *replicaRemover) attach(node server.Parts, list *replicaList) {
 	r.Parts, r.list = node, list
 	if list.Stored == nil {
 		list.Stored = incarnations(r.Cluster.View())
+		list.seen = map[string]bool{}
 	}
+	r.Cluster.HandleOpen(relistedMethod, r.serveRelisted)
 	listMethod.Serve(r.Cluster, func(context.Context, peercall.None) replicaList { return r.ownList() })
 }
 
@@ -52,11 +54,12 @@ func (r *replicaRemover) dropsAMember() bool {
 // run removes unlisted replicas whenever this node leads, until ctx is done.
 func (r *replicaRemover) run(ctx context.Context) {
 	r.recordFound(ctx)
-	for wake.After(ctx, listPeriod) {
+	for ctx.Err() == nil {
 		changed := r.Cluster.Changed()
+		r.recordMembers()
 		if !r.dropsAMember() {
 			wake.On(ctx, changed)
-		} else if r.Cluster.LeaderID() == r.Cluster.ID() {
+		} else if wake.After(ctx, listPeriod) && r.Cluster.LeaderID() == r.Cluster.ID() {
 			r.removeUnlisted(ctx)
 		}
 	}
@@ -99,6 +102,7 @@ func (r *replicaRemover) removeUnlisted(ctx context.Context) {
 		_, err := r.Cluster.Remove(ctx, m.ID, false, "node "+r.Cluster.ID()+", as no replica lists "+m.ID)
 		if err == nil {
 			r.Log.Warn("removed a replica that is no longer listed", "node", m.ID)
+			r.NoteRemoval(ctx, m.ID)
 		} else if !errors.Is(err, &cluster.Refused{Code: cluster.CodeUnknownNode}) { // another replica was first
 			r.Log.Warn("cannot remove a replica that is no longer listed", "node", m.ID, "error", err)
 		}

@@ -60,6 +60,8 @@ type Parts struct {
 	Standing standing.Source
 	// Stopping reports whether the process is stopping, whatever its standing.
 	Stopping func() bool
+	// NoteRemoval is handover.Service.NoteRemoval.
+	NoteRemoval func(ctx context.Context, node string)
 }
 
 // Parts returns the node's components.
@@ -67,7 +69,7 @@ func (n *Node) Parts() Parts {
 	return Parts{
 		Cluster: n.cluster, Port: n.port, Hub: n.hub, Ice: n.ice, Sender: n.sender, Log: n.log,
 		Propose: n.audited().Propose, Others: n.others, Instance: n.clusterInstance,
-		Standing: &n.standing, Stopping: n.standing.stopping,
+		Standing: &n.standing, Stopping: n.standing.stopping, NoteRemoval: n.handover.NoteRemoval,
 	}
 }
 

@@ -50,6 +50,9 @@ func (n *Node) ready() error {
 	if awaitsVote(n.cluster.View(), n.cluster.ID()) {
 		return errors.New("waiting for its vote; if that lasts, see floe status")
 	}
+	if now := n.standing.Now(); now.Decide(standing.Traffic) == standing.Refuse { // for a moment after it has caught up
+		return now.Check(standing.Traffic)
+	}
 	return nil
 }
 

@@ -94,6 +94,8 @@ type Service struct {
 	followed bool         // a client was told that this node has a backlog
 	records  map[string]*record
 	emptied  map[string]time.Time // the warnings of noteEmptied
+	// unreported lists the former members of NoteRemoval.
+	unreported []string
 }
 
 // New returns a service, which serves the calls of other nodes at once.

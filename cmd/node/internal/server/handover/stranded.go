@@ -39,8 +39,25 @@ func (s *Service) Problems() (problems []string) {
 			problems = append(problems, fmt.Sprintf("%s; `floe remove %s --force` gives them up", what, node))
 		}
 	}
+	s.unreported = slices.DeleteFunc(s.unreported, func(node string) bool { return !s.isFormer(node) || s.records[node] != nil })
+	for _, node := range s.unreported {
+		problems = append(problems, fmt.Sprintf("node %s was removed while it was down, and may hold durable events; "+
+			"start it on its data to hand them over; `floe remove %[1]s --force` gives them up", node))
+	}
 	slices.Sort(problems)
 	return problems
+}
+
+// NoteRemoval records that a node was removed while it was down, and that no operator has read a warning of that. If no
+// voter has a report of its queues, they may hold durable events.
+func (s *Service) NoteRemoval(ctx context.Context, node string) {
+	durable := slices.ContainsFunc(s.config.Cluster.View().Policies, func(p fsm.Policy) bool { return p.Durable })
+	if replies, _ := lookupMethod.Gather(ctx, s.config.Cluster, s.voters(), node); !durable || s.latest(node, replies) != nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unreported = append(s.unreported, node)
 }
 
 // noteEmptied warns of what a node held before it returned without its data. s.mu must be held.
@@ -65,6 +82,10 @@ func (s *Service) Dismiss(ctx context.Context, node string) bool {
 func (s *Service) forget(node string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if i := slices.Index(s.unreported, node); i >= 0 {
+		s.unreported = slices.Delete(s.unreported, i, i+1)
+		return true
+	}
 	r := s.records[node]
 	if r == nil || !s.isFormer(node) || !r.harmful() {
 		return false
