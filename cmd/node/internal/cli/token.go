@@ -37,8 +37,7 @@ If no administrator's token is left, run this on a node's machine with --data an
 				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "the token's role")
 				addWithoutDefault(f, newDuration(time.Hour), "ttl", "validity period; unlimited by default")
 				addPermissionFlags(f)
-				f.Var(newText(""), "out", "write the token to a new `FILE` that only you can read; never overwrites")
-				markNotInherited(f, "out")
+				addTokenOutFlag(f)
 				addDataDirFlag(f, "add an administrator through the data directory `DIR` of a node")
 			},
 			example: "floe token add root --role cluster --out root.token\n" +
@@ -48,6 +47,7 @@ If no administrator's token is left, run this on a node's machine with --data an
 			short: "create a single-use token for joining a node",
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newDuration(time.Hour), "ttl", "validity period, at most 720h")
+				addTokenOutFlag(f)
 			},
 			example: "floe token join --ttl 10m",
 			run:     runTokenJoin},
@@ -61,6 +61,11 @@ If no administrator's token is left, run this on a node's machine with --data an
 			example: "floe token remove ci",
 			run:     runTokenRemove},
 	}
+}
+
+func addTokenOutFlag(f *pflag.FlagSet) {
+	f.Var(newText(""), "out", "write the token to a new `FILE` that only you can read; never overwrites; - is standard output")
+	markNotInherited(f, "out")
 }
 
 func runTokenAdd(ctx context.Context, s *session, c *call) error {
@@ -126,7 +131,7 @@ func (s *session) newToken(ctx context.Context, c *call, req api.NewToken) (err 
 		return t, err
 	}
 	var t api.Token
-	if c.text("out") == "" {
+	if out := c.text("out"); out == "" || out == "-" {
 		t, err = create()
 		if err != nil {
 			return err

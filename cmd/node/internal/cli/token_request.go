@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"time"
 
 	"floe/cluster"
@@ -23,6 +24,11 @@ func (s *session) requestAdministrator(ctx context.Context, c *call, name string
 	dir, now := c.text("data"), time.Now().UTC()
 	token := fsm.Token{Name: name, Role: fsm.RoleCluster, Hash: fsm.HashToken(secret), Made: now.UnixNano()}
 
+	id, _ := logstore.ReadIdentity(dir) // tryOnStoppedNode judges a directory without a readable identity
+	if id.State == logstore.Left || id.State == logstore.Removed {
+		return api.Token{}, fmt.Errorf("node %s is no longer a member of its cluster, so it cannot add a token; "+
+			"use the data directory of a member, or run floe recover first if none is left", id.NodeID)
+	}
 	err := tryOnStoppedNode(dir, fsm.SetToken{Token: token})
 	running := errors.As(err, new(*logstore.LockedError))
 	if err != nil && !running {
