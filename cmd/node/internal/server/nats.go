@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"syscall"
 	"time"
 
@@ -29,10 +30,32 @@ func (n *Node) makeNATS() error {
 		config.Published = firstOrNone(n.sockets.published[nats.Listener])
 	}
 	if o.encrypted(nats.Listener) {
-		config.TLS, config.Certificates = n.tls.Server(), n.tls
+		config.TLS, config.Certificates = n.natsTLS(), n.tls
 	}
 	n.nats = nats.New(config)
 	return nil
+}
+
+// natsCiphers are the cipher suites of TLS 1.2 that have forward secrecy and authenticated encryption.
+var natsCiphers = []uint16{
+	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+	tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+	tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+}
+
+// natsTLS returns the TLS settings of the NATS listener. It also accepts TLS 1.2, because the TLS options of nats.java
+// offer no other version.
+func (n *Node) natsTLS() *tls.Config {
+	forClient := n.tls.Server().GetConfigForClient
+	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		config, err := forClient(hello)
+		if err != nil {
+			return nil, err
+		}
+		config.MinVersion = tls.VersionTLS12
+		config.CipherSuites = natsCiphers
+		return config, nil
+	}}
 }
 
 func (o *options) encryptedNATS(listener string) bool {
