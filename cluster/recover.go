@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/internal/health"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/recovery"
@@ -84,6 +85,8 @@ type Recovery struct {
 	MEIDs  int    `json:"meids"`
 	// Apps names the RMR applications that get the routes of this state.
 	Apps []string `json:"apps,omitempty"`
+	// MissedWithdrawal is set if the node has heard of a withdrawal of access that its log lacks.
+	MissedWithdrawal bool `json:"missed_withdrawal,omitempty"`
 
 	lock     *logstore.DirLock
 	log      hclog.Logger
@@ -160,6 +163,7 @@ func (r *Recovery) examine() (err error) {
 	}
 	r.Last, r.Term, r.LastTime, r.Committed = r.data.Last, r.data.Term, r.data.LastTime, r.data.Committed
 	r.StateTime = r.stateTime()
+	r.MissedWithdrawal = health.MissedWithdrawal(r.Dir, id.ClusterID, r.Last)
 	return r.checkMembers()
 }
 

@@ -67,6 +67,7 @@ func (s *Source) admitPeer(c *Conn, h *bundle, state tls.ConnectionState, usage 
 func (s *IceSSLSource) PeerAccepted(nc net.Conn, ask bool, adapter string) net.Conn {
 	h, c := s.current.Load(), &Conn{}
 	config, _ := s.Incoming(ask, adapter).GetConfigForClient(nil) // cannot fail
+	config.GetConfigForClient = c.notices.readOffer
 	c.Conn = tls.Server(nc, s.watching(c, h, config, x509.ExtKeyUsageClientAuth))
 	return c
 }
@@ -75,7 +76,10 @@ func (s *IceSSLSource) PeerAccepted(nc net.Conn, ask bool, adapter string) net.C
 func (s *IceSSLSource) PeerDialled(nc net.Conn, address string) net.Conn {
 	h, c := s.current.Load(), &Conn{}
 	host, _, _ := net.SplitHostPort(address) // cannot fail: the address was just dialed
-	c.Conn = tls.Client(nc, s.watching(c, h, s.Outgoing(host), x509.ExtKeyUsageServerAuth))
+	config := s.Outgoing(host)
+	config.NextProtos = []string{noticeProtocol}
+	s.expectNotice(c, h, address)
+	c.Conn = tls.Client(nc, s.watching(c, h, config, x509.ExtKeyUsageServerAuth))
 	return c
 }
 
@@ -95,7 +99,7 @@ func (s *IceSSLSource) watching(c *Conn, h *bundle, config *tls.Config, usage x5
 func (s *Source) watchPeer(c *Conn, h *bundle, state tls.ConnectionState, usage x509.ExtKeyUsage) error {
 	p := &openPeer{ID(state.PeerCertificates[0]), state.PeerCertificates, usage, h}
 	if err := s.checkRevoked(p.chain[0], c.Abroad()); err != nil {
-		return err
+		return s.refuseRevoked(c, err)
 	}
 	if !c.Abroad() {
 		s.rememberNode(h, p.chain)

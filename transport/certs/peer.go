@@ -16,6 +16,7 @@ type Conn struct {
 	*tls.Conn
 	name    atomic.Pointer[Name]
 	foreign atomic.Bool
+	notices notices
 }
 
 // Abroad reports whether the peer belongs to another cluster. It is valid after the handshake.
@@ -43,7 +44,7 @@ func (c *Conn) RemoteAddr() net.Addr {
 
 // Read implements net.Conn. It adds an explanation to the error if the peer rejects this node's certificate.
 func (c *Conn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
+	n, err := c.readUnlessRevoked(b)
 	var op *net.OpError
 	if errors.As(err, &op) && op.Op == "remote error" { // a TLS alert, whose type is not exported
 		err = fmt.Errorf("%s rejects this node's certificate: %w", c.Conn.RemoteAddr(), err)
@@ -53,14 +54,15 @@ func (c *Conn) Read(b []byte) (int, error) {
 
 // Dialled wraps an outgoing connection to another node in TLS. It verifies the node id in the peer's certificate, not
 // its address.
-func (s *Source) Dialled(nc net.Conn, _ string) net.Conn {
+func (s *Source) Dialled(nc net.Conn, address string) net.Conn {
 	h, c := s.current.Load(), &Conn{}
+	s.expectNotice(c, h, address)
 	c.Conn = tls.Client(nc, &tls.Config{
 		MinVersion:         tls.VersionTLS13,
 		Certificates:       []tls.Certificate{h.pair},
 		InsecureSkipVerify: true, // VerifyConnection does the verification
-		// A peer port ignores ALPN. An HTTP port that was named by mistake reveals itself by selecting HTTP.
-		NextProtos: []string{"floe", "http/1.1"},
+		// A peer port selects no protocol. An HTTP port that was named by mistake reveals itself by selecting HTTP.
+		NextProtos: []string{"floe", noticeProtocol, "http/1.1"},
 		VerifyConnection: func(state tls.ConnectionState) error {
 			return s.admitPeer(c, h, state, x509.ExtKeyUsageServerAuth)
 		},
@@ -68,7 +70,8 @@ func (s *Source) Dialled(nc net.Conn, _ string) net.Conn {
 	return c
 }
 
-// Accepted wraps an incoming connection in TLS. The peer must present a node certificate.
+// Accepted wraps an incoming connection in TLS. The peer must present a node certificate. Read before writing,
+// because a revoked certificate may be refused only by the first read.
 func (s *Source) Accepted(nc net.Conn) net.Conn {
 	h, c := s.current.Load(), &Conn{}
 	c.Conn = tls.Server(nc, &tls.Config{
@@ -77,6 +80,7 @@ func (s *Source) Accepted(nc net.Conn) net.Conn {
 		ClientAuth:             tls.RequireAndVerifyClientCert,
 		ClientCAs:              h.known,
 		SessionTicketsDisabled: true,
+		GetConfigForClient:     c.notices.readOffer,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			return s.admitPeer(c, h, state, x509.ExtKeyUsageClientAuth)
 		},

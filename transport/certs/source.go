@@ -50,6 +50,8 @@ type Source struct {
 	node      *Source // see Follow
 	needsName bool
 
+	revocation ownRevocation
+
 	seenMu     sync.Mutex // guards sightings
 	*sightings            // a pointer keeps the type comparable
 
@@ -290,11 +292,16 @@ func (s *Source) reload() error {
 		}
 	}
 	h, err := s.loadNext()
-	if err == nil {
-		close(s.current.Swap(h).replaced)
-		s.rememberOwn(h)
+	if err != nil {
+		return err
 	}
-	return err
+	old := s.current.Swap(h)
+	close(old.replaced)
+	s.rememberOwn(h)
+	if !h.pair.Leaf.Equal(old.pair.Leaf) {
+		s.forgetRevocation()
+	}
+	return nil
 }
 
 // loadNext loads the files, and returns an error if they name another node or cluster, or peers would refuse them.

@@ -25,6 +25,9 @@ func (p *replica) admit(info *requestInfo) error {
 	if p.standing.Now().Decide(kind) == standing.Serve && info.authorize() == nil {
 		return nil // the usual case needs no timer
 	}
+	if p.standing.Now().Phase == standing.Outdated && info.isOwnInspection() {
+		return info.authorize()
+	}
 	ctx, cancel := context.WithTimeout(info.request.Context(), requestTimeout(info.request))
 	defer cancel()
 	if err := standing.Await(ctx, p.standing, kind); err != nil && ctx.Err() != nil {

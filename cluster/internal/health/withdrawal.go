@@ -73,11 +73,21 @@ const (
 	withdrawalFormat = "%s %d\n"
 )
 
+func readWithdrawal(dir string) (w withdrawal, ok bool) {
+	text, _ := os.ReadFile(filepath.Join(dir, withdrawalFile)) // it is normally missing
+	_, err := fmt.Sscanf(string(text), withdrawalFormat, &w.cluster, &w.index)
+	return w, err == nil
+}
+
+// MissedWithdrawal reports whether the stopped node in dir has heard of a withdrawal of access in cluster after index last.
+func MissedWithdrawal(dir, cluster string, last uint64) bool {
+	w, ok := readWithdrawal(dir)
+	return ok && w.cluster == cluster && w.index > last
+}
+
 // LoadWithdrawal makes the node outdated if it was so before its restart. Call it once the state is loaded.
 func (m *Monitor) LoadWithdrawal() {
-	var w withdrawal
-	text, _ := os.ReadFile(filepath.Join(m.Dir, withdrawalFile)) // it is normally missing
-	if _, err := fmt.Sscanf(string(text), withdrawalFormat, &w.cluster, &w.index); err == nil && m.lacks(w) {
+	if w, ok := readWithdrawal(m.Dir); ok && m.lacks(w) {
 		m.LearnWithdrawal(w.cluster, w.index)
 		m.becomeOutdated(w, errors.New("it has not caught up since its restart"))
 	}
@@ -107,7 +117,8 @@ func (m *Monitor) WatchWithdrawals(ctx context.Context) {
 
 func (m *Monitor) becomeOutdated(w withdrawal, cause error) {
 	err := fmt.Errorf("node %s sends its clients away until it has applied the withdrawal of access at index %d: %v; "+
-		"use another node and repair this one, or see floe recover if no other is left", m.ID, w.index, cause)
+		"use another node and repair this one, or see floe recover if no other is left; it cannot check credentials, "+
+		"so status and debug work only on its machine, with its own --tls-cert if it has one", m.ID, w.index, cause)
 	m.Problems.Set("withdrawal", err.Error())
 	m.withdrawals.outdated.Store(&err)
 	m.Life.ConditionChanged()

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +16,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/logstore"
+	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
 )
 
@@ -77,6 +80,7 @@ func runRecover(ctx context.Context, s *session, c *call) error {
 	if !s.json {
 		s.printRecovery(r)
 	}
+	s.warnOfRevivedAccess(r)
 	if err := s.checkClusterIsDown(ctx, c, r); err != nil {
 		return err
 	}
@@ -97,6 +101,21 @@ func runRecover(ctx context.Context, s *session, c *call) error {
 		s.linef("start the node as usual; new nodes join through it with an empty data directory and --join %s",
 			members[0].Address)
 	})
+}
+
+// warnOfRevivedAccess warns if the state that a recovery keeps is known to lack a withdrawal of access.
+func (s *session) warnOfRevivedAccess(r *cluster.Recovery) {
+	_, err := os.Stat(filepath.Join(r.Dir, server.RevocationFile))
+	revoked := err == nil
+	if revoked {
+		s.warn("warning", errors.New("this node's certificate was revoked; it serves no clients until it has a new one"))
+	}
+	outdated := revoked || r.MissedWithdrawal
+	if outdated && r.Counts() {
+		s.warn("warning", errors.New("this node has missed a withdrawal of access, so a recovery makes withdrawn tokens, "+
+			"certificates or grants valid again; prefer a survivor with a later entry, or else check floe token list "+
+			"and floe access list afterwards, and repeat the withdrawals"))
+	}
 }
 
 // checkClusterIsDown refuses a recovery that would displace a running cluster, unless --force is given.

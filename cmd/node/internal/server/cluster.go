@@ -130,6 +130,7 @@ func (n *Node) openCluster() error {
 		return err
 	}
 	n.standing.cluster = n.cluster
+	n.watchRevocations()
 	if o.IceService.Replica != nil {
 		limit := time.Minute
 		if o.IceBox {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,7 +45,7 @@ func (n *Node) Condition() string {
 
 // ready decides /readyz. A platform stops the next old voter once a new node passes it.
 func (n *Node) ready() error {
-	if err := n.cluster.Ready(); err != nil {
+	if err := cmp.Or(n.standing.certificate.Revoked(), n.cluster.Outdated(), n.cluster.Ready()); err != nil {
 		return err
 	}
 	if awaitsVote(n.cluster.View(), n.cluster.ID()) {

@@ -12,6 +12,7 @@ import (
 	"floe/cluster/logstore"
 	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/transport/certs"
 	"floe/transport/http/api"
 	"floe/transport/standing"
 )
@@ -42,18 +43,20 @@ type clusterCondition interface {
 
 // nodeStanding implements standing.Source. It is the only place that decides in which condition the node is.
 type nodeStanding struct {
-	cluster clusterCondition
-	stage   atomic.Int32
-	replica bool         // of an IceStorm service
-	forming atomic.Bool  // see standing.Standing.Forming
-	kept    atomic.Int64 // events that wait in keepEvents
-	changed wake.Broadcast
+	cluster     clusterCondition
+	certificate *certs.Source // the one that peers see, or nil
+	stage       atomic.Int32
+	replica     bool         // of an IceStorm service
+	forming     atomic.Bool  // see standing.Standing.Forming
+	kept        atomic.Int64 // events that wait in keepEvents
+	changed     wake.Broadcast
 }
 
 // Now implements standing.Source. Of several conditions, the one that permits least comes first.
 func (n *nodeStanding) Now() standing.Standing {
 	c, stage := n.cluster, n.stage.Load()
-	state, lacksState, outdated := c.Identity().State, c.Outside(), c.Outdated()
+	state, lacksState := c.Identity().State, c.Outside()
+	outdated := cmp.Or(n.certificate.Revoked(), c.Outdated())
 	s := standing.Standing{Node: c.ID(), Cause: c.Impaired()}
 	if lacksState && stage == stageStarting && n.forming.Load() {
 		first, decided := c.FirstStart()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -81,15 +82,31 @@ func (n *Node) openIceTLS() error {
 	return err
 }
 
+// RevocationFile is in the data directory while the node knows that its certificate is revoked.
+const RevocationFile = "revoked-certificate"
+
+// peerCertificate returns the certificate that the node's peers see, or nil.
+func (n *Node) peerCertificate() *certs.Source {
+	if n.options.peerIceSSL() {
+		return n.iceTLS
+	}
+	return n.tls
+}
+
+// watchRevocations makes the node refuse revoked peers, and send its clients away if it is revoked itself.
+func (n *Node) watchRevocations() {
+	own := n.peerCertificate()
+	if own == nil {
+		return
+	}
+	n.standing.certificate = own
+	own.UseState(n.cluster.View)
+	own.WatchRevocation(filepath.Join(n.options.DataDir, RevocationFile), n.standing.changed.Fire)
+}
+
 // makeKeeper connects the certificates to the replicated state.
 func (n *Node) makeKeeper() error {
-	own := n.tls
-	if n.options.peerIceSSL() {
-		own = n.iceTLS
-	}
-	if own != nil {
-		own.UseState(n.cluster.View)
-	}
+	own := n.peerCertificate()
 	n.keeper = &credentials.Keeper{Cluster: n.cluster, Node: n.tls, Ice: n.iceTLS, Own: own, Withhold: n.hub.Withhold,
 		Presence: n.presence, Dial: new(resolve.Dialer).DialContext, Log: n.log.Named("access")}
 	n.keeper.Serve()
@@ -163,6 +180,9 @@ func (n *Node) runTLS(ctx context.Context) error {
 // tlsProblems describes any problems with the certificates.
 func (n *Node) tlsProblems() []string {
 	var out []string
+	if err := n.peerCertificate().Revoked(); err != nil {
+		out = append(out, err.Error())
+	}
 	for _, source := range []*certs.Source{n.tls, n.iceTLS} {
 		if source == nil {
 			continue

@@ -1,0 +1,94 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"floe/scripts/floetest"
+)
+
+func TestNodeWithARevokedCertificateSendsItsClientsAway(t *testing.T) {
+	for _, removed := range []bool{false, true} {
+		t.Run(fmt.Sprintf("removed=%t", removed), func(t *testing.T) {
+			t.Parallel()
+			testRevokedNode(t, removed)
+		})
+	}
+}
+
+func testRevokedNode(t *testing.T, removed bool) {
+	dir := floetest.Certs(t, "demo", []string{"node", "--id", "n1"}, []string{"node", "--id", "n2"},
+		[]string{"node", "--id", "n3"}, []string{"client", "--name", "root", "--role", "cluster"})
+	root, own := principal{cert: "root"}, principal{cert: "n2"}
+	awaitReady := func(s *site) {
+		floetest.Eventually(t, floetest.Patience, func() error {
+			return errors.Join(s.http(root).Ready(t.Context()), s.http(root).ReadyForTraffic(t.Context()))
+		})
+	}
+	start := func(id string, flags ...string) *site {
+		s := &site{Node: floetest.NewNode(t, id, append(floetest.WithCerts(dir, id), "--nats=:4222")...), t: t, certs: dir, root: root}
+		s.Start(flags...)
+		awaitReady(s)
+		return s
+	}
+	n1 := start("n1")
+	join := func(id string) *site {
+		return start(id, "--join", n1.Peer(), "--join-token", strings.TrimSpace(n1.admin("token", "join")))
+	}
+	n1.addToken("keeper", "--role", "cluster")
+	old := n1.addToken("old", "--role", "cluster")
+	n2 := join("n2")
+	join("n3")
+	n2.Kill()
+	if removed {
+		n1.admin("remove", "n2")
+	}
+	n1.admin("cert", "revoke", n1.files(own).Cert, "--yes")
+	n1.admin("token", "remove", "old", "--yes")
+
+	const reason = "states that its certificate"
+	n2.Start()
+	n2.WaitLog(reason)
+	wantPart(t, "the traffic probe", fmt.Sprint(n2.http(root).ReadyForTraffic(t.Context())), reason)
+	wantPart(t, "the readiness probe", fmt.Sprint(n2.http(root).Ready(t.Context())), reason)
+	if conn, err := nats.Connect(net.JoinHostPort(n2.IP, "4222"), nats.Secure(n2.tls(old)), nats.Token(old.token)); err == nil {
+		conn.Close()
+		t.Error("NATS admits the removed token")
+	}
+	for _, p := range []principal{old, root, {cert: "n1"}} {
+		wantPart(t, "the error of status", n2.as(p, "status").Stderr, reason)
+	}
+	wantPart(t, "the error of a stale read", n2.as(own, "topics", "--stale").Stderr, reason)
+	wantPart(t, "the status", n2.must(own, "status"), reason)
+	debug := n2.as(own, "debug", "--seconds", "0", filepath.Join(t.TempDir(), "debug.tar.gz"))
+	if debug.Exit != 0 || strings.Contains(debug.Stderr, "node-n2/heap") || strings.Contains(debug.Stderr, "node-n2 is missing") {
+		t.Error(debug)
+	}
+
+	n2.Stop()
+	preview := floetest.Floe(t, "recover", "--data", n2.Dir, "--members", "n2="+n2.Peer())
+	wantPart(t, "the preview of a recovery", preview.Stderr, "valid again")
+	n2.Start()
+	if o := floetest.Floe(t, "cert", "node", "--dir", dir, "--id", "n2", "--force"); o.Exit != 0 {
+		t.Fatal(o)
+	}
+	if removed {
+		floetest.Eventually(t, floetest.Patience, func() error {
+			if text := fmt.Sprint(n2.http(root).ReadyForTraffic(t.Context())); !strings.Contains(text, "not a member") {
+				return errors.New(text)
+			}
+			return nil
+		})
+		return
+	}
+	awaitReady(n2)
+	n2.admin("topics")
+	n2.nats(root).publish("a")
+	n2.refused(old, "token", "topics")
+}
