@@ -489,6 +489,7 @@ func TestMembershipChangesRecordTheRequester(t *testing.T) {
 				t.Errorf("%s: requester = %q, want %q", what, got, want)
 			}
 		}
+		mustPropose(t, c.Leader(), addToken("root", fsm.RoleCluster))
 		joinToken(c, "guest")
 		n := c.Add(func(cfg *cluster.Config) { cfg.JoinToken = "guest" })
 		c.WaitReady()
@@ -502,7 +503,7 @@ func TestMembershipChangesRecordTheRequester(t *testing.T) {
 		wantCode(t, "remove", second(stays.Remove(t.Context(), "n4", false, caller)), "")
 		check("a node that was removed", first(fsm.KindDropMember, "n4"), caller)
 		waitRemoved(c, n)
-		n.UseJoinToken("")
+		mustPropose(t, c.Leader(), fsm.DropToken{Name: "root"})
 		wantCode(t, "join", n.Join(t.Context(), c.Nodes[0].Address, caller), "")
 		check("a node that was told to join", first(fsm.KindSetMember, "n4"), "peer "+n.Address+" node:n4, asked by "+caller)
 		wantCode(t, "leave", n.Leave(t.Context(), "http 10.0.9.9:1 token:bob"), "")

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -121,7 +122,8 @@ func TestRejoinEvictsOnlyADeadMemberWithValidCredentials(t *testing.T) {
 			member.Kill()
 			withKey(1)(&claimant.Config)
 		},
-		"wrong join token": func(_ *clustertest.Cluster, member, claimant *clustertest.Node) {
+		"wrong join token": func(c *clustertest.Cluster, member, claimant *clustertest.Node) {
+			_, _ = c.Leader().Propose(context.Background(), addToken("root", fsm.RoleCluster), "test") // or else no token is needed
 			member.Kill()
 			claimant.Config.JoinToken = "unknown"
 		},
