@@ -142,6 +142,11 @@ func (b *Budget) Open() error {
 // Close stops the budget's goroutines and unlocks the spool.
 func (b *Budget) Close() {
 	b.store.Close()
+	b.stopKeepingLosses()
+}
+
+// stopKeepingLosses saves the last reports. It may be called more than once.
+func (b *Budget) stopKeepingLosses() {
 	if b.stopKeeping != nil {
 		b.stopKeeping()
 	}

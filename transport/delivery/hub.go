@@ -246,6 +246,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	h.closeAll()
 	h.awaitAdoptions()
 	h.reportDiscards()
+	h.budget.stopKeepingLosses()
 	return nil
 }
 
