@@ -108,7 +108,7 @@ func TestExpiredTokenGivesWayToAnAccessTokenOfItsName(t *testing.T) {
 		old.Token.Ends = 10
 		next.Token.Made = c.made
 		n.must(t, old, mayOnlySubscribe("token:app", "a"))
-		if err := n.do(fsm.Command{Op: next}).Err(); (err == nil) != c.replaces || n.View().Grants.Of("token:app") == nil {
+		if err := n.do(fsm.Command{Op: next}).Err(); (err == nil) != c.replaces || (n.View().Grants.Len() == 0) != c.replaces {
 			t.Errorf("%+v: %v, grants %v", c, err, n.View().Grants.Grants())
 		}
 	}

@@ -70,7 +70,7 @@ func (v *View) HasRights() bool {
 
 // SetToken adds a token, and is refused if the name is taken. It also drops the join tokens that had expired when the
 // new token was created. From [Version6] on, an expired access token makes room at the limit. From [Version8] on, it also gives
-// way to an access token of its name, which inherits its grant.
+// way to an access token of its name, as if it had been removed.
 type SetToken struct {
 	Token Token `codec:"t"`
 	// Grant, if set, limits the token from the start. Its principal is ignored.
@@ -132,6 +132,9 @@ func (o SetToken) apply(d *draft) (Result, error) {
 	}
 	if len(kept) >= MaxTokens {
 		return Result{}, &Refusal{Kind: ErrToken, Name: o.Token.Name, Detail: fmt.Sprintf("there are %d, which is the limit", MaxTokens)}
+	}
+	if d.hasAccessToken(o.Token.Name) {
+		d.Grants = d.Grants.Without(access.Token(o.Token.Name))
 	}
 	d.Tokens = put(kept, o.Token, func(t Token) string { return t.Name })
 	if o.Grant == nil {

@@ -49,7 +49,7 @@ func (s *grantService) revokeName(ctx context.Context, r *http.Request, name str
 	out.IssuedBefore = time.Unix(0, before).UTC()
 	out.Spared = slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(spared, func(id string) bool { return id == "" }))))
 	if !isKnown && len(out.Spared)+len(out.Unsubscribed) == 0 {
-		out.Warnings = append(out.Warnings, "no running node has had a client named "+who+"; check the spelling")
+		out.Warnings = append(out.Warnings, "no running node has had a client named "+who+"; check the spelling, because a name is no pattern")
 	}
 	return out, err
 }

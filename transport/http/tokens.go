@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"floe/fsm"
@@ -46,7 +47,8 @@ func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToke
 	if req.Grant != nil {
 		op.Grant = new(grantOf(access.Token(t.Name), *req.Grant))
 	}
-	before := s.replica.View()
+	before := new(*s.replica.View())
+	before.Tokens = slices.DeleteFunc(slices.Clone(before.Tokens), func(expired fsm.Token) bool { return expired.Name == t.Name })
 	if _, err := s.replica.propose(ctx, r, op); err != nil {
 		if refusal, ok := errors.AsType[*fsm.Refusal](err); ok && refusal.Kind == fsm.ErrToken {
 			err = errorf(api.BadRequest, "cannot add the token %q: %s", refusal.Name, refusal.Detail)

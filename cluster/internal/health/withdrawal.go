@@ -118,7 +118,7 @@ func (m *Monitor) WatchWithdrawals(ctx context.Context) {
 func (m *Monitor) becomeOutdated(w withdrawal, cause error) {
 	err := fmt.Errorf("node %s sends its clients away until it has applied the withdrawal of access at index %d: %v; "+
 		"use another node and repair this one, or see floe recover if no other is left; it cannot check credentials, "+
-		"so status and debug work only on its machine, with its own --tls-cert if it has one", m.ID, w.index, cause)
+		"so status and debug work only on its machine, with its own --tls-cert; without TLS, read its log or /readyz", m.ID, w.index, cause)
 	m.Problems.Set("withdrawal", err.Error())
 	m.withdrawals.outdated.Store(&err)
 	m.Life.ConditionChanged()

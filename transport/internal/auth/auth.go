@@ -151,8 +151,11 @@ func (a *Authorizer) useCertificate(v *fsm.View, h *certs.Holder, d *Decision) e
 	if h.Role == "" && !a.Optional {
 		return cmp.Or(d.checkExpiry("the certificate"), certs.ErrNoName)
 	}
-	if v.Grants.Revokes(h.Principal, h.Credential) {
+	if v.Grants.Revoked(h.ID) {
 		return fmt.Errorf("the certificate %s of %s is revoked", h.ID, h.Principal)
+	}
+	if v.Grants.Revokes(h.Principal, h.Credential) {
+		return fmt.Errorf("the certificate %s of %s is revoked, because it dates from before the revocation of that name", h.ID, h.Principal)
 	}
 	if a.Certificates != nil {
 		switch until := a.Certificates.TrustedUntil(h.Authorities...); {

@@ -41,6 +41,9 @@ func runCertRevoke(ctx context.Context, s *session, c *call) error {
 
 // revokeByName revokes a principal's certificates, other than a running node's and the caller's own.
 func (s *session) revokeByName(ctx context.Context, c *call, who string) error {
+	if _, err := access.ParsePrincipal(who); err != nil {
+		return err
+	}
 	list, err := s.listCertificates(ctx)
 	if err != nil {
 		return err
@@ -67,6 +70,9 @@ func (s *session) revokeByName(ctx context.Context, c *call, who string) error {
 			ids = append(ids, k.ID)
 			s.announceRevocation(c, k)
 		}
+	}
+	if !s.json && (c.bool("check") || s.asks(c)) {
+		fprintf(s.err, "note: this ends all certificates that were issued to %s so far, also those that no node has seen\n", who)
 	}
 	revoke := func(check bool) (api.GrantChanged, error) {
 		return s.client.RevokeCertificate(ctx, api.Revocation{ID: who}, check)

@@ -86,7 +86,7 @@ func TestUnsupportedIceConfigIsRefused(t *testing.T) {
 		"Floe.AlowFrom=10.0.0.0/8":          "Floe.AlowFrom",
 		"Floe.IcePublished=nat:1":           "PublishedEndpoints",
 		"IceBox.Service.Other=Other:create": "IceBox.Service.Other",
-		"IceStorm.NodeId=0":                 "--join and --bootstrap-expect",
+		"IceStorm.NodeId=0":                 "Floe.Join and Floe.BootstrapExpect",
 		"IceStorm.TopicManager.Endpoints=":  "Endpoints is missing",
 
 		"Floe.IceWs=127.0.0.1:3\nIceStorm.Publish.AllowedOrigins=http://a": "do not check origins",

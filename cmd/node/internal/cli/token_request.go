@@ -7,10 +7,13 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"floe/cluster"
 	"floe/cluster/logstore"
+	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/tokenrequest"
 	"floe/fsm"
 	"floe/transport/http/api"
@@ -28,6 +31,10 @@ func (s *session) requestAdministrator(ctx context.Context, c *call, name string
 	if id.State == logstore.Left || id.State == logstore.Removed {
 		return api.Token{}, fmt.Errorf("node %s is no longer a member of its cluster, so it cannot add a token; "+
 			"use the data directory of a member, or run floe recover first if none is left", id.NodeID)
+	}
+	if _, err := os.Stat(filepath.Join(dir, server.RevocationFile)); err == nil {
+		return api.Token{}, fmt.Errorf("the certificate of node %s is revoked, so it cannot add a token; "+
+			"use the data directory of another member, or start this node with a new certificate first", id.NodeID)
 	}
 	err := tryOnStoppedNode(dir, fsm.SetToken{Token: token})
 	running := errors.As(err, new(*logstore.LockedError))
