@@ -156,6 +156,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} dropped events: {{ $labels.reason }}"
           description: "{{ $value | printf \"%.0f\" }} within 5 minutes. `floe top` and `floe subscribers` there say whose."
+      - alert: FloePublishesRefused
+        expr: increase(floe_publishes_refused_total[5m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} refuses publishes to a durable topic"
+          description: "`floe status` there says why. If the spool is full, bring back the subscriber or make room."
       - alert: FloeSubscriberFailing
         expr: floe_subscriber_state{state=~"retrying|removing"} > 0
         for: 5m

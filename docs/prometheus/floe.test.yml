@@ -51,6 +51,7 @@ tests:
       - {series: 'floe_spool_bytes{job="floe", instance="a"}', values: "1000x80"}
       - {series: 'floe_spool_limit_bytes{job="floe", instance="a"}', values: "4096x80"}
       - {series: 'floe_spool_errors_total{job="floe", instance="a"}', values: "3x80"}
+      - {series: 'floe_publishes_refused_total{job="floe", instance="a"}', values: "3x80"}
       - {series: 'floe_link_state{job="floe", instance="a", topic="T", target="west/T", state="active"}', values: "1x80"}
       - {series: 'floe_messages_dropped_total{job="floe", instance="a", reason="no_entry"}', values: "5x80"}
       - {series: 'floe_endpoint_dead{job="floe", instance="a", endpoint="e:1"}', values: "0x80"}
@@ -140,6 +141,7 @@ tests:
       - {series: 'floe_spool_bytes{job="floe", instance="a"}', values: "3500x620"}
       - {series: 'floe_spool_limit_bytes{job="floe", instance="a"}', values: "4096x620"}
       - {series: 'floe_spool_errors_total{job="floe", instance="a"}', values: "0+1x620"}
+      - {series: 'floe_publishes_refused_total{job="floe", instance="a"}', values: "0+1x620"}
       - {series: 'floe_link_state{job="floe", instance="a", topic="T", target="west/T", state="retrying"}', values: "1x620"}
       - {series: 'floe_messages_dropped_total{job="floe", instance="a", reason="no_entry"}', values: "0+5x620"}
       - {series: 'floe_endpoint_dead{job="floe", instance="a", endpoint="e:1"}', values: "1x620"}
@@ -170,6 +172,7 @@ tests:
           - {labels: '{alertname="FloeDiskStalled"}', value: 1}
           - {labels: '{alertname="FloeDiskBusy"}', value: 1}
           - {labels: '{alertname="FloeEventsDropped"}', value: 1}
+          - {labels: '{alertname="FloePublishesRefused"}', value: 1}
           - {labels: '{alertname="FloeSubscriberFailing"}', value: 1}
           - {labels: '{alertname="FloeSubscriberSlow"}', value: 1}
           - {labels: '{alertname="FloeBacklogNearLimit"}', value: 1}
