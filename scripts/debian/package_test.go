@@ -110,6 +110,7 @@ func checkServiceLifecycle(t *testing.T, deb string) {
 	checkSandboxCostsNothing(c)
 	checkReload(c)
 	checkReloadOfInvalidFile(c)
+	checkReloadWithOverrides(c)
 	checkCrashesRestart(c)
 	checkWrongSettingStaysDown(c)
 	c.awaitTopics("Alarms\n")
@@ -271,6 +272,27 @@ func checkReloadOfInvalidFile(c *container) {
 	if c.pid() != before {
 		c.t.Error("the failed reload ended the node")
 	}
+}
+
+// checkReloadWithOverrides reloads healthy nodes whose file would fail the check on its own.
+func checkReloadWithOverrides(c *container) {
+	const dropIns, file = "/etc/systemd/system/floe.service.d", "/etc/floe/floe.toml"
+	c.must("cp", file, "/srv/floe.toml")
+	c.must("mkdir", dropIns)
+	for _, override := range []string{
+		"ExecStart=\nExecStart=/usr/bin/floe start --config " + file + " --log-level info",
+		"Environment=FLOE_LOG_LEVEL=info",
+	} {
+		c.must("sh", "-c", `echo 'log-level = "placeholder"' >>$0`, file)
+		c.must("sh", "-c", `echo "$1" >$0/override.conf`, dropIns, "[Service]\n"+override)
+		c.must("systemctl", "daemon-reload")
+		c.must("systemctl", "restart", "floe")
+		c.must("sh", "-c", `echo 'snapshot-threshold = 777' >>$0`, file)
+		c.must("systemctl", "reload", "floe")
+		c.await("the new setting", func() bool { return strings.Contains(c.must("floe", "settings"), " 777") })
+		c.must("cp", "/srv/floe.toml", file)
+	}
+	c.must("systemctl", "revert", "floe")
 }
 
 // buildPanicking builds a floe that panics on SIGUSR1, and returns its path.
