@@ -45,7 +45,7 @@ func testScale(_ *testing.T, n *namespace) {
 
 // testRevisions rolls back to fewer replicas, and tries upgrades that Kubernetes would refuse.
 func testRevisions(_ *testing.T, n *namespace) {
-	n.install("--set replicas=1")
+	n.install("--set replicas=1,storage.size=10240Mi") // Kubernetes stores 10Gi
 	n.upgrade("--set replicas=3")
 	n.awaitVoters(3)
 	n.step("rollback", func(_ *testing.T, n *namespace) {
@@ -65,7 +65,8 @@ func testRevisions(_ *testing.T, n *namespace) {
 			n.wantPods(before)
 		}
 		const upgrade = "helm upgrade floe scripts/deploy/helm/floe --reuse-values "
-		wantRefused(upgrade+"--set replicas=1,storage.size=20Gi", "change other values", 3)
+		wantRefused(upgrade+"--set replicas=1,storage.size=20Gi", "change storage", 3)
+		wantRefused(upgrade+"--set replicas=1,storage.className=other", "change storage", 3)
 
 		n.must("scale", "statefulset/floe", "--replicas=5")
 		n.awaitVoters(5)
@@ -80,6 +81,22 @@ func testRevisions(_ *testing.T, n *namespace) {
 		queued := n.queueEvents("floe-0", "floe-1", "floe-2", "floe-3", "floe-4")
 		n.upgrade("--set replicas=1")
 		n.wantOneVoterWith(queued)
+	})
+	n.step("other-changes", func(t *testing.T, n *namespace) {
+		n.must("set", "env", "statefulset/floe", "TZ=UTC")
+		n.upgrade("--set replicas=2")
+		n.awaitVoters(2)
+		n.upgrade("--set replicas=1,nats=true")
+		n.awaitVoters(1)
+		wantText(t, "the flags of floe-0", n.get("pod/floe-0", "{.spec.containers[0].args}"), "--nats")
+	})
+	n.step("no-hooks", func(_ *testing.T, n *namespace) {
+		n.upgrade("--set replicas=2")
+		n.must("scale", "statefulset/floe", "--replicas=3")
+		n.awaitVoters(3)
+		n.section("helm-chart.md", "Without hooks").run("floe scale-down")
+		n.upgrade("--set replicas=1 --no-hooks --force-conflicts")
+		n.awaitVoters(1)
 	})
 }
 

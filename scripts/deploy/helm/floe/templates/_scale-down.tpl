@@ -32,37 +32,52 @@ env:
   {{- end }}
 {{- end }}
 
-{{/* The checksum of the values that a scale-down must not change. The Job itself proves the image and the token. */}}
-{{- define "floe.otherValues" -}}
-{{ list (omit .Values "replicas" "image" "secrets" "global") (omit .Values.secrets "adminToken") | toJson | sha256sum }}
+{{/* A quantity in bytes. Kubernetes rewrites quantities, such as 1.5Gi to 1536Mi. */}}
+{{- define "floe.bytes" -}}
+{{- $unit := regexFind "[a-zA-Z]*$" (toString .) }}
+{{- $factors := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 }}
+{{- mulf (toString . | trimSuffix $unit) (get $factors $unit) | int64 }}
 {{- end }}
 
 {{/*
-Refuses a scale-down that Kubernetes might refuse after the Job has removed the members: one that changes other values,
-or whose server-side apply may conflict with another field manager. Takes a list: the context and the live StatefulSet.
+The field managers with which a server-side apply of a scale-down conflicts: those of kubectl scale, set image and set
+resources. Takes a list: the context and the live StatefulSet.
 */}}
-{{- define "floe.checkScaleDown" -}}
+{{- define "floe.conflictingManagers" -}}
 {{- $live := last . }}
+{{- $container := first $live.spec.template.spec.containers }}
+{{- $newImage := ne $container.image (include "floe.image" (first .)) }}
+{{- $newResources := ne (toString $container.resources) (toString (first .).Values.resources) }}
 {{- $serverSide := false }}
 {{- $others := list }}
 {{- range $live.metadata.managedFields }}
-{{- $spec := get (.fieldsV1 | default dict) "f:spec" | default dict }}
-{{- $template := get $spec "f:template" | default dict }}
+{{- $spec := dig "fieldsV1" "f:spec" dict . }}
+{{- $owned := dig "f:template" "f:spec" "f:containers" `k:{"name":"floe"}` dict $spec }}
 {{- if hasKey $spec "f:serviceName" }}
 {{- /* This is Helm, under any name. */}}
 {{- $serverSide = or $serverSide (eq .operation "Apply") }}
-{{- else if or (omit $spec "f:template") (hasKey $template "f:spec") }}
-{{- /* kubectl rollout restart does not count: it owns only an annotation. */}}
+{{- else if or (hasKey $spec "f:replicas") (and $newImage (hasKey $owned "f:image")) (and $newResources (hasKey $owned "f:resources")) }}
 {{- $others = append $others .manager }}
 {{- end }}
 {{- end }}
-{{- $keep := printf "upgrade with replicas=%d" (int $live.spec.replicas) }}
-{{- if and $serverSide $others }}
-{{- $delete := printf "kubectl -n %s delete statefulset %s --cascade=orphan" $live.metadata.namespace $live.metadata.name }}
-{{- fail (printf "this would scale down a StatefulSet that %s has changed. First give it back to Helm: run %s, and %s" (join ", " $others) $delete $keep) }}
+{{- if $serverSide }}{{ join ", " $others }}{{ end }}
 {{- end }}
-{{- $applied := get ($live.metadata.annotations | default dict) "checksum/values" }}
-{{- if and $applied (ne $applied (include "floe.otherValues" (first .))) }}
-{{- fail (printf "this would scale down and change other values. First %s, and then lower replicas alone" $keep) }}
+
+{{/*
+Why Kubernetes would reject a scale-down after the Job has removed the members, or nothing. Only storage feeds an
+immutable field. Takes a list: the context and the live StatefulSet.
+*/}}
+{{- define "floe.scaleDownRefusal" -}}
+{{- $live := last . }}
+{{- $storage := (first .).Values.storage }}
+{{- $claim := (first $live.spec.volumeClaimTemplates).spec }}
+{{- $newSize := ne (include "floe.bytes" $storage.size) (include "floe.bytes" $claim.resources.requests.storage) }}
+{{- $newClass := ne ($storage.className | default "") ($claim.storageClassName | default "") }}
+{{- $others := include "floe.conflictingManagers" . }}
+{{- if or $newSize $newClass -}}
+this would scale down and change storage, which is fixed. Lower replicas without that change
+{{- else if $others }}
+{{- $delete := printf "kubectl -n %s delete statefulset %s --cascade=orphan" $live.metadata.namespace $live.metadata.name -}}
+this would scale down a StatefulSet that {{ $others }} has changed. First run {{ $delete }}, and upgrade with replicas={{ $live.spec.replicas }}
 {{- end }}
 {{- end }}

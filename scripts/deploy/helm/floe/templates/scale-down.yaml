@@ -15,7 +15,9 @@ that removes itself exits, and would rejoin when it is restarted.
 {{- /*
 A rollback runs hooks that were rendered long before, and Argo CD renders without a cluster. This Job therefore reads the
 current number of replicas when it runs. A Job cannot be changed, so its name follows the values, for kubectl apply.
+Images before v0.7.0 lack its command.
 */}}
+{{- if not (regexMatch `^v?0\.[0-6](\D|$)` (toString .Values.image.tag)) }}
 {{- $names := list }}
 {{- range until $replicas }}
 {{- $names = append $names (printf "%s-%d.%s:7480" $name . (include "floe.domain" $)) }}
@@ -37,11 +39,25 @@ spec:
             # The key is absent before the first install, and with one replica.
             - name: FLOE_CURRENT_REPLICAS
               valueFrom: {configMapKeyRef: {name: {{ $name }}-join, key: FLOE_BOOTSTRAP_EXPECT, optional: true}}
+{{- end }}
 
 {{- /* helm upgrade sees the StatefulSet. It runs a Job only to scale down, with a command that older images have too. */}}
 {{- with $installed }}
 {{- if gt (int .spec.replicas) $replicas }}
-{{- include "floe.checkScaleDown" (list $ .) }}
+{{- with include "floe.scaleDownRefusal" (list $ .) }}
+---
+# Invalid on purpose: Kubernetes rejects this hook and quotes the reason. Unlike a template's fail, it obeys --no-hooks.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "floe.metadata" (list $ (print $name "-refused")) | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-weight: "-1"
+spec:
+  type: {{ quote . }}
+  ports: [{port: 7480}]
+{{- end }}
 {{- $staying := list }}
 {{- range until $replicas }}
 {{- $staying = append $staying (print (include "floe.podHost" (list $ (printf "%s-%d" $name .))) ":7480") }}

@@ -14,8 +14,6 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "floe.metadata" (list . $name) | nindent 2 }}
-  annotations:
-    checksum/values: {{ include "floe.otherValues" . | quote }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-peers
