@@ -18,10 +18,6 @@ import (
 var actions = []string{"publish", "subscribe", "manage"}
 
 func accessCommands() []*command {
-	dryRun := func(f *pflag.FlagSet) {
-		addAccessCheckFlag(f)
-		addYesFlag(f)
-	}
 	return []*command{
 		{name: "access", short: "limit tokens, certificates and addresses to certain topics",
 			long: `Limit principals to certain topics, over HTTP, NATS, Ice and RMR alike. WHO is
@@ -36,7 +32,7 @@ its role, until floe access default deny.`,
 its role; with no flag it has no access at all. Patterns are those of NATS: * is
 one part of a name between dots, and > is all the rest. The grant applies to open
 connections, and removes the Ice subscriptions that it does not permit.`,
-			flags:   func(f *pflag.FlagSet) { addPermissionFlags(f); dryRun(f) },
+			flags:   func(f *pflag.FlagSet) { addPermissionFlags(f); addAccessFlags(f) },
 			example: "floe access grant cert:dashboard --subscribe 'plant.*.temp' --subscribe alarms",
 			run:     runAccessGrant},
 		{name: "list", parent: "access", hasJSON: true, hasStale: true,
@@ -47,7 +43,7 @@ connections, and removes the Ice subscriptions that it does not permit.`,
 certificate can then do all that its role permits. An address range falls under a
 wider range or under anonymous.
 To take all access away, use floe access grant WHO without a flag.`,
-			flags:   dryRun,
+			flags:   addAccessFlags,
 			example: "floe access revoke cert:dashboard",
 			run:     runAccessRevoke},
 		{name: "default", parent: "access", args: "[allow|deny]", max: 1, hasJSON: true, hasStale: true, argsChange: true,
@@ -55,7 +51,7 @@ To take all access away, use floe access grant WHO without a flag.`,
 			long: `With allow, a principal without a grant may do all that its role permits. With
 deny it has no access, unless its role is cluster. Setting deny lists the
 connected clients that lose access and the Ice subscriptions that it removes.`,
-			flags:   dryRun,
+			flags:   addAccessFlags,
 			choices: func([]string) []string { return accessDefaults },
 			example: "floe access default",
 			run:     runAccessDefault},
@@ -84,42 +80,48 @@ func (c *call) permissions() api.Permissions {
 	return api.Permissions{Publish: c.list("publish"), Subscribe: c.list("subscribe"), Manage: c.list("manage")}
 }
 
-func addAccessCheckFlag(f *pflag.FlagSet) { f.Bool("check", false, "only show what would change") }
+func addAccessFlags(f *pflag.FlagSet) {
+	f.Bool("check", false, "the same as --diff")
+	addPlanFlags(f)
+}
 
-// changeAccess makes a change of access, and prints its effects after done. On a terminal it first shows them and asks,
-// if the plan needs consent or if risky, which may be nil, says so.
-func (s *session) changeAccess(c *call, change func(check bool) (api.GrantChanged, error),
-	risky func(api.GrantChanged) bool, done func(api.GrantChanged)) error {
+// accessFlow changes access, and prints its effects after done. It needs consent if its plan does, or if risky says so.
+// Both functions may be nil.
+func (s *session) accessFlow(c *call, change func(check bool) (api.GrantChanged, error),
+	risky func(api.GrantChanged) bool, done func(api.GrantChanged)) flow {
 	s.takeJSONAsYes(c)
-	if !c.bool("check") && s.asks(c) {
-		plan, err := change(true)
+	report := func(changed api.GrantChanged) error {
+		return s.print(changed, func() {
+			if changed.Applied && done != nil {
+				done(changed)
+			}
+			s.printGrantChanged(changed)
+			s.warnOfAccess(changed)
+			if !changed.Applied {
+				s.linef("nothing was changed")
+			}
+		})
+	}
+	plan := func() (preview, error) {
+		would, err := change(true)
+		isRisky := risky != nil && risky(would)
+		return preview{
+			consent: askIf(isRisky || accessPlan(would).NeedsConsent()),
+			report:  func() error { return report(would) },
+			show: func(s *session) {
+				s.printGrantChanged(would)
+				s.warnOfAccess(would)
+			},
+		}, err
+	}
+	commit := func(bool) error {
+		changed, err := change(false)
 		if err != nil {
 			return err
 		}
-		if accessPlan(plan).NeedsConsent() || risky != nil && risky(plan) {
-			err := s.askAfter(func(s *session) {
-				s.printGrantChanged(plan)
-				s.warnOfAccess(plan)
-			})
-			if err != nil {
-				return err
-			}
-		}
+		return report(changed)
 	}
-	changed, err := change(c.bool("check"))
-	if err != nil {
-		return err
-	}
-	return s.print(changed, func() {
-		if changed.Applied && done != nil {
-			done(changed)
-		}
-		s.printGrantChanged(changed)
-		s.warnOfAccess(changed)
-		if !changed.Applied {
-			s.linef("nothing was changed")
-		}
-	})
+	return flow{plan: plan, commit: commit}
 }
 
 // accessPlan returns the parts of a change of access that decide on consent.
@@ -150,20 +152,20 @@ func (s *session) warnOfAccess(changed api.GrantChanged) {
 }
 
 func runAccessGrant(ctx context.Context, s *session, c *call) error {
-	return s.changeAccess(c, func(check bool) (api.GrantChanged, error) {
+	return s.runFlow(c, s.accessFlow(c, func(check bool) (api.GrantChanged, error) {
 		return s.client.SetGrant(ctx, api.Grant{Who: c.args[0], Permissions: c.permissions()}, check)
-	}, nil, nil)
+	}, nil, nil))
 }
 
 func runAccessRevoke(ctx context.Context, s *session, c *call) error {
-	return s.changeAccess(c, func(check bool) (api.GrantChanged, error) { return s.client.RevokeGrant(ctx, c.args[0], check) },
+	return s.runFlow(c, s.accessFlow(c, func(check bool) (api.GrantChanged, error) { return s.client.RevokeGrant(ctx, c.args[0], check) },
 		nil, func(changed api.GrantChanged) {
 			if policy, _ := s.client.AccessPolicy(ctx); policy.Default == "deny" && changed.Widens == "" {
 				s.linef("%s no longer has a grant, and the access default is deny", changed.Who)
 			} else {
 				s.linef("%s is no longer limited by a grant of its own", changed.Who)
 			}
-		})
+		}))
 }
 
 var accessDefaults = []string{"allow", "deny"}
@@ -180,9 +182,9 @@ func runAccessDefault(ctx context.Context, s *session, c *call) error {
 	if !slices.Contains(accessDefaults, value) {
 		return usagef("the access default %q must be allow or deny", value)
 	}
-	err := s.changeAccess(c, func(check bool) (api.GrantChanged, error) { return s.client.SetAccessDefault(ctx, value, check) },
-		endsAccess, nil)
-	if err == nil && !s.json && !c.bool("check") {
+	err := s.runFlow(c, s.accessFlow(c, func(check bool) (api.GrantChanged, error) { return s.client.SetAccessDefault(ctx, value, check) },
+		endsAccess, nil))
+	if err == nil && !s.json && !c.dryRun() {
 		s.linef("the access default is %s", value)
 	}
 	return err

@@ -68,16 +68,18 @@ func runApply(ctx context.Context, s *session, c *call) (err error) {
 				Message: "outcome unknown: interrupted, and some files may have been applied; the same command finishes the job"}
 		}
 	}()
-	diff := c.bool("diff")
 	if text := req.Files[0].Content(); len(req.Files) == 1 && !req.Prune && req.IfPlan == "" && script.IsRouteFile(text) {
 		return s.applyRoutes(ctx, c, req.Files[0].Name, text)
 	}
-	if !req.Check && s.asks(c) {
-		req.IfPlan, err = s.confirmApply(ctx, req)
-		if err != nil {
-			return err
-		}
-	}
+	return s.runFlow(c, flow{
+		plan:   func() (preview, error) { return s.planApply(ctx, c, &req) },
+		commit: func(bool) error { return s.applyFiles(ctx, c, req) },
+	})
+}
+
+// applyFiles sends req, which may be a dry run, and prints the result.
+func (s *session) applyFiles(ctx context.Context, c *call, req api.ApplyFiles) error {
+	diff := c.bool("diff")
 	applied, err := s.client.ApplyFiles(ctx, req)
 	if isOlderNode(err) {
 		applied, err = s.applyOnOlderNode(ctx, req)
@@ -115,24 +117,28 @@ func runApply(ctx context.Context, s *session, c *call) (err error) {
 	return s.reportDrift(c, applied.Plan)
 }
 
-// confirmApply asks if the plan of req needs consent. It returns the IfPlan that limits the apply to what was shown.
-func (s *session) confirmApply(ctx context.Context, req api.ApplyFiles) (ifPlan string, err error) {
-	req.Check = true
-	would, err := s.client.ApplyFiles(ctx, req)
+// planApply returns the preview of req. If that needs consent, it limits req to the changes that are shown.
+func (s *session) planApply(ctx context.Context, c *call, req *api.ApplyFiles) (preview, error) {
+	if req.Check {
+		return preview{report: func() error { return s.applyFiles(ctx, c, *req) }}, nil
+	}
+	check := *req
+	check.Check = true
+	would, err := s.client.ApplyFiles(ctx, check)
 	if err != nil && !isOlderNode(err) {
-		return "", err
+		return preview{}, err
 	}
-	plan := api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Gains: would.Gains}
 	if would.Refusal != "" {
-		return "", &api.Error{Kind: api.BadRequest, Message: would.Refusal}
+		return preview{}, &api.Error{Kind: api.BadRequest, Message: would.Refusal}
 	}
-	if !plan.NeedsConsent() {
-		return req.IfPlan, nil
+	if plan := (api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Gains: would.Gains}); !plan.NeedsConsent() {
+		return preview{}, nil
 	}
-	return would.Plan, s.askAfter(func(s *session) {
+	req.IfPlan = would.Plan
+	return preview{consent: askTerminal, show: func(s *session) {
 		s.printApplied(would)
 		s.printWarnings(would.Warnings)
-	})
+	}}, nil
 }
 
 func applyRequest(c *call) (api.ApplyFiles, error) {

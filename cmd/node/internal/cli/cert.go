@@ -82,7 +82,7 @@ made with it are removed. Other certificates with the same name stay valid.
 
 cert:NAME withdraws all certificates of that name that were issued so far, except
 the one that a running node uses. A certificate that is issued afterwards works.`,
-			flags:   func(f *pflag.FlagSet) { addAccessCheckFlag(f); addYesFlag(f) },
+			flags:   addAccessFlags,
 			example: "floe cert revoke certs/alice.crt",
 			run:     runCertRevoke},
 		{name: "show", parent: "cert", args: "FILE", min: 1, max: 1, hasJSON: true, local: true,

@@ -28,7 +28,7 @@ func runCertRevoke(ctx context.Context, s *session, c *call) error {
 			r.Who, r.Ends = known.Who, known.Ends
 		}
 	}
-	if err := s.revokeCertificate(ctx, c, r); err != nil {
+	if err := s.runFlow(c, s.revocationFlow(ctx, c, r)); err != nil {
 		return err
 	}
 	for _, other := range list.Certificates {
@@ -71,20 +71,20 @@ func (s *session) revokeByName(ctx context.Context, c *call, who string) error {
 			s.announceRevocation(c, k)
 		}
 	}
-	if !s.json && (c.bool("check") || s.asks(c)) {
+	if !s.json && (c.dryRun() || s.asks(c)) {
 		fprintf(s.err, "note: this ends all certificates that were issued to %s so far, also those that no node has seen\n", who)
 	}
 	revoke := func(check bool) (api.GrantChanged, error) {
 		return s.client.RevokeCertificate(ctx, api.Revocation{ID: who}, check)
 	}
-	err = s.changeAccess(c, revoke, endsAccess, func(changed api.GrantChanged) {
+	err = s.runFlow(c, s.accessFlow(c, revoke, endsAccess, func(changed api.GrantChanged) {
 		for _, id := range ids {
 			s.linef("revoked the certificate %s of %s", id, who)
 		}
 		from := changed.IssuedBefore.Add(time.Second).Format(time.RFC3339)
 		s.linef("the name %s is revoked for all certificates issued so far", who)
 		s.linef("a new one from this release's floe cert works at once; any other needs a NotBefore of %s or later", from)
-	})
+	}))
 	return cmp.Or(err, own)
 }
 
@@ -92,7 +92,7 @@ func (s *session) revokeByName(ctx context.Context, c *call, who string) error {
 func (s *session) announceRevocation(c *call, k api.KnownCertificate) {
 	switch {
 	case s.json:
-	case c.bool("check"):
+	case c.dryRun():
 		s.linef("would revoke the certificate %s (%s)", k.ID, certificateUse(k))
 	case s.asks(c):
 		fprintf(s.err, "will revoke the certificate %s (%s)\n", k.ID, certificateUse(k))
@@ -101,23 +101,19 @@ func (s *session) announceRevocation(c *call, k api.KnownCertificate) {
 
 // revokeEach revokes certificates by their ids. One that is refused, such as the caller's own, does not save the others.
 func (s *session) revokeEach(ctx context.Context, c *call, who string, all []api.KnownCertificate) error {
-	var results []error
+	var flows []flow
 	for _, known := range all {
 		if known.Node != "" {
 			fprintf(s.err, "warning: %s stays valid, because node %s uses it\n", known.ID, known.Node)
 			continue
 		}
 		s.announceRevocation(c, known)
-		err := s.revokeCertificate(ctx, c, api.Revocation{ID: known.ID, Who: who, Ends: known.Ends})
-		if errors.Is(err, errNotConfirmed) {
-			err = fmt.Errorf("not confirmed; %s stays valid", known.ID)
-		}
-		results = append(results, err)
+		flows = append(flows, s.revocationFlow(ctx, c, api.Revocation{ID: known.ID, Who: who, Ends: known.Ends}))
 	}
-	if len(results) == 0 {
+	if len(flows) == 0 {
 		return fmt.Errorf("floe cert list has no certificate of %s that can be revoked; name one by its file", who)
 	}
-	return errors.Join(results...)
+	return s.runFlow(c, joinFlows(flows))
 }
 
 // revocationOf describes the certificate that an id or a file names.
@@ -141,9 +137,45 @@ func revocationOf(arg string) (api.Revocation, error) {
 	return api.Revocation{ID: h.ID, Who: h.Principal, Ends: chain[0].NotAfter}, nil
 }
 
-func (s *session) revokeCertificate(ctx context.Context, c *call, r api.Revocation) error {
-	return s.changeAccess(c, func(check bool) (api.GrantChanged, error) { return s.client.RevokeCertificate(ctx, r, check) },
-		endsAccess, func(changed api.GrantChanged) {
-			s.linef("revoked the certificate %s", strings.TrimSuffix(r.ID+" of "+changed.Who, " of "))
-		})
+func (s *session) revocationFlow(ctx context.Context, c *call, r api.Revocation) flow {
+	revoke := func(check bool) (api.GrantChanged, error) { return s.client.RevokeCertificate(ctx, r, check) }
+	return s.accessFlow(c, revoke, endsAccess, func(changed api.GrantChanged) {
+		s.linef("revoked the certificate %s", strings.TrimSuffix(r.ID+" of "+changed.Who, " of "))
+	})
+}
+
+// joinFlows returns one flow for several access flows. One that fails does not stop the others.
+func joinFlows(flows []flow) flow {
+	errs := make([]error, len(flows))
+	plan := func() (all preview, _ error) {
+		var previews []preview
+		for i, f := range flows {
+			var p preview
+			if p, errs[i] = f.plan(); errs[i] == nil {
+				previews = append(previews, p)
+				all.consent = max(all.consent, p.consent)
+			}
+		}
+		all.show = func(s *session) {
+			for _, p := range previews {
+				p.show(s)
+			}
+		}
+		all.report = func() error {
+			for _, p := range previews {
+				errs = append(errs, p.report())
+			}
+			return errors.Join(errs...)
+		}
+		return all, nil
+	}
+	commit := func(shown bool) error {
+		for i, f := range flows {
+			if errs[i] == nil {
+				errs[i] = f.commit(shown)
+			}
+		}
+		return errors.Join(errs...)
+	}
+	return flow{plan: plan, commit: commit}
 }

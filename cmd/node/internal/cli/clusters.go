@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +35,7 @@ kept. If it was restored from a backup, add it with --replace.`,
 		{parent: "clusters", shell: true, name: "remove", args: "NAME", min: 1, max: 1,
 			short:   "unregister a cluster that no link points to",
 			example: "floe clusters remove east",
+			flags:   addDiffFlag,
 			run:     runRemoveCluster},
 	}
 }
@@ -91,5 +94,13 @@ func runListClusters(ctx context.Context, s *session, _ *call) error {
 }
 
 func runRemoveCluster(ctx context.Context, s *session, c *call) error {
-	return s.client.RemoveCluster(ctx, c.args[0])
+	name := c.args[0]
+	plan := func() (preview, error) {
+		all, err := s.client.Clusters(ctx)
+		if err == nil && !slices.ContainsFunc(all, func(known api.Cluster) bool { return known.Name == name }) {
+			err = fmt.Errorf("no cluster is named %q", name)
+		}
+		return removalPreview([]string{"cluster " + name}), err
+	}
+	return s.runFlow(c, flow{plan: plan, commit: func(bool) error { return s.client.RemoveCluster(ctx, name) }})
 }

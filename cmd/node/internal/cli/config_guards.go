@@ -42,9 +42,19 @@ func applyGuards(cmd *cobra.Command, std stdio, file *settingsFile) error {
 	return checkPreviewSetting(cmd, std, file)
 }
 
-// checkPreviewSetting refuses a command that can need consent if the settings request a preview by a flag that it lacks.
+// changesWithoutDiff lists the commands that change the cluster, and have no --diff. With the value false, that takes an argument.
+var changesWithoutDiff = map[string]bool{
+	"floe create": true, "floe link": true, "floe meid set": true, "floe clusters add": true, "floe token join": true,
+	"floe import icestorm": true, "floe import rtmgr": true, "floe routes forget": true, "floe join": true, "floe leave": true,
+	"floe import bridge": true, "floe remove": true, "floe scale-down": true, "floe recover": true,
+	"floe routes listeners": false, "floe routes relay": false, "floe routes standby": false,
+}
+
+// checkPreviewSetting refuses a command that changes the cluster if the settings request a preview by a flag that it lacks.
 func checkPreviewSetting(cmd *cobra.Command, std stdio, file *settingsFile) (err error) {
-	if cmd.Flags().Lookup("yes") == nil {
+	always, listed := changesWithoutDiff[cmd.CommandPath()]
+	byArgument := listed && cmd.Flags().NArg() > 0
+	if !always && !byArgument && cmd.Flags().Lookup("diff") == nil {
 		return nil
 	}
 	for _, name := range []string{"check", "diff"} {

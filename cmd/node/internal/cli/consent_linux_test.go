@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -110,4 +113,63 @@ func TestNewAndRestoredTokensAreReported(t *testing.T) {
 		t.Errorf("the plan of removing the last token: %s", errs)
 	}
 	startOnPTY(t, env, "floe-bin", "token", "remove", "root", "--json", "--token-file", token).expect(`"removed": 1`)
+}
+
+func TestAnswerNoLeavesTheStateUnchangedForAnyArguments(t *testing.T) {
+	address, random := withDurableBacklog(t), rand.New(rand.NewPCG(1, 2))
+	mustRun(t, address, "admin", "-e", "create a b c; link a b; link b orders; meid set h:1 m")
+	before, _ := mustRun(t, address, "history")
+	for round := range 12 {
+		names := []string{"orders"}
+		for range 1 + random.IntN(4) {
+			names = slices.Insert(names, random.IntN(len(names)+1), []string{"a", "b", "c", "missing", "orders"}[random.IntN(5)])
+		}
+		args := append([]string{"destroy"}, names...)
+		diff, _ := mustRun(t, address, append(args, "--diff")...)
+		for _, name := range names {
+			if got := strings.Count(diff, "- topic "+name+"\n"); got != 1 && name != "missing" {
+				t.Errorf("%v: the plan has %s %d times: %s", args, name, got, diff)
+			}
+		}
+		if round%2 == 1 {
+			args = []string{"admin", "-e", strings.Join(args, " ")}
+		}
+		s := startOnPTY(t, []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=1m"}, "floe-bin", args...)
+		s.expect(strings.ReplaceAll(regexp.QuoteMeta(diff), "\n", `\s+`) + `(?s).*continue\?`)
+		s.send("n\r")
+		s.expect("nothing was changed")
+	}
+	if after, _ := mustRun(t, address, "history"); after != before {
+		t.Errorf("the history has become %s", after)
+	}
+	mustRun(t, address, "destroy", "orders") // a stopping node would wait for the backlog
+}
+
+func TestPreviewIsObeyedOrRefused(t *testing.T) {
+	_, address := start(t)
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/routes", []byte("newrt|start\nmse|1000|-1|h:1\nnewrt|end\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	mustRun(t, address, "backup", dir+"/b")
+	mustRun(t, address, "admin", "-e", `create "a "; meid set h:1 m`)
+	mustRun(t, address, "policy", "set", "p", "--durable")
+	before, _ := mustRun(t, address, "history")
+	for line, want := range map[string]string{
+		"routes,load,DIR/routes": "+ mse|1000", "meid,del,m,other": "- mme_ar|h:1|m", "policy,remove,p": "- policy p",
+		"policy,set,q,--max-age,1s": "+ policy q", "token,add,t,--publish,a": "+ may publish a", "destroy,a ": `- topic "a "`,
+		"access,grant,cert:c": "nothing was changed", "clusters,remove,x": "no cluster is named",
+		"restore,DIR/b,--replace,--yes": "removes topics", "restore,DIR/b,--data,DIR/new": "backup: 0 topics",
+		"create,b": "has no --diff", "routes,relay,on": "has no --diff", "routes,standby": "standby is off",
+	} {
+		args := strings.Split(strings.ReplaceAll(line, "DIR", dir), ",")
+		runFloeAt(t, map[string]string{"FLOE_ADDR": address, "FLOE_CHECK": "true"}, args...)
+		if _, out, errs := runFloeAt(t, map[string]string{"FLOE_ADDR": address, "FLOE_DIFF": "true"}, args...); !strings.Contains(out+errs, want) {
+			t.Errorf("%s: got %s%s, want %q", line, out, errs, want)
+		}
+	}
+	_, err := os.Stat(dir + "/new")
+	if after, _ := mustRun(t, address, "history"); after != before || err == nil {
+		t.Errorf("a directory was created, or the history has become %s", after)
+	}
 }

@@ -27,7 +27,8 @@ func TestDiffChangesNothingOnAnyRelease(t *testing.T) {
 	const script = "create A B; link A B; link B A; policy set B --max-age 1h"
 	floe(0, script, "apply", "-")
 	for command, want := range map[string]string{
-		"destroy A": "- A to B\n- B to A\n- topic A\n", "unlink A B": "- A to B\n", "policy remove B": "", "policy set A --durable": "",
+		"destroy A": "- A to B\n- B to A\n- topic A\n", "unlink A B": "- A to B\n",
+		"policy remove B": "- policy B --max-age 1h\n", "policy set A --durable": "+ policy A --durable --keep 1h\n",
 	} {
 		args := strings.Fields(command + " --diff")
 		if out, _ := floe(0, "", args...); out != want {
@@ -75,7 +76,7 @@ func TestPreviewSettingThatACommandLacksIsRefused(t *testing.T) {
 	floe(0, "", "create", "A")
 	floe(2, "", "destroy", "A", "--config", check)
 	floe(0, "", "destroy", "A", "--config", check, "--diff")
-	floe(2, "", "access", "grant", "cert:app", "--config", diff)
+	floe(2, "", "create", "B", "--config", diff)
 	if out, _ := floe(0, "", "topics", "--config", diff); out != "A\n" {
 		t.Errorf("topics: %q", out)
 	}

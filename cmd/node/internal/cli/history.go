@@ -178,27 +178,35 @@ func runRevert(ctx context.Context, s *session, c *call) error {
 	if err := c.needFlags("revert", "to"); err != nil {
 		return err
 	}
-	req := api.Revert{To: uint64(c.number("to")), Check: true}
-	diff, err := s.client.Revert(ctx, req)
-	if err != nil {
-		return err
+	to := uint64(c.number("to"))
+	var diff api.Reverted
+	var nothing bool
+	report := func() error { return s.print(diff, func() { s.printReverted(diff, nothing) }) }
+	plan := func() (p preview, err error) {
+		diff, err = s.client.Revert(ctx, api.Revert{To: to, Check: true})
+		nothing = len(diff.Graph)+len(diff.Removed)+len(diff.Added) == 0
+		p = preview{report: report, refusal: errors.New("nothing was changed; --yes skips the confirmation")}
+		p.show = func(s *session) {
+			if !s.json {
+				s.printReverted(diff, nothing)
+			}
+		}
+		if !nothing {
+			p.consent = askAlways
+		}
+		return p, err
 	}
-	nothing := len(diff.Graph)+len(diff.Removed)+len(diff.Added) == 0
-	if !s.json {
-		s.printReverted(diff, nothing)
+	commit := func(bool) error {
+		if nothing {
+			return report()
+		}
+		done, err := s.client.Revert(ctx, api.Revert{To: to, Seen: diff.Seen})
+		if err != nil {
+			return err
+		}
+		return s.print(done, func() { s.linef("back to index %d, at index %d", done.To, done.Index) })
 	}
-	if c.bool("diff") || nothing {
-		return s.print(diff, func() {})
-	}
-	if confirmed := c.bool("yes") || s.confirm(fmt.Sprintf("revert to index %d?", req.To)); !confirmed {
-		return errors.New("nothing was changed; --yes skips the confirmation")
-	}
-	req.Check, req.Seen = false, diff.Seen
-	done, err := s.client.Revert(ctx, req)
-	if err != nil {
-		return err
-	}
-	return s.print(done, func() { s.linef("back to index %d, at index %d", done.To, done.Index) })
+	return s.runFlow(c, flow{plan: plan, alwaysPlans: true, commit: commit})
 }
 
 func (s *session) printReverted(r api.Reverted, nothing bool) {

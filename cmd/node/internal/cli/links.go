@@ -119,12 +119,16 @@ func runUnlink(ctx context.Context, s *session, c *call) error {
 		return err
 	case len(rest) > 0:
 		return usagef("`unlink' takes TO or --to-messages, not both")
-	case req.Messages:
-		return s.removeWithConsent(c, func(to *client.Client) error { return to.UnlinkMessages(ctx, req.From, req.To) })
-	case req.Cluster != "":
+	case req.Cluster != "" && !req.Messages:
 		req.To = req.Cluster + "/" + req.To
 	}
-	return s.removeWithConsent(c, func(to *client.Client) error { return to.Unlink(ctx, req.From, req.To) })
+	unlink := func(to *client.Client, target string) error {
+		if req.Messages {
+			return to.UnlinkMessages(ctx, req.From, target)
+		}
+		return to.Unlink(ctx, req.From, target)
+	}
+	return s.runFlow(c, s.removalFlow(c, []string{req.To}, unlink))
 }
 
 func addToMessages(f *pflag.FlagSet) {

@@ -2,6 +2,9 @@ package cli
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 
 	"floe/transport/http/api"
 )
@@ -29,6 +32,7 @@ func meidCommands() []*command {
 			short:   "delete MEIDs",
 			long:    "Delete MEIDs and print how many existed. Unknown ones are ignored.",
 			example: "floe meid del gnb_001_001_0000019b",
+			flags:   addDiffFlag,
 			run:     runDeleteMEIDs},
 	}
 }
@@ -63,11 +67,22 @@ func runSetMEIDs(ctx context.Context, s *session, c *call) error {
 }
 
 func runDeleteMEIDs(ctx context.Context, s *session, c *call) error {
-	changed, err := s.client.DeleteMEIDs(ctx, c.args)
-	if err != nil {
-		return err
+	plan := func() (preview, error) {
+		if i := slices.IndexFunc(c.args, func(meid string) bool { return strings.ContainsAny(meid, " \t\r\n|") }); i >= 0 {
+			return preview{}, fmt.Errorf("%q is not a valid MEID", c.args[i])
+		}
+		diff, err := s.client.DiffRoutes(ctx,
+			fmt.Sprintf("meid_map|start\nmme_del|%s\nmeid_map|end|%d\n", strings.Join(c.args, "\nmme_del|"), len(c.args)))
+		return removalPreview(diff.Removed), err
 	}
-	return s.printChanged(changed, "deleted")
+	commit := func(bool) error {
+		changed, err := s.client.DeleteMEIDs(ctx, c.args)
+		if err != nil {
+			return err
+		}
+		return s.printChanged(changed, "deleted")
+	}
+	return s.runFlow(c, flow{plan: plan, commit: commit})
 }
 
 func (s *session) printChanged(m api.MEIDsChanged, what string) error {

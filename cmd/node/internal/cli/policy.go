@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -57,7 +58,35 @@ throws an exception. Settings that are not given return to their defaults.`,
 }
 
 func runPolicyRemove(ctx context.Context, s *session, c *call) error {
-	return s.changeWithConsent(c, func(to *client.Client) error { return to.RemovePolicy(ctx, c.args[0]) })
+	var old fsm.Policy
+	if c.dryRun() || s.asks(c) {
+		old, _ = s.policyOf(ctx, c.args[0]) // the plan reports any error
+	}
+	remove := func(to *client.Client) error { return to.RemovePolicy(ctx, c.args[0]) }
+	return s.runFlow(c, s.requestFlow(c, remove, policyDiff(old, fsm.Policy{})...))
+}
+
+// policyOf returns the policy of a pattern, which is zero if there is none.
+func (s *session) policyOf(ctx context.Context, pattern string) (fsm.Policy, error) {
+	all, err := s.client.Policies(ctx)
+	if i := slices.IndexFunc(all, func(p api.Policy) bool { return p.Pattern == pattern }); i >= 0 {
+		return policyFrom(all[i]), nil
+	}
+	return fsm.Policy{}, err
+}
+
+// policyDiff returns the lines for a change of a policy. Either may be zero.
+func policyDiff(old, next fsm.Policy) (lines []string) {
+	if next.Durable {
+		next.Keep = cmp.Or(next.Keep, fsm.DefaultKeep)
+	}
+	if old != next && old.Pattern != "" {
+		lines = append(lines, "- policy "+old.String())
+	}
+	if old != next && next.Pattern != "" {
+		lines = append(lines, "+ policy "+next.String())
+	}
+	return lines
 }
 
 func runPolicySet(ctx context.Context, s *session, c *call) error {
@@ -68,24 +97,20 @@ func runPolicySet(ctx context.Context, s *session, c *call) error {
 	if err := p.Check(); err != nil {
 		return usagef("%v", err)
 	}
-	all, err := s.client.Policies(ctx)
+	old, err := s.policyOf(ctx, p.Pattern)
 	if err != nil {
 		return err
-	}
-	var old fsm.Policy
-	if i := slices.IndexFunc(all, func(other api.Policy) bool { return other.Pattern == p.Pattern }); i >= 0 {
-		old = policyFrom(all[i])
 	}
 	if old.Durable && !c.flags.Changed("durable") { // the user may only mean to add --max-age
 		return usagef("this replaces the durable policy of %s: add --durable to keep that, or --durable=false", p.Pattern)
 	}
 	var set api.Policy
-	err = s.changeWithConsent(c, func(to *client.Client) (err error) {
+	request := func(to *client.Client) (err error) {
 		set, err = to.SetPolicy(ctx, api.Policy{Pattern: p.Pattern, Durable: p.Durable,
 			KeepSeconds: p.Keep.Seconds(), MaxAgeSeconds: p.MaxAge.Seconds(), RetrySeconds: p.Retry.Seconds()})
 		return err
-	})
-	if err != nil || c.bool("diff") {
+	}
+	if err := s.runFlow(c, s.requestFlow(c, request, policyDiff(old, p)...)); err != nil || c.dryRun() {
 		return err
 	}
 	s.reportPolicy(ctx, old, policyFrom(set))

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,7 +84,12 @@ func runRecover(ctx context.Context, s *session, c *call) error {
 	if err := s.checkClusterIsDown(ctx, c, r); err != nil {
 		return err
 	}
-	if err := s.consent(ctx, c); err != nil {
+	showOnce := func(question *session) {
+		if s.json && !question.json {
+			question.printRecovery(r)
+		}
+	}
+	if err := cmp.Or(s.obtainConsent(c, preview{show: showOnce}), ctx.Err()); err != nil {
 		return err
 	}
 	saved, err := r.Recover(time.Now())
@@ -215,24 +220,6 @@ func (s *session) printLoss(r *cluster.Recovery) {
 	}
 	s.linef("changes that the others acknowledged after entry %d without this node are lost, "+
 		"and cannot be listed from here", r.Last)
-}
-
-var errNoConsent = errors.New("nothing was changed; add --yes to continue")
-
-// consent returns nil if --yes was given or the user confirms on a terminal.
-func (s *session) consent(ctx context.Context, c *call) error {
-	if c.bool("yes") {
-		return nil
-	}
-	if s.json || !isTerminal(s.in) {
-		return errNoConsent
-	}
-	fmt.Fprint(s.err, "type yes to continue: ")
-	line, err := bufio.NewReader(s.in).ReadString('\n')
-	if ctx.Err() != nil || err != nil || strings.TrimSpace(line) != "yes" {
-		return errors.New("nothing was changed")
-	}
-	return nil
 }
 
 // skipped is the JSON output of floe recover --skip.

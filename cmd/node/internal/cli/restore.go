@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/fsm"
 	"floe/transport/http/api"
 )
 
@@ -35,6 +36,7 @@ backup is read from standard input.`,
 			addDataDirFlag(f, "restore into the data directory `DIR` of a stopped node")
 			f.Bool("replace", false, "replace the state of a cluster that is in use, after listing and saving it")
 			f.Var(newText(""), "save", "new `FILE` for the state that --replace replaces; by default before-restore-TIME.backup")
+			addDiffFlag(f)
 			f.Bool("yes", false, "do not ask before replacing a state, widening access or taking over RMR applications")
 			f.Bool("standby", false, "be in standby even if the backup's cluster does not respond")
 			for _, name := range []string{"replace", "save", "yes"} {
@@ -81,7 +83,7 @@ func runRestore(ctx context.Context, s *session, c *call) error {
 	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.BadRequest && c.bool("standby") {
 		return fmt.Errorf("%w; a node of v0.6.0 or older takes --standby only together with --data", err)
 	}
-	if err != nil {
+	if err != nil || c.dryRun() {
 		return err
 	}
 	if warning := accessWarning(file.header, result.Access, c.bool("with-access")); warning != "" {
@@ -118,44 +120,46 @@ func (s *session) printRestored(c *call, r restoreResult) {
 }
 
 // restoreReplacing lists and saves the state of a running cluster, and then replaces it.
-func restoreReplacing(ctx context.Context, s *session, c *call, file backupFile) (restoreResult, error) {
+func restoreReplacing(ctx context.Context, s *session, c *call, file backupFile) (result restoreResult, err error) {
 	content, err := file.state()
 	if err != nil {
-		return restoreResult{}, fmt.Errorf("%w; nothing was changed", err)
+		return result, fmt.Errorf("%w; nothing was changed", err)
 	}
+	var planned api.Plan
+	plan := func() (preview, error) {
+		current, err := s.currentState(ctx)
+		if err == nil {
+			planned, err = s.planRestore(ctx, c, file, true)
+		}
+		if errors.Is(err, errors.ErrUnsupported) {
+			err = errOlderNode
+		}
+		return restorePreview(planned, askAlways, func(s *session) { s.printReplaced(current, content, planned) }), err
+	}
+	commit := func(bool) error {
+		result.Saved = cmp.Or(c.text("save"), "before-restore-"+time.Now().UTC().Format("20060102T150405.000Z")+".backup")
+		err := writeNew(result.Saved, func(to io.Writer) error { // clients may have made changes during the question
+			_, _, err := s.client.Backup(ctx, to)
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("save the current state (see --save): %w; nothing was changed", err)
+		}
+		result.Restored, err = s.restoreAsPlanned(ctx, c, file, planned)
+		if err != nil {
+			fprintf(s.err, "the earlier state is in %s\n", result.Saved)
+		}
+		return err
+	}
+	err = s.runFlow(c, flow{plan: plan, alwaysPlans: true, commit: commit})
+	return result, err
+}
+
+func (s *session) currentState(ctx context.Context) (*fsm.View, error) {
 	var data bytes.Buffer
 	header, _, err := s.client.Backup(ctx, &data)
 	if err != nil {
-		return restoreResult{}, err
+		return nil, err
 	}
-	current, err := backupFile{header, data.Bytes()}.state()
-	if err != nil {
-		return restoreResult{}, err
-	}
-	plan, err := s.planRestore(ctx, c, file, true)
-	if errors.Is(err, errors.ErrUnsupported) {
-		return restoreResult{}, errOlderNode
-	}
-	if err != nil {
-		return restoreResult{}, err
-	}
-	s.meter.stop()
-	s.printReplaced(current, content, plan)
-	s.printPlannedTakeover(plan.Takeover)
-	if err := s.consent(ctx, c); err != nil {
-		return restoreResult{}, withStandbyHint(err, plan.Takeover)
-	}
-	saved := cmp.Or(c.text("save"), "before-restore-"+time.Now().UTC().Format("20060102T150405.000Z")+".backup")
-	err = writeNew(saved, func(to io.Writer) error { // clients may have made changes during the question
-		_, _, err := s.client.Backup(ctx, to)
-		return err
-	})
-	if err != nil {
-		return restoreResult{}, fmt.Errorf("save the current state (see --save): %w; nothing was changed", err)
-	}
-	restored, err := s.restoreAsPlanned(ctx, c, file, plan)
-	if err != nil {
-		fprintf(s.err, "the earlier state is in %s\n", saved)
-	}
-	return restoreResult{restored, saved}, err
+	return backupFile{header, data.Bytes()}.state()
 }

@@ -15,7 +15,9 @@ import (
 	"floe/cluster"
 	"floe/cmd/node/internal/icebox"
 	"floe/fsm"
+	"floe/topics"
 	"floe/transport/delivery"
+	"floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
 	"floe/transport/rmr/manager"
@@ -52,20 +54,28 @@ func restoreIntoDir(ctx context.Context, s *session, c *call, file backupFile, d
 	state.Restoration.Key = fmt.Sprintf("%x", sha256.Sum256(file.data))
 	state.Restoration.AwaitsPeers = len(h.Addresses()) > 1
 	takeover := &api.Takeover{Apps: state.AppNames(), Standby: state.Distribution.Standby, Original: original}
-	if err := s.confirmRestoreIntoDir(ctx, c, r, content, takeover); err != nil {
+	planned, err := http.PlanRestore(cmp.Or(r.Replaced, &fsm.View{Graph: topics.New(content.Graph.Instance())}), content, withAccess)
+	if err != nil {
 		return restoreResult{}, err
 	}
-	if missing {
-		if r, err = openForRestore(dir); err != nil {
-			return restoreResult{}, err
+	planned.Takeover = takeover
+	var saved string
+	commit := func(shown bool) (err error) {
+		if !shown {
+			s.meter.stop()
+			s.printWarnings(planned.Warnings)
 		}
-		defer r.Close()
-		if len(r.Files) > 0 {
-			return restoreResult{}, fmt.Errorf("a node has used %s in the meantime; nothing was changed", dir)
+		switch {
+		case ctx.Err() != nil: // interrupted during the question
+			return errNotConfirmed
+		case missing:
+			return installInNewDir(dir, state)
 		}
+		saved, err = r.Install(state, time.Now())
+		return err
 	}
-	saved, err := r.Install(state, time.Now())
-	if err != nil {
+	plan := func() (preview, error) { return dirPreview(dir, r, content, planned), nil }
+	if err := s.runFlow(c, flow{plan: plan, alwaysPlans: true, commit: commit}); err != nil {
 		return restoreResult{}, err
 	}
 	links, subscribers := state.Graph.Totals()
@@ -98,31 +108,39 @@ func findOriginalOf(ctx context.Context, c *call, file backupFile, content *fsm.
 	return findOriginal(ctx, c, search)
 }
 
-// confirmRestoreIntoDir shows the plan. Replacing files always needs consent, and a take-over needs it on a terminal.
-func (s *session) confirmRestoreIntoDir(ctx context.Context, c *call, r *cluster.Restore, content *fsm.View, t *api.Takeover) error {
-	s.meter.stop()
+func installInNewDir(dir string, state *fsm.View) error {
+	r, err := openForRestore(dir)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
 	if len(r.Files) > 0 {
-		fprintf(s.err, "will be set aside in %s, with any undelivered events: %s\n", c.text("data"), strings.Join(r.Files, ", "))
-		s.printDurableEventsSetAside(c.text("data"))
+		return fmt.Errorf("a node has used %s in the meantime; nothing was changed", dir)
+	}
+	_, err = r.Install(state, time.Now())
+	return err
+}
+
+// dirPreview describes a restore into a directory. Replacing files always needs consent.
+func dirPreview(dir string, r *cluster.Restore, content *fsm.View, plan api.Plan) preview {
+	if len(r.Files) == 0 {
+		return restorePreview(plan, neverAsk, func(s *session) {
+			fprintf(s.err, "backup: %s\n", stateText(content))
+			s.printWarnings(plan.Warnings)
+		})
+	}
+	return restorePreview(plan, askAlways, func(s *session) {
+		fprintf(s.err, "will be set aside in %s, with any undelivered events: %s\n", dir, strings.Join(r.Files, ", "))
+		s.printDurableEventsSetAside(dir)
 		if r.Unreadable != nil {
 			fprintf(s.err, "these files do not hold a readable state, so their tokens and grants are not kept\n")
 		}
-	}
-	if err := s.printOfflinePlan(r.Replaced, content, c.bool("with-access")); err != nil {
-		return err
-	}
-	var declined error
-	switch {
-	case len(r.Files) > 0:
-		s.printPlannedTakeover(t)
-		declined = s.consent(ctx, c)
-	case s.asks(c) && takesOver(t):
-		declined = s.askAfter(func(s *session) { s.printPlannedTakeover(t) })
-	}
-	if declined != nil {
-		return withStandbyHint(declined, t)
-	}
-	return nil
+		if r.Replaced == nil {
+			s.printWarnings(plan.Warnings)
+		} else {
+			s.printReplaced(r.Replaced, content, plan)
+		}
+	})
 }
 
 // printDurableEventsSetAside counts the events that floe salvage would find in the spool of a data directory.

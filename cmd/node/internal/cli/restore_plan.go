@@ -9,8 +9,6 @@ import (
 	"strings"
 
 	"floe/fsm"
-	"floe/topics"
-	"floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -55,44 +53,29 @@ func (s *session) restoreAsPlanned(ctx context.Context, c *call, file backupFile
 
 // restoreIntoNew restores into a cluster that has had no changes. A terminal is asked before a gain of access or a take-over.
 func restoreIntoNew(ctx context.Context, s *session, c *call, file backupFile) (restored api.Restored, err error) {
-	var plan api.Plan
-	if s.asks(c) || c.bool("with-access") {
-		plan, err = s.planRestore(ctx, c, file, s.asks(c))
-	}
-	if s.asks(c) && err != nil && !errors.Is(err, errors.ErrUnsupported) { // a script gets the verdict of the restore itself
-		return restored, err
-	}
-	if s.asks(c) && (plan.NeedsConsent() || takesOver(plan.Takeover)) {
-		err := s.askAfter(func(s *session) {
-			s.printWarnings(plan.Warnings)
-			s.printPlannedTakeover(plan.Takeover)
-		})
-		if err != nil {
-			return restored, withStandbyHint(err, plan.Takeover)
+	var planned api.Plan
+	plan := func() (_ preview, err error) {
+		isShown := s.asks(c) || c.dryRun()
+		planned, err = s.planRestore(ctx, c, file, isShown)
+		if !isShown || errors.Is(err, errors.ErrUnsupported) { // a script gets the verdict of the restore itself
+			err = nil
 		}
-		plan.Warnings = nil
+		return restorePreview(planned, askIf(planned.NeedsConsent()), func(s *session) {
+			h := file.header
+			fprintf(s.err, "backup: %s\n", contentText(h.Topics, h.Links, h.Subscribers, h.Routes, h.MEIDs))
+			s.printWarnings(planned.Warnings)
+		}), err
 	}
-	restored, err = s.restoreAsPlanned(ctx, c, file, plan)
-	if err != nil {
-		return restored, err
-	}
-	s.meter.stop()
-	s.printWarnings(plan.Warnings)
-	return restored, nil
-}
-
-// printOfflinePlan lists on stderr what a restore of next does to a directory with the state old, which may be nil.
-func (s *session) printOfflinePlan(old, next *fsm.View, withAccess bool) error {
-	plan, err := http.PlanRestore(cmp.Or(old, &fsm.View{Graph: topics.New(next.Graph.Instance())}), next, withAccess)
-	if err != nil {
+	commit := func(shown bool) (err error) {
+		restored, err = s.restoreAsPlanned(ctx, c, file, planned)
+		if err == nil && !shown {
+			s.meter.stop()
+			s.printWarnings(planned.Warnings)
+		}
 		return err
 	}
-	if old == nil {
-		s.printWarnings(plan.Warnings)
-	} else {
-		s.printReplaced(old, next, plan)
-	}
-	return nil
+	err = s.runFlow(c, flow{plan: plan, alwaysPlans: c.bool("with-access"), commit: commit})
+	return restored, err
 }
 
 // printReplaced lists on stderr what a restore of next takes away from the state old.

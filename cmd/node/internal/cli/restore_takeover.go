@@ -19,12 +19,17 @@ func (s *session) printPlannedTakeover(t *api.Takeover) {
 	}
 }
 
-// withStandbyHint adds the alternative to the error of a declined restore.
-func withStandbyHint(declined error, t *api.Takeover) error {
-	if !takesOver(t) {
-		return declined
+// restorePreview adds the take-over to what show prints. A take-over needs the consent of a terminal.
+func restorePreview(plan api.Plan, needs consent, show func(*session)) preview {
+	p := preview{value: plan, consent: needs, show: func(s *session) {
+		show(s)
+		s.printPlannedTakeover(plan.Takeover)
+	}}
+	if takesOver(plan.Takeover) {
+		p.consent = max(needs, askTerminal)
+		p.alternative = "with --standby, a restore leaves the applications alone"
 	}
-	return fmt.Errorf("%w; with --standby, a restore leaves the applications alone", declined)
+	return p
 }
 
 // takeoverWarning returns what to do if the copy takes over RMR applications from an original that it has missed, or "".

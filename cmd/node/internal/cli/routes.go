@@ -47,6 +47,7 @@ stderr.`,
 			flags: func(f *pflag.FlagSet) {
 				addWithoutDefault(f, newNumber(0, 0, math.MaxInt64), "if-version",
 					"load only if the routes are at this version; 0: if nothing was ever loaded")
+				addDiffFlag(f)
 				f.Bool("leave-out", false, "skip invalid records, and a table or map with a wrong count; load the rest")
 			},
 			example: "floe routes load routes.txt\nfloe routes load --if-version 17 routes.txt",
@@ -191,6 +192,13 @@ func (s *session) diffRoutes(ctx context.Context, path, text string) (api.Routes
 func runLoadRoutes(ctx context.Context, s *session, c *call) error {
 	text, err := s.file(c.args[0], server.RoutesLimit)
 	if err != nil {
+		return err
+	}
+	if c.dryRun() && c.bool("leave-out") {
+		return usagef("--diff needs a valid file; floe routes check lists what --leave-out skips")
+	}
+	if c.dryRun() {
+		_, err := s.diffRoutes(ctx, c.args[0], text)
 		return err
 	}
 	var at *uint64

@@ -159,7 +159,7 @@ func (sh *shell) linkChanges(ctx context.Context, lines []scriptLine) (changes [
 		}
 		op := line.Words[0].Text
 		call, _, err := sh.parse(ctx, sh.commands[op], line.Words[1:])
-		if err != nil || call.bool("diff") {
+		if err != nil || call.dryRun() || sh.session.asks(call) {
 			break
 		}
 		req, err := linkRequest(call)

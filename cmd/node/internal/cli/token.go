@@ -37,6 +37,7 @@ If no administrator's token is left, run this on a node's machine with --data an
 				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "the token's role")
 				addWithoutDefault(f, newDuration(time.Hour), "ttl", "validity period; unlimited by default")
 				addPermissionFlags(f)
+				addDiffFlag(f)
 				addTokenOutFlag(f)
 				addDataDirFlag(f, "add an administrator through the data directory `DIR` of a node")
 			},
@@ -68,6 +69,15 @@ func addTokenOutFlag(f *pflag.FlagSet) {
 	markNotInherited(f, "out")
 }
 
+func tokenPreview(c *call, req api.NewToken) preview {
+	return preview{value: req, show: func(s *session) {
+		s.linef("+ token %s, with the role %s", req.Name, req.Role)
+		for _, action := range actions {
+			s.printEach("+ may "+action+" %s", c.list(action))
+		}
+	}}
+}
+
 func runTokenAdd(ctx context.Context, s *session, c *call) error {
 	req := api.NewToken{Name: c.args[0], Role: c.text("role")}
 	if c.flags.Changed("ttl") {
@@ -86,7 +96,11 @@ func runTokenAdd(ctx context.Context, s *session, c *call) error {
 	if usesDataDir(c.flags) && (!administrator || req.TTLSeconds != 0) {
 		return usagef("--data adds an administrator: give --role cluster, and neither a grant nor --ttl")
 	}
-	if err := s.newToken(ctx, c, req); err != nil || administrator {
+	err := s.runFlow(c, flow{
+		plan:   func() (preview, error) { return tokenPreview(c, req), nil },
+		commit: func(bool) error { return s.newToken(ctx, c, req) },
+	})
+	if err != nil || administrator || c.dryRun() {
 		return err
 	}
 	if req.Grant == nil {
@@ -195,11 +209,11 @@ func tokenEnd(t api.Token) string {
 func runTokenRemove(ctx context.Context, s *session, c *call) error {
 	s.takeJSONAsYes(c)
 	var removed api.Removed
-	err := s.changeWithConsent(c, func(to *client.Client) (err error) {
+	remove := func(to *client.Client) (err error) {
 		removed, err = to.RemoveToken(ctx, c.args[0])
 		return err
-	})
-	if err != nil || c.bool("diff") {
+	}
+	if err := s.runFlow(c, s.requestFlow(c, remove, "- token "+c.args[0])); err != nil || c.dryRun() {
 		return err
 	}
 	return s.print(removed, func() {})

@@ -63,9 +63,8 @@ func runCreate(ctx context.Context, s *session, c *call) error {
 }
 
 func runDestroy(ctx context.Context, s *session, c *call) error {
-	return s.each(c.args, func(name string) error {
-		return s.removeWithConsent(c, func(to *client.Client) error { return to.Destroy(ctx, name, c.bool("force")) })
-	})
+	destroy := func(to *client.Client, name string) error { return to.Destroy(ctx, name, c.bool("force")) }
+	return s.runFlow(c, s.removalFlow(c, c.args, destroy))
 }
 
 // each calls do for every name. If there are several names, a refusal is only a warning, as in icestormadmin. Any other
@@ -103,5 +102,6 @@ func runUnsubscribe(ctx context.Context, s *session, c *call) error {
 	if c.args[1] == "" {
 		return usagef("`unsubscribe' needs the identity of a subscriber")
 	}
-	return s.removeWithConsent(c, func(to *client.Client) error { return to.Unsubscribe(ctx, c.args[0], c.args[1]) })
+	unsubscribe := func(to *client.Client, identity string) error { return to.Unsubscribe(ctx, c.args[0], identity) }
+	return s.runFlow(c, s.removalFlow(c, c.args[1:], unsubscribe))
 }
