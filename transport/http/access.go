@@ -132,6 +132,15 @@ func (a *requestInfo) authorize() error {
 	return nil
 }
 
+// require raises the role that the request needs, also for later decisions. A handler must call it before it shares
+// the request's context.
+func (a *requestInfo) require(role fsm.Role) error {
+	stricter := *a.endpoint
+	stricter.role = role
+	a.endpoint = &stricter
+	return a.check(a.passed.Load())
+}
+
 // check applies the role and the rule of the endpoint.
 func (a *requestInfo) check(d *auth.Decision) error {
 	if err := a.control.checkRole(d, a.endpoint.role); err != nil {

@@ -23,11 +23,10 @@ var filesLimit = jsonLimit{routesLimit, 10_000}
 
 // applyService exports the configuration, and applies scripts, route files and undo files.
 type applyService struct {
-	replica  *replica
-	routes   *routeService
-	clusters Clusters
-	planner  *planner
-	grants   *grantService
+	replica *replica
+	routes  *routeService
+	planner *planner
+	grants  *grantService
 }
 
 // apply changes the graph to match a script, atomically.
@@ -41,6 +40,11 @@ func (s *applyService) apply(ctx context.Context, r *http.Request, req api.Apply
 }
 
 func (s *applyService) applyFiles(ctx context.Context, r *http.Request, req api.ApplyFiles) (api.Applied, error) {
+	if !req.Check || slices.ContainsFunc(req.Files, isUndoFile) { // the verdict on an undo file can reveal grants
+		if err := infoOf(r).require(fsm.RoleOperate); err != nil {
+			return api.Applied{}, err
+		}
+	}
 	if err := checkApply(req); err != nil {
 		return api.Applied{}, err
 	}
@@ -112,23 +116,28 @@ func (s *applyService) plan(ctx context.Context, r *http.Request, d *desired, re
 		p.requester = requester(r, s.grants.tls)
 		p.census = func() *census { return s.grants.census(ctx, p.after) }
 	}
+	plans := *s.planner
+	if accessOf(r).Role.Includes(fsm.RoleOperate) {
+		p.recreated = p.recreatedTargets(ctx, plans.clusters, d)
+	} else {
+		plans.clusters = &assumedClusters{plan: p}
+	}
 	p.discover = func(name string, addresses []string) (fsm.Peer, error) {
-		return s.clusters.Discover(ctx, name, addresses)
+		return plans.clusters.Discover(ctx, name, addresses)
 	}
 	found := map[[2]string]topics.Remote{}
 	p.remote = func(cluster, name string) (to topics.Remote, err error) {
 		to, known := found[[2]string{cluster, name}]
-		switch early, ok := s.clusters.(peerTopics); {
+		switch early, ok := plans.clusters.(peerTopics); {
 		case known:
 		case ok && p.peers[cluster].ID != "":
 			to, err = early.TopicOf(ctx, p.peers[cluster], name)
 		default:
-			to, err = remoteTopic(ctx, s.clusters, cluster, name)
+			to, err = remoteTopic(ctx, plans.clusters, cluster, name)
 		}
 		found[[2]string{cluster, name}] = to // an error ends the plan
 		return to, err
 	}
-	p.recreated = p.recreatedTargets(ctx, s.clusters, d)
 	if err := p.compare(d, s.routes.refuseReserved); err != nil {
 		return nil, err
 	}
@@ -136,7 +145,7 @@ func (s *applyService) plan(ctx context.Context, r *http.Request, d *desired, re
 		return nil, err
 	}
 	p.out.NeedsUndoFile = req.Check && len(p.undoOps(p.permissions)) > 0
-	if err := p.report(s.planner.harm(ctx, p.all, p.after, "")); err != nil {
+	if err := p.report(plans.harm(ctx, p.all, p.after, "")); err != nil {
 		return nil, err
 	}
 	return p, p.describe(ctx)
@@ -160,10 +169,10 @@ func (s *applyService) commit(ctx context.Context, r *http.Request, p *applyPlan
 			first = result.Index
 		}
 	}
-	if len(p.pruned) > 0 && p.revertible && s.canRevert(ctx, first-1) {
+	if p.removes() && p.revertible && s.canRevert(ctx, first-1) {
 		p.out.RevertTo = first - 1
 	}
-	if len(p.pruned) > 0 && p.revertible && r.Header.Get(undoHeader) != "" {
+	if p.removes() && p.revertible && r.Header.Get(undoHeader) != "" {
 		file, _ := encodeUndo(p.after, p.inverse(p.permissions)) // on an error, the revert remains
 		p.out.Undo = string(file)
 	}

@@ -96,10 +96,10 @@ func subscribeOp(topic, name, owner string) fsm.Op {
 }
 
 const (
-	routeToB = "newrt|start\nmse|1000|-1|topic:B\nnewrt|end|1\n"
-	routeOut = "newrt|start\nmse|1000|-1|h:1\nnewrt|end|1\n"
-	oneMEID  = "meid_map|start\nmme_ar|h:1|m1\nmeid_map|end|1\n"
-	twoMEIDs = "meid_map|start\nmme_ar|h:1|m1 m2\nmeid_map|end|1\n"
+	routeToB = "newrt|start\nmse|1000|-1|topic:B\nnewrt|end\n"
+	routeOut = "newrt|start\nmse|1000|-1|h:1\nnewrt|end\n"
+	oneMEID  = "meid_map|start\nmme_ar|h:1|m1\nmeid_map|end\n"
+	twoMEIDs = "meid_map|start\nmme_ar|h:1|m1 m2\nmeid_map|end\n"
 )
 
 // configured returns a cluster that has something of each kind.
@@ -122,8 +122,10 @@ func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 	if got := w.applyFiles(t, pruning(empty)); got.Index != 1 || got.Warnings != nil {
 		t.Errorf("the export of an empty cluster: %+v", got)
 	}
-	if w.applyFiles(t, files("routes", empty.Files[1].Text, "meids", oneMEID)); !w.group.View().Routes.MapOnly {
-		t.Error("an empty table was loaded")
+	for _, table := range []string{empty.Files[1].Text, "newrt|start\nnewrt|end|0\n"} {
+		if w.applyFiles(t, files("routes", table, "meids", oneMEID)); !w.group.View().Routes.MapOnly {
+			t.Errorf("%q loaded an empty table", table)
+		}
 	}
 	first := w.applyFiles(t, want)
 	if len(first.Warnings) != 1 || !strings.Contains(first.Warnings[0], "token:ci matches no known") {
@@ -133,6 +135,7 @@ func TestExportAppliedToAnEmptyClusterGivesTheSameBytes(t *testing.T) {
 	if again := w.applyFiles(t, pruning(want)); again.Index != first.Index || again.RevertTo != 0 {
 		t.Errorf("a second apply: %+v", again)
 	}
+	w.applyFiles(t, files("r", "newrt|start\nnewrt|end\n"))
 	empty.AllowEmpty = true
 	empty.AllowWidening = true
 	w.applyFiles(t, pruning(empty))

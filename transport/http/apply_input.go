@@ -61,6 +61,8 @@ func (p place) error(err error) error { return p.file.wrap(lineError(p.line, err
 
 func findingText(f routing.Finding) string { return strings.Replace(f.String(), "warning: ", "", 1) }
 
+func isUndoFile(f api.File) bool { return strings.HasPrefix(f.Content(), undoMagic) }
+
 // parseFiles parses scripts and undo files, and sets route files aside. If size is not nil, it first checks large
 // scripts with it.
 func parseFiles(files []api.File, size func(text string) error) (*desired, error) {
@@ -68,7 +70,7 @@ func parseFiles(files []api.File, size func(text string) error) (*desired, error
 	for _, file := range files {
 		f := &inputFile{name: file.Name, text: file.Content(), alone: len(files) == 1}
 		var err error
-		switch isUndo := strings.HasPrefix(f.text, undoMagic); {
+		switch isUndo := isUndoFile(file); {
 		case isUndo && !f.alone:
 			err = errorf(api.BadRequest, "an undo file must be applied by itself")
 		case isUndo:
@@ -156,7 +158,7 @@ func commentHint(words ...string) string {
 	return ""
 }
 
-// checkTopicWords refuses a create command that seems to have swallowed a comment, and warns if it seems to have
+// checkTopicWords refuses a create command that seems to have swallowed a comment or a flag, and warns if it seems to have
 // swallowed the next command. An export has one topic per command, and so passes.
 func (d *desired) checkTopicWords(at place, names []script.Word) error {
 	if len(names) < 2 {
@@ -165,6 +167,9 @@ func (d *desired) checkTopicWords(at place, names []script.Word) error {
 	for _, w := range names {
 		if hint := commentHint(w.Text); hint != "" && !w.Quoted {
 			return lineError(at.line, fmt.Sprintf("%.100q and the words after it would be topics%s, or quote the name", w.Text, hint))
+		}
+		if strings.HasPrefix(w.Text, "--") && !w.Quoted {
+			return lineError(at.line, fmt.Sprintf("create has no flags, so %.100q would be a topic; use policy set, or quote the name", w.Text))
 		}
 	}
 	for _, w := range names[1:] {

@@ -87,6 +87,12 @@ func (p *applyPlan) prunes(kind, topic string) bool {
 	return true
 }
 
+// removes reports whether the described plan takes anything away.
+func (p *applyPlan) removes() bool {
+	isRemoval := func(c api.Change) bool { return c.Op == "destroy" || c.Op == "unlink" }
+	return len(p.out.Removed) > 0 || slices.ContainsFunc(p.out.Changes, isRemoval)
+}
+
 // compare plans the ops for the files.
 func (p *applyPlan) compare(d *desired, refuseReserved bool) error {
 	if d.undo != nil {
@@ -241,19 +247,20 @@ func (p *applyPlan) describe(ctx context.Context) error {
 	if len(p.req.Only)+len(p.req.Match) > 0 && p.after.Routes.Loaded.Table.Digest() != p.all.Routes.Loaded.Table.Digest() {
 		p.warn("--only and --match do not limit route files: a full table (newrt) replaces all loaded routes")
 	}
-	if !p.req.Check && p.req.IfPlan == "" {
-		return nil
-	}
+	needsID := p.req.Check || p.req.IfPlan != ""
 	var parts []string
-	if len(out.Changes)+len(out.Removed)+len(out.Added) > 0 {
+	if needsID && len(out.Changes)+len(out.Removed)+len(out.Added) > 0 {
 		receivers := p.transition().Losses(ctx) // without counts, which keep changing
 		parts = append(parts, fingerprint(p.all.ClusterID, out.Changes, out.Removed, out.Added, receivers))
 	}
 	if p.routes != nil {
 		diff := p.routesDiff()
-		if parts = append(parts, diff.Plan()); p.req.Check {
-			out.Removed, out.Added = append(out.Removed, diff.Removed...), append(out.Added, diff.Added...)
-		}
+		parts = append(parts, diff.Plan())
+		out.Removed = append(out.Removed, diff.Removed...)
+		out.Added = append(out.Added, diff.Added...)
+	}
+	if !needsID {
+		return nil
 	}
 	out.Plan = cmp.Or(strings.Join(parts, "-"), noChange)
 	if p.req.IfPlan != "" && len(linesNotIn(strings.Split(p.req.IfPlan, "-"), parts)) > 0 {

@@ -71,6 +71,10 @@ func (p *applyPlan) planRoutes(d *desired, refuseReserved bool) error {
 	if first >= 0 && len(u.Blocks[first].Records) == 0 && p.all.Routes.Loaded.Table.Len() == 0 {
 		u.Blocks = slices.Delete(u.Blocks, first, first+1)
 	}
+	isEmptyTable := func(b routing.Block) bool { return b.Kind != routing.MapUpdate && len(b.Records) == 0 }
+	if p.req.Prune && !hasBlock(u, routing.FullTable) && slices.ContainsFunc(u.Blocks, isEmptyTable) {
+		p.warn("the files have no full table (newrt), so the loaded routes stay; floe export writes them")
+	}
 	p.routes = &fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(u)}
 	return nil
 }

@@ -228,7 +228,7 @@ func (p *applyPlan) grants(d *desiredSettings) ([]fsm.Op, error) {
 
 func (p *applyPlan) checkAdministrator() error {
 	if p.requester == nil {
-		return errorf(api.Forbidden, "grants need the role %s; nothing was changed", fsm.RoleCluster)
+		return errorf(api.Forbidden, "grants need the role %s; nothing was changed. Name only the files without grants", fsm.RoleCluster)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"floe/fsm"
+	"floe/routing"
 	"floe/topics/access"
 	"floe/transport/http/api"
 	"floe/transport/http/draw"
@@ -33,9 +34,7 @@ func (s *applyService) export(ctx context.Context, r *http.Request) (api.Export,
 	add := func(name, none string, lines []string) {
 		out.Files = append(out.Files, api.NewFile(name, cmp.Or(strings.Join(lines, "\n"), none)+"\n"))
 	}
-	routes := string(v.Routes.Loaded.AppendText(nil))
-	meids := strings.Index(routes, "\nmeid_map|") + 1
-	out.Files = append(out.Files, api.NewFile("routes.txt", routes[:meids]), api.NewFile("meids.txt", routes[meids:]))
+	out.Files = append(out.Files, exportRoutes(v.Routes.Loaded)...)
 	add("clusters.txt", "clusters none", clusterLines(v))
 	add("policies.txt", "policy none", policyLines(v))
 	if isAdministrator(r) {
@@ -49,6 +48,22 @@ func (s *applyService) export(ctx context.Context, r *http.Request) (api.Export,
 	}
 	return out, nil
 }
+
+// noTable is a route file that changes nothing. An empty full table would remove the routes that are loaded later.
+const noTable = "# No routes were loaded. To keep the whole table here, change updatert to newrt.\nupdatert|start\nupdatert|end\n"
+
+func exportRoutes(loaded routing.State) []api.File {
+	text := string(loaded.AppendText(nil))
+	meids := strings.Index(text, "\nmeid_map|") + 1
+	table := noTable
+	if loaded.Table.Len() > 0 {
+		table = withoutCount(text[:meids])
+	}
+	return []api.File{api.NewFile("routes.txt", table), api.NewFile("meids.txt", withoutCount(text[meids:]))}
+}
+
+// withoutCount removes the count that ends a table or map, because an edit or a merge would make it wrong.
+func withoutCount(block string) string { return block[:strings.LastIndexByte(block, '|')] + "\n" }
 
 func isAdministrator(r *http.Request) bool { return accessOf(r).Role.Includes(fsm.RoleCluster) }
 

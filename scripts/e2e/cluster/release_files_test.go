@@ -19,7 +19,10 @@ import (
 // farHost is the address of the other cluster that an export names; see spoolHost.
 const farHost = "127.254.0.6"
 
-// exportedLines returns the files of an export by name, without their comments.
+// endCount matches the end of a table or map, to which releases up to v0.6.0 add a count.
+var endCount = regexp.MustCompile(`^(\w+\|end)\|\d+`)
+
+// exportedLines returns the files of an export by name, without their comments and counts.
 func exportedLines(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -28,7 +31,7 @@ func exportedLines(t *testing.T, dir string) map[string]string {
 	for _, e := range entries {
 		for line := range strings.Lines(harness.ReadFile(t, filepath.Join(dir, e.Name()))) {
 			if !strings.HasPrefix(line, "#") {
-				files[e.Name()] += line
+				files[e.Name()] += endCount.ReplaceAllString(line, "$1")
 			}
 		}
 	}

@@ -126,7 +126,7 @@ type Applied struct {
 	Applied bool `json:"applied"`
 	// Index is the Raft index that the response reflects.
 	Index uint64 `json:"index"`
-	// Removed and Added are lines of an export: clusters, policies, grants and, in a dry run, routes and MEIDs.
+	// Removed and Added are lines of an export: clusters, policies, grants, routes and MEIDs.
 	Removed []string `json:"removed,omitempty"`
 	Added   []string `json:"added,omitempty"`
 	// Routes is set if routes or MEIDs were changed.
@@ -139,14 +139,14 @@ type Applied struct {
 	Gains []Gain `json:"gains,omitempty"`
 	// Refusal is set in a dry run if the real apply would be refused because pruning widens access.
 	Refusal string `json:"refusal,omitempty"`
-	// Undo is an undo file that takes back this apply alone. It is set after pruning, if the request had the header
+	// Undo is an undo file that takes back this apply alone. It is set after a removal, if the request had the header
 	// Floe-Undo and no file was due before the change.
 	Undo string `json:"undo,omitempty"`
 	// Plan identifies the changes of a dry run.
 	Plan string `json:"plan,omitempty"`
 	// NeedsUndoFile is true in a dry run if the change removes or replaces something that a revert cannot restore.
 	NeedsUndoFile bool `json:"needs_undo_file,omitempty"`
-	// RevertTo is set if something was pruned, and a revert to this index undoes it and all later changes.
+	// RevertTo is set if something was removed, and a revert to this index undoes it and all later changes.
 	RevertTo uint64   `json:"revert_to,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 }

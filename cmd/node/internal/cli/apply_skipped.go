@@ -1,23 +1,22 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 
+	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/textfile"
+	"floe/transport/http"
 	"floe/transport/http/api"
 )
 
 var (
-	// neverInput matches the names of documentation and of version control's directories, which may quote commands.
-	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|.*\.md|\.git|\.hg|\.svn|\.jj)$`)
-	// commandStart matches the start of a command or a route table, also in a file that has syntax errors.
+	// neverInput matches the names of documentation, hidden files and backups, whose commands are not meant to apply.
+	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|\..*|.*~|#.*#|.*\.(md|orig|rej|bak|old|save|swp))$`)
+	// commandStart matches the start of a command or a route table. A file without one need not be parsed.
 	commandStart = regexp.MustCompile(`(?m)(^|;|\r|\*/)[ \t]*((create|link)[ \t]+[^\s=]|clusters[ \t]+(add|none)\b|` +
 		`policy[ \t]+(set|none)\b|access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
 )
@@ -63,9 +62,6 @@ func (v visitedPaths) add(path string) (isNew bool, err error) {
 // search returns an error for the first unvisited file at or below path that holds commands or cannot be read.
 func (v visitedPaths) search(path string) error {
 	isNew, err := v.add(path)
-	if errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(filepath.Base(path), ".") {
-		return nil // an editor's lock, which is a link to nothing
-	}
 	if !isNew {
 		return err
 	}
@@ -93,15 +89,25 @@ func (v visitedPaths) search(path string) error {
 	return nil
 }
 
+// checkNoCommands returns an error if the whole file is a valid script or route file.
 func checkNoCommands(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), searchedBytes))
-	if commandStart.Match(text) {
+	r := textfile.NewReader(f)
+	head, err := io.ReadAll(io.LimitReader(r, searchedBytes))
+	if err != nil || !commandStart.Match(head) {
+		return err
+	}
+	rest, err := io.ReadAll(io.LimitReader(r, server.RoutesLimit))
+	if err != nil {
+		return err
+	}
+	file := api.NewFile(path, string(head)+string(rest))
+	if _, invalid := http.CheckFiles(api.ApplyFiles{Files: []api.File{file}}); invalid == nil {
 		return fmt.Errorf("%s holds commands", path)
 	}
-	return err
+	return nil
 }

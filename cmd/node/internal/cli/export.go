@@ -88,7 +88,15 @@ func (s *session) exportFiles(ctx context.Context, dir string) error {
 }
 
 // writeExported replaces a file atomically. It keeps the file's permissions; a new file gets those of its directory.
+// If path is a symbolic link, it replaces the target.
 func writeExported(path, content string) error {
+	if _, err := os.Readlink(path); err == nil {
+		target, err := filepath.EvalSymlinks(path)
+		if err != nil {
+			return fmt.Errorf("cannot follow the link %s: %w", path, err)
+		}
+		path = target
+	}
 	like, err := os.Stat(path)
 	if err != nil {
 		like, err = os.Stat(filepath.Dir(path))
