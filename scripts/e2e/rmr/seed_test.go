@@ -53,7 +53,7 @@ func TestRMRDocExampleWithWrongCountLoadsOnlyItsTable(t *testing.T) {
 	for _, command := range []string{"check", "load"} {
 		o := n.Floe("routes", command, file)
 		if output := o.Stdout + o.Stderr; o.Exit != 1 || !strings.Contains(output, "line 14") || !strings.Contains(output, finding) ||
-			!strings.Contains(output, "--leave-out") {
+			!strings.Contains(output, "correct or delete the count") {
 			t.Errorf("%v, want exit 1, the finding on line 14 and a hint", o)
 		}
 	}

@@ -196,7 +196,7 @@ func (s *session) applyRoutes(ctx context.Context, c *call, path, text string) e
 	case c.bool("check"):
 		return s.checkRoutes(ctx, text)
 	}
-	return s.loadRoutes(ctx, path, text, nil)
+	return s.applyRouteFile(ctx, path, text)
 }
 
 // inputFiles reads the files and directories that args name.
@@ -238,7 +238,7 @@ func (s *session) filesIn(dir string, args []string) (paths []string, err error)
 		case isApplied(e.Name()):
 			paths = append(paths, path)
 		case slices.ContainsFunc(args, func(arg string) bool { return filepath.Clean(arg) == path }):
-		case !strings.HasPrefix(e.Name(), ".") && !neverInput.MatchString(e.Name()):
+		case !neverInput.MatchString(e.Name()):
 			fprintf(s.err, "warning: skipped %s, which is no *.txt or *.rt file\n", path)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -135,8 +136,8 @@ func (s *session) checkRoutes(ctx context.Context, text string) error {
 			s.linef("the route file is valid: %s, %s",
 				api.Plural(checked.Routes, "route"), api.Plural(checked.MEIDs, "MEID"))
 		} else {
-			if loadsInPart(text) {
-				s.linef("routes load --leave-out skips the invalid records and loads the rest")
+			if hint := repairHint(text); hint != "" {
+				s.linef("%s", hint)
 			}
 			s.linef("the route file would be refused")
 		}
@@ -161,10 +162,17 @@ func checkRoutesOffline(text string) (api.Checked, error) {
 	return checked, nil
 }
 
-// loadsInPart reports whether a route file has errors that --leave-out skips, and no others.
-func loadsInPart(text string) bool {
-	return routing.Parse(text, routing.Options{}).Err() != nil &&
-		routing.Parse(text, routing.Options{LeaveOut: true}).Err() == nil
+// repairHint returns advice for an invalid route file, or "". For a wrong count, --leave-out would skip a whole table.
+func repairHint(text string) string {
+	parsed := routing.Parse(text, routing.Options{})
+	switch {
+	case parsed.Err() == nil:
+	case slices.ContainsFunc(parsed.Findings, func(f routing.Finding) bool { return f.Code == routing.BadCount }):
+		return "if no record is missing, correct or delete the count"
+	case routing.Parse(text, routing.Options{LeaveOut: true}).Err() == nil:
+		return "routes load --leave-out skips the invalid records and loads the rest"
+	}
+	return ""
 }
 
 func runDiffRoutes(ctx context.Context, s *session, c *call) error {
@@ -234,12 +242,23 @@ func (s *session) withCheckHint(path string, err error) error {
 // loadRoutes loads the route file text, read from path. If at is not nil, the routes must be at that version.
 func (s *session) loadRoutes(ctx context.Context, path, text string, at *uint64) error {
 	loaded, err := s.client.LoadRoutes(ctx, text, at)
-	if refused, ok := errors.AsType[*api.Error](s.withCheckHint(path, err)); ok && refused.Line > 0 && loadsInPart(text) {
-		hinted := *refused
-		hinted.Message += "; routes load --leave-out skips what is invalid and loads the rest"
-		return &hinted
+	if err != nil {
+		return s.withRepairHint(path, text, err)
 	}
-	return s.printLoaded(path, loaded, err)
+	return s.printLoaded(path, loaded, nil)
+}
+
+// withRepairHint is like withCheckHint, and adds the repairHint of the file.
+func (s *session) withRepairHint(path, text string, err error) error {
+	refused, ok := errors.AsType[*api.Error](s.withCheckHint(path, err))
+	if !ok || refused.Line == 0 {
+		return err
+	}
+	hinted := *refused
+	if hint := repairHint(text); hint != "" {
+		hinted.Message += "; " + hint
+	}
+	return &hinted
 }
 
 func (s *session) printLoaded(path string, loaded api.Loaded, err error) error {
