@@ -32,6 +32,7 @@ type planner struct {
 // transition returns the change between two complete states, as the caller may see it.
 func (p *planner) transition(ctx context.Context, before, after *fsm.View) plan.Transition {
 	t := plan.Transition{Before: before, After: after, Viewer: permissionsIn(ctx), TLS: p.tls, Certificates: p.census(ctx, before).holders}
+	t.Now = time.Now().UnixNano()
 	t.Queued = func(topic *topics.Topic, serial uint64) *api.Discarded { return p.backlogs.Queued(ctx, topic, serial) }
 	if reporter, ok := p.clusters.(policyReporter); ok {
 		t.Ordinary = func(to topics.Remote) bool { return reporter.Ordinary(ctx, to) }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"floe/fsm"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/topics/subject"
 	"floe/transport/http/api"
 )
@@ -16,7 +18,10 @@ import (
 // maxLinkWarnings limits the warnings about links, and the questions to other clusters.
 const maxLinkWarnings = 10
 
-func (t Transition) changesPolicies() bool { return !slices.Equal(t.Before.Policies, t.After.Policies) }
+// mayHaveDurableEvents reports whether a topic was durable before the change, or so recently that its backlog still is.
+func (t Transition) mayHaveDurableEvents(topic string) bool {
+	return t.Before.MayHaveDurableEvents(topic, t.Now)
+}
 
 // weakens reports whether the new policy may discard a queued durable event that the old one kept. If durability ends,
 // the old Keep and Retry still apply to those events.
@@ -24,18 +29,17 @@ func weakens(old, next fsm.Policy) bool {
 	expiresSooner := next.MaxAge > 0 && (old.MaxAge == 0 || next.MaxAge < old.MaxAge)
 	endsRetry := old.Retry > 0 && next.Retry == 0
 	givesUpSooner := next.Durable && (next.Keep < old.Keep || endsRetry)
-	return old.Durable && (expiresSooner || givesUpSooner)
+	return expiresSooner || givesUpSooner
 }
 
 // atRisk counts the queued events of the topics whose policy weakens.
 func (t Transition) atRisk(ctx context.Context) (all []api.Discarded) {
-	if !t.changesPolicies() {
-		return nil
-	}
 	var weakened []backlogs
-	for topic := range t.After.Graph.WithReceivers() {
-		existed := t.Before.Graph.ID(topic.Name) == topic.ID
-		if existed && weakens(t.Before.PolicyOf(topic.Name), t.After.PolicyOf(topic.Name)) {
+	for _, topic := range matching(t.After.Graph, t.changedPatterns()) {
+		if !hasQueues(topic) || t.Before.Graph.ID(topic.Name) != topic.ID {
+			continue
+		}
+		if weakens(t.Before.PolicyOf(topic.Name), t.After.PolicyOf(topic.Name)) && t.mayHaveDurableEvents(topic.Name) {
 			weakened = append(weakened, backlogs{topic, allReceivers})
 		}
 	}
@@ -47,16 +51,17 @@ func (t Transition) atRisk(ctx context.Context) (all []api.Discarded) {
 	return all
 }
 
+func hasQueues(t *topics.Topic) bool {
+	return len(t.Subscriptions) > 0 || slices.ContainsFunc(t.Links, func(l topics.Link) bool { return l.Remote != nil })
+}
+
 func riskWarning(d api.Discarded) string {
 	return "the weaker policy may discard " + strings.TrimPrefix(d.String(), "discarded ")
 }
 
 // policyWarnings names the settings that a replaced policy gives up, which its author may just have left out.
 func (t Transition) policyWarnings() (all []string) {
-	before := map[string]fsm.Policy{}
-	for _, p := range t.Before.Policies {
-		before[p.Pattern] = p
-	}
+	before := byPattern(t.Before.Policies)
 	for _, is := range t.After.Policies {
 		was := before[is.Pattern]
 		if is.Durable && is.Keep < was.Keep {
@@ -87,56 +92,96 @@ func (t Transition) EndsDurability(from, to string, remote *topics.Remote) bool 
 	return t.Ordinary != nil && t.Ordinary(*remote)
 }
 
+// sourcedLink is a link with the name of its source.
+type sourcedLink struct {
+	from string
+	topics.Link
+}
+
 // linkWarnings names the first few links that now end durability.
 func (t Transition) linkWarnings() (all []string) {
+	if !slices.ContainsFunc(t.After.Policies, func(p fsm.Policy) bool { return p.Durable }) {
+		return nil
+	}
+	links := append(t.newDurableLinks(), t.linksOfSetTopics()...)
+	slices.SortFunc(links, func(a, b sourcedLink) int {
+		return cmp.Or(strings.Compare(a.from, b.from), cmp.Compare(a.Serial, b.Serial))
+	})
 	questions := 0
-	for _, from := range t.durableSources() {
-		for _, l := range t.After.VisibleLinks(t.Viewer, from) {
-			to, _ := LinkName(t.After, l)
-			if !t.concernsLink(from.Name, to, l) {
+	for _, l := range slices.Compact(links) {
+		if l.Remote != nil {
+			questions++
+			if questions > maxLinkWarnings {
 				continue
 			}
-			if l.Remote != nil {
-				questions++
-				if questions > maxLinkWarnings {
-					continue
-				}
-			}
-			if t.EndsDurability(from.Name, to, l.Remote) {
-				all = append(all, api.Link{From: from.Name, To: to}.DurabilityWarning())
-			}
-			if len(all) == maxLinkWarnings {
-				return all
+		}
+		if to, _ := LinkName(t.After, l.Link); t.EndsDurability(l.from, to, l.Remote) {
+			all = append(all, api.Link{From: l.from, To: to}.DurabilityWarning())
+		}
+		if len(all) == maxLinkWarnings {
+			break
+		}
+	}
+	return all
+}
+
+// newDurableLinks returns the visible links that the change adds to durable topics.
+func (t Transition) newDurableLinks() (all []sourcedLink) {
+	for _, name := range t.changedTopics(t.After) {
+		_, is := t.After.Graph.Difference(t.Before.Graph, name)
+		if is == nil || len(is.Links) == 0 || !t.After.PolicyOf(name).Durable {
+			continue
+		}
+		for _, l := range t.After.VisibleLinks(t.Viewer, is) {
+			if t.Before.Graph.FindLink(name, t.After.Graph.TargetIdentity(l)) == nil {
+				all = append(all, sourcedLink{name, l})
 			}
 		}
 	}
 	return all
 }
 
-// durableSources returns the durable topics whose links the change may concern.
-func (t Transition) durableSources() (all []*topics.Topic) {
-	switch {
-	case len(t.After.Policies) == 0:
-	case t.changesPolicies() || t.Pattern != "":
-		all = slices.Collect(t.After.VisibleTo(t.Viewer).Graph.All())
-	default:
-		for _, name := range t.changedTopics() {
-			if _, is := t.After.Graph.Difference(t.Before.Graph, name); is != nil {
-				all = append(all, is)
-			}
+// linksOfSetTopics returns visible local links of the topics whose durability the change sets: those that leave a durable
+// topic, and those that lead to an ordinary one.
+func (t Transition) linksOfSetTopics() (all []sourcedLink) {
+	patterns := t.changedPatterns()
+	if t.Pattern != "" && !slices.Contains(patterns, t.Pattern) {
+		patterns = append(patterns, t.Pattern)
+	}
+	for _, topic := range matching(t.After.Graph, patterns) {
+		if len(topic.Links)+len(topic.From) == 0 || !t.Viewer.Allows(access.See, topic.Name) {
+			continue
+		}
+		durable := t.After.PolicyOf(topic.Name).Durable
+		named := t.Pattern != "" && subject.Matches(t.Pattern, subject.Append(nil, topic.Name))
+		switch {
+		case !named && durable == t.Before.PolicyOf(topic.Name).Durable:
+		case durable:
+			all = append(all, t.localLinksFrom(topic)...)
+		default:
+			all = append(all, t.localLinksTo(topic)...)
 		}
 	}
-	return slices.DeleteFunc(all, func(from *topics.Topic) bool { return len(from.Links) == 0 || !t.After.PolicyOf(from.Name).Durable })
+	return all
 }
 
-// concernsLink reports whether a link is new, or is local and has an end whose durability the change sets.
-func (t Transition) concernsLink(from, to string, l topics.Link) bool {
-	if t.Before.Graph.FindLink(from, t.After.Graph.TargetIdentity(l)) == nil {
-		return true
+func (t Transition) localLinksFrom(from *topics.Topic) (all []sourcedLink) {
+	for _, l := range t.After.VisibleLinks(t.Viewer, from) {
+		if l.Remote == nil {
+			all = append(all, sourcedLink{from.Name, l})
+		}
 	}
-	isSet := func(name string) bool {
-		named := t.Pattern != "" && subject.Matches(t.Pattern, subject.Append(nil, name))
-		return named || t.Before.PolicyOf(name).Durable != t.After.PolicyOf(name).Durable
+	return all
+}
+
+func (t Transition) localLinksTo(to *topics.Topic) (all []sourcedLink) {
+	g := t.After.Graph
+	target := g.Identity(to)
+	for _, id := range to.From {
+		from, _ := g.Name(id)
+		if l := g.FindLink(from, target); l != nil && t.Viewer.Allows(access.See, from) {
+			all = append(all, sourcedLink{from, *l})
+		}
 	}
-	return l.Remote == nil && (isSet(from) || isSet(to))
+	return all
 }

@@ -9,11 +9,11 @@ import (
 	"floe/transport/http/api"
 )
 
-// changedTopics returns the sorted names of the visible topics that may differ.
-func (t Transition) changedTopics() (names []string) {
+// changedTopics returns the sorted names of the visible topics that may differ, and are in any of the given states.
+func (t Transition) changedTopics(in ...*fsm.View) (names []string) {
 	t.After.Graph.Compare(t.Before.Graph, func(id topics.ID) {
-		for _, g := range []*topics.Graph{t.Before.Graph, t.After.Graph} {
-			if name, exists := g.Name(id); exists && t.Viewer.Allows(access.See, name) {
+		for _, v := range in {
+			if name, exists := v.Graph.Name(id); exists && t.Viewer.Allows(access.See, name) {
 				names = append(names, name)
 			}
 		}
@@ -25,11 +25,15 @@ func (t Transition) changedTopics() (names []string) {
 // Destroyed returns the set of the topics that go.
 func (t Transition) Destroyed() map[string]bool {
 	destroyed := map[string]bool{}
-	for _, name := range t.changedTopics() {
-		if t.After.Graph.ID(name) == 0 {
+	t.After.Graph.Compare(t.Before.Graph, func(id topics.ID) {
+		name, existed := t.Before.Graph.Name(id)
+		if next, exists := t.After.Graph.Name(id); !existed || exists && next == name {
+			return
+		}
+		if t.After.Graph.ID(name) == 0 && t.Viewer.Allows(access.See, name) {
 			destroyed[name] = true
 		}
-	}
+	})
 	return destroyed
 }
 
@@ -37,7 +41,7 @@ func (t Transition) Destroyed() map[string]bool {
 func (t Transition) Changes() []api.Change {
 	created := []api.Change{}
 	var links, destroyed []api.Change
-	for _, name := range t.changedTopics() {
+	for _, name := range t.changedTopics(t.Before, t.After) {
 		was, is := t.After.Graph.Difference(t.Before.Graph, name)
 		if was != nil {
 			links = append(links, t.removedLinks(was)...)

@@ -26,10 +26,7 @@ var allReceivers = []uint64{0}
 func (t Transition) Losses(ctx context.Context) (all []api.Loss) {
 	var losses []api.Loss
 	var lost []backlogs
-	for _, name := range t.changedTopics() {
-		if t.Before.Graph.ID(name) == 0 {
-			continue
-		}
+	for _, name := range t.changedTopics(t.Before) {
 		was, is := t.After.Graph.Difference(t.Before.Graph, name)
 		if was == nil {
 			continue
@@ -97,7 +94,7 @@ func (t Transition) count(ctx context.Context, b backlogs) *api.Discarded {
 	if len(b.serials) > 1 && ctx.Err() == nil && t.Queued(b.topic, 0) == nil {
 		return nil // one call has settled all
 	}
-	sum := api.Discarded{Topic: b.topic.Name, Durable: t.Before.PolicyOf(b.topic.Name).Durable}
+	sum := api.Discarded{Topic: b.topic.Name, Durable: t.mayHaveDurableEvents(b.topic.Name)}
 	for _, serial := range b.serials {
 		if ctx.Err() != nil {
 			if sum.Durable || sum.Events > 0 { // a lack of time must not pass for an empty backlog

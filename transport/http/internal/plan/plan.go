@@ -25,6 +25,8 @@ type Transition struct {
 	TLS bool
 	// Pattern is that of a policy which the user has set. Links of its topics get their warning even if it is not new.
 	Pattern string
+	// Now is the time in Unix nanoseconds. It decides whether the backlog of a removed policy is still durable.
+	Now int64
 
 	// Certificates maps the principals of the known certificates to their highest roles.
 	Certificates func() map[string]fsm.Role

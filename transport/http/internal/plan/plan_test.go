@@ -133,7 +133,7 @@ func harmed(before, after *fsm.View) (events int, durable bool) {
 			if gone {
 				events += int(s.Serial)
 			}
-			if before.PolicyOf(t.Name).Durable && gone {
+			if before.MayHaveDurableEvents(t.Name, 0) && gone {
 				durable = true
 			}
 		}

@@ -61,7 +61,8 @@ func (c *Counter) Queued(ctx context.Context, t *topics.Topic, serial uint64) *a
 		}
 	}
 	listed, suspected := c.Listed(ctx, older), false
-	durable := c.Peers.View().PolicyOf(t.Name).Durable // a node may have stored events since it last responded
+	// A node may have stored events since it last responded.
+	durable := c.Peers.View().MayHaveDurableEvents(t.Name, time.Now().UnixNano())
 	for node := range failed {
 		q := listed[node]
 		if q == nil || q.More > 0 {
