@@ -18,10 +18,24 @@ func (p *applyPlan) undo(u *undoFile) error {
 		p.routes = &fsm.ChangeRoutes{Blocks: blocks}
 	}
 	v := p.all
-	for _, op := range u.ops {
-		op, err := p.admit(v, op)
+	for ops := u.ops; len(ops) > 0; {
+		n := runLength(ops)
+		next, err := p.undoRun(v, u, ops[:n])
 		if err != nil {
 			return err
+		}
+		v = next
+		ops = ops[n:]
+	}
+	return nil
+}
+
+// undoEach tries ops on v one at a time, plans those that have an effect, and returns the state after them.
+func (p *applyPlan) undoEach(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View, error) {
+	for _, op := range ops {
+		op, err := p.admit(v, op)
+		if err != nil {
+			return nil, err
 		}
 		op = p.sparingLaterChanges(u, op)
 		if op == nil {
@@ -40,14 +54,14 @@ func (p *applyPlan) undo(u *undoFile) error {
 				p.groups, v = append(p.groups, []fsm.Op{op}), next
 			}
 		case refused == nil:
-			return err
+			return nil, err
 		case refused.Kind == fsm.ErrDenied, refused.Kind == fsm.ErrInUse, refused.Kind == topics.ErrNoTopic && restores(op):
 			p.warn("not undone: %v", err)
 		case !slices.Contains(alreadyDone, refused.Kind):
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return v, nil
 }
 
 // isUsed reports whether a topic, which may be nil, has subscriptions or links. An undo file removes its own links before

@@ -102,13 +102,24 @@ func isSetting(op fsm.Op) bool {
 
 // undoOps returns the content of the undo file for a caller with the permissions p, or nil if none is needed.
 func (s simulation) undoOps(p *access.Permissions) []fsm.Op {
-	if s.revertible {
+	if s.revertible || !slices.ContainsFunc(s.batch.Ops, mayReplace) {
 		return nil
 	}
 	if ops := s.inverse(p); slices.ContainsFunc(ops, restores) {
 		return ops
 	}
 	return nil
+}
+
+// mayReplace reports whether an op can do more than add a topic or a link.
+func mayReplace(op fsm.Op) bool {
+	switch o := op.(type) {
+	case fsm.CreateTopic:
+		return false
+	case fsm.Link:
+		return o.Replace
+	}
+	return true
 }
 
 // inverse returns those ops that take the change back which a caller with the permissions p may apply.

@@ -119,14 +119,16 @@ func itemValues(v *fsm.View, ops []fsm.Op) map[string]string {
 	return values
 }
 
+// changedLater reports whether an item is known to have a value that neither the change nor its undo gives it.
+func (u *undoFile) changedLater(item undoItem) bool {
+	return u.left != nil && item.current != u.left[item.name] && item.current != item.restored
+}
+
 // sparingLaterChanges returns the part of op that replaces only what the undone change left, or nil if there is none.
 func (p *applyPlan) sparingLaterChanges(u *undoFile, op fsm.Op) fsm.Op {
-	if u.left == nil {
-		return op
-	}
 	changed := map[string]bool{}
 	for _, item := range undoItems(p.all, op) {
-		if item.current != u.left[item.name] && item.current != item.restored {
+		if u.changedLater(item) {
 			changed[item.name] = true
 			p.warn("not undone: a later change concerns %s", item.name)
 		}

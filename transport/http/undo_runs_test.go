@@ -1,0 +1,24 @@
+package http_test
+
+import "testing"
+
+func TestUndoOfManyItemsSkipsOnlyThoseThatAreDoneOrChangedAgain(t *testing.T) {
+	for later, want := range map[string]struct{ changes, warnings int }{
+		"create A":   {8, 0},
+		"create X":   {7, 0},
+		"link A B 1": {7, 0},
+		"link A B 3": {7, 1},
+		"link A M 3": {6, 2},
+		"link B M":   {7, 1},
+	} {
+		w := newFixture(t)
+		w.applyFiles(t, files("g", "create A B C X Y; link A B 1; link A C 1"))
+		change := pruning(files("g", "create A B C M N; link A B 2; link A C 2; link A M; link A N; policy set p --durable"))
+		undo := files("undo", w.send(t, "POST", "/v1/apply/files", change, "Floe-Undo", "ask").Body.String())
+		w.applyFiles(t, change)
+		w.applyFiles(t, files("g", later))
+		if got := w.applyFiles(t, undo); len(got.Changes) != want.changes || len(got.Warnings) != want.warnings {
+			t.Errorf("after %s: %+v", later, got)
+		}
+	}
+}
