@@ -33,6 +33,8 @@ type growthNode struct {
 	index uint64
 
 	hasSnapshot bool
+	// asksUndo makes requests ask for an undo file.
+	asksUndo bool
 }
 
 func startGrowthNode(ctx context.Context, b *bench, limit int) *growthNode {
@@ -130,6 +132,9 @@ func (g *growthNode) send(status int, request string, body any) ([]byte, error) 
 		return nil, err
 	}
 	r.Header.Set("Floe-Timeout", fmt.Sprint(scaleLimit.Milliseconds()))
+	if g.asksUndo {
+		r.Header.Set("Floe-Undo", "ask")
+	}
 	if secret := g.tokens[cmp.Or(g.token, growthAdmin)]; secret != "" {
 		r.Header.Set("Authorization", "Bearer "+secret)
 	}
