@@ -163,13 +163,16 @@ func (g *growthNode) apply(script string, prune bool) {
 }
 
 // admin runs a script with floe admin.
-func (g *growthNode) admin(script string) {
+func (g *growthNode) admin(script string) { g.floe(script, "admin") }
+
+// floe runs a command against the node.
+func (g *growthNode) floe(input string, args ...string) {
 	if g.err != nil {
 		return
 	}
-	shell := exec.CommandContext(g.ctx, g.b.floePath, "admin", "--timeout", "1m", "--addr", g.fleet.servers[0].http)
-	shell.Stdin = strings.NewReader(script)
+	shell := exec.CommandContext(g.ctx, g.b.floePath, append(args, "--timeout", "1m", "--addr", g.fleet.servers[0].http)...)
+	shell.Stdin = strings.NewReader(input)
 	if out, err := shell.CombinedOutput(); err != nil {
-		g.err = fmt.Errorf("floe admin: %w: %.300s", err, out)
+		g.err = fmt.Errorf("floe %s: %w: %.300s", args[0], err, out)
 	}
 }

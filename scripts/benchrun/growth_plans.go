@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"net/http"
 
 	"floe/topics"
@@ -26,6 +27,9 @@ func planShape() *growthShape {
 		oneItem("policy set, one topic", policy("t.0.a")),
 		oneItem("policy set, trailing wildcard", policy("t.0.>")),
 		allItems("policy set, leading wildcard", nil, policy("*.0.a"), nil),
+		oneItem("all of floe policy set", func(g *growthNode) {
+			g.floe("", "policy", "set", "t.1.b", "--max-age", fmt.Sprint(g.turn, "s"))
+		}),
 		oneItem("policy remove", calling("DELETE /v1/policies/plan?pattern=t.0.a", nil)),
 		oneItem("destroy", calling("DELETE /v1/topics/plan?name=t.0.a", nil)),
 		oneItem("unlink", calling("DELETE /v1/links/plan?from=t.0.a&to=t.0.b", nil)),

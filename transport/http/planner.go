@@ -3,6 +3,7 @@ package http
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,6 +18,9 @@ import (
 
 // maxNamedClients limits the NATS and HTTP subscribers that a plan describes. The others are only counted.
 const maxNamedClients = 20
+
+// maxNamedTopics keeps the request small that asks each node for the subscribers of the destroyed topics.
+const maxNamedTopics = 32
 
 // planner gives package plan what only running nodes know: backlogs, connections, certificates and other clusters.
 type planner struct {
@@ -120,7 +124,11 @@ func (p *planner) discarded(ctx context.Context, op fsm.Op) *api.Discarded {
 
 // addConnected adds the NATS and HTTP subscribers of the destroyed topics to the losses.
 func (p *planner) addConnected(ctx context.Context, out *api.Plan, destroyed map[string]bool) {
-	counts, room := p.clients.CountSubscribers(ctx, nil), maxNamedClients
+	var names []string // nil stands for all topics
+	if len(destroyed) <= maxNamedTopics {
+		names = slices.Sorted(maps.Keys(destroyed))
+	}
+	counts, room := p.clients.CountSubscribers(ctx, names), maxNamedClients
 	for _, m := range counts.Missing {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("the NATS and HTTP subscribers of node %s are not listed: %s", m.Node, m.Reason))
 	}

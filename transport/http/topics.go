@@ -2,12 +2,14 @@ package http
 
 import (
 	"context"
+	"iter"
 	"net/http"
 	"slices"
 
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 	"floe/transport/ice/proto"
 )
 
@@ -28,18 +30,26 @@ func (s *topicService) list(v *fsm.View, q query) (any, error) {
 		return topicValue(v, t), nil
 	}
 	limit := q.count("limit", topics.MaxTopics)
-	rest := v.Graph.All()
-	if q.Has("after") {
-		rest = v.Graph.After(q.Get("after"))
-	}
 	page := []api.Topic{}
-	for t := range rest {
+	for t := range selectedTopics(v.Graph, q) {
 		if len(page) == limit {
 			break
 		}
 		page = append(page, topicValue(v, t))
 	}
 	return page, nil
+}
+
+// selectedTopics yields the topics that the parameters match and after select, sorted by name.
+func selectedTopics(g *topics.Graph, q query) iter.Seq[*topics.Topic] {
+	switch {
+	case q.Has("match"):
+		listed := func(t *topics.Topic) bool { return q.Has("after") && t.Name <= q.Get("after") }
+		return slices.Values(slices.DeleteFunc(plan.Matching(g, q.Values["match"]), listed))
+	case q.Has("after"):
+		return g.After(q.Get("after"))
+	}
+	return g.All()
 }
 
 func (s *topicService) create(ctx context.Context, r *http.Request, req api.NewTopic) (api.Topic, error) {

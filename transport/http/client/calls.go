@@ -33,6 +33,12 @@ func (c *Client) Topics(ctx context.Context) ([]api.Topic, error) {
 	return get[[]api.Topic](ctx, c, "/v1/topics", nil)
 }
 
+// TopicsMatching returns the topics that match a pattern, sorted by name. Nodes of v0.6.0 and earlier respond with
+// [api.BadRequest].
+func (c *Client) TopicsMatching(ctx context.Context, pattern string) ([]api.Topic, error) {
+	return get[[]api.Topic](ctx, c, "/v1/topics", url.Values{"match": {pattern}})
+}
+
 // Topic returns one topic. It fails with [api.NoSuchTopic] if there is none of that name.
 func (c *Client) Topic(ctx context.Context, name string) (api.Topic, error) {
 	return get[api.Topic](ctx, c, "/v1/topics", url.Values{"name": {name}})

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -131,7 +132,10 @@ func (s *session) reportPolicy(ctx context.Context, old, p fsm.Policy) {
 		old.Pattern = ""
 		change = "was " + old.String()
 	}
-	all, err := s.client.Topics(ctx)
+	all, err := s.client.TopicsMatching(ctx, p.Pattern)
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Kind == api.BadRequest { // an older node
+		all, err = s.client.Topics(ctx)
+	}
 	matching := countMatching(all, p.Pattern)
 	if err == nil { // the change is made either way
 		change += "; it matches " + api.Plural(matching, "topic")

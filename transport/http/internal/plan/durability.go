@@ -35,7 +35,7 @@ func weakens(old, next fsm.Policy) bool {
 // atRisk counts the queued events of the topics whose policy weakens.
 func (t Transition) atRisk(ctx context.Context) (all []api.Discarded) {
 	var weakened []backlogs
-	for _, topic := range matching(t.After.Graph, t.changedPatterns()) {
+	for _, topic := range Matching(t.After.Graph, t.changedPatterns()) {
 		if !hasQueues(topic) || t.Before.Graph.ID(topic.Name) != topic.ID {
 			continue
 		}
@@ -148,7 +148,7 @@ func (t Transition) linksOfSetTopics() (all []sourcedLink) {
 	if t.Pattern != "" && !slices.Contains(patterns, t.Pattern) {
 		patterns = append(patterns, t.Pattern)
 	}
-	for _, topic := range matching(t.After.Graph, patterns) {
+	for _, topic := range Matching(t.After.Graph, patterns) {
 		if len(topic.Links)+len(topic.From) == 0 || !t.Viewer.Allows(access.See, topic.Name) {
 			continue
 		}

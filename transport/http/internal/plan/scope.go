@@ -33,8 +33,8 @@ func byPattern(policies []fsm.Policy) map[string]fsm.Policy {
 	return all
 }
 
-// matching returns the topics that match any of the patterns, sorted by name.
-func matching(g *topics.Graph, patterns []string) []*topics.Topic {
+// Matching returns the topics that match any of the patterns, sorted by name.
+func Matching(g *topics.Graph, patterns []string) []*topics.Topic {
 	found := map[topics.ID]*topics.Topic{}
 	var name []byte
 	for _, pattern := range patterns {
