@@ -20,8 +20,8 @@ removed. Unless --current-replicas is above REPLICAS, no node is contacted.`,
 		flags: func(f *pflag.FlagSet) {
 			f.Int("current-replicas", 1, "the `NUMBER` of replicas before the change")
 		},
-		example: "floe scale-down floe 3 --current-replicas 5",
-		run:     runScaleDown}
+		example: "floe scale-down floe 3 --current-replicas 5", runBy: "TestScaleDownRemovesOnlySurplusReplicasThatCanHandOver",
+		run: runScaleDown}
 }
 
 func runScaleDown(ctx context.Context, s *session, c *call) error {
