@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"floe/fsm"
 	"floe/routing"
@@ -116,6 +117,7 @@ func (s *applyService) plan(ctx context.Context, r *http.Request, d *desired, re
 		p.requester = requester(r, s.grants.tls)
 		p.census = func() *census { return s.grants.census(ctx, p.after) }
 	}
+	p.connected = sync.OnceValue(func() map[string]bool { return s.connectedTopics(ctx) })
 	plans := *s.planner
 	if accessOf(r).Role.Includes(fsm.RoleOperate) {
 		p.recreated = p.recreatedTargets(ctx, plans.clusters, d)

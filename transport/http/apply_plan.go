@@ -51,6 +51,7 @@ type applyPlan struct {
 	discover    func(cluster string, addresses []string) (fsm.Peer, error)
 	remote      func(cluster, topic string) (topics.Remote, error)
 	recreated   map[uint64]*topics.Remote // see recreatedTargets
+	connected   func() map[string]bool    // see connectedTopics
 
 	peers     map[string]fsm.Peer // the clusters that it registers
 	destroyed map[string]bool     // topics

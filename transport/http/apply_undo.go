@@ -1,6 +1,7 @@
 package http
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -41,7 +42,7 @@ func (p *applyPlan) undoEach(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View,
 		if op == nil {
 			continue
 		}
-		if o, ok := op.(fsm.DestroyTopic); ok && isUsed(v.VisibleTo(p.permissions).Graph.Topic(o.Name)) {
+		if o, ok := op.(fsm.DestroyTopic); ok && p.isUsed(v.VisibleTo(p.permissions).Graph.Topic(o.Name)) {
 			p.warn("not undone: topic %q now has subscribers or other links; floe destroy removes it", o.Name)
 			continue
 		}
@@ -64,10 +65,24 @@ func (p *applyPlan) undoEach(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View,
 	return v, nil
 }
 
-// isUsed reports whether a topic, which may be nil, has subscriptions or links. An undo file removes its own links before
+// isUsed reports whether a topic, which may be nil, has subscribers or links. An undo file removes its own links before
 // their topics, so those that remain belong to later changes.
-func isUsed(t *topics.Topic) bool {
-	return t != nil && len(t.Subscriptions)+len(t.Links)+len(t.From) > 0
+func (p *applyPlan) isUsed(t *topics.Topic) bool {
+	return t != nil && (len(t.Subscriptions)+len(t.Links)+len(t.From) > 0 || p.connected()[t.Name])
+}
+
+// connectedTopics returns the topics that have NATS or HTTP subscribers on a node that responds.
+func (s *applyService) connectedTopics(ctx context.Context) map[string]bool {
+	if s.planner.clients == nil {
+		return nil
+	}
+	ctx, cancel := timeShare(ctx, 4)
+	defer cancel()
+	connected := map[string]bool{}
+	for _, count := range s.planner.clients.CountSubscribers(ctx, nil).Topics {
+		connected[count.Name] = count.Protocols["nats"]+count.Protocols["http"] > 0
+	}
+	return connected
 }
 
 func settingsDiffer(a, b *fsm.View) bool {

@@ -49,7 +49,7 @@ func (p *applyPlan) keepsAll(v *fsm.View, u *undoFile, run []fsm.Op) bool {
 		}
 		switch o := op.(type) {
 		case fsm.DestroyTopic:
-			if isUsed(v.Graph.Topic(o.Name)) {
+			if p.isUsed(v.Graph.Topic(o.Name)) {
 				return false
 			}
 		case fsm.Link:

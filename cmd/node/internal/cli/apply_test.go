@@ -204,3 +204,20 @@ func TestInterruptedApplyHasAnUnknownOutcome(t *testing.T) {
 		node.Close()
 	}
 }
+
+func TestUndoKeepsATopicWithAConnectedSubscriber(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir()) // for the undo of the undo
+	_, address := start(t)
+	floe := applier(t, address, t.TempDir())
+	floe(0, "", "create", "old")
+	_, note := floe(0, "create idle new", "apply", "--prune", "-")
+	stream, err := http.Get("http://" + address + "/v1/events?topic=new")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Body.Close()
+	out := runPrinted(t, note)
+	if graph, _ := floe(0, "", "graph"); graph != "create new\ncreate old\n" || !strings.Contains(out, `"new" now has subscribers`) {
+		t.Errorf("the graph is %q after: %s", graph, out)
+	}
+}
