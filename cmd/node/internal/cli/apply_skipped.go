@@ -15,7 +15,7 @@ import (
 
 var (
 	// neverInput matches the names of documentation, hidden files and backups, whose commands are not meant to apply.
-	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|\..*|.*~|#.*#|.*\.(md|orig|rej|bak|old|save|swp))$`)
+	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|\..*|.*~|#.*#|.*\.(md|orig|rej|bak|old|save|swp|tmp))$`)
 	// commandStart matches the start of a command or a route table. A file without one need not be parsed.
 	commandStart = regexp.MustCompile(`(?m)(^|;|\r|\*/)[ \t]*((create|link)[ \t]+[^\s=]|clusters[ \t]+(add|none)\b|` +
 		`policy[ \t]+(set|none)\b|access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)

@@ -47,6 +47,7 @@ var changesWithoutDiff = map[string]bool{
 	"floe create": true, "floe link": true, "floe meid set": true, "floe clusters add": true, "floe token join": true,
 	"floe import icestorm": true, "floe import rtmgr": true, "floe routes forget": true, "floe join": true, "floe leave": true,
 	"floe import bridge": true, "floe remove": true, "floe scale-down": true, "floe recover": true,
+	"floe drain": true, "floe disconnect": true, "floe transfer": true,
 	"floe routes listeners": false, "floe routes relay": false, "floe routes standby": false,
 }
 

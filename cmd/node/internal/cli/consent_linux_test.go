@@ -160,6 +160,7 @@ func TestPreviewIsObeyedOrRefused(t *testing.T) {
 		"policy,set,q,--max-age,1s": "+ policy q", "token,add,t,--publish,a": "+ may publish a", "destroy,a ": `- topic "a "`,
 		"access,grant,cert:c": "nothing was changed", "clusters,remove,x": "no cluster is named",
 		"restore,DIR/b,--replace,--yes": "removes topics", "restore,DIR/b,--data,DIR/new": "backup: 0 topics",
+		"restore,DIR/b,--replace,--json": `"changes_routes": true`, "drain": "has no --diff",
 		"create,b": "has no --diff", "routes,relay,on": "has no --diff", "routes,standby": "standby is off",
 	} {
 		args := strings.Split(strings.ReplaceAll(line, "DIR", dir), ",")

@@ -134,7 +134,12 @@ func restoreReplacing(ctx context.Context, s *session, c *call, file backupFile)
 		if errors.Is(err, errors.ErrUnsupported) {
 			err = errOlderNode
 		}
-		return restorePreview(planned, askAlways, func(s *session) { s.printReplaced(current, content, planned) }), err
+		if err != nil {
+			return preview{}, err
+		}
+		p := restorePreview(planned, askAlways, func(s *session) { s.printReplaced(current, content, planned) })
+		p.value = replacementOf(current, content, planned)
+		return p, nil
 	}
 	commit := func(bool) error {
 		result.Saved = cmp.Or(c.text("save"), "before-restore-"+time.Now().UTC().Format("20060102T150405.000Z")+".backup")

@@ -129,7 +129,7 @@ func dirPreview(dir string, r *cluster.Restore, content *fsm.View, plan api.Plan
 			s.printWarnings(plan.Warnings)
 		})
 	}
-	return restorePreview(plan, askAlways, func(s *session) {
+	p := restorePreview(plan, askAlways, func(s *session) {
 		fprintf(s.err, "will be set aside in %s, with any undelivered events: %s\n", dir, strings.Join(r.Files, ", "))
 		s.printDurableEventsSetAside(dir)
 		if r.Unreadable != nil {
@@ -141,6 +141,10 @@ func dirPreview(dir string, r *cluster.Restore, content *fsm.View, plan api.Plan
 			s.printReplaced(r.Replaced, content, plan)
 		}
 	})
+	if r.Replaced != nil {
+		p.value = replacementOf(r.Replaced, content, plan)
+	}
+	return p
 }
 
 // printDurableEventsSetAside counts the events that floe salvage would find in the spool of a data directory.

@@ -78,6 +78,24 @@ func restoreIntoNew(ctx context.Context, s *session, c *call, file backupFile) (
 	return restored, err
 }
 
+// replacement is the plan of a restore over a state, and the JSON output of its --diff.
+type replacement struct {
+	api.Plan
+	// Policies lists the policies that are removed or changed.
+	Policies      []string `json:"policies"`
+	ChangesRoutes bool     `json:"changes_routes"`
+}
+
+func replacementOf(old, next *fsm.View, plan api.Plan) replacement {
+	r := replacement{Plan: plan, Policies: []string{}, ChangesRoutes: old.Routes.State().Digest() != next.Routes.State().Digest()}
+	for _, p := range old.Policies {
+		if !slices.Contains(next.Policies, p) {
+			r.Policies = append(r.Policies, p.String())
+		}
+	}
+	return r
+}
+
 // printReplaced lists on stderr what a restore of next takes away from the state old.
 func (s *session) printReplaced(old, next *fsm.View, plan api.Plan) {
 	fprintf(s.err, "now:    %s\nbackup: %s\n", stateText(old), stateText(next))
@@ -97,14 +115,9 @@ func (s *session) printReplaced(old, next *fsm.View, plan api.Plan) {
 		}
 	}
 	list("backlogs", backlogs)
-	var policies []string
-	for _, p := range old.Policies {
-		if !slices.Contains(next.Policies, p) {
-			policies = append(policies, p.String())
-		}
-	}
-	list("or changes policies", policies)
-	if old.Routes.State().Digest() != next.Routes.State().Digest() {
+	rest := replacementOf(old, next, plan)
+	list("or changes policies", rest.Policies)
+	if rest.ChangesRoutes {
 		fprintf(s.err, "changes the routes or MEIDs\n")
 	}
 	s.printWarnings(plan.Warnings)

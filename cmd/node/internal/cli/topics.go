@@ -77,7 +77,7 @@ func (s *session) each(names []string, do func(string) error) error {
 		}
 		var e *api.Error
 		if len(names) == 1 || !errors.As(err, &e) || e.Kind.Exit() != api.ExitRefused ||
-			e.Kind == api.Unauthorized || e.Kind == api.Forbidden {
+			e.Kind == api.Cancelled || e.Kind == api.Unauthorized || e.Kind == api.Forbidden {
 			return err
 		}
 		s.warn("warning", err)

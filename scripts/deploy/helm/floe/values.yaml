@@ -32,7 +32,8 @@ secrets:
   joinTokens: ""
   # Key ca.crt: the CAs of the clusters that this one links to or from. Requires tls.
   clustersCa: ""
-  # Key "token": a token of the role cluster, for the Jobs that remove members. Required to scale down with tokens but no tls.
+  # Key "token": a token of the role cluster, for the Jobs that remove members.
+  # Required to scale down with tokens but no tls.
   adminToken: ""
 
 # The Service NAME-links, through which other floe clusters link to this one.

@@ -39,7 +39,9 @@ func (t Transition) atRisk(ctx context.Context) (all []api.Discarded) {
 		if !hasQueues(topic) || t.Before.Graph.ID(topic.Name) != topic.ID {
 			continue
 		}
-		if weakens(t.Before.PolicyOf(topic.Name), t.After.PolicyOf(topic.Name)) && t.mayHaveDurableEvents(topic.Name) {
+		old, next := t.Before.PolicyOf(topic.Name), t.After.PolicyOf(topic.Name)
+		shortensEnded := !old.Durable && next.Durable && t.Before.MayHaveDurableEvents(topic.Name, t.Now+int64(next.Keep))
+		if shortensEnded || weakens(old, next) && t.mayHaveDurableEvents(topic.Name) {
 			weakened = append(weakened, backlogs{topic, allReceivers})
 		}
 	}

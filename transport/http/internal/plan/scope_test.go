@@ -76,7 +76,8 @@ func TestBacklogOfARemovedPolicyNeedsConsentUntilItsKeepEnds(t *testing.T) {
 			t.Fatal(op, err)
 		}
 	}
-	for _, op := range []fsm.Op{fsm.DestroyTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: time.Second}}} {
+	for _, op := range []fsm.Op{fsm.DestroyTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: time.Second}},
+		fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Keep: time.Second}}} {
 		change := transition(g.View(), after(t, g.View(), op))
 		if p := change.Plan(t.Context()); !p.NeedsConsent() {
 			t.Errorf("%+v within the keep: %+v", op, p)
