@@ -80,8 +80,10 @@ func TestReplicaThatCannotJoinSendsItsClientsToTheOthers(t *testing.T) {
 	start(1)
 	floetest.Eventually(t, floetest.Patience, func() error {
 		o := floetest.Floe(t, "status", "--addr", http(2))
-		if !strings.Contains(o.Stdout, "keeps 10 oneway events") || !strings.Contains(o.Stdout, "refuses clients") {
-			return fmt.Errorf("%v", o)
+		for _, want := range []string{"keeps 10 oneway events", "refuses clients", "with Floe.JoinToken"} {
+			if !strings.Contains(o.Stdout, want) {
+				return fmt.Errorf("%v", o)
+			}
 		}
 		return nil
 	})

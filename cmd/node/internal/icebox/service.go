@@ -232,11 +232,11 @@ func (l *Launch) planReplica() {
 	case r.Problem != "":
 		r.From[0].Mark(iceconfig.Refused, "%s", r.Problem+remedy)
 	case (len(r.Peers) == 0 || len(r.PeerAdapters) > 0) && r.Node.Registration.Locator.IsNull():
-		r.From[0].Mark(iceconfig.Refused, "set Ice.Default.Locator to find the other replicas"+remedy)
+		r.From[0].Mark(iceconfig.Refused, "set Ice.Default.Locator to find the other replicas%s", remedy)
 	case len(r.Peers) > 0 && l.Flags.Changed("peer") &&
 		!strings.HasSuffix(l.text("peer"), ":"+strconv.Itoa(int(r.Node.Endpoints[0].Port))):
 		r.From[0].Mark(iceconfig.Refused,
-			"--peer is not the port at which the other replicas expect this one: remove it"+remedy)
+			"--peer is not the port at which the other replicas expect this one: remove it%s", remedy)
 	}
 }
 
