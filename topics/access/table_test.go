@@ -44,7 +44,7 @@ func TestChangesKeepTheRestOfATable(t *testing.T) {
 func TestRevocationsAreASetOfLimitedSize(t *testing.T) {
 	given := []Revocation{{ID: "c", Who: "first"}, {ID: "a"}, {ID: "c", Who: "second"}}
 	grants, _ := (*Table)(nil).WithPolicy(Policy{Revoked: given})
-	same(t, "revoked", fmt.Sprint(grants.Policy().Revoked, grants.Revoked("a"), grants.Revoked("b"), given[0]), "[{a  0} {c first 0}] true false {c first 0}")
+	same(t, "revoked", fmt.Sprint(grants.Policy().Revoked, grants.Revoked("a"), grants.Revoked("b"), given[0]), "[{a  0 0 } {c first 0 0 }] true false {c first 0 0 }")
 	many := make([]Revocation, MaxRevoked+1)
 	for i := range many {
 		many[i].ID = fmt.Sprintf("%05d", i)

@@ -60,8 +60,6 @@ type Source struct {
 	reloadErr error      // why the last reload failed, or nil
 	pending   stamps     // file stamps at the last attempt, to detect a stable mismatch
 	since     time.Time  // when pending last changed
-
-	inUse sync.Map // the *Holder of each open connection
 }
 
 // sightings holds the certificates that clients and peers have presented.
@@ -69,6 +67,7 @@ type sightings struct {
 	holders map[string]Holder
 	nodes   map[string]Holder // by id
 	peers   map[weak.Pointer[Conn]]*openPeer
+	inUse   sync.Map // the *Holder of each open connection; needs no lock
 }
 
 // bundle is an immutable snapshot of the files' contents.

@@ -13,7 +13,6 @@ import (
 // assumedClusters takes the place of the other clusters in the dry run of a caller who may only read, and so must not
 // make the node contact any. It assumes that the addresses and topics in the files are right.
 type assumedClusters struct {
-	noClusters
 	plan   *applyPlan
 	topics topics.ID // how many it has assumed
 }

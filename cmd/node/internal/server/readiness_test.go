@@ -21,6 +21,8 @@ func TestNodeThatIsMeantToVoteIsNotReadyBeforeItDoes(t *testing.T) {
 		time.Sleep(time.Second)
 		joiner := nodesAPI{&Node{cluster: c.Add().Node}}
 		nonVoter := nodesAPI{&Node{cluster: c.Add(func(cfg *cluster.Config) { cfg.NonVoter = true }).Node}}
+		joiner.standing.cluster = joiner.cluster
+		nonVoter.standing.cluster = nonVoter.cluster
 		c.Wait("the non-voter", nonVoter.Ready)
 		c.Wait("the joiner to catch up", joiner.cluster.Ready)
 		if err := joiner.Ready(); !strings.Contains(fmt.Sprint(err), "waiting for its vote") {
