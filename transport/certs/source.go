@@ -98,7 +98,7 @@ func open(s *Source, log hclog.Logger) (*Source, error) {
 		log = hclog.NewNullLogger()
 	}
 	s.log, s.read = log, s.files.stamps()
-	s.sightings = &sightings{map[string]Holder{}, map[string]Holder{}, map[weak.Pointer[Conn]]*openPeer{}}
+	s.sightings = &sightings{holders: map[string]Holder{}, nodes: map[string]Holder{}, peers: map[weak.Pointer[Conn]]*openPeer{}}
 	h, err := s.load()
 	if err != nil {
 		return nil, err
