@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/KimMachineGun/automemlimit v1.0.2 // reads the cgroup memory limit, for the default of --queue-memory
 	github.com/anishathalye/porcupine v1.3.1 // tests: judges recorded histories for linearizability
-	github.com/gobwas/ws v1.5.0 // WebSocket handshakes and frames; lets many frames share one write
+	github.com/gobwas/ws v1.6.1 // WebSocket handshakes and frames; lets many frames share one write
 	github.com/golang/snappy v1.0.0 // parts of large route tables in the log; small, fast, without dependencies
 	github.com/google/btree v1.1.3 // topics in copy-on-write trees that readers share; memberlist has it anyway
 	github.com/google/go-cmp v0.7.0 // tests: differences in words
@@ -30,7 +30,7 @@ require (
 	go.etcd.io/bbolt v1.5.0 // the database of the log: its check and its figures
 	go.uber.org/goleak v1.3.0 // tests: no goroutine is left behind
 	go.yaml.in/yaml/v3 v3.0.5 // the file of the old route manager is YAML; the maintained reader of it, without dependencies
-	golang.org/x/sys v0.50.0 // system calls: direct writes to sockets, network namespaces for failure runs
+	golang.org/x/sys v0.51.0 // system calls: direct writes to sockets, network namespaces for failure runs
 	pgregory.net/rapid v1.3.0 // tests: models with random operations
 )
 
@@ -40,13 +40,13 @@ require (
 	github.com/nats-io/nats.go v1.56.0 // tests and benchmarks: the real client of the NATS listener
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // tests: validates responses against them
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // encrypted PEM keys for IceSSL
-	golang.org/x/mod v0.41.0 // tests: orders versions
-	golang.org/x/net v0.59.0 // multicast for IceDiscovery; tests: checks that the in-memory network implements net.Conn
-	golang.org/x/sync v0.23.0 // concurrent lookups of one name share a query
-	golang.org/x/term v0.48.0 // terminal detection and size
-	golang.org/x/text v0.42.0 // decodes UTF-16 configuration files
+	golang.org/x/mod v0.43.0 // tests: orders versions
+	golang.org/x/net v0.65.0 // multicast for IceDiscovery; tests: checks that the in-memory network implements net.Conn
+	golang.org/x/sync v0.25.0 // concurrent lookups of one name share a query
+	golang.org/x/term v0.49.0 // terminal detection and size
+	golang.org/x/text v0.45.0 // decodes UTF-16 configuration files
 	golang.org/x/time v0.16.0 // limits the rate of RMR registrations
-	golang.org/x/tools v0.51.0 // tests: loads packages for the mutation tester
+	golang.org/x/tools v0.53.0 // tests: loads packages for the mutation tester
 	software.sslmate.com/src/go-pkcs12 v0.7.4 // PKCS#12 files for IceSSL
 )
 
@@ -81,7 +81,7 @@ require (
 	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	go.yaml.in/yaml/v4 v4.0.0-rc.2 // indirect
-	golang.org/x/crypto v0.57.0 // indirect
+	golang.org/x/crypto v0.62.0 // indirect
 	golang.org/x/exp/typeparams v0.0.0-20231108232855-2478ac86f678 // indirect
 	golang.org/x/perf v0.0.0-20260908200009-22c9c6c9d4da // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
