@@ -9,6 +9,8 @@ import (
 )
 
 // View is the complete state at one applied index. It is immutable, so callers may keep and share it.
+//
+// Each field here, and in the records that it holds, needs a row in transport/http/state_fields_test.go.
 type View struct {
 	// Index is the Raft index of the last entry applied, 0 at the start.
 	Index uint64

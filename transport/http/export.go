@@ -26,10 +26,14 @@ func (s *applyService) export(ctx context.Context, r *http.Request) (api.Export,
 	if err != nil {
 		return api.Export{}, err
 	}
+	return exportOf(v, isAdministrator(r)), nil
+}
+
+func exportOf(v *fsm.View, withGrants bool) api.Export {
 	out := exportGraph(v)
 	if v.Partial() {
 		out.Warnings = append(out.Warnings, "with a grant, the export has only the topics and links that it lets you see")
-		return out, nil
+		return out
 	}
 	add := func(name, none string, lines []string) {
 		out.Files = append(out.Files, api.NewFile(name, cmp.Or(strings.Join(lines, "\n"), none)+"\n"))
@@ -37,7 +41,7 @@ func (s *applyService) export(ctx context.Context, r *http.Request) (api.Export,
 	out.Files = append(out.Files, exportRoutes(v.Routes.Loaded)...)
 	add("clusters.txt", "clusters none", clusterLines(v))
 	add("policies.txt", "policy none", policyLines(v))
-	if isAdministrator(r) {
+	if withGrants {
 		add("access.txt", "", accessLines(v))
 		if n := len(v.Grants.Policy().Revoked); n > 0 {
 			out.Warnings = append(out.Warnings, "left out, because scripts cannot express it: the revocation of "+
@@ -46,7 +50,7 @@ func (s *applyService) export(ctx context.Context, r *http.Request) (api.Export,
 	} else {
 		out.Warnings = append(out.Warnings, "the grants are left out, because reading them needs the role cluster")
 	}
-	return out, nil
+	return out
 }
 
 // noTable is a route file that changes nothing. An empty full table would remove the routes that are loaded later.

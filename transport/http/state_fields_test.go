@@ -1,0 +1,266 @@
+package http
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/routing"
+	"floe/routing/derive"
+	"floe/topics"
+	"floe/topics/access"
+)
+
+// stateFields has a row for each field of the replicated state. The test tries each word on a real state:
+//
+//	snapshot  a snapshot keeps the field
+//	digest    the digest depends on it
+//	restore   a restore into another cluster takes it from the backup
+//	destroy   destroying a topic changes it
+//	revert    a revert takes back every command that changes it, including a destroy
+//	export    the files of floe export depend on it
+//	visible   a caller with a grant sees it
+//
+// What users set for a topic or a link needs all seven, as Link.Cost has them. The test is in this package because the
+// export is.
+var stateFields = map[string]string{
+	// The graph. A revert recreates a topic or link with a new id or serial, and a restore skips serials.
+	"Graph.Instance":  "snapshot restore visible",
+	"Graph.Serial":    "snapshot visible",
+	"Topic.From":      "snapshot restore destroy visible",
+	"Topic.ID":        "snapshot digest restore destroy visible",
+	"Topic.Name":      "snapshot digest restore destroy revert export visible",
+	"View.destroyed":  "snapshot restore destroy",
+	"Link.Cost":       "snapshot digest restore destroy revert export visible",
+	"Link.Serial":     "snapshot restore destroy visible",
+	"Link.To":         "snapshot digest restore destroy export visible",
+	"Remote.Cluster":  "snapshot digest restore destroy revert export visible",
+	"Remote.Identity": "snapshot digest restore destroy revert export visible",
+	"Remote.Proxy":    "snapshot digest restore destroy revert visible",
+	"Remote.Topic":    "snapshot digest restore destroy revert visible",
+	"Messages.MType":  "snapshot digest restore destroy revert export visible",
+	"Messages.SubID":  "snapshot digest restore destroy revert export visible",
+
+	// Subscriptions belong to their clients. A revert brings back only those of a destroyed topic.
+	"Subscription.ByAdmin":   "snapshot restore destroy visible",
+	"Subscription.Identity":  "snapshot digest restore destroy visible",
+	"Subscription.Owner":     "snapshot restore destroy visible",
+	"Subscription.Proxy":     "snapshot digest restore destroy visible",
+	"Subscription.Serial":    "snapshot restore destroy visible",
+	"Subscription.TakenOver": "snapshot restore destroy visible",
+	"Setting.Key":            "snapshot digest restore destroy visible",
+	"Setting.Value":          "snapshot digest restore destroy visible",
+	"Credential.Authorities": "snapshot restore destroy visible",
+	"Credential.Ends":        "snapshot restore destroy visible",
+	"Credential.From":        "snapshot restore destroy visible",
+	"Credential.ID":          "snapshot restore destroy visible",
+	"Credential.Issued":      "snapshot restore destroy visible",
+
+	// Other clusters and policies. An undo file takes their changes back. Ended policies stay with the backlogs.
+	"Peer.Addresses":      "snapshot restore export visible",
+	"Peer.Gateways":       "snapshot restore visible",
+	"Peer.ID":             "snapshot restore export visible",
+	"Peer.Instance":       "snapshot restore visible",
+	"Peer.Name":           "snapshot restore export visible",
+	"Policy.Durable":      "snapshot digest restore export visible",
+	"Policy.Keep":         "snapshot digest restore export visible",
+	"Policy.MaxAge":       "snapshot digest restore export visible",
+	"Policy.Pattern":      "snapshot digest restore export visible",
+	"Policy.Retry":        "snapshot digest restore export visible",
+	"endedPolicy.Pattern": "snapshot",
+	"endedPolicy.Until":   "snapshot",
+
+	// Access. A restore adds the backup's only on request. The visible view needs the grants for its checks.
+	"Token.Ends":              "snapshot",
+	"Token.Hash":              "snapshot",
+	"Token.Made":              "snapshot",
+	"Token.Name":              "snapshot",
+	"Token.Role":              "snapshot",
+	"Grant.Manage":            "snapshot digest export visible",
+	"Grant.Publish":           "snapshot digest export visible",
+	"Grant.Subscribe":         "snapshot digest export visible",
+	"Grant.Who":               "snapshot digest export visible",
+	"AccessPolicy.Deny":       "snapshot digest export visible",
+	"Revocation.Before":       "snapshot visible",
+	"Revocation.Ends":         "snapshot visible",
+	"Revocation.ID":           "snapshot digest visible",
+	"Revocation.Spared":       "snapshot visible",
+	"Revocation.Who":          "snapshot visible",
+	"AccessIndexes.Narrowed":  "snapshot",
+	"AccessIndexes.Withdrawn": "snapshot",
+
+	// Routes. Loaded and Facts are in the digest through their union.
+	"Routes.Facts":       "snapshot restore",
+	"Routes.FirstPruned": "snapshot restore",
+	"Routes.Gone":        "snapshot digest restore revert",
+	"Routes.Loaded":      "snapshot restore revert export",
+	"Routes.LoadedAt":    "snapshot restore",
+	"Routes.MapOnly":     "snapshot restore",
+	"Routes.Version":     "snapshot restore",
+	"Routes.loads":       "snapshot",
+	"Routes.union":       "snapshot digest restore",
+
+	// Route distribution. Standby comes only with the backup of a copy, which this state is.
+	"App.Acked":             "snapshot digest restore",
+	"App.Asked":             "snapshot restore",
+	"App.Assigned":          "snapshot digest restore",
+	"App.Before":            "snapshot digest restore",
+	"App.Control":           "snapshot digest restore",
+	"App.Dialed":            "snapshot restore",
+	"App.Name":              "snapshot digest restore",
+	"App.Node":              "snapshot digest restore",
+	"App.Serial":            "snapshot digest restore",
+	"View.Listeners":        "snapshot digest restore",
+	"Distribution.Copy":     "snapshot restore",
+	"Distribution.Dead":     "snapshot digest restore",
+	"Distribution.Out":      "snapshot digest restore",
+	"Distribution.Standby":  "snapshot digest restore",
+	"Distribution.Switched": "snapshot",
+	"Distribution.Version":  "snapshot",
+	"Relay.All":             "snapshot digest restore",
+	"Relay.Except":          "snapshot digest restore",
+	"File.Applied":          "snapshot restore",
+	"File.Name":             "snapshot restore",
+	"FileCopy.Modified":     "snapshot restore",
+	"FileCopy.Node":         "snapshot restore",
+	"FileCopy.Sum":          "snapshot restore",
+
+	// The cluster's own records, which a restore leaves as they are.
+	"View.ClusterID":          "snapshot visible",
+	"View.Departed":           "snapshot",
+	"View.ExpectedVoters":     "snapshot",
+	"View.FromBackup":         "snapshot",
+	"View.History":            "snapshot destroy visible",
+	"View.Index":              "snapshot destroy visible",
+	"View.Shift":              "snapshot",
+	"View.UserChanges":        "snapshot destroy",
+	"View.Version":            "snapshot visible",
+	"View.automaticChanges":   "snapshot",
+	"View.restore":            "snapshot",
+	"Member.Addresses":        "snapshot visible",
+	"Member.Away":             "snapshot visible",
+	"Member.ID":               "snapshot visible",
+	"Member.Incarnation":      "snapshot visible",
+	"Member.NonVoter":         "snapshot visible",
+	"Member.Program":          "snapshot visible",
+	"Member.Supports":         "snapshot visible",
+	"Server.ID":               "snapshot visible",
+	"Server.Voter":            "snapshot visible",
+	"Restoration.AwaitsPeers": "snapshot",
+	"Restoration.Key":         "snapshot",
+	"Restoration.Settled":     "snapshot",
+	"Recency.Index":           "snapshot",
+	"Recency.Narrowed":        "snapshot",
+	"Recency.Related":         "snapshot",
+}
+
+// stateContainers lists the fields of the types whose content stateFields has in another form, or as one row.
+var stateContainers = map[string]string{
+	"topics.Graph":       "instance byName byID receiving serial digest links subscriptions part editor",
+	"topics.Identity":    "Name Category",
+	"access.Table":       "all ranges bits perBits policy grantsDigest policyDigest id parent changed",
+	"fsm.History":        "changes bytes floor visible",
+	"fsm.destroyedIDs":   "Full Last",
+	"fsm.load":           "id last parts edit",
+	"fsm.stagedRestore":  "ID Last Parts",
+	"routing.State":      "Table MEIDs",
+	"routing.Tombstones": "hashed digest",
+	"derive.Facts":       "config xapps subs e2ts manual rules omitted state touched programs sharedAnswers exceptions keepsExceptions unreachable keepsLastSubscribers",
+}
+
+// stateCommands give each field a value. A command that changes a field of an existing record belongs here too.
+func stateCommands() []fsm.Op {
+	routes := func(text string) []fsm.RouteBlock {
+		return fsm.RouteBlocks(routing.Parse(text, routing.Options{}).Update)
+	}
+	all, messages := []string{">"}, topics.Messages{MType: 7, SubID: 3}
+	subscription := topics.Subscription{
+		Identity: topics.Identity{Name: "s", Category: "c"}, Proxy: []byte{1}, QoS: []topics.Setting{{Key: "k", Value: "v"}},
+		Owner: "cert:a", ByAdmin: true,
+		Credentials: []topics.Credential{{ID: "c1", Ends: 1 << 40, Authorities: []string{"ca"}, From: "10.0.0.1", Issued: 1}},
+	}
+	restarted := subscription
+	restarted.Proxy = []byte{2}
+	return []fsm.Op{
+		fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 1, Addresses: map[string][]string{"peer": {"h:1"}},
+			Program: "devel", Supports: fsm.ProgramVersion, NonVoter: true, Away: true}},
+		fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "c9", Instance: "East", Addresses: []string{"h:1"}, Gateways: []string{"h:2"}}},
+		fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root"), Made: 1}},
+		fsm.SetToken{Token: fsm.Token{Name: "ci", Role: fsm.RoleRead, Hash: fsm.HashToken("ci"), Ends: 1 << 62}},
+		fsm.SetGrant{Grant: access.Grant{Who: "cert:a", Publish: all, Subscribe: all, Manage: all}},
+		fsm.SetAccessDefault{Deny: true},
+		fsm.RevokeCertificate{Certificate: access.Revocation{ID: "c2", Who: "cert:b", Ends: 1 << 40}},
+		fsm.RevokeCertificate{Certificate: access.RevocationOfName("cert:c", 1, []string{"c3"})},
+
+		fsm.CreateTopic{Name: "gone"},
+		fsm.DestroyTopic{Name: "gone"},
+		fsm.CreateTopic{Name: "a"},
+		fsm.CreateTopic{Name: "b"},
+		fsm.CreateTopic{Name: "c"},
+		fsm.Link{From: "a", To: "b", Cost: 1},
+		fsm.Link{From: "a", To: "b", Cost: 2, Replace: true},
+		fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.x", Category: "Ice"}, Proxy: []byte{1}}},
+		fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.y", Category: "East"}, Cluster: "c9", Topic: 4}},
+		fsm.Link{From: "a", Remote: &topics.Remote{Identity: messages.Identity(), Messages: &messages}},
+		fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true, Keep: time.Hour, MaxAge: time.Hour, Retry: time.Minute}},
+		fsm.SetPolicy{Policy: fsm.Policy{Pattern: "b", Durable: true, Keep: time.Hour}},
+		fsm.DropPolicy{Pattern: "b"},
+		fsm.Subscribe{Topic: "a", Subscription: subscription},
+		fsm.TakeOver{Topic: "a", Subscription: restarted},
+
+		fsm.ChangeRoutes{Blocks: routes("newrt|start\nmse|1000|-1|h:1\nnewrt|end\nmeid_map|start\nmme_ar|h:1|g1 g2\nmeid_map|end\n")},
+		fsm.ChangeRoutes{Blocks: routes("meid_map|start\nmme_del|g2\nmeid_map|end\n")},
+		fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e2t:38000", RANs: []string{"g7"}}}},
+		fsm.RegisterApp{Name: "app:4560", Control: []string{"app:4561"}, Node: "n1", Time: 5},
+		fsm.ChangeListeners{Add: []string{"passive:4561"}},
+		fsm.NoteFile{Name: "routes-file", Copy: fsm.FileCopy{Node: "n1", Sum: "5e", Modified: 7}, Applied: true},
+		fsm.SetRelay{On: true},
+		fsm.SetRelay{MType: new(int32(1000))},
+		fsm.SetServing{Out: []string{"n1"}},
+		fsm.SetProbed{Dead: []string{"h:1"}},
+		fsm.SetStandby{On: true},
+		fsm.StageRoutes{Load: 1, Blocks: routes("newrt|start\nmse|1001|-1|h:1\nnewrt|end\n")},
+		fsm.StageRestore{Restore: 1, Data: []byte{1}, Replace: true},
+	}
+}
+
+// setBookkeeping gives a value to the fields that only a longer history of the cluster sets.
+func setBookkeeping(v *fsm.View) {
+	v.Servers = []fsm.Server{{ID: "n1", Voter: true}}
+	v.Departed = []string{"n2"}
+	v.ExpectedVoters = 3
+	v.Shift = 100
+	v.FromBackup = "index 5 of cluster c5"
+	v.Restoration = fsm.Restoration{Kept: fsm.Recency{Narrowed: 1, Index: 2, Related: true}, Key: "k", Settled: true, AwaitsPeers: true}
+	v.Routes.FirstPruned = 1
+	v.Routes.MapOnly = true
+	v.Distribution.Copy = true
+	v.Apps[0].Before = "n2"
+	v.Apps[0].Acked = 1
+}
+
+func TestEveryFieldOfTheStateIsTreatedAsItsRowSays(t *testing.T) {
+	treated, containers := tryStateFields(t)
+	for _, name := range slices.Sorted(maps.Keys(treated)) {
+		got := strings.Join(treated[name], " ")
+		switch want, listed := stateFields[name]; {
+		case !listed:
+			t.Errorf("%s needs a row in stateFields; decide on each word, since so far it has only %q", name, got)
+		case got != want:
+			t.Errorf("%s has %q, but its row says %q", name, got, want)
+		}
+	}
+	for name := range stateFields {
+		if _, exists := treated[name]; !exists {
+			t.Errorf("stateFields has %s, which is no field", name)
+		}
+	}
+	for name, got := range containers {
+		if want := stateContainers[name]; got != want {
+			t.Errorf("%s has the fields %q, not %q; if one holds new state, add that to openState", name, got, want)
+		}
+	}
+}

@@ -1,0 +1,301 @@
+package http
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"floe/fsm"
+	"floe/routing"
+	"floe/routing/derive"
+	"floe/topics"
+	"floe/topics/access"
+)
+
+// This file finds out what happens to each field of the replicated state; see stateFields.
+
+// openState is a view with the content of its containers laid out.
+type openState struct {
+	View  fsm.View
+	Graph struct {
+		Instance string
+		Serial   uint64
+		Topics   []topics.Topic
+	}
+	Grants       []access.Grant
+	AccessPolicy access.Policy
+}
+
+func openView(v *fsm.View) *openState {
+	s := &openState{View: *v, Grants: v.Grants.Grants(), AccessPolicy: v.Grants.Policy()}
+	s.Graph.Instance = v.Graph.Instance()
+	s.Graph.Serial = v.Graph.Serial()
+	for t := range v.Graph.All() {
+		s.Graph.Topics = append(s.Graph.Topics, *t)
+	}
+	return s
+}
+
+// close puts the content back into containers.
+func (s *openState) close() (v *fsm.View, err error) {
+	v = new(s.View)
+	all := slices.Clone(s.Graph.Topics)
+	for i := range all {
+		all[i].Links = slices.Clone(all[i].Links)
+		for j, l := range all[i].Links {
+			if l.Remote != nil && l.Remote.Messages != nil { // its identity must follow
+				all[i].Links[j].Remote = &topics.Remote{Identity: l.Remote.Messages.Identity(), Messages: l.Remote.Messages}
+			}
+		}
+	}
+	if v.Graph, err = topics.Restore(s.Graph.Instance, s.Graph.Serial, all); err != nil {
+		return nil, err
+	}
+	if v.Grants, err = access.NewTable(s.Grants); err != nil {
+		return nil, err
+	}
+	v.Grants, err = v.Grants.WithPolicy(s.AccessPolicy)
+	return v, err
+}
+
+// stateWalk collects the instances of each field, and the field names of each container.
+type stateWalk struct {
+	fields     map[string][]reflect.Value
+	containers map[string]string
+}
+
+func (s *openState) walk() stateWalk {
+	w := stateWalk{map[string][]reflect.Value{}, map[string]string{}}
+	w.visit("", reflect.ValueOf(s).Elem())
+	return w
+}
+
+func (w stateWalk) visit(name string, v reflect.Value) {
+	record := v.Type()
+	for record.Kind() == reflect.Pointer || record.Kind() == reflect.Slice {
+		record = record.Elem()
+	}
+	_, isContainer := stateContainers[record.String()]
+	if isContainer {
+		var names []string
+		for f := range record.Fields() {
+			names = append(names, f.Name)
+		}
+		w.containers[record.String()] = strings.Join(names, " ")
+	}
+	switch {
+	case name == "View.Graph", name == "View.Grants", name == "View.partial": // laid out in openState, or not replicated
+	case isContainer, record.Kind() != reflect.Struct:
+		w.fields[name] = append(w.fields[name], v)
+	case v.Kind() == reflect.Struct:
+		w.visitRecord(name, v)
+	case v.Kind() == reflect.Pointer && !v.IsNil():
+		w.visit(name, v.Elem())
+	case v.Kind() == reflect.Slice && v.Len() > 0:
+		for i := range v.Len() {
+			w.visit(name, v.Index(i))
+		}
+	default: // its fields need rows even so
+		w.visit(name, reflect.New(record).Elem())
+	}
+}
+
+func (w stateWalk) visitRecord(name string, v reflect.Value) {
+	record := v.Type().Name()
+	if record == "" || v.Type() == reflect.TypeFor[access.Policy]() {
+		record = strings.TrimPrefix(name, "openState.")
+	}
+	for f, value := range v.Fields() {
+		settable := reflect.NewAt(f.Type, value.Addr().UnsafePointer()).Elem()
+		w.visit(record+"."+f.Name, settable)
+	}
+}
+
+// fieldValues returns the nonzero values of each field as text.
+func fieldValues(v *fsm.View) map[string]string {
+	values := map[string]string{}
+	for name, instances := range openView(v).walk().fields {
+		var texts []string
+		for _, value := range instances {
+			if text := fieldText(value.Interface()); text != fieldText(reflect.Zero(value.Type()).Interface()) && text != "[]" {
+				texts = append(texts, text)
+			}
+		}
+		slices.Sort(texts)
+		values[name] = strings.Join(texts, " ")
+	}
+	return values
+}
+
+func fieldText(value any) string {
+	switch v := value.(type) {
+	case routing.State:
+		return string(v.AppendText(nil))
+	case *routing.Tombstones:
+		return fmt.Sprint(v.Digest())
+	case *derive.Facts:
+		if v.Empty() {
+			return ""
+		}
+		value = v.Export()
+	case fsm.History: // a grant hides the changes that are not about topics
+		changes, _ := v.After(v.Floor())
+		var made []fsm.TopicChange
+		for _, c := range changes {
+			made = append(made, c.Topics...)
+		}
+		value = made
+	}
+	text, _ := json.Marshal(value) // a failure leaves the field without a value, which the test reports
+	return string(text)
+}
+
+// alter gives a field another value.
+func alter(v reflect.Value) {
+	switch {
+	case v.Kind() == reflect.String:
+		v.SetString(v.String() + "x")
+	case v.Kind() == reflect.Bool:
+		v.SetBool(!v.Bool())
+	case v.CanInt():
+		v.SetInt(v.Int() + 1)
+	case v.CanUint():
+		v.SetUint(v.Uint() + 1)
+	default:
+		v.SetZero()
+	}
+}
+
+// dependsOn reports whether altering one instance of a field changes the output.
+func dependsOn(v *fsm.View, name string, output func(*fsm.View) any) bool {
+	s, before := openView(v), output(v)
+	return slices.ContainsFunc(s.walk().fields[name], func(field reflect.Value) bool {
+		defer field.Set(reflect.ValueOf(field.Interface()))
+		alter(field)
+		altered, err := s.close()
+		return err == nil && !reflect.DeepEqual(output(altered), before)
+	})
+}
+
+// trialState is a state machine on which every command must succeed.
+type trialState struct {
+	*fsm.State
+	t *testing.T
+}
+
+func newTrialState(t *testing.T, cluster string) trialState {
+	s := trialState{fsm.New(fsm.Config{}), t}
+	s.do(fsm.Init{ClusterID: cluster, Instance: cluster, Version: fsm.ProgramVersion})
+	return s
+}
+
+func (s trialState) check(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s trialState) do(op fsm.Op) {
+	if o, ok := op.(fsm.TakeOver); ok { // its proposer looks the serial up
+		o.Subscription.Serial = s.View().Graph.FindSubscription(o.Topic, o.Subscription.Identity).Serial
+		op = o
+	}
+	data, err := fsm.Command{Op: op, Time: 1, Automatic: op.Kind() == fsm.KindChangeFacts}.Encode()
+	s.check(err)
+	if err := s.Apply(&raft.Log{Index: s.View().Index + 1, Data: data}).(fsm.Result).Err(); err != nil {
+		s.t.Fatalf("%T: %v", op, err)
+	}
+}
+
+func (s trialState) afterSnapshot() trialState {
+	store := raft.NewInmemSnapshotStore()
+	sink, err := store.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, nil)
+	s.check(err)
+	snapshot, err := s.Snapshot()
+	s.check(err)
+	s.check(snapshot.Persist(sink))
+	_, content, err := store.Open(sink.ID())
+	s.check(err)
+	next := trialState{fsm.New(fsm.Config{}), s.t}
+	s.check(next.Restore(content))
+	return next
+}
+
+func (s trialState) restoreBackupOf(v *fsm.View) {
+	var backup bytes.Buffer
+	s.check(v.WriteBackup(&backup))
+	s.do(fsm.StageRestore{Restore: 1, Data: backup.Bytes()})
+	s.do(fsm.CommitRestore{Restore: 1, Parts: 1})
+}
+
+// doAndRevert applies op, and reverts it on a copy. For each field that op changes, reverts records whether every revert so
+// far has taken the change back.
+func (s trialState) doAndRevert(op fsm.Op, reverts map[string]bool) {
+	index, before := s.View().Index, fieldValues(s.View())
+	s.do(op)
+	undone := s.afterSnapshot()
+	batch, err := undone.View().RevertTo(index)
+	s.check(err)
+	if len(batch.Ops) > 0 {
+		undone.do(batch)
+	}
+	reverted := fieldValues(undone.View())
+	for name, value := range fieldValues(s.View()) {
+		if soFar, changedBefore := reverts[name]; value != before[name] {
+			reverts[name] = reverted[name] == before[name] && (soFar || !changedBefore)
+		}
+	}
+}
+
+// tryStateFields returns the words that hold for each field, and the fields of each container.
+func tryStateFields(t *testing.T) (words map[string][]string, containers map[string]string) {
+	s, reverts := newTrialState(t, "c0"), map[string]bool{}
+	for _, op := range stateCommands() {
+		s.doAndRevert(op, reverts)
+	}
+	v := s.View()
+	setBookkeeping(v)
+	saved := fieldValues(s.afterSnapshot().View())
+	visible := fieldValues(v.VisibleTo(v.Grants.Of("cert:a")))
+
+	other := newTrialState(t, "c1")
+	replaced := fieldValues(other.View())
+	other.restoreBackupOf(v)
+	restored := fieldValues(other.View())
+
+	for topic := range v.Graph.All() {
+		s.afterSnapshot().doAndRevert(fsm.DestroyTopic{Name: topic.Name}, reverts)
+	}
+	for topic := range v.Graph.All() {
+		s.do(fsm.DestroyTopic{Name: topic.Name})
+	}
+	destroyed := fieldValues(s.View())
+
+	words = map[string][]string{}
+	for name, value := range fieldValues(v) {
+		if value == "" {
+			t.Errorf("%s has no value; add the command that sets it to stateCommands", name)
+		}
+		words[name] = nil
+		note := func(word string, holds bool) {
+			if holds {
+				words[name] = append(words[name], word)
+			}
+		}
+		note("snapshot", saved[name] == value)
+		note("digest", dependsOn(v, name, func(v *fsm.View) any { return v.Digest() }))
+		note("restore", restored[name] == value && replaced[name] != value)
+		note("destroy", destroyed[name] != value)
+		note("revert", reverts[name])
+		note("export", dependsOn(v, name, func(v *fsm.View) any { return exportOf(v, true).Files }))
+		note("visible", visible[name] == value)
+	}
+	return words, openView(v).walk().containers
+}
