@@ -68,9 +68,7 @@ func (f nodesAPI) Status(ctx context.Context) api.Status {
 	if age := f.ContactAge(); age >= 0 {
 		out.ContactAge = age.Seconds()
 	}
-	out.Problems = append(append(append(out.Problems, st.Problems...), f.hub.Problems()...), f.problems()...)
-	out.Problems = append(out.Problems, f.handover.HeldBy(ctx, unreachable(st.Members))...)
-	out.Problems = append(out.Problems, toleranceProblems(st.Members)...)
+	out.Problems = append(out.Problems, f.clusterProblems(ctx, st)...)
 	f.addReports(&out, st.Members, by, failed)
 	return out
 }

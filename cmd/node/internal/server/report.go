@@ -47,9 +47,7 @@ func (n *Node) report() api.NodeReport {
 	r := api.NodeReport{
 		ID: n.cluster.ID(), Answers: true, AppliedIndex: n.cluster.View().Index, ContactAge: -1,
 		Connections: map[string]int{}, UptimeSeconds: time.Since(n.started).Seconds(),
-		Problems: append(append(n.cluster.Problems(), n.hub.Problems()...), n.problems()...),
-		Warnings: slices.Concat(n.options.listenerWarnings(n.cluster.View()),
-			n.handover.Warnings(), n.hub.Warnings(), n.linkGrowth.warnings(), n.routeWarnings(), n.iceWarnings(), n.keeper.Warnings()),
+		Problems: append(n.cluster.Problems(), n.problems()...), Warnings: n.warnings(),
 	}
 	if age, ever := n.cluster.LastContact(); ever {
 		r.ContactAge = age.Seconds()
@@ -161,7 +159,7 @@ func (f nodesAPI) addReports(out *api.Status, members []cluster.MemberInfo, by m
 		}
 	}
 	out.Problems = withoutLostStreams(out.Problems, members, by)
-	out.Warnings = append(mergeWarnings(out.Nodes), f.linkWarnings()...)
+	out.Warnings = f.clusterWarnings(out.Nodes)
 }
 
 // withoutLostStreams removes each node's report that it gets no events from an unreachable node. That node has a

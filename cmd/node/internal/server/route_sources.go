@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"slices"
 	"sync"
 
 	"floe/cmd/node/internal/server/filesync"
@@ -10,7 +9,6 @@ import (
 	"floe/routing/derive"
 	"floe/transport/http"
 	"floe/transport/nbi"
-	"floe/transport/rmr/manager"
 )
 
 // readRtmgr adapts nbi.Read, which parses rtmgr's state, to http.Config.OldManager.
@@ -36,13 +34,3 @@ func (n *Node) runSources(ctx context.Context) error {
 	wg.Go(func() { n.files.platform.Record(ctx) })
 	return n.sources.Run(ctx)
 }
-
-// routeProblems describes routes that are not in force or have not reached their applications.
-func (n *Node) routeProblems() []string {
-	v := n.cluster.View()
-	return slices.Concat(n.files.platform.Problems(), n.files.routes.Problems(), n.prober.ReceiverProblems(),
-		nbi.Problems(v.Routes.Facts), n.sources.Problems(), n.nbi.Problems(), manager.Problems(v), n.manager.Problems())
-}
-
-// routeWarnings describes how route distribution may differ from what the operator expects.
-func (n *Node) routeWarnings() []string { return n.manager.Warnings() }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -162,31 +161,9 @@ func (n *Node) seedRoutes(ctx context.Context) error {
 	return s.run(fsm.WithAutomatic(ctx))
 }
 
-// problems returns the node's problems apart from those of the cluster and the hub.
-func (n *Node) problems() []string {
-	all := append(n.tlsProblems(), n.routeProblems()...)
-	all = append(all, n.federation.Problems()...)
-	all = append(all, n.native.Problems()...)
-	all = append(all, n.standing.problems()...)
-	all = append(all, n.heldDrops.problems()...)
-	all = append(all, n.handover.Problems()...)
-	all = append(all, n.formerSpools.problems()...)
-	all = append(all, n.joinProblems()...)
+func (n *Node) seedProblems() []string {
 	if p := n.seedProblem.Load(); p != nil && n.cluster.View().Routes.LoadedAt == p.version {
-		all = append(all, p.text)
+		return []string{p.text}
 	}
-	if text := n.prober.Problem(); text != "" {
-		all = append(all, text)
-	}
-	messages := n.relay.Stats()
-	if text := messages.Problem(); text != "" {
-		all = append(all, text)
-	}
-	for _, a := range messages.Alarms {
-		if a.Raised {
-			all = append(all, fmt.Sprintf("RMR application %s says: %s (since %s)",
-				a.Source, strconv.QuoteToGraphic(a.Text), a.At.UTC().Format(time.RFC3339)))
-		}
-	}
-	return all
+	return nil
 }

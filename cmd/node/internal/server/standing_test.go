@@ -154,6 +154,22 @@ func TestNodeThatHasLeftIsAFormerMember(t *testing.T) {
 	}
 }
 
+// outdatedMember is the condition of a member that knows it has missed a withdrawal of access.
+type outdatedMember struct{ stateless }
+
+func (outdatedMember) Outside() bool   { return false }
+func (outdatedMember) Outdated() error { return errors.New("missed a withdrawal") }
+
+func TestOutdatedNodeRefusesRequestsAtEveryStage(t *testing.T) {
+	for _, at := range []stage{stageStarting, stageStarted, stageStopping} {
+		n := &nodeStanding{cluster: outdatedMember{stateless{state: logstore.Member}}}
+		n.stage.Store(at)
+		if got := n.Now().Phase; got != standing.Outdated || !n.refuses(standing.Connection)() {
+			t.Errorf("stage %d: the node is %v, and refuses connections: %t", at, got, n.refuses(standing.Connection)())
+		}
+	}
+}
+
 // numberedPackets yields datagrams of one byte: 1, 2 and so on.
 type numberedPackets struct {
 	net.PacketConn
