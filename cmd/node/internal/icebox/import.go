@@ -182,7 +182,7 @@ func (i *importer) importLatest(ctx context.Context) error {
 				wake.After(ctx, 4*comparePeriod)
 				return err
 			case from.predecessor != nil && from.predecessor.Node == own.Summary.Name:
-				return i.takeOver(ctx, from.predecessor)
+				return i.inherit(ctx, from.predecessor)
 			case from.predecessor != nil:
 				reason = "the cluster takes over the state in " + from.predecessor.String()
 			case latest.Topics == 0:

@@ -216,7 +216,7 @@ func (l *Launch) hasOwnContent(p predecessor) bool {
 		return true
 	}
 	own, err := cluster.ReadState(dir) // a new node has none, and the start reports any other error
-	return err == nil && !needsImport(own) && !hasTakenOver(own, p)
+	return err == nil && !needsImport(own) && !hasInherited(own, p)
 }
 
 // whenUnlocked calls use again while dir is locked only briefly: replicas that share an LMDB.Path work on the same

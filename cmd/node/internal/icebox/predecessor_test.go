@@ -246,7 +246,7 @@ func TestPredecessorThatTheClusterLacksIsNotRetired(t *testing.T) {
 	}))
 }
 
-func TestServerDoesNotTakeOverWhileOtherReplicasServe(t *testing.T) {
+func TestServerDoesNotInheritWhileOtherReplicasServe(t *testing.T) {
 	l := launchOnLoopback(t)
 	var state *fsm.View
 	must(t, serve(t, l, func(in *instance) {

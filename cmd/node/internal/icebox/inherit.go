@@ -15,8 +15,9 @@ import (
 	"floe/fsm"
 )
 
-// takeoverFrom is the From field of the change with which a cluster takes over the state of a predecessor.
-const takeoverFrom = "state of cluster %s at index %d"
+// inheritedFrom is the From field of the change with which a cluster inherits the state of a predecessor. Released
+// data directories have no other record of that, so this text is a stored format.
+const inheritedFrom = "state of cluster %s at index %d"
 
 // origin is what a new cluster starts with: the state of a predecessor, or else a database.
 type origin struct {
@@ -67,8 +68,8 @@ func summaries(reports []databaseReport) (all []iceimport.Summary) {
 	return all
 }
 
-// takeOver gives the cluster the state of one of this node's predecessors, with its tokens and grants.
-func (i *importer) takeOver(ctx context.Context, p *predecessor) error {
+// inherit gives the cluster the state of one of this node's predecessors, with its tokens and grants.
+func (i *importer) inherit(ctx context.Context, p *predecessor) error {
 	var content bytes.Buffer
 	if err := p.state.WriteBackup(&content); err != nil {
 		return err
@@ -90,7 +91,7 @@ func (i *importer) takeOver(ctx context.Context, p *predecessor) error {
 
 func (i *importer) proposeState(ctx context.Context, p *predecessor, content []byte) error {
 	const partSize = 256 << 10
-	from := fmt.Sprintf(takeoverFrom, p.Cluster, p.Index)
+	from := fmt.Sprintf(inheritedFrom, p.Cluster, p.Index)
 	commit := fsm.CommitRestore{Restore: rand.Uint64(), Access: true, Copy: p.state.Distribution.Copy}
 	for part := range slices.Chunk(content, partSize) {
 		if _, err := i.Propose(ctx, fsm.StageRestore{Restore: commit.Restore, Part: commit.Parts, Data: part}, from); err != nil {
@@ -102,12 +103,12 @@ func (i *importer) proposeState(ctx context.Context, p *predecessor, content []b
 	return err
 }
 
-// hasTakenOver reports whether a cluster began with the state of p, or with a later state of the same cluster.
-func hasTakenOver(v *fsm.View, p predecessor) bool {
+// hasInherited reports whether a cluster began with the state of p, or with a later state of the same cluster.
+func hasInherited(v *fsm.View, p predecessor) bool {
 	changes, _ := v.History.After(v.History.Floor())
 	return slices.ContainsFunc(changes, func(c *fsm.Change) bool {
 		var taken predecessor
-		_, err := fmt.Sscanf(c.From, takeoverFrom, &taken.Cluster, &taken.Index)
+		_, err := fmt.Sscanf(c.From, inheritedFrom, &taken.Cluster, &taken.Index)
 		return err == nil && c.Kind == fsm.KindCommitRestore && taken.Cluster == p.Cluster && taken.Index >= p.Index
 	})
 }
@@ -118,7 +119,7 @@ func (i *importer) retirePredecessors(ctx context.Context) error {
 		if p.Cluster == i.Cluster.Identity().ClusterID { // the node has joined that cluster
 			continue
 		}
-		if !hasTakenOver(i.Cluster.View(), p) {
+		if !hasInherited(i.Cluster.View(), p) {
 			return errTwoStates(p.Dir, i.launch.Config.DataDir+", like the data directory of any other replica,")
 		}
 		if err := whenUnlocked(ctx, p.Dir, func() error { return retire(p.Dir) }); err != nil {
