@@ -6,11 +6,22 @@ import (
 	"time"
 )
 
+const equalSuite = "equal"
+
+func init() {
+	suites[equalSuite] = suite{
+		usage:   "scripts/bench equal: latency and CPU time of Ice events, at a rate that IceStorm sustains\n",
+		rows:    func(o *options) []row { return equalLoadRows(o.seconds) },
+		prepare: (*bench).prepareIce,
+		rounds:  slowRounds,
+	}
+}
+
 const (
 	retained metric = "above idle after 30 s, MB" // resident memory minus that before the first event
 
-	// equalShare is the share of IceStorm's top rate that both sides get.
-	equalShare = 0.8
+	// equalShare is the share of IceStorm's top rate that both sides get. Nearer to that rate, backlogs form.
+	equalShare = 0.5
 	// burstRest is how long a server has to return the memory of a burst.
 	burstRest = 30 * time.Second
 )

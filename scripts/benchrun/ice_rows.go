@@ -39,7 +39,7 @@ var (
 
 	// eventTables are those to whose rows --floe-flags applies.
 	eventTables = []*table{
-		onewayTable, batchTable, orderedTable, latencyTable, equalTable, burstTable, backlogTable, stalledTable, diskTable,
+		onewayTable, batchTable, orderedTable, latencyTable, burstTable, backlogTable, stalledTable, diskTable,
 	}
 )
 
@@ -65,7 +65,7 @@ func iceRows(seconds float64) []row {
 			all = append(all, pacedRow(s, 10000, seconds))
 		}
 	}
-	all = append(append(all, equalLoadRows(seconds)...), burstRow(seconds))
+	all = append(all, burstRow(seconds))
 	return slices.Concat(all, backlogRows(), stalledRows(), createRows(), footprintRows(), replayRows(seconds))
 }
 

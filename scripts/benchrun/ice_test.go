@@ -28,7 +28,7 @@ func TestIceRowsHaveExpectedTargets(t *testing.T) {
 		{"create one topic at a time", nil},
 	}
 	for _, tt := range tests {
-		rows := iceRows(1)
+		rows := append(iceRows(1), equalLoadRows(1)...)
 		i := slices.IndexFunc(rows, func(r row) bool { return r.name == tt.name })
 		if i < 0 {
 			t.Fatalf("%s: no such row", tt.name)

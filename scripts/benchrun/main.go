@@ -33,7 +33,7 @@ const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds
        scripts/bench all --out DIR    runs all, in 80 to 110 minutes; skips the rows that DIR already has
        scripts/bench render DIR       writes the results in DIR into the tables and charts of the manual
   --short       a smoke test: a few rows, one round, under 90 s
-  --rounds      runs of each row (5; links, rmr and scale 3); two sides alternate, and each round gives a ratio
+  --rounds      runs of each row (5; equal, links, rmr and scale 3); two sides alternate, and each round gives a ratio
   --seconds     how long a publisher or sender runs at full speed (1)
   --rows        only rows whose name matches: 'ordered, 4 KiB', '^start'
   --out         saves each row in DIR/bench-NAME.json as it ends, in place of an earlier result of that row;

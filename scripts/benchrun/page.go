@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,10 @@ const (
 	maxColumns = 4
 )
 
+// standalone lists the suites whose blocks state their own origin, and that no chart or list sums up. Each can be
+// rendered without the others.
+var standalone = []string{equalSuite, "scale", growthSuite, linksSuite}
+
 // errIncomplete is returned if rows lack results. A page without them could hide where floe is behind.
 var errIncomplete = errors.New("nothing was written, because these rows have no result")
 
@@ -28,7 +33,6 @@ type section struct {
 }
 
 // render replaces the generated blocks and the charts of the manual with the results in dir. It runs no benchmark.
-// The block of the links suite states its own origin, so dir may also hold that suite alone.
 func render(dir, manual string) error {
 	saved, from, err := loadResults(dir)
 	if err != nil {
@@ -41,9 +45,9 @@ func render(dir, manual string) error {
 	var missing []string
 	blocks, files := map[string]string{}, map[string]string{}
 	summary := map[string]string{}
-	names := publicationOrder
-	if len(saved) == 1 && saved[linksSuite] != nil {
-		names = []string{linksSuite}
+	names := slices.Sorted(maps.Keys(saved))
+	if slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(standalone, name) }) {
+		names = publicationOrder
 	}
 	for _, name := range names {
 		o, err := parse([]string{name})
@@ -60,6 +64,10 @@ func render(dir, manual string) error {
 		}
 		if name == linksSuite {
 			summary[name] = s.ownOriginText() + s.tables()
+			continue
+		}
+		if slices.Contains(standalone, name) {
+			blocks[name] = s.ownOriginText() + s.tables()
 			continue
 		}
 		sections, blocks[name] = append(sections, s), s.tables()
@@ -135,8 +143,11 @@ func originText(from origin, sections []section) string {
 
 // ownOriginText describes the run of a section that can be rendered alone.
 func (s section) ownOriginText() string {
-	text := fmt.Sprintf("Measured at commit %s on %s, in %s, beside %s.\nThe machine: %s.\n", s.Commit, s.Date,
-		counted(len(s.rows[0].samples[0]), "round"), s.References, s.Machine)
+	text := fmt.Sprintf("Measured at commit %s on %s, in %s", s.Commit, s.Date, counted(len(s.rows[0].samples[0]), "round"))
+	if peers := cmp.Or(s.References, s.Peer); peers != "" {
+		text += ", beside " + peers
+	}
+	text += fmt.Sprintf(".\nThe machine: %s.\n", s.Machine)
 	for setting := range strings.FieldsSeq(s.Settings) {
 		if strings.HasPrefix(setting, "--baseline=") {
 			text += fmt.Sprintf("The baseline is %s.\n", s.Peer)

@@ -159,6 +159,19 @@ func TestRenderRefusesMissingRowsAndMixedResults(t *testing.T) {
 	}
 }
 
+func TestStandaloneSuiteIsRenderedAlone(t *testing.T) {
+	all, manual := publication(t)
+	for i, name := range standalone {
+		dir := t.TempDir()
+		if err := errors.Join(os.Rename(resultsPath(all, name), resultsPath(dir, name)), render(dir, manual)); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Count(readPages(manual), "abc1234"); got != i+1 {
+			t.Errorf("after %s, %d blocks name the commit", name, got)
+		}
+	}
+}
+
 func TestFillNeedsBothMarkers(t *testing.T) {
 	for _, page := range []string{"", "<!-- begin a -->", "<!-- end a -->\n<!-- begin a -->"} {
 		if got, err := fill(page, map[string]string{"a": "x"}); err == nil {

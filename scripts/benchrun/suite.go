@@ -27,7 +27,7 @@ const defaultRounds, slowRounds = 5, 3
 
 // publicationOrder is the order in which "scripts/bench all" runs the suites.
 var publicationOrder = []string{
-	iceSuite, natsSuite, "changes", "outage", ice38Suite, rmrSuite, "scale", growthSuite, linksSuite,
+	iceSuite, equalSuite, natsSuite, "changes", "outage", ice38Suite, rmrSuite, "scale", growthSuite, linksSuite,
 }
 
 // suites holds the benchmarks by name. Each registers itself in an init function.
