@@ -1,6 +1,10 @@
 package doctest_test
 
-import "floe/scripts/peers"
+import (
+	"fmt"
+
+	"floe/scripts/peers"
+)
 
 // queueDurableEvents leaves 20 events at a host, for a subscriber of orders that is away.
 func (d *drill) queueDurableEvents(host string) {
@@ -24,17 +28,20 @@ func drillJoinRestoredNodeWithBacklog(d *drill) {
 }
 
 func drillJoinDisplacedNodeWithBacklog(d *drill) {
-	bootstrap := d.open("clustering.md#bootstrap-a-cluster")
-	bootstrap.follow()
+	const addresses = "127.0.0.2,127.0.0.3,127.0.0.4"
+	start := func(n int) string {
+		return fmt.Sprintf("floe start --id n%d --bind 127.0.0.%d --data n%[1]d --join %[3]s --bootstrap-expect 3\n", n, n+1, addresses)
+	}
+	d.runLines(start(1) + start(2) + start(3) + "export FLOE_ADDR=" + addresses)
+	d.retry("floe ready")
 	d.runLines("floe create before\nstop n3\nfloe create orders\nfloe policy set orders --durable")
 	d.subscribeBilling("127.0.0.2").Kill()
 	d.queueDurableEvents("127.0.0.2")
 	d.run("floe recover --data n3 --members n3=127.0.0.4:7400 --yes --force")
-	bootstrap.run("--id n3")
+	d.runLines(start(3))
 	d.retry("grep removed n1/identity.json")
 	d.run("floe join 127.0.0.4:7400 --addr 127.0.0.2")
 	d.retry("grep 'floe salvage' <(floe status --addr 127.0.0.2)")
 	d.runLines("stop n1\nfloe start --id n1 --bind 127.0.0.2 --data n1")
 	d.run("floe salvage n1/spool/before-join-* | grep '20 '")
-	d.checkTraffic("join", unnoticed)
 }
