@@ -366,6 +366,7 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	}
 	do("GET", "/v1/routes/types")
 	app := regexp.MustCompile(`"name":"([^"]+)"`).FindStringSubmatch(do("GET", "/v1/apps"))
+	do("DELETE", "/v1/apps/plan?force=true&name="+app[1])
 	do("DELETE", "/v1/apps?force=true&name="+app[1])
 	do("DELETE", "/v1/topics/plan?name=A&force=true")
 	do("DELETE", "/v1/subscribers/plan?topic=A&identity=nobody")
@@ -392,6 +393,7 @@ func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	do("POST", "/v1/import/rtmgr", `{"texts":["PlatformComponents:\n- {name: SUBMAN, fqdn: submgr, port: 4560}\nPlatformRoutes:\n- {messagetype: RIC_SUB_RESP, subscriptionid: -1, endpoint: SUBMAN}\n"],"check":true}`)
 	do("POST", "/v1/keys", `{"do":"add","key":"YWJjZGVmMDEyMzQ1Njc4OQ=="}`)
 	a.membership(n)
+	do("POST", "/v1/tokens/plan", `{"name":"j","join":true}`)
 	do("POST", "/v1/tokens", `{"name":"j","join":true}`)
 	do("GET", "/v1/tokens")
 	do("POST", "/v1/access", `{"who":"10.0.5.0/24","publish":["A"]}`)

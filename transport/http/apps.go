@@ -40,20 +40,34 @@ func (s *appService) list(ctx context.Context, _ *http.Request) ([]api.App, erro
 
 // forget removes an application's registration and its RIC subscriptions, or one item of the RIC inventory.
 func (s *appService) forget(ctx context.Context, r *http.Request) (api.ForgottenApp, error) {
-	q := queryOf(r)
-	out := api.ForgottenApp{Name: q.Get("name")}
+	out, ops, err := s.forgetOps(ctx, queryOf(r))
+	for _, op := range ops {
+		if _, err := s.replica.propose(ctx, r, op); err != nil {
+			return out, err
+		}
+	}
+	return out, err
+}
+
+func (s *appService) planForget(ctx context.Context, r *http.Request) (api.ForgottenApp, error) {
+	out, _, err := s.forgetOps(ctx, queryOf(r))
+	return out, err
+}
+
+// forgetOps returns what a request to forget would remove, and the ops that do so.
+func (s *appService) forgetOps(ctx context.Context, q query) (out api.ForgottenApp, ops []fsm.Op, err error) {
+	out.Name = q.Get("name")
 	v, err := s.replica.view(ctx)
 	if err != nil {
-		return out, err
+		return out, nil, err
 	}
 	if removal, found := itemRemoval(v.Routes.Facts, out.Name); found {
 		if removal.Kind == derive.DropE2T && !q.flag("force") && s.isConnected(ctx, removal.E2T) {
-			return out, errorf(api.InUse, "%s is connected, and would lose its routes and all its RANs; "+
+			return out, nil, errorf(api.InUse, "%s is connected, and would lose its routes and all its RANs; "+
 				"stop it first, or use --force", out.Name)
 		}
 		out.Subscriptions = []int32{}
-		_, err := s.replica.propose(ctx, r, fsm.ChangeFacts{Changes: []derive.Change{removal}})
-		return out, err
+		return out, []fsm.Op{fsm.ChangeFacts{Changes: []derive.Change{removal}}}, nil
 	}
 	app, known := v.App(out.Name)
 	out.Registered = known && !app.Dialed
@@ -61,24 +75,21 @@ func (s *appService) forget(ctx context.Context, r *http.Request) (api.Forgotten
 	changes, out.Subscriptions = forgetting(v.Routes.Facts, out.Name)
 	switch {
 	case !known && len(changes) == 0:
-		return out, errorf(api.NotFound, "no RMR application is named %q; floe routes apps lists them", out.Name)
+		return out, nil, errorf(api.NotFound, "no RMR application is named %q; floe routes apps lists them", out.Name)
 	case !out.Registered && len(changes) == 0:
-		return out, errorf(api.InUse, "%s has no registration or subscription to forget; floe dials it as long as "+
+		return out, nil, errorf(api.InUse, "%s has no registration or subscription to forget; floe dials it as long as "+
 			"the RIC's managers, --nbi-config or floe routes listeners name it", out.Name)
 	case !q.flag("force") && s.isConnected(ctx, out.Name):
-		return out, errorf(api.InUse, "%s is connected, and would lose its subscriptions and its updates; "+
+		return out, nil, errorf(api.InUse, "%s is connected, and would lose its subscriptions and its updates; "+
 			"stop it first, or use --force", out.Name)
 	}
 	if len(changes) > 0 {
-		if _, err := s.replica.propose(ctx, r, fsm.ChangeFacts{Changes: changes}); err != nil {
-			return out, err
-		}
+		ops = append(ops, fsm.ChangeFacts{Changes: changes})
 	}
 	if out.Registered {
-		op := fsm.ForgetApps{Apps: []fsm.AppRef{{Name: app.Name, Serial: app.Serial}}, Reason: "requested"}
-		_, err = s.replica.propose(ctx, r, op)
+		ops = append(ops, fsm.ForgetApps{Apps: []fsm.AppRef{{Name: app.Name, Serial: app.Serial}}, Reason: "requested"})
 	}
-	return out, err
+	return out, ops, nil
 }
 
 // itemRemoval returns the change that removes the E2T, RAN or subscription that [derive.Item.String] calls name.

@@ -37,23 +37,16 @@ func (s *tokenService) list(v *fsm.View, _ query) ([]api.Token, error) {
 
 // add creates a token with a random secret. Only its hash is stored, so the secret appears only in this response.
 func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToken) (api.Token, error) {
-	t, err := s.newToken(req, time.Now())
+	secret := newSecret(req.Join)
+	op, err := s.addOp(r, req, secret)
 	if err != nil {
 		return api.Token{}, err
 	}
-	secret := newSecret(t.Joins())
-	t.Hash = fsm.HashToken(secret)
-	op := fsm.SetToken{Token: t, By: s.requester(r)}
-	if req.Grant != nil {
-		op.Grant = new(grantOf(access.Token(t.Name), *req.Grant))
-	}
+	t := op.Token
 	before := new(*s.replica.View())
 	before.Tokens = slices.DeleteFunc(slices.Clone(before.Tokens), func(expired fsm.Token) bool { return expired.Name == t.Name })
 	if _, err := s.replica.propose(ctx, r, op); err != nil {
-		if refusal, ok := errors.AsType[*fsm.Refusal](err); ok && refusal.Kind == fsm.ErrToken {
-			err = errorf(api.BadRequest, "cannot add the token %q: %s", refusal.Name, refusal.Detail)
-		}
-		return api.Token{}, err
+		return api.Token{}, explainRefusedToken(err)
 	}
 	value := tokenValue(t)
 	value.Secret = secret
@@ -64,6 +57,41 @@ func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToke
 		}
 	}
 	return value, nil
+}
+
+// planAdd gives the verdict of add. A new token takes nothing away.
+func (s *tokenService) planAdd(ctx context.Context, r *http.Request, req api.NewToken) (api.Plan, error) {
+	v, err := s.replica.Read(ctx)
+	if err != nil {
+		return api.Plan{}, err
+	}
+	op, err := s.addOp(r, req, newSecret(req.Join))
+	if err != nil {
+		return api.Plan{}, err
+	}
+	after, _, err := v.Simulate(op)
+	if err != nil {
+		return api.Plan{}, explainRefusedToken(err)
+	}
+	added := plan.Transition{Before: v, After: after, TLS: s.tls}
+	return api.Plan{Changes: []api.Change{}, Gains: added.Gains()}, nil
+}
+
+func (s *tokenService) addOp(r *http.Request, req api.NewToken, secret string) (fsm.SetToken, error) {
+	t, err := s.newToken(req, time.Now())
+	t.Hash = fsm.HashToken(secret)
+	op := fsm.SetToken{Token: t, By: s.requester(r)}
+	if req.Grant != nil {
+		op.Grant = new(grantOf(access.Token(t.Name), *req.Grant))
+	}
+	return op, err
+}
+
+func explainRefusedToken(err error) error {
+	if refusal, ok := errors.AsType[*fsm.Refusal](err); ok && refusal.Kind == fsm.ErrToken {
+		return errorf(api.BadRequest, "cannot add the token %q: %s", refusal.Name, refusal.Detail)
+	}
+	return err
 }
 
 // requester returns nil while older nodes may be members. The checks in this file then prevent a lockout on their own.

@@ -81,6 +81,9 @@ func TestForgetRemovesRegistrationAndSubscriptions(t *testing.T) {
 	name := app.ID()
 	app.Close()
 	waitAppList(t, n, "unreachable")
+	if got := n.Must("routes", "forget", name, "--diff"); got != "- "+name+"\n- subscription 7 of "+name+"\n" {
+		t.Errorf("forget --diff printed %q", got)
+	}
 	if got := n.Must("routes", "forget", name); !strings.Contains(got, "registration") || !strings.Contains(got, "subscription 7") {
 		t.Errorf("forget printed:\n%s", got)
 	}

@@ -81,8 +81,11 @@ type Discarded struct {
 }
 
 // String returns a human-readable description.
-func (d Discarded) String() string {
-	text := fmt.Sprintf("discarded %s of topic %q", Plural(d.Events, "queued event"), d.Topic)
+func (d Discarded) String() string { return "discarded " + d.Backlog() }
+
+// Backlog describes the events without saying what happens to them.
+func (d Discarded) Backlog() string {
+	text := fmt.Sprintf("%s of topic %q", Plural(d.Events, "queued event"), d.Topic)
 	if len(d.Uncounted) > 0 {
 		text += ", and any that could not be counted on " + strings.Join(d.Uncounted, ", ")
 	}

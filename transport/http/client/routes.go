@@ -158,3 +158,10 @@ func (c *Client) ForgetApp(ctx context.Context, name string, force bool) (api.Fo
 	q := url.Values{"name": {name}, "force": {strconv.FormatBool(force)}}
 	return change[api.ForgottenApp](ctx, c, http.MethodDelete, "/v1/apps", q, nil)
 }
+
+// PlanForgetApp returns what ForgetApp would, and changes nothing.
+func (c *Client) PlanForgetApp(ctx context.Context, name string, force bool) (gone api.ForgottenApp, err error) {
+	q := url.Values{"name": {name}, "force": {strconv.FormatBool(force)}}
+	err = c.call(ctx, request{method: http.MethodDelete, path: "/v1/apps/plan", query: q}, &gone)
+	return gone, err
+}

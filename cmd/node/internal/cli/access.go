@@ -139,7 +139,7 @@ func (s *session) warnOfAccess(changed api.GrantChanged) {
 	for _, d := range changed.Discarded {
 		text := d.String()
 		if !changed.Applied {
-			text = strings.Replace(text, "discarded", "would discard", 1)
+			text = "would discard " + d.Backlog()
 		}
 		s.warn("warning", errors.New(text))
 	}

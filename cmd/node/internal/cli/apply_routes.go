@@ -52,10 +52,5 @@ func (s *session) replaceRoutes(ctx context.Context, path, text string, diff api
 
 func (s *session) noteRouteDiff(diff api.RoutesDiff) {
 	s.meter.stop()
-	for _, record := range diff.Removed {
-		fprintf(s.err, "- %s\n", record)
-	}
-	for _, record := range diff.Added {
-		fprintf(s.err, "+ %s\n", record)
-	}
+	s.onStderr().printRouteDiff(diff.Removed, diff.Added, "")
 }

@@ -3,9 +3,13 @@ package cli
 import (
 	"cmp"
 	"context"
-	"floe/transport/http/api"
+	"net"
+	"slices"
 
 	"github.com/spf13/pflag"
+
+	"floe/fsm"
+	"floe/transport/http/api"
 )
 
 func runApps(ctx context.Context, s *session, _ *call) error {
@@ -36,21 +40,47 @@ a route table (RMR_RTG_SVC=4561). The default port is 4561. Those known through
 --nbi and --nbi-config need no entry. floe routes apps shows the state of all.`,
 		example: "floe routes listeners add 10.0.1.5 10.0.1.6:4571\n" +
 			"floe routes listeners remove 10.0.1.5\nfloe routes listeners",
-		run: runListeners}
+		flags: addDiffFlag,
+		run:   runListeners}
 }
 
-func runListeners(ctx context.Context, s *session, c *call) (err error) {
-	var list api.Listeners
-	switch {
-	case len(c.args) == 0:
-		list, err = s.client.Listeners(ctx)
-	case len(c.args) > 1 && c.args[0] == "add":
-		list, err = s.client.AddListeners(ctx, c.args[1:])
-	case len(c.args) > 1 && c.args[0] == "remove":
-		list, err = s.client.RemoveListeners(ctx, c.args[1:])
-	default:
+func runListeners(ctx context.Context, s *session, c *call) error {
+	if len(c.args) == 0 {
+		return s.printListeners(s.client.Listeners(ctx))
+	}
+	verb, addresses := c.args[0], c.args[1:]
+	if len(addresses) == 0 || verb != "add" && verb != "remove" {
 		return usagef("`routes listeners' takes add or remove, and at least one address")
 	}
+	change := s.client.AddListeners
+	if verb == "remove" {
+		change = s.client.RemoveListeners
+	}
+	return s.runFlow(c, flow{
+		plan:   func() (preview, error) { return s.listenersPreview(ctx, verb == "remove", addresses) },
+		commit: func(bool) error { return s.printListeners(change(ctx, addresses)) },
+	})
+}
+
+func (s *session) listenersPreview(ctx context.Context, remove bool, addresses []string) (preview, error) {
+	current, err := s.client.Listeners(ctx)
+	removed, added := []string{}, []string{}
+	for _, address := range addresses {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			address = fsm.ControlAddress(address)
+		}
+		switch listed := slices.Contains(current.Addresses, address); {
+		case remove && listed:
+			removed = append(removed, address)
+		case !remove && !listed:
+			added = append(added, address)
+		}
+	}
+	show := func(s *session) { s.printRouteDiff(removed, added, "") }
+	return preview{value: map[string][]string{"removed": removed, "added": added}, show: show}, err
+}
+
+func (s *session) printListeners(list api.Listeners, err error) error {
 	if err != nil {
 		return err
 	}
@@ -71,13 +101,32 @@ Loaded routes stay, and so does an xApp or E2 termination that its manager lists
 NAME can also be one item as floe status names it: 'RAN MEID at HOST:PORT',
 'subscription ID of HOST:PORT', or 'E2T HOST:PORT' with its RANs. The item returns
 if its manager keeps listing it and its application is running.`,
-		flags:   func(f *pflag.FlagSet) { f.Bool("force", false, "forget it even if it is connected") },
+		flags: func(f *pflag.FlagSet) {
+			f.Bool("force", false, "forget it even if it is connected")
+			addDiffFlag(f)
+		},
 		example: "floe routes forget xapp.example:4560", runBy: "TestForgetRemovesRegistrationAndSubscriptions",
 		run: runForget}
 }
 
 func runForget(ctx context.Context, s *session, c *call) error {
-	gone, err := s.client.ForgetApp(ctx, c.args[0], c.bool("force"))
+	name, force := c.args[0], c.bool("force")
+	plan := func() (preview, error) {
+		gone, err := s.client.PlanForgetApp(ctx, name, force)
+		return preview{value: gone, show: func(s *session) {
+			if gone.Registered || len(gone.Subscriptions) == 0 {
+				s.linef("- %s", gone.Name)
+			}
+			for _, id := range gone.Subscriptions {
+				s.linef("- subscription %d of %s", id, gone.Name)
+			}
+		}}, err
+	}
+	commit := func(bool) error { return s.printForgotten(s.client.ForgetApp(ctx, name, force)) }
+	return s.runFlow(c, flow{plan: plan, commit: commit})
+}
+
+func (s *session) printForgotten(gone api.ForgottenApp, err error) error {
 	if err != nil {
 		return err
 	}

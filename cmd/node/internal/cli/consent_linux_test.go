@@ -56,6 +56,11 @@ func TestTerminalIsAskedBeforeDurableEventsGoOrAccessWidens(t *testing.T) {
 	begin("apply " + dir + "/graph").expect("no change")
 	begin("access revoke cert:app --json").expect(`"applied": true`)
 
+	interrupted := begin("destroy orders")
+	interrupted.expect(`continue\?`)
+	interrupted.send("\x03")
+	interrupted.expect("not confirmed")
+
 	outdated := begin("apply --prune " + dir + "/graph")
 	outdated.expect(`continue\?`)
 	mustRun(t, address, "create", "later")
@@ -154,14 +159,18 @@ func TestPreviewIsObeyedOrRefused(t *testing.T) {
 	mustRun(t, address, "backup", dir+"/b")
 	mustRun(t, address, "admin", "-e", `create "a "; meid set h:1 m`)
 	mustRun(t, address, "policy", "set", "p", "--durable")
+	mustRun(t, address, "routes", "listeners", "add", "127.0.0.1:1")
 	before, _ := mustRun(t, address, "history")
 	for line, want := range map[string]string{
 		"routes,load,DIR/routes": "+ mse|1000", "meid,del,m,other": "- mme_ar|h:1|m", "policy,remove,p": "- policy p",
-		"policy,set,q,--max-age,1s": "+ policy q", "token,add,t,--publish,a": "+ may publish a", "destroy,a ": `- topic "a "`,
+		"policy,set,q,--max-age,1s": "+ policy q", "token,add,t,--role,cluster": "+ token t", "destroy,a ": `- topic "a "`,
 		"access,grant,cert:c": "nothing was changed", "clusters,remove,x": "no cluster is named",
 		"restore,DIR/b,--replace,--yes": "removes topics", "restore,DIR/b,--data,DIR/new": "backup: 0 topics",
 		"restore,DIR/b,--replace,--json": `"changes_routes": true`, "drain": "has no --diff",
-		"create,b": "has no --diff", "routes,relay,on": "has no --diff", "routes,standby": "standby is off",
+		"token,add,a b,--role,cluster": "cannot add the token", "routes,load,DIR/routes,--if-version,1": "not 1",
+		"routes,listeners,remove,127.0.0.1:1,other": "- 127.0.0.1:1\nnothing", "routes,listeners,add,h,127.0.0.1:1": "+ h:4561\nnothing",
+		"routes,forget,h:1": "no RMR application is named",
+		"create,b":          "has no --diff", "routes,relay,on": "has no --diff", "routes,standby": "standby is off",
 	} {
 		args := strings.Split(strings.ReplaceAll(line, "DIR", dir), ",")
 		runFloeAt(t, map[string]string{"FLOE_ADDR": address, "FLOE_CHECK": "true"}, args...)
@@ -172,5 +181,13 @@ func TestPreviewIsObeyedOrRefused(t *testing.T) {
 	_, err := os.Stat(dir + "/new")
 	if after, _ := mustRun(t, address, "history"); after != before || err == nil {
 		t.Errorf("a directory was created, or the history has become %s", after)
+	}
+	if out, _ := mustRun(t, address, "restore", dir+"/b", "--replace", "--diff"); !strings.Contains(out, "removes topics") {
+		t.Errorf("stdout of restore --diff: %q", out)
+	}
+	startOnPTY(t, []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=1m"}, "floe-bin", "routes", "load", dir+"/routes").expect(`(?s)\+ mse\|1000.*loaded: 1 route`)
+	mustRun(t, address, "token", "add", "root", "--role", "cluster", "--out", dir+"/root")
+	if out, _ := mustRun(t, address, "token", "add", "t", "--publish", "a", "--diff", "--token-file", dir+"/root"); !strings.Contains(out, "+ may publish a") {
+		t.Errorf("the plan of a token with a grant: %q", out)
 	}
 }

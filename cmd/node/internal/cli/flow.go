@@ -115,14 +115,19 @@ func (s *session) obtainConsent(c *call, p preview) error {
 		}
 		return cmp.Or(p.refusal, errNoConsent)
 	}
-	question := *s
-	question.out = s.err
-	question.json = false
-	p.show(&question)
+	p.show(s.onStderr())
 	if !s.confirm("continue?") {
 		return errNotConfirmed
 	}
 	return nil
+}
+
+// onStderr returns a session that prints all its output as text on stderr.
+func (s *session) onStderr() *session {
+	aside := *s
+	aside.out = s.err
+	aside.json = false
+	return &aside
 }
 
 // removalPreview lists items that go, and needs no consent.

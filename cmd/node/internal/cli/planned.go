@@ -128,7 +128,7 @@ func (s *session) printLostReceivers(l api.Loss) {
 		s.linef("- %s of %s", api.Plural(more, "unlisted NATS or HTTP subscriber"), l.Topic)
 	}
 	if d := l.Discarded; d != nil {
-		s.linef("- backlog: %s", strings.TrimPrefix(d.String(), "discarded "))
+		s.linef("- backlog: %s", d.Backlog())
 	}
 }
 

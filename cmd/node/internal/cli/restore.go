@@ -137,7 +137,7 @@ func restoreReplacing(ctx context.Context, s *session, c *call, file backupFile)
 		if err != nil {
 			return preview{}, err
 		}
-		p := restorePreview(planned, askAlways, func(s *session) { s.printReplaced(current, content, planned) })
+		p := restorePreview(c, planned, askAlways, func(s *session) { s.printReplaced(current, content, planned) })
 		p.value = replacementOf(current, content, planned)
 		return p, nil
 	}

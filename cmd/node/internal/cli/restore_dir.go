@@ -74,7 +74,7 @@ func restoreIntoDir(ctx context.Context, s *session, c *call, file backupFile, d
 		saved, err = r.Install(state, time.Now())
 		return err
 	}
-	plan := func() (preview, error) { return dirPreview(dir, r, content, planned), nil }
+	plan := func() (preview, error) { return dirPreview(c, dir, r, content, planned), nil }
 	if err := s.runFlow(c, flow{plan: plan, alwaysPlans: true, commit: commit}); err != nil {
 		return restoreResult{}, err
 	}
@@ -122,18 +122,18 @@ func installInNewDir(dir string, state *fsm.View) error {
 }
 
 // dirPreview describes a restore into a directory. Replacing files always needs consent.
-func dirPreview(dir string, r *cluster.Restore, content *fsm.View, plan api.Plan) preview {
+func dirPreview(c *call, dir string, r *cluster.Restore, content *fsm.View, plan api.Plan) preview {
 	if len(r.Files) == 0 {
-		return restorePreview(plan, neverAsk, func(s *session) {
-			fprintf(s.err, "backup: %s\n", stateText(content))
+		return restorePreview(c, plan, neverAsk, func(s *session) {
+			fprintf(s.out, "backup: %s\n", stateText(content))
 			s.printWarnings(plan.Warnings)
 		})
 	}
-	p := restorePreview(plan, askAlways, func(s *session) {
-		fprintf(s.err, "will be set aside in %s, with any undelivered events: %s\n", dir, strings.Join(r.Files, ", "))
+	p := restorePreview(c, plan, askAlways, func(s *session) {
+		fprintf(s.out, "will be set aside in %s, with any undelivered events: %s\n", dir, strings.Join(r.Files, ", "))
 		s.printDurableEventsSetAside(dir)
 		if r.Unreadable != nil {
-			fprintf(s.err, "these files do not hold a readable state, so their tokens and grants are not kept\n")
+			fprintf(s.out, "these files do not hold a readable state, so their tokens and grants are not kept\n")
 		}
 		if r.Replaced == nil {
 			s.printWarnings(plan.Warnings)
@@ -157,9 +157,9 @@ func (s *session) printDurableEventsSetAside(dir string) {
 	remedy := "afterwards, floe salvage " + filepath.Join(dir, "backup-before-restore-TIME", "spool") + " recovers them"
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		fprintf(s.err, "cannot count the durable events in the spool (%v); %s\n", err, remedy)
+		fprintf(s.out, "cannot count the durable events in the spool (%v); %s\n", err, remedy)
 	case count > 0:
-		fprintf(s.err, "the spool holds %s, of which some may have been delivered; %s\n", api.Plural(count, "durable event"), remedy)
+		fprintf(s.out, "the spool holds %s, of which some may have been delivered; %s\n", api.Plural(count, "durable event"), remedy)
 	}
 }
 

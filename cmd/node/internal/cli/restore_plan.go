@@ -60,9 +60,9 @@ func restoreIntoNew(ctx context.Context, s *session, c *call, file backupFile) (
 		if !isShown || errors.Is(err, errors.ErrUnsupported) { // a script gets the verdict of the restore itself
 			err = nil
 		}
-		return restorePreview(planned, askIf(planned.NeedsConsent()), func(s *session) {
+		return restorePreview(c, planned, askIf(planned.NeedsConsent()), func(s *session) {
 			h := file.header
-			fprintf(s.err, "backup: %s\n", contentText(h.Topics, h.Links, h.Subscribers, h.Routes, h.MEIDs))
+			fprintf(s.out, "backup: %s\n", contentText(h.Topics, h.Links, h.Subscribers, h.Routes, h.MEIDs))
 			s.printWarnings(planned.Warnings)
 		}), err
 	}
@@ -96,13 +96,13 @@ func replacementOf(old, next *fsm.View, plan api.Plan) replacement {
 	return r
 }
 
-// printReplaced lists on stderr what a restore of next takes away from the state old.
+// printReplaced lists what a restore of next takes away from the state old.
 func (s *session) printReplaced(old, next *fsm.View, plan api.Plan) {
-	fprintf(s.err, "now:    %s\nbackup: %s\n", stateText(old), stateText(next))
+	fprintf(s.out, "now:    %s\nbackup: %s\n", stateText(old), stateText(next))
 	names, links, subscribers := removedBy(plan)
 	list := func(what string, items []string) {
 		if len(items) > 0 {
-			fprintf(s.err, "removes %s: %s\n", what, shortList(items))
+			fprintf(s.out, "removes %s: %s\n", what, shortList(items))
 		}
 	}
 	list("topics", names)
@@ -111,14 +111,14 @@ func (s *session) printReplaced(old, next *fsm.View, plan api.Plan) {
 	var backlogs []string
 	for _, l := range plan.Losses {
 		if l.Discarded != nil {
-			backlogs = append(backlogs, strings.TrimPrefix(l.Discarded.String(), "discarded "))
+			backlogs = append(backlogs, l.Discarded.Backlog())
 		}
 	}
 	list("backlogs", backlogs)
 	rest := replacementOf(old, next, plan)
 	list("or changes policies", rest.Policies)
 	if rest.ChangesRoutes {
-		fprintf(s.err, "changes the routes or MEIDs\n")
+		fprintf(s.out, "changes the routes or MEIDs\n")
 	}
 	s.printWarnings(plan.Warnings)
 }

@@ -13,15 +13,19 @@ func takesOver(t *api.Takeover) bool { return t != nil && !t.Standby && len(t.Ap
 func (s *session) printPlannedTakeover(t *api.Takeover) {
 	switch {
 	case takesOver(t):
-		fprintf(s.err, "takes over these RMR applications, even from a running cluster that it cannot reach: %s\n", shortList(t.Apps))
+		fprintf(s.out, "takes over these RMR applications, even from a running cluster that it cannot reach: %s\n", shortList(t.Apps))
 	case t != nil && t.Original != "":
-		fprintf(s.err, "puts the restored cluster in standby, which holds back its route tables and events: %s\n", t.Original)
+		fprintf(s.out, "puts the restored cluster in standby, which holds back its route tables and events: %s\n", t.Original)
 	}
 }
 
 // restorePreview adds the take-over to what show prints. A take-over needs the consent of a terminal.
-func restorePreview(plan api.Plan, needs consent, show func(*session)) preview {
+// Only a dry run prints it on stdout.
+func restorePreview(c *call, plan api.Plan, needs consent, show func(*session)) preview {
 	p := preview{value: plan, consent: needs, show: func(s *session) {
+		if !c.dryRun() {
+			s = s.onStderr()
+		}
 		show(s)
 		s.printPlannedTakeover(plan.Takeover)
 	}}

@@ -189,12 +189,14 @@ func (s *session) diffRoutes(ctx context.Context, path, text string) (api.Routes
 	if err != nil {
 		return diff, s.withCheckHint(path, err)
 	}
-	return diff, s.print(diff, func() {
-		s.printRouteDiff(diff.Removed, diff.Added, "")
-		if len(diff.Removed)+len(diff.Added) == 0 {
-			s.linef("no change")
-		}
-	})
+	return diff, s.print(diff, func() { s.printRouteChanges(diff) })
+}
+
+func (s *session) printRouteChanges(diff api.RoutesDiff) {
+	s.printRouteDiff(diff.Removed, diff.Added, "")
+	if len(diff.Removed)+len(diff.Added) == 0 {
+		s.linef("no change")
+	}
 }
 
 func runLoadRoutes(ctx context.Context, s *session, c *call) error {
@@ -205,10 +207,6 @@ func runLoadRoutes(ctx context.Context, s *session, c *call) error {
 	if c.dryRun() && c.bool("leave-out") {
 		return usagef("--diff needs a valid file; floe routes check lists what --leave-out skips")
 	}
-	if c.dryRun() {
-		_, err := s.diffRoutes(ctx, c.args[0], text)
-		return err
-	}
 	var at *uint64
 	if c.flags.Changed("if-version") {
 		at = new(uint64(c.number("if-version")))
@@ -217,7 +215,33 @@ func runLoadRoutes(ctx context.Context, s *session, c *call) error {
 		loaded, err := s.client.LoadValidRoutes(ctx, text, at)
 		return s.printLoaded(c.args[0], loaded, err)
 	}
-	return s.loadRoutes(ctx, c.args[0], text, at)
+	return s.runFlow(c, s.loadFlow(ctx, c, text, at))
+}
+
+// loadFlow loads a route file. On a terminal it lists the changes too, which takes a second upload.
+func (s *session) loadFlow(ctx context.Context, c *call, text string, at *uint64) flow {
+	var diff api.RoutesDiff
+	plan := func() (p preview, err error) {
+		diff, err = s.client.DiffRoutes(ctx, text)
+		switch {
+		case !c.dryRun(): // the load reports its own errors
+			return p, nil
+		case err != nil:
+			return p, s.withRepairHint(c.args[0], text, err)
+		case at != nil && *at != 0 && *at != diff.Version:
+			return p, fmt.Errorf("the routes are at version %d, not %d", diff.Version, *at)
+		}
+		return preview{value: diff, show: func(s *session) { s.printRouteChanges(diff) }}, nil
+	}
+	commit := func(bool) error {
+		loaded, err := s.client.LoadRoutes(ctx, text, at)
+		if err != nil {
+			return s.withRepairHint(c.args[0], text, err)
+		}
+		s.noteRouteDiff(diff)
+		return s.printLoaded(c.args[0], loaded, nil)
+	}
+	return flow{plan: plan, alwaysPlans: writesToTerminal(s.err), commit: commit}
 }
 
 // moreErrors matches the suffix of an error about a route file that has further errors. The API reports those only in

@@ -2,14 +2,17 @@ package cli
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
 	"os"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -210,8 +213,23 @@ func (s *session) readAnswer(question string) (string, error) {
 	if s.prompt != nil {
 		return s.prompt(question)
 	}
+	interrupted, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	fprintf(s.err, "%s", question)
-	return bufio.NewReader(s.in).ReadString('\n')
+	var answer string
+	read := make(chan error, 1)
+	go func() {
+		var err error
+		answer, err = bufio.NewReader(s.in).ReadString('\n')
+		read <- err
+	}()
+	select {
+	case err := <-read:
+		return answer, err
+	case <-interrupted.Done(): // the same signal ends the process, and with it the read
+		fprintf(s.err, "\n")
+		return "", interrupted.Err()
+	}
 }
 
 // writesToTerminal reports whether out is a terminal.

@@ -69,13 +69,19 @@ func addTokenOutFlag(f *pflag.FlagSet) {
 	markNotInherited(f, "out")
 }
 
-func tokenPreview(c *call, req api.NewToken) preview {
+func (s *session) tokenPreview(ctx context.Context, c *call, req api.NewToken) (p preview, err error) {
+	if !usesDataDir(c.flags) {
+		_, _, err = s.planOf(c, func(to *client.Client) error {
+			_, err := to.AddToken(ctx, req)
+			return err
+		})
+	}
 	return preview{value: req, show: func(s *session) {
 		s.linef("+ token %s, with the role %s", req.Name, req.Role)
 		for _, action := range actions {
 			s.printEach("+ may "+action+" %s", c.list(action))
 		}
-	}}
+	}}, err
 }
 
 func runTokenAdd(ctx context.Context, s *session, c *call) error {
@@ -97,7 +103,7 @@ func runTokenAdd(ctx context.Context, s *session, c *call) error {
 		return usagef("--data adds an administrator: give --role cluster, and neither a grant nor --ttl")
 	}
 	err := s.runFlow(c, flow{
-		plan:   func() (preview, error) { return tokenPreview(c, req), nil },
+		plan:   func() (preview, error) { return s.tokenPreview(ctx, c, req) },
 		commit: func(bool) error { return s.newToken(ctx, c, req) },
 	})
 	if err != nil || administrator || c.dryRun() {

@@ -58,7 +58,7 @@ func hasQueues(t *topics.Topic) bool {
 }
 
 func riskWarning(d api.Discarded) string {
-	return "the weaker policy may discard " + strings.TrimPrefix(d.String(), "discarded ")
+	return "the weaker policy may discard " + d.Backlog()
 }
 
 // policyWarnings names the settings that a replaced policy gives up, which its author may just have left out.
