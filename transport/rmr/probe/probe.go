@@ -203,16 +203,15 @@ func (p *Prober) updateMembers() *members {
 	return p.members
 }
 
-// probeAll probes every member and receiver once, and returns the minimum duration of the round.
+// probeAll probes every member and every unconnected receiver once, and returns the minimum duration of the round.
 func (p *Prober) probeAll(ctx context.Context) time.Duration {
-	if p.config.Group.View().Distribution.Copy {
-		return 0
+	var members []string
+	if !p.config.Group.View().Distribution.Copy {
+		members = p.updateMembers().endpoints
 	}
-	endpoints := slices.Concat(p.updateMembers().endpoints, p.currentReceivers().all)
-	slices.Sort(endpoints)
-	endpoints = slices.Compact(endpoints)
-	p.observer.Round(ctx, p.config.Timeout, endpoints)
-	return minRound(len(endpoints))
+	receivers := p.currentReceivers().all
+	p.observer.Round(ctx, p.config.Timeout, members, receivers...)
+	return minRound(len(members) + len(receivers))
 }
 
 // minRound returns how long a round must take under the rate limit.

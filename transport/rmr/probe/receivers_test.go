@@ -23,6 +23,7 @@ import (
 type testRIC struct {
 	*testCluster
 	failures sync.Map // by node, the error of a probe of a:1
+	accepted sync.Map // by node and endpoint, the receiver's end of the latest connection
 }
 
 // The receivers of the four routes of a testRIC.
@@ -45,12 +46,14 @@ func newTestRIC(t *testing.T, version uint32, looking ...string) *testRIC {
 	g.addProbers(t, "n1", "n2", "n3")
 	for id, p := range g.probers {
 		p.config.Looks = slices.Contains(looking, id)
-		p.setDial(func(_ context.Context, endpoint string) error {
+		p.observer.Dial = func(_ context.Context, _, endpoint string) (net.Conn, error) {
 			if err, fails := g.failures.Load(id); fails && endpoint == "a:1" {
-				return err.(error)
+				return nil, err.(error)
 			}
-			return nil
-		})
+			near, far := net.Pipe()
+			g.accepted.Store(id+" "+endpoint, far)
+			return near, nil
+		}
 	}
 	return g
 }
@@ -58,6 +61,9 @@ func newTestRIC(t *testing.T, version uint32, looking ...string) *testRIC {
 func (g *testRIC) fail(err error, nodes ...string) {
 	for _, id := range nodes {
 		g.failures.Store(id, &net.OpError{Op: "dial", Err: err})
+		if conn, ok := g.accepted.Load(id + " a:1"); ok {
+			conn.(net.Conn).Close()
+		}
 	}
 }
 
@@ -182,5 +188,41 @@ func TestConnectedReceiverWithAHiddenDataPortIsNoProblem(t *testing.T) {
 		g.fail(context.DeadlineExceeded, allNodes...)
 		g.start(t)
 		g.expectProblem(t, "")
+	})
+}
+
+func TestPausedReceiverKeepsItsCopies(t *testing.T) {
+	for name, routes := range map[string]string{"receiver": "", "also a member": "mse|1000|-1|a:1,b:1,c:1\n"} {
+		memnet.Run(t, name, func(t *testing.T) {
+			g := newTestRIC(t, fsm.Version8, allNodes...)
+			g.load(t, "mse|12050|4|a:1;b:1\n"+routes)
+			g.start(t)
+			g.expectRoutes(t, 2*reportTTL, allCopies)
+			for _, id := range allNodes { // its listen backlog is full, but its connections stay
+				g.failures.Store(id, context.DeadlineExceeded)
+			}
+			g.expectRoutes(t, time.Minute, allCopies)
+			if withdrawn := len(g.View().Distribution.Dead) > 0; withdrawn != (routes != "") {
+				t.Errorf("withdrawn from its group: %t", withdrawn)
+			}
+		})
+	}
+}
+
+func TestConnectionToAReceiverIsKeptUntilStandby(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newTestRIC(t, fsm.Version8, allNodes...)
+		g.start(t)
+		time.Sleep(time.Second)
+		first, _ := g.accepted.Load("n1 a:1")
+		time.Sleep(time.Minute)
+		if latest, _ := g.accepted.Load("n1 a:1"); latest != first {
+			t.Error("a connected receiver was probed again")
+		}
+		g.propose(t, fsm.SetStandby{On: true})
+		time.Sleep(time.Second)
+		if _, err := first.(net.Conn).Write([]byte{0}); err == nil {
+			t.Error("the connection is still open")
+		}
 	})
 }

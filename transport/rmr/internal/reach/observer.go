@@ -7,6 +7,7 @@ package reach
 import (
 	"context"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +18,7 @@ import (
 // Workers limits the concurrent probes of a round.
 const Workers = 64
 
-// Observer probes addresses by connecting and closing, and keeps the [State] of the watched addresses. It is safe for
+// Observer probes addresses by connecting to them, and keeps the [State] of the watched addresses. It is safe for
 // concurrent use.
 type Observer struct {
 	// Dial opens a connection.
@@ -27,12 +28,17 @@ type Observer struct {
 
 	mu      sync.Mutex
 	watched map[string]State
-	since   time.Time // start of the period of presence that the states belong to
+	held    map[string]net.Conn // nil while an address has no connection; see hold.go
+	since   time.Time           // start of the period of presence that the states belong to
 }
 
-// Round replaces the watched addresses, and probes each once.
-func (o *Observer) Round(ctx context.Context, timeout time.Duration, addresses []string) {
-	o.watch(addresses)
+// Round replaces the watched addresses, and probes each once. It also watches the addresses in held, but keeps their
+// connections, and probes them only while they have none.
+func (o *Observer) Round(ctx context.Context, timeout time.Duration, addresses []string, held ...string) {
+	o.watch(slices.Concat(addresses, held))
+	addresses = slices.Concat(addresses, o.hold(held))
+	slices.Sort(addresses)
+	addresses = slices.Compact(addresses)
 	work := make(chan string)
 	var probing sync.WaitGroup
 	for range min(Workers, len(addresses)) {
@@ -57,7 +63,9 @@ func (o *Observer) State(address string) State {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.dropOldEvidence()
-	return o.watched[address]
+	state := o.watched[address]
+	state.connected = o.held[address] != nil
+	return state
 }
 
 // Reaches reports whether any of the addresses accepts a connection now. They need not be watched.
@@ -103,7 +111,7 @@ func (o *Observer) probe(ctx context.Context, timeout time.Duration, address str
 	began := time.Now()
 	conn, err := o.Dial(limited, "tcp", address)
 	if err == nil {
-		_ = conn.Close()
+		o.keepOrClose(ctx, address, conn)
 	}
 	outcome := OutcomeOf(err)
 	if ctx.Err() == nil { // otherwise a failure is not the application's fault

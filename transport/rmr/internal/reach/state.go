@@ -19,6 +19,7 @@ type State struct {
 	// Last is the outcome of the latest probe.
 	Last Outcome
 
+	connected       bool // the observer holds a connection to it
 	probes          int
 	failed          int // consecutive failures
 	repeated        int // consecutive probes with the outcome Last
@@ -34,8 +35,8 @@ func (s State) Settled() bool { return s.probes >= maxFailures }
 // Failing reports whether the latest probes have failed, in any way.
 func (s State) Failing() bool { return s.failed >= maxFailures }
 
-// Silent reports whether the latest probes had the outcome [Silent].
-func (s State) Silent() bool { return s.Last == Silent && s.repeated >= maxFailures }
+// Silent reports whether the latest probes had the outcome [Silent], and no connection shows that the host is up.
+func (s State) Silent() bool { return !s.connected && s.Last == Silent && s.repeated >= maxFailures }
 
 // Dead reports whether the address is failing, or has not responded for its recovery time since.
 func (s State) Dead() bool { return s.dead }
