@@ -289,7 +289,12 @@ func (c *eventChecker) checkLosses() {
 		}
 	}
 	if afterFaults == 0 {
-		c.afterFaults.addViolation("no event was accepted after the faults were over")
+		var publishing Span
+		for _, s := range c.run.Sent {
+			publishing.End = max(publishing.End, s.Start)
+		}
+		publishing.Start = min(c.run.QuietFrom, publishing.End)
+		c.afterFaults.addTimeout(publishing, "no event was accepted after the faults were over")
 	}
 	crashes := crashLoss(lost.crash, c.crashLimit(&lost))
 	excused := []Loss{crashes, spoolLoss(lost.spool, lost.spoolLimit), connectionLoss(lost)}

@@ -39,6 +39,8 @@ const (
 	burstPace      = 30 * time.Second
 	// burstPause is how long subscribers stay paused after the last event was published.
 	burstPause = time.Second
+	// maxBurstPause keeps the pause below floe's send timeout, however slowly the machine publishes.
+	maxBurstPause = 30 * time.Second
 )
 
 var burstSubscribers = []struct {
@@ -126,9 +128,11 @@ func (b *Bursts) burst(n Node) {
 	b.mu.Unlock()
 
 	b.pause.Lock()
+	resume := sync.OnceFunc(b.pause.Unlock)
+	defer time.AfterFunc(maxBurstPause, resume).Stop()
 	err := publishBurst(n, first)
 	time.Sleep(burstPause)
-	b.pause.Unlock()
+	resume()
 
 	b.mu.Lock()
 	burst.Accepted, burst.End = err == nil, b.Log.Now()
