@@ -33,6 +33,9 @@ type Recency struct {
 	Index    uint64 `codec:"x,omitempty"`
 	// Related is set if the state belongs to the backup's cluster, or to a restored one.
 	Related bool `codec:"r,omitempty"`
+	// Generation counts the restores that led to the cluster in which access last narrowed. A cluster may have run far
+	// beyond the backup that its successor continues, so indexes compare only within a generation.
+	Generation uint64 `codec:"g,omitempty"`
 }
 
 // After reports whether r has newer access data than other.
@@ -44,7 +47,7 @@ func (r Recency) rank() []uint64 {
 	if r.Related {
 		related = 1
 	}
-	return []uint64{min(r.Narrowed, 1), related, r.Narrowed, r.Index}
+	return []uint64{min(r.Narrowed, 1), related, r.Generation, r.Narrowed, r.Index}
 }
 
 // recencyOf dates a state that backup replaces.
@@ -54,11 +57,21 @@ func recencyOf(old, backup *View) Recency {
 		return r
 	}
 	r.Index = old.Index + old.Shift
-	r.Related = old.ClusterID == backup.ClusterID || old.FromBackup != ""
+	r.Related = old.ClusterID == backup.ClusterID || old.FromBackup != "" || old.generation() > 0
 	if old.Access.Narrowed != 0 {
+		r.Generation = old.generation()
 		r.Narrowed = old.Access.Narrowed + old.Shift
 	}
 	return r
+}
+
+// generation counts the restores into another cluster that led to v, by the ids that each has skipped. A copy in standby
+// has succeeded no cluster.
+func (v *View) generation() uint64 {
+	if v.Distribution.Copy {
+		return 0
+	}
+	return v.Graph.Serial() / idGap
 }
 
 // KeepAccess gives a restored cluster what the restore of a joining node has kept, if that is newer than its own. It is
@@ -95,7 +108,7 @@ func (o KeepAccess) apply(d *draft) (Result, error) {
 	switch {
 	case !theirs.After(ours):
 		return Result{}, nil
-	case d.Restoration.Settled && theirs.Narrowed > ours.Narrowed:
+	case d.Restoration.Settled && (theirs.Generation > ours.Generation || theirs.Narrowed > ours.Narrowed):
 		return Result{}, &Refusal{Kind: ErrChanged, Detail: "the node has kept newer tokens and grants than the cluster " +
 			"was restored with, and the cluster's have been changed since"}
 	case d.Restoration.Settled:

@@ -32,6 +32,30 @@ func TestRestoreDatesTheStateThatItReplaces(t *testing.T) {
 	}
 }
 
+func TestAccessOfASuccessorIsNewerThanThatOfItsOriginal(t *testing.T) {
+	backup := nodeAt(fsm.Version8).View()
+	kept := func(old fsm.View, narrowed uint64) fsm.Recency {
+		old.Index = narrowed
+		old.Access.Narrowed = narrowed
+		v, err := backup.Restored(&old, fsm.CommitRestore{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v.Restoration.Kept
+	}
+	for _, rehearsal := range []bool{false, true} {
+		running := *backup
+		running.ClusterID = "another"
+		successor, err := fsm.CommitRestore{Copy: rehearsal}.Preview(&running, backup)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if newer := kept(*successor, 20).After(kept(*backup, 5000)); newer == rehearsal {
+			t.Errorf("rehearsal %t: the restored cluster's access is newer: %t", rehearsal, newer)
+		}
+	}
+}
+
 func TestRestoredClusterTakesNewerAccessUntilAClientChangesItsOwn(t *testing.T) {
 	survivor := nodeAt(fsm.Version8)
 	survivor.must(t, addToken("kept", fsm.RoleRead), mayOnlySubscribe("token:kept", "a"),

@@ -152,6 +152,7 @@ var stateFields = map[string]string{
 	"Restoration.AwaitsPeers": "snapshot",
 	"Restoration.Key":         "snapshot",
 	"Restoration.Settled":     "snapshot",
+	"Recency.Generation":      "snapshot",
 	"Recency.Index":           "snapshot",
 	"Recency.Narrowed":        "snapshot",
 	"Recency.Related":         "snapshot",
@@ -234,7 +235,7 @@ func setBookkeeping(v *fsm.View) {
 	v.ExpectedVoters = 3
 	v.Shift = 100
 	v.FromBackup = "index 5 of cluster c5"
-	v.Restoration = fsm.Restoration{Kept: fsm.Recency{Narrowed: 1, Index: 2, Related: true}, Key: "k", Settled: true, AwaitsPeers: true}
+	v.Restoration = fsm.Restoration{Kept: fsm.Recency{Narrowed: 1, Index: 2, Related: true, Generation: 1}, Key: "k", Settled: true, AwaitsPeers: true}
 	v.Routes.FirstPruned = 1
 	v.Routes.MapOnly = true
 	v.Distribution.Copy = true
