@@ -18,6 +18,11 @@ import (
 // withDurableBacklog starts a node whose topic orders has one event for an absent subscriber.
 func withDurableBacklog(t *testing.T) (address string) {
 	_, address = start(t)
+	queueDurableEvent(t, address)
+	return address
+}
+
+func queueDurableEvent(t *testing.T, address string) {
 	mustRun(t, address, "policy", "set", "orders", "--durable")
 	proxy, err := proto.ParseProxy("billing:tcp -h 127.0.0.1 -p " + address[strings.LastIndex(address, ":")+1:]) // no Ice server
 	if err != nil {
@@ -31,7 +36,18 @@ func withDurableBacklog(t *testing.T) (address string) {
 		t.Fatal(err)
 	}
 	mustRun(t, address, "pub", "orders", "one")
-	return address
+}
+
+func TestRestoreCountsTheDurableEventsOfASeparateSpool(t *testing.T) {
+	data, spool, file := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	node, address := start(t, "--data", data, "--spool-dir", spool, "--stop-timeout", "2s")
+	queueDurableEvent(t, address)
+	mustRun(t, address, "backup", file)
+	node.done <- node.end()
+	_, out, errs := runIn(t.Context(), nil, "restore", file, "--data", data, "--standby", "--diff")
+	if !strings.Contains(out, "holds 1 durable event") || !strings.Contains(out, "floe salvage "+spool) {
+		t.Errorf("the plan: %s%s", out, errs)
+	}
 }
 
 func TestTerminalIsAskedBeforeDurableEventsGoOrAccessWidens(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 
 	"floe/cluster"
 	"floe/cmd/node/internal/icebox"
+	"floe/cmd/node/internal/server"
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/delivery"
@@ -147,14 +148,23 @@ func dirPreview(c *call, dir string, r *cluster.Restore, content *fsm.View, plan
 	return p
 }
 
-// printDurableEventsSetAside counts the events that floe salvage would find in the spool of a data directory.
+// printDurableEventsSetAside counts the events that floe salvage would find in the spools of a data directory.
 func (s *session) printDurableEventsSetAside(dir string) {
+	inData := filepath.Join(dir, "spool")
+	s.printDurableEvents(inData, "afterwards, floe salvage "+filepath.Join(dir, "backup-before-restore-TIME", "spool")+" recovers them")
+	for _, spool := range server.SpoolsWithBacklogs(dir) {
+		if spool != inData {
+			s.printDurableEvents(spool, "after the node's next start, floe salvage "+spool+"-before-restore-TIME recovers them")
+		}
+	}
+}
+
+func (s *session) printDurableEvents(spool, remedy string) {
 	count := 0
-	err := delivery.Salvage(filepath.Join(dir, "spool"), func(uint64, time.Time, proto.Event) error {
+	err := delivery.Salvage(spool, func(uint64, time.Time, proto.Event) error {
 		count++
 		return nil
 	})
-	remedy := "afterwards, floe salvage " + filepath.Join(dir, "backup-before-restore-TIME", "spool") + " recovers them"
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		fprintf(s.out, "cannot count the durable events in the spool (%v); %s\n", err, remedy)
