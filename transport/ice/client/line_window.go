@@ -14,6 +14,9 @@ const (
 	// needs that much to share its syncs.
 	smallWindow = 256 << 10
 	smallTrip   = 250 * time.Millisecond
+	// A window of up to forwardBytes, which a sender without a window has too, may take sharedTrip longer. Shrinking does
+	// not help against a delay that varies by itself, or that other traffic causes.
+	sharedTrip = 800 * time.Millisecond
 
 	// The idle round trip is measured again if no reply has confirmed it for idleTripLife and for idleTripRounds.
 	idleTripLife   = 10 * time.Second
@@ -85,7 +88,8 @@ func (w *lineWindow) answer(d departure, now time.Time, limit int) {
 	}
 
 	carried := int(w.answered - d.answered)
-	fits := max(scale(carried, w.targetTrip(), trip), min(scale(carried, smallTrip, trip), smallWindow))
+	fits := max(scale(carried, w.targetTrip(), trip), min(scale(carried, smallTrip, trip), smallWindow),
+		min(scale(carried, w.idleTrip+sharedTrip, trip), forwardBytes))
 	if metNoQueue := trip <= w.idleTrip*9/8+queueSlack/4; metNoQueue {
 		fits = max(fits, 2*carried)
 		w.confirmed = now

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 )
@@ -66,5 +67,15 @@ func TestWindowOpensWithinEightRoundTripsAndOutlastsAQuietTime(t *testing.T) {
 	}
 	if m.size != size || m.draining {
 		t.Errorf("a window of %d bytes became %+v", size, m.lineWindow)
+	}
+}
+
+func TestWindowKeepsItsSizeWhileTheDelayVaries(t *testing.T) {
+	m, random := modelLine{lineWindow: newLineWindow()}, rand.New(rand.NewPCG(1, 2))
+	for round := range 200 {
+		m.saturate(2e6, time.Duration(100+random.IntN(500))*time.Millisecond, time.Second/2)
+		if round > 10 && m.size < forwardBytes/2 {
+			t.Fatalf("the window has %d bytes in round %d", m.size, round)
+		}
 	}
 }
