@@ -28,6 +28,13 @@ func TestDeletedDurableSpoolIsReportedForTenMinutesAcrossRestarts(t *testing.T) 
 		restart("never held an event", true, 0)
 		run.acknowledged("a", 0, 3)
 		restart("intact", false, 0)
+		run.crash()
+		moved := filepath.Join(t.TempDir(), "spool")
+		if err := os.Rename(dir, moved); err != nil {
+			t.Fatal(err)
+		}
+		dir = moved
+		restart("moved", false, 0)
 		restart("deleted", true, 1)
 		time.Sleep(lossShown - time.Minute)
 		run.budget.reportDrop(&Owner{Kind: "subscriber", Topic: "a", Name: "s"}, 1, os.ErrInvalid)

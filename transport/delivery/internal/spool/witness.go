@@ -36,7 +36,8 @@ func (w Witness) Remove(name string) error {
 	return w.FS.Remove(name)
 }
 
-// Vanished returns the directory that the twin names, and whether that is missing or empty.
+// Vanished returns the directory that the twin names, and whether that is missing or empty. A spool that was moved to Dir
+// has not vanished.
 func (w Witness) Vanished() (dir string, vanished bool) {
 	name, err := os.ReadFile(w.Twin)
 	if err != nil {
@@ -47,12 +48,17 @@ func (w Witness) Vanished() (dir string, vanished bool) {
 		dir = filepath.Join(filepath.Dir(w.Twin), dir)
 	}
 	entries, _ := os.ReadDir(dir) // an unreadable spool delivers nothing either
-	return dir, len(entries) == 0
+	return dir, len(entries) == 0 && !w.hasMarker()
+}
+
+func (w Witness) hasMarker() bool {
+	_, err := os.Stat(filepath.Join(w.Dir, markerName))
+	return err == nil
 }
 
 // Reset makes the twin agree with the marker.
 func (w Witness) Reset() error {
-	if _, err := os.Stat(filepath.Join(w.Dir, markerName)); err != nil {
+	if !w.hasMarker() {
 		return w.erase()
 	}
 	return w.write()
