@@ -75,6 +75,7 @@ const (
 	//   - the peer call icestorm.replicas, by which IceStorm replicas compare their lists
 	//   - [Command.Author], and the same author in the header of peer calls
 	//   - revocations by name, the issue time of a subscription's certificate, and tokens that replace an expired one
+	//   - the record of which receivers an ended policy has covered ([View.MayHaveDurableBacklog])
 	Version8 = 8
 
 	// ProgramVersion is the newest cluster version that this binary supports.

@@ -75,7 +75,13 @@ func TestEndedPolicyDelaysRemovalsOnlyForItsTopicsAndItsKeep(t *testing.T) {
 			h.Topic("a").Publish(event("x", nil), nil)
 			g.Commit(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "other", Durable: true}})
 			h.Topic("b").Publish(event("x", nil), nil)
+			g.subscribe("a", "later")
+			o.setFail("later", &Failure{Unreachable, errors.New("down")})
+			h.Topic("a").Publish(event("y", nil), nil)
 			time.AfterFunc(time.Second, func() {
+				if g.subscribed("a", "later") {
+					t.Error("a subscriber that came after the policy is kept")
+				}
 				if g.subscribed("b", "s") {
 					t.Error("the subscriber of a topic that never was durable is kept")
 				}

@@ -135,7 +135,7 @@ func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
 
 // verdict returns the receiver's removal, if that is still due when only the failures from since on count.
 func (r *Receiver) verdict(f Failure, since time.Time) (v fsm.Verdict, stands bool) {
-	covered := r.canBeDurable() && r.hub.group.View().MayHaveDurableEvents(r.name, time.Now().UnixNano())
+	covered := r.canBeDurable() && r.hub.group.View().MayHaveDurableBacklog(r.name, r.serial, time.Now().UnixNano())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.situation()

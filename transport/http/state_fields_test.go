@@ -70,6 +70,7 @@ var stateFields = map[string]string{
 	"Policy.MaxAge":       "snapshot digest restore export visible",
 	"Policy.Pattern":      "snapshot digest restore export visible",
 	"Policy.Retry":        "snapshot digest restore export visible",
+	"endedPolicy.Later":   "snapshot",
 	"endedPolicy.Pattern": "snapshot",
 	"endedPolicy.Until":   "snapshot",
 
