@@ -36,7 +36,7 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	sub := topics.Subscription{Identity: id, Proxy: marshal(&subscriber), QoS: settings(qos)}
 	var op fsm.Subscribe
 	propose := func(old *topics.Subscription) error {
-		takesOver := old != nil && badQoS == nil && t.mayTakeOver(ctx, old, sub.Proxy, subscriber.Mode)
+		takesOver := old != nil && badQoS == nil && t.mayTakeOver(ctx, old, subscriber)
 		_, err := t.face.changeAs(ctx, c.Request, func(client *auth.Decision) fsm.Op {
 			op = fsm.Subscribe{Topic: t.Name, Subscription: ownedBy(t.view, client, sub)}
 			if !takesOver {
@@ -71,11 +71,17 @@ func canReply(mode proto.ProxyMode) bool {
 	return mode != proto.Datagram && mode != proto.BatchDatagram
 }
 
-// mayTakeOver reports whether a subscriber with that proxy may take over a subscription.
-func (t *topic) mayTakeOver(ctx context.Context, s *topics.Subscription, proxy []byte, mode proto.ProxyMode) bool {
-	failing, sameProxy := t.face.config.Failing, bytes.Equal(s.Proxy, proxy)
+// mayTakeOver reports whether a subscriber with that proxy may take over a subscription. A proxy that differs only in its
+// mode counts as the same, because it leads to the same object.
+func (t *topic) mayTakeOver(ctx context.Context, s *topics.Subscription, proxy proto.Proxy) bool {
+	d := proto.NewDecoder(s.Proxy, proto.Encoding11)
+	old, replies := d.Proxy(), canReply(proxy.Mode)
+	if replies {
+		proxy.Mode = old.Mode
+	}
+	failing, sameProxy := t.face.config.Failing, bytes.Equal(s.Proxy, marshal(&proxy))
 	possible := failing != nil && t.face.group.View().Version >= fsm.Version7
-	keepsDurability := sameProxy || canReply(mode)
+	keepsDurability := sameProxy || replies
 	return possible && keepsDurability && failing(ctx, t.ID, s, sameProxy)
 }
 

@@ -1,10 +1,12 @@
 package ice
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 
+	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
 	"floe/topics"
@@ -77,5 +79,25 @@ func TestSubscribeSurvivesCorruptProxies(t *testing.T) {
 			}
 		}
 		c.result(manager, "ice_ping", 0, nil)
+	})
+}
+
+func TestLiveSubscriberMayChangeOnlyToAModeWithReplies(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newGroup(t, "IceStorm", append(makeTopics("a"), fsm.RaiseVersion{Version: fsm.ProgramVersion})...)
+		c := startFace(t, g, func(c *Config) {
+			c.Failing = func(_ context.Context, _ topics.ID, _ *topics.Subscription, sameProxy bool) bool { return sameProxy }
+		}).dial(t)
+		for _, step := range []struct {
+			port       int32
+			mode, want proto.ProxyMode
+		}{{1, proto.Oneway, proto.Oneway}, {1, proto.Twoway, proto.Twoway}, {1, proto.Datagram, proto.Twoway}, {2, proto.Oneway, proto.Twoway}} {
+			p := proto.NewProxy(obj("s", "x"), proto.Endpoint{Type: proto.EndpointTCP, Host: "h", Port: step.port})
+			p.Mode = step.mode
+			c.call(obj("IceStorm", "topic.a"), "subscribeAndGetPublisher", 0, subscribeParams(nil, p))
+			if got := unmarshal(g.View().Graph.Topic("a").Subscriptions[0].Proxy).Mode; got != step.want {
+				t.Errorf("%+v: the mode is %v", step, got)
+			}
+		}
 	})
 }

@@ -12,7 +12,7 @@ import (
 // A process is alive while it replies to any node. Its subscribers and connections often share one thread, so the
 // silence of one of them shows nothing by itself.
 
-// Activity describes the connections to the process of an Ice proxy: whether it owes the reply to an event, and whether it has
+// Activity describes the connections to the process of an Ice proxy: whether it may be working on an event, and whether it has
 // sent any reply within the given time. It does not block.
 func (c *Client) Activity(proxy []byte, within time.Duration) (busy, replied bool) {
 	d := proto.NewDecoder(proxy, proto.Encoding11)
@@ -23,11 +23,18 @@ func (c *Client) Activity(proxy []byte, within time.Duration) (busy, replied boo
 	addresses, _ := c.config.Selection.usable(&p) // an unusable proxy has no connection
 	for _, conn := range c.connections() {
 		if slices.Contains(addresses, conn.address) {
-			busy = busy || len(conn.awaiting()) > 0
+			busy = busy || len(conn.awaiting()) > 0 && conn.silence() < c.config.SendTimeout
 			replied = replied || conn.repliedWithin(within)
 		}
 	}
 	return busy, replied
+}
+
+// silence returns for how long a process that owes a reply has sent none to any node. Heartbeats do not count.
+func (c *conn) silence() time.Duration {
+	c.pendingMu.Lock()
+	defer c.pendingMu.Unlock()
+	return time.Duration(monotime.Now() - max(c.lastReply, c.pendingSince, c.excused.Load()))
 }
 
 func (c *conn) repliedWithin(d time.Duration) bool {

@@ -80,6 +80,13 @@ func TestActivityShowsTheWorkOfAProcessOnAnotherTopic(t *testing.T) {
 		want(idle, time.Second, false, true)
 		want(elsewhere, time.Second, false, false)
 		want(idle, time.Second/2, false, false)
+
+		r.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "busy", Durable: true}}) // nothing is repeated
+		r.server.set(always(holdReply))
+		r.Topic("busy").Publish(event("hangs"), nil)
+		want(idle, 0, true, false)
+		time.Sleep(2 * time.Second) // the send timeout
+		want(idle, 0, false, false)
 	})
 }
 
