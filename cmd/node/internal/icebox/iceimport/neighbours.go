@@ -12,7 +12,7 @@ import (
 
 // CheckNeighbours returns an error if a data directory near the database, or near dataDir, has superseded an identical
 // database. No SuccessorFile leads there if v0.5.0 ran last, or if only data.mdb was copied. That directory could also
-// belong to another service, so the operator has to decide, unless it serves at other endpoints.
+// belong to another service, so the operator has to decide, unless it serves at other ports.
 func (s *Source) CheckNeighbours(dataDir string) error {
 	hash, err := s.hashFile()
 	if err != nil || hash == "" {
@@ -36,18 +36,21 @@ func (s *Source) CheckNeighbours(dataDir string) error {
 	return nil
 }
 
-// isOtherService reports whether a record is known to share no address and no adapter id with this service.
+// isOtherService reports whether a record is known to share no port and no adapter id with this service. Hosts prove
+// nothing, because a service can change its host and keep its clients.
 func (s *Source) isOtherService(r *Record) bool {
 	own, other := &s.Location.Manager, r.Manager
 	if other == nil || other.isEmpty() || own.isEmpty() {
 		return false
 	}
-	sharesAddress := slices.ContainsFunc(own.Addresses, func(a Address) bool { return slices.Contains(other.Addresses, a) })
+	sharesPort := slices.ContainsFunc(own.Addresses, func(a Address) bool {
+		return slices.ContainsFunc(other.Addresses, func(b Address) bool { return a.Port == b.Port })
+	})
 	sharesID := slices.ContainsFunc(own.IDs, func(id string) bool { return slices.Contains(other.IDs, id) })
 	if len(own.IDs) > 0 && len(other.IDs) > 0 { // the ports of registered adapters are often unknown
 		return !sharesID
 	}
-	return !sharesAddress
+	return !sharesPort
 }
 
 // neighbours returns the paths inside and beside the database directory and beside dataDir, and the data directories of

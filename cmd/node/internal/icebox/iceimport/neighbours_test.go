@@ -22,9 +22,11 @@ func TestNeighbourThatSupersededAnIdenticalDatabasePreventsTheImport(t *testing.
 		"the node's own":                {dir: "volume/new"},
 		"at the same endpoint":          {dir: "volume/old", edit: func(r *Record) { r.Manager = at(1) }, refused: true},
 		"at another endpoint":           {dir: "volume/old", edit: func(r *Record) { r.Manager = at(2) }},
-		"unused":                        {dir: "volume/old", edit: func(r *Record) { r.Used = false }},
-		"of another database":           {dir: "volume/old", edit: func(r *Record) { r.File = "other" }},
-		"of an empty database":          {dir: "volume/old", edit: func(r *Record) { r.Contents = identify(nil) }},
+		"at another host": {dir: "volume/old", refused: true,
+			edit: func(r *Record) { r.Manager = &Adapter{Addresses: []Address{{Host: "former", Port: 1}}} }},
+		"unused":               {dir: "volume/old", edit: func(r *Record) { r.Used = false }},
+		"of another database":  {dir: "volume/old", edit: func(r *Record) { r.File = "other" }},
+		"of an empty database": {dir: "volume/old", edit: func(r *Record) { r.Contents = identify(nil) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
