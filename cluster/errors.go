@@ -174,7 +174,8 @@ func (e *OtherCluster) Error() string {
 			e.Address, e.Theirs, e.Ours, advice.MoveAside, advice.UndoRecovery("the old node with the newest state"))
 	}
 	return node + fmt.Sprintf("belongs to cluster %s, but %s belongs to cluster %s; nothing was changed. "+
-		"Use --join with members of its own cluster. To join the other, first %s",
+		"Use --join with members of its own cluster; if those have started without their data, stop them all and bring it back. "+
+		"To join the other, first %s",
 		e.Ours, e.Address, e.Theirs, advice.MoveAside)
 }
 
