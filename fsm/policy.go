@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -92,17 +93,43 @@ func (v *View) PolicyOf(topic string) (all Policy) {
 		return all
 	}
 	name := subject.Append(make([]byte, 0, 128), topic)
-	for _, p := range v.Policies {
-		if !subject.Matches(p.Pattern, name) {
+	// A pattern that matches equals the name up to its first wildcard, so only a few ranges of the sorted list can.
+	candidates := v.Policies
+	for i := 0; i < len(name) && len(candidates) > fewPolicies; i++ {
+		if i == 0 || name[i-1] == '.' {
+			all.addMatching(withByteAt(candidates, i, '*'), name)
+			all.addMatching(withByteAt(candidates, i, '>'), name)
+		}
+		candidates = withByteAt(candidates, i, name[i])
+	}
+	all.addMatching(candidates, name)
+	return all
+}
+
+// fewPolicies is how many policies are faster to try than to search.
+const fewPolicies = 4
+
+// withByteAt returns the policies whose pattern has b at index i. All patterns must be equal before that index, and sorted.
+func withByteAt(policies []Policy, i int, b byte) []Policy {
+	firstFrom := func(lowest int) int {
+		return sort.Search(len(policies), func(n int) bool { return len(policies[n].Pattern) > i && int(policies[n].Pattern[i]) >= lowest })
+	}
+	return policies[firstFrom(int(b)):firstFrom(int(b)+1)]
+}
+
+// addMatching combines p with the policies that match a name.
+func (p *Policy) addMatching(policies []Policy, name []byte) {
+	for _, other := range policies {
+		if !subject.Matches(other.Pattern, name) {
 			continue
 		}
-		all.Durable, all.Keep = all.Durable || p.Durable, max(all.Keep, p.Keep)
-		all.Retry = max(all.Retry, p.Retry)
-		if p.MaxAge > 0 && (all.MaxAge == 0 || p.MaxAge < all.MaxAge) {
-			all.MaxAge = p.MaxAge
+		p.Durable = p.Durable || other.Durable
+		p.Keep = max(p.Keep, other.Keep)
+		p.Retry = max(p.Retry, other.Retry)
+		if other.MaxAge > 0 && (p.MaxAge == 0 || other.MaxAge < p.MaxAge) {
+			p.MaxAge = other.MaxAge
 		}
 	}
-	return all
 }
 
 // SetPolicy adds a policy, or replaces the one that has its pattern.
