@@ -25,7 +25,7 @@ func (c *Client) requestPlan(ctx context.Context, r request) error {
 	direct.plan = nil
 	direct.config.Stale = false
 	err := direct.call(ctx, r, c.plan)
-	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.NotFound {
+	if refused, ok := errors.AsType[*api.Error](err); ok && (refused.Kind == api.NotFound || refused.Kind == api.MethodUnknown) {
 		return errors.ErrUnsupported
 	}
 	return err

@@ -15,10 +15,12 @@ import (
 
 var (
 	// neverInput matches the names of documentation, hidden files and backups, whose commands are not meant to apply.
-	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|\..*|.*~|#.*#|.*\.(md|orig|rej|bak|old|save|swp|tmp))$`)
+	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|\..*|.*~.*|#.*#|.*\.(md|orig|rej|bak|backup|old|save|swp|tmp))$`)
 	// commandStart matches the start of a command or a route table. A file without one need not be parsed.
 	commandStart = regexp.MustCompile(`(?m)(^|;|\r|\*/)[ \t]*((create|link)[ \t]+[^\s=]|clusters[ \t]+(add|none)\b|` +
 		`policy[ \t]+(set|none)\b|access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
+	// leadingComments matches what may precede a file's first command, also by mistake.
+	leadingComments = regexp.MustCompile(`^(\s+|(#|//)[^\r\n]*|/\*(?s:.*?)\*/)*`)
 )
 
 // searchedBytes is how much of a skipped file is searched for a command.
@@ -89,7 +91,8 @@ func (v visitedPaths) search(path string) error {
 	return nil
 }
 
-// checkNoCommands returns an error if the whole file is a valid script or route file.
+// checkNoCommands returns an error if the whole file is a valid script or route file. A *.txt or *.rt file need only
+// begin as one, because a mistake in it is no reason to remove what it describes.
 func checkNoCommands(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -100,6 +103,10 @@ func checkNoCommands(path string) error {
 	head, err := io.ReadAll(io.LimitReader(r, searchedBytes))
 	if err != nil || !commandStart.Match(head) {
 		return err
+	}
+	first := commandStart.FindIndex(head[len(leadingComments.Find(head)):])
+	if first != nil && first[0] == 0 && isApplied(filepath.Base(path)) {
+		return fmt.Errorf("%s holds commands", path)
 	}
 	rest, err := io.ReadAll(io.LimitReader(r, server.RoutesLimit))
 	if err != nil {

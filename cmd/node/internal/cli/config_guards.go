@@ -42,10 +42,11 @@ func applyGuards(cmd *cobra.Command, std stdio, file *settingsFile) error {
 	return checkPreviewSetting(cmd, std, file)
 }
 
-// changesWithoutDiff lists the commands that change the cluster, and have no --diff. With the value false, that takes an argument.
+// changesWithoutDiff lists the commands that change the cluster, and have no --diff. The value false marks those
+// that change it only if they get an argument.
 var changesWithoutDiff = map[string]bool{
 	"floe create": true, "floe link": true, "floe meid set": true, "floe clusters add": true, "floe token join": true,
-	"floe import icestorm": true, "floe import rtmgr": true, "floe routes forget": true, "floe join": true, "floe leave": true,
+	"floe import icestorm": true, "floe import rtmgr": true, "floe join": true, "floe leave": true,
 	"floe import bridge": true, "floe remove": true, "floe scale-down": true, "floe recover": true,
 	"floe drain": true, "floe disconnect": true, "floe transfer": true,
 	"floe routes listeners": false, "floe routes relay": false, "floe routes standby": false,
@@ -54,8 +55,8 @@ var changesWithoutDiff = map[string]bool{
 // checkPreviewSetting refuses a command that changes the cluster if the settings request a preview by a flag that it lacks.
 func checkPreviewSetting(cmd *cobra.Command, std stdio, file *settingsFile) (err error) {
 	always, listed := changesWithoutDiff[cmd.CommandPath()]
-	byArgument := listed && cmd.Flags().NArg() > 0
-	if !always && !byArgument && cmd.Flags().Lookup("diff") == nil {
+	onlyReads := listed && !always && cmd.Flags().NArg() == 0
+	if onlyReads || !listed && cmd.Flags().Lookup("diff") == nil {
 		return nil
 	}
 	for _, name := range []string{"check", "diff"} {

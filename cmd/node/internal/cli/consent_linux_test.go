@@ -194,6 +194,9 @@ func TestPreviewIsObeyedOrRefused(t *testing.T) {
 			t.Errorf("%s: got %s%s, want %q", line, out, errs, want)
 		}
 	}
+	if code, _, errs := runFloeAt(t, map[string]string{"FLOE_ADDR": address, "FLOE_CHECK": "true"}, "routes", "listeners"); code != 0 {
+		t.Errorf("a command that only lists: %s", errs)
+	}
 	_, err := os.Stat(dir + "/new")
 	if after, _ := mustRun(t, address, "history"); after != before || err == nil {
 		t.Errorf("a directory was created, or the history has become %s", after)

@@ -88,12 +88,12 @@ func (s *session) exportFiles(ctx context.Context, dir string) error {
 }
 
 // writeExported replaces a file atomically. It keeps the file's permissions; a new file gets those of its directory.
-// If path is a symbolic link, it replaces the target.
+// If path is a symbolic link, it replaces or creates the target.
 func writeExported(path, content string) error {
 	if _, err := os.Readlink(path); err == nil {
 		target, err := filepath.EvalSymlinks(path)
-		if err != nil {
-			return fmt.Errorf("cannot follow the link %s: %w", path, err)
+		if err != nil { // there is no file to replace
+			return os.WriteFile(path, []byte(content), 0o600)
 		}
 		path = target
 	}

@@ -45,6 +45,9 @@ func (s *session) removalFlow(c *call, names []string, remove func(to *client.Cl
 			return err
 		})
 		all := joinPlans(plans)
+		if err != nil && c.dryRun() && !s.json { // a script would get this far
+			s.printPlan(all)
+		}
 		return preview{value: all, consent: askIf(asks), show: func(s *session) { s.printPlan(all) }}, err
 	}
 	commit := func(bool) error {

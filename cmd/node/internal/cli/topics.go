@@ -20,9 +20,9 @@ func topicCommands() []*command {
 		{name: "destroy", args: "TOPIC...", min: 1, max: -1, topic: everyArg, shell: true,
 			short: "remove topics with their links and subscriptions",
 			long: `Remove topics with their incoming and outgoing links and their subscriptions. If
-several are given, missing ones are skipped with a warning. A topic that a route
-points to (topic:NAME) needs --force; the route stays. On a terminal the command
-asks before it discards durable events.`,
+several are given, missing or refused ones are skipped with a warning. A topic
+that a route points to (topic:NAME) needs --force; the route stays. On a terminal
+the command asks before it discards durable events.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("force", false, "even if a route points to the topic")
 				addPlanFlags(f)
