@@ -6,6 +6,7 @@ import (
 
 	"floe/topics"
 	"floe/transport/http/api"
+	"floe/transport/standing"
 )
 
 // Backlogs reports on the events that all nodes have queued for Ice subscribers and links. Its methods use only a part
@@ -31,8 +32,13 @@ func (noBacklogs) Handover(_ context.Context, node string) api.Handover {
 	return api.Handover{Node: node, State: api.HandoverSilent}
 }
 
+// handover refuses to speak for another node unless this one can ask the voters. Its ignorance would read as no events.
 func (s *memberService) handover(ctx context.Context, r *http.Request) (api.Handover, error) {
-	return s.backlogs.Handover(ctx, queryOf(r).Get("node")), nil
+	node := queryOf(r).Get("node")
+	if err := s.replica.check(standing.Read); err != nil && node != s.nodes.ID() {
+		return api.Handover{}, err
+	}
+	return s.backlogs.Handover(ctx, node), nil
 }
 
 // checkLeave refuses a departure of this node that would strand durable events.

@@ -115,3 +115,18 @@ func TestNodeInNoClusterMarksItsResponses(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeInNoClusterReportsOnlyItsOwnHandover(t *testing.T) {
+	for phase, want := range map[standing.Phase]int{standing.Former: 503, standing.Outside: 503, standing.Draining: 200} {
+		var id string
+		w := newFixture(t, func(c *floehttp.Config) {
+			c.Standing = standing.Fixed{Phase: phase}
+			id = c.Nodes.ID()
+		})
+		own, _, _ := w.do(t, "GET", "/v1/handover?node="+id, nil)
+		other, _, _ := w.do(t, "GET", "/v1/handover?node=other", nil)
+		if own != 200 || other != want {
+			t.Errorf("%v: status %d for itself, and %d for another node", phase, own, other)
+		}
+	}
+}

@@ -42,7 +42,8 @@ func (s *session) removeWithHandover(ctx context.Context, cluster remover, id st
 	}
 	s.followHandover(ctx, done.Handover, cluster.Handover)
 	if remaining := done.Handover.Remaining; remaining > 0 {
-		return done, fmt.Errorf("node %s is out of the cluster, but has not handed over %s; let it run, and try again",
+		return done, fmt.Errorf("node %s is out of the cluster, but has not handed over %s; let it run, and try again, "+
+			"or give them up with floe remove %[1]s --force",
 			id, api.Plural(remaining, "queued event"))
 	}
 	return done, ctx.Err()

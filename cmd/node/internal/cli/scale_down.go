@@ -15,7 +15,7 @@ func scaleDownCommand() *command {
 	return &command{name: "scale-down", args: "NAME REPLICAS", min: 2, max: 2, hasJSON: true,
 		short: "remove the surplus members before a StatefulSet shrinks",
 		long: `Of the members NAME-0, NAME-1 and so on, remove those numbered REPLICAS or higher, one
-at a time, as floe remove --require-handover does. If one of them is down, none is
+at a time, as floe remove --require-handover does. If such a member is down, none is
 removed. Unless --current-replicas is above REPLICAS, no node is contacted.`,
 		flags: func(f *pflag.FlagSet) {
 			f.Int("current-replicas", 1, "the `NUMBER` of replicas before the change")
