@@ -33,21 +33,22 @@ type Recency struct {
 	Index    uint64 `codec:"x,omitempty"`
 	// Related is set if the state belongs to the backup's cluster, or to a restored one.
 	Related bool `codec:"r,omitempty"`
-	// Generation counts the restores that led to the cluster in which access last narrowed. A cluster may have run far
-	// beyond the backup that its successor continues, so indexes compare only within a generation.
-	Generation uint64 `codec:"g,omitempty"`
+	// Changed is when a client last changed access, or 0 if none has since [Version8]. Only a time can order two clusters
+	// that have both gone on from one backup.
+	Changed int64 `codec:"c,omitempty"`
 }
 
 // After reports whether r has newer access data than other.
 func (r Recency) After(other Recency) bool { return slices.Compare(r.rank(), other.rank()) > 0 }
 
-// rank puts a state that has limited access first. The indexes of an unrelated cluster mean nothing beside the others.
+// rank puts a state that has changed access first. The changes of an unrelated cluster mean nothing beside the others.
 func (r Recency) rank() []uint64 {
 	var related uint64
 	if r.Related {
 		related = 1
 	}
-	return []uint64{min(r.Narrowed, 1), related, r.Generation, r.Narrowed, r.Index}
+	changed := uint64(r.Changed)
+	return []uint64{min(max(changed, r.Narrowed), 1), related, changed, r.Narrowed, r.Index}
 }
 
 // recencyOf dates a state that backup replaces.
@@ -57,21 +58,13 @@ func recencyOf(old, backup *View) Recency {
 		return r
 	}
 	r.Index = old.Index + old.Shift
-	r.Related = old.ClusterID == backup.ClusterID || old.FromBackup != "" || old.generation() > 0
+	wasRestored := old.FromBackup != "" || old.Graph.Serial() >= idGap
+	r.Related = old.ClusterID == backup.ClusterID || wasRestored
+	r.Changed = max(r.Changed, old.accessChangedAt)
 	if old.Access.Narrowed != 0 {
-		r.Generation = old.generation()
 		r.Narrowed = old.Access.Narrowed + old.Shift
 	}
 	return r
-}
-
-// generation counts the restores into another cluster that led to v, by the ids that each has skipped. A copy in standby
-// has succeeded no cluster.
-func (v *View) generation() uint64 {
-	if v.Distribution.Copy {
-		return 0
-	}
-	return v.Graph.Serial() / idGap
 }
 
 // KeepAccess gives a restored cluster what the restore of a joining node has kept, if that is newer than its own. It is
@@ -108,7 +101,7 @@ func (o KeepAccess) apply(d *draft) (Result, error) {
 	switch {
 	case !theirs.After(ours):
 		return Result{}, nil
-	case d.Restoration.Settled && (theirs.Generation > ours.Generation || theirs.Narrowed > ours.Narrowed):
+	case d.Restoration.Settled && theirs.Narrowed > ours.Narrowed:
 		return Result{}, &Refusal{Kind: ErrChanged, Detail: "the node has kept newer tokens and grants than the cluster " +
 			"was restored with, and the cluster's have been changed since"}
 	case d.Restoration.Settled:
@@ -142,10 +135,17 @@ func (o KeepAccess) apply(d *draft) (Result, error) {
 	return Result{Count: d.removeUnpermitted()}, nil
 }
 
-// settlesRestoration reports whether op, which has made next of old, is a client's first change of a restored cluster's access.
-func settlesRestoration(old, next *View, op Op) bool {
-	if old.Restoration.Key == "" || old.Restoration.Settled || OriginOf(op) != OriginClient {
-		return false
+// noteAccessChange records whether c, which has made the draft of old, is a client's change of access.
+func (d *draft) noteAccessChange(old *View, c Command) {
+	changed := old.Grants != d.Grants || losesToken(old, &d.View) || losesToken(&d.View, old)
+	if !changed || old.Version < Version8 || OriginOf(c.Op) != OriginClient {
+		return
 	}
-	return old.Grants != next.Grants || losesToken(old, next) || losesToken(next, old)
+	if old.Restoration.Key != "" {
+		d.Restoration.Settled = true
+	}
+	// A restore brings old access, and a rehearsal decides nothing for production.
+	if c.Op.Kind() != KindCommitRestore && !d.Distribution.Copy {
+		d.accessChangedAt = max(old.accessChangedAt, c.Time)
+	}
 }

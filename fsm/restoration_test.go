@@ -32,26 +32,35 @@ func TestRestoreDatesTheStateThatItReplaces(t *testing.T) {
 	}
 }
 
-func TestAccessOfASuccessorIsNewerThanThatOfItsOriginal(t *testing.T) {
-	backup := nodeAt(fsm.Version8).View()
-	kept := func(old fsm.View, narrowed uint64) fsm.Recency {
-		old.Index = narrowed
-		old.Access.Narrowed = narrowed
-		v, err := backup.Restored(&old, fsm.CommitRestore{})
+func TestLatestChangeOfAccessDecidesBetweenAnOriginalAndItsSuccessor(t *testing.T) {
+	original := nodeAt(fsm.Version8)
+	original.must(t, addToken("root", fsm.RoleCluster), addToken("gone", fsm.RoleRead))
+	backup, saved := original.View(), snapshotOf(t, original.State)
+	original.index += 5000
+	original.do(fsm.Command{Op: fsm.DropToken{Name: "gone"}, Time: 20})
+	original.do(fsm.Command{Op: addToken("slow-clock", fsm.RoleRead), Time: 1})
+	kept := func(n *node) fsm.Recency {
+		v, err := backup.Restored(n.View(), fsm.CommitRestore{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return v.Restoration.Kept
 	}
-	for _, rehearsal := range []bool{false, true} {
-		running := *backup
-		running.ClusterID = "another"
-		successor, err := fsm.CommitRestore{Copy: rehearsal}.Preview(&running, backup)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if newer := kept(*successor, 20).After(kept(*backup, 5000)); newer == rehearsal {
-			t.Errorf("rehearsal %t: the restored cluster's access is newer: %t", rehearsal, newer)
+	add := addToken("late", fsm.RoleRead)
+	for name, c := range map[string]struct {
+		fsm.Command
+		rehearsal, newer bool
+	}{
+		"changed later":   {Command: fsm.Command{Op: add, Time: 30}, newer: true},
+		"abandoned":       {Command: fsm.Command{Op: add, Time: 10}},
+		"only new topics": {Command: fsm.Command{Op: fsm.CreateTopic{Name: "a"}, Time: 30}},
+		"rehearsal":       {Command: fsm.Command{Op: add, Time: 30}, rehearsal: true},
+	} {
+		successor := emptyNode()
+		successor.must(t, fsm.Init{ClusterID: "another", Instance: "IceStorm", Version: fsm.Version8}, fsm.StageRestore{Data: saved})
+		successor.do(fsm.Command{Op: fsm.CommitRestore{Parts: 1, Access: true, Copy: c.rehearsal}, Time: c.Time})
+		if err := successor.do(c.Command).Err(); err != nil || kept(successor).After(kept(original)) != c.newer {
+			t.Errorf("%s: %+v beside the original's %+v; error %v", name, kept(successor), kept(original), err)
 		}
 	}
 }

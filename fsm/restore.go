@@ -300,6 +300,7 @@ func (v *View) restoreInto(cluster *View, at uint64) View {
 	next.Members, next.Servers, next.UserChanges = cluster.Members, cluster.Servers, cluster.UserChanges
 	next.Tokens, next.History, next.ExpectedVoters = cluster.Tokens, cluster.History, cluster.ExpectedVoters
 	next.Grants = cluster.Grants
+	next.accessChangedAt = cluster.accessChangedAt
 	next.automaticChanges = cluster.automaticChanges
 	next.FromBackup = cluster.FromBackup
 	next.Restoration = cluster.Restoration

@@ -89,6 +89,7 @@ type snapshotHeader struct {
 	// Added in cluster version 8.
 	Restoration *Restoration `codec:"rn,omitempty"`
 	Departed    []string     `codec:"dp,omitempty"`
+	AccessAt    int64        `codec:"at,omitempty"`
 }
 
 // snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
@@ -167,6 +168,7 @@ func (p *snapshot) encode(enc *recordEncoder) {
 	head.Destroyed = v.destroyed
 	head.Ended = v.ended
 	head.Departed = v.Departed
+	head.AccessAt = v.accessChangedAt
 	if v.Restoration != (Restoration{}) {
 		head.Restoration = &v.Restoration
 	}
@@ -332,6 +334,7 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	view.destroyed = head.Destroyed
 	view.ended = head.Ended
 	view.Departed = head.Departed
+	view.accessChangedAt = head.AccessAt
 	if head.Restoration != nil {
 		view.Restoration = *head.Restoration
 	}

@@ -195,9 +195,7 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 			}
 		}
 		work.Access = accessAfter(&d.View, &work.View, c.Op, index)
-		if settlesRestoration(&d.View, &work.View, c.Op) {
-			work.Restoration.Settled = true
-		}
+		work.noteAccessChange(&d.View, c)
 		work.ended = endedAfter(&d.View, &work.View, c.Time)
 		work.addToHistory(&d.View, c, index)
 		d.View = work.View

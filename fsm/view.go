@@ -67,6 +67,7 @@ type View struct {
 	Restoration Restoration
 
 	automaticChanges uint64 // how many of UserChanges had Command.Automatic
+	accessChangedAt  int64  // see Recency.Changed
 
 	restore *stagedRestore // the uncommitted restore, or nil
 	partial bool           // see Partial

@@ -139,6 +139,7 @@ var stateFields = map[string]string{
 	"View.Shift":              "snapshot",
 	"View.UserChanges":        "snapshot destroy",
 	"View.Version":            "snapshot visible",
+	"View.accessChangedAt":    "snapshot",
 	"View.automaticChanges":   "snapshot",
 	"View.restore":            "snapshot",
 	"Member.Addresses":        "snapshot visible",
@@ -153,7 +154,7 @@ var stateFields = map[string]string{
 	"Restoration.AwaitsPeers": "snapshot",
 	"Restoration.Key":         "snapshot",
 	"Restoration.Settled":     "snapshot",
-	"Recency.Generation":      "snapshot",
+	"Recency.Changed":         "snapshot",
 	"Recency.Index":           "snapshot",
 	"Recency.Narrowed":        "snapshot",
 	"Recency.Related":         "snapshot",
@@ -236,7 +237,7 @@ func setBookkeeping(v *fsm.View) {
 	v.ExpectedVoters = 3
 	v.Shift = 100
 	v.FromBackup = "index 5 of cluster c5"
-	v.Restoration = fsm.Restoration{Kept: fsm.Recency{Narrowed: 1, Index: 2, Related: true, Generation: 1}, Key: "k", Settled: true, AwaitsPeers: true}
+	v.Restoration = fsm.Restoration{Kept: fsm.Recency{Narrowed: 1, Index: 2, Related: true, Changed: 1}, Key: "k", Settled: true, AwaitsPeers: true}
 	v.Routes.FirstPruned = 1
 	v.Routes.MapOnly = true
 	v.Distribution.Copy = true
