@@ -146,6 +146,24 @@ func TestSubscribingAgainAtTheSameProxyRepeatsNothingAndAppliesTheNewQoS(t *test
 	}
 }
 
+func TestSubscribingAgainInAnotherModeRepeatsNothing(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, st := newServer(t, always(holdReply)), newDurable(t, Config{})
+		st.group.must(fsm.RaiseVersion{Version: fsm.Version7})
+		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
+		st.publish(names(20)...)
+		time.Sleep(time.Second)
+		sub, p := st.group.View().Graph.Topic("a").Subscriptions[0], proxyTo(proto.Oneway, s.endpoint())
+		p.Identity = proto.Identity(sub.Identity)
+		sub.Proxy = proto.AppendProxy(nil, &p, proto.Encoding11)
+		st.group.must(fsm.TakeOver{Topic: "a", Subscription: sub})
+		time.Sleep(3 * time.Second)
+		s.release()
+		time.Sleep(2 * time.Second)
+		wantEqual(t, s.executed(), names(20)) // a oneway subscriber's window takes all the rest
+	})
+}
+
 func TestDurableLinkSetsAsideOnlyTheEventsThatAreTooLarge(t *testing.T) {
 	overOcean(t, "", func(t *testing.T, f *farNode) {
 		f.with(func() { f.limit = 5000 })
