@@ -36,10 +36,18 @@ func (s *Source) CheckNeighbours(dataDir string) error {
 	return nil
 }
 
+// serves returns the topic manager's location, with the fixed ports for publishers.
+func (s *Source) serves() *Adapter {
+	all := s.Location.Manager
+	fixed := slices.DeleteFunc(slices.Clone(s.Location.Publish.Addresses), func(a Address) bool { return a.Port == 0 })
+	all.add(Adapter{Addresses: fixed})
+	return &all
+}
+
 // isOtherService reports whether a record is known to share no port and no adapter id with this service. Hosts prove
 // nothing, because a service can change its host and keep its clients.
 func (s *Source) isOtherService(r *Record) bool {
-	own, other := &s.Location.Manager, r.Manager
+	own, other := s.serves(), r.Serves
 	if other == nil || other.isEmpty() || own.isEmpty() {
 		return false
 	}

@@ -14,16 +14,17 @@ func TestNeighbourThatSupersededAnIdenticalDatabasePreventsTheImport(t *testing.
 		edit    func(*Record)
 		refused bool
 	}{
-		"inside the database directory": {dir: "ice/copy/state", refused: true},
-		"beside the database directory": {dir: "ice/state", refused: true},
-		"beside the data directory":     {dir: "volume/old", refused: true},
-		"inside the original":           {dir: "ice/original/floe", refused: true},
-		"named by the original":         {dir: "far/away", refused: true},
-		"the node's own":                {dir: "volume/new"},
-		"at the same endpoint":          {dir: "volume/old", edit: func(r *Record) { r.Manager = at(1) }, refused: true},
-		"at another endpoint":           {dir: "volume/old", edit: func(r *Record) { r.Manager = at(2) }},
+		"inside the database directory":   {dir: "ice/copy/state", refused: true},
+		"beside the database directory":   {dir: "ice/state", refused: true},
+		"beside the data directory":       {dir: "volume/old", refused: true},
+		"inside the original":             {dir: "ice/original/floe", refused: true},
+		"named by the original":           {dir: "far/away", refused: true},
+		"the node's own":                  {dir: "volume/new"},
+		"at the same endpoint":            {dir: "volume/old", edit: func(r *Record) { r.Serves = at(1) }, refused: true},
+		"at the same port for publishers": {dir: "volume/old", edit: func(r *Record) { r.Serves = at(3) }, refused: true},
+		"at another endpoint":             {dir: "volume/old", edit: func(r *Record) { r.Serves = at(2) }},
 		"at another host": {dir: "volume/old", refused: true,
-			edit: func(r *Record) { r.Manager = &Adapter{Addresses: []Address{{Host: "former", Port: 1}}} }},
+			edit: func(r *Record) { r.Serves = &Adapter{Addresses: []Address{{Host: "former", Port: 1}}} }},
 		"unused":               {dir: "volume/old", edit: func(r *Record) { r.Used = false }},
 		"of another database":  {dir: "volume/old", edit: func(r *Record) { r.File = "other" }},
 		"of an empty database": {dir: "volume/old", edit: func(r *Record) { r.Contents = identify(nil) }},
@@ -47,6 +48,7 @@ func TestNeighbourThatSupersededAnIdenticalDatabasePreventsTheImport(t *testing.
 			must(t, record.write(dir))
 
 			copied.Location.Manager = *at(1)
+			copied.Location.Publish = *at(3)
 			err = copied.CheckNeighbours(root + "/volume/new")
 			if !c.refused {
 				must(t, err)

@@ -33,8 +33,8 @@ type Record struct {
 	// Instance is the cluster's instance name. Used is set if the cluster has had topics, and so imports nothing more.
 	Instance string `json:"instance"`
 	Used     bool   `json:"used"`
-	// Manager is where the service has its topic manager. Releases up to v0.6.0 did not record it.
-	Manager *Adapter `json:"manager,omitempty"`
+	// Serves is where clients find the service. Releases up to v0.6.0 did not record it.
+	Serves *Adapter `json:"serves,omitempty"`
 }
 
 // ReadRecord returns the record in a data directory, or nil if it has none.
@@ -103,7 +103,7 @@ func (s *Source) Remember(dataDir string, read func() (*icestorm.Contents, error
 	if old, _ := ReadRecord(dataDir); err != nil || old != nil && old.File == hash {
 		return err
 	}
-	return (&Record{File: hash, Contents: identify(contents), Manager: &s.Location.Manager}).write(dataDir)
+	return (&Record{File: hash, Contents: identify(contents), Serves: s.serves()}).write(dataDir)
 }
 
 // Compare returns an error if the database has changed since the record in dataDir was made. Otherwise it returns the

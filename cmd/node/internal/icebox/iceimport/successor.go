@@ -59,7 +59,7 @@ func (s *Source) Supersede(dataDir string) error {
 		return errors.Join(err, dataErr)
 	}
 	next := Successor{Dir: strings.TrimPrefix(data, database+string(filepath.Separator)), File: record.File}
-	record.Manager = &s.Location.Manager
+	record.Serves = s.serves()
 	return errors.Join(writeJSON(s.successorPath(), next), record.write(dataDir))
 }
 
