@@ -120,7 +120,7 @@ func (r *run) createWorkloads() {
 	if chosen.has("members") {
 		n := r.lab.Nodes[r.options.size()]
 		r.members = &workload.Members{Log: r.log, Nodes: r.nodes, Seed: seed, Holds: make(chan chan struct{}),
-			Spare: workload.Spare{Name: n.Name, Join: n.Readmit, Leave: n.Leave, Remove: n.ForceRemove,
+			Spare: workload.Spare{Name: n.Name, Join: n.JoinAsVoter, Leave: n.Leave, Remove: n.ForceRemove,
 				Renew: n.RemoveAndWipe}}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"floe/cluster/wake"
 )
 
 // Leave runs floe leave against the node, whose process then exits.
@@ -120,6 +122,20 @@ func (n *Node) Readmit(ctx context.Context) error {
 		case <-ctx.Done():
 			return fmt.Errorf("readmit %s: %w", n.Name, err)
 		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// JoinAsVoter is Readmit, and then waits until the node is ready. While a node replays the log, its status can show the
+// role of an earlier membership.
+func (n *Node) JoinAsVoter(ctx context.Context) error {
+	for {
+		if err := n.Readmit(ctx); err != nil {
+			return err
+		}
+		_, err := n.floe(ctx, "ready", "--addr", n.HTTP())
+		if err == nil || !wake.After(ctx, 100*time.Millisecond) {
+			return err
 		}
 	}
 }
