@@ -24,7 +24,8 @@ const (
 )
 
 // lineWindow decides how many bytes may await a reply on one connection: as many as the line carries in one and a half
-// idle round trips. The line then stays full, and its queue delays other traffic by about half a round trip.
+// idle round trips. The line then stays full, and its queue delays other traffic by about half a round trip, or on a
+// slow line by sharedTrip.
 //
 // It has no lock and reads no clock.
 type lineWindow struct {
