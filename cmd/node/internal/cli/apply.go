@@ -57,7 +57,7 @@ func runApply(ctx context.Context, s *session, c *call) (err error) {
 		req.Files, err = s.inputFiles(c.args)
 	}
 	if err == nil && req.Prune && !c.bool("allow-skipped") {
-		err = checkNothingSkipped(c.args, req.Files)
+		err = checkNothingSkipped(c.args, req.Files, func() ([]api.Change, error) { return s.plannedChanges(ctx, req) })
 	}
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -16,33 +17,68 @@ import (
 var (
 	// neverInput matches the names of documentation, hidden files and backups, whose commands are not meant to apply.
 	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|\..*|.*~.*|#.*#|.*\.(md|orig|rej|bak|backup|old|save|swp|tmp))$`)
-	// commandStart matches the start of a command or a route table. A file without one need not be parsed.
-	commandStart = regexp.MustCompile(`(?m)(^|;|\r|\*/)[ \t]*((create|link)[ \t]+[^\s=]|clusters[ \t]+(add|none)\b|` +
-		`policy[ \t]+(set|none)\b|access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
-	// leadingComments matches what may precede a file's first command, also by mistake.
-	leadingComments = regexp.MustCompile(`^(\s+|(#|//)[^\r\n]*|/\*(?s:.*?)\*/)*`)
+	// graphCommand matches a command that a line of prose can resemble. Its group has the arguments.
+	graphCommand = regexp.MustCompile(commandStart + `(?:create|link)[ \t]+([^\s=][^;\r\n]*)`)
+	// otherCommand matches the start of any other command, or of a route table.
+	otherCommand = regexp.MustCompile(commandStart + `(clusters[ \t]+(add|none)\b|policy[ \t]+(set|none)\b|` +
+		`access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
+	nameWord = regexp.MustCompile(`[^\s"'\\/]+`)
 )
+
+const commandStart = `(?m)(?:^|;|\r|\*/)[ \t]*`
 
 // searchedBytes is how much of a skipped file is searched for a command.
 const searchedBytes = 1 << 20
 
 // checkNothingSkipped returns an error if a directory among args holds commands outside the files that were read.
-// Pruning would remove what those commands describe.
-func checkNothingSkipped(args []string, read []api.File) error {
-	visited := visitedPaths{}
+// Pruning would remove what those commands describe. planned returns the changes of the apply.
+func checkNothingSkipped(args []string, read []api.File, planned func() ([]api.Change, error)) error {
+	skipped := skippedInput{visitedPaths: visitedPaths{}, mentions: map[string]string{}}
 	for _, f := range read {
-		_, _ = visited.add(f.Name) // standard input has no path
+		_, _ = skipped.add(f.Name) // standard input has no path
 	}
 	for _, arg := range args {
 		if info, err := os.Stat(arg); arg == "-" || err != nil || !info.IsDir() {
 			continue
 		}
-		if err := visited.search(arg); err != nil {
-			return fmt.Errorf("cannot prune after skipping input: %w; nothing was changed. "+
-				"Name it as an argument, move it away, or give --allow-skipped", err)
+		if err := skipped.search(arg); err != nil {
+			return errSkipped(err)
 		}
 	}
-	return nil
+	if len(skipped.mentions) == 0 {
+		return nil
+	}
+	changes, err := planned()
+	for _, c := range changes {
+		if path := skipped.mentions[nameWord.FindString(c.From)]; path != "" && (c.Op == "destroy" || c.Op == "unlink") {
+			return errSkipped(fmt.Errorf("%s has a command for the topic %q", path, c.From))
+		}
+	}
+	return err
+}
+
+func errSkipped(reason error) error {
+	return fmt.Errorf("cannot prune after skipping input: %w; nothing was changed. "+
+		"Name it as an argument, move it away, or give --allow-skipped", reason)
+}
+
+// plannedChanges returns what req would change in the graph. It leaves the errors of a dry run to that run.
+func (s *session) plannedChanges(ctx context.Context, req api.ApplyFiles) ([]api.Change, error) {
+	dryRun := req
+	dryRun.Check = true
+	applied, err := s.client.ApplyFiles(ctx, dryRun)
+	if req.Check {
+		err = nil
+	}
+	return applied.Changes, err
+}
+
+// skippedInput is the state of a search for commands that are not applied.
+type skippedInput struct {
+	visitedPaths
+	// mentions gives a file for each word of a create or link command, in the files that do not parse. Such a file may be
+	// prose or a script with a mistake, and matters only if it names what the prune would remove.
+	mentions map[string]string
 }
 
 // visitedPaths is a set of absolute paths without symbolic links.
@@ -62,7 +98,7 @@ func (v visitedPaths) add(path string) (isNew bool, err error) {
 }
 
 // search returns an error for the first unvisited file at or below path that holds commands or cannot be read.
-func (v visitedPaths) search(path string) error {
+func (v skippedInput) search(path string) error {
 	isNew, err := v.add(path)
 	if !isNew {
 		return err
@@ -72,7 +108,7 @@ func (v visitedPaths) search(path string) error {
 	case err != nil:
 		return err
 	case info.Mode().IsRegular():
-		return checkNoCommands(path)
+		return v.checkNoCommands(path)
 	case !info.IsDir():
 		return nil
 	}
@@ -91,9 +127,8 @@ func (v visitedPaths) search(path string) error {
 	return nil
 }
 
-// checkNoCommands returns an error if the whole file is a valid script or route file. A *.txt or *.rt file need only
-// begin as one, because a mistake in it is no reason to remove what it describes.
-func checkNoCommands(path string) error {
+// checkNoCommands returns an error if a file certainly holds commands, and otherwise notes its mentions.
+func (v skippedInput) checkNoCommands(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -101,20 +136,21 @@ func checkNoCommands(path string) error {
 	defer f.Close()
 	r := textfile.NewReader(f)
 	head, err := io.ReadAll(io.LimitReader(r, searchedBytes))
-	if err != nil || !commandStart.Match(head) {
+	if err != nil || !graphCommand.Match(head) && !otherCommand.Match(head) {
 		return err
-	}
-	first := commandStart.FindIndex(head[len(leadingComments.Find(head)):])
-	if first != nil && first[0] == 0 && isApplied(filepath.Base(path)) {
-		return fmt.Errorf("%s holds commands", path)
 	}
 	rest, err := io.ReadAll(io.LimitReader(r, server.RoutesLimit))
 	if err != nil {
 		return err
 	}
 	file := api.NewFile(path, string(head)+string(rest))
-	if _, invalid := http.CheckFiles(api.ApplyFiles{Files: []api.File{file}}); invalid == nil {
+	if _, invalid := http.CheckFiles(api.ApplyFiles{Files: []api.File{file}}); invalid == nil || otherCommand.Match(head) {
 		return fmt.Errorf("%s holds commands", path)
+	}
+	for _, command := range graphCommand.FindAllStringSubmatch(file.Content(), -1) {
+		for _, word := range nameWord.FindAllString(command[1], -1) {
+			v.mentions[word] = path
+		}
 	}
 	return nil
 }

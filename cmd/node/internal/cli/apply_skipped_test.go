@@ -36,6 +36,8 @@ func TestOnlySkippedFilesWithCommandsPreventPruning(t *testing.T) {
 		{"meids", "meid_map | start\nmme_ar|h:1|m\nmeid_map | end\n", true},
 		{"long", "create ab\n" + strings.Repeat("create a\n", searchedBytes/8), true},
 		{"teams/typo.txt", "# billing\n\n/* all\n*/ create orders\nlnik orders A", true},
+		{"conflict.floe", "<<<<<<< HEAD\nlink 'two words' A", true},
+		{"policies.floe", "polcy none\npolicy set x --durable", true},
 		{"teams/notes.txt", "To change the graph,\ncreate a pull request", false},
 		{"graph.txt~HEAD", "create orders", false},
 		{".shop.txt", "create orders", false},
@@ -56,7 +58,9 @@ func TestOnlySkippedFilesWithCommandsPreventPruning(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		err := checkNothingSkipped([]string{dir}, []api.File{{Name: dir + "/graph.txt"}})
+		err := checkNothingSkipped([]string{dir}, []api.File{{Name: dir + "/graph.txt"}}, func() ([]api.Change, error) {
+			return []api.Change{{Op: "create", From: "a"}, {Op: "destroy", From: "orders"}, {Op: "unlink", From: "two words"}}, nil
+		})
 		if (err != nil) != c.refused {
 			t.Errorf("%s: got %v, want refused = %t", c.name, err, c.refused)
 		}
@@ -77,6 +81,11 @@ func TestApplyNeverActsOnPartOfItsInput(t *testing.T) {
 	floe(0, "", "apply", config)
 	floe(0, "", "apply", "--prune", config, config+"/teams")
 	floe(1, "", "apply", "--prune", config)
+	for text, code := range map[string]int{"craete x\ncreate orders": 1, "Then\ncreate a pull request": 0} {
+		dir := writeTree(t, map[string]string{"graph.txt": "create A B", "teams/shop.txt": text})
+		floe(code, "", "apply", "--prune", dir)
+		floe(0, "create orders", "apply", "-")
+	}
 	floe(1, "", "apply", "--prune", config, settings("allow-skipped = true"))
 	for text, code := range map[string]int{
 		"prune = true\nonly = 'links'":                0,

@@ -66,7 +66,8 @@ cannot leave.`,
 			short: "remove a node from the cluster",
 			long: `Remove a node from the cluster, whether it is running or not. A running node hands
 its queued events to another member, which the command waits for, and then idles
-until floe join. If no member can take its durable events, that needs --force.
+until floe join, or exits if --addr names it.
+If no member can take its durable events, that needs --force.
 For a node that is down, it first prints how many events that last had, and asks
 on a terminal. For a former member, --force ends the problem about those events.
 The removal is refused if the remaining voters would have no quorum.`,
