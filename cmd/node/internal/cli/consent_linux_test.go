@@ -194,8 +194,10 @@ func TestPreviewIsObeyedOrRefused(t *testing.T) {
 			t.Errorf("%s: got %s%s, want %q", line, out, errs, want)
 		}
 	}
-	if code, _, errs := runFloeAt(t, map[string]string{"FLOE_ADDR": address, "FLOE_CHECK": "true"}, "routes", "listeners"); code != 0 {
-		t.Errorf("a command that only lists: %s", errs)
+	for line, want := range map[string]int{"routes listeners": 0, "revert --to 1 --yes": 2} {
+		if code, _, errs := runFloeAt(t, map[string]string{"FLOE_ADDR": address, "FLOE_CHECK": "true"}, strings.Fields(line)...); code != want {
+			t.Errorf("%s: exit %d: %s", line, code, errs)
+		}
 	}
 	_, err := os.Stat(dir + "/new")
 	if after, _ := mustRun(t, address, "history"); after != before || err == nil {
@@ -208,5 +210,13 @@ func TestPreviewIsObeyedOrRefused(t *testing.T) {
 	mustRun(t, address, "token", "add", "root", "--role", "cluster", "--out", dir+"/root")
 	if out, _ := mustRun(t, address, "token", "add", "t", "--publish", "a", "--diff", "--token-file", dir+"/root"); !strings.Contains(out, "+ may publish a") {
 		t.Errorf("the plan of a token with a grant: %q", out)
+	}
+}
+
+func TestPlansQuoteOnlyNamesWithHiddenSpaces(t *testing.T) {
+	for name, want := range map[string]string{"a b": "a b", " a": `" a"`, "a\u00a0b": `"a\u00a0b"`} {
+		if got := markSpaces(name); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
 }

@@ -307,3 +307,18 @@ func TestEmptyDurableBacklogNeedsNoConsent(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 }
+
+func TestLinkWarningsReachPastHealthyLinksAndHideSecretTopics(t *testing.T) {
+	ops := []fsm.Op{fsm.CreateTopic{Name: "d.a"}, fsm.SetGrant{Grant: access.Grant{Who: "cert:team", Manage: []string{"d.a", "plain"}}}}
+	for i := range 12 {
+		ops = append(ops, fsm.CreateTopic{Name: fmt.Sprint("d.", i)}, fsm.Link{From: "d.a", To: fmt.Sprint("d.", i)})
+	}
+	before := stateOf(t, append(ops, fsm.CreateTopic{Name: "plain"}, fsm.Link{From: "d.a", To: "plain"}, fsm.Link{From: "d.0", To: "plain"})...)
+	change := transition(before, after(t, before, durable("d.*")))
+	for viewer, want := range map[*access.Permissions]int{nil: 2, before.Grants.Of("cert:team"): 1} {
+		change.Viewer = viewer
+		if got := change.Plan(t.Context()).Warnings; len(got) != want {
+			t.Errorf("got %q, want %d warnings", got, want)
+		}
+	}
+}
