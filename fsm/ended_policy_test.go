@@ -72,3 +72,16 @@ func TestOnlyTooManyRecentlyEndedPoliciesPutAllTopicsInDoubt(t *testing.T) {
 		}
 	}
 }
+
+func TestEndedPolicyCoversLaterReceiversOnlyBelowVersion8(t *testing.T) {
+	for _, version := range []uint32{fsm.Version7, fsm.Version8} {
+		n := nodeAt(version)
+		n.must(t, fsm.CreateTopic{Name: "a"})
+		for _, name := range []string{"first", "second"} {
+			n.must(t, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}}, subscribeAs(name, "a"), fsm.DropPolicy{Pattern: "a"})
+			v := n.View()
+			wantEqual(t, name, v.MayHaveDurableBacklog("a", v.Graph.Serial(), 0), true)
+			wantEqual(t, "the next", v.MayHaveDurableBacklog("a", v.Graph.Serial()+1, 0), version == fsm.Version7)
+		}
+	}
+}

@@ -12,9 +12,9 @@ import (
 
 func TestPolicyOfFindsEachMatchingPolicyAmongMany(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		pattern := rapid.StringMatching(`(([a1!]{1,2}|\*)\.){0,2}([a1!]{1,2}|\*|>)`)
-		patterns := rapid.SliceOfNDistinct(pattern, 20, 80, rapid.ID).Draw(t, "patterns")
-		topic := rapid.StringMatching(`[a1!.*]{1,6}`).Draw(t, "topic")
+		pattern := rapid.StringMatching(`([a!*]\.){0,3}([a!*>]|a1)`)
+		patterns := rapid.SliceOfNDistinct(pattern, 50, 80, rapid.ID).Draw(t, "patterns")
+		topic := rapid.StringMatching(`([a!]\.){0,3}([a!*.]|a1)`).Draw(t, "topic")
 		slices.Sort(patterns)
 		for _, durable := range patterns {
 			var v fsm.View

@@ -112,3 +112,16 @@ func TestFactsAboutMembersOutlastASnapshotAndARestore(t *testing.T) {
 		t.Errorf("departed %v, restoration %+v", v.Departed, v.Restoration)
 	}
 }
+
+func TestChangeOfAccessIsDatedFromVersion8On(t *testing.T) {
+	for version, want := range map[uint32]int64{fsm.Version7: 0, fsm.Version8: 20} {
+		n := nodeAt(version)
+		n.do(fsm.Command{Op: addToken("root", fsm.RoleCluster), Time: 20})
+		v, err := n.View().Restored(restored(t, snapshotOf(t, n.State)).View(), fsm.CommitRestore{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantEqual(t, "the time", v.Restoration.Kept.Changed, want)
+		wantEqual(t, "the restoration of a cluster that had none", n.View().Restoration, fsm.Restoration{})
+	}
+}

@@ -67,12 +67,12 @@ func TestStopRightAfterACorrectionRecordsItForEventsInFlight(t *testing.T) {
 
 func TestCorrectionIsRecordedForARestingBacklog(t *testing.T) {
 	config, correct := wrongClock(-time.Hour)
-	withDurable(t, config, func(t *testing.T, g *rig, _ *testReader) {
-		g.mustStore(0, 3, 8)
-		time.Sleep(time.Minute) // nothing else is left to commit
+	withDurable(t, config, func(t *testing.T, g *rig, r *testReader) {
+		g.emit(0, 3, 8, r.Append) // only the reader's own entry records the correction for these
+		time.Sleep(time.Minute)   // nothing else is left to commit
 		correct()
 		time.Sleep(time.Minute)
-		r := g.afterCrash().readers[0]
+		r = g.afterCrash().readers[0]
 		r.SetMaxAge(10 * time.Minute)
 		r.expect(sequence(0, 3))
 	})
