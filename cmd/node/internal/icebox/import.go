@@ -211,11 +211,8 @@ const comparePeriod = 250 * time.Millisecond
 // do so yet, it returns the reason.
 func (i *importer) collect(ctx context.Context, own databaseReport) (
 	all []databaseReport, l iceimport.Location, reason string) {
-	// A current view has all members, and shows whether the import has been made meanwhile.
-	if v, err := i.Cluster.Read(ctx); err != nil {
-		return nil, l, err.Error()
-	} else if v.ExpectedVoters > 0 || !needsImport(v) {
-		return nil, l, "the cluster is bootstrapping"
+	if reason := i.whyNotCompare(ctx); reason != "" {
+		return nil, l, reason
 	}
 	reports, failed := databaseMethod.Gather(ctx, i.Cluster, i.Others(), peercall.None{})
 	if ids := slices.Sorted(maps.Keys(failed)); len(ids) > 0 {
@@ -225,12 +222,28 @@ func (i *importer) collect(ctx context.Context, own databaseReport) (
 		}
 		return nil, l, fmt.Sprintf("node %s may have a later database, and does not report it: %s", ids[0], why)
 	}
+	// A report from after the import can name the importing replica's directory as a newer state.
+	if reason := i.whyNotCompare(ctx); reason != "" {
+		return nil, l, reason
+	}
 	reports[i.Cluster.ID()] = own
 	for _, id := range slices.Sorted(maps.Keys(reports)) {
 		all = append(all, reports[id])
 		l.Add(reports[id].Location)
 	}
 	return all, l, ""
+}
+
+// whyNotCompare returns "" if a current view has all members, and no import has been made meanwhile.
+func (i *importer) whyNotCompare(ctx context.Context) string {
+	v, err := i.Cluster.Read(ctx)
+	if err != nil {
+		return err.Error()
+	}
+	if v.ExpectedVoters > 0 || !needsImport(v) {
+		return "the cluster is bootstrapping"
+	}
+	return ""
 }
 
 func (i *importer) importOwn(ctx context.Context, all []iceimport.Summary, location iceimport.Location) error {
