@@ -3,6 +3,7 @@ package rmrapp
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"floe/routing"
@@ -57,6 +58,7 @@ func (a *App) MEIDs() map[string]string {
 
 // Text returns the App's table and map in the format of [routing.State.AppendText]. Like the library, it omits the
 // App's own endpoints and the entries for other senders. It fails if the map has an invalid MEID or owner.
+// A group is a cycle, which a table may start at any member, so the text has the rotation that sorts first.
 func (a *App) Text() (string, error) {
 	r := a.current()
 	r.table.RLock()
@@ -88,8 +90,22 @@ func text(r *routing.Reader) (string, error) {
 	var b strings.Builder
 	b.WriteString("newrt|start\n")
 	for _, e := range r.Routes() {
-		b.WriteString(e.String() + "\n")
+		shown := routing.Entry{Key: e.Key, Senders: e.Senders, ByMEID: e.ByMEID, Hidden: e.Hidden}
+		for _, members := range e.Groups {
+			shown.Groups = append(shown.Groups, firstRotation(members))
+		}
+		b.WriteString(shown.String() + "\n")
 	}
 	fmt.Fprintf(&b, "newrt|end|%d\n%s", len(r.Routes()), mapText)
 	return b.String(), nil
+}
+
+func firstRotation(members []string) []string {
+	first := members
+	for i := range members {
+		if rotated := slices.Concat(members[i:], members[:i]); slices.Compare(rotated, first) < 0 {
+			first = rotated
+		}
+	}
+	return first
 }

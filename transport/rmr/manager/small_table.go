@@ -1,6 +1,11 @@
 package manager
 
-import "floe/routing"
+import (
+	"math/rand/v2"
+	"slices"
+
+	"floe/routing"
+)
 
 // The library overwrites its stash file with each table or route delta, and other processes use that file as their
 // seed. So a small table is sent complete.
@@ -31,6 +36,7 @@ func (cc *contentCache) smallTable(from, to *snapshot, who audience, limit int) 
 		defer func() { <-cc.encoders }()
 		for _, state := range candidates {
 			enc := cc.encoder(to, who)
+			enc.Groups = rotatedGroups(from, to)
 			if c := newContent(to, enc, true, enc.Full(state, gone)); c.singleMessage() && c.size <= limit {
 				return c
 			}
@@ -41,4 +47,28 @@ func (cc *contentCache) smallTable(from, to *snapshot, who audience, limit int) 
 		return encode()
 	}
 	return entry.small.content(who, encode)
+}
+
+// rotatedGroups returns a [routing.Encoder.Groups] that starts the groups of each unchanged route at an arbitrary member.
+// A complete table restarts the library's round robin, so frequent changes would send everything to the first member.
+// All groups turn by the same count, as if that many messages had been sent. A count that grew with the version could
+// fall in step with the traffic.
+func rotatedGroups(from, to *snapshot) func(*routing.Entry) ([][]string, bool) {
+	sent := rand.New(rand.NewPCG(to.version, 0)).Int()
+	return func(e *routing.Entry) ([][]string, bool) {
+		groups, byMEID := to.rewriter.groups(e)
+		takesTurns := slices.ContainsFunc(groups, func(members []string) bool { return len(members) > 1 })
+		if !takesTurns || !slices.ContainsFunc(from.state.Table.Entries(e.Key), e.Equal) {
+			return groups, byMEID
+		}
+		if before, _ := from.rewriter.groups(e); !slices.EqualFunc(before, groups, slices.Equal) {
+			return groups, byMEID
+		}
+		rotated := make([][]string, len(groups))
+		for i, members := range groups {
+			first := sent % max(1, len(members))
+			rotated[i] = slices.Concat(members[first:], members[:first])
+		}
+		return rotated, byMEID
+	}
 }

@@ -2,6 +2,8 @@ package manager
 
 import (
 	"bytes"
+	"fmt"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -55,6 +57,34 @@ func TestSmallTableIsEncodedOnceAndFitsOneMessageOfTheLimit(t *testing.T) {
 		small := newContentCache("n1", c.chunk).smallTable(from, to, audience{}, c.limit) != nil
 		if small != c.small {
 			t.Errorf("%+v: small = %v", c, small)
+		}
+	}
+}
+
+func TestSmallTablesStartUnchangedGroupsAtEachMemberAboutEquallyOften(t *testing.T) {
+	const messages = 150
+	route := regexp.MustCompile(`mse\|100\|-1\|(.*)`)
+	for _, changesPerMessage := range []int{1, 3} {
+		g, cache, starts := newFakeNode(t), newContentCache("n1", 0), map[string]int{}
+		g.load(t, "mse|100|-1|a:1,b:1,c:1;d:1,e:1,f:1;g:1")
+		from := newSnapshot(nil, g.View(), "n1")
+		for i := range messages * changesPerMessage {
+			changed := fmt.Sprintf("mse|101|-1|x:%d,y:1", i+1)
+			g.load(t, "updatert|start", changed)
+			to := newSnapshot(from, g.View(), "n1")
+			text := cache.smallTable(from, to, audience{}, maxMessage).texts[0]
+			if !bytes.Contains(text, []byte(changed)) {
+				t.Fatalf("table %q lacks %q", text, changed)
+			}
+			if i%changesPerMessage == 0 {
+				starts[string(route.FindSubmatch(text)[1])]++
+			}
+			from = to
+		}
+		for _, groups := range []string{"a:1,b:1,c:1;d:1,e:1,f:1;g:1", "b:1,c:1,a:1;e:1,f:1,d:1;g:1", "c:1,a:1,b:1;f:1,d:1,e:1;g:1"} {
+			if len(starts) != 3 || starts[groups] < messages/4 {
+				t.Fatalf("%d changes per message: %v", changesPerMessage, starts)
+			}
 		}
 	}
 }
