@@ -14,7 +14,7 @@ const (
 	// needs that much to share its syncs.
 	smallWindow = 256 << 10
 	smallTrip   = 250 * time.Millisecond
-	// A window of up to forwardBytes, which a sender without a window has too, may take sharedTrip longer. Shrinking does
+	// Of a window that the line has once carried in time, up to forwardBytes may take sharedTrip longer. Shrinking does
 	// not help against a delay that varies by itself, or that other traffic causes.
 	sharedTrip = 800 * time.Millisecond
 
@@ -25,11 +25,12 @@ const (
 
 // lineWindow decides how many bytes may await a reply on one connection: as many as the line carries in one and a half
 // idle round trips. The line then stays full, and its queue delays other traffic by about half a round trip, or on a
-// slow line by sharedTrip.
+// slow line by smallTrip or minWindow.
 //
 // It has no lock and reads no clock.
 type lineWindow struct {
 	size     int
+	proven   int // the most that the line has shown to carry in time
 	inFlight int
 	answered int64 // bytes since the connection was opened
 
@@ -72,7 +73,7 @@ func (w *lineWindow) send(bytes int, now time.Time) departure {
 	d := departure{at: now, bytes: bytes, answered: w.answered, measures: w.draining}
 	if d.measures {
 		w.draining = false
-		w.size = max(firstWindow, w.size/2) // a full window at once would wait in the line's queue
+		w.size = max(min(firstWindow, w.size), w.size/2) // a full window at once would wait in the line's queue
 		w.confirmed = now
 	}
 	w.inFlight += bytes
@@ -89,8 +90,9 @@ func (w *lineWindow) answer(d departure, now time.Time, limit int) {
 	}
 
 	carried := int(w.answered - d.answered)
-	fits := max(scale(carried, w.targetTrip(), trip), min(scale(carried, smallTrip, trip), smallWindow),
-		min(scale(carried, w.idleTrip+sharedTrip, trip), forwardBytes))
+	fits := max(scale(carried, w.targetTrip(), trip), min(scale(carried, smallTrip, trip), smallWindow))
+	w.proven = max(w.proven, fits)
+	fits = max(fits, min(scale(carried, w.idleTrip+sharedTrip, trip), w.proven, forwardBytes))
 	if metNoQueue := trip <= w.idleTrip*9/8+queueSlack/4; metNoQueue {
 		fits = max(fits, 2*carried)
 		w.confirmed = now

@@ -79,3 +79,15 @@ func TestWindowKeepsItsSizeWhileTheDelayVaries(t *testing.T) {
 		}
 	}
 }
+
+func TestLineThatWasNeverFasterGetsASmallWindow(t *testing.T) {
+	const rate, trip = 16e3, 100 * time.Millisecond
+	m := modelLine{lineWindow: newLineWindow()}
+	m.saturate(rate, trip, 5*time.Second)
+	if m.size >= minWindow+minRequest {
+		t.Errorf("the window has %d bytes", m.size)
+	}
+	if used, longest := m.saturate(rate, trip, time.Minute); used < 0.95 || longest > trip+(minWindow+minRequest)*time.Second/rate {
+		t.Errorf("%.2f of the line is used, and a round trip takes %v", used, longest)
+	}
+}
