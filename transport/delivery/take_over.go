@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"floe/topics"
-	"floe/transport/ice/proto"
+	"floe/transport/internal/proxies"
 )
 
 // A receiver has one sender, for one address. When a subscription is taken over or a link's target moves, a new receiver
@@ -47,10 +47,10 @@ func (r *Receiver) serves(s *topics.Subscription) bool {
 }
 
 // stays reports whether the receiver continues although its subscriber has subscribed again. At the same object, a
-// successor would repeat the events in flight, so a new QoS or mode waits until they have an outcome.
+// successor would repeat the events in flight, so a change that needs another sender waits until they have an outcome.
 // The hub's lock must be held.
 func (r *Receiver) stays(s *topics.Subscription) bool {
-	if !sameObject(r.proxy, s.Proxy) {
+	if !proxies.SameObject(r.proxy, s.Proxy) {
 		return false
 	}
 	r.mu.Lock()
@@ -60,17 +60,17 @@ func (r *Receiver) stays(s *topics.Subscription) bool {
 		return false
 	}
 	r.takenOver = s.TakenOver
-	r.retiring = r.retiring || !slices.Equal(r.qos, s.QoS) || !bytes.Equal(r.proxy, s.Proxy)
+	r.failures.rules.Retry = retries(s)
+	r.retiring = r.retiring || !slices.Equal(senderQoS(r.qos), senderQoS(s.QoS)) || !bytes.Equal(r.proxy, s.Proxy)
 	r.hub.policyWork.Notify()
 	return true
 }
 
-// sameObject reports whether two proxies differ at most in their mode.
-func sameObject(a, b []byte) bool {
-	fromA, fromB := proto.NewDecoder(a, proto.Encoding11), proto.NewDecoder(b, proto.Encoding11)
-	first := fromA.Proxy()
-	first.Mode = fromB.Proxy().Mode
-	return bytes.Equal(a, b) || bytes.Equal(proto.AppendProxy(nil, &first, proto.Encoding11), b)
+// senderQoS returns the settings that a sender reads when it is opened.
+func senderQoS(qos []topics.Setting) []topics.Setting {
+	return slices.DeleteFunc(slices.Clone(qos), func(s topics.Setting) bool {
+		return s.Value == "" || !slices.Contains([]string{"reliability", "locatorCacheTimeout", "connectionCached"}, s.Key)
+	})
 }
 
 // replaceRetired replaces the retiring receivers that have no event in flight, and reports whether there were any retiring

@@ -16,6 +16,7 @@ import (
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 	"floe/transport/internal/auth"
+	"floe/transport/internal/proxies"
 )
 
 // subscribe implements subscribeAndGetPublisher.
@@ -71,15 +72,10 @@ func canReply(mode proto.ProxyMode) bool {
 	return mode != proto.Datagram && mode != proto.BatchDatagram
 }
 
-// mayTakeOver reports whether a subscriber with that proxy may take over a subscription. A proxy that differs only in its
-// mode counts as the same, because it leads to the same object.
+// mayTakeOver reports whether a subscriber with that proxy may take over a subscription.
 func (t *topic) mayTakeOver(ctx context.Context, s *topics.Subscription, proxy proto.Proxy) bool {
-	d := proto.NewDecoder(s.Proxy, proto.Encoding11)
-	old, replies := d.Proxy(), canReply(proxy.Mode)
-	if replies {
-		proxy.Mode = old.Mode
-	}
-	failing, sameProxy := t.face.config.Failing, bytes.Equal(s.Proxy, marshal(&proxy))
+	failing, encoded, replies := t.face.config.Failing, marshal(&proxy), canReply(proxy.Mode)
+	sameProxy := bytes.Equal(s.Proxy, encoded) || replies && proxies.SameObject(s.Proxy, encoded)
 	possible := failing != nil && t.face.group.View().Version >= fsm.Version7
 	keepsDurability := sameProxy || replies
 	return possible && keepsDurability && failing(ctx, t.ID, s, sameProxy)

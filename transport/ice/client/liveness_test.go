@@ -146,6 +146,23 @@ func TestSubscribingAgainAtTheSameProxyRepeatsNothingAndAppliesTheNewQoS(t *test
 	}
 }
 
+func TestNewRetryCountDoesNotWaitForTheEventsInFlight(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, st := newServer(t, always(holdReply)), newDurable(t, Config{})
+		st.group.must(fsm.RaiseVersion{Version: fsm.Version7})
+		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
+		st.publish("e0")
+		time.Sleep(time.Second)
+		sub := st.group.View().Graph.Topic("a").Subscriptions[0]
+		sub.QoS = []topics.Setting{{Key: "release", Value: "2"}, {Key: "reliability"}, {Key: "retryCount", Value: "5"}}
+		st.group.must(fsm.TakeOver{Topic: "a", Subscription: sub})
+		time.Sleep(time.Second)
+		st.publish("e1")
+		time.Sleep(time.Second)
+		wantEqual(t, s.executed(), names(2))
+	})
+}
+
 func TestSubscribingAgainInAnotherModeRepeatsNothing(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s, st := newServer(t, always(holdReply)), newDurable(t, Config{})
