@@ -128,6 +128,15 @@ func (all *losses) add(l loss) *lossSeries {
 	return s
 }
 
+// withdraw ends the report of a series, and reports whether there was one.
+func (all *losses) withdraw(key lossKey) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	_, found := all.series[key]
+	delete(all.series, key)
+	return found
+}
+
 // limitDiscards makes room for another series of discarded backlogs.
 func (all *losses) limitDiscards() {
 	isOther := func(s *lossSeries) bool { return s.latest.kind != lostWithReceiver }

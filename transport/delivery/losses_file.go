@@ -71,8 +71,8 @@ func (c BudgetConfig) witness(dir spool.FS) spool.Witness {
 	return spool.Witness{FS: dir, Dir: c.SpoolDir, Twin: filepath.Join(c.DataDir, witnessFile)}
 }
 
-// keepLosses continues the reports of the previous process, adds a spool that has vanished since, and saves new reports
-// until stop is called. Errors are only logged, because a node must run on a full disk too.
+// keepLosses continues the reports of the previous process, notes a spool that has vanished or returned, and saves new
+// reports until stop is called. Errors are only logged, because a node must run on a full disk too.
 func (b *Budget) keepLosses() (stop func()) {
 	path, witness := filepath.Join(b.config.DataDir, lossesFile), b.config.witness(nil)
 	warn := func(err error) {
@@ -83,6 +83,9 @@ func (b *Budget) keepLosses() (stop func()) {
 	warn(b.losses.load(path))
 	if dir, vanished := witness.Vanished(); vanished {
 		b.losses.report(b.config.Log, loss{kind: lostSpool, cause: dir})
+		warn(b.losses.save(path))
+	}
+	if witness.Appeared() && b.losses.withdraw(lossKey{kind: lostSpool}) {
 		warn(b.losses.save(path))
 	}
 	warn(witness.Reset())

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -35,7 +36,20 @@ func TestDeletedDurableSpoolIsReportedForTenMinutesAcrossRestarts(t *testing.T) 
 		}
 		dir = moved
 		restart("moved", false, 0)
+		run.crash()
+		if err := os.Rename(dir, dir+".disk"); err != nil {
+			t.Fatal(err)
+		}
+		restart("not mounted", false, 1)
+		run.crash()
+		if err := errors.Join(os.RemoveAll(dir), os.Rename(dir+".disk", dir)); err != nil {
+			t.Fatal(err)
+		}
+		restart("mounted", false, 0)
+		restart("still mounted", false, 0)
 		restart("deleted", true, 1)
+		run.acknowledged("a", 3, 6)
+		restart("has new backlogs", false, 1)
 		time.Sleep(lossShown - time.Minute)
 		run.budget.reportDrop(&Owner{Kind: "subscriber", Topic: "a", Name: "s"}, 1, os.ErrInvalid)
 		restart("two losses", false, 2)

@@ -51,6 +51,12 @@ func (w Witness) Vanished() (dir string, vanished bool) {
 	return dir, len(entries) == 0 && !w.hasMarker()
 }
 
+// Appeared reports whether Dir has durable backlogs that the previous process did not have.
+func (w Witness) Appeared() bool {
+	_, err := os.Stat(w.Twin)
+	return errors.Is(err, fs.ErrNotExist) && w.hasMarker()
+}
+
 func (w Witness) hasMarker() bool {
 	_, err := os.Stat(filepath.Join(w.Dir, markerName))
 	return err == nil
