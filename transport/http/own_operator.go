@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"floe/transport/certs"
+	"floe/transport/internal/auth"
 )
 
 // isOwnInspection reports whether a request only reads about this node, and comes from the node's machine with the node's
@@ -19,6 +20,13 @@ func (a *requestInfo) isOwnInspection() bool {
 		return false
 	}
 	return certs.ID(r.TLS.PeerCertificates[0]) == a.control.Certificates.ID() && isFromThisMachine(r)
+}
+
+// authorizeOwnInspection decides by the node's certificate, whether or not the node has applied its revocation.
+func (a *requestInfo) authorizeOwnInspection() error {
+	own := auth.Credentials{Addr: a.session.Current().Client.Addr, MayBeRevoked: true}
+	a.session = a.control.Open(own, a.request.TLS)
+	return a.authorize()
 }
 
 // isFromThisMachine reports whether a request comes from loopback, or from the address at which it arrived.

@@ -26,7 +26,7 @@ func (p *replica) admit(info *requestInfo) error {
 		return nil // the usual case needs no timer
 	}
 	if p.standing.Now().Phase == standing.Outdated && info.isOwnInspection() {
-		return info.authorize()
+		return info.authorizeOwnInspection()
 	}
 	ctx, cancel := context.WithTimeout(info.request.Context(), requestTimeout(info.request))
 	defer cancel()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -75,6 +76,14 @@ func testRevokedNode(t *testing.T, removed bool) {
 	preview := floetest.Floe(t, "recover", "--data", n2.Dir, "--members", "n2="+n2.Peer())
 	wantPart(t, "the preview of a recovery", preview.Stderr, "valid again")
 	n2.Start()
+	revokedFiles := map[string][]byte{}
+	for _, path := range []string{n2.files(own).Cert, n2.files(own).Key} {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		revokedFiles[path] = text
+	}
 	if o := floetest.Floe(t, "cert", "node", "--dir", dir, "--id", "n2", "--force"); o.Exit != 0 {
 		t.Fatal(o)
 	}
@@ -91,4 +100,22 @@ func testRevokedNode(t *testing.T, removed bool) {
 	n2.admin("topics")
 	n2.nats(root).publish("a")
 	n2.refused(old, "token", "topics")
+
+	// The node has now applied the revocation, and gets the old files back.
+	n2.Stop()
+	for path, text := range revokedFiles {
+		if err := os.WriteFile(path, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n2.Start()
+	floetest.Eventually(t, floetest.Patience, func() error {
+		if o := n2.as(own, "status"); !strings.Contains(o.Stdout, reason) {
+			return fmt.Errorf("%v", o)
+		}
+		return nil
+	})
+	wantPart(t, "the error of a stale read", n2.as(own, "topics", "--stale").Stderr, reason)
+	wantPart(t, "the error of a drain", n2.as(own, "drain").Stderr, reason)
+	n1.refused(own, "revoked", "status")
 }

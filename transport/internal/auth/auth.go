@@ -47,6 +47,8 @@ type Credentials struct {
 	// Principal, if set, needs no proof: it is another cluster, which the peer port has verified, or a token that an
 	// administrator asks about.
 	Principal string
+	// MayBeRevoked lets the certificate count despite a revocation. It is for a caller who has the node's files anyway.
+	MayBeRevoked bool
 }
 
 // Decision is the access of a client at one moment. It is immutable.
@@ -133,7 +135,7 @@ func (a *Authorizer) identify(v *fsm.View, c Credentials, d *Decision) error {
 		}
 		return d.useToken(t)
 	case c.Certificate != nil:
-		return a.useCertificate(v, c.Certificate, d)
+		return a.useCertificate(v, c, d)
 	}
 	return nil
 }
@@ -146,15 +148,17 @@ func (d *Decision) useToken(t fsm.Token) error {
 	return d.checkExpiry("the token " + t.Name)
 }
 
-func (a *Authorizer) useCertificate(v *fsm.View, h *certs.Holder, d *Decision) error {
+func (a *Authorizer) useCertificate(v *fsm.View, c Credentials, d *Decision) error {
+	h := c.Certificate
 	d.Client.Name, d.Role, d.Certificate, d.expires = h.Principal, h.Role, h, time.Unix(h.Ends, 0)
 	if h.Role == "" && !a.Optional {
 		return cmp.Or(d.checkExpiry("the certificate"), certs.ErrNoName)
 	}
-	if v.Grants.Revoked(h.ID) {
+	switch {
+	case c.MayBeRevoked:
+	case v.Grants.Revoked(h.ID):
 		return fmt.Errorf("the certificate %s of %s is revoked", h.ID, h.Principal)
-	}
-	if v.Grants.Revokes(h.Principal, h.Credential) {
+	case v.Grants.Revokes(h.Principal, h.Credential):
 		return fmt.Errorf("the certificate %s of %s is revoked, because it dates from before the revocation of that name", h.ID, h.Principal)
 	}
 	if a.Certificates != nil {
