@@ -40,6 +40,9 @@ func strandsDurable(h *api.Handover) bool {
 	return h.Durable > 0 && !complete
 }
 
+// hasReport is false for the response of a member that knows nothing about a node, which does not prove that no event remains.
+func hasReport(h api.Handover) bool { return h.State != api.HandoverSilent || h.Remaining+h.Moved > 0 }
+
 // followHandover shows the progress of a former member's hand-over on stderr, and updates h until it has ended. h may
 // be nil. The node is out of the cluster already, so nothing here fails the command.
 func (s *session) followHandover(ctx context.Context, h *api.Handover,
@@ -63,7 +66,7 @@ func (s *session) followHandover(ctx context.Context, h *api.Handover,
 		if !wake.After(ctx, handoverPoll) {
 			break
 		}
-		if latest, err := poll(ctx, h.Node); err == nil {
+		if latest, err := poll(ctx, h.Node); err == nil && hasReport(latest) {
 			*h, heard = latest, time.Now()
 		} else if time.Since(heard) > handoverSilence {
 			h.State = api.HandoverSilent
