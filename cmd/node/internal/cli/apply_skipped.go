@@ -16,13 +16,13 @@ import (
 
 var (
 	// neverInput matches the names of documentation, hidden files and backups, whose commands are not meant to apply.
-	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|\..*|.*~.*|#.*#|.*\.(md|orig|rej|bak|backup|old|save|swp|tmp))$`)
-	// graphCommand matches a command that a line of prose can resemble. Its group has the arguments.
-	graphCommand = regexp.MustCompile(commandStart + `(?:create|link)[ \t]+([^\s=][^;\r\n]*)`)
+	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|\..*|.*~|.*\.[^.]*~.*|#.*#|.*\.(md|orig|rej|bak|backup|old|save|swp|tmp))$`)
+	// graphCommand matches a command that a line of prose can resemble.
+	graphCommand = regexp.MustCompile(commandStart + `(?:create|link)[ \t]+[^\s=]`)
 	// otherCommand matches the start of any other command, or of a route table.
 	otherCommand = regexp.MustCompile(commandStart + `(clusters[ \t]+(add|none)\b|policy[ \t]+(set|none)\b|` +
 		`access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
-	nameWord = regexp.MustCompile(`[^\s"'\\/]+`)
+	nameWord = regexp.MustCompile(`[^\s"'\\/;]+`)
 )
 
 const commandStart = `(?m)(?:^|;|\r|\*/)[ \t]*`
@@ -51,7 +51,7 @@ func checkNothingSkipped(args []string, read []api.File, planned func() ([]api.C
 	changes, err := planned()
 	for _, c := range changes {
 		if path := skipped.mentions[nameWord.FindString(c.From)]; path != "" && (c.Op == "destroy" || c.Op == "unlink") {
-			return errSkipped(fmt.Errorf("%s has a command for the topic %q", path, c.From))
+			return errSkipped(fmt.Errorf("%s has commands, and names the topic %q", path, c.From))
 		}
 	}
 	return err
@@ -76,8 +76,8 @@ func (s *session) plannedChanges(ctx context.Context, req api.ApplyFiles) ([]api
 // skippedInput is the state of a search for commands that are not applied.
 type skippedInput struct {
 	visitedPaths
-	// mentions gives a file for each word of a create or link command, in the files that do not parse. Such a file may be
-	// prose or a script with a mistake, and matters only if it names what the prune would remove.
+	// mentions gives a file for each word of the files that have a create or link command but do not parse. Such a file
+	// may be prose or a script with a mistake, and matters only if it names what the prune would remove.
 	mentions map[string]string
 }
 
@@ -147,10 +147,8 @@ func (v skippedInput) checkNoCommands(path string) error {
 	if _, invalid := http.CheckFiles(api.ApplyFiles{Files: []api.File{file}}); invalid == nil || otherCommand.Match(head) {
 		return fmt.Errorf("%s holds commands", path)
 	}
-	for _, command := range graphCommand.FindAllStringSubmatch(file.Content(), -1) {
-		for _, word := range nameWord.FindAllString(command[1], -1) {
-			v.mentions[word] = path
-		}
+	for _, word := range nameWord.FindAllString(file.Content(), -1) {
+		v.mentions[word] = path
 	}
 	return nil
 }
