@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"net/url"
@@ -155,6 +156,9 @@ func (c *Client) MessageTypes(ctx context.Context) ([]api.MessageType, error) {
 // ForgetApp removes an RMR application's registration and RIC subscriptions. Unless force is set, it fails with
 // [api.InUse] if the application is connected.
 func (c *Client) ForgetApp(ctx context.Context, name string, force bool) (api.ForgottenApp, error) {
+	if c.plan != nil { // its plan is no api.Plan; see PlanForgetApp
+		return api.ForgottenApp{}, errors.ErrUnsupported
+	}
 	q := url.Values{"name": {name}, "force": {strconv.FormatBool(force)}}
 	return change[api.ForgottenApp](ctx, c, http.MethodDelete, "/v1/apps", q, nil)
 }

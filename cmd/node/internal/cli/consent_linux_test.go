@@ -185,8 +185,9 @@ func TestPreviewIsObeyedOrRefused(t *testing.T) {
 		"restore,DIR/b,--replace,--json": `"changes_routes": true`, "drain": "has no --diff",
 		"token,add,a b,--role,cluster": "cannot add the token", "routes,load,DIR/routes,--if-version,1": "not 1",
 		"routes,listeners,remove,127.0.0.1:1,other": "- 127.0.0.1:1\nnothing", "routes,listeners,add,h,127.0.0.1:1": "+ h:4561\nnothing",
-		"routes,forget,h:1": "no RMR application is named",
-		"create,b":          "has no --diff", "routes,relay,on": "has no --diff", "routes,standby": "standby is off",
+		"routes,load,DIR/routes,--if-version,0": "fails if any were ever loaded",
+		"routes,forget,h:1":                     "no RMR application is named",
+		"create,b":                              "has no --diff", "routes,relay,on": "has no --diff", "routes,standby": "standby is off",
 	} {
 		args := strings.Split(strings.ReplaceAll(line, "DIR", dir), ",")
 		runFloeAt(t, map[string]string{"FLOE_ADDR": address, "FLOE_CHECK": "true"}, args...)

@@ -154,7 +154,7 @@ func (s *session) printDurableEventsSetAside(dir string) {
 	s.printDurableEvents(inData, "afterwards, floe salvage "+filepath.Join(dir, "backup-before-restore-TIME", "spool")+" recovers them")
 	for _, spool := range server.SpoolsWithBacklogs(dir) {
 		if spool != inData {
-			s.printDurableEvents(spool, "after the node's next start, floe salvage "+spool+"-before-restore-TIME recovers them")
+			s.printDurableEvents(spool, "after the node's next start with this spool, floe salvage "+spool+"-before-restore-TIME recovers them")
 		}
 	}
 }

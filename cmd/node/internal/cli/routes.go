@@ -228,7 +228,10 @@ func (s *session) loadFlow(ctx context.Context, c *call, text string, at *uint64
 			return p, nil
 		case err != nil:
 			return p, s.withRepairHint(c.args[0], text, err)
-		case at != nil && *at != 0 && *at != diff.Version:
+		case at == nil || *at == diff.Version:
+		case *at == 0: // derived routes raise the version too
+			s.warn("warning", fmt.Errorf("the routes are at version %d; --if-version 0 fails if any were ever loaded", diff.Version))
+		default:
 			return p, fmt.Errorf("the routes are at version %d, not %d", diff.Version, *at)
 		}
 		return preview{value: diff, show: func(s *session) { s.printRouteChanges(diff) }}, nil
