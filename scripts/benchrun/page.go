@@ -19,7 +19,7 @@ const (
 )
 
 // standalone lists the suites whose blocks state their own origin, and that no chart or list sums up. Each can be
-// rendered without the others.
+// rendered without the others, and the others without it.
 var standalone = []string{equalSuite, "scale", growthSuite, linksSuite}
 
 // errIncomplete is returned if rows lack results. A page without them could hide where floe is behind.
@@ -47,7 +47,9 @@ func render(dir, manual string) error {
 	summary := map[string]string{}
 	names := slices.Sorted(maps.Keys(saved))
 	if slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(standalone, name) }) {
-		names = publicationOrder
+		names = slices.DeleteFunc(slices.Clone(publicationOrder), func(name string) bool {
+			return saved[name] == nil && slices.Contains(standalone, name)
+		})
 	}
 	for _, name := range names {
 		o, err := parse([]string{name})

@@ -170,6 +170,9 @@ func TestStandaloneSuiteIsRenderedAlone(t *testing.T) {
 			t.Errorf("after %s, %d blocks name the commit", name, got)
 		}
 	}
+	if err := render(all, manual); err != nil || strings.Count(readPages(manual), "abc1234") != len(standalone)+1 {
+		t.Errorf("the other suites were not added to the page; err = %v", err)
+	}
 }
 
 func TestFillNeedsBothMarkers(t *testing.T) {
