@@ -172,13 +172,23 @@ func (s section) tables() string {
 		done = append(done, t)
 		rows := slices.DeleteFunc(slices.Clone(s.rows), func(r result) bool { return r.table != t })
 		fmt.Fprintf(&text, "### %s\n\n", t.title)
-		metrics := t.published()
+		if t.summarize != nil {
+			rows = t.summarize(rows)
+		}
+		metrics := slices.DeleteFunc(t.published(), func(m metric) bool { return m.isLoss() && alwaysZero(rows, m) })
 		parts := (len(metrics) + maxColumns - 1) / maxColumns
 		for columns := range slices.Chunk(metrics, (len(metrics)+parts-1)/parts) {
 			text.WriteString(s.table(rows, columns) + "\n")
 		}
 	}
 	return text.String()
+}
+
+// alwaysZero reports whether neither side had another value than 0 in any round.
+func alwaysZero(rows []result, m metric) bool {
+	return !slices.ContainsFunc(rows, func(r result) bool {
+		return slices.ContainsFunc(slices.Concat(r.values(0, m), r.values(1, m)), func(v float64) bool { return v != 0 })
+	})
 }
 
 // table formats rows of one table. A row that compares takes three lines: floe, the peer and their ratio.
@@ -215,22 +225,34 @@ func behindText(sections []section) string {
 	var list, lost, memory string
 	for _, s := range sections {
 		for _, r := range s.compared() {
+			var measures []string
 			for _, m := range r.table.published() {
 				if m.isLoss() && slices.ContainsFunc(r.values(0, m), func(v float64) bool { return v > 0 }) {
 					lost += fmt.Sprintf("* floe lost events in `%s`, %s: %s %s.\n", s.suite, r.name, r.valueText(0, m), m)
 				}
 				if m.hasRatio() && !m.isMemory() && r.behind(m) {
-					list += tableLine(r.name, string(m), format(r.floe(m)), s.Sides[1]+" "+format(r.peer(m)), r.ratioText(m))
+					measures = append(measures, r.measureText(m))
 				}
+			}
+			if len(measures) > 0 {
+				list += tableLine(r.name, s.Sides[1], strings.Join(measures, "; "))
 			}
 		}
 		memory += s.memoryText()
 	}
 	text := "floe is behind in no rate, latency or CPU time.\n"
 	if list != "" {
-		text = tableHead("Workload", "Measure", "floe", "Peer", "Ratio") + list
+		text = tableHead("Workload", "Peer", "Measures and their ratios") + list
 	}
 	return text + "\n" + memory + cmp.Or(lost, "* floe lost no event in any round of a comparison.\n")
+}
+
+// measureText names a metric with its ratio. There is none if the peer's value was 0.
+func (r result) measureText(m metric) string {
+	if r.ratioText(m) == "" {
+		return string(m)
+	}
+	return string(m) + ": " + formatRatio(r.ratio(m))
 }
 
 // memoryText says how floe's memory compares with the peer's, and names the workload with the highest ratio.

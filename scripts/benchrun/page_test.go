@@ -110,7 +110,7 @@ func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
 	for _, want := range []string{
 		prose, "Commit abc1234,",
 		"| create one topic at a time | floe | 1,000 (900–1,200) |\n|  | peer | 2,000 |\n|  | ratio | **0.50** (0.45–0.60) |\n",
-		"| create one topic at a time | topics created/s | 1,000 | peer 2,000 | **0.50** (0.45–0.60) |\n",
+		"| create one topic at a time | peer | topics created/s: 0.50 |\n",
 	} {
 		if strings.Count(text, want) != 1 {
 			t.Errorf("the page does not have this once:\n%s", want)
@@ -180,5 +180,28 @@ func TestFillNeedsBothMarkers(t *testing.T) {
 		if got, err := fill(page, map[string]string{"a": "x"}); err == nil {
 			t.Errorf("fill(%q) = %q, want an error", page, got)
 		}
+	}
+}
+
+func TestTableHasALossColumnIfEitherSideLostInAnyRound(t *testing.T) {
+	for side := range 2 {
+		r := rounds(loss, []float64{0, 0, 0}, []float64{0, 0, 0})
+		r.table.metrics = []metric{delivered, loss}
+		s := section{results: &results{}, rows: []result{r}}
+		without := s.tables()
+		r.samples[side][2][loss] = 1
+		if with := s.tables(); strings.Contains(without, string(loss)) || !strings.Contains(with, string(loss)) {
+			t.Errorf("side %d:\n%s%s", side, without, with)
+		}
+	}
+}
+
+func TestGrowthShowsEachOperationInItsWorstState(t *testing.T) {
+	grown := func(name string, cpu, memory float64) result {
+		return result{row: row{name: name}, samples: [2][]sample{{{growthCPUFactor: cpu, growthMemoryFactor: memory}}}}
+	}
+	got := worstShapes([]result{grown("a: x", 2, 1), grown("a: y", 4, 1), grown("b: x", 1, 3), grown("b: y", 1, 1)})
+	if len(got) != 2 || got[0].name != "b: x" || got[1].name != "a: y" {
+		t.Errorf("%+v", got)
 	}
 }

@@ -57,6 +57,8 @@ type table struct {
 	title           string
 	metrics         []metric
 	noteClientLimit bool // the report notes the rows in which the clients were the bottleneck
+	// summarize, if set, selects the rows that the page shows.
+	summarize func([]result) []result
 }
 
 // published returns the metrics that the page shows.
