@@ -105,6 +105,8 @@ const referenceHead = `# HTTP endpoint reference
 has the schema of every body and response. Required parameters and fields are **bold**. Every endpoint that changes
 nothing also accepts ` + "`stale=1`" + `. The role is the least one that may call the endpoint once authentication is on.
 
+If an endpoint has a plan, add ` + "`/plan`" + ` to its path to see the consequences of the same request and change nothing.
+
 | Endpoint | Role | Description | Query parameters | Body |
 | --- | --- | --- | --- | --- |
 `
@@ -119,6 +121,12 @@ func referencePage() []byte {
 	}
 	page := []byte(referenceHead)
 	for _, e := range allEndpoints() {
+		if strings.HasSuffix(e.pattern, "/plan") {
+			continue
+		}
+		if e.plan.serve != nil {
+			e.summary += " Has a plan."
+		}
 		var params, body []string
 		for _, p := range e.params {
 			if p.repeated {

@@ -57,6 +57,8 @@ func (c *command) manualFlags() []manualFlag {
 	flags.SortFlags = false
 	c.addFlags(flags, true)
 	c.addFlags(own, false)
+	common := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
+	withCommonSwitches().addFlags(common, false)
 	var all []manualFlag
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Hidden {
@@ -68,13 +70,18 @@ func (c *command) manualFlags() []manualFlag {
 		}
 		m := manualFlag{name: f.Name, letter: f.Shorthand, value: value, defaultText: f.DefValue,
 			help: help, shared: own.Lookup(f.Name) == nil}
-		m.common = (f.Name == "json" && c.hasJSON) || (f.Name == "stale" && c.hasStale)
+		m.common = common.Lookup(f.Name) != nil && common.Lookup(f.Name).Usage == f.Usage
 		if m.defaultText == "false" || strings.Contains(help, "(required)") {
 			m.defaultText = ""
 		}
 		all = append(all, m)
 	})
 	return all
+}
+
+// withCommonSwitches returns a command that has only the flags which the head of the reference explains.
+func withCommonSwitches() *command {
+	return &command{hasJSON: true, hasStale: true, flags: addPlanFlags}
 }
 
 func referenceFlags(flags *pflag.FlagSet) {
@@ -110,7 +117,7 @@ A command takes these if its usage line shows them:
 // writeReference writes the reference of all commands, as Markdown.
 func writeReference(to io.Writer) error {
 	var shared, common strings.Builder
-	for _, f := range (&command{hasJSON: true, hasStale: true}).manualFlags() {
+	for _, f := range withCommonSwitches().manualFlags() {
 		if f.shared {
 			f.markdown(&shared)
 		} else {
