@@ -58,7 +58,7 @@ func (a *App) MEIDs() map[string]string {
 
 // Text returns the App's table and map in the format of [routing.State.AppendText]. Like the library, it omits the
 // App's own endpoints and the entries for other senders. It fails if the map has an invalid MEID or owner.
-// A group is a cycle, which a table may start at any member, so the text has the rotation that sorts first.
+// The members of each group are sorted, because a table may have them in any order.
 func (a *App) Text() (string, error) {
 	r := a.current()
 	r.table.RLock()
@@ -92,20 +92,10 @@ func text(r *routing.Reader) (string, error) {
 	for _, e := range r.Routes() {
 		shown := routing.Entry{Key: e.Key, Senders: e.Senders, ByMEID: e.ByMEID, Hidden: e.Hidden}
 		for _, members := range e.Groups {
-			shown.Groups = append(shown.Groups, firstRotation(members))
+			shown.Groups = append(shown.Groups, slices.Sorted(slices.Values(members)))
 		}
 		b.WriteString(shown.String() + "\n")
 	}
 	fmt.Fprintf(&b, "newrt|end|%d\n%s", len(r.Routes()), mapText)
 	return b.String(), nil
-}
-
-func firstRotation(members []string) []string {
-	first := members
-	for i := range members {
-		if rotated := slices.Concat(members[i:], members[:i]); slices.Compare(rotated, first) < 0 {
-			first = rotated
-		}
-	}
-	return first
 }

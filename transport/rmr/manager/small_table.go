@@ -36,7 +36,7 @@ func (cc *contentCache) smallTable(from, to *snapshot, who audience, limit int) 
 		defer func() { <-cc.encoders }()
 		for _, state := range candidates {
 			enc := cc.encoder(to, who)
-			enc.Groups = rotatedGroups(from, to)
+			enc.Groups = shuffledGroups(from, to)
 			if c := newContent(to, enc, true, enc.Full(state, gone)); c.singleMessage() && c.size <= limit {
 				return c
 			}
@@ -49,12 +49,10 @@ func (cc *contentCache) smallTable(from, to *snapshot, who audience, limit int) 
 	return entry.small.content(who, encode)
 }
 
-// rotatedGroups returns a [routing.Encoder.Groups] that starts the groups of each unchanged route at an arbitrary member.
-// A complete table restarts the library's round robin, so frequent changes would send everything to the first member.
-// All groups turn by the same count, as if that many messages had been sent. A count that grew with the version could
-// fall in step with the traffic.
-func rotatedGroups(from, to *snapshot) func(*routing.Entry) ([][]string, bool) {
-	sent := rand.New(rand.NewPCG(to.version, 0)).Int()
+// shuffledGroups returns a [routing.Encoder.Groups] that shuffles the members of each unchanged route. A complete table
+// restarts the library's round robin, so frequent changes would send everything to the first member. A rotation would
+// favour the member after the sender, which the library skips. Groups of one size stay in step with each other.
+func shuffledGroups(from, to *snapshot) func(*routing.Entry) ([][]string, bool) {
 	return func(e *routing.Entry) ([][]string, bool) {
 		groups, byMEID := to.rewriter.groups(e)
 		takesTurns := slices.ContainsFunc(groups, func(members []string) bool { return len(members) > 1 })
@@ -64,11 +62,12 @@ func rotatedGroups(from, to *snapshot) func(*routing.Entry) ([][]string, bool) {
 		if before, _ := from.rewriter.groups(e); !slices.EqualFunc(before, groups, slices.Equal) {
 			return groups, byMEID
 		}
-		rotated := make([][]string, len(groups))
+		shuffled := make([][]string, len(groups))
 		for i, members := range groups {
-			first := sent % max(1, len(members))
-			rotated[i] = slices.Concat(members[first:], members[:first])
+			for _, position := range rand.New(rand.NewPCG(to.version, 0)).Perm(len(members)) {
+				shuffled[i] = append(shuffled[i], members[position])
+			}
 		}
-		return rotated, byMEID
+		return shuffled, byMEID
 	}
 }

@@ -61,8 +61,8 @@ func TestSmallTableIsEncodedOnceAndFitsOneMessageOfTheLimit(t *testing.T) {
 	}
 }
 
-func TestSmallTablesStartUnchangedGroupsAtEachMemberAboutEquallyOften(t *testing.T) {
-	const messages = 150
+func TestSmallTablesHaveUnchangedGroupsInEachOrderAboutEquallyOften(t *testing.T) {
+	const messages = 300
 	route := regexp.MustCompile(`mse\|100\|-1\|(.*)`)
 	for _, changesPerMessage := range []int{1, 3} {
 		g, cache, starts := newFakeNode(t), newContentCache("n1", 0), map[string]int{}
@@ -81,8 +81,11 @@ func TestSmallTablesStartUnchangedGroupsAtEachMemberAboutEquallyOften(t *testing
 			}
 			from = to
 		}
-		for _, groups := range []string{"a:1,b:1,c:1;d:1,e:1,f:1;g:1", "b:1,c:1,a:1;e:1,f:1,d:1;g:1", "c:1,a:1,b:1;f:1,d:1,e:1;g:1"} {
-			if len(starts) != 3 || starts[groups] < messages/4 {
+		for _, groups := range []string{
+			"a:1,b:1,c:1;d:1,e:1,f:1;g:1", "b:1,c:1,a:1;e:1,f:1,d:1;g:1", "c:1,a:1,b:1;f:1,d:1,e:1;g:1",
+			"a:1,c:1,b:1;d:1,f:1,e:1;g:1", "b:1,a:1,c:1;e:1,d:1,f:1;g:1", "c:1,b:1,a:1;f:1,e:1,d:1;g:1",
+		} {
+			if len(starts) != 6 || starts[groups] < messages/10 {
 				t.Fatalf("%d changes per message: %v", changesPerMessage, starts)
 			}
 		}
