@@ -16,13 +16,13 @@ import (
 
 var (
 	// neverInput matches the names of documentation, hidden files and backups, whose commands are not meant to apply.
-	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|\..*|.*~|.*\.[^.]*~.*|#.*#|.*\.(md|orig|rej|bak|backup|old|save|swp|tmp))$`)
+	neverInput = regexp.MustCompile(`(?i)^(readme.*|licen[cs]e(\.txt)?|copying|\..*|.*~|.*\.(txt|rt)~.*|#.*#|.*\.(md|orig|rej|bak|backup|old|save|swp|tmp))$`)
 	// graphCommand matches a command that a line of prose can resemble.
 	graphCommand = regexp.MustCompile(commandStart + `(?:create|link)[ \t]+[^\s=]`)
 	// otherCommand matches the start of any other command, or of a route table.
 	otherCommand = regexp.MustCompile(commandStart + `(clusters[ \t]+(add|none)\b|policy[ \t]+(set|none)\b|` +
 		`access[ \t]+(grant|default)\b|(newrt|updatert|meid_map)[ \t]*\|)`)
-	nameWord = regexp.MustCompile(`[^\s"'\\/;]+`)
+	nameWord = regexp.MustCompile(`[^\s"'\\/;,]+`)
 )
 
 const commandStart = `(?m)(?:^|;|\r|\*/)[ \t]*`

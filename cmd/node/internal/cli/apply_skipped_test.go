@@ -38,6 +38,8 @@ func TestOnlySkippedFilesWithCommandsPreventPruning(t *testing.T) {
 		{"teams/typo.txt", "# billing\n\n/* all\n*/ create orders\nlnik orders A", true},
 		{"misspelt.floe", "create x\ncraete orders; create y", true},
 		{"continued.floe", "create x \\\n  orders\nlnik x A", true},
+		{"v1.2~rc1/shop.txt", "create orders", true},
+		{"commas.floe", "create orders, x\nlnik x A", true},
 		{"eu~west/shop~2.txt", "create orders", true},
 		{"graph.txt.~1~", "create orders", false},
 		{"conflict.floe", "<<<<<<< HEAD\nlink 'two words' A", true},
