@@ -220,7 +220,8 @@ func (s *lossSeries) describe(node string) string {
 		return fmt.Sprintf("node %s discarded %s for %s of topic %q at %s: %s", node, queued, whom, l.from.topic, at, l.cause)
 	case lostSpool:
 		return fmt.Sprintf("the spool %s was missing at this node's start at %s, so any durable events in it are not delivered; "+
-			"if its disk is not mounted, drain and stop the node, mount the disk and start the node", l.cause, at)
+			"if its disk is not mounted, drain and stop the node, mount the disk and start the node; "+
+			"if the drain leaves events, first move the directory aside for floe salvage", l.cause, at)
 	case lostWithOthers:
 		return fmt.Sprintf("node %s discarded %s of other backlogs; the log has the causes", node, queued)
 	}
