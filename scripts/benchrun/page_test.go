@@ -116,6 +116,12 @@ func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
 			t.Errorf("the page does not have this once:\n%s", want)
 		}
 	}
+	if got := strings.Count(text, "Measured at commit abc1234"); got != len(standalone) {
+		t.Errorf("%d standalone suites were rendered", got)
+	}
+	if got := strings.Count(text, ": GET /v1/backup |"); got != 1 {
+		t.Errorf("one operation has %d rows", got)
+	}
 	for line := range strings.Lines(text) {
 		if strings.Count(line, "|") > maxColumns+3 {
 			t.Errorf("too many columns: %s", line)

@@ -252,3 +252,16 @@ func TestWatchIgnoresOtherChangesAndLeavesNothingRunning(t *testing.T) {
 		}
 	})
 }
+
+func TestRevokedCertificateCountsOnlyWhereItMayBeRevoked(t *testing.T) {
+	g, do := newGroup(t)
+	id := strings.Repeat("a", 32)
+	do(fsm.RevokeCertificate{Certificate: access.Revocation{ID: id}})
+	holder := &certs.Holder{Principal: "cert:c", Role: fsm.RoleRead, Credential: topics.Credential{ID: id, Ends: time.Now().Add(time.Hour).Unix()}}
+	for may, want := range map[bool]string{false: "cert:c///the certificate " + id + " of cert:c is revoked", true: "cert:c/read/psm/<nil>"} {
+		d := (&Authorizer{TLS: true}).Decide(g.View(), Credentials{Certificate: holder, MayBeRevoked: may})
+		if got := describe(d); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

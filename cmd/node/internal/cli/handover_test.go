@@ -19,6 +19,8 @@ func TestFollowHandoverShowsProgressAndAlwaysEnds(t *testing.T) {
 		"warning: 5 events of node n3 may be lost":           {State: api.HandoverFinished, Unconfirmed: 5},
 		"still has 5 queued events to hand over":             {State: api.HandoverIdle, Remaining: 5},
 		"does not respond; it last reported 5 queued events": {},
+		"it last reported 3 queued events":                   {State: api.HandoverSilent, Remaining: 3},
+		"handed 9 queued events to n2":                       {State: api.HandoverSilent, Moved: 9, To: []string{"n2"}},
 		"it last reported 5 queued events":                   {State: api.HandoverSilent},
 	} {
 		virtual.Test(t, func(t *testing.T) {
