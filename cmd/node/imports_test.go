@@ -50,7 +50,8 @@ var allowed = map[string]string{
 	"transport/trace":        "cluster/wake",
 	"transport/wire":         "transport/internal/... transport/seldom transport/socket transport/resolve cluster/wake",
 
-	"transport/internal/auth": "fsm topics/access transport/certs",
+	"transport/internal/auth":    "fsm topics/access transport/certs",
+	"transport/internal/proxies": "transport/ice/proto",
 
 	"cluster":             "fsm cluster/atomicfile cluster/logstore cluster/wake cluster/internal/...",
 	"cluster/clustertest": "cluster cluster/logstore/...",
