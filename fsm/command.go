@@ -52,6 +52,7 @@ const (
 	// would then replay the later commands with other results. They stop at an unknown format.
 	formatFence7 = 3
 	formatFence8 = 4
+	formatFence9 = 5
 )
 
 // MaxCommand is the largest encoded command, in bytes.
@@ -151,7 +152,9 @@ func formatOf(op Op) byte {
 		return format
 	}
 	switch {
-	case version >= Version8:
+	case version >= Version9:
+		return formatFence9
+	case version == Version8:
 		return formatFence8
 	case version == Version7:
 		return formatFence7
@@ -165,7 +168,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		return nil, fmt.Errorf("invalid size of %d bytes", len(b))
 	}
 	switch b[0] {
-	case formatMsgpack, formatFence7, formatFence8:
+	case formatMsgpack, formatFence7, formatFence8, formatFence9:
 		return b[1:], nil
 	case formatSnappy:
 		if n, err := snappy.DecodedLen(b[1:]); err == nil && n >= MaxCommand {
@@ -173,7 +176,7 @@ func msgpackOf(b []byte) ([]byte, error) {
 		}
 		return snappy.Decode(nil, b[1:])
 	}
-	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence8)
+	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatFence9)
 }
 
 func encodeOp(enc *codec.Encoder, op Op) error {

@@ -63,7 +63,7 @@ const (
 	//   - [Member.Away]
 	Version7 = 7
 
-	// Version8 is the cluster version of the next release. It adds:
+	// Version8 is the cluster version of release v0.7.0. It adds:
 	//   - the optional field bootstrapping in hellos; older nodes ignore it, so it is used before the cluster has this version
 	//   - subscriptions that keep their last receivers when those are unreachable, and silent receivers in probe reports
 	//   - link announcements that a node passes on to the other gateways
@@ -78,8 +78,11 @@ const (
 	//   - the record of which receivers an ended policy has covered ([View.MayHaveDurableBacklog])
 	Version8 = 8
 
+	// Version9 is the cluster version of the next release.
+	Version9 = 9
+
 	// ProgramVersion is the newest cluster version that this binary supports.
-	ProgramVersion = Version8
+	ProgramVersion = Version9
 
 	// HistoryVersion is the first cluster version that records the change history.
 	HistoryVersion = Version3

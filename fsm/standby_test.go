@@ -16,7 +16,8 @@ var withheldRAN = derive.Exception{
 func reopened(t *testing.T, n *node) *fsm.View {
 	t.Helper()
 	saved := snapshotOf(t, n.State)
-	wantEqual(t, "snapshot format", saved[len("floesnap")], map[uint32]byte{fsm.Version6: 5, fsm.Version7: 6, fsm.Version8: 7}[n.View().Version])
+	formats := map[uint32]byte{fsm.Version6: 5, fsm.Version7: 6, fsm.Version8: 7, fsm.Version9: 8}
+	wantEqual(t, "snapshot format", saved[len("floesnap")], formats[n.View().Version])
 	return restored(t, saved).View()
 }
 
