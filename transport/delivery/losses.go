@@ -82,6 +82,9 @@ func (l loss) key() lossKey {
 	return key
 }
 
+// outlastsRestart reports whether the loss is saved. Of the warnings, only the kind that a stop can cause is.
+func (l loss) outlastsRestart() bool { return !l.harmless || l.kind == lostFromQueue }
+
 // report records and logs a loss.
 func (all *losses) report(log hclog.Logger, l loss) {
 	all.mu.Lock()
@@ -93,7 +96,7 @@ func (all *losses) report(log hclog.Logger, l loss) {
 		all.limitDiscards()
 	}
 	s, from := all.add(l), l.from
-	if !l.harmless {
+	if l.outlastsRestart() {
 		select {
 		case all.unsaved <- struct{}{}:
 		default:
@@ -238,6 +241,24 @@ func (h *Hub) recentLosses() (problems, warnings []string) {
 func (r *Receiver) reportLoss(kind lossKind, events int, cause string) {
 	from := party{kind: r.queue.owner.Kind, topic: r.name, name: r.queue.owner.Name, address: r.address}
 	r.hub.budget.losses.report(r.log, loss{kind: kind, from: from, events: events, cause: cause})
+}
+
+// ReportDisconnect lists events in the status that were dropped because this node closed their connection. That is only a
+// warning if the node is stopping or the receiver is gone.
+func (r *Receiver) ReportDisconnect(events int, cause string) {
+	r.mu.Lock()
+	expected := r.failures.state == suspended || r.failures.state == closed
+	r.mu.Unlock()
+	r.queue.ReportDisconnect(events, cause, expected)
+}
+
+// ReportDisconnect lists events in the status that were dropped because this node disconnected the queue's reader. An
+// expected loss is a warning, and any other a problem. The queue must have a budget, and its lock must not be held.
+func (q *Queue) ReportDisconnect(events int, cause string, expected bool) {
+	if events > 0 {
+		l := loss{kind: lostFromQueue, from: q.owner.party(), events: events, cause: cause, harmless: expected}
+		q.budget.losses.report(q.budget.config.Log, l)
+	}
 }
 
 // reportDrop reports events that the store has dropped from a queue. It takes the owner's lock.

@@ -16,7 +16,7 @@ import (
 
 // These files are in BudgetConfig.DataDir.
 const (
-	lossesFile  = "losses.json"   // the losses that the status lists as problems
+	lossesFile  = "losses.json"   // the losses that the status lists after a restart
 	witnessFile = "durable-spool" // see spool.Witness
 )
 
@@ -27,14 +27,15 @@ type savedLoss struct {
 	Events                             int
 	Several                            bool
 	At                                 time.Time
+	Harmless                           bool `json:",omitempty"`
 }
 
 func (all *losses) save(path string) error {
 	var saved []savedLoss
 	all.mu.Lock()
 	for _, s := range all.series {
-		if l := s.latest; !l.harmless {
-			saved = append(saved, savedLoss{l.kind, l.from.kind, l.from.topic, l.from.name, l.from.address, l.cause, s.total, s.several, s.at})
+		if l := s.latest; l.outlastsRestart() {
+			saved = append(saved, savedLoss{l.kind, l.from.kind, l.from.topic, l.from.name, l.from.address, l.cause, s.total, s.several, s.at, l.harmless})
 		}
 	}
 	all.mu.Unlock()
@@ -58,7 +59,7 @@ func (all *losses) load(path string) error {
 	all.prune()
 	for _, l := range saved {
 		from := party{kind: l.Party, topic: l.Topic, name: l.Name, address: l.Address}
-		s := all.add(loss{kind: l.Kind, from: from, events: l.Events, cause: l.Cause})
+		s := all.add(loss{kind: l.Kind, from: from, events: l.Events, cause: l.Cause, harmless: l.Harmless})
 		s.several = l.Several
 		s.logged = s.total
 		s.at = s.at.Add(-max(0, time.Since(l.At))) // the clock may have been set back

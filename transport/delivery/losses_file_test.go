@@ -59,3 +59,21 @@ func TestDeletedDurableSpoolIsReportedForTenMinutesAcrossRestarts(t *testing.T) 
 		restart("both have ended", false, 0)
 	})
 }
+
+func TestLossWithAConnectionKeepsItsSeverityAcrossARestart(t *testing.T) {
+	for _, expected := range []bool{false, true} {
+		config := BudgetConfig{DataDir: t.TempDir(), SpoolDir: t.TempDir()}
+		for _, events := range []int{3, 0} {
+			b := NewBudget(config)
+			if err := b.Open(); err != nil {
+				t.Fatal(err)
+			}
+			b.NewQueue(Limits{}, Owner{Kind: "stream"}).ReportDisconnect(events, "closed", expected == (events > 0))
+			problems, warnings := b.losses.describe("n1")
+			b.Close()
+			if len(problems)+len(warnings) != 1 || expected != (len(warnings) == 1) {
+				t.Errorf("expected %v: problems %q, warnings %q", expected, problems, warnings)
+			}
+		}
+	}
+}

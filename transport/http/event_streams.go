@@ -1,8 +1,10 @@
 package http
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"sync"
 	"time"
 
@@ -18,6 +20,22 @@ type meteredStream interface {
 	Identify(name, address string) (number uint64)
 	Usage() clients.Usage
 	Subscriptions() []clients.Subscription
+}
+
+// reportingStream is a [Stream] whose backlog the status can list as lost.
+type reportingStream interface{ ReportDisconnect(tooSlow bool) }
+
+// reportDisconnect reports the backlog of a stream that has ended, unless its client ended it.
+func reportDisconnect(r *http.Request, lines *lineWriter, stream Stream) {
+	reporting, ok := stream.(reportingStream)
+	if !ok {
+		return
+	}
+	if errors.Is(lines.err, os.ErrDeadlineExceeded) {
+		reporting.ReportDisconnect(!lines.shuttingDown())
+	} else if lines.err == nil && r.Context().Err() == nil {
+		reporting.ReportDisconnect(false)
+	}
 }
 
 // streamClient implements clients.Client for an event stream.

@@ -239,6 +239,7 @@ func (s *eventService) subscribe(w http.ResponseWriter, r *http.Request) error {
 		var watching sync.WaitGroup
 		watching.Go(func() { cancel(awaitStreamRefusal(ctx, s.replica.standing)) })
 		s.copyLines(ctx, r, lines, stream)
+		reportDisconnect(r, lines, stream)
 		cancel(nil)
 		watching.Wait()
 	})

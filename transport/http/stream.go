@@ -40,6 +40,7 @@ type lineWriter struct {
 	to      io.Writer
 	batch   *bufio.Writer // nil unless lines are waiting
 	control *http.ResponseController
+	err     error // of the first write that failed
 
 	mu  sync.Mutex
 	end time.Time // deadline for all writes; zero until shutdown begins
@@ -60,7 +61,7 @@ func (l *lineWriter) buffer(line any) error {
 		l.batch.Reset(l.to)
 	}
 	l.setDeadline()
-	return json.NewEncoder(l.batch).Encode(line)
+	return l.record(json.NewEncoder(l.batch).Encode(line))
 }
 
 func (l *lineWriter) flush() error {
@@ -71,7 +72,19 @@ func (l *lineWriter) flush() error {
 	l.batch.Reset(nil)
 	batchBuffers.Put(l.batch)
 	l.batch = nil
-	return cmp.Or(err, l.control.Flush())
+	return l.record(cmp.Or(err, l.control.Flush()))
+}
+
+func (l *lineWriter) record(err error) error {
+	l.err = cmp.Or(l.err, err)
+	return err
+}
+
+// shuttingDown reports whether beginShutdown was called.
+func (l *lineWriter) shuttingDown() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.end.IsZero()
 }
 
 func (l *lineWriter) setDeadline() {

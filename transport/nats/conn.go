@@ -56,6 +56,7 @@ type conn struct {
 	mayPublish atomic.Bool
 	applied    atomic.Pointer[auth.Decision]
 	failed     atomic.Bool // set after a fatal error; further input is discarded
+	inputEnded atomic.Bool
 	pings      atomic.Int32
 
 	mu       sync.Mutex
@@ -94,6 +95,7 @@ func (c *conn) serve() {
 	c.schedule(&c.ping, first, c.keepAlive)
 	c.mu.Unlock()
 	c.read()
+	c.inputEnded.Store(true)
 	c.finish("", linger)
 	<-c.written
 	c.unwatch()
@@ -231,6 +233,9 @@ func (c *conn) finish(last string, within time.Duration) {
 }
 
 func (c *conn) abort() {
+	if clientLeft := c.inputEnded.Load(); !clientLeft {
+		c.client.ReportDisconnect(c.pings.Load() > maxPings)
+	}
 	_ = c.tcp.Close() // unblocks the reader and the writer
 	c.client.Close()
 	c.out.Wake() // the writer may be waiting for the spool
@@ -238,11 +243,12 @@ func (c *conn) abort() {
 
 func (c *conn) outputEnded(err error) {
 	defer close(c.written)
-	c.client.Close()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
+		c.client.ReportDisconnect(true)
 		c.server.gate.Warn("closing a client that reads nothing",
 			"peer", c.tcp.RemoteAddr(), "client", c.ID(), "name", c.Info().Name, "timeout", c.out.timeout)
 	}
+	c.client.Close()
 	if closer, ok := c.out.nc.(interface{ CloseWrite() error }); ok && err == nil {
 		_ = closer.CloseWrite() // on failure, the connection closes after lingering
 	}

@@ -32,6 +32,7 @@ type node struct {
 	*fakecluster.Cluster
 	t       *testing.T
 	server  *Server
+	hub     *delivery.Hub
 	address string
 }
 
@@ -50,7 +51,8 @@ func startWith(t *testing.T, version uint32, config Config) *node {
 	n := &node{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t}
 	n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version})
 	config.Node, config.Group = "n1", n
-	config.Native = native.New(native.Config{Node: "n1", Group: n, Hub: delivery.New(delivery.Config{Group: n})})
+	n.hub = delivery.New(delivery.Config{Group: n})
+	config.Native = native.New(native.Config{Node: "n1", Group: n, Hub: n.hub})
 	n.serve(config)
 	return n
 }

@@ -420,6 +420,23 @@ func TestStreamDeliversEventsAndReportsGaps(t *testing.T) {
 	})
 }
 
+func TestStreamThatBreaksOffWithinALineNamesTheLoss(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		address := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Write([]byte(`{"subscribed":true}` + "\n" + `{"event":{"top`))
+			w.(http.Flusher).Flush()
+			panic(http.ErrAbortHandler)
+		})
+		s, err := newClient(t, 10*time.Second, address).Subscribe(t.Context(), []string{"A"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		_, err = s.Next()
+		wantKind(t, err, api.Internal, "backlog is lost: the node disconnects a reader that is too slow")
+	})
+}
+
 func TestTraceFailsWhenConnectionIsLost(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		ends := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(`{"tracing":"n7"}` + "\n")) })

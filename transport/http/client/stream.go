@@ -84,6 +84,10 @@ func (s *lineStream) read(into any) error {
 		}
 	}
 	if err := json.Unmarshal(s.lines.Bytes(), into); err != nil {
+		if cutShort := s.lines.Err() != nil; cutShort {
+			return errorf(api.Internal, "%s broke off, and the rest of its backlog is lost: the node disconnects a reader "+
+				"that is too slow, or has failed; see floe status", s.what)
+		}
 		return errorf(api.Internal, "%s: %v", s.what, err)
 	}
 	return nil
