@@ -43,6 +43,7 @@ type conn struct {
 	writing atomic.Bool // set during a batch write, which has its own timeout
 	unacked unacked
 	line    line
+	stall   stall
 
 	// These fields are only used by check.
 	acks           ackMonitor
@@ -282,7 +283,7 @@ func (c *conn) check(now time.Time) {
 	since := func(at *atomic.Int64) time.Duration { return time.Duration(monotime.Of(now) - at.Load()) }
 	writing := c.writing.Load()
 	inactive := min(since(&c.lastRead), since(&c.lastUse))
-	if outstanding && !writing && min(inactive, since(&c.excused), time.Duration(monotime.Of(now)-due)) > c.timeout(config.Timeouts.Silence) {
+	if outstanding && !writing && c.silentTooLong(min(inactive, since(&c.excused), time.Duration(monotime.Of(now)-due))) {
 		c.fail(errTimeout)
 		return
 	}
@@ -311,6 +312,12 @@ func (c *conn) check(now time.Time) {
 	if since(&c.lastWrite) > config.Heartbeat && !c.address.datagram() {
 		c.heartbeat()
 	}
+}
+
+// silentTooLong reports whether a process that owes a reply has timed out, after that silence on this connection.
+func (c *conn) silentTooLong(silence time.Duration) bool {
+	timeout := c.timeout(c.client.config.Timeouts.Silence)
+	return silence > timeout && !c.client.heardOnOtherConnection(c.address, timeout)
 }
 
 // heartbeat schedules a ValidateConnection message, because Ice 3.8 drops connections that are silent for a minute.

@@ -44,7 +44,7 @@ func (h *homes) load(path string) error {
 		return err
 	}
 	for cluster, a := range saved {
-		h.byCluster[cluster] = address{a.Kind, a.Host, a.Port, a.Resource}
+		h.byCluster[cluster] = address{kind: a.Kind, host: a.Host, port: a.Port, resource: a.Resource}
 	}
 	return nil
 }

@@ -187,6 +187,7 @@ func (s *link) handleUnknownOutcome(cause error) {
 		events := s.popRequest()
 		s.receiver.Lose(events, delivery.Doubtful)
 		s.receiver.LogDoubtful(events, cause)
+		reportDropped(s.receiver, events, cause)
 	}
 	s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: fmt.Errorf("%w: %w", ErrDoubtful, cause)})
 }

@@ -72,7 +72,7 @@ func appendPeerAddresses(list []address, cluster string, hostPorts []string) []a
 	for _, text := range hostPorts {
 		host, port, _ := net.SplitHostPort(text) // an error leaves port empty
 		n, err := strconv.ParseUint(port, 10, 16)
-		if a := (address{endpointPeer, host, int32(n), cluster}); err == nil && !slices.Contains(list, a) {
+		if a := (address{kind: endpointPeer, host: host, port: int32(n), resource: cluster}); err == nil && !slices.Contains(list, a) {
 			list = append(list, a)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,7 +48,9 @@ func (s *sender) schedule(b *delivery.Burst) {
 		return
 	}
 	if s.conn != nil {
-		if s.conn.enqueue(s.self, b) || len(s.outstanding) > 0 { // lost has to settle those first
+		queued := s.conn.enqueue(s.self, b)
+		awaitsClose := len(s.outstanding) > 0 || s.conn.address.purpose == forOneway // lost comes next
+		if queued || awaitsClose {
 			return
 		}
 		s.detach()
@@ -98,10 +101,25 @@ func (s *sender) find() (*conn, []byte, error) {
 		return nil, nil, err
 	}
 	deadline, _ := ctx.Deadline()
-	ctx, cancel = context.WithTimeout(s.client.ctx, s.connectTimeout(len(r.addresses), time.Until(deadline)))
-	defer cancel()
-	conn, err := s.client.reach(ctx, r.addresses, s.wait)
+	conn, err := s.reach(r.addresses, s.connectTimeout(len(r.addresses), time.Until(deadline)))
 	return conn, r.target, err
+}
+
+// reach connects to one of the endpoints. A subscriber's time starts again while its process is busy on its other connection.
+func (s *sender) reach(endpoints []address, timeout time.Duration) (*conn, error) {
+	addresses := make([]address, len(endpoints))
+	for i, a := range endpoints {
+		addresses[i] = a.with(s.purpose())
+	}
+	isBusy := func(a address) bool { return s.client.heardOnOtherConnection(a, timeout) }
+	for {
+		ctx, cancel := context.WithTimeout(s.client.ctx, timeout)
+		conn, err := s.client.reach(ctx, addresses, s.wait)
+		cancel()
+		if s.wait == failFast || !isTimeout(err) || !slices.ContainsFunc(addresses, isBusy) {
+			return conn, err
+		}
+	}
 }
 
 // rejectedError marks an error that the peer returned, as opposed to a network failure.

@@ -22,6 +22,7 @@ const durableWindow = 128
 // subscriber sends one subscription's events.
 type subscriber struct {
 	sender
+	topic    string
 	proxy    proto.Proxy
 	window   int  // maximum number of events that await a reply; 0 unless the subscriber is twoway
 	batch    bool // whether events are buffered for the flush interval
@@ -45,21 +46,24 @@ type unanswered struct {
 }
 
 // Subscriber returns the sender for a subscription.
-func (c *Client) Subscriber(r *delivery.Receiver, _ *topics.Topic, sub *topics.Subscription) delivery.Sender {
-	s := c.newSubscriber(r, sub)
+func (c *Client) Subscriber(r *delivery.Receiver, t *topics.Topic, sub *topics.Subscription) delivery.Sender {
+	s := c.newSubscriber(r, t, sub)
 	if !s.uncached || s.window <= 1 {
 		return s
 	}
 	all := make(lanes, s.window)
 	for i := range all {
-		all[i] = c.newSubscriber(r, sub)
+		all[i] = c.newSubscriber(r, t, sub)
 		all[i].window = 1
 	}
 	return all
 }
 
-func (c *Client) newSubscriber(r *delivery.Receiver, sub *topics.Subscription) *subscriber {
+func (c *Client) newSubscriber(r *delivery.Receiver, t *topics.Topic, sub *topics.Subscription) *subscriber {
 	s := &subscriber{}
+	if t != nil {
+		s.topic = t.Name
+	}
 	s.sender = sender{client: c, receiver: r, self: s, wait: keepWaiting}
 	d := proto.NewDecoder(sub.Proxy, proto.Encoding11)
 	p := d.Proxy()
@@ -206,8 +210,14 @@ func (s *subscriber) fill(b *batch) (more bool) {
 }
 
 func (s *subscriber) fillByMode(b *batch) (more bool) {
-	switch window := s.replyWindow(); {
-	case window > 0 || len(s.outstanding) > 0:
+	window := s.replyWindow()
+	needsOneway := s.awaitsAcks && window == 0
+	hasOneway := b.conn.address.purpose == forOneway
+	switch {
+	case needsOneway != hasOneway:
+		s.changeConnection()
+		return false
+	case window > 0:
 		return s.fillTwoway(b, window)
 	case s.batch:
 		return s.fillBatch(b)

@@ -173,6 +173,7 @@ func (s *subscriber) lost(c *conn, cause error) {
 	if doubtful > 0 {
 		s.receiver.Lose(doubtful, delivery.Doubtful)
 		s.receiver.LogDoubtful(doubtful, cause)
+		reportDropped(s.receiver, doubtful, cause)
 		s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: fmt.Errorf("%w: %w", ErrDoubtful, cause)})
 		return
 	}

@@ -262,22 +262,24 @@ func TestSubscriberThatNeverRepliesIsRemoved(t *testing.T) {
 }
 
 func TestConnectionIsSharedAndClosedWhenIdle(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		s := newServer(t)
-		st := newFixture(t, Config{}, delivery.Config{})
-		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
-		st.group.subscribe("u", proxyTo(proto.Twoway, s.endpoint()))
-		st.publish("a")
-		eventually(t, "both subscribers have the event", func() bool { return len(s.executed()) == 2 })
-		becomesTrue(t, "the connection is closed", 59*time.Second, 62*time.Second, func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.closes == 1 })
-		st.publish("b")
-		eventually(t, "both subscribers have the event", func() bool { return len(s.executed()) == 4 })
-		s.set(func(s *server) {
-			if s.accepted != 2 {
-				t.Errorf("got %d connections, want 2, one after the other", s.accepted)
-			}
+	for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway} {
+		memnet.Test(t, func(t *testing.T) {
+			s := newServer(t)
+			st := newFixture(t, Config{}, delivery.Config{})
+			st.group.subscribe("s", proxyTo(mode, s.endpoint()))
+			st.group.subscribe("u", proxyTo(mode, s.endpoint()))
+			st.publish("a")
+			eventually(t, "both subscribers have the event", func() bool { return len(s.executed()) == 2 })
+			becomesTrue(t, "the connection is closed", 59*time.Second, 62*time.Second, func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.closes == 1 })
+			st.publish("b")
+			eventually(t, "both subscribers have the event", func() bool { return len(s.executed()) == 4 })
+			s.set(func(s *server) {
+				if s.accepted != 2 {
+					t.Errorf("got %d connections, want 2, one after the other", s.accepted)
+				}
+			})
 		})
-	})
+	}
 }
 
 func TestStopClosesGracefully(t *testing.T) {

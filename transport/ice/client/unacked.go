@@ -121,5 +121,19 @@ func (u *unacked) abandon(cause error) {
 	u.mu.Unlock()
 	for r, events := range byReceiver(left) {
 		r.Abandon(events, cause)
+		reportDropped(r, events, cause)
+	}
+}
+
+// reportDropped lists the events that were dropped with a connection in the status, if this node closed that connection. A
+// peer that exits or crashes is expected to miss events.
+func reportDropped(r *delivery.Receiver, events int, cause error) {
+	switch {
+	case errors.Is(cause, ErrClosed):
+		r.ReportDisconnect(events, "the node stopped while they were in flight; some may have arrived since")
+	case errors.Is(cause, errHostUnresponsive):
+		r.ReportDisconnect(events, "its host stopped acknowledging data, so its connection was closed")
+	case errors.Is(cause, errTimeout), errors.Is(cause, errIdle), isTimeout(cause):
+		r.ReportDisconnect(events, "it did not respond, so its connection was closed; for longer pauses, raise --send-timeout")
 	}
 }

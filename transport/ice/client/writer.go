@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"sync"
 	"time"
 
 	"slices"
@@ -16,16 +15,19 @@ import (
 
 // run serves the connection until it closes.
 func (c *conn) run() {
-	var reader sync.WaitGroup
-	if !c.address.datagram() {
-		reader.Go(c.read)
-	}
+	readEnded := make(chan struct{})
+	go func() {
+		defer close(readEnded)
+		if !c.address.datagram() {
+			c.read()
+		}
+	}()
 	c.write()
 	if c.currentState() == connClosing {
-		c.sendClose(&reader)
+		c.sendClose(readEnded)
 	}
 	c.closeSocket()
-	reader.Wait()
+	<-readEnded
 	c.notifyLost()
 }
 
@@ -39,6 +41,9 @@ func (c *conn) write() {
 		case <-c.client.ctx.Done():
 			return
 		}
+	}
+	if c.currentState() == connClosing {
+		c.writeReady() // CloseConnection must not follow a part of a message
 	}
 }
 
@@ -156,18 +161,26 @@ func (c *conn) finishWrite(b *batch, n int, err error) {
 	}
 }
 
-// writeAll writes all of v. It times out only if the peer neither accepts data nor replies for the given time: TCP
-// reopens its window only after a slow process has read many requests. owner is nil during the handshakes.
+// writeAll writes all of v. If the peer accepts no data for the given time, owner decides whether to go on: TCP reopens its
+// window only after a slow process has read many requests. owner is nil during the handshakes.
 func writeAll(tcp net.Conn, owner *conn, v net.Buffers, timeout time.Duration) (n int, err error) {
 	defer tcp.SetWriteDeadline(time.Time{})
-	for {
+	if owner != nil {
+		defer owner.stall.reported.Store(false)
+	}
+	for timeouts := 0; ; {
 		tcp.SetWriteDeadline(time.Now().Add(timeout))
 		wrote, err := v.WriteTo(tcp)
 		n += int(wrote)
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
 		}
-		if alive := owner != nil && owner.aliveWithin(timeout); wrote == 0 && !alive {
+		if wrote > 0 {
+			timeouts = 0
+			continue
+		}
+		timeouts++
+		if owner == nil || !owner.keepsWriting(timeouts, timeout) {
 			return n, err
 		}
 	}
@@ -185,10 +198,18 @@ func (s progressConn) Write(p []byte) (int, error) {
 	return writeAll(s.Conn, s.owner, net.Buffers{p}, s.timeout)
 }
 
+// writeControl writes a message that is not part of a batch.
+func (c *conn) writeControl(message []byte) (err error) {
+	if c.address.kind == proto.EndpointTCP {
+		_, err = writeAll(c.raw, c, net.Buffers{message}, c.timeout(c.client.config.Timeouts.Stall))
+	} else {
+		_, err = c.nc.Write(message)
+	}
+	return err
+}
+
 func (c *conn) writeHeartbeat() {
-	c.nc.SetWriteDeadline(time.Now().Add(c.timeout(c.client.config.Timeouts.Stall)))
-	defer c.nc.SetWriteDeadline(time.Time{})
-	if _, err := c.nc.Write(proto.AppendValidate(nil)); err != nil {
+	if err := c.writeControl(proto.AppendValidate(nil)); err != nil {
 		c.fail(err)
 	}
 	c.lastWrite.Store(monotime.Now())
@@ -198,13 +219,17 @@ func (c *conn) writeHeartbeat() {
 const FarewellTime = 2 * time.Second
 
 // sendClose sends CloseConnection and waits for the peer to close its side.
-func (c *conn) sendClose(reader *sync.WaitGroup) {
+func (c *conn) sendClose(readEnded <-chan struct{}) {
 	if c.address.datagram() {
 		return
 	}
-	c.nc.SetDeadline(time.Now().Add(c.client.config.SendTimeout))
-	if _, err := c.nc.Write(proto.AppendClose(nil)); err == nil {
-		reader.Wait()
+	if err := c.writeControl(proto.AppendClose(nil)); err != nil {
+		return
+	}
+	if c.address.purpose == forOneway {
+		c.awaitPeerClose(readEnded)
+	} else {
+		closesWithin(readEnded, c.client.config.SendTimeout)
 	}
 }
 

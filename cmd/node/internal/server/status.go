@@ -50,6 +50,7 @@ func (n *Node) warnings() []string {
 		n.options.listenerWarnings(n.cluster.View()), // listeners that bypass authentication
 		n.handover.Warnings(),                        // hand-overs
 		n.hub.Warnings(),                             // subscribers and their backlogs
+		n.sender.Warnings(),                          // oneway subscribers that accept no data
 		n.linkGrowth.warnings(),                      // links that fall behind
 		n.manager.Warnings(),                         // route distribution
 		n.iceWarnings(),                              // the Ice listeners

@@ -1,0 +1,266 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
+	"floe/topics"
+	"floe/transport/delivery"
+	"floe/transport/ice/proto"
+	"floe/transport/internal/tcpinfo"
+)
+
+// slowProcess has the oneway subscriber "s" of topic "a", and does not read that connection until catchUp is called. TCP
+// shows no more of a slow reader.
+type slowProcess struct {
+	*fixture
+	server  *server
+	at      proto.Endpoint
+	first   net.Conn
+	catchUp func()
+}
+
+type unreadConn struct {
+	net.Conn
+	until <-chan struct{}
+}
+
+func (c unreadConn) Read(p []byte) (int, error) {
+	<-c.until
+	return c.Conn.Read(p)
+}
+
+type withSendQueue struct{ *memnet.Conn }
+
+func (c withSendQueue) Unacked() (int, error)     { return c.Unacknowledged(), nil }
+func (withSendQueue) Info() (tcpinfo.Info, error) { return tcpinfo.Info{}, nil }
+
+func newSlowProcess(t *testing.T, kind proto.EndpointType, mode proto.ProxyMode) *slowProcess {
+	cert, pool := certificate(t)
+	reads := make(chan struct{})
+	p := &slowProcess{catchUp: sync.OnceFunc(func() { close(reads) })}
+	var accepted atomic.Int32
+	p.server = serverOn(t, func(l net.Listener) net.Listener {
+		return wrapped{l, func(nc net.Conn) (_ net.Conn, err error) {
+			switch kind {
+			case proto.EndpointSSL:
+				nc = tls.Server(nc, &tls.Config{Certificates: []tls.Certificate{cert}})
+			case proto.EndpointWS:
+				nc, err = acceptWebSocket(nc)
+			}
+			if accepted.Add(1) > 1 {
+				return nc, err
+			}
+			p.first = nc
+			return unreadConn{nc, reads}, err
+		}}
+	})
+	t.Cleanup(p.catchUp)
+	budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 16 << 20})
+	t.Cleanup(budget.Close)
+	p.fixture = newFixture(t, Config{TLS: func() *tls.Config { return &tls.Config{RootCAs: pool} }}, delivery.Config{Budget: budget})
+	p.client.dialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		nc, err := memnet.For(t).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return withSendQueue{nc.(*memnet.Conn)}, nil
+	}
+	p.at = p.server.endpoint()
+	p.at.Type = kind
+	p.group.subscribe("s", proxyTo(mode, p.at))
+	return p
+}
+
+// burst publishes n events of 1 KB. About 64 reach the process's host, and 256 block a write.
+func (p *slowProcess) burst(n int) []string {
+	for _, name := range names(n) {
+		p.Topic("a").Publish(sized(name, 1000), nil)
+	}
+	virtualSleep(time.Second)
+	return names(n)
+}
+
+func virtualSleep(d time.Duration) {
+	time.Sleep(d)
+	virtual.Wait()
+}
+
+func (p *slowProcess) freeze() { p.server.set(func(s *server) { s.skipValidate = true }) }
+
+// dispatchFor sends the heartbeats of a long dispatch on the first connection.
+func (p *slowProcess) dispatchFor(d time.Duration) {
+	for range d / (30 * time.Second) {
+		p.first.Write(proto.AppendValidate(nil))
+		virtualSleep(30 * time.Second)
+	}
+}
+
+func (p *slowProcess) subscribeTwowayToB() (subscribed func() bool) {
+	proxy := proxyTo(proto.Twoway, p.at)
+	s := topics.Subscription{Identity: topics.Identity{Name: "s"}, Proxy: proto.AppendProxy(nil, &proxy, proto.Encoding11)}
+	p.group.must(fsm.CreateTopic{Name: "b"})
+	p.group.must(fsm.Subscribe{Topic: "b", Subscription: s})
+	return func() bool { return len(p.group.View().Graph.Topic("b").Subscriptions) == 1 }
+}
+
+func (p *slowProcess) wantAfterCatchingUp(t *testing.T, want []string) {
+	t.Helper()
+	p.catchUp()
+	virtualSleep(5 * time.Second)
+	wantEqual(t, p.server.executed(), want)
+	wantStatus(t, append(p.Problems(), p.client.Warnings()...), "")
+}
+
+// wantStatus expects one line that contains want, or no line if want is empty.
+func wantStatus(t *testing.T, lines []string, want string) {
+	t.Helper()
+	if len(lines) != min(1, len(want)) || !strings.Contains(strings.Join(lines, ""), want) {
+		t.Errorf("status = %q, want %q", lines, want)
+	}
+}
+
+func TestSlowOnewaySubscriberGetsEveryEventInOrder(t *testing.T) {
+	for _, kind := range []proto.EndpointType{proto.EndpointTCP, proto.EndpointSSL, proto.EndpointWS} {
+		for _, mode := range []proto.ProxyMode{proto.Oneway, proto.BatchOneway} {
+			for _, events := range []int{10, 600} { // the connection becomes idle, or a write blocks
+				memnet.Run(t, fmt.Sprint(kind, mode, events), func(t *testing.T) {
+					p := newSlowProcess(t, kind, mode)
+					want := p.burst(events)
+					virtualSleep(5 * time.Minute)
+					wantEqual(t, len(p.client.Warnings()), events/600)
+					p.publish("late")
+					virtualSleep(5 * time.Minute)
+					wantStatus(t, p.client.Warnings(), `subscriber "s" of topic "a" at `+p.server.address())
+					p.wantAfterCatchingUp(t, append(want, "late"))
+				})
+			}
+		}
+	}
+}
+
+func TestTwowayEventsDoNotWaitBehindOnewayEvents(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		want := p.burst(600)
+		subscribed := p.subscribeTwowayToB()
+		p.Topic("b").Publish(event("answered"), nil)
+		virtualSleep(5 * time.Minute)
+		wantEqual(t, subscribed(), true)
+
+		p.server.set(always(holdReply)) // the probes that the process accepts excuse no missing reply
+		p.Topic("b").Publish(event("hangs"), nil)
+		becomesTrue(t, "the twoway subscriber is removed", time.Minute, 62*time.Second, func() bool { return !subscribed() })
+		wantStatus(t, p.Problems(), `1 queued events were dropped`)
+		p.catchUp()
+		virtualSleep(time.Second)
+		wantEqual(t, p.server.executed(), append([]string{"answered", "hangs"}, want...))
+	})
+}
+
+func TestFrozenOnewaySubscriberIsRemovedAndItsLossReported(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.burst(600)
+		p.freeze()
+		becomesTrue(t, "it is removed", 178*time.Second, 4*time.Minute, func() bool { return !p.group.subscribed("s") })
+		wantStatus(t, p.Problems(), fmt.Sprint(p.Stats().Total.Dropped[delivery.Doubtful], " queued events were dropped"))
+		wantStatus(t, p.client.Warnings(), "")
+	})
+}
+
+func TestSubscriberThatFreezesAfterAProbeIsRemoved(t *testing.T) {
+	for _, events := range []int{1, 600} {
+		memnet.Test(t, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, proto.BatchOneway)
+			p.burst(events)
+			virtualSleep(330 * time.Second)
+			p.freeze()
+			p.publish("late")
+			becomesTrue(t, "it is removed", 2*time.Minute, 3*time.Minute, func() bool { return !p.group.subscribed("s") })
+		})
+	}
+}
+
+func TestDroppedEventsAreReportedOnlyIfThisNodeClosed(t *testing.T) {
+	memnet.Run(t, "the process exits", func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.burst(600)
+		abort(p.first)
+		virtualSleep(time.Second)
+		wantEqual(t, p.Stats().Total.Dropped[delivery.Doubtful] > 0, true)
+		wantStatus(t, append(p.Problems(), p.Warnings()...), "")
+	})
+	memnet.Run(t, "the node stops", func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.burst(200)
+		p.Suspend()
+		p.client.Close(t.Context())
+		wantStatus(t, p.Problems(), "")
+		wantStatus(t, p.Warnings(), "the node stopped")
+	})
+}
+
+func TestHeartbeatsExcuseALongBatchButNoHungEvent(t *testing.T) {
+	for mode, kept := range map[proto.ProxyMode]bool{proto.BatchOneway: true, proto.Oneway: false} {
+		memnet.Test(t, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, mode)
+			want := p.burst(600)
+			p.freeze()
+			p.dispatchFor(10 * time.Minute)
+			wantEqual(t, p.group.subscribed("s"), kept)
+			if kept {
+				p.wantAfterCatchingUp(t, want)
+			}
+		})
+	}
+}
+
+func TestLongOnewayDispatchExcusesTheOtherConnection(t *testing.T) {
+	for name, busy := range map[string]func(*server){
+		"no reply":      always(holdReply),
+		"no connection": func(s *server) { s.skipValidate = true },
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+			p.burst(1)
+			subscribed := p.subscribeTwowayToB()
+			p.server.set(busy)
+			p.Topic("b").Publish(event("e"), nil)
+			p.dispatchFor(5 * time.Minute)
+			becomesTrue(t, "it is removed", 29*time.Second, 92*time.Second, func() bool { return !subscribed() })
+		})
+	}
+}
+
+func TestNewPolicyKeepsTheOrderOfASlowSubscriber(t *testing.T) {
+	for _, events := range []int{10, 600} {
+		memnet.Test(t, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+			want := p.burst(events)
+			p.group.setPolicy(fsm.Policy{Durable: true})
+			virtualSleep(time.Second)
+			p.publish("durable")
+			virtualSleep(5 * time.Minute)
+			p.wantAfterCatchingUp(t, append(want, "durable"))
+
+			p.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", MaxAge: time.Hour}})
+			virtualSleep(5 * time.Second)
+			p.publish("ordinary")
+			p.wantAfterCatchingUp(t, append(want, "durable", "ordinary"))
+			for _, conn := range p.client.connections() {
+				wantEqual(t, conn.unacked.used(), conn.address.purpose == forOneway)
+			}
+		})
+	}
+}
