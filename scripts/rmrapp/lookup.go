@@ -3,7 +3,6 @@ package rmrapp
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"floe/routing"
@@ -58,7 +57,6 @@ func (a *App) MEIDs() map[string]string {
 
 // Text returns the App's table and map in the format of [routing.State.AppendText]. Like the library, it omits the
 // App's own endpoints and the entries for other senders. It fails if the map has an invalid MEID or owner.
-// The members of each group are sorted, because a table may have them in any order.
 func (a *App) Text() (string, error) {
 	r := a.current()
 	r.table.RLock()
@@ -90,11 +88,7 @@ func text(r *routing.Reader) (string, error) {
 	var b strings.Builder
 	b.WriteString("newrt|start\n")
 	for _, e := range r.Routes() {
-		shown := routing.Entry{Key: e.Key, Senders: e.Senders, ByMEID: e.ByMEID, Hidden: e.Hidden}
-		for _, members := range e.Groups {
-			shown.Groups = append(shown.Groups, slices.Sorted(slices.Values(members)))
-		}
-		b.WriteString(shown.String() + "\n")
+		b.WriteString(e.String() + "\n")
 	}
 	fmt.Fprintf(&b, "newrt|end|%d\n%s", len(r.Routes()), mapText)
 	return b.String(), nil

@@ -104,7 +104,7 @@ func TestManagerHandlesCapturedLibraryMessages(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
 		g.load(t, "mse|100|-1|a:1")
-		m := serve(t, g, withDeltas)
+		m := serve(t, g)
 		a := newActor(t, dial(t, m.address))
 		if _, err := a.nc.Write(recording(t, "table-request")[0]); err != nil {
 			t.Fatal(err)

@@ -44,6 +44,9 @@ type Config struct {
 	// Chunk is the size in bytes above which a table is split into several messages, for apps that use a library older
 	// than release 3.8. If zero, only tables over 16 MiB are split.
 	Chunk int
+	// Complete sends each route change as a full table, which keeps an app's stash file usable as a seed. A full table
+	// restarts round robin, and can crash a library older than release 4.9.2 while a send is waiting.
+	Complete bool
 	// KnownOnly ignores the requests of apps that are neither in the RIC inventory nor listeners, which therefore keep
 	// their seed tables.
 	KnownOnly bool
@@ -85,8 +88,6 @@ type Config struct {
 	// Log receives messages for the operator. If nil, they are discarded.
 	Log hclog.Logger
 
-	// smallTable is the size up to which a table is sent in place of a route delta, 64 KiB if zero.
-	smallTable int
 	// sendQueue is the kernel's, unless a test with an in-memory network replaces it.
 	sendQueue sendQueue
 }
@@ -96,7 +97,6 @@ func (c Config) withDefaults() Config {
 	c.Expire = cmp.Or(c.Expire, 24*time.Hour)
 	c.Connections = cmp.Or(c.Connections, 4096)
 	c.Apps = cmp.Or(c.Apps, fsm.MaxApps)
-	c.smallTable = cmp.Or(c.smallTable, 64<<10)
 	c.Rate = cmp.Or(c.Rate, 50)
 	c.AckTimeout = cmp.Or(c.AckTimeout, 10*time.Second)
 	c.WriteTimeout = cmp.Or(c.WriteTimeout, 5*time.Second)

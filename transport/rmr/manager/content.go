@@ -69,15 +69,10 @@ type snapshotPair struct{ from, to *snapshot }
 type cacheEntry struct {
 	diffOnce sync.Once
 	diff     difference
-	sharedTexts
-	small sharedTexts // see smallTable
-	used  time.Time
-}
-
-type sharedTexts struct {
 	// filtered is the text for registered apps, which omits entries for other apps. complete is the text for
 	// listen-only apps.
 	filtered, complete encoded
+	used               time.Time
 }
 
 type encoded struct {
@@ -92,10 +87,10 @@ type audience struct {
 }
 
 // content returns the shared text for an audience, and encodes it on first use.
-func (t *sharedTexts) content(to audience, encode func() *content) *content {
-	text := &t.filtered
+func (entry *cacheEntry) content(to audience, encode func() *content) *content {
+	text := &entry.filtered
 	if to.allEntries {
-		text = &t.complete
+		text = &entry.complete
 	}
 	text.once.Do(func() { text.content = encode() })
 	return text.content

@@ -290,6 +290,3 @@ func kindOf(a *rmrapp.App) routing.Kind {
 }
 
 func (l *lease) valid() bool { return l.left() > 0 }
-
-// withDeltas makes every table count as large.
-func withDeltas(c *Config) { c.smallTable = 1 }

@@ -19,7 +19,7 @@ import (
 func TestFirstPushIsAFullTableWhileRoutesChange(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
-		m := serve(t, g, withDeltas)
+		m := serve(t, g)
 		g.load(t, "mse|100|-1|a:1")
 		stop, stopped := make(chan struct{}), make(chan struct{})
 		go func() {
@@ -95,7 +95,7 @@ func TestAcknowledgementsAreCommitted(t *testing.T) {
 func TestEntriesForOtherAppsAreNotPushed(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
-		m := serve(t, g, withDeltas)
+		m := serve(t, g)
 		a := start(t, m.address, func(c *rmrapp.Config) { c.Name = "localhost" })
 		b := start(t, m.address, func(c *rmrapp.Config) { c.Name = "localhost" })
 		g.load(t, "mse|100,"+a.ID()+"|-1|a:1", "mse|101|-1|c:1", "mse|102,nobody:1|-1|c:1")
@@ -131,7 +131,7 @@ func TestEntriesForOtherAppsAreNotPushed(t *testing.T) {
 func TestEntryOfAForgottenAppIsSentToAll(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
-		m := serve(t, g, withDeltas)
+		m := serve(t, g)
 		a := start(t, m.address)
 		other := "other:4560"
 		g.must(t, fsm.RegisterApp{Name: other, Node: "n9"})
@@ -149,7 +149,7 @@ func TestEntryOfAForgottenAppIsSentToAll(t *testing.T) {
 func TestRefusedTableIsReportedAndResentInFull(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
-		m := serve(t, g, withDeltas)
+		m := serve(t, g)
 		g.load(t, "mse|100|-1|a:1")
 		a := start(t, m.address)
 		routed(t, a, 100, "a:1")
@@ -412,51 +412,24 @@ func TestAppThatNeverAcksIsNotForgotten(t *testing.T) {
 	})
 }
 
-func TestOnlyRouteChangesOfASmallTableAreSentAsAFullTable(t *testing.T) {
-	for size, want := range map[int]routing.Kind{50 << 10: routing.FullTable, 64 << 10: routing.TableDelta} {
-		memnet.Run(t, fmt.Sprint(size), func(t *testing.T) {
+func TestRouteChangesAreFullTablesOnlyWithComplete(t *testing.T) {
+	for complete, want := range map[bool]routing.Kind{false: routing.TableDelta, true: routing.FullTable} {
+		memnet.Run(t, fmt.Sprint(complete), func(t *testing.T) {
 			g := newFakeNode(t)
-			g.load(t, append(filler(size), "mse|101|-1|%meid", "mme_ar|o:1|m1")...)
-			a := start(t, serve(t, g).address)
-			allCurrent(t, g, 1)
-			g.load(t, "updatert|start", "mse|100|-1|a:2", "mme_del|m1")
-			routed(t, a, 100, "a:2")
-			if owner := a.Lookup(101, -1, "m1"); kindOf(a) != want || len(owner) > 0 {
-				t.Errorf("kind = %v, owner = %v, want %v and no owner", kindOf(a), owner, want)
+			g.load(t, "mse|101|-1|%meid", "mme_ar|o:1|m1 m2 m3")
+			a := start(t, serve(t, g, func(c *Config) { c.Complete = complete }).address)
+			for i := 1; i <= 2; i++ {
+				allCurrent(t, g, 1)
+				to := fmt.Sprint("a:", i)
+				g.load(t, "updatert|start", "mse|100|-1|"+to, fmt.Sprint("mme_del|m", i))
+				routed(t, a, 100, to)
+				if kindOf(a) != want || len(a.MEIDs()) != 3-i {
+					t.Errorf("change %d: got %v and the MEIDs %v, want %v and %d MEIDs", i, kindOf(a), a.MEIDs(), want, 3-i)
+				}
 			}
-			g.load(t, "updatert|start", "mme_ar|o:1|m2")
+			g.load(t, "updatert|start", "mme_ar|o:1|m4")
 			wait(t, a, "has a map update", func(a *rmrapp.App) bool { return kindOf(a) == routing.MapUpdate })
+			noFaults(t, a)
 		})
 	}
-}
-
-func TestSmallTableIsSentWithoutALargeMEIDMapUnlessThatChanges(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		const meids = 3000
-		lines := []string{"mse|100|-1|a:1"}
-		for i := range meids {
-			lines = append(lines, fmt.Sprintf("mme_ar|o:1|gnb_%025d", i))
-		}
-		g := newFakeNode(t)
-		g.load(t, lines...)
-		a := start(t, serve(t, g).address)
-		for i, step := range []struct {
-			mapChange []string
-			fullTable bool
-			meids     int
-		}{
-			{nil, true, meids},
-			{[]string{"mme_ar|o:1|new"}, false, meids + 1},
-			{[]string{"mme_del|new"}, true, meids},
-		} {
-			allCurrent(t, g, 1)
-			to := fmt.Sprint("b:", i+1)
-			g.load(t, append([]string{"updatert|start", "mse|100|-1|" + to}, step.mapChange...)...)
-			routed(t, a, 100, to)
-			if full := kindOf(a) == routing.FullTable; full != step.fullTable || len(a.MEIDs()) != step.meids {
-				t.Errorf("%+v: got %v and %d MEIDs", step, kindOf(a), len(a.MEIDs()))
-			}
-		}
-		noFaults(t, a)
-	})
 }

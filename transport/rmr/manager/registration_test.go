@@ -59,7 +59,7 @@ func TestListenOnlyAppIsServedWhileInTheInventory(t *testing.T) {
 		g.must(t, e2t(derive.PutE2T, a.ID()))
 		allCurrent(t, g, 1)
 		g.load(t, "updatert|start", "mse|100|-1|a:2")
-		wait(t, a, "has the change", func(a *rmrapp.App) bool { return kindOf(a) == routing.FullTable && routeOf(a, 100) == "a:2" })
+		wait(t, a, "has a delta", func(a *rmrapp.App) bool { return kindOf(a) == routing.TableDelta && routeOf(a, 100) == "a:2" })
 
 		a.Close()
 		eventually(t, "Problems lists the app", func() bool { return strings.Contains(strings.Join(Problems(g.View()), ""), a.ID()) })
@@ -129,10 +129,7 @@ func TestDataPortIsNotDialed(t *testing.T) {
 
 func TestLibraryThatDoesNotAckDeltasGetsFullTables(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g, m := serveListeners(t, func(c *Config) {
-			withDeltas(c)
-			c.AckTimeout, c.DeltaTimeout = time.Hour, 0
-		})
+		g, m := serveListeners(t, func(c *Config) { c.AckTimeout, c.DeltaTimeout = time.Hour, 0 })
 		a := start(t, m.address, defaultPorts(), func(c *rmrapp.Config) { c.NoDeltaAck = true })
 		allCurrent(t, g, 1)
 		for _, to := range []string{"a:2", "a:3", "a:4", "a:5"} {

@@ -48,7 +48,7 @@ func TestSlowAppCanAcknowledgeAfterItsSessionHasEnded(t *testing.T) {
 		memnet.Run(t, name, func(t *testing.T) {
 			g := newFakeCluster(t, fsm.ProgramVersion, 2)
 			g.load(t, "mse|100|-1|a:1")
-			m := serve(t, g, withDeltas, func(c *Config) { c.DeltaTimeout, c.Lease = 0, time.Hour })
+			m := serve(t, g, func(c *Config) { c.DeltaTimeout, c.Lease = 0, time.Hour })
 			a := start(t, m.address, func(c *rmrapp.Config) { c.Forgiving = false })
 			routed(t, a, 100, "a:1")
 			a.DropConnections()

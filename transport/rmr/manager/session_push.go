@@ -211,13 +211,8 @@ func (s *session) content(snap *snapshot) *content {
 	p := &s.progress
 	if p.base != nil && p.base.mapOnly == snap.mapOnly {
 		c := s.cache.update(p.base, snap, s.audience(p.base, snap))
-		if !c.routeDelta() {
-			return c
-		}
-		if small := s.cache.smallTable(p.base, snap, s.audience(snap), s.cfg.smallTable); small != nil {
-			return small
-		}
-		if !s.conn.deltas.open() {
+		takesDeltas := !s.cfg.Complete && !s.conn.deltas.open()
+		if takesDeltas || !c.routeDelta() {
 			return c
 		}
 	}

@@ -314,6 +314,8 @@ func rmrSettings(c *server.Config) []setting {
 			help: "refuse routes for message types 0 to 99, which RMR reserves"},
 		{name: "rtg-chunk", to: &c.RTGChunk, value: newSize("16MiB", 1<<10),
 			help: "largest route table message; use 4KiB for RMR older than 3.8"},
+		{name: "rtg-complete", to: &c.RTGComplete, value: newBool(), bare: "true",
+			help: "send route changes as complete tables, for RMR_STASH_RT; restarts round robin, and can crash RMR before 4.9.2"},
 		{name: "rtg-standby", to: &c.RTGStandby, value: newBool(), bare: "true",
 			help: "a new cluster sends no route tables until floe routes standby off"},
 		{name: "rtg-known-only", to: &c.RTGKnownOnly, value: newBool(), bare: "true",

@@ -33,6 +33,7 @@ type RMRConfig struct {
 	RefuseReserved bool
 	RTGStandby     bool
 	RTGKnownOnly   bool
+	RTGComplete    bool
 	RTGChunk       int
 	AppExpire      time.Duration
 }
@@ -58,7 +59,7 @@ func (n *Node) makeRMR() error {
 	batched := n.audited()
 	batched.propose = manager.BatchProposals(n.cluster)
 	n.manager = manager.New(manager.Config{
-		Group: batched, Lease: timing.Election * 2, Standby: n.options.RTGStandby,
+		Group: batched, Lease: timing.Election * 2, Standby: n.options.RTGStandby, Complete: n.options.RTGComplete,
 		Member: func() bool { return n.standing.Now().Decide(standing.Routing) != standing.Refuse },
 		Chunk:  n.options.chunk(), Expire: n.options.AppExpire, KnownOnly: n.options.RTGKnownOnly,
 		Presence: n.presence, Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
