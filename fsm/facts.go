@@ -65,7 +65,11 @@ func factsAt(version uint32, f *derive.Facts) (*derive.Facts, routing.Changes, e
 	if err != nil || version < Version8 {
 		return f, answers, err
 	}
-	f, changes, err := f.WithLastSubscribers()
+	switchRule := f.WithoutUnreachableXApps
+	if version == Version8 {
+		switchRule = f.WithLastSubscribers
+	}
+	f, changes, err := switchRule()
 	changes.Routes = append(changes.Routes, answers.Routes...)
 	slices.SortFunc(changes.Routes, routing.Key.Compare)
 	return f, changes, err

@@ -78,7 +78,8 @@ const (
 	//   - the record of which receivers an ended policy has covered ([View.MayHaveDurableBacklog])
 	Version8 = 8
 
-	// Version9 is the cluster version of the next release.
+	// Version9 is the cluster version of the next release. It adds:
+	//   - unreachable xApps that leave every derived route, even as its last receiver
 	Version9 = 9
 
 	// ProgramVersion is the newest cluster version that this binary supports.

@@ -92,15 +92,25 @@ func TestUnreachableApplicationsNeedVersion7AndSurviveASnapshot(t *testing.T) {
 	wantEqual(t, "unreachable", fmt.Sprint(reopened(t, n).Routes.Facts.Unreachable()), "[a:1]")
 }
 
-func TestSubscriptionKeepsItsLastReceiverFromVersion8(t *testing.T) {
+func TestRoutesToAnUnreachableXAppFollowTheClusterVersion(t *testing.T) {
+	const policy, subscription = 1, 3 // numbers of routes
+	want := map[uint32]int{fsm.Version7: policy, fsm.Version8: policy + subscription, fsm.Version9: 0}
 	routes := func(v *fsm.View) int { return v.Routes.State().Table.Len() }
-	n := nodeAt(fsm.Version7)
-	n.mustAll(t, fsm.SetStandby{On: true}, facts(derive.Change{Kind: derive.Subscribe, SubID: 1, Endpoint: "a:1"}))
-	wantEqual(t, "routes at first", routes(n.View()), 3)
-	n.mustAll(t, facts(derive.Change{Kind: derive.SetUnreachable, Endpoints: []string{"a:1"}}))
-	wantEqual(t, "routes at version 7", routes(n.View()), 0)
-	wantEqual(t, "routes in a snapshot of version 7", routes(reopened(t, n)), 0)
-	n.mustAll(t, fsm.RaiseVersion{Version: fsm.Version8})
-	wantEqual(t, "routes at version 8", routes(n.View()), 3)
-	wantEqual(t, "routes in a snapshot of version 8", routes(reopened(t, n)), 3)
+	xapp := derive.XApp{Name: "a", Instances: []derive.Instance{{IP: "a", Port: 1, Policies: []int32{8}}}}
+	for _, versions := range [][]uint32{{7, 8, 9}, {7, 9}, {8, 9}, {9}} {
+		n := nodeAt(versions[0])
+		n.mustAll(t, fsm.SetStandby{On: true},
+			facts(derive.Change{Kind: derive.SetXApps, XApps: []derive.XApp{xapp}}),
+			facts(derive.Change{Kind: derive.Subscribe, SubID: 1, Endpoint: "a:1"}),
+			facts(derive.Change{Kind: derive.SetUnreachable, Endpoints: []string{"a:1"}}))
+		for i, version := range versions {
+			if i > 0 {
+				n.mustAll(t, fsm.RaiseVersion{Version: version})
+			}
+			wantEqual(t, fmt.Sprint("routes after ", versions[:i+1]), routes(n.View()), want[version])
+			wantEqual(t, fmt.Sprint("routes in a snapshot after ", versions[:i+1]), routes(reopened(t, n)), want[version])
+		}
+		n.mustAll(t, facts(derive.Change{Kind: derive.SetUnreachable}))
+		wantEqual(t, "routes after its return", routes(n.View()), policy+subscription)
+	}
 }

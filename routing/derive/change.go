@@ -45,7 +45,7 @@ const (
 	// Forget makes the subscriptions of the application at Endpoint [Orphaned], and deletes its other [Withheld] items.
 	Forget Kind = 17
 	// SetUnreachable replaces the unreachable applications with Endpoints. They get no copy from a derived route that has
-	// a reachable receiver. Without [Facts.WithLastSubscribers], they also get nothing from their other subscriptions.
+	// a reachable receiver. For the other routes, see [Facts.WithoutUnreachableXApps].
 	SetUnreachable Kind = 18
 )
 

@@ -44,8 +44,8 @@ type Facts struct {
 	exceptions      []Exception // sorted by item
 	keepsExceptions bool        // see WithExceptions
 
-	unreachable          []string // sorted; see SetUnreachable
-	keepsLastSubscribers bool     // see WithLastSubscribers
+	unreachable   []string // sorted; see SetUnreachable
+	lastReceivers lastReceivers
 }
 
 var emptyFacts = &Facts{}

@@ -143,7 +143,7 @@ func (f *Facts) subscriptionRecords(key routing.Key) []routing.Record {
 	r := ruleBuilder{config: f.config, records: map[routing.Key][]routing.Record{}}
 	subscribers := f.routedSubscribers(f.subs[i])
 	groups := each(without(subscribers, f.unreachable))
-	if len(groups) == 0 && f.keepsLastSubscribers {
+	if len(groups) == 0 && f.lastReceivers == keptEverywhere {
 		groups = each(subscribers)
 	}
 	if len(groups) == 0 {

@@ -7,23 +7,42 @@ import (
 )
 
 // The RMR library dials a receiver inside each send. A receiver whose host is gone therefore blocks the sender for
-// seconds, and delays the copies for all others. This file takes such receivers out of the routes that they share.
+// seconds, and delays the copies for all others. This file takes such receivers out of the derived routes.
+
+// lastReceivers selects the routes that stay complete if none of their receivers is reachable. Older logs replay with
+// the older rules.
+type lastReceivers uint8
+
+const (
+	keptExceptInSubscriptions lastReceivers = iota
+	keptEverywhere                          // see WithLastSubscribers
+	keptExceptXApps                         // see WithoutUnreachableXApps
+)
 
 // Unreachable returns the sorted endpoints that get no copies; see [SetUnreachable]. The caller must not modify the list.
 func (f *Facts) Unreachable() []string { return f.orEmpty().unreachable }
 
-// WithLastSubscribers switches to the newer rule for subscriptions: like other routes, a subscription that has no
+// WithLastSubscribers switches to the rule of cluster version 8: like other routes, a subscription that has no
 // reachable receiver stays complete. It also returns the routes that change as a result.
 func (f *Facts) WithLastSubscribers() (*Facts, routing.Changes, error) {
-	next := *f.orEmpty()
-	next.keepsLastSubscribers = true
-	var keys []routing.Key
+	return f.orEmpty().withLastReceivers(keptEverywhere)
+}
+
+// WithoutUnreachableXApps switches to the rule of cluster version 9: an unreachable xApp leaves every derived route, even
+// as its last receiver. It also returns the routes that change as a result.
+func (f *Facts) WithoutUnreachableXApps() (*Facts, routing.Changes, error) {
+	return f.orEmpty().withLastReceivers(keptExceptXApps)
+}
+
+func (f *Facts) withLastReceivers(rule lastReceivers) (*Facts, routing.Changes, error) {
+	next := *f
+	next.lastReceivers = rule
+	var affected []Item
 	for _, endpoint := range next.unreachable {
-		for _, sub := range next.subscriptionsOf(endpoint) {
-			keys = append(keys, next.config.subscriptionKeys(sub.SubID)...)
-		}
+		affected = append(affected, xappAt(endpoint))
 	}
-	if _, err := next.derive(keys); err != nil {
+	_, err := next.deriveItems(f, affected)
+	if err != nil {
 		return nil, routing.Changes{}, err
 	}
 	changes := next.touched
@@ -117,19 +136,30 @@ func (f *Facts) withUnreachable(endpoints []string) (*Facts, error) {
 	return next.deriveItems(f, changed)
 }
 
-// reachableCopies returns records without their unreachable receivers. A record that has no other stays complete. Each
-// group of a derived record has one member.
+// reachableCopies returns records without their unreachable receivers. A record that has no other receiver is left out if
+// it leads to xApps. A record for E2Ts or a platform component stays complete, because the RIC cannot work without them.
+// Each group of a derived record has one member.
 func (f *Facts) reachableCopies(records []routing.Record) []routing.Record {
 	if len(f.unreachable) == 0 {
 		return records
 	}
-	records = clone(records)
-	for i, r := range records {
-		if reachable := without(slices.Concat(r.Groups...), f.unreachable); len(reachable) > 0 {
-			records[i].Groups = each(reachable)
+	var kept []routing.Record
+	for _, r := range records {
+		receivers := slices.Concat(r.Groups...)
+		if reachable := without(receivers, f.unreachable); len(reachable) > 0 {
+			r.Groups = each(reachable)
+		} else if f.lastReceivers == keptExceptXApps && slices.ContainsFunc(receivers, f.isRegisteredXApp) {
+			continue
 		}
+		kept = append(kept, r)
 	}
-	return records
+	return kept
+}
+
+func (f *Facts) isRegisteredXApp(endpoint string) bool {
+	return slices.ContainsFunc(f.xapps, func(x XApp) bool {
+		return slices.ContainsFunc(x.Instances, func(in Instance) bool { return in.Endpoint() == endpoint })
+	})
 }
 
 // reachableLast reorders instances, so that a rule in which the last xApp wins picks a reachable one.

@@ -69,19 +69,51 @@ func TestXAppWithAnInvalidAddressIsNoReceiver(t *testing.T) {
 }
 
 func TestRoutesWithUnreachableReceiversMatchTheirImport(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 1))
 	endpoints := []string{"a:4560", "b:4560", "c:4560", "e1:1", "e2:1"}
-	f := facts(t, setConfig()).WithExceptions()
-	for i := range 400 {
-		c := randomChange(r)
-		if i%4 == 0 {
-			c = unreachable(endpoints[r.IntN(5)], endpoints[r.IntN(5)])
+	for version, switchRule := range map[int]func(*derive.Facts) (*derive.Facts, routing.Changes, error){
+		7: (*derive.Facts).WithSharedAnswers, 8: (*derive.Facts).WithLastSubscribers, 9: (*derive.Facts).WithoutUnreachableXApps,
+	} {
+		r := rand.New(rand.NewPCG(1, 1))
+		f, _, err := switchRule(facts(t, setConfig()).WithExceptions())
+		if err != nil {
+			t.Fatal(err)
 		}
-		f = after(t, f, c)
-		imported, err := derive.Import(f.Export())
-		if err != nil || imported.State().Digest() != f.State().Digest() {
-			t.Fatalf("step %d, %+v: the import differs: %v", i, c, err)
+		for i := range 400 {
+			c := randomChange(r)
+			if i%4 == 0 {
+				c = unreachable(endpoints[r.IntN(5)], endpoints[r.IntN(5)])
+			}
+			f = after(t, f, c)
+			imported, err := derive.Import(f.Export())
+			if err == nil {
+				imported, _, err = switchRule(imported)
+			}
+			if err != nil || imported.State().Digest() != f.State().Digest() {
+				t.Fatalf("version %d, step %d, %+v: the import differs: %v", version, i, c, err)
+			}
 		}
+	}
+}
+
+func TestOnlyXAppsLeaveARouteAsItsLastReceivers(t *testing.T) {
+	f, _, err := facts(t, setConfig()).WithExceptions().WithoutUnreachableXApps()
+	if err != nil {
+		t.Fatal(err)
+	}
+	instance := derive.Instance{IP: "x", Port: 1, Rx: []string{"RIC_CONTROL_ACK", "RIC_HEALTH_CHECK_REQ"}, Policies: []int32{8}}
+	f = after(t, f, setXApps(xapp("x", instance)), derive.Change{Kind: derive.PutE2T, E2T: "e:1"},
+		derive.Change{Kind: derive.SetSubscription, SubID: 1, Endpoints: []string{"x:1", "unregistered:1"}})
+	silent := after(t, f, unreachable(f.Receivers()...))
+	var receivers []string
+	for e := range silent.State().Table.Unsorted() {
+		receivers = append(receivers, slices.Concat(e.Groups...)...)
+	}
+	slices.Sort(receivers)
+	if got, want := fmt.Sprint(slices.Compact(receivers)), "[a1:4562 e2mgr:3801 e:1 submgr:4560]"; got != want {
+		t.Errorf("receivers = %s, want %s", got, want)
+	}
+	if after(t, silent, unreachable()).State().Digest() != f.State().Digest() {
+		t.Error("the routes did not return")
 	}
 }
 

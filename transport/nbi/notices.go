@@ -135,11 +135,6 @@ func Problems(f *derive.Facts) []string {
 		all = append(all, "routes are withheld from what is unlisted and unreachable, until it returns; "+
 			"if it will not, run floe routes forget HOST:PORT: "+describe(withheld))
 	}
-	if unreachable := f.Unreachable(); len(unreachable) > 0 {
-		all = append(all, "unreachable applications get no copies of what others receive, until they return; "+
-			"if one will not, remove it at appmgr or e2mgr, or its subscriptions with floe routes forget HOST:PORT: "+
-			brief.Join(unreachable, ", "))
-	}
 	// Without a configuration, the platform's routes come from a route file, so omissions are expected.
 	if omitted := f.Omitted(); len(omitted) > 0 && !f.Config().Empty() {
 		all = append(all, "routes are left out: "+brief.Join(omitted, "; "))

@@ -10,7 +10,7 @@ import (
 
 const (
 	bothSubscribers = "1>a 1>b E2T>e g>e xApp>a"
-	onlySubscriberB = "1>b E2T>e g>e xApp>a"
+	onlySubscriberB = "1>b E2T>e g>e"
 )
 
 func TestListedReceiverKeepsItsRoutesWhileItIsUnreachable(t *testing.T) {
@@ -28,7 +28,7 @@ func TestWithdrawnReceiverReturnsWithAnImportOrItsRegistration(t *testing.T) {
 		p.subscribe(1, "b")
 		p.g.must(p.t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetUnreachable, Endpoints: []string{"a:1"}}}})
 		p.after(0, onlySubscriberB)
-		p.wantProblems("get no copies")
+		p.wantProblems() // the route manager reports it
 
 		facts := p.g.View().Routes.Facts
 		found, err := nbi.Read(facts, []string{`{"RouteTable":["newrt|start","newrt|end"]}`})

@@ -43,7 +43,9 @@ func TestApplicationThatRestartsAsPassiveGetsItsTable(t *testing.T) {
 	t.Parallel()
 	n, app, host := startWithRequestingXApp(t)
 	app.Close()
-	waitProblem(n, "unreachable (see floe routes apps): "+host+":4560")
+	n.WaitStatus("with the leader's report as its only problem", func(s api.Status) bool {
+		return len(s.Problems) == 1 && strings.Contains(s.Problems[0], host+":4560 (connection refused)")
+	})
 	if err := startPassiveApp(t, host).WaitReady(harness.Context(t)); err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/routing"
 	"floe/scripts/e2e/internal/harness"
 	"floe/scripts/floetest"
 	"floe/scripts/peers"
@@ -40,6 +41,19 @@ func TestRefusedTableIsShownAndSentAgain(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestRouteChangeIsACompleteTableWithRTGComplete(t *testing.T) {
+	t.Parallel()
+	n := floetest.StartNode(t, "n1", "--rtg-complete")
+	harness.LoadRoutes(t, n, "newrt|start\nmse|1|-1|c:1,a:1,b:1\nnewrt|end|1\n")
+	a := harness.StartApp(t, n, rmrapp.Config{})
+	waitAppList(t, n, "current")
+	harness.LoadRoutes(t, n, "updatert|start\nmse|2|-1|b:1\nupdatert|end|1\n")
+	waitTables(t, rmrapp.Fleet{a}, routeTable(n))
+	if last, _ := a.Last(); last.Kind != routing.FullTable {
+		t.Errorf("the change arrived as %v, want a complete table", last.Kind)
+	}
 }
 
 // A manual route change redirects the messages of a running sender. "routes diff" previews the change, and the

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/routing/derive"
 	"floe/transport/internal/brief"
 )
 
@@ -203,25 +204,40 @@ func (m *Manager) Stats() Stats {
 	}
 }
 
-// Problems describes why apps lack a route table, and the receivers in it that block them.
+// Problems describes why apps lack a route table, and names each receiver that the probes found silent once.
 func Problems(v *fsm.View) []string {
 	var all, waiting []string
 	if v.Routes.MapOnly && v.Routes.State().MEIDs.Len() > 0 {
 		all = append(all, "there are RANs but no routes, so no table is sent: use --nbi-config, --routes-file or floe routes load")
 	}
 	for _, a := range v.Apps {
-		if a.Dialed && a.Acked == 0 && !v.Distribution.Standby {
+		if a.Dialed && a.Acked == 0 && !v.Distribution.Standby && !lostItsRoutes(v, a.Name) {
 			waiting = append(waiting, a.Name)
 		}
 	}
 	if len(waiting) > 0 {
-		all = append(all, "RMR applications have not acknowledged a route table (see floe routes apps): "+brief.Join(waiting, ", "))
+		all = append(all, "RMR applications have not acknowledged a route table; they may be down, or run with "+
+			"RMR_RTG_SVC=-1 (see floe routes apps): "+brief.Join(waiting, ", "))
 	}
-	if blocking := blockingReceivers(v); len(blocking) > 0 {
+	blocking := blockingReceivers(v)
+	withdrawn := slices.DeleteFunc(slices.Clone(v.Routes.Facts.Unreachable()), func(e string) bool { return slices.Contains(blocking, e) })
+	if len(withdrawn) > 0 {
+		all = append(all, "unreachable applications get no copies from derived routes, until they return; "+
+			"if one will not, remove it at appmgr or e2mgr, or its subscriptions with floe routes forget HOST:PORT: "+
+			brief.Join(withdrawn, ", "))
+	}
+	if len(blocking) > 0 {
 		all = append(all, "routes still lead to unreachable applications, so each message can block its sender for seconds; "+
 			"start them, or change those routes (see floe routes show): "+brief.Join(blocking, ", "))
 	}
 	return all
+}
+
+// lostItsRoutes reports whether routes to an app were removed because it is unreachable. The status reports that problem,
+// and need not add that the app gets no tables.
+func lostItsRoutes(v *fsm.View, app string) bool {
+	facts := v.Routes.Facts
+	return slices.Contains(facts.Unreachable(), app) || facts.Is(derive.Item{Kind: derive.XAppItem, Endpoint: app}, derive.Withheld)
 }
 
 // blockingReceivers returns the unreachable applications of the RIC that stay in the tables, as in a manual or loaded route.
@@ -250,7 +266,7 @@ func (m *Manager) Problems() []string {
 	for _, endpoint := range v.Routes.Facts.Programs() {
 		a, known := v.App(endpoint)
 		if d := m.driver(endpoint); known && !a.Dialed && a.Node == m.node && d != nil {
-			if s := d.status.Load(); !s.connected && s.err != "" {
+			if s := d.status.Load(); !s.connected && s.err != "" && !lostItsRoutes(v, endpoint) {
 				lost = append(lost, endpoint)
 			}
 		}

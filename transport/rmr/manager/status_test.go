@@ -6,9 +6,10 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/scripts/floetest/memnet"
 )
 
-func TestProblemsNameUnreachableReceiversThatStayInTheTable(t *testing.T) {
+func TestProblemsNameEachUnreachableReceiverAsWithdrawnOrBlocking(t *testing.T) {
 	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|loaded:1;withdrawn:1,up:1")
 	g.must(t, fsm.SetProbed{Dead: []string{"withdrawn:1"}}, fsm.ChangeFacts{Changes: []derive.Change{
@@ -18,7 +19,29 @@ func TestProblemsNameUnreachableReceiversThatStayInTheTable(t *testing.T) {
 		{Kind: derive.AddRoute, Route: &derive.Route{MType: 101, SubID: -1, Groups: [][]string{{"manual:1"}}}},
 		{Kind: derive.SetUnreachable, Endpoints: []string{"derived:1", "last:1", "loaded:1", "manual:1", "withdrawn:1"}},
 	}})
-	if got := strings.Join(Problems(g.View()), "\n"); !strings.HasSuffix(got, "(see floe routes show): last:1, loaded:1, manual:1") {
-		t.Errorf("problems = %q, want last:1, loaded:1 and manual:1 as blocking", got)
+	got := Problems(g.View())
+	if len(got) != 2 || !strings.HasSuffix(got[0], "HOST:PORT: derived:1, last:1, withdrawn:1") ||
+		!strings.HasSuffix(got[1], "(see floe routes show): loaded:1, manual:1") {
+		t.Errorf("problems = %q, want loaded:1 and manual:1 as blocking, and the others as withdrawn", got)
 	}
+}
+
+func TestWithdrawnAppIsOneProblem(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		m := serve(t, g)
+		a := start(t, m.address)
+		allCurrent(t, g, 1)
+		g.must(t, addE2T(a.ID()), addE2T("passive:4560"))
+		a.Close()
+		eventually(t, "the app is a problem", func() bool { return len(m.Problems()) == 1 })
+		if got := Problems(g.View()); len(got) != 1 || !strings.Contains(got[0], "RMR_RTG_SVC=-1") {
+			t.Errorf("problems = %q, want the possible causes for the passive app", got)
+		}
+		g.must(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetUnreachable, Endpoints: []string{a.ID(), "passive:4560"}}}})
+		if got := append(Problems(g.View()), m.Problems()...); len(got) != 1 || !strings.Contains(got[0], "get no copies") {
+			t.Errorf("problems = %q, want only the withdrawal", got)
+		}
+	})
 }

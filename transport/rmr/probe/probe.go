@@ -262,7 +262,7 @@ func (p *Prober) report() report {
 			r.Dead = append(r.Dead, e)
 		}
 	}
-	for _, e := range p.currentReceivers().shared {
+	for _, e := range p.currentReceivers().withdrawable {
 		if p.observer.State(e).Silent() {
 			r.Silent = append(r.Silent, e)
 		}

@@ -20,9 +20,9 @@ const (
 
 // receivers lists the receivers of derived routes. Both lists are sorted.
 type receivers struct {
-	facts  *derive.Facts
-	all    []string
-	shared []string // the receivers that can lose copies
+	facts        *derive.Facts
+	all          []string
+	withdrawable []string // the xApps, and the other receivers that share a route
 }
 
 // currentReceivers returns the receivers to observe. In standby there are none, so that the table can be compared with
@@ -34,10 +34,12 @@ func (p *Prober) currentReceivers() receivers {
 	}
 	r := p.receivers.Load()
 	if facts := v.Routes.Facts; r == nil || r.facts != facts {
-		r = &receivers{facts, facts.Receivers(), facts.SharedReceivers()}
+		withdrawable := slices.Concat(facts.XAppEndpoints(), facts.SharedReceivers())
+		slices.Sort(withdrawable)
+		r = &receivers{facts, facts.Receivers(), slices.Compact(withdrawable)}
 		p.receivers.Store(r)
 	}
-	if v.Version < fsm.Version8 { // a subscription would lose its last receiver
+	if v.Version < fsm.Version8 { // reports do not list silent receivers yet
 		return receivers{all: r.all}
 	}
 	return *r
@@ -63,23 +65,29 @@ func (p *Prober) probeForStatus(ctx context.Context) time.Duration {
 	return max(statusEvery, minRound(len(endpoints)))
 }
 
-// ReceiverProblems names the receivers of derived routes that this node cannot reach, if it is the leader.
+// ReceiverProblems names the receivers of derived routes that this node cannot reach, if it is the leader. It
+// leaves out the withdrawn receivers, which the route manager reports.
 func (p *Prober) ReceiverProblems() []string {
 	if !p.config.Group.IsLeader() {
 		return nil
 	}
+	withdrawn := p.config.Group.View().Routes.Facts.Unreachable()
 	var failing []string
 	for _, endpoint := range p.currentReceivers().all {
-		if state := p.observer.State(endpoint); state.Failing() {
+		if state := p.observer.State(endpoint); state.Failing() && !slices.Contains(withdrawn, endpoint) {
 			failing = append(failing, fmt.Sprintf("%s (%s)", endpoint, state.Last))
 		}
 	}
 	if len(failing) == 0 {
 		return nil
 	}
-	return []string{"RMR receivers are unreachable from the leader: " + strings.Join(failing, ", ") +
+	problem := "RMR receivers are unreachable from the leader: " + strings.Join(failing, ", ") +
 		"; if a receiver's host is gone, its senders may block for seconds per message: start it, remove it at appmgr or e2mgr, " +
-		"remove its subscriptions with floe routes forget HOST:PORT, or repair the network between it and floe"}
+		"remove its subscriptions with floe routes forget HOST:PORT, or repair the network between it and floe"
+	if !p.config.Looks {
+		problem += "; with --probe, floe withdraws such an xApp by itself"
+	}
+	return []string{problem}
 }
 
 // decideCopies commits which receivers get no copies, if this node is the leader and that has changed.
@@ -110,6 +118,6 @@ func (p *Prober) copiesVerdict() (silent []string, changed bool) {
 	if len(withdrawn) == 0 && len(p.tally.reports) == 0 {
 		return nil, false // saves listing the receivers
 	}
-	silent = p.tally.silent(p.currentReceivers().shared, withdrawn, len(v.Members), time.Now())
+	silent = p.tally.silent(p.currentReceivers().withdrawable, withdrawn, len(v.Members), time.Now())
 	return silent, !slices.Equal(silent, withdrawn)
 }

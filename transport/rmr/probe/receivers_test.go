@@ -2,6 +2,7 @@ package probe
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -29,7 +30,8 @@ type testRIC struct {
 // The receivers of the four routes of a testRIC.
 const (
 	allCopies    = "[a:1 b:1] [a:1] [a:1 b:1] [a:1 b:1]"
-	withoutACopy = "[b:1] [a:1] [a:1 b:1] [a:1 b:1]"
+	withoutACopy = "[b:1] [a:1 b:1] [a:1 b:1]"
+	onlyAsLast   = "[b:1] [a:1] [a:1 b:1] [a:1 b:1]"
 )
 
 const indication = 12050
@@ -98,15 +100,16 @@ func TestReceiverLosesCopiesOnlyWhileTwoProbingNodesFindItSilent(t *testing.T) {
 		err              error
 		want             string
 	}{
-		"timeout":                {fsm.Version8, allNodes, allNodes, context.DeadlineExceeded, withoutACopy},
-		"no route from two":      {fsm.Version8, allNodes, allNodes[:2], syscall.EHOSTUNREACH, withoutACopy},
-		"leader does not probe":  {fsm.Version8, allNodes[1:], allNodes, syscall.ENETUNREACH, withoutACopy},
-		"no route from one":      {fsm.Version8, allNodes, allNodes[:1], syscall.EHOSTUNREACH, allCopies},
-		"only a follower probes": {fsm.Version8, allNodes[2:], allNodes, syscall.EHOSTUNREACH, allCopies},
-		"no node probes":         {fsm.Version8, nil, allNodes, syscall.EHOSTUNREACH, allCopies},
-		"refused":                {fsm.Version8, allNodes, allNodes, syscall.ECONNREFUSED, allCopies},
-		"name server is silent":  {fsm.Version8, allNodes, allNodes, &net.DNSError{IsTimeout: true}, allCopies},
-		"no file descriptors":    {fsm.Version8, allNodes, allNodes, syscall.EMFILE, allCopies},
+		"timeout":                {fsm.Version9, allNodes, allNodes, context.DeadlineExceeded, withoutACopy},
+		"no route from two":      {fsm.Version9, allNodes, allNodes[:2], syscall.EHOSTUNREACH, withoutACopy},
+		"leader does not probe":  {fsm.Version9, allNodes[1:], allNodes, syscall.ENETUNREACH, withoutACopy},
+		"no route from one":      {fsm.Version9, allNodes, allNodes[:1], syscall.EHOSTUNREACH, allCopies},
+		"only a follower probes": {fsm.Version9, allNodes[2:], allNodes, syscall.EHOSTUNREACH, allCopies},
+		"no node probes":         {fsm.Version9, nil, allNodes, syscall.EHOSTUNREACH, allCopies},
+		"refused":                {fsm.Version9, allNodes, allNodes, syscall.ECONNREFUSED, allCopies},
+		"name server is silent":  {fsm.Version9, allNodes, allNodes, &net.DNSError{IsTimeout: true}, allCopies},
+		"no file descriptors":    {fsm.Version9, allNodes, allNodes, syscall.EMFILE, allCopies},
+		"version 8":              {fsm.Version8, allNodes, allNodes, syscall.EHOSTUNREACH, onlyAsLast},
 		"older cluster":          {fsm.Version7, allNodes, allNodes, syscall.EHOSTUNREACH, allCopies},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
@@ -122,9 +125,21 @@ func TestReceiverLosesCopiesOnlyWhileTwoProbingNodesFindItSilent(t *testing.T) {
 	}
 }
 
+func TestOnlyXAppIsWithdrawnToo(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newTestRIC(t, fsm.Version9, allNodes...)
+		g.propose(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Unsubscribe, SubID: 1, Endpoint: "b:1"}}})
+		g.fail(syscall.EHOSTUNREACH, allNodes...)
+		g.start(t)
+		g.expectRoutes(t, 2*reportTTL, "[a:1 b:1] [a:1 b:1]")
+		g.failures.Clear()
+		g.expectRoutes(t, time.Second, "[a:1] [a:1] [a:1 b:1] [a:1 b:1]")
+	})
+}
+
 func TestCopiesReturnWhenTheHostRefusesAndInStandby(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newTestRIC(t, fsm.Version8, allNodes...)
+		g := newTestRIC(t, fsm.Version9, allNodes...)
 		g.fail(syscall.EHOSTUNREACH, allNodes...)
 		g.start(t)
 		g.expectRoutes(t, 2*reportTTL, withoutACopy)
@@ -144,8 +159,8 @@ func TestNewLeaderRestoresCopiesUnlessNodesStillProbe(t *testing.T) {
 		looking       []string
 		atFirst, want string
 	}{
-		"still probing":     {fsm.Version8, allNodes, withoutACopy, withoutACopy},
-		"no longer probing": {fsm.Version8, nil, withoutACopy, allCopies},
+		"still probing":     {fsm.Version9, allNodes, withoutACopy, withoutACopy},
+		"no longer probing": {fsm.Version9, nil, withoutACopy, allCopies},
 		"older cluster":     {fsm.Version7, nil, allCopies, allCopies},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
@@ -165,7 +180,7 @@ func TestProblemNamesAnUnreachableSubscriberWithCauseAndRemedies(t *testing.T) {
 		"floe routes forget HOST:PORT, or repair the network between it and floe"
 	for _, looking := range [][]string{nil, allNodes} {
 		memnet.Run(t, fmt.Sprint(looking), func(t *testing.T) {
-			g := newTestRIC(t, fsm.Version8, looking...)
+			g := newTestRIC(t, fsm.Version9, looking...)
 			g.start(t)
 			g.expectProblem(t, "")
 			for cause, err := range map[string]error{
@@ -173,7 +188,13 @@ func TestProblemNamesAnUnreachableSubscriberWithCauseAndRemedies(t *testing.T) {
 				"no response or no route": syscall.EHOSTUNREACH,
 			} {
 				g.fail(err, allNodes...)
-				g.expectProblem(t, fmt.Sprintf(text, cause))
+				want := fmt.Sprintf(text, cause)
+				if looking == nil {
+					want += "; with --probe, floe withdraws such an xApp by itself"
+				} else if errors.Is(err, syscall.EHOSTUNREACH) {
+					want = "" // it is withdrawn
+				}
+				g.expectProblem(t, want)
 			}
 			g.failures.Clear()
 			g.expectProblem(t, "")
@@ -183,7 +204,7 @@ func TestProblemNamesAnUnreachableSubscriberWithCauseAndRemedies(t *testing.T) {
 
 func TestConnectedReceiverWithAHiddenDataPortIsNoProblem(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newTestRIC(t, fsm.Version8)
+		g := newTestRIC(t, fsm.Version9)
 		g.probers["n1"].Connected = func(context.Context) map[string]bool { return map[string]bool{"a:1": true} }
 		g.fail(context.DeadlineExceeded, allNodes...)
 		g.start(t)
@@ -194,7 +215,7 @@ func TestConnectedReceiverWithAHiddenDataPortIsNoProblem(t *testing.T) {
 func TestPausedReceiverKeepsItsCopies(t *testing.T) {
 	for name, routes := range map[string]string{"receiver": "", "also a member": "mse|1000|-1|a:1,b:1,c:1\n"} {
 		memnet.Run(t, name, func(t *testing.T) {
-			g := newTestRIC(t, fsm.Version8, allNodes...)
+			g := newTestRIC(t, fsm.Version9, allNodes...)
 			g.load(t, "mse|12050|4|a:1;b:1\n"+routes)
 			g.start(t)
 			g.expectRoutes(t, 2*reportTTL, allCopies)
@@ -211,7 +232,7 @@ func TestPausedReceiverKeepsItsCopies(t *testing.T) {
 
 func TestConnectionToAReceiverIsKeptUntilStandby(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		g := newTestRIC(t, fsm.Version8, allNodes...)
+		g := newTestRIC(t, fsm.Version9, allNodes...)
 		g.start(t)
 		time.Sleep(time.Second)
 		first, _ := g.accepted.Load("n1 a:1")

@@ -159,6 +159,7 @@ func (f nodesAPI) addReports(out *api.Status, members []cluster.MemberInfo, by m
 		}
 	}
 	out.Problems = withoutLostStreams(out.Problems, members, by)
+	out.Problems = withoutRepeatedApps(out.Problems)
 	out.Warnings = f.clusterWarnings(out.Nodes)
 }
 
