@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"floe/fsm"
+	"floe/topics/access"
 	"floe/transport/internal/auth"
 )
 
@@ -68,9 +69,17 @@ func (c *conn) reauthorize() {
 		err = c.authorize()
 	}
 	c.mu.Unlock()
-	if err != "" {
-		c.server.logDenied(c.tcp, string(err))
-		c.client.Close() // an unauthorized client must not receive its backlog
-		c.fail(err)
+	if err == "" {
+		return
+	}
+	c.server.logDenied(c.tcp, string(err))
+	c.client.Close() // an unauthorized client must not receive its backlog
+	last := err.line()
+	if err == errExpired && access.IsCertificate(c.applied.Load().Client.Name) {
+		last = "" // after the error, nats.py would never reconnect, even with a renewed certificate
+	}
+	alreadyFailed := c.failed.Swap(true)
+	if !alreadyFailed {
+		c.finish(last, linger)
 	}
 }

@@ -61,10 +61,19 @@ func TestConnectionEndsWithItsCertificate(t *testing.T) {
 		if c.talk("", "PING|"); time.Since(began) != pingInterval || who != "cert:c" {
 			t.Errorf("%q got its first ping after %v", who, time.Since(began))
 		}
-		c.talk("", errExpired.line()+"$")
+		c.talk("", "$")
 		if log := audit.String(); !strings.Contains(log, "needs the role publish") || !strings.Contains(log, string(errExpired)) {
 			t.Errorf("the audit log lacks a denial:\n%s", log)
 		}
+	})
+}
+
+func TestClientIsToldThatItsTokenExpired(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version6, 0)
+		ends := time.Now().Add(time.Second).UnixNano()
+		n.do(fsm.SetToken{Token: fsm.Token{Name: "short", Role: fsm.RoleRead, Hash: fsm.HashToken("short"), Ends: ends}})
+		n.dial().talk(`CONNECT {"verbose":false,"auth_token":"short"}|PING|`, "PONG|"+errExpired.line()+"$")
 	})
 }
 
