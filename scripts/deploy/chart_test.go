@@ -260,3 +260,22 @@ func TestChartRendersNoScaleDownHookForAnImageWithoutTheCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestChartScaleDownHookWaitsForNoSecretOrSidecarAndCanBeOmitted(t *testing.T) {
+	t.Parallel()
+	for omit, want := range map[string]int{"null": 1, "false": 1, "true": 0} {
+		hooks := 0
+		for _, job := range render(t, "--set", "secrets.tls=a,secrets.gossip=b,omitScaleHook="+omit) {
+			if job.Metadata.Annotations["helm.sh/hook"] == "" {
+				continue
+			}
+			hooks++
+			pod := job.Spec.Template
+			wantText(t, "the volume", fmt.Sprint(pod.Spec.Volumes), "optional:true")
+			wantText(t, "Linkerd's injection", pod.Metadata.Annotations["linkerd.io/inject"], "disabled")
+		}
+		if hooks != want {
+			t.Errorf("omitScaleHook=%s: %d hooks, want %d", omit, hooks, want)
+		}
+	}
+}

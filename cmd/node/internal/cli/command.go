@@ -38,6 +38,7 @@ type command struct {
 	singleNode    bool // acts on a particular node, so it never fails over
 	shell         bool // is also available in floe admin
 	ownSettings   bool // reads the environment and --config itself
+	loadsLate     bool // loads its credentials itself, once it knows that it needs a node
 	argsChange    bool // reads without arguments, and makes a change with them
 	createsTopics bool // its topic arguments are new names, so they are not completed
 

@@ -12,7 +12,7 @@ import (
 )
 
 func scaleDownCommand() *command {
-	return &command{name: "scale-down", args: "NAME REPLICAS", min: 2, max: 2, hasJSON: true,
+	return &command{name: "scale-down", args: "NAME REPLICAS", min: 2, max: 2, hasJSON: true, loadsLate: true,
 		short: "remove the surplus members before a StatefulSet shrinks",
 		long: `Of the members NAME-0, NAME-1 and so on, remove those numbered REPLICAS or higher, one
 at a time, as floe remove --require-handover does. If such a member is down, none is
@@ -32,6 +32,14 @@ func runScaleDown(ctx context.Context, s *session, c *call) error {
 	current, err := c.flags.GetInt("current-replicas")
 	if err != nil {
 		return err
+	}
+	if wanted < current { // before a first install, the files may not exist yet
+		err = s.loadCredentials(c.flags)
+		if err != nil {
+			return err
+		}
+		s.client.Close()
+		s.connect()
 	}
 	return s.printDone(s.scaleDown(ctx, s.client, scaling{name: c.args[0], current: current, wanted: wanted}))
 }

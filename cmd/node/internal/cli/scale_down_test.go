@@ -68,3 +68,22 @@ func TestScaleDownRemovesOnlySurplusReplicasThatCanHandOver(t *testing.T) {
 		}
 	}
 }
+
+func TestScaleDownReadsItsCredentialsOnlyIfItHasWork(t *testing.T) {
+	dir := makeCerts(t, "floe-0")
+	_, address := start(t, append(tlsFlags(dir, "floe-0"), "--id", "floe-0")...)
+	for _, c := range []struct {
+		dir, current, want string
+		code               int
+	}{
+		{t.TempDir(), "1", "nothing was removed", 0},
+		{t.TempDir(), "2", "--tls-ca", 1},
+		{dir, "2", "can shrink to 1", 0},
+	} {
+		out, errs := applier(t, address, t.TempDir())(c.code, "", "scale-down", "floe", "1", "--current-replicas", c.current,
+			"--tls-ca", c.dir+"/ca.crt", "--tls-cert", c.dir+"/floe-0.crt", "--tls-key", c.dir+"/floe-0.key")
+		if !strings.Contains(out+errs, c.want) {
+			t.Errorf("got %s%s, want %q", out, errs, c.want)
+		}
+	}
+}

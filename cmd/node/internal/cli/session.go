@@ -71,18 +71,28 @@ func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
 				"keeps serving events by the old access; see floe status\n", strings.Join(nodes, ", "))
 		},
 	}
-	if s.config.TLS, err = clientTLS(flags); err != nil {
-		return nil, err
-	}
-	if s.config.Token, err = accessToken(flags, std); err != nil {
-		return nil, err
-	}
 	s.connectionFlags = flagsToConnect(flags)
+	if !c.loadsLate {
+		err = s.loadCredentials(flags)
+	}
+	if err != nil {
+		return nil, err
+	}
 	if c.slow {
 		s.startMeter()
 	}
 	s.connect()
 	return s, nil
+}
+
+// loadCredentials reads the TLS files and the token into s.config.
+func (s *session) loadCredentials(flags *pflag.FlagSet) (err error) {
+	s.config.TLS, err = clientTLS(flags)
+	if err != nil {
+		return err
+	}
+	s.config.Token, err = accessToken(flags, s.stdio)
+	return err
 }
 
 // clientTLS returns the TLS configuration from the --tls-* flags, or nil if they are not set.

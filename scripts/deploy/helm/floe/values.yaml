@@ -1,5 +1,7 @@
 # Number of voters. When you lower it, a Job first removes the surplus members.
 replicas: 3
+# Omit that Job under Argo CD and helm rollback. Set it for a first sync that also creates the imagePullSecrets.
+omitScaleHook: false
 
 image:
   repository: localhost/floe

@@ -129,6 +129,8 @@ labels:
   app.kubernetes.io/instance: {{ .Release.Name | quote }}
   # A sidecar would keep the Job from completing.
   sidecar.istio.io/inject: "false"
+annotations:
+  linkerd.io/inject: disabled
 {{- end }}
 
 {{/* The ConfigMap with rtmgr's configuration. In standby, rtmgr's release still owns the usual name. */}}

@@ -10,7 +10,8 @@ template:
     {{- with .Values.secrets.tls }}
     volumes:
       - name: tls
-        secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        # Argo CD runs a hook before the first sync has made the Secret.
+        secret: {secretName: {{ quote . }}, defaultMode: 0440, optional: true}
     {{- end }}
 {{- end }}
 

@@ -17,7 +17,8 @@ A rollback runs hooks that were rendered long before, and Argo CD renders withou
 current number of replicas when it runs. A Job cannot be changed, so its name follows the values, for kubectl apply.
 Images before v0.7.0 lack its command.
 */}}
-{{- if not (regexMatch `^v?0\.[0-6](\D|$)` (toString .Values.image.tag)) }}
+{{- $oldImage := regexMatch `^v?0\.[0-6](\D|$)` (toString .Values.image.tag) }}
+{{- if not (or $oldImage .Values.omitScaleHook) }}
 {{- $names := list }}
 {{- range until $replicas }}
 {{- $names = append $names (printf "%s-%d.%s:7480" $name . (include "floe.domain" $)) }}
