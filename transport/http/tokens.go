@@ -43,8 +43,7 @@ func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToke
 		return api.Token{}, err
 	}
 	t := op.Token
-	before := new(*s.replica.View())
-	before.Tokens = slices.DeleteFunc(slices.Clone(before.Tokens), func(expired fsm.Token) bool { return expired.Name == t.Name })
+	before := withoutToken(s.replica.View(), t.Name)
 	if _, err := s.replica.propose(ctx, r, op); err != nil {
 		return api.Token{}, explainRefusedToken(err)
 	}
@@ -59,7 +58,14 @@ func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToke
 	return value, nil
 }
 
-// planAdd gives the verdict of add. A new token takes nothing away.
+// withoutToken returns v without the expired token that a new one replaces, so that the new token counts as a gain.
+func withoutToken(v *fsm.View, name string) *fsm.View {
+	without := *v
+	without.Tokens = slices.DeleteFunc(slices.Clone(v.Tokens), func(t fsm.Token) bool { return t.Name == name })
+	return &without
+}
+
+// planAdd gives the verdict of add.
 func (s *tokenService) planAdd(ctx context.Context, r *http.Request, req api.NewToken) (api.Plan, error) {
 	v, err := s.replica.Read(ctx)
 	if err != nil {
@@ -73,8 +79,14 @@ func (s *tokenService) planAdd(ctx context.Context, r *http.Request, req api.New
 	if err != nil {
 		return api.Plan{}, explainRefusedToken(err)
 	}
-	added := plan.Transition{Before: v, After: after, TLS: s.tls}
-	return api.Plan{Changes: []api.Change{}, Gains: added.Gains()}, nil
+	added := plan.Transition{Before: withoutToken(v, op.Token.Name), After: after, TLS: s.tls}
+	out := api.Plan{Changes: []api.Change{}, Gains: added.Gains()}
+	for _, gain := range out.Gains {
+		if v.Grants.Of(gain.Who) != nil && after.Grants.Of(gain.Who) == nil && gain.Who == access.Token(op.Token.Name) {
+			out.Warnings = append(out.Warnings, "the grant of the expired token is dropped: "+gain.Text)
+		}
+	}
+	return out, nil
 }
 
 func (s *tokenService) addOp(r *http.Request, req api.NewToken, secret string) (fsm.SetToken, error) {

@@ -71,10 +71,14 @@ func addTokenOutFlag(f *pflag.FlagSet) {
 
 func (s *session) tokenPreview(ctx context.Context, c *call, req api.NewToken) (p preview, err error) {
 	if !usesDataDir(c.flags) {
-		_, _, err = s.planOf(c, func(to *client.Client) error {
+		var plan api.Plan
+		plan, _, err = s.planOf(c, func(to *client.Client) error {
 			_, err := to.AddToken(ctx, req)
 			return err
 		})
+		if c.dryRun() {
+			s.printWarnings(plan.Warnings)
+		}
 	}
 	return preview{value: req, show: func(s *session) {
 		s.linef("+ token %s, with the role %s", req.Name, req.Role)
