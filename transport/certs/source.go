@@ -64,10 +64,11 @@ type Source struct {
 
 // sightings holds the certificates that clients and peers have presented.
 type sightings struct {
-	holders map[string]Holder
-	nodes   map[string]Holder // by id
-	peers   map[weak.Pointer[Conn]]*openPeer
-	inUse   sync.Map // the *Holder of each open connection; needs no lock
+	holders  map[string]Holder
+	nodes    map[string]Holder // by id
+	lastSeen map[string]Holder // by node; a subset of nodes
+	peers    map[weak.Pointer[Conn]]*openPeer
+	inUse    sync.Map // the *Holder of each open connection; needs no lock
 }
 
 // bundle is an immutable snapshot of the files' contents.
@@ -79,6 +80,8 @@ type bundle struct {
 	foreign     *x509.CertPool       // CAs of other clusters; may be empty
 	known       *x509.CertPool       // the union of pool and foreign
 	trusted     map[string]time.Time // the expiry of each CA in pool, by authorityID
+	// intermediates are the CAs in the certificate file that the certificate depends on.
+	intermediates []*x509.Certificate
 	// rejected is why the CAs do not accept a node's own certificate, apart from its expiry, or nil.
 	rejected error
 	replaced chan struct{} // closed when another bundle becomes current
@@ -98,7 +101,8 @@ func open(s *Source, log hclog.Logger) (*Source, error) {
 		log = hclog.NewNullLogger()
 	}
 	s.log, s.read = log, s.files.stamps()
-	s.sightings = &sightings{holders: map[string]Holder{}, nodes: map[string]Holder{}, peers: map[weak.Pointer[Conn]]*openPeer{}}
+	s.sightings = &sightings{holders: map[string]Holder{}, nodes: map[string]Holder{}, lastSeen: map[string]Holder{},
+		peers: map[weak.Pointer[Conn]]*openPeer{}}
 	h, err := s.load()
 	if err != nil {
 		return nil, err
@@ -141,6 +145,7 @@ func (s *Source) load() (*bundle, error) {
 			h.trusted[id] = cert.NotAfter
 		}
 	}
+	h.intermediates = h.neededIntermediates()
 	if !s.ice {
 		h.rejected = h.checkOwn(f)
 	}
@@ -175,15 +180,15 @@ func (h *bundle) checkOwn(f Files) error {
 // Name returns the certificate's holder.
 func (s *Source) Name() Name { return s.current.Load().name }
 
-// Ends returns the expiry times of the certificate and of the CA that expires first. A time is zero if the source has
-// no such certificate.
+// Ends returns the expiry times of the certificate and of the CA that expires first, in the CA file or in the
+// certificate's chain. A time is zero if the source has no such certificate.
 func (s *Source) Ends() (cert, authority time.Time) {
 	return s.firstEnds(func(*x509.Certificate) bool { return true })
 }
 
 func (s *Source) firstEnds(counts func(*x509.Certificate) bool) (cert, authority time.Time) {
 	h := s.current.Load()
-	for _, a := range h.authorities {
+	for _, a := range slices.Concat(h.authorities, h.intermediates) {
 		if isFirst := authority.IsZero() || a.NotAfter.Before(authority); isFirst && counts(a) {
 			authority = a.NotAfter
 		}
@@ -216,10 +221,14 @@ func (s *Source) expiryWarnings(now time.Time) (out []string) {
 		out = append(out, fmt.Sprintf("other nodes cannot connect to this one: %v", err))
 	}
 	cert, authority := s.EndsIfDue(now)
+	authorityFile := s.files.CA
+	if slices.ContainsFunc(s.current.Load().intermediates, func(c *x509.Certificate) bool { return c.NotAfter.Equal(authority) }) {
+		authorityFile = s.files.Cert
+	}
 	for _, x := range []struct {
 		what string
 		end  time.Time
-	}{{"the certificate " + s.files.Cert, cert}, {"a CA in " + s.files.CA, authority}} {
+	}{{"the certificate " + s.files.Cert, cert}, {"a CA in " + authorityFile, authority}} {
 		switch left := x.end.Sub(now); {
 		case x.end.IsZero():
 		case left <= 0:
