@@ -167,6 +167,7 @@ func drillStolenNodeKey(d *drill) {
 	d.check("a copy of the key is in use", unnoticed)
 
 	s := d.openSecurity("replace-a-stolen-node-key")
+	d.runFailing(s.with("n2.crt.1", "copy.crt").command("cert revoke"), "node n2 uses this certificate")
 	s.run("cert node")
 	d.awaitCertificate("10.0.0.2", "certs/n2.crt")
 	s.run("sleep", "cert revoke", "history", "token list", "access list", "members")
@@ -174,7 +175,7 @@ func drillStolenNodeKey(d *drill) {
 	d.check("revoke the old certificate", crash) // the nodes close the connections that were made with it
 	d.runFailing(withCopy, "is revoked")
 	d.runFailing(withCopy+" --addr 10.0.0.2:7480", "is revoked")
-	d.run(s.quote("floe cert revoke certs/n2.crt.1"))
+	d.runFailing(s.command("floe topics"), s.quote("is revoked"))
 	d.run(s.quote("floe token remove") + " extra")
 	d.runFailing("floe topics --token-file extra.token", "unknown token")
 	d.openSecurity("rotate-gossip-encryption-keys").with("5a0c19e4", unusedKey, "81f3b6aa", unusedKey).follow()

@@ -129,8 +129,9 @@ func (s *grantService) revokeCertificate(ctx context.Context, r *http.Request, r
 	if i := slices.IndexFunc(seen, func(h certs.Holder) bool { return h.ID == req.ID }); i >= 0 {
 		revoked.Who, revoked.Ends = seen[i].Principal, seen[i].Ends
 	}
+	members := s.members(ctx, known) // before the revocation closes connections between them
 	out, err = s.applyRevocation(ctx, r, known, revoked)
-	if node := silentNodeNamed(known.view, nodes, revoked.Who); node != "" {
+	for _, node := range silentUsers(members, revoked) {
 		out.Warnings = append(out.Warnings, "node "+node+" did not respond; if it uses this certificate, it needs a new one before it can return")
 	}
 	return out, err

@@ -174,6 +174,8 @@ type Config struct {
 	Principals Principals
 	// ListCertificates, if set, lists the certificates that the cluster knows.
 	ListCertificates func(context.Context, *fsm.View) api.CertificateList
+	// MemberCertificates, if set, returns the certificates of the members, which the revocation of a name spares.
+	MemberCertificates func(context.Context) []certs.Member
 	// Log receives messages for operators. If nil, they are discarded.
 	Log hclog.Logger
 	// Audit receives a line for each request that is denied, and for each request that changes the cluster outside the

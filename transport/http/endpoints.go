@@ -61,7 +61,8 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 	clusters := cmp.Or[Clusters](c.Clusters, noClusters{})
 	backlogs := cmp.Or[Backlogs](c.Backlogs, noBacklogs{})
 	routes := &routeService{replica: r, loader: routeload.New(r), refuseReserved: c.RefuseReserved}
-	grants := &grantService{replica: r, tls: c.TLS != nil, principals: c.Principals, clients: c.Clients}
+	grants := &grantService{replica: r, tls: c.TLS != nil, principals: c.Principals, clients: c.Clients,
+		listCertificates: c.ListCertificates, memberCertificates: c.MemberCertificates}
 	incoming := newIncomingService(c, r)
 	plans := &planner{replica: r, backlogs: backlogs, clusters: clusters, incoming: incoming, clients: c.Clients,
 		census: grants.census, tls: c.TLS != nil}

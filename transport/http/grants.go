@@ -11,6 +11,7 @@ import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/transport/certs"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
 )
@@ -25,6 +26,9 @@ type grantService struct {
 	tls        bool
 	principals Principals // may be nil
 	clients    Clients    // may be nil
+
+	listCertificates   func(context.Context, *fsm.View) api.CertificateList // may be nil
+	memberCertificates func(context.Context) []certs.Member                 // may be nil
 }
 
 func (s *grantService) list(v *fsm.View, _ query) ([]api.Grant, error) {

@@ -1,14 +1,16 @@
 package http
 
 import (
+	"cmp"
 	"context"
-	"maps"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
 
 	"floe/fsm"
 	"floe/topics/access"
+	"floe/transport/certs"
 	"floe/transport/http/api"
 )
 
@@ -24,15 +26,17 @@ func (s *grantService) revokeName(ctx context.Context, r *http.Request, name str
 		return out, err
 	}
 	known := s.census(ctx, v)
-	seen, nodes := known.certificates()
-	if node := silentNodeNamed(v, nodes, who); node != "" && s.tls {
-		return out, errorf(api.InUse, "node %s does not respond, so the certificate that it uses cannot be spared; start it, "+
-			"remove it, or revoke one certificate by its file or by its id in floe cert list; nothing was changed", node)
+	seen, _ := known.certificates()
+	members := s.members(ctx, known)
+	warnings, err := s.checkNameAgainstMembers(ctx, v, members, who)
+	if err != nil {
+		return out, err
 	}
 	var spared []string
-	for id, node := range nodes {
-		if !s.tls || who == access.Certificate(node) { // a certificate of IceSSL may have any name
-			spared = append(spared, id)
+	for _, m := range members {
+		mayHaveName := m.Principal == who || m.Principal == ""
+		if mayHaveName && m.ID != "" {
+			spared = append(spared, m.ID)
 		}
 	}
 	if own := infoOf(r).session.Current().Certificate; own != nil && own.Principal == who {
@@ -47,19 +51,76 @@ func (s *grantService) revokeName(ctx context.Context, r *http.Request, name str
 	}
 	out, err = s.applyRevocation(ctx, r, known, access.RevocationOfName(who, before, spared))
 	out.IssuedBefore = time.Unix(0, before).UTC()
-	out.Spared = slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(spared, func(id string) bool { return id == "" }))))
+	out.Spared = slices.Compact(slices.Sorted(slices.Values(spared)))
+	out.Warnings = append(out.Warnings, warnings...)
 	if !isKnown && len(out.Spared)+len(out.Unsubscribed) == 0 {
 		out.Warnings = append(out.Warnings, "no running node has had a client named "+who+"; check the spelling, because a name is no pattern")
 	}
 	return out, err
 }
 
-// silentNodeNamed returns the member whose certificates have the principal who, if nodes lacks its current one.
-func silentNodeNamed(v *fsm.View, nodes map[string]string, who string) string {
-	for _, m := range v.Members {
-		if who == access.Certificate(m.ID) && !slices.Contains(slices.Collect(maps.Values(nodes)), m.ID) {
-			return m.ID
+// members returns the certificates of the members. Without [Config.MemberCertificates], their names are unknown.
+func (s *grantService) members(ctx context.Context, known *census) (all []certs.Member) {
+	if s.memberCertificates != nil {
+		return s.memberCertificates(ctx)
+	}
+	_, nodes := known.certificates()
+	for id, node := range nodes {
+		all = append(all, certs.Member{Node: node, ID: id})
+	}
+	for _, member := range known.view.Members {
+		if !slices.ContainsFunc(all, func(m certs.Member) bool { return m.Node == member.ID }) {
+			all = append(all, certs.Member{Node: member.ID, Silent: true})
 		}
 	}
-	return ""
+	return all
+}
+
+// checkNameAgainstMembers refuses to revoke a name if that would shut out a silent member, or if the caller has mistaken
+// a member's id for the name in its certificate. It returns warnings if it cannot tell.
+func (s *grantService) checkNameAgainstMembers(ctx context.Context, v *fsm.View, members []certs.Member, who string) (warnings []string, _ error) {
+	for _, m := range members {
+		hasOtherName := m.Principal != "" && m.Principal != who
+		hasName := m.Principal == who
+		if s.tls { // a certificate of IceSSL may have any name
+			hasName = nameOf(m) == who
+		}
+		switch {
+		case m.Silent && hasName:
+			return nil, errorf(api.InUse, "node %s does not respond, so the certificate that it uses cannot be spared; start it, "+
+				"remove it, or revoke one certificate by its file or by its id in floe cert list; nothing was changed", m.Node)
+		case m.Silent && m.Principal == "":
+			warnings = append(warnings, "node "+m.Node+" did not respond; if its certificate has this name, it needs a new one before it can return")
+		case hasOtherName && who == access.Certificate(m.Node):
+			advice := fmt.Sprintf("the certificate of node %s is named %q; to end an old key of that node, "+
+				"run floe cert revoke with the old file, or with its id in floe cert list", m.Node, m.Principal)
+			if !s.isListed(ctx, v, who) {
+				return nil, errorf(api.InUse, "no known certificate is named %s: %s; nothing was changed", who, advice)
+			}
+			warnings = append(warnings, advice)
+		}
+	}
+	return slices.Compact(warnings), nil
+}
+
+// nameOf returns the principal of a member's certificate. If no node has seen it, it is what floe cert node would issue.
+func nameOf(m certs.Member) string { return cmp.Or(m.Principal, access.Certificate(m.Node)) }
+
+// isListed reports whether the cluster knows a certificate of the principal who.
+func (s *grantService) isListed(ctx context.Context, v *fsm.View, who string) bool {
+	if s.listCertificates == nil {
+		return false
+	}
+	return slices.ContainsFunc(s.listCertificates(ctx, v).Certificates, func(c api.KnownCertificate) bool { return c.Who == who })
+}
+
+// silentUsers returns the silent members that may use a certificate.
+func silentUsers(members []certs.Member, r access.Revocation) (nodes []string) {
+	for _, m := range members {
+		mayUse := m.ID == r.ID || nameOf(m) == r.Who
+		if m.Silent && mayUse {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return slices.Compact(nodes)
 }

@@ -12,40 +12,29 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"floe/scripts/floetest"
+	"floe/transport/certs"
 )
 
 func TestNodeWithARevokedCertificateSendsItsClientsAway(t *testing.T) {
-	for _, removed := range []bool{false, true} {
-		t.Run(fmt.Sprintf("removed=%t", removed), func(t *testing.T) {
+	for _, c := range []struct {
+		removed    bool
+		commonName string
+	}{{false, "ID"}, {true, "ID"}, {false, "floe.plant.example"}, {true, "ID.plant.example"}} {
+		t.Run(fmt.Sprintf("removed=%t,name=%s", c.removed, c.commonName), func(t *testing.T) {
 			t.Parallel()
-			testRevokedNode(t, removed)
+			testRevokedNode(t, c.removed, c.commonName)
 		})
 	}
 }
 
-func testRevokedNode(t *testing.T, removed bool) {
-	dir := floetest.Certs(t, "demo", []string{"node", "--id", "n1"}, []string{"node", "--id", "n2"},
-		[]string{"node", "--id", "n3"}, []string{"client", "--name", "root", "--role", "cluster"})
+func testRevokedNode(t *testing.T, removed bool, commonName string) {
+	dir := floetest.Certs(t, "demo", []string{"client", "--name", "root", "--role", "cluster"})
 	root, own := principal{cert: "root"}, principal{cert: "n2"}
-	awaitReady := func(s *site) {
-		floetest.Eventually(t, floetest.Patience, func() error {
-			return errors.Join(s.http(root).Ready(t.Context()), s.http(root).ReadyForTraffic(t.Context()))
-		})
-	}
-	start := func(id string, flags ...string) *site {
-		s := &site{Node: floetest.NewNode(t, id, append(floetest.WithCerts(dir, id), "--nats=:4222")...), t: t, certs: dir, root: root}
-		s.Start(flags...)
-		awaitReady(s)
-		return s
-	}
-	n1 := start("n1")
-	join := func(id string) *site {
-		return start(id, "--join", n1.Peer(), "--join-token", strings.TrimSpace(n1.admin("token", "join")))
-	}
+	n1 := startNamedNode(t, dir, "n1", commonName)
 	n1.addToken("keeper", "--role", "cluster")
 	old := n1.addToken("old", "--role", "cluster")
-	n2 := join("n2")
-	join("n3")
+	n2 := n1.joinNamedNode("n2", commonName)
+	n1.joinNamedNode("n3", commonName)
 	n2.Kill()
 	if removed {
 		n1.admin("remove", "n2")
@@ -84,9 +73,7 @@ func testRevokedNode(t *testing.T, removed bool) {
 		}
 		revokedFiles[path] = text
 	}
-	if o := floetest.Floe(t, "cert", "node", "--dir", dir, "--id", "n2", "--force"); o.Exit != 0 {
-		t.Fatal(o)
-	}
+	issue(t, dir, certs.Name{Node: "n2"}, commonName, "n2")
 	if removed {
 		floetest.Eventually(t, floetest.Patience, func() error {
 			if text := fmt.Sprint(n2.http(root).ReadyForTraffic(t.Context())); !strings.Contains(text, "not a member") {
@@ -96,7 +83,7 @@ func testRevokedNode(t *testing.T, removed bool) {
 		})
 		return
 	}
-	awaitReady(n2)
+	n2.awaitReady()
 	n2.admin("topics")
 	n2.nats(root).publish("a")
 	n2.refused(old, "token", "topics")

@@ -80,8 +80,9 @@ floe cert show prints it for a CA's file.`,
 cert list prints. Its connections are closed, and the Ice subscriptions that were
 made with it are removed. Other certificates with the same name stay valid.
 
-cert:NAME withdraws all certificates of that name that were issued so far, except
-the one that a running node uses. A certificate that is issued afterwards works.`,
+cert:NAME withdraws all certificates of that name that were issued so far, also
+those that are not installed yet, except those that running nodes use. A CA that
+backdates must wait to issue the name again; --diff shows the earliest NotBefore.`,
 			flags:   addAccessFlags,
 			example: "floe cert revoke certs/alice.crt",
 			run:     runCertRevoke},

@@ -60,10 +60,14 @@ func (s *session) revokeByName(ctx context.Context, c *call, who string) error {
 	var own error
 	var ids []string
 	for _, k := range known {
+		spared := slices.Contains(plan.Spared, k.ID)
 		switch {
+		case k.Node != "" && !spared: // v0.7.0 spares a certificate only if it is named after its node
+			return fmt.Errorf("this would also revoke %s, which node %s uses; revoke the old certificate by its file, "+
+				"or by its id in floe cert list; nothing was changed", k.ID, k.Node)
 		case k.Node != "":
 			fprintf(s.err, "warning: %s stays valid, because node %s uses it\n", k.ID, k.Node)
-		case slices.Contains(plan.Spared, k.ID):
+		case spared:
 			own = &api.Error{Kind: api.InUse, Message: k.ID + " stays valid: this request uses that certificate; " +
 				"revoke it with the credentials that replace it"}
 		default:
@@ -71,8 +75,10 @@ func (s *session) revokeByName(ctx context.Context, c *call, who string) error {
 			s.announceRevocation(c, k)
 		}
 	}
-	if !s.json && (c.dryRun() || s.asks(c)) {
-		fprintf(s.err, "note: this ends all certificates that were issued to %s so far, also those that no node has seen\n", who)
+	if !s.json {
+		fprintf(s.err, "note: this ends all certificates that were issued to %s so far, also those that are not installed yet\n", who)
+		fprintf(s.err, "note: %s, so a CA that backdates must wait\n", reissueText(plan))
+		fprintf(s.err, "note: to avoid an outage, install a new certificate first, and revoke the old file or id instead of the name\n")
 	}
 	revoke := func(check bool) (api.GrantChanged, error) {
 		return s.client.RevokeCertificate(ctx, api.Revocation{ID: who}, check)
@@ -81,11 +87,16 @@ func (s *session) revokeByName(ctx context.Context, c *call, who string) error {
 		for _, id := range ids {
 			s.linef("revoked the certificate %s of %s", id, who)
 		}
-		from := changed.IssuedBefore.Add(time.Second).Format(time.RFC3339)
 		s.linef("the name %s is revoked for all certificates issued so far", who)
-		s.linef("a new one from this release's floe cert works at once; any other needs a NotBefore of %s or later", from)
+		s.linef("%s", reissueText(changed))
 	}))
 	return cmp.Or(err, own)
+}
+
+// reissueText says from when a new certificate works after the revocation of its name.
+func reissueText(revoked api.GrantChanged) string {
+	from := revoked.IssuedBefore.Add(time.Second).Format(time.RFC3339)
+	return "a new one from this release's floe cert works at once; any other needs a NotBefore of " + from + " or later"
 }
 
 // announceRevocation names a certificate in a dry run, or before a question.

@@ -2,6 +2,9 @@ package cli
 
 import (
 	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -41,6 +44,8 @@ func TestReplacedCertificatesAreListedAndRevoked(t *testing.T) {
 	as("root.crt", 0, "cert list", lastWord(local("cert show "+dir+"/ca.crt")))
 	as("root.crt", 0, "cert revoke "+dir+"/alice.crt", "valid certificate "+lastWord(local("cert show "+dir+"/alice.crt.1")))
 	as("root.crt", 0, "cert revoke cert:alice --check", "would revoke")
+	as("root.crt", 0, "cert revoke cert:alice --diff", "also those that are not installed yet")
+	as("root.crt", 0, "cert revoke cert:alice --diff", "needs a NotBefore of 2")
 	as("alice.crt.1", 0, "topics", "")
 	as("root.crt", 0, "cert revoke cert:alice", "revoked")
 	as("alice.crt.1", 1, "topics", "is revoked")
@@ -68,4 +73,23 @@ func TestReplacedCertificatesAreListedAndRevoked(t *testing.T) {
 	as("root.crt", 0, "cert revoke cert:n1", "revoked")
 	as("n1.crt.1", 1, "topics", "is revoked")
 	as("n1.crt", 0, "topics", "")
+}
+
+func TestNameIsNotRevokedIfTheServerWouldNotSpareAMember(t *testing.T) {
+	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch {
+		case r.Method == http.MethodGet:
+			io.WriteString(w, `{"certificates":[{"who":"cert:plant","id":"a","node":"n1"}]}`)
+		case r.URL.Query().Has("check"):
+			io.WriteString(w, `{"who":"cert:plant"}`)
+		default:
+			t.Error("the name was revoked")
+		}
+	}))
+	defer older.Close()
+	_, errs := applier(t, older.Listener.Addr().String(), t.TempDir())(1, "", "cert", "revoke", "cert:plant")
+	if !strings.Contains(errs, "would also revoke a, which node n1 uses") || strings.Contains(errs, "stays valid") {
+		t.Error(errs)
+	}
 }

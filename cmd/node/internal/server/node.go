@@ -269,6 +269,7 @@ func (n *Node) makeHTTP() error {
 		MessageTraces: messageTraces{n.relay}, Endpoints: n.relay,
 
 		Certificates: n.tls, Principals: principalsAPI{n.keeper, n.federation}, ListCertificates: n.keeper.List,
+		MemberCertificates: n.keeper.MemberCertificates,
 
 		OldManager: readRtmgr, ExportIceStorm: n.exportIceStorm,
 

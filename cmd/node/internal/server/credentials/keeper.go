@@ -74,6 +74,8 @@ type presented struct {
 	Own     string
 	// Nodes has the present and former certificates of nodes. An older release sends none.
 	Nodes []certs.Holder
+	// LastSeen has the latest of them for each node id. v0.7.0 and older send none, and ignore it.
+	LastSeen map[string]certs.Holder
 }
 
 func (k *Keeper) opinions() peercall.Method[[]string, opinion] {
@@ -86,7 +88,7 @@ func (k *Keeper) opinions() peercall.Method[[]string, opinion] {
 func (k *Keeper) presented() peercall.Method[peercall.None, presented] {
 	return peercall.Method[peercall.None, presented]{Name: "credentials.presented", Timeout: 2 * callTime, DownTimeout: callTime / 2,
 		Local: func(context.Context, peercall.None) presented {
-			return presented{Clients: k.holders(), Nodes: k.Own.NodeCertificates(), Own: k.Own.ID()}
+			return presented{Clients: k.holders(), Nodes: k.Own.NodeCertificates(), Own: k.Own.ID(), LastSeen: k.Own.LastSeen()}
 		}}
 }
 
