@@ -114,15 +114,24 @@ func drillRestoreWithOneDiskLost(d *drill) {
 	d.retry("floe ready --addr 127.0.0.4")
 	d.open("backup-and-recovery.md#back-up").follow()
 	d.runLines("floe token add root --role cluster --out root.token\nexport FLOE_TOKEN_FILE=root.token")
-	for _, lost := range []string{"n1", "n3"} {
+	restoreWithout := func(lost string) {
 		d.runLines("stop n1\nstop n2\nstop n3\nrm -r " + lost)
-		d.open("backup-and-recovery.md#restore-into-stopped-nodes").follow()
+		restore := d.open("backup-and-recovery.md#restore-into-stopped-nodes")
+		restore.with("--data "+lost, "--data "+lost+" "+restore.quote("--with-access")).follow()
 		start()
 		d.retry("floe status --addr 127.0.0.3 | grep 'is alone'")
 		d.runLines(strings.ReplaceAll(join, "floe join", "floe join --join-token spent"))
 		d.runFailing("env -u FLOE_TOKEN_FILE floe topics", "token")
 		d.check("restore without the disk of "+lost, outage)
 	}
+	restoreWithout("n1")
+	restoreWithout("n3")
+
+	d.runLines("floe token add removed --out removed.token\nrm floe.backup")
+	d.open("backup-and-recovery.md#back-up").follow()
+	d.run("floe token remove removed")
+	restoreWithout("n1")
+	d.runFailing("floe topics --token-file removed.token", "unknown token")
 }
 
 // drillRestoreOverMovedSubscriber restores a backup that has a durable subscriber's earlier port.

@@ -191,7 +191,7 @@ func accessWarning(source backup.Header, now *api.RestoredAccess, withAccess boo
 		parts = append(parts, "only --with-access restores the revocation of "+api.Plural(source.Revoked, "certificate"))
 	}
 	if now != nil && now.Open {
-		parts = append(parts, "this cluster has no tokens, so its API is open to anyone who reaches it; "+
+		parts = append(parts, "this cluster has no tokens, so unless it uses TLS, its API is open to anyone who reaches it; "+
 			"floe token add NAME --role cluster turns on authentication")
 	}
 	return strings.Join(parts, "; ")

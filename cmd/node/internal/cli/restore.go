@@ -87,6 +87,9 @@ func runRestore(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	if warning := accessWarning(file.header, result.Access, c.bool("with-access")); warning != "" {
+		if offline && !c.bool("with-access") {
+			warning = "a readable directory keeps its own tokens and grants, and needs no --with-access; " + warning
+		}
 		if offline {
 			warning += "; wait with that until all nodes have joined, because another may bring newer tokens and grants"
 		}
