@@ -40,8 +40,9 @@ func runCertRevoke(ctx context.Context, s *session, c *call) error {
 }
 
 // revokeByName revokes a principal's certificates, other than a running node's and the caller's own.
-func (s *session) revokeByName(ctx context.Context, c *call, who string) error {
-	if _, err := access.ParsePrincipal(who); err != nil {
+func (s *session) revokeByName(ctx context.Context, c *call, name string) error {
+	who, err := access.ParsePrincipal(name)
+	if err != nil {
 		return err
 	}
 	list, err := s.listCertificates(ctx)
@@ -83,7 +84,8 @@ func (s *session) revokeByName(ctx context.Context, c *call, who string) error {
 	revoke := func(check bool) (api.GrantChanged, error) {
 		return s.client.RevokeCertificate(ctx, api.Revocation{ID: who}, check)
 	}
-	err = s.runFlow(c, s.accessFlow(c, revoke, endsAccess, func(changed api.GrantChanged) {
+	alwaysRisky := func(api.GrantChanged) bool { return true } // no plan can list the certificates that are not installed yet
+	err = s.runFlow(c, s.accessFlow(c, revoke, alwaysRisky, func(changed api.GrantChanged) {
 		for _, id := range ids {
 			s.linef("revoked the certificate %s of %s", id, who)
 		}

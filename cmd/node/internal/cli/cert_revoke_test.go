@@ -80,15 +80,15 @@ func TestNameIsNotRevokedIfTheServerWouldNotSpareAMember(t *testing.T) {
 		w.Header().Set("Content-Type", "application/json")
 		switch {
 		case r.Method == http.MethodGet:
-			io.WriteString(w, `{"certificates":[{"who":"cert:plant","id":"a","node":"n1"}]}`)
+			io.WriteString(w, `{"certificates":[{"who":"cert:my-plant","id":"a","node":"n1"}]}`)
 		case r.URL.Query().Has("check"):
-			io.WriteString(w, `{"who":"cert:plant"}`)
+			io.WriteString(w, `{"who":"cert:my-plant"}`)
 		default:
 			t.Error("the name was revoked")
 		}
 	}))
 	defer older.Close()
-	_, errs := applier(t, older.Listener.Addr().String(), t.TempDir())(1, "", "cert", "revoke", "cert:plant")
+	_, errs := applier(t, older.Listener.Addr().String(), t.TempDir())(1, "", "cert", "revoke", "cert:my plant")
 	if !strings.Contains(errs, "would also revoke a, which node n1 uses") || strings.Contains(errs, "stays valid") {
 		t.Error(errs)
 	}
