@@ -85,8 +85,9 @@ func (s *grantService) checkNameAgainstMembers(ctx context.Context, v *fsm.View,
 		if s.tls { // a certificate of IceSSL may have any name
 			hasName = nameOf(m) == who
 		}
+		mayShareName := m.Principal == "" && isShared(members, who)
 		switch {
-		case m.Silent && hasName:
+		case m.Silent && (hasName || mayShareName):
 			return nil, errorf(api.InUse, "node %s does not respond, so the certificate that it uses cannot be spared; start it, "+
 				"remove it, or revoke one certificate by its file or by its id in floe cert list; nothing was changed", m.Node)
 		case m.Silent && m.Principal == "":
@@ -101,6 +102,17 @@ func (s *grantService) checkNameAgainstMembers(ctx context.Context, v *fsm.View,
 		}
 	}
 	return slices.Compact(warnings), nil
+}
+
+// isShared reports whether several members have certificates of the principal who.
+func isShared(members []certs.Member, who string) bool {
+	nodes := map[string]bool{}
+	for _, m := range members {
+		if m.Principal == who {
+			nodes[m.Node] = true
+		}
+	}
+	return len(nodes) > 1
 }
 
 // nameOf returns the principal of a member's certificate. If no node has seen it, it is what floe cert node would issue.

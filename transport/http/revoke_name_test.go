@@ -32,7 +32,7 @@ func TestRevokingANameJudgesMembersByTheirCertificates(t *testing.T) {
 		name, want string
 		added      int
 	}{
-		{"shared", `"spared":["a","b","unnamed"]`, 1},
+		{"shared", "node n5 does not respond", 0},
 		{"own", `"spared":["c","unnamed"]`, 1},
 		{"down", "node n4 does not respond", 0},
 		{"n2", "node n2 is named 'cert:shared'", 0},
@@ -46,5 +46,22 @@ func TestRevokingANameJudgesMembersByTheirCertificates(t *testing.T) {
 		if !strings.Contains(got, c.want) || added != c.added {
 			t.Errorf("%s: got %d revocations and %s, want %d and %s", c.name, added, got, c.added, c.want)
 		}
+	}
+}
+
+func TestRevokingASharedNameSparesEachMember(t *testing.T) {
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) {
+		c.MemberCertificates = func(context.Context) []certs.Member {
+			return []certs.Member{
+				{Node: "n1", ID: "a", Principal: "cert:shared"},
+				{Node: "n2", ID: "b", Principal: "cert:shared"},
+				{Node: "n3", ID: "c", Principal: "cert:down", Silent: true},
+				{Node: "n4", ID: "unnamed"},
+			}
+		}
+	})
+	got := w.withToken(t, "root", `POST /v1/access/revoked {"id":"cert:shared"}`)
+	if !strings.Contains(got, `"spared":["a","b","unnamed"]`) {
+		t.Error(got)
 	}
 }
