@@ -80,6 +80,8 @@ const (
 
 	// Version9 is the cluster version of the next release. It adds:
 	//   - unreachable xApps that leave every derived route, even as its last receiver
+	//   - the optional field LastSeen in the reply to the peer call credentials.presented; older nodes ignore it, so it is
+	//     used before the cluster has this version
 	Version9 = 9
 
 	// ProgramVersion is the newest cluster version that this binary supports.
