@@ -19,6 +19,7 @@ func TestBacklogIsReportedIfTheServerDisconnects(t *testing.T) {
 		"send timeout": {time.Minute, func(*node, *client) {}, 1, 0},
 		"stale":        {time.Hour, func(*node, *client) {}, 1, 0},
 		"client left":  {time.Minute, func(_ *node, c *client) { c.Close() }, 0, 0},
+		"half closed":  {time.Minute, func(_ *node, c *client) { c.Conn.(*memnet.Conn).CloseWrite() }, 0, 0},
 		"operator": {time.Minute, func(n *node, _ *client) {
 			for _, c := range n.server.Clients() {
 				c.Disconnect()

@@ -264,3 +264,53 @@ func TestNewPolicyKeepsTheOrderOfASlowSubscriber(t *testing.T) {
 		})
 	}
 }
+
+func TestWarningEndsWhileTheBacklogDrains(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.burst(2000)
+		virtualSleep(3 * time.Minute)
+		wantStatus(t, p.client.Warnings(), "has accepted no data")
+		_, err := p.first.Read(make([]byte, memnet.BufferSize))
+		wantEqual(t, err, nil)
+		virtualSleep(time.Second)
+		wantStatus(t, p.client.Warnings(), "")
+	})
+}
+
+func TestLongTwowayDispatchExcusesTheOnewayConnection(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.subscribeTwowayToB()
+		p.Topic("b").Publish(event("long"), nil)
+		virtualSleep(time.Second)
+		p.freeze()
+		p.publish("waits")
+		p.dispatchFor(5 * time.Minute)
+		wantEqual(t, p.group.subscribed("s"), true)
+	})
+}
+
+func TestGracefulCloseCompletesAPartlyWrittenMessage(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		conn, err := newClient(t, Config{}).dial(addressOf(new(s.endpoint())))
+		wantEqual(t, err, nil)
+		conn.partial = newBatch(conn, conn.limit)
+		conn.partial.request(0, proto.AppendTarget(nil, proto.Identity{Name: "s"}, ""), event("e"))
+		conn.partialSent, _ = conn.nc.Write(conn.partial.buf[:20])
+		conn.closeGracefully()
+		conn.run()
+		wantEqual(t, s.executed(), []string{"e"})
+	})
+}
+
+func TestLossWithAVanishedHostIsReported(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.Oneway)
+		p.burst(200)
+		p.client.connections()[0].fail(errHostUnresponsive)
+		virtual.Wait()
+		wantStatus(t, p.Problems(), "its host stopped acknowledging data")
+	})
+}
