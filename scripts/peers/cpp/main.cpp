@@ -26,7 +26,7 @@ subscribe  --topic T[,T...] --mode twoway|oneway|batch|datagram|batchdatagram|or
            --qos k=v --endpoints E --adapter ID (registered at Ice.Default.Locator) --create --again (unsubscribes first) --any (takes every operation)
            --behaviour ok|slow:MS|hang|throw-user|throw-unknown|object-not-exist --expect N --linger MS
            --seconds S (time limit) --print each|summary --threads N --unsubscribe --hold (the adapter waits for activate)
-           --progress N (prints "progress COUNT" every N events)
+           --progress N (prints "progress COUNT" every N events) --mode M,M... (the topics take the modes in turn)
            --published E (replaces the endpoints in its own proxy) --topic-endpoints E (and in the topic's)
            prints: ready ENDPOINTS; event TOPIC OP MODE COST CONTEXT PUB SEQ LATENCY_NS BYTES TEXT; summary ...
            reads: behaviour B; activate; await N (prints "received" after N events);

@@ -15,6 +15,7 @@ struct Subscription
     shared_ptr<IceStorm::TopicPrx> topic;
     shared_ptr<Ice::ObjectPrx> subscriber;
     shared_ptr<Receiver> receiver;
+    IceStorm::QoS qos;
 };
 
 struct Mode
@@ -45,13 +46,13 @@ Ice::Identity identityFor(const string& given, const string& topic, bool several
     return id;
 }
 
-void subscribeTo(const Subscription& s, const IceStorm::QoS& qos, bool again)
+void subscribeTo(const Subscription& s, bool again)
 {
     if(again)
     {
         s.topic->unsubscribe(s.subscriber);
     }
-    s.topic->subscribeAndGetPublisher(qos, s.subscriber);
+    s.topic->subscribeAndGetPublisher(s.qos, s.subscriber);
 }
 
 // With an id the adapter is registered at the locator, and its proxies are indirect: "name @ id".
@@ -118,14 +119,14 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
     {
         throw Usage("--topic is missing");
     }
-    Mode mode{options.text("mode", "twoway")};
+    auto modes = options.list("mode");
+    if(modes.empty())
+    {
+        modes.push_back("twoway");
+    }
     auto identity = options.text("identity", "peer-" + Ice::generateUUID());
     IceStorm::QoS qos = options.pairs("qos");
-    if(mode.name == "ordered")
-    {
-        qos["reliability"] = "ordered";
-    }
-    auto endpoints = options.text("endpoints", mode.endpoints());
+    auto endpoints = options.text("endpoints", Mode{modes[0]}.endpoints());
     auto published = options.text("published");
     auto topicEndpoints = options.text("topic-endpoints");
     auto adapterId = options.text("adapter");
@@ -147,7 +148,13 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
     static vector<Subscription> subscriptions; // the stdin thread may outlive this call
     for(const auto& name : names)
     {
+        Mode mode{modes[subscriptions.size() % modes.size()]};
         Subscription s;
+        s.qos = qos;
+        if(mode.name == "ordered")
+        {
+            s.qos["reliability"] = "ordered";
+        }
         s.receiver = make_shared<Receiver>(name, behaviour, print == "each", tally);
         auto proxy = adapter->add(s.receiver->servant(any), identityFor(identity, name, names.size() > 1));
         s.subscriber = mode.apply(withEndpoints(proxy, published));
@@ -160,7 +167,7 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
     for(size_t i = 0; i < names.size(); ++i)
     {
         subscriptions[i].topic = withEndpoints(topicNamed(manager, names[i], create), topicEndpoints);
-        subscribeTo(subscriptions[i], qos, again);
+        subscribeTo(subscriptions[i], again);
     }
     sayLine("ready " + endpointsOf(adapter));
     life().readStdin(untilEof, [adapter](const string& line) {
