@@ -78,6 +78,7 @@ func TestReleaseFailedEventsAreReportedAndReplay(t *testing.T) {
 		})
 		moved := filepath.Join(dir, "failed.jsonl")
 		noError(t, os.Rename(files[0], moved))
+		subscribeForever(t, n, "A", "other:tcp -h "+failedHost+" -p 10001")
 		n.Must("pub", "--replay", moved, "--speed", "max")
 		var want []int
 		for i := range durableEvents {
@@ -86,6 +87,16 @@ func TestReleaseFailedEventsAreReportedAndReplay(t *testing.T) {
 		waitUntil(t, "all events", func() bool { return len(received("A")) >= len(want) })
 		if got := received("A"); !slices.Equal(got, want) {
 			t.Errorf("the subscriber got %v, want %v", got, want)
+		}
+
+		publishNumbered(t, n, durableEvents, durableEvents+1)
+		awaitNumber(t, received, "other", durableEvents)
+		want = []int{durableEvents}
+		if strings.HasPrefix(filepath.Base(archive), "v0.6.0") { // its failed events do not name their receiver
+			want = []int{0, 1, 2, durableEvents}
+		}
+		if got := received("other"); !slices.Equal(got, want) {
+			t.Errorf("another subscriber got %v, want %v", got, want)
 		}
 	})
 }

@@ -43,19 +43,7 @@ func spoolNodes(t *testing.T) (west, east *floetest.Node) {
 // writeSpool creates a spool fixture with three backlogs: west's for subscriber A and for the link, and east's for
 // subscriber B. Each node ends while its subscriber is receiving. If there are policy flags, they apply to both topics.
 func (r release) writeSpool(t *testing.T, archive string, end func(*floetest.Node), policy ...string) {
-	west, east := spoolNodes(t)
-	for n, topic := range map[*floetest.Node]string{west: "A", east: "B"} {
-		n.Program = floetest.BuildRelease(t, r.commit)
-		n.Start()
-		n.WaitReady()
-		n.Must("create", topic)
-		if len(policy) > 0 {
-			n.Must(append([]string{"policy", "set", topic}, policy...)...)
-		}
-		subscribeForever(t, n, topic, topic+":tcp -h "+spoolHost+" -p 10001")
-	}
-	west.Must("clusters", "add", "east", east.Peer())
-	west.Must("link", "A", "east/B")
+	west, east := r.startLinked(t, policy)
 	east.Stop()
 	publishNumbered(t, west, 0, spoolEvents-500)
 	east.Start()
@@ -70,6 +58,30 @@ func (r release) writeSpool(t *testing.T, archive string, end func(*floetest.Nod
 		awaitMore("A")
 		end(west)
 	})
+	packSpool(t, archive, west, east)
+}
+
+// startLinked starts the spoolNodes with their topics, their absent subscribers and the link.
+func (r release) startLinked(t *testing.T, policy []string, eastFlags ...string) (west, east *floetest.Node) {
+	west, east = spoolNodes(t)
+	east.Flags = eastFlags
+	for n, topic := range map[*floetest.Node]string{west: "A", east: "B"} {
+		n.Program = floetest.BuildRelease(t, r.commit)
+		n.Start()
+		n.WaitReady()
+		n.Must("create", topic)
+		if len(policy) > 0 {
+			n.Must(append([]string{"policy", "set", topic}, policy...)...)
+		}
+		subscribeForever(t, n, topic, topic+":tcp -h "+spoolHost+" -p 10001")
+	}
+	west.Must("clusters", "add", "east", east.Peer())
+	west.Must("link", "A", "east/B")
+	return west, east
+}
+
+// packSpool saves the stopped spoolNodes, with the list of events that their own program delivers from them.
+func packSpool(t *testing.T, archive string, west, east *floetest.Node) {
 	pack(t, archive, nil, west, east)
 	dir := t.TempDir()
 	unpack(t, archive, dir)

@@ -59,7 +59,8 @@ var fixturesSince = map[string][]string{
 	"v0.3.0": {"spool.tar.gz"},
 	"v0.4.0": {"killed.spool.tar.gz"},
 	"v0.5.0": {"durable.spool.tar.gz", "handover.tar.gz", "icebox.tar.gz", "export", "recording.jsonl"},
-	"v0.6.0": {"failed.tar.gz", "ended.tar.gz", "vote.tar.gz", "restored.tar.gz", "replicas.tar.gz", "undo.tar.gz"},
+	"v0.6.0": {"failed.tar.gz", "ended.tar.gz", "restored.tar.gz", "replicas.tar.gz", "undo.tar.gz"},
+	"v0.7.0": {"window.spool.tar.gz", "durable.window.spool.tar.gz", "withdrawn.tar.gz"},
 }
 
 // forEachFixture marks the test as parallel, and checks the fixtures with a suffix one after the other.
@@ -96,6 +97,11 @@ func TestReleaseFixturesExist(t *testing.T) {
 			t.Run("restored", r.writeRestored)
 			t.Run("replicas", r.writeReplicas)
 			t.Run("undo", r.writeUndo)
+			t.Run("window", func(t *testing.T) { r.writeWindow(t, r.file("window.spool.tar.gz")) })
+			t.Run("durable window", func(t *testing.T) {
+				r.writeWindow(t, r.file("durable.window.spool.tar.gz"), "--durable", "--keep", fixtureKeep)
+			})
+			t.Run("withdrawn", r.writeWithdrawn)
 		}
 		suffixes = append(suffixes, fixturesSince[r.name]...)
 		for _, suffix := range suffixes {
@@ -224,6 +230,9 @@ func stateText(t *testing.T, n *floetest.Node) string {
 	}
 	for _, x := range access.Revoked {
 		fmt.Fprintf(&b, "revoked %s %s %d\n", x.ID, x.Who, x.Ends.Unix())
+		if !x.IssuedBefore.IsZero() {
+			fmt.Fprintf(&b, "  if issued before %d\n", x.IssuedBefore.UnixNano())
+		}
 	}
 	if access.Default != "allow" {
 		fmt.Fprintf(&b, "access default %s\n", access.Default)
@@ -272,6 +281,7 @@ func (r release) write(t *testing.T) {
 		wantExit(t, floetest.Floe(t, append([]string{"cert", "--dir", certs}, args...)...), 0)
 	}
 	n.Must("cert", "revoke", filepath.Join(certs, "stolen.crt"))
+	n.Must("cert", "revoke", "cert:in-snapshot", "--yes")
 	n.Must("access", "default", "deny")
 	n.Must("routes", "standby", "on")
 	c.WaitSame()
@@ -296,6 +306,7 @@ func (r release) write(t *testing.T) {
 	n.Must("policy", "set", "robot.*.cmd", "--max-age", "2500ms")
 	n.Must("policy", "remove", "gone.>")
 	n.Must("cert", "revoke", strings.Repeat("5a", 16))
+	n.Must("cert", "revoke", "cert:in-log", "--yes")
 	c.WaitSame()
 	files["content.txt"] = stateText(t, n)
 	for command, path := range map[string]string{"backup": r.backup(), "export": r.file("export")} {
