@@ -46,7 +46,10 @@ func start(t testing.TB, path string, args ...string) *Process {
 	t.Helper()
 	p := &Process{t: t, name: path[strings.LastIndexByte(path, '/')+1:], cmd: exec.Command(path, args...)}
 	p.done, p.changed = make(chan struct{}), make(chan struct{})
-	p.cmd.WaitDelay = time.Second // a grandchild may hold the pipes
+	// A grandchild may hold the pipes. icepeer has no children, and on a busy machine the limit would cut off its output.
+	if p.name != "icepeer" {
+		p.cmd.WaitDelay = time.Second
+	}
 	p.cmd.Stderr = stderrOf{p}
 	stdin, err := p.cmd.StdinPipe()
 	if err != nil {
