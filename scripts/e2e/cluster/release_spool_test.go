@@ -112,7 +112,8 @@ func sendNumbered(t *testing.T, conn *ice.Conn, publisher proto.Identity, from, 
 	}
 }
 
-// Backlogs that a release saved are delivered once and in order, before an event that is published after the upgrade.
+// Backlogs that a release saved are delivered exactly as that release delivers them, before an event that is published
+// after the upgrade. Only the window fixtures repeat events, because their receiving node restarts before it has replied.
 func TestReleaseSpoolIsDelivered(t *testing.T) {
 	forEachFixture(t, "spool.tar.gz", func(t *testing.T, archive string) {
 		t.Run("intact", func(t *testing.T) { checkSpool(t, archive) })
@@ -180,7 +181,7 @@ func awaitNumber(t *testing.T, received func(string) []int, subscriber string, n
 	for got := []int{}; !slices.Contains(got, number); {
 		before := len(got)
 		floetest.Eventually(t, floetest.Patience, func() error {
-			if got = received(subscriber); len(got) == before || len(got) > spoolEvents+1 {
+			if got = received(subscriber); len(got) == before || len(got) > 2*spoolEvents {
 				return fmt.Errorf("subscriber %s has %d events while it waits for number %d", subscriber, len(got), number)
 			}
 			return nil
