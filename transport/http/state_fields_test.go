@@ -171,7 +171,7 @@ var stateContainers = map[string]string{
 	"fsm.stagedRestore":  "ID Last Parts",
 	"routing.State":      "Table MEIDs",
 	"routing.Tombstones": "hashed digest",
-	"derive.Facts":       "config xapps subs e2ts manual rules omitted state touched programs sharedAnswers exceptions keepsExceptions unreachable keepsLastSubscribers",
+	"derive.Facts":       "config xapps subs e2ts manual rules omitted state touched programs sharedAnswers exceptions keepsExceptions unreachable lastReceivers",
 }
 
 // stateCommands give each field a value. A command that changes a field of an existing record belongs here too.
