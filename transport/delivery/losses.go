@@ -214,7 +214,11 @@ func (s *lossSeries) describe(node string) string {
 		return fmt.Sprintf("subscriber %q of topic %q refused and so lost %s, most recently at %s: %q; "+
 			"a policy with --retry repeats such events", l.from.name, l.from.topic, eventCount(s.total), at, l.cause)
 	case lostFromQueue:
-		return fmt.Sprintf("%d queued events were dropped, most recently at %s for %s: %s", s.total, at, l.from, l.cause)
+		text := fmt.Sprintf("%d queued events were dropped, most recently at %s for %s: %s", s.total, at, l.from, l.cause)
+		if l.harmless { // the kernel goes on sending what was written before the close
+			return "up to " + text
+		}
+		return text
 	case lostWithReceiver:
 		whom := fmt.Sprintf("%s %q", s.first.kind, s.first.name)
 		if s.several {

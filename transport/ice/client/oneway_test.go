@@ -314,3 +314,12 @@ func TestLossWithAVanishedHostIsReported(t *testing.T) {
 		wantStatus(t, p.Problems(), "its host stopped acknowledging data")
 	})
 }
+
+func TestLargeFlushLetsTheProcessServeOtherConnections(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		p := newSlowProcess(t, proto.EndpointTCP, proto.BatchOneway)
+		p.publish(names(250)...)
+		p.wantAfterCatchingUp(t, names(250))
+		p.server.set(func(s *server) { wantEqual(t, s.batches, []int{100, 100, 50}) })
+	})
+}

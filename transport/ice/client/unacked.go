@@ -130,7 +130,7 @@ func (u *unacked) abandon(cause error) {
 func reportDropped(r *delivery.Receiver, events int, cause error) {
 	switch {
 	case errors.Is(cause, ErrClosed):
-		r.ReportDisconnect(events, "the node stopped while they were in flight; some may have arrived since")
+		r.ReportDisconnect(events, "the node stopped before their arrival was confirmed")
 	case errors.Is(cause, errHostUnresponsive):
 		r.ReportDisconnect(events, "its host stopped acknowledging data, so its connection was closed")
 	case errors.Is(cause, errTimeout), errors.Is(cause, errIdle), isTimeout(cause):
