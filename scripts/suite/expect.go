@@ -60,6 +60,7 @@ func (r *run) play(ctx context.Context) error {
 	}
 	r.runInfo.Expectations = results
 	r.runInfo.add(outcome)
+	r.leaveOut(outcome.LeftOut...)
 	return err
 }
 

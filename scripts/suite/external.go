@@ -133,7 +133,7 @@ func (x *externalRun) selectFaults() error {
 		return nil
 	}
 	x.impossible = x.options.impossible()
-	named := len(x.Nemesis) < len(nemesis.Kinds())
+	named := len(x.Nemesis) < len(nemesis.DefaultKinds())
 	if named && len(x.impossible) > 0 {
 		return &inputError{fmt.Errorf("--nemesis: %s %s", x.impossible[0].What, x.impossible[0].Reason)}
 	}

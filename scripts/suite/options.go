@@ -267,7 +267,7 @@ func (o *options) setDefaults() {
 		o.Nemesis = append(slices.Clip(nemesis.SiteKinds), schedule.Recover)
 	}
 	if o.Nemesis == nil {
-		o.Nemesis = nemesis.Kinds()
+		o.Nemesis = nemesis.DefaultKinds()
 	}
 	if o.Time == 0 {
 		o.Time = 2 * time.Minute

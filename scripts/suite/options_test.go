@@ -76,3 +76,12 @@ func TestScheduleLeavesTimeToRecover(t *testing.T) {
 		}
 	}
 }
+
+func TestLateIsDrawnOnlyOnRequest(t *testing.T) {
+	for args, want := range map[string]bool{"": false, "--workload durable": false, "--nemesis late": true, "--nemesis all": true} {
+		o, err := parseOptions(strings.Fields(args))
+		if err != nil || o.injects("late") != want {
+			t.Errorf("%q selects %v, %v", args, o.Nemesis, err)
+		}
+	}
+}

@@ -313,10 +313,20 @@ func (r *run) nemesis() *nemesis.Nemesis {
 		n.Operator, n.Far = followedOperator{r.operator, r}, r.options.machines()[lab.FarSite]
 		n.Witness.Nodes = slices.Concat(r.watch.nodes, r.watchFar.nodes)
 	}
-	if r.options.scenario != nil || r.lab == nil {
-		n.Progress = r.printProgress
+	n.Progress = r.printProgress
+	if r.options.scenario == nil {
+		n.Deadline = r.options.deadline()
 	}
 	return n
+}
+
+// leaveOut lists faults for which a random run has no time left, in its output and in its report.
+func (r *run) leaveOut(steps ...schedule.Step) {
+	for _, s := range steps {
+		omission := check.Omission{What: s.What(), Reason: "it would have started after --time"}
+		r.printProgress("left out: %s (%s)", omission.What, omission.Reason)
+		r.runInfo.Unchecked = append(r.runInfo.Unchecked, omission)
+	}
 }
 
 // minSteadyTime returns how long a lasting fault must be in place for the majority's service to be checked. Disk faults
@@ -340,6 +350,10 @@ func (r *run) steady(ctx context.Context) error {
 	defer cancel()
 	if err := poll(waiting, "all nodes to be voters", func() error { return allVote(waiting, r.nodes) }); err != nil {
 		r.runInfo.Flaws = []check.Omission{{What: "lasting " + s.What(), Reason: "could not run: " + err.Error()}}
+		return nil
+	}
+	if r.options.scenario == nil && time.Now().After(r.options.deadline()) {
+		r.leaveOut(*s)
 		return nil
 	}
 	r.phase("steady fault")

@@ -110,9 +110,15 @@ func Kinds() (kinds []schedule.Kind) {
 	return kinds
 }
 
-// DiskKeepingKinds returns the kinds of fault that lose no disk in a cluster with KeepDisks.
+// DefaultKinds returns the kinds of a run that names none. It omits late, whose changes take minutes on a small machine
+// under the other workloads.
+func DefaultKinds() []schedule.Kind {
+	return slices.DeleteFunc(Kinds(), func(k schedule.Kind) bool { return k == schedule.Late })
+}
+
+// DiskKeepingKinds returns the default kinds of fault that lose no disk in a cluster with KeepDisks.
 func DiskKeepingKinds() []schedule.Kind {
-	return slices.DeleteFunc(Kinds(), func(k schedule.Kind) bool {
+	return slices.DeleteFunc(DefaultKinds(), func(k schedule.Kind) bool {
 		return k != schedule.Churn && check.Fault{Effect: Of(k).Effect}.LosesDisk()
 	})
 }

@@ -41,6 +41,8 @@ type Nemesis struct {
 	Operator Operator
 	// Witness looks for the symptoms of the faults. It may be nil.
 	Witness *symptom.Witness
+	// Deadline, unless it is zero, is the time after which Play starts no step.
+	Deadline time.Time
 
 	victims  map[int][]string // the victims of each active step
 	down     map[string]int   // down, paused, empty and frozen count the active steps with that effect on each node
@@ -95,17 +97,29 @@ type Outcome struct {
 	Faults []check.Fault
 	// Stopped, if not nil, names the step that could not run. Later steps were not tried.
 	Stopped *check.Omission
+	// LeftOut holds the steps that would have started after the deadline.
+	LeftOut []schedule.Step
 }
 
 // Play executes the steps and cues, whose times count from now, until end or until ctx is done. It then heals the
-// cluster. It adds, reorders and skips nothing: a step that cannot run ends the play. The clock stops while a step is
+// cluster. Before the deadline it skips nothing: a step that cannot run ends the play. The clock stops while a step is
 // carried out, so that a slow step does not shorten the intervals between later ones. An error means that the lab or the
-// hook failed, which invalidates the run.
+// hook failed, which invalidates the run. Steps that have begun by the deadline run to their end.
 func (n *Nemesis) Play(ctx context.Context, steps []schedule.Step, cues []Cue, end time.Duration) (Outcome, error) {
 	n.reset()
 	last := Cue{At: end, Line: math.MaxInt, Do: func([]string, string) {}}
 	start := time.Now()
+	var leftOut []schedule.Step
 	for _, a := range actions(steps, append(slices.Clip(cues), last)) {
+		if a.begin && (leftOut != nil || n.tooLate(start.Add(a.at))) {
+			leftOut = append(leftOut, a.step)
+			continue
+		}
+		_, active := n.victims[a.step.Number]
+		endsAFault := a.cue == nil && active
+		if leftOut != nil && !endsAFault {
+			continue
+		}
 		if !await(ctx, start.Add(a.at)) {
 			break
 		}
@@ -118,7 +132,17 @@ func (n *Nemesis) Play(ctx context.Context, steps []schedule.Step, cues []Cue, e
 			start = time.Now().Add(-a.at)
 		}
 	}
-	return n.finish(action{}, nil)
+	outcome, err := n.finish(action{}, nil)
+	outcome.LeftOut = leftOut
+	return outcome, err
+}
+
+// tooLate reports whether a step that is due at the given time would start after the deadline.
+func (n *Nemesis) tooLate(due time.Time) bool {
+	if n.Deadline.IsZero() {
+		return false
+	}
+	return due.After(n.Deadline) || time.Now().After(n.Deadline)
 }
 
 // finish heals the cluster after the last action, which may have failed with err.

@@ -321,3 +321,21 @@ func TestInterruptedRunStartsNoMoreFaults(t *testing.T) {
 		t.Errorf("%d faults, want 1; calls (-got +want):\n%s", faults, d)
 	}
 }
+
+func TestPlayEndsActiveFaultsButStartsNoneAfterTheDeadline(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		r := &recorder{start: time.Now()}
+		n := nemesis.Nemesis{Lab: r, Clients: r, Log: newLog(t), Leader: func() string { return "n2" },
+			Deadline: r.start.Add(3 * second)}
+		outcome, err := n.Play(t.Context(), []schedule.Step{
+			{Number: 1, Kind: schedule.Pause, Victims: []int{1}, At: second, Length: 5 * second},
+			{Number: 2, Kind: schedule.Pause, Victims: []int{2}, At: 4 * second, Length: time.Minute},
+		}, nil, time.Hour)
+		if err != nil || len(outcome.Faults) != 1 || len(outcome.LeftOut) != 1 || outcome.LeftOut[0].Number != 2 {
+			t.Errorf("got %+v, %v", outcome, err)
+		}
+		if took := time.Since(r.start); took != 6*second {
+			t.Errorf("the play took %s, want it to end with the first fault", took)
+		}
+	})
+}
