@@ -65,7 +65,8 @@ type Service struct {
 	// Database37 is the directory that Ice 3.7 would use, if the service has a second set of properties for it.
 	Database37 string
 	// Freeze is an entry that shows the service to be configured for Ice 3.6 or older, or nil. FreezeHome is the
-	// database directory of such a service, unless it also has an LMDB.Path.
+	// database directory of such a service, unless it also has an LMDB.Path. If only FreezeHome is set, it comes from a
+	// leftover line in a file of a later version.
 	Freeze     *Entry
 	FreezeHome string
 	// Flags are values for the flags of "floe start". If a flag is repeated, the first value wins.

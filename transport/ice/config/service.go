@@ -79,6 +79,11 @@ func (s *scope) planFreeze(out *Service) {
 	case freezeEntryPoint.MatchString(s.from.Value):
 		out.Freeze = s.from
 	}
+	if entryVersion.MatchString(s.from.Value) && !freezeEntryPoint.MatchString(s.from.Value) && out.Freeze != nil {
+		out.Freeze.Verdict = Irrelevant
+		out.Freeze.Mark(Irrelevant, "IceStorm ignores it since Ice 3.7; floe only keeps using a state that is already there")
+		out.Freeze = nil
+	}
 }
 
 // own returns one of the service's own properties, or nil.

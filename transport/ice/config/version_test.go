@@ -146,3 +146,13 @@ func TestPropertiesReachThePlan(t *testing.T) {
 		t.Errorf("an entry point without a version: %s", reason)
 	}
 }
+
+func TestDbHomeIsIrrelevantIfTheEntryPointNames37OrLater(t *testing.T) {
+	for version, applies := range map[string]bool{"": true, ",36": true, ",37": false, ",3.8": false} {
+		plan := loadVersion(t, version, "Freeze.DbEnv.Bus.DbHome=db")
+		s, line := plan.Services[0], plan.Entries[len(plan.Entries)-1]
+		if (s.Freeze != nil) != applies || line.Warn != applies || s.FreezeHome == "" {
+			t.Errorf("%q: Freeze is %v in %q, and the line is %+v", version, s.Freeze, s.FreezeHome, line)
+		}
+	}
+}

@@ -188,7 +188,10 @@ func readIceStorm(ctx context.Context, path, instance string) (source iceSource,
 	if err != nil {
 		return source, fmt.Errorf("%s has %w", path, err)
 	}
-	dir := cmp.Or(service.FreezeHome, service.Database)
+	dir := service.Database
+	if service.Freeze != nil {
+		dir = cmp.Or(service.FreezeHome, dir)
+	}
 	if !exists(dir) {
 		return source, fmt.Errorf("%s: no database at %s (%s): pass the database directory instead",
 			path, dir, service.PathProperty())

@@ -50,8 +50,11 @@ func (l *Launch) planData() {
 		name += "-" + strconv.Itoa(s.Replica.ID)
 	}
 	dir := filepath.Join(s.Database, name)
-	if s.Freeze != nil && s.FreezeHome != "" && l.InPlace && !hasState(dir) { // v0.3.0 used dir even then
-		dir = filepath.Join(s.FreezeHome, name)
+	if s.FreezeHome != "" && l.InPlace && !hasState(dir) { // v0.3.0 used dir even then
+		inHome := filepath.Join(s.FreezeHome, name)
+		if s.Freeze != nil || holdsState(inHome) { // up to v0.7.0, DbHome applied to every version of Ice
+			dir = inHome
+		}
 	}
 	if former := filepath.Join(s.Database37, name); s.Database37 != "" && !hasState(dir) && hasState(former) {
 		dir = former // v0.4.0 read every file as Ice 3.7 does
