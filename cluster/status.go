@@ -171,6 +171,9 @@ func (n *Node) Status(ctx context.Context) Status {
 			if err := failed[m.ID]; err != nil {
 				text += " at " + m.Address + ": " + rpc.Explain(err)
 			}
+			if n.cfg.RewordProblem != nil {
+				text = n.cfg.RewordProblem(text)
+			}
 			s.Problems = append(s.Problems, text)
 		}
 	}

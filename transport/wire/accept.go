@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"syscall"
 	"time"
@@ -32,6 +33,15 @@ func (p *Port) admits(from net.Addr) bool {
 	return p.cfg.Admit == nil || p.cfg.Admit(from.(*net.TCPAddr).AddrPort().Addr())
 }
 
+func (p *Port) admitsDatagram(from netip.Addr) bool {
+	admitted := p.cfg.Admit == nil || p.cfg.Admit(from)
+	return admitted && !p.callsOnly(from)
+}
+
+func (p *Port) callsOnly(from netip.Addr) bool {
+	return p.cfg.CallsOnly != nil && p.cfg.CallsOnly(from)
+}
+
 // open performs the handshake on an accepted connection and dispatches it by kind. tcp is the underlying socket.
 func (p *Port) open(accepted net.Conn, tcp tcpConn, released func()) {
 	detectDeadPeer(tcp, 2*p.cfg.PeerTimeout)
@@ -47,7 +57,7 @@ func (p *Port) open(accepted net.Conn, tcp tcpConn, released func()) {
 		released()
 		return
 	}
-	hello, err := p.handshake(nc)
+	hello, err := p.handshake(nc, accepted.RemoteAddr())
 	if err != nil {
 		_ = pending.Close()
 		released()
@@ -89,7 +99,7 @@ func (p *Port) isDraining() bool { return p.draining.Err() != nil }
 var errProbe = errors.New("closed without a byte")
 
 // handshake reads the preamble within the handshake timeout and responds to it.
-func (p *Port) handshake(nc net.Conn) (preamble, error) {
+func (p *Port) handshake(nc net.Conn, from net.Addr) (preamble, error) {
 	if err := nc.SetDeadline(time.Now().Add(p.cfg.HandshakeTimeout)); err != nil {
 		return preamble{}, err
 	}
@@ -103,6 +113,9 @@ func (p *Port) handshake(nc net.Conn) (preamble, error) {
 		return preamble{}, err
 	}
 	response := preamble{version: hello.version, kind: hello.kind, status: p.statusFor(hello)}
+	if response.status == statusOK && hello.kind != kindRPC && p.callsOnly(from.(*net.TCPAddr).AddrPort().Addr()) {
+		response.status = statusClosed
+	}
 	if response.status == statusVersion {
 		response.version = version // a lower version would make the dialer drop checksums
 	}

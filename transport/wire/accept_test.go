@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net"
+	"net/netip"
 	"syscall"
 	"testing"
 	"time"
@@ -74,5 +75,26 @@ func TestAcceptedConnectionsAreCounted(t *testing.T) {
 			caller.Close()
 			eventually(t, "none is open", func() bool { return sum().Open == 0 })
 		})
+	}
+}
+
+func TestHostThatIsLimitedToCallsGetsNoRaftGossipOrStreams(t *testing.T) {
+	for _, limited := range []bool{false, true} {
+		server := openPort(t, Config{CallsOnly: func(netip.Addr) bool { return limited }})
+		server.Serve(echo)
+		server.ServeStreams(discardFrames)
+		server.RaftLayer()
+		server.GossipTransport()
+		for k, want := range map[kind]bool{kindRPC: true, kindRaft: !limited, kindGossip: !limited, kindEvents: !limited} {
+			nc := dialRaw(t, server)
+			err := greet(nc, version, k)
+			nc.Close()
+			if (err == nil) != want {
+				t.Errorf("limited=%t, %s: got %v", limited, k, err)
+			}
+		}
+		if server.admitsDatagram(netip.IPv6Loopback()) == limited {
+			t.Errorf("limited=%t: wrong verdict on a datagram", limited)
+		}
 	}
 }

@@ -91,6 +91,8 @@ type Config struct {
 	// Admit, if set, decides from which addresses connections and datagrams are accepted. It must not block. The port
 	// then also dials from its bound address, by which peers with the same restriction know it.
 	Admit func(from netip.Addr) bool
+	// CallsOnly, if set, reports whether an admitted address is limited to connections for calls. It must not block.
+	CallsOnly func(from netip.Addr) bool
 	// Count, if set, wraps each accepted connection to count its traffic.
 	Count func(conn net.Conn) net.Conn
 	// Log receives messages for the operator. It may be nil.

@@ -184,7 +184,7 @@ func (g *gossip) read() {
 			g.backOff(err)
 			continue
 		}
-		if admit := g.port.cfg.Admit; n > 0 && (admit == nil || admit(from.Addr())) {
+		if n > 0 && g.port.admitsDatagram(from.Addr()) {
 			g.deliver(&memberlist.Packet{
 				Buf:       slices.Clone(buf[:n]),
 				From:      net.UDPAddrFromAddrPort(netip.AddrPortFrom(from.Addr().Unmap(), from.Port())),

@@ -44,8 +44,8 @@ func (l *Launch) replicaAdvice() *strings.Replacer {
 		list = "IceGrid's replica group"
 	}
 	return strings.NewReplacer(
-		"perhaps it speaks", "it admits only the hosts that were in "+list+" at its start, so list this one there and "+
-			"restart it; or perhaps it speaks",
+		"perhaps it speaks", "it admits only the hosts that were in "+list+" at its start and those of members, "+
+			"so list this one there and restart it; or perhaps it speaks",
 		"restart this node with --join and the peer address (HOST:PORT) of a running member", "correct "+list,
 		"that --bootstrap-expect waits for", "in "+list,
 		"has --bootstrap-expect", "has a number of replicas of",

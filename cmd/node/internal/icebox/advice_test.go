@@ -34,3 +34,15 @@ func TestErrorsOfAReplicaNamePropertiesInsteadOfFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheDirectoryOfAnotherReplicaSuggestsRenumbering(t *testing.T) {
+	for dir, want := range map[string]bool{"db/floe-4": true, "db/floe-2": false, "db/floe": false, "floe-data": false} {
+		nodeID := new(iceconfig.Entry)
+		l := new(Launch)
+		l.service.Replica = &iceconfig.Replica{ID: 2, From: []*iceconfig.Entry{nodeID}}
+		l.warnOfRenumbering(dir)
+		if nodeID.Warn != want {
+			t.Errorf("%s: got %+v", dir, nodeID)
+		}
+	}
+}

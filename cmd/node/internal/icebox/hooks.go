@@ -3,6 +3,7 @@ package icebox
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -19,7 +20,8 @@ func (in *instance) hooks() server.Hooks {
 	h.Run = func(ctx context.Context) {
 		var tracking sync.WaitGroup
 		if in.hosts != nil {
-			tracking.Go(func() { in.hosts.track(ctx, in.Config.Join, in.resolve) })
+			tracking.Go(func() { in.hosts.track(ctx, in.parts.Cluster, in.Config.Join, in.resolve) })
+			tracking.Go(func() { in.members.run(ctx, in.parts.Cluster) })
 		}
 		if in.service.Replica != nil {
 			tracking.Go(func() { in.remover.run(ctx) })
@@ -67,6 +69,10 @@ func (in *instance) attach(ctx context.Context) error {
 	in.importer.attach(ctx, in.Launch, in.parts)
 	if in.service.Replica != nil {
 		in.remover.attach(in.parts, in.replicas)
+	}
+	if in.hosts != nil {
+		in.members = newMemberRecorder(in.hosts, filepath.Join(in.Config.DataDir, hostsFile))
+		in.members.record(ctx, in.parts.Cluster.View())
 	}
 	return in.registerPeerPort()
 }

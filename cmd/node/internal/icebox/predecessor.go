@@ -123,7 +123,20 @@ func (l *Launch) findPredecessors(ctx context.Context) (found []predecessor, err
 	}
 	cmp.Or(l.service.DatabaseFrom, l.service.From).Caution(iceconfig.Honoured,
 		"the state in %s moves to %s, and IceStorm's database is not imported%s", latest, l.Config.DataDir, l.leftBehind(latest))
+	l.warnOfRenumbering(latest.Dir)
 	return found, l.Config.CheckInstance(latest.state.Graph.Instance())
+}
+
+// warnOfRenumbering warns a replica whose predecessor in dir had another NodeId.
+func (l *Launch) warnOfRenumbering(dir string) {
+	r := l.service.Replica
+	name := filepath.Base(dir)
+	number, numbered := strings.CutPrefix(name, "floe-")
+	if r == nil || !numbered || !defaultDataName.MatchString(name) || number == fmt.Sprint(r.ID) {
+		return
+	}
+	r.From[0].Caution(iceconfig.Honoured, "%s belongs to replica %s. If this replica had that number, set it back: "+
+		"a leader needs a majority of the replicas under their old numbers, and gaps are fine", dir, number)
 }
 
 // leftBehind returns a warning if a single server takes over from one of several replicas.

@@ -43,9 +43,10 @@ type instance struct {
 	node     *server.Node
 	parts    server.Parts
 	importer importer
-	remover  replicaRemover // unused unless the node is a replica
-	hosts    *replicaHosts  // nil unless the peer port admits only the replicas
-	address  io.Closer      // keeps addressFile valid; may be nil
+	remover  replicaRemover  // unused unless the node is a replica
+	hosts    *replicaHosts   // nil unless the peer port admits only the replicas
+	members  *memberRecorder // nil if hosts is
+	address  io.Closer       // keeps addressFile valid; may be nil
 	stop     context.CancelCauseFunc
 	done     chan struct{}
 }

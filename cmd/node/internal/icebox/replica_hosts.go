@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster"
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/server"
 	"floe/transport/resolve"
@@ -26,6 +27,9 @@ const (
 )
 
 // replicaHosts holds the IP addresses of a replicated service's hosts. It is safe for concurrent use.
+//
+// The peer port is open to the cluster's members, and the list of replicas decides which other hosts may join. The host
+// of a former member gets only the calls with which it learns its fate and hands its events over.
 type replicaHosts struct {
 	// quietUntil is the end of the start under IceGrid, when replicas often call before the registry has their address.
 	// Earlier refusals are not logged.
@@ -37,11 +41,16 @@ type replicaHosts struct {
 
 	mu      sync.Mutex
 	byEntry map[string][]netip.Addr // by entry of the join list
+	named   map[string]namedVoters  // by entry of the join list
+	members []netip.Addr
+	applied uint64       // the index of the state that members is from
+	known   []netip.Addr // the hosts of past and present members, oldest first
 }
 
-// Admits reports whether a client is on this machine or on the host of a replica.
+// Admits reports whether a client is on this machine or on the host of a listed replica, a member or a former member.
 func (h *replicaHosts) Admits(ip netip.Addr) bool {
-	if ip = ip.Unmap().WithZone(""); ip.IsLoopback() || slices.Contains(h.addresses(), ip) {
+	ip = ip.Unmap().WithZone("")
+	if h.isCurrent(ip) || h.isKnown(ip) {
 		return true
 	}
 	h.refused.Fire()
@@ -54,13 +63,42 @@ func (h *replicaHosts) Admits(ip netip.Addr) bool {
 	return false
 }
 
+// Former reports whether an admitted client is on a host that is neither listed nor a member's.
+func (h *replicaHosts) Former(ip netip.Addr) bool {
+	if h.isCurrent(ip.Unmap().WithZone("")) {
+		return false
+	}
+	h.refused.Fire() // a replica may have moved back
+	return true
+}
+
+func (h *replicaHosts) isCurrent(ip netip.Addr) bool {
+	return ip.IsLoopback() || slices.Contains(h.addresses(), ip)
+}
+
+func (h *replicaHosts) isKnown(ip netip.Addr) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Contains(h.known, ip)
+}
+
+// addresses returns the hosts to which the whole peer port is open.
 func (h *replicaHosts) addresses() []netip.Addr {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.Concat(slices.Collect(maps.Values(h.byEntry))...)
+	all := slices.Clone(h.members)
+	for _, listed := range h.byEntry {
+		all = append(all, listed...)
+	}
+	for _, voters := range h.named {
+		if voters.applied > h.applied {
+			all = append(all, voters.hosts...)
+		}
+	}
+	return all
 }
 
-// Ranges returns the other hosts that are admitted now.
+// Ranges returns the other hosts that are admitted now, without the former ones.
 func (h *replicaHosts) Ranges() (all []netip.Prefix) {
 	for _, ip := range slices.Compact(slices.SortedFunc(slices.Values(h.addresses()), netip.Addr.Compare)) {
 		if !ip.IsLoopback() {
@@ -72,23 +110,32 @@ func (h *replicaHosts) Ranges() (all []netip.Prefix) {
 
 // learn records that an entry of the join list leads to address. If the lookup fails, the earlier result stays valid.
 func (h *replicaHosts) learn(ctx context.Context, entry, address string) {
-	host, _, _ := net.SplitHostPort(address)
-	ips, err := resolve.IP(ctx, host)
-	if err != nil {
-		h.log.Debug("cannot resolve the host of a replica", "host", host, "error", err)
+	ips := h.lookUp(ctx, address)
+	if len(ips) == 0 {
 		return
-	}
-	for i := range ips {
-		ips[i] = ips[i].Unmap().WithZone("")
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.byEntry[entry] = ips
 }
 
+// lookUp returns the IP addresses of a host:port, or nil.
+func (h *replicaHosts) lookUp(ctx context.Context, address string) []netip.Addr {
+	host, _, _ := net.SplitHostPort(address)
+	ips, err := resolve.IP(ctx, host)
+	if err != nil {
+		h.log.Debug("cannot resolve the host of a replica", "host", host, "error", err)
+		return nil
+	}
+	for i := range ips {
+		ips[i] = ips[i].Unmap().WithZone("")
+	}
+	return ips
+}
+
 // newReplicaHosts resolves the entries of a join list that are addresses. The others need the Ice locator.
 func newReplicaHosts(join []string, log hclog.Logger) *replicaHosts {
-	h := &replicaHosts{log: log, byEntry: map[string][]netip.Addr{}}
+	h := &replicaHosts{log: log, byEntry: map[string][]netip.Addr{}, named: map[string]namedVoters{}}
 	ctx, cancel := context.WithTimeout(context.Background(), lookUpTimeout)
 	defer cancel()
 	var all sync.WaitGroup
@@ -103,9 +150,11 @@ func newReplicaHosts(join []string, log hclog.Logger) *replicaHosts {
 	return h
 }
 
-// track looks each replica up again after a refusal, at most once a second. A replica that was refused
-// because its address is new gets through when it retries.
-func (h *replicaHosts) track(ctx context.Context, join []string, locate func(context.Context, string) ([]string, error)) {
+// track looks each replica up again after a refusal, at most once a second, and asks it for the voters. A replica that was
+// refused because its address is new gets through when it retries.
+func (h *replicaHosts) track(ctx context.Context, node *cluster.Node, join []string,
+	locate func(context.Context, string) ([]string, error),
+) {
 	var all sync.WaitGroup
 	for _, entry := range join {
 		all.Go(func() {
@@ -114,12 +163,16 @@ func (h *replicaHosts) track(ctx context.Context, join []string, locate func(con
 					// Only on demand, because the lookup makes IceGrid start that server. locate records the result.
 					wake.On(ctx, refused)
 					refused = h.refused.Next()
-					_, _ = locate(ctx, entry)
+					found, _ := locate(ctx, entry) // the next refusal repeats a failed lookup
+					for _, address := range found {
+						h.askForVoters(ctx, node, entry, address)
+					}
 					continue
 				}
 				wake.After(ctx, replicaNamesExpire, refused)
 				refused = h.refused.Next()
 				h.learn(ctx, entry, entry)
+				h.askForVoters(ctx, node, entry, entry)
 			}
 		})
 	}

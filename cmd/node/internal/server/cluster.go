@@ -9,7 +9,6 @@ import (
 	"floe/cluster"
 	"floe/cluster/logstore"
 	"floe/cluster/presence"
-	"floe/cmd/node/internal/server/handover"
 	"floe/transport/wire"
 )
 
@@ -70,6 +69,7 @@ func (n *Node) openPort() error {
 	if o.admitsOnlyReplicas() {
 		o.replicaHosts = o.Hooks.PeerHosts(n.log.Named("access"))
 		config.Admit = o.replicaHosts.Admits
+		config.CallsOnly = o.replicaHosts.Former
 	}
 	config.Admit = n.admitPeers(config.Admit)
 	port, err := wire.Listen(config)
@@ -86,6 +86,9 @@ func (n *Node) network() cluster.Network {
 	network := cluster.Network{Raft: n.port.RaftLayer(), Caller: n.port.Client(), Server: n.port, Address: n.port.Advertised()}
 	if !o.peerIceSSL() || o.GossipKey != nil { // IceSSL cannot protect datagrams
 		network.Gossip = n.port.GossipTransport()
+	}
+	if o.replicaHosts != nil {
+		network.Server = formerHostFilter{n.port, o.replicaHosts.Former}
 	}
 	if o.Hooks.Resolve != nil {
 		network.Caller = resolvingCaller{n.port.Client(), o.Hooks.Resolve}
@@ -122,7 +125,7 @@ func (n *Node) openCluster() error {
 		GossipKey:         o.GossipKey,
 		Program:           n.options.Version,
 		Log:               n.log,
-		FormerMemberCalls: append(handover.FormerMemberCalls(), "rtg.resign"),
+		FormerMemberCalls: formerMemberCalls(),
 		OnCondition:       n.standing.changed.Fire,
 		RewordProblem:     o.Hooks.RewordProblem,
 	})

@@ -40,7 +40,9 @@ type Hooks struct {
 // Hosts is a set of hosts that may change.
 type Hosts interface {
 	Admits(ip netip.Addr) bool
-	// Ranges returns the other machines that are admitted now.
+	// Former reports whether a host is admitted only because a member once ran on it.
+	Former(ip netip.Addr) bool
+	// Ranges returns the other machines that are admitted now, without the former ones.
 	Ranges() []netip.Prefix
 }
 
