@@ -1,19 +1,21 @@
 package main
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"time"
 )
 
-// maxQueueDelay is the length of a bottleneck's queue. Routers commonly buffer 100 to 250 ms. With a shorter
+// maxQueueDelay is the default length of a bottleneck's queue. Routers commonly buffer 100 to 250 ms. With a shorter
 // queue, TCP is still repairing the losses of its slow start when a measurement begins.
 const maxQueueDelay = 200 * time.Millisecond
 
 // bottleneck is one direction of the delay line: a queue that sends at a fixed rate, and drops packets while it is full.
 type bottleneck struct {
-	rate   int       // bytes per second; 0 means unlimited
-	idleAt time.Time // when the last queued packet will have been sent
+	rate   int           // bytes per second; 0 means unlimited
+	queue  time.Duration // 0 means maxQueueDelay
+	idleAt time.Time     // when the last queued packet will have been sent
 }
 
 // admit queues a packet and returns when it will have been sent, or reports false if it is dropped.
@@ -22,7 +24,7 @@ func (b *bottleneck) admit(now time.Time, size int) (sent time.Time, ok bool) {
 		return now, true
 	}
 	wait := max(b.idleAt.Sub(now), 0)
-	if wait >= maxQueueDelay {
+	if wait >= cmp.Or(b.queue, maxQueueDelay) {
 		return time.Time{}, false
 	}
 	b.idleAt = now.Add(wait + time.Duration(size)*time.Second/time.Duration(b.rate))
@@ -46,6 +48,8 @@ const (
 	clientPort
 	publishPort
 	subscriberPort
+	natsPort
+	bulkPort
 )
 
 func (s site) String() string { return [...]string{"east", "west"}[s] }

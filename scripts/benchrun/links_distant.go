@@ -10,17 +10,12 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// distantSubscriber is a subscriber in the west of a node in the east, without a link.
-type distantSubscriber struct {
-	mode    string
-	durable bool
-}
-
-func (d distantSubscriber) measure(ctx context.Context, r *lineRun) (sample, error) {
-	if err := r.newNode(east).startWithTopics(ctx, d.durable); err != nil {
+// measureDistantSubscriber measures a durable subscriber in the west of a node in the east, without a link.
+func measureDistantSubscriber(ctx context.Context, r *lineRun) (sample, error) {
+	if err := r.newNode(east).startWithTopics(ctx, true); err != nil {
 		return nil, err
 	}
-	subscriber, err := r.subscribe(ctx, east, busyTopic, d.mode,
+	subscriber, err := r.subscribe(ctx, east, busyTopic, "oneway",
 		"--endpoints", west.endpoint(nearIP, subscriberPort), "--published", west.endpoint(farIP, subscriberPort))
 	if err != nil {
 		return nil, err
@@ -51,7 +46,7 @@ func measureHandOver(ctx context.Context, r *lineRun) (sample, error) {
 	if err := await(ctx, giver.child, hasJoined, giver.httpAddress()); err != nil {
 		return nil, err
 	}
-	count := int(16e6*r.length.Seconds()) / r.size
+	count := int(16e6*r.length.Seconds()/linkSeconds) / r.size
 	if _, err := r.publishAll(ctx, 0, count); err != nil {
 		return nil, err
 	}

@@ -3,14 +3,16 @@ package main
 import (
 	"context"
 	"errors"
-	"time"
+	"fmt"
+	"os"
+	"path/filepath"
 )
 
 // linkVariant is a way to link two floe clusters.
 type linkVariant string
 
 const (
-	plainLink      linkVariant = "floe, plain"
+	plainLink      linkVariant = "floe"
 	tlsLink        linkVariant = "floe, TLS"
 	oneAddressLink linkVariant = "floe, one address"
 	durableLink    linkVariant = "floe, durable"
@@ -19,8 +21,8 @@ const (
 // unroutedIP has no route in the line's namespace, like the address of a node behind NAT.
 const unroutedIP = "10.0.1.1"
 
-// link starts a cluster at each site, and links the topics from east to west. It returns the receiving node.
-func (v linkVariant) link(ctx context.Context, r *lineRun, topics ...string) (*siteNode, error) {
+// link starts a cluster at each site, and links the topics from east to west.
+func (v linkVariant) link(ctx context.Context, r *lineRun) error {
 	advertise := r.remoteIP()
 	if v == oneAddressLink {
 		advertise = unroutedIP
@@ -28,62 +30,49 @@ func (v linkVariant) link(ctx context.Context, r *lineRun, topics ...string) (*s
 	from, to := r.newNode(east), r.newNode(west, "--advertise", advertise)
 	if v == tlsLink {
 		if err := errors.Join(from.enableTLS(ctx), to.enableTLS(ctx)); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if err := errors.Join(from.startWithTopics(ctx, v == durableLink), to.startWithTopics(ctx, v == durableLink)); err != nil {
-		return nil, err
+		return err
 	}
 	if err := from.command(ctx, "clusters", "add", "west", west.address(r.remoteIP(), peerPort)); err != nil {
-		return nil, err
+		return err
 	}
-	for _, topic := range topics {
-		if err := from.command(ctx, "link", topic, "west/"+topic); err != nil {
-			return nil, err
-		}
+	var script []byte
+	for _, topic := range r.allTopics() {
+		script = fmt.Appendf(script, "link %s west/%[1]s\n", topic)
 	}
-	return to, nil
+	path := filepath.Join(r.dir, "links.txt")
+	if err := os.WriteFile(path, script, 0o666); err != nil {
+		return err
+	}
+	return from.command(ctx, "apply", path, "--timeout", "2m")
 }
 
 func (v linkVariant) measureStream(ctx context.Context, r *lineRun) (sample, error) {
-	if _, err := v.link(ctx, r, busyTopic); err != nil {
+	if err := v.link(ctx, r); err != nil {
 		return nil, err
 	}
 	return r.measureLink(ctx)
 }
 
-// measureDrain builds a backlog while the receiving node is down. It is too large to drain during the measurement.
-func (v linkVariant) measureDrain(ctx context.Context, r *lineRun) (sample, error) {
-	to, err := v.link(ctx, r, busyTopic)
-	if err != nil {
+func measureLinksWithNATS(ctx context.Context, r *lineRun) (sample, error) {
+	if err := plainLink.link(ctx, r); err != nil {
 		return nil, err
 	}
-	subscriber, err := r.subscribe(ctx, west, busyTopic, "oneway")
-	if err != nil {
-		return nil, err
-	}
-	if err := to.kill(); err != nil {
-		return nil, err
-	}
-	backlog := r.offeredRate() * (r.warmUp + r.length + time.Second).Seconds()
-	if _, err := r.publishAll(ctx, 0, int(backlog)); err != nil {
-		return nil, err
-	}
-	if err := to.start(ctx); err != nil {
-		return nil, err
-	}
-	return r.steadyState(ctx, subscriber.nextLap)
+	return r.measureNATS(ctx)
 }
 
-// measureQuietLink measures the latency of one link, and the rate of a saturated link at the same time.
+// measureQuietLink measures the latency of one link, and the rate of the saturated links at the same time.
 func measureQuietLink(ctx context.Context, r *lineRun) (sample, error) {
-	if _, err := plainLink.link(ctx, r, busyTopic, quietTopic); err != nil {
+	if err := plainLink.link(ctx, r); err != nil {
 		return nil, err
 	}
-	const quietRate = 50
-	r.length *= 2 // enough events for a p99
-	busy, errBusy := r.startStream(ctx, busyTopic, r.offeredRate())
-	quiet, errQuiet := r.startStream(ctx, quietTopic, quietRate)
+	const quietSize = 64
+	quietRate := min(50, float64(r.line.rate)/8000)
+	quiet, errQuiet := r.startNATSStream(ctx, []string{quietTopic}, quietSize, quietRate)
+	busy, errBusy := r.startNATSStream(ctx, r.busyTopics(), r.size, max(r.offeredRate(), pacedRate))
 	if err := errors.Join(errBusy, errQuiet); err != nil {
 		return nil, err
 	}

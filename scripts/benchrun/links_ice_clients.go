@@ -6,8 +6,12 @@ import (
 	"time"
 )
 
-// busyTopic exists at both sites, and carries a row's events. quietTopic has the second link, if there is one.
-const busyTopic, quietTopic = "busy", "quiet"
+// These topics exist at both sites.
+const (
+	busyTopic  = "busy" // carries a row's events
+	quietTopic = "quiet"
+	probeTopic = "probe" // shows that the sites are connected
+)
 
 // publishBatchBytes is the payload of a publisher's batch. Batches leave more of the machine to the servers.
 const publishBatchBytes = 16 << 10

@@ -49,7 +49,6 @@ func measureStormStream(ctx context.Context, r *lineRun) (sample, error) {
 }
 
 func measureFloeToStorm(ctx context.Context, r *lineRun) (sample, error) {
-	r.warmUp = 3 * time.Second // with one message in flight, its size and TCP's window grow slowly
 	from := r.newNode(east, "--link-message-size-max", fmt.Sprint(stormMessageLimit))
 	if err := errors.Join(from.startWithTopics(ctx, false), r.linkToStorm(ctx)); err != nil {
 		return nil, err
@@ -71,7 +70,7 @@ func measureLosslessStorm(ctx context.Context, r *lineRun) (sample, error) {
 	received := 0
 	for _, megabytes := range []float64{1, 2, 3, 3.5, 4, 4.5, 5, 5.5, 6, 7, 8} {
 		rate := megabytes * 1e6 / float64(r.size)
-		count := int(rate * r.length.Seconds())
+		count := int(rate * r.length.Seconds() / linkSeconds)
 		seconds, err := r.publishAll(ctx, rate, count)
 		if err != nil {
 			return nil, err

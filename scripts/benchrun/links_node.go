@@ -33,10 +33,13 @@ func (n *siteNode) start(ctx context.Context) (err error) {
 	config := nodeConfig{
 		id: name, dir: filepath.Join(n.run.dir, name), ip: nearIP, http: n.httpAddress(), rmrTopics: "off", rtg: "off",
 		peer: n.site.address(nearIP, peerPort), ice: n.site.address(nearIP, clientPort), rmr: n.site.address(nearIP, publishPort),
+		nats: n.site.address(nearIP, natsPort),
 	}
 	flags := []string{"--log-level", "warn", "--allow-from", "10.0.0.0/24"}
 	if n.tlsFlags == nil {
 		flags = append(flags, "--insecure=peer")
+	} else {
+		config.nats = "" // its clients would need certificates
 	}
 	command := config.floeCommand(n.run.floePath, slices.Concat(flags, n.tlsFlags, n.flags)...)
 	if n.child, err = n.run.start(command[0], command[1:]...); err != nil {
@@ -55,7 +58,7 @@ func (n *siteNode) startWithTopics(ctx context.Context, durable bool) error {
 	if err := n.start(ctx); err != nil {
 		return err
 	}
-	if err := n.command(ctx, "create", busyTopic, quietTopic); err != nil || !durable {
+	if err := n.command(ctx, append([]string{"create"}, n.run.allTopics()...)...); err != nil || !durable {
 		return err
 	}
 	return n.command(ctx, "policy", "set", busyTopic, "--durable")

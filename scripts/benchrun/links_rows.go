@@ -13,7 +13,8 @@ const linksSuite = "links"
 func init() {
 	suites[linksSuite] = suite{
 		usage: `scripts/bench links: two sites 80 ms apart, beside a TCP connection, IceStorm and nats-server; needs root
-  --baseline pairs only the rows without delay. A target that refers to other rows needs one of them in the run
+  Rows warm up and measure for five times --seconds each. --baseline pairs only floe's rows without delay.
+  A target that refers to other rows needs one of them in the run
 `,
 		rows:    linksRows,
 		prepare: (*bench).prepareLinks,
@@ -35,110 +36,138 @@ const (
 	payloadRate metric = "payload, MB/s"
 	p50Millis   metric = "median latency, ms"
 	p99Millis   metric = "p99 latency, ms"
-	besideRate  metric = "saturated link, MB/s"
+	besideRate  metric = "saturated links, MB/s"
+)
+
+const (
+	siteRoundTrip          = 80 * time.Millisecond
+	deepQueue              = 600 * time.Millisecond
+	smallEvent, largeEvent = 256, 4096
 )
 
 var (
-	ratedLine     = delayLine{roundTrip: 80 * time.Millisecond, rate: 8_000_000}
-	unlimitedLine = delayLine{roundTrip: ratedLine.roundTrip}
-
-	linkSizes    = []int{256, 4096}
-	linkVariants = []linkVariant{plainLink, tlsLink, oneAddressLink, durableLink}
+	cleanLine  = delayLine{roundTrip: siteRoundTrip, rate: 8e6}
+	slowLine   = delayLine{roundTrip: siteRoundTrip, rate: 16e3, queue: deepQueue, cubic: true}
+	linkCounts = []int{1, 16}
 
 	lineMetrics      = []metric{payloadRate, delivered, loss}
-	noDelayTable     = &table{title: "Links without delay", metrics: lineMetrics}
-	ratedTable       = &table{title: "Links at 80 ms and 8 MB/s", metrics: lineMetrics}
-	linkDrainTable   = &table{title: "Draining a link after an outage", metrics: lineMetrics}
-	unlimitedTable   = &table{title: "Links at 80 ms without a rate", metrics: lineMetrics}
+	cleanTable       = &table{title: "Links on a clean line", metrics: lineMetrics}
+	poorTable        = &table{title: "Links on poor lines", metrics: []metric{payloadRate, loss}}
+	fullSpeedTable   = &table{title: "Links at full speed", metrics: lineMetrics}
 	linkLatencyTable = &table{title: "Link latency at 200 events a second", metrics: []metric{p50Millis, p99Millis, loss}}
-	quietLinkTable   = &table{title: "A quiet link beside a saturated one", metrics: []metric{p50Millis, p99Millis, besideRate}}
+	quietLinkTable   = &table{title: "A quiet link beside saturated ones", metrics: []metric{p50Millis, p99Millis, besideRate}}
 	distantTable     = &table{title: "Other traffic at 80 ms and 8 MB/s", metrics: lineMetrics}
 )
 
-// rowGroup makes the rows of one table. Their names start with its prefix.
+// rowGroup makes the rows of one line. Their names start with its prefix.
 type rowGroup struct {
 	prefix string
 	table  *table
-	line   delayLine
-	paced  bool
+	lineLoad
 }
 
-var (
-	noDelayGroup   = rowGroup{prefix: "no delay", table: noDelayTable}
-	ratedGroup     = rowGroup{prefix: "line", table: ratedTable, line: ratedLine}
-	drainGroup     = rowGroup{prefix: "drain", table: linkDrainTable, line: ratedLine}
-	unlimitedGroup = rowGroup{prefix: "no rate", table: unlimitedTable, line: unlimitedLine}
-	latencyGroup   = rowGroup{prefix: "latency", table: linkLatencyTable, line: ratedLine, paced: true}
-	quietGroup     = rowGroup{prefix: "quiet", table: quietLinkTable, line: ratedLine}
-	distantGroup   = rowGroup{prefix: "distant", table: distantTable, line: ratedLine}
-)
-
-func (g rowGroup) name(subject string, size int) string {
-	return fmt.Sprintf("%s: %s, %s", g.prefix, subject, sizeText(size))
+func (g rowGroup) withLinks(n int) rowGroup {
+	g.links = n
+	return g
 }
 
 func (g rowGroup) row(subject string, size int, measure lineMeasurement, targets ...target) row {
+	if g.links > 1 {
+		subject += fmt.Sprintf(", %d topics", g.links)
+	}
+	g.size = size
+	g.measure = measure
 	return row{
-		name: g.name(subject, size), table: g.table, targets: targets, unpaired: g != noDelayGroup,
-		short:  size == 4096 && (g == ratedGroup || g == distantGroup || subject == string(plainLink)),
-		runner: lineLoad{line: g.line, size: size, paced: g.paced, measure: measure},
+		name: fmt.Sprintf("%s: %s, %s", g.prefix, subject, sizeText(size)), table: g.table, targets: targets, unpaired: true,
+		short: g.table == cleanTable && size == largeEvent, runner: g.lineLoad,
 	}
 }
 
-func (g rowGroup) bareRow() row { return g.row("bare TCP", 4096, measureBareTCP) }
+func (g rowGroup) bareRow() row { return g.row("bare TCP", largeEvent, measureBareTCP) }
 
-// fillTargets returns the targets of a link that must fill the group's line.
-func (g rowGroup) fillTargets(v linkVariant, size int) []target {
-	of := []string{g.bareRow().name, noDelayGroup.name(string(v), size)}
-	return []target{{metric: payloadRate, atLeast: true, limit: 0.8, of: of}, noLoss}
+// shareOf is the target of carrying at least that share of another row's payload.
+func shareOf(share float64, other row) target {
+	return target{metric: payloadRate, atLeast: true, limit: share, of: []string{other.name}}
+}
+
+// besideTCP returns the rows of one TCP connection, and of links that should carry a share of its payload.
+func (g rowGroup) besideTCP(share float64, counts ...int) []row {
+	rows := []row{g.bareRow()}
+	for _, n := range counts {
+		rows = append(rows, g.withLinks(n).row("floe", largeEvent, measureLinksWithNATS, shareOf(share, rows[0]), noLoss))
+	}
+	return rows
 }
 
 // linksRows returns the rows, each after the rows that its targets refer to.
-func linksRows(o *options) []row {
-	var noDelay, drain []row
-	rated, unlimited := []row{ratedGroup.bareRow()}, []row{unlimitedGroup.bareRow()}
-	noDelayTargets := []target{noLoss}
-	if o.baseline != "" {
-		noDelayTargets = append(noDelayTargets, target{metric: payloadRate, ratio: true, atLeast: true, limit: 0.95})
+func linksRows(*options) []row {
+	return slices.Concat(cleanLineRows(), poorLineRows(), fullSpeedRows(), linkLatencyRows(), distantRows())
+}
+
+func cleanLineRows() []row {
+	g := rowGroup{"line", cleanTable, lineLoad{line: cleanLine}}
+	rows := g.besideTCP(0.9, 1, 16, 300)
+	fills := shareOf(0.9, rows[0])
+	for _, v := range []linkVariant{tlsLink, oneAddressLink, durableLink} {
+		rows = append(rows, g.row(string(v), largeEvent, v.measureStream, fills, noLoss))
 	}
-	for _, size := range linkSizes {
-		for _, v := range linkVariants {
-			name := string(v)
-			noDelay = append(noDelay, noDelayGroup.row(name, size, v.measureStream, noDelayTargets...))
-			rated = append(rated, ratedGroup.row(name, size, v.measureStream, ratedGroup.fillTargets(v, size)...))
-			drain = append(drain, drainGroup.row(name, size, v.measureDrain, ratedGroup.fillTargets(v, size)...))
-			unlimited = append(unlimited, unlimitedGroup.row(name, size, v.measureStream, unlimitedGroup.fillTargets(v, size)...))
+	storm := g.row("IceStorm's best without loss", smallEvent, measureLosslessStorm)
+	return append(rows,
+		g.row("floe", smallEvent, measureLinksWithNATS, fills, noLoss),
+		g.row(natsPeer, smallEvent, measureGateway),
+		storm,
+		g.row("floe to IceStorm", smallEvent, measureFloeToStorm, shareOf(1, storm), noLoss))
+}
+
+func poorLineRows() []row {
+	group := func(prefix string, line delayLine, bulkTo ...site) rowGroup {
+		return rowGroup{prefix, poorTable, lineLoad{line: line, bulkTo: bulkTo}}
+	}
+	lossy := group("1 % loss", delayLine{roundTrip: siteRoundTrip, rate: 4e6, loss: 0.01})
+	jittery := group("jitter", delayLine{roundTrip: siteRoundTrip, rate: 4e6, jitter: 25 * time.Millisecond})
+	shared := group("upload", delayLine{roundTrip: siteRoundTrip, rate: 2e6, queue: deepQueue, cubic: true}, west)
+	wayBack := group("way back", delayLine{roundTrip: siteRoundTrip, rate: 4e6, backRate: 5e5, cubic: true}, east)
+	far := group("1.5 s", delayLine{roundTrip: 1500 * time.Millisecond, rate: 5e5})
+	far.longer = 3
+	return slices.Concat(lossy.besideTCP(0.85, linkCounts...), jittery.besideTCP(0.85, linkCounts...),
+		shared.besideTCP(0.85, linkCounts...), wayBack.besideTCP(0.7, linkCounts...),
+		[]row{far.withLinks(16).row("floe", largeEvent, measureLinksWithNATS, noLoss)})
+}
+
+func fullSpeedRows() (rows []row) {
+	noDelay := rowGroup{"no delay", fullSpeedTable, lineLoad{}}
+	noRate := rowGroup{"no rate", fullSpeedTable, lineLoad{line: delayLine{roundTrip: siteRoundTrip}}}
+	for _, g := range []rowGroup{noDelay, noDelay.withLinks(16), noRate} {
+		for _, size := range []int{smallEvent, largeEvent} {
+			gateway := g.row(natsPeer, size, measureGateway)
+			links := g.row("floe", size, measureLinksWithNATS, shareOf(1, gateway), noLoss)
+			links.unpaired = g.line.roundTrip > 0
+			rows = append(rows, gateway, links)
 		}
-		storm := ratedGroup.row("IceStorm's best without loss", size, measureLosslessStorm)
-		asStorm := target{metric: payloadRate, atLeast: true, limit: 1, of: []string{storm.name}}
-		rated = append(rated, ratedGroup.row(natsPeer, size, measureGateway), storm,
-			ratedGroup.row("floe to IceStorm", size, measureFloeToStorm, asStorm, noLoss))
-		unlimited = append(unlimited, unlimitedGroup.row(natsPeer, size, measureGateway))
 	}
-	return slices.Concat(noDelay, rated, drain, unlimited, linkLatencyRows(), distantRows())
+	return rows
 }
 
 func linkLatencyRows() []row {
-	var latency, quiet []row
-	roundTrip := milliseconds(ratedLine.roundTrip)
-	for _, size := range linkSizes {
-		storm := latencyGroup.row("IceStorm", size, measureStormStream)
-		latency = append(latency, storm, latencyGroup.row(natsPeer, size, measureGateway),
-			latencyGroup.row(string(plainLink), size, plainLink.measureStream, noLoss,
-				target{metric: p50Millis, limit: roundTrip/2 + 10}, target{metric: p50Millis, limit: 1, of: []string{storm.name}}))
-		quiet = append(quiet,
-			quietGroup.row(string(plainLink), size, measureQuietLink, target{metric: p99Millis, limit: 3 * roundTrip}))
+	paced := rowGroup{"latency", linkLatencyTable, lineLoad{line: cleanLine, paced: true}}
+	quiet := rowGroup{"quiet", quietLinkTable, lineLoad{line: cleanLine}}
+	slow := rowGroup{"quiet at 128 kbit/s", quietLinkTable, lineLoad{line: slowLine, links: 16, longer: 2}}
+	roundTrip := milliseconds(siteRoundTrip)
+	prompt := target{metric: p50Millis, limit: 3 * roundTrip}
+	return []row{
+		paced.row("IceStorm", smallEvent, measureStormStream),
+		paced.row("floe", smallEvent, plainLink.measureStream, noLoss, target{metric: p50Millis, limit: roundTrip/2 + 10}),
+		quiet.row("floe", largeEvent, measureQuietLink, prompt),
+		quiet.withLinks(16).row("floe", largeEvent, measureQuietLink, prompt),
+		slow.row("floe", largeEvent, measureQuietLink, target{metric: p50Millis, limit: 6000}),
 	}
-	return slices.Concat([]row{latencyGroup.bareRow()}, latency, quiet)
 }
 
 func distantRows() []row {
-	const size = 4096
+	g := rowGroup{"distant", distantTable, lineLoad{line: cleanLine}}
 	return []row{
-		distantGroup.row("twoway subscriber", size, distantSubscriber{mode: "twoway"}.measure, noLoss),
-		distantGroup.row("ordered subscriber", size, distantSubscriber{mode: "ordered"}.measure, noLoss),
-		distantGroup.row("durable oneway subscriber", size, distantSubscriber{mode: "oneway", durable: true}.measure, noLoss),
-		distantGroup.row("hand-over", size, measureHandOver, noLoss),
-		distantGroup.row("RMR relay", size, measureDistantRelay, noLoss),
+		g.row("durable oneway subscriber", largeEvent, measureDistantSubscriber, noLoss),
+		g.row("hand-over", largeEvent, measureHandOver, noLoss),
+		g.row("RMR relay", largeEvent, measureDistantRelay, noLoss),
 	}
 }

@@ -14,13 +14,18 @@ const (
 	pacedRate = 200
 	// overload is the factor by which a saturating publisher exceeds the line's rate.
 	overload = 1.1
+	// linkSeconds multiplies --seconds for both the warm-up and the measurement, because TCP needs many round trips to settle.
+	linkSeconds = 5
 )
 
 // lineLoad is a workload between two sites.
 type lineLoad struct {
 	line    delayLine
-	size    int  // bytes of an event's payload
-	paced   bool // publish at pacedRate instead of saturating the line
+	size    int    // bytes of an event's payload
+	paced   bool   // publish at pacedRate instead of saturating the line
+	links   int    // the number of busy topics; 0 means 1
+	bulkTo  []site // the destinations of other traffic
+	longer  int    // multiplies the warm-up and the measurement, unless it is 0
 	measure lineMeasurement
 }
 
@@ -38,10 +43,8 @@ type lineRun struct {
 }
 
 func (l lineLoad) run(ctx context.Context, b *bench, _ system) (s sample, err error) {
-	r := &lineRun{lineLoad: l, floePath: b.floePath, warmUp: 1200 * time.Millisecond, length: secondsToDuration(b.seconds)}
-	if l.line.roundTrip == 0 {
-		r.warmUp = 300 * time.Millisecond // no window has to grow
-	}
+	length := secondsToDuration(b.seconds * linkSeconds * float64(max(1, l.longer)))
+	r := &lineRun{lineLoad: l, floePath: b.floePath, warmUp: length, length: length}
 	if r.dir, err = os.MkdirTemp(b.temp, "data"); err != nil {
 		return nil, err
 	}
@@ -78,6 +81,17 @@ func (r *lineRun) remoteIP() string {
 	return farIP
 }
 
+// busyTopics returns the topics that share the row's load.
+func (r *lineRun) busyTopics() []string {
+	all := []string{busyTopic}
+	for i := 1; i < r.links; i++ {
+		all = append(all, fmt.Sprint(busyTopic, i))
+	}
+	return all
+}
+
+func (r *lineRun) allTopics() []string { return append(r.busyTopics(), quietTopic, probeTopic) }
+
 // offeredRate returns the events per second to publish, or 0 for full speed.
 func (r *lineRun) offeredRate() float64 {
 	if r.paced {
@@ -99,6 +113,11 @@ type lapTimer func(context.Context) (lap, error)
 
 // steadyState measures what a subscriber receives after the warm-up.
 func (r *lineRun) steadyState(ctx context.Context, next lapTimer) (sample, error) {
+	for _, to := range r.bulkTo {
+		if err := r.startBulk(to); err != nil {
+			return nil, err
+		}
+	}
 	var laps []lap
 	for _, pause := range []time.Duration{0, r.warmUp, r.length} {
 		if err := sleep(ctx, pause); err != nil {

@@ -18,24 +18,31 @@ const stampSize = 16
 // stampedStream sends and counts the messages of the rows that have no Ice clients.
 type stampedStream struct {
 	begin time.Time
+	rate  float64 // per second, or 0 for full speed
 
 	mu        sync.Mutex
 	received  uint64
+	due       []uint64        // for each lane, how many messages were sent up to the last that arrived
 	latencies []time.Duration // since the previous lap
 	waiting   chan lap        // not nil while a lap is requested
 }
 
-// publish sends the message at a rate per second, or at full speed for 0, until send fails or ctx is done.
-func (s *stampedStream) publish(ctx context.Context, message []byte, rate float64, send func([]byte) error) {
+// newStampedStream returns a stream whose messages take the lanes in turn. Only each lane has to keep their order.
+func newStampedStream(lanes int, rate float64) *stampedStream {
+	return &stampedStream{begin: time.Now(), rate: rate, due: make([]uint64, lanes)}
+}
+
+// publish sends copies of the message until send fails or ctx is done.
+func (s *stampedStream) publish(ctx context.Context, message []byte, send func(lane int, message []byte) error) {
 	stamp := message[len(message)-stampSize:]
 	start := time.Now()
-	for number := uint64(1); ctx.Err() == nil; number++ {
-		if rate > 0 {
-			time.Sleep(time.Until(start.Add(secondsToDuration(float64(number) / rate))))
+	for number := uint64(0); ctx.Err() == nil; number++ {
+		if s.rate > 0 {
+			time.Sleep(time.Until(start.Add(secondsToDuration(float64(number) / s.rate))))
 		}
 		binary.BigEndian.PutUint64(stamp, number)
 		binary.BigEndian.PutUint64(stamp[8:], uint64(time.Since(s.begin)))
-		if send(message) != nil {
+		if send(int(number)%len(s.due), message) != nil {
 			return // nextLap reports that nothing arrives
 		}
 	}
@@ -47,13 +54,22 @@ func (s *stampedStream) receive(message []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.received++
+	number, lanes := binary.BigEndian.Uint64(stamp), uint64(len(s.due))
+	s.due[number%lanes] = number/lanes + 1
+	if s.rate == 0 { // sorting millions would disturb the measurement
+		s.latencies = s.latencies[:0]
+	}
 	s.latencies = append(s.latencies, now-time.Duration(binary.BigEndian.Uint64(stamp[8:])))
 	if s.waiting == nil {
 		return
 	}
+	var due uint64
+	for _, n := range s.due {
+		due += n
+	}
 	slices.Sort(s.latencies)
 	s.waiting <- lap{
-		events: float64(s.received), missing: float64(binary.BigEndian.Uint64(stamp) - s.received), seconds: now.Seconds(),
+		events: float64(s.received), missing: float64(due - s.received), seconds: now.Seconds(),
 		p50: milliseconds(s.latencies[len(s.latencies)/2]), p99: milliseconds(s.latencies[len(s.latencies)*99/100]),
 	}
 	s.waiting = nil
@@ -109,15 +125,11 @@ func (r *lineRun) measureTCP(ctx context.Context, address string, message []byte
 		return nil, err
 	}
 	defer conn.Close()
-	var out io.Writer = conn
-	if r.offeredRate() == 0 {
-		out = bufio.NewWriterSize(conn, writeSize) // a system call for each message would be the limit
-	}
-	stream := &stampedStream{begin: time.Now()}
+	stream := newStampedStream(1, r.offeredRate())
 	clients.Go(func() { stream.receiveFrom(ctx, l, len(message)) })
 	clients.Go(func() {
-		stream.publish(ctx, message, r.offeredRate(), func(b []byte) error {
-			_, err := out.Write(b)
+		stream.publish(ctx, message, func(_ int, b []byte) error {
+			_, err := conn.Write(b)
 			return err
 		})
 	})
