@@ -61,6 +61,17 @@ func (c *conn) hostUnresponsive(now time.Time) bool {
 	return unackedFor >= timeout || unackedFor >= failOverAfter && c.canRetryAll()
 }
 
+// sinceSending returns how long ago TCP was last seen to work on a request. No reply is due before that has arrived.
+func (c *conn) sinceSending(now time.Time) time.Duration {
+	const heartbeatSize = 100                // at most, with TLS
+	unacked, _ := c.unacked.socket.Unacked() // zero if unavailable
+	state, _ := c.unacked.socket.Info()
+	if unacked > heartbeatSize {
+		c.lastSending = now.Add(-state.SinceSend)
+	}
+	return now.Sub(c.lastSending)
+}
+
 // canRetryAll reports whether the connection can be dropped without losing events. That is so if it carries only
 // fail-fast calls and links to floe clusters, which detect duplicates.
 func (c *conn) canRetryAll() bool {

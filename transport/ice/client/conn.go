@@ -33,12 +33,12 @@ type conn struct {
 
 	// writeMu is held by the current writer: either the connection's own goroutine, which may block, or a caller of
 	// Flush, which never blocks.
-	writeMu     sync.Mutex
-	direct      *socket.Conn // for non-blocking writes; if nil, only the connection's goroutine writes
-	partial     *batch       // the batch that Flush could not write completely, or nil
-	partialSent int          // number of bytes of partial that are already written
-	recent      throughput
-	discards    bool // see discardAtExit
+	writeMu      sync.Mutex
+	direct       *socket.Conn // for non-blocking writes; if nil, only the connection's goroutine writes
+	partial      *batch       // the batch that Flush could not write completely, or nil
+	partialSent  int          // number of bytes of partial that are already written
+	recent       throughput
+	carriesLinks bool // see prepareForLinks
 
 	writing atomic.Bool // set during a batch write, which has its own timeout
 	unacked unacked
@@ -47,6 +47,7 @@ type conn struct {
 
 	// These fields are only used by check.
 	acks           ackMonitor
+	lastSending    time.Time       // see sinceSending
 	firstSeen      map[int32]int64 // when (see monotime) expireCalls first saw each pending request
 	fastRetransmit bool            // whether the retransmission interval is currently capped
 
@@ -86,7 +87,7 @@ func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 		client: c, address: a, raw: raw, nc: nc, limit: c.config.MessageSizeMax, wake: make(chan struct{}, 1),
 		attached: make(map[source]struct{}), pending: make(map[int32]requester), unacked: unacked{socket: tcpinfo.Of(raw)},
 	}
-	conn.line.window = newLineWindow()
+	conn.line.limit = c.windowLimit()
 	if a.datagram() {
 		conn.limit = min(conn.limit, maxDatagram)
 	}
@@ -242,11 +243,16 @@ func (c *conn) fail(cause error) {
 	c.signal()
 }
 
-// discardAtExit makes the kernel drop unacknowledged data if the process dies. After a cut, it would otherwise deliver
-// those events behind the events of the next process. The caller holds writeMu.
-func (c *conn) discardAtExit() {
-	if tcp, ok := c.raw.(*net.TCPConn); ok && !c.discards {
-		c.discards = true
+// prepareForLinks sets up the socket for links to another floe cluster. The caller holds writeMu.
+func (c *conn) prepareForLinks() {
+	if c.carriesLinks {
+		return
+	}
+	c.carriesLinks = true
+	limitUnsent(c.raw, lineUnsent)
+	// The kernel must drop unacknowledged data if the process dies. After a cut, it would otherwise deliver those events
+	// behind the events of the next process.
+	if tcp, ok := c.raw.(*net.TCPConn); ok {
 		tcp.SetLinger(0)
 	}
 }
@@ -283,12 +289,16 @@ func (c *conn) check(now time.Time) {
 	since := func(at *atomic.Int64) time.Duration { return time.Duration(monotime.Of(now) - at.Load()) }
 	writing := c.writing.Load()
 	inactive := min(since(&c.lastRead), since(&c.lastUse))
-	if outstanding && !writing && c.silentTooLong(min(inactive, since(&c.excused), time.Duration(monotime.Of(now)-due))) {
+	owed := time.Duration(monotime.Of(now) - due)
+	if outstanding && c.canRetryAll() {
+		owed = min(owed, c.sinceSending(now))
+	}
+	if outstanding && !writing && c.silentTooLong(min(inactive, since(&c.excused), owed)) {
 		c.fail(errTimeout)
 		return
 	}
 	if silence := min(since(&c.lastRead), time.Duration(monotime.Of(now)-due)); outstanding && silence > inquireAfter {
-		if c.line.overdue(silence) && c.canRetryAll() {
+		if c.line.overdue(min(silence, owed)) && c.canRetryAll() {
 			c.fail(errTimeout)
 			return
 		}
@@ -316,8 +326,16 @@ func (c *conn) check(now time.Time) {
 
 // silentTooLong reports whether a process that owes a reply has timed out, after that silence on this connection.
 func (c *conn) silentTooLong(silence time.Duration) bool {
-	timeout := c.timeout(c.client.config.Timeouts.Silence)
+	timeout := c.timeout(c.client.config.Timeouts.Silence) + c.linkTransit()
 	return silence > timeout && !c.client.heardOnOtherConnection(c.address, timeout)
+}
+
+// linkTransit returns the time that a large request to another floe cluster gets in addition to the send timeout.
+func (c *conn) linkTransit() time.Duration {
+	if !c.canRetryAll() {
+		return 0
+	}
+	return c.line.transit()
 }
 
 // heartbeat schedules a ValidateConnection message, because Ice 3.8 drops connections that are silent for a minute.

@@ -13,6 +13,10 @@ import (
 	"floe/transport/ice/proto"
 )
 
+// maxUnsent limits the data that the kernel buffers for a slow subscriber. That data is outside the memory budget and
+// cannot be saved at shutdown.
+const maxUnsent = 256 << 10
+
 // dial connects to an address and waits for the peer's ValidateConnection.
 func (c *Client) dial(a address) (*conn, error) {
 	if entrance, relays := c.entrance(a.resource); a.kind == endpointPeer && relays {
@@ -29,7 +33,7 @@ func (c *Client) dial(a address) (*conn, error) {
 	if a.datagram() {
 		return newConn(c, a, raw, raw), nil
 	}
-	limitUnsent(raw)
+	limitUnsent(raw, maxUnsent)
 	nc, progress := raw, &progressConn{Conn: raw, timeout: c.config.SendTimeout}
 	if a.kind != endpointPeer {
 		progress.timeout = cmp.Or(c.config.Timeouts.Stall, progress.timeout)
@@ -82,9 +86,9 @@ func (c *Client) dialThrough(entrance string, a address) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	limitUnsent(raw)
 	release := context.AfterFunc(c.ctx, func() { raw.Close() })
-	stepped := &steppedConn{progressConn{Conn: raw, timeout: c.config.SendTimeout}, c.config.ConnectTimeout}
+	progress := &progressConn{Conn: raw, timeout: c.config.SendTimeout}
+	stepped := &steppedConn{progress, c.config.ConnectTimeout}
 	nc, via, err := c.config.Entrances.OpenRelay(stepped, entrance, a.resource, a.hostPort())
 	if err == nil {
 		err = awaitValidate(nc)
@@ -98,6 +102,7 @@ func (c *Client) dialThrough(entrance string, a address) (*conn, error) {
 	raw.SetReadDeadline(time.Time{})
 	conn := newConn(c, a, raw, nc)
 	conn.via = via
+	progress.owner = conn
 	return conn, nil
 }
 

@@ -6,13 +6,16 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
 	"floe/transport/ice/internal/linkkey"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/tcpinfo"
 )
 
 // farNode is a receiving node at the end of a line with a rate and a round trip.
@@ -26,6 +29,7 @@ type farNode struct {
 	rate     int // bytes per second
 	trip     time.Duration
 	limit    int
+	buffered bool // a proxy in front of the line accepts any amount
 	serial   bool // it makes no offer
 	silent   bool // replies are lost
 	refusals []proto.Status
@@ -157,9 +161,52 @@ func (f *farNode) sender(c Config, dir string) *fixture {
 	f.t.Cleanup(budget.Close)
 	c.Clusters = f
 	st := newFixture(f.t, c, delivery.Config{Budget: budget})
+	dial := st.client.dialContext
+	st.client.dialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		nc, err := dial(ctx, network, address)
+		if err != nil || f.buffered {
+			return nc, err
+		}
+		return &pacedConn{Conn: nc, rate: f.rate}, nil
+	}
 	st.group.linkTo(otherCluster)
 	st.Resume()
 	return st
+}
+
+// pacedConn blocks its writer as TCP does on a line of that rate.
+type pacedConn struct {
+	net.Conn
+	rate   int
+	sentAt atomic.Int64 // when the last written byte leaves, in Unix nanoseconds
+}
+
+func (c *pacedConn) timeOf(bytes int) time.Duration {
+	return time.Duration(bytes) * time.Second / time.Duration(c.rate)
+}
+
+func (c *pacedConn) queued() time.Duration { return max(0, time.Until(time.Unix(0, c.sentAt.Load()))) }
+
+func (c *pacedConn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	c.sentAt.Store(time.Now().Add(c.queued() + c.timeOf(n)).UnixNano())
+	time.Sleep(c.queued() - c.timeOf(lineUnsent))
+	return n, err
+}
+
+func (c *pacedConn) Unacked() (int, error)     { return int(c.queued().Seconds() * float64(c.rate)), nil }
+func (*pacedConn) Info() (tcpinfo.Info, error) { return tcpinfo.Info{}, nil }
+
+// saturate links further topics, and gives them that many events of 4 KiB in all.
+func (s *fixture) saturate(links, events int) {
+	ev := sized("busy", 4096)
+	for _, name := range names(links) {
+		s.group.must(fsm.CreateTopic{Name: name})
+		s.group.must(fsm.Link{From: name, Remote: &otherCluster})
+		for range events / links {
+			s.Topic(name).Publish(ev, nil)
+		}
+	}
 }
 
 // stream publishes the events with these numbers, with a pause after each.

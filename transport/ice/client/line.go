@@ -5,15 +5,41 @@ import (
 	"time"
 )
 
-// line shares one connection's window among the links that use it. They take turns, so a quiet link does not wait for the
-// backlog of a busy one. No other lock is taken while mu is held.
+const (
+	// maxWindow limits the bytes that await a reply on one connection; see windowLimit.
+	maxWindow = 32 << 20
+
+	// A request holds 1/requestShare of the bytes in flight, and at least minRequest. Requests are thus large on a fast line,
+	// and no link waits long for another's turn on a slow one.
+	requestShare = 16
+	minRequest   = 8 << 10
+
+	// The kernel holds lineUnsent bytes beyond TCP's window, and the writer gathers lineWrite. A quiet link waits for both.
+	lineUnsent = 32 << 10
+	lineWrite  = 16 << 10
+
+	// A line that owes a reply takes no new requests after lateReply, and is replaced after lineSilence. Both grow with
+	// its round trip.
+	lateReply   = 500 * time.Millisecond
+	lineSilence = 10 * time.Second
+	// slowestLine is the rate, in bytes per second, that is assumed if a proxy hides TCP's progress.
+	slowestLine = 64_000 / 8
+)
+
+// line shares one connection among the links that use it. They take turns, so a quiet link does not wait for the backlog
+// of a busy one. Congestion is left to TCP, which blocks the writer. No other lock is taken while mu is held.
 type line struct {
-	mu      sync.Mutex
-	window  lineWindow
-	peer    peerKind
-	trip    time.Duration // of the last request that was answered
-	waiting []*link       // oldest first
-	waits   map[*link]bool
+	mu       sync.Mutex
+	limit    int   // of inFlight
+	inFlight int   // the sum of sizes
+	sizes    []int // of the unanswered requests, oldest first
+	peer     peerKind
+	trip     time.Duration // of the last request that was answered
+	owedAt   time.Time     // when the oldest unanswered request became the oldest
+
+	waiting   linkQueue // the links that found the line closed
+	woken     linkQueue // the links that were idle until their latest event
+	wokenWent bool      // whether one of those had the last turn
 }
 
 // peerKind is what the replies on a connection have shown about the receiver.
@@ -21,7 +47,7 @@ type peerKind int
 
 const (
 	peerUnknown peerKind = iota
-	// peerSerial is an IceStorm or an older floe. Each link has one request in flight, and the window does not apply.
+	// peerSerial is an IceStorm or an older floe. Each link has one request in flight, and the limit does not apply.
 	peerSerial
 	// peerPipelined executes the requests of a link in order.
 	peerPipelined
@@ -29,95 +55,119 @@ const (
 
 // turn is a link's permission to send one request.
 type turn struct {
-	bytes     int // the size of a full request, or 0 if the window does not apply
-	inFlight  int // bytes of all links
-	idleTrip  time.Duration
-	lateAfter time.Duration // the age at which a request should long have had its reply
+	bytes    int // the size of a full request, or 0 if the receiver takes one at a time
+	inFlight int // bytes of all links
+	trip     time.Duration
+}
+
+// departure describes a request that was sent.
+type departure struct {
+	at    time.Time
+	bytes int
+}
+
+// open reports whether a request may be sent. It may then exceed the limit, so that an event of any size gets its turn.
+// A silent line may be cut. New events then stay in their queues, where the spool keeps them through a crash.
+func (l *line) open() bool {
+	if l.peer == peerSerial || l.inFlight == 0 {
+		return true
+	}
+	replyIsLate := time.Since(l.owedAt) > max(lateReply, 2*l.trip)
+	return l.inFlight < l.limit && !replyIsLate
 }
 
 // admit gives a link its turn, or else queues it for next. Only the connection's writer calls it.
 func (l *line) admit(s *link) (t turn, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	w := &l.window
-	t = turn{inFlight: w.inFlight, idleTrip: w.idleTrip, lateAfter: 2 * w.expectedTrip()}
+	t = turn{inFlight: l.inFlight, trip: l.trip}
 	if l.peer == peerSerial || s.origin == "" {
 		return t, true
 	}
-	if !w.open() {
-		l.wait(s)
+	if !l.open() {
+		l.waiting.add(s)
 		return t, false
 	}
-	t.bytes = w.requestSize(1 + len(l.waiting))
+	l.woken.remove(s)
+	t.bytes = max(minRequest, l.inFlight/requestShare)
 	return t, true
 }
 
-func (l *line) wait(s *link) {
-	if l.waits == nil {
-		l.waits = map[*link]bool{}
-	}
-	if !l.waits[s] {
-		l.waits[s] = true
-		l.waiting = append(l.waiting, s)
-	}
+// wake lets a link that was idle go before the busy ones.
+func (l *line) wake(s *link) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.woken.add(s)
 }
 
-// next returns the link that has waited longest, or nil if none may send now.
+// next returns the link that goes before the connection's other ready sources, or nil. Woken links get only every second
+// turn, so that they cannot starve the busy ones.
 func (l *line) next() *link {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.hasNext() {
+	if !l.open() {
 		return nil
 	}
-	s := l.waiting[0]
-	l.waiting[0] = nil
-	l.waiting = l.waiting[1:]
-	delete(l.waits, s)
-	return s
-}
-
-func (l *line) hasNext() bool {
-	return len(l.waiting) > 0 && (l.peer == peerSerial || l.window.open())
+	l.wokenWent = !l.wokenWent && !l.woken.empty()
+	if l.wokenWent {
+		return l.woken.pop()
+	}
+	return l.waiting.pop()
 }
 
 func (l *line) send(bytes int, now time.Time) departure {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.window.send(bytes, now)
+	if l.inFlight == 0 {
+		l.owedAt = now
+	}
+	l.inFlight += bytes
+	l.sizes = append(l.sizes, bytes)
+	return departure{now, bytes}
 }
 
 // answer records a reply, and reports whether a waiting link may send now.
 func (l *line) answer(d departure, peer peerKind, limit int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := time.Now()
-	l.window.answer(d, now, limit)
-	l.trip = now.Sub(d.at)
+	l.limit = limit
+	l.inFlight -= d.bytes
+	l.sizes = l.sizes[1:]
+	l.owedAt = time.Now()
+	l.trip = l.owedAt.Sub(d.at)
 	if peer != peerUnknown {
 		l.peer = peer
 	}
-	return l.hasNext()
+	return !l.waiting.empty() && l.open()
 }
 
-// answersBy reports whether a request that is sent now should have its reply by then, even if the window doubles.
+// answersBy reports whether a request that is sent now should have its reply by then, even if the round trip doubles.
 func (l *line) answersBy(deadline time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return 2*l.trip < time.Until(deadline)
 }
 
-// lineSilence is the least time without a reply after which a line is overdue.
-const lineSilence = 10 * time.Second
-
-// overdue reports whether the line has been silent for far longer than its requests should take. A load balancer can keep
-// a dead connection open, and a new connection to the same node repeats no event.
-func (l *line) overdue(silence time.Duration) bool {
+// transit returns how long the oldest request may need to cross the slowest line.
+func (l *line) transit() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.peer == peerPipelined && silence > lineSilence+4*l.window.expectedTrip()
+	if len(l.sizes) == 0 {
+		return 0
+	}
+	return time.Duration(l.sizes[0]) * time.Second / slowestLine
 }
 
-// windowLimit returns the largest window of one line. All lines together get about a quarter of the queues' memory,
+// overdue reports whether the line has been silent for far longer than its oldest request should take. A load balancer can
+// keep a dead connection open, and a new connection to the same node repeats no event.
+func (l *line) overdue(silence time.Duration) bool {
+	transit := l.transit()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.peer == peerPipelined && silence > lineSilence+transit+2*l.trip
+}
+
+// windowLimit returns the most bytes in flight on one line. All lines together get about a quarter of the queues' memory,
 // because events in flight cannot move to the spool.
 func (c *Client) windowLimit() int {
 	return min(maxWindow, c.config.QueueMemory/4/max(2, c.homes.count()))

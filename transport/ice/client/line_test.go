@@ -23,18 +23,12 @@ func overOcean(t *testing.T, name string, test func(t *testing.T, f *farNode)) {
 	memnet.Run(t, name, func(t *testing.T) { test(t, newFarNode(t, 4e6, oceanTrip)) })
 }
 
-func TestBusyLinksFillOneWindowAndDoNotDelayAQuietOne(t *testing.T) {
-	for _, links := range []int{1, 100} {
+func TestBusyLinksFillTheLineAndDoNotDelayAQuietOne(t *testing.T) {
+	for _, links := range []int{1, 16, 100, 300} {
 		overOcean(t, fmt.Sprint(links), func(t *testing.T, f *farNode) {
-			st, ev := f.sender(Config{}, ""), sized("busy", 4096)
-			for _, name := range names(links) {
-				st.group.must(fsm.CreateTopic{Name: name})
-				st.group.must(fsm.Link{From: name, Remote: &otherCluster})
-				for range 3000 / links {
-					st.Topic(name).Publish(ev, nil)
-				}
-			}
-			time.Sleep(time.Second)
+			st := f.sender(Config{}, "")
+			st.saturate(links, 6000)
+			time.Sleep(time.Duration(max(1, links/100)) * time.Second) // until each has had its first turn
 			f.with(func() { f.received = 0 })
 			st.publish("quiet")
 			published := time.Now()
@@ -287,12 +281,75 @@ func TestKernelResetsTheConnectionOfALinkWhoseProcessDies(t *testing.T) {
 	}
 }
 
-func TestNearReceiverGetsOneRequestAtATime(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		f := newFarNode(t, 1e9, nearTrip/2)
-		f.sender(Config{}, "").stream(0, 200, 4096, 0)
-		if f.wantAll(200); f.peak != 1 || f.largest < 120e3 || f.largest > 135e3 {
-			t.Errorf("%d messages in flight, of up to %d bytes", f.peak, f.largest)
+func TestQuietLinkGoesBeforeSaturatedOnesOnASlowLine(t *testing.T) {
+	for rate, limit := range map[int]time.Duration{2e6: 3 * oceanTrip, 16e3: 6 * time.Second} {
+		memnet.Test(t, func(t *testing.T) {
+			f := newFarNode(t, rate, oceanTrip)
+			st := f.sender(Config{}, "")
+			st.saturate(16, 2000)
+			time.Sleep(5 * limit)
+			for _, name := range names(5) {
+				st.publish(name)
+				time.Sleep(limit)
+				f.with(func() { wantEqual(t, slices.Contains(f.got, name), true) })
+			}
+		})
+	}
+}
+
+func TestWokenLinksGetEverySecondTurn(t *testing.T) {
+	var l line
+	busy, first, second := new(link), new(link), new(link)
+	l.waiting.add(busy)
+	l.wake(first)
+	l.wake(second)
+	l.wake(first)
+	for i, want := range []*link{first, busy, second, nil, nil} {
+		if l.next() != want {
+			t.Errorf("turn %d went to the wrong link", i)
 		}
+	}
+}
+
+func TestLongerDelayDoesNotLowerTheRate(t *testing.T) {
+	for _, trip := range []time.Duration{680 * time.Millisecond, 1500 * time.Millisecond} {
+		overOcean(t, trip.String(), func(t *testing.T, f *farNode) {
+			f.sender(Config{}, "").saturate(1, 12000)
+			time.Sleep(time.Second)
+			f.with(func() { f.trip = trip })
+			time.Sleep(6 * time.Second)
+			f.with(func() { f.received = 0 })
+			time.Sleep(3 * time.Second)
+			f.with(func() { wantEqual(t, f.received > 11e6, true) })
+		})
+	}
+}
+
+func TestSlowLineThatMakesProgressIsKept(t *testing.T) {
+	for buffered, rate := range map[bool]int{true: slowestLine, false: slowestLine / 4} {
+		memnet.Test(t, func(t *testing.T) {
+			f := newFarNode(t, rate, oceanTrip)
+			f.buffered = buffered
+			st := f.sender(Config{}, "")
+			st.stream(0, 1, 10, time.Second)
+			st.stream(1, 2, 900e3, 0)
+			st.stream(2, 100, 4096, 0)
+			time.Sleep(12 * time.Minute)
+			f.wantAll(100)
+			wantEqual(t, len(f.conns), 1)
+		})
+	}
+}
+
+func TestFullTopicsGetOnlySmallRequestsAgain(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		f.with(func() { f.refusals = slices.Repeat([]proto.Status{linkkey.StatusNotNow}, 1e4) })
+		f.sender(Config{}, "").saturate(30, 3000)
+		time.Sleep(5 * time.Second)
+		f.with(func() {
+			if f.peak > 30 || f.largest > 2*minRequest || len(f.refusals) > 1e4-60 {
+				t.Errorf("%d requests at once, of up to %d bytes; %d refusals are left", f.peak, f.largest, len(f.refusals))
+			}
+		})
 	})
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // link forwards events to a topic on another server, in twoway requests. A receiver that offers to keep their order gets
-// several at a time, within the window of the connection's [line]. Any other gets one.
+// several at a time, as the connection's [line] permits. Any other gets one.
 type link struct {
 	sender
 	remoteLimit int // the other cluster's message size limit, or 0 if it is unknown
@@ -66,7 +66,15 @@ func (c *Client) Link(r *delivery.Receiver, t *topics.Topic, l *topics.Link) del
 func (s *link) Ready(b *delivery.Burst) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.goFirst()
 	s.schedule(b)
+}
+
+// goFirst lets a link to another floe cluster that was idle go before the busy ones. The caller holds mu.
+func (s *link) goFirst() {
+	if s.conn != nil && s.origin != "" {
+		s.conn.line.wake(s)
+	}
 }
 
 // schedule arranges a call of fill. A link stays on a closing connection until lost has settled its requests.

@@ -77,7 +77,8 @@ func (s *link) handleReply(a *attempt, r *proto.Reply, offered int, b *delivery.
 
 // learnFrom records what a successful request has shown about the receiver.
 func (s *link) learnFrom(a *attempt, offered int) {
-	s.serialBytes = scale(a.bytes, serialTrip, max(time.Since(a.at), time.Microsecond))
+	trips := float64(serialTrip) / float64(max(time.Since(a.at), time.Microsecond))
+	s.serialBytes = int(min(float64(a.bytes)*trips, maxWindow))
 	s.offered = offered > 0 && s.origin != ""
 	s.pipelined = nil
 	if s.offered {

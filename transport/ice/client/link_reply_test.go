@@ -32,10 +32,10 @@ func TestSteadyEventsDoNotWaitForRepliesOnASatelliteLine(t *testing.T) {
 
 func TestReplyToAnIdleLinkLetsAWaitingLinkSend(t *testing.T) {
 	overOcean(t, "", func(t *testing.T, f *farNode) {
-		st := f.sender(Config{}, "")
+		st := f.sender(Config{QueueMemory: 128 << 10}, "")
 		st.group.must(fsm.CreateTopic{Name: "b"})
 		st.group.must(fsm.Link{From: "b", Remote: &otherCluster})
-		st.stream(0, 1, firstWindow, oceanTrip/4)
+		st.stream(0, 1, st.client.windowLimit(), oceanTrip/4)
 		st.Topic("b").Publish(sized("e1", 10), nil)
 		time.Sleep(2 * oceanTrip)
 		f.with(func() { wantEqual(t, f.got, names(2)) })

@@ -16,12 +16,9 @@ const (
 	// serialTrip is how long a larger request to a peerSerial should take at most.
 	serialTrip = 2 * time.Second
 
-	// Below a round trip of nearTrip, a link waits for each reply and keeps to forwardBytes. It would otherwise outrun the
-	// receiver's subscribers, and only move its backlog to their node.
-	nearTrip = time.Millisecond
 	// maxRequests limits the unanswered requests of a link to those that the receiver can tell apart.
 	maxRequests = dedupeWindow
-	// While a link awaits a reply, it spaces requests that are not full: at most shortRequests in an idle round trip,
+	// While a link awaits a reply, it spaces requests that are not full: at most shortRequests in a round trip,
 	// and at least minSpacing apart. A fast publisher would otherwise use up maxRequests with single events.
 	shortRequests = 24
 	minSpacing    = 2 * time.Millisecond
@@ -60,10 +57,7 @@ func (s *link) fill(b *batch) (more bool) {
 	limit := s.messageLimit()
 	repeated := s.sent < len(s.requests)
 	if !repeated {
-		if s.sent > 0 && t.idleTrip < nearTrip {
-			return false
-		}
-		if s.replyIsLate(t) || s.deferShort(t) {
+		if s.deferShort(t) {
 			return false
 		}
 		if !s.takeNext(s.requestSize(t, limit)) {
@@ -118,19 +112,13 @@ func (s *link) leaveConnection() {
 	}
 }
 
-// replyIsLate reports whether the line may be cut. New events then wait for that reply in the queue, where the spool keeps
-// them through a crash.
-func (s *link) replyIsLate(t turn) bool {
-	return s.sent > 0 && time.Since(s.requests[0].attempt.at) > t.lateAfter
-}
-
 // deferShort reports whether it is too early for a request that would not be full, and then schedules that request.
 func (s *link) deferShort(t turn) bool {
 	if s.sent == 0 {
 		return false
 	}
 	last := &s.requests[s.sent-1]
-	wait := max(t.idleTrip/shortRequests, minSpacing) - time.Since(last.attempt.at)
+	wait := max(t.trip/shortRequests, minSpacing) - time.Since(last.attempt.at)
 	eventSize := max(1, last.attempt.bytes/len(last.events))
 	if wait <= 0 || s.receiver.Waiting() >= min(forwardEvents, t.bytes/eventSize) {
 		return false
@@ -175,9 +163,6 @@ func (s *link) requestSize(t turn, limit int) (events, bytes int) {
 			return events, min(forwardBytes, limit/2)
 		}
 		bytes = max(forwardBytes, min(s.serialBytes, limit, s.client.windowLimit()-t.inFlight))
-	}
-	if t.idleTrip < nearTrip {
-		bytes = min(bytes, forwardBytes)
 	}
 	if declared {
 		events = forwardEvents * (bytes / forwardBytes)
@@ -256,7 +241,8 @@ func (s *link) send(b *batch, r *request, limit int, repeated bool) {
 	}
 
 	if s.origin != "" {
-		b.conn.discardAtExit()
+		b.conn.prepareForLinks()
+		b.fullAt = min(b.fullAt, lineWrite)
 	}
 	r.attempt = &attempt{s, b.conn, b.conn.line.send(size+len(r.events)*eventMemory, time.Now())}
 	r.leads = s.pipelined == b.conn && (len(b.forward) > 0 || s.path.asks) // the receiver does not record an empty request

@@ -91,7 +91,7 @@ func (c *conn) heardWithin(d time.Duration) bool {
 // keepsWriting reports whether a write goes on that has made no progress in the given number of consecutive timeouts.
 func (c *conn) keepsWriting(timeouts int, timeout time.Duration) bool {
 	if c.address.purpose != forOneway {
-		return c.aliveWithin(timeout) || c.client.heardOnOtherConnection(c.address, timeout)
+		return c.aliveWithin(timeout+c.linkTransit()) || c.client.heardOnOtherConnection(c.address, timeout)
 	}
 	if timeouts > 1 && !c.processWorks(timeout) {
 		return false

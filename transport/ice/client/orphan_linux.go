@@ -7,14 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxUnsent limits the data that the kernel buffers for a slow subscriber. That data is outside the memory budget and
-// cannot be saved at shutdown.
-const maxUnsent = 256 << 10
-
-func limitUnsent(nc net.Conn) {
+func limitUnsent(nc net.Conn, bytes int) {
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
-			raw.Control(func(fd uintptr) { unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) })
+			raw.Control(func(fd uintptr) { unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) })
 		}
 	}
 }

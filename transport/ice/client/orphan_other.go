@@ -4,6 +4,6 @@ package client
 
 import "net"
 
-func limitUnsent(net.Conn) {}
+func limitUnsent(net.Conn, int) {}
 
 func (orphan) lingers() bool { return false }

@@ -90,6 +90,9 @@ func (s *sender) connect() {
 		s.receiver.AwaitAcks(conn.unacked.refresh)
 	}
 	s.receiver.Address(conn.address.hostPort())
+	if l, isLink := s.self.(*link); isLink {
+		l.goFirst()
+	}
 	conn.enqueue(s.self, nil)
 }
 
