@@ -44,6 +44,7 @@ const (
 	holdReply
 	replyUserException
 	replyObjectNotExist
+	replyOtherObjectNotExist
 	replyUnknown
 	closeGracefully // send CloseConnection instead of executing the request
 	crash           // reset the connection after executing the request
@@ -280,6 +281,10 @@ func (s *server) answer(r *proto.Request, v action) []byte {
 		return proto.AppendUserException(nil, r.ID, proto.Encoding11, proto.NoSuchTopic("x"))
 	case replyObjectNotExist:
 		return proto.AppendNotExist(nil, proto.StatusObjectNotExist, r)
+	case replyOtherObjectNotExist:
+		other := *r
+		other.Identity = proto.Identity{Name: "deleted"}
+		return proto.AppendNotExist(nil, proto.StatusObjectNotExist, &other)
 	case replyUnknown:
 		return proto.AppendUnknown(nil, r.ID, proto.StatusUnknownException, "servant threw")
 	}

@@ -142,3 +142,17 @@ func TestMissingObjectIsAnAbsenceAndSetsNothingAside(t *testing.T) {
 		wantEqual(r.t, r.receiver().Queued, uint64(1))
 	})
 }
+
+func TestWithoutRetryAnotherMissingObjectCostsOneEventAndAnAbsenceNone(t *testing.T) {
+	eachRepeating(t, func(r *repeating) {
+		r.group.must(fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}})
+		r.server.set(failOn("e2", replyOtherObjectNotExist))
+		r.publish(names(10)...)
+		time.Sleep(10 * time.Second)
+		wantEqual(r.t, r.receiver().Delivered, uint64(9))
+		r.server.set(always(replyObjectNotExist))
+		r.publish(names(5)...)
+		time.Sleep(10 * time.Second)
+		wantEqual(r.t, r.receiver().Queued, uint64(5))
+	})
+}

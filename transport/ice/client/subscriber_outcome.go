@@ -87,13 +87,14 @@ func lacksObject(r *proto.Reply) bool {
 }
 
 // isAbsent reports whether a reply shows that the subscriber's object does not exist. A servant may also throw that
-// exception for one event. If the policy repeats events, a ping finds that out before the next attempt.
+// exception for one event. If the policy repeats events, a ping finds that out before the next attempt. Otherwise there
+// is no next attempt, and only a reply that names another object counts as such an exception.
 func (s *subscriber) isAbsent(r *proto.Reply) bool {
 	if !lacksObject(r) {
 		return false
 	}
 	if s.receiver.Retry() == 0 {
-		return true
+		return r.Identity == s.proxy.Identity || r.Identity.Name == ""
 	}
 	exists := s.answersPings.Load()
 	if !s.pinging.Swap(true) {
