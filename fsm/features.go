@@ -82,6 +82,8 @@ const (
 	//   - unreachable xApps that leave every derived route, even as its last receiver
 	//   - the optional field LastSeen in the reply to the peer call credentials.presented; older nodes ignore it, so it is
 	//     used before the cluster has this version
+	//   - the peer calls failed.list, failed.read, failed.replay and failed.discard; older nodes refuse them as unknown, so
+	//     they are used before the cluster has this version
 	Version9 = 9
 
 	// ProgramVersion is the newest cluster version that this binary supports.

@@ -57,6 +57,7 @@ func TestHTTPPageAndDocument(t *testing.T) {
 	}
 	a.run(page[0])
 	a.callRemaining(n, west)
+	a.callFailed()
 	for path, methods := range a.doc["paths"].(map[string]any) {
 		for method := range methods.(map[string]any) {
 			if op := strings.ToUpper(method) + " " + path; !a.done[op] {

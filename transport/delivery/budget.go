@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/transport/delivery/internal/backlog"
-	"floe/transport/delivery/internal/failed"
 	"floe/transport/delivery/internal/spool"
+	"floe/transport/internal/failed"
 )
 
 // DefaultMemory is the default size of a [Budget], in bytes.

@@ -58,6 +58,7 @@ func (a ailment) String() string {
 	if retry := a.Retry(); retry > 0 {
 		next = fmt.Sprintf("the event is set aside after %s", fsm.Policy{Retry: retry})
 	}
+	next += retryAdvice(a.hub.group.View(), a.name)
 	return fmt.Sprintf("%s keeps failing on an event, and later ones wait: %q; %s", who, fmt.Sprint(a.cause), next)
 }
 
@@ -98,7 +99,7 @@ func (h *Hub) durableProblems() []string {
 	}
 	lost, _ := h.recentLosses()
 	return slices.Concat(h.spoolProblems(), lost, shorten(heldUp, "subscribers keep failing on an event"),
-		shorten(files, "files with failed events are set aside in that directory"))
+		shorten(files, "files with failed events are set aside in that directory; see floe failed list"))
 }
 
 // spoolProblems explains why durable topics refuse events for lack of a spool or of space in it.
@@ -123,11 +124,47 @@ func (h *Hub) spoolProblems() (problems []string) {
 	return shorten(problems, "backlogs have used their share of the spool")
 }
 
+// advisedRetry is the --retry that the manual recommends.
+const advisedRetry = 5 * time.Second
+
+// retryAdvice returns the commands that make a topic set a bad event aside after advisedRetry, unless it already does.
+// The longest --retry applies, so every policy with a longer one must change.
+func retryAdvice(v *fsm.View, topic string) string {
+	var longer, unset []string
+	hasShort := false
+	for _, p := range v.Policies {
+		if !p.Durable || !subject.Matches(p.Pattern, subject.Append(nil, topic)) {
+			continue
+		}
+		advised := p
+		advised.Pattern = quoteForShell(p.Pattern)
+		advised.Retry = advisedRetry
+		command := "floe policy set " + advised.String()
+		switch {
+		case p.Retry > advisedRetry:
+			longer = append(longer, command)
+		case p.Retry == 0:
+			unset = append(unset, command)
+		default:
+			hasShort = true
+		}
+	}
+	switch {
+	case len(longer) > 0:
+		return "; to shorten that: " + strings.Join(longer, " && ")
+	case len(unset) > 0 && !hasShort:
+		return ": " + unset[0]
+	}
+	return ""
+}
+
+func quoteForShell(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+
 // ageAdvice returns the command that adds a maximum age to a topic's durable policy, and keeps its other settings.
 func ageAdvice(v *fsm.View, topic string) string {
 	for _, p := range v.Policies {
 		if p.Durable && subject.Matches(p.Pattern, subject.Append(nil, topic)) {
-			p.Pattern = "'" + strings.ReplaceAll(p.Pattern, "'", `'\''`) + "'"
+			p.Pattern = quoteForShell(p.Pattern)
 			p.MaxAge = 0
 			return fmt.Sprintf(", raise --spool-bytes, or let old events expire: floe policy set %s --max-age DURATION", p)
 		}

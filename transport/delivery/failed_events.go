@@ -3,13 +3,16 @@ package delivery
 import (
 	"fmt"
 
-	"floe/transport/delivery/internal/failed"
+	"floe/transport/internal/failed"
 )
 
 // setAside adds lines to a file of failed events, within the limit of the spool.
 func (b *Budget) setAside(path string, lines []byte) error {
 	return b.store.WriteBeside(int64(len(lines)), func() error { return b.failed.Append(path, lines) })
 }
+
+// FailedDir returns the files of failed events, for the HTTP server.
+func (h *Hub) FailedDir() *failed.Dir { return h.budget.failed }
 
 // FailedEvents counts the events that are set aside, because their receivers could not take them.
 func (h *Hub) FailedEvents() (events int) {
@@ -40,6 +43,6 @@ func (h *Hub) describeFailed(f failed.File) string {
 	if f.Kind().TooLarge {
 		cause, repair = "are too large for "+receiver, "raise the message size limit that they exceed, "
 	}
-	return fmt.Sprintf("events that %s are set aside in %s on node %s (%s); %smove that file elsewhere, and publish it with "+
-		"floe pub --replay or delete it", cause, f.Path, h.config.Node, eventCount(f.Events), repair)
+	return fmt.Sprintf("events that %s are set aside in %s on node %s (%s); %sdeliver them with floe failed replay, "+
+		"or delete them with floe failed discard", cause, f.Path, h.config.Node, eventCount(f.Events), repair)
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"floe/fsm"
-	"floe/transport/delivery/internal/failed"
+	"floe/transport/internal/failed"
 )
 
 func (p *reaper) addExhausted(r *Receiver, f Failure) {

@@ -220,6 +220,9 @@ func TestAuditLineNamesCallerActionAndOutcome(t *testing.T) {
 		"POST /v1/keys":     {`{"do":"add","key":"YSBzZWNyZXQ="}`, `add the gossip key ` + cluster.KeyID([]byte("a secret")), "done"},
 
 		"DELETE /v1/clients": {``, `disconnect \"n1/nats-2\"`, `failed reason="this node does not list clients"`},
+
+		"POST /v1/failed/replay": {``, `replay failed events of topic \"a\" on node \"n2\"`, `failed reason="read-only test group"`},
+		"DELETE /v1/failed":      {``, `discard failed events of topic \"a\" on node \"n2\"`, `failed reason="read-only test group"`},
 	}
 	for _, e := range allEndpoints() {
 		pattern := e.pattern
@@ -235,6 +238,9 @@ func TestAuditLineNamesCallerActionAndOutcome(t *testing.T) {
 		g := readOnlyGroup(fsm.Token{Name: "ada", Role: fsm.RoleCluster, Hash: fsm.HashToken("secret of ada")})
 		h := New(Config{Group: g, Nodes: rejectingNodes{from: &from}, Audit: hclog.New(&hclog.LoggerOptions{Output: &log})}).Handler()
 		method, path, _ := strings.Cut(pattern, " ")
+		if strings.HasPrefix(path, "/v1/failed") {
+			path += "?node=n2&topic=a&id=x&to=1"
+		}
 		if e.id == "disconnect" {
 			path += "?id=n1/nats-2"
 		}

@@ -15,6 +15,7 @@ import (
 	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/internal/failed"
 	"floe/transport/standing"
 )
 
@@ -135,6 +136,8 @@ type Config struct {
 	// Redeliver gives an event that was set aside to one recipient; see [delivery.Topic.Redeliver]. If nil, such events
 	// are refused.
 	Redeliver func(context.Context, delivery.Recipient, api.Publish) error
+	// Failed is the result of [delivery.Hub.FailedDir]. If nil, this node serves no failed events.
+	Failed *failed.Dir
 	// Backlogs counts the events that a removal discards or moves. If nil, responses omit them.
 	Backlogs Backlogs
 	// Natives reports connection-scoped subscribers. If nil, traces omit them.
@@ -144,7 +147,7 @@ type Config struct {
 	// EventTraces and MessageTraces observe the traffic that arrives at this node. If one is nil, its live traces fail.
 	EventTraces   EventTraces
 	MessageTraces MessageTraces
-	// Peers extends traces to the other nodes. If nil, they cover only this node.
+	// Peers extends traces and the requests for failed events to the other nodes. If nil, they cover only this node.
 	Peers Peers
 	// Cluster collects the traffic counters of all nodes. If nil, GET /v1/top reports no traffic.
 	Cluster Cluster

@@ -40,6 +40,7 @@ type services struct {
 	scripts  *applyService
 	imports  *importService
 	events   *eventService
+	failed   *failedService
 	clients  *clientService
 	routes   *routeService
 	apps     *appService
@@ -67,6 +68,8 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 	plans := &planner{replica: r, backlogs: backlogs, clusters: clusters, incoming: incoming, clients: c.Clients,
 		census: grants.census, tls: c.TLS != nil}
 	grants.planner = plans
+	events := &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, describe: c.Describe,
+		sizeMax: c.EventSizeMax, redeliver: c.Redeliver}
 	return &services{
 		planner:  plans,
 		topics:   &topicService{replica: r, figures: c.Figures, planner: plans},
@@ -74,12 +77,12 @@ func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *ser
 		clusters: &clusterService{replica: r, clusters: clusters},
 		scripts:  &applyService{replica: r, routes: routes, planner: plans, grants: grants},
 		imports:  &importService{replica: r, readOldManager: c.OldManager, export: c.ExportIceStorm},
-		events: &eventService{replica: r, streams: streams, events: c.Events, patterns: c.Patterns, describe: c.Describe,
-			sizeMax: c.EventSizeMax, redeliver: c.Redeliver},
-		clients: &clientService{replica: r, clients: c.Clients},
-		routes:  routes,
-		apps:    &appService{replica: r, apps: c.Apps},
-		history: &historyService{replica: r, planner: plans, streams: streams},
+		events:   events,
+		failed:   newFailedService(c, r, events),
+		clients:  &clientService{replica: r, clients: c.Clients},
+		routes:   routes,
+		apps:     &appService{replica: r, apps: c.Apps},
+		history:  &historyService{replica: r, planner: plans, streams: streams},
 		backups: &backupService{replica: r, planner: plans, program: c.Program, tls: c.TLS != nil, log: log,
 			peerAddress: c.PeerAddress, findOriginal: c.FindOriginal},
 		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, cluster: c.Cluster},
@@ -110,6 +113,9 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		who       = aString.named("who", "the principal, such as `token:NAME` or an address range").require()
 		dryRun    = aBool.named("check", "only report what would change")
 		seeing    = needs(access.See, "topic")
+
+		failedFile = []param{aString.named("node", "the file's `node`").require(), aString.named("id", "its `id`").require(),
+			aString.named("topic", "its `topic`, which a caller with a grant must give"), anIndex.named("to", "its `to`").require()}
 	)
 	return withPlans([]endpoint{
 		{pattern: "GET /v1/topics", id: "listTopics", role: fsm.RoleRead, grant: needs(access.See, "name"),
@@ -293,6 +299,21 @@ func endpointTable(s *services, metrics http.Handler) []endpoint {
 		{pattern: "DELETE /v1/policies", id: "removePolicy", role: fsm.RoleOperate, grant: ungranted,
 			handler: call(s.topics.removePolicy), plan: call(s.topics.planRemovePolicy),
 			summary: "Remove a policy.", params: []param{aString.named("pattern", "the policy's pattern").require()}},
+		{pattern: "GET /v1/failed", id: "listFailed", role: fsm.RoleOperate, grant: needs(access.Manage, "topic"),
+			handler: readIn(s.failed.list),
+			summary: "List the files of failed events on all nodes, for the topics that the caller may manage.",
+			params:  []param{topic, aString.named("receiver", "only this subscriber or link, as listed")}},
+		{pattern: "GET /v1/failed/events", id: "readFailed", role: fsm.RoleOperate, grant: byHandler,
+			handler: call(s.failed.read),
+			summary: "Return up to 1 MiB of a listed file, which is a recording.",
+			params:  slices.Concat(failedFile, []param{anIndex.named("from", "its `from`, plus the bytes read so far").require()})},
+		{pattern: "POST /v1/failed/replay", id: "replayFailed", role: fsm.RoleOperate, grant: byHandler, audited: true,
+			handler: call(s.failed.replay), params: failedFile,
+			summary: "Move the events of a listed file to their receiver's backlog. Repeat it while `more` is true. " +
+				"An error's `line` is the first that stays."},
+		{pattern: "DELETE /v1/failed", id: "discardFailed", role: fsm.RoleOperate, grant: byHandler, audited: true,
+			handler: call(s.failed.discard), params: failedFile,
+			summary: "Delete the events of a listed file. Repeat it while `more` is true."},
 
 		{pattern: "GET /v1/history", id: "history", role: fsm.RoleRead, grant: seeing,
 			handler: read(s.history.list),

@@ -15,11 +15,19 @@ import (
 
 // sendToOne delivers an event that names a subscriber or link.
 func (s *eventService) sendToOne(ctx context.Context, event api.Publish) error {
-	to, err := recipientOf(event)
-	if err != nil {
+	if _, err := recipientOf(event); err != nil {
 		return err
 	}
 	if err := checkManages(ctx, event.Topic); err != nil { // the caller chooses the id, and bypasses a link's cost
+		return err
+	}
+	return s.deliverToOne(ctx, event)
+}
+
+// deliverToOne is sendToOne for a caller that is already authorized.
+func (s *eventService) deliverToOne(ctx context.Context, event api.Publish) error {
+	to, err := recipientOf(event)
+	if err != nil {
 		return err
 	}
 	if s.redeliver == nil {

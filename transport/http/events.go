@@ -62,8 +62,7 @@ var (
 	errDisconnected  = errorf(api.Cancelled, "an operator has disconnected this client")
 )
 
-// prepare checks that the caller may publish an event. It moves the event's cost into its context, and its text into
-// its data.
+// prepare checks that the caller may publish an event, and normalizes it.
 func prepare(ctx context.Context, event *api.Publish) error {
 	p := permissionsIn(ctx)
 	switch {
@@ -76,6 +75,11 @@ func prepare(ctx context.Context, event *api.Publish) error {
 	case !p.AllowsSubject(access.Publish, []byte(event.Subject)):
 		return p.Deny(access.Publish, event.Subject)
 	}
+	return normalize(event)
+}
+
+// normalize moves an event's cost into its context, and its text into its data.
+func normalize(event *api.Publish) error {
 	if event.Text != "" {
 		if len(event.Data) > 0 {
 			return errorf(api.BadRequest, `"text" and "data" are mutually exclusive`)

@@ -16,6 +16,7 @@ var aboutTopics = []string{
 	"graph", "apply", "applyFiles", "export", "changeLinks", "publish", "publishBatch", "publishLines", "subscribe", "history", "watch", "revert", "traffic", "top",
 	"listIncomingLinks", "traceTopic", "traceEvents", "members", "status", "stopStream",
 	"createTopics", "listClients", "countSubscribers", "disconnect", "destroyTopicPlan", "unlinkPlan", "unsubscribePlan",
+	"listFailed", "readFailed", "replayFailed", "discardFailed",
 }
 
 func TestEveryEndpointHasAGrantRule(t *testing.T) {

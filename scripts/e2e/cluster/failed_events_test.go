@@ -155,3 +155,77 @@ func TestFailedEventThatWasTooLargeCrossesOnlyItsLink(t *testing.T) {
 	east.Must("unlink", "A", "west/A")
 	wantExit(t, east.Floe("pub", "--replay", file), 1, "only for the link")
 }
+
+// failOnEach publishes an event of topic A through each node, and waits until all are set aside.
+func failOnEach(t *testing.T, s *idRecorder, nodes ...*floetest.Node) {
+	s.throws.Store(true)
+	for _, n := range nodes {
+		n.Must("pub", "A", "bad")
+	}
+	waitUntil(t, "the failed events", func() bool {
+		return strings.Count(nodes[0].Floe("failed", "list").Stdout, "refused") == len(nodes)
+	})
+	s.throws.Store(false)
+}
+
+func TestFailedCommandsCoverAllNodesAndNameASilentOne(t *testing.T) {
+	c := floetest.StartCluster(t, 3)
+	n, down := c.WaitLeader(), c.Followers()[0]
+	n.Must("create", "A")
+	n.Must("policy", "set", "A", "--durable", "--retry", "300ms")
+	billing, shipping := recordIDs(t, n, "billing"), recordIDs(t, n, "shipping")
+	failOnEach(t, billing, c.Running()...)
+	wantShown := func(events int, args ...string) {
+		t.Helper()
+		if out := n.Must(append([]string{"failed", "show"}, args...)...); strings.Count(out, `"subscriber":"billing"`) != events {
+			t.Errorf("show %q printed %q, want %d events", args, out, events)
+		}
+	}
+	n.Must("failed", "discard", "--diff")
+	wantShown(3, "A", "billing")
+	wantShown(0, "A", "shipping")
+	wantShown(0, "B")
+
+	down.Kill()
+	wantExit(t, n.Floe("failed", "replay", "A"), 4, "node "+down.ID)
+	for _, id := range billing.await(t, 2) {
+		if all := shipping.await(t, 3); len(all) != 3 || !slices.Contains(all, id) {
+			t.Errorf("replayed %q, and the other subscriber has %q", id, all)
+		}
+	}
+	down.Start()
+	down.WaitReady()
+	waitUntil(t, "all nodes", func() bool { return n.Floe("failed", "list").Exit == 0 })
+	n.Must("unsubscribe", "A", "billing")
+	wantExit(t, n.Floe("failed", "replay"), 1, "only for the subscriber")
+	n.Must("destroy", "A")
+	wantExit(t, n.Floe("failed", "replay"), 1, "floe failed discard")
+	wantShown(1)
+	n.Must("failed", "discard", "A")
+	n.WaitStatus("no failed events", func(s api.Status) bool { return !strings.Contains(fmt.Sprint(s.Problems), "set aside") })
+	wantShown(0)
+}
+
+func TestFailedCommandsFollowGrants(t *testing.T) {
+	n := floetest.StartNode(t, "n1")
+	n.Must("create", "A")
+	n.Must("policy", "set", "A", "--durable", "--retry", "300ms")
+	s := recordIDs(t, n, "s")
+	failOnEach(t, s, n)
+	token := func(args ...string) (flag string) {
+		file := filepath.Join(t.TempDir(), "token")
+		noError(t, os.WriteFile(file, []byte(n.Must(append([]string{"token", "add"}, args...)...)), 0o600))
+		return "--token-file=" + file
+	}
+	admin := token("admin", "--role", "cluster")
+	neighbor := token("neighbor", admin, "--manage", "B", "--publish", "A", "--subscribe", "A")
+	reader := token("reader", admin, "--manage", "A", "--subscribe", "A")
+	writer := token("writer", admin, "--manage", "A", "--publish", "A")
+	wantExit(t, n.Floe("failed", "discard", "A", neighbor), 1, "permission denied")
+	n.Must("failed", "discard", neighbor)
+	wantExit(t, n.Floe("failed", "show", writer), 1, "permission denied")
+	wantExit(t, n.Floe("failed", "replay", reader), 1, "permission denied")
+	n.Must("failed", "show", reader)
+	n.Must("failed", "replay", writer)
+	s.await(t, 1)
+}

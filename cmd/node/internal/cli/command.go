@@ -126,7 +126,7 @@ func commandTable() []*command {
 		startCommands(), devCommands(), debugCommands(),
 		configCommands(), topicCommands(), linkCommands(), eventCommands(), graphCommands(),
 		routeCommands(), meidCommands(), messageCommands(), traceCommands(), historyCommands(), topCommands(),
-		clientCommands(), inShell(policyCommands()),
+		clientCommands(), inShell(policyCommands()), inShell(failedCommands()),
 		nodeCommands(), settingCommands(), backupCommands(), recoverCommands(), clusterCommands(), importCommands(),
 		certCommands(), tokenCommands(), inShell(accessCommands()), keyCommands(), shellCommands(), binaryCommands(),
 	)

@@ -24,7 +24,7 @@ type helpGroup struct {
 var commandGroups = []helpGroup{
 	{"Node Commands", "start dev config settings ready drain"},
 	{"Topic Commands", "create destroy topics link unlink links graph export apply admin"},
-	{"Event Commands", "pub sub subscribers unsubscribe policy"},
+	{"Event Commands", "pub sub subscribers unsubscribe policy failed"},
 	{"RMR Commands", "routes meid send recv"},
 	{"Monitoring Commands", "status top clients disconnect trace watch debug"},
 	{"Cluster Commands", "members join leave remove scale-down transfer clusters"},

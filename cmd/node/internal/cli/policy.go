@@ -46,7 +46,7 @@ throws an exception. Settings that are not given return to their defaults.`,
 					markNotInherited(f, name)
 				}
 			},
-			example: "floe policy set 'orders.>' --durable --keep 24h --retry 10m\nfloe policy set 'robot.*.cmd' --max-age 2s",
+			example: "floe policy set 'orders.>' --durable --keep 24h --retry 5s\nfloe policy set 'robot.*.cmd' --max-age 2s",
 			run:     runPolicySet},
 		{name: "list", parent: "policy", hasJSON: true, hasStale: true,
 			short: "list the policies", example: "floe policy list", run: runPolicyList},

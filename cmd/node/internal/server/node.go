@@ -257,6 +257,7 @@ func (n *Node) makeHTTP() error {
 		Settings: n.options.Settings,
 		Flags:    n.options.Flags,
 		Figures:  n.hub,
+		Failed:   n.hub.FailedDir(),
 		Backlogs: backlogsAPI{n},
 		Natives:  n.native,
 		Cluster:  trafficAPI{n},

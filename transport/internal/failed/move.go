@@ -25,6 +25,8 @@ func (d *Dir) Named(name string) string { return filepath.Join(d.path, filepath.
 // Move passes the lines of each file to send, and then deletes the file. After an error it deletes only the lines that
 // send has accepted, so that the next call continues behind them. It returns the number of deleted events.
 func (d *Dir) Move(send func(name string, lines []byte) error) (events int, err error) {
+	d.taking <- struct{}{}
+	defer func() { <-d.taking }()
 	d.Measure()
 	for _, f := range d.Files() {
 		sent, moveErr := f.sendLines(send)

@@ -5,6 +5,8 @@ package failed
 import (
 	"bufio"
 	"bytes"
+	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +18,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -23,7 +26,8 @@ import (
 type Dir struct {
 	path string // empty if there is no spool
 
-	changing sync.Mutex // held while a file is checked, appended to or deleted
+	taking   chan struct{} // a lock that Take and Move hold; it comes before changing
+	changing sync.Mutex    // held while a file is checked, appended to or deleted
 
 	mu    sync.Mutex
 	files map[string]File
@@ -34,6 +38,9 @@ type File struct {
 	Path   string
 	Events int
 
+	id           string // see [Span]
+	taken        int64  // the bytes that were removed from its start under this id
+	modified     int64  // in Unix nanoseconds
 	size         int64
 	intact       int64 // the size without a line that a crash has torn
 	unterminated bool  // the last intact line has no newline
@@ -41,7 +48,7 @@ type File struct {
 
 // In returns the directory within a spool.
 func In(spool string) *Dir {
-	d := &Dir{files: map[string]File{}}
+	d := &Dir{files: map[string]File{}, taking: make(chan struct{}, 1)}
 	if spool != "" {
 		d.path = filepath.Join(spool, "failed")
 		if absolute, err := filepath.Abs(d.path); err == nil { // the operator does not know the working directory
@@ -66,6 +73,9 @@ func (d *Dir) Load() error {
 	}
 	entries, err := os.ReadDir(d.path)
 	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), ".jsonl.tmp") {
+			_ = os.Remove(filepath.Join(d.path, e.Name())) // left by a crash in replace; the original is complete
+		}
 		if filepath.Ext(e.Name()) == ".jsonl" {
 			_, _ = d.refresh(filepath.Join(d.path, e.Name())) // a file that cannot be read is listed too
 		}
@@ -99,13 +109,38 @@ func (d *Dir) refresh(path string) (File, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		f, err = File{}, nil
-	case err == nil && (info.Size() != f.size || f.Events == 0):
-		f, err = scan(path)
-		f.size = info.Size()
+	case err == nil:
+		f, err = f.updated(path, info)
 	}
 	f.Path = path
 	d.record(f)
 	return f, err
+}
+
+// updated scans a file again if the operator has changed it, or if the last scan found nothing.
+func (f File) updated(path string, info fs.FileInfo) (File, error) {
+	edited := info.Size() != f.size || info.ModTime().UnixNano() != f.modified
+	if !edited && f.Events > 0 {
+		return f, nil
+	}
+	next, err := scan(path)
+	next.size = info.Size()
+	next.modified = info.ModTime().UnixNano()
+	next.id = f.id
+	if edited {
+		next.id = rand.Text()
+	}
+	return next, err
+}
+
+// recordWritten records a file that this process has just written, so that the change does not count as an edit.
+func (d *Dir) recordWritten(f File) {
+	f.id = cmp.Or(f.id, rand.Text())
+	f.size = f.intact
+	if info, err := os.Stat(f.Path); err == nil {
+		f.modified = info.ModTime().UnixNano()
+	}
+	d.record(f)
 }
 
 func (d *Dir) record(f File) {
@@ -165,8 +200,10 @@ func (d *Dir) Append(path string, line []byte) error {
 	if err := errors.Join(err, out.Sync(), out.Close(), syncDir(d.path), syncDir(filepath.Dir(d.path))); err != nil {
 		return err
 	}
-	size := f.intact + int64(len(line))
-	d.record(File{Path: path, Events: f.Events + events, size: size, intact: size})
+	f.Events += events
+	f.intact += int64(len(line))
+	f.unterminated = false
+	d.recordWritten(f)
 	return nil
 }
 

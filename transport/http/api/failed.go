@@ -1,0 +1,40 @@
+package api
+
+// FailedList lists the files of events that were set aside, because their receivers could not take them.
+type FailedList struct {
+	// Files is sorted by node and path.
+	Files []FailedFile `json:"files"`
+	// Missing lists the nodes whose files are unknown.
+	Missing []MissingNode `json:"missing"`
+}
+
+// FailedFile describes the failed events of one receiver on one node.
+type FailedFile struct {
+	Node string `json:"node"`
+	Path string `json:"path"`
+	// Topic is the topic of the first event. It is absent if that cannot be read.
+	Topic *string `json:"topic,omitempty"`
+	// Receiver is the identity of the subscriber or linked topic. It is empty if it is unknown.
+	Receiver string `json:"receiver"`
+	Link     bool   `json:"link,omitempty"`
+	// Cause is "refused" or "too_large".
+	Cause  string `json:"cause"`
+	Events int    `json:"events"`
+	// ID identifies the file until it is emptied or edited, or its node restarts.
+	ID string `json:"id"`
+	// From and To are the byte positions of the listed events. Events that fail later come after To.
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
+}
+
+// FailedData is a part of a file of failed events. It may end within a line.
+type FailedData struct {
+	Data []byte `json:"data"`
+}
+
+// FailedRemoved is the response to replaying or discarding failed events.
+type FailedRemoved struct {
+	Events int `json:"events"`
+	// More is true if the same request must be repeated for the remaining events.
+	More bool `json:"more"`
+}

@@ -1,0 +1,105 @@
+package http
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"floe/fsm"
+	"floe/topics/access"
+	"floe/transport/http/api"
+	"floe/transport/http/internal/setaside"
+	"floe/transport/internal/failed"
+)
+
+// failedService authorizes the requests for failed events.
+type failedService struct {
+	replica *replica
+	cluster *setaside.Cluster
+}
+
+func newFailedService(c Config, r *replica, events *eventService) *failedService {
+	redeliver := func(ctx context.Context, event api.Publish) error {
+		if err := normalize(&event); err != nil {
+			return err
+		}
+		return events.deliverToOne(ctx, event)
+	}
+	cluster := &setaside.Cluster{Peers: c.Peers, WireError: wireError, Local: setaside.Node{
+		Dir: cmp.Or(c.Failed, failed.In("")), View: func() *fsm.View { return r.View() }, Redeliver: redeliver}}
+	if c.Failed != nil {
+		cluster.Local.ID = c.Nodes.ID()
+	}
+	if c.Peers != nil {
+		cluster.Serve()
+	}
+	return &failedService{replica: r, cluster: cluster}
+}
+
+// checkFailed returns an error unless the caller may manage a topic and perform an action on it. If the topic is unknown,
+// the caller must have no grant.
+func checkFailed(ctx context.Context, topic *string, a access.Action) error {
+	p := permissionsIn(ctx)
+	switch {
+	case p == nil:
+		return nil
+	case topic == nil:
+		return p.Deny(access.Administer, "failed events of an unknown topic")
+	}
+	return cmp.Or(p.Check(access.Manage, *topic), p.Check(a, *topic))
+}
+
+func (s *failedService) list(ctx context.Context, _ *fsm.View, q query) (api.FailedList, error) {
+	list := s.cluster.List(ctx)
+	list.Files = slices.DeleteFunc(list.Files, func(f api.FailedFile) bool {
+		sameTopic := f.Topic != nil && *f.Topic == q.Get("topic")
+		otherTopic := q.Has("topic") && !sameTopic
+		otherReceiver := q.Has("receiver") && f.Receiver != q.Get("receiver")
+		return otherTopic || otherReceiver || checkFailed(ctx, f.Topic, access.Manage) != nil
+	})
+	return list, nil
+}
+
+// selection returns the events that a request names, if its caller may perform an action on them.
+func (s *failedService) selection(ctx context.Context, q query, a access.Action) (setaside.Selection, error) {
+	out := setaside.Selection{Node: q.Get("node"), Span: failed.Span{ID: q.Get("id")}}
+	out.From, _ = strconv.ParseInt(q.Get("from"), 10, 64) // both have passed checkQuery
+	out.To, _ = strconv.ParseInt(q.Get("to"), 10, 64)
+	if q.Has("topic") {
+		out.Topic = new(q.Get("topic"))
+	}
+	if _, err := s.replica.view(ctx); err != nil { // brings the caller's access up to date
+		return out, err
+	}
+	return out, checkFailed(ctx, out.Topic, a)
+}
+
+func (s *failedService) read(ctx context.Context, r *http.Request) (api.FailedData, error) {
+	selected, err := s.selection(ctx, queryOf(r), access.Subscribe)
+	if err != nil {
+		return api.FailedData{}, err
+	}
+	return s.cluster.Read(ctx, selected)
+}
+
+func (s *failedService) replay(ctx context.Context, r *http.Request) (api.FailedRemoved, error) {
+	q := queryOf(r)
+	setAuditDetail(r, "replay failed events of topic %q on node %q", q.Get("topic"), q.Get("node"))
+	selected, err := s.selection(ctx, q, access.Publish)
+	if err != nil {
+		return api.FailedRemoved{}, err
+	}
+	return s.cluster.Replay(ctx, selected)
+}
+
+func (s *failedService) discard(ctx context.Context, r *http.Request) (api.FailedRemoved, error) {
+	q := queryOf(r)
+	setAuditDetail(r, "discard failed events of topic %q on node %q", q.Get("topic"), q.Get("node"))
+	selected, err := s.selection(ctx, q, access.Manage)
+	if err != nil {
+		return api.FailedRemoved{}, err
+	}
+	return s.cluster.Discard(ctx, selected)
+}

@@ -1,0 +1,196 @@
+// Package setaside lists, reads, replays and discards the failed events of a cluster.
+//
+// The node that has a file does the work, in short steps that a client repeats. A request names the end that the file had
+// when it was listed, so it never touches an event that has failed since, or has failed again. It also names the topic for
+// which its caller was authorized, and the node refuses a file of another topic.
+package setaside
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"floe/fsm"
+	"floe/transport/delivery"
+	"floe/transport/http/api"
+	"floe/transport/ice/proto"
+	"floe/transport/internal/failed"
+)
+
+// readBytes limits the result of one read.
+const readBytes = 1 << 20
+
+// Node works on the files of this node.
+type Node struct {
+	ID   string
+	Dir  *failed.Dir
+	View func() *fsm.View
+	// Redeliver gives an event to the receiver that it names. The context has a [delivery.Burst].
+	Redeliver func(context.Context, api.Publish) error
+}
+
+// Selection names events of one file, with the values of an [api.FailedFile].
+type Selection struct {
+	Node  string
+	Topic *string
+	failed.Span
+}
+
+func (n *Node) list() (files []api.FailedFile) {
+	n.Dir.Measure()
+	for _, f := range n.Dir.Files() {
+		r, err := n.Dir.Open(f.Span().ID)
+		switch {
+		case err == nil:
+			files = append(files, n.describe(r.File, firstAddress(r)))
+			r.Close()
+		case !errors.Is(err, failed.ErrGone): // a request for its events reports the error
+			files = append(files, n.describe(f, address{}))
+		}
+	}
+	slices.SortFunc(files, func(a, b api.FailedFile) int { return cmp.Compare(a.Path, b.Path) })
+	return files
+}
+
+// address has the fields of a line that select its receiver.
+type address struct{ Topic, Subscriber, Link *string }
+
+// firstAddress returns the address of a file's first event, which is zero if that cannot be read.
+func firstAddress(r *failed.Reader) (a address) {
+	if err := json.NewDecoder(r.Lines()).Decode(&a); err != nil {
+		return address{}
+	}
+	return a
+}
+
+func (n *Node) describe(f failed.File, a address) api.FailedFile {
+	span := f.Span()
+	out := api.FailedFile{Node: n.ID, Path: f.Path, Topic: a.Topic, Link: f.Kind().Link, Cause: "refused", Events: f.Events,
+		ID: span.ID, From: span.From, To: span.To}
+	if f.Kind().TooLarge {
+		out.Cause = "too_large"
+	}
+	receiver := cmp.Or(a.Subscriber, a.Link)
+	if receiver == nil && a.Topic != nil {
+		receiver = n.subscriberOf(f, *a.Topic)
+	}
+	if receiver != nil {
+		out.Receiver = *receiver
+	}
+	return out
+}
+
+// subscriberOf returns the current subscriber that a file is named after, or nil. Lines from before cluster version 8 do
+// not name their receiver.
+func (n *Node) subscriberOf(f failed.File, topic string) *string {
+	t := n.View().Graph.Topic(topic)
+	if t == nil || f.Kind().Link {
+		return nil
+	}
+	for _, s := range t.Subscriptions {
+		label := s.Identity.Name
+		if s.Identity.Category != "" {
+			label = s.Identity.Category + "/" + label
+		}
+		if f.Kind().Mark(n.Dir.Path(topic, label)) == f.Path {
+			return new(proto.Identity(s.Identity).String())
+		}
+	}
+	return nil
+}
+
+// covers reports whether the caller was authorized for a topic, which is nil if it is unknown.
+func (s Selection) covers(topic *string) bool {
+	if s.Topic == nil {
+		return true
+	}
+	return topic != nil && *topic == *s.Topic
+}
+
+var errOtherTopic = &api.Error{Kind: api.Changed, Message: "the next event of the file is not of this topic"}
+
+func (n *Node) read(s Selection) ([]byte, error) {
+	r, err := n.Dir.Open(s.ID)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	if !s.covers(firstAddress(r).Topic) {
+		return nil, errOtherTopic
+	}
+	return r.Bytes(s.From, s.From+min(s.To-s.From, readBytes))
+}
+
+// lineUser does something with a line before it is removed.
+type lineUser func(ctx context.Context, s Selection, f failed.File, line []byte) error
+
+// remove passes the selected lines to use for about the time of step, or until it fails. It removes the lines that use has
+// accepted, once the events that it has published are stored. The result is valid after an error too.
+func (n *Node) remove(ctx context.Context, s Selection, step time.Duration, use lineUser) (api.FailedRemoved, error) {
+	var result api.FailedRemoved
+	var refusal error
+	stop := time.Now().Add(step)
+	err := n.Dir.Take(ctx, s.ID, func(r *failed.Reader) (taken failed.Taken, err error) {
+		if !s.covers(firstAddress(r).Topic) {
+			return taken, errOtherTopic
+		}
+		var burst delivery.Burst
+		publishing, lines := delivery.WithBurst(ctx, &burst), r.Lines()
+		selected := min(s.To, r.Span().To) - r.Span().From
+		for taken.Bytes < selected && !result.More {
+			line, err := lines.ReadBytes('\n')
+			if lacksNewline := err == io.EOF && len(line) > 0; err == nil || lacksNewline {
+				err = use(publishing, s, r.File, line)
+			}
+			if err != nil {
+				refusal = err
+				break
+			}
+			taken.Lines++
+			taken.Bytes += int64(len(line))
+			result.More = taken.Bytes < selected && !time.Now().Before(stop)
+		}
+		result.Events = taken.Lines
+		return taken, burst.Confirm(ctx)
+	})
+	if err != nil {
+		return api.FailedRemoved{}, err
+	}
+	return result, refusal
+}
+
+func discardLine(_ context.Context, s Selection, _ failed.File, line []byte) error {
+	var a address
+	_ = json.Unmarshal(line, &a) // a damaged line goes with its file
+	if a.Topic != nil && !s.covers(a.Topic) {
+		return errOtherTopic
+	}
+	return nil
+}
+
+func (n *Node) replayLine(ctx context.Context, s Selection, f failed.File, line []byte) error {
+	if len(bytes.TrimSpace(line)) == 0 {
+		return nil
+	}
+	var event api.Publish
+	if err := json.Unmarshal(line, &event); err != nil {
+		return &api.Error{Kind: api.BadRequest, Message: fmt.Sprintf("the next line of the file is not an event: %v", err)}
+	}
+	if !s.covers(&event.Topic) {
+		return errOtherTopic
+	}
+	if event.Subscriber == nil && event.Link == nil {
+		event.Subscriber = n.subscriberOf(f, event.Topic)
+		if event.Subscriber == nil {
+			return &api.Error{Kind: api.NoSubscriber,
+				Message: fmt.Sprintf("the event names no receiver, and its file belongs to no subscriber of topic %q", event.Topic)}
+		}
+	}
+	return n.Redeliver(ctx, event)
+}

@@ -1,0 +1,160 @@
+package setaside
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
+	"floe/topics"
+	"floe/transport/http/api"
+	"floe/transport/internal/failed"
+)
+
+// fixture is a node with a file for the subscriber shop/s of topic a.
+type fixture struct {
+	Node
+	t         *testing.T
+	group     *fakecluster.Cluster
+	path      string
+	listed    Selection
+	delivered string
+}
+
+func line(topic, text string) string {
+	return fmt.Sprintf(`{"topic":%q,"subscriber":"shop/s","text":%q}`+"\n", topic, text)
+}
+
+func newFixture(t *testing.T, content string) *fixture {
+	f := &fixture{t: t, group: fakecluster.New(fsm.New(fsm.Config{}))}
+	f.Node = Node{Dir: failed.In(t.TempDir()), View: f.group.View, Redeliver: func(_ context.Context, e api.Publish) error {
+		switch e.Text {
+		case "refused":
+			return os.ErrClosed
+		case "fails again":
+			return f.Dir.Append(f.path, []byte(line("a", e.Text)))
+		}
+		f.delivered += e.Text
+		return nil
+	}}
+	f.path = f.Dir.Path("a", "shop/s")
+	if err := f.Dir.Append(f.path, []byte(content)); err != nil {
+		t.Fatal(err)
+	}
+	file := f.list()[0]
+	f.listed = Selection{Topic: file.Topic, Span: failed.Span{ID: file.ID, From: file.From, To: file.To}}
+	return f
+}
+
+func (f *fixture) removeAll(step time.Duration, use lineUser) (events int, err error) {
+	for more := true; more && err == nil && events < 100; {
+		var removed api.FailedRemoved
+		removed, err = f.remove(f.t.Context(), f.listed, step, use)
+		events += removed.Events
+		more = removed.More
+	}
+	return events, err
+}
+
+func (f *fixture) want(delivered, left string) {
+	f.t.Helper()
+	if got, _ := os.ReadFile(f.path); f.delivered != delivered || string(got) != left {
+		f.t.Errorf("delivered %q and left %q, want %q and %q", f.delivered, got, delivered, left)
+	}
+}
+
+func TestReplayEndsAlthoughAnEventFailsAgain(t *testing.T) {
+	for _, step := range []time.Duration{0, time.Hour} {
+		f := newFixture(t, line("a", "1")+line("a", "fails again")+line("a", "2"))
+		if events, err := f.removeAll(step, f.replayLine); events != 3 || err != nil {
+			t.Errorf("replayed %d, %v", events, err)
+		}
+		f.want("12", line("a", "fails again"))
+	}
+}
+
+func TestReplayKeepsAllFromTheFirstLineThatItCannotDeliver(t *testing.T) {
+	for _, bad := range []string{line("a", "refused"), line("b", "x"), "damaged\n"} {
+		f := newFixture(t, line("a", "1")+bad+line("a", "2"))
+		if events, err := f.removeAll(time.Hour, f.replayLine); events != 1 || err == nil {
+			t.Errorf("%q: replayed %d, %v", bad, events, err)
+		}
+		f.want("1", bad+line("a", "2"))
+	}
+}
+
+func TestConcurrentReplaysDeliverEachEventOnce(t *testing.T) {
+	f := newFixture(t, strings.Repeat(line("a", "1")+line("a", "2"), 5))
+	var replays sync.WaitGroup
+	for range 4 {
+		replays.Go(func() { f.removeAll(0, f.replayLine) })
+	}
+	replays.Wait()
+	f.want("1212121212", "")
+}
+
+func TestLineWithoutAReceiverWaitsForTheSubscriberOfItsFile(t *testing.T) {
+	const old = `{"topic":"a","text":"1"}` + "\n"
+	f := newFixture(t, old)
+	subscribe := func(category string) fsm.Op {
+		return fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{
+			Identity: topics.Identity{Category: category, Name: "s"}, Proxy: []byte{1}}}
+	}
+	for _, op := range []fsm.Op{fsm.Init{ClusterID: "c", Instance: "i", Version: fsm.Version7}, fsm.CreateTopic{Name: "a"},
+		subscribe("other"), subscribe("shop")} {
+		f.removeAll(0, f.replayLine)
+		f.want("", old)
+		if _, err := f.group.Propose(t.Context(), op, "test"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := f.list()[0].Receiver; got != "shop/s" {
+		t.Errorf("the receiver is %q", got)
+	}
+	f.removeAll(0, f.replayLine)
+	f.want("1", "")
+}
+
+func TestDiscardSparesLaterEventsAndOtherTopics(t *testing.T) {
+	f := newFixture(t, line("a", "1")+"damaged\n")
+	f.Dir.Append(f.path, []byte(line("a", "later")))
+	for range 2 {
+		f.removeAll(time.Hour, discardLine)
+		f.want("", line("a", "later"))
+	}
+	f = newFixture(t, line("a", "1")+line("b", "2"))
+	f.removeAll(time.Hour, discardLine)
+	f.want("", line("b", "2"))
+}
+
+func TestRequestForAnotherTopicIsRefused(t *testing.T) {
+	for _, content := range []string{line("a", "1"), "damaged\n"} {
+		f := newFixture(t, content)
+		f.listed.Topic = new("b")
+		_, readErr := f.read(f.listed)
+		_, discardErr := f.removeAll(0, discardLine)
+		if !errors.Is(readErr, errOtherTopic) || !errors.Is(discardErr, errOtherTopic) {
+			t.Errorf("%q: %v and %v", content, readErr, discardErr)
+		}
+	}
+}
+
+func TestReadIsBoundedAndRefusesPositionsOutsideTheFile(t *testing.T) {
+	content := line("a", strings.Repeat("x", readBytes))
+	f := newFixture(t, content)
+	first, _ := f.read(f.listed)
+	f.listed.From = readBytes
+	if rest, err := f.read(f.listed); len(first) != readBytes || string(first)+string(rest) != content {
+		t.Errorf("read %d and %d bytes, %v", len(first), len(rest), err)
+	}
+	f.listed.From = f.listed.To + 1
+	if _, err := f.read(f.listed); !errors.Is(err, failed.ErrGone) {
+		t.Errorf("behind the end: %v", err)
+	}
+}

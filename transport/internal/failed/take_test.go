@@ -1,0 +1,87 @@
+package failed
+
+import (
+	"context"
+	"errors"
+	"os"
+	"testing"
+	"time"
+)
+
+// dirWith returns a directory as a restart finds it, and its only file.
+func dirWith(t *testing.T, content string) (*Dir, File) {
+	spool := t.TempDir()
+	path := In(spool).Path("a", "s")
+	d := In(spool)
+	err := errors.Join(In(spool).Append(path, []byte(content)), os.WriteFile(path+".tmp", newline, 0o600), d.Load())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d, d.Files()[0]
+}
+
+func wantContent(t *testing.T, f File, want string) {
+	t.Helper()
+	if got, _ := os.ReadFile(f.Path); string(got) != want {
+		t.Errorf("the file has %q, want %q", got, want)
+	}
+}
+
+func TestLoadDeletesAnUnfinishedRewrite(t *testing.T) {
+	_, f := dirWith(t, "1\n")
+	wantContent(t, f, "1\n")
+	if _, err := os.Stat(f.Path + ".tmp"); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("Stat = %v", err)
+	}
+}
+
+func TestTakeKeepsALineThatIsAppendedMeanwhile(t *testing.T) {
+	for _, content := range []string{"1\n", "1", "1\n[torn"} {
+		d, f := dirWith(t, content)
+		err := d.Take(t.Context(), f.id, func(*Reader) (Taken, error) {
+			return Taken{1, f.intact}, d.Append(f.Path, []byte("2\n"))
+		})
+		wantContent(t, f, "2\n")
+		d.Measure()
+		if now := d.Files()[0]; err != nil || now.Events != 1 || now.Span() != (Span{f.id, 2, 4}) {
+			t.Errorf("%q: %+v, %v", content, now, err)
+		}
+	}
+}
+
+func TestTakeDeletesAFileWithOnlyATornLine(t *testing.T) {
+	d, f := dirWith(t, "[torn")
+	err := d.Take(t.Context(), f.id, func(*Reader) (Taken, error) { return Taken{}, nil })
+	if err != nil || len(d.Files()) > 0 {
+		t.Errorf("Take = %v, which leaves %v", err, d.Files())
+	}
+	wantContent(t, f, "")
+}
+
+func TestTakeDeletesNothingAfterAnErrorOrAnEdit(t *testing.T) {
+	d, f := dirWith(t, "1\n")
+	err := d.Take(t.Context(), f.id, func(*Reader) (Taken, error) { return Taken{1, 2}, os.ErrClosed })
+	if !errors.Is(err, os.ErrClosed) {
+		t.Errorf("after an error: %v", err)
+	}
+	wantContent(t, f, "1\n")
+	err = d.Take(t.Context(), f.id, func(*Reader) (Taken, error) {
+		return Taken{1, 2}, errors.Join(os.WriteFile(f.Path, []byte("2\n"), 0o600), os.Chtimes(f.Path, time.Time{}, time.Unix(1, 0)))
+	})
+	if !errors.Is(err, ErrGone) {
+		t.Errorf("after an edit: %v", err)
+	}
+	wantContent(t, f, "2\n")
+}
+
+func TestTakeWaitsForAMove(t *testing.T) {
+	d, f := dirWith(t, "1\n")
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	_, err := d.Move(func(string, []byte) error {
+		return d.Take(ctx, f.id, func(*Reader) (Taken, error) { return Taken{}, nil })
+	})
+	if !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("Move = %v", err)
+	}
+}
