@@ -1,12 +1,15 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"floe/cluster/internal/advice"
+	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/membership"
 	"floe/cluster/internal/rpc"
@@ -17,31 +20,15 @@ import (
 // Join makes this node join the cluster of the node at a peer address, and returns once it is a member that has caught
 // up. The from parameter names the requester in that cluster's history.
 //
-// This node must be in no cluster, or be the only node of a cluster that no client has changed. Otherwise
-// Join returns a *[Refused]. If no node responds at the address, it returns an *[Unreachable]. This node's old data is
-// deleted only after the other cluster has accepted it.
+// This node must be in no cluster, have an incomplete join, or be the only node of a cluster that no client has changed.
+// Otherwise Join returns a *[Refused]. If no node responds at the address, it returns an *[Unreachable]. This node's old
+// data is deleted only after the other cluster has accepted it.
 func (n *Node) Join(ctx context.Context, address, from string) error {
 	if err := CheckAddress(address); err != nil {
 		return err
 	}
 	address = n.peers.ResolveMember(ctx, address)
-	if err := n.checkMayJoin(ctx, address); err != nil {
-		return err
-	}
-	if view := n.state.View(); n.life.State().IsMember() && view.FromBackup != "" {
-		n.joiner.Bring(view.KeptAccess())
-	}
-	accepted, err := n.joiner.Apply(ctx, address, from)
-	if err != nil {
-		return joinError(address, err)
-	}
-	if ri := n.instance.Load(); ri != nil {
-		if err := n.life.Detach(); err != nil {
-			return err
-		}
-		ri.requestStop()
-	}
-	if err := n.joiner.Enter(ctx, accepted); err != nil {
+	if err := n.beginJoin(ctx, address, from); err != nil {
 		return err
 	}
 	for {
@@ -51,24 +38,61 @@ func (n *Node) Join(ctx context.Context, address, from string) error {
 			return nil
 		}
 		if !wake.On(ctx, changed, self, elected) {
-			return fmt.Errorf("accepted, but not caught up yet (%v); the node keeps trying: %w", err, ctx.Err())
+			reason := cmp.Or(strings.Join(n.recordedProblems(), "; "), err.Error())
+			return fmt.Errorf("accepted, but not caught up yet (%s); the node keeps trying: %w", reason, ctx.Err())
 		}
 	}
 }
 
-// checkMayJoin refuses to join the cluster at address if this node would lose data.
-func (n *Node) checkMayJoin(ctx context.Context, address string) error {
-	state, cluster, view := n.life.State(), n.life.Cluster(), n.state.View()
-	if !state.RunsRaft() {
-		return nil
+// beginJoin returns once the cluster at address has accepted this node.
+func (n *Node) beginJoin(ctx context.Context, address, from string) error {
+	state := n.life.State()
+	if state.RunsRaft() {
+		other, err := n.peers.HelloAt(ctx, address, n.self.PollTimeout+time.Second)
+		if err != nil {
+			return joinError(address, err)
+		}
+		if state == lifecycle.Joining && other.Cluster == n.life.Cluster() {
+			// The leader may have added this incarnation, and would then refuse a new one as a duplicate.
+			n.joiner.Resume(address, from)
+			return nil
+		}
+		if err := n.checkMayJoin(state, address, other); err != nil {
+			return err
+		}
 	}
-	other, err := n.peers.HelloAt(ctx, address, n.self.PollTimeout+time.Second)
-	switch {
-	case err != nil:
+	if view := n.state.View(); state.IsMember() && view.FromBackup != "" {
+		n.joiner.Bring(view.KeptAccess())
+	}
+	accepted, err := n.joiner.Apply(ctx, address, from)
+	if err != nil {
 		return joinError(address, err)
+	}
+	if state == lifecycle.Joining {
+		if err := n.life.Abandon(); err != nil {
+			return fmt.Errorf("give up the earlier join, which may have completed meanwhile: %w", err)
+		}
+	}
+	if ri := n.instance.Load(); ri != nil {
+		if err := n.life.Detach(); err != nil {
+			return err
+		}
+		ri.requestStop()
+	}
+	return n.joiner.Enter(ctx, accepted)
+}
+
+// checkMayJoin refuses to join the cluster of the node at address if this node, which runs Raft, would lose data.
+func (n *Node) checkMayJoin(state lifecycle.State, address string, other discovery.Hello) error {
+	cluster, view := n.life.Cluster(), n.state.View()
+	// A member that replays its log passes through the state in which its cluster had one node.
+	alone := len(view.Servers) == 1 && !n.predatesJoin(view)
+	switch {
+	case state == lifecycle.Joining:
+		return nil
 	case other.Cluster == cluster:
 		return refused(CodeAlready, "node %s is a member of cluster %s already", n.ID(), cluster)
-	case state.IsMember() && len(view.Servers) == 1 && view.Replaceable(other.Backup):
+	case state.IsMember() && alone && view.Replaceable(other.Backup):
 		return nil
 	}
 	remedy := "run `floe leave` first, or"

@@ -274,7 +274,7 @@ func TestJoiningNodeServesOnlyWhatConcernsItself(t *testing.T) {
 		h := New(Config{Group: readOnlyGroup(), Nodes: stubNodes{}, Standing: standing.Fixed{Phase: standing.Joining}}).Handler()
 		for _, e := range allEndpoints() {
 			served := e.role == public || strings.HasPrefix(e.pattern, "GET /debug/") ||
-				slices.Contains([]string{"status", "members", "drain", "listSettings", "changeSetting"}, e.id)
+				slices.Contains([]string{"status", "members", "join", "drain", "listSettings", "changeSetting"}, e.id)
 			code := statusOf(h, e.pattern, "")
 			if held := code == api.NotReady.Status(); held == served {
 				t.Errorf("%s: %d", e.pattern, code)

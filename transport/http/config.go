@@ -140,6 +140,8 @@ type Config struct {
 	Failed *failed.Dir
 	// Backlogs counts the events that a removal discards or moves. If nil, responses omit them.
 	Backlogs Backlogs
+	// NoJoinList is true if the node was started without --join. The response to a join then advises to add it.
+	NoJoinList bool
 	// Natives reports connection-scoped subscribers. If nil, traces omit them.
 	Natives Natives
 	// Endpoints reports which RMR endpoints this node avoids. If nil, traces omit that.

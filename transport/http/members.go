@@ -12,9 +12,10 @@ import (
 
 // memberService serves cluster membership, status and the gossip encryption keys.
 type memberService struct {
-	replica  *replica
-	nodes    Nodes
-	backlogs Backlogs
+	replica    *replica
+	nodes      Nodes
+	backlogs   Backlogs
+	noJoinList bool
 }
 
 func (s *memberService) list(ctx context.Context, r *http.Request) ([]api.Member, error) {
@@ -39,7 +40,12 @@ func (s *memberService) join(ctx context.Context, r *http.Request, req api.Join)
 		return api.Done{}, errorf(api.BadRequest, "join needs the peer address of a member")
 	}
 	setAuditDetail(r, "join through %q", strings.Join(req.Addresses, ","))
-	return api.Done{Message: "joined"}, s.nodes.Join(ctx, req.Addresses, req.Token, source(r))
+	done := api.Done{Message: "joined"}
+	if s.noJoinList {
+		done.Note = "give this node --join with the peer addresses of all members before its next start; " +
+			"otherwise it starts a second cluster if it loses its data"
+	}
+	return done, s.nodes.Join(ctx, req.Addresses, req.Token, source(r))
 }
 
 func (s *memberService) leave(ctx context.Context, r *http.Request) (api.Done, error) {

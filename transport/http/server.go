@@ -73,6 +73,7 @@ func New(config Config) *Server {
 		hosts:    config.Hosts,
 	}
 	s := newServices(config, rt.replica, &streamer{access: rt.access, stopping: stopping}, log)
+	s.members.noJoinList = config.NoJoinList
 	rt.endpoints = endpointTable(s, newMetrics(config.Collectors, rt.access, rt.failures, log))
 
 	apiHandler := rt.knownHosts(rt.apiHandler(), func() bool { return config.Group.View().HasRights() })

@@ -17,7 +17,7 @@ import (
 func (p *replica) admit(info *requestInfo) error {
 	kind := standing.LocalRead
 	switch e := info.endpoint; {
-	case e.local:
+	case e.local, e.id == "join": // a join must not wait for the incomplete join that it repairs
 		kind = standing.Inspection
 	case e.role == fsm.RolePublish:
 		kind = standing.Event

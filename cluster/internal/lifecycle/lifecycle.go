@@ -158,6 +158,11 @@ func (m *Machine) Accept(cluster string, incarnation uint64) error {
 	})
 }
 
+// Abandon moves from Joining to Left, so that another cluster can accept the node.
+func (m *Machine) Abandon() error {
+	return m.transition(Left, []State{Joining}, func(id *logstore.Identity) { id.State = logstore.Left })
+}
+
 // Admit moves from Bootstrapping or Joining to Member, once the state at index lists the node.
 func (m *Machine) Admit(index uint64) error {
 	return m.transition(Member, []State{Bootstrapping, Joining}, func(id *logstore.Identity) {

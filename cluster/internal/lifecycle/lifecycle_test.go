@@ -29,6 +29,7 @@ var transitions = map[string]struct {
 }{
 	"Bootstrap":  {func(m *Machine) error { return m.Bootstrap("c") }, map[State]State{New: Bootstrapping}},
 	"Accept":     {func(m *Machine) error { return m.Accept("c", 7) }, map[State]State{New: Joining, Left: Joining}},
+	"Abandon":    {(*Machine).Abandon, map[State]State{Joining: Left}},
 	"Admit":      {func(m *Machine) error { return m.Admit(3) }, map[State]State{Bootstrapping: Member, Joining: Member}},
 	"BeginLeave": {func(m *Machine) error { _, err := m.BeginLeave(); return err }, map[State]State{Member: Leaving, Leaving: Leaving}},
 	"Leave":      {(*Machine).Leave, map[State]State{Leaving: Left, Member: Left, Left: Left, Removed: Left}},

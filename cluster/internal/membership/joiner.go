@@ -101,6 +101,7 @@ type Joiner struct {
 	Acceptances chan Acceptance
 
 	token, requester atomic.Pointer[string]
+	resumeAt         atomic.Pointer[string]         // see Resume
 	restored         atomic.Pointer[fsm.KeepAccess] // see Bring
 	// sawCluster is set, if Rejoin is, once a node in the join list has reported a cluster. This node then never
 	// bootstraps one.
@@ -246,6 +247,13 @@ func (j *Joiner) Apply(ctx context.Context, address, requester string) (JoinRepl
 	return accepted, err
 }
 
+// Resume makes Enrol try again now, on behalf of a user, and also through the member at address.
+func (j *Joiner) Resume(address, requester string) {
+	j.requester.Store(&requester)
+	j.resumeAt.Store(&address)
+	j.Life.Changed.Fire()
+}
+
 // Enter hands the reply from Apply to Begin or Idle, whichever is running, and waits until the node is in the state
 // Joining.
 func (j *Joiner) Enter(ctx context.Context, accepted JoinReply) error {
@@ -266,6 +274,7 @@ func (j *Joiner) accept(r JoinReply) error {
 	if err := j.Wipe(); err != nil {
 		return fmt.Errorf("clear data directory %s: %w", j.Dir, err)
 	}
+	j.resumeAt.Store(nil)
 	j.Peers.ResetVerified()
 	j.Peers.Book.Told(r.Addresses)
 	j.Problems.Set("join", "")
@@ -288,7 +297,7 @@ func (j *Joiner) Enrol(ctx context.Context) {
 			j.Life.Fail(&discovery.DuplicateIDError{Detail: rpc.DuplicateDetail(err), Bound: true})
 			return
 		case err != nil:
-			j.Problems.Set("join", "cannot join the cluster yet: "+err.Error())
+			j.Problems.Set("join", "cannot join the cluster yet: "+err.Error()+"; floe join HOST:PORT tries another address or token")
 		default:
 			j.Problems.Set("join", "")
 		}
@@ -305,7 +314,11 @@ func (j *Joiner) requestFromMembers(ctx context.Context, incarnation uint64) (re
 	err = errors.New("no member's address is known")
 	cluster := j.Life.Cluster()
 	canAdmit := func(h discovery.Hello) bool { return h.CanAdmit() && h.Cluster == cluster }
-	probes := j.Peers.Probe(ctx, j.Peers.SearchTargets(j.Join), canAdmit)
+	join := j.Join
+	if address := j.resumeAt.Load(); address != nil {
+		join = append(slices.Clip(join), *address)
+	}
+	probes := j.Peers.Probe(ctx, j.Peers.SearchTargets(join), canAdmit)
 	for _, p := range probes {
 		if p.Err != nil {
 			if rpc.CodeOf(err) == "" { // a member's refusal explains more
@@ -393,7 +406,10 @@ func (j *Joiner) DescribeWait(probes []discovery.Probe, attempt int) string {
 	case expect > 0:
 		text += fmt.Sprintf("; found so far: %d of the %d nodes that --bootstrap-expect waits for",
 			len(hellos)+1, expect)
-		if allNew(probes) {
+		lacksFlag := slices.IndexFunc(hellos, func(h discovery.Hello) bool { return h.Cluster == "" && h.Expect == 0 })
+		if lacksFlag >= 0 {
+			text += fmt.Sprintf("; node %s counts only if it has --bootstrap-expect %d too", hellos[lacksFlag].ID, expect)
+		} else if allNew(probes) {
 			text += "; the --join list of each must name all the others"
 		}
 	case len(hellos) > 0:

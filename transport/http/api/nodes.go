@@ -100,8 +100,10 @@ type Drain struct {
 // Done is the response to a request that has no result other than a human-readable confirmation.
 type Done struct {
 	Message string `json:"message"`
-	// Handover is set if a node that left or was removed had queued events. GET /v1/handover follows its progress.
+	// Handover is set if a node that left or was removed had queued events, or may have. GET /v1/handover follows its progress.
 	Handover *Handover `json:"handover,omitempty"`
+	// Note is human-readable advice on what to do next.
+	Note string `json:"note,omitempty"`
 }
 
 // Setting is a value that can be changed at runtime. A change lasts until the node stops.

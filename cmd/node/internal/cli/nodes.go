@@ -256,5 +256,8 @@ func (s *session) printDone(d api.Done, err error) error {
 	if err != nil {
 		return err
 	}
+	if d.Note != "" {
+		fprintf(s.err, "note: %s\n", d.Note)
+	}
 	return s.print(d, func() { s.linef("%s", d.Message) })
 }
