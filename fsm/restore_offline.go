@@ -18,7 +18,7 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 	old := cmp.Or(replaced, &View{Graph: empty})
 	d := &draft{View: View{
 		Index: restoredIndex, Version: ProgramVersion, Graph: empty, UserChanges: 1, Shift: old.Index + old.Shift,
-		FromBackup: fmt.Sprintf("index %d of cluster %s", v.Index, v.ClusterID),
+		FromBackup: v.backupName(),
 
 		Routes: old.Routes, Apps: old.Apps, Grants: old.Grants,
 		Tokens: old.accessTokens(), Restoration: Restoration{Kept: recencyOf(old, v)},
@@ -26,12 +26,34 @@ func (v *View) Restored(replaced *View, o CommitRestore) (*View, error) {
 	d.at = d.Index + d.Shift
 	d.Distribution.Version = old.Distribution.Version
 	d.setStandby(old.Distribution.Standby && !old.Distribution.Copy) // o has the current verdict on the original
-	if _, err := o.install(d, v); err != nil {
+	content := *v
+	if old.continuesBackup(v) {
+		graph, err := withCurrentSubscribers(v.Graph, old.Graph)
+		if err != nil {
+			return nil, refusef(ErrBackup, "%v", err)
+		}
+		content.Graph = graph
+	}
+	if _, err := o.install(d, &content); err != nil {
 		return nil, refusal(err)
 	}
 	d.Graph = d.Graph.WithSerial(old.Graph.Serial())
 	d.Access = AccessIndexes{}
 	return &d.View, nil
+}
+
+// backupName returns the FromBackup of a state that is restored from the backup v.
+func (v *View) backupName() string {
+	return fmt.Sprintf("index %d of cluster %s", v.Index, v.ClusterID)
+}
+
+// continuesBackup reports whether v knows the subscribers at least as well as the backup does: it belongs to the same
+// cluster and is not older, or was restored from that backup and has never run.
+func (v *View) continuesBackup(backup *View) bool {
+	if neverStarted := v.ClusterID == ""; neverStarted {
+		return v.FromBackup == backup.backupName()
+	}
+	return v.ClusterID == backup.ClusterID && v.Index+v.Shift >= backup.Index+backup.Shift
 }
 
 // Bootstrapped returns the snapshot with which a node bootstraps a cluster from v, a result of [View.Restored]. It takes

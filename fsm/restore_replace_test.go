@@ -163,3 +163,34 @@ func TestBackupOmitsTheKeyOfARestoration(t *testing.T) {
 		t.Errorf("the backup has the key, or is unreadable: %v", err)
 	}
 }
+
+func TestRestoreIntoAStoppedNodeKeepsASubscriberThatIsNewerThanTheBackup(t *testing.T) {
+	n := nodeAt(fsm.Version8)
+	n.must(t, fsm.CreateTopic{Name: "a"})
+	subscribedAt := func(proxy string) *fsm.View {
+		s := topics.Subscription{Identity: topics.Identity{Name: "billing"}, Proxy: []byte(proxy)}
+		n.must(t, fsm.Subscribe{Topic: "a", Subscription: s})
+		v := n.View()
+		n.must(t, fsm.Unsubscribe{Topic: "a", Identity: s.Identity})
+		return v
+	}
+	older, backup, newer := subscribedAt("older"), subscribedAt("saved"), subscribedAt("newer")
+	foreign := *newer
+	foreign.ClusterID = "another"
+	serial := backup.Graph.Topic("a").Subscriptions[0].Serial
+	for name, c := range map[string]struct {
+		state *fsm.View
+		want  string
+	}{"newer": {newer, "newer"}, "older": {older, "saved"}, "foreign": {&foreign, "saved"}, "empty": {nil, "saved"}} {
+		for run := range 2 {
+			v, err := backup.Restored(c.state, fsm.CommitRestore{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := v.Graph.Topic("a").Subscriptions[0]; string(got.Proxy) != c.want || got.Serial != serial {
+				t.Errorf("%s, run %d: proxy %s, serial %d; want %s, %d", name, run, got.Proxy, got.Serial, c.want, serial)
+			}
+			c.state = v
+		}
+	}
+}
