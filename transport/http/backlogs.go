@@ -54,7 +54,7 @@ func (s *memberService) checkLeave(ctx context.Context, force bool) error {
 
 // pendingHandover returns the backlogs of a node that is about to stop being a member, or nil if it has none.
 func (s *memberService) pendingHandover(ctx context.Context, node string) *api.Handover {
-	if h := s.backlogs.Handover(ctx, node); h.Remaining > 0 {
+	if h := s.backlogs.Handover(ctx, node); h.Remaining > 0 || h.Unknown {
 		return &h
 	}
 	return nil

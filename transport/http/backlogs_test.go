@@ -22,6 +22,9 @@ func (serialBacklogs) Queued(_ context.Context, t *topics.Topic, serial uint64) 
 }
 
 func (serialBacklogs) Handover(_ context.Context, node string) api.Handover {
+	if node == "lost" {
+		return api.Handover{Node: node, State: api.HandoverSilent, Unknown: true}
+	}
 	if node == "empty" {
 		return api.Handover{}
 	}
@@ -58,6 +61,8 @@ func TestRemovalsReportTheirBacklogs(t *testing.T) {
 		{"POST", "/v1/remove", api.Remove{ID: "empty"}, 200, `{"message":"removed empty"}`},
 		{"POST", "/v1/remove", api.Remove{ID: "n1"}, 200, `{"message":"removed n1","handover":` + handover + "}"},
 		{"POST", "/v1/leave", nil, 200, `{"message":"left","handover":` + handover + "}"},
+		{"POST", "/v1/remove", api.Remove{ID: "lost"}, 200,
+			`{"message":"removed lost","handover":{"node":"lost","state":"silent","remaining":0,"moved":0,"unknown":true}}`},
 		{"GET", "/v1/handover?node=n1", nil, 200, handover},
 	})
 }

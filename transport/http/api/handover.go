@@ -40,10 +40,16 @@ type Handover struct {
 	Failed bool `json:"failed,omitempty"`
 	// NoSpool is true if the node's spool is off, so that the remaining events end with its process.
 	NoSpool bool `json:"no_spool,omitempty"`
+	// Unknown is true if the node may hold durable events: the cluster has a durable policy, and no report of the node.
+	Unknown bool `json:"unknown,omitempty"`
 }
 
 // Warnings describes the events that a former member has not passed on.
 func (h Handover) Warnings() (warnings []string) {
+	if h.Unknown {
+		warnings = append(warnings, fmt.Sprintf("the backlog of node %s is unknown, so it may hold durable events; "+
+			"start it on its data to hand them over", h.Node))
+	}
 	if h.Unconfirmed > 0 {
 		warnings = append(warnings, fmt.Sprintf("%s of node %s may be lost, because a member failed during the hand-over",
 			Plural(h.Unconfirmed, "event"), h.Node))

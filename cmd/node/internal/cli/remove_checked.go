@@ -28,6 +28,7 @@ func (s *session) removeWithHandover(ctx context.Context, cluster remover, id st
 		return api.Done{}, cannotHandOver(id)
 	}
 	done, err := cluster.Remove(ctx, id, force)
+	wasMember := err == nil
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Kind == api.NoSuchNode {
 		done.Message = "node " + id + " is not a member"
 	} else if err != nil {
@@ -37,6 +38,9 @@ func (s *session) removeWithHandover(ctx context.Context, cluster remover, id st
 		latest, err := cluster.Handover(ctx, id)
 		if err != nil {
 			return done, err
+		}
+		if wasMember {
+			latest.Unknown = false // the removal has found its backlog empty
 		}
 		done.Handover = &latest
 	}

@@ -63,3 +63,21 @@ func TestRemoveWithHandoverSucceedsOnlyIfNoEventStaysBehind(t *testing.T) {
 		})
 	}
 }
+
+// unreportedNode is a departingNode of which the voters have no report.
+type unreportedNode struct{ departingNode }
+
+func (*unreportedNode) Handover(_ context.Context, id string) (api.Handover, error) {
+	return api.Handover{Node: id, State: api.HandoverSilent, Unknown: true}, nil
+}
+
+func TestRemoveWithHandoverWarnsOfAnUnknownBacklogAndSucceeds(t *testing.T) {
+	for role, want := range map[string]bool{"follower": false, "": true} {
+		var errs strings.Builder
+		s := &session{stdio: stdio{err: &errs}}
+		_, err := s.removeWithHandover(t.Context(), &unreportedNode{departingNode{role: role}}, "n3", false)
+		if warned := strings.Contains(errs.String(), "may hold durable events"); err != nil || warned != want {
+			t.Errorf("role %q: error %v, stderr %q", role, err, errs.String())
+		}
+	}
+}

@@ -210,13 +210,17 @@ func (s *Service) Lookup(ctx context.Context, node string) api.Handover {
 	}
 	latest := s.latest(node, replies)
 	if latest == nil {
-		return api.Handover{Node: node, State: api.HandoverSilent}
+		return api.Handover{Node: node, State: api.HandoverSilent, Unknown: s.hasDurablePolicy()}
 	}
 	if peercall.NotSent(failed[node]) {
 		latest.State = api.HandoverSilent
 		s.noteSilent(node)
 	}
 	return latest.Handover
+}
+
+func (s *Service) hasDurablePolicy() bool {
+	return slices.ContainsFunc(s.config.Cluster.View().Policies, func(p fsm.Policy) bool { return p.Durable })
 }
 
 // noteSilent makes a member that cannot be reached count as stopped until its next report.

@@ -51,8 +51,8 @@ func (s *Service) Problems() (problems []string) {
 // NoteRemoval records that a node was removed while it was down, and that no operator has read a warning of that. If no
 // voter has a report of its queues, they may hold durable events.
 func (s *Service) NoteRemoval(ctx context.Context, node string) {
-	durable := slices.ContainsFunc(s.config.Cluster.View().Policies, func(p fsm.Policy) bool { return p.Durable })
-	if replies, _ := lookupMethod.Gather(ctx, s.config.Cluster, s.voters(), node); !durable || s.latest(node, replies) != nil {
+	replies, _ := lookupMethod.Gather(ctx, s.config.Cluster, s.voters(), node)
+	if !s.hasDurablePolicy() || s.latest(node, replies) != nil {
 		return
 	}
 	s.mu.Lock()

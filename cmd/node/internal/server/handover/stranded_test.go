@@ -80,3 +80,12 @@ func TestEventsOfACrashedNodeAreAProblemAsSoonAsItIsRemoved(t *testing.T) {
 		wantOne(t, w.a.service.Warnings(), "")
 	})
 }
+
+func TestBacklogWithoutAReportIsUnknownIfAPolicyIsDurable(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		wantOne(t, w.a.service.Lookup(t.Context(), "gone").Warnings(), "")
+		w.locked(func() { w.view.Policies = []fsm.Policy{{Pattern: ">", Durable: true}} })
+		wantOne(t, w.a.service.Lookup(t.Context(), "gone").Warnings(), "may hold durable events")
+		wantOne(t, w.a.service.Lookup(t.Context(), "b").Warnings(), "")
+	})
+}
