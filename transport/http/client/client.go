@@ -339,7 +339,12 @@ func transportError(address string, r request, err error) error {
 	if errors.As(err, &urlError) {
 		err = urlError.Err
 	}
+	changeSent := r.change && !dialling
 	if errors.Is(err, context.Canceled) {
+		if changeSent {
+			message := fmt.Sprintf("outcome unknown: the change was sent to %s, then: interrupted", address)
+			return &api.Error{Kind: api.UnknownOutcome, Message: message, Cause: context.Canceled}
+		}
 		return &api.Error{Kind: api.Cancelled, Message: "canceled"}
 	}
 	text := err.Error()
@@ -371,7 +376,7 @@ func transportError(address string, r request, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		text = "no answer in time"
 	}
-	if r.change && !dialling {
+	if changeSent {
 		return errorf(api.UnknownOutcome, "outcome unknown: the change was sent to %s, then: %s", address, text)
 	}
 	failed := unreachable(address, text)

@@ -63,7 +63,9 @@ func runApply(ctx context.Context, s *session, c *call) (err error) {
 		return err
 	}
 	defer func() {
-		if e, ok := errors.AsType[*api.Error](err); ok && e.Kind == api.Cancelled && !req.Check {
+		e, ok := errors.AsType[*api.Error](err)
+		interrupted := ok && (e.Kind == api.Cancelled || errors.Is(e, context.Canceled))
+		if interrupted && !req.Check {
 			err = &api.Error{Kind: api.UnknownOutcome,
 				Message: "outcome unknown: interrupted, and some files may have been applied; the same command finishes the job"}
 		}

@@ -2,10 +2,13 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 
 	"github.com/spf13/pflag"
+
+	"floe/transport/http/api"
 )
 
 // A command that removes or opens something plans all its arguments, shows one plan, asks at most once, and only then
@@ -84,11 +87,11 @@ func (s *session) runFlow(c *call, f flow) error {
 	}
 	p, err := f.plan()
 	if err != nil {
-		return err
+		return dryRunError(err)
 	}
 	switch {
 	case c.dryRun() && p.report != nil:
-		return p.report()
+		return dryRunError(p.report())
 	case c.dryRun():
 		defer fprintf(s.err, "nothing was changed\n")
 		return s.print(p.value, func() { p.show(s) })
@@ -101,6 +104,14 @@ func (s *session) runFlow(c *call, f flow) error {
 		return f.commit(true)
 	case p.alternative != "":
 		return fmt.Errorf("%w; %s", err, p.alternative)
+	}
+	return err
+}
+
+// dryRunError corrects the error of an interrupted dry run. The client sends it as a change, but its outcome is known.
+func dryRunError(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return &api.Error{Kind: api.Cancelled, Message: "canceled"}
 	}
 	return err
 }
