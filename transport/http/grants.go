@@ -105,6 +105,7 @@ func (s *grantService) change(ctx context.Context, r *http.Request, who string, 
 			return out, err
 		}
 		out.Unsubscribed, out.Discarded = lostSubscriptions(ctx, t)
+		out.Removed, out.Added = grantDiff(t, who)
 		out.Widens = gainsText(t)
 		return out, nil
 	}
@@ -121,10 +122,28 @@ func (s *grantService) change(ctx context.Context, r *http.Request, who string, 
 		out.Unsubscribed = graphChanges(v, changes[0])
 	}
 	if refusal == nil {
+		out.Removed, out.Added = grantDiff(t, who)
 		out.Widens = gainsText(t) // only now, because it may wait for other nodes
 	}
 	out.Applied, out.Cut = true, len(out.Unsubscribed) < result.Count
 	return out, nil
+}
+
+// grantDiff returns the lines of an export that go and come with a principal's grant.
+func grantDiff(t plan.Transition, who string) (removed, added []string) {
+	linesIn := func(v *fsm.View) []string {
+		for _, g := range v.Grants.Grants() {
+			if g.Who == who {
+				return []string{grantLine(g)}
+			}
+		}
+		return nil
+	}
+	removed, added = linesIn(t.Before), linesIn(t.After)
+	if slices.Equal(removed, added) {
+		return nil, nil
+	}
+	return removed, added
 }
 
 // maxGrantCount limits how long counting events delays the loss of a permission.

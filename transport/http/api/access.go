@@ -29,6 +29,9 @@ type GrantChanged struct {
 	// Links lists up to 100 existing links over which the principal still receives events of topics that it may not
 	// subscribe to.
 	Links []Change `json:"links"`
+	// Removed and Added are the principal's old and new grant, as lines of a script, if they differ.
+	Removed []string `json:"removed,omitempty"`
+	Added   []string `json:"added,omitempty"`
 	// Applied is false for a dry run.
 	Applied bool `json:"applied"`
 	// Widens describes the access that is gained, if any.

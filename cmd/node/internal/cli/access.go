@@ -196,7 +196,10 @@ func endsAccess(plan api.GrantChanged) bool {
 
 func (s *session) printGrantChanged(changed api.GrantChanged) {
 	verb, loses := "unsubscribed", "loses"
-	if !changed.Applied {
+	if changed.Applied {
+		s.onStderr().printRouteDiff(changed.Removed, changed.Added, "")
+	} else {
+		s.printRouteDiff(changed.Removed, changed.Added, "")
 		verb, loses = "would unsubscribe", "would lose"
 	}
 	for _, c := range changed.Clients {

@@ -178,3 +178,19 @@ func TestMonitorsNeedNoCertificate(t *testing.T) {
 		t.Errorf("topics without a certificate: %d", code)
 	}
 }
+
+func TestAccessGrantShowsTheGrantThatItReplaces(t *testing.T) {
+	_, address := start(t)
+	mustRun(t, address, "access", "grant", "cert:s", "--publish", "plant.>")
+	const want = "- access grant cert:s --publish \"plant.>\"\n+ access grant cert:s --publish alarms\n"
+	out, _ := mustRun(t, address, "access", "grant", "cert:s", "--publish", "alarms", "--diff")
+	if !strings.HasPrefix(out, want) {
+		t.Errorf("the diff: %q", out)
+	}
+	for _, changes := range []bool{true, false} {
+		out, errs := mustRun(t, address, "access", "grant", "cert:s", "--publish", "alarms")
+		if out != "" || strings.Contains(errs, want) != changes || strings.Contains(errs, "+ access") != changes {
+			t.Errorf("changes = %t: stdout %q, stderr %q", changes, out, errs)
+		}
+	}
+}
