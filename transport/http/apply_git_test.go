@@ -61,6 +61,20 @@ func TestExportWithoutRoutesKeepsThoseLoadedLater(t *testing.T) {
 	w.wantExport(t, want)
 }
 
+func TestPruneWarnsOnlyIfItLeavesRoutesThatTheFilesOmit(t *testing.T) {
+	w := newFixture(t)
+	const first, second = "mse|1000|-1|h:1\n", "mse|1001|-1|h:1\n"
+	for _, step := range []struct {
+		records string
+		warns   bool
+	}{{first + second, false}, {first + second, false}, {first, true}, {first + "del|1001|-1\n", false}} {
+		got := w.applyFiles(t, pruning(files("r", "updatert|start\n"+step.records+"updatert|end\n"))).Warnings
+		if strings.Contains(fmt.Sprint(got), "no full table") != step.warns {
+			t.Errorf("%q: warnings %q", step.records, got)
+		}
+	}
+}
+
 // contactCounter counts the requests to other clusters.
 type contactCounter struct {
 	floehttp.Clusters

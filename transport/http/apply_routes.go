@@ -71,12 +71,25 @@ func (p *applyPlan) planRoutes(d *desired, refuseReserved bool) error {
 	if first >= 0 && len(u.Blocks[first].Records) == 0 && p.all.Routes.Loaded.Table.Len() == 0 {
 		u.Blocks = slices.Delete(u.Blocks, first, first+1)
 	}
-	isEmptyTable := func(b routing.Block) bool { return b.Kind != routing.MapUpdate && len(b.Records) == 0 }
-	if p.req.Prune && !hasBlock(u, routing.FullTable) && slices.ContainsFunc(u.Blocks, isEmptyTable) {
-		p.warn("the files have no full table (newrt), so the loaded routes stay; floe export writes them")
+	if p.req.Prune && first >= 0 && leavesRoutes(p.all.Routes.Loaded, u) {
+		p.warn("the files have no full table (newrt), so the loaded routes that they omit stay; " +
+			"change updatert to newrt to remove them, or let floe export write them")
 	}
 	p.routes = &fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(u)}
 	return nil
+}
+
+// leavesRoutes reports whether u keeps loaded routes that it does not contain.
+func leavesRoutes(loaded routing.State, u routing.Update) bool {
+	if hasBlock(u, routing.FullTable) {
+		return false
+	}
+	merged, _, err := loaded.Apply(u)
+	if err != nil {
+		return false // the change itself is refused
+	}
+	alone, _, err := routing.State{}.Apply(u)
+	return err == nil && merged.Table.Len() > alone.Table.Len()
 }
 
 // unnamedMEIDs returns the sorted MEIDs of current that no record of u names.
