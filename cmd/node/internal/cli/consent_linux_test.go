@@ -83,8 +83,16 @@ func TestTerminalIsAskedBeforeDurableEventsGoOrAccessWidens(t *testing.T) {
 	outdated.send("y\r")
 	outdated.expect("review the diff again")
 
+	mustRun(t, address, "create", "plain")
+	mustRun(t, address, "link", "plain", "idle")
+	begin("destroy plain").expect(`(?s)- plain to idle.*- topic plain`)
+
 	shell := begin("admin")
 	shell.expect("floe> ")
+	shell.send("destroy orders\r")
+	shell.expect(`continue\?`)
+	shell.send("n\r")
+	shell.expect(`(?s)destroy orders: not confirmed.*floe> `)
 	shell.send("destroy idle orders\r")
 	shell.expect(`(?s)- subscriber billing.*continue\?`)
 	shell.send("y\r")

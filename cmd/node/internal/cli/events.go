@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -135,6 +136,8 @@ func runPub(ctx context.Context, s *session, c *call) error {
 		if p.Data, err = s.payload(c.args[1]); err != nil {
 			return err
 		}
+	} else if !s.shell && isPipe(s.in) { // reading it would take the input of a shell loop
+		fprintf(s.err, "warning: the event is empty, because DATA is missing; give - to read stdin, or '' for no data\n")
 	}
 	if definitions != nil {
 		if err := setArgs(&p, definitions, []byte(textfile.Normalize(string(p.Data)))); err != nil {
@@ -142,6 +145,15 @@ func runPub(ctx context.Context, s *session, c *call) error {
 		}
 	}
 	return s.client.Publish(ctx, p)
+}
+
+func isPipe(in io.Reader) bool {
+	f, ok := in.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeNamedPipe != 0
 }
 
 // targetOf returns an event for the topic or subject that the first argument names.

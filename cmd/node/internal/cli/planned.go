@@ -30,6 +30,7 @@ func (s *session) planOf(c *call, request func(*client.Client) error) (plan api.
 // removalFlow removes named things, each with a request whose response reports what it has discarded.
 func (s *session) removalFlow(c *call, names []string, remove func(to *client.Client, name string) error) flow {
 	refused := map[string]bool{} // the user has not seen a plan for these
+	var all api.Plan             // stays empty unless the user is at a terminal
 	plan := func() (preview, error) {
 		var plans []api.Plan
 		planned, asks := map[string]bool{}, false
@@ -44,19 +45,23 @@ func (s *session) removalFlow(c *call, names []string, remove func(to *client.Cl
 			plans = append(plans, plan)
 			return err
 		})
-		all := joinPlans(plans)
+		all = joinPlans(plans)
 		if err != nil && c.dryRun() && !s.json { // a script would get this far
 			s.printPlan(all)
 		}
 		return preview{value: all, consent: askIf(asks), show: func(s *session) { s.printPlan(all) }}, err
 	}
-	commit := func(bool) error {
-		return s.each(names, func(name string) error {
+	commit := func(shown bool) error {
+		err := s.each(names, func(name string) error {
 			if refused[name] {
 				return nil
 			}
 			return remove(s.client, name)
 		})
+		if err == nil && !shown {
+			s.onStderr().printChanges(all.Changes, nil, nil, all.Losses)
+		}
+		return err
 	}
 	return flow{plan: plan, commit: commit}
 }

@@ -129,6 +129,9 @@ func (sh *shell) execute(ctx context.Context, words script.Command) error {
 		if errors.Is(err, errQuit) {
 			return err
 		}
+		if errors.Is(err, errNotConfirmed) { // the other commands of the line still run
+			err = fmt.Errorf("%s: %w", strings.TrimSpace(c.parent+" "+c.name+" "+strings.Join(call.args, " ")), err)
+		}
 		return failure{c.withHint(&s, call.args, err)}
 	}
 	return nil

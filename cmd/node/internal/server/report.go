@@ -131,6 +131,7 @@ func (n *Node) others() []string {
 func (f nodesAPI) addReports(out *api.Status, members []cluster.MemberInfo, by map[string]api.NodeReport,
 	failed map[string]error) {
 	by[out.Node] = f.report()
+	former := out.Role == "left" || out.Role == "removed" // members refuse its calls
 	highest := uint64(0)
 	for _, r := range by {
 		highest = max(highest, r.AppliedIndex)
@@ -153,7 +154,7 @@ func (f nodesAPI) addReports(out *api.Status, members []cluster.MemberInfo, by m
 				out.Problems = append(out.Problems, "node "+m.ID+": "+p)
 			}
 		}
-		if err := failed[m.ID]; !responded && err != nil && m.Role != "unreachable" && m.Applied > 0 {
+		if err := failed[m.ID]; !former && !responded && err != nil && m.Role != "unreachable" && m.Applied > 0 {
 			problem := fmt.Sprintf("node %s does not report its status: %s", m.ID, reportFailure(err))
 			out.Problems = append(out.Problems, problem)
 		}

@@ -62,6 +62,9 @@ func TestStandingOfAMemberFollowsItsMembership(t *testing.T) {
 
 	succeeds(func() error { return first.Remove(t.Context(), "n2", false, "test") })
 	waitStanding(t, second, standing.Former)
+	if got := strings.Join(second.Status(t.Context()).Problems, "; "); strings.Contains(got, "does not report") {
+		t.Errorf("a former member blames its peers: %s", got)
+	}
 	if err := second.Join(t.Context(), []string{peer}, "", "test"); err != nil {
 		t.Fatal(err)
 	}
