@@ -22,13 +22,13 @@ func formerMemberCalls() []string { return append(handover.FormerMemberCalls(), 
 
 // formerHostFilter is a peer port that serves only fateCalls and formerMemberCalls to the hosts of former members.
 type formerHostFilter struct {
-	*wire.Port
+	port   cluster.Server
 	former func(netip.Addr) bool
 }
 
 func (f formerHostFilter) Serve(next wire.Handler) {
 	allowed := slices.Concat(fateCalls, formerMemberCalls())
-	f.Port.Serve(func(ctx context.Context, from net.Addr, method string, body []byte) ([]byte, error) {
+	f.port.Serve(func(ctx context.Context, from net.Addr, method string, body []byte) ([]byte, error) {
 		caller, err := netip.ParseAddrPort(from.String())
 		if err != nil {
 			return nil, fmt.Errorf("read the caller's address: %w", err)
