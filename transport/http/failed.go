@@ -81,6 +81,9 @@ func (s *failedService) read(ctx context.Context, r *http.Request) (api.FailedDa
 	if err != nil {
 		return api.FailedData{}, err
 	}
+	if permissionsIn(ctx) == nil { // somebody must be able to save a file that has damaged lines
+		selected.Topic = nil
+	}
 	return s.cluster.Read(ctx, selected)
 }
 

@@ -225,7 +225,19 @@ func TestFailedCommandsFollowGrants(t *testing.T) {
 	n.Must("failed", "discard", neighbor)
 	wantExit(t, n.Floe("failed", "show", writer), 1, "permission denied")
 	wantExit(t, n.Floe("failed", "replay", reader), 1, "permission denied")
-	n.Must("failed", "show", reader)
+	own := n.Must("failed", "show", reader)
+
+	files, err := filepath.Glob(filepath.Join(n.Dir, "spool", "failed", "*"))
+	noError(t, err)
+	noError(t, os.WriteFile(files[0], []byte(own+"\n"+`{"topic":"B","text":"secret"}`), 0o600))
+	if out := n.Floe("failed", "show", reader); out.Exit == 0 || strings.Contains(out.Stdout, "secret") {
+		t.Errorf("a file of two topics, with a grant for one: %+v", out)
+	}
+	if out := n.Must("failed", "show", admin); !strings.Contains(out, "secret") {
+		t.Errorf("a file of two topics, without a grant: %q", out)
+	}
+	noError(t, os.WriteFile(files[0], []byte(own), 0o600))
+
 	n.Must("failed", "replay", writer)
 	s.await(t, 1)
 }

@@ -2,6 +2,7 @@ package failed
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -72,6 +73,23 @@ func (r *Reader) Bytes(from, to int64) ([]byte, error) {
 // Lines returns a reader of all events, from the first.
 func (r *Reader) Lines() *bufio.Reader {
 	return bufio.NewReader(io.NewSectionReader(r.in, 0, r.intact))
+}
+
+// LinesAround returns a reader that starts with the line that contains a position, and the position of that line.
+func (r *Reader) LinesAround(position int64) (*bufio.Reader, int64, error) {
+	const step = 4096
+	start := position
+	for found := false; !found && start > r.taken; {
+		from := max(r.taken, start-step)
+		before, err := r.Bytes(from, start)
+		if err != nil {
+			return nil, 0, err
+		}
+		last := bytes.LastIndexByte(before, '\n')
+		found = last >= 0
+		start = from + int64(last+1)
+	}
+	return bufio.NewReader(io.NewSectionReader(r.in, start-r.taken, r.Span().To-start)), start, nil
 }
 
 // Taken measures the first lines of a file.

@@ -2,7 +2,7 @@
 //
 // The node that has a file does the work, in short steps that a client repeats. A request names the end that the file had
 // when it was listed, so it never touches an event that has failed since, or has failed again. It also names the topic for
-// which its caller was authorized, and the node refuses a file of another topic.
+// which its caller was authorized, and the node refuses the events of another topic.
 package setaside
 
 import (
@@ -115,16 +115,43 @@ func (s Selection) covers(topic *string) bool {
 
 var errOtherTopic = &api.Error{Kind: api.Changed, Message: "the next event of the file is not of this topic"}
 
+// read returns the first bytes of a selection. It stops before a line that the selection does not cover.
 func (n *Node) read(s Selection) ([]byte, error) {
 	r, err := n.Dir.Open(s.ID)
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
-	if !s.covers(firstAddress(r).Topic) {
-		return nil, errOtherTopic
+	data, err := r.Bytes(s.From, s.From+min(s.To-s.From, readBytes))
+	if err != nil || s.Topic == nil || len(data) == 0 {
+		return data, err
 	}
-	return r.Bytes(s.From, s.From+min(s.To-s.From, readBytes))
+	lines, at, err := r.LinesAround(s.From)
+	if err != nil {
+		return nil, err
+	}
+	for at < s.From+int64(len(data)) {
+		line, err := lines.ReadBytes('\n')
+		if lacksNewline := err == io.EOF && len(line) > 0; err != nil && !lacksNewline {
+			return nil, err
+		}
+		switch {
+		case s.covers(topicOf(line)) || len(bytes.TrimSpace(line)) == 0:
+			at += int64(len(line))
+		case at > s.From:
+			return data[:at-s.From], nil
+		default:
+			return nil, errOtherTopic
+		}
+	}
+	return data, nil
+}
+
+// topicOf returns nil for a damaged line.
+func topicOf(line []byte) *string {
+	var a address
+	_ = json.Unmarshal(line, &a) // sets nothing if the syntax is wrong
+	return a.Topic
 }
 
 // lineUser does something with a line before it is removed.
@@ -166,9 +193,7 @@ func (n *Node) remove(ctx context.Context, s Selection, step time.Duration, use 
 }
 
 func discardLine(_ context.Context, s Selection, _ failed.File, line []byte) error {
-	var a address
-	_ = json.Unmarshal(line, &a) // a damaged line goes with its file
-	if a.Topic != nil && !s.covers(a.Topic) {
+	if topic := topicOf(line); topic != nil && !s.covers(topic) { // a damaged line goes with its file
 		return errOtherTopic
 	}
 	return nil

@@ -145,6 +145,32 @@ func TestRequestForAnotherTopicIsRefused(t *testing.T) {
 	}
 }
 
+func TestReadRevealsNoPartOfALineOfAnotherTopic(t *testing.T) {
+	own := line("a", strings.Repeat("x", 10_000)) + "\n"
+	secret := line("b", "secret")
+	for _, other := range []string{secret, secret[1:], strings.TrimSpace(own) + secret} {
+		f := newFixture(t, line("a", "taken")+own+other+own)
+		if _, err := f.remove(t.Context(), f.listed, 0, discardLine); err != nil {
+			t.Fatal(err)
+		}
+		start := f.list()[0].From
+		for offset, want := range map[int]string{
+			0: own, 9000: own[9000:], len(own): "", len(own) + 5: "", len(own+other) - 1: "", len(own + other): own,
+		} {
+			f.listed.From = start + int64(offset)
+			got, err := f.read(f.listed)
+			if string(got) != want || errors.Is(err, errOtherTopic) != (want == "") {
+				t.Errorf("%.20q from %d: read %d bytes, want %d; %v", other, offset, len(got), len(want), err)
+			}
+		}
+		f.listed.Topic = nil
+		f.listed.From = start
+		if got, err := f.read(f.listed); string(got) != own+other+own {
+			t.Errorf("%.20q without a topic: read %d bytes, %v", other, len(got), err)
+		}
+	}
+}
+
 func TestReadIsBoundedAndRefusesPositionsOutsideTheFile(t *testing.T) {
 	content := line("a", strings.Repeat("x", readBytes))
 	f := newFixture(t, content)
