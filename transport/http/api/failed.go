@@ -14,7 +14,7 @@ type FailedFile struct {
 	Path string `json:"path"`
 	// Topic is the topic of the first event. It is absent if that cannot be read.
 	Topic *string `json:"topic,omitempty"`
-	// Receiver is the identity of the subscriber or linked topic. It is empty if it is unknown.
+	// Receiver is the identity of the subscriber, or the name of the link's target. It is empty if it is unknown.
 	Receiver string `json:"receiver"`
 	Link     bool   `json:"link,omitempty"`
 	// Cause is "refused" or "too_large".

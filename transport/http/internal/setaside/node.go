@@ -17,8 +17,10 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/plan"
 	"floe/transport/ice/proto"
 	"floe/transport/internal/failed"
 )
@@ -83,7 +85,22 @@ func (n *Node) describe(f failed.File, a address) api.FailedFile {
 	if receiver != nil {
 		out.Receiver = *receiver
 	}
+	if a.Link != nil && a.Topic != nil {
+		out.Receiver = n.linkName(*a.Topic, *a.Link)
+	}
 	return out
+}
+
+// linkName returns the name under which floe links shows the target with an identity, also after the link is gone.
+func (n *Node) linkName(topic, identity string) string {
+	id, err := proto.ParseIdentity(identity)
+	if err != nil {
+		return identity
+	}
+	view, target := n.View(), topics.Identity(id)
+	link := cmp.Or(view.Graph.FindLink(topic, target), &topics.Link{Remote: &topics.Remote{Identity: target}})
+	name, _ := plan.LinkName(view, *link)
+	return name
 }
 
 // subscriberOf returns the current subscriber that a file is named after, or nil. Lines from before cluster version 8 do

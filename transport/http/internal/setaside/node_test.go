@@ -121,6 +121,13 @@ func TestLineWithoutAReceiverWaitsForTheSubscriberOfItsFile(t *testing.T) {
 	f.want("1", "")
 }
 
+func TestLinkIsListedUnderTheNameOfItsTarget(t *testing.T) {
+	f := newFixture(t, `{"topic":"a","link":"west/topic.News"}`)
+	if got := f.list()[0].Receiver; got != "west/News" {
+		t.Errorf("the receiver is %q", got)
+	}
+}
+
 func TestDiscardSparesLaterEventsAndOtherTopics(t *testing.T) {
 	f := newFixture(t, line("a", "1")+"damaged\n")
 	f.Dir.Append(f.path, []byte(line("a", "later")))
