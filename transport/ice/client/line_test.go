@@ -353,3 +353,16 @@ func TestFullTopicsGetOnlySmallRequestsAgain(t *testing.T) {
 		})
 	})
 }
+
+func TestLinkWithABacklogDoesNotGoFirst(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		st := newFarNode(t, 16e3, oceanTrip).sender(Config{}, "")
+		st.saturate(1, 100)
+		time.Sleep(5 * time.Second)
+		conn := st.client.connections()[0]
+		conn.anyLink().Ready(nil) // as after a read from the spool
+		conn.line.mu.Lock()
+		defer conn.line.mu.Unlock()
+		wantEqual(t, conn.line.woken.empty(), true)
+	})
+}

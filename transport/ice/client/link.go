@@ -34,6 +34,7 @@ type link struct {
 	spare    []*delivery.Event // memory for the next request
 	spacing  *time.Timer       // see deferShort
 	doubts   doubts
+	busy     bool // whether the last request left events in the queue; such a link also rests while it waits for the spool
 
 	offered     bool  // whether the last successful reply had an offer
 	pipelined   *conn // the connection of that reply, until a request fails
@@ -72,7 +73,7 @@ func (s *link) Ready(b *delivery.Burst) {
 
 // goFirst lets a link to another floe cluster that was idle go before the busy ones. The caller holds mu.
 func (s *link) goFirst() {
-	if s.conn != nil && s.origin != "" {
+	if s.conn != nil && s.origin != "" && !s.busy {
 		s.conn.line.wake(s)
 	}
 }
