@@ -15,6 +15,10 @@ import (
 // stampSize is the length of the number and the send time that end each message of a stampedStream.
 const stampSize = 16
 
+// maxAhead is how many bytes a publisher at full speed may be ahead of its subscriber. nats-server disconnects a
+// subscriber that is much further behind.
+const maxAhead = 32 << 20
+
 // stampedStream sends and counts the messages of the rows that have no Ice clients.
 type stampedStream struct {
 	begin time.Time
@@ -39,6 +43,8 @@ func (s *stampedStream) publish(ctx context.Context, message []byte, send func(l
 	for number := uint64(0); ctx.Err() == nil; number++ {
 		if s.rate > 0 {
 			time.Sleep(time.Until(start.Add(secondsToDuration(float64(number) / s.rate))))
+		} else if number%64 == 0 {
+			s.awaitArrivals(ctx, int(number)-maxAhead/len(message))
 		}
 		binary.BigEndian.PutUint64(stamp, number)
 		binary.BigEndian.PutUint64(stamp[8:], uint64(time.Since(s.begin)))
@@ -46,6 +52,18 @@ func (s *stampedStream) publish(ctx context.Context, message []byte, send func(l
 			return // nextLap reports that nothing arrives
 		}
 	}
+}
+
+func (s *stampedStream) awaitArrivals(ctx context.Context, count int) {
+	for ctx.Err() == nil && s.arrivals() < count {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func (s *stampedStream) arrivals() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return int(s.received)
 }
 
 func (s *stampedStream) receive(message []byte) {
