@@ -66,3 +66,27 @@ func TestConnectTimeoutLimitsEachStepThroughASharedAddress(t *testing.T) {
 		})
 	}
 }
+
+func TestBlockedWriteThroughASharedAddressContinuesWhileRepliesArrive(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		entrance := echoEntrance{memnet.Listen(t)}
+		defer entrance.Close()
+		go func() {
+			nc, _ := entrance.Accept()
+			defer nc.Close()
+			io.CopyN(nc, nc, relaySteps)
+			nc.Write(proto.AppendValidate(nil))
+			for range 10 {
+				time.Sleep(20 * time.Second)
+				nc.Write(proto.AppendEmptyReply(nil, 1, proto.Encoding11))
+			}
+			io.Copy(io.Discard, nc)
+		}()
+		c := clientFor(t, Config{Entrances: entrance, Heartbeat: time.Hour})
+		defer c.Close(t.Context())
+		conn, err := c.reach(t.Context(), appendPeerAddresses(nil, "west", []string{"w1:7400"}), failFast)
+		wantEqual(t, err, nil)
+		_, err = conn.nc.Write(make([]byte, 2*memnet.BufferSize))
+		wantEqual(t, err, nil)
+	})
+}

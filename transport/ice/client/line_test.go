@@ -366,3 +366,19 @@ func TestLinkWithABacklogDoesNotGoFirst(t *testing.T) {
 		wantEqual(t, conn.line.woken.empty(), true)
 	})
 }
+
+func TestLineThatWasIdleSendsWithoutWaitingForItsFirstReply(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		st := f.sender(Config{}, "")
+		st.stream(0, 1, 10, 5*time.Second)
+		st.stream(1, 4, 10, oceanTrip/8)
+		f.wantAll(4)
+		wantEqual(t, f.peak, 3)
+	})
+}
+
+func TestLongRoundTripPostponesTheReplacementOfALine(t *testing.T) {
+	l := line{peer: peerPipelined, trip: 8 * time.Second}
+	wantEqual(t, l.overdue(25*time.Second), false)
+	wantEqual(t, l.overdue(27*time.Second), true)
+}
