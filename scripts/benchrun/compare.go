@@ -50,14 +50,6 @@ func (r result) differs(m metric) int {
 	return 0
 }
 
-// behind reports whether floe was worse than the peer in every round.
-func (r result) behind(m metric) bool {
-	if m.higherIsBetter() {
-		return r.differs(m) < 0
-	}
-	return r.differs(m) > 0
-}
-
 // gaveUp reports whether a side reached --cap in some round, which makes its longest outage a lower bound.
 func (r result) gaveUp(side int, m metric) bool {
 	return m == outageSeconds && len(r.values(side, outageCapped)) > 0

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 const growthSuite = "growth"
@@ -32,26 +31,10 @@ const (
 
 var (
 	growthMetrics   = []metric{growthCPU, growthCPUFactor, growthMemory, growthMemoryFactor}
-	growthItemTable = &table{title: "One item in ten times the state", metrics: growthMetrics, summarize: worstShapes}
-	growthWorkTable = &table{title: "Ten times the work", metrics: growthMetrics, summarize: worstShapes}
+	growthItemTable = &table{title: "One item in ten times the state", metrics: growthMetrics}
+	growthWorkTable = &table{title: "Ten times the work", metrics: growthMetrics}
 	growthPairTable = &table{title: "Two operations at the limit", metrics: growthMetrics}
 )
-
-// worstShapes returns one row for each operation: that of the state with the highest factor.
-func worstShapes(rows []result) (worst []result) {
-	factor := func(r result) float64 { return max(r.floe(growthCPUFactor), r.floe(growthMemoryFactor)) }
-	position := map[string]int{}
-	for _, r := range rows {
-		_, operation, _ := strings.Cut(r.name, ": ")
-		if i, seen := position[operation]; !seen {
-			position[operation] = len(worst)
-			worst = append(worst, r)
-		} else if factor(r) > factor(worst[i]) {
-			worst[i] = r
-		}
-	}
-	return worst
-}
 
 // growthShape is a state, and the operations that are measured on it. Building the state costs more than most
 // operations, so its rows share their nodes: the first row of a round measures all that are selected.

@@ -55,7 +55,7 @@ func TestRenderOfLinksAloneChangesOnlyTheirBlock(t *testing.T) {
 	if err := render(dir, manual); err != nil || outsideBlock() != before {
 		t.Errorf("err = %v, want no change outside the block", err)
 	}
-	if page := readText(filepath.Join(manual, summaryPage)); !strings.Contains(page, "| line: bare TCP, 4 KiB | floe | 1,000") {
+	if page := readText(filepath.Join(manual, tablesPage)); !strings.Contains(page, "| line: bare TCP, 4 KiB | 1,000") {
 		t.Errorf("the page lacks the results:\n%s", page)
 	}
 }

@@ -84,7 +84,7 @@ func TestShortRunsFewRowsOnce(t *testing.T) {
 
 // Results are saved and found by the row's name.
 func TestEverySuiteIsPublishedWithUniqueRowsAndValidTargets(t *testing.T) {
-	if got := slices.Sorted(slices.Values(publicationOrder)); !slices.Equal(got, suiteNames()) {
+	if got := slices.Sorted(slices.Values(append([]string{growthSuite}, publicationOrder...))); !slices.Equal(got, suiteNames()) {
 		t.Errorf("published suites = %v, want %v", got, suiteNames())
 	}
 	for _, name := range suiteNames() {

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // metric is the name and unit of a measured value. It is also the column heading and the JSON key.
@@ -49,11 +48,7 @@ const (
 	failoverP99  metric = "with the leader killed, p99 ms" // the same if it is killed just before the request
 )
 
-// higherIsBetter reports whether m is a rate. For all other metrics, lower is better.
-func (m metric) higherIsBetter() bool { return strings.HasSuffix(string(m), "/s") || m == keptRate }
-
-func (m metric) isMemory() bool { return strings.HasSuffix(string(m), "MB") }
-func (m metric) isLoss() bool   { return m == loss || m == outageLost }
+func (m metric) isLoss() bool { return m == loss || m == outageLost }
 
 // hasRatio reports whether dividing the sides' values makes sense.
 func (m metric) hasRatio() bool {

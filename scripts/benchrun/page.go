@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// These are the pages of the manual that "scripts/bench render" fills. The charts are written beside the summary.
+	// "scripts/bench render" fills the page of tables, and writes the charts beside the summary.
 	tablesPage, summaryPage = "reference/benchmarks.md", "operate/performance.md"
 	// maxColumns is how many metrics a table may have and still fit a Git host's page. Wider tables are split.
 	maxColumns = 4
 )
 
-// standalone lists the suites whose blocks state their own origin, and that no chart or list sums up. Each can be
+// standalone lists the suites whose blocks state their own origin, and that no chart sums up. Each can be
 // rendered without the others, and the others without it.
-var standalone = []string{equalSuite, "scale", growthSuite, linksSuite}
+var standalone = []string{equalSuite, rmrSuite, "scale", linksSuite}
 
 // errIncomplete is returned if rows lack results. A page without them could hide where floe is behind.
 var errIncomplete = errors.New("nothing was written, because these rows have no result")
@@ -38,13 +38,13 @@ func render(dir, manual string) error {
 	if err != nil {
 		return err
 	}
+	delete(saved, growthSuite) // it tests how costs grow, and is not published
 	if len(saved) == 0 {
 		return fmt.Errorf("%s holds no results; run scripts/bench all --out %[1]s", dir)
 	}
 	var sections []section
 	var missing []string
 	blocks, files := map[string]string{}, map[string]string{}
-	summary := map[string]string{}
 	names := slices.Sorted(maps.Keys(saved))
 	if slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(standalone, name) }) {
 		names = slices.DeleteFunc(slices.Clone(publicationOrder), func(name string) bool {
@@ -64,10 +64,6 @@ func render(dir, manual string) error {
 			}
 			s.rows = append(s.rows, got)
 		}
-		if name == linksSuite {
-			summary[name] = s.ownOriginText() + s.tables()
-			continue
-		}
 		if slices.Contains(standalone, name) {
 			blocks[name] = s.ownOriginText() + s.tables()
 			continue
@@ -82,17 +78,14 @@ func render(dir, manual string) error {
 	}
 	if len(sections) > 0 {
 		blocks["origin"] = originText(from, sections)
-		summary["behind"] = behindText(sections)
 	}
-	for page, blocks := range map[string]map[string]string{tablesPage: blocks, summaryPage: summary} {
-		page = filepath.Join(manual, page)
-		data, err := os.ReadFile(page)
-		if err != nil {
-			return err
-		}
-		if files[page], err = fill(string(data), blocks); err != nil {
-			return fmt.Errorf("%s: %w", page, err)
-		}
+	page := filepath.Join(manual, tablesPage)
+	data, err := os.ReadFile(page)
+	if err != nil {
+		return err
+	}
+	if files[page], err = fill(string(data), blocks); err != nil {
+		return fmt.Errorf("%s: %w", page, err)
 	}
 	for path, text := range files {
 		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
@@ -172,9 +165,6 @@ func (s section) tables() string {
 		done = append(done, t)
 		rows := slices.DeleteFunc(slices.Clone(s.rows), func(r result) bool { return r.table != t })
 		fmt.Fprintf(&text, "### %s\n\n", t.title)
-		if t.summarize != nil {
-			rows = t.summarize(rows)
-		}
 		metrics := slices.DeleteFunc(t.published(), func(m metric) bool { return m.isLoss() && alwaysZero(rows, m) })
 		parts := (len(metrics) + maxColumns - 1) / maxColumns
 		for columns := range slices.Chunk(metrics, (len(metrics)+parts-1)/parts) {
@@ -191,26 +181,37 @@ func alwaysZero(rows []result, m metric) bool {
 	})
 }
 
-// table formats rows of one table. A row that compares takes three lines: floe, the peer and their ratio.
+// table formats rows of one table, one line for each.
 func (s section) table(rows []result, columns []metric) string {
-	compares := slices.ContainsFunc(rows, func(r result) bool { return len(r.samples[1]) > 0 })
-	cells := func(name, side string, cell func(metric) string) []string {
-		out := []string{name}
-		if compares {
-			out = append(out, side)
-		}
-		for _, m := range columns {
-			out = append(out, cell(m))
-		}
-		return out
+	head := []string{"Workload"}
+	for _, m := range columns {
+		head = append(head, string(m))
 	}
-	text := tableHead(cells("Workload", "Server", func(m metric) string { return string(m) })...)
+	text := tableHead(head...)
 	for _, r := range rows {
-		text += tableLine(cells(r.name, s.Sides[0], func(m metric) string { return r.valueText(0, m) })...)
-		if len(r.samples[1]) > 0 {
-			text += tableLine(cells("", s.Sides[1], func(m metric) string { return r.valueText(1, m) })...)
-			text += tableLine(cells("", "ratio", r.ratioText)...)
+		cells := []string{r.name}
+		for _, m := range columns {
+			cells = append(cells, r.cellText(m))
 		}
+		text += tableLine(cells...)
+	}
+	return text
+}
+
+// cellText returns floe's median. If the row has a peer, its median and the range of the ratios follow.
+func (r result) cellText(m metric) string {
+	side := func(i int) string {
+		if m.isLoss() || r.gaveUp(i, m) { // a median would hide a bad round
+			return r.valueText(i, m)
+		}
+		return firstWord(r.valueText(i, m))
+	}
+	if len(r.samples[1]) == 0 {
+		return side(0)
+	}
+	text := side(0) + " : " + side(1)
+	if r.ratioText(m) != "" && !r.gaveUp(1, m) {
+		text += rangeText(r.ratios(m), formatRatio)
 	}
 	return text
 }
@@ -218,59 +219,4 @@ func (s section) table(rows []result, columns []metric) string {
 // compared returns the rows that compare floe with the peer.
 func (s section) compared() []result {
 	return slices.DeleteFunc(slices.Clone(s.rows), func(r result) bool { return len(r.samples[1]) == 0 })
-}
-
-// behindText lists every rate, latency and CPU time in which floe is behind, and sums up losses and memory.
-func behindText(sections []section) string {
-	var list, lost, memory string
-	for _, s := range sections {
-		for _, r := range s.compared() {
-			var measures []string
-			for _, m := range r.table.published() {
-				if m.isLoss() && slices.ContainsFunc(r.values(0, m), func(v float64) bool { return v > 0 }) {
-					lost += fmt.Sprintf("* floe lost events in `%s`, %s: %s %s.\n", s.suite, r.name, r.valueText(0, m), m)
-				}
-				if m.hasRatio() && !m.isMemory() && r.behind(m) {
-					measures = append(measures, r.measureText(m))
-				}
-			}
-			if len(measures) > 0 {
-				list += tableLine(r.name, s.Sides[1], strings.Join(measures, "; "))
-			}
-		}
-		memory += s.memoryText()
-	}
-	text := "floe is behind in no rate, latency or CPU time.\n"
-	if list != "" {
-		text = tableHead("Workload", "Peer", "Measures and their ratios") + list
-	}
-	return text + "\n" + memory + cmp.Or(lost, "* floe lost no event in any round of a comparison.\n")
-}
-
-// measureText names a metric with its ratio. There is none if the peer's value was 0.
-func (r result) measureText(m metric) string {
-	if r.ratioText(m) == "" {
-		return string(m)
-	}
-	return string(m) + ": " + formatRatio(r.ratio(m))
-}
-
-// memoryText says how floe's memory compares with the peer's, and names the workload with the highest ratio.
-func (s section) memoryText() string {
-	var ratios []float64
-	var names []string
-	count := map[int]int{}
-	for _, r := range s.compared() {
-		if i := slices.IndexFunc(r.table.metrics, metric.isMemory); i >= 0 && len(r.ratios(r.table.metrics[i])) > 0 {
-			ratios, names = append(ratios, r.ratio(r.table.metrics[i])), append(names, r.name)
-			count[r.differs(r.table.metrics[i])]++
-		}
-	}
-	if len(ratios) == 0 {
-		return ""
-	}
-	highest := slices.Max(ratios)
-	return fmt.Sprintf("* floe takes more memory than %s in %d of %d workloads, and less in %d.\n"+
-		"  The ratio ranges from %s to %s (%s).\n", s.Sides[1], count[+1], len(ratios), count[-1],
-		formatRatio(slices.Min(ratios)), formatRatio(highest), names[slices.Index(ratios, highest)])
 }

@@ -26,36 +26,20 @@ func TestRatioIsPairedAndDiffersOnlyIfItsRangeExcludesOne(t *testing.T) {
 		metric     metric
 		floe, peer []float64
 		want       string
-		behind     bool
 	}{
-		{delivered, []float64{2, 30, 40}, []float64{1, 20, 10}, "**2.00** (1.50–4.00)", false}, // the medians give 3
-		{cpuEvent, []float64{2, 30, 40}, []float64{1, 20, 10}, "**2.00** (1.50–4.00)", true},
-		{delivered, []float64{5, 6, 9}, []float64{10, 10, 10}, "**0.60** (0.50–0.90)", true},
-		{delivered, []float64{5, 6, 11}, []float64{10, 10, 10}, "level (0.50–1.10)", false},
-		{p99, []float64{10, 20}, []float64{10, 10}, "level (1.00–2.00)", false},
-		{delivered, []float64{5}, []float64{10}, "0.50", false},
-		{idleCPU, []float64{7, 8}, []float64{0, 1}, "", true},
-		{delivered, []float64{5, 6}, nil, "", false},
+		{delivered, []float64{2, 30, 40}, []float64{1, 20, 10}, "**2.00** (1.50–4.00)"}, // the medians give 3
+		{cpuEvent, []float64{2, 30, 40}, []float64{1, 20, 10}, "**2.00** (1.50–4.00)"},
+		{delivered, []float64{5, 6, 9}, []float64{10, 10, 10}, "**0.60** (0.50–0.90)"},
+		{delivered, []float64{5, 6, 11}, []float64{10, 10, 10}, "level (0.50–1.10)"},
+		{p99, []float64{10, 20}, []float64{10, 10}, "level (1.00–2.00)"},
+		{delivered, []float64{5}, []float64{10}, "0.50"},
+		{idleCPU, []float64{7, 8}, []float64{0, 1}, ""},
+		{delivered, []float64{5, 6}, nil, ""},
 	} {
 		r := rounds(tt.metric, tt.floe, tt.peer)
-		if got, behind := r.ratioText(tt.metric), r.behind(tt.metric); got != tt.want || behind != tt.behind {
-			t.Errorf("%s of %v to %v: %q, behind %t; want %q, %t", tt.metric, tt.floe, tt.peer, got, behind, tt.want, tt.behind)
+		if got := r.ratioText(tt.metric); got != tt.want {
+			t.Errorf("%s of %v to %v: %q, want %q", tt.metric, tt.floe, tt.peer, got, tt.want)
 		}
-	}
-}
-
-func TestBehindNamesLossesAndSumsUpMemory(t *testing.T) {
-	alone := rounds(loss, []float64{2, 2}, nil)
-	small := rounds(peak, []float64{1, 1}, []float64{2, 2})
-	small.name = "small"
-	text := behindText([]section{{results: &results{Sides: [2]string{"floe", "peer"}}, suite: "ice", rows: []result{
-		rounds(loss, []float64{0, 0, 4}, []float64{9, 9, 9}), small, rounds(peak, []float64{6, 6}, []float64{2, 2}), alone,
-	}}})
-	want := "floe is behind in no rate, latency or CPU time.\n\n" +
-		"* floe takes more memory than peer in 1 of 2 workloads, and less in 1.\n  The ratio ranges from 0.50 to 3.00 (r).\n" +
-		"* floe lost events in `ice`, r: 0 (0–4) % lost.\n"
-	if text != want {
-		t.Errorf("got:\n%s\nwant:\n%s", text, want)
 	}
 }
 
@@ -109,8 +93,7 @@ func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
 	text := readPages(manual)
 	for _, want := range []string{
 		prose, "Commit abc1234,",
-		"| create one topic at a time | floe | 1,000 (900–1,200) |\n|  | peer | 2,000 |\n|  | ratio | **0.50** (0.45–0.60) |\n",
-		"| create one topic at a time | peer | topics created/s: 0.50 |\n",
+		"| create one topic at a time | 1,000 : 2,000 (0.45–0.60) |\n",
 	} {
 		if strings.Count(text, want) != 1 {
 			t.Errorf("the page does not have this once:\n%s", want)
@@ -119,11 +102,8 @@ func TestRenderFillsThePageAndDrawsTheCharts(t *testing.T) {
 	if got := strings.Count(text, "Measured at commit abc1234"); got != len(standalone) {
 		t.Errorf("%d standalone suites were rendered", got)
 	}
-	if got := strings.Count(text, ": GET /v1/backup |"); got != 1 {
-		t.Errorf("one operation has %d rows", got)
-	}
 	for line := range strings.Lines(text) {
-		if strings.Count(line, "|") > maxColumns+3 {
+		if strings.Count(line, "|") > maxColumns+2 {
 			t.Errorf("too many columns: %s", line)
 		}
 	}
@@ -196,18 +176,8 @@ func TestTableHasALossColumnIfEitherSideLostInAnyRound(t *testing.T) {
 		s := section{results: &results{}, rows: []result{r}}
 		without := s.tables()
 		r.samples[side][2][loss] = 1
-		if with := s.tables(); strings.Contains(without, string(loss)) || !strings.Contains(with, string(loss)) {
+		if with := s.tables(); strings.Contains(without, string(loss)) || !strings.Contains(with, "0 (0–1)") {
 			t.Errorf("side %d:\n%s%s", side, without, with)
 		}
-	}
-}
-
-func TestGrowthShowsEachOperationInItsWorstState(t *testing.T) {
-	grown := func(name string, cpu, memory float64) result {
-		return result{row: row{name: name}, samples: [2][]sample{{{growthCPUFactor: cpu, growthMemoryFactor: memory}}}}
-	}
-	got := worstShapes([]result{grown("a: x", 2, 1), grown("a: y", 4, 1), grown("b: x", 1, 3), grown("b: y", 1, 1)})
-	if len(got) != 2 || got[0].name != "b: x" || got[1].name != "a: y" {
-		t.Errorf("%+v", got)
 	}
 }

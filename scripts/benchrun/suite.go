@@ -27,7 +27,7 @@ const defaultRounds, slowRounds = 5, 3
 
 // publicationOrder is the order in which "scripts/bench all" runs the suites.
 var publicationOrder = []string{
-	iceSuite, equalSuite, natsSuite, "changes", "outage", ice38Suite, rmrSuite, "scale", growthSuite, linksSuite,
+	iceSuite, equalSuite, natsSuite, "changes", "outage", ice38Suite, rmrSuite, "scale", linksSuite,
 }
 
 // suites holds the benchmarks by name. Each registers itself in an init function.
@@ -57,8 +57,6 @@ type table struct {
 	title           string
 	metrics         []metric
 	noteClientLimit bool // the report notes the rows in which the clients were the bottleneck
-	// summarize, if set, selects the rows that the page shows.
-	summarize func([]result) []result
 }
 
 // published returns the metrics that the page shows.
