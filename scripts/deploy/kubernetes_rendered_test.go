@@ -21,7 +21,7 @@ func testRendered(_ *testing.T, n *namespace) {
 		n.mustShell(renderCommand(3) + " | kubectl apply -f -")
 		n.awaitVoters(3)
 		queued := n.queueEvents("floe-0", "floe-1", "floe-2")
-		n.section("helm-chart.md", "Without hooks").run("floe scale-down")
+		n.page("Without hooks").run("floe scale-down")
 		n.must("delete", "jobs", "--all") // so that the hook runs as an ordinary Job
 		n.mustShell(renderCommand(1) + " | kubectl apply -f -")
 		n.wantOneVoterWith(queued)

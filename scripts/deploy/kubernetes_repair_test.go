@@ -84,7 +84,7 @@ func TestKubernetesWithDeadMachines(t *testing.T) {
 // installInZones installs on the spare machines, with the values that the manual gives for zones.
 func (n *namespace) installInZones() {
 	n.t.Helper()
-	_, zones, _ := strings.Cut(read(n.t, "../../docs/reference/helm-chart.md"), "```yaml\n")
+	_, zones, _ := strings.Cut(read(n.t, "../../docs/operate/kubernetes.md"), "```yaml\n")
 	zones, _, _ = strings.Cut(zones, "```")
 	n.must("create", "priorityclass", n.name, "--value=1")
 	n.install("-f", write(n.t, n.dir, "zones.yaml", zones+fmt.Sprintf(`priorityClassName: %s

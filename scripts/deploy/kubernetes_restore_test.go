@@ -30,7 +30,7 @@ func testRestore(_ *testing.T, n *namespace) {
 			n.awaitIceTopic("Late")
 			n.mustFloe("floe-0", "create", "Mistake") // fails if it has survived the previous restore
 			id := n.awaitVoters(3)
-			page := n.section("helm-chart.md", "Restore into the volumes")
+			page := n.page("Restore into the volumes")
 			page.run("export REVISION=", "delete statefulset", "kubectl attach")
 			n.ice.forget()
 			page.run("helm upgrade")

@@ -94,7 +94,7 @@ func testRevisions(_ *testing.T, n *namespace) {
 		n.upgrade("--set replicas=2")
 		n.must("scale", "statefulset/floe", "--replicas=3")
 		n.awaitVoters(3)
-		n.section("helm-chart.md", "Without hooks").run("floe scale-down")
+		n.page("Without hooks").run("floe scale-down")
 		n.upgrade("--set replicas=1 --no-hooks --force-conflicts")
 		n.awaitVoters(1)
 	})

@@ -29,7 +29,7 @@ func (d *drill) awaitActive(grid *peers.Registry, server string) {
 
 func drillDeployInIceGrid(d *drill) {
 	grid := peers.IceGrid(d.t, "node1")
-	s := d.open("icegrid.md#icegrid").with("single.xml", root+"/scripts/deploy/icegrid/single.xml")
+	s := d.open("icestorm.md#icegrid").with("single.xml", root+"/scripts/deploy/icegrid/single.xml")
 	grid.Admin(d.t, d.localize(s.quote("application add single.xml host1=10.0.0.1"))+" floe="+floetest.Binary())
 	d.startLocatedIce(grid, "Bus/TopicManager", "A")
 	for range 2 {
@@ -160,7 +160,7 @@ func drillRestoreReplicasInIceGrid(d *drill) {
 func drillStableAddresses(d *drill) {
 	registry := peers.IceGridRegistry(d.t)
 	d.env = append(d.env, "LOCATOR="+registry.Locator)
-	s := d.open("icegrid.md#stable-addresses").with("PROXY", `"$LOCATOR"`, "ID[/REPLICAGROUP]", "n1/bus")
+	s := d.open("icestorm.md#stable-addresses").with("PROXY", `"$LOCATOR"`, "ID[/REPLICAGROUP]", "n1/bus")
 	start := "floe start " + s.quote("--ice-locator PROXY") + " " + s.quote("--ice-adapter-id ID[/REPLICAGROUP]")
 	d.runLines(start)
 	d.eventually("the node registers", func() bool { return registry.AdapterEndpoints(d.t, "n1") != "" })

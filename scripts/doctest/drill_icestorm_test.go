@@ -79,7 +79,7 @@ func (d *drill) replaceIceBox() string {
 	d.startIce(overIce, "Rain", "Wind", iceStormHost)
 	d.open("migrate-from-icestorm.md#replace-icebox").follow()
 	d.check("check the configuration", unnoticed)
-	runFloe := d.open("icegrid.md#icebox-and-icegrid").with("config.icebox", "/etc/icestorm.config").command("floe")
+	runFloe := d.open("icestorm.md#icebox-and-icegrid").with("config.icebox", "/etc/icestorm.config").command("floe")
 	d.restartService(runFloe)
 	d.check("replace icebox", iceStormStops)
 	d.addIceClients("UnderFloe")
@@ -111,7 +111,7 @@ func drillReplaceIceBox(d *drill) {
 	d.run(d.iceAdmin(iceStormHost, "create Discarded"))
 	migrateAgain("data.mdb")
 
-	restrict := d.open("icegrid.md#who-can-connect").with("10.0.0.1", iceStormHost)
+	restrict := d.open("icestorm.md#who-can-connect").with("10.0.0.1", iceStormHost)
 	for _, property := range []string{"Floe.Bind=10.0.0.1", "Floe.AllowFrom=10.0.0.0/24"} {
 		d.run("echo " + restrict.quote(property) + " >> /etc/icestorm.config")
 	}
@@ -119,7 +119,7 @@ func drillReplaceIceBox(d *drill) {
 	d.run(diagnose.quote("floe config check FILE"))
 	d.restartService(runFloe)
 	d.run(diagnose.quote("floe status --ice-config FILE"))
-	d.run(d.open("icegrid.md#find-the-node").with("config.icebox", "/etc/icestorm.config").quote("floe status --ice-config config.icebox"))
+	d.run(d.open("icestorm.md#find-the-node").with("config.icebox", "/etc/icestorm.config").quote("floe status --ice-config config.icebox"))
 	d.check("restrict the clients", outage)
 }
 
@@ -233,7 +233,7 @@ func drillReplicas(d *drill) {
 	d.addIceClients("UnderFloe")
 
 	for id := range 2 {
-		s := d.open("icegrid.md#replicas").with("N", fmt.Sprint(id))
+		s := d.open("icestorm.md#replicas").with("N", fmt.Sprint(id))
 		d.retry("floe status --check --ice-config replica2.config")
 		d.run(fmt.Sprintf("%s --ice-config replica%d.config", s.quote("floe drain"), id))
 		d.runLines(fmt.Sprintf("stop replica%d\nrm -r db%[1]d/%s", id, s.quote("floe-N")))

@@ -28,7 +28,7 @@ func TestLinksOfThePackagedManualResolve(t *testing.T) {
 		}
 	}
 	const want = "values.yaml (in the source: `scripts/deploy/helm/floe/values.yaml`)"
-	if !strings.Contains(read(t, filepath.Join(dir, "docs/reference/helm-chart.md")), want) {
+	if !strings.Contains(read(t, filepath.Join(dir, "docs/operate/kubernetes.md")), want) {
 		t.Errorf("the page of the chart lacks %q", want)
 	}
 }

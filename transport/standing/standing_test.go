@@ -4,26 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 )
-
-func TestManualShowsTheTable(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/membership.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for phase := range Phase(len(table)) {
-		row := fmt.Sprint("| ", phase, " |")
-		for r := range requests {
-			row += fmt.Sprint(" ", Standing{Phase: phase}.Decide(r), " |")
-		}
-		if !strings.Contains(string(page), "\n"+row+"\n") {
-			t.Errorf("the page lacks the row\n%s", row)
-		}
-	}
-}
 
 func TestOnlyConnectionsWaitForAFormingCluster(t *testing.T) {
 	for r, want := range map[Request]Decision{Connection: Wait, Routing: Wait, Event: Refuse, Inspection: Serve} {

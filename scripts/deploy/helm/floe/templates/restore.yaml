@@ -1,8 +1,8 @@
-{{- /* Runs floe restore on the volume of a stopped pod. docs/reference/helm-chart.md has the steps. */}}
+{{- /* Runs floe restore on the volume of a stopped pod. docs/operate/kubernetes.md has the steps. */}}
 {{- with .Values.restore }}
 {{- $name := include "floe.name" $ }}
 {{- if $.Release.IsUpgrade }}
-{{- fail "restore is for helm template only, because the release would keep the value: see docs/reference/helm-chart.md" }}
+{{- fail "restore is for helm template only, because the release would keep the value: see docs/operate/kubernetes.md" }}
 {{- end }}
 {{- if not (regexMatch (printf "^%s-[0-9]+$" $name) .) }}
 {{- fail (printf "restore must name a pod of this release, such as %s-0" $name) }}
