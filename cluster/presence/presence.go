@@ -1,6 +1,6 @@
 // Package presence tracks since when a node has been running and in contact with a leader. What a node observes while
 // it is cut off or paused says more about itself than about others. So a decision to remove something counts time only
-// from [Watch.Since], and is proposed within [Watch.During]. docs/reference/membership.md lists those decisions.
+// from [Watch.Since], and is proposed within [Watch.During].
 package presence
 
 import (

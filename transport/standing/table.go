@@ -53,7 +53,7 @@ func (d Decision) String() string { return [...]string{"refuse", "wait", "serve"
 
 type decisions = [requests]Decision
 
-// table is shown in docs/reference/membership.md. A request that a row does not list is refused.
+// table says what a node does with each request in each phase. A request that a row does not list is refused.
 var table = [...]struct {
 	name      string
 	summary   string // the text for a probe; if it is empty, Standing.Cause is used
