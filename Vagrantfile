@@ -5,7 +5,8 @@
 #   floe status --addr 192.168.56.11:7480    from the host
 #   vagrant destroy -f
 #
-# Needs Vagrant, libvirt or VirtualBox, and Go, on a Linux host. FLOE_BOX and FLOE_BOX_URL select another box.
+# Needs Vagrant, libvirt or VirtualBox, and Go, on a Linux host. FLOE_BOX and FLOE_BOX_URL select another box,
+# which needs systemd, dpkg and nft. If you set FLOE_NODES, set it for every command, including destroy.
 
 require "digest"
 require "fileutils"

@@ -21,7 +21,6 @@ func TestClientExamplesPrintDocumentedOutput(t *testing.T) {
 	}
 	r := newPageShell(t, "docs/use/writing-clients.md")
 	r.runLines(blocks[0][2])
-	makeModule := strings.ReplaceAll(blocks[1][2], "/path/to/floe", "'"+source+"'")
 	ran := 0
 	for i, block := range blocks {
 		var cmd *exec.Cmd
@@ -31,7 +30,9 @@ func TestClientExamplesPrintDocumentedOutput(t *testing.T) {
 			continue
 		case "go":
 			r.write("main.go", block[2])
-			cmd = r.bash("set -e; export GOPROXY=off GOSUMDB=off\n" + makeModule + "go run .")
+			i++ // the commands stand between the program and its output
+			commands := strings.ReplaceAll(blocks[i][2], "/path/to/floe", "'"+source+"'")
+			cmd = r.bash("set -e; export GOPROXY=off GOSUMDB=off\n" + commands)
 		case "python":
 			r.write("main.py", block[2])
 			cmd = r.bash(python + " main.py")

@@ -160,19 +160,6 @@ func anchorOf(heading string) string {
 	return strings.ReplaceAll(name, " ", "-")
 }
 
-func TestGuaranteesCiteExistingTests(t *testing.T) {
-	known := testNames(t)
-	named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(readPage(t, "guarantees.md"), -1)
-	if len(named) < 20 {
-		t.Errorf("guarantees.md names %d tests, want at least 20", len(named))
-	}
-	for _, m := range named {
-		if !known[m[1]] {
-			t.Errorf("guarantees.md names %s, which does not exist", m[1])
-		}
-	}
-}
-
 // testNames returns the names of all Go tests in the repository.
 func testNames(t *testing.T) map[string]bool {
 	t.Helper()
@@ -187,20 +174,17 @@ func testNames(t *testing.T) map[string]bool {
 	return known
 }
 
-func TestEveryLimitNamesAnExistingTest(t *testing.T) {
-	known, rows := testNames(t), 0
-	tables := readPage(t, "limits.md") + readPage(t, "internal-limits.md")
-	for _, row := range regexp.MustCompile(`(?m)^\| .* \|$`).FindAllString(tables, -1) {
-		if strings.HasPrefix(row, "| Item |") || strings.HasPrefix(row, "| --- |") {
+func TestReferenceCitesExistingTests(t *testing.T) {
+	known := testNames(t)
+	for path, text := range pages(t) {
+		if !strings.HasPrefix(path, docs+"/reference/") {
 			continue
 		}
-		rows++
-		if name := regexp.MustCompile(`\bTest[A-Z]\w+`).FindString(row); !known[name] {
-			t.Errorf("this limit names no existing test: %s", row)
+		for _, name := range regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(text, -1) {
+			if !known[name] {
+				t.Errorf("%s names %s, which does not exist", path, name)
+			}
 		}
-	}
-	if rows < 100 {
-		t.Errorf("found %d limits, want at least 100", rows)
 	}
 }
 

@@ -122,7 +122,7 @@ func drillChangeTiming(d *drill) {
 
 func drillNodePerHost(d *drill) {
 	d.open("clustering.md#bootstrap-a-cluster").follow()
-	s := d.open("capacity.md#one-node-per-host")
+	s := d.open("production.md#one-node-per-host")
 	start := "floe start --id local --bind 127.0.0.9 --data local " + s.quote("--join") + " 127.0.0.2 " + s.quote("--non-voter")
 	d.runLines(start)
 	d.startTraffic("127.0.0.9")

@@ -58,6 +58,7 @@ func drillProduction(d *drill) {
 	hosts := []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}
 	d.startProduction(hosts...)
 	d.open("production.md#check-the-cluster").follow()
+	d.run(`floe status --json | grep '"warnings": \[\]'`)
 	d.open("production.md#create-tokens").follow()
 	d.check("create tokens", unnoticed)
 	sensor := natsClient{"plant.a.temp", append(d.withToken("sensors.token"), d.trustCA())}
@@ -215,6 +216,7 @@ func drillSecureLink(d *drill) {
 	d.openSecurity("federated-clusters").quote("--clusters-ca FILE") // it refers to the next section for the commands
 	s := d.open("federation.md#encrypt-links").with("--listeners peer,http", "--listeners peer,http,ice")
 	s.run(s.blocks[0].lines...)
+	d.run(checkLinkEncrypted)
 	f := d.newIceFlow(overIce)
 	f.subscribe(d.iceService("10.1.0.1"), "News")
 	f.publish(d.iceService("10.0.0.1"), "A")

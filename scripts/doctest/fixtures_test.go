@@ -54,6 +54,9 @@ const (
 	unusedKey        = `$(floe keys list | awk '/^[0-9a-f]/ && NF == 2 {print $1}')` // the gossip key that no node encrypts with
 )
 
+// checkLinkEncrypted fails unless the link in the TLS example of federation.md is encrypted.
+const checkLinkEncrypted = `floe links --json $EAST | grep '"encrypted": true'`
+
 var fixtures = map[string]fixture{
 	// The benchmarks take an hour, and a failure run can take longer, so these pages only list what would run.
 	"docs/reference/benchmarks.md":    {replace: []string{"scripts/bench all", "scripts/bench all --list", "scripts/bench render", "scripts/bench --help", "scripts/bench ice", "scripts/bench ice --list", "scripts/bench links", "scripts/bench links --list"}},
@@ -61,6 +64,12 @@ var fixtures = map[string]fixture{
 	"docs/operate/failure-testing.md": {first: threeNodes, replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
 	"docs/use/delivery.md":            {first: "floe start"},
 	"docs/use/durable.md":             {first: "floe start"},
+	// The clients' usual timeouts are too short for a loaded machine.
+	"docs/use/nats.md": {replace: []string{
+		`:4222")`, `:4222", nats.Timeout(time.Minute))`,
+		"time.Second", "time.Minute",
+		`request("A", "hello")`, `request("A", "hello", {timeout: 60_000})`,
+	}},
 	"docs/use/record-and-replay.md": {
 		first: "floe start",
 		before: map[string]string{
@@ -68,6 +77,7 @@ var fixtures = map[string]fixture{
 		},
 	},
 	"docs/use/federation.md": {
+		before: map[string]string{"floe access grant cluster:east": checkLinkEncrypted},
 		serve: func(t *testing.T, r *pageShell) {
 			storm := peers.IceStorm(t, "--instance", "Other")
 			r.served = append(r.served, "Other/TopicManager:tcp -h 127.0.0.1 -p 11000", storm.Manager)
@@ -133,6 +143,7 @@ floe start --id east --bind 10.1.0.1 --data east
 	"docs/use/graph-scripts.md": {
 		first: "floe start\n",
 		before: map[string]string{
+			"floe export config":     "floe links alarms | grep -x 'alarms to north with cost 4'",
 			"floe history --topic A": "floe create A B\nfloe link A B 5\nexport INDEX=$(floe history --limit 1 | cut -d' ' -f1)\nfloe destroy B",
 		},
 		replace: []string{"--to 19", "--to $INDEX", "--from 19", "--from $INDEX", "from=19'", "from='$INDEX"},

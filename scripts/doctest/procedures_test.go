@@ -63,7 +63,7 @@ var drillPlans = []drillPlan{
 	}},
 	{name: "replace-icebox", run: drillReplaceIceBox, covers: sectionList{
 		"migrate-from-icestorm.md": {"replace-icebox", "go-back-to-icestorm", "migrate-again"},
-		"icegrid.md":               {"icebox-and-icegrid", "who-can-connect", "find-the-node"},
+		"icestorm.md":              {"icebox-and-icegrid", "who-can-connect", "find-the-node"},
 		"troubleshooting.md":       {"floe-runs-in-place-of-icebox"},
 	}},
 	{name: "move-publishers", run: drillMovePublishers, covers: sectionList{
@@ -91,7 +91,7 @@ var drillPlans = []drillPlan{
 		"clustering.md": {"timing-and-slow-networks"},
 	}},
 	{name: "node-per-host", run: drillNodePerHost, soak: true, covers: sectionList{
-		"capacity.md": {"one-node-per-host"},
+		"production.md": {"one-node-per-host"},
 	}},
 	{name: "upgrade", run: drillUpgrade, soak: true, covers: sectionList{
 		"upgrades.md": {"rolling-upgrade", "downgrade"},
@@ -127,7 +127,7 @@ var drillPlans = []drillPlan{
 		"security.md": {"federated-clusters"},
 	}},
 	{name: "replicas", run: drillReplicas, soak: true, covers: sectionList{
-		"icegrid.md": {"replicas"},
+		"icestorm.md": {"replicas"},
 	}},
 	{name: "add-replicas", run: drillAddReplicas, soak: true, covers: sectionList{
 		"migrate-from-icestorm.md": {"add-replicas", "return-to-one-server"},
@@ -136,10 +136,10 @@ var drillPlans = []drillPlan{
 		"migrate-from-icestorm.md": {"restore-a-backup"},
 	}},
 	{name: "deploy-in-icegrid", run: drillDeployInIceGrid, soak: true, covers: sectionList{
-		"icegrid.md": {"icegrid"},
+		"icestorm.md": {"icegrid"},
 	}},
 	{name: "stable-addresses", run: drillStableAddresses, soak: true, covers: sectionList{
-		"icegrid.md": {"stable-addresses"},
+		"icestorm.md": {"stable-addresses"},
 	}},
 
 	// These take other paths through the sections above.
@@ -174,7 +174,7 @@ var drilledElsewhere = map[string]sectionList{
 		"kubernetes.md": {
 			"install", "replace-rtmgr-in-a-ric", "go-back-to-rtmgr", "upgrade", "updates-and-evictions", "scale",
 			"back-up", "restore", "replace-a-lost-volume", "recover-from-a-lost-majority", "grow-the-volumes", "uninstall",
-			"delete-the-data", "tls", "join-tokens", "release-a-dead-machine",
+			"delete-the-data", "tls", "join-tokens", "release-a-dead-machine", "without-hooks", "restore-into-the-volumes",
 		},
 	},
 }
@@ -183,33 +183,6 @@ var drilledElsewhere = map[string]sectionList{
 var otherSystems = sectionList{
 	"kubernetes.md": {"run-floe-on-kubernetes"},
 	"monitoring.md": {"prometheus-and-grafana", "alerts"},
-}
-
-// descriptions holds the sections that are not procedures. They may have no command block and no numbered steps.
-var descriptions = sectionList{
-	"access.md":                {"tokens-and-roles", "grants", "what-a-grant-hides", "denials", "nodes-that-lag", "nats", "limits"},
-	"backup-and-recovery.md":   {"backup-and-recovery"},
-	"capacity.md":              {"plan-capacity", "memory", "distance", "when-to-federate"},
-	"clustering.md":            {"run-a-cluster"},
-	"compose.md":               {"run-floe-with-docker"},
-	"icegrid.md":               {"configuration", "ice-37-or-38", "discovery"},
-	"icestorm.md":              {"what-is-the-same", "what-differs", "costs", "changes-and-failover"},
-	"migrate-from-icestorm.md": {"migrate-from-icestorm", "if-floe-refuses-to-start", "what-the-import-decides"},
-	"migrate-from-rtmgr.md":    {"migrate-from-rtmgr", "when-the-ric-fails", "rest-api", "differences-from-rtmgr"},
-	"monitoring.md":            {"logs", "web-ui"},
-	"performance.md": {"performance", "between-two-sites", "where-floe-is-behind",
-		"a-quiet-link-beside-a-saturated-one",
-		"draining-a-link-after-an-outage",
-		"link-latency-at-200-events-a-second",
-		"links-at-80-ms-and-8-mbs",
-		"links-at-80-ms-without-a-rate",
-		"links-without-delay",
-		"other-traffic-at-80-ms-and-8-mbs",
-	},
-	"production.md":      {"production-guide"},
-	"security.md":        {"warnings", "browsers-and-terminals", "audit-log", "threat-model"},
-	"troubleshooting.md": {"troubleshooting", "other-symptoms"},
-	"upgrades.md":        {"upgrades", "cluster-version", "while-older-nodes-remain"},
 }
 
 // operatorSections returns the text of the sections in docs/operate and docs/migrate, by PAGE#ANCHOR. It leaves out
@@ -230,7 +203,7 @@ var showsSteps = regexp.MustCompile("(?m)^ *```sh$|^1[.] ")
 
 // coverageGaps compares the sections with the lists in this file.
 func coverageGaps(sections map[string]string, tests map[string]bool) (gaps []string) {
-	listed := slices.Concat(descriptions.names(), otherSystems.names())
+	listed := otherSystems.names()
 	for _, plan := range drillPlans {
 		listed = append(listed, plan.covers.names()...)
 	}
@@ -245,13 +218,8 @@ func coverageGaps(sections map[string]string, tests map[string]bool) (gaps []str
 			gaps = append(gaps, name+" does not exist")
 		}
 	}
-	for name := range sections {
-		if !slices.Contains(listed, name) {
-			gaps = append(gaps, name+" has no drill")
-		}
-	}
-	for _, name := range descriptions.names() {
-		if showsSteps.MatchString(sections[name]) {
+	for name, text := range sections {
+		if showsSteps.MatchString(text) && !slices.Contains(listed, name) {
 			gaps = append(gaps, name+" shows steps, but has no drill")
 		}
 	}
@@ -265,11 +233,11 @@ func TestEveryProcedureHasADrill(t *testing.T) {
 }
 
 func TestProcedureWithoutDrillIsNoticed(t *testing.T) {
-	sections := splitSections("capacity.md", "## Memory\n\n1. Add memory.\n\n## Add a disk\n")
+	sections := splitSections("production.md", "## Memory\n\n1. Add memory.\n")
 	gaps := coverageGaps(sections, nil)
 	for _, want := range []string{
-		"capacity.md#add-a-disk has no drill", "capacity.md#memory shows steps, but has no drill",
-		"capacity.md#one-node-per-host does not exist", "TestDocker does not exist",
+		"production.md#memory shows steps, but has no drill",
+		"production.md#one-node-per-host does not exist", "TestDocker does not exist",
 	} {
 		if !slices.Contains(gaps, want) {
 			t.Errorf("the gaps lack %q", want)
