@@ -73,6 +73,8 @@ func (h *helpCache) command(words []string) (path []string, help string) {
 var (
 	commandList = regexp.MustCompile(`Commands:\n(?:.+\n)+`)
 	commandName = regexp.MustCompile(`(?m)^  (\S+) `)
+	// commandGroup matches a line of floe's own help that only names commands.
+	commandGroup = regexp.MustCompile(`(?m)^  [A-Z]\w+: +(.+)$`)
 )
 
 // listedCommands returns the names in all lists of commands of a help text.
@@ -81,6 +83,9 @@ func listedCommands(help string) (names []string) {
 		for _, m := range commandName.FindAllStringSubmatch(list, -1) {
 			names = append(names, m[1])
 		}
+	}
+	for _, m := range commandGroup.FindAllStringSubmatch(help, -1) {
+		names = append(names, strings.Fields(m[1])...)
 	}
 	return names
 }

@@ -40,30 +40,10 @@ func newStartFlags() *pflag.FlagSet {
 	return flags
 }
 
-// settingGroup holds the flags of floe start that share a heading in the reference.
-type settingGroup struct {
-	title    string
-	settings []setting
-}
-
-func startGroups(c *server.Config) []settingGroup {
-	return []settingGroup{
-		{"Node, listeners and TLS", nodeSettings(c)},
-		{"Cluster and storage", clusterSettings(c)},
-		{"Delivery", deliverySettings(c)},
-		{"Ice", iceSettings(c)},
-		{"RMR and routes", rmrSettings(c)},
-		{"NATS", natsSettings(&c.NATS)},
-	}
-}
-
 // startSettings lists the flags of floe start with their defaults.
 func startSettings(c *server.Config) []setting {
-	var all []setting
-	for _, group := range startGroups(c) {
-		all = append(all, group.settings...)
-	}
-	return all
+	return slices.Concat(nodeSettings(c), clusterSettings(c), deliverySettings(c), iceSettings(c), rmrSettings(c),
+		natsSettings(&c.NATS))
 }
 
 // configOf converts the flags, which were validated when set, to a Config. Words such as off and auto become zero.
@@ -119,12 +99,12 @@ func newListenerNames() *value {
 
 func nodeSettings(c *server.Config) []setting {
 	return []setting{
-		{name: "data", to: &c.DataDir, value: newText("./floe-data"), help: "data `DIR`; created if missing"},
+		{name: "data", to: &c.DataDir, value: newText("./floe-data"), help: "keep the node's state in `DIR`"},
 		{name: "bind", to: &c.Bind, value: newText("127.0.0.1"), help: "default `IP` of all listeners"},
 		{name: "advertise", to: &c.Advertise, value: newText(""),
 			help: "`HOST` (IP or DNS name) to advertise to nodes and clients, if not the bind address"},
 		{name: "listeners", to: &c.Listeners, value: addingUp(newListenerNames(), ","),
-			help: "`NAME[,...]` of the only listeners to open, such as peer,http,nats; " +
+			help: "open only the listeners `NAMES`, such as peer,http,nats; " +
 				"nats and nbi then default to their usual ports"},
 		{name: "port-offset", value: newNumber(0, 0, maxPortOffset),
 			help: "add this to all default ports, such as 100 for a second node on one address"},
@@ -200,7 +180,7 @@ func clusterSettings(c *server.Config) []setting {
 		{name: "non-voter", to: &c.NonVoter, value: newBool(), bare: "true",
 			help: "replicate and forward, but do not vote (when the node joins)"},
 		{name: "join", to: &c.Join, value: addingUp(newAddresses(""), ","),
-			help: "peer addresses `HOST[:PORT],...` of the cluster to join; the default port is 7400"},
+			help: "join the cluster at `HOST[:PORT],...`; the default port is 7400"},
 		{name: "join-token", value: newText(""), help: "`TOKEN` from floe token join, if the cluster requires one (first start)"},
 		{name: "join-token-file", value: newText(""),
 			help: "`FILE` with the join token, which keeps it out of the process list; read only before joining"},

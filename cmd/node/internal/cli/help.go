@@ -22,25 +22,26 @@ type helpGroup struct {
 
 // commandGroups arranges the top-level commands by task.
 var commandGroups = []helpGroup{
-	{"Node Commands", "start dev config settings ready drain"},
-	{"Topic Commands", "create destroy topics link unlink links graph export apply admin"},
-	{"Event Commands", "pub sub subscribers unsubscribe policy failed"},
-	{"RMR Commands", "routes meid send recv"},
-	{"Monitoring Commands", "status top clients disconnect trace watch debug"},
-	{"Cluster Commands", "members join leave remove scale-down transfer clusters"},
-	{"Backup and Migration Commands", "backup restore history revert recover salvage import"},
-	{"Security Commands", "cert token access keys"},
-	{"General Commands", "version completion reference"},
+	{"Nodes", "start dev config settings ready drain"},
+	{"Topics", "create destroy topics link unlink links graph export apply admin"},
+	{"Events", "pub sub subscribers unsubscribe policy failed"},
+	{"RMR", "routes meid send recv"},
+	{"Monitoring", "status top clients disconnect trace watch debug"},
+	{"Cluster", "members join leave remove scale-down transfer clusters"},
+	{"Data", "backup restore history revert recover salvage import"},
+	{"Security", "cert token access keys"},
+	{"General", "version completion reference"},
 }
 
-// startFlagGroups arranges the flags of floe start by task. A flag belongs to the first group that matches it.
+// startFlagGroups arranges the flags of floe start by task, in the help and in the reference.
+// A flag belongs to the first group that matches it.
 var startFlagGroups = []helpGroup{
 	{"Node", "id data log-* stop-*"},
 	{"Addresses", "bind advertise listeners port-offset peer http metrics max-connections max-per-address"},
-	{"Joining a cluster", "join join-* bootstrap-expect non-voter rejoin leave-on-stop auto-remove*"},
+	{"Cluster", "join join-* bootstrap-expect non-voter rejoin leave-on-stop auto-remove* timing"},
 	{"Security", "tls-* gossip-key-file clusters-ca insecure allow-*"},
-	{"Replication and storage", "timing disk-stall on-storage-error snapshot-*"},
-	{"Event delivery", "queue-* spool-* flush-interval discard-interval send-timeout message-size-max link-message-size-max"},
+	{"Storage", "disk-stall on-storage-error snapshot-*"},
+	{"Delivery", "queue-* spool-* flush-interval discard-interval send-timeout message-size-max link-message-size-max"},
 	{"Ice", "ice ice-* icebox slice slice-*"},
 	{"NATS", "nats nats-*"},
 	{"RMR", "rmr rmr-* rtg rtg-* nbi nbi-* seed-routes routes-file probe refuse-reserved app-expire"},
@@ -78,6 +79,12 @@ func arrange[T any](groups []helpGroup, items []T, name func(T) string) (section
 
 // helpText returns the help of a command. The example is last, where it stays on screen.
 func helpText(cmd *cobra.Command) string {
+	switch cmd.CommandPath() {
+	case "floe":
+		return rootOverview(cmd)
+	case "floe start":
+		return startOverview(cmd)
+	}
 	parts := []string{cmp.Or(cmd.Long, cmd.Short)}
 	add := func(title, body string) {
 		if body = strings.TrimRight(body, " \n"); body != "" {
@@ -94,23 +101,10 @@ func helpText(cmd *cobra.Command) string {
 		usage = append(usage, cmd.CommandPath()+" COMMAND")
 	}
 	add("Usage", indent(strings.Join(usage, "\n")))
-	if cmd.HasParent() {
-		add("Commands", commandList(subcommands))
-	} else {
-		for _, s := range arrange(commandGroups, subcommands, (*cobra.Command).Name) {
-			add(s.title, commandList(s.items))
-		}
-	}
+	add("Commands", commandList(subcommands))
 	var own []*pflag.Flag
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { own = append(own, f) })
-	if cmd.Name() != "start" {
-		add("Flags", flagList(own))
-	} else {
-		own = slices.DeleteFunc(own, func(f *pflag.Flag) bool { return f.Name == "help" })
-		for _, s := range arrange(startFlagGroups, own, func(f *pflag.Flag) string { return f.Name }) {
-			add(s.title, flagList(s.items))
-		}
-	}
+	add("Flags", flagList(own))
 	add("Flags of all commands", cmd.InheritedFlags().FlagUsagesWrapped(helpWidth))
 	add("Example", cmd.Example)
 	return strings.Join(parts, "\n\n") + "\n"
@@ -136,10 +130,15 @@ func flagList(flags []*pflag.Flag) string {
 // helpRow returns term, followed by text in a wrapped column that begins after column characters. If term reaches into
 // that column, the text begins on the next line.
 func helpRow(term string, column int, text string) string {
+	return wrapRow(term, column, helpWidth, text)
+}
+
+// wrapRow is helpRow for lines of the given width.
+func wrapRow(term string, column, width int, text string) string {
 	var b strings.Builder
 	line := term
 	for word := range strings.FieldsSeq(text) {
-		if line == term && len(term) >= column || len(line)+1+len(word) > helpWidth {
+		if line == term && len(term) >= column || len(line)+1+len(word) > width {
 			b.WriteString(line + "\n")
 			line = ""
 		}

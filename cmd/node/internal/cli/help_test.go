@@ -30,39 +30,51 @@ func TestHelpFitsItsWidth(t *testing.T) {
 	}
 }
 
-// sectionsOf returns the titles under which a help text lists each name that entry matches.
-func sectionsOf(help string, entry *regexp.Regexp) map[string][]string {
-	titles := map[string][]string{}
-	_, help, _ = strings.Cut(help, "\nUsage:\n")
-	for section := range strings.SplitSeq(help, "\n\n") {
-		title, body, _ := strings.Cut(section, ":\n")
-		for _, m := range entry.FindAllStringSubmatch(body, -1) {
-			titles[m[1]] = append(titles[m[1]], title)
+// checkOverview checks that a help fits in maxLines of 80 columns, and lists each name once and in a known group.
+func checkOverview(t *testing.T, help string, maxLines int, names []string) {
+	t.Helper()
+	if n := strings.Count(help, "\n"); n > maxLines {
+		t.Errorf("the help has %d lines, want at most %d", n, maxLines)
+	}
+	if long := regexp.MustCompile(`.{81,}`).FindString(help); long != "" {
+		t.Errorf("a line has more than 80 columns: %s", long)
+	}
+	if strings.Contains(help, ungrouped+":") || !strings.Contains(help, "floe reference") {
+		t.Error("the help has a name without a group, or does not point to floe reference")
+	}
+	described, others, _ := strings.Cut(help, "\nOther ")
+	_, others, _ = strings.Cut(others, "\n")
+	others, _, _ = strings.Cut(others, "\n\n")
+	listed := map[string]int{}
+	for _, m := range regexp.MustCompile(`(?m)^  ([\w-]+)`).FindAllStringSubmatch(described, -1) {
+		listed[m[1]]++
+	}
+	for word := range strings.FieldsSeq(others) {
+		listed[word]++
+	}
+	for _, name := range names {
+		if listed[name] != 1 {
+			t.Errorf("%s is listed %d times, want once", name, listed[name])
 		}
 	}
-	return titles
 }
 
-func TestHelpListsEachCommandInOneGroup(t *testing.T) {
-	_, out, _ := runFloe(t, nil, "--help")
-	titles := sectionsOf(out, regexp.MustCompile(`(?m)^  (\w[\w-]*) `))
+func TestHelpIsShortAndListsEachCommandOnce(t *testing.T) {
+	var names []string
 	for _, c := range commandTable() {
-		if got := titles[c.name]; c.parent == "" && (len(got) != 1 || got[0] == ungrouped) {
-			t.Errorf("%s is listed under %q, want one entry of commandGroups", c.name, got)
+		if c.parent == "" {
+			names = append(names, c.name)
 		}
 	}
+	_, out, _ := runFloe(t, nil, "--help")
+	checkOverview(t, out, 50, names)
 }
 
-func TestHelpListsEachStartFlagInOneGroup(t *testing.T) {
+func TestHelpOfStartIsShortAndListsEachFlagOnce(t *testing.T) {
+	var names []string
+	newStartFlags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
 	_, out, _ := runFloe(t, nil, "start", "--help")
-	titles := sectionsOf(out, regexp.MustCompile(`(?m)^ {6}--([\w-]+)`))
-	flags := pflag.NewFlagSet("start", pflag.ContinueOnError)
-	startFlags(flags)
-	flags.VisitAll(func(f *pflag.Flag) {
-		if got := titles[f.Name]; !f.Hidden && (len(got) != 1 || got[0] == ungrouped) {
-			t.Errorf("--%s is listed under %q, want one entry of startFlagGroups", f.Name, got)
-		}
-	})
+	checkOverview(t, out, 75, names)
 }
 
 func TestHelpRowWrapsInItsColumn(t *testing.T) {

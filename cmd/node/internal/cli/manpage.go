@@ -41,7 +41,7 @@ func rootPage(all []manual) manPage {
 	r.section("SYNOPSIS")
 	r.lines(`\fBfloe\fR \fICOMMAND\fR [\fIFLAGS\fR] [\fIARGUMENTS\fR]`)
 	r.section("DESCRIPTION")
-	r.text(root.Long)
+	r.text(rootSummary + "\n\n" + rootExample + "\n\n" + rootHelp)
 	r.section("COMMANDS")
 	for _, m := range all {
 		r.item(bold(m.path), m.short)

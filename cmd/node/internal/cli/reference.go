@@ -10,8 +10,6 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-
-	"floe/cmd/node/internal/server"
 )
 
 // manual is the documentation of one command, from which its reference section and its manual page are generated.
@@ -102,7 +100,7 @@ const referenceHead = `# The command line
 %s
 
 Flags may appear anywhere. Put arguments that begin with a dash after ` + "`--`" + `; negative numbers need no separator.
-%s is a shell with the commands marked *also in the shell*; ` + "`floe COMMAND --help`" + ` prints the same text as this page.
+These commands also work in the shell of %s: %s.
 
 ## Shared flags
 
@@ -124,9 +122,15 @@ func writeReference(to io.Writer) error {
 			f.markdown(&common)
 		}
 	}
+	var inShell []string
+	for _, m := range manuals() {
+		if m.shell {
+			inShell = append(inShell, "`"+strings.TrimPrefix(m.path, "floe ")+"`")
+		}
+	}
 	var b strings.Builder
 	fmt.Fprintf(&b, referenceHead, prose(rootSummary+"\n\n"+rootHelp),
-		"[`floe admin`](#floe-admin)", shared.String(), common.String())
+		"[`floe admin`](#floe-admin)", strings.Join(inShell, ", "), shared.String(), common.String())
 	for _, m := range manuals() {
 		fmt.Fprintf(&b, "## %s\n\n%s\n\n```text\n%s\n```\n\n", m.path, prose(m.long), m.usageWithSwitches())
 		if about := m.about(); about != "" {
@@ -155,32 +159,29 @@ func (m *manual) usageWithSwitches() string {
 
 // writeOwnFlags lists the flags that the head of the reference does not explain. Those of floe start get headings.
 func (m *manual) writeOwnFlags(b *strings.Builder) {
-	headings := map[string]string{} // by the first flag of each group
-	if m.path == "floe start" {
-		for _, group := range startGroups(new(server.Config)) {
-			headings[group.settings[0].name] = group.title
-		}
+	own := slices.DeleteFunc(slices.Clone(m.flags), func(f manualFlag) bool { return f.shared || f.common })
+	if m.path != "floe start" {
+		writeFlagList(b, own)
+		return
 	}
-	var list strings.Builder
-	for _, f := range m.flags {
-		if title, ok := headings[f.name]; ok {
-			fmt.Fprintf(&list, "\n### %s\n\n", title)
-		}
-		if !f.shared && !f.common {
-			f.markdown(&list)
-		}
-	}
-	if list.Len() > 0 {
-		fmt.Fprintf(b, "%s\n\n", strings.TrimSpace(list.String()))
+	for _, s := range arrange(startFlagGroups, own, func(f manualFlag) string { return f.name }) {
+		fmt.Fprintf(b, "### %s\n\n", s.title)
+		writeFlagList(b, s.items)
 	}
 }
 
-// about returns remarks on whether the command works in the shell, which nodes it contacts, and its timeout.
+func writeFlagList(b *strings.Builder, flags []manualFlag) {
+	for _, f := range flags {
+		f.markdown(b)
+	}
+	if len(flags) > 0 {
+		b.WriteString("\n")
+	}
+}
+
+// about returns remarks on which nodes the command contacts, and its timeout.
 func (m *manual) about() string {
 	var parts []string
-	if m.shell {
-		parts = append(parts, "Also in the shell.")
-	}
 	i := slices.IndexFunc(m.flags, func(f manualFlag) bool { return f.name == "timeout" })
 	switch {
 	case i < 0:

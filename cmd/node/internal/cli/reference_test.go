@@ -43,7 +43,7 @@ func TestReferenceExplainsSharedFlagsOnceAndGroupsStartFlags(t *testing.T) {
 	for _, want := range []string{
 		"* `--json`: print JSON\n", "* `--stale`: read", "* `--token-file FILE`", "\nfloe status [--json] [--stale]\n",
 		"* `--diff`: only print what would change\n",
-		"\n\n### Node, listeners and TLS\n\n* `--data ", "\n\n### NATS\n\n* `--nats ",
+		"\n\n### Node\n\n* `--id ", "\n\n### NATS\n\n* `--nats ",
 	} {
 		if n := strings.Count(b.String(), want); n != 1 {
 			t.Errorf("%q occurs %d times, want once", want, n)

@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// The help of floe itself consists of rootSummary, rootExample and rootHelp.
+// rootSummary begins both the help of floe itself and the reference.
 const rootSummary = `floe is a highly available publish/subscribe broker and route manager. It passes
-events between topics that are joined by links with costs, and gives route tables
-to programs that use O-RAN's message library RMR.`
+events between topics that are joined by links with costs. It replaces ZeroC
+IceStorm and the O-RAN route manager (rtmgr), and NATS clients share its topics.`
 
 const rootExample = `  floe start                  # in a terminal of its own
   floe create A B C
@@ -22,10 +22,8 @@ const rootExample = `  floe start                  # in a terminal of its own
   floe sub A B C              # in a terminal of its own
   floe pub A --cost 2 hello   # reaches A and B; too costly for the link to C`
 
-const rootHelp = `floe replaces ZeroC IceStorm and the O-RAN route manager (rtmgr). Ice and RMR
-applications connect to it unchanged, and NATS clients can share its topics.
-
-Start a node with floe start; the other commands talk to a running one. Most flags
+// rootHelp follows rootSummary in the reference.
+const rootHelp = `Start a node with floe start; the other commands talk to a running one. Most flags
 can also be set as FLOE_NAME in the environment (--queue-bytes is
 FLOE_QUEUE_BYTES) or as a key in the TOML file of --config. Flags override the
 environment, which overrides the file.
@@ -39,8 +37,8 @@ func newRoot(std stdio) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "floe",
 		Short:         "a highly available publish/subscribe broker and route manager",
-		Long:          rootSummary + "\n\n" + rootExample + "\n\n" + rootHelp,
-		Example:       "  floe status\n  floe link --help",
+		Long:          rootSummary,
+		Example:       rootExample,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          knownCommand,

@@ -11,18 +11,14 @@ import (
 	"floe/cmd/node/internal/server"
 )
 
-const startHelp = `Start a node. A new node bootstraps a single-node cluster, or joins the cluster at
---join. With --join and --bootstrap-expect N, N new nodes bootstrap one together.
-Later starts resume from the data directory.
+const startHelp = `Start a node. A new node bootstraps a single-node cluster, or joins the cluster
+at --join. With --join and --bootstrap-expect N, N new nodes bootstrap one
+together. Later starts resume from the data directory.
 
 A listener is HOST:PORT, :PORT (on the --bind address) or off. Listening beyond
 loopback requires --allow-from for plaintext Ice, RMR, --nbi and --metrics, and
 either TLS (--tls-cert, --tls-key, --tls-ca; see floe cert) or --insecure for the
 peer and HTTP ports. --listeners peer,http opens only the named listeners.
-
-The node first prints its listeners and data directory: in colour on a terminal
-unless NO_COLOR is set, or as one line of JSON with --log-format json. With TLS
-or tokens, it warns about each listener that other hosts can use without them.
 
 floe --Ice.Config=FILE, with no command, runs in place of icebox: it is short for
 floe start --icebox --ice-config FILE. The file's endpoints then listen and admit
@@ -30,8 +26,7 @@ clients as IceStorm's do, without --allow-from. floe config check FILE shows wha
 floe does with each property.
 
 SIGTERM or Ctrl-C stops the node. It delivers queued events within --stop-timeout
-and saves the rest for the next start. Under systemd, the node reports readiness
-once it serves clients, or after 3 s if it is waiting for other nodes.`
+and saves the rest for the next start.`
 
 func startCommands() []*command {
 	return []*command{
