@@ -48,7 +48,7 @@ func TestHTTPPageAndDocument(t *testing.T) {
 	n, west := startReady(t, "n1", gossipKeyEnv), startReady(t, "west")
 	a := newAPIChecker(t, n)
 	places := strings.NewReplacer("127.0.0.9:7400", west.Peer(), "127.0.0.1:7480", n.HTTP(), "127.0.0.1:7400", n.Peer(), "127.0.0.1", n.IP)
-	page := examples(places.Replace(readPage(t, "http.md")))
+	page := examples(places.Replace(readPage(t, "http.md") + read(t, "testdata/http-requests.txt")))
 	for i, b := range page {
 		if i == 0 {
 			continue // runs last, because the page shows its response after all other requests

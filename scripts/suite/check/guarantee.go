@@ -73,7 +73,7 @@ const (
 	NoFalseAlarm        ID = "no-false-alarm"
 )
 
-// Group is a heading of docs/reference/guarantees.md.
+// Group is a heading of scripts/checks.md.
 type Group string
 
 // The groups that have checks.
@@ -84,7 +84,7 @@ const (
 	Operations   Group = "Operations"
 )
 
-// Guarantee is a row of docs/reference/guarantees.md that the suite checks.
+// Guarantee is a row of scripts/checks.md that the suite checks.
 type Guarantee struct {
 	ID    ID
 	Group Group
@@ -99,7 +99,7 @@ const (
 	needsProcedures = "--workload procedures"
 )
 
-// Guarantees lists every check, in the order of docs/reference/guarantees.md and of the report.
+// Guarantees lists every check, in the order of scripts/checks.md and of the report.
 var Guarantees = []Guarantee{
 	{Durability, Consistency, anyChanges,
 		"An acknowledged change survives crashes, partitions, membership changes and power loss, even " +

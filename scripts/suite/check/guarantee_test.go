@@ -11,8 +11,8 @@ import (
 	"floe/scripts/suite/check"
 )
 
-func TestGuaranteesMatchTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/guarantees.md")
+func TestGuaranteesMatchTheListOfChecks(t *testing.T) {
+	page, err := os.ReadFile("../../checks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,6 +34,6 @@ func TestGuaranteesMatchTheManual(t *testing.T) {
 		}
 	}
 	if d := cmp.Diff(documented, checked); d != "" {
-		t.Errorf("rows checked by the failure suite (-guarantees.md +check.Guarantees):\n%s", d)
+		t.Errorf("rows checked by the failure suite (-checks.md +check.Guarantees):\n%s", d)
 	}
 }

@@ -35,7 +35,7 @@ func Help(accept func(Mode) bool) string {
 	return b.String()
 }
 
-// Markdown returns the table of faults for docs/reference/failure-suite.md.
+// Markdown returns the table of all faults. docs/operate/failure-testing.md shows the common rows.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString("| Verb | Effect | Ended by | Kind | Needs |\n| --- | --- | --- | --- | --- |\n")
@@ -66,8 +66,8 @@ func (f Fault) requirements() string {
 		word    string
 	}{{f.Needs&Root != 0, "root"}, {f.Needs&Clocks != 0, "amd64"}, {f.Needs&Strace != 0, "strace"},
 		{f.Mode != Overlapping && f.Mode != Procedure, "to run alone"},
-		{f.Mode == Procedure && f.Needs&NamedHost == 0, "[procedures](#procedures)"},
-		{f.Needs&NamedHost != 0, "[paths](#healthy-ways)"}} {
+		{f.Mode == Procedure && f.Needs&NamedHost == 0, "the workload `procedures`"},
+		{f.Needs&NamedHost != 0, "the workload `paths`"}} {
 		if n.applies {
 			words = append(words, n.word)
 		}

@@ -3,7 +3,6 @@ package nemesis_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,26 +16,21 @@ import (
 	"floe/scripts/suite/scenario"
 )
 
-var update = flag.Bool("update", false, "rewrite the table of faults in docs/reference/failure-suite.md")
-
-func TestManualListsTheFaults(t *testing.T) {
-	const path = "../../../docs/reference/failure-suite.md"
-	page, err := os.ReadFile(path)
+func TestFaultsInTheManualMatchTheTable(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/operate/failure-testing.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := nemesis.Markdown()
-	head, _, _ := strings.Cut(want, "\n")
-	before, rest, found := strings.Cut(string(page), head)
-	_, after, _ := strings.Cut(rest, "\n\n")
-	fresh := before + want + "\n" + after
-	if *update && found {
-		err = os.WriteFile(path, []byte(fresh), 0o644)
-	} else if fresh != string(page) {
-		err = errors.New("the table is outdated; run this test with -update")
+	all := strings.Split(nemesis.Markdown(), "\n")
+	_, rest, found := strings.Cut(string(page), all[0]+"\n")
+	if !found {
+		t.Fatal("the page has no table of faults")
 	}
-	if err != nil {
-		t.Fatal(err)
+	rows, _, _ := strings.Cut(rest, "\n\n")
+	for row := range strings.SplitSeq(rows, "\n") {
+		if !slices.Contains(all, row) {
+			t.Fatalf("outdated row: %s\nwant one of:\n%s", row, nemesis.Markdown())
+		}
 	}
 }
 

@@ -197,7 +197,7 @@ func bound(l check.Loss) string {
 	return number(*l.Limit)
 }
 
-// Section holds the verdicts under one heading of docs/reference/guarantees.md.
+// Section holds the verdicts under one heading of scripts/checks.md.
 type Section struct {
 	Group    check.Group
 	Verdicts []check.Verdict
