@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What the failure suite's hooks share: the check of their arguments, and network faults. docs/reference/failure-suite.md has
+# What the failure suite's hooks share: the check of their arguments, and network faults. docs/operate/failure-testing.md has
 # the contract. A hook sources this file, defines the functions below, and calls run_hook with its arguments.
 #   faults           prints the fault verbs that it supports
 #   all_nodes        prints the ids of the nodes, one per line
@@ -64,7 +64,7 @@ partition() {
 
 run_hook() {
     local verb=${1:-} nodes
-    [[ $# -gt 0 ]] || fail "usage: scripts/hooks/$hook VERB [NODE...]; see docs/reference/failure-suite.md"
+    [[ $# -gt 0 ]] || fail "usage: scripts/hooks/$hook VERB [NODE...]; see docs/operate/failure-testing.md"
     shift
     mkdir -p "$state"
     touch "$cuts"

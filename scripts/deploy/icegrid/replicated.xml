@@ -1,6 +1,6 @@
 <!--
   A cluster of three floe nodes as IceGrid servers. Clients use the proxy Bus/TopicManager.
-  Replace Bus and the node names, and set the variables; see docs/migrate/icegrid.md.
+  Replace Bus and the node names, and set the variables; see docs/migrate/icestorm.md.
 -->
 <icegrid>
   <application name="Bus">

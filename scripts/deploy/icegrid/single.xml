@@ -1,6 +1,6 @@
 <!--
   One floe node as an IceGrid server. Clients use the proxy Bus/TopicManager.
-  Replace Bus and the node names, and set the variables; see docs/migrate/icegrid.md.
+  Replace Bus and the node names, and set the variables; see docs/migrate/icestorm.md.
 -->
 <icegrid>
   <application name="Bus">

@@ -1,5 +1,5 @@
 // Package needs skips a test that this machine or this test tier cannot run, and gives the reason. It imports no other
-// package of floe, so every test can use it. docs/develop/testing.md describes the tiers.
+// package of floe, so every test can use it. docs/develop/architecture.md describes the tiers.
 package needs
 
 import (

@@ -60,7 +60,7 @@ func spoolLoss(lost, limit int) Loss {
 }
 
 func connectionLoss(c lossCounts) Loss {
-	return Loss{Cause: "broken connection", Lost: c.connection, Limit: &c.connectionLimit, Source: "docs/reference/ice-reference.md",
+	return Loss{Cause: "broken connection", Lost: c.connection, Limit: &c.connectionLimit, Source: "docs/migrate/icestorm.md",
 		Rule: "the events that were on their way to a subscriber during the fault"}
 }
 

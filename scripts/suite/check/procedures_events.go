@@ -45,7 +45,7 @@ func (run ProcedureRun) checkEvents() EventResult {
 	c.lossless.summarize(total-c.exposed, "%d of %d acknowledged events had to arrive", total-c.exposed, total)
 	c.lossless.Losses = lossesOf("procedures", total, unexplainedLoss(c.result.LostAfterFaults),
 		Loss{Cause: "lost disk, fault or exception", Lost: c.excused, Limit: &c.exposed,
-			Source: "docs/reference/failure-suite.md#procedures",
+			Source: "docs/operate/failure-testing.md#test-the-operators-procedures",
 			Rule:   "events on a lost disk, ordinary ones near a fault of their node, and those that a subscriber refused"})
 	c.result.Expected, c.result.Verdicts = total, []Verdict{*c.lossless, *c.placed}
 	return c.result

@@ -18,7 +18,7 @@ type (
 const ms, sec, day = time.Millisecond, time.Second, 24 * time.Hour
 
 // table defines every fault. The verbs of scripts/fault and of scenarios, the calls of a hook, both help texts, the
-// table in docs/reference/failure-suite.md and what the checks excuse follow from it. A seed picks faults by position, so add a
+// table in docs/operate/failure-testing.md and what the checks excuse follow from it. A seed picks faults by position, so add a
 // new one at the end.
 var table = append([]Fault{
 	{

@@ -19,7 +19,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// Hook is the user's command that injects faults into a cluster outside a lab. docs/reference/failure-suite.md has the
+// Hook is the user's command that injects faults into a cluster outside a lab. docs/operate/failure-testing.md has the
 // contract.
 type Hook struct {
 	// Command is a shell command, to which each call appends its arguments. It runs in Dir.

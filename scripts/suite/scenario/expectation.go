@@ -31,7 +31,7 @@ type Expectation struct {
 // Condition is what an expectation tests.
 type Condition string
 
-// The conditions; see docs/reference/failure-suite.md.
+// The conditions; see docs/operate/failure-testing.md.
 const (
 	Changes   Condition = "changes"
 	NoChanges Condition = "no changes"

@@ -1,5 +1,5 @@
 // Package scenario reads and writes scenario files: the settings of a failure run, followed by timed faults and
-// expectations. docs/reference/failure-suite.md describes the format. Start reading at [Read] and [File.Compile].
+// expectations. docs/operate/failure-testing.md describes the format. Start reading at [Read] and [File.Compile].
 package scenario
 
 import (

@@ -33,7 +33,7 @@ func TestScrapesAreBounded(t *testing.T) {
 			t.Errorf("%s has %d samples, want %d at most", family.GetName(), len(family.GetMetric()), most)
 		}
 	}
-	if samples > 15_000 { // the limit in monitoring-output.md, without endpoints, routes and peers
+	if samples > 15_000 { // the limit in monitoring.md, without endpoints, routes and peers
 		t.Errorf("samples for %d topics = %d, want at most 15000", n, samples)
 	}
 	got.CheckSums(t)
