@@ -100,9 +100,9 @@ func newListenerNames() *value {
 func nodeSettings(c *server.Config) []setting {
 	return []setting{
 		{name: "data", to: &c.DataDir, value: newText("./floe-data"), help: "keep the node's state in `DIR`"},
-		{name: "bind", to: &c.Bind, value: newText("127.0.0.1"), help: "default `IP` of all listeners"},
+		{name: "bind", to: &c.Bind, value: newText("127.0.0.1"), help: "listen on `IP` by default"},
 		{name: "advertise", to: &c.Advertise, value: newText(""),
-			help: "`HOST` (IP or DNS name) to advertise to nodes and clients, if not the bind address"},
+			help: "give nodes and clients `HOST` (IP or DNS name) instead of the bind address"},
 		{name: "listeners", to: &c.Listeners, value: addingUp(newListenerNames(), ","),
 			help: "open only the listeners `NAMES`, such as peer,http,nats; " +
 				"nats and nbi then default to their usual ports"},
@@ -116,30 +116,30 @@ func nodeSettings(c *server.Config) []setting {
 		{name: "max-per-address", to: &c.MaxPerAddress, value: newNumber(256, 1, 10_000_000),
 			help: "limit of connections to each Ice, RMR and HTTP listener from one non-loopback address"},
 		{name: "allow-from", to: &c.AllowFrom, value: addingUp(newAllowFrom(), ";"),
-			help: "remote `CIDR[,...]` allowed to use plaintext Ice, NATS, RMR, --nbi and --metrics; " +
+			help: "admit `CIDR[,...]` to plaintext Ice, NATS, RMR, --nbi and --metrics; " +
 				"any listener can have its own list, as in '10.0.0.0/24; nbi=10.0.0.7'"},
 		{name: "allow-host", to: &c.AllowHosts, value: addingUp(newHostNames(), ","),
-			help: "`NAME[,...]` that --http, --nbi and --metrics on loopback accept as Host, " +
+			help: "let --http, --nbi and --metrics on loopback accept `NAME[,...]` as Host, " +
 				"besides this machine's; * for any"},
 		{name: "insecure", to: &c.Insecure, value: addingUp(newInsecure(), ","), bare: insecureByDefault,
 			help: "allow peer, http or both (without a value) to listen beyond loopback without TLS; " +
 				"nats keeps --nats in plaintext"},
 		{name: "slice", to: &c.Slice, value: &list{kind: "paths"},
-			help: "Slice files or directories, `PATH[,...]`, with which the web UI shows the values of events"},
+			help: "decode events in the web UI with the Slice files or directories at `PATH[,...]`"},
 		{name: "slice-interface", to: &c.SliceInterfaces, value: &list{kind: "names"},
-			help: "the interfaces of --slice to use, for all topics or for a topic or pattern, `[TOPIC=]NAME[,...]`"},
+			help: "use the interfaces `[TOPIC=]NAME[,...]` of --slice, for all topics or for a topic or pattern"},
 		{name: "log-level", to: &c.LogLevel, value: newChoice("info", "trace", "debug", "info", "warn", "error"),
-			help: "trace, debug, info, warn or error"},
-		{name: "log-format", to: &c.LogFormat, value: newChoice("text", "text", "json"), help: "text or json"},
+			help: "lowest level to log"},
+		{name: "log-format", to: &c.LogFormat, value: newChoice("text", "text", "json"), help: "format of the log"},
 		{name: "stop-timeout", to: &c.StopTimeout, value: newDuration(10 * time.Second),
 			help: "time limit of a graceful shutdown"},
 		{name: "tls-cert", to: &c.TLS.Cert, value: newText(""),
-			help: "node certificate `FILE`, which names its cluster and id; turns on TLS for --peer, " +
+			help: "read the node's certificate, with its cluster and id, from `FILE`; turns on TLS for --peer, " +
 				"--http and --nats"},
-		{name: "tls-key", to: &c.TLS.Key, value: newText(""), help: "private key `FILE` for --tls-cert"},
-		{name: "tls-ca", to: &c.TLS.CA, value: newText(""), help: "`FILE` with the cluster's CA certificates"},
+		{name: "tls-key", to: &c.TLS.Key, value: newText(""), help: "read the private key of --tls-cert from `FILE`"},
+		{name: "tls-ca", to: &c.TLS.CA, value: newText(""), help: "read the cluster's CA certificates from `FILE`"},
 		{name: "clusters-ca", to: &c.TLS.Clusters, value: newText(""),
-			help: "`FILE` with the CA certificates of federated clusters"},
+			help: "trust the CAs in `FILE` for federated clusters"},
 	}
 }
 
@@ -155,7 +155,7 @@ func deliverySettings(c *server.Config) []setting {
 			help: "memory for the backlogs of all subscribers, links and streams; auto is 256MiB, " +
 				"or a quarter of the cgroup memory limit if that is less"},
 		{name: "spool-dir", to: &c.SpoolDir, value: newText(""),
-			help: "`DIR` for backlogs on disk, if not the data directory"},
+			help: "spool backlogs to `DIR` instead of the data directory"},
 		{name: "spool-bytes", to: &c.SpoolBytes, value: orWord(newSize("4GiB", 1<<20), "0", "off"),
 			help: "disk space for backlogs, at most half of what is free; 0 turns the spool off"},
 		{name: "spool-sync", to: &c.SpoolSync, value: withDefault("1s", newOffOrLonger(time.Millisecond)),
@@ -175,17 +175,17 @@ func deliverySettings(c *server.Config) []setting {
 
 func clusterSettings(c *server.Config) []setting {
 	return []setting{
-		{name: "id", to: &c.ID, value: newText(""), help: "permanent node `ID`; generated at the first start if not given"},
+		{name: "id", to: &c.ID, value: newText(""), help: "name the node `ID` permanently; generated if not given"},
 		{name: "peer", value: newListener(defaultPeerPort), help: "listener for other nodes, tcp and udp"},
 		{name: "non-voter", to: &c.NonVoter, value: newBool(), bare: "true",
 			help: "replicate and forward, but do not vote (when the node joins)"},
 		{name: "join", to: &c.Join, value: addingUp(newAddresses(""), ","),
 			help: "join the cluster at `HOST[:PORT],...`; the default port is 7400"},
-		{name: "join-token", value: newText(""), help: "`TOKEN` from floe token join, if the cluster requires one (first start)"},
+		{name: "join-token", value: newText(""), help: "present `TOKEN` from floe token join, if required (first start)"},
 		{name: "join-token-file", value: newText(""),
-			help: "`FILE` with the join token, which keeps it out of the process list; read only before joining"},
+			help: "read the join token from `FILE` before joining, which keeps it out of the process list"},
 		{name: "join-token-dir", to: &c.JoinTokenDir, value: newText(""),
-			help: "`DIR` in which a join token may appear at any time, in a file named after the node's ID"},
+			help: "watch `DIR` for a join token, in a file named after the node's ID"},
 		{name: "stop-wait", to: &c.StopWait, value: newOffOrLonger(time.Second),
 			help: "after SIGTERM, keep running for up to this long while the majority depends on this node, or off"},
 		{name: "leave-on-stop", to: &c.LeaveOnStop, value: newBool(), bare: "true",
@@ -210,7 +210,7 @@ func clusterSettings(c *server.Config) []setting {
 		{name: "auto-remove-min", to: &c.AutoRemoveMin, value: newNumber(3, 1, 99),
 			help: "minimum number of voters that --auto-remove leaves"},
 		{name: "gossip-key-file", value: newText(""),
-			help: "`FILE` with the gossip encryption key in base64; or set FLOE_GOSSIP_KEY"},
+			help: "encrypt gossip with the base64 key in `FILE`; or set FLOE_GOSSIP_KEY"},
 	}
 }
 
@@ -242,30 +242,31 @@ func iceSettings(c *server.Config) []setting {
 		{name: "ice-ws", value: newListener("off"), help: "listener for Ice over WebSocket"},
 		{name: "ice-wss", value: newListener("off"), help: "listener for Ice over WebSocket and ssl"},
 		{name: "ice-published", to: &c.IcePublished, value: newText(""),
-			help: "`HOST[:PORT]` or Ice endpoints to publish in proxies"},
+			help: "publish `HOST[:PORT]` or Ice endpoints in proxies"},
 		{name: "ice-allow", to: &c.IceAllow, value: addingUp(newText(""), ";"),
-			help: "access `RULES` for Ice: read, publish, subscribe or change=any, none, CIDR, cert or cert:NAME; ..."},
+			help: "restrict Ice by `RULES`: read, publish, subscribe or change=any, none, CIDR, cert or cert:NAME; ..."},
 		{name: "ice-instance", to: &c.IceInstance, value: newText("IceStorm"),
 			help: "category of the Ice identities (first start of a cluster)"},
 		{name: "ice-heartbeat", to: &c.IceHeartbeat, value: newDuration(iceconfig.DefaultHeartbeat),
 			help: "heartbeat period on quiet Ice connections; at most half of the clients' idle timeout"},
 		{name: "ice-read-timeout", to: &c.IceReadTimeout, value: newDuration(iceconfig.DefaultReadTimeout),
 			help: "how long an Ice client may stall in a message or handshake"},
-		{name: "ice-locator", to: &c.IceLocator, value: newText(""), help: "`PROXY` of a locator that resolves indirect proxies"},
+		{name: "ice-locator", to: &c.IceLocator, value: newText(""), help: "resolve indirect proxies with the locator at `PROXY`"},
 		{name: "ice-adapter-id", to: &c.IceAdapterID, value: newText(""),
-			help: "`ID[/REPLICAGROUP]` to register at the locator's registry"},
+			help: "register as `ID[/REPLICAGROUP]` at the locator's registry"},
 		{name: "ice-config", value: addingUp(newText(""), ","),
-			help: "`FILE` with the properties of an IceBox or an IceStorm service, or several separated by commas; " +
+			help: "read IceBox or IceStorm properties from `FILE`, or from several separated by commas; " +
 				"flags, environment and --config override it"},
 		{name: "ice-property", value: &list{},
-			help: "`NAME=VALUE` of an Ice property, which overrides the files; repeatable; also written --NAME=VALUE"},
+			help: "set the Ice property `NAME=VALUE`, which overrides the files; repeatable; also written --NAME=VALUE"},
 		{name: "icebox", value: newBool(), bare: "true",
 			help: "run in place of icebox: start every IceStorm service, import its database once, " +
 				"keep the data beside it, and open no default port"},
-		{name: "ice-tls-cert", to: &c.IceTLS.Cert, value: newText(""), help: "certificate `FILE` for Ice, instead of --tls-cert"},
-		{name: "ice-tls-key", to: &c.IceTLS.Key, value: newText(""), help: "private key `FILE` for --ice-tls-cert"},
+		{name: "ice-tls-cert", to: &c.IceTLS.Cert, value: newText(""),
+			help: "use the certificate in `FILE` for Ice, instead of --tls-cert"},
+		{name: "ice-tls-key", to: &c.IceTLS.Key, value: newText(""), help: "read the private key of --ice-tls-cert from `FILE`"},
 		{name: "ice-tls-ca", to: &c.IceTLS.CA, value: newText(""),
-			help: "`FILE` with the CA certificates of ssl subscribers, instead of --tls-ca"},
+			help: "trust the CAs in `FILE` for ssl subscribers, instead of --tls-ca"},
 	}
 }
 
@@ -274,20 +275,20 @@ func rmrSettings(c *server.Config) []setting {
 		{name: "rmr", value: newListener("4560"), help: "listener for RMR messages to relay"},
 		{name: "rmr-topics", value: newListener("4563"), help: "listener for RMR messages to topics"},
 		{name: "rmr-allow", to: &c.RMRAllow, value: addingUp(newText(""), ";"),
-			help: "access `RULES` by message type for --rmr and --rmr-topics: 12010-12099,20000 or *=any, none, " +
+			help: "restrict message types on --rmr and --rmr-topics by `RULES`: 12010-12099,20000 or *=any, none, " +
 				"address or CIDR; ..."},
 		{name: "rtg", value: newListener("4561"),
 			help: "route manager listener, where RMR applications request tables (RMR_RTG_SVC)"},
 		{name: "nbi", value: newListener("off"), help: "listener for rtmgr's REST API; rtmgr uses port 3800"},
 		{name: "nbi-config", to: &c.NBIConfig, value: newText(""),
-			help: "rtmgr configuration `FILE`: message types, platform routes, components and manager URLs"},
+			help: "read rtmgr's configuration from `FILE`: message types, platform routes, components and manager URLs"},
 		{name: "rmr-published", to: &c.RMRPublished, value: newText(""),
-			help: "`HOST[:PORT]` of --rmr in route tables; the host also applies to --rmr-topics"},
-		{name: "rtg-published", to: &c.RTGPublished, value: newText(""), help: "`HOST[:PORT]` to display for --rtg"},
+			help: "list --rmr as `HOST[:PORT]` in route tables; the host also applies to --rmr-topics"},
+		{name: "rtg-published", to: &c.RTGPublished, value: newText(""), help: "display --rtg as `HOST[:PORT]`"},
 		{name: "seed-routes", to: &c.SeedRoutes, value: newText(""),
-			help: "`FILE` with initial routes, loaded once; also FLOE_SEED_RT"},
+			help: "load initial routes from `FILE`, once; also FLOE_SEED_RT"},
 		{name: "routes-file", to: &c.RoutesFile, value: newText(""),
-			help: "`FILE` with routes, reloaded atomically whenever it changes"},
+			help: "load routes from `FILE`, atomically and whenever it changes"},
 		{name: "probe", to: &c.Probe, value: newBool(), bare: "true",
 			help: "health-check route group members and RIC receivers, and withdraw those that two nodes cannot reach"},
 		{name: "refuse-reserved", to: &c.RefuseReserved, value: newBool(), bare: "true",

@@ -21,7 +21,7 @@ func natsSettings(c *server.NATSConfig) []setting {
 		{name: "nats-max-per-address", to: &c.MaxPerAddress, value: offByDefault(newNumber(0, 1, 10_000_000)),
 			help: "limit of NATS connections from one non-loopback address"},
 		{name: "nats-published", to: &c.Published, value: &value{kind: "text", check: checkNATSPublished},
-			help: "`HOST[:PORT]` at which NATS clients reach this node; off tells them no addresses of nodes"},
+			help: "tell NATS clients to reach this node at `HOST[:PORT]`; off tells them no addresses of nodes"},
 	}
 }
 
