@@ -13,6 +13,9 @@ import (
 
 // RequestID identifies a request. A request that is proposed again after an unknown outcome has the same id and takes
 // effect only once. The zero id is not deduplicated.
+//
+// Clients cannot supply one as an idempotency key: Ice and RMR have no place for it, and most repeated changes are
+// refused or have no effect.
 type RequestID [16]byte
 
 // Command is the content of one log entry: an op and the proposer's metadata.

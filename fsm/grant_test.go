@@ -215,6 +215,7 @@ func TestOpsWithoutRuleAreDeniedToEveryGrant(t *testing.T) {
 	n.mustAll(t, fsm.SetGrant{Grant: access.Grant{Who: "cert:wide", Publish: all, Subscribe: all, Manage: all}},
 		mayOnlySubscribe("cert:none"))
 	v := n.View()
+	// The list is not derived from the rules, so that opening an op to a grant takes a second decision.
 	aboutTopics := []fsm.Kind{fsm.KindCreateTopic, fsm.KindDestroyTopic, fsm.KindLink, fsm.KindUnlink,
 		fsm.KindSubscribe, fsm.KindTakeOver, fsm.KindUnsubscribe, fsm.KindBatch, fsm.KindRevert}
 	for name, c := range golden() {

@@ -26,6 +26,7 @@ func planShape() *growthShape {
 		oneItem("policy set, no topic", policy("other")),
 		oneItem("policy set, one topic", policy("t.0.a")),
 		oneItem("policy set, trailing wildcard", policy("t.0.>")),
+		// A plan visits the topics that begin with the text before the first wildcard, which here is all of them.
 		allItems("policy set, leading wildcard", nil, policy("*.0.a"), nil),
 		oneItem("all of floe policy set", func(g *growthNode) {
 			g.floe("", "policy", "set", "t.1.b", "--max-age", fmt.Sprint(g.turn, "s"))

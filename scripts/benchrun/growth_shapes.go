@@ -25,10 +25,13 @@ func growthShapes() []*growthShape {
 	}
 }
 
+// oneItem returns an operation whose cost should not grow with the state.
 func oneItem(name string, do growthStep) growthOp {
 	return growthOp{name: name, table: growthItemTable, do: do}
 }
 
+// allItems returns an operation whose work grows with the state, such as a read that lists or sums all receivers of
+// a topic.
 func allItems(name string, before, do, after growthStep) growthOp {
 	return growthOp{name: name, table: growthWorkTable, before: before, do: do, after: after}
 }

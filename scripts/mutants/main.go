@@ -5,6 +5,8 @@
 // switch.go.txt). A first run of each test records the mutants that would have changed a value in it, and only those
 // tests are run against a mutant. The order is random, so a run that ends at its time limit is a fair sample.
 //
+// Some mutants change no behaviour, so survivors do not fail the run. Tests should catch nine in ten of the others.
+//
 // gremlins does not serve here: it has no time limit or sampling, compiles each mutant, counts one that does not
 // compile as caught, and cannot drop a clause, a statement or a field.
 package main

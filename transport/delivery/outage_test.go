@@ -76,6 +76,7 @@ func TestPardonDelaysRemovalByOneInterval(t *testing.T) {
 
 // However the attempts of one outage are spaced, a receiver with n retries is removed at the first attempt after n
 // intervals and never sooner. Each delay is positive and at most MaxDelay.
+// A model is used because the timing tolerances of a run beside IceStorm would hide differences.
 func TestOutageModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rules := Rules{Retry: rapid.IntRange(-1, 4).Draw(t, "retry"), Interval: 10 * time.Second, FirstDelay: time.Second, MaxDelay: 4 * time.Second}

@@ -11,6 +11,7 @@ import (
 
 // aboutTopics lists the endpoints that a caller with a grant may use. Before adding one, make sure that it reveals and
 // changes nothing beyond the grant, and add it to TestGrantsOnEveryProtocol in scripts/e2e/access.
+// It is not derived from the endpoint table, so that opening an endpoint to a grant takes a second decision.
 var aboutTopics = []string{
 	"listTopics", "listPolicies", "createTopic", "destroyTopic", "listLinks", "link", "unlink", "listSubscribers", "unsubscribe",
 	"graph", "apply", "applyFiles", "export", "changeLinks", "publish", "publishBatch", "publishLines", "subscribe", "history", "watch", "revert", "traffic", "top",

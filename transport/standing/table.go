@@ -60,6 +60,7 @@ var table = [...]struct {
 	why       string // completes "node ID ..." in other refusals; likewise
 	decisions decisions
 }{
+	// A member without a quorum serves indefinitely, because refusing would turn an outage of changes into one of events.
 	Serving: {
 		name: "serving",
 		decisions: decisions{Connection: Serve, Routing: Serve, Traffic: Serve, Event: Serve, Stream: Serve,

@@ -1,4 +1,8 @@
 // Package age checks that nodes do not grow while topics, clients and members come and go. scripts/soak age runs it.
+//
+// To test the check itself, run git apply scripts/e2e/age/testdata/leak.patch; the step must then fail. To see what grew:
+//
+//	go tool pprof -top -base out/age/west-n1-warm-heap.pprof out/age/west-n1-end-heap.pprof
 package age
 
 import (

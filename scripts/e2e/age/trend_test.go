@@ -9,6 +9,9 @@ import (
 
 // tolerances has the rise that counts as noise, for each judged measure. They are absolute, so that a large node hides
 // no more than a small one.
+//
+// Two records are known to grow by less: the senders that federation deduplication remembers, and the former members
+// in witness.json.
 var tolerances = map[string]float64{
 	"heap":        400 << 10,
 	"objects":     4000,

@@ -84,6 +84,7 @@ var (
 )
 
 // otherPeers is the label for the remote addresses that have no series of their own.
+// Labels omit the port, which would create a series for every connection.
 const otherPeers = "others"
 
 // maxPeers limits the remote addresses in a node's status.
