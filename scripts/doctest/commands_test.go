@@ -74,7 +74,7 @@ var (
 	commandList = regexp.MustCompile(`Commands:\n(?:.+\n)+`)
 	commandName = regexp.MustCompile(`(?m)^  (\S+) `)
 	// commandGroup matches a line of floe's own help that only names commands.
-	commandGroup = regexp.MustCompile(`(?m)^  [A-Z]\w+: +(.+)$`)
+	commandGroup = regexp.MustCompile(`(?m)^  [A-Z]\w+: +([a-z].+)$`)
 )
 
 // listedCommands returns the names in all lists of commands of a help text.
