@@ -68,3 +68,12 @@ func TestExpiryCoversTheIntermediatesOfTheLongestChain(t *testing.T) {
 		}
 	}
 }
+
+func TestExpiringRootIsReportedInTheCAFile(t *testing.T) {
+	root := authority(t, "demo")
+	s := openNode(t, root)
+	problems := strings.Join(s.Problems(root.Cert.NotAfter.Add(-time.Hour)), "; ")
+	if want := "a CA in " + s.files.CA + " expires"; !strings.Contains(problems, want) {
+		t.Errorf("problems = %q, want %q", problems, want)
+	}
+}

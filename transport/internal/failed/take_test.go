@@ -85,3 +85,61 @@ func TestTakeWaitsForAMove(t *testing.T) {
 		t.Errorf("Move = %v", err)
 	}
 }
+
+func TestStaleIDDoesNotSelectANewFileOfTheSameName(t *testing.T) {
+	d := In(t.TempDir())
+	path := d.Path("a", "s")
+	takeFirst := func(*Reader) (Taken, error) { return Taken{1, 2}, nil }
+	err := d.Append(path, []byte("1\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := d.Files()[0]
+	err = errors.Join(d.Take(t.Context(), old.id, takeFirst), d.Append(path, []byte("2\n")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = d.Take(t.Context(), old.id, takeFirst)
+	if !errors.Is(err, ErrGone) {
+		t.Errorf("Take = %v, want ErrGone", err)
+	}
+	wantContent(t, old, "2\n")
+}
+
+func TestPositionsSurviveATakeAndMustLieInTheFile(t *testing.T) {
+	d, f := dirWith(t, "1\n22\n33\n[torn")
+	err := d.Take(t.Context(), f.id, func(*Reader) (Taken, error) { return Taken{1, 2}, nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantContent(t, f, "22\n33\n")
+	r, err := d.Open(f.id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	for _, c := range []struct {
+		from, to int64
+		want     string
+		err      error
+	}{{2, 8, "22\n33\n", nil}, {5, 7, "33", nil}, {5, 5, "", nil}, {1, 8, "", ErrGone}, {2, 9, "", ErrGone}, {5, 4, "", ErrGone}} {
+		if got, err := r.Bytes(c.from, c.to); string(got) != c.want || !errors.Is(err, c.err) {
+			t.Errorf("Bytes = %q, %v, want %+v", got, err, c)
+		}
+	}
+	for position, want := range map[int64]int64{2: 2, 4: 2, 5: 5, 7: 5} {
+		if _, start, err := r.LinesAround(position); start != want || err != nil {
+			t.Errorf("the line around %d starts at %d, want %d; %v", position, start, want, err)
+		}
+	}
+}
+
+func TestUnterminatedLineSurvivesATakeAndGetsOneNewline(t *testing.T) {
+	d, f := dirWith(t, "1\n2")
+	err := d.Take(t.Context(), f.id, func(*Reader) (Taken, error) { return Taken{1, 2}, nil })
+	err = errors.Join(err, d.Append(f.Path, []byte("3\n")), d.Append(f.Path, []byte("4\n")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantContent(t, f, "2\n3\n4\n")
+}

@@ -191,3 +191,48 @@ func TestReadIsBoundedAndRefusesPositionsOutsideTheFile(t *testing.T) {
 		t.Errorf("behind the end: %v", err)
 	}
 }
+
+func TestLastLineWithoutANewlineIsReadAndReplayedOnlyForItsTopic(t *testing.T) {
+	first := line("a", "1")
+	own, other := strings.TrimSpace(line("a", "2")), strings.TrimSpace(line("b", "2"))
+	for _, c := range []struct {
+		last, read, delivered, left string
+		err                         error
+	}{{own, first + own, "12", "", nil}, {other, first, "1", other, errOtherTopic}} {
+		f := newFixture(t, first)
+		err := os.WriteFile(f.path, []byte(first+c.last), 0o600)
+		if err != nil {
+			t.Fatal(err)
+		}
+		file := f.list()[0]
+		f.listed.Span = failed.Span{ID: file.ID, From: file.From, To: file.To}
+		if got, err := f.read(f.listed); string(got) != c.read || err != nil {
+			t.Errorf("read %q, want %q; %v", got, c.read, err)
+		}
+		_, err = f.removeAll(time.Hour, f.replayLine)
+		if !errors.Is(err, c.err) {
+			t.Errorf("replay: %v, want %v", err, c.err)
+		}
+		f.want(c.delivered, c.left)
+	}
+}
+
+func TestRemoveReportsNoMoreAtTheEndOfTheSelection(t *testing.T) {
+	f := newFixture(t, line("a", "1")+line("a", "2")+line("a", "3"))
+	f.listed.To -= int64(len(line("a", "3")))
+	for _, want := range []api.FailedRemoved{{Events: 1, More: true}, {Events: 1}, {}} {
+		got, err := f.remove(t.Context(), f.listed, 0, discardLine)
+		if got != want || err != nil {
+			t.Errorf("removed %+v, want %+v; %v", got, want, err)
+		}
+	}
+	f.want("", line("a", "3"))
+}
+
+func TestReadRefusesASelectionThatEndsBehindTheFile(t *testing.T) {
+	f := newFixture(t, line("a", "1"))
+	f.listed.To++
+	if got, err := f.read(f.listed); len(got) > 0 || !errors.Is(err, failed.ErrGone) {
+		t.Errorf("read %q, %v", got, err)
+	}
+}
