@@ -27,7 +27,7 @@ func TestStartingPeerIsNotAProblemAtFirst(t *testing.T) {
 	defer port.Shutdown(t.Context())
 	address := port.Addr().String()
 	_, err = port.Client().Call(t.Context(), address, "cluster.hello", nil)
-	all := []discovery.Probe{{Address: address, Err: err}, {Address: "h:1"}}
+	all := []discovery.Probe{{Address: address, Err: err}, {Address: "h:1", Hello: discovery.Hello{Expect: 4}}}
 	n := &Joiner{Settings: Settings{BootstrapExpect: 4}}
 	if got := n.DescribeWait(all, 1); got != "" {
 		t.Errorf("DescribeWait at first = %q, want none", got)
