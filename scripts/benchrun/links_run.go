@@ -113,10 +113,8 @@ type lapTimer func(context.Context) (lap, error)
 
 // steadyState measures what a subscriber receives after the warm-up.
 func (r *lineRun) steadyState(ctx context.Context, next lapTimer) (sample, error) {
-	for _, to := range r.bulkTo {
-		if err := r.startBulk(to); err != nil {
-			return nil, err
-		}
+	if err := r.startOtherTraffic(ctx); err != nil {
+		return nil, err
 	}
 	var laps []lap
 	for _, pause := range []time.Duration{0, r.warmUp, r.length} {
