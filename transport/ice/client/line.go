@@ -38,7 +38,7 @@ type line struct {
 	owedAt   time.Time     // when the oldest unanswered request became the oldest
 
 	waiting   linkQueue // the links that found the line closed
-	woken     linkQueue // the links that were idle until their latest event
+	woken     linkQueue // the quiet links that have something to send
 	wokenWent bool      // whether one of those had the last turn
 }
 
@@ -93,7 +93,7 @@ func (l *line) admit(s *link) (t turn, ok bool) {
 	return t, true
 }
 
-// wake lets a link that was idle go before the busy ones.
+// wake lets a quiet link go before the busy ones.
 func (l *line) wake(s *link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -382,3 +382,24 @@ func TestLongRoundTripPostponesTheReplacementOfALine(t *testing.T) {
 	wantEqual(t, l.overdue(25*time.Second), false)
 	wantEqual(t, l.overdue(27*time.Second), true)
 }
+
+func TestQuietLinkKeepsGoingFirstWithRequestsInFlight(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const pause = 50 * time.Millisecond
+		f := newFarNode(t, 16e3, oceanTrip)
+		st := f.sender(Config{}, "")
+		st.saturate(30, 2000)
+		time.Sleep(30 * time.Second)
+		began := time.Now()
+		st.stream(0, 600, 10, pause)
+		time.Sleep(6 * time.Second)
+		f.with(func() {
+			for i, name := range names(600)[200:] {
+				took := f.arrived[name].Sub(began.Add(time.Duration(200+i) * pause))
+				if took < 0 || took > 6*time.Second {
+					t.Fatalf("%s took %v", name, took)
+				}
+			}
+		})
+	})
+}

@@ -34,7 +34,7 @@ type link struct {
 	spare    []*delivery.Event // memory for the next request
 	spacing  *time.Timer       // see deferShort
 	doubts   doubts
-	busy     bool // whether the last request left events in the queue; such a link also rests while it waits for the spool
+	busy     bool // whether the last request left more than another in the queue
 
 	offered     bool  // whether the last successful reply had an offer
 	pipelined   *conn // the connection of that reply, until a request fails
@@ -67,11 +67,10 @@ func (c *Client) Link(r *delivery.Receiver, t *topics.Topic, l *topics.Link) del
 func (s *link) Ready(b *delivery.Burst) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.goFirst()
 	s.schedule(b)
 }
 
-// goFirst lets a link to another floe cluster that was idle go before the busy ones. The caller holds mu.
+// goFirst lets a quiet link to another floe cluster go before the busy ones. The caller holds mu.
 func (s *link) goFirst() {
 	if s.conn != nil && s.origin != "" && !s.busy {
 		s.conn.line.wake(s)
@@ -80,6 +79,7 @@ func (s *link) goFirst() {
 
 // schedule arranges a call of fill. A link stays on a closing connection until lost has settled its requests.
 func (s *link) schedule(b *delivery.Burst) {
+	s.goFirst()
 	if s.sent > 0 && s.conn != nil {
 		s.conn.enqueue(s, b)
 		return

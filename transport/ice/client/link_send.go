@@ -178,7 +178,7 @@ func (s *link) takeNext(maxEvents, maxBytes int) bool {
 		return false
 	}
 	s.spare = nil
-	s.busy = s.receiver.Waiting() > 0
+	s.busy = s.receiver.Waiting()*len(events[0].Tail) > maxBytes
 	path, n := leadingPath(events)
 	path, n = s.doubts.narrow(path, events[:n])
 	if !path.continues(s.path) && s.awaitReplies() {
