@@ -5,11 +5,11 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 )
 
@@ -62,7 +62,7 @@ func wantError(t *testing.T, err error, kind api.Kind, line int) {
 }
 
 func TestListNamesTheMissingNodesBeforeItsDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		c, n2 := newCluster(t, line("a", "1")+line("a", "2"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -82,7 +82,7 @@ func TestListNamesTheMissingNodesBeforeItsDeadline(t *testing.T) {
 }
 
 func TestAnotherNodeKeepsToTheTopicOfTheRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		c, n2 := newCluster(t, line("a", "1")+line("b", "2"))
 		if got, err := c.Read(t.Context(), n2.listed); string(got.Data) != line("a", "1") || err != nil {
 			t.Errorf("read %q, %v", got.Data, err)
@@ -105,7 +105,7 @@ func TestAnotherNodeKeepsToTheTopicOfTheRequest(t *testing.T) {
 }
 
 func TestRequestForASilentOrUnknownNodeFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		c, _ := newCluster(t, line("a", "1"))
 		_, err := c.Read(t.Context(), Selection{Node: "silent"})
 		wantError(t, err, api.Timeout, 0)
