@@ -83,7 +83,7 @@ func (c *conn) canRetryAll() bool {
 	for s := range c.attached {
 		switch s := s.(type) {
 		case *link:
-			if s.origin == "" {
+			if s.firstCluster == "" { // unlike origin, it needs no lock
 				return false
 			}
 		case *call:
