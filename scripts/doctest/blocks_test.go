@@ -369,7 +369,7 @@ func (r *pageShell) settled(n *backgroundCommand) error {
 // replaced atomically, because a command that was just started in the background may be reading it.
 func (r *pageShell) bash(line string) *exec.Cmd {
 	cmd := exec.CommandContext(r.t.Context(), "bash", "-c", "set -a; ! test -e .set || . ./.set\n"+line+"\nended=$?; export -p >.new; mv .new .set; exit $ended")
-	cmd.Dir, cmd.Env, cmd.WaitDelay = r.dir, r.env, time.Second
+	cmd.Dir, cmd.Env, cmd.WaitDelay = r.dir, r.env, floetest.Patience
 	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{}, syscall.SIGKILL)
 	return cmd
 }

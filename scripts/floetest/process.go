@@ -60,7 +60,7 @@ func RunFloe(stdin string, args ...string) (Output, error) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, args...)
 	var out, errs bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = strings.NewReader(stdin), &out, &errs, time.Second
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = strings.NewReader(stdin), &out, &errs, Patience
 	begun := time.Now()
 	err := cmd.Run()
 	o := Output{Args: args, Stdout: out.String(), Stderr: errs.String(), Took: time.Since(begun)}
@@ -86,7 +86,7 @@ type process struct {
 func spawn(program string, args, env []string, user *syscall.Credential) (*process, error) {
 	p := &process{cmd: exec.Command(program, args...), done: make(chan struct{})}
 	p.cmd.Env = append(os.Environ(), env...)
-	p.cmd.Stdout, p.cmd.Stderr, p.cmd.WaitDelay = &p.out, &p.out, time.Second
+	p.cmd.Stdout, p.cmd.Stderr, p.cmd.WaitDelay = &p.out, &p.out, Patience
 	p.cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{Credential: user}, syscall.SIGKILL)
 	if err := p.cmd.Start(); err != nil {
 		return nil, err

@@ -66,7 +66,6 @@ func runAdmin(t testing.TB, limit time.Duration, stdin string, args []string) (s
 		append([]string{"-s", "KILL", seconds, needs.Tool(t, "icestormadmin")}, args...)...)
 	var out, err bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &err
-	cmd.WaitDelay = time.Second
 	failure := cmd.Run()
 	var ended *exec.ExitError
 	if failure != nil && !errors.As(failure, &ended) {
@@ -86,7 +85,7 @@ func Call(t testing.TB, s Service, words ...string) (lines []string, exit int) {
 	args := append([]string{"-s", "KILL", "180", must(t, build), "admin", "--manager", s.Manager}, s.Properties...)
 	cmd := exec.Command(needs.Tool(t, "timeout"), append(args, words...)...)
 	var stderr bytes.Buffer
-	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	var ended *exec.ExitError
 	if err != nil && (!errors.As(err, &ended) || ended.ExitCode() != 1) {

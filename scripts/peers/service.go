@@ -16,7 +16,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"floe/scripts/floetest/needs"
 )
@@ -93,7 +92,6 @@ func (r *Registry) AdapterEndpoints(t testing.TB, adapter string) string {
 	t.Helper()
 	cmd := exec.Command("timeout", "-s", "KILL", "10", needs.Tool(t, "icegridadmin"), "--Ice.Default.Locator="+r.Locator,
 		"-u", "floe", "-p", "floe", "-e", "adapter endpoints "+adapter)
-	cmd.WaitDelay = time.Second
 	out, err := cmd.Output()
 	if err != nil {
 		return ""

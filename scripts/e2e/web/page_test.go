@@ -55,7 +55,7 @@ func runBrowserAt(t *testing.T, scenario, url string, params map[string]any) {
 	ctx, cancel := context.WithTimeout(t.Context(), browserTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, node, filepath.Join("browser", "look.js"), scenario, url, shots, string(encoded))
-	cmd.Env, cmd.WaitDelay = append(os.Environ(), "CHROMIUM="+chromium), time.Second
+	cmd.Env, cmd.WaitDelay = append(os.Environ(), "CHROMIUM="+chromium), time.Minute
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Errorf("%s: %v\n%s", scenario, err, out)

@@ -162,7 +162,7 @@ func (l *Lab) Output(ctx context.Context, argv ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = environment()
 	var out, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &stderr, time.Second
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &stderr, 15*time.Second
 	if err := l.within(hub, cmd.Start); err != nil {
 		return "", err
 	}

@@ -90,7 +90,7 @@ func (a *adminWorker) run(command string) (string, error) {
 		a.node.IceHost, a.node.IcePort)
 	cmd := exec.CommandContext(ctx, a.graph.Admin, "--IceStormAdmin.TopicManager.Default="+proxy, "-e", command)
 	cmd.SysProcAttr = linux.SignalWithParent(&syscall.SysProcAttr{}, syscall.SIGKILL)
-	cmd.WaitDelay = time.Second
+	cmd.WaitDelay = adminLimit
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
