@@ -197,8 +197,13 @@ func TestUnreachableDurableSubscriberIsKeptAndThenRemovedWithItsCount(t *testing
 			h.Topic("a").Publish(event("1", nil), nil) // the policy arrives before the removal is proposed
 			g.setPolicy(fsm.Policy{Durable: true, Keep: 150 * time.Second})
 			h.Topic("a").Publish(event("2", nil), nil)
-			if d := <-discards; d.Events != 2 || time.Since(began).Round(time.Second) != c.kept {
-				t.Errorf("%+v: %+v after %v", c, d, time.Since(began))
+			select {
+			case d := <-discards:
+				if d.Events != 2 || time.Since(began).Round(time.Second) != c.kept {
+					t.Errorf("%+v: %+v after %v", c, d, time.Since(began))
+				}
+			case <-time.After(2 * c.kept):
+				t.Errorf("%+v: the subscriber was not removed", c)
 			}
 		})
 	}

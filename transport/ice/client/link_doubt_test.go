@@ -109,3 +109,26 @@ func TestFullReceiverDelaysTheQuestionAndIsNamedInTheStatus(t *testing.T) {
 		f.wantAll(50)
 	})
 }
+
+// The receiver counts every number below its window as seen, so it would confirm a request that never arrived.
+func TestLaterRequestsDoNotMakeTheReceiverConfirmALostRequest(t *testing.T) {
+	overOcean(t, "", func(t *testing.T, f *farNode) {
+		st := f.inDoubt(t.TempDir())
+		resume := st.Pause() // a hand-over begins, and is given up
+		_, err := st.Peek(t.Context(), 1, 1<<20)
+		wantEqual(t, err, nil)
+		resume()
+
+		var first *window
+		var lost uint64
+		f.with(func() {
+			first = f.dedupe.recent.Front().Value.(*window)
+			lost = first.highest + 1
+			f.silent = false
+		})
+		f.cut()
+		st.stream(50, 50+2*dedupeWindow, 10, time.Second)
+		f.wantAll(50 + 2*dedupeWindow)
+		f.with(func() { wantEqual(t, first.has(lost), false) })
+	})
+}
