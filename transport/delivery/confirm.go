@@ -199,7 +199,7 @@ func (r *Receiver) addressOrLabelLocked() string {
 func (r *Receiver) lastAttempt(now time.Time) (address string, good, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	last := &r.failures.last
+	last := r.failures.last
 	at, good := last.succeeded, true
 	if last.failed.After(at) {
 		at, good = last.failed, errors.Is(last.failure.Err, syscall.ECONNREFUSED)

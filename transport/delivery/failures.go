@@ -4,6 +4,7 @@ import "time"
 
 // failures decides what follows from the outcomes of a receiver's deliveries: to retry, to wait, to set an event aside or
 // to remove the receiver. It has no lock, clock or I/O. Its methods take what happened, and return what to do.
+// Only they change its fields.
 //
 // This file has the states of the receiver, and failures_event.go those of its events. DESIGN.md has the diagrams.
 type failures struct {
@@ -85,6 +86,21 @@ func (m *failures) active() bool { return m.state == working || m.state == retry
 // failing reports whether the receiver is in an outage.
 func (m *failures) failing() bool {
 	return m.state == waiting || m.state == retrying || m.state == condemned
+}
+
+// setRetries sets Rules.Retry. With -1, an unreachable receiver is never removed.
+func (m *failures) setRetries(n int) { m.rules.Retry = n }
+
+// excuseUntil lets the receiver of a saved backlog be unreachable until the given time.
+func (m *failures) excuseUntil(end time.Time) { m.graceUntil = end }
+
+// expectReply records that a durable receiver owes a reply from now on.
+func (m *failures) expectReply(now time.Time) { m.last.owed = now }
+
+// noteError records an error for the status. It begins no outage.
+func (m *failures) noteError(err error, now time.Time) {
+	m.last.failure.Err = err
+	m.last.failed = now
 }
 
 // succeed records a reply, and reports whether it ends an outage.

@@ -203,3 +203,6 @@ func (m *failures) condition(now time.Time, queued, inFlight int) (c condition, 
 	}
 	return healthy, nil
 }
+
+// forgetRepeats ends the repetition of events, for a receiver that is no longer durable.
+func (m *failures) forgetRepeats() { m.repeats = repeats{} }

@@ -133,7 +133,8 @@ func (t *Topic) subscribers(v *fsm.View, g *topics.Topic) []*Receiver {
 			continue
 		}
 		r := t.newReceiver(v, s.Identity, s.Serial, s.Proxy)
-		r.takenOver, r.failures.rules.Retry = s.TakenOver, retries(s)
+		r.takenOver = s.TakenOver
+		r.failures.setRetries(retries(s))
 		r.qos = s.QoS
 		r.sender = t.hub.config.Opener.Subscriber(r, g, s)
 		if old == nil {
@@ -167,7 +168,9 @@ func (t *Topic) externalLink(v *fsm.View, g *topics.Topic, l *topics.Link) *Rece
 		return old
 	}
 	r := t.newReceiver(v, l.Remote.Identity, l.Serial, l.Remote.Proxy)
-	r.link, r.remote, r.failures.rules.Retry = true, l.Remote, -1
+	r.link = true
+	r.remote = l.Remote
+	r.failures.setRetries(-1)
 	if m := l.Remote.Messages; m != nil {
 		r.toRMR, r.sender = &messageLink{to: *m, send: t.hub.config.Messages}, noSender{}
 	} else {

@@ -44,22 +44,22 @@ func (l Limits) orUnlimited() (events, bytes int) {
 func (q *Queue) SetLimits(l Limits) {
 	q.enforce()
 	q.limits = l
-	q.setAside()
+	q.preload()
 	q.trim()
 }
 
-// setAside returns the size of the events that the sender would have taken if its connection were up. As in IceStorm,
-// the limits do not apply to them.
-func (q *Queue) setAside() backlog.State {
+// preload keeps in memory the events that the sender would have taken if its connection were up, and returns their size.
+// As in IceStorm, the limits do not apply to them.
+func (q *Queue) preload() backlog.State {
 	if !q.limits.set() {
-		return q.cursor.SetAside(0)
+		return q.cursor.Preload(0)
 	}
-	return q.cursor.SetAside(q.window - q.inFlight)
+	return q.cursor.Preload(q.window - q.inFlight)
 }
 
 // full reports whether adding ev would exceed a limit.
 func (q *Queue) full(ev *Event) bool {
-	exempt, s := q.setAside(), q.read()
+	exempt, s := q.preload(), q.read()
 	return q.limits.exceeded(s.Events-exempt.Events+1, s.Bytes-exempt.Bytes+ev.size())
 }
 

@@ -123,7 +123,7 @@ func (r *Receiver) endDurable() bool {
 	}
 	r.durable.Store(false)
 	r.retry.Store(0)
-	r.failures.repeats = repeats{}
+	r.failures.forgetRepeats()
 	r.durableUntil, r.queue.durable = 0, false
 	if r.link {
 		r.queue.SetLimits(h.config.LinkQueue)

@@ -107,7 +107,7 @@ func (r *Receiver) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 		return dst
 	}
 	if r.queue.durable && r.queue.inFlight == 0 {
-		r.failures.last.owed = time.Now()
+		r.failures.expectReply(time.Now())
 	}
 	return r.queue.Take(dst, r.failures.room(maxEvents, r.queue.inFlight), maxBytes)
 }

@@ -184,7 +184,7 @@ func (r *Receiver) adopt(s *savedBacklog) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.resuming = &s.savedOwner
-	r.failures.graceUntil = time.Now().Add(r.hub.config.ResumeGrace)
+	r.failures.excuseUntil(time.Now().Add(r.hub.config.ResumeGrace))
 	r.queue.inFlight += len(s.Held)
 	r.queue.cursor.Adopt(s.cursor)
 	r.queue.trim()

@@ -57,7 +57,7 @@ func (r *Receiver) sendAsMessage(ev *Event, t *Traced) {
 			reason = unsent.Reason
 		}
 		r.queue.Lose(1, reason)
-		r.failures.last.failure.Err, r.failures.last.failed = truncateError(err), time.Now()
+		r.failures.noteError(truncateError(err), time.Now())
 	}
 	if offer != nil {
 		offer.endMessage(err, reason)

@@ -60,7 +60,7 @@ func (r *Receiver) stays(s *topics.Subscription) bool {
 		return false
 	}
 	r.takenOver = s.TakenOver
-	r.failures.rules.Retry = retries(s)
+	r.failures.setRetries(retries(s))
 	r.retiring = r.retiring || !slices.Equal(senderQoS(r.qos), senderQoS(s.QoS)) || !bytes.Equal(r.proxy, s.Proxy)
 	r.hub.policyWork.Notify()
 	return true

@@ -88,7 +88,7 @@ func (r *Receiver) setAlarm(flush bool) {
 		return
 	}
 	events, bytes := q.limits.orUnlimited()
-	switch exempt := q.setAside(); {
+	switch exempt := q.preload(); {
 	case flush:
 		events, bytes = (events-1)/2, min((bytes-1)/2, urgeBytes-1)
 	case r.episode == inEpisode && (q.overrun || q.limits.Policy == DropOldest):

@@ -38,8 +38,8 @@ type line struct {
 	owedAt   time.Time     // when the oldest unanswered request became the oldest
 
 	waiting   linkQueue // the links that found the line closed
-	woken     linkQueue // the quiet links that have something to send
-	wokenWent bool      // whether one of those had the last turn
+	quiet     linkQueue // the quiet links that have something to send
+	quietWent bool      // whether one of those had the last turn
 }
 
 // peerKind is what the replies on a connection have shown about the receiver.
@@ -88,7 +88,7 @@ func (l *line) admit(s *link) (t turn, ok bool) {
 		l.waiting.add(s)
 		return t, false
 	}
-	l.woken.remove(s)
+	l.quiet.remove(s)
 	t.bytes = max(minRequest, l.inFlight/requestShare)
 	return t, true
 }
@@ -97,7 +97,7 @@ func (l *line) admit(s *link) (t turn, ok bool) {
 func (l *line) wake(s *link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.woken.add(s)
+	l.quiet.add(s)
 }
 
 // next returns the link that goes before the connection's other ready sources, or nil. Woken links get only every second
@@ -108,9 +108,9 @@ func (l *line) next() *link {
 	if !l.open() {
 		return nil
 	}
-	l.wokenWent = !l.wokenWent && !l.woken.empty()
-	if l.wokenWent {
-		return l.woken.pop()
+	l.quietWent = !l.quietWent && !l.quiet.empty()
+	if l.quietWent {
+		return l.quiet.pop()
 	}
 	return l.waiting.pop()
 }

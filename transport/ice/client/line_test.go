@@ -363,7 +363,7 @@ func TestLinkWithABacklogDoesNotGoFirst(t *testing.T) {
 		conn.anyLink().Ready(nil) // as after a read from the spool
 		conn.line.mu.Lock()
 		defer conn.line.mu.Unlock()
-		wantEqual(t, conn.line.woken.empty(), true)
+		wantEqual(t, conn.line.quiet.empty(), true)
 	})
 }
 

@@ -5,8 +5,8 @@
 // endpoint that two nodes find dead, and restores it when it responds again. The withdrawn endpoints are replicated in
 // fsm.Distribution.Dead, which the relay and the route manager follow.
 //
-// The receivers of derived routes are probed too. The leader names those that it cannot reach, and withdraws the copies
-// of a receiver that two nodes find silent.
+// The receivers of derived routes are probed too. The leader names those that it cannot reach, and takes a receiver
+// that two nodes find silent out of those routes.
 //
 // Start reading at [Prober.Run]. DESIGN.md explains the rules.
 package probe

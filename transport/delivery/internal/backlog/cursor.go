@@ -27,12 +27,12 @@ type Cursor struct {
 	index  int    // in log.cursors
 
 	// The waiting events, from the oldest to the newest.
-	head  []Entry // returned or set aside; the manifest never lists them
+	head  []Entry // returned or preloaded; the manifest never lists them
 	parts []*part // closed and not empty: from an earlier process, another node or the head
 	live  part
 
 	headSize, laterParts spool.Pos // sizes of head and parts[1:]
-	aside                int       // a head of this length stays in memory while the store runs
+	preloaded            int       // a head of this length stays in memory while the store runs
 	reordered            uint64    // counts the changes other than appending, returning and passing events
 
 	maxAge   time.Duration
@@ -264,24 +264,26 @@ func (c *Cursor) Return(entries []Entry) {
 	l.watch()
 }
 
-// SetAside keeps the first n entries in memory, as far as they can be taken now, and returns their size.
-func (c *Cursor) SetAside(n int) State {
+// Preload keeps the first n entries in memory, as far as they can be taken now, and returns their size.
+func (c *Cursor) Preload(n int) State {
 	defer c.lock().mu.Unlock()
-	size := totalSize(c.setAside(n))
+	size := totalSize(c.preload(n))
 	return State{Events: int(size.Events), Bytes: size.Bytes()}
 }
 
-func (c *Cursor) setAside(n int) []Entry {
-	for c.aside = max(0, n); len(c.head) < n; {
+func (c *Cursor) preload(n int) []Entry {
+	c.preloaded = max(0, n)
+	for len(c.head) < n {
 		first, s := c.available()
 		if first == nil {
 			break
 		}
 		e := c.pass(first, s)
-		c.head, c.headSize = append(c.head, e), c.headSize.Add(e.Event.size())
+		c.head = append(c.head, e)
+		c.headSize = c.headSize.Add(e.Event.size())
 		c.reordered++
 	}
-	return c.head[:min(c.aside, len(c.head))]
+	return c.head[:min(c.preloaded, len(c.head))]
 }
 
 // excess returns a number of events that certainly have to be dropped to meet the limits, or 0 if they are met.
@@ -298,11 +300,11 @@ func (c *Cursor) excess(exempt spool.Pos, maxEvents, maxBytes int) int64 {
 	return 0
 }
 
-// Trim calls SetAside, drops the oldest of the other events until they meet the limits, and returns their number. A
+// Trim calls Preload, drops the oldest of the other events until they meet the limits, and returns their number. A
 // limit of 0 means none, and a single event meets any.
-func (c *Cursor) Trim(aside, maxEvents, maxBytes int) (dropped int) {
+func (c *Cursor) Trim(preloaded, maxEvents, maxBytes int) (dropped int) {
 	defer c.lock().mu.Unlock()
-	before, exempt := c.size().Events, c.setAside(aside)
+	before, exempt := c.size().Events, c.preload(preloaded)
 	for size := totalSize(exempt); ; {
 		n := c.excess(size, maxEvents, maxBytes)
 		switch {

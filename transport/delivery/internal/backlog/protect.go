@@ -82,7 +82,7 @@ func (c *Cursor) isOld(at, now int64) bool {
 }
 
 func (c *Cursor) headOverdue(now int64) bool {
-	return len(c.head) > c.aside && c.rate(now) == 0 && c.isOld(c.head[0].At, now)
+	return len(c.head) > c.preloaded && c.rate(now) == 0 && c.isOld(c.head[0].At, now)
 }
 
 // flush lists what has to reach the disk.
@@ -119,7 +119,7 @@ func (l *Log) review(now int64, f *flush) (fell bool) {
 		}
 		reserving := c.hasEntry() && !c.durable && c.limit > c.passed
 		mayFallBehind := !behind && c.live.size().Events > 0
-		again = again || reserving || behind && c.moving(now) || mayFallBehind || len(c.head) > c.aside
+		again = again || reserving || behind && c.moving(now) || mayFallBehind || len(c.head) > c.preloaded
 	}
 	if anyBehind && l.tape.synced != l.tape.end {
 		f.add(&l.tape)
