@@ -18,6 +18,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/capture"
+	"floe/scripts/floetest/frames"
 	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/ice/proto"
@@ -113,31 +115,6 @@ var scenarios = map[string]scenario{
 	"ha-subscribe":           {instance: "HA", setup: makeTopics("h1")},
 }
 
-// line is one message of a capture.
-type line struct {
-	fromClient bool
-	bytes      []byte
-}
-
-func readVector(t testing.TB, file string) []line {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out []line
-	for s := range strings.Lines(string(text)) {
-		if side, rest, ok := strings.Cut(strings.TrimSpace(s), "> "); ok && (side == "C" || side == "S") {
-			b, err := hex.DecodeString(rest)
-			if err != nil {
-				t.Fatalf("%s: %v", file, err)
-			}
-			out = append(out, line{side == "C", b})
-		}
-	}
-	return out
-}
-
 func TestRepliesMatchIceStormCaptures(t *testing.T) {
 	files, _ := filepath.Glob("proto/testdata/*.txt")
 	for _, file := range files {
@@ -145,9 +122,9 @@ func TestRepliesMatchIceStormCaptures(t *testing.T) {
 		if isSkipped(name) {
 			continue
 		}
-		lines := readVector(t, file)
+		lines := capture.Ice(t, file)
 		test := func(t *testing.T) { replay(t, name, lines) }
-		if lines[0].fromClient { // datagrams need a real socket
+		if lines[0].FromClient() { // datagrams need a real socket
 			t.Run(name, test)
 		} else {
 			memnet.Run(t, name, test)
@@ -177,7 +154,7 @@ func TestCaptureSetIsComplete(t *testing.T) {
 	}
 }
 
-func replay(t *testing.T, name string, lines []line) {
+func replay(t *testing.T, name string, lines []capture.Message) {
 	s, special := scenarios[name]
 	if !special {
 		s.setup = common
@@ -188,10 +165,10 @@ func replay(t *testing.T, name string, lines []line) {
 	case "retrieve-all", "raw-compress-flag-1", "compressed-reply":
 		s.setup = listedTopics(t, lines)
 	case "raw-size-too-big": // the capture lacks the oversized header that its title describes
-		lines = append(lines, line{true, proto.AppendHeader(nil, proto.Header{Size: proto.DefaultMaxSize + 1})})
+		lines = append(lines, capture.Message{Side: "C", Bytes: proto.AppendHeader(nil, proto.Header{Size: proto.DefaultMaxSize + 1})})
 	}
 	f := scenarioFace(t, s)
-	if lines[0].fromClient {
+	if lines[0].FromClient() {
 		replayDatagrams(t, f, lines)
 	} else {
 		replayStream(t, f, name, lines[1:])
@@ -221,7 +198,7 @@ func scenarioFace(t *testing.T, s scenario) *testFace {
 }
 
 // listedSubscribers adds the subscriptions that the capture's reply lists to setup.
-func listedSubscribers(t *testing.T, setup []fsm.Op, lines []line) []fsm.Op {
+func listedSubscribers(t *testing.T, setup []fsm.Op, lines []capture.Message) []fsm.Op {
 	for _, id := range replyDecoder(t, lines).Identities() {
 		setup = append(slices.Clip(setup), subscription("dest", id.Category, id.Name))
 	}
@@ -229,7 +206,7 @@ func listedSubscribers(t *testing.T, setup []fsm.Op, lines []line) []fsm.Op {
 }
 
 // listedTopics returns commands that create the topics in the capture's reply.
-func listedTopics(t *testing.T, lines []line) []fsm.Op {
+func listedTopics(t *testing.T, lines []capture.Message) []fsm.Op {
 	d := replyDecoder(t, lines)
 	var names []string
 	for range d.SeqSize(2) {
@@ -239,14 +216,14 @@ func listedTopics(t *testing.T, lines []line) []fsm.Op {
 	return makeTopics(names...)
 }
 
-func replyDecoder(t *testing.T, lines []line) *proto.Decoder {
+func replyDecoder(t *testing.T, lines []capture.Message) *proto.Decoder {
 	t.Helper()
 	for _, l := range lines {
-		if l.fromClient || l.bytes[8] != byte(proto.MessageReply) {
+		if l.FromClient() || l.Bytes[8] != byte(proto.MessageReply) {
 			continue
 		}
 		var r proto.Reply
-		if err := proto.ParseReply(decompressed(t, l.bytes)[proto.HeaderSize:], &r); err != nil {
+		if err := proto.ParseReply(frames.DecompressIce(t, l.Bytes)[proto.HeaderSize:], &r); err != nil {
 			t.Fatal(err)
 		}
 		d, err := proto.OpenEncapsulation(r.Encaps)
@@ -259,35 +236,35 @@ func replyDecoder(t *testing.T, lines []line) *proto.Decoder {
 	return nil
 }
 
-func replayDatagrams(t *testing.T, f *testFace, lines []line) {
+func replayDatagrams(t *testing.T, f *testFace, lines []capture.Message) {
 	conn, err := net.Dial("udp", f.udp)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	for _, l := range lines {
-		conn.Write(l.bytes)
+		conn.Write(l.Bytes)
 	}
 }
 
 // replayStream sends the client's messages and compares the replies. If a capture ends with a client message, the
 // server must close the connection.
-func replayStream(t *testing.T, f *testFace, name string, lines []line) {
+func replayStream(t *testing.T, f *testFace, name string, lines []capture.Message) {
 	c := f.dial(t)
 	for _, l := range lines {
-		if l.fromClient {
-			c.conn.Write(l.bytes) // may fail if the server has closed
+		if l.FromClient() {
+			c.conn.Write(l.Bytes) // may fail if the server has closed
 			continue
 		}
 		got, err := c.message()
 		if err != nil {
-			t.Fatalf("got %v, want % x", err, l.bytes)
+			t.Fatalf("got %v, want % x", err, l.Bytes)
 		}
-		if diff := cmp.Diff(comparable(t, stripVolatile(t, name, l.bytes)), comparable(t, stripVolatile(t, name, got))); diff != "" {
+		if diff := cmp.Diff(comparable(t, stripVolatile(t, name, l.Bytes)), comparable(t, stripVolatile(t, name, got))); diff != "" {
 			t.Errorf("reply (-captured +ours):\n%s", diff)
 		}
 	}
-	if last := lines[len(lines)-1]; last.fromClient {
+	if last := lines[len(lines)-1]; last.FromClient() {
 		if b, err := c.message(); err == nil {
 			t.Errorf("got % x, want the connection closed", b)
 		} else if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -296,26 +273,12 @@ func replayStream(t *testing.T, f *testFace, name string, lines []line) {
 	}
 }
 
-// decompressed returns the uncompressed form of a message.
-func decompressed(t *testing.T, b []byte) []byte {
-	t.Helper()
-	if b[9] != proto.CompressionBzip2 {
-		return b
-	}
-	body, err := proto.Decompress(b[proto.HeaderSize:], proto.DefaultMaxSize)
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := proto.AppendHeader(nil, proto.Header{Type: proto.MessageType(b[8]), Size: proto.HeaderSize + len(body)})
-	return append(out, body...)
-}
-
 // stripVolatile removes the parts of a reply that are specific to the named capture.
 func stripVolatile(t *testing.T, name string, b []byte) []byte {
 	if (name != "ha-finder" && name != "ha-node-query") || b[8] != byte(proto.MessageReply) {
 		return b
 	}
-	d := replyDecoder(t, []line{{false, b}})
+	d := replyDecoder(t, []capture.Message{{Side: "S", Bytes: b}})
 	out, at := proto.BeginEncapsulation(bytes.Clone(b[:proto.HeaderSize+5]), d.Encoding())
 	if name == "ha-finder" {
 		p := d.Proxy()
@@ -335,7 +298,7 @@ func stripVolatile(t *testing.T, name string, b []byte) []byte {
 
 // comparable normalizes ports, the order of a cluster's endpoints, compression and the texts of statuses 5 and 7.
 func comparable(t *testing.T, b []byte) string {
-	b = bytes.Clone(decompressed(t, b))
+	b = bytes.Clone(frames.DecompressIce(t, b))
 	b[9] = 0
 	if len(b) > 18 && b[8] == byte(proto.MessageReply) && (b[18] == 5 || b[18] == 7) {
 		return hex.Dump(b[14:19])
@@ -376,7 +339,7 @@ func checkScenario(t *testing.T, f *testFace, s scenario) {
 
 func TestReplicaQueryMatchesCapture(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		want := queryOf(t, replyDecoder(t, readVector(t, "proto/testdata/ha-node-query.txt")))
+		want := queryOf(t, replyDecoder(t, capture.Ice(t, "proto/testdata/ha-node-query.txt")))
 		g := newGroup(t, "HA")
 		g.servers("n0", "n1", "n2")
 		f := startFace(t, g, func(c *Config) {
@@ -409,9 +372,9 @@ func FuzzConversation(f *testing.F) {
 	files, _ := filepath.Glob("proto/testdata/*.txt")
 	for _, file := range files {
 		var sent []byte
-		for _, l := range readVector(f, file) {
-			if l.fromClient {
-				sent = append(sent, l.bytes...)
+		for _, l := range capture.Ice(f, file) {
+			if l.FromClient() {
+				sent = append(sent, l.Bytes...)
 			}
 		}
 		f.Add(sent)

@@ -17,6 +17,7 @@ import (
 	"floe/fsm"
 	"floe/routing/derive"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/nbi"
 )
 
@@ -109,7 +110,7 @@ func testContentType(t *testing.T) {
 func TestOversizedBodyGets413(t *testing.T) { memnet.Test(t, testOversizedBodyGets413) }
 
 func testOversizedBodyGets413(t *testing.T) {
-	var out syncBuffer
+	var out syncbuf.Buffer
 	f := serve(t, nbi.Config{Group: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 	body := `{"E2TAddress":"e:1","x":"` + strings.Repeat("x", 16<<20) + `"}`
 	f.want(413, "POST", "/handles/e2t", body)

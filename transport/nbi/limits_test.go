@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -14,27 +13,10 @@ import (
 
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/syncbuf"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/nbi"
 )
-
-// syncBuffer is a log output that is safe for concurrent use.
-type syncBuffer struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-func (s *syncBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(p)
-}
-
-func (s *syncBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
-}
 
 // Connections over the limit are closed, counted and logged. Existing ones are still served, and closing one frees a
 // slot.
@@ -44,7 +26,7 @@ func TestConnectionsOverLimitAreRefused(t *testing.T) {
 }
 
 func testConnectionsOverLimitAreRefused(t *testing.T) {
-	var out syncBuffer
+	var out syncbuf.Buffer
 	f := serve(t, nbi.Config{Group: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 	address := strings.TrimSuffix(strings.TrimPrefix(f.url, "http://"), "/ric/v1")
 	dial := func() net.Conn {
@@ -100,7 +82,7 @@ func TestSlowOrOversizedRequestsAreRejected(t *testing.T) {
 		"nothing":          {"", 4900 * time.Millisecond, 200 * time.Millisecond, 0, nbi.Stats{}},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			var out syncBuffer
+			var out syncbuf.Buffer
 			s := nbi.New(nbi.Config{Group: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 			l := memnet.Listen(t)
 			served := make(chan error, 1)

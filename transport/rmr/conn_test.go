@@ -4,24 +4,16 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"net"
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/frames"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 )
 
-// patched returns a 345-byte frame with n at the given offset: little endian before byte 50, big endian from there.
-func patched(t testing.TB, at int, n uint32) []byte {
-	b := frame(t, text(100, "hello-world"))
-	if at < 50 {
-		binary.LittleEndian.PutUint32(b[at:], n)
-	} else {
-		binary.BigEndian.PutUint32(b[at:], n)
-	}
-	return b
-}
+// hello returns a 345-byte frame.
+func hello(t testing.TB) []byte { return frame(t, text(100, "hello-world")) }
 
 // Byte positions in a frame.
 const (
@@ -41,7 +33,7 @@ func unmarked(t testing.TB) []byte {
 
 // bothLengths returns a frame with n in both length fields.
 func bothLengths(t testing.TB, n uint32) []byte {
-	b := patched(t, lengthAt, n)
+	b := frames.PatchRMR(hello(t), lengthAt, n)
 	binary.BigEndian.PutUint32(b[4:], n)
 	return b
 }
@@ -53,17 +45,17 @@ func TestMalformedFrameClosesOnlyItsConnection(t *testing.T) {
 		bytes   []byte
 		refused bool
 	}{
-		{"header length near 2^32", patched(t, len0At, 0xffffffff-100), true},
-		{"header length under 280", patched(t, len0At, 200), true},
+		{"header length near 2^32", frames.PatchRMR(hello(t), len0At, 0xffffffff-100), true},
+		{"header length under 280", frames.PatchRMR(hello(t), len0At, 200), true},
 		{"frame of 2 GiB", bothLengths(t, 0x7fffffff), true},
 		{"frame of no length", bothLengths(t, 0), true},
 		{"negative frame length", bothLengths(t, 0xffffff00), true},
-		{"payload longer than the frame", patched(t, plenAt, 1000), true},
-		{"negative payload", patched(t, plenAt, 0xfffffff0), true},
+		{"payload longer than the frame", frames.PatchRMR(hello(t), plenAt, 1000), true},
+		{"negative payload", frames.PatchRMR(hello(t), plenAt, 0xfffffff0), true},
 		{"something else", []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), true},
-		{"no data 1", patched(t, len2At, 0), false},
+		{"no data 1", frames.PatchRMR(hello(t), len2At, 0), false},
 		{"old framing without a mark", unmarked(t), false},
-		{"unknown version", patched(t, versionAt, 99), false},
+		{"unknown version", frames.PatchRMR(hello(t), versionAt, 99), false},
 		{"a table at the wrong port", frame(t, text(proto.TypeTable, "newrt\n")), false},
 		{"a table request", frame(t, text(proto.TypeRequest, "x")), false},
 		{"an acknowledgement", frame(t, text(proto.TypeAck, "x")), false},
@@ -78,7 +70,7 @@ func TestMalformedFrameClosesOnlyItsConnection(t *testing.T) {
 			write(t, nc, tt.bytes)
 			if tt.refused {
 				refused++
-				expectClosed(t, nc)
+				frames.ExpectClosed(t, nc)
 			} else {
 				receive(t, b)
 			}
@@ -93,17 +85,6 @@ func TestMalformedFrameClosesOnlyItsConnection(t *testing.T) {
 	}
 }
 
-// expectClosed waits until the peer closes the connection.
-func expectClosed(t testing.TB, nc net.Conn) {
-	t.Helper()
-	_ = nc.SetReadDeadline(time.Now().Add(patience))
-	_, err := nc.Read(make([]byte, 1))
-	var timeout net.Error
-	if err == nil || errors.As(err, &timeout) && timeout.Timeout() {
-		t.Fatal("the connection is still open:", err)
-	}
-}
-
 func TestStalledFrameTimesOutButIdleConnectionDoesNot(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		b, to := listening(t, Config{})
@@ -113,7 +94,7 @@ func TestStalledFrameTimesOutButIdleConnectionDoesNot(t *testing.T) {
 		receive(t, b)
 		write(t, stalled, whole[:100])
 		began := time.Now()
-		expectClosed(t, stalled)
+		frames.ExpectClosed(t, stalled)
 		if took := time.Since(began); took != 30*time.Second {
 			t.Errorf("the stalled connection was closed after %v, want 30s", took)
 		}

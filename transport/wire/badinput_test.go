@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/syncbuf"
 	"floe/scripts/floetest/virtual"
 )
 
@@ -205,27 +206,9 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// syncBuffer is a log output that is safe for concurrent use.
-type syncBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (s *syncBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(p)
-}
-
-func (s *syncBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
-}
-
 func TestRepeatedBadInputIsLoggedOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		var out syncBuffer
+		var out syncbuf.Buffer
 		server := openPort(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 		var peer string
 		for range 20 {
@@ -254,7 +237,7 @@ func TestRepeatedBadInputIsLoggedOnce(t *testing.T) {
 
 func TestConnectionLimits(t *testing.T) {
 	memnet.Run(t, "listener", func(t *testing.T) {
-		var out syncBuffer
+		var out syncbuf.Buffer
 		server := openPort(t, Config{MaxConns: 2, Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 		for range 2 {
 			dialRaw(t, server)

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/syncbuf"
 )
 
 // pushPulls is a memberlist delegate that counts the remote states it receives.
@@ -105,7 +106,7 @@ func TestGossipShutdownLeavesTheRest(t *testing.T) {
 
 func TestPacketsOverTheQueueAreDroppedAndCounted(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		var out syncBuffer
+		var out syncbuf.Buffer
 		p := openPort(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 		for range packetQueue + 10 {
 			p.gossip.deliver(&memberlist.Packet{})

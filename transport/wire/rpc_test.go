@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/syncbuf"
 )
 
 func TestCallsShareOneConnection(t *testing.T) {
@@ -270,7 +271,7 @@ func TestCallsOverHandlerLimitAreRefused(t *testing.T) {
 // Calls beyond a connection's in-flight limit are refused and reported as not sent.
 func TestCallsOverConnectionLimitAreRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		var out syncBuffer
+		var out syncbuf.Buffer
 		server, caller := openPort(t, Config{Options: Options{MaxInFlight: 1}, Log: hclog.New(&hclog.LoggerOptions{Output: &out})}), openPort(t, Config{})
 		h, entered, _ := stuck()
 		server.Serve(h)

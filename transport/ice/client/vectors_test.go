@@ -2,13 +2,12 @@ package client
 
 import (
 	"bytes"
-	"encoding/hex"
 	"net"
-	"os"
-	"strings"
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/capture"
+	"floe/scripts/floetest/frames"
 	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/delivery"
@@ -19,39 +18,13 @@ import (
 // captures.
 func capturedRequests(t *testing.T, name string) [][]byte {
 	t.Helper()
-	text, err := os.ReadFile("../proto/testdata/" + name + ".txt")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var messages [][]byte
-	for line := range strings.Lines(string(text)) {
-		digits, ours := strings.CutPrefix(strings.TrimSpace(line), "C> ")
-		if !ours {
-			continue
-		}
-		b, err := hex.DecodeString(digits)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if b[8] <= byte(proto.MessageBatchRequest) {
-			messages = append(messages, decompressed(t, b))
+	for _, m := range capture.Ice(t, "../proto/testdata/"+name+".txt") {
+		if m.FromClient() && m.Bytes[8] <= byte(proto.MessageBatchRequest) {
+			messages = append(messages, frames.DecompressIce(t, m.Bytes))
 		}
 	}
 	return messages
-}
-
-// decompressed returns the uncompressed form of a message.
-func decompressed(t *testing.T, b []byte) []byte {
-	t.Helper()
-	if b[9] != proto.CompressionBzip2 {
-		return b
-	}
-	body, err := proto.Decompress(b[proto.HeaderSize:], proto.DefaultMaxSize)
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := proto.AppendHeader(nil, proto.Header{Type: proto.MessageType(b[8]), Size: proto.HeaderSize + len(body)})
-	return append(out, body...)
 }
 
 // parts splits a message into its requests.

@@ -14,8 +14,8 @@ import (
 func seedBodies(f *testing.F, kind MessageType) {
 	for _, list := range vectors(f) {
 		for _, m := range list {
-			if len(m.bytes) >= HeaderSize && MessageType(m.bytes[8]) == kind {
-				f.Add(m.bytes[HeaderSize:])
+			if len(m.Bytes) >= HeaderSize && MessageType(m.Bytes[8]) == kind {
+				f.Add(m.Bytes[HeaderSize:])
 			}
 		}
 	}
@@ -27,13 +27,13 @@ func seedEncapsulations(f *testing.F) {
 	var reply Reply
 	for _, list := range vectors(f) {
 		for _, m := range list {
-			if len(m.bytes) < HeaderSize {
+			if len(m.Bytes) < HeaderSize {
 				continue
 			}
-			if ParseRequest(m.bytes[HeaderSize:], &request) == nil {
+			if ParseRequest(m.Bytes[HeaderSize:], &request) == nil {
 				f.Add(request.Encaps)
 			}
-			if ParseReply(m.bytes[HeaderSize:], &reply) == nil {
+			if ParseReply(m.Bytes[HeaderSize:], &reply) == nil {
 				f.Add(reply.Encaps)
 			}
 		}
@@ -43,7 +43,7 @@ func seedEncapsulations(f *testing.F) {
 func FuzzHeader(f *testing.F) {
 	for _, list := range vectors(f) {
 		for _, m := range list {
-			f.Add(m.bytes)
+			f.Add(m.Bytes)
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"floe/scripts/floetest/capture"
 )
 
 func TestParseHeader(t *testing.T) {
@@ -70,7 +72,7 @@ func compressed(size int32, stream []byte) []byte {
 }
 
 func TestDecompress(t *testing.T) {
-	body := readVector(t, "testdata/compressed-reply.txt")[2].bytes[HeaderSize:]
+	body := capture.Ice(t, "testdata/compressed-reply.txt")[2].Bytes[HeaderSize:]
 	plain, err := Decompress(body, DefaultMaxSize)
 	if err != nil {
 		t.Fatal(err)

@@ -2,57 +2,31 @@ package proto
 
 import (
 	"bytes"
-	"encoding/hex"
 	"errors"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"floe/scripts/floetest/capture"
+
 	"github.com/google/go-cmp/cmp"
 )
 
-// message is one line of a capture in testdata: real traffic of Ice 3.7.8.
-type message struct {
-	fromOpener bool // sent by the side that opened the connection
-	bytes      []byte
-}
-
 // vectors reads all captures, by name.
-func vectors(t testing.TB) map[string][]message {
+func vectors(t testing.TB) map[string][]capture.Message {
 	t.Helper()
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) < 100 {
 		t.Fatalf("found %d captures, error %v, want at least 100", len(files), err)
 	}
-	all := map[string][]message{}
+	all := map[string][]capture.Message{}
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".txt")
-		all[name] = readVector(t, file)
+		all[name] = capture.Ice(t, file)
 	}
 	return all
-}
-
-func readVector(t testing.TB, file string) (list []message) {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(text)) {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		data, err := hex.DecodeString(line[3:])
-		if err != nil {
-			t.Fatalf("%s: %v", file, err)
-		}
-		list = append(list, message{fromOpener: line[0] == 'C', bytes: data})
-	}
-	return list
 }
 
 // headerErrors maps the captures with an invalid header to a fragment of the expected error.
@@ -84,7 +58,7 @@ func TestCapturedMessagesRoundTrip(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			refused := 0
 			for i, m := range all[name] {
-				if err := roundTrip(t, name, m.bytes); err != nil {
+				if err := roundTrip(t, name, m.Bytes); err != nil {
 					refused++
 					checkVectorError(t, name, i, err)
 				}
@@ -184,10 +158,10 @@ func recodeBatch(body []byte) ([]byte, error) {
 func TestValidateAndCloseFramesMatchCapture(t *testing.T) {
 	all := vectors(t)
 	validate := all["validate"]
-	if got, want := AppendValidate(nil), validate[0].bytes; !bytes.Equal(got, want) {
+	if got, want := AppendValidate(nil), validate[0].Bytes; !bytes.Equal(got, want) {
 		t.Errorf("validate %x, want %x", got, want)
 	}
-	if got, want := AppendClose(nil), validate[len(validate)-1].bytes; !bytes.Equal(got, want) {
+	if got, want := AppendClose(nil), validate[len(validate)-1].Bytes; !bytes.Equal(got, want) {
 		t.Errorf("close %x, want %x", got, want)
 	}
 }
@@ -205,11 +179,11 @@ func TestCapturedParametersRoundTrip(t *testing.T) {
 		}
 		operations := map[int32]string{}
 		for _, m := range messages {
-			h, err := ParseHeader(m.bytes, DefaultMaxSize)
+			h, err := ParseHeader(m.Bytes, DefaultMaxSize)
 			if err != nil {
 				continue
 			}
-			body := m.bytes[HeaderSize:]
+			body := m.Bytes[HeaderSize:]
 			if h.Compressed() {
 				if body, err = Decompress(body, DefaultMaxSize); err != nil {
 					continue
@@ -365,8 +339,8 @@ func recodeEncapsulation(t *testing.T, name string, encaps []byte, code codec) {
 // request returns the nth request of a capture.
 func request(t *testing.T, name string, n int) Request {
 	t.Helper()
-	for _, m := range readVector(t, "testdata/"+name+".txt") {
-		h, err := ParseHeader(m.bytes, DefaultMaxSize)
+	for _, m := range capture.Ice(t, "testdata/"+name+".txt") {
+		h, err := ParseHeader(m.Bytes, DefaultMaxSize)
 		if err != nil || h.Type != MessageRequest {
 			continue
 		}
@@ -375,7 +349,7 @@ func request(t *testing.T, name string, n int) Request {
 			continue
 		}
 		var r Request
-		if err := ParseRequest(m.bytes[HeaderSize:], &r); err != nil && !errors.Is(err, ErrEncapsulation) {
+		if err := ParseRequest(m.Bytes[HeaderSize:], &r); err != nil && !errors.Is(err, ErrEncapsulation) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		return r
@@ -452,10 +426,10 @@ func TestUserExceptionsMatchCaptures(t *testing.T) {
 
 // exceptionReply returns the last message with a user exception.
 func exceptionReply(t *testing.T, name string) (found []byte) {
-	for _, m := range readVector(t, "testdata/"+name+".txt") {
+	for _, m := range capture.Ice(t, "testdata/"+name+".txt") {
 		var r Reply
-		if MessageType(m.bytes[8]) == MessageReply && ParseReply(m.bytes[HeaderSize:], &r) == nil && r.Status == StatusUserException {
-			found = m.bytes
+		if MessageType(m.Bytes[8]) == MessageReply && ParseReply(m.Bytes[HeaderSize:], &r) == nil && r.Status == StatusUserException {
+			found = m.Bytes
 		}
 	}
 	return found
@@ -478,11 +452,11 @@ func TestNotExistRepliesMatchCaptures(t *testing.T) {
 		"unknown-facet": StatusFacetNotExist, "publisher-facet": StatusFacetNotExist,
 		"unknown-op": StatusOperationNotExist, "subscribe-deprecated": StatusOperationNotExist,
 	} {
-		messages := readVector(t, "testdata/"+name+".txt")
+		messages := capture.Ice(t, "testdata/"+name+".txt")
 		var reply []byte
 		for _, m := range messages {
-			if MessageType(m.bytes[8]) == MessageReply {
-				reply = m.bytes
+			if MessageType(m.Bytes[8]) == MessageReply {
+				reply = m.Bytes
 			}
 		}
 		r := request(t, name, countRequests(messages)-1)
@@ -492,9 +466,9 @@ func TestNotExistRepliesMatchCaptures(t *testing.T) {
 	}
 }
 
-func countRequests(messages []message) (n int) {
+func countRequests(messages []capture.Message) (n int) {
 	for _, m := range messages {
-		if MessageType(m.bytes[8]) == MessageRequest {
+		if MessageType(m.Bytes[8]) == MessageRequest {
 			n++
 		}
 	}

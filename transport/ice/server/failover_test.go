@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/ice/proto"
 )
 
@@ -36,7 +37,7 @@ func TestFailOverClosesWithoutAReply(t *testing.T) {
 	for _, object := range []string{"known", "missing"} {
 		memnet.Run(t, object, func(t *testing.T) {
 			l := memnet.Listen(t)
-			h := &harness{Server: New(Config{Objects: outdatedObjects{}}), addr: l.Addr().String(), log: &syncBuffer{}, done: make(chan error, 1)}
+			h := &harness{Server: New(Config{Objects: outdatedObjects{}}), addr: l.Addr().String(), log: &syncbuf.Buffer{}, done: make(chan error, 1)}
 			go func() { h.done <- h.Serve(l, Transport{Name: "tcp"}) }()
 			t.Cleanup(func() { h.shutdown(t) })
 			validates := func() bool {

@@ -1,12 +1,10 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,6 +14,7 @@ import (
 
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/ice/proto"
 	"floe/transport/socket"
 )
@@ -97,31 +96,14 @@ type harness struct {
 	*Server
 	objects *objects
 	addr    string
-	log     *syncBuffer
+	log     *syncbuf.Buffer
 	done    chan error
-}
-
-type syncBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *syncBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *syncBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
 }
 
 func start(t testing.TB, config Config, tr Transport) *harness {
 	t.Helper()
 	l := memnet.Listen(t)
-	h := &harness{objects: newObjects(), addr: l.Addr().String(), log: &syncBuffer{}, done: make(chan error, 1)}
+	h := &harness{objects: newObjects(), addr: l.Addr().String(), log: &syncbuf.Buffer{}, done: make(chan error, 1)}
 	config.Objects = h.objects
 	config.Log = hclog.New(&hclog.LoggerOptions{Output: h.log})
 	if tr.Name == "" {

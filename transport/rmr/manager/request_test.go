@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"floe/routing"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/syncbuf"
 	"floe/scripts/rmrapp"
 	"floe/transport/rmr/proto"
 )
@@ -205,24 +205,6 @@ func TestNonMemberRefusesRequests(t *testing.T) {
 	})
 }
 
-// syncBuffer is a bytes.Buffer that is safe for concurrent use.
-type syncBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (s *syncBuffer) Write(b []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(b)
-}
-
-func (s *syncBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
-}
-
 // A restarted app requests the full table. An app that lost its connection does not, and must be dialed.
 func TestRestartedOrDisconnectedAppGetsFullTable(t *testing.T) {
 	needs.Loopback(t)
@@ -395,7 +377,7 @@ func TestAppsAndConnectionsOverTheLimitAreRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
 		g.load(t, "mse|100|-1|a:1")
-		var log syncBuffer
+		var log syncbuf.Buffer
 		m := serve(t, g, func(c *Config) {
 			c.Connections, c.Apps, c.Log = 3, 2, hclog.New(&hclog.LoggerOptions{Output: &log})
 		})
@@ -488,7 +470,7 @@ func TestMalformedFrameClosesOnlyItsConnection(t *testing.T) {
 func TestRefusedMessagesAreLoggedOncePerAddress(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
-		var log syncBuffer
+		var log syncbuf.Buffer
 		m := serve(t, g, func(c *Config) { c.Log = hclog.New(&hclog.LoggerOptions{Output: &log}) })
 		for i := range 3 {
 			nc := dialFrom(t, byte(2+i), m.address)
@@ -510,7 +492,7 @@ func TestNameTakeoverIsLogged(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newFakeNode(t)
 		g.load(t, "mse|100|-1|a:1")
-		var log syncBuffer
+		var log syncbuf.Buffer
 		m := serve(t, g, func(c *Config) { c.Log = hclog.New(&hclog.LoggerOptions{Output: &log}) })
 		requestFrom := func(host byte, name string) {
 			t.Helper()

@@ -2,11 +2,11 @@ package proto
 
 import (
 	"bytes"
-	"encoding/hex"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"floe/scripts/floetest/capture"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -25,32 +25,9 @@ func vectors(t testing.TB) (out []vector) {
 		t.Fatal(len(files), "files of frames", err)
 	}
 	for _, file := range files {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		out = append(out, parseVectors(t, strings.TrimSuffix(filepath.Base(file), ".hex"), string(b))...)
-	}
-	return out
-}
-
-func parseVectors(t testing.TB, name, text string) (out []vector) {
-	t.Helper()
-	for part := range strings.SplitSeq(text, "\n\n") {
-		v := vector{name: name}
-		for line := range strings.Lines(part) {
-			side, digits, ok := strings.Cut(strings.TrimSpace(line), "> ")
-			if !ok || strings.HasPrefix(line, "#") {
-				continue
-			}
-			b, err := hex.DecodeString(digits)
-			if err != nil {
-				t.Fatal(name, err)
-			}
-			v.side, v.frame = side, append(v.frame, b...)
-		}
-		if len(v.frame) > 0 {
-			out = append(out, v)
+		name := strings.TrimSuffix(filepath.Base(file), ".hex")
+		for _, m := range capture.RMR(t, file) {
+			out = append(out, vector{name, m.Side, m.Bytes})
 		}
 	}
 	return out

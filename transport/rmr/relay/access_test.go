@@ -10,6 +10,7 @@ import (
 
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/rmr"
 	"floe/transport/rmr/relay"
 )
@@ -68,7 +69,7 @@ func TestAccessRulesFilterByTypeAndAddress(t *testing.T) {
 }
 
 func testAccessRulesFilterByTypeAndAddress(t *testing.T) {
-	log := &syncBuffer{}
+	log := &syncbuf.Buffer{}
 	to, topic := rawApp(t), "topic:news"
 	n := start(t, relay.Config{
 		Access: access(t, "10=127.0.0.1; 12010-12099=127.0.0.2,10.0.0.0/8; 30=none; 40=any; *=127.0.0.0/31"),

@@ -2,7 +2,6 @@ package relay_test
 
 import (
 	"encoding/binary"
-	"errors"
 	"io"
 	"net"
 	"strings"
@@ -11,23 +10,17 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/frames"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/rmr/relay"
 )
 
-// patched returns a 345-byte frame with n written at an offset: little endian before byte 50, big endian from there.
-func patched(t testing.TB, at int, n uint32) []byte {
-	b := frame(t, text(7, "hello-world"))
-	if at < 50 {
-		binary.LittleEndian.PutUint32(b[at:], n)
-	} else {
-		binary.BigEndian.PutUint32(b[at:], n)
-	}
-	return b
-}
+// hello returns a 345-byte frame.
+func hello(t testing.TB) []byte { return frame(t, text(7, "hello-world")) }
 
 func bothLengths(t testing.TB, n uint32) []byte {
-	b := patched(t, 0, n)
+	b := frames.PatchRMR(hello(t), 0, n)
 	binary.BigEndian.PutUint32(b[4:], n)
 	return b
 }
@@ -55,19 +48,19 @@ func TestHostileFrames(t *testing.T) {
 		bytes  []byte
 		passes bool
 	}{
-		{"header length near 2^32", patched(t, len0At, 0xffffffff-100), false},
-		{"header length under 280", patched(t, len0At, 200), false},
+		{"header length near 2^32", frames.PatchRMR(hello(t), len0At, 0xffffffff-100), false},
+		{"header length under 280", frames.PatchRMR(hello(t), len0At, 200), false},
 		{"frame of 2 GiB", bothLengths(t, 0x7fffffff), false},
 		{"frame over the limit", bothLengths(t, 1<<20+1), false},
 		{"frame of no length", bothLengths(t, 0), false},
 		{"negative frame length", bothLengths(t, 0xffffff00), false},
-		{"payload longer than the frame", patched(t, plenAt, 1000), false},
-		{"negative payload", patched(t, plenAt, 0xfffffff0), false},
+		{"payload longer than the frame", frames.PatchRMR(hello(t), plenAt, 1000), false},
+		{"negative payload", frames.PatchRMR(hello(t), plenAt, 0xfffffff0), false},
 		{"HTTP request", []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), false},
 		{"old framing without a mark", unmarked(t), true},
 		{"length in big endian", swapped(t), true},
-		{"no data 1", patched(t, len2At, 0), true},
-		{"unknown version", patched(t, versionAt, 99), true},
+		{"no data 1", frames.PatchRMR(hello(t), len2At, 0), true},
+		{"unknown version", frames.PatchRMR(hello(t), versionAt, 99), true},
 	}
 	to := rawApp(t)
 	n := start(t, relay.Config{Limit: 1 << 20})
@@ -84,7 +77,7 @@ func TestHostileFrames(t *testing.T) {
 				}
 			} else {
 				bad++
-				expectClosed(t, nc)
+				frames.ExpectClosed(t, nc)
 			}
 			if err := n.Send(new(text(7, "still there"))); err != nil {
 				t.Fatal(err)
@@ -94,17 +87,6 @@ func TestHostileFrames(t *testing.T) {
 			}
 			eventually(t, "the bad input is counted", func() bool { return listener(n).BadInput == bad })
 		})
-	}
-}
-
-// expectClosed waits until the other side closes the connection.
-func expectClosed(t testing.TB, nc net.Conn) {
-	t.Helper()
-	_ = nc.SetReadDeadline(time.Now().Add(patience))
-	_, err := nc.Read(make([]byte, 1))
-	var timeout net.Error
-	if err == nil || errors.As(err, &timeout) && timeout.Timeout() {
-		t.Fatal("the connection is still open:", err)
 	}
 }
 
@@ -125,7 +107,7 @@ func testStalledFrames(t *testing.T) {
 	go func() {
 		defer close(ended)
 		began := time.Now()
-		expectClosed(t, stalled)
+		frames.ExpectClosed(t, stalled)
 		if took := time.Since(began); took < 30*time.Second || took > 31*time.Second {
 			t.Errorf("the stalled connection was closed after %v, want 30s", took)
 		}
@@ -174,7 +156,7 @@ func testTooManyConnections(t *testing.T) {
 func TestTableDataFromPeersIsIgnored(t *testing.T) { memnet.Test(t, testTableDataFromPeersIsIgnored) }
 
 func testTableDataFromPeersIsIgnored(t *testing.T) {
-	log := &syncBuffer{}
+	log := &syncbuf.Buffer{}
 	n := start(t, relay.Config{Log: hclog.New(&hclog.LoggerOptions{Output: log})})
 	before := n.group.View().Index
 	peers := []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"}

@@ -12,6 +12,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
 )
@@ -179,7 +180,7 @@ func testSlowEndpoint(t *testing.T) {
 	defer l.Close()
 	slow := l.Addr().String()
 	fast, to := app(t)
-	var out syncBuffer
+	var out syncbuf.Buffer
 	const queue = 50
 	all := uint64(400) // more than the kernel buffers
 	if memnet.Active(t) {

@@ -11,6 +11,7 @@ import (
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/rmr/relay"
 )
 
@@ -50,7 +51,7 @@ func TestNodeNeverForwardsToItself(t *testing.T) {
 		{"tcp", "[::]:0", func(port string) []string { return ownNames(t, port, true) }},
 	} {
 		t.Run(tt.at, func(t *testing.T) {
-			log := &syncBuffer{}
+			log := &syncbuf.Buffer{}
 			a, to := app(t)
 			n := startOn(t, relay.Config{Log: hclog.New(&hclog.LoggerOptions{Output: log})}, listenAt(t, tt.network, tt.at), listenAt(t, tt.network, tt.at))
 			nc := dial(t, net.JoinHostPort("127.0.0.1", portOf(n.rmr)))

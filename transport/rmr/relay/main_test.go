@@ -311,24 +311,6 @@ func listener(n *node) relay.ListenerStats {
 	return relay.ListenerStats{}
 }
 
-// syncBuffer collects log output. It is safe for concurrent use.
-type syncBuffer struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-func (s *syncBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(p)
-}
-
-func (s *syncBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
-}
-
 // rawPeer is a fake application that exposes the raw frames it receives and the connections they arrive on.
 type rawPeer struct {
 	name   string

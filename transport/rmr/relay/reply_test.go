@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/rmr"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -139,7 +140,7 @@ func TestBadInputFromEndpointCausesReconnect(t *testing.T) {
 
 func testBadInputFromEndpointCausesReconnect(t *testing.T) {
 	server := rawApp(t)
-	log := &syncBuffer{}
+	log := &syncbuf.Buffer{}
 	cfg := quick()
 	cfg.Log = hclog.New(&hclog.LoggerOptions{Output: log})
 	n := start(t, cfg)

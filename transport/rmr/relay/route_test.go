@@ -2,9 +2,7 @@ package relay_test
 
 import (
 	"bytes"
-	"encoding/hex"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -16,7 +14,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/scripts/floetest/capture"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/rmr"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -25,24 +25,8 @@ import (
 // vectors returns the frames of a capture of the RMR library.
 func vectors(t testing.TB, name string) (frames [][]byte) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("../proto/testdata", name+".hex"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for part := range strings.SplitSeq(string(text), "\n\n") {
-		var f []byte
-		for line := range strings.Lines(part) {
-			if _, digits, ok := strings.Cut(strings.TrimSpace(line), "> "); ok && line[0] != '#' {
-				b, err := hex.DecodeString(digits)
-				if err != nil {
-					t.Fatal(err)
-				}
-				f = append(f, b...)
-			}
-		}
-		if f != nil {
-			frames = append(frames, f)
-		}
+	for _, m := range capture.RMR(t, filepath.Join("../proto/testdata", name+".hex")) {
+		frames = append(frames, m.Bytes)
 	}
 	return frames
 }
@@ -333,7 +317,7 @@ func TestReusedReplyBufferIsRoutedByRealSender(t *testing.T) {
 func TestLostMessagesAreLogged(t *testing.T) { memnet.Test(t, testLostMessagesAreLogged) }
 
 func testLostMessagesAreLogged(t *testing.T) {
-	log := &syncBuffer{}
+	log := &syncbuf.Buffer{}
 	n := start(t, relay.Config{Backoff: time.Millisecond, Log: hclog.New(&hclog.LoggerOptions{Output: log})})
 	dead := freePort(t)
 	n.load(t, "mse | 4 | -1 | %meid", "mse | 5 | -1 | topic:gone", "mse | 6 | -1 | "+dead)

@@ -1,0 +1,26 @@
+// Package syncbuf collects output that a test reads while other goroutines write it.
+package syncbuf
+
+import (
+	"strings"
+	"sync"
+)
+
+// Buffer is safe for concurrent use. The zero value is empty.
+type Buffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (b *Buffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+// String returns everything that was written so far.
+func (b *Buffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
