@@ -87,7 +87,7 @@ func newBudget(c BudgetConfig, dir spool.FS) *Budget {
 	}
 	c.Stall = cmp.Or(max(c.Stall, 0), 5*time.Second)
 	if c.DataDir != "" {
-		dir = c.witness(dir)
+		dir = c.twinned(dir)
 	}
 	b := &Budget{config: c, health: health{log: c.Log}, failed: failed.In(c.SpoolDir)}
 	b.store = backlog.New(backlog.Config{

@@ -16,8 +16,8 @@ import (
 
 // These files are in BudgetConfig.DataDir.
 const (
-	lossesFile  = "losses.json"   // the losses that the status lists after a restart
-	witnessFile = "durable-spool" // see spool.Witness
+	lossesFile = "losses.json"   // the losses that the status lists after a restart
+	twinFile   = "durable-spool" // see spool.Twinned
 )
 
 // savedLoss is a lossSeries in lossesFile.
@@ -68,28 +68,28 @@ func (all *losses) load(path string) error {
 	return nil
 }
 
-func (c BudgetConfig) witness(dir spool.FS) spool.Witness {
-	return spool.Witness{FS: dir, Dir: c.SpoolDir, Twin: filepath.Join(c.DataDir, witnessFile)}
+func (c BudgetConfig) twinned(dir spool.FS) spool.Twinned {
+	return spool.Twinned{FS: dir, Dir: c.SpoolDir, Twin: filepath.Join(c.DataDir, twinFile)}
 }
 
 // keepLosses continues the reports of the previous process, notes a spool that has vanished or returned, and saves new
 // reports until stop is called. Errors are only logged, because a node must run on a full disk too.
 func (b *Budget) keepLosses() (stop func()) {
-	path, witness := filepath.Join(b.config.DataDir, lossesFile), b.config.witness(nil)
+	path, twinned := filepath.Join(b.config.DataDir, lossesFile), b.config.twinned(nil)
 	warn := func(err error) {
 		if err != nil {
 			b.config.Log.Warn("cannot keep track of lost events across restarts", "error", err)
 		}
 	}
 	warn(b.losses.load(path))
-	if dir, vanished := witness.Vanished(); vanished {
+	if dir, vanished := twinned.Vanished(); vanished {
 		b.losses.report(b.config.Log, loss{kind: lostSpool, cause: dir})
 		warn(b.losses.save(path))
 	}
-	if witness.Appeared() && b.losses.withdraw(lossKey{kind: lostSpool}) {
+	if twinned.Appeared() && b.losses.withdraw(lossKey{kind: lostSpool}) {
 		warn(b.losses.save(path))
 	}
-	warn(witness.Reset())
+	warn(twinned.Reset())
 
 	unsaved, done := make(chan struct{}, 1), make(chan struct{})
 	b.losses.unsaved = unsaved
