@@ -21,14 +21,14 @@ func TestAppRelayAndMessageTraceEndpoints(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) {
 		c.Natives, c.Endpoints = natives{}, avoidedEndpoints{"a:1": "it can't be reached", "e:1": "its queue was full a moment ago"}
 	})
-	w.group.must(fsm.CreateTopic{Name: "alarms"})
-	status, _, _ := w.do(t, "POST", "/v1/routes", "newrt|start\nmse|1000|-1|a:1,b:1;topic:alarms;topic:none\nmse|1001|-1|%meid\nmse|1002|-1|topic:none;topic:nosuch\nmse|1003|-1|topic:alarms\nnewrt|end|4\nmeid_map|start\nmme_ar|e:1|g\nmeid_map|end|1")
+	w.group.Must(fsm.CreateTopic{Name: "alarms"})
+	status, _, _ := w.Do(t, "POST", "/v1/routes", "newrt|start\nmse|1000|-1|a:1,b:1;topic:alarms;topic:none\nmse|1001|-1|%meid\nmse|1002|-1|topic:none;topic:nosuch\nmse|1003|-1|topic:alarms\nnewrt|end|4\nmeid_map|start\nmme_ar|e:1|g\nmeid_map|end|1")
 	if status != 200 {
 		t.Fatal(status)
 	}
 	table := w.group.View().TableVersion()
 	app := w.group.View().Index + 1
-	w.group.must(
+	w.group.Must(
 		fsm.RegisterApp{Name: "s:1", Control: []string{"s:2", "10.0.0.1:2"}, Node: "n1"},
 		fsm.AckApps{Acks: []fsm.AppAck{{Name: "s:1", Serial: app, Version: table}}},
 	)
@@ -63,8 +63,8 @@ func TestAppRelayAndMessageTraceEndpoints(t *testing.T) {
 				`{"line":2,"column":13,"severity":"warning","code":"same-program","text":"s:1 and 10.0.0.1:1 are the same application, s:1, which gets a double share"},` +
 				`{"line":2,"column":28,"severity":"warning","code":"unknown-topic","text":"there is no topic \"none\": what is meant for it is dropped"}]}`},
 	})
-	w.group.must(fsm.SetProbed{Dead: []string{"a:1"}})
-	_, body, _ := w.do(t, "GET", "/v1/trace/message?mtype=1000", nil)
+	w.group.Must(fsm.SetProbed{Dead: []string{"a:1"}})
+	_, body, _ := w.Do(t, "GET", "/v1/trace/message?mtype=1000", nil)
 	if want := "a:1: skipped, health probes failed"; !strings.Contains(body, want) {
 		t.Errorf("%s\nwant it to contain %q", body, want)
 	}
@@ -74,15 +74,15 @@ func TestAppRelayAndMessageTraceEndpoints(t *testing.T) {
 func TestSenderWithoutPortGetsSuggestion(t *testing.T) {
 	w := newFixture(t)
 	w.upgrade()
-	w.do(t, "POST", "/v1/routes", "newrt|start\nmse|7,10.0.3.1:4560|-1|a:1\nnewrt|end|1\n")
-	w.group.must(fsm.RegisterApp{Name: "10.0.3.1:4560", Control: []string{"10.0.3.1:4561"}, Node: "n1"})
+	w.Do(t, "POST", "/v1/routes", "newrt|start\nmse|7,10.0.3.1:4560|-1|a:1\nnewrt|end|1\n")
+	w.group.Must(fsm.RegisterApp{Name: "10.0.3.1:4560", Control: []string{"10.0.3.1:4561"}, Node: "n1"})
 	const entry, app = `not this sender: a sender is named HOST:PORT; did you mean 10.0.3.1:4560?"`, `no application named 10.0.3.1 has requested a table; floe routes apps lists those that have; did you mean \"10.0.3.1:4560\"?"`
 	for path, want := range map[string][]string{
 		"/v1/routes/lookup?mtype=7&sender=10.0.3.1":  {entry},
 		"/v1/trace/message?mtype=7&sender=10.0.3.1":  {entry, app},
 		"/v1/routes/lookup?mtype=7&sender=10.0.3.10": {`only, not this sender"`},
 	} {
-		status, body, _ := w.do(t, "GET", path, nil)
+		status, body, _ := w.Do(t, "GET", path, nil)
 		for _, part := range want {
 			if status != 200 || !strings.Contains(body, part) {
 				t.Errorf("%s: %d %s, want %s", path, status, body, part)
@@ -95,8 +95,8 @@ func TestSenderWithoutPortGetsSuggestion(t *testing.T) {
 // registered at all.
 func TestTraceTriesAllEndpointsWhenNoneIsHealthy(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.Endpoints = avoidedEndpoints{"a:1": "it is gone", "b:1": "it is gone"} })
-	w.do(t, "POST", "/v1/routes", "newrt|start\nmse|7|-1|a:1,b:1\nnewrt|end|1\n")
-	_, body, _ := w.do(t, "GET", "/v1/trace/message?mtype=7&sender=x:1", nil)
+	w.Do(t, "POST", "/v1/routes", "newrt|start\nmse|7|-1|a:1,b:1\nnewrt|end|1\n")
+	_, body, _ := w.Do(t, "GET", "/v1/trace/message?mtype=7&sender=x:1", nil)
 	if strings.Count(body, "there is no better endpoint") != 2 || !strings.Contains(body, "no application named x:1 has requested a table") {
 		t.Error(body)
 	}
@@ -112,7 +112,7 @@ func (a connectedApp) Apps(context.Context) []api.App {
 func TestForgetRemovesOnlyTheNamedItemOfTheInventory(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.Apps = connectedApp("e:1") })
 	w.upgrade()
-	w.group.must(fsm.ChangeFacts{Changes: []derive.Change{
+	w.group.Must(fsm.ChangeFacts{Changes: []derive.Change{
 		{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"g", "h"}},
 		{Kind: derive.Subscribe, SubID: 1, Endpoint: "a:1"}, {Kind: derive.Subscribe, SubID: 2, Endpoint: "a:1"},
 	}})
@@ -126,7 +126,7 @@ func TestForgetRemovesOnlyTheNamedItemOfTheInventory(t *testing.T) {
 		{"E2T e:1", "", 409, 1, 1},
 		{"E2T e:1", "&force=true", 200, 0, 1},
 	} {
-		status, body, _ := w.do(t, "DELETE", "/v1/apps?name="+url.QueryEscape(c.name)+c.options, nil)
+		status, body, _ := w.Do(t, "DELETE", "/v1/apps?name="+url.QueryEscape(c.name)+c.options, nil)
 		f := w.group.View().Routes.Facts
 		if status != c.status || f.State().MEIDs.Len() != c.rans || len(f.Subscriptions()) != c.subscriptions {
 			t.Errorf("%+v: %d %s, leaving %+v", c, status, body, f.Export())

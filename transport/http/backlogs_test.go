@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/topics"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
@@ -46,7 +47,7 @@ func TestRemovalsReportTheirBacklogs(t *testing.T) {
 	for _, op := range []fsm.Op{
 		fsm.CreateTopic{Name: "A"}, fsm.Link{From: "A", Remote: new(topics.ToMessages(messages))},
 		fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}, Proxy: []byte{1}}},
-		subscribeOp("A", "last", ""),
+		apitest.SubscribeOp("A", "last", ""),
 	} {
 		if _, err := w.group.Propose(t.Context(), op, ""); err != nil {
 			t.Fatal(err)
@@ -69,14 +70,14 @@ func TestRemovalsReportTheirBacklogs(t *testing.T) {
 
 func TestGrantReportsTheBacklogsOfTheSubscriptionsThatItRemoves(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.Backlogs = serialBacklogs{} })
-	w.group.must(fsm.CreateTopic{Name: "A"})
+	w.group.Must(fsm.CreateTopic{Name: "A"})
 	for _, owner := range []string{"10.0.5.1", "10.0.6.1", "10.0.5.2"} {
-		w.group.must(fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{
+		w.group.Must(fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{
 			Identity: topics.Identity{Name: owner}, Proxy: []byte{1}, Owner: owner,
 		}})
 	}
 	for _, path := range []string{"/v1/access?check=true", "/v1/access"} {
-		_, body, _ := w.do(t, "POST", path, api.Grant{Who: "10.0.5.0/24"})
+		_, body, _ := w.Do(t, "POST", path, api.Grant{Who: "10.0.5.0/24"})
 		if !strings.Contains(body, `"discarded":[{"topic":"A","events":206}]`) {
 			t.Errorf("%s: %s", path, body)
 		}

@@ -16,6 +16,7 @@ import (
 	"floe/cluster"
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/needs"
 	"floe/topics"
 	floehttp "floe/transport/http"
@@ -23,18 +24,18 @@ import (
 	"floe/transport/http/backup"
 )
 
-func (w *fixture) upgrade() { w.group.must(fsm.RaiseVersion{Version: fsm.ProgramVersion}) }
+func (w *fixture) upgrade() { w.group.Must(fsm.RaiseVersion{Version: fsm.ProgramVersion}) }
 
 // fill adds every type of item to the cluster, and enough MEIDs that a restore needs several parts.
 func (w *fixture) fill() {
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B", Cost: -3},
+	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B", Cost: -3},
 		fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}, Proxy: []byte{3}}})
 	for owner := range 10 {
 		r := fsm.RouteRecord{Verb: routing.Assign, Owner: fmt.Sprintf("e%d:1", owner)}
 		for meid := range 1400 {
 			r.MEIDs = append(r.MEIDs, fmt.Sprintf("gnb_%d_%024d", owner, meid))
 		}
-		w.group.must(fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.MapUpdate, Records: []fsm.RouteRecord{r}}}})
+		w.group.Must(fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.MapUpdate, Records: []fsm.RouteRecord{r}}}})
 	}
 }
 
@@ -42,7 +43,7 @@ func (w *fixture) fill() {
 func (w *fixture) backup(t *testing.T, query string) (int, string, http.Header) {
 	t.Helper()
 	recorder := httptest.NewRecorder()
-	w.calls.ServeHTTP(recorder, slowRequest(t, "GET", "/v1/backup"+query, nil))
+	w.Handler.ServeHTTP(recorder, apitest.SlowRequest(t, "GET", "/v1/backup"+query, nil))
 	return recorder.Code, recorder.Body.String(), recorder.Header()
 }
 
@@ -56,7 +57,7 @@ func TestBackupRestoreRoundTrip(t *testing.T) {
 	if code != 200 || len(file) < 300<<10 || headers.Get("Content-Length") != strconv.Itoa(len(file)) {
 		t.Fatalf("%d, %d bytes, %v", code, len(file), headers)
 	}
-	code, body, _ := to.do(t, "POST", "/v1/restore", file)
+	code, body, _ := to.Do(t, "POST", "/v1/restore", file)
 	var r api.Restored
 	if code != 200 || json.Unmarshal([]byte(body), &r) != nil {
 		t.Fatalf("%d %s", code, body)
@@ -73,12 +74,12 @@ func TestBackupRestoreRoundTrip(t *testing.T) {
 	if err != nil || h.Digest != r.Digest || h.Program != "" {
 		t.Errorf("%+v, %v", h, err)
 	}
-	code, body, _ = to.do(t, "POST", "/v1/restore", file)
-	if code != 409 || kind(body) != api.InUse {
+	code, body, _ = to.Do(t, "POST", "/v1/restore", file)
+	if code != 409 || apitest.Kind(body) != api.InUse {
 		t.Errorf("second restore = %d %s, want 409 in_use", code, body)
 	}
 	// The routes' version continues above the backup's index.
-	_, body, _ = to.do(t, "POST", "/v1/routes", "meid_map|start\nmme_ar|e0:1|other\nmeid_map|end|1\n")
+	_, body, _ = to.Do(t, "POST", "/v1/routes", "meid_map|start\nmme_ar|e0:1|other\nmeid_map|end|1\n")
 	var l api.Loaded
 	if json.Unmarshal([]byte(body), &l) != nil || !l.Changed || l.Version <= from.group.View().Index {
 		t.Errorf("loaded: %s", body)
@@ -100,8 +101,8 @@ func TestBackupIsConsistentDuringChanges(t *testing.T) {
 
 // A node in no cluster has no data, and its empty backup could be mistaken for a valid one.
 func TestBackupFailsOnNodeWithoutCluster(t *testing.T) {
-	w := newFixture(t, func(c *floehttp.Config) { c.Group = emptyGroup() })
-	if code, body, _ := w.backup(t, "?stale=1"); code != 503 || kind(body) != api.NotReady || !strings.Contains(body, "node n1 is in no cluster") {
+	w := newFixture(t, func(c *floehttp.Config) { c.Group = apitest.EmptyGroup() })
+	if code, body, _ := w.backup(t, "?stale=1"); code != 503 || apitest.Kind(body) != api.NotReady || !strings.Contains(body, "node n1 is in no cluster") {
 		t.Errorf("%d %.200q", code, body)
 	}
 }
@@ -113,8 +114,8 @@ func TestBackupStopsWhenClientDisconnects(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	recorder := httptest.NewRecorder()
-	w.calls.ServeHTTP(recorder, httptest.NewRequestWithContext(ctx, "GET", "/v1/backup?stale=1", nil))
-	if body := recorder.Body.String(); recorder.Code == 200 || kind(body) != api.Cancelled {
+	w.Handler.ServeHTTP(recorder, httptest.NewRequestWithContext(ctx, "GET", "/v1/backup?stale=1", nil))
+	if body := recorder.Body.String(); recorder.Code == 200 || apitest.Kind(body) != api.Cancelled {
 		t.Errorf("%d %q", recorder.Code, body[:min(len(body), 200)])
 	}
 }
@@ -122,7 +123,7 @@ func TestBackupStopsWhenClientDisconnects(t *testing.T) {
 func TestRestoreRejectsInvalidBackups(t *testing.T) {
 	from := newFixture(t)
 	from.upgrade()
-	from.group.must(fsm.CreateTopic{Name: "A"})
+	from.group.Must(fsm.CreateTopic{Name: "A"})
 	_, good, _ := from.backup(t, "")
 	var wrong bytes.Buffer
 	header, content, _ := backup.Content([]byte(good))
@@ -137,16 +138,16 @@ func TestRestoreRejectsInvalidBackups(t *testing.T) {
 		w := newFixture(t)
 		w.upgrade()
 		before := w.group.View().Index
-		code, body, _ := w.do(t, "POST", "/v1/restore", file)
-		if code != 400 || kind(body) != api.BadRequest || w.group.View().Index != before {
+		code, body, _ := w.Do(t, "POST", "/v1/restore", file)
+		if code != 400 || apitest.Kind(body) != api.BadRequest || w.group.View().Index != before {
 			t.Errorf("%s: %d %s", name, code, body)
 		}
 	}
-	older := emptyGroup()
-	older.must(fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000002", Instance: "IceStorm", Version: 2})
+	older := apitest.EmptyGroup()
+	older.Must(fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000002", Instance: "IceStorm", Version: 2})
 	w := newFixture(t, func(c *floehttp.Config) { c.Group = older })
-	code, body, _ := w.do(t, "POST", "/v1/restore", good)
-	if code != 409 || kind(body) != api.Version {
+	code, body, _ := w.Do(t, "POST", "/v1/restore", good)
+	if code != 409 || apitest.Kind(body) != api.Version {
 		t.Errorf("restore into an older cluster = %d %s, want 409 cluster_version", code, body)
 	}
 }
@@ -156,7 +157,7 @@ func TestBackupWithoutQuorumRequiresStale(t *testing.T) {
 	w.upgrade()
 	w.fill()
 	w.group.Fail(&api.Error{Kind: api.NoQuorum, Message: "no quorum: 1 of 3 voters reachable"})
-	if code, body, _ := w.do(t, "GET", "/v1/backup", nil); code != 503 || kind(body) != api.NoQuorum {
+	if code, body, _ := w.Do(t, "GET", "/v1/backup", nil); code != 503 || apitest.Kind(body) != api.NoQuorum {
 		t.Errorf("%d %s", code, body)
 	}
 	code, file, headers := w.backup(t, "?stale=1")
@@ -172,9 +173,9 @@ func TestInterruptedRestoreChangesNothing(t *testing.T) {
 	to.upgrade()
 	from.fill()
 	_, file, _ := from.backup(t, "")
-	to.group.failAfterNext(&cluster.Unknown{Cause: errors.New("cut off")})
-	code, body, _ := to.do(t, "POST", "/v1/restore", file)
-	if kind(body) != api.Timeout || !strings.Contains(body, "nothing was changed") {
+	to.group.FailAfterNext(&cluster.Unknown{Cause: errors.New("cut off")})
+	code, body, _ := to.Do(t, "POST", "/v1/restore", file)
+	if apitest.Kind(body) != api.Timeout || !strings.Contains(body, "nothing was changed") {
 		t.Errorf("%d %s", code, body)
 	}
 	if to.group.View().Graph.Len() != 0 {

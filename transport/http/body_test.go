@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
 	floehttp "floe/transport/http"
@@ -37,7 +38,7 @@ func TestOversizedBodyIsRejectedCountedAndLogged(t *testing.T) {
 		limit int64 // MiB
 	}{{"/v1/topics", 1}, {"/v1/apply", 32}, {"/v1/routes", 128}} {
 		recorder := httptest.NewRecorder()
-		w.calls.ServeHTTP(recorder, slowRequest(t, "POST", c.path, io.LimitReader(blanks{}, c.limit<<20+1)))
+		w.Handler.ServeHTTP(recorder, apitest.SlowRequest(t, "POST", c.path, io.LimitReader(blanks{}, c.limit<<20+1)))
 		if text := recorder.Body.String(); recorder.Code != 413 || !strings.Contains(text, fmt.Sprintf("the limit of %d bytes", c.limit<<20)) {
 			t.Errorf("%s: %d %s", c.path, recorder.Code, text)
 		}
@@ -85,8 +86,8 @@ func TestMissingFieldIsRejectedAndNamed(t *testing.T) {
 	} {
 		before := w.group.View().Index
 		method, path, _ := strings.Cut(c.call, " ")
-		code, body, _ := w.do(t, method, path, c.body)
-		if code != http.StatusBadRequest || kind(body) != api.BadRequest || !strings.Contains(body, c.want) {
+		code, body, _ := w.Do(t, method, path, c.body)
+		if code != http.StatusBadRequest || apitest.Kind(body) != api.BadRequest || !strings.Contains(body, c.want) {
 			t.Errorf("%s %s: %d %s, want %s", c.call, c.body, code, body, c.want)
 		}
 		if w.group.View().Index != before || len(w.nodes.asked) > 0 {
@@ -98,7 +99,7 @@ func TestMissingFieldIsRejectedAndNamed(t *testing.T) {
 // A request with an oversized header gets a 431, is disconnected, and counts as bad input.
 func TestOversizedHeaderIsRejected(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := floehttp.New(floehttp.Config{Group: newGroup(), Nodes: &nodes{}})
+		s := floehttp.New(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
 		address, stop := listen(t, s)
 		c := memnet.Dial(t, address)
 		defer c.Close()
@@ -124,7 +125,7 @@ func TestJoinTokenLifetimeIsLimitedTo30Days(t *testing.T) {
 	w := newFixture(t)
 	w.upgrade()
 	for hours, want := range map[int]int{720: http.StatusOK, 721: http.StatusBadRequest} {
-		code, body, _ := w.do(t, "POST", "/v1/tokens", map[string]any{"name": fmt.Sprint("t", hours), "join": true, "ttl_seconds": hours * 3600})
+		code, body, _ := w.Do(t, "POST", "/v1/tokens", map[string]any{"name": fmt.Sprint("t", hours), "join": true, "ttl_seconds": hours * 3600})
 		if code != want {
 			t.Errorf("%d h: %d %s", hours, code, body)
 		}

@@ -10,15 +10,15 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	floehttp "floe/transport/http"
-
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/memnet"
+	floehttp "floe/transport/http"
 )
 
 // Only connections that send data but no valid request count as bad input.
 func TestBadInputIsCounted(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := floehttp.New(floehttp.Config{Group: newGroup(), Nodes: &nodes{}})
+		s := floehttp.New(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
 		address, stop := listen(t, s)
 
 		web := memnet.HTTPClient(t)
@@ -52,7 +52,7 @@ func TestBadInputIsCounted(t *testing.T) {
 // its request in pieces must not be mistaken for one.
 func TestNonHTTPClientIsDisconnectedImmediately(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := floehttp.New(floehttp.Config{Group: newGroup(), Nodes: &nodes{}})
+		s := floehttp.New(floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}})
 		address, stop := listen(t, s)
 		for _, tt := range []struct {
 			parts []string
@@ -91,7 +91,7 @@ func TestLogGivesReasonForClosedConnection(t *testing.T) {
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			lines := make(chan string, 16)
-			config := floehttp.Config{Group: newGroup(), Nodes: &nodes{}, Log: hclog.New(&hclog.LoggerOptions{Output: lineWriter(lines)})}
+			config := floehttp.Config{Group: apitest.NewGroup(), Nodes: &nodes{}, Log: hclog.New(&hclog.LoggerOptions{Output: lineWriter(lines)})}
 			if c.tls {
 				config.TLS = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, errors.New("none") }}
 			}

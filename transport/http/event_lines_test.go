@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 )
@@ -30,7 +31,7 @@ func TestReceivedEventIsPublishedWithItsContext(t *testing.T) {
 	} {
 		for _, path := range []string{"/v1/events", "/v1/events/lines"} {
 			fake.published = nil
-			if status, body, _ := w.do(t, "POST", path, "{"+fields+"}"); status != 200 || fmt.Sprint(fake.published[0].Context) != want {
+			if status, body, _ := w.Do(t, "POST", path, "{"+fields+"}"); status != 200 || fmt.Sprint(fake.published[0].Context) != want {
 				t.Errorf("%s %s: %s, published %+v", path, fields, body, fake.published)
 			}
 		}
@@ -47,7 +48,7 @@ func TestLinesArePublishedUpToTheFirstBadOne(t *testing.T) {
 		`{"topic":"A","raw_context":"AQ=="}`: "not an encoded", `{"topic":"A","raw_context":"AAA="}`: "not an encoded",
 	} {
 		fake.published = nil
-		status, body, _ := w.do(t, "POST", "/v1/events/lines", good+bad+"\n"+`{"topic":"A"}`)
+		status, body, _ := w.Do(t, "POST", "/v1/events/lines", good+bad+"\n"+`{"topic":"A"}`)
 		if status != 400 || !strings.Contains(body, want) || !strings.Contains(body, `"line":4`) || len(fake.published) != 2 {
 			t.Errorf("%s: %d %s after %d events", bad, status, body, len(fake.published))
 		}
@@ -62,7 +63,7 @@ func TestLinesAdmitAnEventOfTheLargestSize(t *testing.T) {
 	const size = 27 << 20
 	fake := &events{}
 	w := newFixture(t, func(c *floehttp.Config) { c.Events, c.EventSizeMax = fake, size })
-	status, body, _ := w.do(t, "POST", "/v1/events/lines", `{"topic":"A","data":"`+strings.Repeat("AAAA", size/3)+`"}`)
+	status, body, _ := w.Do(t, "POST", "/v1/events/lines", `{"topic":"A","data":"`+strings.Repeat("AAAA", size/3)+`"}`)
 	if status != 200 || len(fake.published[0].Data) != size {
 		t.Errorf("got %d %s", status, body)
 	}
@@ -86,7 +87,7 @@ func (e *scriptedEvents) Subscribe(context.Context, []string) (floehttp.Stream, 
 func TestStreamMarksTheCopiesOfLinks(t *testing.T) {
 	fake := &scriptedEvents{}
 	w := newFixture(t, func(c *floehttp.Config) { c.Events = fake })
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "C"},
+	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "C"},
 		fsm.Link{From: "A", To: "B", Cost: 5}, fsm.Link{From: "B", To: "A"}, fsm.Link{From: "B", To: "C"})
 	// An event is its topic, a letter for what is special about it, and the expected source after "<".
 	for _, script := range []string{
@@ -117,7 +118,7 @@ func TestStreamMarksTheCopiesOfLinks(t *testing.T) {
 			}
 			fake.lines = append(fake.lines, line)
 		}
-		_, body, _ := w.do(t, "GET", "/v1/events?topic=A&topic=B&topic=C", nil)
+		_, body, _ := w.Do(t, "GET", "/v1/events?topic=A&topic=B&topic=C", nil)
 		for i, text := range strings.Split(body, "\n")[1 : 1+len(words)] {
 			var line struct{ Event struct{ Via string } }
 			if _, want, _ := strings.Cut(words[i], "<"); json.Unmarshal([]byte(text), &line) != nil || line.Event.Via != want {
@@ -150,7 +151,7 @@ func (s *queuedStream) Next(ctx context.Context) (api.Event, error) {
 func TestQueuedLinesAreWrittenTogetherBeforeTheStreamWaits(t *testing.T) {
 	s := &queuedStream{response: httptest.NewRecorder()}
 	w := newFixture(t, func(c *floehttp.Config) { c.Events = s })
-	w.calls.ServeHTTP(s.response, slowRequest(t, "GET", "/v1/events?topic=A", nil))
+	w.Handler.ServeHTTP(s.response, apitest.SlowRequest(t, "GET", "/v1/events?topic=A", nil))
 	if got := fmt.Sprint(s.written); got != "[1 1 1 3]" {
 		t.Errorf("lines written at each call: %s", got)
 	}
@@ -166,11 +167,11 @@ func TestStreamAddsValuesOnRequest(t *testing.T) {
 	}
 	with := newFixture(t, func(c *floehttp.Config) { c.Events, c.Describe = fake, describe })
 	without := newFixture(t, func(c *floehttp.Config) { c.Events = fake })
-	if _, body, _ := with.do(t, "GET", "/v1/events?topic=A&values=true", nil); !strings.Contains(body, `ü …"`) || !strings.Contains(body, `"undecoded":"why"`) {
+	if _, body, _ := with.Do(t, "GET", "/v1/events?topic=A&values=true", nil); !strings.Contains(body, `ü …"`) || !strings.Contains(body, `"undecoded":"why"`) {
 		t.Errorf("got %s", body)
 	}
 	for w, query := range map[*fixture]string{with: "", without: "&values=true"} {
-		if _, body, _ := w.do(t, "GET", "/v1/events?topic=A"+query, nil); strings.Contains(body, "call") || !strings.Contains(body, "over") {
+		if _, body, _ := w.Do(t, "GET", "/v1/events?topic=A"+query, nil); strings.Contains(body, "call") || !strings.Contains(body, "over") {
 			t.Errorf("%q: got %.200s", query, body)
 		}
 	}

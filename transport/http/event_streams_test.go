@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"floe/scripts/floetest/apitest"
 	floehttp "floe/transport/http"
 )
 
@@ -32,7 +33,7 @@ func TestBacklogOfAStreamIsReportedUnlessItsClientLeft(t *testing.T) {
 	for err, want := range map[error]string{os.ErrDeadlineExceeded: "[true]", syscall.EPIPE: "[]", nil: "[false]"} {
 		s := new(reportedStream)
 		w := newFixture(t, func(c *floehttp.Config) { c.Events = s })
-		w.calls.ServeHTTP(failingResponse{httptest.NewRecorder(), err}, slowRequest(t, "GET", "/v1/events?topic=A", nil))
+		w.Handler.ServeHTTP(failingResponse{httptest.NewRecorder(), err}, apitest.SlowRequest(t, "GET", "/v1/events?topic=A", nil))
 		if got := fmt.Sprint(s.tooSlow); got != want {
 			t.Errorf("write error %v: reported %s, want %s", err, got, want)
 		}

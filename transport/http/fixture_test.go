@@ -3,61 +3,18 @@ package http_test
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"io"
-	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
-	"floe/fsm"
-	"floe/scripts/floetest/fakecluster"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
-	"floe/topics"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 )
-
-// group adds conveniences to the fake cluster.
-type group struct{ *fakecluster.Cluster }
-
-// emptyGroup returns the state of a node that is in no cluster.
-func emptyGroup() *group { return &group{fakecluster.New(fsm.New(fsm.Config{}))} }
-
-func newGroup() *group {
-	g := emptyGroup()
-	g.must(fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: fsm.ProgramVersion})
-	return g
-}
-
-// must commits ops, and panics if one fails.
-func (g *group) must(ops ...fsm.Op) {
-	for _, op := range ops {
-		if _, err := g.Commit(op); err != nil {
-			panic(err)
-		}
-	}
-}
-
-// interleave commits op just before the next proposal, like a concurrent client.
-func (g *group) interleave(op fsm.Op) {
-	g.Intercept(func(fsm.Op) error {
-		g.Intercept(nil)
-		g.must(op)
-		return nil
-	})
-}
-
-// failAfterNext lets the next proposal succeed, and fails all later requests with err.
-func (g *group) failAfterNext(err error) {
-	g.Intercept(func(fsm.Op) error {
-		g.Fail(err)
-		return nil
-	})
-}
 
 // nodes is a single-node cluster that records membership requests.
 type nodes struct {
@@ -97,68 +54,24 @@ func (n *nodes) Drain(_ context.Context, undo bool, _ string) error {
 	return n.note("drain" + map[bool]string{true: " undo"}[undo])
 }
 
-// remoteCluster is another cluster, "east", that has every topic but "missing".
-type remoteCluster struct{}
-
-func (remoteCluster) Discover(_ context.Context, name string, addresses []string) (fsm.Peer, error) {
-	return fsm.Peer{Name: name, ID: "22222222-0000-0000-0000-000000000000", Addresses: addresses}, nil
-}
-
-func (remoteCluster) Topic(_ context.Context, cluster, topic string) (topics.Remote, error) {
-	if cluster != "east" {
-		return topics.Remote{}, &fsm.Refusal{Kind: fsm.ErrNoCluster, Name: cluster}
-	}
-	if topic == "missing" {
-		return topics.Remote{}, &fsm.Refusal{Kind: topics.ErrNoTopic, Name: topic}
-	}
-	return topics.Remote{Identity: topics.Identity{Name: "topic." + topic, Category: cluster}, Cluster: "22222222-0000-0000-0000-000000000000", Topic: 7}, nil
-}
-
 // fixture is a server with its fakes.
 type fixture struct {
-	group  *group
+	apitest.Client
+	group  *apitest.Group
 	nodes  *nodes
 	server *floehttp.Server
-	calls  http.Handler
 }
 
 func newFixture(t *testing.T, change ...func(*floehttp.Config)) *fixture {
 	t.Helper()
-	w := &fixture{group: newGroup(), nodes: &nodes{}}
-	config := floehttp.Config{Group: w.group, Nodes: w.nodes, Clusters: remoteCluster{}}
+	w := &fixture{group: apitest.NewGroup(), nodes: &nodes{}}
+	config := floehttp.Config{Group: w.group, Nodes: w.nodes, Clusters: apitest.RemoteCluster{}}
 	for _, f := range change {
 		f(&config)
 	}
 	w.server = floehttp.New(config)
-	w.calls = w.server.Handler()
+	w.Handler = w.server.Handler()
 	return w
-}
-
-// slowRequest returns a request with a timeout that a busy machine does not reach.
-func slowRequest(t *testing.T, method, path string, body io.Reader) *http.Request {
-	r := httptest.NewRequestWithContext(t.Context(), method, path, body)
-	r.Header.Set("Floe-Timeout", "120000")
-	return r
-}
-
-// do sends a request and returns the status, body and header. A string body is sent verbatim, any other as JSON.
-func (w *fixture) do(t *testing.T, method, path string, body any) (int, string, http.Header) {
-	t.Helper()
-	var in io.Reader
-	switch b := body.(type) {
-	case nil:
-	case string:
-		in = strings.NewReader(b)
-	default:
-		raw, err := json.Marshal(b)
-		if err != nil {
-			t.Fatal(err)
-		}
-		in = strings.NewReader(string(raw))
-	}
-	recorder := httptest.NewRecorder()
-	w.calls.ServeHTTP(recorder, slowRequest(t, method, path, in))
-	return recorder.Code, strings.TrimSpace(recorder.Body.String()), recorder.Header()
 }
 
 // stream returns what a GET request receives within a time.
@@ -166,17 +79,8 @@ func (w *fixture) stream(t *testing.T, path string, within time.Duration) string
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
 	response := httptest.NewRecorder()
-	w.calls.ServeHTTP(response, httptest.NewRequestWithContext(ctx, "GET", path, nil))
+	w.Handler.ServeHTTP(response, httptest.NewRequestWithContext(ctx, "GET", path, nil))
 	return response.Body.String()
-}
-
-// kind returns the error kind in a response body, or "" if there is none.
-func kind(body string) api.Kind {
-	var e api.ErrorBody
-	if json.Unmarshal([]byte(body), &e) != nil || e.Error == nil {
-		return ""
-	}
-	return e.Error.Kind
 }
 
 // step is a request and its expected response.
@@ -191,8 +95,8 @@ type step struct {
 func (w *fixture) run(t *testing.T, steps []step) {
 	t.Helper()
 	for _, s := range steps {
-		status, body, _ := w.do(t, s.method, s.path, s.body)
-		if status != s.status || cmp.Or(string(kind(body)), body) != s.want {
+		status, body, _ := w.Do(t, s.method, s.path, s.body)
+		if status != s.status || cmp.Or(string(apitest.Kind(body)), body) != s.want {
 			t.Errorf("%s %s = %d %s, want %d %s", s.method, s.path, status, body, s.status, s.want)
 		}
 	}

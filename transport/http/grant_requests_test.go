@@ -2,7 +2,6 @@ package http_test
 
 import (
 	"context"
-	"encoding/base64"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/topics/access"
@@ -37,7 +37,7 @@ func (w *fixture) withToken(t *testing.T, token, request string) string {
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	w.calls.ServeHTTP(response, r)
+	w.Handler.ServeHTTP(response, r)
 	return fmt.Sprint(response.Code, response.Header()["Www-Authenticate"], " ", strings.ReplaceAll(response.Body.String(), `\"`, "'"))
 }
 
@@ -71,8 +71,8 @@ func teamFixture(t *testing.T, change ...func(*floehttp.Config)) (_ *fixture, ev
 	w := newFixture(t, append(change, func(c *floehttp.Config) {
 		c.Events, c.Patterns, c.Denied = events, events, func(string, error) { denials.Add(1) }
 	})...)
-	east, _ := remoteCluster{}.Discover(t.Context(), "east", []string{"east:7400"})
-	w.group.must(tokenNamed("root", fsm.RoleCluster), tokenNamed("team", fsm.RoleOperate), tokenNamed("reader", fsm.RoleRead),
+	east, _ := apitest.RemoteCluster{}.Discover(t.Context(), "east", []string{"east:7400"})
+	w.group.Must(tokenNamed("root", fsm.RoleCluster), tokenNamed("team", fsm.RoleOperate), tokenNamed("reader", fsm.RoleRead),
 		grantOn("token:team", "a.>", "east/*"), fsm.CreateTopic{Name: "a.x"}, fsm.CreateTopic{Name: "secret"}, fsm.SetCluster{Cluster: east})
 	return w, events, denials
 }
@@ -123,7 +123,7 @@ func TestStreamFollowsItsGrant(t *testing.T) {
 				go func() { body <- w.withToken(t, "team", "GET "+path) }()
 				then := func(op fsm.Op, received ...*api.Received) {
 					virtual.Wait()
-					w.group.must(op)
+					w.group.Must(op)
 					for _, r := range received {
 						events.lines <- api.Event{Received: r}
 					}
@@ -165,7 +165,7 @@ func TestAccessCheckGivesTheAuthorizersAnswer(t *testing.T) {
 	}
 	seen = append(seen, certs.Holder{Principal: "cert:fenced", Role: fsm.RoleCluster}, certs.Holder{Principal: "cert:old", Role: fsm.RoleCluster})
 	w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.Principals = seen })
-	w.group.must(grantOn("cluster:west", "a"), grantOn("10.0.0.0/8", "a"), grantOn("cert:new", "a"), grantOn("token:reader", "north/>"),
+	w.group.Must(grantOn("cluster:west", "a"), grantOn("10.0.0.0/8", "a"), grantOn("cert:new", "a"), grantOn("token:reader", "north/>"),
 		fsm.CreateTopic{Name: "east/local"})
 	check := func(w *fixture, question, allowed, reason string) {
 		t.Helper()
@@ -201,13 +201,13 @@ func TestAccessCheckGivesTheAuthorizersAnswer(t *testing.T) {
 	} {
 		check(w, row[0], row[1], row[2])
 	}
-	w.group.must(fsm.SetAccessDefault{Deny: true})
+	w.group.Must(fsm.SetAccessDefault{Deny: true})
 	check(w, "anonymous publish a", "false", "anonymous has no grant, and the access default is deny")
 	check(newFixture(t), "anonymous publish a", "true", "no grant limits anonymous")
 }
 
 // announcing is the cluster east, with links to the first three topics, and a cluster that sends without TLS.
-type announcing struct{ remoteCluster }
+type announcing struct{ apitest.RemoteCluster }
 
 func (announcing) Announce(context.Context) {}
 
@@ -243,7 +243,7 @@ func TestHandlersApplyTheGrant(t *testing.T) {
 		c.Group, c.Clusters, c.Clients = pipelined{c.Group}, announcing{}, everyTopicCounted{}
 	})
 	start := w.group.View().Index
-	w.group.must(fsm.CreateTopic{Name: "seen"}, fsm.Link{From: "seen", To: "a.x"}, fsm.Link{From: "a.x", To: "secret"},
+	w.group.Must(fsm.CreateTopic{Name: "seen"}, fsm.Link{From: "seen", To: "a.x"}, fsm.Link{From: "a.x", To: "secret"},
 		grantOn("anonymous"), grantOn("10.0.0.0/8", "secret"), grantOn("cluster:east", "a.x"),
 		fsm.SetGrant{Grant: access.Grant{Who: "token:team", Manage: []string{"a.>"}, Subscribe: []string{"seen", "east/*"}}})
 	for _, row := range [][4]string{ // the token, the request, and texts that the response has and lacks
@@ -276,9 +276,9 @@ func TestHandlersApplyTheGrant(t *testing.T) {
 func TestRevokingACertificateCoversUnrecordedSubscriptions(t *testing.T) {
 	admin := certs.Holder{Principal: "cert:admin", Role: fsm.RoleCluster, Credential: topics.Credential{Ends: time.Now().Unix() + 3600}}
 	w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.Principals = seenPrincipals{admin} })
-	w.group.must(fsm.SetMember{Member: fsm.Member{ID: "n2"}})
+	w.group.Must(fsm.SetMember{Member: fsm.Member{ID: "n2"}})
 	for _, owner := range []string{"", "cert:old", "cert:admin"} {
-		w.group.must(fsm.Subscribe{Topic: "a.x", Subscription: topics.Subscription{Identity: topics.Identity{Name: "of " + owner}, Owner: owner}})
+		w.group.Must(fsm.Subscribe{Topic: "a.x", Subscription: topics.Subscription{Identity: topics.Identity{Name: "of " + owner}, Owner: owner}})
 	}
 	if got := w.withToken(t, "root", "GET /v1/access/policy"); strings.Count(got, "has 1 Ice subscription that would outlast") != 2 {
 		t.Errorf("the policy lacks its warnings: %s", got)
@@ -290,21 +290,6 @@ func TestRevokingACertificateCoversUnrecordedSubscriptions(t *testing.T) {
 	}
 	if left := w.group.View().Graph.Topic("a.x").Subscriptions; len(left) != 2 {
 		t.Errorf("subscriptions = %+v", left)
-	}
-}
-
-func TestUndoneLinkIsLookedUpOnlyForAnotherClusterUnderAGrant(t *testing.T) {
-	w, _, _ := teamFixture(t)
-	w.group.must(grantOn("token:team", ">"))
-	gone, _ := remoteCluster{}.Topic(t.Context(), "east", "x")
-	gone.Identity.Name = "topic.missing"
-	external := &topics.Remote{Identity: topics.Identity{Name: "topic.x", Category: "Other"}, Proxy: []byte("p")}
-	for link, token := range map[fsm.Link]string{{From: "a.x", Remote: &gone}: "root", {From: "a.x", Remote: external}: "team", {From: "a.x", To: "secret"}: "team"} {
-		b, _ := fsm.Command{Op: link}.Encode()
-		undo := files("u", "floe-undo 1 "+w.group.View().ClusterID+"\n"+base64.StdEncoding.EncodeToString(b)+"\nend\n")
-		if got := w.send(t, "POST", "/v1/apply/files", undo, "Authorization", "Bearer "+token).Body.String(); kind(got) != "" {
-			t.Errorf("%+v: %s", link, got)
-		}
 	}
 }
 

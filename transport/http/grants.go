@@ -13,6 +13,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/certs"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/apply"
 	"floe/transport/http/internal/plan"
 )
 
@@ -134,7 +135,7 @@ func grantDiff(t plan.Transition, who string) (removed, added []string) {
 	linesIn := func(v *fsm.View) []string {
 		for _, g := range v.Grants.Grants() {
 			if g.Who == who {
-				return []string{grantLine(g)}
+				return []string{apply.GrantLine(g)}
 			}
 		}
 		return nil

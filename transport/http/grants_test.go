@@ -5,14 +5,15 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 )
 
 // The leader may run a release that would drop the grant from the command.
 func TestGrantsAreNotProposedBeforeVersion5(t *testing.T) {
-	g := emptyGroup()
-	g.must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version4})
+	g := apitest.EmptyGroup()
+	g.Must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version4})
 	g.Intercept(func(op fsm.Op) error {
 		t.Errorf("proposed %+v", op)
 		return nil

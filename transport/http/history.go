@@ -8,8 +8,10 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
-	"floe/topics"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/apply"
+	"floe/transport/http/internal/diff"
+	"floe/transport/http/internal/linktarget"
 )
 
 const defaultHistoryLimit = 100
@@ -122,7 +124,7 @@ func graphChanges(v *fsm.View, c *fsm.Change) []api.Change {
 }
 
 func linkChange(v *fsm.View, l *fsm.LinkChange) api.Change {
-	out := api.Change{From: l.From, To: targetName(v, l.To, l.Target().Remote)}
+	out := api.Change{From: l.From, To: linktarget.Name(v, l.To, l.Target().Remote)}
 	switch {
 	case l.Was == nil:
 		out.Op, out.Cost = "link", l.Is.Cost
@@ -132,15 +134,6 @@ func linkChange(v *fsm.View, l *fsm.LinkChange) api.Change {
 		out.Op, out.Cost, out.Was = "cost", l.Is.Cost, l.Was.Cost
 	}
 	return out
-}
-
-// targetName returns the display name of a link's target: remote if it is set, otherwise the local topic to.
-func targetName(v *fsm.View, to string, remote *topics.Remote) string {
-	if remote == nil {
-		return to
-	}
-	name, _ := LinkName(v, topics.Link{Remote: remote})
-	return name
 }
 
 // revert restores the graph and the routes to their state at an earlier index. With Check it only reports the changes.
@@ -178,16 +171,16 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Re
 		return out, nil
 	}
 	batch.Ops[0] = fsm.Revert{To: req.To, Seen: all.History.Last()} // the state machine sees the complete history
-	tried, err := simulate(all, batch.Ops)
+	tried, err := apply.Simulate(all, batch.Ops)
 	if err != nil {
 		return api.Reverted{}, err
 	}
-	harm := s.planner.harm(ctx, all, tried.after, "")
+	harm := s.planner.harm(ctx, all, tried.After(), "")
 	out.Losses, out.Warnings = harm.Losses, harm.Warnings
 	if req.Check {
 		return out, nil
 	}
-	if err := tried.offerUndo(r, permissionsIn(ctx)); err != nil {
+	if err := tried.OfferUndo(r.Header.Get(undoHeader), permissionsIn(ctx)); err != nil {
 		return api.Reverted{}, err
 	}
 	result, err := s.replica.propose(ctx, r, batch)
@@ -206,7 +199,7 @@ func beforeHistory(v *fsm.View, index uint64) bool {
 
 // describeRevert lists the changes that a revert batch would make.
 func describeRevert(v *fsm.View, batch fsm.Batch) api.Reverted {
-	out := api.Reverted{Graph: requestedSteps(v, batch), Removed: []string{}, Added: []string{}}
+	out := api.Reverted{Graph: diff.Steps(v, batch), Removed: []string{}, Added: []string{}}
 	for _, op := range batch.Ops {
 		if o, ok := op.(fsm.ChangeRoutes); ok {
 			out.Removed, out.Added = routeDiff(v.Routes.Loaded, o)
@@ -221,5 +214,5 @@ func routeDiff(was routing.State, o fsm.ChangeRoutes) (removed, added []string) 
 	if err != nil {
 		return []string{}, []string{} // the state machine will reject the batch
 	}
-	return diffRecords(was, next, changes), diffRecords(next, was, changes)
+	return diff.Records(was, next, changes), diff.Records(next, was, changes)
 }

@@ -14,6 +14,7 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
@@ -23,20 +24,9 @@ import (
 	"floe/transport/http/client"
 )
 
-// mustCall sends a request that must succeed, and decodes the response.
-func mustCall[T any](t *testing.T, w *fixture, method, path string, body any) T {
-	t.Helper()
-	var out T
-	status, text, _ := w.do(t, method, path, body)
-	if status != 200 || json.Unmarshal([]byte(text), &out) != nil {
-		t.Fatalf("%s %s: got %d %s", method, path, status, text)
-	}
-	return out
-}
-
 func loadRoutes(t *testing.T, w *fixture, text string) {
 	t.Helper()
-	if status, body, _ := w.do(t, "POST", "/v1/routes", text); status != 200 {
+	if status, body, _ := w.Do(t, "POST", "/v1/routes", text); status != 200 {
 		t.Fatalf("got %d %s", status, body)
 	}
 }
@@ -47,7 +37,7 @@ func TestHistoryNamesRoutesAndMEIDs(t *testing.T) {
 	loadRoutes(t, w, "meid_map|start\nmme_ar|o:2|m2\nmme_del|m1\nmeid_map|end|2\n")
 	loadRoutes(t, w, "newrt|start\nmse|1|-1|x:1\nmse|2|7|x:1\nmse|3|-1|x:1\nmse|4|-1|x:1\nnewrt|end|4\n")
 	got := []string{}
-	for _, r := range mustCall[api.History](t, w, "GET", "/v1/history", nil).Changes {
+	for _, r := range apitest.MustCall[api.History](t, w.Client, "GET", "/v1/history", nil).Changes {
 		got = append(got, r.Text)
 	}
 	want := []string{
@@ -62,17 +52,17 @@ func TestHistoryNamesRoutesAndMEIDs(t *testing.T) {
 func TestHistoryListsAndFiltersChanges(t *testing.T) {
 	w := newFixture(t)
 	for _, name := range []string{"A", "B", "C D"} {
-		w.do(t, "POST", "/v1/topics", api.NewTopic{Name: name})
+		w.Do(t, "POST", "/v1/topics", api.NewTopic{Name: name})
 	}
-	w.do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "B", Cost: 5})
-	w.do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "B", Cost: 3, Replace: true})
-	w.do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "7/1", Messages: true})
+	w.Do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "B", Cost: 5})
+	w.Do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "B", Cost: 3, Replace: true})
+	w.Do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "7/1", Messages: true})
 	loadRoutes(t, w, "newrt|start\nmse|100|-1|x:1\nnewrt|end|1\nmeid_map|start\nmme_ar|o:1|m1\nmeid_map|end|1\n")
-	w.do(t, "DELETE", "/v1/topics?name=A", nil)
-	w.group.must(fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 1}})
+	w.Do(t, "DELETE", "/v1/topics?name=A", nil)
+	w.group.Must(fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 1}})
 
 	got := []string{}
-	all := mustCall[api.History](t, w, "GET", "/v1/history", nil)
+	all := apitest.MustCall[api.History](t, w.Client, "GET", "/v1/history", nil)
 	for _, r := range all.Changes {
 		got = append(got, fmt.Sprintf("%d %s: %s", r.Index, r.Op, r.Text))
 	}
@@ -89,12 +79,12 @@ func TestHistoryListsAndFiltersChanges(t *testing.T) {
 		t.Errorf("removed %v, added (-got +want):\n%s", routes.Removed, diff)
 	}
 	for path, want := range map[string]int{"?topic=B": 4, "?topic=C+D": 1, "?limit=2": 2, "?all=true": 10, "?topic=none": 0, "?topic=B&limit=1&stale=1": 1} {
-		if got := mustCall[api.History](t, w, "GET", "/v1/history"+path, nil); len(got.Changes) != want {
+		if got := apitest.MustCall[api.History](t, w.Client, "GET", "/v1/history"+path, nil); len(got.Changes) != want {
 			t.Errorf("%s: got %d changes, want %d", path, len(got.Changes), want)
 		}
 	}
 	for _, bad := range []string{"?limit=0", "?limit=x", "?all=maybe"} {
-		if status, body, _ := w.do(t, "GET", "/v1/history"+bad, nil); status != 400 {
+		if status, body, _ := w.Do(t, "GET", "/v1/history"+bad, nil); status != 400 {
 			t.Errorf("%s: got %d %s", bad, status, body)
 		}
 	}
@@ -102,13 +92,13 @@ func TestHistoryListsAndFiltersChanges(t *testing.T) {
 
 func TestRevertRestoresGraphAndRoutes(t *testing.T) {
 	w := newFixture(t)
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B", Cost: 5})
+	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B", Cost: 5})
 	loadRoutes(t, w, "newrt|start\nmse|100|-1|x:1\nnewrt|end|1\n")
 	good := w.group.View().Index
-	w.group.must(fsm.DestroyTopic{Name: "B"}, fsm.CreateTopic{Name: "C"}, fsm.Link{From: "A", To: "C"})
+	w.group.Must(fsm.DestroyTopic{Name: "B"}, fsm.CreateTopic{Name: "C"}, fsm.Link{From: "A", To: "C"})
 	loadRoutes(t, w, "newrt|start\nmse|100|-1|y:1\nnewrt|end|1\n")
 
-	diff := mustCall[api.Reverted](t, w, "POST", "/v1/revert", api.Revert{To: good, Check: true})
+	diff := apitest.MustCall[api.Reverted](t, w.Client, "POST", "/v1/revert", api.Revert{To: good, Check: true})
 	want := api.Reverted{To: good, Seen: w.group.View().Index, Index: w.group.View().Index, Graph: []api.Change{
 		{Op: "unlink", From: "A", To: "C"}, {Op: "create", From: "B"}, {Op: "destroy", From: "C"}, {Op: "link", From: "A", To: "B", Cost: 5},
 	}, Removed: []string{"mse|100|-1|y:1"}, Added: []string{"mse|100|-1|x:1"}}
@@ -118,26 +108,26 @@ func TestRevertRestoresGraphAndRoutes(t *testing.T) {
 	if w.group.View().Graph.Topic("C") == nil {
 		t.Error("the dry run destroyed topic C")
 	}
-	w.group.must(fsm.CreateTopic{Name: "D"})
-	if status, body, _ := w.do(t, "POST", "/v1/revert", api.Revert{To: good, Seen: diff.Seen}); kind(body) != api.Changed {
+	w.group.Must(fsm.CreateTopic{Name: "D"})
+	if status, body, _ := w.Do(t, "POST", "/v1/revert", api.Revert{To: good, Seen: diff.Seen}); apitest.Kind(body) != api.Changed {
 		t.Errorf("revert with outdated Seen = %d %s, want changed_meanwhile", status, body)
 	}
-	w.group.interleave(fsm.CreateTopic{Name: "E"})
-	if status, body, _ := w.do(t, "POST", "/v1/revert", api.Revert{To: good}); kind(body) != api.Changed {
+	w.group.Interleave(fsm.CreateTopic{Name: "E"})
+	if status, body, _ := w.Do(t, "POST", "/v1/revert", api.Revert{To: good}); apitest.Kind(body) != api.Changed {
 		t.Errorf("revert during a concurrent change = %d %s, want changed_meanwhile", status, body)
 	}
-	done := mustCall[api.Reverted](t, w, "POST", "/v1/revert", api.Revert{To: good})
+	done := apitest.MustCall[api.Reverted](t, w.Client, "POST", "/v1/revert", api.Revert{To: good})
 	v := w.group.View()
 	if !done.Applied || v.Graph.Len() != 2 || v.Graph.Topic("B") == nil || len(v.Graph.Topic("A").Links) != 1 {
 		t.Errorf("got %+v and %d topics", done, v.Graph.Len())
 	}
-	if _, body, _ := w.do(t, "GET", "/v1/routes", nil); !strings.Contains(body, "mse|100|-1|x:1") {
+	if _, body, _ := w.Do(t, "GET", "/v1/routes", nil); !strings.Contains(body, "mse|100|-1|x:1") {
 		t.Errorf("the routes are %s", body)
 	}
-	if status, body, _ := w.do(t, "POST", "/v1/revert", api.Revert{To: 9999}); kind(body) != api.BadRequest {
+	if status, body, _ := w.Do(t, "POST", "/v1/revert", api.Revert{To: 9999}); apitest.Kind(body) != api.BadRequest {
 		t.Errorf("revert to a future index = %d %s, want bad_request", status, body)
 	}
-	if status, body, _ := w.do(t, "POST", "/v1/revert", `{}`); kind(body) != api.BadRequest {
+	if status, body, _ := w.Do(t, "POST", "/v1/revert", `{}`); apitest.Kind(body) != api.BadRequest {
 		t.Errorf("revert without an index = %d %s, want bad_request", status, body)
 	}
 }
@@ -145,7 +135,7 @@ func TestRevertRestoresGraphAndRoutes(t *testing.T) {
 // serveTCP serves w on a real listener and returns its address.
 func serveTCP(t *testing.T, w *fixture) (address string) {
 	t.Helper()
-	s := httptest.NewServer(w.calls)
+	s := httptest.NewServer(w.Handler)
 	t.Cleanup(func() {
 		if err := w.server.Shutdown(context.Background()); err != nil { // closes the streams
 			t.Error(err)
@@ -184,14 +174,14 @@ func TestWatchSendsPastAndLiveChanges(t *testing.T) {
 	w := newFixture(t)
 	c := client.New(client.Config{Addresses: []string{serveTCP(t, w)}, Timeout: time.Minute})
 	t.Cleanup(c.Close)
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
+	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
 	from := uint64(1)
 	watch := c.Watch(longContext(t), &from)
 	t.Cleanup(watch.Close)
 	if got := indexes(t, watch, 2); !cmp.Equal(got, []uint64{2, 3}) {
 		t.Errorf("indexes of past changes = %v, want [2 3]", got)
 	}
-	w.group.must(fsm.Barrier{}, fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "C"}, fsm.Link{From: "A", To: "C"}}})
+	w.group.Must(fsm.Barrier{}, fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "C"}, fsm.Link{From: "A", To: "C"}}})
 	ev, err := watch.Next()
 	for err == nil && ev.Change == nil {
 		ev, err = watch.Next()
@@ -204,7 +194,7 @@ func TestWatchSendsPastAndLiveChanges(t *testing.T) {
 // watchProgress opens a watch in virtual time, and returns a function that waits for its next progress event.
 func watchProgress(t *testing.T, w *fixture) (next func() api.Progress) {
 	t.Helper()
-	resp, err := memnet.HTTPClient(t).Get(memnet.ServeHTTP(t, w.calls).URL + "/v1/watch")
+	resp, err := memnet.HTTPClient(t).Get(memnet.ServeHTTP(t, w.Handler).URL + "/v1/watch")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -233,7 +223,7 @@ func TestIdleWatchReportsItsIndex(t *testing.T) {
 		w := newFixture(t)
 		next := watchProgress(t, w)
 		virtual.Wait()
-		w.group.must(fsm.Barrier{})
+		w.group.Must(fsm.Barrier{})
 		start := time.Now()
 		p := next()
 		for p.Index < w.group.View().Index {
@@ -259,7 +249,7 @@ func TestWatchReportsProgressDuringNoOpEntries(t *testing.T) {
 				case <-stop:
 					return
 				case <-time.After(100 * time.Millisecond):
-					w.group.must(fsm.Barrier{})
+					w.group.Must(fsm.Barrier{})
 				}
 			}
 		}()
@@ -281,7 +271,7 @@ func TestWatchReportsGapWhenHistoryIsTrimmed(t *testing.T) {
 	c := client.New(client.Config{Addresses: []string{serveTCP(t, w)}, Timeout: time.Minute})
 	t.Cleanup(c.Close)
 	for i := range fsm.MaxChanges + 5 {
-		w.group.must(fsm.SetRelay{On: i%2 == 0})
+		w.group.Must(fsm.SetRelay{On: i%2 == 0})
 	}
 	from := uint64(1)
 	watch := c.Watch(longContext(t), &from)
@@ -298,7 +288,7 @@ func TestWatchReportsGapWhenHistoryIsTrimmed(t *testing.T) {
 			break
 		}
 	}
-	w.group.must(fsm.CreateTopic{Name: "A"})
+	w.group.Must(fsm.CreateTopic{Name: "A"})
 	if got := indexes(t, watch, 1); got[0] != w.group.View().Index {
 		t.Errorf("change after the gap = %v, want the latest index", got)
 	}
@@ -319,7 +309,7 @@ func TestStaleWatchNeedsNoQuorum(t *testing.T) {
 func TestWatchRejectsInvalidStartIndex(t *testing.T) {
 	w := newFixture(t)
 	for _, path := range []string{"/v1/watch?from=x", "/v1/watch?from=", "/v1/watch?from=99"} {
-		if status, body, _ := w.do(t, "GET", path, nil); status != 400 || kind(body) != api.BadRequest {
+		if status, body, _ := w.Do(t, "GET", path, nil); status != 400 || apitest.Kind(body) != api.BadRequest {
 			t.Errorf("%s: got %d %s", path, status, body)
 		}
 	}
@@ -328,13 +318,13 @@ func TestWatchRejectsInvalidStartIndex(t *testing.T) {
 func TestWatchUsesServerSentEventFormat(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		w := newFixture(t)
-		w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
+		w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
 		ctx, cancel := context.WithCancel(longContext(t))
 		r := httptest.NewRequestWithContext(ctx, "GET", "/v1/watch?from=1", nil)
 		r.Header.Set("Last-Event-ID", "2") // overrides the from parameter, as when a browser reconnects
 		recorder := httptest.NewRecorder()
 		time.AfterFunc(3*time.Second, cancel) // both events are written immediately
-		w.calls.ServeHTTP(recorder, r)
+		w.Handler.ServeHTTP(recorder, r)
 		lines := []string{}
 		for s := bufio.NewScanner(recorder.Body); s.Scan(); {
 			lines = append(lines, s.Text())
@@ -366,12 +356,12 @@ func (f lossyFigures) Stats() delivery.Stats {
 
 func TestTraceTopicExplainsLinksAndReceivers(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.Natives, c.Figures = natives{}, lossyFigures{1} })
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "C"},
+	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "C"},
 		fsm.Link{From: "A", To: "B", Cost: 5}, fsm.Link{From: "A", To: "C", Cost: 3},
 		fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}},
 		fsm.Link{From: "B", To: "C"},
 		fsm.Subscribe{Topic: "B", Subscription: topics.Subscription{Identity: topics.Identity{Name: "t"}}})
-	got := mustCall[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=A&context=cost=5", nil)
+	got := apitest.MustCall[api.TopicTrace](t, w.Client, "GET", "/v1/trace/topic?topic=A&context=cost=5", nil)
 	want := []string{
 		"event cost 5",
 		"A -> subscriber s: would be queued (retrying: connection refused); 1 queued ahead of it; 3 dropped so far: queue_full",
@@ -390,7 +380,7 @@ func TestTraceTopicExplainsLinksAndReceivers(t *testing.T) {
 	if diff := cmp.Diff(got.Links, []api.TraceLink{{To: "B", Cost: 5, Passes: true}, {To: "C", Cost: 3}}); diff != "" || len(got.Receivers) != 2 || len(got.Native) != 4 {
 		t.Errorf("links (-got +want):\n%s%d receivers, %d native", diff, len(got.Receivers), len(got.Native))
 	}
-	if got := mustCall[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=A&context=cost=7x", nil); got.Cost != 7 || !strings.Contains(got.Why[0], `"7x"`) {
+	if got := apitest.MustCall[api.TopicTrace](t, w.Client, "GET", "/v1/trace/topic?topic=A&context=cost=7x", nil); got.Cost != 7 || !strings.Contains(got.Why[0], `"7x"`) {
 		t.Errorf("trace with cost \"7x\" = %+v, want cost 7 and a note", got.Why)
 	}
 	listen := []string{
@@ -401,11 +391,11 @@ func TestTraceTopicExplainsLinksAndReceivers(t *testing.T) {
 		"A -> C: forwarded, event cost 0 <= link cost 3",
 		"B -> C: forwarded, link cost 0 carries every event",
 	}
-	if diff := cmp.Diff(mustCall[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=C", nil).Why, listen); diff != "" {
+	if diff := cmp.Diff(apitest.MustCall[api.TopicTrace](t, w.Client, "GET", "/v1/trace/topic?topic=C", nil).Why, listen); diff != "" {
 		t.Errorf("a topic without Ice subscribers (-got +want):\n%s", diff)
 	}
 	for path, want := range map[string]int{"topic=none": 404, "topic=A&cost=x": 400, "topic=A&context=x": 400, "": 400} {
-		if status, body, _ := w.do(t, "GET", "/v1/trace/topic?"+path, nil); status != want {
+		if status, body, _ := w.Do(t, "GET", "/v1/trace/topic?"+path, nil); status != want {
 			t.Errorf("%s: got %d %s", path, status, body)
 		}
 	}
@@ -427,7 +417,7 @@ func TestTopSumsCountersOfAllNodes(t *testing.T) {
 				Routes:    []api.RouteTraffic{{MType: 7, SubID: 2, Messages: 1}, {MType: 7, SubID: -1, Messages: 4}, {MType: 6, SubID: 5, Messages: 9}}},
 		}
 	})
-	got := mustCall[api.Top](t, w, "GET", "/v1/top", nil)
+	got := apitest.MustCall[api.Top](t, w.Client, "GET", "/v1/top", nil)
 	want := api.Top{Published: 7, Node: "n1", Nodes: []string{"n1", "n2"}, Missing: []string{"n3"}, Events: api.Counts{Offered: 5, Dropped: 1},
 		Topics:    []api.TopicTraffic{{Name: "0"}, {Name: "A", Published: 7, Links: []api.LinkTraffic{{To: "B", Forwarded: 3}, {To: "C", Forwarded: 9}}}},
 		Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: api.Counts{Delivered: 5}, Dead: true}},
@@ -439,9 +429,9 @@ func TestTopSumsCountersOfAllNodes(t *testing.T) {
 
 func TestTraceTopicFollowsTheStrictCostRule(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.StrictCost = true })
-	w.group.must(fsm.CreateTopic{Name: "A"})
+	w.group.Must(fsm.CreateTopic{Name: "A"})
 	for text, want := range map[string]int32{"7": 7, "%207": 7, "7x": 0, "4294967301": 0} {
-		if got := mustCall[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=A&context=cost="+text, nil); got.Cost != want {
+		if got := apitest.MustCall[api.TopicTrace](t, w.Client, "GET", "/v1/trace/topic?topic=A&context=cost="+text, nil); got.Cost != want {
 			t.Errorf("%s costs %d, want %d", text, got.Cost, want)
 		}
 	}

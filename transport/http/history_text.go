@@ -8,6 +8,7 @@ import (
 
 	"floe/fsm"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/diff"
 	"floe/transport/http/script"
 )
 
@@ -27,7 +28,7 @@ func Describe(v *fsm.View, op fsm.Op, index uint64) string {
 	if o, ok := op.(fsm.ChangeRoutes); ok {
 		addRequestedRoutes(c, o)
 	}
-	return changeText(c, requestedSteps(v, op)) + note
+	return changeText(c, diff.Steps(v, op)) + note
 }
 
 // addRequestedRoutes lists the routes and MEIDs that an op names as if all had changed.

@@ -5,6 +5,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/apitest"
 	"floe/topics"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
@@ -35,15 +36,15 @@ func TestDescribeMatchesHistoryText(t *testing.T) {
 		{fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "2"}}, `add cluster "east"`},
 	} {
 		requested := floehttp.Describe(w.group.View(), c.op, 0)
-		w.group.must(c.op)
+		w.group.Must(c.op)
 		applied := floehttp.Describe(w.group.View(), c.op, w.group.View().Index)
-		h := mustCall[api.History](t, w, "GET", "/v1/history?limit=1", nil)
+		h := apitest.MustCall[api.History](t, w.Client, "GET", "/v1/history?limit=1", nil)
 		if requested != c.want || applied != c.want || h.Changes[0].Text != c.want {
 			t.Errorf("requested %q, applied %q, history %q; want %q", requested, applied, h.Changes[0].Text, c.want)
 		}
 	}
 	idle := fsm.Unsubscribe{Topic: "A", Identity: id}
-	w.group.must(idle, fsm.CreateTopic{Name: "later"})
+	w.group.Must(idle, fsm.CreateTopic{Name: "later"})
 	for index, want := range map[uint64]string{
 		w.group.View().Index - 1: "unsubscribe c/s from A (no effect)",
 		w.group.View().Index + 1: "unsubscribe c/s from A", // the local replica is behind
@@ -55,12 +56,12 @@ func TestDescribeMatchesHistoryText(t *testing.T) {
 }
 
 func TestDestroyIsNamedDespiteManyLinks(t *testing.T) {
-	g := newGroup()
+	g := apitest.NewGroup()
 	for _, name := range []string{"A", "B", "C"} {
-		g.must(fsm.CreateTopic{Name: name}, fsm.Link{From: "A", To: name})
+		g.Must(fsm.CreateTopic{Name: name}, fsm.Link{From: "A", To: name})
 	}
 	op := fsm.DestroyTopic{Name: "A"}
-	g.must(op)
+	g.Must(op)
 	if got, want := floehttp.Describe(g.View(), op, g.View().Index), "destroy A, unlink A from A, cost 0, unlink A from B, cost 0, and 1 more"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

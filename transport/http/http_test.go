@@ -13,6 +13,7 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/leftover"
 	"floe/topics"
 	floehttp "floe/transport/http"
@@ -122,15 +123,15 @@ func TestGraphAndMembershipEndpoints(t *testing.T) {
 
 func TestSubscribersAreListedAndRemoved(t *testing.T) {
 	w := newFixture(t)
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B"},
+	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B"},
 		fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{
 			Identity: topics.Identity{Name: "s/1", Category: "cat"}, QoS: []topics.Setting{{Key: "retryCount", Value: "2"}}}})
-	status, body, _ := w.do(t, "GET", "/v1/subscribers?topic=A", nil)
+	status, body, _ := w.Do(t, "GET", "/v1/subscribers?topic=A", nil)
 	want := `[{"topic":"A","identity":"cat/s\\/1","link":false,"qos":{"retryCount":"2"},"serial":4},{"topic":"A","identity":"IceStorm/topic.B","link":true,"serial":3}]`
 	if status != 200 || body != want {
 		t.Errorf("got %d %s, want %s", status, body, want)
 	}
-	if status, body, _ = w.do(t, "DELETE", `/v1/subscribers?topic=A&identity=cat/s%5C/1`, nil); status != 200 {
+	if status, body, _ = w.Do(t, "DELETE", `/v1/subscribers?topic=A&identity=cat/s%5C/1`, nil); status != 200 {
 		t.Errorf("got %d %s", status, body)
 	}
 }
@@ -138,20 +139,20 @@ func TestSubscribersAreListedAndRemoved(t *testing.T) {
 // Without quorum, reads fail unless they are stale. Stale responses report the replica's age.
 func TestOnlyStaleReadsWorkWithoutQuorum(t *testing.T) {
 	w := newFixture(t)
-	w.group.must(fsm.CreateTopic{Name: "A"})
+	w.group.Must(fsm.CreateTopic{Name: "A"})
 	w.group.Fail(&cluster.NoQuorum{Voters: 3, Reachable: 1})
 	for _, path := range []string{"/v1/topics", "/v1/links", "/v1/subscribers", "/v1/graph", "/v1/clusters"} {
-		status, body, _ := w.do(t, "GET", path, nil)
-		if status != 503 || kind(body) != api.NoQuorum || !strings.Contains(body, "1 of 3 voters reachable") {
+		status, body, _ := w.Do(t, "GET", path, nil)
+		if status != 503 || apitest.Kind(body) != api.NoQuorum || !strings.Contains(body, "1 of 3 voters reachable") {
 			t.Errorf("%s: got %d %s, want 503 no_quorum", path, status, body)
 		}
-		status, _, header := w.do(t, "GET", path+"?stale=1", nil)
+		status, _, header := w.Do(t, "GET", path+"?stale=1", nil)
 		if status != 200 || header.Get("Floe-Node") != "n1" || header.Get("Floe-Index") != "2" || header.Get("Floe-Age") != "1.500" {
 			t.Errorf("%s, stale: got %d %v", path, status, header)
 		}
 	}
 	for _, path := range []string{"/v1/status", "/v1/members"} {
-		if status, body, _ := w.do(t, "GET", path, nil); status != 200 {
+		if status, body, _ := w.Do(t, "GET", path, nil); status != 200 {
 			t.Errorf("%s without a leader: got %d %s", path, status, body)
 		}
 	}
@@ -159,14 +160,14 @@ func TestOnlyStaleReadsWorkWithoutQuorum(t *testing.T) {
 
 func TestProbesReportLivenessAndReadiness(t *testing.T) {
 	w := newFixture(t)
-	if status, body, _ := w.do(t, "GET", "/readyz", nil); status != 200 || body != "ready" {
+	if status, body, _ := w.Do(t, "GET", "/readyz", nil); status != 200 || body != "ready" {
 		t.Errorf("got %d %s", status, body)
 	}
 	w.nodes.ready = errors.New("no leader")
-	if status, body, _ := w.do(t, "GET", "/readyz", nil); status != 503 || body != "no leader" {
+	if status, body, _ := w.Do(t, "GET", "/readyz", nil); status != 503 || body != "no leader" {
 		t.Errorf("got %d %s", status, body)
 	}
-	if status, body, _ := w.do(t, "GET", "/healthz", nil); status != 200 || body != "ok" {
+	if status, body, _ := w.Do(t, "GET", "/healthz", nil); status != 200 || body != "ok" {
 		t.Errorf("got %d %s", status, body)
 	}
 }
@@ -177,7 +178,7 @@ func TestCrossOriginRequestIsRejected(t *testing.T) {
 	req.Header.Set("Origin", "http://evil.example")
 	req.Header.Set("Sec-Fetch-Site", "cross-site")
 	recorder := httptest.NewRecorder()
-	w.calls.ServeHTTP(recorder, req)
+	w.Handler.ServeHTTP(recorder, req)
 	if recorder.Code != 403 || w.group.View().Graph.Len() != 0 {
 		t.Errorf("got %d, want 403 and no topic", recorder.Code)
 	}
@@ -213,13 +214,13 @@ func (e *events) Subscribe(_ context.Context, names []string) (floehttp.Stream, 
 func TestEventsArePublishedAndStreamed(t *testing.T) {
 	fake := &events{}
 	w := newFixture(t, func(c *floehttp.Config) { c.Events = fake })
-	if status, body, _ := w.do(t, "POST", "/v1/events", api.Publish{Topic: "A", Data: []byte{0, 255}}); status != 200 || len(fake.published) != 1 || string(fake.published[0].Data) != "\x00\xff" {
+	if status, body, _ := w.Do(t, "POST", "/v1/events", api.Publish{Topic: "A", Data: []byte{0, 255}}); status != 200 || len(fake.published) != 1 || string(fake.published[0].Data) != "\x00\xff" {
 		t.Errorf("got %d %s, %v", status, body, fake.published)
 	}
-	if status, body, _ := w.do(t, "GET", "/v1/events?topic=zz", nil); status != 404 || kind(body) != api.NoSuchTopic {
+	if status, body, _ := w.Do(t, "GET", "/v1/events?topic=zz", nil); status != 404 || apitest.Kind(body) != api.NoSuchTopic {
 		t.Errorf("got %d %s", status, body)
 	}
-	_, body, _ := w.do(t, "GET", "/v1/events?topic=A", nil)
+	_, body, _ := w.Do(t, "GET", "/v1/events?topic=A", nil)
 	want := `{"subscribed":true}
 {"missed":2}
 {"event":{"topic":"A","operation":"message","cost":0,"context":{},"data":"aGk="}}
@@ -250,8 +251,8 @@ func TestErrorsMapToKindStatusAndExitCode(t *testing.T) {
 	for _, tt := range tests {
 		w := newFixture(t)
 		w.group.Fail(tt.err)
-		status, body, _ := w.do(t, "POST", "/v1/topics", api.NewTopic{Name: "A"})
-		if got := kind(body); got != tt.kind || status != tt.status || got.Exit() != tt.exit {
+		status, body, _ := w.Do(t, "POST", "/v1/topics", api.NewTopic{Name: "A"})
+		if got := apitest.Kind(body); got != tt.kind || status != tt.status || got.Exit() != tt.exit {
 			t.Errorf("%v: got %s (%d, exit %d), want %s (%d, exit %d)", tt.err, got, status, got.Exit(), tt.kind, tt.status, tt.exit)
 		}
 	}
@@ -259,7 +260,7 @@ func TestErrorsMapToKindStatusAndExitCode(t *testing.T) {
 
 func TestUnknownNameErrorSuggestsSimilarNames(t *testing.T) {
 	w := newFixture(t)
-	w.group.must(fsm.CreateTopic{Name: "News"}, fsm.CreateTopic{Name: "Weather"})
+	w.group.Must(fsm.CreateTopic{Name: "News"}, fsm.CreateTopic{Name: "Weather"})
 	w.nodes.fail = &cluster.Refused{Code: cluster.CodeUnknownNode, Text: "node n2 is not in the cluster"}
 	for _, c := range []struct {
 		method, path string
@@ -272,7 +273,7 @@ func TestUnknownNameErrorSuggestsSimilarNames(t *testing.T) {
 		{"POST", "/v1/remove", api.Remove{ID: "n2"}, `did you mean \"n1\"?`},
 		{"POST", "/v1/transfer", api.Transfer{ID: "node7"}, `not in the cluster"`},
 	} {
-		if _, body, _ := w.do(t, c.method, c.path, c.body); !strings.Contains(body, c.want) {
+		if _, body, _ := w.Do(t, c.method, c.path, c.body); !strings.Contains(body, c.want) {
 			t.Errorf("%s %s: got %s, want %s", c.method, c.path, body, c.want)
 		}
 	}
@@ -280,9 +281,9 @@ func TestUnknownNameErrorSuggestsSimilarNames(t *testing.T) {
 
 func TestMEIDListHonorsPrefixAndLimit(t *testing.T) {
 	w := newFixture(t)
-	w.do(t, "POST", "/v1/meids", api.SetMEIDs{Owner: "h:1", MEIDs: []string{"a1", "a2", "a3", "b1"}})
+	w.Do(t, "POST", "/v1/meids", api.SetMEIDs{Owner: "h:1", MEIDs: []string{"a1", "a2", "a3", "b1"}})
 	for query, want := range map[string]string{"prefix=a&limit=2": "a1 a2", "prefix=b": "b1", "limit=1": "a1", "prefix=c": "", "prefix=": "a1 a2 a3 b1"} {
-		all := mustCall[[]api.MEID](t, w, "GET", "/v1/meids?"+query, nil)
+		all := apitest.MustCall[[]api.MEID](t, w.Client, "GET", "/v1/meids?"+query, nil)
 		var got []string
 		for _, m := range all {
 			got = append(got, m.MEID)
@@ -291,7 +292,7 @@ func TestMEIDListHonorsPrefixAndLimit(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", query, got, want)
 		}
 	}
-	if status, _, _ := w.do(t, "GET", "/v1/meids?limit=0", nil); status != 400 {
+	if status, _, _ := w.Do(t, "GET", "/v1/meids?limit=0", nil); status != 400 {
 		t.Errorf("limit=0: got %d", status)
 	}
 }

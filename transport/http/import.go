@@ -13,6 +13,8 @@ import (
 	"floe/routing/derive"
 	"floe/topics"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/apply"
+	"floe/transport/http/internal/diff"
 	"floe/transport/ice/proto"
 )
 
@@ -29,9 +31,9 @@ type importService struct {
 
 // iceStorm adds an IceStorm's topics, links and subscribers to the graph.
 func (s *importService) iceStorm(ctx context.Context, r *http.Request, req api.ImportIceStorm) (api.Imported, error) {
-	for range applyAttempts {
+	for range apply.Attempts {
 		imported, err := s.iceStormOnce(ctx, r, &req)
-		if !isConflict(err) || imported.Index > 0 { // no retry once a part has been applied
+		if !apply.IsConflict(err) || imported.Index > 0 { // no retry once a part has been applied
 			return imported, err
 		}
 	}
@@ -55,7 +57,7 @@ func (s *importService) iceStormOnce(ctx context.Context, r *http.Request, req *
 	if err != nil {
 		return api.Imported{}, err
 	}
-	p.result.Changes, p.result.Parts = requestedSteps(v, p.ops...), len(parts)
+	p.result.Changes, p.result.Parts = diff.Steps(v, p.ops...), len(parts)
 	if req.Check {
 		p.result.Index = v.Index
 		return p.result, nil
@@ -106,7 +108,7 @@ func (s *importService) routeManager(ctx context.Context, r *http.Request, req a
 	next := facts.State()
 	imported := api.RoutesImported{
 		Facts: nonNil(found.Facts), Notes: nonNil(found.Notes),
-		Removed: diffRecords(was, next, changes), Added: diffRecords(next, was, changes),
+		Removed: diff.Records(was, next, changes), Added: diff.Records(next, was, changes),
 		Changed: facts != v.Routes.Facts, Version: v.Routes.Version, Applied: !req.Check,
 	}
 	if req.Check || !imported.Changed {
@@ -148,7 +150,7 @@ func (p *importPlan) compare(req *api.ImportIceStorm) error {
 		if p.view.Graph.ID(name) == 0 && !p.created[name] {
 			p.created[name] = true
 			if p.view.Graph.Len()+len(p.created) > topics.MaxTopics {
-				return errTooManyTopics
+				return apply.ErrTooManyTopics
 			}
 			p.ops = append(p.ops, fsm.CreateTopic{Name: name})
 		}

@@ -12,6 +12,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/needs"
 	"floe/topics"
 	floehttp "floe/transport/http"
@@ -30,10 +31,10 @@ func proxyBytes(t *testing.T, text string) []byte {
 
 func (w *fixture) importIceStorm(t *testing.T, req api.ImportIceStorm) (api.Imported, api.Kind, string) {
 	t.Helper()
-	status, body, _ := w.do(t, "POST", "/v1/import/icestorm", req)
+	status, body, _ := w.Do(t, "POST", "/v1/import/icestorm", req)
 	var out api.Imported
 	if status != 200 {
-		return out, kind(body), body
+		return out, apitest.Kind(body), body
 	}
 	if err := json.Unmarshal([]byte(body), &out); err != nil {
 		t.Fatal(err)
@@ -142,7 +143,7 @@ func TestRejectedImportChangesNothing(t *testing.T) {
 
 func TestImportReplansAfterConcurrentChange(t *testing.T) {
 	w := newFixture(t)
-	w.group.interleave(fsm.CreateTopic{Name: "a/b"})
+	w.group.Interleave(fsm.CreateTopic{Name: "a/b"})
 	if done, _, body := w.importIceStorm(t, fullImport(t)); len(done.Changes) != 7 || w.group.View().Graph.Len() != 4 {
 		t.Errorf("got %s", body)
 	}
@@ -185,7 +186,9 @@ func TestImportRouteManager(t *testing.T) {
 	}
 	w := newFixture(t, func(c *floehttp.Config) { c.OldManager = old })
 	req := api.ImportRouteManager{Texts: []string{"good"}, Check: true}
-	do := func() api.RoutesImported { return mustCall[api.RoutesImported](t, w, "POST", "/v1/import/rtmgr", req) }
+	do := func() api.RoutesImported {
+		return apitest.MustCall[api.RoutesImported](t, w.Client, "POST", "/v1/import/rtmgr", req)
+	}
 	checked := do()
 	want := []string{"mse|30000|-1|app:4560", "mme_ar|e2t:38000|gnb1"}
 	if !slices.Equal(checked.Added, want) || !checked.Changed || checked.Applied || !w.group.View().Routes.Facts.Empty() {
@@ -199,10 +202,10 @@ func TestImportRouteManager(t *testing.T) {
 		t.Errorf("again: %+v", again)
 	}
 	req.Texts = []string{"bad"}
-	if status, body, _ := w.do(t, "POST", "/v1/import/rtmgr", req); status != 400 || !strings.Contains(body, "no such file") {
+	if status, body, _ := w.Do(t, "POST", "/v1/import/rtmgr", req); status != 400 || !strings.Contains(body, "no such file") {
 		t.Errorf("bad: %d %s", status, body)
 	}
-	if status, _, _ := newFixture(t).do(t, "POST", "/v1/import/rtmgr", req); status != 400 {
+	if status, _, _ := newFixture(t).Do(t, "POST", "/v1/import/rtmgr", req); status != 400 {
 		t.Errorf("status without Config.OldManager = %d, want 400", status)
 	}
 }
@@ -211,7 +214,7 @@ func TestInterruptedImportReportsFailedPart(t *testing.T) {
 	w := newFixture(t)
 	req := largeImport(t)
 	req.Parts = true
-	w.group.failAfterNext(errors.New("the disk is full"))
+	w.group.FailAfterNext(errors.New("the disk is full"))
 	if _, kind, body := w.importIceStorm(t, req); kind == "" || !strings.Contains(body, "part 2 of 2") || len(w.group.View().Graph.Topic("A").Subscriptions) != 3 {
 		t.Errorf("got %.300s", body)
 	}
@@ -221,8 +224,8 @@ func TestInterruptedImportReportsFailedPart(t *testing.T) {
 func TestImportedSubscriptionsBelongToTheImporter(t *testing.T) {
 	for token, byAdmin := range map[string]bool{"root": true, "operator": false} {
 		w := newFixture(t)
-		w.group.must(tokenNamed("root", fsm.RoleCluster), tokenNamed("operator", fsm.RoleOperate))
-		if got := w.send(t, "POST", "/v1/import/icestorm", fullImport(t), "Authorization", "Bearer "+token); got.Code != 200 {
+		w.group.Must(tokenNamed("root", fsm.RoleCluster), tokenNamed("operator", fsm.RoleOperate))
+		if got := w.Send(t, "POST", "/v1/import/icestorm", fullImport(t), "Authorization", "Bearer "+token); got.Code != 200 {
 			t.Fatal(got.Body)
 		}
 		if got := w.group.View().Graph.Topic("").Subscriptions; len(got) != 1 || got[0].Owner != "token:"+token || got[0].ByAdmin != byAdmin {

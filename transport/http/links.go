@@ -14,6 +14,7 @@ import (
 	"floe/topics"
 	"floe/transport/federation"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/linktarget"
 	"floe/transport/http/internal/plan"
 	"floe/transport/ice/proto"
 )
@@ -143,7 +144,7 @@ func hintUnknownCluster(to string, err error) error {
 func (s *linkService) linkOp(ctx context.Context, v *fsm.View, req api.NewLink) (fsm.Link, error) {
 	op := fsm.Link{From: req.From, To: req.To, Cost: req.Cost, Replace: req.Replace}
 	if req.Messages {
-		remote, err := toMessages(req)
+		remote, err := linktarget.Messages(req)
 		op.To, op.Remote = "", &remote
 		return op, err
 	}
@@ -151,30 +152,18 @@ func (s *linkService) linkOp(ctx context.Context, v *fsm.View, req api.NewLink) 
 	if !other {
 		return op, nil
 	}
-	remote, err := remoteTopic(ctx, s.clusters, cluster, name)
+	remote, err := linktarget.Remote(ctx, s.clusters, permissionsIn(ctx), cluster, name)
 	if err != nil {
 		return op, err
 	}
 	old := v.Graph.FindLink(req.From, remote.Identity)
-	repairs := old != nil && old.Remote != nil && createdAgain(old.Remote, &remote)
+	repairs := old != nil && old.Remote != nil && linktarget.CreatedAgain(old.Remote, &remote)
 	if repairs && !req.Replace { // the link keeps its backlog, and its cost unless the request has one
 		op.Replace = true
 		op.Cost = cmp.Or(req.Cost, old.Cost)
 	}
 	op.To, op.Remote = "", &remote
 	return op, nil
-}
-
-// toMessages parses a link target that is an RMR message type.
-func toMessages(req api.NewLink) (topics.Remote, error) {
-	if req.Cluster != "" {
-		return topics.Remote{}, errorf(api.BadRequest, "a link leads to messages or to another cluster, not to both")
-	}
-	m, err := topics.ParseMessages(req.To)
-	if err != nil {
-		return topics.Remote{}, errorf(api.BadRequest, "%v", err)
-	}
-	return topics.ToMessages(m), nil
 }
 
 // remoteTarget returns the cluster and topic name of a link's target, and whether it is in another floe cluster.
@@ -218,7 +207,7 @@ func (s *linkService) unlink(ctx context.Context, r *http.Request) (api.Removed,
 // unlinkTarget resolves the target name in an unlink request to an identity.
 func (s *linkService) unlinkTarget(ctx context.Context, r *http.Request, from, to string) (topics.Identity, error) {
 	if queryOf(r).flag("messages") {
-		remote, err := toMessages(api.NewLink{To: to})
+		remote, err := linktarget.Messages(api.NewLink{To: to})
 		return remote.Identity, err
 	}
 	v := s.replica.View()
@@ -235,7 +224,7 @@ func (s *linkService) unlinkTarget(ctx context.Context, r *http.Request, from, t
 
 // linkTarget returns the identity of the link target with the display name to. If several match, a local topic wins.
 func linkTarget(v *fsm.View, from, to string) (topics.Identity, bool) {
-	local := localIdentity(v.Graph, to)
+	local := linktarget.Local(v.Graph, to)
 	cluster, name, _ := strings.Cut(to, "/")
 	messages := topics.Identity{Name: strings.TrimPrefix(to, api.ToMessages+":"), Category: topics.MessageCategory}
 	named := func(l topics.Link) bool {

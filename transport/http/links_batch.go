@@ -7,6 +7,7 @@ import (
 
 	"floe/fsm"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/linktarget"
 )
 
 // changeEach changes links between local topics in order until one change fails.
@@ -17,7 +18,7 @@ func (s *linkService) changeEach(ctx context.Context, r *http.Request, req api.L
 		case "link", "cost":
 			ops[i] = fsm.Link{From: c.From, To: c.To, Cost: c.Cost, Replace: c.Op == "cost"}
 		case "unlink":
-			ops[i] = fsm.Unlink{From: c.From, Target: localIdentity(graph, c.To)}
+			ops[i] = fsm.Unlink{From: c.From, Target: linktarget.Local(graph, c.To)}
 		default:
 			return nil, errorf(api.BadRequest, `"op" must be link, cost or unlink, not %.20q`, c.Op)
 		}

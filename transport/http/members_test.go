@@ -11,7 +11,7 @@ import (
 func TestJoinAdvisesAJoinListOnlyIfTheNodeHasNone(t *testing.T) {
 	for _, none := range []bool{true, false} {
 		w := newFixture(t, func(c *floehttp.Config) { c.NoJoinList = none })
-		_, body, _ := w.do(t, "POST", "/v1/join", api.Join{Addresses: []string{"a:1"}})
+		_, body, _ := w.Do(t, "POST", "/v1/join", api.Join{Addresses: []string{"a:1"}})
 		if !strings.Contains(body, "joined") || strings.Contains(body, "--join") != none {
 			t.Errorf("no list = %t: %s", none, body)
 		}

@@ -39,7 +39,7 @@ func TestMetricsIncludeCollectorsAndSkipInvalidOnes(t *testing.T) {
 	use := func(c *floehttp.Config) { c.Collectors = []prometheus.Collector{figures} }
 	newFixture(t, use)
 	w := newFixture(t, use)
-	status, body, header := w.do(t, "GET", "/metrics", nil)
+	status, body, header := w.Do(t, "GET", "/metrics", nil)
 	if status != 200 || !strings.HasPrefix(header.Get("Content-Type"), "text/plain; version=0.0.4") {
 		t.Errorf("got %d %v %s", status, header, body)
 	}
@@ -79,7 +79,7 @@ func TestConcurrentScrapesAreLimited(t *testing.T) {
 	})
 	scrape := func() int {
 		recorder := httptest.NewRecorder()
-		w.calls.ServeHTTP(recorder, httptest.NewRequestWithContext(t.Context(), "GET", "/metrics", nil))
+		w.Handler.ServeHTTP(recorder, httptest.NewRequestWithContext(t.Context(), "GET", "/metrics", nil))
 		return recorder.Code
 	}
 	var all sync.WaitGroup
@@ -132,8 +132,8 @@ func TestSubscriberListIncludesDeliveryStats(t *testing.T) {
 	subscribe := func(name string) fsm.Op {
 		return fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{Identity: topics.Identity{Name: name}}}
 	}
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, subscribe("s1"), subscribe("s2"), fsm.Link{From: "A", To: "B"})
-	status, body, _ := w.do(t, "GET", "/v1/subscribers?topic=A", nil)
+	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, subscribe("s1"), subscribe("s2"), fsm.Link{From: "A", To: "B"})
+	status, body, _ := w.Do(t, "GET", "/v1/subscribers?topic=A", nil)
 	want := `[{"topic":"A","identity":"s1","link":false,"serial":3,"state":"retrying","offered":9,"delivered":2,"dropped":{"queue_full":3,"refused":1},"queued":3,` +
 		`"queued_bytes":300,"oldest_seconds":1.5,"address":"tcp 127.0.0.1:1","last_error":"connection refused","last_failure":"2026-01-02T02:04:05Z"},` +
 		`{"topic":"A","identity":"s2","link":false,"serial":4,"state":"idle","offered":0,"delivered":0,"dropped":{},"queued":0,"queued_bytes":0,"oldest_seconds":0},` +
@@ -149,15 +149,15 @@ func TestLinkListIncludesStatsOfRemoteLinks(t *testing.T) {
 		ID: 1, Name: "A", Receivers: []delivery.ReceiverStats{{Serial: 4, Link: true, State: "retrying", LastError: "refused"}},
 	}}}
 	w := newFixture(t, func(c *floehttp.Config) { c.Figures = fixedStats(stats) })
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B"},
+	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B"},
 		fsm.Link{From: "A", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.T", Category: "Storm"}}})
 	for _, path := range []string{"/v1/links", "/v1/links?topic=A"} {
-		_, body, _ := w.do(t, "GET", path, nil)
+		_, body, _ := w.Do(t, "GET", path, nil)
 		if strings.Count(body, `"state"`) != 1 || !strings.Contains(body, `"state":"retrying"`) || !strings.Contains(body, `"last_error":"refused"`) {
 			t.Errorf("%s: %s", path, body)
 		}
 	}
-	if _, body, _ := w.do(t, "GET", "/v1/graph", nil); strings.Contains(body, `"state"`) {
+	if _, body, _ := w.Do(t, "GET", "/v1/graph", nil); strings.Contains(body, `"state"`) {
 		t.Errorf("graph: %s", body)
 	}
 }

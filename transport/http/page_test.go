@@ -11,7 +11,7 @@ import (
 // The page is served at / and its files under /web/, with a policy that allows no external content.
 func TestWebPageIsServedWithStrictPolicy(t *testing.T) {
 	w := newFixture(t)
-	status, page, h := w.do(t, "GET", "/", nil)
+	status, page, h := w.Do(t, "GET", "/", nil)
 	if status != 200 || !strings.HasPrefix(h.Get("Content-Type"), "text/html") {
 		t.Fatalf("/ answers %d, %s", status, h.Get("Content-Type"))
 	}
@@ -27,7 +27,7 @@ func TestWebPageIsServedWithStrictPolicy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		status, body, h := w.do(t, "GET", "/web/"+f.Name(), nil)
+		status, body, h := w.Do(t, "GET", "/web/"+f.Name(), nil)
 		if status != 200 || strings.TrimSpace(body) != strings.TrimSpace(string(want)) || h.Get("Content-Type") == "" {
 			t.Errorf("%s: %d, %s, %d bytes", f.Name(), status, h.Get("Content-Type"), len(body))
 		}
@@ -42,16 +42,16 @@ func TestWebPageIsServedWithStrictPolicy(t *testing.T) {
 
 func TestWebPageIsRevalidatedByETag(t *testing.T) {
 	w := newFixture(t)
-	_, _, h := w.do(t, "GET", "/", nil)
+	_, _, h := w.Do(t, "GET", "/", nil)
 	again := httptest.NewRequestWithContext(t.Context(), "GET", "/", nil)
 	again.Header.Set("If-None-Match", h.Get("ETag"))
 	recorder := httptest.NewRecorder()
-	w.calls.ServeHTTP(recorder, again)
+	w.Handler.ServeHTTP(recorder, again)
 	if recorder.Code != 304 || recorder.Body.Len() > 0 || h.Get("Cache-Control") != "no-cache" {
 		t.Errorf("revalidation = %d with %d bytes and Cache-Control %q, want 304, 0 and no-cache", recorder.Code, recorder.Body.Len(), h.Get("Cache-Control"))
 	}
 	for _, path := range []string{"/web/", "/web/nothing.js", "/web/web.go", "/index.html"} {
-		if status, body, _ := w.do(t, "GET", path, nil); status != 404 || !strings.Contains(body, `"not_found"`) {
+		if status, body, _ := w.Do(t, "GET", path, nil); status != 404 || !strings.Contains(body, `"not_found"`) {
 			t.Errorf("%s: %d %s", path, status, body)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/topics/access"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
@@ -18,25 +19,25 @@ import (
 
 func TestEveryPreviewListsTheSameLossesAndChangesNothing(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.Backlogs = serialBacklogs{} })
-	w.applyFiles(t, files("g", "create A; policy set orders --durable"))
+	w.ApplyFiles(t, apitest.Files("g", "create A; policy set orders --durable"))
 	earlier := w.group.View().Index
-	w.group.must(fsm.CreateTopic{Name: "orders"})
-	w.group.must(subscribeOp("orders", "s", ""))
+	w.group.Must(fsm.CreateTopic{Name: "orders"})
+	w.group.Must(apitest.SubscribeOp("orders", "s", ""))
 	index := w.group.View().Index
 	for _, c := range []step{
 		{method: "DELETE", path: "/v1/topics/plan?name=orders"},
 		{method: "DELETE", path: "/v1/subscribers/plan?topic=orders&identity=s"},
 		{method: "POST", path: "/v1/revert", body: api.Revert{To: earlier, Check: true}},
-		{method: "POST", path: "/v1/apply/files", body: checking(pruning(files("g", "create A")))},
+		{method: "POST", path: "/v1/apply/files", body: apitest.Checking(apitest.Pruning(apitest.Files("g", "create A")))},
 	} {
-		_, body, _ := w.do(t, c.method, c.path, c.body)
+		_, body, _ := w.Do(t, c.method, c.path, c.body)
 		listed := strings.Contains(body, `"losses":[{"topic":"orders","subscribers":["s"],"discarded":`) && strings.Contains(body, `"durable":true`)
 		if !listed || w.group.View().Index != index {
 			t.Errorf("%s: %s", c.path, body)
 		}
 	}
 	w.run(t, []step{{"DELETE", "/v1/subscribers/plan?topic=A&identity=s", nil, 404, string(api.NoSubscriber)}})
-	weaker := w.applyFiles(t, checking(files("g", "policy set orders --durable --keep 1m; link orders A")))
+	weaker := w.ApplyFiles(t, apitest.Checking(apitest.Files("g", "policy set orders --durable --keep 1m; link orders A")))
 	if len(weaker.AtRisk) != 1 || len(weaker.Warnings) != 3 {
 		t.Errorf("%+v", weaker)
 	}
@@ -54,18 +55,18 @@ func TestRandomPruningMatchesItsDryRunAndWidensOnlyOnRequest(t *testing.T) {
 				script += fmt.Sprintf("access grant %s --subscribe t%d\n", who, r.IntN(2))
 			}
 		}
-		_, _ = w.group.Propose(t.Context(), subscribeOp("t0", "s", "10.1.0.1"), "") // the state may refuse it
-		req, before := pruning(files("f", script)), w.group.View()
+		_, _ = w.group.Propose(t.Context(), apitest.SubscribeOp("t0", "s", "10.1.0.1"), "") // the state may refuse it
+		req, before := apitest.Pruning(apitest.Files("f", script)), w.group.View()
 		req.AllowWidening = r.IntN(3) == 0
-		dry := w.applyFiles(t, checking(req))
+		dry := w.ApplyFiles(t, apitest.Checking(req))
 		if dry.Refusal != "" {
 			refusals++
-			if code, _, _ := w.do(t, "POST", "/v1/apply/files", req); code != 400 || req.AllowWidening || w.group.View().Index != before.Index {
+			if code, _, _ := w.Do(t, "POST", "/v1/apply/files", req); code != 400 || req.AllowWidening || w.group.View().Index != before.Index {
 				t.Fatalf("%+v: status %d after %q", req, code, dry.Refusal)
 			}
 			continue
 		}
-		done := w.applyFiles(t, req)
+		done := w.ApplyFiles(t, req)
 		if diff := cmp.Diff([]any{dry.Changes, dry.Losses, dry.Gains}, []any{done.Changes, done.Losses, done.Gains}); diff != "" {
 			t.Fatal(diff)
 		}
@@ -86,27 +87,27 @@ func TestRandomPruningMatchesItsDryRunAndWidensOnlyOnRequest(t *testing.T) {
 
 func TestUndoOfAnApplyLeavesLaterChanges(t *testing.T) {
 	w := newFixture(t)
-	w.applyFiles(t, files("g", "create A B; link A B"))
-	response := w.send(t, "POST", "/v1/apply/files", pruning(files("g", "create A B idle read source target; link A idle")), "Floe-Undo", "ask")
+	w.ApplyFiles(t, apitest.Files("g", "create A B; link A B"))
+	response := w.Send(t, "POST", "/v1/apply/files", apitest.Pruning(apitest.Files("g", "create A B idle read source target; link A idle")), "Floe-Undo", "ask")
 	var applied api.Applied
 	if err := json.Unmarshal(response.Body.Bytes(), &applied); err != nil {
 		t.Fatal(err)
 	}
-	w.applyFiles(t, files("g", "create later; link source target"))
-	w.group.must(subscribeOp("read", "s", ""))
-	undone := w.applyFiles(t, files("undo", applied.Undo))
-	if got := steps(undone); got != "unlink A idle 0 0; destroy idle  0 0; link A B 0 0" || len(undone.Warnings) != 3 {
+	w.ApplyFiles(t, apitest.Files("g", "create later; link source target"))
+	w.group.Must(apitest.SubscribeOp("read", "s", ""))
+	undone := w.ApplyFiles(t, apitest.Files("undo", applied.Undo))
+	if got := apitest.Steps(undone); got != "unlink A idle 0 0; destroy idle  0 0; link A B 0 0" || len(undone.Warnings) != 3 {
 		t.Errorf("%s; %q", got, undone.Warnings)
 	}
 }
 
 func TestPlanOfARestoreListsOnlyWhatTheBackupLacks(t *testing.T) {
 	w, other := newFixture(t), newFixture(t)
-	w.applyFiles(t, files("g", "create A B later; link A B; link B A"))
-	other.applyFiles(t, files("g", "create B A; link A B"))
-	w.group.must(subscribeOp("A", "new", ""))
-	w.group.must(subscribeOp("A", "old", ""))
-	other.group.must(subscribeOp("A", "old", ""))
+	w.ApplyFiles(t, apitest.Files("g", "create A B later; link A B; link B A"))
+	other.ApplyFiles(t, apitest.Files("g", "create B A; link A B"))
+	w.group.Must(apitest.SubscribeOp("A", "new", ""))
+	w.group.Must(apitest.SubscribeOp("A", "old", ""))
+	other.group.Must(apitest.SubscribeOp("A", "old", ""))
 	got, err := floehttp.PlanRestore(w.group.View(), other.group.View(), false)
 	want := api.Plan{Changes: []api.Change{{Op: "unlink", From: "B", To: "A"}, {Op: "destroy", From: "later"}},
 		Losses: []api.Loss{{Topic: "A", Subscribers: []string{"new"}}}}
@@ -117,20 +118,20 @@ func TestPlanOfARestoreListsOnlyWhatTheBackupLacks(t *testing.T) {
 
 func TestUndoSparesLinksAndSettingsThatChangedAgain(t *testing.T) {
 	w := newFixture(t)
-	w.applyFiles(t, files("g", `create A B C; link A B 1; link A C 1; policy set A --max-age 1h
+	w.ApplyFiles(t, apitest.Files("g", `create A B C; link A B 1; link A C 1; policy set A --max-age 1h
 		access grant cert:a --publish old; access grant cert:b --publish old`))
-	change := pruning(files("g", `create A B C; link A C 2; link B C 2; policy set B --max-age 2h
+	change := apitest.Pruning(apitest.Files("g", `create A B C; link A C 2; link B C 2; policy set B --max-age 2h
 		access grant cert:a; access grant cert:b; access grant cert:c`))
-	undo := files("undo", w.send(t, "POST", "/v1/apply/files", change, "Floe-Undo", "ask").Body.String())
-	w.applyFiles(t, change)
-	w.applyFiles(t, files("g", `link A B 3; link B C 3; policy set A --max-age 3h; policy set B --max-age 3h
+	undo := apitest.Files("undo", w.Send(t, "POST", "/v1/apply/files", change, "Floe-Undo", "ask").Body.String())
+	w.ApplyFiles(t, change)
+	w.ApplyFiles(t, apitest.Files("g", `link A B 3; link B C 3; policy set A --max-age 3h; policy set B --max-age 3h
 		access grant cert:a --publish later; access grant cert:c --publish later`))
-	got := w.applyFiles(t, undo)
+	got := w.ApplyFiles(t, undo)
 	want := []any{"cost A C 1 2", []string{"access grant cert:b"}, []string{"access grant cert:b --publish old"}}
-	if diff := cmp.Diff(want, []any{steps(got), got.Removed, got.Added}); diff != "" {
+	if diff := cmp.Diff(want, []any{apitest.Steps(got), got.Removed, got.Added}); diff != "" {
 		t.Error(diff)
 	}
-	if again := w.applyFiles(t, undo); len(again.Changes)+len(again.Removed) != 0 || len(again.Warnings) != 6 {
+	if again := w.ApplyFiles(t, undo); len(again.Changes)+len(again.Removed) != 0 || len(again.Warnings) != 6 {
 		t.Errorf("%+v", again)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/delivery"
@@ -18,8 +19,8 @@ import (
 
 // durableAPI serves the durable topic "a" with a stalled subscriber, and a spool of 64 KiB in dir.
 func durableAPI(t *testing.T, dir string) http.Handler {
-	g := newGroup()
-	g.must(fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
+	g := apitest.NewGroup()
+	g.Must(fsm.CreateTopic{Name: "a"}, fsm.SetPolicy{Policy: fsm.Policy{Pattern: "a", Durable: true}},
 		fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "slow"}}})
 	budget := delivery.NewBudget(delivery.BudgetConfig{SpoolDir: dir, SpoolBytes: 64 << 10})
 	t.Cleanup(budget.Close)

@@ -14,6 +14,7 @@ import (
 	"floe/fsm"
 	"floe/topics/access"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/apply"
 	"floe/transport/standing"
 )
 
@@ -55,8 +56,8 @@ func (p *replica) respond(w http.ResponseWriter, r *http.Request, call func(cont
 	var proposed uint64
 	before := p.View().Index
 	v, err := call(context.WithValue(ctx, proposedKey{}, &proposed))
-	if undo, needed := err.(*undoNeeded); needed {
-		undo.write(w)
+	if undo, needed := err.(*apply.UndoNeeded); needed {
+		writeUndo(w, undo)
 		return nil
 	}
 	if err != nil {

@@ -10,29 +10,30 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/virtual"
 	floehttp "floe/transport/http"
 )
 
 // changingGroup creates a topic after each call of View.
 type changingGroup struct {
-	*group
+	*apitest.Group
 	views int
 }
 
-func changeOnEveryView(c *floehttp.Config) { c.Group = &changingGroup{group: c.Group.(*group)} }
+func changeOnEveryView(c *floehttp.Config) { c.Group = &changingGroup{Group: c.Group.(*apitest.Group)} }
 
 func (g *changingGroup) View() *fsm.View {
-	v := g.group.View()
+	v := g.Group.View()
 	g.views++
-	g.must(fsm.CreateTopic{Name: fmt.Sprintf("t%d", g.views)})
+	g.Must(fsm.CreateTopic{Name: fmt.Sprintf("t%d", g.views)})
 	return v
 }
 
 func TestStaleResponseMatchesIndexHeader(t *testing.T) {
 	w := newFixture(t, changeOnEveryView)
 	for range 5 {
-		_, body, header := w.do(t, "GET", "/v1/topics?stale=1", nil)
+		_, body, header := w.Do(t, "GET", "/v1/topics?stale=1", nil)
 		want := fmt.Sprint(1 + strings.Count(body, `"name"`)) // index 1 is the cluster's Init command
 		if header.Get("Floe-Index") != want {
 			t.Errorf("%s at index %s, want index %s", body, header.Get("Floe-Index"), want)
@@ -44,7 +45,7 @@ func TestStaleResponseMatchesIndexHeader(t *testing.T) {
 func TestStaleReadWaitsForRequestedIndex(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newFixture(t)
-		_, _, header := w.do(t, "POST", "/v1/topics", map[string]any{"name": "a"})
+		_, _, header := w.Do(t, "POST", "/v1/topics", map[string]any{"name": "a"})
 		index, err := strconv.ParseUint(header.Get("Floe-Index"), 10, 64)
 		if err != nil || index != w.group.View().Index {
 			t.Fatalf("Floe-Index of a change = %q, want %d", header.Get("Floe-Index"), w.group.View().Index)
@@ -54,7 +55,7 @@ func TestStaleReadWaitsForRequestedIndex(t *testing.T) {
 			request.Header.Set("Floe-Index", at)
 			request.Header.Set("Floe-Timeout", "300")
 			recorder := httptest.NewRecorder()
-			w.calls.ServeHTTP(recorder, request)
+			w.Handler.ServeHTTP(recorder, request)
 			return recorder.Code, recorder.Body.String(), recorder.Header()
 		}
 		for _, at := range []uint64{0, index} {
@@ -73,7 +74,7 @@ func TestStaleReadWaitsForRequestedIndex(t *testing.T) {
 			_, body, header := read(fmt.Sprint(index + 1))
 			done <- header.Get("Floe-Index") + " " + body
 		}()
-		w.group.must(fsm.CreateTopic{Name: "b"})
+		w.group.Must(fsm.CreateTopic{Name: "b"})
 		if got := <-done; !strings.HasPrefix(got, fmt.Sprint(index+1)+" ") || !strings.Contains(got, `"b"`) {
 			t.Errorf("read that waited for its index = %s, want topic b at that index", got)
 		}
@@ -83,11 +84,11 @@ func TestStaleReadWaitsForRequestedIndex(t *testing.T) {
 func TestStaleReadCannotWaitBeyondTheRemovalOfItsToken(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newFixture(t)
-		w.group.must(tokenNamed("root", fsm.RoleCluster), tokenNamed("old", fsm.RoleRead))
+		w.group.Must(tokenNamed("root", fsm.RoleCluster), tokenNamed("old", fsm.RoleRead))
 		index := fmt.Sprint(w.group.View().Index + 2)
-		later := time.AfterFunc(time.Second, func() { w.group.must(fsm.DropToken{Name: "old"}, fsm.CreateTopic{Name: "secret"}) })
+		later := time.AfterFunc(time.Second, func() { w.group.Must(fsm.DropToken{Name: "old"}, fsm.CreateTopic{Name: "secret"}) })
 		defer later.Stop()
-		if got := w.send(t, "GET", "/v1/topics?stale=1", nil, "Floe-Index", index, "Authorization", "Bearer old"); got.Code != 401 {
+		if got := w.Send(t, "GET", "/v1/topics?stale=1", nil, "Floe-Index", index, "Authorization", "Bearer old"); got.Code != 401 {
 			t.Errorf("%d %s, want 401", got.Code, got.Body)
 		}
 	})
@@ -96,27 +97,27 @@ func TestStaleReadCannotWaitBeyondTheRemovalOfItsToken(t *testing.T) {
 // A node in no cluster authorizes every request, but the cluster that it joins may have tokens.
 func TestStaleReadThatWaitsForTheFirstStateNeedsItsTokens(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g := emptyGroup()
+		g := apitest.EmptyGroup()
 		w := newFixture(t, func(c *floehttp.Config) { c.Group = g })
 		joined := time.AfterFunc(time.Second, func() {
-			g.must(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion}, tokenNamed("root", fsm.RoleCluster))
+			g.Must(fsm.Init{ClusterID: "c", Version: fsm.ProgramVersion}, tokenNamed("root", fsm.RoleCluster))
 		})
 		defer joined.Stop()
-		if got := w.send(t, "GET", "/v1/topics?stale=1", nil, "Floe-Index", "2"); got.Code != 401 {
+		if got := w.Send(t, "GET", "/v1/topics?stale=1", nil, "Floe-Index", "2"); got.Code != 401 {
 			t.Errorf("%d %s, want 401", got.Code, got.Body)
 		}
 	})
 }
 
 func TestEmptyReplicaIsNotReadAsAnEmptyCluster(t *testing.T) {
-	w := newFixture(t, func(c *floehttp.Config) { c.Group = emptyGroup() })
+	w := newFixture(t, func(c *floehttp.Config) { c.Group = apitest.EmptyGroup() })
 	for _, path := range []string{"topics", "links", "subscribers", "graph", "export", "routes", "meids", "apps", "history",
 		"watch", "tokens", "access", "policies", "clusters", "backup"} {
 		w.run(t, []step{{"GET", "/v1/" + path + "?stale=1", nil, 503, "not_ready"}})
 	}
 	w.run(t, []step{{"GET", "/v1/backup", nil, 503, "not_ready"}})
 	for _, path := range []string{"status", "members"} {
-		if status, body, _ := w.do(t, "GET", "/v1/"+path+"?stale=1", nil); status != 200 {
+		if status, body, _ := w.Do(t, "GET", "/v1/"+path+"?stale=1", nil); status != 200 {
 			t.Errorf("%s: %d %s", path, status, body)
 		}
 	}

@@ -4,13 +4,14 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 
 	"floe/fsm"
 	"floe/routing"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/apply"
+	"floe/transport/http/internal/diff"
 	"floe/transport/internal/brief"
 	"floe/transport/internal/httpguard"
 	"floe/transport/routeload"
@@ -116,7 +117,7 @@ func (s *routeService) check(_ context.Context, r *http.Request) (api.Checked, e
 		return checked, nil
 	}
 	if v := s.replica.View(); v.ClusterID != "" {
-		if _, err := simulate(v, []fsm.Op{fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(p.Update)}}); err != nil {
+		if _, err := apply.Simulate(v, []fsm.Op{fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(p.Update)}}); err != nil {
 			return api.Checked{}, err
 		}
 	}
@@ -138,29 +139,11 @@ func (s *routeService) diff(ctx context.Context, r *http.Request) (api.RoutesDif
 	if err != nil {
 		return api.RoutesDiff{}, err
 	}
-	tried, err := simulate(v, []fsm.Op{fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(p.Update)}})
+	tried, err := apply.Simulate(v, []fsm.Op{fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(p.Update)}})
 	if err != nil {
 		return api.RoutesDiff{}, err
 	}
-	return tried.routesDiff(), nil
-}
-
-// diffRecords returns s's records for the route keys and MEIDs that differ in other. It lists all entries of a changed
-// key, because their order matters.
-func diffRecords(s, other routing.State, c routing.Changes) []string {
-	out := []string{}
-	for _, key := range c.Routes {
-		for _, e := range s.Table.Entries(key) {
-			out = append(out, e.String())
-		}
-	}
-	for _, meid := range slices.Compact(slices.Sorted(slices.Values(c.MEIDs))) {
-		owner, known := s.MEIDs.Owner(meid)
-		if was, _ := other.MEIDs.Owner(meid); known && was != owner {
-			out = append(out, "mme_ar|"+owner+"|"+meid)
-		}
-	}
-	return out
+	return diff.Routes(v, tried.After()), nil
 }
 
 func (s *routeService) lookup(v *fsm.View, q query) (api.RouteFound, error) {

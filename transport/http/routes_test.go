@@ -10,6 +10,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/scripts/floetest/apitest"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/routeload"
@@ -76,12 +77,12 @@ func TestRouteAndMEIDEndpoints(t *testing.T) {
 // The error for an unknown MEID suggests similar ones, or names the length limit.
 func TestUnknownMEIDErrorGivesHint(t *testing.T) {
 	w := newFixture(t)
-	w.do(t, "POST", "/v1/routes", someText)
+	w.Do(t, "POST", "/v1/routes", someText)
 	for meid, want := range map[string]string{
 		"gnb_001_001_00019b":    "spelled almost like it: gnb_001_001_0000019b",
 		strings.Repeat("x", 32): "at most 31",
 	} {
-		if _, body, _ := w.do(t, "GET", "/v1/meids?meid="+meid, nil); !strings.Contains(body, want) {
+		if _, body, _ := w.Do(t, "GET", "/v1/meids?meid="+meid, nil); !strings.Contains(body, want) {
 			t.Errorf("%s: got %s, want %q", meid, body, want)
 		}
 	}
@@ -89,21 +90,21 @@ func TestUnknownMEIDErrorGivesHint(t *testing.T) {
 
 func TestLoadedParameterOmitsDerivedRoutes(t *testing.T) {
 	w := newFixture(t)
-	w.do(t, "POST", "/v1/routes", someText)
-	_, loaded, _ := w.do(t, "GET", "/v1/routes", nil)
-	w.group.must(fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"derived"}}}})
-	if _, all, _ := w.do(t, "GET", "/v1/routes", nil); !strings.Contains(all, "derived") {
+	w.Do(t, "POST", "/v1/routes", someText)
+	_, loaded, _ := w.Do(t, "GET", "/v1/routes", nil)
+	w.group.Must(fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"derived"}}}})
+	if _, all, _ := w.Do(t, "GET", "/v1/routes", nil); !strings.Contains(all, "derived") {
 		t.Errorf("all routes: %s", all)
 	}
-	if _, got, _ := w.do(t, "GET", "/v1/routes?loaded=true", nil); got != loaded {
+	if _, got, _ := w.Do(t, "GET", "/v1/routes?loaded=true", nil); got != loaded {
 		t.Errorf("got %s, want %s", got, loaded)
 	}
 }
 
 func TestRoutesResponseHasVersionHeader(t *testing.T) {
 	w := newFixture(t)
-	w.do(t, "POST", "/v1/routes", someText)
-	_, _, h := w.do(t, "GET", "/v1/routes?stale=1", nil)
+	w.Do(t, "POST", "/v1/routes", someText)
+	_, _, h := w.Do(t, "GET", "/v1/routes?stale=1", nil)
 	if h.Get("Floe-Routes-Version") != "2" || h.Get("Floe-Index") != "2" || h.Get("Content-Type") != "text/plain; charset=utf-8" {
 		t.Errorf("headers: %v", h)
 	}
@@ -112,14 +113,14 @@ func TestRoutesResponseHasVersionHeader(t *testing.T) {
 // A syntax error gives its line in a JSON field too. Warnings are returned with a successful load.
 func TestRouteLoadReportsErrorsAndWarningsByLine(t *testing.T) {
 	w := newFixture(t)
-	_, body, _ := w.do(t, "POST", "/v1/routes", "newrt|start\nmse|1000|-1|a:1\nnewrt|end|2")
+	_, body, _ := w.Do(t, "POST", "/v1/routes", "newrt|start\nmse|1000|-1|a:1\nnewrt|end|2")
 	want := `{"error":{"kind":"bad_request","message":"line 3, column 11: counted 1, end record says 2","line":3}}`
 	if body != want {
 		t.Errorf("got %s, want %s", body, want)
 	}
 	twice := "newrt|start\nmse|7|-1|a:1\nmse|7|-1|b:1\nnewrt|end|2"
 	var loaded api.Loaded
-	if _, body, _ := w.do(t, "POST", "/v1/routes", twice); json.Unmarshal([]byte(body), &loaded) != nil || loaded.Routes != 1 {
+	if _, body, _ := w.Do(t, "POST", "/v1/routes", twice); json.Unmarshal([]byte(body), &loaded) != nil || loaded.Routes != 1 {
 		t.Fatal(body)
 	}
 	findings := ""
@@ -130,7 +131,7 @@ func TestRouteLoadReportsErrorsAndWarningsByLine(t *testing.T) {
 		t.Errorf("findings = %s, want lines 2 and 3", findings)
 	}
 	w = newFixture(t, func(c *floehttp.Config) { c.RefuseReserved = true })
-	if status, body, _ := w.do(t, "POST", "/v1/routes", twice); status != 400 || kind(body) != api.BadRequest {
+	if status, body, _ := w.Do(t, "POST", "/v1/routes", twice); status != 400 || apitest.Kind(body) != api.BadRequest {
 		t.Errorf("load with a reserved type = %s, want bad_request", body)
 	}
 }
@@ -144,18 +145,18 @@ func TestLargeRouteLoadSucceedsOrFailsDefinitely(t *testing.T) {
 		fmt.Fprintf(&b, "mse|%d|-1|10.0.0.1:4560\n", 1000+i)
 	}
 	b.WriteString("newrt|end\n")
-	if status, body, _ := w.do(t, "POST", "/v1/routes", b.String()); status != 200 {
+	if status, body, _ := w.Do(t, "POST", "/v1/routes", b.String()); status != 200 {
 		t.Fatal(body)
 	}
 	if d := cmp.Diff(w.group.View().Routes.Loaded.Table.Len(), 20_000); d != "" {
 		t.Error(d)
 	}
 	w.group.Fail(&routeload.NotMade{})
-	if status, body, _ := w.do(t, "POST", "/v1/routes", someText); status != 500 || kind(body) != api.Internal {
+	if status, body, _ := w.Do(t, "POST", "/v1/routes", someText); status != 500 || apitest.Kind(body) != api.Internal {
 		t.Errorf("%d %s", status, body)
 	}
 	w.group.Fail(&fsm.Refusal{Kind: fsm.ErrNoLoad})
-	if status, body, _ := w.do(t, "POST", "/v1/routes", someText); status != 409 || kind(body) != api.Changed {
+	if status, body, _ := w.Do(t, "POST", "/v1/routes", someText); status != 409 || apitest.Kind(body) != api.Changed {
 		t.Errorf("%d %s", status, body)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strings"
 
-	"floe/topics"
 	"floe/topics/access"
 	"floe/transport/http/api"
 	"floe/transport/http/internal/plan"
@@ -55,14 +54,6 @@ func (f rule) check(p *access.Permissions, r *http.Request) error {
 // permissionsIn returns the permissions of the request that ctx belongs to; see accessOf.
 func permissionsIn(ctx context.Context) *access.Permissions {
 	return infoIn(ctx).passed.Load().Permissions
-}
-
-// remoteTopic looks up a topic of another cluster. A caller learns whether it exists only if it may link to it.
-func remoteTopic(ctx context.Context, clusters Clusters, cluster, topic string) (topics.Remote, error) {
-	if p, name := permissionsIn(ctx), cluster+"/"+topic; !p.AllowsRemote(access.Publish, name) {
-		return topics.Remote{}, p.Deny(access.Publish, name)
-	}
-	return clusters.Topic(ctx, cluster, topic)
 }
 
 // hiddenProblem replaces the problems in a status, because their texts may name any topic.

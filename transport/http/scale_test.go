@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/topics"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
@@ -19,11 +20,11 @@ import (
 
 // chain serves n topics that are linked in a chain and known to the hub.
 func chain(n int) http.Handler {
-	g := newGroup()
+	g := apitest.NewGroup()
 	hub := delivery.New(delivery.Config{Group: g})
 	for i := range n {
 		name := fmt.Sprint("t", i)
-		g.must(fsm.CreateTopic{Name: name}, fsm.Link{From: name, To: fmt.Sprint("t", max(0, i-1))})
+		g.Must(fsm.CreateTopic{Name: name}, fsm.Link{From: name, To: fmt.Sprint("t", max(0, i-1))})
 		hub.Topic(name)
 	}
 	events := nativePublisher{native: native.New(native.Config{Group: g, Hub: hub})}

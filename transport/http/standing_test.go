@@ -79,7 +79,7 @@ func TestStreamsEndWhenTheirNodeIsRemoved(t *testing.T) {
 				c.Standing = laterStanding{standing.Fixed{Phase: standing.Former}, start.Add(test.removedAfter)}
 				c.Events = &queuedEvents{left: test.queued}
 			})
-			w.group.must(fsm.CreateTopic{Name: "A"})
+			w.group.Must(fsm.CreateTopic{Name: "A"})
 			items := 0
 			body := w.stream(t, test.path, time.Minute)
 			for line := range strings.Lines(body) {
@@ -109,7 +109,7 @@ func TestNodeInNoClusterMarksItsResponses(t *testing.T) {
 	for phase, want := range map[standing.Phase]string{standing.Former: "false", standing.Outside: "false", standing.Draining: ""} {
 		w := newFixture(t, func(c *floehttp.Config) { c.Standing = standing.Fixed{Phase: phase} })
 		for _, path := range []string{"/v1/status", "/v1/members", "/v1/topics?stale=1"} {
-			if _, _, header := w.do(t, "GET", path, nil); header.Get("Floe-Member") != want {
+			if _, _, header := w.Do(t, "GET", path, nil); header.Get("Floe-Member") != want {
 				t.Errorf("%v, %s: header = %v", phase, path, header)
 			}
 		}
@@ -123,8 +123,8 @@ func TestNodeInNoClusterReportsOnlyItsOwnHandover(t *testing.T) {
 			c.Standing = standing.Fixed{Phase: phase}
 			id = c.Nodes.ID()
 		})
-		own, _, _ := w.do(t, "GET", "/v1/handover?node="+id, nil)
-		other, _, _ := w.do(t, "GET", "/v1/handover?node=other", nil)
+		own, _, _ := w.Do(t, "GET", "/v1/handover?node="+id, nil)
+		other, _, _ := w.Do(t, "GET", "/v1/handover?node=other", nil)
 		if own != 200 || other != want {
 			t.Errorf("%v: status %d for itself, and %d for another node", phase, own, other)
 		}

@@ -16,6 +16,7 @@ import (
 	"floe/routing/derive"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/transport/http/internal/apply"
 )
 
 // This file finds out what happens to each field of the replicated state; see stateFields.
@@ -294,7 +295,7 @@ func tryStateFields(t *testing.T) (words map[string][]string, containers map[str
 		note("restore", restored[name] == value && replaced[name] != value)
 		note("destroy", destroyed[name] != value)
 		note("revert", reverts[name])
-		note("export", dependsOn(v, name, func(v *fsm.View) any { return exportOf(v, true).Files }))
+		note("export", dependsOn(v, name, func(v *fsm.View) any { return apply.Export(v, true).Files }))
 		note("visible", visible[name] == value)
 	}
 	return words, openView(v).walk().containers

@@ -29,12 +29,12 @@ func TestStreamEndsWhenItsTokenExpires(t *testing.T) {
 	for path, events := range map[string]int{"/v1/events?topic=A": 9, "/v1/watch": 0} {
 		virtual.Test(t, func(t *testing.T) {
 			w, expiry := newFixture(t, func(c *floehttp.Config) { c.Events = ticker{} }), time.Now().Add(10*time.Second)
-			w.group.must(fsm.SetToken{Token: fsm.Token{Name: "t", Role: fsm.RoleRead, Hash: fsm.HashToken("secret"), Ends: expiry.UnixNano()}})
+			w.group.Must(fsm.SetToken{Token: fsm.Token{Name: "t", Role: fsm.RoleRead, Hash: fsm.HashToken("secret"), Ends: expiry.UnixNano()}})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			request, response := httptest.NewRequestWithContext(ctx, "GET", path, nil), httptest.NewRecorder()
 			request.Header.Set("Authorization", "Bearer secret")
-			w.calls.ServeHTTP(response, request)
+			w.Handler.ServeHTTP(response, request)
 			body := response.Body.String()
 			if strings.Count(body, `"topic":"A"`) != events || !strings.Contains(body, `"unauthorized"`) || time.Since(expiry) != 0 {
 				t.Errorf("%s ended %v after the expiry; want %d events and an error, got:\n%s", path, time.Since(expiry), events, body)

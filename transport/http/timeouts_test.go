@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/virtual"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
@@ -24,7 +25,7 @@ import (
 type timedServer struct {
 	*floehttp.Server
 	t      *testing.T
-	group  *group
+	group  *apitest.Group
 	stream *endless
 	log    *bytes.Buffer
 	port   pipeListener
@@ -48,8 +49,8 @@ func (l pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: 
 func withTimedServer(t *testing.T, test func(s *timedServer)) {
 	t.Helper()
 	virtual.Test(t, func(t *testing.T) {
-		s := &timedServer{t: t, group: newGroup(), stream: &endless{}, log: &bytes.Buffer{}, port: make(pipeListener)}
-		s.group.must(fsm.CreateTopic{Name: "A"})
+		s := &timedServer{t: t, group: apitest.NewGroup(), stream: &endless{}, log: &bytes.Buffer{}, port: make(pipeListener)}
+		s.group.Must(fsm.CreateTopic{Name: "A"})
 		s.Server = floehttp.New(floehttp.Config{Group: s.group, Nodes: &nodes{}, Events: s.stream, Log: hclog.New(&hclog.LoggerOptions{Output: s.log})})
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(s.port) }()
@@ -112,7 +113,7 @@ func TestStalledRequestBodyTimesOut(t *testing.T) {
 			s.t.Fatal(err)
 		}
 		body, err := io.ReadAll(got.Body)
-		if got.StatusCode != 503 || kind(string(body)) != api.Timeout || err != nil {
+		if got.StatusCode != 503 || apitest.Kind(string(body)) != api.Timeout || err != nil {
 			s.t.Errorf("response = %d %s, %v, want 503 timeout", got.StatusCode, body, err)
 		}
 		if took := time.Since(start); took > time.Minute+time.Second {

@@ -4,15 +4,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"testing"
+
+	"floe/scripts/floetest/apitest"
 )
 
 func TestTopicsAreListedByPatternAndPage(t *testing.T) {
 	w := newFixture(t)
-	w.applyFiles(t, files("g", "create a a.x a.y b.x"))
+	w.ApplyFiles(t, apitest.Files("g", "create a a.x a.y b.x"))
 	for query, want := range map[string]string{
 		"a": "[{a}]", "c": "[]", "a.*": "[{a.x} {a.y}]", "*.x&limit=1": "[{a.x}]", "*.x&after=a.x": "[{b.x}]",
 	} {
-		_, body, _ := w.do(t, "GET", "/v1/topics?match="+query, nil)
+		_, body, _ := w.Do(t, "GET", "/v1/topics?match="+query, nil)
 		var got []struct{ Name string }
 		if err := json.Unmarshal([]byte(body), &got); err != nil || fmt.Sprint(got) != want {
 			t.Errorf("%s: got %s, want %s", query, body, want)

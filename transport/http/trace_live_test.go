@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/delivery"
@@ -58,10 +59,10 @@ type tracing struct {
 func newTracing(t *testing.T, change ...func(*floehttp.Config)) *tracing {
 	tr := &tracing{}
 	tr.fixture = newFixture(t, append(change, func(c *floehttp.Config) {
-		tr.hub = delivery.New(delivery.Config{Group: c.Group.(*group), Opener: senders{}, Queue: delivery.Limits{Events: 2}})
+		tr.hub = delivery.New(delivery.Config{Group: c.Group.(*apitest.Group), Opener: senders{}, Queue: delivery.Limits{Events: 2}})
 		c.EventTraces = tr.hub
 	})...)
-	tr.server = memnet.ServeHTTP(t, tr.calls)
+	tr.server = memnet.ServeHTTP(t, tr.Handler)
 	return tr
 }
 
@@ -124,7 +125,7 @@ func TestLiveTraceReportsEventOutcomes(t *testing.T) {
 		sub := func(topic, name string) fsm.Op {
 			return fsm.Subscribe{Topic: topic, Subscription: topics.Subscription{Identity: topics.Identity{Name: name}}}
 		}
-		w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "C"},
+		w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "C"},
 			fsm.Link{From: "A", To: "B", Cost: 5}, fsm.Link{From: "A", To: "C", Cost: 3}, sub("A", "s"), sub("A", "slow"), sub("B", "t"))
 		for range 2 {
 			w.hub.Topic("A").Publish(eventOf("9"), nil)
@@ -178,12 +179,12 @@ func TestLiveTraceReportsEventOutcomes(t *testing.T) {
 func TestLiveTraceEndsOnTimeoutDestroyOrShutdown(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		w := newTracing(t)
-		w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
+		w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
 		if last := w.open(t, "/v1/trace/topic/next?topic=A&for=10ms").next(t); last.Ended != "time" {
 			t.Errorf("last line = %+v, want ended by time", last)
 		}
 		s := w.open(t, "/v1/trace/topic/next?topic=B")
-		w.group.must(fsm.DestroyTopic{Name: "B"}, fsm.CreateTopic{Name: "B"}) // a different topic with the same name
+		w.group.Must(fsm.DestroyTopic{Name: "B"}, fsm.CreateTopic{Name: "B"}) // a different topic with the same name
 		if last := s.next(t); last.Error == nil || last.Error.Kind != api.NoSuchTopic || last.Error.Message != `topic "B" was destroyed while it was traced` || s.Scan() {
 			t.Errorf("last line after destroy = %+v, want no_such_topic", last)
 		}
@@ -200,8 +201,8 @@ func TestLiveTraceEndsOnTimeoutDestroyOrShutdown(t *testing.T) {
 func TestLiveTraceRejectsInvalidRequests(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		w := newTracing(t)
-		w.group.must(fsm.CreateTopic{Name: "News"})
-		if _, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=News&for=0s", nil); !strings.Contains(body, "a duration above zero") {
+		w.group.Must(fsm.CreateTopic{Name: "News"})
+		if _, body, _ := w.Do(t, "GET", "/v1/trace/topic/next?topic=News&for=0s", nil); !strings.Contains(body, "a duration above zero") {
 			t.Error(body)
 		}
 		for path, want := range map[string]api.Kind{
@@ -209,8 +210,8 @@ func TestLiveTraceRejectsInvalidRequests(t *testing.T) {
 			"topic/next?topic=News&for=2h": api.BadRequest, "topic/next?topic=News&for=x": api.BadRequest, "message/next?mtype=x": api.BadRequest, "message/next?subid=x": api.BadRequest,
 			"message/next": api.NotBuilt,
 		} {
-			status, body, _ := w.do(t, "GET", "/v1/trace/"+path, nil)
-			if kind(body) != want || want == api.NoSuchTopic && !strings.Contains(body, `did you mean \"News\"?`) {
+			status, body, _ := w.Do(t, "GET", "/v1/trace/"+path, nil)
+			if apitest.Kind(body) != want || want == api.NoSuchTopic && !strings.Contains(body, `did you mean \"News\"?`) {
 				t.Errorf("%s: %d %s", path, status, body)
 			}
 		}
@@ -221,12 +222,12 @@ func TestLiveTraceRejectsInvalidRequests(t *testing.T) {
 func TestConcurrentLiveTracesAreLimited(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		w := newTracing(t)
-		w.group.must(fsm.CreateTopic{Name: "A"})
+		w.group.Must(fsm.CreateTopic{Name: "A"})
 		var all []*stream
 		for range 16 {
 			all = append(all, w.open(t, "/v1/trace/topic/next?topic=A"))
 		}
-		if status, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=A", nil); kind(body) != api.Limit || !strings.Contains(body, "node n1 runs 16 live traces") {
+		if status, body, _ := w.Do(t, "GET", "/v1/trace/topic/next?topic=A", nil); apitest.Kind(body) != api.Limit || !strings.Contains(body, "node n1 runs 16 live traces") {
 			t.Errorf("17th trace = %d %s, want limit_reached", status, body)
 		}
 		all[0].end()
@@ -238,7 +239,7 @@ func TestConcurrentLiveTracesAreLimited(t *testing.T) {
 			case <-late:
 				t.Fatal("canceling a trace did not free its slot")
 			}
-			_, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=A&for=1ms", nil)
+			_, body, _ := w.Do(t, "GET", "/v1/trace/topic/next?topic=A&for=1ms", nil)
 			kind = kindOf(body)
 		}
 	})
@@ -247,7 +248,7 @@ func TestConcurrentLiveTracesAreLimited(t *testing.T) {
 // kindOf returns the error kind in the first line of a body, or "" for a successful stream.
 func kindOf(body string) api.Kind {
 	first, _, _ := strings.Cut(body, "\n")
-	return kind(first)
+	return apitest.Kind(first)
 }
 
 // fakeMessages is a message trace that returns the given messages and then blocks.
@@ -315,7 +316,7 @@ func TestLiveTraceExplainsMessageOutcomes(t *testing.T) {
 			given.all = append(given.all, one.m)
 		}
 		w := newTracing(t, func(c *floehttp.Config) { c.MessageTraces = given })
-		w.group.must(fsm.CreateTopic{Name: "News"})
+		w.group.Must(fsm.CreateTopic{Name: "News"})
 		s := w.open(t, fmt.Sprintf("/v1/trace/message/next?mtype=1&subid=-1&meid=g&sender=s:1&count=%d", len(all)))
 		for _, one := range all {
 			line := s.next(t)
@@ -342,12 +343,12 @@ func TestStreamEndsWhenAccessIsRevoked(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		for _, path := range []string{"/v1/watch", "/v1/trace/topic/next?topic=A"} {
 			tr := newTracing(t)
-			tr.group.must(fsm.CreateTopic{Name: "A"})
+			tr.group.Must(fsm.CreateTopic{Name: "A"})
 			resp, err := memnet.HTTPClient(t).Get(tr.server.URL + path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			tr.group.must(fsm.SetToken{Token: fsm.Token{Name: "secret", Role: fsm.RoleCluster, Hash: fsm.HashToken("x")}})
+			tr.group.Must(fsm.SetToken{Token: fsm.Token{Name: "secret", Role: fsm.RoleCluster, Hash: fsm.HashToken("x")}})
 			all, err := io.ReadAll(resp.Body)
 			_ = resp.Body.Close()
 			if err != nil || resp.StatusCode != http.StatusOK || !strings.Contains(string(all), `"unauthorized"`) || strings.Contains(string(all), "secret") {

@@ -14,6 +14,7 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
 	"floe/topics/access"
@@ -62,10 +63,10 @@ type tracedCluster struct {
 
 func newTracedCluster(t *testing.T) *tracedCluster {
 	c := &tracedCluster{nodes: map[string]*tracing{}, ports: map[string]*peerPort{}}
-	shared := newGroup()
-	shared.must(fsm.CreateTopic{Name: "A"})
+	shared := apitest.NewGroup()
+	shared.Must(fsm.CreateTopic{Name: "A"})
 	for _, id := range []string{"n1", "n2", "n3"} {
-		shared.must(fsm.SetMember{Member: fsm.Member{ID: id}})
+		shared.Must(fsm.SetMember{Member: fsm.Member{ID: id}})
 		c.ports[id] = &peerPort{c, map[string]peerHandler{}}
 		c.nodes[id] = newTracing(t, func(config *floehttp.Config) {
 			config.Group, config.Nodes, config.Peers = shared, namedNode{&nodes{}, id}, c.ports[id]
@@ -122,7 +123,7 @@ func TestLiveTraceCoversAllNodes(t *testing.T) {
 func TestLiveTraceNamesNodesThatItDoesNotCover(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newTracedCluster(t)
-		c.group.must(fsm.SetMember{Member: fsm.Member{ID: "old"}})
+		c.group.Must(fsm.SetMember{Member: fsm.Member{ID: "old"}})
 		c.isolated.Store("n3", true)
 		s := c.open(t, "/v1/trace/topic/next?topic=A&count=2&for=30s")
 		check := func(got *api.TraceCoverage, traced []string, untraced ...api.UntracedNode) {
@@ -158,7 +159,7 @@ func TestAbandonedLiveTraceEndsOnAllNodes(t *testing.T) {
 		if c.remoteTraces(t, "n2") != 16 || c.remoteTraces(t, "n3") != 16 {
 			t.Fatal("the traces do not run on the other nodes")
 		}
-		if _, body, _ := c.nodes["n2"].do(t, "GET", "/v1/trace/topic/next?topic=A&for=1ms", nil); kindOf(body) != "" {
+		if _, body, _ := c.nodes["n2"].Do(t, "GET", "/v1/trace/topic/next?topic=A&for=1ms", nil); kindOf(body) != "" {
 			t.Errorf("the traces of n1 leave none for the clients of n2: %s", body)
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -181,7 +182,7 @@ func TestAbandonedLiveTraceEndsOnAllNodes(t *testing.T) {
 func TestLiveTraceAppliesGrantOnOtherNodes(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newTracedCluster(t)
-		c.group.must(fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "secret"},
+		c.group.Must(fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "secret"},
 			fsm.Link{From: "A", To: "B"}, fsm.Link{From: "A", To: "secret"},
 			fsm.SetGrant{Grant: access.Grant{Who: access.Anonymous, Subscribe: []string{"A", "B"}}})
 		s := c.open(t, "/v1/trace/topic/next?topic=A&count=2")

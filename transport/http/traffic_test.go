@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/topics"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
@@ -27,11 +28,11 @@ func TestTrafficReportsLocalCounters(t *testing.T) {
 		{ID: 99, Name: "gone", Published: 5},
 	}}
 	w := newFixture(t, func(c *floehttp.Config) { c.Figures = fixedStats(stats) })
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B"},
+	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B"},
 		fsm.Link{From: "A", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.T", Category: "Storm"}}})
 	a := `{"name":"A","published":9,"arrived":2,"offered":10,"delivered":3,"dropped":4,"queued":3,"failing":1,"links":[{"to":"B","forwarded":7}]}`
 	b := `{"name":"B","published":1,"arrived":0,"offered":0,"delivered":0,"dropped":0,"queued":0,"failing":0}`
-	if status, body, _ := w.do(t, "GET", "/v1/traffic?topic=B&topic=AA", nil); status != 404 || !strings.Contains(body, `did you mean \"A\"?`) {
+	if status, body, _ := w.Do(t, "GET", "/v1/traffic?topic=B&topic=AA", nil); status != 404 || !strings.Contains(body, `did you mean \"A\"?`) {
 		t.Errorf("unknown topic = %d %s, want 404 with a suggestion", status, body)
 	}
 	for path, want := range map[string]string{
@@ -39,12 +40,12 @@ func TestTrafficReportsLocalCounters(t *testing.T) {
 		"/v1/traffic?topic=B":         `{"node":"n1","topics":[` + b + `]}`,
 		"/v1/traffic?topic=B&stale=0": `{"node":"n1","topics":[` + b + `]}`,
 	} {
-		status, body, _ := w.do(t, "GET", path, nil)
+		status, body, _ := w.Do(t, "GET", path, nil)
 		if d := cmp.Diff(want, body); status != 200 || d != "" {
 			t.Errorf("%s: got %d:\n%s", path, status, d)
 		}
 	}
-	if _, body, _ := newFixture(t).do(t, "GET", "/v1/traffic", nil); body != `{"node":"n1","topics":[]}` {
+	if _, body, _ := newFixture(t).Do(t, "GET", "/v1/traffic", nil); body != `{"node":"n1","topics":[]}` {
 		t.Errorf("traffic without Config.Figures = %s, want no topics", body)
 	}
 }
@@ -53,9 +54,9 @@ func TestTrafficReportsLocalCounters(t *testing.T) {
 func TestTrafficIncludesStreamSubscribers(t *testing.T) {
 	stats := delivery.Stats{Topics: []delivery.TopicStats{{ID: 2, Name: "B", Published: 4}}}
 	w := newFixture(t, func(c *floehttp.Config) { c.Figures, c.Natives = fixedStats(stats), natives{} })
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
+	w.group.Must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
 	want := []api.TopicTraffic{{Name: "A", Offered: 3, Delivered: 2, Queued: 1}, {Name: "B", Published: 4, Offered: 4, Delivered: 4}}
-	if d := cmp.Diff(want, mustCall[api.Traffic](t, w, "GET", "/v1/traffic", nil).Topics); d != "" {
+	if d := cmp.Diff(want, apitest.MustCall[api.Traffic](t, w.Client, "GET", "/v1/traffic", nil).Topics); d != "" {
 		t.Error(d)
 	}
 }

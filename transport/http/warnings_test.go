@@ -24,7 +24,7 @@ func TestDestroyWarnsOfVisibleLinksFromOtherClusters(t *testing.T) {
 
 func TestMEIDChangeWarnsIfTheInventoryOverridesIt(t *testing.T) {
 	w, _, _ := teamFixture(t)
-	w.group.must(fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"g"}}}})
+	w.group.Must(fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"g"}}}})
 	for _, row := range [][2]string{
 		{`POST /v1/meids {"owner":"e:1","meids":["g","h"]}`, `"changed":2}`},
 		{`POST /v1/meids {"owner":"other:1","meids":["g","h"]}`, `: RAN g at e:1"`},

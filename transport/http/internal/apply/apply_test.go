@@ -1,4 +1,4 @@
-package http_test
+package apply_test
 
 import (
 	"encoding/json"
@@ -10,32 +10,12 @@ import (
 	"pgregory.net/rapid"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/needs"
 	"floe/topics"
 	"floe/transport/http/api"
 	"floe/transport/http/draw"
 )
-
-func (w *fixture) apply(t *testing.T, a api.Apply) (api.Applied, api.Kind, string) {
-	t.Helper()
-	status, body, _ := w.do(t, "POST", "/v1/apply", a)
-	if status != 200 {
-		return api.Applied{}, kind(body), body
-	}
-	var out api.Applied
-	if err := json.Unmarshal([]byte(body), &out); err != nil {
-		t.Fatal(err)
-	}
-	return out, "", body
-}
-
-func steps(a api.Applied) string {
-	var out []string
-	for _, c := range a.Changes {
-		out = append(out, strings.TrimSpace(fmt.Sprintf("%s %s %s %d %d", c.Op, c.From, c.To, c.Cost, c.Was)))
-	}
-	return strings.Join(out, "; ")
-}
 
 func TestApplyPlansAndPrunesChanges(t *testing.T) {
 	const manual = "create A B C\nlink A B 0\nlink A C 1\n"
@@ -65,10 +45,10 @@ func TestApplyPlansAndPrunesChanges(t *testing.T) {
 		{"prune only the topic rmr:7", api.Apply{Script: "create A B; link A B; link A --to-messages 7 4; link A east/X 4", Prune: true}, "unlink A rmr:7 0 0; destroy rmr:7  0 0"},
 		{"prune all", api.Apply{Prune: true, AllowEmpty: true}, "unlink A B 0 0; unlink A east/X 0 0; unlink A rmr:7 0 0; destroy A  0 0; destroy B  0 0"},
 	}
-	w.group.must(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "22222222-0000-0000-0000-000000000000"}})
+	w.group.Must(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "22222222-0000-0000-0000-000000000000"}})
 	for _, s := range tests {
-		applied, _, body := w.apply(t, s.req)
-		if got := steps(applied); got != s.steps || applied.Applied == s.req.Check {
+		applied, _, body := w.Apply(t, s.req)
+		if got := apitest.Steps(applied); got != s.steps || applied.Applied == s.req.Check {
 			t.Errorf("%s: got %q, want %q; %s", s.name, got, s.steps, body)
 		}
 	}
@@ -80,7 +60,7 @@ func TestApplyPlansAndPrunesChanges(t *testing.T) {
 // A script with one bad line changes nothing, and the error names that line.
 func TestApplyRejectsBadScriptAndNamesLine(t *testing.T) {
 	w := newFixture(t)
-	w.group.must(fsm.CreateTopic{Name: "A"})
+	w.group.Must(fsm.CreateTopic{Name: "A"})
 	tests := []struct {
 		script string
 		line   int
@@ -113,7 +93,7 @@ func TestApplyRejectsBadScriptAndNamesLine(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, body, _ := w.do(t, "POST", "/v1/apply", string(raw))
+		_, body, _ := w.Do(t, "POST", "/v1/apply", string(raw))
 		var e api.ErrorBody
 		if json.Unmarshal([]byte(body), &e) != nil || e.Error == nil {
 			t.Errorf("%.40q: got %s", tt.script, body)
@@ -130,9 +110,9 @@ func TestApplyRejectsBadScriptAndNamesLine(t *testing.T) {
 
 func TestApplyReplansAfterConcurrentChange(t *testing.T) {
 	w := newFixture(t)
-	w.group.interleave(fsm.CreateTopic{Name: "B"})
-	applied, _, body := w.apply(t, api.Apply{Script: "create A B"})
-	if got := steps(applied); got != "create A  0 0" {
+	w.group.Interleave(fsm.CreateTopic{Name: "B"})
+	applied, _, body := w.Apply(t, api.Apply{Script: "create A B"})
+	if got := apitest.Steps(applied); got != "create A  0 0" {
 		t.Errorf("got %q, %s", got, body)
 	}
 	if w.group.View().Graph.Len() != 2 {
@@ -147,21 +127,21 @@ func TestGraphRoundTrip(t *testing.T) {
 		a, b := newFixture(t), newFixture(t)
 		names := rapid.SliceOfNDistinct(rapid.StringOfN(rapid.SampledFrom([]rune("aB/\\\"' \n;-*#é")), 0, 8, -1), 1, 6, rapid.ID[string]).Draw(rt, "names")
 		for _, n := range names {
-			a.group.must(fsm.CreateTopic{Name: n})
+			a.group.Must(fsm.CreateTopic{Name: n})
 		}
 		for range rapid.IntRange(0, 8).Draw(rt, "links") {
 			from, to := rapid.SampledFrom(names).Draw(rt, "from"), rapid.SampledFrom(names).Draw(rt, "to")
-			a.group.must(fsm.Link{From: from, To: to, Cost: rapid.Int32().Draw(rt, "cost"), Replace: true})
+			a.group.Must(fsm.Link{From: from, To: to, Cost: rapid.Int32().Draw(rt, "cost"), Replace: true})
 		}
 		for range rapid.IntRange(0, 2).Draw(rt, "links to messages") {
 			m := topics.ToMessages(topics.Messages{MType: rapid.Int32Range(0, 2).Draw(rt, "mtype"), SubID: rapid.Int32Range(-1, 1).Draw(rt, "subid")})
-			a.group.must(fsm.Link{From: rapid.SampledFrom(names).Draw(rt, "from"), Remote: &m, Cost: rapid.Int32().Draw(rt, "cost"), Replace: true})
+			a.group.Must(fsm.Link{From: rapid.SampledFrom(names).Draw(rt, "from"), Remote: &m, Cost: rapid.Int32().Draw(rt, "cost"), Replace: true})
 		}
-		text := draw.Script(mustCall[api.Graph](t, a, "GET", "/v1/graph", nil))
-		if _, _, body := b.apply(t, api.Apply{Script: text}); strings.Contains(body, `"error"`) {
+		text := draw.Script(apitest.MustCall[api.Graph](t, a.Client, "GET", "/v1/graph", nil))
+		if _, _, body := b.Apply(t, api.Apply{Script: text}); strings.Contains(body, `"error"`) {
 			rt.Fatalf("%s: %s", text, body)
 		}
-		if d := cmp.Diff(text, draw.Script(mustCall[api.Graph](t, b, "GET", "/v1/graph", nil))); d != "" {
+		if d := cmp.Diff(text, draw.Script(apitest.MustCall[api.Graph](t, b.Client, "GET", "/v1/graph", nil))); d != "" {
 			rt.Fatal(d)
 		}
 	})

@@ -1,4 +1,4 @@
-package http_test
+package apply_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/topics"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
@@ -20,28 +21,28 @@ func linkToIceStorm(from, instance, name string) fsm.Op {
 
 func TestDiffHasExactlyTheChangesAndWarningsOfItsFiles(t *testing.T) {
 	w := configured(t)
-	w.group.must(linkToIceStorm("B", "IceStorm", "A"), linkToIceStorm("B", "east", "Y"))
+	w.group.Must(linkToIceStorm("B", "IceStorm", "A"), linkToIceStorm("B", "east", "Y"))
 	limited := func(req api.ApplyFiles, match string) api.ApplyFiles {
 		req.Match = []string{match}
-		return pruning(req)
+		return apitest.Pruning(req)
 	}
 	for _, c := range []struct {
 		req           api.ApplyFiles
 		want, warning string
 	}{
-		{files("g", "link A B 2; link A B 2"), "cost A B 2 1", ""},
-		{limited(files("g", "create B"), "B"), "", ""},
-		{limited(files("r", routeOut), "B"), "mse|1000|-1|h:1", "do not limit route files"},
-		{files("r", strings.Replace(routeToB, ":B", ":none", 1)), "mse|1000|-1|topic:none", "none"},
-		{pruning(files("m", twoMEIDs, "other", "")), "", "other is empty"},
-		{files("p", `policy set 'a;"b.>' --durable`), "", ""},
-		{files("p", "policy set /a --max-age 1s"), `policy set "/a" --max-age 1s`, ""},
-		{files("a", "access grant 10.0.0.1 --manage A"), "access grant 10.0.0.1/32 --manage A", "widens access"},
-		{pruning(files("g", "create A B lab.x lab.y; link A B 1; link A lab.x; link lab.x lab.y")), "unlink A east/X 0 0", ""},
+		{apitest.Files("g", "link A B 2; link A B 2"), "cost A B 2 1", ""},
+		{limited(apitest.Files("g", "create B"), "B"), "", ""},
+		{limited(apitest.Files("r", routeOut), "B"), "mse|1000|-1|h:1", "do not limit route files"},
+		{apitest.Files("r", strings.Replace(routeToB, ":B", ":none", 1)), "mse|1000|-1|topic:none", "none"},
+		{apitest.Pruning(apitest.Files("m", twoMEIDs, "other", "")), "", "other is empty"},
+		{apitest.Files("p", `policy set 'a;"b.>' --durable`), "", ""},
+		{apitest.Files("p", "policy set /a --max-age 1s"), `policy set "/a" --max-age 1s`, ""},
+		{apitest.Files("a", "access grant 10.0.0.1 --manage A"), "access grant 10.0.0.1/32 --manage A", "widens access"},
+		{apitest.Pruning(apitest.Files("g", "create A B lab.x lab.y; link A B 1; link A lab.x; link lab.x lab.y")), "unlink A east/X 0 0", ""},
 	} {
-		got := w.applyFiles(t, checking(c.req))
+		got := w.ApplyFiles(t, apitest.Checking(c.req))
 		warnings := strings.Join(got.Warnings, "\n")
-		if steps(got)+strings.Join(got.Added, "; ") != c.want || got.NeedsUndoFile != (c.req.Files[0].Name == "a") ||
+		if apitest.Steps(got)+strings.Join(got.Added, "; ") != c.want || got.NeedsUndoFile != (c.req.Files[0].Name == "a") ||
 			!strings.Contains(warnings, c.warning) || c.warning == "" && warnings != "" || got.Losses != nil {
 			t.Errorf("%v: %+v", c.req.Files, got)
 		}
@@ -50,10 +51,10 @@ func TestDiffHasExactlyTheChangesAndWarningsOfItsFiles(t *testing.T) {
 		"link B A": "link exists", "link B east/Y": "link exists", "policy set a..b --durable": "line 1", "access grant ?": "line 1",
 		"clusters add '' h": "expected clusters add", "link A B 1\nlink A B 2": `on line 1"`, "destroy A": `and access"`,
 	} {
-		w.refuses(t, files("f", text), want)
+		w.refuses(t, apitest.Files("f", text), want)
 	}
-	w.refuses(t, api.ApplyFiles{Files: files("g", "create N").Files, Match: []string{"N"}}, `need \"prune`)
-	export := mustCall[api.Export](t, w, "GET", "/v1/export", nil)
+	w.refuses(t, api.ApplyFiles{Files: apitest.Files("g", "create N").Files, Match: []string{"N"}}, `need \"prune`)
+	export := apitest.MustCall[api.Export](t, w.Client, "GET", "/v1/export", nil)
 	if strings.Contains(export.Files[0].Text, "IceStorm") || !strings.Contains(fmt.Sprint(export.Warnings), "2 links") ||
 		export.Index != w.group.View().Index {
 		t.Errorf("export: %+v", export)
@@ -62,10 +63,10 @@ func TestDiffHasExactlyTheChangesAndWarningsOfItsFiles(t *testing.T) {
 
 func TestScriptSetsAndExportKeepsTheAccessDefault(t *testing.T) {
 	w := newFixture(t)
-	w.group.must(fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root")}})
+	w.group.Must(fsm.SetToken{Token: fsm.Token{Name: "root", Role: fsm.RoleCluster, Hash: fsm.HashToken("root")}})
 	for _, line := range []string{"access default deny", "access default allow"} {
-		applied := w.send(t, "POST", "/v1/apply/files", files("a", line), "Authorization", "Bearer root").Body.String()
-		export := w.send(t, "GET", "/v1/export", "", "Authorization", "Bearer root").Body.String()
+		applied := w.Send(t, "POST", "/v1/apply/files", apitest.Files("a", line), "Authorization", "Bearer root").Body.String()
+		export := w.Send(t, "GET", "/v1/export", "", "Authorization", "Bearer root").Body.String()
 		if !strings.Contains(export, line) || strings.Contains(applied, "widens") != strings.HasSuffix(line, "allow") {
 			t.Errorf("%s: %s%s", line, applied, export)
 		}
@@ -74,28 +75,28 @@ func TestScriptSetsAndExportKeepsTheAccessDefault(t *testing.T) {
 
 func TestEachKindOfSettingIsUndoneByItsFile(t *testing.T) {
 	for _, req := range []api.ApplyFiles{
-		files("s", "clusters add east h3"), files("s", "access grant 10.0.0.1"), pruning(files("s", "policy none")),
-		files("s", "policy set b --durable", "r", routeOut), pruning(files("s", "clusters add east h2,h1:1; clusters add e h", "m", oneMEID)),
+		apitest.Files("s", "clusters add east h3"), apitest.Files("s", "access grant 10.0.0.1"), apitest.Pruning(apitest.Files("s", "policy none")),
+		apitest.Files("s", "policy set b --durable", "r", routeOut), apitest.Pruning(apitest.Files("s", "clusters add east h2,h1:1; clusters add e h", "m", oneMEID)),
 	} {
 		w := configured(t)
 		before := w.export(t)
-		if dry := w.send(t, "POST", "/v1/apply/files", checking(req), "Floe-Undo", "ask"); dry.Code != 200 {
+		if dry := w.Send(t, "POST", "/v1/apply/files", apitest.Checking(req), "Floe-Undo", "ask"); dry.Code != 200 {
 			t.Errorf("%v: the dry run got %d", req.Files, dry.Code)
 		}
-		offer := w.send(t, "POST", "/v1/apply/files", req, "Floe-Undo", "ask")
-		w.applyFiles(t, req)
-		w.applyFiles(t, files("u", offer.Body.String()))
+		offer := w.Send(t, "POST", "/v1/apply/files", req, "Floe-Undo", "ask")
+		w.ApplyFiles(t, req)
+		w.ApplyFiles(t, apitest.Files("u", offer.Body.String()))
 		w.wantExport(t, before)
 	}
 }
 
 func TestUndoNamesWhatItRestoresAndWhatItCannot(t *testing.T) {
-	w, req := configured(t), pruning(files("s", "link A B 1; link A east/X 3; create lab.x lab.y; policy none"))
-	offer := w.send(t, "POST", "/v1/apply/files", req, "Floe-Undo", "ask")
-	w.applyFiles(t, req)
-	w.group.must(fsm.DestroyTopic{Name: "lab.y"})
-	got := w.applyFiles(t, files("u", offer.Body.String()))
-	if steps(got) != "link A lab.x 0 0" || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], "not undone") {
+	w, req := configured(t), apitest.Pruning(apitest.Files("s", "link A B 1; link A east/X 3; create lab.x lab.y; policy none"))
+	offer := w.Send(t, "POST", "/v1/apply/files", req, "Floe-Undo", "ask")
+	w.ApplyFiles(t, req)
+	w.group.Must(fsm.DestroyTopic{Name: "lab.y"})
+	got := w.ApplyFiles(t, apitest.Files("u", offer.Body.String()))
+	if apitest.Steps(got) != "link A lab.x 0 0" || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], "not undone") {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -105,7 +106,7 @@ func TestRoutesFollowTheirTopicsUnlessTheyFreeOne(t *testing.T) {
 		w := configured(t)
 		var first fsm.Op
 		w.group.Intercept(func(op fsm.Op) error { first = op; w.group.Intercept(nil); return nil })
-		w.applyFiles(t, pruning(files("g", script, "r", strings.Replace(routeToB, ":B", ":N", 1))))
+		w.ApplyFiles(t, apitest.Pruning(apitest.Files("g", script, "r", strings.Replace(routeToB, ":B", ":N", 1))))
 		if routesFirst := first.Kind() != fsm.KindBatch; routesFirst != want {
 			t.Errorf("%s: the first step is %T", script, first)
 		}
@@ -129,36 +130,22 @@ func (connectedClients) List(_ context.Context, q floehttp.ClientQuery) (api.Cli
 
 func TestDiffNamesSomeConnectedSubscribersAndCountsAll(t *testing.T) {
 	w := newFixture(t, func(c *floehttp.Config) { c.Clients = connectedClients{} })
-	if got := w.applyFiles(t, files("g", "create A B C")); got.Warnings != nil || got.RevertTo != 0 {
+	if got := w.ApplyFiles(t, apitest.Files("g", "create A B C")); got.Warnings != nil || got.RevertTo != 0 {
 		t.Errorf("without removals: %+v", got)
 	}
-	got := w.applyFiles(t, checking(pruning(files("g", "create A"))))
+	got := w.ApplyFiles(t, apitest.Checking(apitest.Pruning(apitest.Files("g", "create A"))))
 	want := []api.Loss{{Topic: "B", Connected: 20, Clients: []string{"B20 [nats http] at h:1"}}, {Topic: "C", Connected: 20}}
 	if diff := cmp.Diff(want, got.Losses); diff != "" || len(got.Warnings) != 1 {
 		t.Error(diff, got.Warnings)
 	}
 }
 
-func TestBatchOfLinkChangesRunsUntilOneFails(t *testing.T) {
-	w := newFixture(t)
-	w.applyFiles(t, files("g", "create A B; link B A"))
-	req := api.LinkChanges{Changes: []api.Change{{Op: "link", From: "A", To: "B"}, {Op: "cost", From: "A", To: "B", Cost: 2},
-		{Op: "unlink", From: "B", To: "A"}, {Op: "link", From: "A", To: "B"}, {Op: "link", From: "A", To: "A"}}}
-	got := mustCall[[]api.ChangeOutcome](t, w, "POST", "/v1/links/batch", req)
-	if graph := w.export(t)[0].Text; len(got) != 4 || got[3].Error == nil || graph != "create A\ncreate B\nlink A B 2\n" {
-		t.Errorf("outcomes %v, graph %q", got, graph)
-	}
-	if again := w.send(t, "POST", "/v1/links/batch", req); again.Code == 200 {
-		t.Errorf("the failure of the first change is not that of the request: %s", again.Body)
-	}
-}
-
 func TestOfflineCheckCountsWarnsAndReadsRouteFiles(t *testing.T) {
-	got, err := floehttp.CheckFiles(files("g", "create A link; link A C", "empty", ""))
+	got, err := floehttp.CheckFiles(apitest.Files("g", "create A link; link A C", "empty", ""))
 	if err != nil || got.Topics != 2 || got.Links != 1 || len(got.Warnings) != 2 {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	if _, err := floehttp.CheckFiles(files("r", "newrt|start\nmse|x\nnewrt|end|1\n")); err == nil {
+	if _, err := floehttp.CheckFiles(apitest.Files("r", "newrt|start\nmse|x\nnewrt|end|1\n")); err == nil {
 		t.Error("an invalid route file passed")
 	}
 }

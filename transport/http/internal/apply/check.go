@@ -1,4 +1,4 @@
-package http
+package apply
 
 import (
 	"floe/routing"
@@ -6,49 +6,39 @@ import (
 	"floe/transport/http/api"
 )
 
-// ScriptSummary describes a valid graph script.
-type ScriptSummary struct {
-	// Topics and Links count the distinct topics and links that the script creates.
+// Summary describes valid files. ScriptSummary in package http documents the fields.
+type Summary struct {
 	Topics, Links int
-	// Required lists the topics that the script links but does not create, and that must therefore exist. A topic of
-	// another cluster is written CLUSTER/NAME.
-	Required []string
-	// Warnings name likely mistakes.
-	Warnings []string
+	Required      []string
+	Warnings      []string
 }
 
-// CheckScript validates a graph script as far as that is possible without a cluster. It returns the errors that
-// POST /v1/apply would.
-func CheckScript(text string) (ScriptSummary, error) {
-	return CheckFiles(api.ApplyFiles{Files: []api.File{{Name: "the script", Text: text}}})
-}
-
-// CheckFiles is like [CheckScript] for POST /v1/apply/files.
-func CheckFiles(req api.ApplyFiles) (ScriptSummary, error) {
+// Check validates files as far as that is possible without a cluster. For wireError, see [Engine].
+func Check(req api.ApplyFiles, wireError func(error) *api.Error) (Summary, error) {
 	if err := checkApply(req); err != nil {
-		return ScriptSummary{}, err
+		return Summary{}, err
 	}
-	desired, err := parseFiles(req.Files, nil)
+	desired, err := parseFiles(req.Files, wireError, nil)
 	if err != nil {
-		return ScriptSummary{}, err
+		return Summary{}, err
 	}
 	_, warnings, err := desired.parseRoutes(routing.Options{})
 	if err != nil {
-		return ScriptSummary{}, err
+		return Summary{}, err
 	}
-	summary := ScriptSummary{Topics: len(desired.topics), Links: len(desired.links), Warnings: append(desired.warnings, warnings...)}
+	summary := Summary{Topics: len(desired.topics), Links: len(desired.links), Warnings: append(desired.warnings, warnings...)}
 	for _, f := range desired.empty {
 		summary.Warnings = append(summary.Warnings, f.name+" is empty or has only comments")
 	}
 	required, fanout := map[string]bool{}, map[string]int{}
 	for _, l := range desired.links {
 		if fanout[l.req.From]++; fanout[l.req.From] > topics.MaxFanout {
-			return ScriptSummary{}, errTooManyLinks(l.req.From)
+			return Summary{}, errTooManyLinks(l.req.From)
 		}
 		needed := localTopics(l.req)
 		for _, name := range needed {
 			if err := topics.CheckName(name); err != nil {
-				return ScriptSummary{}, l.error(err)
+				return Summary{}, l.error(err)
 			}
 		}
 		if l.req.Cluster != "" {

@@ -1,10 +1,8 @@
-package http
+package apply
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -20,16 +18,8 @@ import (
 // entry, where a link to another cluster takes several times the size of its line.
 const maxGraphFile = 1 << 20
 
-// export returns the configuration as files that depend on nothing else, such as ids or the order of creation.
-func (s *applyService) export(ctx context.Context, r *http.Request) (api.Export, error) {
-	v, err := s.replica.view(ctx)
-	if err != nil {
-		return api.Export{}, err
-	}
-	return exportOf(v, isAdministrator(r)), nil
-}
-
-func exportOf(v *fsm.View, withGrants bool) api.Export {
+// Export returns the configuration as files that depend on nothing else, such as ids or the order of creation.
+func Export(v *fsm.View, withGrants bool) api.Export {
 	out := exportGraph(v)
 	if v.Partial() {
 		out.Warnings = append(out.Warnings, "with a grant, the export has only the topics and links that it lets you see")
@@ -69,18 +59,28 @@ func exportRoutes(loaded routing.State) []api.File {
 // withoutCount removes the count that ends a table or map, because an edit or a merge would make it wrong.
 func withoutCount(block string) string { return block[:strings.LastIndexByte(block, '|')] + "\n" }
 
-func isAdministrator(r *http.Request) bool { return accessOf(r).Role.Includes(fsm.RoleCluster) }
-
 func exportGraph(v *fsm.View) api.Export {
-	out, all := api.Export{Index: v.Index}, linkValues(v, nil)
-	links := slices.DeleteFunc(all, func(l api.Link) bool { return l.Remote == plan.RemoteIceStorm })
-	if n := len(all) - len(links); n > 0 {
-		out.Warnings = []string{"left out, because scripts cannot express it: " + api.Plural(n, "link") + " to an external IceStorm"}
+	out := api.Export{Index: v.Index}
+	var graph api.Graph
+	external := 0
+	for t := range v.Graph.All() {
+		graph.Topics = append(graph.Topics, api.Topic{Name: t.Name})
+		for _, l := range t.Links {
+			to, remote := plan.LinkName(v, l)
+			if remote == plan.RemoteIceStorm {
+				external++
+				continue
+			}
+			graph.Links = append(graph.Links, api.Link{From: t.Name, To: to, Cost: l.Cost, Remote: remote})
+		}
 	}
-	slices.SortFunc(links, func(a, b api.Link) int {
+	if external > 0 {
+		out.Warnings = []string{"left out, because scripts cannot express it: " + api.Plural(external, "link") + " to an external IceStorm"}
+	}
+	slices.SortFunc(graph.Links, func(a, b api.Link) int {
 		return cmp.Or(strings.Compare(a.From, b.From), strings.Compare(a.To, b.To), strings.Compare(a.Remote, b.Remote))
 	})
-	text, name := draw.Script(api.Graph{Topics: topicValues(v), Links: links}), "graph.txt"
+	text, name := draw.Script(graph), "graph.txt"
 	for len(text) > maxGraphFile {
 		end := maxGraphFile + strings.IndexByte(text[maxGraphFile-1:], '\n')
 		if end == len(text) {
@@ -121,7 +121,7 @@ func policyLines(v *fsm.View) (lines []string) {
 func accessLines(v *fsm.View) []string {
 	lines := []string{"access default " + accessDefault(v)}
 	for _, g := range v.Grants.Grants() {
-		lines = append(lines, grantLine(g))
+		lines = append(lines, GrantLine(g))
 	}
 	return lines
 }
@@ -133,7 +133,8 @@ func accessDefault(v *fsm.View) string {
 	return "allow"
 }
 
-func grantLine(g access.Grant) string {
+// GrantLine returns the command of a script that sets a grant.
+func GrantLine(g access.Grant) string {
 	words := []string{"access grant", quoteWord(g.Who)}
 	for _, a := range []access.Action{access.Publish, access.Subscribe, access.Manage} {
 		for _, pattern := range slices.Compact(slices.Sorted(slices.Values(g.Patterns(a)))) {

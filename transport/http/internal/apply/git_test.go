@@ -1,4 +1,4 @@
-package http_test
+package apply_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/topics"
 	"floe/transport/federation"
 	floehttp "floe/transport/http"
@@ -19,7 +20,7 @@ import (
 // applyWith is like applyFiles for a request with headers.
 func (w *fixture) applyWith(t *testing.T, req api.ApplyFiles, headers ...string) (out api.Applied) {
 	t.Helper()
-	response := w.send(t, "POST", "/v1/apply/files", req, headers...)
+	response := w.Send(t, "POST", "/v1/apply/files", req, headers...)
 	if err := json.Unmarshal(response.Body.Bytes(), &out); err != nil || response.Code != 200 {
 		t.Fatalf("status %d: %s", response.Code, response.Body)
 	}
@@ -33,17 +34,17 @@ func TestApplyListsWhatItsDiffListsAndCanUndoEachRemoval(t *testing.T) {
 		"meid_map|start\nmme_del|m1\nmeid_map|end\n":      true,
 		"updatert|start\nmse|2000|-1|h:2\nupdatert|end\n": false,
 	} {
-		w, req := configured(t), files("g", "create N", "r", text)
-		before, dry := w.export(t), w.applyFiles(t, checking(req))
+		w, req := configured(t), apitest.Files("g", "create N", "r", text)
+		before, dry := w.export(t), w.ApplyFiles(t, apitest.Checking(req))
 		done := w.applyWith(t, req, "Floe-Undo", "ask")
 		if !slices.Equal(done.Removed, dry.Removed) || !slices.Equal(done.Added, dry.Added) || (done.Undo != "") != removes {
 			t.Fatalf("%q: the diff is %+v, and the apply %+v", text, dry, done)
 		}
 		if removes {
 			after := w.export(t)
-			undone := w.applyWith(t, files("u", done.Undo), "Floe-Undo", "ask")
+			undone := w.applyWith(t, apitest.Files("u", done.Undo), "Floe-Undo", "ask")
 			w.wantExport(t, before)
-			w.applyFiles(t, files("u", undone.Undo))
+			w.ApplyFiles(t, apitest.Files("u", undone.Undo))
 			w.wantExport(t, after)
 		}
 	}
@@ -52,10 +53,10 @@ func TestApplyListsWhatItsDiffListsAndCanUndoEachRemoval(t *testing.T) {
 func TestExportWithoutRoutesKeepsThoseLoadedLater(t *testing.T) {
 	w := newFixture(t)
 	export := api.ApplyFiles{Files: w.export(t)}
-	w.applyFiles(t, files("r", routeOut))
+	w.ApplyFiles(t, apitest.Files("r", routeOut))
 	want := w.export(t)
-	w.applyFiles(t, export)
-	if got := w.applyFiles(t, pruning(export)).Warnings; !strings.Contains(fmt.Sprint(got), "no full table") {
+	w.ApplyFiles(t, export)
+	if got := w.ApplyFiles(t, apitest.Pruning(export)).Warnings; !strings.Contains(fmt.Sprint(got), "no full table") {
 		t.Errorf("warnings: %q", got)
 	}
 	w.wantExport(t, want)
@@ -68,7 +69,7 @@ func TestPruneWarnsOnlyIfItLeavesRoutesThatTheFilesOmit(t *testing.T) {
 		records string
 		warns   bool
 	}{{first + second, false}, {first + second, false}, {first, true}, {first + "del|1001|-1\n", false}} {
-		got := w.applyFiles(t, pruning(files("r", "updatert|start\n"+step.records+"updatert|end\n"))).Warnings
+		got := w.ApplyFiles(t, apitest.Pruning(apitest.Files("r", "updatert|start\n"+step.records+"updatert|end\n"))).Warnings
 		if strings.Contains(fmt.Sprint(got), "no full table") != step.warns {
 			t.Errorf("%q: warnings %q", step.records, got)
 		}
@@ -107,19 +108,19 @@ func TestReaderDiffsWhatItMayExportAndNothingElse(t *testing.T) {
 		contacts.Clusters = c.Clusters
 		c.Clusters = contacts
 	})
-	undo := w.applyWith(t, files("r", routeOut), "Floe-Undo", "ask").Undo
+	undo := w.applyWith(t, apitest.Files("r", routeOut), "Floe-Undo", "ask").Undo
 	export := slices.DeleteFunc(w.export(t), func(f api.File) bool { return f.Name == "access.txt" })
-	change := pruning(files("m", oneMEID, "g", `create A N; link A east/X 3; link N east/X; link A west/X
+	change := apitest.Pruning(apitest.Files("m", oneMEID, "g", `create A N; link A east/X 3; link N east/X; link A west/X
 		clusters add east h3; clusters add west h4; policy set A --durable`))
-	want := w.applyFiles(t, checking(change))
-	w.group.must(fsm.SetToken{Token: fsm.Token{Name: "reader", Role: fsm.RoleRead, Hash: fsm.HashToken("reader")}})
+	want := w.ApplyFiles(t, apitest.Checking(change))
+	w.group.Must(fsm.SetToken{Token: fsm.Token{Name: "reader", Role: fsm.RoleRead, Hash: fsm.HashToken("reader")}})
 	reader, index := []string{"Authorization", "Bearer reader"}, w.group.View().Index
 	contacts.n.Store(0)
 
-	if got := w.applyWith(t, checking(pruning(api.ApplyFiles{Files: export})), reader...); got.Plan != "none" || got.Warnings != nil {
+	if got := w.applyWith(t, apitest.Checking(apitest.Pruning(api.ApplyFiles{Files: export})), reader...); got.Plan != "none" || got.Warnings != nil {
 		t.Errorf("without drift: %+v", got)
 	}
-	if got := w.applyWith(t, checking(change), reader...); got.Plan != want.Plan {
+	if got := w.applyWith(t, apitest.Checking(change), reader...); got.Plan != want.Plan {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	for _, c := range []struct {
@@ -127,11 +128,11 @@ func TestReaderDiffsWhatItMayExportAndNothingElse(t *testing.T) {
 		role string
 	}{
 		{change, "operate"},
-		{checking(files("u", undo)), "operate"},
-		{checking(files("a", "access default allow")), "cluster"},
-		{checking(pruning(files("access.txt", ""))), "cluster"},
+		{apitest.Checking(apitest.Files("u", undo)), "operate"},
+		{apitest.Checking(apitest.Files("a", "access default allow")), "cluster"},
+		{apitest.Checking(apitest.Pruning(apitest.Files("access.txt", ""))), "cluster"},
 	} {
-		if got := w.send(t, "POST", "/v1/apply/files", c.req, reader...); got.Code != 403 || !strings.Contains(got.Body.String(), "the role "+c.role) {
+		if got := w.Send(t, "POST", "/v1/apply/files", c.req, reader...); got.Code != 403 || !strings.Contains(got.Body.String(), "the role "+c.role) {
 			t.Errorf("%+v: %d %s", c.req, got.Code, got.Body)
 		}
 	}
@@ -142,9 +143,9 @@ func TestReaderDiffsWhatItMayExportAndNothingElse(t *testing.T) {
 
 func TestFlagOfCreateIsNoTopicUnlessQuoted(t *testing.T) {
 	w := newFixture(t)
-	w.refuses(t, files("g", "create a --durable"), "create has no flags")
-	w.applyFiles(t, files("g", "create a '--durable'"))
-	if got := w.applyFiles(t, checking(api.ApplyFiles{Files: w.export(t)})); got.Plan != "none" || w.group.View().Graph.Len() != 2 {
+	w.refuses(t, apitest.Files("g", "create a --durable"), "create has no flags")
+	w.ApplyFiles(t, apitest.Files("g", "create a '--durable'"))
+	if got := w.ApplyFiles(t, apitest.Checking(api.ApplyFiles{Files: w.export(t)})); got.Plan != "none" || w.group.View().Graph.Len() != 2 {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -1,4 +1,4 @@
-package http
+package apply
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"floe/topics/access"
 	"floe/transport/federation"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/linktarget"
 	"floe/transport/http/internal/plan"
 )
 
@@ -87,7 +88,7 @@ func (g *graphPlan) link(req api.NewLink) error {
 	case op.Remote != nil:
 	case req.Messages:
 		op.Remote = new(topics.Remote)
-		*op.Remote, err = toMessages(req)
+		*op.Remote, err = linktarget.Messages(req)
 	case req.Cluster != "":
 		op.Remote = new(topics.Remote)
 		*op.Remote, err = g.remote(req.Cluster, req.To)
@@ -127,7 +128,7 @@ func (g *graphPlan) existing(req api.NewLink) *topics.Link {
 			return l
 		}
 	case req.Cluster == "":
-		if l := graph.FindLink(req.From, localIdentity(graph, req.To)); l != nil && l.Remote == nil {
+		if l := graph.FindLink(req.From, linktarget.Local(graph, req.To)); l != nil && l.Remote == nil {
 			return l
 		}
 	default: // a cluster may be registered under several names
@@ -143,10 +144,6 @@ func (g *graphPlan) existing(req api.NewLink) *topics.Link {
 		}
 	}
 	return nil
-}
-
-func localIdentity(g *topics.Graph, name string) topics.Identity {
-	return g.Identity(&topics.Topic{Name: name})
 }
 
 // prune plans the removal of links and topics that the scripts do not mention. A link to an external IceStorm is kept
@@ -171,7 +168,7 @@ func (g *graphPlan) prune() {
 }
 
 func (g *graphPlan) pruneLink(from string, l topics.Link) {
-	to, remote := LinkName(g.view, l)
+	to, remote := plan.LinkName(g.view, l)
 	switch change := (api.Change{Op: "unlink", From: from, To: to}); {
 	case remote == plan.RemoteIceStorm:
 	case g.destroyed[from], remote == "" && g.destroyed[to]: // it goes with the topic

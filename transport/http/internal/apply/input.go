@@ -1,4 +1,4 @@
-package http
+package apply
 
 import (
 	"fmt"
@@ -22,6 +22,7 @@ type desired struct {
 	empty      []*inputFile // those without a command
 	undo       *undoFile
 	warnings   []string
+	wireError  func(error) *api.Error // see Engine
 }
 
 type inputFile struct {
@@ -38,8 +39,8 @@ func (f *inputFile) prefix() string {
 }
 
 // wrap adds the file's name to an error.
-func (f *inputFile) wrap(err error) error {
-	e := *wireError(err)
+func (f *inputFile) wrap(err *api.Error) error {
+	e := *err
 	e.Message = f.prefix() + e.Message
 	return &e
 }
@@ -61,16 +62,17 @@ func (p place) error(err error) error { return p.file.wrap(lineError(p.line, err
 
 func findingText(f routing.Finding) string { return strings.Replace(f.String(), "warning: ", "", 1) }
 
-func isUndoFile(f api.File) bool { return strings.HasPrefix(f.Content(), undoMagic) }
+// IsUndoFile reports whether f begins like an undo file.
+func IsUndoFile(f api.File) bool { return strings.HasPrefix(f.Content(), undoMagic) }
 
 // parseFiles parses scripts and undo files, and sets route files aside. If size is not nil, it first checks large
 // scripts with it.
-func parseFiles(files []api.File, size func(text string) error) (*desired, error) {
-	d := &desired{desiredGraph: *newDesiredGraph()}
+func parseFiles(files []api.File, wireError func(error) *api.Error, size func(text string) error) (*desired, error) {
+	d := &desired{desiredGraph: *newDesiredGraph(), wireError: wireError}
 	for _, file := range files {
 		f := &inputFile{name: file.Name, text: file.Content(), alone: len(files) == 1}
 		var err error
-		switch isUndo := isUndoFile(file); {
+		switch isUndo := IsUndoFile(file); {
 		case isUndo && !f.alone:
 			err = errorf(api.BadRequest, "an undo file must be applied by itself")
 		case isUndo:
@@ -81,14 +83,17 @@ func parseFiles(files []api.File, size func(text string) error) (*desired, error
 			err = d.addScript(f, size)
 		}
 		if err != nil {
-			return nil, f.wrap(err)
+			return nil, f.wrap(wireError(err))
 		}
 	}
 	return d, nil
 }
 
+// largeScript is the size in bytes above which a script is checked against the limits before it is parsed.
+const largeScript = 1 << 20
+
 func (d *desired) addScript(f *inputFile, size func(text string) error) error {
-	if size != nil && len(f.text) > smallBytes {
+	if size != nil && len(f.text) > largeScript {
 		if err := size(f.text); err != nil {
 			return err
 		}

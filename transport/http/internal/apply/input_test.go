@@ -1,9 +1,10 @@
-package http_test
+package apply_test
 
 import (
 	"strings"
 	"testing"
 
+	"floe/scripts/floetest/apitest"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 )
@@ -30,7 +31,7 @@ func TestHashCommentAfterCreateIsRefused(t *testing.T) {
 		"create A # note": true, "create A #note": true, "create # A B": true, "create A link # note": true,
 		"create #exported": false, "create A '#' C#": false,
 	} {
-		_, err := floehttp.CheckFiles(files("f", text))
+		_, err := floehttp.CheckFiles(apitest.Files("f", text))
 		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "# starts no comment") {
 			t.Errorf("%q: got %v, want refused = %t", text, err, refused)
 		}

@@ -1,4 +1,4 @@
-package http
+package apply
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"floe/topics"
+	"floe/transport/http/internal/linktarget"
 )
 
 const (
@@ -41,7 +42,7 @@ func (p *applyPlan) recreatedTargets(ctx context.Context, clusters Clusters, d *
 			defer func() { <-slot }()
 			errs[i] = ctx.Err()
 			if errs[i] == nil {
-				targets[i], errs[i] = remoteTopic(ctx, clusters, l.req.Cluster, l.req.To)
+				targets[i], errs[i] = linktarget.Remote(ctx, clusters, p.permissions, l.req.Cluster, l.req.To)
 			}
 		})
 	}
@@ -57,15 +58,10 @@ func (p *applyPlan) recreatedTargets(ctx context.Context, clusters Clusters, d *
 		if to.Cluster == "" {
 			continue
 		}
-		if old := g.existing(l.req); createdAgain(old.Remote, to) {
+		if old := g.existing(l.req); linktarget.CreatedAgain(old.Remote, to) {
 			to.Identity = old.Remote.Identity // the link may use another name of the cluster
 			recreated[old.Serial] = to
 		}
 	}
 	return recreated
-}
-
-// createdAgain reports whether a topic has taken the place of a link's target, which had the same name.
-func createdAgain(target, topic *topics.Remote) bool {
-	return target.Cluster == topic.Cluster && target.Topic != topic.Topic
 }

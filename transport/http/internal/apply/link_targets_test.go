@@ -1,4 +1,4 @@
-package http_test
+package apply_test
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	floehttp "floe/transport/http"
@@ -14,7 +15,7 @@ import (
 
 // changingCluster is another cluster whose topics have the given id. It is silent while that is 0.
 type changingCluster struct {
-	remoteCluster
+	apitest.RemoteCluster
 	id topics.ID
 }
 
@@ -23,7 +24,7 @@ func (c *changingCluster) Topic(ctx context.Context, cluster, topic string) (top
 		<-ctx.Done()
 		return topics.Remote{}, ctx.Err()
 	}
-	to, err := c.remoteCluster.Topic(ctx, cluster, topic)
+	to, err := c.RemoteCluster.Topic(ctx, cluster, topic)
 	to.Topic = c.id
 	return to, err
 }
@@ -32,8 +33,8 @@ func TestApplyRepairsALinkWhoseTargetWasCreatedAgain(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		east := &changingCluster{id: 7}
 		w := newFixture(t, func(c *floehttp.Config) { c.Clusters = east })
-		w.apply(t, api.Apply{Script: "clusters add east 127.0.0.1:7400"})
-		w.apply(t, api.Apply{Script: "create A\nlink A east/B 5"})
+		w.Apply(t, api.Apply{Script: "clusters add east 127.0.0.1:7400"})
+		w.Apply(t, api.Apply{Script: "create A\nlink A east/B 5"})
 		serial := w.group.View().Graph.Topic("A").Links[0].Serial
 		for _, test := range []struct {
 			id, target  topics.ID
@@ -48,8 +49,8 @@ func TestApplyRepairsALinkWhoseTargetWasCreatedAgain(t *testing.T) {
 		} {
 			east.id = test.id
 			start := time.Now()
-			applied, refusal, body := w.apply(t, api.Apply{Script: "link A east/B " + test.cost, Prune: true})
-			if refusal != "" || steps(applied) != test.steps || len(applied.Warnings) != test.warnings || time.Since(start) > 2*time.Second {
+			applied, refusal, body := w.Apply(t, api.Apply{Script: "link A east/B " + test.cost, Prune: true})
+			if refusal != "" || apitest.Steps(applied) != test.steps || len(applied.Warnings) != test.warnings || time.Since(start) > 2*time.Second {
 				t.Errorf("%+v: %s after %v", test, body, time.Since(start))
 			}
 			if l := w.group.View().Graph.Topic("A").Links[0]; l.Serial != serial || l.Remote.Topic != test.target {
@@ -62,14 +63,14 @@ func TestApplyRepairsALinkWhoseTargetWasCreatedAgain(t *testing.T) {
 func TestRepairedLinkKeepsItsCostUnlessTheRequestChangesIt(t *testing.T) {
 	east := &changingCluster{id: 1}
 	w := newFixture(t, func(c *floehttp.Config) { c.Clusters = east })
-	w.apply(t, api.Apply{Script: "clusters add east 127.0.0.1:7400"})
-	w.apply(t, api.Apply{Script: "create A\nlink A east/B 7"})
+	w.Apply(t, api.Apply{Script: "clusters add east 127.0.0.1:7400"})
+	w.Apply(t, api.Apply{Script: "create A\nlink A east/B 7"})
 	for _, test := range []struct {
 		cost, want int32
 		replace    bool
 	}{{0, 7, false}, {3, 3, false}, {0, 0, true}} {
 		east.id++
-		_, body, _ := w.do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "east/B", Cost: test.cost, Replace: test.replace})
+		_, body, _ := w.Do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "east/B", Cost: test.cost, Replace: test.replace})
 		var response api.Link
 		if err := json.Unmarshal([]byte(body), &response); err != nil {
 			t.Fatal(err)

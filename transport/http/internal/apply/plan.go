@@ -1,4 +1,4 @@
-package http
+package apply
 
 import (
 	"cmp"
@@ -11,10 +11,12 @@ import (
 	"strings"
 
 	"floe/fsm"
+	"floe/routing"
 	"floe/topics"
 	"floe/topics/access"
 	"floe/topics/subject"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/diff"
 	"floe/transport/http/internal/plan"
 )
 
@@ -44,14 +46,14 @@ const (
 type applyPlan struct {
 	req api.ApplyFiles
 	// view holds the part of all that permissions may see.
-	all, view   *fsm.View
-	permissions *access.Permissions
-	requester   *fsm.Requester // nil unless the caller may change grants
-	census      func() *census
-	discover    func(cluster string, addresses []string) (fsm.Peer, error)
-	remote      func(cluster, topic string) (topics.Remote, error)
-	recreated   map[uint64]*topics.Remote // see recreatedTargets
-	connected   func() map[string]bool    // see connectedTopics
+	all, view    *fsm.View
+	permissions  *access.Permissions
+	requester    *fsm.Requester                     // nil unless the caller may change grants
+	grantChecker func() func(access.Grant) []string // see Observer
+	discover     func(cluster string, addresses []string) (fsm.Peer, error)
+	remote       func(cluster, topic string) (topics.Remote, error)
+	recreated    map[uint64]*topics.Remote // see recreatedTargets
+	connected    func() map[string]bool    // see Observer
 
 	peers     map[string]fsm.Peer // the clusters that it registers
 	destroyed map[string]bool     // topics
@@ -61,7 +63,7 @@ type applyPlan struct {
 	// routesFirst is set if the routes decide whether a topic can be destroyed. Otherwise they follow their topics.
 	routesFirst bool
 
-	simulation
+	Simulation
 	steps []fsm.Op // what is proposed: batches, and the routes
 	out   api.Applied
 }
@@ -95,7 +97,7 @@ func (p *applyPlan) removes() bool {
 }
 
 // compare plans the ops for the files.
-func (p *applyPlan) compare(d *desired, refuseReserved bool) error {
+func (p *applyPlan) compare(d *desired, routeOptions func(*fsm.View) routing.Options) error {
 	if d.undo != nil {
 		return p.undo(d.undo)
 	}
@@ -112,7 +114,7 @@ func (p *applyPlan) compare(d *desired, refuseReserved bool) error {
 	if len(d.scripts) == 1 {
 		p.groups = [][]fsm.Op{slices.Concat(p.groups...)}
 	}
-	if err := p.planRoutes(d, refuseReserved); err != nil {
+	if err := p.planRoutes(d, routeOptions); err != nil {
 		return err
 	}
 	return p.checkEmpty(d.empty)
@@ -146,7 +148,7 @@ func (p *applyPlan) verify() error {
 	if err != nil {
 		return err
 	}
-	if p.simulation, err = simulate(p.all, ops); err != nil {
+	if p.Simulation, err = Simulate(p.all, ops); err != nil {
 		return err
 	}
 	if p.after.Routes.Loaded.Digest() == p.all.Routes.Loaded.Digest() {
@@ -255,10 +257,10 @@ func (p *applyPlan) describe(ctx context.Context) error {
 		parts = append(parts, fingerprint(p.all.ClusterID, out.Changes, out.Removed, out.Added, receivers))
 	}
 	if p.routes != nil {
-		diff := p.routesDiff()
-		parts = append(parts, diff.Plan())
-		out.Removed = append(out.Removed, diff.Removed...)
-		out.Added = append(out.Added, diff.Added...)
+		routes := diff.Routes(p.before, p.after)
+		parts = append(parts, routes.Plan())
+		out.Removed = append(out.Removed, routes.Removed...)
+		out.Added = append(out.Added, routes.Added...)
 	}
 	if !needsID {
 		return nil

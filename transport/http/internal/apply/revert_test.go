@@ -1,4 +1,4 @@
-package http
+package apply
 
 import (
 	"context"
@@ -6,29 +6,28 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/fakecluster"
-	"floe/transport/standing"
 )
 
-// fixedView is a Group that can only be read.
+// fixedView is a State that can only be read.
 type fixedView struct {
-	Group
+	State
 	view *fsm.View
 }
 
-func (g fixedView) Read(context.Context) (*fsm.View, error) { return g.view, nil }
+func (g fixedView) Read(context.Context) (*fsm.View, Caller, error) { return g.view, Caller{}, nil }
 
 func TestNoRevertIsOfferedOnceAnotherClientHasUndoneThePrune(t *testing.T) {
 	g := fakecluster.New(fsm.New(fsm.Config{}))
-	commit := func(ops ...fsm.Op) *applyService {
+	commit := func(ops ...fsm.Op) Engine {
 		for _, op := range ops {
 			if _, err := g.Commit(op); err != nil {
 				t.Fatal(err)
 			}
 		}
-		return &applyService{replica: &replica{standing: standing.Fixed{}, Group: fixedView{view: g.View()}}}
+		return Engine{State: fixedView{view: g.View()}}
 	}
 	commit(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.Version6}, fsm.CreateTopic{Name: "a"})
-	before, ctx := g.View().Index, anonymousContext(t)
+	before, ctx := g.View().Index, t.Context()
 	if !commit(fsm.DestroyTopic{Name: "a"}).canRevert(ctx, before) {
 		t.Error("no revert is offered after the prune")
 	}

@@ -1,4 +1,4 @@
-package http
+package apply
 
 import (
 	"slices"
@@ -16,7 +16,7 @@ func (d *desired) parseRoutes(o routing.Options) (u routing.Update, warnings []s
 	for _, f := range d.routeFiles {
 		parsed := routing.Parse(f.text, o)
 		if err := parsed.Err(); err != nil {
-			return u, nil, f.wrap(err)
+			return u, nil, f.wrap(d.wireError(err))
 		}
 		for _, finding := range parsed.Findings {
 			warnings = append(warnings, f.prefix()+findingText(finding))
@@ -38,20 +38,19 @@ func hasBlock(u routing.Update, kind routing.Kind) bool {
 }
 
 // planRoutes plans one atomic change for all route files.
-func (p *applyPlan) planRoutes(d *desired, refuseReserved bool) error {
+func (p *applyPlan) planRoutes(d *desired, routeOptions func(*fsm.View) routing.Options) error {
 	if len(d.routeFiles) == 0 {
 		return nil
 	}
 	if p.permissions != nil {
 		return p.permissions.Deny(access.Administer, "routes")
 	}
-	u, warnings, err := d.parseRoutes(routing.Options{
-		RefuseReserved: refuseReserved, Program: appResolver(p.all),
-		Topic: func(name string) bool {
-			p.routesFirst = p.routesFirst || p.destroyed[name] // so that the destroy is refused
-			return d.named[name] || p.all.Graph.ID(name) != 0
-		},
-	})
+	options := routeOptions(p.all)
+	options.Topic = func(name string) bool {
+		p.routesFirst = p.routesFirst || p.destroyed[name] // so that the destroy is refused
+		return d.named[name] || p.all.Graph.ID(name) != 0
+	}
+	u, warnings, err := d.parseRoutes(options)
 	if err != nil {
 		return err
 	}
@@ -109,12 +108,4 @@ func unnamedMEIDs(current *routing.MEIDMap, u routing.Update) (unnamed []string)
 	}
 	slices.Sort(unnamed)
 	return unnamed
-}
-
-// routesDiff returns the records that the loaded routes lose and gain.
-func (s simulation) routesDiff() api.RoutesDiff {
-	was, is := s.before.Routes.Loaded, s.after.Routes.Loaded
-	changes := routing.Diff(was, is)
-	return api.RoutesDiff{Version: s.before.Routes.Version,
-		Removed: diffRecords(was, is, changes), Added: diffRecords(is, was, changes)}
 }

@@ -1,4 +1,4 @@
-package http
+package apply
 
 import (
 	"errors"
@@ -56,7 +56,7 @@ func eachCommand(text string, do func(script.Command) error) error {
 	}
 }
 
-func lineError(line int, text string) error {
+func lineError(line int, text string) *api.Error {
 	return &api.Error{Kind: api.BadRequest, Line: line, Message: fmt.Sprintf("line %d: %s", line, text)}
 }
 
@@ -80,7 +80,7 @@ func (g *desiredGraph) addTopics(at place, words []string) error {
 		}
 		g.named[name] = true
 		if len(g.topics) > topics.MaxTopics {
-			return errTooManyTopics
+			return ErrTooManyTopics
 		}
 	}
 	return nil
@@ -162,7 +162,8 @@ func cutMessages(words []script.Word) (to *topics.Messages, rest []string, err e
 	return to, rest, nil
 }
 
-var errTooManyTopics = errorf(api.Limit, "limit reached: a cluster holds at most %d topics; nothing was changed",
+// ErrTooManyTopics refuses input that names more topics than a cluster can hold.
+var ErrTooManyTopics = errorf(api.Limit, "limit reached: a cluster holds at most %d topics; nothing was changed",
 	topics.MaxTopics)
 
 func errTooManyLinks(topic string) error {
@@ -214,7 +215,7 @@ func (s *scriptSize) add(link api.NewLink) error {
 	}
 	switch {
 	case len(s.fanout) > topics.MaxTopics:
-		return errTooManyTopics
+		return ErrTooManyTopics
 	case s.fanout[link.From] > topics.MaxFanout:
 		return errTooManyLinks(link.From)
 	case s.bytes > fsm.MaxCommand:

@@ -1,4 +1,4 @@
-package http
+package apply
 
 import (
 	"errors"
@@ -123,7 +123,7 @@ func (d *desiredSettings) addAccess(at place, args []string) error {
 	if err != nil {
 		return err
 	}
-	return declare(d.grants, who, setting[access.Grant]{g, grantLine(g), at})
+	return declare(d.grants, who, setting[access.Grant]{g, GrantLine(g), at})
 }
 
 func parseFlags(words []string, define func(*pflag.FlagSet)) error {
@@ -211,7 +211,7 @@ func (p *applyPlan) grants(d *desiredSettings) ([]fsm.Op, error) {
 		op.Default = d.accessDefault
 	}
 	for _, who := range slices.Sorted(maps.Keys(d.grants)) {
-		if old := p.all.Grants.Of(who); old == nil || grantLine(old.Grant()) != d.grants[who].text {
+		if old := p.all.Grants.Of(who); old == nil || GrantLine(old.Grant()) != d.grants[who].text {
 			op.Set = append(op.Set, d.grants[who].value)
 		}
 	}
@@ -235,10 +235,10 @@ func (p *applyPlan) checkAdministrator() error {
 
 // warnAboutGrants names the grants that seem mistyped.
 func (p *applyPlan) warnAboutGrants(op fsm.ChangeAccess) {
-	known := p.census()
+	warningsOf := p.grantChecker()
 	for _, g := range op.Set {
 		if len(p.out.Warnings) < maxWarnings {
-			p.out.Warnings = append(p.out.Warnings, known.warnings(g)...)
+			p.out.Warnings = append(p.out.Warnings, warningsOf(g)...)
 		}
 	}
 }

@@ -1,13 +1,11 @@
-package http
+package apply
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,62 +26,49 @@ const (
 	undoEnd   = "end"
 )
 
-// undoHeader, in a request, says that the client saves undo files. Its value is "ask", or the receipt that came in the
-// same header with an undo file.
-const undoHeader = "Floe-Undo"
-
-// undoNeeded takes the place of a change whose undo file the client has not saved yet.
-type undoNeeded struct {
-	file    []byte
-	receipt string // the index of the state, and the hash of the file
+// UndoNeeded takes the place of a change whose undo file the client has not saved yet. The client saves File, and
+// repeats its request with Receipt. Its first request has the receipt "ask", or "" if it saves no undo files.
+type UndoNeeded struct {
+	File    []byte
+	Receipt string // the index of the state, and the hash of the file
 }
 
-func (*undoNeeded) Error() string { return "the client must first save an undo file" }
+func (*UndoNeeded) Error() string { return "the client must first save an undo file" }
 
-func (u *undoNeeded) write(w http.ResponseWriter) {
-	w.Header().Set("Content-Type", textType)
-	w.Header().Set(undoHeader, u.receipt)
-	w.WriteHeader(http.StatusPreconditionRequired)
-	_, _ = w.Write(u.file) // fails only if the client is gone
-}
-
-// offerUndo returns an *undoNeeded if the client should save an undo file before ops are proposed.
-func (p *replica) offerUndo(ctx context.Context, r *http.Request, ops ...fsm.Op) error {
-	if r.Header.Get(undoHeader) == "" {
+// OfferUndo is like [Simulation.OfferUndo] for an op that has not been tried on the complete state v.
+func OfferUndo(v *fsm.View, op fsm.Op, receipt string, p *access.Permissions) error {
+	if hasCurrentUndo(receipt, v) {
 		return nil
 	}
-	v, err := p.readAll(ctx)
-	if err != nil || hasCurrentUndo(r, v) {
-		return err
-	}
-	if len(ops) == 1 && ops[0].Kind() == fsm.KindChangeRoutes && v.Routes.LoadedAt == 0 {
+	if op.Kind() == fsm.KindChangeRoutes && v.Routes.LoadedAt == 0 {
 		return nil // a first load replaces nothing
 	}
-	s, err := simulate(v, ops)
+	s, err := Simulate(v, []fsm.Op{op})
 	if err != nil {
 		return nil // the proposal gets the same refusal, and an audit line
 	}
-	return s.offerUndo(r, permissionsIn(ctx))
+	return s.OfferUndo(receipt, p)
 }
 
-// hasCurrentUndo reports whether r has a receipt, and nothing has changed since.
-func hasCurrentUndo(r *http.Request, v *fsm.View) bool {
-	text, _, _ := strings.Cut(r.Header.Get(undoHeader), "-")
+// hasCurrentUndo reports whether a receipt names a state, and nothing has changed since.
+func hasCurrentUndo(receipt string, v *fsm.View) bool {
+	text, _, _ := strings.Cut(receipt, "-")
 	index, err := strconv.ParseUint(text, 10, 63)
 	changes, complete := v.History.After(index)
 	return err == nil && complete && len(changes) == 0
 }
 
-// simulation is the result of trying ops on the complete state.
-type simulation struct {
+// Simulation is the result of trying ops on the complete state.
+type Simulation struct {
 	batch         fsm.Batch
 	before, after *fsm.View
 	// revertible is true if the history would hold all that a revert needs.
 	revertible bool
 }
 
-func simulate(v *fsm.View, ops []fsm.Op) (simulation, error) {
-	s := simulation{batch: fsm.Batch{Ops: ops}, before: v}
+// Simulate tries ops as one batch, and changes nothing. The error is their refusal.
+func Simulate(v *fsm.View, ops []fsm.Op) (Simulation, error) {
+	s := Simulation{batch: fsm.Batch{Ops: ops}, before: v}
 	after, change, err := v.Simulate(s.batch)
 	if err != nil {
 		return s, withoutPart(err)
@@ -91,6 +76,9 @@ func simulate(v *fsm.View, ops []fsm.Op) (simulation, error) {
 	s.after, s.revertible = after, !change.Cut && v.Version >= fsm.HistoryVersion && !slices.ContainsFunc(ops, isSetting)
 	return s, nil
 }
+
+// After returns the state that the ops would leave.
+func (s Simulation) After() *fsm.View { return s.after }
 
 func isSetting(op fsm.Op) bool {
 	switch op.(type) {
@@ -101,7 +89,7 @@ func isSetting(op fsm.Op) bool {
 }
 
 // undoOps returns the content of the undo file for a caller with the permissions p, or nil if none is needed.
-func (s simulation) undoOps(p *access.Permissions) []fsm.Op {
+func (s Simulation) undoOps(p *access.Permissions) []fsm.Op {
 	if s.revertible || !slices.ContainsFunc(s.batch.Ops, mayReplace) {
 		return nil
 	}
@@ -123,13 +111,14 @@ func mayReplace(op fsm.Op) bool {
 }
 
 // inverse returns those ops that take the change back which a caller with the permissions p may apply.
-func (s simulation) inverse(p *access.Permissions) []fsm.Op {
+func (s Simulation) inverse(p *access.Permissions) []fsm.Op {
 	denied := func(op fsm.Op) bool { return checkUndo(s.before, p, op) != nil }
 	return slices.DeleteFunc(s.before.Inverse(s.batch, s.after), denied)
 }
 
-func (s simulation) offerUndo(r *http.Request, p *access.Permissions) error {
-	if r.Header.Get(undoHeader) == "" || hasCurrentUndo(r, s.before) {
+// OfferUndo returns an [*UndoNeeded] if a caller with the permissions p should save an undo file before the change.
+func (s Simulation) OfferUndo(receipt string, p *access.Permissions) error {
+	if receipt == "" || hasCurrentUndo(receipt, s.before) {
 		return nil
 	}
 	ops := s.undoOps(p)
@@ -141,10 +130,10 @@ func (s simulation) offerUndo(r *http.Request, p *access.Permissions) error {
 		return err
 	}
 	hash := fmt.Sprintf("-%.16x", sha256.Sum256(file))
-	if strings.HasSuffix(r.Header.Get(undoHeader), hash) {
+	if strings.HasSuffix(receipt, hash) {
 		return nil
 	}
-	return &undoNeeded{file, fmt.Sprint(s.before.Index, hash)}
+	return &UndoNeeded{file, fmt.Sprint(s.before.Index, hash)}
 }
 
 // restores reports whether an op of an undo brings something back. If none does, the change only adds.
@@ -201,7 +190,8 @@ func encodeUndo(after *fsm.View, ops []fsm.Op) ([]byte, error) {
 		file.WriteString(undoLeft + base64.StdEncoding.EncodeToString(left) + "\n")
 	}
 	file.WriteString(undoEnd + "\n")
-	if file.Len()+len(commands)+smallBytes > routesLimit { // JSON takes two bytes for a line end
+	const restOfRequest = 1 << 20
+	if file.Len()+len(commands)+restOfRequest > MaxRequest { // JSON takes two bytes for a line end
 		return nil, errorf(api.TooLarge, "this change is too large to be undone; nothing was changed, make it in parts")
 	}
 	return file.Bytes(), nil

@@ -1,4 +1,4 @@
-package http
+package apply
 
 import (
 	"fmt"
@@ -7,6 +7,8 @@ import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/topics/access"
+	"floe/transport/http/internal/linktarget"
+	"floe/transport/ice/proto"
 )
 
 // undoItem is a link or a setting that an op of an undo file replaces.
@@ -46,13 +48,13 @@ func targetOfLink(v *fsm.View, l fsm.Link) topics.Identity {
 	if l.Remote != nil {
 		return l.Remote.Identity
 	}
-	return localIdentity(v.Graph, l.To)
+	return linktarget.Local(v.Graph, l.To)
 }
 
 func linkItem(v *fsm.View, from string, target topics.Identity, restored string) undoItem {
 	to := topics.TopicName(target)
-	if target != localIdentity(v.Graph, to) {
-		to = identityText(target)
+	if target != linktarget.Local(v.Graph, to) {
+		to = proto.Identity(target).String()
 	}
 	item := undoItem{name: fmt.Sprintf("the link from %+q to %+q", from, to), restored: restored}
 	if l := v.Graph.FindLink(from, target); l != nil {
@@ -80,14 +82,14 @@ func clusterItem(v *fsm.View, name, restored string) undoItem {
 func grantItem(v *fsm.View, who, restored string) undoItem {
 	item := undoItem{name: grantItemName(who), restored: restored}
 	if permissions := v.Grants.Of(who); permissions != nil {
-		item.current = grantLine(permissions.Grant())
+		item.current = GrantLine(permissions.Grant())
 	}
 	return item
 }
 
 func accessItems(v *fsm.View, o fsm.ChangeAccess) (all []undoItem) {
 	for _, g := range o.Set {
-		all = append(all, grantItem(v, g.Who, grantLine(g)))
+		all = append(all, grantItem(v, g.Who, GrantLine(g)))
 	}
 	made := map[string]int64{}
 	for _, t := range v.Tokens {

@@ -1,13 +1,13 @@
-package http
+package apply
 
 import (
-	"context"
 	"errors"
 	"slices"
 
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/diff"
 )
 
 // undo plans those ops of an undo file that still have an effect, so that it can be applied again.
@@ -51,7 +51,7 @@ func (p *applyPlan) undoEach(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View,
 		switch {
 		case err == nil:
 			if change.OfContent() || settingsDiffer(v, next) {
-				p.out.Changes = append(p.out.Changes, requestedSteps(v, op)...)
+				p.out.Changes = append(p.out.Changes, diff.Steps(v, op)...)
 				p.groups, v = append(p.groups, []fsm.Op{op}), next
 			}
 		case refused == nil:
@@ -69,20 +69,6 @@ func (p *applyPlan) undoEach(v *fsm.View, u *undoFile, ops []fsm.Op) (*fsm.View,
 // their topics, so those that remain belong to later changes.
 func (p *applyPlan) isUsed(t *topics.Topic) bool {
 	return t != nil && (len(t.Subscriptions)+len(t.Links)+len(t.From) > 0 || p.connected()[t.Name])
-}
-
-// connectedTopics returns the topics that have NATS or HTTP subscribers on a node that responds.
-func (s *applyService) connectedTopics(ctx context.Context) map[string]bool {
-	if s.planner.clients == nil {
-		return nil
-	}
-	ctx, cancel := timeShare(ctx, 4)
-	defer cancel()
-	connected := map[string]bool{}
-	for _, count := range s.planner.clients.CountSubscribers(ctx, nil).Topics {
-		connected[count.Name] = count.Protocols["nats"]+count.Protocols["http"] > 0
-	}
-	return connected
 }
 
 func settingsDiffer(a, b *fsm.View) bool {

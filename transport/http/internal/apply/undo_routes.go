@@ -1,4 +1,4 @@
-package http
+package apply
 
 import (
 	"encoding/base64"

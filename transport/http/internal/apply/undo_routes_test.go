@@ -1,9 +1,11 @@
-package http_test
+package apply_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"floe/scripts/floetest/apitest"
 )
 
 func TestUndoSparesRoutesAndMEIDsThatChangedAgain(t *testing.T) {
@@ -12,13 +14,13 @@ func TestUndoSparesRoutesAndMEIDsThatChangedAgain(t *testing.T) {
 			"meid_map|start\nmme_ar|%[1]s:1|m1\nmme_ar|%[2]s:1|m2\nmeid_map|end|2\n", first, second)
 	}
 	w := newFixture(t)
-	w.applyFiles(t, files("g", "create A B", "r", routes("old", "old")))
-	change := pruning(files("g", "create A; policy set A --durable", "r", routes("new", "new")))
-	undo := files("undo", w.send(t, "POST", "/v1/apply/files", change, "Floe-Undo", "ask").Body.String())
-	w.applyFiles(t, change)
-	w.applyFiles(t, files("r", routes("new", "later")))
+	w.ApplyFiles(t, apitest.Files("g", "create A B", "r", routes("old", "old")))
+	change := apitest.Pruning(apitest.Files("g", "create A; policy set A --durable", "r", routes("new", "new")))
+	undo := apitest.Files("undo", w.Send(t, "POST", "/v1/apply/files", change, "Floe-Undo", "ask").Body.String())
+	w.ApplyFiles(t, change)
+	w.ApplyFiles(t, apitest.Files("r", routes("new", "later")))
 	for range 2 {
-		warnings, state := fmt.Sprint(w.applyFiles(t, undo).Warnings), fmt.Sprint(w.export(t))
+		warnings, state := fmt.Sprint(w.ApplyFiles(t, undo).Warnings), fmt.Sprint(w.export(t))
 		for _, want := range []string{"1000|-1|old:1", "2000|-1|later:1", "old:1|m1", "later:1|m2", "2 of the routes"} {
 			if !strings.Contains(warnings+state, want) {
 				t.Errorf("no %s in %s %s", want, warnings, state)

@@ -1,9 +1,10 @@
-package http
+package apply
 
 import (
 	"slices"
 
 	"floe/fsm"
+	"floe/transport/http/internal/diff"
 )
 
 // runLength counts the first ops that make the same kind of change to topics or local links. It is at least 1.
@@ -35,7 +36,7 @@ func (p *applyPlan) undoRun(v *fsm.View, u *undoFile, run []fsm.Op) (*fsm.View, 
 	if err != nil {
 		return p.undoEach(v, u, run)
 	}
-	p.out.Changes = append(p.out.Changes, requestedSteps(v, run...)...)
+	p.out.Changes = append(p.out.Changes, diff.Steps(v, run...)...)
 	p.groups = slices.AppendSeq(p.groups, slices.Chunk(run, 1))
 	return next, nil
 }

@@ -1,6 +1,10 @@
-package http_test
+package apply_test
 
-import "testing"
+import (
+	"testing"
+
+	"floe/scripts/floetest/apitest"
+)
 
 func TestUndoOfManyItemsSkipsOnlyThoseThatAreDoneOrChangedAgain(t *testing.T) {
 	for later, want := range map[string]struct{ changes, warnings int }{
@@ -12,12 +16,12 @@ func TestUndoOfManyItemsSkipsOnlyThoseThatAreDoneOrChangedAgain(t *testing.T) {
 		"link B M":   {7, 1},
 	} {
 		w := newFixture(t)
-		w.applyFiles(t, files("g", "create A B C X Y; link A B 1; link A C 1"))
-		change := pruning(files("g", "create A B C M N; link A B 2; link A C 2; link A M; link A N; policy set p --durable"))
-		undo := files("undo", w.send(t, "POST", "/v1/apply/files", change, "Floe-Undo", "ask").Body.String())
-		w.applyFiles(t, change)
-		w.applyFiles(t, files("g", later))
-		if got := w.applyFiles(t, undo); len(got.Changes) != want.changes || len(got.Warnings) != want.warnings {
+		w.ApplyFiles(t, apitest.Files("g", "create A B C X Y; link A B 1; link A C 1"))
+		change := apitest.Pruning(apitest.Files("g", "create A B C M N; link A B 2; link A C 2; link A M; link A N; policy set p --durable"))
+		undo := apitest.Files("undo", w.Send(t, "POST", "/v1/apply/files", change, "Floe-Undo", "ask").Body.String())
+		w.ApplyFiles(t, change)
+		w.ApplyFiles(t, apitest.Files("g", later))
+		if got := w.ApplyFiles(t, undo); len(got.Changes) != want.changes || len(got.Warnings) != want.warnings {
 			t.Errorf("after %s: %+v", later, got)
 		}
 	}

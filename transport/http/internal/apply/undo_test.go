@@ -1,4 +1,4 @@
-package http_test
+package apply_test
 
 import (
 	"encoding/base64"
@@ -7,8 +7,10 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/scripts/floetest/apitest"
 	"floe/scripts/floetest/needs"
 	"floe/topics"
+	"floe/topics/access"
 	"floe/transport/http/api"
 )
 
@@ -24,32 +26,35 @@ func TestChangeThatRevertCannotUndoWaitsForAnUndoFileThatRestoresAll(t *testing.
 	}
 	w := configured(t)
 	small := w.group.View().Index
-	w.applyFiles(t, files("g", "create "+hub+"\n"+numbered("create %d"+longName, 1000)))
+	w.ApplyFiles(t, apitest.Files("g", "create "+hub+"\n"+numbered("create %d"+longName, 1000)))
 	half := strings.Index(links("1"), "link "+hub+" 500x")
-	w.applyFiles(t, files("g", links("1")[:half]))
-	w.applyFiles(t, files("g", links("1")[half:], "r", table(":1")))
-	w.group.must(subscribeOp(hub, "screen", "cert:a"))
+	w.ApplyFiles(t, apitest.Files("g", links("1")[:half]))
+	w.ApplyFiles(t, apitest.Files("g", links("1")[half:], "r", table(":1")))
+	w.group.Must(apitest.SubscribeOp(hub, "screen", "cert:a"))
 	before := w.export(t)
-	for _, c := range []step{
+	for _, c := range []struct {
+		method, path string
+		body         any
+	}{
 		{method: "POST", path: "/v1/revert", body: api.Revert{To: small}},
 		{method: "POST", path: "/v1/apply", body: api.Apply{Prune: true, AllowEmpty: true}},
 		{method: "POST", path: "/v1/apply", body: api.Apply{Script: links("2") + "create N; link A N; link B A"}},
 		{method: "DELETE", path: "/v1/topics?name=" + hub, body: ""},
 		{method: "POST", path: "/v1/routes", body: table(":2")},
-		{method: "POST", path: "/v1/apply/files", body: api.ApplyFiles{Prune: true, AllowWidening: true, Files: files("m", strings.Replace(twoMEIDs, "m2", "m3", 1),
+		{method: "POST", path: "/v1/apply/files", body: api.ApplyFiles{Prune: true, AllowWidening: true, Files: apitest.Files("m", strings.Replace(twoMEIDs, "m2", "m3", 1),
 			"s", "create A; clusters none; policy set b --durable; access grant cert:a").Files}},
 	} {
 		index := w.group.View().Index
-		offer := w.send(t, c.method, c.path, c.body, "Floe-Undo", "ask")
+		offer := w.Send(t, c.method, c.path, c.body, "Floe-Undo", "ask")
 		if offer.Code != http.StatusPreconditionRequired || w.group.View().Index != index {
 			t.Fatalf("%.30s: got %d %.200s", c.path, offer.Code, offer.Body)
 		}
-		done := w.send(t, c.method, c.path, c.body, "Floe-Undo", offer.Header().Get("Floe-Undo"))
+		done := w.Send(t, c.method, c.path, c.body, "Floe-Undo", offer.Header().Get("Floe-Undo"))
 		if done.Code != http.StatusOK || w.group.View().Index == index || strings.Contains(done.Body.String(), "revert_to") {
 			t.Fatalf("%.30s with the receipt: got %d %.200s", c.path, done.Code, done.Body)
 		}
-		undo := files("undo", offer.Body.String())
-		if first, second := w.applyFiles(t, undo), w.applyFiles(t, undo); second.Index != first.Index || second.Warnings != nil {
+		undo := apitest.Files("undo", offer.Body.String())
+		if first, second := w.ApplyFiles(t, undo), w.ApplyFiles(t, undo); second.Index != first.Index || second.Warnings != nil {
 			t.Errorf("%.30s: a second undo: %+v", c.path, second)
 		}
 		w.wantExport(t, before)
@@ -60,24 +65,24 @@ func TestChangeThatRevertCannotUndoWaitsForAnUndoFileThatRestoresAll(t *testing.
 }
 
 func TestUndoFileIsOfferedAgainOnlyIfItsContentChanges(t *testing.T) {
-	w, req := configured(t), pruning(files("s", "create A B; policy none"))
+	w, req := configured(t), apitest.Pruning(apitest.Files("s", "create A B; policy none"))
 	send := func(receipt string, want int) string {
 		t.Helper()
-		response := w.send(t, "POST", "/v1/apply/files", req, "Floe-Undo", receipt)
+		response := w.Send(t, "POST", "/v1/apply/files", req, "Floe-Undo", receipt)
 		if response.Code != want {
 			t.Fatalf("got %d, want %d", response.Code, want)
 		}
 		return response.Header().Get("Floe-Undo")
 	}
-	if !w.applyFiles(t, checking(req)).NeedsUndoFile {
+	if !w.ApplyFiles(t, apitest.Checking(req)).NeedsUndoFile {
 		t.Error("the dry run does not announce the undo file")
 	}
 	receipt := send("ask", 428)
-	w.group.must(fsm.CreateTopic{Name: "also pruned"})
+	w.group.Must(fsm.CreateTopic{Name: "also pruned"})
 	receipt = send(receipt, 428)
-	w.group.must(subscribeOp("A", "unaffected", ""))
+	w.group.Must(apitest.SubscribeOp("A", "unaffected", ""))
 	send(receipt, 200)
-	req = files("s", "policy set only.added --durable; access grant cert:new; link A B\n"+numbered("create %d"+longName, 2000),
+	req = apitest.Files("s", "policy set only.added --durable; access grant cert:new; link A B\n"+numbered("create %d"+longName, 2000),
 		"r", "updatert|start\nmse|2000|-1|h:2\nupdatert|end|1\n")
 	send("ask", 200)
 }
@@ -85,13 +90,13 @@ func TestUndoFileIsOfferedAgainOnlyIfItsContentChanges(t *testing.T) {
 func TestRevertIsNamedOnlyIfTheCallerCanRunIt(t *testing.T) {
 	w := configured(t)
 	before := w.export(t)
-	to := w.applyFiles(t, pruning(files("g", "create A", "r", routeOut))).RevertTo
-	mustCall[api.Reverted](t, w, "POST", "/v1/revert", api.Revert{To: to})
+	to := w.ApplyFiles(t, apitest.Pruning(apitest.Files("g", "create A", "r", routeOut))).RevertTo
+	apitest.MustCall[api.Reverted](t, w.Client, "POST", "/v1/revert", api.Revert{To: to})
 	w.wantExport(t, before)
-	w.group.must(fsm.Subscribe{Topic: "lab.y", // which no grant permits
+	w.group.Must(fsm.Subscribe{Topic: "lab.y", // which no grant permits
 		Subscription: topics.Subscription{Identity: topics.Identity{Name: "TopicManager", Category: "IceStorm"}}})
 	w.addTokens()
-	body := w.send(t, "POST", "/v1/apply/files", pruning(files("g", "create lab.x")), "Authorization", "Bearer team").Body.String()
+	body := w.Send(t, "POST", "/v1/apply/files", apitest.Pruning(apitest.Files("g", "create lab.x")), "Authorization", "Bearer team").Body.String()
 	if !strings.Contains(body, "destroy") || strings.Contains(body, "revert_to") {
 		t.Errorf("got %s", body)
 	}
@@ -104,43 +109,60 @@ func TestUndoFileGivesNoMoreAccessThanItsCallerHas(t *testing.T) {
 		return "floe-undo 1 " + w.group.View().ClusterID + "\n" + base64.StdEncoding.EncodeToString(b) + "\nend\n"
 	}
 	valid := undo(fsm.CreateTopic{Name: "A"})
-	w.refuses(t, files("u", undo(fsm.DropMember{ID: "n1"})), "cannot hold")
-	w.refuses(t, files("u", undo(fsm.ChangeAccess{Default: "deny"})), "lock out")
-	w.refuses(t, files("u", strings.TrimSuffix(valid, "end\n")), "incomplete")
-	w.refuses(t, files("u", strings.Replace(valid, "\n", "\n?", 1)), "damaged")
-	w.refuses(t, files("u", strings.Replace(valid, "1111", "3333", 1)), "belongs to cluster")
-	w.refuses(t, files("u", valid, "g", "create N"), "by itself")
+	w.refuses(t, apitest.Files("u", undo(fsm.DropMember{ID: "n1"})), "cannot hold")
+	w.refuses(t, apitest.Files("u", undo(fsm.ChangeAccess{Default: "deny"})), "lock out")
+	w.refuses(t, apitest.Files("u", strings.TrimSuffix(valid, "end\n")), "incomplete")
+	w.refuses(t, apitest.Files("u", strings.Replace(valid, "\n", "\n?", 1)), "damaged")
+	w.refuses(t, apitest.Files("u", strings.Replace(valid, "1111", "3333", 1)), "belongs to cluster")
+	w.refuses(t, apitest.Files("u", valid, "g", "create N"), "by itself")
 	w.addTokens()
-	w.refuses(t, files("u", undo(fsm.ChangeAccess{Drop: []string{"token:team"}})), "role cluster", "Authorization", "Bearer operator")
-	for _, text := range []string{valid, undo(subscribeOp("lab.x", "s", "cert:other"))} {
-		w.refuses(t, files("u", text), "forbidden", "Authorization", "Bearer team")
+	w.refuses(t, apitest.Files("u", undo(fsm.ChangeAccess{Drop: []string{"token:team"}})), "role cluster", "Authorization", "Bearer operator")
+	for _, text := range []string{valid, undo(apitest.SubscribeOp("lab.x", "s", "cert:other"))} {
+		w.refuses(t, apitest.Files("u", text), "forbidden", "Authorization", "Bearer team")
 	}
-	to, _ := remoteCluster{}.Topic(t.Context(), "east", "X")
+	to, _ := apitest.RemoteCluster{}.Topic(t.Context(), "east", "X")
 	to.Topic++
-	w.send(t, "POST", "/v1/apply/files", files("u", undo(fsm.Link{From: "lab.x", Remote: &to})), "Authorization", "Bearer team")
+	w.Send(t, "POST", "/v1/apply/files", apitest.Files("u", undo(fsm.Link{From: "lab.x", Remote: &to})), "Authorization", "Bearer team")
 	if l := w.group.View().Graph.FindLink("lab.x", to.Identity); l == nil || l.Remote.Topic == to.Topic {
 		t.Errorf("the link is %+v, want it to have the id of its name", l)
 	}
 }
 
 func TestCallerWithAGrantGetsAnUndoAndLearnsItsLimits(t *testing.T) {
-	w, req := configured(t), pruning(files("g", "create lab.y"))
+	w, req := configured(t), apitest.Pruning(apitest.Files("g", "create lab.y"))
 	w.addTokens()
 	diff := func() string {
-		return w.send(t, "POST", "/v1/apply/files", checking(req), "Authorization", "Bearer team").Body.String()
+		return w.Send(t, "POST", "/v1/apply/files", apitest.Checking(req), "Authorization", "Bearer team").Body.String()
 	}
 	if got := diff(); !strings.Contains(got, "that your grant hides") || strings.Contains(got, "cannot undo all") {
 		t.Errorf("with a hidden link: %s", got)
 	}
-	w.group.must(fsm.Subscribe{Topic: "lab.x", // which no grant permits
+	w.group.Must(fsm.Subscribe{Topic: "lab.x", // which no grant permits
 		Subscription: topics.Subscription{Identity: topics.Identity{Name: "TopicManager", Category: "IceStorm"}}})
 	if got := diff(); !strings.Contains(got, "cannot undo all") {
 		t.Errorf("with a subscription: %s", got)
 	}
-	offer := w.send(t, "POST", "/v1/apply/files", req, "Authorization", "Bearer team", "Floe-Undo", "ask")
-	w.send(t, "POST", "/v1/apply/files", req, "Authorization", "Bearer team")
-	undone := w.send(t, "POST", "/v1/apply/files", files("u", offer.Body.String()), "Authorization", "Bearer team")
+	offer := w.Send(t, "POST", "/v1/apply/files", req, "Authorization", "Bearer team", "Floe-Undo", "ask")
+	w.Send(t, "POST", "/v1/apply/files", req, "Authorization", "Bearer team")
+	undone := w.Send(t, "POST", "/v1/apply/files", apitest.Files("u", offer.Body.String()), "Authorization", "Bearer team")
 	if x := w.group.View().Graph.Topic("lab.x"); x == nil || len(x.Links) != 1 {
 		t.Errorf("after the undo: %+v; %s", x, undone.Body)
+	}
+}
+
+func TestUndoneLinkIsLookedUpOnlyForAnotherClusterUnderAGrant(t *testing.T) {
+	w, all := newFixture(t), []string{">"}
+	w.ApplyFiles(t, apitest.Files("g", "create a.x secret; clusters add east h"))
+	w.addTokens()
+	w.group.Must(fsm.SetGrant{Grant: access.Grant{Who: "token:team", Publish: all, Subscribe: all, Manage: all}})
+	gone, _ := apitest.RemoteCluster{}.Topic(t.Context(), "east", "x")
+	gone.Identity.Name = "topic.missing"
+	external := &topics.Remote{Identity: topics.Identity{Name: "topic.x", Category: "Other"}, Proxy: []byte("p")}
+	for link, token := range map[fsm.Link]string{{From: "a.x", Remote: &gone}: "operator", {From: "a.x", Remote: external}: "team", {From: "a.x", To: "secret"}: "team"} {
+		b, _ := fsm.Command{Op: link}.Encode()
+		undo := apitest.Files("u", "floe-undo 1 "+w.group.View().ClusterID+"\n"+base64.StdEncoding.EncodeToString(b)+"\nend\n")
+		if got := w.Send(t, "POST", "/v1/apply/files", undo, "Authorization", "Bearer "+token).Body.String(); apitest.Kind(got) != "" {
+			t.Errorf("%+v: %s", link, got)
+		}
 	}
 }

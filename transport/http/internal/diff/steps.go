@@ -1,13 +1,18 @@
-package http
+// Package diff lists changes of the graph and of the routes as the API shows them. Apply, import and the history share
+// it. Package plan computes the consequences of such changes.
+package diff
 
 import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/http/api"
+	"floe/transport/http/internal/linktarget"
+	"floe/transport/http/internal/plan"
+	"floe/transport/ice/proto"
 )
 
-// requestedSteps returns the changes of v's graph that ops request.
-func requestedSteps(v *fsm.View, ops ...fsm.Op) []api.Change {
+// Steps returns the changes of v's graph that ops request.
+func Steps(v *fsm.View, ops ...fsm.Op) []api.Change {
 	steps := []api.Change{}
 	for _, op := range ops {
 		switch o := op.(type) {
@@ -20,18 +25,18 @@ func requestedSteps(v *fsm.View, ops ...fsm.Op) []api.Change {
 		case fsm.Unlink:
 			steps = append(steps, unlinkStep(v, o))
 		case fsm.Subscribe:
-			steps = append(steps, api.Change{Op: "subscribe", From: o.Topic, To: identityText(o.Subscription.Identity)})
+			steps = append(steps, api.Change{Op: "subscribe", From: o.Topic, To: proto.Identity(o.Subscription.Identity).String()})
 		case fsm.Unsubscribe:
-			steps = append(steps, api.Change{Op: "unsubscribe", From: o.Topic, To: identityText(o.Identity)})
+			steps = append(steps, api.Change{Op: "unsubscribe", From: o.Topic, To: proto.Identity(o.Identity).String()})
 		case fsm.Batch:
-			steps = append(steps, requestedSteps(v, o.Ops...)...)
+			steps = append(steps, Steps(v, o.Ops...)...)
 		}
 	}
 	return steps
 }
 
 func linkStep(v *fsm.View, o fsm.Link) api.Change {
-	c := api.Change{Op: "link", From: o.From, To: targetName(v, o.To, o.Remote), Cost: o.Cost}
+	c := api.Change{Op: "link", From: o.From, To: linktarget.Name(v, o.To, o.Remote), Cost: o.Cost}
 	if !o.Replace {
 		return c
 	}
@@ -48,7 +53,7 @@ func linkStep(v *fsm.View, o fsm.Link) api.Change {
 func unlinkStep(v *fsm.View, o fsm.Unlink) api.Change {
 	c := api.Change{Op: "unlink", From: o.From, To: topics.TopicName(o.Target)}
 	if l := v.Graph.FindLink(o.From, o.Target); l != nil {
-		c.To, _ = LinkName(v, *l)
+		c.To, _ = plan.LinkName(v, *l)
 		c.Cost = l.Cost
 	}
 	return c

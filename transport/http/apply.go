@@ -1,0 +1,80 @@
+package http
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"floe/fsm"
+	"floe/routing"
+	"floe/transport/http/api"
+	"floe/transport/http/internal/apply"
+)
+
+var filesLimit = jsonLimit{apply.MaxRequest, 10_000}
+
+// applyService exports the configuration, and applies scripts, route files and undo files.
+type applyService struct {
+	replica *replica
+	routes  *routeService
+	planner *planner
+	grants  *grantService
+}
+
+// apply changes the graph to match a script, atomically.
+func (s *applyService) apply(ctx context.Context, r *http.Request, req api.Apply) (api.Applied, error) {
+	applied, err := s.applyFiles(ctx, r, api.ApplyFiles{
+		Files: []api.File{{Name: "the script", Text: req.Script}}, Prune: req.Prune, AllowEmpty: req.AllowEmpty, Check: req.Check,
+		AllowWidening: req.AllowWidening,
+	})
+	applied.Plan = "" // this request cannot name one
+	return applied, err
+}
+
+func (s *applyService) applyFiles(ctx context.Context, r *http.Request, req api.ApplyFiles) (api.Applied, error) {
+	if !req.Check || slices.ContainsFunc(req.Files, apply.IsUndoFile) { // the verdict on an undo file can reveal grants
+		if err := infoOf(r).require(fsm.RoleOperate); err != nil {
+			return api.Applied{}, err
+		}
+	}
+	node := applyNode{s, r}
+	engine := apply.Engine{State: node, Observer: node, Clusters: s.planner.clusters, RouteOptions: s.routeOptions, WireError: wireError}
+	return engine.Apply(ctx, req, r.Header.Get(undoHeader))
+}
+
+func (s *applyService) routeOptions(v *fsm.View) routing.Options {
+	return routing.Options{RefuseReserved: s.routes.refuseReserved, Program: appResolver(v)}
+}
+
+func (s *applyService) export(ctx context.Context, r *http.Request) (api.Export, error) {
+	v, err := s.replica.view(ctx)
+	if err != nil {
+		return api.Export{}, err
+	}
+	return apply.Export(v, isAdministrator(r)), nil
+}
+
+func isAdministrator(r *http.Request) bool { return accessOf(r).Role.Includes(fsm.RoleCluster) }
+
+// ScriptSummary describes a valid graph script.
+type ScriptSummary struct {
+	// Topics and Links count the distinct topics and links that the script creates.
+	Topics, Links int
+	// Required lists the topics that the script links but does not create, and that must therefore exist. A topic of
+	// another cluster is written CLUSTER/NAME.
+	Required []string
+	// Warnings name likely mistakes.
+	Warnings []string
+}
+
+// CheckScript validates a graph script as far as that is possible without a cluster. It returns the errors that
+// POST /v1/apply would.
+func CheckScript(text string) (ScriptSummary, error) {
+	return CheckFiles(api.ApplyFiles{Files: []api.File{{Name: "the script", Text: text}}})
+}
+
+// CheckFiles is like [CheckScript] for POST /v1/apply/files.
+func CheckFiles(req api.ApplyFiles) (ScriptSummary, error) {
+	summary, err := apply.Check(req, wireError)
+	return ScriptSummary(summary), err
+}

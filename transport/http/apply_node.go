@@ -1,0 +1,69 @@
+package http
+
+import (
+	"context"
+	"net/http"
+
+	"floe/fsm"
+	"floe/routing"
+	"floe/topics/access"
+	"floe/transport/http/api"
+	"floe/transport/http/internal/apply"
+)
+
+// applyNode implements [apply.State] and [apply.Observer] on behalf of a request's caller.
+type applyNode struct {
+	*applyService
+	request *http.Request
+}
+
+func (n applyNode) caller() apply.Caller {
+	decision := accessOf(n.request)
+	caller := apply.Caller{Permissions: decision.Permissions, MayContact: decision.Role.Includes(fsm.RoleOperate)}
+	if isAdministrator(n.request) {
+		caller.Administrator = requester(n.request, n.grants.tls)
+	}
+	return caller
+}
+
+func (n applyNode) Read(ctx context.Context) (*fsm.View, apply.Caller, error) {
+	v, err := n.replica.readAll(ctx)
+	return v, n.caller(), err
+}
+
+func (n applyNode) View() *fsm.View { return n.replica.View() }
+
+func (n applyNode) Propose(ctx context.Context, op fsm.Op) (fsm.Result, error) {
+	return n.replica.propose(ctx, n.request, op)
+}
+
+func (n applyNode) LoadRoutes(ctx context.Context, u routing.Update, condition fsm.Condition) (fsm.Result, error) {
+	result, err := n.routes.loader.Load(ctx, u, condition, source(n.request))
+	noteProposed(ctx, result)
+	return result, err
+}
+
+func (n applyNode) Harm(ctx context.Context, before, after *fsm.View) api.Plan {
+	plans := *n.planner
+	if !n.caller().MayContact {
+		plans.clusters = nil
+	}
+	return plans.harm(ctx, before, after, "")
+}
+
+func (n applyNode) GrantChecker(ctx context.Context, v *fsm.View) func(access.Grant) []string {
+	return n.grants.census(ctx, v).warnings
+}
+
+func (n applyNode) ConnectedTopics(ctx context.Context) map[string]bool {
+	if n.planner.clients == nil {
+		return nil
+	}
+	ctx, cancel := timeShare(ctx, 4)
+	defer cancel()
+	connected := map[string]bool{}
+	for _, count := range n.planner.clients.CountSubscribers(ctx, nil).Topics {
+		connected[count.Name] = count.Protocols["nats"]+count.Protocols["http"] > 0
+	}
+	return connected
+}

@@ -1,0 +1,75 @@
+// Package apply keeps a cluster's configuration in files. It exports the state, makes the state match scripts and route
+// files, and writes and applies undo files. It knows nothing of HTTP.
+//
+// Start reading at [Engine.Apply]. It parses the files (input.go), compares them with the state, and tries the resulting
+// ops on a copy (plan.go). A dry run stops there, so it gives the verdict of a real apply. If the history could not
+// revert the change, the client first gets an undo file (undo.go). Only then are the ops proposed.
+package apply
+
+import (
+	"context"
+
+	"floe/fsm"
+	"floe/routing"
+	"floe/topics"
+	"floe/topics/access"
+	"floe/transport/federation"
+	"floe/transport/http/api"
+	"floe/transport/http/internal/linktarget"
+)
+
+// Engine applies the files of one caller.
+type Engine struct {
+	State    State
+	Observer Observer
+	Clusters Clusters
+	// RouteOptions returns the node's options for parsing route files.
+	RouteOptions func(*fsm.View) routing.Options
+	// WireError converts an error to the form that the client receives.
+	WireError func(error) *api.Error
+}
+
+// State reads and changes the replicated state on behalf of the caller.
+type State interface {
+	// Read performs a linearizable read. It returns the complete state, and the caller's current access.
+	Read(ctx context.Context) (*fsm.View, Caller, error)
+	// View returns the local replica.
+	View() *fsm.View
+	Propose(ctx context.Context, op fsm.Op) (fsm.Result, error)
+	// LoadRoutes commits an update, which may be larger than a log entry.
+	LoadRoutes(ctx context.Context, u routing.Update, condition fsm.Condition) (fsm.Result, error)
+}
+
+// Caller is the access of the client that sent the files.
+type Caller struct {
+	// Permissions are nil if no grant limits the caller.
+	Permissions *access.Permissions
+	// Administrator is nil unless the caller may read and change grants.
+	Administrator *fsm.Requester
+	// MayContact is set if the caller may make the node contact other clusters.
+	MayContact bool
+}
+
+// Observer supplies what only running nodes know.
+type Observer interface {
+	// Harm returns the losses, risks and gains of a change between two complete states.
+	Harm(ctx context.Context, before, after *fsm.View) api.Plan
+	// ConnectedTopics returns the topics that have NATS or HTTP subscribers on a node that responds.
+	ConnectedTopics(ctx context.Context) map[string]bool
+	// GrantChecker returns a function that warns if a grant in v seems mistyped.
+	GrantChecker(ctx context.Context, v *fsm.View) func(access.Grant) []string
+}
+
+// Clusters queries other clusters.
+type Clusters interface {
+	linktarget.Finder
+	// Discover contacts peer addresses to learn which cluster they belong to.
+	Discover(ctx context.Context, name string, addresses []string) (fsm.Peer, error)
+}
+
+// peerTopics is implemented by a [Clusters] that can query a cluster before it is registered.
+type peerTopics interface {
+	TopicOf(ctx context.Context, peer fsm.Peer, topic string) (topics.Remote, error)
+}
+
+var _ peerTopics = (*federation.Federation)(nil)
