@@ -24,8 +24,8 @@ import (
 //	export    the files of floe export depend on it
 //	visible   a caller with a grant sees it
 //
-// What users set for a topic or a link needs all seven, as Link.Cost has them. The test is in this package because the
-// export is.
+// What users set for a topic or a link needs all seven, as Link.Cost has them. The test is not in fsm because it needs
+// the export.
 var stateFields = map[string]string{
 	// The graph. A revert recreates a topic or link with a new id or serial, and a restore skips serials.
 	"Graph.Instance":  "snapshot restore visible",
@@ -174,6 +174,39 @@ var stateContainers = map[string]string{
 	"derive.Facts":       "config xapps subs e2ts manual rules omitted state touched programs sharedAnswers exceptions keepsExceptions unreachable lastReceivers",
 }
 
+// stateRecords lists the fields of the exported records inside those containers. The test cannot try them one by one, so
+// a new field needs its own test for each word in its container's row.
+var stateRecords = map[string]string{
+	"access.Permissions":     "grant prefixes within role byDefault",
+	"derive.Component":       "Name FQDN Port",
+	"derive.Config":          "MessageTypes Components Routes",
+	"derive.Exception":       "Item State Since",
+	"derive.Instance":        "Name Status IP Port Tx Rx Policies",
+	"derive.Item":            "Kind RAN SubID Endpoint",
+	"derive.MessageType":     "Name Number",
+	"derive.PlatformRoute":   "Message Sender SubID Endpoint ByMEID",
+	"derive.Route":           "MType SubID Senders ByMEID Groups",
+	"derive.Subscription":    "SubID Endpoints",
+	"derive.XApp":            "Name Status Version Instances",
+	"fsm.Change":             "Index Time From Kind ByNode Name Was Topics Links Subscriptions Routes MEIDs Servers Cut NRoutes NMEIDs",
+	"fsm.LinkChange":         "From To Was Is",
+	"fsm.MEIDChange":         "MEID Derived Was Is",
+	"fsm.RouteChange":        "MType SubID Derived Was Is",
+	"fsm.RouteRecord":        "_struct Verb MType SubID Senders ByMEID Groups Owner MEIDs",
+	"fsm.ServerChange":       "ID Was Is",
+	"fsm.SubscriptionChange": "Topic Identity Made Was",
+	"fsm.TopicChange":        "Name ID Made",
+	"routing.Changes":        "Routes MEIDs",
+	"routing.Edit":           "table meids",
+	"routing.Entry":          "Key Senders Groups ByMEID Hidden digest",
+	"routing.Key":            "MType SubID",
+	"routing.MEIDMap":        "hashed owners digest",
+	"routing.Record":         "Verb Key Senders ByMEID Groups Owner MEIDs",
+	"routing.Table":          "shards keys entries digest",
+	"routing.UnionEdit":      "first second table meids failed",
+	"topics.Filter":          "Topic Remote Prefixes",
+}
+
 // stateCommands give each field a value. A command that changes a field of an existing record belongs here too.
 func stateCommands() []fsm.Op {
 	routes := func(text string) []fsm.RouteBlock {
@@ -264,6 +297,20 @@ func TestEveryFieldOfTheStateIsTreatedAsItsRowSays(t *testing.T) {
 	for name, got := range containers {
 		if want := stateContainers[name]; got != want {
 			t.Errorf("%s has the fields %q, not %q; if one holds new state, add that to openState", name, got, want)
+		}
+	}
+}
+
+func TestEveryFieldOfARecordInAContainerIsListed(t *testing.T) {
+	found := recordsInContainers()
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		if got, want := found[name], stateRecords[name]; got != want {
+			t.Errorf("%s has the fields %q, but stateRecords has %q", name, got, want)
+		}
+	}
+	for name := range stateRecords {
+		if _, exists := found[name]; !exists {
+			t.Errorf("stateRecords has %s, which is in no container", name)
 		}
 	}
 }

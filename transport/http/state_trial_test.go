@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"go/token"
 	"reflect"
 	"slices"
 	"strings"
@@ -84,11 +85,7 @@ func (w stateWalk) visit(name string, v reflect.Value) {
 	}
 	_, isContainer := stateContainers[record.String()]
 	if isContainer {
-		var names []string
-		for f := range record.Fields() {
-			names = append(names, f.Name)
-		}
-		w.containers[record.String()] = strings.Join(names, " ")
+		w.containers[record.String()] = recordFields(record)
 	}
 	switch {
 	case name == "View.Graph", name == "View.Grants", name == "View.partial": // laid out in openState, or not replicated
@@ -115,6 +112,51 @@ func (w stateWalk) visitRecord(name string, v reflect.Value) {
 	for f, value := range v.Fields() {
 		settable := reflect.NewAt(f.Type, value.Addr().UnsafePointer()).Elem()
 		w.visit(record+"."+f.Name, settable)
+	}
+}
+
+func recordFields(record reflect.Type) string {
+	var names []string
+	for f := range record.Fields() {
+		names = append(names, f.Name)
+	}
+	return strings.Join(names, " ")
+}
+
+// recordsInContainers returns the field names of the exported records that the state holds only inside containers.
+func recordsInContainers() map[string]string {
+	all, outside := map[reflect.Type]bool{}, map[reflect.Type]bool{}
+	collectTypes(all, reflect.TypeFor[openState](), nil)
+	collectTypes(outside, reflect.TypeFor[openState](), stateContainers)
+	records := map[string]string{}
+	for t := range all {
+		isRecord := t.Kind() == reflect.Struct && strings.HasPrefix(t.PkgPath(), "floe/") && token.IsExported(t.Name())
+		if isRecord && !outside[t] {
+			records[t.String()] = recordFields(t)
+		}
+	}
+	return records
+}
+
+// collectTypes adds t and the types that it holds to seen. It does not look inside the closed types.
+func collectTypes(seen map[reflect.Type]bool, t reflect.Type, closed map[string]string) {
+	if seen[t] {
+		return
+	}
+	seen[t] = true
+	if _, isClosed := closed[t.String()]; isClosed {
+		return
+	}
+	switch t.Kind() {
+	case reflect.Map:
+		collectTypes(seen, t.Key(), closed)
+		collectTypes(seen, t.Elem(), closed)
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		collectTypes(seen, t.Elem(), closed)
+	case reflect.Struct:
+		for f := range t.Fields() {
+			collectTypes(seen, f.Type, closed)
+		}
 	}
 }
 
