@@ -60,7 +60,7 @@ func timeShare(ctx context.Context, n time.Duration) (context.Context, context.C
 }
 
 // harm returns the plan of a change without its Changes. It leaves half of the request's time for the change.
-// pattern is that of [plan.Transition].
+// pattern becomes [plan.Transition.Pattern].
 func (p *planner) harm(ctx context.Context, before, after *fsm.View, pattern string) api.Plan {
 	ctx, cancel := timeShare(ctx, 2)
 	defer cancel()

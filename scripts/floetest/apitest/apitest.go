@@ -69,7 +69,6 @@ func (c Client) Send(t *testing.T, method, path string, body any, headers ...str
 }
 
 // MustCall sends a request that must succeed, and decodes the response.
-// MustCall sends a request that must succeed, and decodes the response.
 func MustCall[T any](t *testing.T, c Client, method, path string, body any) T {
 	t.Helper()
 	var out T

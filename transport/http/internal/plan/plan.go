@@ -23,7 +23,7 @@ type Transition struct {
 	Viewer *access.Permissions
 	// TLS is set if the API needs credentials even without tokens.
 	TLS bool
-	// Pattern is that of a policy which the user has set. Links of its topics get their warning even if it is not new.
+	// Pattern identifies a policy that the user has set. Links of its topics get their warning even if it is not new.
 	Pattern string
 	// Now is the time in Unix nanoseconds. It decides whether the backlog of a removed policy is still durable.
 	Now int64
