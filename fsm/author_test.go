@@ -113,3 +113,18 @@ func TestExpiredTokenGivesWayToAnAccessTokenOfItsName(t *testing.T) {
 		}
 	}
 }
+
+func TestAccessOfDiffersForEachActionAndPatternOfAGrant(t *testing.T) {
+	a, b := []string{"a"}, []string{"b"}
+	seen := map[topics.Digest]access.Grant{}
+	for _, g := range []access.Grant{{}, {Publish: a}, {Publish: b}, {Subscribe: a}, {Subscribe: b}, {Manage: a}, {Manage: b}} {
+		g.Who = "cert:c"
+		n := nodeAt(fsm.Version8)
+		n.must(t, fsm.SetGrant{Grant: g})
+		digest := n.View().AccessOf(fsm.Author{Name: g.Who})
+		if other, same := seen[digest]; same {
+			t.Errorf("%+v has the digest of %+v", g, other)
+		}
+		seen[digest] = g
+	}
+}

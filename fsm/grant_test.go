@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -320,4 +321,31 @@ func TestAddAccessSkipsWhatTheClusterHas(t *testing.T) {
 	wantEqual(t, "skipped", skipped, []string{"token:ci", "10.0.5.0/24"})
 	wantEqual(t, "grants", next.Grants.Grants(), n.View().Grants.Grants())
 	wantEqual(t, "tokens", len(next.Tokens), 2)
+}
+
+func TestEachOpNeedsItsOwnAction(t *testing.T) {
+	n, a := nodeAt(fsm.Version8), []string{"a"}
+	others := subscribeAs("cert:other", "a")
+	n.must(t, fsm.CreateTopic{Name: "a"}, others)
+	grants := map[access.Action]access.Grant{access.Publish: {Publish: a}, access.Subscribe: {Subscribe: a}, access.Manage: {Manage: a}}
+	for _, c := range []struct {
+		op    fsm.Op
+		needs access.Action
+	}{
+		{fsm.CreateTopic{Name: "a"}, access.Manage},
+		{fsm.DestroyTopic{Name: "a"}, access.Manage},
+		{fsm.Link{From: "a", To: "own"}, access.Manage},
+		{fsm.Link{From: "own", To: "a"}, access.Publish},
+		{fsm.Unlink{From: "a"}, access.Manage},
+		{fsm.Subscribe{Topic: "a"}, access.Subscribe},
+		{fsm.TakeOver{Topic: "a"}, access.Subscribe},
+		{fsm.Unsubscribe{Topic: "a", Identity: others.Subscription.Identity}, access.Manage},
+	} {
+		for action, g := range grants {
+			g.Publish = append(g.Publish, "own")
+			g.Manage = append(g.Manage, "own")
+			err := n.View().Permits(permissionsOf(t, g), c.op)
+			wantEqual(t, fmt.Sprintf("%s permits %#v", action, c.op), err == nil, action == c.needs)
+		}
+	}
 }

@@ -2,10 +2,12 @@ package fsm_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
 	"floe/fsm"
+	"floe/topics/access"
 )
 
 func TestRestoreDatesTheStateThatItReplaces(t *testing.T) {
@@ -124,4 +126,47 @@ func TestChangeOfAccessIsDatedFromVersion8On(t *testing.T) {
 		wantEqual(t, "the time", v.Restoration.Kept.Changed, want)
 		wantEqual(t, "the restoration of a cluster that had none", n.View().Restoration, fsm.Restoration{})
 	}
+}
+
+func TestRestorationAdmitsOnlyItsKeyAndOnlyUntilItIsSettled(t *testing.T) {
+	for name, c := range map[string]struct {
+		restoration fsm.Restoration
+		key         string
+		want        bool
+	}{
+		"same key":     {fsm.Restoration{Key: "k"}, "k", true},
+		"another key":  {fsm.Restoration{Key: "k"}, "x", false},
+		"no key":       {fsm.Restoration{Key: "k"}, "", false},
+		"settled":      {fsm.Restoration{Key: "k", Settled: true}, "k", false},
+		"not restored": {fsm.Restoration{}, "", false},
+	} {
+		wantEqual(t, name, c.restoration.Admits(c.key), c.want)
+	}
+}
+
+func TestRecencyOrdersByEachFieldInTurn(t *testing.T) {
+	ascending := []fsm.Recency{
+		{}, {Index: 9}, {Related: true}, {Narrowed: 1, Index: 9}, {Narrowed: 2}, {Changed: 1}, {Changed: 2}, {Related: true, Narrowed: 1},
+	}
+	for i, a := range ascending {
+		for j, b := range ascending {
+			wantEqual(t, fmt.Sprintf("%+v is after %+v", a, b), a.After(b), i > j)
+		}
+	}
+}
+
+func TestKeptDefaultOfDenyEndsSubscriptionsExceptThoseOfAdministrators(t *testing.T) {
+	survivor, n := nodeAt(fsm.Version8), nodeAt(fsm.Version8)
+	survivor.must(t, addToken("root", fsm.RoleCluster), addToken("join", ""), fsm.SetAccessDefault{Deny: true})
+	n.must(t, fsm.CreateTopic{Name: "a"}, subscribeAs("token:root", "a"), subscribeAs("cert:c", "a"))
+	kept := *survivor.View().KeptAccess()
+	kept.Restoration.Kept = fsm.Recency{Narrowed: 1}
+
+	invalid := kept
+	invalid.Grants = []access.Grant{{Who: "cert:c", Publish: []string{"a..b"}}}
+	wantRefusal(t, "an invalid grant", n.op(invalid).Err(), fsm.ErrBackup)
+
+	n.must(t, kept)
+	wantEqual(t, "owners", owners(n.View(), "a"), []string{"token:root"})
+	wantEqual(t, "tokens, without the join token", len(n.View().Tokens), 1)
 }

@@ -93,6 +93,9 @@ func TestRequestsStayWithinTheGrant(t *testing.T) {
 		{"team", `POST /v1/events {"subject":"a.x","topic":"b"}`, "mutually exclusive"},
 		{"team", `POST /v1/events {"subject":"a.x","topic":"a.x"}`, "20"},
 		{"team", `POST /v1/events {"topic":"a.x","text":"x","data":"eA=="}`, "mutually exclusive"},
+		{"team", `POST /v1/events/batch {"topic":"a.x","texts":["x"]}`, "20"},
+		{"team", `POST /v1/events/batch {"topic":"b","texts":["x"]}`, "denied: token:team lacks publish on 'b'"},
+		{"team", `POST /v1/events/batch {"subject":"b","texts":["x"]}`, "denied: token:team lacks publish on 'b'"},
 		{"team", `POST /v1/topics {"name":"b"}`, "denied: token:team lacks manage on 'b'"},
 		{"team", `POST /v1/topics {"name":"a.y"}`, "20"},
 		{"team", `POST /v1/links {"from":"a.x","cluster":"west","to":"x"}`, "denied: token:team lacks publish on 'west/x'"},
@@ -259,6 +262,7 @@ func TestHandlersApplyTheGrant(t *testing.T) {
 		{"root", `POST /v1/access?check=true {"who":"cert:c"}`, `"links":[]`, "secret"},
 		{"team", fmt.Sprintf(`POST /v1/revert {"to":%d,"check":true}`, start), "403", "secret"},
 		{"team", `POST /v1/topics/batch {"names":["a.1","b","a.2"]}`, "lacks manage on 'b'", "secret"},
+		{"team", `POST /v1/topics/batch {"names":["a.4","a.5","c"]}`, "lacks manage on 'c'", "secret"},
 		{"team", `POST /v1/topics/batch {"names":["a.3"]}`, "a.3", "error"},
 		{"team", `POST /v1/apply {"script":"link a.x secret"}`, "subscribe or manage on 'secret'", "exists"},
 		{"team", `POST /v1/apply/files {"files":[{"name":"r","text":"newrt|start\nnewrt|end\n"}]}`, "and routes needs", "secret"},
@@ -315,6 +319,19 @@ func TestQueriesForClientsCarryTheGrant(t *testing.T) {
 		body := w.withToken(t, "team", request)
 		if q := clients.last; fmt.Sprint(q.Match, q.Protocols, q.Node) != want || q.Limit == 0 || q.Permissions.Allows(access.See, "secret") {
 			t.Errorf("%s asked for %+v: %s", request, q, body)
+		}
+	}
+}
+
+func (c *queriedClients) Disconnect(_ context.Context, id string, p *access.Permissions) (api.Client, error) {
+	return api.Client{ID: id}, p.Check(access.Manage, "secret")
+}
+
+func TestDisconnectCarriesTheGrant(t *testing.T) {
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) { c.Clients = new(queriedClients) })
+	for token, want := range map[string]string{"root": "disconnected c1", "team": "lacks manage"} {
+		if got := w.withToken(t, token, "DELETE /v1/clients?id=c1"); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", token, got)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func newGroup(t *testing.T) (g *fakecluster.Cluster, do func(...fsm.Op)) {
 			}
 		}
 	}
-	do(fsm.Init{ClusterID: "c", Version: fsm.Version6})
+	do(fsm.Init{ClusterID: "c", Version: fsm.Version8})
 	return g, do
 }
 
@@ -61,6 +61,9 @@ func TestDecide(t *testing.T) {
 	}
 	plain, secure, ice := &Authorizer{}, &Authorizer{TLS: true}, &Authorizer{Optional: true}
 	secret, named := Credentials{Token: new("t"), Certificate: cert(fsm.RoleCluster).Certificate}, Credentials{Principal: "token:t"}
+	revokeName := func(who string, spared ...string) []fsm.Op {
+		return []fsm.Op{fsm.RevokeCertificate{Certificate: access.RevocationOfName(who, 1, spared)}}
+	}
 	inRange := cert(fsm.RoleRead)
 	inRange.Addr = netip.MustParseAddr("10.0.0.1")
 	deny, reader := fsm.SetAccessDefault{Deny: true}, token("t", fsm.RoleRead, 0)
@@ -84,6 +87,11 @@ func TestDecide(t *testing.T) {
 		{secure, cert(fsm.RoleCluster), []fsm.Op{deny}, "cert:c/cluster/psm/<nil>"},
 		{secure, cert(fsm.RoleCluster), []fsm.Op{grant("cert:c")}, "cert:c/cluster//<nil>"},
 		{secure, cert(fsm.RoleOperate), []fsm.Op{deny}, "cert:c/operate//<nil>"},
+		{secure, cert(fsm.RoleRead), revokeName("cert:c"), "cert:c///the certificate id of cert:c is revoked, because"},
+		{secure, cert(fsm.RoleRead), revokeName("cert:c", "id"), "cert:c/read/psm/<nil>"},
+		{secure, cert(fsm.RoleRead), revokeName("cert:other"), "cert:c/read/psm/<nil>"},
+		{plain, Credentials{}, []fsm.Op{deny}, "/cluster//<nil>"},
+		{secure, Credentials{}, nil, "//psm/<nil>"},
 		{secure, cert(""), nil, "cert:c///the certificate names no"},
 		{ice, Credentials{}, nil, "//psm/<nil>"},
 		{ice, Credentials{}, []fsm.Op{deny}, "///<nil>"},

@@ -19,6 +19,8 @@ func TestAuthorDependsOnWhatItsDecisionDependsOn(t *testing.T) {
 	}
 	type view = fsm.View
 	tokens := []fsm.Token{{Name: "t", Role: fsm.RoleOperate, Hash: fsm.HashToken("s")}}
+	admin := []fsm.Token{{Name: "t", Role: fsm.RoleCluster, Hash: fsm.HashToken("s")}}
+	denying, _ := table("a").WithPolicy(access.Policy{Deny: true})
 	reader := &certs.Holder{Principal: "cert:c", Role: fsm.RoleRead,
 		Credential: topics.Credential{ID: "c1", Issued: 10, Ends: time.Now().Add(time.Hour).Unix()}}
 	for name, c := range map[string]struct {
@@ -26,10 +28,11 @@ func TestAuthorDependsOnWhatItsDecisionDependsOn(t *testing.T) {
 		credentials           Credentials
 		before, same, changed view
 	}{
-		"token":        {false, Credentials{Token: new("s")}, view{Tokens: tokens}, view{Tokens: tokens, Grants: table("a")}, view{}},
-		"open cluster": {false, Credentials{}, view{}, view{}, view{Tokens: tokens}},
-		"range":        {true, Credentials{}, view{Grants: table("a")}, view{Tokens: tokens, Grants: table("a")}, view{Grants: table("b")}},
-		"low role":     {true, Credentials{Certificate: reader}, view{}, view{Tokens: tokens}, view{Grants: table("a")}},
+		"token":         {false, Credentials{Token: new("s")}, view{Tokens: tokens}, view{Tokens: tokens, Grants: table("a")}, view{}},
+		"administrator": {false, Credentials{Token: new("s")}, view{Tokens: admin}, view{Tokens: admin, Grants: denying}, view{}},
+		"open cluster":  {false, Credentials{}, view{}, view{}, view{Tokens: tokens}},
+		"range":         {true, Credentials{}, view{Grants: table("a")}, view{Tokens: tokens, Grants: table("a")}, view{Grants: table("b")}},
+		"low role":      {true, Credentials{Certificate: reader}, view{}, view{Tokens: tokens}, view{Grants: table("a")}},
 		"certificate": {true, Credentials{Certificate: reader}, view{Grants: table("a")},
 			view{Grants: table("b", access.RevocationOfName("cert:c", 10, nil))},
 			view{Grants: table("a", access.Revocation{ID: "c1"})}},

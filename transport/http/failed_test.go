@@ -1,0 +1,90 @@
+package http_test
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"floe/fsm"
+	"floe/transport/http/api"
+	"floe/transport/internal/failed"
+)
+
+const failedEvent = `{"topic":"a.x","subscriber":"s","text":"x"}` + "\n"
+
+// failedFixture is an actionFixture with one file of failed events. The query selects that file, but names no topic.
+func failedFixture(t *testing.T, content string) (w *fixture, query string) {
+	dir := failed.In(t.TempDir())
+	if err := dir.Append(dir.Path("a.x", "s"), []byte(content)); err != nil {
+		t.Fatal(err)
+	}
+	dir.Measure()
+	span := dir.Files()[0].Span()
+	w, _ = actionFixture(t, dir)
+	w.group.Must(fsm.SetMember{Member: fsm.Member{ID: "n1"}})
+	return w, fmt.Sprintf("node=n1&id=%s&to=%d", url.QueryEscape(span.ID), span.To)
+}
+
+func TestFailedEventsNeedManageAndTheActionOfTheRequest(t *testing.T) {
+	const read, replay, discard = "GET /v1/failed/events?from=0&", "POST /v1/failed/replay?", "DELETE /v1/failed?"
+	for _, c := range []struct {
+		token, topic string
+		permitted    []string
+		refusal      api.Kind
+	}{
+		{"operator", "", []string{read, replay, discard}, ""},
+		{"manage", "&topic=a.x", []string{discard}, api.Forbidden},
+		{"manage-publish", "&topic=a.x", []string{replay, discard}, api.Forbidden},
+		{"manage-subscribe", "&topic=a.x", []string{read, discard}, api.Forbidden},
+		{"publish-subscribe", "&topic=a.x", nil, api.Forbidden},
+		{"publisher", "&topic=a.x", nil, api.Forbidden},
+		{"team", "", nil, api.Forbidden},
+		{"team", "&topic=a.other", nil, api.Changed},
+	} {
+		for _, request := range []string{read, replay, discard} {
+			w, query := failedFixture(t, failedEvent)
+			want, wantKept := string(c.refusal), true
+			if slices.Contains(c.permitted, request) {
+				want, wantKept = "200 []", request == read
+			}
+			got := w.withToken(t, c.token, request+query+c.topic)
+			kept := strings.Contains(w.withToken(t, "root", "GET /v1/failed"), "a.x")
+			if !strings.Contains(got, want) || kept != wantKept {
+				t.Errorf("%s, %s%s: kept = %t: %s", c.token, request, c.topic, kept, got)
+			}
+		}
+	}
+}
+
+func TestFailedListHasOnlyTheSelectedFilesThatTheCallerManages(t *testing.T) {
+	for _, c := range []struct {
+		content, token, query string
+		listed                bool
+	}{
+		{failedEvent, "manage", "", true},
+		{failedEvent, "publish-subscribe", "", false},
+		{failedEvent, "team", "?topic=a.x&receiver=s", true},
+		{failedEvent, "team", "?topic=a.other", false},
+		{failedEvent, "team", "?receiver=other", false},
+		{"damaged\n", "team", "", false},
+		{"damaged\n", "operator", "", true},
+	} {
+		w, _ := failedFixture(t, c.content)
+		got := w.withToken(t, c.token, "GET /v1/failed"+c.query)
+		if !strings.HasPrefix(got, "200") || strings.Contains(got, `"path"`) != c.listed {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
+
+func TestOnlyACallerWithoutAGrantReadsDamagedLines(t *testing.T) {
+	w, query := failedFixture(t, failedEvent+"damaged\n")
+	request := fmt.Sprintf("GET /v1/failed/events?topic=a.x&from=%d&%s", len(failedEvent), query)
+	for token, want := range map[string]string{"operator": "200 []", "team": "not of this topic"} {
+		if got := w.withToken(t, token, request); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", token, got)
+		}
+	}
+}
