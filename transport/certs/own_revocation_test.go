@@ -156,3 +156,21 @@ func TestIceSSLNoticeCountsOnlyFromAVerifiedMember(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordedRevocationAppliesOnlyToItsCertificate(t *testing.T) {
+	ca := newTestCA(t, "demo")
+	revoked, renewed := ca.node("n2", time.Hour), ca.node("n2", time.Hour)
+	record := filepath.Join(ca.dir, "revoked")
+	write(t, record, []byte(revoked.ID()+" n1\n"))
+	watchWithMember(revoked, ca.dir, "")
+	if revoked.Revoked() == nil {
+		t.Error("the recorded certificate is not revoked")
+	}
+	watchWithMember(renewed, ca.dir, "")
+	if err := renewed.Revoked(); err != nil {
+		t.Errorf("after a start with a new certificate, Revoked = %v", err)
+	}
+	if _, err := os.Stat(record); err == nil {
+		t.Error("the record remains")
+	}
+}

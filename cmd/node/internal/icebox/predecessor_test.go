@@ -259,3 +259,35 @@ func TestServerDoesNotInheritWhileOtherReplicasServe(t *testing.T) {
 	}))
 	must(t, checkOthersStopped(t.Context(), state, "other"))
 }
+
+func TestRetireMovesEverythingButTheDatabaseAndOtherStates(t *testing.T) {
+	dir := t.TempDir()
+	moves := []string{"identity.json", "raft.db", "spool/failed/a", "ice-replica", "backup-before-restore-1/raft.db", "notes.txt"}
+	stays := []string{"lock", "lost+found/a", "data.mdb", iceimport.SuccessorFile, "superseded-1/a", "floe-2/identity.json"}
+	for _, name := range append(moves, stays...) {
+		path := filepath.Join(dir, name)
+		must(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)))
+	}
+	lock, err := logstore.Lock(dir)
+	must(t, err)
+	if err := retire(dir); !errors.As(err, new(*logstore.LockedError)) {
+		t.Errorf("retiring a directory in use gives %v", err)
+	}
+	must(t, lock.Release())
+	must(t, retire(dir))
+	must(t, retire(dir)) // as another replica does
+	kept, _ := filepath.Glob(filepath.Join(dir, "superseded-*T*Z-[0-9]*"))
+	if len(kept) != 1 {
+		t.Fatalf("the files are in %q", kept)
+	}
+	for _, name := range moves {
+		if exists(dir, name) || !exists(kept[0], name) {
+			t.Errorf("%s has not moved", name)
+		}
+	}
+	for _, name := range stays {
+		if !exists(dir, name) || exists(kept[0], name) {
+			t.Errorf("%s has moved", name)
+		}
+	}
+}

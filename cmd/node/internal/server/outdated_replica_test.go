@@ -1,0 +1,65 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"floe/cluster"
+)
+
+// openIn returns a node with the id n1 that does not run. The caller closes it.
+func openIn(t *testing.T, data, spoolParent string) *Node {
+	t.Helper()
+	c := Config{
+		DataDir: data, Bind: "127.0.0.1", Listen: map[string]string{"peer": ":0"},
+		ClusterConfig: ClusterConfig{Timing: "lan"}, LogOutput: io.Discard,
+	}
+	c.ID, c.SpoolDir, c.SpoolBytes = "n1", spoolParent, 1<<26
+	n, err := New(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+func createFiles(t *testing.T, dir string, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func wantFiles(t *testing.T, want bool, dir string, patterns ...string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		if found, _ := filepath.Glob(filepath.Join(dir, pattern)); (len(found) > 0) != want {
+			t.Errorf("%s matches %q; want a match: %t", pattern, found, want)
+		}
+	}
+}
+
+func TestOutdatedReplicaSetsItsSpoolAsideOnlyIfItIsAnOlderCopy(t *testing.T) {
+	for cause, older := range map[error]bool{new(cluster.OlderData): true, cluster.ErrReplaced: false} {
+		for _, parent := range []string{"", t.TempDir()} {
+			data := t.TempDir()
+			n := openIn(t, data, parent)
+			n.Close()
+			spool, _ := spoolDir(parent, data, "n1")
+			createFiles(t, spool, "manifest", "1.events", "failed/a.jsonl")
+			if err := n.SetStateAside(OutdatedReplicaError{cause}); err != nil {
+				t.Fatal(err)
+			}
+			wantFiles(t, older, spool, "set-aside-*/manifest", "set-aside-*/1.events")
+			wantFiles(t, !older, spool, "manifest", "1.events")
+			wantFiles(t, true, spool, "failed/a.jsonl")
+			wantFiles(t, true, data, "backup-before-join-*/raft.db")
+			wantFiles(t, false, data, "raft.db")
+		}
+	}
+}
