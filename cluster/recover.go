@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/datadir"
 	"floe/cluster/internal/health"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/raftnet"
@@ -151,7 +152,7 @@ func (r *Recovery) examine() (err error) {
 	r.Membership = string(id.State)
 	noState := refused(CodeNotMember, "node %s holds no state of a cluster (it is %s); there is nothing to recover",
 		id.NodeID, id.State)
-	hasLog := slices.Contains(recovery.StateFiles(r.Dir), "raft.db")
+	hasLog := slices.Contains(recovery.StateFiles(r.Dir), datadir.Log)
 	if id.State != logstore.Member && !hasLog {
 		return noState
 	}

@@ -14,6 +14,23 @@ func Replace(path string, write func(*os.File) error) error {
 	return replace(path, write, (*os.File).Sync)
 }
 
+// Write is Replace for content that is in memory.
+func Write(path string, content []byte) error {
+	return Replace(path, func(f *os.File) error {
+		_, err := f.Write(content)
+		return err
+	})
+}
+
+// SyncDir makes the directory entries of dir durable.
+func SyncDir(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}
+
 func replace(path string, write, sync func(*os.File) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*.tmp")
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/datadir"
 	"floe/scripts/floetest/needs"
 )
 
@@ -101,7 +102,7 @@ func TestOpenCompactsLargeFile(t *testing.T) {
 		t.Fatalf("file size = %d, want more than compactFree", z.FileBytes)
 	}
 	s.Close()
-	partial := filepath.Join(dir, logFile+tmpSuffix)
+	partial := filepath.Join(dir, datadir.Log+tmpSuffix)
 	if err := os.WriteFile(partial, make([]byte, 9999), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +120,7 @@ func TestFailedCompactionKeepsOldFileInUse(t *testing.T) {
 	s := open(t, dir, Config{})
 	next := appendLarge(t, s, 1, compactableCount)
 	mustStore(t, s, entries(next, 10))
-	if err := os.MkdirAll(filepath.Join(dir, logFile+tmpSuffix, "in the way"), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, datadir.Log+tmpSuffix, "in the way"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.DeleteRange(1, next-1); err != nil {

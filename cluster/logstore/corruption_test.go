@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/datadir"
 	"floe/scripts/floetest/needs"
 )
 
@@ -78,7 +79,7 @@ func TestOpenReportsIndexOfCorruptEntry(t *testing.T) {
 	})
 	_, err := Open(dir, Config{})
 	c := (*CorruptError)(nil)
-	if !errors.As(err, &c) || c.Index != 5 || c.File != filepath.Join(dir, logFile) {
+	if !errors.As(err, &c) || c.Index != 5 || c.File != filepath.Join(dir, datadir.Log) {
 		t.Fatalf("got %v, want CorruptError of entry 5", err)
 	}
 }
@@ -163,7 +164,7 @@ func TestRandomFileCorruptionIsDetectedOrHarmless(t *testing.T) {
 // openMutant opens a data directory with the given database file, and returns its contents.
 func openMutant(t *testing.T, db []byte) (contents []raft.Log, err error) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, logFile), db, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, datadir.Log), db, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s, err := Open(dir, Config{})
@@ -197,7 +198,7 @@ func dump(t *testing.T, s *Store) []raft.Log {
 // pagesOf reads the database in dir, without the 16 MiB of zeros after its last page.
 func pagesOf(t *testing.T, dir string) []byte {
 	t.Helper()
-	f, err := os.Open(filepath.Join(dir, logFile))
+	f, err := os.Open(filepath.Join(dir, datadir.Log))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -223,7 +224,7 @@ func TestAcknowledgedAppendSurvivesFileCopy(t *testing.T) {
 	for i := uint64(1); i <= 20; i++ {
 		s.StageCommitIndex(i - 1)
 		mustStore(t, s, entries(i, 1))
-		if err := os.WriteFile(filepath.Join(cut, logFile), pagesOf(t, dir), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(cut, datadir.Log), pagesOf(t, dir), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		c := open(t, cut, Config{})
@@ -294,7 +295,7 @@ func TestOpenRejectsPageCycle(t *testing.T) {
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 900))
 	s.Close()
-	path := filepath.Join(dir, logFile)
+	path := filepath.Join(dir, datadir.Log)
 	intact := pagesOf(t, dir)
 	size, found := os.Getpagesize(), 0
 	for id := 2; (id+1)*size <= len(intact); id++ {

@@ -11,11 +11,9 @@ import (
 	"strings"
 	"syscall"
 
+	"floe/cluster/datadir"
 	"floe/cluster/internal/owner"
 )
-
-// lockFile is the name of the lock file in the data directory.
-const lockFile = "lock"
 
 // LockedError means that another process is using the data directory.
 type LockedError struct {
@@ -52,7 +50,7 @@ type DirLock struct {
 
 // Lock locks dir until Release is called or the process exits. It returns a *LockedError if dir is already locked.
 func Lock(dir string) (*DirLock, error) {
-	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(filepath.Join(dir, datadir.Lock), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("lock data directory %s: %w", dir, owner.Explain(dir, err))
 	}
@@ -163,7 +161,7 @@ func checkOurs(dir string) error {
 	foreign := ""
 	for _, e := range entries {
 		switch strings.TrimSuffix(e.Name(), tmpSuffix) {
-		case identityFile, logFile, lockFile, snapshotDir:
+		case datadir.Identity, datadir.Log, datadir.Lock, datadir.Snapshots:
 			return nil
 		case "lost+found":
 		default:
@@ -177,7 +175,7 @@ func checkOurs(dir string) error {
 }
 
 func checkWritable(dir string) error {
-	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(filepath.Join(dir, datadir.Lock), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return fmt.Errorf("data directory %s can't be written: %w", dir, owner.Explain(dir, err))
 	}
@@ -186,7 +184,11 @@ func checkWritable(dir string) error {
 
 // Wipe removes the log and the snapshots of dir, which must not be open. The caller syncs dir.
 func Wipe(dir string) error {
-	return errors.Join(removeIfExists(filepath.Join(dir, logFile)), os.RemoveAll(filepath.Join(dir, snapshotDir)))
+	var err error
+	for _, name := range datadir.Wipe.Names() {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
+	}
+	return err
 }
 
 // FreeSpace returns the bytes available to this process on the file system of dir, and its total size.

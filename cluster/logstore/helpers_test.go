@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/bbolt"
 	"go.uber.org/goleak"
 
+	"floe/cluster/datadir"
 	"floe/scripts/floetest/virtual"
 )
 
@@ -75,7 +76,7 @@ func is[E error](err error) bool {
 // editBolt modifies a raw value in the database file, bypassing the Store.
 func editBolt(t testing.TB, dir, bucket string, key []byte, edit func([]byte) []byte) {
 	t.Helper()
-	db, err := bbolt.Open(filepath.Join(dir, logFile), 0o600, nil)
+	db, err := bbolt.Open(filepath.Join(dir, datadir.Log), 0o600, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,11 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"floe/cluster/datadir"
 	"floe/cluster/internal/advice"
 )
-
-// identityFile is the name of the identity file in the data directory.
-const identityFile = "identity.json"
 
 // Phase is a node's membership state.
 type Phase string
@@ -63,7 +61,7 @@ func (id Identity) owner() string {
 // ReadIdentity reads identity.json in dir. It returns fs.ErrNotExist if the file is missing, and a *CorruptError if it
 // is invalid.
 func ReadIdentity(dir string) (Identity, error) {
-	path := filepath.Join(dir, identityFile)
+	path := filepath.Join(dir, datadir.Identity)
 	var id Identity
 	if err := readChecksummed(path, &id); err != nil {
 		return Identity{}, err
@@ -79,7 +77,7 @@ func WriteIdentity(dir string, id Identity) error {
 	if err := id.check(); err != nil {
 		return fmt.Errorf("identity: %w", err)
 	}
-	return writeChecksummed(filepath.Join(dir, identityFile), &id)
+	return writeChecksummed(filepath.Join(dir, datadir.Identity), &id)
 }
 
 func (id Identity) check() error {
@@ -148,7 +146,7 @@ func CheckHistory(dir string, id Identity, identityErr error, h History) error {
 		if h == (History{}) {
 			return nil
 		}
-		reason := "there is raft data but no " + identityFile
+		reason := "there is raft data but no " + datadir.Identity
 		return &ForeignDataError{Node: h.node(), Dir: dir, Reason: reason, Missing: true}
 	}
 	if identityErr != nil {

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"floe/cluster/datadir"
 )
 
 var member = Identity{ClusterID: "c1", NodeID: "n2", Incarnation: "i7", State: Member, VoteTerm: 4, CommitIndex: 50}
@@ -28,7 +30,7 @@ func TestIdentityRoundTrip(t *testing.T) {
 		got.Checksum = ""
 		diff(t, "identity", got, want)
 	}
-	if _, err := os.Stat(filepath.Join(dir, identityFile+tmpSuffix)); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, datadir.Identity+tmpSuffix)); err == nil {
 		t.Error("the temporary file is still there")
 	}
 }
@@ -38,7 +40,7 @@ func TestCorruptIdentityErrorNamesTheFile(t *testing.T) {
 	if err := WriteIdentity(dir, member); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(dir, identityFile)
+	path := filepath.Join(dir, datadir.Identity)
 	intact, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

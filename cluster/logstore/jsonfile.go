@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"floe/cluster/atomicfile"
 )
 
 // maxJSON is the most that is read from a JSON file, in bytes.
@@ -98,13 +100,7 @@ func writeSynced(path string, b []byte) error {
 }
 
 // SyncDir makes the directory entries of dir durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
+func SyncDir(dir string) error { return atomicfile.SyncDir(dir) }
 
 // readChecksummed reads the file at path into v. It returns a *CorruptError if the content is invalid.
 func readChecksummed(path string, v checksummed) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/datadir"
 	"floe/scripts/floetest/poll"
 	"floe/scripts/floetest/virtual"
 )
@@ -112,7 +113,7 @@ func TestRestartReplaysCommittedEntries(t *testing.T) {
 		if err := n.raft.Barrier(time.Second).Error(); err != nil {
 			t.Fatal(err)
 		}
-		copyFile(t, filepath.Join(dir, logFile), filepath.Join(copied, logFile))
+		copyFile(t, filepath.Join(dir, datadir.Log), filepath.Join(copied, datadir.Log))
 		s := open(t, copied, Config{})
 		commit, err := s.GetCommitIndex()
 		if err != nil {

@@ -16,13 +16,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"floe/cluster/datadir"
 )
 
 const (
-	snapshotDir = "snapshots"
-	metaFile    = "meta.json"
-	stateFile   = "state.bin"
-	tmpSuffix   = ".tmp"
+	metaFile  = "meta.json"
+	stateFile = "state.bin"
+	tmpSuffix = ".tmp"
 	// retain is how many snapshots are kept.
 	retain = 2
 )
@@ -77,7 +78,7 @@ func OpenSnapshots(dir string, log hclog.Logger, health *Health) (*Snapshots, er
 	if health == nil {
 		health = NewHealth(nil)
 	}
-	s := &Snapshots{dir: filepath.Join(dir, snapshotDir), log: log, health: health}
+	s := &Snapshots{dir: filepath.Join(dir, datadir.Snapshots), log: log, health: health}
 	if _, err := os.Stat(s.dir); errors.Is(err, fs.ErrNotExist) {
 		if err := makeDir(s.dir); err != nil {
 			return nil, err

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"floe/cluster/datadir"
 )
 
 var conf = raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "a:1"}}}
@@ -75,7 +77,7 @@ func TestSnapshotRoundTripAndRetention(t *testing.T) {
 		diff(t, "configuration", meta.Configuration, conf)
 		diff(t, "size", meta.Size, int64(len(b)))
 	}
-	left, _ := os.ReadDir(filepath.Join(dir, snapshotDir))
+	left, _ := os.ReadDir(filepath.Join(dir, datadir.Snapshots))
 	if len(left) != 2 {
 		t.Errorf("got %d directories, want 2", len(left))
 	}

@@ -21,10 +21,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
-)
 
-// logFile is the name of the database in the data directory.
-const logFile = "raft.db"
+	"floe/cluster/datadir"
+)
 
 // Config configures [Open]. The zero value is valid.
 type Config struct {
@@ -61,7 +60,7 @@ var (
 // Open opens or creates raft.db in dir, which must exist. It verifies the structure, all entries and all values, and
 // returns a *CorruptError if any is invalid.
 func Open(dir string, cfg Config) (*Store, error) {
-	s := &Store{path: filepath.Join(dir, logFile), log: cfg.Logger, health: cfg.Health, onVote: cfg.OnVote,
+	s := &Store{path: filepath.Join(dir, datadir.Log), log: cfg.Logger, health: cfg.Health, onVote: cfg.OnVote,
 		writing: make(chan struct{}, 1)}
 	if s.log == nil {
 		s.log = hclog.NewNullLogger()

@@ -23,7 +23,7 @@ const (
 // Imports point one way: cmd/node, transport, cluster, fsm, then topics and routing.
 var allowed = map[string]string{
 	"cmd/node":          "cmd/node/internal/...",
-	"cmd/node/internal": state + "cluster cluster/atomicfile cluster/logstore cluster/wake cluster/presence transport/... cmd/node/internal/...",
+	"cmd/node/internal": state + "cluster cluster/atomicfile cluster/datadir cluster/logstore cluster/wake cluster/presence transport/... cmd/node/internal/...",
 
 	"transport/certs":        "fsm topics topics/access cluster/atomicfile transport/resolve",
 	"transport/delivery":     state + support + "transport/delivery/internal/...",
@@ -37,7 +37,7 @@ var allowed = map[string]string{
 	"transport/ice/internal": support,
 	"transport/ice/proto":    "",
 	"transport/ice/server":   support + "topics/access transport/certs transport/ice/internal/...",
-	"transport/internal":     "transport/internal/... transport/seldom cluster/wake",
+	"transport/internal":     "transport/internal/... transport/seldom cluster/atomicfile cluster/wake",
 	"transport/native":       state + support + "transport/delivery",
 	"transport/nats":         state + support + "transport/certs transport/delivery transport/native",
 	"transport/nbi":          state + support + "transport/nbi/internal/...",
@@ -53,9 +53,10 @@ var allowed = map[string]string{
 	"transport/internal/auth":    "fsm topics/access transport/certs",
 	"transport/internal/proxies": "transport/ice/proto",
 
-	"cluster":             "fsm cluster/atomicfile cluster/logstore cluster/wake cluster/internal/...",
+	"cluster":             "fsm cluster/atomicfile cluster/datadir cluster/logstore cluster/wake cluster/internal/...",
 	"cluster/clustertest": "cluster cluster/logstore/...",
-	"cluster/logstore":    "cluster/logstore cluster/wake cluster/internal/advice cluster/internal/owner",
+	"cluster/datadir":     "cluster/atomicfile",
+	"cluster/logstore":    "cluster/atomicfile cluster/datadir cluster/logstore cluster/wake cluster/internal/advice cluster/internal/owner",
 
 	"cluster/internal/raftnet/rafttest": "fsm cluster/internal/raftnet scripts/floetest/memnet", // only tests import it
 

@@ -42,6 +42,8 @@ func drillJoinDisplacedNodeWithBacklog(d *drill) {
 	d.retry("grep removed n1/identity.json")
 	d.run("floe join 127.0.0.4:7400 --addr 127.0.0.2")
 	d.retry("grep 'floe salvage' <(floe status --addr 127.0.0.2)")
+	d.retry("grep 'set aside in .*backup-before-join-' <(floe status --addr 127.0.0.2)")
 	d.runLines("stop n1\nfloe start --id n1 --bind 127.0.0.2 --data n1")
+	d.retry("grep 'set aside in .*spool/before-join-' <(floe status --addr 127.0.0.2)")
 	d.run("floe salvage n1/spool/before-join-* | grep '20 '")
 }

@@ -247,6 +247,7 @@ func (n *Node) cleanup() {
 		n.p.signal(syscall.SIGCONT)
 	}
 	n.Kill()
+	CheckDataDir(n.t, n.Dir)
 	if n.t.Failed() && n.p != nil {
 		n.t.Logf("node %s, start %d, printed:\n%s", n.ID, len(n.earlierLogs)+1, n.Tail())
 	}

@@ -145,10 +145,7 @@ func (s *Source) learnRevocation(id, member string) {
 		return
 	}
 	s.becomeRevoked(id, member)
-	err := atomicfile.Replace(s.revocation.watcher.file, func(f *os.File) error {
-		_, err := fmt.Fprintf(f, revocationFormat, id, member)
-		return err
-	})
+	err := atomicfile.Write(s.revocation.watcher.file, fmt.Appendf(nil, revocationFormat, id, member))
 	if err != nil {
 		s.log.Warn("cannot record the revocation of the certificate for a restart", "error", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/cluster/atomicfile"
 	"floe/cluster/wake"
 )
 
@@ -79,6 +80,15 @@ func readWithdrawal(dir string) (w withdrawal, ok bool) {
 	return w, err == nil
 }
 
+// writeWithdrawal first writes without a sync, which is enough for a restart of the process. A sync that hangs or fails
+// may be the reason why the node has missed w.
+func writeWithdrawal(dir string, w withdrawal) error {
+	path := filepath.Join(dir, withdrawalFile)
+	record := fmt.Appendf(nil, withdrawalFormat, w.cluster, w.index)
+	_ = os.WriteFile(path, record, 0o600) // the durable write reports any lasting error
+	return atomicfile.Write(path, record)
+}
+
 // MissedWithdrawal reports whether the stopped node in dir has heard of a withdrawal of access in cluster after index last.
 func MissedWithdrawal(dir, cluster string, last uint64) bool {
 	w, ok := readWithdrawal(dir)
@@ -108,8 +118,7 @@ func (m *Monitor) WatchWithdrawals(ctx context.Context) {
 			continue
 		}
 		m.becomeOutdated(w, cause)
-		record := fmt.Appendf(nil, withdrawalFormat, w.cluster, w.index)
-		if err := os.WriteFile(filepath.Join(m.Dir, withdrawalFile), record, 0o600); err != nil {
+		if err := writeWithdrawal(m.Dir, w); err != nil {
 			m.Log.Warn("cannot record the missed withdrawal of access for a restart", "error", err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/datadir"
 	"floe/cluster/internal/lifecycle"
 	"floe/cluster/internal/recovery"
 )
@@ -49,10 +50,8 @@ func (m *Member) DisplacedBy() string {
 func (m *Member) recordDisplacement(address string) {
 	d := displacement{m.Life.Cluster(), m.Life.Incarnation(), address}
 	m.displaced.Store(&d)
-	err := atomicfile.Replace(filepath.Join(m.Dir, displacedFile), func(f *os.File) error {
-		_, err := fmt.Fprintf(f, displacedFormat, d.cluster, d.incarnation, d.address)
-		return err
-	})
+	record := fmt.Appendf(nil, displacedFormat, d.cluster, d.incarnation, d.address)
+	err := atomicfile.Write(filepath.Join(m.Dir, displacedFile), record)
 	if err != nil {
 		m.Log.Warn("cannot record the recovery for a restart", "error", err)
 	}
@@ -73,7 +72,7 @@ func (j *Joiner) keepNewerState(cluster string) error {
 	if !j.mayHaveNewerState(cluster) {
 		return nil
 	}
-	saved, err := recovery.CopyState(j.Dir, "join", time.Now())
+	saved, err := recovery.CopyState(j.Dir, datadir.BeforeJoin, time.Now())
 	if err != nil {
 		return fmt.Errorf("set the state in %s aside: %w; nothing was changed", j.Dir, err)
 	}

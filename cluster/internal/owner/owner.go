@@ -10,10 +10,12 @@ import (
 	"path/filepath"
 	"strconv"
 	"syscall"
+
+	"floe/cluster/datadir"
 )
 
 // identityFile is rewritten by a running node, so it belongs to the user that the node runs as.
-const identityFile = "identity.json"
+const identityFile = datadir.Identity
 
 func stat(path string) *syscall.Stat_t {
 	info, err := os.Stat(path)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"floe/cluster/datadir"
 	"floe/cluster/internal/owner"
 )
 
@@ -76,16 +77,13 @@ type renames []rename
 
 type rename struct{ from, to string }
 
-// move moves the named entries from one directory to another.
+// move calls [datadir.Move], and records what has moved.
 func (r *renames) move(from, to string, names ...string) error {
-	for _, name := range names {
-		next := rename{filepath.Join(from, name), filepath.Join(to, name)}
-		if err := os.Rename(next.from, next.to); err != nil {
-			return err
-		}
-		*r = append(*r, next)
+	moved, err := datadir.Move(from, to, names...)
+	for _, name := range moved {
+		*r = append(*r, rename{filepath.Join(from, name), filepath.Join(to, name)})
 	}
-	return nil
+	return err
 }
 
 func (r *renames) undo() error {

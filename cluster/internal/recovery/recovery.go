@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/datadir"
 	"floe/cluster/internal/storage"
 	"floe/cluster/logstore"
 	"floe/fsm"
@@ -145,7 +146,7 @@ func finishRecovery(dir string) error {
 // Recover backs up the directory and installs the next identity. If that identity is a member, the node keeps its state
 // and becomes the only voter. Otherwise its Raft data is deleted, and it joins at its next start.
 func (r *Data) Recover(next logstore.Identity, members []fsm.Member, now time.Time) (saved string, err error) {
-	if saved, err = CopyState(r.dir, "recover", now); err != nil {
+	if saved, err = CopyState(r.dir, datadir.BeforeRecover, now); err != nil {
 		return "", fmt.Errorf("back up %s: %w; nothing was changed", r.dir, err)
 	}
 	pending := filepath.Join(r.dir, pendingDir)
@@ -213,23 +214,13 @@ func (r *Data) snapshot(snaps *logstore.Snapshots, members []fsm.Member) error {
 	return formed.Persist(sink)
 }
 
-// unusedPath returns a path in dir that is named after the time and does not exist.
-func unusedPath(dir, prefix string, now time.Time) string {
-	first := filepath.Join(dir, prefix+now.UTC().Format("20060102T150405Z"))
-	path := first
-	for n := 2; exists(path); n++ {
-		path = fmt.Sprintf("%s-%d", first, n)
-	}
-	return path
-}
-
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// copyDir copies and syncs a directory tree, except for the top-level entries that leaveOut selects.
-func copyDir(from, to string, leaveOut func(name string) bool) error {
+// copyDir copies and syncs a directory tree, with only the top-level entries that takes selects.
+func copyDir(from, to string, takes func(name string) bool) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {
 		return err
@@ -238,14 +229,14 @@ func copyDir(from, to string, leaveOut func(name string) bool) error {
 		return err
 	}
 	for _, e := range entries {
-		if leaveOut(e.Name()) {
+		if !takes(e.Name()) {
 			continue
 		}
 		source, target := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
 		switch {
-		case e.IsDir(), e.Name() == "snapshots": // the state is copied even if it is linked from another disk
-			err = copyDir(source, target, func(name string) bool { return name == "lost+found" })
-		case e.Type().IsRegular(), e.Name() == "raft.db":
+		case e.IsDir(), e.Name() == datadir.Snapshots: // the state is copied even if it is linked from another disk
+			err = copyDir(source, target, func(name string) bool { return name != "lost+found" })
+		case e.Type().IsRegular(), e.Name() == datadir.Log:
 			err = copyFile(source, target)
 		}
 		if err != nil {

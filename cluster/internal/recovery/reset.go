@@ -3,6 +3,7 @@ package recovery
 import (
 	"time"
 
+	"floe/cluster/datadir"
 	"floe/cluster/logstore"
 )
 
@@ -13,7 +14,7 @@ func Reset(dir string, now time.Time) (saved string, err error) {
 	if err != nil {
 		return "", err
 	}
-	saved, err = CopyState(dir, "join", now)
+	saved, err = CopyState(dir, datadir.BeforeJoin, now)
 	if err != nil {
 		return "", err
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/datadir"
 	"floe/cluster/internal/owner"
 	"floe/cluster/logstore"
 	"floe/fsm"
@@ -19,22 +20,13 @@ const (
 	restoringFile = "restoring"
 	// restoredFile holds that state afterwards, until the node is in a cluster.
 	restoredFile = "restored"
-	// asidePrefix starts the name of the directory that receives the old files.
-	asidePrefix = backupPrefix + "restore-"
 	// stagingDir holds the new identity until the old files have moved.
 	stagingDir = "restoring.tmp"
 )
 
-// stateFiles lists the entries of a data directory that belong to one cluster.
-var stateFiles = []string{
-	"raft.db", "snapshots", "spool", "witness.json", "gossip-keys.json", "handover.json", "links.json", "pending-apps",
-	"durable-spool", "losses.json", "token-request.json", "missed-withdrawal", "displaced",
-	pendingDir, restoredFile, "identity.json",
-}
-
 // StateFiles returns the entries of dir that [Restore] sets aside.
 func StateFiles(dir string) (found []string) {
-	for _, name := range stateFiles {
+	for _, name := range datadir.Restore.Names() {
 		if exists(filepath.Join(dir, name)) {
 			found = append(found, name)
 		}
@@ -52,7 +44,7 @@ func Restore(dir string, state *fsm.View, now time.Time) (saved string, err erro
 	}
 	r := restoration{dir: dir, old: StateFiles(dir), repeated: exists(filepath.Join(dir, restoringFile))}
 	if len(r.old) > 0 {
-		r.aside = unusedPath(dir, asidePrefix, now)
+		r.aside = datadir.BeforeRestore.Path(dir, now)
 	}
 	defer os.RemoveAll(filepath.Join(dir, stagingDir))
 	err = r.prepare(state)
@@ -103,15 +95,9 @@ func (r *restoration) swap() error {
 		if err := r.moved.move(r.dir, r.aside, r.old...); err != nil {
 			return err
 		}
-		if err := logstore.SyncDir(r.aside); err != nil {
-			return err
-		}
 	}
 	staging := filepath.Join(r.dir, stagingDir)
 	if err := r.moved.move(staging, r.dir, StateFiles(staging)...); err != nil {
-		return err
-	}
-	if err := logstore.SyncDir(r.dir); err != nil {
 		return err
 	}
 	return os.Rename(filepath.Join(r.dir, restoringFile), filepath.Join(r.dir, restoredFile))

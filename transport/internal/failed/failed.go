@@ -20,6 +20,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"floe/cluster/atomicfile"
 )
 
 // Dir is the directory of those files. It is safe for concurrent use. Path and Files do not touch the disk.
@@ -197,7 +199,7 @@ func (d *Dir) Append(path string, line []byte) error {
 		return err
 	}
 	_, err = out.Write(line)
-	if err := errors.Join(err, out.Sync(), out.Close(), syncDir(d.path), syncDir(filepath.Dir(d.path))); err != nil {
+	if err := errors.Join(err, out.Sync(), out.Close(), atomicfile.SyncDir(d.path), atomicfile.SyncDir(filepath.Dir(d.path))); err != nil {
 		return err
 	}
 	f.Events += events
@@ -205,12 +207,4 @@ func (d *Dir) Append(path string, line []byte) error {
 	f.unterminated = false
 	d.recordWritten(f)
 	return nil
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

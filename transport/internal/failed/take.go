@@ -7,6 +7,8 @@ import (
 	"errors"
 	"io"
 	"os"
+
+	"floe/cluster/atomicfile"
 )
 
 // ErrGone means that a [Span] no longer describes a file.
@@ -131,7 +133,7 @@ func (d *Dir) removeTaken(r *Reader, taken Taken) error {
 			return err
 		}
 		d.record(File{Path: f.Path})
-		return syncDir(d.path)
+		return atomicfile.SyncDir(d.path)
 	}
 	if taken.Bytes == 0 {
 		return nil
@@ -146,5 +148,5 @@ func (d *Dir) removeTaken(r *Reader, taken Taken) error {
 	f.taken += taken.Bytes
 	f.intact -= taken.Bytes
 	d.recordWritten(f)
-	return syncDir(d.path)
+	return atomicfile.SyncDir(d.path)
 }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"floe/cluster/atomicfile"
 	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/transport/internal/listen"
@@ -159,15 +160,7 @@ func (p pending) write(dir string) (path string, err error) {
 		return "", err
 	}
 	err = errors.Join(json.NewEncoder(f).Encode(p), f.Sync(), f.Close())
-	return f.Name(), errors.Join(err, syncDir(dir), syncDir(filepath.Dir(dir)))
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return f.Name(), errors.Join(err, atomicfile.SyncDir(dir), atomicfile.SyncDir(filepath.Dir(dir)))
 }
 
 // listPending returns the files that an earlier process left.

@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"floe/cluster"
+	"floe/cluster/atomicfile"
+	"floe/cluster/datadir"
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/icebox/iceimport"
 	iceconfig "floe/transport/ice/config"
@@ -29,9 +31,7 @@ func exists(path ...string) bool {
 	return err == nil
 }
 
-const identityFile = "identity.json"
-
-func hasState(dir string) bool { return exists(dir, identityFile) }
+func hasState(dir string) bool { return exists(dir, datadir.Identity) }
 
 // HasState reports whether the node has run before.
 func (l *Launch) HasState() bool { return hasState(l.text("data")) }
@@ -147,7 +147,7 @@ func (l *Launch) prepareData() (err error) {
 		return err
 	}
 	for _, marker := range missing {
-		err = errors.Join(err, os.WriteFile(filepath.Join(dir, marker), nil, 0o600))
+		err = errors.Join(err, atomicfile.Write(filepath.Join(dir, marker), nil))
 	}
-	return errors.Join(err, logstore.SyncDir(dir), lock.Release())
+	return errors.Join(err, lock.Release())
 }

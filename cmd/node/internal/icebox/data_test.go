@@ -4,6 +4,7 @@ import (
 	"os"
 	"testing"
 
+	"floe/cluster/datadir"
 	iceconfig "floe/transport/ice/config"
 )
 
@@ -22,6 +23,6 @@ func TestLeftoverDbHomeIsUsedOnlyIfItHoldsAState(t *testing.T) {
 	}
 	must(t, os.MkdirAll("db/floe", 0o700))
 	wantData("IceStorm/floe")
-	must(t, os.WriteFile("db/floe/"+identityFile, nil, 0o600))
+	must(t, os.WriteFile("db/floe/"+datadir.Identity, nil, 0o600))
 	wantData("db/floe")
 }

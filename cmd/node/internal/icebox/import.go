@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/cluster/atomicfile"
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/icebox/iceimport"
 	"floe/cmd/node/internal/server"
@@ -186,7 +187,7 @@ func (i *importer) importLatest(ctx context.Context) error {
 			case from.predecessor != nil:
 				reason = "the cluster takes over the state in " + from.predecessor.String()
 			case latest.Topics == 0:
-				return os.WriteFile(marker, []byte(own.Summary.Digest), 0o600)
+				return atomicfile.Write(marker, []byte(own.Summary.Digest))
 			case latest.Name == own.Summary.Name:
 				return i.importOwn(ctx, all, location)
 			default:

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"floe/cluster"
+	"floe/cluster/datadir"
 	"floe/cluster/logstore"
 	"floe/cluster/wake"
 	"floe/cmd/node/internal/icebox/iceimport"
@@ -254,9 +255,6 @@ func readStopped(ctx context.Context, dir string) (state *fsm.View, err error) {
 	return state, err
 }
 
-// retiredPrefix begins the name of the subdirectory that keeps the files of a predecessor.
-const retiredPrefix = "superseded-"
-
 // retire moves the files of a data directory into a subdirectory, so that a later edit that leads back to it finds no old
 // state there. The directory itself may be a mount point.
 func retire(dir string) (err error) {
@@ -269,24 +267,15 @@ func retire(dir string) (err error) {
 	if err != nil || !hasState(dir) {
 		return err
 	}
-	kept, err := os.MkdirTemp(dir, retiredPrefix+time.Now().UTC().Format("20060102T150405Z-"))
-	if err != nil {
-		return err
-	}
-	names := []string{identityFile} // first, because it makes the directory count as a state
+	names := []string{datadir.Identity} // first, because it makes the directory count as a state
 	for _, e := range entries {
-		stays := slices.Contains([]string{identityFile, "lock", "lost+found", "data.mdb", iceimport.SuccessorFile}, e.Name())
-		holdsOtherData := strings.HasPrefix(e.Name(), retiredPrefix) || hasState(filepath.Join(dir, e.Name()))
-		if !stays && !holdsOtherData {
+		holdsOtherState := hasState(filepath.Join(dir, e.Name()))
+		if datadir.Retire.Takes(e.Name()) && e.Name() != datadir.Identity && !holdsOtherState {
 			names = append(names, e.Name())
 		}
 	}
-	for _, name := range names {
-		if err := os.Rename(filepath.Join(dir, name), filepath.Join(kept, name)); err != nil {
-			return err
-		}
-	}
-	return errors.Join(logstore.SyncDir(kept), logstore.SyncDir(dir))
+	_, err = datadir.Move(dir, datadir.Superseded.Path(dir, time.Now()), names...)
+	return err
 }
 
 // checkNotSuperseded returns an error if floe has served in place of the database, which must then not be imported again.

@@ -87,7 +87,7 @@ func TestStateFollowsTheDataDirectoryThereAndBack(t *testing.T) {
 	if state := wantTopics(t, l, "abc"); len(state.Tokens) != 1 {
 		t.Errorf("got the tokens %v", state.Tokens)
 	}
-	if kept, _ := filepath.Glob(filepath.Join(first, retiredPrefix+"*", "raft.db")); len(kept) != 1 {
+	if kept, _ := filepath.Glob(filepath.Join(first, "superseded-*", "raft.db")); len(kept) != 1 {
 		t.Errorf("the superseded logs are %q", kept)
 	}
 }

@@ -79,6 +79,7 @@ func serve(t *testing.T, l *Launch, use func(*instance)) (err error) {
 	defer func() {
 		p.shutdown()
 		p.wait()
+		floetest.CheckDataDir(t, l.Config.DataDir)
 		err = errors.Join(err, p.err)
 	}()
 	in, err := p.open(l)

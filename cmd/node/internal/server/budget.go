@@ -12,6 +12,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"golang.org/x/sys/unix"
 
+	"floe/cluster/datadir"
 	"floe/cluster/logstore"
 	"floe/fsm"
 	"floe/transport/delivery"
@@ -26,6 +27,7 @@ func (n *Node) openBudget() error {
 	if err != nil {
 		return fmt.Errorf("--spool-dir: %w", n.withSpoolRemedy(err))
 	}
+	n.spool = dir
 	n.formerSpools, err = findFormerSpools(o.DataDir, dir)
 	if err != nil { // a node must start on a full disk too
 		n.log.Warn("cannot keep track of the spool directories", "error", err)
@@ -43,6 +45,7 @@ func (n *Node) openBudget() error {
 	if err := n.budget.Open(); err != nil {
 		return fmt.Errorf("open the spool: %w", n.withSpoolRemedy(err))
 	}
+	n.findSetAside()
 	return nil
 }
 
@@ -82,7 +85,7 @@ func queueMemory(given int, cgroupLimit func() (uint64, error)) int64 {
 // data directory.
 func spoolDir(parent, data, id string) (string, error) {
 	if parent == "" || filepath.Clean(parent) == filepath.Clean(data) {
-		return filepath.Join(data, "spool"), nil
+		return filepath.Join(data, datadir.Spool), nil
 	}
 	dir := spoolUnder(parent, id)
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"floe/cluster/datadir"
 )
 
 // spoolsFile lists, one to a line, the spool directories that --spool-dir has given a node outside its data directory.
@@ -18,26 +20,38 @@ type formerSpools []string
 
 // findFormerSpools records the current spool directory of a node, and returns the others that hold backlogs.
 func findFormerSpools(data, current string) (formerSpools, error) {
-	path, inData := filepath.Join(data, spoolsFile), filepath.Join(data, "spool")
-	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	path, inData := filepath.Join(data, spoolsFile), filepath.Join(data, datadir.Spool)
+	known, err := recordedSpools(data)
+	if err != nil {
 		return nil, err
 	}
-	known := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
 	absolute, err := filepath.Abs(current)
 	if err == nil && current != inData && !slices.Contains(known, absolute) {
 		err = appendLine(path, absolute)
 	}
-	here, _ := os.Stat(current) // it may not exist yet
 	return slices.DeleteFunc(append(known, inData), func(dir string) bool {
-		there, _ := os.Stat(dir)
-		return !holdsBacklogs(dir) || os.SameFile(here, there)
+		return !holdsBacklogs(dir) || sameDir(dir, current)
 	}), err
+}
+
+// recordedSpools returns the directories in spoolsFile.
+func recordedSpools(data string) ([]string, error) {
+	text, err := os.ReadFile(filepath.Join(data, spoolsFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }), nil
+}
+
+func sameDir(a, b string) bool {
+	first, _ := os.Stat(a) // a missing directory equals no other
+	second, _ := os.Stat(b)
+	return os.SameFile(first, second)
 }
 
 // SpoolsWithBacklogs returns the spool directories in which a stopped node has left queued events.
 func SpoolsWithBacklogs(data string) []string {
-	inData := filepath.Join(data, "spool")
+	inData := filepath.Join(data, datadir.Spool)
 	dirs, _ := findFormerSpools(data, inData) // the list of other directories is kept only as well as possible
 	if holdsBacklogs(inData) {
 		dirs = append(dirs, inData)

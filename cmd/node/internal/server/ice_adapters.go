@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"floe/cluster/atomicfile"
 	"floe/cluster/logstore"
 	"floe/transport/ice"
 	iceconfig "floe/transport/ice/config"
@@ -250,7 +251,7 @@ func (n *Node) hadSharedAdapters() (bool, error) {
 		return false, nil
 	}
 	if n.cluster.Identity().State != logstore.Member {
-		return false, os.WriteFile(marker, nil, 0o600)
+		return false, atomicfile.Write(marker, nil)
 	}
 	n.log.Warn("the topic manager's port still accepts events for older proxies; to end that, create this file and restart", "file", marker)
 	return true, nil

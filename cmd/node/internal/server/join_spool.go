@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"floe/cluster/datadir"
 	"floe/cluster/logstore"
 	"floe/transport/delivery"
 )
@@ -25,18 +26,14 @@ func (n *Node) joinKeepingSpool(join func() error) error {
 	if events, _ := n.hub.DurableBacklog(); events == 0 || before.State == logstore.Member {
 		return join()
 	}
-	spool, err := spoolDir(n.options.SpoolDir, n.options.DataDir, n.cluster.ID())
-	if err != nil {
-		return err
-	}
 	kept := &spoolBeforeJoin{
-		dir:       filepath.Join(spool, "before-join-"+time.Now().UTC().Format("20060102T150405.000Z")),
+		dir:       datadir.SpoolBeforeJoin.Path(n.spool, time.Now()),
 		discarded: n.hub.Total().Dropped[delivery.Removed],
 	}
-	if err := linkFiles(spool, kept.dir); err != nil {
+	if err := linkFiles(n.spool, kept.dir); err != nil {
 		return errors.Join(fmt.Errorf("keep the queued durable events: %w; nothing was changed", err), os.RemoveAll(kept.dir))
 	}
-	err = join()
+	err := join()
 	if n.cluster.Identity().ClusterID == before.ClusterID {
 		_ = os.RemoveAll(kept.dir) // a leftover only takes space
 		return err
@@ -67,12 +64,20 @@ func linkFiles(from, to string) error {
 	return errors.Join(logstore.SyncDir(to), logstore.SyncDir(from))
 }
 
-// joinProblems names the copy of the spool, if the join has cost events.
-func (n *Node) joinProblems() []string {
+// spoolWithLostEvents returns the copy of the spool if the join has cost events, or else "".
+func (n *Node) spoolWithLostEvents() string {
 	kept := n.spoolBeforeJoin.Load()
 	if kept == nil || n.hub.Total().Dropped[delivery.Removed] == kept.discarded || !holdsBacklogs(kept.dir) {
+		return ""
+	}
+	return kept.dir
+}
+
+func (n *Node) joinProblems() []string {
+	dir := n.spoolWithLostEvents()
+	if dir == "" {
 		return nil
 	}
 	return []string{fmt.Sprintf("this node has joined a cluster that lacks subscribers or links for which it had events; "+
-		"floe salvage %s extracts the durable ones; then delete that directory", kept.dir)}
+		"floe salvage %s extracts the durable ones; then delete that directory", dir)}
 }

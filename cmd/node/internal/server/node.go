@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"floe/cluster"
+	"floe/cluster/datadir"
 	"floe/cluster/presence"
 	"floe/cmd/node/internal/metrics"
 	"floe/cmd/node/internal/server/credentials"
@@ -77,6 +78,8 @@ type Node struct {
 	starting    *http.Starting // serves the HTTP listeners, even before the data is loaded
 	httpResults []chan error   // the result of serving each HTTP listener
 
+	spool           string // the directory of the current spool
+	setAside        atomic.Pointer[map[string]datadir.Aside]
 	formerSpools    formerSpools
 	spoolBeforeJoin atomic.Pointer[spoolBeforeJoin]
 

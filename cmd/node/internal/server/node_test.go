@@ -23,6 +23,7 @@ func TestNodeStartsFromAConfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { floetest.CheckDataDir(t, n.options.DataDir) })
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() {

@@ -5,11 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"floe/cluster"
-	"floe/cluster/logstore"
+	"floe/cluster/datadir"
 )
 
 // OutdatedReplicaError stops a replica whose directory the others have proved outdated or replaced, if no other process
@@ -58,25 +57,19 @@ func (n *Node) SetStateAside(cause OutdatedReplicaError) error {
 
 // setSpoolAside moves the spool's files to a subdirectory, which the status lists as a problem until it is gone.
 func (n *Node) setSpoolAside() error {
-	dir, err := spoolDir(n.options.SpoolDir, n.options.DataDir, n.cluster.ID())
-	if err != nil || !holdsBacklogs(dir) {
-		return err
+	if !holdsBacklogs(n.spool) {
+		return nil
 	}
-	entries, err := os.ReadDir(dir)
+	entries, err := os.ReadDir(n.spool)
 	if err != nil {
 		return err
 	}
-	aside := filepath.Join(dir, "set-aside-"+time.Now().UTC().Format("20060102-150405.000"))
-	if err := os.Mkdir(aside, 0o700); err != nil {
-		return err
-	}
+	var files []string
 	for _, e := range entries { // in the order of their names, so the manifest follows the events
-		if e.IsDir() {
-			continue
-		}
-		if err := os.Rename(filepath.Join(dir, e.Name()), filepath.Join(aside, e.Name())); err != nil {
-			return err
+		if !e.IsDir() {
+			files = append(files, e.Name())
 		}
 	}
-	return errors.Join(logstore.SyncDir(aside), logstore.SyncDir(dir))
+	_, err = datadir.Move(n.spool, datadir.SpoolUnusable.Path(n.spool, time.Now()), files...)
+	return err
 }

@@ -2,10 +2,14 @@ package server
 
 import (
 	"context"
+	"errors"
 	"os"
+	"path/filepath"
 	"time"
 
 	"floe/cluster"
+	"floe/cluster/atomicfile"
+	"floe/cluster/datadir"
 	"floe/fsm"
 	"floe/transport/rmr/manager"
 )
@@ -30,10 +34,10 @@ func (n *Node) setAsideReplacedSpool(dir string) error {
 	if len(entries) == 0 || n.options.SpoolDir == "" || !cluster.HoldsRestored(n.options.DataDir) {
 		return nil
 	}
-	aside := dir + "-before-restore-" + time.Now().UTC().Format("20060102T150405.000Z")
+	aside := datadir.SpoolBeforeRestore.Path(dir, time.Now())
 	if err := os.Rename(dir, aside); err != nil {
 		return err
 	}
 	n.log.Warn("set aside the spool of the state that a restore has replaced", "dir", aside)
-	return os.Mkdir(dir, 0o700)
+	return errors.Join(os.Mkdir(dir, 0o700), atomicfile.SyncDir(filepath.Dir(dir)))
 }

@@ -45,6 +45,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	federation := startPart(failed, n.federation.Run)
 	warnings := startPart(failed, n.logWarnings)
 	growth := startPart(failed, n.watchLinkGrowth)
+	setAside := startPart(failed, n.watchSetAside)
 	drain := startPart(failed, n.followStanding)
 	state := startPart(failed, n.awaitState)
 	var listeners sync.WaitGroup
@@ -107,6 +108,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	if n.standing.stage.Load() == stageAborted {
 		left.Events += int(n.heldDrops.events.Load())
 	}
+	setAside.end()
 	growth.end()
 	warnings.end()
 	federation.end()

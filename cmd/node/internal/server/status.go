@@ -36,7 +36,7 @@ func (n *Node) problems() []string {
 		n.standing.problems(),           // the node's condition
 		n.heldDrops.problems(),          // events that arrived during the start
 		n.handover.Problems(),           // events that former members have stranded
-		n.formerSpools.problems(),       // spools that were set aside
+		n.formerSpools.problems(),       // backlogs under an earlier --spool-dir
 		n.joinProblems(),                // the spool from before a join
 		n.seedProblems(),                // --seed-routes
 		unlessEmpty(n.prober.Problem()), // --probe
@@ -55,6 +55,7 @@ func (n *Node) warnings() []string {
 		n.manager.Warnings(),                         // route distribution
 		n.iceWarnings(),                              // the Ice listeners
 		n.keeper.Warnings(),                          // the certificates of subscribers
+		n.setAsideWarnings(),                         // directories that were set aside
 	)
 }
 

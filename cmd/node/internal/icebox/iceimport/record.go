@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"floe/cluster/atomicfile"
+	"floe/cluster/datadir"
 	"floe/transport/ice/icestorm"
 )
 
@@ -152,7 +153,7 @@ func (s *Source) CompareTimes(dataDir string) (sinceImport bool, err error) {
 	var times []time.Time
 	entries, _ := os.ReadDir(dataDir) // the node reports a directory that it cannot read
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil && e.Name() != "lock" { // offline commands write the lock too
+		if info, err := e.Info(); err == nil && e.Name() != datadir.Lock { // offline commands write the lock too
 			times = append(times, info.ModTime())
 		}
 	}

@@ -1,0 +1,68 @@
+package server
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"floe/scripts/floetest"
+)
+
+func wantListed(t *testing.T, n *Node, dir string, problems, warnings int) {
+	t.Helper()
+	count := func(texts []string) int { return strings.Count(strings.Join(texts, "\n"), dir) }
+	if count(n.problems()) != problems || count(n.warnings()) != warnings {
+		t.Errorf("want %s in %d of the problems %q and %d of the warnings %q", dir, problems, n.problems(), warnings, n.warnings())
+	}
+}
+
+func TestStatusListsEachDirectoryThatWasSetAsideOnceUntilItIsGone(t *testing.T) {
+	t.Chdir(t.TempDir())
+	openIn(t, "data", "former").Close()
+	const unusable = "disk/spool-n1/set-aside-1"
+	harmless := []string{
+		"data/backup-before-restore-1", "data/superseded-1", "data/spool/before-join-1", "former/spool-n1/set-aside-1",
+		"disk/spool-n1/before-join-1", "disk/spool-n1-before-restore-1",
+	}
+	for _, dir := range append(harmless, unusable) {
+		createFiles(t, dir, "manifest")
+	}
+	n := openIn(t, "data", "disk")
+	defer n.Close()
+	wantListed(t, n, unusable, 1, 0)
+	for _, dir := range harmless {
+		wantListed(t, n, dir, 0, 1)
+		if err := os.RemoveAll(dir); err != nil {
+			t.Fatal(err)
+		}
+		wantListed(t, n, dir, 0, 0)
+	}
+}
+
+func TestSpoolFromBeforeAJoinIsAProblemOnlyIfEventsWereDiscarded(t *testing.T) {
+	n := openIn(t, t.TempDir(), "")
+	defer n.Close()
+	var watching sync.WaitGroup
+	t.Cleanup(watching.Wait)
+	watching.Go(func() { _ = n.watchSetAside(t.Context()) })
+
+	dir := filepath.Join(n.spool, "before-join-1")
+	createFiles(t, n.spool, "manifest", "failed/a.jsonl")
+	if err := linkFiles(n.spool, dir); err != nil {
+		t.Fatal(err)
+	}
+	n.spoolBeforeJoin.Store(&spoolBeforeJoin{dir: dir})
+	n.standing.changed.Fire()
+	floetest.Eventually(t, floetest.Patience, func() error {
+		if len(n.setAsideWarnings()) == 0 {
+			return errors.New("no warning")
+		}
+		return nil
+	})
+	wantListed(t, n, dir, 0, 1)
+	n.spoolBeforeJoin.Store(&spoolBeforeJoin{dir: dir, discarded: 1}) // differs from the hub's count
+	wantListed(t, n, dir, 1, 0)
+}
