@@ -144,7 +144,7 @@ type matcher struct {
 }
 
 // leadsTo reports whether a link leads to the service at l, or returns the reason why that is uncertain. There are two
-// witnesses: the proxy that the link was made with, and the link object that its server returned.
+// clues: the proxy that the link was made with, and the link object that its server returned.
 func (m *matcher) leadsTo(l *Location, r *icestorm.Receiver) (bool, error) {
 	byTarget, targetErr := m.owns(&l.Manager, &r.Proxy, l.Stated)
 	byObject, objectErr := m.owns(&l.Publish, &r.LinkObject, l.Stated)

@@ -38,8 +38,8 @@ func currentCertificate(node string, reply presented) certs.Member {
 }
 
 func lastSeenCertificates(node string, replies map[string]presented) (all []certs.Member) {
-	for _, witness := range slices.Sorted(maps.Keys(replies)) {
-		h, seen := replies[witness].LastSeen[node]
+	for _, reporter := range slices.Sorted(maps.Keys(replies)) {
+		h, seen := replies[reporter].LastSeen[node]
 		m := certs.Member{Node: node, Silent: true, ID: h.ID, Principal: h.Principal}
 		if seen && !slices.Contains(all, m) {
 			all = append(all, m)

@@ -96,12 +96,12 @@ func (s *Service) forget(node string) bool {
 
 // HeldBy describes the events that the given members, which do not respond, had at their last reports.
 func (s *Service) HeldBy(ctx context.Context, down []string) []string {
-	witnesses := slices.DeleteFunc(s.voters(), func(id string) bool { return slices.Contains(down, id) })
+	running := slices.DeleteFunc(s.voters(), func(id string) bool { return slices.Contains(down, id) })
 	texts := make([]string, len(down))
 	var lookups sync.WaitGroup
 	for i, node := range down {
 		lookups.Go(func() {
-			replies, _ := lookupMethod.Gather(ctx, s.config.Cluster, witnesses, node)
+			replies, _ := lookupMethod.Gather(ctx, s.config.Cluster, running, node)
 			if r := s.latest(node, replies); r != nil && r.Remaining > 0 && !r.NoSpool {
 				texts[i] = fmt.Sprintf("node %s last reported %s (%d durable); start it on its data to deliver them, "+
 					"because a removal while it is down strands them", node, api.Plural(r.Remaining, "queued event"), r.Durable)
