@@ -74,3 +74,38 @@ func TestInterruptedRecoveryBlocksTheStart(t *testing.T) {
 		t.Error("Check = nil after an interrupted recovery, want an error")
 	}
 }
+
+func TestStartCompletesARecoveryOnlyInItsFinalStep(t *testing.T) {
+	for _, test := range []struct {
+		phase                logstore.Phase
+		installed, completes bool
+	}{
+		{phase: logstore.Member},
+		{phase: logstore.Member, installed: true, completes: true},
+		{phase: logstore.Joining, completes: true},
+	} {
+		dir := poisonedDir(t)
+		pending := filepath.Join(dir, pendingDir)
+		next := logstore.Identity{ClusterID: "c#1-x", NodeID: "n1", Incarnation: "2", State: test.phase}
+		check(t, os.Mkdir(pending, 0o700), logstore.WriteIdentity(pending, next))
+		if test.installed {
+			check(t, logstore.WriteIdentity(dir, next))
+		}
+		err := Check(dir)
+		hasLog := exists(filepath.Join(dir, "raft.db"))
+		if (err == nil) != test.completes || exists(pending) == test.completes || hasLog != (test.phase == logstore.Member) {
+			t.Errorf("%+v: Check = %v, and leaves %q", test, err, tree(t, dir))
+		}
+	}
+}
+
+func TestRepeatedSkipKeepsTheOriginalEntry(t *testing.T) {
+	dir := poisonedDir(t)
+	copied, err := Skip(dir, "n1", 1)
+	check(t, err)
+	again, err := Skip(dir, "n1", 1)
+	check(t, err)
+	if data, _ := os.ReadFile(copied); string(data) != "corrupt" || again != "" {
+		t.Errorf("the copy holds %q, and the second Skip returns %q", data, again)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"floe/cmd/node/internal/icebox/iceimport"
 	"floe/fsm"
 	"floe/scripts/floetest/needs"
+	iceconfig "floe/transport/ice/config"
 )
 
 // migrated returns a stopped service that has imported the topic a, and then created b and a token.
@@ -288,6 +289,23 @@ func TestRetireMovesEverythingButTheDatabaseAndOtherStates(t *testing.T) {
 	for _, name := range stays {
 		if !exists(dir, name) || exists(kept[0], name) {
 			t.Errorf("%s has moved", name)
+		}
+	}
+}
+
+func TestRestoredNeighbourIsAcceptedOnlyByARestoredReplica(t *testing.T) {
+	restored, neighbour := t.TempDir(), t.TempDir()
+	for _, dir := range []string{restored, neighbour} {
+		must(t, os.WriteFile(filepath.Join(dir, "restored"), nil, 0o600))
+	}
+	for _, own := range []string{restored, t.TempDir()} {
+		for _, replica := range []*iceconfig.Replica{nil, {}} {
+			var l Launch
+			l.Config.DataDir, l.service.Replica = own, replica
+			_, err := l.readPredecessor(t.Context(), neighbour)
+			if (err == nil) != (own == restored && replica != nil) {
+				t.Errorf("restored %t, replica %t: got %v", own == restored, replica != nil, err)
+			}
 		}
 	}
 }

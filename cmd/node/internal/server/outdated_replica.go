@@ -21,7 +21,11 @@ func (e OutdatedReplicaError) Unwrap() error { return e.error }
 func (e OutdatedReplicaError) olderCopy() bool { return errors.As(e.error, new(*cluster.OlderData)) }
 
 func (n *Node) runCluster(ctx context.Context) error {
-	err := n.cluster.Run(ctx)
+	return n.markOutdated(ctx, n.cluster.Run(ctx))
+}
+
+// markOutdated wraps the error of the cluster in an OutdatedReplicaError, if the state may be set aside.
+func (n *Node) markOutdated(ctx context.Context, err error) error {
 	outdated := OutdatedReplicaError{err}
 	proved := outdated.olderCopy() || errors.Is(err, cluster.ErrReplaced)
 	if !proved || n.options.IceService.Replica == nil {

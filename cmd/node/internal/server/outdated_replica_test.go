@@ -1,21 +1,26 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 
 	"floe/cluster"
+	"floe/scripts/floetest"
+	iceconfig "floe/transport/ice/config"
 )
 
 // openIn returns a node with the id n1 that does not run. The caller closes it.
-func openIn(t *testing.T, data, spoolParent string) *Node {
+func openIn(t *testing.T, data, spoolParent string, join ...string) *Node {
 	t.Helper()
 	c := Config{
 		DataDir: data, Bind: "127.0.0.1", Listen: map[string]string{"peer": ":0"},
-		ClusterConfig: ClusterConfig{Timing: "lan"}, LogOutput: io.Discard,
+		ClusterConfig: ClusterConfig{Timing: "lan", Join: join}, LogOutput: io.Discard, StopTimeout: floetest.Patience,
 	}
 	c.ID, c.SpoolDir, c.SpoolBytes = "n1", spoolParent, 1<<26
 	n, err := New(c)
@@ -60,6 +65,51 @@ func TestOutdatedReplicaSetsItsSpoolAsideOnlyIfItIsAnOlderCopy(t *testing.T) {
 			wantFiles(t, true, spool, "failed/a.jsonl")
 			wantFiles(t, true, data, "backup-before-join-*/raft.db")
 			wantFiles(t, false, data, "raft.db")
+		}
+	}
+}
+
+func TestOnlyAnOutdatedReplicaThatRunsNowhereElseMaySetItsStateAside(t *testing.T) {
+	run := func(n *Node) (stop func()) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { _, _ = n.Run(ctx) })
+		t.Cleanup(running.Wait)
+		floetest.Eventually(t, floetest.Patience, n.cluster.Ready)
+		return func() {
+			cancel()
+			running.Wait()
+		}
+	}
+	data, copied := t.TempDir(), t.TempDir()
+	stop := run(openIn(t, data, ""))
+	stop()
+	if err := os.CopyFS(copied, os.DirFS(data)); err != nil {
+		t.Fatal(err)
+	}
+	original := openIn(t, data, "")
+	stop = run(original)
+	n := openIn(t, copied, "", original.port.Advertised())
+	defer n.Close()
+	n.options.IceService.Replica = new(iceconfig.Replica)
+	floetest.Eventually(t, floetest.Patience, func() error { // a busy machine may answer too late
+		err := n.markOutdated(t.Context(), cluster.ErrReplaced)
+		if errors.As(err, new(OutdatedReplicaError)) || !strings.Contains(err.Error(), "running elsewhere") {
+			return err
+		}
+		return nil
+	})
+	if n.standing.stage.Load() != stageAborted {
+		t.Error("the outdated state may still serve")
+	}
+	stop()
+	for _, replica := range []*iceconfig.Replica{nil, {}} {
+		n.options.IceService.Replica = replica
+		for cause, proved := range map[error]bool{cluster.ErrReplaced: true, new(cluster.OlderData): true, io.EOF: false} {
+			got := errors.As(n.markOutdated(t.Context(), cause), new(OutdatedReplicaError))
+			if got != (proved && replica != nil) {
+				t.Errorf("%v, replica %t: may set its state aside: %t", cause, replica != nil, got)
+			}
 		}
 	}
 }
