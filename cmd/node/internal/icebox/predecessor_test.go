@@ -232,21 +232,6 @@ func TestReplicasChooseTheLatestStateOrRefuse(t *testing.T) {
 	}
 }
 
-func TestPredecessorThatTheClusterLacksIsNotRetired(t *testing.T) {
-	l := migrated(t)
-	useData(t, l, t.TempDir())
-	must(t, serve(t, l, func(in *instance) {
-		later, unrelated := in.importer.predecessors[0], in.importer.predecessors[0]
-		later.Index++
-		unrelated.Cluster = "other"
-		for _, p := range []predecessor{later, unrelated} {
-			i := importer{Parts: in.parts, launch: l, predecessors: []predecessor{p}}
-			mustFail(t, i.retirePredecessors(t.Context()), "cannot tell which is newer")
-			mustFail(t, i.explainRefusal(fmt.Errorf("join: %w", &cluster.DuplicateID{})), p.Dir)
-		}
-	}))
-}
-
 func TestServerDoesNotInheritWhileOtherReplicasServe(t *testing.T) {
 	l := launchOnLoopback(t)
 	var state *fsm.View
@@ -307,5 +292,31 @@ func TestRestoredNeighbourIsAcceptedOnlyByARestoredReplica(t *testing.T) {
 				t.Errorf("restored %t, replica %t: got %v", own == restored, replica != nil, err)
 			}
 		}
+	}
+}
+
+func TestPredecessorIsRetiredOnlyWhenStoppedDrainedAndInherited(t *testing.T) {
+	l, moved := launchWithoutDatabase(t), launchWithoutDatabase(t)
+	moved.service.Database = l.service.Database
+	change(t, l, fsm.CreateTopic{Name: "a"})
+	must(t, serve(t, l, func(*instance) { wantRefusal(t, moved, "is running") }))
+
+	spool := filepath.Join(l.Config.DataDir, "spool")
+	must(t, errors.Join(os.MkdirAll(spool, 0o700), os.WriteFile(filepath.Join(spool, "manifest"), nil, 0o600)))
+	wantRefusal(t, moved, "queued in "+spool)
+	must(t, os.RemoveAll(spool))
+
+	must(t, serve(t, moved, func(in *instance) {
+		later, unrelated := in.importer.predecessors[0], in.importer.predecessors[0]
+		later.Index++
+		unrelated.Cluster = "other"
+		for _, p := range []predecessor{later, unrelated} {
+			i := importer{Parts: in.parts, launch: moved, predecessors: []predecessor{p}}
+			mustFail(t, i.retirePredecessors(t.Context()), "cannot tell which is newer")
+			mustFail(t, i.explainRefusal(fmt.Errorf("join: %w", &cluster.DuplicateID{})), p.Dir)
+		}
+	}))
+	if hasState(l.Config.DataDir) {
+		t.Error("the predecessor still has its state")
 	}
 }

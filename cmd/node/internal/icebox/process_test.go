@@ -43,6 +43,11 @@ func mustFail(t *testing.T, err error, text string) {
 // launchOnLoopback returns a persistent service with the instance name I.
 func launchOnLoopback(t *testing.T) *Launch {
 	needs.Tool(t, "icestormdb")
+	return launchWithoutDatabase(t)
+}
+
+// launchWithoutDatabase is launchOnLoopback for a test that never calls store.
+func launchWithoutDatabase(t *testing.T) *Launch {
 	dir := t.TempDir()
 	plan, err := iceconfig.Load(iceconfig.Input{Args: []string{
 		"--IceStorm.TopicManager.Endpoints=tcp -h 127.0.0.1", "--IceStorm.LMDB.Path=" + dir}})
