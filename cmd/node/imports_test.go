@@ -25,6 +25,8 @@ var allowed = map[string]string{
 	"cmd/node":          "cmd/node/internal/...",
 	"cmd/node/internal": state + "cluster cluster/atomicfile cluster/datadir cluster/logstore cluster/wake cluster/presence transport/... cmd/node/internal/...",
 
+	"cmd/node/internal/cli/clitest": "cmd/node/internal/cli/command transport/... scripts/floetest/...", // only tests import it
+
 	"transport/certs":        "fsm topics topics/access cluster/atomicfile transport/resolve",
 	"transport/delivery":     state + support + "transport/delivery/internal/...",
 	"transport/federation":   state,
@@ -65,6 +67,16 @@ var allowed = map[string]string{
 	"routing/derive": "routing",
 }
 
+// cliOrder lists the packages of the command line. Each may import only those after it.
+var cliOrder = strings.Fields(`cli/clitest cli cli/graph cli/monitor cli/backup cli/member cli/node cli/rmr cli/event
+	cli/security cli/command cli/flagvalue cli/console cli/outfile`)
+
+// followsCLIOrder reports whether from may import target, a package below cli.
+func followsCLIOrder(from, target string) bool {
+	rank := func(pkg string) int { return slices.Index(cliOrder, strings.TrimPrefix(pkg, "cmd/node/internal/")) }
+	return rank(from) >= 0 && rank(from) < rank(target)
+}
+
 // computation is the part of the standard library that has no socket, file or clock.
 const computation = "bufio bytes cmp compress/... crypto/sha256 encoding/... errors fmt hash/... io iter maps math math/bits slices sort strconv strings sync/... unicode/... "
 
@@ -93,6 +105,9 @@ func mayImport(from, imported string) bool {
 		patterns, limited := pure[from]
 		return !limited || matches(patterns, imported)
 	}
+	if strings.HasPrefix(target, "cmd/node/internal/cli/") && !followsCLIOrder(from, target) {
+		return false
+	}
 	for dir := from; dir != "."; dir = path.Dir(dir) {
 		if patterns, ok := allowed[dir]; ok {
 			return matches(patterns, target)
@@ -110,6 +125,10 @@ func TestForbiddenImportsAreRefused(t *testing.T) {
 		{"cluster/internal/gossip", "floe/cluster"},
 		{"cluster", "floe/topics"},
 		{"cmd/node/internal/cli", "floe/scripts/floetest"},
+		{"cmd/node/internal/cli", "floe/cmd/node/internal/cli/clitest"},
+		{"cmd/node/internal/cli", "floe/cmd/node/internal/cli/unlisted"},
+		{"cmd/node/internal/cli/rmr", "floe/cmd/node/internal/cli/graph"},
+		{"cmd/node/internal/server", "floe/cmd/node/internal/cli/console"},
 		{"topics", "time"},
 	} {
 		if mayImport(edge[0], edge[1]) {

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
 )
@@ -22,22 +23,22 @@ func TestBashCompletionQuotesNames(t *testing.T) {
 	if _, err := os.Stat("/usr/share/bash-completion/bash_completion"); err != nil {
 		needs.Missing(t, "bash-completion, which scripts/install-deps installs")
 	}
-	_, address := start(t, "--id", "n1")
+	_, address := clitest.StartNode(t, "--id", "n1")
 	for _, args := range [][]string{
 		{"create", "News", "Weather", "odd name", "odd:colon", "net:one", "net:two", "eq=a", "it's $HOME", "pay $(touch ran) a", "pay $(touch ran) b", "münchen"},
 		{"meid", "set", "10.0.0.1:38000", "gnb_001", "gnb:002", "cell_7"},
 	} {
-		mustRun(t, address, args...)
+		clitest.MustRun(t, address, args...)
 	}
 	dir := t.TempDir()
 	rc := filepath.Join(dir, "bashrc")
 	if err := os.WriteFile(rc, []byte(bashrc), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	bash := startOnPTY(t, []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=" + floetest.Patience.String(), "TERM=dumb", "INPUTRC=/dev/null", "HOME=" + dir, "LC_ALL=C.UTF-8"}, "bash", "--rcfile", rc, "-i")
-	bash.expect(`\$ $`)
-	bash.send("cd\r")
-	bash.expect(`\n\$ $`)
+	bash := clitest.StartOnPTY(t, []string{"FLOE_ADDR=" + address, "FLOE_TIMEOUT=" + floetest.Patience.String(), "TERM=dumb", "INPUTRC=/dev/null", "HOME=" + dir, "LC_ALL=C.UTF-8"}, "bash", "--rcfile", rc, "-i")
+	bash.Expect(`\$ $`)
+	bash.Send("cd\r")
+	bash.Expect(`\n\$ $`)
 	for _, c := range []struct{ keys, seen string }{
 		{"topi\t", "<topics>"},
 		{"topics --st\t", "<topics><--stale>"},
@@ -60,15 +61,15 @@ func TestBashCompletionQuotesNames(t *testing.T) {
 		{"meid owner gnb:\t", "<meid><owner><gnb:002>"},
 		{"trace message --meid=c\t", "<trace><message><--meid=cell_7>"},
 	} {
-		bash.send("floe " + c.keys + "\r")
-		bash.expect(`\n` + c.seen + `\r\n\$ $`)
+		bash.Send("floe " + c.keys + "\r")
+		bash.Expect(`\n` + c.seen + `\r\n\$ $`)
 	}
-	bash.send("floe meid owner gnb\t\t")
-	bash.expect(`\ngnb:002 +gnb_001 +\r\n\$ floe meid owner gnb$`)
-	bash.send("\x15\r") // not Ctrl-C, which bash can lose if it arrives just after a list of completions
-	bash.expect(`\n\$ $`)
-	bash.send("floe pub net:\t\t")
-	bash.expect(`\none +two +\r\n`)
+	bash.Send("floe meid owner gnb\t\t")
+	bash.Expect(`\ngnb:002 +gnb_001 +\r\n\$ floe meid owner gnb$`)
+	bash.Send("\x15\r") // not Ctrl-C, which bash can lose if it arrives just after a list of completions
+	bash.Expect(`\n\$ $`)
+	bash.Send("floe pub net:\t\t")
+	bash.Expect(`\none +two +\r\n`)
 	if _, err := os.Stat(filepath.Join(dir, "ran")); err == nil {
 		t.Error("bash executed a part of a topic name")
 	}

@@ -9,6 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/node"
 	"floe/transport/http/api"
 )
 
@@ -17,8 +20,8 @@ const maxMEIDCompletions = 100
 
 // argKinds returns the alternatives for argument i in the usage text, such as FILE and - for "FILE|-". A final argument
 // with "..." also covers all later positions.
-func (c *command) argKinds(i int) []string {
-	words := strings.Fields(c.args)
+func argKinds(c *command.Spec, i int) []string {
+	words := strings.Fields(c.Args)
 	if last := len(words) - 1; i > last && last >= 0 && strings.Contains(words[last], "...") {
 		i = last
 	}
@@ -34,45 +37,45 @@ func isFile(kinds []string) bool {
 }
 
 // argWords returns the fixed keywords that may follow args, if any.
-func (c *command) argWords(args []string) []string {
-	if c.choices != nil {
-		return c.choices(args)
+func argWords(c *command.Spec, args []string) []string {
+	if c.Choices != nil {
+		return c.Choices(args)
 	}
-	kinds := c.argKinds(len(args))
+	kinds := argKinds(c, len(args))
 	return slices.DeleteFunc(kinds, func(kind string) bool { return strings.Trim(kind, "abcdefghijklmnopqrstuvwxyz") != "" })
 }
 
 // argNames returns the completions for the argument after args: keywords, topics, nodes or MEIDs. Only MEIDs are
 // filtered by prefix here.
-func (s *session) argNames(ctx context.Context, c *command, args []string, prefix string) []string {
+func argNames(ctx context.Context, s *command.Session, c *command.Spec, args []string, prefix string) []string {
 	is := func(kind func(int) bool) bool { return kind != nil && kind(len(args)) }
-	if words := c.argWords(args); len(words) > 0 {
+	if words := argWords(c, args); len(words) > 0 {
 		return words
 	}
 	switch {
-	case c.createsTopics: // existing topics are no use to a command that creates them
+	case c.CreatesTopics: // existing topics are no use to a command that creates them
 		return nil
-	case is(c.topic):
-		return s.topicNames(ctx, prefix)
-	case is(c.node):
-		return namesOf(ctx, s.client.Members, func(m api.Member) string { return m.ID })
-	case is(c.meid):
-		return s.meidNames(ctx, prefix)
+	case is(c.Topic):
+		return topicNames(ctx, s, prefix)
+	case is(c.Node):
+		return namesOf(ctx, s.Client.Members, func(m api.Member) string { return m.ID })
+	case is(c.MEID):
+		return meidNames(ctx, s, prefix)
 	}
 	return nil
 }
 
 // namesByFlag has the completion function of each flag that takes a name.
-var namesByFlag = map[string]func(*session, context.Context, string) []string{
-	"--topic": (*session).topicNames, "--meid": (*session).meidNames, "--sender": (*session).appNames,
+var namesByFlag = map[string]func(context.Context, *command.Session, string) []string{
+	"--topic": topicNames, "--meid": meidNames, "--sender": appNames,
 }
 
 // completionSession returns a session that reads the node's local replica without printing a staleness notice, so that
 // completion works without quorum. The caller must close it.
-func (s *session) completionSession() *session {
-	quiet := &session{config: s.config}
-	quiet.config.Stale, quiet.config.OnStale = true, nil
-	quiet.connect()
+func completionSession(s *command.Session) *command.Session {
+	quiet := &command.Session{Config: s.Config}
+	quiet.Config.Stale, quiet.Config.OnStale = true, nil
+	quiet.Connect()
 	return quiet
 }
 
@@ -89,56 +92,56 @@ func namesOf[T any](ctx context.Context, list func(context.Context) ([]T, error)
 	return names
 }
 
-func (s *session) topicNames(ctx context.Context, _ string) []string {
-	return namesOf(ctx, s.client.Topics, func(t api.Topic) string { return t.Name })
+func topicNames(ctx context.Context, s *command.Session, _ string) []string {
+	return namesOf(ctx, s.Client.Topics, func(t api.Topic) string { return t.Name })
 }
 
-func (s *session) appNames(ctx context.Context, _ string) []string {
-	return namesOf(ctx, s.client.Apps, func(a api.App) string { return a.Name })
+func appNames(ctx context.Context, s *command.Session, _ string) []string {
+	return namesOf(ctx, s.Client.Apps, func(a api.App) string { return a.Name })
 }
 
-func (s *session) meidNames(ctx context.Context, prefix string) []string {
+func meidNames(ctx context.Context, s *command.Session, prefix string) []string {
 	like := func(ctx context.Context) ([]api.MEID, error) {
-		return s.client.MEIDsLike(ctx, prefix, maxMEIDCompletions)
+		return s.Client.MEIDsLike(ctx, prefix, maxMEIDCompletions)
 	}
 	return namesOf(ctx, like, func(m api.MEID) string { return m.MEID })
 }
 
 // completer returns cobra's completion function for the command's arguments.
-func (c *command) completer(std stdio) cobra.CompletionFunc {
-	names := c.completeFromNode(std, func(ctx context.Context, s *session, args []string, prefix string) []string {
-		return s.argNames(ctx, c, args, prefix)
+func completer(c *command.Spec, std command.Process) cobra.CompletionFunc {
+	names := completeFromNode(c, std, func(ctx context.Context, s *command.Session, args []string, prefix string) []string {
+		return argNames(ctx, s, c, args, prefix)
 	})
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		if isFile(c.argKinds(len(args))) {
+		if isFile(argKinds(c, len(args))) {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		if words := c.argWords(args); len(words) > 0 {
+		if words := argWords(c, args); len(words) > 0 {
 			return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)(cmd, args, prefix)
 		}
 		return names(cmd, args, prefix)
 	}
 }
 
-type nameLister func(ctx context.Context, s *session, args []string, prefix string) []string
+type nameLister func(ctx context.Context, s *command.Session, args []string, prefix string) []string
 
 // completeFromNode returns a completion function that gets its candidates from a node by calling names.
-func (c *command) completeFromNode(std stdio, names nameLister) cobra.CompletionFunc {
+func completeFromNode(c *command.Spec, std command.Process, names nameLister) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		if c.local {
+		if c.Local {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		if err := loadSettings(cmd, std); err != nil {
+		if err := node.LoadSettings(cmd, std); err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		s, err := newSession(stdio{in: strings.NewReader(""), out: io.Discard, err: io.Discard, env: std.env}, c,
+		s, err := command.NewSession(command.Process{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Env: std.Env}, c,
 			cmd.Flags())
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		defer s.close()
-		quiet := s.completionSession()
-		defer quiet.close()
+		defer s.Close()
+		quiet := completionSession(s)
+		defer quiet.Close()
 		unwanted := func(name string) bool { return uncompletable(name) || !strings.HasPrefix(name, prefix) }
 		return slices.DeleteFunc(names(cmd.Context(), quiet, args, prefix), unwanted), cobra.ShellCompDirectiveNoFileComp
 	}
@@ -148,15 +151,15 @@ func (c *command) completeFromNode(std stdio, names nameLister) cobra.Completion
 func uncompletable(name string) bool { return name == "" || api.Printable(name) != name }
 
 // completeFlags registers completions for flag values: names, files and fixed choices.
-func (c *command) completeFlags(cmd *cobra.Command, std stdio) {
+func completeFlags(c *command.Spec, cmd *cobra.Command, std command.Process) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		var complete cobra.CompletionFunc
 		if names := namesByFlag["--"+f.Name]; names != nil {
-			complete = c.completeFromNode(std, func(ctx context.Context, s *session, _ []string, prefix string) []string {
-				return names(s, ctx, prefix)
+			complete = completeFromNode(c, std, func(ctx context.Context, s *command.Session, _ []string, prefix string) []string {
+				return names(ctx, s, prefix)
 			})
 		}
-		switch choices, kind := choicesOf(f.Value), kindOf(f); {
+		switch choices, kind := flagvalue.ChoicesOf(f.Value), kindOf(f); {
 		case len(choices) > 1:
 			complete = cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp)
 		case kind == "DIR":
@@ -169,9 +172,6 @@ func (c *command) completeFlags(cmd *cobra.Command, std stdio) {
 		}
 	})
 }
-
-// choicesOf returns the values of a flag created by newChoice. For other flags it returns at most one element.
-func choicesOf(v pflag.Value) []string { return strings.Split(v.Type(), "|") }
 
 // kindOf returns the placeholder for a flag's value in the help, such as FILE.
 func kindOf(f *pflag.Flag) string {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/cli/node"
 )
 
 // floe has too many commands, and floe start too many flags, for one screen. Their help is an overview, which describes the
@@ -74,7 +76,7 @@ func rootOverview(root *cobra.Command) string {
 }
 
 func startOverview(start *cobra.Command) string {
-	flags := newStartFlags()
+	flags := node.NewStartFlags()
 	var described strings.Builder
 	for name := range strings.FieldsSeq(mainStartFlags) {
 		described.WriteString(flagRow(flags.Lookup(name)))

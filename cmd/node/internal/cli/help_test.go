@@ -7,18 +7,21 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/node"
 )
 
 func TestHelpFitsItsWidth(t *testing.T) {
 	lines := [][]string{{"--help"}, {"help", "help"}, {"admin", "-e", "help"}}
-	for _, c := range commandTable() {
-		lines = append(lines, append(c.words(), "--help"))
-		if c.shell {
-			lines = append(lines, []string{"admin", "-e", "help " + c.path()})
+	for _, c := range Commands() {
+		lines = append(lines, append(wordsOf(c), "--help"))
+		if c.Shell {
+			lines = append(lines, []string{"admin", "-e", "help " + c.Path()})
 		}
 	}
 	for _, args := range lines {
-		code, out, errs := runFloeAt(t, nil, args...)
+		code, out, errs := clitest.RunPatiently(t, nil, args...)
 		if code != 0 || out == "" {
 			t.Errorf("floe %q: exit code %d, stderr %q", args, code, errs)
 		}
@@ -61,19 +64,19 @@ func checkOverview(t *testing.T, help string, maxLines int, names []string) {
 
 func TestHelpIsShortAndListsEachCommandOnce(t *testing.T) {
 	var names []string
-	for _, c := range commandTable() {
-		if c.parent == "" {
-			names = append(names, c.name)
+	for _, c := range Commands() {
+		if c.Parent == "" {
+			names = append(names, c.Name)
 		}
 	}
-	_, out, _ := runFloe(t, nil, "--help")
+	_, out, _ := clitest.RunCancelled(t, nil, "--help")
 	checkOverview(t, out, 50, names)
 }
 
 func TestHelpOfStartIsShortAndListsEachFlagOnce(t *testing.T) {
 	var names []string
-	newStartFlags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
-	_, out, _ := runFloe(t, nil, "start", "--help")
+	node.NewStartFlags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
+	_, out, _ := clitest.RunCancelled(t, nil, "start", "--help")
 	checkOverview(t, out, 75, names)
 }
 

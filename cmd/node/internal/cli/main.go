@@ -1,15 +1,15 @@
 // Package cli implements the floe command line and the floe admin shell.
 //
-// Start reading at command.go: one table of commands drives the cobra tree (root.go), the shell (shell.go), completion
-// and the generated reference. A command runs in a session (session.go), which holds the HTTP client and prints
-// results. Most other files each hold one family of commands.
+// Start reading at commands.go: one table of commands drives the cobra tree (root.go), the shell (shell.go), completion
+// and the generated reference. Package command defines its rows, and the session in which a command runs.
+//
+// The rows come from one package for each family: graph, monitor, backup, member, node, rmr, event and security. Each
+// may import only those after it.
 package cli
 
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"syscall"
@@ -17,8 +17,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"floe/cluster/logstore"
-	"floe/cmd/node/internal/server"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/node"
 	"floe/transport/http/api"
 )
 
@@ -27,32 +29,22 @@ func Main(release string) {
 	version = release
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// A second signal kills the process, unless it is a duplicate of the first.
-	context.AfterFunc(ctx, func() { time.AfterFunc(duplicateSignalWindow, stop) })
-	code := run(ctx, os.Args[1:], stdio{os.Stdin, os.Stdout, os.Stderr, os.LookupEnv, os.Environ()})
+	context.AfterFunc(ctx, func() { time.AfterFunc(command.DuplicateSignalWindow, stop) })
+	code := Run(ctx, os.Args[1:], command.Process{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.LookupEnv, Environ: os.Environ()})
 	os.Exit(code)
 }
 
-// stdio holds a command's standard streams and environment.
-type stdio struct {
-	in  io.Reader
-	out io.Writer
-	err io.Writer
-	env func(name string) (value string, found bool)
-	// environ is the complete environment, as in os.Environ.
-	environ []string
-}
-
-// run runs one command line and returns its exit code.
-func run(ctx context.Context, args []string, std stdio) int {
+// Run runs one command line and returns its exit code.
+func Run(ctx context.Context, args []string, std command.Process) int {
 	root := newRoot(std)
 	if len(args) > 0 && (args[0] == "--version" || args[0] == "-v") {
 		args = args[:1] // the flag overrides a command
 	}
-	args, err := iceBoxArgs(root, args, std)
+	args, err := node.IceBoxArgs(root, args, std)
 	if err == nil && usedCommand(root, args) == "floe start" { // before cobra reads the settings
-		err = protectNodeProcess(std)
+		err = node.ProtectProcess(std)
 	}
-	root.SetArgs(protectNegativeNumbers(root, joinOptionalValues(inspectAsFile(root, args))))
+	root.SetArgs(protectNegativeNumbers(root, flagvalue.JoinOptionalValues(inspectAsFile(root, args))))
 	if isCompletionRequest(args) {
 		plainUsage(root)
 	}
@@ -65,51 +57,15 @@ func run(ctx context.Context, args []string, std stdio) int {
 	if err == nil {
 		return api.ExitDone
 	}
-	if exit, ok := errors.AsType[*exitError](err); ok {
-		return exit.code
+	if exit, ok := errors.AsType[*command.ExitError](err); ok {
+		return exit.Code
 	}
-	fprintf(std.err, "error: %v\n", errorText(err))
-	code := exitCode(err)
+	console.Fprintf(std.Err, "error: %v\n", console.ErrorText(err))
+	code := command.ExitCode(err)
 	if code == api.ExitUsage {
-		fprintf(std.err, "type `%s --help` for more\n", usedCommand(root, args))
+		console.Fprintf(std.Err, "type `%s --help` for more\n", usedCommand(root, args))
 	}
 	return code
-}
-
-// failure wraps the error of a command that ran. Any other error from cobra is a usage error.
-type failure struct{ error }
-
-func (f failure) Unwrap() error { return f.error }
-
-// usageError reports an invalid command line.
-type usageError struct{ text string }
-
-func (e *usageError) Error() string { return e.text }
-
-func usagef(format string, args ...any) error {
-	return &usageError{fmt.Sprintf(format, args...)}
-}
-
-// exitError sets the exit code of a command that has already printed its error.
-type exitError struct{ code int }
-
-func (e *exitError) Error() string { return fmt.Sprintf("exit status %d", e.code) }
-
-// exitCode maps an error to the exit code. API errors have the code of their kind, other failures of a command have 1,
-// and errors from before the command ran have 2.
-func exitCode(err error) int {
-	var kind *api.Error
-	switch {
-	case errors.As(err, new(*usageError)), errors.As(err, new(server.ConfigError)):
-		return api.ExitUsage
-	case errors.As(err, &kind):
-		return kind.Kind.Exit()
-	case errors.As(err, new(*logstore.FailedError)):
-		return api.ExitStorage
-	case errors.As(err, new(failure)):
-		return api.ExitRefused
-	}
-	return api.ExitUsage
 }
 
 // usedCommand returns the path of the command named by args, or that of the root if there is none.

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"floe/cmd/node/internal/cli/command"
 )
 
 // manPage is a manual page of section 1, in man(7) format.
@@ -36,7 +38,7 @@ func manPages() []manPage {
 
 // rootPage returns floe(1), which lists the commands and their shared flags.
 func rootPage(all []manual) manPage {
-	root := newRoot(stdio{})
+	root := newRoot(command.Process{})
 	r := newRoff("floe", root.Short)
 	r.section("SYNOPSIS")
 	r.lines(`\fBfloe\fR \fICOMMAND\fR [\fIFLAGS\fR] [\fIARGUMENTS\fR]`)

@@ -10,6 +10,9 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/flagvalue"
 )
 
 // manual is the documentation of one command, from which its reference section and its manual page are generated.
@@ -37,26 +40,26 @@ type manualFlag struct {
 // manuals returns the documentation of all runnable commands, sorted by path.
 func manuals() []manual {
 	var all []manual
-	for _, c := range commandTable() {
-		if c.run == nil {
+	for _, c := range Commands() {
+		if c.Run == nil {
 			continue
 		}
-		path := "floe " + c.path()
-		all = append(all, manual{path: path, usage: strings.TrimSpace(path + " " + c.args), short: c.short, long: c.help(),
-			example: strings.TrimSpace(c.example), runBy: c.runBy, flags: c.manualFlags(), shell: c.shell})
+		path := "floe " + c.Path()
+		all = append(all, manual{path: path, usage: strings.TrimSpace(path + " " + c.Args), short: c.Short, long: longHelp(c),
+			example: strings.TrimSpace(c.Example), runBy: c.RunBy, flags: manualFlags(c), shell: c.Shell})
 	}
 	slices.SortFunc(all, func(a, b manual) int { return cmp.Compare(a.path, b.path) })
 	return all
 }
 
 // manualFlags returns a command's own flags in the order of their definition, followed by the shared ones.
-func (c *command) manualFlags() []manualFlag {
-	flags, own := pflag.NewFlagSet(c.name, pflag.ContinueOnError), pflag.NewFlagSet(c.name, pflag.ContinueOnError)
+func manualFlags(c *command.Spec) []manualFlag {
+	flags, own := pflag.NewFlagSet(c.Name, pflag.ContinueOnError), pflag.NewFlagSet(c.Name, pflag.ContinueOnError)
 	flags.SortFlags = false
-	c.addFlags(flags, true)
-	c.addFlags(own, false)
-	common := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
-	withCommonSwitches().addFlags(common, false)
+	c.AddFlags(flags, true)
+	c.AddFlags(own, false)
+	common := pflag.NewFlagSet(c.Name, pflag.ContinueOnError)
+	withCommonSwitches().AddFlags(common, false)
 	var all []manualFlag
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Hidden {
@@ -78,19 +81,19 @@ func (c *command) manualFlags() []manualFlag {
 }
 
 // withCommonSwitches returns a command that has only the flags which the head of the reference explains.
-func withCommonSwitches() *command {
-	return &command{hasJSON: true, hasStale: true, flags: addPlanFlags}
+func withCommonSwitches() *command.Spec {
+	return &command.Spec{HasJSON: true, HasStale: true, Flags: command.AddPlanFlags}
 }
 
 func referenceFlags(flags *pflag.FlagSet) {
-	flags.Var(newText(""), "man", "write man pages into `DIR` instead; created if missing")
+	flags.Var(flagvalue.Text(""), "man", "write man pages into `DIR` instead; created if missing")
 }
 
-func runReference(_ context.Context, s *session, c *call) error {
-	if dir := c.text("man"); dir != "" {
+func runReference(_ context.Context, s *command.Session, c *command.Call) error {
+	if dir := c.Text("man"); dir != "" {
 		return writeManPages(dir)
 	}
-	return writeReference(s.out)
+	return writeReference(s.Out)
 }
 
 const referenceHead = `# The command line
@@ -115,7 +118,7 @@ A command takes these if its usage line shows them:
 // writeReference writes the reference of all commands, as Markdown.
 func writeReference(to io.Writer) error {
 	var shared, common strings.Builder
-	for _, f := range withCommonSwitches().manualFlags() {
+	for _, f := range manualFlags(withCommonSwitches()) {
 		if f.shared {
 			f.markdown(&shared)
 		} else {
@@ -196,7 +199,7 @@ func (m *manual) about() string {
 }
 
 func oneNodeHelp() string {
-	_, help := pflag.UnquoteUsage(&pflag.Flag{Usage: addrOfOne, Value: newText("")})
+	_, help := pflag.UnquoteUsage(&pflag.Flag{Usage: command.AddrOfOne, Value: flagvalue.Text("")})
 	return help
 }
 

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/pflag"
@@ -68,19 +67,19 @@ func TestManualsHaveAllFlags(t *testing.T) {
 	for _, m := range manuals() {
 		pages[m.path] = m
 	}
-	for _, c := range commandTable() {
-		if c.run == nil {
+	for _, c := range Commands() {
+		if c.Run == nil {
 			continue
 		}
-		m := pages["floe "+strings.Join(c.words(), " ")]
+		m := pages["floe "+strings.Join(wordsOf(c), " ")]
 		if m.usage == "" || m.short == "" || m.long == "" || m.example == "" {
-			t.Errorf("%s: something is missing in %+v", c.path(), m)
+			t.Errorf("%s: something is missing in %+v", c.Path(), m)
 		}
-		flags := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
-		c.addFlags(flags, true)
+		flags := pflag.NewFlagSet(c.Name, pflag.ContinueOnError)
+		c.AddFlags(flags, true)
 		for _, f := range m.flags {
 			if flags.Lookup(f.name) == nil || f.help == "" {
-				t.Errorf("%s: no flag %+v", c.path(), f)
+				t.Errorf("%s: no flag %+v", c.Path(), f)
 			}
 		}
 		n := 0
@@ -90,19 +89,7 @@ func TestManualsHaveAllFlags(t *testing.T) {
 			}
 		})
 		if n != len(m.flags) {
-			t.Errorf("%s has %d flags, its page %d", c.path(), n, len(m.flags))
-		}
-	}
-}
-
-func TestShortDurationOmitsZeroUnits(t *testing.T) {
-	for d, want := range map[time.Duration]string{time.Minute: "1m", 24 * time.Hour: "24h", 90 * time.Second: "1m30s", 5 * time.Second: "5s",
-		90 * time.Minute: "1h30m", time.Hour + 10*time.Second: "1h0m10s", 10 * time.Minute: "10m", 500 * time.Millisecond: "500ms", 0: "0s"} {
-		if got := shortDuration(d); got != want {
-			t.Errorf("%v: got %s, want %s", d, got, want)
-		}
-		if back, err := time.ParseDuration(shortDuration(d)); err != nil || back != d {
-			t.Errorf("%v comes back as %v, %v", d, back, err)
+			t.Errorf("%s has %d flags, its page %d", c.Path(), n, len(m.flags))
 		}
 	}
 }

@@ -3,11 +3,16 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/monitor"
+	"floe/cmd/node/internal/cli/node"
 )
 
 // rootSummary begins both the help of floe itself and the reference.
@@ -33,7 +38,9 @@ node not ready, no node reachable, or timeout, 5 no disk space, 6 disk failure
 with --on-storage-error=exit, 7 differences with --detailed-exit-code.`
 
 // newRoot builds the cobra command tree.
-func newRoot(std stdio) *cobra.Command {
+func newRoot(std command.Process) *cobra.Command {
+	std.Commands = Commands
+	std.Version = binaryVersion()
 	root := &cobra.Command{
 		Use:           "floe",
 		Short:         "a highly available publish/subscribe broker and route manager",
@@ -47,21 +54,21 @@ func newRoot(std stdio) *cobra.Command {
 	root.CompletionOptions.DisableDefaultCmd = true
 	// Cobra's own flag would need a template. Templates call methods by name, so the linker could drop no unused method.
 	root.Flags().BoolP("version", "v", false, "version for floe")
-	root.SetIn(std.in)
-	root.SetOut(std.out)
-	root.SetErr(std.err)
+	root.SetIn(std.In)
+	root.SetOut(std.Out)
+	root.SetErr(std.Err)
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { fmt.Fprint(cmd.OutOrStdout(), helpText(cmd)) })
 	root.SetFlagErrorFunc(parentFlagError)
-	root.PersistentFlags().Var(newText(""), "config", "TOML `FILE` with settings")
+	node.AddConfigFlag(root.PersistentFlags())
 	parents := map[string]*cobra.Command{"": root}
-	for _, c := range commandTable() {
+	for _, c := range Commands() {
 		add(parents, c, std)
 	}
 	return root
 }
 
 func runRoot(cmd *cobra.Command, _ []string) error {
-	if !flagBool(cmd.Flags(), "version", false) {
+	if !flagvalue.BoolOr(cmd.Flags(), "version", false) {
 		return cmd.Help()
 	}
 	_, err := fmt.Fprintln(cmd.OutOrStdout(), currentVersions().String())
@@ -69,51 +76,51 @@ func runRoot(cmd *cobra.Command, _ []string) error {
 }
 
 // add creates the cobra command for c and adds it to its parent.
-func add(parents map[string]*cobra.Command, c *command, std stdio) {
+func add(parents map[string]*cobra.Command, c *command.Spec, std command.Process) {
 	cmd := &cobra.Command{
-		Use:     strings.TrimSpace(c.name + " " + c.args),
-		Short:   c.short,
-		Long:    c.help(),
-		Example: indent(c.example),
-		Args:    func(cmd *cobra.Command, args []string) error { return c.checkArgs(cmd.Flags(), args) },
+		Use:     strings.TrimSpace(c.Name + " " + c.Args),
+		Short:   c.Short,
+		Long:    longHelp(c),
+		Example: indent(c.Example),
+		Args:    func(cmd *cobra.Command, args []string) error { return checkArgs(c, cmd.Flags(), args) },
 	}
-	parents[c.parent].AddCommand(cmd)
-	parents[c.path()] = cmd
-	if c.run == nil {
+	parents[c.Parent].AddCommand(cmd)
+	parents[c.Path()] = cmd
+	if c.Run == nil {
 		cmd.Args = knownCommand
 		cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-			return usagef("%s needs a subcommand", cmd.CommandPath())
+			return command.Usagef("%s needs a subcommand", cmd.CommandPath())
 		}
 		return
 	}
 	cmd.Flags().SortFlags = false
-	c.addFlags(cmd.Flags(), true)
-	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return c.flagError(cmd.Flags(), err) })
-	cmd.ValidArgsFunction = c.completer(std)
-	c.completeFlags(cmd, std)
+	c.AddFlags(cmd.Flags(), true)
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return argOrFlagError(c, cmd.Flags(), err) })
+	cmd.ValidArgsFunction = completer(c, std)
+	completeFlags(c, cmd, std)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		if c.name != "start" { // floe start logs these warnings instead
-			warnUnknownEnv(std)
+		if c.Name != "start" { // floe start logs these warnings instead
+			node.WarnUnknownEnv(std)
 		}
-		if c.ownSettings {
+		if c.OwnSettings {
 			return nil
 		}
-		return loadSettings(cmd, std)
+		return node.LoadSettings(cmd, std)
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return c.runOnce(cmd.Context(), std, cmd.Flags(), args)
+		return runOnce(cmd.Context(), c, std, cmd.Flags(), args)
 	}
 }
 
 // runOnce runs a command outside the shell, in a session of its own.
-func (c *command) runOnce(ctx context.Context, std stdio, flags *pflag.FlagSet, args []string) error {
-	s, err := newSession(std, c, flags)
+func runOnce(ctx context.Context, c *command.Spec, std command.Process, flags *pflag.FlagSet, args []string) error {
+	s, err := command.NewSession(std, c, flags)
 	if err != nil {
 		return err
 	}
-	defer s.close()
-	if err := c.run(ctx, s, &call{args: args, flags: flags}); err != nil {
-		return failure{c.withHint(s, args, err)}
+	defer s.Close()
+	if err := c.Run(ctx, s, &command.Call{Args: args, Flags: flags}); err != nil {
+		return command.Failure(c.WithHint(s, args, err))
 	}
 	return nil
 }
@@ -159,36 +166,6 @@ func splitArgs(cmd *cobra.Command, args []string) (flags, names []string, moved 
 	return flags, names, moved
 }
 
-// joinOptionalValues rewrites "--flag value" to "--flag=value" for flags whose value is optional. pflag would otherwise
-// treat the value as an argument.
-func joinOptionalValues(args []string) []string {
-	out := make([]string, 0, len(args))
-	for i := 0; i < len(args); i++ {
-		if args[i] == "--" {
-			return append(out, args[i:]...)
-		}
-		if i+1 < len(args) && isOptionalValue(args[i], args[i+1]) {
-			out = append(out, args[i]+"="+args[i+1])
-			i++
-			continue
-		}
-		out = append(out, args[i])
-	}
-	return out
-}
-
-// isOptionalValue reports whether word is a value for flag, and flag is one whose value is optional.
-func isOptionalValue(flag, word string) bool {
-	switch flag {
-	case "--insecure":
-		return newInsecure().Set(word) == nil
-	case "--next": // anything that starts like a number, so that "5x" is reported as an invalid value
-		digits := strings.TrimPrefix(word, "-")
-		return digits != "" && digits[0] >= '0' && digits[0] <= '9'
-	}
-	return false
-}
-
 func isNegative(a string) bool {
 	return len(a) > 1 && a[0] == '-' && strings.Trim(a[1:], "0123456789") == ""
 }
@@ -209,37 +186,43 @@ func takesNext(cmd *cobra.Command, a string) bool {
 	return f != nil && f.NoOptDefVal == ""
 }
 
-// timeoutFor returns a command's default timeout.
-func timeoutFor(c *command) time.Duration {
-	if c.slow {
-		return 60 * time.Second
+func longHelp(c *command.Spec) string {
+	if c.Long == "" {
+		return strings.ToUpper(c.Short[:1]) + c.Short[1:] + "."
 	}
-	return 5 * time.Second
+	return strings.TrimSpace(c.Long)
 }
 
-func (c *command) help() string {
-	if c.long == "" {
-		return strings.ToUpper(c.short[:1]) + c.short[1:] + "."
+func checkArgs(c *command.Spec, flags *pflag.FlagSet, args []string) error {
+	if f := flags.Lookup("next"); f != nil && f.Changed && len(args) > c.Max {
+		return command.Usagef("--next takes a number from 1 to %d, got %q", monitor.MaxNext, args[len(args)-1])
 	}
-	return strings.TrimSpace(c.long)
-}
-
-func (c *command) checkArgs(flags *pflag.FlagSet, args []string) error {
-	if f := flags.Lookup("next"); f != nil && f.Changed && len(args) > c.max {
-		return usagef("--next takes a number from 1 to %d, got %q", maxNext, args[len(args)-1])
+	if c.Max == 0 && len(args) > 0 {
+		return command.Usagef("`%s' takes no arguments, got %q%s", c.Path(), args[0], synonymHint(c.Path(), args[0]))
 	}
-	if c.max == 0 && len(args) > 0 {
-		return usagef("`%s' takes no arguments, got %q%s", c.path(), args[0], synonymHint(c.path(), args[0]))
-	}
-	if len(args) < c.min || c.max >= 0 && len(args) > c.max {
+	if len(args) < c.Min || c.Max >= 0 && len(args) > c.Max {
 		count, hint := fmt.Sprintf("%d arguments", len(args)), ""
 		if len(args) > 0 {
-			hint = synonymHint(c.path(), args[0])
+			hint = synonymHint(c.Path(), args[0])
 		}
 		if len(args) == 1 {
 			count = "1 argument"
 		}
-		return usagef("`%s' takes `%s', not %s%s", c.path(), c.args, count, hint)
+		return command.Usagef("`%s' takes `%s', not %s%s", c.Path(), c.Args, count, hint)
 	}
 	return nil
+}
+
+// inspectAsFile rewrites "backup inspect" without a further argument, so that it saves a backup to the file inspect, as
+// it did before the subcommand existed.
+func inspectAsFile(root *cobra.Command, args []string) []string {
+	cmd, rest, err := root.Find(args)
+	if err != nil || cmd.CommandPath() != "floe backup inspect" {
+		return args
+	}
+	flags, names, _ := splitArgs(cmd.Parent(), rest)
+	if len(names) > 0 || slices.Contains(flags, "--help") || slices.Contains(flags, "-h") {
+		return args
+	}
+	return slices.Concat([]string{"backup"}, flags, []string{"--", "inspect"})
 }

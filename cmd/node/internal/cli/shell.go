@@ -11,56 +11,59 @@ import (
 	"github.com/peterh/liner"
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
 )
 
-func shellCommands() []*command {
-	return []*command{
-		{name: "admin", args: "[FILE]", max: 1, hasStale: true, hasJSON: true,
-			short: "run icestormadmin commands interactively or from a script",
-			long: `Start a shell that accepts icestormadmin's commands and grammar, and most floe
+func shellCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "admin", Args: "[FILE]", Max: 1, HasStale: true, HasJSON: true,
+			Short: "run icestormadmin commands interactively or from a script",
+			Long: `Start a shell that accepts icestormadmin's commands and grammar, and most floe
 commands; help lists them. On a terminal it has history and completion. A script
 from FILE or stdin prints data only. Errors name the line, and the script
 continues unless --stop-on-error is given. Up to 256 consecutive create lines
 share a request; if its outcome is unknown, each of them reports that.`,
-			flags: func(f *pflag.FlagSet) {
-				f.VarP(&list{kind: "commands"}, "execute", "e", "run these `COMMANDS`; may be repeated")
+			Flags: func(f *pflag.FlagSet) {
+				f.VarP(&flagvalue.Repeated{Kind: "commands"}, "execute", "e", "run these `COMMANDS`; may be repeated")
 				f.Bool("stop-on-error", false, "stop a script at the first error")
 			},
-			example: "floe admin < graph.txt\nfloe admin -e 'create A B; link A B 5; links'",
-			run:     runAdmin},
+			Example: "floe admin < graph.txt\nfloe admin -e 'create A B; link A B 5; links'",
+			Run:     runAdmin},
 	}
 }
 
-func runAdmin(ctx context.Context, s *session, c *call) error {
-	given := c.list("execute")
-	if len(given) > 0 && len(c.args) > 0 {
-		return usagef("`admin' takes -e or FILE, not both")
+func runAdmin(ctx context.Context, s *command.Session, c *command.Call) error {
+	given := c.List("execute")
+	if len(given) > 0 && len(c.Args) > 0 {
+		return command.Usagef("`admin' takes -e or FILE, not both")
 	}
-	sh := newShell(s, c.bool("stop-on-error"), c.flags.Changed("timeout"))
+	sh := newShell(s, c.Bool("stop-on-error"), c.Flags.Changed("timeout"))
 	switch {
 	case len(given) > 0:
 		return sh.runScript(ctx, strings.NewReader(strings.Join(given, ";")))
-	case len(c.args) > 0 && c.args[0] != "-":
-		f, err := os.Open(c.args[0])
+	case len(c.Args) > 0 && c.Args[0] != "-":
+		f, err := os.Open(c.Args[0])
 		if err != nil {
 			return err
 		}
 		defer f.Close()
 		return sh.runScript(ctx, textfile.NewReader(f))
-	case isTerminal(s.in):
+	case console.IsTerminal(s.In):
 		return sh.runTerminal(ctx)
 	}
-	return sh.runScript(ctx, textfile.NewReader(s.in))
+	return sh.runScript(ctx, textfile.NewReader(s.In))
 }
 
 // shell is the interpreter of floe admin.
 type shell struct {
-	session  *session
-	commands map[string]*command // keyed by command.path
-	order    []*command
+	session  *command.Session
+	commands map[string]*command.Spec // keyed by command.path
+	order    []*command.Spec
 	stop     bool // stop a script at its first error
 	code     int  // exit code of the first error
 	timeout  bool // --timeout was given, so it also applies to slow commands
@@ -70,13 +73,13 @@ type shell struct {
 	singleLinks bool // the node cannot change several links in one request
 }
 
-func newShell(s *session, stop, timeout bool) *shell {
+func newShell(s *command.Session, stop, timeout bool) *shell {
 	inner := *s
-	inner.shell = true
-	sh := &shell{session: &inner, commands: map[string]*command{}, stop: stop, timeout: timeout}
-	for _, c := range append(commandTable(), sh.builtins()...) {
-		if c.shell {
-			sh.commands[c.path()] = c
+	inner.Shell = true
+	sh := &shell{session: &inner, commands: map[string]*command.Spec{}, stop: stop, timeout: timeout}
+	for _, c := range append(Commands(), sh.builtins()...) {
+		if c.Shell {
+			sh.commands[c.Path()] = c
 			sh.order = append(sh.order, c)
 		}
 	}
@@ -88,7 +91,7 @@ var errQuit = errors.New("quit")
 // report prints a command's error and records its exit code. If err is a failure to read the script, report returns it
 // instead, and the shell must stop.
 func (sh *shell) report(err error) error {
-	var reported *exitError
+	var reported *command.ExitError
 	var bad *script.Error
 	var kind *api.Error
 	code := api.ExitRefused
@@ -99,12 +102,12 @@ func (sh *shell) report(err error) error {
 		err = errors.New(bad.Text)
 	case errors.As(err, &kind):
 		code = kind.Kind.Exit()
-	case errors.As(err, new(*usageError)), errors.As(err, &reported), errors.As(err, new(failure)):
+	case errors.As(err, new(*command.UsageError)), errors.As(err, &reported), command.IsFailure(err):
 	default:
 		return err
 	}
 	if reported == nil {
-		sh.session.warn("error", err)
+		sh.session.Warn("error", err)
 	}
 	if sh.code == 0 {
 		sh.code = code
@@ -122,29 +125,29 @@ func (sh *shell) execute(ctx context.Context, words script.Command) error {
 		return err
 	}
 	s := *sh.session
-	s.json = flagBool(flags, "json", s.json)
+	s.JSON = flagvalue.BoolOr(flags, "json", s.JSON)
 	defer sh.adaptClient(&s, c, flags)()
-	defer s.closeSelected()
-	if err := c.run(ctx, &s, call); err != nil {
+	defer s.CloseSelected()
+	if err := c.Run(ctx, &s, call); err != nil {
 		if errors.Is(err, errQuit) {
 			return err
 		}
-		if errors.Is(err, errNotConfirmed) { // the other commands of the line still run
-			err = fmt.Errorf("%s: %w", strings.TrimSpace(c.parent+" "+c.name+" "+strings.Join(call.args, " ")), err)
+		if errors.Is(err, command.ErrNotConfirmed) { // the other commands of the line still run
+			err = fmt.Errorf("%s: %w", strings.TrimSpace(c.Parent+" "+c.Name+" "+strings.Join(call.Args, " ")), err)
 		}
-		return failure{c.withHint(&s, call.args, err)}
+		return command.Failure(c.WithHint(&s, call.Args, err))
 	}
 	return nil
 }
 
 // find returns the command named by the first words, and the remaining words.
-func (sh *shell) find(words []script.Word) (*command, []script.Word, error) {
+func (sh *shell) find(words []script.Word) (*command.Spec, []script.Word, error) {
 	name := words[0].Text
 	c := sh.commands[name]
 	if c == nil || words[0].Quoted {
 		return nil, nil, sh.unknown(name, "")
 	}
-	if c.run != nil {
+	if c.Run != nil {
 		return c, words[1:], nil
 	}
 	if len(words) > 1 && !words[1].Quoted {
@@ -153,47 +156,39 @@ func (sh *shell) find(words []script.Word) (*command, []script.Word, error) {
 		}
 		return nil, nil, sh.unknown(words[1].Text, name)
 	}
-	return nil, nil, usagef("`%s' needs a subcommand (type `help %s')", name, name)
+	return nil, nil, command.Usagef("`%s' needs a subcommand (type `help %s')", name, name)
 }
 
 // unknown returns the usage error for an unknown command or, if parent is set, an unknown subcommand.
 func (sh *shell) unknown(word, parent string) error {
-	return usagef("unknown command `%s'%s (type `help' for more info)",
+	return command.Usagef("unknown command `%s'%s (type `help' for more info)",
 		strings.TrimSpace(parent+" "+word), commandHint(sh.order, parent, word))
 }
 
 // adaptClient gives s a separate client if the command needs other settings than the shell's: a progress meter and a
 // longer timeout, or stale reads. done closes that client.
-func (sh *shell) adaptClient(s *session, c *command, flags *pflag.FlagSet) (done func()) {
-	config := s.config
-	config.Stale = flagBool(flags, "stale", config.Stale)
-	if c.slow && !sh.timeout {
-		config.Timeout = timeoutFor(c)
+func (sh *shell) adaptClient(s *command.Session, c *command.Spec, flags *pflag.FlagSet) (done func()) {
+	config := s.Config
+	config.Stale = flagvalue.BoolOr(flags, "stale", config.Stale)
+	if c.Slow && !sh.timeout {
+		config.Timeout = command.TimeoutFor(c)
 	}
-	if c.local || !c.slow && config.Stale == s.config.Stale && config.Timeout == s.config.Timeout {
+	if c.Local || !c.Slow && config.Stale == s.Config.Stale && config.Timeout == s.Config.Timeout {
 		return func() {}
 	}
-	s.config = config
-	if c.slow {
-		s.startMeter()
+	s.Config = config
+	if c.Slow {
+		s.StartMeter()
 	}
-	s.connect()
-	return s.close
-}
-
-func flagBool(flags *pflag.FlagSet, name string, fallback bool) bool {
-	f := flags.Lookup(name)
-	if f == nil || !f.Changed {
-		return fallback
-	}
-	return f.Value.String() == "true"
+	s.Connect()
+	return s.Close
 }
 
 // parse separates flags from arguments. An unquoted word that starts with "--" is a flag, and consumes the next word if
 // it needs a value. Topic arguments are parsed as in icestormadmin.
-func (sh *shell) parse(ctx context.Context, c *command, words []script.Word) (*call, *pflag.FlagSet, error) {
-	flags := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
-	c.addFlags(flags, false)
+func (sh *shell) parse(ctx context.Context, c *command.Spec, words []script.Word) (*command.Call, *pflag.FlagSet, error) {
+	flags := pflag.NewFlagSet(c.Name, pflag.ContinueOnError)
+	c.AddFlags(flags, false)
 	var given, args []string
 	for i := 0; i < len(words); i++ {
 		w := words[i]
@@ -207,23 +202,23 @@ func (sh *shell) parse(ctx context.Context, c *command, words []script.Word) (*c
 		case f.NoOptDefVal == "":
 			i++
 			given = append(given, words[i].Text)
-		case isOptionalValue(w.Text, words[i+1].Text):
+		case flagvalue.IsOptionalValue(w.Text, words[i+1].Text):
 			i++
 			given[len(given)-1] += "=" + words[i].Text
 		}
 	}
 	if err := flags.Parse(given); err != nil {
-		return nil, nil, fmt.Errorf("`%s': %w", c.path(), c.flagError(flags, err))
+		return nil, nil, fmt.Errorf("`%s': %w", c.Path(), argOrFlagError(c, flags, err))
 	}
-	if (c.name == "topics" || c.name == "links") && len(args) == 1 && args[0] == sh.instanceName(ctx) {
+	if (c.Name == "topics" || c.Name == "links") && len(args) == 1 && args[0] == sh.instanceName(ctx) {
 		args = nil // in icestormadmin, this argument names the instance, not a topic
 	}
-	if err := c.checkArgs(flags, args); err != nil {
+	if err := checkArgs(c, flags, args); err != nil {
 		return nil, nil, err
 	}
-	call := &call{args: args, flags: flags, instances: make([]string, len(args))}
+	call := &command.Call{Args: args, Flags: flags, Instances: make([]string, len(args))}
 	for i := range args {
-		if c.topic == nil || !c.topic(i) {
+		if c.Topic == nil || !c.Topic(i) {
 			continue
 		}
 		if err := sh.topicWord(ctx, c, call, i); err != nil {
@@ -235,25 +230,25 @@ func (sh *shell) parse(ctx context.Context, c *command, words []script.Word) (*c
 
 // topicWord parses argument i as [INSTANCE/]TOPIC. This cluster's own instance name is ignored. Any other refers to
 // another cluster, which is allowed only for the target of a link.
-func (sh *shell) topicWord(ctx context.Context, c *command, call *call, i int) error {
-	instance, name, err := script.TopicWord(call.args[i])
+func (sh *shell) topicWord(ctx context.Context, c *command.Spec, call *command.Call, i int) error {
+	instance, name, err := script.TopicWord(call.Args[i])
 	if err != nil {
-		return failure{err}
+		return command.Failure(err)
 	}
 	if instance != "" && instance != sh.instanceName(ctx) {
-		if i != 1 || c.name != "link" && c.name != "unlink" {
-			return failure{fmt.Errorf("couldn't find IceStorm service `%s'", instance)}
+		if i != 1 || c.Name != "link" && c.Name != "unlink" {
+			return command.Failure(fmt.Errorf("couldn't find IceStorm service `%s'", instance))
 		}
-		call.instances[i] = instance
+		call.Instances[i] = instance
 	}
-	call.args[i] = name
+	call.Args[i] = name
 	return nil
 }
 
 // instanceName returns the IceStorm instance name, which is the category of this cluster's Ice identities.
 func (sh *shell) instanceName(ctx context.Context) string {
 	if sh.instance == "" {
-		if st, err := sh.session.client.Status(ctx); err == nil {
+		if st, err := sh.session.Client.Status(ctx); err == nil {
 			sh.instance = st.Instance
 		}
 	}
@@ -263,7 +258,7 @@ func (sh *shell) instanceName(ctx context.Context) string {
 // runTerminal runs the interactive shell.
 func (sh *shell) runTerminal(ctx context.Context) error {
 	t := newTerminal(sh, ctx)
-	sh.session.prompt = t.prompt
+	sh.session.Prompt = t.prompt
 	defer t.close()
 	r := script.NewReader(t)
 	t.pending = r.Pending
@@ -275,7 +270,7 @@ func (sh *shell) runTerminal(ctx context.Context) error {
 			continue
 		}
 		if errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
-			sh.session.linef("") // finish the line of the prompt
+			sh.session.Linef("") // finish the line of the prompt
 			return nil
 		}
 		if err == nil {

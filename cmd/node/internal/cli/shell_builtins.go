@@ -6,30 +6,33 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 )
 
 // builtins returns the commands of icestormadmin that exist only in the shell.
-func (sh *shell) builtins() []*command {
-	return []*command{
-		{name: "current", args: "[INSTANCE]", max: 1, shell: true, local: true,
-			short: "print, or confirm, the topic manager in use", example: "current", run: sh.runCurrent},
-		{name: "replica", args: "[INSTANCE]", max: 1, shell: true, local: true,
-			short: "list the live nodes with role and address", example: "replica", run: sh.runReplica},
-		{name: "help", args: "[COMMAND]", max: 2, shell: true, local: true,
-			short: "list the commands, or explain one", example: "help link", run: sh.runHelp},
-		{name: "exit", shell: true, local: true, short: "exit the shell", example: "exit", run: quit},
-		{name: "quit", shell: true, local: true, short: "exit the shell", example: "quit", run: quit},
+func (sh *shell) builtins() []*command.Spec {
+	return []*command.Spec{
+		{Name: "current", Args: "[INSTANCE]", Max: 1, Shell: true, Local: true,
+			Short: "print, or confirm, the topic manager in use", Example: "current", Run: sh.runCurrent},
+		{Name: "replica", Args: "[INSTANCE]", Max: 1, Shell: true, Local: true,
+			Short: "list the live nodes with role and address", Example: "replica", Run: sh.runReplica},
+		{Name: "help", Args: "[COMMAND]", Max: 2, Shell: true, Local: true,
+			Short: "list the commands, or explain one", Example: "help link", Run: sh.runHelp},
+		{Name: "exit", Shell: true, Local: true, Short: "exit the shell", Example: "exit", Run: quit},
+		{Name: "quit", Shell: true, Local: true, Short: "exit the shell", Example: "quit", Run: quit},
 	}
 }
 
-func quit(context.Context, *session, *call) error { return errQuit }
+func quit(context.Context, *command.Session, *command.Call) error { return errQuit }
 
-func (sh *shell) runCurrent(ctx context.Context, s *session, c *call) error {
-	if len(c.args) == 0 {
-		s.linef("%s/TopicManager", sh.instanceName(ctx))
+func (sh *shell) runCurrent(ctx context.Context, s *command.Session, c *command.Call) error {
+	if len(c.Args) == 0 {
+		s.Linef("%s/TopicManager", sh.instanceName(ctx))
 		return nil
 	}
-	return sh.checkInstance(ctx, c.args[0])
+	return sh.checkInstance(ctx, c.Args[0])
 }
 
 func (sh *shell) checkInstance(ctx context.Context, name string) error {
@@ -39,42 +42,42 @@ func (sh *shell) checkInstance(ctx context.Context, name string) error {
 	return nil
 }
 
-func (sh *shell) runReplica(ctx context.Context, s *session, c *call) error {
-	if len(c.args) == 1 {
-		if err := sh.checkInstance(ctx, c.args[0]); err != nil {
+func (sh *shell) runReplica(ctx context.Context, s *command.Session, c *command.Call) error {
+	if len(c.Args) == 1 {
+		if err := sh.checkInstance(ctx, c.Args[0]); err != nil {
 			return err
 		}
 	}
-	all, err := s.client.Members(ctx)
+	all, err := s.Client.Members(ctx)
 	if err != nil {
 		return err
 	}
-	s.linef("replica count: %d", len(all))
+	s.Linef("replica count: %d", len(all))
 	for _, m := range all {
-		s.linef("%s: %s at %s", m.ID, m.Role, m.Address)
+		s.Linef("%s: %s at %s", m.ID, m.Role, m.Address)
 	}
 	return nil
 }
 
-func (sh *shell) runHelp(_ context.Context, s *session, c *call) error {
-	if len(c.args) > 0 {
-		return sh.explain(s, strings.Join(c.args, " "))
+func (sh *shell) runHelp(_ context.Context, s *command.Session, c *command.Call) error {
+	if len(c.Args) > 0 {
+		return sh.explain(s, strings.Join(c.Args, " "))
 	}
-	sh.list(s, func(c *command) bool { return c.run != nil })
+	sh.list(s, func(c *command.Spec) bool { return c.Run != nil })
 	return nil
 }
 
 // list prints the usage and the summary of each command that matches wanted.
-func (sh *shell) list(s *session, wanted func(*command) bool) {
+func (sh *shell) list(s *command.Session, wanted func(*command.Spec) bool) {
 	const summaryColumn = 36
 	for _, c := range sh.order {
 		if wanted(c) {
-			fmt.Fprint(s.out, helpRow(strings.TrimSpace(c.path()+" "+c.args), summaryColumn, c.short))
+			fmt.Fprint(s.Out, helpRow(strings.TrimSpace(c.Path()+" "+c.Args), summaryColumn, c.Short))
 		}
 	}
 }
 
-func (sh *shell) explain(s *session, name string) error {
+func (sh *shell) explain(s *command.Session, name string) error {
 	c := sh.commands[name]
 	if c == nil {
 		parent, word, nested := strings.Cut(name, " ")
@@ -83,17 +86,17 @@ func (sh *shell) explain(s *session, name string) error {
 		}
 		return sh.unknown(word, parent)
 	}
-	s.linef("%s\n%s\n", strings.TrimSpace(c.path()+" "+c.args), verbatim(c.help()))
-	if c.run == nil {
-		sh.list(s, func(part *command) bool { return part.parent == name })
-		s.linef("")
+	s.Linef("%s\n%s\n", strings.TrimSpace(c.Path()+" "+c.Args), console.Verbatim(longHelp(c)))
+	if c.Run == nil {
+		sh.list(s, func(part *command.Spec) bool { return part.Parent == name })
+		s.Linef("")
 	}
 	flags := pflag.NewFlagSet(name, pflag.ContinueOnError)
 	flags.SortFlags = false
-	c.addFlags(flags, false)
+	c.AddFlags(flags, false)
 	if flags.HasFlags() {
-		s.linef("Flags:\n%s", verbatim(flags.FlagUsagesWrapped(helpWidth)))
+		s.Linef("Flags:\n%s", console.Verbatim(flags.FlagUsagesWrapped(helpWidth)))
 	}
-	s.linef("Example:\n%s", verbatim(indent(strings.ReplaceAll(c.example, "floe ", ""))))
+	s.Linef("Example:\n%s", console.Verbatim(indent(strings.ReplaceAll(c.Example, "floe ", ""))))
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/graph"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
 )
@@ -85,9 +87,9 @@ func (sh *shell) runScript(ctx context.Context, in io.Reader) error {
 		if errors.Is(errs[0], errQuit) {
 			break
 		}
-		limit = nextLimit(len(errs), time.Since(start), sh.session.config.Timeout)
+		limit = nextLimit(len(errs), time.Since(start), sh.session.Config.Timeout)
 		for i, err := range errs {
-			sh.session.line = lines[i].Line
+			sh.session.Line = lines[i].Line
 			if fatal := sh.report(err); fatal != nil {
 				return fatal
 			}
@@ -100,13 +102,13 @@ func (sh *shell) runScript(ctx context.Context, in io.Reader) error {
 	if ctx.Err() != nil {
 		stopped := errors.New("stopped: the rest of the script was not run")
 		if sh.code == 0 {
-			return failure{stopped}
+			return command.Failure(stopped)
 		}
-		sh.session.line = 0
-		sh.session.warn("error", stopped)
+		sh.session.Line = 0
+		sh.session.Warn("error", stopped)
 	}
 	if sh.code != 0 {
-		return &exitError{sh.code}
+		return &command.ExitError{Code: sh.code}
 	}
 	return nil
 }
@@ -124,25 +126,25 @@ func nextLimit(ran int, took, timeout time.Duration) int {
 // runLines runs the first few commands, at least one, and returns an error or nil for each. Consecutive commands that
 // create one topic each share a request, and so do those that link and unlink local topics.
 func (sh *shell) runLines(ctx context.Context, lines []scriptLine) []error {
-	sh.session.line = lines[0].Line
+	sh.session.Line = lines[0].Line
 	if lines[0].err != nil {
 		return []error{lines[0].err}
 	}
 	// An interrupt lets the request finish, so that its lines get their true results.
 	var errs []error
 	if names := sh.createdNames(ctx, lines); len(names) > 1 {
-		errs = sh.session.client.CreateEach(context.WithoutCancel(ctx), names)
-		sh.olderNode = isOlderNode(errs[0])
+		errs = sh.session.Client.CreateEach(context.WithoutCancel(ctx), names)
+		sh.olderNode = command.IsOlderNode(errs[0])
 	} else if changes := sh.linkChanges(ctx, lines); len(changes) > 1 {
-		errs = sh.session.client.ChangeLinks(context.WithoutCancel(ctx), changes)
-		sh.singleLinks = isOlderNode(errs[0])
+		errs = sh.session.Client.ChangeLinks(context.WithoutCancel(ctx), changes)
+		sh.singleLinks = command.IsOlderNode(errs[0])
 	}
-	if errs == nil || isOlderNode(errs[0]) {
+	if errs == nil || command.IsOlderNode(errs[0]) {
 		return []error{sh.execute(ctx, lines[0].Command)}
 	}
 	for i, err := range errs {
 		if err != nil {
-			errs[i] = failure{sh.commands[lines[i].Words[0].Text].withHint(sh.session, nil, withReplaceHint(err))}
+			errs[i] = command.Failure(sh.commands[lines[i].Words[0].Text].WithHint(sh.session, nil, graph.WithReplaceHint(err)))
 		}
 	}
 	return errs
@@ -159,10 +161,10 @@ func (sh *shell) linkChanges(ctx context.Context, lines []scriptLine) (changes [
 		}
 		op := line.Words[0].Text
 		call, _, err := sh.parse(ctx, sh.commands[op], line.Words[1:])
-		if err != nil || call.dryRun() || sh.session.asks(call) {
+		if err != nil || call.DryRun() || sh.session.Asks(call) {
 			break
 		}
-		req, err := linkRequest(call)
+		req, err := graph.LinkRequest(call)
 		mayBeRemote := strings.Contains(req.To, "/") || strings.HasPrefix(req.To, api.ToMessages+":")
 		if err != nil || req.Messages || req.Cluster != "" || mayBeRemote {
 			break
@@ -190,7 +192,7 @@ func (sh *shell) createdNames(ctx context.Context, lines []scriptLine) (names []
 		if err != nil {
 			break
 		}
-		names = append(names, call.args[0])
+		names = append(names, call.Args[0])
 	}
 	return names
 }

@@ -11,13 +11,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 )
 
 // An interrupt that arrives during a request for several lines must not report them as failed, because the node
 // creates their topics.
 func TestInterruptedScriptReportsNoCreatedTopicAsFailed(t *testing.T) {
-	_, address := start(t)
-	mustRun(t, address, "create", "first", "--timeout", "1m")
+	_, address := clitest.StartNode(t)
+	clitest.MustRun(t, address, "create", "first", "--timeout", "1m")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
@@ -35,13 +38,13 @@ func TestInterruptedScriptReportsNoCreatedTopicAsFailed(t *testing.T) {
 	for i := range lines {
 		fmt.Fprintf(&script, "create t%d\n", i)
 	}
-	var errs safeBuffer
+	var errs clitest.Buffer
 	args := []string{"admin", "--timeout", "1m", "--addr", proxy.Listener.Addr().String()}
-	code := run(ctx, args, stdio{strings.NewReader(script.String()), io.Discard, &errs, noEnv, nil})
+	code := clitest.Run(ctx, args, command.Process{In: strings.NewReader(script.String()), Out: io.Discard, Err: &errs, Env: clitest.NoEnv})
 	if got := errs.String(); code == 0 || strings.Count(got, "\n") != 1 || !strings.Contains(got, "was not run") {
 		t.Errorf("exit %d with %q, want only that the rest was not run", code, got)
 	}
-	_, topics, _ := runFloeAt(t, nil, "topics", "--addr", address)
+	_, topics, _ := clitest.RunPatiently(t, nil, "topics", "--addr", address)
 	if created := strings.Count(topics, "\n") - 1; created < 3 || created == lines {
 		t.Errorf("%d of %d topics were created, want those up to the first shared request", created, lines)
 	}
@@ -74,9 +77,9 @@ func TestScriptRequestsFitTheTimeout(t *testing.T) {
 }
 
 func TestShellSetsPoliciesAndGrants(t *testing.T) {
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	commands := "policy set orders --durable; access grant 10.0.5.0/24 --publish lab.>; policy list; access list"
-	out, _ := applier(t, address, t.TempDir())(0, commands, "admin")
+	out, _ := clitest.Runner(t, address, t.TempDir())(0, commands, "admin")
 	if !strings.Contains(out, "orders") || !strings.Contains(out, "lab.>") {
 		t.Errorf("got %s", out)
 	}

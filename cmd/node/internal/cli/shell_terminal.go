@@ -109,36 +109,36 @@ func (t *terminal) prompt(prompt string) (string, error) {
 func (t *terminal) candidates(before []string, prefix string) (candidates []string) {
 	parent := strings.Join(before, " ")
 	for _, c := range t.shell.order {
-		if c.parent == parent {
-			candidates = append(candidates, c.name+" ")
+		if c.Parent == parent {
+			candidates = append(candidates, c.Name+" ")
 		}
 	}
 	if len(candidates) > 0 {
 		return candidates
 	}
 	c, args := t.shell.commands[before[0]], before[1:]
-	if c != nil && c.run == nil && len(args) > 0 {
+	if c != nil && c.Run == nil && len(args) > 0 {
 		c, args = t.shell.commands[before[0]+" "+before[1]], before[2:]
 	}
-	if c == nil || c.run == nil {
+	if c == nil || c.Run == nil {
 		return nil
 	}
 	if strings.HasPrefix(prefix, "--") {
-		flags := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
-		c.addFlags(flags, false)
+		flags := pflag.NewFlagSet(c.Name, pflag.ContinueOnError)
+		c.AddFlags(flags, false)
 		flags.VisitAll(func(f *pflag.Flag) { candidates = append(candidates, "--"+f.Name+" ") })
 		return candidates
 	}
-	s := t.shell.session.completionSession()
-	defer s.close()
+	s := completionSession(t.shell.session)
+	defer s.Close()
 	if last := before[len(before)-1]; namesByFlag[last] != nil {
-		return asWords(namesByFlag[last](s, t.ctx, prefix), last == "--topic")
+		return asWords(namesByFlag[last](t.ctx, s, prefix), last == "--topic")
 	}
 	args = slices.DeleteFunc(slices.Clone(args), func(w string) bool { return strings.HasPrefix(w, "--") })
-	if isFile(c.argKinds(len(args))) {
+	if isFile(argKinds(c, len(args))) {
 		return fileNames(prefix)
 	}
-	return asWords(s.argNames(t.ctx, c, args, prefix), c.topic != nil && c.topic(len(args)))
+	return asWords(argNames(t.ctx, s, c, args, prefix), c.Topic != nil && c.Topic(len(args)))
 }
 
 // asWords formats names as they must be typed in the shell.

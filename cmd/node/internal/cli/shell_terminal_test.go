@@ -5,12 +5,14 @@ import (
 	"slices"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest"
 	"floe/transport/http/client"
 )
 
 func TestShellCompletesCommands(t *testing.T) {
-	term := &terminal{shell: newShell(&session{}, false, false)}
+	term := &terminal{shell: newShell(&command.Session{}, false, false)}
 	for _, c := range []struct {
 		before   []string
 		in, out  string
@@ -31,7 +33,7 @@ func TestShellCompletesCommands(t *testing.T) {
 }
 
 func TestShellCompletesFlags(t *testing.T) {
-	term := &terminal{shell: newShell(&session{}, false, false)}
+	term := &terminal{shell: newShell(&command.Session{}, false, false)}
 	for _, before := range [][]string{{"routes", "lookup"}, {"routes", "lookup", "--stale"}} {
 		if got := term.candidates(before, "--m"); !slices.Contains(got, "--meid ") || slices.Contains(got, "--count ") {
 			t.Errorf("after %q: %q", before, got)
@@ -41,13 +43,13 @@ func TestShellCompletesFlags(t *testing.T) {
 
 // The shell completes the queried node's topics and MEIDs, each only at the arguments that accept them.
 func TestShellCompletesTopicsAndMEIDs(t *testing.T) {
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	for _, args := range [][]string{{"create", "News", "Net", "odd name"}, {"meid", "set", "10.0.0.1:38000", "gnb_001", "gnb_002", "cell_7"}} {
-		mustRun(t, address, args...)
+		clitest.MustRun(t, address, args...)
 	}
-	s := &session{config: client.Config{Addresses: []string{address}, Timeout: floetest.Patience}}
-	s.connect()
-	defer s.close()
+	s := &command.Session{Config: client.Config{Addresses: []string{address}, Timeout: floetest.Patience}}
+	s.Connect()
+	defer s.Close()
 	term := &terminal{shell: newShell(s, false, false), ctx: t.Context()}
 	for _, c := range []struct{ line, want string }{
 		{"subscribers Ne", "[Net  News ]"},
@@ -59,7 +61,7 @@ func TestShellCompletesTopicsAndMEIDs(t *testing.T) {
 		{"settings snap", "[snapshot-threshold ]"},
 		{"settings log-level w", "[warn ]"},
 		{"routes relay o", "[off  on ]"},
-		{"routes load testdata/tls", "[testdata/tls.txtar ]"},
+		{"routes load testdata/usage", "[testdata/usage.txtar ]"},
 		{"history --topic New", "[News ]"},
 		{"routes load testd", "[testdata/]"},
 	} {

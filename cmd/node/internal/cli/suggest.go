@@ -3,28 +3,14 @@ package cli
 import (
 	"cmp"
 	"errors"
-	"iter"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"floe/routing"
+	"floe/cmd/node/internal/cli/command"
 )
-
-// didYouMean returns a suffix for an error message that suggests known words similar to word, or "" if there are none.
-func didYouMean(word string, known iter.Seq[string]) string {
-	return suggestion(routing.Near(word, known))
-}
-
-// suggestion returns a suffix for an error message that suggests the first few of near, or "" if near is empty.
-func suggestion(near []string) string {
-	if len(near) == 0 {
-		return ""
-	}
-	return "; did you mean " + strings.Join(near[:min(len(near), 3)], " or ") + "?"
-}
 
 // knownCommand validates the arguments of a command that only has subcommands: any argument is an unknown subcommand.
 func knownCommand(cmd *cobra.Command, args []string) error {
@@ -32,33 +18,33 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	parent := strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()))
-	return usagef("unknown command %q for %q%s", args[0], cmd.CommandPath(), commandHint(commandTable(), parent, args[0]))
+	return command.Usagef("unknown command %q for %q%s", args[0], cmd.CommandPath(), commandHint(Commands(), parent, args[0]))
 }
 
 // commandHint suggests those of commands that the unknown subcommand word of parent may stand for: by its meaning, or
 // else by its spelling.
-func commandHint(commands []*command, parent, word string) string {
+func commandHint(commands []*command.Spec, parent, word string) string {
 	var siblings, meant []string
 	for _, c := range commands {
-		if c.parent == parent {
-			siblings = append(siblings, c.name)
+		if c.Parent == parent {
+			siblings = append(siblings, c.Name)
 		}
-		if c.isMeantBy(parent, strings.ToLower(word)) {
-			meant = append(meant, c.path())
+		if isMeantBy(c, parent, strings.ToLower(word)) {
+			meant = append(meant, c.Path())
 		}
 	}
-	return cmp.Or(suggestion(meant), didYouMean(word, slices.Values(siblings)))
+	return cmp.Or(command.Suggestion(meant), command.DidYouMean(word, slices.Values(siblings)))
 }
 
 // synonymHint is for a word that a command cannot take as an argument, as in "topics list".
 func synonymHint(path, word string) string {
 	var meant []string
-	for _, c := range commandTable() {
-		if c.isMeantBy(path, word) {
-			meant = append(meant, c.path())
+	for _, c := range Commands() {
+		if isMeantBy(c, path, word) {
+			meant = append(meant, c.Path())
 		}
 	}
-	return suggestion(meant)
+	return command.Suggestion(meant)
 }
 
 // checkHelpTopic returns an error if args request help for an unknown command. cobra would silently show the help of
@@ -96,32 +82,19 @@ func parentFlagError(cmd *cobra.Command, err error) error {
 	if cmd.HasSubCommands() && cmd.Flags().NArg() > 0 {
 		return knownCommand(cmd, cmd.Flags().Args())
 	}
-	return flagError(cmd.Flags(), err)
+	return command.FlagError(cmd.Flags(), err)
 }
 
-// flagError converts a flag parsing error to a usage error, and suggests similar flags for an unknown one.
-func flagError(flags *pflag.FlagSet, err error) error {
-	var unknown *pflag.NotExistError
-	if !errors.As(err, &unknown) || len(unknown.GetSpecifiedName()) < 2 {
-		return usagef("%v", err)
-	}
-	var names []string
-	flags.VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
-	given := "--" + unknown.GetSpecifiedName()
-	meant := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !hasWord(flagSynonyms[name], given) })
-	return usagef("%v%s", err, cmp.Or(suggestion(meant), didYouMean(given, slices.Values(names))))
-}
-
-// flagError is like the function flagError, but also detects a positional argument that was given as a flag.
-func (c *command) flagError(flags *pflag.FlagSet, err error) error {
+// argOrFlagError is like the function argOrFlagError, but also detects a positional argument that was given as a flag.
+func argOrFlagError(c *command.Spec, flags *pflag.FlagSet, err error) error {
 	var unknown *pflag.NotExistError
 	if errors.As(err, &unknown) {
 		kind := strings.ToUpper(unknown.GetSpecifiedName())
 		for i, place := range []string{"first", "second", "third"} {
-			if slices.Contains(c.argKinds(i), kind) {
-				return usagef("%v; %s is the %s word, without a flag: %s %s", err, kind, place, c.path(), c.args)
+			if slices.Contains(argKinds(c, i), kind) {
+				return command.Usagef("%v; %s is the %s word, without a flag: %s %s", err, kind, place, c.Path(), c.Args)
 			}
 		}
 	}
-	return flagError(flags, err)
+	return command.FlagError(flags, err)
 }

@@ -3,6 +3,8 @@ package cli
 import (
 	"slices"
 	"strings"
+
+	"floe/cmd/node/internal/cli/command"
 )
 
 // verbSynonyms lists verbs that mean the same. Any of them suggests the subcommand that has another as its name.
@@ -60,29 +62,14 @@ var commandSynonyms = map[string]string{
 	"keys":           "keyring",
 }
 
-// flagSynonyms is like commandSynonyms for flags.
-var flagSynonyms = map[string]string{
-	"--addr":     "--server --endpoint --endpoints --url --host --address",
-	"--data":     "--data-dir --store-dir --dir",
-	"--id":       "--name --node --node-id",
-	"--join":     "--peers --retry-join --initial-cluster",
-	"--bind":     "--listen --host --addr",
-	"--json":     "--output --format",
-	"--diff":     "--dry-run --check --plan",
-	"--check":    "--dry-run",
-	"--tls-ca":   "--cacert --ca --ca-file",
-	"--tls-cert": "--cert",
-	"--tls-key":  "--key",
-}
-
 // isMeantBy reports whether word, typed after the command parent, is a synonym of c.
-func (c *command) isMeantBy(parent, word string) bool {
+func isMeantBy(c *command.Spec, parent, word string) bool {
 	if parent == "" {
-		return hasWord(commandSynonyms[c.path()], word)
+		return hasWord(commandSynonyms[c.Path()], word)
 	}
-	sameVerb := func(verbs string) bool { return hasWord(verbs, word) && hasWord(verbs, c.name) }
-	return hasWord(commandSynonyms[c.path()], parent+"/"+word) ||
-		c.parent == parent && slices.ContainsFunc(verbSynonyms, sameVerb)
+	sameVerb := func(verbs string) bool { return hasWord(verbs, word) && hasWord(verbs, c.Name) }
+	return hasWord(commandSynonyms[c.Path()], parent+"/"+word) ||
+		c.Parent == parent && slices.ContainsFunc(verbSynonyms, sameVerb)
 }
 
 func hasWord(words, word string) bool { return slices.Contains(strings.Fields(words), word) }

@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"floe/cmd/node/internal/cli/clitest"
 )
 
 func TestSynonymsGetSuggestions(t *testing.T) {
@@ -28,7 +30,7 @@ func TestSynonymsGetSuggestions(t *testing.T) {
 		"topics --endpoints h": "--addr",
 		"start --data-dir d":   "--data",
 	} {
-		code, _, errs := runFloe(t, nil, strings.Fields(line)...)
+		code, _, errs := clitest.RunCancelled(t, nil, strings.Fields(line)...)
 		if code != 2 || !strings.Contains(errs, "; did you mean "+want+"?") {
 			t.Errorf("floe %s: exit code %d, stderr %q, want 2 and the suggestion %s", line, code, errs, want)
 		}
@@ -36,7 +38,7 @@ func TestSynonymsGetSuggestions(t *testing.T) {
 }
 
 func TestShellSuggestsOnlyItsOwnCommands(t *testing.T) {
-	_, _, errs := runFloeAt(t, nil, "admin", "-e", "delete A; serve")
+	_, _, errs := clitest.RunPatiently(t, nil, "admin", "-e", "delete A; serve")
 	if !strings.Contains(errs, "`delete'; did you mean destroy?") || strings.Contains(errs, "start") {
 		t.Errorf("stderr = %q, want a suggestion of destroy, and none of start", errs)
 	}

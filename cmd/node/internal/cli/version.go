@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/fsm"
 )
 
@@ -62,31 +63,31 @@ func formatVersion(linked string, settings []debug.BuildSetting, archived string
 // version is the release that was passed to Main.
 var version = ""
 
-func binaryCommands() []*command {
-	return []*command{
-		{name: "version", hasJSON: true, local: true,
-			short:   "print the version",
-			example: "floe version --json",
-			run:     runVersion},
-		{name: "completion", args: "bash|zsh|fish|powershell", min: 1, max: 1, local: true,
-			short: "print a shell completion script",
-			long: `Print a script that completes commands, flags, topics, nodes, MEIDs and files in
+func binaryCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "version", HasJSON: true, Local: true,
+			Short:   "print the version",
+			Example: "floe version --json",
+			Run:     runVersion},
+		{Name: "completion", Args: "bash|zsh|fish|powershell", Min: 1, Max: 1, Local: true,
+			Short: "print a shell completion script",
+			Long: `Print a script that completes commands, flags, topics, nodes, MEIDs and files in
 a shell. The bash script needs the package bash-completion.`,
-			example: "source <(floe completion bash)",
-			run:     runCompletion},
-		{name: "reference", local: true,
-			short: "print the reference of all commands, as Markdown or manual pages",
-			long: `Print the reference of all commands and their flags, as in docs/reference/commands.md.
+			Example: "source <(floe completion bash)",
+			Run:     runCompletion},
+		{Name: "reference", Local: true,
+			Short: "print the reference of all commands, as Markdown or manual pages",
+			Long: `Print the reference of all commands and their flags, as in docs/reference/commands.md.
 With --man, write manual pages instead: floe.1, and one for each command.`,
-			flags:   referenceFlags,
-			example: "floe reference > commands.md\nfloe reference --man man1",
-			run:     runReference},
+			Flags:   referenceFlags,
+			Example: "floe reference > commands.md\nfloe reference --man man1",
+			Run:     runReference},
 	}
 }
 
-func runVersion(_ context.Context, s *session, _ *call) error {
+func runVersion(_ context.Context, s *command.Session, _ *command.Call) error {
 	v := currentVersions()
-	return s.print(v, func() { s.linef("%s", v) })
+	return s.Print(v, func() { s.Linef("%s", v) })
 }
 
 // versions is the JSON output of floe version.
@@ -118,22 +119,22 @@ const (
 `
 )
 
-func runCompletion(_ context.Context, s *session, c *call) error {
-	root := newRoot(s.stdio)
-	switch c.args[0] {
+func runCompletion(_ context.Context, s *command.Session, c *command.Call) error {
+	root := newRoot(s.Process)
+	switch c.Args[0] {
 	case "bash":
 		var script strings.Builder
 		if err := root.GenBashCompletionV2(&script, true); err != nil {
 			return err
 		}
-		_, err := io.WriteString(s.out, strings.Replace(script.String(), unquotedPrefix, quotedPrefix, 1))
+		_, err := io.WriteString(s.Out, strings.Replace(script.String(), unquotedPrefix, quotedPrefix, 1))
 		return err
 	case "zsh":
-		return root.GenZshCompletion(s.out)
+		return root.GenZshCompletion(s.Out)
 	case "fish":
-		return root.GenFishCompletion(s.out, true)
+		return root.GenFishCompletion(s.Out, true)
 	case "powershell":
-		return root.GenPowerShellCompletionWithDesc(s.out)
+		return root.GenPowerShellCompletionWithDesc(s.Out)
 	}
-	return usagef("`completion' supports bash, zsh, fish and powershell, not %q", c.args[0])
+	return command.Usagef("`completion' supports bash, zsh, fish and powershell, not %q", c.Args[0])
 }

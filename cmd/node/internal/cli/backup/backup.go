@@ -1,28 +1,28 @@
-package cli
+package backup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 
-	"floe/cluster/atomicfile"
-	"floe/cluster/logstore"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/outfile"
 	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
 )
 
-func backupCommands() []*command {
-	return []*command{
-		{name: "backup", args: "FILE|-", min: 1, max: 1, hasJSON: true, hasStale: true, slow: true,
-			short: "save the cluster state to a file, or inspect such a file",
-			long: `Save a consistent, checksummed copy of the cluster state: topics, links,
+// Commands returns floe backup and floe restore.
+func Commands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "backup", Args: "FILE|-", Min: 1, Max: 1, HasJSON: true, HasStale: true, Slow: true,
+			Short: "save the cluster state to a file, or inspect such a file",
+			Long: `Save a consistent, checksummed copy of the cluster state: topics, links,
 subscribers, other clusters, routes, MEIDs and RMR applications. With the role
 cluster, it also has the token hashes and grants. The cluster stays available. FILE
 is written atomically. With --stale, back up the node's local replica, for a
@@ -30,8 +30,8 @@ cluster that has lost quorum.
 
 If FILE is -, the backup goes to standard output and the summary to standard error.
 Discard the output unless the exit code is 0.`,
-			example: "floe backup floe-$(date +%F).backup\nfloe backup - | gzip > floe.backup.gz",
-			run:     runBackup, staleHint: "--stale backs up the node's local replica"},
+			Example: "floe backup floe-$(date +%F).backup\nfloe backup - | gzip > floe.backup.gz",
+			Run:     runBackup, StaleHint: "--stale backs up the node's local replica"},
 		inspectCommand(),
 		restoreCommand(),
 	}
@@ -44,74 +44,47 @@ type backupResult struct {
 	backup.Header
 }
 
-func runBackup(ctx context.Context, s *session, c *call) error {
-	path := c.args[0]
+func runBackup(ctx context.Context, s *command.Session, c *command.Call) error {
+	path := c.Args[0]
 	result := backupResult{File: path}
 	download := func(to io.Writer) (err error) {
-		result.Header, result.Bytes, err = s.client.Backup(ctx, to)
+		result.Header, result.Bytes, err = s.Client.Backup(ctx, to)
 		return err
 	}
 	var err error
 	switch info, missing := os.Stat(path); {
 	case path == "":
-		return usagef("`backup' needs the name of a file")
-	case path == "-" && writesToTerminal(s.out):
-		return usagef("a backup is binary, and standard output is a terminal: redirect it, or name a file")
+		return command.Usagef("`backup' needs the name of a file")
+	case path == "-" && console.WritesToTerminal(s.Out):
+		return command.Usagef("a backup is binary, and standard output is a terminal: redirect it, or name a file")
 	case path == "-":
-		err = download(s.out)
-		s.out = s.err // for the summary
+		err = download(s.Out)
+		s.Out = s.Err // for the summary
 	case missing == nil && !info.Mode().IsRegular():
 		return fmt.Errorf("%s is not a regular file; floe backup - writes to standard output", path)
 	default:
-		err = writeAtomically(path, download)
+		err = outfile.Replace(path, download)
 	}
 	if err != nil {
 		return err
 	}
 	if path == "inspect" {
-		defer s.warn("warning", errors.New("saved a backup named inspect; to verify one, run floe backup inspect FILE"))
+		defer s.Warn("warning", errors.New("saved a backup named inspect; to verify one, run floe backup inspect FILE"))
 	}
-	return s.print(result, func() {
-		s.linef("%s: %s", streamName(path, "standard output"), sizeText(result.Bytes))
+	return s.Print(result, func() {
+		s.Linef("%s: %s", console.StreamName(path, "standard output"), console.SizeText(result.Bytes))
 		printBackupContent(s, result.Header)
 	})
 }
 
-func printBackupContent(s *session, h backup.Header) {
-	s.linef("cluster %s at index %d, digest %s", h.ClusterID, h.Index, h.Digest)
-	s.linef("%s", contentText(h.Topics, h.Links, h.Subscribers, h.Routes, h.MEIDs))
+func printBackupContent(s *command.Session, h backup.Header) {
+	s.Linef("cluster %s at index %d, digest %s", h.ClusterID, h.Index, h.Digest)
+	s.Linef("%s", contentText(h.Topics, h.Links, h.Subscribers, h.Routes, h.MEIDs))
 	if h.Access {
-		s.linef("%s, which floe restore --with-access restores", accessText(h.Tokens, h.Grants))
+		s.Linef("%s, which floe restore --with-access restores", accessText(h.Tokens, h.Grants))
 	} else if h.Tokens+h.Grants > 0 {
-		s.linef("left out: %s, which only the role cluster can back up", accessText(h.Tokens, h.Grants))
+		s.Linef("left out: %s, which only the role cluster can back up", accessText(h.Tokens, h.Grants))
 	}
-}
-
-// streamName returns the name of a file argument for messages: stream if the argument is "-".
-func streamName(path, stream string) string {
-	if path == "-" {
-		return stream
-	}
-	return path
-}
-
-// writeAtomically creates or replaces a file by writing and syncing a temporary file, then renaming it.
-func writeAtomically(path string, write func(io.Writer) error) error {
-	return atomicfile.Replace(path, func(f *os.File) error { return write(f) })
-}
-
-// writeNew creates a file that only its owner can read. It calls write only if the file did not exist, and leaves no
-// file after an error.
-func writeNew(path string, write func(io.Writer) error) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	if err := cmp.Or(write(f), f.Sync(), f.Close()); err != nil {
-		_ = os.Remove(path) // best effort
-		return err
-	}
-	return logstore.SyncDir(filepath.Dir(path))
 }
 
 // backupFile is a backup whose checksum has been verified.
@@ -122,10 +95,10 @@ type backupFile struct {
 
 // readBackup reads and verifies the backup in a file, or on stdin if path is "-". It keeps the backup in memory,
 // because a pipe cannot be read again and a container may have no writable directory.
-func readBackup(ctx context.Context, s *session, path string) (backupFile, error) {
-	in := s.in
-	if path == "-" && isTerminal(in) {
-		return backupFile{}, usagef("a backup is binary, and standard input is a terminal: redirect it, or name a file")
+func readBackup(ctx context.Context, s *command.Session, path string) (backupFile, error) {
+	in := s.In
+	if path == "-" && console.IsTerminal(in) {
+		return backupFile{}, command.Usagef("a backup is binary, and standard input is a terminal: redirect it, or name a file")
 	}
 	var data bytes.Buffer
 	if path != "-" {
@@ -152,11 +125,11 @@ func readBackup(ctx context.Context, s *session, path string) (backupFile, error
 		err = errors.New("interrupted")
 	case err = <-done:
 		if int64(data.Len()) > maxBackupFile {
-			err = fmt.Errorf("larger than %s, the limit of a backup", sizeText(fsm.MaxBackup))
+			err = fmt.Errorf("larger than %s, the limit of a backup", console.SizeText(fsm.MaxBackup))
 		}
 	}
 	if err != nil {
-		return backupFile{}, &badBackupError{streamName(path, "standard input"), err}
+		return backupFile{}, &badBackupError{console.StreamName(path, "standard input"), err}
 	}
 	return backupFile{header, data.Bytes()}, nil
 }
@@ -205,11 +178,4 @@ func contentText(topics, links, subscribers, routes, meids int) string {
 	return strings.Join([]string{api.Plural(topics, "topic"), api.Plural(links, "link"),
 		api.Plural(subscribers, "subscriber"),
 		api.Plural(routes, "route"), api.Plural(meids, "MEID")}, ", ")
-}
-
-func sizeText(bytes int64) string {
-	if bytes < 1<<20 {
-		return fmt.Sprintf("%d bytes", bytes)
-	}
-	return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20))
 }

@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"bytes"
@@ -9,10 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/transport/http/backup"
 )
 
-const releasedBackups = "../../../../scripts/e2e/cluster/testdata/releases/"
+const releasedBackups = "../../../../../scripts/e2e/cluster/testdata/releases/"
 
 func TestInspectAcceptsReleasedBackups(t *testing.T) {
 	files, _ := filepath.Glob(releasedBackups + "*.backup")
@@ -20,7 +21,7 @@ func TestInspectAcceptsReleasedBackups(t *testing.T) {
 		t.Fatalf("released backups = %q, want at least 2", files)
 	}
 	for _, file := range files {
-		code, out, errs := runFloeAt(t, nil, "backup", "inspect", file, "--json")
+		code, out, errs := clitest.RunPatiently(t, nil, "backup", "inspect", file, "--json")
 		var got backupResult
 		if err := json.Unmarshal([]byte(out), &got); code != 0 || err != nil || got.Topics == 0 || got.Digest == "" {
 			t.Errorf("%s: exit code %d, stdout %q, stderr %q", file, code, out, errs)
@@ -59,7 +60,7 @@ func TestInspectRejectsWhatRestoreWould(t *testing.T) {
 		"other digest": {withChecksum(otherDigest, content), "does not match the digest"},
 		"newer":        {withChecksum(newer, content), "upgrade floe"},
 	} {
-		code, out, errs := runFloeAt(t, nil, "backup", "inspect", writeTemp(t, "b", string(tt.data)))
+		code, out, errs := clitest.RunPatiently(t, nil, "backup", "inspect", clitest.WriteTemp(t, "b", string(tt.data)))
 		if code != 1 || out != "" || !strings.Contains(errs, tt.want) {
 			t.Errorf("%s: exit code %d, stdout %q, stderr %q, want 1 and %q", name, code, out, errs, tt.want)
 		}

@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 	"floe/transport/ice/client"
 	"floe/transport/ice/icestorm"
@@ -21,12 +23,12 @@ type bridge struct {
 	done   int // number of links created or removed
 }
 
-func runBridge(ctx context.Context, s *session, c *call) error {
-	theirs, err := proto.ParseProxy(c.args[0])
+func runBridge(ctx context.Context, s *command.Session, c *command.Call) error {
+	theirs, err := proto.ParseProxy(c.Args[0])
 	if err != nil {
-		return usagef("%v", err)
+		return command.Usagef("%v", err)
 	}
-	ours, err := s.ownManager(ctx)
+	ours, err := ownManager(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -36,15 +38,15 @@ func runBridge(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return fmt.Errorf("list this cluster's topics over Ice: %w", err)
 	}
-	b := &bridge{caller: caller, undo: c.bool("undo")}
+	b := &bridge{caller: caller, undo: c.Bool("undo")}
 	there, err := icestorm.Topics(ctx, caller, theirs)
 	if err != nil && b.undo {
-		return b.unlinkLocally(ctx, s, here, &theirs, c.args[1:], err)
+		return b.unlinkLocally(ctx, s, here, &theirs, c.Args[1:], err)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", theirs.Identity, err)
 	}
-	names := c.args[1:]
+	names := c.Args[1:]
 	if len(names) == 0 {
 		names = slices.DeleteFunc(slices.Sorted(maps.Keys(here)), func(name string) bool {
 			_, both := there[name]
@@ -60,8 +62,8 @@ func runBridge(ctx context.Context, s *session, c *call) error {
 	if b.undo {
 		word = "removed"
 	}
-	return s.print(bridgeResult{len(names), b.done}, func() {
-		s.linef("%s in both; %s %s", isOrAre(len(names), "topic"), api.Plural(b.done, "link"), word)
+	return s.Print(bridgeResult{len(names), b.done}, func() {
+		s.Linef("%s in both; %s %s", isOrAre(len(names), "topic"), api.Plural(b.done, "link"), word)
 	})
 }
 
@@ -73,7 +75,7 @@ type bridgeResult struct {
 
 // unlinkLocally removes this cluster's links to an unreachable IceStorm, for the named topics or else for all. The
 // links in the other direction stay in IceStorm's database.
-func (b *bridge) unlinkLocally(ctx context.Context, s *session, here map[string]proto.Proxy, theirs *proto.Proxy,
+func (b *bridge) unlinkLocally(ctx context.Context, s *command.Session, here map[string]proto.Proxy, theirs *proto.Proxy,
 	names []string, callErr error) error {
 	if len(names) == 0 {
 		names = slices.Sorted(maps.Keys(here))
@@ -100,16 +102,16 @@ func (b *bridge) unlinkLocally(ctx context.Context, s *session, here map[string]
 	if b.done == 0 { // PROXY may be mistyped
 		return fmt.Errorf("%s: %w; no link of this cluster leads there", theirs.Identity, callErr)
 	}
-	err := s.print(bridgeResult{b.done, b.done},
-		func() { s.linef("%s of this cluster removed", api.Plural(b.done, "link")) })
-	fprintf(s.err, "note: %s is unreachable (%v), so its own links remain; repeat this command if it is restarted\n",
+	err := s.Print(bridgeResult{b.done, b.done},
+		func() { s.Linef("%s of this cluster removed", api.Plural(b.done, "link")) })
+	console.Fprintf(s.Err, "note: %s is unreachable (%v), so its own links remain; repeat this command if it is restarted\n",
 		theirs.Identity, callErr)
 	return err
 }
 
 // ownManager returns a proxy of this cluster's topic manager, with the endpoints of all nodes.
-func (s *session) ownManager(ctx context.Context) (proto.Proxy, error) {
-	status, err := s.client.Status(ctx)
+func ownManager(ctx context.Context, s *command.Session) (proto.Proxy, error) {
+	status, err := s.Client.Status(ctx)
 	if err != nil {
 		return proto.Proxy{}, err
 	}

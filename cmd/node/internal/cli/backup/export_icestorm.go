@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"context"
@@ -11,6 +11,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"floe/cluster"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/node"
+	"floe/cmd/node/internal/cli/outfile"
 	"floe/cmd/node/internal/icebox"
 	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/server/iceexport"
@@ -20,7 +25,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-const iceStormExportHelp = `
+// IceStormExportHelp is the part of the help of floe export that describes --icestorm.
+const IceStormExportHelp = `
 
 With --icestorm, instead write the topics, links and subscribers for icestormdb
 --import of Ice 3.7 or 3.8, and list what IceStorm cannot hold. Links contain the
@@ -29,32 +35,34 @@ A FILE that ends in .mdb is written as the database itself, and needs no import.
 With --data, read a backup or a stopped node's data directory and contact no node;
 --ice-config then supplies the addresses.`
 
-func iceStormExportFlags(f *pflag.FlagSet) {
-	f.Var(newText(""), "icestorm", "write `FILE` for icestormdb --import, or the database itself if it ends in .mdb")
-	addDataDirFlag(f, "export the backup or the stopped node's data directory at `PATH`")
-	f.Var(newText(""), "manager-at", "`ENDPOINTS` or @ADAPTER of IceStorm's TopicManager adapter")
-	f.Var(newText(""), "publish-at", "`ENDPOINTS` or @ADAPTER of IceStorm's Publish adapter")
+// AddIceStormExportFlags adds the flags that ExportIceStorm reads.
+func AddIceStormExportFlags(f *pflag.FlagSet) {
+	f.Var(flagvalue.Text(""), "icestorm", "write `FILE` for icestormdb --import, or the database itself if it ends in .mdb")
+	command.AddDataDirFlag(f, "export the backup or the stopped node's data directory at `PATH`")
+	f.Var(flagvalue.Text(""), "manager-at", "`ENDPOINTS` or @ADAPTER of IceStorm's TopicManager adapter")
+	f.Var(flagvalue.Text(""), "publish-at", "`ENDPOINTS` or @ADAPTER of IceStorm's Publish adapter")
 }
 
-func (s *session) exportIceStorm(ctx context.Context, c *call) error {
-	path := c.text("icestorm")
+// ExportIceStorm runs floe export --icestorm.
+func ExportIceStorm(ctx context.Context, s *command.Session, c *command.Call) error {
+	path := c.Text("icestorm")
 	asDatabase := filepath.Ext(path) == ".mdb"
 	if info, err := os.Stat(path); path == "-" || err == nil && !info.Mode().IsRegular() {
-		return usagef("--icestorm: %s is not a regular file", path)
+		return command.Usagef("--icestorm: %s is not a regular file", path)
 	} else if err == nil && asDatabase {
-		return usagef("--icestorm: %s exists, and may be a database in use: choose another name", path)
-	} else if source, _ := os.Stat(c.text("data")); os.SameFile(info, source) {
-		return usagef("--icestorm and --data name the same file")
+		return command.Usagef("--icestorm: %s exists, and may be a database in use: choose another name", path)
+	} else if source, _ := os.Stat(c.Text("data")); os.SameFile(info, source) {
+		return command.Usagef("--icestorm and --data name the same file")
 	}
-	read := s.exportRunning
-	if c.text("data") != "" {
-		read = s.exportStored
+	read := exportRunning
+	if c.Text("data") != "" {
+		read = exportStored
 	}
-	export, err := read(ctx, c)
+	export, err := read(ctx, s, c)
 	if err != nil {
 		return err
 	}
-	s.meter.stop()
+	s.Meter.Stop()
 	if asDatabase {
 		if export.File, err = icestorm.Database(export.File); err != nil {
 			return err
@@ -63,58 +71,58 @@ func (s *session) exportIceStorm(ctx context.Context, c *call) error {
 		export.Notes = append(export.Notes, "icestormdb before 3.8.3 sorts these names wrongly, and IceStorm then loses "+
 			"later changes; --icestorm data.mdb writes a database that needs no import")
 	}
-	if err := writeAtomically(path, func(w io.Writer) error {
+	if err := outfile.Replace(path, func(w io.Writer) error {
 		_, err := w.Write(export.File)
 		return err
 	}); err != nil {
 		return err
 	}
 	for _, what := range export.Left {
-		fprintf(s.err, "not exported: %s\n", what)
+		console.Fprintf(s.Err, "not exported: %s\n", what)
 	}
-	s.printWarnings(export.Notes)
-	s.linef("wrote %s, %s and %s to %s; queued events are not included", api.Plural(export.Topics, "topic"),
+	s.PrintWarnings(export.Notes)
+	s.Linef("wrote %s, %s and %s to %s; queued events are not included", api.Plural(export.Topics, "topic"),
 		api.Plural(export.Links, "link"), api.Plural(export.Subscribers, "subscriber"), path)
 	return nil
 }
 
-func (s *session) exportRunning(ctx context.Context, c *call) (api.IceStormExport, error) {
-	export, err := s.client.ExportIceStorm(ctx, c.text("manager-at"), c.text("publish-at"))
-	if isOlderNode(err) {
+func exportRunning(ctx context.Context, s *command.Session, c *command.Call) (api.IceStormExport, error) {
+	export, err := s.Client.ExportIceStorm(ctx, c.Text("manager-at"), c.Text("publish-at"))
+	if command.IsOlderNode(err) {
 		err = errors.New("this node's release cannot export to IceStorm: upgrade it, or use another node")
 	}
 	return export, err
 }
 
 // exportStored makes the export without a node.
-func (s *session) exportStored(ctx context.Context, c *call) (none api.IceStormExport, err error) {
-	state, err := s.readStoredState(ctx, c.text("data"))
+func exportStored(ctx context.Context, s *command.Session, c *command.Call) (none api.IceStormExport, err error) {
+	state, err := readStoredState(ctx, s, c.Text("data"))
 	if err != nil {
 		return none, err
 	}
 	var to iceexport.Target
 	var config server.Config
-	if files := c.text("ice-config"); files != "" {
-		launches, err := iceBoxLaunches(ctx, s.stdio, files)
+	if files := c.Text("ice-config"); files != "" {
+		launches, err := node.IceBoxLaunches(ctx, s.Process, files)
 		if err != nil {
 			return none, err
 		}
 		instance := state.Graph.Instance()
 		i := slices.IndexFunc(launches, func(l *icebox.Launch) bool {
-			return configOf(l.Flags).IceInstance == instance
+			return node.ConfigOf(l.Flags).IceInstance == instance
 		})
 		if i < 0 {
-			return none, usagef("--ice-config: %s has no service with the instance name %q", files, instance)
+			return none, command.Usagef("--ice-config: %s has no service with the instance name %q", files, instance)
 		}
-		config = configOf(launches[i].Flags)
+		config = node.ConfigOf(launches[i].Flags)
 		launches[i].Complete(&config)
 		to.Manager, to.Publish = launches[i].AdapterProxies()
 	}
-	if err := to.SetAddresses(c.text("manager-at"), c.text("publish-at")); err != nil {
-		return none, usagef("%v", err)
+	if err := to.SetAddresses(c.Text("manager-at"), c.Text("publish-at")); err != nil {
+		return none, command.Usagef("%v", err)
 	}
 	if to.LacksAddress(state) {
-		return none, usagef("links contain IceStorm's addresses: give --manager-at and --publish-at, " +
+		return none, command.Usagef("links contain IceStorm's addresses: give --manager-at and --publish-at, " +
 			"or an --ice-config with fixed ports or adapter ids")
 	}
 	locator, _ := proto.ParseProxy(config.IceLocator) // the export lists the links that it cannot resolve
@@ -128,11 +136,11 @@ func (s *session) exportStored(ctx context.Context, c *call) (none api.IceStormE
 }
 
 // readStoredState reads a backup, or the data directory of a stopped node.
-func (s *session) readStoredState(ctx context.Context, path string) (*fsm.View, error) {
+func readStoredState(ctx context.Context, s *command.Session, path string) (*fsm.View, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		state, err := cluster.ReadState(path)
 		if err == nil && len(state.Servers) > 1 {
-			s.printWarnings([]string{path + " lacks any change that the other nodes made after this one stopped"})
+			s.PrintWarnings([]string{path + " lacks any change that the other nodes made after this one stopped"})
 		}
 		return state, withStopHint(err)
 	}

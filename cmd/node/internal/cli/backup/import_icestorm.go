@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"cmp"
@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/icebox"
 	"floe/cmd/node/internal/icebox/iceimport"
 	"floe/cmd/node/internal/textfile"
@@ -23,50 +25,50 @@ import (
 // iceReplyLimit is the size limit of a reply from a running IceStorm, in bytes.
 const iceReplyLimit = 256 << 20
 
-func runImportIceStorm(ctx context.Context, s *session, c *call) error {
+func runImportIceStorm(ctx context.Context, s *command.Session, c *command.Call) error {
 	planned, err := planImport(ctx, s, c)
 	if err != nil {
 		return err
 	}
-	check := c.bool("check")
+	check := c.Bool("check")
 	for _, note := range planned.Notes {
-		fprintf(s.err, "note: %s\n", note)
+		console.Fprintf(s.Err, "note: %s\n", note)
 	}
 	for _, l := range planned.Left {
-		fprintf(s.err, "cannot be imported: %s\n", l)
+		console.Fprintf(s.Err, "cannot be imported: %s\n", l)
 	}
-	left := len(planned.Left) > 0 && !c.bool("leave-out")
+	left := len(planned.Left) > 0 && !c.Bool("leave-out")
 	if left && !check {
 		return errNotImportable
 	}
 	req := planned.Request
-	req.Check, req.Parts = check, c.bool("parts")
-	done, err := s.client.ImportIceStorm(ctx, req)
+	req.Check, req.Parts = check, c.Bool("parts")
+	done, err := s.Client.ImportIceStorm(ctx, req)
 	if err != nil {
 		return err
 	}
 	if err := printImported(s, done, planned.Left, check); err != nil || !left {
 		return err
 	}
-	return &exitError{api.ExitRefused}
+	return &command.ExitError{Code: api.ExitRefused}
 }
 
 // planImport reads the sources of a call, and decides what to import.
-func planImport(ctx context.Context, s *session, c *call) (*iceimport.Import, error) {
-	stated, err := iceimport.ParseLocation(c.text("service-at"))
-	if err != nil && c.text("service-at") != "" {
-		return nil, usagef("--service-at: %v", err)
+func planImport(ctx context.Context, s *command.Session, c *command.Call) (*iceimport.Import, error) {
+	stated, err := iceimport.ParseLocation(c.Text("service-at"))
+	if err != nil && c.Text("service-at") != "" {
+		return nil, command.Usagef("--service-at: %v", err)
 	}
 	var source iceSource
-	switch from := c.text("from"); {
-	case from != "" && len(c.args) > 0:
-		return nil, usagef("`import icestorm' takes only one of DIR, FILE and --from")
+	switch from := c.Text("from"); {
+	case from != "" && len(c.Args) > 0:
+		return nil, command.Usagef("`import icestorm' takes only one of DIR, FILE and --from")
 	case from != "":
 		source, err = queryIceStorm(ctx, from)
-	case len(c.args) == 0:
-		return nil, usagef("`import icestorm' needs DIR, FILE or --from")
+	case len(c.Args) == 0:
+		return nil, command.Usagef("`import icestorm' needs DIR, FILE or --from")
 	default:
-		source, err = readLatest(ctx, s, c.args, c.text("instance"))
+		source, err = readLatest(ctx, s, c.Args, c.Text("instance"))
 	}
 	if err != nil {
 		return nil, err
@@ -74,7 +76,7 @@ func planImport(ctx context.Context, s *session, c *call) (*iceimport.Import, er
 	if stated.Stated {
 		source.location = stated
 	}
-	status, err := s.client.Status(ctx)
+	status, err := s.Client.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -89,33 +91,33 @@ func planImport(ctx context.Context, s *session, c *call) (*iceimport.Import, er
 	return planned, nil
 }
 
-func printImported(s *session, done api.Imported, left []string, check bool) error {
+func printImported(s *command.Session, done api.Imported, left []string, check bool) error {
 	for _, k := range done.Kept {
-		fprintf(s.err, "kept the existing version: %s\n", k)
+		console.Fprintf(s.Err, "kept the existing version: %s\n", k)
 	}
 	shown := struct {
 		api.Imported
 		Left []string `json:"left"`
 	}{done, append([]string{}, left...)}
-	return s.print(shown, func() {
+	return s.Print(shown, func() {
 		count := map[string]int{}
 		for _, c := range done.Changes {
 			count[c.Op]++
 			if check {
-				s.linef("%s", changeText(c))
+				s.Linef("%s", command.ChangeText(c))
 			}
 		}
 		text := fmt.Sprintf("%s, %s, %s", api.Plural(count["create"], "topic"), api.Plural(count["link"], "link"),
 			api.Plural(count["subscribe"], "subscriber"))
 		switch {
 		case len(done.Changes) == 0:
-			s.linef("no change")
+			s.Linef("no change")
 		case check && done.Parts > 1:
-			s.linef("it would make %s, in %d changes: needs --parts", text, done.Parts)
+			s.Linef("it would make %s, in %d changes: needs --parts", text, done.Parts)
 		case check:
-			s.linef("it would make %s", text)
+			s.Linef("it would make %s", text)
 		default:
-			s.linef("imported: %s", text)
+			s.Linef("imported: %s", text)
 		}
 	})
 }
@@ -128,7 +130,7 @@ type iceSource struct {
 }
 
 // readLatest reads the databases of a service's replicas, and returns the latest one.
-func readLatest(ctx context.Context, s *session, paths []string, instance string) (latest iceSource, err error) {
+func readLatest(ctx context.Context, s *command.Session, paths []string, instance string) (latest iceSource, err error) {
 	var summaries []iceimport.Summary
 	var replica *iceconfig.Replica
 	contents, replicas := map[string]*icestorm.Contents{}, map[int]bool{}
@@ -152,9 +154,9 @@ func readLatest(ctx context.Context, s *session, paths []string, instance string
 	case err != nil:
 		return latest, fmt.Errorf("nothing was imported: %w; give only the one that is right", err)
 	case len(paths) > 1:
-		fprintf(s.err, "note: importing %s, the latest database: %s\n", chosen.Name, iceimport.Describe(summaries))
+		console.Fprintf(s.Err, "note: importing %s, the latest database: %s\n", chosen.Name, iceimport.Describe(summaries))
 	case chosen.Generation > 0 || replica != nil:
-		fprintf(s.err, "note: %s; another replica may be ahead, so give the databases of all to import the latest\n",
+		console.Fprintf(s.Err, "note: %s; another replica may be ahead, so give the databases of all to import the latest\n",
 			chosen)
 	}
 	latest.contents = contents[chosen.Name]
@@ -192,7 +194,7 @@ func readIceStorm(ctx context.Context, path, instance string) (source iceSource,
 	if service.Freeze != nil {
 		dir = cmp.Or(service.FreezeHome, dir)
 	}
-	if !exists(dir) {
+	if _, err := os.Stat(dir); err != nil {
 		return source, fmt.Errorf("%s: no database at %s (%s): pass the database directory instead",
 			path, dir, service.PathProperty())
 	}
@@ -232,7 +234,7 @@ func inFile(path string, err error) error {
 func queryIceStorm(ctx context.Context, from string) (source iceSource, err error) {
 	manager, err := proto.ParseProxy(from)
 	if err != nil {
-		return source, usagef("--from: %v", err)
+		return source, command.Usagef("--from: %v", err)
 	}
 	caller := client.New(client.Config{MessageSizeMax: iceReplyLimit})
 	defer caller.Close(context.WithoutCancel(ctx))

@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"cmp"
@@ -16,16 +16,19 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/logstore"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
 )
 
-func recoverCommands() []*command {
-	return []*command{
+// RecoverCommands returns floe recover and floe salvage.
+func RecoverCommands() []*command.Spec {
+	return []*command.Spec{
 		salvageCommand(),
-		{name: "recover", hasJSON: true, local: true,
-			short: "recover a cluster from a stopped node's data",
-			long: `Repair the data directory of a stopped node.
+		{Name: "recover", HasJSON: true, Local: true,
+			Short: "recover a cluster from a stopped node's data",
+			Long: `Repair the data directory of a stopped node.
 
 With --members: recover from the permanent loss of a majority. The command prints
 what may be lost and, after --yes or a confirmation, rewrites the membership to
@@ -40,56 +43,56 @@ those that it cannot reach.
 
 With --skip: permanently skip a log entry that no node can apply; floe status
 names it. Run this on every node before starting any of them.`,
-			flags: func(f *pflag.FlagSet) {
-				f.Var(newText(""), "data", "the node's data directory (required)")
-				f.Var(addingUp(newText(""), ","), "members",
+			Flags: func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Text(""), "data", "the node's data directory (required)")
+				f.Var(flagvalue.AddingUp(flagvalue.Text(""), ","), "members",
 					"surviving nodes with their peer addresses, `ID=HOST:PORT[,...]`; the data of the first is kept")
 				f.Bool("yes", false, "do not ask for confirmation")
 				f.Bool("force", false, "recover although the cluster seems to run; its nodes then stop serving")
-				markNotInherited(f, "force")
-				f.Var(newText(""), "tls-ca", "`FILE` with the cluster's CA certificate, to ask the old voters over TLS")
-				f.Var(newText(""), "tls-cert", "the node's certificate `FILE`")
-				f.Var(newText(""), "tls-key", "private key `FILE` for --tls-cert")
-				addWithoutDefault(f, newNumber(0, 1, math.MaxInt64), "skip", "`INDEX` of an entry that cannot be applied")
+				flagvalue.MarkNotInherited(f, "force")
+				f.Var(flagvalue.Text(""), "tls-ca", "`FILE` with the cluster's CA certificate, to ask the old voters over TLS")
+				f.Var(flagvalue.Text(""), "tls-cert", "the node's certificate `FILE`")
+				f.Var(flagvalue.Text(""), "tls-key", "private key `FILE` for --tls-cert")
+				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, 1, math.MaxInt64), "skip", "`INDEX` of an entry that cannot be applied")
 			},
-			example: "floe recover --data floe-data --members n1=10.0.0.1:7400\n" +
-				"floe recover --data floe-data --skip 4711", runBy: "TestSkip",
-			run: runRecover},
+			Example: "floe recover --data floe-data --members n1=10.0.0.1:7400\n" +
+				"floe recover --data floe-data --skip 4711", RunBy: "TestSkip",
+			Run: runRecover},
 	}
 }
 
-func runRecover(ctx context.Context, s *session, c *call) error {
-	if err := c.needFlags("recover", "data"); err != nil {
+func runRecover(ctx context.Context, s *command.Session, c *command.Call) error {
+	if err := c.NeedFlags("recover", "data"); err != nil {
 		return err
 	}
-	switch members, skip := c.flags.Changed("members"), c.flags.Changed("skip"); {
+	switch members, skip := c.Flags.Changed("members"), c.Flags.Changed("skip"); {
 	case members == skip:
-		return usagef("`recover' needs either --members or --skip")
+		return command.Usagef("`recover' needs either --members or --skip")
 	case skip:
 		return runSkip(s, c)
 	}
-	members, err := cluster.ParseMembers(c.text("members"))
+	members, err := cluster.ParseMembers(c.Text("members"))
 	if err != nil {
-		return usagef("--members: %v; nothing was changed", err)
+		return command.Usagef("--members: %v; nothing was changed", err)
 	}
-	r, err := cluster.OpenRecovery(c.text("data"), members, nil)
+	r, err := cluster.OpenRecovery(c.Text("data"), members, nil)
 	if err != nil {
 		return fmt.Errorf("%w; nothing was changed", withStopHint(err))
 	}
 	defer r.Close()
-	if !s.json {
-		s.printRecovery(r)
+	if !s.JSON {
+		printRecovery(s, r)
 	}
-	s.warnOfRevivedAccess(r)
-	if err := s.checkClusterIsDown(ctx, c, r); err != nil {
+	warnOfRevivedAccess(s, r)
+	if err := checkClusterIsDown(ctx, s, c, r); err != nil {
 		return err
 	}
-	showOnce := func(question *session) {
-		if s.json && !question.json {
-			question.printRecovery(r)
+	showOnce := func(question *command.Session) {
+		if s.JSON && !question.JSON {
+			printRecovery(question, r)
 		}
 	}
-	if err := cmp.Or(s.obtainConsent(c, preview{show: showOnce}), ctx.Err()); err != nil {
+	if err := cmp.Or(s.ObtainConsent(c, command.Preview{Show: showOnce}), ctx.Err()); err != nil {
 		return err
 	}
 	saved, err := r.Recover(time.Now())
@@ -97,34 +100,34 @@ func runRecover(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	done := recoveryDone{r, saved}
-	return s.print(done, func() {
-		s.linef("recovered; the original files are in %s", saved)
+	return s.Print(done, func() {
+		s.Linef("recovered; the original files are in %s", saved)
 		if !r.Counts() {
-			s.linef("start the node as usual; it waits for %s", members[0].ID)
+			s.Linef("start the node as usual; it waits for %s", members[0].ID)
 			return
 		}
-		s.linef("start the node as usual; new nodes join through it with an empty data directory and --join %s",
+		s.Linef("start the node as usual; new nodes join through it with an empty data directory and --join %s",
 			members[0].Address)
 	})
 }
 
 // warnOfRevivedAccess warns if the state that a recovery keeps is known to lack a withdrawal of access.
-func (s *session) warnOfRevivedAccess(r *cluster.Recovery) {
+func warnOfRevivedAccess(s *command.Session, r *cluster.Recovery) {
 	_, err := os.Stat(filepath.Join(r.Dir, server.RevocationFile))
 	revoked := err == nil
 	if revoked {
-		s.warn("warning", errors.New("this node's certificate was revoked; it serves no clients until it has a new one"))
+		s.Warn("warning", errors.New("this node's certificate was revoked; it serves no clients until it has a new one"))
 	}
 	outdated := revoked || r.MissedWithdrawal
 	if outdated && r.Counts() {
-		s.warn("warning", errors.New("this node has missed a withdrawal of access, so a recovery makes withdrawn tokens, "+
+		s.Warn("warning", errors.New("this node has missed a withdrawal of access, so a recovery makes withdrawn tokens, "+
 			"certificates or grants valid again; prefer a survivor with a later entry, or else check floe token list "+
 			"and floe access list afterwards, and repeat the withdrawals"))
 	}
 }
 
 // checkClusterIsDown refuses a recovery that would displace a running cluster, unless --force is given.
-func (s *session) checkClusterIsDown(ctx context.Context, c *call, r *cluster.Recovery) error {
+func checkClusterIsDown(ctx context.Context, s *command.Session, c *command.Call, r *cluster.Recovery) error {
 	var unreachable []string
 	search := r.Search()
 	search.OnUnreachable = func(address, reason string) {
@@ -137,7 +140,7 @@ func (s *session) checkClusterIsDown(ctx context.Context, c *call, r *cluster.Re
 		return err
 	}
 	if len(unreachable) > 0 {
-		s.warn("warning", fmt.Errorf("cannot reach the old voters at %s; make sure that they are down before you "+
+		s.Warn("warning", fmt.Errorf("cannot reach the old voters at %s; make sure that they are down before you "+
 			"start this node: if they still run, it takes them out of service, and their later changes are lost",
 			strings.Join(unreachable, ", ")))
 	}
@@ -145,10 +148,10 @@ func (s *session) checkClusterIsDown(ctx context.Context, c *call, r *cluster.Re
 		return nil
 	}
 	harm := evidence + "; a recovery takes its nodes out of service, and loses the changes that this node lacks"
-	if !c.bool("force") {
+	if !c.Bool("force") {
 		return errors.New(harm + "; stop them first, or add --force; nothing was changed")
 	}
-	s.warn("warning", errors.New(harm))
+	s.Warn("warning", errors.New(harm))
 	return nil
 }
 
@@ -167,25 +170,25 @@ type recoveryDone struct {
 }
 
 // printRecovery prints the state of the data directory, what may be lost, and the new membership.
-func (s *session) printRecovery(r *cluster.Recovery) {
-	s.linef("node      %s, data in %s", r.Node, r.Dir)
-	s.linef("cluster   %s, voters %s", r.ClusterID, strings.Join(r.Voters, ", "))
+func printRecovery(s *command.Session, r *cluster.Recovery) {
+	s.Linef("node      %s, data in %s", r.Node, r.Dir)
+	s.Linef("cluster   %s, voters %s", r.ClusterID, strings.Join(r.Voters, ", "))
 	made := ""
 	if r.LastTime != "" {
 		made = ", made " + r.LastTime
 	}
-	s.linef("last      entry %d in term %d%s", r.Last, r.Term, made)
+	s.Linef("last      entry %d in term %d%s", r.Last, r.Term, made)
 	if !r.StateTime.IsZero() {
-		s.linef("age       this state last changed %s ago", max(0, time.Since(r.StateTime)).Round(time.Second))
+		s.Linef("age       this state last changed %s ago", max(0, time.Since(r.StateTime)).Round(time.Second))
 	}
 	if r.Membership != string(logstore.Member) {
-		s.linef("member    no (%s); the cluster may have continued without this node, also at other addresses", r.Membership)
+		s.Linef("member    no (%s); the cluster may have continued without this node, also at other addresses", r.Membership)
 	}
-	s.linef("content   %s, %s, %s, digest %s",
+	s.Linef("content   %s, %s, %s, digest %s",
 		api.Plural(r.Topics, "topic"), api.Plural(r.Routes, "route"), api.Plural(r.MEIDs, "MEID"), r.Digest)
-	s.linef("")
-	s.printLoss(r)
-	s.linef("")
+	s.Linef("")
+	printLoss(s, r)
+	s.Linef("")
 	var list, others []string
 	for _, m := range r.Members {
 		list = append(list, m.ID+" at "+m.Address)
@@ -193,32 +196,32 @@ func (s *session) printRecovery(r *cluster.Recovery) {
 			others = append(others, m.ID)
 		}
 	}
-	s.linef("voters will be %s", strings.Join(list, ", "))
+	s.Linef("voters will be %s", strings.Join(list, ", "))
 	if len(others) > 0 {
-		s.linef("only the data of %s is kept, as it is listed first; "+
+		s.Linef("only the data of %s is kept, as it is listed first; "+
 			"it leads alone until the others have replicated it", r.Members[0].ID)
-		s.linef("list first the node whose last entry has the highest term, and then the highest index;" +
+		s.Linef("list first the node whose last entry has the highest term, and then the highest index;" +
 			" to compare, run this on each without --yes")
-		s.linef("run the same command on %s, too, with the members in the same order", strings.Join(others, ", "))
+		s.Linef("run the same command on %s, too, with the members in the same order", strings.Join(others, ", "))
 	}
 	if len(r.Gone) > 0 {
-		s.linef("%s will no longer be members, regardless of their data", strings.Join(r.Gone, ", "))
+		s.Linef("%s will no longer be members, regardless of their data", strings.Join(r.Gone, ", "))
 	}
-	s.printTakeover(api.Takeover{Apps: r.Apps})
+	printTakeover(s, api.Takeover{Apps: r.Apps})
 }
 
 // printLoss prints which of this node's log entries are kept and which changes are lost.
-func (s *session) printLoss(r *cluster.Recovery) {
+func printLoss(s *command.Session, r *cluster.Recovery) {
 	if !r.Counts() {
-		s.linef("this node will be emptied, and a copy of its files kept; anything that %s does not have is lost",
+		s.Linef("this node will be emptied, and a copy of its files kept; anything that %s does not have is lost",
 			r.Members[0].ID)
 		return
 	}
-	s.linef("entries up to %d are known to be committed", r.Committed)
+	s.Linef("entries up to %d are known to be committed", r.Committed)
 	if more := r.Last - min(r.Committed, r.Last); more > 0 {
-		s.linef("the %d after that are kept; they may be changes that were never acknowledged", more)
+		s.Linef("the %d after that are kept; they may be changes that were never acknowledged", more)
 	}
-	s.linef("changes that the others acknowledged after entry %d without this node are lost, "+
+	s.Linef("changes that the others acknowledged after entry %d without this node are lost, "+
 		"and cannot be listed from here", r.Last)
 }
 
@@ -229,17 +232,17 @@ type skipped struct {
 	Saved string `json:"saved"`
 }
 
-func runSkip(s *session, c *call) error {
-	done, err := cluster.Skip(c.text("data"), uint64(c.number("skip")))
+func runSkip(s *command.Session, c *command.Call) error {
+	done, err := cluster.Skip(c.Text("data"), uint64(c.Number("skip")))
 	if err != nil {
 		return withStopHint(err)
 	}
-	return s.print(skipped{done.Node, done.Index, done.Copy}, func() {
+	return s.Print(skipped{done.Node, done.Index, done.Copy}, func() {
 		if done.Copy == "" {
-			s.linef("node %s already skips entry %d", done.Node, done.Index)
+			s.Linef("node %s already skips entry %d", done.Node, done.Index)
 			return
 		}
-		s.linef("node %s skips entry %d from now on; a copy of the entry is in %s", done.Node, done.Index, done.Copy)
-		s.linef("run the same command on every other node before you start any of them")
+		s.Linef("node %s skips entry %d from now on; a copy of the entry is in %s", done.Node, done.Index, done.Copy)
+		s.Linef("run the same command on every other node before you start any of them")
 	})
 }

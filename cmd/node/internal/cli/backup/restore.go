@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"bytes"
@@ -7,18 +7,23 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/outfile"
 	"floe/fsm"
 	"floe/transport/http/api"
 )
 
-func restoreCommand() *command {
-	return &command{name: "restore", args: "FILE|-", min: 1, max: 1, hasJSON: true, slow: true,
-		short: "restore a backup into a cluster or a stopped node",
-		long: `Restore a backup atomically into a cluster that has had no changes yet, or with
+func restoreCommand() *command.Spec {
+	return &command.Spec{Name: "restore", Args: "FILE|-", Min: 1, Max: 1, HasJSON: true, Slow: true,
+		Short: "restore a backup into a cluster or a stopped node",
+		Long: `Restore a backup atomically into a cluster that has had no changes yet, or with
 --replace into any. The cluster keeps its id and its nodes.
 
 With --data, restore into the directory of a stopped node, and set its old state
@@ -30,21 +35,21 @@ alone. Without it, the restored cluster takes them over unless it finds that
 cluster running; on a terminal it asks first. A truncated or corrupt file changes
 nothing. Tokens and grants are restored only with --with-access. If FILE is -, the
 backup is read from standard input.`,
-		flags: func(f *pflag.FlagSet) {
+		Flags: func(f *pflag.FlagSet) {
 			f.Bool("with-access", false,
 				"also restore the token hashes and grants; those that the cluster has take precedence")
-			addDataDirFlag(f, "restore into the data directory `DIR` of a stopped node")
+			command.AddDataDirFlag(f, "restore into the data directory `DIR` of a stopped node")
 			f.Bool("replace", false, "replace the state of a cluster that is in use, after listing and saving it")
-			f.Var(newText(""), "save", "new `FILE` for the state that --replace replaces; by default before-restore-TIME.backup")
-			addDiffFlag(f)
+			f.Var(flagvalue.Text(""), "save", "new `FILE` for the state that --replace replaces; by default before-restore-TIME.backup")
+			command.AddDiffFlag(f)
 			f.Bool("yes", false, "do not ask before replacing a state, widening access or taking over RMR applications")
 			f.Bool("standby", false, "be in standby even if the backup's cluster does not respond")
 			for _, name := range []string{"replace", "save", "yes"} {
-				markNotInherited(f, name)
+				flagvalue.MarkNotInherited(f, name)
 			}
 		},
-		example: "floe restore floe-2026-11-30.backup",
-		run:     runRestore}
+		Example: "floe restore floe-2026-11-30.backup",
+		Run:     runRestore}
 }
 
 // restoreResult is the JSON output of floe restore.
@@ -54,120 +59,133 @@ type restoreResult struct {
 	Saved string `json:"saved,omitempty"`
 }
 
-func runRestore(ctx context.Context, s *session, c *call) error {
-	offline := usesDataDir(c.flags)
+func runRestore(ctx context.Context, s *command.Session, c *command.Call) error {
+	offline := command.UsesDataDir(c.Flags)
 	switch {
-	case offline && c.bool("replace"):
-		return usagef("--replace is for a running cluster; --data always sets the old state aside")
-	case c.flags.Changed("save") && !c.bool("replace"):
-		return usagef("--save needs --replace")
+	case offline && c.Bool("replace"):
+		return command.Usagef("--replace is for a running cluster; --data always sets the old state aside")
+	case c.Flags.Changed("save") && !c.Bool("replace"):
+		return command.Usagef("--save needs --replace")
 	}
-	file, err := readBackup(ctx, s, c.args[0])
+	file, err := readBackup(ctx, s, c.Args[0])
 	if errors.As(err, new(*badBackupError)) {
 		return fmt.Errorf("%w; nothing was changed", err)
 	} else if err != nil {
 		return err
 	}
-	if c.args[0] == "-" {
-		defer s.askOnControllingTerminal()()
+	if c.Args[0] == "-" {
+		defer askOnControllingTerminal(s)()
 	}
 	var result restoreResult
 	switch {
 	case offline:
-		result, err = restoreIntoDir(ctx, s, c, file, c.text("data"))
-	case c.bool("replace"):
+		result, err = restoreIntoDir(ctx, s, c, file, c.Text("data"))
+	case c.Bool("replace"):
 		result, err = restoreReplacing(ctx, s, c, file)
 	default:
 		result.Restored, err = restoreIntoNew(ctx, s, c, file)
 	}
-	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.BadRequest && c.bool("standby") {
+	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.BadRequest && c.Bool("standby") {
 		return fmt.Errorf("%w; a node of v0.6.0 or older takes --standby only together with --data", err)
 	}
-	if err != nil || c.dryRun() {
+	if err != nil || c.DryRun() {
 		return err
 	}
-	if warning := accessWarning(file.header, result.Access, c.bool("with-access")); warning != "" {
-		if offline && !c.bool("with-access") {
+	if warning := accessWarning(file.header, result.Access, c.Bool("with-access")); warning != "" {
+		if offline && !c.Bool("with-access") {
 			warning = "a readable directory keeps its own tokens and grants, and needs no --with-access; " + warning
 		}
 		if offline {
 			warning += "; wait with that until all nodes have joined, because another may bring newer tokens and grants"
 		}
-		defer s.warn("warning", errors.New(warning))
+		defer s.Warn("warning", errors.New(warning))
 	}
 	if warning := takeoverWarning(result.Restored, offline); warning != "" {
-		defer s.warn("warning", errors.New(warning))
+		defer s.Warn("warning", errors.New(warning))
 	}
-	return s.print(result, func() { s.printRestored(c, result) })
+	return s.Print(result, func() { printRestored(s, c, result) })
 }
 
 func (f backupFile) open() io.Reader { return bytes.NewReader(f.data) }
 
-func (s *session) printRestored(c *call, r restoreResult) {
-	s.linef("restored from cluster %s at index %d into %s", r.From, r.FromIndex, cmp.Or(c.text("data"), "cluster "+r.ClusterID))
-	s.linef("%s", contentText(r.Topics, r.Links, r.Subscribers, r.Routes, r.MEIDs))
-	s.linef("digest %s", r.Digest)
-	if a := r.Access; c.bool("with-access") && a != nil {
-		s.linef("restored %s", accessText(a.Tokens, a.Grants))
-		s.printEach("kept this cluster's own %s", a.Skipped)
+func printRestored(s *command.Session, c *command.Call, r restoreResult) {
+	s.Linef("restored from cluster %s at index %d into %s", r.From, r.FromIndex, cmp.Or(c.Text("data"), "cluster "+r.ClusterID))
+	s.Linef("%s", contentText(r.Topics, r.Links, r.Subscribers, r.Routes, r.MEIDs))
+	s.Linef("digest %s", r.Digest)
+	if a := r.Access; c.Bool("with-access") && a != nil {
+		s.Linef("restored %s", accessText(a.Tokens, a.Grants))
+		s.PrintEach("kept this cluster's own %s", a.Skipped)
 	}
 	if r.Saved != "" {
-		s.linef("the replaced state is in %s", r.Saved)
+		s.Linef("the replaced state is in %s", r.Saved)
 	}
 	if t := r.Takeover; t != nil {
-		s.printTakeover(*t)
+		printTakeover(s, *t)
 	}
-	if usesDataDir(c.flags) {
-		s.linef("run the same command on any other node of the new cluster, then start them all")
+	if command.UsesDataDir(c.Flags) {
+		s.Linef("run the same command on any other node of the new cluster, then start them all")
 	}
 }
 
 // restoreReplacing lists and saves the state of a running cluster, and then replaces it.
-func restoreReplacing(ctx context.Context, s *session, c *call, file backupFile) (result restoreResult, err error) {
+func restoreReplacing(ctx context.Context, s *command.Session, c *command.Call, file backupFile) (result restoreResult, err error) {
 	content, err := file.state()
 	if err != nil {
 		return result, fmt.Errorf("%w; nothing was changed", err)
 	}
 	var planned api.Plan
-	plan := func() (preview, error) {
-		current, err := s.currentState(ctx)
+	plan := func() (command.Preview, error) {
+		current, err := currentState(ctx, s)
 		if err == nil {
-			planned, err = s.planRestore(ctx, c, file, true)
+			planned, err = planRestore(ctx, s, c, file, true)
 		}
 		if errors.Is(err, errors.ErrUnsupported) {
-			err = errOlderNode
+			err = command.ErrOlderNode
 		}
 		if err != nil {
-			return preview{}, err
+			return command.Preview{}, err
 		}
-		p := restorePreview(c, planned, askAlways, func(s *session) { s.printReplaced(current, content, planned) })
-		p.value = replacementOf(current, content, planned)
+		p := restorePreview(c, planned, command.AskAlways, func(s *command.Session) { printReplaced(s, current, content, planned) })
+		p.Value = replacementOf(current, content, planned)
 		return p, nil
 	}
 	commit := func(bool) error {
-		result.Saved = cmp.Or(c.text("save"), "before-restore-"+time.Now().UTC().Format("20060102T150405.000Z")+".backup")
-		err := writeNew(result.Saved, func(to io.Writer) error { // clients may have made changes during the question
-			_, _, err := s.client.Backup(ctx, to)
+		result.Saved = cmp.Or(c.Text("save"), "before-restore-"+time.Now().UTC().Format("20060102T150405.000Z")+".backup")
+		err := outfile.Create(result.Saved, func(to io.Writer) error { // clients may have made changes during the question
+			_, _, err := s.Client.Backup(ctx, to)
 			return err
 		})
 		if err != nil {
 			return fmt.Errorf("save the current state (see --save): %w; nothing was changed", err)
 		}
-		result.Restored, err = s.restoreAsPlanned(ctx, c, file, planned)
+		result.Restored, err = restoreAsPlanned(ctx, s, c, file, planned)
 		if err != nil {
-			fprintf(s.err, "the earlier state is in %s\n", result.Saved)
+			console.Fprintf(s.Err, "the earlier state is in %s\n", result.Saved)
 		}
 		return err
 	}
-	err = s.runFlow(c, flow{plan: plan, alwaysPlans: true, commit: commit})
+	err = s.RunFlow(c, command.Flow{Plan: plan, AlwaysPlans: true, Commit: commit})
 	return result, err
 }
 
-func (s *session) currentState(ctx context.Context) (*fsm.View, error) {
+func currentState(ctx context.Context, s *command.Session) (*fsm.View, error) {
 	var data bytes.Buffer
-	header, _, err := s.client.Backup(ctx, &data)
+	header, _, err := s.Client.Backup(ctx, &data)
 	if err != nil {
 		return nil, err
 	}
 	return backupFile{header, data.Bytes()}.state()
+}
+
+// askOnControllingTerminal reads answers from the terminal that shows stderr, if there is one, until release is called.
+func askOnControllingTerminal(s *command.Session) (release func()) {
+	if !console.WritesToTerminal(s.Err) {
+		return func() {}
+	}
+	tty, err := os.Open("/dev/tty")
+	if err != nil {
+		return func() {}
+	}
+	s.In = console.ControllingTerminal{File: tty}
+	return func() { tty.Close() }
 }

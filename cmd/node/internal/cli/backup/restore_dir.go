@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"cmp"
@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"floe/cluster"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/icebox"
 	"floe/cmd/node/internal/server"
 	"floe/fsm"
@@ -25,8 +27,8 @@ import (
 )
 
 // restoreIntoDir restores a backup into the data directory of a stopped node.
-func restoreIntoDir(ctx context.Context, s *session, c *call, file backupFile, dir string) (restoreResult, error) {
-	h, withAccess := file.header, c.bool("with-access")
+func restoreIntoDir(ctx context.Context, s *command.Session, c *command.Call, file backupFile, dir string) (restoreResult, error) {
+	h, withAccess := file.header, c.Bool("with-access")
 	content, err := file.state()
 	if err != nil {
 		return restoreResult{}, fmt.Errorf("%w; nothing was changed", err)
@@ -48,7 +50,7 @@ func restoreIntoDir(ctx context.Context, s *session, c *call, file backupFile, d
 	if err != nil {
 		return restoreResult{}, err
 	}
-	state, err := content.Restored(r.Replaced, fsm.CommitRestore{Access: withAccess, Copy: original != "" || c.bool("standby")})
+	state, err := content.Restored(r.Replaced, fsm.CommitRestore{Access: withAccess, Copy: original != "" || c.Bool("standby")})
 	if err != nil {
 		return restoreResult{}, err
 	}
@@ -63,20 +65,20 @@ func restoreIntoDir(ctx context.Context, s *session, c *call, file backupFile, d
 	var saved string
 	commit := func(shown bool) (err error) {
 		if !shown {
-			s.meter.stop()
-			s.printWarnings(planned.Warnings)
+			s.Meter.Stop()
+			s.PrintWarnings(planned.Warnings)
 		}
 		switch {
 		case ctx.Err() != nil: // interrupted during the question
-			return errNotConfirmed
+			return command.ErrNotConfirmed
 		case missing:
 			return installInNewDir(dir, state)
 		}
 		saved, err = r.Install(state, time.Now())
 		return err
 	}
-	plan := func() (preview, error) { return dirPreview(c, dir, r, content, planned), nil }
-	if err := s.runFlow(c, flow{plan: plan, alwaysPlans: true, commit: commit}); err != nil {
+	plan := func() (command.Preview, error) { return dirPreview(c, dir, r, content, planned), nil }
+	if err := s.RunFlow(c, command.Flow{Plan: plan, AlwaysPlans: true, Commit: commit}); err != nil {
 		return restoreResult{}, err
 	}
 	links, subscribers := state.Graph.Totals()
@@ -99,10 +101,10 @@ func openForRestore(dir string) (*cluster.Restore, error) {
 }
 
 // findOriginalOf returns evidence that the backup's cluster still runs, or "".
-func findOriginalOf(ctx context.Context, c *call, file backupFile, content *fsm.View) (string, error) {
+func findOriginalOf(ctx context.Context, c *command.Call, file backupFile, content *fsm.View) (string, error) {
 	search := cluster.Search{ClusterID: file.header.ClusterID, Addresses: file.header.Addresses(), AnyID: true}
 	original, err := findOriginal(ctx, c, search)
-	if err != nil || original != "" || c.bool("standby") {
+	if err != nil || original != "" || c.Bool("standby") {
 		return original, err
 	}
 	search.Addresses = manager.TableOrigins(ctx, content, search.Addresses)
@@ -123,43 +125,43 @@ func installInNewDir(dir string, state *fsm.View) error {
 }
 
 // dirPreview describes a restore into a directory. Replacing files always needs consent.
-func dirPreview(c *call, dir string, r *cluster.Restore, content *fsm.View, plan api.Plan) preview {
+func dirPreview(c *command.Call, dir string, r *cluster.Restore, content *fsm.View, plan api.Plan) command.Preview {
 	if len(r.Files) == 0 {
-		return restorePreview(c, plan, neverAsk, func(s *session) {
-			fprintf(s.out, "backup: %s\n", stateText(content))
-			s.printWarnings(plan.Warnings)
+		return restorePreview(c, plan, command.NeverAsk, func(s *command.Session) {
+			console.Fprintf(s.Out, "backup: %s\n", stateText(content))
+			s.PrintWarnings(plan.Warnings)
 		})
 	}
-	p := restorePreview(c, plan, askAlways, func(s *session) {
-		fprintf(s.out, "will be set aside in %s, with any undelivered events: %s\n", dir, strings.Join(r.Files, ", "))
-		s.printDurableEventsSetAside(dir)
+	p := restorePreview(c, plan, command.AskAlways, func(s *command.Session) {
+		console.Fprintf(s.Out, "will be set aside in %s, with any undelivered events: %s\n", dir, strings.Join(r.Files, ", "))
+		printDurableEventsSetAside(s, dir)
 		if r.Unreadable != nil {
-			fprintf(s.out, "these files do not hold a readable state, so their tokens and grants are not kept\n")
+			console.Fprintf(s.Out, "these files do not hold a readable state, so their tokens and grants are not kept\n")
 		}
 		if r.Replaced == nil {
-			s.printWarnings(plan.Warnings)
+			s.PrintWarnings(plan.Warnings)
 		} else {
-			s.printReplaced(r.Replaced, content, plan)
+			printReplaced(s, r.Replaced, content, plan)
 		}
 	})
 	if r.Replaced != nil {
-		p.value = replacementOf(r.Replaced, content, plan)
+		p.Value = replacementOf(r.Replaced, content, plan)
 	}
 	return p
 }
 
 // printDurableEventsSetAside counts the events that floe salvage would find in the spools of a data directory.
-func (s *session) printDurableEventsSetAside(dir string) {
+func printDurableEventsSetAside(s *command.Session, dir string) {
 	inData := filepath.Join(dir, "spool")
-	s.printDurableEvents(inData, "afterwards, floe salvage "+filepath.Join(dir, "backup-before-restore-TIME", "spool")+" recovers them")
+	printDurableEvents(s, inData, "afterwards, floe salvage "+filepath.Join(dir, "backup-before-restore-TIME", "spool")+" recovers them")
 	for _, spool := range server.SpoolsWithBacklogs(dir) {
 		if spool != inData {
-			s.printDurableEvents(spool, "after the node's next start with this spool, floe salvage "+spool+"-before-restore-TIME recovers them")
+			printDurableEvents(s, spool, "after the node's next start with this spool, floe salvage "+spool+"-before-restore-TIME recovers them")
 		}
 	}
 }
 
-func (s *session) printDurableEvents(spool, remedy string) {
+func printDurableEvents(s *command.Session, spool, remedy string) {
 	count := 0
 	err := delivery.Salvage(spool, func(uint64, time.Time, proto.Event) error {
 		count++
@@ -167,16 +169,16 @@ func (s *session) printDurableEvents(spool, remedy string) {
 	})
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		fprintf(s.out, "cannot count the durable events in the spool (%v); %s\n", err, remedy)
+		console.Fprintf(s.Out, "cannot count the durable events in the spool (%v); %s\n", err, remedy)
 	case count > 0:
-		fprintf(s.out, "the spool holds %s, of which some may have been delivered; %s\n", api.Plural(count, "durable event"), remedy)
+		console.Fprintf(s.Out, "the spool holds %s, of which some may have been delivered; %s\n", api.Plural(count, "durable event"), remedy)
 	}
 }
 
 // accessInDir describes the tokens and grants of state, which a restore of content has made of old.
-func accessInDir(c *call, old, content, state *fsm.View) *api.RestoredAccess {
-	access := &api.RestoredAccess{Skipped: []string{}, Open: !state.HasRights() && c.text("tls-ca") == ""}
-	if merged, skipped, err := old.AddAccess(content); err == nil && c.bool("with-access") {
+func accessInDir(c *command.Call, old, content, state *fsm.View) *api.RestoredAccess {
+	access := &api.RestoredAccess{Skipped: []string{}, Open: !state.HasRights() && c.Text("tls-ca") == ""}
+	if merged, skipped, err := old.AddAccess(content); err == nil && c.Bool("with-access") {
 		access.Tokens = len(merged.Tokens) - len(old.Tokens)
 		access.Grants = merged.Grants.Len() - old.Grants.Len()
 		access.Skipped = append(access.Skipped, skipped...)

@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"cmp"
@@ -8,31 +8,33 @@ import (
 	"slices"
 	"strings"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
-func restoreOptions(c *call) client.RestoreOptions {
-	return client.RestoreOptions{Access: c.bool("with-access"), Replace: c.bool("replace"), Standby: c.bool("standby")}
+func restoreOptions(c *command.Call) client.RestoreOptions {
+	return client.RestoreOptions{Access: c.Bool("with-access"), Replace: c.Bool("replace"), Standby: c.Bool("standby")}
 }
 
 // planRestore returns the plan of a restore into a running cluster. With search, it has the verdict on the original.
-func (s *session) planRestore(ctx context.Context, c *call, file backupFile, search bool) (api.Plan, error) {
+func planRestore(ctx context.Context, s *command.Session, c *command.Call, file backupFile, search bool) (api.Plan, error) {
 	options := restoreOptions(c)
 	options.Takeover = search
 	restore := func(to *client.Client) error {
 		_, err := to.RestoreWith(ctx, file.open, int64(len(file.data)), options)
 		return err
 	}
-	plan, err := s.client.Plan(restore)
+	plan, err := s.Client.Plan(restore)
 	refused, isRefusal := errors.AsType[*api.Error](err)
 	mayBeOlderNode := errors.Is(err, errors.ErrUnsupported) || isRefusal && refused.Kind == api.BadRequest
 	if !search || !mayBeOlderNode {
 		return plan, err
 	}
 	options.Takeover = false
-	plan, err = s.client.Plan(restore)
+	plan, err = s.Client.Plan(restore)
 	if content, unreadable := file.state(); unreadable == nil { // without a verdict, any restore may take over
 		plan.Takeover = &api.Takeover{Apps: content.AppNames()}
 	}
@@ -40,11 +42,11 @@ func (s *session) planRestore(ctx context.Context, c *call, file backupFile, sea
 }
 
 // restoreAsPlanned restores into a running cluster. If the plan has found the original, a second search cannot overrule it.
-func (s *session) restoreAsPlanned(ctx context.Context, c *call, file backupFile, plan api.Plan) (api.Restored, error) {
+func restoreAsPlanned(ctx context.Context, s *command.Session, c *command.Call, file backupFile, plan api.Plan) (api.Restored, error) {
 	original := cmp.Or(plan.Takeover, &api.Takeover{}).Original
 	options := restoreOptions(c)
 	options.Standby = options.Standby || original != ""
-	restored, err := s.client.RestoreWith(ctx, file.open, int64(len(file.data)), options)
+	restored, err := s.Client.RestoreWith(ctx, file.open, int64(len(file.data)), options)
 	if restored.Takeover != nil && original != "" {
 		restored.Takeover.Original = original
 	}
@@ -52,29 +54,29 @@ func (s *session) restoreAsPlanned(ctx context.Context, c *call, file backupFile
 }
 
 // restoreIntoNew restores into a cluster that has had no changes. A terminal is asked before a gain of access or a take-over.
-func restoreIntoNew(ctx context.Context, s *session, c *call, file backupFile) (restored api.Restored, err error) {
+func restoreIntoNew(ctx context.Context, s *command.Session, c *command.Call, file backupFile) (restored api.Restored, err error) {
 	var planned api.Plan
-	plan := func() (_ preview, err error) {
-		isShown := s.asks(c) || c.dryRun()
-		planned, err = s.planRestore(ctx, c, file, isShown)
+	plan := func() (_ command.Preview, err error) {
+		isShown := s.Asks(c) || c.DryRun()
+		planned, err = planRestore(ctx, s, c, file, isShown)
 		if !isShown || errors.Is(err, errors.ErrUnsupported) { // a script gets the verdict of the restore itself
 			err = nil
 		}
-		return restorePreview(c, planned, askIf(planned.NeedsConsent()), func(s *session) {
+		return restorePreview(c, planned, command.AskIf(planned.NeedsConsent()), func(s *command.Session) {
 			h := file.header
-			fprintf(s.out, "backup: %s\n", contentText(h.Topics, h.Links, h.Subscribers, h.Routes, h.MEIDs))
-			s.printWarnings(planned.Warnings)
+			console.Fprintf(s.Out, "backup: %s\n", contentText(h.Topics, h.Links, h.Subscribers, h.Routes, h.MEIDs))
+			s.PrintWarnings(planned.Warnings)
 		}), err
 	}
 	commit := func(shown bool) (err error) {
-		restored, err = s.restoreAsPlanned(ctx, c, file, planned)
+		restored, err = restoreAsPlanned(ctx, s, c, file, planned)
 		if err == nil && !shown {
-			s.meter.stop()
-			s.printWarnings(planned.Warnings)
+			s.Meter.Stop()
+			s.PrintWarnings(planned.Warnings)
 		}
 		return err
 	}
-	err = s.runFlow(c, flow{plan: plan, alwaysPlans: c.bool("with-access"), commit: commit})
+	err = s.RunFlow(c, command.Flow{Plan: plan, AlwaysPlans: c.Bool("with-access"), Commit: commit})
 	return restored, err
 }
 
@@ -97,12 +99,12 @@ func replacementOf(old, next *fsm.View, plan api.Plan) replacement {
 }
 
 // printReplaced lists what a restore of next takes away from the state old.
-func (s *session) printReplaced(old, next *fsm.View, plan api.Plan) {
-	fprintf(s.out, "now:    %s\nbackup: %s\n", stateText(old), stateText(next))
+func printReplaced(s *command.Session, old, next *fsm.View, plan api.Plan) {
+	console.Fprintf(s.Out, "now:    %s\nbackup: %s\n", stateText(old), stateText(next))
 	names, links, subscribers := removedBy(plan)
 	list := func(what string, items []string) {
 		if len(items) > 0 {
-			fprintf(s.out, "removes %s: %s\n", what, shortList(items))
+			console.Fprintf(s.Out, "removes %s: %s\n", what, shortList(items))
 		}
 	}
 	list("topics", names)
@@ -118,9 +120,9 @@ func (s *session) printReplaced(old, next *fsm.View, plan api.Plan) {
 	rest := replacementOf(old, next, plan)
 	list("or changes policies", rest.Policies)
 	if rest.ChangesRoutes {
-		fprintf(s.out, "changes the routes or MEIDs\n")
+		console.Fprintf(s.Out, "changes the routes or MEIDs\n")
 	}
-	s.printWarnings(plan.Warnings)
+	s.PrintWarnings(plan.Warnings)
 }
 
 // removedBy names the topics, links and subscribers that a plan removes.

@@ -1,8 +1,10 @@
-package cli
+package backup
 
 import (
 	"fmt"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 )
 
@@ -10,28 +12,28 @@ import (
 func takesOver(t *api.Takeover) bool { return t != nil && !t.Standby && len(t.Apps) > 0 }
 
 // printPlannedTakeover says on stderr whether the restored cluster will be in standby, or which applications it takes over.
-func (s *session) printPlannedTakeover(t *api.Takeover) {
+func printPlannedTakeover(s *command.Session, t *api.Takeover) {
 	switch {
 	case takesOver(t):
-		fprintf(s.out, "takes over these RMR applications, even from a running cluster that it cannot reach: %s\n", shortList(t.Apps))
+		console.Fprintf(s.Out, "takes over these RMR applications, even from a running cluster that it cannot reach: %s\n", shortList(t.Apps))
 	case t != nil && t.Original != "":
-		fprintf(s.out, "puts the restored cluster in standby, which holds back its route tables and events: %s\n", t.Original)
+		console.Fprintf(s.Out, "puts the restored cluster in standby, which holds back its route tables and events: %s\n", t.Original)
 	}
 }
 
 // restorePreview adds the take-over to what show prints. A take-over needs the consent of a terminal.
 // Only a dry run prints it on stdout.
-func restorePreview(c *call, plan api.Plan, needs consent, show func(*session)) preview {
-	p := preview{value: plan, consent: needs, show: func(s *session) {
-		if !c.dryRun() {
-			s = s.onStderr()
+func restorePreview(c *command.Call, plan api.Plan, needs command.Consent, show func(*command.Session)) command.Preview {
+	p := command.Preview{Value: plan, Consent: needs, Show: func(s *command.Session) {
+		if !c.DryRun() {
+			s = s.OnStderr()
 		}
 		show(s)
-		s.printPlannedTakeover(plan.Takeover)
+		printPlannedTakeover(s, plan.Takeover)
 	}}
 	if takesOver(plan.Takeover) {
-		p.consent = max(needs, askTerminal)
-		p.alternative = "with --standby, a restore leaves the applications alone"
+		p.Consent = max(needs, command.AskTerminal)
+		p.Alternative = "with --standby, a restore leaves the applications alone"
 	}
 	return p
 }
@@ -49,16 +51,16 @@ func takeoverWarning(r api.Restored, offline bool) string {
 		"if that cluster only lacks its quorum, or runs where this machine cannot reach it, %s", r.From, remedy)
 }
 
-func (s *session) printTakeover(t api.Takeover) {
+func printTakeover(s *command.Session, t api.Takeover) {
 	if t.Original != "" {
-		s.linef("%s", t.Original)
+		s.Linef("%s", t.Original)
 	}
 	when := ""
 	if t.Standby {
-		s.linef("the restored cluster is in standby; to take over, stop the original and run floe routes standby off")
+		s.Linef("the restored cluster is in standby; to take over, stop the original and run floe routes standby off")
 		when = "then "
 	}
 	if len(t.Apps) > 0 {
-		s.linef("these RMR applications %sget the routes of this state: %s", when, shortList(t.Apps))
+		s.Linef("these RMR applications %sget the routes of this state: %s", when, shortList(t.Apps))
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"bytes"
@@ -10,17 +10,18 @@ import (
 	"strings"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest/needs"
 	"floe/transport/http/backup"
 )
 
 func TestRestoreNoticesAnOriginalWithTLS(t *testing.T) {
-	dir := makeCerts(t, "n1")
-	_, address := start(t, tlsFlags(dir, "n1")...)
+	dir := clitest.MakeCerts(t, "n1")
+	_, address := clitest.StartNode(t, clitest.TLSFlags(dir, "n1")...)
 	credentials := []string{"--tls-ca", dir + "/ca.crt", "--tls-cert", dir + "/n1.crt", "--tls-key", dir + "/n1.key"}
-	mustRun(t, address, append([]string{"backup", dir + "/b"}, credentials...)...)
+	clitest.MustRun(t, address, append([]string{"backup", dir + "/b"}, credentials...)...)
 	for want, flags := range map[string][]string{"is running": credentials, "may be running": nil} {
-		code, out, errs := runFloeAt(t, nil, slices.Concat([]string{"restore", dir + "/b", "--data", t.TempDir()}, flags)...)
+		code, out, errs := clitest.RunPatiently(t, nil, slices.Concat([]string{"restore", dir + "/b", "--data", t.TempDir()}, flags)...)
 		if code != 0 || !strings.Contains(out, want) || !strings.Contains(out, "in standby") {
 			t.Errorf("exit code %d, stdout %q, stderr %q; want %q and a standby", code, out, errs, want)
 		}
@@ -34,11 +35,11 @@ func TestRestoreNoticesAPausedOriginal(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer paused.Close()
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	file := t.TempDir() + "/b"
-	mustRun(t, address, "backup", file)
+	clitest.MustRun(t, address, "backup", file)
 	setBackupPeers(t, file, paused.Addr().String())
-	code, out, errs := runFloeAt(t, nil, "restore", file, "--data", t.TempDir())
+	code, out, errs := clitest.RunPatiently(t, nil, "restore", file, "--data", t.TempDir())
 	if code != 0 || !strings.Contains(out, "does not respond") || !strings.Contains(out, "in standby") {
 		t.Errorf("exit code %d, stdout %q, stderr %q; want a standby", code, out, errs)
 	}
@@ -66,20 +67,20 @@ func setBackupPeers(t *testing.T, file, peers string) {
 }
 
 func TestRestoreWarnsOnlyIfItTakesOverFromAnOriginalThatItDidNotFind(t *testing.T) {
-	_, address := start(t)
-	_, beside := start(t)
-	_, successor := start(t)
+	_, address := clitest.StartNode(t)
+	_, beside := clitest.StartNode(t)
+	_, successor := clitest.StartNode(t)
 	dir := t.TempDir()
-	mustRun(t, address, "backup", dir+"/no-apps")
-	mustRun(t, address, "routes", "listeners", "add", "127.0.0.1:1")
-	waitFor(t, func() bool {
-		apps, _ := mustRun(t, address, "routes", "apps")
+	clitest.MustRun(t, address, "backup", dir+"/no-apps")
+	clitest.MustRun(t, address, "routes", "listeners", "add", "127.0.0.1:1")
+	clitest.WaitFor(t, func() bool {
+		apps, _ := clitest.MustRun(t, address, "routes", "apps")
 		return strings.Contains(apps, "127.0.0.1:1")
 	})
-	mustRun(t, address, "backup", dir+"/b")
+	clitest.MustRun(t, address, "backup", dir+"/b")
 	restore := func(remedy string, args ...string) {
 		t.Helper()
-		code, _, errs := runFloeAt(t, nil, append([]string{"restore"}, args...)...)
+		code, _, errs := clitest.RunPatiently(t, nil, append([]string{"restore"}, args...)...)
 		if code != 0 || strings.Contains(errs, "this copy takes over") != (remedy != "") || !strings.Contains(errs, remedy) {
 			t.Errorf("restore %v: exit code %d, stderr %q; want the remedy %q", args, code, errs, remedy)
 		}
@@ -95,11 +96,11 @@ func TestRestoreWarnsOnlyIfItTakesOverFromAnOriginalThatItDidNotFind(t *testing.
 }
 
 func TestRestoreDoesNotCallAClusterWithTLSOpen(t *testing.T) {
-	_, original := start(t)
-	dir := makeCerts(t, "n1")
-	mustRun(t, original, "backup", dir+"/b")
-	_, address := start(t, tlsFlags(dir, "n1")...)
-	_, out, errs := runFloeAt(t, nil, "restore", dir+"/b", "--json", "--addr", address,
+	_, original := clitest.StartNode(t)
+	dir := clitest.MakeCerts(t, "n1")
+	clitest.MustRun(t, original, "backup", dir+"/b")
+	_, address := clitest.StartNode(t, clitest.TLSFlags(dir, "n1")...)
+	_, out, errs := clitest.RunPatiently(t, nil, "restore", dir+"/b", "--json", "--addr", address,
 		"--tls-ca", dir+"/ca.crt", "--tls-cert", dir+"/n1.crt", "--tls-key", dir+"/n1.key")
 	var result restoreResult
 	if err := json.Unmarshal([]byte(out), &result); err != nil || result.Access == nil || result.Access.Open {

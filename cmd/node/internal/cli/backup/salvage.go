@@ -1,4 +1,4 @@
-package cli
+package backup
 
 import (
 	"bufio"
@@ -9,21 +9,22 @@ import (
 	"path/filepath"
 	"time"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
 )
 
-func salvageCommand() *command {
-	return &command{name: "salvage", args: "DIR", min: 1, max: 1, local: true,
-		short: "recover durable events from spool files that were set aside",
-		long: `Read the spool files in DIR without their manifest, and write the intact events of
+func salvageCommand() *command.Spec {
+	return &command.Spec{Name: "salvage", Args: "DIR", Min: 1, Max: 1, Local: true,
+		Short: "recover durable events from spool files that were set aside",
+		Long: `Read the spool files in DIR without their manifest, and write the intact events of
 durable topics there as recordings. Each recording has the events of one topic or
 link. The files do not say which, so name the topic when you publish one with
 floe pub --replay. Subscribers may have received some of its events before.`,
-		example: "floe salvage floe-data/spool/set-aside-20261130-114012.000",
-		run:     runSalvage}
+		Example: "floe salvage floe-data/spool/set-aside-20261130-114012.000",
+		Run:     runSalvage}
 }
 
 // salvagedLog is the recording of one log of a spool.
@@ -51,20 +52,20 @@ func (l *salvagedLog) add(at time.Time, e proto.Event) error {
 }
 
 // finish closes and describes the recording, if there is one.
-func (l *salvagedLog) finish(s *session) error {
+func (l *salvagedLog) finish(s *command.Session) error {
 	if l == nil {
 		return nil
 	}
 	if err := errors.Join(l.out.Flush(), l.file.Sync(), l.file.Close()); err != nil {
 		return err
 	}
-	s.linef("%s: %s from %s to %s", l.file.Name(), api.Plural(l.events, "event"),
+	s.Linef("%s: %s from %s to %s", l.file.Name(), api.Plural(l.events, "event"),
 		l.first.UTC().Format(time.RFC3339), l.last.UTC().Format(time.RFC3339))
 	return nil
 }
 
-func runSalvage(ctx context.Context, s *session, c *call) error {
-	dir := c.args[0]
+func runSalvage(ctx context.Context, s *command.Session, c *command.Call) error {
+	dir := c.Args[0]
 	var current *salvagedLog
 	err := delivery.Salvage(dir, func(log uint64, at time.Time, e proto.Event) (err error) {
 		if current == nil || current.id != log {
@@ -82,9 +83,9 @@ func runSalvage(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	if current == nil {
-		s.linef("%s has no durable events that this release can read", dir)
+		s.Linef("%s has no durable events that this release can read", dir)
 	} else {
-		s.linef("to deliver one: floe pub --replay FILE --speed max TOPIC")
+		s.Linef("to deliver one: floe pub --replay FILE --speed max TOPIC")
 	}
 	return nil
 }

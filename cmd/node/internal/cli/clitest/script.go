@@ -1,4 +1,4 @@
-package cli
+package clitest
 
 import (
 	"bytes"
@@ -12,26 +12,19 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest"
-	"floe/scripts/floetest/needs"
-	"floe/scripts/floetest/virtual"
 )
 
-func TestMain(m *testing.M) {
-	testscript.Main(virtual.TempInMemory{M: m}, map[string]func(){"floe-bin": func() { Main("") }})
-}
-
-// TestScripts runs the sessions in testdata. "floe" runs a command in this process, and "exec floe-bin" in a new one.
+// RunScripts runs the sessions in testdata. "floe" runs a command in this process, and "exec floe-bin" in a new one.
 // "node" starts a node on free ports and waits until it is ready. "halt" stops it as SIGTERM would; the name "stop" is
 // taken by testscript.
-func TestScripts(t *testing.T) {
-	needs.Time(t)
+func RunScripts(t *testing.T) {
 	_, _ = x509.SystemCertPool() // slow on first use, so load it before any command's timeout starts
 	here, err := filepath.Abs(".")
 	if err != nil {
@@ -42,8 +35,8 @@ func TestScripts(t *testing.T) {
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("HOME", e.WorkDir)
 			e.Setenv("FLOE_TIMEOUT", floetest.Patience.String())
-			e.Setenv("ICESTORM_EXPORT", filepath.Join(here, "../../../../transport/ice/icestorm/testdata/odd.export"))
-			e.Values[nodesKey] = map[string]*running{}
+			e.Setenv("ICESTORM_EXPORT", filepath.Join(here, "../../../../../transport/ice/icestorm/testdata/odd.export"))
+			e.Values[nodesKey] = map[string]*Running{}
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
@@ -58,116 +51,6 @@ func TestScripts(t *testing.T) {
 type key string
 
 const nodesKey key = "nodes"
-
-// running is a node or another command that runs in the background, in this process.
-type running struct {
-	out, err safeBuffer
-	cancel   context.CancelFunc
-	done     chan int
-	code     int
-}
-
-// safeBuffer is a buffer that is safe for concurrent use.
-type safeBuffer struct {
-	mu      sync.Mutex
-	b       bytes.Buffer
-	changed chan struct{}
-}
-
-func (s *safeBuffer) Write(b []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.changed != nil {
-		close(s.changed)
-		s.changed = nil
-	}
-	return s.b.Write(b)
-}
-
-func (s *safeBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
-}
-
-// await returns the first submatch once the pattern matches.
-func (s *safeBuffer) await(pattern string, ended <-chan int) (string, bool) {
-	re, limit := regexp.MustCompile(pattern), time.After(floetest.Patience)
-	for {
-		s.mu.Lock()
-		m := re.FindStringSubmatch(s.b.String())
-		if s.changed == nil {
-			s.changed = make(chan struct{})
-		}
-		changed := s.changed
-		s.mu.Unlock()
-		if m != nil {
-			return m[1], true
-		}
-		select {
-		case <-changed:
-		case <-ended:
-			return "", false
-		case <-limit:
-			return "", false
-		}
-	}
-}
-
-// startNode runs floe start in this process. If the node does not become ready, ok is false and r has its output.
-func startNode(args ...string) (r *running, http string, ok bool) {
-	r = &running{done: make(chan int, 1)}
-	var ctx context.Context
-	ctx, r.cancel = context.WithCancel(context.Background())
-	go func() {
-		r.done <- run(ctx, append([]string{"start"}, args...), stdio{strings.NewReader(""), &r.out, &r.err, noEnv, nil})
-	}()
-	ended := make(chan int, 1)
-	go func() {
-		code := <-r.done
-		r.done <- code
-		ended <- code
-	}()
-	http, ok = r.out.await(`listening for http +(\S+)`, ended)
-	if !ok {
-		return r, http, false
-	}
-	plaintext := http
-	if slices.Contains(args, "--metrics") { // --http may require TLS
-		plaintext, _ = r.out.await(`listening for metrics +(\S+)`, ended)
-	}
-	return r, http, awaitReady(plaintext)
-}
-
-// awaitReady polls /readyz until the node is ready, and returns false on timeout.
-func awaitReady(address string) bool {
-	for deadline := time.Now().Add(floetest.Patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		resp, err := http.Get("http://" + address + "/readyz")
-		if err == nil {
-			resp.Body.Close()
-			if resp.StatusCode == http.StatusOK {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// end stops a node and returns its exit code.
-func (r *running) end() int {
-	r.cancel()
-	return <-r.done
-}
-
-func noEnv(string) (string, bool) { return "", false }
-
-// patientEnv is an environment that raises the commands' timeout, so that they succeed on a busy machine.
-func patientEnv(name string) (string, bool) {
-	if name == "FLOE_TIMEOUT" {
-		return floetest.Patience.String(), true
-	}
-	return "", false
-}
 
 // scriptEnv looks up the script's environment, in which an empty variable counts as unset.
 func scriptEnv(ts *testscript.TestScript) func(string) (string, bool) {
@@ -184,8 +67,9 @@ func cmdFloe(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) > 0 && strings.HasPrefix(args[0], "<") {
 		in, args = ts.ReadFile(args[0][1:]), args[1:]
 	}
-	code := run(context.Background(), args, stdio{strings.NewReader(in), ts.Stdout(), ts.Stderr(), scriptEnv(ts), nil})
-	ts.Value(nodesKey).(map[string]*running)["code"] = &running{code: code}
+	std := command.Process{In: strings.NewReader(in), Out: ts.Stdout(), Err: ts.Stderr(), Env: scriptEnv(ts)}
+	code := Run(context.Background(), args, std)
+	ts.Value(nodesKey).(map[string]*Running)["code"] = &Running{code: code}
 	if (code != 0) != neg {
 		ts.Fatalf("floe %q ended with %d", args, code)
 	}
@@ -196,13 +80,10 @@ func cmdCode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: code N")
 	}
-	if got := ts.Value(nodesKey).(map[string]*running)["code"].code; strconv.Itoa(got) != args[0] {
+	if got := ts.Value(nodesKey).(map[string]*Running)["code"].code; strconv.Itoa(got) != args[0] {
 		ts.Fatalf("floe ended with %d, want %s", got, args[0])
 	}
 }
-
-// freePorts are flags that put all default listeners on ports chosen by the system.
-var freePorts = []string{"--peer", "127.0.0.1:0", "--ice", "127.0.0.1:0", "--http", "127.0.0.1:0", "--rmr", "127.0.0.1:0", "--rmr-topics", "127.0.0.1:0", "--rtg", "127.0.0.1:0"}
 
 // cmdNode implements "node NAME [FLAGS...]". It starts a node with its data in $WORK/NAME, and sets FLOE_ADDR,
 // $NAME_HTTP, $NAME_PEER, $NAME_RMR and $NAME_METRICS. If --http uses TLS, FLAGS must include --metrics.
@@ -211,29 +92,29 @@ func cmdNode(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: node NAME [FLAGS...]")
 	}
 	name := args[0]
-	flags := append(append([]string{"--data", ts.MkAbs(name), "--id", name}, freePorts...), args[1:]...)
-	r, address, ok := startNode(flags...)
+	flags := append(append([]string{"--data", ts.MkAbs(name), "--id", name}, FreePorts...), args[1:]...)
+	r, address, ok := TryStartNode(flags...)
 	ts.Defer(func() {
-		r.cancel()
-		<-r.done
-		r.done <- 0
+		r.Cancel()
+		<-r.Done
+		r.Done <- 0
 	})
 	if !ok {
-		r.cancel()
-		ts.Fatalf("node %s did not become ready\n%s%s", name, r.out.String(), r.err.String())
+		r.Cancel()
+		ts.Fatalf("node %s did not become ready\n%s%s", name, r.Out.String(), r.Err.String())
 	}
-	ts.Value(nodesKey).(map[string]*running)[name] = r
-	peer, _ := r.out.await(`listening for peer +(\S+)`, nil)
+	ts.Value(nodesKey).(map[string]*Running)[name] = r
+	peer, _ := r.Out.Await(`listening for peer +(\S+)`, nil)
 	ts.Setenv("FLOE_ADDR", address)
 	ts.Setenv(name+"_HTTP", address)
 	ts.Setenv(name+"_PEER", peer)
 	ts.Setenv(name+"_METRICS", address)
 	if !slices.Contains(args, "--rmr") {
-		rmr, _ := r.out.await(`listening for rmr +(\S+)`, nil)
+		rmr, _ := r.Out.Await(`listening for rmr +(\S+)`, nil)
 		ts.Setenv(name+"_RMR", rmr)
 	}
 	if slices.Contains(args, "--metrics") {
-		metrics, _ := r.out.await(`listening for metrics +(\S+)`, nil)
+		metrics, _ := r.Out.Await(`listening for metrics +(\S+)`, nil)
 		ts.Setenv(name+"_METRICS", metrics)
 	}
 }
@@ -271,24 +152,27 @@ func cmdSub(ts *testscript.TestScript, neg bool, args []string) {
 // background starts a command, waits until its stderr matches pattern, and returns the first submatch. In a script,
 // "ended NAME" waits for the command to exit, and "halt NAME" interrupts it and saves its output.
 func background(ts *testscript.TestScript, name, pattern string, line []string) string {
-	r := &running{done: make(chan int, 1)}
+	r := &Running{Done: make(chan int, 1)}
 	ctx, cancel := context.WithCancel(context.Background())
-	r.cancel = cancel
+	r.Cancel = cancel
 	env := func(name string) (string, bool) {
 		v := ts.Getenv(name)
 		return v, v != "" && (name == "FLOE_ADDR" || name == "FLOE_TIMEOUT")
 	}
-	go func() { r.done <- run(ctx, line, stdio{strings.NewReader(""), &r.out, &r.err, env, nil}) }()
+	go func() {
+		std := command.Process{In: strings.NewReader(""), Out: &r.Out, Err: &r.Err, Env: env}
+		r.Done <- Run(ctx, line, std)
+	}()
 	ts.Defer(func() {
-		r.cancel()
-		<-r.done
-		r.done <- 0
+		r.Cancel()
+		<-r.Done
+		r.Done <- 0
 	})
-	found, ok := r.err.await(pattern, nil)
+	found, ok := r.Err.Await(pattern, nil)
 	if !ok {
-		ts.Fatalf("floe %q did not start\n%s", line, r.err.String())
+		ts.Fatalf("floe %q did not start\n%s", line, r.Err.String())
 	}
-	ts.Value(nodesKey).(map[string]*running)[name] = r
+	ts.Value(nodesKey).(map[string]*Running)[name] = r
 	return found
 }
 
@@ -298,7 +182,8 @@ func cmdJoinToken(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: jointoken NAME [FLAGS...]")
 	}
 	var out, errs bytes.Buffer
-	if code := run(context.Background(), append([]string{"token", "join"}, args[1:]...), stdio{strings.NewReader(""), &out, &errs, scriptEnv(ts), nil}); code != 0 {
+	std := command.Process{In: strings.NewReader(""), Out: &out, Err: &errs, Env: scriptEnv(ts)}
+	if code := Run(context.Background(), append([]string{"token", "join"}, args[1:]...), std); code != 0 {
 		ts.Fatalf("no token: %s", errs.String())
 	}
 	ts.Setenv(args[0], strings.TrimSpace(out.String()))
@@ -310,7 +195,8 @@ func cmdKeyID(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: keyid NAME [NOT]")
 	}
 	var out bytes.Buffer
-	run(context.Background(), []string{"keys", "list"}, stdio{strings.NewReader(""), &out, io.Discard, scriptEnv(ts), nil})
+	std := command.Process{In: strings.NewReader(""), Out: &out, Err: io.Discard, Env: scriptEnv(ts)}
+	Run(context.Background(), []string{"keys", "list"}, std)
 	for _, id := range regexp.MustCompile(`(?m)^[0-9a-f]{8}`).FindAllString(out.String(), -1) {
 		if len(args) < 2 || id != args[1] {
 			ts.Setenv(args[0], id)
@@ -326,13 +212,13 @@ func cmdHalt(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) != 1 {
 		ts.Fatalf("usage: halt NAME")
 	}
-	r := ts.Value(nodesKey).(map[string]*running)[args[0]]
-	code := r.end()
-	r.done <- code
-	ts.Check(os.WriteFile(ts.MkAbs(args[0]+".out"), []byte(r.out.String()), 0o644))
-	ts.Check(os.WriteFile(ts.MkAbs(args[0]+".err"), []byte(r.err.String()), 0o644))
+	r := ts.Value(nodesKey).(map[string]*Running)[args[0]]
+	code := r.End()
+	r.Done <- code
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]+".out"), []byte(r.Out.String()), 0o644))
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]+".err"), []byte(r.Err.String()), 0o644))
 	if (code != 0) != neg {
-		ts.Fatalf("node %s ended with %d\n%s", args[0], code, r.err.String())
+		ts.Fatalf("node %s ended with %d\n%s", args[0], code, r.Err.String())
 	}
 }
 
@@ -397,9 +283,9 @@ func cmdLogged(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: logged NAME TEXT")
 	}
-	r := ts.Value(nodesKey).(map[string]*running)[args[0]]
+	r := ts.Value(nodesKey).(map[string]*Running)[args[0]]
 	await(ts, func() bool {
-		return strings.Contains(r.err.String(), args[1]) || strings.Contains(r.out.String(), args[1])
+		return strings.Contains(r.Err.String(), args[1]) || strings.Contains(r.Out.String(), args[1])
 	})
 }
 
@@ -408,12 +294,12 @@ func cmdEnded(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: ended NAME")
 	}
-	r := ts.Value(nodesKey).(map[string]*running)[args[0]]
+	r := ts.Value(nodesKey).(map[string]*Running)[args[0]]
 	select {
-	case code := <-r.done:
-		r.done <- code
+	case code := <-r.Done:
+		r.Done <- code
 		if code != 0 {
-			ts.Fatalf("node %s ended with %d\n%s", args[0], code, r.err.String())
+			ts.Fatalf("node %s ended with %d\n%s", args[0], code, r.Err.String())
 		}
 	case <-time.After(floetest.Patience):
 		ts.Fatalf("node %s did not end", args[0])

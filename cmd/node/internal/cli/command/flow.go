@@ -1,4 +1,4 @@
-package cli
+package command
 
 import (
 	"cmp"
@@ -8,102 +8,101 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 )
 
 // A command that removes or opens something plans all its arguments, shows one plan, asks at most once, and only then
-// changes anything. [session.runFlow] is the only function that does so.
+// changes anything. [Session.RunFlow] is the only function that does so.
 
-// flow is the command's part of that.
-type flow struct {
-	// plan changes nothing. It is called for a dry run, if the user may be asked, and with alwaysPlans.
-	plan        func() (preview, error)
-	alwaysPlans bool
-	// commit makes the change and reports it. shown is true if the user has seen the preview.
-	commit func(shown bool) error
+// Flow holds the two steps of a command that may need consent: one plans its change, and the other makes it.
+type Flow struct {
+	// Plan changes nothing. It is called for a dry run, if the user may be asked, and with AlwaysPlans.
+	Plan        func() (Preview, error)
+	AlwaysPlans bool
+	// Commit makes the change and reports it. shown is true if the user has seen the preview.
+	Commit func(shown bool) error
 }
 
-// preview describes a change before it is made.
-type preview struct {
-	// show prints it. Before a question, its session writes all to stderr, because stdout may be redirected.
-	show func(*session)
-	// value is the JSON output of a dry run. report, if set, replaces all output of a dry run.
-	value  any
-	report func() error
+// Preview describes a change before it is made.
+type Preview struct {
+	// Show prints it. Before a question, its session writes all to stderr, because stdout may be redirected.
+	Show func(*Session)
+	// Value is the JSON output of a dry run. Report, if set, replaces all output of a dry run.
+	Value  any
+	Report func() error
 
-	consent consent
-	// refusal, if set, replaces errNoConsent. alternative, if set, is added to the error of a change that lacks consent.
-	refusal     error
-	alternative string
+	Consent Consent
+	// Refusal, if set, replaces errNoConsent. Alternative, if set, is added to the error of a change that lacks consent.
+	Refusal     error
+	Alternative string
 }
 
-// consent is when a change needs the user's agreement, which --yes gives.
-type consent int
+// Consent is when a change needs the user's agreement, which --yes gives.
+type Consent int
 
+// The kinds of consent.
 const (
-	neverAsk consent = iota
-	askTerminal
-	askAlways // a script is shown the preview too, and fails without --yes
+	NeverAsk Consent = iota
+	AskTerminal
+	AskAlways // a script is shown the preview too, and fails without --yes
 )
 
-func askIf(harmful bool) consent {
+// AskIf returns AskTerminal for a harmful change, and otherwise NeverAsk.
+func AskIf(harmful bool) Consent {
 	if harmful {
-		return askTerminal
+		return AskTerminal
 	}
-	return neverAsk
+	return NeverAsk
 }
 
 var (
-	errNotConfirmed = failure{errors.New("not confirmed; nothing was changed")}
+	// ErrNotConfirmed reports that the user did not agree to a question.
+	ErrNotConfirmed = Failure(errors.New("not confirmed; nothing was changed"))
 	errNoConsent    = errors.New("nothing was changed; add --yes to continue")
 )
 
-func addDiffFlag(f *pflag.FlagSet) { f.Bool("diff", false, "only print what would change") }
+// AddDiffFlag adds --diff, which makes the call a dry run.
+func AddDiffFlag(f *pflag.FlagSet) { f.Bool("diff", false, "only print what would change") }
 
-// addPlanFlags adds the flags of a command that can destroy something or widen access.
-func addPlanFlags(f *pflag.FlagSet) {
-	addDiffFlag(f)
+// AddPlanFlags adds the flags of a command that can destroy something or widen access.
+func AddPlanFlags(f *pflag.FlagSet) {
+	AddDiffFlag(f)
 	f.Bool("yes", false, "do not ask for confirmation on a terminal")
 }
 
-// dryRun reports whether the command must change nothing.
-func (c *call) dryRun() bool { return c.bool("diff") || c.bool("check") }
+// DryRun reports whether the command must change nothing.
+func (c *Call) DryRun() bool { return c.Bool("diff") || c.Bool("check") }
 
-// asks reports whether the command may ask for confirmation.
-func (s *session) asks(c *call) bool {
-	return isTerminal(s.in) && c.flags.Lookup("yes") != nil && !c.bool("yes")
+// Asks reports whether the command may ask for confirmation.
+func (s *Session) Asks(c *Call) bool {
+	return console.IsTerminal(s.In) && c.Flags.Lookup("yes") != nil && !c.Bool("yes")
 }
 
-// takeJSONAsYes is for the commands that already asked in v0.5.0, whose scripts may rely on --json to skip the question.
-func (s *session) takeJSONAsYes(c *call) {
-	if s.json {
-		_ = c.flags.Set("yes", "true") // each of them has the flag
+// RunFlow previews a change, obtains the consent that it needs, and commits it. A dry run ends after the preview.
+func (s *Session) RunFlow(c *Call, f Flow) error {
+	if !c.DryRun() && !s.Asks(c) && !f.AlwaysPlans {
+		return f.Commit(false)
 	}
-}
-
-func (s *session) runFlow(c *call, f flow) error {
-	if !c.dryRun() && !s.asks(c) && !f.alwaysPlans {
-		return f.commit(false)
-	}
-	p, err := f.plan()
+	p, err := f.Plan()
 	if err != nil {
 		return dryRunError(err)
 	}
 	switch {
-	case c.dryRun() && p.report != nil:
-		return dryRunError(p.report())
-	case c.dryRun():
-		defer fprintf(s.err, "nothing was changed\n")
-		return s.print(p.value, func() { p.show(s) })
-	case p.consent == neverAsk, p.consent == askTerminal && !s.asks(c):
-		return f.commit(false)
+	case c.DryRun() && p.Report != nil:
+		return dryRunError(p.Report())
+	case c.DryRun():
+		defer console.Fprintf(s.Err, "nothing was changed\n")
+		return s.Print(p.Value, func() { p.Show(s) })
+	case p.Consent == NeverAsk, p.Consent == AskTerminal && !s.Asks(c):
+		return f.Commit(false)
 	}
-	err = s.obtainConsent(c, p)
+	err = s.ObtainConsent(c, p)
 	switch {
 	case err == nil:
-		return f.commit(true)
-	case p.alternative != "":
-		return fmt.Errorf("%w; %s", err, p.alternative)
+		return f.Commit(true)
+	case p.Alternative != "":
+		return fmt.Errorf("%w; %s", err, p.Alternative)
 	}
 	return err
 }
@@ -116,32 +115,32 @@ func dryRunError(err error) error {
 	return err
 }
 
-// obtainConsent shows a preview, and returns nil if --yes or the user's answer agrees to it.
-func (s *session) obtainConsent(c *call, p preview) error {
-	s.meter.stop()
-	if !s.asks(c) {
-		p.show(s)
-		if c.bool("yes") {
+// ObtainConsent shows a preview, and returns nil if --yes or the user's answer agrees to it.
+func (s *Session) ObtainConsent(c *Call, p Preview) error {
+	s.Meter.Stop()
+	if !s.Asks(c) {
+		p.Show(s)
+		if c.Bool("yes") {
 			return nil
 		}
-		return cmp.Or(p.refusal, errNoConsent)
+		return cmp.Or(p.Refusal, errNoConsent)
 	}
-	p.show(s.onStderr())
-	if !s.confirm("continue?") {
-		return errNotConfirmed
+	p.Show(s.OnStderr())
+	if !s.Confirm("continue?") {
+		return ErrNotConfirmed
 	}
 	return nil
 }
 
-// onStderr returns a session that prints all its output as text on stderr.
-func (s *session) onStderr() *session {
+// OnStderr returns a session that prints all its output as text on stderr.
+func (s *Session) OnStderr() *Session {
 	aside := *s
-	aside.out = s.err
-	aside.json = false
+	aside.Out = s.Err
+	aside.JSON = false
 	return &aside
 }
 
-// removalPreview lists items that go, and needs no consent.
-func removalPreview(items []string) preview {
-	return preview{value: map[string][]string{"removed": append([]string{}, items...)}, show: func(s *session) { s.printEach("- %s", items) }}
+// RemovalPreview lists items that go, and needs no consent.
+func RemovalPreview(items []string) Preview {
+	return Preview{Value: map[string][]string{"removed": append([]string{}, items...)}, Show: func(s *Session) { s.PrintEach("- %s", items) }}
 }

@@ -1,4 +1,4 @@
-package cli
+package command_test
 
 import (
 	"context"
@@ -7,6 +7,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 )
 
 func TestInterruptionIsAnUnknownOutcomeOnlyAfterAChangeWasSent(t *testing.T) {
@@ -26,9 +29,9 @@ func TestInterruptionIsAnUnknownOutcomeOnlyAfterAChangeWasSent(t *testing.T) {
 				<-r.Context().Done()
 			}
 		}))
-		var errs safeBuffer
+		var errs clitest.Buffer
 		args := append(strings.Fields(c.args), "--addr", node.Listener.Addr().String())
-		code := run(ctx, args, stdio{strings.NewReader(""), io.Discard, &errs, patientEnv, nil})
+		code := clitest.Run(ctx, args, command.Process{In: strings.NewReader(""), Out: io.Discard, Err: &errs, Env: clitest.PatientEnv})
 		if code != c.want {
 			t.Errorf("%+v: exit %d: %s", c, code, errs.String())
 		}

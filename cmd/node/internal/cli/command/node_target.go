@@ -1,4 +1,4 @@
-package cli
+package command
 
 import (
 	"cmp"
@@ -17,48 +17,48 @@ import (
 )
 
 // clientOf returns a client with the session's settings for a single node. The caller must close it.
-func (s *session) clientOf(address string) *client.Client {
-	config := s.config
+func (s *Session) clientOf(address string) *client.Client {
+	config := s.Config
 	config.Addresses = []string{address}
 	return client.New(config)
 }
 
-// selectNode directs the session to one node: the one whose id is in ids, or, if ids is empty, the only one in --addr.
-func (s *session) selectNode(ctx context.Context, command string, ids []string) error {
-	switch listed := s.config.Addresses; {
+// SelectNode directs the session to one node: the one whose id is in ids, or, if ids is empty, the only one in --addr.
+func (s *Session) SelectNode(ctx context.Context, command string, ids []string) error {
+	switch listed := s.Config.Addresses; {
 	case len(ids) == 0 && len(listed) > 1: // with failover, the command could act on the wrong node
-		return usagef("`%s' acts on one node, but --addr (or FLOE_ADDR) names %d: "+
+		return Usagef("`%s' acts on one node, but --addr (or FLOE_ADDR) names %d: "+
 			"give a node id from floe members, or choose one, such as --addr %s", command, len(listed), listed[0])
 	case len(ids) == 0:
 		return nil
 	case ids[0] == "":
-		return usagef("`%s': the node id is empty", command)
+		return Usagef("`%s': the node id is empty", command)
 	}
-	address, err := s.findNode(ctx, ids[0])
+	address, err := s.FindNode(ctx, ids[0])
 	if err != nil {
 		return err
 	}
 	s.selected = s.clientOf(address)
-	s.client, s.config.Addresses = s.selected, []string{address}
+	s.Client, s.Config.Addresses = s.selected, []string{address}
 	return nil
 }
 
-// closeSelected closes the client that selectNode created, if any.
-func (s *session) closeSelected() {
+// CloseSelected closes the client that SelectNode created, if any.
+func (s *Session) CloseSelected() {
 	if s.selected != nil {
 		s.selected.Close()
 	}
 }
 
-// nodeDownError means that a member does not respond at any known HTTP address.
-type nodeDownError struct {
+// NodeDownError means that a member does not respond at any known HTTP address.
+type NodeDownError struct {
 	id    string
 	cause error
 }
 
-func (e *nodeDownError) Error() string { return fmt.Sprintf("node %s: %v", e.id, e.cause) }
+func (e *NodeDownError) Error() string { return fmt.Sprintf("node %s: %v", e.id, e.cause) }
 
-func (e *nodeDownError) Unwrap() error { return e.cause }
+func (e *NodeDownError) Unwrap() error { return e.cause }
 
 // identity is a node's response to the question who it is.
 type identity struct {
@@ -69,9 +69,9 @@ type identity struct {
 	cluster string
 }
 
-// findNode returns the HTTP address of a node. It asks the nodes in --addr, and the addresses that they know for id, in
+// FindNode returns the HTTP address of a node. It asks the nodes in --addr, and the addresses that they know for id, in
 // parallel. Only a node that confirms its id counts: behind NAT, a published address may lead to another node.
-func (s *session) findNode(ctx context.Context, id string) (string, error) {
+func (s *Session) FindNode(ctx context.Context, id string) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -89,7 +89,7 @@ func (s *session) findNode(ctx context.Context, id string) (string, error) {
 			}
 		})
 	}
-	for _, address := range s.config.Addresses {
+	for _, address := range s.Config.Addresses {
 		ask(address, "")
 	}
 	var all []identity
@@ -111,8 +111,8 @@ func (s *session) findNode(ctx context.Context, id string) (string, error) {
 	return "", notFound(id, all)
 }
 
-func (s *session) identify(ctx context.Context, address, cluster string) identity {
-	config := s.config
+func (s *Session) identify(ctx context.Context, address, cluster string) identity {
+	config := s.Config
 	config.Addresses, config.Stale, config.OnStale = []string{address}, true, nil
 	node := client.New(config)
 	defer node.Close()
@@ -123,10 +123,10 @@ func (s *session) identify(ctx context.Context, address, cluster string) identit
 // identifyTimeout limits how long an unresponsive address delays a command that does not need it.
 const identifyTimeout = 2 * time.Second
 
-// checkOneCluster returns an error if the nodes in --addr belong to different clusters. Commands would then change
+// CheckOneCluster returns an error if the nodes in --addr belong to different clusters. Commands would then change
 // whichever responds first.
-func (s *session) checkOneCluster(ctx context.Context) error {
-	addresses := s.config.Addresses
+func (s *Session) CheckOneCluster(ctx context.Context) error {
+	addresses := s.Config.Addresses
 	if len(addresses) < 2 {
 		return nil
 	}
@@ -192,26 +192,26 @@ func notFound(id string, responses []identity) error {
 	case !slices.Contains(members, id):
 		return &api.Error{Kind: api.NoSuchNode, Message: fmt.Sprintf(
 			"node %s is not in the cluster; floe members lists those that are%s",
-			id, didYouMean(id, slices.Values(slices.Compact(members))))}
+			id, DidYouMean(id, slices.Values(slices.Compact(members))))}
 	}
 	why := "it publishes no HTTP address that this machine can use"
 	for _, r := range responses {
 		switch {
 		case !slices.Contains(published, r.address):
 		case r.err != nil:
-			return &nodeDownError{id, r.err}
+			return &NodeDownError{id, r.err}
 		default:
 			why = fmt.Sprintf("its address %s leads to node %s of cluster %s",
 				r.address, r.status.Node, r.status.ClusterID)
 		}
 	}
-	return &nodeDownError{id, &api.Error{Kind: api.Unreachable, Message: why + "; give its address with --addr"}}
+	return &NodeDownError{id, &api.Error{Kind: api.Unreachable, Message: why + "; give its address with --addr"}}
 }
 
-// askEach calls ask for each node in --addr in parallel, and returns the results in that order. If there are several
+// AskEach calls ask for each node in --addr in parallel, and returns the results in that order. If there are several
 // nodes, the error names those that failed.
-func askEach[T any](s *session, ask func(*client.Client) (T, error)) ([]T, error) {
-	addresses := s.config.Addresses
+func AskEach[T any](s *Session, ask func(*client.Client) (T, error)) ([]T, error) {
+	addresses := s.Config.Addresses
 	results, errs := make([]T, len(addresses)), make([]error, len(addresses))
 	var asking sync.WaitGroup
 	for i, address := range addresses {

@@ -1,7 +1,8 @@
-package cli
+package command
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,57 +14,57 @@ import (
 
 // This file has the flows of the requests that a node can plan; see [client.Client.Plan].
 
-// planOf returns the plan of a request, and whether it needs consent.
-func (s *session) planOf(c *call, request func(*client.Client) error) (plan api.Plan, harmful bool, err error) {
-	plan, err = s.client.Plan(request)
+// PlanOf returns the plan of a request, and whether it needs consent.
+func (s *Session) PlanOf(c *Call, request func(*client.Client) error) (plan api.Plan, harmful bool, err error) {
+	plan, err = s.Client.Plan(request)
 	switch {
 	case !errors.Is(err, errors.ErrUnsupported):
 		return plan, plan.NeedsConsent(), err
-	case c.dryRun():
-		return plan, false, errOlderNode
-	case s.asks(c):
+	case c.DryRun():
+		return plan, false, ErrOlderNode
+	case s.Asks(c):
 		plan.Warnings = []string{"the node runs an older release, which cannot tell whether this discards events or widens access"}
 	}
 	return plan, true, nil
 }
 
-// removalFlow removes named things, each with a request whose response reports what it has discarded.
-func (s *session) removalFlow(c *call, names []string, remove func(to *client.Client, name string) error) flow {
+// RemovalFlow removes named things, each with a request whose response reports what it has discarded.
+func (s *Session) RemovalFlow(c *Call, names []string, remove func(to *client.Client, name string) error) Flow {
 	refused := map[string]bool{} // the user has not seen a plan for these
 	var all api.Plan             // stays empty unless the user is at a terminal
-	plan := func() (preview, error) {
+	plan := func() (Preview, error) {
 		var plans []api.Plan
 		planned, asks := map[string]bool{}, false
-		err := s.each(names, func(name string) error {
+		err := s.Each(names, func(name string) error {
 			if planned[name] {
 				return nil
 			}
 			planned[name] = true
-			plan, harmful, err := s.planOf(c, func(to *client.Client) error { return remove(to, name) })
+			plan, harmful, err := s.PlanOf(c, func(to *client.Client) error { return remove(to, name) })
 			refused[name] = err != nil
 			asks = asks || harmful
 			plans = append(plans, plan)
 			return err
 		})
 		all = joinPlans(plans)
-		if err != nil && c.dryRun() && !s.json { // a script would get this far
+		if err != nil && c.DryRun() && !s.JSON { // a script would get this far
 			s.printPlan(all)
 		}
-		return preview{value: all, consent: askIf(asks), show: func(s *session) { s.printPlan(all) }}, err
+		return Preview{Value: all, Consent: AskIf(asks), Show: func(s *Session) { s.printPlan(all) }}, err
 	}
 	commit := func(shown bool) error {
-		err := s.each(names, func(name string) error {
+		err := s.Each(names, func(name string) error {
 			if refused[name] {
 				return nil
 			}
-			return remove(s.client, name)
+			return remove(s.Client, name)
 		})
 		if err == nil && !shown {
-			s.onStderr().printChanges(all.Changes, nil, nil, all.Losses)
+			s.OnStderr().PrintChanges(all.Changes, nil, nil, all.Losses)
 		}
 		return err
 	}
-	return flow{plan: plan, commit: commit}
+	return Flow{Plan: plan, Commit: commit}
 }
 
 // joinPlans returns one plan for several removals. A link between two removed topics is in it once.
@@ -83,60 +84,60 @@ func joinPlans(plans []api.Plan) api.Plan {
 	return all
 }
 
-// requestFlow makes one request, whose consequences only its plan reports. lines describe the change itself.
-func (s *session) requestFlow(c *call, request func(*client.Client) error, lines ...string) flow {
+// RequestFlow makes one request, whose consequences only its plan reports. lines describe the change itself.
+func (s *Session) RequestFlow(c *Call, request func(*client.Client) error, lines ...string) Flow {
 	var warnings []string
-	plan := func() (preview, error) {
-		plan, harmful, err := s.planOf(c, request)
+	plan := func() (Preview, error) {
+		plan, harmful, err := s.PlanOf(c, request)
 		failed, _ := errors.AsType[*api.Error](err)
-		if refused := failed != nil && failed.Kind.Exit() == api.ExitRefused; refused && !c.dryRun() && !s.asks(c) {
-			return preview{}, nil // the change gets the same refusal, and an audit line
+		if refused := failed != nil && failed.Kind.Exit() == api.ExitRefused; refused && !c.DryRun() && !s.Asks(c) {
+			return Preview{}, nil // the change gets the same refusal, and an audit line
 		}
 		warnings = plan.Warnings
-		return preview{value: plan, consent: askIf(harmful), show: func(s *session) {
-			s.printEach("%s", lines)
+		return Preview{Value: plan, Consent: AskIf(harmful), Show: func(s *Session) {
+			s.PrintEach("%s", lines)
 			s.printPlan(plan)
 		}}, err
 	}
 	commit := func(shown bool) error {
-		err := request(s.client)
+		err := request(s.Client)
 		if err == nil && !shown {
-			s.printWarnings(warnings)
+			s.PrintWarnings(warnings)
 		}
 		return err
 	}
-	return flow{plan: plan, alwaysPlans: true, commit: commit}
+	return Flow{Plan: plan, AlwaysPlans: true, Commit: commit}
 }
 
-func (s *session) printPlan(p api.Plan) {
-	s.printChanges(p.Changes, nil, nil, p.Losses)
-	s.printWarnings(p.Warnings)
+func (s *Session) printPlan(p api.Plan) {
+	s.PrintChanges(p.Changes, nil, nil, p.Losses)
+	s.PrintWarnings(p.Warnings)
 }
 
-// printChanges prints the changes of the graph, the lines of an export that go and come, and the losses.
-func (s *session) printChanges(graph []api.Change, removed, added []string, losses []api.Loss) {
+// PrintChanges prints the changes of the graph, the lines of an export that go and come, and the losses.
+func (s *Session) PrintChanges(graph []api.Change, removed, added []string, losses []api.Loss) {
 	for _, c := range graph {
 		c.From, c.To = markSpaces(c.From), markSpaces(c.To)
-		s.linef("%s", changeText(c))
+		s.Linef("%s", ChangeText(c))
 	}
-	s.printRouteDiff(removed, added, "")
+	s.PrintDiff(removed, added, "")
 	for _, l := range losses {
 		s.printLostReceivers(l)
 	}
 }
 
-func (s *session) printLostReceivers(l api.Loss) {
+func (s *Session) printLostReceivers(l api.Loss) {
 	for _, to := range l.Links {
-		s.linef("%s", changeText(api.Change{Op: "unlink", From: l.Topic, To: to}))
+		s.Linef("%s", ChangeText(api.Change{Op: "unlink", From: l.Topic, To: to}))
 	}
 	for _, name := range slices.Concat(l.Subscribers, l.Clients) {
-		s.linef("%s", changeText(api.Change{Op: "unsubscribe", From: l.Topic, To: name}))
+		s.Linef("%s", ChangeText(api.Change{Op: "unsubscribe", From: l.Topic, To: name}))
 	}
 	if more := l.Connected - len(l.Clients); more > 0 {
-		s.linef("- %s of %s", api.Plural(more, "unlisted NATS or HTTP subscriber"), l.Topic)
+		s.Linef("- %s of %s", api.Plural(more, "unlisted NATS or HTTP subscriber"), l.Topic)
 	}
 	if d := l.Discarded; d != nil {
-		s.linef("- backlog: %s", d.Backlog())
+		s.Linef("- backlog: %s", d.Backlog())
 	}
 }
 
@@ -147,4 +148,29 @@ func markSpaces(name string) string {
 		return strconv.Quote(name)
 	}
 	return name
+}
+
+// ChangeText formats a change of the graph as a line of a diff.
+func ChangeText(c api.Change) string {
+	switch c.Op {
+	case "create":
+		return "+ topic " + c.From
+	case "destroy":
+		return "- topic " + c.From
+	case "link":
+		return fmt.Sprintf("+ %s to %s with cost %d", c.From, c.To, c.Cost)
+	case "subscribe":
+		return "+ subscriber " + c.To + " of " + c.From
+	case "unsubscribe":
+		return "- subscriber " + c.To + " of " + c.From
+	case "cost":
+		return fmt.Sprintf("~ %s to %s with cost %d, was %d", c.From, c.To, c.Cost, c.Was)
+	}
+	return fmt.Sprintf("- %s to %s", c.From, c.To)
+}
+
+// PrintDiff prints removed and added route records.
+func (s *Session) PrintDiff(removed, added []string, indent string) {
+	s.PrintEach(indent+"- %s", removed)
+	s.PrintEach(indent+"+ %s", added)
 }

@@ -1,97 +1,88 @@
-package cli
+package command
 
 import (
-	"bufio"
-	"context"
 	"crypto/tls"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
-	"maps"
-	"os"
-	"os/signal"
-	"slices"
 	"strings"
-	"syscall"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
 
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/textfile"
 	"floe/transport/certs"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
-// session is the environment of a running command: its streams, its HTTP client and its output format.
-type session struct {
-	stdio
-	client *client.Client
-	json   bool
-	// shell is true inside floe admin. line is then the command's line in the script, or 0 on a terminal.
-	shell bool
-	line  int
-	// config is the configuration of client.
-	config client.Config
+// Session is the environment of a running command: its streams, its HTTP client and its output format.
+type Session struct {
+	Process
+	Client *client.Client
+	JSON   bool
+	// Shell is true inside floe admin. Line is then the command's line in the script, or 0 on a terminal.
+	Shell bool
+	Line  int
+	// Config is the configuration of Client.
+	Config client.Config
 	// connectionFlags take another command to the same cluster; see flagsToConnect.
 	connectionFlags string
-	// selected, if not nil, is the client that selectNode created.
+	// selected, if not nil, is the client that SelectNode created.
 	selected *client.Client
-	// meter shows the progress of a slow command. It is nil unless stderr is a terminal.
-	meter *meter
-	// prompt reads a line in the interactive shell, whose line editor owns the terminal. Elsewhere it is nil.
-	prompt func(text string) (string, error)
-	// timeoutGiven is set if the user chose the timeout.
-	timeoutGiven bool
-	// configWarnings are printed when a node has started.
-	configWarnings []string
+	// Meter shows the progress of a slow command. It is nil unless stderr is a terminal.
+	Meter *console.Meter
+	// Prompt reads a line in the interactive shell, whose line editor owns the terminal. Elsewhere it is nil.
+	Prompt func(text string) (string, error)
+	// TimeoutGiven is set if the user chose the timeout.
+	TimeoutGiven bool
 }
 
-// newSession creates a session from a command's flags.
-func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
-	s := &session{stdio: std, json: flagBool(flags, "json", false)}
-	if c.local || usesDataDir(flags) {
+// NewSession creates a session from a command's flags.
+func NewSession(std Process, c *Spec, flags *pflag.FlagSet) (*Session, error) {
+	s := &Session{Process: std, JSON: flagvalue.BoolOr(flags, "json", false)}
+	if c.Local || UsesDataDir(flags) {
 		return s, nil
 	}
 	timeout, err := time.ParseDuration(flags.Lookup("timeout").Value.String())
 	if err != nil {
-		return nil, usagef("--timeout: %v", err)
+		return nil, Usagef("--timeout: %v", err)
 	}
-	s.timeoutGiven = flags.Changed("timeout")
-	s.config = client.Config{
+	s.TimeoutGiven = flags.Changed("timeout")
+	s.Config = client.Config{
 		Addresses: strings.Split(flags.Lookup("addr").Value.String(), ","),
 		Timeout:   timeout,
-		Stale:     flagBool(flags, "stale", false),
-		OnStale:   func(c client.Copy) { fprintf(std.err, "stale: %s\n", c) },
-		OnDiscard: func(d api.Discarded) { fprintf(std.err, "warning: %s\n", d.String()) },
-		OnWarning: func(text string) { fprintf(std.err, "warning: %s\n", text) },
+		Stale:     flagvalue.BoolOr(flags, "stale", false),
+		OnStale:   func(c client.Copy) { console.Fprintf(std.Err, "stale: %s\n", c) },
+		OnDiscard: func(d api.Discarded) { console.Fprintf(std.Err, "warning: %s\n", d.String()) },
+		OnWarning: func(text string) { console.Fprintf(std.Err, "warning: %s\n", text) },
 		OnBehind: func(nodes []string) {
-			fprintf(std.err, "warning: the change of access is not applied on %s yet. A node that hears from no other "+
+			console.Fprintf(std.Err, "warning: the change of access is not applied on %s yet. A node that hears from no other "+
 				"keeps serving events by the old access; see floe status\n", strings.Join(nodes, ", "))
 		},
 	}
 	s.connectionFlags = flagsToConnect(flags)
-	if !c.loadsLate {
-		err = s.loadCredentials(flags)
+	if !c.LoadsLate {
+		err = s.LoadCredentials(flags)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if c.slow {
-		s.startMeter()
+	if c.Slow {
+		s.StartMeter()
 	}
-	s.connect()
+	s.Connect()
 	return s, nil
 }
 
-// loadCredentials reads the TLS files and the token into s.config.
-func (s *session) loadCredentials(flags *pflag.FlagSet) (err error) {
-	s.config.TLS, err = clientTLS(flags)
+// LoadCredentials reads the TLS files and the token into s.Config.
+func (s *Session) LoadCredentials(flags *pflag.FlagSet) (err error) {
+	s.Config.TLS, err = clientTLS(flags)
 	if err != nil {
 		return err
 	}
-	s.config.Token, err = accessToken(flags, s.stdio)
+	s.Config.Token, err = accessToken(flags, s.Process)
 	return err
 }
 
@@ -101,193 +92,80 @@ func clientTLS(flags *pflag.FlagSet) (*tls.Config, error) {
 	files := certs.Files{Cert: text("tls-cert"), Key: text("tls-key"), CA: text("tls-ca")}
 	switch {
 	case (files.Cert == "") != (files.Key == ""):
-		return nil, usagef("--tls-cert and --tls-key go together")
+		return nil, Usagef("--tls-cert and --tls-key go together")
 	case files.CA == "" && files.Cert != "":
-		return nil, usagef("--tls-cert needs --tls-ca, the cluster's CA")
+		return nil, Usagef("--tls-cert needs --tls-ca, the cluster's CA")
 	case files.CA == "":
 		return nil, nil
 	}
 	config, err := certs.Client(files)
 	if err != nil {
-		return nil, failure{fmt.Errorf("--tls-ca, --tls-cert, --tls-key: %w", err)}
+		return nil, Failure(fmt.Errorf("--tls-ca, --tls-cert, --tls-key: %w", err))
 	}
 	return config, nil
 }
 
-// connect creates the client from s.config.
-func (s *session) connect() {
-	s.config.Sending, s.config.Receiving, s.config.SaveUndo = nil, nil, s.saveUndo
-	if s.meter != nil {
-		s.config.Sending, s.config.Receiving = s.meter.sending, s.meter.receiving
+// Connect creates the client from s.Config.
+func (s *Session) Connect() {
+	s.Config.Sending, s.Config.Receiving, s.Config.SaveUndo = nil, nil, s.saveUndo
+	if s.Meter != nil {
+		s.Config.Sending, s.Config.Receiving = s.Meter.Sending, s.Meter.Receiving
 	}
-	s.client = client.New(s.config)
+	s.Client = client.New(s.Config)
 }
 
-func (s *session) close() {
-	s.meter.stop()
-	if s.client != nil {
-		s.client.Close()
+// Close stops the meter and closes the session's clients.
+func (s *Session) Close() {
+	s.Meter.Stop()
+	if s.Client != nil {
+		s.Client.Close()
 	}
-	s.closeSelected()
+	s.CloseSelected()
 }
 
-// print writes v as JSON if --json is set, and otherwise calls text.
-func (s *session) print(v any, text func()) error {
-	s.meter.stop()
-	if !s.json {
-		text()
-		return nil
+// StartMeter starts a progress meter if stderr is a terminal.
+func (s *Session) StartMeter() { s.Meter = console.StartMeter(s.Err) }
+
+// accessToken returns the token from the file in --token-file, or else from FLOE_TOKEN.
+func accessToken(flags *pflag.FlagSet, std Process) (string, error) {
+	file := flags.Lookup("token-file").Value.String()
+	if file == "" {
+		if std.Env == nil {
+			return "", nil
+		}
+		text, _ := std.Env("FLOE_TOKEN")
+		return strings.TrimSpace(text), nil
 	}
-	b, err := json.MarshalIndent(v, "", "  ")
+	return TokenIn("token-file", file)
+}
+
+// TokenIn reads a token from file. flag is used in error messages.
+func TokenIn(flag, file string) (string, error) {
+	b, err := textfile.Read(file)
 	if err != nil {
-		return err
+		return "", Failure(fmt.Errorf("--%s: %w", flag, err))
 	}
-	_, err = fprintf(s.out, "%s\n", s.data(string(b)))
-	return err
+	text := strings.TrimSpace(string(b))
+	if text == "" || strings.ContainsAny(text, " \t\r\n") || len(text) > 1024 {
+		return "", Failure(fmt.Errorf("--%s %s: expected one line with a token", flag, file))
+	}
+	return text, nil
 }
 
-// hintIfEmpty prints a hint to stderr if a list has no items, and reports whether it did. It prints nothing with --json
-// or if stdout is not a terminal.
-func (s *session) hintIfEmpty(found int, text string) bool {
-	if found > 0 || s.json || !writesToTerminal(s.out) {
-		return false
+// Each calls do for every name. If there are several names, a refusal is only a warning, as in icestormadmin. Any other
+// error stops the loop, and so does a lack of credentials or permissions.
+func (s *Session) Each(names []string, do func(string) error) error {
+	for _, name := range names {
+		err := do(name)
+		if err == nil {
+			continue
+		}
+		var e *api.Error
+		if len(names) == 1 || !errors.As(err, &e) || e.Kind.Exit() != api.ExitRefused ||
+			e.Kind == api.Cancelled || e.Kind == api.Unauthorized || e.Kind == api.Forbidden {
+			return err
+		}
+		s.Warn("warning", err)
 	}
-	if s.shell {
-		text = strings.ReplaceAll(text, "floe ", "")
-	}
-	fmt.Fprintln(s.err, text)
-	return true
-}
-
-// errShellInput is the error for the argument "-" (stdin) inside the shell.
-var errShellInput = usagef("- is not available in the shell: stdin holds the commands")
-
-// linef prints one line of human-readable output.
-func (s *session) linef(format string, args ...any) {
-	fprintf(s.out, format+"\n", args...)
-}
-
-// printEach prints one line for each item.
-func (s *session) printEach(format string, items []string) {
-	for _, item := range items {
-		s.linef(format, item)
-	}
-}
-
-// columns starts a left-aligned table on stdout. The caller writes the rows and flushes it.
-func (s *session) columns(head string) *tabwriter.Writer {
-	w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(w, head)
-	return w
-}
-
-// warn prints err to stderr. In a script, it adds the line number.
-func (s *session) warn(kind string, err error) {
-	where := ""
-	if s.line > 0 {
-		where = fmt.Sprintf("line %d: ", s.line)
-	}
-	fprintf(s.err, "%s%s: %v\n", where, kind, errorText(err))
-}
-
-// printJSONLine writes a value as one line of JSON.
-func (s *session) printJSONLine(v any) error {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	_, err = fprintf(s.out, "%s\n", s.data(string(b)))
-	return err
-}
-
-// contextText formats an event's context as key=value pairs, sorted by key.
-func contextText(c map[string]string) string {
-	parts := make([]string, 0, len(c))
-	for _, k := range slices.Sorted(maps.Keys(c)) {
-		parts = append(parts, k+"="+c[k])
-	}
-	return strings.Join(parts, ",")
-}
-
-// confirm asks a yes/no question. It returns false without asking if stdin is not a terminal.
-func (s *session) confirm(question string) bool {
-	if !isTerminal(s.in) {
-		return false
-	}
-	answer, err := s.readAnswer(question + " [y/N] ")
-	answer = strings.ToLower(strings.TrimSpace(answer))
-	return err == nil && (answer == "y" || answer == "yes")
-}
-
-func (s *session) readAnswer(question string) (string, error) {
-	if s.prompt != nil {
-		return s.prompt(question)
-	}
-	interrupted, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	fprintf(s.err, "%s", question)
-	var answer string
-	read := make(chan error, 1)
-	go func() {
-		var err error
-		answer, err = bufio.NewReader(s.in).ReadString('\n')
-		read <- err
-	}()
-	select {
-	case err := <-read:
-		return answer, err
-	case <-interrupted.Done(): // the same signal ends the process, and with it the read
-		fprintf(s.err, "\n")
-		return "", interrupted.Err()
-	}
-}
-
-// writesToTerminal reports whether out is a terminal.
-func writesToTerminal(out io.Writer) bool {
-	f, ok := out.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// controllingTerminal is the input for questions after a command has read its data from stdin.
-type controllingTerminal struct{ *os.File }
-
-// askOnControllingTerminal reads answers from the terminal that shows stderr, if there is one, until release is called.
-func (s *session) askOnControllingTerminal() (release func()) {
-	if !writesToTerminal(s.err) {
-		return func() {}
-	}
-	tty, err := os.Open("/dev/tty")
-	if err != nil {
-		return func() {}
-	}
-	s.in = controllingTerminal{tty}
-	return func() { tty.Close() }
-}
-
-func isTerminal(in io.Reader) bool {
-	if _, ok := in.(controllingTerminal); ok {
-		return true
-	}
-	f, ok := in.(*os.File)
-	if !ok {
-		return false
-	}
-	return f == os.Stdin && term.IsTerminal(int(f.Fd()))
-}
-
-// paint returns a function that styles text with an ANSI SGR code, if colour is enabled (see no-color.org).
-func (s *session) paint(code string) func(string) verbatim {
-	if !s.inColour() {
-		return func(text string) verbatim { return verbatim(api.Printable(text)) }
-	}
-	return func(text string) verbatim { return verbatim(sprintf("\x1b[%sm%s\x1b[0m", code, text)) }
-}
-
-func (s *session) inColour() bool {
-	if s.env == nil || !writesToTerminal(s.out) {
-		return false
-	}
-	without, _ := s.env("NO_COLOR")
-	kind, _ := s.env("TERM")
-	return without == "" && kind != "dumb"
+	return nil
 }

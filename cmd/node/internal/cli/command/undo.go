@@ -1,4 +1,4 @@
-package cli
+package command
 
 import (
 	"crypto/rand"
@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/outfile"
 )
 
 // Undo files in the state directory are deleted beyond this age, and beyond this total size in bytes.
@@ -24,41 +27,43 @@ const (
 func flagsToConnect(flags *pflag.FlagSet) (text string) {
 	for _, name := range []string{"addr", "token-file", "tls-ca", "tls-cert", "tls-key"} {
 		if f := flags.Lookup(name); f.Changed || f.Value.String() != f.DefValue {
-			text += " --" + name + " " + shellWord(f.Value.String())
+			text += " --" + name + " " + console.ShellWord(f.Value.String())
 		}
 	}
 	return text
 }
 
-// printUndo saves the undo file of an apply, and prints its command. Without a file it names the revert to an index, if
+// PrintUndo saves the undo file of an apply, and prints its command. Without a file it names the revert to an index, if
 // there is one. That takes back more, so the command only shows the difference.
-func (s *session) printUndo(file string, revertTo uint64) {
+func (s *Session) PrintUndo(file string, revertTo uint64) {
 	if file != "" {
 		path, err := s.writeUndo([]byte(file))
 		if err == nil {
-			fprintf(s.err, "to undo: floe apply %s%s\n", shellWord(path), s.connectionFlags)
+			console.Fprintf(s.Err, "to undo: floe apply %s%s\n", console.ShellWord(path), s.connectionFlags)
 			return
 		}
-		s.warn("warning", err)
+		s.Warn("warning", err)
 	}
 	if revertTo != 0 {
-		fprintf(s.err, "a revert undoes this and all later changes; to review it: floe revert --to %d --diff%s\n", revertTo, s.connectionFlags)
+		console.Fprintf(s.Err, "a revert undoes this and all later changes; to review it: floe revert --to %d --diff%s\n",
+			revertTo, s.connectionFlags)
 	}
 }
 
 // saveUndo implements client.Config.SaveUndo.
-func (s *session) saveUndo(content []byte) error {
+func (s *Session) saveUndo(content []byte) error {
 	path, err := s.writeUndo(content)
 	if err != nil {
 		return fmt.Errorf("nothing was changed, because %w", err)
 	}
-	s.meter.stop()
-	fprintf(s.err, "saved what this change replaces, which revert cannot restore; to undo: floe apply %s%s\n", shellWord(path), s.connectionFlags)
+	s.Meter.Stop()
+	console.Fprintf(s.Err, "saved what this change replaces, which revert cannot restore; to undo: floe apply %s%s\n",
+		console.ShellWord(path), s.connectionFlags)
 	return nil
 }
 
 // writeUndo writes an undo file, and returns its path. Containers often have no home directory, or no temporary one.
-func (s *session) writeUndo(content []byte) (string, error) {
+func (s *Session) writeUndo(content []byte) (string, error) {
 	own := s.undoDir()
 	name := fmt.Sprintf("floe-%s-%.6s.undo", time.Now().UTC().Format("20060102-150405"), rand.Text())
 	var failures []string
@@ -72,7 +77,7 @@ func (s *session) writeUndo(content []byte) (string, error) {
 			err = os.MkdirAll(own, 0o700)
 		}
 		if err == nil {
-			err = writeAtomically(path, func(w io.Writer) error {
+			err = outfile.Replace(path, func(w io.Writer) error {
 				_, err := w.Write(content)
 				return err
 			})
@@ -87,14 +92,14 @@ func (s *session) writeUndo(content []byte) (string, error) {
 }
 
 // undoDir returns the directory for undo files, or "" if the user has no state directory.
-func (s *session) undoDir() string {
-	if s.env == nil {
+func (s *Session) undoDir() string {
+	if s.Env == nil {
 		return ""
 	}
-	if state, _ := s.env("XDG_STATE_HOME"); state != "" {
+	if state, _ := s.Env("XDG_STATE_HOME"); state != "" {
 		return filepath.Join(state, "floe", "undo")
 	}
-	home, _ := s.env("HOME")
+	home, _ := s.Env("HOME")
 	if _, err := os.Stat(home); err != nil {
 		return ""
 	}

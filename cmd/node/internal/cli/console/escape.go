@@ -1,4 +1,4 @@
-package cli
+package console
 
 import (
 	"errors"
@@ -9,12 +9,12 @@ import (
 	"floe/transport/http/api"
 )
 
-// verbatim is text that sprintf must not escape: floe's own layout or colours, or data for another program.
-type verbatim string
+// Verbatim is text that Sprintf must not escape: floe's own layout or colours, or data for another program.
+type Verbatim string
 
-// sprintf is fmt.Sprintf for command output. Arguments may contain user-supplied text, so their control characters are
+// Sprintf is fmt.Sprintf for command output. Arguments may contain user-supplied text, so their control characters are
 // escaped. Line breaks and tabs therefore belong in the format.
-func sprintf(format string, args ...any) string {
+func Sprintf(format string, args ...any) string {
 	if false {
 		return fmt.Sprintf(format, args...) // makes go vet check the callers' format strings
 	}
@@ -29,9 +29,9 @@ func sprintf(format string, args ...any) string {
 	return fmt.Sprintf(format, safe...)
 }
 
-// fprintf is fmt.Fprintf with the escaping of sprintf.
-func fprintf(w io.Writer, format string, args ...any) (int, error) {
-	return io.WriteString(w, sprintf(format, args...))
+// Fprintf is fmt.Fprintf with the escaping of Sprintf.
+func Fprintf(w io.Writer, format string, args ...any) (int, error) {
+	return io.WriteString(w, Sprintf(format, args...))
 }
 
 // escaped formats a value as usual, and escapes the result.
@@ -42,28 +42,19 @@ func (e escaped) Format(f fmt.State, verb rune) {
 	_, _ = io.WriteString(f, api.Printable(fmt.Sprintf(fmt.FormatString(f, verb), e.value)))
 }
 
-// printableLines escapes a text but keeps its line breaks.
-func printableLines(text string) verbatim {
+// PrintableLines escapes a text but keeps its line breaks.
+func PrintableLines(text string) Verbatim {
 	lines := strings.Split(text, "\n")
 	for i := range lines {
 		lines[i] = api.Printable(lines[i])
 	}
-	return verbatim(strings.Join(lines, "\n"))
+	return Verbatim(strings.Join(lines, "\n"))
 }
 
-// errorText escapes an error message. Line breaks are kept only in local errors, not in those from a node.
-func errorText(err error) verbatim {
+// ErrorText escapes an error message. Line breaks are kept only in local errors, not in those from a node.
+func ErrorText(err error) Verbatim {
 	if errors.As(err, new(*api.Error)) {
-		return verbatim(api.Printable(err.Error()))
+		return Verbatim(api.Printable(err.Error()))
 	}
-	return printableLines(err.Error())
-}
-
-// data prepares a payload, a route table or JSON for stdout: unchanged for a pipe or file, and escaped for a terminal.
-// Escaping does not change the value of JSON.
-func (s *session) data(text string) verbatim {
-	if safe := printableLines(text); string(safe) == text || writesToTerminal(s.out) {
-		return safe
-	}
-	return verbatim(text)
+	return PrintableLines(err.Error())
 }

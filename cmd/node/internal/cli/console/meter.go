@@ -1,4 +1,4 @@
-package cli
+package console
 
 import (
 	"fmt"
@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// meterInterval is the time between redraws, and before the first one.
-	meterInterval = 500 * time.Millisecond
+	// RedrawInterval is the time between redraws, and before the first one.
+	RedrawInterval = 500 * time.Millisecond
 	// meterWidth is the width of the bar, in characters.
 	meterWidth = 30
 )
 
-// meter shows the progress of a slow command on a terminal. A nil meter shows nothing. It is safe for concurrent use.
-type meter struct {
+// Meter shows the progress of a slow command on a terminal. A nil meter shows nothing. It is safe for concurrent use.
+type Meter struct {
 	terminal io.Writer
 	begun    time.Time
 	ended    chan struct{}
@@ -33,18 +33,18 @@ type progress struct {
 	downloading  bool
 }
 
-// startMeter starts a progress meter if stderr is a terminal.
-func (s *session) startMeter() {
-	if !writesToTerminal(s.err) {
-		return
+// StartMeter starts a meter on out. It returns nil unless out is a terminal.
+func StartMeter(out io.Writer) *Meter {
+	if !WritesToTerminal(out) {
+		return nil
 	}
-	m := &meter{terminal: s.err, begun: time.Now(), ended: make(chan struct{})}
-	m.stopped.Go(func() { m.run(meterInterval) })
-	s.meter = m
+	m := &Meter{terminal: out, begun: time.Now(), ended: make(chan struct{})}
+	m.stopped.Go(func() { m.run(RedrawInterval) })
+	return m
 }
 
 // run redraws the meter until it is stopped.
-func (m *meter) run(pause time.Duration) {
+func (m *Meter) run(pause time.Duration) {
 	tick := time.NewTicker(pause)
 	defer tick.Stop()
 	for {
@@ -57,8 +57,8 @@ func (m *meter) run(pause time.Duration) {
 	}
 }
 
-// stop stops the meter and erases its line, so that later output starts on a clean line.
-func (m *meter) stop() {
+// Stop stops the meter and erases its line, so that later output starts on a clean line.
+func (m *Meter) Stop() {
 	if m == nil {
 		return
 	}
@@ -76,11 +76,11 @@ func (m *meter) stop() {
 	}
 }
 
-func (m *meter) draw() {
+func (m *Meter) draw() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.drawn = true
-	fprintf(m.terminal, "\r\x1b[K%s\r", m.progress.text(time.Since(m.begun)))
+	Fprintf(m.terminal, "\r\x1b[K%s\r", m.progress.text(time.Since(m.begun)))
 }
 
 // text returns the meter's line: a bar during a transfer of known size, a byte count if the size is unknown, and the
@@ -91,40 +91,41 @@ func (p progress) text(since time.Duration) string {
 	case p.moved < p.total:
 		full := int(p.moved * meterWidth / p.total)
 		return fmt.Sprintf("[%s%s] %d %%, %s of %s", strings.Repeat("#", full), strings.Repeat(".", meterWidth-full),
-			p.moved*100/p.total, sizeText(p.moved), sizeText(p.total))
+			p.moved*100/p.total, SizeText(p.moved), SizeText(p.total))
 	case p.moved == 0:
 		return "waiting for the node, " + waited
 	case p.downloading:
-		return fmt.Sprintf("%s received, %s", sizeText(p.moved), waited)
+		return fmt.Sprintf("%s received, %s", SizeText(p.moved), waited)
 	}
-	return fmt.Sprintf("%s sent; the cluster is working on it, %s", sizeText(p.moved), waited)
+	return fmt.Sprintf("%s sent; the cluster is working on it, %s", SizeText(p.moved), waited)
 }
 
-// sending tracks the upload of a request body. Each attempt at another node calls it again, which resets the count.
-func (m *meter) sending(body io.Reader, size int64) io.Reader {
+// Sending tracks the upload of a request body. Each attempt at another node calls it again, which resets the count.
+func (m *Meter) Sending(body io.Reader, size int64) io.Reader {
 	return m.watch(body, progress{total: size})
 }
 
-// receiving tracks the download of a response body. size is negative if it is unknown.
-func (m *meter) receiving(body io.Reader, size int64) io.Reader {
+// Receiving tracks the download of a response body. size is negative if it is unknown.
+func (m *Meter) Receiving(body io.Reader, size int64) io.Reader {
 	return m.watch(body, progress{total: size, downloading: true})
 }
 
-func (m *meter) watch(body io.Reader, from progress) io.Reader {
+func (m *Meter) watch(body io.Reader, from progress) io.Reader {
 	m.mu.Lock()
 	m.progress = from
 	m.mu.Unlock()
-	return io.TeeReader(body, countingWriter(func(n int) {
+	return io.TeeReader(body, CountingWriter(func(n int) {
 		m.mu.Lock()
 		m.moved += int64(n)
 		m.mu.Unlock()
 	}))
 }
 
-// countingWriter reports the length of each write and discards the data.
-type countingWriter func(n int)
+// CountingWriter reports the length of each write and discards the data.
+type CountingWriter func(n int)
 
-func (c countingWriter) Write(b []byte) (int, error) {
+// Write implements io.Writer.
+func (c CountingWriter) Write(b []byte) (int, error) {
 	c(len(b))
 	return len(b), nil
 }

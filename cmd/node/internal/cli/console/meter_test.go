@@ -1,4 +1,4 @@
-package cli
+package console
 
 import (
 	"bytes"
@@ -31,24 +31,24 @@ func TestMeterTextShowsProgress(t *testing.T) {
 
 func TestMeterCountsBytesAndErasesItsLine(t *testing.T) {
 	var screen, copied bytes.Buffer
-	m := &meter{terminal: &screen, begun: time.Now(), ended: make(chan struct{})}
+	m := &Meter{terminal: &screen, begun: time.Now(), ended: make(chan struct{})}
 	m.stopped.Go(func() { m.run(time.Hour) })
 	for range 2 { // the second upload simulates a retry at another node
-		if _, err := io.Copy(&copied, m.sending(strings.NewReader("12345"), 5)); err != nil {
+		if _, err := io.Copy(&copied, m.Sending(strings.NewReader("12345"), 5)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	m.draw()
 	sent := m.progress
-	_, err := io.Copy(&copied, m.receiving(strings.NewReader("abc"), 4))
+	_, err := io.Copy(&copied, m.Receiving(strings.NewReader("abc"), 4))
 	if err != nil || copied.String() != "1234512345abc" || sent != (progress{5, 5, false}) || m.progress != (progress{3, 4, true}) {
 		t.Errorf("got %q, %+v, then %+v: %v", copied.String(), sent, m.progress, err)
 	}
-	m.stop()
-	m.stop()
+	m.Stop()
+	m.Stop()
 	if got := screen.String(); !strings.Contains(got, "5 bytes sent") || !strings.HasSuffix(got, "\r\x1b[K") {
 		t.Errorf("the screen shows %q", got)
 	}
-	var none *meter
-	none.stop()
+	var none *Meter
+	none.Stop()
 }

@@ -1,4 +1,4 @@
-package cli
+package event
 
 import (
 	"bufio"
@@ -6,6 +6,8 @@ import (
 	"io"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 	"floe/transport/http/api"
 )
 
@@ -13,7 +15,7 @@ func TestPayloadIsEscapedOnlyForATerminal(t *testing.T) {
 	ev := &api.Received{Topic: "a\tb", Operation: "\xff", Context: map[string]string{"k": "\r"}, Data: []byte("\t\u009b")}
 	const fields = "a\\tb\t\\xff\t0\tk=\\u000d\t"
 	printTo := func(out io.Writer) error {
-		p := eventPrinter{session: &session{stdio: stdio{out: out}}, lines: &lineBuffer{to: out, failed: t.Fail}}
+		p := eventPrinter{Session: &command.Session{Process: command.Process{Out: out}}, lines: &lineBuffer{to: out, failed: t.Fail}}
 		if err := p.event(ev); err != nil {
 			return err
 		}
@@ -23,7 +25,7 @@ func TestPayloadIsEscapedOnlyForATerminal(t *testing.T) {
 	if err := printTo(&pipe); err != nil || pipe.String() != fields+"\t\u009b\n" {
 		t.Errorf("pipe: %q, %v", pipe.String(), err)
 	}
-	master, slave := openTerminal(t)
+	master, slave := clitest.OpenTerminal(t)
 	if err := printTo(slave); err != nil {
 		t.Fatal(err)
 	}

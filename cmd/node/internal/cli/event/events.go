@@ -1,8 +1,7 @@
-package cli
+package event
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"math"
 	"os"
@@ -10,19 +9,20 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/slice"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 )
 
-// payloadLimit is the size limit of a payload read from stdin, in bytes.
-const payloadLimit = 16 << 20
-
-func eventCommands() []*command {
-	return []*command{
-		{name: "pub", args: "TOPIC [DATA|-]", max: 2, topic: firstArg, shell: true,
-			short: "publish an event, or replay a recording",
-			long: `Publish an event. DATA (- for stdin) reaches Ice subscribers as one
+// Commands returns floe pub and floe sub.
+func Commands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "pub", Args: "TOPIC [DATA|-]", Max: 2, Topic: command.FirstArg, Shell: true,
+			Short: "publish an event, or replay a recording",
+			Long: `Publish an event. DATA (- for stdin) reaches Ice subscribers as one
 sequence<byte>, or with --ice-string as one string. Without DATA the payload is
 empty.
 
@@ -44,27 +44,27 @@ With --replay, the events that floe sub --json recorded are published again, at
 their original pace and on their original topics. TOPIC is then optional, and
 redirects them all. An event that was recorded at both ends of a link is
 published once. Errors are handled as with --lines.`,
-			flags: func(f *pflag.FlagSet) {
-				f.Var(newNumber(0, math.MinInt32, math.MaxInt32), "cost",
+			Flags: func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Number(0, math.MinInt32, math.MaxInt32), "cost",
 					"the event's cost; links with a lower cost do not carry it")
-				f.Var(&list{kind: "pair"}, "context", "`KEY=VALUE` of the event's context; may be repeated")
-				f.Var(newText("message"), "op", "the operation's `NAME`")
+				f.Var(&flagvalue.Repeated{Kind: "pair"}, "context", "`KEY=VALUE` of the event's context; may be repeated")
+				f.Var(flagvalue.Text("message"), "op", "the operation's `NAME`")
 				f.Bool("ice-string", false, "send DATA as one string")
 				f.Bool("subject", false, "publish on a subject, even if it has no topic")
-				markNotInherited(f, "subject")
+				flagvalue.MarkNotInherited(f, "subject")
 				f.Bool("lines", false, "publish each line of stdin as one event")
-				f.Var(newText(""), "replay", "publish the recording in `FILE`; - for stdin")
+				f.Var(flagvalue.Text(""), "replay", "publish the recording in `FILE`; - for stdin")
 				f.Var(newSpeed(), "speed", "`FACTOR` by which to speed up --replay, or max")
-				markNotInherited(f, "replay")
-				markNotInherited(f, "speed")
+				flagvalue.MarkNotInherited(f, "replay")
+				flagvalue.MarkNotInherited(f, "speed")
 				sliceFlags(f)
 			},
-			example: "floe pub A hello --cost 2\ndate | floe pub A -\nseq 1000 | floe pub A --lines\n" +
+			Example: "floe pub A hello --cost 2\ndate | floe pub A -\nseq 1000 | floe pub A --lines\n" +
 				"floe pub --subject orders.new hello",
-			run: runPub},
-		{name: "sub", args: "TOPIC...", max: -1, topic: everyArg, hasJSON: true, shell: true,
-			short: "subscribe to topics and print their events",
-			long: `Print events as they arrive: topic, operation, cost, context and payload,
+			Run: runPub},
+		{Name: "sub", Args: "TOPIC...", Max: -1, Topic: command.EveryArg, HasJSON: true, Shell: true,
+			Short: "subscribe to topics and print their events",
+			Long: `Print events as they arrive: topic, operation, cost, context and payload,
 separated by tabs, or with --json one object per line. Missed events are counted
 on stderr. If the node fails and --addr lists others, the command fails over and
 says so on stderr; events published meanwhile are lost. In the shell it needs
@@ -85,66 +85,66 @@ With --slice, the parameters of Ice events are shown as values, with --json in
 "args". An event that does not match is shown raw, with the reason. If several
 interfaces define an operation differently, select one with --interface, or
 one for each topic or pattern, as in --interface odo=Odometry,power=Battery.`,
-			flags: func(f *pflag.FlagSet) {
-				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many events; 0: never")
+			Flags: func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Number(0, 0, math.MaxInt32), "count", "exit after this many events; 0: never")
 				f.Bool("match", false, "follow patterns, such as 'orders.*' or '>'")
-				markNotInherited(f, "match")
-				f.Var(newText(""), "recording", "print the events recorded in `FILE`, without a node; - for stdin")
-				markNotInherited(f, "recording")
-				f.Var(newText("floe sub"), "name", "`NAME` of this subscriber in floe clients")
+				flagvalue.MarkNotInherited(f, "match")
+				f.Var(flagvalue.Text(""), "recording", "print the events recorded in `FILE`, without a node; - for stdin")
+				flagvalue.MarkNotInherited(f, "recording")
+				f.Var(flagvalue.Text("floe sub"), "name", "`NAME` of this subscriber in floe clients")
 				sliceFlags(f)
 			},
-			example: "floe sub A B --count 10\nfloe sub A --addr 10.0.0.1:7480,10.0.0.2:7480",
-			run:     runSub},
+			Example: "floe sub A B --count 10\nfloe sub A --addr 10.0.0.1:7480,10.0.0.2:7480",
+			Run:     runSub},
 	}
 }
 
-func runPub(ctx context.Context, s *session, c *call) error {
+func runPub(ctx context.Context, s *command.Session, c *command.Call) error {
 	definitions, err := loadSlice(c)
 	switch {
 	case err != nil:
 		return err
-	case c.flags.Changed("replay"):
+	case c.Flags.Changed("replay"):
 		return runReplay(ctx, s, c, definitions)
-	case c.flags.Changed("speed"):
-		return usagef("--speed needs --replay")
-	case definitions != nil && !c.flags.Changed("op"):
-		return usagef("--slice needs --op, the operation to call")
-	case definitions != nil && c.bool("ice-string"):
-		return usagef("--slice and --ice-string are mutually exclusive")
+	case c.Flags.Changed("speed"):
+		return command.Usagef("--speed needs --replay")
+	case definitions != nil && !c.Flags.Changed("op"):
+		return command.Usagef("--slice needs --op, the operation to call")
+	case definitions != nil && c.Bool("ice-string"):
+		return command.Usagef("--slice and --ice-string are mutually exclusive")
 	}
 	p, err := targetOf(c)
 	if err != nil {
 		return err
 	}
-	p.Operation, p.AsString = c.text("op"), c.bool("ice-string")
-	if p.Context, err = contextOf(c); err != nil {
+	p.Operation, p.AsString = c.Text("op"), c.Bool("ice-string")
+	if p.Context, err = ContextOf(c); err != nil {
 		return err
 	}
-	if c.bool("lines") {
+	if c.Bool("lines") {
 		switch {
-		case s.shell:
-			return usagef("--lines is not available in the shell: stdin holds the commands")
-		case len(c.args) == 2 && c.args[1] != "-":
-			return usagef("--lines reads stdin and takes no DATA")
+		case s.Shell:
+			return command.Usagef("--lines is not available in the shell: stdin holds the commands")
+		case len(c.Args) == 2 && c.Args[1] != "-":
+			return command.Usagef("--lines reads stdin and takes no DATA")
 		case definitions != nil:
-			return s.publishCalls(ctx, p, definitions)
+			return publishCalls(ctx, s, p, definitions)
 		}
-		return s.publishLines(ctx, p)
+		return publishLines(ctx, s, p)
 	}
-	if len(c.args) == 2 {
-		if p.Data, err = s.payload(c.args[1]); err != nil {
+	if len(c.Args) == 2 {
+		if p.Data, err = s.ReadPayload(c.Args[1]); err != nil {
 			return err
 		}
-	} else if !s.shell && isPipe(s.in) { // reading it would take the input of a shell loop
-		fprintf(s.err, "warning: the event is empty, because DATA is missing; give - to read stdin, or '' for no data\n")
+	} else if !s.Shell && isPipe(s.In) { // reading it would take the input of a shell loop
+		console.Fprintf(s.Err, "warning: the event is empty, because DATA is missing; give - to read stdin, or '' for no data\n")
 	}
 	if definitions != nil {
 		if err := setArgs(&p, definitions, []byte(textfile.Normalize(string(p.Data)))); err != nil {
 			return err
 		}
 	}
-	return s.client.Publish(ctx, p)
+	return s.Client.Publish(ctx, p)
 }
 
 func isPipe(in io.Reader) bool {
@@ -157,62 +157,48 @@ func isPipe(in io.Reader) bool {
 }
 
 // targetOf returns an event for the topic or subject that the first argument names.
-func targetOf(c *call) (api.Publish, error) {
+func targetOf(c *command.Call) (api.Publish, error) {
 	switch {
-	case len(c.args) == 0 && c.bool("subject"):
-		return api.Publish{}, usagef("--subject needs a subject as the argument")
-	case len(c.args) == 0:
-		return api.Publish{}, usagef("`pub' takes `TOPIC [DATA|-]', not 0 arguments")
-	case !c.bool("subject"):
-		return api.Publish{Topic: c.args[0]}, nil
-	case c.args[0] == "":
-		return api.Publish{}, usagef("--subject needs a subject that is not empty")
+	case len(c.Args) == 0 && c.Bool("subject"):
+		return api.Publish{}, command.Usagef("--subject needs a subject as the argument")
+	case len(c.Args) == 0:
+		return api.Publish{}, command.Usagef("`pub' takes `TOPIC [DATA|-]', not 0 arguments")
+	case !c.Bool("subject"):
+		return api.Publish{Topic: c.Args[0]}, nil
+	case c.Args[0] == "":
+		return api.Publish{}, command.Usagef("--subject needs a subject that is not empty")
 	}
-	return api.Publish{Subject: c.args[0]}, nil
+	return api.Publish{Subject: c.Args[0]}, nil
 }
 
 // publishCalls publishes one event for each line of stdin, which has its arguments.
-func (s *session) publishCalls(ctx context.Context, template api.Publish, definitions *slice.Selection) error {
+func publishCalls(ctx context.Context, s *command.Session, template api.Publish, definitions *slice.Selection) error {
 	if err := setMode(&template, definitions); err != nil {
 		return err
 	}
-	r := replay{session: s}
-	return r.connectAndRun(ctx, s.in, func(args []byte) (replayStep, error) {
+	r := replay{Session: s}
+	return r.connectAndRun(ctx, s.In, func(args []byte) (replayStep, error) {
 		ev := template
 		return replayStep{event: &ev}, setArgs(&ev, definitions, args)
 	})
 }
 
-// contextOf builds an event's context from --context and --cost.
-func contextOf(c *call) (map[string]string, error) {
+// ContextOf builds an event's context from --context and --cost.
+func ContextOf(c *command.Call) (map[string]string, error) {
 	out := map[string]string{}
-	for _, pair := range c.list("context") {
+	for _, pair := range c.List("context") {
 		key, v, ok := strings.Cut(pair, "=")
 		if !ok || key == "" {
-			return nil, usagef("--context %q is not KEY=VALUE", pair)
+			return nil, command.Usagef("--context %q is not KEY=VALUE", pair)
 		}
 		out[key] = v
 	}
-	if !c.flags.Changed("cost") {
+	if !c.Flags.Changed("cost") {
 		return out, nil
 	}
 	if _, twice := out["cost"]; twice {
-		return nil, usagef("--cost and --context cost=... are mutually exclusive")
+		return nil, command.Usagef("--cost and --context cost=... are mutually exclusive")
 	}
-	out["cost"] = c.text("cost")
+	out["cost"] = c.Text("cost")
 	return out, nil
-}
-
-func (s *session) payload(arg string) ([]byte, error) {
-	if arg != "-" {
-		return []byte(arg), nil
-	}
-	if s.shell {
-		return nil, errShellInput
-	}
-	b, err := io.ReadAll(io.LimitReader(s.in, payloadLimit+1))
-	if err == nil && len(b) > payloadLimit {
-		err = fmt.Errorf("more than %d bytes on stdin", payloadLimit)
-	}
-	return b, err
 }

@@ -1,4 +1,4 @@
-package cli
+package event
 
 import (
 	"bytes"
@@ -9,43 +9,46 @@ import (
 	"io"
 	"strings"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 )
 
-func failedCommands() []*command {
+// FailedCommands returns floe failed and its subcommands.
+func FailedCommands() []*command.Spec {
 	const args = "[TOPIC [RECEIVER]]"
-	return []*command{
-		{name: "failed", short: "list, show, replay or discard events that were set aside",
-			long: `Work on the events of durable topics that a subscriber kept failing on, or that
+	return []*command.Spec{
+		{Name: "failed", Short: "list, show, replay or discard events that were set aside",
+			Long: `Work on the events of durable topics that a subscriber kept failing on, or that
 were too large for a link. The commands cover all nodes, and the topics that you
 may manage. If a node does not respond, they do the rest, name it and exit with 4.`,
-			example: "floe failed list"},
-		{name: "list", parent: "failed", args: args, max: 2, topic: firstArg, hasJSON: true, hasStale: true,
-			short: "count the failed events of each receiver and node", example: "floe failed list", run: withFailed(listFailed)},
-		{name: "show", parent: "failed", args: args, max: 2, topic: firstArg, hasStale: true,
-			short: "print failed events as a recording", example: "floe failed show orders", run: withFailed(showFailed)},
-		{name: "replay", parent: "failed", args: args, max: 2, topic: firstArg, hasJSON: true,
-			short: "deliver failed events to their receivers again",
-			long: `Return each failed event to the backlog of its receiver, under the topic's current
+			Example: "floe failed list"},
+		{Name: "list", Parent: "failed", Args: args, Max: 2, Topic: command.FirstArg, HasJSON: true, HasStale: true,
+			Short: "count the failed events of each receiver and node", Example: "floe failed list", Run: withFailed(listFailed)},
+		{Name: "show", Parent: "failed", Args: args, Max: 2, Topic: command.FirstArg, HasStale: true,
+			Short: "print failed events as a recording", Example: "floe failed show orders", Run: withFailed(showFailed)},
+		{Name: "replay", Parent: "failed", Args: args, Max: 2, Topic: command.FirstArg, HasJSON: true,
+			Short: "deliver failed events to their receivers again",
+			Long: `Return each failed event to the backlog of its receiver, under the topic's current
 policy. An event leaves its file once that is acknowledged, so an interruption may
 repeat events, but loses none. The events of a receiver that is gone stay.`,
-			example: "floe failed replay orders", run: withFailed(replayFailed)},
-		{name: "discard", parent: "failed", args: args, max: 2, topic: firstArg, hasJSON: true, flags: addPlanFlags,
-			short: "delete failed events", example: "floe failed discard orders billing", run: withFailed(discardFailed)},
+			Example: "floe failed replay orders", Run: withFailed(replayFailed)},
+		{Name: "discard", Parent: "failed", Args: args, Max: 2, Topic: command.FirstArg, HasJSON: true, Flags: command.AddPlanFlags,
+			Short: "delete failed events", Example: "floe failed discard orders billing", Run: withFailed(discardFailed)},
 	}
 }
 
 // withFailed runs a command on the files that its arguments select, and then reports the nodes that were left out.
-func withFailed(run func(context.Context, *session, *call, api.FailedList) error) func(context.Context, *session, *call) error {
-	return func(ctx context.Context, s *session, c *call) error {
+func withFailed(run func(context.Context, *command.Session, *command.Call, api.FailedList) error) func(context.Context, *command.Session, *command.Call) error {
+	return func(ctx context.Context, s *command.Session, c *command.Call) error {
 		var topic, receiver *string
-		if len(c.args) > 0 {
-			topic = &c.args[0]
+		if len(c.Args) > 0 {
+			topic = &c.Args[0]
 		}
-		if len(c.args) > 1 {
-			receiver = &c.args[1]
+		if len(c.Args) > 1 {
+			receiver = &c.Args[1]
 		}
-		list, err := s.client.Failed(ctx, topic, receiver)
+		list, err := s.Client.Failed(ctx, topic, receiver)
 		if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.NotFound {
 			return fmt.Errorf("the node runs an older release, which lacks floe failed: %w", err)
 		}
@@ -55,7 +58,7 @@ func withFailed(run func(context.Context, *session, *call, api.FailedList) error
 		err = run(ctx, s, c, list)
 		missing := missingFailed(list)
 		if err != nil && missing != nil {
-			s.warn("warning", missing)
+			s.Warn("warning", missing)
 		}
 		return cmp.Or(err, missing)
 	}
@@ -72,14 +75,14 @@ func missingFailed(list api.FailedList) error {
 	return &api.Error{Kind: api.Unreachable, Message: "left out any failed events on " + strings.Join(nodes, ", ")}
 }
 
-func listFailed(_ context.Context, s *session, _ *call, list api.FailedList) error {
-	if len(list.Missing) == 0 && s.hintIfEmpty(len(list.Files), "no failed events") {
+func listFailed(_ context.Context, s *command.Session, _ *command.Call, list api.FailedList) error {
+	if len(list.Missing) == 0 && s.HintIfEmpty(len(list.Files), "no failed events") {
 		return nil
 	}
-	return s.print(list, func() {
-		w := s.columns("TOPIC\tRECEIVER\tNODE\tEVENTS\tCAUSE")
+	return s.Print(list, func() {
+		w := s.Columns("TOPIC\tRECEIVER\tNODE\tEVENTS\tCAUSE")
 		for _, f := range list.Files {
-			fprintf(w, "%s\t%s\t%s\t%d\t%s\n", *cmp.Or(f.Topic, new("?")), cmp.Or(f.Receiver, "?"), f.Node, f.Events, f.Cause)
+			console.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", *cmp.Or(f.Topic, new("?")), cmp.Or(f.Receiver, "?"), f.Node, f.Events, f.Cause)
 		}
 		w.Flush()
 	})
@@ -94,14 +97,14 @@ func failedLabel(f api.FailedFile) string {
 
 // eachFailed continues after a file's error, so that one receiver that is gone does not hold up the others. It returns the
 // last error, and prints the earlier ones.
-func eachFailed(ctx context.Context, s *session, list api.FailedList, do func(api.FailedFile) error) (last error) {
+func eachFailed(ctx context.Context, s *command.Session, list api.FailedList, do func(api.FailedFile) error) (last error) {
 	for _, f := range list.Files {
 		err := do(f)
 		if err == nil {
 			continue
 		}
 		if last != nil {
-			s.warn("error", last)
+			s.Warn("error", last)
 		}
 		last = fmt.Errorf("%s: %w", failedLabel(f), err)
 		if ctx.Err() != nil {
@@ -111,15 +114,15 @@ func eachFailed(ctx context.Context, s *session, list api.FailedList, do func(ap
 	return last
 }
 
-func showFailed(ctx context.Context, s *session, _ *call, list api.FailedList) error {
+func showFailed(ctx context.Context, s *command.Session, _ *command.Call, list api.FailedList) error {
 	return eachFailed(ctx, s, list, func(f api.FailedFile) error { return printFailedFile(ctx, s, f) })
 }
 
 // printFailedFile prints only complete lines, so that the output is a valid recording after an error too.
-func printFailedFile(ctx context.Context, s *session, f api.FailedFile) error {
+func printFailedFile(ctx context.Context, s *command.Session, f api.FailedFile) error {
 	var pending []byte
 	for f.From < f.To {
-		part, err := s.client.ReadFailed(ctx, f)
+		part, err := s.Client.ReadFailed(ctx, f)
 		if err != nil {
 			return err
 		}
@@ -132,7 +135,7 @@ func printFailedFile(ctx context.Context, s *session, f api.FailedFile) error {
 			pending = append(pending, '\n')
 		}
 		complete := bytes.LastIndexByte(pending, '\n') + 1
-		_, err = fprintf(s.out, "%s", s.data(string(pending[:complete])))
+		_, err = console.Fprintf(s.Out, "%s", s.Data(string(pending[:complete])))
 		if err != nil {
 			return err
 		}
@@ -141,8 +144,8 @@ func printFailedFile(ctx context.Context, s *session, f api.FailedFile) error {
 	return nil
 }
 
-func replayFailed(ctx context.Context, s *session, _ *call, list api.FailedList) error {
-	err := removeFailed(ctx, s, list, "replayed", s.client.ReplayFailed)
+func replayFailed(ctx context.Context, s *command.Session, _ *command.Call, list api.FailedList) error {
+	err := removeFailed(ctx, s, list, "replayed", s.Client.ReplayFailed)
 	if refused, ok := errors.AsType[*api.Error](err); ok {
 		switch refused.Kind {
 		case api.NoSuchTopic, api.NoSubscriber, api.NoSuchLink:
@@ -152,22 +155,22 @@ func replayFailed(ctx context.Context, s *session, _ *call, list api.FailedList)
 	return err
 }
 
-func discardFailed(ctx context.Context, s *session, c *call, list api.FailedList) error {
-	show := func(s *session) {
+func discardFailed(ctx context.Context, s *command.Session, c *command.Call, list api.FailedList) error {
+	show := func(s *command.Session) {
 		for _, f := range list.Files {
-			s.linef("- %s: %s", api.Plural(f.Events, "failed event"), failedLabel(f))
+			s.Linef("- %s: %s", api.Plural(f.Events, "failed event"), failedLabel(f))
 		}
 	}
-	return s.runFlow(c, flow{
-		plan: func() (preview, error) {
-			return preview{value: list, show: show, consent: askIf(len(list.Files) > 0)}, nil
+	return s.RunFlow(c, command.Flow{
+		Plan: func() (command.Preview, error) {
+			return command.Preview{Value: list, Show: show, Consent: command.AskIf(len(list.Files) > 0)}, nil
 		},
-		commit: func(bool) error { return removeFailed(ctx, s, list, "discarded", s.client.DiscardFailed) },
+		Commit: func(bool) error { return removeFailed(ctx, s, list, "discarded", s.Client.DiscardFailed) },
 	})
 }
 
 // removeFailed repeats a request until the listed events have left their files, and prints their number.
-func removeFailed(ctx context.Context, s *session, list api.FailedList, verb string,
+func removeFailed(ctx context.Context, s *command.Session, list api.FailedList, verb string,
 	request func(context.Context, api.FailedFile) (api.FailedRemoved, error)) error {
 	events := 0
 	err := eachFailed(ctx, s, list, func(f api.FailedFile) error {
@@ -182,6 +185,6 @@ func removeFailed(ctx context.Context, s *session, list api.FailedList, verb str
 			}
 		}
 	})
-	printErr := s.print(map[string]int{verb: events}, func() { s.linef("%s %s", verb, api.Plural(events, "event")) })
+	printErr := s.Print(map[string]int{verb: events}, func() { s.Linef("%s %s", verb, api.Plural(events, "event")) })
 	return cmp.Or(err, printErr)
 }

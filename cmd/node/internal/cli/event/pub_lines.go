@@ -1,4 +1,4 @@
-package cli
+package event
 
 import (
 	"context"
@@ -6,19 +6,20 @@ import (
 	"fmt"
 	"io"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 )
 
 // publishLines publishes each line of stdin as an event. All fields but the payload come from template.
-func (s *session) publishLines(ctx context.Context, template api.Publish) error {
-	publisher, err := s.client.NewPublisher(ctx, template)
+func publishLines(ctx context.Context, s *command.Session, template api.Publish) error {
+	publisher, err := s.Client.NewPublisher(ctx, template)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	next := readLines(ctx, s.in)
+	next := readLines(ctx, s.In)
 	var lines [][]byte
 	sent, unknown := 0, 0
 	for err == nil {
@@ -30,7 +31,7 @@ func (s *session) publishLines(ctx context.Context, template api.Publish) error 
 		// Finish the request after an interrupt, so that the reported line count is exact.
 		n, err = publisher.Publish(context.WithoutCancel(ctx), lines)
 		if failed, ok := errors.AsType[*api.Error](err); ok && failed.Kind == api.UnknownOutcome {
-			s.warn("warning", fmt.Errorf("%s: %w", lineRange(sent+1, sent+n), err))
+			s.Warn("warning", fmt.Errorf("%s: %w", lineRange(sent+1, sent+n), err))
 			unknown, err = unknown+n, nil
 		}
 		sent, lines = sent+n, lines[n:]
@@ -57,7 +58,7 @@ func lineRange(first, last int) string {
 func readLines(ctx context.Context, in io.Reader) (next func() ([][]byte, error)) {
 	batches, end := make(chan [][]byte), make(chan error, 1)
 	go func() {
-		for lines, err := range textfile.Lines(in, payloadLimit) {
+		for lines, err := range textfile.Lines(in, command.PayloadLimit) {
 			if err != nil {
 				end <- err
 				return

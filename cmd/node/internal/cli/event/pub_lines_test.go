@@ -1,4 +1,4 @@
-package cli
+package event
 
 import (
 	"bytes"
@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
@@ -26,8 +28,8 @@ type pipeline struct {
 
 func newPipeline(t *testing.T, flags ...string) *pipeline {
 	t.Helper()
-	_, address := start(t, flags...)
-	mustRun(t, address, "create", "A", "--timeout", "1m")
+	_, address := clitest.StartNode(t, flags...)
+	clitest.MustRun(t, address, "create", "A", "--timeout", "1m")
 	c := client.New(client.Config{Addresses: []string{address}, Timeout: floetest.Patience})
 	ctx, cancel := context.WithTimeout(t.Context(), floetest.Patience)
 	t.Cleanup(func() { cancel(); c.Close() })
@@ -41,10 +43,12 @@ func newPipeline(t *testing.T, flags ...string) *pipeline {
 
 // pub starts floe pub --lines. wait waits for it to exit, and checks its exit code and a part of its stderr.
 func (p *pipeline) pub(ctx context.Context, in io.Reader, addresses string, args ...string) (wait func(int, string)) {
-	var errs safeBuffer
+	var errs clitest.Buffer
 	done := make(chan int, 1)
 	args = append([]string{"pub", "--lines", "--timeout", "1m", "--addr", addresses}, args...)
-	go func() { done <- run(ctx, args, stdio{in, io.Discard, &errs, noEnv, nil}) }()
+	go func() {
+		done <- clitest.Run(ctx, args, command.Process{In: in, Out: io.Discard, Err: &errs, Env: clitest.NoEnv})
+	}()
 	return func(code int, text string) {
 		p.t.Helper()
 		if got := <-done; got != code || !strings.Contains(errs.String(), text) {

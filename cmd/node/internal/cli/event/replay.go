@@ -1,4 +1,4 @@
-package cli
+package event
 
 import (
 	"context"
@@ -10,6 +10,9 @@ import (
 	"strconv"
 	"time"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/slice"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
@@ -36,33 +39,33 @@ func parseSpeed(text string) (float64, error) {
 	return 0, fmt.Errorf("%q is neither max nor a number above 0", text)
 }
 
-func newSpeed() *value {
-	return &value{kind: "speed", text: "1", check: func(text string) (string, error) {
+func newSpeed() *flagvalue.Checked {
+	return &flagvalue.Checked{Kind: "speed", Text: "1", Check: func(text string) (string, error) {
 		_, err := parseSpeed(text)
 		return text, err
 	}}
 }
 
-func runReplay(ctx context.Context, s *session, c *call, definitions *slice.Selection) error {
+func runReplay(ctx context.Context, s *command.Session, c *command.Call, definitions *slice.Selection) error {
 	for _, name := range []string{"op", "cost", "context", "ice-string", "lines"} {
-		if c.flags.Changed(name) {
-			return usagef("--replay publishes events as they were recorded, and takes no --%s", name)
+		if c.Flags.Changed(name) {
+			return command.Usagef("--replay publishes events as they were recorded, and takes no --%s", name)
 		}
 	}
-	if len(c.args) == 2 {
-		return usagef("--replay takes no DATA")
+	if len(c.Args) == 2 {
+		return command.Usagef("--replay takes no DATA")
 	}
 	source := recording{definitions: definitions, sources: map[string]bool{}}
-	source.speed, _ = parseSpeed(c.text("speed")) // validated when it was set
-	if len(c.args) == 1 || c.bool("subject") {
+	source.speed, _ = parseSpeed(c.Text("speed")) // validated when it was set
+	if len(c.Args) == 1 || c.Bool("subject") {
 		target, err := targetOf(c)
 		if err != nil {
 			return err
 		}
 		source.redirect = &target
 	}
-	r, in := replay{session: s, verbose: true, terminal: writesToTerminal(s.err)}, s.in
-	if path := c.text("replay"); path != "-" {
+	r, in := replay{Session: s, verbose: true, terminal: console.WritesToTerminal(s.Err)}, s.In
+	if path := c.Text("replay"); path != "-" {
 		f, err := os.Open(path)
 		if err != nil {
 			return err
@@ -73,8 +76,8 @@ func runReplay(ctx context.Context, s *session, c *call, definitions *slice.Sele
 			// A recorder that is still running appends the replayed events, which would otherwise loop forever.
 			r.size, in = info.Size(), io.LimitReader(f, info.Size())
 		}
-	} else if s.shell {
-		return errShellInput
+	} else if s.Shell {
+		return command.ErrShellInput
 	}
 	return r.connectAndRun(ctx, in, source.parse)
 }
@@ -106,7 +109,7 @@ func readSteps(ctx context.Context, in io.Reader, parse func([]byte) (replayStep
 	go func() {
 		var read, before int64
 		number := 1
-		for lines, err := range textfile.Lines(io.TeeReader(in, countingWriter(func(n int) { read += int64(n) })), recordedLineLimit) {
+		for lines, err := range textfile.Lines(io.TeeReader(in, console.CountingWriter(func(n int) { read += int64(n) })), recordedLineLimit) {
 			steps := make([]replayStep, 0, len(lines))
 			for i, text := range lines {
 				var step replayStep
@@ -130,7 +133,7 @@ func readSteps(ctx context.Context, in io.Reader, parse func([]byte) (replayStep
 
 // replay publishes events, each when it is due.
 type replay struct {
-	*session
+	*command.Session
 	publish  func(context.Context, []api.Publish) (int, error)
 	verbose  bool // show progress and a summary
 	terminal bool
@@ -144,7 +147,7 @@ type replay struct {
 }
 
 func (r *replay) connectAndRun(ctx context.Context, in io.Reader, parse func([]byte) (replayStep, error)) error {
-	publisher, err := r.client.NewEventPublisher(ctx)
+	publisher, err := r.Client.NewEventPublisher(ctx)
 	if err != nil {
 		return err
 	}
@@ -167,14 +170,14 @@ func (r *replay) run(ctx context.Context, in io.Reader, parse func([]byte) (repl
 				for range len(input) {
 					steps = append(steps, <-input...)
 				}
-			case <-time.After(meterInterval):
+			case <-time.After(console.RedrawInterval):
 			case <-ctx.Done():
 			}
 		case steps[0].err != nil:
 			err = steps[0].err
 		case r.until(steps[0]) > 0:
 			select {
-			case <-time.After(min(r.until(steps[0]), meterInterval)):
+			case <-time.After(min(r.until(steps[0]), console.RedrawInterval)):
 			case <-ctx.Done():
 			}
 		default:
@@ -213,7 +216,7 @@ func (r *replay) publishDue(ctx context.Context, steps []replayStep) (_ []replay
 	}
 	if failed, ok := errors.AsType[*api.Error](err); ok && failed.Kind == api.UnknownOutcome && n > 0 {
 		r.erase()
-		r.warn("warning", fmt.Errorf("%s: %w", lineRange(steps[positions[0]].line, steps[positions[n-1]].line), err))
+		r.Warn("warning", fmt.Errorf("%s: %w", lineRange(steps[positions[0]].line, steps[positions[n-1]].line), err))
 		r.unknown, err = r.unknown+n, nil
 	} else {
 		r.published += n
@@ -233,22 +236,22 @@ func (r *replay) publishDue(ctx context.Context, steps []replayStep) (_ []replay
 func (r *replay) showProgress() {
 	interval, format := logInterval, "%s\n"
 	if r.terminal {
-		interval, format = meterInterval, "\r\x1b[K%s\r"
+		interval, format = console.RedrawInterval, "\r\x1b[K%s\r"
 	}
 	if !r.verbose || time.Since(r.shown) < interval {
 		return
 	}
 	text := api.Plural(r.published, "event") + " published so far"
 	if r.size > 0 {
-		text += fmt.Sprintf(", %d %% of %s", min(100, r.done.offset*100/r.size), sizeText(r.size))
+		text += fmt.Sprintf(", %d %% of %s", min(100, r.done.offset*100/r.size), console.SizeText(r.size))
 	}
-	fprintf(r.err, format, text)
+	console.Fprintf(r.Err, format, text)
 	r.shown, r.drawn = time.Now(), r.terminal
 }
 
 func (r *replay) erase() {
 	if r.drawn {
-		fmt.Fprint(r.err, "\r\x1b[K")
+		fmt.Fprint(r.Err, "\r\x1b[K")
 		r.drawn = false
 	}
 }
@@ -257,10 +260,10 @@ func (r *replay) erase() {
 func (r *replay) finish(err error) error {
 	r.erase()
 	if r.missed > 0 {
-		fprintf(r.err, "warning: the recording missed %s\n", api.Plural(int(r.missed), "event"))
+		console.Fprintf(r.Err, "warning: the recording missed %s\n", api.Plural(int(r.missed), "event"))
 	}
 	if r.gaps > 0 {
-		fprintf(r.err, "warning: the recording has %s, where events may be missing\n", api.Plural(r.gaps, "gap"))
+		console.Fprintf(r.Err, "warning: the recording has %s, where events may be missing\n", api.Plural(r.gaps, "gap"))
 	}
 	summary := "published " + api.Plural(r.published, "event")
 	if r.unknown > 0 {
@@ -275,7 +278,7 @@ func (r *replay) finish(err error) error {
 		summary += fmt.Sprintf("; skipped %s that links had copied", api.Plural(r.copies, "event"))
 	}
 	if r.verbose {
-		fprintf(r.err, "%s\n", summary)
+		console.Fprintf(r.Err, "%s\n", summary)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package cli
+package event
 
 import (
 	"context"
@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 )
@@ -23,7 +25,7 @@ func replayed(ctx context.Context, speed, text string) (events, stderr string) {
 	var out, errs strings.Builder
 	begun, source := time.Now(), recording{sources: map[string]bool{}}
 	source.speed, _ = parseSpeed(speed)
-	r := replay{session: &session{stdio: stdio{err: &errs}}, verbose: true, size: int64(len(text))}
+	r := replay{Session: &command.Session{Process: command.Process{Err: &errs}}, verbose: true, size: int64(len(text))}
 	r.publish = func(_ context.Context, batch []api.Publish) (int, error) {
 		fmt.Fprintf(&out, "%s@%v ", batch[0].Topic, time.Since(begun))
 		time.Sleep(time.Millisecond)
@@ -105,8 +107,8 @@ func FuzzRecordedLine(f *testing.F) {
 // expectRun runs floe, checks its exit code and parts of its stderr, and returns its stdout.
 func expectRun(t *testing.T, address, stdin, args string, code int, parts ...string) string {
 	t.Helper()
-	var out, errs safeBuffer
-	got := run(t.Context(), strings.Fields(args+" --timeout 1m --addr "+address), stdio{strings.NewReader(stdin), &out, &errs, noEnv, nil})
+	var out, errs clitest.Buffer
+	got := clitest.Run(t.Context(), strings.Fields(args+" --timeout 1m --addr "+address), command.Process{In: strings.NewReader(stdin), Out: &out, Err: &errs, Env: clitest.NoEnv})
 	for _, part := range append(parts, "") {
 		if got != code || !strings.Contains(errs.String(), part) {
 			t.Fatalf("%s: exit %d with %q, want %d with %q", args, got, errs.String(), code, part)
@@ -205,7 +207,7 @@ func TestSubShowsValuesAndRecordsLosses(t *testing.T) {
 
 func TestLineBufferWritesSoonAndReportsAFailure(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		var out safeBuffer
+		var out clitest.Buffer
 		b := lineBuffer{to: &out}
 		b.Write([]byte("a\n"))
 		if time.Sleep(2 * lineBufferDelay); out.String() != "a\n" {

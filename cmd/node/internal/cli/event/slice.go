@@ -1,4 +1,4 @@
-package cli
+package event
 
 import (
 	"bytes"
@@ -7,28 +7,31 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/slice"
 	"floe/transport/http/api"
 )
 
 // sliceFlags are not inherited, because a node's own setting must not change what floe pub makes of its data.
 func sliceFlags(f *pflag.FlagSet) {
-	f.Var(&list{kind: "paths"}, "slice", "Slice files or directories, `PATH[,...]`; may be repeated")
-	f.Var(&list{kind: "names"}, "interface", "the Slice interfaces to use, for all topics or for a topic or pattern, `[TOPIC=]NAME[,...]`")
-	markNotInherited(f, "slice")
-	markNotInherited(f, "interface")
+	f.Var(&flagvalue.Repeated{Kind: "paths"}, "slice", "Slice files or directories, `PATH[,...]`; may be repeated")
+	f.Var(&flagvalue.Repeated{Kind: "names"}, "interface",
+		"the Slice interfaces to use, for all topics or for a topic or pattern, `[TOPIC=]NAME[,...]`")
+	flagvalue.MarkNotInherited(f, "slice")
+	flagvalue.MarkNotInherited(f, "interface")
 }
 
 // loadSlice returns the definitions that --slice and --interface select, or nil without them.
-func loadSlice(c *call) (*slice.Selection, error) {
-	if !c.flags.Changed("slice") {
-		if c.flags.Changed("interface") {
-			return nil, usagef("--interface needs --slice")
+func loadSlice(c *command.Call) (*slice.Selection, error) {
+	if !c.Flags.Changed("slice") {
+		if c.Flags.Changed("interface") {
+			return nil, command.Usagef("--interface needs --slice")
 		}
 		return nil, nil
 	}
 	items := func(flag string) []string {
-		return strings.FieldsFunc(c.text(flag), func(r rune) bool { return r == ',' })
+		return strings.FieldsFunc(c.Text(flag), func(r rune) bool { return r == ',' })
 	}
 	definitions, err := slice.Load(items("slice"))
 	if err != nil {

@@ -1,4 +1,4 @@
-package cli
+package event
 
 import (
 	"cmp"
@@ -6,11 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/slice"
 	"floe/transport/http/api"
@@ -18,29 +21,29 @@ import (
 	"floe/transport/native"
 )
 
-func runSub(ctx context.Context, s *session, c *call) error {
-	limit := int(c.number("count"))
-	live := !c.flags.Changed("recording")
-	if live && len(c.args) == 0 {
-		return usagef("`sub' takes `TOPIC...', not 0 arguments")
+func runSub(ctx context.Context, s *command.Session, c *command.Call) error {
+	limit := int(c.Number("count"))
+	live := !c.Flags.Changed("recording")
+	if live && len(c.Args) == 0 {
+		return command.Usagef("`sub' takes `TOPIC...', not 0 arguments")
 	}
-	if live && s.shell && limit == 0 {
-		return usagef("in the shell `sub' needs --count, as it would never end")
+	if live && s.Shell && limit == 0 {
+		return command.Usagef("in the shell `sub' needs --count, as it would never end")
 	}
 	definitions, err := loadSlice(c)
 	if err != nil {
 		return err
 	}
-	to := client.Subscription{Topics: c.args, Name: c.text("name")}
-	if c.bool("match") {
-		to.Topics, to.Patterns = nil, c.args
+	to := client.Subscription{Topics: c.Args, Name: c.Text("name")}
+	if c.Bool("match") {
+		to.Topics, to.Patterns = nil, c.Args
 	}
-	p := eventPrinter{session: s, definitions: definitions, terminal: writesToTerminal(s.out), limit: limit,
-		lines: &lineBuffer{to: s.out, failed: func() {}}}
+	p := eventPrinter{Session: s, definitions: definitions, terminal: console.WritesToTerminal(s.Out), limit: limit,
+		lines: &lineBuffer{to: s.Out, failed: func() {}}}
 	if live {
 		err = p.printStream(ctx, to)
 	} else {
-		err = p.printRecording(ctx, c.text("recording"), to)
+		err = p.printRecording(ctx, c.Text("recording"), to)
 	}
 	return cmp.Or(p.finish(), err)
 }
@@ -60,7 +63,7 @@ type losses struct {
 }
 
 type eventPrinter struct {
-	*session
+	*command.Session
 	definitions *slice.Selection // may be nil
 	lines       *lineBuffer
 	terminal    bool
@@ -93,12 +96,12 @@ func (p *eventPrinter) printLine(ev api.Event) error {
 // notice writes to stderr, after the events that precede it.
 func (p *eventPrinter) notice(text string) {
 	_ = p.lines.flush() // finish returns the error
-	fprintf(p.err, "%s\n", text)
+	console.Fprintf(p.Err, "%s\n", text)
 }
 
 // finish writes the losses that no event followed.
 func (p *eventPrinter) finish() (err error) {
-	if p.json && p.unwritten != (losses{}) {
+	if p.JSON && p.unwritten != (losses{}) {
 		err = p.record(recordedEvent{})
 	}
 	if p.missed > 0 {
@@ -108,8 +111,8 @@ func (p *eventPrinter) finish() (err error) {
 }
 
 func (p *eventPrinter) event(ev *api.Received) (err error) {
-	if !p.json {
-		_, err = fprintf(p.lines, "%s\t%s\t%d\t%s\t%s\n", ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), p.text(ev))
+	if !p.JSON {
+		_, err = console.Fprintf(p.lines, "%s\t%s\t%d\t%s\t%s\n", ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), p.text(ev))
 		return err
 	}
 	line := recordedEvent{Received: ev}
@@ -135,40 +138,25 @@ func (p *eventPrinter) record(line recordedEvent) error {
 }
 
 // text returns an event's values, or its payload and the reason why it has no values.
-func (p *eventPrinter) text(ev *api.Received) verbatim {
+func (p *eventPrinter) text(ev *api.Received) console.Verbatim {
 	if p.definitions == nil {
-		return p.data(payloadText(ev))
+		return p.Data(payloadText(ev))
 	}
 	text, err := p.definitions.For(ev.Topic, ev.Subject).Text(ev.Operation, server.Encapsulation(ev))
 	if err != nil {
-		return verbatim(sprintf("%s\tnot decoded: %v", p.data(payloadText(ev)), err))
+		return console.Verbatim(console.Sprintf("%s\tnot decoded: %v", p.Data(payloadText(ev)), err))
 	}
-	return p.data(text)
+	return p.Data(text)
 }
 
 // payloadText formats an event's payload as one line. The parameters of an operation can look like one sequence<byte>
 // by chance: the int 3 is a length and three bytes. They are therefore shown complete, unless they are text.
 func payloadText(ev *api.Received) string {
-	mayBeTyped := ev.Operation != native.DefaultOperation && (len(ev.Data) == 0 || !isText(ev.Data, "\t\r\n"))
+	mayBeTyped := ev.Operation != native.DefaultOperation && (len(ev.Data) == 0 || !console.IsText(ev.Data, "\t\r\n"))
 	if ev.Encapsulation || mayBeTyped {
 		return fmt.Sprintf("encapsulation:%x", server.Encapsulation(ev))
 	}
-	return lineText(ev.Data)
-}
-
-// lineText returns b unchanged if it is a single line of text, and in hexadecimal otherwise.
-func lineText(b []byte) string {
-	if !isText(b, "\t") {
-		return fmt.Sprintf("hex:%x", b)
-	}
-	return string(b)
-}
-
-// isText reports whether b is UTF-8 without control characters other than the given ones.
-func isText(b []byte, controls string) bool {
-	return utf8.Valid(b) && !strings.ContainsFunc(string(b), func(r rune) bool {
-		return r < ' ' && !strings.ContainsRune(controls, r)
-	})
+	return console.LineText(ev.Data)
 }
 
 // A lineBuffer is flushed at this size, or after this delay.
@@ -215,4 +203,13 @@ func (b *lineBuffer) flush() error {
 	}
 	b.buf = b.buf[:0]
 	return b.err
+}
+
+// contextText formats an event's context as key=value pairs, sorted by key.
+func contextText(c map[string]string) string {
+	parts := make([]string, 0, len(c))
+	for _, k := range slices.Sorted(maps.Keys(c)) {
+		parts = append(parts, k+"="+c[k])
+	}
+	return strings.Join(parts, ",")
 }

@@ -1,4 +1,4 @@
-package cli
+package event
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/topics"
 	"floe/topics/subject"
 	"floe/transport/http/api"
@@ -20,10 +21,10 @@ import (
 func (p *eventPrinter) printRecording(ctx context.Context, path string, to client.Subscription) error {
 	for _, pattern := range to.Patterns {
 		if !subject.ValidPattern(pattern) {
-			return usagef("%q is not a pattern", pattern)
+			return command.Usagef("%q is not a pattern", pattern)
 		}
 	}
-	in := p.in
+	in := p.In
 	if path != "-" {
 		f, err := os.Open(path)
 		if err != nil {
@@ -31,8 +32,8 @@ func (p *eventPrinter) printRecording(ctx context.Context, path string, to clien
 		}
 		defer f.Close()
 		in = f
-	} else if p.shell {
-		return errShellInput
+	} else if p.Shell {
+		return command.ErrShellInput
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -1,4 +1,4 @@
-package cli
+package event
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -20,7 +22,7 @@ func (p *eventPrinter) printStream(ctx context.Context, to client.Subscription) 
 	defer abandon()
 	outliveInterrupt := context.AfterFunc(ctx, abandon)
 	defer outliveInterrupt()
-	stream, err := p.client.SubscribeTo(streaming, to)
+	stream, err := p.Client.SubscribeTo(streaming, to)
 	if err != nil {
 		return err
 	}
@@ -29,7 +31,7 @@ func (p *eventPrinter) printStream(ctx context.Context, to client.Subscription) 
 	if !p.terminal { // a person who watches wants the prompt back
 		outliveInterrupt()
 	}
-	fprintf(p.err, "subscribed to %s\n", strings.Join(slices.Concat(to.Topics, to.Patterns), ", "))
+	console.Fprintf(p.Err, "subscribed to %s\n", strings.Join(slices.Concat(to.Topics, to.Patterns), ", "))
 
 	copied := make(chan struct{})
 	stopped := make(chan error, 1)
@@ -54,7 +56,7 @@ func (p *eventPrinter) printStream(ctx context.Context, to client.Subscription) 
 // or when copied is closed.
 func stopStream(ctx context.Context, stream *client.Stream, copied <-chan struct{}) error {
 	defer stream.Close()
-	ctx, release := untilNextInterrupt(ctx)
+	ctx, release := command.UntilNextInterrupt(ctx)
 	defer release()
 	if err := stream.Stop(ctx); err != nil {
 		return err

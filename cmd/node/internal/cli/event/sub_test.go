@@ -1,4 +1,4 @@
-package cli
+package event
 
 import (
 	"context"
@@ -8,17 +8,20 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 )
 
 // hookedWriter calls a function before each write.
 type hookedWriter struct {
-	safeBuffer
+	clitest.Buffer
 	before func(text string)
 }
 
 func (w *hookedWriter) Write(b []byte) (int, error) {
 	w.before(string(b))
-	return w.safeBuffer.Write(b)
+	return w.Buffer.Write(b)
 }
 
 // recordAndStop runs floe sub --json, and interrupts it before it has read an event, but after calling subscribed.
@@ -26,22 +29,22 @@ func recordAndStop(t *testing.T, address, args string, subscribed func()) string
 	t.Helper()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	var out safeBuffer
+	var out clitest.Buffer
 	errs := &hookedWriter{before: func(text string) {
 		if strings.HasPrefix(text, "subscribed") {
 			subscribed()
 			interrupt()
 		}
 	}}
-	if code := run(ctx, strings.Fields("sub --json --timeout 1m --addr "+address+" "+args), stdio{nil, &out, errs, noEnv, nil}); code != 0 {
+	if code := clitest.Run(ctx, strings.Fields("sub --json --timeout 1m --addr "+address+" "+args), command.Process{Out: &out, Err: errs, Env: clitest.NoEnv}); code != 0 {
 		t.Fatalf("exit %d: %s", code, errs.String())
 	}
 	return out.String()
 }
 
 func TestStoppedRecorderWritesWhatTheNodeHadAccepted(t *testing.T) {
-	_, address := start(t)
-	mustRun(t, address, "create", "A", "--timeout", "1m")
+	_, address := clitest.StartNode(t)
+	clitest.MustRun(t, address, "create", "A", "--timeout", "1m")
 	const events = 20
 	for _, args := range []string{"A", "--match A >"} {
 		got := recordAndStop(t, address, args, func() {

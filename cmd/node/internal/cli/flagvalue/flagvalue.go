@@ -1,11 +1,9 @@
-package cli
+// Package flagvalue has flag values that are validated when they are set, and helpers for the sets that hold them.
+package flagvalue
 
 import (
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,44 +13,43 @@ import (
 	"github.com/spf13/pflag"
 
 	"floe/transport/http/api"
-	"floe/transport/http/client"
 )
 
-// addWithoutDefault adds a flag whose value is used only if it is given, so its help shows no default.
-func addWithoutDefault(f *pflag.FlagSet, v pflag.Value, name, usage string) {
-	f.VarPF(v, name, "", usage).DefValue = ""
-}
-
-// value implements pflag.Value. It stores a flag as text, which check validates and normalizes when it is set.
-type value struct {
-	text, kind string
-	check      func(string) (string, error)
+// Checked implements pflag.Value. It stores a flag as text, which Check validates and normalizes when it is set.
+type Checked struct {
+	Text, Kind string
+	Check      func(string) (string, error)
 }
 
 var errEmpty = errors.New("the value must not be empty")
 
-func (v *value) String() string { return v.text }
+// String implements pflag.Value.
+func (v *Checked) String() string { return v.Text }
 
-func (v *value) Type() string { return v.kind }
+// Type implements pflag.Value.
+func (v *Checked) Type() string { return v.Kind }
 
-func (v *value) Set(text string) error {
+// Set implements pflag.Value.
+func (v *Checked) Set(text string) error {
 	if strings.TrimSpace(text) == "" {
 		return errEmpty
 	}
-	text, err := v.check(text)
+	text, err := v.Check(text)
 	if err != nil {
 		return err
 	}
-	v.text = text
+	v.Text = text
 	return nil
 }
 
-func newText(text string) *value {
-	return &value{text: text, kind: "text", check: func(s string) (string, error) { return s, nil }}
+// Text accepts any text that is not blank. text is the default.
+func Text(text string) *Checked {
+	return &Checked{Text: text, Kind: "text", Check: func(s string) (string, error) { return s, nil }}
 }
 
-func newDuration(d time.Duration) *value {
-	return &value{text: shortDuration(d), kind: "duration", check: func(s string) (string, error) {
+// Duration accepts a duration above zero. d is the default.
+func Duration(d time.Duration) *Checked {
+	return &Checked{Text: ShortDuration(d), Kind: "duration", Check: func(s string) (string, error) {
 		if d, err := time.ParseDuration(s); err != nil || d <= 0 {
 			return "", fmt.Errorf("%q is not a duration above zero, such as 500ms, 5s or 2m%s", s, api.DurationHint(s))
 		}
@@ -60,8 +57,8 @@ func newDuration(d time.Duration) *value {
 	}}
 }
 
-// shortDuration formats a duration without trailing zero units: 1m instead of 1m0s.
-func shortDuration(d time.Duration) string {
+// ShortDuration formats a duration without trailing zero units: 1m instead of 1m0s.
+func ShortDuration(d time.Duration) string {
 	text := d.String()
 	if strings.HasSuffix(text, "m0s") {
 		text = strings.TrimSuffix(text, "0s")
@@ -72,9 +69,9 @@ func shortDuration(d time.Duration) string {
 	return text
 }
 
-// newOffOrLonger accepts "off" or a duration of at least least.
-func newOffOrLonger(least time.Duration) *value {
-	return &value{text: "off", kind: "duration", check: func(s string) (string, error) {
+// OffOrLonger accepts "off" or a duration of at least least.
+func OffOrLonger(least time.Duration) *Checked {
+	return &Checked{Text: "off", Kind: "duration", Check: func(s string) (string, error) {
 		if d, err := time.ParseDuration(s); s != "off" && (err != nil || d < least) {
 			return "", fmt.Errorf("%q is neither off nor a duration of at least %v%s", s, least, api.DurationHint(s))
 		}
@@ -82,9 +79,9 @@ func newOffOrLonger(least time.Duration) *value {
 	}}
 }
 
-// newNumber accepts integers from low to high. n is the default.
-func newNumber(n, low, high int64) *value {
-	return &value{text: strconv.FormatInt(n, 10), kind: "number", check: func(s string) (string, error) {
+// Number accepts integers from low to high. n is the default.
+func Number(n, low, high int64) *Checked {
+	return &Checked{Text: strconv.FormatInt(n, 10), Kind: "number", Check: func(s string) (string, error) {
 		n, err := strconv.ParseInt(s, 10, 64)
 		if err != nil || n < low || n > high {
 			return "", fmt.Errorf("%q is not a whole number from %d to %d", s, low, high)
@@ -93,10 +90,10 @@ func newNumber(n, low, high int64) *value {
 	}}
 }
 
-// orWord makes a number or size also accept the given words, which configOf converts to 0.
-func orWord(v *value, words ...string) *value {
-	check := v.check
-	v.check = func(s string) (string, error) {
+// OrWord makes a number or size also accept the given words, which node.ConfigOf converts to 0.
+func OrWord(v *Checked, words ...string) *Checked {
+	check := v.Check
+	v.Check = func(s string) (string, error) {
 		if slices.Contains(words, s) {
 			return s, nil
 		}
@@ -105,19 +102,21 @@ func orWord(v *value, words ...string) *value {
 	return v
 }
 
-func withDefault(text string, v *value) *value {
-	v.text = text
+// WithDefault makes text the default of v, and returns v.
+func WithDefault(text string, v *Checked) *Checked {
+	v.Text = text
 	return v
 }
 
-// offByDefault makes a limit optional.
-func offByDefault(v *value) *value {
-	v.text = "off"
-	return orWord(v, "off")
+// OffByDefault makes a limit optional.
+func OffByDefault(v *Checked) *Checked {
+	v.Text = "off"
+	return OrWord(v, "off")
 }
 
-func newChoice(text string, choices ...string) *value {
-	return &value{text: text, kind: strings.Join(choices, "|"), check: func(s string) (string, error) {
+// Choice accepts one of choices. text is the default.
+func Choice(text string, choices ...string) *Checked {
+	return &Checked{Text: text, Kind: strings.Join(choices, "|"), Check: func(s string) (string, error) {
 		if !slices.Contains(choices, s) {
 			return "", fmt.Errorf("%q must be one of %s", s, strings.Join(choices, ", "))
 		}
@@ -125,10 +124,10 @@ func newChoice(text string, choices ...string) *value {
 	}}
 }
 
-// newSize accepts a size of at least least bytes, with an optional unit such as MiB.
-func newSize(text string, least int64) *value {
-	return &value{text: text, kind: "bytes", check: func(s string) (string, error) {
-		n, err := parseSize(s)
+// Size accepts a size of at least least bytes, with an optional unit such as MiB.
+func Size(text string, least int64) *Checked {
+	return &Checked{Text: text, Kind: "bytes", Check: func(s string) (string, error) {
+		n, err := ParseSize(s)
 		if err == nil && n < least {
 			err = fmt.Errorf("%q is less than %d bytes, the minimum", s, least)
 		}
@@ -136,67 +135,13 @@ func newSize(text string, least int64) *value {
 	}}
 }
 
-// parseSize parses "1048576", "1MiB" or "1.5 GiB", up to 1 TiB.
-func parseSize(s string) (int64, error) {
+// ParseSize parses "1048576", "1MiB" or "1.5 GiB", up to 1 TiB.
+func ParseSize(s string) (int64, error) {
 	n, err := humanize.ParseBytes(strings.TrimPrefix(strings.TrimSpace(s), "+"))
 	if err != nil || n == 0 || n > 1<<40 || strings.Contains(s, ",") { // the library reads 1,5GiB as 15GiB
 		return 0, fmt.Errorf("%q is not a number of bytes above zero, such as 65536 or 16MiB", s)
 	}
 	return int64(n), nil
-}
-
-// The ports of addresses that are given without one.
-const (
-	defaultPeerPort = "7400"
-	defaultHTTPPort = "7480"
-)
-
-// newAddresses accepts peer addresses, HOST[:PORT][,...], and adds the default port to those without one.
-func newAddresses(text string) *value {
-	return &value{text: text, kind: "addresses", check: func(s string) (string, error) {
-		return mapList(s, func(address string) (string, error) { return withDefaultPort(address, defaultPeerPort) })
-	}}
-}
-
-// newNodes is like newAddresses for HTTP addresses, each of which may start with http:// or https://.
-func newNodes(text string) *value {
-	return &value{text: text, kind: "addresses", check: func(s string) (string, error) {
-		return mapList(s, func(address string) (string, error) {
-			scheme, host := client.SplitAddress(address)
-			switch scheme {
-			case "":
-				return withDefaultPort(host, defaultHTTPPort)
-			case "http", "https":
-				host, err := withDefaultPort(strings.TrimSuffix(host, "/"), defaultHTTPPort)
-				return scheme + "://" + host, err
-			}
-			return "", fmt.Errorf("%q is neither http://HOST:PORT nor https://HOST:PORT", address)
-		})
-	}}
-}
-
-// bareHost matches a DNS name. Its last label needs a letter, so that a port or a mistyped IP address does not match.
-var bareHost = regexp.MustCompile(`^([\w-]+\.)*[\w-]*[A-Za-z][\w-]*\.?$`)
-
-// endsLikePort matches an address whose last group may be a port, although it is also valid in an IPv6 address.
-var endsLikePort = regexp.MustCompile(`^(.*):(\d{4})$`)
-
-// withDefaultPort validates HOST[:PORT], and returns HOST:PORT. An IPv6 address needs brackets only before a port.
-func withDefaultPort(address, port string) (string, error) {
-	if m := endsLikePort.FindStringSubmatch(address); m != nil {
-		if ip, err := netip.ParseAddr(m[1]); err == nil && ip.Is6() {
-			return "", fmt.Errorf("%q is not HOST:PORT: write [%s]:%s, or [%s] for that address with the default port",
-				address, m[1], m[2], address)
-		}
-	}
-	host := address
-	if strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]") {
-		host = host[1 : len(host)-1]
-	}
-	if _, err := netip.ParseAddr(host); err == nil || bareHost.MatchString(address) {
-		address = net.JoinHostPort(host, port)
-	}
-	return address, checkAddress(address)
 }
 
 // mapList converts each item of a comma-separated list, without its surrounding spaces.
@@ -210,91 +155,30 @@ func mapList(s string, convert func(string) (string, error)) (_ string, err erro
 	return strings.Join(parts, ","), nil
 }
 
-// checkList validates each item of a comma-separated list, and returns the list without surrounding spaces.
-func checkList(s string, check func(string) error) (string, error) {
+// CheckList validates each item of a comma-separated list, and returns the list without surrounding spaces.
+func CheckList(s string, check func(string) error) (string, error) {
 	return mapList(s, func(item string) (string, error) { return item, check(item) })
 }
 
-// checkAddress requires HOST:PORT with a host and a port from 1 to 65535.
-func checkAddress(s string) error {
-	host, port, err := net.SplitHostPort(s)
-	if err != nil || host == "" {
-		return fmt.Errorf("%q is not HOST:PORT", s)
-	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return fmt.Errorf("%q is not HOST:PORT: the port must be a number from 1 to 65535", s)
-	}
-	if strings.ContainsAny(host, " /\\?#@\"'") {
-		return fmt.Errorf("%q is not HOST:PORT: the host contains an invalid character", s)
-	}
-	return nil
-}
+// InsecureByDefault is the value of a bare --insecure.
+const InsecureByDefault = "peer,http"
 
-// newListener accepts a list of HOST:PORT and :PORT, or "off".
-func newListener(port string) *value {
-	text := port
-	if port != "off" {
-		text = ":" + port
-	}
-	return &value{text: text, kind: "listener", check: func(s string) (string, error) {
-		if s == "off" {
-			return s, nil
-		}
-		return checkList(s, checkListener)
-	}}
-}
-
-// checkListener requires HOST:PORT or :PORT. Port 0 lets the system choose.
-func checkListener(s string) error {
-	host, port, err := net.SplitHostPort(s)
-	if err != nil {
-		return fmt.Errorf("%q is not HOST:PORT, :PORT or off", s)
-	}
-	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-		return fmt.Errorf("%q is not HOST:PORT, :PORT or off: the port must be a number from 0 to 65535", s)
-	}
-	if _, err := netip.ParseAddr(host); host != "" && host != "localhost" && err != nil {
-		return fmt.Errorf("%q is not HOST:PORT, :PORT or off: the host must be an IP address of this machine", s)
-	}
-	return nil
-}
-
-// parsePrefixes parses CIDR[,...]. An address without a prefix length matches only itself.
-func parsePrefixes(s string) ([]netip.Prefix, error) {
-	var out []netip.Prefix
-	for _, part := range strings.Split(s, ",") {
-		part = strings.TrimSpace(part)
-		if ip, err := netip.ParseAddr(part); err == nil {
-			out = append(out, netip.PrefixFrom(ip, ip.BitLen()))
-			continue
-		}
-		p, err := netip.ParsePrefix(part)
-		if err != nil {
-			return nil, fmt.Errorf("%q is not a range such as 10.0.0.0/8", part)
-		}
-		out = append(out, p.Masked())
-	}
-	return out, nil
-}
-
-// insecureByDefault is the value of a bare --insecure.
-const insecureByDefault = "peer,http"
-
-// newInsecure accepts a list of listener names, or a boolean: true is the same as a bare --insecure.
-func newInsecure() *value {
-	return &value{kind: "names", check: func(s string) (string, error) {
+// Insecure accepts a list of listener names, or a boolean: true is the same as a bare --insecure.
+func Insecure() *Checked {
+	return &Checked{Kind: "names", Check: func(s string) (string, error) {
 		switch on, err := strconv.ParseBool(s); {
 		case err != nil:
-			return checkList(s, newChoice("", "peer", "http", "nats").Set)
+			return CheckList(s, Choice("", "peer", "http", "nats").Set)
 		case on:
-			return insecureByDefault, nil
+			return InsecureByDefault, nil
 		}
 		return "", nil
 	}}
 }
 
-func newBool() *value {
-	return &value{text: "false", kind: "bool", check: func(s string) (string, error) {
+// Bool accepts a boolean, and is false by default.
+func Bool() *Checked {
+	return &Checked{Text: "false", Kind: "bool", Check: func(s string) (string, error) {
 		yes, err := strconv.ParseBool(s)
 		if err != nil {
 			return "", fmt.Errorf("%q is neither true nor false", s)
@@ -303,63 +187,57 @@ func newBool() *value {
 	}}
 }
 
-// growingList implements pflag.Value for a list whose repeats add up. The first one replaces the default.
-type growingList struct {
-	*value
+// GrowingList implements pflag.Value for a list whose repeats add up. The first one replaces the default.
+type GrowingList struct {
+	*Checked
 	separator string
 	given     []string
 }
 
-func addingUp(v *value, separator string) *growingList {
-	return &growingList{value: v, separator: separator}
+// AddingUp makes the repeats of the list v add up. separator stands between its items.
+func AddingUp(v *Checked, separator string) *GrowingList {
+	return &GrowingList{Checked: v, separator: separator}
 }
 
-func (l *growingList) Set(text string) error {
-	if err := l.value.Set(text); err != nil {
+// Set implements pflag.Value.
+func (l *GrowingList) Set(text string) error {
+	if err := l.Checked.Set(text); err != nil {
 		return err
 	}
-	if l.text == "" || l.text == "off" { // as after --insecure=false or --ice off
+	if l.Text == "" || l.Text == "off" { // as after --insecure=false or --ice off
 		l.given = nil
 		return nil
 	}
 	earlier := l.given
-	for item := range strings.SplitSeq(l.text, l.separator) {
+	for item := range strings.SplitSeq(l.Text, l.separator) {
 		if !slices.Contains(earlier, item) {
 			l.given = append(l.given, item)
 		}
 	}
-	l.text = strings.Join(l.given, l.separator)
+	l.Text = strings.Join(l.given, l.separator)
 	return nil
 }
 
-// list implements pflag.Value for a flag that may be repeated.
-type list struct {
-	kind  string
-	items []string
+// Repeated implements pflag.Value for a flag that may be repeated.
+type Repeated struct {
+	Kind  string
+	Items []string
 }
 
-func (l *list) String() string { return strings.Join(l.items, ",") }
+// String implements pflag.Value.
+func (l *Repeated) String() string { return strings.Join(l.Items, ",") }
 
-func (l *list) Type() string { return l.kind }
+// Type implements pflag.Value.
+func (l *Repeated) Type() string { return l.Kind }
 
-func (l *list) Set(text string) error {
+// Set implements pflag.Value.
+func (l *Repeated) Set(text string) error {
 	if strings.TrimSpace(text) == "" {
 		return errEmpty
 	}
-	l.items = append(l.items, text)
+	l.Items = append(l.Items, text)
 	return nil
 }
 
-var hostName = regexp.MustCompile(`^(\*|[\w.-]+)$`)
-
-// newHostNames accepts a comma-separated list of host names.
-func newHostNames() *value {
-	return &value{kind: "names", check: func(s string) (string, error) {
-		for name := range strings.SplitSeq(s, ",") {
-			if !hostName.MatchString(strings.TrimSpace(name)) {
-				return "", fmt.Errorf("%q must be a host name without a scheme or port, or *", name)
-			}
-		}
-		return s, nil
-	}}
-}
+// ChoicesOf returns the values of a flag created by Choice. For other flags it returns at most one element.
+func ChoicesOf(v pflag.Value) []string { return strings.Split(v.Type(), "|") }

@@ -1,8 +1,9 @@
-package cli
+package flagvalue
 
 import (
-	"strings"
+	"fmt"
 	"testing"
+	"time"
 )
 
 func TestAddressesGetDefaultPorts(t *testing.T) {
@@ -19,9 +20,9 @@ func TestAddressesGetDefaultPorts(t *testing.T) {
 		{in: "::1:7400"}, {in: "7480"}, {in: "10.0.0"}, {in: "a:"}, {in: ":1"}, {in: "a,"}, {in: "a b"}, {in: "[a]"}, {in: "[::1"},
 		{in: "a:0"}, {in: "http://"}, {in: "http://a/v1"}, {in: "nats://a"},
 	} {
-		for want, v := range map[*string]*value{&tt.peer: newAddresses(""), &tt.http: newNodes("")} {
-			if err := v.Set(tt.in); v.text != *want || (err != nil) != (*want == "") {
-				t.Errorf("Set(%q) = %v with value %q, want %q", tt.in, err, v.text, *want)
+		for want, v := range map[*string]*Checked{&tt.peer: PeerAddresses(""), &tt.http: HTTPAddresses("")} {
+			if err := v.Set(tt.in); v.Text != *want || (err != nil) != (*want == "") {
+				t.Errorf("Set(%q) = %v with value %q, want %q", tt.in, err, v.Text, *want)
 			}
 		}
 	}
@@ -32,12 +33,12 @@ func FuzzAddressesAreStable(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, v := range []*value{newAddresses(""), newNodes("")} {
+		for _, v := range []*Checked{PeerAddresses(""), HTTPAddresses("")} {
 			if v.Set(text) != nil {
 				continue
 			}
-			if once := v.text; v.Set(once) != nil || v.text != once {
-				t.Errorf("%q becomes %q, which is refused or becomes %q", text, once, v.text)
+			if once := v.Text; v.Set(once) != nil || v.Text != once {
+				t.Errorf("%q becomes %q, which is refused or becomes %q", text, once, v.Text)
 			}
 		}
 	})
@@ -45,36 +46,55 @@ func FuzzAddressesAreStable(f *testing.F) {
 
 func TestInsecureAcceptsBooleans(t *testing.T) {
 	for in, want := range map[string]string{"true": "peer,http", "1": "peer,http", "false": "", "peer, nats": "peer,nats"} {
-		if v := newInsecure(); v.Set(in) != nil || v.text != want {
-			t.Errorf("--insecure=%s is %q, want %q", in, v.text, want)
+		if v := Insecure(); v.Set(in) != nil || v.Text != want {
+			t.Errorf("--insecure=%s is %q, want %q", in, v.Text, want)
 		}
 	}
 }
 
-func TestRepeatedListFlagsAddUp(t *testing.T) {
-	for _, c := range []struct{ flag, values, want string }{
-		{"join", "a b,c a:7400", "a:7400,b:7400,c:7400"},
-		{"listeners", "peer http", "peer,http"},
-		{"allow-host", "a b", "a,b"},
-		{"allow-from", "nbi=10.0.0.7 10.1.0.0/16", "nbi=10.0.0.7;10.1.0.0/16"},
-		{"ice-allow", "change=none read=any", "change=none;read=any"},
-		{"rmr-allow", "5=none 6=any", "5=none;6=any"},
-		{"ice-config", "a b", "a,b"},
-		{"insecure", "true nats", "peer,http,nats"},
-		{"insecure", "peer false http", "http"},
-		{"ice", ":1 :2", ":1,:2"},
-		{"ice", ":0,:0", ":0,:0"},
-		{"ice", ":1 off", "off"},
-		{"http", ":1 :2", ":2"},
-	} {
-		flags := newStartFlags()
-		for _, text := range strings.Fields(c.values) {
-			if err := flags.Set(c.flag, text); err != nil {
-				t.Fatal(err)
-			}
+func TestParseSizeAcceptsUnits(t *testing.T) {
+	for text, want := range map[string]int64{"1": 1, "70000": 70000, "64KiB": 65536, "1MiB": 1 << 20, "2 GiB": 2 << 30, "1MB": 1000000, "7B": 7, "1.5GiB": 3 << 29, "256Mi": 256 << 20, "+5": 5} {
+		if got, err := ParseSize(text); err != nil || got != want {
+			t.Errorf("%s: got %d, %v, want %d", text, got, err, want)
 		}
-		if got := flags.Lookup(c.flag).Value.String(); got != c.want {
-			t.Errorf("%+v: got %s", c, got)
+	}
+	for _, bad := range []string{"", "0", "-1", "1,5MiB", "MiB", "99999999999999999999", "9999999GiB", "x"} {
+		if got, err := ParseSize(bad); err == nil {
+			t.Errorf("%q: got %d", bad, got)
+		}
+	}
+}
+
+func TestSizeFlagEnforcesMinimum(t *testing.T) {
+	for text, ok := range map[string]bool{"1023": false, "1KiB": true, "1B": false, "1 MiB": true} {
+		if _, err := Size("1MiB", 1<<10).Check(text); (err == nil) != ok {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	if _, err := Size("1MiB", 1).Check("1"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestParsePrefixesAcceptsRangesAndAddresses(t *testing.T) {
+	if got, err := ParsePrefixes("10.1.2.3/16, 192.168.1.7"); err != nil || fmt.Sprint(got) != "[10.1.0.0/16 192.168.1.7/32]" {
+		t.Errorf("got %v, %v", got, err)
+	}
+	for _, bad := range []string{"10.0.0.0/33", "x", "10.0.0.0/8,", "10.0.0"} {
+		if _, err := ParsePrefixes(bad); err == nil {
+			t.Errorf("%q was accepted, want an error", bad)
+		}
+	}
+}
+
+func TestShortDurationOmitsZeroUnits(t *testing.T) {
+	for d, want := range map[time.Duration]string{time.Minute: "1m", 24 * time.Hour: "24h", 90 * time.Second: "1m30s", 5 * time.Second: "5s",
+		90 * time.Minute: "1h30m", time.Hour + 10*time.Second: "1h0m10s", 10 * time.Minute: "10m", 500 * time.Millisecond: "500ms", 0: "0s"} {
+		if got := ShortDuration(d); got != want {
+			t.Errorf("%v: got %s, want %s", d, got, want)
+		}
+		if back, err := time.ParseDuration(ShortDuration(d)); err != nil || back != d {
+			t.Errorf("%v comes back as %v, %v", d, back, err)
 		}
 	}
 }

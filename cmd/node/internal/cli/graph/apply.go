@@ -1,4 +1,4 @@
-package cli
+package graph
 
 import (
 	"context"
@@ -12,16 +12,20 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/rmr"
 	"floe/cmd/node/internal/server"
 	"floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
 )
 
-func applyCommand() *command {
-	return &command{name: "apply", args: "FILE|DIR|-...", min: 1, max: -1, hasJSON: true, slow: true,
-		short: "apply graph scripts, route files or an export",
-		long: `Validate files together, and then apply each atomically. After an interruption, the
+func applyCommand() *command.Spec {
+	return &command.Spec{Name: "apply", Args: "FILE|DIR|-...", Min: 1, Max: -1, HasJSON: true, Slow: true,
+		Short: "apply graph scripts, route files or an export",
+		Long: `Validate files together, and then apply each atomically. After an interruption, the
 same command finishes the job. A directory stands for its *.txt and *.rt files.
 
 A script has create, link, clusters add, policy set, access grant and access
@@ -31,33 +35,34 @@ files do not name, and only of the kinds that they contain.
 
 If no node can be reached, --check validates the files by themselves, and names on
 standard error what only a cluster can check.`,
-		flags: func(f *pflag.FlagSet) {
+		Flags: func(f *pflag.FlagSet) {
 			f.Bool("prune", false, "remove what the files do not name")
-			f.Var(&list{kind: "kind"}, "only", "prune only this `KIND`: links, topics, meids, clusters, policies or grants; repeatable")
-			f.Var(&list{kind: "pattern"}, "match", "prune only the topics that match `PATTERN`, and their links; repeatable")
+			f.Var(&flagvalue.Repeated{Kind: "kind"}, "only",
+				"prune only this `KIND`: links, topics, meids, clusters, policies or grants; repeatable")
+			f.Var(&flagvalue.Repeated{Kind: "pattern"}, "match", "prune only the topics that match `PATTERN`, and their links; repeatable")
 			f.Bool("allow-empty", false, "prune even if a file has no command")
 			f.Bool("allow-skipped", false, "prune even if a directory holds commands that are not applied")
 			f.Bool("allow-widening", false, "prune a grant even if its principal gains access by that")
 			f.Bool("check", false, "only validate the files; also works without a node")
-			addPlanFlags(f)
+			command.AddPlanFlags(f)
 			f.Bool("exit-code", false, "with --diff, exit 1 if anything would change")
 			f.Bool("detailed-exit-code", false, "like --exit-code, but exit 7, which no error does")
-			f.Var(newText(""), "if-plan", "apply only the changes for which --diff printed this `ID`")
+			f.Var(flagvalue.Text(""), "if-plan", "apply only the changes for which --diff printed this `ID`")
 			for _, name := range []string{"only", "match", "allow-empty", "allow-skipped", "allow-widening", "exit-code", "detailed-exit-code"} {
-				markNotInherited(f, name)
+				flagvalue.MarkNotInherited(f, name)
 			}
 		},
-		example: "floe apply --diff graph.txt\nfloe apply --prune --only links graph.txt routes.txt",
-		run:     runApply}
+		Example: "floe apply --diff graph.txt\nfloe apply --prune --only links graph.txt routes.txt",
+		Run:     runApply}
 }
 
-func runApply(ctx context.Context, s *session, c *call) (err error) {
+func runApply(ctx context.Context, s *command.Session, c *command.Call) (err error) {
 	req, err := applyRequest(c)
 	if err == nil {
-		req.Files, err = s.inputFiles(c.args)
+		req.Files, err = inputFiles(s, c.Args)
 	}
-	if err == nil && req.Prune && !c.bool("allow-skipped") {
-		err = checkNothingSkipped(c.args, req.Files, func() ([]api.Change, error) { return s.plannedChanges(ctx, req) })
+	if err == nil && req.Prune && !c.Bool("allow-skipped") {
+		err = checkNothingSkipped(c.Args, req.Files, func() ([]api.Change, error) { return plannedChanges(ctx, s, req) })
 	}
 	if err != nil {
 		return err
@@ -71,22 +76,22 @@ func runApply(ctx context.Context, s *session, c *call) (err error) {
 		}
 	}()
 	if text := req.Files[0].Content(); len(req.Files) == 1 && !req.Prune && req.IfPlan == "" && script.IsRouteFile(text) {
-		return s.applyRoutes(ctx, c, req.Files[0].Name, text)
+		return applyRoutes(ctx, s, c, req.Files[0].Name, text)
 	}
-	return s.runFlow(c, flow{
-		plan:   func() (preview, error) { return s.planApply(ctx, c, &req) },
-		commit: func(bool) error { return s.applyFiles(ctx, c, req) },
+	return s.RunFlow(c, command.Flow{
+		Plan:   func() (command.Preview, error) { return planApply(ctx, s, c, &req) },
+		Commit: func(bool) error { return applyFiles(ctx, s, c, req) },
 	})
 }
 
 // applyFiles sends req, which may be a dry run, and prints the result.
-func (s *session) applyFiles(ctx context.Context, c *call, req api.ApplyFiles) error {
-	diff := c.bool("diff")
-	applied, err := s.client.ApplyFiles(ctx, req)
-	if isOlderNode(err) {
-		applied, err = s.applyOnOlderNode(ctx, req)
+func applyFiles(ctx context.Context, s *command.Session, c *command.Call, req api.ApplyFiles) error {
+	diff := c.Bool("diff")
+	applied, err := s.Client.ApplyFiles(ctx, req)
+	if command.IsOlderNode(err) {
+		applied, err = applyOnOlderNode(ctx, s, req)
 	}
-	if req.Check && !diff && noNode(err) {
+	if req.Check && !diff && command.IsNoNode(err) {
 		return checkOffline(s, req, err)
 	}
 	if err != nil {
@@ -98,66 +103,66 @@ func (s *session) applyFiles(ctx context.Context, c *call, req api.ApplyFiles) e
 	undo := applied.Undo
 	applied.Undo = "" // it goes to a file
 	changes := len(applied.Changes) + len(applied.Removed) + len(applied.Added)
-	err = s.print(applied, func() {
+	err = s.Print(applied, func() {
 		if req.Check && !diff {
-			s.linef("%s would make %s", validText(req.Files), api.Plural(changes, "change"))
+			s.Linef("%s would make %s", validText(req.Files), api.Plural(changes, "change"))
 		} else {
-			s.printApplied(applied)
+			printApplied(s, applied)
 		}
 	})
-	s.printWarnings(applied.Warnings)
+	s.PrintWarnings(applied.Warnings)
 	if applied.NeedsUndoFile {
-		fprintf(s.err, "note: revert cannot undo this change, so apply will first save an undo file\n")
+		console.Fprintf(s.Err, "note: revert cannot undo this change, so apply will first save an undo file\n")
 	}
 	if applied.Refusal != "" {
-		fprintf(s.err, "warning: apply will refuse this: %s\n", applied.Refusal)
+		console.Fprintf(s.Err, "warning: apply will refuse this: %s\n", applied.Refusal)
 	}
-	s.printUndo(undo, applied.RevertTo)
+	s.PrintUndo(undo, applied.RevertTo)
 	if err != nil || !diff || changes == 0 {
 		return err
 	}
-	return s.reportDrift(c, applied.Plan)
+	return reportDrift(s, c, applied.Plan)
 }
 
 // planApply returns the preview of req. If that needs consent, it limits req to the changes that are shown.
-func (s *session) planApply(ctx context.Context, c *call, req *api.ApplyFiles) (preview, error) {
+func planApply(ctx context.Context, s *command.Session, c *command.Call, req *api.ApplyFiles) (command.Preview, error) {
 	if req.Check {
-		return preview{report: func() error { return s.applyFiles(ctx, c, *req) }}, nil
+		return command.Preview{Report: func() error { return applyFiles(ctx, s, c, *req) }}, nil
 	}
 	check := *req
 	check.Check = true
-	would, err := s.client.ApplyFiles(ctx, check)
-	if err != nil && !isOlderNode(err) {
-		return preview{}, err
+	would, err := s.Client.ApplyFiles(ctx, check)
+	if err != nil && !command.IsOlderNode(err) {
+		return command.Preview{}, err
 	}
 	if would.Refusal != "" {
-		return preview{}, &api.Error{Kind: api.BadRequest, Message: would.Refusal}
+		return command.Preview{}, &api.Error{Kind: api.BadRequest, Message: would.Refusal}
 	}
 	if plan := (api.Plan{Losses: would.Losses, AtRisk: would.AtRisk, Gains: would.Gains}); !plan.NeedsConsent() {
-		return preview{}, nil
+		return command.Preview{}, nil
 	}
 	req.IfPlan = would.Plan
-	return preview{consent: askTerminal, show: func(s *session) {
-		s.printApplied(would)
-		s.printWarnings(would.Warnings)
+	return command.Preview{Consent: command.AskTerminal, Show: func(s *command.Session) {
+		printApplied(s, would)
+		s.PrintWarnings(would.Warnings)
 	}}, nil
 }
 
-func applyRequest(c *call) (api.ApplyFiles, error) {
-	req := api.ApplyFiles{Prune: c.bool("prune"), Match: c.list("match"), AllowEmpty: c.bool("allow-empty"),
-		Check: c.bool("check") || c.bool("diff"), IfPlan: c.text("if-plan"), AllowWidening: c.bool("allow-widening")}
-	for _, kinds := range c.list("only") {
+func applyRequest(c *command.Call) (api.ApplyFiles, error) {
+	req := api.ApplyFiles{Prune: c.Bool("prune"), Match: c.List("match"), AllowEmpty: c.Bool("allow-empty"),
+		Check: c.Bool("check") || c.Bool("diff"), IfPlan: c.Text("if-plan"), AllowWidening: c.Bool("allow-widening")}
+	for _, kinds := range c.List("only") {
 		req.Only = append(req.Only, strings.Split(kinds, ",")...)
 	}
 	switch {
 	case !req.Prune && len(req.Only)+len(req.Match) > 0:
-		return req, usagef("--only and --match limit --prune, and need it")
-	case c.bool("detailed-exit-code") && !c.bool("diff"):
-		return req, usagef("--detailed-exit-code needs --diff")
-	case c.bool("exit-code") && !c.bool("diff"):
-		return req, usagef("--exit-code needs --diff")
-	case c.flags.Changed("if-plan") && req.IfPlan == "":
-		return req, usagef("--if-plan needs the id that --diff printed")
+		return req, command.Usagef("--only and --match limit --prune, and need it")
+	case c.Bool("detailed-exit-code") && !c.Bool("diff"):
+		return req, command.Usagef("--detailed-exit-code needs --diff")
+	case c.Bool("exit-code") && !c.Bool("diff"):
+		return req, command.Usagef("--exit-code needs --diff")
+	case c.Flags.Changed("if-plan") && req.IfPlan == "":
+		return req, command.Usagef("--if-plan needs the id that --diff printed")
 	}
 	return req, nil
 }
@@ -173,41 +178,41 @@ func validText(files []api.File) string {
 const exitDrift = 7
 
 // reportDrift ends a diff that has changes. An older node sends no plan.
-func (s *session) reportDrift(c *call, plan string) error {
+func reportDrift(s *command.Session, c *command.Call, plan string) error {
 	if plan != "" {
-		fprintf(s.err, "to apply exactly this, replace --diff with --if-plan %s\n", plan)
+		console.Fprintf(s.Err, "to apply exactly this, replace --diff with --if-plan %s\n", plan)
 	}
-	if c.bool("detailed-exit-code") {
-		return &exitError{exitDrift}
+	if c.Bool("detailed-exit-code") {
+		return &command.ExitError{Code: exitDrift}
 	}
-	if c.bool("exit-code") {
-		return &exitError{api.ExitRefused}
+	if c.Bool("exit-code") {
+		return &command.ExitError{Code: api.ExitRefused}
 	}
 	return nil
 }
 
 // applyRoutes handles a single route file as floe routes does, with its output.
-func (s *session) applyRoutes(ctx context.Context, c *call, path, text string) error {
+func applyRoutes(ctx context.Context, s *command.Session, c *command.Call, path, text string) error {
 	switch {
-	case c.bool("diff"):
-		diff, err := s.diffRoutes(ctx, path, text)
+	case c.Bool("diff"):
+		diff, err := rmr.DiffRoutes(ctx, s, path, text)
 		if err != nil || len(diff.Removed)+len(diff.Added) == 0 {
 			return err
 		}
-		return s.reportDrift(c, diff.Plan())
-	case c.bool("check"):
-		return s.checkRoutes(ctx, text)
+		return reportDrift(s, c, diff.Plan())
+	case c.Bool("check"):
+		return rmr.CheckRoutes(ctx, s, text)
 	}
-	return s.applyRouteFile(ctx, path, text)
+	return applyRouteFile(ctx, s, path, text)
 }
 
 // inputFiles reads the files and directories that args name.
-func (s *session) inputFiles(args []string) (files []api.File, err error) {
+func inputFiles(s *command.Session, args []string) (files []api.File, err error) {
 	seen, size := map[string]bool{}, 0
 	for _, arg := range args {
 		paths := []string{arg}
 		if info, err := os.Stat(arg); err == nil && info.IsDir() && arg != "-" {
-			if paths, err = s.filesIn(arg, args); err != nil {
+			if paths, err = filesIn(s, arg, args); err != nil {
 				return nil, err
 			}
 		}
@@ -216,7 +221,7 @@ func (s *session) inputFiles(args []string) (files []api.File, err error) {
 				continue
 			}
 			seen[filepath.Clean(path)] = true
-			text, err := s.file(path, server.RoutesLimit)
+			text, err := s.ReadFile(path, server.RoutesLimit)
 			if err != nil {
 				return nil, err
 			}
@@ -233,7 +238,7 @@ func (s *session) inputFiles(args []string) (files []api.File, err error) {
 }
 
 // filesIn lists the files of a directory that apply reads. It warns of the others, unless they are among args.
-func (s *session) filesIn(dir string, args []string) (paths []string, err error) {
+func filesIn(s *command.Session, dir string, args []string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		switch path := filepath.Join(dir, e.Name()); {
@@ -241,7 +246,7 @@ func (s *session) filesIn(dir string, args []string) (paths []string, err error)
 			paths = append(paths, path)
 		case slices.ContainsFunc(args, func(arg string) bool { return filepath.Clean(arg) == path }):
 		case !neverInput.MatchString(e.Name()):
-			fprintf(s.err, "warning: skipped %s, which is no *.txt or *.rt file\n", path)
+			console.Fprintf(s.Err, "warning: skipped %s, which is no *.txt or *.rt file\n", path)
 		}
 	}
 	if err == nil && len(paths) == 0 {
@@ -258,19 +263,11 @@ func isApplied(name string) bool {
 	return !strings.HasPrefix(name, ".") && slices.Contains([]string{".txt", ".rt"}, strings.ToLower(filepath.Ext(name)))
 }
 
-var errOlderNode = errors.New("the node runs an older release, which cannot do this; upgrade it, or name another with --addr")
-
-// isOlderNode reports whether err means that the node lacks the endpoint.
-func isOlderNode(err error) bool {
-	refused, ok := errors.AsType[*api.Error](err)
-	return ok && refused.Kind == api.NotFound
-}
-
 // applyOnOlderNode applies a single graph script through the endpoint that all releases have.
-func (s *session) applyOnOlderNode(ctx context.Context, req api.ApplyFiles) (api.Applied, error) {
+func applyOnOlderNode(ctx context.Context, s *command.Session, req api.ApplyFiles) (api.Applied, error) {
 	text := req.Files[0].Content()
 	if len(req.Files) > 1 || len(req.Only)+len(req.Match) > 0 || req.IfPlan != "" || script.IsRouteFile(text) {
-		return api.Applied{}, errOlderNode
+		return api.Applied{}, command.ErrOlderNode
 	}
 	commands, invalid := script.All(text) // the node reports an invalid script
 	notUTF8 := func(c script.Command) bool { return !utf8.ValidString(strings.Join(c.Texts(), " ")) }
@@ -282,13 +279,13 @@ func (s *session) applyOnOlderNode(ctx context.Context, req api.ApplyFiles) (api
 			req.Files[0].Name)
 	}
 	if req.Prune {
-		s.printWarnings([]string{"the node runs an older release, which lists no subscribers and makes no undo file"})
+		s.PrintWarnings([]string{"the node runs an older release, which lists no subscribers and makes no undo file"})
 	}
-	return s.client.Apply(ctx, api.Apply{Script: text, Prune: req.Prune, Check: req.Check})
+	return s.Client.Apply(ctx, api.Apply{Script: text, Prune: req.Prune, Check: req.Check})
 }
 
 // checkOffline validates files without a cluster. unreachable is the reason why there is none.
-func checkOffline(s *session, req api.ApplyFiles, unreachable error) error {
+func checkOffline(s *command.Session, req api.ApplyFiles, unreachable error) error {
 	summary, err := http.CheckFiles(req)
 	if err != nil {
 		return err
@@ -302,29 +299,23 @@ func checkOffline(s *session, req api.ApplyFiles, unreachable error) error {
 		api.Applied
 		Unchecked []string `json:"unchecked"`
 	}{api.Applied{Changes: []api.Change{}, Warnings: summary.Warnings}, unchecked}
-	defer s.warn("warning", fmt.Errorf("%w; not checked: %s", unreachable, strings.Join(unchecked, "; ")))
-	defer s.printWarnings(summary.Warnings)
-	return s.print(result, func() {
+	defer s.Warn("warning", fmt.Errorf("%w; not checked: %s", unreachable, strings.Join(unchecked, "; ")))
+	defer s.PrintWarnings(summary.Warnings)
+	return s.Print(result, func() {
 		valid := "the script is valid; it has"
 		if len(req.Files) > 1 {
 			valid = "the files are valid; they have"
 		}
-		s.linef("%s %s and %s", valid, api.Plural(summary.Topics, "topic"), api.Plural(summary.Links, "link"))
+		s.Linef("%s %s and %s", valid, api.Plural(summary.Topics, "topic"), api.Plural(summary.Links, "link"))
 	})
 }
 
-func (s *session) printWarnings(warnings []string) {
-	for _, text := range warnings {
-		fprintf(s.err, "warning: %s\n", text)
-	}
-}
-
-func (s *session) printApplied(a api.Applied) {
+func printApplied(s *command.Session, a api.Applied) {
 	if len(a.Changes)+len(a.Removed)+len(a.Added) == 0 && a.Routes == nil {
-		s.linef("no change")
+		s.Linef("no change")
 	}
-	s.printChanges(a.Changes, a.Removed, a.Added, a.Losses)
+	s.PrintChanges(a.Changes, a.Removed, a.Added, a.Losses)
 	if a.Routes != nil {
-		_ = s.printLoaded("", *a.Routes, nil) // cannot fail without --json
+		_ = rmr.PrintLoaded(s, "", *a.Routes, nil) // cannot fail without --json
 	}
 }

@@ -1,15 +1,17 @@
-package cli
+package graph
 
 import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"floe/cmd/node/internal/cli/clitest"
 )
 
 func TestApplyOfOneRouteFileListsItsChangesAndAnUndoOnStderr(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir()) // for the undo of the undo
-	_, address := start(t)
-	floe := applier(t, address, t.TempDir())
+	_, address := clitest.StartNode(t)
+	floe := clitest.Runner(t, address, t.TempDir())
 	table := func(mtype string) string { return "newrt|start\nmse|" + mtype + "|-1|h:1\nnewrt|end\n" }
 	loaded := regexp.MustCompile(`^loaded: 1 route, 0 MEIDs, version \d+\n$`)
 	if out, note := floe(0, table("1000"), "apply", "-"); !loaded.MatchString(out) || note != "+ mse|1000|-1|h:1\n" {
@@ -20,7 +22,7 @@ func TestApplyOfOneRouteFileListsItsChangesAndAnUndoOnStderr(t *testing.T) {
 	if !loaded.MatchString(out) || !strings.HasPrefix(note, diff+"to undo: ") {
 		t.Errorf("stdout %q, stderr %q, after the diff %q", out, note, diff)
 	}
-	runPrinted(t, note)
+	clitest.RunPrinted(t, note)
 	floe(0, table("1000"), "apply", "--diff", "--exit-code", "-")
 	if out, _ := floe(0, table("7"), "apply", "--json", "-"); !strings.Contains(out, `"routes": 1`) || !strings.Contains(out, "reserved") {
 		t.Errorf("stdout: %s", out)

@@ -1,4 +1,4 @@
-package cli
+package graph
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http"
@@ -63,10 +64,10 @@ func errSkipped(reason error) error {
 }
 
 // plannedChanges returns what req would change in the graph. It leaves the errors of a dry run to that run.
-func (s *session) plannedChanges(ctx context.Context, req api.ApplyFiles) ([]api.Change, error) {
+func plannedChanges(ctx context.Context, s *command.Session, req api.ApplyFiles) ([]api.Change, error) {
 	dryRun := req
 	dryRun.Check = true
-	applied, err := s.client.ApplyFiles(ctx, dryRun)
+	applied, err := s.Client.ApplyFiles(ctx, dryRun)
 	if req.Check {
 		err = nil
 	}

@@ -1,4 +1,4 @@
-package cli
+package graph
 
 import (
 	"os"
@@ -6,24 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/transport/http/api"
 )
-
-// writeTree returns a new directory with the given files.
-func writeTree(t *testing.T, files map[string]string) string {
-	t.Helper()
-	dir := t.TempDir()
-	for name, text := range files {
-		path := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return dir
-}
 
 func TestOnlySkippedFilesWithCommandsPreventPruning(t *testing.T) {
 	for _, c := range []struct {
@@ -58,7 +43,7 @@ func TestOnlySkippedFilesWithCommandsPreventPruning(t *testing.T) {
 		{"Makefile", "all:\n\tfloe create orders", false},
 		{"logo.png", "\x89PNG\x00\xff", false},
 	} {
-		dir := writeTree(t, map[string]string{"graph.txt": "create A", c.name: c.text})
+		dir := clitest.WriteTree(t, map[string]string{"graph.txt": "create A", c.name: c.text})
 		for link, target := range map[string]string{"loop": ".", ".#graph.txt": "nothing"} {
 			if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
 				t.Fatal(err)
@@ -74,10 +59,12 @@ func TestOnlySkippedFilesWithCommandsPreventPruning(t *testing.T) {
 }
 
 func TestApplyNeverActsOnPartOfItsInput(t *testing.T) {
-	_, address := start(t)
-	floe := applier(t, address, t.TempDir())
-	config := writeTree(t, map[string]string{"graph.txt": "create A B", "teams/shop.txt": "create orders"})
-	settings := func(text string) string { return "--config=" + writeTree(t, map[string]string{"f": text}) + "/f" }
+	_, address := clitest.StartNode(t)
+	floe := clitest.Runner(t, address, t.TempDir())
+	config := clitest.WriteTree(t, map[string]string{"graph.txt": "create A B", "teams/shop.txt": "create orders"})
+	settings := func(text string) string {
+		return "--config=" + clitest.WriteTree(t, map[string]string{"f": text}) + "/f"
+	}
 	wantTopics := func(want string) {
 		t.Helper()
 		if got, _ := floe(0, "", "topics"); strings.Join(strings.Fields(got), " ") != want {
@@ -88,7 +75,7 @@ func TestApplyNeverActsOnPartOfItsInput(t *testing.T) {
 	floe(0, "", "apply", "--prune", config, config+"/teams")
 	floe(1, "", "apply", "--prune", config)
 	for text, code := range map[string]int{"craete x\ncreate orders": 1, "Then\ncreate a pull request": 0} {
-		dir := writeTree(t, map[string]string{"graph.txt": "create A B", "teams/shop.txt": text})
+		dir := clitest.WriteTree(t, map[string]string{"graph.txt": "create A B", "teams/shop.txt": text})
 		floe(code, "", "apply", "--prune", dir)
 		floe(0, "create orders", "apply", "-")
 	}
@@ -104,7 +91,7 @@ func TestApplyNeverActsOnPartOfItsInput(t *testing.T) {
 		floe(code, "create A", "apply", "-", settings(text))
 	}
 	env := map[string]string{"FLOE_PRUNE": "true", "FLOE_ONLY": "links", "FLOE_ADDR": address, "FLOE_TIMEOUT": "1m"}
-	if code, _, errs := runIn(t.Context(), env, "apply", config+"/graph.txt"); code != 0 {
+	if code, _, errs := clitest.RunContext(t.Context(), env, "apply", config+"/graph.txt"); code != 0 {
 		t.Fatal(errs)
 	}
 	floe(2, "destroy A", "admin", settings("check = true"))

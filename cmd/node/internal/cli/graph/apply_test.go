@@ -1,4 +1,4 @@
-package cli
+package graph
 
 import (
 	"context"
@@ -14,32 +14,15 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 )
 
-// applier returns a function that runs floe with a state directory, and fails unless it ends with the given code.
-func applier(t *testing.T, address, state string) func(code int, stdin string, args ...string) (stdout, stderr string) {
-	env := func(name string) (string, bool) {
-		value, set := map[string]string{"XDG_STATE_HOME": state}[name]
-		return value, set
-	}
-	return func(code int, stdin string, args ...string) (string, string) {
-		t.Helper()
-		var out, errs safeBuffer
-		args = append(args, "--addr", address, "--timeout", "1m")
-		if got := run(t.Context(), args, stdio{strings.NewReader(stdin), &out, &errs, env, nil}); got != code {
-			t.Fatalf("%v: exit %d, want %d: %.500s%s", args, got, code, out.String(), errs.String())
-		}
-		return out.String(), errs.String()
-	}
-}
-
-func lastWord(text string) string { return text[strings.LastIndex(text, " ")+1 : len(text)-1] }
-
 func TestPrintedUndoRestoresAGraphTooLargeForRevert(t *testing.T) {
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	state := t.TempDir()
-	floe := applier(t, address, state)
+	floe := clitest.Runner(t, address, state)
 	var script strings.Builder
 	for i := range 2000 {
 		fmt.Fprintf(&script, "create %0250d\n", i)
@@ -50,7 +33,7 @@ func TestPrintedUndoRestoresAGraphTooLargeForRevert(t *testing.T) {
 	if strings.Contains(note, "floe revert") || !strings.Contains(note, "to undo: floe apply "+state) {
 		t.Fatalf("stderr: %s", note)
 	}
-	if out := runPrinted(t, note); strings.Count(out, "+ topic") != 2000 {
+	if out := clitest.RunPrinted(t, note); strings.Count(out, "+ topic") != 2000 {
 		t.Errorf("the undo printed %.500s", out)
 	}
 
@@ -60,32 +43,15 @@ func TestPrintedUndoRestoresAGraphTooLargeForRevert(t *testing.T) {
 	if err := os.Remove(gone); err != nil {
 		t.Fatal(err)
 	}
-	_, note = applier(t, address, os.DevNull)(1, "", "apply", "--prune", "--allow-empty", "-")
+	_, note = clitest.Runner(t, address, os.DevNull)(1, "", "apply", "--prune", "--allow-empty", "-")
 	if graph, _ := floe(0, "", "graph"); graph != script.String() || !strings.Contains(note, "cannot be saved") {
 		t.Errorf("without a place for the undo file: %d bytes of the graph are left; %s", len(graph), note)
 	}
 }
 
-func TestOldUndoFilesAreRemovedByAgeAndSize(t *testing.T) {
-	dir, old := t.TempDir(), time.Now().Add(-undoAge-time.Hour)
-	for _, name := range []string{"floe-1.undo", "floe-2.undo", "floe-3.undo", "floe-4.undo", "a-copy.undo"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("x"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := os.Chtimes(filepath.Join(dir, "floe-3.undo"), old, old); err != nil {
-		t.Fatal(err)
-	}
-	removeOldUndoFiles(dir, 3)
-	left, _ := filepath.Glob(dir + "/*")
-	if want := []string{dir + "/a-copy.undo", dir + "/floe-2.undo", dir + "/floe-4.undo"}; !slices.Equal(left, want) {
-		t.Errorf("left %v", left)
-	}
-}
-
 func TestExportedDirectoryDetectsDriftAndAppliesTheReviewedDiff(t *testing.T) {
-	_, address := start(t)
-	floe, dir := applier(t, address, t.TempDir()), t.TempDir()
+	_, address := clitest.StartNode(t)
+	floe, dir := clitest.Runner(t, address, t.TempDir()), t.TempDir()
 	floe(1, "", "apply", "--prune", dir)
 	for name, text := range map[string]string{"README.md": "create stale", ".hidden.txt": "a draft", "notes": "a draft"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -111,17 +77,17 @@ func TestExportedDirectoryDetectsDriftAndAppliesTheReviewedDiff(t *testing.T) {
 		floe(2, "", "apply", misuse, dir)
 	}
 	floe(1, "", "apply", "--prune", "--if-plan", "other", dir)
-	floe(0, "", "apply", "--prune", "--if-plan", lastWord(note), dir)
+	floe(0, "", "apply", "--prune", "--if-plan", clitest.LastWord(note), dir)
 	floe(0, "", "apply", "--prune", "--diff", "--exit-code", dir)
 	const table = "newrt|start\nmse|1000|-1|h:1\nnewrt|end|1\n"
 	_, note = floe(1, table, "apply", "--diff", "--exit-code", "-")
 	floe(1, table, "apply", "--if-plan", "other", "-")
-	floe(0, table, "apply", "--if-plan", lastWord(note), "-")
+	floe(0, table, "apply", "--if-plan", clitest.LastWord(note), "-")
 	floe(0, table, "apply", "--diff", "--exit-code", "-")
 }
 
 func TestLinkLinesShareRequestsAndScriptsWorkOnAnOlderNode(t *testing.T) {
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	var older atomic.Bool
 	var requests atomic.Int32
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
@@ -135,7 +101,7 @@ func TestLinkLinesShareRequestsAndScriptsWorkOnAnOlderNode(t *testing.T) {
 		node.ServeHTTP(w, r)
 	}))
 	defer proxy.Close()
-	floe := applier(t, proxy.Listener.Addr().String(), t.TempDir())
+	floe := clitest.Runner(t, proxy.Listener.Addr().String(), t.TempDir())
 	script := strings.Repeat("link A B 1\nunlink A B\n", 25) +
 		"link A B 2\nlink A B 3\nlink A B 4 --replace\nlink A --to-messages 7\nunlink A rmr:7\nlink B A\n"
 	for _, old := range []bool{false, true} {
@@ -155,33 +121,15 @@ func TestLinkLinesShareRequestsAndScriptsWorkOnAnOlderNode(t *testing.T) {
 	}
 }
 
-// runPrinted runs the undo command in stderr as it is.
-func runPrinted(t *testing.T, stderr string) string {
-	t.Helper()
-	_, command, _ := strings.Cut(stderr, "to undo: floe ")
-	if !strings.Contains(command, " --addr ") {
-		t.Fatalf("the undo names no cluster: %s", stderr)
-	}
-	var out safeBuffer
-	env := func(name string) (string, bool) {
-		value, set := map[string]string{"FLOE_TIMEOUT": "1m"}[name]
-		return value, set
-	}
-	if code := run(t.Context(), strings.Fields(command), stdio{strings.NewReader(""), &out, &out, env, nil}); code != 0 {
-		t.Fatalf("%s: exit %d: %.500s", command, code, out.String())
-	}
-	return out.String()
-}
-
 func TestExportRemovesOnlyThePartsOfAnEarlierGraph(t *testing.T) {
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	dir := t.TempDir()
 	for name, size := range map[string]int{"graph.txt": 1 << 20, "graph_002.txt": 1 << 19, "graph_003.txt": 1, "graph_004.txt": 1, "graph_2024.txt": 1} {
 		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, size), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	_, note := applier(t, address, "")(0, "", "export", dir)
+	_, note := clitest.Runner(t, address, "")(0, "", "export", dir)
 	left, _ := filepath.Glob(dir + "/graph_*")
 	if !slices.Equal(left, []string{dir + "/graph_004.txt", dir + "/graph_2024.txt"}) || strings.Count(note, "warning: kept") != 2 {
 		t.Errorf("left %v; stderr: %s", left, note)
@@ -196,9 +144,9 @@ func TestInterruptedApplyHasAnUnknownOutcome(t *testing.T) {
 			interrupt()
 			<-r.Context().Done()
 		}))
-		var out safeBuffer
-		std := stdio{strings.NewReader("create A"), &out, &out, func(string) (string, bool) { return "", false }, nil}
-		if got := run(ctx, []string{"apply", flag, "-", "--addr", node.Listener.Addr().String()}, std); got != want {
+		var out clitest.Buffer
+		std := command.Process{In: strings.NewReader("create A"), Out: &out, Err: &out, Env: func(string) (string, bool) { return "", false }}
+		if got := clitest.Run(ctx, []string{"apply", flag, "-", "--addr", node.Listener.Addr().String()}, std); got != want {
 			t.Errorf("%s: exit %d, want %d: %s", flag, got, want, out.String())
 		}
 		node.Close()
@@ -207,8 +155,8 @@ func TestInterruptedApplyHasAnUnknownOutcome(t *testing.T) {
 
 func TestUndoKeepsATopicWithAConnectedSubscriber(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir()) // for the undo of the undo
-	_, address := start(t)
-	floe := applier(t, address, t.TempDir())
+	_, address := clitest.StartNode(t)
+	floe := clitest.Runner(t, address, t.TempDir())
 	floe(0, "", "create", "old")
 	_, note := floe(0, "create idle new", "apply", "--prune", "-")
 	stream, err := http.Get("http://" + address + "/v1/events?topic=new")
@@ -216,7 +164,7 @@ func TestUndoKeepsATopicWithAConnectedSubscriber(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stream.Body.Close()
-	out := runPrinted(t, note)
+	out := clitest.RunPrinted(t, note)
 	if graph, _ := floe(0, "", "graph"); graph != "create new\ncreate old\n" || !strings.Contains(out, `"new" now has subscribers`) {
 		t.Errorf("the graph is %q after: %s", graph, out)
 	}

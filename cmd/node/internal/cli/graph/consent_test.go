@@ -1,4 +1,4 @@
-package cli
+package graph
 
 import (
 	"net/http"
@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
-	"floe/transport/http/api"
+	"floe/cmd/node/internal/cli/clitest"
 )
 
 func TestDiffChangesNothingOnAnyRelease(t *testing.T) {
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	older := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: address})
 		if r.In.Method != http.MethodGet {
@@ -23,7 +23,7 @@ func TestDiffChangesNothingOnAnyRelease(t *testing.T) {
 		}
 	}})
 	defer older.Close()
-	floe, floeOnOlder := applier(t, address, t.TempDir()), applier(t, older.Listener.Addr().String(), t.TempDir())
+	floe, floeOnOlder := clitest.Runner(t, address, t.TempDir()), clitest.Runner(t, older.Listener.Addr().String(), t.TempDir())
 	const script = "create A B; link A B; link B A; policy set B --max-age 1h"
 	floe(0, script, "apply", "-")
 	for command, want := range map[string]string{
@@ -45,8 +45,8 @@ func TestDiffChangesNothingOnAnyRelease(t *testing.T) {
 }
 
 func TestPruningAGrantNeedsItsOwnFlag(t *testing.T) {
-	_, address := start(t)
-	floe := applier(t, address, t.TempDir())
+	_, address := clitest.StartNode(t)
+	floe := clitest.Runner(t, address, t.TempDir())
 	floe(0, "access grant cert:app --manage shop.>", "apply", "-")
 	for flag, code := range map[string]int{"--yes": 1, "--check": 1, "--diff": 0} {
 		if _, errs := floe(code, "access default allow", "apply", "--prune", "-", flag); !strings.Contains(errs, "--allow-widening") {
@@ -59,46 +59,33 @@ func TestPruningAGrantNeedsItsOwnFlag(t *testing.T) {
 }
 
 func TestPrintedUndoKeepsALaterTopic(t *testing.T) {
-	_, address := start(t)
-	floe := applier(t, address, t.TempDir())
+	_, address := clitest.StartNode(t)
+	floe := clitest.Runner(t, address, t.TempDir())
 	floe(0, "create A B; link A B", "apply", "-")
 	_, note := floe(0, "create A B", "apply", "--prune", "-")
 	floe(0, "", "create", "orders")
-	if out := runPrinted(t, note); out != "+ A to B with cost 0\n" {
+	if out := clitest.RunPrinted(t, note); out != "+ A to B with cost 0\n" {
 		t.Errorf("the undo printed %q", out)
 	}
 }
 
-func TestPreviewSettingThatACommandLacksIsRefused(t *testing.T) {
-	_, address := start(t)
-	floe := applier(t, address, t.TempDir())
-	check, diff := writeTemp(t, "check.toml", "check = true"), writeTemp(t, "diff.toml", "diff = true")
-	floe(0, "", "create", "A")
-	floe(2, "", "destroy", "A", "--config", check)
-	floe(0, "", "destroy", "A", "--config", check, "--diff")
-	floe(2, "", "create", "B", "--config", diff)
-	if out, _ := floe(0, "", "topics", "--config", diff); out != "A\n" {
-		t.Errorf("topics: %q", out)
-	}
-}
-
 func TestReadmeWithTheExtensionOfAScriptIsNotApplied(t *testing.T) {
-	_, address := start(t)
-	dir := filepath.Dir(writeTemp(t, "graph.txt", "create A"))
+	_, address := clitest.StartNode(t)
+	dir := filepath.Dir(clitest.WriteTemp(t, "graph.txt", "create A"))
 	for _, name := range []string{"README.txt", "LICENSE.txt"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("You may\ncreate more topics"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if out, errs := applier(t, address, t.TempDir())(0, "", "apply", "--prune", dir); out != "+ topic A\n" || errs != "" {
+	if out, errs := clitest.Runner(t, address, t.TempDir())(0, "", "apply", "--prune", dir); out != "+ topic A\n" || errs != "" {
 		t.Errorf("%q, %q", out, errs)
 	}
 }
 
 func TestUndoKeepsTheGrantOfALaterToken(t *testing.T) {
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	dir := t.TempDir()
-	floe, root := applier(t, address, dir), filepath.Join(dir, "root")
+	floe, root := clitest.Runner(t, address, dir), filepath.Join(dir, "root")
 	floe(0, "", "policy", "set", "A", "--durable")
 	floe(0, "", "token", "add", "root", "--role", "cluster", "--out", root)
 	floe(0, "", "token", "add", "early", "--token-file", root)
@@ -112,19 +99,10 @@ func TestUndoKeepsTheGrantOfALaterToken(t *testing.T) {
 	}
 }
 
-func TestChangeOfAccessNeedsConsentIfItDiscardsDurableEvents(t *testing.T) {
-	for _, durable := range []bool{false, true} {
-		changed := api.GrantChanged{Discarded: []api.Discarded{{Topic: "A", Events: 1, Durable: durable}}}
-		if got := accessPlan(changed).NeedsConsent(); got != durable {
-			t.Errorf("durable = %t: got %t", durable, got)
-		}
-	}
-}
-
 func TestPreviewIsRefusedOutsideTheCallersGrant(t *testing.T) {
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	dir := t.TempDir()
-	floe, root, app := applier(t, address, dir), filepath.Join(dir, "root"), filepath.Join(dir, "app")
+	floe, root, app := clitest.Runner(t, address, dir), filepath.Join(dir, "root"), filepath.Join(dir, "app")
 	floe(0, "create A B; link A B", "apply", "-")
 	floe(0, "", "token", "add", "root", "--role", "cluster", "--out", root)
 	floe(0, "", "token", "add", "app", "--manage", "own", "--subscribe", ">", "--out", app, "--token-file", root)

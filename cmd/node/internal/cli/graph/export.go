@@ -1,4 +1,4 @@
-package cli
+package graph
 
 import (
 	"context"
@@ -8,32 +8,36 @@ import (
 	"path/filepath"
 	"slices"
 
+	"floe/cmd/node/internal/cli/backup"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/outfile"
 	"floe/transport/http/api"
 )
 
-func exportCommand() *command {
-	return &command{name: "export", args: "[DIR]", max: 1, hasStale: true, slow: true,
-		short: "write the configuration as text files for floe apply",
-		long: `Write the graph, federated clusters, routes, MEIDs, policies and grants as sorted
+func exportCommand() *command.Spec {
+	return &command.Spec{Name: "export", Args: "[DIR]", Max: 1, HasStale: true, Slow: true,
+		Short: "write the configuration as text files for floe apply",
+		Long: `Write the graph, federated clusters, routes, MEIDs, policies and grants as sorted
 text files, replacing those of an earlier export. They hold no secrets, no
-subscriptions and no derived routes. The grants need the role cluster.` + iceStormExportHelp,
-		flags:   iceStormExportFlags,
-		example: "floe export config\nfloe export --icestorm back.export",
-		run:     runExport}
+subscriptions and no derived routes. The grants need the role cluster.` + backup.IceStormExportHelp,
+		Flags:   backup.AddIceStormExportFlags,
+		Example: "floe export config\nfloe export --icestorm back.export",
+		Run:     runExport}
 }
 
-func runExport(ctx context.Context, s *session, c *call) error {
-	switch toIceStorm := c.text("icestorm") != ""; {
-	case toIceStorm == (len(c.args) > 0):
-		return usagef("`export' needs either DIR or --icestorm FILE")
+func runExport(ctx context.Context, s *command.Session, c *command.Call) error {
+	switch toIceStorm := c.Text("icestorm") != ""; {
+	case toIceStorm == (len(c.Args) > 0):
+		return command.Usagef("`export' needs either DIR or --icestorm FILE")
 	case toIceStorm:
-		return s.exportIceStorm(ctx, c)
-	case c.text("manager-at") != "" || c.text("publish-at") != "":
-		return usagef("--manager-at and --publish-at need --icestorm")
-	case c.text("data") != "":
-		return usagef("--data needs --icestorm")
+		return backup.ExportIceStorm(ctx, s, c)
+	case c.Text("manager-at") != "" || c.Text("publish-at") != "":
+		return command.Usagef("--manager-at and --publish-at need --icestorm")
+	case c.Text("data") != "":
+		return command.Usagef("--data needs --icestorm")
 	}
-	return s.exportFiles(ctx, c.args[0])
+	return exportFiles(ctx, s, c.Args[0])
 }
 
 // graphParts returns the names of the files in which an earlier export's graph continues. Each follows one that was
@@ -48,15 +52,15 @@ func graphParts(dir string) (names []string) {
 	}
 }
 
-func (s *session) exportFiles(ctx context.Context, dir string) error {
-	export, err := s.client.Export(ctx)
-	if isOlderNode(err) {
-		return errOlderNode
+func exportFiles(ctx context.Context, s *command.Session, dir string) error {
+	export, err := s.Client.Export(ctx)
+	if command.IsOlderNode(err) {
+		return command.ErrOlderNode
 	}
 	if err != nil {
 		return err
 	}
-	s.meter.stop()
+	s.Meter.Stop()
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
@@ -79,11 +83,11 @@ func (s *session) exportFiles(ctx context.Context, dir string) error {
 				return err
 			}
 		case isApplied(e.Name()):
-			fprintf(s.err, "warning: kept %s, which is not part of this export; apply reads it too\n", path)
+			console.Fprintf(s.Err, "warning: kept %s, which is not part of this export; apply reads it too\n", path)
 		}
 	}
-	s.printWarnings(export.Warnings)
-	s.linef("wrote %s to %s, at index %d", api.Plural(len(export.Files), "file"), dir, export.Index)
+	s.PrintWarnings(export.Warnings)
+	s.Linef("wrote %s to %s, at index %d", api.Plural(len(export.Files), "file"), dir, export.Index)
 	return nil
 }
 
@@ -102,7 +106,7 @@ func writeExported(path, content string) error {
 		like, err = os.Stat(filepath.Dir(path))
 	}
 	if err == nil {
-		err = writeAtomically(path, func(w io.Writer) error {
+		err = outfile.Replace(path, func(w io.Writer) error {
 			_, err := io.WriteString(w, content)
 			return err
 		})

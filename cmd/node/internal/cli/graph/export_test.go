@@ -1,12 +1,14 @@
-package cli
+package graph
 
 import (
 	"os"
 	"testing"
+
+	"floe/cmd/node/internal/cli/clitest"
 )
 
 func TestExportWritesThroughASymbolicLink(t *testing.T) {
-	dir := writeTree(t, map[string]string{"shared": "old"})
+	dir := clitest.WriteTree(t, map[string]string{"shared": "old"})
 	for _, target := range []string{"shared", "missing"} {
 		link := dir + "/" + target + ".txt"
 		if err := os.Symlink(target, link); err != nil {

@@ -1,4 +1,4 @@
-package cli
+package graph
 
 import (
 	"io"
@@ -8,6 +8,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 )
 
 func TestRequestsThatQueryAnotherClusterHaveALongerDefaultTimeout(t *testing.T) {
@@ -20,17 +23,17 @@ func TestRequestsThatQueryAnotherClusterHaveALongerDefaultTimeout(t *testing.T) 
 		io.WriteString(w, "{}")
 	}))
 	defer node.Close()
-	for command, want := range map[string]bool{
+	for line, want := range map[string]bool{
 		"clusters add west 127.0.0.1:7400": true,
 		"link A west/A":                    true,
 		"link A west/A --timeout 5s":       false,
 		"link A B":                         false,
 	} {
 		long.Store(!want)
-		args := append(strings.Fields(command), "--addr", node.Listener.Addr().String())
-		code := run(t.Context(), args, stdio{strings.NewReader(""), io.Discard, io.Discard, noEnv, nil})
+		args := append(strings.Fields(line), "--addr", node.Listener.Addr().String())
+		code := clitest.Run(t.Context(), args, command.Process{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Env: clitest.NoEnv})
 		if code != 0 || long.Load() != want {
-			t.Errorf("%s: exit %d, longer timeout %t", command, code, long.Load())
+			t.Errorf("%s: exit %d, longer timeout %t", line, code, long.Load())
 		}
 	}
 }

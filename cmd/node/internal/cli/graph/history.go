@@ -1,4 +1,4 @@
-package cli
+package graph
 
 import (
 	"cmp"
@@ -12,74 +12,78 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/transport/http/api"
 )
 
-func historyCommands() []*command {
-	return []*command{
-		{name: "watch", hasJSON: true, hasStale: true, shell: true,
-			short: "stream changes of topics, links, routes, MEIDs and members",
-			long: `Stream changes of topics, links, subscriptions, routes, MEIDs and members: index,
+// HistoryCommands returns floe watch, history and revert.
+func HistoryCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "watch", HasJSON: true, HasStale: true, Shell: true,
+			Short: "stream changes of topics, links, routes, MEIDs and members",
+			Long: `Stream changes of topics, links, subscriptions, routes, MEIDs and members: index,
 time, author and description. Each is printed once and in order, also across a
 failover to another node in --addr. --from resumes after an index. Changes that
 are no longer in the history are reported as a gap, on stderr or with --json as
 {"gap":...}; read the state again after a gap. In the shell it needs --count.`,
-			flags: func(f *pflag.FlagSet) {
-				addWithoutDefault(f, newNumber(0, 0, math.MaxInt64), "from", "start after this `INDEX` instead of now")
-				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many changes; 0: never")
+			Flags: func(f *pflag.FlagSet) {
+				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, 0, math.MaxInt64), "from", "start after this `INDEX` instead of now")
+				f.Var(flagvalue.Number(0, 0, math.MaxInt32), "count", "exit after this many changes; 0: never")
 			},
-			example: "floe watch\nfloe watch --from 1200 --json",
-			run:     runWatch},
-		{name: "history", hasJSON: true, hasStale: true, shell: true,
-			short: "list recent changes",
-			long: `List recent changes, oldest first: index, time, author and description. The
+			Example: "floe watch\nfloe watch --from 1200 --json",
+			Run:     runWatch},
+		{Name: "history", HasJSON: true, HasStale: true, Shell: true,
+			Short: "list recent changes",
+			Long: `List recent changes, oldest first: index, time, author and description. The
 cluster keeps 10,000 changes or 8 MiB.`,
-			flags: func(f *pflag.FlagSet) {
-				f.Var(newText(""), "topic", "only changes to this `TOPIC`")
-				f.Var(newNumber(100, 1, math.MaxInt32), "limit", "maximum number of changes")
+			Flags: func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Text(""), "topic", "only changes to this `TOPIC`")
+				f.Var(flagvalue.Number(100, 1, math.MaxInt32), "limit", "maximum number of changes")
 				f.Bool("all", false, "include the cluster's internal changes")
 			},
-			example: "floe history --topic A\nfloe history --limit 10 --json",
-			run:     runHistory},
-		{name: "revert", hasJSON: true, slow: true,
-			short: "revert topics, links and routes to an earlier index",
-			long: `Revert topics, links, costs, loaded routes and MEIDs to an index from floe
+			Example: "floe history --topic A\nfloe history --limit 10 --json",
+			Run:     runHistory},
+		{Name: "revert", HasJSON: true, Slow: true,
+			Short: "revert topics, links and routes to an earlier index",
+			Long: `Revert topics, links, costs, loaded routes and MEIDs to an index from floe
 history. The revert is atomic, and is refused if anything changes after the
 difference is shown. A topic that was created since goes with its subscribers and
 backlogs. A destroyed topic returns with its subscriptions and a new id. On a
 terminal the command asks for confirmation.`,
-			flags: func(f *pflag.FlagSet) {
-				addWithoutDefault(f, newNumber(0, 0, math.MaxInt64), "to", "`INDEX` to revert to (required)")
+			Flags: func(f *pflag.FlagSet) {
+				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, 0, math.MaxInt64), "to", "`INDEX` to revert to (required)")
 				f.Bool("diff", false, "only print what would change")
 				f.Bool("yes", false, "do not ask for confirmation")
 			},
-			example: "floe revert --to 1200 --diff\nfloe revert --to 1200 --yes",
-			run:     runRevert},
+			Example: "floe revert --to 1200 --diff\nfloe revert --to 1200 --yes",
+			Run:     runRevert},
 	}
 }
 
-func runHistory(ctx context.Context, s *session, c *call) error {
+func runHistory(ctx context.Context, s *command.Session, c *command.Call) error {
 	var topic *string
-	if c.flags.Changed("topic") {
-		topic = new(c.text("topic"))
+	if c.Flags.Changed("topic") {
+		topic = new(c.Text("topic"))
 	}
-	h, err := s.client.History(ctx, topic, int(c.number("limit")), c.bool("all"))
+	h, err := s.Client.History(ctx, topic, int(c.Number("limit")), c.Bool("all"))
 	if err != nil {
 		return err
 	}
 	mentionsTopic := func(r api.Record) bool { return slices.Contains(r.Topics, *topic) }
 	if topic != nil && !slices.ContainsFunc(h.Changes, mentionsTopic) {
 		// No change mentions the topic, so check it for a typo. Truncated records match every topic filter.
-		if _, err := s.client.TopicLinks(ctx, *topic); err != nil {
+		if _, err := s.Client.TopicLinks(ctx, *topic); err != nil {
 			if len(h.Changes) == 0 {
 				return err
 			}
-			s.warn("warning", err)
+			s.Warn("warning", err)
 		}
 	}
-	return s.print(h, func() {
-		s.hintIfEmpty(len(h.Changes), "no changes yet; --all includes internal changes")
-		w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
+	return s.Print(h, func() {
+		s.HintIfEmpty(len(h.Changes), "no changes yet; --all includes internal changes")
+		w := tabwriter.NewWriter(s.Out, 0, 8, 2, ' ', 0)
 		for i := range h.Changes {
 			fmt.Fprintln(w, recordLine(&h.Changes[i]))
 		}
@@ -102,19 +106,19 @@ func recordLine(r *api.Record) string {
 	case r.Cut:
 		text += " (too large to record completely)"
 	}
-	return sprintf("%d\t%s\t%s\t%s", r.Index, at, cmp.Or(r.From, "-"), text)
+	return console.Sprintf("%d\t%s\t%s\t%s", r.Index, at, cmp.Or(r.From, "-"), text)
 }
 
-func runWatch(ctx context.Context, s *session, c *call) error {
-	limit := c.number("count")
-	if s.shell && limit == 0 {
-		return usagef("in the shell `watch' needs --count, as it would never end")
+func runWatch(ctx context.Context, s *command.Session, c *command.Call) error {
+	limit := c.Number("count")
+	if s.Shell && limit == 0 {
+		return command.Usagef("in the shell `watch' needs --count, as it would never end")
 	}
 	var from *uint64
-	if c.flags.Changed("from") {
-		from = new(uint64(c.number("from")))
+	if c.Flags.Changed("from") {
+		from = new(uint64(c.Number("from")))
 	}
-	watch := s.client.Watch(ctx, from)
+	watch := s.Client.Watch(ctx, from)
 	defer watch.Close()
 	begun := false
 	for n := int64(0); limit == 0 || n < limit; {
@@ -125,74 +129,68 @@ func runWatch(ctx context.Context, s *session, c *call) error {
 		case err != nil:
 			return err
 		case ev.Gap != nil:
-			if err := s.printGap(ev.Gap); err != nil {
+			if err := printGap(s, ev.Gap); err != nil {
 				return err
 			}
 		case ev.Change != nil:
 			n++
-			if err := s.printChange(ev.Change); err != nil {
+			if err := printChange(s, ev.Change); err != nil {
 				return err
 			}
 		case !begun:
 			begun = true
-			fprintf(s.err, "watching from index %d\n", ev.Index)
+			console.Fprintf(s.Err, "watching from index %d\n", ev.Index)
 		}
 	}
 	return nil
 }
 
 // printGap reports a gap in the history: on stdout with --json, and otherwise on stderr.
-func (s *session) printGap(g *api.Gap) error {
-	if s.json {
-		return s.printJSONLine(map[string]*api.Gap{"gap": g})
+func printGap(s *command.Session, g *api.Gap) error {
+	if s.JSON {
+		return s.PrintJSONLine(map[string]*api.Gap{"gap": g})
 	}
-	fprintf(s.err, "gap: %s\n", g.Message)
+	console.Fprintf(s.Err, "gap: %s\n", g.Message)
 	return nil
 }
 
-func (s *session) printChange(r *api.Record) error {
-	if s.json {
-		return s.printJSONLine(r)
+func printChange(s *command.Session, r *api.Record) error {
+	if s.JSON {
+		return s.PrintJSONLine(r)
 	}
-	if _, err := fmt.Fprintln(s.out, recordLine(r)); err != nil {
+	if _, err := fmt.Fprintln(s.Out, recordLine(r)); err != nil {
 		return err
 	}
 	if len(r.Graph) > api.ShownSteps {
 		for _, g := range r.Graph {
-			s.linef("\t%s", changeText(g))
+			s.Linef("\t%s", command.ChangeText(g))
 		}
 	}
 	if len(r.Removed)+len(r.Added) > 0 {
-		s.printRouteDiff(r.Removed, r.Added, "\t")
+		s.PrintDiff(r.Removed, r.Added, "\t")
 	}
 	return nil
 }
 
-// printRouteDiff prints removed and added route records.
-func (s *session) printRouteDiff(removed, added []string, indent string) {
-	s.printEach(indent+"- %s", removed)
-	s.printEach(indent+"+ %s", added)
-}
-
-func runRevert(ctx context.Context, s *session, c *call) error {
-	if err := c.needFlags("revert", "to"); err != nil {
+func runRevert(ctx context.Context, s *command.Session, c *command.Call) error {
+	if err := c.NeedFlags("revert", "to"); err != nil {
 		return err
 	}
-	to := uint64(c.number("to"))
+	to := uint64(c.Number("to"))
 	var diff api.Reverted
 	var nothing bool
-	report := func() error { return s.print(diff, func() { s.printReverted(diff, nothing) }) }
-	plan := func() (p preview, err error) {
-		diff, err = s.client.Revert(ctx, api.Revert{To: to, Check: true})
+	report := func() error { return s.Print(diff, func() { printReverted(s, diff, nothing) }) }
+	plan := func() (p command.Preview, err error) {
+		diff, err = s.Client.Revert(ctx, api.Revert{To: to, Check: true})
 		nothing = len(diff.Graph)+len(diff.Removed)+len(diff.Added) == 0
-		p = preview{report: report, refusal: errors.New("nothing was changed; --yes skips the confirmation")}
-		p.show = func(s *session) {
-			if !s.json {
-				s.printReverted(diff, nothing)
+		p = command.Preview{Report: report, Refusal: errors.New("nothing was changed; --yes skips the confirmation")}
+		p.Show = func(s *command.Session) {
+			if !s.JSON {
+				printReverted(s, diff, nothing)
 			}
 		}
 		if !nothing {
-			p.consent = askAlways
+			p.Consent = command.AskAlways
 		}
 		return p, err
 	}
@@ -200,19 +198,19 @@ func runRevert(ctx context.Context, s *session, c *call) error {
 		if nothing {
 			return report()
 		}
-		done, err := s.client.Revert(ctx, api.Revert{To: to, Seen: diff.Seen})
+		done, err := s.Client.Revert(ctx, api.Revert{To: to, Seen: diff.Seen})
 		if err != nil {
 			return err
 		}
-		return s.print(done, func() { s.linef("back to index %d, at index %d", done.To, done.Index) })
+		return s.Print(done, func() { s.Linef("back to index %d, at index %d", done.To, done.Index) })
 	}
-	return s.runFlow(c, flow{plan: plan, alwaysPlans: true, commit: commit})
+	return s.RunFlow(c, command.Flow{Plan: plan, AlwaysPlans: true, Commit: commit})
 }
 
-func (s *session) printReverted(r api.Reverted, nothing bool) {
+func printReverted(s *command.Session, r api.Reverted, nothing bool) {
 	if nothing {
-		s.linef("no change")
+		s.Linef("no change")
 	}
-	s.printChanges(r.Graph, r.Removed, r.Added, r.Losses)
-	s.printWarnings(r.Warnings)
+	s.PrintChanges(r.Graph, r.Removed, r.Added, r.Losses)
+	s.PrintWarnings(r.Warnings)
 }

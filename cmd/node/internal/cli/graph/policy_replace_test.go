@@ -1,14 +1,16 @@
-package cli
+package graph
 
 import (
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"floe/cmd/node/internal/cli/clitest"
 )
 
 func TestPolicySetEndsDurabilityOnlyOnRequest(t *testing.T) {
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	for _, step := range []struct {
 		args    string
 		code    int
@@ -17,15 +19,15 @@ func TestPolicySetEndsDurabilityOnlyOnRequest(t *testing.T) {
 		{"a --durable", 0, true}, {"a --max-age 1h", 2, true}, {"b --max-age 1h", 0, true},
 		{"a --max-age 1h --durable=false", 0, false}, {"a --max-age 2h", 0, false},
 	} {
-		code, _, errs := runLive(address, strings.Fields("policy set "+step.args)...)
-		if list, _ := mustRun(t, address, "policy", "list"); code != step.code || strings.Contains(list, "yes") != step.durable {
+		code, _, errs := clitest.RunAt(address, strings.Fields("policy set "+step.args)...)
+		if list, _ := clitest.MustRun(t, address, "policy", "list"); code != step.code || strings.Contains(list, "yes") != step.durable {
 			t.Errorf("%+v: exit %d: %s%s", step, code, errs, list)
 		}
 	}
 }
 
 func TestDurationInDaysOrWeeksIsRefusedWithItsHours(t *testing.T) {
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	file := filepath.Join(t.TempDir(), "policies.txt")
 	for text, want := range map[string]string{"7d": "7d as 168h", "2W": "2w as 336h", "1.5days": "as 36h", "1d12h": "1d as 24h"} {
 		line := "policy set a --durable --keep " + text
@@ -33,7 +35,7 @@ func TestDurationInDaysOrWeeksIsRefusedWithItsHours(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, args := range [][]string{strings.Fields(line), {"apply", file}} {
-			if code, _, errs := runLive(address, args...); code == 0 || !strings.Contains(errs, want) {
+			if code, _, errs := clitest.RunAt(address, args...); code == 0 || !strings.Contains(errs, want) {
 				t.Errorf("%v: exit %d: %s", args, code, errs)
 			}
 		}
@@ -41,8 +43,8 @@ func TestDurationInDaysOrWeeksIsRefusedWithItsHours(t *testing.T) {
 }
 
 func TestCommandsReportWhatWeakensDurability(t *testing.T) {
-	_, address := start(t)
-	mustRun(t, address, "create", "o.a", "o.b", "plain")
+	_, address := clitest.StartNode(t)
+	clitest.MustRun(t, address, "create", "o.a", "o.b", "plain")
 	for _, step := range []struct {
 		args, want string
 		warnings   int
@@ -54,7 +56,7 @@ func TestCommandsReportWhatWeakensDurability(t *testing.T) {
 		{"link o.a o.b", "", 0}, {"link plain o.a", "", 0}, {"link o.a plain", `"plain", which is not durable`, 1},
 		{"policy set o.> --durable --max-age 2h", "unchanged", 1},
 	} {
-		_, _, errs := runLive(address, strings.Fields(step.args)...)
+		_, _, errs := clitest.RunAt(address, strings.Fields(step.args)...)
 		if !strings.Contains(errs, step.want) || strings.Count(errs, "warning:") != step.warnings {
 			t.Errorf("%s: %s", step.args, errs)
 		}

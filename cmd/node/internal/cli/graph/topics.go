@@ -1,107 +1,91 @@
-package cli
+package graph
 
 import (
 	"context"
-	"errors"
 
 	"github.com/spf13/pflag"
 
-	"floe/transport/http/api"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/monitor"
 	"floe/transport/http/client"
 )
 
-func topicCommands() []*command {
-	return []*command{
-		{name: "create", args: "TOPIC...", min: 1, max: -1, topic: everyArg, createsTopics: true, shell: true,
-			short:   "create topics",
-			long:    "Create topics. If several are given, existing ones are skipped with a warning.",
-			example: "floe create A B C\nfloe create -- -dashed",
-			run:     runCreate},
-		{name: "destroy", args: "TOPIC...", min: 1, max: -1, topic: everyArg, shell: true,
-			short: "remove topics with their links and subscriptions",
-			long: `Remove topics with their incoming and outgoing links and their subscriptions. If
+// TopicCommands returns the commands that create, list and remove topics and their subscribers.
+func TopicCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "create", Args: "TOPIC...", Min: 1, Max: -1, Topic: command.EveryArg, CreatesTopics: true, Shell: true,
+			Short:   "create topics",
+			Long:    "Create topics. If several are given, existing ones are skipped with a warning.",
+			Example: "floe create A B C\nfloe create -- -dashed",
+			Run:     runCreate},
+		{Name: "destroy", Args: "TOPIC...", Min: 1, Max: -1, Topic: command.EveryArg, Shell: true,
+			Short: "remove topics with their links and subscriptions",
+			Long: `Remove topics with their incoming and outgoing links and their subscriptions. If
 several are given, missing or refused ones are skipped with a warning. A topic
 that a route points to (topic:NAME) needs --force; the route stays. On a terminal
 the command asks before it discards durable events.`,
-			flags: func(f *pflag.FlagSet) {
+			Flags: func(f *pflag.FlagSet) {
 				f.Bool("force", false, "even if a route points to the topic")
-				addPlanFlags(f)
+				command.AddPlanFlags(f)
 			},
-			example: "floe destroy A\nfloe destroy B --force",
-			run:     runDestroy},
-		{name: "topics", hasJSON: true, hasStale: true, shell: true,
-			short:   "list the topics",
-			example: "floe topics --json",
-			run:     runTopics},
-		{name: "subscribers", args: "[TOPIC...]", max: -1, hasJSON: true, hasStale: true, shell: true, topic: everyArg,
-			short: "list the subscribers and links of topics",
-			long: `List the subscribers of the given topics, or of all. Stdout has the format of
+			Example: "floe destroy A\nfloe destroy B --force",
+			Run:     runDestroy},
+		{Name: "topics", HasJSON: true, HasStale: true, Shell: true,
+			Short:   "list the topics",
+			Example: "floe topics --json",
+			Run:     runTopics},
+		{Name: "subscribers", Args: "[TOPIC...]", Max: -1, HasJSON: true, HasStale: true, Shell: true, Topic: command.EveryArg,
+			Short: "list the subscribers and links of topics",
+			Long: `List the subscribers of the given topics, or of all. Stdout has the format of
 icestormadmin: the Ice subscribers, and the link targets marked as links. The NATS
 and HTTP subscribers of all nodes, including floe sub, go to stderr, at most 10
 per topic; --all lists them all on stdout instead. The backlogs of Ice subscribers
 on the queried node go to stderr too. --json adds that node's counters: state,
 events queued, delivered and dropped, age of the oldest, last error.`,
-			flags: func(f *pflag.FlagSet) {
+			Flags: func(f *pflag.FlagSet) {
 				f.Bool("all", false, "list NATS and HTTP subscribers on stdout too")
-				markNotInherited(f, "all")
+				flagvalue.MarkNotInherited(f, "all")
 			},
-			example: "floe subscribers A\nfloe subscribers A --all --json",
-			run:     runSubscribers},
-		{name: "unsubscribe", args: "TOPIC IDENTITY", min: 2, max: 2, shell: true, topic: firstArg,
-			short:   "remove a subscriber, named by its Ice identity",
-			flags:   addPlanFlags,
-			example: "floe unsubscribe A category/name",
-			run:     runUnsubscribe},
+			Example: "floe subscribers A\nfloe subscribers A --all --json",
+			Run:     monitor.RunSubscribers},
+		{Name: "unsubscribe", Args: "TOPIC IDENTITY", Min: 2, Max: 2, Shell: true, Topic: command.FirstArg,
+			Short:   "remove a subscriber, named by its Ice identity",
+			Flags:   command.AddPlanFlags,
+			Example: "floe unsubscribe A category/name",
+			Run:     runUnsubscribe},
 	}
 }
 
-func runCreate(ctx context.Context, s *session, c *call) error {
-	return s.each(c.args, func(name string) error {
-		_, err := s.client.Create(ctx, name)
+func runCreate(ctx context.Context, s *command.Session, c *command.Call) error {
+	return s.Each(c.Args, func(name string) error {
+		_, err := s.Client.Create(ctx, name)
 		return err
 	})
 }
 
-func runDestroy(ctx context.Context, s *session, c *call) error {
-	destroy := func(to *client.Client, name string) error { return to.Destroy(ctx, name, c.bool("force")) }
-	return s.runFlow(c, s.removalFlow(c, c.args, destroy))
+func runDestroy(ctx context.Context, s *command.Session, c *command.Call) error {
+	destroy := func(to *client.Client, name string) error { return to.Destroy(ctx, name, c.Bool("force")) }
+	return s.RunFlow(c, s.RemovalFlow(c, c.Args, destroy))
 }
 
-// each calls do for every name. If there are several names, a refusal is only a warning, as in icestormadmin. Any other
-// error stops the loop, and so does a lack of credentials or permissions.
-func (s *session) each(names []string, do func(string) error) error {
-	for _, name := range names {
-		err := do(name)
-		if err == nil {
-			continue
-		}
-		var e *api.Error
-		if len(names) == 1 || !errors.As(err, &e) || e.Kind.Exit() != api.ExitRefused ||
-			e.Kind == api.Cancelled || e.Kind == api.Unauthorized || e.Kind == api.Forbidden {
-			return err
-		}
-		s.warn("warning", err)
-	}
-	return nil
-}
-
-func runTopics(ctx context.Context, s *session, _ *call) error {
-	all, err := s.client.Topics(ctx)
+func runTopics(ctx context.Context, s *command.Session, _ *command.Call) error {
+	all, err := s.Client.Topics(ctx)
 	if err != nil {
 		return err
 	}
-	return s.print(all, func() {
-		s.hintIfEmpty(len(all), "no topics yet; floe create A creates one")
+	return s.Print(all, func() {
+		s.HintIfEmpty(len(all), "no topics yet; floe create A creates one")
 		for _, t := range all {
-			s.linef("%s", t.Name)
+			s.Linef("%s", t.Name)
 		}
 	})
 }
 
-func runUnsubscribe(ctx context.Context, s *session, c *call) error {
-	if c.args[1] == "" {
-		return usagef("`unsubscribe' needs the identity of a subscriber")
+func runUnsubscribe(ctx context.Context, s *command.Session, c *command.Call) error {
+	if c.Args[1] == "" {
+		return command.Usagef("`unsubscribe' needs the identity of a subscriber")
 	}
-	unsubscribe := func(to *client.Client, identity string) error { return to.Unsubscribe(ctx, c.args[0], identity) }
-	return s.runFlow(c, s.removalFlow(c, c.args[1:], unsubscribe))
+	unsubscribe := func(to *client.Client, identity string) error { return to.Unsubscribe(ctx, c.Args[0], identity) }
+	return s.RunFlow(c, s.RemovalFlow(c, c.Args[1:], unsubscribe))
 }

@@ -1,4 +1,4 @@
-package cli
+package member
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"floe/cluster/wake"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 )
 
@@ -21,14 +23,14 @@ const (
 )
 
 // confirmStranding warns if a node that is down holds events, and asks on a terminal whether to remove it anyway.
-func (s *session) confirmStranding(ctx context.Context, node string) error {
-	h, err := s.client.Handover(ctx, node)
+func confirmStranding(ctx context.Context, s *command.Session, node string) error {
+	h, err := s.Client.Handover(ctx, node)
 	if err != nil || h.State != api.HandoverSilent || h.Remaining == 0 || h.NoSpool {
 		return nil // the removal reports its own errors
 	}
-	s.warn("warning", fmt.Errorf("node %s does not respond, so its removal strands %s (%d durable)",
+	s.Warn("warning", fmt.Errorf("node %s does not respond, so its removal strands %s (%d durable)",
 		node, api.Plural(h.Remaining, "queued event"), h.Durable))
-	if isTerminal(s.in) && !s.confirm("Remove it anyway?") {
+	if console.IsTerminal(s.In) && !s.Confirm("Remove it anyway?") {
 		return errors.New("nothing was changed; start the node first, so that it can hand over")
 	}
 	return nil
@@ -45,12 +47,12 @@ func hasReport(h api.Handover) bool { return h.State != api.HandoverSilent || h.
 
 // followHandover shows the progress of a former member's hand-over on stderr, and updates h until it has ended. h may
 // be nil. The node is out of the cluster already, so nothing here fails the command.
-func (s *session) followHandover(ctx context.Context, h *api.Handover,
+func followHandover(ctx context.Context, s *command.Session, h *api.Handover,
 	poll func(context.Context, string) (api.Handover, error)) {
 	if h == nil {
 		return
 	}
-	terminal, begun := writesToTerminal(s.err), time.Now()
+	terminal, begun := console.WritesToTerminal(s.Err), time.Now()
 	heard, shown := begun, time.Time{}
 	pending := func() bool {
 		return h.State == api.HandoverRunning || h.State == api.HandoverIdle && time.Since(begun) < handoverStart
@@ -58,9 +60,9 @@ func (s *session) followHandover(ctx context.Context, h *api.Handover,
 	for pending() {
 		const progress = "node %s is handing over its queued events: %d moved, %d to go"
 		if terminal {
-			fprintf(s.err, "\r\x1b[K"+progress, h.Node, h.Moved, h.Remaining)
+			console.Fprintf(s.Err, "\r\x1b[K"+progress, h.Node, h.Moved, h.Remaining)
 		} else if time.Since(shown) >= handoverLines {
-			fprintf(s.err, progress+"\n", h.Node, h.Moved, h.Remaining)
+			console.Fprintf(s.Err, progress+"\n", h.Node, h.Moved, h.Remaining)
 			shown = time.Now()
 		}
 		if !wake.After(ctx, handoverPoll) {
@@ -73,12 +75,12 @@ func (s *session) followHandover(ctx context.Context, h *api.Handover,
 		}
 	}
 	if terminal {
-		fprintf(s.err, "\r\x1b[K")
+		console.Fprintf(s.Err, "\r\x1b[K")
 	}
 	if h.Moved > 0 {
-		fprintf(s.err, "node %s handed %s to %s\n", h.Node, api.Plural(h.Moved, "queued event"), strings.Join(h.To, ", "))
+		console.Fprintf(s.Err, "node %s handed %s to %s\n", h.Node, api.Plural(h.Moved, "queued event"), strings.Join(h.To, ", "))
 	}
 	for _, w := range h.Warnings() {
-		s.warn("warning", errors.New(w))
+		s.Warn("warning", errors.New(w))
 	}
 }

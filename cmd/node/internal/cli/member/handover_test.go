@@ -1,4 +1,4 @@
-package cli
+package member
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 )
@@ -25,9 +26,9 @@ func TestFollowHandoverShowsProgressAndAlwaysEnds(t *testing.T) {
 	} {
 		virtual.Test(t, func(t *testing.T) {
 			var stderr strings.Builder
-			s, begin := &session{stdio: stdio{err: &stderr}}, time.Now()
+			s, begin := &command.Session{Process: command.Process{Err: &stderr}}, time.Now()
 			h := &api.Handover{Node: "n3", State: api.HandoverIdle, Remaining: 9}
-			s.followHandover(t.Context(), h, func(_ context.Context, node string) (api.Handover, error) {
+			followHandover(t.Context(), s, h, func(_ context.Context, node string) (api.Handover, error) {
 				switch since := time.Since(begin); {
 				case since == 30*time.Second, since >= time.Minute && last.State == "":
 					return api.Handover{}, io.EOF

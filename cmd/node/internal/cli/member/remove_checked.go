@@ -1,4 +1,4 @@
-package cli
+package member
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/transport/http/api"
 )
 
@@ -18,7 +19,7 @@ type remover interface {
 
 // removeWithHandover implements floe remove --require-handover. A script stops the node if it succeeds, and otherwise
 // repeats it, so a node that is already out of the cluster is judged by its events alone.
-func (s *session) removeWithHandover(ctx context.Context, cluster remover, id string, force bool) (api.Done, error) {
+func removeWithHandover(ctx context.Context, s *command.Session, cluster remover, id string, force bool) (api.Done, error) {
 	status, err := cluster.Status(ctx)
 	if err != nil {
 		return api.Done{}, err
@@ -44,7 +45,7 @@ func (s *session) removeWithHandover(ctx context.Context, cluster remover, id st
 		}
 		done.Handover = &latest
 	}
-	s.followHandover(ctx, done.Handover, cluster.Handover)
+	followHandover(ctx, s, done.Handover, cluster.Handover)
 	if remaining := done.Handover.Remaining; remaining > 0 {
 		return done, fmt.Errorf("node %s is out of the cluster, but has not handed over %s; let it run, and try again, "+
 			"or give them up with floe remove %[1]s --force",

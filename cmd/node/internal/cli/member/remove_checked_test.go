@@ -1,4 +1,4 @@
-package cli
+package member
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 )
@@ -53,9 +54,9 @@ func TestRemoveWithHandoverSucceedsOnlyIfNoEventStaysBehind(t *testing.T) {
 		{departingNode{role: "unreachable"}, "does not respond", true},
 	} {
 		virtual.Test(t, func(t *testing.T) {
-			s := &session{stdio: stdio{err: io.Discard}}
+			s := &command.Session{Process: command.Process{Err: io.Discard}}
 			for run := range 2 {
-				_, err := s.removeWithHandover(t.Context(), &test.node, "n3", false)
+				_, err := removeWithHandover(t.Context(), s, &test.node, "n3", false)
 				if member := test.node.role != ""; !strings.Contains(fmt.Sprint(err), test.want) || member != test.member {
 					t.Errorf("run %d: error = %v, member = %t; want %q, %t", run, err, member, test.want, test.member)
 				}
@@ -74,8 +75,8 @@ func (*unreportedNode) Handover(_ context.Context, id string) (api.Handover, err
 func TestRemoveWithHandoverWarnsOfAnUnknownBacklogAndSucceeds(t *testing.T) {
 	for role, want := range map[string]bool{"follower": false, "": true} {
 		var errs strings.Builder
-		s := &session{stdio: stdio{err: &errs}}
-		_, err := s.removeWithHandover(t.Context(), &unreportedNode{departingNode{role: role}}, "n3", false)
+		s := &command.Session{Process: command.Process{Err: &errs}}
+		_, err := removeWithHandover(t.Context(), s, &unreportedNode{departingNode{role: role}}, "n3", false)
 		if warned := strings.Contains(errs.String(), "may hold durable events"); err != nil || warned != want {
 			t.Errorf("role %q: error %v, stderr %q", role, err, errs.String())
 		}

@@ -1,4 +1,4 @@
-package cli
+package member
 
 import (
 	"context"
@@ -8,40 +8,43 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 )
 
-func scaleDownCommand() *command {
-	return &command{name: "scale-down", args: "NAME REPLICAS", min: 2, max: 2, hasJSON: true, loadsLate: true,
-		short: "remove the surplus members before a StatefulSet shrinks",
-		long: `Of the members NAME-0, NAME-1 and so on, remove those numbered REPLICAS or higher, one
+func scaleDownCommand() *command.Spec {
+	return &command.Spec{Name: "scale-down", Args: "NAME REPLICAS", Min: 2, Max: 2, HasJSON: true, LoadsLate: true,
+		Short: "remove the surplus members before a StatefulSet shrinks",
+		Long: `Of the members NAME-0, NAME-1 and so on, remove those numbered REPLICAS or higher, one
 at a time, as floe remove --require-handover does. If such a member is down, none is
 removed. Unless --current-replicas is above REPLICAS, no node is contacted.`,
-		flags: func(f *pflag.FlagSet) {
+		Flags: func(f *pflag.FlagSet) {
 			f.Int("current-replicas", 1, "the `NUMBER` of replicas before the change")
 		},
-		example: "floe scale-down floe 3 --current-replicas 5", runBy: "TestScaleDownRemovesOnlySurplusReplicasThatCanHandOver",
-		run: runScaleDown}
+		Example: "floe scale-down floe 3 --current-replicas 5", RunBy: "TestScaleDownRemovesOnlySurplusReplicasThatCanHandOver",
+		Run: runScaleDown}
 }
 
-func runScaleDown(ctx context.Context, s *session, c *call) error {
-	wanted, err := strconv.Atoi(c.args[1])
+func runScaleDown(ctx context.Context, s *command.Session, c *command.Call) error {
+	wanted, err := strconv.Atoi(c.Args[1])
 	if err != nil || wanted < 1 {
-		return usagef("`scale-down': REPLICAS must be 1 or more, not %q", c.args[1])
+		return command.Usagef("`scale-down': REPLICAS must be 1 or more, not %q", c.Args[1])
 	}
-	current, err := c.flags.GetInt("current-replicas")
+	current, err := c.Flags.GetInt("current-replicas")
 	if err != nil {
 		return err
 	}
 	if wanted < current { // before a first install, the files may not exist yet
-		err = s.loadCredentials(c.flags)
+		err = s.LoadCredentials(c.Flags)
 		if err != nil {
 			return err
 		}
-		s.client.Close()
-		s.connect()
+		s.Client.Close()
+		s.Connect()
 	}
-	return s.printDone(s.scaleDown(ctx, s.client, scaling{name: c.args[0], current: current, wanted: wanted}))
+	done, err := scaleDown(ctx, s, s.Client, scaling{name: c.Args[0], current: current, wanted: wanted})
+	return printDone(s, done, err)
 }
 
 // scaling is a change of the number of replicas, whose ids are NAME-0, NAME-1 and so on.
@@ -76,7 +79,7 @@ func (c scaling) check(members []api.Member) error {
 
 // scaleDown removes the surplus replicas. The Helm chart also runs it before a first install and before a repair, so it
 // needs neither a cluster nor a token unless the number falls.
-func (s *session) scaleDown(ctx context.Context, cluster remover, change scaling) (api.Done, error) {
+func scaleDown(ctx context.Context, s *command.Session, cluster remover, change scaling) (api.Done, error) {
 	if change.wanted >= change.current {
 		return api.Done{Message: fmt.Sprintf("nothing was removed, because --current-replicas is %d", change.current)}, nil
 	}
@@ -88,11 +91,11 @@ func (s *session) scaleDown(ctx context.Context, cluster remover, change scaling
 		return api.Done{}, err
 	}
 	for number := change.current - 1; number >= change.wanted; number-- {
-		done, err := s.removeWithHandover(ctx, cluster, fmt.Sprintf("%s-%d", change.name, number), false)
+		done, err := removeWithHandover(ctx, s, cluster, fmt.Sprintf("%s-%d", change.name, number), false)
 		if err != nil {
 			return api.Done{}, err
 		}
-		fprintf(s.err, "%s\n", done.Message)
+		console.Fprintf(s.Err, "%s\n", done.Message)
 	}
 	return api.Done{Message: fmt.Sprintf("%s can shrink to %s", change.name, api.Plural(change.wanted, "replica"))}, nil
 }

@@ -1,4 +1,4 @@
-package cli
+package member
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 	"floe/transport/http/api"
 )
 
@@ -60,8 +62,8 @@ func TestScaleDownRemovesOnlySurplusReplicasThatCanHandOver(t *testing.T) {
 		"scaled up by hand":     {shrinkingCluster{members: members}, 2, 1, "", "a-2 is a member"},
 		"another name":          {shrinkingCluster{members: "b-0 b-1"}, 2, 1, "", "such as a-0"},
 	} {
-		s := &session{stdio: stdio{err: io.Discard}}
-		_, err := s.scaleDown(t.Context(), &test.cluster, scaling{name: "a", current: test.current, wanted: test.wanted})
+		s := &command.Session{Process: command.Process{Err: io.Discard}}
+		_, err := scaleDown(t.Context(), s, &test.cluster, scaling{name: "a", current: test.current, wanted: test.wanted})
 		removed := strings.Join(test.cluster.removed, " ")
 		if removed != test.removed || !strings.Contains(fmt.Sprint(err), test.err) {
 			t.Errorf("%s: removed %q, error %v; want %q, %s", name, removed, err, test.removed, test.err)
@@ -70,8 +72,8 @@ func TestScaleDownRemovesOnlySurplusReplicasThatCanHandOver(t *testing.T) {
 }
 
 func TestScaleDownReadsItsCredentialsOnlyIfItHasWork(t *testing.T) {
-	dir := makeCerts(t, "floe-0")
-	_, address := start(t, append(tlsFlags(dir, "floe-0"), "--id", "floe-0")...)
+	dir := clitest.MakeCerts(t, "floe-0")
+	_, address := clitest.StartNode(t, append(clitest.TLSFlags(dir, "floe-0"), "--id", "floe-0")...)
 	for _, c := range []struct {
 		dir, current, want string
 		code               int
@@ -80,7 +82,7 @@ func TestScaleDownReadsItsCredentialsOnlyIfItHasWork(t *testing.T) {
 		{t.TempDir(), "2", "--tls-ca", 1},
 		{dir, "2", "can shrink to 1", 0},
 	} {
-		out, errs := applier(t, address, t.TempDir())(c.code, "", "scale-down", "floe", "1", "--current-replicas", c.current,
+		out, errs := clitest.Runner(t, address, t.TempDir())(c.code, "", "scale-down", "floe", "1", "--current-replicas", c.current,
 			"--tls-ca", c.dir+"/ca.crt", "--tls-cert", c.dir+"/floe-0.crt", "--tls-key", c.dir+"/floe-0.key")
 		if !strings.Contains(out+errs, c.want) {
 			t.Errorf("got %s%s, want %q", out, errs, c.want)

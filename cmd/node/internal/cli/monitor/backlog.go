@@ -1,4 +1,4 @@
-package cli
+package monitor
 
 import (
 	"cmp"
@@ -10,6 +10,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
 )
@@ -35,29 +37,29 @@ func backlogsOf(st api.Status) []api.Backlog {
 }
 
 // printBacklogs prints the largest backlogs and their nodes' budgets, if there are any.
-func (s *session) printBacklogs(st api.Status) {
+func printBacklogs(s *command.Session, st api.Status) {
 	all := backlogsOf(st)
 	if len(all) == 0 {
 		return
 	}
-	s.linef("\nbacklogs:")
+	s.Linef("\nbacklogs:")
 	more := max(0, len(all)-statusBacklogs)
 	for _, n := range st.Nodes {
 		if q := n.Queues; q != nil && len(q.Backlogs) > 0 {
 			more += q.More
-			s.linef("  node %s uses %s of %s queue memory and %s of %s spool", n.ID, humanize.IBytes(uint64(q.MemoryBytes)),
+			s.Linef("  node %s uses %s of %s queue memory and %s of %s spool", n.ID, humanize.IBytes(uint64(q.MemoryBytes)),
 				humanize.IBytes(uint64(q.MemoryLimit)), humanize.IBytes(uint64(q.SpoolBytes)), humanize.IBytes(uint64(q.SpoolLimit)))
 		}
 	}
-	writeBacklogs(s.out, all[:min(len(all), statusBacklogs)])
+	writeBacklogs(s.Out, all[:min(len(all), statusBacklogs)])
 	if more > 0 {
-		s.linef("  and %d more; see floe clients --sort backlog", more)
+		s.Linef("  and %d more; see floe clients --sort backlog", more)
 	}
 }
 
 func writeBacklogs(to io.Writer, all []api.Backlog) {
 	table(to, "\nEVENTS\tSIZE\tON DISK\tAGE\tNODE\t  BACKLOG", all, func(b api.Backlog) string {
-		return sprintf("%d\t%s\t%s\t%s\t%s\t  %s",
+		return console.Sprintf("%d\t%s\t%s\t%s\t%s\t  %s",
 			b.Events, humanize.IBytes(uint64(b.Bytes)), humanize.IBytes(uint64(b.SpooledBytes)),
 			backlogAgeText(b.OldestSeconds), b.Node, backlogOwner(b))
 	})
@@ -92,9 +94,9 @@ func quoteIdentity(identity string) string {
 func backlogAgeText(seconds float64) string { return (time.Duration(seconds) * time.Second).String() }
 
 // printBacklog prints a subscriber's backlog, if any, to stderr, so that stdout keeps the format of icestormadmin.
-func (s *session) printBacklog(sub api.Subscriber) {
+func printBacklog(s *command.Session, sub api.Subscriber) {
 	if f := sub.Figures; f != nil && (f.OldestSeconds >= backlogAge || f.SpooledBytes > 0) {
-		fprintf(s.err, "\t  backlog of %s: %d queued, %s (%s on disk), oldest %s\n", quoteIdentity(sub.Identity),
+		console.Fprintf(s.Err, "\t  backlog of %s: %d queued, %s (%s on disk), oldest %s\n", quoteIdentity(sub.Identity),
 			f.Queued, humanize.IBytes(uint64(f.QueuedBytes)), humanize.IBytes(uint64(f.SpooledBytes)), backlogAgeText(f.OldestSeconds))
 	}
 }

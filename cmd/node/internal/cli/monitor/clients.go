@@ -1,4 +1,4 @@
-package cli
+package monitor
 
 import (
 	"cmp"
@@ -11,6 +11,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -22,77 +25,78 @@ const (
 	shownSubscriptions = 3
 )
 
-func clientCommands() []*command {
-	return []*command{
-		{name: "clients", args: "[CLIENT]", max: 1, hasJSON: true, shell: true,
-			short: "list the clients of all nodes and protocols",
-			long: `List NATS connections, HTTP event streams such as floe sub, Ice connections, Ice
+// ClientCommands returns floe clients and floe disconnect.
+func ClientCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "clients", Args: "[CLIENT]", Max: 1, HasJSON: true, Shell: true,
+			Short: "list the clients of all nodes and protocols",
+			Long: `List NATS connections, HTTP event streams such as floe sub, Ice connections, Ice
 subscribers and RMR connections. IN/S and OUT/S are the events per second from and
 to a client, and BACKLOG the events that wait for it. An Ice subscriber is listed
 once, with the sums of all nodes. With the id of a CLIENT, print its details.
 
 It needs no leader. Nodes that do not respond are named on stderr, and so is the
 --after for the next page if --limit cuts the list short.`,
-			flags: func(f *pflag.FlagSet) {
-				f.Var(newText(""), "topic", "only the subscribers of this `TOPIC` or subject, also by pattern")
-				f.Var(newText(""), "match", "only clients with a subscription that overlaps this `PATTERN`")
-				f.Var(newText(""), "protocol", "only this `PROTOCOL`: nats, http, ice or rmr")
-				f.Var(newText(""), "node", "only the clients of the node with this `ID`")
-				f.Var(newText("id"), "sort", "`ORDER`: id, or backlog for the largest first")
-				f.Var(newNumber(0, 0, math.MaxInt32), "limit", "list at most this many; 0: all")
-				f.Var(newText(""), "after", "continue a list at this `CURSOR`")
+			Flags: func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Text(""), "topic", "only the subscribers of this `TOPIC` or subject, also by pattern")
+				f.Var(flagvalue.Text(""), "match", "only clients with a subscription that overlaps this `PATTERN`")
+				f.Var(flagvalue.Text(""), "protocol", "only this `PROTOCOL`: nats, http, ice or rmr")
+				f.Var(flagvalue.Text(""), "node", "only the clients of the node with this `ID`")
+				f.Var(flagvalue.Text("id"), "sort", "`ORDER`: id, or backlog for the largest first")
+				f.Var(flagvalue.Number(0, 0, math.MaxInt32), "limit", "list at most this many; 0: all")
+				f.Var(flagvalue.Text(""), "after", "continue a list at this `CURSOR`")
 			},
-			example: "floe clients\nfloe clients --topic A --json\nfloe clients --sort backlog --limit 10",
-			run:     runClients},
-		{name: "disconnect", args: "CLIENT", min: 1, max: 1, shell: true,
-			short: "close the connection of a client",
-			long: `Close the connection of a client, named by its id in floe clients, and drop its
+			Example: "floe clients\nfloe clients --topic A --json\nfloe clients --sort backlog --limit 10",
+			Run:     runClients},
+		{Name: "disconnect", Args: "CLIENT", Min: 1, Max: 1, Shell: true,
+			Short: "close the connection of a client",
+			Long: `Close the connection of a client, named by its id in floe clients, and drop its
 backlog. Most libraries connect again; to keep a client out, remove its token. An
 Ice subscriber has no connection of its own: use floe unsubscribe.`,
-			example: "floe disconnect n1/nats-2", runBy: "TestDisconnectEachProtocol",
-			run: func(ctx context.Context, s *session, c *call) error {
-				done, err := s.client.Disconnect(ctx, c.args[0])
+			Example: "floe disconnect n1/nats-2", RunBy: "TestDisconnectEachProtocol",
+			Run: func(ctx context.Context, s *command.Session, c *command.Call) error {
+				done, err := s.Client.Disconnect(ctx, c.Args[0])
 				if err == nil {
-					s.linef("%s", done.Message)
+					s.Linef("%s", done.Message)
 				}
 				return explainOlderNode(err)
 			}},
 	}
 }
 
-func clientsQuery(c *call) (client.ClientsQuery, error) {
+func clientsQuery(c *command.Call) (client.ClientsQuery, error) {
 	q := client.ClientsQuery{
-		Match: c.text("match"), Node: c.text("node"), After: c.text("after"), ByBacklog: c.text("sort") == "backlog",
+		Match: c.Text("match"), Node: c.Text("node"), After: c.Text("after"), ByBacklog: c.Text("sort") == "backlog",
 	}
-	if c.flags.Changed("topic") {
-		q.Topic = new(c.text("topic"))
+	if c.Flags.Changed("topic") {
+		q.Topic = new(c.Text("topic"))
 	}
-	if len(c.args) > 0 {
-		q.ID = c.args[0]
+	if len(c.Args) > 0 {
+		q.ID = c.Args[0]
 	}
-	protocol := c.text("protocol")
+	protocol := c.Text("protocol")
 	if protocol != "" {
 		q.Protocols = []string{protocol}
 	}
 	switch {
 	case q.Topic != nil && q.Match != "":
-		return q, usagef("--topic and --match are mutually exclusive")
-	case !q.ByBacklog && c.text("sort") != "id":
-		return q, usagef("--sort %q must be id or backlog", c.text("sort"))
+		return q, command.Usagef("--topic and --match are mutually exclusive")
+	case !q.ByBacklog && c.Text("sort") != "id":
+		return q, command.Usagef("--sort %q must be id or backlog", c.Text("sort"))
 	case !slices.Contains([]string{"", "nats", "http", "ice", "rmr"}, protocol):
-		return q, usagef("--protocol %q must be nats, http, ice or rmr", protocol)
-	case len(c.args) > 0 && q.ID == "":
-		return q, usagef("the id of a client is not empty")
+		return q, command.Usagef("--protocol %q must be nats, http, ice or rmr", protocol)
+	case len(c.Args) > 0 && q.ID == "":
+		return q, command.Usagef("the id of a client is not empty")
 	}
 	return q, nil
 }
 
-func runClients(ctx context.Context, s *session, c *call) error {
+func runClients(ctx context.Context, s *command.Session, c *command.Call) error {
 	q, err := clientsQuery(c)
 	if err != nil {
 		return err
 	}
-	limit, byBacklog := int(c.number("limit")), q.ByBacklog
+	limit, byBacklog := int(c.Number("limit")), q.ByBacklog
 	if limit == 0 && q.After == "" {
 		q.ByBacklog = false // backlogs change between pages, so only the order by id is sure to list every client
 	}
@@ -111,25 +115,25 @@ func runClients(ctx context.Context, s *session, c *call) error {
 	if byBacklog {
 		slices.SortStableFunc(all, func(a, b api.Client) int { return cmp.Compare(b.Backlog, a.Backlog) })
 	}
-	err = s.print(all, func() {
+	err = s.Print(all, func() {
 		if q.ID != "" && len(all) == 1 {
 			printClient(s, all[0])
-		} else if !s.hintIfEmpty(len(all), "no clients") {
+		} else if !s.HintIfEmpty(len(all), "no clients") {
 			printClients(s, all)
 		}
 	})
 	if list.Next != "" {
-		fprintf(s.err, "listed %d of %d clients; for more, add --after %s\n", len(all), list.Total, list.Next)
+		console.Fprintf(s.Err, "listed %d of %d clients; for more, add --after %s\n", len(all), list.Total, list.Next)
 	}
 	return err
 }
 
 // listClients fetches pages until it has limit clients, or all if limit is 0, and returns them as one page.
-func listClients(ctx context.Context, s *session, q client.ClientsQuery, limit int) (api.Clients, error) {
+func listClients(ctx context.Context, s *command.Session, q client.ClientsQuery, limit int) (api.Clients, error) {
 	out, listed := api.Clients{Clients: []api.Client{}}, map[string]bool{}
 	for limit = cmp.Or(limit, math.MaxInt); ; q.After = out.Next {
 		q.Limit = min(clientsPage, limit-len(out.Clients))
-		page, err := s.client.Clients(ctx, q)
+		page, err := s.Client.Clients(ctx, q)
 		if err != nil {
 			return out, err
 		}
@@ -154,9 +158,9 @@ func addMissing(all, more []api.MissingNode) []api.MissingNode {
 	return all
 }
 
-func warnMissing(s *session, all []api.MissingNode) {
+func warnMissing(s *command.Session, all []api.MissingNode) {
 	for _, m := range all {
-		s.warn("warning", &api.Error{Message: missingText(m)})
+		s.Warn("warning", &api.Error{Message: missingText(m)})
 	}
 }
 
@@ -178,14 +182,14 @@ func explainOlderNode(err error) error {
 	return err
 }
 
-func printClients(s *session, all []api.Client) {
-	w := s.columns("CLIENT\tADDRESS\tNAME\tPRINCIPAL\tIN/S\tOUT/S\tBACKLOG\tSUBSCRIPTIONS")
+func printClients(s *command.Session, all []api.Client) {
+	w := s.Columns("CLIENT\tADDRESS\tNAME\tPRINCIPAL\tIN/S\tOUT/S\tBACKLOG\tSUBSCRIPTIONS")
 	for _, c := range all {
-		counters := verbatim(sprintf("%.1f\t%.1f\t%d", c.PublishRate, c.DeliverRate, c.Backlog))
+		counters := console.Verbatim(console.Sprintf("%.1f\t%.1f\t%d", c.PublishRate, c.DeliverRate, c.Backlog))
 		if c.CountersHidden {
 			counters = "-\t-\t-"
 		}
-		fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", c.ID, cmp.Or(c.Address, "-"), cmp.Or(c.Name, "-"),
+		console.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", c.ID, cmp.Or(c.Address, "-"), cmp.Or(c.Name, "-"),
 			cmp.Or(c.Principal, "-"), counters, cmp.Or(subscriptionsText(c, shownSubscriptions), "-"))
 	}
 	_ = w.Flush() // a failed write to stdout has no remedy
@@ -206,10 +210,10 @@ func subscriptionsText(c api.Client, limit int) string {
 	return strings.Join(parts, ", ")
 }
 
-func printClient(s *session, c api.Client) {
+func printClient(s *command.Session, c api.Client) {
 	field := func(name, value string) {
 		if value != "" {
-			s.linef("%-14s %s", name+":", value)
+			s.Linef("%-14s %s", name+":", value)
 		}
 	}
 	field("client", c.ID)

@@ -1,4 +1,4 @@
-package cli
+package monitor
 
 import (
 	"archive/tar"
@@ -17,25 +17,30 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/outfile"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
-func debugCommands() []*command {
-	return []*command{
-		{name: "debug", args: "[FILE]", max: 1,
-			short: "collect the status, metrics, flags and profiles of all nodes",
-			long: `Collect the status, metrics, flags and Go profiles of all nodes in one tar.gz
+// DebugCommands returns floe debug.
+func DebugCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "debug", Args: "[FILE]", Max: 1,
+			Short: "collect the status, metrics, flags and profiles of all nodes",
+			Long: `Collect the status, metrics, flags and Go profiles of all nodes in one tar.gz
 archive, for a bug report. FILE defaults to floe-debug-TIME.tar.gz; - is standard
 output. It needs the role cluster, and works without a leader.
 
 The archive holds no tokens, keys, passwords or payloads, but it names topics,
 clients and addresses. Its errors.txt lists what could not be collected.`,
-			flags: func(f *pflag.FlagSet) {
-				f.Var(newNumber(5, 0, 300), "seconds", "length of the CPU profiles; 0 leaves them out")
+			Flags: func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Number(5, 0, 300), "seconds", "length of the CPU profiles; 0 leaves them out")
 			},
-			example: "floe debug --seconds 1 report.tar.gz",
-			run:     runDebug},
+			Example: "floe debug --seconds 1 report.tar.gz",
+			Run:     runDebug},
 	}
 }
 
@@ -63,26 +68,26 @@ func debugFiles(seconds int64) []debugFile {
 	return files
 }
 
-func runDebug(ctx context.Context, s *session, c *call) error {
+func runDebug(ctx context.Context, s *command.Session, c *command.Call) error {
 	now := time.Now()
 	path := "floe-debug-" + now.UTC().Format("20060102-150405") + ".tar.gz"
-	if len(c.args) == 1 {
-		path = c.args[0]
+	if len(c.Args) == 1 {
+		path = c.Args[0]
 	}
-	if path == "-" && writesToTerminal(s.out) {
-		return usagef("the archive is binary, and standard output is a terminal: redirect it, or name a file")
+	if path == "-" && console.WritesToTerminal(s.Out) {
+		return command.Usagef("the archive is binary, and standard output is a terminal: redirect it, or name a file")
 	}
 	if info, err := os.Stat(path); path == "" || err == nil && path != "-" && !info.Mode().IsRegular() {
-		return usagef("%q is not a regular file; floe debug - writes to standard output", path)
+		return command.Usagef("%q is not a regular file; floe debug - writes to standard output", path)
 	}
 	var missing []string
 	var nodes int
 	write := func(w io.Writer) error {
-		members, err := s.client.Members(ctx)
+		members, err := s.Client.Members(ctx)
 		if err != nil {
 			return err
 		}
-		files, err := collectDebug(ctx, s, members, c.number("seconds"))
+		files, err := collectDebug(ctx, s, members, c.Number("seconds"))
 		if err != nil {
 			return err
 		}
@@ -94,35 +99,35 @@ func runDebug(ctx context.Context, s *session, c *call) error {
 	}
 	var err error
 	if path == "-" {
-		err = write(s.out)
-		s.out = s.err // for the summary
+		err = write(s.Out)
+		s.Out = s.Err // for the summary
 	} else {
-		err = writeAtomically(path, write)
+		err = outfile.Replace(path, write)
 	}
 	if err != nil {
 		return err
 	}
 	for _, text := range missing {
-		s.warn("warning", errors.New(text))
+		s.Warn("warning", errors.New(text))
 	}
-	s.linef("%s: %s", streamName(path, "standard output"), api.Plural(nodes, "node"))
+	s.Linef("%s: %s", console.StreamName(path, "standard output"), api.Plural(nodes, "node"))
 	return nil
 }
 
 // collectDebug downloads the files of all nodes at the same time, so that their profiles cover the same period. It
 // fails only if the caller lacks the role, or gives up.
-func collectDebug(ctx context.Context, s *session, members []api.Member, seconds int64) ([]debugFile, error) {
+func collectDebug(ctx context.Context, s *command.Session, members []api.Member, seconds int64) ([]debugFile, error) {
 	byNode := make([][]debugFile, len(members))
 	var all sync.WaitGroup
 	for i, m := range members {
 		all.Go(func() {
 			dir := "node-" + url.PathEscape(m.ID)
-			address, err := s.findNode(ctx, m.ID)
+			address, err := s.FindNode(ctx, m.ID)
 			if err != nil {
 				byNode[i] = []debugFile{{name: dir, err: err}}
 				return
 			}
-			config := s.config
+			config := s.Config
 			config.Addresses = []string{address}
 			config.Timeout += time.Duration(seconds) * time.Second
 			node := client.New(config)
@@ -169,30 +174,4 @@ func writeDebugArchive(w io.Writer, files []debugFile, now time.Time) error {
 		}
 	}
 	return errors.Join(archive.Close(), zipped.Close())
-}
-
-// withoutSecrets returns all flags of the node. It hides the join token, and the values of Ice properties, among which
-// are passwords.
-func (l *liveSettings) withoutSecrets() []api.Setting {
-	const hidden = "(hidden)"
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var all []api.Setting
-	l.flags.VisitAll(func(f *pflag.Flag) {
-		value := f.Value.String()
-		if properties, ok := f.Value.(*list); ok && f.Name == "ice-property" {
-			var names []string
-			for _, property := range properties.items {
-				name, _, _ := strings.Cut(property, "=")
-				names = append(names, name+"="+hidden)
-			}
-			value = strings.Join(names, ",")
-		} else if f.Name == "join-token" && value != "" {
-			value = hidden
-		}
-		if f.Name != "help" {
-			all = append(all, api.Setting{Name: f.Name, Value: value})
-		}
-	})
-	return all
 }

@@ -1,18 +1,19 @@
-package cli
+package monitor
 
 import (
 	"encoding/json"
 	"strings"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/transport/http/api"
 )
 
 func TestCommandsEscapeUserText(t *testing.T) {
 	const name, shown = "x\nB\x1b[31m\u009b\u202e", `x\nB\u001b[31m\u009b\u202e`
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	floe := func(args ...string) string {
-		_, stdout, stderr := runLive(address, append(args, "--timeout", "60s")...)
+		_, stdout, stderr := clitest.RunAt(address, append(args, "--timeout", "60s")...)
 		return stdout + stderr
 	}
 	floe("create", "A", name)

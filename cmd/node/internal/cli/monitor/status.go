@@ -1,4 +1,4 @@
-package cli
+package monitor
 
 import (
 	"cmp"
@@ -11,25 +11,31 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/member"
+	"floe/cmd/node/internal/cli/node"
 	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
 )
 
 // printNodes prints one row per node. If the status has no node reports, as from older releases, it prints the members.
-func (s *session) printNodes(st api.Status) {
+func printNodes(s *command.Session, st api.Status) {
 	if len(st.Nodes) == 0 {
-		s.printMembers(st.Members, false)
+		member.PrintTable(s, st.Members, false)
 		return
 	}
 	voters := map[string]bool{}
 	for _, m := range st.Members {
 		voters[m.ID] = m.Voter
 	}
-	w := s.columns("ID\tADDRESS\tROLE\tVOTER\tVERSION\tAPPLIED\tLAG\tCONTACT\tDISK FREE\tCONNS\tQUEUED\tDROPPED")
+	w := s.Columns("ID\tADDRESS\tROLE\tVOTER\tVERSION\tAPPLIED\tLAG\tCONTACT\tDISK FREE\tCONNS\tQUEUED\tDROPPED")
 	for _, n := range st.Nodes {
-		fprintf(w, "%s\t%s\t%s\t%t\t%s\t%s\n",
-			n.ID, n.Address, roleText(n.Role, n.Draining), voters[n.ID], n.Version, verbatim(statsText(n)))
+		console.Fprintf(w, "%s\t%s\t%s\t%t\t%s\t%s\n",
+			n.ID, n.Address, member.RoleText(n.Role, n.Draining), voters[n.ID], n.Version, console.Verbatim(statsText(n)))
 	}
 	_ = w.Flush()
 }
@@ -99,21 +105,21 @@ func briefStatus(st api.Status) (brief api.Status, rest string) {
 	return brief, strings.Join(parts, ", ")
 }
 
-func runStatus(ctx context.Context, s *session, c *call) error {
+func runStatus(ctx context.Context, s *command.Session, c *command.Call) error {
 	checked := make(chan error, 1)
-	go func() { checked <- s.checkOneCluster(ctx) }()
-	st, err := s.client.Status(ctx)
+	go func() { checked <- s.CheckOneCluster(ctx) }()
+	st, err := s.Client.Status(ctx)
 	if mixed := <-checked; mixed != nil {
 		st.Problems = slices.Insert(st.Problems, 0, mixed.Error())
 	}
 	if err != nil {
 		return err
 	}
-	if err := s.print(st, func() { s.printStatus(st, c.bool("all")) }); err != nil {
+	if err := s.Print(st, func() { printStatus(s, st, c.Bool("all")) }); err != nil {
 		return err
 	}
 	switch {
-	case !c.bool("check"):
+	case !c.Bool("check"):
 	case len(st.Problems) > 0:
 		return fmt.Errorf("the cluster has %s", api.Plural(len(st.Problems), "problem"))
 	case st.Leader == "": // a node reports this as a problem only after a delay
@@ -122,92 +128,69 @@ func runStatus(ctx context.Context, s *session, c *call) error {
 	return nil
 }
 
-func (s *session) printStatus(st api.Status, all bool) {
-	s.linef("cluster    %s", st.ClusterID)
-	s.linef("node       %s (%s)", st.Node, roleText(st.Role, draining(st)))
-	s.linef("leader     %s in term %d", cmp.Or(st.Leader, "none"), st.Term)
-	s.linef("applied    %d, digest %s", st.AppliedIndex, st.Digest)
-	s.linef("topics     %d", st.Topics)
-	s.linef("data       %s", st.Data)
+func printStatus(s *command.Session, st api.Status, all bool) {
+	s.Linef("cluster    %s", st.ClusterID)
+	s.Linef("node       %s (%s)", st.Node, member.RoleText(st.Role, draining(st)))
+	s.Linef("leader     %s in term %d", cmp.Or(st.Leader, "none"), st.Term)
+	s.Linef("applied    %d, digest %s", st.AppliedIndex, st.Digest)
+	s.Linef("topics     %d", st.Topics)
+	s.Linef("data       %s", st.Data)
 	if c := st.Certificate; c != nil {
-		s.linef("tls        node %s of %s until %s, authority until %s",
+		s.Linef("tls        node %s of %s until %s, authority until %s",
 			c.Node, c.Cluster, c.Ends.Format(time.DateOnly), c.AuthorityEnds.Format(time.DateOnly))
 	}
 	for _, name := range server.ListenerNames {
 		if at := st.Listeners[name]; at != "" {
-			from := plainText(st.Plain, name)
+			from := node.PlaintextNote(st.Plain, name)
 			if own := st.AllowFrom[name]; from == "" && len(own) > 0 {
 				from = "  loopback and " + strings.Join(own, ", ")
 			}
-			s.linef("%-10s %s%s", name, at, from)
+			s.Linef("%-10s %s%s", name, at, from)
 		}
 	}
 	if st.IceAllow != "" {
-		s.linef("%-10s %s", "ice-allow", st.IceAllow)
+		s.Linef("%-10s %s", "ice-allow", st.IceAllow)
 	}
 	if st.RMRAllow != "" {
-		s.linef("%-10s %s", "rmr-allow", st.RMRAllow)
+		s.Linef("%-10s %s", "rmr-allow", st.RMRAllow)
 	}
-	s.linef("")
+	s.Linef("")
 	shown, rest := st, ""
 	if !all {
 		shown, rest = briefStatus(st)
 	}
-	s.printNodes(shown)
+	printNodes(s, shown)
 	if rest != "" {
-		s.linef("other non-voters: %s; see floe status --all", rest)
+		s.Linef("other non-voters: %s; see floe status --all", rest)
 	}
-	s.printBacklogs(st)
+	printBacklogs(s, st)
 	if len(st.Warnings) > 0 {
-		s.linef("\nwarnings:")
-		s.printEach("  %s", st.Warnings)
+		s.Linef("\nwarnings:")
+		s.PrintEach("  %s", st.Warnings)
 	}
 	if len(st.Problems) == 0 {
 		return
 	}
-	s.linef("\nproblems:")
-	s.printEach("  %s", shown.Problems)
-}
-
-// plainText describes who may connect to a plaintext listener. It returns "" for other listeners.
-func plainText(plain map[string][]string, name string) string {
-	ranges, is := plain[name]
-	switch {
-	case !is:
-		return ""
-	case len(ranges) == 0:
-		return "  plain, this machine only"
-	case slices.Contains(ranges, "0.0.0.0/0"):
-		return "  plain, anybody"
-	}
-	return "  plain, loopback and " + strings.Join(ranges, ", ")
-}
-
-// printMembers prints one row per member. Only wide adds the HTTP addresses, because scripts parse the other columns.
-func (s *session) printMembers(all []api.Member, wide bool) {
-	head := "ID\tADDRESS\tROLE\tVOTER\tVERSION"
-	if wide {
-		head += "\tHTTP"
-	}
-	w := s.columns(head)
-	for _, m := range all {
-		fprintf(w, "%s\t%s\t%s\t%t\t%s", m.ID, m.Address, roleText(m.Role, m.Draining), m.Voter, m.Version)
-		if wide {
-			fprintf(w, "\t%s", cmp.Or(strings.Join(m.Addresses["http"], ","), "-"))
-		}
-		fmt.Fprintln(w)
-	}
-	_ = w.Flush()
-}
-
-func roleText(role string, draining bool) string {
-	if draining {
-		return role + ", draining"
-	}
-	return role
+	s.Linef("\nproblems:")
+	s.PrintEach("  %s", shown.Problems)
 }
 
 // draining reports whether the node that returned st is draining.
 func draining(st api.Status) bool {
 	return slices.ContainsFunc(st.Members, func(m api.Member) bool { return m.ID == st.Node && m.Draining })
+}
+
+// StatusCommands returns floe status.
+func StatusCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "status", HasJSON: true, HasStale: true, Shell: true,
+			Short: "show the cluster's state and problems; works without a leader",
+			Flags: func(f *pflag.FlagSet) {
+				f.Bool("all", false, fmt.Sprintf("list every node and problem, also with more than %d nodes", largeCluster))
+				f.Bool("check", false, "exit with code 1 if there is a problem; warnings do not count")
+				flagvalue.MarkNotInherited(f, "check")
+			},
+			Example: "floe status\nfloe status --json\nfloe status --check || echo floe needs attention",
+			Run:     runStatus},
+	}
 }

@@ -1,10 +1,11 @@
-package cli
+package monitor
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/transport/http/api"
 )
 
@@ -20,7 +21,7 @@ func TestStatusOfALargeClusterFitsAScreen(t *testing.T) {
 			st.Nodes, st.Members = append(st.Nodes, n), append(st.Members, api.Member{ID: n.ID, Voter: i < 3})
 		}
 		var out strings.Builder
-		(&session{stdio: stdio{out: &out}}).printStatus(st, all)
+		printStatus((&command.Session{Process: command.Process{Out: &out}}), st, all)
 		return out.String()
 	}
 	for _, c := range []struct {

@@ -1,4 +1,4 @@
-package cli
+package monitor
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 	"floe/transport/http/script"
@@ -25,8 +27,9 @@ type subscriberRow struct {
 	Client *api.Client `json:"client,omitempty"`
 }
 
-func runSubscribers(ctx context.Context, s *session, c *call) error {
-	replicated, err := s.client.Subscribers(ctx, c.args...)
+// RunSubscribers runs floe subscribers.
+func RunSubscribers(ctx context.Context, s *command.Session, c *command.Call) error {
+	replicated, err := s.Client.Subscribers(ctx, c.Args...)
 	if err != nil {
 		return err
 	}
@@ -34,28 +37,28 @@ func runSubscribers(ctx context.Context, s *session, c *call) error {
 	for _, sub := range replicated {
 		rows = append(rows, subscriberRow{Subscriber: sub})
 	}
-	all := c.bool("all")
-	if all || !s.json {
-		connected, err := connectedSubscribers(ctx, s, c.args, all, unnamed)
+	all := c.Bool("all")
+	if all || !s.JSON {
+		connected, err := connectedSubscribers(ctx, s, c.Args, all, unnamed)
 		switch {
 		case err != nil && all:
 			return explainOlderNode(err)
 		case err != nil && !lacksEndpoint(err):
-			s.warn("warning", fmt.Errorf("NATS and HTTP subscribers are missing: %w", err))
+			s.Warn("warning", fmt.Errorf("NATS and HTTP subscribers are missing: %w", err))
 		}
 		rows = append(rows, connected...)
 	}
-	return s.print(rows, func() {
-		s.hintIfEmpty(len(rows), "no subscribers; to see a topic's events, run floe sub TOPIC")
-		printByTopic(s, c.args, rows, unnamed, all)
+	return s.Print(rows, func() {
+		s.HintIfEmpty(len(rows), "no subscribers; to see a topic's events, run floe sub TOPIC")
+		printByTopic(s, c.Args, rows, unnamed, all)
 	})
 }
 
 // connectedSubscribers returns the NATS and HTTP subscribers of the topics, or of every topic. Unless all is set, it
 // returns only some, and counts the others in unnamed.
-func connectedSubscribers(ctx context.Context, s *session, topics []string, all bool, unnamed map[string]int,
+func connectedSubscribers(ctx context.Context, s *command.Session, topics []string, all bool, unnamed map[string]int,
 ) (rows []subscriberRow, err error) {
-	counts, err := s.client.SubscriberCounts(ctx, topics...)
+	counts, err := s.Client.SubscriberCounts(ctx, topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +75,7 @@ func connectedSubscribers(ctx context.Context, s *session, topics []string, all 
 			unnamed[t.Name] = count
 			continue
 		}
-		q := client.ClientsQuery{Topic: &t.Name, Protocols: []string{"nats", "http"}, NoRates: !s.json}
+		q := client.ClientsQuery{Topic: &t.Name, Protocols: []string{"nats", "http"}, NoRates: !s.JSON}
 		list, err := listClients(ctx, s, q, limit)
 		if err != nil {
 			return nil, err
@@ -90,7 +93,7 @@ func connectedSubscribers(ctx context.Context, s *session, topics []string, all 
 
 // printByTopic prints subscribers in the format of icestormadmin, with a heading for every requested topic. Unless all
 // is set, whatever icestormadmin would not print goes to stderr.
-func printByTopic(s *session, requested []string, rows []subscriberRow, unnamed map[string]int, all bool) {
+func printByTopic(s *command.Session, requested []string, rows []subscriberRow, unnamed map[string]int, all bool) {
 	by, order := map[string][]subscriberRow{}, requested
 	for _, row := range rows {
 		by[row.Topic] = append(by[row.Topic], row)
@@ -100,29 +103,29 @@ func printByTopic(s *session, requested []string, rows []subscriberRow, unnamed 
 		slices.Sort(order)
 		order = slices.Compact(order)
 	}
-	aside := s.err
+	aside := s.Err
 	if all {
-		aside = s.out
+		aside = s.Out
 	}
 	for _, topic := range order {
 		heading := aside
 		if len(requested) > 0 || len(by[topic]) > 0 && by[topic][0].Client == nil {
-			heading = s.out
+			heading = s.Out
 		}
-		fprintf(heading, "%s: subscribers:\n", topic)
+		console.Fprintf(heading, "%s: subscribers:\n", topic)
 		for _, row := range by[topic] {
 			switch {
 			case row.Client != nil:
-				fprintf(aside, "\t%s\n", connectionText(row.Client))
+				console.Fprintf(aside, "\t%s\n", connectionText(row.Client))
 			case row.Link:
-				s.linef("\t%s (link)", row.Identity)
+				s.Linef("\t%s (link)", row.Identity)
 			default:
-				s.linef("\t%s", row.Identity)
+				s.Linef("\t%s", row.Identity)
 			}
-			s.printBacklog(row.Subscriber)
+			printBacklog(s, row.Subscriber)
 		}
 		if n := unnamed[topic]; n > 0 {
-			fprintf(aside, "\t%d more over NATS or HTTP; see floe clients --topic %s\n", n, script.QuoteTopic(topic))
+			console.Fprintf(aside, "\t%d more over NATS or HTTP; see floe clients --topic %s\n", n, script.QuoteTopic(topic))
 		}
 	}
 }

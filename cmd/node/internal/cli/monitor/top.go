@@ -1,4 +1,4 @@
-package cli
+package monitor
 
 import (
 	"cmp"
@@ -16,15 +16,19 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
 )
 
-func topCommands() []*command {
-	return []*command{
-		{name: "top", hasJSON: true, shell: true,
-			short: "show events and messages per second, by topic, link, endpoint and route",
-			long: `Show the cluster's events and messages per second by topic, link, endpoint and
+// TopCommands returns floe top.
+func TopCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "top", HasJSON: true, Shell: true,
+			Short: "show events and messages per second, by topic, link, endpoint and route",
+			Long: `Show the cluster's events and messages per second by topic, link, endpoint and
 route, busiest first, with the leader and any problems. On a terminal the screen
 refreshes until Ctrl-C. Elsewhere, and in the shell, one sample is printed unless
 --count is given.
@@ -36,14 +40,14 @@ and DROPPED are lost. FORWARDED counts events that crossed a link, and MESSAGES
 those relayed by a route. Two columns are not rates: QUEUED is the current
 backlog, and FAILING the number of unreachable receivers. Backlogs older than a
 second are listed with their size and age.`,
-			flags: func(f *pflag.FlagSet) {
-				f.Var(newDuration(time.Second), "interval", "time between samples")
-				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many samples; 0: never")
+			Flags: func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Duration(time.Second), "interval", "time between samples")
+				f.Var(flagvalue.Number(0, 0, math.MaxInt32), "count", "exit after this many samples; 0: never")
 				f.Bool("once", false, "exit after one sample")
-				f.Var(newNumber(10, 1, math.MaxInt32), "rows", "maximum rows of each kind")
+				f.Var(flagvalue.Number(10, 1, math.MaxInt32), "rows", "maximum rows of each kind")
 			},
-			example: "floe top\nfloe top --once --interval 10s",
-			run:     runTop},
+			Example: "floe top\nfloe top --once --interval 10s",
+			Run:     runTop},
 	}
 }
 
@@ -105,21 +109,21 @@ type routeRate struct {
 	Messages float64 `json:"messages"`
 }
 
-func runTop(ctx context.Context, s *session, c *call) error {
-	limit := c.number("count")
+func runTop(ctx context.Context, s *command.Session, c *command.Call) error {
+	limit := c.Number("count")
 	switch {
-	case c.bool("once") && c.flags.Changed("count"):
-		return usagef("--once and --count are mutually exclusive")
-	case s.shell && c.flags.Changed("count") && limit == 0:
-		return usagef("in the shell `top' needs a --count above 0")
-	case c.bool("once"), !c.flags.Changed("count") && (s.shell || !writesToTerminal(s.out)):
+	case c.Bool("once") && c.Flags.Changed("count"):
+		return command.Usagef("--once and --count are mutually exclusive")
+	case s.Shell && c.Flags.Changed("count") && limit == 0:
+		return command.Usagef("in the shell `top' needs a --count above 0")
+	case c.Bool("once"), !c.Flags.Changed("count") && (s.Shell || !console.WritesToTerminal(s.Out)):
 		limit = 1
 	}
-	interval := c.duration("interval")
+	interval := c.Duration("interval")
 	if interval <= 0 {
-		return usagef("--interval must be above 0, such as 1s")
+		return command.Usagef("--interval must be above 0, such as 1s")
 	}
-	prev, err := s.takeSample(ctx)
+	prev, err := takeSample(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -129,7 +133,7 @@ func runTop(ctx context.Context, s *session, c *call) error {
 		case <-ctx.Done():
 			return nil // stopped by the user
 		}
-		now, err := s.takeSample(ctx)
+		now, err := takeSample(ctx, s)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -138,7 +142,7 @@ func runTop(ctx context.Context, s *session, c *call) error {
 		}
 		r := ratesOf(prev.top, now.top, now.at.Sub(prev.at))
 		r.Leader, r.Problems, r.Backlogs = now.status.Leader, now.status.Problems, backlogsOf(now.status)
-		if err := s.showRates(r, int(c.number("rows")), limit != 1); err != nil {
+		if err := showRates(s, r, int(c.Number("rows")), limit != 1); err != nil {
 			return err
 		}
 		prev = now
@@ -154,11 +158,11 @@ type topSample struct {
 }
 
 // takeSample requests the counters and the status concurrently, as each request may wait for an unresponsive node.
-func (s *session) takeSample(ctx context.Context) (sample topSample, err error) {
+func takeSample(ctx context.Context, s *command.Session) (sample topSample, err error) {
 	var wg sync.WaitGroup
 	var statusErr error
-	wg.Go(func() { sample.status, statusErr = s.client.Status(ctx) })
-	sample.top, err = s.client.Top(ctx)
+	wg.Go(func() { sample.status, statusErr = s.Client.Status(ctx) })
+	sample.top, err = s.Client.Top(ctx)
 	sample.at = time.Now()
 	wg.Wait()
 	return sample, cmp.Or(err, statusErr)
@@ -255,19 +259,19 @@ func (r *topRates) cut(rows int) {
 const clearScreen = "\x1b[H\x1b[J"
 
 // showRates prints one sample. If live is true, it fits the output to the terminal's current size.
-func (s *session) showRates(r topRates, rows int, live bool) error {
+func showRates(s *command.Session, r topRates, rows int, live bool) error {
 	r.cut(rows)
-	if s.json {
-		return s.printJSONLine(r)
+	if s.JSON {
+		return s.PrintJSONLine(r)
 	}
 	text := r.text() + "\n"
-	if width, height := screenSize(s.out); live && width > 0 && height > 1 {
+	if width, height := screenSize(s.Out); live && width > 0 && height > 1 {
 		text = r.fitted(width, height-1) // leave the last line for the cursor
 	}
-	if writesToTerminal(s.out) {
+	if console.WritesToTerminal(s.Out) {
 		text = clearScreen + text
 	}
-	_, err := io.WriteString(s.out, text) // a single write avoids flicker
+	_, err := io.WriteString(s.Out, text) // a single write avoids flicker
 	return err
 }
 
@@ -311,49 +315,51 @@ func (r *topRates) write(to io.Writer) {
 	if len(r.Missing) > 0 {
 		missing = "; no answer from " + strings.Join(r.Missing, ", ")
 	}
-	fprintf(to, "%s  leader %s  nodes %s%s\n",
+	console.Fprintf(to, "%s  leader %s  nodes %s%s\n",
 		time.Now().Format(time.TimeOnly), cmp.Or(r.Leader, "none"), strings.Join(r.Nodes, ", "), missing)
 	for _, p := range r.Problems[:min(len(r.Problems), shownProblems)] {
-		fprintf(to, "problem: %s\n", p)
+		console.Fprintf(to, "problem: %s\n", p)
 	}
 	if more := len(r.Problems) - shownProblems; more > 0 {
-		fprintf(to, "and %d more: floe status lists all\n", more)
+		console.Fprintf(to, "and %d more: floe status lists all\n", more)
 	}
 	fmt.Fprintln(to)
 	w := tabwriter.NewWriter(to, 0, 8, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(w, "PER SECOND\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\t")
-	fprintf(w, "events\t%s\n", r.Events.cells())
-	fprintf(w, "messages\t%s\n", r.Messages.cells())
+	console.Fprintf(w, "events\t%s\n", r.Events.cells())
+	console.Fprintf(w, "messages\t%s\n", r.Messages.cells())
 	_ = w.Flush() // writes to memory, so it cannot fail
 	table(to, "\nPUBLISHED\tARRIVED\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\tFAILING\t  TOPIC", r.Topics,
 		func(t topicRate) string {
-			return sprintf("%.1f\t%.1f\t%s%d\t  %s", t.Published, t.Arrived, t.cells(), t.Failing, script.QuoteTopic(t.Name))
+			return console.Sprintf("%.1f\t%.1f\t%s%d\t  %s", t.Published, t.Arrived, t.cells(), t.Failing, script.QuoteTopic(t.Name))
 		})
 	if r.Subjects != (subjectRate{}) {
 		table(to, "\nPUBLISHED\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\t  SUBJECTS", []subjectRate{r.Subjects},
-			func(s subjectRate) string { return sprintf("%.1f\t%s  all that name no topic", s.Published, s.cells()) })
+			func(s subjectRate) string {
+				return console.Sprintf("%.1f\t%s  all that name no topic", s.Published, s.cells())
+			})
 	}
 	writeBacklogs(to, r.Backlogs)
 	table(to, "\nFORWARDED\t  LINK", r.Links, func(l linkRate) string {
-		return sprintf("%.1f\t  %s to %s", l.Forwarded, script.QuoteTopic(l.From), l.To)
+		return console.Sprintf("%.1f\t  %s to %s", l.Forwarded, script.QuoteTopic(l.From), l.To)
 	})
 	table(to, "\nOFFERED\tDELIVERED\tDROPPED\tQUEUED\t  ENDPOINT", r.Endpoints, func(e endpointRate) string {
 		dead := ""
 		if e.Dead {
 			dead = ", skipped as unreachable"
 		}
-		return sprintf("%s  %s%s", e.cells(), e.Name, dead)
+		return console.Sprintf("%s  %s%s", e.cells(), e.Name, dead)
 	})
 	table(to, "\nMESSAGES\t  ROUTE", r.Routes, func(r routeRate) string {
 		if r.SubID == -1 {
-			return sprintf("%.1f\t  type %d", r.Messages, r.MType)
+			return console.Sprintf("%.1f\t  type %d", r.Messages, r.MType)
 		}
-		return sprintf("%.1f\t  type %d, sub id %d", r.Messages, r.MType, r.SubID)
+		return console.Sprintf("%.1f\t  type %d, sub id %d", r.Messages, r.MType, r.SubID)
 	})
 }
 
-func (r rates) cells() verbatim {
-	return verbatim(sprintf("%.1f\t%.1f\t%.1f\t%d\t", r.Offered, r.Delivered, r.Dropped, r.Queued))
+func (r rates) cells() console.Verbatim {
+	return console.Verbatim(console.Sprintf("%.1f\t%.1f\t%.1f\t%d\t", r.Offered, r.Delivered, r.Dropped, r.Queued))
 }
 
 // table writes a right-aligned table, or nothing if there are no rows.

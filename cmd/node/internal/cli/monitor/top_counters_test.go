@@ -1,4 +1,4 @@
-package cli
+package monitor
 
 import (
 	"errors"
@@ -8,12 +8,13 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
 func TestTopCountsEveryPublishAndNeverFalls(t *testing.T) {
-	_, address := start(t, "--nats", "127.0.0.1:0")
+	_, address := clitest.StartNode(t, "--nats", "127.0.0.1:0")
 	node := client.New(client.Config{Addresses: []string{address}, Timeout: time.Minute})
 	defer node.Close()
 	top := func() api.Top {
@@ -23,8 +24,8 @@ func TestTopCountsEveryPublishAndNeverFalls(t *testing.T) {
 		}
 		return top
 	}
-	mustRun(t, address, "create", "A")
-	conn, err := nats.Connect(statusOf(t, address).Listeners["nats"], nats.Timeout(time.Minute))
+	clitest.MustRun(t, address, "create", "A")
+	conn, err := nats.Connect(clitest.StatusOf(t, address).Listeners["nats"], nats.Timeout(time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,10 +37,10 @@ func TestTopCountsEveryPublishAndNeverFalls(t *testing.T) {
 	if err := errors.Join(err, conn.FlushTimeout(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
-	mustRun(t, address, "pub", "--subject", "orders.new", "text")
-	waitFor(t, func() bool { return top().Events.Delivered == 6 })
+	clitest.MustRun(t, address, "pub", "--subject", "orders.new", "text")
+	clitest.WaitFor(t, func() bool { return top().Events.Delivered == 6 })
 	conn.Close()
-	waitFor(t, func() bool { return statusOf(t, address).Nodes[0].Connections["nats"] == 0 })
+	clitest.WaitFor(t, func() bool { return clitest.StatusOf(t, address).Nodes[0].Connections["nats"] == 0 })
 
 	got := top()
 	want := api.SubjectTraffic{Published: 4, Counts: api.Counts{Offered: 4, Delivered: 4}}

@@ -1,4 +1,4 @@
-package cli
+package monitor
 
 import (
 	"cmp"
@@ -10,18 +10,24 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/event"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/rmr"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
-func traceCommands() []*command {
-	return []*command{
-		{name: "trace", shell: true, short: "trace an event or a message",
-			example: "floe trace topic A --cost 3\nfloe trace message --mtype 12050 --subid 7"},
-		{parent: "trace", shell: true, name: "topic", args: "TOPIC", min: 1, max: 1, hasJSON: true, hasStale: true,
-			topic: firstArg,
-			short: "explain who would receive an event, or trace live events",
-			long: `Explain what would happen to an event published on a topic at the queried node:
+// TraceCommands returns floe trace and its subcommands.
+func TraceCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "trace", Shell: true, Short: "trace an event or a message",
+			Example: "floe trace topic A --cost 3\nfloe trace message --mtype 12050 --subid 7"},
+		{Parent: "trace", Shell: true, Name: "topic", Args: "TOPIC", Min: 1, Max: 1, HasJSON: true, HasStale: true,
+			Topic: command.FirstArg,
+			Short: "explain who would receive an event, or trace live events",
+			Long: `Explain what would happen to an event published on a topic at the queried node:
 one line for each link and subscriber, with drops so far and their reasons, and
 then the links that lead to the topic. For a subject without a topic, list the
 subscriptions that match it.
@@ -30,16 +36,16 @@ With --next, trace live events on all nodes instead. Events that cross a link
 within the cluster are reported at their source topic. Each report names its node
 and covers the two seconds after the event. --json prints one object per line.
 Exits 1 if no event arrives before the timeout or Ctrl-C.`,
-			flags: func(f *pflag.FlagSet) {
-				f.Var(newNumber(0, math.MinInt32, math.MaxInt32), "cost", "the event's cost")
-				f.Var(&list{kind: "pair"}, "context", "`KEY=VALUE` of the event's context; may be repeated")
+			Flags: func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Number(0, math.MinInt32, math.MaxInt32), "cost", "the event's cost")
+				f.Var(&flagvalue.Repeated{Kind: "pair"}, "context", "`KEY=VALUE` of the event's context; may be repeated")
 				nextFlags(f, "events")
 			},
-			example: "floe trace topic A\nfloe trace topic A --cost 3\nfloe trace topic A --next 5 --for 10m",
-			run:     runTraceTopic},
-		{parent: "trace", shell: true, name: "message", hasJSON: true, hasStale: true,
-			short: "explain how an RMR message is routed, or trace live messages",
-			long: `Explain how an RMR message is routed: the route, the owner of its MEID, whether it
+			Example: "floe trace topic A\nfloe trace topic A --cost 3\nfloe trace topic A --next 5 --for 10m",
+			Run:     runTraceTopic},
+		{Parent: "trace", Shell: true, Name: "message", HasJSON: true, HasStale: true,
+			Short: "explain how an RMR message is routed, or trace live messages",
+			Long: `Explain how an RMR message is routed: the route, the owner of its MEID, whether it
 is relayed, which endpoints are skipped, and whether the sender has the current
 table. Exits 1 if the message has no destination.
 
@@ -47,110 +53,110 @@ With --next, trace live messages that reach any node; the other flags are
 then optional filters. Messages sent directly between RMR applications are not
 seen. Each report covers the two seconds after the message. --json prints one
 object per line. Exits 1 if no message arrives before the timeout or Ctrl-C.`,
-			flags: func(f *pflag.FlagSet) {
-				queryFlags(f)
+			Flags: func(f *pflag.FlagSet) {
+				rmr.AddQueryFlags(f)
 				f.Lookup("mtype").Usage = "message type (required without --next)"
 				nextFlags(f, "messages")
 			},
-			example: "floe trace message --mtype 12040 --meid gnb_001_001_0000019b --sender app1:4560\n" +
+			Example: "floe trace message --mtype 12040 --meid gnb_001_001_0000019b --sender app1:4560\n" +
 				"floe trace message --next --mtype 12040 --for 10m",
-			run: runTraceMessage},
+			Run: runTraceMessage},
 	}
 }
 
-func runTraceTopic(ctx context.Context, s *session, c *call) error {
-	if c.flags.Changed("next") {
-		return s.traceEvents(ctx, c)
+func runTraceTopic(ctx context.Context, s *command.Session, c *command.Call) error {
+	if c.Flags.Changed("next") {
+		return traceEvents(ctx, s, c)
 	}
-	if err := c.needNext(); err != nil {
+	if err := needNext(c); err != nil {
 		return err
 	}
-	values, err := contextOf(c)
+	values, err := event.ContextOf(c)
 	if err != nil {
 		return err
 	}
-	trace, err := s.client.TraceTopic(ctx, c.args[0], values)
+	trace, err := s.Client.TraceTopic(ctx, c.Args[0], values)
 	if err != nil {
 		return err
 	}
-	return s.print(trace, func() { s.printEach("%s", trace.Why) })
+	return s.Print(trace, func() { s.PrintEach("%s", trace.Why) })
 }
 
-func runTraceMessage(ctx context.Context, s *session, c *call) error {
-	if c.flags.Changed("next") {
-		return s.traceMessages(ctx, c)
+func runTraceMessage(ctx context.Context, s *command.Session, c *command.Call) error {
+	if c.Flags.Changed("next") {
+		return traceMessages(ctx, s, c)
 	}
-	if err := c.needNext(); err != nil {
+	if err := needNext(c); err != nil {
 		return err
 	}
-	return s.explainRoute(ctx, c, "trace message", s.client.TraceMessage)
+	return rmr.ExplainRoute(ctx, s, c, "trace message", s.Client.TraceMessage)
 }
 
 const (
-	// maxNext is the largest value of --next.
-	maxNext = 1000
+	// MaxNext is the largest value of --next.
+	MaxNext = 1000
 	// maxNextWait is the largest value of --for.
 	maxNextWait = time.Hour
 )
 
 func nextFlags(f *pflag.FlagSet, what string) {
-	f.Var(newNumber(1, 1, maxNext), "next",
-		fmt.Sprintf("trace the next `N` live %s, 1 to %d; one without a value", what, maxNext))
+	f.Var(flagvalue.Number(1, 1, MaxNext), "next",
+		fmt.Sprintf("trace the next `N` live %s, 1 to %d; one without a value", what, MaxNext))
 	f.Lookup("next").NoOptDefVal = "1"
-	f.Var(newDuration(time.Minute), "for", "timeout of --next, at most 1h")
+	f.Var(flagvalue.Duration(time.Minute), "for", "timeout of --next, at most 1h")
 }
 
 // needNext rejects flags that require --next.
-func (c *call) needNext() error {
-	if c.flags.Changed("for") {
-		return usagef("--for needs --next")
+func needNext(c *command.Call) error {
+	if c.Flags.Changed("for") {
+		return command.Usagef("--for needs --next")
 	}
 	return nil
 }
 
-// waitFor returns the validated value of --for.
-func (c *call) waitFor() (time.Duration, error) {
-	wait := c.duration("for")
+// clitest.WaitFor returns the validated value of --for.
+func waitFor(c *command.Call) (time.Duration, error) {
+	wait := c.Duration("for")
 	if wait > maxNextWait {
-		return 0, usagef("--for %s is longer than %s", c.text("for"), shortDuration(maxNextWait))
+		return 0, command.Usagef("--for %s is longer than %s", c.Text("for"), flagvalue.ShortDuration(maxNextWait))
 	}
 	return wait, nil
 }
 
-func (s *session) traceEvents(ctx context.Context, c *call) error {
+func traceEvents(ctx context.Context, s *command.Session, c *command.Call) error {
 	for _, name := range []string{"cost", "context"} {
-		if c.flags.Changed(name) {
-			return usagef("--next traces live events: --%s describes a hypothetical one", name)
+		if c.Flags.Changed(name) {
+			return command.Usagef("--next traces live events: --%s describes a hypothetical one", name)
 		}
 	}
-	wait, err := c.waitFor()
+	wait, err := waitFor(c)
 	if err != nil {
 		return err
 	}
-	trace, err := s.client.TraceEvents(ctx, c.args[0], int(c.number("next")), wait)
+	trace, err := s.Client.TraceEvents(ctx, c.Args[0], int(c.Number("next")), wait)
 	if err != nil {
 		return err
 	}
 	return printTrace(ctx, s, c, trace, "event",
-		fmt.Sprintf("no event was published on topic %q", c.args[0]),
+		fmt.Sprintf("no event was published on topic %q", c.Args[0]),
 		"; events that cross a link are traced at their source topic")
 }
 
-func (s *session) traceMessages(ctx context.Context, c *call) error {
-	wait, err := c.waitFor()
+func traceMessages(ctx context.Context, s *command.Session, c *command.Call) error {
+	wait, err := waitFor(c)
 	if err != nil {
 		return err
 	}
-	if err := s.resolveType(ctx, c, "mtype"); err != nil {
+	if err := rmr.ResolveType(ctx, s, c, "mtype"); err != nil {
 		return err
 	}
-	f := api.MessageFilter{MEID: c.text("meid"), Sender: c.text("sender")}
+	f := api.MessageFilter{MEID: c.Text("meid"), Sender: c.Text("sender")}
 	for name, into := range map[string]**int32{"mtype": &f.MType, "subid": &f.SubID} {
-		if c.flags.Changed(name) {
-			*into = new(c.int32(name))
+		if c.Flags.Changed(name) {
+			*into = new(c.Int32(name))
 		}
 	}
-	trace, err := s.client.TraceMessages(ctx, f, int(c.number("next")), wait)
+	trace, err := s.Client.TraceMessages(ctx, f, int(c.Number("next")), wait)
 	if err != nil {
 		return err
 	}
@@ -159,18 +165,18 @@ func (s *session) traceMessages(ctx context.Context, c *call) error {
 
 // printTrace prints live traces until the requested number has been seen or the time is up. what is "event" or
 // "message". If nothing was traced, it returns an error built from none and hint.
-func printTrace(ctx context.Context, s *session, c *call, trace *client.Trace, what, none, hint string) error {
+func printTrace(ctx context.Context, s *command.Session, c *command.Call, trace *client.Trace, what, none, hint string) error {
 	defer trace.Close()
 	printCoverage(s, api.TraceCoverage{Untraced: trace.Coverage.Untraced})
-	fprintf(s.err, "waiting for %s at %s\n", api.Plural(int(c.number("next")), what), tracedNodes(trace))
+	console.Fprintf(s.Err, "waiting for %s at %s\n", api.Plural(int(c.Number("next")), what), tracedNodes(trace))
 	for n := 0; ; {
 		line, err := trace.NextOrCoverage()
 		if ctx.Err() != nil && n == 0 { // stopped by the user
 			return fmt.Errorf("stopped: %s at %s, except possibly in the last 2s", none, tracedNodes(trace))
 		}
 		if ctx.Err() != nil {
-			fprintf(s.err, "stopped after %d of %s; those of the last 2s may be missing\n",
-				n, api.Plural(int(c.number("next")), what))
+			console.Fprintf(s.Err, "stopped after %d of %s; those of the last 2s may be missing\n",
+				n, api.Plural(int(c.Number("next")), what))
 			return nil
 		}
 		if err != nil {
@@ -183,7 +189,7 @@ func printTrace(ctx context.Context, s *session, c *call, trace *client.Trace, w
 			}
 		}
 		if line.Missed > 0 {
-			fprintf(s.err, "node %s: %s could not be traced\n", cmp.Or(line.Node, trace.Node),
+			console.Fprintf(s.Err, "node %s: %s could not be traced\n", cmp.Or(line.Node, trace.Node),
 				api.Plural(int(line.Missed), what))
 		}
 		if line.Coverage != nil {
@@ -192,9 +198,9 @@ func printTrace(ctx context.Context, s *session, c *call, trace *client.Trace, w
 		switch {
 		case line.Ended == "":
 		case n == 0:
-			return fmt.Errorf("%s at %s within %s%s", none, tracedNodes(trace), c.text("for"), hint)
+			return fmt.Errorf("%s at %s within %s%s", none, tracedNodes(trace), c.Text("for"), hint)
 		case line.Ended == "time":
-			fprintf(s.err, "%d of %s arrived within %s\n", n, api.Plural(int(c.number("next")), what), c.text("for"))
+			console.Fprintf(s.Err, "%d of %s arrived within %s\n", n, api.Plural(int(c.Number("next")), what), c.Text("for"))
 			return nil
 		default:
 			return nil
@@ -217,30 +223,30 @@ func tracedNodes(trace *client.Trace) string {
 }
 
 // printCoverage reports the nodes on which a trace has stopped or started.
-func printCoverage(s *session, c api.TraceCoverage) {
+func printCoverage(s *command.Session, c api.TraceCoverage) {
 	for _, u := range c.Untraced {
-		fprintf(s.err, "warning: node %s is not traced: %s\n", u.Node, u.Why)
+		console.Fprintf(s.Err, "warning: node %s is not traced: %s\n", u.Node, u.Why)
 	}
 	for _, node := range c.Traced {
-		fprintf(s.err, "node %s is now traced\n", node)
+		console.Fprintf(s.Err, "node %s is now traced\n", node)
 	}
 }
 
 // printTraced prints the outcome of one event or message.
-func printTraced(s *session, line api.TraceLine) error {
+func printTraced(s *command.Session, line api.TraceLine) error {
 	var why []string
 	switch {
-	case line.Event != nil && s.json:
-		return s.printJSONLine(line.Event)
-	case s.json:
-		return s.printJSONLine(line.Message)
+	case line.Event != nil && s.JSON:
+		return s.PrintJSONLine(line.Event)
+	case s.JSON:
+		return s.PrintJSONLine(line.Message)
 	case line.Event != nil:
 		why = line.Event.Why
 	default:
 		why = line.Message.Why
 	}
 	for _, text := range why {
-		if _, err := fprintf(s.out, "%s\n", text); err != nil {
+		if _, err := console.Fprintf(s.Out, "%s\n", text); err != nil {
 			return err
 		}
 	}

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"fmt"
@@ -6,11 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/server"
 )
 
-func newAllowFrom() *value {
-	return &value{kind: "ranges", check: func(s string) (string, error) {
+func newAllowFrom() *flagvalue.Checked {
+	return &flagvalue.Checked{Kind: "ranges", Check: func(s string) (string, error) {
 		_, _, err := parseAllowFrom(s)
 		return s, err
 	}}
@@ -28,7 +29,7 @@ func parseAllowFrom(s string) (common []netip.Prefix, own map[string][]netip.Pre
 					return nil, nil, fmt.Errorf("%q is not one of the listeners %s", listener, strings.Join(server.ListenerNames, ", "))
 				}
 			}
-			ranges, err := parsePrefixes(item)
+			ranges, err := flagvalue.ParsePrefixes(item)
 			if err != nil {
 				return nil, nil, err
 			}

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"context"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/security"
 	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
@@ -31,19 +33,20 @@ flags that are still needed.
 
 Properties (--NAME=VALUE) and the flags of floe start may follow the files.`
 
-func configCommands() []*command {
+// ConfigCommands returns floe config and its subcommand.
+func ConfigCommands() []*command.Spec {
 	const example = "floe config check floe.toml\n" +
 		"floe config check /etc/icestorm/config --IceStorm.TopicManager.Endpoints='tcp -p 9999'"
-	return []*command{
-		{name: "config", short: "check a configuration file of floe, IceBox or IceStorm", example: example},
-		{name: "check", parent: "config", args: "[FILE...]", max: -1, local: true, hasJSON: true, ownSettings: true,
-			short: "check floe's TOML file, or print what floe does with each Ice property",
-			long:  configCheckHelp, flags: hiddenStartFlags, example: example, run: runConfigCheck},
+	return []*command.Spec{
+		{Name: "config", Short: "check a configuration file of floe, IceBox or IceStorm", Example: example},
+		{Name: "check", Parent: "config", Args: "[FILE...]", Max: -1, Local: true, HasJSON: true, OwnSettings: true,
+			Short: "check floe's TOML file, or print what floe does with each Ice property",
+			Long:  configCheckHelp, Flags: hiddenStartFlags, Example: example, Run: runConfigCheck},
 	}
 }
 
 func hiddenStartFlags(flags *pflag.FlagSet) {
-	start := newStartFlags()
+	start := NewStartFlags()
 	start.VisitAll(func(f *pflag.Flag) { f.Hidden = true })
 	flags.AddFlagSet(start)
 }
@@ -61,32 +64,33 @@ type configReport struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-func runConfigCheck(ctx context.Context, s *session, c *call) error {
-	path := configPath(c.flags, s.stdio)
+func runConfigCheck(ctx context.Context, s *command.Session, c *command.Call) error {
+	path := configPath(c.Flags, s.Process)
+	isOwn := func(path string) bool { return isOwnFile(s.Process, path) }
 	switch {
-	case len(c.args) == 0 && path == "":
-		return usagef("`config check' needs a FILE")
-	case len(c.args) == 0:
+	case len(c.Args) == 0 && path == "":
+		return command.Usagef("`config check' needs a FILE")
+	case len(c.Args) == 0:
 		return checkOwnFile(ctx, s, c, path)
-	case len(c.args) == 1 && isOwnFile(c.args[0]):
-		return checkOwnFile(ctx, s, c, c.args[0])
-	case slices.ContainsFunc(c.args, isOwnFile):
-		return usagef("floe reads only one TOML file; to check it together with Ice files, name it with --config")
+	case len(c.Args) == 1 && isOwn(c.Args[0]):
+		return checkOwnFile(ctx, s, c, c.Args[0])
+	case slices.ContainsFunc(c.Args, isOwn):
+		return command.Usagef("floe reads only one TOML file; to check it together with Ice files, name it with --config")
 	}
-	if _, err := applySettings(c.flags, s.stdio); err != nil {
+	if _, err := applySettings(c.Flags, s.Process); err != nil {
 		return err
 	}
-	s.json = c.bool("json")
-	if !c.flags.Changed("icebox") {
-		_ = c.flags.Set("icebox", "true") // cannot fail
+	s.JSON = c.Bool("json")
+	if !c.Flags.Changed("icebox") {
+		_ = c.Flags.Set("icebox", "true") // cannot fail
 	}
-	plan, err := loadIceConfig(ctx, s.stdio, c, strings.Join(c.args, ","))
+	plan, err := loadIceConfig(ctx, s.Process, c, strings.Join(c.Args, ","))
 	if err != nil {
 		return err
 	}
-	report := configReport{Properties: plan.Entries, Needed: []string{}, Warnings: ignoredKeyWarnings(c.flags)}
+	report := configReport{Properties: plan.Entries, Needed: []string{}, Warnings: ignoredKeyWarnings(c.Flags)}
 	for _, l := range planLaunches(c, plan) {
-		err := errors.Join(l.configure(s.stdio), l.Config.CheckIceCertificates(), l.CheckData(ctx))
+		err := errors.Join(l.configure(s.Process), l.Config.CheckIceCertificates(), l.CheckData(ctx))
 		report.Needed = append(report.Needed, errorLines(err)...)
 		report.Undeliverable = append(report.Undeliverable, l.Undeliverable...)
 	}
@@ -96,13 +100,13 @@ func runConfigCheck(ctx context.Context, s *session, c *call) error {
 
 // isOwnFile reports whether path is floe's TOML file rather than Ice's properties, judging by its keys and its name. It
 // does not look into a pipe, which can be read only once.
-func isOwnFile(path string) bool {
+func isOwnFile(std command.Process, path string) bool {
 	own := strings.EqualFold(filepath.Ext(path), ".toml")
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return own
 	}
 	text, _ := textfile.Read(path) // the check reports the error
-	known := flagsByName()
+	known := flagsByName(std)
 	for key := range keyLines(text) {
 		if strings.HasPrefix(key, "Ice") && strings.Contains(key, ".") {
 			return false
@@ -113,19 +117,19 @@ func isOwnFile(path string) bool {
 }
 
 // checkOwnFile checks floe's TOML file as floe start --config would read it.
-func checkOwnFile(ctx context.Context, s *session, c *call, path string) error {
-	file, err := readSettings(path)
+func checkOwnFile(ctx context.Context, s *command.Session, c *command.Call, path string) error {
+	file, err := readSettings(s.Process, path)
 	if err != nil {
 		return err
 	}
-	faults := slices.Concat(file.invalid, file.removeInvalidValues(), fillFlags(c.flags, s.stdio, file))
-	s.json = c.bool("json")
+	faults := slices.Concat(file.invalid, file.removeInvalidValues(s.Process), fillFlags(c.Flags, s.Process, file))
+	s.JSON = c.Bool("json")
 	report := configReport{Properties: []*iceconfig.Entry{}, Needed: []string{}, Warnings: file.ignoredByNode()}
 	if len(faults) == 0 { // otherwise the missing settings would cause misleading errors
-		plan, err := loadIceConfig(ctx, s.stdio, c, c.text("ice-config"))
+		plan, err := loadIceConfig(ctx, s.Process, c, c.Text("ice-config"))
 		if faults = append(faults, err); err == nil {
 			for _, l := range planLaunches(c, plan) {
-				err := l.configure(s.stdio)
+				err := l.configure(s.Process)
 				if err == nil {
 					err = errors.Join(l.Config.CheckFiles(), l.Config.CheckOverlaps(), l.checkJoinToken())
 					report.Warnings = append(report.Warnings, errorLines(l.Config.CheckRouteFiles())...)
@@ -144,8 +148,8 @@ func checkOwnFile(ctx context.Context, s *session, c *call, path string) error {
 
 // removeInvalidValues removes and reports the values that floe start refuses, or for other keys every command. It does
 // so even if a flag or the environment would override them.
-func (f *settingsFile) removeInvalidValues() (errs []error) {
-	known, start := flagsByName(), newStartFlags()
+func (f *settingsFile) removeInvalidValues(std command.Process) (errs []error) {
+	known, start := flagsByName(std), NewStartFlags()
 	for _, key := range slices.Sorted(maps.Keys(f.values)) {
 		definitions := known[key]
 		if flag := start.Lookup(key); flag != nil {
@@ -173,43 +177,43 @@ func errorLines(err error) []string {
 }
 
 // printVerdict prints a report, and sets the exit code if floe would not start.
-func printVerdict(s *session, r configReport) error {
+func printVerdict(s *command.Session, r configReport) error {
 	starts := r.OK
 	r.OK = starts && len(r.Undeliverable) == 0
-	if err := s.print(r, func() { printReport(s, r, starts) }); err != nil || r.OK {
+	if err := s.Print(r, func() { printReport(s, r, starts) }); err != nil || r.OK {
 		return err
 	}
-	return &exitError{api.ExitRefused}
+	return &command.ExitError{Code: api.ExitRefused}
 }
 
-func printReport(s *session, r configReport, starts bool) {
+func printReport(s *command.Session, r configReport, starts bool) {
 	for _, e := range r.Properties {
 		verdict := string(e.Verdict)
 		if e.Warn && (e.Verdict == iceconfig.Honoured || e.Verdict == iceconfig.Irrelevant) {
 			verdict += " (warning)"
 		}
-		s.linef("%s: %s: %s: %s", e.Where(), e.Name, verdict, e.Reason)
+		s.Linef("%s: %s: %s: %s", e.Where(), e.Name, verdict, e.Reason)
 	}
-	s.printEach("%s", r.Errors)
-	s.printEach("warning: %s", r.Warnings)
-	s.printEach("needed: %s", r.Needed)
+	s.PrintEach("%s", r.Errors)
+	s.PrintEach("warning: %s", r.Warnings)
+	s.PrintEach("needed: %s", r.Needed)
 	if strings.Contains(strings.Join(r.Needed, " "), "--") {
-		s.linef("%s", propertyHint)
+		s.Linef("%s", propertyHint)
 	}
-	s.printEach("undeliverable: %s", r.Undeliverable)
+	s.PrintEach("undeliverable: %s", r.Undeliverable)
 	if r.OK {
-		s.linef("floe can start with this configuration")
+		s.Linef("floe can start with this configuration")
 	} else if starts {
-		s.linef("floe would not deliver to every receiver with this configuration")
+		s.Linef("floe would not deliver to every receiver with this configuration")
 	} else {
-		s.linef("floe would not start with this configuration")
+		s.Linef("floe would not start with this configuration")
 	}
 }
 
 // checkJoinToken returns an error if a new node cannot read its join token. A node that has joined no longer reads it.
 func (l launch) checkJoinToken() (err error) {
 	if !l.HasState() {
-		_, err = joinToken(l.Flags)
+		_, err = security.JoinToken(l.Flags)
 	}
 	return err
 }

@@ -1,10 +1,12 @@
-package cli
+package node
 
 import (
 	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/cli/command"
 )
 
 // A limit or guard in the environment or the configuration file is obeyed or refused, because ignoring it would let a
@@ -21,7 +23,7 @@ var refusedGuards = map[string][]string{
 }
 
 // applyGuards obeys or refuses the guards of a command whose other flags have their values.
-func applyGuards(cmd *cobra.Command, std stdio, file *settingsFile) error {
+func applyGuards(cmd *cobra.Command, std command.Process, file *settingsFile) error {
 	flags := cmd.Flags()
 	for name, guarded := range guardedFlag {
 		guard, restricted := flags.Lookup(name), flags.Lookup(guarded)
@@ -36,7 +38,8 @@ func applyGuards(cmd *cobra.Command, std stdio, file *settingsFile) error {
 		text, from := lookupSetting(name, std, file)
 		isSet := !isOff(text) || name == "if-version" && text == "0"
 		if isSet && !flags.Changed(name) {
-			return usagef("%s: %s does not take --%s from there; remove it, and give the flag to the command", from, cmd.CommandPath(), name)
+			return command.Usagef("%s: %s does not take --%s from there; remove it, and give the flag to the command",
+				from, cmd.CommandPath(), name)
 		}
 	}
 	return checkPreviewSetting(cmd, std, file)
@@ -53,7 +56,7 @@ var changesWithoutDiff = map[string]bool{
 }
 
 // checkPreviewSetting refuses a command that changes the cluster if the settings request a preview by a flag that it lacks.
-func checkPreviewSetting(cmd *cobra.Command, std stdio, file *settingsFile) (err error) {
+func checkPreviewSetting(cmd *cobra.Command, std command.Process, file *settingsFile) (err error) {
 	always, listed := changesWithoutDiff[cmd.CommandPath()]
 	onlyReads := listed && !always && cmd.Flags().NArg() == 0
 	if onlyReads || !listed && cmd.Flags().Lookup("diff") == nil {
@@ -65,7 +68,7 @@ func checkPreviewSetting(cmd *cobra.Command, std stdio, file *settingsFile) (err
 			return nil
 		}
 		if text, from := lookupSetting(name, std, file); flag == nil && !isOff(text) {
-			err = usagef("%s: %s has no --%s, and would make the change; remove that setting", from, cmd.CommandPath(), name)
+			err = command.Usagef("%s: %s has no --%s, and would make the change; remove that setting", from, cmd.CommandPath(), name)
 		}
 	}
 	return err
@@ -78,13 +81,13 @@ func isOff(text string) bool {
 }
 
 // fillGuard is like fillFlag, but keeps the items of an array apart, since a pattern may contain a comma.
-func fillGuard(f *pflag.Flag, std stdio, file *settingsFile) error {
+func fillGuard(f *pflag.Flag, std command.Process, file *settingsFile) error {
 	items, isArray := file.arrays[f.Name]
-	if _, inEnv := std.env(envName(f.Name)); inEnv || !isArray {
+	if _, inEnv := std.Env(envName(f.Name)); inEnv || !isArray {
 		return fillFlag(f, std, file)
 	}
 	if len(items) == 0 {
-		return usagef("%s: an empty list would limit nothing", file.place(f.Name))
+		return command.Usagef("%s: an empty list would limit nothing", file.place(f.Name))
 	}
 	for _, item := range items {
 		text, _ := tomlText(item) // checked when the file was parsed

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"cmp"
@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/cli/flagvalue"
 )
 
 // A node and its clients may share a file, so it accepts the flags of all commands. But keys such as name and listen
@@ -23,10 +25,10 @@ var nodeKeyFor = map[string]string{
 
 // ignoredByNode returns a warning for each key that floe start does not read, in the order of the file.
 func (f *settingsFile) ignoredByNode() (warnings []string) {
-	start := newStartFlags()
+	start := NewStartFlags()
 	byLine := func(a, b string) int { return cmp.Or(f.lines[a]-f.lines[b], cmp.Compare(a, b)) }
 	for _, key := range slices.SortedFunc(maps.Keys(f.values), byLine) {
-		if flag := start.Lookup(key); flag != nil && flag.Annotations[notInherited] == nil {
+		if flag := start.Lookup(key); flag != nil && flag.Annotations[flagvalue.NotInherited] == nil {
 			continue
 		}
 		warning := f.place(key) + " has no effect on a node"

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"cmp"
@@ -14,6 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/textfile"
 	"floe/routing"
 )
@@ -23,15 +26,6 @@ var envAliases = map[string]string{"seed-routes": "FLOE_SEED_RT"}
 
 // commandLineOnly lists the flags that are not read from the environment or the configuration file.
 var commandLineOnly = []string{"help", "config", "version"}
-
-// notInherited marks a flag that is read only from the command line, because a variable or key of that name may exist
-// for another command or for a wrapper script. It must not change the behavior of this command. For limits and guards,
-// see applyGuards.
-const notInherited = "not-inherited"
-
-func markNotInherited(flags *pflag.FlagSet, name string) {
-	flags.Lookup(name).Annotations = map[string][]string{notInherited: {}}
-}
 
 const envPrefix = "FLOE_"
 
@@ -49,21 +43,21 @@ var kubernetesEnv = regexp.MustCompile(`^FLOE_(\w+_)?(SERVICE_(HOST|PORT(_\w+)?)
 // testEnv matches the variables of floe's own test scripts.
 var testEnv = regexp.MustCompile(`^FLOE_(SOAK|TEST)(_|$)`)
 
-// unknownEnv returns the FLOE_ variables in environ that no command uses. hints[i] suggests a similar known variable
+// unknownEnv returns the FLOE_ variables in the environment that no command uses. hints[i] suggests a similar known variable
 // for names[i], or is empty.
-func unknownEnv(environ []string) (names, hints []string) {
+func unknownEnv(std command.Process) (names, hints []string) {
 	known := map[string]bool{} // without the common prefix, which would make all names look similar
 	addKnown := func(name string) { known[strings.TrimPrefix(name, envPrefix)] = true }
 	for _, name := range envOnly {
 		addKnown(name)
 	}
-	for name := range flagsByName() {
+	for name := range flagsByName(std) {
 		addKnown(envName(name))
 	}
 	for _, name := range envAliases {
 		addKnown(name)
 	}
-	for _, variable := range slices.Sorted(slices.Values(environ)) {
+	for _, variable := range slices.Sorted(slices.Values(std.Environ)) {
 		name, _, _ := strings.Cut(variable, "=")
 		word, is := strings.CutPrefix(name, envPrefix)
 		if !is || known[word] || kubernetesEnv.MatchString(name) || testEnv.MatchString(name) {
@@ -79,33 +73,33 @@ func unknownEnv(environ []string) (names, hints []string) {
 
 const unknownEnvMessage = "ignoring an unknown environment variable"
 
-// warnUnknownEnv warns only about likely typos. Other unknown variables may be meant for scripts that wrap floe.
-func warnUnknownEnv(std stdio) {
-	names, hints := unknownEnv(std.environ)
+// WarnUnknownEnv warns only about likely typos. Other unknown variables may be meant for scripts that wrap floe.
+func WarnUnknownEnv(std command.Process) {
+	names, hints := unknownEnv(std)
 	for i, name := range names {
 		if hints[i] != "" {
-			fprintf(std.err, "warning: %s: %s%s\n", name, unknownEnvMessage, hints[i])
+			console.Fprintf(std.Err, "warning: %s: %s%s\n", name, unknownEnvMessage, hints[i])
 		}
 	}
 }
 
-// loadSettings applies the environment and --config to a command. If it contacts a node and has no address, the node's
+// LoadSettings applies the environment and --config to a command. If it contacts a node and has no address, the node's
 // own configuration supplies one: its TOML file, or its Ice configuration if it runs in place of icebox.
-func loadSettings(cmd *cobra.Command, std stdio) error {
+func LoadSettings(cmd *cobra.Command, std command.Process) error {
 	flags := cmd.Flags()
 	addr, iceOnCommandLine := flags.Lookup("addr"), flags.Changed("ice-config")
 	if iceOnCommandLine && flags.Changed("addr") {
-		return usagef("--addr and --ice-config both name a node; give only one")
+		return command.Usagef("--addr and --ice-config both name a node; give only one")
 	}
-	if usesDataDir(flags) && flags.Changed("addr") {
-		return usagef("--addr and --data both name a node; give only one")
+	if command.UsesDataDir(flags) && flags.Changed("addr") {
+		return command.Usagef("--addr and --data both name a node; give only one")
 	}
 	file, err := applySettings(flags, std)
 	if err == nil {
 		err = applyGuards(cmd, std, file)
 	}
 	switch {
-	case err != nil, addr == nil, usesDataDir(flags), addr.Changed && !iceOnCommandLine:
+	case err != nil, addr == nil, command.UsesDataDir(flags), addr.Changed && !iceOnCommandLine:
 		return err
 	case iceOnCommandLine, flags.Changed("ice-config") && replacesIceBox(std, file):
 		address, err := findIceNode(cmd.Context(), std, flags.Lookup("ice-config").Value.String())
@@ -118,13 +112,13 @@ func loadSettings(cmd *cobra.Command, std stdio) error {
 }
 
 // applySettings fills the flags that are not on the command line from the environment, or else from --config.
-func applySettings(flags *pflag.FlagSet, std stdio) (*settingsFile, error) {
-	file, err := readSettings(configPath(flags, std))
+func applySettings(flags *pflag.FlagSet, std command.Process) (*settingsFile, error) {
+	file, err := readSettings(std, configPath(flags, std))
 	if err != nil {
-		return nil, usagef("--config: %v", err)
+		return nil, command.Usagef("--config: %v", err)
 	}
 	if len(file.invalid) > 0 {
-		return nil, usagef("--config %v", errors.Join(file.invalid...))
+		return nil, command.Usagef("--config %v", errors.Join(file.invalid...))
 	}
 	if flags.Lookup("bootstrap-expect") != nil { // the flags of a node
 		_ = flags.SetAnnotation("config", ignoredKeys, file.ignoredByNode())
@@ -133,19 +127,24 @@ func applySettings(flags *pflag.FlagSet, std stdio) (*settingsFile, error) {
 	return file, errors.Join(fillFlags(flags, std, file)...)
 }
 
+// AddConfigFlag adds --config, which every command has.
+func AddConfigFlag(flags *pflag.FlagSet) {
+	flags.Var(flagvalue.Text(""), "config", "TOML `FILE` with settings")
+}
+
 // configPath returns the file named by --config or FLOE_CONFIG, or "".
-func configPath(flags *pflag.FlagSet, std stdio) string {
+func configPath(flags *pflag.FlagSet, std command.Process) string {
 	if f := flags.Lookup("config"); f != nil && f.Changed {
 		return f.Value.String()
 	}
-	path, _ := std.env("FLOE_CONFIG")
+	path, _ := std.Env("FLOE_CONFIG")
 	return path
 }
 
 // fillFlags sets the flags that are not set yet, and returns a usage error for each invalid value.
-func fillFlags(flags *pflag.FlagSet, std stdio, file *settingsFile) (errs []error) {
+func fillFlags(flags *pflag.FlagSet, std command.Process, file *settingsFile) (errs []error) {
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Changed || slices.Contains(commandLineOnly, f.Name) || f.Annotations[notInherited] != nil {
+		if f.Changed || slices.Contains(commandLineOnly, f.Name) || f.Annotations[flagvalue.NotInherited] != nil {
 			return
 		}
 		if err := fillFlag(f, std, file); err != nil {
@@ -160,7 +159,7 @@ func fillFlags(flags *pflag.FlagSet, std stdio, file *settingsFile) (errs []erro
 	return errs
 }
 
-func fillFlag(f *pflag.Flag, std stdio, file *settingsFile) error {
+func fillFlag(f *pflag.Flag, std command.Process, file *settingsFile) error {
 	text, from := lookupSetting(f.Name, std, file)
 	if from == "" {
 		return nil
@@ -170,9 +169,9 @@ func fillFlag(f *pflag.Flag, std stdio, file *settingsFile) error {
 
 // lookupSetting returns a flag's value in the environment or else in the file, and names that place. from is "" if
 // neither has a value.
-func lookupSetting(flag string, std stdio, file *settingsFile) (text, from string) {
+func lookupSetting(flag string, std command.Process, file *settingsFile) (text, from string) {
 	for _, name := range []string{envName(flag), envAliases[flag]} {
-		if text, ok := std.env(name); ok && name != "" {
+		if text, ok := std.Env(name); ok && name != "" {
 			return text, name + " in the environment"
 		}
 	}
@@ -184,7 +183,7 @@ func lookupSetting(flag string, std stdio, file *settingsFile) (text, from strin
 
 func setFlag(f *pflag.Flag, text, from string) error {
 	if err := f.Value.Set(text); err != nil {
-		return usagef("%s: %v", from, err)
+		return command.Usagef("%s: %v", from, err)
 	}
 	f.Changed = true
 	return nil
@@ -215,7 +214,7 @@ func (f *settingsFile) position(key string) string {
 }
 
 // readSettings reads a configuration file. If path is empty, the result has no keys.
-func readSettings(path string) (*settingsFile, error) {
+func readSettings(std command.Process, path string) (*settingsFile, error) {
 	if path == "" {
 		return &settingsFile{}, nil
 	}
@@ -223,11 +222,11 @@ func readSettings(path string) (*settingsFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseSettings(path, b), nil
+	return parseSettings(std, path, b), nil
 }
 
 // parseSettings parses a configuration file. Every key must be a flag of some command.
-func parseSettings(path string, b []byte) *settingsFile {
+func parseSettings(std command.Process, path string, b []byte) *settingsFile {
 	file := &settingsFile{path: path, values: map[string]string{}, arrays: map[string][]any{}, lines: keyLines(b)}
 	var raw map[string]any
 	if err := toml.Unmarshal(textfile.Printable(b), &raw); err != nil {
@@ -238,7 +237,7 @@ func parseSettings(path string, b []byte) *settingsFile {
 		file.invalid = []error{fmt.Errorf("%s: %w", path, err)}
 		return file
 	}
-	known := flagsByName()
+	known := flagsByName(std)
 	byLine := func(a, b string) int { return cmp.Or(file.lines[a]-file.lines[b], cmp.Compare(a, b)) }
 	for _, key := range slices.SortedFunc(maps.Keys(raw), byLine) {
 		text, err := tomlText(raw[key])
@@ -271,7 +270,7 @@ func keyHint(key string, v any, known iter.Seq[string]) string {
 	if key == "port" || key == "ports" {
 		return `; each listener has its own key, such as http = ":7480", and port-offset moves them all`
 	}
-	return didYouMean(strings.ReplaceAll(key, "_", "-"), known)
+	return command.DidYouMean(strings.ReplaceAll(key, "_", "-"), known)
 }
 
 // keyLine matches a line that sets a key or starts a table, in TOML or in Ice's properties.
@@ -290,11 +289,11 @@ func keyLines(text []byte) map[string]int {
 
 // flagsByName returns fresh definitions of the flags that a configuration file may set. Commands may define the same
 // name differently.
-func flagsByName() map[string][]*pflag.Flag {
+func flagsByName(std command.Process) map[string][]*pflag.Flag {
 	all := map[string][]*pflag.Flag{}
-	for _, c := range commandTable() {
-		flags := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
-		c.addFlags(flags, true)
+	for _, c := range std.Commands() {
+		flags := pflag.NewFlagSet(c.Name, pflag.ContinueOnError)
+		c.AddFlags(flags, true)
 		flags.VisitAll(func(f *pflag.Flag) { all[f.Name] = append(all[f.Name], f) })
 	}
 	return all

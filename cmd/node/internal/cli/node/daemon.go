@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"errors"
@@ -11,6 +11,9 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 )
 
 // daemonOptions are the options with which icebox detaches from its caller.
@@ -35,21 +38,21 @@ func cutDaemonOptions(args []string) (o daemonOptions, rest []string, err error)
 				value = args[i]
 			}
 			if o.pidFile = value; value == "" || strings.HasPrefix(value, "--") {
-				return o, nil, usagef("--pidfile needs a file")
+				return o, nil, command.Usagef("--pidfile needs a file")
 			}
 		default:
 			rest = append(rest, args[i])
 		}
 	}
 	if !o.detach && (o.keepOutput || o.pidFile != "") {
-		return o, nil, usagef("--noclose and --pidfile need --daemon")
+		return o, nil, command.Usagef("--noclose and --pidfile need --daemon")
 	}
 	return o, rest, nil
 }
 
 // start runs floe with args in a new session, and returns once it is ready. A Go process cannot fork, so the daemon is
 // a second process, which reports to this one as it would to systemd.
-func (o daemonOptions) start(args []string, std stdio) error {
+func (o daemonOptions) start(args []string, std command.Process) error {
 	dir, err := os.MkdirTemp("", "floe-daemon-")
 	if err != nil {
 		return err
@@ -76,21 +79,21 @@ func (o daemonOptions) start(args []string, std stdio) error {
 		path = filepath.Join(cmd.Dir, path)
 	}
 	if err := os.WriteFile(path, []byte(strconv.Itoa(cmd.Process.Pid)+"\n"), 0o644); err != nil {
-		fprintf(std.err, "warning: --pidfile: %v\n", err) // icebox also keeps running
+		console.Fprintf(std.Err, "warning: --pidfile: %v\n", err) // icebox also keeps running
 	}
 	return nil
 }
 
 // command prepares the daemon. As in icebox, the configuration files are found before the working directory changes.
-func (o daemonOptions) command(args []string, std stdio) (*exec.Cmd, error) {
+func (o daemonOptions) command(args []string, std command.Process) (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	cmd := exec.Command(self, args...)
-	cmd.Env, cmd.SysProcAttr = slices.Clone(std.environ), &syscall.SysProcAttr{Setsid: true}
+	cmd.Env, cmd.SysProcAttr = slices.Clone(std.Environ), &syscall.SysProcAttr{Setsid: true}
 	if o.keepOutput {
-		cmd.Stdout, cmd.Stderr = std.out, std.err
+		cmd.Stdout, cmd.Stderr = std.Out, std.Err
 	}
 	if !o.keepDir {
 		cmd.Dir = "/"

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"context"
@@ -7,12 +7,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"floe/cluster/logstore"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/server"
 )
 
@@ -30,40 +32,41 @@ is kept, and the next floe dev starts the same cluster again.`
 // maxDevNodes limits --nodes, so that a typing error does not start hundreds of processes.
 const maxDevNodes = 15
 
-func devCommands() []*command {
-	return []*command{
-		{name: "dev", args: "[-- START FLAGS]", max: -1, local: true, hasJSON: true,
-			short: "start a throwaway cluster on this machine",
-			long:  devHelp,
-			flags: func(f *pflag.FlagSet) {
-				f.Var(newNumber(3, 1, maxDevNodes), "nodes", "number of nodes")
-				f.Var(newText(""), "data", "`DIR` that keeps the nodes' data and logs")
+// DevCommands returns floe dev.
+func DevCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "dev", Args: "[-- START FLAGS]", Max: -1, Local: true, HasJSON: true,
+			Short: "start a throwaway cluster on this machine",
+			Long:  devHelp,
+			Flags: func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Number(3, 1, maxDevNodes), "nodes", "number of nodes")
+				f.Var(flagvalue.Text(""), "data", "`DIR` that keeps the nodes' data and logs")
 			},
-			example: "floe dev\nfloe dev --nodes 5 --data cluster -- --log-level debug",
-			runBy:   "TestDevKeepsItsClusterInTheDataDirectory",
-			run:     runDev},
+			Example: "floe dev\nfloe dev --nodes 5 --data cluster -- --log-level debug",
+			RunBy:   "TestDevKeepsItsClusterInTheDataDirectory",
+			Run:     runDev},
 	}
 }
 
-func runDev(ctx context.Context, s *session, c *call) error {
-	if len(c.args) > 0 && c.flags.ArgsLenAtDash() != 0 {
-		return usagef("`dev' takes no arguments, got %q: use --nodes N, and put flags of floe start after --", c.args[0])
+func runDev(ctx context.Context, s *command.Session, c *command.Call) error {
+	if len(c.Args) > 0 && c.Flags.ArgsLenAtDash() != 0 {
+		return command.Usagef("`dev' takes no arguments, got %q: use --nodes N, and put flags of floe start after --", c.Args[0])
 	}
 	ctx, stop := untilTerminalCloses(ctx) // a closed terminal leaves nothing behind
 	defer stop()
 	surviveHangups()
 
-	args := c.args
-	if file := c.text("config"); file != "" {
+	args := c.Args
+	if file := c.Text("config"); file != "" {
 		args = append([]string{"--config", file}, args...)
 	}
-	planner, err := newDevPlanner(s.stdio, args)
+	planner, err := newDevPlanner(s.Process, args)
 	if err != nil {
 		return err
 	}
 	defer planner.release()
 
-	cluster := &devCluster{dir: c.text("data"), temporary: c.text("data") == "", stderr: s.err}
+	cluster := &devCluster{dir: c.Text("data"), temporary: c.Text("data") == "", stderr: s.Err}
 	if err := cluster.openDir(); err != nil {
 		return err
 	}
@@ -75,8 +78,8 @@ func runDev(ctx context.Context, s *session, c *call) error {
 }
 
 // serveDev starts the nodes, prints where they are, and returns when ctx is done.
-func serveDev(ctx context.Context, s *session, c *call, cluster *devCluster, planner *devPlanner) error {
-	ids, next, err := devNodeIDs(cluster.dir, int(c.number("nodes")), c.flags.Changed("nodes"))
+func serveDev(ctx context.Context, s *command.Session, c *command.Call, cluster *devCluster, planner *devPlanner) error {
+	ids, next, err := devNodeIDs(cluster.dir, int(c.Number("nodes")), c.Flags.Changed("nodes"))
 	if err != nil {
 		return err
 	}
@@ -112,7 +115,7 @@ func devNodeIDs(dir string, count int, exact bool) (ids []string, next string, e
 		}
 	}
 	if exact && len(ids) > count {
-		return nil, "", usagef("--nodes %d: %s holds a cluster of %d nodes; start it without --nodes, "+
+		return nil, "", command.Usagef("--nodes %d: %s holds a cluster of %d nodes; start it without --nodes, "+
 			"and remove nodes with floe leave", count, dir, len(ids))
 	}
 	if len(ids) > 0 && !exact {
@@ -166,7 +169,7 @@ type devNodeSummary struct {
 	Restart []string `json:"restart"`
 }
 
-func printDev(s *session, cluster *devCluster, avoided string) error {
+func printDev(s *command.Session, cluster *devCluster, avoided string) error {
 	summary := devSummary{Data: cluster.dir, Add: cluster.spare.command(cluster.program)}
 	var addresses []string
 	for _, n := range cluster.nodes {
@@ -178,42 +181,42 @@ func printDev(s *session, cluster *devCluster, avoided string) error {
 		})
 	}
 	summary.Addr = strings.Join(addresses, ",")
-	if s.json {
-		return s.printJSONLine(summary)
+	if s.JSON {
+		return s.PrintJSONLine(summary)
 	}
 
-	bold, blue, green := s.paint("1"), s.paint("36"), s.paint("32")
-	s.linef("floe %s is ready. Data and logs are in %s\n", binaryVersion(), blue(cluster.dir))
+	bold, blue, green := paint(s, "1"), paint(s, "36"), paint(s, "32")
+	s.Linef("floe %s is ready. Data and logs are in %s\n", s.Version, blue(cluster.dir))
 	if err := printDevNodes(s, cluster.nodes); err != nil {
 		return err
 	}
 	if avoided != "" {
-		s.linef("\n%s %s is in use, perhaps by another floe, so this cluster moved to other ports than usual.",
-			s.paint("33")("Note:"), avoided)
+		s.Linef("\n%s %s is in use, perhaps by another floe, so this cluster moved to other ports than usual.",
+			paint(s, "33")("Note:"), avoided)
 	}
 	last := cluster.nodes[len(cluster.nodes)-1]
-	s.linef("\nWeb UI:\n  %s", blue("http://"+addresses[0]+"/"))
-	s.linef("Use the cluster from another terminal:\n  %s", green("export FLOE_ADDR="+shellWord(summary.Addr)))
-	s.linef("Add a node:\n  %s", green(cluster.spare.commandLine()))
-	s.linef("Kill %s and start it again:\n  %s\n  %s",
+	s.Linef("\nWeb UI:\n  %s", blue("http://"+addresses[0]+"/"))
+	s.Linef("Use the cluster from another terminal:\n  %s", green("export FLOE_ADDR="+console.ShellWord(summary.Addr)))
+	s.Linef("Add a node:\n  %s", green(cluster.spare.commandLine()))
+	s.Linef("Kill %s and start it again:\n  %s\n  %s",
 		last.id, green(fmt.Sprintf("kill -9 %d", last.process.Pid)), green(last.commandLine()))
 	if cluster.temporary {
-		s.linef("\n%s stops the cluster and deletes its data.", bold("Ctrl-C"))
+		s.Linef("\n%s stops the cluster and deletes its data.", bold("Ctrl-C"))
 	} else {
-		s.linef("\n%s stops the cluster.", bold("Ctrl-C"))
+		s.Linef("\n%s stops the cluster.", bold("Ctrl-C"))
 	}
 	return nil
 }
 
 // printDevNodes prints a table with a column for each node and a row for each listener.
-func printDevNodes(s *session, nodes []*devNode) error {
+func printDevNodes(s *command.Session, nodes []*devNode) error {
 	row := func(title string, cell func(*devNode) string) string {
 		for _, n := range nodes {
 			title += "\t" + cell(n)
 		}
 		return title
 	}
-	w := s.columns(row("node", func(n *devNode) string { return n.id }))
+	w := s.Columns(row("node", func(n *devNode) string { return n.id }))
 	fmt.Fprintln(w, row("pid", func(n *devNode) string { return fmt.Sprint(n.process.Pid) }))
 	for _, name := range server.ListenerNames {
 		if nodes[0].listeners[name] != "" {
@@ -221,14 +224,4 @@ func printDevNodes(s *session, nodes []*devNode) error {
 		}
 	}
 	return w.Flush()
-}
-
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// shellWord quotes text for a POSIX shell, if that is necessary.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

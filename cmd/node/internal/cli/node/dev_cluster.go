@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"context"
@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"floe/cluster/logstore"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -47,7 +49,7 @@ func (n *devNode) command(program string) []string { return append([]string{prog
 func (n *devNode) commandLine() string {
 	words := n.command(os.Args[0])
 	for i := range words {
-		words[i] = shellWord(words[i])
+		words[i] = console.ShellWord(words[i])
 	}
 	return strings.Join(words, " ")
 }
@@ -138,7 +140,7 @@ func (c *devCluster) openDir() (err error) {
 		return err
 	}
 	if exists(c.dir, "identity.json") {
-		return usagef("--data %s is the data directory of one node; start that with floe start, "+
+		return command.Usagef("--data %s is the data directory of one node; start that with floe start, "+
 			"or give floe dev another directory", c.dir)
 	}
 	if c.dir, err = filepath.Abs(c.dir); err != nil {
@@ -214,7 +216,7 @@ func (c *devCluster) reportExits(ctx context.Context) {
 	for {
 		select {
 		case n := <-c.exits:
-			fprintf(c.stderr, "node %s has stopped (%v). Start it again with:\n  %s\n", n.id, n.state, n.commandLine())
+			console.Fprintf(c.stderr, "node %s has stopped (%v). Start it again with:\n  %s\n", n.id, n.state, n.commandLine())
 		case <-ctx.Done():
 			return
 		}
@@ -263,4 +265,14 @@ func (c *devCluster) stop() error {
 		return os.RemoveAll(c.dir)
 	}
 	return nil
+}
+
+func exists(path ...string) bool {
+	_, err := os.Stat(filepath.Join(path...))
+	return err == nil
+}
+
+func firstOf(list string) string {
+	first, _, _ := strings.Cut(list, " ")
+	return first
 }

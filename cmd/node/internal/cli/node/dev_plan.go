@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"cmp"
@@ -15,6 +15,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/server"
 )
 
@@ -26,7 +28,7 @@ var devOwnFlags = []string{
 
 // devPlanner chooses the ports and the command line of each node of floe dev.
 type devPlanner struct {
-	std stdio
+	std command.Process
 	// shared holds the user's flags for all nodes, and flags holds their values.
 	shared []string
 	flags  *pflag.FlagSet
@@ -37,7 +39,7 @@ type devPlanner struct {
 }
 
 // newDevPlanner validates the user's flags of floe start.
-func newDevPlanner(std stdio, shared []string) (*devPlanner, error) {
+func newDevPlanner(std command.Process, shared []string) (*devPlanner, error) {
 	p := &devPlanner{std: std, shared: shared}
 	var err error
 	if p.flags, err = p.parse(nil); err != nil {
@@ -45,12 +47,12 @@ func newDevPlanner(std stdio, shared []string) (*devPlanner, error) {
 	}
 	for _, name := range devOwnFlags {
 		if p.flags.Changed(name) {
-			return nil, usagef("`dev' does not take --%s, %s or that key in --config; start such a node with floe start",
+			return nil, command.Usagef("`dev' does not take --%s, %s or that key in --config; start such a node with floe start",
 				name, envName(name))
 		}
 	}
 	if slices.ContainsFunc(shared, func(arg string) bool { return arg == "--data" || strings.HasPrefix(arg, "--data=") }) {
-		return nil, usagef("put --data before --: each node gets a directory in it")
+		return nil, command.Usagef("put --data before --: each node gets a directory in it")
 	}
 	config, err := startConfig(p.flags, std)
 	if err != nil {
@@ -58,7 +60,7 @@ func newDevPlanner(std stdio, shared []string) (*devPlanner, error) {
 	}
 	for _, name := range []string{"peer", "http"} {
 		if at := listenerAddress(config, name); at == "" || strings.HasSuffix(at, ":0") {
-			return nil, usagef("`dev' needs --%s with a port other than 0; it finds free ports by itself", name)
+			return nil, command.Usagef("`dev' needs --%s with a port other than 0; it finds free ports by itself", name)
 		}
 	}
 	return p, nil
@@ -66,19 +68,20 @@ func newDevPlanner(std stdio, shared []string) (*devPlanner, error) {
 
 // parse returns the settings that floe start would have with the user's flags and then own.
 func (p *devPlanner) parse(own []string) (*pflag.FlagSet, error) {
-	cmd, _, err := newRoot(p.std).Find([]string{"start"})
-	if err != nil {
-		return nil, err
-	}
-	if err := cmd.ParseFlags(joinOptionalValues(slices.Concat(p.shared, own))); errors.Is(err, pflag.ErrHelp) {
-		return nil, usagef("floe start --help lists the flags that may follow --")
+	flags := NewStartFlags()
+	flags.SortFlags = false
+	flags.SetOutput(io.Discard)
+	AddConfigFlag(flags)
+	if err := flags.Parse(flagvalue.JoinOptionalValues(slices.Concat(p.shared, own))); errors.Is(err, pflag.ErrHelp) {
+		return nil, command.Usagef("floe start --help lists the flags that may follow --")
 	} else if err != nil {
-		return nil, flagError(cmd.Flags(), err)
+		return nil, command.FlagError(flags, err)
 	}
-	if rest := cmd.Flags().Args(); len(rest) > 0 {
-		return nil, usagef("only flags of floe start may follow --, got %q", rest[0])
+	if rest := flags.Args(); len(rest) > 0 {
+		return nil, command.Usagef("only flags of floe start may follow --, got %q", rest[0])
 	}
-	return cmd.Flags(), loadSettings(cmd, p.std)
+	_, err := applySettings(flags, p.std)
+	return flags, err
 }
 
 // plan returns a node for each id. The last one is not part of the cluster at first: the user may add it.
@@ -94,7 +97,7 @@ func (p *devPlanner) plan(dir string, ids []string) ([]*devNode, error) {
 		if err != nil {
 			break // a port would exceed 65535
 		}
-		config := configOf(flags)
+		config := ConfigOf(flags)
 		if busy, err = p.claim(config); err != nil {
 			return nil, err
 		} else if len(busy) > 0 {

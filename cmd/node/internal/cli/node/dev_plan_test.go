@@ -1,17 +1,19 @@
-package cli
+package node
 
 import (
 	"io"
 	"net"
-	"strings"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest"
 )
 
 // planDevNode plans one node, and returns its peer address and a function that releases its ports.
 func planDevNode(t *testing.T, flags ...string) (peer string, release func()) {
-	p, err := newDevPlanner(stdio{strings.NewReader(""), io.Discard, io.Discard, noEnv, nil}, flags)
+	std := clitest.Process()
+	std.Err = io.Discard
+	p, err := newDevPlanner(std, flags)
 	if err != nil {
 		t.Error(err)
 		return "", func() {}

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"fmt"
@@ -10,6 +10,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/security"
 	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/textfile"
 	iceconfig "floe/transport/ice/config"
@@ -33,8 +36,8 @@ func startFlags(flags *pflag.FlagSet) {
 	}
 }
 
-// newStartFlags returns the flags of floe start, at their defaults.
-func newStartFlags() *pflag.FlagSet {
+// NewStartFlags returns the flags of floe start, at their defaults.
+func NewStartFlags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("start", pflag.ContinueOnError)
 	startFlags(flags)
 	return flags
@@ -46,9 +49,9 @@ func startSettings(c *server.Config) []setting {
 		natsSettings(&c.NATS))
 }
 
-// configOf converts the flags, which were validated when set, to a Config. Words such as off and auto become zero.
-func configOf(flags *pflag.FlagSet) server.Config {
-	c := server.Config{Listen: map[string]string{}, Version: binaryVersion()}
+// ConfigOf converts the flags, which were validated when set, to a Config. Words such as off and auto become zero.
+func ConfigOf(flags *pflag.FlagSet) server.Config {
+	c := server.Config{Listen: map[string]string{}}
 	for _, s := range startSettings(&c) {
 		text := flags.Lookup(s.name).Value.String()
 		switch to := s.to.(type) {
@@ -57,7 +60,7 @@ func configOf(flags *pflag.FlagSet) server.Config {
 		case *bool:
 			*to = text == "true"
 		case *int:
-			n, _ := parseSize(text)
+			n, _ := flagvalue.ParseSize(text)
 			*to = int(n)
 		case *time.Duration:
 			*to, _ = time.ParseDuration(text)
@@ -91,132 +94,132 @@ func configOf(flags *pflag.FlagSet) server.Config {
 var usualPorts = map[string]string{"nats": ":4222", "nbi": ":3800"}
 
 // newListenerNames accepts a comma-separated list of listener names.
-func newListenerNames() *value {
-	return &value{kind: "names", check: func(s string) (string, error) {
-		return checkList(s, newChoice("", server.ListenerNames...).Set)
+func newListenerNames() *flagvalue.Checked {
+	return &flagvalue.Checked{Kind: "names", Check: func(s string) (string, error) {
+		return flagvalue.CheckList(s, flagvalue.Choice("", server.ListenerNames...).Set)
 	}}
 }
 
 func nodeSettings(c *server.Config) []setting {
 	return []setting{
-		{name: "data", to: &c.DataDir, value: newText("./floe-data"), help: "keep the node's state in `DIR`"},
-		{name: "bind", to: &c.Bind, value: newText("127.0.0.1"), help: "listen on `IP` by default"},
-		{name: "advertise", to: &c.Advertise, value: newText(""),
+		{name: "data", to: &c.DataDir, value: flagvalue.Text("./floe-data"), help: "keep the node's state in `DIR`"},
+		{name: "bind", to: &c.Bind, value: flagvalue.Text("127.0.0.1"), help: "listen on `IP` by default"},
+		{name: "advertise", to: &c.Advertise, value: flagvalue.Text(""),
 			help: "give nodes and clients `HOST` (IP or DNS name) instead of the bind address"},
-		{name: "listeners", to: &c.Listeners, value: addingUp(newListenerNames(), ","),
+		{name: "listeners", to: &c.Listeners, value: flagvalue.AddingUp(newListenerNames(), ","),
 			help: "open only the listeners `NAMES`, such as peer,http,nats; " +
 				"nats and nbi then default to their usual ports"},
-		{name: "port-offset", value: newNumber(0, 0, maxPortOffset),
+		{name: "port-offset", value: flagvalue.Number(0, 0, maxPortOffset),
 			help: "add this to all default ports, such as 100 for a second node on one address"},
-		{name: "http", value: newListener(defaultHTTPPort),
+		{name: "http", value: flagvalue.Listener(flagvalue.DefaultHTTPPort),
 			help: "listener for the API, /metrics, /healthz and /readyz"},
-		{name: "metrics", value: newListener("off"), help: "plaintext listener for /metrics, /healthz and /readyz only"},
-		{name: "max-connections", to: &c.MaxConnections, value: newNumber(4096, 1, 10_000_000),
+		{name: "metrics", value: flagvalue.Listener("off"), help: "plaintext listener for /metrics, /healthz and /readyz only"},
+		{name: "max-connections", to: &c.MaxConnections, value: flagvalue.Number(4096, 1, 10_000_000),
 			help: "limit of connections to each Ice, RMR and HTTP listener"},
-		{name: "max-per-address", to: &c.MaxPerAddress, value: newNumber(256, 1, 10_000_000),
+		{name: "max-per-address", to: &c.MaxPerAddress, value: flagvalue.Number(256, 1, 10_000_000),
 			help: "limit of connections to each Ice, RMR and HTTP listener from one non-loopback address"},
-		{name: "allow-from", to: &c.AllowFrom, value: addingUp(newAllowFrom(), ";"),
+		{name: "allow-from", to: &c.AllowFrom, value: flagvalue.AddingUp(newAllowFrom(), ";"),
 			help: "admit `CIDR[,...]` to plaintext Ice, NATS, RMR, --nbi and --metrics; " +
 				"any listener can have its own list, as in '10.0.0.0/24; nbi=10.0.0.7'"},
-		{name: "allow-host", to: &c.AllowHosts, value: addingUp(newHostNames(), ","),
+		{name: "allow-host", to: &c.AllowHosts, value: flagvalue.AddingUp(flagvalue.HostNames(), ","),
 			help: "let --http, --nbi and --metrics on loopback accept `NAME[,...]` as Host, " +
 				"besides this machine's; * for any"},
-		{name: "insecure", to: &c.Insecure, value: addingUp(newInsecure(), ","), bare: insecureByDefault,
+		{name: "insecure", to: &c.Insecure, value: flagvalue.AddingUp(flagvalue.Insecure(), ","), bare: flagvalue.InsecureByDefault,
 			help: "allow peer, http or both (without a value) to listen beyond loopback without TLS; " +
 				"nats keeps --nats in plaintext"},
-		{name: "slice", to: &c.Slice, value: &list{kind: "paths"},
+		{name: "slice", to: &c.Slice, value: &flagvalue.Repeated{Kind: "paths"},
 			help: "decode events in the web UI with the Slice files or directories at `PATH[,...]`"},
-		{name: "slice-interface", to: &c.SliceInterfaces, value: &list{kind: "names"},
+		{name: "slice-interface", to: &c.SliceInterfaces, value: &flagvalue.Repeated{Kind: "names"},
 			help: "use the interfaces `[TOPIC=]NAME[,...]` of --slice, for all topics or for a topic or pattern"},
-		{name: "log-level", to: &c.LogLevel, value: newChoice("info", "trace", "debug", "info", "warn", "error"),
+		{name: "log-level", to: &c.LogLevel, value: flagvalue.Choice("info", "trace", "debug", "info", "warn", "error"),
 			help: "lowest level to log"},
-		{name: "log-format", to: &c.LogFormat, value: newChoice("text", "text", "json"), help: "format of the log"},
-		{name: "stop-timeout", to: &c.StopTimeout, value: newDuration(10 * time.Second),
+		{name: "log-format", to: &c.LogFormat, value: flagvalue.Choice("text", "text", "json"), help: "format of the log"},
+		{name: "stop-timeout", to: &c.StopTimeout, value: flagvalue.Duration(10 * time.Second),
 			help: "time limit of a graceful shutdown"},
-		{name: "tls-cert", to: &c.TLS.Cert, value: newText(""),
+		{name: "tls-cert", to: &c.TLS.Cert, value: flagvalue.Text(""),
 			help: "read the node's certificate, with its cluster and id, from `FILE`; turns on TLS for --peer, " +
 				"--http and --nats"},
-		{name: "tls-key", to: &c.TLS.Key, value: newText(""), help: "read the private key of --tls-cert from `FILE`"},
-		{name: "tls-ca", to: &c.TLS.CA, value: newText(""), help: "read the cluster's CA certificates from `FILE`"},
-		{name: "clusters-ca", to: &c.TLS.Clusters, value: newText(""),
+		{name: "tls-key", to: &c.TLS.Key, value: flagvalue.Text(""), help: "read the private key of --tls-cert from `FILE`"},
+		{name: "tls-ca", to: &c.TLS.CA, value: flagvalue.Text(""), help: "read the cluster's CA certificates from `FILE`"},
+		{name: "clusters-ca", to: &c.TLS.Clusters, value: flagvalue.Text(""),
 			help: "trust the CAs in `FILE` for federated clusters"},
 	}
 }
 
 func deliverySettings(c *server.Config) []setting {
 	return []setting{
-		{name: "flush-interval", to: &c.FlushInterval, value: newDuration(time.Second),
+		{name: "flush-interval", to: &c.FlushInterval, value: flagvalue.Duration(time.Second),
 			help: "flush period for batch subscribers"},
-		{name: "discard-interval", to: &c.DiscardInterval, value: newDuration(time.Minute),
+		{name: "discard-interval", to: &c.DiscardInterval, value: flagvalue.Duration(time.Minute),
 			help: "failures of a subscriber within this time count as one retry"},
-		{name: "send-timeout", to: &c.SendTimeout, value: newDuration(time.Minute),
+		{name: "send-timeout", to: &c.SendTimeout, value: flagvalue.Duration(time.Minute),
 			help: "how long a send to a subscriber may stall"},
-		{name: "queue-memory", to: &c.QueueMemory, value: orWord(newSize("auto", 1<<20), "auto"),
+		{name: "queue-memory", to: &c.QueueMemory, value: flagvalue.OrWord(flagvalue.Size("auto", 1<<20), "auto"),
 			help: "memory for the backlogs of all subscribers, links and streams; auto is 256MiB, " +
 				"or a quarter of the cgroup memory limit if that is less"},
-		{name: "spool-dir", to: &c.SpoolDir, value: newText(""),
+		{name: "spool-dir", to: &c.SpoolDir, value: flagvalue.Text(""),
 			help: "spool backlogs to `DIR` instead of the data directory"},
-		{name: "spool-bytes", to: &c.SpoolBytes, value: orWord(newSize("4GiB", 1<<20), "0", "off"),
+		{name: "spool-bytes", to: &c.SpoolBytes, value: flagvalue.OrWord(flagvalue.Size("4GiB", 1<<20), "0", "off"),
 			help: "disk space for backlogs, at most half of what is free; 0 turns the spool off"},
-		{name: "spool-sync", to: &c.SpoolSync, value: withDefault("1s", newOffOrLonger(time.Millisecond)),
+		{name: "spool-sync", to: &c.SpoolSync, value: flagvalue.WithDefault("1s", flagvalue.OffOrLonger(time.Millisecond)),
 			help: "a crash loses only the queued events of this last period; with off it loses all backlogs"},
-		{name: "queue-events", to: &c.QueueEvents, value: offByDefault(newNumber(0, 1, 100_000_000)),
+		{name: "queue-events", to: &c.QueueEvents, value: flagvalue.OffByDefault(flagvalue.Number(0, 1, 100_000_000)),
 			help: "limit of each subscriber's backlog in events, to prefer fresh events to all events"},
-		{name: "queue-bytes", to: &c.QueueBytes, value: offByDefault(newSize("", 1)),
+		{name: "queue-bytes", to: &c.QueueBytes, value: flagvalue.OffByDefault(flagvalue.Size("", 1)),
 			help: "limit of each subscriber's backlog in bytes"},
-		{name: "queue-policy", to: &c.QueuePolicy, value: newChoice("drop-oldest", "drop-oldest", "remove-subscriber"),
+		{name: "queue-policy", to: &c.QueuePolicy, value: flagvalue.Choice("drop-oldest", "drop-oldest", "remove-subscriber"),
 			help: "what happens to a backlog at its limit, and to the largest when memory and spool are full"},
-		{name: "message-size-max", to: &c.MessageSizeMax, value: newSize("1MiB", 1<<10),
+		{name: "message-size-max", to: &c.MessageSizeMax, value: flagvalue.Size("1MiB", 1<<10),
 			help: "largest Ice message or NATS payload"},
-		{name: "link-message-size-max", to: &c.LinkMessageSizeMax, value: offByDefault(newSize("", 1<<10)),
+		{name: "link-message-size-max", to: &c.LinkMessageSizeMax, value: flagvalue.OffByDefault(flagvalue.Size("", 1<<10)),
 			help: "largest message that every linked IceStorm accepts; without it, links send them 128KiB per round trip"},
 	}
 }
 
 func clusterSettings(c *server.Config) []setting {
 	return []setting{
-		{name: "id", to: &c.ID, value: newText(""), help: "name the node `ID` permanently; generated if not given"},
-		{name: "peer", value: newListener(defaultPeerPort), help: "listener for other nodes, tcp and udp"},
-		{name: "non-voter", to: &c.NonVoter, value: newBool(), bare: "true",
+		{name: "id", to: &c.ID, value: flagvalue.Text(""), help: "name the node `ID` permanently; generated if not given"},
+		{name: "peer", value: flagvalue.Listener(flagvalue.DefaultPeerPort), help: "listener for other nodes, tcp and udp"},
+		{name: "non-voter", to: &c.NonVoter, value: flagvalue.Bool(), bare: "true",
 			help: "replicate and forward, but do not vote (when the node joins)"},
-		{name: "join", to: &c.Join, value: addingUp(newAddresses(""), ","),
+		{name: "join", to: &c.Join, value: flagvalue.AddingUp(flagvalue.PeerAddresses(""), ","),
 			help: "join the cluster at `HOST[:PORT],...`; the default port is 7400"},
-		{name: "join-token", value: newText(""), help: "present `TOKEN` from floe token join, if required (first start)"},
-		{name: "join-token-file", value: newText(""),
+		{name: "join-token", value: flagvalue.Text(""), help: "present `TOKEN` from floe token join, if required (first start)"},
+		{name: "join-token-file", value: flagvalue.Text(""),
 			help: "read the join token from `FILE` before joining, which keeps it out of the process list"},
-		{name: "join-token-dir", to: &c.JoinTokenDir, value: newText(""),
+		{name: "join-token-dir", to: &c.JoinTokenDir, value: flagvalue.Text(""),
 			help: "watch `DIR` for a join token, in a file named after the node's ID"},
-		{name: "stop-wait", to: &c.StopWait, value: newOffOrLonger(time.Second),
+		{name: "stop-wait", to: &c.StopWait, value: flagvalue.OffOrLonger(time.Second),
 			help: "after SIGTERM, keep running for up to this long while the majority depends on this node, or off"},
-		{name: "leave-on-stop", to: &c.LeaveOnStop, value: newBool(), bare: "true",
+		{name: "leave-on-stop", to: &c.LeaveOnStop, value: flagvalue.Bool(), bare: "true",
 			help: "on SIGTERM or Ctrl-C, leave the cluster and hand over the backlogs, as floe leave does"},
-		{name: "bootstrap-expect", to: &c.BootstrapExpect, value: newNumber(0, 0, 99),
+		{name: "bootstrap-expect", to: &c.BootstrapExpect, value: flagvalue.Number(0, 0, 99),
 			help: "with --join: number of new nodes that bootstrap the cluster (first start)"},
-		{name: "rejoin", to: &c.Rejoin, value: newBool(), bare: "true",
+		{name: "rejoin", to: &c.Rejoin, value: flagvalue.Bool(), bare: "true",
 			help: "with --join: join again at start after a removal or a lost data directory, " +
 				"replacing the old member with this ID"},
-		{name: "timing", to: &c.Timing, value: newChoice("lan", "lan", "fast", "wan"),
+		{name: "timing", to: &c.Timing, value: flagvalue.Choice("lan", "lan", "fast", "wan"),
 			help: "preset for heartbeat and election timeouts"},
-		{name: "disk-stall", to: &c.DiskStall, value: newDuration(5 * time.Second),
+		{name: "disk-stall", to: &c.DiskStall, value: flagvalue.Duration(5 * time.Second),
 			help: "how long a disk operation may hang before the node withdraws from Raft"},
-		{name: "on-storage-error", to: &c.OnStorageError, value: newChoice("stay", "stay", "exit"),
+		{name: "on-storage-error", to: &c.OnStorageError, value: flagvalue.Choice("stay", "stay", "exit"),
 			help: "after a disk error: stay to keep delivering from memory, or exit with code 6"},
-		{name: "snapshot-threshold", to: &c.SnapshotThreshold, value: newNumber(8192, 1, 1<<40),
+		{name: "snapshot-threshold", to: &c.SnapshotThreshold, value: flagvalue.Number(8192, 1, 1<<40),
 			help: "number of log entries that triggers a snapshot"},
-		{name: "snapshot-interval", to: &c.SnapshotInterval, value: newDuration(2 * time.Minute),
+		{name: "snapshot-interval", to: &c.SnapshotInterval, value: flagvalue.Duration(2 * time.Minute),
 			help: "how often --snapshot-threshold is checked"},
-		{name: "auto-remove", to: &c.AutoRemove, value: newOffOrLonger(time.Minute),
+		{name: "auto-remove", to: &c.AutoRemove, value: flagvalue.OffOrLonger(time.Minute),
 			help: "remove a node that is unreachable for this long (1m at least), or off"},
-		{name: "auto-remove-min", to: &c.AutoRemoveMin, value: newNumber(3, 1, 99),
+		{name: "auto-remove-min", to: &c.AutoRemoveMin, value: flagvalue.Number(3, 1, 99),
 			help: "minimum number of voters that --auto-remove leaves"},
-		{name: "gossip-key-file", value: newText(""),
+		{name: "gossip-key-file", value: flagvalue.Text(""),
 			help: "encrypt gossip with the base64 key in `FILE`; or set FLOE_GOSSIP_KEY"},
 	}
 }
 
 // gossipKey returns the gossip encryption key from file or FLOE_GOSSIP_KEY, or nil if neither is set.
-func gossipKey(file string, std stdio) ([]byte, error) {
-	text, _ := std.env("FLOE_GOSSIP_KEY")
+func gossipKey(file string, std command.Process) ([]byte, error) {
+	text, _ := std.Env("FLOE_GOSSIP_KEY")
 	from := "FLOE_GOSSIP_KEY"
 	if file != "" {
 		b, err := textfile.Read(file)
@@ -228,80 +231,80 @@ func gossipKey(file string, std stdio) ([]byte, error) {
 	if text = strings.TrimSpace(text); text == "" {
 		return nil, nil
 	}
-	key, err := decodeGossipKey(text)
+	key, err := security.DecodeGossipKey(text)
 	if err != nil {
-		return nil, usagef("%s: %v", from, err)
+		return nil, command.Usagef("%s: %v", from, err)
 	}
 	return key, nil
 }
 
 func iceSettings(c *server.Config) []setting {
 	return []setting{
-		{name: "ice", value: addingUp(newListener("10000"), ","), help: "listeners for Ice, tcp and udp; a list may be given"},
-		{name: "ice-ssl", value: newListener("off"), help: "listener for Ice over ssl"},
-		{name: "ice-ws", value: newListener("off"), help: "listener for Ice over WebSocket"},
-		{name: "ice-wss", value: newListener("off"), help: "listener for Ice over WebSocket and ssl"},
-		{name: "ice-published", to: &c.IcePublished, value: newText(""),
+		{name: "ice", value: flagvalue.AddingUp(flagvalue.Listener("10000"), ","), help: "listeners for Ice, tcp and udp; a list may be given"},
+		{name: "ice-ssl", value: flagvalue.Listener("off"), help: "listener for Ice over ssl"},
+		{name: "ice-ws", value: flagvalue.Listener("off"), help: "listener for Ice over WebSocket"},
+		{name: "ice-wss", value: flagvalue.Listener("off"), help: "listener for Ice over WebSocket and ssl"},
+		{name: "ice-published", to: &c.IcePublished, value: flagvalue.Text(""),
 			help: "publish `HOST[:PORT]` or Ice endpoints in proxies"},
-		{name: "ice-allow", to: &c.IceAllow, value: addingUp(newText(""), ";"),
+		{name: "ice-allow", to: &c.IceAllow, value: flagvalue.AddingUp(flagvalue.Text(""), ";"),
 			help: "restrict Ice by `RULES`: read, publish, subscribe or change=any, none, CIDR, cert or cert:NAME; ..."},
-		{name: "ice-instance", to: &c.IceInstance, value: newText("IceStorm"),
+		{name: "ice-instance", to: &c.IceInstance, value: flagvalue.Text("IceStorm"),
 			help: "category of the Ice identities (first start of a cluster)"},
-		{name: "ice-heartbeat", to: &c.IceHeartbeat, value: newDuration(iceconfig.DefaultHeartbeat),
+		{name: "ice-heartbeat", to: &c.IceHeartbeat, value: flagvalue.Duration(iceconfig.DefaultHeartbeat),
 			help: "heartbeat period on quiet Ice connections; at most half of the clients' idle timeout"},
-		{name: "ice-read-timeout", to: &c.IceReadTimeout, value: newDuration(iceconfig.DefaultReadTimeout),
+		{name: "ice-read-timeout", to: &c.IceReadTimeout, value: flagvalue.Duration(iceconfig.DefaultReadTimeout),
 			help: "how long an Ice client may stall in a message or handshake"},
-		{name: "ice-locator", to: &c.IceLocator, value: newText(""), help: "resolve indirect proxies with the locator at `PROXY`"},
-		{name: "ice-adapter-id", to: &c.IceAdapterID, value: newText(""),
+		{name: "ice-locator", to: &c.IceLocator, value: flagvalue.Text(""), help: "resolve indirect proxies with the locator at `PROXY`"},
+		{name: "ice-adapter-id", to: &c.IceAdapterID, value: flagvalue.Text(""),
 			help: "register as `ID[/REPLICAGROUP]` at the locator's registry"},
-		{name: "ice-config", value: addingUp(newText(""), ","),
+		{name: "ice-config", value: flagvalue.AddingUp(flagvalue.Text(""), ","),
 			help: "read IceBox or IceStorm properties from `FILE`, or from several separated by commas; " +
 				"flags, environment and --config override it"},
-		{name: "ice-property", value: &list{},
+		{name: "ice-property", value: &flagvalue.Repeated{},
 			help: "set the Ice property `NAME=VALUE`, which overrides the files; repeatable; also written --NAME=VALUE"},
-		{name: "icebox", value: newBool(), bare: "true",
+		{name: "icebox", value: flagvalue.Bool(), bare: "true",
 			help: "run in place of icebox: start every IceStorm service, import its database once, " +
 				"keep the data beside it, and open no default port"},
-		{name: "ice-tls-cert", to: &c.IceTLS.Cert, value: newText(""),
+		{name: "ice-tls-cert", to: &c.IceTLS.Cert, value: flagvalue.Text(""),
 			help: "use the certificate in `FILE` for Ice, instead of --tls-cert"},
-		{name: "ice-tls-key", to: &c.IceTLS.Key, value: newText(""), help: "read the private key of --ice-tls-cert from `FILE`"},
-		{name: "ice-tls-ca", to: &c.IceTLS.CA, value: newText(""),
+		{name: "ice-tls-key", to: &c.IceTLS.Key, value: flagvalue.Text(""), help: "read the private key of --ice-tls-cert from `FILE`"},
+		{name: "ice-tls-ca", to: &c.IceTLS.CA, value: flagvalue.Text(""),
 			help: "trust the CAs in `FILE` for ssl subscribers, instead of --tls-ca"},
 	}
 }
 
 func rmrSettings(c *server.Config) []setting {
 	return []setting{
-		{name: "rmr", value: newListener("4560"), help: "listener for RMR messages to relay"},
-		{name: "rmr-topics", value: newListener("4563"), help: "listener for RMR messages to topics"},
-		{name: "rmr-allow", to: &c.RMRAllow, value: addingUp(newText(""), ";"),
+		{name: "rmr", value: flagvalue.Listener("4560"), help: "listener for RMR messages to relay"},
+		{name: "rmr-topics", value: flagvalue.Listener("4563"), help: "listener for RMR messages to topics"},
+		{name: "rmr-allow", to: &c.RMRAllow, value: flagvalue.AddingUp(flagvalue.Text(""), ";"),
 			help: "restrict message types on --rmr and --rmr-topics by `RULES`: 12010-12099,20000 or *=any, none, " +
 				"address or CIDR; ..."},
-		{name: "rtg", value: newListener("4561"),
+		{name: "rtg", value: flagvalue.Listener("4561"),
 			help: "route manager listener, where RMR applications request tables (RMR_RTG_SVC)"},
-		{name: "nbi", value: newListener("off"), help: "listener for rtmgr's REST API; rtmgr uses port 3800"},
-		{name: "nbi-config", to: &c.NBIConfig, value: newText(""),
+		{name: "nbi", value: flagvalue.Listener("off"), help: "listener for rtmgr's REST API; rtmgr uses port 3800"},
+		{name: "nbi-config", to: &c.NBIConfig, value: flagvalue.Text(""),
 			help: "read rtmgr's configuration from `FILE`: message types, platform routes, components and manager URLs"},
-		{name: "rmr-published", to: &c.RMRPublished, value: newText(""),
+		{name: "rmr-published", to: &c.RMRPublished, value: flagvalue.Text(""),
 			help: "list --rmr as `HOST[:PORT]` in route tables; the host also applies to --rmr-topics"},
-		{name: "rtg-published", to: &c.RTGPublished, value: newText(""), help: "display --rtg as `HOST[:PORT]`"},
-		{name: "seed-routes", to: &c.SeedRoutes, value: newText(""),
+		{name: "rtg-published", to: &c.RTGPublished, value: flagvalue.Text(""), help: "display --rtg as `HOST[:PORT]`"},
+		{name: "seed-routes", to: &c.SeedRoutes, value: flagvalue.Text(""),
 			help: "load initial routes from `FILE`, once; also FLOE_SEED_RT"},
-		{name: "routes-file", to: &c.RoutesFile, value: newText(""),
+		{name: "routes-file", to: &c.RoutesFile, value: flagvalue.Text(""),
 			help: "load routes from `FILE`, atomically and whenever it changes"},
-		{name: "probe", to: &c.Probe, value: newBool(), bare: "true",
+		{name: "probe", to: &c.Probe, value: flagvalue.Bool(), bare: "true",
 			help: "health-check route group members and RIC receivers, and withdraw those that two nodes cannot reach"},
-		{name: "refuse-reserved", to: &c.RefuseReserved, value: newBool(), bare: "true",
+		{name: "refuse-reserved", to: &c.RefuseReserved, value: flagvalue.Bool(), bare: "true",
 			help: "refuse routes for message types 0 to 99, which RMR reserves"},
-		{name: "rtg-chunk", to: &c.RTGChunk, value: newSize("16MiB", 1<<10),
+		{name: "rtg-chunk", to: &c.RTGChunk, value: flagvalue.Size("16MiB", 1<<10),
 			help: "largest route table message; use 4KiB for RMR older than 3.8"},
-		{name: "rtg-complete", to: &c.RTGComplete, value: newBool(), bare: "true",
+		{name: "rtg-complete", to: &c.RTGComplete, value: flagvalue.Bool(), bare: "true",
 			help: "send route changes as complete tables, for RMR_STASH_RT; restarts round robin, and can crash RMR before 4.9.2"},
-		{name: "rtg-standby", to: &c.RTGStandby, value: newBool(), bare: "true",
+		{name: "rtg-standby", to: &c.RTGStandby, value: flagvalue.Bool(), bare: "true",
 			help: "a new cluster sends no route tables until floe routes standby off"},
-		{name: "rtg-known-only", to: &c.RTGKnownOnly, value: newBool(), bare: "true",
+		{name: "rtg-known-only", to: &c.RTGKnownOnly, value: flagvalue.Bool(), bare: "true",
 			help: "leave xApps that appmgr does not know on their seed files, as rtmgr does"},
-		{name: "app-expire", to: &c.AppExpire, value: newDuration(24 * time.Hour),
+		{name: "app-expire", to: &c.AppExpire, value: flagvalue.Duration(24 * time.Hour),
 			help: "forget an RMR application that is unreachable for this long"},
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"fmt"
@@ -8,19 +8,20 @@ import (
 	"strconv"
 	"strings"
 
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/server"
 	"floe/transport/nats"
 )
 
 func natsSettings(c *server.NATSConfig) []setting {
 	return []setting{
-		{name: "nats", value: newListener("off"), help: "listener for NATS clients, usually :4222"},
+		{name: "nats", value: flagvalue.Listener("off"), help: "listener for NATS clients, usually :4222"},
 		{name: "nats-max-connections", to: &c.MaxConnections,
-			value: newNumber(nats.DefaultMaxConnections, 1, 10_000_000),
+			value: flagvalue.Number(nats.DefaultMaxConnections, 1, 10_000_000),
 			help:  "limit of NATS connections; lowered to fit the limit on open files"},
-		{name: "nats-max-per-address", to: &c.MaxPerAddress, value: offByDefault(newNumber(0, 1, 10_000_000)),
+		{name: "nats-max-per-address", to: &c.MaxPerAddress, value: flagvalue.OffByDefault(flagvalue.Number(0, 1, 10_000_000)),
 			help: "limit of NATS connections from one non-loopback address"},
-		{name: "nats-published", to: &c.Published, value: &value{kind: "text", check: checkNATSPublished},
+		{name: "nats-published", to: &c.Published, value: &flagvalue.Checked{Kind: "text", Check: checkNATSPublished},
 			help: "tell NATS clients to reach this node at `HOST[:PORT]`; off tells them no addresses of nodes"},
 	}
 }

@@ -1,16 +1,15 @@
-package cli
+package node
 
 import (
 	"fmt"
-	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
-	"floe/scripts/floetest"
 )
 
 func optionsOf(t *testing.T, args ...string) (server.Config, error) {
@@ -20,7 +19,7 @@ func optionsOf(t *testing.T, args ...string) (server.Config, error) {
 	if err := flags.Parse(args); err != nil {
 		t.Fatal(err)
 	}
-	return startConfig(flags, stdio{env: noEnv})
+	return startConfig(flags, command.Process{Env: clitest.NoEnv})
 }
 
 // No listener may be reachable from other hosts unless a flag explicitly allows it.
@@ -68,71 +67,8 @@ func TestSafeByDefault(t *testing.T) {
 	}
 	for _, tt := range tests {
 		_, err := optionsOf(t, strings.Fields(tt.args)...)
-		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want) || exitCode(err) != 2) {
+		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want) || command.ExitCode(err) != 2) {
 			t.Errorf("%s: got %v, want %q", tt.args, err, tt.want)
-		}
-	}
-}
-
-func TestParseSizeAcceptsUnits(t *testing.T) {
-	for text, want := range map[string]int64{"1": 1, "70000": 70000, "64KiB": 65536, "1MiB": 1 << 20, "2 GiB": 2 << 30, "1MB": 1000000, "7B": 7, "1.5GiB": 3 << 29, "256Mi": 256 << 20, "+5": 5} {
-		if got, err := parseSize(text); err != nil || got != want {
-			t.Errorf("%s: got %d, %v, want %d", text, got, err, want)
-		}
-	}
-	for _, bad := range []string{"", "0", "-1", "1,5MiB", "MiB", "99999999999999999999", "9999999GiB", "x"} {
-		if got, err := parseSize(bad); err == nil {
-			t.Errorf("%q: got %d", bad, got)
-		}
-	}
-}
-
-func TestPortsOfIncludesReachablePeerPort(t *testing.T) {
-	for _, tt := range []struct{ address, http, peer, want string }{
-		{"127.0.0.1:7480", "127.0.0.1:7480", "127.0.0.1:7400", "127.0.0.1:7480 127.0.0.1:7400"},
-		{"host:7480", "0.0.0.0:7480", "0.0.0.0:7400", "host:7480 host:7400"},
-		{"host:7480", "10.0.0.1:7480", "127.0.0.1:7400", "host:7480"}, // the peer port is unreachable from here
-		{"host:7480", "", "", "host:7480"},
-	} {
-		got := strings.Join(portsOf(tt.address, map[string]string{"http": tt.http, "peer": tt.peer}), " ")
-		if got != tt.want {
-			t.Errorf("%+v: got %s", tt, got)
-		}
-	}
-}
-
-func TestAwaitClosedWaitsForListenerToClose(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if awaitClosed(t.Context(), []string{l.Addr().String()}, 100*time.Millisecond) {
-		t.Error("awaitClosed = true while the listener is open, want false")
-	}
-	time.AfterFunc(100*time.Millisecond, func() { l.Close() })
-	if !awaitClosed(t.Context(), []string{l.Addr().String()}, floetest.Patience) {
-		t.Error("the listener was closed, and awaitClosed did not notice")
-	}
-}
-
-func TestSizeFlagEnforcesMinimum(t *testing.T) {
-	for text, ok := range map[string]bool{"1023": false, "1KiB": true, "1B": false, "1 MiB": true} {
-		if _, err := newSize("1MiB", 1<<10).check(text); (err == nil) != ok {
-			t.Errorf("%s: %v", text, err)
-		}
-	}
-	if _, err := newSize("1MiB", 1).check("1"); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestParsePrefixesAcceptsRangesAndAddresses(t *testing.T) {
-	if got, err := parsePrefixes("10.1.2.3/16, 192.168.1.7"); err != nil || fmt.Sprint(got) != "[10.1.0.0/16 192.168.1.7/32]" {
-		t.Errorf("got %v, %v", got, err)
-	}
-	for _, bad := range []string{"10.0.0.0/33", "x", "10.0.0.0/8,", "10.0.0"} {
-		if _, err := parsePrefixes(bad); err == nil {
-			t.Errorf("%q was accepted, want an error", bad)
 		}
 	}
 }
@@ -149,8 +85,60 @@ func TestFlagsFillTheConfig(t *testing.T) {
 func TestPlainTextDescribesAllowedRanges(t *testing.T) {
 	plain := map[string][]string{"rmr": {}, "peer": {"0.0.0.0/0", "::/0"}, "ice": {"10.0.0.0/8", "fd00::/8"}}
 	for name, want := range map[string]string{"http": "", "rmr": "  plain, this machine only", "peer": "  plain, anybody", "ice": "  plain, loopback and 10.0.0.0/8, fd00::/8"} {
-		if got := plainText(plain, name); got != want {
+		if got := PlaintextNote(plain, name); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestStartHasAllDocumentedFlags(t *testing.T) {
+	const all = `data id bind advertise peer ice ice-ssl ice-ws ice-wss nats rmr rmr-topics rtg nbi http ice-published rmr-published
+		rtg-published nats-published nats-max-connections nats-max-per-address max-connections max-per-address
+		nbi-config allow-from insecure non-voter join join-token join-token-file bootstrap-expect flush-interval discard-interval send-timeout queue-events
+		queue-memory spool-dir spool-bytes spool-sync queue-bytes queue-policy message-size-max timing disk-stall snapshot-threshold snapshot-interval auto-remove auto-remove-min
+		ice-instance ice-locator ice-adapter-id ice-config seed-routes probe refuse-reserved rtg-chunk app-expire log-level
+		log-format tls-cert tls-key tls-ca ice-tls-cert ice-tls-key ice-tls-ca gossip-key-file`
+	flags := pflag.NewFlagSet("start", pflag.ContinueOnError)
+	startFlags(flags)
+	for _, name := range strings.Fields(all) {
+		if flags.Lookup(name) == nil {
+			t.Errorf("no flag --%s", name)
+		}
+	}
+	for _, bad := range []string{"--auto-remove=59s", "--auto-remove=on", "--auto-remove-min=0"} {
+		if err := flags.Parse([]string{bad}); err == nil {
+			t.Errorf("%s was accepted, want an error", bad)
+		}
+	}
+	if err := flags.Parse([]string{"--auto-remove=off"}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestRepeatedListFlagsAddUp(t *testing.T) {
+	for _, c := range []struct{ flag, values, want string }{
+		{"join", "a b,c a:7400", "a:7400,b:7400,c:7400"},
+		{"listeners", "peer http", "peer,http"},
+		{"allow-host", "a b", "a,b"},
+		{"allow-from", "nbi=10.0.0.7 10.1.0.0/16", "nbi=10.0.0.7;10.1.0.0/16"},
+		{"ice-allow", "change=none read=any", "change=none;read=any"},
+		{"rmr-allow", "5=none 6=any", "5=none;6=any"},
+		{"ice-config", "a b", "a,b"},
+		{"insecure", "true nats", "peer,http,nats"},
+		{"insecure", "peer false http", "http"},
+		{"ice", ":1 :2", ":1,:2"},
+		{"ice", ":0,:0", ":0,:0"},
+		{"ice", ":1 off", "off"},
+		{"http", ":1 :2", ":2"},
+	} {
+		flags := NewStartFlags()
+		for _, text := range strings.Fields(c.values) {
+			if err := flags.Set(c.flag, text); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := flags.Lookup(c.flag).Value.String(); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }

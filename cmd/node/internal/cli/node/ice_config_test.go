@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"errors"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
 	"floe/scripts/floetest/needs"
 	iceconfig "floe/transport/ice/config"
@@ -22,18 +24,9 @@ const (
 		"IceStorm.Nodes.0=n:tcp -p 3\nIceStorm.Nodes.1=n:tcp -h 127.0.0.2 -p 4\nIceStorm.Nodes.2=n:tcp -p 5\n"
 )
 
-func writeTemp(t *testing.T, name, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 func TestIcePropertiesSetStartFlags(t *testing.T) {
 	t.Chdir(t.TempDir()) // an existing ./floe-data changes the result
-	existing := filepath.Dir(writeTemp(t, "identity.json", "{}"))
+	existing := filepath.Dir(clitest.WriteTemp(t, "identity.json", "{}"))
 	for _, tt := range []struct{ text, args, want string }{
 		{"Ice.Connection.Client.IdleTimeout=10\nIce.Connection.Server.IdleTimeout=0\nIceStorm.Publish.Connection.IdleTimeout=20\nIce.Default.Timeout=1000", "", "ice-heartbeat=5s ice-read-timeout=1m ice=:10000"},
 		{"Ice.Connection.Client.IdleTimeout=600\nIceStorm.Publish.Endpoints=tcp -p 9 -t 90000", "", "ice-heartbeat=25s ice-read-timeout=1m30s"},
@@ -56,19 +49,19 @@ func TestIcePropertiesSetStartFlags(t *testing.T) {
 		{replicaOne, "--join=127.0.0.1:7400", "peer=:7400 id= data=./floe-data"},
 		{replicaOne, "--data=" + existing, "peer=:7400 id= http=:7480"},
 	} {
-		c := &call{flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
-		startFlags(c.flags)
-		if err := c.flags.Parse(strings.Fields(tt.args)); err != nil {
+		c := &command.Call{Flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
+		startFlags(c.Flags)
+		if err := c.Flags.Parse(strings.Fields(tt.args)); err != nil {
 			t.Fatal(err)
 		}
-		plan, err := loadIceConfig(t.Context(), stdio{}, c, writeTemp(t, "config", tt.text))
+		plan, err := loadIceConfig(t.Context(), command.Process{}, c, clitest.WriteTemp(t, "config", tt.text))
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := &call{flags: planLaunches(c, plan)[0].Flags}
+		l := &command.Call{Flags: planLaunches(c, plan)[0].Flags}
 		for want := range strings.FieldsSeq(tt.want) {
-			if flag, value, _ := strings.Cut(want, "="); l.text(flag) != value || plan.Err() != nil {
-				t.Errorf("%q %s: --%s is %q, want %q; %v", tt.text, tt.args, flag, l.text(flag), value, plan.Err())
+			if flag, value, _ := strings.Cut(want, "="); l.Text(flag) != value || plan.Err() != nil {
+				t.Errorf("%q %s: --%s is %q, want %q; %v", tt.text, tt.args, flag, l.Text(flag), value, plan.Err())
 			}
 		}
 	}
@@ -91,11 +84,11 @@ func TestUnsupportedIceConfigIsRefused(t *testing.T) {
 
 		"Floe.IceWs=127.0.0.1:3\nIceStorm.Publish.AllowedOrigins=http://a": "do not check origins",
 	} {
-		file := writeTemp(t, "config", twoAdapters+more)
-		if code, out, _ := runFloe(t, nil, "config", "check", file); code != 1 || !strings.Contains(out, want) {
+		file := clitest.WriteTemp(t, "config", twoAdapters+more)
+		if code, out, _ := clitest.RunCancelled(t, nil, "config", "check", file); code != 1 || !strings.Contains(out, want) {
 			t.Fatalf("check %s: exit %d: %s", more, code, out)
 		}
-		if code, _, errs := runFloe(t, map[string]string{"ICE_CONFIG": file}); code != 2 || !strings.Contains(errs, want) {
+		if code, _, errs := clitest.RunCancelled(t, map[string]string{"ICE_CONFIG": file}); code != 2 || !strings.Contains(errs, want) {
 			t.Errorf("start %s: exit %d: %s", more, code, errs)
 		}
 	}
@@ -105,11 +98,11 @@ func TestOnlyIceBoxModeListensBeyondLoopbackWithoutAllowFrom(t *testing.T) {
 	for _, line := range []string{
 		"Ice.Default.Host=192.0.2.1", "Ice.Default.Host=0.0.0.0", "Ice.Admin.Endpoints=ws -h 192.0.2.1",
 	} {
-		file := writeTemp(t, "config", twoAdapters+line)
-		if code, out, errs := runFloe(t, nil, "config", "check", file); code != 0 {
+		file := clitest.WriteTemp(t, "config", twoAdapters+line)
+		if code, out, errs := clitest.RunCancelled(t, nil, "config", "check", file); code != 0 {
 			t.Errorf("%s in place of icebox: exit %d: %s%s", line, code, out, errs)
 		}
-		code, _, errs := runFloe(t, nil, "start", "--ice-config", file, "--data", t.TempDir())
+		code, _, errs := clitest.RunCancelled(t, nil, "start", "--ice-config", file, "--data", t.TempDir())
 		if code != 2 || !strings.Contains(errs, "--allow-from") {
 			t.Errorf("%s with floe start: exit %d: %s", line, code, errs)
 		}
@@ -118,7 +111,7 @@ func TestOnlyIceBoxModeListensBeyondLoopbackWithoutAllowFrom(t *testing.T) {
 
 func TestIceBoxListensOnEveryAddressOfHostName(t *testing.T) {
 	needs.Loopback(t)
-	older := filepath.Dir(writeTemp(t, "identity.json", "{}"))
+	older := filepath.Dir(clitest.WriteTemp(t, "identity.json", "{}"))
 	lookUp := func(string) ([]netip.Addr, error) { // the second is another machine's
 		return []netip.Addr{
 			netip.MustParseAddr("127.0.0.2"), netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("127.0.0.3"),
@@ -130,12 +123,12 @@ func TestIceBoxListensOnEveryAddressOfHostName(t *testing.T) {
 		{"tcp -h name -p 1", "--icebox --data=" + older, "127.0.0.2"},
 		{"tcp -h name -p 1", "", "127.0.0.2"},
 	} {
-		c := &call{flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
-		startFlags(c.flags)
+		c := &command.Call{Flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
+		startFlags(c.Flags)
 		plan, err := iceconfig.Load(iceconfig.Input{
 			Args: []string{"--IceStorm.TopicManager.Endpoints=" + tt.endpoint}, LookUp: lookUp,
 		})
-		if err := errors.Join(err, c.flags.Parse(strings.Fields(tt.args))); err != nil {
+		if err := errors.Join(err, c.Flags.Parse(strings.Fields(tt.args))); err != nil {
 			t.Fatal(err)
 		}
 		var got []string
@@ -152,7 +145,7 @@ func TestIceBoxListensOnEveryAddressOfHostName(t *testing.T) {
 
 func TestDatabaseOfIce36IsReported(t *testing.T) {
 	t.Chdir(t.TempDir())
-	freeze, empty := filepath.Dir(writeTemp(t, "subscribers", "")), t.TempDir()
+	freeze, empty := filepath.Dir(clitest.WriteTemp(t, "subscribers", "")), t.TempDir()
 	const home = "Freeze.DbEnv.IceStorm.DbHome="
 	for _, tt := range []struct {
 		lines, want string
@@ -165,7 +158,7 @@ func TestDatabaseOfIce36IsReported(t *testing.T) {
 		{"IceBox.Service.IceStorm=IceStormService,36:createIceStorm", "Ice 3.6 or older is not imported", 0},
 		{home + freeze + "\nIceStorm.Transient=1", "floe can start", 0},
 	} {
-		code, out, errs := runFloe(t, nil, "config", "check", writeTemp(t, "config", twoAdapters+tt.lines))
+		code, out, errs := clitest.RunCancelled(t, nil, "config", "check", clitest.WriteTemp(t, "config", twoAdapters+tt.lines))
 		if code != tt.code || !strings.Contains(out, tt.want) {
 			t.Errorf("%s: exit %d: %s%s, want exit %d and %q", tt.lines, code, out, errs, tt.code, tt.want)
 		}
@@ -174,24 +167,24 @@ func TestDatabaseOfIce36IsReported(t *testing.T) {
 	if err := os.MkdirAll("IceStorm", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Rename(filepath.Dir(writeTemp(t, "identity.json", "{}")), "IceStorm/floe"); err != nil {
+	if err := os.Rename(filepath.Dir(clitest.WriteTemp(t, "identity.json", "{}")), "IceStorm/floe"); err != nil {
 		t.Fatal(err)
 	}
-	code, out, _ := runFloe(t, nil, "config", "check", writeTemp(t, "config", twoAdapters+home+freeze))
+	code, out, _ := clitest.RunCancelled(t, nil, "config", "check", clitest.WriteTemp(t, "config", twoAdapters+home+freeze))
 	if code != 0 || !strings.Contains(out, "keeps its data in IceStorm/floe") {
 		t.Errorf("with existing data: exit %d: %s", code, out)
 	}
 }
 
 func TestConfigCheckFindsMistakes(t *testing.T) {
-	corrupt := writeTemp(t, "data.mdb", "not a database")
+	corrupt := clitest.WriteTemp(t, "data.mdb", "not a database")
 	for line, want := range map[string]string{
 		"IceStorm.LMDB.Path=" + corrupt + ".missing":  "not an existing directory",
 		"IceStorm.LMDB.Path=" + corrupt:               "would not start",
 		"IceStorm.LMDB.Path=" + filepath.Dir(corrupt): "would not start",
 		"IceSSL.TrustOnly.Server.Typo.Publish=CN=a":   "restricts nothing",
 	} {
-		if _, out, errs := runIn(t.Context(), nil, "config", "check", writeTemp(t, "config", twoAdapters+line)); !strings.Contains(out, want) {
+		if _, out, errs := clitest.RunContext(t.Context(), nil, "config", "check", clitest.WriteTemp(t, "config", twoAdapters+line)); !strings.Contains(out, want) {
 			t.Errorf("%s: no %q in %s%s", line, want, out, errs)
 		}
 	}
@@ -223,13 +216,13 @@ func TestNodeKeepsTheDataDirectoryOfTheOtherPrefix(t *testing.T) {
 // completed returns the Config of a node that runs in place of icebox with the given properties.
 func completed(t *testing.T, text string) server.Config {
 	t.Helper()
-	c := &call{flags: newStartFlags()}
-	plan, err := iceconfig.Load(iceconfig.Input{Files: writeTemp(t, "config", text)})
-	if err := errors.Join(err, c.flags.Set("icebox", "true")); err != nil {
+	c := &command.Call{Flags: NewStartFlags()}
+	plan, err := iceconfig.Load(iceconfig.Input{Files: clitest.WriteTemp(t, "config", text)})
+	if err := errors.Join(err, c.Flags.Set("icebox", "true")); err != nil {
 		t.Fatal(err)
 	}
 	l := planLaunches(c, plan)[0]
-	config := configOf(l.Flags)
+	config := ConfigOf(l.Flags)
 	l.Complete(&config)
 	return config
 }

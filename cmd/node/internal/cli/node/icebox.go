@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"context"
@@ -7,13 +7,13 @@ import (
 	"io"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/icebox"
 	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/textfile"
@@ -22,10 +22,10 @@ import (
 	"floe/transport/resolve"
 )
 
-// iceBoxArgs rewrites an icebox command line to floe start --icebox, and Ice property arguments to --ice-property.
-// With --daemon it starts the daemon instead, and returns an *exitError once that is ready.
-func iceBoxArgs(root *cobra.Command, args []string, std stdio) ([]string, error) {
-	files, _ := std.env("ICE_CONFIG")
+// IceBoxArgs rewrites an icebox command line to floe start --icebox, and Ice property arguments to --ice-property.
+// With --daemon it starts the daemon instead, and returns an *command.ExitError once that is ready.
+func IceBoxArgs(root *cobra.Command, args []string, std command.Process) ([]string, error) {
+	files, _ := std.Env("ICE_CONFIG")
 	rewritten := propertyFlags(args)
 	hasAny := func(words ...string) bool {
 		return slices.ContainsFunc(args, func(a string) bool { return slices.Contains(words, a) })
@@ -47,9 +47,9 @@ func iceBoxArgs(root *cobra.Command, args []string, std stdio) ([]string, error)
 		return nil, err
 	case daemon.detach:
 		if err := daemon.start(rest, std); err != nil {
-			return nil, failure{err}
+			return nil, command.Failure(err)
 		}
-		return nil, &exitError{api.ExitDone}
+		return nil, &command.ExitError{Code: api.ExitDone}
 	}
 	return append([]string{"start", "--icebox"}, propertyFlags(rest)...), nil
 }
@@ -77,14 +77,14 @@ func iceConfigFlags(args []string) []string {
 }
 
 // loadIceConfig reads the Ice configuration of a call. If there is none, the plan is empty.
-func loadIceConfig(ctx context.Context, std stdio, c *call, files string) (*iceconfig.Plan, error) {
+func loadIceConfig(ctx context.Context, std command.Process, c *command.Call, files string) (*iceconfig.Plan, error) {
 	in := iceconfig.Input{Files: files, Decode: textfile.Normalize, LookUp: func(host string) ([]netip.Addr, error) {
 		return resolve.IP(ctx, host)
 	}}
-	if files == "" && c.text("icebox") == "true" {
-		in.Files, _ = std.env("ICE_CONFIG")
+	if files == "" && c.Text("icebox") == "true" {
+		in.Files, _ = std.Env("ICE_CONFIG")
 	}
-	for _, p := range c.list("ice-property") {
+	for _, p := range c.List("ice-property") {
 		in.Args = append(in.Args, "--"+p)
 		if !iceconfig.IsProperty("--" + p) {
 			return nil, errors.New("--ice-property takes PREFIX.NAME=VALUE")
@@ -93,23 +93,23 @@ func loadIceConfig(ctx context.Context, std stdio, c *call, files string) (*icec
 	switch {
 	case in.Files != "" || len(in.Args) > 0:
 		return iceconfig.Load(in)
-	case c.text("icebox") == "true":
+	case c.Text("icebox") == "true":
 		return nil, errors.New("no configuration: give --Ice.Config=FILE or set ICE_CONFIG")
 	}
 	return &iceconfig.Plan{}, nil
 }
 
 // planLaunches returns the nodes to run.
-func planLaunches(c *call, plan *iceconfig.Plan) (all []launch) {
-	for _, l := range icebox.Launches(plan, c.flags, newStartFlags) {
+func planLaunches(c *command.Call, plan *iceconfig.Plan) (all []launch) {
+	for _, l := range icebox.Launches(plan, c.Flags, NewStartFlags) {
 		all = append(all, launch{l})
 	}
 	return all
 }
 
 // prepareProcess applies the plan's process settings. Files stay open until exit.
-func (s *session) prepareProcess(plan *iceconfig.Plan) error {
-	for w, e := range map[*io.Writer]*iceconfig.Entry{&s.out: plan.Stdout, &s.err: plan.Log} {
+func prepareProcess(s *command.Session, plan *iceconfig.Plan) error {
+	for w, e := range map[*io.Writer]*iceconfig.Entry{&s.Out: plan.Stdout, &s.Err: plan.Log} {
 		if e == nil {
 			continue
 		}
@@ -120,7 +120,7 @@ func (s *session) prepareProcess(plan *iceconfig.Plan) error {
 		*w = f
 	}
 	if plan.PrintPID {
-		s.linef("%d", os.Getpid())
+		s.Linef("%d", os.Getpid())
 	}
 	return nil
 }
@@ -135,32 +135,27 @@ func withPropertyHint(err error, plan *iceconfig.Plan) error {
 	return err
 }
 
-// iceBoxLaunches returns the nodes that run in place of icebox with the given configuration files.
-func iceBoxLaunches(ctx context.Context, std stdio, files string) ([]*icebox.Launch, error) {
-	c := &call{flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
-	startFlags(c.flags)
-	_ = c.flags.Set("icebox", "true") // cannot fail
+// IceBoxLaunches returns the nodes that run in place of icebox with the given configuration files.
+func IceBoxLaunches(ctx context.Context, std command.Process, files string) ([]*icebox.Launch, error) {
+	c := &command.Call{Flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
+	startFlags(c.Flags)
+	_ = c.Flags.Set("icebox", "true") // cannot fail
 	plan, err := loadIceConfig(ctx, std, c, files)
 	if err != nil {
-		return nil, usagef("--ice-config: %v", err)
+		return nil, command.Usagef("--ice-config: %v", err)
 	}
-	return icebox.Launches(plan, c.flags, newStartFlags), nil
+	return icebox.Launches(plan, c.Flags, NewStartFlags), nil
 }
 
 // findIceNode returns the HTTP address of the node that runs in place of icebox with the given configuration files.
-func findIceNode(ctx context.Context, std stdio, files string) (string, error) {
-	launches, err := iceBoxLaunches(ctx, std, files)
+func findIceNode(ctx context.Context, std command.Process, files string) (string, error) {
+	launches, err := IceBoxLaunches(ctx, std, files)
 	if err != nil {
 		return "", err
 	}
 	address, err := icebox.Find(launches, files)
 	if errors.Is(err, icebox.ErrSeveral) {
-		return "", usagef("%v", err)
+		return "", command.Usagef("%v", err)
 	}
 	return address, err
-}
-
-func exists(path ...string) bool {
-	_, err := os.Stat(filepath.Join(path...))
-	return err == nil
 }

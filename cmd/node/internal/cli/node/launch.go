@@ -1,9 +1,10 @@
-package cli
+package node
 
 import (
 	"context"
 	"os"
 	"os/signal"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/icebox"
 	"floe/cmd/node/internal/server"
 	iceconfig "floe/transport/ice/config"
@@ -20,12 +23,12 @@ import (
 type launch struct{ *icebox.Launch }
 
 // configure builds and validates the node's Config.
-func (l launch) configure(std stdio) (err error) {
+func (l launch) configure(std command.Process) (err error) {
 	l.Config, err = startConfig(l.Flags, std, l.Complete)
 	return err
 }
 
-func (s *session) runLaunches(ctx context.Context, given *pflag.FlagSet, plan *iceconfig.Plan, launches []launch) error {
+func runLaunches(ctx context.Context, s *command.Session, given *pflag.FlagSet, plan *iceconfig.Plan, launches []launch) error {
 	var all []*icebox.Launch
 	for _, l := range launches {
 		all = append(all, l.Launch)
@@ -47,11 +50,12 @@ func (s *session) runLaunches(ctx context.Context, given *pflag.FlagSet, plan *i
 	defer stopped()
 	stopping, beginStop := context.WithCancel(ctx)
 	defer beginStop()
-	helpers.Go(func() { s.extendStop(running, stopping.Done()) })
-	reloader := newReloader(s.stdio, given, plan, launches)
+	helpers.Go(func() { extendStop(running, s, stopping.Done()) })
+	reloader := newReloader(s.Process, given, plan, launches)
 
 	return icebox.Run(ctx, icebox.Host{
-		Stdout: s.out, Stderr: s.err, Stopped: s.printStopped, Restarted: logListeners,
+		Stdout: s.Out, Stderr: s.Err, Restarted: logListeners,
+		Stopped: func(left server.Undelivered) { printStopped(s, left) },
 		Open: func(ctx context.Context, l *icebox.Launch) (*server.Node, error) {
 			settings := &liveSettings{flags: l.Flags}
 			node, err := openNode(ctx, l, settings)
@@ -60,11 +64,11 @@ func (s *session) runLaunches(ctx context.Context, given *pflag.FlagSet, plan *i
 			}
 			return node, err
 		},
-		Announce: func(nodes []*server.Node) { s.announce(plan, launches, nodes) },
+		Announce: func(nodes []*server.Node) { announce(s, given, plan, launches, nodes) },
 		Notify: func(ctx context.Context, log hclog.Logger, awaitStarted func() bool, status func() string) {
 			context.AfterFunc(ctx, beginStop) // a stop may also begin without a signal
 			helpers.Go(func() { reloader.run(running, log, hangups) })
-			s.notifyState(ctx, log, awaitStarted, status)
+			notifyState(ctx, s, log, awaitStarted, status)
 		},
 	}, plan, all)
 }
@@ -92,13 +96,13 @@ func openNode(ctx context.Context, l *icebox.Launch, settings *liveSettings) (*s
 	}
 }
 
-func (s *session) announce(plan *iceconfig.Plan, launches []launch, nodes []*server.Node) {
-	names, hints := unknownEnv(s.environ)
+func announce(s *command.Session, given *pflag.FlagSet, plan *iceconfig.Plan, launches []launch, nodes []*server.Node) {
+	names, hints := unknownEnv(s.Process)
 	for i, name := range names {
 		nodes[0].Log().Warn(unknownEnvMessage+hints[i], "name", name)
 	}
 	icebox.LogVerdicts(nodes[0].Log(), plan)
-	s.json = launches[0].Config.LogFormat == "json"
+	s.JSON = launches[0].Config.LogFormat == "json"
 	for i, n := range nodes {
 		logListeners(n.Log(), n.Info())
 		st := startedOf(launches[i].Config, n.Info())
@@ -108,12 +112,13 @@ func (s *session) announce(plan *iceconfig.Plan, launches []launch, nodes []*ser
 		if launches[i].InPlace && plan.Files != "" && len(nodes) == 1 && st.Status != "" && !n.Info().HTTPS {
 			st.StatusByFile = "floe status --ice-config " + plan.Files
 		}
-		s.printStarted(st)
+		st.Warnings = slices.Concat(st.Warnings, ignoredKeyWarnings(given))
+		printStarted(s, st)
 		if len(plan.Ready) > 0 {
 			n.AwaitRegistration()
 		}
 	}
 	for _, name := range plan.Ready {
-		fprintf(s.out, "%s ready\n", name)
+		console.Fprintf(s.Out, "%s ready\n", name)
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"fmt"
@@ -10,11 +10,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/scrape"
@@ -52,15 +52,15 @@ func scrapeNode(t *testing.T, address string) scrape.Families {
 
 // A link counts forwarded events, not batch requests, and each subscriber's counters add up in every scrape.
 func TestLinkMetricCountsEventsNotBatches(t *testing.T) {
-	r, address := start(t)
-	at, ok := r.out.await(`listening for ice +(\S+)`, nil)
+	r, address := clitest.StartNode(t)
+	at, ok := r.Out.Await(`listening for ice +(\S+)`, nil)
 	if !ok {
-		t.Fatal(r.out.String())
+		t.Fatal(r.Out.String())
 	}
 	odd := "o\"d\\d\n{x=\"1\"} ä"
-	mustRun(t, address, "create", "A", "B", "C", odd)
-	mustRun(t, address, "link", "A", "B")
-	mustRun(t, address, "pub", odd, "x")
+	clitest.MustRun(t, address, "create", "A", "B", "C", odd)
+	clitest.MustRun(t, address, "link", "A", "B")
+	clitest.MustRun(t, address, "pub", odd, "x")
 	c, err := ice.Dial(at, floetest.Patience)
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +72,7 @@ func TestLinkMetricCountsEventsNotBatches(t *testing.T) {
 	publishBatch(t, at, publisher(t, c, "A").Identity, 100)
 
 	var now scrape.Families
-	waitFor(t, func() bool {
+	clitest.WaitFor(t, func() bool {
 		now = scrapeNode(t, address)
 		return now.Of("floe_subscriber_delivered_total", "topic", "B", "subscriber", "IceStorm/C.publish") == 100 &&
 			now.Of("floe_subscriber_queued", "topic", "B", "subscriber", "nobody") == 100 &&
@@ -111,21 +111,10 @@ func TestLinkMetricCountsEventsNotBatches(t *testing.T) {
 	if now.Of("floe_subscriber_oldest_seconds", "topic", "B", "subscriber", "nobody") <= 0 {
 		t.Error("floe_subscriber_oldest_seconds <= 0, want > 0")
 	}
-	_, list, _ := runLive(address, "subscribers", "--json", "B")
+	_, list, _ := clitest.RunAt(address, "subscribers", "--json", "B")
 	if !strings.Contains(list, `"last_error": "`) || !strings.Contains(list, `"queued": 100`) || !strings.Contains(list, `"delivered": 100`) {
 		t.Errorf("got %s", list)
 	}
-}
-
-// waitFor polls until cond is true or the test has failed. A timeout fails the test but does not stop it.
-func waitFor(t *testing.T, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(floetest.Patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if cond() || t.Failed() {
-			return
-		}
-	}
-	t.Error("timed out waiting for the condition")
 }
 
 func publisher(t *testing.T, c *ice.Conn, topic string) proto.Proxy {
@@ -184,24 +173,24 @@ func publishBatch(t *testing.T, address string, target proto.Identity, n int) {
 // subscribers, native subscribers, a link to another cluster, and RMR endpoints.
 func TestSumsHoldUnderLoad(t *testing.T) {
 	needs.Time(t)
-	r, address := start(t, "--queue-events", "50")
-	east, eastAddress := start(t)
-	eastAt, there := east.out.await(`listening for peer +(\S+)`, nil)
-	iceAt, ok := r.out.await(`listening for ice +(\S+)`, nil)
-	rmrAt, too := r.out.await(`listening for rmr +(\S+)`, nil)
+	r, address := clitest.StartNode(t, "--queue-events", "50")
+	east, eastAddress := clitest.StartNode(t)
+	eastAt, there := east.Out.Await(`listening for peer +(\S+)`, nil)
+	iceAt, ok := r.Out.Await(`listening for ice +(\S+)`, nil)
+	rmrAt, too := r.Out.Await(`listening for rmr +(\S+)`, nil)
 	if !ok || !too || !there {
-		t.Fatal(r.out.String(), east.out.String())
+		t.Fatal(r.Out.String(), east.Out.String())
 	}
-	mustRun(t, eastAddress, "create", "D")
+	clitest.MustRun(t, eastAddress, "create", "D")
 	for _, args := range [][]string{{"create", "A", "B", "C"}, {"link", "A", "B"}, {"routes", "relay", "on"}, {"clusters", "add", "east", eastAt}, {"link", "A", "east/D"}} {
-		mustRun(t, address, args...)
+		clitest.MustRun(t, address, args...)
 	}
 	gone := unreachableSubscriber(t).Endpoints[0]
 	routes := filepath.Join(t.TempDir(), "routes.rt")
 	if err := os.WriteFile(routes, fmt.Appendf(nil, "newrt|start\nmse|1|-1|%s:%d\nmse|2|-1|topic:A\nnewrt|end\n", gone.Host, gone.Port), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	mustRun(t, address, "routes", "load", routes)
+	clitest.MustRun(t, address, "routes", "load", routes)
 	c, err := ice.Dial(iceAt, floetest.Patience)
 	if err != nil {
 		t.Fatal(err)
@@ -238,7 +227,7 @@ func TestSumsHoldUnderLoad(t *testing.T) {
 	if needs.Soaking("long") {
 		enough, toIce = 100, 1000
 	}
-	waitFor(t, func() bool {
+	clitest.WaitFor(t, func() bool {
 		now = scrapeNode(t, address)
 		scrapes++
 		return scrapes >= enough && now.Of("floe_subscriber_delivered_total", "topic", "B", "subscriber", "IceStorm/C.publish") > toIce &&
@@ -253,7 +242,7 @@ func TestSumsHoldUnderLoad(t *testing.T) {
 	// A scrape reads these two counters at different moments, so they need to agree only once the load has ended.
 	stopLoad()
 	var went, came float64
-	waitFor(t, func() bool {
+	clitest.WaitFor(t, func() bool {
 		now = scrapeNode(t, address)
 		went, came = now.Of("floe_route_messages_total", "mtype", "2", "subid", "-1"), now.Of("floe_messages_received_total", "listener", "rmr")
 		return went > 1000 && came >= 3*went-300
@@ -298,7 +287,7 @@ func eventBatch(target proto.Identity, n int) []byte {
 
 // Each plaintext listener has a counter of rejected connections from the start.
 func TestPlaintextListenersExportRejectionCounters(t *testing.T) {
-	_, address := start(t, "--allow-from", "10.1.0.0/16", "--ice-ws", "127.0.0.1:0", "--nbi", "127.0.0.1:0", "--metrics", "127.0.0.1:0")
+	_, address := clitest.StartNode(t, "--allow-from", "10.1.0.0/16", "--ice-ws", "127.0.0.1:0", "--nbi", "127.0.0.1:0", "--metrics", "127.0.0.1:0")
 	now := scrapeNode(t, address)
 	for _, name := range []string{"tcp", "udp", "ws", "rmr", "rmr-topics", "rtg", "nbi", "metrics"} {
 		if got := now.Of("floe_connections_not_allowed_total", "listener", name); got != 0 {

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"cmp"
@@ -10,31 +10,32 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
 )
 
 // useNodeAddress sets addr to the HTTP listener of a node that is started with file and this environment. The file's
 // tls-* keys need no such step, because clients have flags of the same names.
-func useNodeAddress(addr *pflag.Flag, std stdio, file *settingsFile) error {
+func useNodeAddress(addr *pflag.Flag, std command.Process, file *settingsFile) error {
 	if !slices.ContainsFunc(listenerKeys, func(key string) bool { return file.values[key] != "" }) {
 		return nil
 	}
-	flags := newStartFlags()
+	flags := NewStartFlags()
 	for _, key := range append([]string{"tls-cert"}, listenerKeys...) {
 		if err := fillFlag(flags.Lookup(key), std, file); err != nil {
 			return err
 		}
 	}
-	address, err := localHTTPAddress(configOf(flags))
+	address, err := localHTTPAddress(ConfigOf(flags))
 	if err != nil {
-		return usagef("cannot find the node of %s: %v; give --addr", file.path, err)
+		return command.Usagef("cannot find the node of %s: %v; give --addr", file.path, err)
 	}
 	return addr.Value.Set(address)
 }
 
 // replacesIceBox reports whether the environment or file sets --icebox.
-func replacesIceBox(std stdio, file *settingsFile) bool {
-	icebox := newStartFlags().Lookup("icebox")
+func replacesIceBox(std command.Process, file *settingsFile) bool {
+	icebox := NewStartFlags().Lookup("icebox")
 	return fillFlag(icebox, std, file) == nil && icebox.Value.String() == "true"
 }
 

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"context"
@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
 )
@@ -40,9 +42,9 @@ func TestClientFindsNodeOfFile(t *testing.T) {
 		{file: `listeners = ["peer"]`, want: "its HTTP listener is off; give --addr"},
 		{file: `http = ":0"`, want: "the system chooses its HTTP port; give --addr"},
 	} {
-		root := newRoot(stdio{env: func(name string) (string, bool) { v, ok := tt.env[name]; return v, ok }})
+		root := settingsRoot(command.Process{Env: func(name string) (string, bool) { v, ok := tt.env[name]; return v, ok }})
 		cmd, _, _ := root.Find([]string{"status"})
-		if err := cmd.ParseFlags([]string{"--config", writeTemp(t, "floe.toml", tt.file)}); err != nil {
+		if err := cmd.ParseFlags([]string{"--config", clitest.WriteTemp(t, "floe.toml", tt.file)}); err != nil {
 			t.Fatal(err)
 		}
 		cmd.SetContext(t.Context())
@@ -58,9 +60,9 @@ func FuzzSettingsAreAcceptedOrReported(f *testing.F) {
 	for _, seed := range []string{"bind = '::'\njoin = []", "[tls]\ncert = 1.5", "a.b = [[true]]", "id = \"\xff\""} {
 		f.Add([]byte(seed))
 	}
-	known := flagsByName()
+	known := flagsByName(clitest.Process())
 	f.Fuzz(func(t *testing.T, text []byte) {
-		for key := range parseSettings("f", text).values {
+		for key := range parseSettings(clitest.Process(), "f", text).values {
 			if known[key] == nil {
 				t.Errorf("the unknown key %q was accepted", key)
 			}
@@ -71,7 +73,7 @@ func FuzzSettingsAreAcceptedOrReported(f *testing.F) {
 // Each example of the packaged file passes the check with its own addresses, and forms a cluster on loopback addresses.
 func TestPackagedExamplesFormClusters(t *testing.T) {
 	needs.Time(t)
-	packaged, err := os.ReadFile("../../../../scripts/debian/floe.toml")
+	packaged, err := os.ReadFile("../../../../../scripts/debian/floe.toml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +83,7 @@ func TestPackagedExamplesFormClusters(t *testing.T) {
 	}
 	must := func(t *testing.T, args ...string) {
 		t.Helper()
-		if code, out, errs := runFloeAt(t, nil, args...); code != 0 {
+		if code, out, errs := clitest.RunPatiently(t, nil, args...); code != 0 {
 			t.Fatalf("floe %q: exit code %d\n%s%s", args, code, out, errs)
 		}
 	}
@@ -99,11 +101,11 @@ func TestPackagedExamplesFormClusters(t *testing.T) {
 		text = strings.ReplaceAll(text, "/etc/floe", certs)
 		t.Run(fmt.Sprint("example", i+1), func(t *testing.T) {
 			t.Parallel()
-			must(t, "config", "check", writeTemp(t, "floe.toml", strings.ReplaceAll(text, "/var/lib/floe", t.TempDir())))
+			must(t, "config", "check", clitest.WriteTemp(t, "floe.toml", strings.ReplaceAll(text, "/var/lib/floe", t.TempDir())))
 			ips := []string{floetest.NewIP(t), floetest.NewIP(t), floetest.NewIP(t)}
 			var files []string
 			for n, ip := range ips {
-				files = append(files, writeTemp(t, "floe.toml", strings.NewReplacer(
+				files = append(files, clitest.WriteTemp(t, "floe.toml", strings.NewReplacer(
 					`bind = "10.0.0.1"`, `bind = "`+ip+`"`, `"10.0.0.1"`, `"`+ips[0]+`"`, "10.0.0.2", ips[1],
 					"10.0.0.3", ips[2], `"n1"`, fmt.Sprintf(`"n%d"`, n+1), "/n1.", fmt.Sprintf("/n%d.", n+1),
 					"/var/lib/floe", t.TempDir()).Replace(text)))
@@ -114,13 +116,13 @@ func TestPackagedExamplesFormClusters(t *testing.T) {
 			defer stop()
 			for _, file := range files {
 				nodes.Go(func() {
-					if code, _, errs := runIn(ctx, nil, "start", "--config", file); code != 0 {
+					if code, _, errs := clitest.RunContext(ctx, nil, "start", "--config", file); code != 0 {
 						t.Errorf("floe start: exit code %d\n%s", code, errs)
 					}
 				})
 			}
 			floetest.Eventually(t, floetest.Patience, func() error {
-				if code, _, errs := runFloeAt(t, nil, "ready", "n3", "--config", files[0]); code != 0 {
+				if code, _, errs := clitest.RunPatiently(t, nil, "ready", "n3", "--config", files[0]); code != 0 {
 					return fmt.Errorf("floe ready n3: %s", errs)
 				}
 				return nil

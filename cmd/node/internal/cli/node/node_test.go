@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"context"
@@ -15,27 +15,17 @@ import (
 
 	"go.uber.org/goleak"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/leftover"
 	"floe/scripts/floetest/needs"
 )
 
-// start starts a node in this process, and stops it when the test ends.
-func start(t *testing.T, flags ...string) (r *running, address string) {
-	t.Helper()
-	r, address, ok := startNode(append(append([]string{"--data", t.TempDir()}, freePorts...), flags...)...)
-	t.Cleanup(func() { r.end(); r.done <- 0 })
-	if !ok {
-		t.Fatalf("no node: %s%s", r.out.String(), r.err.String())
-	}
-	return r, address
-}
-
 // Stopping a node leaks no goroutine, even if clients are still connected.
 func TestStopLeaksNoGoroutines(t *testing.T) {
 	needs.Time(t)
 	ignore := goleak.IgnoreCurrent()
-	r, address := start(t, "--stop-timeout", "1h") // a stop that waited for the idle client would take this long
+	r, address := clitest.StartNode(t, "--stop-timeout", "1h") // a stop that waited for the idle client would take this long
 	idle, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)
@@ -47,10 +37,10 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 	}
 	subscribed.Body.Close()
 	began := time.Now()
-	if code := r.end(); code != 0 {
-		t.Errorf("ended with %d: %s", code, r.err.String())
+	if code := r.End(); code != 0 {
+		t.Errorf("ended with %d: %s", code, r.Err.String())
 	}
-	r.done <- 0
+	r.Done <- 0
 	if d := time.Since(began); d > floetest.Patience {
 		t.Errorf("the stop took %s", d)
 	}
@@ -61,14 +51,14 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 
 // An open event stream does not delay a stop, and its client receives the reason.
 func TestStopClosesEventStreams(t *testing.T) {
-	r, address := start(t)
-	mustRun(t, address, "create", "A")
+	r, address := clitest.StartNode(t)
+	clitest.MustRun(t, address, "create", "A")
 	resp, err := http.Get("http://" + address + "/v1/events?topic=A")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	r.cancel()
+	r.Cancel()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil || !strings.Contains(string(body), `{"error":{"kind":"not_ready","message":"this node is shutting down"}}`) {
 		t.Errorf("got %s, %v", body, err)
@@ -76,9 +66,9 @@ func TestStopClosesEventStreams(t *testing.T) {
 }
 
 func TestNodeExportsDocumentedMetrics(t *testing.T) {
-	_, address := start(t)
-	mustRun(t, address, "create", "A")
-	mustRun(t, address, "pub", "A", "x")
+	_, address := clitest.StartNode(t)
+	clitest.MustRun(t, address, "create", "A")
+	clitest.MustRun(t, address, "pub", "A", "x")
 	resp, err := http.Get("http://" + address + "/metrics")
 	if err != nil {
 		t.Fatal(err)
@@ -103,7 +93,7 @@ func TestNodeExportsDocumentedMetrics(t *testing.T) {
 
 // The log level and queue limits can be changed while the node runs, and invalid values are refused.
 func TestSettingsChangeLive(t *testing.T) {
-	r, address := start(t, "--log-level", "warn")
+	r, address := clitest.StartNode(t, "--log-level", "warn")
 	set := func(body string) (int, string) {
 		resp, err := http.Post("http://"+address+"/v1/settings", "application/json", strings.NewReader(body))
 		if err != nil {
@@ -119,31 +109,14 @@ func TestSettingsChangeLive(t *testing.T) {
 	if status, body := set(`{"name":"queue-events","value":"5"}`); status != 200 {
 		t.Errorf("got %d %s", status, body)
 	}
-	if !strings.Contains(r.err.String(), "setting=queue-events value=5") {
-		t.Errorf("no line at level info: %s", r.err.String())
+	if !strings.Contains(r.Err.String(), "setting=queue-events value=5") {
+		t.Errorf("no line at level info: %s", r.Err.String())
 	}
 	for _, bad := range []string{`{"name":"log-level","value":"loud"}`, `{"name":"queue-events","value":"0"}`, `{"name":"data","value":"x"}`, `{"name":"queue-policy","value":""}`} {
 		if status, body := set(bad); status != 400 {
 			t.Errorf("%s: got %d %s", bad, status, body)
 		}
 	}
-}
-
-// runLive runs one command line against a node.
-func runLive(address string, args ...string) (code int, stdout, stderr string) {
-	var out, errs safeBuffer
-	code = run(context.Background(), append(args, "--addr", address), stdio{strings.NewReader(""), &out, &errs, patientEnv, nil})
-	return code, out.String(), errs.String()
-}
-
-// mustRun is like runLive, but fails the test unless the command succeeds.
-func mustRun(t *testing.T, address string, args ...string) (stdout, stderr string) {
-	t.Helper()
-	code, stdout, stderr := runLive(address, args...)
-	if code != 0 {
-		t.Fatalf("floe %q: exit code = %d, want 0: %s", args, code, stderr)
-	}
-	return stdout, stderr
 }
 
 // A stop does not wait for a start that hangs, here on reading a named pipe.
@@ -165,28 +138,28 @@ func TestStopDoesNotWaitForSlowStart(t *testing.T) {
 		case <-time.After(floetest.Patience):
 		}
 	})
-	if code, _, errs := runIn(ctx, nil, append([]string{"start", "--data", t.TempDir(), "--ice-tls-ca", pipe, "--stop-timeout", "10ms"}, freePorts...)...); code != 0 {
+	if code, _, errs := clitest.RunContext(ctx, nil, append([]string{"start", "--data", t.TempDir(), "--ice-tls-ca", pipe, "--stop-timeout", "10ms"}, clitest.FreePorts...)...); code != 0 {
 		t.Errorf("exit %d: %s", code, errs)
 	}
 }
 
 func TestCommandsAcceptBOMAndAnyLineEnding(t *testing.T) {
-	_, address := start(t)
+	_, address := clitest.StartNode(t)
 	checkLinks := func() {
 		t.Helper()
-		settings := writeTemp(t, "floe.toml", "\ufeff# S\xfcd\x1a\rjson = true\r")
-		if out, _ := mustRun(t, address, "links", "--config", settings); !strings.Contains(out, `"cost": 2`) {
+		settings := clitest.WriteTemp(t, "floe.toml", "\ufeff# S\xfcd\x1a\rjson = true\r")
+		if out, _ := clitest.MustRun(t, address, "links", "--config", settings); !strings.Contains(out, `"cost": 2`) {
 			t.Fatalf("links: %s", out)
 		}
 	}
 	var warning string
 	for _, end := range []string{"\n", "\r\n", "\r"} {
 		for _, command := range []string{"admin", "apply"} {
-			mustRun(t, address, command, writeTemp(t, "graph", strings.ReplaceAll("\ufeffcreate A B\n// S\xfcd\nlink A B 2\n", "\n", end)))
+			clitest.MustRun(t, address, command, clitest.WriteTemp(t, "graph", strings.ReplaceAll("\ufeffcreate A B\n// S\xfcd\nlink A B 2\n", "\n", end)))
 			checkLinks()
-			_, warning = mustRun(t, address, "apply", "--prune", "--allow-empty", writeTemp(t, "empty", ""))
+			_, warning = clitest.MustRun(t, address, "apply", "--prune", "--allow-empty", clitest.WriteTemp(t, "empty", ""))
 		}
 	}
-	runPrinted(t, warning)
+	clitest.RunPrinted(t, warning)
 	checkLinks()
 }

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"context"
@@ -10,14 +10,15 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/wake"
+	"floe/cmd/node/internal/cli/command"
 )
 
 // notifySocketEnv names the Unix datagram socket of the service manager; see sd_notify(3).
 const notifySocketEnv = "NOTIFY_SOCKET"
 
 // notify sends assignments such as READY=1 to the service manager, if there is one.
-func (s *session) notify(assignments ...string) error {
-	socket, _ := s.env(notifySocketEnv)
+func notify(s *command.Session, assignments ...string) error {
+	socket, _ := s.Env(notifySocketEnv)
 	if socket == "" {
 		return nil
 	}
@@ -38,12 +39,12 @@ func statusAssignment(text string) string { return "STATUS=" + strings.ReplaceAl
 
 // notifyState reports to the service manager when the nodes have started, how their status changes, and that they are
 // stopping once ctx is done.
-func (s *session) notifyState(ctx context.Context, log hclog.Logger, awaitStarted func() bool, status func() string) {
-	if socket, _ := s.env(notifySocketEnv); socket == "" {
+func notifyState(ctx context.Context, s *command.Session, log hclog.Logger, awaitStarted func() bool, status func() string) {
+	if socket, _ := s.Env(notifySocketEnv); socket == "" {
 		return
 	}
 	send := func(assignments ...string) {
-		if err := s.notify(assignments...); err != nil {
+		if err := notify(s, assignments...); err != nil {
 			log.Warn("cannot notify the service manager", "error", err)
 		}
 	}
@@ -65,12 +66,12 @@ func (s *session) notifyState(ctx context.Context, log hclog.Logger, awaitStarte
 const stopExtension = 20 * time.Second
 
 // extendStop keeps the service manager from killing the process, from the beginning of its stop until ctx is done.
-func (s *session) extendStop(ctx context.Context, stopping <-chan struct{}) {
+func extendStop(ctx context.Context, s *command.Session, stopping <-chan struct{}) {
 	if !wake.On(ctx, stopping) {
 		return
 	}
 	for ctx.Err() == nil {
-		_ = s.notify(fmt.Sprint("EXTEND_TIMEOUT_USEC=", stopExtension.Microseconds())) // notifyState reports a broken socket
+		_ = notify(s, fmt.Sprint("EXTEND_TIMEOUT_USEC=", stopExtension.Microseconds())) // notifyState reports a broken socket
 		wake.After(ctx, time.Second)
 	}
 }

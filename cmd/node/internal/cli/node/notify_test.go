@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"context"
@@ -6,13 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest/virtual"
 )
 
 func TestStopIsExtendedFromItsBeginningToItsEnd(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var notifications atomic.Int64
-		s := &session{stdio: stdio{env: func(string) (string, bool) { // each notification looks up the socket
+		s := &command.Session{Process: command.Process{Env: func(string) (string, bool) { // each notification looks up the socket
 			notifications.Add(1)
 			return "", false
 		}}}
@@ -20,7 +21,7 @@ func TestStopIsExtendedFromItsBeginningToItsEnd(t *testing.T) {
 		defer cancel()
 		stopping := make(chan struct{})
 		time.AfterFunc(time.Hour, func() { close(stopping) })
-		s.extendStop(ctx, stopping)
+		extendStop(ctx, s, stopping)
 		if got := notifications.Load(); got != 3600 {
 			t.Errorf("got %d notifications in a stop of one hour, want one per second", got)
 		}

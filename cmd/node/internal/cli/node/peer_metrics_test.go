@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"io"
@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/scrape"
 	"floe/transport/http/api"
@@ -28,9 +29,9 @@ func connectFrom(t *testing.T, ip, at string) net.Conn {
 // Every listener counts connections and bytes by peer address, and those counts add up to the listener's total.
 func TestMetricsCountConnectionsByPeer(t *testing.T) {
 	needs.Loopback(t)
-	r, address := start(t, "--ice-ws", "127.0.0.1:0", "--nbi", "127.0.0.1:0", "--metrics", "127.0.0.1:0")
+	r, address := clitest.StartNode(t, "--ice-ws", "127.0.0.1:0", "--nbi", "127.0.0.1:0", "--metrics", "127.0.0.1:0")
 	listeners, open := map[string]string{}, []net.Conn{}
-	for _, m := range regexp.MustCompile(`listening for (\S+) +(\S+)`).FindAllStringSubmatch(r.out.String(), -1) {
+	for _, m := range regexp.MustCompile(`listening for (\S+) +(\S+)`).FindAllStringSubmatch(r.Out.String(), -1) {
 		name := m[1]
 		switch name {
 		case "ice":
@@ -70,7 +71,7 @@ func TestMetricsCountConnectionsByPeer(t *testing.T) {
 		}
 		return all
 	}
-	waitFor(t, func() bool { return has("floe_connections_open", want) })
+	clitest.WaitFor(t, func() bool { return has("floe_connections_open", want) })
 
 	message, err := rmr.Append(nil, &rmr.Message{Type: 1, SubID: -1, Src: []byte("me:1"), Payload: []byte("x")})
 	if err != nil {
@@ -88,7 +89,7 @@ func TestMetricsCountConnectionsByPeer(t *testing.T) {
 			}
 		}
 	}
-	waitFor(t, func() bool {
+	clitest.WaitFor(t, func() bool {
 		now := scrapeNode(t, address)
 		return now.Of("floe_connections_received_bytes_total", "listener", "rmr", "peer", "127.0.0.2") == float64(2*len(message)) &&
 			now.Of("floe_connections_sent_bytes_total", "listener", "tcp", "peer", "127.0.0.2") == 2*proto.HeaderSize
@@ -98,13 +99,13 @@ func TestMetricsCountConnectionsByPeer(t *testing.T) {
 	for _, c := range open {
 		c.Close()
 	}
-	waitFor(t, func() bool { return has("floe_connections_open", nil) && has("floe_connections_accepted_total", want) })
+	clitest.WaitFor(t, func() bool { return has("floe_connections_open", nil) && has("floe_connections_accepted_total", want) })
 }
 
 // checkStatusByPeer checks that floe status reports the two Ice connections from 127.0.0.2.
 func checkStatusByPeer(t *testing.T, address string) {
 	t.Helper()
-	st := statusOf(t, address)
+	st := clitest.StatusOf(t, address)
 	for _, p := range st.Nodes[0].Peers {
 		if p == (api.PeerConnections{Listener: "tcp", Peer: "127.0.0.2", Open: 2, Accepted: 2, Sent: 2 * proto.HeaderSize}) {
 			return

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"context"
@@ -13,6 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/icebox"
 	"floe/transport/http/api"
 	iceconfig "floe/transport/ice/config"
@@ -25,8 +27,8 @@ const commandLineValues = "command-line"
 func recordCommandLine(flags *pflag.FlagSet) {
 	flags.Visit(func(f *pflag.Flag) {
 		values := []string{f.Value.String()}
-		if l, ok := f.Value.(*list); ok {
-			values = l.items
+		if l, ok := f.Value.(*flagvalue.Repeated); ok {
+			values = l.Items
 		}
 		_ = flags.SetAnnotation(f.Name, commandLineValues, values) // the flag exists
 	})
@@ -42,7 +44,7 @@ type configuration struct {
 
 func configurationOf(flags *pflag.FlagSet, plan *iceconfig.Plan, launches []launch) configuration {
 	c := configuration{fixed: map[string]string{}}
-	newStartFlags().VisitAll(func(f *pflag.Flag) {
+	NewStartFlags().VisitAll(func(f *pflag.Flag) {
 		if !slices.Contains(runtimeSettings, f.Name) {
 			c.fixed[f.Name] = flags.Lookup(f.Name).Value.String()
 		}
@@ -71,7 +73,7 @@ func changedKeys(before, after map[string]string) []string {
 
 // reloader applies changes of the configuration files to the running nodes. Each node reloads its certificates itself.
 type reloader struct {
-	std      stdio
+	std      command.Process
 	given    *pflag.FlagSet
 	iceFiles []string
 	launches []launch
@@ -81,7 +83,7 @@ type reloader struct {
 	settings map[*icebox.Launch]*liveSettings // of the latest node of each launch
 }
 
-func newReloader(std stdio, given *pflag.FlagSet, plan *iceconfig.Plan, launches []launch) *reloader {
+func newReloader(std command.Process, given *pflag.FlagSet, plan *iceconfig.Plan, launches []launch) *reloader {
 	return &reloader{
 		std: std, given: given, iceFiles: strings.Split(plan.Files, ","), launches: launches,
 		inForce: configurationOf(given, plan, launches), settings: map[*icebox.Launch]*liveSettings{},
@@ -147,25 +149,25 @@ func (r *reloader) read(ctx context.Context) (configuration, error) {
 			return configuration{}, fmt.Errorf("%s is not a regular file", name)
 		}
 	}
-	file, err := readSettings(path)
+	file, err := readSettings(r.std, path)
 	if err != nil {
 		return configuration{}, err
 	}
-	c := &call{flags: r.commandLine()}
-	if err := errors.Join(slices.Concat(file.invalid, fillFlags(c.flags, r.std, file))...); err != nil {
+	c := &command.Call{Flags: r.commandLine()}
+	if err := errors.Join(slices.Concat(file.invalid, fillFlags(c.Flags, r.std, file))...); err != nil {
 		return configuration{}, err
 	}
-	plan, err := loadIceConfig(ctx, r.std, c, c.text("ice-config"))
+	plan, err := loadIceConfig(ctx, r.std, c, c.Text("ice-config"))
 	if err != nil {
 		return configuration{}, err
 	}
 	launches := planLaunches(c, plan)
-	return configurationOf(c.flags, plan, launches), plan.Err()
+	return configurationOf(c.Flags, plan, launches), plan.Err()
 }
 
 // commandLine returns new flags that hold only the values of the command line.
 func (r *reloader) commandLine() *pflag.FlagSet {
-	flags := newStartFlags()
+	flags := NewStartFlags()
 	flags.VisitAll(func(f *pflag.Flag) {
 		for _, text := range r.given.Lookup(f.Name).Annotations[commandLineValues] {
 			_ = f.Value.Set(text) // fails only for the empty text of --insecure=false, which is the default

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"fmt"
@@ -10,6 +10,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/transport/http/api"
 )
 
@@ -22,19 +25,20 @@ type reloadable struct {
 }
 
 func openReloadable(t *testing.T, fileFlag, content string, args ...string) *reloadable {
-	n := &reloadable{t: t, path: writeTemp(t, "settings", content)}
-	std := stdio{env: noEnv, err: t.Output()}
-	c := &call{flags: newStartFlags()}
-	c.flags.Var(newText(""), "config", "")
-	n.check(c.flags.Parse(slices.Concat(freePorts, args, []string{fileFlag, n.path, "--data", t.TempDir()})))
-	_, err := applySettings(c.flags, std)
+	n := &reloadable{t: t, path: clitest.WriteTemp(t, "settings", content)}
+	std := clitest.Process()
+	std.Err = t.Output()
+	c := &command.Call{Flags: NewStartFlags()}
+	c.Flags.Var(flagvalue.Text(""), "config", "")
+	n.check(c.Flags.Parse(slices.Concat(clitest.FreePorts, args, []string{fileFlag, n.path, "--data", t.TempDir()})))
+	_, err := applySettings(c.Flags, std)
 	n.check(err)
-	plan, err := loadIceConfig(t.Context(), std, c, c.text("ice-config"))
+	plan, err := loadIceConfig(t.Context(), std, c, c.Text("ice-config"))
 	n.check(err)
 	launches := planLaunches(c, plan)
 	l := launches[0]
 	n.check(l.configure(std))
-	n.reloader = newReloader(std, c.flags, plan, launches)
+	n.reloader = newReloader(std, c.Flags, plan, launches)
 	n.settings = &liveSettings{flags: l.Flags}
 	node, err := openNode(t.Context(), l.Launch, n.settings)
 	n.check(err)

@@ -1,9 +1,10 @@
-package cli
+package node
 
 import (
 	"fmt"
 	"testing"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest"
 	"floe/scripts/suite/ice"
 )
@@ -11,12 +12,12 @@ import (
 // floe settings takes effect immediately: a queue over the new limit drops the excess, and a log over the new threshold
 // triggers a snapshot.
 func TestSettingsTakeEffect(t *testing.T) {
-	r, address := start(t, "--snapshot-interval", "50ms")
-	at, ok := r.out.await(`listening for ice +(\S+)`, nil)
+	r, address := clitest.StartNode(t, "--snapshot-interval", "50ms")
+	at, ok := r.Out.Await(`listening for ice +(\S+)`, nil)
 	if !ok {
-		t.Fatal(r.out.String())
+		t.Fatal(r.Out.String())
 	}
-	mustRun(t, address, "create", "A")
+	clitest.MustRun(t, address, "create", "A")
 	c, err := ice.Dial(at, floetest.Patience)
 	if err != nil {
 		t.Fatal(err)
@@ -27,24 +28,24 @@ func TestSettingsTakeEffect(t *testing.T) {
 	queued := func() float64 {
 		return scrapeNode(t, address).Of("floe_subscriber_queued", "topic", "A", "subscriber", "nobody")
 	}
-	waitFor(t, func() bool { return queued() == 100 })
-	mustRun(t, address, "settings", "queue-events", "30")
+	clitest.WaitFor(t, func() bool { return queued() == 100 })
+	clitest.MustRun(t, address, "settings", "queue-events", "30")
 	if got := queued(); got != 30 {
 		t.Errorf("queued events = %v, want 30", got)
 	}
 	publishBatch(t, at, publisher(t, c, "A").Identity, 100)
-	waitFor(t, func() bool {
+	clitest.WaitFor(t, func() bool {
 		now := scrapeNode(t, address)
 		return now.Of("floe_subscriber_offered_total", "topic", "A", "subscriber", "nobody") == 200 && now.Of("floe_subscriber_queued", "topic", "A", "subscriber", "nobody") == 30 &&
 			now.Of("floe_subscriber_dropped_total", "topic", "A", "subscriber", "nobody") == 170
 	})
 
 	for i := range 10 {
-		mustRun(t, address, "create", fmt.Sprint(i))
+		clitest.MustRun(t, address, "create", fmt.Sprint(i))
 	}
 	if got := scrapeNode(t, address).Of("floe_raft_snapshot_index"); got != 0 {
 		t.Fatalf("there is a snapshot at %v already", got)
 	}
-	mustRun(t, address, "settings", "snapshot-threshold", "10")
-	waitFor(t, func() bool { return scrapeNode(t, address).Of("floe_raft_snapshot_index") > 0 })
+	clitest.MustRun(t, address, "settings", "snapshot-threshold", "10")
+	clitest.WaitFor(t, func() bool { return scrapeNode(t, address).Of("floe_raft_snapshot_index") > 0 })
 }

@@ -1,57 +1,27 @@
-package cli
+package node
 
 import (
 	"context"
 	"fmt"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 	"time"
 
 	"floe/cluster/wake"
+	"floe/cmd/node/internal/cli/command"
 )
 
-// duplicateSignalWindow is the time within which two signals count as one. timeout(1) signals both its child and its
-// process group, and a wrapper may pass on a signal that the whole group has received.
-const duplicateSignalWindow = 250 * time.Millisecond
-
-// untilNextInterrupt is called at the first interrupt. It returns a context that ends at the second, which would
-// otherwise kill the process. After release, a further one does.
-func untilNextInterrupt(ctx context.Context) (_ context.Context, release func()) {
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	ctx, cancel := context.WithCancel(ctx)
-	first := time.Now()
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		for ctx.Err() == nil {
-			select {
-			case <-signals:
-				if time.Since(first) >= duplicateSignalWindow {
-					cancel()
-				}
-			case <-ctx.Done():
-			}
-		}
-	})
-	return ctx, func() {
-		cancel()
-		watching.Wait()
-		time.AfterFunc(duplicateSignalWindow, func() { signal.Stop(signals) })
-	}
-}
-
-// protectNodeProcess makes the process survive hangups, and keeps its keys out of core dumps.
-func protectNodeProcess(std stdio) error {
+// ProtectProcess makes the process survive hangups, and keeps its keys out of core dumps.
+func ProtectProcess(std command.Process) error {
 	surviveHangups()
 	// Go dumps core only in this mode, which the systemd unit selects. The ban is not general, because it also hides
 	// the process from its own user's lsof and debuggers.
-	if mode, _ := std.env("GOTRACEBACK"); mode != "crash" {
+	if mode, _ := std.Env("GOTRACEBACK"); mode != "crash" {
 		return nil
 	}
 	if err := forbidCoreDumps(); err != nil {
-		return failure{fmt.Errorf("disable core dumps: %w", err)}
+		return command.Failure(fmt.Errorf("disable core dumps: %w", err))
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package cli
+package node
 
 import (
 	"context"
@@ -8,6 +8,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/security"
 	"floe/cmd/node/internal/server"
 )
 
@@ -28,60 +31,61 @@ floe does with each property.
 SIGTERM or Ctrl-C stops the node. It delivers queued events within --stop-timeout
 and saves the rest for the next start.`
 
-func startCommands() []*command {
-	return []*command{
-		{name: "start", local: true,
-			short:   "start a node",
-			long:    startHelp,
-			flags:   startFlags,
-			example: "floe start\nfloe start --bind 127.0.0.2 --data n2 --join 127.0.0.1:7400",
-			run:     runStart},
+// StartCommands returns floe start.
+func StartCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "start", Local: true,
+			Short:   "start a node",
+			Long:    startHelp,
+			Flags:   startFlags,
+			Example: "floe start\nfloe start --bind 127.0.0.2 --data n2 --join 127.0.0.1:7400",
+			Run:     runStart},
 	}
 }
 
 // runStart runs the configured nodes until ctx is done.
-func runStart(ctx context.Context, s *session, c *call) error {
-	s.configWarnings = ignoredKeyWarnings(c.flags)
-	err := s.start(ctx, c)
+func runStart(ctx context.Context, s *command.Session, c *command.Call) error {
+	err := startNodes(ctx, s, c)
 	if err != nil {
-		_ = s.notify(statusAssignment(string(errorText(err)))) // the error is also printed
+		_ = notify(s, statusAssignment(string(console.ErrorText(err)))) // the error is also printed
 	}
 	return err
 }
 
-func (s *session) start(ctx context.Context, c *call) error {
-	plan, err := loadIceConfig(ctx, s.stdio, c, c.text("ice-config"))
-	if err != nil && c.text("ice-config") != "" {
-		return usagef("--ice-config: %v", err)
+func startNodes(ctx context.Context, s *command.Session, c *command.Call) error {
+	plan, err := loadIceConfig(ctx, s.Process, c, c.Text("ice-config"))
+	if err != nil && c.Text("ice-config") != "" {
+		return command.Usagef("--ice-config: %v", err)
 	} else if err != nil {
-		return usagef("%v", err)
+		return command.Usagef("%v", err)
 	}
 	launches := planLaunches(c, plan)
 	if err := plan.Err(); err != nil {
-		return usagef("%v", err)
+		return command.Usagef("%v", err)
 	}
 	for _, l := range launches {
-		if err := l.configure(s.stdio); err != nil {
+		if err := l.configure(s.Process); err != nil {
 			return withPropertyHint(err, plan)
 		}
 	}
-	if err := s.prepareProcess(plan); err != nil {
+	if err := prepareProcess(s, plan); err != nil {
 		return err
 	}
-	return s.runLaunches(ctx, c.flags, plan, launches)
+	return runLaunches(ctx, s, c.Flags, plan, launches)
 }
 
 // startConfig builds and validates a node's Config from the flags, adding the secrets and the log output.
-func startConfig(flags *pflag.FlagSet, std stdio, changes ...func(*server.Config)) (c server.Config, err error) {
+func startConfig(flags *pflag.FlagSet, std command.Process, changes ...func(*server.Config)) (c server.Config, err error) {
 	if flags.Changed("join-token") && flags.Changed("join-token-file") {
-		return c, errTwoJoinTokens
+		return c, security.ErrTwoJoinTokens
 	}
-	c = configOf(flags)
+	c = ConfigOf(flags)
+	c.Version = std.Version
 	for _, change := range changes {
 		change(&c)
 	}
-	c.LogOutput = std.err
-	c.JoinToken = func() (string, error) { return joinToken(flags) }
+	c.LogOutput = std.Err
+	c.JoinToken = func() (string, error) { return security.JoinToken(flags) }
 	if err = c.Check(); err == nil {
 		c.GossipKey, err = gossipKey(flags.Lookup("gossip-key-file").Value.String(), std)
 	}
@@ -128,65 +132,73 @@ func logListeners(log hclog.Logger, n server.Info) {
 	var all []any
 	for _, name := range server.ListenerNames {
 		if at := n.Listeners[name]; at != "" {
-			all = append(all, name, at+plainText(n.Plain, name))
+			all = append(all, name, at+PlaintextNote(n.Plain, name))
 		}
 	}
 	log.Info("listening", all...)
 }
 
 // printStarted prints the summary: as one line of JSON if the log format is JSON, and in colour on a terminal.
-func (s *session) printStarted(st started) {
-	st.Warnings = slices.Concat(st.Warnings, s.configWarnings)
-	if s.json {
-		_ = s.printJSONLine(st) // a closed output must not end the node
+func printStarted(s *command.Session, st started) {
+	if s.JSON {
+		_ = s.PrintJSONLine(st) // a closed output must not end the node
 		return
 	}
-	bold, blue, green := s.paint("1"), s.paint("36"), s.paint("32")
-	s.linef("floe %s, node %s", st.Version, bold(st.Node))
-	s.linef("data in %s", blue(st.Data))
+	bold, blue, green := paint(s, "1"), paint(s, "36"), paint(s, "32")
+	s.Linef("floe %s, node %s", st.Version, bold(st.Node))
+	s.Linef("data in %s", blue(st.Data))
 	for _, name := range server.ListenerNames {
 		if at := st.Listeners[name]; at != "" {
-			s.linef("listening for %-10s %s%s", name, blue(at), plainText(st.Plain, name))
+			s.Linef("listening for %-10s %s%s", name, blue(at), PlaintextNote(st.Plain, name))
 		}
 	}
-	s.printEach("note: %s", st.Notes)
+	s.PrintEach("note: %s", st.Notes)
 	for _, w := range st.Warnings {
-		s.linef("%s %s", s.paint("33")("warning:"), w)
+		s.Linef("%s %s", paint(s, "33")("warning:"), w)
 	}
 	if st.Status != "" {
-		s.linef("%s shows its state", green(st.Status))
+		s.Linef("%s shows its state", green(st.Status))
 		if st.StatusByFile != "" {
-			s.linef("%s does so after any restart", green(st.StatusByFile))
+			s.Linef("%s does so after any restart", green(st.StatusByFile))
 		}
-		s.linef("its web page is %s", blue(st.Page))
+		s.Linef("its web page is %s", blue(st.Page))
 	}
-	s.linef("stop with %s", bold(st.Stop))
+	s.Linef("stop with %s", bold(st.Stop))
 }
 
 // printStopped prints how many events were left undelivered.
-func (s *session) printStopped(left server.Undelivered) {
+func printStopped(s *command.Session, left server.Undelivered) {
 	switch {
-	case s.json:
+	case s.JSON:
 		// A closed output does not make the stop a failure.
-		_ = s.printJSONLine(struct {
+		_ = s.PrintJSONLine(struct {
 			Stopped     bool `json:"stopped"`
 			Undelivered int  `json:"undelivered"`
 			Saved       int  `json:"saved,omitempty"`
 		}{true, left.Events, left.Saved})
 		return
 	case left.Events == 0:
-		s.linef("stopped; no event was left undelivered")
+		s.Linef("stopped; no event was left undelivered")
 	case left.Events == 1:
-		s.linef("stopped; 1 event was left undelivered")
+		s.Linef("stopped; 1 event was left undelivered")
 	default:
-		s.linef("stopped; %d events were left undelivered", left.Events)
+		s.Linef("stopped; %d events were left undelivered", left.Events)
 	}
 	if left.Saved > 0 {
-		s.linef("saved for delivery after the next start: %d", left.Saved)
+		s.Linef("saved for delivery after the next start: %d", left.Saved)
 	}
 }
 
-func firstOf(list string) string {
-	first, _, _ := strings.Cut(list, " ")
-	return first
+// PlaintextNote describes who may connect to a plaintext listener. It returns "" for other listeners.
+func PlaintextNote(plain map[string][]string, name string) string {
+	ranges, is := plain[name]
+	switch {
+	case !is:
+		return ""
+	case len(ranges) == 0:
+		return "  plain, this machine only"
+	case slices.Contains(ranges, "0.0.0.0/0"):
+		return "  plain, anybody"
+	}
+	return "  plain, loopback and " + strings.Join(ranges, ", ")
 }

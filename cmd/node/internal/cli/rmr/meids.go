@@ -1,4 +1,4 @@
-package cli
+package rmr
 
 import (
 	"context"
@@ -6,88 +6,90 @@ import (
 	"slices"
 	"strings"
 
+	"floe/cmd/node/internal/cli/command"
 	"floe/transport/http/api"
 )
 
-func meidCommands() []*command {
-	return []*command{
-		{name: "meid", shell: true, short: "manage MEIDs, the names of RAN nodes in RMR messages",
-			example: "floe meid set 10.0.2.1:38000 gnb_001_001_0000019b\nfloe meid owner gnb_001_001_0000019b"},
-		{parent: "meid", shell: true, name: "list", hasJSON: true, hasStale: true, slow: true,
-			short:   "list the MEIDs with their owners, sorted",
-			example: "floe meid list",
-			run:     runListMEIDs},
-		{parent: "meid", shell: true, name: "owner", args: "MEID", meid: firstArg, min: 1, max: 1, hasJSON: true,
-			hasStale: true,
-			short:    "print the owner of an MEID",
-			long:     "Print the owner of an MEID. If it has none, suggest similar names and exit 1.",
-			example:  "floe meid owner gnb_001_001_0000019b",
-			run:      runOwner},
-		{parent: "meid", shell: true, name: "set", args: "ENDPOINT MEID...", meid: laterArg, min: 2, max: -1, hasJSON: true,
-			short:   "assign MEIDs to an owner",
-			long:    "Assign MEIDs to an owner, HOST:PORT, replacing any previous owner.",
-			example: "floe meid set 10.0.2.1:38000 gnb_001_001_0000019b",
-			run:     runSetMEIDs},
-		{parent: "meid", shell: true, name: "del", args: "MEID...", meid: everyArg, min: 1, max: -1, hasJSON: true,
-			short:   "delete MEIDs",
-			long:    "Delete MEIDs and print how many existed. Unknown ones are ignored.",
-			example: "floe meid del gnb_001_001_0000019b",
-			flags:   addDiffFlag,
-			run:     runDeleteMEIDs},
+// MEIDCommands returns floe meid and its subcommands.
+func MEIDCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "meid", Shell: true, Short: "manage MEIDs, the names of RAN nodes in RMR messages",
+			Example: "floe meid set 10.0.2.1:38000 gnb_001_001_0000019b\nfloe meid owner gnb_001_001_0000019b"},
+		{Parent: "meid", Shell: true, Name: "list", HasJSON: true, HasStale: true, Slow: true,
+			Short:   "list the MEIDs with their owners, sorted",
+			Example: "floe meid list",
+			Run:     runListMEIDs},
+		{Parent: "meid", Shell: true, Name: "owner", Args: "MEID", MEID: command.FirstArg, Min: 1, Max: 1, HasJSON: true,
+			HasStale: true,
+			Short:    "print the owner of an MEID",
+			Long:     "Print the owner of an MEID. If it has none, suggest similar names and exit 1.",
+			Example:  "floe meid owner gnb_001_001_0000019b",
+			Run:      runOwner},
+		{Parent: "meid", Shell: true, Name: "set", Args: "ENDPOINT MEID...", MEID: command.LaterArg, Min: 2, Max: -1, HasJSON: true,
+			Short:   "assign MEIDs to an owner",
+			Long:    "Assign MEIDs to an owner, HOST:PORT, replacing any previous owner.",
+			Example: "floe meid set 10.0.2.1:38000 gnb_001_001_0000019b",
+			Run:     runSetMEIDs},
+		{Parent: "meid", Shell: true, Name: "del", Args: "MEID...", MEID: command.EveryArg, Min: 1, Max: -1, HasJSON: true,
+			Short:   "delete MEIDs",
+			Long:    "Delete MEIDs and print how many existed. Unknown ones are ignored.",
+			Example: "floe meid del gnb_001_001_0000019b",
+			Flags:   command.AddDiffFlag,
+			Run:     runDeleteMEIDs},
 	}
 }
 
-func runListMEIDs(ctx context.Context, s *session, _ *call) error {
-	all, err := s.client.MEIDs(ctx)
+func runListMEIDs(ctx context.Context, s *command.Session, _ *command.Call) error {
+	all, err := s.Client.MEIDs(ctx)
 	if err != nil {
 		return err
 	}
-	return s.print(all, func() {
-		s.hintIfEmpty(len(all), "no MEIDs yet; floe meid set ENDPOINT MEID assigns one")
+	return s.Print(all, func() {
+		s.HintIfEmpty(len(all), "no MEIDs yet; floe meid set ENDPOINT MEID assigns one")
 		for _, m := range all {
-			s.linef("%s %s", m.MEID, m.Owner)
+			s.Linef("%s %s", m.MEID, m.Owner)
 		}
 	})
 }
 
-func runOwner(ctx context.Context, s *session, c *call) error {
-	m, err := s.client.MEID(ctx, c.args[0])
+func runOwner(ctx context.Context, s *command.Session, c *command.Call) error {
+	m, err := s.Client.MEID(ctx, c.Args[0])
 	if err != nil {
 		return err
 	}
-	return s.print(m, func() { s.linef("%s %s", m.MEID, m.Owner) })
+	return s.Print(m, func() { s.Linef("%s %s", m.MEID, m.Owner) })
 }
 
-func runSetMEIDs(ctx context.Context, s *session, c *call) error {
-	changed, err := s.client.SetMEIDs(ctx, c.args[0], c.args[1:])
+func runSetMEIDs(ctx context.Context, s *command.Session, c *command.Call) error {
+	changed, err := s.Client.SetMEIDs(ctx, c.Args[0], c.Args[1:])
 	if err != nil {
 		return err
 	}
-	return s.printChanged(changed, "set")
+	return printChanged(s, changed, "set")
 }
 
-func runDeleteMEIDs(ctx context.Context, s *session, c *call) error {
-	plan := func() (preview, error) {
-		if i := slices.IndexFunc(c.args, func(meid string) bool { return strings.ContainsAny(meid, " \t\r\n|") }); i >= 0 {
-			return preview{}, fmt.Errorf("%q is not a valid MEID", c.args[i])
+func runDeleteMEIDs(ctx context.Context, s *command.Session, c *command.Call) error {
+	plan := func() (command.Preview, error) {
+		if i := slices.IndexFunc(c.Args, func(meid string) bool { return strings.ContainsAny(meid, " \t\r\n|") }); i >= 0 {
+			return command.Preview{}, fmt.Errorf("%q is not a valid MEID", c.Args[i])
 		}
-		diff, err := s.client.DiffRoutes(ctx,
-			fmt.Sprintf("meid_map|start\nmme_del|%s\nmeid_map|end|%d\n", strings.Join(c.args, "\nmme_del|"), len(c.args)))
-		return removalPreview(diff.Removed), err
+		diff, err := s.Client.DiffRoutes(ctx,
+			fmt.Sprintf("meid_map|start\nmme_del|%s\nmeid_map|end|%d\n", strings.Join(c.Args, "\nmme_del|"), len(c.Args)))
+		return command.RemovalPreview(diff.Removed), err
 	}
 	commit := func(bool) error {
-		changed, err := s.client.DeleteMEIDs(ctx, c.args)
+		changed, err := s.Client.DeleteMEIDs(ctx, c.Args)
 		if err != nil {
 			return err
 		}
-		return s.printChanged(changed, "deleted")
+		return printChanged(s, changed, "deleted")
 	}
-	return s.runFlow(c, flow{plan: plan, commit: commit})
+	return s.RunFlow(c, command.Flow{Plan: plan, Commit: commit})
 }
 
-func (s *session) printChanged(m api.MEIDsChanged, what string) error {
+func printChanged(s *command.Session, m api.MEIDsChanged, what string) error {
 	if m.Warning != "" {
-		s.printWarnings([]string{m.Warning})
+		s.PrintWarnings([]string{m.Warning})
 	}
-	return s.print(m, func() { s.linef("%s %s, version %d", api.Plural(m.Changed, "MEID"), what, m.Version) })
+	return s.Print(m, func() { s.Linef("%s %s, version %d", api.Plural(m.Changed, "MEID"), what, m.Version) })
 }

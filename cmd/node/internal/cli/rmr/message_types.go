@@ -1,4 +1,4 @@
-package cli
+package rmr
 
 import (
 	"context"
@@ -10,27 +10,29 @@ import (
 	"strconv"
 	"strings"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/routing/derive"
 	"floe/transport/http/api"
 )
 
 var typeName = regexp.MustCompile(`^[A-Za-z]\w*$`)
 
-// newMessageType accepts the number or the name of an RMR message type. resolveType turns a name into its number.
-func newMessageType() *value {
-	number := newNumber(0, math.MinInt32, math.MaxInt32)
-	return &value{text: "0", kind: "TYPE", check: func(s string) (string, error) {
-		if _, err := number.check(s); err != nil && !typeName.MatchString(s) {
+// newMessageType accepts the number or the name of an RMR message type. ResolveType turns a name into its number.
+func newMessageType() *flagvalue.Checked {
+	number := flagvalue.Number(0, math.MinInt32, math.MaxInt32)
+	return &flagvalue.Checked{Text: "0", Kind: "TYPE", Check: func(s string) (string, error) {
+		if _, err := number.Check(s); err != nil && !typeName.MatchString(s) {
 			return "", fmt.Errorf("%w, or a name such as RIC_INDICATION", err)
 		}
 		return s, nil
 	}}
 }
 
-// resolveType replaces the name in a flag for a message type by its number. It asks the node, which also knows the names
+// ResolveType replaces the name in a flag for a message type by its number. It asks the node, which also knows the names
 // of --nbi-config. Without a node, the well-known names apply.
-func (s *session) resolveType(ctx context.Context, c *call, flag string) error {
-	name := c.text(flag)
+func ResolveType(ctx context.Context, s *command.Session, c *command.Call, flag string) error {
+	name := c.Text(flag)
 	if !typeName.MatchString(name) {
 		return nil
 	}
@@ -38,8 +40,8 @@ func (s *session) resolveType(ctx context.Context, c *call, flag string) error {
 	for _, t := range (derive.Config{}).NamedTypes() {
 		numbers[t.Name] = t.Number
 	}
-	if s.client != nil {
-		types, err := s.client.MessageTypes(ctx)
+	if s.Client != nil {
+		types, err := s.Client.MessageTypes(ctx)
 		if e, ok := errors.AsType[*api.Error](err); err != nil && (!ok || e.Kind != api.NotFound) { // an older node
 			return err
 		}
@@ -52,7 +54,7 @@ func (s *session) resolveType(ctx context.Context, c *call, flag string) error {
 		number, known = numbers[strings.ToUpper(name)]
 	}
 	if !known {
-		return usagef("--%s: no message type is named %q%s", flag, name, didYouMean(name, maps.Keys(numbers)))
+		return command.Usagef("--%s: no message type is named %q%s", flag, name, command.DidYouMean(name, maps.Keys(numbers)))
 	}
-	return c.flags.Set(flag, strconv.Itoa(int(number)))
+	return c.Flags.Set(flag, strconv.Itoa(int(number)))
 }

@@ -1,4 +1,4 @@
-package cli
+package rmr
 
 import (
 	"context"
@@ -11,91 +11,96 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/cmd/node/internal/server"
 	"floe/routing"
 	"floe/transport/http/api"
 )
 
-func routeCommands() []*command {
-	return []*command{
-		{name: "routes", shell: true, short: "manage RMR routes",
-			long:    `Manage the route table and the MEID map, in the RMR library's text format.`,
-			example: "floe routes check routes.txt\nfloe routes load routes.txt\nfloe routes show"},
-		{parent: "routes", shell: true, name: "show", hasJSON: true, hasStale: true, slow: true,
-			short: "print the route table and MEID map in a loadable form",
-			long: `Print the route table and MEID map in a loadable form. The output is identical on
+// RouteCommands returns floe routes and its subcommands.
+func RouteCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "routes", Shell: true, Short: "manage RMR routes",
+			Long:    `Manage the route table and the MEID map, in the RMR library's text format.`,
+			Example: "floe routes check routes.txt\nfloe routes load routes.txt\nfloe routes show"},
+		{Parent: "routes", Shell: true, Name: "show", HasJSON: true, HasStale: true, Slow: true,
+			Short: "print the route table and MEID map in a loadable form",
+			Long: `Print the route table and MEID map in a loadable form. The output is identical on
 every node. To edit and reload it, use --loaded: a derived route that has been
 loaded stays when its manager withdraws it.`,
-			flags:   func(f *pflag.FlagSet) { f.Bool("loaded", false, "omit routes derived from --nbi calls") },
-			example: "floe routes show\nfloe routes show --loaded > routes.txt",
-			run:     runShowRoutes},
-		{parent: "routes", shell: true, name: "check", args: "FILE|-", min: 1, max: 1, hasJSON: true, slow: true,
-			short: "validate a route file",
-			long: `Print the errors and warnings of a route file, and change nothing. Exits 1 on an
+			Flags:   func(f *pflag.FlagSet) { f.Bool("loaded", false, "omit routes derived from --nbi calls") },
+			Example: "floe routes show\nfloe routes show --loaded > routes.txt",
+			Run:     runShowRoutes},
+		{Parent: "routes", Shell: true, Name: "check", Args: "FILE|-", Min: 1, Max: 1, HasJSON: true, Slow: true,
+			Short: "validate a route file",
+			Long: `Print the errors and warnings of a route file, and change nothing. Exits 1 on an
 error. Without a node it checks all but the topics that the file names.`,
-			example: "floe routes check routes.txt",
-			run:     runCheckRoutes},
-		{parent: "routes", shell: true, name: "diff", args: "FILE|-", min: 1, max: 1, hasJSON: true, hasStale: true,
-			slow:    true,
-			short:   "print what loading a route file would change",
-			example: "floe routes diff routes.txt",
-			run:     runDiffRoutes},
-		{parent: "routes", shell: true, name: "load", args: "FILE|-", min: 1, max: 1, hasJSON: true, slow: true,
-			short: "load a route file atomically",
-			long: `Load a route file atomically. A full table (newrt) replaces the previous one; a
+			Example: "floe routes check routes.txt",
+			Run:     runCheckRoutes},
+		{Parent: "routes", Shell: true, Name: "diff", Args: "FILE|-", Min: 1, Max: 1, HasJSON: true, HasStale: true,
+			Slow:    true,
+			Short:   "print what loading a route file would change",
+			Example: "floe routes diff routes.txt",
+			Run:     runDiffRoutes},
+		{Parent: "routes", Shell: true, Name: "load", Args: "FILE|-", Min: 1, Max: 1, HasJSON: true, Slow: true,
+			Short: "load a route file atomically",
+			Long: `Load a route file atomically. A full table (newrt) replaces the previous one; a
 delta (updatert) and a map (meid_map) change only what they name. Warnings go to
 stderr.`,
-			flags: func(f *pflag.FlagSet) {
-				addWithoutDefault(f, newNumber(0, 0, math.MaxInt64), "if-version",
+			Flags: func(f *pflag.FlagSet) {
+				flagvalue.AddWithoutDefault(f, flagvalue.Number(0, 0, math.MaxInt64), "if-version",
 					"load only if the routes are at this version; 0: if nothing was ever loaded")
-				addDiffFlag(f)
+				command.AddDiffFlag(f)
 				f.Bool("leave-out", false, "skip invalid records, and a table or map with a wrong count; load the rest")
 			},
-			example: "floe routes load routes.txt\nfloe routes load --if-version 17 routes.txt",
-			run:     runLoadRoutes},
-		{parent: "routes", shell: true, name: "lookup", hasJSON: true, hasStale: true,
-			short: "explain how a message is routed",
-			long:  "Explain step by step how a message is routed. Exits 1 if it has no destination.",
-			flags: queryFlags,
-			example: "floe routes lookup --mtype RIC_INDICATION --subid 7\n" +
+			Example: "floe routes load routes.txt\nfloe routes load --if-version 17 routes.txt",
+			Run:     runLoadRoutes},
+		{Parent: "routes", Shell: true, Name: "lookup", HasJSON: true, HasStale: true,
+			Short: "explain how a message is routed",
+			Long:  "Explain step by step how a message is routed. Exits 1 if it has no destination.",
+			Flags: AddQueryFlags,
+			Example: "floe routes lookup --mtype RIC_INDICATION --subid 7\n" +
 				"floe routes lookup --mtype 12040 --meid gnb_001_001_0000019b",
-			run: runLookup},
-		{parent: "routes", shell: true, name: "apps", hasJSON: true, hasStale: true,
-			short: "list RMR applications and whether their tables are up to date",
-			long: `List the RMR applications that requested a table or that floe connects to: name,
+			Run: runLookup},
+		{Parent: "routes", Shell: true, Name: "apps", HasJSON: true, HasStale: true,
+			Short: "list RMR applications and whether their tables are up to date",
+			Long: `List the RMR applications that requested a table or that floe connects to: name,
 address, serving node, versions sent and acknowledged, age of the acknowledgement,
 state (current, behind, no-table, unreachable or standby) and last error.`,
-			example: "floe routes apps",
-			run:     runApps},
+			Example: "floe routes apps",
+			Run:     runApps},
 		forgetCommand(),
 		listenersCommand(),
 		standbyCommand(),
 		compareCommand(),
-		{parent: "routes", shell: true, name: "relay", args: "[on|off]", max: 1, hasJSON: true,
-			short: "show or set whether floe relays messages",
-			long: `With on, route tables point at floe's --rmr listeners and floe relays the
+		{Parent: "routes", Shell: true, Name: "relay", Args: "[on|off]", Max: 1, HasJSON: true,
+			Short: "show or set whether floe relays messages",
+			Long: `With on, route tables point at floe's --rmr listeners and floe relays the
 messages. With off (the default), RMR applications send directly to each other.
 --mtype limits the change to one message type. Without an argument, print the
 current setting.`,
-			flags: func(f *pflag.FlagSet) {
-				addWithoutDefault(f, newMessageType(), "mtype", "switch this message type only")
+			Flags: func(f *pflag.FlagSet) {
+				flagvalue.AddWithoutDefault(f, newMessageType(), "mtype", "switch this message type only")
 			},
-			example: "floe routes relay on --mtype 12050\nfloe routes relay",
-			run:     runRelay},
+			Example: "floe routes relay on --mtype 12050\nfloe routes relay",
+			Run:     runRelay},
 	}
 }
 
-func queryFlags(f *pflag.FlagSet) {
-	addWithoutDefault(f, newMessageType(), "mtype", "message type, by number or name (required)")
-	f.Var(newNumber(int64(routing.AnySubID), math.MinInt32, math.MaxInt32), "subid", "subscription id, -1 for none")
-	f.Var(newText(""), "meid", "the message's `MEID`")
-	f.Var(newText(""), "sender", "the sender's `HOST:PORT`, as floe routes apps shows it")
+// AddQueryFlags adds the flags that describe a message to ExplainRoute.
+func AddQueryFlags(f *pflag.FlagSet) {
+	flagvalue.AddWithoutDefault(f, newMessageType(), "mtype", "message type, by number or name (required)")
+	f.Var(flagvalue.Number(int64(routing.AnySubID), math.MinInt32, math.MaxInt32), "subid", "subscription id, -1 for none")
+	f.Var(flagvalue.Text(""), "meid", "the message's `MEID`")
+	f.Var(flagvalue.Text(""), "sender", "the sender's `HOST:PORT`, as floe routes apps shows it")
 }
 
-func runShowRoutes(ctx context.Context, s *session, c *call) error {
-	read := s.client.Routes
-	if c.bool("loaded") {
-		read = s.client.LoadedRoutes
+func runShowRoutes(ctx context.Context, s *command.Session, c *command.Call) error {
+	read := s.Client.Routes
+	if c.Bool("loaded") {
+		read = s.Client.LoadedRoutes
 	}
 	text, err := read(ctx)
 	if err != nil {
@@ -104,46 +109,48 @@ func runShowRoutes(ctx context.Context, s *session, c *call) error {
 	shown := struct {
 		Text string `json:"text"`
 	}{string(text)}
-	return s.print(shown, func() {
+	return s.Print(shown, func() {
 		records := strings.Count(shown.Text, "\nmse|") + strings.Count(shown.Text, "\nmme_ar|")
-		s.hintIfEmpty(records, "no routes yet; load some with floe routes load FILE")
-		fmt.Fprint(s.out, s.data(shown.Text))
+		s.HintIfEmpty(records, "no routes yet; load some with floe routes load FILE")
+		fmt.Fprint(s.Out, s.Data(shown.Text))
 	})
 }
 
-func runCheckRoutes(ctx context.Context, s *session, c *call) error {
-	text, err := s.file(c.args[0], server.RoutesLimit)
+func runCheckRoutes(ctx context.Context, s *command.Session, c *command.Call) error {
+	text, err := s.ReadFile(c.Args[0], server.RoutesLimit)
 	if err != nil {
 		return err
 	}
-	return s.checkRoutes(ctx, text)
+	return CheckRoutes(ctx, s, text)
 }
 
-func (s *session) checkRoutes(ctx context.Context, text string) error {
-	checked, err := s.client.CheckRoutes(ctx, text)
-	if noNode(err) {
-		defer s.warn("warning", fmt.Errorf("%w; not checked: whether topics exist, and --refuse-reserved", err))
+// CheckRoutes prints the findings in the route file text, and fails if it would be refused. It also works without a
+// node.
+func CheckRoutes(ctx context.Context, s *command.Session, text string) error {
+	checked, err := s.Client.CheckRoutes(ctx, text)
+	if command.IsNoNode(err) {
+		defer s.Warn("warning", fmt.Errorf("%w; not checked: whether topics exist, and --refuse-reserved", err))
 		checked, err = checkRoutesOffline(text)
 	}
 	if err != nil {
 		return err
 	}
-	err = s.print(checked, func() {
+	err = s.Print(checked, func() {
 		for _, f := range checked.Findings {
-			s.linef("%v", f)
+			s.Linef("%v", f)
 		}
 		if checked.OK {
-			s.linef("the route file is valid: %s, %s",
+			s.Linef("the route file is valid: %s, %s",
 				api.Plural(checked.Routes, "route"), api.Plural(checked.MEIDs, "MEID"))
 		} else {
 			if hint := repairHint(text); hint != "" {
-				s.linef("%s", hint)
+				s.Linef("%s", hint)
 			}
-			s.linef("the route file would be refused")
+			s.Linef("the route file would be refused")
 		}
 	})
 	if err == nil && !checked.OK {
-		return &exitError{api.ExitRefused}
+		return &command.ExitError{Code: api.ExitRefused}
 	}
 	return err
 }
@@ -175,76 +182,77 @@ func repairHint(text string) string {
 	return ""
 }
 
-func runDiffRoutes(ctx context.Context, s *session, c *call) error {
-	text, err := s.file(c.args[0], server.RoutesLimit)
+func runDiffRoutes(ctx context.Context, s *command.Session, c *command.Call) error {
+	text, err := s.ReadFile(c.Args[0], server.RoutesLimit)
 	if err != nil {
 		return err
 	}
-	_, err = s.diffRoutes(ctx, c.args[0], text)
+	_, err = DiffRoutes(ctx, s, c.Args[0], text)
 	return err
 }
 
-func (s *session) diffRoutes(ctx context.Context, path, text string) (api.RoutesDiff, error) {
-	diff, err := s.client.DiffRoutes(ctx, text)
+// DiffRoutes prints and returns what loading the route file text, read from path, would change.
+func DiffRoutes(ctx context.Context, s *command.Session, path, text string) (api.RoutesDiff, error) {
+	diff, err := s.Client.DiffRoutes(ctx, text)
 	if err != nil {
-		return diff, s.withCheckHint(path, err)
+		return diff, withCheckHint(s, path, err)
 	}
-	return diff, s.print(diff, func() { s.printRouteChanges(diff) })
+	return diff, s.Print(diff, func() { printRouteChanges(s, diff) })
 }
 
-func (s *session) printRouteChanges(diff api.RoutesDiff) {
-	s.printRouteDiff(diff.Removed, diff.Added, "")
+func printRouteChanges(s *command.Session, diff api.RoutesDiff) {
+	s.PrintDiff(diff.Removed, diff.Added, "")
 	if len(diff.Removed)+len(diff.Added) == 0 {
-		s.linef("no change")
+		s.Linef("no change")
 	}
 }
 
-func runLoadRoutes(ctx context.Context, s *session, c *call) error {
-	text, err := s.file(c.args[0], server.RoutesLimit)
+func runLoadRoutes(ctx context.Context, s *command.Session, c *command.Call) error {
+	text, err := s.ReadFile(c.Args[0], server.RoutesLimit)
 	if err != nil {
 		return err
 	}
-	if c.dryRun() && c.bool("leave-out") {
-		return usagef("--diff needs a valid file; floe routes check lists what --leave-out skips")
+	if c.DryRun() && c.Bool("leave-out") {
+		return command.Usagef("--diff needs a valid file; floe routes check lists what --leave-out skips")
 	}
 	var at *uint64
-	if c.flags.Changed("if-version") {
-		at = new(uint64(c.number("if-version")))
+	if c.Flags.Changed("if-version") {
+		at = new(uint64(c.Number("if-version")))
 	}
-	if c.bool("leave-out") {
-		loaded, err := s.client.LoadValidRoutes(ctx, text, at)
-		return s.printLoaded(c.args[0], loaded, err)
+	if c.Bool("leave-out") {
+		loaded, err := s.Client.LoadValidRoutes(ctx, text, at)
+		return PrintLoaded(s, c.Args[0], loaded, err)
 	}
-	return s.runFlow(c, s.loadFlow(ctx, c, text, at))
+	return s.RunFlow(c, loadFlow(ctx, s, c, text, at))
 }
 
 // loadFlow loads a route file. On a terminal it lists the changes too, which takes a second upload.
-func (s *session) loadFlow(ctx context.Context, c *call, text string, at *uint64) flow {
+func loadFlow(ctx context.Context, s *command.Session, c *command.Call, text string, at *uint64) command.Flow {
 	var diff api.RoutesDiff
-	plan := func() (p preview, err error) {
-		diff, err = s.client.DiffRoutes(ctx, text)
+	plan := func() (p command.Preview, err error) {
+		diff, err = s.Client.DiffRoutes(ctx, text)
 		switch {
-		case !c.dryRun(): // the load reports its own errors
+		case !c.DryRun(): // the load reports its own errors
 			return p, nil
 		case err != nil:
-			return p, s.withRepairHint(c.args[0], text, err)
+			return p, WithRepairHint(s, c.Args[0], text, err)
 		case at == nil || *at == diff.Version:
 		case *at == 0: // derived routes raise the version too
-			s.warn("warning", fmt.Errorf("the routes are at version %d; --if-version 0 fails if any were ever loaded", diff.Version))
+			s.Warn("warning", fmt.Errorf("the routes are at version %d; --if-version 0 fails if any were ever loaded", diff.Version))
 		default:
 			return p, fmt.Errorf("the routes are at version %d, not %d", diff.Version, *at)
 		}
-		return preview{value: diff, show: func(s *session) { s.printRouteChanges(diff) }}, nil
+		return command.Preview{Value: diff, Show: func(s *command.Session) { printRouteChanges(s, diff) }}, nil
 	}
 	commit := func(bool) error {
-		loaded, err := s.client.LoadRoutes(ctx, text, at)
+		loaded, err := s.Client.LoadRoutes(ctx, text, at)
 		if err != nil {
-			return s.withRepairHint(c.args[0], text, err)
+			return WithRepairHint(s, c.Args[0], text, err)
 		}
-		s.noteRouteDiff(diff)
-		return s.printLoaded(c.args[0], loaded, nil)
+		NoteRouteDiff(s, diff)
+		return PrintLoaded(s, c.Args[0], loaded, nil)
 	}
-	return flow{plan: plan, alwaysPlans: writesToTerminal(s.err), commit: commit}
+	return command.Flow{Plan: plan, AlwaysPlans: console.WritesToTerminal(s.Err), Commit: commit}
 }
 
 // moreErrors matches the suffix of an error about a route file that has further errors. The API reports those only in
@@ -252,13 +260,13 @@ func (s *session) loadFlow(ctx context.Context, c *call, text string, at *uint64
 var moreErrors = regexp.MustCompile(` \(and \d+ more\)$`)
 
 // withCheckHint suggests floe routes check if err reports only the first of several errors in a route file.
-func (s *session) withCheckHint(path string, err error) error {
+func withCheckHint(s *command.Session, path string, err error) error {
 	refused, ok := errors.AsType[*api.Error](err)
 	if !ok || refused.Line == 0 || !moreErrors.MatchString(refused.Message) {
 		return err
 	}
 	program := "floe "
-	if s.shell {
+	if s.Shell {
 		program = ""
 	}
 	hinted := *refused
@@ -266,18 +274,18 @@ func (s *session) withCheckHint(path string, err error) error {
 	return &hinted
 }
 
-// loadRoutes loads the route file text, read from path. If at is not nil, the routes must be at that version.
-func (s *session) loadRoutes(ctx context.Context, path, text string, at *uint64) error {
-	loaded, err := s.client.LoadRoutes(ctx, text, at)
+// LoadRoutes loads the route file text, read from path. If at is not nil, the routes must be at that version.
+func LoadRoutes(ctx context.Context, s *command.Session, path, text string, at *uint64) error {
+	loaded, err := s.Client.LoadRoutes(ctx, text, at)
 	if err != nil {
-		return s.withRepairHint(path, text, err)
+		return WithRepairHint(s, path, text, err)
 	}
-	return s.printLoaded(path, loaded, nil)
+	return PrintLoaded(s, path, loaded, nil)
 }
 
-// withRepairHint is like withCheckHint, and adds the repairHint of the file.
-func (s *session) withRepairHint(path, text string, err error) error {
-	refused, ok := errors.AsType[*api.Error](s.withCheckHint(path, err))
+// WithRepairHint is like withCheckHint, and adds the repairHint of the file.
+func WithRepairHint(s *command.Session, path, text string, err error) error {
+	refused, ok := errors.AsType[*api.Error](withCheckHint(s, path, err))
 	if !ok || refused.Line == 0 {
 		return err
 	}
@@ -288,81 +296,88 @@ func (s *session) withRepairHint(path, text string, err error) error {
 	return &hinted
 }
 
-func (s *session) printLoaded(path string, loaded api.Loaded, err error) error {
+// PrintLoaded prints the result of loading the file at path, or returns the load's error err with a hint.
+func PrintLoaded(s *command.Session, path string, loaded api.Loaded, err error) error {
 	if err != nil {
-		return s.withCheckHint(path, err)
+		return withCheckHint(s, path, err)
 	}
-	s.meter.stop()
+	s.Meter.Stop()
 	for _, f := range loaded.Findings {
-		fprintf(s.err, "%v\n", f)
+		console.Fprintf(s.Err, "%v\n", f)
 	}
-	return s.print(loaded, func() {
+	return s.Print(loaded, func() {
 		word := "loaded"
 		if !loaded.Changed {
 			word = "no change"
 		}
-		s.linef("%s: %s, %s, version %d",
+		s.Linef("%s: %s, %s, version %d",
 			word, api.Plural(loaded.Routes, "route"), api.Plural(loaded.MEIDs, "MEID"), loaded.Version)
 	})
 }
 
-func runLookup(ctx context.Context, s *session, c *call) error {
-	return s.explainRoute(ctx, c, "routes lookup", s.client.LookupRoute)
+func runLookup(ctx context.Context, s *command.Session, c *command.Call) error {
+	return ExplainRoute(ctx, s, c, "routes lookup", s.Client.LookupRoute)
 }
 
-// explainRoute prints how a message would be routed, and fails if it has no destination.
-func (s *session) explainRoute(ctx context.Context, c *call, command string,
+// ExplainRoute prints how a message would be routed, and fails if it has no destination.
+func ExplainRoute(ctx context.Context, s *command.Session, c *command.Call, commandPath string,
 	query func(context.Context, api.RouteQuery) (api.RouteFound, error)) error {
-	if err := c.needFlags(command, "mtype"); err != nil {
+	if err := c.NeedFlags(commandPath, "mtype"); err != nil {
 		return err
 	}
-	if err := s.resolveType(ctx, c, "mtype"); err != nil {
+	if err := ResolveType(ctx, s, c, "mtype"); err != nil {
 		return err
 	}
 	found, err := query(ctx, api.RouteQuery{
-		MType: c.int32("mtype"), SubID: c.int32("subid"), MEID: c.text("meid"), Sender: c.text("sender"),
+		MType: c.Int32("mtype"), SubID: c.Int32("subid"), MEID: c.Text("meid"), Sender: c.Text("sender"),
 	})
 	if err != nil {
 		return err
 	}
-	err = s.print(found, func() { s.printEach("%s", found.Why) })
+	err = s.Print(found, func() { s.PrintEach("%s", found.Why) })
 	if err == nil && found.Reason != "" {
 		return fmt.Errorf("the message has no destination: %s", found.Reason)
 	}
 	return err
 }
 
-func runRelay(ctx context.Context, s *session, c *call) error {
-	relay, err := s.switchRelay(ctx, c)
+func runRelay(ctx context.Context, s *command.Session, c *command.Call) error {
+	relay, err := switchRelay(ctx, s, c)
 	if err != nil {
 		return err
 	}
-	return s.print(relay, func() {
+	return s.Print(relay, func() {
 		word := map[bool]string{true: "on", false: "off"}
-		s.linef("the relay is %s for all message types", word[relay.All])
+		s.Linef("the relay is %s for all message types", word[relay.All])
 		if len(relay.Except) > 0 {
-			s.linef("but %s for %s",
+			s.Linef("but %s for %s",
 				word[!relay.All], strings.Trim(strings.ReplaceAll(fmt.Sprint(relay.Except), " ", ", "), "[]"))
 		}
 	})
 }
 
-func (s *session) switchRelay(ctx context.Context, c *call) (api.Relay, error) {
-	if len(c.args) == 0 {
-		if c.flags.Changed("mtype") {
-			return api.Relay{}, usagef("`routes relay --mtype' needs on or off")
+func switchRelay(ctx context.Context, s *command.Session, c *command.Call) (api.Relay, error) {
+	if len(c.Args) == 0 {
+		if c.Flags.Changed("mtype") {
+			return api.Relay{}, command.Usagef("`routes relay --mtype' needs on or off")
 		}
-		return s.client.Relay(ctx)
+		return s.Client.Relay(ctx)
 	}
-	if c.args[0] != "on" && c.args[0] != "off" {
-		return api.Relay{}, usagef("`routes relay' takes on or off, not %q", c.args[0])
+	if c.Args[0] != "on" && c.Args[0] != "off" {
+		return api.Relay{}, command.Usagef("`routes relay' takes on or off, not %q", c.Args[0])
 	}
-	if err := s.resolveType(ctx, c, "mtype"); err != nil {
+	if err := ResolveType(ctx, s, c, "mtype"); err != nil {
 		return api.Relay{}, err
 	}
-	req := api.SetRelay{On: c.args[0] == "on"}
-	if c.flags.Changed("mtype") {
-		req.MType = new(c.int32("mtype"))
+	req := api.SetRelay{On: c.Args[0] == "on"}
+	if c.Flags.Changed("mtype") {
+		req.MType = new(c.Int32("mtype"))
 	}
-	return s.client.SetRelay(ctx, req)
+	return s.Client.SetRelay(ctx, req)
+}
+
+// NoteRouteDiff prints the removed and added records on stderr.
+func NoteRouteDiff(s *command.Session, diff api.RoutesDiff) {
+	s.Meter.Stop()
+	s.OnStderr().PrintDiff(diff.Removed, diff.Added, "")
 }

@@ -1,9 +1,8 @@
-package cli
+package security
 
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"io"
 	"net"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/fsm"
 	"floe/scripts/floetest"
 	"floe/transport/certs"
@@ -48,15 +48,6 @@ func appendTo(t *testing.T, opts wire.Options, peer string, entries *raft.Append
 	return transport.AppendEntries("n1", raft.ServerAddress(peer), entries, new(raft.AppendEntriesResponse))
 }
 
-func statusOf(t *testing.T, address string) (st api.Status) {
-	t.Helper()
-	code, out, errs := runLive(address, "status", "--json")
-	if err := json.Unmarshal([]byte(out), &st); code != 0 || err != nil {
-		t.Fatalf("status: %d, %s, %v", code, errs, err)
-	}
-	return st
-}
-
 // wantSame fails the test if the node's term or role, or the number of topics or members, has changed.
 func wantSame(t *testing.T, before, now api.Status) {
 	t.Helper()
@@ -68,8 +59,8 @@ func wantSame(t *testing.T, before, now api.Status) {
 // Without a node certificate of this cluster, forged Raft entries change nothing, and the log names their source
 // address. With such a certificate they are accepted, as docs/operate/security.md states.
 func TestRaftEntriesNeedNodeCertificate(t *testing.T) {
-	dir, other := makeCerts(t, "n1", "n2"), makeCerts(t, "n2")
-	if code, _, errs := runFloe(t, nil, "cert", "client", "--dir", dir, "--name", "root", "--role", "cluster"); code != 0 {
+	dir, other := clitest.MakeCerts(t, "n1", "n2"), clitest.MakeCerts(t, "n2")
+	if code, _, errs := clitest.RunCancelled(t, nil, "cert", "client", "--dir", dir, "--name", "root", "--role", "cluster"); code != 0 {
 		t.Fatal(errs)
 	}
 	with := func(cert ...string) wire.Options {
@@ -95,9 +86,9 @@ func TestRaftEntriesNeedNodeCertificate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r, address := start(t, append(tlsFlags(dir, "n1"), "--insecure=http")...)
-			peer, _ := r.out.await(`listening for peer +(\S+)`, nil)
-			before := statusOf(t, address)
+			r, address := clitest.StartNode(t, append(clitest.TLSFlags(dir, "n1"), "--insecure=http")...)
+			peer, _ := r.Out.Await(`listening for peer +(\S+)`, nil)
+			before := clitest.StatusOf(t, address)
 			err := appendTo(t, c.as, peer, forged(t, before))
 			if c.reason == "" {
 				if err != nil {
@@ -108,10 +99,10 @@ func TestRaftEntriesNeedNodeCertificate(t *testing.T) {
 			if err == nil {
 				t.Error("the forged entries were accepted")
 			}
-			if _, reported := r.err.await(`(?m)^.*WARN.*peer=127\.0\.0\.1:\d+.*(`+c.reason+`)`, nil); !reported {
-				t.Errorf("no line with the peer and %q: %s", c.reason, r.err.String())
+			if _, reported := r.Err.Await(`(?m)^.*WARN.*peer=127\.0\.0\.1:\d+.*(`+c.reason+`)`, nil); !reported {
+				t.Errorf("no line with the peer and %q: %s", c.reason, r.Err.String())
 			}
-			wantSame(t, before, statusOf(t, address))
+			wantSame(t, before, clitest.StatusOf(t, address))
 		})
 	}
 }
@@ -119,33 +110,33 @@ func TestRaftEntriesNeedNodeCertificate(t *testing.T) {
 // Without TLS, a node with a missing or wrong gossip key cannot join. Its start fails, the cluster is unchanged, and
 // the log names its address.
 func TestJoinWithWrongGossipKeyFails(t *testing.T) {
-	dir := makeCerts(t)
+	dir := clitest.MakeCerts(t)
 	if err := os.WriteFile(dir+"/wrong", []byte(strings.Repeat("A", 43)+"="), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, address := start(t, "--id", "n1", "--gossip-key-file", dir+"/secret")
-	peer, _ := r.out.await(`listening for peer +(\S+)`, nil)
-	before := statusOf(t, address)
+	r, address := clitest.StartNode(t, "--id", "n1", "--gossip-key-file", dir+"/secret")
+	peer, _ := r.Out.Await(`listening for peer +(\S+)`, nil)
+	before := clitest.StatusOf(t, address)
 	for id, flags := range map[string][]string{"none": nil, "wrong": {"--gossip-key-file", dir + "/wrong"}} {
 		limit, cancel := context.WithTimeout(t.Context(), floetest.Patience)
-		code, out, errs := runIn(limit, nil, append(append([]string{"start", "--data", t.TempDir(), "--id", id, "--join", peer}, freePorts...), flags...)...)
+		code, out, errs := clitest.RunContext(limit, nil, append(append([]string{"start", "--data", t.TempDir(), "--id", id, "--join", peer}, clitest.FreePorts...), flags...)...)
 		cancel()
 		if code == 0 || !strings.Contains(errs, "gossip") {
 			t.Errorf("%s: code %d, %s", id, code, errs)
 		}
 		at := regexp.MustCompile(`listening for peer +(\S+)`).FindStringSubmatch(out)
-		if len(at) < 2 || !strings.Contains(r.err.String(), "node="+id+" address="+at[1]) {
-			t.Errorf("%s at %v: no line with both: %s", id, at, r.err.String())
+		if len(at) < 2 || !strings.Contains(r.Err.String(), "node="+id+" address="+at[1]) {
+			t.Errorf("%s at %v: no line with both: %s", id, at, r.Err.String())
 		}
 	}
-	wantSame(t, before, statusOf(t, address))
+	wantSame(t, before, clitest.StatusOf(t, address))
 }
 
 // Health checks and metrics need no client certificate, on --metrics and on --http. The rest of the API does.
 func TestMonitorsNeedNoCertificate(t *testing.T) {
-	dir := makeCerts(t, "n1")
-	r, address := start(t, tlsFlags(dir, "n1")...)
-	metrics, _ := r.out.await(`listening for metrics +(\S+)`, nil)
+	dir := clitest.MakeCerts(t, "n1")
+	r, address := clitest.StartNode(t, clitest.TLSFlags(dir, "n1")...)
+	metrics, _ := r.Out.Await(`listening for metrics +(\S+)`, nil)
 	trusted, err := certs.Client(certs.Files{CA: dir + "/ca.crt"})
 	if err != nil {
 		t.Fatal(err)
@@ -180,17 +171,26 @@ func TestMonitorsNeedNoCertificate(t *testing.T) {
 }
 
 func TestAccessGrantShowsTheGrantThatItReplaces(t *testing.T) {
-	_, address := start(t)
-	mustRun(t, address, "access", "grant", "cert:s", "--publish", "plant.>")
+	_, address := clitest.StartNode(t)
+	clitest.MustRun(t, address, "access", "grant", "cert:s", "--publish", "plant.>")
 	const want = "- access grant cert:s --publish \"plant.>\"\n+ access grant cert:s --publish alarms\n"
-	out, _ := mustRun(t, address, "access", "grant", "cert:s", "--publish", "alarms", "--diff")
+	out, _ := clitest.MustRun(t, address, "access", "grant", "cert:s", "--publish", "alarms", "--diff")
 	if !strings.HasPrefix(out, want) {
 		t.Errorf("the diff: %q", out)
 	}
 	for _, changes := range []bool{true, false} {
-		out, errs := mustRun(t, address, "access", "grant", "cert:s", "--publish", "alarms")
+		out, errs := clitest.MustRun(t, address, "access", "grant", "cert:s", "--publish", "alarms")
 		if out != "" || strings.Contains(errs, want) != changes || strings.Contains(errs, "+ access") != changes {
 			t.Errorf("changes = %t: stdout %q, stderr %q", changes, out, errs)
+		}
+	}
+}
+
+func TestChangeOfAccessNeedsConsentIfItDiscardsDurableEvents(t *testing.T) {
+	for _, durable := range []bool{false, true} {
+		changed := api.GrantChanged{Discarded: []api.Discarded{{Topic: "A", Events: 1, Durable: durable}}}
+		if got := accessPlan(changed).NeedsConsent(); got != durable {
+			t.Errorf("durable = %t: got %t", durable, got)
 		}
 	}
 }

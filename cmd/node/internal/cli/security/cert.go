@@ -1,4 +1,4 @@
-package cli
+package security
 
 import (
 	"context"
@@ -16,127 +16,131 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/atomicfile"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
 	"floe/fsm"
 	"floe/transport/certs"
 )
 
-func certCommands() []*command {
+// CertCommands returns floe cert and its subcommands.
+func CertCommands() []*command.Spec {
 	shared := func(own func(*pflag.FlagSet)) func(*pflag.FlagSet) {
 		return func(f *pflag.FlagSet) {
-			f.Var(newText("floe-certs"), "dir", "`DIR` with the CA's files, where new files are written")
+			f.Var(flagvalue.Text("floe-certs"), "dir", "`DIR` with the CA's files, where new files are written")
 			f.Bool("force", false, "replace existing files, and keep them as FILE.1, FILE.2 and so on")
 			own(f)
 		}
 	}
-	return []*command{
-		{name: "cert", short: "create, inspect and revoke certificates", example: "floe cert ca --dir certs --cluster demo"},
-		{name: "ca", parent: "cert", local: true,
-			short: "create a cluster's CA",
-			long: `Create a certificate authority (CA) for one cluster: ca.crt, which every node and
+	return []*command.Spec{
+		{Name: "cert", Short: "create, inspect and revoke certificates", Example: "floe cert ca --dir certs --cluster demo"},
+		{Name: "ca", Parent: "cert", Local: true,
+			Short: "create a cluster's CA",
+			Long: `Create a certificate authority (CA) for one cluster: ca.crt, which every node and
 client needs, and ca.key, which signs certificates. Anyone with ca.key can
 impersonate any node: keep it off the nodes.`,
-			flags: shared(func(f *pflag.FlagSet) {
-				f.Var(newText(""), "cluster", "cluster `NAME` in all its certificates (required)")
-				f.Var(newDuration(certs.AuthorityLife), "valid", "validity period")
+			Flags: shared(func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Text(""), "cluster", "cluster `NAME` in all its certificates (required)")
+				f.Var(flagvalue.Duration(certs.AuthorityLife), "valid", "validity period")
 			}),
-			example: "floe cert ca --dir certs --cluster demo",
-			run:     runCertCA},
-		{name: "node", parent: "cert", local: true,
-			short: "create a node certificate",
-			long: `Create a node's certificate and key: ID.crt and ID.key. Nodes authenticate each
+			Example: "floe cert ca --dir certs --cluster demo",
+			Run:     runCertCA},
+		{Name: "node", Parent: "cert", Local: true,
+			Short: "create a node certificate",
+			Long: `Create a node's certificate and key: ID.crt and ID.key. Nodes authenticate each
 other by the id, not by address. --host is for browsers, Ice clients and NATS
 clients, which verify the host name.`,
-			flags: shared(func(f *pflag.FlagSet) {
-				f.Var(newText(""), "id", "the node's `ID` (required)")
-				f.Var(&list{kind: "host"}, "host",
+			Flags: shared(func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Text(""), "id", "the node's `ID` (required)")
+				f.Var(&flagvalue.Repeated{Kind: "host"}, "host",
 					"a `NAME` or address of the node; repeat the flag or separate with commas")
-				f.Var(newDuration(certs.CertificateLife), "valid", "validity period")
+				f.Var(flagvalue.Duration(certs.CertificateLife), "valid", "validity period")
 			}),
-			example: "floe cert node --dir certs --id n1 --host 10.0.0.1 --host n1.example.net",
-			run:     runCertNode},
-		{name: "client", parent: "cert", local: true,
-			short: "create a client certificate",
-			long: `Create a client's certificate and key: NAME.crt and NAME.key. It carries a role:
+			Example: "floe cert node --dir certs --id n1 --host 10.0.0.1 --host n1.example.net",
+			Run:     runCertNode},
+		{Name: "client", Parent: "cert", Local: true,
+			Short: "create a client certificate",
+			Long: `Create a client's certificate and key: NAME.crt and NAME.key. It carries a role:
 read, publish, operate (topics, links, routes, MEIDs) or cluster (members, keys,
 tokens, restore). Each role includes those before it.`,
-			flags: shared(func(f *pflag.FlagSet) {
-				f.Var(newText(""), "name", "`NAME` in the audit log (required)")
-				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "the client's role")
-				f.Var(&list{kind: "host"}, "host", "a `NAME` or address at which the client is an Ice subscriber over ssl; repeatable")
-				f.Var(newDuration(certs.CertificateLife), "valid", "validity period")
+			Flags: shared(func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Text(""), "name", "`NAME` in the audit log (required)")
+				f.Var(flagvalue.Choice("read", "read", "publish", "operate", "cluster"), "role", "the client's role")
+				f.Var(&flagvalue.Repeated{Kind: "host"}, "host", "a `NAME` or address at which the client is an Ice subscriber over ssl; repeatable")
+				f.Var(flagvalue.Duration(certs.CertificateLife), "valid", "validity period")
 			}),
-			example: "floe cert client --dir certs --name alice --role operate",
-			run:     runCertClient},
-		{name: "list", parent: "cert", hasJSON: true, hasStale: true,
-			short: "list the certificates in use",
-			long: `List the unexpired certificates of clients and nodes that a running node has seen
+			Example: "floe cert client --dir certs --name alice --role operate",
+			Run:     runCertClient},
+		{Name: "list", Parent: "cert", HasJSON: true, HasStale: true,
+			Short: "list the certificates in use",
+			Long: `List the unexpired certificates of clients and nodes that a running node has seen
 since its start, or that an Ice subscription records. CA identifies the issuer, as
 floe cert show prints it for a CA's file.`,
-			example: "floe cert list",
-			run:     runCertList},
-		{name: "revoke", parent: "cert", args: "FILE|ID|cert:NAME", min: 1, max: 1, hasJSON: true,
-			short: "withdraw certificates in the whole cluster",
-			long: `Withdraw a certificate permanently. Name it by its file, or by the id that floe
+			Example: "floe cert list",
+			Run:     runCertList},
+		{Name: "revoke", Parent: "cert", Args: "FILE|ID|cert:NAME", Min: 1, Max: 1, HasJSON: true,
+			Short: "withdraw certificates in the whole cluster",
+			Long: `Withdraw a certificate permanently. Name it by its file, or by the id that floe
 cert list prints. Its connections are closed, and the Ice subscriptions that were
 made with it are removed. Other certificates with the same name stay valid.
 
 cert:NAME withdraws all certificates of that name that were issued so far, also
 those that are not installed yet, except those that running nodes use. A CA that
 backdates must wait to issue the name again; --diff shows the earliest NotBefore.`,
-			flags:   addAccessFlags,
-			example: "floe cert revoke certs/alice.crt",
-			run:     runCertRevoke},
-		{name: "show", parent: "cert", args: "FILE", min: 1, max: 1, hasJSON: true, local: true,
-			short:   "show the subject and validity of certificates",
-			example: "floe cert show certs/n1.crt",
-			run:     runCertShow},
+			Flags:   addAccessFlags,
+			Example: "floe cert revoke certs/alice.crt",
+			Run:     runCertRevoke},
+		{Name: "show", Parent: "cert", Args: "FILE", Min: 1, Max: 1, HasJSON: true, Local: true,
+			Short:   "show the subject and validity of certificates",
+			Example: "floe cert show certs/n1.crt",
+			Run:     runCertShow},
 	}
 }
 
-func runCertCA(_ context.Context, s *session, c *call) error {
-	if err := c.needFlags("cert ca", "cluster"); err != nil {
+func runCertCA(_ context.Context, s *command.Session, c *command.Call) error {
+	if err := c.NeedFlags("cert ca", "cluster"); err != nil {
 		return err
 	}
-	a, err := certs.NewAuthority(c.text("cluster"), time.Now(), c.duration("valid"))
+	a, err := certs.NewAuthority(c.Text("cluster"), time.Now(), c.Duration("valid"))
 	if err != nil {
 		return err
 	}
-	dir := c.text("dir")
-	if err := s.keepReplaced(c, filepath.Join(dir, certs.AuthorityCert), filepath.Join(dir, certs.AuthorityKey)); err != nil {
+	dir := c.Text("dir")
+	if err := keepReplaced(s, c, filepath.Join(dir, certs.AuthorityCert), filepath.Join(dir, certs.AuthorityKey)); err != nil {
 		return err
 	}
-	if err := a.Save(dir, c.bool("force")); err != nil {
+	if err := a.Save(dir, c.Bool("force")); err != nil {
 		return err
 	}
-	s.linef("give %s to every node and client, and keep %s secret",
-		filepath.Join(c.text("dir"), certs.AuthorityCert), filepath.Join(c.text("dir"), certs.AuthorityKey))
+	s.Linef("give %s to every node and client, and keep %s secret",
+		filepath.Join(c.Text("dir"), certs.AuthorityCert), filepath.Join(c.Text("dir"), certs.AuthorityKey))
 	return nil
 }
 
-func runCertNode(_ context.Context, s *session, c *call) error {
-	if err := c.needFlags("cert node", "id"); err != nil {
+func runCertNode(_ context.Context, s *command.Session, c *command.Call) error {
+	if err := c.NeedFlags("cert node", "id"); err != nil {
 		return err
 	}
-	if err := cluster.CheckID(c.text("id")); err != nil {
+	if err := cluster.CheckID(c.Text("id")); err != nil {
 		return err
 	}
-	return issue(s, c, certs.Name{Node: c.text("id")}, c.text("id"))
+	return issue(s, c, certs.Name{Node: c.Text("id")}, c.Text("id"))
 }
 
-func runCertClient(_ context.Context, s *session, c *call) error {
-	if err := c.needFlags("cert client", "name"); err != nil {
+func runCertClient(_ context.Context, s *command.Session, c *command.Call) error {
+	if err := c.NeedFlags("cert client", "name"); err != nil {
 		return err
 	}
-	if err := cluster.CheckID(c.text("name")); err != nil {
+	if err := cluster.CheckID(c.Text("name")); err != nil {
 		return fmt.Errorf("--name: %w", err)
 	}
-	return issue(s, c, certs.Name{Role: fsm.Role(c.text("role")), Person: c.text("name")}, c.text("name"))
+	return issue(s, c, certs.Name{Role: fsm.Role(c.Text("role")), Person: c.Text("name")}, c.Text("name"))
 }
 
 // issue creates a certificate and writes it and its key to FILE.crt and FILE.key.
-func issue(s *session, c *call, name certs.Name, file string) error {
-	hosts := strings.FieldsFunc(c.text("host"), func(r rune) bool { return r == ',' || r == ' ' })
-	dir := c.text("dir")
+func issue(s *command.Session, c *command.Call, name certs.Name, file string) error {
+	hosts := strings.FieldsFunc(c.Text("host"), func(r rune) bool { return r == ',' || r == ' ' })
+	dir := c.Text("dir")
 	if file == "ca" {
 		return errors.New("the name ca is reserved for the CA's files; choose another")
 	}
@@ -144,25 +148,25 @@ func issue(s *session, c *call, name certs.Name, file string) error {
 	if err != nil {
 		return err
 	}
-	pair, err := a.Issue(name, hosts, time.Now(), c.duration("valid"))
+	pair, err := a.Issue(name, hosts, time.Now(), c.Duration("valid"))
 	if err != nil {
 		return err
 	}
 	certFile, keyFile := filepath.Join(dir, file+".crt"), filepath.Join(dir, file+".key")
-	if err := s.keepReplaced(c, certFile, keyFile); err != nil {
+	if err := keepReplaced(s, c, certFile, keyFile); err != nil {
 		return err
 	}
-	if err := pair.Save(certFile, keyFile, c.bool("force")); err != nil {
+	if err := pair.Save(certFile, keyFile, c.Bool("force")); err != nil {
 		return err
 	}
-	s.linef("%s, %s: %s, until %s", certFile, keyFile, name, pair.Cert.NotAfter.UTC().Format(time.DateOnly))
+	s.Linef("%s, %s: %s, until %s", certFile, keyFile, name, pair.Cert.NotAfter.UTC().Format(time.DateOnly))
 	return nil
 }
 
 // keepReplaced copies the files that --force is about to replace. A replaced certificate stays valid, and revoking it
 // needs its id.
-func (s *session) keepReplaced(c *call, files ...string) error {
-	if !c.bool("force") {
+func keepReplaced(s *command.Session, c *command.Call, files ...string) error {
+	if !c.Bool("force") {
 		return nil
 	}
 	suffix := unusedSuffix(files)
@@ -181,7 +185,7 @@ func (s *session) keepReplaced(c *call, files ...string) error {
 		if err != nil {
 			return err
 		}
-		fprintf(s.err, "note: the replaced %s is kept as %s, and stays valid\n", file, file+suffix)
+		console.Fprintf(s.Err, "note: the replaced %s is kept as %s, and stays valid\n", file, file+suffix)
 	}
 	return nil
 }
@@ -215,8 +219,8 @@ type shownCert struct {
 	CA      string    `json:"ca,omitempty"` // only for a CA
 }
 
-func runCertShow(_ context.Context, s *session, c *call) error {
-	all, err := certs.ReadCertificates(c.args[0])
+func runCertShow(_ context.Context, s *command.Session, c *command.Call) error {
+	all, err := certs.ReadCertificates(c.Args[0])
 	if err != nil {
 		return err
 	}
@@ -224,19 +228,19 @@ func runCertShow(_ context.Context, s *session, c *call) error {
 	for i, cert := range all {
 		shown[i] = showCert(cert, time.Now())
 	}
-	return s.print(shown, func() {
+	return s.Print(shown, func() {
 		for _, x := range shown {
-			s.linef("%s, by %s, good %s to %s",
+			s.Linef("%s, by %s, good %s to %s",
 				x.Subject, x.Issuer, x.Begins.Format(time.DateOnly), x.Ends.Format(time.DateOnly))
 			for _, line := range [][2]string{{"cluster", x.Cluster}, {"node", x.Node}, {"role", x.Role}, {"problem", x.Problem}} {
 				if line[1] != "" {
-					s.linef("  %s %s", line[0], line[1])
+					s.Linef("  %s %s", line[0], line[1])
 				}
 			}
-			s.printEach("  host %s", x.Hosts)
-			s.linef("  id %s", x.ID)
+			s.PrintEach("  host %s", x.Hosts)
+			s.Linef("  id %s", x.ID)
 			if x.CA != "" {
-				s.linef("  ca %s", x.CA)
+				s.Linef("  ca %s", x.CA)
 			}
 		}
 	})

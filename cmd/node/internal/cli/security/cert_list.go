@@ -1,37 +1,39 @@
-package cli
+package security
 
 import (
 	"cmp"
 	"context"
 	"time"
 
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
 	"floe/transport/http/api"
 )
 
 // listCertificates returns the cluster's certificates, and warns if there may be more.
-func (s *session) listCertificates(ctx context.Context) (api.CertificateList, error) {
-	list, err := s.client.Certificates(ctx)
-	if isOlderNode(err) {
-		return list, errOlderNode
+func listCertificates(ctx context.Context, s *command.Session) (api.CertificateList, error) {
+	list, err := s.Client.Certificates(ctx)
+	if command.IsOlderNode(err) {
+		return list, command.ErrOlderNode
 	}
 	for _, node := range list.Missing {
-		fprintf(s.err, "warning: node %s did not list all its certificates, so there may be more\n", node)
+		console.Fprintf(s.Err, "warning: node %s did not list all its certificates, so there may be more\n", node)
 	}
 	return list, err
 }
 
-func runCertList(ctx context.Context, s *session, _ *call) error {
-	list, err := s.listCertificates(ctx)
+func runCertList(ctx context.Context, s *command.Session, _ *command.Call) error {
+	list, err := listCertificates(ctx, s)
 	if err != nil {
 		return err
 	}
-	return s.print(list, func() {
-		if hinted := s.hintIfEmpty(len(list.Certificates), "no running node has seen a certificate"); hinted {
+	return s.Print(list, func() {
+		if hinted := s.HintIfEmpty(len(list.Certificates), "no running node has seen a certificate"); hinted {
 			return
 		}
-		w := s.columns("WHO\tID\tROLE\tCA\tEXPIRES\tUSE")
+		w := s.Columns("WHO\tID\tROLE\tCA\tEXPIRES\tUSE")
 		for _, c := range list.Certificates {
-			fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", c.Who, c.ID, cmp.Or(c.Role, "-"), c.CA, c.Ends.Format(time.RFC3339), certificateUse(c))
+			console.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", c.Who, c.ID, cmp.Or(c.Role, "-"), c.CA, c.Ends.Format(time.RFC3339), certificateUse(c))
 		}
 		_ = w.Flush()
 	})

@@ -1,4 +1,4 @@
-package cli
+package security
 
 import (
 	"errors"
@@ -9,21 +9,22 @@ import (
 	"testing"
 	"time"
 
+	"floe/cmd/node/internal/cli/clitest"
 	"floe/scripts/floetest"
 )
 
 func TestReplacedCertificatesAreListedAndRevoked(t *testing.T) {
-	dir := makeCerts(t, "n1")
-	_, address := start(t, tlsFlags(dir, "n1")...)
+	dir := clitest.MakeCerts(t, "n1")
+	_, address := clitest.StartNode(t, clitest.TLSFlags(dir, "n1")...)
 	local := func(line string) string {
 		t.Helper()
-		code, out, errs := runFloe(t, map[string]string{"FLOE_DIR": dir}, strings.Fields(line)...)
+		code, out, errs := clitest.RunCancelled(t, map[string]string{"FLOE_DIR": dir}, strings.Fields(line)...)
 		if code != 0 {
 			t.Fatal(errs)
 		}
 		return out
 	}
-	floe := applier(t, address, t.TempDir())
+	floe := clitest.Runner(t, address, t.TempDir())
 	as := func(cert string, code int, line, want string) string {
 		t.Helper()
 		out, errs := floe(code, "", append(strings.Fields(line), "--tls-ca", dir+"/ca.crt",
@@ -41,8 +42,8 @@ func TestReplacedCertificatesAreListedAndRevoked(t *testing.T) {
 	if status := as("root.crt", 0, "status --json", ""); strings.Contains(status, "cert:alice") {
 		t.Errorf("a new certificate gets a warning: %s", status)
 	}
-	as("root.crt", 0, "cert list", lastWord(local("cert show "+dir+"/ca.crt")))
-	as("root.crt", 0, "cert revoke "+dir+"/alice.crt", "valid certificate "+lastWord(local("cert show "+dir+"/alice.crt.1")))
+	as("root.crt", 0, "cert list", clitest.LastWord(local("cert show "+dir+"/ca.crt")))
+	as("root.crt", 0, "cert revoke "+dir+"/alice.crt", "valid certificate "+clitest.LastWord(local("cert show "+dir+"/alice.crt.1")))
 	as("root.crt", 0, "cert revoke cert:alice --check", "would revoke")
 	as("root.crt", 0, "cert revoke cert:alice --diff", "also those that are not installed yet")
 	as("root.crt", 0, "cert revoke cert:alice --diff", "needs a NotBefore of 2")
@@ -88,7 +89,7 @@ func TestNameIsNotRevokedIfTheServerWouldNotSpareAMember(t *testing.T) {
 		}
 	}))
 	defer older.Close()
-	_, errs := applier(t, older.Listener.Addr().String(), t.TempDir())(1, "", "cert", "revoke", "cert:my plant")
+	_, errs := clitest.Runner(t, older.Listener.Addr().String(), t.TempDir())(1, "", "cert", "revoke", "cert:my plant")
 	if !strings.Contains(errs, "would also revoke a, which node n1 uses") || strings.Contains(errs, "stays valid") {
 		t.Error(errs)
 	}

@@ -1,31 +1,34 @@
-package cli
+package security
 
 import (
 	"context"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
-	"floe/cmd/node/internal/textfile"
+	"floe/cmd/node/internal/cli/command"
+	"floe/cmd/node/internal/cli/console"
+	"floe/cmd/node/internal/cli/flagvalue"
+	"floe/cmd/node/internal/cli/outfile"
 	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
-func tokenCommands() []*command {
-	return []*command{
-		{name: "token", short: "manage access tokens",
-			long: `Manage access tokens. Without tokens and certificates, anyone who reaches a node's
+// TokenCommands returns floe token and its subcommands.
+func TokenCommands() []*command.Spec {
+	return []*command.Spec{
+		{Name: "token", Short: "manage access tokens",
+			Long: `Manage access tokens. Without tokens and certificates, anyone who reaches a node's
 HTTP port has full access. The first token turns on authentication: every request
 then needs a token or a certificate with a sufficient role.`,
-			example: "floe token add root --role cluster"},
-		{name: "add", parent: "token", args: "NAME", min: 1, max: 1, hasJSON: true,
-			short: "create a token and print it once",
-			long: `Create a token and print it. It cannot be shown again: nodes store only its hash.
+			Example: "floe token add root --role cluster"},
+		{Name: "add", Parent: "token", Args: "NAME", Min: 1, Max: 1, HasJSON: true,
+			Short: "create a token and print it once",
+			Long: `Create a token and print it. It cannot be shown again: nodes store only its hash.
 Roles are read, publish, operate (topics, links, routes, MEIDs) and cluster
 (members, keys, tokens, restore); each includes those before it. With --publish,
 --subscribe or --manage, the token has that grant from the start (see floe access),
@@ -33,96 +36,96 @@ and its role defaults to the lowest one that the grant needs.
 
 If no administrator's token is left, run this on a node's machine with --data and
 --role cluster. It needs no credentials, but write access to that directory.`,
-			flags: func(f *pflag.FlagSet) {
-				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "the token's role")
-				addWithoutDefault(f, newDuration(time.Hour), "ttl", "validity period; unlimited by default")
+			Flags: func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Choice("read", "read", "publish", "operate", "cluster"), "role", "the token's role")
+				flagvalue.AddWithoutDefault(f, flagvalue.Duration(time.Hour), "ttl", "validity period; unlimited by default")
 				addPermissionFlags(f)
-				addDiffFlag(f)
+				command.AddDiffFlag(f)
 				addTokenOutFlag(f)
-				addDataDirFlag(f, "add an administrator through the data directory `DIR` of a node")
+				command.AddDataDirFlag(f, "add an administrator through the data directory `DIR` of a node")
 			},
-			example: "floe token add root --role cluster --out root.token\n" +
+			Example: "floe token add root --role cluster --out root.token\n" +
 				"floe token add ci --role operate --ttl 24h --token-file root.token",
-			run: runTokenAdd},
-		{name: "join", parent: "token", hasJSON: true,
-			short: "create a single-use token for joining a node",
-			flags: func(f *pflag.FlagSet) {
-				f.Var(newDuration(time.Hour), "ttl", "validity period, at most 720h")
+			Run: runTokenAdd},
+		{Name: "join", Parent: "token", HasJSON: true,
+			Short: "create a single-use token for joining a node",
+			Flags: func(f *pflag.FlagSet) {
+				f.Var(flagvalue.Duration(time.Hour), "ttl", "validity period, at most 720h")
 				addTokenOutFlag(f)
 			},
-			example: "floe token join --ttl 10m",
-			run:     runTokenJoin},
-		{name: "list", parent: "token", hasJSON: true, hasStale: true,
-			short:   "list the tokens, without their secrets",
-			example: "floe token list",
-			run:     runTokenList},
-		{name: "remove", parent: "token", args: "NAME", min: 1, max: 1, hasJSON: true,
-			short:   "revoke a token",
-			flags:   addPlanFlags,
-			example: "floe token remove ci",
-			run:     runTokenRemove},
+			Example: "floe token join --ttl 10m",
+			Run:     runTokenJoin},
+		{Name: "list", Parent: "token", HasJSON: true, HasStale: true,
+			Short:   "list the tokens, without their secrets",
+			Example: "floe token list",
+			Run:     runTokenList},
+		{Name: "remove", Parent: "token", Args: "NAME", Min: 1, Max: 1, HasJSON: true,
+			Short:   "revoke a token",
+			Flags:   command.AddPlanFlags,
+			Example: "floe token remove ci",
+			Run:     runTokenRemove},
 	}
 }
 
 func addTokenOutFlag(f *pflag.FlagSet) {
-	f.Var(newText(""), "out", "write the token to a new `FILE` that only you can read; never overwrites; - is standard output")
-	markNotInherited(f, "out")
+	f.Var(flagvalue.Text(""), "out", "write the token to a new `FILE` that only you can read; never overwrites; - is standard output")
+	flagvalue.MarkNotInherited(f, "out")
 }
 
-func (s *session) tokenPreview(ctx context.Context, c *call, req api.NewToken) (p preview, err error) {
-	if !usesDataDir(c.flags) {
+func tokenPreview(ctx context.Context, s *command.Session, c *command.Call, req api.NewToken) (p command.Preview, err error) {
+	if !command.UsesDataDir(c.Flags) {
 		var plan api.Plan
-		plan, _, err = s.planOf(c, func(to *client.Client) error {
+		plan, _, err = s.PlanOf(c, func(to *client.Client) error {
 			_, err := to.AddToken(ctx, req)
 			return err
 		})
-		if c.dryRun() {
-			s.printWarnings(plan.Warnings)
+		if c.DryRun() {
+			s.PrintWarnings(plan.Warnings)
 		}
 	}
-	return preview{value: req, show: func(s *session) {
-		s.linef("+ token %s, with the role %s", req.Name, req.Role)
+	return command.Preview{Value: req, Show: func(s *command.Session) {
+		s.Linef("+ token %s, with the role %s", req.Name, req.Role)
 		for _, action := range actions {
-			s.printEach("+ may "+action+" %s", c.list(action))
+			s.PrintEach("+ may "+action+" %s", c.List(action))
 		}
 	}}, err
 }
 
-func runTokenAdd(ctx context.Context, s *session, c *call) error {
-	req := api.NewToken{Name: c.args[0], Role: c.text("role")}
-	if c.flags.Changed("ttl") {
-		req.TTLSeconds = c.duration("ttl").Seconds()
+func runTokenAdd(ctx context.Context, s *command.Session, c *command.Call) error {
+	req := api.NewToken{Name: c.Args[0], Role: c.Text("role")}
+	if c.Flags.Changed("ttl") {
+		req.TTLSeconds = c.Duration("ttl").Seconds()
 	}
-	if slices.ContainsFunc(actions, c.flags.Changed) {
-		req.Grant = new(c.permissions())
+	if slices.ContainsFunc(actions, c.Flags.Changed) {
+		req.Grant = new(permissionsOf(c))
 		need := roleFor(req.Grant)
-		if !c.flags.Changed("role") {
+		if !c.Flags.Changed("role") {
 			req.Role = string(need)
 		} else if !fsm.Role(req.Role).Includes(need) {
-			s.warn("warning", fmt.Errorf("the role %s covers only a part of this grant; it needs %s", req.Role, need))
+			s.Warn("warning", fmt.Errorf("the role %s covers only a part of this grant; it needs %s", req.Role, need))
 		}
 	}
 	administrator := req.Grant == nil && req.Role == string(fsm.RoleCluster)
-	if usesDataDir(c.flags) && (!administrator || req.TTLSeconds != 0) {
-		return usagef("--data adds an administrator: give --role cluster, and neither a grant nor --ttl")
+	if command.UsesDataDir(c.Flags) && (!administrator || req.TTLSeconds != 0) {
+		return command.Usagef("--data adds an administrator: give --role cluster, and neither a grant nor --ttl")
 	}
-	err := s.runFlow(c, flow{
-		plan:   func() (preview, error) { return s.tokenPreview(ctx, c, req) },
-		commit: func(bool) error { return s.newToken(ctx, c, req) },
+	err := s.RunFlow(c, command.Flow{
+		Plan:   func() (command.Preview, error) { return tokenPreview(ctx, s, c, req) },
+		Commit: func(bool) error { return newToken(ctx, s, c, req) },
 	})
-	if err != nil || administrator || c.dryRun() {
+	if err != nil || administrator || c.DryRun() {
 		return err
 	}
 	if req.Grant == nil {
-		policy, _ := s.client.AccessPolicy(ctx) // only for the warning
+		policy, _ := s.Client.AccessPolicy(ctx) // only for the warning
 		who := "token:" + req.Name
 		if slices.ContainsFunc(policy.Ungranted, func(p api.Ungranted) bool { return p.Who == who && !p.Unlimited }) {
-			s.warn("warning", fmt.Errorf("the access default is deny, so %s has no access until floe access grant gives it some", who))
+			s.Warn("warning", fmt.Errorf("the access default is deny, so %s has no access until floe access grant gives it some", who))
 		}
 		return nil
 	}
-	plan, _ := s.client.SetGrant(ctx, api.Grant{Who: "token:" + req.Name, Permissions: *req.Grant}, true) // only for its warnings
-	s.warnOfAccess(api.GrantChanged{Warnings: plan.Warnings})
+	plan, _ := s.Client.SetGrant(ctx, api.Grant{Who: "token:" + req.Name, Permissions: *req.Grant}, true) // only for its warnings
+	warnOfAccess(s, api.GrantChanged{Warnings: plan.Warnings})
 	return nil
 }
 
@@ -137,32 +140,32 @@ func roleFor(p *api.Permissions) fsm.Role {
 	return fsm.RoleRead
 }
 
-func runTokenJoin(ctx context.Context, s *session, c *call) error {
-	return s.newToken(ctx, c, api.NewToken{Join: true, TTLSeconds: c.duration("ttl").Seconds()})
+func runTokenJoin(ctx context.Context, s *command.Session, c *command.Call) error {
+	return newToken(ctx, s, c, api.NewToken{Join: true, TTLSeconds: c.Duration("ttl").Seconds()})
 }
 
 // newToken creates a token, and prints it or writes it to the file of --out.
-func (s *session) newToken(ctx context.Context, c *call, req api.NewToken) (err error) {
+func newToken(ctx context.Context, s *command.Session, c *command.Call, req api.NewToken) (err error) {
 	create := func() (t api.Token, err error) {
-		if usesDataDir(c.flags) {
-			t, err = s.requestAdministrator(ctx, c, req.Name)
+		if command.UsesDataDir(c.Flags) {
+			t, err = requestAdministrator(ctx, s, c, req.Name)
 		} else {
-			t, err = s.client.AddToken(ctx, req)
+			t, err = s.Client.AddToken(ctx, req)
 		}
-		if t.Widens != "" && !s.json {
-			fprintf(s.err, "note: %s\n", t.Widens)
+		if t.Widens != "" && !s.JSON {
+			console.Fprintf(s.Err, "note: %s\n", t.Widens)
 		}
 		return t, err
 	}
 	var t api.Token
-	if out := c.text("out"); out == "" || out == "-" {
+	if out := c.Text("out"); out == "" || out == "-" {
 		t, err = create()
 		if err != nil {
 			return err
 		}
-		return s.print(t, func() { s.linef("%s", t.Secret) })
+		return s.Print(t, func() { s.Linef("%s", t.Secret) })
 	}
-	err = writeNew(c.text("out"), func(to io.Writer) (err error) {
+	err = outfile.Create(c.Text("out"), func(to io.Writer) (err error) {
 		t, err = create()
 		if err != nil {
 			return err
@@ -171,29 +174,29 @@ func (s *session) newToken(ctx context.Context, c *call, req api.NewToken) (err 
 		return err
 	})
 	if err != nil && t.Secret != "" { // it may be the cluster's only token
-		s.linef("%s", t.Secret)
+		s.Linef("%s", t.Secret)
 		return fmt.Errorf("the token was created, and is printed instead: %w", err)
 	}
 	if err != nil {
 		return err
 	}
 	t.Secret = ""
-	return s.print(t, func() {})
+	return s.Print(t, func() {})
 }
 
-func runTokenList(ctx context.Context, s *session, _ *call) error {
-	all, err := s.client.Tokens(ctx)
+func runTokenList(ctx context.Context, s *command.Session, _ *command.Call) error {
+	all, err := s.Client.Tokens(ctx)
 	if err != nil {
 		return err
 	}
-	return s.print(all, func() {
-		if hinted := s.hintIfEmpty(len(all), "no tokens: anyone who reaches a node has full access; "+
+	return s.Print(all, func() {
+		if hinted := s.HintIfEmpty(len(all), "no tokens: anyone who reaches a node has full access; "+
 			"floe token add NAME --role cluster turns on authentication"); hinted {
 			return
 		}
-		w := s.columns("NAME\tROLE\tMADE\tENDS")
+		w := s.Columns("NAME\tROLE\tMADE\tENDS")
 		for _, t := range all {
-			fprintf(w, "%s\t%s\t%s\t%s\n", t.Name, tokenRole(t), t.Made.Format(time.RFC3339), tokenEnd(t))
+			console.Fprintf(w, "%s\t%s\t%s\t%s\n", t.Name, tokenRole(t), t.Made.Format(time.RFC3339), tokenEnd(t))
 		}
 		_ = w.Flush()
 	})
@@ -216,55 +219,37 @@ func tokenEnd(t api.Token) string {
 	return t.Ends.Format(time.RFC3339)
 }
 
-func runTokenRemove(ctx context.Context, s *session, c *call) error {
-	s.takeJSONAsYes(c)
+func runTokenRemove(ctx context.Context, s *command.Session, c *command.Call) error {
+	takeJSONAsYes(s, c)
 	var removed api.Removed
 	remove := func(to *client.Client) (err error) {
-		removed, err = to.RemoveToken(ctx, c.args[0])
+		removed, err = to.RemoveToken(ctx, c.Args[0])
 		return err
 	}
-	if err := s.runFlow(c, s.requestFlow(c, remove, "- token "+c.args[0])); err != nil || c.dryRun() {
+	if err := s.RunFlow(c, s.RequestFlow(c, remove, "- token "+c.Args[0])); err != nil || c.DryRun() {
 		return err
 	}
-	return s.print(removed, func() {})
+	return s.Print(removed, func() {})
 }
 
-// accessToken returns the token from the file in --token-file, or else from FLOE_TOKEN.
-func accessToken(flags *pflag.FlagSet, std stdio) (string, error) {
-	file := flags.Lookup("token-file").Value.String()
-	if file == "" {
-		if std.env == nil {
-			return "", nil
-		}
-		text, _ := std.env("FLOE_TOKEN")
-		return strings.TrimSpace(text), nil
-	}
-	return tokenIn("token-file", file)
-}
+// ErrTwoJoinTokens reports that both flags for a join token are set.
+var ErrTwoJoinTokens = command.Usagef("--join-token and --join-token-file are mutually exclusive")
 
-var errTwoJoinTokens = usagef("--join-token and --join-token-file are mutually exclusive")
-
-// joinToken returns the token from --join-token or --join-token-file, or "" if neither is set.
-func joinToken(flags *pflag.FlagSet) (string, error) {
+// JoinToken returns the token from --join-token or --join-token-file, or "" if neither is set.
+func JoinToken(flags *pflag.FlagSet) (string, error) {
 	token, file := flags.Lookup("join-token").Value.String(), flags.Lookup("join-token-file").Value.String()
 	switch {
 	case file == "":
 		return token, nil
 	case token != "":
-		return "", errTwoJoinTokens
+		return "", ErrTwoJoinTokens
 	}
-	return tokenIn("join-token-file", file)
+	return command.TokenIn("join-token-file", file)
 }
 
-// tokenIn reads a token from file. flag is used in error messages.
-func tokenIn(flag, file string) (string, error) {
-	b, err := textfile.Read(file)
-	if err != nil {
-		return "", failure{fmt.Errorf("--%s: %w", flag, err)}
+// takeJSONAsYes is for the commands that already asked in v0.5.0, whose scripts may rely on --json to skip the question.
+func takeJSONAsYes(s *command.Session, c *command.Call) {
+	if s.JSON {
+		_ = c.Flags.Set("yes", "true") // each of them has the flag
 	}
-	text := strings.TrimSpace(string(b))
-	if text == "" || strings.ContainsAny(text, " \t\r\n") || len(text) > 1024 {
-		return "", failure{fmt.Errorf("--%s %s: expected one line with a token", flag, file)}
-	}
-	return text, nil
 }

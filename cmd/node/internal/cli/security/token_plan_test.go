@@ -1,13 +1,15 @@
-package cli
+package security
 
 import (
 	"strings"
 	"testing"
+
+	"floe/cmd/node/internal/cli/clitest"
 )
 
 func TestTokenPlanShowsThatTheExpiredTokensGrantIsDropped(t *testing.T) {
-	_, address := start(t)
-	floe, root := applier(t, address, t.TempDir()), t.TempDir()+"/root"
+	_, address := clitest.StartNode(t)
+	floe, root := clitest.Runner(t, address, t.TempDir()), t.TempDir()+"/root"
 	floe(0, "", "token", "add", "root", "--role", "cluster", "--out", root)
 	add := func(line string) (stderr string) {
 		_, stderr = floe(0, "", append(strings.Fields("token add "+line), "--token-file", root)...)

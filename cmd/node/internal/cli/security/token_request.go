@@ -1,4 +1,4 @@
-package cli
+package security
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/logstore"
+	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
 	"floe/cmd/node/internal/tokenrequest"
 	"floe/fsm"
@@ -20,11 +21,11 @@ import (
 )
 
 // requestAdministrator creates a token through the directory of --data. If the node runs, it waits for the commit.
-func (s *session) requestAdministrator(ctx context.Context, c *call, name string) (api.Token, error) {
+func requestAdministrator(ctx context.Context, s *command.Session, c *command.Call, name string) (api.Token, error) {
 	var random [32]byte
 	rand.Read(random[:]) // never fails
 	secret := "floe-" + base64.RawURLEncoding.EncodeToString(random[:])
-	dir, now := c.text("data"), time.Now().UTC()
+	dir, now := c.Text("data"), time.Now().UTC()
 	token := fsm.Token{Name: name, Role: fsm.RoleCluster, Hash: fsm.HashToken(secret), Made: now.UnixNano()}
 
 	id, _ := logstore.ReadIdentity(dir) // tryOnStoppedNode judges a directory without a readable identity
@@ -46,7 +47,7 @@ func (s *session) requestAdministrator(ctx context.Context, c *call, name string
 	}
 	added := false
 	if running {
-		ctx, cancel := context.WithTimeout(ctx, c.duration("timeout"))
+		ctx, cancel := context.WithTimeout(ctx, c.Duration("timeout"))
 		defer cancel()
 		added, err = tokenrequest.Await(ctx, dir)
 		if err != nil {
@@ -54,7 +55,7 @@ func (s *session) requestAdministrator(ctx context.Context, c *call, name string
 		}
 	}
 	if !added {
-		s.warn("warning", errors.New("the token does not work yet; the node adds it once it runs this release and has a quorum"))
+		s.Warn("warning", errors.New("the token does not work yet; the node adds it once it runs this release and has a quorum"))
 	}
 	gain := "token:" + name + " becomes valid, with the role cluster"
 	return api.Token{Name: name, Role: string(token.Role), Made: now, Secret: secret, Widens: gain}, nil

@@ -1,0 +1,55 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"floe/routing"
+)
+
+// DidYouMean returns a suffix for an error message that suggests known words similar to word, or "" if there are none.
+func DidYouMean(word string, known iter.Seq[string]) string {
+	return Suggestion(routing.Near(word, known))
+}
+
+// Suggestion returns a suffix for an error message that suggests the first few of near, or "" if near is empty.
+func Suggestion(near []string) string {
+	if len(near) == 0 {
+		return ""
+	}
+	return "; did you mean " + strings.Join(near[:min(len(near), 3)], " or ") + "?"
+}
+
+// FlagError converts a flag parsing error to a usage error, and suggests similar flags for an unknown one.
+func FlagError(flags *pflag.FlagSet, err error) error {
+	var unknown *pflag.NotExistError
+	if !errors.As(err, &unknown) || len(unknown.GetSpecifiedName()) < 2 {
+		return Usagef("%v", err)
+	}
+	var names []string
+	flags.VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
+	given := "--" + unknown.GetSpecifiedName()
+	synonym := func(name string) bool { return slices.Contains(strings.Fields(flagSynonyms[name]), given) }
+	meant := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !synonym(name) })
+	return Usagef("%v%s", err, cmp.Or(Suggestion(meant), DidYouMean(given, slices.Values(names))))
+}
+
+// flagSynonyms is like commandSynonyms for flags.
+var flagSynonyms = map[string]string{
+	"--addr":     "--server --endpoint --endpoints --url --host --address",
+	"--data":     "--data-dir --store-dir --dir",
+	"--id":       "--name --node --node-id",
+	"--join":     "--peers --retry-join --initial-cluster",
+	"--bind":     "--listen --host --addr",
+	"--json":     "--output --format",
+	"--diff":     "--dry-run --check --plan",
+	"--check":    "--dry-run",
+	"--tls-ca":   "--cacert --ca --ca-file",
+	"--tls-cert": "--cert",
+	"--tls-key":  "--key",
+}

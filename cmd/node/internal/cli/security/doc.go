@@ -1,0 +1,2 @@
+// Package security has the commands for certificates, tokens, grants and gossip keys.
+package security
