@@ -1,0 +1,151 @@
+package backup
+
+import (
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/fsm"
+)
+
+// filesIn returns the content of each file below dir. It omits the lock, which names the process that last held it.
+func filesIn(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || !e.Type().IsRegular() || e.Name() == "lock" {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		files[path] = string(content)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// runKeeping runs a command that must end with code, print want, and change no file below dir.
+func runKeeping(t *testing.T, dir string, code int, want string, args ...string) {
+	t.Helper()
+	before := filesIn(t, dir)
+	got, out, errs := clitest.RunPatiently(t, nil, args...)
+	if got != code || !strings.Contains(out+errs, want) {
+		t.Errorf("floe %q: exit %d, want %d and %q: %s%s", args, got, code, want, out, errs)
+	}
+	if diff := cmp.Diff(before, filesIn(t, dir)); diff != "" {
+		t.Fatalf("floe %q changed files:\n%.2000s", args, diff)
+	}
+}
+
+// stoppedNode returns the data directory of the node n1, which holds a durable event, and a backup from before that.
+func stoppedNode(t *testing.T) (data, file string) {
+	data, file = t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	node, address := clitest.StartNode(t, "--id", "n1", "--data", data, "--stop-timeout", "100ms")
+	clitest.MustRun(t, address, "backup", file)
+	clitest.QueueDurableEvent(t, address)
+	node.Done <- node.End()
+	return data, file
+}
+
+func TestScriptReplacesADataDirectoryOnlyWithYes(t *testing.T) {
+	data, file := stoppedNode(t)
+	restore := []string{"restore", file, "--data", data, "--standby"}
+	runKeeping(t, data, 1, "add --yes", restore...)
+	runKeeping(t, data, 1, "add --yes", append(restore, "--json")...)
+	runKeeping(t, data, 1, "add --yes", append(restore, "--config", clitest.WriteTemp(t, "floe.toml", "yes = true"))...)
+	runKeeping(t, data, 0, "nothing was changed", append(restore, "--yes", "--diff")...)
+
+	code, _, errs := clitest.RunPatiently(t, nil, append(restore, "--yes")...)
+	saved, _ := filepath.Glob(filepath.Join(data, "backup-before-restore-*"))
+	if code != 0 || len(saved) != 1 {
+		t.Errorf("with --yes: exit %d, set aside %q: %s", code, saved, errs)
+	}
+}
+
+func TestRestoreKeepsADirectoryThatWasCreatedDuringItsQuestion(t *testing.T) {
+	data, _ := stoppedNode(t)
+	err := installInNewDir(data, &fsm.View{})
+	if err == nil || !strings.Contains(err.Error(), "in the meantime") {
+		t.Errorf("error = %v, want a refusal", err)
+	}
+}
+
+func TestRunningClusterIsReplacedOnlyWithYesAndANewFileForItsState(t *testing.T) {
+	_, address := clitest.StartNode(t)
+	dir := clitest.WriteTree(t, map[string]string{"taken": "precious"})
+	clitest.MustRun(t, address, "backup", dir+"/backup")
+	clitest.MustRun(t, address, "create", "later")
+	restore := []string{"restore", dir + "/backup", "--replace", "--addr", address}
+	runKeeping(t, dir, 1, "add --yes", append(restore, "--save", dir+"/new")...)
+	runKeeping(t, dir, 1, "file exists", append(restore, "--save", dir+"/taken", "--yes")...)
+	topics, _ := clitest.MustRun(t, address, "topics")
+	if topics != "later\n" {
+		t.Errorf("topics = %q, want later", topics)
+	}
+}
+
+func TestScriptRecoversOnlyWithYes(t *testing.T) {
+	data, _ := stoppedNode(t)
+	args := []string{"recover", "--data", data, "--members", "n1=" + closedAddress(t)}
+	runKeeping(t, data, 1, "add --yes", args...)
+	runKeeping(t, data, 1, "add --yes", append(args, "--json", "--force")...)
+	code, out, errs := clitest.RunPatiently(t, nil, append(args, "--yes")...)
+	if code != 0 || !strings.Contains(out, "recovered;") {
+		t.Errorf("with --yes: exit %d: %s%s", code, out, errs)
+	}
+}
+
+func TestSalvageKeepsAnEarlierRecording(t *testing.T) {
+	data, _ := stoppedNode(t)
+	spool := filepath.Join(data, "spool")
+	code, out, errs := clitest.RunPatiently(t, nil, "salvage", spool)
+	if code != 0 || !strings.Contains(out, ": 1 event from") {
+		t.Fatalf("exit %d: %s%s", code, out, errs)
+	}
+	runKeeping(t, spool, 1, "file exists", "salvage", spool)
+}
+
+func TestFailedBackupKeepsTheEarlierOne(t *testing.T) {
+	dir, closed := clitest.WriteTree(t, map[string]string{"backup": "precious"}), closedAddress(t)
+	runKeeping(t, dir, 4, closed, "backup", dir+"/backup", "--addr", closed)
+	runKeeping(t, dir, 1, "not a regular file", "backup", dir, "--addr", closed)
+}
+
+func TestExportReplacesNeitherADatabaseNorItsSource(t *testing.T) {
+	dir := clitest.WriteTree(t, map[string]string{"data.mdb": "in use", "backup": "precious"})
+	runKeeping(t, dir, 2, "may be a database in use", "export", "--data", dir+"/backup", "--icestorm", dir+"/data.mdb")
+	runKeeping(t, dir, 2, "the same file", "export", "--data", dir+"/backup", "--icestorm", dir+"/backup")
+}
+
+func TestImportWithCheckChangesNothing(t *testing.T) {
+	_, address := clitest.StartNode(t)
+	file := filepath.Join(t.TempDir(), "export")
+	clitest.MustRun(t, address, "create", "A")
+	clitest.MustRun(t, address, "export", "--icestorm", file)
+	clitest.MustRun(t, address, "destroy", "A")
+	for _, step := range []struct{ flag, want string }{{"--check", ""}, {"--check=false", "A\n"}} {
+		clitest.MustRun(t, address, "import", "icestorm", file, step.flag)
+		topics, _ := clitest.MustRun(t, address, "topics")
+		if topics != step.want {
+			t.Errorf("after %s: topics = %q, want %q", step.flag, topics, step.want)
+		}
+	}
+}
+
+// closedAddress returns a loopback address at which nothing listens.
+func closedAddress(t *testing.T) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	return l.Addr().String()
+}

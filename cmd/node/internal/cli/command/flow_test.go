@@ -1,0 +1,61 @@
+package command
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/cli/console"
+)
+
+func TestFlowCommitsOnlyWithTheConsentThatItNeeds(t *testing.T) {
+	for _, tt := range []struct {
+		consent Consent
+		flags   string
+		answer  string // empty in a script
+		commits bool
+		err     error
+	}{
+		{NeverAsk, "", "n", true, nil},
+		{NeverAsk, "--diff", "", false, nil},
+		{NeverAsk, "--check", "", false, nil},
+		{AskIf(true), "", "", true, nil},
+		{AskIf(true), "", "n", false, ErrNotConfirmed},
+		{AskTerminal, "", "\n", false, ErrNotConfirmed},
+		{AskTerminal, "", "Y\n", true, nil},
+		{AskTerminal, "--yes", "n", true, nil},
+		{AskAlways, "", "", false, errNoConsent},
+		{AskAlways, "", "yesterday", false, ErrNotConfirmed},
+		{AskAlways, "", "yes", true, nil},
+		{AskAlways, "--yes", "", true, nil},
+		{AskAlways, "--yes --diff", "", false, nil},
+	} {
+		s := &Session{Process: Process{In: strings.NewReader("y\n"), Out: io.Discard, Err: io.Discard}}
+		if tt.answer != "" {
+			s.In = console.ControllingTerminal{}
+			s.Prompt = func(string) (string, error) { return tt.answer, nil }
+		}
+		c := &Call{Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
+		AddPlanFlags(c.Flags)
+		c.Flags.Bool("check", false, "")
+		err := c.Flags.Parse(strings.Fields(tt.flags))
+		if err != nil {
+			t.Fatal(err)
+		}
+		committed := false
+		err = s.RunFlow(c, Flow{
+			AlwaysPlans: tt.consent == AskAlways,
+			Plan:        func() (Preview, error) { return Preview{Consent: tt.consent, Show: func(*Session) {}}, nil },
+			Commit: func(bool) error {
+				committed = true
+				return nil
+			},
+		})
+		if committed != tt.commits || !errors.Is(err, tt.err) {
+			t.Errorf("%+v: committed = %t, error = %v", tt, committed, err)
+		}
+	}
+}
