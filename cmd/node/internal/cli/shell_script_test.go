@@ -14,6 +14,7 @@ import (
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
+	"floe/scripts/floetest/syncbuf"
 )
 
 // An interrupt that arrives during a request for several lines must not report them as failed, because the node
@@ -38,7 +39,7 @@ func TestInterruptedScriptReportsNoCreatedTopicAsFailed(t *testing.T) {
 	for i := range lines {
 		fmt.Fprintf(&script, "create t%d\n", i)
 	}
-	var errs clitest.Buffer
+	var errs syncbuf.Buffer
 	args := []string{"admin", "--timeout", "1m", "--addr", proxy.Listener.Addr().String()}
 	code := clitest.Run(ctx, args, command.Process{In: strings.NewReader(script.String()), Out: io.Discard, Err: &errs, Env: clitest.NoEnv})
 	if got := errs.String(); code == 0 || strings.Count(got, "\n") != 1 || !strings.Contains(got, "was not run") {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 	"floe/transport/ice/proto"
@@ -74,7 +76,7 @@ func StartNode(t *testing.T, flags ...string) (r *Running, address string) {
 
 // Running is a node or another command that runs in the background, in this process.
 type Running struct {
-	Out, Err Buffer
+	Out, Err syncbuf.Buffer
 	Cancel   context.CancelFunc
 	Done     chan int
 	code     int
@@ -94,13 +96,13 @@ func TryStartNode(args ...string) (r *Running, http string, ok bool) {
 		r.Done <- code
 		ended <- code
 	}()
-	http, ok = r.Out.Await(`listening for http +(\S+)`, ended)
+	http, ok = AwaitMatch(&r.Out, `listening for http +(\S+)`, ended)
 	if !ok {
 		return r, http, false
 	}
 	plaintext := http
 	if slices.Contains(args, "--metrics") { // --http may require TLS
-		plaintext, _ = r.Out.Await(`listening for metrics +(\S+)`, ended)
+		plaintext, _ = AwaitMatch(&r.Out, `listening for metrics +(\S+)`, ended)
 	}
 	return r, http, awaitReady(plaintext)
 }
@@ -127,3 +129,20 @@ func (r *Running) End() int {
 
 // FreePorts are flags that put all default listeners on ports chosen by the system.
 var FreePorts = []string{"--peer", "127.0.0.1:0", "--ice", "127.0.0.1:0", "--http", "127.0.0.1:0", "--rmr", "127.0.0.1:0", "--rmr-topics", "127.0.0.1:0", "--rtg", "127.0.0.1:0"}
+
+// AwaitMatch returns the first submatch once pattern matches out. It gives up after a timeout, or when ended is ready.
+func AwaitMatch(out *syncbuf.Buffer, pattern string, ended <-chan int) (string, bool) {
+	re, limit := regexp.MustCompile(pattern), time.After(floetest.Patience)
+	for {
+		if m := re.FindStringSubmatch(out.String()); m != nil {
+			return m[1], true
+		}
+		select {
+		case <-time.After(5 * time.Millisecond):
+		case <-ended:
+			return "", false
+		case <-limit:
+			return "", false
+		}
+	}
+}

@@ -19,6 +19,7 @@ import (
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/syncbuf"
 )
 
 // OpenTerminal opens a pseudo-terminal. Output written to the slave can be read from the master.
@@ -50,7 +51,7 @@ func OpenTerminal(t *testing.T) (master, slave *os.File) {
 type PTYProcess struct {
 	t      *testing.T
 	keys   *os.File
-	screen Buffer
+	screen syncbuf.Buffer
 	seen   int // bytes of screen already consumed by expect
 	Cmd    *exec.Cmd
 	ended  chan struct{}

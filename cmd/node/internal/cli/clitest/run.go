@@ -8,6 +8,7 @@ import (
 
 	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/syncbuf"
 )
 
 // Runner returns a function that runs floe with a state directory, and fails unless it ends with the given code.
@@ -18,7 +19,7 @@ func Runner(t *testing.T, address, state string) func(code int, stdin string, ar
 	}
 	return func(code int, stdin string, args ...string) (string, string) {
 		t.Helper()
-		var out, errs Buffer
+		var out, errs syncbuf.Buffer
 		args = append(args, "--addr", address, "--timeout", "1m")
 		std := command.Process{In: strings.NewReader(stdin), Out: &out, Err: &errs, Env: env}
 		if got := Run(t.Context(), args, std); got != code {
@@ -38,7 +39,7 @@ func RunPrinted(t *testing.T, stderr string) string {
 	if !strings.Contains(line, " --addr ") {
 		t.Fatalf("the undo names no cluster: %s", stderr)
 	}
-	var out Buffer
+	var out syncbuf.Buffer
 	env := func(name string) (string, bool) {
 		value, set := map[string]string{"FLOE_TIMEOUT": "1m"}[name]
 		return value, set
@@ -68,7 +69,7 @@ func RunPatiently(t *testing.T, env map[string]string, args ...string) (code int
 
 // RunContext runs one command line in this process, with the environment env and no input.
 func RunContext(ctx context.Context, env map[string]string, args ...string) (code int, stdout, stderr string) {
-	var out, errs Buffer // Raft does not wait for its connection handlers, which may log after a node has stopped
+	var out, errs syncbuf.Buffer // Raft does not wait for its connection handlers, which may log after a node has stopped
 	lookup := func(name string) (string, bool) {
 		v, found := env[name]
 		return v, found
@@ -84,7 +85,7 @@ func RunContext(ctx context.Context, env map[string]string, args ...string) (cod
 
 // RunAt runs one command line against a node.
 func RunAt(address string, args ...string) (code int, stdout, stderr string) {
-	var out, errs Buffer
+	var out, errs syncbuf.Buffer
 	std := command.Process{In: strings.NewReader(""), Out: &out, Err: &errs, Env: PatientEnv}
 	code = Run(context.Background(), append(args, "--addr", address), std)
 	return code, out.String(), errs.String()

@@ -104,17 +104,17 @@ func cmdNode(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("node %s did not become ready\n%s%s", name, r.Out.String(), r.Err.String())
 	}
 	ts.Value(nodesKey).(map[string]*Running)[name] = r
-	peer, _ := r.Out.Await(`listening for peer +(\S+)`, nil)
+	peer, _ := AwaitMatch(&r.Out, `listening for peer +(\S+)`, nil)
 	ts.Setenv("FLOE_ADDR", address)
 	ts.Setenv(name+"_HTTP", address)
 	ts.Setenv(name+"_PEER", peer)
 	ts.Setenv(name+"_METRICS", address)
 	if !slices.Contains(args, "--rmr") {
-		rmr, _ := r.Out.Await(`listening for rmr +(\S+)`, nil)
+		rmr, _ := AwaitMatch(&r.Out, `listening for rmr +(\S+)`, nil)
 		ts.Setenv(name+"_RMR", rmr)
 	}
 	if slices.Contains(args, "--metrics") {
-		metrics, _ := r.Out.Await(`listening for metrics +(\S+)`, nil)
+		metrics, _ := AwaitMatch(&r.Out, `listening for metrics +(\S+)`, nil)
 		ts.Setenv(name+"_METRICS", metrics)
 	}
 }
@@ -168,7 +168,7 @@ func background(ts *testscript.TestScript, name, pattern string, line []string) 
 		<-r.Done
 		r.Done <- 0
 	})
-	found, ok := r.Err.Await(pattern, nil)
+	found, ok := AwaitMatch(&r.Err, pattern, nil)
 	if !ok {
 		ts.Fatalf("floe %q did not start\n%s", line, r.Err.String())
 	}

@@ -10,6 +10,7 @@ import (
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
+	"floe/scripts/floetest/syncbuf"
 )
 
 func TestInterruptionIsAnUnknownOutcomeOnlyAfterAChangeWasSent(t *testing.T) {
@@ -29,7 +30,7 @@ func TestInterruptionIsAnUnknownOutcomeOnlyAfterAChangeWasSent(t *testing.T) {
 				<-r.Context().Done()
 			}
 		}))
-		var errs clitest.Buffer
+		var errs syncbuf.Buffer
 		args := append(strings.Fields(c.args), "--addr", node.Listener.Addr().String())
 		code := clitest.Run(ctx, args, command.Process{In: strings.NewReader(""), Out: io.Discard, Err: &errs, Env: clitest.PatientEnv})
 		if code != c.want {

@@ -8,6 +8,7 @@ import (
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
+	"floe/scripts/floetest/syncbuf"
 )
 
 func TestPubWarnsOfAPipeThatItDoesNotRead(t *testing.T) {
@@ -20,7 +21,7 @@ func TestPubWarnsOfAPipeThatItDoesNotRead(t *testing.T) {
 	defer pipe.Close()
 	w.Close()
 	for args, want := range map[string]bool{"pub a": true, "pub a text": false, "pub a -": false} {
-		var errs clitest.Buffer
+		var errs syncbuf.Buffer
 		code := clitest.Run(t.Context(), strings.Fields(args+" --addr "+address), command.Process{In: pipe, Out: io.Discard, Err: &errs, Env: clitest.PatientEnv})
 		if code != 0 || strings.Contains(errs.String(), "DATA is missing") != want {
 			t.Errorf("%s: exit %d: %s", args, code, errs.String())

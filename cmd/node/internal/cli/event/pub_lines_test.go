@@ -15,6 +15,7 @@ import (
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -43,7 +44,7 @@ func newPipeline(t *testing.T, flags ...string) *pipeline {
 
 // pub starts floe pub --lines. wait waits for it to exit, and checks its exit code and a part of its stderr.
 func (p *pipeline) pub(ctx context.Context, in io.Reader, addresses string, args ...string) (wait func(int, string)) {
-	var errs clitest.Buffer
+	var errs syncbuf.Buffer
 	done := make(chan int, 1)
 	args = append([]string{"pub", "--lines", "--timeout", "1m", "--addr", addresses}, args...)
 	go func() {

@@ -16,6 +16,7 @@ import (
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
+	"floe/scripts/floetest/syncbuf"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 )
@@ -107,7 +108,7 @@ func FuzzRecordedLine(f *testing.F) {
 // expectRun runs floe, checks its exit code and parts of its stderr, and returns its stdout.
 func expectRun(t *testing.T, address, stdin, args string, code int, parts ...string) string {
 	t.Helper()
-	var out, errs clitest.Buffer
+	var out, errs syncbuf.Buffer
 	got := clitest.Run(t.Context(), strings.Fields(args+" --timeout 1m --addr "+address), command.Process{In: strings.NewReader(stdin), Out: &out, Err: &errs, Env: clitest.NoEnv})
 	for _, part := range append(parts, "") {
 		if got != code || !strings.Contains(errs.String(), part) {
@@ -207,7 +208,7 @@ func TestSubShowsValuesAndRecordsLosses(t *testing.T) {
 
 func TestLineBufferWritesSoonAndReportsAFailure(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		var out clitest.Buffer
+		var out syncbuf.Buffer
 		b := lineBuffer{to: &out}
 		b.Write([]byte("a\n"))
 		if time.Sleep(2 * lineBufferDelay); out.String() != "a\n" {

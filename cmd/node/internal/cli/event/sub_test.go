@@ -11,11 +11,12 @@ import (
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
+	"floe/scripts/floetest/syncbuf"
 )
 
 // hookedWriter calls a function before each write.
 type hookedWriter struct {
-	clitest.Buffer
+	syncbuf.Buffer
 	before func(text string)
 }
 
@@ -29,7 +30,7 @@ func recordAndStop(t *testing.T, address, args string, subscribed func()) string
 	t.Helper()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	var out clitest.Buffer
+	var out syncbuf.Buffer
 	errs := &hookedWriter{before: func(text string) {
 		if strings.HasPrefix(text, "subscribed") {
 			subscribed()

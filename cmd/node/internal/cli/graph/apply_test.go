@@ -17,6 +17,7 @@ import (
 
 	"floe/cmd/node/internal/cli/clitest"
 	"floe/cmd/node/internal/cli/command"
+	"floe/scripts/floetest/syncbuf"
 )
 
 func TestPrintedUndoRestoresAGraphTooLargeForRevert(t *testing.T) {
@@ -144,7 +145,7 @@ func TestInterruptedApplyHasAnUnknownOutcome(t *testing.T) {
 			interrupt()
 			<-r.Context().Done()
 		}))
-		var out clitest.Buffer
+		var out syncbuf.Buffer
 		std := command.Process{In: strings.NewReader("create A"), Out: &out, Err: &out, Env: func(string) (string, bool) { return "", false }}
 		if got := clitest.Run(ctx, []string{"apply", flag, "-", "--addr", node.Listener.Addr().String()}, std); got != want {
 			t.Errorf("%s: exit %d, want %d: %s", flag, got, want, out.String())

@@ -53,7 +53,7 @@ func scrapeNode(t *testing.T, address string) scrape.Families {
 // A link counts forwarded events, not batch requests, and each subscriber's counters add up in every scrape.
 func TestLinkMetricCountsEventsNotBatches(t *testing.T) {
 	r, address := clitest.StartNode(t)
-	at, ok := r.Out.Await(`listening for ice +(\S+)`, nil)
+	at, ok := clitest.AwaitMatch(&r.Out, `listening for ice +(\S+)`, nil)
 	if !ok {
 		t.Fatal(r.Out.String())
 	}
@@ -175,9 +175,9 @@ func TestSumsHoldUnderLoad(t *testing.T) {
 	needs.Time(t)
 	r, address := clitest.StartNode(t, "--queue-events", "50")
 	east, eastAddress := clitest.StartNode(t)
-	eastAt, there := east.Out.Await(`listening for peer +(\S+)`, nil)
-	iceAt, ok := r.Out.Await(`listening for ice +(\S+)`, nil)
-	rmrAt, too := r.Out.Await(`listening for rmr +(\S+)`, nil)
+	eastAt, there := clitest.AwaitMatch(&east.Out, `listening for peer +(\S+)`, nil)
+	iceAt, ok := clitest.AwaitMatch(&r.Out, `listening for ice +(\S+)`, nil)
+	rmrAt, too := clitest.AwaitMatch(&r.Out, `listening for rmr +(\S+)`, nil)
 	if !ok || !too || !there {
 		t.Fatal(r.Out.String(), east.Out.String())
 	}

@@ -13,7 +13,7 @@ import (
 // triggers a snapshot.
 func TestSettingsTakeEffect(t *testing.T) {
 	r, address := clitest.StartNode(t, "--snapshot-interval", "50ms")
-	at, ok := r.Out.Await(`listening for ice +(\S+)`, nil)
+	at, ok := clitest.AwaitMatch(&r.Out, `listening for ice +(\S+)`, nil)
 	if !ok {
 		t.Fatal(r.Out.String())
 	}

@@ -87,7 +87,7 @@ func TestRaftEntriesNeedNodeCertificate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r, address := clitest.StartNode(t, append(clitest.TLSFlags(dir, "n1"), "--insecure=http")...)
-			peer, _ := r.Out.Await(`listening for peer +(\S+)`, nil)
+			peer, _ := clitest.AwaitMatch(&r.Out, `listening for peer +(\S+)`, nil)
 			before := clitest.StatusOf(t, address)
 			err := appendTo(t, c.as, peer, forged(t, before))
 			if c.reason == "" {
@@ -99,7 +99,7 @@ func TestRaftEntriesNeedNodeCertificate(t *testing.T) {
 			if err == nil {
 				t.Error("the forged entries were accepted")
 			}
-			if _, reported := r.Err.Await(`(?m)^.*WARN.*peer=127\.0\.0\.1:\d+.*(`+c.reason+`)`, nil); !reported {
+			if _, reported := clitest.AwaitMatch(&r.Err, `(?m)^.*WARN.*peer=127\.0\.0\.1:\d+.*(`+c.reason+`)`, nil); !reported {
 				t.Errorf("no line with the peer and %q: %s", c.reason, r.Err.String())
 			}
 			wantSame(t, before, clitest.StatusOf(t, address))
@@ -115,7 +115,7 @@ func TestJoinWithWrongGossipKeyFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, address := clitest.StartNode(t, "--id", "n1", "--gossip-key-file", dir+"/secret")
-	peer, _ := r.Out.Await(`listening for peer +(\S+)`, nil)
+	peer, _ := clitest.AwaitMatch(&r.Out, `listening for peer +(\S+)`, nil)
 	before := clitest.StatusOf(t, address)
 	for id, flags := range map[string][]string{"none": nil, "wrong": {"--gossip-key-file", dir + "/wrong"}} {
 		limit, cancel := context.WithTimeout(t.Context(), floetest.Patience)
@@ -136,7 +136,7 @@ func TestJoinWithWrongGossipKeyFails(t *testing.T) {
 func TestMonitorsNeedNoCertificate(t *testing.T) {
 	dir := clitest.MakeCerts(t, "n1")
 	r, address := clitest.StartNode(t, clitest.TLSFlags(dir, "n1")...)
-	metrics, _ := r.Out.Await(`listening for metrics +(\S+)`, nil)
+	metrics, _ := clitest.AwaitMatch(&r.Out, `listening for metrics +(\S+)`, nil)
 	trusted, err := certs.Client(certs.Files{CA: dir + "/ca.crt"})
 	if err != nil {
 		t.Fatal(err)

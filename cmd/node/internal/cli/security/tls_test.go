@@ -18,7 +18,7 @@ import (
 func TestEventStreamNodeIDMustMatchCertificate(t *testing.T) {
 	dir := clitest.MakeCerts(t, "n1", "n2")
 	r, _ := clitest.StartNode(t, append(clitest.TLSFlags(dir, "n1"), "--id", "n1")...)
-	peer, _ := r.Out.Await(`listening for peer +(\S+)`, nil)
+	peer, _ := clitest.AwaitMatch(&r.Out, `listening for peer +(\S+)`, nil)
 	n2, err := certs.Open(certs.Files{Cert: dir + "/n2.crt", Key: dir + "/n2.key", CA: dir + "/ca.crt"}, nil)
 	if err != nil {
 		t.Fatal(err)
