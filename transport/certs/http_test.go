@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/certs"
 )
 
@@ -97,7 +98,7 @@ func TestHTTPServerRejectsInvalidClients(t *testing.T) {
 		{name: "plain", scheme: "http", reason: "client sent an HTTP request to an HTTPS server"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			logged := &lines{}
+			logged := new(syncbuf.Buffer)
 			address := httpPort(t, here.node("n1", time.Hour).Server(), logged)
 			scheme := cmp.Or(c.scheme, "https")
 			who, _, err := getName(caller(t, rawTLS(t, files[c.name], c.version)), scheme, address)
@@ -140,7 +141,7 @@ func TestHTTPClientRejectsInvalidServers(t *testing.T) {
 		{"TLS 1.2", "protocol version", rawTLS(t, here.files("n4", certs.Name{Node: "n4"}, time.Hour), tls.VersionTLS12)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			who, _, err := getName(caller(t, asking), "https", httpPort(t, c.server, &lines{}))
+			who, _, err := getName(caller(t, asking), "https", httpPort(t, c.server, new(syncbuf.Buffer)))
 			switch {
 			case c.want == "" && (err != nil || who != "alice (read)"):
 				t.Errorf("got %q, %v", who, err)

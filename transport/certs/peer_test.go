@@ -8,13 +8,13 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/scripts/floetest/syncbuf"
 	"floe/transport/certs"
 	"floe/transport/wire"
 )
@@ -61,24 +61,6 @@ func (w *testCA) node(id string, ends time.Duration) *certs.Source {
 		w.t.Fatal(err)
 	}
 	return s
-}
-
-// lines is a log output that is safe for concurrent use.
-type lines struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-func (l *lines) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(b)
-}
-
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
 }
 
 func peerPort(t *testing.T, s *certs.Source, log io.Writer) *wire.Port {
@@ -164,7 +146,7 @@ func TestPeerPortRejectsInvalidClients(t *testing.T) {
 		{"plain", "not look like a TLS handshake", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			log := &lines{}
+			log := new(syncbuf.Buffer)
 			port := peerPort(t, here.node("n1", time.Hour), log)
 			var opts wire.Options
 			switch c.name {

@@ -12,6 +12,7 @@ import (
 
 	"floe/fsm"
 	"floe/scripts/floetest/poll"
+	"floe/scripts/floetest/syncbuf"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/certs"
 	"floe/transport/wire"
@@ -34,7 +35,7 @@ func TestPeerPortReloadsCertificates(t *testing.T) {
 	w := newTestCA(t, "demo")
 	n1, n2 := w.node("n1", time.Hour), w.node("n2", time.Hour)
 	again := run(t, n1)
-	port := peerPort(t, n1, &lines{})
+	port := peerPort(t, n1, new(syncbuf.Buffer))
 	persistent := wire.NewClient(withLongTimeouts(wire.Options{WrapDialled: n2.Dialled}))
 	defer persistent.Close()
 	checkCall := func() {
@@ -84,14 +85,14 @@ func TestChangedFilesAreReadWithoutASignal(t *testing.T) {
 func TestExpiredCertificateIsReplaced(t *testing.T) {
 	w := newTestCA(t, "demo")
 	n1 := w.node("n1", 90*24*time.Hour)
-	logged := &lines{}
+	logged := new(syncbuf.Buffer)
 	n2, err := certs.Open(w.files("n2", certs.Name{Node: "n2"}, -time.Minute), hclog.New(&hclog.LoggerOptions{Output: logged}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	again := run(t, n2)
 	eventually(t, "the expiry is logged", func() bool { return strings.Contains(logged.String(), "n2.crt expired") })
-	port := peerPort(t, n1, &lines{})
+	port := peerPort(t, n1, new(syncbuf.Buffer))
 	if p := n2.Problems(time.Now()); len(p) != 1 || !strings.Contains(p[0], "expired") {
 		t.Errorf("problems %q", p)
 	}
@@ -110,7 +111,7 @@ func TestAddedCAIsTrustedAfterReload(t *testing.T) {
 	before, after := newTestCA(t, "demo"), newTestCA(t, "demo")
 	n1 := before.node("n1", time.Hour)
 	again := run(t, n1)
-	port := peerPort(t, n1, &lines{})
+	port := peerPort(t, n1, new(syncbuf.Buffer))
 	newcomer := after.files("n2", certs.Name{Node: "n2"}, time.Hour)
 	both := append(read(t, before.dir+"/ca.crt"), read(t, after.dir+"/ca.crt")...)
 	if err := os.WriteFile(newcomer.CA, both, 0o600); err != nil {
