@@ -249,7 +249,7 @@ func withCurrentSubscribers(restored, current *topics.Graph) (*topics.Graph, err
 		topic.Subscriptions = slices.Clone(t.Subscriptions)
 		for i, saved := range t.Subscriptions {
 			if s, found := running[saved.Identity]; found {
-				s.Serial = saved.Serial // in a running cluster, Succeeding renumbers it
+				s.Serial = saved.Serial // in a running cluster, Graph.Succeeding gives the subscription a new serial
 				topic.Subscriptions[i] = s
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"floe/cluster"
+	"floe/cluster/datadir"
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
 	"floe/cmd/node/internal/icebox"
@@ -152,8 +153,8 @@ func dirPreview(c *command.Call, dir string, r *cluster.Restore, content *fsm.Vi
 
 // printDurableEventsSetAside counts the events that floe salvage would find in the spools of a data directory.
 func printDurableEventsSetAside(s *command.Session, dir string) {
-	inData := filepath.Join(dir, "spool")
-	printDurableEvents(s, inData, "afterwards, floe salvage "+filepath.Join(dir, "backup-before-restore-TIME", "spool")+" recovers them")
+	inData := filepath.Join(dir, datadir.Spool)
+	printDurableEvents(s, inData, "afterwards, floe salvage "+filepath.Join(dir, "backup-before-restore-TIME", datadir.Spool)+" recovers them")
 	for _, spool := range server.SpoolsWithBacklogs(dir) {
 		if spool != inData {
 			printDurableEvents(s, spool, "after the node's next start with this spool, floe salvage "+spool+"-before-restore-TIME recovers them")

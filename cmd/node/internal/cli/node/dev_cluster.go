@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"floe/cluster/datadir"
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/cli/console"
@@ -139,7 +140,7 @@ func (c *devCluster) openDir() (err error) {
 		c.dir, err = os.MkdirTemp("", "floe-dev-")
 		return err
 	}
-	if exists(c.dir, "identity.json") {
+	if exists(c.dir, datadir.Identity) {
 		return command.Usagef("--data %s is the data directory of one node; start that with floe start, "+
 			"or give floe dev another directory", c.dir)
 	}
@@ -156,7 +157,7 @@ func (c *devCluster) openDir() (err error) {
 func (c *devCluster) running() []*logstore.LockedError {
 	var all []*logstore.LockedError
 	for _, dir := range devDataDirs(c.dir) {
-		if !exists(dir, "lock") {
+		if !exists(dir, datadir.Lock) {
 			continue
 		}
 		lock, err := logstore.Lock(dir)
