@@ -43,7 +43,8 @@ func (n *Node) setAsideWarnings() (warnings []string) {
 			continue
 		}
 		if _, err := os.Stat(dir); err == nil {
-			warnings = append(warnings, fmt.Sprintf("files are set aside in %s; delete that directory once you no longer need them", dir))
+			warnings = append(warnings, fmt.Sprintf(
+				"files are set aside in %s; floe salvage recovers any durable events; delete the directory once you no longer need it", dir))
 		}
 	}
 	return warnings

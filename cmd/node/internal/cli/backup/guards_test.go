@@ -113,6 +113,14 @@ func TestSalvageKeepsAnEarlierRecording(t *testing.T) {
 	runKeeping(t, spool, 1, "file exists", "salvage", spool)
 }
 
+func TestSalvageFindsTheSpoolInTheDirectoryThatTheStatusNames(t *testing.T) {
+	data, _ := stoppedNode(t)
+	code, out, errs := clitest.RunPatiently(t, nil, "salvage", data)
+	if code != 0 || !strings.Contains(out, ": 1 event from") {
+		t.Fatalf("exit %d: %s%s", code, out, errs)
+	}
+}
+
 func TestFailedBackupKeepsTheEarlierOne(t *testing.T) {
 	dir, closed := clitest.WriteTree(t, map[string]string{"backup": "precious"}), closedAddress(t)
 	runKeeping(t, dir, 4, closed, "backup", dir+"/backup", "--addr", closed)

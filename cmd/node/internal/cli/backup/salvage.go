@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"floe/cluster/datadir"
 	"floe/cmd/node/internal/cli/command"
 	"floe/cmd/node/internal/server"
 	"floe/transport/delivery"
@@ -64,10 +65,19 @@ func (l *salvagedLog) finish(s *command.Session) error {
 	return nil
 }
 
+// spoolIn returns the spool of a data directory that was set aside. Any other directory is a spool itself.
+func spoolIn(dir string) string {
+	spool := filepath.Join(dir, datadir.Spool)
+	if info, err := os.Stat(spool); err == nil && info.IsDir() {
+		return spool
+	}
+	return dir
+}
+
 func runSalvage(ctx context.Context, s *command.Session, c *command.Call) error {
 	dir := c.Args[0]
 	var current *salvagedLog
-	err := delivery.Salvage(dir, func(log uint64, at time.Time, e proto.Event) (err error) {
+	err := delivery.Salvage(spoolIn(dir), func(log uint64, at time.Time, e proto.Event) (err error) {
 		if current == nil || current.id != log {
 			if err := current.finish(s); err != nil {
 				return err
