@@ -315,11 +315,12 @@ func TestLossWithAVanishedHostIsReported(t *testing.T) {
 	})
 }
 
-func TestLargeFlushLetsTheProcessServeOtherConnections(t *testing.T) {
+// Several batches would occupy all threads of a process, and lose their order.
+func TestLargeFlushIsOneBatch(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		p := newSlowProcess(t, proto.EndpointTCP, proto.BatchOneway)
 		p.publish(names(250)...)
 		p.wantAfterCatchingUp(t, names(250))
-		p.server.set(func(s *server) { wantEqual(t, s.batches, []int{100, 100, 50}) })
+		p.server.set(func(s *server) { wantEqual(t, s.batches, []int{250}) })
 	})
 }

@@ -62,10 +62,6 @@ func (s *subscriber) Urge() {
 // batchHead is the size of a BatchRequest without its entries.
 const batchHead = proto.HeaderSize + 4
 
-// batchEvents limits a BatchRequest. One thread dispatches all its events, and meanwhile serves no other connection, so a
-// slow process would look frozen to its other subscriptions and to other nodes.
-const batchEvents = 100
-
 // fillBatch appends one BatchRequest with as many of the due events as fit.
 func (s *subscriber) fillBatch(b *batch) (more bool) {
 	if s.due <= 0 {
@@ -73,7 +69,7 @@ func (s *subscriber) fillBatch(b *batch) (more bool) {
 	}
 	half := (b.limit - batchHead) / 2
 	half = min(half, b.fullAt)
-	if !s.takeOneway(b, max(1, min(s.due, batchEvents, half/len(s.target))), half) {
+	if !s.takeOneway(b, max(1, min(s.due, half/len(s.target))), half) {
 		return true
 	}
 	s.due -= len(b.events)
