@@ -128,3 +128,20 @@ func TestAccessOfDiffersForEachActionAndPatternOfAGrant(t *testing.T) {
 		seen[digest] = g
 	}
 }
+
+func TestAccessOfAnAddressFollowsTheGrantOfItsRange(t *testing.T) {
+	n, author := nodeAt(fsm.Version8), fsm.Author{Address: "10.0.0.1"}
+	n.must(t, mayOnlySubscribe("10.0.0.0/8", "a", "b"))
+	before := n.View().AccessOf(author)
+	n.must(t, mayOnlySubscribe("10.0.0.0/8", "a"))
+	if n.View().AccessOf(author) == before {
+		t.Error("a narrower grant has the same digest")
+	}
+}
+
+func TestAccessOfACertificateOutlastsTheFirstToken(t *testing.T) {
+	n, author := nodeAt(fsm.Version8), fsm.Author{Name: "cert:c", Certificate: "c1"}
+	before := n.View().AccessOf(author)
+	n.must(t, addToken("root", fsm.RoleCluster))
+	wantEqual(t, "the digest", n.View().AccessOf(author), before)
+}

@@ -21,6 +21,8 @@ func TestOnlyChangesThatTakeAccessAwayMoveTheAccessIndexes(t *testing.T) {
 	limited, overTLS := app, root
 	limited.Grant = &access.Grant{Publish: []string{"a"}}
 	overTLS.By = &fsm.Requester{Name: "cert:admin", TLS: true}
+	withoutTLS := fsm.SetToken{Token: root.Token, By: &fsm.Requester{}}
+	withoutTLS.Token.Ends = 0 // the only administrator must not expire
 	revoke := fsm.RevokeCertificate{Certificate: access.Revocation{ID: strings.Repeat("0", 32)}}
 	grant := mayOnlySubscribe
 	manager := fsm.SetGrant{Grant: access.Grant{Who: "cert:c", Manage: []string{"a"}}}
@@ -31,6 +33,7 @@ func TestOnlyChangesThatTakeAccessAwayMoveTheAccessIndexes(t *testing.T) {
 		"topic":                         {[]fsm.Op{root, limited, fsm.CreateTopic{Name: "a"}}, adds},
 		"first token":                   {[]fsm.Op{root}, withdraws},
 		"first token with TLS":          {[]fsm.Op{overTLS}, adds},
+		"first token without TLS":       {[]fsm.Op{withoutTLS}, withdraws},
 		"token with a grant":            {[]fsm.Op{root, limited}, adds},
 		"removed token":                 {[]fsm.Op{root, app, fsm.DropToken{Name: "app"}}, withdraws},
 		"token replaced in one batch":   {[]fsm.Op{root, app, fsm.Batch{Ops: []fsm.Op{fsm.DropToken{Name: "app"}, addToken("b", fsm.RoleRead)}}}, withdraws},

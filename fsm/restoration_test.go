@@ -170,3 +170,30 @@ func TestKeptDefaultOfDenyEndsSubscriptionsExceptThoseOfAdministrators(t *testin
 	wantEqual(t, "owners", owners(n.View(), "a"), []string{"token:root"})
 	wantEqual(t, "tokens, without the join token", len(n.View().Tokens), 1)
 }
+
+func TestKeptAccessReplacesOnlyAJoinTokenOfTheSameNameAndSettlesNothing(t *testing.T) {
+	survivor, n := nodeAt(fsm.Version8), nodeAt(fsm.Version8)
+	survivor.must(t, addToken("root", fsm.RoleCluster))
+	survivor.View().Restoration.Kept = fsm.Recency{Narrowed: 1}
+	n.must(t, addToken("join", ""), addToken("root", ""))
+	n.View().Restoration.Key = "k"
+
+	n.must(t, *survivor.View().KeptAccess())
+	roles := map[string]fsm.Role{}
+	for _, token := range n.View().Tokens {
+		roles[token.Name] = token.Role
+	}
+	wantEqual(t, "roles", roles, map[string]fsm.Role{"join": "", "root": fsm.RoleCluster})
+	wantEqual(t, "the next restored node may join", n.View().Restoration.Admits("k"), true)
+}
+
+func TestKeptGrantEndsSubscriptionsWhenAppsAreKeptToo(t *testing.T) {
+	survivor, n := nodeAt(fsm.Version8), nodeAt(fsm.Version8)
+	survivor.must(t, mayOnlySubscribe("cert:c", "b"), fsm.RegisterApp{Name: "app:1", Control: []string{"app:2"}, Node: "n1"})
+	survivor.View().Restoration.Kept = fsm.Recency{Narrowed: 1}
+	n.must(t, fsm.CreateTopic{Name: "a"}, subscribeAs("cert:c", "a"), subscribeAs("cert:d", "a"))
+
+	result := n.mustAll(t, *survivor.View().KeptAccess())
+	wantEqual(t, "removed", result.Count, 1)
+	wantEqual(t, "owners", owners(n.View(), "a"), []string{"cert:d"})
+}

@@ -53,8 +53,20 @@ func TestTruncatedChangeIsVisibleUnlessItIsOnlyAboutRoutes(t *testing.T) {
 		{Cut: true, Kind: fsm.KindDestroyTopic}:              true,
 		{Cut: true, Kind: fsm.KindBatch, NRoutes: 1}:         true,
 		{Cut: true, Kind: fsm.KindChangeRoutes, NRoutes: 1}:  false,
+		{Cut: true, Kind: fsm.KindChangeRoutes, NMEIDs: 1}:   false,
 		{Cut: true, Kind: fsm.KindCommitRestore, NRoutes: 1}: true,
 	} {
 		wantEqual(t, fmt.Sprintf("%+v is visible", c), new(fsm.View).VisibleChange(permissionsOf(t, access.Grant{}), c) != nil, want)
+	}
+}
+
+func TestPastLinkToADestroyedTopicIsVisibleByThatTopicsName(t *testing.T) {
+	for target, want := range map[string]bool{"a.y": true, "secret.y": false} {
+		n := nodeAt(fsm.Version5)
+		n.mustAll(t, fsm.CreateTopic{Name: "a.x"}, fsm.CreateTopic{Name: target}, fsm.Link{From: "a.x", To: target})
+		linked := n.last()
+		n.mustAll(t, fsm.DestroyTopic{Name: target})
+		p := permissionsOf(t, access.Grant{Subscribe: []string{"a.*"}})
+		wantEqual(t, "the link to "+target+" is visible", n.View().VisibleChange(p, linked) != nil, want)
 	}
 }

@@ -2,8 +2,13 @@ package certs_test
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
+	"io"
 	"net"
+	"net/url"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -91,5 +96,25 @@ func TestForeignNodesMayCallOnlyAllowedMethods(t *testing.T) {
 	forger := &testCA{t, west.dir, &certs.Authority{Cluster: "east", Cert: west.Cert, Key: west.Key}}
 	if _, err := callWith(clientOf(t, forger.files("n2", certs.Name{Node: "n2"}, time.Hour), tls.VersionTLS13), "ask"); err == nil || !strings.Contains(err.Error(), "bad certificate") {
 		t.Errorf("a forged node of this cluster: %v", err)
+	}
+}
+
+func TestThirdPartyCAOfOtherClustersCannotIssueForThisCluster(t *testing.T) {
+	own, third := newTestCA(t, "demo"), newTestCA(t, "west")
+	third.Cert.URIs = []*url.URL{{Scheme: "spiffe", Host: "example"}}
+	third.Cert = must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, third.Cert, third.Cert, third.Key.Public(), third.Key))))
+	if err := third.Save(third.dir, true); err != nil {
+		t.Fatal(err)
+	}
+	opts := federated(own.federatedNode(t, "n1", filepath.Join(third.dir, certs.AuthorityCert)))
+	opts.Abroad = func(string) bool { return true }
+	port := listen(t, opts, io.Discard)
+	port.Serve(func(context.Context, net.Addr, string, []byte) ([]byte, error) { return nil, nil })
+	for cluster, want := range map[string]bool{"west": true, "demo": false} {
+		third.Cluster = cluster
+		client := clientOf(t, third.files("n2", certs.Name{Node: "n2"}, time.Hour), tls.VersionTLS13)
+		if _, err := call(t, client, port.Advertised()); (err == nil) != want {
+			t.Errorf("a node of %s: %v", cluster, err)
+		}
 	}
 }

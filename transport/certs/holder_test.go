@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -112,5 +113,96 @@ func TestOpenPeerConnectionEndsWithItsCertificate(t *testing.T) {
 		if _, err := connect(); (err == nil) != (event == "reload") {
 			t.Errorf("%s: connecting again gives %v", event, err)
 		}
+	}
+}
+
+func TestHolderHasThePrincipalAndRoleOfItsCertificate(t *testing.T) {
+	ca := testca.New(t, "demo")
+	reader := ca.Client("alice", fsm.RoleRead, time.Hour).Leaf
+	otherURI := must(url.Parse("spiffe://example/alice"))
+	unnamed, twoURIs := *reader, *reader
+	unnamed.URIs = []*url.URL{otherURI}
+	twoURIs.URIs = []*url.URL{otherURI, reader.URIs[0]}
+	for name, c := range map[string]struct {
+		cert      *x509.Certificate
+		principal string
+		role      fsm.Role
+	}{
+		"client":          {reader, "cert:alice", fsm.RoleRead},
+		"node":            {must(ca.Issue(certs.Name{Node: "n1"}, nil, time.Now(), time.Hour)).Cert, "cert:n1", fsm.RoleCluster},
+		"no floe URI":     {&unnamed, "cert:alice", ""},
+		"another URI too": {&twoURIs, "cert:alice", fsm.RoleRead},
+	} {
+		if h := certs.HolderOf(c.cert, nil); h.Principal != c.principal || h.Role != c.role {
+			t.Errorf("%s: got %s with role %q, want %s with %q", name, h.Principal, h.Role, c.principal, c.role)
+		}
+	}
+}
+
+func TestCertificateIsNotIssuedForBothANodeAndARole(t *testing.T) {
+	if _, err := testca.New(t, "demo").Issue(certs.Name{Node: "n1", Role: fsm.RoleRead}, nil, time.Now(), time.Hour); err == nil {
+		t.Error("a reader got a node's certificate")
+	}
+}
+
+func TestValidIDAcceptsOnlyTheFormOfAnID(t *testing.T) {
+	id := certs.ID(new(x509.Certificate))
+	for text, want := range map[string]bool{id: true, id[1:]: false, id + "0": false, strings.ToUpper(id): false} {
+		if got := certs.ValidID(text); got != want {
+			t.Errorf("%q: got %t, want %t", text, got, want)
+		}
+	}
+}
+
+func TestIdentifiedClientIsListedWhileItsCAIsTrusted(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		kept, dropped := testca.New(t, "demo"), testca.New(t, "demo")
+		s, replace := testca.Trust(t, kept, dropped)
+		alice, from := kept.Client("alice", fsm.RoleRead, time.Hour), netip.MustParseAddr("192.0.2.1")
+		must(s.Identify(testca.Presented(alice), from))
+		must(s.Identify(testca.Presented(dropped.Client("bob", fsm.RoleRead, time.Hour)), from))
+		if all := s.Holders(); len(all) != 2 {
+			t.Errorf("with both CAs: %+v", all)
+		}
+		replace(kept)
+		if all := s.Holders(); len(all) != 1 || all[0].ID != certs.ID(alice.Leaf) || all[0].From != from.String() {
+			t.Errorf("with only the CA of alice: %+v", all)
+		}
+	})
+}
+
+func TestSelfSignedCertificateIsTrustedUntilItExpires(t *testing.T) {
+	ca := testca.New(t, "demo")
+	s := must(certs.OpenIce(certs.Files{CA: ca.File}, nil))
+	h := certs.HolderOf(ca.Cert, [][]*x509.Certificate{{ca.Cert}})
+	if got := s.TrustedUntil(append(h.Authorities, "unknown")...); !got.Equal(ca.Cert.NotAfter) {
+		t.Errorf("trusted until %v, want %v", got, ca.Cert.NotAfter)
+	}
+}
+
+func TestUnlistedCAIsTrustedOnlyWithThePlatformsCAs(t *testing.T) {
+	withCA := newTestCA(t, "demo").files("n1", certs.Name{Node: "n1"}, time.Hour)
+	withoutCA := certs.Files{Cert: withCA.Cert, Key: withCA.Key}
+	for name, c := range map[string]struct {
+		settings certs.IceSSL
+		want     bool
+	}{
+		"platform":               {certs.IceSSL{Files: withoutCA, PlatformCAs: true}, true},
+		"platform and a CA file": {certs.IceSSL{Files: withCA, PlatformCAs: true}, false},
+		"neither":                {certs.IceSSL{Files: withoutCA}, false},
+	} {
+		until := must(certs.OpenIceSSL(c.settings, nil)).TrustedUntil("unknown")
+		if until.IsZero() == c.want {
+			t.Errorf("%s: trusted until %v", name, until)
+		}
+	}
+}
+
+func TestIceWithItsOwnCAAcceptsAnyClusterName(t *testing.T) {
+	apps := testca.New(t, "apps")
+	ice := must(certs.OpenIce(certs.Files{CA: apps.File}, nil))
+	ice.Follow(newTestCA(t, "demo").node("n1", time.Hour), true)
+	if _, err := ice.Identify(testca.Presented(apps.Client("app", fsm.RoleRead, time.Hour)), netip.Addr{}); err != nil {
+		t.Error(err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -172,5 +173,32 @@ func TestRecordedRevocationAppliesOnlyToItsCertificate(t *testing.T) {
 	}
 	if _, err := os.Stat(record); err == nil {
 		t.Error("the record remains")
+	}
+}
+
+func TestTextOfTheNoticeIsDataAfterTheFirstBytes(t *testing.T) {
+	ca := newTestCA(t, "demo")
+	n1, n2 := ca.node("n1", time.Hour), ca.node("n2", time.Hour)
+	watchWithMember(n2, ca.dir, "")
+	near, far := net.Pipe()
+	dialled, accepted := n2.Dialled(near, ""), n1.Accepted(far)
+	messages := []string{"preamble", "revoked\n"}
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	defer near.Close()
+	sending.Go(func() {
+		defer far.Close()
+		for _, text := range messages {
+			_, _ = io.WriteString(accepted, text) // the reader reports a failure
+		}
+	})
+	for _, want := range messages {
+		got := make([]byte, len(want))
+		if _, err := io.ReadFull(dialled, got); err != nil || string(got) != want {
+			t.Fatalf("got %q, %v, want %q", got, err, want)
+		}
+	}
+	if err := n2.Revoked(); err != nil {
+		t.Error(err)
 	}
 }

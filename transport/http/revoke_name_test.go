@@ -2,11 +2,17 @@ package http_test
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/testca"
+	"floe/scripts/floetest/virtual"
+	"floe/topics"
 	"floe/transport/certs"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
@@ -63,5 +69,83 @@ func TestRevokingASharedNameSparesEachMember(t *testing.T) {
 	got := w.withToken(t, "root", `POST /v1/access/revoked {"id":"cert:shared"}`)
 	if !strings.Contains(got, `"spared":["a","b","unnamed"]`) {
 		t.Error(got)
+	}
+}
+
+// seenCertificates implements [floehttp.Principals] with fixed certificates.
+type seenCertificates struct {
+	clients []certs.Holder
+	nodes   map[string]string
+}
+
+func (s seenCertificates) Certificates(context.Context) ([]certs.Holder, map[string]string) {
+	return s.clients, s.nodes
+}
+
+func (seenCertificates) Clusters(context.Context) map[string]string { return nil }
+
+func TestRevokingANameReachesIntoTheFutureOnlyForItsSeenCertificates(t *testing.T) {
+	ahead := topics.Credential{ID: "a", Issued: time.Now().Add(time.Hour).UnixNano()}
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) {
+		c.Principals = seenCertificates{clients: []certs.Holder{{Principal: "cert:app", Credential: ahead}}}
+	})
+	for who, seen := range map[string]bool{"cert:app": true, "cert:other": false} {
+		got := w.withToken(t, "root", fmt.Sprintf(`POST /v1/access/revoked {"id":%q}`, who))
+		revoked := w.group.View().Grants.Revokes(who, ahead)
+		if revoked != seen || strings.Contains(got, "check the spelling") == seen {
+			t.Errorf("%s: revoked = %t after %s", who, revoked, got)
+		}
+	}
+}
+
+func TestRevokingANameOverTLSLocksOutNeitherAMemberNorTheCaller(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		ca := testca.New(t, "demo")
+		source, _ := testca.Trust(t, ca)
+		admin := ca.Client("admin", fsm.RoleCluster, time.Hour)
+		w := newFixture(t, func(c *floehttp.Config) {
+			c.TLS, c.Certificates = &tls.Config{}, source
+			c.Principals = seenCertificates{nodes: map[string]string{"of-n1": "n1"}}
+		})
+		for _, id := range []string{"n1", "n2"} {
+			w.group.Must(fsm.SetMember{Member: fsm.Member{ID: id, Supports: w.group.View().Version}})
+		}
+		for _, c := range []struct{ who, want string }{
+			{"cert:admin", `"spared":["` + certs.ID(admin.Leaf) + `","of-n1"]`},
+			{"cert:n1", `"spared":["of-n1"]`},
+			{"cert:n2", "node n2 does not respond"},
+		} {
+			r := httptest.NewRequest("POST", "/v1/access/revoked", strings.NewReader(fmt.Sprintf(`{"id":%q}`, c.who)))
+			r.TLS = testca.Presented(admin)
+			response := httptest.NewRecorder()
+			w.Handler.ServeHTTP(response, r)
+			if got := response.Body.String(); !strings.Contains(got, c.want) {
+				t.Errorf("%s: got %s, want %s", c.who, got, c.want)
+			}
+		}
+	})
+}
+
+func TestRevocationWarnsOnlyOfSilentMembersThatItMayLockOut(t *testing.T) {
+	id := strings.Repeat("a", 32)
+	w, _, _ := teamFixture(t, func(c *floehttp.Config) {
+		c.MemberCertificates = func(context.Context) []certs.Member {
+			return []certs.Member{
+				{Node: "n1", ID: "b", Principal: "cert:n1"},
+				{Node: "n2", ID: id, Principal: "cert:n2", Silent: true},
+				{Node: "n3", Silent: true},
+				{Node: "n4", ID: "unnamed"},
+			}
+		}
+	})
+	for body, node := range map[string]string{
+		`{"id":"` + id + `","who":"cert:n1"}`: "n2",
+		`{"id":"cert:n1"}`:                    "n3",
+		`{"id":"cert:n3"}`:                    "n3",
+	} {
+		got := w.withToken(t, "root", "POST /v1/access/revoked "+body)
+		if strings.Count(got, "did not respond") != 1 || !strings.Contains(got, "node "+node+" did not respond") {
+			t.Errorf("%s: got %s, want a warning about %s only", body, got, node)
+		}
 	}
 }
