@@ -125,3 +125,23 @@ func TestResetChangesNothingIfTheCopyFails(t *testing.T) {
 	}
 	wantEntries(t, dir, allEntries)
 }
+
+func TestCopyIncludesSubdirectories(t *testing.T) {
+	dir := fullDir(t)
+	check(t, os.MkdirAll(filepath.Join(dir, "snapshots", "1", "deeper"), 0o700))
+	saved, err := Reset(dir, noon)
+	check(t, err)
+	wantEntries(t, filepath.Join(saved, "snapshots", "1"), "deeper")
+}
+
+func TestRestoreThatCannotWriteMovesNothingAndKeepsTheStartBlocked(t *testing.T) {
+	dir := fullDir(t)
+	for _, name := range []string{restoringFile, stagingDir} { // a file is in the way of the staging directory
+		check(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+	}
+	saved, err := Restore(dir, fsm.New(fsm.Config{}).View(), noon)
+	if err == nil || saved != "" {
+		t.Errorf("Restore = %q, %v; want only an error", saved, err)
+	}
+	wantEntries(t, dir, allEntries+restoringFile)
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -107,5 +108,72 @@ func TestRepeatedSkipKeepsTheOriginalEntry(t *testing.T) {
 	check(t, err)
 	if data, _ := os.ReadFile(copied); string(data) != "corrupt" || again != "" {
 		t.Errorf("the copy holds %q, and the second Skip returns %q", data, again)
+	}
+}
+
+// readableData returns the data of a poisonedDir whose corrupt entry was skipped.
+func readableData(t *testing.T) *Data {
+	dir := poisonedDir(t)
+	_, err := Skip(dir, "n1", 1)
+	check(t, err)
+	data, err := Read(dir, member, hclog.NewNullLogger())
+	check(t, err)
+	return data
+}
+
+func TestRecoveryLeavesOneSnapshotInWhichOnlyThisNodeVotes(t *testing.T) {
+	data := readableData(t)
+	next := logstore.Identity{ClusterID: "c#1-x", NodeID: "n1", Incarnation: "2", State: logstore.Member}
+	for range 2 { // the second recovery finds a snapshot and no log
+		saved, err := data.Recover(next, []fsm.Member{{ID: "n1", Incarnation: 2}, {ID: "n2"}}, noon)
+		check(t, err)
+		old, err := Read(saved, data.identity, data.log)
+		check(t, err)
+		data, err = Read(data.dir, next, data.log)
+		check(t, err)
+		if old.Last != 3 || data.Last != 3 || data.Term != 3 || data.Committed != 3 {
+			t.Fatalf("the copy holds %+v, and the directory %+v", old, data)
+		}
+	}
+	d, err := storage.Open(data.dir, data.log, logstore.Config{})
+	check(t, err)
+	snapshots, err := d.Snaps.List()
+	check(t, err)
+	last, err := d.Store.LastIndex()
+	check(t, err, d.Store.Close())
+	if len(snapshots) != 1 || last != 0 {
+		t.Fatalf("got %d snapshots and a log up to %d, want one snapshot and no log", len(snapshots), last)
+	}
+	want := []raft.Server{{Suffrage: raft.Voter, ID: "n1", Address: "n1"}, {Suffrage: raft.Nonvoter, ID: "n2", Address: "n2"}}
+	if got := snapshots[0].Configuration.Servers; !slices.Equal(got, want) {
+		t.Errorf("servers = %v, want %v", got, want)
+	}
+}
+
+func TestReadAcceptsTheLogOfAnotherIdentityOnlyIfThatIsPending(t *testing.T) {
+	data := readableData(t)
+	next := logstore.Identity{ClusterID: "c#1-x", NodeID: "n1", Incarnation: "2", State: logstore.Member}
+	pending := filepath.Join(data.dir, pendingDir)
+	check(t, data.rewrite(next, []fsm.Member{{ID: "n1", Incarnation: 2}}), os.Mkdir(pending, 0o700))
+	for _, id := range []logstore.Identity{member, next} {
+		if _, err := Read(data.dir, member, data.log); !errors.As(err, new(*logstore.ForeignDataError)) {
+			t.Errorf("Read before %s is pending = %v, want a refusal", id.ClusterID, err)
+		}
+		check(t, logstore.WriteIdentity(pending, id))
+	}
+	_, err := Read(data.dir, member, data.log)
+	check(t, err)
+}
+
+func TestReadIgnoresALogThatASnapshotHasSuperseded(t *testing.T) {
+	data := readableData(t)
+	d, err := storage.Open(data.dir, data.log, logstore.Config{})
+	check(t, err)
+	data.Last, data.Term = 2, 4 // the log has this index in term 1
+	check(t, data.snapshot(d.Snaps, []fsm.Member{{ID: "n1", Incarnation: 1}}), d.Store.Close())
+	data, err = Read(data.dir, member, data.log)
+	check(t, err)
+	if data.Last != 2 || data.Term != 4 {
+		t.Errorf("the last entry is %d in term %d, want 2 in term 4", data.Last, data.Term)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -319,4 +320,46 @@ func TestPredecessorIsRetiredOnlyWhenStoppedDrainedAndInherited(t *testing.T) {
 	if hasState(l.Config.DataDir) {
 		t.Error("the predecessor still has its state")
 	}
+}
+
+func TestDirectoryOfTheSameClusterBlocksTheStartOnlyIfItIsALaterCopyOfTheNode(t *testing.T) {
+	var l Launch
+	l.Config.DataDir = t.TempDir()
+	own := logstore.Identity{ClusterID: "c", NodeID: "n1", Incarnation: "1", State: logstore.Member, CommitIndex: 5}
+	must(t, logstore.WriteIdentity(l.Config.DataDir, own))
+	for _, test := range []struct {
+		node   string
+		state  logstore.Phase
+		commit uint64
+		blocks bool
+	}{
+		{"n1", logstore.Member, 6, true},
+		{"n1", logstore.Member, 5, false},
+		{"n2", logstore.Member, 6, false},
+		{"n1", logstore.Left, 6, false},
+	} {
+		dir, other := t.TempDir(), own
+		other.NodeID, other.State, other.CommitIndex = test.node, test.state, test.commit
+		must(t, logstore.WriteIdentity(dir, other))
+		if p, err := l.readPredecessor(t.Context(), dir); p != nil || (err != nil) != test.blocks {
+			t.Errorf("%+v: got %v, %v", test, p, err)
+		}
+	}
+}
+
+func TestPredecessorIsFoundUnderADefaultNameAndNeverReplacesAnotherState(t *testing.T) {
+	l, other := launchWithoutDatabase(t), launchWithoutDatabase(t)
+	change(t, other, fsm.CreateTopic{Name: "a"})
+	dir := filepath.Join(l.service.Database, "floe-7")
+	p, err := l.readPredecessor(t.Context(), other.Config.DataDir)
+	if err != nil || p == nil || p.Index != p.state.Index {
+		t.Fatalf("got %v, %v; want a predecessor with the index of its state", p, err)
+	}
+	change(t, l, fsm.CreateTopic{Name: "b"})
+	must(t, os.Rename(other.Config.DataDir, dir))
+	dirs, err := l.otherDataDirs()
+	if err != nil || !slices.Equal(dirs, []string{dir}) {
+		t.Errorf("got the directories %q, %v; want only %s", dirs, err, dir)
+	}
+	wantRefusal(t, l, "cannot tell which is newer")
 }

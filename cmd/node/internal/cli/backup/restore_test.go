@@ -47,12 +47,17 @@ func TestRestoreNoticesAPausedOriginal(t *testing.T) {
 
 func setBackupPeers(t *testing.T, file, peers string) {
 	t.Helper()
+	editBackupHeader(t, file, func(h *backup.Header) { h.Peers = peers })
+}
+
+func editBackupHeader(t *testing.T, file string, edit func(*backup.Header)) {
+	t.Helper()
 	data, _ := os.ReadFile(file)
 	header, content, err := backup.Content(data)
 	if err != nil {
 		t.Fatal(err)
 	}
-	header.Peers = peers
+	edit(&header)
 	var changed bytes.Buffer
 	err = backup.Write(&changed, header, func(to io.Writer) error {
 		_, err := to.Write(content)

@@ -1,0 +1,81 @@
+package backup
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"floe/cluster"
+	"floe/cmd/node/internal/cli/clitest"
+	"floe/transport/http/backup"
+)
+
+func TestRestoreIntoADirectoryTakesAccessOnlyOnRequestAndFromABackupThatHasIt(t *testing.T) {
+	_, address := clitest.StartNode(t)
+	file := filepath.Join(t.TempDir(), "backup")
+	clitest.MustRun(t, address, "access", "grant", "cert:app", "--publish", "a", "--yes")
+	clitest.MustRun(t, address, "backup", file)
+	content, err := os.ReadFile(file)
+	must(t, err)
+	for flag, grants := range map[string]int{"--with-access": 1, "--with-access=false": 0} {
+		data := filepath.Join(t.TempDir(), "new")
+		_, out, errs := clitest.RunPatiently(t, nil, "restore", file, "--data", data, "--json", flag)
+		var result restoreResult
+		if err := json.Unmarshal([]byte(out), &result); err != nil || result.Access == nil {
+			t.Fatalf("%s: %s%s", flag, out, errs)
+		}
+		state, err := cluster.ReadState(data)
+		must(t, err)
+		if state.Grants.Len() != grants || result.Access.Grants != grants || result.Access.Open == state.HasRights() {
+			t.Errorf("%s: restored %d grants, want %d; reported %+v", flag, state.Grants.Len(), grants, result.Access)
+		}
+		if r := state.Restoration; r.AwaitsPeers || !r.Admits(fmt.Sprintf("%x", sha256.Sum256(content))) {
+			t.Errorf("%s: got %+v, want the file's hash and no wait for peers", flag, r)
+		}
+	}
+
+	data := t.TempDir()
+	args := []string{"restore", file, "--data", data, "--diff"}
+	omitAccess := func(had backup.Header) {
+		editBackupHeader(t, file, func(h *backup.Header) {
+			h.Access = false
+			h.Deny, h.Tokens, h.Grants, h.Revoked = had.Deny, had.Tokens, had.Grants, had.Revoked
+		})
+	}
+	for _, had := range []backup.Header{{Deny: true}, {Tokens: 1}, {Grants: 1}, {Revoked: 1}} {
+		omitAccess(had)
+		runKeeping(t, data, 1, "lacks its cluster's tokens and grants", append(args, "--with-access")...)
+	}
+	wantOutput(t, 0, nil, args...)
+	omitAccess(backup.Header{})
+	wantOutput(t, 0, nil, append(args, "--with-access")...)
+}
+
+func TestRestoreIntoADirectoryShowsWhatItTakesAway(t *testing.T) {
+	const unreadable = "tokens and grants are not kept"
+	data, file := stoppedNode(t)
+	setBackupPeers(t, file, "")
+	args := []string{"restore", file, "--data", data, "--diff"}
+	wantOutput(t, 0, map[string]bool{
+		"will be set aside": true, "holds 1 durable event": true, "removes topics": true, "next start with this spool": false, unreadable: false,
+	}, args...)
+	wantOutput(t, 0, map[string]bool{`"changes_routes"`: true}, append(args, "--json")...)
+	must(t, os.Truncate(filepath.Join(data, "raft.db"), 100))
+	wantOutput(t, 0, map[string]bool{unreadable: true}, args...)
+}
+
+func TestRestoredBackupOfSeveralNodesAwaitsPeers(t *testing.T) {
+	_, address := clitest.StartNode(t)
+	data, file := t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	clitest.MustRun(t, address, "backup", file)
+	editBackupHeader(t, file, func(h *backup.Header) { h.Peers += "," + closedAddress(t) })
+	wantOutput(t, 0, nil, "restore", file, "--data", data)
+	state, err := cluster.ReadState(data)
+	must(t, err)
+	if !state.Restoration.AwaitsPeers {
+		t.Error("the restored node does not wait for its peers")
+	}
+}
