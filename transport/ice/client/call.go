@@ -142,8 +142,13 @@ func (c *call) abandon(conn *conn) {
 const probeGrace = 2 * time.Second
 
 // Probe reports whether any endpoint of proxy (in encoding 1.1) responds within the connect timeout plus two seconds. A
-// datagram proxy always counts as reachable.
+// datagram proxy always counts as reachable, and so does a process that is working on a batch from this client.
 func (c *Client) Probe(ctx context.Context, proxy []byte) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.config.ConnectTimeout+probeGrace)
+	defer cancel()
+	if c.isBusyWithBatch(ctx, proxy) {
+		return true
+	}
 	_, err := c.objectExists(ctx, proxy)
 	return err == nil
 }

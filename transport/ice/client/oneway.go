@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/transport/ice/proto"
 	"floe/transport/internal/monotime"
 )
 
@@ -76,12 +77,30 @@ func (c *conn) probe(timeout time.Duration) {
 	})
 }
 
-// processWorks reports whether the process has passed the probe that began timeout ago. One thread dispatches all events of a
-// batch and accepts no connection meanwhile, so the heartbeats that Ice then sends count too. For single events they do
-// not, because a servant that hangs sends them as well.
+// processWorks reports whether the process has passed the probe that began timeout ago, or is too busy to accept it.
 func (c *conn) processWorks(timeout time.Duration) bool {
-	worksOnBatch := c.stall.batches.Load() && c.heardWithin(timeout)
-	return c.stall.answered.Load() || worksOnBatch
+	return c.stall.answered.Load() || c.worksOnBatch(timeout)
+}
+
+// worksOnBatch reports whether the process has recently sent a heartbeat during a batch. One thread dispatches all events
+// of a batch, and accepts no connection meanwhile. For single events heartbeats do not count, because a servant that hangs
+// sends them as well.
+func (c *conn) worksOnBatch(within time.Duration) bool {
+	return c.stall.batches.Load() && c.heardWithin(within)
+}
+
+// isBusyWithBatch reports whether the process behind an encoded proxy works on a batch from this client. Other nodes get
+// no heartbeats meanwhile, so to them it looks frozen.
+func (c *Client) isBusyWithBatch(ctx context.Context, proxy []byte) bool {
+	d := proto.NewDecoder(proxy, proto.Encoding11)
+	p := d.Proxy()
+	if d.Err() != nil || p.Mode != proto.BatchOneway {
+		return false
+	}
+	r, err := c.route(ctx, &p, -1, failFast)
+	return err == nil && slices.ContainsFunc(c.connections(), func(conn *conn) bool {
+		return conn.worksOnBatch(c.config.SendTimeout) && slices.Contains(r.addresses, conn.address.with(forReplies))
+	})
 }
 
 func (c *conn) heardWithin(d time.Duration) bool {

@@ -226,6 +226,29 @@ func TestHeartbeatsExcuseALongBatchButNoHungEvent(t *testing.T) {
 	}
 }
 
+func TestOtherNodesLearnThatAProcessWorksOnABatch(t *testing.T) {
+	for mode, excused := range map[proto.ProxyMode]bool{proto.BatchOneway: true, proto.Oneway: false} {
+		memnet.Test(t, func(t *testing.T) {
+			p := newSlowProcess(t, proto.EndpointTCP, mode)
+			reachable := func(at proto.Endpoint) bool {
+				proxy := proxyTo(mode, at)
+				return p.client.Probe(t.Context(), proto.AppendProxy(nil, &proxy, proto.Encoding11))
+			}
+			p.burst(10)
+			p.freeze()
+			p.dispatchFor(10 * time.Minute)
+			wantEqual(t, reachable(p.at), excused)
+
+			otherProcess := p.at
+			otherProcess.Port++
+			wantEqual(t, reachable(otherProcess), false)
+
+			virtualSleep(31 * time.Second) // the last heartbeat is now older than the send timeout
+			wantEqual(t, reachable(p.at), false)
+		})
+	}
+}
+
 func TestLongOnewayDispatchExcusesTheOtherConnection(t *testing.T) {
 	for name, busy := range map[string]func(*server){
 		"no reply":      always(holdReply),
