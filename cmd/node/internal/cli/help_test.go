@@ -92,3 +92,18 @@ func TestHelpRowWrapsInItsColumn(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpShowsUsageSubcommandsFlagsAndDefaults(t *testing.T) {
+	for line, parts := range map[string][]string{
+		"policy":     {"Usage:\n  floe policy COMMAND\n\n", "Commands:\n  list  "},
+		"policy set": {"Usage:\n  floe policy set PATTERN [flags]\n\nFlags:\n      --diff ", "--keep duration", "--config FILE"},
+		"start":      {"--bind IP ", "(default 127.0.0.1)", "--insecure[=names]"},
+	} {
+		_, help, _ := clitest.RunPatiently(t, nil, strings.Fields(line+" --help")...)
+		for _, want := range parts {
+			if !strings.Contains(help, want) {
+				t.Errorf("the help of %s lacks %q:\n%s", line, want, help)
+			}
+		}
+	}
+}
