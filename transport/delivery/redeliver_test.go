@@ -54,3 +54,23 @@ func TestFailedEventNamesItsRecipientFromVersion8On(t *testing.T) {
 		}
 	}
 }
+
+// A replay removes an acknowledged event from its file.
+func TestRedeliveryIsRefusedIfTheSpoolCannotKeepTheEvent(t *testing.T) {
+	withDurableTopic(t, func(t *testing.T, run *durableRun) {
+		to := Recipient{Identity: topics.Identity{Name: "s"}}
+		accepted := 0
+		for accepted < 100 && run.Topic("a").Redeliver(t.Context(), to, numberedEvent(accepted, 50_000)) == nil {
+			accepted++
+		}
+		if accepted == 0 || accepted == 100 {
+			t.Fatalf("%d events were accepted", accepted)
+		}
+		run.expect("a/s", 0, accepted)
+
+		noSpool := start(t, Config{Group: run.g, Opener: newOpener()})
+		if err := noSpool.Topic("a").Redeliver(t.Context(), to, event("e", nil)); !errors.Is(err, ErrNotAccepted) {
+			t.Errorf("without a spool: %v", err)
+		}
+	})
+}

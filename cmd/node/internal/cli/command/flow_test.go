@@ -59,3 +59,36 @@ func TestFlowCommitsOnlyWithTheConsentThatItNeeds(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanIsShownOnStderrBeforeAQuestionAndOtherwiseOnStdout(t *testing.T) {
+	for _, tt := range []struct {
+		flags       string
+		terminal    bool
+		out, errors string
+	}{
+		{"", true, "", "- topic a\nasked"},
+		{"", false, "- topic a\n", ""},
+		{"--diff", true, "- topic a\n", "nothing was changed\n"},
+	} {
+		var out, errs strings.Builder
+		s := &Session{Process: Process{In: strings.NewReader(""), Out: &out, Err: &errs}}
+		if tt.terminal {
+			s.In = console.ControllingTerminal{}
+		}
+		s.Prompt = func(string) (string, error) {
+			errs.WriteString("asked")
+			return "n", nil
+		}
+		c := &Call{Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
+		AddPlanFlags(c.Flags)
+		if err := c.Flags.Parse(strings.Fields(tt.flags)); err != nil {
+			t.Fatal(err)
+		}
+		plan := RemovalPreview([]string{"topic a"})
+		plan.Consent = AskAlways
+		err := s.RunFlow(c, Flow{AlwaysPlans: true, Plan: func() (Preview, error) { return plan, nil }})
+		if out.String() != tt.out || errs.String() != tt.errors {
+			t.Errorf("%+v: stdout %q, stderr %q, error %v", tt, &out, &errs, err)
+		}
+	}
+}
