@@ -10,6 +10,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
+	"floe/scripts/floetest/virtual"
 )
 
 func TestIncompleteJoinCanBeRepeated(t *testing.T) {
@@ -44,8 +45,12 @@ func TestIncompleteJoinCanBeRepeated(t *testing.T) {
 				}
 				joinToken(c, "new")
 				err = join("new")
-				if got := len(c.Nodes[0].View().Servers); err != nil || got != 2 {
+				if got := len(n.View().Servers); err != nil || got != 2 {
 					t.Errorf("with a new token: %d nodes, error %v", got, err)
+				}
+				virtual.Wait() // the leader can apply an entry later than its follower
+				if got := len(c.Nodes[0].View().Servers); got != 2 {
+					t.Errorf("the leader has %d nodes", got)
 				}
 			})
 		})
