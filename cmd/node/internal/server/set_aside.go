@@ -44,7 +44,7 @@ func (n *Node) setAsideWarnings() (warnings []string) {
 		}
 		if _, err := os.Stat(dir); err == nil {
 			warnings = append(warnings, fmt.Sprintf(
-				"files are set aside in %s; floe salvage recovers any durable events; delete the directory once you no longer need it", dir))
+				"files are set aside in %s; floe salvage looks for durable events there; delete the directory once you no longer need it", dir))
 		}
 	}
 	return warnings

@@ -121,6 +121,23 @@ func TestSalvageFindsTheSpoolInTheDirectoryThatTheStatusNames(t *testing.T) {
 	}
 }
 
+func TestSalvageNamesTheEventsThatItDoesNotRead(t *testing.T) {
+	for _, place := range []string{"failed", "set-aside-1", "spool/failed", "spool/before-join-1", "backup-before-restore-1"} {
+		dir := clitest.WriteTree(t, map[string]string{place + "/1.jsonl": "{}\n"})
+		code, _, errs := clitest.RunPatiently(t, nil, "salvage", dir)
+		if code != 0 || strings.Count(errs, "warning: "+filepath.Join(dir, place)+" ") != 1 {
+			t.Errorf("%s: exit %d: %s", place, code, errs)
+		}
+	}
+	dir := clitest.WriteTree(t, map[string]string{"snapshots/1": "state"})
+	if err := os.Mkdir(filepath.Join(dir, "failed"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if code, _, errs := clitest.RunPatiently(t, nil, "salvage", dir); code != 0 || errs != "" {
+		t.Errorf("without other events: exit %d: %s", code, errs)
+	}
+}
+
 func TestFailedBackupKeepsTheEarlierOne(t *testing.T) {
 	dir, closed := clitest.WriteTree(t, map[string]string{"backup": "precious"}), closedAddress(t)
 	runKeeping(t, dir, 4, closed, "backup", dir+"/backup", "--addr", closed)

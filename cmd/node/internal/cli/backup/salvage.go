@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"floe/cluster/datadir"
@@ -74,6 +76,19 @@ func spoolIn(dir string) string {
 	return dir
 }
 
+// otherEventsIn describes the places in dir that may hold events besides its spool, so that nobody deletes them unseen.
+func otherEventsIn(dir string) (warnings []string) {
+	spool := spoolIn(dir)
+	for _, nested := range slices.Sorted(maps.Keys(datadir.FindAside(dir, spool))) {
+		warnings = append(warnings, fmt.Sprintf("%s was set aside earlier and is not read; run floe salvage on it too", nested))
+	}
+	failed := filepath.Join(spool, "failed")
+	if files, _ := os.ReadDir(failed); len(files) > 0 { // most spools lack it
+		warnings = append(warnings, fmt.Sprintf("%s has recordings of failed events; floe pub --replay delivers them", failed))
+	}
+	return warnings
+}
+
 func runSalvage(ctx context.Context, s *command.Session, c *command.Call) error {
 	dir := c.Args[0]
 	var current *salvagedLog
@@ -97,5 +112,6 @@ func runSalvage(ctx context.Context, s *command.Session, c *command.Call) error 
 	} else {
 		s.Linef("to deliver one: floe pub --replay FILE --speed max TOPIC")
 	}
+	s.PrintWarnings(otherEventsIn(dir))
 	return nil
 }
