@@ -224,6 +224,7 @@ func TestReplacedDirectoryDeliversItsEventsAndDisplacesNoRunningReplica(t *testi
 		r.dirs[2] = t.TempDir()
 		r.start("012", 2)
 		r.create("b", 2)
+		r.awaitOutput(0, "status", "put that directory in place of the new one")
 
 		elsewhere := *r
 		elsewhere.ips[2] = floetest.NewIP(t) // which every replica admits
@@ -349,12 +350,14 @@ func TestRemovedReplicaHandsOverAndSendsClientsAwayAfterTheMembersRestart(t *tes
 	})
 }
 
-func TestReplacedReplicaSendsClientsAwayAndCannotJoinFromItsFormerHost(t *testing.T) {
+func TestReplacedReplicaSendsClientsAwayOnItsFormerHostAndDeliversOnTheNewOne(t *testing.T) {
 	t.Parallel()
 	withListedReplicas(t, floetest.Binary(), func(r *listedReplicas) {
 		r.start("012", 0, 1, 2)
 		r.create("a", 0, 1, 2)
+		sub := r.queueTen(2)
 		r.stop(2, 0, 1)
+		sub.Signal(syscall.SIGCONT)
 		old := *r
 		r.ips[2] = r.ips[3]
 		r.dirs[2] = r.dirs[3]
@@ -365,6 +368,11 @@ func TestReplacedReplicaSendsClientsAwayAndCannotJoinFromItsFormerHost(t *testin
 		old.start("012", 2)
 		old.awaitOutput(2, "status", "no longer in the list of replicas")
 		r.awaitClientsSentAway(old.ips[2])
+
+		old.stop(2)
+		r.dirs[2] = copyOfDir(t, old.dirs[2])
+		r.start("012", 2)
+		sub.WaitEvents(10)
 	})
 }
 

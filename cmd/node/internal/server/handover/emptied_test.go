@@ -33,6 +33,22 @@ func TestMemberThatReturnsEmptyLeavesAWarningAboutItsEvents(t *testing.T) {
 	})
 }
 
+func TestRemedyForAnEmptiedReplicaNeedsNoRemoval(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		config := w.a.service.config
+		for replica, want := range map[bool]string{false: "remove the node", true: "in place of the new one"} {
+			config.Replica = replica
+			s := New(config)
+			old := new(record)
+			old.Remaining = 3
+			s.noteEmptied(old)
+			if got := strings.Join(s.Warnings(), ""); !strings.Contains(got, want) {
+				t.Errorf("replica %t: no %q in %q", replica, want, got)
+			}
+		}
+	})
+}
+
 func TestNewestReportCountsAndSilenceMakesItAProblem(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a := w.a.service

@@ -75,6 +75,8 @@ type Config struct {
 	NoSpool   bool
 	// NoState is set if the node has started without being in a cluster.
 	NoState bool
+	// Replica is set for an IceStorm replica. Those join again by themselves from a directory that was replaced.
+	Replica bool
 	Log     hclog.Logger
 }
 

@@ -65,9 +65,12 @@ func (s *Service) noteEmptied(old *record) {
 	if old.Remaining == 0 || old.NoSpool {
 		return
 	}
+	remedy := "remove the node and start it there to hand them over"
+	if s.config.Replica {
+		remedy = "drain and stop the replica, put that directory in place of the new one, and start it to deliver them"
+	}
 	text := fmt.Sprintf("node %s has returned with an empty directory, and its former one held %s (%d durable); "+
-		"if that still exists, remove the node and start it there to hand them over",
-		old.Node, api.Plural(old.Remaining, "queued event"), old.Durable)
+		"if that still exists, %s", old.Node, api.Plural(old.Remaining, "queued event"), old.Durable, remedy)
 	s.emptied[text] = time.Now()
 	s.config.Log.Warn("a node has returned without its queued events", "what", text)
 }
