@@ -8,6 +8,7 @@ import (
 
 // testRendered installs and scales with manifests that are rendered without a cluster.
 func testRendered(_ *testing.T, n *namespace) {
+	n.runHooks(renderCommand(3) + " --set secrets.tls=not-yet,secrets.gossip=not-yet") // a first sync makes them later
 	n.sync(3)
 	n.awaitVoters(3)
 	n.step("hooks", func(_ *testing.T, n *namespace) {
@@ -36,7 +37,14 @@ func renderCommand(replicas int) string {
 // sync does what Argo CD does, also for a first install: it runs the pre-upgrade hooks, and then applies the rest.
 func (n *namespace) sync(replicas int) {
 	n.t.Helper()
-	manifests, err := n.shell(renderCommand(replicas))
+	n.runHooks(renderCommand(replicas))
+	n.mustShell(renderCommand(replicas) + " --no-hooks | kubectl apply -f -")
+}
+
+// runHooks runs the pre-upgrade hooks that a command renders, and waits for their success.
+func (n *namespace) runHooks(render string) {
+	n.t.Helper()
+	manifests, err := n.shell(render)
 	must(n.t, err)
 	for manifest := range strings.SplitSeq(manifests, "---\n") {
 		if strings.Contains(manifest, "pre-upgrade") {
@@ -45,5 +53,4 @@ func (n *namespace) sync(replicas int) {
 			n.must("wait", "--for=condition=complete", "--timeout=3m", "-f", hook)
 		}
 	}
-	n.mustShell(renderCommand(replicas) + " --no-hooks | kubectl apply -f -")
 }
