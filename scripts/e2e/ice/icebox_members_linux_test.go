@@ -224,7 +224,7 @@ func TestReplacedDirectoryDeliversItsEventsAndDisplacesNoRunningReplica(t *testi
 		r.dirs[2] = t.TempDir()
 		r.start("012", 2)
 		r.create("b", 2)
-		r.awaitOutput(0, "status", "put that directory in place of the new one")
+		r.awaitOutput(0, "status", "swap the two directories")
 
 		elsewhere := *r
 		elsewhere.ips[2] = floetest.NewIP(t) // which every replica admits

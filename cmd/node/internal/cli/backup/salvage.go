@@ -84,13 +84,14 @@ func otherEventsIn(dir string) (warnings []string) {
 	}
 	failed := filepath.Join(spool, "failed")
 	if files, _ := os.ReadDir(failed); len(files) > 0 { // most spools lack it
-		warnings = append(warnings, fmt.Sprintf("%s has recordings of failed events; floe pub --replay delivers them", failed))
+		warnings = append(warnings, fmt.Sprintf("%s has failed events; to deliver a file: floe pub --replay FILE --speed max", failed))
 	}
 	return warnings
 }
 
 func runSalvage(ctx context.Context, s *command.Session, c *command.Call) error {
 	dir := c.Args[0]
+	s.PrintWarnings(otherEventsIn(dir))
 	var current *salvagedLog
 	err := delivery.Salvage(spoolIn(dir), func(log uint64, at time.Time, e proto.Event) (err error) {
 		if current == nil || current.id != log {
@@ -112,6 +113,5 @@ func runSalvage(ctx context.Context, s *command.Session, c *command.Call) error 
 	} else {
 		s.Linef("to deliver one: floe pub --replay FILE --speed max TOPIC")
 	}
-	s.PrintWarnings(otherEventsIn(dir))
 	return nil
 }

@@ -36,7 +36,7 @@ func TestMemberThatReturnsEmptyLeavesAWarningAboutItsEvents(t *testing.T) {
 func TestRemedyForAnEmptiedReplicaNeedsNoRemoval(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		config := w.a.service.config
-		for replica, want := range map[bool]string{false: "remove the node", true: "in place of the new one"} {
+		for replica, want := range map[bool]string{false: "remove the node", true: "swap the two directories"} {
 			config.Replica = replica
 			s := New(config)
 			old := new(record)

@@ -67,7 +67,7 @@ func (s *Service) noteEmptied(old *record) {
 	}
 	remedy := "remove the node and start it there to hand them over"
 	if s.config.Replica {
-		remedy = "drain and stop the replica, put that directory in place of the new one, and start it to deliver them"
+		remedy = "replay any failed events, drain and stop the replica, swap the two directories, and start it"
 	}
 	text := fmt.Sprintf("node %s has returned with an empty directory, and its former one held %s (%d durable); "+
 		"if that still exists, %s", old.Node, api.Plural(old.Remaining, "queued event"), old.Durable, remedy)
