@@ -31,7 +31,7 @@ func (in *instance) hooks() server.Hooks {
 		tracking.Wait()
 	}
 	if in.service.Replica != nil {
-		h.Addresses = map[string][]string{replicaNamesKey: in.replicaNames()}
+		h.Addresses = map[string][]string{server.ReplicaNamesKey: in.replicaNames()}
 		h.Prepare = func(ctx context.Context) error {
 			in.remover.removeUnlisted(ctx) // once the last replica serves, the operator may stop another
 			return in.importer.run(ctx)

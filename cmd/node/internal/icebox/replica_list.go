@@ -5,12 +5,9 @@ import (
 	"strconv"
 	"strings"
 
+	"floe/cmd/node/internal/server"
 	"floe/fsm"
 )
-
-// replicaNamesKey is the key in fsm.Member.Addresses for the names by which a list of replicas can refer to the member.
-// A member without it is no replica.
-const replicaNamesKey = "ice-replica"
 
 // A configuration file lists replicas by number, and IceGrid by the id of their Node adapter.
 const (
@@ -18,7 +15,7 @@ const (
 	byAdapter = "@"
 )
 
-// replicaNames returns this replica's value for replicaNamesKey.
+// replicaNames returns this replica's value for server.ReplicaNamesKey.
 func (l *Launch) replicaNames() []string {
 	r := l.service.Replica
 	names := []string{byNumber + strconv.Itoa(r.ID)}
@@ -76,7 +73,7 @@ func incarnations(v *fsm.View) map[string]uint64 {
 func (l replicaList) drops(m fsm.Member) bool {
 	wasMember := l.Stored[m.ID] == m.Incarnation || l.Found[m.ID] == m.Incarnation
 	omitted := func(name string) bool { return strings.HasPrefix(name, l.Kind) && !slices.Contains(l.Names, name) }
-	return wasMember && slices.ContainsFunc(m.Addresses[replicaNamesKey], omitted)
+	return wasMember && slices.ContainsFunc(m.Addresses[server.ReplicaNamesKey], omitted)
 }
 
 // unlisted returns the members to remove, given the lists of the replicas that respond, by node id. These are all the
@@ -84,7 +81,7 @@ func (l replicaList) drops(m fsm.Member) bool {
 func unlisted(members []fsm.Member, lists map[string]replicaList) (silent []fsm.Member) {
 	var running []string
 	for _, m := range members {
-		names := m.Addresses[replicaNamesKey]
+		names := m.Addresses[server.ReplicaNamesKey]
 		if _, responds := lists[m.ID]; responds {
 			running = append(running, names...)
 		} else if len(names) > 0 {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"floe/cmd/node/internal/server"
 	"floe/fsm"
 )
 
@@ -14,10 +15,10 @@ func TestOnlySilentReplicasThatEveryLaterListDropsAreUnlisted(t *testing.T) {
 		for id := range strings.SplitSeq(ids, "") {
 			m := fsm.Member{ID: id, Incarnation: 7}
 			if id != "x" {
-				m.Addresses = map[string][]string{replicaNamesKey: {byNumber + id}}
+				m.Addresses = map[string][]string{server.ReplicaNamesKey: {byNumber + id}}
 			}
 			if id < "4" {
-				m.Addresses[replicaNamesKey] = []string{byNumber + id, byAdapter + id}
+				m.Addresses[server.ReplicaNamesKey] = []string{byNumber + id, byAdapter + id}
 			}
 			v.Members = append(v.Members, m)
 		}

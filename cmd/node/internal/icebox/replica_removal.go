@@ -88,7 +88,7 @@ func (r *replicaRemover) removeUnlisted(ctx context.Context) {
 	}
 	var replicas []string
 	for _, m := range view.Members {
-		if m.Address(replicaNamesKey) != "" {
+		if server.IsReplica(m) {
 			replicas = append(replicas, m.ID)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 func TestLeaderRemovesAnUnlistedReplicaOnlyOnceItHasStopped(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, func(c *cluster.Config) {
-			c.Addresses = map[string][]string{replicaNamesKey: {byNumber + c.ID}}
+			c.Addresses = map[string][]string{server.ReplicaNamesKey: {byNumber + c.ID}}
 		})
 		var running sync.WaitGroup
 		t.Cleanup(running.Wait)

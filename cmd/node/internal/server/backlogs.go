@@ -17,7 +17,7 @@ func (n *Node) makeHandover() error {
 	n.handover = handover.New(handover.Config{
 		Cluster: n.cluster, Store: n.hub, Standing: &n.standing, MayRejoin: n.cluster.MayRejoin, Room: n.backlogRoom,
 		NoSpool: n.options.SpoolBytes == 0, NoState: n.cluster.Identity().ClusterID == "", Log: n.log.Named("delivery"),
-		OrderFile: filepath.Join(n.options.DataDir, "handover.json"), Replica: n.options.IceService.Replica != nil,
+		OrderFile: filepath.Join(n.options.DataDir, "handover.json"), IsReplica: IsReplica,
 		QueuedOnOlder: func(ctx context.Context, node string) int {
 			return discard.Sum(n.listedQueues(ctx, []string{node})[node], func(api.Backlog) bool { return true })
 		},

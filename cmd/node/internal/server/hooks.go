@@ -37,6 +37,12 @@ type Hooks struct {
 	Run func(ctx context.Context)
 }
 
+// ReplicaNamesKey is the key in fsm.Member.Addresses for the names by which a list of replicas can refer to the member.
+const ReplicaNamesKey = "ice-replica"
+
+// IsReplica reports whether a member is an IceStorm replica.
+func IsReplica(m fsm.Member) bool { return m.Address(ReplicaNamesKey) != "" }
+
 // Hosts is a set of hosts that may change.
 type Hosts interface {
 	Admits(ip netip.Addr) bool

@@ -33,17 +33,17 @@ func TestMemberThatReturnsEmptyLeavesAWarningAboutItsEvents(t *testing.T) {
 	})
 }
 
-func TestRemedyForAnEmptiedReplicaNeedsNoRemoval(t *testing.T) {
+func TestRemedyDependsOnWhetherTheEmptiedMemberIsAReplica(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		w.view.Members = []fsm.Member{{ID: "a"}, {ID: "b"}}
 		config := w.a.service.config
-		for replica, want := range map[bool]string{false: "remove the node", true: "swap the two directories"} {
-			config.Replica = replica
-			s := New(config)
-			old := new(record)
-			old.Remaining = 3
-			s.noteEmptied(old)
-			if got := strings.Join(s.Warnings(), ""); !strings.Contains(got, want) {
-				t.Errorf("replica %t: no %q in %q", replica, want, got)
+		for replica, want := range map[string]string{"a": "remove the node", "b": "swap the two directories"} {
+			config.IsReplica = func(m fsm.Member) bool { return m.ID == replica }
+			a := New(config)
+			a.remember(report{Handover: api.Handover{Node: "b", Remaining: 3}})
+			a.remember(report{Handover: api.Handover{Node: "b"}, EmptyRun: "second"})
+			if got := strings.Join(a.Warnings(), ""); !strings.Contains(got, want) {
+				t.Errorf("with the replica %s: no %q in %q", replica, want, got)
 			}
 		}
 	})

@@ -127,6 +127,7 @@ func (n *node) restart() {
 		MayRejoin:     func() (yes bool) { n.locked(func() { yes = n.mayRejoin }); return yes },
 		Room:          func(context.Context) (int64, error) { return n.room, n.readErr },
 		QueuedOnOlder: func(context.Context, string) int { return 42 },
+		IsReplica:     func(fsm.Member) bool { return false },
 	})
 }
 

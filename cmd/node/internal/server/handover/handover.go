@@ -75,9 +75,9 @@ type Config struct {
 	NoSpool   bool
 	// NoState is set if the node has started without being in a cluster.
 	NoState bool
-	// Replica is set for an IceStorm replica. Those join again by themselves from a directory that was replaced.
-	Replica bool
-	Log     hclog.Logger
+	// IsReplica reports whether a member is an IceStorm replica, which rejoins by itself from a directory that was replaced.
+	IsReplica func(fsm.Member) bool
+	Log       hclog.Logger
 }
 
 // Service is one node's part in hand-overs, as giver, taker and observer. It is safe for concurrent use.

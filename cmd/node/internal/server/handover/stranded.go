@@ -66,7 +66,7 @@ func (s *Service) noteEmptied(old *record) {
 		return
 	}
 	remedy := "remove the node and start it there to hand them over"
-	if s.config.Replica {
+	if member, _ := s.config.Cluster.View().Member(old.Node); s.config.IsReplica(member) {
 		remedy = "replay any failed events, drain and stop the replica, swap the two directories, and start it"
 	}
 	text := fmt.Sprintf("node %s has returned with an empty directory, and its former one held %s (%d durable); "+
