@@ -138,6 +138,18 @@ func TestSalvageNamesTheEventsThatItDoesNotRead(t *testing.T) {
 	}
 }
 
+func TestSalvageWarnsIfItCannotListTheFailedEvents(t *testing.T) {
+	dir := t.TempDir()
+	failed := filepath.Join(dir, "failed")
+	if err := os.Symlink(failed, failed); err != nil { // not even root can read a loop
+		t.Fatal(err)
+	}
+	_, _, errs := clitest.RunPatiently(t, nil, "salvage", dir)
+	if !strings.Contains(errs, "warning: cannot check for failed events: open "+failed) {
+		t.Errorf("standard error: %s", errs)
+	}
+}
+
 func TestFailedBackupKeepsTheEarlierOne(t *testing.T) {
 	dir, closed := clitest.WriteTree(t, map[string]string{"backup": "precious"}), closedAddress(t)
 	runKeeping(t, dir, 4, closed, "backup", dir+"/backup", "--addr", closed)

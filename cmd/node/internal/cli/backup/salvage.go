@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -76,14 +77,18 @@ func spoolIn(dir string) string {
 	return dir
 }
 
-// otherEventsIn describes the places in dir that may hold events besides its spool, so that nobody deletes them unseen.
+// otherEventsIn describes the places in dir that may hold events besides its spool. The operator may delete dir next.
 func otherEventsIn(dir string) (warnings []string) {
 	spool := spoolIn(dir)
 	for _, nested := range slices.Sorted(maps.Keys(datadir.FindAside(dir, spool))) {
 		warnings = append(warnings, fmt.Sprintf("%s was set aside earlier and is not read; run floe salvage on it too", nested))
 	}
-	failed := filepath.Join(spool, "failed")
-	if files, _ := os.ReadDir(failed); len(files) > 0 { // most spools lack it
+	failed := filepath.Join(spool, datadir.Failed)
+	files, err := os.ReadDir(failed)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		warnings = append(warnings, fmt.Sprintf("cannot check for failed events: %v", err))
+	}
+	if len(files) > 0 {
 		warnings = append(warnings, fmt.Sprintf("%s has failed events; to deliver a file: floe pub --replay FILE --speed max", failed))
 	}
 	return warnings
