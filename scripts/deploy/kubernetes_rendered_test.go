@@ -46,6 +46,7 @@ func (n *namespace) runHooks(render string) {
 	n.t.Helper()
 	manifests, err := n.shell(render)
 	must(n.t, err)
+	wantText(n.t, "the rendered manifests", manifests, "pre-upgrade")
 	for manifest := range strings.SplitSeq(manifests, "---\n") {
 		if strings.Contains(manifest, "pre-upgrade") {
 			hook := write(n.t, n.dir, "hook.yaml", manifest)
