@@ -136,6 +136,9 @@ func TestSalvageNamesTheEventsThatItDoesNotRead(t *testing.T) {
 	if code, _, errs := clitest.RunPatiently(t, nil, "salvage", dir); code != 0 || errs != "" {
 		t.Errorf("without other events: exit %d: %s", code, errs)
 	}
+	if code, _, errs := clitest.RunPatiently(t, nil, "salvage", t.TempDir()); code != 0 || errs != "" {
+		t.Errorf("without a directory for failed events: exit %d: %s", code, errs)
+	}
 }
 
 func TestSalvageWarnsIfItCannotListTheFailedEvents(t *testing.T) {
