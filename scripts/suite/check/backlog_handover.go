@@ -49,16 +49,16 @@ func (s *backlogSubscriber) wasHandedOver(number int) bool {
 const orderPatience = 15 * time.Second
 
 // orderLapses returns the periods in which a node may have stopped holding newer events for those that it handed over:
-// it lost its data directory, it may have lost track of a taker that departed too, or faults followed each other for so long
-// that it may have given up on the taker. The spare node of the members workload excuses nothing, because a giver must
-// prefer the long-standing voters.
+// it lost its data directory, it may have lost track of a taker that departed too, a possible taker was replaced, or faults
+// followed each other for so long that it may have given up on the taker. The spare node of the members workload excuses
+// nothing, because a giver must prefer the long-standing voters.
 func orderLapses(node string, faults []Fault) (lapses []Span) {
 	var outages []Span
 	for _, f := range faults {
 		if forgets := f.has(LosesSpool|OldData|Replaced) || f.Verb == "renew"; forgets && f.affects(node) {
 			lapses = append(lapses, Span{f.Start, f.End})
 		}
-		if hidesNextTaker(f, node, faults) {
+		if hidesNextTaker(f, node, faults) || resumesReplacedProcess(f) {
 			lapses = append(lapses, Span{f.Start, f.End})
 		}
 		if away := f.affects(node) && len(f.Nodes) == 1 && f.has(Down|HandsOver); !away && !f.Between {
@@ -83,6 +83,10 @@ func hidesNextTaker(f Fault, giver string, faults []Fault) bool {
 		return own.has(HandsOver) && own.affects(giver) && failover(own).overlaps(Span{f.Start, f.End})
 	})
 }
+
+// resumesReplacedProcess reports whether f lets a process run on after an empty node has replaced it. A giver stops waiting
+// once the successor reports no backlog, but the old process delivers its events until it exits.
+func resumesReplacedProcess(f Fault) bool { return f.has(Replaced) && !f.has(OldData) }
 
 // mayBeOvertaken reports whether newer events may have arrived before one that arrived at the given time.
 func (s *backlogSubscriber) mayBeOvertaken(number int, arrival int64) bool {

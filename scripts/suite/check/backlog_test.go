@@ -177,6 +177,25 @@ func TestHandedOverBacklogMayBeOvertakenOnlyAfterALongOutageOrALostDisk(t *testi
 	}
 }
 
+func TestHandedOverBacklogMayBeOvertakenIfItsTakerResumesAfterItWasReplaced(t *testing.T) {
+	for name, c := range map[string]struct {
+		other  check.Fault
+		broken bool
+	}{
+		"while the backlog waits": {faultAt("zombie", "n2", 26_000, 31_000), false},
+		"before the hand-over":    {faultAt("zombie", "n2", 2000, 7000), true},
+		"after the delivery":      {faultAt("zombie", "n2", 32_000, 37_000), true},
+		"only paused":             {faultAt("pause", "n2", 26_000, 31_000), true},
+		"started on old data":     {faultAt("rollback", "n2", 26_000, 31_000), true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run := crashRun([]check.BacklogRecord{received(5001, 10_000, 29_000, 30_000), received(1, 5000, 30_000, 31_000)}, nil)
+			run.Faults = []check.Fault{verbAt("churn", "remove", 10, 12, "n1"), c.other}
+			wantBroken(t, check.Backlogs(run)[2], c.broken)
+		})
+	}
+}
+
 func TestBacklogMayBeLostWithTheSpareNodeThatTookIt(t *testing.T) {
 	for function, broken := range map[string]bool{"renew": false, "leave": true} {
 		run := crashRun(nil, nil)
