@@ -17,9 +17,6 @@ const (
 	Spool     = "spool"
 )
 
-// Failed is the directory within a spool that has the events which receivers could not take.
-const Failed = "failed"
-
 // Operation is an action on a data directory that takes some entries, and leaves the others alone.
 type Operation uint8
 

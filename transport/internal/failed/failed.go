@@ -22,7 +22,6 @@ import (
 	"sync"
 
 	"floe/cluster/atomicfile"
-	"floe/cluster/datadir"
 )
 
 // Dir is the directory of those files. It is safe for concurrent use. Path and Files do not touch the disk.
@@ -53,7 +52,7 @@ type File struct {
 func In(spool string) *Dir {
 	d := &Dir{files: map[string]File{}, taking: make(chan struct{}, 1)}
 	if spool != "" {
-		d.path = filepath.Join(spool, datadir.Failed)
+		d.path = filepath.Join(spool, "failed")
 		if absolute, err := filepath.Abs(d.path); err == nil { // the operator does not know the working directory
 			d.path = absolute
 		}

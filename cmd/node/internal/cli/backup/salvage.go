@@ -83,7 +83,7 @@ func otherEventsIn(dir string) (warnings []string) {
 	for _, nested := range slices.Sorted(maps.Keys(datadir.FindAside(dir, spool))) {
 		warnings = append(warnings, fmt.Sprintf("%s was set aside earlier and is not read; run floe salvage on it too", nested))
 	}
-	failed := filepath.Join(spool, datadir.Failed)
+	failed := filepath.Join(spool, "failed")
 	files, err := os.ReadDir(failed)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		warnings = append(warnings, fmt.Sprintf("cannot check for failed events: %v", err))
