@@ -45,7 +45,10 @@ type Graph struct {
 
 // New returns an empty graph. instance is the category of its topics' Ice
 // identities ("IceStorm" unless the cluster was given another).
+//
+//go:noinline
 func New(instance string) *Graph {
+	// If this were inlined, each calling package would compile the trees again.
 	return &Graph{instance: instance, byName: newIndex[string, ID](), receiving: newIndex[string, ID]()}
 }
 
@@ -55,9 +58,9 @@ func (g *Graph) Instance() string { return g.instance }
 // Len returns the number of topics.
 func (g *Graph) Len() int {
 	if g.part != nil {
-		return g.byName.tree.Len() - g.part.hidden()
+		return g.byName.len() - g.part.hidden()
 	}
-	return g.byName.tree.Len()
+	return g.byName.len()
 }
 
 // Totals returns the numbers of links and subscriptions.

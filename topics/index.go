@@ -4,19 +4,13 @@ import (
 	"cmp"
 	"iter"
 
-	"github.com/google/btree"
+	"floe/topics/internal/tree"
 )
 
-// indexDegree keeps B-tree nodes small, because each change copies one node per level.
-const indexDegree = 4
-
-// index is an immutable sorted map. Its versions share their B-tree nodes.
-//
-// It holds the tree by value, because the tree's Clone method writes to its receiver. Cloning a copy of the value
-// leaves the original, which other goroutines read, untouched.
+// index is an immutable sorted map. Its versions share their B-tree nodes. The zero value can be read, but not changed.
 type index[K cmp.Ordered, V any] struct {
-	tree  btree.BTreeG[indexed[K, V]]
-	owner *editor // the last to clone the tree
+	tree  tree.Tree[indexed[K, V]]
+	owner *editor // the last to copy the tree
 }
 
 type indexed[K cmp.Ordered, V any] struct {
@@ -25,10 +19,20 @@ type indexed[K cmp.Ordered, V any] struct {
 }
 
 func newIndex[K cmp.Ordered, V any]() index[K, V] {
-	return index[K, V]{tree: *btree.NewG(indexDegree, func(a, b indexed[K, V]) bool { return a.key < b.key })}
+	return index[K, V]{tree: tree.New(func(a, b indexed[K, V]) bool { return a.key < b.key })}
 }
 
-func (x index[K, V]) get(key K) V {
+func (x index[K, V]) len() int {
+	if x.tree == nil {
+		return 0
+	}
+	return x.tree.Len()
+}
+
+func (x index[K, V]) get(key K) (value V) {
+	if x.tree == nil {
+		return value
+	}
 	found, _ := x.tree.Get(indexed[K, V]{key: key})
 	return found.value
 }
@@ -36,6 +40,9 @@ func (x index[K, V]) get(key K) V {
 // from yields the values whose keys are not less than key, in order.
 func (x index[K, V]) from(key K) iter.Seq[V] {
 	return func(yield func(V) bool) {
+		if x.tree == nil {
+			return
+		}
 		x.tree.AscendGreaterOrEqual(indexed[K, V]{key: key}, func(e indexed[K, V]) bool { return yield(e.value) })
 	}
 }
@@ -54,7 +61,8 @@ func (x index[K, V]) without(by *editor, key K) index[K, V] {
 
 func (x *index[K, V]) own(by *editor) {
 	if !by.owns(x.owner) {
-		x.tree, x.owner = *x.tree.Clone(), by
+		x.tree = x.tree.Copy()
+		x.owner = by
 	}
 }
 

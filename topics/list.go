@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/google/btree"
+	"floe/topics/internal/tree"
 )
 
 // maxShortList is the length up to which a list is a plain slice, which each change copies.
@@ -49,14 +49,21 @@ type list[E element] struct {
 type longList[E element] struct {
 	length int
 	slice  func() []E
-	trees  func() listTrees[E]
+	trees  func() listTrees
 	last   *edit
 }
 
-// listTrees holds its trees by value, for the same reason as index. They are cloned together.
-type listTrees[E element] struct {
-	byPosition index[uint64, *E]
-	byKey      btree.BTreeG[*keyed]
+// listTrees holds the trees of a longList[E], which are copied together.
+type listTrees struct {
+	byPosition index[uint64, any] // each value is a *E
+	byKey      tree.Tree[*keyed]
+}
+
+// newListTrees is neither generic nor inlined, so that only this package compiles the trees.
+//
+//go:noinline
+func newListTrees() listTrees {
+	return listTrees{newIndex[uint64, any](), tree.New((*keyed).less)}
 }
 
 type keyed struct {
@@ -87,8 +94,8 @@ func newList[E element](elements []E) list[E] {
 	return list[E]{long: &longList[E]{
 		length: len(elements), last: new(edit),
 		slice: func() []E { return elements },
-		trees: sync.OnceValue(func() listTrees[E] {
-			t := listTrees[E]{newIndex[uint64, *E](), *btree.NewG(indexDegree, (*keyed).less)}
+		trees: sync.OnceValue(func() listTrees {
+			t := newListTrees()
 			for _, e := range elements {
 				t.byPosition.set(e.position(), &e)
 				t.byKey.ReplaceOrInsert(&keyed{e.key(), e.position()})
@@ -127,7 +134,7 @@ func (l list[E]) find(key listKey) *E {
 	if l.long != nil {
 		t := l.long.trees()
 		if k, found := t.byKey.Get(&keyed{listKey: key}); found {
-			return t.byPosition.get(k.position)
+			return t.byPosition.get(k.position).(*E)
 		}
 	}
 	for i := range l.short {
@@ -161,7 +168,7 @@ func (l list[E]) replace(by *editor, was, is *E) list[E] {
 func (l *longList[E]) replace(by *editor, was, is *E) *longList[E] {
 	t, position := l.trees(), (*cmp.Or(was, is)).position()
 	if !by.owns(t.byPosition.owner) {
-		t.byKey = *t.byKey.Clone()
+		t.byKey = t.byKey.Copy()
 	}
 	if was == nil || is == nil || (*was).key() != (*is).key() {
 		if was != nil {
@@ -176,18 +183,18 @@ func (l *longList[E]) replace(by *editor, was, is *E) *longList[E] {
 	} else {
 		t.byPosition = t.byPosition.without(by, position)
 	}
-	length := t.byPosition.tree.Len()
+	length := t.byPosition.len()
 	last := &edit{position, l.last, l.last.count + 1}
 	if last.count > length { // a longer journal would be slower to read than the list
 		last = new(edit)
 	}
 	return &longList[E]{
 		length: length, last: last,
-		trees: func() listTrees[E] { return t },
+		trees: func() listTrees { return t },
 		slice: sync.OnceValue(func() []E {
 			all := make([]E, 0, length)
 			for e := range t.byPosition.from(0) {
-				all = append(all, *e)
+				all = append(all, *e.(*E))
 			}
 			return all
 		}),
@@ -213,7 +220,7 @@ func (l list[E]) since(old list[E]) (was, is []E) {
 
 func (l *longList[E]) at(positions []uint64) (found []E) {
 	for _, p := range positions {
-		if e := l.trees().byPosition.get(p); e != nil {
+		if e, exists := l.trees().byPosition.get(p).(*E); exists {
 			found = append(found, *e)
 		}
 	}

@@ -63,7 +63,8 @@ var allowed = map[string]string{
 	"cluster/internal/raftnet/rafttest": "fsm cluster/internal/raftnet scripts/floetest/memnet", // only tests import it
 
 	"fsm":            "topics/... routing/...",
-	"topics/access":  "topics topics/subject",
+	"topics/access":  "topics topics/subject topics/internal/tree",
+	"topics":         "topics/internal/tree",
 	"routing/derive": "routing",
 }
 
@@ -82,13 +83,14 @@ const computation = "bufio bytes cmp compress/... crypto/sha256 encoding/... err
 
 // pure lists, for the packages that do no I/O, what they may import from outside this module.
 var pure = map[string]string{
-	"topics":              computation + "github.com/google/btree",
-	"routing":             computation + "net/netip",
-	"routing/derive":      computation,
-	"topics/access":       computation + "net/netip regexp github.com/google/btree",
-	"transport/ice/proto": computation,
-	"transport/rmr/proto": computation,
-	"transport/seldom":    computation + "time",
+	"topics":               computation,
+	"topics/internal/tree": computation + "github.com/google/btree",
+	"routing":              computation + "net/netip",
+	"routing/derive":       computation,
+	"topics/access":        computation + "net/netip regexp",
+	"transport/ice/proto":  computation,
+	"transport/rmr/proto":  computation,
+	"transport/seldom":     computation + "time",
 }
 
 func matches(patterns, pkg string) bool {

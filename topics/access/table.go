@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/btree"
-
 	"floe/topics"
+	"floe/topics/internal/tree"
 )
 
 // Client is what an adapter knows about the sender of a request. The zero value is an anonymous client at an unknown
@@ -40,10 +39,10 @@ func ParseClient(text string) Client {
 
 // Table holds the grants and the policy of a cluster. It is immutable, and a table that restricts nothing is nil.
 //
-// Its versions share their B-tree nodes. It holds the trees by value, because Clone writes to its receiver.
+// Its versions share their B-tree nodes. The zero value has no trees.
 type Table struct {
-	all     btree.BTreeG[entry[string]] // by principal
-	ranges  btree.BTreeG[entry[netip.Prefix]]
+	all     tree.Tree[entry[string]] // by principal
+	ranges  tree.Tree[entry[netip.Prefix]]
 	bits    []int      // the lengths of the prefixes in ranges, longest first
 	perBits [129]int32 // the number of ranges of each length
 	policy  Policy
@@ -62,9 +61,8 @@ type entry[K any] struct {
 	permissions *Permissions
 }
 
-func newTree[K any](compare func(a, b K) int) btree.BTreeG[entry[K]] {
-	const degree = 4 // small, because each change copies one node per level
-	return *btree.NewG(degree, func(a, b entry[K]) bool { return compare(a.key, b.key) < 0 })
+func newTree[K any](compare func(a, b K) int) tree.Tree[entry[K]] {
+	return tree.New(func(a, b entry[K]) bool { return compare(a.key, b.key) < 0 })
 }
 
 // NewTable returns the table of the given grants, or an error if one is invalid or two have the same principal.
@@ -99,14 +97,18 @@ func checkSize(n int) error {
 
 func (t *Table) isEmpty() bool { return t.Len() == 0 && t.Policy().IsZero() }
 
-// draft returns a copy of the table that add and remove may change.
+// draft returns a copy of the table that add and remove may change. It is not inlined, so that only this package
+// compiles the trees.
+//
+//go:noinline
 func (t *Table) draft() *Table {
 	if t.isEmpty() {
 		return &Table{all: newTree(strings.Compare), ranges: newTree(netip.Prefix.Compare), policyDigest: Policy{}.digest}
 	}
 	next := new(*t)
 	next.parent = nil
-	next.all, next.ranges = *next.all.Clone(), *next.ranges.Clone()
+	next.all = t.all.Copy()
+	next.ranges = t.ranges.Copy()
 	return next
 }
 
@@ -201,7 +203,7 @@ func (t *Table) ChangedSince(old *Table) (principals []string) {
 
 // Len returns the number of grants.
 func (t *Table) Len() int {
-	if t == nil {
+	if t == nil || t.all == nil {
 		return 0
 	}
 	return t.all.Len()
@@ -221,14 +223,14 @@ func (t *Table) Grants() []Grant {
 }
 
 func (t *Table) eachRange(yield func(*Permissions) bool) {
-	if t != nil {
+	if t.Len() > 0 {
 		t.ranges.Ascend(func(e entry[netip.Prefix]) bool { return yield(e.permissions) })
 	}
 }
 
 // Of returns the permissions of exactly that principal, or nil if it has no grant.
 func (t *Table) Of(who string) *Permissions {
-	if t == nil {
+	if t == nil || t.all == nil {
 		return nil
 	}
 	e, _ := t.all.Get(entry[string]{key: who})

@@ -157,6 +157,10 @@ func collectTypes(seen map[reflect.Type]bool, t reflect.Type, closed map[string]
 		for f := range t.Fields() {
 			collectTypes(seen, f.Type, closed)
 		}
+	case reflect.Interface:
+		if get, isTree := t.MethodByName("Get"); isTree {
+			collectTypes(seen, get.Type.Out(0), closed)
+		}
 	}
 }
 
